@@ -9,13 +9,44 @@ import (
 // firstWatchdog is the device that AgentQdisk uses unless quorumd names another.
 const firstWatchdog = "/dev/watchdog"
 
-// QdiskFenceWait returns how long AgentQdisk waits for a victim whose watchdog has that timeout, such as
-// Quorumd.WatchdogTimeout. The victim may feed it for a third of the timeout. Linux feeds it once more when qdiskd
-// ends, which may be a whole timeout later. The reset comes one timeout after that. A sixth is left as a margin.
-func QdiskFenceWait(watchdog time.Duration) time.Duration { return watchdog * 5 / 2 }
+// QdiskFenceWait returns how long AgentQdisk waits after the last sign of life of a victim whose watchdog has that
+// timeout. The victim may feed it for a third of the timeout, the reset comes one timeout later, and a sixth is the
+// margin. Unless the device is kept open, Linux feeds it once more when qdiskd ends, up to a whole timeout later.
+func QdiskFenceWait(watchdog time.Duration, keptOpen bool) time.Duration {
+	if keptOpen {
+		return watchdog * 3 / 2
+	}
+	return watchdog * 5 / 2
+}
 
-// QdiskFenceLimit returns when AgentQdisk gives up. Its wait begins again with each new membership. Our choice.
-func QdiskFenceLimit(watchdog time.Duration) time.Duration { return 2 * QdiskFenceWait(watchdog) }
+// QdiskFenceLimit returns when AgentQdisk gives up. Its wait may have to begin again. Our choice.
+func QdiskFenceLimit(watchdog time.Duration) time.Duration {
+	return 2 * QdiskFenceWait(watchdog, false)
+}
+
+// QuorumNeedsAll reports whether nodes with these votes reach a quorum only if none is missing. Nodes without a vote
+// do not count.
+func QuorumNeedsAll(votes []int, quorum int) bool {
+	total := 0
+	for _, v := range votes {
+		total += v
+	}
+	return !slices.ContainsFunc(votes, func(v int) bool { return v > 0 && total-v >= quorum })
+}
+
+// QdiskFencedAfter estimates the time from the loss of a node under systemd until AgentQdisk can prove that it is off.
+// That includes the time to notice the loss. The cluster must have a quorum disk.
+func (c *Config) QdiskFencedAfter() time.Duration {
+	noticed, wait := c.Totem.Token+c.Totem.Consensus, QdiskFenceWait(c.Quorumd.WatchdogTimeout, true)
+	votes := make([]int, len(c.Nodes))
+	for i, n := range c.Nodes {
+		votes[i] = n.Votes
+	}
+	if QuorumNeedsAll(votes, c.Quorum(c.NodeVotes()+c.DeviceVotes())) {
+		return max(noticed, wait)
+	}
+	return noticed + wait
+}
 
 // IsQdisk reports whether the device runs AgentQdisk.
 func (d FenceDevice) IsQdisk() bool { return path.Base(d.Agent) == AgentQdisk }

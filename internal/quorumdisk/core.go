@@ -77,6 +77,7 @@ type Core struct {
 	ringAt    time.Duration
 	guarantee guaranteeState
 	fenceDisk fenceDisk
+	acks      ackState
 	// victims holds the other nodes by id, for fence_qdisk.
 	victims [MaxNodes + 1]victim
 	// nextProbeAt is the earliest time for the next SignalProbe.
@@ -139,6 +140,8 @@ func (c *Core) Step(now Time, ev Event) []Action {
 		c.ring, c.members, c.haveRing, c.ringAt = ev.Ring, ev.Nodes, true, now.Mono
 		c.computeHold()
 		c.vote(newRing)
+		c.resetObservers()
+		c.dropBorrowed()
 		c.announceWatchdog(SignalAsk)
 	case Score:
 		c.score, c.maxScore = ev.Score, ev.Max
@@ -216,7 +219,7 @@ func (c *Core) start() {
 	c.logf(Info, "Quorum Daemon Initializing")
 	c.phase, c.own.State, c.initCyclesLeft = phaseInit, StateInitializing, c.cfg.TKO
 	c.io.lastGoodReadAt, c.io.lastGoodWriteAt, c.cycle.startedAt = c.now.Mono, c.now.Mono, c.now.Mono
-	c.watchdog.fedAt, c.fenceDisk.readAt = c.now.Mono, c.now.Mono
+	c.watchdog.fedAt, c.fenceDisk.renewedAt = c.now.Mono, c.now.Mono
 	c.assumeLeases()
 	c.heartbeat()
 }
@@ -269,6 +272,7 @@ func (c *Core) handleRead(all *Blocks) {
 	if !c.cycle.failed {
 		c.io.lastGoodReadAt = c.io.readStartedAt
 	}
+	c.observeHeartbeats()
 	c.updatePeers()
 	if !c.cycle.failed {
 		c.updateRank()
@@ -400,8 +404,9 @@ func (c *Core) handleWrote(ev Wrote) {
 		c.io.lastGoodWriteAt = began
 		c.io.recordWriteTime(c.now.Mono - began)
 		if c.heartbeatFeeds() {
-			c.feed()
+			c.feed(c.fenceDisk.renewedAt)
 		}
+		c.renewFenceBlock()
 	}
 	if c.phase == phaseLeaving && c.lingerCyclesLeft > 0 {
 		c.lingerCyclesLeft--

@@ -143,7 +143,7 @@ func (b *bed) actForFencing(a Action) {
 	case Signal:
 		b.replies = append(b.replies, Heard{b.cfg.Node, a})
 	case QueryQuorum:
-		b.replies = append(b.replies, QuorumReply{a.Sent, b.c.ring, true})
+		b.replies = append(b.replies, QuorumReply{a.Sent, b.c.ring, true, b.cfg.Quorum})
 	}
 }
 

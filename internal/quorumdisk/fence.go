@@ -9,12 +9,14 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
-// This file is the fencer's side of fence_qdisk, and guarantee.go is the victim's (docs/adr/0094).
+// This file is the fencer's side of fence_qdisk, and guarantee.go is the victim's (docs/adr/0094 and 0177).
 //
 // A node is off if it has given its guarantee, and all this was true for the whole of config.QdiskFenceWait:
 //
-//   - The notice was on the disk. So the victim has rebooted, or no heartbeat has fed its watchdog.
-//   - This node was in one ring without the victim, and that ring has quorum. So no quorum has fed it either.
+//   - It has not renewed its fence block, so no heartbeat has fed its watchdog. The notice ends the renewals of a node
+//     that is alive. For an older release, which makes none, the notice was on the disk.
+//   - No quorum has fed it either. That needed this node's answer, or this node was in one ring without the victim,
+//     and that ring has quorum.
 //
 // And the victim's own block, read after the notice was written, must show that it has not taken its guarantee back.
 
@@ -39,6 +41,9 @@ var (
 type victim struct {
 	// guarantee is what this node may rely on. Its Time is 0 if there is nothing.
 	guarantee Signal
+	origin    origin
+	// evidence is about the run of the last guarantee, which is also that of the job.
+	evidence evidence
 	// job is nil unless the node is being fenced.
 	job *fenceJob
 }
@@ -49,29 +54,30 @@ type fenceJob struct {
 	startedAt time.Duration
 	// noticed is true once this node has seen that it has quorum, and has decided on the notice.
 	noticed bool
-	// boundAfter is the Sequence of this node's write after which the victim's guarantee was on the disk, or 0.
-	boundAfter uint64
+	// boundAt is when the last read began that found both the notice and the victim's guarantee, or 0.
+	boundAt time.Duration
+	// needsAllNodes is Config.needsAllNodes for the quorum that the engine has last reported.
+	needsAllNodes bool
 }
 
 // handleGuarantee takes what another node says of its watchdog.
 func (c *Core) handleGuarantee(id int, s Signal) {
-	v := &c.victims[id]
-	if j := v.job; j != nil && j.guarantee.Boot != 0 && s.Boot != 0 && s.Boot != j.guarantee.Boot {
+	if j := c.victims[id].job; j != nil && j.guarantee.Boot != 0 && s.Boot != 0 && s.Boot != j.guarantee.Boot {
 		c.endFencing(id, nil) // It has booted since.
 	}
 	if s.Ring == c.ring && s.Witnesses.Has(c.cfg.Node) {
-		v.guarantee = s
+		c.relyOn(id, s, heard)
 	}
 }
 
-// handleJoined forgets the guarantees that may be out of date. A node that joins may have booted without its qdiskd.
-// It may also have had quorum with an absent node that has done so.
-func (c *Core) handleJoined(ev Joined) {
-	for id := range c.victims {
-		if ev.Nodes.Has(id) || !c.members.Has(id) {
-			c.victims[id].guarantee = Signal{}
-		}
+// relyOn accepts a guarantee.
+func (c *Core) relyOn(id int, s Signal, from origin) {
+	v := &c.victims[id]
+	if s.Run != v.evidence.run {
+		c.endFencing(id, errReleased)
+		v.evidence = evidence{run: s.Run, boot: s.Boot, aliveAt: c.now.Mono}
 	}
+	v.guarantee, v.origin = s, from
 }
 
 // checkFencer returns why this daemon cannot fence a node at all, or nil.
@@ -145,10 +151,25 @@ func (c *Core) endFencing(id int, err error) {
 	c.emit(Fenced{id, err})
 }
 
-// provenAt returns when the wait for a victim is over. It begins again with each write and each membership, and not
-// before a lease has stopped feeding the victim's watchdog.
+// provenAt returns when the wait for a victim is over. It begins at the last moment at which the victim may have
+// begun a proof that feeds its watchdog.
 func (c *Core) provenAt(id int, j *fenceJob) time.Duration {
-	return max(c.fenceDisk.writtenAt, c.ringAt, c.peers[id].leasedUntil) + config.QdiskFenceWait(j.guarantee.Time)
+	e := &c.victims[id].evidence
+	since := max(e.aliveAt, c.peers[id].leasedUntil)
+	if !e.renews() {
+		since = max(since, c.fenceDisk.writtenAt)
+	}
+	if !e.needsAck || !j.needsAllNodes {
+		since = max(since, c.ringAt)
+	}
+	return since + config.QdiskFenceWait(j.guarantee.Time, e.block.KeptOpen)
+}
+
+// hasRebooted reports whether the disk shows a new boot of the victim, which cannot have had quorum before the
+// request.
+func (c *Core) hasRebooted(id int, j *fenceJob) bool {
+	e := &c.victims[id].evidence
+	return e.rebooted && !e.contested && (j.needsAllNodes || j.boundAt != 0)
 }
 
 // lacks returns what the proof for a victim still lacks, apart from a last look at the ring, or nil.
@@ -158,7 +179,7 @@ func (c *Core) lacks(id int, j *fenceJob) error {
 		return errUnsteady
 	case !d.verified:
 		return errNoNotice
-	case j.boundAfter != d.want.Sequence:
+	case j.boundAt < d.writtenAt:
 		return errNoBlock
 	case c.members.Has(id):
 		return errMember
@@ -178,20 +199,36 @@ func (c *Core) advanceFencing() {
 			c.advanceJob(id, j)
 		}
 	}
-	c.writeFenceBlock()
+	c.callFenceDisk()
 	c.advanceGuarantee()
 }
 
-func (c *Core) advanceJob(id int, j *fenceJob) {
+// checkVictimBlock looks for the victim's guarantee on the disk, once the notice is there. It fails if the victim may
+// have disarmed its watchdog.
+func (c *Core) checkVictimBlock(id int, j *fenceJob) error {
 	d := &c.fenceDisk
-	if j.noticed && d.verified && d.readAt >= j.startedAt && j.boundAfter != d.want.Sequence {
-		switch b := d.blocks[id-1]; {
-		case b.Run == j.guarantee.Run && !b.Released:
-			j.boundAfter = d.want.Sequence
-		case b.Run != 0:
-			c.endFencing(id, errReleased)
-			return
-		}
+	if !j.noticed || !d.verified || d.readAt < j.startedAt {
+		return nil
+	}
+	switch b := &d.blocks[id-1]; {
+	case b.Run == j.guarantee.Run && !b.Released:
+		j.boundAt = d.readAt
+	case b.Run == 0:
+		return nil
+	case b.Run == j.guarantee.Run, b.Boot != 0 && b.Boot == j.guarantee.Boot, j.boundAt < d.writtenAt:
+		return errReleased
+	}
+	return nil
+}
+
+func (c *Core) advanceJob(id int, j *fenceJob) {
+	if j.noticed && c.hasRebooted(id, j) {
+		c.endFencing(id, nil)
+		return
+	}
+	if err := c.checkVictimBlock(id, j); err != nil {
+		c.endFencing(id, err)
+		return
 	}
 	lacks := c.lacks(id, j)
 	switch {
@@ -207,21 +244,31 @@ func (c *Core) advanceJob(id int, j *fenceJob) {
 // and the last one ends the proof.
 func (c *Core) handleQuorumReply(ev QuorumReply) {
 	for id := range c.victims {
-		switch j := c.victims[id].job; {
-		case j == nil || ev.Sent < j.startedAt || ev.Ring != c.ring:
+		j := c.victims[id].job
+		if j == nil || ev.Sent < j.startedAt || ev.Ring != c.ring {
 			continue
+		}
+		j.needsAllNodes = c.cfg.needsAllNodes(ev.Needed)
+		switch {
 		case !ev.Quorate:
 			c.endFencing(id, errNoQuorum)
+		case !j.noticed && c.victims[id].origin != heard && !j.needsAllNodes:
+			c.endFencing(id, errNoGuarantee)
 		case !j.noticed:
-			j.noticed = true
-			c.logf(Notice, "Fencing node %d: writing its notice, and waiting %s for its watchdog",
-				id, seconds(config.QdiskFenceWait(j.guarantee.Time)))
-			if d := &c.fenceDisk; d.want.Notices[id-1] != j.guarantee.Run {
-				d.want.Notices[id-1] = j.guarantee.Run
-				d.changed()
-			}
+			c.writeNotice(id, j)
 		case c.lacks(id, j) == nil && ev.Sent >= c.provenAt(id, j):
 			c.endFencing(id, nil)
 		}
 	}
+}
+
+// writeNotice tells a victim to go down.
+func (c *Core) writeNotice(id int, j *fenceJob) {
+	j.noticed, c.nextProbeAt = true, 0
+	if d := &c.fenceDisk; d.want.Notices[id-1] != j.guarantee.Run {
+		d.want.Notices[id-1], d.writtenAt = j.guarantee.Run, c.now.Mono
+		d.changed()
+	}
+	c.logf(Notice, "Fencing node %d: writing its notice, and waiting %s for its watchdog",
+		id, seconds(max(c.provenAt(id, j)-c.now.Mono, 0).Round(time.Second)))
 }

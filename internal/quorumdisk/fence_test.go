@@ -34,7 +34,7 @@ func TestFence_WaitsForTheWatchdog(t *testing.T) {
 	b.tell(Members{Ring: cluster.RingID{Seq: 8}, Nodes: MaskOf(1, 2)})
 	b.tell(Fence{3})
 	waited := b.until(func() bool { return slices.Contains(b.all, Action(Fenced{Node: 3})) })
-	if waited < config.QdiskFenceWait(b.cfg.Watchdog) || b.fence[1].Notices[2] != 33 {
+	if waited < config.QdiskFenceWait(b.cfg.Watchdog, false) || b.fence[1].Notices[2] != 33 {
 		t.Errorf("it is fenced after %v, with the notices %v", waited, b.fence[1].Notices)
 	}
 }

@@ -1,6 +1,11 @@
 package quorumdisk
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
 
 // A cluster with fence_qdisk has sixteen more blocks, behind those of the original. They have the same envelope.
 // All integers of the payload are big-endian.
@@ -11,9 +16,15 @@ import "encoding/binary"
 //	8      8    run
 //	16     8    sequence
 //	24     16*8 notices
+//	152    8    boot; the blocks of older releases end before this field
+//	160    8    former boot
+//	168    8    timeout of the watchdog, in nanoseconds
+//	176    4    1 if the watchdog is kept open
+//	180    4+8  ring: node and sequence
+//	192    16*8 absent
 const (
 	fenceMagic = 0x48424645 // "HBFE"
-	fenceSize  = 24 + 8*MaxNodes
+	fenceSize  = 192 + 8*MaxNodes
 )
 
 // FenceBlock is what a node says on the disk for fence_qdisk. Only that node writes it, so no heartbeat and no other
@@ -27,6 +38,23 @@ type FenceBlock struct {
 	Released bool
 	// Notices has at index N-1 the run of node N that must go down, or 0.
 	Notices [MaxNodes]uint64
+	// Boot is the daemon's Config.Boot. FormerBoot is a boot that had ended before that one, or 0.
+	Boot, FormerBoot uint64
+	// Watchdog is the daemon's Config.Watchdog. It is 0 if the daemon does not renew its block in each cycle.
+	Watchdog time.Duration
+	// KeptOpen is the daemon's Config.WatchdogKeptOpen.
+	KeptOpen bool
+	// Absent has at index N-1 the run of node N, if that node is not in Ring and the daemon has its guarantee.
+	Absent [MaxNodes]uint64
+	Ring   cluster.RingID
+}
+
+// bootBefore returns the FormerBoot for a daemon of that boot that replaces the block.
+func (f FenceBlock) bootBefore(boot uint64) uint64 {
+	if boot == 0 || boot == f.Boot {
+		return f.FormerBoot
+	}
+	return f.Boot
 }
 
 // FenceBlocks are the fence blocks of all nodes; node N is at index N-1.
@@ -53,7 +81,16 @@ func WriteFenceBlock(d Disk, node int, f FenceBlock) error {
 	binary.BigEndian.PutUint64(p[16:], f.Sequence)
 	for i, run := range f.Notices {
 		binary.BigEndian.PutUint64(p[24+8*i:], run)
+		binary.BigEndian.PutUint64(p[192+8*i:], f.Absent[i])
 	}
+	binary.BigEndian.PutUint64(p[152:], f.Boot)
+	binary.BigEndian.PutUint64(p[160:], f.FormerBoot)
+	binary.BigEndian.PutUint64(p[168:], uint64(f.Watchdog))
+	if f.KeptOpen {
+		binary.BigEndian.PutUint32(p[176:], 1)
+	}
+	binary.BigEndian.PutUint32(p[180:], uint32(f.Ring.Node))
+	binary.BigEndian.PutUint64(p[184:], f.Ring.Seq)
 	if err := seal(b, fenceSize, 0); err != nil {
 		return err
 	}
@@ -82,6 +119,10 @@ func decodeFenceBlock(b []byte) (f FenceBlock) {
 	f.Run, f.Sequence = binary.BigEndian.Uint64(p[8:]), binary.BigEndian.Uint64(p[16:])
 	for i := range f.Notices {
 		f.Notices[i] = binary.BigEndian.Uint64(p[24+8*i:])
+		f.Absent[i] = binary.BigEndian.Uint64(p[192+8*i:])
 	}
+	f.Boot, f.FormerBoot = binary.BigEndian.Uint64(p[152:]), binary.BigEndian.Uint64(p[160:])
+	f.Watchdog, f.KeptOpen = time.Duration(binary.BigEndian.Uint64(p[168:])), binary.BigEndian.Uint32(p[176:]) != 0
+	f.Ring.Node, f.Ring.Seq = cluster.NodeID(binary.BigEndian.Uint32(p[180:])), binary.BigEndian.Uint64(p[184:])
 	return f
 }

@@ -2,7 +2,6 @@ package quorumdisk
 
 import (
 	"encoding/binary"
-	"fmt"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -13,7 +12,7 @@ import (
 // A node gives a guarantee through the ring: "my watchdog is armed, with this timeout". From then on it keeps three
 // rules:
 //
-//   - A heartbeat feeds the watchdog only if a recent read of the fence blocks found no notice for this node.
+//   - A heartbeat feeds the watchdog only if the node has recently renewed its fence block, and then read no notice.
 //   - It reboots when it reads such a notice.
 //   - It disarms the watchdog only when nobody can rely on the guarantee any longer.
 
@@ -32,6 +31,16 @@ const (
 	SignalReleased
 	// SignalProbe shows its sender that the ring works. Time is when it was sent.
 	SignalProbe
+)
+
+// These kinds belong to ackState. Older releases ignore them.
+const (
+	// SignalObservers has in Witnesses the nodes whose SignalAck the sender waits for in Ring.
+	SignalObservers SignalKind = iota + 16
+	// SignalAlive says that the sender wants to feed its watchdog, by a proof that began at Time.
+	SignalAlive
+	// SignalAck repeats the Run and the Time of a SignalAlive.
+	SignalAck
 )
 
 // Signal is a message of fence_qdisk between the daemons. As an action it is sent to all, this node included.
@@ -85,80 +94,9 @@ type guaranteeState struct {
 	releaseBy time.Duration
 }
 
-// fenceDisk is this node's use of the fence blocks. One call is under way at most.
-type fenceDisk struct {
-	// want is this node's block, as it is to be on the disk. writing is that of the last write.
-	want, writing FenceBlock
-	// busy is true while a call is under way, which began at calledAt.
-	busy     bool
-	calledAt time.Duration
-	// written is true if want has been on the disk since writtenAt, as far as reads have shown.
-	written   bool
-	writtenAt time.Duration
-	// verified is true if a read has shown that too.
-	verified bool
-	// due is true if a write is to begin as soon as possible. A failed one waits for the next cycle.
-	due bool
-	// blocks is the result of the last good read, which began at readAt. It is nil before the first one.
-	blocks *FenceBlocks
-	readAt time.Duration
-}
-
-// changed has want written.
-func (d *fenceDisk) changed() { d.written, d.verified, d.due = false, false, true }
-
-// readFenceBlocks begins a read, unless the disk has not answered the last call.
-func (c *Core) readFenceBlocks() {
-	if d := &c.fenceDisk; c.cfg.Fencing && !d.busy {
-		d.busy, d.calledAt = true, c.now.Mono
-		c.emit(ReadFence{})
-	}
-}
-
-// writeFenceBlock begins a write if one is due.
-func (c *Core) writeFenceBlock() {
-	if d := &c.fenceDisk; d.due && !d.busy {
-		d.want.Run = c.cfg.Run
-		d.want.Sequence++
-		d.busy, d.due, d.writing = true, false, d.want
-		c.emit(WriteFence{d.want})
-	}
-}
-
-func (c *Core) handleFenceWrote(ev FenceWrote) {
-	d := &c.fenceDisk
-	d.busy = false
-	if ev.Err != nil {
-		c.fault(faultOfFence, "Error writing the fence block: %v", ev.Err)
-		return
-	}
-	d.written, d.writtenAt = d.writing == d.want, c.now.Mono
-}
-
-func (c *Core) handleFenceRead(ev FenceRead) {
-	d := &c.fenceDisk
-	d.busy = false
-	if ev.Err != nil {
-		c.fault(faultOfFence, "Error reading the fence blocks: %v", ev.Err)
-		return
-	}
-	for i, b := range ev.Blocks {
-		if b.Notices[c.cfg.Node-1] == c.cfg.Run {
-			c.logf(Emergency, "Fenced by node %d - REBOOTING", i+1)
-			c.reboot(fmt.Sprintf("fenced by node %d", i+1))
-			return
-		}
-	}
-	d.blocks, d.readAt = ev.Blocks, d.calledAt
-	d.verified = d.written && ev.Blocks[c.cfg.Node-1] == d.want
-	if !d.verified {
-		d.changed()
-	}
-}
-
 // heartbeatFeeds reports whether a heartbeat that has reached the disk may feed the watchdog.
 func (c *Core) heartbeatFeeds() bool {
-	return !c.cfg.Fencing || c.fenceDisk.blocks != nil && c.proofIsTimely(c.fenceDisk.readAt)
+	return !c.cfg.Fencing || c.fenceDisk.renewed != 0 && c.proofIsTimely(c.fenceDisk.renewedAt)
 }
 
 // announceWatchdog tells the others how this node's watchdog is armed.
@@ -174,6 +112,7 @@ func (c *Core) announceWatchdog(kind SignalKind) {
 		s.Time = c.cfg.Watchdog
 	}
 	c.emit(s)
+	c.announceObservers()
 }
 
 // advanceGuarantee gives the guarantee when the node takes part, and ends the wait for its release.
@@ -234,10 +173,13 @@ func (c *Core) handleSignal(ev Heard) {
 		}
 	case ev.Kind == SignalRelease:
 		p.witnesses = p.witnesses.Without(ev.From)
+		c.acks.observers, c.acks.earlier = c.acks.observers.Without(ev.From), c.acks.earlier.Without(ev.From)
 		c.victims[ev.From].guarantee = Signal{}
 		c.endFencing(ev.From, errReleased)
 		c.emit(Signal{Kind: SignalReleased, Run: ev.Run})
 	case ev.Kind == SignalReleased && ev.Run == c.cfg.Run:
 		p.witnesses = p.witnesses.Without(ev.From)
+	default:
+		c.handleAckSignal(ev)
 	}
 }

@@ -54,8 +54,7 @@ type Config struct {
 	Watchdog time.Duration
 	// MaxPause is config.Storage.MaxPause.
 	MaxPause time.Duration
-	// NodeVotes has the votes of the nodes by id, and Quorum is how many are needed. They only decide whether a node
-	// takes a lease or hands the master's role over, and no safety depends on that.
+	// NodeVotes has the votes of the nodes by id, and Quorum is how many are needed. Both are those of cluster.conf.
 	NodeVotes [MaxNodes + 1]int
 	Quorum    int
 	// Remote is config.Config.RemoteDisk.
@@ -70,6 +69,8 @@ type Config struct {
 	Fencing bool
 	// HardWatchdog says that the watchdog is armed, and resets the node even if its kernel hangs.
 	HardWatchdog bool
+	// WatchdogKeptOpen says that the device stays open when this process ends, so that Linux does not feed it then.
+	WatchdogKeptOpen bool
 	// Run tells this daemon from all others, whatever the clocks do. With Fencing it is not 0.
 	Run uint64
 	// Boot differs after each boot of the machine. It is 0 if that is not known.
@@ -176,6 +177,8 @@ type (
 		Sent    time.Duration
 		Ring    cluster.RingID
 		Quorate bool
+		// Needed is how many votes make a quorum.
+		Needed int
 	}
 )
 

@@ -13,9 +13,13 @@ import (
 //     message of this node has come back through the ring, and the engine has counted
 //     the votes after that. A silent engine or a broken ring gives no proof.
 //   - Such a message alone, while the node has the disk's votes by a lease (pause.go).
+//
+// With fence_qdisk, the last two may also need the answers of other nodes (ack.go).
 type watchdogState struct {
 	// fedAt is when the watchdog was last fed.
 	fedAt time.Duration
+	// proofAt is when the proof for that began. It only matters to fence_qdisk.
+	proofAt time.Duration
 	// pingedAt is when the last proof of quorum began.
 	pingedAt time.Duration
 	// warned is true if the log has announced the reset since the watchdog was last fed.
@@ -27,9 +31,17 @@ type watchdogState struct {
 // 5 s with the default times, which leaves room for a busy machine.
 func (c Config) ProofLimit() time.Duration { return c.Watchdog / 3 }
 
-func (c *Core) feed() {
-	c.watchdog.fedAt, c.watchdog.warned = c.now.Mono, false
+// feed feeds the watchdog, by a proof that began at that time.
+func (c *Core) feed(proofAt time.Duration) {
+	c.watchdog.fedAt, c.watchdog.proofAt, c.watchdog.warned = c.now.Mono, proofAt, false
 	c.emit(Alive{})
+}
+
+// FedLate reports whether an Alive that was carried out by now may have put the reset off for longer than a fencer
+// waits, because the daemon stalled on its way to the device. Half of the margin in config.QdiskFenceWait is for that.
+func (c *Core) FedLate(now Time) bool {
+	return c.cfg.WatchdogKeptOpen && c.MustStayArmed() &&
+		now.Mono > c.watchdog.proofAt+c.cfg.ProofLimit()+c.cfg.Watchdog/12
 }
 
 // nextPing is when a proof is due: once a cycle, from the second heartbeat that is missing.
@@ -39,7 +51,7 @@ func (c *Core) nextPing() time.Duration {
 	}
 	good := c.io.lastGoodWriteAt
 	if c.cfg.Fencing {
-		good = min(good, c.fenceDisk.readAt)
+		good = min(good, c.fenceDisk.renewedAt+c.cfg.Interval) // A renewal is read back a cycle later.
 	}
 	return max(good+c.cfg.renewWindow(), c.watchdog.pingedAt+c.cfg.Interval)
 }
@@ -67,7 +79,7 @@ func (c *Core) handleEcho(ev Echo) {
 	case !c.proofIsTimely(ev.Sent):
 		return
 	case c.leaseHolds():
-		c.feed()
+		c.feedWhenAcked(ev.Sent)
 	default:
 		c.emit(Count(ev))
 	}
@@ -94,5 +106,5 @@ func (c *Core) handleCounted(ev Counted) {
 	if again, due := c.faults.due(c.now.Mono, faultOfFeeding, text); due || c.watchdog.warned {
 		c.logf(Warning, "%s%s", text, again)
 	}
-	c.feed()
+	c.feedWhenAcked(ev.Sent)
 }

@@ -109,8 +109,9 @@ func (x DiskOnly) Run(trace bool) *Result {
 	c := x.build(trace)
 	return c.w.runProtected(func(w *world) {
 		length := 90 * time.Second
-		for _, h := range w.hosts {
-			w.sim.After(w.upTo(3*time.Second), h.boot)
+		for _, n := range c.Nodes {
+			n.NoSystemd = (x.Seed+uint64(n.ID))%4 == 0
+			w.sim.After(w.upTo(3*time.Second), n.Boot)
 		}
 		if x.Quorumdisk.Fencing {
 			length = 4 * time.Minute

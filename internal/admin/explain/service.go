@@ -333,7 +333,7 @@ func placeFailure(c *config.Config, service string, nodes []string, a whatif.Ans
 		text += " after those before it"
 	}
 	if proof.Agent == config.AgentQdisk && c.Quorumd != nil {
-		text += ", which waits " + durationText(config.QdiskFenceWait(c.Quorumd.WatchdogTimeout).Round(time.Second))
+		text += ", at least " + durationText(c.QdiskFencedAfter().Round(time.Second)) + " after the failure"
 	}
 	text += ", and then started on another node"
 	if a.Conditions != nil {

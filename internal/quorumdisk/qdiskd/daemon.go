@@ -239,6 +239,13 @@ func (d *Daemon) actForFencing(action quorumdisk.Action) {
 	switch a := action.(type) {
 	case quorumdisk.Signal:
 		d.send(a.Encode())
+	case quorumdisk.Alive:
+		d.world.Do(action)
+		if d.core.FedLate(d.world.Now()) {
+			d.log(quorumdisk.Emergency, "qdiskd stalled while feeding the watchdog, "+
+				"so other nodes may consider this node fenced - REBOOTING")
+			d.act(quorumdisk.Reboot{Reason: "the watchdog was fed too late"})
+		}
 	case quorumdisk.ReadFence:
 		d.world.ReadFence(func(b *quorumdisk.FenceBlocks, err error) {
 			d.Step(quorumdisk.FenceRead{Blocks: b, Err: err})
@@ -252,7 +259,9 @@ func (d *Daemon) actForFencing(action quorumdisk.Action) {
 				return
 			}
 			// The flag comes from an event, which may be older than the count of votes.
-			d.Step(quorumdisk.QuorumReply{Sent: a.Sent, Ring: st.Ring, Quorate: st.Quorate && st.Total >= st.Needed})
+			d.Step(quorumdisk.QuorumReply{
+				Sent: a.Sent, Ring: st.Ring, Quorate: st.Quorate && st.Total >= st.Needed, Needed: st.Needed,
+			})
 		})
 	default:
 		d.world.Do(action)

@@ -45,6 +45,8 @@ type Member struct {
 	Softdog bool
 	// Unranked is true if its daemon neither reads nor writes ranks, like that of an older release.
 	Unranked bool
+	// NoSystemd is true if nothing keeps the watchdog open when its daemon ends.
+	NoSystemd bool
 
 	c *Cluster
 	// quorateAt is when the node was last seen with quorum.

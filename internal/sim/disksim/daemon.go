@@ -51,6 +51,7 @@ func (m *Member) Start(process Process, engine cluster.Engine) (*Daemon, error) 
 	if last := m.c.Disk.blocks.Node(s.Node); last.Err == nil {
 		s.LastStanding = last.Status.Rank.Standing
 	}
+	s.WatchdogKeptOpen = s.Fencing && s.HardWatchdog && !m.NoSystemd
 	m.Port.Open(process)
 	d.Daemon = qdiskd.New(d, s)
 	d.arm()

@@ -30,10 +30,10 @@ func (m *Member) expired(w *watchdog) bool {
 	return w.armed && m.c.Sim.Now() >= w.fedAt+m.Setup.Watchdog
 }
 
-// closeWatchdog feeds the watchdog once more, as Linux does when a process ends without disarming it. Only
+// closeWatchdog feeds the watchdog once more, as Linux does when its last descriptor is closed. Only
 // fence_qdisk depends on that.
 func (d *Daemon) closeWatchdog() {
-	if d.m.Setup.Fencing && !d.m.expired(&d.watchdog) {
+	if d.m.Setup.Fencing && !d.Setup().WatchdogKeptOpen && !d.m.expired(&d.watchdog) {
 		d.watchdog.fedAt = d.m.c.Sim.Now()
 	}
 }

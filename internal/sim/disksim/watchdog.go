@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/quorumdisk"
 )
 
@@ -72,11 +73,30 @@ func (d *Daemon) recordActualState() {
 	const cycles = 4
 	known, _ := m.votes() // not while a new ring waits for the disk
 	switch {
-	case !quorate || !known || !d.process.Alive() || d.stopped || now < m.engineHangsUntil || m.Host.Woke():
+	case !quorate || !known || !d.answers() || m.lacksObserver():
 		w.quorumHiddenAt = now
 	case now-w.quorumHiddenAt > cycles*m.Setup.Interval:
 		w.quorumVisibleAt = now - cycles*m.Setup.Interval
 	}
+}
+
+// answers reports whether the daemon gets messages now, and can answer them.
+func (d *Daemon) answers() bool {
+	return d.process.Alive() && !d.stopped && d.m.c.Sim.Now() >= d.m.engineHangsUntil && !d.m.Host.Woke()
+}
+
+// lacksObserver reports whether the quorum of nodes depends on a machine whose watchdog is armed, and whose daemon
+// does not answer. With fence_qdisk, such a quorum feeds no watchdog (docs/adr/0177).
+func (m *Member) lacksObserver() bool {
+	if !m.Setup.Fencing || !config.QuorumNeedsAll(m.Setup.NodeVotes[:], m.Setup.Quorum) {
+		return false
+	}
+	return slices.ContainsFunc(m.c.Members, func(o *Member) bool {
+		d := o.Host.Daemon()
+		return slices.ContainsFunc(o.watchdogs, func(w *watchdog) bool {
+			return w.armed && w.boot == o.Host.Boot() && (d == nil || w != &d.watchdog || !d.answers())
+		})
+	})
 }
 
 // feed restarts the watchdog's time.

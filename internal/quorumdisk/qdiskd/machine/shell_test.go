@@ -32,6 +32,7 @@ type dog struct {
 
 func (d *dog) Timeout() time.Duration { return d.timeout }
 func (d *dog) Software() bool         { return d.software }
+func (d *dog) KeepOpen() error        { return d.err }
 func (d *dog) Feed() error            { d.fed.Add(1); return d.err }
 func (d *dog) Stop() error            { d.stopped.Store(true); return d.err }
 func (d *dog) Abandon()               { d.abandoned.Store(true) }

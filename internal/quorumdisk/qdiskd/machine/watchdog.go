@@ -14,23 +14,61 @@ import (
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/systemd"
 )
 
 // resetSlack is how much later than its timeout a watchdog may reset the machine. Our choice.
 const resetSlack = 5 * time.Second
 
-// watchdog is a host.Watchdog.
+// keeperUnit is the transient unit in which systemd keeps the watchdog open. Its name does not begin with "haobox",
+// so that a pattern that stops all of our units spares it.
+const keeperUnit = "qdiskd-watchdog.service"
+
+// keeperStopLimit bounds the stop of that unit. Our choice.
+const keeperStopLimit = 10 * time.Second
+
+// watchdog is a watchdogDevice.
 type watchdog interface {
 	Timeout() time.Duration
 	Software() bool
+	KeepOpen() error
 	Feed() error
 	Stop() error
 	Abandon()
 }
 
+// watchdogDevice is a watchdog of the machine.
+type watchdogDevice struct{ *host.Watchdog }
+
 // openWatchdog arms a watchdog of the machine.
 func openWatchdog(path string, timeout time.Duration) (watchdog, error) {
-	return host.OpenWatchdog(path, timeout)
+	stopKeeper() // The last daemon may have left it behind.
+	w, err := host.OpenWatchdog(path, timeout)
+	return watchdogDevice{w}, err
+}
+
+// KeepOpen keeps the device open beyond the end of this process. Linux feeds a watchdog when its last descriptor is
+// closed, and that could put off a reset by a whole timeout.
+func (w watchdogDevice) KeepOpen() error {
+	ctx, cancel := context.WithTimeout(context.Background(), w.Timeout()/2)
+	defer cancel()
+	return systemd.KeepOpen(ctx, keeperUnit, "Watchdog device of qdiskd (fencing relies on this unit)", w.Fd())
+}
+
+// Stop disarms the device, and frees it.
+func (w watchdogDevice) Stop() error {
+	err := w.Watchdog.Stop()
+	stopKeeper()
+	return err
+}
+
+// stopKeeper stops keeperUnit. If that fails, the device stays busy, and the next attempt to open it says so.
+func stopKeeper() {
+	if systemd.Running() {
+		ctx, cancel := context.WithTimeout(context.Background(), keeperStopLimit)
+		defer cancel()
+		_ = systemd.CloseKept(ctx, keeperUnit)
+	}
 }
 
 // watchdogPath returns the device to use, or "". An experiment with the cluster.conf of a real cluster must not reset
@@ -86,6 +124,14 @@ func arm(
 	if setup.Fencing && !setup.HardWatchdog {
 		d.Errorf("fence_qdisk cannot fence this node: %s is softdog, which hangs with the kernel; "+
 			"use a hardware watchdog, such as diag288_wdt", path)
+	}
+	if setup.Fencing && setup.HardWatchdog {
+		err = w.KeepOpen()
+		setup.WatchdogKeptOpen = err == nil
+		if err != nil {
+			d.Warnf("fence_qdisk will take %v longer to fence this node, because systemd does not keep %s open: %v",
+				setup.Watchdog, path, err)
+		}
 	}
 	d.Watchdog.Disable() // A kill by systemd would make the reset certain, even if the daemon was only slow.
 	d.Infof("Watchdog %s armed, with a timeout of %v", path, setup.Watchdog)

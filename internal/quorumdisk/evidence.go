@@ -1,0 +1,85 @@
+package quorumdisk
+
+import (
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+)
+
+// evidence is what this node has seen of one run of another node's daemon. It is collected all the time, so that the
+// wait for a watchdog can begin at the last sign of life, long before anybody asks for it (docs/adr/0177).
+type evidence struct {
+	// run and boot are those of the guarantee. run is 0 if there has been none.
+	run, boot uint64
+	// block is the last fence block of that run. onDisk is true if the last read found it.
+	block  FenceBlock
+	onDisk bool
+	// heartbeat is the last Timestamp that the node has written.
+	heartbeat uint64
+	// aliveAt is when this node last saw a sign of life, or could have missed one.
+	aliveAt time.Duration
+	// needsAck is true if the node said, in the last ring with both, that it waits for this node's SignalAck.
+	needsAck bool
+	// rebooted is true if a later boot has replaced the block.
+	rebooted bool
+	// contested is true if the disk may have voted for another ring since the last renewal.
+	contested bool
+}
+
+// renews reports whether the disk feeds the node's watchdog only after a renewal. Older releases make none.
+func (e *evidence) renews() bool { return e.block.Watchdog != 0 }
+
+// observe takes the node's fence block. Any difference is a sign of life: a torn or older block may hide a renewal.
+func (e *evidence) observe(now time.Duration, b *FenceBlock) {
+	found := b.Run == e.run
+	if found != e.onDisk || found && *b != e.block {
+		e.aliveAt = now
+	}
+	e.onDisk = found
+	if found {
+		e.contested = e.contested && b.Sequence <= e.block.Sequence
+		e.block, e.rebooted = *b, false
+	} else if e.boot != 0 && b.FormerBoot == e.boot {
+		e.rebooted = true
+	}
+}
+
+// observeFenceBlocks follows a read. unbroken says that it came soon after the last one, and that the disk has kept
+// this node's block. Otherwise the disk may have come back from a snapshot, and an unchanged block means nothing.
+func (c *Core) observeFenceBlocks(unbroken bool) {
+	for id := range c.victims {
+		e := &c.victims[id].evidence
+		if e.run == 0 {
+			continue
+		}
+		e.observe(c.now.Mono, &c.fenceDisk.blocks[id-1])
+		if !unbroken {
+			e.aliveAt, e.contested = c.now.Mono, true
+		}
+	}
+}
+
+// observeHeartbeats follows a read of the status blocks. A heartbeat may come from a boot that cannot write its fence
+// block, or from an older release. A lease for paused storage feeds the watchdog without any write.
+func (c *Core) observeHeartbeats() {
+	var masters Mask
+	for id := range c.peers {
+		if p := &c.peers[id]; p.block.State == StateMaster && p.misses == 0 {
+			masters = masters.With(id)
+		}
+	}
+	for id := range c.victims {
+		e, p := &c.victims[id].evidence, &c.peers[id]
+		if e.onDisk && p.lastHeartbeat != e.heartbeat || p.leasedUntil > c.now.Mono {
+			e.aliveAt = c.now.Mono
+		}
+		e.heartbeat = p.lastHeartbeat
+		e.contested = e.contested || masters&^c.members != 0 || e.rebooted && masters.Has(id)
+	}
+}
+
+// needsAllNodes reports whether the nodes reach a quorum of so many votes only all together, unless they have the
+// disk. That is so with the disk's default votes. A ring without this node then has no quorum of nodes.
+func (c Config) needsAllNodes(quorum int) bool {
+	return c.NodeVotes[c.Node] > 0 && config.QuorumNeedsAll(c.NodeVotes[:], min(quorum, c.Quorum))
+}

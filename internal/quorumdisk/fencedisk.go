@@ -1,0 +1,117 @@
+package quorumdisk
+
+import (
+	"fmt"
+	"time"
+)
+
+// fenceDisk is this node's use of the fence blocks. One call is under way at most.
+//
+// A cycle begins with a read of all blocks, and ends with a renewal: a write of this node's block with a new Sequence.
+// In this order, a read shows whether the disk has lost anything since the last cycle.
+type fenceDisk struct {
+	// want is this node's block, as it is to be on the disk.
+	want FenceBlock
+	// writing is the block of the last write, which began at writingAt.
+	writing   FenceBlock
+	writingAt time.Duration
+	// former is the block that this daemon found in its place.
+	former FenceBlock
+	// busy is true while a call is under way. The last read began at calledAt.
+	busy     bool
+	calledAt time.Duration
+	// written is true if the notices and the release in want have been on the disk since writtenAt, as far as reads
+	// have shown.
+	written   bool
+	writtenAt time.Duration
+	// verified is true if a read has shown that too.
+	verified bool
+	// writeDue and readDue are true if that call is to begin as soon as possible. A failed one waits for the next
+	// cycle.
+	writeDue, readDue bool
+	// blocks is the result of the last good read, which began at readAt. It is nil before the first one.
+	blocks *FenceBlocks
+	readAt time.Duration
+	// renewed is the Sequence of the last write that was read back without a notice, or 0. That write began at
+	// renewedAt.
+	renewed   uint64
+	renewedAt time.Duration
+}
+
+// changed has want written.
+func (d *fenceDisk) changed() { d.written, d.verified, d.writeDue = false, false, true }
+
+// readFenceBlocks begins a read as soon as the disk has answered the last call.
+func (c *Core) readFenceBlocks() {
+	c.fenceDisk.readDue = c.cfg.Fencing
+	c.callFenceDisk()
+}
+
+// renewFenceBlock follows a heartbeat. A node that cannot read its notice does not renew its block.
+func (c *Core) renewFenceBlock() {
+	if d := &c.fenceDisk; d.verified && d.renewed == d.want.Sequence && c.phase != phaseLeaving {
+		d.writeDue = true
+	}
+}
+
+// callFenceDisk begins the call that is due.
+func (c *Core) callFenceDisk() {
+	switch d := &c.fenceDisk; {
+	case d.busy:
+		return
+	case d.writeDue:
+		d.want.Run, d.want.Boot = c.cfg.Run, c.cfg.Boot
+		d.want.Watchdog, d.want.KeptOpen = c.cfg.Watchdog, c.cfg.WatchdogKeptOpen
+		d.want.Sequence++
+		c.listAbsent(&d.want)
+		d.busy, d.writeDue, d.writing, d.writingAt = true, false, d.want, c.now.Mono
+		c.emit(WriteFence{d.want})
+	case d.readDue:
+		d.busy, d.readDue, d.calledAt = true, false, c.now.Mono
+		c.emit(ReadFence{})
+	}
+}
+
+func (c *Core) handleFenceWrote(ev FenceWrote) {
+	d := &c.fenceDisk
+	d.busy = false
+	switch {
+	case ev.Err != nil:
+		c.fault(faultOfFence, "Error writing the fence block: %v", ev.Err)
+		d.written, d.verified = false, false
+	case !d.written:
+		d.written, d.writtenAt = d.writing == d.want, c.now.Mono
+	}
+}
+
+func (c *Core) handleFenceRead(ev FenceRead) {
+	d := &c.fenceDisk
+	d.busy = false
+	if ev.Err != nil {
+		c.fault(faultOfFence, "Error reading the fence blocks: %v", ev.Err)
+		return
+	}
+	for i := range ev.Blocks {
+		if ev.Blocks[i].Notices[c.cfg.Node-1] == c.cfg.Run {
+			c.logf(Emergency, "Fenced by node %d - REBOOTING", i+1)
+			c.reboot(fmt.Sprintf("fenced by node %d", i+1))
+			return
+		}
+	}
+	own := ev.Blocks[c.cfg.Node-1]
+	if d.blocks == nil {
+		d.former, d.want.FormerBoot = own, own.bootBefore(c.cfg.Boot)
+	}
+	intact := own.Run != 0 && own == d.writing
+	if intact {
+		d.renewed, d.renewedAt = own.Sequence, d.writingAt
+	}
+	unbroken := intact && c.now.Mono-d.readAt <= c.cfg.evictionTimeout()
+	d.blocks, d.readAt = ev.Blocks, d.calledAt
+	d.verified = d.written && own == d.want
+	if !d.verified {
+		d.changed()
+	}
+	c.adoptGuarantees()
+	c.observeFenceBlocks(unbroken)
+}
