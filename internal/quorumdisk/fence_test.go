@@ -71,3 +71,81 @@ func TestFence_StopTakesTheGuaranteeBack(t *testing.T) {
 		t.Errorf("its block is %+v; the watchdog stays armed: %v", b.fence[1], b.c.MustStayArmed())
 	}
 }
+
+// withDefaultVotes is withFencing for three nodes that have quorum only all together, or with the disk.
+func withDefaultVotes(c *Config) {
+	withFencing(c)
+	c.NodeVotes, c.Quorum = [MaxNodes + 1]int{1: 1, 2: 1, 3: 1}, 3
+}
+
+// TestFence_StartOfTheWait has a victim that has been silent for long. Each row gives one reason to wait all the same.
+func TestFence_StartOfTheWait(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		before func(b *bed)
+		atOnce bool
+	}{
+		"none":                        {func(*bed) {}, true},
+		"a renewal":                   {func(b *bed) { b.fence[2].Sequence++ }, false},
+		"an older block":              {func(b *bed) { b.fence[2].Sequence-- }, false},
+		"a heartbeat":                 {func(b *bed) { b.c.victims[3].evidence.heartbeat++ }, false},
+		"a message":                   {func(b *bed) { b.tell(Heard{3, Signal{Kind: SignalAlive, Run: 33}}) }, false},
+		"the disk has lost our write": {func(b *bed) { b.fence[1].Sequence-- }, false},
+		"we have not read for long":   {func(b *bed) { b.fenceErr = errIO; b.cycles(5); b.fenceErr = nil }, false},
+		"the quorum was lowered":      {func(b *bed) { b.cfg.Quorum = 2 }, false},
+		"an older release":            {func(b *bed) { b.fence[2].Watchdog = 0; b.cycles(40) }, false},
+		"a ring without its promise": {func(b *bed) {
+			b.tell(Members{Ring: cluster.RingID{Seq: 98}, Nodes: MaskOf(1, 2, 3)})
+		}, false},
+	} {
+		b := follow(t, withDefaultVotes)
+		b.fence[2] = FenceBlock{Run: 33, Sequence: 5, Watchdog: b.cfg.Watchdog, KeptOpen: true}
+		for _, kind := range []SignalKind{SignalAsk, SignalObservers} {
+			b.tell(Heard{3, Signal{Kind: kind, Run: 33, Time: b.cfg.Watchdog, Witnesses: MaskOf(2), Ring: b.c.ring}})
+		}
+		b.cycles(40)
+		tc.before(b)
+		b.cycles(1)
+		b.tell(Members{Ring: cluster.RingID{Seq: 99}, Nodes: MaskOf(1, 2)})
+		b.tell(Fence{3})
+		waited := b.until(func() bool { return slices.Contains(b.all, Action(Fenced{Node: 3})) })
+		if atOnce := waited+b.cfg.Interval < config.QdiskFenceWait(b.cfg.Watchdog, true); atOnce != tc.atOnce {
+			t.Errorf("%s: it is fenced after %v", name, waited)
+		}
+	}
+}
+
+// TestFence_RingFeedsAfterAcks checks that a proof of quorum needs a timely answer from each observer.
+func TestFence_RingFeedsAfterAcks(t *testing.T) {
+	t.Parallel()
+	b := follow(t, withDefaultVotes)
+	for _, id := range []int{1, 3} {
+		b.tell(Heard{id, Signal{Kind: SignalObservers, Ring: b.c.ring}})
+	}
+	b.tell(Members{Ring: cluster.RingID{Seq: 99}, Nodes: MaskOf(1, 2, 3)})
+	now := b.now.Mono
+	ack := func(id int, run uint64, sent time.Duration) Event {
+		return Heard{id, Signal{Kind: SignalAck, Run: run, Time: sent}}
+	}
+	steps := []Event{
+		Counted{now, true}, ack(1, 22, now), ack(3, 21, now), ack(3, 22, now-b.cfg.ProofLimit()-1), ack(3, 22, now),
+	}
+	for i, ev := range steps {
+		if feeds := slices.Contains(b.c.Step(b.now, ev), Action(Alive{})); feeds != (i == len(steps)-1) {
+			t.Errorf("after %+v, it feeds: %v", ev, feeds)
+		}
+	}
+}
+
+// TestFence_LateRelease has a victim that has missed its notice, because it read during a renewal of that block.
+func TestFence_LateRelease(t *testing.T) {
+	t.Parallel()
+	b := guaranteed(t)
+	b.tell(Fence{3})
+	b.cycles(3)
+	b.fence[2].Released = true
+	b.cycles(1)
+	if !slices.Contains(b.all, Action(Fenced{3, errReleased})) {
+		t.Error("the fencer goes on waiting")
+	}
+}

@@ -21,10 +21,10 @@ type fenceCluster struct {
 	fencer, victim DiskNode
 }
 
-func newFenceCluster(nodes int) fenceCluster {
+func newFenceCluster(nodes, votes int) fenceCluster {
 	q := baseDisk()
 	q.Fencing, q.Watchdog, q.MasterWins, q.AllowKill, q.Reboot = true, watchdogTimeout, nodes == 2, false, false
-	w := DiskOnly{Seed: 1, Nodes: nodes, Votes: 1, Quorumdisk: q}.Build()
+	w := DiskOnly{Seed: 1, Nodes: nodes, Votes: votes, Quorumdisk: q}.Build()
 	w.Nodes[0].Boot()
 	w.Run(15 * time.Second)
 	for _, n := range w.Nodes {
@@ -152,7 +152,7 @@ func TestDiskFence(t *testing.T) {
 			}
 		}, "no quorum", true},
 		{"the fencer loses its quorum to a victim without the disk", 4, func(s fenceCluster) {
-			s.victim.Port.SetPath(disksim.PathFails)
+			s.victim.Port.SetPath(disksim.PathHangs)
 			s.fence()
 			s.Run(5 * time.Second)
 			s.fencer.Daemon().Deliver(quorumdisk.Score{Score: 0, Max: 1})
@@ -210,7 +210,7 @@ func TestDiskFence(t *testing.T) {
 			s.victim.Crash()
 			s.cutOff(s.victim)
 			s.fence()
-			s.Run(watchdogTimeout*5/2 - 3*time.Second)
+			s.Run(watchdogTimeout*3/2 - 4*time.Second)
 			s.Sim.Partition([]cluster.NodeID{s.fencer.ID})
 		}, "no quorum", false},
 		{"the victim has only softdog", 3, func(s fenceCluster) {
@@ -231,7 +231,7 @@ func TestDiskFence(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			s := newFenceCluster(tc.nodes)
+			s := newFenceCluster(tc.nodes, 1)
 			for _, n := range s.Nodes {
 				if err := s.fencer.Daemon().Core().CheckFence(int(n.ID)); err != nil {
 					t.Fatalf("at the start, %s cannot be fenced: %v", n.Name, err)

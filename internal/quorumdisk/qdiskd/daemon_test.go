@@ -336,6 +336,7 @@ func guaranteed(t *testing.T) *world {
 	t.Helper()
 	w := newWorld(t, func(s *quorumdisk.Setup) {
 		s.Fencing, s.HardWatchdog, s.Watchdog, s.Run = true, true, 15*time.Second, 22
+		s.WatchdogKeptOpen = true
 	}).master()
 	w.toGroup(cluster.Message{From: cluster.Member{Node: 3}, Payload: quorumdisk.Signal{Kind: quorumdisk.SignalAsk,
 		Run: 33, Time: 15 * time.Second, Witnesses: quorumdisk.MaskOf(2), Ring: cluster.RingID{Seq: 4}}.Encode()})
@@ -382,6 +383,19 @@ func TestLeft_WithAGuarantee(t *testing.T) {
 		w.run(20 * time.Second)
 		if w.story("end") != "end 0" || w.d.Left() != (err == nil) {
 			t.Errorf("the disk answers %v: the daemon did %q; left is %v", err, w.story("end"), w.d.Left())
+		}
+	}
+}
+
+// TestFence_LateFeeding checks that a node reboots if a stall may have put off its reset beyond a fencer's wait.
+func TestFence_LateFeeding(t *testing.T) {
+	t.Parallel()
+	for stall, want := range map[time.Duration]string{4 * time.Second: "", 6 * time.Second: "Reboot"} {
+		w := guaranteed(t)
+		w.feedTakes = stall
+		w.run(time.Second)
+		if got := w.story("Reboot"); got != want {
+			t.Errorf("after a stall of %v, the daemon did %q", stall, w.story())
 		}
 	}
 }

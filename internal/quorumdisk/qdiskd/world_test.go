@@ -30,6 +30,7 @@ type world struct {
 
 	toGroup, toWatch func(cluster.Event)
 	sent             [][]byte
+	feedTakes        time.Duration
 	diskHangs        bool
 	// unanswered has the votes that a silent engine has not confirmed.
 	unanswered []func(error)
@@ -161,6 +162,9 @@ func (w *world) Leave() error {
 func (w *world) Log(_ slog.Level, text string) { w.log = append(w.log, text) }
 
 func (w *world) Do(a quorumdisk.Action) {
+	if a == (quorumdisk.Alive{}) {
+		w.now += w.feedTakes
+	}
 	if p, is := a.(quorumdisk.Publish); is {
 		w.log = append(w.log, "report: "+p.Report.State.String())
 		return

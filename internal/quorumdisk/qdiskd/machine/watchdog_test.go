@@ -130,3 +130,19 @@ func TestArm_FullRun(t *testing.T) {
 		t.Errorf("it waits for %v: %v", clock.Slept, err)
 	}
 }
+
+// TestArm_KeepOpen checks that the node promises the shorter wait only if the device is kept open.
+func TestArm_KeepOpen(t *testing.T) {
+	t.Parallel()
+	for _, keepErr := range []error{nil, errBroken} {
+		d, _ := bare(t, nil)
+		setup := oneNode()
+		setup.Fencing = true
+		_, err := arm(d, "/dev/watchdog", &setup, func(string, time.Duration) (watchdog, error) {
+			return &dog{timeout: 15 * time.Second, err: keepErr}, nil
+		})
+		if err != nil || setup.WatchdogKeptOpen != (keepErr == nil) {
+			t.Errorf("systemd answers %v: kept open %v, %v", keepErr, setup.WatchdogKeptOpen, err)
+		}
+	}
+}
