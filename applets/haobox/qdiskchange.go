@@ -42,7 +42,7 @@ func (q qdiskCommands) add(c *cli.Context) error {
 	in := qdisk.Settings{
 		Device: c.Args().First(), Site: c.String("site"), Watchdog: c.String("watchdog"), Check: c.Bool("check"),
 	}
-	change, err := call(c, q.connection, qdisk.Add, in)
+	change, err := callLong(c, q.connection, qdisk.Add, in)
 	if err == nil && in.Check && change.Changed { // The members can try the file only when the disk has its label.
 		return q.result(c, change, changeText(change)+"would change: nothing was done\n")
 	}

@@ -134,11 +134,11 @@ func (a *addition) describe(next *config.Config) (plan []string) {
 	if a.Label == "" {
 		plan = append(plan, a.Device+" is the quorum disk already, so only its settings change.")
 	} else {
-		plan = append(plan, fmt.Sprintf("%s is formatted. If all nodes can read it then, it gets %d of %d votes.",
+		plan = append(plan, fmt.Sprintf("%s will be formatted. If all nodes can read it, it gets %d of %d votes.",
 			a.Device, q.Votes, next.ExpectedVotes()))
 	}
 	if a.Before.Lacking != nil {
-		plan = append(plan, fmt.Sprintf("%s is armed with a timeout of %.0f s, as the last fence method of %s.",
+		plan = append(plan, fmt.Sprintf("%s will be armed (timeout %.0f s), as the last fence method of %s.",
 			q.Watchdog, q.WatchdogTimeout.Seconds(), strings.Join(a.Before.Lacking, ", ")))
 	}
 	return plan

@@ -43,3 +43,27 @@ func TestDiskMissing_DiskRemoved(t *testing.T) {
 		t.Error("a configuration without a disk has its votes")
 	}
 }
+
+func (otherMaster) CheckFenceByDisk(_ context.Context, node string) error {
+	if node == "b" {
+		return ErrDaemonNotRunning
+	}
+	return nil
+}
+
+func TestGuaranteeMissing_OnlyOfMembers(t *testing.T) {
+	t.Parallel()
+	n := &Node{Daemons: otherMaster{}}
+	conf := &config.Config{
+		Quorumd: &config.Quorumd{Fencing: true}, Nodes: []config.Node{{Name: "a", ID: 1}, {Name: "b", ID: 2}},
+	}
+	var s cluster.Status
+	for _, id := range []cluster.NodeID{1, 2} {
+		member := cluster.NodeStatus{State: cluster.NodeMember}
+		member.ID = id
+		s.Nodes = append(s.Nodes, member)
+		if got := n.GuaranteeMissing(t.Context(), conf, s); (got != "") != (id == 2) {
+			t.Errorf("with %d members: %q", id, got)
+		}
+	}
+}

@@ -108,7 +108,10 @@ func (t *transaction) carryOut(ctx context.Context, a *activation, old *config.C
 	err := a.lead(ctx)
 	_, incomplete := errors.AsType[*IncompleteError](err)
 	if err != nil && !incomplete {
-		return errors.Join(err, t.restore(ctx), t.giveBack(ctx))
+		if left := errors.Join(t.restore(ctx), t.giveBack(ctx)); left != nil {
+			return errors.Join(err, left)
+		}
+		return err // inPlainWords does not look into a joined error.
 	}
 	t.outcome.Activated = true
 	return t.conclude(ctx, a, err)
