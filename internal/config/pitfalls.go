@@ -365,7 +365,8 @@ func (p *pitfallFinder) heuristicPing(warn warnFunc) {
 }
 
 func (p *pitfallFinder) heuristicMissing(warn warnFunc) {
-	if q := p.Quorumd; q != nil && len(p.Nodes) > 2 && len(q.Heuristics) == 0 && q.Votes > 0 {
+	// A disk with a site is there to decide between the sites, and no RHEL 6 node reads such a file.
+	if q := p.Quorumd; q != nil && len(p.Nodes) > 2 && len(q.Heuristics) == 0 && q.Votes > 0 && q.Site == "" {
 		warn(q.Elem, "",
 			"a quorum disk without a heuristic in a cluster of %d nodes: "+
 				"after a split the part with the disk's master goes on, whether clients reach it or not; "+
