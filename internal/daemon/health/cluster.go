@@ -33,7 +33,7 @@ func (f Facts) Cluster() whatif.Cluster {
 		}
 		node := f.layoutOf(n)
 		c.Nodes, c.States[n.Name] = append(c.Nodes, node), f.stateOf(n, node, c.Arbiter)
-		if f.Disk != nil && f.Disk.Master == node.ID {
+		if f.Disk != nil && f.Disk.Master == node.ID && f.Disk.Successor == 0 && !f.Disk.Unreachable {
 			c.Master = n.Name
 		}
 	}
@@ -105,7 +105,15 @@ func (f Facts) hasArbiter(n api.Node, arbiter whatif.Arbiter) bool {
 	if !arbiter.Disk {
 		return n.DeviceVote && !f.reported(KindQdeviceNotVoting, n.Name)
 	}
-	return diskWorks(f.Disk) && (n.Local || slices.Contains(f.Disk.Visible, int(n.ID)))
+	if !diskWorks(f.Disk) || f.Disk.Unreachable || f.reported(KindDiskUnreachable, n.Name) {
+		return false
+	}
+	// With an older release, a node outside of the cluster becomes the next master if it has the lower id.
+	outranked := f.Disk.ByID && f.Disk.Master != int(n.ID) &&
+		slices.ContainsFunc(f.Status.Nodes, func(o api.Node) bool {
+			return !o.Online && o.ID < n.ID && slices.Contains(f.Disk.Visible, int(o.ID))
+		})
+	return !outranked && (n.Local || slices.Contains(f.Disk.Visible, int(n.ID)))
 }
 
 // unfenceable says why no fence method of a node counts, or returns "".

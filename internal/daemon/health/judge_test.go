@@ -92,6 +92,12 @@ func TestLosses(t *testing.T) {
 		{"a disk that the other lacks", disk(&api.DiskStatus{Vote: true, Visible: []int{1}}), 1,
 			"Cannot lose CNODE1: " + noDisk},
 		{"a disk that does not vote", disk(&api.DiskStatus{Visible: []int{1, 2}}), 0, noDisk},
+		{"a lost path", disk(&api.DiskStatus{Vote: true, Visible: []int{2}, Unreachable: true}), 0, noDisk},
+		{"an outsider that would get the disk", func(f *Facts) {
+			disk(&api.DiskStatus{Vote: true, Master: 1, Visible: []int{1, 2, 3}, ByID: true})(f)
+			f.Status.Nodes[1].ID = 3
+			f.Status.Nodes = append(f.Status.Nodes, api.Node{ID: 2, Name: "C"})
+		}, 1, "Cannot lose CNODE1: " + noDisk},
 		{"a silent qdiskd", disk(nil), 0, noDisk},
 		{"a quorum device", qdevice(true, true), 2, both},
 		{"a quorum device that the other lacks", qdevice(true, false), 1,

@@ -39,6 +39,9 @@ func (p *play) doReadiness(w []string) bool {
 		fmt.Fprintf(&p.out, "    %q; gap: %q\n", f.Effects, whatif.Answer{Gaps: f.Gaps}.Why())
 	case "stalls":
 		status := api.Status{Quorate: true, Services: p.any().Core().Report().Services}
+		for name := range p.procs {
+			status.Nodes = append(status.Nodes, api.Node{ID: p.id(name), Name: name, Online: true})
+		}
 		for _, x := range health.Judge(health.Facts{Status: &status}).Problems {
 			if x.Kind == resource.ProblemCommitsWait {
 				fmt.Fprintf(&p.out, "    %s\n", x.Text)

@@ -34,8 +34,13 @@ func TestDepart(t *testing.T) {
 	const (
 		a     = `<service name="a" require="!#uname=n3" prefer="#uname=n1"/>`
 		apart = a + `<service name="b" require="!service:a #uname=n2"/>`
-		stops = "[a moves from n1 to n2 b stops on n2] service:b would have to stop on n2, and no other node may run it"
+		stops = "[a moves from n1 to n2 b stops on n2] " +
+			"service:b would have to stop on n2, and no other node may run it"
 	)
+	var many strings.Builder
+	for i := range crowd {
+		fmt.Fprintf(&many, `<service name="x%d" autostart="0"/>`, i)
+	}
 	for _, tc := range []struct{ services, event, want string }{
 		{a, "node n1", "[a moves from n1 to n2] "},
 		{a, "node n2 n3", "[] "},
@@ -51,9 +56,12 @@ func TestDepart(t *testing.T) {
 			"[c@n1 stops on n1] no copy of service:c would be left"},
 	} {
 		words := strings.Fields(tc.event)
-		f := started(t, 3, tc.services).Depart(whatif.Departure{Kind: whatif.Kind(words[0]), Nodes: words[1:]}, 1000)
-		if got := fmt.Sprint(f.Effects, " "+whatif.Answer{Gaps: f.Gaps}.Why()); got != tc.want {
-			t.Errorf("%s with %s: got %q, want %q", tc.event, tc.services, got, tc.want)
+		d := whatif.Departure{Kind: whatif.Kind(words[0]), Nodes: words[1:]}
+		for _, more := range []string{"", many.String()} {
+			f := started(t, 3, tc.services+more).Depart(d, 1000)
+			if got := fmt.Sprint(f.Effects, " "+whatif.Answer{Gaps: f.Gaps}.Why()); got != tc.want {
+				t.Errorf("%s with %s, in a crowd %v: got %q, want %q", d, tc.services, more != "", got, tc.want)
+			}
 		}
 	}
 }

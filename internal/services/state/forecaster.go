@@ -8,7 +8,7 @@ import (
 
 // forecastLife is for how many seconds a forecast about an unchanged state is used again. Ours: it is short beside the
 // time for which a node is barred or counts as unhealthy.
-const forecastLife = 60
+const forecastLife = 300
 
 // Forecaster answers Depart from snapshots, so that it can work beside the loop of a daemon. It remembers its answers
 // about the last snapshot. The zero value is ready. It is not safe for concurrent use.
@@ -26,6 +26,7 @@ func (f *Forecaster) Depart(snapshot []byte, d whatif.Departure, now int64) what
 		if err != nil {
 			return unknownForecast(err)
 		}
+		s.history = nil // It would be copied for each departure.
 		*f = Forecaster{snapshot, s, now, map[string]whatif.Forecast{}}
 	}
 	if _, known := f.known[d.String()]; !known {

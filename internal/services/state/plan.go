@@ -153,7 +153,7 @@ type planner struct {
 
 // newPlanner returns a planner for a copy of the state.
 func (s *State) newPlanner(now int64) (*planner, error) {
-	st, err := Restore(s.Snapshot(), s.newest)
+	st, err := s.clone()
 	if err != nil {
 		return nil, err
 	}
@@ -197,6 +197,10 @@ func (p *planner) send(n *Node, b []byte) {
 	if _, err := p.st.Apply(n.Process(), p.view, b); err != nil && p.err == nil {
 		p.err = err
 	}
+	p.takeEffects()
+}
+
+func (p *planner) takeEffects() {
 	p.replies = append(p.replies, p.st.out.Replies...)
 	p.st.out, p.st.changesSeen = Effects{Moves: p.st.out.Moves}, 0
 }
@@ -235,6 +239,9 @@ func (p *planner) finish() {
 			}
 			continue
 		}
+		if p.err == nil && p.playCrowd() {
+			continue
+		}
 		next, looker := p.nextTask()
 		if next == nil && p.err == nil && (p.passHealthChecks() || p.playPosition() || p.awaitMoves()) {
 			continue
@@ -257,14 +264,56 @@ func (p *planner) finish() {
 	p.err = fmt.Errorf("no end after %d steps: %w", planSteps, ErrPlan)
 }
 
+// crowd is the number of services from which a plan lets tasks end at the same moment. Ours: each single report makes
+// the state look at all services, and that takes seconds for a thousand.
+const crowd = 100
+
+// playCrowd ends all plain starts and stops that can run now in a cluster with many services, and reports whether
+// there were any.
+func (p *planner) playCrowd() bool {
+	if len(p.st.Records) < crowd || p.st.Policy.Central {
+		return false
+	}
+	var reports []ReportMsg
+	for _, r := range p.st.OrderedRecords() {
+		plain := (r.Task == record.TaskStart || r.Task == record.TaskStop) && p.st.PolicyOf(r).Synchronous() == ""
+		if plain && !p.st.OwnerLost(r) && p.st.Constraints.Blocker(r) == nil {
+			reports, p.stopped[r] = append(reports, p.outcome(r)), p.stopped[r] || r.Task == record.TaskStop
+		}
+	}
+	for _, m := range reports {
+		p.sendUnsettled(p.st.Records[m.Service], m)
+	}
+	p.settle()
+	return len(reports) > 0
+}
+
+// sendUnsettled applies a message of a service's owner, and leaves what follows for other services to settle.
+func (p *planner) sendUnsettled(r *Record, m Message) {
+	p.st.now, p.st.from, p.st.agentReason = p.now, cluster.Member{Node: r.Owner, Instance: r.OwnerInstance}, ""
+	p.st.dispatch(m, p.view)
+	p.st.out.SoleAffected, p.st.settled = nil, false
+}
+
+// settle follows calls of sendUnsettled.
+func (p *planner) settle() {
+	if !p.st.settled {
+		p.st.settle()
+		p.takeEffects()
+	}
+}
+
 // passHealthChecks lets the services pass that have just started, and reports whether there were any.
 func (p *planner) passHealthChecks() (any bool) {
 	for _, r := range p.st.OrderedRecords() {
 		if h := r.HealthCheck; h.Start.Waiting && p.st.Watched(r) && r.Task == record.NoTask {
 			passed := healthcheck.Report{State: api.HealthPassing}
-			p.send(p.st.Node(r.Owner), HealthCheckMsg{r.Name, h.Series, passed}.Encode(p.stamp()))
+			p.sendUnsettled(r, HealthCheckMsg{r.Name, h.Series, passed})
 			any = true
 		}
+	}
+	if any {
+		p.settle()
 	}
 	return any
 }

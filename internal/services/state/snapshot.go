@@ -34,8 +34,21 @@ func (s *State) snapshot() *snapshot {
 
 // Snapshot returns the replicated part of the state: 'R' @0, 'S' @1, uint8 version @2, then CBOR. Equal states
 // give equal bytes.
-func (s *State) Snapshot() []byte {
-	return snapshotCodec().Append([]byte{'R', 'S', s.Version}, s.Version, s.snapshot())
+func (s *State) Snapshot() []byte { return s.encode(s.snapshot()) }
+
+func (s *State) encode(x *snapshot) []byte {
+	return snapshotCodec().Append([]byte{'R', 'S', s.Version}, s.Version, x)
+}
+
+// clone returns a copy of the replicated state. It shares the policy, which is only ever replaced.
+func (s *State) clone() (*State, error) {
+	x := s.snapshot()
+	x.Policy = &Policy{}
+	c, err := Restore(s.encode(x), s.newest)
+	if err == nil {
+		c.Policy, c.index, c.relations = s.Policy, s.index, s.relations
+	}
+	return c, err
 }
 
 // Restore reads a snapshot. newest is as in New. Errors wrap ErrVersion or ErrMessage.
