@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -44,8 +45,9 @@ func unknownForecast(err error) whatif.Forecast {
 // out there, because it waits for its first primary.
 func Imagine(conf *config.Config, set *resource.Set) func(whatif.Departure) whatif.Forecast {
 	const anyTime = 1 << 30
-	s, err := Simulate(NewPolicy(conf, set), Scenario{}, anyTime)
+	start := sync.OnceValues(func() (*State, error) { return Simulate(NewPolicy(conf, set), Scenario{}, anyTime) })
 	return func(d whatif.Departure) whatif.Forecast {
+		s, err := start()
 		if err != nil {
 			return unknownForecast(err)
 		}

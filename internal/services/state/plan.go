@@ -242,7 +242,7 @@ func (p *planner) finish() {
 		if p.err == nil && p.playCrowd() {
 			continue
 		}
-		next, looker := p.nextTask()
+		next, worker := p.nextTask()
 		if next == nil && p.err == nil && (p.passHealthChecks() || p.playPosition() || p.awaitMoves()) {
 			continue
 		}
@@ -250,16 +250,7 @@ func (p *planner) finish() {
 			return
 		}
 		p.playPair(next)
-		if next.Task == record.TaskStop {
-			p.stopped[next] = true
-		}
-		if next.Task == record.TaskProbe {
-			p.send(looker, ReportMsg{
-				Kind: ReportProbed, Service: next.Name, Epoch: next.Epoch, Code: int32(p.probeResult(next, looker.ID)),
-			}.Encode(p.stamp()))
-			continue
-		}
-		p.send(p.st.Node(next.Owner), p.outcome(next).Encode(p.stamp()))
+		p.send(worker, p.work(next, worker).Encode(p.stamp()))
 	}
 	p.err = fmt.Errorf("no end after %d steps: %w", planSteps, ErrPlan)
 }
@@ -268,29 +259,29 @@ func (p *planner) finish() {
 // the state look at all services, and that takes seconds for a thousand.
 const crowd = 100
 
-// playCrowd ends all plain starts and stops that can run now in a cluster with many services, and reports whether
-// there were any.
+// playCrowd ends all tasks that can be done now in a cluster with many services, except those of synchronous roles. It
+// reports whether there were any.
 func (p *planner) playCrowd() bool {
 	if len(p.st.Records) < crowd || p.st.Policy.Central {
 		return false
 	}
 	var reports []ReportMsg
+	var senders []*Node
 	for _, r := range p.st.OrderedRecords() {
-		plain := (r.Task == record.TaskStart || r.Task == record.TaskStop) && p.st.PolicyOf(r).Synchronous() == ""
-		if plain && !p.st.OwnerLost(r) && p.st.Constraints.Blocker(r) == nil {
-			reports, p.stopped[r] = append(reports, p.outcome(r)), p.stopped[r] || r.Task == record.TaskStop
+		if n := p.worker(r); n != nil && p.st.PolicyOf(r).Synchronous() == "" {
+			reports, senders = append(reports, p.work(r, n)), append(senders, n)
 		}
 	}
-	for _, m := range reports {
-		p.sendUnsettled(p.st.Records[m.Service], m)
+	for i, m := range reports {
+		p.sendUnsettled(senders[i], m)
 	}
 	p.settle()
 	return len(reports) > 0
 }
 
-// sendUnsettled applies a message of a service's owner, and leaves what follows for other services to settle.
-func (p *planner) sendUnsettled(r *Record, m Message) {
-	p.st.now, p.st.from, p.st.agentReason = p.now, cluster.Member{Node: r.Owner, Instance: r.OwnerInstance}, ""
+// sendUnsettled applies a message, and leaves what follows for other services to settle.
+func (p *planner) sendUnsettled(n *Node, m Message) {
+	p.st.now, p.st.from, p.st.agentReason = p.now, n.Process(), ""
 	p.st.dispatch(m, p.view)
 	p.st.out.SoleAffected, p.st.settled = nil, false
 }
@@ -308,7 +299,7 @@ func (p *planner) passHealthChecks() (any bool) {
 	for _, r := range p.st.OrderedRecords() {
 		if h := r.HealthCheck; h.Start.Waiting && p.st.Watched(r) && r.Task == record.NoTask {
 			passed := healthcheck.Report{State: api.HealthPassing}
-			p.sendUnsettled(r, HealthCheckMsg{r.Name, h.Series, passed})
+			p.sendUnsettled(p.st.Node(r.Owner), HealthCheckMsg{r.Name, h.Series, passed})
 			any = true
 		}
 	}
@@ -400,22 +391,37 @@ func (p *planner) playPosition() bool {
 	return false
 }
 
-// nextTask returns a service whose task can be done, and for TaskProbe a node that looks.
-func (p *planner) nextTask() (next *Record, looker *Node) {
+// nextTask returns a service whose task can be done, and the node that does it.
+func (p *planner) nextTask() (*Record, *Node) {
 	for _, r := range p.st.OrderedRecords() {
-		if r.Task == record.NoTask || p.st.OwnerLost(r) || p.st.Constraints.Blocker(r) != nil {
-			continue
+		if n := p.worker(r); n != nil {
+			return r, n
 		}
-		if r.Task == record.TaskProbe {
-			i := slices.IndexFunc(r.PendingProbes, func(id cluster.NodeID) bool { return p.st.Node(id).Alive() })
-			if i < 0 {
-				continue // it waits for nodes that failed
-			}
-			looker = p.st.Node(r.PendingProbes[i])
-		}
-		return r, looker
 	}
 	return nil, nil
+}
+
+// worker returns a node that can work on the task of a service now, or nil.
+func (p *planner) worker(r *Record) *Node {
+	switch {
+	case r.Task == record.NoTask || p.st.OwnerLost(r) || p.st.Constraints.Blocker(r) != nil:
+		return nil
+	case r.Task != record.TaskProbe:
+		return p.st.Node(r.Owner)
+	}
+	if i := slices.IndexFunc(r.PendingProbes, func(id cluster.NodeID) bool { return p.st.Node(id).Alive() }); i >= 0 {
+		return p.st.Node(r.PendingProbes[i])
+	}
+	return nil // It waits for nodes that have failed.
+}
+
+// work plays the task of a service on its worker, and returns the report.
+func (p *planner) work(r *Record, worker *Node) ReportMsg {
+	if r.Task == record.TaskProbe {
+		return ReportMsg{Kind: ReportProbed, Service: r.Name, Epoch: r.Epoch, Code: int32(p.probeResult(r, worker.ID))}
+	}
+	p.stopped[r] = p.stopped[r] || r.Task == record.TaskStop
+	return p.outcome(r)
 }
 
 // Forecast is what would follow from an event.
