@@ -11,6 +11,9 @@ import (
 
 const hardWeb = `<service name="web" domain="d" hardrecovery="1"/>`
 
+// fenceDevices defines the device that the fence methods of the tests name.
+const fenceDevices = `<fencedevices><fencedevice name="d" agent="fence_apc"/></fencedevices>`
+
 // fenceable returns three nodes with fence methods. Node 1 cannot stop web.
 func fenceable(t *testing.T, services string) *rig {
 	r := emptyRig(t, 3, services)
@@ -18,6 +21,7 @@ func fenceable(t *testing.T, services string) *rig {
 		r.conf = strings.Replace(r.conf, `nodeid="`+id+`"/>`,
 			`nodeid="`+id+`"><fence><method name="m"><device name="d"/></method></fence></clusternode>`, 1)
 	}
+	r.conf = strings.Replace(r.conf, "</clusternodes>", "</clusternodes>"+fenceDevices, 1)
 	r.boot(1, 2, 3)
 	r.did, r.fails["1: stop web"] = nil, true
 	return r

@@ -173,7 +173,7 @@ func (p *play) do(w []string) {
 				cfg.Nodes = append(cfg.Nodes, clustersim.NodeConfig{ID: cluster.NodeID(len(p.names)), Name: n})
 			}
 		}
-		p.head += "</clusternodes>"
+		p.head += `</clusternodes><fencedevices><fencedevice name="d" agent="fence_apc"/></fencedevices>`
 		p.sim, p.procs, p.kept = clustersim.New(cfg), map[string]*actor{}, map[string][]api.SavedService{}
 		return
 	case "start":
