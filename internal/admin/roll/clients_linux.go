@@ -1,6 +1,7 @@
 package roll
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -26,7 +27,8 @@ func (l *leader) unserved(s snapshot) map[int]error {
 	for i, c := range l.clients {
 		err := c.ServedSince(l.env.Clock.Now().Add(-servedFor))
 		name := rows[i].Name
-		if err != nil && (name == "" || !unwanted(s.st.Service(name)) && !s.excused(l.roll, name)) {
+		if err != nil && (name == "" || !unwanted(s.st.Service(name))) &&
+			!s.excused(l.roll, cmp.Or(name, l.monitor.serviceAt(rows[i].URL))) {
 			all[i] = err
 		}
 	}

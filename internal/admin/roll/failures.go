@@ -131,7 +131,7 @@ func (m *monitor) behind(s snapshot, r *Roll, row Service) (all []*api.Service) 
 		g, n := &s.st.Services[i], r.Current()
 		moved := g.CopyOf == "" && (mustLeave(r, g) || g.State != api.ServiceStarted)
 		rejoined := g.CopyOn == n.Name && n.Step == StepRejoin && g.State.Running()
-		if g.Name == name || name == "" && !unwanted(g) && (moved || rejoined) {
+		if g.Name == name || name == "" && !unwanted(g) && !s.excused(r, g.Name) && (moved || rejoined) {
 			all = append(all, g)
 		}
 	}
