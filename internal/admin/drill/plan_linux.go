@@ -62,6 +62,8 @@ type drill struct {
 	target *Target
 	// targets are what the clients ask in the drill of a site.
 	targets []*Target
+	// missedAt is when corosync has missed the nodes of that site.
+	missedAt time.Time
 }
 
 // open finds the service of a request.

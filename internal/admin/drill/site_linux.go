@@ -167,6 +167,7 @@ func (d siteDrill) survive(ctx context.Context, clients []*Client) (detail strin
 	defer lift()
 	if err == nil {
 		err = d.switchOff(ctx)
+		d.missedAt = d.env.Clock.Now().Add(d.conf.Totem.Token + d.conf.Totem.Consensus)
 	}
 	if err == nil {
 		err = d.awaitProofs(ctx, earlier)
@@ -309,6 +310,10 @@ func (d siteDrill) restore(ctx context.Context) error {
 		return nil
 	}
 	if err := d.switchOn(ctx); err != nil {
+		return err
+	}
+	// The cluster looks healthy until corosync has missed the nodes.
+	if err := d.env.Clock.Sleep(ctx, max(0, d.missedAt.Sub(d.env.Clock.Now()))); err != nil {
 		return err
 	}
 	if d.run.Interrupted() {
