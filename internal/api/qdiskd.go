@@ -30,6 +30,8 @@ type DiskStatus struct {
 	Needed int `json:"needed_score"`
 	// Visible are the ids of the nodes whose heartbeats are on the disk.
 	Visible []int `json:"visible"`
+	// Unfenceable are the ids of the members that fence_qdisk could not fence now, mostly for lack of a watchdog.
+	Unfenceable []int `json:"unfenceable,omitempty"`
 	// Quorate are the ids of the nodes in the master's part of the cluster.
 	Quorate []int `json:"quorate"`
 	// Device is the path of the disk.

@@ -118,6 +118,16 @@ func (c *Core) CheckFence(id int) error {
 	return fmt.Errorf("%w: %w", ErrNotReady, err)
 }
 
+// Unfenceable returns the members for which CheckFence fails.
+func (c *Core) Unfenceable() (ids []int) {
+	for _, id := range c.members.IDs() {
+		if c.CheckFence(id) != nil {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // beginFencing takes the request to fence a node. If that is under way, both requests get its result.
 func (c *Core) beginFencing(id int) {
 	if err := c.checkFencer(id); err != nil {

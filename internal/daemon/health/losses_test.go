@@ -60,6 +60,14 @@ func TestSystemLosses(t *testing.T) {
 			second(f, 1, whatif.NeedsStorage, api.OutcomeUnknown)
 		}, "Survives the loss of z/VM a. " +
 			"Does not survive the loss of z/VM b: the fence method second of CNODE2 is not proven."},
+		{"a watchdog has gone since the proof", func(f *Facts) {
+			on(f, "a", "b")
+			second(f, 0, whatif.NeedsQuorumDisk, api.OutcomeWorks)
+			second(f, 1, whatif.NeedsQuorumDisk, api.OutcomeWorks)
+			f.Status.Nodes = append(f.Status.Nodes, api.Node{QDisk: true, Online: true, Votes: 1})
+			f.Disk = &api.DiskStatus{Vote: true, Visible: []int{1, 2}, Unfenceable: []int{2}}
+		}, "Survives the loss of z/VM a. " +
+			"Does not survive the loss of z/VM b: the fence method second of CNODE2 is not proven."},
 		{"SSI", ssi("L1", "L2"), "Survives the loss of z/VM L1 or L2" + seenDown},
 		{"both were moved to one member", ssi("L1", "L1"),
 			"Does not survive the loss of z/VM L1: all nodes run on it."},

@@ -428,7 +428,7 @@ func (s *shell) answer() api.DiskStatus {
 		LastRead:  p.LastRead.Seconds(), LastWrite: p.LastWrite.Seconds(), Watchdog: setup.Watchdog.Seconds(),
 		Heuristics: s.Scores().Dump(),
 		Successor:  s.Core().Successor(), ByID: s.Core().ElectsByID(),
-		Unreachable: s.Core().Unreachable(), Erased: p.Erased,
+		Unreachable: s.Core().Unreachable(), Erased: p.Erased, Unfenceable: s.Core().Unfenceable(),
 		NextInLine: s.Core().NextInLine(), Pending: setup.Pending(s.d.Conf())}
 }
 
