@@ -68,3 +68,18 @@ func TestRank_StartingNodeIsHeld(t *testing.T) {
 		t.Errorf("at %v, votes are held until %v", c.now.Mono, c.ballot.holdUntil)
 	}
 }
+
+// TestRemote_Return: a node whose path is back votes only when its master has proved to be in office.
+func TestRemote_Return(t *testing.T) {
+	t.Parallel()
+	b := follow(t, func(c *Config) { c.Remote = true })
+	b.fail = true
+	b.cycles(10)
+	b.fail = false
+	for i, want := range []bool{false, false, true} {
+		b.cycles(1)
+		if b.voted.Cast != want {
+			t.Errorf("vote %v after %d heartbeats", b.voted.Cast, i+1)
+		}
+	}
+}

@@ -36,15 +36,19 @@ func playStretched(t *testing.T, name string, a, b int, remote bool, story func(
 			}
 			s.wait(40 * time.Second)
 			story(s)
-			if len(s.Result.Violations) > 0 {
-				s.fail("broken: %q", s.Result.Violations)
-			}
+			s.wait(0)
 		}
 	})
 }
 
 // wait lets d pass, and a random part of a cycle.
-func (s stretched) wait(d time.Duration) { s.Run(d + s.w.upTo(time.Second)) }
+func (s stretched) wait(d time.Duration) {
+	s.t.Helper()
+	s.Run(d + s.w.upTo(time.Second))
+	if len(s.Result.Violations) > 0 {
+		s.fail("broken: %q", s.Result.Violations)
+	}
+}
 
 func (s stretched) cutLink() {
 	var ids []cluster.NodeID
@@ -208,7 +212,7 @@ func TestDiskMaster_Follows(t *testing.T) {
 				i := s.Rand.IntN(nodes)
 				s.guardQuorum(slices.Delete(slices.Clone(s.Nodes), i, i+1)...)
 				for delay := range 12 {
-					s.Nodes[(s.a[0].Daemon().Master())%nodes].weigh(2 << delay)
+					s.Nodes[s.a[0].Daemon().Master()%nodes].weigh(2 << delay)
 					s.wait(time.Duration(delay) * time.Second)
 					end(s, s.Nodes[i])
 					s.wait(25 * time.Second)
@@ -273,20 +277,24 @@ func TestDiskRemote(t *testing.T) {
 	})
 }
 
-// TestDiskRemote_OldVote: a site loses the link and its path, and the path returns to one node while the other site
-// elects a master. The simulation checks that the votes never count on both sides.
+// TestDiskRemote_OldVote: the master's site loses its path behind a cut. The daemon of its other member dies with a
+// vote, at once or when its path is back. The simulation checks that the votes never count on both sides.
 func TestDiskRemote_OldVote(t *testing.T) {
 	t.Parallel()
-	for back := 3 * time.Second; back < 16*time.Second; back += 2 * time.Second {
+	for _, ms := range []int{0, 6500, 7000, 7250, 7500, 7750, 8000, 12000} {
+		back := time.Duration(ms) * time.Millisecond
 		playStretched(t, fmt.Sprint("back after ", back), 2, 2, true, func(s stretched) {
+			s.b[1].Unranked = true // The disk is then not reserved, so site b bids as early as it can.
 			s.cutLink()
-			s.wait(9 * time.Second)
-			s.cut(s.a[0], disksim.PathHangs, time.Hour)
-			s.cut(s.a[1], disksim.PathFails, back)
-			s.wait(2 * time.Minute)
-			if !slices.ContainsFunc(s.Nodes, s.quorate) {
-				s.fail("no side has quorum")
-			}
+			s.wait(30 * time.Second)
+			member := s.a[1]
+			s.a[0].Port.SetPath(disksim.PathHangs)
+			member.Port.SetPath(disksim.PathFails)
+			s.Run(back)
+			member.Port.SetPath(disksim.PathGood)
+			s.Sim.Until(2*time.Second, func() bool { return s.quorate(member) })
+			member.Kill(0)
+			s.until(time.Minute, "quorum in site b", func() bool { return s.quorate(s.b[0]) })
 		})
 	}
 }
