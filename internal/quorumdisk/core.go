@@ -319,7 +319,7 @@ func (c *Core) checkOwnBlock(s Status) bool {
 	}
 	if s.State == StateEvicted && c.cfg.Remote && c.noticeCyclesLeft == 0 {
 		// It may be a write that has arrived late, or come from a snapshot. Whoever means it writes it again.
-		c.logf(Warning, "Found an eviction notice of node %d, which may be old; rebooting if it is repeated", s.Updater)
+		c.logf(Warning, "Found an eviction notice of node %d, which may be old; rebooting if it returns", s.Updater)
 		c.noticeCyclesLeft, c.cycle.failed = 2*c.cfg.TKO, true
 		return false
 	}
