@@ -48,7 +48,10 @@ func randomDisk(seed uint64) DiskOnly {
 // Half of the seeds have watchdogs, which must keep their rules.
 func TestDiskOnly(t *testing.T) {
 	t.Parallel()
-	play(t, 20_000, 200, func(seed uint64, trace bool) *Result { return randomDisk(seed).Run(trace) })
+	sum, _ := play(t, 20_000, 200, func(seed uint64, trace bool) *Result { return randomDisk(seed).Run(trace) })
+	if sum.Disk == nil || sum.Disk.Kills == 0 {
+		t.Errorf("no daemon was killed: %+v", sum.Disk)
+	}
 }
 
 // TestDiskOnly_Pause is TestDiskOnly for storage that may pause.

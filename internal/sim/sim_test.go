@@ -309,7 +309,7 @@ func withDisk(text string, kind uint64) string {
 func TestDisk(t *testing.T) {
 	t.Parallel()
 	rules := resource.Builtin()
-	sum, _ := play(t, 60, 9, func(seed uint64, trace bool) *Result {
+	sum, _ := play(t, 60, 6, func(seed uint64, trace bool) *Result {
 		text := withFences(strings.Replace(confs()[seed%3], " CENTRAL", "", 1), seed/3)
 		if strings.Contains(text, "two_node") {
 			text = strings.Replace(text, `<fence_daemon post_join_delay="3"/>`, "", 1)
@@ -327,7 +327,7 @@ func TestDisk(t *testing.T) {
 			Every: 8 * time.Second, Trace: trace, Together: together(seed),
 		})
 	})
-	if d := sum.Disk; d == nil || d.Faults == 0 || d.Masters == 0 || d.Evictions == 0 || d.Kills == 0 {
+	if d := sum.Disk; d == nil || d.Faults == 0 || d.Masters == 0 || d.Evictions == 0 {
 		t.Errorf("the disk was not played: %+v", d)
 	}
 }
