@@ -229,27 +229,33 @@ func (d siteDrill) awaitProofs(ctx context.Context, earlier []api.FenceOp) error
 
 // restrict leaves the survivors only the methods of a real loss, until lift is called.
 func (d siteDrill) restrict(ctx context.Context) (lift func(), err error) {
-	members, survivors, only := peer.Client{Env: d.env, Conf: d.conf}, d.Site.Promise.Survivors, d.Site.Only
-	tell := func(ctx context.Context, methods map[string]string) error {
-		ctx, cancel := context.WithTimeout(ctx, 2*renewEvery)
-		defer cancel()
-		return cmp.Or(parallel.Run(len(survivors), func(i int) error {
-			_, err := Restrict.Call(ctx, members.Node(survivors[i]), Restriction{Methods: methods})
-			if err != nil {
-				return fmt.Errorf("prepare %s for the drill: %w", survivors[i], err)
-			}
-			return nil
-		})...)
-	}
+	survivors, only := d.Site.Promise.Survivors, api.FenceRestriction{Methods: d.Site.Only}
 	renewing, stop := context.WithCancel(ctx)
-	var renewer sync.WaitGroup
-	renewer.Go(func() {
-		for d.env.Clock.Sleep(renewing, renewEvery) == nil {
-			_ = tell(renewing, only) // awaitProofs notices if another method was used.
+	var renewers sync.WaitGroup
+	err = cmp.Or(parallel.Run(len(survivors), func(i int) error {
+		if err := d.tell(ctx, survivors[i], only); err != nil {
+			return fmt.Errorf("prepare %s for the drill: %w", survivors[i], err)
 		}
-		_ = tell(context.WithoutCancel(ctx), nil) // Otherwise it runs out.
-	})
-	return func() { stop(); renewer.Wait() }, tell(ctx, only)
+		renewers.Go(func() {
+			for d.env.Clock.Sleep(renewing, renewEvery) == nil {
+				_ = d.tell(renewing, survivors[i], only) // awaitProofs notices if another method was used.
+			}
+			lifting, cancel := context.WithTimeout(context.WithoutCancel(ctx), renewEvery)
+			defer cancel()
+			_ = d.tell(lifting, survivors[i], api.FenceRestriction{}) // Otherwise it runs out.
+		})
+		return nil
+	})...)
+	return func() { stop(); renewers.Wait() }, err
+}
+
+// tell gives the fenced of a node a restriction.
+func (d siteDrill) tell(ctx context.Context, node string, r api.FenceRestriction) error {
+	if node == d.local {
+		return d.daemons.RestrictFencing(ctx, r)
+	}
+	_, err := Restrict.Call(ctx, peer.Client{Env: d.env, Conf: d.conf}.Node(node), Restriction(r))
+	return err
 }
 
 // switchOff takes the power of all nodes at once, and does not tell fenced. A node that cannot be kept off is fenced
