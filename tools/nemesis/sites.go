@@ -18,8 +18,11 @@ import (
 const (
 	// siteServices is the number of scripts in such a cluster: enough for one in each site.
 	siteServices = 2
-	// diskInUse is more than qdiskd uses of its disk, and diskHeader is what only mkqdisk writes, in bytes.
-	diskInUse, diskHeader = 256 << 10, 512
+	// diskInUse is more than qdiskd uses of its disk, in bytes.
+	diskInUse = 256 << 10
+	// idleRounds is how often the token circles after a message. corosync's 30 take most of the processor time of a
+	// lab, and help only on a network that loses single frames.
+	idleRounds = "4"
 )
 
 var (
@@ -60,7 +63,7 @@ func (c conf) withSites(cluster shape) conf {
 			smapiPort[site], site))
 	}
 	return c.replace(`<fencedevices>`, `$0<fencedevice name="QD" agent="fence_qdisk"/>`).
-		replace(`<quorumd`, `$0 site="C"`)
+		replace(`<quorumd`, `$0 site="C"`).replace(`<totem`, `$0 seqno_unchanged_const="`+idleRounds+`"`)
 }
 
 // prepareSites describes the two z/VM systems, and returns the variables for "lab up".
@@ -122,7 +125,7 @@ var siteActions = []*action{
 	// These make a loss harder, or must do no harm by themselves.
 	{"path", "XZ", 0, needsSites | harmless, func(r *round, s step) { r.setPaths(r.site(s), s.arg(aPathState)) }},
 	{"blank-disk", "", 0, needsSites | harmless, attempt(func(r *round, _ step) error {
-		r.mend = append(r.mend, func() { r.lab.log("a new label", "", r.lab.writeDisk(r.oldDisk[:diskHeader])) })
+		r.mend = append(r.mend, func() { r.on(cmp.Or(r.member(""), "n1"), "mkqdisk -y -c /dev/quorum -l lab") })
 		return r.lab.writeDisk(make([]byte, diskInUse))
 	})},
 	{"old-disk", "", 0, needsSites | harmless, attempt(func(r *round, _ step) error {
