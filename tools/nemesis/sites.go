@@ -154,6 +154,7 @@ var siteActions = []*action{
 		r.configure(r.conf.replace(`<clusternode name="n\d"`, `$0 capacity="memory=8"`).
 			replace(`(name="(`+strings.Join(r.site(s), "|")+`)" capacity="memory)=8`, `$1=1`).
 			replace(`<service name="s\d"`, `$0 uses="memory=1"`))
+		r.mend = append(r.mend, func() { r.conf, r.edited = r.first, true })
 	}},
 	{"no-subnet", "X", 0, needsSites | needsScripts, func(r *round, s step) {
 		const swap = "ip address add %[1]s/%[2]d dev eth0 && ip address del %[1]s/%[3]d dev eth0"
