@@ -23,9 +23,9 @@ func (f Facts) Cluster() whatif.Cluster {
 	if f.Status.Layout != nil {
 		c.Arbiter = f.Status.Layout.Arbiter
 	}
-	c.Quorum, c.Arbiter.Votes = f.Status.Quorum, 0
-	if i := slices.IndexFunc(f.Status.Nodes, func(n api.Node) bool { return n.QDisk }); i >= 0 {
-		c.Arbiter.Disk, c.Arbiter.Votes = f.Status.Nodes[i].Qnetd == "", f.Status.Nodes[i].Votes
+	c.Quorum = f.Status.Quorum
+	if device := f.votingDevice(); device != nil {
+		c.Arbiter.Disk, c.Arbiter.Votes = device.Qnetd == "", device.Votes
 	}
 	for _, n := range f.Status.Nodes {
 		if n.QDisk {
@@ -101,8 +101,19 @@ func (f Facts) stateOf(n api.Node, node whatif.Node, arbiter whatif.Arbiter) wha
 	return s
 }
 
+// votingDevice returns the quorum disk or the quorum device if the engine knows it and its votes, or else nil.
+func (f Facts) votingDevice() *api.Node {
+	if i := slices.IndexFunc(f.Status.Nodes, func(n api.Node) bool { return n.QDisk && n.Votes > 0 }); i >= 0 {
+		return &f.Status.Nodes[i]
+	}
+	return nil
+}
+
 // hasArbiter reports whether a member could get the votes of the quorum disk or the quorum device.
 func (f Facts) hasArbiter(n api.Node, arbiter whatif.Arbiter) bool {
+	if arbiter.Votes > 0 && f.votingDevice() == nil {
+		return false
+	}
 	if !arbiter.Disk {
 		return n.DeviceVote && !f.reported(KindQdeviceNotVoting, n.Name)
 	}

@@ -98,6 +98,10 @@ func TestLosses(t *testing.T) {
 			f.Status.Nodes[1].ID = 3
 			f.Status.Nodes = append(f.Status.Nodes, api.Node{ID: 2, Name: "C"})
 		}, 1, "Cannot lose CNODE1: " + noDisk},
+		{"a disk that the engine does not know", func(f *Facts) {
+			f.Status.Layout = &whatif.Layout{Nodes: f.Cluster().Nodes, Arbiter: whatif.Arbiter{Disk: true, Votes: 1}}
+			f.Status.Quorum, f.Disk = 2, &api.DiskStatus{Vote: true, Visible: []int{1, 2}}
+		}, 0, noDisk},
 		{"a silent qdiskd", disk(nil), 0, noDisk},
 		{"a quorum device", qdevice(true, true), 2, both},
 		{"a quorum device that the other lacks", qdevice(true, false), 1,
