@@ -143,6 +143,7 @@ func (c *Core) release() {
 	if p.releasing {
 		return
 	}
+	c.listAbsent(&c.fenceDisk.want)
 	p.releasing, p.releaseBy = true, c.now.Mono+c.cfg.Watchdog+1
 	c.fenceDisk.want.Released = true
 	c.fenceDisk.changed()
