@@ -44,10 +44,11 @@ func (m *Member) Fence(victim *Member) {
 	if d == nil || !m.Host.Executes() {
 		return
 	}
+	boot := victim.quorateBoot // A daemon that is paused takes the request later.
 	d.run(func() {
 		m.c.Trace("%s is to fence %s", m.Name, victim.Name)
 		if _, asked := d.fencing[int(victim.ID)]; !asked {
-			d.fencing[int(victim.ID)] = victim.quorateBoot
+			d.fencing[int(victim.ID)] = boot
 		}
 		d.Step(quorumdisk.Fence{Node: int(victim.ID)})
 	})
