@@ -51,7 +51,7 @@ func (c *Core) isAcked(sent time.Duration) bool {
 // feedWhenAcked ends a proof through the ring that began at that time.
 func (c *Core) feedWhenAcked(sent time.Duration) {
 	if c.isAcked(sent) {
-		c.feed(sent)
+		c.feedByRing(sent)
 	} else {
 		c.emit(Signal{Kind: SignalAlive, Run: c.cfg.Run, Time: sent})
 	}
@@ -74,7 +74,7 @@ func (c *Core) handleAckSignal(ev Heard) {
 	case ev.Kind == SignalAck && ev.Run == c.cfg.Run:
 		a.acked[ev.From] = max(a.acked[ev.From], ev.Time)
 		if c.isAcked(ev.Time) && c.proofIsTimely(ev.Time) {
-			c.feed(ev.Time)
+			c.feedByRing(ev.Time)
 		}
 	}
 }

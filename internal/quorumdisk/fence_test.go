@@ -149,3 +149,13 @@ func TestFence_LateRelease(t *testing.T) {
 		t.Error("the fencer goes on waiting")
 	}
 }
+
+// TestFence_SlowDiskFeeds has the shortest timeout, for which the last cycle's renewal is soon too old.
+func TestFence_SlowDiskFeeds(t *testing.T) {
+	t.Parallel()
+	b := follow(t, func(c *Config) { withFencing(c); c.Watchdog = config.MinWatchdog(c.Interval, c.TKO) })
+	b.hangInWrite()
+	b.did()
+	b.answerAfter(b.cfg.ProofLimit())
+	b.wantDid("vote true, Alive")
+}

@@ -36,6 +36,9 @@ type fenceDisk struct {
 	// renewedAt.
 	renewed   uint64
 	renewedAt time.Duration
+	// urgent is true if that was too old for the last heartbeat, as on a slow disk. The next renewal is then read back
+	// at once, and feeds the watchdog.
+	urgent bool
 }
 
 // changed has want written.
@@ -50,7 +53,8 @@ func (c *Core) readFenceBlocks() {
 // renewFenceBlock follows a heartbeat. A node that cannot read its notice does not renew its block.
 func (c *Core) renewFenceBlock() {
 	if d := &c.fenceDisk; d.verified && d.renewed == d.want.Sequence && c.phase != phaseLeaving {
-		d.writeDue = true
+		d.writeDue, d.urgent = true, !c.heartbeatFeeds()
+		d.readDue = d.readDue || d.urgent
 	}
 }
 
@@ -105,6 +109,10 @@ func (c *Core) handleFenceRead(ev FenceRead) {
 	intact := own.Run != 0 && own == d.writing
 	if intact {
 		d.renewed, d.renewedAt = own.Sequence, d.writingAt
+	}
+	if d.urgent && c.heartbeatFeeds() && c.proofIsTimely(c.io.lastGoodWriteAt) {
+		d.urgent = false
+		c.feed(d.renewedAt)
 	}
 	unbroken := intact && c.now.Mono-d.readAt <= c.cfg.evictionTimeout()
 	d.blocks, d.readAt = ev.Blocks, d.calledAt

@@ -96,7 +96,12 @@ type guaranteeState struct {
 
 // heartbeatFeeds reports whether a heartbeat that has reached the disk may feed the watchdog.
 func (c *Core) heartbeatFeeds() bool {
-	return !c.cfg.Fencing || c.fenceDisk.renewed != 0 && c.proofIsTimely(c.fenceDisk.renewedAt)
+	d := &c.fenceDisk
+	began := d.renewedAt
+	if d.renewed == 0 {
+		began = d.readAt // There is no guarantee yet, and the first renewal may take longer than a short timeout.
+	}
+	return !c.cfg.Fencing || d.blocks != nil && c.proofIsTimely(began)
 }
 
 // announceWatchdog tells the others how this node's watchdog is armed.

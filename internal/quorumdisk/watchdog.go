@@ -99,12 +99,18 @@ func NodeQuorum(st cluster.Status) bool {
 
 // handleCounted ends a proof.
 func (c *Core) handleCounted(ev Counted) {
-	if !ev.Quorate || !c.proofIsTimely(ev.Sent) {
-		return
+	if ev.Quorate && c.proofIsTimely(ev.Sent) {
+		c.feedWhenAcked(ev.Sent)
 	}
+}
+
+// feedByRing feeds the watchdog, by a proof through the ring that began at that time.
+func (c *Core) feedByRing(sent time.Duration) {
 	const text = "No heartbeat reaches the quorum disk, but the nodes have quorum without it: feeding the watchdog"
-	if again, due := c.faults.due(c.now.Mono, faultOfFeeding, text); due || c.watchdog.warned {
-		c.logf(Warning, "%s%s", text, again)
+	if !c.leaseHolds() {
+		if again, due := c.faults.due(c.now.Mono, faultOfFeeding, text); due || c.watchdog.warned {
+			c.logf(Warning, "%s%s", text, again)
+		}
 	}
-	c.feedWhenAcked(ev.Sent)
+	c.feed(sent)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/sim/disksim"
 )
@@ -209,6 +210,23 @@ func TestDiskFence_PathAway(t *testing.T) {
 		}
 		if problem := c.problem(); problem != "" || len(c.Result.Violations) > 0 {
 			t.Errorf("%d nodes: %s; broken: %q\n%s", nodes, problem, c.Result.Violations, c.Result.timeline())
+		}
+	}
+}
+
+// TestDiskFence_LoneNode checks that a slow disk alone feeds the shortest watchdog that cluster.conf allows.
+func TestDiskFence_LoneNode(t *testing.T) {
+	t.Parallel()
+	for _, interval := range []time.Duration{time.Second, 5 * time.Second} {
+		q := baseDisk()
+		q.Fencing, q.Interval, q.VoteTimeout = true, interval, 10*interval
+		q.Watchdog = config.MinWatchdog(interval, q.TKO)
+		c := DiskOnly{Seed: 1, Nodes: 2, Quorumdisk: q}.Build()
+		c.Disk.Slow = q.ProofLimit() / 3
+		c.Nodes[0].Boot()
+		c.Run(1000 * interval)
+		if c.Nodes[0].Daemon() == nil || len(c.Result.Violations) > 0 {
+			t.Errorf("interval %v: broken: %q\n%s", interval, c.Result.Violations, c.Result.timeline())
 		}
 	}
 }

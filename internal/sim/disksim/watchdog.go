@@ -106,7 +106,9 @@ func (d *Daemon) feed() {
 	// During a pause of the storage, a lease may feed it (docs/adr/0130).
 	longestLease := m.Setup.MaxPause + 2*m.Setup.Interval*time.Duration(m.Setup.TKO)
 	leased := m.Setup.MaxPause > 0 && now-w.wroteAt <= longestLease
-	if w.armed && now > w.wroteAt && now-w.quorateAt > m.Setup.ProofLimit() && !leased {
+	// With fence_qdisk, the renewal of the fence block may come between the heartbeat and the feeding.
+	wrote := now == w.wroteAt || m.Setup.Fencing && now-w.wroteAt <= m.Setup.ProofLimit()
+	if w.armed && !wrote && now-w.quorateAt > m.Setup.ProofLimit() && !leased {
 		m.c.Violate("%s feeds its watchdog without a heartbeat, and %v after the nodes last had quorum",
 			m.Name, now-w.quorateAt)
 	}
