@@ -63,7 +63,7 @@ func diskAssumptions(c *config.Config) []string {
 	setups, why := diskSetups(c)
 	switch {
 	case c.Qdevice != nil:
-		return []string{"the quorum device and its votes are left out: corosync-qnetd is not simulated"}
+		return []string{"the quorum device votes only when a z/VM system or a site fails; corosync-qnetd is a model"}
 	case why != "":
 		return []string{"the quorum disk and its votes are left out: " + why}
 	case setups == nil:

@@ -26,6 +26,7 @@ type host struct {
 	rgmanagerOff    bool            // nobody starts its rgmanager
 	savedSettings   []state.Setting // on its disk
 	diskFailsUntil  time.Duration   // no pair is saved before
+	lacks           []api.Shortfall // what its check of readiness finds
 	replicas        []*replica
 	parts           map[string]condition
 	leftovers       map[string]bool          // the parts that run although their stop has returned 0

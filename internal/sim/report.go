@@ -28,6 +28,8 @@ type Report struct {
 	Disk *disksim.Stats `json:"disk,omitempty"`
 	// Losses says what comes of the loss of each z/VM system (LoseSystems).
 	Losses []Loss `json:"zvm_losses,omitempty"`
+	// Sites says what comes of the loss of each site and link (LoseSites).
+	Sites []SiteLoss `json:"site_losses,omitempty"`
 	// Assumed is what was not simulated, one line each (Assumptions).
 	Assumed []string `json:"assumed,omitempty"`
 }
@@ -90,16 +92,22 @@ func (r *Report) Add(x *Result) {
 	}
 }
 
-// addLosses plays the loss of each z/VM system. These runs do not count toward the availability.
+// addLosses plays the loss of each z/VM system, site and link. These runs do not count toward the availability.
 func (r *Report) addLosses(cfg Config) {
 	var results []*Result
 	r.Losses, results = LoseSystems(cfg)
+	r.addBrokenRules(results, "when a z/VM system was lost")
+	r.Sites, results = LoseSites(cfg)
+	r.addBrokenRules(results, "when a site or its link was lost")
+}
+
+func (r *Report) addBrokenRules(results []*Result, when string) {
 	for _, x := range results {
 		if x.Failure != "" {
-			r.Failures = append(r.Failures, Violation{x.Seed, "when a z/VM system was lost, " + x.Failure})
+			r.Failures = append(r.Failures, Violation{x.Seed, when + ", " + x.Failure})
 		}
 		for _, v := range x.Violations {
-			r.Violations = append(r.Violations, Violation{x.Seed, v + ", when a z/VM system was lost"})
+			r.Violations = append(r.Violations, Violation{x.Seed, v + ", " + when})
 		}
 	}
 }
@@ -127,6 +135,12 @@ func (r *Report) Text(w io.Writer) error {
 	}
 	for _, l := range r.Losses {
 		fmt.Fprintf(b, "  %s\n", l)
+	}
+	if len(r.Sites) > 0 {
+		fmt.Fprintln(b, "\nWhen a site or its link fails for good:")
+	}
+	for _, l := range r.Sites {
+		fmt.Fprintf(b, "  %s\n    Status had said: %s\n", l, l.Promise)
 	}
 	for _, f := range r.Failures {
 		fmt.Fprintf(b, "\nThe simulation itself failed with seed %d, %s\n", f.Seed, f.Text)

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -61,6 +62,9 @@ func (h *host) startRgmanager(life int) {
 			p.UpdateFenceNode(api.FenceNode{ID: h.id, State: api.NodeMember})
 		}
 		h.checkReset()
+		if h.lacks != nil {
+			h.checkReadiness()
+		}
 		h.After(time.Millisecond, h.fenced.notifyRgmanager)
 		for _, o := range h.w.hosts {
 			if o.offNow {
@@ -223,6 +227,12 @@ func withReason(end executor.AgentEnded) executor.AgentEnded {
 	return end
 }
 
+// cannotStart reports whether the starts of a service fail on the host now.
+func (h *host) cannotStart(service string) bool {
+	return h.w.sim.Now() < h.startFailsUntil[service] ||
+		slices.ContainsFunc(h.lacks, func(x api.Shortfall) bool { return x.Service == service })
+}
+
 // agent runs a resource agent: end is called once, with how long it takes and what
 // it returns then.
 func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, how func() int, unknown bool)) {
@@ -246,7 +256,7 @@ func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, 
 		w.check.checkStart(p, s)
 		s.mayRunOn[h.id] = true
 		h.set(key, partly)
-		if now < h.startFailsUntil[a.Service] {
+		if h.cannotStart(a.Service) {
 			exit = 1
 		}
 	case resource.CheckParallel, resource.PrepareStart:
@@ -254,7 +264,7 @@ func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, 
 	case resource.ActionNotify:
 		d = w.upTo(100 * time.Millisecond)
 	case "validate-all":
-		if now < h.startFailsUntil[a.Service] {
+		if h.cannotStart(a.Service) {
 			exit = 5
 		}
 	case "stop":

@@ -26,6 +26,7 @@ var (
 	oneSeed  = flag.Int64("seed", -1, "tell what happens with this seed of the test, and run no other")
 	allSeeds = flag.Uint64("seeds", 0, "how many seeds to run; 0 means the usual number")
 	long     = flag.Bool("long", false, "run the many seeds of make test-long")
+	failures = flag.Uint64("failures", 5, "stop after so many seeds have failed")
 	from     = flag.Uint64("first", 0, "the first seed")
 )
 
@@ -64,7 +65,7 @@ func play(
 	var wg sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
-			for seed := next.Add(1) - 1; seed < *from+seeds && bad.Load() < 5; seed = next.Add(1) - 1 {
+			for seed := next.Add(1) - 1; seed < *from+seeds && bad.Load() < *failures; seed = next.Add(1) - 1 {
 				r := run(seed, false)
 				if wrong := r.wrong(); len(wrong) > 0 {
 					bad.Add(1)

@@ -37,13 +37,18 @@ func (l Loss) String() string {
 	if l.Crashed {
 		how = "stops without a word"
 	}
+	return fmt.Sprintf("%s %s: %s", l.System, how, outcome(l.Down, l.Seconds))
+}
+
+// outcome says what has become of the services after a loss.
+func outcome(down []string, seconds float64) string {
 	switch {
-	case len(l.Down) > 0:
-		return fmt.Sprintf("%s %s: a person is needed for %s", l.System, how, strings.Join(l.Down, ", "))
-	case l.Seconds == 0:
-		return fmt.Sprintf("%s %s: no service is interrupted", l.System, how)
+	case len(down) > 0:
+		return "a person is needed for " + strings.Join(down, ", ")
+	case seconds == 0:
+		return "no service is interrupted"
 	}
-	return fmt.Sprintf("%s %s: all services run again after %.0f s", l.System, how, l.Seconds)
+	return fmt.Sprintf("all services run again after %.0f s", seconds)
 }
 
 // LoseSystems plays two runs for each z/VM system that has a node: it is shut down, or it crashes. The nodes of an
@@ -56,7 +61,6 @@ func LoseSystems(cfg Config) (losses []Loss, results []*Result) {
 		for _, address := range c.Addresses {
 			for _, crashed := range []bool{false, true} {
 				l, w := Loss{System: address, Crashed: crashed, Down: []string{}}, newWorld(cfg, 0x6c6f7374)
-				w.spread = true
 				hasNode := false
 				r := w.runProtected(func(w *world) { hasNode = w.playLoss(&l) })
 				if r.Stopped {
@@ -74,18 +78,13 @@ func LoseSystems(cfg Config) (losses []Loss, results []*Result) {
 
 // playLoss fills in what comes of a loss. It returns false if no node runs on that system.
 func (w *world) playLoss(l *Loss) (hasNode bool) {
-	w.build()
+	w.buildSites()
 	hv := w.fences.hv
 	lost := slices.DeleteFunc(slices.Clone(w.hosts), func(h *host) bool { return hv.AddressOf(h.guest) != l.System })
 	if len(lost) == 0 {
 		return false
 	}
-	for _, h := range w.hosts {
-		h.boot()
-	}
-	w.nameFirstPrimaries()
-	w.run(RecoveryLimit)
-	w.gatherServices(lost)
+	w.bootWithServicesOn(lost)
 	before := slices.DeleteFunc(slices.Clone(w.services), func(s *service) bool {
 		return s.node == 0 || slices.Contains(lost, w.host(s.only)) // a copy ends with its node
 	})
@@ -102,6 +101,9 @@ func (w *world) playLoss(l *Loss) (hasNode bool) {
 		how = zvmsim.MemberCrashed
 	}
 	hv.SetSystem(l.System, how)
+	if s := w.arbiterSite; s != nil && s.name == l.System {
+		s.block(voteTraffic)
+	}
 	w.run(w.elapsed() + DefaultSettle)
 	for _, s := range before {
 		if s.node == 0 {
@@ -131,8 +133,13 @@ func withoutPower(agent, action string, victim *host) (e method.Ended, known boo
 	return e, false
 }
 
-// gatherServices asks for each service on one of some hosts, so that the loss of those hits it.
-func (w *world) gatherServices(to []*host) {
+// bootWithServicesOn boots the cluster, and asks for each service on one of some hosts, so that their loss hits it.
+func (w *world) bootWithServicesOn(to []*host) {
+	for _, h := range w.hosts {
+		h.boot()
+	}
+	w.nameFirstPrimaries()
+	w.run(RecoveryLimit)
 	for i, s := range w.services {
 		if h := w.host(s.node); h != nil && s.only == 0 && !slices.Contains(to, h) {
 			w.sendRequest(h, state.Relocate{Service: s.name, Node: to[i%len(to)].id, Lenient: true})

@@ -1,0 +1,258 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/daemon/health"
+)
+
+// This file is the oracle: it records what status promises, and compares the outcome with it (docs/adr/0179).
+
+const (
+	// promiseLimit is how long the cluster has to keep a promise. Ours: twice the limit of fence_qdisk with the
+	// default timeouts, and executor.RetryAfter.
+	promiseLimit = 5 * time.Minute
+	// lookEvery is how often the outcome is inspected.
+	lookEvery = time.Second
+)
+
+// The verdicts on a trial. Result.Counts has each after the kind of its event, as in "site: kept".
+const (
+	// verdictKept means that status has promised all services, and they run.
+	verdictKept = "kept"
+	// verdictWarned means that status has promised nothing, and something is down.
+	verdictWarned = "warned"
+	// verdictPartly means that status has warned of some services, and all others run.
+	verdictPartly = "kept in part"
+	// verdictBetter means that all services run although status has warned.
+	verdictBetter = "better"
+	// verdictBeyond means that more has happened than the promise covers.
+	verdictBeyond = "beyond"
+	verdictBroken = "broken"
+)
+
+// coverage is how much of a promise applies to a fault.
+type coverage uint8
+
+const (
+	// coversAll is for the very event of the promise: the services run, and the survivors are not reset.
+	coversAll coverage = iota
+	// coversServices is for a fault that is a part of the event, or that passes. Any side may win it.
+	coversServices
+	// coversNothing is for several faults, or one that the cluster could not know of. Only the safety rules hold.
+	coversNothing
+)
+
+// trial is one promise that is put to the test.
+type trial struct {
+	w       *world
+	promise whatif.Answer
+	covers  coverage
+	// seen says that the HMC and the SSI cluster see the failure, which some promises have as their condition.
+	seen bool
+	// patience is how long the cluster has to do better than it has promised.
+	patience time.Duration
+	// served names the services that clients could use before, and boots has each host's bootCount then.
+	served []string
+	boots  map[string]int
+	// down names those of them that are missing in the end. outage is when the last of the others came back.
+	down   []string
+	outage time.Duration
+}
+
+// facts returns what "haobox status" learns from the daemons of a host that is ready.
+func (h *host) facts() health.Facts {
+	now, p, fenced := h.w.now(), h.rgmanager, h.fenced.Core()
+	members, err := p.engine.Status(context.Background())
+	if err != nil {
+		panic(err)
+	}
+	f := health.Facts{
+		Now: now, Status: p.Core().Report().Merge(members, h.w.conf()),
+		Domain: fenced.Info(), Nodes: fenced.Nodes(), Proofs: fenced.ProofStatuses(now),
+		Schedule: func(d whatif.Departure) whatif.Forecast { return p.Core().Depart(d, now) },
+	}
+	if h.qdiskd != nil {
+		f.Disk = new(h.qdiskd.core.Status(h.w.conf()))
+	}
+	return f
+}
+
+// member reports whether the host is a working member with quorum.
+func (h *host) member() bool { return h.ready() && h.rgmanager.quorate && h.fenced.running() }
+
+func (w *world) members() []*host {
+	return slices.DeleteFunc(slices.Clone(w.hosts), func(h *host) bool { return !h.member() })
+}
+
+// promiseOf returns what the page of status says about an event. For one that is not on the page, such as a drain, it
+// asks as "haobox plan" does.
+func promiseOf(f health.Facts, e whatif.Event) whatif.Answer {
+	for _, a := range health.Judge(f).Promises {
+		if a.Event.Kind == e.Kind && a.Event.Name == e.Name && (e.Name != "" || slices.Equal(a.Event.Nodes, e.Nodes)) {
+			return a
+		}
+	}
+	return whatif.Ask(f.Cluster(), e)
+}
+
+// beginTrial records a promise, and what runs now.
+func (w *world) beginTrial(promise whatif.Answer) *trial {
+	t := &trial{w: w, promise: promise, patience: RecoveryLimit, served: w.served(), boots: map[string]int{}}
+	for _, h := range w.hosts {
+		t.boots[h.name] = h.bootCount
+	}
+	w.faults++
+	w.disturbedAt = w.sim.Now()
+	w.note("PROMISE (%s): %s %v", promise.Event.Kind, promise.Sentence(), promise.Effects)
+	return t
+}
+
+// served names the services that clients can use now. One copy is enough, and a database must acknowledge commits.
+func (w *world) served() (names []string) {
+	w.flow()
+	for _, s := range w.services {
+		h := w.host(s.node)
+		if h != nil && !slices.Contains(names, s.confName) && !slices.ContainsFunc(h.replicas, func(r *replica) bool {
+			return r.db.score == "" && slices.Contains(s.Promotes, r.db.clone) && !r.commits()
+		}) {
+			names = append(names, s.confName)
+		}
+	}
+	return names
+}
+
+// commits reports whether a client gets its commits acknowledged by this copy.
+func (r *replica) commits() bool {
+	return r.promoted && r.runs() && !r.frozen() &&
+		(r.waitsFor == nil && !r.db.needsStandby || r.waitsFor != nil && r.waitsFor.streams(r))
+}
+
+// binds reports whether the promise says anything about the fault. It does if its conditions are true, and it warns of
+// nothing but single services.
+func (t *trial) binds() bool {
+	return t.covered() && !slices.ContainsFunc(t.promise.Gaps, func(g whatif.Gap) bool { return g.Service == "" })
+}
+
+func (t *trial) covered() bool {
+	// A promise with a gap does not name its conditions, but it names the methods.
+	needsNews := strings.Contains(t.promise.Condition(), "SSI") || strings.Contains(t.promise.Condition(), "HMC") ||
+		!t.promise.Survives && t.promise.Event.Name != "" &&
+			slices.ContainsFunc(t.promise.Fencings, func(f whatif.Fencing) bool { return f.Agent != config.AgentQdisk })
+	return t.covers != coversNothing && (t.seen || !needsNews)
+}
+
+// owed returns the services that are down although they were promised.
+func (t *trial) owed() []string {
+	// If any side may win, then the warnings about one side say nothing about the other.
+	if !t.binds() || !t.promise.Survives && (t.promise.EitherSide || t.covers != coversAll) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(t.down), func(name string) bool {
+		return slices.ContainsFunc(t.promise.Gaps, func(g whatif.Gap) bool { return g.Service == name })
+	})
+}
+
+// await runs until the outcome is known. A good outcome must last until each node has noticed the fault, and until
+// each watchdog that it has starved has expired.
+func (t *trial) await() {
+	w, totem := t.w, t.w.cfg.Conf.Totem
+	began, restless := w.sim.Now(), w.sim.Now()
+	hold := totem.Token + totem.Consensus + 3*lookEvery
+	if w.disk != nil {
+		hold = max(hold, w.disk.Members[0].Setup.Watchdog+3*lookEvery)
+	}
+	for w.goesOn() {
+		w.run(w.elapsed() + lookEvery)
+		now, served := w.sim.Now(), w.served()
+		down := slices.DeleteFunc(slices.Clone(t.served), func(s string) bool { return slices.Contains(served, s) })
+		if len(down) < len(t.down) {
+			t.outage = now - began
+		}
+		if !slices.Equal(down, t.down) || now < w.faultEnd || !w.atRest() {
+			restless = now
+		}
+		t.down = down
+		since, content := now-max(began, w.faultEnd), len(t.owed()) == 0
+		if since >= promiseLimit || content && now-restless >= hold || !t.binds() && since >= t.patience {
+			return
+		}
+	}
+}
+
+// goesOn reports whether no rule is broken, and nobody has stopped the run.
+func (w *world) goesOn() bool { return !w.violated() && !w.res.Stopped }
+
+// atRest reports whether there are members, and they wait for no fencing.
+func (w *world) atRest() bool {
+	all := w.members()
+	return len(all) > 0 && !slices.ContainsFunc(all, func(h *host) bool {
+		return len(h.fenced.Core().Info().Victims) > 0
+	})
+}
+
+// breach says how the outcome is worse than the promise, or returns "".
+func (t *trial) breach() string {
+	if owed := t.owed(); len(owed) > 0 {
+		return "clients cannot use " + strings.Join(owed, ", ")
+	}
+	if !t.binds() || t.covers != coversAll || t.promise.EitherSide {
+		return ""
+	}
+	for _, h := range t.w.hosts {
+		switch {
+		case !slices.Contains(t.promise.Survivors, h.name):
+			continue
+		case h.bootCount != t.boots[h.name]:
+			return h.name + " was reset"
+		case !h.member():
+			return h.name + " is not a working member"
+		}
+	}
+	return t.leftBehind()
+}
+
+// leftBehind names a service that is still on a drained node although it was to go, or returns "".
+func (t *trial) leftBehind() string {
+	for _, s := range t.w.services {
+		h := t.w.host(s.node)
+		stays := func(e whatif.Effect) bool { return e.Service == s.name && (e.Stays || e.To == h.name) }
+		if h != nil && t.promise.Survives && t.promise.Event.Kind == whatif.Standby && s.only == 0 &&
+			slices.Contains(t.promise.Event.Nodes, h.name) && !slices.ContainsFunc(t.promise.Effects, stays) {
+			return s.name + " is still on " + h.name
+		}
+	}
+	return ""
+}
+
+// judge waits for the outcome, and counts the verdict. A broken promise is a violation.
+func (t *trial) judge() (verdict string) {
+	t.await()
+	switch breach := t.breach(); {
+	case !t.w.goesOn():
+		return verdictBroken
+	case breach != "":
+		verdict = verdictBroken
+		t.w.violation("broken promise", "%s: status said %q, but %s", t.promise.Event.Kind, t.promise.Sentence(),
+			breach)
+	case !t.covered():
+		verdict = verdictBeyond
+	case t.promise.Survives:
+		verdict = verdictKept
+	case len(t.down) == 0:
+		verdict = verdictBetter
+	case t.binds() && t.covers == coversAll && !t.promise.EitherSide:
+		verdict = verdictPartly
+	default:
+		verdict = verdictWarned
+	}
+	t.w.note("VERDICT: %s; down: %q", verdict, t.down)
+	t.w.count(fmt.Sprint(t.promise.Event.Kind, ": ", verdict))
+	return verdict
+}

@@ -1,0 +1,203 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/services/state"
+)
+
+// siteStory is a story of a cluster in two sites, in which each fault is a trial of what status has promised.
+type siteStory struct {
+	*world
+	layout siteLayout
+	// ask is promiseOf. Tests plant defects in it.
+	ask func(health.Facts, whatif.Event) whatif.Answer
+	// unseen says that something is wrong that status cannot know of, so that no promise is binding.
+	unseen bool
+	// repairs end the weaknesses.
+	repairs []func()
+	// blankDisk and oldDisk bring back the content of the quorum disk before and after the first boot.
+	blankDisk, oldDisk func()
+}
+
+// SiteStory runs the story of a seed: a random cluster of 1+1, 2+1 or 2+2 nodes loses nodes, sites and links. No
+// outcome may be worse than status has promised. It does not panic: see Result.Failure.
+func SiteStory(rules resource.Rules, seed uint64, trace bool) *Result {
+	s := newSiteStory(rules, seed, trace)
+	return s.runProtected(func(*world) { s.play() })
+}
+
+func newSiteStory(rules resource.Rules, seed uint64, trace bool) *siteStory {
+	w := newWorld(Config{Rules: rules, Seed: seed, Trace: trace, Fencing: true, Hasty: true, Settle: DefaultSettle},
+		0x73697465)
+	w.cfg.Events = w.rng.IntN(2)
+	if w.chance(20) {
+		w.delay = w.between(2*time.Millisecond, 10*time.Millisecond) // A message takes that twice.
+	}
+	return &siteStory{world: w, layout: randomLayout(w.rng), ask: promiseOf}
+}
+
+func (s *siteStory) play() {
+	s.begin()
+	for more := true; more && s.goesOn() && len(s.members()) > 0; more = s.chance(40) && s.carryOn() {
+		if s.chance(35) {
+			s.weaken(pick(s.world, weaknesses))
+		}
+		s.strike(s.randomFault(), s.anyMember())
+	}
+	s.end()
+}
+
+// begin boots the cluster, and moves the services anywhere.
+func (s *siteStory) begin() {
+	text := s.layout.clusterConf()
+	doc, err := config.Parse("cluster.conf", []byte(text))
+	if err != nil {
+		panic(err)
+	}
+	s.cfg.Conf = config.Decode(doc)
+	s.note("%s", text)
+	s.count("stories of " + s.layout.shape())
+	s.buildSites()
+	if s.disk != nil {
+		s.blankDisk = s.disk.Disk.Snapshot()
+	}
+	for _, h := range s.hosts {
+		s.sim.After(s.upTo(3*time.Second), h.boot)
+	}
+	s.nameFirstPrimaries()
+	if !s.within(DefaultSettle, s.whole) {
+		s.violation("runs again", "the cluster does not come up")
+	}
+	if s.disk != nil {
+		s.oldDisk = s.disk.Disk.Snapshot()
+	}
+	for _, x := range s.services {
+		if x.only == 0 && s.chance(50) {
+			s.sendRequest(s.anyHost(), state.Relocate{Service: x.name, Node: s.anyHost().id})
+		}
+	}
+	s.wait(s.upTo(25 * time.Second))
+}
+
+func (w *world) wait(d time.Duration) { w.run(w.elapsed() + d) }
+
+// within runs until done returns true or a rule is broken, and reports whether that was before the limit.
+func (w *world) within(limit time.Duration, done func() bool) bool {
+	for end := w.elapsed() + limit; w.elapsed() < end; {
+		w.wait(2 * lookEvery)
+		if !w.goesOn() || done() {
+			return true
+		}
+	}
+	return false
+}
+
+// whole reports whether all nodes are members, and all runs that can run.
+func (w *world) whole() bool {
+	return len(w.members()) == len(w.hosts) && (w.disk == nil || !w.disk.Faulty()) &&
+		!slices.ContainsFunc(w.hosts, func(h *host) bool { return h.whyNotFenceMember() != "" }) &&
+		w.passes(w.check.checkRecovered)
+}
+
+// anyMember returns a working member, or nil.
+func (s *siteStory) anyMember() *host {
+	if all := s.members(); len(all) > 0 {
+		return pick(s.world, all)
+	}
+	return nil
+}
+
+// strike asks any member for its promise, lets a fault happen to a host or its site, and judges the outcome. It does
+// nothing if h is nil.
+func (s *siteStory) strike(f siteFault, h *host) {
+	if h == nil || !s.goesOn() {
+		return
+	}
+	facts := s.anyMember().facts()
+	event := whatif.Event{Kind: f.kind, Nodes: []string{h.name}}
+	if f.kind == whatif.SiteLoss || f.kind == whatif.LinkLoss {
+		event, _ = facts.Cluster().SiteEvent(f.kind, h.site.name) // Each node has a site.
+	}
+	var t *trial
+	if f.kind == arbiterLoss {
+		t = s.beginTrial(s.promiseWithoutArbiter())
+	} else {
+		t = s.beginTrial(s.ask(facts, event))
+	}
+	t.covers, t.seen = f.covers, f.seen
+	s.count("fault: " + f.name)
+	h.note("FAULT at %s in site %s: %s", h.name, h.site.name, f.name)
+	s.fences.lastFaultAt = s.elapsed()
+	f.do(s, h)
+	if f.covers == coversAll && f.kind != arbiterLoss && s.chance(15) {
+		s.complicate(pick(s.world, complications))
+	}
+	if s.unseen {
+		t.covers = coversNothing
+	}
+	t.judge()
+}
+
+// carryOn prepares the next fault, and reports whether there can be one. What was lost stays away, or boots behind the
+// cut, or comes back.
+func (s *siteStory) carryOn() bool {
+	switch {
+	case !s.goesOn():
+		return false
+	case s.unseen || !s.atRest() || s.chance(25):
+		s.mend()
+		return s.within(RecoveryLimit, s.whole)
+	case s.chance(75):
+		s.bootBehindCut()
+	}
+	return true
+}
+
+// bootBehindCut gives the sites that are cut off their power back.
+func (s *siteStory) bootBehindCut() {
+	for _, x := range s.sites {
+		if x.blocks(ringTraffic) && x.hosts[0].systemLost {
+			s.count("boots behind the cut")
+			x.restorePower()
+			s.wait(s.upTo(40 * time.Second))
+		}
+	}
+}
+
+// mend ends all faults and weaknesses.
+func (s *siteStory) mend() {
+	s.note("everything is repaired")
+	for _, repair := range s.repairs {
+		repair()
+	}
+	s.repairs, s.unseen = nil, false
+	for _, x := range s.sites {
+		x.setBlocked(0)
+		x.restorePower()
+	}
+	for _, h := range s.hosts {
+		h.thaw()
+	}
+}
+
+// end checks that the cluster recovers when everything is repaired.
+func (s *siteStory) end() {
+	if s.goesOn() {
+		s.mend()
+		s.repair()
+		s.within(s.cfg.Settle, s.whole)
+	}
+	if s.goesOn() {
+		s.check.checkRecovered()
+	}
+	if s.violated() {
+		s.dump()
+	}
+	s.finish()
+}

@@ -1,0 +1,180 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
+)
+
+// noticeTime is how long status has to learn of a weakness. Ours: three cycles of tko for the quorum disk.
+const noticeTime = 15 * time.Second
+
+// trouble is something that goes wrong on a host beside the fault of a trial.
+type trouble struct {
+	name string
+	// do returns false if the cluster has nothing that it applies to.
+	do func(*siteStory, *host) bool
+}
+
+// weaknesses come before the promise, which must allow for them.
+var weaknesses = []trouble{
+	{"service crashes on a node", crashService},
+	{"node lacks a disk or a subnet", lackSomething},
+	{"node on standby", func(s *siteStory, h *host) bool { drain(s, h); return true }},
+	{"site without the third place", blockArbiter},
+	{"node without a hardware watchdog", loseWatchdog},
+	{"replication stalls between the sites", stallSite},
+	{"replication stalls to a node", stallNode},
+	{"standby changes", changeStandby},
+}
+
+// complications come after the promise, which cannot allow for them.
+var complications = []trouble{
+	{"node boots during the wait", func(s *siteStory, h *host) bool { s.soon(time.Minute, h.crash); return true }},
+	{"qdiskd restarts during the wait", func(s *siteStory, h *host) bool {
+		s.soon(time.Minute, h.restartQdiskd)
+		return s.disk != nil
+	}},
+	{"another site lost", func(s *siteStory, h *host) bool {
+		s.soon(90*time.Second, func() { h.site.lose(false) })
+		return true
+	}},
+	{"third place lost too", func(s *siteStory, h *host) bool {
+		s.soon(time.Minute, func() { loseArbiter(s, h) })
+		return s.layout.arbiter != noArbiter
+	}},
+	{"stops and demotions hang", func(s *siteStory, h *host) bool { return s.breakAll(h.slowUntil) }},
+	{"starts and promotions fail", func(s *siteStory, h *host) bool { return s.breakAll(h.startFailsUntil) }},
+	{"damaged data or record", damageCopy},
+}
+
+func (s *siteStory) weaken(x trouble) {
+	h := s.anyMember()
+	h.note("WEAKNESS at %s: %s", h.name, x.name)
+	if x.do(s, h) {
+		s.count("weakness: " + x.name)
+		s.wait(noticeTime + s.upTo(noticeTime))
+	}
+}
+
+func (s *siteStory) complicate(x trouble) {
+	if h := s.anyMember(); h != nil && x.do(s, h) {
+		h.note("COMPLICATION at %s: %s", h.name, x.name)
+		s.count("complication: " + x.name)
+		s.unseen = true
+	}
+}
+
+// crashService moves s1 to a node on which it ends soon after each start, and waits until it has left again.
+func crashService(s *siteStory, h *host) bool {
+	x := s.service("service:s1")
+	if x == nil || len(s.defects) > 0 {
+		return false
+	}
+	d := Defect{Action: actionStart, Resource: "script:s1", Manner: DoesNotHold, Node: h.name}
+	if s.chance(30) {
+		d.Manner = Fails
+	}
+	s.cfg.Defects, s.defects = []Defect{d}, []*defect{{Defect: d, watched: true}}
+	repair := func() { s.cfg.Defects, s.defects = nil, nil }
+	s.repairs = append(s.repairs, repair)
+	strikes := func() int { return s.res.Counts[d.Action+" "+string(d.Manner)] }
+	before := strikes()
+	s.sendRequest(h, state.Relocate{Service: x.name, Node: h.id})
+	if !s.within(noticeTime, func() bool { return strikes() > before }) ||
+		!s.within(RecoveryLimit, func() bool { return x.node != 0 && x.node != h.id }) {
+		repair() // The cluster has not met the defect, or has no other place.
+		return false
+	}
+	return true
+}
+
+// lackSomething lets the starts of a service fail on a node whose check of readiness knows why.
+func lackSomething(s *siteStory, h *host) bool {
+	x := s.anyService()
+	if x.only != 0 || x.touches(h) {
+		return false
+	}
+	h.lacks = append(h.lacks, api.Shortfall{Service: x.name, Text: "its disk is read-only"})
+	h.checkReadiness()
+	s.repairs = append(s.repairs, func() {
+		h.lacks = nil
+		h.run(h.checkReadiness)
+	})
+	return true
+}
+
+// checkReadiness tells rgmanager what the host lacks.
+func (h *host) checkReadiness() {
+	if h.rgmanager != nil {
+		h.rgmanager.Step(executor.ReadinessChecked{Shortfalls: h.lacks})
+	}
+}
+
+func blockArbiter(s *siteStory, h *host) bool {
+	h.site.block(arbiterTraffic)
+	return s.layout.arbiter != noArbiter
+}
+
+// loseWatchdog restarts qdiskd with a watchdog that proves nothing.
+func loseWatchdog(s *siteStory, h *host) bool {
+	if s.disk == nil {
+		return false
+	}
+	m := s.disk.Member(h.id)
+	m.Softdog = true
+	s.repairs = append(s.repairs, func() { m.Softdog = false })
+	h.restartQdiskd()
+	return true
+}
+
+func (h *host) restartQdiskd() {
+	if h.qdiskd != nil && h.running() {
+		h.note("qdiskd of %s is restarted", h.name)
+		h.qdiskd.core.Deliver(quorumdisk.Stop{})
+	}
+}
+
+func stallSite(s *siteStory, h *host) bool {
+	h.site.block(dataTraffic)
+	return len(s.databases) > 0
+}
+
+func stallNode(s *siteStory, h *host) bool {
+	s.flow()
+	for _, r := range h.replicas {
+		if !r.promoted {
+			r.stalledUntil = wholeRun
+			s.repairs = append(s.repairs, func() { r.stalledUntil = 0 })
+		}
+	}
+	return slices.ContainsFunc(h.replicas, func(r *replica) bool { return !r.promoted })
+}
+
+// changeStandby stalls the replication between the sites until about the time of the fault.
+func changeStandby(s *siteStory, h *host) bool {
+	if len(s.databases) > 0 {
+		h.site.blockFor(dataTraffic, noticeTime+s.upTo(noticeTime/2))
+	}
+	return len(s.databases) > 0
+}
+
+// breakAll lets the agents of all services on a host misbehave for a while.
+func (s *siteStory) breakAll(until map[string]time.Duration) bool {
+	end := s.sim.Now() + s.noteFaultDuration(s.upTo(90*time.Second))
+	for _, x := range s.services {
+		until[x.name] = end
+	}
+	return true
+}
+
+func damageCopy(s *siteStory, h *host) bool {
+	for _, r := range h.replicas {
+		pick(s.world, []func(r, primary *replica){loseRecord, restoreRecord, hideData})(r, r)
+	}
+	return len(h.replicas) > 0
+}
