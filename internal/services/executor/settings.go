@@ -85,6 +85,9 @@ func (ss *settingsStore) rewrite(background bool) {
 // pair returns the newest pair that this node knows of.
 func (ss *settingsStore) pair(clone string) state.Pair {
 	own, agreed := ss.settings.Pair(clone), ss.st.Settings.Pair(clone)
+	if own == agreed {
+		return own
+	}
 	all := state.Settings{own.Setting()}
 	all.Merge(agreed.Setting())
 	return all.Pair(clone)

@@ -3,6 +3,8 @@ package state
 import (
 	"cmp"
 	"slices"
+	"sort"
+	"strings"
 )
 
 // The decisions of administrators must survive a restart of the whole cluster. So the state has a table of settings,
@@ -71,8 +73,8 @@ type SavedSettings struct {
 }
 
 func (t Settings) find(what SettingKind, name string) (int, bool) {
-	return slices.BinarySearchFunc(t, Setting{Name: name, What: what}, func(a, b Setting) int {
-		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.What, b.What))
+	return sort.Find(len(t), func(i int) int { // slices.BinarySearchFunc would copy each setting.
+		return cmp.Or(strings.Compare(name, t[i].Name), cmp.Compare(what, t[i].What))
 	})
 }
 
