@@ -16,7 +16,7 @@ func (s *shell) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	var a api.DiskStatus
 	var interval, age time.Duration
 	if s.d.Loop.Do(r.Context(),
-		func() { a, interval, age = s.answer(), s.Setup().Interval, s.Now().Mono-s.publishedAt }) == nil {
+		func() { a, interval, age = s.Status(s.d.Conf()), s.Setup().Interval, s.Now().Mono-s.publishedAt }) == nil {
 		// While the disk hangs, no new report comes.
 		a.LastRead += age.Seconds()
 		a.LastWrite += age.Seconds()

@@ -414,22 +414,9 @@ func (s *shell) everySecond() {
 
 func (s *shell) serveStatus(w http.ResponseWriter, r *http.Request) {
 	var a api.DiskStatus
-	if s.d.Loop.Do(r.Context(), func() { a = s.answer() }) == nil {
+	if s.d.Loop.Do(r.Context(), func() { a = s.Status(s.d.Conf()) }) == nil {
 		unixhttp.Reply(w, a)
 	}
-}
-
-func (s *shell) answer() api.DiskStatus {
-	p, setup := s.Report(), s.Setup()
-	return api.DiskStatus{Node: setup.Node, Master: p.Master, State: p.State.String(), Vote: s.Core().Voting(),
-		Votes: setup.Votes, Score: p.Score, MaxScore: p.Max,
-		Needed: p.Needed, Visible: p.Visible.IDs(), Quorate: p.Quorate.IDs(), Device: setup.Device, Label: setup.Label,
-		BadCycles: p.Errors,
-		LastRead:  p.LastRead.Seconds(), LastWrite: p.LastWrite.Seconds(), Watchdog: setup.Watchdog.Seconds(),
-		Heuristics: s.Scores().Dump(),
-		Successor:  s.Core().Successor(), ByID: s.Core().ElectsByID(),
-		Unreachable: s.Core().Unreachable(), Erased: p.Erased, Unfenceable: s.Core().Unfenceable(),
-		NextInLine: s.Core().NextInLine(), Pending: setup.Pending(s.d.Conf())}
 }
 
 // close ends what newShell began. The disk may hang: it is left behind.

@@ -1,0 +1,20 @@
+package qdiskd
+
+import (
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+)
+
+// Status returns what the daemon says of itself. conf is the newest configuration.
+func (d *Daemon) Status(conf *config.Config) api.DiskStatus {
+	p, setup, core := d.Report(), d.Setup(), d.Core()
+	return api.DiskStatus{
+		Node: setup.Node, Master: p.Master, State: p.State.String(), Vote: core.Voting(), Votes: setup.Votes,
+		Score: p.Score, MaxScore: p.Max, Needed: p.Needed, Heuristics: d.Scores().Dump(),
+		Visible: p.Visible.IDs(), Quorate: p.Quorate.IDs(), Device: setup.Device, Label: setup.Label,
+		BadCycles: p.Errors, LastRead: p.LastRead.Seconds(), LastWrite: p.LastWrite.Seconds(),
+		Watchdog: setup.Watchdog.Seconds(), Successor: core.Successor(), ByID: core.ElectsByID(),
+		Unreachable: core.Unreachable(), Erased: p.Erased, Unfenceable: core.Unfenceable(),
+		NextInLine: core.NextInLine(), Pending: setup.Pending(conf),
+	}
+}
