@@ -72,7 +72,8 @@ type replica struct {
 	flushed int
 
 	promoted bool
-	waitsFor *replica // nil if commits wait for nobody
+	waitsFor *replica            // nil if commits wait for nobody
+	reported []resource.Follower // by the last followersQuery
 	wroteAt  time.Duration
 	// stalledUntil is when its link carries data again. Until noticedAt, a primary still lists it as a follower.
 	stalledUntil, noticedAt time.Duration

@@ -26,6 +26,13 @@ func (p *rgmanagerProcess) dataAgent(a executor.RunAgent) rgmanager.Agent {
 	if r == nil {
 		return nil
 	}
+	if w.idleClients && !w.cfg.hasDefects() && action == resource.ActionFollowers && r.promoted && r.runs() {
+		return (&followersQuery{p: p, r: r, facts: &facts}).start
+	}
+	flow := w.flow
+	if w.idleClients && action == "status" {
+		flow = func() {}
+	}
 	return func(ended func(executor.AgentEnded)) (kill func()) {
 		over, result := false, executor.AgentEnded{Exit: 1}
 		p.runningAgents++
@@ -55,10 +62,10 @@ func (p *rgmanagerProcess) dataAgent(a executor.RunAgent) rgmanager.Agent {
 			if over {
 				return
 			}
-			w.flow()
+			flow()
 			if acts {
 				result = r.act(p, action, &facts)
-				w.flow()
+				flow()
 				h.undoLater(flaw, w.service(a.Service), r.key, r.undo(action))
 			}
 			result.Exit = flaw.exit(result.Exit)
@@ -75,6 +82,48 @@ func (p *rgmanagerProcess) dataAgent(a executor.RunAgent) rgmanager.Agent {
 		})
 		return kill
 	}
+}
+
+// A followersQuery looks as often as rgmanager would ask, and ends well within the timeout of its action.
+const queryEvery, queryLimit = 500 * time.Millisecond, 4 * time.Second
+
+// followersQuery is the action "followers" while clients are idle. It holds back an answer that has no news, until
+// rgmanager does anything else. Otherwise most of the processor time of a story would go into that question.
+type followersQuery struct {
+	p     *rgmanagerProcess
+	r     *replica
+	facts *resource.Copy
+	// ended is nil once it has been called.
+	ended func(executor.AgentEnded)
+}
+
+func (q *followersQuery) start(ended func(executor.AgentEnded)) (kill func()) {
+	q.ended = ended
+	q.p.After(time.Millisecond, func() { q.look(queryLimit) })
+	return q.hurry
+}
+
+func (q *followersQuery) look(left time.Duration) {
+	r := q.r
+	if q.ended == nil || left <= 0 || !r.commits() || !slices.Equal(r.followers(), r.reported) {
+		q.answer()
+		return
+	}
+	q.p.query = q
+	q.p.After(queryEvery, func() { q.look(left - queryEvery) })
+}
+
+func (q *followersQuery) hurry() { q.p.After(time.Millisecond, q.answer) }
+
+func (q *followersQuery) answer() {
+	ended := q.ended
+	if ended == nil {
+		return
+	}
+	q.r.send()
+	result := q.r.act(q.p, resource.ActionFollowers, q.facts)
+	q.ended, q.p.query, q.r.reported = nil, nil, result.Report.Followers
+	ended(withReason(result))
 }
 
 // dataActions are the actions of dataAgent.

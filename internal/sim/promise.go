@@ -94,12 +94,19 @@ func (w *world) members() []*host {
 // promiseOf returns what the page of status says about an event. For one that is not on the page, such as a drain, it
 // asks as "haobox plan" does.
 func promiseOf(f health.Facts, e whatif.Event) whatif.Answer {
+	forecasts, schedule := map[string]whatif.Forecast{}, f.Schedule
+	f.Schedule = func(d whatif.Departure) whatif.Forecast {
+		forecasts[d.String()] = schedule(d)
+		return forecasts[d.String()]
+	}
+	planned := whatif.Ask(f.Cluster(), e)
+	f.Schedule = health.Recorded(f.Status, forecasts) // The other promises of the page need not be played.
 	for _, a := range health.Judge(f).Promises {
 		if a.Event.Kind == e.Kind && a.Event.Name == e.Name && (e.Name != "" || slices.Equal(a.Event.Nodes, e.Nodes)) {
 			return a
 		}
 	}
-	return whatif.Ask(f.Cluster(), e)
+	return planned
 }
 
 // beginTrial records a promise, and what runs now.
@@ -116,7 +123,6 @@ func (w *world) beginTrial(promise whatif.Answer) *trial {
 
 // served names the services that clients can use now. One copy is enough, and a database must acknowledge commits.
 func (w *world) served() (names []string) {
-	w.flow()
 	for _, s := range w.services {
 		h := w.host(s.node)
 		if h != nil && !slices.Contains(names, s.confName) && !slices.ContainsFunc(h.replicas, func(r *replica) bool {

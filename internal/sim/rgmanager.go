@@ -28,6 +28,7 @@ type rgmanagerProcess struct {
 	runningAgents int // agents
 	wake          uint64
 	announcedOff  map[cluster.NodeID]uint64 // the ring as of which each host was announced as off
+	query         *followersQuery           // the one that holds its answer back, or nil
 	lagging       bool
 	held          []func() // see lag
 	saving        bool     // see saveSettings
@@ -135,6 +136,9 @@ func (p *rgmanagerProcess) Services(c *config.Config) (*resource.Set, []config.L
 func (p *rgmanagerProcess) Stepped() {
 	if c := p.Core(); c != nil && c.CheckRecords() != nil {
 		p.h.w.violation("one state", "%s: %v", p.h.name, c.CheckRecords())
+	}
+	if p.query != nil {
+		p.query.hurry()
 	}
 	p.wake++
 	n := p.wake

@@ -177,6 +177,7 @@ type world struct {
 	disturbedAt       time.Duration // of the last fault or request
 	story             *story        // nil when a user's configuration is simulated
 	diskOnly          bool          // see DiskOnly
+	idleClients       bool          // they commit only right before and after each change
 	manual            bool          // nothing restarts by itself
 	// skipped is how much of the story's time skipTo has left out. Nothing is skipped before faultEnd, nor until
 	// the cluster has been healthy for failureMemory.

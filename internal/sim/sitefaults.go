@@ -191,11 +191,11 @@ func loseArbiter(s *siteStory, h *host) {
 	}
 }
 
-// replaceDisk takes the quorum disk away, and brings it back freshly formatted or from a snapshot.
+// replaceDisk takes the quorum disk away, and brings it back blank or from a snapshot.
 func replaceDisk(s *siteStory, _ *host) {
 	d := s.between(3*time.Second, 40*time.Second)
 	if s.disk != nil {
-		s.later(d, pick(s.world, []func(){s.blankDisk, s.oldDisk}))
+		s.later(d, pick(s.world, []func(){s.disk.Disk.Erase, s.oldDisk}))
 	}
 	for _, x := range s.sites {
 		x.blockFor(arbiterTraffic, d)

@@ -64,8 +64,8 @@ func randomLayout(r *rand.Rand) siteLayout {
 		sites: string(sites), unnamed: r.IntN(8) == 0, second: oneOf("hmc", "hmc", ""),
 		arbiter: oneOf(diskOutside, oneOf(diskUnplaced, diskInA, diskInB, deviceOutside, deviceForLast, deviceInB,
 			noArbiter)),
-		services: oneOf(oneService, rivalServices, chainedServices, largeServices, boundServices, lonelyServices,
-			clonedServices, oneDatabase, oneDatabase, oneDatabase, usedDatabase, strictDatabase),
+		services: oneOf(oneService, oneService, rivalServices, chainedServices, largeServices, boundServices, lonelyServices,
+			clonedServices, oneDatabase, oneDatabase, oneOf(usedDatabase, strictDatabase)),
 	}
 	if strings.HasPrefix(l.arbiter, "<quorumd") && r.IntN(10) > 0 {
 		l.second = "disk"

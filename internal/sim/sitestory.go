@@ -21,8 +21,8 @@ type siteStory struct {
 	unseen bool
 	// repairs end the weaknesses.
 	repairs []func()
-	// blankDisk and oldDisk bring back the content of the quorum disk before and after the first boot.
-	blankDisk, oldDisk func()
+	// oldDisk brings back what was on the quorum disk after the first boot.
+	oldDisk func()
 }
 
 // SiteStory runs the story of a seed: a random cluster of 1+1, 2+1 or 2+2 nodes loses nodes, sites and links. No
@@ -35,7 +35,10 @@ func SiteStory(rules resource.Rules, seed uint64, trace bool) *Result {
 func newSiteStory(rules resource.Rules, seed uint64, trace bool) *siteStory {
 	w := newWorld(Config{Rules: rules, Seed: seed, Trace: trace, Fencing: true, Hasty: true, Settle: DefaultSettle},
 		0x73697465)
-	w.cfg.Events = w.rng.IntN(2)
+	w.idleClients = true
+	if w.chance(25) {
+		w.cfg.Events = 1
+	}
 	if w.chance(20) {
 		w.delay = w.between(2*time.Millisecond, 10*time.Millisecond) // A message takes that twice.
 	}
@@ -44,7 +47,7 @@ func newSiteStory(rules resource.Rules, seed uint64, trace bool) *siteStory {
 
 func (s *siteStory) play() {
 	s.begin()
-	for more := true; more && s.goesOn() && len(s.members()) > 0; more = s.chance(40) && s.carryOn() {
+	for more := true; more && s.goesOn() && len(s.members()) > 0; more = s.chance(30) && s.carryOn() {
 		if s.chance(35) {
 			s.weaken(pick(s.world, weaknesses))
 		}
@@ -64,9 +67,6 @@ func (s *siteStory) begin() {
 	s.note("%s", text)
 	s.count("stories of " + s.layout.shape())
 	s.buildSites()
-	if s.disk != nil {
-		s.blankDisk = s.disk.Disk.Snapshot()
-	}
 	for _, h := range s.hosts {
 		s.sim.After(s.upTo(3*time.Second), h.boot)
 	}
