@@ -113,7 +113,7 @@ func (ck *checker) fits(st *executor.Status, s *service, h *host) bool {
 		!slices.ContainsFunc(s.Require, func(c resource.Condition) bool { return !ck.holds(c, h) }) &&
 		ck.hasRoom(h, s, func(o *service) bool {
 			return o.node == h.id || failed(o) || slices.ContainsFunc(st.Services, func(x api.Service) bool {
-				return x.Name == o.name && x.Heir == h.name
+				return s.only != 0 && x.Name == o.name && x.Heir == h.name // An heir gives way to all but copies.
 			})
 		})
 }

@@ -31,6 +31,8 @@ type assumptions struct {
 	asHeir bool
 	// switchover asks where a running primary could move to: it waits until that standby has caught up.
 	switchover bool
+	// unreserved says that heirs reserve no capacity.
+	unreserved bool
 }
 
 // rater returns the function that rates nodes for a service, or nil if it needs none.
@@ -55,7 +57,7 @@ func (cs *Constraints) rater(r *Record, o assumptions) func(cluster.NodeID, []sc
 		x.Unmet = uint8(min(unmet+1, 255))
 		x.Prefer, x.PreferAtStart = ranks(p.Prefer), ranks(p.PreferAtStart)
 		x.Score, x.NotPromotable = cs.promotion.promotionScore(r, id, o.switchover)
-		x.Free = cs.free(r, id)
+		x.Free = cs.free(r, id, o.unreserved)
 		joining, leaving := cs.countDependents(r, id)
 		x.Dependents, x.Crowded = joining-leaving, o.asHeir && leaving > 0 || cs.stuckBeside(r, id)
 		return x
@@ -95,7 +97,7 @@ func isUp(state api.ServiceState) bool {
 }
 
 // free returns how much the other services and heirs leave on a node, for each kind that a service uses.
-func (cs *Constraints) free(r *Record, id cluster.NodeID) []int64 {
+func (cs *Constraints) free(r *Record, id cluster.NodeID, unreserved bool) []int64 {
 	wanted := cs.PolicyOf(r).Uses
 	if len(wanted) == 0 {
 		return nil
@@ -110,7 +112,8 @@ func (cs *Constraints) free(r *Record, id cluster.NodeID) []int64 {
 	}
 	add(cs.Policy.node(id).Capacity, 1)
 	for _, name := range cs.relations.namedBy[capacitySubject] {
-		if o := cs.Records[name]; o != nil && o != r && (o.Owner == id || o.Heir == id || o.StopFailedOn == id) {
+		o := cs.Records[name]
+		if o != nil && o != r && (o.Owner == id || o.Heir == id && !unreserved || o.StopFailedOn == id) {
 			add(cs.PolicyOf(o).Uses, -1)
 		}
 	}

@@ -177,7 +177,31 @@ func (hs *Heirs) PlanHeirs(owner cluster.NodeID, records []*Record) map[string]c
 	for _, placement := range scheduler.Plan(hs.placer.schedulerNodesWithout(owner), services, hs.running()) {
 		heirs[placement.Service] = placement.Node
 	}
+	hs.spareCapacity(records, heirs)
 	return heirs
+}
+
+// spareCapacity takes the heirs out of a plan whose reservations could keep another service down. While a service waits
+// for the fencing of its owner, nothing new is reserved. While a stopped one would fit without them, nothing is.
+func (hs *Heirs) spareCapacity(records []*Record, heirs map[string]cluster.NodeID) {
+	users := hs.dependents(capacitySubject)
+	awaited, starved := slices.ContainsFunc(users, hs.OwnerLost), slices.ContainsFunc(users, hs.needsReservedRoom)
+	for _, r := range records {
+		if len(hs.PolicyOf(r).Uses) > 0 && (starved || awaited && heirs[r.Name] != r.Heir) {
+			heirs[r.Name] = 0
+		}
+	}
+}
+
+// needsReservedRoom reports whether a service is stopped, and could start if heirs reserved no capacity. A stopped copy
+// may be a spare one, and does not count.
+func (hs *Heirs) needsReservedRoom(r *Record) bool {
+	if r.State != api.ServiceStopped || !r.MayStart() || hs.PolicyOf(r).CopyOf != "" ||
+		!hs.placer.constraints.DependencyMet(r) {
+		return false
+	}
+	service := hs.placer.configured(r, assumptions{unreserved: true})
+	return scheduler.Place(hs.placer.schedulerNodes(), service, hs.running()).Node != 0
 }
 
 // MayTakeOver reports whether an heir may start a service now. takingOver tells which other
