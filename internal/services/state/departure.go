@@ -17,15 +17,64 @@ import (
 // Depart plays the departure of some nodes on a copy of the state, at the Unix time now. It is the part of whatif.Ask
 // that is about services. What cannot be played is a gap.
 func (s *State) Depart(d whatif.Departure, now int64) whatif.Forecast {
+	f := s.departInOrder(d, now, playOrder{})
+	for _, order := range s.otherOrders(d) {
+		other := s.departInOrder(d, now, order)
+		if len(f.Gaps) == 0 && len(other.Gaps) > 0 {
+			f = other
+		}
+		for _, gap := range other.Gaps {
+			if !slices.ContainsFunc(f.Gaps, func(g whatif.Gap) bool { return g.Service == gap.Service }) {
+				f.Gaps = append(f.Gaps, gap)
+			}
+		}
+	}
+	return f
+}
+
+// playOrder is an order in which fencings and tasks end. The zero value is that of the nodes and the records.
+type playOrder struct {
+	reversed bool
+	// slowest names a service whose tasks end only when there are no others.
+	slowest string
+}
+
+// maxSlowest bounds the services that otherOrders makes the slowest in turn. Ours: each costs two plays.
+const maxSlowest = 4
+
+// otherOrders returns the orders in which a departure may end differently: if services compete for room, the first to
+// come gets it. These are all orders for two nodes that fail, or three services that move, and a sample for more.
+func (s *State) otherOrders(d whatif.Departure) (all []playOrder) {
+	moving := slices.DeleteFunc(slices.Clone(s.OrderedRecords()), func(r *Record) bool {
+		return r.Owner == 0 || !slices.Contains(d.Nodes, s.NodeName(r.Owner)) && r.Task == record.NoTask
+	})
+	if len(moving) < 2 || !s.Policy.anyExclusive() && len(s.dependents(capacitySubject)) < 2 {
+		return nil
+	}
+	all = []playOrder{{reversed: true}}
+	if d.Kind == whatif.NodeLoss || len(moving) == 2 || len(s.Records) >= crowd {
+		return all
+	}
+	for _, r := range moving[:min(len(moving), maxSlowest)] {
+		all = append(all, playOrder{false, r.Name}, playOrder{true, r.Name})
+	}
+	return all
+}
+
+func (s *State) departInOrder(d whatif.Departure, now int64, order playOrder) whatif.Forecast {
 	run, err := s.newPlanner(now)
 	if err != nil {
 		return unknownForecast(err)
 	}
+	run.order = order
 	var nodes []*Node
 	for _, name := range d.Nodes {
 		if n := run.st.NodeNamed(name); n != nil {
 			nodes = append(nodes, n)
 		}
+	}
+	if order.reversed {
+		slices.Reverse(nodes)
 	}
 	run.depart(d.Kind, nodes)
 	run.finish()

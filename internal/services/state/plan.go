@@ -137,6 +137,7 @@ type planner struct {
 	view    cluster.View
 	replies []Reply
 	err     error
+	order   playOrder
 	// failedStart says why the first start has failed that was played as a failure, or is "".
 	failedStart string
 	// failedStarts has the same for each service.
@@ -392,13 +393,20 @@ func (p *planner) playPosition() bool {
 }
 
 // nextTask returns a service whose task can be done, and the node that does it.
-func (p *planner) nextTask() (*Record, *Node) {
-	for _, r := range p.st.OrderedRecords() {
+func (p *planner) nextTask() (next *Record, worker *Node) {
+	records := slices.All(p.st.OrderedRecords())
+	if p.order.reversed {
+		records = slices.Backward(p.st.OrderedRecords())
+	}
+	for _, r := range records {
 		if n := p.worker(r); n != nil {
-			return r, n
+			next, worker = r, n
+		}
+		if next != nil && next.Name != p.order.slowest {
+			break
 		}
 	}
-	return nil, nil
+	return next, worker
 }
 
 // worker returns a node that can work on the task of a service now, or nil.
