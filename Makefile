@@ -169,6 +169,7 @@ soak-roles: ## SEEDS random stories with copies, roles and replicated data; docs
 soak: ## SEEDS random stories of whole clusters in virtual time, on all processors
 	go test -count=1 -timeout 0 -run 'TestStories$$' -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
 	go test -count=1 -timeout 0 -run TestStories_Disk -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
+	go test -count=1 -timeout 0 -run 'TestPromises$$' -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
 	go test -count=1 -timeout 0 -run TestDiskOnly -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
 	go test -count=1 -timeout 0 -run 'TestEvents|TestHandOvers|TestReleases|TestTwins' -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
 	go test -count=1 -timeout 0 -run 'TestSeeds$$' -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)

@@ -32,7 +32,7 @@ const (
 	verdictPartly = "kept in part"
 	// verdictBetter means that all services run although status has warned.
 	verdictBetter = "better"
-	// verdictBeyond means that more has happened than the promise covers.
+	// verdictBeyond means that the fault is not what the promise is about.
 	verdictBeyond = "beyond"
 	verdictBroken = "broken"
 )
@@ -169,8 +169,8 @@ func (t *trial) owed() []string {
 // each watchdog that it has starved has expired.
 func (t *trial) await() {
 	w, totem := t.w, t.w.cfg.Conf.Totem
-	began, restless := w.sim.Now(), w.sim.Now()
-	hold := totem.Token + totem.Consensus + 3*lookEvery
+	began, restless, steadyAt := w.sim.Now(), w.sim.Now(), map[string]time.Duration{}
+	hold := max(totem.Token+totem.Consensus, holdLimit) + 3*lookEvery
 	if w.disk != nil {
 		hold = max(hold, w.disk.Members[0].Setup.Watchdog+3*lookEvery)
 	}
@@ -184,9 +184,16 @@ func (t *trial) await() {
 		if !slices.Equal(down, t.down) || now < w.faultEnd || !w.atRest() {
 			restless = now
 		}
+		for _, name := range down {
+			steadyAt[name] = now + hold
+		}
 		t.down = down
 		since, content := now-max(began, w.faultEnd), len(t.owed()) == 0
-		if since >= promiseLimit || content && now-restless >= hold || !t.binds() && since >= t.patience {
+		if content && now-restless >= hold {
+			return
+		}
+		if since >= promiseLimit || !t.binds() && since >= t.patience {
+			t.down = slices.DeleteFunc(slices.Clone(t.served), func(s string) bool { return now >= steadyAt[s] })
 			return
 		}
 	}
@@ -247,7 +254,7 @@ func (t *trial) judge() (verdict string) {
 		verdict = verdictBroken
 		t.w.violation("broken promise", "%s: status said %q, but %s", t.promise.Event.Kind, t.promise.Sentence(),
 			breach)
-	case !t.covered():
+	case t.covers == coversNothing, t.promise.Survives && !t.covered():
 		verdict = verdictBeyond
 	case t.promise.Survives:
 		verdict = verdictKept
@@ -257,6 +264,9 @@ func (t *trial) judge() (verdict string) {
 		verdict = verdictPartly
 	default:
 		verdict = verdictWarned
+	}
+	if verdict == verdictBetter && t.covers != coversAll {
+		verdict = verdictBeyond // Less has happened than status has warned of.
 	}
 	t.w.note("VERDICT: %s; down: %q", verdict, t.down)
 	t.w.count(fmt.Sprint(t.promise.Event.Kind, ": ", verdict))

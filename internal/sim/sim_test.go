@@ -32,7 +32,9 @@ var (
 
 // Runs make much garbage and keep little.
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(800)
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(800)
+	}
 	os.Exit(m.Run())
 }
 

@@ -91,12 +91,15 @@ func (l siteLayout) clusterConf() string {
 		}
 	}
 	quorum := l.arbiter
+	if l.unnamed {
+		quorum = strings.ToLower(quorum) // Such a site has the name of its z/VM system.
+	}
 	if quorum == noArbiter && len(l.sites) == 2 {
 		quorum = `<cman two_node="1" expected_votes="1"/>`
 	}
 	return fmt.Sprintf(`<cluster name="sites" config_version="1">%s<clusternodes>
 %s</clusternodes><fencedevices>
-<fencedevice name="A" agent="fence_zvmip" ipaddr="A"/><fencedevice name="B" agent="fence_zvmip" ipaddr="B"/>
+<fencedevice name="A" agent="fence_zvmip" ipaddr="a"/><fencedevice name="B" agent="fence_zvmip" ipaddr="b"/>
 <fencedevice name="disk" agent="fence_qdisk"/><fencedevice name="hmc" agent="fence_ibmz_host"/></fencedevices>
 <rm><failoverdomains><failoverdomain name="inA" restricted="1">%s</failoverdomain></failoverdomains>
 %s</rm></cluster>`, quorum, &nodes, &inA, l.services)

@@ -51,7 +51,7 @@ func (s *siteStory) play() {
 		if s.chance(35) {
 			s.weaken(pick(s.world, weaknesses))
 		}
-		s.strike(s.randomFault(), s.anyMember())
+		s.strike(s.randomFault(), s.anyMember(), complications)
 	}
 	s.end()
 }
@@ -78,11 +78,14 @@ func (s *siteStory) begin() {
 		s.oldDisk = s.disk.Disk.Snapshot()
 	}
 	for _, x := range s.services {
-		if x.only == 0 && s.chance(50) {
+		if x.only == 0 && s.chance(35) {
 			s.sendRequest(s.anyHost(), state.Relocate{Service: x.name, Node: s.anyHost().id})
 		}
 	}
-	s.wait(s.upTo(25 * time.Second))
+	if s.layout.services == rivalServices {
+		s.wait(noticeTime) // If the move pushes s2 out, that is not the doing of the first fault.
+	}
+	s.wait(s.upTo(20 * time.Second))
 }
 
 func (w *world) wait(d time.Duration) { w.run(w.elapsed() + d) }
@@ -113,9 +116,9 @@ func (s *siteStory) anyMember() *host {
 	return nil
 }
 
-// strike asks any member for its promise, lets a fault happen to a host or its site, and judges the outcome. It does
-// nothing if h is nil.
-func (s *siteStory) strike(f siteFault, h *host) {
+// strike asks any member for its promise, lets a fault happen to a host or its site, and judges the outcome. One of
+// extras may come on top. It does nothing if h is nil.
+func (s *siteStory) strike(f siteFault, h *host, extras []trouble) {
 	if h == nil || !s.goesOn() {
 		return
 	}
@@ -135,8 +138,8 @@ func (s *siteStory) strike(f siteFault, h *host) {
 	h.note("FAULT at %s in site %s: %s", h.name, h.site.name, f.name)
 	s.fences.lastFaultAt = s.elapsed()
 	f.do(s, h)
-	if f.covers == coversAll && f.kind != arbiterLoss && s.chance(15) {
-		s.complicate(pick(s.world, complications))
+	if f.covers == coversAll && f.kind != arbiterLoss && extras != nil && s.chance(15) {
+		s.complicate(pick(s.world, extras))
 	}
 	if s.unseen {
 		t.covers = coversNothing

@@ -1,9 +1,15 @@
 package sim
 
 import (
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/services/state"
 )
 
 // TestPromises runs the stories of two sites. No outcome is worse than status has promised, and promises of each kind
@@ -19,6 +25,109 @@ func TestPromises(t *testing.T) {
 	for _, what := range wanted {
 		if counts[what] == 0 && *allSeeds == 0 {
 			t.Errorf("no story had %q", what)
+		}
+	}
+}
+
+// suffer strikes a host with the fault of a name.
+func (s *siteStory) suffer(name string, h *host) {
+	s.strike(siteFaults[slices.IndexFunc(siteFaults, func(f siteFault) bool { return f.name == name })], h, nil)
+}
+
+// place moves a service to the host with an index, and returns that host.
+func (s *siteStory) place(service string, i int) *host {
+	s.wait(noticeTime)
+	s.sendRequest(s.hosts[i], state.Relocate{Service: "service:" + service, Node: s.hosts[i].id})
+	s.wait(noticeTime)
+	return s.hosts[i]
+}
+
+// TestPromises_Oracle plays stories in which status once promised too much. Each passes, and breaks a promise as soon
+// as status overlooks the gap that it has to name.
+func TestPromises_Oracle(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name, sites, arbiter, second, services, gap string
+		story                                       func(*siteStory)
+	}{
+		{"the standby is beside the primary", "AABB", deviceOutside, "hmc", oneDatabase, "both its primary",
+			func(s *siteStory) {
+				stallSite(s, s.place("db", 0))
+				s.wait(noticeTime)
+				s.suffer("site deactivated", s.hosts[0])
+			}},
+		{"a fenced node of an older release takes the disk", "AABB", diskOutside, "disk", oneService, "quorum disk",
+			func(s *siteStory) {
+				s.disk.Member(1).Unranked = true
+				s.suffer("site lost", s.hosts[0])
+				s.bootBehindCut()
+				s.wait(time.Minute)
+				s.suffer("node logged off", s.hosts[s.hosts[2].qdiskd.core.Master()-1])
+			}},
+		{"the link is cut with a quorum device", "AB", deviceOutside, "hmc", oneService, "across the cut",
+			func(s *siteStory) { s.suffer("link cut", s.place("s1", 1)) }},
+		{"the service has crashed on the other node", "AB", noArbiter, "", oneService, "has failed on n1",
+			func(s *siteStory) {
+				owner := s.place("s1", 1)
+				crashService(s, s.hosts[0])
+				s.wait(noticeTime)
+				s.suffer("node logged off", owner)
+			}},
+		{"a drain pushes another service out", "AB", noArbiter, "", rivalServices, "s2 would have to stop",
+			func(s *siteStory) { s.suffer("node drained", s.place("s1", 0)) }},
+		{"a watchdog has gone since the last proof", "AB", diskOutside, "disk", oneService, "not proven",
+			func(s *siteStory) {
+				loseWatchdog(s, s.place("s1", 0))
+				s.wait(time.Minute)
+				s.suffer("site lost", s.hosts[0])
+			}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			for _, planted := range []bool{false, true} {
+				s := newSiteStory(resource.Builtin(), 1, true)
+				s.layout = siteLayout{tc.sites, make([]int, len(tc.sites)), false, tc.arbiter, tc.second, tc.services}
+				if planted {
+					s.ask = overlooking(tc.gap)
+				}
+				r := s.runProtected(func(*world) { s.begin(); tc.story(s); s.end() })
+				wrong := strings.Join(r.wrong(), "\n")
+				if planted && !strings.Contains(wrong, "broken promise") || !planted && wrong != "" {
+					_ = r.Timeline(t.Output())
+					t.Errorf("with a planted defect: %v; got %q", planted, wrong)
+				}
+			}
+		})
+	}
+}
+
+// overlooking returns a promiseOf that leaves out the gaps with a text.
+func overlooking(text string) func(health.Facts, whatif.Event) whatif.Answer {
+	return func(f health.Facts, e whatif.Event) whatif.Answer {
+		a := promiseOf(f, e)
+		a.Gaps = slices.DeleteFunc(a.Gaps, func(g whatif.Gap) bool { return strings.Contains(g.Text, text) })
+		a.Survives = len(a.Gaps) == 0
+		return a
+	}
+}
+
+// TestLoseSites checks what "haobox simulate" says about sites.
+func TestLoseSites(t *testing.T) {
+	t.Parallel()
+	// Each site has two letters, for its loss and its cut: y if the database comes back.
+	for arbiter, want := range map[string]string{diskOutside: "yyyy", diskInA: "nyyy", deviceOutside: "nnnn"} {
+		l := siteLayout{sites: "AB", memory: []int{1, 1}, arbiter: arbiter, second: "disk", services: oneDatabase}
+		if arbiter == deviceOutside {
+			l.second = "hmc"
+		}
+		var r Report
+		r.addLosses(Config{Conf: decode(t, l.clusterConf()), Rules: resource.Builtin()})
+		got := ""
+		for _, x := range r.Sites {
+			got += map[bool]string{true: "y", false: "n"}[len(x.Down) == 0 && x.Seconds > 0]
+		}
+		if got != want || len(r.Violations)+len(r.Failures) > 0 {
+			t.Errorf("%s: got %s, want %s: %+v", arbiter, got, want, r)
 		}
 	}
 }

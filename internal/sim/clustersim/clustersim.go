@@ -69,7 +69,7 @@ type Sim struct {
 	now      time.Duration
 	serial   uint64
 	queue    events
-	nodes    map[cluster.NodeID]*node
+	nodes    []*node
 	ids      []cluster.NodeID // sorted
 	seq      uint64           // of the newest ring
 	instance uint32
@@ -169,12 +169,12 @@ func New(cfg Config) *Sim {
 		cfg.DeviceTimeout = 10 * time.Second
 	}
 	s := &Sim{
-		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x636c7573)), nodes: map[cluster.NodeID]*node{},
+		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x636c7573)),
 		partitionOf: map[cluster.NodeID]int{},
 	}
 	for _, c := range cfg.Nodes {
 		n := &node{sim: s, id: c.ID, name: c.Name, votes: max(c.Votes, 1)}
-		s.nodes[c.ID] = n
+		s.nodes = append(s.nodes, n)
 		s.ids = append(s.ids, c.ID)
 		s.expected += n.votes
 	}
@@ -184,6 +184,16 @@ func New(cfg Config) *Sim {
 		s.expected = cfg.Expected
 	}
 	return s
+}
+
+// node returns a node, or nil. For so few, a map is slower.
+func (s *Sim) node(id cluster.NodeID) *node {
+	for _, n := range s.nodes {
+		if n.id == id {
+			return n
+		}
+	}
+	return nil
 }
 
 // Now is the virtual time since the start.
@@ -275,7 +285,7 @@ func (s *Sim) delay() time.Duration { return 1 + time.Duration(s.rng.Int64N(int6
 // Start switches the engine of a node on. It is a ring of its own at first and
 // finds the others when its links are up.
 func (s *Sim) Start(id cluster.NodeID) {
-	n := s.nodes[id]
+	n := s.node(id)
 	if n == nil || n.up {
 		return
 	}
@@ -297,7 +307,7 @@ func (s *Sim) Crash(id cluster.NodeID) { s.down(id, nil) }
 func (s *Sim) Lose(id cluster.NodeID) { s.down(id, cluster.ErrLost) }
 
 func (s *Sim) down(id cluster.NodeID, why error) {
-	n := s.nodes[id]
+	n := s.node(id)
 	if n == nil || !n.up {
 		return
 	}
@@ -309,7 +319,7 @@ func (s *Sim) down(id cluster.NodeID, why error) {
 // Stop stops a node's engine cleanly. Its processes receive Lost. The other nodes
 // see them as Died, and see the node leave without a token timeout.
 func (s *Sim) Stop(id cluster.NodeID) {
-	n := s.nodes[id]
+	n := s.node(id)
 	if n == nil || !n.up || n.frozen {
 		return
 	}
@@ -330,7 +340,7 @@ func (s *Sim) Stop(id cluster.NodeID) {
 // Freeze stops a node as a paused virtual machine stops: nothing runs on it,
 // and nothing tells it.
 func (s *Sim) Freeze(id cluster.NodeID) {
-	if n := s.nodes[id]; n != nil && n.up && !n.frozen {
+	if n := s.node(id); n != nil && n.up && !n.frozen {
 		n.frozen = true
 		s.detect()
 	}
@@ -338,7 +348,7 @@ func (s *Sim) Freeze(id cluster.NodeID) {
 
 // Thaw resumes a frozen node.
 func (s *Sim) Thaw(id cluster.NodeID) {
-	n := s.nodes[id]
+	n := s.node(id)
 	if n == nil || !n.frozen {
 		return
 	}
@@ -355,7 +365,7 @@ func (s *Sim) Thaw(id cluster.NodeID) {
 // cost; the members are sorted and must not be changed. It is empty for a node
 // that is down.
 func (s *Sim) Ring(id cluster.NodeID) (cluster.RingID, []cluster.NodeID) {
-	n := s.nodes[id]
+	n := s.node(id)
 	if n == nil || !n.up {
 		return cluster.RingID{}, nil
 	}
@@ -366,7 +376,7 @@ func (s *Sim) Ring(id cluster.NodeID) (cluster.RingID, []cluster.NodeID) {
 // device count, as its engine sees it. While a new ring waits for the device it
 // has neither. A node that is down has none.
 func (s *Sim) Votes(id cluster.NodeID) (quorate, device bool) {
-	n := s.nodes[id]
+	n := s.node(id)
 	if n == nil || !n.up || n.waitsForDevice() {
 		return false, false
 	}
@@ -376,7 +386,7 @@ func (s *Sim) Votes(id cluster.NodeID) (quorate, device bool) {
 // NodeQuorum reports whether a node is in a ring that carries messages, and whose
 // members have quorum without the votes of a device.
 func (s *Sim) NodeQuorum(id cluster.NodeID) bool {
-	n := s.nodes[id]
+	n := s.node(id)
 	if n == nil || !n.up || s.broken(n.ring) {
 		return false
 	}
@@ -389,12 +399,12 @@ func (s *Sim) NodeQuorum(id cluster.NodeID) bool {
 
 // Frozen reports whether a node is frozen, for processes that have timers of
 // their own.
-func (s *Sim) Frozen(id cluster.NodeID) bool { return s.nodes[id].frozen }
+func (s *Sim) Frozen(id cluster.NodeID) bool { return s.node(id).frozen }
 
 // Partition splits the network so that only nodes in the same list see each other.
 // Unlisted nodes form one more partition. It replaces an earlier split, so a ring that was broken may work again.
 func (s *Sim) Partition(parts ...[]cluster.NodeID) {
-	works := func(id cluster.NodeID) bool { return s.nodes[id].up && !s.broken(s.nodes[id].ring) }
+	works := func(id cluster.NodeID) bool { return s.node(id).up && !s.broken(s.node(id).ring) }
 	stalled := slices.DeleteFunc(slices.Clone(s.ids), works)
 	clear(s.partitionOf)
 	for i, p := range parts {
@@ -425,7 +435,7 @@ func (s *Sim) Kill(e cluster.Engine) {
 // given up meanwhile, and rings that can see each other merge.
 func (s *Sim) resume() {
 	for _, id := range s.ids {
-		n := s.nodes[id]
+		n := s.node(id)
 		n.sendPending()
 		if r := n.ring; n.up && !n.frozen && !s.broken(r) {
 			n.lastDeliveryAt = max(n.lastDeliveryAt, s.now+s.delay())
@@ -451,7 +461,7 @@ func (s *Sim) detect() {
 
 // Hears reports whether the engine of another node answers a node's heartbeats.
 func (s *Sim) Hears(id, other cluster.NodeID) bool {
-	n := s.nodes[other]
+	n := s.node(other)
 	return n.up && !n.frozen && s.partitionOf[id] == s.partitionOf[other]
 }
 
@@ -461,7 +471,7 @@ func (s *Sim) partitions() [][]cluster.NodeID {
 	byTag := map[int]int{}
 	var out [][]cluster.NodeID
 	for _, id := range s.ids {
-		n := s.nodes[id]
+		n := s.node(id)
 		if !n.up || n.frozen {
 			continue
 		}
@@ -483,7 +493,7 @@ func (s *Sim) partitions() [][]cluster.NodeID {
 // broken reports whether the token of a ring fails to come round.
 func (s *Sim) broken(r *ring) bool {
 	for _, id := range r.members {
-		if n := s.nodes[id]; n.ring != r || n.frozen || s.partitionOf[id] != s.partitionOf[r.members[0]] {
+		if n := s.node(id); n.ring != r || n.frozen || s.partitionOf[id] != s.partitionOf[r.members[0]] {
 			return true
 		}
 	}
@@ -498,10 +508,10 @@ func (s *Sim) newRing(members []cluster.NodeID) *ring {
 // reform gives each part of the network its ring.
 func (s *Sim) reform() {
 	for _, p := range s.partitions() {
-		r := s.nodes[p[0]].ring
+		r := s.node(p[0]).ring
 		same := slices.Equal(p, r.members)
 		for _, id := range p {
-			same = same && s.nodes[id].ring == r
+			same = same && s.node(id).ring == r
 		}
 		if !same {
 			s.form(p)
@@ -518,7 +528,7 @@ func (s *Sim) form(members []cluster.NodeID) {
 	from := map[cluster.NodeID]*ring{}
 	groups := map[string][]cluster.Member{} // of the new ring
 	for _, id := range members {
-		r := s.nodes[id].ring
+		r := s.node(id).ring
 		from[id] = r
 		if slices.Contains(olds, r) {
 			continue
@@ -526,14 +536,14 @@ func (s *Sim) form(members []cluster.NodeID) {
 		olds = append(olds, r)
 		var together []*node
 		for _, m := range members {
-			if s.nodes[m].ring == r {
-				together = append(together, s.nodes[m])
+			if s.node(m).ring == r {
+				together = append(together, s.node(m))
 			}
 		}
 		resend = append(resend, s.flush(r, together)...)
 		for name, all := range together[0].groups {
 			for _, m := range all {
-				if slices.Contains(members, m.Node) && s.nodes[m.Node].ring == r {
+				if slices.Contains(members, m.Node) && s.node(m.Node).ring == r {
 					groups[name] = append(groups[name], m)
 				}
 			}
@@ -543,13 +553,13 @@ func (s *Sim) form(members []cluster.NodeID) {
 		slices.SortFunc(groups[name], cluster.Member.Compare)
 	}
 	for _, id := range members {
-		s.nodes[id].move(next, from, groups)
+		s.node(id).move(next, from, groups)
 	}
 	for _, e := range resend {
 		next.order(s, e)
 	}
 	for _, id := range members {
-		s.nodes[id].sendPending()
+		s.node(id).sendPending()
 	}
 }
 
@@ -579,7 +589,7 @@ func (s *Sim) flush(r *ring, together []*node) (resend []entry) {
 func (r *ring) order(s *Sim, e entry) {
 	r.log = append(r.log, e)
 	for _, id := range r.members {
-		n := s.nodes[id]
+		n := s.node(id)
 		n.lastDeliveryAt = max(n.lastDeliveryAt, s.now+s.delay())
 		s.At(n.lastDeliveryAt, func() {
 			n.run(func() {
@@ -764,7 +774,7 @@ func (n *node) notifyWatches(ev cluster.Event) {
 func (n *node) totalVotes() int {
 	sum := 0
 	for _, id := range n.ring.members {
-		sum += n.sim.nodes[id].votes
+		sum += n.sim.node(id).votes
 	}
 	if n.device.counts(n.ring) {
 		sum += n.sim.cfg.DeviceVotes
@@ -785,7 +795,7 @@ func (n *node) quorumVotes() int {
 func (n *node) count() {
 	if n.waiting && len(n.ring.members) < len(n.sim.ids) &&
 		!slices.ContainsFunc(n.ring.members, func(id cluster.NodeID) bool {
-			return !n.sim.nodes[id].waiting && n.sim.nodes[id].quorate
+			return !n.sim.node(id).waiting && n.sim.node(id).quorate
 		}) {
 		n.quorate = false
 		return
@@ -809,7 +819,7 @@ func (n *node) recount(always bool) {
 // recountAll follows a change of votes.
 func (s *Sim) recountAll() {
 	for _, id := range s.ids {
-		if n := s.nodes[id]; n.up {
+		if n := s.node(id); n.up {
 			n.recount(false)
 		}
 	}
@@ -826,7 +836,7 @@ func (n *node) end(why error) {
 
 // Engine returns a connection of a process on a node.
 func (s *Sim) Engine(id cluster.NodeID) (cluster.Engine, error) {
-	n := s.nodes[id]
+	n := s.node(id)
 	if n == nil || !n.up {
 		return nil, cluster.ErrNotRunning
 	}
@@ -970,11 +980,11 @@ func (e *engine) Status(context.Context) (cluster.Status, error) {
 	}
 	for _, id := range s.ids {
 		ns := cluster.NodeStatus{
-			Node: cluster.Node{ID: id, Name: s.nodes[id].name}, State: cluster.NodeDead, Votes: s.nodes[id].votes,
+			Node: cluster.Node{ID: id, Name: s.node(id).name}, State: cluster.NodeDead, Votes: s.node(id).votes,
 			Expected: s.expected,
 		}
 		if slices.Contains(n.ring.members, id) {
-			ns.State, ns.DeviceVote = cluster.NodeMember, s.nodes[id].device.counts(n.ring)
+			ns.State, ns.DeviceVote = cluster.NodeMember, s.node(id).device.counts(n.ring)
 			ns.Incarnation = n.incarnations[id]
 			ns.JoinedAt = time.Unix(0, 0).UTC().Add(n.joined[id])
 		}
@@ -1052,7 +1062,7 @@ func (e *engine) SetExpected(_ context.Context, votes int) error {
 	}
 	if n.waiting {
 		for _, id := range n.ring.members {
-			n.sim.nodes[id].waiting = false
+			n.sim.node(id).waiting = false
 		}
 	} else {
 		n.sim.expected = votes
@@ -1065,7 +1075,7 @@ func (e *engine) SetVotes(_ context.Context, id cluster.NodeID, votes int) error
 	if e.err != nil {
 		return e.err
 	}
-	n := e.n.sim.nodes[id]
+	n := e.n.sim.node(id)
 	if n == nil {
 		return cluster.ErrNotMember
 	}
