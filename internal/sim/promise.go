@@ -150,7 +150,9 @@ func (t *trial) covered() bool {
 	// A promise with a gap does not name its conditions, but it names the methods.
 	needsNews := strings.Contains(t.promise.Condition(), "SSI") || strings.Contains(t.promise.Condition(), "HMC") ||
 		!t.promise.Survives && t.promise.Event.Name != "" &&
-			slices.ContainsFunc(t.promise.Fencings, func(f whatif.Fencing) bool { return f.Agent != config.AgentQdisk })
+			slices.ContainsFunc(t.promise.Fencings, func(f whatif.Fencing) bool {
+				return f.Agent != config.AgentQdisk
+			})
 	return t.covers != coversNothing && (t.seen || !needsNews)
 }
 

@@ -55,17 +55,17 @@ type siteLayout struct {
 	services string
 }
 
-// randomLayout returns a cluster of 1+1, 2+1 or 2+2 nodes. Most have what the guide advises.
+// randomLayout returns a cluster of 1+1, 2+1 or 2+2 nodes. Half have the disk that the guide advises.
 func randomLayout(r *rand.Rand) siteLayout {
 	oneOf := func(all ...string) string { return all[r.IntN(len(all))] }
-	sites := []byte(oneOf("AB", "AAB", "AABB"))
+	sites := []byte(oneOf("AB", "AB", "AAB", "AABB"))
 	r.Shuffle(len(sites), func(i, j int) { sites[i], sites[j] = sites[j], sites[i] })
 	l := siteLayout{
 		sites: string(sites), unnamed: r.IntN(8) == 0, second: oneOf("hmc", "hmc", ""),
 		arbiter: oneOf(diskOutside, oneOf(diskUnplaced, diskInA, diskInB, deviceOutside, deviceForLast, deviceInB,
 			noArbiter)),
-		services: oneOf(oneService, oneService, rivalServices, chainedServices, largeServices, boundServices, lonelyServices,
-			clonedServices, oneDatabase, oneDatabase, oneOf(usedDatabase, strictDatabase)),
+		services: oneOf(oneService, oneService, rivalServices, chainedServices, largeServices, boundServices,
+			lonelyServices, clonedServices, oneDatabase, oneDatabase, oneOf(usedDatabase, strictDatabase)),
 	}
 	if strings.HasPrefix(l.arbiter, "<quorumd") && r.IntN(10) > 0 {
 		l.second = "disk"

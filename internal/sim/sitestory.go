@@ -47,7 +47,7 @@ func newSiteStory(rules resource.Rules, seed uint64, trace bool) *siteStory {
 
 func (s *siteStory) play() {
 	s.begin()
-	for more := true; more && s.goesOn() && len(s.members()) > 0; more = s.chance(30) && s.carryOn() {
+	for more := true; more && s.goesOn() && len(s.members()) > 0; more = s.chance(25) && s.carryOn() {
 		if s.chance(35) {
 			s.weaken(pick(s.world, weaknesses))
 		}

@@ -17,7 +17,7 @@ import (
 func TestPromises(t *testing.T) {
 	t.Parallel()
 	rules := resource.Builtin()
-	_, counts := play(t, 5000, 200, func(seed uint64, trace bool) *Result { return SiteStory(rules, seed, trace) })
+	_, counts := play(t, 5000, 250, func(seed uint64, trace bool) *Result { return SiteStory(rules, seed, trace) })
 	wanted := []string{"boots behind the cut", "node: kept in part", "site: warned", "link: warned"}
 	for _, f := range siteFaults {
 		wanted = append(wanted, "fault: "+f.name, string(f.kind)+": "+verdictKept)

@@ -181,8 +181,8 @@ func (hs *Heirs) PlanHeirs(owner cluster.NodeID, records []*Record) map[string]c
 	return heirs
 }
 
-// spareCapacity takes the heirs out of a plan whose reservations could keep another service down. While a service waits
-// for the fencing of its owner, nothing new is reserved. While a stopped one would fit without them, nothing is.
+// spareCapacity takes the heirs out of a plan whose reservations could keep another service down. While a service
+// waits for the fencing of its owner, nothing new is reserved. While a stopped one would fit without them, nothing is.
 func (hs *Heirs) spareCapacity(records []*Record, heirs map[string]cluster.NodeID) {
 	users := hs.dependents(capacitySubject)
 	awaited, starved := slices.ContainsFunc(users, hs.OwnerLost), slices.ContainsFunc(users, hs.needsReservedRoom)
@@ -193,8 +193,8 @@ func (hs *Heirs) spareCapacity(records []*Record, heirs map[string]cluster.NodeI
 	}
 }
 
-// needsReservedRoom reports whether a service is stopped, and could start if heirs reserved no capacity. A stopped copy
-// may be a spare one, and does not count.
+// needsReservedRoom reports whether a service is stopped, and could start if heirs reserved no capacity. A stopped
+// copy may be a spare one, and does not count.
 func (hs *Heirs) needsReservedRoom(r *Record) bool {
 	if r.State != api.ServiceStopped || !r.MayStart() || hs.PolicyOf(r).CopyOf != "" ||
 		!hs.placer.constraints.DependencyMet(r) {
