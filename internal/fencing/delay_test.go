@@ -18,3 +18,14 @@ func TestDelay_DaemonDiesFirst(t *testing.T) {
 	r.setRing([]cluster.NodeID{1, 2})
 	r.want("1: fence 3")
 }
+
+// TestDelay_LateVotes checks that a failure does not wait for post_join_delay because the quorum disk has voted late.
+func TestDelay_LateVotes(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, delays(0, time.Minute))
+	events := r.failure(3)
+	r.tellAll(events[0], Cluster{cluster.Quorum{Ring: r.ring}}, events[2])
+	r.want()
+	r.tellAll(events[1])
+	r.want("1: fence 3")
+}

@@ -200,8 +200,7 @@ func (c *Core) engineEvent(ev cluster.Event) {
 		c.membersChanged(ev)
 		return
 	case cluster.Quorum:
-		c.engine.justGainedQuorum = ev.Quorate && !c.engine.quorum.Quorate
-		c.engine.quorum = ev
+		c.engine.quorumChanged(ev)
 	}
 	send, err := c.replica.Step(ev)
 	if err != nil {

@@ -27,6 +27,15 @@ type engineView struct {
 // quorate reports whether this node has quorum in the present ring.
 func (e *engineView) quorate() bool { return e.quorum.Quorate && e.quorum.Ring == e.members.Ring }
 
+// quorumChanged records a report of the quorum. Votes that come late to a ring that has only lost nodes, as those of
+// a quorum disk do after the failure of its master, are no sign that nodes are joining.
+func (e *engineView) quorumChanged(ev cluster.Quorum) {
+	sameRing := ev.Ring == e.quorum.Ring && ev.Ring == e.members.Ring
+	lateVotes := sameRing && len(e.members.Left) > 0 && len(e.members.Joined) == 0
+	e.justGainedQuorum = ev.Quorate && !e.quorum.Quorate && !lateVotes
+	e.quorum = ev
+}
+
 // has reports whether a node is a member of the cluster.
 func (e *engineView) has(id cluster.NodeID) bool { return slices.Contains(e.members.Members, id) }
 
