@@ -18,9 +18,13 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// bootID returns a number that differs after each boot, or 0 if the kernel does not tell.
-func bootID(files platform.FS) uint64 {
+// bootID returns a number that differs after each boot, or 0 if the kernel does not tell. fromUnit is systemd's
+// boot ID, or "". It comes first, because in a container the unit's sandbox shows the ID of the host.
+func bootID(files platform.FS, fromUnit string) uint64 {
 	text, err := files.ReadFile("/proc/sys/kernel/random/boot_id")
+	if id := fromUnit; len(id) == 32 { // The number must be the same by both ways, so this is the kernel's format.
+		text, err = fmt.Appendf(nil, "%s-%s-%s-%s-%s\n", id[:8], id[8:12], id[12:16], id[16:20], id[20:]), nil
+	}
 	if err != nil || len(text) == 0 {
 		return 0
 	}

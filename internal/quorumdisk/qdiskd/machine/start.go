@@ -129,7 +129,7 @@ func (b *boot) begin(ctx context.Context) error {
 	}
 	b.d.Debugf("Run Flags: %08x", setup.RunFlags)
 	setup.Incarnation = quorumdisk.Incarnation(b.d.Env.Clock.Now().Unix())
-	setup.Run, setup.Boot = rand.Uint64()|1, bootID(b.d.Env.FS)
+	setup.Run, setup.Boot = rand.Uint64()|1, bootID(b.d.Env.FS, b.d.Env.Getenv("QDISKD_BOOT_ID"))
 	local := !localnode.OnCorosync(b.d.Env)
 	if !local {
 		b.checkCorosync(ctx, &setup)

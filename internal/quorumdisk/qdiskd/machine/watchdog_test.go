@@ -146,3 +146,14 @@ func TestArm_KeepOpen(t *testing.T) {
 		}
 	}
 }
+
+// TestBootID checks that one boot has one number, with the unit or without. Another number would count as a reboot.
+func TestBootID(t *testing.T) {
+	t.Parallel()
+	d, _ := bare(t, map[string]string{"/proc/sys/kernel/random/boot_id": "01234567-89ab-cdef-0246-8ace13579bdf\n"})
+	for id, same := range map[string]bool{"0123456789abcdef02468ace13579bdf": true, strings.Repeat("f", 32): false} {
+		if got := bootID(d.Env.FS, id) == bootID(d.Env.FS, ""); got != same {
+			t.Errorf("%s is the kernel's boot: %v", id, got)
+		}
+	}
+}
