@@ -143,6 +143,7 @@ func TestMayDrain(t *testing.T) {
 		"last copy":    {lastCopy, gap("pg"), "--interrupt pg", "pg", "pg"},
 		"commits wait": {lastCopy, gap("db"), "--interrupt db", "db", ""},
 		"stays":        {stays, nil, "db cannot move", "", ""},
+		"has failed":   {stays, []whatif.Gap{{Service: "service:db", Remedy: "try it"}}, "(try it)", "", ""},
 		"unknown":      {nil, []whatif.Gap{{Topic: whatif.OfState, Text: "unknown"}}, "lose n1: unknown", "", ""},
 	} {
 		s, r := wellCluster()

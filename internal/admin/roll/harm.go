@@ -100,12 +100,34 @@ func (s snapshot) mayDrain(r *Roll, drain whatif.Answer) error {
 // leavesEmpty checks that no service would stay on a node that is drained.
 func leavesEmpty(drain whatif.Answer) error {
 	i := slices.IndexFunc(drain.Effects, func(e whatif.Effect) bool { return !e.Indirect && e.To == e.From })
-	if i >= 0 {
-		return fmt.Errorf(`the cluster cannot lose %s: %s cannot move to another node ("haobox plan standby %[1]s" `+
-			`says why, and "haobox service stop %[2]s" stops it)`,
-			drain.Subject, status.Short(drain.Effects[i].Service))
+	if i < 0 {
+		return nil
 	}
-	return nil
+	service := drain.Effects[i].Service
+	if gap := repairable(drain, service); gap != nil {
+		return fmt.Errorf("the cluster cannot lose %s: %s (%s)", drain.Subject, gap.Text, gap.Remedy)
+	}
+	return fmt.Errorf(`the cluster cannot lose %s: %s cannot move to another node ("haobox plan standby %[1]s" `+
+		`says why, and "haobox service stop %[2]s" stops it)`, drain.Subject, status.Short(service))
+}
+
+// repairable returns the gap of a service if it has a remedy, as an earlier failure does, or else nil.
+func repairable(drain whatif.Answer, service string) *whatif.Gap {
+	i := slices.IndexFunc(drain.Gaps, func(g whatif.Gap) bool { return g.Service == service && g.Remedy != "" })
+	if i < 0 {
+		return nil
+	}
+	return &drain.Gaps[i]
+}
+
+// stranded returns the services that a drain would bring to no other node, for a reason that may have been repaired.
+func stranded(drain whatif.Answer) (services []string) {
+	for _, e := range drain.Effects {
+		if !e.Indirect && !e.Copy && (e.To == "" || e.To == e.From) && repairable(drain, e.Service) != nil {
+			services = append(services, e.Service)
+		}
+	}
+	return services
 }
 
 // stopped returns the accepted services that are down for as long as a drain lasts.

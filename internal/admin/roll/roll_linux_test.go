@@ -42,7 +42,7 @@ var programs = map[string]string{
 *metadata*) echo '<resource-agent><actions><action name="status"/></actions></resource-agent>' ;;
 esac`,
 	"etc/init.d/any": `case $1 in start) : >any ;; stop) rm -f any ;; status) [ -e any ] ;; esac`,
-	"etc/init.d/web": `case $1 in start) : >web ;; stop) rm -f web ;; status) [ -e web ] ;; esac`,
+	"etc/init.d/web": `case $1 in start) [ ! -e broken ] && : >web ;; stop) rm -f web ;; status) [ -e web ] ;; esac`,
 	"usr/bin/patch-me": `echo "$HAOBOX_NODE runs $*" $(ls any web 2>/dev/null) >>../story
 if [ -e fail ]; then echo "no space left"; exit 3; fi
 : >begun
@@ -347,4 +347,21 @@ func TestRoll_Interrupts(t *testing.T) {
 	n1.story("n1 runs")
 	n1.roll(nil, 1, "did you mean 'web'", "--yes", "--resume", "--interrupt", "wbe")
 	n1.roll(nil, 0, "n2 is done", "--yes", "--resume", "--interrupt", "web")
+}
+
+// TestRoll_Retries has an update after which web does not start on its only other node.
+func TestRoll_Retries(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t, strings.NewReplacer(`<failoverdomainnode name="n3" priority="3"/>`, "",
+		`ordered="1"`, `ordered="1" restricted="1"`).Replace(threeNodes))
+	n1, n2 := nodes[0], nodes[1]
+	n1.Must("clusvcadm", "-e", "web", "-m", "n1")
+	n2.Write("broken", "")
+	n1.roll(nil, 1, "has stopped at n1", "--yes", "--settle", "0s", "--nodes", "n2,n1", "--", "patch-me")
+	n1.Await("web has failed on n2", "haobox", "status", "--json")
+	n1.roll(nil, 1, "Trying web on n2 again", "--yes", "--resume")
+	n1.story("n2 runs")
+	n2.remove("broken")
+	n1.roll(nil, 0, "Trying web on n2 again", "--yes", "--resume")
+	n1.story("n1 runs")
 }

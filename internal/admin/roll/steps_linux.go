@@ -33,7 +33,7 @@ func (l *leader) rollNode(ctx context.Context, node string) error {
 	r := l.roll
 	turn := slices.IndexFunc(r.Nodes, func(n Node) bool { return n.Name == node })
 	l.run.Sayf("%s (%d of %d)", node, turn+1, len(r.Nodes))
-	steps := []func(context.Context, string) error{l.findProgress, l.drain, l.runCommand, l.reboot, l.rejoin}
+	steps := []func(context.Context, string) error{l.findProgress, l.retry, l.drain, l.runCommand, l.reboot, l.rejoin}
 	for _, step := range steps {
 		err := step(ctx, node)
 		if err != nil {
@@ -141,6 +141,57 @@ func (l *leader) awaitDrained(ctx context.Context, node string) error {
 		}
 		return err
 	})
+}
+
+// retry moves those services of a node to one that is done which only an earlier failure keeps from going there. No
+// forecast of a drain counts on that node until they have run there again, but whoever resumes a roll has repaired it.
+func (l *leader) retry(ctx context.Context, node string) error {
+	if l.past(StepDrain) {
+		return nil
+	}
+	drain, _ := askDrain(ctx, l.env, node) // The next step asks again, and judges.
+	for _, service := range stranded(drain) {
+		err := l.await(ctx, min(l.limit, briefLimit), snapshot.healthy)
+		if err != nil {
+			return err
+		}
+		m := l.findRetry(ctx, service, node)
+		if m.service == "" {
+			continue
+		}
+		l.run.Sayf("  Trying %s on %s again.", status.Short(service), m.to)
+		l.watch(ctx, drill.RequestEvery)
+		to := l.seen.st.Node(m.to)
+		err = l.whileLooking(ctx, func(ctx context.Context) error {
+			return l.requestMove(ctx, moveAction(m.service), m.service, to)
+		})
+		if err == nil {
+			err = l.await(ctx, l.limit, func(s snapshot) error { return s.allRun(l.roll) })
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// findRetry returns the move of a service, or of one that it has to run with, that brings it from a node to one that
+// is done. It returns the zero value if there is none.
+func (l *leader) findRetry(ctx context.Context, service, node string) move {
+	st := l.seen.st
+	g := st.Service(service)
+	if g == nil || g.OwnerName != node {
+		return move{}
+	}
+	for _, to := range destinations(l.roll, st) {
+		for _, x := range append([]api.Service{*g}, movable(st, node)...) {
+			plan, err := l.daemons.Plan(ctx, moveAction(x.Name)+" "+x.Name+" "+to)
+			if err == nil && movesCleanly(plan, service, node, to) {
+				return move{x.Name, to}
+			}
+		}
+	}
+	return move{}
 }
 
 // drain checks that the cluster can lose the node, moves its services, and waits until they have held.
