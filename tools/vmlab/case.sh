@@ -46,6 +46,17 @@ machines() {
 	if [ -n "${VMLAB_BEFORE:-}" ]; then both "$(cat "$VMLAB_BEFORE")"; fi
 }
 
+# at_once TEXT: "both" for any number of nodes.
+at_once() {
+	local n
+	local -A job
+	for n in $NODES; do
+		logged_shell "$n" "$1" &
+		job[$n]=$!
+	done
+	for n in $NODES; do wait "${job[$n]}" || fails "on $n, \"$1\" failed: $(tail -n 3 "$TMP/out.$n")"; done
+}
+
 # cluster SERVICES: starts the cluster on both nodes, for good. Give the services autostart="0".
 cluster() {
 	local n

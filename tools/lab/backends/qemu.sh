@@ -11,6 +11,7 @@
 # Everything lives in one network and process namespace, which has no way out and ends by itself after VMLAB_LIMIT
 # seconds (3600). Without LAB_SAVE, the consoles and logs stay in the lab's folder after "down". VMLAB_NICE (-8) is the
 # priority of the guests. LAB_SLACK (1) multiplies the limits of a boot, for a slow computer.
+# VMLAB_ZVM is a file for smapid that replaces the one z/VM system. It must list all guests, as logged off.
 set -e
 guests_help=$here/backends/qemu.sh
 
@@ -237,9 +238,11 @@ network() {
 # hold is process 1 of the namespace. When it ends, the kernel ends all others.
 hold() {
 	local hook="'$self' hook \"\$1\" \"\$2\""
+	local systems=(--listen "tcp:$LAB_NET.1:44444" --guests "$(nodes | sed 's/.*/\U&\E=off/' | paste -sd ,)"
+		"--authorize${LAB_FIVE_FUNCTIONS:+-fencing}" CMANAGER:SECRET)
+	if [ -n "${VMLAB_ZVM:-}" ]; then systems=(--config "$VMLAB_ZVM"); fi
 	network
-	timeout "${VMLAB_LIMIT:-3600}" "$dir/haobox" smapid --listen "tcp:$LAB_NET.1:44444" --control "$dir/zvm.sock" \
-		--guests "$(nodes | sed 's/.*/\U&\E=off/' | paste -sd ,)" "--authorize${LAB_FIVE_FUNCTIONS:+-fencing}" CMANAGER:SECRET \
+	timeout "${VMLAB_LIMIT:-3600}" "$dir/haobox" smapid "${systems[@]}" --control "$dir/zvm.sock" \
 		"${zvm_options[@]}" --on-logon "$hook" --on-logoff "$hook" &
 	wait
 }

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 #
-# The back end "x86": the nodes n1 to n3 and a client c, with Debian's own kernel, the shared SCSI disks a, b and c and
+# The back end "x86": the nodes n1 to n4 and a client c, with Debian's own kernel, the shared SCSI disks a, b and c and
 # a watchdog card. Each guest is booted and saved once; "up" resumes it.
 #
 #   lab prepare                  save n1, n2 and c beforehand
@@ -14,7 +14,7 @@
 own_commands+=' prepare stall unstall first_boot'
 export LAB_NET=10.88.0 # the saved guests have their addresses
 token=10000
-declare -A number=([n1]=11 [n2]=12 [n3]=13 [c]=20)
+declare -A number=([n1]=11 [n2]=12 [n3]=13 [n4]=14 [c]=20)
 emulator='qemu-system-x86_64'
 data_image=shared-a.img
 data_disk=/dev/disk/by-id/scsi-0QEMU_QEMU_HARDDISK_a
@@ -25,7 +25,7 @@ suite=${VMLAB_SUITE:-trixie}
 packages=linux-image-amd64,tiny-initramfs,systemd,systemd-sysv,udev,dbus,kmod,mount,iproute2,iputils-ping,procps,psmisc
 packages+=,busybox-static,corosync,lvm2,thin-provisioning-tools,e2fsprogs,xfsprogs,postgresql,nfs-kernel-server,python3
 packages+=,open-iscsi,multipath-tools,sg3-utils,fence-agents-scsi,fence-agents-mpath,dlm-controld,lvm2-lockd,gfs2-utils
-packages+=,nftables,ipvsadm,keepalived,drbd-utils
+packages+=,nftables,ipvsadm,keepalived,drbd-utils,targetcli-fb,sbd,fence-agents-sbd,cluster-glue,corosync-qdevice,corosync-qnetd
 packages+=,pacemaker,pacemaker-cli-utils,resource-agents,iputils-arping,strace,tcpdump${VMLAB_PACKAGES:+,$VMLAB_PACKAGES}
 cache=${VMLAB_CACHE:-$caches/vmlab}
 base=$cache/$suite-$(cksum <<<"1 $packages" | cut -d ' ' -f 1) # 1: raise it when the image or the guests' hardware changes
@@ -62,8 +62,9 @@ mirror() { apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: 
 image() {
 	local r=$1/root
 	configure "$r" systemd-firstboot.service
-	# The servers stay enabled, as Debian leaves them. Pacemaker is here for comparisons only: no user has it beside haobox.
-	rm -f "$r/etc/iscsi/initiatorname.iscsi" "$r"/etc/systemd/system/*.wants/pacemaker.service
+	# The servers stay enabled, as Debian leaves them. These are here for a few cases and for comparisons only.
+	rm -f "$r"/etc/systemd/system/*.{wants,requires}/{pacemaker,sbd*,corosync-q*,logd,rtslib-fb-targetctl,targetclid}.{service,socket}
+	rm -f "$r/etc/iscsi/initiatorname.iscsi"
 	make_initrd "$1" virtio_pci
 	cp "$r"/boot/vmlinuz-* "$1/kernel"
 	if [ -d "$r/$policy" ]; then chroot "$r" setfiles -m "$policy/contexts/files/file_contexts" /; fi

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# A Pacemaker cluster that fences with sbd. The cases set VMLAB_PACKAGES before they source case.sh.
+# A Pacemaker cluster that fences with sbd.
 
 # sbd_cluster TYPE PARAMETER: the address runs on n1. Disk c belongs to sbd, with a watchdog of 15 s and a msgwait of 30 s.
 sbd_cluster() {
