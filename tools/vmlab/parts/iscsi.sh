@@ -11,7 +11,8 @@ iscsi() {
 			ln -s \$d \$t/lun/lun_0/d; cd \$t/attrib
 			echo 0 | tee authentication demo_mode_write_protect; echo 1 | tee generate_node_acls cache_dynamic_acls ../enable
 		fi"
-	at_once "echo InitiatorName=iqn.2026-01.example:\$HOSTNAME >/etc/iscsi/initiatorname.iscsi; systemctl enable --now iscsid open-iscsi
+	at_once "echo InitiatorName=iqn.2026-01.example:\$HOSTNAME >/etc/iscsi/initiatorname.iscsi
+		SYSTEMCTL_SKIP_SYSV=1 systemctl enable --no-reload --now iscsid
 		if [ ! -b $LUN ]; then
 			iscsiadm -m discovery -t st -p 10.88.0.20; iscsiadm -m node -o update -n node.startup -v automatic
 			systemctl restart open-iscsi; udevadm wait -t 60 $LUN
