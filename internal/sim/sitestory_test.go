@@ -17,7 +17,7 @@ import (
 func TestPromises(t *testing.T) {
 	t.Parallel()
 	rules := resource.Builtin()
-	_, counts := play(t, 5000, 250, func(seed uint64, trace bool) *Result { return SiteStory(rules, seed, trace) })
+	_, counts := play(t, 5000, 200, func(seed uint64, trace bool) *Result { return SiteStory(rules, seed, trace) })
 	wanted := []string{"boots behind the cut", "node: kept in part", "site: warned", "link: warned"}
 	for _, f := range siteFaults {
 		wanted = append(wanted, "fault: "+f.name, string(f.kind)+": "+verdictKept)
@@ -27,6 +27,17 @@ func TestPromises(t *testing.T) {
 			t.Errorf("no story had %q", what)
 		}
 	}
+}
+
+// TestPromises_Capacity runs stories in which services and their heirs compete for room.
+func TestPromises_Capacity(t *testing.T) {
+	t.Parallel()
+	rules := resource.Builtin()
+	play(t, 2000, 60, func(seed uint64, trace bool) *Result {
+		s := newSiteStory(rules, seed, trace)
+		s.layout.services, s.cfg.Events = largeServices, int(min(seed%4, 1))
+		return s.runProtected(func(*world) { s.play() })
+	})
 }
 
 // suffer strikes a host with the fault of a name.

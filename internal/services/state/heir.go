@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 	"github.com/haobox/haobox/platform"
 )
@@ -182,10 +183,11 @@ func (hs *Heirs) PlanHeirs(owner cluster.NodeID, records []*Record) map[string]c
 }
 
 // spareCapacity takes the heirs out of a plan whose reservations could keep another service down. While a service
-// waits for the fencing of its owner, nothing new is reserved. While a stopped one would fit without them, nothing is.
+// is stopping or has lost its owner, nothing new is reserved. While a stopped one would fit without them, nothing is.
 func (hs *Heirs) spareCapacity(records []*Record, heirs map[string]cluster.NodeID) {
 	users := hs.dependents(capacitySubject)
-	awaited, starved := slices.ContainsFunc(users, hs.OwnerLost), slices.ContainsFunc(users, hs.needsReservedRoom)
+	awaited := slices.ContainsFunc(users, func(r *Record) bool { return hs.OwnerLost(r) || r.Task == record.TaskStop })
+	starved := slices.ContainsFunc(users, hs.needsReservedRoom)
 	for _, r := range records {
 		if len(hs.PolicyOf(r).Uses) > 0 && (starved || awaited && heirs[r.Name] != r.Heir) {
 			heirs[r.Name] = 0
