@@ -446,11 +446,14 @@ type Drill struct {
 	// Plan Plan says in sentences what the drill does.
 	Plan []string `json:"plan"`
 
-	// Service Service is the name without "service:".
+	// Service Service is the name without "service:", or "site=NAME" for the drill of a site.
 	Service string `json:"service"`
 
 	// Steps Steps are those that have passed or failed.
 	Steps []DrillResult `json:"steps"`
+
+	// Untested Untested says what a real loss of the site involves, and the drill does not.
+	Untested *[]string `json:"untested,omitempty"`
 
 	// Url URL is what the client asks. It is "" if the service answers at no address that the drill could find.
 	Url *string `json:"url,omitempty"`
@@ -477,7 +480,7 @@ type DrillRequest struct {
 	// Node Node is the node to fence. With "" the drill chooses one.
 	Node *string `json:"node,omitempty"`
 
-	// Service Service may be "" if only one service runs.
+	// Service Service may be "" if only one service runs. "site=NAME" asks for the drill of a whole site.
 	Service *string `json:"service,omitempty"`
 
 	// Steps Steps are those to take. Without any, the drill takes all that fit the service.
@@ -502,7 +505,7 @@ type DrillResult struct {
 	Detail string `json:"detail"`
 	Passed bool   `json:"passed"`
 
-	// Service Service is the name without "service:".
+	// Service Service is the name without "service:", or "site=NAME" for the drill of a site.
 	Service string `json:"service"`
 	Step    string `json:"step"`
 
@@ -511,6 +514,9 @@ type DrillResult struct {
 
 	// Victim Victim is the node that the step has fenced, or "".
 	Victim *string `json:"victim,omitempty"`
+
+	// Victims Victims are the nodes of the site, for the step "site".
+	Victims *[]string `json:"victims,omitempty"`
 }
 
 // DrillSelection Selection names the service whose drills are meant.
@@ -904,11 +910,14 @@ type HealthPage struct {
 	Level string          `json:"level"`
 
 	// NoCluster NoCluster says that the machine has neither a cluster.conf nor daemons.
-	NoCluster *bool              `json:"no_cluster,omitempty"`
-	Nodes     []HealthNode       `json:"nodes"`
-	Problems  []Problem          `json:"problems"`
-	Quorate   bool               `json:"quorate"`
-	Services  []HealthServiceRow `json:"services"`
+	NoCluster *bool        `json:"no_cluster,omitempty"`
+	Nodes     []HealthNode `json:"nodes"`
+	Problems  []Problem    `json:"problems"`
+
+	// Promises Promises say what would follow from the loss of each member, site, host and link. They have only the first gaps, and only the effects on the services of other nodes.
+	Promises *[]WhatifAnswer    `json:"promises,omitempty"`
+	Quorate  bool               `json:"quorate"`
+	Services []HealthServiceRow `json:"services"`
 
 	// ZvmSystems Systems says for each z/VM system with a member whether the cluster survives its loss.
 	ZvmSystems *[]HealthSystem `json:"zvm_systems,omitempty"`
@@ -1032,15 +1041,6 @@ type Host struct {
 
 	// Port Port is 11111 if it is missing.
 	Port *int `json:"port,omitempty"`
-}
-
-// HostProof HostProof is a fence method that does not need the node's z/VM system.
-type HostProof struct {
-	// Condition Condition completes "it succeeds if". It is empty if the way in which the system fails does not matter.
-	Condition *string `json:"condition,omitempty"`
-
-	// Method Method is its name in cluster.conf.
-	Method string `json:"method"`
 }
 
 // Hosts Hosts are machines that luci is to talk to.
@@ -1433,7 +1433,7 @@ type Node struct {
 	// Standby Standby says that a person wants the node to run no services.
 	Standby *bool `json:"standby,omitempty"`
 
-	// Strands StrandedOnLoss says which service would stay down after the loss of the node. It is "" if none would.
+	// Strands StrandedOnLoss says which service would stay down after the loss of the node. Only older releases set it.
 	Strands *string `json:"strands,omitempty"`
 
 	// Votes Votes are those that the node has while it is online.
@@ -1785,6 +1785,9 @@ type Plan struct {
 	// Others Others are the running services that the event interrupts besides those that it is about.
 	Others *[]Interrupted `json:"others,omitempty"`
 
+	// Promise Answer says what would follow from an event.
+	Promise *WhatifAnswer `json:"promise,omitempty"`
+
 	// Result Result is the answer that the event would get, if it is a request.
 	Result *string `json:"result,omitempty"`
 }
@@ -1864,9 +1867,6 @@ type ProofStatus struct {
 	// Changed ConfigChanged says that cluster.conf has changed since then.
 	Changed *bool `json:"changed,omitempty"`
 
-	// HostProofs HostProofs are the methods that can succeed when its host is gone, the best first.
-	HostProofs *[]HostProof `json:"host_proofs,omitempty"`
-
 	// Hosts Hosts may run the node. For z/VM, these are the addresses of its system, or of all members of its SSI cluster.
 	Hosts *[]string `json:"hosts,omitempty"`
 
@@ -1919,6 +1919,41 @@ type QdeviceStatus struct {
 	Voting []string `json:"voting"`
 }
 
+// QdiskNode Node is one node's use of the quorum disk.
+type QdiskNode struct {
+	Device *string `json:"device,omitempty"`
+
+	// Fault Fault says why it cannot use the disk, or cannot fence another member through it. It is "" if it can.
+	Fault      *string `json:"fault,omitempty"`
+	Name       string  `json:"name"`
+	NextInLine bool    `json:"next_in_line"`
+
+	// Outdated Outdated says that a setting waits for a restart of its qdiskd.
+	Outdated *bool `json:"outdated,omitempty"`
+
+	// State State is its state on the disk, such as "Master".
+	State *string `json:"state,omitempty"`
+
+	// Voting Voting says that corosync counts the disk's votes there, and NextInLine that it would without the master.
+	Voting bool `json:"voting"`
+
+	// WatchdogSeconds WatchdogSeconds is the timeout of its watchdog, or 0 if none is armed.
+	WatchdogSeconds float64 `json:"watchdog_seconds"`
+}
+
+// QdiskStatus Status is the quorum disk as all nodes see it.
+type QdiskStatus struct {
+	// Fencing Fencing says that cluster.conf has fence_qdisk.
+	Fencing bool    `json:"fencing"`
+	Label   *string `json:"label,omitempty"`
+
+	// MasterWins MasterWins says that only the master gets the votes, as in most clusters of two nodes.
+	MasterWins bool        `json:"master_wins"`
+	Nodes      []QdiskNode `json:"nodes"`
+	Site       *string     `json:"site,omitempty"`
+	Votes      int         `json:"votes"`
+}
+
 // RekeyKeyChange KeyChange is the output of Change.
 type RekeyKeyChange struct {
 	// Absent Absent are the nodes that need a copy of the key before they start.
@@ -1946,6 +1981,9 @@ type Removal struct {
 
 // Replication Replication is the state of the data below a service with <promote>.
 type Replication struct {
+	// AwaitsFencing AwaitsFencing names a synchronous standby that has failed. Commits wait until it is known to be off.
+	AwaitsFencing *string `json:"awaits_fencing,omitempty"`
+
 	// Copies Copies are the full names of the services whose copies it promotes.
 	Copies []string `json:"copies"`
 
@@ -2647,6 +2685,9 @@ type Status struct {
 	// Id ID is cman's cluster id.
 	Id int `json:"id"`
 
+	// Layout Layout is what cluster.conf says about votes, sites and fence methods.
+	Layout *WhatifLayout `json:"layout,omitempty"`
+
 	// Local Local is the node that has answered.
 	Local int64 `json:"local"`
 
@@ -2730,7 +2771,10 @@ type StatusOfNode struct {
 	Node     string       `json:"node"`
 	Nodes    []HealthNode `json:"nodes"`
 	Problems []Problem    `json:"problems"`
-	Quorate  bool         `json:"quorate"`
+
+	// Promises Promises say what would follow from the loss of each member, site, host and link. They have only the first gaps, and only the effects on the services of other nodes.
+	Promises *[]WhatifAnswer `json:"promises,omitempty"`
+	Quorate  bool            `json:"quorate"`
 
 	// Quorum Quorum is how many votes are needed.
 	Quorum int `json:"quorum"`
@@ -2954,6 +2998,152 @@ type Wait struct {
 
 	// Text Text has the words of "haobox why".
 	Text string `json:"text"`
+}
+
+// WhatifAnswer Answer says what would follow from an event.
+type WhatifAnswer struct {
+	// Conditions Conditions complete "it survives if". They are about things that the cluster cannot see.
+	Conditions *[]string `json:"conditions,omitempty"`
+
+	// Effects Effects has the services that would change, once the lost nodes are fenced. It is empty without Survivors, because all services stop then.
+	Effects *[]WhatifEffect `json:"effects,omitempty"`
+
+	// EitherSide EitherSide says that the other side of a cut may go on instead. The answer then describes the worse case.
+	EitherSide *bool `json:"either_side,omitempty"`
+
+	// Event Event is something that happens to a set of nodes at once.
+	Event WhatifEvent `json:"event"`
+
+	// Fencings Fencings has the best method that would be left for each node that must be fenced and can be.
+	Fencings *[]WhatifFencing `json:"fencings,omitempty"`
+
+	// Gaps Gaps are the reasons why the cluster would not survive, the most basic one first.
+	Gaps *[]WhatifGap `json:"gaps,omitempty"`
+
+	// Subject Subject completes "the loss of", such as "site A" or "n1 and n2".
+	Subject string `json:"subject"`
+
+	// Survives Survives says that every service that runs now would run afterwards, without a person. It has no gaps then.
+	Survives bool `json:"survives"`
+
+	// Survivors Survivors are the members that would go on with quorum. There are none if quorum would be lost.
+	Survivors *[]string `json:"survivors,omitempty"`
+}
+
+// WhatifArbiter Arbiter is a quorum disk or a quorum device.
+type WhatifArbiter struct {
+	// Disk Disk says that it is a quorum disk.
+	Disk *bool `json:"disk,omitempty"`
+
+	// Heuristics Heuristics says that programs decide which nodes may use the disk.
+	Heuristics *bool `json:"heuristics,omitempty"`
+
+	// NeedsHalf NeedsHalf says that the device votes only for at least half of the nodes, as the algorithm ffsplit does.
+	NeedsHalf *bool `json:"needs_half,omitempty"`
+
+	// Site Site says where it is, or is "" if that is unknown.
+	Site *string `json:"site,omitempty"`
+
+	// TieBreaker TieBreaker names the node whose side gets the votes of the device if both sides have the same size.
+	TieBreaker *string `json:"tie_breaker,omitempty"`
+	Votes      int     `json:"votes"`
+}
+
+// WhatifEffect Effect is what becomes of a service or of one of its copies.
+type WhatifEffect struct {
+	// Copy Copy says that it is a copy, which is tied to its node.
+	Copy *bool `json:"copy,omitempty"`
+
+	// From From is the node that runs it now, and To the one that runs it afterwards. Either may be "". If they are the same, it restarts, unless Stays is set.
+	From *string `json:"from,omitempty"`
+
+	// Indirect Indirect says that it does not run on one of the nodes that go.
+	Indirect *bool `json:"indirect,omitempty"`
+
+	// Service Service is the full name.
+	Service string `json:"service"`
+
+	// Stays Stays says that it keeps running on a node that is drained.
+	Stays *bool   `json:"stays,omitempty"`
+	To    *string `json:"to,omitempty"`
+}
+
+// WhatifEvent Event is something that happens to a set of nodes at once.
+type WhatifEvent struct {
+	Kind string `json:"kind"`
+
+	// Name Name is that of the site or host, for the kinds "host", "site" and "link".
+	Name *string `json:"name,omitempty"`
+
+	// Nodes Nodes are names. Those that are not members are ignored.
+	Nodes []string `json:"nodes"`
+}
+
+// WhatifFencing Fencing says how a node would be proven off.
+type WhatifFencing struct {
+	Agent string `json:"agent"`
+
+	// Method Method is the name of the method in cluster.conf, and Agent the agent of its last device.
+	Method string `json:"method"`
+	Node   string `json:"node"`
+}
+
+// WhatifGap Gap is something that a cluster lacks to survive an event.
+type WhatifGap struct {
+	// Remedy Remedy says what to do, or is "".
+	Remedy *string `json:"remedy,omitempty"`
+
+	// Service Service is the full name of the service that it is about, or "".
+	Service *string `json:"service,omitempty"`
+
+	// Text Text says what is missing.
+	Text  string `json:"text"`
+	Topic string `json:"topic"`
+}
+
+// WhatifLayout Layout is what cluster.conf says about votes, sites and fence methods.
+type WhatifLayout struct {
+	// Arbiter Arbiter is a quorum disk or a quorum device.
+	Arbiter *WhatifArbiter `json:"arbiter,omitempty"`
+
+	// Nodes Nodes are in the order of cluster.conf.
+	Nodes []WhatifNode `json:"nodes"`
+
+	// Quorum Quorum is how many votes are needed.
+	Quorum int `json:"quorum"`
+}
+
+// WhatifMethod Method is a fence method of a node.
+type WhatifMethod struct {
+	// Agent Agent is the agent of its last device.
+	Agent string `json:"agent"`
+
+	// Name Name is its name in cluster.conf.
+	Name string `json:"name"`
+
+	// Needs Needs has what each of its devices depends on.
+	Needs []string `json:"needs"`
+}
+
+// WhatifNode Node is a node of a Layout.
+type WhatifNode struct {
+	// Hosts Hosts may run the node. Several z/VM systems are the members of an SSI cluster.
+	Hosts *[]string `json:"hosts,omitempty"`
+
+	// Hypervisor Hypervisor names the kind of hypervisor that it is fenced as a guest of, or is "".
+	Hypervisor *string `json:"hypervisor,omitempty"`
+	Id         int     `json:"id"`
+
+	// Methods Methods are its fence methods, in the order of cluster.conf.
+	Methods *[]WhatifMethod `json:"methods,omitempty"`
+	Name    string          `json:"name"`
+
+	// NamedSite NamedSite says that a person has named the site. Otherwise the site is the node's host.
+	NamedSite *bool `json:"named_site,omitempty"`
+
+	// Site Site is the name of its site, or "".
+	Site  *string `json:"site,omitempty"`
+	Votes int     `json:"votes"`
 }
 
 // Why Why is the answer to GET /v1/why?service=NAME.
@@ -3533,6 +3723,19 @@ type QdeviceStatusParams struct {
 	On *string `form:"on,omitempty" json:"on,omitempty"`
 }
 
+// QdiskRemoveParams defines parameters for QdiskRemove.
+type QdiskRemoveParams struct {
+	On        *string   `form:"on,omitempty" json:"on,omitempty"`
+	Call      *string   `form:"call,omitempty" json:"call,omitempty"`
+	Yes       *bool     `form:"yes,omitempty" json:"yes,omitempty"`
+	Confirmed *[]string `form:"confirmed,omitempty" json:"confirmed,omitempty"`
+}
+
+// QdiskStatusParams defines parameters for QdiskStatus.
+type QdiskStatusParams struct {
+	On *string `form:"on,omitempty" json:"on,omitempty"`
+}
+
 // ReportMakeParams defines parameters for ReportMake.
 type ReportMakeParams struct {
 	On        *string   `form:"on,omitempty" json:"on,omitempty"`
@@ -3900,6 +4103,9 @@ type PostgresSetJSONRequestBody = ServiceSettingsChange
 
 // QdeviceRemoveJSONRequestBody defines body for QdeviceRemove for application/json ContentType.
 type QdeviceRemoveJSONRequestBody = OperateChangeOptions
+
+// QdiskRemoveJSONRequestBody defines body for QdiskRemove for application/json ContentType.
+type QdiskRemoveJSONRequestBody = OperateChangeOptions
 
 // RemoveClusterJSONRequestBody defines body for RemoveCluster for application/json ContentType.
 type RemoveClusterJSONRequestBody = Confirmation
@@ -5011,6 +5217,25 @@ type ClientInterface interface {
 	//
 	// Corresponds with GET /clusters/{cluster}/qdevice.status (the `QdeviceStatus` operationId).
 	QdeviceStatus(ctx context.Context, cluster string, params *QdeviceStatusParams, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// QdiskRemoveWithBody Go on without the quorum disk and its fence method.
+	//
+	// Takes any type of body and a specified content type.
+	//
+	// Corresponds with POST /clusters/{cluster}/qdisk.remove (the `QdiskRemove` operationId).
+	QdiskRemoveWithBody(ctx context.Context, cluster string, params *QdiskRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// QdiskRemove Go on without the quorum disk and its fence method.
+	//
+	// Takes a body of the `application/json` content type.
+	//
+	// Corresponds with POST /clusters/{cluster}/qdisk.remove (the `QdiskRemove` operationId).
+	QdiskRemove(ctx context.Context, cluster string, params *QdiskRemoveParams, body QdiskRemoveJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// QdiskStatus Say which nodes have the votes of the quorum disk, and can be fenced through it.
+	//
+	// Corresponds with GET /clusters/{cluster}/qdisk.status (the `QdiskStatus` operationId).
+	QdiskStatus(ctx context.Context, cluster string, params *QdiskStatusParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
 	// RemoveClusterWithBody Remove the cluster from luci.
 	//
@@ -7937,6 +8162,55 @@ func (c *Client) QdeviceRemove(ctx context.Context, cluster string, params *Qdev
 // Corresponds with GET /clusters/{cluster}/qdevice.status (the `QdeviceStatus` operationId).
 func (c *Client) QdeviceStatus(ctx context.Context, cluster string, params *QdeviceStatusParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
 	req, err := NewQdeviceStatusRequest(c.Server, cluster, params)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// QdiskRemoveWithBody Go on without the quorum disk and its fence method.
+//
+// Takes any type of body and a specified content type.
+//
+// Corresponds with POST /clusters/{cluster}/qdisk.remove (the `QdiskRemove` operationId).
+func (c *Client) QdiskRemoveWithBody(ctx context.Context, cluster string, params *QdiskRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewQdiskRemoveRequestWithBody(c.Server, cluster, params, contentType, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// QdiskRemove Go on without the quorum disk and its fence method.
+//
+// Takes a body of the `application/json` content type.
+//
+// Corresponds with POST /clusters/{cluster}/qdisk.remove (the `QdiskRemove` operationId).
+func (c *Client) QdiskRemove(ctx context.Context, cluster string, params *QdiskRemoveParams, body QdiskRemoveJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewQdiskRemoveRequest(c.Server, cluster, params, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// QdiskStatus Say which nodes have the votes of the quorum disk, and can be fenced through it.
+//
+// Corresponds with GET /clusters/{cluster}/qdisk.status (the `QdiskStatus` operationId).
+func (c *Client) QdiskStatus(ctx context.Context, cluster string, params *QdiskStatusParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewQdiskStatusRequest(c.Server, cluster, params)
 	if err != nil {
 		return nil, err
 	}
@@ -17117,6 +17391,177 @@ func NewQdeviceStatusRequest(server string, cluster string, params *QdeviceStatu
 	return req, nil
 }
 
+// NewQdiskRemoveRequest calls the generic QdiskRemove builder with application/json body
+func NewQdiskRemoveRequest(server string, cluster string, params *QdiskRemoveParams, body QdiskRemoveJSONRequestBody) (*http.Request, error) {
+	var bodyReader io.Reader
+	buf, err := runtime.JSONMarshal(body)
+	if err != nil {
+		return nil, err
+	}
+	bodyReader = bytes.NewReader(buf)
+	return NewQdiskRemoveRequestWithBody(server, cluster, params, "application/json", bodyReader)
+}
+
+// NewQdiskRemoveRequestWithBody constructs an http.Request for the QdiskRemove method, with any body, and a specified content type
+func NewQdiskRemoveRequestWithBody(server string, cluster string, params *QdiskRemoveParams, contentType string, body io.Reader) (*http.Request, error) {
+	var err error
+
+	var pathParam0 string
+
+	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "cluster", cluster, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
+	if err != nil {
+		return nil, err
+	}
+
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+
+	operationPath := "/clusters/" + pathParam0 + "/qdisk.remove"
+	if operationPath[0] == '/' {
+		operationPath = "." + operationPath
+	}
+
+	queryURL, err := serverURL.Parse(operationPath)
+	if err != nil {
+		return nil, err
+	}
+
+	if params != nil {
+		// queryValues collects non-styled parameters (passthrough, JSON)
+		// that are safe to round-trip through url.Values.Encode().
+		queryValues := queryURL.Query()
+		// rawQueryFragments collects pre-encoded query fragments from
+		// styled parameters, preserving literal commas as delimiters
+		// per the OpenAPI spec (e.g. "color=blue,black,brown").
+		var rawQueryFragments []string
+
+		if params.On != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "on", *params.On, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if params.Call != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "call", *params.Call, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if params.Yes != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "yes", *params.Yes, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "boolean", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if params.Confirmed != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "confirmed", *params.Confirmed, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "array", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if encoded := queryValues.Encode(); encoded != "" {
+			rawQueryFragments = append(rawQueryFragments, encoded)
+		}
+		queryURL.RawQuery = strings.Join(rawQueryFragments, "&")
+	}
+
+	req, err := http.NewRequest(http.MethodPost, queryURL.String(), body)
+	if err != nil {
+		return nil, err
+	}
+
+	req.Header.Add("Content-Type", contentType)
+
+	return req, nil
+}
+
+// NewQdiskStatusRequest constructs an http.Request for the QdiskStatus method
+func NewQdiskStatusRequest(server string, cluster string, params *QdiskStatusParams) (*http.Request, error) {
+	var err error
+
+	var pathParam0 string
+
+	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "cluster", cluster, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
+	if err != nil {
+		return nil, err
+	}
+
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+
+	operationPath := "/clusters/" + pathParam0 + "/qdisk.status"
+	if operationPath[0] == '/' {
+		operationPath = "." + operationPath
+	}
+
+	queryURL, err := serverURL.Parse(operationPath)
+	if err != nil {
+		return nil, err
+	}
+
+	if params != nil {
+		// queryValues collects non-styled parameters (passthrough, JSON)
+		// that are safe to round-trip through url.Values.Encode().
+		queryValues := queryURL.Query()
+		// rawQueryFragments collects pre-encoded query fragments from
+		// styled parameters, preserving literal commas as delimiters
+		// per the OpenAPI spec (e.g. "color=blue,black,brown").
+		var rawQueryFragments []string
+
+		if params.On != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "on", *params.On, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if encoded := queryValues.Encode(); encoded != "" {
+			rawQueryFragments = append(rawQueryFragments, encoded)
+		}
+		queryURL.RawQuery = strings.Join(rawQueryFragments, "&")
+	}
+
+	req, err := http.NewRequest(http.MethodGet, queryURL.String(), nil)
+	if err != nil {
+		return nil, err
+	}
+
+	return req, nil
+}
+
 // NewRemoveClusterRequest calls the generic RemoveCluster builder with application/json body
 func NewRemoveClusterRequest(server string, cluster string, body RemoveClusterJSONRequestBody) (*http.Request, error) {
 	var bodyReader io.Reader
@@ -21761,6 +22206,27 @@ type ClientWithResponsesInterface interface {
 	//
 	// Corresponds with GET /clusters/{cluster}/qdevice.status (the `QdeviceStatus` operationId).
 	QdeviceStatusWithResponse(ctx context.Context, cluster string, params *QdeviceStatusParams, reqEditors ...RequestEditorFn) (*QdeviceStatusReply, error)
+
+	// QdiskRemoveWithBodyWithResponse Go on without the quorum disk and its fence method.
+	//
+	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with POST /clusters/{cluster}/qdisk.remove (the `QdiskRemove` operationId).
+	QdiskRemoveWithBodyWithResponse(ctx context.Context, cluster string, params *QdiskRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*QdiskRemoveReply, error)
+
+	// QdiskRemoveWithResponse Go on without the quorum disk and its fence method.
+	//
+	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with POST /clusters/{cluster}/qdisk.remove (the `QdiskRemove` operationId).
+	QdiskRemoveWithResponse(ctx context.Context, cluster string, params *QdiskRemoveParams, body QdiskRemoveJSONRequestBody, reqEditors ...RequestEditorFn) (*QdiskRemoveReply, error)
+
+	// QdiskStatusWithResponse Say which nodes have the votes of the quorum disk, and can be fenced through it.
+	//
+	// Returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with GET /clusters/{cluster}/qdisk.status (the `QdiskStatus` operationId).
+	QdiskStatusWithResponse(ctx context.Context, cluster string, params *QdiskStatusParams, reqEditors ...RequestEditorFn) (*QdiskStatusReply, error)
 
 	// RemoveClusterWithBodyWithResponse Remove the cluster from luci.
 	//
@@ -26754,6 +27220,102 @@ func (r QdeviceStatusReply) ContentType() string {
 	return ""
 }
 
+type QdiskRemoveReply struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *Change
+	// JSONDefault the response for an HTTP default `application/json` response
+	JSONDefault *Failure
+}
+
+// GetJSON200 returns the response for an HTTP 200 `application/json` response
+func (r QdiskRemoveReply) GetJSON200() *Change {
+	return r.JSON200
+}
+
+// GetJSONDefault returns the response for an HTTP default `application/json` response
+func (r QdiskRemoveReply) GetJSONDefault() *Failure {
+	return r.JSONDefault
+}
+
+// GetBody returns the raw response body bytes
+func (r QdiskRemoveReply) GetBody() []byte {
+	return r.Body
+}
+
+// Status returns HTTPResponse.Status
+func (r QdiskRemoveReply) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r QdiskRemoveReply) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
+}
+
+// ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
+func (r QdiskRemoveReply) ContentType() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Header.Get("Content-Type")
+	}
+	return ""
+}
+
+type QdiskStatusReply struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *QdiskStatus
+	// JSONDefault the response for an HTTP default `application/json` response
+	JSONDefault *Failure
+}
+
+// GetJSON200 returns the response for an HTTP 200 `application/json` response
+func (r QdiskStatusReply) GetJSON200() *QdiskStatus {
+	return r.JSON200
+}
+
+// GetJSONDefault returns the response for an HTTP default `application/json` response
+func (r QdiskStatusReply) GetJSONDefault() *Failure {
+	return r.JSONDefault
+}
+
+// GetBody returns the raw response body bytes
+func (r QdiskStatusReply) GetBody() []byte {
+	return r.Body
+}
+
+// Status returns HTTPResponse.Status
+func (r QdiskStatusReply) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r QdiskStatusReply) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
+}
+
+// ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
+func (r QdiskStatusReply) ContentType() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Header.Get("Content-Type")
+	}
+	return ""
+}
+
 type RemoveClusterReply struct {
 	Body         []byte
 	HTTPResponse *http.Response
@@ -31171,6 +31733,45 @@ func (c *ClientWithResponses) QdeviceStatusWithResponse(ctx context.Context, clu
 	return ParseQdeviceStatusReply(rsp)
 }
 
+// QdiskRemoveWithBodyWithResponse Go on without the quorum disk and its fence method.
+//
+// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
+//
+// Corresponds with POST /clusters/{cluster}/qdisk.remove (the `QdiskRemove` operationId).
+func (c *ClientWithResponses) QdiskRemoveWithBodyWithResponse(ctx context.Context, cluster string, params *QdiskRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*QdiskRemoveReply, error) {
+	rsp, err := c.QdiskRemoveWithBody(ctx, cluster, params, contentType, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseQdiskRemoveReply(rsp)
+}
+
+// QdiskRemoveWithResponse Go on without the quorum disk and its fence method.
+//
+// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+//
+// Corresponds with POST /clusters/{cluster}/qdisk.remove (the `QdiskRemove` operationId).
+func (c *ClientWithResponses) QdiskRemoveWithResponse(ctx context.Context, cluster string, params *QdiskRemoveParams, body QdiskRemoveJSONRequestBody, reqEditors ...RequestEditorFn) (*QdiskRemoveReply, error) {
+	rsp, err := c.QdiskRemove(ctx, cluster, params, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseQdiskRemoveReply(rsp)
+}
+
+// QdiskStatusWithResponse Say which nodes have the votes of the quorum disk, and can be fenced through it.
+//
+// Returns a wrapper object for the known response body format(s).
+//
+// Corresponds with GET /clusters/{cluster}/qdisk.status (the `QdiskStatus` operationId).
+func (c *ClientWithResponses) QdiskStatusWithResponse(ctx context.Context, cluster string, params *QdiskStatusParams, reqEditors ...RequestEditorFn) (*QdiskStatusReply, error) {
+	rsp, err := c.QdiskStatus(ctx, cluster, params, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseQdiskStatusReply(rsp)
+}
+
 // RemoveClusterWithBodyWithResponse Remove the cluster from luci.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
@@ -35278,6 +35879,72 @@ func ParseQdeviceStatusReply(rsp *http.Response) (*QdeviceStatusReply, error) {
 	switch {
 	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
 		var dest QdeviceStatus
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Failure
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSONDefault = &dest
+
+	}
+
+	return response, nil
+}
+
+// ParseQdiskRemoveReply parses an HTTP response from a QdiskRemoveWithResponse call
+func ParseQdiskRemoveReply(rsp *http.Response) (*QdiskRemoveReply, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &QdiskRemoveReply{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest Change
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Failure
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSONDefault = &dest
+
+	}
+
+	return response, nil
+}
+
+// ParseQdiskStatusReply parses an HTTP response from a QdiskStatusWithResponse call
+func ParseQdiskStatusReply(rsp *http.Response) (*QdiskStatusReply, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &QdiskStatusReply{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest QdiskStatus
 		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
 			return nil, err
 		}
