@@ -133,7 +133,9 @@ func (c *Core) nextWakeUp() time.Duration {
 func (c *Core) reportHungCall(call Call, d time.Duration) {
 	if again, due := c.faults.due(c.now.Mono, faultOfCall, "a call hangs"); due {
 		c.logf(Warning, "qdiskd: %s (system call) has hung for %d seconds%s", call, int(d/time.Second), again)
-		c.logf(Warning, "In %d more seconds, we will be evicted", int((c.cfg.silenceLimit()-d)/time.Second))
+		if !c.cfg.Remote {
+			c.logf(Warning, "In %d more seconds, we will be evicted", int((c.cfg.silenceLimit()-d)/time.Second))
+		}
 	}
 	c.emit(Announce{call})
 }
