@@ -59,6 +59,11 @@ func movesOf(st *api.Status, a whatif.Answer, node string) moves {
 			stranded = append(stranded, name)
 		}
 	}
+	for _, g := range st.Services {
+		if a.Gap(whatif.OfSpread) != nil && g.Owner != 0 && g.OwnerName == node && g.CopyOf == "" {
+			stranded = append(stranded, status.Short(g.Name)) // It is the last member, so the answer has no effects.
+		}
+	}
 	if moving != nil {
 		m.lines = append(m.lines, "These services stop and move: "+strings.Join(moving, ", ")+".")
 	}
@@ -69,7 +74,7 @@ func movesOf(st *api.Status, a whatif.Answer, node string) moves {
 	a.Gaps = slices.DeleteFunc(slices.Clone(a.Gaps), func(g whatif.Gap) bool {
 		return slices.Contains(stranded, status.Short(g.Service))
 	})
-	if gap := a.Gap(whatif.OfState, whatif.OfSpread); gap != nil {
+	if gap := a.Gap(whatif.OfState); gap != nil {
 		m.lines = append(m.lines, "Warning: the services may not go on elsewhere: "+gap.Text+".")
 	}
 	if warning := a.Warning(); warning != "" {
