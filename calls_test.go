@@ -20,6 +20,7 @@ var hostNameReaders = map[string]string{
 	"internal/admin/doctor":                         "it checks that the next start will find this node",
 	"internal/admin/invitation":                     "the machine is not a node yet",
 	"internal/admin/lifecycle":                      "a user may call this node by its host name",
+	"internal/admin/qdisk/machine_linux.go":         "the disk's header has the host name",
 	"internal/admin/report":                         "the name of the archive",
 	"internal/admin/setup":                          "a new node is named after its host",
 	"internal/cluster/localnode":                    "LocalName",

@@ -525,7 +525,7 @@ var agentNamers = map[string]string{
 	"internal/config/fenceagent.go": "the table",
 	"internal/hypervisor":           "the drivers",
 	"internal/config/fenceibmz.go":  "the rules for devices of the HMC in cluster.conf",
-	"internal/config/zvmloss.go":    "the rules for devices of z/VM in cluster.conf",
+	"internal/config/zvmaddress.go": "the rules for devices of z/VM in cluster.conf",
 	"internal/admin/rhel6":          "what has changed for each agent since RHEL 6",
 	"internal/sim":                  "the simulators",
 	"applets/table.go":              "the names of the commands",

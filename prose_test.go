@@ -17,6 +17,7 @@ import (
 // textReaders are the files and folders that may search a text for words, and whose text that is.
 var textReaders = map[string]string{
 	"applets/phasim":                         "the faults that a user injects",
+	"internal/admin/qdisk/machine_linux.go":  "iscsiadm's",
 	"internal/cluster/localnode/corosync.go": "corosync's",
 	"internal/cluster/rollout/check.go":      "corosync's",
 	"internal/config/redact.go":              "any that may hold a secret",

@@ -141,8 +141,10 @@ func effects(t *testing.T, doc *xmldoc.Document, rules resource.Rules) string {
 	corosync, notes := corosyncconf.Translate(c, corosyncconf.Options{HaveKey: true})
 	disk, _, _ := quorumdisk.Prepare(c, 1) // a refusal shows in the result
 	page := explain.New(doc, rules)
+	withoutDisk := config.Decode(doc) // A layout has either the disk or the device.
+	withoutDisk.Quorumd = nil
 	all := []any{string(corosync), len(notes), pacemaker.DLMWithFenced(c, ""), fencing.ConfigOf(c, 1),
-		c.FenceDaemon.OverridePath, c.NamedSecrets(),
+		c.FenceDaemon.OverridePath, c.NamedSecrets(), withoutDisk.Layout(),
 		disk, c.Logging("rgmanager"), c.RM, page.ClusterID, page.Nodes, page.Devices, page.Domains, page.Services}
 	for _, a := range c.Alerts() {
 		a.Elem = nil
