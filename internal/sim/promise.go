@@ -61,6 +61,8 @@ type trial struct {
 	// served names the services that clients could use before, and boots has each host's bootCount then.
 	served []string
 	boots  map[string]int
+	// missing are the hosts that were not members then.
+	missing []*host
 	// down names those of them that are missing in the end. outage is when the last of the others came back.
 	down   []string
 	outage time.Duration
@@ -114,6 +116,9 @@ func (w *world) beginTrial(promise whatif.Answer) *trial {
 	t := &trial{w: w, promise: promise, patience: RecoveryLimit, served: w.served(), boots: map[string]int{}}
 	for _, h := range w.hosts {
 		t.boots[h.name] = h.bootCount
+		if !h.member() {
+			t.missing = append(t.missing, h)
+		}
 	}
 	w.faults++
 	w.disturbedAt = w.sim.Now()
@@ -153,7 +158,14 @@ func (t *trial) covered() bool {
 			slices.ContainsFunc(t.promise.Fencings, func(f whatif.Fencing) bool {
 				return f.Agent != config.AgentQdisk
 			})
-	return t.covers != coversNothing && (t.seen || !needsNews)
+	return t.covers != coversNothing && (t.seen || !needsNews) && !t.rivalled()
+}
+
+// rivalled reports whether the promise has the condition whatif.IfNoRival, and that is false.
+func (t *trial) rivalled() bool {
+	p := t.promise
+	return (slices.Contains(p.Conditions, whatif.IfNoRival) || !p.Survives && t.w.qnetd != nil) &&
+		slices.ContainsFunc(t.missing, (*host).running)
 }
 
 // owed returns the services that are down although they were promised.

@@ -17,6 +17,8 @@ const qnetdRound = time.Second
 // client loses its vote in the round in which it loses its connection.
 type qnetd struct {
 	w *world
+	// holder is the ring that has the votes.
+	holder cluster.RingID
 	// clients has the connection of each node's corosync-qdevice to its engine.
 	clients map[cluster.NodeID]cluster.Device
 }
@@ -31,11 +33,11 @@ func (q *qnetd) start() {
 
 func (q *qnetd) round() {
 	q.w.sim.After(qnetdRound, q.round)
-	winner := q.winner()
+	q.holder = q.winner()
 	for _, cast := range []bool{false, true} { // The old votes go first.
 		for _, h := range q.w.hosts {
 			ring, _ := q.w.sim.Ring(h.id)
-			if h.running() && h.engineUp && cast == (ring == winner && h.reachesArbiter()) {
+			if h.running() && h.engineUp && cast == (ring == q.holder && h.reachesArbiter()) {
 				q.vote(h, ring, cast)
 			}
 		}
@@ -50,6 +52,9 @@ func (q *qnetd) winner() (winner cluster.RingID) {
 		tooSmall := w.cfg.Conf.Qdevice.Algorithm == config.QdeviceFFSplit && 2*len(members) < len(w.hosts)
 		if !h.running() || !h.reachesArbiter() || tooSmall {
 			continue
+		}
+		if ring == q.holder && 2*len(members) <= len(w.hosts) && w.partitioned {
+			return ring // Newcomers do not take the votes from a ring that has not changed.
 		}
 		rank := 2 * len(members)
 		if slices.Contains(members, q.tieBreaker()) {

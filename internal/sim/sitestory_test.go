@@ -17,6 +17,11 @@ import (
 func TestPromises(t *testing.T) {
 	t.Parallel()
 	rules := resource.Builtin()
+	for _, seed := range []uint64{1273, 1455, 4927, 5142} { // These have found something.
+		if wrong := SiteStory(rules, seed, false).wrong(); len(wrong) > 0 {
+			t.Errorf("seed %d: %q", seed, wrong)
+		}
+	}
 	_, counts := play(t, 5000, 200, func(seed uint64, trace bool) *Result { return SiteStory(rules, seed, trace) })
 	wanted := []string{"boots behind the cut", "node: kept in part", "site: warned", "link: warned"}
 	for _, f := range siteFaults {

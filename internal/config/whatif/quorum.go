@@ -58,10 +58,23 @@ func (q question) judgeQuorum(a *Answer, left group) bool {
 	case !q.allUseArbiter(left):
 		a.lack(OfQuorum, "the others need the quorum device, and it does not vote on all of them", "")
 	default:
-		a.assume(condition)
+		a.assume(condition, q.unrivalled(left))
 		return true
 	}
 	return false
+}
+
+// IfNoRival is the condition of survivors that a quorum device would not prefer to the nodes that are missing already.
+const IfNoRival = "no missing node is running behind a cut link"
+
+// unrivalled returns IfNoRival or "". corosync-qnetd decides anew when the members change, and also counts nodes that
+// were fenced and have booted since.
+func (q question) unrivalled(left group) (condition string) {
+	offline := group(q.Nodes).where(func(n Node) bool { return q.States[n.Name].Offline })
+	if q.Arbiter.Disk || q.favours(left, offline) {
+		return ""
+	}
+	return IfNoRival
 }
 
 func (q question) tooFew(votes int) string {

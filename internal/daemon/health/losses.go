@@ -87,6 +87,16 @@ func (p *Page) SystemLosses() (lines []string) {
 	return lines
 }
 
+// lossCondition returns ", if ..." if the promise about any node has a condition, and otherwise "".
+func (p *Page) lossCondition() string {
+	for _, a := range p.Promises {
+		if a.Event.Kind == whatif.NodeLoss && a.Condition() != "" {
+			return ", if " + a.Condition()
+		}
+	}
+	return ""
+}
+
 // lossRemedy returns what to do about a service that is the reason why a node cannot be lost, or "".
 func (p *Page) lossRemedy(why string) string {
 	for _, a := range p.Promises {

@@ -83,7 +83,7 @@ func (p *Page) Losses() (lines []string) {
 		lines = append(lines,
 			"Quorum and fencing allow the loss of "+p.anyOf(p.CanLose)+", but "+name+" is not serving.")
 	} else if len(p.CanLose) > 0 {
-		lines = append(lines, "Can lose "+p.anyOf(p.CanLose)+".")
+		lines = append(lines, "Can lose "+p.anyOf(p.CanLose)+p.lossCondition()+".")
 	}
 	var reasons []string
 	nodes := map[string][]string{}
