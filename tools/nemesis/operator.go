@@ -125,6 +125,9 @@ func (o *operator) revive(node string) bool {
 		if !strings.Contains(states, "inactive") && !strings.Contains(states, "failed") {
 			return false
 		}
+		if o.lab.isStarting(node) {
+			return false
+		}
 		o.on(node, "systemctl start --no-block haobox-cluster.target")
 	default:
 		return false
