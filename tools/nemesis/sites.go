@@ -308,7 +308,7 @@ func (r *round) playSites() error {
 		r.oldDisk = disk
 	}
 	defer func() { r.oldDisk = disk }()
-	if err := cmp.Or(r.arrange(), r.until(r.limit, r.promisesAll)); err != nil {
+	if err := cmp.Or(r.retryServices(), r.arrange(), r.until(r.limit, r.promisesAll)); err != nil {
 		return fmt.Errorf("beforehand %w", err)
 	}
 	if r.shape.database {
@@ -322,6 +322,19 @@ func (r *round) playSites() error {
 		err = r.recover()
 	}
 	return cmp.Or(r.safe(), err)
+}
+
+// retryServices starts services where they have failed in an earlier round, as status advises.
+func (r *round) retryServices() error {
+	return r.until(r.limit, func() error {
+		err := r.promisesAll()
+		for _, t := range readTips("n1", fmt.Sprint(err)) {
+			if strings.HasPrefix(t.command, "haobox service move ") {
+				r.follow(t)
+			}
+		}
+		return err
+	})
 }
 
 // promisesAll wants a healthy cluster to promise everything. A status that promised nothing would pass every round.
