@@ -238,7 +238,7 @@ func (w *world) build() {
 	c := w.cfg.Conf
 	sc := clustersim.Config{
 		TwoNode: c.Cman.TwoNode && len(c.Nodes) == 2, Seed: w.cfg.Seed, Token: c.Totem.Token,
-		Consensus: c.Totem.Consensus, Silenced: w.noticeSilence, Delay: w.delay,
+		Consensus: c.Totem.Consensus, Silenced: w.noticeSilence, Delay: w.delay, FullTimeout: w.fullTimeout,
 	}
 	if w.story != nil {
 		sc.Token, sc.Consensus, sc.LinkUp = w.story.token, 0, w.story.token/2

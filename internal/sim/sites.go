@@ -48,14 +48,15 @@ type geography struct {
 	arbiterSite *site
 	// lostPath is what becomes of calls to a disk that is out of reach.
 	lostPath disksim.Path
-	// delay is clustersim.Config.Delay.
-	delay time.Duration
+	// delay and fullTimeout are those of clustersim.Config.
+	delay       time.Duration
+	fullTimeout bool
 }
 
 // buildSites is build for a run with sites. A disk or device whose site is unknown is at a third place.
 func (w *world) buildSites() {
 	c := w.cfg.Conf
-	w.spread = true
+	w.spread, w.fullTimeout = true, true
 	if c.Qdevice != nil {
 		w.qnetd = &qnetd{w: w}
 	}

@@ -50,7 +50,10 @@ type Config struct {
 	// Delay is the longest time a message takes to be ordered and again to be
 	// delivered; 0 means 1 ms.
 	Delay time.Duration
-	Seed  uint64
+	// FullTimeout says that no silent node is dropped before Token and Consensus are over. Otherwise any other change,
+	// even in another partition, ends that wait. That is harder on safety, but costs quorum where corosync would not.
+	FullTimeout bool
+	Seed        uint64
 	// Silenced, if it is not nil, is called when nodes may have stopped hearing each other: see [Sim.Hears].
 	Silenced func()
 }
@@ -117,6 +120,8 @@ type ring struct {
 	id      cluster.RingID
 	members []cluster.NodeID
 	log     []entry
+	// timeoutAt is when silent members are dropped, with Config.FullTimeout. It is 0 while none is silent.
+	timeoutAt time.Duration
 }
 
 // entry is something in the agreed order: a message, or a process that joins
@@ -438,6 +443,7 @@ func (s *Sim) resume() {
 		n := s.node(id)
 		n.sendPending()
 		if r := n.ring; n.up && !n.frozen && !s.broken(r) {
+			r.timeoutAt = 0
 			n.lastDeliveryAt = max(n.lastDeliveryAt, s.now+s.delay())
 			s.At(n.lastDeliveryAt, func() {
 				n.run(func() {
@@ -453,6 +459,11 @@ func (s *Sim) resume() {
 
 // detect makes silence noticed after the token and the consensus.
 func (s *Sim) detect() {
+	for _, n := range s.nodes {
+		if s.cfg.FullTimeout && n.up && n.ring.timeoutAt == 0 && s.broken(n.ring) {
+			n.ring.timeoutAt = s.now + s.cfg.Token + s.cfg.Consensus
+		}
+	}
 	s.After(s.cfg.Token+s.cfg.Consensus, s.reform)
 	if s.cfg.Silenced != nil {
 		s.cfg.Silenced()
@@ -513,10 +524,19 @@ func (s *Sim) reform() {
 		for _, id := range p {
 			same = same && s.node(id).ring == r
 		}
-		if !same {
+		if !same && !s.awaitsTimeout(p) {
 			s.form(p)
 		}
 	}
+}
+
+// awaitsTimeout reports whether a node of a partition still waits for a silent member of its ring.
+func (s *Sim) awaitsTimeout(part []cluster.NodeID) bool {
+	silent := func(id cluster.NodeID) bool { return !slices.Contains(part, id) }
+	return slices.ContainsFunc(part, func(id cluster.NodeID) bool {
+		r := s.node(id).ring
+		return s.now < r.timeoutAt && slices.ContainsFunc(r.members, silent)
+	})
 }
 
 // form moves nodes to a new ring.
