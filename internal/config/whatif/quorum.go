@@ -67,7 +67,7 @@ func (q question) judgeQuorum(a *Answer, left group) bool {
 // IfNoRival is the condition of survivors that a quorum device would not prefer to the nodes that are missing already.
 const IfNoRival = "no missing node is running behind a cut link"
 
-// unrivalled returns IfNoRival or "". corosync-qnetd decides anew when the members change, and also counts nodes that
+// unrivalled returns IfNoRival or "". corosync-qnetd decides again when the members change, and also counts nodes that
 // were fenced and have booted since.
 func (q question) unrivalled(left group) (condition string) {
 	offline := group(q.Nodes).where(func(n Node) bool { return q.States[n.Name].Offline })
