@@ -6,13 +6,22 @@ import (
 	"context"
 	"errors"
 
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/platform"
 )
 
+var errNotLinux = errors.New("the cluster's daemons run on Linux only")
+
 // Page fails: the daemons of a cluster run on Linux only.
 func Page(context.Context, platform.Env, bool) (*health.Page, error) {
-	return nil, errors.New("the cluster's daemons run on Linux only")
+	return nil, errNotLinux
+}
+
+// WhatIf fails for the same reason.
+func WhatIf(context.Context, platform.Env, string) (whatif.Answer, *api.Status, error) {
+	return whatif.Answer{}, nil, errNotLinux
 }
 
 // SignsOf searches for nothing, for the same reason.
