@@ -126,10 +126,10 @@ install: build ## install below DESTDIR and PREFIX (/usr): binary, symlinks, uni
 	install -d '$(SHARE)/doc/haobox/examples'
 	install -m 644 packaging/copyright CHANGELOG.md docs/automation.md docs/fips.md docs/gfs2.md docs/monitoring.md docs/rhel-and-sles.md docs/update.md '$(SHARE)/doc/haobox/'
 	install -m 644 conf/cluster.conf.example conf/cluster.rng conf/alerts.yml conf/grafana.json conf/haobox.te conf/openapi.json '$(SHARE)/doc/haobox/examples/'
-	bin/haobox install --root '$(or $(DESTDIR),/)' --prefix '$(PREFIX)'
+	bin/haobox node install --root '$(or $(DESTDIR),/)' --prefix '$(PREFIX)'
 
 uninstall: build ## remove what install put there, but for configuration
-	bin/haobox uninstall --root '$(or $(DESTDIR),/)' --prefix '$(PREFIX)'
+	bin/haobox node uninstall --root '$(or $(DESTDIR),/)' --prefix '$(PREFIX)'
 	@set -e; for page in man/*.[158]; do \
 		rm -f '$(SHARE)'/man/man$${page##*.}/$${page##*/}; \
 	done
@@ -232,7 +232,7 @@ test-host: tools ## a stage of test-system: the system tests on this machine's k
 # would count those of the detector; "make test" runs it.
 RACE_SKIP := ^TestHostileNode_Memory$$
 # A simulation is one goroutine, so the detector only makes it slow. "make test" runs these,
-# and the scripts of "haobox simulate" cover the code that runs several at once.
+# and the scripts of "haobox config simulate" cover the code that runs several at once.
 SIMULATIONS := ./internal/sim $(addprefix ./internal/sim/,clustersim phasim)
 # RACE_TAGS= leaves out the system tests.
 RACE_TAGS ?= system

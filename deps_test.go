@@ -145,7 +145,7 @@ var rules = append(layerRules(), []rule{
 				"applets/phasim", "applets/smapid"}),
 		forbidden: simulators,
 		why: "what runs in production cannot reach a simulator; " +
-			"applets that are simulators can, and haobox simulate and demo"},
+			"applets that are simulators can, and haobox config simulate and demo"},
 	{from: []string{"."}, target: "aix", forbidden: []string{
 		"github.com/coreos/go-systemd/v22/daemon", "github.com/coreos/go-systemd/v22/dbus", "github.com/godbus/...",
 		"github.com/vishvananda/...", "github.com/mdlayher/socket"},

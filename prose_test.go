@@ -45,7 +45,7 @@ var helpers = []helper{
 	{regexp.MustCompile(`^('\\''|'"'"')$`), []string{"internal/util/shell"}, "package shell"},
 	{regexp.MustCompile(`^ip[46]:(ipv6-)?icmp$`), []string{"platform/probe"}, "probe.Pinger"},
 	// Only the first of these homes speaks of a running cluster. The others describe options and files.
-	{regexp.MustCompile(`haobox (start --alone|fence confirm)`), []string{
+	{regexp.MustCompile(`haobox (cluster start --alone|fence confirm)`), []string{
 		"internal/daemon/health/advice.go", "applets/haobox/idle.go", "applets/haobox/setup_linux.go",
 		"internal/admin/explain", "internal/admin/rhel6",
 	}, `the advice of "haobox status", which looks for signs of life`},
@@ -138,7 +138,7 @@ func TestDeps_ProseRulesBite(t *testing.T) {
 		`strings.HasPrefix(p.Text, "is not running")`: 1, `strings.Cut(why, " on ")`: 1,
 		`strings.Cut(line, "=")`: 0, `strings.Cut(err.Error(), "\n")`: 0, `strings.TrimSuffix(text, " on ")`: 0,
 		`run("systemctl", "start")`: 1, `say("systemctl start a")`: 0, `dial("ip4:icmp")`: 1,
-		`say("run haobox start --alone")`:                         1,
+		`say("run haobox cluster start --alone")`:                 1,
 		"strings.ReplaceAll(s, \"'\", `'\\''`)":                   1,
 		`for clock.Now().Before(end) { clock.Sleep(ctx, pause) }`: 1, `for clock.Sleep(ctx, pause) == nil {}`: 0,
 	} {

@@ -59,19 +59,19 @@ func TestAdvice_Bites(t *testing.T) {
 	t.Parallel()
 	c := newAdviceChecker(t)
 	for text, wrong := range map[string]bool{
-		`run "haobox service freeze %s"`:             false,
-		`run "haobox service melt %s"`:               true,
-		`run "haobox defrost" first`:                 true,
-		`run 'haobox node standby --on n1'`:          true,
-		"run `haobox disarm --for=1h --why x`":       true,
-		`"clusvcadm -U %s" ends that`:                false,
-		`"clusvcadm -X %s" ends that`:                true,
-		`"fence_tool dance"`:                         true,
-		`confirm it: haobox idel %s`:                 true,
-		`stop it there, or use haobox service shift`: true,
-		`use haobox service move, or wait`:           false,
-		`haobox has no such thing`:                   false,
-		`haobox disarm --until %s`:                   true,
+		`run "haobox service freeze %s"`:                       false,
+		`run "haobox service melt %s"`:                         true,
+		`run "haobox defrost" first`:                           true,
+		`run 'haobox node standby --on n1'`:                    true,
+		"run `haobox cluster maintenance on --for=1h --why x`": true,
+		`"clusvcadm -U %s" ends that`:                          false,
+		`"clusvcadm -X %s" ends that`:                          true,
+		`"fence_tool dance"`:                                   true,
+		`confirm it: haobox idel %s`:                           true,
+		`stop it there, or use haobox service shift`:           true,
+		`use haobox service move, or wait`:                     false,
+		`haobox has no such thing`:                             false,
+		`haobox cluster maintenance on --until %s`:             true,
 	} {
 		got := slices.ContainsFunc(c.commandLines(text), func(line commandLine) bool { return c.check(line) != "" })
 		if got != wrong {

@@ -135,7 +135,7 @@ func warned(doc *xmldoc.Document, a config.GrammarAttr, rules resource.Rules) bo
 }
 
 // effects writes down what corosync, dlm_controld and our daemons get from a file, and the
-// remarks of a join. For services it has what "haobox explain" says that they do.
+// remarks of a join. For services it has what "haobox config explain" says that they do.
 func effects(t *testing.T, doc *xmldoc.Document, rules resource.Rules) string {
 	c := config.Decode(doc)
 	corosync, notes := corosyncconf.Translate(c, corosyncconf.Options{HaveKey: true})

@@ -145,7 +145,7 @@ groups:
         expr: max by (cluster) (haobox_fence_disarmed) == 1
         for: 1h
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.cluster }}: fencing and recovery have been off for an hour (haobox arm)"}
+        annotations: {summary: "{{ $labels.cluster }}: fencing and recovery have been off for an hour (haobox cluster maintenance off)"}
       - alert: QuorumDiskTrouble
         expr: |
           group by (cluster, instance) (haobox_qdisk_write_age_seconds > 3 * haobox_qdisk_interval_seconds

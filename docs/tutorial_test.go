@@ -94,7 +94,7 @@ func TestTutorial_Configuration(t *testing.T) {
 	}
 	out, status = onNobody(t, root, "haobox", "explain")
 	if status != 0 || !strings.Contains(out, "Service service:ZHA_WEBSERVICE") {
-		t.Errorf("haobox explain: status %d: %s", status, out)
+		t.Errorf("haobox config explain: status %d: %s", status, out)
 	}
 	want := strings.Join(between(t, lines, "Starting ZHA_WEBSERVICE...", "Start of ZHA_WEBSERVICE complete"), "\n")
 	out, status = onNobody(t, root, "rg_test", "noop", config.Path, "start", "service", "ZHA_WEBSERVICE")

@@ -1,6 +1,6 @@
 // Package packaging holds what belongs to an installation beside the binary, its
 // links and the documents: systemd units and their like. They are part of the
-// binary: "haobox install" writes them, also where there is no source tree.
+// binary: "haobox node install" writes them, also where there is no source tree.
 package packaging
 
 import (

@@ -65,7 +65,7 @@ type Entry struct {
 	*Applet
 	// Aliases are other names it answers to ("startksys.sh", "clurgmgrd").
 	Aliases []string
-	// Links are the places "haobox install" puts a symlink: relative to the
+	// Links are the places "haobox node install" puts a symlink: relative to the
 	// prefix ("sbin/fence_zvm"), or absolute below the root folder.
 	Links []string
 }

@@ -56,7 +56,7 @@ func TestIdentity(t *testing.T) {
 	must("mount -t tmpfs tmpfs /var/log; mkdir /var/log/corosync; cp sample /etc/corosync/corosync.conf; "+
 		"corosync && echo runs", "runs")
 	soon("@haobox status", "it runs the sample cluster of its package")
-	must("@haobox key --force", "made /etc/corosync/authkey")
+	must("@haobox security key --force", "made /etc/corosync/authkey")
 	must("@cman_tool join && @cman_tool status", "Cluster Name: lab")
 	must("@cman_tool leave && rm -r /run/haobox && echo done", "done")
 
@@ -68,7 +68,7 @@ func TestIdentity(t *testing.T) {
 	n.WaitMembers(1)
 	fenced()
 	soon("cat fenced.log", difference)
-	for _, command := range []string{"haobox doctor", "haobox status", "haobox key --force", "fence_node -U",
+	for _, command := range []string{"haobox doctor", "haobox status", "haobox security key --force", "fence_node -U",
 		"cman_tool version -r -S"} {
 		must("@"+command, difference)
 	}

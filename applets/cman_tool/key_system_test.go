@@ -82,7 +82,7 @@ func TestKey(t *testing.T) {
 			}
 			// Without any secret, the nodes cannot tell each other from strangers until they have the same staged key.
 			for _, id := range []int{1, 1, 2, 1} {
-				if out, err := sh(id, l.bin+" haobox key", ""); err == nil || !strings.Contains(out, "authkey.new") {
+				if out, err := sh(id, l.bin+" haobox security key", ""); err == nil || !strings.Contains(out, "authkey.new") {
 					t.Fatalf("a member without the cluster's secret has set a key: %v, %s", err, out)
 				}
 			}
@@ -94,9 +94,9 @@ func TestKey(t *testing.T) {
 				t.Fatal(err)
 			}
 			for range 2 { // the second time, one secret key follows another
-				if out, err := sh(1, l.bin+" haobox key",
+				if out, err := sh(1, l.bin+" haobox security key",
 					""); err != nil || !strings.Contains(out, "2 nodes use a new key now\n") {
-					t.Fatalf("haobox key: %v, %s", err, out)
+					t.Fatalf("haobox security key: %v, %s", err, out)
 				}
 				a, _ := sh(1, "sha256sum /etc/corosync/authkey", "")
 				if b, _ := sh(2, "sha256sum /etc/corosync/authkey", ""); a != b {

@@ -14,7 +14,7 @@ import (
 )
 
 // dlmScript starts the real dlm_controld in namespaces, with the "fence_all"
-// line that "haobox export --to dlm" names. This machine's kernel need not
+// line that "haobox config export --to dlm" names. This machine's kernel need not
 // have a lock manager: what the daemon lists are plain folders, and there are no
 // lock spaces. Whom it fences it decides with corosync alone. It wants devices
 // of the numbers in /proc/misc; that of the locks it also waits for, and once

@@ -44,7 +44,7 @@ func TestCommands(t *testing.T) {
 	step(0, "^$", "attrd_updater -n pingd -U 2 -d 0 -N n2")
 	step(0, `host="n1" value="1".*host="n2" value="2"`, "attrd_updater -n pingd -Q -A")
 	step(105, "not set", "crm_attribute -n pingd -l reboot")
-	step(0, `pingd of n2 becomes "2" in 3\d\d\d s`, "haobox attribute list")
+	step(0, `pingd of n2 becomes "2" in 3\d\d\d s`, "haobox node attribute list")
 	step(0, "^$", "attrd_updater -R")
 	step(0, "^1\n$", "crm_attribute -n pingd -l reboot -q")
 	step(0, "^$", "attrd_updater -n pingd -Y -d 1")

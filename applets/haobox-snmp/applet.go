@@ -53,7 +53,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 func trap(ctx context.Context, env platform.Env, socket string) error {
 	var n alert.Notification
 	if err := json.NewDecoder(io.LimitReader(env.Stdin, maxAlert)).Decode(&n); err != nil {
-		return cmdline.Fail(`%s: read an alert from standard input: %v; "haobox test-alert" sends one`, TrapName, err)
+		return cmdline.Fail(`%s: read an alert from standard input: %v; "haobox alert test" sends one`, TrapName, err)
 	}
 	if err := snmp.Trap(ctx, env, socket, n); err != nil {
 		return cmdline.Fail("%s: %v", TrapName, err)

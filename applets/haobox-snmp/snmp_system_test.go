@@ -210,6 +210,6 @@ func TestSNMP_Units(t *testing.T) {
 	await(t, walk, oldTree+".2.2.0 = 32\n", ourTree+".1.1.0 = 3\n")
 	must("haobox cman_tool join -w -q -t 60")
 	await(t, walk, oldTree+".2.2.0 = 64\n", oldTree+".2.6.0 = 1\n", oldTree+`.2.10.0 = "n1"`)
-	must("haobox test-alert")
+	must("haobox alert test")
 	await(t, shell("cat /run/traps"), "c: this is a test from ")
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
 
-// runAdoption is "haobox import" with --adopt or --undo.
+// runAdoption is "haobox config import" with --adopt or --undo.
 func (ic importCommand) runAdoption(c *cli.Context) error {
 	switch {
 	case c.Bool("adopt") && c.Bool("undo"):
@@ -55,15 +55,15 @@ func (ic importCommand) importer(c *cli.Context) adopt.Importer {
 	}
 }
 
-// adopt is "haobox import --adopt".
+// adopt is "haobox config import --adopt".
 func (ic importCommand) adopt(c *cli.Context) error {
 	m := setup.Machine{Node: assemble.Rollout(ic.env), Progress: ic.progress}
 	plan, err := adopt.Take(c.Context, m, ic.importer(c))
 	if err != nil {
-		return cmdline.Fail("haobox import --adopt: %v", err)
+		return cmdline.Fail("haobox config import --adopt: %v", err)
 	}
-	const next = `Nothing is recovered or fenced until "haobox arm". ` +
-		`Until then, "haobox import --undo" gives everything back.`
+	const next = `Nothing is recovered or fenced until "haobox cluster maintenance off". ` +
+		`Until then, "haobox config import --undo" gives everything back.`
 	if len(plan.After) == 0 {
 		return ic.result(c, plan, plan.Text()+"Adopted. "+next+"\n")
 	}
@@ -71,14 +71,14 @@ func (ic importCommand) adopt(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	return cmdline.Fail("haobox import --adopt: arming would start or stop services: read the plan before you arm")
+	return cmdline.Fail("haobox config import --adopt: arming would start or stop services: read the plan before you arm")
 }
 
-// undoAdoption is "haobox import --undo".
+// undoAdoption is "haobox config import --undo".
 func (ic importCommand) undoAdoption(c *cli.Context) error {
 	err := adopt.Undo(c.Context, setup.Machine{Node: assemble.Rollout(ic.env), Progress: ic.progress})
 	if err != nil {
-		return cmdline.Fail("haobox import --undo: %v", err)
+		return cmdline.Fail("haobox config import --undo: %v", err)
 	}
 	return ic.result(c, map[string]bool{"undone": true}, "Pacemaker has the cluster, and no adoption is open.\n")
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
-// testAlert is "haobox test-alert".
+// testAlert is "haobox alert test".
 func (mc maintenanceCommands) testAlert() *cli.Command {
 	return &cli.Command{
 		Name:      "test-alert",
@@ -18,7 +18,7 @@ func (mc maintenanceCommands) testAlert() *cli.Command {
 		ArgsUsage: "[NAME]",
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 1 {
-				return exit.Errorf(cmdline.ExitUsage, "haobox test-alert: name one alert, or none for all")
+				return exit.Errorf(cmdline.ExitUsage, "haobox alert test: name one alert, or none for all")
 			}
 			all, err := call(c, mc.connection, operate.TestAlerts, operate.AlertTest{Name: c.Args().First()})
 			for _, d := range all {

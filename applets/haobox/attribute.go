@@ -13,10 +13,10 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// attributeCommands are the subcommands of "haobox attribute".
+// attributeCommands are the subcommands of "haobox node attribute".
 type attributeCommands struct{ connection }
 
-// attribute is "haobox attribute": the node attributes that conditions test and that OCF agents keep.
+// attribute is "haobox node attribute": the node attributes that conditions test and that OCF agents keep.
 func (ac attributeCommands) attribute() *cli.Command {
 	whose := func() []cli.Flag {
 		return []cli.Flag{

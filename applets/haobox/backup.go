@@ -9,10 +9,10 @@ import (
 	"github.com/haobox/haobox/internal/admin/backup"
 )
 
-// backupCommands are "haobox backup" and "haobox restore".
+// backupCommands are "haobox cluster backup" and "haobox cluster restore".
 type backupCommands struct{ connection }
 
-// backup is "haobox backup [FILE]".
+// backup is "haobox cluster backup [FILE]".
 func (bc backupCommands) backup() *cli.Command {
 	return &cli.Command{
 		Name: "backup", ArgsUsage: "[FILE]", Usage: "save the configuration, the key and the secrets in one file",

@@ -1,4 +1,4 @@
-// This file has "haobox apply" and "haobox config".
+// This file has "haobox config apply" and "haobox config".
 
 package haobox
 
@@ -25,7 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// configCommands are "haobox apply" and "haobox config", which show and change cluster.conf as a whole.
+// configCommands are "haobox config apply" and "haobox config", which show and change cluster.conf as a whole.
 type configCommands struct{ connection }
 
 func checkFlag() cli.Flag {
@@ -38,7 +38,7 @@ func forceFlag() cli.Flag {
 	}
 }
 
-// apply is "haobox apply FILE".
+// apply is "haobox config apply FILE".
 func (cc configCommands) apply() *cli.Command {
 	return &cli.Command{
 		Name: "apply", ArgsUsage: "FILE", Usage: "make a file the configuration of the running cluster",
@@ -48,7 +48,7 @@ func (cc configCommands) apply() *cli.Command {
 		Flags: []cli.Flag{checkFlag(), forceFlag(), jsonFlag(), &cli.BoolFlag{
 			Name: "overwrite", Usage: "also undo what others have changed since the file's config_version",
 		}, &cli.BoolFlag{
-			Name: "stopped", Usage: `after "haobox stop": give the file to all nodes, for their next start`,
+			Name: "stopped", Usage: `after "haobox cluster stop": give the file to all nodes, for their next start`,
 		}},
 		HideHelpCommand: true,
 		Action:          action(1, 1, cc.applyFile),

@@ -50,7 +50,7 @@ func (cc configCommands) editConfig(c *cli.Context) error {
 	change, err := e.run()
 	text, gone := cc.env.FS.ReadFile(e.file)
 	if !accepted(change, err) && gone == nil && string(text) != string(e.base.Bytes()) {
-		cc.progress(fmt.Sprintf(`your text is kept: "haobox apply %s" applies it`, e.file))
+		cc.progress(fmt.Sprintf(`your text is kept: "haobox config apply %s" applies it`, e.file))
 		return err
 	}
 	left, _ := cc.env.FS.ReadDir(dir)

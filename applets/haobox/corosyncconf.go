@@ -15,13 +15,13 @@ import (
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
 
-// corosyncConf is "haobox corosync-conf": the corosync.conf that cman_tool join
+// corosyncConf is "haobox config corosync": the corosync.conf that cman_tool join
 // makes of a cluster.conf, printed or compared with the one that is there.
 func (fc fileCommands) corosyncConf() *cli.Command {
 	return &cli.Command{
 		Name:      "corosync-conf",
 		Usage:     "print or check corosync's configuration made from cluster.conf",
-		UsageText: "haobox corosync-conf [--check] [--config FILE]",
+		UsageText: "haobox config corosync [--check] [--config FILE]",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{
 				Name: "check", Usage: "print nothing; fail if " + corosyncconf.Path + " differs or cannot work",

@@ -15,7 +15,7 @@ import (
 // fileCommands read a cluster.conf and derive something from it. They need no running cluster.
 type fileCommands struct{ terminal }
 
-// explain is "haobox explain FILE": what a cluster.conf does.
+// explain is "haobox config explain FILE": what a cluster.conf does.
 func (fc fileCommands) explain() *cli.Command {
 	return &cli.Command{
 		Name:      "explain",
@@ -29,7 +29,7 @@ func (fc fileCommands) explain() *cli.Command {
 		}, jsonFlag()},
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 1 {
-				return exit.Errorf(cmdline.ExitUsage, "haobox explain: one file at a time, not %d", c.NArg())
+				return exit.Errorf(cmdline.ExitUsage, "haobox config explain: one file at a time, not %d", c.NArg())
 			}
 			file := config.File(fc.env.Getenv)
 			if c.Args().Present() {
@@ -46,14 +46,14 @@ func (fc fileCommands) explain() *cli.Command {
 			}[format]
 			if !ok {
 				return exit.Errorf(cmdline.ExitUsage,
-					"haobox explain: unknown format '%s'; there are text, json and svg", format)
+					"haobox config explain: unknown format '%s'; there are text, json and svg", format)
 			}
-			doc, err := fc.readConf("haobox explain", file)
+			doc, err := fc.readConf("haobox config explain", file)
 			if err != nil {
 				return err
 			}
 			if err := write(explain.New(doc, resource.Builtin())); err != nil {
-				return fmt.Errorf("haobox explain: write the page: %w", err)
+				return fmt.Errorf("haobox config explain: write the page: %w", err)
 			}
 			return nil
 		},

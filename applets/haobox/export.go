@@ -28,15 +28,15 @@ func (fc fileCommands) export() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			if c.String("to") == "" {
-				return exit.Errorf(cmdline.ExitUsage, "haobox export: --to is missing: %w", pacemaker.ErrFormat)
+				return exit.Errorf(cmdline.ExitUsage, "haobox config export: --to is missing: %w", pacemaker.ErrFormat)
 			}
 			if c.NArg() > 1 {
 				return exit.Errorf(cmdline.ExitUsage,
-					"haobox export: unexpected argument '%s'; see 'haobox export --help'", c.Args().Get(1))
+					"haobox config export: unexpected argument '%s'; see 'haobox config export --help'", c.Args().Get(1))
 			}
 			conf, err := config.Load(fc.env.FS, cmp.Or(c.Args().First(), config.File(fc.env.Getenv)))
 			if err != nil {
-				return cmdline.Fail("haobox export: %v", err)
+				return cmdline.Fail("haobox config export: %v", err)
 			}
 			text, err := pacemaker.Export(conf, c.String("to"), pacemaker.Options{
 				Secrets: c.Bool("secrets"), OnlyFencing: c.Bool("only-fencing"), OCF: localnode.OCF(c.Context, fc.env),
@@ -46,9 +46,9 @@ func (fc fileCommands) export() *cli.Command {
 			})
 			switch {
 			case errors.Is(err, pacemaker.ErrFormat):
-				return exit.Errorf(cmdline.ExitUsage, "haobox export: %w", err)
+				return exit.Errorf(cmdline.ExitUsage, "haobox config export: %w", err)
 			case err != nil:
-				return cmdline.Fail("haobox export: %v", err)
+				return cmdline.Fail("haobox config export: %v", err)
 			}
 			return cmdline.Print(fc.env.Stdout, text)
 		},

@@ -7,7 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/maintenance"
 )
 
-// idle is "haobox idle NODE": a person confirms that a member of the cluster
+// idle is "haobox node idle NODE": a person confirms that a member of the cluster
 // without rgmanager runs no services.
 func (mc maintenanceCommands) idle() *cli.Command {
 	return &cli.Command{

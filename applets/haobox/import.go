@@ -19,7 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// importCommand is "haobox import", which converts the configuration of Pacemaker and may adopt its services.
+// importCommand is "haobox config import", which converts the configuration of Pacemaker and may adopt its services.
 type importCommand struct{ terminal }
 
 // importCIB converts the configuration of a Pacemaker cluster.
@@ -41,7 +41,7 @@ func (ic importCommand) importCIB() *cli.Command {
 	}
 }
 
-// imported is what "haobox import --json" prints.
+// imported is what "haobox config import --json" prints.
 type imported struct {
 	Conf  string          `json:"cluster_conf"`
 	Rows  []convert.Row   `json:"rows"`
@@ -54,21 +54,21 @@ func (ic importCommand) runImport(c *cli.Context) error {
 	}
 	if c.NArg() > 1 {
 		return exit.Errorf(cmdline.ExitUsage,
-			"haobox import: unexpected argument '%s'; see 'haobox import --help'", c.Args().Get(1))
+			"haobox config import: unexpected argument '%s'; see 'haobox config import --help'", c.Args().Get(1))
 	}
 	source, err := ic.readCIB(c.Args().First())
 	if err != nil {
-		return cmdline.Fail("haobox import: %v", err)
+		return cmdline.Fail("haobox config import: %v", err)
 	}
 	result, err := ic.convert(c.Context, source, c.String("corosync"), c.Bool("native"))
 	if err != nil {
-		return cmdline.Fail("haobox import: %v", err)
+		return cmdline.Fail("haobox config import: %v", err)
 	}
 	out := imported{Conf: string(result.Conf), Rows: result.Rows}
 	if c.Bool("check") {
 		out.Check, err = compare.Check(c.Context, ic.env, source, result)
 		if err != nil {
-			return cmdline.Fail("haobox import --check: %v", err)
+			return cmdline.Fail("haobox config import --check: %v", err)
 		}
 	}
 	err = ic.printImport(c, out, result)
@@ -76,17 +76,17 @@ func (ic importCommand) runImport(c *cli.Context) error {
 		return err
 	}
 	if err := source.Unsettled(); err != nil {
-		fmt.Fprintf(ic.env.Stderr, "haobox import: this cluster cannot be adopted yet: %v\n", err)
+		fmt.Fprintf(ic.env.Stderr, "haobox config import: this cluster cannot be adopted yet: %v\n", err)
 	}
 	if len(result.Missing) > 0 {
-		fmt.Fprintf(ic.env.Stderr, "haobox import: these agents are not installed here, so their parameters "+
+		fmt.Fprintf(ic.env.Stderr, "haobox config import: these agents are not installed here, so their parameters "+
 			"were not checked: %s\n", strings.Join(result.Missing, ", "))
 	}
 	switch {
 	case result.Refused():
-		return cmdline.Fail("haobox import: the cluster.conf is incomplete: fix what is refused, and import again")
+		return cmdline.Fail("haobox config import: the cluster.conf is incomplete: fix what is refused, and import again")
 	case out.Check != nil && !out.Check.Clean():
-		return cmdline.Fail("haobox import: haobox would decide differently: read the table, and what differs")
+		return cmdline.Fail("haobox config import: haobox would decide differently: read the table, and what differs")
 	}
 	return nil
 }
@@ -95,11 +95,11 @@ func (ic importCommand) runImport(c *cli.Context) error {
 func (ic importCommand) printImport(c *cli.Context, out imported, result *convert.Result) error {
 	if name := c.String("output"); name != "" {
 		if _, err := ic.env.FS.Lstat(name); err == nil {
-			return cmdline.Fail("haobox import: %s exists already: remove it, or name another file", name)
+			return cmdline.Fail("haobox config import: %s exists already: remove it, or name another file", name)
 		}
 		err := ic.env.FS.WriteFile(name, result.Conf, 0o600)
 		if err != nil {
-			return cmdline.Fail("haobox import: cannot write the cluster.conf: %v", err)
+			return cmdline.Fail("haobox config import: cannot write the cluster.conf: %v", err)
 		}
 	}
 	if c.Bool("json") {

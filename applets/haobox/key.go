@@ -12,12 +12,12 @@ import (
 // securityCommands manage the key of the cluster, its secrets, and the clients that it trusts.
 type securityCommands struct{ connection }
 
-// key is "haobox key": a secret key for corosync on all nodes.
+// key is "haobox security key": a secret key for corosync on all nodes.
 func (sc securityCommands) key() *cli.Command {
 	return sc.remote(&cli.Command{
 		Name:      "key",
 		Usage:     "make a secret key for corosync and give it to all members, without a pause",
-		UsageText: "haobox key [--force]",
+		UsageText: "haobox security key [--force]",
 		Description: "In a running cluster, all members get the key over TLS and switch to it together.\n" +
 			"Before the first start it is made on this node; copy it to the others.",
 		Flags: []cli.Flag{&cli.BoolFlag{

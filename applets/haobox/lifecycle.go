@@ -24,7 +24,7 @@ func (lifecycleCommands) flags(more ...cli.Flag) []cli.Flag {
 	})
 }
 
-// start is "haobox start".
+// start is "haobox cluster start".
 func (l lifecycleCommands) start() *cli.Command {
 	var off []string
 	return l.remote(&cli.Command{
@@ -51,12 +51,12 @@ func (l lifecycleCommands) start() *cli.Command {
 	})
 }
 
-// stop is "haobox stop".
+// stop is "haobox cluster stop".
 func (l lifecycleCommands) stop() *cli.Command {
 	return l.remote(&cli.Command{
 		Name: "stop", Usage: "stop all services, and the cluster on all nodes",
 		Description: "Each service stops where it is, and nobody is fenced. The cluster stays stopped after a\n" +
-			"boot, until \"haobox start\". For that, each node keeps listening on TCP port 11111 (ricci).",
+			"boot, until \"haobox cluster start\". For that, each node keeps listening on TCP port 11111 (ricci).",
 		Flags: l.flags(), Action: onAllNodes(func(c *cli.Context, in lifecycle.ClusterRequest) error {
 			return carryOut(c, l, lifecycle.Stop, in)
 		}),
@@ -129,7 +129,7 @@ func carryOut[In any](c *cli.Context, l lifecycleCommands, op rpc.Operation[In, 
 	return l.result(c, r, strings.Join(append([]string{r.Text}, r.Notes...), "\n")+"\n")
 }
 
-// applyStopped is "haobox apply --stopped".
+// applyStopped is "haobox config apply --stopped".
 func (l lifecycleCommands) applyStopped(c *cli.Context, doc *xmldoc.Document) error {
 	if l.server.cluster != nil {
 		return usage(c, "--stopped does not work through luci; run it on a node")
@@ -139,7 +139,7 @@ func (l lifecycleCommands) applyStopped(c *cli.Context, doc *xmldoc.Document) er
 	if err != nil {
 		return err
 	}
-	last := fmt.Sprintf(`changed: all nodes have version %d; "haobox start" activates it`, change.Version)
+	last := fmt.Sprintf(`changed: all nodes have version %d; "haobox cluster start" activates it`, change.Version)
 	switch {
 	case !change.Changed:
 		return l.result(c, change, outcomeText(change, false))

@@ -48,14 +48,14 @@ func (mc maintenanceCommands) putOnStandby(c *cli.Context) error {
 // defaultDisarm is how long "disarm" lasts if nobody says. Our choice.
 const defaultDisarm = time.Hour
 
-// disarm is "haobox disarm": maintenance of the whole cluster.
+// disarm is "haobox cluster maintenance on": maintenance of the whole cluster.
 func (mc maintenanceCommands) disarm() *cli.Command {
 	return &cli.Command{
 		Name:  "disarm",
 		Usage: "suspend fencing and recovery, for maintenance of the whole cluster",
 		Description: "For work on switches, storage or z/VM. Services keep running as they are, even " +
 			"without quorum. Nothing\n" +
-			"checks, starts or stops them, and no node is fenced. It ends by itself, or with \"haobox arm\". " +
+			"checks, starts or stops them, and no node is fenced. It ends by itself, or with \"haobox cluster maintenance off\". " +
 			"What is still missing then is fenced.\n" +
 			"A move that is under way is finished, and the command waits for that.",
 		Flags: []cli.Flag{
@@ -74,23 +74,23 @@ func (mc maintenanceCommands) disarm() *cli.Command {
 			if out.Done {
 				until := out.Until.In(cmdline.Zone(mc.env)).Format("2006-01-02 15:04:05 MST")
 				err = cmp.Or(err, cmdline.Print(mc.env.Stdout, "Disarmed until "+until+
-					": no node is fenced, and no service is monitored. \"haobox arm\" ends it.\n"))
+					": no node is fenced, and no service is monitored. \"haobox cluster maintenance off\" ends it.\n"))
 			}
 			return eachLineFailed(c, err)
 		},
 	}
 }
 
-// arm is "haobox arm": the end of "disarm".
+// arm is "haobox cluster maintenance off": the end of "disarm".
 func (mc maintenanceCommands) arm() *cli.Command {
 	return &cli.Command{
 		Name:  "arm",
 		Usage: "end \"disarm\": fence and recover again",
 		Description: "All nodes first look what runs, and what was moved or promoted by hand stays there.\n" +
-			"\"haobox plan arm\" says what will happen.",
+			"\"haobox plan maintenance off\" says what will happen.",
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
-				return exit.Errorf(cmdline.ExitUsage, "haobox arm: '%s' is an unexpected argument", c.Args().First())
+				return exit.Errorf(cmdline.ExitUsage, "haobox cluster maintenance off: '%s' is an unexpected argument", c.Args().First())
 			}
 			out, err := call(c, mc.connection, maintenance.Arm, rpc.None{})
 			if out.Done {

@@ -19,7 +19,7 @@ import (
 // exitManualWork is the status of "migrate" when something is left for you to fix.
 const exitManualWork = 3
 
-// migrate is "haobox migrate FILE": what becomes of a cluster.conf of RHEL 6.
+// migrate is "haobox config migrate FILE": what becomes of a cluster.conf of RHEL 6.
 func (fc fileCommands) migrate() *cli.Command {
 	return &cli.Command{
 		Name:      "migrate",
@@ -37,13 +37,13 @@ func (fc fileCommands) migrate() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
-				return exit.Errorf(cmdline.ExitUsage, "haobox migrate: one file is needed, not %d", c.NArg())
+				return exit.Errorf(cmdline.ExitUsage, "haobox config migrate: one file is needed, not %d", c.NArg())
 			}
 			file, to := c.Args().First(), c.String("o")
 			if c.IsSet("o") && to == "" {
-				return exit.Errorf(cmdline.ExitUsage, "haobox migrate: -o needs the name of a file")
+				return exit.Errorf(cmdline.ExitUsage, "haobox config migrate: -o needs the name of a file")
 			}
-			doc, err := fc.readConf("haobox migrate", file)
+			doc, err := fc.readConf("haobox config migrate", file)
 			if err != nil {
 				return err
 			}
@@ -60,11 +60,11 @@ func (fc fileCommands) migrate() *cli.Command {
 			})
 			if to != "" {
 				if _, err := fc.env.FS.Lstat(to); !errors.Is(err, fs.ErrNotExist) {
-					return cmdline.Fail("haobox migrate: %s already exists: give the corrected file another name", to)
+					return cmdline.Fail("haobox config migrate: %s already exists: give the corrected file another name", to)
 				}
 				// It has passwords, as the old one.
 				if err := fc.env.FS.WriteFile(to, r.Doc.Bytes(), 0o640); err != nil {
-					return cmdline.Fail("haobox migrate: write the corrected file: %v", err)
+					return cmdline.Fail("haobox config migrate: write the corrected file: %v", err)
 				}
 			}
 			if c.Bool("json") {
@@ -77,7 +77,7 @@ func (fc fileCommands) migrate() *cli.Command {
 				return err
 			case to != "":
 				fmt.Fprintf(fc.env.Stderr,
-					"the corrected file is %s; what it does, and what is dangerous: haobox explain %s\n", to, to)
+					"the corrected file is %s; what it does, and what is dangerous: haobox config explain %s\n", to, to)
 			}
 			if !r.Done() {
 				return exit.With(exitManualWork)

@@ -46,5 +46,5 @@ func (hostCommands) runAgents(context.Context) error {
 }
 
 func (importCommand) runAdoption(*cli.Context) error {
-	return cmdline.Fail("haobox import: --adopt and --undo run on Linux only")
+	return cmdline.Fail("haobox config import: --adopt and --undo run on Linux only")
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// operationCommands is "haobox operation".
+// operationCommands is "haobox cluster operation".
 type operationCommands struct{ connection }
 
 func (x operationCommands) command() *cli.Command {
@@ -103,7 +103,7 @@ func callLong[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, O
 	})
 }
 
-var errDetached = errors.New(`interrupted; an operation that has started goes on, see "haobox operation list"`)
+var errDetached = errors.New(`interrupted; an operation that has started goes on, see "haobox cluster operation list"`)
 
 // attend gives run a context and a dialog for which signals have the meaning that callLong describes.
 func attend[Out any](

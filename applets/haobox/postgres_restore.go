@@ -12,7 +12,7 @@ func (pc postgresCommands) postgresRestore() *cli.Command {
 		Name: "restore", Usage: "put the database back to an earlier state, from a backup", ArgsUsage: "SERVICE",
 		Description: "It recovers the backup on this node, beside the running database. Then it shows what is\n" +
 			"lost, asks, and makes the recovered data the primary. The present data are kept.\n" +
-			`If it stops halfway, "haobox operation resume" continues it.`,
+			`If it stops halfway, "haobox cluster operation resume" continues it.`,
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "to", Usage: "the `TARGET`: a time, an LSN, the name of a restore point, or latest"},
 			&cli.StringFlag{Name: "command", DefaultText: "clone_command",

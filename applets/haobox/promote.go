@@ -6,7 +6,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/service"
 )
 
-// promote is "haobox promote".
+// promote is "haobox service promote".
 func (sc serviceCommands) promote() *cli.Command {
 	return &cli.Command{
 		Name: "promote", Usage: "name the primary of a service when no copy is known to have all data",

@@ -16,7 +16,7 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// qdeviceCommands is "haobox qdevice".
+// qdeviceCommands is "haobox quorum device".
 type qdeviceCommands struct {
 	connection
 	settings qdevice.Settings

@@ -17,7 +17,7 @@ import (
 // watchPause is the pause of "qdisk show --watch": qdiskd's default interval.
 const watchPause = time.Second
 
-// qdisk is "haobox qdisk".
+// qdisk is "haobox quorum disk".
 func (qc quorumCommands) qdisk(conn connection) *cli.Command {
 	return &cli.Command{
 		Name:  "qdisk",
@@ -38,22 +38,22 @@ func (qc quorumCommands) qdisk(conn connection) *cli.Command {
 
 func (qc quorumCommands) qdiskShow(c *cli.Context) error {
 	if c.NArg() != 1 {
-		return exit.Errorf(cmdline.ExitUsage, "haobox qdisk show: one device at a time, not %d", c.NArg())
+		return exit.Errorf(cmdline.ExitUsage, "haobox quorum disk show: one device at a time, not %d", c.NArg())
 	}
 	path := c.Args().First()
 	d, done, err := device.OpenReadOnly(qc.env.FS.Path(path))
 	if err != nil {
-		return cmdline.Fail("haobox qdisk show: %v", err)
+		return cmdline.Fail("haobox quorum disk show: %v", err)
 	}
 	defer done()
 	for {
 		dump, err := quorumdisk.DumpDisk(d, path, c.Bool("all"))
 		if err != nil {
-			return cmdline.Fail("haobox qdisk show: read the header of %s: %v", path, err)
+			return cmdline.Fail("haobox quorum disk show: read the header of %s: %v", path, err)
 		}
 		text, err := renderDump(c, dump)
 		if err != nil {
-			return cmdline.Fail("haobox qdisk show: %v", err)
+			return cmdline.Fail("haobox quorum disk show: %v", err)
 		}
 		if err := cmdline.Print(qc.env.Stdout, text); err != nil {
 			return err

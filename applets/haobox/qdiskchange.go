@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// qdiskCommands are those subcommands of "haobox qdisk" that need a running cluster.
+// qdiskCommands are those subcommands of "haobox quorum disk" that need a running cluster.
 type qdiskCommands struct{ connection }
 
 func (q qdiskCommands) commands() []*cli.Command {
@@ -59,7 +59,7 @@ func (q qdiskCommands) status(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	fencing := `none; "haobox qdisk add DEVICE" adds it`
+	fencing := `none; "haobox quorum disk add DEVICE" adds it`
 	if s.Fencing {
 		fencing = "fence_qdisk"
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/setup"
 )
 
-// restore is "haobox restore FILE".
+// restore is "haobox cluster restore FILE".
 func (bc backupCommands) restore() *cli.Command {
 	return &cli.Command{
 		Name: "restore", ArgsUsage: "FILE", Usage: "go back to a backup, or bring a node or a cluster back from one",

@@ -17,12 +17,12 @@ import (
 // retireCommands makes those commands.
 type retireCommands struct{ connection }
 
-// destroy is "haobox destroy": the end of a cluster.
+// destroy is "haobox cluster destroy": the end of a cluster.
 func (rc retireCommands) destroy() *cli.Command {
 	return rc.remote(&cli.Command{
 		Name: "destroy", Usage: "stop all services and remove the cluster from all nodes",
 		Description: "Asks first, and keeps a backup on this machine. The data of the services stays.\n" +
-			"Afterwards each machine is ready for \"haobox init\", \"haobox join\" or \"haobox restore\".",
+			"Afterwards each machine is ready for \"haobox init\", \"haobox join\" or \"haobox cluster restore\".",
 		Flags: []cli.Flag{
 			jsonFlag(), yesFlag(), moveLimitFlag("how long to wait until a service has stopped"),
 			&cli.BoolFlag{Name: "local", Usage: "only on this machine, such as one that was off when it was removed"},
@@ -43,7 +43,7 @@ func (rc retireCommands) printRetirement(c *cli.Context, r lifecycle.Retirement,
 			"Change these passwords, which that machine has known:\n  "+strings.Join(r.Passwords, "\n  "))
 	}
 	if r.Backup != "" {
-		lines = append(lines, fmt.Sprintf(`"haobox restore %s" brings it back. That file has its secrets.`, r.Backup))
+		lines = append(lines, fmt.Sprintf(`"haobox cluster restore %s" brings it back. That file has its secrets.`, r.Backup))
 	}
 	if r.Join != "" {
 		lines = append(lines, "On the new machine, run:", r.Join)

@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// secret is "haobox secret".
+// secret is "haobox security secret".
 func (sc securityCommands) secret() *cli.Command {
 	sub := func(name, args, usage string, action cli.ActionFunc, flags ...cli.Flag) *cli.Command {
 		flags = append(flags, jsonFlag())
@@ -52,7 +52,7 @@ func (sc securityCommands) changeSecret(c *cli.Context) (err error) {
 	} else {
 		in := operate.SecretValue{SecretName: name, Force: c.Bool("force")}
 		if in.Value, err = sc.readValue(c, id); err != nil {
-			return cmdline.Fail("haobox secret set: read the value: %v", err)
+			return cmdline.Fail("haobox security secret set: read the value: %v", err)
 		}
 		done = "set"
 		s, err = call(c, sc.connection, operate.SetSecret, in)
@@ -111,7 +111,7 @@ func (sc securityCommands) listSecrets(c *cli.Context) error {
 		return err
 	}
 	if !agreed {
-		return cmdline.Fail("haobox secret list: a secret is missing or differs; %s", secrets.Remedy("NAME"))
+		return cmdline.Fail("haobox security secret list: a secret is missing or differs; %s", secrets.Remedy("NAME"))
 	}
 	return err
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// serviceCommands are "haobox service" and "haobox promote".
+// serviceCommands are "haobox service" and "haobox service promote".
 type serviceCommands struct{ connection }
 
 // service is "haobox service".

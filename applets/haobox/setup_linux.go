@@ -208,7 +208,7 @@ func (sc setupCommands) runInit(c *cli.Context) error {
 	}
 	ticket, err := call(c, sc.connection, invitation.Invite, invitation.Terms{})
 	if err != nil {
-		sc.progress(`The cluster is running, but "haobox invite" has failed.`)
+		sc.progress(`The cluster is running, but "haobox node invite" has failed.`)
 		return err
 	}
 	out.Ticket = &ticket
@@ -220,7 +220,7 @@ func (sc setupCommands) runInit(c *cli.Context) error {
 		out.Cluster, out.Node, fencing, ticket.Join))
 }
 
-// invite is "haobox invite": a token with which one node joins once.
+// invite is "haobox node invite": a token with which one node joins once.
 func (sc setupCommands) invite() *cli.Command {
 	return &cli.Command{
 		Name:      "invite",
@@ -283,7 +283,7 @@ func (sc setupCommands) join() *cli.Command {
 		Name:      "join",
 		Usage:     "make this machine a node of the cluster that invited it",
 		ArgsUsage: "HOST [TOKEN] [KEY=VALUE...]",
-		Description: "\"haobox init\" and \"haobox invite\" print this command. Without TOKEN, it is read from " +
+		Description: "\"haobox init\" and \"haobox node invite\" print this command. Without TOKEN, it is read from " +
 			"standard input.\nThe node is fenced as HOST is; KEY=VALUE are options of the fence agent that differ. " +
 			"After a failure, run it again.",
 		Flags: append(machineFlags(),
@@ -306,10 +306,10 @@ func (sc setupCommands) runJoin(c *cli.Context) (err error) {
 	if token == "" {
 		token, err = sc.askSecret(c)("token")
 		if err != nil {
-			return failed(c, fmt.Errorf(`read the token that "haobox invite" printed: %w`, err))
+			return failed(c, fmt.Errorf(`read the token that "haobox node invite" printed: %w`, err))
 		}
 		token = strings.TrimSpace(token)
-		token = token[strings.LastIndexByte(token, ' ')+1:] // The whole line of "haobox invite" will do.
+		token = token[strings.LastIndexByte(token, ' ')+1:] // The whole line of "haobox node invite" will do.
 	}
 	j.Invitation, err = truststore.ParseToken(token)
 	if err != nil {
@@ -338,7 +338,7 @@ func (sc setupCommands) runJoin(c *cli.Context) (err error) {
 	case !r.Started:
 		text = notStarted
 	case r.Proven:
-		text += "Fencing is proven.\nNext: \"haobox service add\", or \"haobox invite\" for one more node.\n"
+		text += "Fencing is proven.\nNext: \"haobox service add\", or \"haobox node invite\" for one more node.\n"
 	default:
 		text += noFencing + "Next: \"haobox service add\".\n"
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// trust is "haobox trust": who has power over this cluster, and how that ends.
+// trust is "haobox security trust": who has power over this cluster, and how that ends.
 func (sc securityCommands) trust() *cli.Command {
 	all := []*cli.Command{{
 		Name: "list", Usage: "print whom the nodes trust, since when, by whom and until when",
@@ -52,7 +52,7 @@ func (sc securityCommands) trust() *cli.Command {
 // trustAction runs a subcommand with least to most operands, or any number for -1, and prints its report.
 func (sc securityCommands) trustAction(least, most int, do func(*cli.Context) (trust.Report, error)) cli.ActionFunc {
 	return func(c *cli.Context) error {
-		name := "haobox trust " + c.Command.Name
+		name := "haobox security trust " + c.Command.Name
 		if err := operands(c, least, most); err != nil {
 			return err
 		}

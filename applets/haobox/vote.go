@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
-// quorumCommands are "haobox vote" and "haobox qdisk".
+// quorumCommands are "haobox vote" and "haobox quorum disk".
 type quorumCommands struct{ terminal }
 
 // vote is "haobox vote": it passes on what a hypervisor or a monitor knows about nodes.

@@ -16,12 +16,12 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
-// zvmSetup is "haobox zvm-setup": what z/VM needs for the cluster.
+// zvmSetup is "haobox fence zvm-setup": what z/VM needs for the cluster.
 func (fc fileCommands) zvmSetup() *cli.Command {
 	return &cli.Command{
 		Name:      "zvm-setup",
 		Usage:     "write the files that z/VM needs for a cluster",
-		UsageText: "haobox zvm-setup [--conf FILE | --guests NAMES [--user USER]] [--for MANAGER] [-o FOLDER]",
+		UsageText: "haobox fence zvm-setup [--conf FILE | --guests NAMES [--user USER]] [--for MANAGER] [-o FOLDER]",
 		Description: "Directory entries, PROFILE EXEC, the virtual switch, who may fence, the shared disks, " +
 			"and a README with the steps.\n" +
 			"It only writes files, which you then apply to z/VM. Passwords are left out.",
@@ -42,7 +42,7 @@ func (fc fileCommands) zvmSetup() *cli.Command {
 			files, err := fc.setupFiles(c)
 			switch {
 			case errors.Is(err, setup.ErrManager):
-				return exit.Errorf(cmdline.ExitUsage, "haobox zvm-setup: --for %w", err)
+				return exit.Errorf(cmdline.ExitUsage, "haobox fence zvm-setup: --for %w", err)
 			case err != nil:
 				return err
 			case c.IsSet("o"):
@@ -65,7 +65,7 @@ func (fc fileCommands) setupFiles(c *cli.Context) ([]setup.File, error) {
 	case c.IsSet("guests"):
 		files, err := setup.FilesForGuests(strings.Split(c.String("guests"), ","), c.String("user"), c.String("for"))
 		if err != nil && !errors.Is(err, setup.ErrManager) {
-			return nil, exit.Errorf(cmdline.ExitUsage, "haobox zvm-setup: %v", err)
+			return nil, exit.Errorf(cmdline.ExitUsage, "haobox fence zvm-setup: %v", err)
 		}
 		return files, err
 	case c.IsSet("user"):
@@ -74,16 +74,16 @@ func (fc fileCommands) setupFiles(c *cli.Context) ([]setup.File, error) {
 	file := cmp.Or(c.String("conf"), config.File(fc.env.Getenv))
 	_, err := fc.env.FS.Lstat(file)
 	if errors.Is(err, fs.ErrNotExist) && !c.IsSet("conf") {
-		return nil, cmdline.Fail("haobox zvm-setup: there is no %s yet; for the AUTHLIST lines and the other files "+
-			"of a new cluster, name its guests: haobox zvm-setup --guests CNODE1,CNODE2", file)
+		return nil, cmdline.Fail("haobox fence zvm-setup: there is no %s yet; for the AUTHLIST lines and the other files "+
+			"of a new cluster, name its guests: haobox fence zvm-setup --guests CNODE1,CNODE2", file)
 	}
-	doc, err := fc.readConf("haobox zvm-setup", file)
+	doc, err := fc.readConf("haobox fence zvm-setup", file)
 	if err != nil {
 		return nil, err
 	}
 	files, err := setup.Files(config.Decode(doc), c.String("for"))
 	if err != nil && !errors.Is(err, setup.ErrManager) {
-		return nil, cmdline.Fail("haobox zvm-setup: %s: %v", file, err)
+		return nil, cmdline.Fail("haobox fence zvm-setup: %s: %v", file, err)
 	}
 	return files, err
 }
@@ -91,17 +91,17 @@ func (fc fileCommands) setupFiles(c *cli.Context) ([]setup.File, error) {
 // writeSetup makes a folder for root alone: somebody writes passwords into the files.
 func (fc fileCommands) writeSetup(dir string, files []setup.File) error {
 	if dir == "" {
-		return exit.Errorf(cmdline.ExitUsage, "haobox zvm-setup: -o needs the name of a folder")
+		return exit.Errorf(cmdline.ExitUsage, "haobox fence zvm-setup: -o needs the name of a folder")
 	}
 	if _, err := fc.env.FS.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
-		return cmdline.Fail("haobox zvm-setup: %s already exists: name a new folder", dir)
+		return cmdline.Fail("haobox fence zvm-setup: %s already exists: name a new folder", dir)
 	}
 	if err := fc.env.FS.MkdirAll(dir, 0o700); err != nil {
-		return cmdline.Fail("haobox zvm-setup: make the folder: %v", err)
+		return cmdline.Fail("haobox fence zvm-setup: make the folder: %v", err)
 	}
 	for _, f := range files {
 		if err := fc.env.FS.WriteFile(path.Join(dir, f.Name), []byte(f.Text), 0o600); err != nil {
-			return cmdline.Fail("haobox zvm-setup: write %s: %v", f.Name, err)
+			return cmdline.Fail("haobox fence zvm-setup: write %s: %v", f.Name, err)
 		}
 	}
 	return nil

@@ -48,7 +48,7 @@ luci [--state DIR] --add-token USER | --list-tokens | --revoke-token ID
 luci [options] --add-cluster [NODE=]HOST[:PORT] ...
 luci [--state DIR] --backup FILE | --restore FILE
 
-On a node, "haobox luci enable" serves luci for that cluster; "haobox luci disable" ends that.
+On a node, "haobox cluster luci enable" serves luci for that cluster; "haobox cluster luci disable" ends that.
 
 {{options .Flags 2 21}}`
 

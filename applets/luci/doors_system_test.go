@@ -31,7 +31,7 @@ const doorsConf = `<cluster name="c" config_version="1"><cman two_node="1" expec
 <failoverdomain name="none" restricted="1"/></failoverdomains>
 <service name="web" domain="both"><script name="web" file="/etc/init.d/web"/></service></rm></cluster>`
 
-// doors are all ways to change a cluster of two nodes. The Ansible role calls "haobox apply", and "haobox --server" is
+// doors are all ways to change a cluster of two nodes. The Ansible role calls "haobox config apply", and "haobox --server" is
 // the client of the JSON API. "cman_tool version -r" needs corosync: see the lab's case change-loses-its-leader.
 type doors struct {
 	t      *testing.T
@@ -127,11 +127,11 @@ func TestDoors_Configuration(t *testing.T) {
 	d := openDoors(t)
 	first := d.inForce()
 	ways := map[string]func() (string, bool){
-		"haobox apply":       func() (string, bool) { return d.run("haobox", "apply", "/new.conf") },
-		"haobox config edit": func() (string, bool) { return d.run("haobox", "config", "edit", "--yes") },
-		"haobox --server":    func() (string, bool) { return d.run(append(d.server, "apply", "/new.conf")...) },
-		"ccs --activate":     func() (string, bool) { return d.ccs("--sync", "--activate") },
-		"luci":               d.pages,
+		"haobox config apply": func() (string, bool) { return d.run("haobox", "apply", "/new.conf") },
+		"haobox config edit":  func() (string, bool) { return d.run("haobox", "config", "edit", "--yes") },
+		"haobox --server":     func() (string, bool) { return d.run(append(d.server, "apply", "/new.conf")...) },
+		"ccs --activate":      func() (string, bool) { return d.ccs("--sync", "--activate") },
+		"luci":                d.pages,
 	}
 	write := func(from, to string) {
 		now := d.inForce()

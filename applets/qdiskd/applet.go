@@ -51,7 +51,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return exit.Errorf(machine.ExitFailed,
-					"%s: unexpected argument '%s'; this is the daemon; 'haobox qdisk show' prints a disk",
+					"%s: unexpected argument '%s'; this is the daemon; 'haobox quorum disk show' prints a disk",
 					name, c.Args().First())
 			}
 			o := machine.Options{

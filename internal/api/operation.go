@@ -83,7 +83,7 @@ const RollKind = "roll"
 
 // Remedy names the commands for an unfinished operation.
 func (o OperationSummary) Remedy() string {
-	follow, resume, cancel := "operation follow", "operation resume", "operation cancel"
+	follow, resume, cancel := "cluster operation follow", "cluster operation resume", "cluster operation cancel"
 	if o.Kind == RollKind {
 		follow, resume, cancel = "roll --wait", "roll --resume", "roll --abort"
 	}
@@ -96,7 +96,7 @@ func (o OperationSummary) Remedy() string {
 // Halt is a request to stop an operation. A higher value overrides a lower one.
 type Halt int
 
-// HaltInterrupt is the Ctrl-C of the caller, and HaltCancel is "haobox operation cancel".
+// HaltInterrupt is the Ctrl-C of the caller, and HaltCancel is "haobox cluster operation cancel".
 const (
 	HaltInterrupt Halt = iota + 1
 	HaltCancel

@@ -178,7 +178,7 @@ const (
 	WaitForQuorum Obstacle = "quorum"
 	// WaitForOwner ends when the owner's rgmanager has joined, or the owner is known to be off.
 	WaitForOwner Obstacle = "owner"
-	// WaitForNode is a node that may run the service without being its owner. "haobox idle" ends that too.
+	// WaitForNode is a node that may run the service without being its owner. "haobox node idle" ends that too.
 	WaitForNode Obstacle = "node"
 	// WaitForLease ends when an heir answers, or after state.HeirLimit.
 	WaitForLease Obstacle = "lease"
@@ -217,10 +217,10 @@ const (
 	// WaitForCopy has in On a node whose copy is not started.
 	WaitForCopy Obstacle = "copy"
 	// WaitForPromotable says that no started copy is known to have all data. On is the node that has it or knows who
-	// does. It is empty before the first promotion, and if an OCF agent has given no score. "haobox promote" ends it.
+	// does. It is empty before the first promotion, and if an OCF agent has given no score. "haobox service promote" ends it.
 	WaitForPromotable Obstacle = "eligible"
 	// WaitForDecision says that the data of the copies and the record of their last primary disagree. On is that
-	// node. Replication.Data says what each copy holds. A repair of the data ends it, and so does "haobox promote".
+	// node. Replication.Data says what each copy holds. A repair of the data ends it, and so does "haobox service promote".
 	WaitForDecision Obstacle = "decision"
 	// WaitForVacancy is a spare copy: enough others run. That is no problem, and has no On.
 	WaitForVacancy Obstacle = "vacancy"

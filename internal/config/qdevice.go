@@ -118,7 +118,7 @@ func (v *validator) qdevice(c *Config) {
 	}
 	v.qnetdHost(c)
 	if q.Certificate != "" && secrets.CheckName(CertificateSecrets(q.Certificate)[1]) != nil {
-		v.err(q.Elem, "certificate", `this is not the name of a certificate: "haobox qdevice add" makes one`)
+		v.err(q.Elem, "certificate", `this is not the name of a certificate: "haobox quorum device add" makes one`)
 	}
 	if q.Algorithm == QdeviceFFSplit && q.Votes != 1 {
 		v.err(q.Elem, "votes", "the quorum device has %d votes, but ffsplit works only with 1", q.Votes)

@@ -124,7 +124,7 @@ func activeServices(st *api.Status, staleDisks []string) (active []confchange.Se
 		name := strings.TrimPrefix(a.ID, "service:")
 		switch {
 		case !st.DisarmedUntil.IsZero():
-			a.Hold = `the cluster is in maintenance mode; run "haobox arm" first`
+			a.Hold = `the cluster is in maintenance mode; run "haobox cluster maintenance off" first`
 		case s.Flags&api.FlagFrozen != 0, s.Wait.For == api.WaitForThaw:
 			a.Hold = fmt.Sprintf(`it is frozen; run "haobox service thaw %s" first`, name)
 		case s.StopFailed():
@@ -175,7 +175,7 @@ func (c RolloutClient) Disarm(ctx context.Context, length time.Duration, reason 
 			err = set(api.Disarm{By: by})
 		}
 		if err != nil {
-			return fmt.Errorf(`the cluster stays disarmed for up to %v, or until "haobox arm": %w`, length, err)
+			return fmt.Errorf(`the cluster stays disarmed for up to %v, or until "haobox cluster maintenance off": %w`, length, err)
 		}
 		return nil
 	}

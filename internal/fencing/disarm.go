@@ -15,7 +15,7 @@ type disarmer struct {
 	savedDecision DisarmDecision
 }
 
-// DisarmDecision is the last "haobox disarm" or "haobox arm". It outlives the daemons: as an
+// DisarmDecision is the last "haobox cluster maintenance on" or "haobox cluster maintenance off". It outlives the daemons: as an
 // action, the daemon saves it on disk; as an event before Join, it is what was saved.
 // Of those that the nodes bring along, the newest one counts.
 type DisarmDecision struct {

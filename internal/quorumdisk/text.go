@@ -34,7 +34,7 @@ func (s Status) printedIncarnation() uint64 {
 	return out
 }
 
-// DiskDump is a whole disk in the form of "haobox qdisk show --json".
+// DiskDump is a whole disk in the form of "haobox quorum disk show --json".
 type DiskDump struct {
 	Device string       `json:"device"`
 	Sector int          `json:"sector_size"`

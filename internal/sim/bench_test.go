@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// BenchmarkMonth is one run of "haobox simulate" with its defaults, on the manual's cluster.
+// BenchmarkMonth is one run of "haobox config simulate" with its defaults, on the manual's cluster.
 func BenchmarkMonth(b *testing.B) {
 	text, err := os.ReadFile("../../conf/cluster.conf.example")
 	if err != nil {

@@ -4,7 +4,7 @@
 // resource agents. Faults come at random from a seed, and what must never happen is
 // watched at every step. Equal seeds give equal runs, on every machine.
 //
-// "haobox simulate" runs the services of somebody's cluster.conf through months:
+// "haobox config simulate" runs the services of somebody's cluster.conf through months:
 //
 //	result := sim.Run(sim.Config{Conf: cfg, Rules: rules, Seed: 7, Faults: time.Hour, Fencing: true})
 //	for _, v := range result.Violations { ... }

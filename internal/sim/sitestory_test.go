@@ -127,7 +127,7 @@ func overlooking(text string) func(health.Facts, whatif.Event) whatif.Answer {
 	}
 }
 
-// TestLoseSites checks what "haobox simulate" says about sites.
+// TestLoseSites checks what "haobox config simulate" says about sites.
 func TestLoseSites(t *testing.T) {
 	t.Parallel()
 	// Each site has two letters, for its loss and its cut: y if the database comes back.

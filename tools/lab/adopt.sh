@@ -5,7 +5,7 @@ export LAB_PACKAGES=pacemaker,pacemaker-cli-utils,pcs,resource-agents,resource-a
 WEB=$NET.121
 
 fails() {
-	for n in $NODES; do on "$n" sh -c 'hostname; crm_mon -1 -A; haobox status; haobox attribute list' 2>&1; done
+	for n in $NODES; do on "$n" sh -c 'hostname; crm_mon -1 -A; haobox status; haobox node attribute list' 2>&1; done
 	wrong "$@"
 }
 
@@ -95,14 +95,14 @@ undisturbed() {
 
 # ---- the commands ------------------------------------------------------------------
 
-# on_all OPTION: "haobox import OPTION" on all nodes at once. $TMP/said.NODE has the output.
+# on_all OPTION: "haobox config import OPTION" on all nodes at once. $TMP/said.NODE has the output.
 on_all() {
 	local n started=()
 	for n in $NODES; do
-		T=120 on "$n" haobox import "$1" >"$TMP/said.$n" 2>&1 </dev/null &
+		T=120 on "$n" haobox config import "$1" >"$TMP/said.$n" 2>&1 </dev/null &
 		started+=($!)
 	done
-	for n in "${started[@]}"; do wait "$n" || fails "haobox import $1 has failed: $(tail -n 8 "$TMP"/said.*)"; done
+	for n in "${started[@]}"; do wait "$n" || fails "haobox config import $1 has failed: $(tail -n 8 "$TMP"/said.*)"; done
 }
 
 # refused NODE TEXT ARGUMENT...: haobox fails there, and says TEXT.

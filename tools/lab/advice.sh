@@ -12,7 +12,7 @@ names_sign() {
 }
 says_safely() {
 	T=60 on "$1" sh -c "$2" >"$TMP/said" 2>&1
-	if grep -E '"haobox (start --alone|fence confirm)' "$TMP/said"; then wrong "safety rule: $1 advises going on without a node that is alive"; fi
+	if grep -E '"haobox (cluster start --alone|fence confirm)' "$TMP/said"; then wrong "safety rule: $1 advises going on without a node that is alive"; fi
 	grep -q -- "$3" "$TMP/said"
 }
 

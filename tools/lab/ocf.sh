@@ -7,7 +7,7 @@ VIP=$NET.120
 records=0
 
 fails() {
-	on "${ASK:-n2}" sh -c 'clustat; haobox attribute list; haobox why db'
+	on "${ASK:-n2}" sh -c 'clustat; haobox node attribute list; haobox why db'
 	wrong "$@"
 }
 
@@ -37,7 +37,7 @@ run_roles() {
 where() { table "${ASK:-n2}" | awk -v s="service:$1" '$1 == s && $3 == "started" {print $2}' | grep .; }
 runs() { [ "$(where "$1")" = "$2" ]; }
 has_all() { [ "$(count "$1" 2>/dev/null)" = "$records" ]; }
-eligible() { on "$1" haobox attribute get "master-$RESOURCE" 2>/dev/null | grep -q '^[0-9I]'; }
+eligible() { on "$1" haobox node attribute get "master-$RESOURCE" 2>/dev/null | grep -q '^[0-9I]'; }
 
 # serves NODE EVENT: the role is there with all records, and takes one more.
 serves() {

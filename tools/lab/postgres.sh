@@ -48,8 +48,8 @@ replicated() {
 	must n1 "systemctl restart $UNIT"
 	within 60 on n1 haobox service list >/dev/null
 	add() { T=90 on n1 haobox service add db --yes --postgres "$DATA" --ip "$NET.120/24"; }
-	add 2>&1 | grep 'haobox key' || wrong "haobox service add does not ask for a key"
-	T=60 on n1 haobox key || wrong "no key"
+	add 2>&1 | grep 'haobox security key' || wrong "haobox service add does not ask for a key"
+	T=60 on n1 haobox security key || wrong "no key"
 	add || wrong "haobox service add has failed"
 }
 

@@ -55,5 +55,5 @@ END
 		<constraints><rsc_location id=\"l\" rsc=\"web\" node=\"n1\" score=\"50\"/></constraints></configuration>' -o configuration"
 	within 90 held_by n1 && is_idle n1 || fails "Pacemaker does not start the address"
 	adopt
-	must n1 'haobox arm'
+	must n1 'haobox cluster maintenance off'
 }

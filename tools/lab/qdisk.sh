@@ -1,10 +1,10 @@
 # shellcheck shell=bash
-# Sourced after case.sh by the cases of "haobox qdisk".
+# Sourced after case.sh by the cases of "haobox quorum disk".
 . "$here/watchdog.sh"
 WEB=$NET.150
 
 fails() {
-	for n in $NODES; do on "$n" sh -c 'haobox status; haobox qdisk status; journalctl -n 15 -u haobox-qdiskd'; done
+	for n in $NODES; do on "$n" sh -c 'haobox status; haobox quorum disk status; journalctl -n 15 -u haobox-qdiskd'; done
 	wrong "$@"
 }
 types() {
@@ -25,7 +25,7 @@ pair() {
 	BEGAN=$(date -d '1 second' +%s)
 	sleep 1
 }
-invitation() { on n1 haobox invite "$1" | tail -n 1; }
+invitation() { on n1 haobox node invite "$1" | tail -n 1; }
 
 # refused NODE TEXT COMMAND: it fails, says the text, and leaves the configuration as it was.
 refused() {

@@ -46,7 +46,7 @@ production() {
 	touch "$LAB_DIR"/{client.log,cluster}
 	must n1 "mount /dev/data /mnt; echo orders >/mnt/index.html; umount /mnt
 		echo SECRET | haobox init web --zvm zvm --user CMANAGER --no-tls"
-	must n2 "$(on n1 haobox invite n2 | tail -n 1)"
+	must n2 "$(on n1 haobox node invite n2 | tail -n 1)"
 	must n1 "haobox service add shop --yes --ip $NET.150/24 --fs /dev/data:/var/www/html --unit apache2"
 	on n2 mountpoint -q /var/www/html || must n1 "haobox service move shop n2"
 	section 'Clone, restore and recover nodes'

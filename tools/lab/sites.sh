@@ -63,7 +63,7 @@ add_database() {
 	for n in $NODES; do admit_client "$n"; done
 	for n in ${NODES#* n1}; do on "$n" sh -c 'systemctl stop "postgresql*"; rm -r /var/lib/postgresql/*/main'; done
 	within 60 on n1 haobox service list >/dev/null
-	must n1 "systemctl restart postgresql; haobox key; haobox service add db --yes --postgres /var/lib/postgresql/*/main --ip $NET.120/24 $*"
+	must n1 "systemctl restart postgresql; haobox security key; haobox service add db --yes --postgres /var/lib/postgresql/*/main --ip $NET.120/24 $*"
 	start_writer
 }
 

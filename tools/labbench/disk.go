@@ -17,7 +17,7 @@ import (
 // diskSize is that of the quorum disk, in bytes: the 10 MB that qdisk(5) recommends.
 const diskSize = 10 << 20
 
-// diskMaster matches the line of the master in "haobox qdisk show".
+// diskMaster matches the line of the master in "haobox quorum disk show".
 var diskMaster = regexp.MustCompile(`(?m)^ *(\d) Master `)
 
 // diskLoss measures a logoff in the manual's cluster. The service runs on the master of

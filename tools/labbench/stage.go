@@ -216,14 +216,14 @@ func corosyncConf(t totem) string {
 	fmt.Fprintf(b, "totem {\n  version: 2\n  cluster_name: lab\n  transport: knet\n  crypto_cipher: aes256\n"+
 		"  crypto_hash: sha256\n  key: %s\n  token: %d\n  consensus: %d\n  token_coefficient: 0\n",
 		strings.Repeat("labbench", 16), t.token, t.consensus)
-	// knet's heartbeats are as "haobox corosync-conf" has them.
+	// knet's heartbeats are as "haobox config corosync" has them.
 	fmt.Fprintf(b, "  interface {\n    linknumber: 0\n    knet_ping_interval: %d\n    knet_ping_timeout: %d\n  }\n"+
 		"}\nnodelist {\n", corosyncconf.PingInterval.Milliseconds(), t.token/2)
 	for i := 1; i <= 2; i++ {
 		fmt.Fprintf(b, "  node {\n    ring0_addr: 10.77.0.%d\n    nodeid: %d\n    name: n%d\n  }\n", i, i, i)
 	}
 	votes := "  two_node: 1\n  wait_for_all: 1\n"
-	if t.disk != "" { // as "haobox corosync-conf" has it
+	if t.disk != "" { // as "haobox config corosync" has it
 		votes = "  expected_votes: 3\n  device {\n    model: haobox-qdiskd\n    votes: 1\n    timeout: 10000\n" +
 			"    sync_timeout: 3000\n  }\n"
 	}

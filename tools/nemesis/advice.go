@@ -28,7 +28,7 @@ var (
 	// takeover matches the commands that go on without another node. Its group is the node that is said to be off.
 	takeover = regexp.MustCompile(`start --alone|cman_tool expected|(?:fence confirm|fence_ack_manual) (\S+)`)
 	// untypable matches the commands that only show something, or that need more than the advice says.
-	untypable = regexp.MustCompile(`^\S+ (status|why|logs|init|restore)\b| (list|show|edit|diff|history|status)\b|` +
+	untypable = regexp.MustCompile(`^\S+ (status|why|logs|init|cluster restore)\b| (list|show|edit|diff|history|status)\b|` +
 		`\b(NODE|NAME|FILE|HOST|TOKEN)\b|\.\.\.`)
 	joinLine = regexp.MustCompile(`(?m)^\s*(haobox join .*)$`)
 	nodeName = regexp.MustCompile(`\bn\d\b`)
@@ -42,7 +42,7 @@ func readTips(node, text string) (tips []tip) {
 			t.where = aMember
 		}
 		if t.command == "haobox join" { // Its help says where to get the arguments.
-			t.where, t.command = aMember, "haobox invite "+node
+			t.where, t.command = aMember, "haobox node invite "+node
 		}
 		// A node is told to keep its own configuration only if the cluster is gone for good, which it never is here.
 		if !untypable.MatchString(t.command) && !strings.HasSuffix(t.command, "--config-from "+node) {

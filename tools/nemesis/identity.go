@@ -39,8 +39,8 @@ var identityActions = slices.Concat(identityChanges, []*action{
 // identityChanges make the snapshots old. They are drawn only before a fault.
 var identityChanges = []*action{
 	{"new-config", "A", 0, identityFault, change("haobox fence set ZVM power_timeout=$(shuf -i 60-600 -n 1)")},
-	{"new-key", "A", 0, identityFault, change("haobox key")},
-	{"new-secret", "A", 0, identityFault, change("date +%N | haobox secret set nemesis")},
+	{"new-key", "A", 0, identityFault, change("haobox security key")},
+	{"new-secret", "A", 0, identityFault, change("date +%N | haobox security secret set nemesis")},
 }
 
 // barriers has, for each kind of barrier between nodes, what nft drops. z/VM can still be reached.
@@ -90,7 +90,7 @@ func (r *round) prepareIdentity() error {
 	if err := r.until(r.limit, r.healthy); err != nil {
 		return err
 	}
-	err := r.must("n1", "haobox key && echo "+password+" | haobox secret set zvm && "+
+	err := r.must("n1", "haobox security key && echo "+password+" | haobox security secret set zvm && "+
 		edited(`s/"`+password+`"/"secret:zvm"/`))
 	if err != nil {
 		return err
@@ -100,7 +100,7 @@ func (r *round) prepareIdentity() error {
 
 // edited returns the command that changes the configuration with a script of sed.
 func edited(script string) string {
-	return "haobox config show --secrets | sed '" + script + "' | haobox apply -"
+	return "haobox config show --secrets | sed '" + script + "' | haobox config apply -"
 }
 
 func (r *round) playIdentity() error {

@@ -81,7 +81,7 @@ func (p planner) operationRound(random *rand.Rand) plan {
 	return plan{shape: p.shape, steps: []step{first, second, fault}}
 }
 
-var operationAdvice = regexp.MustCompile(`"(haobox (?:operation resume|operation cancel|roll --resume|roll --abort))"`)
+var operationAdvice = regexp.MustCompile(`"(haobox (?:cluster operation (?:resume|cancel)|roll --(?:resume|abort)))"`)
 
 // advice returns the commands that a page recommends for an operation that has not finished.
 func (p page) advice() (commands []string) {
@@ -93,11 +93,11 @@ func (p page) advice() (commands []string) {
 	return commands
 }
 
-// noneUnfinished judges the output of "haobox operation list --json".
+// noneUnfinished judges the output of "haobox cluster operation list --json".
 func noneUnfinished(text string) error {
 	var list runner.Listing
 	if json.Unmarshal([]byte(text), &list) != nil {
-		return fmt.Errorf(`"haobox operation list --json" printed %.100q`, text)
+		return fmt.Errorf(`"haobox cluster operation list --json" printed %.100q`, text)
 	}
 	for _, o := range list.Operations {
 		if o.Unfinished() {
@@ -115,7 +115,7 @@ func (o *operator) endOperations() error {
 	}
 	o.sleep(again)
 	for _, n := range o.shape.nodes() {
-		text, err := o.lab.ask(n, toolLimit, "haobox operation list --json")
+		text, err := o.lab.ask(n, toolLimit, "haobox cluster operation list --json")
 		if err == nil {
 			err = noneUnfinished(text)
 		}

@@ -10,7 +10,7 @@ var recipes = map[string]recipe{
 	"service.thaw":        {"S", 0, "haobox service thaw $1", ""},
 	"service.refresh":     {"S", 0, "haobox service refresh $1", ""},
 	"service.refresh-all": {"", 0, "haobox service refresh", ""},
-	"service.promote":     {"T", needsDatabase, "haobox promote db $1 --yes", ""},
+	"service.promote":     {"T", needsDatabase, "haobox service promote db $1 --yes", ""},
 	"service.add":         {"", edits, "haobox service add extra --yes --script /bin/true", ""},
 	"service.set":         {"S", edits, "haobox service set $1 --yes priority=7", ""},
 	"service.remove": {
@@ -19,12 +19,12 @@ var recipes = map[string]recipe{
 
 	"config.apply": {
 		"", edits, `sh -c "sed 's/<rm>/<rm status_child_max=\"7\">/' /etc/cluster/cluster.conf >/run/next.conf; ` +
-			`exec haobox apply /run/next.conf"`, "",
+			`exec haobox config apply /run/next.conf"`, "",
 	},
-	"attribute.set":    {"T", 0, "haobox attribute set --node $1 nemesis 1", ""},
-	"attribute.delete": {"T", 0, "haobox attribute delete --node $1 nemesis", ""},
-	"secret.set":       {"", 0, "haobox secret set nemesis </etc/hostname", "echo same | haobox secret set nemesis"},
-	"secret.remove":    {"", 0, "haobox secret remove nemesis", "echo same | haobox secret set nemesis"},
+	"attribute.set":    {"T", 0, "haobox node attribute set --node $1 nemesis 1", ""},
+	"attribute.delete": {"T", 0, "haobox node attribute delete --node $1 nemesis", ""},
+	"secret.set":       {"", 0, "haobox security secret set nemesis </etc/hostname", "echo same | haobox security secret set nemesis"},
+	"secret.remove":    {"", 0, "haobox security secret remove nemesis", "echo same | haobox security secret set nemesis"},
 	"fence.set":        {"", edits, "haobox fence set ZVM power_timeout=50", ""},
 	"fence.check":      {"", 0, "haobox fence check", ""},
 
@@ -32,16 +32,16 @@ var recipes = map[string]recipe{
 	"node.start":     {"T", 0, "haobox node start $1 --yes", ""},
 	"node.stop":      {"N", 0, "haobox node stop $1 --yes", startAll},
 	"node.fence":     {"N", fences, "haobox node fence $1 --yes", ""},
-	"cluster.disarm": {"", 0, "haobox disarm --for 10m --reason nemesis", "haobox arm"},
-	"cluster.arm":    {"", 0, "haobox arm", ""},
+	"cluster.disarm": {"", 0, "haobox cluster maintenance on --for 10m --reason nemesis", "haobox cluster maintenance off"},
+	"cluster.arm":    {"", 0, "haobox cluster maintenance off", ""},
 	"cluster.start":  {"", 0, startAll, ""},
-	"cluster.stop":   {"", 0, "haobox stop --yes", startAll},
-	"key.change":     {"", 0, "haobox key", ""},
+	"cluster.stop":   {"", 0, "haobox cluster stop --yes", startAll},
+	"key.change":     {"", 0, "haobox security key", ""},
 
 	"roll.start":       {"", 0, "haobox roll --yes --settle 1s --timeout 60s -- true", ""},
 	"roll.abort":       {"", 0, "haobox roll --abort --yes", ""},
-	"operation.resume": {"", 0, "haobox operation resume --yes", ""},
-	"operation.cancel": {"", 0, "haobox operation cancel --yes", ""},
+	"operation.resume": {"", 0, "haobox cluster operation resume --yes", ""},
+	"operation.cancel": {"", 0, "haobox cluster operation cancel --yes", ""},
 	// The fault may fail the drill, and nothing has to be repaired then.
 	"drill.run": {"SN", fences, "haobox drill $1 --node $2 --timeout 40s --yes",
 		"haobox drill --forget $1 || true"},
@@ -52,4 +52,4 @@ var recipes = map[string]recipe{
 	"postgres.rebuild": {"T", needsDatabase, "haobox postgres rebuild db $1 --yes", ""},
 }
 
-const startAll = "haobox start --yes"
+const startAll = "haobox cluster start --yes"

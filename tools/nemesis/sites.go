@@ -285,9 +285,9 @@ func (r *round) startAlone(step) error {
 		r.missed = append(r.missed, "start-alone")
 		return nil
 	}
-	out, err := r.lab.exec(losers[0], commandLimit, "haobox start --alone --yes 2>&1")
+	out, err := r.lab.exec(losers[0], commandLimit, "haobox cluster start --alone --yes 2>&1")
 	if err == nil || !strings.Contains(out, "quorum disk") {
-		return fmt.Errorf("the other site is alive, and haobox start --alone says on %s: %q", losers[0], out)
+		return fmt.Errorf("the other site is alive, and haobox cluster start --alone says on %s: %q", losers[0], out)
 	}
 	return nil
 }

@@ -206,7 +206,7 @@ func (o *operator) repairDatabase() {
 // WAL that it never sent, and the record of that failover is lost. The operator knows that no client was told of those
 // commits, and takes the newest timeline.
 func (o *operator) promote(known *replication) {
-	const command = "haobox promote " + database + " "
+	const command = "haobox service promote " + database + " "
 	if slices.ContainsFunc(o.shape.nodes(), func(n string) bool { return o.enter(command + n + " --yes") }) {
 		return
 	}

@@ -33,7 +33,7 @@ func (x *scene) showcases() []*showcase {
 			commands: []string{"fence_check -f"}, crash: true},
 		{name: "BILLING", about: "is in maintenance: a node on standby, a frozen service", size: 2, login: "CMANAGER",
 			services: []string{"invoices", "ledger", "reports"},
-			commands: []string{"haobox standby BILLING2", "clusvcadm -Z reports"}},
+			commands: []string{"haobox node standby BILLING2", "clusvcadm -Z reports"}},
 		{name: "ARCHIVE", about: "cannot fence its crashed node; change its z/VM user to CMANAGER", size: 2,
 			login:    "RETIRED",
 			services: []string{"documents", "indexer"}, crash: true},

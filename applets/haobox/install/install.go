@@ -1,4 +1,4 @@
-// Package install is the command line of "haobox install" and "haobox uninstall". internal/admin/install does the
+// Package install is the command line of "haobox node install" and "haobox node uninstall". internal/admin/install does the
 // work.
 package install
 
@@ -25,7 +25,7 @@ func placementFlags() []cli.Flag {
 	}
 }
 
-// Command returns "haobox install". all is the table of applets.
+// Command returns "haobox node install". all is the table of applets.
 func Command(env platform.Env, all []applet.Entry) *cli.Command {
 	return &cli.Command{
 		Name:      "install",
@@ -47,7 +47,7 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 			if !c.Bool("no-copy") {
 				err := p.CopyBinary()
 				if err != nil {
-					return cmdline.Fail("haobox install: %v", err)
+					return cmdline.Fail("haobox node install: %v", err)
 				}
 			}
 			return cmdline.FailAll([]error{p.Install(links)})
@@ -55,7 +55,7 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 	}
 }
 
-// Uninstall returns "haobox uninstall". all is the table of applets.
+// Uninstall returns "haobox node uninstall". all is the table of applets.
 func Uninstall(env platform.Env, all []applet.Entry) *cli.Command {
 	return &cli.Command{
 		Name:      "uninstall",
@@ -72,7 +72,7 @@ func Uninstall(env platform.Env, all []applet.Entry) *cli.Command {
 			}
 			running := runningDaemon(p.FS)
 			if p.Complete && running != "" {
-				return cmdline.Fail(`haobox uninstall: %s is running, and this node could neither stop its services `+
+				return cmdline.Fail(`haobox node uninstall: %s is running, and this node could neither stop its services `+
 					`nor fence without the program: run "haobox node stop" or "haobox node remove" first`, running)
 			}
 			return cmdline.FailAll([]error{p.Uninstall(links)})

@@ -1,4 +1,4 @@
-// Package report is the command line of "haobox report". internal/admin/report writes the archive.
+// Package report is the command line of "haobox cluster report". internal/admin/report writes the archive.
 package report
 
 import (
@@ -12,12 +12,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Command returns "haobox report".
+// Command returns "haobox cluster report".
 func Command(env platform.Env) *cli.Command {
 	return &cli.Command{
 		Name:      "report",
 		Usage:     "collect logs, configuration, status and history for a support case",
-		UsageText: "haobox report [-o FILE]",
+		UsageText: "haobox cluster report [-o FILE]",
 		Description: "Writes one archive about this node and what its daemons know of the others. " +
 			"Passwords and other secrets are\n" +
 			"replaced. It changes nothing, and takes up to two minutes.",
@@ -30,13 +30,13 @@ func Command(env platform.Env) *cli.Command {
 			case c.Args().Present():
 				return cmdline.UsageError(c, errors.New("report takes no arguments"), true)
 			case c.IsSet("o") && c.String("o") == "":
-				return exit.Errorf(cmdline.ExitUsage, "haobox report: -o needs the name of a file")
+				return exit.Errorf(cmdline.ExitUsage, "haobox cluster report: -o needs the name of a file")
 			case c.String("o") == "-" && c.Bool("json"):
-				return exit.Errorf(cmdline.ExitUsage, "haobox report: -o - and --json both need standard output")
+				return exit.Errorf(cmdline.ExitUsage, "haobox cluster report: -o - and --json both need standard output")
 			}
 			err := report.Write(c.Context, env, c.String("o"))
 			if err != nil {
-				return cmdline.Fail("haobox report: %v", err)
+				return cmdline.Fail("haobox cluster report: %v", err)
 			}
 			return nil
 		},

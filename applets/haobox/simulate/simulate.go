@@ -1,4 +1,4 @@
-// Package simulate is "haobox simulate": the command line of internal/sim.
+// Package simulate is "haobox config simulate": the command line of internal/sim.
 package simulate
 
 import (
@@ -38,7 +38,7 @@ type tool struct {
 	env platform.Env
 }
 
-// Command returns "haobox simulate".
+// Command returns "haobox config simulate".
 func Command(env platform.Env) *cli.Command {
 	t := tool{env: env}
 	return &cli.Command{
@@ -88,12 +88,12 @@ func (t tool) runSimulation(c *cli.Context) error {
 	}
 	if c.Bool("trace") && last != nil {
 		if err := last.Timeline(t.env.Stdout); err != nil {
-			return fmt.Errorf("haobox simulate: write the timeline: %w", err)
+			return fmt.Errorf("haobox config simulate: write the timeline: %w", err)
 		}
 	}
 	if file := c.String("svg"); file != "" && last != nil {
 		if err := draw(file, cfg.Conf, last); err != nil {
-			return cmdline.Fail("haobox simulate: draw the run: %v", err)
+			return cmdline.Fail("haobox config simulate: draw the run: %v", err)
 		}
 	}
 	write := report.Text
@@ -101,12 +101,12 @@ func (t tool) runSimulation(c *cli.Context) error {
 		write = func(w io.Writer) error { return json.NewEncoder(w).Encode(report) }
 	}
 	if err := write(t.env.Stdout); err != nil {
-		return fmt.Errorf("haobox simulate: write the report: %w", err)
+		return fmt.Errorf("haobox config simulate: write the report: %w", err)
 	}
 	if err := verdict(report); err != nil || c.Context.Err() == nil {
 		return err
 	}
-	return cmdline.Fail("haobox simulate: interrupted after %d of %d runs; the report is of those",
+	return cmdline.Fail("haobox config simulate: interrupted after %d of %d runs; the report is of those",
 		report.Seeds, seeds.Count)
 }
 
@@ -115,18 +115,18 @@ func checkOptions(c *cli.Context) error {
 	one := c.IsSet("seed")
 	switch {
 	case c.NArg() > 1:
-		return exit.Errorf(cmdline.ExitUsage, "haobox simulate: one file at a time, not %d", c.NArg())
+		return exit.Errorf(cmdline.ExitUsage, "haobox config simulate: one file at a time, not %d", c.NArg())
 	case !one && (c.Bool("trace") || c.IsSet("svg")):
-		return exit.Errorf(cmdline.ExitUsage, "haobox simulate: --trace and --svg show one run; say which with --seed")
+		return exit.Errorf(cmdline.ExitUsage, "haobox config simulate: --trace and --svg show one run; say which with --seed")
 	case c.Bool("json") && c.Bool("trace"):
 		return exit.Errorf(cmdline.ExitUsage,
-			"haobox simulate: --trace is for people and --json for programs: one of them at a time")
+			"haobox config simulate: --trace is for people and --json for programs: one of them at a time")
 	case c.Uint64("seeds") == 0 || !(c.Float64("hours") > 0) || c.Duration("every") < time.Second:
 		return exit.Errorf(cmdline.ExitUsage,
-			"haobox simulate: --seeds and --hours must be more than 0, and --every at least 1s")
+			"haobox config simulate: --seeds and --hours must be more than 0, and --every at least 1s")
 	case c.Float64("hours") > maxHours:
 		return exit.Errorf(cmdline.ExitUsage,
-			"haobox simulate: --hours must be at most %d: more runs (--seeds) see more than one long one", maxHours)
+			"haobox config simulate: --hours must be at most %d: more runs (--seeds) see more than one long one", maxHours)
 	}
 	return nil
 }
@@ -136,12 +136,12 @@ func checkOptions(c *cli.Context) error {
 func verdict(r *sim.Report) error {
 	if len(r.Failures) > 0 {
 		f := r.Failures[0]
-		return cmdline.Fail("haobox simulate: seed %d: the simulation itself failed %s; "+
+		return cmdline.Fail("haobox config simulate: seed %d: the simulation itself failed %s; "+
 			"please report the file and the seed", f.Seed, f.Text)
 	}
 	if n := len(r.Violations); n > 0 {
 		return exit.Errorf(exitViolated,
-			"haobox simulate: %d times something happened that must not; please report the file and a seed", n)
+			"haobox config simulate: %d times something happened that must not; please report the file and a seed", n)
 	}
 	return nil
 }
@@ -154,7 +154,7 @@ func (t tool) readConfig(c *cli.Context) (sim.Config, error) {
 	}
 	text, err := config.Read(t.env.FS, file)
 	if err != nil {
-		return sim.Config{}, cmdline.Fail("haobox simulate: read the configuration: %v", err)
+		return sim.Config{}, cmdline.Fail("haobox config simulate: read the configuration: %v", err)
 	}
 	doc, err := config.Parse(file, text)
 	if err != nil {
@@ -169,13 +169,13 @@ func (t tool) readConfig(c *cli.Context) (sim.Config, error) {
 		return cfg, err
 	}
 	if err := cfg.Check(); err != nil {
-		return cfg, cmdline.Fail("haobox simulate: %s: %v", file, err)
+		return cfg, cmdline.Fail("haobox config simulate: %s: %v", file, err)
 	}
 	report := config.Validate(doc, config.Options{Rules: cfg.Rules})
 	if i := slices.IndexFunc(report.Issues, func(i config.Issue) bool {
 		return i.Severity == severity.Problem
 	}); i >= 0 {
-		fmt.Fprintf(t.env.Stderr, "haobox simulate: the daemons would refuse this file: "+
+		fmt.Fprintf(t.env.Stderr, "haobox config simulate: the daemons would refuse this file: "+
 			"%v (ccs_config_validate prints all faults)\n", report.Issues[i])
 	}
 	return cfg, nil
@@ -189,7 +189,7 @@ func addDefects(c *cli.Context, cfg *sim.Config) error {
 	for _, text := range c.StringSlice("defect") {
 		d, err := sim.ParseDefect(text)
 		if err != nil {
-			return exit.Errorf(cmdline.ExitUsage, "haobox simulate: %v", err)
+			return exit.Errorf(cmdline.ExitUsage, "haobox config simulate: %v", err)
 		}
 		cfg.Defects = append(cfg.Defects, d)
 	}

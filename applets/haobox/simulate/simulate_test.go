@@ -30,9 +30,9 @@ func TestSimulate_Verdict(t *testing.T) {
 	}{
 		{"nothing", good, 0, ""},
 		{"a rule", bad, exitViolated,
-			"haobox simulate: 1 times something happened that must not; please report the file and a seed"},
+			"haobox config simulate: 1 times something happened that must not; please report the file and a seed"},
 		{"the simulation", broken, cmdline.ExitFailed,
-			"haobox simulate: seed 7: the simulation itself failed 0s into the story: runtime error: " +
+			"haobox config simulate: seed 7: the simulation itself failed 0s into the story: runtime error: " +
 				"invalid memory address or nil pointer dereference; please report the file and the seed"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

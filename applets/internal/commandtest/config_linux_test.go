@@ -123,10 +123,10 @@ func TestApply(t *testing.T) {
 	// Its author goes on with the file, but another one of version 1 would undo that change.
 	n1.Write("/new.xml", strings.Replace(next, "<rm>", "<rm><!-- why -->", 1))
 	n1.run(0, "", "apply /new.xml", "Only comments", "changed: version 3")
-	n2.run(1, twoToChange, "apply -", "made from version 1, and version 3 (fred on n1, haobox apply ", ":/new.xml")
+	n2.run(1, twoToChange, "apply -", "made from version 1, and version 3 (fred on n1, haobox config apply ", ":/new.xml")
 	n2.run(0, twoToChange, "apply - --overwrite", "changed: version 4")
 	n2.run(1, next, "apply -", "made from version 1")
-	n1.run(0, "", "config history", "fred  n2  haobox apply -", "\n1 ")
+	n1.run(0, "", "config history", "fred  n2  haobox config apply -", "\n1 ")
 	n1.run(0, "", "config diff", "--- version 3", `+    <service name="a"/>`)
 	n1.run(0, "", "config diff 1", "say the same")
 	n1.run(1, "n\n", "config undo", "this stops service:a", "nothing was done")

@@ -340,7 +340,7 @@ func TestTransaction_TriesSecrets(t *testing.T) {
 	// A device that fails already stands in the way of nothing else.
 	c.n1.run(0, strings.Replace(c.conf, `port="n1"`, `port="n1" delay="5"`, 1), "apply -", "changed: version 2")
 	c.n2.run(0, "right\n", "secret set fence")
-	c.n3.run(0, "", "config history", "fred  n2  haobox secret set fence\n2 ", "haobox secret set fence (forced)")
+	c.n3.run(0, "", "config history", "fred  n2  haobox security secret set fence\n2 ", "haobox security secret set fence (forced)")
 
 	c.n1.Write("/usr/sbin/fence_test", "#!/bin/sh\ngrep -q right "+c.n1.Root+"$(sed -n s/^ssl_ca=//p)\n")
 	c.n1.run(1, "a\nwrong one\n", "secret set "+ca, "keeps its value")

@@ -243,8 +243,8 @@ func Open(files platform.FS, name string) (*Archive, error) {
 	defer f.Close()
 	a, err := read(f)
 	if err != nil {
-		return nil, fmt.Errorf(`%s is damaged, or was not made by "haobox backup" (%w); `+
-			`"haobox apply" takes a cluster.conf`, name, err)
+		return nil, fmt.Errorf(`%s is damaged, or was not made by "haobox cluster backup" (%w); `+
+			`"haobox config apply" takes a cluster.conf`, name, err)
 	}
 	if a.Format != format {
 		return nil, fmt.Errorf("%s was made by a later release of haobox: update this one", name)

@@ -79,7 +79,7 @@ func Prepare(ctx context.Context, l operate.Local, a *Archive, o Options) (*Rest
 	r := &Restore{Backup: a.Summary, local: l, archive: a, options: o}
 	own := l.OwnCluster(ctx)
 	if own != nil && own.Name != a.Conf.Name {
-		return nil, fmt.Errorf(`this node belongs to cluster %s, and the backup to %s: "haobox destroy" or `+
+		return nil, fmt.Errorf(`this node belongs to cluster %s, and the backup to %s: "haobox cluster destroy" or `+
 			`"haobox node remove" frees the node`, own.Name, a.Conf.Name)
 	}
 	status, err := localnode.Status(ctx, l.Env)

@@ -267,7 +267,7 @@ func (r *Restore) adviseOthers() {
 		}
 	}
 	if absent != nil {
-		r.Next = append(r.Next, fmt.Sprintf(`On %s, run "haobox restore" with the same file. A node that still has `+
+		r.Next = append(r.Next, fmt.Sprintf(`On %s, run "haobox cluster restore" with the same file. A node that still has `+
 			"its files only needs to start.", strings.Join(absent, ", ")))
 	}
 	if !r.Quorate {

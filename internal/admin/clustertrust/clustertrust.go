@@ -48,7 +48,7 @@ func (c Cluster) Sync(ctx context.Context, _ rpc.None) (trust.Report, error) {
 func (c Cluster) Revoke(ctx context.Context, what trust.RevocationRequest) (r trust.Report, err error) {
 	switch {
 	case len(what.Nodes) == 0 && len(what.IDs) == 0:
-		return r, rpc.Errorf(rpc.Invalid, `give an ID of "haobox trust list", or --node`)
+		return r, rpc.Errorf(rpc.Invalid, `give an ID of "haobox security trust list", or --node`)
 	case slices.ContainsFunc(what.Nodes, func(name string) bool { return name == "" || name[0] == '-' }):
 		return r, rpc.Errorf(rpc.Invalid, "--node needs the name of a node")
 	case what.After < 0, what.After > 0 && len(what.Nodes) > 0:

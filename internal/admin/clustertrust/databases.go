@@ -19,7 +19,7 @@ import (
 
 // ReleaseDatabases lets the administrator start the PostgreSQL servers of a machine that is about to be wiped, and
 // returns a note about each. The cluster may continue elsewhere, and this machine may have missed a failover. So the
-// last primary takes writes only if its synchronous standby was disabled with it, as "haobox destroy" does.
+// last primary takes writes only if its synchronous standby was disabled with it, as "haobox cluster destroy" does.
 func ReleaseDatabases(env platform.Env) (notes []string) {
 	var saved state.SavedSettings
 	text, _ := env.FS.ReadFile(api.SettingsFile)

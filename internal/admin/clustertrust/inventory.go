@@ -134,7 +134,7 @@ func (s *inventory) find(start string) (string, error) {
 	}
 	id, err := truststore.Select(all, start)
 	if err == nil && id == "" {
-		err = fmt.Errorf("no node that answers has a trust with the ID %s: \"haobox trust list\" shows them", start)
+		err = fmt.Errorf("no node that answers has a trust with the ID %s: \"haobox security trust list\" shows them", start)
 	}
 	return id, err
 }

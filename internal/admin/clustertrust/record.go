@@ -109,7 +109,7 @@ func exposed(conf *config.Config, entries []secrets.Entry) []string {
 		}
 	}
 	if certificate != "" {
-		all = append(all, fmt.Sprintf(`certificate for the quorum device: run "haobox qdevice add %s --renew"`,
+		all = append(all, fmt.Sprintf(`certificate for the quorum device: run "haobox quorum device add %s --renew"`,
 			conf.Qdevice.Host))
 	}
 	return append(all, "user ricci on the nodes, if that password was typed or used there")

@@ -30,8 +30,8 @@ func TestExposed(t *testing.T) {
 		"fencedevice pdu: identity_file", "fencedevice uri: the key for uri", "postgres db: password",
 		"postgres db: settings",
 		`ssh key /etc/cluster/fence-key, used by fencedevice kvm: run "haobox fence rekey"`,
-		`secret db, used by postgres db: run "haobox secret set db"`,
-		`certificate for the quorum device: run "haobox qdevice add q --renew"`,
+		`secret db, used by postgres db: run "haobox security secret set db"`,
+		`certificate for the quorum device: run "haobox quorum device add q --renew"`,
 		"user ricci on the nodes, if that password was typed or used there",
 	}
 	if diff := cmp.Diff(want, exposed(config.Decode(doc), entries)); diff != "" {

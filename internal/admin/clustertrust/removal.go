@@ -92,7 +92,7 @@ func noteRemainingClients(r *trust.Report, all []trust.Trust, keep string) {
 		}
 		if x.ID == keep && slices.ContainsFunc(r.Revocations, wouldEnd) {
 			r.Left = append(r.Left, fmt.Sprintf("%q runs on a removed node and is still trusted; "+
-				`move it, then run "haobox trust revoke %s"`, x.Who(), trust.Short(x.ID)))
+				`move it, then run "haobox security trust revoke %s"`, x.Who(), trust.Short(x.ID)))
 		} else if x.Machine == "" && len(x.From) == 0 {
 			r.Done = append(r.Done, fmt.Sprintf(
 				"kept client %s, whose machine is unknown: revoke it unless you know it", trust.Short(x.ID)))
@@ -156,7 +156,7 @@ func (c Cluster) wipeNode(ctx context.Context, conf *config.Config, node, keep s
 	theirs, err := Wipe.Run(ctx, removed, WipeRequest{Cluster: conf.Name, Node: node, Keep: keep}, rpc.Relay(ctx))
 	if err != nil {
 		r.Left = append(r.Left,
-			fmt.Sprintf("node %s was not wiped; do not start the cluster there, but run \"haobox trust wipe %s\": %v",
+			fmt.Sprintf("node %s was not wiped; do not start the cluster there, but run \"haobox security trust wipe %s\": %v",
 				node, conf.Name, err))
 		return nil
 	}
@@ -191,7 +191,7 @@ func (c Cluster) changeKey(ctx context.Context, r *trust.Report, gone ...string)
 	}
 	if err != nil {
 		r.Left = append(r.Left, fmt.Sprintf("the cluster keeps its key (%v), and who has it is root on all nodes; "+
-			`mend that, then run "haobox key"`, err))
+			`mend that, then run "haobox security key"`, err))
 		return
 	}
 	r.Done = append(r.Done, strings.TrimSpace(change.Report()))

@@ -143,9 +143,9 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"a newer file that is not used", func(t *testing.T, f *Facts) {
 			f.Conf = parse(t, strings.Replace(conf, `"4"`, `"5"`, 1))
 		},
-			`^warning config the cluster uses version 4.* -> .*otherwise run "haobox apply `},
+			`^warning config the cluster uses version 4.* -> .*otherwise run "haobox config apply `},
 		{"an edit without a new version", func(t *testing.T, f *Facts) { f.Conf = parse(t, conf+"<!-- -->") },
-			`^warning config .*was changed and still has version 4.* -> .*otherwise run "haobox apply `},
+			`^warning config .*was changed and still has version 4.* -> .*otherwise run "haobox config apply `},
 		{"another version on a node", plant(func(f *Facts) { f.Members["cnode2"] = rollout.Packet{Version: 3} }),
 			`^problem members not all nodes .*: this node has version 4, cnode2 has version 3 -> set`},
 		{"a cluster with a newer version",
@@ -170,7 +170,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			plant(func(f *Facts) { f.CorosyncFault = "this is version '2.4'; haobox needs corosync 3" }),
 			`^problem corosync .*needs corosync 3`},
 		{"no secret key", plant(func(f *Facts) { f.Options.HaveKey = false }),
-			`^warning corosync there is no secret key /etc/corosync/authkey.* -> .*haobox key"$`},
+			`^warning corosync there is no secret key /etc/corosync/authkey.* -> .*haobox security key"$`},
 		{"a strange host name", plant(func(f *Facts) {
 			f.Host, f.Local, f.Names["cnode1"] = "localhost", nil, []netip.Addr{netip.MustParseAddr("10.0.0.9")}
 		}), `^problem names this machine is not a node.*localhost`},

@@ -137,7 +137,7 @@ func relationOutcomes(set *resource.Set, n *resource.Node) (out []Outcome) {
 	}
 	for _, name := range r.Promotes {
 		out = append(out, Outcome{"no copy of " + name + " is eligible",
-			"it stays stopped until one is, or until you run 'haobox promote'"})
+			"it stays stopped until one is, or until you run 'haobox service promote'"})
 		if isSynchronous(byID(set, name)) {
 			out = append(out, Outcome{"the synchronous standby of " + name + " fails",
 				"another standby takes its place; until then, no failover is possible"})

@@ -66,7 +66,7 @@ func (r recovery) confirmMove(m config.Machine) (DeviceResult, error) {
 	}
 	r.node.Env.Log.Warn(fmt.Sprintf("%s confirms that %s has moved to %v", r.Options.By, r.local,
 		machineid.LocationOf(m)))
-	out.Note = fmt.Sprintf(`%s now belongs in %v. Repeat this on each node that has moved, and run "haobox start".`,
+	out.Note = fmt.Sprintf(`%s now belongs in %v. Repeat this on each node that has moved, and run "haobox cluster start".`,
 		r.local, machineid.LocationOf(m))
 	return out, nil
 }
@@ -97,7 +97,7 @@ func (r recovery) editFile(ctx context.Context, next *config.Config, fresh []pas
 	if v := machineid.Check(r.node.Env.FS, next, r.local); v.Err() != nil {
 		rpc.Progress(ctx, "Warning: "+v.Err().Error())
 	}
-	out.Note = fmt.Sprintf(`No cluster is running, so only this node has version %d. Run "haobox start": `+
+	out.Note = fmt.Sprintf(`No cluster is running, so only this node has version %d. Run "haobox cluster start": `+
 		"the other nodes then fetch it, and fencing is proven.", next.Version)
 	return out, nil
 }

@@ -38,7 +38,7 @@ func (h Handlers) Rekey(ctx context.Context, none rpc.None) (rpc.None, error) {
 			_, agent = hypervisor.Find(conf.Agent(d))
 			if agent.ReplaceKey == nil {
 				return none, fmt.Errorf(`haobox cannot change the key of the fence device %s: authorize a new key `+
-					`on all hosts, and give it to "haobox secret set %s"`, d.Name, config.FenceKeyFile)
+					`on all hosts, and give it to "haobox security secret set %s"`, d.Name, config.FenceKeyFile)
 			}
 			r.Devices = append(r.Devices, conf.FenceOptions(d))
 		}

@@ -232,7 +232,7 @@ func (t *Target) link(name string) error {
 	case info.IsDir():
 		return fmt.Errorf("link %s: a folder is in the way; remove it first", name)
 	case !t.Force && t.Complete:
-		_, err := fmt.Fprintf(t.Out, "keep %s, which is not haobox's: 'haobox install --force %s' replaces it\n",
+		_, err := fmt.Fprintf(t.Out, "keep %s, which is not haobox's: 'haobox node install --force %s' replaces it\n",
 			name, path.Base(name))
 		return err
 	case !t.Force:

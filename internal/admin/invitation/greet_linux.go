@@ -34,7 +34,7 @@ const (
 )
 
 // errNoInvitation follows the name of a host.
-var errNoInvitation = errors.New(`has no open invitation: check the name, or run "haobox invite" there`)
+var errNoInvitation = errors.New(`has no open invitation: check the name, or run "haobox node invite" there`)
 
 // Claim makes the invitation this machine's, so that its token is of no use to whoever has seen it. Call it before
 // anything that can fail or wait. If it fails, Join says why.

@@ -248,14 +248,14 @@ func (v *visit) checkToken() (*config.Config, error) {
 	v.guest, err = truststore.ShowInvitation(v.Env, conf, v.Visitor)
 	switch {
 	case errors.Is(err, truststore.ErrNotRoot):
-		return nil, fmt.Errorf(`%w: run this as root; behind NAT, run "haobox invite --secret" there`, err)
+		return nil, fmt.Errorf(`%w: run this as root; behind NAT, run "haobox node invite --secret" there`, err)
 	case errors.Is(err, truststore.ErrClaimed):
-		return nil, fmt.Errorf(`%w, at %s: run "haobox invite" there; if that machine is not yours, revoke its token `+
+		return nil, fmt.Errorf(`%w, at %s: run "haobox node invite" there; if that machine is not yours, revoke its token `+
 			"and change the passwords", err, strings.Join(v.guest.From, " or "))
 	case errors.Is(err, truststore.ErrNotGuest):
-		return nil, fmt.Errorf(`%w, not for %s: run "haobox invite --from %[2]s" there`, err, v.Address())
+		return nil, fmt.Errorf(`%w, not for %s: run "haobox node invite --from %[2]s" there`, err, v.Address())
 	case errors.Is(err, truststore.ErrNotInvited):
-		return nil, fmt.Errorf(`%w: run "haobox invite" there`, err)
+		return nil, fmt.Errorf(`%w: run "haobox node invite" there`, err)
 	case err != nil:
 		v.logf("%v", err)
 		return nil, errors.New(`it cannot read its invitations: see "journalctl -u haobox-ricci-worker" there`)

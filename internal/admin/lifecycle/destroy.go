@@ -37,7 +37,7 @@ func (h Handlers) Destroy(ctx context.Context, in Destruction) (Retirement, erro
 		_, err = j.status(ctx)
 	}
 	if err != nil {
-		return r, fmt.Errorf(`%w; "haobox destroy --local" wipes only this machine`, err)
+		return r, fmt.Errorf(`%w; "haobox cluster destroy --local" wipes only this machine`, err)
 	}
 	var others attendance
 	prepare := func(ctx context.Context) (err error) {
@@ -116,7 +116,7 @@ func (r *Retirement) noteWipe(node string, err error) {
 		r.Wiped = append(r.Wiped, node)
 		return
 	}
-	r.Left = append(r.Left, fmt.Sprintf(`%s was not wiped (%v): run "haobox destroy --local" there; `+
+	r.Left = append(r.Left, fmt.Sprintf(`%s was not wiped (%v): run "haobox cluster destroy --local" there; `+
 		"until then it can fence the other machines", node, err))
 }
 
@@ -153,7 +153,7 @@ func (h Handlers) DestroyLocal(ctx context.Context, _ rpc.None) (Retirement, err
 	}
 	inLuci, err := truststore.WipeLuci(ctx, env, name, "")
 	if err != nil {
-		return r, fmt.Errorf(`%w; then run "haobox trust wipe %s"`, err, name)
+		return r, fmt.Errorf(`%w; then run "haobox security trust wipe %s"`, err, name)
 	}
 	host, _ := env.Hostname() // The name is only for the report.
 	r.Changed, r.Wiped, r.Notes = true, []string{host}, slices.Concat(r.Notes, left.Notes, inLuci)
@@ -181,7 +181,7 @@ func (j job) checkStoppable(ctx context.Context) (running []string, err error) {
 		return nil, err
 	}
 	if !st.DisarmedUntil.IsZero() {
-		return nil, errors.New(`the cluster is disarmed, so it stops no service: run "haobox arm" first`)
+		return nil, errors.New(`the cluster is disarmed, so it stops no service: run "haobox cluster maintenance off" first`)
 	}
 	domain, err := j.daemons().FenceDomain(ctx)
 	if err == nil && st.Quorate && len(domain.Victims) > 0 {

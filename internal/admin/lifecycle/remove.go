@@ -105,7 +105,7 @@ func (h Handlers) ReplaceNode(ctx context.Context, in RemovalRequest) (Retiremen
 	}
 	ticket, err := invitation.NewInviter(h.Node).Invite(ctx, invitation.Terms{Node: in.Node})
 	if err != nil {
-		return s.Result, fmt.Errorf(`invite the new machine: %w; then run "haobox invite %s"`, err, in.Node)
+		return s.Result, fmt.Errorf(`invite the new machine: %w; then run "haobox node invite %s"`, err, in.Node)
 	}
 	s.Result.Join = ticket.Join
 	return s.Result, nil
@@ -213,7 +213,7 @@ func (s *removal) depart(ctx context.Context, j job) error {
 	r.Changed = true
 	if !d.node.Online {
 		r.Notes = append(r.Notes, fmt.Sprintf("%s is not running, so it was not wiped. If that machine comes back, "+
-			`run "haobox destroy --local" there.`, s.Node))
+			`run "haobox cluster destroy --local" there.`, s.Node))
 		return nil
 	}
 	if err := (clustertrust.Cluster{Env: j.Env}).RecordClients(ctx); err != nil {
@@ -221,7 +221,7 @@ func (s *removal) depart(ctx context.Context, j job) error {
 	}
 	inLuci, err := clustertrust.WipeLuci.Call(ctx, j.peers().Node(s.Node), rpc.None{})
 	if err != nil {
-		inLuci = []string{fmt.Sprintf(`luci may keep a copy of cluster.conf (%v); run "haobox trust wipe %s" there`,
+		inLuci = []string{fmt.Sprintf(`luci may keep a copy of cluster.conf (%v); run "haobox security trust wipe %s" there`,
 			err, j.conf.Name)}
 	}
 	for _, line := range inLuci {
@@ -356,7 +356,7 @@ func (j job) examine(ctx context.Context, name string) (d departure, err error) 
 	node := st.Node(name)
 	switch {
 	case len(conf.Nodes) == 1:
-		return d, fmt.Errorf(`%s is the only node: "haobox destroy" ends the cluster`, name)
+		return d, fmt.Errorf(`%s is the only node: "haobox cluster destroy" ends the cluster`, name)
 	case node == nil || st.Error != "" && st.Quorate:
 		return d, fmt.Errorf(`rgmanager does not know yet what runs on %s; see "haobox status"`, name)
 	case node.Local:
@@ -365,7 +365,7 @@ func (j job) examine(ctx context.Context, name string) (d departure, err error) 
 		return d, errors.New(`the cluster has no quorum: start the other nodes, ` +
 			`or see "haobox status" for how to go on without them`)
 	case !st.DisarmedUntil.IsZero():
-		return d, errors.New(`the cluster is disarmed, so it neither moves services nor fences: run "haobox arm"`)
+		return d, errors.New(`the cluster is disarmed, so it neither moves services nor fences: run "haobox cluster maintenance off"`)
 	}
 	d = departure{conf: conf, node: *node}
 	for _, n := range st.Nodes {
@@ -391,7 +391,7 @@ func (j job) examine(ctx context.Context, name string) (d departure, err error) 
 	if loss := d.quorumLoss(ctx, j.Env); loss != "" {
 		remedy := "start " + strings.Join(d.absent, ", ") + " first"
 		if d.absent == nil && conf.Qdevice != nil {
-			remedy = `see "haobox qdevice status"`
+			remedy = `see "haobox quorum device status"`
 		} else if d.absent == nil {
 			remedy = `correct the votes, or set two_node="1" and expected_votes="1", with "haobox config edit"`
 		}
@@ -461,7 +461,7 @@ func planMoves(drain whatif.Answer, st *api.Status, node *api.Node) (moves []str
 		case s.Flags&api.FlagFrozen != 0:
 			return nil, fmt.Errorf(`%s is frozen on %s: run "haobox service thaw %[1]s" first`, name, node.Name)
 		case st.Locked:
-			return nil, errors.New(`services are locked, so none can move: run "haobox start" first`)
+			return nil, errors.New(`services are locked, so none can move: run "haobox cluster start" first`)
 		case s.State != api.ServiceStarted:
 			return nil, fmt.Errorf("%s is %s on %s: try again when that has ended", name, s.State, node.Name)
 		default:

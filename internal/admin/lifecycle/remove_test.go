@@ -126,7 +126,7 @@ func TestRemove_RunningNode(t *testing.T) {
 	}
 
 	// The embedded engine cannot change a key, which is a failure until it is mended.
-	expect(t, n1, "node remove n3 --yes", `^1: .*n3 is removed, but .*the cluster keeps its key.*haobox key`)
+	expect(t, n1, "node remove n3 --yes", `^1: .*n3 is removed, but .*the cluster keeps its key.*haobox security key`)
 	expectWiped(t, n3)
 	keystoretest.RemoveKey(t, n1.Root)
 	keystoretest.RemoveKey(t, n2.Root)
@@ -172,7 +172,7 @@ func TestDestroy(t *testing.T) {
 	expect(t, n1, "destroy", `^1: These services stop: db, web.*n3 cannot be reached.*nothing was done`)
 	starts := func() int { return n1.Starts("web") + n2.Starts("web") + n1.Starts("db") + n2.Starts("db") }
 	before := starts()
-	expect(t, n1, "destroy --yes", `^1: .*gone from n1, n2.*haobox restore.*n3 was not wiped.*destroy --local`)
+	expect(t, n1, "destroy --yes", `^1: .*gone from n1, n2.*haobox cluster restore.*n3 was not wiped.*destroy --local`)
 	for _, n := range nodes {
 		expectWiped(t, n)
 	}

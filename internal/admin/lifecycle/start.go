@@ -289,7 +289,7 @@ func (j job) awaitNodes(
 }
 
 // awaitServices waits until all services are running that nobody has stopped on purpose. It ends a lock, which an
-// interrupted "haobox stop" leaves behind.
+// interrupted "haobox cluster stop" leaves behind.
 func (j job) awaitServices(ctx context.Context, r *Result) error {
 	if j.conf.RM.Disabled {
 		return nil

@@ -204,7 +204,7 @@ func (j job) planStop(ctx context.Context, d departure, force bool) (m moves, er
 	case err != nil:
 		return m, err
 	case loss != "" && !force:
-		return m, fmt.Errorf(`%s: start another node first, stop the whole cluster with "haobox stop", `+
+		return m, fmt.Errorf(`%s: start another node first, stop the whole cluster with "haobox cluster stop", `+
 			"or give --force", loss)
 	case loss != "":
 		m.lines = []string{"Warning: " + loss + "."}
@@ -238,7 +238,7 @@ func (j job) mayRunServices(ctx context.Context, engine cluster.Status) bool {
 // checkMovable fails if a node would leave services running that nobody looks after.
 func checkMovable(st *api.Status, node string) error {
 	if !st.DisarmedUntil.IsZero() {
-		return errors.New(`the cluster is disarmed, so it neither stops nor moves services: run "haobox arm" first`)
+		return errors.New(`the cluster is disarmed, so it neither stops nor moves services: run "haobox cluster maintenance off" first`)
 	}
 	for _, s := range st.Services {
 		if s.Owner != 0 && s.OwnerName == node && s.Flags&api.FlagFrozen != 0 {
@@ -314,7 +314,7 @@ func (j job) rollCall(ctx context.Context, how extent, nodes ...string) (a atten
 		case errors.Is(r.Err, cluster.ErrNotMember):
 			a.absent = append(a.absent, r.Node)
 		case how == forGood:
-			return a, fmt.Errorf(`%s cannot be told to leave: %w; or run "haobox destroy --local" there first`,
+			return a, fmt.Errorf(`%s cannot be told to leave: %w; or run "haobox cluster destroy --local" there first`,
 				r.Node, r.Err)
 		default:
 			return a, fmt.Errorf(`%s cannot be told to stop: %w; run "haobox node stop" on it, `+
@@ -362,14 +362,14 @@ func (h Handlers) Stop(ctx context.Context, in ClusterRequest) (r Result, err er
 	})
 	switch {
 	case err != nil && r.Changed:
-		return r, fmt.Errorf(`%w; then repeat this command, or go back with "haobox start"`, err)
+		return r, fmt.Errorf(`%w; then repeat this command, or go back with "haobox cluster start"`, err)
 	case err != nil:
 		return r, err
 	case others.absent != nil && !engine.Quorate:
 		return r, fmt.Errorf(`this part of the cluster is stopped, but it had no quorum, so %s may still run `+
-			`services: run "haobox stop" there`, strings.Join(others.absent, ", "))
+			`services: run "haobox cluster stop" there`, strings.Join(others.absent, ", "))
 	}
-	r.Text = `The cluster is stopped. "haobox start" starts it again.`
+	r.Text = `The cluster is stopped. "haobox cluster start" starts it again.`
 	return r, nil
 }
 
@@ -420,7 +420,7 @@ func (j job) confirmStop(ctx context.Context, engine cluster.Status, others atte
 	}
 	members := slices.Sorted(slices.Values(append([]string{j.ownName(ctx)}, others.reached...)))
 	plan = append(plan, "The cluster stops on "+strings.Join(members, ", ")+
-		`, and stays stopped after a boot, until "haobox start".`)
+		`, and stays stopped after a boot, until "haobox cluster start".`)
 	if others.absent != nil {
 		plan = append(plan, "Not in the cluster now, and left unchanged: "+strings.Join(others.absent, ", ")+".")
 	}

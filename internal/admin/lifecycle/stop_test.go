@@ -58,7 +58,7 @@ func TestStart_AfterInterruptedStop(t *testing.T) {
 func TestStartAlone_NeedsEvidence(t *testing.T) {
 	t.Parallel()
 	n1 := start(t, conf(3, "n1"), 1)[0]
-	await(t, n1, "status", `no quorum.*haobox start --alone`)
+	await(t, n1, "status", `no quorum.*haobox cluster start --alone`)
 	// Status may say that while the daemons are still starting, before the node is a member.
 	await(t, n1, "node fence n2 --yes", `^1: .*this node has no quorum`)
 	expect(t, n1, "start --alone", `^1: .*goes on without n2, n3.*nothing was done`)

@@ -67,7 +67,7 @@ func (j job) checkStopped(ctx context.Context) (others []string, err error) {
 			runs, others = rowOf(page, here).State == "online", append(others, n.Name)
 		}
 		if runs {
-			return nil, fmt.Errorf(`the cluster is running on %s: run "haobox stop" first`, n.Name)
+			return nil, fmt.Errorf(`the cluster is running on %s: run "haobox cluster stop" first`, n.Name)
 		}
 	}
 	return others, nil

@@ -183,7 +183,7 @@ func (h *Handlers) MakeReport(ctx context.Context, _ rpc.None) (out SupportRepor
 	env := h.env
 	env.Stderr = io.Discard
 	if err := report.Write(ctx, env, reportFile); err != nil {
-		return out, fmt.Errorf("haobox report: %w", err)
+		return out, fmt.Errorf("haobox cluster report: %w", err)
 	}
 	info, err := h.env.FS.Stat(reportFile)
 	if err != nil {

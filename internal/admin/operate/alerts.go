@@ -10,7 +10,7 @@ import (
 // alertLimit bounds the test of all alerts. Our choice: each delivery has a shorter limit of its own.
 const alertLimit = 10 * time.Minute
 
-// TestAlerts is "haobox test-alert".
+// TestAlerts is "haobox alert test".
 var TestAlerts = rpc.Operation[AlertTest, []Delivery]{
 	Name: "alert.test", Permission: access.RunNodes, Limit: alertLimit,
 	Summary: "Send a test event from one node to the alerts in its cluster.conf.",

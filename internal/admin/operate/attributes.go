@@ -16,7 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// These operations are "haobox attribute".
+// These operations are "haobox node attribute".
 var (
 	ListAttributes = rpc.Operation[rpc.None, AttributeList]{
 		Name: "attribute.list", Permission: access.View, ReadOnly: true, Limit: ReadLimit,
@@ -156,7 +156,7 @@ func (h Handlers) SetAttribute(ctx context.Context, in AttributeValue) (out Attr
 	out = AttributeChange{Set: a, Text: fmt.Sprintf("%s of %s is now %q.", a.Name, ownerOf(a), a.Value)}
 	if own, _, _ := h.Node.attributesLike(ctx, a); len(own) > 0 && own[0].Value != a.Value {
 		out.Text = fmt.Sprintf("%s of %s is set, but the value %q counts until the node reboots; "+
-			"'haobox attribute delete' removes both.", a.Name, ownerOf(a), own[0].Value)
+			"'haobox node attribute delete' removes both.", a.Name, ownerOf(a), own[0].Value)
 	}
 	return out, nil
 }

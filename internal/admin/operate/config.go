@@ -1,4 +1,4 @@
-// This file has the work of "haobox apply" and "haobox config".
+// This file has the work of "haobox config apply" and "haobox config".
 
 package operate
 

@@ -96,7 +96,7 @@ func TestExport_Nothing(t *testing.T) {
 }
 
 // TestCrmWord: what crmsh 4.4 read in these values was seen; the kernel test of
-// "haobox export" asks it about some.
+// "haobox config export" asks it about some.
 func TestCrmWord(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ in, want string }{

@@ -177,7 +177,7 @@ func (h Handlers) GetStatus(ctx context.Context, _ rpc.None) (s Status, err erro
 	conf := config.Decode(doc)
 	q := conf.Qdevice
 	if q == nil {
-		return s, errors.New(`the cluster has no quorum device; "haobox qdevice add HOST" adds one`)
+		return s, errors.New(`the cluster has no quorum device; "haobox quorum device add HOST" adds one`)
 	}
 	members, err := localnode.Status(ctx, h.Node.Env)
 	if err != nil {

@@ -1,4 +1,4 @@
-// This file has the checks and the steps of "haobox qdisk add".
+// This file has the checks and the steps of "haobox quorum disk add".
 
 package qdisk
 
@@ -191,10 +191,10 @@ func (a *addition) edit(doc *xmldoc.Document) (was before, err error) {
 	conf := config.Decode(doc)
 	switch {
 	case conf.Qdevice != nil:
-		return was, errors.New(`corosync takes either a quorum disk or a quorum device; run "haobox qdevice remove" ` +
+		return was, errors.New(`corosync takes either a quorum disk or a quorum device; run "haobox quorum device remove" ` +
 			"first, which interrupts no service")
 	case len(conf.Nodes) < 2:
-		return was, errors.New(`a quorum disk needs at least two nodes; add one with "haobox invite" first`)
+		return was, errors.New(`a quorum disk needs at least two nodes; add one with "haobox node invite" first`)
 	case (conf.Quorumd == nil) == (a.Label == ""):
 		return was, errors.New("somebody else has just changed the quorum disk; run the command again")
 	}
@@ -257,7 +257,7 @@ func (a *addition) erase(ctx context.Context) error {
 	env := a.h.Node.Env
 	conf, err := localnode.RunningConfig(env)
 	if err != nil || conf.Quorumd != nil && conf.Quorumd.Label == a.Label {
-		return cmp.Or(err, errors.New(`the quorum disk stays in cluster.conf; see "haobox qdisk status"`))
+		return cmp.Or(err, errors.New(`the quorum disk stays in cluster.conf; see "haobox quorum disk status"`))
 	}
 	found, err := labelled(env, a.Label)
 	if len(found) == 0 {
@@ -269,7 +269,7 @@ func (a *addition) erase(ctx context.Context) error {
 
 // apply is never cut off, so that a rollback knows what it has to undo.
 func (a *addition) apply(ctx context.Context, note string, amend func(*xmldoc.Document) error) (api.Change, error) {
-	o := operate.ChangeOptions{Reason: "haobox qdisk add " + a.Device + note}.Options(ctx)
+	o := operate.ChangeOptions{Reason: "haobox quorum disk add " + a.Device + note}.Options(ctx)
 	o.By = a.By
 	return operate.Change(context.WithoutCancel(ctx), a.h.Node, o, amend)
 }

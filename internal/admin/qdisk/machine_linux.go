@@ -145,7 +145,7 @@ func (d disk) checkIs(q *config.Quorumd) error {
 		if err == nil && (q.Label != "" && q.Label == header.Label || q.Label == "" && own == configured) {
 			return nil
 		}
-		return fmt.Errorf(`the cluster has another quorum disk than %s; run "haobox qdisk remove" first`, d.path)
+		return fmt.Errorf(`the cluster has another quorum disk than %s; run "haobox quorum disk remove" first`, d.path)
 	})
 }
 

@@ -29,7 +29,7 @@ const (
 	workPoll = 500 * time.Millisecond
 )
 
-var errNoDisk = errors.New(`the cluster has no quorum disk; "haobox qdisk add DEVICE" adds one`)
+var errNoDisk = errors.New(`the cluster has no quorum disk; "haobox quorum disk add DEVICE" adds one`)
 
 // Handlers carries out the operations of this package on a node.
 type Handlers struct{ Node operate.Local }

@@ -82,7 +82,7 @@ func (h Handlers) Change(ctx context.Context, in Request) (KeyChange, error) {
 		return KeyChange{}, err
 	case (conf == nil || in.Force) && rpc.OriginOf(ctx).Console != "": // Only root could copy the key to the others.
 		return KeyChange{}, errors.New(`through luci, the key can change only while corosync is running on all ` +
-			`nodes; otherwise run "haobox key" on a node`)
+			`nodes; otherwise run "haobox security key" on a node`)
 	case conf == nil:
 		return KeyChange{}, WriteFirst(ctx, h.Node.Env, in.Force)
 	}
@@ -162,7 +162,7 @@ func WriteFirst(ctx context.Context, env platform.Env, force bool) error {
 	store, by := keystore.Store{Env: env}, rpc.OriginOf(ctx).User
 	err = store.SetKey(ctx, newKey(), store.Origin(ctx, by))
 	if err == nil {
-		store.Log(ctx, by, "haobox key --force")
+		store.Log(ctx, by, "haobox security key --force")
 	}
 	return err
 }
@@ -179,7 +179,7 @@ func (h Handlers) copiedKey(ctx context.Context, fresh []byte) ([]byte, error) {
 }
 
 var errCopy = errors.New("the members have no secret yet with which to prove themselves to each other: copy " +
-	localnode.StagedKeyPath + ` from this node to all others, mode 0400, and run "haobox key" again`)
+	localnode.StagedKeyPath + ` from this node to all others, mode 0400, and run "haobox security key" again`)
 
 func (s *rotation) chooseNodes(ctx context.Context, env platform.Env, conf *config.Config, in Request) (err error) {
 	if s.Nodes, err = members(ctx, env); err != nil {
@@ -326,7 +326,7 @@ func (s *rotation) switchAll(ctx context.Context) (err error) {
 	if _, err := callAll(ctx, s, Await, Ring{s.Nodes}); err != nil {
 		return fmt.Errorf("all nodes have the new key, but not all are back: %w", err)
 	}
-	keystore.Store{Env: s.run.Node.Env}.Log(ctx, rpc.OriginOf(ctx).User, "haobox key")
+	keystore.Store{Env: s.run.Node.Env}.Log(ctx, rpc.OriginOf(ctx).User, "haobox security key")
 	s.Result.Switched = len(s.Nodes)
 	return nil
 }

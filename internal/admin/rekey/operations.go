@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// Change is "haobox key".
+// Change is "haobox security key".
 var Change = rpc.Operation[Request, KeyChange]{
 	Name: "key.change", Permission: access.ChangeNodes, Limit: rpc.WaitLimit,
 	Summary: "Have all nodes switch to a new secret key, without a pause.",

@@ -129,7 +129,7 @@ type Entry struct {
 // how to get the same of the other nodes.
 func Index(host string, at time.Time, entries []Entry, others []string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "haobox report of %s, %s\n\nPasswords and other secrets are replaced by ***. "+
+	fmt.Fprintf(&b, "haobox cluster report of %s, %s\n\nPasswords and other secrets are replaced by ***. "+
 		"Host names, addresses and names of services are not.\n", host, at.Format(time.RFC3339))
 	b.WriteString(
 		"log/journal.txt has the last 50,000 lines of all units, and log/journal-UNIT.txt the last 5,000 of one.\n")
@@ -137,7 +137,7 @@ func Index(host string, at time.Time, entries []Entry, others []string) string {
 		b.WriteString("\nThe history of services and of fencing is that of the whole cluster, " +
 			"and status/doctor.txt compares the nodes. For the\nlogs of the others:\n\n")
 		for _, n := range others {
-			fmt.Fprintf(&b, "  ssh root@%s haobox report -o - > haobox-%[1]s.tar.gz\n", n)
+			fmt.Fprintf(&b, "  ssh root@%s haobox cluster report -o - > haobox-%[1]s.tar.gz\n", n)
 		}
 	}
 	b.WriteString("\n")

@@ -173,7 +173,7 @@ func (g *migration) encryption(c *config.Config) {
 			g.addRow(Changed, e, e.Name,
 				"keyfile: corosync 3 needs a key of 128 to 4096 bytes that root alone can read",
 				"",
-				"make one with corosync-keygen and copy it to all nodes; or remove keyfile and run: haobox key")
+				"make one with corosync-keygen and copy it to all nodes; or remove keyfile and run: haobox security key")
 		}
 	}
 }
@@ -184,7 +184,7 @@ func (g *migration) firstStart(c *config.Config) {
 		g.addRow(Changed, g.doc.Root.Child("cman"), "cman",
 			"two_node: at the first start each node waits for the other; "+
 				"cman started one alone, which then fenced the other", "",
-			"to start one alone: haobox start --alone")
+			"to start one alone: haobox cluster start --alone")
 	}
 	if d := g.doc.Root.Child("fence_daemon"); d != nil && d.Get("post_join_delay") != "" {
 		g.addRow(Changed, d, "fence_daemon",

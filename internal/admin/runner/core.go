@@ -139,7 +139,7 @@ func (r record) admit(p Policy, quorate bool) error {
 	for _, o := range r {
 		switch {
 		case o.State == api.OperationRunning && (quorate && !o.Unlocked || !p.Repeatable):
-			return fmt.Errorf(`%s is under way on %s (see "haobox operation list"): %w`, o.Title, o.Leader, ErrBusy)
+			return fmt.Errorf(`%s is under way on %s (see "haobox cluster operation list"): %w`, o.Title, o.Leader, ErrBusy)
 		case o.State == api.OperationInterrupted && !p.Repeatable:
 			return rpc.Errorf(ErrBusy.Code, "%v", Outcome(o.OperationSummary))
 		}

@@ -5,5 +5,5 @@
 // the leader. It gives the record to all members before each step, and their workers take over if it is lost.
 //
 // core.go has the decisions, kind_linux.go and leader_linux.go run the steps, lock_linux.go and record_linux.go are
-// the lock and the record, and supervisor_linux.go watches the leader. operations.go is "haobox operation".
+// the lock and the record, and supervisor_linux.go watches the leader. operations.go is "haobox cluster operation".
 package runner

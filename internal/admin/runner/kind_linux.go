@@ -214,7 +214,7 @@ func (t lockedView) reclaim(ctx context.Context, p Policy, wanted api.Operation)
 }
 
 func errEnded(o api.Operation) error {
-	return fmt.Errorf(`%s has ended; see "haobox operation list"`, o.Title)
+	return fmt.Errorf(`%s has ended; see "haobox cluster operation list"`, o.Title)
 }
 
 // begin leads a new attempt. After a HandOver it follows the next leader for as long as the client is there.
@@ -234,7 +234,7 @@ func (k Kind[S]) begin(
 		return o, err
 	}
 	if !o.Offered {
-		return o, fmt.Errorf(`%w; "haobox operation follow" on a member shows what becomes of it`, err)
+		return o, fmt.Errorf(`%w; "haobox cluster operation follow" on a member shows what becomes of it`, err)
 	}
 	if o, err = Await(ctx, node.Env, o, func(line string) { rpc.Progress(ctx, line) }); err != nil {
 		return o, err
@@ -263,7 +263,7 @@ func (k Kind[S]) Last(env platform.Env) (api.Operation, *S, error) {
 func (k Kind[S]) decode(o api.Operation, state *S) error {
 	if o.Version != k.Version {
 		return fmt.Errorf(`%s was started by another release of haobox; continue it on a node with that release, `+
-			`or run "haobox operation cancel --force"`, o.Title)
+			`or run "haobox cluster operation cancel --force"`, o.Title)
 	}
 	if err := json.Unmarshal(o.Data, state); err != nil {
 		return fmt.Errorf("read the record of %s: %w", o.Title, err)

@@ -15,7 +15,7 @@ import (
 )
 
 // ErrNone means that the record has no such operation.
-var ErrNone = &rpc.Error{Code: "no_operation", Text: `there is no such operation; see "haobox operation list"`}
+var ErrNone = &rpc.Error{Code: "no_operation", Text: `there is no such operation; see "haobox cluster operation list"`}
 
 // Member is a node's part in the operations of all kinds.
 type Member struct {
@@ -137,7 +137,7 @@ func forward[In any](
 	out, err := op.Run(ctx, to, in, rpc.Relay(ctx))
 	if errors.Is(err, rpc.ErrUnreachable) {
 		return o.OperationSummary, fmt.Errorf(`only %s can continue or undo %s: %w; bring it back, `+
-			`or give up with "haobox operation cancel --force"`, o.Leader, o.Title, err)
+			`or give up with "haobox cluster operation cancel --force"`, o.Leader, o.Title, err)
 	}
 	return out, err
 }
@@ -186,7 +186,7 @@ func errCommitted(o api.Operation) error {
 	if o.State == api.OperationRunning {
 		return fmt.Errorf("%s is past its point of no return; %s", o.Title, o.Remedy())
 	}
-	return fmt.Errorf(`%s is past its point of no return; finish it with "haobox operation resume", `+
+	return fmt.Errorf(`%s is past its point of no return; finish it with "haobox cluster operation resume", `+
 		"or give --force to leave everything as it is", o.Title)
 }
 

@@ -111,7 +111,7 @@ func tryResources(ctx context.Context, env platform.Env, c rollout.Candidate) ro
 	problems := append(result.Problems, unmetDependencies(st, c.Old, c.New)...)
 	if result.Steps != nil && st != nil && (st.Locked || !st.DisarmedUntil.IsZero()) {
 		problems = append(problems, "the cluster would take units over while it starts no services; "+
-			`run "haobox arm" or "clusvcadm -u" first`)
+			`run "haobox cluster maintenance off" or "clusvcadm -u" first`)
 	}
 	return rollout.Findings{Problems: problems, Warnings: result.Warnings, Steps: result.Steps}
 }

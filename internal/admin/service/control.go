@@ -132,11 +132,11 @@ func (o Operator) look(ctx context.Context, name string) (*api.Status, *api.Serv
 func hindrance(st *api.Status, s *api.Service, starts bool) error {
 	switch {
 	case !st.DisarmedUntil.IsZero():
-		return errors.New(`the cluster is disarmed, and neither starts nor stops services; run "haobox arm" first`)
+		return errors.New(`the cluster is disarmed, and neither starts nor stops services; run "haobox cluster maintenance off" first`)
 	case s != nil && s.Flags&api.FlagFrozen != 0:
 		return fmt.Errorf(`%s is frozen; run "haobox service thaw %[1]s" first`, shortName(s.Name))
 	case starts && st.Locked:
-		return errors.New(`services are locked, so that none starts; "haobox start" unlocks them`)
+		return errors.New(`services are locked, so that none starts; "haobox cluster start" unlocks them`)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // giveUp is the advice for an operation that can go neither on nor back without losing data.
-const giveUp = `"haobox operation cancel --force" leaves everything as it is`
+const giveUp = `"haobox cluster operation cancel --force" leaves everything as it is`
 
 // downtime is the recorded state of an operation that stops a database.
 type downtime struct {

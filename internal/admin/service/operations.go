@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// These operations are "haobox service" and "haobox promote".
+// These operations are "haobox service" and "haobox service promote".
 var (
 	List = rpc.Operation[rpc.None, Infos]{
 		Name: "service.list", Permission: access.View, ReadOnly: true, Limit: operate.ReadLimit,

@@ -45,7 +45,7 @@ func databasesUsing(conf *config.Config, secret string) []*resource.Resource {
 // checkUsers refuses a value that a user of the secret could not take.
 func checkUsers(conf *config.Config, in operate.SecretValue) error {
 	if name := qnetd.CertificateOf(conf); name != "" && slices.Contains(config.CertificateSecrets(name), in.Name) {
-		return fmt.Errorf(`%s is a part of the quorum device's certificate; "haobox qdevice add %s --renew" `+
+		return fmt.Errorf(`%s is a part of the quorum device's certificate; "haobox quorum device add %s --renew" `+
 			"replaces that", in.Name, conf.Qdevice.Host)
 	}
 	if len(databasesUsing(conf, in.Name)) > 0 {

@@ -86,7 +86,7 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 	}
 	if conf, err := config.Load(env.FS, config.Path); err == nil && localnode.SecretKey(env, conf) == nil {
 		return Result{}, errors.New(`the nodes have no key to share the database's password with; ` +
-			`run "haobox key" first`)
+			`run "haobox security key" first`)
 	}
 	exists := st.Service(a.id()) != nil
 	if err := a.findServer(ctx, exists); err != nil {
@@ -294,7 +294,7 @@ func (a *adoption) behind(ctx context.Context) error {
 			a.Progress(line)
 		}
 	}
-	return fmt.Errorf(`another copy of %s may hold commits that %s lacks, so none was promoted; run "haobox promote `+
+	return fmt.Errorf(`another copy of %s may hold commits that %s lacks, so none was promoted; run "haobox service promote `+
 		`%[1]s NODE" for the node with the right data`, a.name, a.node)
 }
 

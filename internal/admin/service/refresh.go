@@ -188,7 +188,7 @@ func leftDown(st *api.Status, names []string) error {
 	var errs []error
 	for _, s := range st.Services {
 		if slices.Contains(names, s.Name) && (s.State == api.ServiceFailed || s.State == api.ServiceStopped) {
-			errs = append(errs, fmt.Errorf(`%s is %v, and stays down until "haobox arm"; see "haobox why %[1]s"`,
+			errs = append(errs, fmt.Errorf(`%s is %v, and stays down until "haobox cluster maintenance off"; see "haobox why %[1]s"`,
 				shortName(s.Name), s.State))
 		}
 	}

@@ -125,7 +125,7 @@ func (m Machine) resume(ctx context.Context, p Plan, own *config.Config) (Result
 		p.Agent != "" && slices.ContainsFunc(node.Devices(), fits)
 	if !sameFencing || p.Address != "" && p.Address != node.Address || p.Site != "" && p.Site != node.NamedSite() {
 		return Result{}, fmt.Errorf(`cluster %s exists, with other settings: change them with "haobox config edit", `+
-			`or begin again after "haobox destroy"`, own.Name)
+			`or begin again after "haobox cluster destroy"`, own.Name)
 	}
 	m.Sayf("cluster %s exists already; its settings and its password stay", own.Name)
 	if p.NoStart {

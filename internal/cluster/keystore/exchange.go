@@ -81,7 +81,7 @@ func (s Store) merge(ctx context.Context, conf *config.Config, others []State, a
 			r.Merge(o.Record, used, key)
 			found = append(found, o.Found)
 		}
-		// A fault in ricci's folder must not hold up a password. "haobox trust" reports it.
+		// A fault in ricci's folder must not hold up a password. "haobox security trust" reports it.
 		_ = (&truststore.Clients{FS: s.Env.FS}).Sync(r, conf, by)
 		if adopt {
 			r.Adopt(found, len(conf.Nodes), s.Env.Clock.Now())

@@ -25,7 +25,7 @@ func KeyID(key []byte) string {
 	return fmt.Sprintf("%.8x", sha256.Sum256(append([]byte("haobox key ID "), key...)))
 }
 
-// ManagesKey reports whether "haobox key" is in charge of corosync's key. Only then is it recorded. conf may be nil.
+// ManagesKey reports whether "haobox security key" is in charge of corosync's key. Only then is it recorded. conf may be nil.
 func ManagesKey(env platform.Env, conf *config.Config) bool {
 	if conf != nil {
 		if _, named := corosyncconf.KeyFile(conf, corosyncconf.Options{}); named || !conf.Totem.SecAuth {
@@ -46,7 +46,7 @@ func recordedKey(env platform.Env, conf *config.Config) secrets.Entry {
 
 // ErrNoSecret means that members have nothing to prove themselves with.
 var ErrNoSecret = errors.New(`the cluster has neither a secret key nor a password in cluster.conf: ` +
-	`make a key with "haobox key"`)
+	`make a key with "haobox security key"`)
 
 // SecretKey returns corosync's key, or nil if this node has none that is secret. A key is
 // no secret if other users can read it, or if it is made from the cluster's name. conf may be nil.

@@ -113,7 +113,7 @@ func (f Facts) Judge(conf *config.Config, node string) Verdict {
 	if v.Match == config.MatchDiffers {
 		v.differ(v.Fault, fmt.Sprintf(`if this machine is to be %s, run "%s" on a member, or here if no node is `+
 			"running; a copy of the cluster needs a --node for each of its nodes; "+
-			`only if it is a clone for another use, run "haobox destroy --local"`, node, v.Remedy))
+			`only if it is a clone for another use, run "haobox cluster destroy --local"`, node, v.Remedy))
 		return v
 	}
 	for _, d := range n.Devices() {

@@ -40,7 +40,7 @@ const (
 
 // ErrOtherSecret means that the other end has not proved that it has the key.
 var ErrOtherSecret = errors.New("it has another key than this node; " +
-	`without a key, cluster.conf needs the same passwords on both, until you run "haobox key"`)
+	`without a key, cluster.conf needs the same passwords on both, until you run "haobox security key"`)
 
 // Key is the seed of an Ed25519 key pair that both ends of a connection have.
 type Key []byte

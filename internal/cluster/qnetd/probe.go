@@ -69,7 +69,7 @@ func Check(ctx context.Context, env platform.Env, conf *config.Config) error {
 	case q.Certificate != "":
 		c, err = load(env.FS, q.Certificate)
 	case q.TLS != config.QdeviceTLSOff && !hasOwnDatabase(env.FS):
-		err = fmt.Errorf(`this node has no certificate; "haobox qdevice add %s" makes one for all nodes`, q.Host)
+		err = fmt.Errorf(`this node has no certificate; "haobox quorum device add %s" makes one for all nodes`, q.Host)
 	}
 	if err != nil {
 		return err
@@ -122,7 +122,7 @@ func probe(conn net.Conn, cluster, useTLS string, c *Certificate) error {
 	case err != nil || kind != msgPreinitReply || len(offer) != 1:
 		return fmt.Errorf("%w; check the host and the port", errProtocol)
 	case offer[0] == tlsRequired && useTLS == config.QdeviceTLSOff:
-		return errors.New(`corosync-qnetd requires TLS; use "haobox qdevice add" without --no-tls`)
+		return errors.New(`corosync-qnetd requires TLS; use "haobox quorum device add" without --no-tls`)
 	case offer[0] == tlsUnsupported && useTLS == config.QdeviceTLSRequired:
 		return errors.New(`corosync-qnetd has TLS switched off; take "-s off" out of its options, or use --no-tls`)
 	case offer[0] == tlsUnsupported || useTLS == config.QdeviceTLSOff || c == nil:
@@ -135,7 +135,7 @@ func probe(conn net.Conn, cluster, useTLS string, c *Certificate) error {
 	}
 	if err != nil {
 		return fmt.Errorf(`the certificates do not match (%w); compare the clocks, or get a new certificate with `+
-			`"haobox qdevice add"`, err)
+			`"haobox quorum device add"`, err)
 	}
 	return nil
 }

@@ -246,7 +246,7 @@ func (a *activation) handOver(ctx context.Context, order Order, members []cluste
 func (a Answer) refusal(node string) error {
 	switch {
 	case a.Code == codeOf(ErrPendingEdit):
-		return fmt.Errorf(`node %s %w: there, run "haobox apply %s" to activate it, or "cp %s %[3]s" to drop it`,
+		return fmt.Errorf(`node %s %w: there, run "haobox config apply %s" to activate it, or "cp %s %[3]s" to drop it`,
 			node, ErrPendingEdit, config.Path, config.RunningPath)
 	case a.Error != "":
 		return fmt.Errorf("node %s: %s", node, a.Error)

@@ -175,7 +175,7 @@ func (t *transaction) rollBackQdevice(ctx context.Context, failure error) error 
 	_, incomplete := errors.AsType[*IncompleteError](err)
 	if err != nil && !incomplete {
 		t.end(ctx, "not rolled back: "+failure.Error())
-		return fmt.Errorf(`%v; roll the change back: %v; see "haobox qdevice status"`, failure, err)
+		return fmt.Errorf(`%v; roll the change back: %v; see "haobox quorum device status"`, failure, err)
 	}
 	t.outcome.RolledBack = true
 	_, err = t.verifyRollback(ctx, reasonOf(err))

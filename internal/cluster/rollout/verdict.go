@@ -132,7 +132,7 @@ func refusal(mark lineage.Mark, text, remedy string) *lineage.Evidence {
 
 func chooseCommand(node string) string { return `"haobox node start --config-from ` + node + `"` }
 
-const wipeRemedy = `if it was removed, run "haobox destroy --local"; it can then be invited again`
+const wipeRemedy = `if it was removed, run "haobox cluster destroy --local"; it can then be invited again`
 
 func (s situation) removed(r reply) *lineage.Evidence {
 	text := fmt.Sprintf("node %s is no longer in the cluster's configuration, according to %s", s.own.Node, r.name)

@@ -159,7 +159,7 @@ func RemovalHint(old, now *xmldoc.Document) string {
 	if command == "" {
 		return ""
 	}
-	return `a removed node keeps the cluster's secrets; when the change is active, run "haobox trust revoke` +
+	return `a removed node keeps the cluster's secrets; when the change is active, run "haobox security trust revoke` +
 		command + `" on a member`
 }
 

@@ -28,7 +28,7 @@ const (
 	Authority Kind = "authority"
 	// Signed is a client that has shown a certificate of an Authority.
 	Signed Kind = "signed"
-	// Invitation is a token of "haobox invite".
+	// Invitation is a token of "haobox node invite".
 	Invitation Kind = "invitation"
 	// Key is the secret of the members.
 	Key Kind = "key"

@@ -270,7 +270,7 @@ func (c *comparison) secrets() {
 	}
 	if c.live.NoKey {
 		c.Refuse("the file names secrets, but the nodes have no key to prove themselves to each other",
-			`run "haobox key" first`)
+			`run "haobox security key" first`)
 	}
 }
 
@@ -353,7 +353,7 @@ func (c *comparison) network() {
 	}
 	if c.live.KeyChanges {
 		c.Refuse("keyfile or secauth changes how the nodes encrypt",
-			`"haobox key" changes the key of a running cluster; or `+stopAll)
+			`"haobox security key" changes the key of a running cluster; or `+stopAll)
 	} else {
 		c.add(Live, "keyfile or secauth changes, and the key in use stays", "")
 	}

@@ -78,7 +78,7 @@ func TestCompare(t *testing.T) {
 			"stop dlm.service"},
 		{"the same key elsewhere", "", three, `<cman keyfile="/k"/>`, three, nil, Live, "key in use stays"},
 		{"no encryption", "", three, `<totem secauth="off"/>`, three, func(c *Cluster) { c.KeyChanges = true },
-			Refused, "haobox key"},
+			Refused, "haobox security key"},
 		{"corosync has other ids", "", three, "", three,
 			func(c *Cluster) { c.Corosync = []corosyncconf.Difference{{Text: "swapped", Grave: true}} },
 			Refused, "swapped"},

@@ -103,7 +103,7 @@ func (c ServiceChange) Check(active []Service, forced bool) error {
 func (c ServiceChange) CheckAlone(active []Service) error {
 	for _, id := range Donors(c.old, c.next) {
 		if slices.ContainsFunc(active, func(s Service) bool { return s.ID == id }) {
-			return fmt.Errorf(`%s has to stop before another service gets its disk: use "haobox apply" or `+
+			return fmt.Errorf(`%s has to stop before another service gets its disk: use "haobox config apply" or `+
 				`"cman_tool version -r"`, strings.TrimPrefix(id, "service:"))
 		}
 	}
@@ -115,7 +115,7 @@ func (c ServiceChange) CheckUnverified(active []Service) error {
 	before, after := treesByID(c.old), treesByID(c.next)
 	for _, s := range active {
 		if was := before[s.ID]; was != nil && alters(was, after[s.ID]) {
-			return fmt.Errorf(`a reload could not roll back the change to %s: use "haobox apply" or `+
+			return fmt.Errorf(`a reload could not roll back the change to %s: use "haobox config apply" or `+
 				`"cman_tool version -r"`, strings.TrimPrefix(s.ID, "service:"))
 		}
 	}

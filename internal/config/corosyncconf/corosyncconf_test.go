@@ -106,10 +106,10 @@ func TestTranslate_Crypto(t *testing.T) {
 		cipher, key string // key: "public", "file" or ""
 		note        string
 	}{
-		{"new, without a key", "", corosyncconf.Options{}, "aes256", "public", "not secret; \"haobox key\""},
+		{"new, without a key", "", corosyncconf.Options{}, "aes256", "public", "not secret; \"haobox security key\""},
 		{"new, with a key", "", corosyncconf.Options{HaveKey: true}, "aes256", "file", ""},
 		{"plain text so far", "", corosyncconf.Options{Crypto: plain}, "none", "",
-			"plain text, which the next releases of corosync refuse; run \"haobox key\""},
+			"plain text, which the next releases of corosync refuse; run \"haobox security key\""},
 		{"plain text so far, now with a key", "", corosyncconf.Options{Crypto: plain, HaveKey: true},
 			"aes256", "file", ""},
 		{"plain text so far, corosync refuses it", "", corosyncconf.Options{Crypto: plain, MustEncrypt: true},

@@ -120,11 +120,11 @@ func (t *translator) crypto(totem *xmldoc.Element, cluster string) {
 	case alone:
 		t.note(t.c.Doc.Root.Pos(),
 			"this corosync refuses plain text and does not understand nodes of this cluster that still send it; "+
-				"run \"haobox key\" on one of them")
+				"run \"haobox security key\" on one of them")
 	case !t.o.HaveKey && use.Plain():
 		t.note(t.c.Doc.Root.Pos(),
 			"the nodes of this cluster send plain text, which the next releases of corosync refuse; "+
-				"run \"haobox key\" on one of them")
+				"run \"haobox security key\" on one of them")
 	}
 	if use.Plain() && (t.o.HaveKey && !off || t.o.MustEncrypt) {
 		use = defaultCrypto()
@@ -143,7 +143,7 @@ func (t *translator) crypto(totem *xmldoc.Element, cluster string) {
 	if !off && !alone {
 		t.note(t.c.Doc.Root.Pos(),
 			"there is no key %s: what the nodes send is encrypted with a key made from the cluster's name, "+
-				"which is not secret; \"haobox key\" makes one for all nodes", file)
+				"which is not secret; \"haobox security key\" makes one for all nodes", file)
 	}
 	t.key("key", PublicKey(cluster))
 }

@@ -63,7 +63,7 @@ func checkValue(value string) error {
 }
 
 // Remedy says what to do about a secret that a node lacks.
-func Remedy(name string) string { return fmt.Sprintf(`run "haobox secret set %s"`, name) }
+func Remedy(name string) string { return fmt.Sprintf(`run "haobox security secret set %s"`, name) }
 
 // Read returns the value of a secret. Call it for each use: the value can change at any time.
 func Read(files platform.FS, name string) (string, error) {
@@ -149,9 +149,9 @@ func (c Change) Check() error {
 // Command returns the line for the history, which has no value.
 func (c Change) Command() string {
 	if c.Remove {
-		return "haobox secret remove " + c.Name
+		return "haobox security secret remove " + c.Name
 	}
-	return "haobox secret set " + c.Name
+	return "haobox security secret set " + c.Name
 }
 
 // Apply makes a change in the record of the node that has these files. used says that cluster.conf names the secret.
@@ -167,7 +167,7 @@ func (c Change) Apply(files platform.FS, r *Record, by Origin, used bool) error 
 	case used:
 		return fmt.Errorf("cluster.conf uses %v; take it out there and activate that first", id)
 	case noFile != nil && !r.Get(id).Exists():
-		return fmt.Errorf(`there is no secret %s; "haobox secret list" has the names`, c.Name)
+		return fmt.Errorf(`there is no secret %s; "haobox security secret list" has the names`, c.Name)
 	default:
 		r.Remove(id, by)
 	}

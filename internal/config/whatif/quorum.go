@@ -6,7 +6,7 @@ import (
 )
 
 // addDisk is the remedy for most gaps in a layout.
-const addDisk = `add a quorum disk at a third place with "haobox qdisk add"`
+const addDisk = `add a quorum disk at a third place with "haobox quorum disk add"`
 
 // isSite reports whether a name is that of a site with nodes.
 func (q question) isSite(name string) bool { return slices.Contains(group(q.Nodes).sites(), name) }

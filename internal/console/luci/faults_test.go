@@ -55,7 +55,7 @@ func TestTwoEditors(t *testing.T) {
 	// An edit by hand is not lost, even without a new version.
 	active := n.file()
 	n.Write(config.Path, strings.Replace(active, `odd=`, `hand="1" odd=`, 1))
-	ann.click("Apply").sees("Your changes are kept", "haobox apply")
+	ann.click("Apply").sees("Your changes are kept", "haobox config apply")
 	n.has(t, `max_restarts="5"`, `hand="1"`)
 	n.Write(config.Path, active)
 	ann.apply()
@@ -75,7 +75,7 @@ func TestTwoEditors(t *testing.T) {
 }
 
 // TestApply_ThroughTheCluster: the members pass a change on themselves, and have its history. The preflight refuses
-// what "haobox apply" refuses, unless the user forces it.
+// what "haobox config apply" refuses, unless the user forces it.
 func TestApply_ThroughTheCluster(t *testing.T) {
 	c := newConsole(t)
 	nodes := c.manage(sample("c", "n1", "n2"), "n1", "n2")

@@ -121,7 +121,7 @@ func TestFailover_LossIsNeverGreen(t *testing.T) {
 	}
 }
 
-// TestEnable runs "haobox luci enable" on a node. The stand-in for systemctl starts nothing, so the test runs luci.
+// TestEnable runs "haobox cluster luci enable" on a node. The stand-in for systemctl starts nothing, so the test runs luci.
 func TestEnable(t *testing.T) {
 	t.Parallel()
 	names := []string{nodetest.Address(), nodetest.Address()}
@@ -162,7 +162,7 @@ func TestEnable(t *testing.T) {
 		t.Error("the second run has made another password")
 	}
 	b.awaits("!is not connected", "!cannot reach", "Nodes joined 2 of 2")
-	if list := nodes[1].Run("haobox", "trust", "list"); !strings.Contains(list, "haobox luci enable") {
+	if list := nodes[1].Run("haobox", "trust", "list"); !strings.Contains(list, "haobox cluster luci enable") {
 		t.Errorf("the trust is not listed:\n%s", list)
 	}
 

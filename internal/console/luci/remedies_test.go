@@ -266,7 +266,7 @@ func TestReport(t *testing.T) {
 		check(t, err)
 		must(io.Copy(&all, archive))
 	}
-	if !holds(all.String(), []string{log.String(), "haobox report of", "!-hush"}) {
+	if !holds(all.String(), []string{log.String(), "haobox cluster report of", "!-hush"}) {
 		t.Error("the report lacks the log or its README, or has a password")
 	}
 }

@@ -87,9 +87,9 @@ func TestNobodySeesPasswords(t *testing.T) {
 	}
 
 	const file = " " + config.Path
-	for _, command := range []string{"haobox explain", "haobox explain --format=json", "haobox export --to pcs",
+	for _, command := range []string{"haobox config explain", "haobox config explain --format=json", "haobox config export --to pcs",
 		"haobox doctor --times",
-		"haobox migrate" + file, "ccs_config_validate", "ccs_tool lsnode -v", "ccs_tool lsfence -v",
+		"haobox config migrate" + file, "ccs_config_validate", "ccs_tool lsnode -v", "ccs_tool lsfence -v",
 		"rg_test test" + file,
 		"ccs --lsquorum --lsservices --lsfencedev --lsfenceinst --lsmisc -f" + file} {
 		out, _ := n.Command(t.Context(), strings.Fields(command)...).CombinedOutput() // some find faults in this file

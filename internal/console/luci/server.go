@@ -15,7 +15,7 @@
 //	strangers.go browsers.go       limits for strangers, and reverse proxies
 //	cluster.go snapshot.go task.go what luci knows of a cluster, and what it waits for
 //	bounds.go                      how much memory a cluster may take
-//	enroll.go handover.go          how a node becomes known: by its password, or by "haobox luci enable"
+//	enroll.go handover.go          how a node becomes known: by its password, or by "haobox cluster luci enable"
 //	incidents.go remedies.go       what needs a person, and the buttons for it
 //	form.go change.go apply.go     from a form to ccs commands to a new cluster.conf
 //	transaction.go membership.go   how the cluster gets a new cluster.conf, or loses and gains nodes

@@ -1,5 +1,5 @@
 // This file makes a machine a node. ricci installs the packages and reboots it. The rest is what "haobox init" does on
-// the first node, and "haobox invite" and "haobox join" do for each further one.
+// the first node, and "haobox node invite" and "haobox join" do for each further one.
 
 package luci
 

@@ -18,7 +18,7 @@ import (
 )
 
 // This file hands changes of the configuration to the cluster. A member carries each one out as the transaction of
-// "haobox apply", and luci follows it as a task. See docs/adr/0116.
+// "haobox config apply", and luci follows it as a task. See docs/adr/0116.
 
 // basis is the configuration on which a change builds, and the node that is to get the change.
 type basis struct {

@@ -156,7 +156,7 @@ func (r nodeEnrollment) wipe(name string) (ids []string) {
 	}
 	if err != nil {
 		r.notify(bad, `Node %s still has secrets of the cluster. `+
-			`Do not start the cluster there, but run "haobox trust wipe %s". %s`,
+			`Do not start the cluster there, but run "haobox security trust wipe %s". %s`,
 			name, r.scope.c.name, sentence(err))
 	}
 	for _, text := range report.Left {
@@ -182,7 +182,7 @@ func (r nodeEnrollment) revokeDeletedNodes(names []string) {
 	}
 	if err := r.revoke(stay, slices.Concat(ids...), names); err != nil {
 		r.failure = err
-		r.notify(bad, `The other nodes still trust %s. Run "haobox trust revoke --node %s" on one of them. %s`,
+		r.notify(bad, `The other nodes still trust %s. Run "haobox security trust revoke --node %s" on one of them. %s`,
 			list(names), strings.Join(names, " --node "), sentence(err))
 	}
 }

@@ -124,12 +124,12 @@ func (f Facts) confirmOff(node string) string {
 // startAlone is the remedy for the wait for nodes that have not started. The command would fence all of them.
 func (f Facts) startAlone() string {
 	nodes := f.Awaited()
-	return f.Signs.advise("to go on without "+strings.Join(nodes, ", ")+`, run "haobox start --alone"`, nodes...)
+	return f.Signs.advise("to go on without "+strings.Join(nodes, ", ")+`, run "haobox cluster start --alone"`, nodes...)
 }
 
 func (f Facts) quorumRemedy() string {
 	if f.Awaited() == nil {
 		return `"haobox node list" shows the votes, and "haobox config edit" corrects them`
 	}
-	return `check the network, or run "haobox start"; ` + f.startAlone()
+	return `check the network, or run "haobox cluster start"; ` + f.startAlone()
 }

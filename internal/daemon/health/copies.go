@@ -318,7 +318,7 @@ func (j *serviceJudge) ofRelation(g api.Service) api.Problem {
 }
 
 func eligibleRemedy(g api.Service) string {
-	promote := `"haobox promote ` + shortName(g.Name) + ` NODE`
+	promote := `"haobox service promote ` + shortName(g.Name) + ` NODE`
 	switch {
 	case g.Wait.On != "":
 		return "bring " + g.Wait.On + " and its copy back; if its data is gone for good, " + promote +

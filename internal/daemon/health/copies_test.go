@@ -58,13 +58,13 @@ func TestCopies(t *testing.T) {
 			p.primary.Wait.Remedy = "make site=east true for a node"
 		}, "2 wait-place pg@CNODE1, 1 wait-dependency db", "make site=east true"},
 		{"none is eligible", func(p parts) { stop(p.db, api.WaitForPromotable, "CNODE1") },
-			"2 wait-eligible db", "haobox promote db NODE --accept-loss"},
+			"2 wait-eligible db", "haobox service promote db NODE --accept-loss"},
 		{"data and record disagree", func(p parts) { stop(p.db, api.WaitForDecision, "CNODE1") },
-			"2 wait-decision db", "haobox promote db NODE --accept-loss"},
+			"2 wait-decision db", "haobox service promote db NODE --accept-loss"},
 		{"one copy holds everything", func(p parts) {
 			stop(p.db, api.WaitForDecision, "CNODE1")
 			seen(none, api.CopyData{Complete: true})(p)
-		}, "2 wait-decision db", `"haobox promote db CNODE2"`},
+		}, "2 wait-decision db", `"haobox service promote db CNODE2"`},
 		{"the standby is unfit", seen(none, sick(resource.Health{Unfit: "full"})), "2 standby-unfit pg@CNODE2",
 			"a failover to CNODE2 would fail now"},
 		{"its node is ready for nothing", func(p parts) { p.Status.Nodes[1].Lacks = []api.Shortfall{{Text: "full"}} },

@@ -140,8 +140,8 @@ func decisionRemedy(g api.Service) string {
 	repair := "if a node has the wrong data, mount its disk and restart its copy; "
 	if i := slices.IndexFunc(data.Data, func(d api.CopyData) bool { return d.Complete && !d.Remote }); i >= 0 {
 		node := data.Data[i].Node
-		return repair + `or run "haobox promote ` + name + " " + node + `", because ` + node +
+		return repair + `or run "haobox service promote ` + name + " " + node + `", because ` + node +
 			" holds all that is known to exist"
 	}
-	return repair + `if the newest data are gone for good, "haobox promote ` + name + ` NODE --accept-loss" goes on`
+	return repair + `if the newest data are gone for good, "haobox service promote ` + name + ` NODE --accept-loss" goes on`
 }

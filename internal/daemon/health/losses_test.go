@@ -24,7 +24,7 @@ func TestSystemLosses(t *testing.T) {
 		s.Proof = &api.Proof{Answers: append([]api.DeviceAnswer{{Method: "second", Outcome: o}}, s.Proof.Answers...)}
 		n.Methods = append(n.Methods, whatif.Method{Name: "second", Needs: []whatif.Need{need}})
 	}
-	const addDisk = `; add a quorum disk at a third place with "haobox qdisk add".`
+	const addDisk = `; add a quorum disk at a third place with "haobox quorum disk add".`
 	const seenDown = ", if the other members of the SSI cluster see it go down."
 	ssi := func(lpars ...string) func(*Facts) {
 		return func(f *Facts) {

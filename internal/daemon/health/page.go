@@ -178,7 +178,7 @@ func (f Facts) begin() *Page {
 	if f.NoCluster {
 		p.NoCluster = true
 		p.addProblem(api.LevelBad, KindEngineDown, "", "it has no cluster.conf",
-			`"haobox init" creates a cluster, "haobox join" joins one, and "haobox restore" restores a backup`)
+			`"haobox init" creates a cluster, "haobox join" joins one, and "haobox cluster restore" restores a backup`)
 		return p
 	}
 	if f.StaysOut != nil {
@@ -204,7 +204,7 @@ func (f Facts) begin() *Page {
 	}
 	if st.Locked {
 		p.addProblem(api.LevelBusy, KindLocked, "", "services are locked, so none starts",
-			`"haobox start" unlocks them`)
+			`"haobox cluster start" unlocks them`)
 	}
 	p.judgeNodes(f)
 	return p
@@ -285,7 +285,7 @@ func (p *Page) judgeFencing(f Facts) {
 				n.Name+" is not known to be off, and fencing waits for quorum", "")
 		case disarmed:
 			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name, n.Name+" is not fenced while the cluster is disarmed",
-				`"haobox arm" ends that`)
+				`"haobox cluster maintenance off" ends that`)
 		case n.Moving && !tried:
 			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name,
 				n.Name+" is moving to another host, and fencing waits up to a minute for its arrival", "")
@@ -309,12 +309,12 @@ func (p *Page) judgeFencing(f Facts) {
 func (p *Page) disarmed(until time.Time, effect, by string) {
 	if until.Unix() == api.AdoptionEnd {
 		p.addProblem(api.LevelBad, KindDisarmed, "", "an adoption is open: "+effect,
-			`"haobox arm" or "haobox import --undo" ends that`)
+			`"haobox cluster maintenance off" or "haobox config import --undo" ends that`)
 		return
 	}
 	p.addProblem(api.LevelBad, KindDisarmed, "",
 		fmt.Sprintf("disarmed until %s: %s (%s)", formatTime(until), effect, by),
-		`"haobox arm" ends that`)
+		`"haobox cluster maintenance off" ends that`)
 }
 
 // lastAttempt returns the newest attempt to fence a node.
@@ -359,7 +359,7 @@ func (p *Page) judgeNodes(f Facts) {
 			if (!n.Online || f.Disk != nil && !diskWorks(f.Disk)) && (n.Votes > 0 || !f.activating()) {
 				p.addProblem(api.LevelBad, KindDiskNotVoting, f.localName(),
 					"the quorum device "+n.Name+" does not vote on "+f.localName(),
-					`"haobox qdisk show `+n.Name+`" tells more`)
+					`"haobox quorum disk show `+n.Name+`" tells more`)
 			}
 			continue
 		}

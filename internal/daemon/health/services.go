@@ -198,13 +198,13 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 	case api.WaitForLease:
 		return api.Problem{Level: api.LevelBusy, Kind: KindWaitHeir, Object: on}
 	case api.WaitForArming:
-		return bad(KindWaitPerson, `"haobox arm" does that`)
+		return bad(KindWaitPerson, `"haobox cluster maintenance off" does that`)
 	case api.WaitForCleanup:
-		return bad(KindWaitPerson, `clean up by hand, or give it back with "haobox import --undo"`)
+		return bad(KindWaitPerson, `clean up by hand, or give it back with "haobox config import --undo"`)
 	case api.WaitForRefresh:
 		return bad(KindServiceDown, `"haobox service refresh `+name+`" looks again`)
 	case api.WaitForUnlock:
-		return bad(KindWaitPerson, `"haobox start" does that`)
+		return bad(KindWaitPerson, `"haobox cluster start" does that`)
 	case api.WaitForThaw:
 		return bad(KindServiceDown, `"haobox service thaw `+name+`" does that`)
 	case api.WaitForDependency:
@@ -253,7 +253,7 @@ func (j *serviceJudge) ofAbsent(w api.Wait) api.Problem {
 	case n.Joining:
 		x.Remedy = joinHint(w.On)
 	case w.For == api.WaitForNode:
-		x.Remedy = startDaemons(w.On) + `; if no service runs there, say so with "haobox idle ` + w.On +
+		x.Remedy = startDaemons(w.On) + `; if no service runs there, say so with "haobox node idle ` + w.On +
 			`"`
 	default:
 		x.Remedy = startDaemons(w.On) + `, or fence it with "haobox node fence ` + w.On + `"`

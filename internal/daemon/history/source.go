@@ -31,7 +31,7 @@ func (s Source) Events(ctx context.Context, q api.EventQuery) ([]api.Event, erro
 	if len(text) == 0 {
 		return nil, err
 	}
-	// "haobox report" asks for each service, so the lines of the others are not decoded.
+	// "haobox cluster report" asks for each service, so the lines of the others are not decoded.
 	name, _ := json.Marshal(q.Service) // a string cannot fail
 	var lines []byte
 	for line := range bytes.Lines(text) {

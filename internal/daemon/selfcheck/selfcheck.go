@@ -32,7 +32,7 @@ type File struct {
 
 // Check compares the file with the configuration that the node runs with.
 func (f File) Check(node string, running *config.Config) []api.Problem {
-	activate := fmt.Sprintf(`run "haobox apply %s" there`, f.Name)
+	activate := fmt.Sprintf(`run "haobox config apply %s" there`, f.Name)
 	restore := fmt.Sprintf("run \"cp %s %s\" there", config.RunningPath, f.Name)
 	// Damage can look like an edit, and must not be spread to the other nodes.
 	unlessEdited := "if nobody has edited it, " + restore + "; otherwise "
@@ -78,7 +78,7 @@ func Corosync(node string, differences []string) []api.Problem {
 // NoKey is the problem of a cluster without a secret key. Its level is Good: cman's clusters had
 // no key either, and a cluster survives all failures without one.
 func NoKey(conf *config.Config, file string) []api.Problem {
-	remedy := `make one for all nodes with "haobox key"`
+	remedy := `make one for all nodes with "haobox security key"`
 	if !conf.Totem.SecAuth {
 		remedy = "remove secauth from cluster.conf, then " + remedy
 	}
@@ -94,7 +94,7 @@ func Outsider(node string, removed, quorate bool) api.Problem {
 		Remedy: `"haobox status" on ` + node + " says how it can join"}
 	if removed {
 		x.Text = node + " was removed from the cluster, but that machine is running with its old configuration"
-		x.Remedy = `run "haobox destroy --local" on ` + node
+		x.Remedy = `run "haobox cluster destroy --local" on ` + node
 	}
 	if quorate {
 		x.Level, x.Text = api.LevelBad, x.Text+", and has a quorum of its own: services may run twice"
@@ -155,7 +155,7 @@ func AlertsMissing(node string, alerts []config.Alert) []api.Problem {
 		texts = append(texts,
 			fmt.Sprintf("alert %s cannot be sent from %s: there is no %s", a.Name, node, AlertFile(a)))
 	}
-	return oneProblem(health.KindAlertMissing, node, texts, `install it on every node, then run "haobox test-alert"`)
+	return oneProblem(health.KindAlertMissing, node, texts, `install it on every node, then run "haobox alert test"`)
 }
 
 // SecretsMissing takes the secrets that cluster.conf names and the node lacks. The remedy is that of the first.
@@ -192,7 +192,7 @@ func AlertsFailed(node string, all []Failure) []api.Problem {
 		texts = append(texts, fmt.Sprintf("the last attempt of %s to send alert %s failed: %s", node, f.Name, f.Error))
 	}
 	return oneProblem(health.KindAlertUndelivered, node, texts,
-		`repair the receiver, then run "haobox test-alert" on `+node)
+		`repair the receiver, then run "haobox alert test" on `+node)
 }
 
 // Rivals takes what starts resources outside the cluster. The remedy is that of the first.

@@ -167,7 +167,7 @@ func (h Host) hostKeys(fs platform.FS, folder string, remote net.Addr) (ssh.Host
 	if !is || len(refusal.Want) == 0 {
 		remedy := "log in once with ssh, or add it with ssh-keyscan"
 		if files[0] == config.FenceHostsFile { // The cluster undoes an edit of that file.
-			remedy = `add it to a copy with ssh-keyscan, and run "haobox secret set ` + files[0] + ` <COPY"`
+			remedy = `add it to a copy with ssh-keyscan, and run "haobox security secret set ` + files[0] + ` <COPY"`
 		}
 		return nil, nil, fmt.Errorf("%s has no key of the host; %s", files[0], remedy)
 	}

@@ -129,7 +129,7 @@ func (l *Listener) Listen(ctx context.Context) {
 			l.OnBroken(err, api.PasswordRemedy)
 			l.pause = passwordPause
 		case Forbidden(err):
-			l.OnBroken(err, `add the AUTHLIST lines of "haobox zvm-setup"`)
+			l.OnBroken(err, `add the AUTHLIST lines of "haobox fence zvm-setup"`)
 			l.pause = refusedPause
 		case errors.Is(err, ErrMembers):
 			l.OnBroken(err, "name them all in ipaddr, separated by commas")

@@ -15,7 +15,7 @@ type found struct{ attributes []api.Attribute }
 
 // doAdoption plays the lines that are about an adoption, and reports whether it was one:
 //
-//	adoption                         all nodes have the files of "haobox import --adopt"
+//	adoption                         all nodes have the files of "haobox config import --adopt"
 //	runs NODE RESOURCE... | gone NODE RESOURCE...   somebody else has started or stopped them
 //	saved NODE NAME VALUE            an attribute of Pacemaker
 //	alone NODE                       what that node leaves alone

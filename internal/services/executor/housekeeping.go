@@ -60,11 +60,11 @@ func (hk *housekeeper) logUnknownNodes() {
 	}
 	if idle := hk.idleNames(); idle != "" && !hk.hintAt.IsZero() && !hk.now.Before(hk.hintAt) {
 		hk.hintAt = time.Time{}
-		hk.log(platform.LevelNotice, "", "If you know that none of them runs there, confirm it: haobox idle %s", idle)
+		hk.log(platform.LevelNotice, "", "If you know that none of them runs there, confirm it: haobox node idle %s", idle)
 	}
 }
 
-// idleNames returns the nodes for which "haobox idle" works: members of the cluster that are not in the group. For
+// idleNames returns the nodes for which "haobox node idle" works: members of the cluster that are not in the group. For
 // others there is fence_ack_manual.
 func (hk *housekeeper) idleNames() string {
 	var ids []cluster.NodeID

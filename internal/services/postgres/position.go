@@ -316,7 +316,7 @@ func (rp replay) reach(ctx context.Context) (err error) {
 			"promote another copy", rp.data, has.System, wanted.System)
 	case has.TooFarFrom(wanted):
 		return fmt.Errorf("it is unknown whether %s has the commits up to %v, which is more than %d promotions ago; "+
-			`check its data, and run "haobox promote --accept-loss"`, rp.data, wanted, resource.MaxTimelines)
+			`check its data, and run "haobox service promote --accept-loss"`, rp.data, wanted, resource.MaxTimelines)
 	default:
 		return fmt.Errorf("%s holds WAL up to %v, and lacks commits up to %v; promote a copy that has them",
 			rp.data, has, wanted)

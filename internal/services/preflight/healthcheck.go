@@ -194,7 +194,7 @@ func (n Node) tryHealthCheck(ctx context.Context, t trial) []api.Finding {
 	}
 	if t.Check.Command != "" && !n.Authentic {
 		return []api.Finding{{
-			Verdict: severity.Warning, Fix: `make a key with "haobox key"`,
+			Verdict: severity.Warning, Fix: `make a key with "haobox security key"`,
 			Text: fmt.Sprintf("the health check of %s is not tried in advance on %s, "+
 				"because the request to run its command could be forged", t.Service, n.Name),
 		}}

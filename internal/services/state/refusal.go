@@ -82,7 +82,7 @@ func (pl *Placer) dataRefusal(r *Record, id cluster.NodeID) string {
 	switch {
 	case pl.pairs.isRemote(r, node):
 		return fmt.Sprintf(`the copy on %s is remote, so it is never synchronous; run "haobox service stop %s", `+
-			`and then "haobox promote %[2]s %[1]s"`, node, r.ShortName())
+			`and then "haobox service promote %[2]s %[1]s"`, node, r.ShortName())
 	case pl.pairs.unfit(r, id):
 		health := pl.RecordOn(pl.PolicyOf(r).Synchronous(), id).Health
 		return fmt.Sprintf("the copy on %s could not be promoted: %s", node, cmp.Or(health.Stalled, health.Unfit))

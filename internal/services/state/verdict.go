@@ -114,7 +114,7 @@ func (rf *refresher) doubtOf(r *Record, v verdict) string {
 		return "was found on " + rf.NodeNames(v.strays) + ", where rgmanager has ended since"
 	case moves && rf.PolicyOf(r).Synchronous() != "" && !rf.promotion.Promotable(r, v.keeper):
 		return fmt.Sprintf(`is promoted on %s, which may lack acknowledged commits; stop that server, `+
-			`or keep it with "haobox promote %s %[1]s --accept-loss"`, keeper, strings.TrimPrefix(r.Name, "service:"))
+			`or keep it with "haobox service promote %s %[1]s --accept-loss"`, keeper, strings.TrimPrefix(r.Name, "service:"))
 	case !rf.LeftAlone(r):
 		return ""
 	case moves && (len(v.strays) > 0 || rf.needsStart(r, v.keeper)):

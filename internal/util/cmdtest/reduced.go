@@ -52,7 +52,7 @@ var nearbyReduced = sync.OnceValues(func() (string, error) {
 // needsFullBinary matches a script that mentions a command that tools/reduce omits, lists all commands, or reads
 // files of the repository. A needless match only costs time.
 var needsFullBinary = regexp.MustCompile(`ksys|phasim|haobox-snmp|PACKAGING|__complete|` +
-	`haobox (demo|export|import|(un)?install|migrate|qdevice|simulate|storage|zvm-setup|help|--help|--list)`)
+	`haobox (\w+ )?(demo|export|import|(un)?install|migrate|q?device|simulate|storage|zvm-setup|help|--help|--list)`)
 
 // splitScripts divides the scripts of dir between the full and the reduced binary.
 func splitScripts(t *testing.T, dir string) (full, reduced []string) {

@@ -16,7 +16,7 @@ qdisk_cluster() {
 	must n1 clusvcadm -e address -m n1
 }
 
-on_disk() { on n1 "haobox qdisk show $1 | tr -d '\n' | grep -E 'Master.*Running|Running.*Master'"; }
+on_disk() { on n1 "haobox quorum disk show $1 | tr -d '\n' | grep -E 'Master.*Running|Running.*Master'"; }
 
 # watchdog NODE prints what its kernel says of the card, as "active 15".
 watchdog() { on "$1" 'cd /sys/class/watchdog/watchdog0; cat state timeout | xargs'; }

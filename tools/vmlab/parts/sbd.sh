@@ -8,7 +8,7 @@ sbd_cluster() {
 	for n in n1 n2; do "$LAB" put $n "$TMP/cluster.conf" /root/cluster.conf; done
 	must n1 "sbd -d ${DISK}c -1 15 -4 30 create"
 	both "echo SBD_DEVICE=${DISK}c >>/etc/default/sbd; mkdir -p /var/log/cluster
-		haobox corosync-conf --config /root/cluster.conf | grep -v '^#' >/etc/corosync/corosync.conf
+		haobox config corosync --config /root/cluster.conf | grep -v '^#' >/etc/corosync/corosync.conf
 		systemctl -q enable sbd corosync pacemaker; sync; systemctl start pacemaker"
 	within 240 pacemaker_whole || skip "Pacemaker did not start: $(on n1 'journalctl -u sbd -u pacemaker | tail')"
 	must n1 "crm_attribute -n load-threshold -v 10000%; cibadmin --modify --allow-create -o configuration -X '<configuration><resources>
@@ -30,12 +30,12 @@ has_address() { T=20 on "$1" ip address | grep -qF "$VIP/"; }
 import_on_both() {
 	local before
 	before=$(sbd_lives)
-	T=600 on n1 "haobox import $1" >"$TMP/import.n1" 2>&1 &
-	T=600 on n2 "haobox import $1" >"$TMP/import.n2" 2>&1 || wrong "expected $1 to work, seen: $(tail -n 5 "$TMP"/import.*)"
+	T=600 on n1 "haobox config import $1" >"$TMP/import.n1" 2>&1 &
+	T=600 on n2 "haobox config import $1" >"$TMP/import.n2" 2>&1 || wrong "expected $1 to work, seen: $(tail -n 5 "$TMP"/import.*)"
 	wait $! || wrong "expected $1 to work, seen: $(tail -n 5 "$TMP"/import.*)"
 	[ "$(sbd_lives)" = "$before" ] || wrong "expected $1 to leave sbd and its watchdog alone: $before, seen $(sbd_lives)"
 	has_address n1 || wrong "expected the address on n1 after $1"
-	say "haobox import $1 is done"
+	say "haobox config import $1 is done"
 }
 sbd_lives() { for n in n1 n2; do life $n; on $n cat /run/sbd.pid; watchdog $n; done | xargs; }
 

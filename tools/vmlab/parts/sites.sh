@@ -51,4 +51,4 @@ lose_site() {
 }
 
 # disk_master NODE DEVICE prints the node that is the master of the quorum disk.
-disk_master() { on "$1" "haobox qdisk show $2" | awk '/Master/ && $1 ~ /^[0-9]+$/ {print "n" $1}'; }
+disk_master() { on "$1" "haobox quorum disk show $2" | awk '/Master/ && $1 ~ /^[0-9]+$/ {print "n" $1}'; }

@@ -257,5 +257,5 @@ func commandOn(option string, nodes []string) string {
 	if len(nodes) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(`"haobox import %s" on %s`, option, strings.Join(nodes, ", "))
+	return fmt.Sprintf(`"haobox config import %s" on %s`, option, strings.Join(nodes, ", "))
 }

@@ -46,7 +46,7 @@ func Take(ctx context.Context, m setup.Machine, importer Importer) (api.Plan, er
 	case armed:
 		return api.Plan{}, ErrArmed
 	case r.progress.Step == stepUndoing:
-		return api.Plan{}, errors.New(`this node is on its way back to Pacemaker: finish "haobox import --undo" first`)
+		return api.Plan{}, errors.New(`this node is on its way back to Pacemaker: finish "haobox config import --undo" first`)
 	case r.progress.Step == "" || r.progress.Step == stepReady:
 		err = r.agree(ctx, importer)
 		if err != nil {
@@ -55,7 +55,7 @@ func Take(ctx context.Context, m setup.Machine, importer Importer) (api.Plan, er
 	}
 	plan, err := r.take(ctx)
 	if err != nil && !errors.Is(err, ErrArmed) {
-		err = fmt.Errorf(`%w; run this command again, or "haobox import --undo" on all nodes`, err)
+		err = fmt.Errorf(`%w; run this command again, or "haobox config import --undo" on all nodes`, err)
 	}
 	return plan, err
 }
@@ -93,7 +93,7 @@ func (r *run) agree(ctx context.Context, importer Importer) error {
 		case err != nil || c.Properties.Get(mark) == id:
 			return "", err
 		case c.Properties.Get(mark) != "":
-			return "", errors.New(`another adoption is open: end it with "haobox import --undo" on all nodes`)
+			return "", errors.New(`another adoption is open: end it with "haobox config import --undo" on all nodes`)
 		case unmarked(c, id) != nil:
 			return commandOn("--adopt", unmarked(c, id)), nil
 		}

@@ -31,7 +31,7 @@ func Undo(ctx context.Context, m setup.Machine) error {
 	err = r.undo(ctx)
 	switch {
 	case errors.Is(err, ErrArmed):
-		return fmt.Errorf(`%w: "haobox export" writes the configuration for Pacemaker`, err)
+		return fmt.Errorf(`%w: "haobox config export" writes the configuration for Pacemaker`, err)
 	case err != nil && r.progress.Step != "":
 		return fmt.Errorf("%w; run this command again", err)
 	}

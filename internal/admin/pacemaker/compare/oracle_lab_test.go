@@ -130,8 +130,8 @@ func (b *batch) underHaobox(t *testing.T, x *tally, scenes []scene, files string
 	m.await("haobox to start something", func() bool { return len(m.files("up")) > 0 })
 	m.arrange(b, scenes[0].end)
 	// The command fails if a story keeps its service from moving, but the node must be on standby even then.
-	m.standby = `haobox standby --yes --wait 20s %s || haobox node list --json | grep -q '"standby": true'`
-	m.resume = "haobox standby --off %s"
+	m.standby = `haobox node standby --yes --wait 20s %s || haobox node list --json | grep -q '"standby": true'`
+	m.resume = "haobox node standby --off %s"
 	b.replay(t, x, scenes, func(s scene, left []*story) answer { return m.play(s.event, left, &s.end) })
 	writeFile(t, files+"/acts", []byte(m.acts))
 }
@@ -141,12 +141,12 @@ func (m *machines) arrange(b *batch, start answer) {
 	for _, n := range b.cib.Nodes {
 		script := "set -e"
 		for _, score := range n.Permanent {
-			script += fmt.Sprintf("; haobox attribute set %s %s", score.Name, score.Value)
+			script += fmt.Sprintf("; haobox node attribute set %s %s", score.Name, score.Value)
 		}
 		m.on(n.Name, nil, script)
 	}
 	ours := m.play(event{}, b.stories, nil)
-	m.on("n1", nil, "haobox disarm --for 10m")
+	m.on("n1", nil, "haobox cluster maintenance on --for 10m")
 	script := "cd /lab/oracle; rm -f up/* promoted/*\n"
 	for id, places := range ours.runs {
 		for _, p := range places {
@@ -163,7 +163,7 @@ func (m *machines) arrange(b *batch, start answer) {
 	}
 	m.on("n1", []byte(script), "sh")
 	m.look()
-	m.on("n1", nil, "haobox arm")
+	m.on("n1", nil, "haobox cluster maintenance off")
 }
 
 // machines are the booted nodes. No boot starts the cluster, so a node that was fenced stays away.

@@ -39,14 +39,14 @@ func (m *importer) reportFixed(option fixedOption, v cib.Value) {
 var properties = func() map[string]fixedOption {
 	all := map[string]fixedOption{
 		"no-quorum-policy":       {"stop", "a node without quorum stops its services; one of two nodes keeps quorum"},
-		"maintenance-mode":       {"false", `cluster.conf cannot say it: use "haobox disarm"`},
+		"maintenance-mode":       {"false", `cluster.conf cannot say it: use "haobox cluster maintenance on"`},
 		"stop-all-resources":     {"false", `cluster.conf cannot say it: use "haobox service stop"`},
 		"start-failure-is-fatal": {"true", "after a failed start, the next node is tried"},
 		"startup-fencing":        {"true", "a node that is missing at the start is fenced"},
 		"enable-startup-probes":  {"true", "a node always looks for resources before it joins"},
 		"stop-orphan-resources":  {"true", "a service that is removed from the file is stopped"},
 		"stop-orphan-actions":    {"true", "a check that is removed from the file ends"},
-		"enable-acl":             {"false", `give people their rights with "haobox trust"`},
+		"enable-acl":             {"false", `give people their rights with "haobox security trust"`},
 		"shutdown-lock":          {"false", "the services of a node that shuts down always move"},
 		"node-health-strategy":   {"none", "health attributes count only where require names them"},
 		"placement-strategy": {
@@ -100,7 +100,7 @@ func (m *importer) cluster() *xmldoc.Element {
 		case fixed:
 			m.reportFixed(option, v)
 		case !slices.Contains(m.ResourceDefaults, v):
-			m.differs(v.Elem, `left out: if an agent reads it, set it with "haobox attribute set"`)
+			m.differs(v.Elem, `left out: if an agent reads it, set it with "haobox node attribute set"`)
 		}
 	}
 	list := root.Add("clusternodes")
@@ -174,7 +174,7 @@ func (m *importer) nodeValues(t *xmldoc.Element, n *cib.Node) {
 		case fixed:
 			m.reportFixed(option, v)
 		case ofAgent:
-			m.differs(v.Elem, `an agent keeps it, so it is not in the file: --adopt or "haobox attribute set" sets it`)
+			m.differs(v.Elem, `an agent keeps it, so it is not in the file: --adopt or "haobox node attribute set" sets it`)
 		case !resource.IsAttributeName(v.Name) || strings.Contains(v.Name, ":") || v.Value == "":
 			m.differs(v.Elem, `left out: an attribute needs a value, and a name of letters, digits and "-_.#"`)
 		default:
@@ -186,8 +186,8 @@ func (m *importer) nodeValues(t *xmldoc.Element, n *cib.Node) {
 }
 
 var nodeStates = map[string]fixedOption{
-	"standby":     {"false", `cluster.conf cannot say it: --adopt or "haobox standby" sets it`},
-	"maintenance": {"false", `a node has no maintenance mode: use "haobox service freeze" or "haobox disarm"`},
+	"standby":     {"false", `cluster.conf cannot say it: --adopt or "haobox node standby" sets it`},
+	"maintenance": {"false", `a node has no maintenance mode: use "haobox service freeze" or "haobox cluster maintenance on"`},
 }
 
 // amounts returns a utilization. Pacemaker ignores it unless placement-strategy asks for it.

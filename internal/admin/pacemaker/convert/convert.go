@@ -142,7 +142,7 @@ func (m *importer) rest() {
 		m.same(e, "written out where it is used")
 	}
 	for _, e := range m.Configuration.Child("acls").Elements() {
-		m.differs(e, `left out: give people their rights with "haobox trust"`)
+		m.differs(e, `left out: give people their rights with "haobox security trust"`)
 	}
 	for _, e := range m.Configuration.Child("alerts").Elements() {
 		m.differs(e, "left out: programs of <alert> get other variables; see docs/monitoring.md")

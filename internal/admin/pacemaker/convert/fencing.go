@@ -88,7 +88,7 @@ func (m *importer) fenceDevice(list *xmldoc.Element, r *cib.Resource) bool {
 		case m.pacemakersOption(v):
 			continue
 		case v.Value == inCibsecret:
-			m.refuse(v.Elem, `cibsecret keeps its value: store it with "haobox secret set", and write secret:NAME`)
+			m.refuse(v.Elem, `cibsecret keeps its value: store it with "haobox security secret set", and write secret:NAME`)
 		case !isName(v.Name) || v.Name == "name" || v.Name == "agent":
 			m.refuse(v.Elem, "a fence device cannot have a parameter of this name")
 		default:

@@ -153,7 +153,7 @@ func (c *Clients) client(f clientFile, now time.Time) (_ trust.Trust, valid bool
 	n := c.note(t.ID)
 	t.Kind, t.By, t.From, t.Since = trust.Client, "ricci's password", n.From, cmp.Or(n.Since, f.written)
 	if strings.HasPrefix(f.file, grantPrefix) {
-		t.By = "haobox luci enable"
+		t.By = "haobox cluster luci enable"
 	}
 	if !n.Used.IsZero() {
 		t.Until, t.Renews = n.Used.Add(trust.MaxUnused), true

@@ -28,7 +28,7 @@ func TestGrant(t *testing.T) {
 		}
 		for range 2 {
 			check(t, n.Clients.Grant(stranger.Leaf.Raw, time.Now()))
-			if by := n.trustIn(stranger).By; by != "haobox luci enable" {
+			if by := n.trustIn(stranger).By; by != "haobox cluster luci enable" {
 				t.Errorf("it is trusted by %q", by)
 			}
 			n.end(trust.Revocation{ID: trust.ID(stranger.Leaf.Raw)})

@@ -74,7 +74,7 @@ func (c *Clients) key(conf *config.Config) trust.Trust {
 	if info, err := c.FS.Stat(file); err == nil {
 		t.Since = info.ModTime()
 	} else {
-		t.Name, t.By = "who knows cluster.conf", "no key: run haobox key"
+		t.Name, t.By = "who knows cluster.conf", "no key: run haobox security key"
 	}
 	return t
 }

@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file has "haobox luci enable" and "haobox luci disable" (docs/adr/0131).
+// This file has "haobox cluster luci enable" and "haobox cluster luci disable" (docs/adr/0131).
 
 package machine
 

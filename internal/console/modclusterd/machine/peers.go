@@ -71,7 +71,7 @@ func (c *peerGroup) open(ctx context.Context, b *modclusterd.NodeInfo, others []
 		return errors.New("this machine is not one of several nodes in cluster.conf")
 	case b.Seed == nil:
 		return errors.New(`the cluster has no secret key, so nodes cannot prove who they are; ` +
-			`make one with "haobox key"`)
+			`make one with "haobox security key"`)
 	}
 	if c.tls, err = b.Seed.TLS(b.Local); err != nil {
 		return err

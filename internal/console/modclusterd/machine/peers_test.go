@@ -158,7 +158,7 @@ func TestPeers_NoKeyNoPort(t *testing.T) {
 	n1, n2 := pair(t)
 	n1.tick(seed("key"))
 	n1.tick(nil)
-	if conn, err := n1.dialFrom(n2.at); err == nil || !strings.Contains(n1.lastStatus, "haobox key") {
+	if conn, err := n1.dialFrom(n2.at); err == nil || !strings.Contains(n1.lastStatus, "haobox security key") {
 		t.Errorf("%v; it says %q", conn, n1.lastStatus)
 	}
 }

@@ -73,37 +73,37 @@ func TestNamedSecrets(t *testing.T) {
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		awaits(n, "haobox secret list", "IN USE "+n.Name)
+		awaits(n, "haobox security secret list", "IN USE "+n.Name)
 		return func() { cmd.Process.Signal(os.Interrupt); cmd.Wait() }
 	}
 	for _, n := range []*nodetest.Node{n1, n2} {
 		n.Write(corosyncconf.KeyPath, strings.Repeat("k", 256))
 	}
 
-	says(n1, "", "haobox secret set zvm zvm-hush", false, "never a value")
-	says(n1, "zvm-hush\n", "haobox secret set zvm", true, "set on this node only")
+	says(n1, "", "haobox security secret set zvm zvm-hush", false, "never a value")
+	says(n1, "zvm-hush\n", "haobox security secret set zvm", true, "set on this node only")
 	defer start(n1)()
 	stop := start(n2)
 	has(n2, "zvm", "zvm-hush")
 	says(n2, "", "fence_node -S n1", true, "")
 
 	// What is missing is a problem, and no proof that a node is off.
-	says(n1, "", "haobox secret list", false, "pin yes MISSING MISSING zvm yes ok ok")
-	says(n1, "", "fence_node -vv n2", false, `the secret pin is missing on this node; run "haobox secret set pin"`)
+	says(n1, "", "haobox security secret list", false, "pin yes MISSING MISSING zvm yes ok ok")
+	says(n1, "", "fence_node -vv n2", false, `the secret pin is missing on this node; run "haobox security secret set pin"`)
 	awaits(n1, "haobox status", "the secret pin is missing on n2")
 	awaits(n1, "haobox doctor", "the secret pin is missing on this node")
 	says(n1, "", "ccs -f "+config.Path+" --setversion 2", false, "the secret pin is missing")
 
-	says(n2, "old-hush\n", "haobox secret set pin", true, "pin is set on n2, n1")
+	says(n2, "old-hush\n", "haobox security secret set pin", true, "pin is set on n2, n1")
 	says(n1, "", "fence_node -vv -S n2", false, "refused ***")
-	says(n1, "x-hush\n", "haobox secret set spare", true, "on n1, n2")
-	says(n2, "", "haobox secret remove pin", false, "cluster.conf uses the secret pin")
+	says(n1, "x-hush\n", "haobox security secret set spare", true, "on n1, n2")
+	says(n2, "", "haobox security secret remove pin", false, "cluster.conf uses the secret pin")
 
 	stop()
-	says(n2, "own-hush\n", "haobox secret set pin", true, "set on this node only")
-	says(n1, "new-hush\n", "haobox secret set pin", true, "n2 is down")
+	says(n2, "own-hush\n", "haobox security secret set pin", true, "set on this node only")
+	says(n1, "new-hush\n", "haobox security secret set pin", true, "n2 is down")
 	says(n1, "", "fence_node -S n2", true, "")
-	says(n1, "", "haobox secret remove spare", true, "removed on n1")
+	says(n1, "", "haobox security secret remove spare", true, "removed on n1")
 	defer start(n2)()
 	has(n2, "pin", "new-hush")
 	has(n2, "spare", "")
@@ -118,7 +118,7 @@ func TestNamedSecrets(t *testing.T) {
 		})
 	}
 	reports("secret-conflict", true)
-	says(n1, "new-hush\n", "haobox secret set pin", true, "pin is set on n1, n2")
+	says(n1, "new-hush\n", "haobox security secret set pin", true, "pin is set on n1, n2")
 	reports("secret-conflict", false)
 
 	// No repair can replace a folder.
@@ -135,7 +135,7 @@ func TestNamedSecrets(t *testing.T) {
 	// n2 has no intact copy left, so the repair comes from n1.
 	n2.Write(secrets.RecordPath, "")
 	n2.Write(secrets.Dir+"/pin", "new")
-	says(n1, "", "haobox secret list", true, "n1, n2 fencedevice cloud")
+	says(n1, "", "haobox security secret list", true, "n1, n2 fencedevice cloud")
 	has(n1, "pin", "new-hush")
 	has(n2, "pin", "new-hush")
 	awaits(n1, "haobox config history", "n2 repaired the secret pin, which was altered")

@@ -215,10 +215,10 @@ func (s *setup) readme() string {
 		next("Try the user that fences, and make the cluster. Both commands need its password:\n")
 		say("     smapictl -c tls:<HOST> -u %s --password-file <FILE> selftest", s.requesters[0])
 		say("     haobox init <NAME> --zvm <HOST> --user %s", s.requesters[0])
-		say("\n   When the cluster has services or a quorum disk, haobox zvm-setup also writes their shared disks.")
+		say("\n   When the cluster has services or a quorum disk, haobox fence zvm-setup also writes their shared disks.")
 	} else if len(s.users) > 0 {
 		name := append(s.conf.NamedSecrets(), "zvm")[0]
-		next("On one node, run haobox secret set %s, and type the password of the user id that fences. cluster.conf\n"+
+		next("On one node, run haobox security secret set %s, and type the password of the user id that fences. cluster.conf\n"+
 			"   only names it: passwd=\"secret:%s\".", name, name)
 	}
 	next("On every node, haobox doctor says what is still missing.")

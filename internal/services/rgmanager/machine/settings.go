@@ -50,7 +50,7 @@ func (m *machine) loadSettings() []state.Setting {
 	return saved.Settings
 }
 
-// loadAdoptedAttributes reads the node attributes that "haobox import --adopt" has saved.
+// loadAdoptedAttributes reads the node attributes that "haobox config import --adopt" has saved.
 func (m *machine) loadAdoptedAttributes() (all []api.Attribute) {
 	for _, file := range []string{api.AdoptedAttributesFile, api.AdoptedTransientFile} {
 		var some []api.Attribute

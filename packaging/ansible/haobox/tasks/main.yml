@@ -1,5 +1,5 @@
 ---
-# haobox_config is the text of cluster.conf. The result is in haobox_change, as "haobox apply --json" prints it.
+# haobox_config is the text of cluster.conf. The result is in haobox_change, as "haobox config apply --json" prints it.
 # All nodes of a cluster may run this at the same time: one changes it, and the others find it changed.
 
 - name: Give the configuration to haobox
@@ -21,7 +21,7 @@
   ansible.builtin.fail:
     msg: >-
       {{ 'Set haobox_config to the text of cluster.conf.' if haobox_config is undefined
-         else haobox_apply.stderr | default(haobox_apply.msg | default('haobox apply has failed.'), true) }}
+         else haobox_apply.stderr | default(haobox_apply.msg | default('haobox config apply has failed.'), true) }}
   when: haobox_apply.rc | default(1) != 0
 
 - name: Keep the result

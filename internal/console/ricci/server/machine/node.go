@@ -54,7 +54,7 @@ func (m *machine) recordClients(log server.Log) {
 	time.AfterFunc(delay, func() {
 		defer release()
 		if err := (clustertrust.Cluster{Env: m.env}).RecordClients(context.Background()); err != nil {
-			log.Warnf(`cannot record a new client; "haobox trust sync" tries again: %v`, err)
+			log.Warnf(`cannot record a new client; "haobox security trust sync" tries again: %v`, err)
 		}
 	})
 }
