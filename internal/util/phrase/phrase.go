@@ -1,4 +1,4 @@
-// Package phrase formats numbers, flags and lists for messages.
+// Package phrase formats numbers, durations, flags and lists for messages.
 package phrase
 
 import (
