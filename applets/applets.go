@@ -68,10 +68,10 @@ func Main(ctx context.Context, env platform.Env, argv []string) error {
 // and "haobox qdisk" are; only links of those names are the applets. "haobox luci" is the applet, but "haobox luci
 // enable" is not.
 func isHaoboxCommand(a *applet.Applet, words []string) bool {
-	if a.Name != words[0] {
-		return haobox.HasCommand(words[0])
+	if a.Name == words[0] && (len(words) == 1 || strings.HasPrefix(words[1], "-")) {
+		return false // Agents are called like this, and have no time to build the tree of commands.
 	}
-	return len(words) > 1 && !strings.HasPrefix(words[1], "-") && haobox.HasSubcommand(words[0], words[1])
+	return haobox.IsCommand(words...)
 }
 
 // base is the last element of a path as a command is called; a login shell's

@@ -23,17 +23,17 @@ import (
 // Linux are in table_linux.go.
 func common() []applet.Entry {
 	return []applet.Entry{
-		{Applet: &ccs.Applet, Links: []string{"sbin/ccs"}},
-		{Applet: &ccstools.Dump, Links: []string{"sbin/ccs_config_dump"}},
-		{Applet: &ccstools.Validate, Links: []string{"sbin/ccs_config_validate"}},
-		{Applet: &ccstools.Tool, Links: []string{"sbin/ccs_tool"}},
-		{Applet: &fencetools.IBMZ, Links: []string{"sbin/fence_ibmz"}},
-		{Applet: &fencetools.IBMZHost, Links: []string{"sbin/fence_ibmz_host"}},
-		{Applet: &fencetools.Libvirt, Links: []string{"sbin/fence_libvirt"}},
+		{Applet: &ccs.Applet, Group: applet.Tools, Links: []string{"sbin/ccs"}},
+		{Applet: &ccstools.Dump, Group: applet.Tools, Links: []string{"sbin/ccs_config_dump"}},
+		{Applet: &ccstools.Validate, Group: applet.Tools, Links: []string{"sbin/ccs_config_validate"}},
+		{Applet: &ccstools.Tool, Group: applet.Tools, Links: []string{"sbin/ccs_tool"}},
+		{Applet: &fencetools.IBMZ, Group: applet.FenceAgents, Links: []string{"sbin/fence_ibmz"}},
+		{Applet: &fencetools.IBMZHost, Group: applet.FenceAgents, Links: []string{"sbin/fence_ibmz_host"}},
+		{Applet: &fencetools.Libvirt, Group: applet.FenceAgents, Links: []string{"sbin/fence_libvirt"}},
 		{Applet: zvmAgent("fence_zvm", "fence z/VM guests through SMAPI over IUCV", zvm.IUCV),
-			Links: []string{"sbin/fence_zvm"}},
+			Group: applet.FenceAgents, Links: []string{"sbin/fence_zvm"}},
 		{Applet: zvmAgent("fence_zvmip", "fence z/VM guests through SMAPI over TCP/IP", zvm.IP),
-			Links: []string{"sbin/fence_zvmip"}},
+			Group: applet.FenceAgents, Links: []string{"sbin/fence_zvmip"}},
 		{Applet: &applet.Applet{
 			Name: haobox.Name, Section: 8, Class: applet.Tool, Summary: haobox.Summary,
 			Run: func(ctx context.Context, env platform.Env, args []string) error {
@@ -52,10 +52,10 @@ func common() []applet.Entry {
 					return program
 				}, args)
 			},
-		}, Aliases: phasim.Names(), Links: []string{"sbin/phasim"}},
-		{Applet: &rgtools.RGTest, Links: []string{"sbin/rg_test"}},
-		{Applet: &smapictl.Applet, Links: []string{"sbin/smapictl"}},
-		{Applet: &smapid.Applet, Links: []string{"sbin/smapid"}},
+		}, Group: applet.KSYS, Aliases: phasim.Names(), Links: []string{"sbin/phasim"}},
+		{Applet: &rgtools.RGTest, Group: applet.Tools, Links: []string{"sbin/rg_test"}},
+		{Applet: &smapictl.Applet, Group: applet.ZVM, Links: []string{"sbin/smapictl"}},
+		{Applet: &smapid.Applet, Group: applet.ZVM, Links: []string{"sbin/smapid"}},
 		ksysApplet("startksys", applet.Agent, "lib/haobox/ksys/startksys"),
 		ksysApplet("startupmonksys", applet.Agent, "lib/haobox/ksys/startupmonksys"),
 		ksysApplet("stopksys", applet.Agent, "lib/haobox/ksys/stopksys"),
@@ -102,6 +102,7 @@ func ksysApplet(name string, class applet.Class, link string) applet.Entry {
 	summary, program := ksysProgram(name)
 	e := applet.Entry{
 		Applet: &applet.Applet{Name: name, Section: 8, Class: class, Summary: summary, Run: program.Run},
+		Group:  applet.KSYS,
 		Links:  []string{link},
 	}
 	if name != "ksysstatus" {

@@ -26,31 +26,35 @@ import (
 // native lists the applets that need Linux, sorted by name.
 func native() []applet.Entry {
 	return slices.Concat(resourceAgents(), []applet.Entry{
-		{Applet: &ccstools.Sync, Links: []string{"sbin/ccs_sync"}},
-		{Applet: &rgtools.FindHostname, Links: []string{"sbin/clufindhostname"}},
-		{Applet: &rgtools.Clulog, Links: []string{"sbin/clulog"}},
-		{Applet: &rgtools.Clustat, Links: []string{"sbin/clustat"}},
-		{Applet: &rgtools.Clusvcadm, Links: []string{"sbin/clusvcadm"}},
-		{Applet: &cmantool.Applet, Links: []string{"sbin/cman_tool"}},
-		{Applet: &haoboxcrm.Applet, Aliases: ocf.PacemakerCommands()}, // linked in ocf.CommandFolder
-		{Applet: &fencetools.AckManual, Links: []string{"sbin/fence_ack_manual"}},
-		{Applet: &fencetools.Check, Links: []string{"sbin/fence_check"}},
-		{Applet: &fencetools.Domain, Links: []string{"sbin/fence_domain"}, Aliases: []string{ocf.DLMFenceCommand}},
-		{Applet: &fencetools.History, Links: []string{"sbin/fence_history"}},
-		{Applet: &fencetools.Node, Links: []string{"sbin/fence_node"}},
-		{Applet: &fencetools.Qdisk, Links: []string{"sbin/fence_qdisk"}},
-		{Applet: &fencetools.SBD, Aliases: []string{"fence_sbd"}}, // A link would take the agent from Pacemaker.
-		{Applet: &fencetools.Tool, Links: []string{"sbin/fence_tool"}},
-		{Applet: &fenced.Applet, Links: []string{"sbin/fenced"}},
-		{Applet: &haoboxsnmp.Applet, Aliases: []string{haoboxsnmp.TrapName},
+		{Applet: &ccstools.Sync, Group: applet.Tools, Links: []string{"sbin/ccs_sync"}},
+		{Applet: &rgtools.FindHostname, Group: applet.Tools, Links: []string{"sbin/clufindhostname"}},
+		{Applet: &rgtools.Clulog, Group: applet.Tools, Links: []string{"sbin/clulog"}},
+		{Applet: &rgtools.Clustat, Group: applet.Tools, Links: []string{"sbin/clustat"}},
+		{Applet: &rgtools.Clusvcadm, Group: applet.Tools, Links: []string{"sbin/clusvcadm"}},
+		{Applet: &cmantool.Applet, Group: applet.Tools, Links: []string{"sbin/cman_tool"}},
+		{Applet: &haoboxcrm.Applet, Group: applet.ResourceAgents,
+			Aliases: ocf.PacemakerCommands()}, // linked in ocf.CommandFolder
+		{Applet: &fencetools.AckManual, Group: applet.Tools, Links: []string{"sbin/fence_ack_manual"}},
+		{Applet: &fencetools.Check, Group: applet.Tools, Links: []string{"sbin/fence_check"}},
+		{Applet: &fencetools.Domain, Group: applet.FenceAgents, Links: []string{"sbin/fence_domain"},
+			Aliases: []string{ocf.DLMFenceCommand}},
+		{Applet: &fencetools.History, Group: applet.Tools, Links: []string{"sbin/fence_history"}},
+		{Applet: &fencetools.Node, Group: applet.Tools, Links: []string{"sbin/fence_node"}},
+		{Applet: &fencetools.Qdisk, Group: applet.FenceAgents, Links: []string{"sbin/fence_qdisk"}},
+		{Applet: &fencetools.SBD, Group: applet.FenceAgents,
+			Aliases: []string{"fence_sbd"}}, // A link would take the agent from Pacemaker.
+		{Applet: &fencetools.Tool, Group: applet.Tools, Links: []string{"sbin/fence_tool"}},
+		{Applet: &fenced.Applet, Group: applet.Daemons, Links: []string{"sbin/fenced"}},
+		{Applet: &haoboxsnmp.Applet, Group: applet.Daemons, Aliases: []string{haoboxsnmp.TrapName},
 			Links: []string{"sbin/haobox-snmp", "sbin/" + haoboxsnmp.TrapName}},
-		{Applet: &luci.Applet, Links: []string{"sbin/luci"}},
-		{Applet: &mkqdisk.Applet, Links: []string{"sbin/mkqdisk"}},
-		{Applet: &modclusterd.Applet, Links: []string{"sbin/modclusterd"}},
-		{Applet: &qdiskd.Applet, Aliases: []string{"qdisk"}, Links: []string{"sbin/qdiskd", "sbin/qdisk"}},
-		{Applet: &rgmanager.Applet, Aliases: []string{"clurgmgrd"},
+		{Applet: &luci.Applet, Group: applet.Daemons, Links: []string{"sbin/luci"}},
+		{Applet: &mkqdisk.Applet, Group: applet.Tools, Links: []string{"sbin/mkqdisk"}},
+		{Applet: &modclusterd.Applet, Group: applet.Daemons, Links: []string{"sbin/modclusterd"}},
+		{Applet: &qdiskd.Applet, Group: applet.Daemons, Aliases: []string{"qdisk"},
+			Links: []string{"sbin/qdiskd", "sbin/qdisk"}},
+		{Applet: &rgmanager.Applet, Group: applet.Daemons, Aliases: []string{"clurgmgrd"},
 			Links: []string{"sbin/rgmanager", "sbin/clurgmgrd"}},
-		{Applet: &ricci.Applet, Links: []string{"sbin/ricci"}},
+		{Applet: &ricci.Applet, Group: applet.Daemons, Links: []string{"sbin/ricci"}},
 	})
 }
 
@@ -67,6 +71,7 @@ func resourceAgents() []applet.Entry {
 					return rgtools.RunAgent(ctx, env, k, args)
 				},
 			},
+			Group:   applet.ResourceAgents,
 			Aliases: []string{k.Type},
 			Links:   []string{"share/cluster/" + name, "lib/ocf/resource.d/haobox/" + k.Type},
 		}

@@ -60,9 +60,27 @@ type Applet struct {
 	Run func(ctx context.Context, env platform.Env, args []string) error
 }
 
+// Group is the heading under which "haobox help" lists an applet.
+type Group string
+
+// These are the groups of applets.
+const (
+	Tools          Group = "Cluster tools"
+	Daemons        Group = "Daemons"
+	FenceAgents    Group = "Fence agents"
+	ResourceAgents Group = "Resource agents"
+	ZVM            Group = "z/VM"
+	KSYS           Group = "KSYS (PowerHA)"
+)
+
+// Groups returns all groups, in the order of the help.
+func Groups() []Group { return []Group{Tools, Daemons, FenceAgents, ResourceAgents, ZVM, KSYS} }
+
 // Entry is a row of the table: an applet and where it is found.
 type Entry struct {
 	*Applet
+	// Group is empty only for haobox itself.
+	Group Group
 	// Aliases are other names it answers to ("startksys.sh", "clurgmgrd").
 	Aliases []string
 	// Links are the places "haobox node install" puts a symlink: relative to the

@@ -94,10 +94,10 @@ func action(least, most int, run cli.ActionFunc) cli.ActionFunc {
 	}
 }
 
-// changeOptions returns --check and --force, and the words by which the history names the command.
+// changeOptions returns --dry-run and --force, and the words by which the history names the command.
 func changeOptions(c *cli.Context) operate.ChangeOptions {
 	return operate.ChangeOptions{
-		Check: c.Bool("check"), Force: c.Bool("force"),
+		Check: c.Bool("dry-run"), Force: c.Bool("force"),
 		Reason: strings.TrimSpace(c.Command.HelpName + " " + c.Args().First()),
 	}
 }

@@ -19,6 +19,7 @@ const completeCommand = "complete"
 var planEvents = map[string]string{
 	"kill": "NODE", "leave": "NODE", "fail": "SERVICE", "enable": "SERVICE NODE", "disable": "SERVICE",
 	"stop": "SERVICE", "restart": "SERVICE", "relocate": "SERVICE NODE", "migrate": "SERVICE NODE",
+	"cut": "NODE", "standby": "NODE", "maintenance": "",
 }
 
 // complete prints what may stand in the place of the last word, one a line, with a description after a tab. It prints
@@ -29,7 +30,7 @@ func (t tool) complete(app *cli.App, words []string) error {
 	}
 	var b strings.Builder
 	current := words[len(words)-1]
-	for _, choice := range t.choices(app, words[:len(words)-1], current) {
+	for _, choice := range t.choices(app, respell(app.Flags, words[:len(words)-1]), current) {
 		if strings.HasPrefix(choice, current) {
 			b.WriteString(choice + "\n")
 		}
@@ -48,7 +49,7 @@ func (t tool) choices(app *cli.App, before []string, current string) (out []stri
 		case open != "":
 			open = ""
 		case strings.HasPrefix(word, "-"):
-			open = placeholderOf(command, strings.TrimLeft(word, "-"))
+			open = placeholderOf(command.Flags, word)
 		case command == root && word == "help":
 			continue
 		case sub != nil && given == nil:
@@ -78,38 +79,21 @@ func (t tool) choices(app *cli.App, before []string, current string) (out []stri
 	return out
 }
 
-// describeFlag returns the placeholder of a flag's value, or "" if it takes none, and its description.
-func describeFlag(f cli.Flag) (placeholder, usage string) {
-	switch f := f.(type) {
-	case *cmdline.FuncFlag:
-		return f.Arg, f.Usage
-	case cli.DocGenerationFlag:
-		parts := strings.Split(f.GetUsage(), "`")
-		if len(parts) > 1 {
-			placeholder = parts[1]
-		} else if f.TakesValue() {
-			placeholder = "value"
-		}
-		return placeholder, strings.Join(parts, "")
-	}
-	return "", ""
-}
-
-func placeholderOf(command *cli.Command, option string) (placeholder string) {
-	for _, f := range command.Flags {
-		if slices.Contains(f.Names(), option) {
+// placeholderOf returns the placeholder of the value that must follow an option such as "--node", or "".
+func placeholderOf(flags []cli.Flag, option string) (placeholder string) {
+	name := strings.TrimLeft(option, "-")
+	for _, f := range flags {
+		if slices.Contains(f.Names(), name) || name != "" && oldOptions[f.Names()[0]] == name {
 			placeholder, _ = describeFlag(f)
 		}
 	}
 	return placeholder
 }
 
-func optionsOf(command *cli.Command) []string {
-	out := []string{"--help\tshow help"}
+func optionsOf(command *cli.Command) (out []string) {
 	for _, f := range command.VisibleFlags() {
-		name := f.Names()[0]
 		_, usage := describeFlag(f)
-		out = append(out, strings.Repeat("-", min(len(name), 2))+name+"\t"+strings.Join(strings.Fields(usage), " "))
+		out = append(out, dashed(f.Names()[0])+"\t"+usage)
 	}
 	return out
 }
@@ -123,6 +107,9 @@ func (t tool) operandChoices(command *cli.Command, given []string) (out []string
 		}
 		slices.Sort(out)
 		return out
+	}
+	if command.Name == "plan" && slices.Equal(given, []string{"maintenance"}) {
+		return []string{"off"}
 	}
 	if command.Name == "plan" {
 		kinds, given = planEvents[given[0]], given[1:]

@@ -25,12 +25,8 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// configCommands are "haobox config apply" and "haobox config", which show and change cluster.conf as a whole.
+// configCommands are those verbs of "haobox config" that show and change cluster.conf as a whole.
 type configCommands struct{ connection }
-
-func checkFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "check", Usage: "only show what would change"}
-}
 
 func forceFlag() cli.Flag {
 	return &cli.BoolFlag{
@@ -45,7 +41,7 @@ func (cc configCommands) apply() *cli.Command {
 		Description: "Shows the difference and what restarts, and raises the version. A file that says what is\n" +
 			"in force changes nothing. FILE may be - for standard input. Leave its config_version as it\n" +
 			"is, so that apply notices what others have changed since; or leave it out.",
-		Flags: []cli.Flag{checkFlag(), forceFlag(), jsonFlag(), &cli.BoolFlag{
+		Flags: []cli.Flag{dryRunFlag(), forceFlag(), jsonFlag(), &cli.BoolFlag{
 			Name: "overwrite", Usage: "also undo what others have changed since the file's config_version",
 		}, &cli.BoolFlag{
 			Name: "stopped", Usage: `after "haobox cluster stop": give the file to all nodes, for their next start`,
@@ -69,15 +65,15 @@ func (cc configCommands) config() *cli.Command {
 				&cli.BoolFlag{Name: "secrets", Usage: "also print passwords and comments"}),
 			sub("edit", " ", "change the configuration in $VISUAL or $EDITOR", action(0, 0, cc.editConfig),
 				forceFlag(), yesFlag()),
+			cc.apply(),
 			sub("diff", "[VERSION [VERSION] | FILE]",
 				"show the last change, the changes since a version, or what a file would change",
 				action(0, 2, cc.diffConfig)),
 			sub("history", " ", "list who has changed the configuration, when and how",
 				action(0, 0, cc.configHistory)),
 			sub("undo", "[VERSION]", "roll back the last change, or return to a version",
-				action(0, 1, cc.undoConfig), checkFlag(), forceFlag(), yesFlag()),
+				action(0, 1, cc.undoConfig), dryRunFlag(), forceFlag(), yesFlag()),
 		},
-		Action: func(c *cli.Context) error { return usage(c, "say show, edit, diff, history or undo") },
 	}
 }
 
@@ -162,7 +158,7 @@ func (cn connection) printChange(c *cli.Context, change api.Change, err error) e
 	if err != nil {
 		return err
 	}
-	return cn.result(c, change, changeText(change)+outcomeText(change, c.Bool("check")))
+	return cn.result(c, change, changeText(change)+outcomeText(change, c.Bool("dry-run")))
 }
 
 // outcomeText is the last line of a command that changes the configuration.
@@ -180,7 +176,7 @@ func outcomeText(change api.Change, check bool) string {
 func (cc configCommands) reviewAndApply(c *cli.Context, in operate.Application, question string) (api.Change, error) {
 	in.Check = true
 	change, err := call(c, cc.connection, operate.ApplyConfig, in)
-	if err != nil || !change.Changed || c.Bool("check") {
+	if err != nil || !change.Changed || c.Bool("dry-run") {
 		return change, err
 	}
 	fmt.Fprint(cc.env.Stderr, changeText(change))
@@ -194,7 +190,7 @@ func (cc configCommands) reviewAndApply(c *cli.Context, in operate.Application, 
 
 // reviewedText is the result of reviewAndApply for people.
 func reviewedText(c *cli.Context, change api.Change) string {
-	if c.Bool("check") {
+	if c.Bool("dry-run") {
 		return changeText(change) + outcomeText(change, true)
 	}
 	return outcomeText(change, false)

@@ -19,7 +19,7 @@ import (
 // makes of a cluster.conf, printed or compared with the one that is there.
 func (fc fileCommands) corosyncConf() *cli.Command {
 	return &cli.Command{
-		Name:      "corosync-conf",
+		Name:      "corosync",
 		Usage:     "print or check corosync's configuration made from cluster.conf",
 		UsageText: "haobox config corosync [--check] [--config FILE]",
 		Flags: []cli.Flag{

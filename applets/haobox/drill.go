@@ -30,7 +30,7 @@ func (dc drillCommand) drill() *cli.Command {
 			&cli.StringFlag{Name: "site", Usage: "instead, switch off all nodes of the site `NAME` at once"},
 			&cli.StringFlag{Name: "url", Usage: "the client asks `URL`: http://, https://, tcp:// or ping://"},
 			&cli.DurationFlag{Name: "timeout", Usage: "the limit of each wait", Value: drill.DefaultLimit},
-			&cli.BoolFlag{Name: "check", Usage: "only say what the drill would do"},
+			dryRunFlag(),
 			&cli.BoolFlag{Name: "forget", Usage: "only drop the results of SERVICE from the status"},
 			yesFlag(), jsonFlag(),
 		},
@@ -59,8 +59,8 @@ func (dc drillCommand) drillRequest(c *cli.Context) (drill.Request, error) {
 		return r, usage(c, "--timeout must be at least 1s")
 	case err != nil:
 		return r, usage(c, "%w", err)
-	case c.Bool("forget") && (r.Service == "" || c.Bool("check") || c.IsSet("steps")):
-		return r, usage(c, "--forget needs the name of a service, and neither --check nor --steps")
+	case c.Bool("forget") && (r.Service == "" || c.Bool("dry-run") || c.IsSet("steps")):
+		return r, usage(c, "--forget needs the name of a service, and neither --dry-run nor --steps")
 	}
 	return r, operands(c, 0, 1)
 }
@@ -76,7 +76,7 @@ func (dc drillCommand) runDrill(c *cli.Context) error {
 		}
 		return dc.result(c, map[string]string{"forgotten": r.Service}, "The drills of "+r.Service+" are forgotten.\n")
 	}
-	if c.Bool("check") {
+	if c.Bool("dry-run") {
 		plan, err := call(c, dc.connection, drill.Plan, r)
 		if err != nil {
 			return err

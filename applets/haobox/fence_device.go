@@ -50,7 +50,7 @@ func (d *deviceCommands) commands() []*cli.Command {
 		Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, d.rekey),
 	}, {
 		Name: "remove", Usage: "remove a fence device, or take it from some nodes", ArgsUsage: "DEVICE [NODE...]",
-		Flags: []cli.Flag{checkFlag(), yesFlag(), jsonFlag(),
+		Flags: []cli.Flag{dryRunFlag(), yesFlag(), jsonFlag(),
 			&cli.BoolFlag{Name: "force", Usage: "remove it although nothing else can fence a node"}},
 		Action: action(1, -1, d.remove),
 	}}
@@ -65,7 +65,7 @@ func (d *deviceCommands) flags() []cli.Flag {
 		&cli.StringFlag{Name: "method", Usage: "put it into this `METHOD`, whose devices must all succeed"},
 		&cli.BoolFlag{Name: "first", Usage: "try its method before all others"},
 		&cli.BoolFlag{Name: "force", Usage: "change it although the device does not answer"},
-		checkFlag(), jsonFlag(),
+		dryRunFlag(), jsonFlag(),
 	}
 }
 
@@ -164,7 +164,7 @@ func (d *deviceCommands) remove(c *cli.Context) error {
 		return err
 	}
 	for _, note := range change.Notes {
-		if !c.Bool("check") {
+		if !c.Bool("dry-run") {
 			d.progress(note)
 		}
 	}

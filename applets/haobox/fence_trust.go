@@ -26,7 +26,7 @@ func (d *deviceCommands) trustCommand() *cli.Command {
 			&cli.StringFlag{Name: "certificate", Usage: "trust the server certificate in this `FILE`"},
 			&cli.StringSliceFlag{Name: "fingerprint", Usage: "trust the certificate that has this `SHA256`"},
 			&cli.BoolFlag{Name: "force", Usage: "change the device although it does not answer"},
-			checkFlag(), jsonFlag(),
+			dryRunFlag(), jsonFlag(),
 		},
 		Action: action(1, 1, d.trust),
 	}

@@ -8,22 +8,18 @@
 //   - connection (server.go) adds the cluster on which the command acts, and the name of the person who asks.
 //     A command that only calls operations (call.go) supports --server, and says so with connection.remote.
 //
-// To add a command, write it as a method of its group, and name it in tool.commands and in tasks (help.go).
+// To add a command, write it as a method of its group, and name it in tree.go.
 package haobox
 
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/haobox/demo"
-	"github.com/haobox/haobox/applets/haobox/doctor"
-	"github.com/haobox/haobox/applets/haobox/install"
-	"github.com/haobox/haobox/applets/haobox/report"
-	"github.com/haobox/haobox/applets/haobox/simulate"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/prompt"
@@ -61,101 +57,33 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 	if len(args) > 1 && args[1] == completeCommand {
 		return t.complete(app, args[2:])
 	}
-	err := cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
+	args = slices.Concat(args[:1], respell(app.Flags, args[1:]))
+	err := cmdline.Dialect{Syntax: getopt.Go, OldOptions: oldOptions}.Run(ctx, env, app, args)
 	if wantsJSON(args) {
 		return out.end(err)
 	}
 	return err
 }
 
-// HasCommand reports whether haobox has a command of this name.
-func HasCommand(name string) bool { return tool{}.app().Command(name) != nil }
+// IsCommand reports whether words begin with a command of haobox, in its present or in an old spelling.
+func IsCommand(words ...string) bool { return App(nil).Command(respell(nil, words)[0]) != nil }
 
-// HasSubcommand reports whether two words are a command of haobox and one of its subcommands.
-func HasSubcommand(name, sub string) bool {
-	c := tool{}.app().Command(name)
-	return c != nil && findCommand(c.Subcommands, sub) != nil
-}
+// App returns the tree of commands, for tests and generators to read. all is the table of applets.
+func App(all []applet.Entry) *cli.App { return tool{all: all}.app() }
 
 // app returns the command line with all commands.
 func (t tool) app() *cli.App {
 	t.server = &server{given: map[string]string{}}
-	app := &cli.App{
-		Name:  Name,
-		Usage: Summary,
-		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "list", Usage: "print the names of all applets, one a line"},
-			&cli.BoolFlag{
-				Name: "list-full", Usage: "print name, class, section, aliases, links and summary, separated by tabs",
-			},
-			&cli.BoolFlag{Name: "version", Usage: "print the version"},
-		},
-		Commands: t.commands(),
-		Action:   t.root, OnUsageError: cmdline.UsageError,
-	}
-	groupByTask(app)
-	t.makeAlike(app.VisibleCommands())
+	app := &cli.App{Name: Name, Usage: Summary, Commands: t.commands(), Action: t.root, OnUsageError: cmdline.UsageError}
+	app.CustomAppHelpTemplate = helpHead // Without one, cmdline would enable the library's completion.
 	t.offerServer(app)
+	app.Flags = append(app.Flags,
+		&cli.BoolFlag{Name: "list", Usage: "list the applets, one per line"},
+		&cli.BoolFlag{Name: "list-full", Usage: "list the applets with class, section, aliases, links and summary"},
+		&cli.BoolFlag{Name: "version", Usage: "print the version"},
+		helpFlag(t.showOverview))
+	t.makeAlike(app.Commands)
 	return app
-}
-
-// commands returns the commands in the order of their names.
-func (t tool) commands() []*cli.Command {
-	env, all, term, conn := t.env, t.all, t.terminal, t.connection
-	return []*cli.Command{
-		hostCommands{term}.agents(),
-		conn.remote(configCommands{conn}.apply()),
-		conn.remote(maintenanceCommands{conn}.arm()),
-		conn.remote(attributeCommands{conn}.attribute()),
-		backupCommands{conn}.backup(),
-		conn.remote(configCommands{conn}.config()),
-		fileCommands{term}.corosyncConf(),
-		demo.Command(env, all),
-		retireCommands{conn}.destroy(),
-		conn.remote(maintenanceCommands{conn}.disarm()),
-		conn.remote(drillCommand{conn}.drill()),
-		doctor.Command(env),
-		fileCommands{term}.explain(),
-		fileCommands{term}.export(),
-		t.help(),
-		conn.remote(fenceCommands{conn}.fence()),
-		conn.remote(maintenanceCommands{conn}.idle()),
-		importCommand{term}.importCIB(),
-		setupCommands{conn}.initCluster(),
-		install.Command(env, all),
-		setupCommands{conn}.invitations(),
-		conn.remote(setupCommands{conn}.invite()),
-		setupCommands{conn}.join(),
-		securityCommands{conn}.key(),
-		conn.remote(logsCommand{conn}.command()),
-		luciCommands{term}.command(),
-		fileCommands{term}.migrate(),
-		nodeCommands{conn}.node(),
-		conn.remote(operationCommands{conn}.command()),
-		conn.remote(statusCommands{conn}.plan()),
-		postgresCommands{conn}.postgres(),
-		conn.remote(serviceCommands{conn}.promote()),
-		qdeviceCommand(conn),
-		quorumCommands{term}.qdisk(conn),
-		report.Command(env),
-		backupCommands{conn}.restore(),
-		rollCommand{connection: conn, args: t.args}.command(),
-		conn.remote(securityCommands{conn}.secret()),
-		conn.remote(serviceCommands{conn}.service()),
-		simulate.Command(env),
-		conn.remote(maintenanceCommands{conn}.standby()),
-		lifecycleCommands{conn}.start(),
-		conn.remote(statusCommands{conn}.status()),
-		lifecycleCommands{conn}.stop(),
-		hostCommands{term}.storage(),
-		conn.remote(maintenanceCommands{conn}.testAlert()),
-		securityCommands{conn}.trust(),
-		install.Uninstall(env, all),
-		t.version(),
-		quorumCommands{term}.vote(),
-		conn.remote(statusCommands{conn}.why()),
-		fileCommands{term}.zvmSetup(),
-	}
 }
 
 // makeAlike gives the commands what all have in common.
@@ -168,17 +96,7 @@ func (t tool) makeAlike(commands []*cli.Command) {
 			refuseUnknownSubcommands(c)
 			t.makeAlike(c.Subcommands)
 		}
-		hideObviousDefaults(c.Flags)
-	}
-}
-
-// hideObviousDefaults keeps "(default: false)" out of the help.
-func hideObviousDefaults(flags []cli.Flag) {
-	for _, f := range flags {
-		b, ok := f.(*cli.BoolFlag)
-		if ok && !b.Value {
-			b.DisableDefaultText = true
-		}
+		c.Flags = append(slices.Clip(c.Flags), helpFlag(showHelp))
 	}
 }
 
@@ -190,9 +108,9 @@ func (t tool) root(c *cli.Context) error {
 	case c.Bool("list"), c.Bool("list-full"):
 		return cmdline.Print(t.env.Stdout, t.listing(c.Bool("list-full")))
 	case c.Args().Present():
-		return t.unknownCommand(c)
+		return t.unknownCommand(c, c.Args().First())
 	}
-	return cmdline.ShowHelp(c)
+	return t.showOverview(c)
 }
 
 // listing is the output of --list and --list-full.

@@ -1,116 +1,202 @@
-// This file has the help by task, and the suggestions after a typing mistake.
+// This file generates the help from the commands and from the table of applets.
 
 package haobox
 
 import (
+	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"text/tabwriter"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/suggest"
 	"github.com/haobox/haobox/internal/util/version"
 )
 
-// tasks group the commands in the help. A command that is not named here is hidden: only units and programs call
-// it, or it is an older name.
-var tasks = []struct{ title, commands string }{
-	{"Build a cluster", "init join invite drill"},
-	{"Monitoring", "status why logs doctor plan explain report luci"},
-	{"Maintain it", "start stop roll operation disarm arm idle promote backup restore " +
-		"secret key trust test-alert destroy"},
-	{"Change it", "service postgres node fence qdevice qdisk attribute config apply"},
-	{"Prepare, and move in or out", "zvm-setup migrate import export corosync-conf install uninstall"},
-	{"Try it without a cluster", "demo simulate"},
-	{"About haobox", "help version"},
-}
+// helpWidth is the column at which prose and lists of names are wrapped.
+const helpWidth = 100
 
 const helpHead = `haobox keeps services running when a node fails.
 
 USAGE:
    haobox COMMAND [options]
-   haobox APPLET [options]   an old command or an agent; --list names them
+   haobox APPLET [options]
 
-A FIRST CLUSTER:
+YOUR FIRST CLUSTER:
    n1# haobox init web --zvm vm.example.org --user HAO
    n2# haobox join n1 TOKEN
    n1# haobox service add shop --ip 10.0.0.5/24 --fs LABEL=shop:/srv/www --unit nginx
    n1# haobox drill
-
-COMMANDS:
 `
 
 const helpTail = `
-OPTIONS:
-{{options .VisibleFlags 3 24}}
-Each command has --help and --json. Its exit status is 0 if it is done, 1 if it has failed or was refused,
-and 2 if the command line is wrong. The manual is haobox(8).
+Every command accepts --help and --json. Exit status: 0 success, 1 failure, 2 usage error.
 `
 
-const commandHelp = `{{.HelpName}} - {{.Usage}}
-
-USAGE:
-   {{if .UsageText}}{{wrap .UsageText 3}}{{else}}{{.HelpName}} [options] {{.ArgsUsage}}{{end}}{{if .Description}}
-
-DESCRIPTION:
-   {{wrap .Description 3}}{{end}}
-
-OPTIONS:{{template "visibleFlagTemplate" .}}
-`
-
-// groupByTask gives app its help, and hides the commands that belong to no task.
-func groupByTask(app *cli.App) {
-	var groups []string
-	var shown []*cli.Command
-	for _, task := range tasks {
-		text := "  " + task.title + ":\n"
-		for name := range strings.FieldsSeq(task.commands) {
-			c := app.Command(name)
-			if c != nil && !c.Hidden { // some exist only on Linux
-				text += fmt.Sprintf("   %-15s%s\n", name, c.Usage)
-				shown = append(shown, c)
-			}
-		}
-		groups = append(groups, text)
-	}
-	for _, c := range app.Commands {
-		c.Hidden = !slices.Contains(shown, c)
-	}
-	keepOwnHelp(app.Commands)
-	app.CustomAppHelpTemplate = helpHead + strings.Join(groups, "\n") + helpTail
+// showOverview prints "haobox --help".
+func (t tool) showOverview(c *cli.Context) error {
+	return cmdline.Print(c.App.Writer, helpHead+section("COMMANDS", commandList(c.App.VisibleCommands()))+
+		section("APPLETS", t.appletList())+section("OPTIONS", optionList(c.App.VisibleFlags()))+helpTail)
 }
 
-// keepOwnHelp gives each command a layout, so that it does not share the app's as those of old commands do.
-func keepOwnHelp(commands []*cli.Command) {
-	for _, c := range commands {
-		if c.CustomHelpTemplate == "" && len(c.Subcommands) == 0 {
-			c.CustomHelpTemplate = commandHelp
-		}
-		keepOwnHelp(c.Subcommands)
+// showHelp prints the help of a command.
+func showHelp(c *cli.Context) error {
+	command := c.Command
+	synopsis := strings.TrimSpace(command.HelpName + " [options] " + command.ArgsUsage)
+	if len(command.Subcommands) > 0 {
+		synopsis = command.HelpName + " COMMAND [options]"
 	}
+	return cmdline.Print(c.App.Writer, command.HelpName+" - "+command.Usage+"\n"+
+		section("USAGE", indent(cmp.Or(command.UsageText, synopsis)))+
+		section("DESCRIPTION", paragraphs(command.Description))+
+		section("COMMANDS", commandList(command.VisibleCommands()))+
+		section("OPTIONS", optionList(command.VisibleFlags())))
+}
+
+func helpFlag(show cli.ActionFunc) cli.Flag {
+	return &cmdline.FuncFlag{Name: "help", Aliases: []string{"h"}, Usage: "show help", Instead: show}
+}
+
+// section returns a heading with its lines, or "" if there are none.
+func section(heading, lines string) string {
+	if lines == "" {
+		return ""
+	}
+	return "\n" + heading + ":\n" + lines
+}
+
+func indent(text string) string { return "   " + strings.ReplaceAll(text, "\n", "\n   ") + "\n" }
+
+// paragraphs lays out a description. Examples, and paragraphs with indented lines, keep their line breaks.
+func paragraphs(text string) string {
+	var out []string
+	for p := range strings.SplitSeq(text, "\n\n") {
+		switch {
+		case strings.HasPrefix(p, "Example") || strings.Contains(p, "\n "):
+			out = append(out, indent(p))
+		case p != "":
+			// A command in quotes stays on one line, so that it can be copied.
+			out = append(out, fill("  ", regexp.MustCompile(`(?:"[^"\n]*"|\S)+`).FindAllString(p, -1)))
+		}
+	}
+	return strings.Join(out, "\n")
+}
+
+// fill wraps words into lines. The first line begins with label, and the others with as many blanks.
+func fill(label string, words []string) string {
+	var b strings.Builder
+	line := label
+	for i, word := range words {
+		if i > 0 && len(line)+len(word) >= helpWidth {
+			b.WriteString(line + "\n")
+			line = strings.Repeat(" ", len(label))
+		}
+		line += " " + word
+	}
+	return b.String() + line + "\n"
+}
+
+func commandList(commands []*cli.Command) string {
+	var b strings.Builder
+	width, heading := 0, ""
+	for _, c := range commands {
+		width = max(width, len(c.Name))
+	}
+	for _, c := range commands {
+		if c.Category != heading {
+			heading = c.Category
+			fmt.Fprintf(&b, "  %s:\n", heading)
+		}
+		fmt.Fprintf(&b, "   %-*s  %s\n", width, c.Name, c.Usage)
+	}
+	return b.String()
+}
+
+func (t tool) appletList() string {
+	var b strings.Builder
+	for _, group := range applet.Groups() {
+		var names []string
+		for _, e := range t.all {
+			if e.Group == group {
+				names = append(names, e.Name)
+			}
+		}
+		if names != nil { // Some exist only on Linux.
+			b.WriteString(fill(fmt.Sprintf("   %-16s", group+":"), names))
+		}
+	}
+	return b.String()
+}
+
+func optionList(flags []cli.Flag) string {
+	var b strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	for _, f := range flags {
+		var spellings []string
+		for _, name := range f.Names() {
+			spellings = append(spellings, dashed(name))
+		}
+		placeholder, text := describeFlag(f)
+		if preset := defaultOf(f); preset != "" {
+			text += " (default: " + preset + ")"
+		}
+		fmt.Fprintf(w, "   %s\t%s\n", strings.TrimSpace(strings.Join(spellings, ", ")+" "+placeholder), text)
+	}
+	_ = w.Flush() // A Builder cannot fail.
+	return b.String()
+}
+
+func dashed(option string) string { return strings.Repeat("-", min(len(option), 2)) + option }
+
+// describeFlag returns the placeholder of a flag's value, or "" if it takes none, and its description.
+func describeFlag(f cli.Flag) (placeholder, usage string) {
+	switch f := f.(type) {
+	case *cmdline.FuncFlag:
+		return f.Arg, f.Usage
+	case *cli.DurationFlag:
+		return "TIME", strings.ReplaceAll(f.Usage, "`", "")
+	case cli.DocGenerationFlag:
+		parts := strings.Split(f.GetUsage(), "`")
+		if len(parts) > 1 {
+			placeholder = parts[1]
+		} else if f.TakesValue() {
+			placeholder = "VALUE"
+		}
+		return placeholder, strings.Join(parts, "")
+	}
+	return "", ""
+}
+
+// defaultOf returns the default of a flag as one would type it, or "" if it is empty, zero or false.
+func defaultOf(f cli.Flag) string {
+	documented, ok := f.(cli.DocGenerationFlag)
+	if !ok {
+		return ""
+	}
+	text := strings.Trim(documented.GetDefaultText(), `"`)
+	if text == "0" || text == "0s" || text == "false" {
+		return ""
+	}
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(text)
 }
 
 // help is "haobox help [COMMAND...]".
 func (t tool) help() *cli.Command {
 	return &cli.Command{
-		Name: "help", Usage: "show these commands, or the options of one", ArgsUsage: "[COMMAND...]",
+		Name: "help", Usage: "show help for a command or an applet", ArgsUsage: "[COMMAND...]",
 		Action: func(c *cli.Context) error {
-			words := append(c.Args().Slice(), "--help")
-			commands := c.App.Commands
-			for i, name := range c.Args().Slice() {
-				found := findCommand(commands, name)
-				for _, e := range t.all {
-					if found == nil && i == 0 && e.Answers(name) {
-						return e.Run(c.Context, t.env, words)
-					}
+			name, words := c.Args().First(), append(c.Args().Slice(), "--help")
+			if slices.ContainsFunc(c.Args().Slice(), func(w string) bool { return strings.HasPrefix(w, "-") }) {
+				return usage(c, "name only the command") // An option could take --help as its value.
+			}
+			for _, e := range t.all {
+				if e.Answers(name) && c.App.Command(name) == nil {
+					return e.Run(c.Context, t.env, words)
 				}
-				if found == nil {
-					return usage(c, "there is no command '%s'%s", name, suggest.Hint(name, visibleNames(commands)))
-				}
-				commands = found.Subcommands
 			}
 			return Run(c.Context, t.env, t.all, append([]string{Name}, words...))
 		},
@@ -147,60 +233,4 @@ func visibleNames(commands []*cli.Command) (names []string) {
 		}
 	}
 	return names
-}
-
-// otherWords are what users of pcs, crmsh and other tools type, and our word for it.
-var otherWords = map[string]string{
-	"resource": "service", "stonith": "fence", "setup": "init", "cluster": "init", "configure": "config",
-	"maintenance": "disarm", "create": "add", "delete": "remove", "rm": "remove", "ls": "list", "status": "list",
-	"relocate": "move", "migrate": "move", "enable": "start", "cleanup": "start", "disable": "stop", "update": "set",
-	"ack": "confirm", "test": "check", "log": "history", "rollback": "undo",
-}
-
-// meant returns "; did you mean …?" for a word that is none of the commands, or "". others are further choices.
-func meant(word string, commands []*cli.Command, others ...string) string {
-	names := visibleNames(commands)
-	if slices.Contains(names, otherWords[word]) {
-		return suggest.Hint(otherWords[word], names)
-	}
-	var groups []string
-	for _, c := range commands {
-		if !c.Hidden && findCommand(c.Subcommands, word) != nil {
-			groups = append(groups, c.Name+" "+word)
-		}
-	}
-	if len(groups) > 0 {
-		return "; did you mean '" + strings.Join(groups, "' or '") + "'?"
-	}
-	return suggest.Hint(word, append(names, others...))
-}
-
-// unknownCommand is the error for "haobox WORD".
-func (t tool) unknownCommand(c *cli.Context) error {
-	var applets []string
-	for _, e := range t.all {
-		applets = append(applets, e.Name)
-	}
-	word := c.Args().First()
-	hint := meant(word, c.App.Commands, applets...)
-	if hint == "" {
-		hint = "; 'haobox --help' prints the commands, 'haobox --list' the applets"
-	}
-	return exit.Errorf(cmdline.ExitUsage, "haobox: no command and no applet is called '%s'%s", word, hint)
-}
-
-// refuseUnknownSubcommands makes a command with subcommands answer any other word with a suggestion.
-func refuseUnknownSubcommands(group *cli.Command) {
-	alone, subcommands := group.Action, group.Subcommands
-	if alone == nil {
-		alone = cmdline.ShowHelp
-	}
-	group.Action = func(c *cli.Context) error {
-		if !c.Args().Present() {
-			return alone(c)
-		}
-		word := c.Args().First()
-		return usage(c, "there is no '%s', only %s%s",
-			word, strings.Join(visibleNames(subcommands), ", "), meant(word, subcommands))
-	}
 }

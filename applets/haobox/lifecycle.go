@@ -134,7 +134,7 @@ func (l lifecycleCommands) applyStopped(c *cli.Context, doc *xmldoc.Document) er
 	if l.server.cluster != nil {
 		return usage(c, "--stopped does not work through luci; run it on a node")
 	}
-	in := lifecycle.StoppedChange{Text: doc.Bytes(), Check: c.Bool("check")}
+	in := lifecycle.StoppedChange{Text: doc.Bytes(), Check: c.Bool("dry-run")}
 	change, err := call(c, l.connection, lifecycle.ApplyStopped, in)
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/console/luci/machine"
 )
 
-// luciCommands is "haobox cluster luci enable" and "haobox cluster luci disable". With any other word, "haobox luci" is the applet.
+// luciCommands is "haobox cluster luci enable" and "haobox cluster luci disable".
 type luciCommands struct{ terminal }
 
 func (l luciCommands) command() *cli.Command {

@@ -15,7 +15,7 @@ import (
 // maintenanceCommands put a node on standby, and the cluster into maintenance mode and out of it.
 type maintenanceCommands struct{ connection }
 
-// standby is "haobox node standby NODE": a node is to run no services. Scripts may leave out "node".
+// standby is "haobox node standby NODE": a node is to run no services.
 func (mc maintenanceCommands) standby() *cli.Command {
 	return &cli.Command{
 		Name:      "standby",
@@ -45,13 +45,21 @@ func (mc maintenanceCommands) putOnStandby(c *cli.Context) error {
 	return eachLineFailed(c, err)
 }
 
-// defaultDisarm is how long "disarm" lasts if nobody says. Our choice.
+// maintenance is "haobox cluster maintenance".
+func (mc maintenanceCommands) maintenance() *cli.Command {
+	return &cli.Command{
+		Name: "maintenance", Usage: "turn maintenance mode on or off; it suspends fencing and recovery",
+		Subcommands: []*cli.Command{mc.disarm(), mc.arm()},
+	}
+}
+
+// defaultDisarm is how long maintenance mode lasts if nobody says. Our choice.
 const defaultDisarm = time.Hour
 
 // disarm is "haobox cluster maintenance on": maintenance of the whole cluster.
 func (mc maintenanceCommands) disarm() *cli.Command {
 	return &cli.Command{
-		Name:  "disarm",
+		Name:  "on",
 		Usage: "suspend fencing and recovery, for maintenance of the whole cluster",
 		Description: "For work on switches, storage or z/VM. Services keep running as they are, even " +
 			"without quorum. Nothing\n" +
@@ -81,10 +89,10 @@ func (mc maintenanceCommands) disarm() *cli.Command {
 	}
 }
 
-// arm is "haobox cluster maintenance off": the end of "disarm".
+// arm is "haobox cluster maintenance off".
 func (mc maintenanceCommands) arm() *cli.Command {
 	return &cli.Command{
-		Name:  "arm",
+		Name:  "off",
 		Usage: "end \"disarm\": fence and recover again",
 		Description: "All nodes first look what runs, and what was moved or promoted by hand stays there.\n" +
 			"\"haobox plan maintenance off\" says what will happen.",

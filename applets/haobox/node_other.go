@@ -29,15 +29,15 @@ func (setupCommands) invite() *cli.Command      { return linuxOnly("invite") }
 func (setupCommands) invitations() *cli.Command { return linuxOnly("invitations") }
 func (setupCommands) join() *cli.Command        { return linuxOnly("join") }
 
-func qdeviceCommand(connection) *cli.Command { return linuxOnly("qdevice") }
+func qdeviceCommand(connection) *cli.Command { return linuxOnly("device") }
 
 type luciCommands struct{ terminal }
 
 func (luciCommands) command() *cli.Command { return linuxOnly("luci") }
 
 func linuxOnly(name string) *cli.Command {
-	return &cli.Command{Name: name, Hidden: true, Action: func(*cli.Context) error {
-		return cmdline.Fail("haobox %s runs on Linux only", name)
+	return &cli.Command{Name: name, Hidden: true, Action: func(c *cli.Context) error {
+		return cmdline.Fail("%s runs on Linux only", c.Command.HelpName)
 	}}
 }
 

@@ -61,7 +61,7 @@ func (nc nodeCommands) nodeSet() *cli.Command {
 			&cli.StringFlag{Name: "address", Usage: "its new IP `ADDRESS`", Destination: &to.Address},
 			&cmdline.FuncFlag{Name: "altname", Arg: "ADDRESS", Usage: "its address on a further ring; once for each",
 				Set: cmdline.NeverFails(func(name string) { to.AltNames = append(to.AltNames, name) })},
-			checkFlag(), jsonFlag(),
+			dryRunFlag(), jsonFlag(),
 		},
 		Action: action(1, 1, func(c *cli.Context) error {
 			to.Node, to.ChangeOptions = c.Args().First(), changeOptions(c)

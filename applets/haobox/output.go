@@ -36,6 +36,10 @@ func noFirewallFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "no-firewall", Usage: "do not offer to open ports in firewalld"}
 }
 
+func dryRunFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "dry-run", Usage: "show what would happen, without changing anything"}
+}
+
 func yesFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "do not ask"}
 }
@@ -130,9 +134,9 @@ func (t terminal) serviceResult(c *cli.Context) func(service.Result, error) erro
 			text = fmt.Sprintf(`%s is stopped, and stays so until "haobox service start %[1]s"`, r.Name)
 		}
 		switch {
-		case c.Bool("check") && r.Changed:
+		case c.Bool("dry-run") && r.Changed:
 			text = changeText(*r.Change) + "All nodes accept that; nothing was done"
-		case c.Bool("check"):
+		case c.Bool("dry-run"):
 			text = r.Name + " is so already; nothing would change"
 		case !r.Changed:
 			text += "; nothing has changed"

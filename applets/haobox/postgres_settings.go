@@ -13,7 +13,7 @@ import (
 
 // sharedFlags returns the options of a command that changes what the copies of a database share.
 func sharedFlags(more ...cli.Flag) []cli.Flag {
-	return append(more, checkFlag(), jsonFlag(),
+	return append(more, dryRunFlag(), jsonFlag(),
 		serviceWait(service.DefaultWait, "the copies"),
 		&cli.BoolFlag{Name: "force", Usage: "change cluster.conf although a node finds a problem"})
 }
@@ -81,9 +81,9 @@ func (pc postgresCommands) sharedResult(c *cli.Context) func(service.SharedResul
 		switch {
 		case err != nil:
 			return err
-		case c.Bool("check") && r.Change.Changed:
+		case c.Bool("dry-run") && r.Change.Changed:
 			return pc.result(c, r, changeText(r.Change)+"All nodes accept that; nothing was done.\n")
-		case c.Bool("check"):
+		case c.Bool("dry-run"):
 			return pc.result(c, r, r.Name+" is so already; nothing would change.\n")
 		}
 		text, advice := "", ""

@@ -29,7 +29,7 @@ func qdeviceCommand(conn connection) *cli.Command {
 	q := &qdeviceCommands{connection: conn}
 	s := &q.settings
 	return &cli.Command{
-		Name: "qdevice", Usage: "add, show or remove a third vote over the network",
+		Name: "device", Usage: "add, show or remove a third vote over the network",
 		Subcommands: []*cli.Command{{
 			Name: "add", ArgsUsage: "HOST", Usage: "get votes from corosync-qnetd on HOST, or change the settings",
 			Description: "HOST needs the package corosync-qnetd, and each node corosync-qdevice. The command\n" +
@@ -55,7 +55,7 @@ func qdeviceCommand(conn connection) *cli.Command {
 			Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, q.show),
 		}), conn.remote(&cli.Command{
 			Name: "remove", ArgsUsage: " ", Usage: "go on without the quorum device",
-			Flags: []cli.Flag{checkFlag(), jsonFlag()}, Action: action(0, 0, q.remove),
+			Flags: []cli.Flag{dryRunFlag(), jsonFlag()}, Action: action(0, 0, q.remove),
 		})},
 	}
 }

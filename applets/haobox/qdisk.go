@@ -20,7 +20,7 @@ const watchPause = time.Second
 // qdisk is "haobox quorum disk".
 func (qc quorumCommands) qdisk(conn connection) *cli.Command {
 	return &cli.Command{
-		Name:  "qdisk",
+		Name:  "disk",
 		Usage: "add, show or remove a quorum disk",
 		Subcommands: append(qdiskCommands{conn}.commands(), &cli.Command{
 			Name:      "show",

@@ -16,9 +16,6 @@ import (
 type qdiskCommands struct{ connection }
 
 func (q qdiskCommands) commands() []*cli.Command {
-	dryRun := func() cli.Flag {
-		return &cli.BoolFlag{Name: "check", Aliases: []string{"dry-run"}, Usage: "only show what would change"}
-	}
 	return []*cli.Command{{
 		Name: "add", ArgsUsage: "DEVICE", Usage: "format a shared disk, and add its votes and watchdog fencing",
 		Description: "DEVICE must be empty, and may have another name on the other nodes. Each node needs a\n" +
@@ -26,7 +23,7 @@ func (q qdiskCommands) commands() []*cli.Command {
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "site", Usage: "the `NAME` of the place where the disk is"},
 			&cli.StringFlag{Name: "watchdog", Usage: "the watchdog's `PATH` on all nodes, if not /dev/watchdog"},
-			dryRun(), yesFlag(), jsonFlag(),
+			dryRunFlag(), yesFlag(), jsonFlag(),
 		},
 		Action: action(1, 1, q.add),
 	}, q.remote(&cli.Command{
@@ -34,13 +31,13 @@ func (q qdiskCommands) commands() []*cli.Command {
 		Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, q.status),
 	}), q.remote(&cli.Command{
 		Name: "remove", ArgsUsage: " ", Usage: "go on without the quorum disk and its fence method",
-		Flags: []cli.Flag{dryRun(), forceFlag(), yesFlag(), jsonFlag()}, Action: action(0, 0, q.remove),
+		Flags: []cli.Flag{dryRunFlag(), forceFlag(), yesFlag(), jsonFlag()}, Action: action(0, 0, q.remove),
 	})}
 }
 
 func (q qdiskCommands) add(c *cli.Context) error {
 	in := qdisk.Settings{
-		Device: c.Args().First(), Site: c.String("site"), Watchdog: c.String("watchdog"), Check: c.Bool("check"),
+		Device: c.Args().First(), Site: c.String("site"), Watchdog: c.String("watchdog"), Check: c.Bool("dry-run"),
 	}
 	change, err := callLong(c, q.connection, qdisk.Add, in)
 	if err == nil && in.Check && change.Changed { // The members can try the file only when the disk has its label.

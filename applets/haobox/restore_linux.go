@@ -22,7 +22,7 @@ func (bc backupCommands) restore() *cli.Command {
 			"On a stopped or bare node, it puts the files in place and starts the cluster. It looks for\n" +
 			"the other nodes first, and joins them if they run.",
 		Flags: []cli.Flag{
-			checkFlag(), jsonFlag(), yesFlag(), noFirewallFlag(),
+			dryRunFlag(), jsonFlag(), yesFlag(), noFirewallFlag(),
 			&cli.BoolFlag{Name: "with-nodes", Usage: "take the nodes of the backup in place of the present ones"},
 			&cli.BoolFlag{
 				Name: "others-are-off", Usage: "confirm that all nodes that do not answer are off, also later ones",
@@ -52,7 +52,7 @@ func (bc backupCommands) restoreFile(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if c.Bool("check") {
+	if c.Bool("dry-run") {
 		return bc.result(c, r, restorePlan(r)+restoreOutcome(r, true))
 	}
 	fmt.Fprint(bc.env.Stderr, restorePlan(r))

@@ -49,7 +49,7 @@ func (x rollCommand) command() *cli.Command {
 				DefaultText: "by their health checks, or 20s",
 			},
 			&cli.StringFlag{Name: "url", Usage: "a client also asks `URL`: http://, https://, tcp:// or ping://"},
-			&cli.BoolFlag{Name: "dry-run", Aliases: []string{"check"}, Usage: "only check, and say what it would do"},
+			dryRunFlag(),
 			&cli.BoolFlag{Name: "wait", Usage: "show the progress of the last roll until it ends, and its result"},
 			&cli.BoolFlag{Name: "resume", Usage: "go on with a roll that has stopped"},
 			&cli.BoolFlag{Name: "abort", Usage: "give a roll up, and take its node off standby"},
@@ -105,7 +105,7 @@ func (x rollCommand) checkUsage() error {
 	}
 	allowed := map[string][]string{
 		"wait": {"json"}, "abort": {"json", "yes", "y"},
-		"resume": {"json", "yes", "y", "timeout", "settle", "interrupt", "dry-run", "check"},
+		"resume": {"json", "yes", "y", "timeout", "settle", "interrupt", "dry-run"},
 	}
 	for _, mode := range []string{"wait", "abort", "resume"} {
 		if !c.Bool(mode) {

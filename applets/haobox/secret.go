@@ -30,9 +30,6 @@ func (sc securityCommands) secret() *cli.Command {
 			sub("list", " ", "show which nodes have which secret, and whether they agree", sc.listSecrets),
 			sub("remove", "NAME", "remove a secret that is not in use from all nodes", sc.changeSecret),
 		},
-		Action: func(c *cli.Context) error {
-			return cmdline.UsageError(c, errors.New("secret needs set, list or remove"), true)
-		},
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 )
 
 // machineFreeCommands have nothing to do with a real cluster, so HAOBOX_SERVER does not hinder them.
-var machineFreeCommands = []string{"help", "version", "demo", "simulate"}
+var machineFreeCommands = []string{"help", "version", "demo", "config simulate"}
 
 // connection leads to the cluster on which a command acts: that of this machine, or with --server one behind luci.
 // The commands are built before the options are parsed, so all copies of a connection share one server, which
@@ -35,7 +35,7 @@ type connection struct {
 type server struct {
 	// given has the values of the options by their names.
 	given map[string]string
-	// remote has the commands that accept --server, with their subcommands.
+	// remote has the commands that accept --server.
 	remote []*cli.Command
 	// cluster is nil unless the command runs with a server. It has not been contacted until opened is true.
 	cluster *remote.Cluster
@@ -44,11 +44,11 @@ type server struct {
 
 // serverOptions are name, variable of the environment, and usage.
 var serverOptions = [][3]string{
-	{"server", "HAOBOX_SERVER", "`URL` act through luci there, with the token in HAOBOX_TOKEN"},
-	{"cluster", "HAOBOX_CLUSTER", "`NAME` with --server: the cluster, if luci has several"},
-	{"token-file", "HAOBOX_TOKEN_FILE", "`FILE` with --server: read the token from it"},
-	{"fingerprint", "HAOBOX_FINGERPRINT", "`SHA256` with --server: trust this certificate"},
-	{"ca-file", "HAOBOX_CA_FILE", "`FILE` with --server: trust only these authorities"},
+	{"server", "HAOBOX_SERVER", "run the command through luci at this `URL`, with the token in HAOBOX_TOKEN"},
+	{"cluster", "HAOBOX_CLUSTER", "with --server: the `NAME` of the cluster, if luci manages several"},
+	{"token-file", "HAOBOX_TOKEN_FILE", "with --server: read the token from this `FILE`"},
+	{"fingerprint", "HAOBOX_FINGERPRINT", "with --server: trust the certificate with this `SHA256` fingerprint"},
+	{"ca-file", "HAOBOX_CA_FILE", "with --server: trust only the CAs in this `FILE`"},
 }
 
 var errNotRemote = errors.New("this does not work through luci; run it on a node, without --server and HAOBOX_SERVER")
@@ -57,6 +57,9 @@ var errNotRemote = errors.New("this does not work through luci; run it on a node
 // Any other command may act on this machine, so it refuses --server before it runs.
 func (cn connection) remote(command *cli.Command) *cli.Command {
 	cn.server.remote = append(cn.server.remote, command)
+	for _, sub := range command.Subcommands {
+		cn.remote(sub)
+	}
 	return command
 }
 
@@ -66,12 +69,12 @@ func (cn connection) offerServer(app *cli.App) {
 		app.Flags = append(app.Flags, &cli.StringFlag{Name: o[0], Usage: o[2],
 			Action: func(_ *cli.Context, value string) error { cn.server.given[o[0]] = value; return nil }})
 	}
-	var guard func(above string, inherited bool, commands []*cli.Command)
-	guard = func(above string, inherited bool, commands []*cli.Command) {
+	var guard func(above string, commands []*cli.Command)
+	guard = func(above string, commands []*cli.Command) {
 		for _, command := range commands {
 			name, action := above+command.Name, command.Action
-			isRemote := inherited || slices.Contains(cn.server.remote, command)
-			guard(name+" ", isRemote, command.Subcommands)
+			isRemote := slices.Contains(cn.server.remote, command)
+			guard(name+" ", command.Subcommands)
 			if action == nil {
 				continue
 			}
@@ -86,7 +89,7 @@ func (cn connection) offerServer(app *cli.App) {
 			}
 		}
 	}
-	guard("", false, app.Commands)
+	guard("", app.Commands)
 }
 
 // chooseServer sets cn.server.cluster if the options or the environment name a server.

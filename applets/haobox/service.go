@@ -20,7 +20,7 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// serviceCommands are "haobox service" and "haobox service promote".
+// serviceCommands are "haobox service".
 type serviceCommands struct{ connection }
 
 // service is "haobox service".
@@ -59,11 +59,11 @@ func (sc serviceCommands) service() *cli.Command {
 				Action: sc.place(service.Move),
 			},
 			sc.serviceFreeze(), sc.serviceThaw(), sc.serviceRefresh(),
-			sc.serviceSet(),
+			sc.promote(), sc.serviceSet(),
 			{
 				Name: "remove", Usage: "stop a service, and take it out of the cluster", ArgsUsage: "NAME",
 				Description: "Its data stay on the disks, and its units stay disabled. A role takes its copies along.",
-				Flags:       append(serviceFlags("remove it although its stop fails"), checkFlag()),
+				Flags:       append(serviceFlags("remove it although its stop fails"), dryRunFlag()),
 				Action: action(1, 1, func(c *cli.Context) error {
 					return sc.serviceResult(c)(call(c, sc.connection, service.Remove, service.Removal{
 						Name: serviceName(c), ChangeOptions: changeOptions(c), Waiting: waiting(c),
@@ -148,7 +148,7 @@ func (o *specOptions) flags() []cli.Flag {
 		o.flag(resource.AttrRecovery, "WHAT",
 			"after a failure: "+strings.Join(resource.Choices(resource.AttrRecovery), ", ")+" (default: restart)"),
 		o.flag("depend", "SERVICE,...", "the services that must run first; it stops when one of them does"),
-		o.flag("copies", "all|NUMBER", "run it on all nodes, or on so many"),
+		o.flag("clone", "all|NUMBER", "run it as a clone, on all nodes or on this many"),
 		o.flag("promote", "SERVICE", "promote the copy of that service on its node"),
 		o.flag("require", "CONDITIONS", "run it only where all hold, such as 'service:db site=east'"),
 		o.flag("health", "URL|none", "the health check, such as http://:8080/ready, https://:443/ or tcp://:5432"),
@@ -165,7 +165,7 @@ func (o *specOptions) flags() []cli.Flag {
 		check("peer", "on|off", "whether other nodes try its address too (default: on)"),
 		check("sockets", "on|off", "whether its ports are watched if it has no check (default: on)"),
 		o.flag("open-port", "PORT,...", "open these in firewalld on all its nodes, such as 80,53/udp"),
-		noFirewallFlag(), checkFlag(),
+		noFirewallFlag(), dryRunFlag(),
 	}
 }
 

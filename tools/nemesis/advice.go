@@ -104,7 +104,7 @@ func (r *round) follow(t tip) []tip {
 	if strings.Contains(help, "--yes") {
 		line += " --yes"
 	}
-	if strings.Contains(help, "--wait value") {
+	if strings.Contains(help, "--wait TIME") {
 		line += fmt.Sprint(" --wait ", rest*r.lab.slack)
 	}
 	r.followed = append(r.followed, t.where+"# "+t.command)

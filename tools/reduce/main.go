@@ -28,7 +28,7 @@ import (
 var omitted = map[string][]string{
 	"applets/table.go":       {"ksysApplet", "ksysProgram", "phasim"},
 	"applets/table_linux.go": {"haoboxsnmp"},
-	"applets/haobox/haobox.go": {
+	"applets/haobox/tree.go": {
 		"export", "importCIB", "migrate", "qdeviceCommand", "simulate", "storage", "zvmSetup",
 	},
 	"applets/haobox/demo/ksys.go": nil,

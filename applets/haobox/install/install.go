@@ -84,12 +84,12 @@ func Uninstall(env platform.Env, all []applet.Entry) *cli.Command {
 func readTarget(c *cli.Context, env platform.Env, all []applet.Entry) (*install.Target, []string, error) {
 	prefix := path.Clean(c.String("prefix"))
 	if !path.IsAbs(prefix) {
-		return nil, nil, exit.Errorf(cmdline.ExitUsage, "haobox %s: --prefix '%s' is not an absolute path",
-			c.Command.Name, c.String("prefix"))
+		return nil, nil, exit.Errorf(cmdline.ExitUsage, "%s: --prefix '%s' is not an absolute path",
+			c.Command.HelpName, c.String("prefix"))
 	}
 	root, err := filepath.Abs(c.String("root"))
 	if err != nil {
-		return nil, nil, cmdline.Fail("haobox %s: --root: %v", c.Command.Name, err)
+		return nil, nil, cmdline.Fail("%s: --root: %v", c.Command.HelpName, err)
 	}
 	p := &install.Target{
 		FS: platform.Below(env.FS, root), Prefix: prefix, Complete: !c.Args().Present(), DryRun: c.Bool("dry-run"),
@@ -100,7 +100,7 @@ func readTarget(c *cli.Context, env platform.Env, all []applet.Entry) (*install.
 		i := slices.IndexFunc(all, func(e applet.Entry) bool { return e.Answers(name) })
 		if i < 0 {
 			return nil, nil, exit.Errorf(cmdline.ExitUsage,
-				"haobox %s: no applet is called '%s'; 'haobox --list' prints them", c.Command.Name, name)
+				"%s: no applet is called '%s'; 'haobox --list' prints them", c.Command.HelpName, name)
 		}
 		entries = append(entries, all[i])
 	}

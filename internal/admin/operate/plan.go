@@ -20,6 +20,9 @@ func (h Handlers) GetPlan(ctx context.Context, in api.PlanRequest) (api.Plan, er
 	if in.Event == "" {
 		return api.Plan{}, rpc.Errorf(rpc.Invalid, "an event is needed, like 'kill CNODE1'")
 	}
+	if in.Event == "maintenance off" {
+		in.Event = "arm" // That is its name in the protocol.
+	}
 	if !whatif.IsEvent(in.Event) {
 		return h.decisions(ctx, in.Event)
 	}

@@ -75,6 +75,8 @@ func (s *Spec) take(x Setting) error {
 		return s.Health("url", x.Value)
 	case resource.AttrRecovery, "copies", "require":
 		return s.setAttribute(x.Option, x.Value)
+	case "clone":
+		return s.setAttribute("copies", x.Value)
 	case "promote":
 		return s.Resource("promote,service=" + x.Value)
 	}

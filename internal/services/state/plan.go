@@ -19,7 +19,7 @@ var ErrPlan = errors.New("not an event that can be planned")
 
 // PlanUsage lists the events of Plan.
 const PlanUsage = "kill NODE, leave NODE, standby NODE, fail SERVICE, enable SERVICE [NODE], disable SERVICE, " +
-	"stop SERVICE, restart SERVICE, relocate SERVICE [NODE], migrate SERVICE NODE, arm"
+	"stop SERVICE, restart SERVICE, relocate SERVICE [NODE], migrate SERVICE NODE, maintenance off"
 
 // planSteps bounds a plan; each service takes a few.
 const planSteps = 100000

@@ -1,0 +1,107 @@
+// This file answers an unknown command with the one that was probably meant.
+
+package haobox
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/internal/util/suggest"
+)
+
+// otherWords maps what users of pcs, crmsh and other tools type to our words for it.
+var otherWords = map[string]string{
+	"resource": "service", "stonith": "fence", "setup": "init", "configure": "config", "create": "add",
+	"add": "invite", "delete": "remove", "rm": "remove", "ls": "list", "status": "list", "relocate": "move",
+	"migrate": "move", "enable": "start on", "cleanup": "start", "disable": "stop off", "update": "set roll",
+	"ack": "confirm", "test": "check", "validate": "check", "verify": "check", "log": "history logs",
+	"rollback": "undo", "unfreeze": "thaw", "manage": "thaw", "unmanage": "freeze", "upgrade": "roll",
+}
+
+// similar returns the listed commands that word may stand for, at any depth. others maps further words to commands.
+func similar(word string, commands []*cli.Command, others map[string][]string) []string {
+	names := visibleNames(commands)
+	for ours := range strings.FieldsSeq(otherWords[word]) {
+		if slices.Contains(names, ours) {
+			return []string{ours}
+		}
+	}
+	paths := map[string][]string{}
+	collectPaths(paths, "", commands)
+	for name, path := range others {
+		if paths[name] == nil {
+			paths[name] = path
+		}
+	}
+	if paths[word] != nil {
+		return paths[word]
+	}
+	if name := suggest.Closest(word, names); name != "" {
+		return []string{name}
+	}
+	return paths[suggest.Closest(word, slices.Sorted(maps.Keys(paths)))]
+}
+
+// collectPaths records the path of each listed command under its last word.
+func collectPaths(paths map[string][]string, above string, commands []*cli.Command) {
+	for _, c := range commands {
+		if !c.Hidden {
+			paths[c.Name] = append(paths[c.Name], above+c.Name)
+			collectPaths(paths, above+c.Name+" ", c.Subcommands)
+		}
+	}
+}
+
+// didYouMean returns the end of a message that suggests choices, or "" if there are none.
+func didYouMean(choices []string) string {
+	if len(choices) == 0 {
+		return ""
+	}
+	return "; did you mean '" + strings.Join(choices, "' or '") + "'?"
+}
+
+// unknownCommand is the error for "haobox WORD".
+func (t tool) unknownCommand(c *cli.Context, word string) error {
+	others := map[string][]string{"version": {"--version"}}
+	for _, e := range t.all {
+		others[e.Name] = []string{e.Name}
+	}
+	for _, row := range OldSpellings() {
+		others[row[0]] = row[1:]
+	}
+	return usage(c, "unknown command or applet '%s'%s", word,
+		cmp.Or(didYouMean(similar(word, c.App.Commands, others)), "; 'haobox help' lists them"))
+}
+
+// unknownSubcommand is the error for a word that is not a subcommand of group.
+func unknownSubcommand(c *cli.Context, group *cli.Command, word string) error {
+	others := map[string][]string{}
+	for _, name := range visibleNames(c.App.Commands) {
+		others[name] = []string{Name + " " + name}
+	}
+	for _, row := range OldSpellings() {
+		if verb, below := strings.CutPrefix(row[1], group.Name+" "); below {
+			others[row[0]] = []string{verb}
+		}
+	}
+	return usage(c, "unknown command '%s'%s", word, cmp.Or(didYouMean(similar(word, group.Subcommands, others)),
+		"; use one of: "+strings.Join(visibleNames(group.Subcommands), ", ")))
+}
+
+// refuseUnknownSubcommands makes a command with subcommands answer any other word with a suggestion.
+func refuseUnknownSubcommands(group *cli.Command) {
+	alone := group.Action
+	if alone == nil {
+		alone = showHelp
+	}
+	group.Action = func(c *cli.Context) error {
+		if !c.Args().Present() {
+			return alone(c)
+		}
+		return unknownSubcommand(c, group, c.Args().First())
+	}
+}
