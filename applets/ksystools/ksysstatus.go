@@ -5,6 +5,7 @@ package ksystools
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -27,17 +28,15 @@ func RunStatus(ctx context.Context, env platform.Env, m ksys.Machine, args []str
 		Name: statusName, Usage: StatusSummary, UsageText: statusName + " [options]",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "json", Usage: "print one JSON document"},
-			&cli.IntFlag{Name: "watch", Usage: "repeat every `SECONDS` until interrupted"},
+			&cli.IntFlag{Name: "watch", Usage: "repeat every `SECONDS` until interrupted", DefaultText: "once"},
 			&cli.BoolFlag{
-				Name: "preconfig", Usage: "the check before KSYS is configured: the daemon must be active everywhere",
+				Name: "preconfig", Usage: "require an active daemon on every node, before you configure KSYS",
 			},
-			&cli.BoolFlag{Name: "local", Usage: "ask this node alone"},
+			&cli.BoolFlag{Name: "local", Usage: "check only this node"},
 			&cli.IntFlag{Name: "timeout", Value: 20, Usage: "give up after `SECONDS`"},
 		},
-		Action: func(c *cli.Context) error { return showStatus(c, env, m) },
-		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
-			return exit.Errorf(ksys.ExitUsage, "%s: %s; see %[1]s --help", statusName, cmdline.GoWording(err))
-		},
+		Action:       func(c *cli.Context) error { return showStatus(c, env, m) },
+		OnUsageError: usageError,
 	}
 	return cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
 }
@@ -46,10 +45,13 @@ func showStatus(c *cli.Context, env platform.Env, m ksys.Machine) error {
 	timeout, watch := c.Int("timeout"), c.Int("watch")
 	switch {
 	case c.NArg() > 0:
-		return exit.Errorf(ksys.ExitUsage, "%s: argument %q: there are none; see %s --help",
-			statusName, c.Args().First(), statusName)
+		return usageError(c, fmt.Errorf("unexpected argument %q", c.Args().First()), false)
 	case timeout < 1 || timeout > 3600 || watch < 0 || watch > 86400:
-		return exit.Errorf(ksys.ExitUsage, "%s: --timeout is 1 to 3600 seconds, --watch up to 86400", statusName)
+		return exit.Errorf(ksys.ExitUsage, "%s: --timeout must be 1 to 3600 seconds, and --watch at most 86400",
+			statusName)
+	}
+	if err := requireNode(env, statusName, ksys.ExitNoCluster); err != nil {
+		return err
 	}
 	g := &ksys.Gatherer{
 		Script: ksys.NewScript(env, m, statusName), Local: c.Bool("local"),
@@ -57,6 +59,10 @@ func showStatus(c *cli.Context, env platform.Env, m ksys.Machine) error {
 	}
 	for {
 		report, installed := g.Report(c.Context, c.Bool("preconfig"))
+		if !installed && !c.Bool("local") {
+			return exit.Errorf(ksys.ExitNoCluster, "%s: PowerHA SystemMirror is not installed: "+
+				"clmgr, clcmd and clRGinfo were not found; use --local to check only this node", statusName)
+		}
 		text := []byte(report.Table())
 		if c.Bool("json") {
 			text = report.JSON()
@@ -64,13 +70,8 @@ func showStatus(c *cli.Context, env platform.Env, m ksys.Machine) error {
 		if _, err := env.Stdout.Write(text); err != nil {
 			return err
 		}
-		code := report.ExitCode()
-		if !installed && !c.Bool("local") {
-			return exit.Errorf(ksys.ExitNoCluster, "%s: PowerHA SystemMirror is not installed: "+
-				"no clmgr, clcmd and clRGinfo; --local asks this node alone", statusName)
-		}
 		if watch == 0 || env.Clock.Sleep(c.Context, time.Duration(watch)*time.Second) != nil {
-			return exit.With(code)
+			return exit.With(report.ExitCode())
 		}
 	}
 }

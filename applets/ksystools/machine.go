@@ -5,7 +5,10 @@ import (
 	"net"
 	"os"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/haobox/haobox/internal/ksys"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/statedir"
 )
@@ -18,6 +21,19 @@ type Program func(ctx context.Context, env platform.Env, m ksys.Machine, args []
 // Run runs the program on this machine.
 func (p Program) Run(ctx context.Context, env platform.Env, args []string) error {
 	return p(ctx, env, Machine(), args)
+}
+
+// requireNode ends a command with status if this machine is not a KSYS node.
+func requireNode(env platform.Env, command string, status int) error {
+	if err := ksys.CheckNode(env.FS); err != nil {
+		return exit.Errorf(status, "%s: %w; %s", command, err, ksys.SimulatorHint(command))
+	}
+	return nil
+}
+
+// usageError reports a mistake on the command line of ksysstatus or phaksyssetup.
+func usageError(c *cli.Context, err error, _ bool) error {
+	return exit.Errorf(ksys.ExitUsage, "%s: %v; see '%[1]s --help'", c.App.Name, err)
 }
 
 // Machine is this machine.

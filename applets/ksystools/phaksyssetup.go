@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/ksys/setup"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -37,9 +38,7 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 	do := func(kind string) cli.ActionFunc {
 		return func(c *cli.Context) error {
 			if c.NArg() > 0 {
-				return exit.Errorf(setup.ExitUsage,
-					"%s: argument %q: there are create (without a word), plan, remove, fix-type and verify; "+
-						"see --help", setupName, c.Args().First())
+				return usageError(c, fmt.Errorf("unknown command %q", c.Args().First()), false)
 			}
 			if kind == "" && c.Bool("fix-scope") {
 				return perform(c, env, m, "fix-type")
@@ -47,60 +46,64 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 			return perform(c, env, m, kind)
 		}
 	}
-	usage := func(_ *cli.Context, err error, _ bool) error {
-		return exit.Errorf(setup.ExitUsage, "%s: %s; see %[1]s --help", setupName, cmdline.GoWording(err))
-	}
 	flags := []cli.Flag{
-		&cli.StringFlag{Name: "type", Usage: "`ha` or standard, dr or linked"},
+		&cli.StringFlag{Name: "type", Usage: "the `TYPE` of the cluster: ha (standard) or dr (linked)"},
 		&cli.StringFlag{Name: "nodes", Usage: "the `NODES` of a standard cluster, separated by commas"},
 		&cli.StringFlag{Name: "disk", Usage: "the shared repository `DISK` of a standard cluster"},
 		&cli.StringFlag{Name: "site1-nodes", Usage: "the `NODES` of the first site"},
 		&cli.StringFlag{Name: "site1-disk", Usage: "the repository `DISK` of the first site"},
 		&cli.StringFlag{Name: "site2-nodes", Usage: "the `NODES` of the second site"},
 		&cli.StringFlag{Name: "site2-disk", Usage: "the repository `DISK` of the second site"},
-		&cli.StringFlag{Name: "site1-name", Value: d.Site1.Name, Usage: "`NAME` of the first site"},
-		&cli.StringFlag{Name: "site2-name", Value: d.Site2.Name, Usage: "`NAME` of the second site"},
-		&cli.StringFlag{Name: "cluster-name", Usage: "`NAME` of the cluster, if not <first node>_cluster"},
-		&cli.StringFlag{Name: "startup", Value: d.Startup, Usage: "startup `POLICY` of the group, OFAN or OHN"},
-		&cli.StringFlag{Name: "start-mode", Usage: "`MODE` of the start script, background or foreground"},
+		&cli.StringFlag{Name: "site1-name", Value: d.Site1.Name, Usage: "the `NAME` of the first site"},
+		&cli.StringFlag{Name: "site2-name", Value: d.Site2.Name, Usage: "the `NAME` of the second site"},
+		&cli.StringFlag{Name: "cluster-name", Usage: "the `NAME` of the cluster (default: FIRSTNODE_cluster)"},
+		&cli.StringFlag{Name: "startup", Value: d.Startup, Usage: "the group's startup `POLICY`: OFAN or OHN"},
+		&cli.StringFlag{Name: "start-mode", Usage: "the `MODE` of the start script: background or foreground"},
 		&cli.IntFlag{
 			Name: "monitor-interval", Value: d.Interval,
-			Usage: "`SECONDS` between two calls of the long-running monitor",
+			Usage: "run the long-running monitor every `SECONDS`",
 		},
-		&cli.IntFlag{Name: "stabilization", Value: d.Stabilize, Usage: "`SECONDS` for the start"},
-		&cli.IntFlag{Name: "restart-count", Value: d.Restarts, Usage: "restarts on the same node: `N`"},
-		&cli.StringFlag{Name: "heartbeat", Usage: "`KIND` of heartbeat, unicast or multicast"},
+		&cli.IntFlag{Name: "stabilization", Value: d.Stabilize, Usage: "allow `SECONDS` for the start"},
+		&cli.IntFlag{Name: "restart-count", Value: d.Restarts, Usage: "allow `N` restarts on the same node"},
+		&cli.StringFlag{Name: "heartbeat", Usage: "the `KIND` of heartbeat: unicast or multicast"},
 		&cli.StringFlag{
 			Name: "existing", Value: d.Existing,
-			Usage: "what to do with an existing cluster: `reuse`, update or abort",
+			Usage: "the `ACTION` for an existing cluster: reuse, update or abort",
 		},
 		&cli.StringFlag{
-			Name: "rhosts", Value: d.Rhosts, Usage: "`write` the nodes' addresses to /etc/cluster/rhosts, or keep it",
+			Name: "rhosts", Value: d.Rhosts,
+			Usage: "the `ACTION` for /etc/cluster/rhosts: write (add the missing addresses) or keep",
 		},
-		&cli.StringFlag{Name: "layout", Value: d.Layout, Usage: "install the scripts as `wrapper`, hardlink or copy"},
+		&cli.StringFlag{
+			Name: "layout", Value: d.Layout,
+			Usage: "install missing scripts in this `FORM`: wrapper, hardlink or copy",
+		},
 		&cli.BoolFlag{Name: "no-online", Usage: "do not bring the cluster online"},
-		&cli.DurationFlag{Name: "wait", Value: d.Wait, Usage: "how `LONG` to wait for the resource group"},
-		&cli.BoolFlag{Name: "dry-run", Usage: "print the commands and run none"},
-		&cli.BoolFlag{Name: "probe", Usage: "with --dry-run: run the queries, and print only what they leave to do"},
+		&cli.DurationFlag{
+			Name: "wait", Value: d.Wait, DefaultText: phrase.Duration(d.Wait),
+			Usage: "wait at most `TIME` for the resource group",
+		},
+		&cli.BoolFlag{Name: "dry-run", Usage: "print the commands without running them"},
+		&cli.BoolFlag{Name: "probe", Usage: "with --dry-run: run the queries, and print only what is left to do"},
 		&cli.BoolFlag{Name: "resume", Usage: "continue after a failed step"},
 		&cli.BoolFlag{Name: "rollback", Usage: "undo what this run added when a step fails"},
 		&cli.StringFlag{
-			Name: "progress", Value: "plain", Usage: "`FORM` of the progress on standard error: plain, json or none",
+			Name: "progress", Value: "plain", Usage: "show progress in this `FORM`: plain, json or none",
 		},
-		&cli.BoolFlag{Name: "paper-output", Usage: "print the paper's lines also where they are wrong"},
-		&cli.BoolFlag{Name: "force-xml", Usage: "replace a ksysmgr.xml of an unknown form"},
-		&cli.BoolFlag{Name: "fix-scope", Usage: "the same as fix-type"},
-		&cli.BoolFlag{Name: "yes", Usage: "ask nothing"},
-		&cli.BoolFlag{Name: "json", Usage: "progress and plan as JSON"},
+		&cli.BoolFlag{Name: "paper-output", Usage: "print the paper's lines even where they are wrong"},
+		&cli.BoolFlag{Name: "force-xml", Usage: "replace a ksysmgr.xml whose format is not recognised"},
+		&cli.BoolFlag{Name: "fix-scope", Usage: "run the command fix-type"},
+		&cli.BoolFlag{Name: "yes", Usage: "do not ask any questions"},
+		&cli.BoolFlag{Name: "json", Usage: "print the progress and the plan as JSON"},
 	}
 	sub := func(word, what string) *cli.Command {
 		return &cli.Command{Name: word, Usage: what, Flags: flags, Action: do(word), HideHelpCommand: true}
 	}
 	app := &cli.App{
 		Name: setupName, Usage: SetupSummary, UsageText: setupName + " [options] [plan | remove | fix-type | verify]",
-		Flags: flags, Action: do(""), OnUsageError: usage,
+		Flags: flags, Action: do(""), OnUsageError: usageError,
 		Commands: []*cli.Command{
-			sub("plan", "print the commands as JSON and run none"),
+			sub("plan", "print the commands as JSON without running them"),
 			sub("remove", "delete the KSYS host groups and the PowerHA cluster"),
 			sub("fix-type", "set the management scope and the cluster type HA"),
 			sub("verify", "run PowerHA's verification"),
@@ -134,7 +137,7 @@ func setupOptions(c *cli.Context) (setup.Options, error) {
 	case "linked":
 		o.Type = "dr"
 	default:
-		return o, fmt.Errorf("--type %q: it must be ha, standard, dr or linked", t)
+		return o, fmt.Errorf("--type %q must be ha, standard, dr or linked", t)
 	}
 	o.Nodes, o.Disk = setup.SplitNodes(text("nodes")), text("disk")
 	o.Site1 = setup.Site{
@@ -150,7 +153,7 @@ func setupOptions(c *cli.Context) (setup.Options, error) {
 	o.Rollback, o.PaperOutput, o.ForceXML, o.Yes = yes("rollback"), yes("paper-output"), yes("force-xml"), yes("yes")
 	o.Wait = contextOf(c, "wait").Duration("wait")
 	if p := text("progress"); !slices.Contains([]string{"plain", "json", "none"}, p) {
-		return o, fmt.Errorf("--progress %q: it must be plain, json or none", p)
+		return o, fmt.Errorf("--progress %q must be plain, json or none", p)
 	}
 	return o, nil
 }
@@ -175,8 +178,9 @@ func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) erro
 	host, _ := env.Hostname()
 	o.LocalNode, o.StateDir, o.Root = cmp.Or(cfg.Node, host), cfg.StateDir, m.Root
 	o.HavePHA, o.HaveLspv, o.HaveLslpp, o.HaveRemote = have("clmgr"), have("lspv"), have("lslpp"), have("cl_rsh")
-	if kind == "plan" {
-		o.DryRun = true
+	o.DryRun = o.DryRun || kind == "plan"
+	if err := requireNode(env, setupName, ksys.ExitNoCluster); err != nil && !o.DryRun {
+		return err
 	}
 	h := &setup.Host{
 		Env: env, Progress: contextOf(c, "progress").String("progress"),
@@ -202,11 +206,11 @@ func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) erro
 	if !o.DryRun && kind != "verify" {
 		store, err := m.OpenStore(env.FS.Path(cfg.StateDir))
 		if err != nil {
-			return exit.Errorf(ksys.ExitStateDir, "%s: %v", setupName, err)
+			return exit.Errorf(ksys.ExitStateDir, "%s: cannot use the state directory: %v", setupName, err)
 		}
 		release, err := store.Lock(lockFile, fmt.Sprintf("pid=%d\n", m.PID))
 		if err != nil {
-			return exit.Errorf(setup.ExitLocked, "%s: another run is at work: %v", setupName, err)
+			return exit.Errorf(setup.ExitLocked, "%s: another run is in progress: %v", setupName, err)
 		}
 		defer release()
 	}

@@ -28,16 +28,19 @@ usage: {{.Name}} [--explain | --version | --help]
 // a monitor that refuses to answer would fail the application.
 func Script(name, summary string, run func(*ksys.Script, context.Context) int) Program {
 	return func(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error {
-		help := cmdline.HelpFlag("--help", "print this text")
+		help := cmdline.HelpFlag("--help", "show this help")
 		help.Aliases = []string{"h"}
 		return cmdline.Dialect{Syntax: getopt.POSIX, FaultsAreOperands: true}.Run(ctx, env, &cli.App{
 			Name: name, Usage: summary, CustomAppHelpTemplate: scriptHelp,
 			Flags: []cli.Flag{
-				&cli.BoolFlag{Name: "explain", Usage: "print what it would decide on, as JSON, and change nothing"},
+				&cli.BoolFlag{Name: "explain", Usage: "only print the facts behind the decision, as JSON"},
 				cmdline.VersionFlag("print the version", name+" (haobox) "+version.String(), "version"),
 				help,
 			},
 			Action: func(c *cli.Context) error {
+				if err := requireNode(env, name, ksys.ExitMissing); err != nil {
+					return err
+				}
 				s := ksys.NewScript(env, m, name)
 				if c.Args().Present() {
 					s.Log(slog.LevelWarn, fmt.Sprintf("arguments ignored: %q", c.Args().Slice()))

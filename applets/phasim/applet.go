@@ -30,6 +30,8 @@ import (
 
 const name = "phasim"
 
+const speedUsage = "simulate `SECONDS` in each real second; with 0, time passes only while a script waits"
+
 // Summary is its line in the table.
 const Summary = "simulate AIX, RSCT and PowerHA for the KSYS scripts"
 
@@ -53,43 +55,47 @@ func Run(
 		return exit.With(phasim.Command(ctx, env, t.machine.OpenStore, args))
 	}
 	usage := func(_ *cli.Context, err error, _ bool) error {
-		return exit.Errorf(exitUsage, "%s: %s; see %[1]s --help", name, cmdline.GoWording(err))
+		return exit.Errorf(exitUsage, "%s: %v; see '%[1]s --help'", name, err)
 	}
 	sub := func(word, args, what string, do func(c *cli.Context) error, flags ...cli.Flag) *cli.Command {
 		return &cli.Command{Name: word, ArgsUsage: args, Usage: what, Action: do, Flags: flags, HideHelpCommand: true}
 	}
 	app := &cli.App{
 		Name: name, Usage: Summary, UsageText: name + " [--dir DIR] COMMAND",
-		Flags: []cli.Flag{&cli.StringFlag{Name: "dir", Usage: "`DIR` of the simulation; also PHASIM_DIR"}},
+		Description: "To watch a failover: phasim init --defined sim && phasim --dir sim run --scenario node-crash",
+		Flags:       []cli.Flag{&cli.StringFlag{Name: "dir", Usage: "use the simulation in `DIR` (default: $PHASIM_DIR)"}},
 		Commands: []*cli.Command{
-			sub("init", "DIR", "make a simulation", t.init,
-				&cli.StringFlag{Name: "nodes", Value: "ksys7001,ksys7002", Usage: "`NAMES` of the nodes"},
-				&cli.StringFlag{Name: "type", Value: "ha", Usage: "`ha` or dr"},
-				&cli.StringFlag{Name: "domain", Value: phasim.DefaultSuffix, Usage: "domain `SUFFIX` of the nodes"},
-				&cli.Uint64Flag{Name: "seed", Value: 1, Usage: "`NUMBER` that decides delays and process ids"},
-				&cli.BoolFlag{Name: "defined", Usage: "with the cluster of phaksyssetup, online"}),
+			sub("init", "DIR", "create a simulation", t.init,
+				&cli.StringFlag{Name: "nodes", Value: "ksys7001,ksys7002", Usage: "the `NAMES` of the nodes"},
+				&cli.StringFlag{Name: "type", Value: "ha", Usage: "the `TYPE` of the cluster: ha or dr"},
+				&cli.StringFlag{Name: "domain", Value: phasim.DefaultSuffix, Usage: "the nodes' domain `SUFFIX`"},
+				&cli.Uint64Flag{Name: "seed", Value: 1, Usage: "derive delays and process IDs from `NUMBER`"},
+				&cli.BoolFlag{Name: "defined", Usage: "start with the cluster already set up and online"}),
 			sub("run", "", "call the scripts as PowerHA would", t.run,
-				&cli.Float64Flag{
-					Name: "speed", Usage: "virtual `SECONDS` per real one; 0: the time moves only with the scripts",
-				},
-				&cli.StringFlag{Name: "scenario", Usage: "a built-in `NAME`; 'list' lists them"},
+				&cli.Float64Flag{Name: "speed", Usage: speedUsage},
+				&cli.StringFlag{Name: "scenario", Usage: "play the scenario `NAME`; 'list' lists them"},
 				&cli.StringFlag{
-					Name: "until", Value: "600", Usage: "`CONDITION` to end at: seconds, or as for assert",
+					Name: "until", Value: "600",
+					Usage: "stop at `CONDITION`: a number of seconds, or an expression of assert",
 				},
 				&cli.BoolFlag{Name: "normalize", Usage: "leave times and process ids out of the log"}),
 			sub("show", "", "print the simulated cluster", t.show),
 			sub("exec", "NODE COMMAND...", "run a command on a node", t.exec,
-				&cli.Float64Flag{Name: "speed", Usage: "virtual `SECONDS` per real one"}),
+				&cli.Float64Flag{Name: "speed", Usage: speedUsage}),
 			sub("step", "SECONDS", "let time pass", t.step),
-			sub("inject", "NODE WHAT [VALUE]", "inject a fault; without words, list them", t.inject,
-				&cli.Float64Flag{Name: "after", Usage: "in `SECONDS`"},
-				&cli.Float64Flag{Name: "for", Usage: "end it after `SECONDS`"}),
-			sub("assert", "EXPRESSION",
-				"fail unless it is true: leader=NODE, group=NODE, vmr:NODE=STATE, up:NODE=yes|no", t.assert),
+			sub("inject", "NODE WHAT [VALUE]", "inject a fault; without arguments, list the faults", t.inject,
+				&cli.Float64Flag{Name: "after", Usage: "begin the fault after `SECONDS`"},
+				&cli.Float64Flag{Name: "for", Usage: "end the fault after `SECONDS`"}),
+			sub("assert", "EXPRESSION...",
+				"fail unless each is true: leader=NODE, group=NODE, vmr:NODE=STATE, up:NODE=yes|no", t.assert),
 		},
 		OnUsageError: usage,
 		Action: func(c *cli.Context) error {
-			return exit.Errorf(exitUsage, "%s: command %q: unknown; see %s --help", name, c.Args().First(), name)
+			if !c.Args().Present() {
+				fmt.Fprint(env.Stderr, cmdline.Help(c))
+				return exit.With(exitUsage)
+			}
+			return usage(c, fmt.Errorf("unknown command %q", c.Args().First()), false)
 		},
 	}
 	return cmdline.Dialect{Syntax: getopt.Go, Shared: app.Flags, Wrapper: "exec"}.Run(ctx, env, app, args)
@@ -106,7 +112,8 @@ type tool struct {
 func (t *tool) open(c *cli.Context, speed float64) (*phasim.Dir, error) {
 	dir := cmp.Or(c.String("dir"), t.env.Getenv(phasim.EnvDir))
 	if dir == "" {
-		return nil, exit.Errorf(exitUsage, "%s: which simulation? give --dir or PHASIM_DIR", name)
+		return nil, exit.Errorf(exitUsage, "%s: no simulation given: use --dir or PHASIM_DIR, or create one with "+
+			"'phasim init DIR'", name)
 	}
 	abs, err := filepath.Abs(dir)
 	if err != nil {
@@ -126,7 +133,7 @@ func (t *tool) with(c *cli.Context, f func(*phasim.Dir, *phasim.World) error) er
 
 func (t *tool) init(c *cli.Context) error {
 	if c.NArg() != 1 {
-		return exit.Errorf(exitUsage, "%s init: one folder is needed", name)
+		return exit.Errorf(exitUsage, "%s init: give one directory for the new simulation", name)
 	}
 	dir, err := filepath.Abs(c.Args().First())
 	if err != nil {
@@ -219,7 +226,7 @@ func (t *tool) show(c *cli.Context) error {
 
 func (t *tool) exec(c *cli.Context) error {
 	if c.NArg() < 2 {
-		return exit.Errorf(exitUsage, "%s exec: a node and a command are needed", name)
+		return exit.Errorf(exitUsage, "%s exec: give a node and a command", name)
 	}
 	d, err := t.open(c, c.Float64("speed"))
 	if err != nil {
@@ -263,6 +270,9 @@ func (t *tool) step(c *cli.Context) error {
 }
 
 func (t *tool) inject(c *cli.Context) error {
+	if !c.Args().Present() {
+		return cmdline.Print(t.env.Stdout, strings.Join(phasim.Faults(), "\n")+"\n")
+	}
 	return t.with(c, func(d *phasim.Dir, w *phasim.World) error {
 		i, err := w.ParseInjection(c.Args().First(), c.Args().Tail(), seconds(c.Float64("after")),
 			seconds(c.Float64("for")))
@@ -283,6 +293,9 @@ func (t *tool) inject(c *cli.Context) error {
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
 func (t *tool) assert(c *cli.Context) error {
+	if !c.Args().Present() {
+		return exit.Errorf(exitUsage, "%s assert: give an expression, such as leader=NODE", name)
+	}
 	return t.with(c, func(_ *phasim.Dir, w *phasim.World) error {
 		for _, e := range c.Args().Slice() {
 			ok, err := phasim.Holds(w, e)

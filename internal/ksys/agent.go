@@ -20,8 +20,8 @@ const (
 )
 
 // AgentUsage is the help of the resource agent.
-const AgentUsage = "usage: ksys.sh start | stop | status | monitor | meta-data | validate-all | --help\n\n" +
-	"  --help     print this text\n"
+const AgentUsage = "usage: ksys.sh {start|stop|status|monitor|meta-data|validate-all}\n\n" +
+	"This resource agent runs the KSYS daemon. The manual is ksys(8).\n\n  --help, -h  show this help\n"
 
 // agentMetadata describes the agent in the dialect of rgmanager. The times
 // are those of the scripts: the start takes up to 110 s, the stop 90, a call
@@ -43,14 +43,14 @@ const agentMetadata = `<?xml version="1.0"?>
             <content type="string"/>
         </parameter>
         <parameter name="policy">
-            <longdesc lang="en">Whether the flag file of a start that has not finished counts: ` +
-	`paper or strict.</longdesc>
+            <longdesc lang="en">With paper, the flag file of an unfinished start counts; ` +
+	`with strict, it does not.</longdesc>
             <shortdesc lang="en">Startup policy</shortdesc>
             <content type="string" default="strict"/>
         </parameter>
         <parameter name="statedir">
-            <longdesc lang="en">Folder of the flag file, the lock and the counter.</longdesc>
-            <shortdesc lang="en">State folder</shortdesc>
+            <longdesc lang="en">Directory of the flag file, the lock and the counter.</longdesc>
+            <shortdesc lang="en">State directory</shortdesc>
             <content type="string" default="/var/ksys/run"/>
         </parameter>
     </parameters>
@@ -86,8 +86,12 @@ func Agent(ctx context.Context, env platform.Env, m Machine, words []string) int
 		return ocfSuccess
 	}
 	if !slices.Contains([]string{"start", "stop", "status", "monitor", "validate-all"}, action) {
-		io.WriteString(env.Stderr, AgentUsage)
+		fmt.Fprintf(env.Stderr, "ksys.sh: unknown action %q\n%s", action, AgentUsage)
 		return ocfUnimplemented
+	}
+	if err := CheckNode(env.FS); err != nil {
+		fmt.Fprintf(env.Stderr, "ksys.sh: %v; %s\n", err, SimulatorHint("ksys.sh "+action))
+		return ocfNotInstalled
 	}
 	s := NewScript(env, m, "ksys", "policy", env.Getenv("OCF_RESKEY_policy"), "statedir",
 		env.Getenv("OCF_RESKEY_statedir"))

@@ -344,7 +344,15 @@ func TestReport_Table(t *testing.T) {
 NODE       CLUSTER-MGR   IBM.VMR      PID        LEADER  RG
 ksys7001   ST_STABLE     active       13238600   yes     ONLINE
 ksys7002   ST_STABLE     active       15466956   no      OFFLINE
-CHECKS C1 ok  C2 ok  C3 ok  C4 ok  C5 ok  C6 ok  C7 ok     RESULT ok
+
+cluster managers     ok
+group leader         ok
+resource group       ok
+group on the leader  ok
+KSYS daemons         ok
+KSYS configuration   ok
+flag file            ok
+RESULT ok
 `
 	if d := cmp.Diff(want, Judge(healthy(), false).Table()); d != "" {
 		t.Errorf("table (-want +got):\n%s", d)

@@ -83,7 +83,7 @@ func NewScript(env platform.Env, m Machine, name string, settings ...string) *Sc
 	}
 	host, err := env.Hostname()
 	if err != nil {
-		s.fault("host name unknown: " + err.Error())
+		s.fault("cannot determine the host name: " + err.Error())
 	}
 	s.Self = Identity{Names: NodeNames(config.Node, host), ID: nodeID(env.FS)}
 	s.Store, err = m.OpenStore(env.FS.Path(config.StateDir))
@@ -91,8 +91,11 @@ func NewScript(env platform.Env, m Machine, name string, settings ...string) *Sc
 		// The script goes on as far as it can without.
 		s.Store = unusableStore{errors.New(err.Error())}
 		s.fault(err.Error())
-		if isUnsafe(err) {
+		switch {
+		case isUnsafe(err):
 			fmt.Fprintf(env.Stderr, "%s: %v\n", name, err)
+		case !m.Root && errors.Is(err, fs.ErrPermission):
+			fmt.Fprintf(env.Stderr, "%s: %v; run the command as root\n", name, err)
 		}
 	}
 	return s

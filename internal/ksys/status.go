@@ -67,9 +67,30 @@ func (h Health) MarshalText() ([]byte, error) { return []byte(h.String()), nil }
 
 // Check is the result of one check.
 type Check struct {
+	// ID is for programs, and Name for people.
 	ID     string `json:"id"`
+	Name   string `json:"name"`
 	Result Health `json:"result"`
 	Detail string `json:"detail"`
+}
+
+// checks run in this order, because later ones use the leader and the owner that earlier ones have found.
+var checks = []struct {
+	id, name string
+	run      func(*judge) Check
+}{
+	{"C1", "cluster managers", (*judge).checkManagers},
+	{"C2", "group leader", (*judge).checkLeaders},
+	{"C3", "resource group", (*judge).checkGroup},
+	{"C4", "group on the leader", (*judge).checkGroupOnLeader},
+	{"C5", "KSYS daemons", (*judge).checkDaemons},
+	{"C6", "KSYS configuration", (*judge).checkKsys},
+	{"C7", "flag file", (*judge).checkFlag},
+}
+
+// finding returns the result of a check with a single finding.
+func finding(h Health, format string, args ...any) Check {
+	return Check{Result: h, Detail: fmt.Sprintf(format, args...)}
 }
 
 // add records a finding. The worst one decides the result.
@@ -178,9 +199,10 @@ func Judge(o Observation, preconfig bool) Report {
 	j.unmatched = len(j.names) > known && len(j.names) > len(j.views)
 	slices.Sort(j.names)
 	r := Report{Version: 1, Time: o.Time.UTC()}
-	r.Checks = []Check{j.checkManagers(), j.checkLeaders(), j.checkGroup(), j.checkGroupOnLeader(), j.checkDaemons(),
-		j.checkKsys(), j.checkFlag()}
-	for _, c := range r.Checks {
+	for _, kind := range checks {
+		c := kind.run(&j)
+		c.ID, c.Name = kind.id, kind.name
+		r.Checks = append(r.Checks, c)
 		r.Result = max(r.Result, c.Result)
 	}
 	r.Cluster = j.cluster()
@@ -243,9 +265,9 @@ func (j *judge) node(name string) ReportNode {
 	return n
 }
 
-// checkManagers is C1: every cluster manager is stable.
+// checkManagers checks that every cluster manager is stable.
 func (j *judge) checkManagers() Check {
-	c := Check{ID: "C1"}
+	var c Check
 	if len(j.names) == 0 {
 		c.add(HealthUnknown, "no node is known")
 	}
@@ -255,7 +277,7 @@ func (j *judge) checkManagers() Check {
 		case j.missing(n):
 			c.add(HealthFail, "%s does not answer", n)
 		case !ok || v.Manager == "":
-			c.add(HealthUnknown, "%s unknown", n)
+			c.add(HealthUnknown, "the state of %s is unknown", n)
 		case v.Manager == "ST_RP_RUNNING", v.Manager == "ST_BARRIER", v.Manager == "ST_CBARRIER":
 			c.add(HealthWarn, "%s is %s", n, v.Manager)
 		case v.Manager != "ST_STABLE":
@@ -265,13 +287,13 @@ func (j *judge) checkManagers() Check {
 	return c
 }
 
-// checkLeaders is C2: all nodes name one group leader.
+// checkLeaders checks that all nodes name one group leader.
 func (j *judge) checkLeaders() Check {
 	unknown := ""
 	for _, n := range j.names {
 		v := j.views[n]
 		if j.missing(n) {
-			continue // Check C1 reports the missing node.
+			continue // checkManagers reports the missing node.
 		}
 		switch {
 		case v.Leader == "":
@@ -281,25 +303,25 @@ func (j *judge) checkLeaders() Check {
 		case !SameHost(j.leader, v.Leader):
 			other := j.leader
 			j.leader = ""
-			return Check{"C2", HealthFail, fmt.Sprintf("leaders %s and %s: the domain is split", other, v.Leader)}
+			return finding(HealthFail, "the peer domain is split: both %s and %s are leaders", other, v.Leader)
 		}
 	}
 	switch {
 	case j.leader == "":
-		return Check{"C2", HealthUnknown, "no node names a group leader"}
+		return finding(HealthUnknown, "no node reports a group leader")
 	case unknown != "":
-		return Check{"C2", HealthUnknown, unknown + " names no group leader"}
+		return finding(HealthUnknown, "%s reports no group leader", unknown)
 	}
-	return Check{ID: "C2"}
+	return Check{}
 }
 
-// checkGroup is C3: the resource group is online on exactly one node.
+// checkGroup checks that the resource group is online on exactly one node.
 func (j *judge) checkGroup() Check {
 	if !j.o.GroupsKnown {
-		return Check{"C3", HealthUnknown, "clRGinfo gives no answer"}
+		return finding(HealthUnknown, "clRGinfo does not answer")
 	}
 	if len(j.states) == 0 {
-		return Check{"C3", HealthFail, ResourceGroup + " is not defined"}
+		return finding(HealthFail, "%s is not defined", ResourceGroup)
 	}
 	var online, moving []string
 	for _, n := range j.names {
@@ -307,42 +329,41 @@ func (j *judge) checkGroup() Check {
 		case s == "ONLINE":
 			online = append(online, n)
 		case strings.Contains(s, "ERROR"):
-			return Check{"C3", HealthFail, s + " on " + n}
+			return finding(HealthFail, "%s on %s", s, n)
 		case s == "ACQUIRING", s == "RELEASING":
 			moving = append(moving, s+" on "+n)
 		}
 	}
 	switch {
 	case len(online) > 1:
-		return Check{"C3", HealthFail, "ONLINE on " + strings.Join(online, " and ")}
+		return finding(HealthFail, "ONLINE on %s", strings.Join(online, " and "))
 	case len(moving) > 0:
-		return Check{"C3", HealthWarn, strings.Join(moving, "; ")}
+		return finding(HealthWarn, "%s", strings.Join(moving, "; "))
 	case len(online) == 0:
-		return Check{"C3", HealthFail, "ONLINE on no node"}
+		return finding(HealthFail, "not ONLINE on any node")
 	}
 	j.owner = online[0]
-	return Check{ID: "C3"}
+	return Check{}
 }
 
-// checkGroupOnLeader is C4: the group is where the leader is.
+// checkGroupOnLeader checks that the group is where the leader is.
 func (j *judge) checkGroupOnLeader() Check {
 	switch {
 	case j.leader == "" || j.owner == "":
-		return Check{"C4", HealthUnknown, "group leader or owner of " + ResourceGroup + " unknown"}
+		return finding(HealthUnknown, "the group leader or the owner of %s is unknown", ResourceGroup)
 	case j.nodeOf(j.leader) == j.owner:
-		return Check{ID: "C4"}
+		return Check{}
 	case j.unmatched:
-		return Check{"C4", HealthUnknown, "clmgr does not tell the host of " + j.owner}
+		return finding(HealthUnknown, "clmgr does not report the host name of %s", j.owner)
 	}
-	return Check{"C4", HealthFail,
-		fmt.Sprintf("%s is on %s, the group leader is %s", ResourceGroup, j.owner, j.nodeOf(j.leader))}
+	return finding(HealthFail, "%s is on %s, but the group leader is %s", ResourceGroup, j.owner, j.nodeOf(j.leader))
 }
 
-// checkDaemons is C5: the daemon is active everywhere, and answers.
+// checkDaemons checks that the daemon is active everywhere, and answers.
 func (j *judge) checkDaemons() Check {
-	c := Check{ID: "C5"}
+	var c Check
 	if len(j.names) == 0 {
-		return Check{"C5", HealthUnknown, "no node is known"}
+		return finding(HealthUnknown, "no node is known")
 	}
 	for _, n := range j.names {
 		v := j.views[n]
@@ -352,11 +373,11 @@ func (j *judge) checkDaemons() Check {
 		}
 		switch {
 		case j.missing(n):
-			c.add(ifDown, "%s not there", n)
+			c.add(ifDown, "%s does not answer", n)
 		case v.Daemon.State == DaemonUnknown:
-			c.add(HealthUnknown, "%s unknown", n)
+			c.add(HealthUnknown, "the state of %s is unknown", n)
 		case v.Daemon.State != DaemonActive:
-			c.add(ifDown, "%s %s", n, v.Daemon.State)
+			c.add(ifDown, "%s is %s", n, v.Daemon.State)
 		case v.Silent:
 			c.add(HealthWarn, "%s is active but does not answer (busy or hung)", n)
 		case v.ProbeWhy != "":
@@ -366,35 +387,34 @@ func (j *judge) checkDaemons() Check {
 	return c
 }
 
-// checkKsys is C6: ksysmgr knows the cluster by its name and type.
+// checkKsys checks that ksysmgr knows the cluster by its name and type.
 func (j *judge) checkKsys() Check {
-	hint := ", see " + ConfigXML
+	hint := "; see " + ConfigXML
 	switch k := j.o.Ksys; {
 	case j.o.KsysWhy == noCluster:
-		return Check{"C6", HealthFail, "ksysmgr knows no cluster" + hint}
+		return finding(HealthFail, "ksysmgr has no cluster%s", hint)
 	case j.o.KsysWhy != "":
-		return Check{"C6", HealthUnknown, "ksysmgr: " + j.o.KsysWhy}
+		return finding(HealthUnknown, "ksysmgr: %s", j.o.KsysWhy)
 	case j.o.ClusterName == "":
-		return Check{"C6", HealthUnknown, "name of the PowerHA cluster unknown"}
+		return finding(HealthUnknown, "the name of the PowerHA cluster is unknown")
 	case k.Name != j.o.ClusterName:
-		return Check{"C6", HealthFail, fmt.Sprintf("ksysmgr says %s, PowerHA %s%s", k.Name, j.o.ClusterName, hint)}
+		return finding(HealthFail, "ksysmgr says %s, but PowerHA says %s%s", k.Name, j.o.ClusterName, hint)
 	case !strings.EqualFold(k.Type, kind(j.o.ClusterType)):
-		return Check{"C6", HealthFail,
-			fmt.Sprintf("ksysmgr says type %s, PowerHA %s%s", k.Type, kind(j.o.ClusterType), hint)}
+		return finding(HealthFail, "ksysmgr says type %s, but PowerHA says %s%s", k.Type, kind(j.o.ClusterType), hint)
 	}
-	return Check{ID: "C6"}
+	return Check{}
 }
 
-// checkFlag is C7: there is no flag file on this node, unless it is acquiring.
+// checkFlag checks that there is no flag file on this node, unless it is acquiring.
 func (j *judge) checkFlag() Check {
 	state := j.states[j.nodeOf(j.o.Local)]
 	switch {
 	case !j.o.FlagKnown:
-		return Check{"C7", HealthUnknown, "state folder cannot be read"}
+		return finding(HealthUnknown, "cannot read the state directory")
 	case j.o.Flag == FlagAbsent, j.o.Flag == FlagFresh && state == "ACQUIRING":
-		return Check{ID: "C7"}
+		return Check{}
 	}
-	return Check{"C7", HealthWarn, j.o.Flag.String() + " flag file on " + FirstLabel(j.o.Local)}
+	return finding(HealthWarn, "%s flag file on %s", j.o.Flag, FirstLabel(j.o.Local))
 }
 
 // JSON is the report as one document with a line end.
@@ -440,15 +460,10 @@ func (r Report) Table() string {
 		}
 		row(n.Name, text(n.Manager), text(n.VMR), pid, is, text(n.RG))
 	}
-	b.WriteString("CHECKS")
+	b.WriteString("\n")
 	for _, c := range r.Checks {
-		fmt.Fprintf(&b, " %s %s ", c.ID, c.Result)
+		b.WriteString(strings.TrimSpace(fmt.Sprintf("%-20s %-8s %s", c.Name, c.Result, c.Detail)) + "\n")
 	}
-	fmt.Fprintf(&b, "    RESULT %s\n", r.Result)
-	for _, c := range r.Checks {
-		if c.Result != HealthOK {
-			fmt.Fprintf(&b, "%s %s: %s\n", c.ID, c.Result, c.Detail)
-		}
-	}
+	fmt.Fprintf(&b, "RESULT %s\n", r.Result)
 	return b.String()
 }

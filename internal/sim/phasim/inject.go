@@ -70,11 +70,16 @@ func (w *World) ParseInjection(node string, words []string, after, lasting time.
 		}
 		return i, nil
 	}
+	return Injection{}, fmt.Errorf("inject %q: unknown; there are: %s", text, strings.Join(Faults(), "; "))
+}
+
+// Faults lists what can be injected.
+func Faults() []string {
 	list := make([]string, 0, len(kinds))
 	for _, k := range kinds {
 		list = append(list, strings.TrimSpace(k.what+" "+k.value))
 	}
-	return Injection{}, fmt.Errorf("inject %q: unknown; there are: %s", text, strings.Join(list, "; "))
+	return list
 }
 
 // Inject applies an injection now or later.
