@@ -76,6 +76,10 @@ func runApp(ctx context.Context, env platform.Env, args []string, prefix string,
 			fmt.Fprintf(env.Stdout, "%s version %s\n", app.Name, version.String())
 			return nil
 		}
+		if c.Args().Present() { // The answer would be about another file than the one that the user means.
+			return exit.Errorf(validateExitError, "%s: unexpected argument %q; see '%[1]s --help'",
+				app.Name, c.Args().First())
+		}
 		return action(c)
 	}
 	app.UsageText = app.Name + " [options]"

@@ -70,6 +70,9 @@ func runDomain(ctx context.Context, env platform.Env, args []string) error {
 }
 
 func awaitFencing(ctx context.Context, env platform.Env, operands []string) error {
+	if len(operands) == 0 {
+		announceInput(env, "fence_domain")
+	}
 	r, err := parseDomain(env.Stdin, operands)
 	if err == nil && r.action != "on" { // "on" is unfencing, which only fenced does
 		err = ondemand.AwaitOff(ctx, env, cluster.NodeID(r.node), r.limit)

@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/argv"
+	"github.com/haobox/haobox/platform/proc"
 )
 
 // RunZVM runs a fence agent for z/VM. kind is zvm.IUCV or zvm.IP. Without arguments, the
@@ -33,9 +34,17 @@ func runAgent(
 ) error {
 	run := func(line *agentproto.CommandLine) error { return exit.With(agent(ctx, env, line)) }
 	if len(args) == 1 {
+		announceInput(env, args[0])
 		return run(nil)
 	}
 	return parseAgentLine(ctx, env, options, args, run)
+}
+
+// announceInput tells a person at a terminal why an agent without arguments is waiting.
+func announceInput(env platform.Env, name string) {
+	if proc.IsTerminal(env.Stdin) {
+		fmt.Fprintf(env.Stderr, "%s: reading NAME=VALUE lines until Ctrl-D; see '%[1]s --help'\n", name)
+	}
 }
 
 // parseAgentLine parses the command line of a fence agent, and calls run with the result.

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
@@ -29,15 +30,20 @@ type request struct {
 }
 
 // parse reads a command line as the original did, and then calls action. It warns about
-// unknown options, and ignores them and all operands. The long options and -y are ours.
+// unknown letters, and ignores them and all operands. The long options and -y are ours.
 func parse(ctx context.Context, env platform.Env, args []string, action func(request) error) error {
 	r := request{verbosity: 1}
 	var complaints string
+	var hasUnknownLong bool
 	dialect := cmdline.Dialect{Syntax: getopt.POSIX, SkipFault: func(fault *getopt.SyntaxError) {
 		complaints += args[0] + ": " + cmdline.GlibcWording(fault) + "\n"
+		hasUnknownLong = hasUnknownLong || fault.Spelling == "--"
 	}}
 	afterBanner := func(next cli.ActionFunc) cli.ActionFunc {
 		return func(c *cli.Context) error {
+			if hasUnknownLong { // It was read letter by letter, so --dry-run would mean -y.
+				return exit.Errorf(exitUsage, "mkqdisk: unknown long option; see 'mkqdisk --help'")
+			}
 			io.WriteString(env.Stderr, complaints+complaints) // the original read its command line twice
 			_, err := fmt.Fprintf(env.Stdout, "mkqdisk v%s\n\n", strings.TrimPrefix(version.String(), "v"))
 			if err != nil {

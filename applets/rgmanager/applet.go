@@ -41,7 +41,11 @@ func Run(ctx context.Context, env platform.Env, args []string) error {
 		OnUsageError: func(c *cli.Context, err error, _ bool) error {
 			return exit.Errorf(exitUsage, "%s: %v; -h prints the options", c.App.Name, err)
 		},
-		Action: func(*cli.Context) error {
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return exit.Errorf(exitUsage, "%s: unexpected argument %q: this is the daemon; "+
+					"manage services with 'haobox service'", c.App.Name, c.Args().First())
+			}
 			o.Debug = o.Debug || env.Getenv("RGMANAGER_DEBUG") != ""
 			o.Rollout = assemble.Rollout(env)
 			return machine.Run(ctx, env, args, o)

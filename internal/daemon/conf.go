@@ -29,6 +29,11 @@ func lockPath(name string) string { return RunDir + "/" + name + ".lock" }
 // Lock sees to it that a command runs once on this node. If it runs already, the
 // error is proc.ErrLocked and holder the process.
 func Lock(env platform.Env, name string) (release func(), holder int, err error) {
+	defer func() {
+		if errors.Is(err, fs.ErrPermission) {
+			err = fmt.Errorf("%w; run the command as root", err)
+		}
+	}()
 	if err := env.FS.MkdirAll(RunDir, 0o755); err != nil {
 		return nil, 0, fmt.Errorf("make the folder %s: %w", RunDir, err)
 	}

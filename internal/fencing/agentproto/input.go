@@ -55,7 +55,8 @@ type Setting struct {
 	Value string
 }
 
-// FromCommandLine checks the settings of a command line, in their order. Operands are ignored.
+// FromCommandLine checks the settings of a command line, in their order. Operands are ignored, but one that names
+// another action is refused: "-n GUEST status" must not reboot the guest.
 func FromCommandLine(options []Option, line *CommandLine) (*Values, error) {
 	if line.Err != nil {
 		return nil, usagef("Parse error: %v", line.Err)
@@ -82,6 +83,10 @@ func FromCommandLine(options []Option, line *CommandLine) (*Values, error) {
 	for _, op := range line.Operands {
 		if strings.HasPrefix(op, "-") {
 			return nil, usagef("Parse error: '%s' comes after '--'; options go before it", op)
+		}
+		meant, err := ParseAction(op)
+		if given, _ := ParseAction(v.Text("action")); op != "" && err == nil && meant != given && !v.Bool("help") {
+			return nil, usagef("Parse error: '%s' is an action; write '-o %[1]s'", op)
 		}
 		v.Notes = append(v.Notes, fmt.Sprintf("operand '%s' is ignored", op))
 	}

@@ -20,7 +20,9 @@ const checkLog = "/var/log/cluster/fence_check.log"
 
 // OpenCheckLog opens the log of fence_check for appending.
 func OpenCheckLog(env platform.Env) (io.WriteCloser, error) {
-	_ = env.FS.MkdirAll(path.Dir(checkLog), 0o755) // If that fails, so does the next call.
+	if err := env.FS.MkdirAll(path.Dir(checkLog), 0o755); err != nil {
+		return nil, fmt.Errorf("open the log: %w", err)
+	}
 	f, err := env.FS.OpenFile(checkLog, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o640)
 	if err != nil {
 		return nil, fmt.Errorf("open the log: %w", err)

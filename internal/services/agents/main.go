@@ -32,6 +32,7 @@ func (a *Agent) Main(ctx context.Context, env platform.Env, args []string) int {
 		return OK
 	case !isMetadata && !a.Knows(action):
 		io.WriteString(env.Stderr, a.Usage(name))
+		fmt.Fprintf(env.Stderr, "\n%s: unknown action %q\n", name, action)
 		return Unimplemented
 	case len(words) > a.maxArgs(action):
 		fmt.Fprintf(env.Stderr, "%s: %s\n", name, a.describeExtraArgs(env, action, words))
@@ -108,9 +109,16 @@ func (a *Agent) ActionNames() []string {
 
 // Usage returns the help of the agent when it is called by name.
 func (a *Agent) Usage(name string) string {
-	return fmt.Sprintf("usage: %s {%s}\n   --help, -h  print this\nParameters come in OCF_RESKEY_NAME variables; "+
-		"'%s meta-data' lists them.\n",
-		name, strings.Join(a.ActionNames(), "|"), name)
+	var b strings.Builder
+	fmt.Fprintf(&b, "usage: %s {%s}\n\nThe cluster runs this resource agent. The manual is %s(8).\n",
+		name, strings.Join(a.ActionNames(), "|"), a.Program())
+	if rule, err := a.Rule(); err == nil {
+		b.WriteString("\nIt reads each parameter from the variable OCF_RESKEY_NAME:\n")
+		for _, p := range rule.Params {
+			fmt.Fprintf(&b, "   %-20s %s\n", p.Name, p.Short)
+		}
+	}
+	return b.String() + "\nOptions:\n   --help, -h           show this help\n"
 }
 
 // NewCall reads a call from the environment: parameters from OCF_RESKEY_*,
