@@ -39,14 +39,14 @@ const (
 
 var qdiskOptions = slices.Concat([]agentproto.Option{
 	{Name: "action", Aliases: []string{"option"}, Long: "action", Short: "o", Arg: "action", Default: agentproto.Off,
-		Required: true, Summary: "What to do"},
+		Required: true, Summary: "Action to perform"},
 	{Name: "plug", Deprecated: []string{"port"}, Long: "plug", Short: "n", Arg: "node",
 		Summary: "Name of the node in cluster.conf"},
 	{Name: "nodename", Internal: true, Summary: "The same, as fenced passes it"},
 	// A qdiskd gives its watchdog guarantee about five cycles after its start, and fenced asks as soon as a node has
 	// joined.
 	{Name: "status_timeout", Long: "status-timeout", Arg: "seconds", Kind: agentproto.Seconds, Default: "20",
-		Summary: "How long the action status waits for a qdiskd that is starting"},
+		Summary: "How long the status action waits for a qdiskd that is starting"},
 }, agentproto.LogOptions, agentproto.HelpOptions)
 
 func runQdisk(ctx context.Context, env platform.Env, args []string) error {

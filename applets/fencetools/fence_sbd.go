@@ -29,12 +29,12 @@ var SBD = applet.Applet{
 
 var sbdOptions = slices.Concat([]agentproto.Option{
 	{Name: "action", Aliases: []string{"option"}, Long: "action", Short: "o", Arg: "action",
-		Default: agentproto.Reboot, Required: true, Summary: "What to do"},
+		Default: agentproto.Reboot, Required: true, Summary: "Action to perform"},
 	{Name: "plug", Deprecated: []string{"port"}, Long: "plug", Short: "n", Arg: "slot",
 		Summary: "Name of the node's slot"},
 	{Name: "nodename", Internal: true, Summary: "Name of the node in cluster.conf, as fenced passes it"},
-	{Name: "devices", Long: "devices", Arg: "list", Summary: "The disks, with commas; the default is SBD_DEVICE"},
-	{Name: "sbd_path", Long: "sbd-path", Arg: "path", Summary: "The program sbd"},
+	{Name: "devices", Long: "devices", Arg: "list", Summary: "Disks, separated by commas (default SBD_DEVICE)"},
+	{Name: "sbd_path", Long: "sbd-path", Arg: "path", Summary: "Path of the sbd program"},
 	{Name: "delay", Long: "delay", Arg: "seconds", Kind: agentproto.Seconds, Default: "0",
 		Summary: "How long to wait before the node is fenced"},
 }, agentproto.LogOptions, agentproto.HelpOptions)

@@ -63,7 +63,8 @@ func Run(
 	app := &cli.App{
 		Name: name, Usage: Summary, UsageText: name + " [--dir DIR] COMMAND",
 		Description: "To watch a failover: phasim init --defined sim && phasim --dir sim run --scenario node-crash",
-		Flags:       []cli.Flag{&cli.StringFlag{Name: "dir", Usage: "use the simulation in `DIR` (default: $PHASIM_DIR)"}},
+		Flags: []cli.Flag{&cli.StringFlag{Name: "dir", Usage: "use the simulation in `DIR` " +
+			"(default: $PHASIM_DIR)"}},
 		Commands: []*cli.Command{
 			sub("init", "DIR", "create a simulation", t.init,
 				&cli.StringFlag{Name: "nodes", Value: "ksys7001,ksys7002", Usage: "the `NAMES` of the nodes"},

@@ -17,7 +17,7 @@ import (
 // The ways a command can fail to give an answer. A command that is missing
 // is fs.ErrNotExist, one that took too long context.DeadlineExceeded.
 var (
-	errGarbled  = errors.New("output has no known form")
+	errGarbled  = errors.New("unrecognised output")
 	errSignal   = errors.New("ended by a signal")
 	errDown     = errors.New("resource manager is not running") // message 0513-036
 	errNoLeader = errors.New("no group leader")

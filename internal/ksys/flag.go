@@ -105,7 +105,7 @@ func JudgeFlag(
 	case f.Node != "" && !SameHost(f.Node, node):
 		return FlagStale, f.State, "of node " + f.Node
 	case f.Boot != "" && f.Boot != "-" && boot != "-" && f.Boot != boot:
-		return FlagStale, f.State, "of another boot"
+		return FlagStale, f.State, "from another boot"
 	case age > maxAge:
 		return FlagStale, f.State, fmt.Sprintf("%.0f s old", age.Seconds())
 	case age < -futureTolerance:

@@ -113,8 +113,8 @@ func (m *monitor) probe(ctx context.Context, d Daemon) error {
 	case errors.Is(err, errOutdated):
 		m.inform("this check does not count, because another script ran at the same time")
 	case err != nil:
-		m.crit(DaemonName + " does not answer, and the monitor cannot record for how long; make " +
-			m.Config.StateDir + " writable, or a hang goes unrepaired")
+		m.crit(DaemonName + " does not answer, and the monitor cannot record for how long; " +
+			"make " + m.Config.StateDir + " writable, or a hang will not be repaired")
 	case silence.hung(m.Config):
 		m.fault(fmt.Sprintf("%s hangs: process %d has not answered %d checks", DaemonName, d.PID, silence.Checks))
 		m.state.Hangs = silence.EarlierHangs + 1

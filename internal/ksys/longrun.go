@@ -84,7 +84,7 @@ func (m *monitor) check(ctx context.Context) error {
 // forgiven, and so are those whose report would only put the group in ERROR.
 func (m *monitor) finishUnknown(ctx context.Context, d Daemon) error {
 	if m.state.Unknown <= m.Config.UnknownTolerance {
-		m.warn("state unknown, tolerated")
+		m.warn("the state is unknown; tolerating that for now")
 		return m.finish(ExitOK, "WARN", "")
 	}
 	m.crit("group leader " + m.leader.String() + ", " + DaemonName + " " + d.State.String())

@@ -43,10 +43,10 @@ func (s *Script) start(ctx context.Context) error {
 	}
 	switch {
 	case s.leader.Where == LeaderRemote:
-		s.inform("not the group leader, " + s.leader.Name + " is: the group moves on")
+		s.inform("the group leader is " + s.leader.Name + ", so the resource group moves on")
 		return s.standBy(ctx, exitError{code: StartNotLeader, verdict: "NOT-LEADER", flag: FlagRejected})
 	case s.leader.Where == LeaderUnknown && s.Config.AssumeLocal:
-		s.crit("group leader " + s.leader.String() + ": going on as the leader, as configured")
+		s.crit("group leader " + s.leader.String() + ": continuing as the leader, as configured")
 	case s.leader.Where == LeaderUnknown:
 		s.crit("group leader " + s.leader.String())
 		return s.standBy(ctx, exitError{code: StartLeaderUnknown, verdict: "FAIL", flag: FlagFailed})
@@ -94,7 +94,7 @@ func (s *Script) startInterrupted() error {
 	case s.cancelled():
 		return s.end(exitError{code: StartCancelled, verdict: "CANCELLED", text: "by stopksys"})
 	case s.timeLeft() <= 0:
-		return s.exitFailed(StartNotActive, "budget of 110 s used up")
+		return s.exitFailed(StartNotActive, "timed out after 110 s")
 	}
 	return nil
 }

@@ -47,6 +47,6 @@ func (s *Script) startup(ctx context.Context) error {
 		}
 		// Another call was faster: its file decides.
 	}
-	s.fault("flag file appears and disappears")
+	s.fault("the flag file keeps appearing and disappearing")
 	return &exitError{code: ExitStateDir, verdict: "FAIL", text: "flag=unstable"}
 }

@@ -154,7 +154,7 @@ func (s *Script) unlock() {
 var errStateDir error = &exitError{code: ExitStateDir, verdict: "FAIL", text: "statedir=unusable"}
 
 func (s *Script) stateDirUnusable(err error) error {
-	s.fault("state folder unusable: " + err.Error())
+	s.fault("cannot use the state directory: " + err.Error())
 	return errStateDir
 }
 

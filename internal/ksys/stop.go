@@ -26,7 +26,7 @@ func (s *Script) stop(ctx context.Context) error {
 	s.budget = StopBudget
 	s.interrupted = func() error {
 		if s.timeLeft() <= 0 {
-			return s.exitFailed(StopUnknown, "budget of 90 s used up")
+			return s.exitFailed(StopUnknown, "timed out after 90 s")
 		}
 		return nil
 	}
@@ -64,7 +64,7 @@ func (s *Script) stop(ctx context.Context) error {
 		case err != nil:
 			return err
 		case d.State == DaemonActive:
-			s.warn("RMC keeps starting " + DaemonName + ": it was restarted and stands by")
+			s.warn("RMC keeps starting " + DaemonName + ": it was restarted and is on standby")
 			return s.exitOK("vmr=restarted by RMC")
 		}
 	}

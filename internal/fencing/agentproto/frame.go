@@ -21,13 +21,13 @@ const PasswordScriptLimit = 10 * time.Second
 // LogOptions are the options that [Frame] reads for the [Log].
 var LogOptions = []Option{
 	{Name: "verbose", Long: "verbose", Short: "v", Kind: Boolean,
-		Summary: "Say on standard error what is done; -vv shows the messages"},
+		Summary: "Print each step on standard error; -vv adds the protocol messages"},
 	{Name: "verbose_level", Long: "verbose-level", Arg: "level", Kind: Integer, Bare: true,
-		Summary: "The same as a number"},
+		Summary: "Set the verbosity as a number"},
 	{Name: "quiet", Long: "quiet", Short: "q", Kind: Boolean,
-		Summary: "Write nothing to standard error but what verbose asks for"},
+		Summary: "Do not write errors and warnings to standard error"},
 	{Name: "debug_file", Deprecated: []string{"debug"}, Long: "debug-file", Short: "D", Arg: "debugfile",
-		Summary: "File to append all messages to; never holds a password"},
+		Summary: "Append all messages to this file, without passwords"},
 }
 
 // HelpOptions are the options that [Frame] answers by itself.

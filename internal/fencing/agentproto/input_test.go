@@ -165,8 +165,8 @@ func TestFromText_Slips(t *testing.T) {
 
 func TestFromCommandLine_NotesOperands(t *testing.T) {
 	t.Parallel()
-	v, err := FromCommandLine(sample, &CommandLine{Operands: []string{"off"}})
-	if err != nil || !cmp.Equal(v.Notes, []string{"operand 'off' is ignored"}) {
+	v, err := FromCommandLine(sample, &CommandLine{Operands: []string{"extra"}})
+	if err != nil || !cmp.Equal(v.Notes, []string{"operand 'extra' is ignored"}) {
 		t.Errorf("%+v, %v", v, err)
 	}
 }

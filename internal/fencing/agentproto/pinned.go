@@ -8,7 +8,7 @@ import (
 // PinnedOption is the option that [Pinned] reads.
 var PinnedOption = Option{
 	Name: config.PinnedOption, Long: "ssl-fingerprint", Arg: "sha256",
-	Summary: "SHA-256 of a further certificate to trust if the server sends it; several are separated by commas",
+	Summary: "Also trust the certificate with this SHA-256 fingerprint; separate several with commas",
 }
 
 // Pinned returns the certificates that an agent trusts beside the authorities. The error is a [UsageError].

@@ -92,7 +92,7 @@ func (r *creator) chooseType() bool {
 		return true
 	}
 	if r.o.Yes {
-		r.printStderr("--type is needed with --yes")
+		r.printStderr("--yes requires --type")
 		return false
 	}
 	for range maxTries {
@@ -147,7 +147,7 @@ func (r *creator) questions() bool {
 // ask asks up to maxTries times until check finds no fault.
 func (r *creator) ask(prompt string, check func(text string) []string) bool {
 	if r.o.Yes {
-		r.printStderr("an answer is missing, and --yes forbids to ask: " + strings.TrimSpace(prompt))
+		r.printStderr("an answer is missing; with --yes, give it as an option: " + strings.TrimSpace(prompt))
 		return false
 	}
 	for range maxTries {
@@ -307,7 +307,7 @@ func explainInDetail(ran CommandResult) string {
 	}
 	lines := strings.Split(strings.TrimRight(ran.Text(), "\n"), "\n")
 	last := strings.Join(lines[max(0, len(lines)-20):], "\n  ")
-	return why + "\n  " + last + "\nwhat was done stays; correct the cause and run it again with --resume"
+	return why + "\n  " + last + "\nthe completed steps are kept; fix the cause and run it again with --resume"
 }
 
 // add is a step that makes a PowerHA object unless it exists.
@@ -449,10 +449,10 @@ func (r *creator) adopt(name string, attrs []ksys.Attribute) int {
 	}
 	var differ []string
 	if o.ClusterName != "" && o.ClusterName != name {
-		differ = append(differ, fmt.Sprintf("name: %s exists, %s is wanted", name, o.ClusterName))
+		differ = append(differ, fmt.Sprintf("its name is %s, not %s", name, o.ClusterName))
 	}
 	if t, ok := ksys.Attr(attrs, "TYPE"); ok && t != r.clusterType() {
-		differ = append(differ, fmt.Sprintf("type: %s exists, %s is wanted", t, r.clusterType()))
+		differ = append(differ, fmt.Sprintf("its type is %s, not %s", t, r.clusterType()))
 	}
 	var err error
 	r.members, err = ksys.AskMembers(r.askClmgr)
@@ -466,7 +466,7 @@ func (r *creator) adopt(name string, attrs []ksys.Attribute) int {
 			have[i] = ksys.FirstLabel(have[i])
 		}
 		differ = append(differ,
-			fmt.Sprintf("nodes: %s exist, %s are wanted", strings.Join(have, ","), strings.Join(want, ",")))
+			fmt.Sprintf("its nodes are %s, not %s", strings.Join(have, ","), strings.Join(want, ",")))
 	}
 	if len(differ) > 0 {
 		r.printStderr("PHA cluster " + name + " exists and differs:\n  " + strings.Join(differ, "\n  "))
@@ -606,7 +606,8 @@ func (r *creator) checkRemoteNodes() int {
 		}
 		if ran := r.exec(queryLimit, "cl_rsh", n, "lslpp", "-lc",
 			"cluster.es.server.rte"); ran.Missing || ran.Err != nil || ran.Text() == "" {
-			r.printStderr("warning: " + n + " cannot be asked through clcomd; its filesets and disks are not checked")
+			r.printStderr("warning: " + n + " cannot be reached through clcomd; its filesets and disks are " +
+				"not checked")
 			continue
 		}
 		if code := r.checkDomains(n, cluster, "cl_rsh", n); code != ExitOK {
@@ -707,8 +708,8 @@ func (r *creator) writeConfigXML() (string, error) {
 		case r.o.ForceXML:
 			r.printStderr("warning: " + ksys.ConfigXML + " is replaced: " + err.Error())
 		default:
-			r.printStderr("warning: " + ksys.ConfigXML + " is left as it is: " + err.Error() +
-				" (--force-xml replaces it)")
+			r.printStderr("warning: " + ksys.ConfigXML + " was not changed: " +
+				err.Error() + " (--force-xml replaces it)")
 			r.printStderr("xml: skipped")
 			return "skipped", nil
 		}

@@ -236,7 +236,7 @@ func (h *Host) journal(argv []string, began time.Time, ran CommandResult) {
 		jerr = errors.Join(werr, f.Close())
 	}
 	if jerr != nil {
-		h.printStderr("warning: the journal is not written: " + jerr.Error())
+		h.printStderr("warning: cannot write the journal: " + jerr.Error())
 	}
 }
 

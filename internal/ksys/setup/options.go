@@ -114,8 +114,8 @@ const maxNodes = 16
 func badNode(n string) string {
 	const rest = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 	if n == "" || len(n) > 64 || strings.Trim(n, rest+"._-") != "" || !strings.ContainsRune(rest, rune(n[0])) {
-		return fmt.Sprintf("node name %q: letters, digits, dots, dashes and underscores, "+
-			"beginning with a letter or digit, at most 64", n)
+		return fmt.Sprintf("node name %q: use up to 64 letters, digits, dots, dashes and underscores, "+
+			"beginning with a letter or digit", n)
 	}
 	return ""
 }
@@ -154,7 +154,7 @@ func badCluster(n string) string {
 	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 	if n == "" || len(n) > 64 || !strings.ContainsRune(letters, rune(n[0])) ||
 		strings.Trim(n, letters+"0123456789_") != "" {
-		return fmt.Sprintf("cluster name %q: letters, digits and underscores, beginning with a letter, at most 64", n)
+		return fmt.Sprintf("cluster name %q: use up to 64 letters, digits and underscores, beginning with a letter", n)
 	}
 	return ""
 }
@@ -174,7 +174,7 @@ func (o *Options) staticFaults() []string {
 		for _, s := range []string{o.Site1.Name, o.Site2.Name} {
 			if badCluster(s) != "" {
 				out = append(out,
-					fmt.Sprintf("site name %q: letters, digits and underscores, beginning with a letter", s))
+					fmt.Sprintf("site name %q: use letters, digits and underscores, beginning with a letter", s))
 			}
 		}
 	} else {
@@ -186,7 +186,7 @@ func (o *Options) staticFaults() []string {
 	oneOf := func(what, v string, words ...string) {
 		if !slices.Contains(words, v) {
 			out = append(out,
-				fmt.Sprintf("%s %q: it is one of %s", what, v, strings.Trim(strings.Join(words, ", "), ", ")))
+				fmt.Sprintf("%s %q: use one of %s", what, v, strings.Trim(strings.Join(words, ", "), ", ")))
 		}
 	}
 	oneOf("--startup", o.Startup, "OFAN", "OHN")
@@ -197,16 +197,15 @@ func (o *Options) staticFaults() []string {
 	oneOf("--layout", o.Layout, "wrapper", "hardlink", "copy")
 	if o.Interval < 46 || o.Interval > 3600 {
 		out = append(out,
-			fmt.Sprintf("--monitor-interval %d: a call of the monitor takes up to 45 s; 46 to 3600 is possible",
-				o.Interval))
+			fmt.Sprintf("--monitor-interval %d: use 46 to 3600, because the monitor takes up to 45 s", o.Interval))
 	}
 	if o.Stabilize < 120 && !o.Yes || o.Stabilize < 10 || o.Stabilize > 3600 {
 		out = append(out,
-			fmt.Sprintf("--stabilization %d: the start script takes up to 110 s; "+
-				"120 to 3600 is possible, less only with --yes", o.Stabilize))
+			fmt.Sprintf("--stabilization %d: use 120 to 3600, because the start script takes up to 110 s; "+
+				"--yes allows less", o.Stabilize))
 	}
 	if o.Restarts < 0 || o.Restarts > 10 {
-		out = append(out, fmt.Sprintf("--restart-count %d: 0 to 10 is possible", o.Restarts))
+		out = append(out, fmt.Sprintf("--restart-count %d: use 0 to 10", o.Restarts))
 	}
 	return out
 }

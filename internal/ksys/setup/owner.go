@@ -37,8 +37,8 @@ func (s *sequence) checkDomains(node, cluster string, prefix ...string) int {
 	}
 	for _, d := range ksys.ParseDomains(ran.Stdout) {
 		if d.Name != cluster {
-			s.printStderr(fmt.Sprintf("%s is in the peer domain %s, which is not ours and stays as it is; "+
-				"if it belongs to a KSYS without PowerHA, see docs/ksys.md", node, d.Name))
+			s.printStderr(fmt.Sprintf("%s is in the peer domain %s, which phaksyssetup did not create and will not "+
+				"change; if it belongs to a KSYS without PowerHA, see docs/ksys.md", node, d.Name))
 			return ExitExisting
 		}
 	}
@@ -72,7 +72,7 @@ func (s *sequence) checkGroups(cluster, advice string) int {
 	names, code := s.groups()
 	names = slices.DeleteFunc(names, func(name string) bool { return name == ksys.ResourceGroup })
 	if len(names) > 0 {
-		s.printStderr(fmt.Sprintf("PHA cluster %s has resource groups that are not ours (%s) and stays as it is; %s",
+		s.printStderr(fmt.Sprintf("PHA cluster %s has other resource groups (%s), so it was not changed; %s",
 			cluster, strings.Join(names, ", "), advice))
 		return ExitExisting
 	}
@@ -107,8 +107,8 @@ func (s *sequence) checkOurs() int {
 	case code != ExitOK:
 		return code
 	case !slices.Contains(groups, ksys.ResourceGroup):
-		s.printStderr("no PHA cluster has the resource group " + ksys.ResourceGroup +
-			", so this KSYS is not ours and stays as it is; run phaksyssetup first")
+		s.printStderr("no PHA cluster has the resource group " + ksys.ResourceGroup + ", so this KSYS was not " +
+			"changed; run phaksyssetup first")
 		return ExitExisting
 	}
 	return s.checkDomains(s.o.LocalNode, name)

@@ -72,7 +72,8 @@ func TestNotOurs(t *testing.T) {
 			r.w.Cluster.Nodes, r.w.Node("ksys812").Label = []string{"ksys810", "ksys812"}, "ksys811"
 		}), create, ExitExisting, "nodes: ksys810,ksys812 exist"},
 		{"the same nodes with another group", two(defined(addGroup)), create, ExitExisting,
-			"not ours (erp_rg) and stays as it is; to add KSYS to it, give --cluster-name ksys810_cluster"},
+			"other resource groups (erp_rg), so it was not changed; to add KSYS to it, " +
+				"give --cluster-name ksys810_cluster"},
 		{"a group that only clRGinfo knows", two(defined(func(r *rig) { r.w.Groups[0].Name = "erp_rg" })), create,
 			ExitExisting, "(erp_rg)"},
 		{"unknown nodes", two(fails("query node")), create, ExitUndecided, "cannot determine the nodes"},
@@ -84,7 +85,7 @@ func TestNotOurs(t *testing.T) {
 		{"remove, a cluster beside such a KSYS", defined(standAlone), remove, ExitExisting, "peer domain alone"},
 		{"remove, another group", defined(addGroup), remove, ExitExisting, "(erp_rg)"},
 		{"remove, unknown groups", fails("query resource_group"), remove, ExitUndecided, "the resource groups"},
-		{"fix-type, a KSYS without PowerHA", standAlone, fixType, ExitExisting, "this KSYS is not ours"},
+		{"fix-type, a KSYS without PowerHA", standAlone, fixType, ExitExisting, "this KSYS was not changed"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

@@ -86,7 +86,7 @@ func (r *remover) confirm() (code int, sure bool) {
 		return ExitOK, true
 	}
 	if end && answer == "" {
-		r.printStderr("no answer has come; nothing was changed; a script gives --yes --cluster-name " + r.name)
+		r.printStderr("no answer, so nothing was changed; in a script, use --yes --cluster-name " + r.name)
 	} else {
 		r.printStderr("that is not the cluster's name; nothing was changed")
 	}
@@ -239,8 +239,8 @@ func (s *sequence) fixType() int {
 		s.printStderr("RSCT is not installed: chrsrc was not found")
 		return ExitNoPowerHA
 	case !ran.OK():
-		s.printStderr("the change is accepted on the group leader only: " + shell.Join(argv) + ": " +
-			ksys.FirstLine(ran.Text()))
+		s.printStderr("only the group leader accepts this change: " +
+			shell.Join(argv) + ": " + ksys.FirstLine(ran.Text()))
 		return ExitStep
 	}
 	s.print("Cluster type is HA.\n")

@@ -479,11 +479,11 @@ func TestCreate_BadInput(t *testing.T) {
 		{"another cluster", func(r *rig, o *Options) {
 			r.w.Define()
 			o.ClusterName = "mine"
-		}, ExitExisting, "name: ksys810_cluster exists, mine is wanted"},
+		}, ExitExisting, "its name is ksys810_cluster, not mine"},
 		{"another type", func(r *rig, _ *Options) {
 			r.w.Define()
 			r.w.Cluster.Type = "LC"
-		}, ExitExisting, "type: LC exists, NSC is wanted"},
+		}, ExitExisting, "its type is LC, not NSC"},
 		{"abort on existing", func(r *rig, o *Options) { r.w.Define(); o.Existing = "abort" }, ExitExisting, "exists"},
 		{"bad cluster name", func(_ *rig, o *Options) { o.ClusterName = "1 x" }, ExitInvalid, "cluster name"},
 		{"short stabilization without --yes", func(_ *rig, o *Options) { o.Yes = false; o.Stabilize = 60 },
@@ -491,7 +491,7 @@ func TestCreate_BadInput(t *testing.T) {
 		{"monitor interval below the monitor's own limit", func(_ *rig, o *Options) { o.Interval = 30 }, ExitInvalid,
 			"--monitor-interval 30"},
 		{"unknown words", func(_ *rig, o *Options) { o.Startup, o.Layout, o.Existing = "x", "y", "z" }, ExitInvalid,
-			`--layout "y": it is one of wrapper, hardlink, copy`},
+			`--layout "y": use one of wrapper, hardlink, copy`},
 		{"no type", func(_ *rig, o *Options) { o.Type = "" }, ExitInvalid, "--type"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
