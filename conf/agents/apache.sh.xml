@@ -11,32 +11,32 @@
       <content type="string"/>
     </parameter>
     <parameter name="server_root">
-      <longdesc lang="en">Server root.</longdesc>
+      <longdesc lang="en">Server root. If the default is missing, /etc/apache2 is used.</longdesc>
       <shortdesc lang="en">Server root</shortdesc>
       <content type="string" default="/etc/httpd"/>
     </parameter>
     <parameter name="config_file">
-      <longdesc lang="en">Configuration file, relative to the server root.</longdesc>
+      <longdesc lang="en">Configuration file, relative to the server root. If the default is missing, apache2.conf is used.</longdesc>
       <shortdesc lang="en">Configuration file</shortdesc>
       <content type="string" default="conf/httpd.conf"/>
     </parameter>
     <parameter name="httpd">
-      <longdesc lang="en">Program to run.</longdesc>
+      <longdesc lang="en">Program; /usr/sbin/httpd or /usr/sbin/apache2 by default.</longdesc>
       <shortdesc lang="en">Program to run</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="httpd_options">
-      <longdesc lang="en">More options of the program.</longdesc>
+      <longdesc lang="en">Extra options. Quotes group words; nothing is expanded.</longdesc>
       <shortdesc lang="en">More options of the program</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="shutdown_wait">
-      <longdesc lang="en">Seconds to wait for the end of the service on stop.</longdesc>
+      <longdesc lang="en">Seconds to wait for the server to exit on stop; 0 means the default.</longdesc>
       <shortdesc lang="en">Seconds to wait for the end of the service on stop</shortdesc>
       <content type="integer" default="20"/>
     </parameter>
     <parameter name="service_name" inherit="service%name">
-      <longdesc lang="en">Name of the service that the resource belongs to.</longdesc>
+      <longdesc lang="en">The service whose addresses the server listens on.</longdesc>
       <shortdesc lang="en">Name of the service that the resource belongs to</shortdesc>
       <content type="string"/>
     </parameter>

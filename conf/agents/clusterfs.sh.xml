@@ -11,7 +11,7 @@
       <content type="string"/>
     </parameter>
     <parameter name="mountpoint" unique="1" required="1">
-      <longdesc lang="en">Where it is mounted.</longdesc>
+      <longdesc lang="en">The mount point; it is created if it is missing.</longdesc>
       <shortdesc lang="en">Where it is mounted</shortdesc>
       <content type="string"/>
     </parameter>
@@ -21,12 +21,12 @@
       <content type="string"/>
     </parameter>
     <parameter name="fstype">
-      <longdesc lang="en">gfs or gfs2.</longdesc>
+      <longdesc lang="en">gfs or gfs2; detected if not given.</longdesc>
       <shortdesc lang="en">gfs or gfs2</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="force_unmount">
-      <longdesc lang="en">Unmount on stop, with all that is mounted below it, and kill the processes that hold it.</longdesc>
+      <longdesc lang="en">1: unmount on stop. Without it, rgmanager leaves it mounted; Pacemaker always unmounts.</longdesc>
       <shortdesc lang="en">Unmount on stop</shortdesc>
       <content type="boolean"/>
     </parameter>
@@ -36,27 +36,27 @@
       <content type="string"/>
     </parameter>
     <parameter name="self_fence">
-      <longdesc lang="en">Reboot the node when it does not unmount.</longdesc>
+      <longdesc lang="en">1: reboot the node if the unmount fails.</longdesc>
       <shortdesc lang="en">Reboot the node when it does not unmount</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="fsid">
-      <longdesc lang="en">File system id for NFS exports below.</longdesc>
+      <longdesc lang="en">Used by nested NFS exports; ignored here.</longdesc>
       <shortdesc lang="en">File system id for NFS exports below</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="nfslock" inherit="service%nfslock">
-      <longdesc lang="en">Recover NFS locks; 1 enables it.</longdesc>
+      <longdesc lang="en">1: keep the list of NFS clients on the file system, in .clumanager/statd; see nfsexport.sh(8). The locks of NFS clients are released before the unmount even without it.</longdesc>
       <shortdesc lang="en">Recover NFS locks</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="nfsrestart">
-      <longdesc lang="en">Restart the NFS server when it holds the file system.</longdesc>
+      <longdesc lang="en">1: restart the kernel's NFS server to free the file system; other exports stay. With nfslock or force_unmount this also happens if clients of version 4 have files open and Linux is older than 6.9.</longdesc>
       <shortdesc lang="en">Restart the NFS server when it holds the file system</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="use_findmnt">
-      <longdesc lang="en">Use findmnt to look for the mount.</longdesc>
+      <longdesc lang="en">Accepted and ignored.</longdesc>
       <shortdesc lang="en">Use findmnt to look for the mount</shortdesc>
       <content type="boolean"/>
     </parameter>

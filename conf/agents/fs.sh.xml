@@ -11,62 +11,62 @@
       <content type="string"/>
     </parameter>
     <parameter name="mountpoint" unique="1" required="1">
-      <longdesc lang="en">Where it is mounted.</longdesc>
+      <longdesc lang="en">The mount point; it is created if it is missing.</longdesc>
       <shortdesc lang="en">Where it is mounted</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="device" unique="1" required="1">
-      <longdesc lang="en">Block device, LABEL= or UUID=.</longdesc>
+      <longdesc lang="en">Block device, LABEL=, UUID=, PARTLABEL= or PARTUUID=.</longdesc>
       <shortdesc lang="en">Block device</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="fstype">
-      <longdesc lang="en">Type of the file system; otherwise found out.</longdesc>
+      <longdesc lang="en">ext2, ext3, ext4, btrfs, jfs, xfs, reiserfs, vfat, tmpfs or vxfs; detected if not given.</longdesc>
       <shortdesc lang="en">Type of the file system</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="force_unmount">
-      <longdesc lang="en">Unmount all that is mounted below it, and kill the processes that hold the file system when it does not unmount.</longdesc>
+      <longdesc lang="en">1: kill the processes that use the file system, including those in containers, and release anything else that keeps it busy.</longdesc>
       <shortdesc lang="en">Kill the processes that hold the file system when it does not unmount</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="quick_status">
-      <longdesc lang="en">Look at the mount table alone in checks.</longdesc>
+      <longdesc lang="en">1: check only the mount table.</longdesc>
       <shortdesc lang="en">Look at the mount table alone in checks</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="self_fence">
-      <longdesc lang="en">Reboot the node when it does not unmount.</longdesc>
+      <longdesc lang="en">1: reboot the node if the unmount fails.</longdesc>
       <shortdesc lang="en">Reboot the node when it does not unmount</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="nfslock" inherit="nfslock">
-      <longdesc lang="en">Recover NFS locks; 1 enables it.</longdesc>
+      <longdesc lang="en">1: keep the list of NFS clients on the file system, in .clumanager/statd; see nfsexport.sh(8). The locks of NFS clients are released before the unmount even without it.</longdesc>
       <shortdesc lang="en">Recover NFS locks</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="fsid">
-      <longdesc lang="en">File system id for NFS exports below.</longdesc>
+      <longdesc lang="en">Used by nested NFS exports; ignored here.</longdesc>
       <shortdesc lang="en">File system id for NFS exports below</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="force_fsck">
-      <longdesc lang="en">Check the file system before each mount.</longdesc>
+      <longdesc lang="en">1: check the file system before each mount; ext2, vfat and unknown types are always checked.</longdesc>
       <shortdesc lang="en">Check the file system before each mount</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="options">
-      <longdesc lang="en">Mount options.</longdesc>
+      <longdesc lang="en">Mount options. With quota, usrquota or grpquota, quotas are turned on.</longdesc>
       <shortdesc lang="en">Mount options</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="nfsrestart">
-      <longdesc lang="en">Restart the NFS server when it holds the file system.</longdesc>
+      <longdesc lang="en">1: restart the kernel's NFS server to free the file system; other exports stay. With nfslock or force_unmount this also happens if clients of version 4 have files open and Linux is older than 6.9.</longdesc>
       <shortdesc lang="en">Restart the NFS server when it holds the file system</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="use_findmnt">
-      <longdesc lang="en">Use findmnt to look for the mount.</longdesc>
+      <longdesc lang="en">Accepted and ignored.</longdesc>
       <shortdesc lang="en">Use findmnt to look for the mount</shortdesc>
       <content type="boolean"/>
     </parameter>

@@ -11,7 +11,7 @@
       <content type="string"/>
     </parameter>
     <parameter name="family">
-      <longdesc lang="en">inet or inet6; otherwise guessed from the address.</longdesc>
+      <longdesc lang="en">inet or inet6; by default, derived from the address.</longdesc>
       <shortdesc lang="en">inet or inet6</shortdesc>
       <content type="string"/>
     </parameter>
@@ -21,42 +21,42 @@
       <content type="boolean" default="1"/>
     </parameter>
     <parameter name="nfslock" inherit="service%nfslock">
-      <longdesc lang="en">Recover NFS locks; 1 enables it.</longdesc>
+      <longdesc lang="en">1: release the NFS locks of the address at a stop, and let clients reclaim them at a start; see nfsexport.sh(8).</longdesc>
       <shortdesc lang="en">Recover NFS locks</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="sleeptime">
-      <longdesc lang="en">Seconds to wait after the address was removed.</longdesc>
+      <longdesc lang="en">Seconds to wait after the address was removed. The default is none.</longdesc>
       <shortdesc lang="en">Seconds to wait after the address was removed</shortdesc>
       <content type="integer"/>
     </parameter>
     <parameter name="sleep_time">
-      <longdesc lang="en">Other spelling of sleeptime.</longdesc>
+      <longdesc lang="en">Another spelling of sleeptime.</longdesc>
       <shortdesc lang="en">Other spelling of sleeptime</shortdesc>
       <content type="integer"/>
     </parameter>
     <parameter name="disable_rdisc">
-      <longdesc lang="en">Leave the router discovery daemon alone.</longdesc>
+      <longdesc lang="en">1: leave the router discovery daemon alone.</longdesc>
       <shortdesc lang="en">Leave the router discovery daemon alone</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="prefer_interface">
-      <longdesc lang="en">Interface to use if several fit.</longdesc>
+      <longdesc lang="en">Use this interface. If the address states its prefix length, the interface needs no address of the same network.</longdesc>
       <shortdesc lang="en">Interface to use if several fit</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="update_source">
-      <longdesc lang="en">Make the address the preferred source of its routes.</longdesc>
+      <longdesc lang="en">1: make the address the source of the routes of its network. The agent puts a copy in front of each such route, which "ip route" shows with "proto 104". The originals stay, so the node keeps its routes if the address is lost. Each check brings the copies into line with them. To delete an original, name its protocol, as in "ip route del default proto boot". Of several such addresses in one network, the one that was started last is the source.</longdesc>
       <shortdesc lang="en">Make the address the preferred source of its routes</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="check_duplicate">
-      <longdesc lang="en">Ask the neighbours whether somebody has the address before it is added, for 0.06 seconds, and for 0.8 seconds after the start. On unless it is 0 or no.</longdesc>
+      <longdesc lang="en">0 or no: do not probe for duplicates. By default the agent probes for 0.06 seconds before adding the address, and for 0.8 seconds afterwards. rgmanager(8) skips the first probe if it removed the address from this interface within the last second, as it does to restart a service.</longdesc>
       <shortdesc lang="en">Ask the neighbours before the address is added</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="arp_refresh">
-      <longdesc lang="en">Announce the address to the neighbours at each check, too.</longdesc>
+      <longdesc lang="en">1: announce the address at each check, too.</longdesc>
       <shortdesc lang="en">Announce the address at each check</shortdesc>
       <content type="boolean"/>
     </parameter>

@@ -16,17 +16,17 @@
       <content type="string"/>
     </parameter>
     <parameter name="lv_name">
-      <longdesc lang="en">Logical volume; all of the group without it.</longdesc>
+      <longdesc lang="en">Logical volume. Unless the group is shared, it must be the only one besides its pool and snapshots, which stop with it.</longdesc>
       <shortdesc lang="en">Logical volume</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="self_fence">
-      <longdesc lang="en">Reboot the node when it does not deactivate.</longdesc>
+      <longdesc lang="en">1: reboot the node if deactivation fails.</longdesc>
       <shortdesc lang="en">Reboot the node when it does not deactivate</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="nfslock" inherit="service%nfslock">
-      <longdesc lang="en">Recover NFS locks; 1 enables it.</longdesc>
+      <longdesc lang="en">Accepted and ignored.</longdesc>
       <shortdesc lang="en">Recover NFS locks</shortdesc>
       <content type="boolean"/>
     </parameter>

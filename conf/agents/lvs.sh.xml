@@ -11,62 +11,62 @@
       <content type="string"/>
     </parameter>
     <parameter name="address" required="1">
-      <longdesc lang="en">Address that clients connect to: that of an ip resource of the service.</longdesc>
+      <longdesc lang="en">The IPv4 or IPv6 address that clients connect to: that of an ip.sh(8) resource of the service.</longdesc>
       <shortdesc lang="en">Address of the virtual server</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="port" required="1">
-      <longdesc lang="en">Port that clients connect to.</longdesc>
+      <longdesc lang="en">The port that clients connect to.</longdesc>
       <shortdesc lang="en">Port of the virtual server</shortdesc>
       <content type="integer"/>
     </parameter>
     <parameter name="protocol">
-      <longdesc lang="en">tcp or udp.</longdesc>
+      <longdesc lang="en">The protocol: tcp or udp. The checks always use TCP.</longdesc>
       <shortdesc lang="en">Protocol</shortdesc>
       <content type="string" default="tcp"/>
     </parameter>
     <parameter name="servers" required="1" reconfig="1">
-      <longdesc lang="en">Real servers as ADDRESS[:PORT][=WEIGHT], with blanks between them. The weight 0 drains a server.</longdesc>
+      <longdesc lang="en">The real servers as ADDRESS[:PORT][=WEIGHT], separated by spaces or commas. An IPv6 address with a port needs brackets. The port defaults to that of the virtual server, and only NAT can change it. The weight is 0 to 65535, and defaults to 1.</longdesc>
       <shortdesc lang="en">Real servers</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="forward" reconfig="1">
-      <longdesc lang="en">How packets reach the real servers: direct (direct routing) or nat.</longdesc>
+      <longdesc lang="en">With direct (direct routing), each real server has the address on its loopback interface, and answers clients itself. With nat, the real servers route their answers through the director, which must forward packets.</longdesc>
       <shortdesc lang="en">Forwarding method</shortdesc>
       <content type="string" default="direct"/>
     </parameter>
     <parameter name="scheduler" reconfig="1">
-      <longdesc lang="en">How the kernel chooses a real server, such as wlc, wrr or mh.</longdesc>
+      <longdesc lang="en">One of rr, wrr, lc, wlc, lblc, lblcr, dh, sh, sed, nq, fo, ovf and mh; see ipvsadm(8).</longdesc>
       <shortdesc lang="en">Scheduler</shortdesc>
       <content type="string" default="wlc"/>
     </parameter>
     <parameter name="persistence" reconfig="1">
-      <longdesc lang="en">Seconds for which a client keeps its real server; 0 for not at all.</longdesc>
+      <longdesc lang="en">How many seconds a client stays with the same real server. Any value but 0 sets net.ipv4.vs.expire_quiescent_template, so that clients leave a server with the weight 0.</longdesc>
       <shortdesc lang="en">Seconds for which a client keeps its server</shortdesc>
       <content type="integer" default="0"/>
     </parameter>
     <parameter name="check" reconfig="1">
-      <longdesc lang="en">How the real servers are checked: tcp, http or none.</longdesc>
+      <longdesc lang="en">How to check the real servers: tcp opens a connection, http requests a page without TLS and expects a status below 400, and none checks nothing.</longdesc>
       <shortdesc lang="en">Check of the real servers</shortdesc>
       <content type="string" default="tcp"/>
     </parameter>
     <parameter name="check_path" reconfig="1">
-      <longdesc lang="en">Page that the http check asks for. A status below 400 is good.</longdesc>
+      <longdesc lang="en">The page that the HTTP check requests.</longdesc>
       <shortdesc lang="en">Page of the http check</shortdesc>
       <content type="string" default="/"/>
     </parameter>
     <parameter name="check_timeout" reconfig="1">
-      <longdesc lang="en">Seconds that a real server gets for each of two tries, 1 to 10.</longdesc>
+      <longdesc lang="en">The timeout for one attempt, from 1 to 10 seconds.</longdesc>
       <shortdesc lang="en">Seconds for one try of a check</shortdesc>
       <content type="integer" default="2"/>
     </parameter>
     <parameter name="sync_interface" reconfig="1">
-      <longdesc lang="en">Interface on which the nodes tell each other of open connections. Without it, a failover breaks them.</longdesc>
+      <longdesc lang="en">The interface for the connection sync. It needs the same name and an IPv4 address on all nodes. By default there is no sync.</longdesc>
       <shortdesc lang="en">Interface for the connection sync</shortdesc>
       <content type="string" default=""/>
     </parameter>
     <parameter name="sync_id" reconfig="1">
-      <longdesc lang="en">Number that tells the clusters on that network apart, 1 to 255.</longdesc>
+      <longdesc lang="en">A number from 1 to 255 that distinguishes the clusters on that network.</longdesc>
       <shortdesc lang="en">Number of the connection sync</shortdesc>
       <content type="integer" default="1"/>
     </parameter>

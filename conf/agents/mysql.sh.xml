@@ -11,32 +11,32 @@
       <content type="string"/>
     </parameter>
     <parameter name="config_file">
-      <longdesc lang="en">Configuration file.</longdesc>
+      <longdesc lang="en">Configuration file, which is used as it is. If the default is missing, /etc/mysql/my.cnf is used.</longdesc>
       <shortdesc lang="en">Configuration file</shortdesc>
       <content type="string" default="/etc/my.cnf"/>
     </parameter>
     <parameter name="listen_address">
-      <longdesc lang="en">Address to listen on instead of those of the service.</longdesc>
+      <longdesc lang="en">Address to listen on instead of those of the service. Listening on several addresses requires MySQL 8.0.13 or MariaDB 10.11.</longdesc>
       <shortdesc lang="en">Address to listen on instead of those of the service</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="mysqld_options">
-      <longdesc lang="en">More options of the server.</longdesc>
+      <longdesc lang="en">Extra options.</longdesc>
       <shortdesc lang="en">More options of the server</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="shutdown_wait">
-      <longdesc lang="en">Seconds to wait for the end of the service on stop.</longdesc>
+      <longdesc lang="en">Seconds to wait for the server to exit on stop; 0 means the default.</longdesc>
       <shortdesc lang="en">Seconds to wait for the end of the service on stop</shortdesc>
       <content type="integer" default="20"/>
     </parameter>
     <parameter name="startup_wait">
-      <longdesc lang="en">Seconds to wait for the first answer on start. A server that is busy, as in a crash recovery, gets up to an hour.</longdesc>
+      <longdesc lang="en">Seconds to wait for the first response; 0 means the default. A server that is still busy at that point, for example with crash recovery, gets up to an hour. Under Pacemaker, the start timeout limits the wait.</longdesc>
       <shortdesc lang="en">Seconds to wait for the server on start</shortdesc>
       <content type="integer" default="300"/>
     </parameter>
     <parameter name="service_name" inherit="service%name">
-      <longdesc lang="en">Name of the service that the resource belongs to.</longdesc>
+      <longdesc lang="en">The service whose addresses the server listens on.</longdesc>
       <shortdesc lang="en">Name of the service that the resource belongs to</shortdesc>
       <content type="string"/>
     </parameter>

@@ -11,37 +11,37 @@
       <content type="string"/>
     </parameter>
     <parameter name="config_file">
-      <longdesc lang="en">Configuration file.</longdesc>
+      <longdesc lang="en">Configuration file. If the default is missing, /etc/bind/named.conf is used.</longdesc>
       <shortdesc lang="en">Configuration file</shortdesc>
       <content type="string" default="/etc/named.conf"/>
     </parameter>
     <parameter name="named_sdb">
-      <longdesc lang="en">Run the server with database back ends.</longdesc>
+      <longdesc lang="en">1: run /usr/sbin/named-sdb.</longdesc>
       <shortdesc lang="en">Run the server with database back ends</shortdesc>
       <content type="boolean" default="0"/>
     </parameter>
     <parameter name="named_working_dir">
-      <longdesc lang="en">Working folder.</longdesc>
+      <longdesc lang="en">Working directory. If the default is missing, /var/cache/bind is used.</longdesc>
       <shortdesc lang="en">Working folder</shortdesc>
       <content type="string" default="/var/named"/>
     </parameter>
     <parameter name="named_options">
-      <longdesc lang="en">More options of the server.</longdesc>
+      <longdesc lang="en">Extra options.</longdesc>
       <shortdesc lang="en">More options of the server</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="update_source">
-      <longdesc lang="en">Send queries, notifications and transfer requests from the address of the service.</longdesc>
+      <longdesc lang="en">1: send queries, notifications and transfer requests from the first IPv4 and the first IPv6 address of the service.</longdesc>
       <shortdesc lang="en">Send queries, notifications and transfer requests from the address of the service</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="shutdown_wait">
-      <longdesc lang="en">Seconds to wait for the end of the service on stop.</longdesc>
+      <longdesc lang="en">Seconds to wait for the server to exit on stop; 0 means the default.</longdesc>
       <shortdesc lang="en">Seconds to wait for the end of the service on stop</shortdesc>
       <content type="integer" default="5"/>
     </parameter>
     <parameter name="service_name" inherit="service%name">
-      <longdesc lang="en">Name of the service that the resource belongs to.</longdesc>
+      <longdesc lang="en">The service whose addresses the server listens on.</longdesc>
       <shortdesc lang="en">Name of the service that the resource belongs to</shortdesc>
       <content type="string"/>
     </parameter>

@@ -11,47 +11,47 @@
       <content type="string"/>
     </parameter>
     <parameter name="mountpoint" unique="1" required="1">
-      <longdesc lang="en">Where it is mounted.</longdesc>
+      <longdesc lang="en">The mount point; it is created if it is missing.</longdesc>
       <shortdesc lang="en">Where it is mounted</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="host" required="1">
-      <longdesc lang="en">Server.</longdesc>
+      <longdesc lang="en">Name or address of the server.</longdesc>
       <shortdesc lang="en">Server</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="export" required="1">
-      <longdesc lang="en">Exported path or share.</longdesc>
+      <longdesc lang="en">Path or share on the server.</longdesc>
       <shortdesc lang="en">Exported path or share</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="fstype">
-      <longdesc lang="en">nfs, nfs4 or cifs; nfs if it is empty.</longdesc>
+      <longdesc lang="en">nfs (the default), nfs4 or cifs.</longdesc>
       <shortdesc lang="en">nfs</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="no_unmount">
-      <longdesc lang="en">Leave it mounted on stop.</longdesc>
+      <longdesc lang="en">1: leave it mounted on stop.</longdesc>
       <shortdesc lang="en">Leave it mounted on stop</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="force_unmount">
-      <longdesc lang="en">Unmount all that is mounted below it, and kill the processes that hold the file system when it does not unmount.</longdesc>
+      <longdesc lang="en">1: kill the processes that use the file system, and use umount -f for NFS.</longdesc>
       <shortdesc lang="en">Kill the processes that hold the file system when it does not unmount</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="options">
-      <longdesc lang="en">Mount options.</longdesc>
+      <longdesc lang="en">Mount options; the default is sync,soft,noac for NFS, and guest for CIFS.</longdesc>
       <shortdesc lang="en">Mount options</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="self_fence">
-      <longdesc lang="en">Reboot the node when the server is dead.</longdesc>
+      <longdesc lang="en">1: reboot the node if the unmount fails, or if the NFS server does not respond during a stop.</longdesc>
       <shortdesc lang="en">Reboot the node when the server is dead</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="use_findmnt">
-      <longdesc lang="en">Use findmnt to look for the mount.</longdesc>
+      <longdesc lang="en">Accepted and ignored.</longdesc>
       <shortdesc lang="en">Use findmnt to look for the mount</shortdesc>
       <content type="boolean"/>
     </parameter>

@@ -11,32 +11,32 @@
       <content type="string"/>
     </parameter>
     <parameter name="target" required="1">
-      <longdesc lang="en">Host, network or netgroup.</longdesc>
+      <longdesc lang="en">Host, address, network, netgroup (@name) or *.</longdesc>
       <shortdesc lang="en">Host</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="path" inherit="path">
-      <longdesc lang="en">Exported path.</longdesc>
+      <longdesc lang="en">Directory to export.</longdesc>
       <shortdesc lang="en">Exported path</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="svcname" inherit="service%name">
-      <longdesc lang="en">Name of the service.</longdesc>
+      <longdesc lang="en">Not used.</longdesc>
       <shortdesc lang="en">Name of the service</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="fsid" inherit="fsid">
-      <longdesc lang="en">File system id.</longdesc>
+      <longdesc lang="en">File system id, unless the options have one.</longdesc>
       <shortdesc lang="en">File system id</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="options">
-      <longdesc lang="en">Export options.</longdesc>
+      <longdesc lang="en">Options of exports(5).</longdesc>
       <shortdesc lang="en">Export options</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="allow_recover">
-      <longdesc lang="en">Export again in place when the export is lost.</longdesc>
+      <longdesc lang="en">0: no recovery in place.</longdesc>
       <shortdesc lang="en">Export again in place when the export is lost</shortdesc>
       <content type="boolean"/>
     </parameter>
@@ -46,7 +46,7 @@
       <content type="string"/>
     </parameter>
     <parameter name="use_cache" inherit="service%nfs_client_cache">
-      <longdesc lang="en">Share one reading of the export table.</longdesc>
+      <longdesc lang="en">1: cache the export table for 30 seconds.</longdesc>
       <shortdesc lang="en">Share one reading of the export table</shortdesc>
       <content type="boolean"/>
     </parameter>

@@ -11,17 +11,17 @@
       <content type="string"/>
     </parameter>
     <parameter name="device" inherit="device">
-      <longdesc lang="en">Device of the file system.</longdesc>
+      <longdesc lang="en">Not used.</longdesc>
       <shortdesc lang="en">Device of the file system</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="path" inherit="mountpoint">
-      <longdesc lang="en">Exported path.</longdesc>
+      <longdesc lang="en">The path that nested clients export.</longdesc>
       <shortdesc lang="en">Exported path</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="fsid" inherit="fsid">
-      <longdesc lang="en">File system id.</longdesc>
+      <longdesc lang="en">The file system ID for nested clients.</longdesc>
       <shortdesc lang="en">File system id</shortdesc>
       <content type="string"/>
     </parameter>

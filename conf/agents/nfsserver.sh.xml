@@ -11,22 +11,22 @@
       <content type="string"/>
     </parameter>
     <parameter name="path" inherit="mountpoint">
-      <longdesc lang="en">File system for the state.</longdesc>
+      <longdesc lang="en">A directory on the file system that holds the state.</longdesc>
       <shortdesc lang="en">File system for the state</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="nfspath">
-      <longdesc lang="en">Folder for the state below it.</longdesc>
+      <longdesc lang="en">State directory below that path.</longdesc>
       <shortdesc lang="en">Folder for the state below it</shortdesc>
       <content type="string" default=".clumanager/nfs"/>
     </parameter>
     <parameter name="statdport">
-      <longdesc lang="en">Port of the status daemon.</longdesc>
+      <longdesc lang="en">Port of rpc.statd.</longdesc>
       <shortdesc lang="en">Port of the status daemon</shortdesc>
       <content type="integer"/>
     </parameter>
     <parameter name="krbhost">
-      <longdesc lang="en">Name of the server that clients of version 3 are told after a move, besides its addresses.</longdesc>
+      <longdesc lang="en">A server name to announce to version 3 clients, in addition to the addresses.</longdesc>
       <shortdesc lang="en">Name of the server for its clients</shortdesc>
       <content type="string"/>
     </parameter>

@@ -11,7 +11,7 @@
       <content type="string"/>
     </parameter>
     <parameter name="agent" required="1">
-      <longdesc lang="en">The agent as provider:type.</longdesc>
+      <longdesc lang="en">The agent as PROVIDER:TYPE.</longdesc>
       <shortdesc lang="en">The agent as provider:type</shortdesc>
       <content type="string"/>
     </parameter>
@@ -21,12 +21,12 @@
       <content type="integer" default="0"/>
     </parameter>
     <parameter name="validate" reconfig="1">
-      <longdesc lang="en">Run the agent's validate-all before a move or a restart. Turn this off for an agent whose check fails although the resource works.</longdesc>
+      <longdesc lang="en">0: do not run the agent's validate-all before a move or a restart. In some agents, this check fails even though the resource works; their service could then be moved only with "haobox service move --force", and would never fail back to a preferred node. Changing this restarts nothing.</longdesc>
       <shortdesc lang="en">Ask the agent before a move</shortdesc>
       <content type="boolean" default="1"/>
     </parameter>
     <parameter name="promotable">
-      <longdesc lang="en">A promote acts on every OCF resource of the service that it names. Turn this off for one whose agent has no roles.</longdesc>
+      <longdesc lang="en">0: the agent has no roles, so promote.sh(8) leaves this resource alone.</longdesc>
       <shortdesc lang="en">A promote acts on this resource</shortdesc>
       <content type="boolean"/>
     </parameter>

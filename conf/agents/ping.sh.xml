@@ -2,7 +2,7 @@
 <!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd">
 <resource-agent name="ping">
   <version>1.0</version>
-  <longdesc lang="en">Fails when none of its hosts answers a ping. Put it into a service with copies, and let other services prefer or require that one.</longdesc>
+  <longdesc lang="en">Fails when none of its hosts answers a ping. Put it in a clone, and let other services prefer or require that clone.</longdesc>
   <shortdesc lang="en">The connection to other hosts</shortdesc>
   <parameters>
     <parameter name="name" primary="1">
@@ -11,8 +11,8 @@
       <content type="string"/>
     </parameter>
     <parameter name="hosts" required="1" reconfig="1">
-      <longdesc lang="en">IPv4 or IPv6 addresses, or host names, with blanks between them. One answer is enough.</longdesc>
-      <shortdesc lang="en">Addresses to ask, with blanks between them</shortdesc>
+      <longdesc lang="en">IPv4 or IPv6 addresses, or host names, separated by spaces. For a host name, only its first address is used. A name that cannot be resolved in time counts as an unresponsive host, so addresses are safer. Changing this restarts nothing.</longdesc>
+      <shortdesc lang="en">Addresses to ping, separated by spaces</shortdesc>
       <content type="string"/>
     </parameter>
   </parameters>

@@ -2,7 +2,7 @@
 <!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd">
 <resource-agent name="postgres">
   <version>1.0</version>
-  <longdesc lang="en">A PostgreSQL server with streaming replication. It belongs into a service with copies, and always starts as a standby. A promote in another service makes one copy the primary.</longdesc>
+  <longdesc lang="en">A PostgreSQL server with streaming replication. It belongs in a clone, and always starts as a standby. A promote in another service makes one instance the primary.</longdesc>
   <shortdesc lang="en">A replicated PostgreSQL server</shortdesc>
   <parameters>
     <parameter name="name" primary="1">
@@ -11,88 +11,88 @@
       <content type="string"/>
     </parameter>
     <parameter name="data" unique="1" required="1">
-      <longdesc lang="en">The data folder, on a disk of the node's own.</longdesc>
+      <longdesc lang="en">The data directory, on the node's own disk. It should not be a mount point, because the agent keeps old data next to it.</longdesc>
       <shortdesc lang="en">The data folder</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="port">
-      <longdesc lang="en">The port of the server, the same on all nodes.</longdesc>
+      <longdesc lang="en">The port, the same on all nodes.</longdesc>
       <shortdesc lang="en">The port of the server</shortdesc>
       <content type="integer" default="5432"/>
     </parameter>
     <parameter name="user">
-      <longdesc lang="en">The user that runs the server. It is also a superuser of the database.</longdesc>
+      <longdesc lang="en">The user that runs the server. It must be able to log in as the superuser of that name, on the local socket and without a password.</longdesc>
       <shortdesc lang="en">User that runs the server</shortdesc>
       <content type="string" default="postgres"/>
     </parameter>
     <parameter name="password">
-      <longdesc lang="en">The password of the role haobox, with which standbys log in to the primary. Write secret:NAME.</longdesc>
+      <longdesc lang="en">The password of the role haobox, as secret:NAME. When it changes, the agent gives it to the role and to the standbys, without a restart.</longdesc>
       <shortdesc lang="en">Password for the replication</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="sslmode">
-      <longdesc lang="en">How a standby checks the primary: prefer, require, verify-ca or verify-full. With verify-full, the certificate must have the name of the node.</longdesc>
+      <longdesc lang="en">How a standby verifies the primary: prefer, require, verify-ca or verify-full. With verify-full, the certificate must have the name of the node, or its address if that is a host name. The setting applies to the WAL receiver and to all programs that the agent runs.</longdesc>
       <shortdesc lang="en">TLS for the replication</shortdesc>
       <content type="string" default="prefer"/>
     </parameter>
     <parameter name="sslrootcert">
-      <longdesc lang="en">The file with the authorities that sign the certificates of the servers.</longdesc>
+      <longdesc lang="en">The file of certificate authorities that sign the servers' certificates.</longdesc>
       <shortdesc lang="en">Authorities for the replication</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="sslcert">
-      <longdesc lang="en">The certificate that a standby shows, if pg_hba.conf asks for one.</longdesc>
+      <longdesc lang="en">The certificate that a standby presents, if pg_hba.conf asks for one.</longdesc>
       <shortdesc lang="en">Client certificate for the replication</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="sslkey">
-      <longdesc lang="en">The key of sslcert.</longdesc>
+      <longdesc lang="en">The key of sslcert. Keep these files, and those of the server, outside the data directory.</longdesc>
       <shortdesc lang="en">Client key for the replication</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="rebuild">
-      <longdesc lang="en">Copy the primary's data if the folder is empty, or cannot follow the primary otherwise. The old folder is renamed and kept.</longdesc>
+      <longdesc lang="en">With 1, the agent takes a base backup if the data directory is missing or empty, or if there is no other way to follow the primary. With 0, the instance stops and reports the reason.</longdesc>
       <shortdesc lang="en">Copy the primary's data when needed</shortdesc>
       <content type="boolean" default="0"/>
     </parameter>
     <parameter name="clone_command" reconfig="1">
-      <longdesc lang="en">A shell command that restores the last backup to the empty folder %p. A rebuild tries it before it copies the primary's data.</longdesc>
+      <longdesc lang="en">A shell command that restores the latest backup into the empty directory %p. A rebuild tries it first, as the server's user, unless the database has tablespaces. The result is used only if it can be recovered up to the primary's WAL.</longdesc>
       <shortdesc lang="en">Command that restores a backup</shortdesc>
       <content type="string" default=""/>
     </parameter>
     <parameter name="min_copies">
-      <longdesc lang="en">With 1, a primary without a standby goes on alone. With 2, its commits wait for one.</longdesc>
-      <shortdesc lang="en">Copies that a commit needs</shortdesc>
+      <longdesc lang="en">With 1, a primary without a standby continues alone. With 2, its commits wait for one.</longdesc>
+      <shortdesc lang="en">Instances that a commit needs</shortdesc>
       <content type="integer" default="1"/>
     </parameter>
     <parameter name="remote" reconfig="1">
-      <longdesc lang="en">Nodes whose copies are never synchronous, and are promoted only by a person. Blanks separate the names.</longdesc>
-      <shortdesc lang="en">Nodes with a remote copy</shortdesc>
+      <longdesc lang="en">Nodes whose instances are never the synchronous standby, separated by spaces. Only haobox service promote makes one of them the primary. A change needs no restart.</longdesc>
+      <shortdesc lang="en">Nodes with a remote standby</shortdesc>
       <content type="string" default=""/>
     </parameter>
     <parameter name="config_file">
-      <longdesc lang="en">The postgresql.conf of the server. The default is the one in the data folder, or else that of Debian's cluster with these data.</longdesc>
+      <longdesc lang="en">The server's postgresql.conf. The default is the file in the data directory, or else that of the Debian cluster that uses this data.</longdesc>
       <shortdesc lang="en">Configuration file</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="bindir">
-      <longdesc lang="en">The folder with pg_ctl and the other programs, if they are not where packages put them.</longdesc>
+      <longdesc lang="en">The directory of pg_ctl(1), if it is not where packages put it.</longdesc>
       <shortdesc lang="en">Folder of PostgreSQL's programs</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="systemd_unit" reconfig="1">
-      <longdesc lang="en">The systemd unit that would start this server outside the cluster. The default is the unit of the package, for data in the usual place.</longdesc>
+      <longdesc lang="en">The unit that would start this server outside the cluster, if it is not the package's usual one for this data directory. "haobox service add" learns it from the running server and disables it, and "haobox doctor" reports it if it is enabled again.</longdesc>
       <shortdesc lang="en">Unit that must not start the server</shortdesc>
       <content type="string" default=""/>
     </parameter>
     <parameter name="settings" reconfig="1">
-      <longdesc lang="en">Settings of PostgreSQL for all copies, such as work_mem=64MB log_line_prefix='%m %u '. They override postgresql.conf. A change restarts nothing.</longdesc>
-      <shortdesc lang="en">Settings for all copies</shortdesc>
+      <longdesc lang="en">PostgreSQL settings for all instances, as name=value separated by spaces. Put single quotes around a value that contains spaces. "haobox postgres set" changes them.</longdesc>
+      <shortdesc lang="en">Settings for all instances</shortdesc>
       <content type="string" default=""/>
     </parameter>
     <parameter name="hba" reconfig="1">
-      <longdesc lang="en">Lines for the end of pg_hba.conf on all copies, with semicolons between them. A change restarts nothing.</longdesc>
-      <shortdesc lang="en">Lines of pg_hba.conf for all copies</shortdesc>
+      <longdesc lang="en">Lines of pg_hba.conf for all instances, separated by semicolons. "haobox postgres hba" changes them.</longdesc>
+      <shortdesc lang="en">Lines of pg_hba.conf for all instances</shortdesc>
       <content type="string" default=""/>
     </parameter>
   </parameters>

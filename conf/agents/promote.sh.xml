@@ -2,12 +2,12 @@
 <!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd">
 <resource-agent name="promote">
   <version>1.0</version>
-  <longdesc lang="en">The promoted role of a service with copies. Its start promotes the copy on the same node, and its stop demotes it. Only rgmanager can run it.</longdesc>
-  <shortdesc lang="en">The promoted role of a service with copies</shortdesc>
+  <longdesc lang="en">The promoted role of a clone. Its start promotes the instance on the same node, and its stop demotes it. Only rgmanager can run it.</longdesc>
+  <shortdesc lang="en">The promoted role of a clone</shortdesc>
   <parameters>
     <parameter name="service" primary="1">
-      <longdesc lang="en">Name of the service with copies.</longdesc>
-      <shortdesc lang="en">Name of the service with copies</shortdesc>
+      <longdesc lang="en">Name of the clone.</longdesc>
+      <shortdesc lang="en">Name of the clone</shortdesc>
       <content type="string"/>
     </parameter>
   </parameters>

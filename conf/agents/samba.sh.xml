@@ -16,22 +16,22 @@
       <content type="string" default="/etc/samba/smb.conf"/>
     </parameter>
     <parameter name="smbd_options">
-      <longdesc lang="en">More options of smbd.</longdesc>
+      <longdesc lang="en">Extra options for smbd.</longdesc>
       <shortdesc lang="en">More options of smbd</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="nmbd_options">
-      <longdesc lang="en">More options of nmbd.</longdesc>
+      <longdesc lang="en">Extra options for nmbd.</longdesc>
       <shortdesc lang="en">More options of nmbd</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="shutdown_wait">
-      <longdesc lang="en">Seconds to wait for the end of the service on stop.</longdesc>
+      <longdesc lang="en">Seconds to wait for the server to exit on stop; 0 means the default.</longdesc>
       <shortdesc lang="en">Seconds to wait for the end of the service on stop</shortdesc>
       <content type="integer" default="20"/>
     </parameter>
     <parameter name="service_name" inherit="service%name">
-      <longdesc lang="en">Name of the service that the resource belongs to.</longdesc>
+      <longdesc lang="en">The service whose addresses the server listens on.</longdesc>
       <shortdesc lang="en">Name of the service that the resource belongs to</shortdesc>
       <content type="string"/>
     </parameter>

@@ -46,7 +46,7 @@
       <content type="string" default="restart"/>
     </parameter>
     <parameter name="depend">
-      <longdesc lang="en">Services (type:name) that must run before this one. Of one with copies, that is the copy on the same node.</longdesc>
+      <longdesc lang="en">Services (type:name) that must be running before this one starts. For a clone, that is its instance on the same node.</longdesc>
       <shortdesc lang="en">Services (type:name) that must run before this one</shortdesc>
       <content type="string"/>
     </parameter>
@@ -66,47 +66,47 @@
       <content type="string" default="0"/>
     </parameter>
     <parameter name="priority">
-      <longdesc lang="en">Order of evaluation with central processing.</longdesc>
+      <longdesc lang="en">The order in which services choose their nodes, with capacity limits or central processing.</longdesc>
       <shortdesc lang="en">Order of evaluation with central processing</shortdesc>
       <content type="integer" default="0"/>
     </parameter>
     <parameter name="copies" reconfig="1">
-      <longdesc lang="en">all runs a copy on every node that the failover domain allows. A number runs so many, on the best nodes.</longdesc>
+      <longdesc lang="en">Makes the service a clone: all runs an instance on every node that the failover domain allows, and a number runs that many, on the best nodes.</longdesc>
       <shortdesc lang="en">How many nodes run the service: all, or a number</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="require" reconfig="1">
-      <longdesc lang="en">It runs only where all these conditions hold, such as service:db, !service:db, site=east or pingd.</longdesc>
+      <longdesc lang="en">Run only on nodes where all of these conditions are true, such as service:db, !service:db, site=east or pingd.</longdesc>
       <shortdesc lang="en">Conditions that a node must meet</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="prefer" reconfig="1">
-      <longdesc lang="en">It goes where more of these conditions hold, and moves when another node is better. Earlier ones count first.</longdesc>
+      <longdesc lang="en">Prefer nodes where more of these conditions are true, and move when another node is better. Earlier conditions take precedence.</longdesc>
       <shortdesc lang="en">Conditions that make a node better</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="prefer_at_start" reconfig="1">
-      <longdesc lang="en">As prefer, but only when it has to start anyway.</longdesc>
+      <longdesc lang="en">Like prefer, but applied only when it has to start anyway.</longdesc>
       <shortdesc lang="en">Conditions that make a node better for a start</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="after" reconfig="1">
-      <longdesc lang="en">It waits while these services are starting, or are about to. It does not need them.</longdesc>
+      <longdesc lang="en">Wait while these services are starting or about to start, without depending on them.</longdesc>
       <shortdesc lang="en">Services that start first</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="uses" reconfig="1">
-      <longdesc lang="en">What it takes of the capacity of a node, such as memory=8 cpu=2.</longdesc>
+      <longdesc lang="en">How much of a node's capacity it uses, such as memory=8 cpu=2.</longdesc>
       <shortdesc lang="en">What it takes of the capacity of a node</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="on_standby" reconfig="1">
-      <longdesc lang="en">What it does on a node on standby if no other node may run it: stay, which is the default, or stop.</longdesc>
+      <longdesc lang="en">What to do on a standby node if no other node may run the service: stay (the default) or stop.</longdesc>
       <shortdesc lang="en">stay or stop, if it cannot leave a node on standby</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="open_ports" reconfig="1">
-      <longdesc lang="en">The ports that every node that may run it opens in firewalld, such as 80,443,53/udp.</longdesc>
+      <longdesc lang="en">Ports to open in firewalld on every node that may run the service, such as 80,443,53/udp.</longdesc>
       <shortdesc lang="en">Ports to open in firewalld</shortdesc>
       <content type="string"/>
     </parameter>

@@ -11,17 +11,17 @@
       <content type="string"/>
     </parameter>
     <parameter name="unit" unique="1" required="1">
-      <longdesc lang="en">Unit; .service is added to a name without a type.</longdesc>
+      <longdesc lang="en">The unit; .service is added to a name without a type.</longdesc>
       <shortdesc lang="en">Unit</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="start_timeout">
-      <longdesc lang="en">Seconds to wait until the unit is active. By default the limits of the unit apply.</longdesc>
+      <longdesc lang="en">Seconds within which the unit must become active. By default the limits of the unit apply.</longdesc>
       <shortdesc lang="en">Seconds to wait until the unit is active</shortdesc>
       <content type="integer"/>
     </parameter>
     <parameter name="stop_timeout">
-      <longdesc lang="en">Seconds to wait until the unit is inactive; then its processes are killed. By default the limits of the unit apply.</longdesc>
+      <longdesc lang="en">Seconds until its processes are killed. By default the limits of the unit apply.</longdesc>
       <shortdesc lang="en">Seconds to wait until the unit is inactive</shortdesc>
       <content type="integer"/>
     </parameter>

@@ -36,37 +36,37 @@
       <content type="string"/>
     </parameter>
     <parameter name="migration_mapping" reconfig="1">
-      <longdesc lang="en">Other names of the nodes for migration (node:target,...).</longdesc>
+      <longdesc lang="en">The migration host for each node: node:host,node:host.</longdesc>
       <shortdesc lang="en">Other names of the nodes for migration (node:target,...)</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="use_virsh">
-      <longdesc lang="en">Use virsh (1) or xm (0).</longdesc>
+      <longdesc lang="en">Must be 1 if it is set: the xm command of Xen is not supported.</longdesc>
       <shortdesc lang="en">Use virsh (1) or xm (0)</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="xmlfile">
-      <longdesc lang="en">Domain XML of the guest.</longdesc>
+      <longdesc lang="en">XML description of the guest, if it is not defined in libvirt.</longdesc>
       <shortdesc lang="en">Domain XML of the guest</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="migrate">
-      <longdesc lang="en">live or pause.</longdesc>
+      <longdesc lang="en">How to migrate: live or pause.</longdesc>
       <shortdesc lang="en">live or pause</shortdesc>
       <content type="string" default="live"/>
     </parameter>
     <parameter name="path">
-      <longdesc lang="en">Folders with guest configurations.</longdesc>
+      <longdesc lang="en">Colon-separated directories that hold such descriptions, as NAME or NAME.xml.</longdesc>
       <shortdesc lang="en">Folders with guest configurations</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="snapshot">
-      <longdesc lang="en">Folder where the guest is saved on stop.</longdesc>
+      <longdesc lang="en">File, or directory, to save the guest to on stop. The state of its disks is recorded beside it, in a file that ends in .disks.</longdesc>
       <shortdesc lang="en">Folder where the guest is saved on stop</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="depend">
-      <longdesc lang="en">Services (type:name) that must run before this one. Of one with copies, that is the copy on the same node.</longdesc>
+      <longdesc lang="en">Services (type:name) that must be running before this one starts. For a clone, that is its instance on the same node.</longdesc>
       <shortdesc lang="en">Services (type:name) that must run before this one</shortdesc>
       <content type="string"/>
     </parameter>
@@ -86,62 +86,62 @@
       <content type="string" default="0"/>
     </parameter>
     <parameter name="status_program" reconfig="1">
-      <longdesc lang="en">Program that checks the guest from outside.</longdesc>
+      <longdesc lang="en">Program, with arguments, that checks the guest.</longdesc>
       <shortdesc lang="en">Program that checks the guest from outside</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="hypervisor">
-      <longdesc lang="en">qemu or xen.</longdesc>
+      <longdesc lang="en">The hypervisor: auto, qemu or xen.</longdesc>
       <shortdesc lang="en">qemu or xen</shortdesc>
       <content type="string" default="auto"/>
     </parameter>
     <parameter name="hypervisor_uri">
-      <longdesc lang="en">Address of the hypervisor.</longdesc>
+      <longdesc lang="en">The connection URI for virsh.</longdesc>
       <shortdesc lang="en">Address of the hypervisor</shortdesc>
       <content type="string" default="auto"/>
     </parameter>
     <parameter name="migration_uri">
-      <longdesc lang="en">Address of the hypervisor to migrate to.</longdesc>
+      <longdesc lang="en">Where to migrate to, with %s for the host; auto means qemu+ssh://%s/system.</longdesc>
       <shortdesc lang="en">Address of the hypervisor to migrate to</shortdesc>
       <content type="string" default="auto"/>
     </parameter>
     <parameter name="migrate_options">
-      <longdesc lang="en">More options for the migration.</longdesc>
+      <longdesc lang="en">Extra options for virsh migrate.</longdesc>
       <shortdesc lang="en">More options for the migration</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="tunnelled">
-      <longdesc lang="en">Migrate through the connection of libvirt.</longdesc>
+      <longdesc lang="en">1: migrate through libvirt's connection.</longdesc>
       <shortdesc lang="en">Migrate through the connection of libvirt</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="no_kill">
-      <longdesc lang="en">Never destroy the guest on stop.</longdesc>
+      <longdesc lang="en">1: never destroy the guest on stop; fail instead.</longdesc>
       <shortdesc lang="en">Never destroy the guest on stop</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="require" reconfig="1">
-      <longdesc lang="en">It runs only where all these conditions hold, such as service:db, !service:db, site=east or pingd.</longdesc>
+      <longdesc lang="en">Run only on nodes where all of these conditions are true, such as service:db, !service:db, site=east or pingd.</longdesc>
       <shortdesc lang="en">Conditions that a node must meet</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="prefer" reconfig="1">
-      <longdesc lang="en">It goes where more of these conditions hold, and moves when another node is better. Earlier ones count first.</longdesc>
+      <longdesc lang="en">Prefer nodes where more of these conditions are true, and move when another node is better. Earlier conditions take precedence.</longdesc>
       <shortdesc lang="en">Conditions that make a node better</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="prefer_at_start" reconfig="1">
-      <longdesc lang="en">As prefer, but only when it has to start anyway.</longdesc>
+      <longdesc lang="en">Like prefer, but applied only when it has to start anyway.</longdesc>
       <shortdesc lang="en">Conditions that make a node better for a start</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="after" reconfig="1">
-      <longdesc lang="en">It waits while these services are starting, or are about to. It does not need them.</longdesc>
+      <longdesc lang="en">Wait while these services are starting or about to start, without depending on them.</longdesc>
       <shortdesc lang="en">Services that start first</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="uses" reconfig="1">
-      <longdesc lang="en">What it takes of the capacity of a node, such as memory=8 cpu=2.</longdesc>
+      <longdesc lang="en">How much of a node's capacity it uses, such as memory=8 cpu=2.</longdesc>
       <shortdesc lang="en">What it takes of the capacity of a node</shortdesc>
       <content type="string"/>
     </parameter>
