@@ -34,6 +34,10 @@ func call[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, Out],
 }
 
 func (cn connection) dialog(c *cli.Context) rpc.Dialog {
+	if c.Context.Value(declineKey{}) != nil {
+		decline := func(q rpc.Question) error { return declinedError{q} }
+		return rpc.Dialog{User: cn.requester(), Progress: cn.progress, Ask: decline}
+	}
 	return rpc.Dialog{
 		User: cn.requester(), Answers: rpc.Answers{Yes: cn.yes || c.Bool("yes")}, Progress: cn.progress,
 		Ask: func(q rpc.Question) error { return cn.ask(c, q) },

@@ -19,7 +19,7 @@ const completeCommand = "complete"
 var planEvents = map[string]string{
 	"kill": "NODE", "leave": "NODE", "fail": "SERVICE", "enable": "SERVICE NODE", "disable": "SERVICE",
 	"stop": "SERVICE", "restart": "SERVICE", "relocate": "SERVICE NODE", "migrate": "SERVICE NODE",
-	"cut": "NODE", "standby": "NODE", "maintenance": "",
+	"cut": "NODE", "standby": "NODE", "maintenance": "", "start": "SERVICE NODE", "move": "SERVICE NODE",
 }
 
 // complete prints what may stand in the place of the last word, one a line, with a description after a tab. It prints

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -67,7 +68,8 @@ func (fc fenceCommands) printFences(c *cli.Context, list operate.FenceList) erro
 	for _, r := range list.Devices {
 		checked, result := "never", r.State
 		if !r.CheckedAt.IsZero() {
-			checked = roughly(fc.env.Clock.Now().Sub(r.CheckedAt)) + " ago by " + r.CheckedBy
+			checked = phrase.Duration(max(0, fc.env.Clock.Now().Sub(r.CheckedAt)).Truncate(time.Second)) +
+				" ago by " + r.CheckedBy
 		}
 		if r.Detail != "" {
 			result += ": " + r.Detail
@@ -77,19 +79,6 @@ func (fc fenceCommands) printFences(c *cli.Context, list operate.FenceList) erro
 	}
 	_ = w.Flush()
 	return fc.result(c, list, b.String())
-}
-
-// roughly returns a time in one unit.
-func roughly(d time.Duration) string {
-	switch {
-	case d < 2*time.Minute:
-		return fmt.Sprintf("%d s", max(0, d/time.Second))
-	case d < 2*time.Hour:
-		return fmt.Sprintf("%d min", d/time.Minute)
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%d h", d/time.Hour)
-	}
-	return fmt.Sprintf("%d days", d/(24*time.Hour))
 }
 
 func (fc fenceCommands) confirmFence(c *cli.Context) error {

@@ -53,14 +53,14 @@ func (l lifecycleCommands) start() *cli.Command {
 
 // stop is "haobox cluster stop".
 func (l lifecycleCommands) stop() *cli.Command {
-	return l.remote(&cli.Command{
+	return l.remote(withDryRun(action(0, 0, l.forecastClusterStop), &cli.Command{
 		Name: "stop", Usage: "stop all services, and the cluster on all nodes",
 		Description: "Each service stops where it is, and nobody is fenced. The cluster stays stopped after a\n" +
 			"boot, until \"haobox cluster start\". For that, each node keeps listening on TCP port 11111 (ricci).",
 		Flags: l.flags(), Action: onAllNodes(func(c *cli.Context, in lifecycle.ClusterRequest) error {
 			return carryOut(c, l, lifecycle.Stop, in)
 		}),
-	})
+	}))
 }
 
 // ofNode returns the subcommands of "haobox node".
@@ -77,7 +77,7 @@ func (l lifecycleCommands) ofNode() []*cli.Command {
 			return carryOut(c, l, lifecycle.StartNode,
 				lifecycle.NodeStart{Node: in.Node, ConfigFrom: c.String("config-from"), Waiting: in.Waiting})
 		}),
-	}, {
+	}, withDryRun(action(0, 1, l.forecastNodeStop), &cli.Command{
 		Name: "stop", Usage: "move the services of a node away, and stop the cluster on it", ArgsUsage: "[NODE]",
 		Description: "Without NODE it is this one. It stays out after a boot, until \"haobox node start\".\n" +
 			"For that, it keeps listening on TCP port 11111 (ricci).",
@@ -85,14 +85,14 @@ func (l lifecycleCommands) ofNode() []*cli.Command {
 		Action: onOneNode(0, func(c *cli.Context, in lifecycle.NodeRequest) error {
 			return carryOut(c, l, lifecycle.StopNode, in)
 		}),
-	}, {
+	}), l.withDeclinedRun(&cli.Command{
 		Name: "fence", Usage: "fence a node now (STONITH), and recover its services elsewhere", ArgsUsage: "NODE",
 		Description: "Run it on another node. Most fence devices switch NODE on again.",
 		Flags:       l.flags(force("even during a drill, a rolling update or the removal of a node")),
 		Action: onOneNode(1, func(c *cli.Context, in lifecycle.NodeRequest) error {
 			return carryOut(c, l, lifecycle.FenceNode, in)
 		}),
-	}}
+	})}
 }
 
 // onAllNodes returns the action of a command for the whole cluster.

@@ -17,7 +17,7 @@ type maintenanceCommands struct{ connection }
 
 // standby is "haobox node standby NODE": a node is to run no services.
 func (mc maintenanceCommands) standby() *cli.Command {
-	return &cli.Command{
+	return withDryRun(mc.forecast("standby", 1, 1), &cli.Command{
 		Name:      "standby",
 		Usage:     "move all services away from a node, and give it none",
 		ArgsUsage: "NODE",
@@ -30,7 +30,7 @@ func (mc maintenanceCommands) standby() *cli.Command {
 			moveLimitFlag("how long to wait until the services have moved"), yesFlag(), jsonFlag(),
 		},
 		Action: action(1, 1, mc.putOnStandby),
-	}
+	})
 }
 
 func (mc maintenanceCommands) putOnStandby(c *cli.Context) error {
@@ -91,7 +91,7 @@ func (mc maintenanceCommands) disarm() *cli.Command {
 
 // arm is "haobox cluster maintenance off".
 func (mc maintenanceCommands) arm() *cli.Command {
-	return &cli.Command{
+	return withDryRun(mc.forecast("maintenance off", 0, 0), &cli.Command{
 		Name:  "off",
 		Usage: "end \"disarm\": fence and recover again",
 		Description: "All nodes first look what runs, and what was moved or promoted by hand stays there.\n" +
@@ -107,5 +107,5 @@ func (mc maintenanceCommands) arm() *cli.Command {
 			}
 			return eachLineFailed(c, err)
 		},
-	}
+	})
 }

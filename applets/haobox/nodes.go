@@ -35,17 +35,21 @@ func (nc nodeCommands) node() *cli.Command {
 		Subcommands: slices.Concat([]*cli.Command{{
 			Name: "list", Usage: "print each node with its state, its fencing and its services",
 			Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, nc.listNodes),
-		}}, lifecycleCommands{conn}.ofNode(), []*cli.Command{maintenanceCommands{conn}.standby(), nc.nodeSet(), {
-			Name: "remove", Usage: "take a node out of the cluster for good", ArgsUsage: "NODE",
-			Description: "Run it on a node that stays. A running NODE hands its services over, leaves, and loses\n" +
-				"its configuration, key and secrets. The votes follow, and the cluster gets a new key.",
-			Flags: flags(), Action: action(1, 1, retireCommands{conn}.removeNode),
-		}, {
-			Name: "replace", Usage: "let a new machine take the place of a node", ArgsUsage: "NODE",
-			Description: "As \"remove\", but the name, id, fence entry and failover domains stay for the new\n" +
-				"machine. The last line is the command to run there.",
-			Flags: flags(), Action: action(1, 1, retireCommands{conn}.replaceNode),
-		}}),
+		}}, lifecycleCommands{conn}.ofNode(), []*cli.Command{
+			maintenanceCommands{conn}.standby(), nc.nodeSet(),
+			nc.withDeclinedRun(&cli.Command{
+				Name: "remove", Usage: "take a node out of the cluster for good", ArgsUsage: "NODE",
+				Description: "Run it on a node that stays. A running NODE hands its services over, leaves, and loses\n" +
+					"its configuration, key and secrets. The votes follow, and the cluster gets a new key.",
+				Flags: flags(), Action: action(1, 1, retireCommands{conn}.removeNode),
+			}),
+			nc.withDeclinedRun(&cli.Command{
+				Name: "replace", Usage: "let a new machine take the place of a node", ArgsUsage: "NODE",
+				Description: "As \"remove\", but the name, id, fence entry and failover domains stay for the new\n" +
+					"machine. The last line is the command to run there.",
+				Flags: flags(), Action: action(1, 1, retireCommands{conn}.replaceNode),
+			}),
+		}),
 	})
 }
 

@@ -19,7 +19,7 @@ type retireCommands struct{ connection }
 
 // destroy is "haobox cluster destroy": the end of a cluster.
 func (rc retireCommands) destroy() *cli.Command {
-	return rc.remote(&cli.Command{
+	return rc.remote(rc.withDeclinedRun(&cli.Command{
 		Name: "destroy", Usage: "stop all services and remove the cluster from all nodes",
 		Description: "Asks first, and keeps a backup on this machine. The data of the services stays.\n" +
 			"Afterwards each machine is ready for \"haobox init\", \"haobox join\" or \"haobox cluster restore\".",
@@ -28,7 +28,7 @@ func (rc retireCommands) destroy() *cli.Command {
 			&cli.BoolFlag{Name: "local", Usage: "only on this machine, such as one that was off when it was removed"},
 		},
 		Action: action(0, 0, rc.destroyCluster),
-	})
+	}))
 }
 
 // printRetirement prints a result, even one that has left something to do. done is its first line.

@@ -34,30 +34,30 @@ func (sc serviceCommands) service() *cli.Command {
 				Action: action(0, 0, sc.listServices)},
 			{Name: "show", Usage: "show the state, settings and resources of a service", ArgsUsage: "NAME",
 				Flags: []cli.Flag{jsonFlag()}, Action: action(1, 1, sc.showService)},
-			{
+			withDryRun(sc.forecast("start", 1, 2), &cli.Command{
 				Name: "start", Usage: "start a service, also one that has failed", ArgsUsage: "NAME [NODE]",
 				Description: "For a service that has failed, it asks first, and has the stop tried again.",
 				Flags:       serviceFlags("start a failed service although its stop fails again"),
 				Action:      sc.place(service.Start),
-			},
-			{
+			}),
+			withDryRun(sc.forecast("disable", 1, 1), &cli.Command{
 				Name: "stop", Usage: "stop a service, and keep it stopped", ArgsUsage: "NAME",
 				Description: `It stays stopped until "haobox service start", even if all nodes restart.`,
 				Flags:       serviceFlags("confirm that nothing of it is running, although its stop fails"),
 				Action:      sc.act(service.Stop),
-			},
-			{
+			}),
+			withDryRun(sc.forecast("restart", 1, 1), &cli.Command{
 				Name: "restart", Usage: "stop a service, and start it again", ArgsUsage: "NAME",
 				Flags: serviceFlags("stop it without checking that it can start again"),
 				Action: action(1, 1, func(c *cli.Context) error { // That of a database's copies is a long operation.
 					return sc.serviceResult(c)(callLong(c, sc.connection, service.Restart, serviceRequest(c)))
 				}),
-			},
-			{
+			}),
+			withDryRun(sc.forecast("move", 1, 2), &cli.Command{
 				Name: "move", Usage: "move a service to a node, or to the best other one", ArgsUsage: "NAME [NODE]",
 				Flags:  serviceFlags("stop it without checking that the other node can start it"),
 				Action: sc.place(service.Move),
-			},
+			}),
 			sc.serviceFreeze(), sc.serviceThaw(), sc.serviceRefresh(),
 			sc.promote(), sc.serviceSet(),
 			{

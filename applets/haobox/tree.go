@@ -86,6 +86,7 @@ func (t tool) node() *cli.Command {
 		conn.remote(setupCommands{conn}.invite()),
 		conn.remote(maintenanceCommands{conn}.idle()),
 		conn.remote(attributeCommands{conn}.attribute()),
+		t.unfence(),
 		install.Command(t.env, t.all),
 		install.Uninstall(t.env, t.all),
 	})
@@ -93,6 +94,7 @@ func (t tool) node() *cli.Command {
 
 func (t tool) fence() *cli.Command {
 	return extend(t.remote(fenceCommands{t.connection}.fence()), []*cli.Command{
+		t.fenceHistory(),
 		fileCommands{t.terminal}.zvmSetup(),
 	})
 }
@@ -110,6 +112,7 @@ func (t tool) quorum() *cli.Command {
 func (t tool) config() *cli.Command {
 	files := fileCommands{t.terminal}
 	return extend(t.remote(configCommands{t.connection}.config()), []*cli.Command{
+		t.configCheck(),
 		files.explain(),
 		simulate.Command(t.env),
 		files.migrate(),

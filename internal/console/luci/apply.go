@@ -189,7 +189,7 @@ type review struct {
 // refused reports whether Apply is of no use.
 func (v *review) refused() bool { return firstBad(slices.Concat(v.findings, v.verdict)) != nil }
 
-// review has the cluster plan the changes and run its preflight, as "haobox config apply --check" does.
+// review has the cluster plan the changes and run its preflight, as "haobox config apply --dry-run" does.
 func (r configChanges) review(changes []change) *review {
 	b, err := r.scope.c.basis(r.Context())
 	if err != nil {

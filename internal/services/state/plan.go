@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/internal/services/record"
@@ -19,7 +20,8 @@ var ErrPlan = errors.New("not an event that can be planned")
 
 // PlanUsage lists the events of Plan.
 const PlanUsage = "kill NODE, leave NODE, standby NODE, fail SERVICE, enable SERVICE [NODE], disable SERVICE, " +
-	"stop SERVICE, restart SERVICE, relocate SERVICE [NODE], migrate SERVICE NODE, maintenance off"
+	"stop SERVICE, restart SERVICE, relocate SERVICE [NODE], migrate SERVICE NODE, start SERVICE [NODE], " +
+	"move SERVICE [NODE], maintenance off"
 
 // planSteps bounds a plan; each service takes a few.
 const planSteps = 100000
@@ -101,20 +103,23 @@ func (p *planner) failure(plan *Forecast, what string) error {
 func (p *planner) request(plan *Forecast, asker *Node, word, what string) error {
 	st := p.st
 	word, lenient := strings.CutPrefix(word, api.PlanLenient)
-	q := NewServiceRequest(word, st.FullName(what), Options{Lenient: lenient})
-	if q == nil {
+	service, o := st.FullName(what), Options{Lenient: lenient}
+	if word != "move" && NewServiceRequest(word, service, o) == nil {
 		return fmt.Errorf("%w; there are: %s", ErrPlan, PlanUsage)
 	}
-	service, _ := q.Subject()
 	// Names of services may hold blanks, those of nodes do not.
 	if at := strings.LastIndexByte(what, ' '); at >= 0 && st.Records[service] == nil {
 		n := st.nodeByName(what[at+1:])
 		if n == nil {
 			return fmt.Errorf("there is no node %q: %w", what[at+1:], ErrPlan)
 		}
-		service = st.FullName(strings.TrimSpace(what[:at]))
-		q = NewServiceRequest(word, service, Options{Node: n.ID, Lenient: lenient})
+		service, o.Node = st.FullName(strings.TrimSpace(what[:at])), n.ID
+		if word == "start" && st.relations.copies[service] != nil {
+			service = resource.CopyName(service, n.Name)
+		}
 	}
+	action, o := actionOf(word, service, o)
+	q := NewServiceRequest(action, service, o)
 	plan.Event = "somebody asks to " + word + " " + service + st.destination(q)
 	p.subjects = st.RecordsOf(service)
 	if word == "restart" { // Whoever restarts all copies means the promoted one too.
@@ -122,12 +127,27 @@ func (p *planner) request(plan *Forecast, asker *Node, word, what string) error 
 	}
 	if copies := st.relations.copies[service]; copies != nil {
 		for _, name := range copies {
-			p.send(asker, RequestMsg{1, NewServiceRequest(word, name, Options{Lenient: lenient})}.Encode(p.stamp()))
+			p.send(asker, RequestMsg{1, NewServiceRequest(action, name, Options{Lenient: lenient})}.Encode(p.stamp()))
 		}
 		return nil
 	}
 	p.send(asker, RequestMsg{1, q}.Encode(p.stamp()))
 	return nil
+}
+
+// actionOf returns the request that "haobox service start" or "haobox service move" sends. Any other word is the name
+// of a request already.
+func actionOf(word, service string, o Options) (string, Options) {
+	switch {
+	case word == "start":
+		o.ByDomain = o.Node == 0
+		return "enable", o
+	case word == "move" && o.Node != 0 && strings.HasPrefix(service, "vm:"):
+		return "migrate", o
+	case word == "move":
+		return "relocate", o
+	}
+	return word, o
 }
 
 // planner applies commands to a copy of the state.

@@ -1,0 +1,101 @@
+// This file has the verbs whose work an applet does, so that nobody needs to know that applet.
+
+package haobox
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/platform"
+)
+
+// runApplet runs a command line of an applet. A failure gets the name and the exit status of the command in c.
+func (t tool) runApplet(c *cli.Context, env platform.Env, args ...string) error {
+	for _, e := range t.all {
+		if e.Name != args[0] {
+			continue
+		}
+		switch result := outcomeOf(e.Run(c.Context, env, args)); {
+		case result.Status == 0:
+			return nil
+		case result.Error == "":
+			return exit.With(cmdline.ExitFailed)
+		default:
+			return failed(c, errors.New(strings.TrimPrefix(result.Error, e.Name+": ")))
+		}
+	}
+	return cmdline.Fail("%s runs on Linux only", c.Command.HelpName)
+}
+
+// allOnStdout returns the environment for an applet that prints its result on standard error.
+func (t tool) allOnStdout() platform.Env {
+	env := t.env
+	env.Stderr = env.Stdout
+	return env
+}
+
+// configCheck is "haobox config check".
+func (t tool) configCheck() *cli.Command {
+	return &cli.Command{
+		Name: "check", Usage: "check a cluster.conf for errors, without a running cluster", ArgsUsage: "[FILE]",
+		Description: "FILE defaults to " + config.Path + ". Warnings do not affect the exit status. " +
+			`To check it on all nodes, run "haobox config apply --dry-run FILE".`,
+		Action: action(0, 1, func(c *cli.Context) error {
+			file := config.File(t.env.Getenv)
+			if c.NArg() > 0 {
+				file = c.Args().First()
+			}
+			return t.runApplet(c, t.allOnStdout(), "ccs_config_validate", "-f", file)
+		}),
+	}
+}
+
+// fenceHistory is "haobox fence history".
+func (t tool) fenceHistory() *cli.Command {
+	return &cli.Command{
+		Name: "history", Usage: "show which nodes were fenced, when, by whom and how", ArgsUsage: "[NODE]",
+		Flags: []cli.Flag{jsonFlag()},
+		Action: action(0, 1, func(c *cli.Context) error {
+			args := []string{"fence_history", "--node", c.Args().First()}
+			if !c.Bool("json") {
+				return t.runApplet(c, t.env, args...)
+			}
+			var lines bytes.Buffer
+			env, entries := t.env, []json.RawMessage{}
+			env.Stdout = &lines
+			if err := t.runApplet(c, env, append(args, "--json")...); err != nil {
+				return err
+			}
+			for line := range bytes.Lines(lines.Bytes()) {
+				entries = append(entries, line)
+			}
+			return cmdline.PrintJSON(t.env.Stdout, entries)
+		}),
+	}
+}
+
+// unfence is "haobox node unfence".
+func (t tool) unfence() *cli.Command {
+	return &cli.Command{
+		Name: "unfence", Usage: "give this node access to shared storage, if you use storage fencing",
+		Description: "Runs the <unfence> devices of this node, as happens whenever it starts. You need this after " +
+			"adding a device such as fence_scsi to a running cluster. If the node was fenced, reboot it instead.",
+		Action: action(0, 0, func(c *cli.Context) error {
+			st, err := t.local().Status(c.Context)
+			if err != nil {
+				return err
+			}
+			if !st.Quorate {
+				return errors.New("this node has no quorum, so the other nodes may have fenced it on purpose")
+			}
+			return t.runApplet(c, t.allOnStdout(), "fence_node", "-U", "-v")
+		}),
+	}
+}

@@ -1,0 +1,118 @@
+// This file gives --dry-run to the commands that act on services and nodes. Those that change cluster.conf pass the
+// option on to the cluster instead, with changeOptions.
+
+package haobox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// withDryRun adds --dry-run to a command, and returns the command. With that option, dry replaces its action.
+func withDryRun(dry cli.ActionFunc, command *cli.Command) *cli.Command {
+	act := command.Action
+	command.Flags = append(slices.Clip(command.Flags), dryRunFlag())
+	command.Action = func(c *cli.Context) error {
+		if c.Bool("dry-run") {
+			return dry(c)
+		}
+		return act(c)
+	}
+	return command
+}
+
+// forecast returns a dry run that is "haobox plan EVENT OPERANDS", for between least and most operands.
+func (cn connection) forecast(event string, least, most int) cli.ActionFunc {
+	return action(least, most, func(c *cli.Context) error {
+		return cn.printForecast(c, append([]string{event}, c.Args().Slice()...)...)
+	})
+}
+
+// printForecast fails if the cluster would refuse the request.
+func (cn connection) printForecast(c *cli.Context, event ...string) error {
+	for _, option := range []string{"force", "off"} { // The plan would be that of another command.
+		if c.Bool(option) {
+			return usage(c, "--dry-run cannot predict the effect of --%s", option)
+		}
+	}
+	plan, err := call(c, cn, operate.GetPlan, api.PlanRequest{Event: strings.Join(event, " ")})
+	if err == nil {
+		err = cn.result(c, plan, plan.Text())
+	}
+	accepted := []string{"", api.ResultOK.String(), api.ResultAlreadyRunning.String()}
+	if err == nil && !slices.Contains(accepted, plan.Result) {
+		return fmt.Errorf("the request would fail: %s", plan.Result)
+	}
+	return err
+}
+
+// forecastNodeStop is the dry run of "haobox node stop".
+func (cn connection) forecastNodeStop(c *cli.Context) error {
+	switch {
+	case c.NArg() > 0:
+		return cn.printForecast(c, "leave", c.Args().First())
+	case cn.server.cluster != nil:
+		return usage(c, "the node name is missing")
+	}
+	return cn.printForecast(c, "leave", localnode.DisplayName(c.Context, cn.env, status.Conf(cn.env)))
+}
+
+// forecastClusterStop is the dry run of "haobox cluster stop".
+func (cn connection) forecastClusterStop(c *cli.Context) error {
+	list, err := call(c, cn, operate.GetNodes, rpc.None{})
+	if err != nil {
+		return err
+	}
+	var plan []string
+	for _, n := range list.Nodes {
+		switch {
+		case n.State != "online":
+			plan = append(plan, fmt.Sprintf("%s is not known to be online.", n.Name))
+		case n.Services == nil:
+			plan = append(plan, n.Name+" would stop, with any services that are running there.")
+		case len(n.Services) == 0:
+			plan = append(plan, n.Name+" would stop.")
+		default:
+			plan = append(plan, fmt.Sprintf("%s would stop, with %s.", n.Name, strings.Join(n.Services, ", ")))
+		}
+	}
+	return cn.printDryRun(c, plan)
+}
+
+func (t terminal) printDryRun(c *cli.Context, plan []string) error {
+	return t.result(c, map[string]any{"changed": false, "plan": plan},
+		strings.Join(plan, "\n")+"\nThis was a dry run; nothing was changed.\n")
+}
+
+// declineKey marks the context of a command that answers no to each question, even with --yes.
+type declineKey struct{}
+
+// declinedError ends such a command.
+type declinedError struct{ rpc.Question }
+
+func (e declinedError) Error() string { return "declined: " + e.Text }
+
+// withDeclinedRun adds a --dry-run that makes all checks of the command, and prints the plan that it would ask about.
+// It is only for an operation that never acts without asking first.
+func (cn connection) withDeclinedRun(command *cli.Command) *cli.Command {
+	act := command.Action
+	return withDryRun(func(c *cli.Context) error {
+		c.Context = context.WithValue(c.Context, declineKey{}, true)
+		err := act(c)
+		if declined, ok := errors.AsType[declinedError](err); ok {
+			return cn.printDryRun(c, declined.Plan)
+		}
+		return err
+	}, command)
+}
