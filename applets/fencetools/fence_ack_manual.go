@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
@@ -96,6 +97,8 @@ func confirmAndAcknowledge(ctx context.Context, env platform.Env, node string) e
 	if err != nil {
 		return exit.Errorf(ackExitError, "fence_ack_manual: %w", err)
 	}
+	ctx = api.WithRequester(ctx, api.UserOf("fence_ack_manual", localnode.Person(env)))
+	api.NewClient(env.FS).NoteRequest(ctx, api.RequestNote{Action: api.ActionConfirmOff, Node: node})
 	fmt.Fprintln(env.Stdout, "Done")
 	return nil
 }

@@ -15,6 +15,8 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor"
@@ -71,6 +73,7 @@ func runNode(ctx context.Context, env platform.Env, args []string) error {
 }
 
 func (t *nodeCmd) run(ctx context.Context, env platform.Env) error {
+	ctx = api.WithRequester(ctx, api.UserOf("fence_node", localnode.Person(env)))
 	r, err := ondemand.RunNode(ctx, env, ondemand.NodeRequest{
 		Node: t.node, Mode: t.mode, Method: t.method, SkipFenced: !t.notifyFenced, Drivers: hypervisor.Drivers(),
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor"
 )
@@ -56,6 +57,7 @@ func (t command) fence(ctx context.Context, node string) error {
 			node)
 	}
 	t.log(ctx, t.name+": the attribute terminate asks to fence "+node)
+	ctx = api.WithRequester(ctx, api.UserOf(t.name, localnode.Person(t.env)))
 	r, err := ondemand.RunNode(ctx, t.env, ondemand.NodeRequest{Node: node, Drivers: hypervisor.Drivers()})
 	switch {
 	case err != nil:

@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/version"
@@ -69,6 +70,7 @@ type clusvcadmCmd struct {
 
 // RunClusvcadm runs the command line args.
 func RunClusvcadm(ctx context.Context, env platform.Env, args []string) error {
+	ctx = api.WithRequester(ctx, api.UserOf("clusvcadm", localnode.Person(env)))
 	t := &clusvcadmCmd{ctx: ctx, env: env, out: env.Stdout}
 	help := cmdline.HelpFlag("-h, -?", "")
 	if !slices.Equal(args[1:], []string{"--help"}) {

@@ -24,23 +24,23 @@ func (c Client) WatchStatus(ctx context.Context, changed func()) error {
 // Request has something done with a service, and waits for the result. A request that the
 // cluster refuses or that fails is an Answer with its code, not an error.
 func (c Client) Request(ctx context.Context, r Request) (Answer, error) {
-	return post[Answer](ctx, c, RGManager, "/v2/request", r)
+	return post[Answer](ctx, c, RGManager, requested(ctx, "/v2/request"), r)
 }
 
 // Lock locks or unlocks all services, or only asks. It returns whether they are locked then.
 func (c Client) Lock(ctx context.Context, l Lock) (locked bool, err error) {
-	out, err := post[Lock](ctx, c, RGManager, "/v1/lock", l)
+	out, err := post[Lock](ctx, c, RGManager, requested(ctx, "/v1/lock"), l)
 	return out.Locked, err
 }
 
 // AssumeIdle gives a person's word that a member without rgmanager runs no services.
 func (c Client) AssumeIdle(ctx context.Context, i Idle) (Answer, error) {
-	return post[Answer](ctx, c, RGManager, "/v1/idle", i)
+	return post[Answer](ctx, c, RGManager, requested(ctx, "/v1/idle"), i)
 }
 
 // Standby takes a node out of service, or back into it.
 func (c Client) Standby(ctx context.Context, s Standby) (Answer, error) {
-	return post[Answer](ctx, c, RGManager, "/v1/standby", s)
+	return post[Answer](ctx, c, RGManager, requested(ctx, "/v1/standby"), s)
 }
 
 // DisarmServices is rgmanager's half of Disarm.

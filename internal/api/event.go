@@ -31,6 +31,9 @@ const (
 	EventSwitchedOff EventKind = "switched-off"
 	// EventFenced says that the node is known to be off, or needs no fencing. It has an Op.
 	EventFenced EventKind = "fenced"
+	// EventRequested says that an administrator has asked for something. By is the Requester, and Detail the
+	// NodeAction. Other events say what came of it.
+	EventRequested EventKind = "requested"
 	// EventFenceFailed says that attempts to fence the node failed. It has an Op.
 	EventFenceFailed EventKind = "fence-failed"
 )

@@ -123,5 +123,5 @@ func (c Client) SetAttribute(ctx context.Context, s SetAttribute) (Answer, error
 // Promote makes a node eligible and starts the service there. It waits for the result, as Request does. The Answer has
 // ResultNo if that needs Promote.AcceptLoss.
 func (c Client) Promote(ctx context.Context, p Promote) (Answer, error) {
-	return post[Answer](ctx, c, RGManager, "/v1/promote", p)
+	return post[Answer](ctx, c, RGManager, requested(ctx, "/v1/promote"), p)
 }

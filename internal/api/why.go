@@ -14,6 +14,9 @@ type Why struct {
 	Service Service `json:"service"`
 	// Decisions are those that led to it, oldest first.
 	Decisions []Decision `json:"decisions"`
+	// Trigger says who has changed the configuration, or acted on the service's node, just before the last change of
+	// its state. rgmanager leaves it out, because the history of fenced has that.
+	Trigger string `json:"trigger,omitempty"`
 	// Unready says what the nodes lack to start the service, one sentence for each shortfall.
 	Unready []string `json:"unready,omitempty"`
 	// Outputs say what the application has written before its last failures, oldest first.
@@ -43,13 +46,6 @@ type Decision struct {
 	// Candidates are the nodes that were considered.
 	Candidates []Candidate `json:"candidates,omitempty"`
 }
-
-// RequestCause begins the Cause of a decision that an administrator has asked for. It is protocol: the Cause is
-// replicated and kept in the history.
-const RequestCause = "request "
-
-// Requested reports whether an administrator has asked for the decision.
-func (d Decision) Requested() bool { return strings.HasPrefix(d.Cause, RequestCause) }
 
 // Candidate is a node that was considered for a service.
 type Candidate struct {
@@ -147,35 +143,23 @@ func (g *Service) where() string {
 // Text returns the output of "haobox why". zone is where times are shown.
 func (w *Why) Text(zone *time.Location) string {
 	var b strings.Builder
-	if w.Error != "" {
-		fmt.Fprintf(&b, "The present state of %s is not known: %s", w.Service.Name, w.Error)
-	} else {
-		fmt.Fprintf(&b, "%s is %s", w.Service.Name, w.Service.where())
+	b.WriteString(w.Summary() + "\n")
+	if w.Trigger != "" {
+		fmt.Fprintf(&b, "Before that, %s.\n", w.Trigger)
 	}
-	// What a lack of quorum or a lost owner does to a service is no transition: the time is that of the state before.
-	before := w.Service.Wait.For == WaitForQuorum && w.Service.State != ServiceStarted ||
-		w.Service.State == ServiceRecovering && w.Service.Owner != 0
-	if !w.Service.Transition.IsZero() && !before {
-		fmt.Fprintf(&b, " since %s", w.Service.Transition.In(zone).Format(time.DateTime))
+	if by := w.frozenBy(); by != "" {
+		fmt.Fprintf(&b, "It was frozen by %s.\n", by)
 	}
-	if w.Service.Restarts == 1 {
-		b.WriteString(", after a restart")
-	} else if w.Service.Restarts > 1 {
-		fmt.Fprintf(&b, ", after %d restarts in a row", w.Service.Restarts)
-	}
-	b.WriteString(".\n")
-	if w.Service.Wait.Text != "" {
-		fmt.Fprintf(&b, "Now: %s.\n", w.Service.Wait.Text)
-	}
+	w.Service.writeSince(&b, zone)
 	w.Service.Health.write(&b)
 	if w.Service.Heir != "" {
-		fmt.Fprintf(&b, "Its heir is %s, which takes over as soon as the owner is proven off.\n", w.Service.Heir)
+		fmt.Fprintf(&b, "If its node fails, %s takes over as soon as that node is confirmed off.\n", w.Service.Heir)
 	}
 	for _, line := range w.Unready {
 		fmt.Fprintf(&b, "Not ready: %s.\n", line)
 	}
 	if w.Service.Missing != "" {
-		fmt.Fprintf(&b, "It runs without %s.\n", w.Service.Missing)
+		fmt.Fprintf(&b, "It is running without %s.\n", w.Service.Missing)
 	}
 	if f := w.Service.Failures; f.Count > 1 {
 		fmt.Fprintf(&b, "It has failed %s since %s.\n", f, f.Since.In(zone).Format(time.DateTime))
@@ -184,10 +168,10 @@ func (w *Why) Text(zone *time.Location) string {
 		fmt.Fprintf(&b, "The next attempt is at %s.\n", w.Service.RetryAt.In(zone).Format(time.DateTime))
 	}
 	if w.Service.Reason != "" {
-		fmt.Fprintf(&b, "It failed last on %s\n", w.Service.Reason)
+		fmt.Fprintf(&b, "Its last failure was on %s\n", w.Service.Reason)
 	}
 	if len(w.Decisions) == 0 {
-		b.WriteString("\nNo decision about it is left in the history.\n")
+		b.WriteString("\nThe history has no decisions about it.\n")
 	}
 	for _, d := range w.Decisions {
 		b.WriteByte('\n')
@@ -204,6 +188,20 @@ func (w *Why) Text(zone *time.Location) string {
 	return b.String()
 }
 
+// writeSince writes since when the service has had its state, and how many restarts came before.
+func (g *Service) writeSince(b *strings.Builder, zone *time.Location) {
+	// What a lack of quorum or a lost owner does to a service is no transition: the time is that of the state before.
+	before := g.Wait.For == WaitForQuorum && g.State != ServiceStarted || g.State == ServiceRecovering && g.Owner != 0
+	if !g.Transition.IsZero() && !before {
+		fmt.Fprintf(b, "It has been in this state since %s.\n", g.Transition.In(zone).Format(time.DateTime))
+	}
+	if g.Restarts == 1 {
+		b.WriteString("It was restarted once.\n")
+	} else if g.Restarts > 1 {
+		fmt.Fprintf(b, "It was restarted %d times in a row.\n", g.Restarts)
+	}
+}
+
 // write writes the result of the health check, or what the sockets say against a service without one.
 func (h ServiceHealth) write(b *strings.Builder) {
 	state, why := h.Verdict()
@@ -211,13 +209,13 @@ func (h ServiceHealth) write(b *strings.Builder) {
 	if h.Check != "" && state != HealthUnknown {
 		fmt.Fprintf(b, "Its health check (%s) is %s.\n", h.Check, result)
 	} else if why != "" {
-		fmt.Fprintf(b, "It has no health check, and the watch of its ports is %s.\n", result)
+		fmt.Fprintf(b, "It has no health check, and the check of its ports is %s.\n", result)
 	}
 	if h.Output != "" {
-		fmt.Fprintf(b, "It has answered: %s\n", h.Output)
+		fmt.Fprintf(b, "Its response was: %s\n", h.Output)
 	}
 	if h.Everywhere {
-		b.WriteString("No other node is left to try, so it keeps running. Look at what it depends on.\n")
+		b.WriteString("No other node is left to try, so it keeps running. Check what it depends on.\n")
 	}
 }
 
@@ -233,12 +231,8 @@ func (d *Decision) write(b *strings.Builder) {
 		b.WriteString(" on " + d.Node)
 	}
 	fmt.Fprintf(b, ": %s\n", d.Why)
-	width := 0
 	for _, c := range d.Candidates {
-		width = max(width, len(c.Node))
-	}
-	for _, c := range d.Candidates {
-		fmt.Fprintf(b, "        %-*s  score %d, runs %d: %s\n", width, c.Node, c.Score, c.Running, c.Verdict)
+		fmt.Fprintf(b, "        %s\n", c.sentence())
 	}
 }
 
@@ -300,7 +294,11 @@ func (p *Plan) Text() string {
 	}
 	for i := range p.Decisions {
 		d := &p.Decisions[i]
-		fmt.Fprintf(&b, "\n  %s, because %s\n", d.Service, d.Cause)
+		cause := d.Cause
+		if d.Requested() {
+			cause = "of this request"
+		}
+		fmt.Fprintf(&b, "\n  %s, because %s\n", d.Service, cause)
 		d.write(&b)
 	}
 	fmt.Fprintf(&b, "\nAssumed: %s. Nothing was done.\n", p.Assumed)

@@ -23,36 +23,39 @@ func TestWhy_Text(t *testing.T) {
 		Flags: FlagFrozen, Transition: time.Unix(1270000001, 0),
 	},
 		Decisions: []Decision{decision(),
-			{Time: time.UnixMilli(1270000002034), Cause: "request", Why: "asked to freeze", From: "started",
-				To: "started"}}}
-	want := `service:web is started on CNODE2 (frozen) since 2010-03-31 01:46:41, after 2 restarts in a row.
+			{Time: time.UnixMilli(1270000002034), Cause: RequestCause("freeze", "ann in luci"), Why: "asked to freeze",
+				From: "started", To: "started"}}}
+	want := `web is running on CNODE2 (frozen) because node CNODE1 is off.
+It was frozen by ann in luci.
+It has been in this state since 2010-03-31 01:46:41.
+It was restarted 2 times in a row.
 
 2010-03-31 01:46:40  node CNODE1 is off
     stopped -> starting on CNODE2: best of the domain d
-        CNODE1  score 0, runs 0: rgmanager is not running there
-        CNODE2  score 3, runs 2: chosen
+        CNODE1 is not chosen: rgmanager is not running there.
+        CNODE2 is chosen: it is preferred, and runs 2 services.
 
-2010-03-31 01:46:42.034  request
+2010-03-31 01:46:42.034  freeze requested by ann in luci
     started: asked to freeze
 `
 	if diff := cmp.Diff(want, w.Text(time.UTC)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 	w = Why{Service: Service{Name: "service:x", State: ServiceStarted, Owner: 2, OwnerName: "CNODE2", Restarts: 1}}
-	if got := w.Text(time.UTC); !strings.HasPrefix(got, "service:x is started on CNODE2, after a restart.\n") {
+	if got := w.Text(time.UTC); !strings.HasPrefix(got, "x is running on CNODE2.\nIt was restarted once.\n") {
 		t.Errorf("after one restart: %s", got)
 	}
 	w.Service.Heir = "CNODE1"
-	if got := w.Text(time.UTC); !strings.Contains(got, ".\nIts heir is CNODE1, ") {
+	if got := w.Text(time.UTC); !strings.Contains(got, ".\nIf its node fails, CNODE1 takes over") {
 		t.Errorf("with an heir: %s", got)
 	}
 	w = Why{Service: Service{Name: "service:x", State: ServiceStopped, Transition: time.Unix(1270000001, 0)}}
 	w.Service.Wait.For = WaitForQuorum
-	if got := w.Text(time.UTC); !strings.HasPrefix(got, "service:x is stopped.\n") {
+	if got := w.Text(time.UTC); !strings.HasPrefix(got, "x is stopped.\n\n") {
 		t.Errorf("without quorum: %s", got)
 	}
 	w = Why{Service: Service{Name: "service:x", State: ServiceStopped}}
-	if diff := cmp.Diff("service:x is stopped.\n\nNo decision about it is left in the history.\n",
+	if diff := cmp.Diff("x is stopped.\n\nThe history has no decisions about it.\n",
 		w.Text(time.UTC)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
@@ -70,12 +73,77 @@ The decisions:
 
   service:web, because node CNODE1 is off
     stopped -> starting on CNODE2: best of the domain d
-        CNODE1  score 0, runs 0: rgmanager is not running there
-        CNODE2  score 3, runs 2: chosen
+        CNODE1 is not chosen: rgmanager is not running there.
+        CNODE2 is chosen: it is preferred, and runs 2 services.
 
 Assumed: it is fenced. Nothing was done.
 `
 	if diff := cmp.Diff(want, p.Text()); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
+	}
+}
+
+// movedTo returns the history of a service that is running on n2. It has started on from, and an hour later on to.
+func movedTo(from, to, cause string) Why {
+	start := Decision{Service: "service:web", Time: time.Unix(0, 0), From: "stopped", To: "starting", Node: from}
+	next := start
+	next.Time, next.Node, next.Cause = time.Unix(3600, 0), to, cause
+	refused := Decision{Cause: RequestCause("relocate", "eve on n1"), From: "started", To: "started"}
+	return Why{Service: Service{Name: "service:web", State: ServiceStarted, Owner: 2, OwnerName: "n2"},
+		Decisions: []Decision{start, next, refused}}
+}
+
+func TestWhy_Summary(t *testing.T) {
+	t.Parallel()
+	move := RequestCause("relocate", "ann in luci")
+	for _, tc := range []struct{ name, from, to, cause, want string }{
+		{"a move", "n1", "n2", move, " because it was moved there by ann in luci."},
+		{"a move that came to nothing", "n2", "n2", move, " because of the relocate requested by ann in luci."},
+		{"release 0.2.0", "n1", "n2", "request enable from node 1", " because it was started by node 1."},
+		{"words of an agent", "n1", "n2", "start failed: " + move, " because start failed: " + move + "."},
+		{"the last start is missing", "n1", "n3", move, "."},
+	} {
+		w := movedTo(tc.from, tc.to, tc.cause)
+		if got := w.Summary(); got != "web is running on n2"+tc.want {
+			t.Errorf("%s: %s", tc.name, got)
+		}
+	}
+}
+
+func TestWhy_FindTrigger(t *testing.T) {
+	t.Parallel()
+	asked := func(at int64, node, service string) Event {
+		return Event{Time: time.Unix(at, 0), Kind: EventRequested, By: "ann", Detail: "fence", Node: node,
+			Service: service}
+	}
+	for _, tc := range []struct {
+		name  string
+		event Event
+		want  string
+	}{
+		{"its node", asked(3590, "n1", ""), "ann asked to fence n1"},
+		{"another node", asked(3590, "n3", ""), ""},
+		{"another service", asked(3590, "n1", "service:db"), ""},
+		{"long before", asked(60, "n1", ""), ""},
+		{"afterwards", asked(3605, "n1", ""), ""},
+		{"its version", Event{Kind: EventConfigured, Version: 9, By: "ann"}, "ann changed the configuration"},
+		{"another version", Event{Kind: EventConfigured, Version: 8, By: "ann"}, ""},
+	} {
+		w := movedTo("n1", "n2", "configuration 9 was applied")
+		w.FindTrigger([]Event{tc.event})
+		if w.Trigger != tc.want {
+			t.Errorf("%s: got %q, want %q", tc.name, w.Trigger, tc.want)
+		}
+	}
+}
+
+// TestRequester_On checks that a client can neither forge a line of the history nor fill it.
+func TestRequester_On(t *testing.T) {
+	t.Parallel()
+	if got := UserOf("clusvcadm", "a\n\x1bb").On("n1"); got != "a b on n1 (clusvcadm)" {
+		t.Errorf("got %q", got)
+	}
+	if got := Requester(strings.Repeat("x", 9000)).On("n1"); len(got) > 2*maxRequester {
+		t.Errorf("got %d bytes", len(got))
 	}
 }

@@ -57,7 +57,7 @@ func play(ctx context.Context, t *testing.T, s *telling) {
 	on, lines, _ := strings.Cut(rest, "\"\n")
 	for _, tc := range []struct{ command, want string }{
 		{"CNODE2 clustat", `(?m)^ CNODE2 +2 Online, Local, rgmanager$`},
-		{"CNODE2 haobox why ZHA_WEBSERVICE", `service:ZHA_WEBSERVICE is started on CNODE2`},
+		{"CNODE2 haobox why ZHA_WEBSERVICE", `ZHA_WEBSERVICE is running on CNODE2`},
 		{"CNODE2 clusvcadm -r ZHA_WEBSERVICE -m CNODE1", `is now running on CNODE1`},
 		{"CNODE2 haobox plan kill CNODE1", `started on CNODE1  =>  started on CNODE2`},
 		{"CNODE2 fence_history", `CNODE1 +off +agent`},

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
@@ -87,7 +86,7 @@ func open(ctx context.Context, env platform.Env, r Request) (drill, error) {
 		return d, err
 	}
 	d.Service, d.local = cmp.Or(status.Short(d.FullName), r.Service), st.NodeName(st.Local)
-	d.By = cmp.Or(operate.Requester(ctx), "somebody") + " on " + d.local
+	d.By = api.CallerOf(rpc.OriginOf(ctx)).On(d.local)
 	if d.conf, err = localnode.RunningConfig(env); err != nil {
 		return d, err
 	}

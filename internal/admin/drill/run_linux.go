@@ -275,6 +275,7 @@ func (d *drill) kill(ctx context.Context, c *Client) (string, error) {
 		return "", err
 	}
 	sayf(ctx, "Killing %s on %s.", d.Service, g.OwnerName)
+	d.daemons.NoteRequest(ctx, api.RequestNote{Action: api.ActionKill, Node: g.OwnerName, Service: g.Name})
 	killed, err := d.requestKill(ctx, g.OwnerName, true)
 	if err != nil {
 		return "", err

@@ -106,6 +106,14 @@ func (j job) lead(
 
 func (j job) daemons() api.Client { return api.NewClient(j.Env.FS) }
 
+// note adds to the history of nodes who has started a sequence.
+func (j job) note(ctx context.Context, run *runner.Run, action api.NodeAction, nodes ...string) {
+	ctx = api.WithRequester(ctx, api.Requester(run.Operation().By)) // The title would only repeat the action.
+	for _, node := range nodes {
+		j.daemons().NoteRequest(ctx, api.RequestNote{Action: action, Node: node})
+	}
+}
+
 func (j job) peers() peer.Client { return peer.Client{Env: j.Env, Conf: j.conf} }
 
 // machine returns the way to a node, or to this machine, which needs neither a name nor a key.

@@ -50,9 +50,10 @@ func (h Handlers) StartNode(ctx context.Context, in NodeStart) (r Result, err er
 		}
 		return r, err
 	}
-	err = j.lead(ctx, Starting, "the start of "+in.Node, nil, func(*runner.Run) []runner.Step {
+	err = j.lead(ctx, Starting, "the start of "+in.Node, nil, func(run *runner.Run) []runner.Step {
 		return []runner.Step{{Name: "the start of the daemons", Do: func(ctx context.Context) error {
 			r.Changed = true
+			j.note(ctx, run, api.ActionStart, in.Node)
 			sayf(ctx, "Starting the cluster on %s, now and at each boot.", nameOf(name))
 			if in.ConfigFrom != "" {
 				return j.launchWith(ctx, in.ConfigFrom)

@@ -93,6 +93,14 @@ func (h Handlers) RebootNode(ctx context.Context, in NodeRequest) (r Result, err
 	return r, nil
 }
 
+// action names a departure in the history.
+func (how extent) action() api.NodeAction {
+	if how == untilBoot {
+		return api.ActionReboot
+	}
+	return api.ActionStop
+}
+
 // stopMember takes a member out of the cluster. outcome is the last sentence of the question.
 func (j job) stopMember(ctx context.Context, in NodeRequest, how extent, title, outcome string) (r Result, err error) {
 	var m moves
@@ -123,6 +131,7 @@ func (j job) stopMember(ctx context.Context, in NodeRequest, how extent, title, 
 	err = j.lead(ctx, Stopping, title, prepare, func(run *runner.Run) []runner.Step {
 		return []runner.Step{{Name: "the departure of " + in.Node, Do: func(ctx context.Context) error {
 			sayf(ctx, "Stopping the cluster on %s (at most %v).", in.Node, leaveLimit)
+			j.note(ctx, run, how.action(), in.Node)
 			r.Changed = true
 			if self {
 				return j.leaveSelf(ctx, run, how, &r.Notes)
@@ -347,6 +356,7 @@ func (h Handlers) Stop(ctx context.Context, in ClusterRequest) (r Result, err er
 		return []runner.Step{
 			{Name: "the stop of the services", Do: j.lockAndStopServices},
 			{Name: "the stop of the daemons", NoReturn: true, Do: func(ctx context.Context) error {
+				j.note(ctx, run, api.ActionStop, append([]string{j.ownName(ctx)}, others.reached...)...)
 				sayf(ctx, "Stopping the daemons on all members (at most %v).", stopLimit)
 				if err := cmp.Or(j.leave(ctx, daemonsOnly, &r.Notes, others.reached...)...); err != nil {
 					return err

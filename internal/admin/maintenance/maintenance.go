@@ -84,6 +84,11 @@ func setStandby(ctx context.Context, env platform.Env, n *api.Node, on bool) (un
 	if a.Code != api.ResultOK {
 		return "", fmt.Errorf("%s: %s", n.Name, a.Refusal())
 	}
+	note := api.RequestNote{Action: api.ActionEndStandby, Node: n.Name}
+	if on {
+		note.Action = api.ActionStandby
+	}
+	api.NewClient(env.FS).NoteRequest(ctx, note)
 	return a.Unsaved, nil
 }
 

@@ -157,6 +157,7 @@ func (l Local) ConfirmOff(ctx context.Context, node string) error {
 	if err != nil {
 		return fmt.Errorf("tell fenced: %w", err)
 	}
+	l.daemons().NoteRequest(ctx, api.RequestNote{Action: api.ActionConfirmOff, Node: node})
 	ctx, cancel := context.WithTimeout(ctx, confirmLimit)
 	defer cancel()
 	for range platform.Poll(ctx, l.Env.Clock, confirmPause, platform.NoLimit) {

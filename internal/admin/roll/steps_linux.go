@@ -424,6 +424,7 @@ func (l *leader) reboot(ctx context.Context, node string) error {
 		return err
 	}
 	l.run.Sayf("  Rebooting %s.", node)
+	l.daemons.NoteRequest(ctx, api.RequestNote{Action: api.ActionReboot, Node: node})
 	acknowledged := false
 	return l.await(ctx, l.limit, func(s snapshot) error {
 		if !acknowledged && s.drained(l.roll, node) == nil {
@@ -509,6 +510,7 @@ func (l *leader) beginStandby(ctx context.Context, n *api.Node) error {
 	if err != nil || answer.Code != api.ResultOK {
 		return fmt.Errorf("put %s on standby: %w", n.Name, cmp.Or(err, errors.New(answer.Refusal())))
 	}
+	l.daemons.NoteRequest(ctx, api.RequestNote{Action: api.ActionStandby, Node: n.Name})
 	return nil
 }
 

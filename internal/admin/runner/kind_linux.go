@@ -125,7 +125,7 @@ func (t lockedView) admit(p Policy) error {
 func (t lockedView) attempt(ctx context.Context, o api.Operation) api.Operation {
 	origin := rpc.OriginOf(ctx)
 	o = nextTerm(o, t.local)
-	o.By = cmp.Or(origin.User, "somebody") + " on " + cmp.Or(origin.Node, t.local, "this machine")
+	o.By = api.CallerOf(origin).On(cmp.Or(t.local, "this machine"))
 	o.State, o.Attempt, o.Call, o.Fault, o.Halt, o.Takeovers = api.OperationRunning, o.Attempt+1, origin.Call, "", 0, 0
 	return o
 }

@@ -199,6 +199,7 @@ func (r *Run) lead(caller context.Context) (api.Operation, error) {
 	r.tell = func(line string) { rpc.Progress(caller, line) }
 	ctx := context.WithValue(context.WithoutCancel(caller), lockKey{}, r.held.lock)
 	ctx = rpc.WithProgress(ctx, func(line string) { r.Sayf("%s", line) })
+	ctx = api.WithRequester(ctx, r.Operation().Requester())
 	leading, depose := context.WithCancelCause(ctx)
 	defer depose(nil)
 	forward, cancel := context.WithCancelCause(leading)

@@ -84,6 +84,8 @@ func (a Asker) Explain(ctx context.Context, subject string) (Answer, error) {
 func (a Asker) service(ctx context.Context, name string) (Answer, error) {
 	why, askErr := api.NewClient(a.Env.FS).Why(ctx, name)
 	if askErr == nil {
+		events, _ := a.history(api.Fenced).Events(ctx, api.EventQuery{}) // The answer is useful without them.
+		why.FindTrigger(events)
 		return &why, nil
 	}
 	past := a.history(api.RGManager)
@@ -142,12 +144,8 @@ func (a Asker) node(ctx context.Context, name string) (Answer, error) {
 	if err != nil && nodes != nil {
 		story.Notes = append(story.Notes, fmt.Sprintf("Moves of services may be missing: %v", err))
 	}
-	drills, _ := fenced.Client.Drills(ctx) // A note says already that fenced does not answer.
-	for _, r := range drills {
-		if r.Victim == story.Node || r.Passed && slices.Contains(r.Victims, story.Node) {
-			story.Notes = append(story.Notes, fmt.Sprintf("A drill of %s has fenced it once, begun at %s by %s.",
-				r.Service, r.Time.Local().Format(time.DateTime), r.By))
-		}
+	if st, err := fenced.Client.Status(ctx); err == nil && st.Node(story.Node) != nil {
+		story.Standby = st.Node(story.Node).Standby
 	}
 	story.Lines = history.Narrate(story.Node, append(events, moves...))
 	if len(story.Lines) == 0 && !configured {

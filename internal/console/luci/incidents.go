@@ -71,8 +71,8 @@ func (x incident) explains(p problem) bool {
 
 func (s *snapshot) describeIncident(group health.Incident) incident {
 	cause := group.Cause
-	cause.Level = group.Level
-	if group.Fault != nil {
+	cause.Level, cause.Text = group.Level, group.Headline
+	if group.Fault != nil && group.Headline == group.Cause.Text {
 		cause.Text = capital(cause.Text) // The other texts may begin with a name.
 	}
 	x, redact := incident{problem: s.describe(cause), group: group}, s.conf.Redactor().Text

@@ -163,7 +163,7 @@ func TestDrill(t *testing.T) {
 	b.click("Cancel", "Run a Drill").fill("Kill It", "", "Fence Its Node", "").click("Show the Plan").
 		sees("Move web from n1 to n2", "!Fence n").click("Run the Drill")
 	c.finished()
-	b.awaits("It has passed", "web Move Passed", "ann in luci on n")
+	b.awaits("It has passed", "web Move Passed", "ann in luci")
 	if nodes[1].Starts("web") != 1 || !nodes[0].Runs("web") || len(nodes[0].zvm.Logoffs()) > 1 {
 		t.Errorf("web did not go to n2 and back, or a node was fenced: %q", nodes[0].zvm.Logoffs())
 	}

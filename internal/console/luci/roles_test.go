@@ -64,7 +64,7 @@ func TestRoles_Promote(t *testing.T) {
 	}
 
 	b.open("/cluster/c/services/data").sees("!ask for one").click("Why: data@n2").
-		sees("service:data@n2 is started on n2").click("Stop: data@n1", "Stop")
+		sees("data@n2 is running on n2").click("Stop: data@n1", "Stop")
 	c.finished()
 	if nodes[0].Runs("box") || !nodes[1].Runs("promoted") {
 		t.Error("the button of one copy has not stopped just that copy")

@@ -15,6 +15,10 @@ import (
 type Incident struct {
 	// Level is that of its worst problem.
 	Level api.Level `json:"level"`
+	// Headline says in one line which services are down, if any, and what the cause is.
+	Headline string `json:"headline"`
+	// Down names the services that do not serve their clients because of it.
+	Down []string `json:"down,omitempty"`
 	// Cause is what has to be fixed. For a fence device it is of the kind fencing-broken, and speaks of the device.
 	Cause api.Problem `json:"cause"`
 	// Fault is set if the cause is a fence device.
@@ -30,8 +34,9 @@ func (x Incident) Has(kind api.ProblemKind, object string) bool {
 	return slices.ContainsFunc(x.Problems, func(p api.Problem) bool { return p.Kind == kind && p.Object == object })
 }
 
-// Incidents returns the page's problems grouped by cause, the worst incident first. Each problem is in exactly one.
-// A problem whose cause is not known, such as one of a newer release, is an incident of its own.
+// Incidents returns the page's problems grouped by cause. The incident that keeps most services down comes first, and
+// then the worst. Each problem is in exactly one. A problem whose cause is not known, such as one of a newer release,
+// is an incident of its own.
 func (p *Page) Incidents() []Incident {
 	g := newGrouping(p)
 	for i := range p.Problems {
@@ -49,7 +54,20 @@ func (p *Page) Incidents() []Incident {
 			in.Effects = append(in.Effects, g.effect(x))
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Incident) int { return cmp.Compare(b.Level, a.Level) })
+	for _, row := range p.Services {
+		for _, problem := range g.whyDown(row) {
+			if in := &all[place[g.root(problem)]]; in.Level == api.LevelBad { // Otherwise it is intended.
+				in.Down = append(in.Down, row.Name)
+				break
+			}
+		}
+	}
+	for i := range all {
+		all[i].Headline = g.headline(all[i])
+	}
+	slices.SortStableFunc(all, func(a, b Incident) int {
+		return cmp.Or(cmp.Compare(len(b.Down), len(a.Down)), cmp.Compare(b.Level, a.Level))
+	})
 	return all
 }
 
@@ -310,7 +328,8 @@ type FenceFault struct {
 	// AskedBy is the node that has asked the device.
 	AskedBy string `json:"asked_by"`
 	// Reason is "password" if the device refuses the login, "authority" if it does not let its user switch the node
-	// off, "certificate" if the node does not trust it, and empty for any other failure.
+	// off, "certificate" if the node does not trust it, "refused" if it refuses the connection, "unreachable" if it
+	// does not answer, and empty for any other failure.
 	Reason string `json:"reason,omitempty"`
 }
 
@@ -319,6 +338,8 @@ const (
 	FaultPassword    = "password"
 	FaultAuthority   = "authority"
 	FaultCertificate = "certificate"
+	FaultRefused     = "refused"
+	FaultUnreachable = "unreachable"
 )
 
 // fenceFault returns nil unless a device has failed for a node with its present settings.
@@ -332,20 +353,29 @@ func (f Facts) fenceFault(node string) *FenceFault {
 		return nil
 	}
 	fault := &FenceFault{Device: a.Device, AskedBy: s.By}
-	if a.Outcome == api.OutcomeDenied {
+	switch {
+	case a.Outcome == api.OutcomeDenied:
 		fault.Reason = FaultAuthority
-	} else if api.PasswordRefused(a.Detail) {
+	case api.PasswordRefused(a.Detail):
 		fault.Reason = FaultPassword
-	} else if api.CauseUntrusted.In(a.Detail) {
+	case api.CauseUntrusted.In(a.Detail):
 		fault.Reason = FaultCertificate
+	case api.CauseConnectionRefused.In(a.Detail):
+		fault.Reason = FaultRefused
+	case api.Unreachable(a.Detail):
+		fault.Reason = FaultUnreachable
 	}
 	return fault
 }
 
 // problem returns the fault as the cause of an incident. node is one for which the device has failed.
 func (f FenceFault) problem(node string, since time.Time) api.Problem {
-	what, remedy := " does not work", "fix the device or its settings"
+	what, remedy := " has failed", "fix the device or its settings"
 	switch f.Reason {
+	case FaultRefused:
+		what, remedy = " refuses the connection", "start its server, or correct its address"
+	case FaultUnreachable:
+		what, remedy = " does not respond", "check the device, its address and the network"
 	case FaultPassword:
 		what, remedy = " refuses the user name or the password", "correct them"
 	case FaultAuthority:

@@ -99,3 +99,38 @@ func TestIncidents_OwnWords(t *testing.T) {
 		t.Errorf("a device with new settings is still blamed: %+v", fault)
 	}
 }
+
+// TestIncidents_Outages: what clients lack comes first, and nothing else is called down.
+func TestIncidents_Outages(t *testing.T) {
+	t.Parallel()
+	web := func(state string) ServiceRow { return ServiceRow{Name: "web", State: state, WaitsOn: "n2"} }
+	clone := func(other string) ServiceRow {
+		return ServiceRow{Name: "pg", State: "failed",
+			Copies: []Copy{{Name: "pg@n1", State: other}, {Name: "pg@n2", State: "failed"}}}
+	}
+	for _, tc := range []struct {
+		name, problems string
+		services       []ServiceRow
+		// want has the beginnings of the first two lines.
+		want [2]string
+	}{
+		{"fencing fails", "rival:n1 node-offline:n2 node-unfenced:n2 wait-fencing:n2 -wait-dependency:app",
+			[]ServiceRow{web("recovering"), {Name: "app", State: "stopped", WaitsOn: "web"}},
+			[2]string{"c: 2 services are down; ",
+				"! 2 services are down (web, app): n2 cannot be fenced (fence device zvm refuses the connection)"}},
+		{"it is not monitored", "wait-node:n2", []ServiceRow{web("started")}, [2]string{"c: 0 of", "! RAW"}},
+		{"it is unhealthy", "service-unhealthy:web", []ServiceRow{web("started")}, [2]string{"c: web is", "! RAW"}},
+		{"it gives way", "-wait-place:web", []ServiceRow{web("stopped")}, [2]string{"c: 0 of", "- RAW"}},
+		{"an instance is left", "service-failed:pg@n2", []ServiceRow{clone("started")}, [2]string{"c: 0 of", "! RAW"}},
+		{"none is left", "service-failed:pg@n2", []ServiceRow{clone("stopped")}, [2]string{"c: pg is down", "! RAW"}},
+	} {
+		p := Page{Cluster: "c", Quorate: true, Complete: true, Problems: problemsOf(tc.problems),
+			Nodes:    []Node{{Name: "n2", FenceFault: &FenceFault{Device: "zvm", Reason: FaultRefused}}},
+			Services: tc.services}
+		text := p.Text(View{})
+		first, rest, _ := strings.Cut(text, "\n")
+		if !strings.HasPrefix(first, tc.want[0]) || !strings.HasPrefix(rest, tc.want[1]) {
+			t.Errorf("%s: want %q, got\n%s", tc.name, tc.want, text)
+		}
+	}
+}

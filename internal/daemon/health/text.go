@@ -64,17 +64,36 @@ func (v View) ago(t time.Time) string {
 	return fmt.Sprintf("%d days", int(d.Hours()/24))
 }
 
-// ProblemsText prints the problems, one in a line.
-func (p *Page) ProblemsText(v View) string {
+// ProblemsText prints the problems, grouped into incidents.
+func (p *Page) ProblemsText(v View) string { return v.incidents(p.Incidents()) }
+
+// incidents prints a marked line for each incident, and its other problems indented. Each remedy appears once in it.
+func (v View) incidents(all []Incident) string {
 	var b strings.Builder
-	for _, x := range p.Problems {
-		line := [...]string{"  ", "- ", "! "}[x.Level] + x.Line()
-		if ago := v.ago(x.Since); ago != "-" {
-			line += " (for " + ago + ")"
+	for _, x := range all {
+		head := x.Cause
+		head.Text = x.Headline
+		b.WriteString(v.paint(x.Level, [...]string{"  ", "- ", "! "}[x.Level]+v.problem(head)) + "\n")
+		advised := map[string]bool{head.Remedy: true}
+		for _, p := range x.Problems {
+			if p.Line() == x.Cause.Line() {
+				continue
+			}
+			if advised[p.Remedy] {
+				p.Remedy = ""
+			}
+			advised[p.Remedy] = true
+			b.WriteString("    " + v.problem(p) + "\n")
 		}
-		b.WriteString(v.paint(x.Level, line) + "\n")
 	}
 	return b.String()
+}
+
+func (v View) problem(x api.Problem) string {
+	if ago := v.ago(x.Since); ago != "-" {
+		return x.Line() + " (for " + ago + ")"
+	}
+	return x.Line()
 }
 
 // Losses says in sentences which members the cluster can lose, and why not the others.
@@ -117,26 +136,39 @@ func (p *Page) anyOf(names []string) string {
 	return "any one node but " + strings.Join(others, " or ")
 }
 
-// Text prints the page.
-func (p *Page) Text(v View) string {
-	var b strings.Builder
-	online := 0
+// heading is the first line of the page. It begins with the services that are down.
+func (p *Page) heading(incidents []Incident) string {
+	switch {
+	case p.NoCluster:
+		return "This machine is not in a cluster."
+	case p.Cluster == "":
+		return "The state of the cluster is unknown."
+	}
+	online, quorum := 0, "no quorum"
 	for _, n := range p.Nodes {
 		if n.State == "online" {
 			online++
 		}
 	}
-	switch {
-	case p.NoCluster:
-		b.WriteString("This machine is not in a cluster.\n")
-	case p.Cluster == "":
-		b.WriteString("The state of the cluster is unknown.\n")
-	case p.Quorate:
-		fmt.Fprintf(&b, "%s: %d of %d nodes online, quorate\n", p.Cluster, online, len(p.Nodes))
-	default:
-		fmt.Fprintf(&b, "%s: %d of %d nodes online, no quorum\n", p.Cluster, online, len(p.Nodes))
+	if p.Quorate {
+		quorum = "quorate"
 	}
-	b.WriteString(p.ProblemsText(v))
+	var down []string
+	for _, x := range incidents {
+		down = append(down, x.Down...)
+	}
+	text := fmt.Sprintf("%d of %d nodes online, %s", online, len(p.Nodes), quorum)
+	if len(down) > 0 {
+		text = p.downText(down) + "; " + text
+	}
+	return p.Cluster + ": " + text
+}
+
+// Text prints the page.
+func (p *Page) Text(v View) string {
+	var b strings.Builder
+	incidents := p.Incidents()
+	b.WriteString(p.heading(incidents) + "\n" + v.incidents(incidents))
 	if len(p.Nodes) > 0 {
 		rows := make([][]string, len(p.Nodes))
 		for i, n := range p.Nodes {

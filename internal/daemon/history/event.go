@@ -8,6 +8,7 @@
 //	exchange.go  tells a node what it has missed
 //	source.go    asks a daemon, or reads its file
 //	story.go     "haobox why NODE"
+//	summary.go   its first sentence
 package history
 
 import (
@@ -30,7 +31,8 @@ func Keeps(kind api.EventKind) bool {
 func NeedsSharing(kind api.EventKind) bool {
 	switch kind {
 	case api.EventJoined, api.EventLeft, api.EventLost, api.EventDaemonEnded, api.EventReported, api.EventRefuted,
-		api.EventSwitchedOff, api.EventQuorumLost, api.EventQuorumRegained, api.EventConfigured, api.EventOutput:
+		api.EventSwitchedOff, api.EventQuorumLost, api.EventQuorumRegained, api.EventConfigured, api.EventOutput,
+		api.EventRequested:
 		return true
 	}
 	return false

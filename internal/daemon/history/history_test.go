@@ -250,10 +250,10 @@ func TestNarrate(t *testing.T) {
 			moved(44, "nfs", "a"), b(80, api.EventJoined), b(82, api.EventJoined)}, `
 00:00 joined the cluster
 00:18 last heard at about this time
-00:30 token lost: a no longer heard it
+00:30 token lost: a lost contact with it
 00:31 a could not fence it with method power, device zvm (fence_zvmip), 3 attempts in 5.0 s: no route
 00:41 fenced by a in 1.0 s with method power, device zvm (fence_zvmip); ` +
-			`the methods before that one failed; 3 attempts had failed
+			`the earlier methods failed; 3 attempts had failed
 00:42 web, nfs moved to a
 00:43 db moved to c
 01:22 back in the cluster after 1m4s`},
@@ -265,25 +265,25 @@ func TestNarrate(t *testing.T) {
 00:02 it still answered, so the report of z/VM was ignored
 00:16 last heard at about this time
 00:17 z/VM reported: logoff
-00:30 token lost: a no longer heard it
+00:30 token lost: a lost contact with it
 00:32 fenced by hand: an administrator on a confirmed that it is off`},
 		"a leave, a restart and a " +
 			"power loss": {[]api.Event{b(1, api.EventLeft), b(5, api.EventJoined), moved(6, "web", "b"),
 			b(7, api.EventDaemonEnded), b(8, api.EventJoined), b(50, api.EventJoined)}, `
-00:01 left in order, so it was not fenced
+00:01 left the cluster cleanly, so it was not fenced
 00:05 back in the cluster after 4.0 s
 00:06 web started again on b
-00:07 its fenced ended without leaving, as in a restart or a crash
-00:08 its fenced is back after 1.0 s
-00:50 joined the cluster again; no node saw it go, as when all fail at once`},
+00:07 its fenced daemon was restarted or crashed
+00:08 its fenced daemon is back after 1.0 s
+00:50 joined the cluster again; no node saw it leave, so all may have failed at once`},
 		"it wins a split": {[]api.Event{b(30, api.EventLost),
 			op(31, true, func(o *api.FenceOp) { o.Node, o.Name, o.Master = 1, "a", 2 })}, `
 00:30 a lost contact with it, and was fenced itself`},
 		"two sides lose it, and rejoin": {[]api.Event{b(30, api.EventLost), saw(31, api.EventLost, "b", "c", ""),
 			saw(40, api.EventJoined, "b", "a", api.AfterSplit), saw(90, api.EventJoined, "b", "c", api.AfterSplit)}, `
 00:18 last heard at about this time
-00:30 token lost: a no longer heard it
-00:31 token lost: c no longer heard it
+00:30 token lost: a lost contact with it
+00:31 token lost: c lost contact with it
 00:40 back in the cluster after 22.0 s`},
 		"it stays off at a start": {[]api.Event{
 			op(1, true, func(o *api.FenceOp) { o.Reason, o.Code = api.ReasonStartup, api.CodeStatusOff })}, `

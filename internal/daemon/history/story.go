@@ -21,6 +21,8 @@ type Story struct {
 	Node string `json:"node"`
 	// State is what fenced says of the node now. It never comes from the history.
 	State api.FenceState `json:"state"`
+	// Standby is true if rgmanager says that the node is on standby now.
+	Standby bool `json:"standby,omitempty"`
 	// Notes say what could not be asked, and what the history does not know.
 	Notes []string `json:"notes,omitempty"`
 	Lines []Line   `json:"events"`
@@ -76,6 +78,8 @@ func Narrate(node string, events []api.Event) []Line {
 			n.fenced(e)
 		case api.EventFenceFailed:
 			n.fenceFailed(e)
+		case api.EventRequested:
+			n.addLine(l, "%s", e.RequestText("it"))
 		case api.EventMoved:
 			n.moved(e)
 		case api.EventLost:
@@ -111,10 +115,10 @@ func (n *narrator) other(l Line) {
 		n.addLine(l, "%s began to switch it off, without waiting for the token timeout", l.By)
 	case api.EventLeft:
 		n.goneAt, n.onlyDaemon = l.Time, false
-		n.addLine(l, "left in order, so it was not fenced%s", remark(l.Detail))
+		n.addLine(l, "left the cluster cleanly, so it was not fenced%s", remark(l.Detail))
 	case api.EventDaemonEnded:
 		n.goneAt, n.onlyDaemon = l.Time, true
-		n.addLine(l, "its fenced ended without leaving, as in a restart or a crash")
+		n.addLine(l, "its fenced daemon was restarted or crashed")
 	}
 }
 
@@ -135,7 +139,7 @@ func (n *narrator) lost(e api.Event, l Line, witnessFenced bool) {
 		n.goneAt = slices.MaxFunc([]time.Time{heard, n.joinedAt}, time.Time.Compare)
 		n.addLine(Line{Time: n.goneAt, Kind: LastHeard}, "last heard at about this time")
 	}
-	n.addLine(l, "token lost: %s no longer heard it", e.By)
+	n.addLine(l, "token lost: %s lost contact with it", e.By)
 }
 
 // witnessFenced reports whether a loss was seen from the losing side of a split: its witness
@@ -175,14 +179,14 @@ func (n *narrator) rejoined(l Line) {
 	switch {
 	case !n.goneAt.IsZero() && n.onlyDaemon:
 		l.Seconds = away.Seconds()
-		n.addLine(l, "its fenced is back after %s", length(away))
+		n.addLine(l, "its fenced daemon is back after %s", length(away))
 	case !n.goneAt.IsZero():
 		l.Seconds = away.Seconds()
 		n.addLine(l, "back in the cluster after %s", length(away))
 	case l.Detail == api.AfterSplit: // Another side has told of its return.
 		return
 	case !n.joinedAt.IsZero():
-		n.addLine(l, "joined the cluster again; no node saw it go, as when all fail at once")
+		n.addLine(l, "joined the cluster again; no node saw it leave, so all may have failed at once")
 	default:
 		n.addLine(l, "joined the cluster")
 	}
@@ -230,12 +234,12 @@ func (n *narrator) fenced(e api.Event) {
 		n.addLine(l, "fenced by hand: an administrator on %s confirmed that it is off%s",
 			e.By, notes)
 	case op.How == api.HowExternal:
-		n.addLine(l, "fenced by hand, with fence_node%s", notes)
+		n.addLine(l, "fenced by hand%s", notes)
 	case op.Code == api.CodeStatusOff && op.Reason == api.ReasonStartup:
 		n.addLine(l, "%s found it off%s%s", e.By, device, notes)
 	default:
 		if op.Method > 0 {
-			notes += "; the methods before that one failed"
+			notes += "; the earlier methods failed"
 		}
 		if n.failedAttempts > 0 {
 			notes += "; " + attempts(n.failedAttempts) + " had failed"
@@ -297,17 +301,12 @@ func length(d time.Duration) string {
 // Text is the output of "haobox why NODE". zone is where times are shown.
 func (s *Story) Text(zone *time.Location) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, cmp.Or(map[api.FenceState]string{
-		api.NodeMember: "%s is a member of the cluster.\n",
-		api.NodeVictim: "%s is waiting to be fenced.\n",
-		api.NodeOff:    "%s was fenced or found off, and is not back.\n",
-		api.NodeLeft:   "%s has left the cluster in order.\n",
-	}[s.State], "The present state of %s is not known.\n"), s.Node)
+	b.WriteString(s.Summary(zone) + "\n")
 	for _, note := range s.Notes {
 		b.WriteString(note + "\n")
 	}
 	if len(s.Lines) == 0 {
-		b.WriteString("\nNothing about it is in the history.\n")
+		b.WriteString("\nThe history has no events for it.\n")
 	}
 	for i, l := range s.Lines {
 		if i == 0 || s.Lines[i-1].Kind == api.EventJoined {

@@ -123,7 +123,11 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 		agents.Urgent = runner.ByHand(api.NewClient(env.FS), req.Drivers)
 	}
 	victim := conf.Node(run.Victim())
-	tellFenced := victim != nil && !req.SkipFenced && !req.SwitchOn && req.Mode == method.ModeFence
+	fences := victim != nil && !req.SwitchOn && req.Mode == method.ModeFence
+	if fences {
+		api.NewClient(env.FS).NoteRequest(ctx, api.RequestNote{Action: api.ActionFence, Node: victim.Name})
+	}
+	tellFenced := fences && !req.SkipFenced
 	var ring uint64
 	if tellFenced {
 		ring = ringOf(ctx, env, cluster.NodeID(victim.ID))

@@ -109,6 +109,8 @@ type Check struct{ Service, Resource string }
 type Client struct {
 	ID      uint64
 	Request state.Request
+	// By is as in state.RequestMsg.
+	By string
 }
 
 // ConfirmInactive asks whether a resource is proven not to be active on another node. It gets one Reply, in which

@@ -60,6 +60,7 @@ type heldRequest struct {
 	until   time.Time        // when the wait ends
 	refused []cluster.NodeID // the nodes that have said no
 	reason  string           // why the first of them did
+	by      string           // who has asked
 }
 
 func newHeldRequest(id uint64, request state.ServiceRequest) *heldRequest {
@@ -124,7 +125,7 @@ func (vd *validator) sendRequest(q *heldRequest) {
 		// Only a relocation goes on after a refusal. The state would choose a node that has refused.
 		q.request = state.Relocate{Service: q.service, Node: q.node.Node, Lenient: true}
 	}
-	vd.broadcast(state.RequestMsg{ID: q.id, Request: q.request})
+	vd.broadcast(state.RequestMsg{ID: q.id, Request: q.request, By: q.by})
 }
 
 func (vd *validator) refuse(q *heldRequest) {
@@ -355,9 +356,11 @@ func (vd *validator) takeRequest(ev Client) {
 	}
 	vd.waitingClients[ev.ID] = true
 	if request, ok := ev.Request.(state.ServiceRequest); ok {
-		vd.validateAndSend(newHeldRequest(ev.ID, request))
+		q := newHeldRequest(ev.ID, request)
+		q.by = ev.By
+		vd.validateAndSend(q)
 	} else {
-		vd.broadcast(state.RequestMsg{ID: ev.ID, Request: ev.Request})
+		vd.broadcast(state.RequestMsg{ID: ev.ID, Request: ev.Request, By: ev.By})
 	}
 }
 

@@ -18,6 +18,8 @@ type Requester struct {
 	cluster.Member `cbor:"1,keyasint,omitempty"`
 	// ID is RequestMsg.ID.
 	ID uint64 `cbor:"2,keyasint,omitempty"`
+	// By is RequestMsg.By.
+	By string `cbor:"3,keyasint,omitempty"`
 }
 
 // Pending is a request about a service that has no reply yet.

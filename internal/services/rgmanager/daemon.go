@@ -347,8 +347,13 @@ func (d *Daemon) CheckManaging() error {
 // Submit hands on a request, which names a service in full (Core.FullName). There is one answer, unless it is
 // canceled.
 func (d *Daemon) Submit(r state.Request, answer func(executor.Reply)) (cancel func()) {
+	return d.SubmitFor("", r, answer)
+}
+
+// SubmitFor is Submit with a requester for the history.
+func (d *Daemon) SubmitFor(by api.Requester, r state.Request, answer func(executor.Reply)) (cancel func()) {
 	id, cancel := d.expectReply(answer)
-	d.Step(executor.Client{ID: id, Request: r})
+	d.Step(executor.Client{ID: id, Request: r, By: by.On(d.Name())})
 	return cancel
 }
 

@@ -81,13 +81,13 @@ const (
 )
 
 var verdicts = [verdictCount]Row{
-	Fits:                 {Text: "chosen", Minor: true},
+	Fits:                 {Text: api.VerdictChosen, Minor: true},
 	NotReady:             {Text: "lacks something that the service needs"},
 	LessPreferred:        {Text: "does not meet the preference"},
 	LowerScore:           {Text: "has a lower promotion score"},
-	LessPreferredAtStart: {Text: "does not meet the preference for a start"},
+	LessPreferredAtStart: {Text: "does not meet the start preference"},
 	LowerPriority:        {Text: "is less preferred by the failover domain", Minor: true},
-	WorseForOthers:       {Text: "is worse for the services that name this one", Minor: true},
+	WorseForOthers:       {Text: "is worse for the services that depend on this one", Minor: true},
 	BusierNode:           {Text: "same preference, but it already runs more services or has a lower ID", Minor: true},
 
 	NotMember: {
@@ -96,7 +96,7 @@ var verdicts = [verdictCount]Row{
 		Obstacle: api.WaitForDomain, On: "{node}", Remedy: startNode,
 	},
 	NotQuorate: {
-		Text:    "no quorum there",
+		Text:    "has no quorum",
 		Results: Results{api.ResultNoNode, elsewhere, api.ResultNoNode, elsewhere}, Reason: takesNone,
 		Obstacle: api.WaitForDomain, On: "{node}", Remedy: startNode,
 	},
@@ -106,7 +106,7 @@ var verdicts = [verdictCount]Row{
 		Obstacle: api.WaitForDomain, On: "{node}", Remedy: startNode,
 	},
 	AwaitsReset: {
-		Text:    "waits for its watchdog's reset",
+		Text:    "is waiting for a watchdog reset",
 		Results: Results{api.ResultNoNode, elsewhere, api.ResultNoNode, elsewhere}, Reason: takesNone,
 		Obstacle: api.WaitForDomain, On: "{node}", Remedy: "wait until {node} has booted again",
 	},
@@ -117,19 +117,19 @@ var verdicts = [verdictCount]Row{
 		Obstacle: api.WaitForStandby, On: "{node}", Remedy: `"haobox node standby --off {node}" gives it a node`,
 	},
 	OtherConfig: {
-		Text:    "has another configuration",
+		Text:    "has a different configuration",
 		Results: Results{api.ResultNoNode, elsewhere, elsewhere, elsewhere}, Reason: takesNone,
 		Obstacle: api.WaitForConfig, On: "{node}", Remedy: `"cman_tool version -r" gives {node} the configuration`,
 	},
 	TriedBefore: {
-		Text:    "was tried already",
+		Text:    "was already tried",
 		applies: func(s *Service) bool { return len(s.Tried) > 0 },
 		refuses: func(s *Service, n *Node) bool { return slices.Contains(s.Tried, n.ID) },
 		Results: Results{api.ResultDepend, elsewhere, elsewhere, elsewhere}, Reason: chooseAnother,
 		Obstacle: api.WaitForDomain, On: "{node}", Remedy: seeWhy,
 	},
 	OtherCopy: {
-		Text:    "has a copy of its own",
+		Text:    "has its own instance",
 		applies: func(s *Service) bool { return s.Only != 0 },
 		refuses: func(s *Service, n *Node) bool { return n.ID != s.Only },
 		Results: Results{api.ResultDepend, elsewhere, elsewhere, elsewhere}, Reason: chooseAnother,
@@ -143,7 +143,7 @@ var verdicts = [verdictCount]Row{
 		Obstacle: api.WaitForRetry, Remedy: `repair the cause, then "haobox service start {service}" tries at once`,
 	},
 	NotInDomain: {
-		Text:     "not in the restricted failover domain",
+		Text:     "is not in the restricted failover domain",
 		Results:  Results{api.ResultDepend, elsewhere, api.ResultFail, api.ResultFail},
 		Reason:   `{service} may run only on {members}; "haobox service set {service} --prefer" changes that`,
 		Obstacle: api.WaitForDomain, Remedy: "add a node to its failover domain",
@@ -170,7 +170,7 @@ var verdicts = [verdictCount]Row{
 		Obstacle: api.WaitForDomain, On: "{node}", Remedy: seeWhy,
 	},
 	NotPromotable: {
-		Text:    "has a copy that is not eligible for the promotion",
+		Text:    "has an instance that is not eligible for promotion",
 		Results: Results{api.ResultDepend, api.ResultDepend, elsewhere, elsewhere}, Reason: chooseAnother,
 		Obstacle: api.WaitForDomain, On: "{node}", Remedy: seeWhy,
 	},

@@ -51,8 +51,8 @@ func (s *State) dispatch(m Message, view cluster.View) {
 			s.applyReport(m)
 		}
 	case RequestMsg:
-		from := record.Requester{Member: s.from, ID: m.ID}
-		s.cause = causeOf(from, m.Request)
+		from := record.Requester{Member: s.from, ID: m.ID, By: m.By}
+		s.cause = s.causeOf(from, m.Request)
 		if why := s.AdoptionRefusal(m.Request); why != "" {
 			s.reply(from, Reply{Result: api.ResultAgain, Reason: why})
 			return
@@ -92,7 +92,7 @@ func (s *State) applyConfig(p *Policy) {
 	}
 	before := s.Policy
 	s.setPolicy(p)
-	s.cause = fmt.Sprintf("configuration %d", p.Version)
+	s.cause = fmt.Sprintf(api.ConfigCause, p.Version)
 	s.Pairs.forgetData()
 	for _, x := range p.Nodes {
 		s.ensureNode(x.ID).Name = x.Name
@@ -143,7 +143,7 @@ func (s *State) applyConfigLoaded(m ConfigLoadedMsg) {
 	}
 	n.ConfigVersion, n.ConfigSum = m.Version, m.Sum
 	if s.usable(n) {
-		s.cause = fmt.Sprintf("configuration %d on %s", m.Version, n.Name)
+		s.cause = fmt.Sprintf(api.ConfigCause+" on %s", m.Version, n.Name)
 		s.evaluator.placeServices(n.ID, mayTakeServices)
 	}
 }
@@ -151,7 +151,7 @@ func (s *State) applyConfigLoaded(m ConfigLoadedMsg) {
 // applyValidated records in the history why a node has refused a service.
 func (s *State) applyValidated(m ValidatedMsg) {
 	if r := s.Records[m.Service]; r != nil && !m.OK {
-		s.cause = "it was asked before the service is stopped"
+		s.cause = "the next node was checked before the move"
 		s.addDecision(Decision{
 			Service: r.Name, From: r.State, Why: s.NodeName(s.from.Node) + " cannot run it: " + OneLine(m.Reason),
 		})
@@ -161,7 +161,7 @@ func (s *State) applyValidated(m ValidatedMsg) {
 // applyRetry considers the services whose RetryAt or MoveAt has come.
 func (s *State) applyRetry() {
 	s.Attributes.releaseDue()
-	s.cause = "retry"
+	s.cause = "a retry was due"
 	s.refresher.retryRefreshes(false)
 	for _, r := range s.OrderedRecords() {
 		if r.RetryAt != 0 && r.RetryAt <= s.now && r.State == api.ServiceStopped && r.Task == record.NoTask {
@@ -178,7 +178,7 @@ func (s *State) applyRetry() {
 		}
 		if at := r.HealthCheck.Recovery.ReviewAt; at != 0 && at <= s.now {
 			s.HealthChecks.review(r)
-			s.cause = "retry"
+			s.cause = "a retry was due"
 		}
 	}
 }
@@ -317,7 +317,7 @@ func (s *State) settleService(r *Record) bool {
 		return true
 	}
 	if q, ok := r.Dequeue(); ok {
-		s.cause = causeOf(q.From, q.Request)
+		s.cause = s.causeOf(q.From, q.Request)
 		res, done := s.requests.serve(r, q)
 		if done {
 			s.reply(q.From, answer(r, res))

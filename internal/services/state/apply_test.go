@@ -57,7 +57,7 @@ func TestApply_PrimaryStays(t *testing.T) {
 	t.Parallel()
 	report := func(kind ReportKind, stopped bool) func(database) any {
 		return func(d database) any {
-			d.from(nodeC, RequestMsg{1, Relocate{Service: d.r.Name, Node: nodeB}})
+			d.from(nodeC, RequestMsg{ID: 1, Request: Relocate{Service: d.r.Name, Node: nodeB}})
 			if stopped {
 				d.done(d.r, true)
 			}

@@ -147,7 +147,7 @@ func (es *eventScripts) runTriggers(ev trigger) bool {
 			continue
 		}
 		for _, o := range t.Orders {
-			es.cause = "event " + t.Name
+			es.cause = "event " + t.Name + " was triggered"
 			es.serve(o)
 		}
 		if t.Final {

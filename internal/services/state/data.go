@@ -160,7 +160,7 @@ func (ps *Pairs) checkSavedPair(r *Record, own resource.Position) api.Wait {
 }
 
 func waitForPosition(node string) api.Wait {
-	return api.Wait{For: api.WaitForAgent, On: node, Text: "waits until " + node + " has read where its data end"}
+	return api.Wait{For: api.WaitForAgent, On: node, Text: "waits until " + node + " reported its replication position"}
 }
 
 func waitForCopy(node, why string) api.Wait {
@@ -247,7 +247,7 @@ func (ps *Pairs) applyPosition(m PositionMsg) {
 	if x == nil || r.State == api.ServiceStarted {
 		return
 	}
-	ps.cause = ps.NodeName(x.Owner) + " has read where its data end"
+	ps.cause = ps.NodeName(x.Owner) + " reported its replication position"
 	ps.withEvidence(r, func() { x.NotePosition(m.PositionReport) })
 }
 

@@ -71,7 +71,7 @@ func TestData_Primary(t *testing.T) {
 	t.Parallel()
 	// lend begins a switchover to b.
 	lend := func(d database) {
-		d.from(nodeC, RequestMsg{1, Relocate{Service: d.r.Name, Node: nodeB}})
+		d.from(nodeC, RequestMsg{ID: 1, Request: Relocate{Service: d.r.Name, Node: nodeB}})
 		d.done(d.r, true)
 	}
 	retry := func(d database) { // a's promotion fails, and so does that of every other node
@@ -103,7 +103,7 @@ func TestData_Primary(t *testing.T) {
 		{"a copy that starts is waited for", "c", func(d database) any {
 			d.stop().ask("disable", d.copy(nodeC))
 			d.hold(atRecord, atRecord)
-			d.from(nodeC, RequestMsg{1, Enable{Service: d.copy(nodeC).Name}})
+			d.from(nodeC, RequestMsg{ID: 1, Request: Enable{Service: d.copy(nodeC).Name}})
 			return d.st.Pairs.Unread(d.r)
 		}},
 		{"what a lost node has said does not count", "<nil>", func(d database) any {
@@ -161,7 +161,7 @@ func TestData_Primary(t *testing.T) {
 			d.st.Pairs.applyPosition(PositionMsg{pg, record.PositionReport{Read: true}})
 			return len(d.st.dirty)
 		}},
-		{"unless it was missing", "db starting on 1 after c has read where its data end", func(d database) any {
+		{"unless it was missing", "db starting on 1 after c reported its replication position", func(d database) any {
 			retry(d)
 			d.restartCopy(nodeA)
 			d.hold(atRecord, atRecord, atRecord)
@@ -173,14 +173,14 @@ func TestData_Primary(t *testing.T) {
 			d.stop().restartCopy(nodeA)
 			d.ask("enable", d.r)
 			d.hold(atRecord, atRecord)
-			d.from(nodeC, RequestMsg{1, Disable{Service: d.copy(nodeC).Name}})
+			d.from(nodeC, RequestMsg{ID: 1, Request: Disable{Service: d.copy(nodeC).Name}})
 			return d.r.Summary()
 		}},
 		{"a start ends what its node has said, and its success what all have", "<nil> true <nil>",
 			func(d database) any {
 				d.alone()
 				d.stop().hold(atRecord, atRecord, atRecord)
-				d.from(nodeC, RequestMsg{1, Enable{Service: d.r.Name}})
+				d.from(nodeC, RequestMsg{ID: 1, Request: Enable{Service: d.r.Name}})
 				d.done(d.r, false)
 				own, other := d.st.Pairs.positionOn(d.r, "a"), d.st.Pairs.positionOn(d.r, "b") != nil
 				d.done(d.r, true)
@@ -202,7 +202,7 @@ func TestData_Holding(t *testing.T) {
 	playCases(t, []databaseCase{
 		{"not beside a primary", "false", func(d database) any { d.hold("-", atNew); return read(d) }},
 		{"not from a copy that is stopping", "false", func(d database) any {
-			d.stop().from(nodeC, RequestMsg{1, Disable{Service: d.copy(nodeB).Name}})
+			d.stop().from(nodeC, RequestMsg{ID: 1, Request: Disable{Service: d.copy(nodeB).Name}})
 			d.hold("-", atNew)
 			return read(d)
 		}},
@@ -237,7 +237,7 @@ func TestData_Record(t *testing.T) {
 	reach := func(d database) any { return fmt.Sprint(d.st.PositionToReach(d.r)) }
 	switchover := func(end string) func(database) any {
 		return func(d database) any {
-			d.from(nodeC, RequestMsg{1, Relocate{Service: d.r.Name, Node: nodeB}})
+			d.from(nodeC, RequestMsg{ID: 1, Request: Relocate{Service: d.r.Name, Node: nodeB}})
 			d.hold(end)
 			d.done(d.r, true)
 			return reach(d)
@@ -275,15 +275,15 @@ func TestData_Record(t *testing.T) {
 		}},
 		{"a loss abandons all that is known", "[{3 250} {1 0} {2 100}] no data b", func(d database) any {
 			d.stop().hold("-", "7 50 1:0", atChild)
-			d.from(nodeC, RequestMsg{1, Promote{Service: d.r.Name, Node: nodeC + 1}})
+			d.from(nodeC, RequestMsg{ID: 1, Request: Promote{Service: d.r.Name, Node: nodeC + 1}})
 			d.restartCopy(nodeB)
 			d.hold("-", "7 50 1:0")
-			d.from(nodeC, RequestMsg{1, Promote{Service: d.r.Name, Node: nodeB, AcceptLoss: true}})
+			d.from(nodeC, RequestMsg{ID: 1, Request: Promote{Service: d.r.Name, Node: nodeB, AcceptLoss: true}})
 			return fmt.Sprint(d.pair().Abandoned(), d.st.Settings.LastKnown(pg), " ", d.eligible())
 		}},
 		{"a person's word holds against an old answer", "c", func(d database) any {
 			d.stop().hold("-", "-", atNothing)
-			d.from(nodeC, RequestMsg{1, Promote{Service: d.r.Name, Node: nodeC, AcceptLoss: true}})
+			d.from(nodeC, RequestMsg{ID: 1, Request: Promote{Service: d.r.Name, Node: nodeC, AcceptLoss: true}})
 			return d.eligible()
 		}},
 		{"a switchover reaches the old primary's end", "0/FA on timeline 2 true", switchover(atNew)},

@@ -65,7 +65,7 @@ func newDatabase(t *testing.T, more ...ServicePolicy) database {
 	for _, n := range st.Nodes {
 		d.view.Members = append(d.view.Members, n.Process())
 	}
-	d.from(nodeA, RequestMsg{1, Promote{Service: d.r.Name, Node: nodeA}})
+	d.from(nodeA, RequestMsg{ID: 1, Request: Promote{Service: d.r.Name, Node: nodeA}})
 	d.done(d.r, true)
 	d.observe(nil, "b", "c")
 	d.from(nodeA, d.appointment(nodeB))
@@ -108,7 +108,7 @@ func (d database) alone() { d.from(nodeA, PairMsg{Op: PairSaved, Pair: d.pair().
 
 // ask sends a request about a service, and lets its owner do the first task that follows.
 func (d database) ask(word string, r *Record) {
-	d.from(nodeC, RequestMsg{1, NewServiceRequest(word, r.Name, Options{})})
+	d.from(nodeC, RequestMsg{ID: 1, Request: NewServiceRequest(word, r.Name, Options{})})
 	if r.Task != record.NoTask {
 		d.done(r, true)
 	}

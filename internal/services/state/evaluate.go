@@ -91,7 +91,7 @@ func (ev *evaluator) stopIfUnwanted(r *Record) bool {
 		ev.lifecycle.stop(r, record.AfterStopRemove)
 		return true
 	case owner.Leaving && !ev.Unmanaged(r):
-		ev.cause = "node " + owner.Name + " leaves"
+		ev.cause = "node " + owner.Name + " is leaving"
 		ev.lifecycle.stop(r, record.AfterStopEvaluate)
 		return true
 	case !ev.Unmanaged(r) && ev.constraints.dependency(r).ForcesStop(p.DependSoft):
@@ -108,7 +108,7 @@ func (ev *evaluator) stopIfUnwanted(r *Record) bool {
 		ev.placer.Place(r, 0).Node == 0:
 		ev.cause = "node " + owner.Name + " is on standby"
 	case p.Copies > 0 && ev.clones.Surplus(r) && ev.clones.lastOfMany(r):
-		ev.cause = "it has too many copies"
+		ev.cause = "it has too many instances"
 	default:
 		return false
 	}

@@ -45,7 +45,7 @@ func TestEvaluate_Unwanted(t *testing.T) {
 			onStandby(1), about("dns@lnx1", func(w *world) { w.pol().StopsOnStandby = true })),
 			webRuns + "; dns@lnx1 started on 1; dns@lnx2 stopped; dns@lnx3 stopped"},
 		{"too many copies", hasCopies(1, 2),
-			webRuns + "; dns@lnx1 started on 1; dns@lnx2 stopping on 2; dns@lnx3 stopped | it has too many copies"},
+			webRuns + "; dns@lnx1 started on 1; dns@lnx2 stopping on 2; dns@lnx3 stopped | it has too many instances"},
 	})
 }
 

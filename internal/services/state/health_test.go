@@ -53,7 +53,7 @@ func TestHealth_Stall(t *testing.T) {
 			d.st.order = nil
 		})},
 		{"the primary is stopping", "0 false", after(func(d database) {
-			d.from(nodeC, RequestMsg{1, Disable{Service: d.r.Name}})
+			d.from(nodeC, RequestMsg{ID: 1, Request: Disable{Service: d.r.Name}})
 		})},
 		{"a stalled standby is unfit, and one without a copy is not", "true false", func(d database) any {
 			d.check(nodeB, stalled)

@@ -78,7 +78,7 @@ func (hs *Heirs) applyClaim(r *Record) {
 		r.Revoke()
 		return
 	}
-	hs.cause = "its owner was proven off before the token timeout"
+	hs.cause = "its node was confirmed off before the token timeout"
 	hs.addDecision(
 		Decision{Service: r.Name, From: r.State, To: api.ServiceStarting, Node: n.ID, Why: n.Name + " was its heir"})
 	hs.lifecycle.endTask(r)
@@ -156,7 +156,7 @@ func (hs *Heirs) applyDismissal(r *Record, heir cluster.NodeID) {
 		return
 	}
 	name := hs.NodeName(heir)
-	hs.cause = "its heir does not answer"
+	hs.cause = "its successor does not respond"
 	hs.log(r.AppointedBy, platform.LevelNotice, r,
 		"%s is no longer the heir of service %s: it has not answered for %v",
 		name, r.Name, HeirLimit)

@@ -64,7 +64,7 @@ func TestHeir_Claims(t *testing.T) {
 	ask := func(kind string, target cluster.NodeID) func(*planner, *Record) {
 		return func(run *planner, r *Record) {
 			run.send(run.st.Node(3),
-				RequestMsg{7, NewServiceRequest(kind, r.Name, Options{Node: target})}.Encode(at(1001)))
+				RequestMsg{ID: 7, Request: NewServiceRequest(kind, r.Name, Options{Node: target})}.Encode(at(1001)))
 		}
 	}
 	for _, tc := range []struct {
@@ -159,7 +159,7 @@ func TestHeir_Changes(t *testing.T) {
 		{"it resigns, and frees its share", heir(rival, op(2, OpResign, 0)), webRuns + "; db starting on 2"},
 		{"another node cannot", heir(op(3, OpResign, 0), op(3, OpClaim, 0)), stays},
 		{"it is dismissed", heir(rival, op(1, OpDismiss, 2)),
-			webRuns + "; db starting on 2 | its heir does not answer: no longer waits for lnx2"},
+			webRuns + "; db starting on 2 | its successor does not respond: no longer waits for lnx2"},
 		{"only by name, and by its appointer", heir(op(1, OpDismiss, 3), op(3, OpDismiss, 2)), stays},
 		{"which must be working", heir(notJoined(1), op(1, OpDismiss, 2)), stays},
 		{"it leaves", heir(nodeLeft(2)), webRuns},

@@ -46,7 +46,7 @@ func (d *Decision) Verdict(c scheduler.Candidate) string {
 	case c.Node == d.Node && c.Eligible():
 		return scheduler.Fits.String()
 	case c.Verdict == scheduler.Fits && d.Node != 0:
-		return "would be the best"
+		return api.VerdictNextChoice
 	}
 	i := slices.IndexFunc(d.Candidates, func(x scheduler.Candidate) bool { return x.Node == c.Node })
 	if i >= 0 && i < len(d.Conditions) && d.Conditions[i] != "" {

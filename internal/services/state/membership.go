@@ -170,7 +170,7 @@ func (ms *membership) distrustAbsentNodes(ring uint64) {
 func goneText(r cluster.Reason) string {
 	switch r {
 	case cluster.Left:
-		return "left in order"
+		return "left the cluster cleanly"
 	case cluster.Died:
 		return "lost its rgmanager"
 	}
@@ -261,7 +261,7 @@ func (ms *membership) applySafe(m SafeMsg) {
 	ms.attributes.endTransient(n)
 	ms.cause = "node " + n.Name + " is off"
 	if m.Left {
-		ms.cause = "node " + n.Name + " left in order"
+		ms.cause = "node " + n.Name + " left the cluster cleanly"
 	}
 	for _, r := range ms.OrderedRecords() {
 		switch {
@@ -335,7 +335,7 @@ func (ms *membership) applyLeaving() {
 		return
 	}
 	n.Leaving = true
-	ms.cause = "node " + n.Name + " leaves"
+	ms.cause = "node " + n.Name + " is leaving"
 	for _, o := range ms.Nodes {
 		if o.Alive() && o.ID != n.ID {
 			ms.logNode(o.ID, n.ID, platform.LevelNotice, "Member %d shutting down", n.ID)
@@ -349,7 +349,7 @@ func (ms *membership) applyRelease(m ReleaseMsg) {
 	if n == nil {
 		return
 	}
-	n.Leaving, ms.cause = true, "node "+n.Name+" leaves"
+	n.Leaving, ms.cause = true, "node "+n.Name+" is leaving"
 	for _, name := range m {
 		r := ms.Records[name]
 		if r != nil && r.Heir == n.ID {

@@ -255,7 +255,7 @@ func TestNodes_WhatEndsWithAMember(t *testing.T) {
 	}
 
 	run, r = trio(t)
-	run.send(run.st.Node(3), RequestMsg{7, Stop{Service: r.Name}}.Encode(at(1001)))
+	run.send(run.st.Node(3), RequestMsg{ID: 7, Request: Stop{Service: r.Name}}.Encode(at(1001)))
 	see(run, 8, cluster.Failed, members(2, 3)...)
 	if last := run.replies[len(run.replies)-1]; last.ID != 7 || last.Result != api.ResultFail {
 		t.Errorf("the last reply is %+v", last)

@@ -127,6 +127,8 @@ type RequestMsg struct {
 	ID uint64 `cbor:"1,keyasint,omitempty"`
 	// Request must not be nil.
 	Request Request `cbor:"2,keyasint,omitempty"`
+	// By says for the history who has asked, and may be empty. See api.Requester.
+	By string `cbor:"3,keyasint,omitempty"`
 }
 
 // LeavingMsg says that its sender shuts down, and wants its services moved away.

@@ -87,7 +87,7 @@ func (ov *overrides) markDisarmed(until int64, by string) (armed bool) {
 			time.Unix(until, 0).UTC().Format(time.RFC3339), by)
 	case was != 0:
 		ov.log(0, platform.LevelNotice, nil, "Armed: rgmanager manages the services again")
-		ov.cause, armed = "rgmanager is armed again", true
+		ov.cause, armed = "maintenance mode ended", true
 		ov.endFinishing()
 		ov.refresher.refreshAll()
 	}

@@ -18,7 +18,7 @@ func TestOverride_Requests(t *testing.T) {
 			"web starting on 3 | node lnx3 is no longer on standby: best"},
 		{"an armed cluster is armed", story(isStopped, orders(Arm{})), "web stopped"},
 		{"a sensor needs no probe after a disarm", story(isStopped, isSensor, disarm, orders(Arm{})),
-			"web starting on 3 | rgmanager is armed again"},
+			"web starting on 3 | maintenance mode ended"},
 		{"a thaw is followed by probes", story(isFrozen, asks("unfreeze", 0)), webRuns + ", asks [1 2 3]"},
 		{"only if it was frozen", asks("unfreeze", 0), webRuns},
 		{"a second freeze is not", story(isFrozen, asks("freeze", 0)), webRuns + ", frozen"},

@@ -184,7 +184,7 @@ func TestPair_Switchover(t *testing.T) {
 	t.Parallel()
 	awaits := func(target cluster.NodeID, change func(database)) func(database) any {
 		return func(d database) any {
-			d.from(nodeC, RequestMsg{1, Relocate{Service: d.r.Name, Node: target}})
+			d.from(nodeC, RequestMsg{ID: 1, Request: Relocate{Service: d.r.Name, Node: target}})
 			change(d)
 			return d.st.Pairs.AwaitsSyncStandby(d.r)
 		}
@@ -243,7 +243,7 @@ func TestRole_Promote(t *testing.T) {
 		return func(d database) any {
 			change(d)
 			d.replies = nil
-			d.from(nodeA, RequestMsg{1, Promote{Service: d.r.Name, Node: id, AcceptLoss: true}})
+			d.from(nodeA, RequestMsg{ID: 1, Request: Promote{Service: d.r.Name, Node: id, AcceptLoss: true}})
 			if len(d.replies) == 0 {
 				return fmt.Sprint(d.r.Summary(), ", disabled ", d.st.lifecycle.disabled(d.r), ", tried ", d.r.Tried)
 			}
@@ -286,7 +286,7 @@ func TestRole_Promote(t *testing.T) {
 			return d.pair().Setting().Value
 		}},
 		{"another one does", is(api.ResultNo), func(d database) any {
-			d.stop().from(nodeA, RequestMsg{1, Promote{Service: d.r.Name, Node: nodeC}})
+			d.stop().from(nodeA, RequestMsg{ID: 1, Request: Promote{Service: d.r.Name, Node: nodeC}})
 			return int(d.replies[len(d.replies)-1].Result)
 		}},
 		{"the answer follows the start", "1", func(d database) any {

@@ -74,7 +74,7 @@ func (p *planner) depart(kind whatif.Kind, nodes []*Node) {
 			p.send(n, LeavingMsg{}.Encode(p.stamp()))
 		} else {
 			n.Standby = false
-			p.send(n, RequestMsg{1, Standby{n.ID}}.Encode(p.stamp()))
+			p.send(n, RequestMsg{ID: 1, Request: Standby{n.ID}}.Encode(p.stamp()))
 		}
 	}
 }
@@ -127,11 +127,11 @@ func (p *planner) request(plan *Forecast, asker *Node, word, what string) error 
 	}
 	if copies := st.relations.copies[service]; copies != nil {
 		for _, name := range copies {
-			p.send(asker, RequestMsg{1, NewServiceRequest(action, name, Options{Lenient: lenient})}.Encode(p.stamp()))
+			p.send(asker, RequestMsg{ID: 1, Request: NewServiceRequest(action, name, Options{Lenient: lenient})}.Encode(p.stamp()))
 		}
 		return nil
 	}
-	p.send(asker, RequestMsg{1, q}.Encode(p.stamp()))
+	p.send(asker, RequestMsg{ID: 1, Request: q}.Encode(p.stamp()))
 	return nil
 }
 
@@ -499,7 +499,7 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 		if slices.ContainsFunc(s.OrderedRecords(), s.refresher.lacksPreview) {
 			p.Assumed += ", and where a node has not answered, nothing was changed by hand"
 		}
-		run.send(asker, RequestMsg{1, Arm{}}.Encode(run.stamp()))
+		run.send(asker, RequestMsg{ID: 1, Request: Arm{}}.Encode(run.stamp()))
 	case "fail":
 		err = run.failure(p, what)
 	default:

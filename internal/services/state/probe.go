@@ -74,7 +74,7 @@ func (s *State) applyProbed(m ReportMsg) {
 		r.NoteAnswer(n.ID, m.Code) // advanceRefresh goes on when all have answered.
 		s.out.NoneAffected = len(r.PendingProbes) > 0
 	case m.OK:
-		s.cause = r.Name + " was looked for"
+		s.cause = "the nodes were probed for " + r.Name
 		r.EndTask(s.event())
 		s.lifecycle.adopt(r, n)
 		s.lifecycle.startDependents(r)

@@ -22,7 +22,7 @@ func (d database) scored(scores ...string) database {
 
 // score sets a promotion score, or deletes it with "".
 func (d database) score(id cluster.NodeID, value string) {
-	d.from(id, RequestMsg{1, SetAttribute{Delete: value == "", Attribute: api.Attribute{
+	d.from(id, RequestMsg{ID: 1, Request: SetAttribute{Delete: value == "", Attribute: api.Attribute{
 		Node: d.st.NodeName(id), Name: "s", Value: value, Lifetime: api.UntilReboot,
 	}}})
 }
@@ -64,7 +64,7 @@ func TestRole_Scores(t *testing.T) {
 			return d.eligible()
 		}},
 		{"a person's word is for one node, and makes no record", "c 0 0", func(d database) any {
-			d.scored().stop().from(nodeC, RequestMsg{1, Promote{Service: d.r.Name, Node: nodeC, AcceptLoss: true}})
+			d.scored().stop().from(nodeC, RequestMsg{ID: 1, Request: Promote{Service: d.r.Name, Node: nodeC, AcceptLoss: true}})
 			return fmt.Sprint(d.eligible(), " ", d.st.Settings.count(SettingPair),
 				d.st.Settings.count(SettingPosition))
 		}},
@@ -128,7 +128,7 @@ func TestRole_Shown(t *testing.T) {
 				d.st.Promotion.Role(d.r) + "."
 		}},
 		{"a copy whose role is stopping", "unpromoted", func(d database) any {
-			d.from(nodeC, RequestMsg{1, Disable{Service: d.r.Name}})
+			d.from(nodeC, RequestMsg{ID: 1, Request: Disable{Service: d.r.Name}})
 			return d.st.Promotion.Role(d.copy(nodeA))
 		}},
 		{"the owner needs no switchover", "false", func(d database) any {

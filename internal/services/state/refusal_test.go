@@ -59,7 +59,7 @@ func TestRefusal_Target(t *testing.T) {
 		{"standby", story(onStandby(2), move), webRuns + noNode + "lnx2 is on standby"},
 		{"offline", story(nodeLeft(2), move), webRuns + noNode + "rgmanager is not running there"},
 		{"unknown", insists("relocate", 7), webRuns + noNode + "node7 takes no services"},
-		{"another configuration", story(outdated(2), move), webRuns + noNode + "has another configuration"},
+		{"another configuration", story(outdated(2), move), webRuns + noNode + "has a different configuration"},
 		{"outside the domain", story(onlyOn(1, 3), move), webRuns + depend + "web may run only on lnx1, lnx3"},
 		{"a condition", story(requires(onNode("lnx1")), move),
 			webRuns + depend + "lnx2 does not meet the condition"},

@@ -130,7 +130,7 @@ func (w *world) ask(action string, target cluster.NodeID) {
 	w.request(NewServiceRequest(action, w.web.Name, Options{Node: target, Lenient: true}))
 }
 
-func (w *world) request(q Request) { w.from(3, RequestMsg{1, q}.Encode) }
+func (w *world) request(q Request) { w.from(3, RequestMsg{ID: 1, Request: q}.Encode) }
 
 // says lets a node report about web.
 func (w *world) says(id cluster.NodeID, cmd ReportKind, m ReportMsg) {
@@ -304,7 +304,7 @@ func TestRules_Stop(t *testing.T) {
 			w.done(false)
 		}, "web disabled, may run on 1; = Warning; see system logs | though its stop failed again"},
 		{"the owner leaves", func(w *world) { w.from(1, LeavingMsg{}.Encode); w.done(true) },
-			"web starting on 3 | node lnx1 leaves"},
+			"web starting on 3 | node lnx1 is leaving"},
 		{"and services are locked", func(w *world) {
 			w.st.Locked = true
 			w.from(1, LeavingMsg{}.Encode)
@@ -316,7 +316,7 @@ func TestRules_Stop(t *testing.T) {
 			w.ask("disable", 0)
 			w.done(true, true)
 		},
-			"web stopping on 1; = Success | request disable from node 3: asked to disable"},
+			"web stopping on 1; = Success | disable requested by lnx3: asked to disable"},
 	})
 }
 
@@ -776,7 +776,7 @@ func TestRules_IgnoredCommands(t *testing.T) {
 	}
 	checkRules(t, []rule{
 		{"a request that cannot be read",
-			tooLong(RequestMsg{1, Disable{Service: "service:web"}}.Encode), same},
+			tooLong(RequestMsg{ID: 1, Request: Disable{Service: "service:web"}}.Encode), same},
 		{"a farewell that cannot be read", tooLong(LeavingMsg{}.Encode), same},
 		{"an older configuration", func(w *world) { w.configure(0) }, same},
 		{"another one of the same version", func(w *world) { w.configure(1) }, same},

@@ -1,7 +1,7 @@
 package state
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -475,11 +475,11 @@ func (rq *requests) serveMigrate(r *Record, from record.Requester, q Migrate) (a
 }
 
 // causeOf describes a request as the cause of what follows.
-func causeOf(from record.Requester, q Request) string {
+func (j *Journal) causeOf(from record.Requester, q Request) string {
 	if from.Node == 0 {
-		return fmt.Sprintf(api.RequestCause+"%s", q)
+		return api.RequestCause(q.String(), "an event script")
 	}
-	return fmt.Sprintf(api.RequestCause+"%s from node %d", q, from.Node)
+	return api.RequestCause(q.String(), cmp.Or(from.By, j.NodeName(from.Node)))
 }
 
 // enableCopy enables a copy, also if it cannot start now. The result then says why not.

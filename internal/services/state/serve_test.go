@@ -138,7 +138,7 @@ func TestRequests_Idle(t *testing.T) {
 	idle := func(id cluster.NodeID, before func(w *world)) func(*world) {
 		return func(w *world) {
 			before(w)
-			w.from(3, RequestMsg{1, AssumeIdle{RequestedBy: "alice", Node: id}}.Encode)
+			w.from(3, RequestMsg{ID: 1, Request: AssumeIdle{RequestedBy: "alice", Node: id}}.Encode)
 		}
 	}
 	const refused = "web started on 1; = Invalid operation for resource"

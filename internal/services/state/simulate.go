@@ -27,7 +27,7 @@ func Simulate(policy *Policy, scene Scenario, now int64) (*State, error) {
 		return st, nil
 	}
 	first := &Node{ID: policy.Nodes[0].ID, Instance: 1}
-	ask := func(q Request) { p.send(first, RequestMsg{1, q}.Encode(p.stamp())) }
+	ask := func(q Request) { p.send(first, RequestMsg{ID: 1, Request: q}.Encode(p.stamp())) }
 	p.send(first, ConfigMsg{policy}.Encode(p.stamp()))
 	for _, n := range policy.Nodes {
 		p.send(&Node{ID: n.ID, Instance: 1},

@@ -26,7 +26,7 @@ func trio(t *testing.T) (*planner, *Record) {
 	}
 	run.finish()
 	run.send(run.st.Node(3),
-		RequestMsg{1, Relocate{Service: "service:web", Node: 1}}.Encode(at(1000)))
+		RequestMsg{ID: 1, Request: Relocate{Service: "service:web", Node: 1}}.Encode(at(1000)))
 	run.finish()
 	r := run.st.Records["service:web"]
 	if run.err != nil || r.State != api.ServiceStarted || r.Owner != 1 {
@@ -115,7 +115,7 @@ func TestState_WordsOfThePast(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			run, r := trio(t)
-			run.send(run.st.Node(3), RequestMsg{2, Stop{Service: "service:web"}}.Encode(at(1001)))
+			run.send(run.st.Node(3), RequestMsg{ID: 2, Request: Stop{Service: "service:web"}}.Encode(at(1001)))
 			if r.State != api.ServiceStopping {
 				t.Fatalf("it is %v", r.State)
 			}
@@ -170,7 +170,7 @@ func TestState_FailedStopOutlivesLeaving(t *testing.T) {
 	t.Parallel()
 	for _, left := range []bool{true, false} {
 		run, r := trio(t)
-		run.send(run.st.Node(3), RequestMsg{2, Stop{Service: r.Name}}.Encode(at(1001)))
+		run.send(run.st.Node(3), RequestMsg{ID: 2, Request: Stop{Service: r.Name}}.Encode(at(1001)))
 		run.send(run.st.Node(1), ReportMsg{Kind: ReportDone, Service: r.Name, Epoch: r.Epoch}.Encode(at(1002)))
 		if r.State != api.ServiceFailed || r.StopFailedOn != 1 {
 			t.Fatalf("after a stop that failed it is %v, on %d", r.State, r.StopFailedOn)

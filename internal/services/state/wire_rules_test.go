@@ -15,7 +15,7 @@ func TestDecode_Refuses(t *testing.T) {
 	for name, m := range map[string]Message{
 		"no policy":            ConfigMsg{},
 		"no request":           RequestMsg{ID: 1},
-		"an unlisted request":  RequestMsg{1, api.ResultOK},
+		"an unlisted request":  RequestMsg{ID: 1, Request: api.ResultOK},
 		"an unlisted message":  struct{ RetryMsg }{},
 		"no order":             ConfigMsg{&Policy{Triggers: []trigger{{Orders: []ServiceRequest{nil}}}}},
 		"node 0 in a policy":   ConfigMsg{&Policy{Nodes: []policyNode{{Name: "a"}}}},

@@ -42,7 +42,7 @@ func messages(t testing.TB) [][]byte {
 		ReportMsg{
 			Kind: ReportCheckFailed, Service: "service:web", Epoch: 3, OK: false, Code: 0, Reason: "why",
 		}.Encode(at(1006)),
-		RequestMsg{5, Relocate{Service: "service:web", Node: 2}}.Encode(at(1007)),
+		RequestMsg{ID: 5, Request: Relocate{Service: "service:web", Node: 2}}.Encode(at(1007)),
 		LeavingMsg{}.Encode(at(1008)), RetryMsg{}.Encode(at(1009)), PingMsg{Serial: 3}.Encode(at(1010)),
 		HeirMsg{{OpAppoint, "service:web", 2}, {OpClaim, "service:web", 0}}.Encode(at(1011)),
 		QueryMsg{m, 6, 2, []api.Finding{{Verdict: severity.Warning, Text: "a", Fix: "b"}},
@@ -78,10 +78,10 @@ func rolesMessages(at Stamp) [][]byte {
 			Digests:  []resource.Digest{{Name: "n", Sum: 9}}}, 3}.Encode(at),
 		Readiness{Checking: true,
 			Shortfalls: []api.Shortfall{{Service: "service:s", Resource: "r", Text: "t"}}}.Encode(at),
-		NotifiedMsg{"j", "k", 9}.Encode(at), RequestMsg{10, Promote{"l", 11, true, "m"}}.Encode(at),
-		RequestMsg{13, Refresh{"n"}}.Encode(at), RequestMsg{14, Preview{}}.Encode(at),
-		RequestMsg{12, SetAttribute{Attribute: attribute, Dampened: true}}.Encode(at),
-		RequestMsg{13, Dampen{"p", 14}}.Encode(at),
+		NotifiedMsg{"j", "k", 9}.Encode(at), RequestMsg{ID: 10, Request: Promote{"l", 11, true, "m"}}.Encode(at),
+		RequestMsg{ID: 13, Request: Refresh{"n"}}.Encode(at), RequestMsg{ID: 14, Request: Preview{}}.Encode(at),
+		RequestMsg{ID: 12, Request: SetAttribute{Attribute: attribute, Dampened: true}}.Encode(at),
+		RequestMsg{ID: 13, Request: Dampen{"p", 14}}.Encode(at),
 	}
 }
 
@@ -368,7 +368,7 @@ func wireOf(version uint8) string {
 			Orders: []ServiceRequest{Relocate{Service: "vm:g", Node: 16}, Enable{ByDomain: true}}}},
 	}
 	one := cluster.Member{Node: 17, Instance: 18}
-	request := RequestMsg{19, Migrate{"vm:g", 20, true}}
+	request := RequestMsg{ID: 19, Request: Migrate{"vm:g", 20, true}}
 	pending := record.Pending{From: record.Requester{Member: one, ID: 69},
 		Request: Relocate{Service: "vm:g", Node: 21}}
 	var out strings.Builder
@@ -400,7 +400,7 @@ func wireOf(version uint8) string {
 		fmt.Fprintf(&out, "message %d: %x\n", b[3], b)
 	}
 	for _, q := range allRequests() {
-		fmt.Fprintf(&out, "request %s: %x\n", q, RequestMsg{104, q}.Encode(at(105)))
+		fmt.Fprintf(&out, "request %s: %x\n", q, RequestMsg{ID: 104, Request: q}.Encode(at(105)))
 	}
 	for _, b := range rolesMessages(at(106)) {
 		fmt.Fprintf(&out, "message %d: %x\n", b[3], b)
@@ -449,7 +449,7 @@ func allRequests() []Request {
 func TestRequests_RoundTrip(t *testing.T) {
 	t.Parallel()
 	for _, q := range allRequests() {
-		want := RequestMsg{1, q}
+		want := RequestMsg{ID: 1, Request: q}
 		got, _, err := New(Version).Decode(want.Encode(at(1000)))
 		if err != nil || got != want {
 			t.Errorf("%#v arrives as %#v, error %v", want, got, err)

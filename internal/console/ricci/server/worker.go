@@ -9,6 +9,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -337,6 +338,7 @@ func (w *Worker) run(ctx context.Context, j *job) {
 	w.mu.Lock()
 	j.batch.Status = ricci.Running
 	ctx = context.WithValue(ctx, originKey{}, originOfBatch(&j.batch))
+	ctx = api.WithRequester(ctx, api.Requester(cmp.Or(j.batch.User, "a client")+" through ricci"))
 	w.mu.Unlock()
 	failed := false
 	for i, m := range w.snapshot(j).Modules {

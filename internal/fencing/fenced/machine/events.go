@@ -141,6 +141,15 @@ func (f *eventFinder) nodeEvent(w fencing.NodeEvent) {
 	f.publish(e)
 }
 
+// requested publishes what an administrator has asked for on this node.
+func (f *eventFinder) requested(by api.Requester, n api.RequestNote) {
+	now := f.now().UTC()
+	f.publish(api.Event{
+		Time: now, Kind: api.EventRequested, ID: fmt.Sprint(now.UnixNano(), "/", f.self),
+		Node: n.Node, Service: n.Service, By: by.On(f.name(f.self)), Detail: string(n.Action),
+	})
+}
+
 // attempted publishes an attempt to switch a node off that ran to its end.
 func (f *eventFinder) attempted(a fenced.Attempted) {
 	if a.StatusOnly || a.SwitchOn || a.Canceled {

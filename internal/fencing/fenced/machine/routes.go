@@ -38,6 +38,15 @@ func (m *machine) serve() {
 	m.d.HandleFunc("POST /v1/permit", unixhttp.Take(m.permit))
 	m.d.HandleFunc("POST /v1/ack", unixhttp.Take(m.ack))
 	m.d.HandleFunc("POST /v1/restrict", unixhttp.Take(m.restrict))
+	m.d.HandleFunc("POST /v1/requested", api.TakeRequester(unixhttp.Take(m.noteRequest)))
+}
+
+// noteRequest publishes who has asked for something. The core does not see it.
+func (m *machine) noteRequest(ctx context.Context, in *api.RequestNote) (any, error) {
+	if m.d.Conf().Node(in.Node) == nil {
+		return nil, unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is not in cluster.conf", in.Node))
+	}
+	return nil, m.inLoop(ctx, func() { m.finder.requested(api.RequesterOf(ctx), *in) })
 }
 
 func (m *machine) restrict(ctx context.Context, in *api.FenceRestriction) (any, error) {

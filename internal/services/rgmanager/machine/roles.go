@@ -104,7 +104,7 @@ func (m *machine) promote(ctx context.Context, in *api.Promote) (any, error) {
 		if m.Core().Copies(name) != nil {
 			name = resource.CopyName(name, n.Name)
 		}
-		return m.Submit(state.Promote{
+		return m.SubmitFor(api.RequesterOf(ctx), state.Promote{
 			Service: name, Node: cluster.NodeID(n.ID), AcceptLoss: in.AcceptLoss, RequestedBy: in.By,
 		}, answer)
 	})

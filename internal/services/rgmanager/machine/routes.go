@@ -28,18 +28,18 @@ const engineStatusLimit = 5 * time.Second
 // registerRoutes is the route table of the control socket. Each route has a method of api.Client.
 func (m *machine) registerRoutes() {
 	m.d.HandleFunc("GET /v1/status", atMost(func() int { return m.d.Conf().RM.StatusMax }, unixhttp.Answer(m.status)))
-	m.d.HandleFunc("POST /v2/request", unixhttp.Take(m.request))
-	m.d.HandleFunc("POST /v1/promote", unixhttp.Take(m.promote))
+	m.d.HandleFunc("POST /v2/request", api.TakeRequester(unixhttp.Take(m.request)))
+	m.d.HandleFunc("POST /v1/promote", api.TakeRequester(unixhttp.Take(m.promote)))
 	m.d.HandleFunc("GET /v1/attributes", unixhttp.Answer(m.attributes))
 	m.d.HandleFunc("POST /v1/attributes", unixhttp.Take(m.setAttribute))
 	m.d.HandleFunc("GET /v1/attributes/dampenings", unixhttp.Answer(m.dampenings))
 	m.d.HandleFunc("POST /v1/attributes/dampenings", unixhttp.Take(m.dampen))
-	m.d.HandleFunc("POST /v1/lock", unixhttp.Take(m.lock))
-	m.d.HandleFunc("POST /v1/idle", unixhttp.Take(m.idle))
+	m.d.HandleFunc("POST /v1/lock", api.TakeRequester(unixhttp.Take(m.lock)))
+	m.d.HandleFunc("POST /v1/idle", api.TakeRequester(unixhttp.Take(m.idle)))
 	m.d.HandleFunc("GET /v1/changeover", unixhttp.Answer(m.changeover))
 	m.d.HandleFunc("GET /v1/self", unixhttp.Answer(m.self))
 	m.d.HandleFunc("POST /v1/vouch", unixhttp.Take(m.confirmInactive))
-	m.d.HandleFunc("POST /v1/standby", unixhttp.Take(m.standby))
+	m.d.HandleFunc("POST /v1/standby", api.TakeRequester(unixhttp.Take(m.standby)))
 	m.d.HandleFunc("POST /v1/disarm", unixhttp.Take(m.disarm))
 	m.d.HandleFunc("POST /v1/plan", unixhttp.Take(m.plan))
 	m.d.HandleFunc("POST /v1/forecast", unixhttp.Take(m.forecast))
@@ -198,7 +198,9 @@ func (m *machine) requestOne(ctx context.Context, in *api.Request, name string) 
 // submit gives the core a request and waits for its answer, as long as the client
 // does.
 func (m *machine) submit(ctx context.Context, req state.Request) (executor.Reply, error) {
-	return m.await(ctx, func(answer func(executor.Reply)) func() { return m.Submit(req, answer) })
+	return m.await(ctx, func(answer func(executor.Reply)) func() {
+		return m.SubmitFor(api.RequesterOf(ctx), req, answer)
+	})
 }
 
 // await calls send in the daemon's loop, and waits for the answer. send returns the function that cancels.

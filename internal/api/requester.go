@@ -1,0 +1,127 @@
+// This file carries the name of whoever asks from a command to the history (docs/adr/0183).
+
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/haobox/haobox/internal/util/fold"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// Requester says who has asked for something, where, and through what: "root on n1 (clusvcadm)". It is the client's
+// own word, and nothing is decided by it. It is empty if that is not known.
+type Requester string
+
+const (
+	// thisNode stands for the name of the local node, which the daemon knows better than its client.
+	thisNode = "{node}"
+	// maxRequester bounds a Requester in the history, in bytes. Our choice.
+	maxRequester = 160
+	// noteLimit bounds NoteRequest. Our choice: the history must not hold up a fencing.
+	noteLimit = time.Second
+)
+
+// UserOf returns the Requester for a user who runs a program on this node.
+func UserOf(program, user string) Requester {
+	return Requester(user + " on " + thisNode + " (" + program + ")")
+}
+
+// CallerOf returns the Requester for the origin of a call.
+func CallerOf(from rpc.Origin) Requester {
+	user := cmp.Or(from.User, "an unknown user")
+	if from.Console != "" {
+		return Requester(user + " in luci")
+	}
+	return Requester(user + " on " + cmp.Or(from.Node, thisNode))
+}
+
+// Requester returns the Requester of all that the operation asks for.
+func (o OperationSummary) Requester() Requester {
+	return Requester(o.Title + " (started by " + o.By + ")")
+}
+
+// On returns the Requester as one short line, given the name of the local node.
+func (r Requester) On(node string) string {
+	words := strings.FieldsFunc(strings.ReplaceAll(string(r), thisNode, node), unicode.IsControl)
+	return strings.ToValidUTF8(fold.Short(strings.Join(words, " "), maxRequester), "")
+}
+
+type requesterKey struct{}
+
+// WithRequester returns a context whose requests are made in the name of r.
+func WithRequester(ctx context.Context, r Requester) context.Context {
+	return context.WithValue(ctx, requesterKey{}, r)
+}
+
+// RequesterOf returns what WithRequester has set, or else the user whose call ctx belongs to.
+func RequesterOf(ctx context.Context) Requester {
+	r, _ := ctx.Value(requesterKey{}).(Requester)
+	if from := rpc.OriginOf(ctx); r == "" && from.User != "" {
+		return CallerOf(from)
+	}
+	return r
+}
+
+// requested adds the Requester to a path. An older daemon ignores it there, but would refuse it in the body.
+func requested(ctx context.Context, path string) string {
+	if r := RequesterOf(ctx); r != "" {
+		return path + "?by=" + url.QueryEscape(string(r))
+	}
+	return path
+}
+
+// TakeRequester gives a handler of a daemon the client's Requester, in the context of the request.
+func TakeRequester(h http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		h(w, r.WithContext(WithRequester(r.Context(), Requester(r.URL.Query().Get("by")))))
+	}
+}
+
+// NodeAction is something that an administrator can ask to be done to a node. The words are in the history's files.
+type NodeAction string
+
+// These are the actions. ActionKill ends the processes of one service on the node.
+const (
+	ActionStart      NodeAction = "start"
+	ActionStop       NodeAction = "stop"
+	ActionReboot     NodeAction = "reboot"
+	ActionFence      NodeAction = "fence"
+	ActionConfirmOff NodeAction = "confirm-off"
+	ActionStandby    NodeAction = "standby"
+	ActionEndStandby NodeAction = "end-standby"
+	ActionKill       NodeAction = "kill"
+)
+
+// RequestNote is the body of POST /v1/requested. It becomes an EventRequested.
+type RequestNote struct {
+	Action NodeAction `json:"action"`
+	Node   string     `json:"node"`
+	// Service is the full name of the service of ActionKill.
+	Service string `json:"service,omitempty"`
+}
+
+// NoteRequest adds to the history that the Requester of ctx asks for an action. If fenced is down or older, the
+// history lacks that line, which is no reason to refuse the action.
+func (c Client) NoteRequest(ctx context.Context, n RequestNote) {
+	_ = send(ctx, c.WithLimit(noteLimit), Fenced, requested(ctx, "/v1/requested"), n)
+}
+
+// RequestText returns an EventRequested as a clause. node is what the clause calls the node, such as "it".
+func (e Event) RequestText(node string) string {
+	what := map[NodeAction]string{
+		ActionStart:      "asked to start the cluster on " + node,
+		ActionStop:       "asked to stop the cluster on " + node,
+		ActionConfirmOff: "confirmed that " + node + " is off",
+		ActionStandby:    "put " + node + " on standby",
+		ActionEndStandby: "took " + node + " off standby",
+		ActionKill:       "asked to kill " + strings.TrimPrefix(e.Service, "service:") + " on " + node,
+	}[NodeAction(e.Detail)]
+	return cmp.Or(e.By, "an administrator") + " " + cmp.Or(what, "asked to "+e.Detail+" "+node)
+}

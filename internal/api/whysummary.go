@@ -1,0 +1,184 @@
+// This file makes the sentence with which "haobox why SERVICE" begins (docs/adr/0183).
+
+package api
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/util/phrase"
+)
+
+// RequestReach is how long before an event a request may be, and still count as its reason. Our choice: the services
+// of a node that leaves may take minutes to stop.
+const RequestReach = 15 * time.Minute
+
+// requestedBy separates the two parts of a RequestCause.
+const requestedBy = " requested by "
+
+// RequestCause returns the Cause of the decisions that an administrator has asked for. Its form is protocol, because
+// the Cause is replicated and kept in the history.
+func RequestCause(action, by string) string { return action + requestedBy + by }
+
+// ConfigCause is the format of the Cause for a new version of the configuration.
+const ConfigCause = "configuration %d was applied"
+
+// Request returns the arguments of RequestCause. Both are empty if nobody has asked for the decision.
+func (d Decision) Request() (action, by string) {
+	if old, is := strings.CutPrefix(d.Cause, "request "); is { // Release 0.2.0 wrote "request enable from node 1".
+		action, by, _ = strings.Cut(old, " from ")
+		return action, cmp.Or(by, "an event script")
+	}
+	action, by, is := strings.Cut(d.Cause, requestedBy)
+	if !is || strings.Contains(action, ":") { // The words of an agent come after a colon.
+		return "", ""
+	}
+	return action, by
+}
+
+// Requested reports whether an administrator has asked for the decision.
+func (d Decision) Requested() bool {
+	action, _ := d.Request()
+	return action != ""
+}
+
+// places reports whether the decision gives the service to a node.
+func (d Decision) places() bool {
+	return d.From != d.To && d.Node != "" && (d.To == ServiceStarting.String() || d.To == ServiceStarted.String())
+}
+
+// decisive returns the decision that has led to the present state, and the last start before it. It returns zero
+// values for those that the history lacks.
+func (w *Why) decisive() (d, before Decision) {
+	changes := slices.DeleteFunc(slices.Clone(w.Decisions), func(d Decision) bool { return d.From == d.To })
+	if len(changes) == 0 {
+		return d, before
+	}
+	d = changes[len(changes)-1]
+	running := w.Service.State == ServiceStarted || w.Service.State == ServiceStarting
+	if running && (!d.places() || d.Node != w.Service.OwnerName) || !running && d.To != w.Service.State.String() {
+		return Decision{}, before
+	}
+	for _, x := range changes[:len(changes)-1] {
+		sameStart := x.Cause == d.Cause && x.To == d.From && x.Node == d.Node
+		if x.places() && !sameStart {
+			before = x
+		}
+	}
+	return d, before
+}
+
+// Summary says in one sentence what state the service is in, and why.
+func (w *Why) Summary() string {
+	g, name := &w.Service, strings.TrimPrefix(w.Service.Name, "service:")
+	if w.Error != "" {
+		return fmt.Sprintf("The current state of %s is not known: %s.", name, w.Error)
+	}
+	state := name + " is " + g.where()
+	if g.Wait.Text != "" {
+		return state + ": " + withSubject(g.Wait.Text) + "."
+	}
+	if g.State == ServiceStarted {
+		state = name + " is running" + strings.TrimPrefix(g.where(), g.State.String())
+	}
+	if verdict, why := g.Health.Verdict(); verdict == HealthFailing && g.State == ServiceStarted {
+		return strings.TrimSuffix(state+", but is not serving: "+why, ": ") + "."
+	}
+	d, before := w.decisive()
+	if d.Cause == "" {
+		return state + "."
+	}
+	return state + " because " + strings.TrimSuffix(d.reason(before.Node), ".") + "."
+}
+
+// reason returns the Cause as a clause. from is the node that had the service before, or "".
+func (d Decision) reason(from string) string {
+	action, by := d.Request()
+	stopped := d.To == ServiceStopped.String() || d.To == ServiceDisabled.String()
+	switch {
+	case d.To == ServiceFailed.String():
+		return withSubject(d.Why)
+	case action == "":
+		return strings.ReplaceAll(withSubject(d.Cause), "service:", "")
+	case d.places() && d.Node != from && (action == "relocate" || action == "migrate"):
+		return "it was moved there by " + by
+	case d.places() && (action == "enable" || action == "start"):
+		return "it was started by " + by
+	case d.places() && action == "restart":
+		return "it was restarted by " + by
+	case stopped && (action == "disable" || action == "user stop"):
+		return "it was stopped by " + by
+	}
+	return "of the " + RequestCause(action, by)
+}
+
+// withSubject turns a phrase that begins with a verb into a clause.
+func withSubject(text string) string {
+	switch first, _, _ := strings.Cut(text, " "); first {
+	case "is", "was", "has", "does", "could", "waits", "needs", "lacks", "runs":
+		return "it " + text
+	case "waiting":
+		return "it is " + text
+	}
+	return text
+}
+
+// frozenBy returns who has frozen the service, or "".
+func (w *Why) frozenBy() (who string) {
+	for _, d := range w.Decisions {
+		if action, by := d.Request(); action == "freeze" && w.Service.Flags&FlagFrozen != 0 {
+			who = by
+		}
+	}
+	return who
+}
+
+// FindTrigger sets Trigger from the events of fenced, which are ordered by time.
+func (w *Why) FindTrigger(events []Event) {
+	d, before := w.decisive()
+	if d.Cause == "" || d.Requested() {
+		return
+	}
+	for _, e := range events {
+		// The time of a decision may be cut to a second.
+		shortlyBefore := e.Time.After(before.Time) && e.Time.Before(d.Time.Add(time.Second)) &&
+			d.Time.Sub(e.Time) < RequestReach
+		switch {
+		case e.Kind == EventConfigured && e.By != "" && strings.HasPrefix(d.Cause, fmt.Sprintf(ConfigCause, e.Version)):
+			w.Trigger = strings.TrimSuffix(e.By+" on "+e.Node, " on ") + " changed the configuration"
+			if e.Detail != "" {
+				w.Trigger += " (" + e.Detail + ")"
+			}
+		case e.Kind == EventRequested && e.Node == before.Node && shortlyBefore &&
+			cmp.Or(e.Service, d.Service) == d.Service:
+			w.Trigger = e.RequestText(e.Node)
+		}
+	}
+}
+
+// These are the verdicts on the nodes that had nothing against them.
+const (
+	VerdictChosen     = "chosen"
+	VerdictNextChoice = "next choice"
+)
+
+// sentence says why the node was chosen, or why not.
+func (c Candidate) sentence() string {
+	merits := cmp.Or(map[int]string{1: "outside the failover domain", 2: "in the failover domain"}[c.Score],
+		"preferred")
+	if c.Running == 0 {
+		merits += ", and idle"
+	} else {
+		merits += ", and runs " + phrase.Count(c.Running, "service")
+	}
+	switch c.Verdict {
+	case VerdictChosen:
+		return c.Node + " is chosen: it is " + merits + "."
+	case VerdictNextChoice:
+		return c.Node + " is the next choice: it is " + merits + "."
+	}
+	return c.Node + " is not chosen: " + withSubject(c.Verdict) + "."
+}

@@ -1,0 +1,110 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// Summary says in one sentence what state the node is in, and why. zone is where times are shown.
+func (s *Story) Summary(zone *time.Location) string {
+	present, previous := s.lastStays()
+	_, because := present.end()
+	switch s.State {
+	case api.NodeVictim:
+		return s.Node + " is waiting to be fenced" + because + "."
+	case api.NodeOff:
+		if because == "" {
+			return s.Node + " was fenced or found to be off, and has not rejoined."
+		}
+		return s.Node + " was fenced" + because + ", and has not rejoined."
+	case api.NodeLeft:
+		return s.Node + " left the cluster cleanly" + because + "."
+	case api.NodeMember:
+		return s.Node + " is a member of the cluster" + cmp.Or(s.standby(), previous.recall(zone)) + "."
+	}
+	return "The current state of " + s.Node + " is not known."
+}
+
+// standby returns the clause for a node that is on standby, or "".
+func (s *Story) standby() string {
+	if !s.Standby {
+		return ""
+	}
+	for _, l := range slices.Backward(s.Lines) {
+		if l.requests(api.ActionEndStandby) {
+			break
+		}
+		if l.requests(api.ActionStandby) {
+			return ", but " + l.Text
+		}
+	}
+	return ", but is on standby"
+}
+
+func (l Line) requests(actions ...api.NodeAction) bool {
+	return l.Kind == api.EventRequested && slices.Contains(actions, api.NodeAction(l.Detail))
+}
+
+// stay has the lines between two joins of a node.
+type stay []Line
+
+// lastStays returns the lines since the last join, and those between it and the join before.
+func (s *Story) lastStays() (present, previous stay) {
+	for _, l := range s.Lines {
+		if l.Kind == api.EventJoined {
+			present, previous = nil, present
+		} else {
+			present = append(present, l)
+		}
+	}
+	return present, previous
+}
+
+// end returns the first line that shows the node to be gone, or else the last line. because is a clause with the first
+// sign of that end, or "" if there is none.
+func (s stay) end() (last Line, because string) {
+	for i, l := range s {
+		last = l
+		if l.Kind == api.EventLeft || l.Kind == api.EventFenced || l.Kind == api.EventFenceFailed {
+			s = s[:i]
+			break
+		}
+	}
+	for _, l := range s {
+		if l.Kind == api.EventRefuted || last.Time.Sub(l.Time) > api.RequestReach {
+			because = ""
+		} else {
+			because = cmp.Or(because, l.explains(last))
+		}
+	}
+	return last, because
+}
+
+// explains returns the line as the reason for the end of a stay, or "" if it cannot be that.
+func (l Line) explains(end Line) string {
+	left := end.Kind == api.EventLeft
+	switch {
+	case left && l.requests(api.ActionStop, api.ActionReboot), !left && l.requests(api.ActionFence):
+		return " because " + l.Text
+	case !left && l.Kind == api.EventReported:
+		return " after a report from " + l.By + " (" + l.Detail + ")"
+	case !left && l.Kind == api.EventLost:
+		return " because it stopped responding"
+	}
+	return ""
+}
+
+// recall returns a clause that says how an earlier stay has ended, or "".
+func (s stay) recall(zone *time.Location) string {
+	last, because := s.end()
+	if last.Kind == api.EventLeft {
+		return "; it last left at " + last.Time.In(zone).Format(time.DateTime) + because
+	}
+	if i := slices.IndexFunc(s, func(l Line) bool { return l.Kind == api.EventFenced }); i >= 0 && because != "" {
+		return "; it was last fenced at " + s[i].Time.In(zone).Format(time.DateTime) + because
+	}
+	return ""
+}
