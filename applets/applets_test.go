@@ -180,7 +180,7 @@ func TestApplets_AgentsRefuseSurplus(t *testing.T) {
 				env.Vars["OCF_RESOURCE_INSTANCE"] = "web"
 				line := slices.Concat([]string{name, action}, arguments[action], []string{surplus})
 				status := exit.Status(e.Run(t.Context(), env.Env, line), env.Stderr)
-				want := fmt.Sprintf("surplus argument %q after %s", surplus, action)
+				want := fmt.Sprintf("unexpected argument %q after %s", surplus, action)
 				if status != ocfErrArgs || !strings.Contains(env.Stderr.String(), want) || env.Stdout.String() != "" {
 					t.Errorf("%q: status %d\n%s%s", line, status, env.Stdout, env.Stderr)
 				}

@@ -41,7 +41,7 @@ func TestSecurity(t *testing.T) {
 			_, noCase := os.Stat("tools/lab/cases/" + name[2])
 			declared := strings.Contains(tests.String(), strings.TrimSuffix("\nfunc "+name[2]+"(", "*("))
 			if name[1] == "" && !declared || name[1] != "" && noCase != nil {
-				t.Errorf("line %s names %s, which does not exist", row[1], name[0])
+				t.Errorf("line %s refers to %s, which does not exist", row[1], name[0])
 			}
 		}
 	}

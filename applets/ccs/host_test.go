@@ -141,7 +141,7 @@ func TestHosts(t *testing.T) {
 	// A file that cannot be read is not one that is missing.
 	second.Write(config.Path, "<cluster")
 	expect("ricci on "+b+": cluster: get_cluster.conf: ", 1, "", "-h", b, "--createcluster", "ZCLUSTER")
-	expect("has version 1, older than the running one, 5", 1, "", "-h", b, "-i", "--createcluster", "ZCLUSTER")
+	expect("has version 1, older than the active one, 5", 1, "", "-h", b, "-i", "--createcluster", "ZCLUSTER")
 	expect("", 0, "", "-f", "/c.conf", "-h", b, "--setconf")
 
 	// A node that does not answer keeps the new version from being activated.

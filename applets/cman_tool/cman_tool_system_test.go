@@ -242,7 +242,7 @@ func TestCluster(t *testing.T) {
 	l.write(l.Nodes[0], 4, 2000)
 	l.fails(1, "version -r -S", 1, "Not reloading, node n2 (check): "+l.Nodes[1].Dir+"/cluster.conf:1:")
 	l.write(l.Nodes[1], 4, 2500)
-	l.fails(1, "version -r -S", 1, "has version 4 too, but other content")
+	l.fails(1, "version -r -S", 1, "has version 4 too, but different content")
 	if out := l.ok(1, "version"); out != "6.2.0 config 3\n" {
 		t.Errorf("after a refusal by the other node: %q", out)
 	}
@@ -366,7 +366,7 @@ func TestJoin_Refusals(t *testing.T) {
 	with(`<cman two_node="1" expected_votes="1"/>`, `<quorumd label="q"/>`)
 	with2, _ := os.ReadFile(conf)
 	put(strings.Replace(string(with2), `nodeid="2"`, `nodeid="17"`, 1))
-	l.fails(1, "join -Dnone", 1, "nodeid 17: with a quorum disk ids are 1 to 16")
+	l.fails(1, "join -Dnone", 1, "nodeid 17: with a quorum disk, IDs must be 1 to 16")
 	put(string(good))
 	l.fails(1, "join -2 -e 2", 1, "expected_votes value (2) invalid in two node mode")
 	if _, errs, code := l.runWith(1, "join",
@@ -416,7 +416,7 @@ func TestJoin_Refusals(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, errs, code := l.run(1, "join -w -t 60"); code != 0 ||
-		!strings.Contains(errs, "node n2: the name service does not know n2 now; using its last address, 10.77.0.2") {
+		!strings.Contains(errs, "node n2: cannot resolve n2; using its last known address, 10.77.0.2") {
 		t.Errorf("join without a name service: exit %d, %q", code, errs)
 	}
 	if got, err := n.Command("corosync-cmapctl", "-g", "nodelist.node.1.ring0_addr").
@@ -425,5 +425,5 @@ func TestJoin_Refusals(t *testing.T) {
 	}
 	l.ok(1, "leave -w -t 30")
 	with(`name="n2"`, `name="nowhere"`)
-	l.fails(1, "join", 1, "cman_tool: node nowhere: there is no address for the name nowhere")
+	l.fails(1, "join", 1, "cman_tool: node nowhere: cannot resolve nowhere")
 }

@@ -50,7 +50,7 @@ func TestDaemonTakesFile(t *testing.T) {
 	l.write(n1, 3, 1000)
 	l.write(n2, 3, 1000)
 	l.ok(2, "version -r -S")
-	logs("programs run with the few rights of this daemon")
+	logs("programs run with this daemon's limited privileges")
 	got := l.ok(1, "version")
 	if got != "6.2.0 config 3\n" {
 		t.Errorf("the first node has %q", got)

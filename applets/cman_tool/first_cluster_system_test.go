@@ -88,7 +88,7 @@ func TestFirstCluster(t *testing.T) {
 		sh(id, "sed -i 's/config_version=\"1\"/config_version=\"2\"/' /etc/cluster/cluster.conf")
 	}
 	activate := strings.TrimSpace(blocks[2]) + " -S\n" // no daemon is running
-	if got := sh(1, "! {\n"+activate+"}"); !strings.Contains(got, "no daemon could be told on cnode2") {
+	if got := sh(1, "! {\n"+activate+"}"); !strings.Contains(got, "no daemon could be notified on cnode2") {
 		t.Errorf("the first node does not name the second:\n%s", got)
 	}
 	sh(2, activate)

@@ -124,7 +124,7 @@ func TestKernel_AnotherVersion(t *testing.T) {
 		}
 		for line := range strings.Lines(string(text)) {
 			if _, said, ok := strings.Cut(strings.TrimSpace(line),
-				" fenced "); ok && strings.Contains(said, "another version") {
+				" fenced "); ok && strings.Contains(said, "incompatible version") {
 				found = append(found, said)
 			}
 		}
@@ -142,8 +142,8 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	})
 	stranger.Leave()
 	domain(1)
-	want := []string{"ignoring fenced on node 2: another version of fenced: it speaks version 9, this one 4 to 4; " +
-		"install the same haobox version everywhere"}
+	want := []string{"ignoring fenced on node 2: incompatible version of fenced: it uses version 9, " +
+		"and this one supports 4 to 4; install the same haobox version everywhere"}
 	if diff := cmp.Diff(want, lines()); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}
@@ -164,8 +164,8 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	if err := <-start(); err != nil { // the exit status of fenced is 0 whatever ended it
 		t.Errorf("fenced ended with %v\n%s", err, out[1])
 	}
-	want = append(want, "fenced ends: another version of fenced: it speaks version 9, this one 4 to 4: "+
-		"install the others' haobox")
+	want = append(want, "fenced is exiting: incompatible version of fenced: it uses version 9, "+
+		"and this one supports 4 to 4: install the same haobox release as on the other nodes")
 	if diff := cmp.Diff(want, lines()); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}

@@ -139,7 +139,8 @@ func TestSNMP(t *testing.T) {
 	absent("rhcClusterQuorate", "rhcNode", "Services")
 
 	n.Start("fenced", "-D", "--join")
-	await(t, walk, "rhcClusterStatusCode.0 = 64\n", `rhcNodeStatusCode."n1" = 0`, "what the services do is unknown")
+	await(t, walk, "rhcClusterStatusCode.0 = 64\n", `rhcNodeStatusCode."n1" = 0`,
+		"the state of the services is unknown")
 	absent("Services", "rhcService")
 
 	rgmanager := n.Start("rgmanager", "-f")

@@ -33,7 +33,7 @@ func TestIdle(t *testing.T) {
 		n.Start("fenced", "-D")
 	}
 	nodes[0].Await("n2 2 Online n3 3 Offline n4 4 Online", "clustat")
-	nodes[0].AwaitLog("rgmanager", "Services wait until rgmanager runs on n2, n3, n4")
+	nodes[0].AwaitLog("rgmanager", "Services cannot start until rgmanager is running on n2, n3, n4")
 	// The refusals come first: had one of them sent its word, nothing would wait for n2 later.
 	for _, tc := range []struct{ name, args, typed, out, fault, logged string }{
 		{name: "yes is not a name", args: "n2", typed: "yes\n", fault: "nobody has confirmed"},

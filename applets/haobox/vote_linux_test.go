@@ -72,7 +72,7 @@ func TestVote(t *testing.T) {
 		{args: "", fault: "use one of"},
 		{args: "--virsh off n1", fault: "use one of"},
 		{args: "watch", watched: true},
-		{args: "--virsh", fresh: true, fault: "virsh has ended", watched: true,
+		{args: "--virsh", fresh: true, fault: "virsh has exited", watched: true,
 			logged: []string{"libvirt reports n2 as failed", "libvirt reports n3 as off"}},
 	} {
 		if tc.fresh {

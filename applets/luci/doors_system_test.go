@@ -147,7 +147,7 @@ func TestDoors_Configuration(t *testing.T) {
 		{"right-one", "wrong-one", "the login has failed", 0},
 		{`domain="both"`, `domain="none"`, "node would be left that may run service:web", 0},
 		{`<cman `, `<cman port="5415" `, "port changes from 5405 to 5415", 0},
-		{"/etc/init.d/web", "/broken", "does not start with the change", 1},
+		{"/etc/init.d/web", "/broken", "failed to start after the change", 1},
 	} {
 		for name, way := range ways {
 			write(c.from, c.to)

@@ -96,7 +96,7 @@ func TestLife(t *testing.T) {
 	})
 	got := slices.DeleteFunc(slices.Clone(log[at:]), func(s string) bool {
 		// When processes are looked for is a matter of chance.
-		return strings.HasPrefix(s, "[") || strings.HasPrefix(s, "something happened") ||
+		return strings.HasPrefix(s, "[") || strings.HasPrefix(s, "Detected a change") ||
 			strings.HasPrefix(s, "watching ")
 	})
 	if diff := cmp.Diff(want, got[:min(len(want), len(got))]); diff != "" {
@@ -445,7 +445,7 @@ func TestNonsense(t *testing.T) {
 	if a := m.ask("stop", "service:odd", 0); a.Code != -1 {
 		t.Errorf("stop: %+v", a)
 	}
-	m.logged("stop on odd:o was ended by signal 9")
+	m.logged("stop on odd:o was killed by signal 9")
 	m.in("odd", api.ServiceFailed, 0)
 	m.in("web", api.ServiceStarted, 1)
 	text, err := os.ReadFile(filepath.Join(m.root, "var/log/cluster/rgmanager.log"))

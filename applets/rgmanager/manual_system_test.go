@@ -206,7 +206,7 @@ func TestManual(t *testing.T) {
 	for i := range logs {
 		fmt.Fprintf(&got, "CNODE%d\n", i+1)
 		for _, line := range read(i)[before[i]:] {
-			if strings.HasPrefix(line, "something happened") || strings.HasPrefix(line, "watching the processes") ||
+			if strings.HasPrefix(line, "Detected a change") || strings.HasPrefix(line, "watching the processes") ||
 				strings.Contains(line, " does not serve on ") {
 				continue // ours, and as often as the kernel says, or only if a scan of the sockets comes first
 			}

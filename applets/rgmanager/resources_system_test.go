@@ -117,7 +117,7 @@ func TestResources(t *testing.T) {
 
 	act("the address is taken away", func(t *testing.T, before int) {
 		l.inside(c.Nodes[0], "ip addr del %s/24 dev eth0", address)
-		n1.logged("Service service:data: it was repaired in place")
+		n1.logged("Service service:data: it was recovered in place")
 		settled()
 		again(before)
 	})

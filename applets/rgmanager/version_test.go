@@ -80,7 +80,7 @@ func TestAnotherVersion(t *testing.T) {
 	for i := range byte(3) {
 		stranger.Send([]byte{'R', 'G', future, i, 0, 0})
 	}
-	n1.logged("is ignored")
+	n1.logged("Ignoring rgmanager")
 	// It is a process on that node, but no rgmanager for this one.
 	n1.members(1)
 	if a := n1.ask("freeze", "service:web", 0); a.Code != 0 {
@@ -90,8 +90,8 @@ func TestAnotherVersion(t *testing.T) {
 		t.Errorf("unfreeze: %+v", a)
 	}
 	n1.in("web", api.ServiceStarted, 1)
-	want := []string{"rgmanager of n2 is ignored: another version of rgmanager: " +
-		"it speaks version 9, this one 8 to 8; install the same haobox on all nodes"}
+	want := []string{"Ignoring rgmanager on n2: incompatible version of rgmanager: it uses version 9, " +
+		"and this one supports 8 to 8; install the same haobox release on all nodes"}
 	if diff := cmp.Diff(want, lines(n1, "version")); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}
@@ -108,8 +108,8 @@ func TestAnotherVersion(t *testing.T) {
 		t.Errorf("rgmanager ended with %v, want exit status 1", err)
 	}
 	want = append(want,
-		"the state of the group: another version of rgmanager: it is of version 9, this one speaks 8 to 8; "+
-			"rgmanager ends: install the haobox that the other nodes have, or stop their rgmanagers first")
+		"the state of the group: incompatible version of rgmanager: it has version 9, and this one supports 8 to 8; "+
+			"rgmanager ends: install the same haobox release as on the other nodes, or stop rgmanager there first")
 	if diff := cmp.Diff(want, lines(n1, "version")); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}

@@ -113,7 +113,7 @@ func TestTexts(t *testing.T) {
 		{args: "-e web -F -m lnxb", err: "Cannot use '-F' with '-n' or '-m'\n", exit: 1},
 		{args: "-m lnxb -F -e web", err: "Cannot use '-F' with '-n' or '-m'\n", exit: 1},
 		{args: "-e " + long, out: "Local machine trying to enable service:" + long + "...",
-			err: "clusvcadm: a service's name has 1 to 256 bytes\n", exit: 1},
+			err: "clusvcadm: a service name must have 1 to 256 bytes\n", exit: 1},
 		{args: "-d web more words", out: "Local machine disabling service:web...Success\n"},
 		{args: "-d web -- -e", out: "Local machine disabling service:web...Success\n"},
 		{args: "-dweb", out: "Local machine disabling service:web...Success\n"},

@@ -63,7 +63,7 @@ func (g *Service) Busy() string {
 		return strings.TrimSuffix(fmt.Sprintf("is %v on %s", g.State, g.OwnerName), " on ")
 	case slices.Contains(passing, g.Wait.For),
 		g.State == ServiceStarted && g.Wait.For != "" && g.Wait.For != WaitForRefresh:
-		return "waits: " + g.Wait.Text
+		return "is busy: " + g.Wait.Text
 	}
 	return ""
 }

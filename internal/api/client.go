@@ -171,7 +171,7 @@ func watch[T any](ctx context.Context, c Client, d Daemon, method, path string, 
 	return c.Raw(d).Exchange(ctx, method, path, in, func(line []byte) error {
 		var v T
 		if err := json.Unmarshal(line, &v); err != nil {
-			return fmt.Errorf("read what %s says: %w", d, err)
+			return fmt.Errorf("read the response from %s: %w", d, err)
 		}
 		return each(v)
 	})

@@ -29,7 +29,7 @@ const (
 // Check returns what is wrong with the values, or nil.
 func (d Disarm) Check() error {
 	if d.Seconds < 0 || d.Seconds > int(MaxDisarm/time.Second) {
-		return fmt.Errorf("disarm for %d s: the longest time is %v", d.Seconds, MaxDisarm)
+		return fmt.Errorf("maintenance mode cannot last %d s: the maximum is %v", d.Seconds, MaxDisarm)
 	}
 	if len(d.By) > maxBy || strings.ContainsFunc(d.By, unicode.IsControl) {
 		return fmt.Errorf("user name and reason must be at most %d printable characters", maxBy)

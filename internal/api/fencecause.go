@@ -53,7 +53,7 @@ func PasswordRefused(message string) bool {
 }
 
 // PasswordRemedy says what to do about a password that a fence device refuses.
-const PasswordRemedy = `correct the password with "haobox fence set"; if it is right by now, ` +
+const PasswordRemedy = `correct the password with "haobox fence set"; if it is already correct, ` +
 	`run "haobox fence check --retry-password"`
 
 // TrustRemedy says what to do about a certificate of a fence device that the nodes do not trust.
@@ -66,7 +66,7 @@ func TrustRemedy(device string) string {
 func Diagnose(device, message string) (why, remedy string) {
 	switch {
 	case CauseUntrusted.In(message):
-		const forTheAgentAlone = ": give the authority's certificate (ssl_ca=FILE)"
+		const forTheAgentAlone = ": give the CA certificate (ssl_ca=FILE)"
 		return strings.ReplaceAll(message, forTheAgentAlone, ""), TrustRemedy(device)
 	case PasswordRefused(message):
 		return strings.TrimSuffix(message, "; "+PasswordRemedy), PasswordRemedy

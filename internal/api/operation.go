@@ -90,7 +90,7 @@ func (o OperationSummary) Remedy() string {
 	if o.State == OperationRunning {
 		return fmt.Sprintf(`"haobox %s" shows its progress`, follow)
 	}
-	return fmt.Sprintf(`"haobox %s" goes on, and "haobox %s" gives up`, resume, cancel)
+	return fmt.Sprintf(`continue with "haobox %s", or cancel with "haobox %s"`, resume, cancel)
 }
 
 // Halt is a request to stop an operation. A higher value overrides a lower one.

@@ -40,7 +40,7 @@ func (o FailureOutput) write(b *strings.Builder, zone *time.Location) {
 		b.WriteString("  | " + line + "\n")
 	}
 	if len(o.Lines) == 0 {
-		b.WriteString("    It is left out here. Root can see it, and so can those who may start the service.\n")
+		b.WriteString("    The output is hidden. Only root and users who may start the service can see it.\n")
 	}
 }
 
@@ -90,7 +90,7 @@ func withhold(services []Service, may Reader) {
 }
 
 // answerMark comes before an application's answer, which takes the rest of its line.
-const answerMark = "; its answer was "
+const answerMark = "; its response was "
 
 // WithAnswer ends the line that refuses a health check with the application's answer, unless that is "".
 func WithAnswer(line, answer string) string {

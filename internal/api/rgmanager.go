@@ -70,14 +70,14 @@ func (a Answer) Refusal() string { return cmp.Or(a.Reason, a.Text) }
 const SaveLimit = 10 * time.Second
 
 // ErrSlowDisk is the reason of Unsaved when SaveLimit has passed.
-var ErrSlowDisk = fmt.Errorf("the write has not ended in %v", SaveLimit)
+var ErrSlowDisk = fmt.Errorf("the write did not finish within %v", SaveLimit)
 
 // Unsaved returns the text of Answer.Unsaved, or "" if err is nil.
 func Unsaved(file string, err error) string {
 	if err == nil {
 		return ""
 	}
-	return fmt.Sprintf("the decision is not saved in %s, so a restart of the cluster may undo it: %v; "+
+	return fmt.Sprintf("the decision could not be saved in %s, so a restart of the cluster may undo it: %v; "+
 		"repair the disk and repeat the command", file, err)
 }
 

@@ -15,14 +15,14 @@ func (g *Service) Up() bool { return g.State == ServiceStarted || g.Wait.For == 
 // is "" once that is decided, and for a frozen service, which is not checked.
 func (g *Service) Unproven() string {
 	state, why := g.Health.Verdict()
-	what := "waits for its health check on "
+	what := "is waiting for its health check on "
 	switch {
 	case !g.Up(), g.Flags&FlagFrozen != 0, state != HealthPending && g.Wait.For != WaitForHealth:
 		return ""
 	case g.Health.State == HealthPassing:
-		what = "waits for another node to reach it on "
+		what = "is waiting for another node to reach it on "
 	case g.Health.Check == "":
-		what = "has yet to answer on "
+		what = "has not answered yet on "
 	}
 	return strings.TrimSuffix(what+g.OwnerName+": "+why, ": ")
 }
@@ -35,7 +35,7 @@ func (g *Service) Awaited() string { return cmp.Or(g.Unproven(), g.Busy()) }
 // returns "". It has none of the application's output, so everybody may see it.
 func (g *Service) Unhealthy() string {
 	state, why := g.Health.Verdict()
-	what := "fails its health check on "
+	what := "is failing its health check on "
 	switch {
 	case !g.Up(), state != HealthFailing:
 		return ""

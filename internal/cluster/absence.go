@@ -63,7 +63,7 @@ func (u *Unavailable) Error() string {
 		return "the cluster engine does not answer; it may be suspended, so the cluster's state is unknown: " +
 			"check its process and its log"
 	case Gone:
-		return "the cluster engine exited during the request; this node is no longer a member: its log says why"
+		return "the cluster engine exited during the request; this node is no longer a member: see its log"
 	}
 	return fmt.Sprintf("ask the cluster engine: %v", u.Err)
 }

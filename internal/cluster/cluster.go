@@ -35,11 +35,11 @@ var (
 	// below the present votes, a device that the configuration does not have).
 	ErrRefused = errors.New("refused by the cluster engine")
 	// ErrWrongRing means that the ring has changed. The caller must act on the new one.
-	ErrWrongRing = errors.New("not the ring of the moment")
+	ErrWrongRing = errors.New("the membership has changed")
 	// ErrTooBig means that a message is longer than MaxMessage.
 	ErrTooBig = errors.New("message too big")
 	// ErrBusy means that more than MaxWaiting would be waiting to be sent.
-	ErrBusy = errors.New("too many messages wait to be sent")
+	ErrBusy = errors.New("too many messages are waiting to be sent")
 )
 
 const (

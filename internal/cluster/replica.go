@@ -11,7 +11,7 @@ import (
 )
 
 // ErrBadFrame means that a group message did not come from a Replica.
-var ErrBadFrame = errors.New("not a message of a replica")
+var ErrBadFrame = errors.New("not a replica message")
 
 // Machine is the state that a Replica keeps the same on all members. Its
 // methods are called by Step only, one at a time.

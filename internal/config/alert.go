@@ -106,7 +106,7 @@ func (v *validator) alerts(c *Config) {
 		case (a.Program == "") == (a.URL == ""):
 			v.err(a.Elem, "", "an alert needs either program or url")
 		case a.Program != "" && !path.IsAbs(a.Program):
-			v.err(a.Elem, "program", "the program of an alert needs an absolute path")
+			v.err(a.Elem, "program", "the program of an alert must be an absolute path")
 		case a.Program != "" && (a.Key != "" || a.Headers != nil):
 			v.err(a.Elem, "", "only an alert with a url can have a secret and headers")
 		case a.URL != "" && a.Webhook() == nil && !isReference(a.URL):
@@ -128,10 +128,10 @@ func (v *validator) header(h *xmldoc.Element) {
 		"webhook-signature"}
 	switch name := strings.ToLower(h.Get("name")); {
 	case strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789-_.") != "":
-		v.err(h, "name", "the name of a header has only letters, digits and hyphens")
+		v.err(h, "name", "a header name may contain only letters, digits and hyphens")
 	case slices.Contains(ours, name):
 		v.err(h, "name", "the header %s is set by the sender", name)
 	case h.Get("value") == "" || strings.ContainsFunc(h.Get("value"), unicode.IsControl):
-		v.err(h, "", "a header needs a value of one line")
+		v.err(h, "", "a header value must be a single line")
 	}
 }

@@ -62,8 +62,9 @@ func (v *validator) controlCharacters(e *xmldoc.Element) {
 		}
 		switch e.Name {
 		case "clusternode", "fencedevice", "device":
-			v.add(severity.Problem, e, a.Name, "a line break or another control character: "+
-				"a fence agent would read what follows as a further argument", "text in one line", a.Value)
+			v.add(severity.Problem, e, a.Name,
+				"a line break or another control character: a fence agent would read what follows as another argument",
+				"a single line of text", a.Value)
 		default:
 			v.add(severity.Warning, e, a.Name, "a line break or another control character", "", a.Value)
 		}
@@ -96,20 +97,22 @@ func (v *validator) nodes(c *Config) {
 		}
 		return fmt.Sprint(n.ID)
 	}, func(n, first Node) {
-		v.err(n.Elem, "nodeid", "nodeid %d is that of node %s in line %d", n.ID, first.Name, lineOf(first.Elem))
+		v.err(n.Elem, "nodeid", "nodeid %d is already used by node %s in line %d",
+			n.ID, first.Name, lineOf(first.Elem))
 	})
 	if nodes := c.Doc.Root.Child("clusternodes"); nodes != nil && len(c.Nodes) == 0 {
-		v.warn(nodes, "", "no node: nothing can join this cluster")
+		v.warn(nodes, "", "no nodes are defined: nothing can join this cluster")
 	}
 	for _, n := range c.Nodes {
 		if c.Quorumd != nil && n.ID > MaxDiskNode {
-			v.err(n.Elem, "nodeid", "nodeid %d: with a quorum disk ids are 1 to %d", n.ID, MaxDiskNode)
+			v.err(n.Elem, "nodeid", "nodeid %d: with a quorum disk, IDs must be 1 to %d", n.ID, MaxDiskNode)
 		}
 	}
 	for _, n := range c.Nodes {
 		if strings.Contains(n.Name, " ") {
-			v.err(n.Elem, "name", "a node name is that of a host, without blanks: "+
-				"%q has no address, and no node could join", clip(n.Name))
+			v.err(n.Elem, "name",
+				"a node name must be a host name without spaces: %q cannot be resolved, so no node could join",
+				clip(n.Name))
 		}
 		if _, err := netip.ParseAddr(n.Address); err != nil && n.Address != "" {
 			v.err(n.Elem, "address", "%q is not an IP address", clip(n.Address))
@@ -119,11 +122,12 @@ func (v *validator) nodes(c *Config) {
 				first.Name, links(first)-1, n.Name, links(n)-1)
 		}
 		if a := n.AltName; a != nil && a.Name == n.Name {
-			v.err(a.Elem, "name", "the second ring has the name of the first")
+			v.err(a.Elem, "name", "the second ring has the same name as the first")
 		}
 		if all := n.Elem.ChildrenNamed("altname"); len(all) > maxAltNames {
-			v.err(all[maxAltNames], "", "node %s has %d altname elements: "+
-				"with its own name there are at most %d links", n.Name, len(all), maxAltNames+1)
+			v.err(all[maxAltNames], "",
+				"node %s has %d altname elements: at most %d links are allowed, including its own name",
+				n.Name, len(all), maxAltNames+1)
 		}
 	}
 }
@@ -151,28 +155,27 @@ func (v *validator) votes(c *Config) {
 	case counted && want < all && c.Qdevice == nil: // With one, that is an error where it matters.
 		v.warn(cman, "expected_votes",
 			"expected_votes is %d, but all nodes and the quorum disk have %d votes together: "+
-				"parts of the cluster could each have quorum for themselves", want, all)
+				"both sides of a split could have quorum", want, all)
 	}
 	if c.Cman.ExpectedVotes == 0 && c.Quorumd != nil && c.DeviceVotes() > 0 && !c.Cman.TwoNode {
 		v.warn(c.Quorumd.Elem, "",
-			"expected_votes is not set: it counts the nodes alone (%d), without the %d votes of the quorum disk",
-			c.NodeVotes(), c.DeviceVotes())
+			"expected_votes is not set: the default counts only the nodes (%d), "+
+				"without the %d votes of the quorum disk", c.NodeVotes(), c.DeviceVotes())
 	}
 }
 
 func (v *validator) twoNode(c *Config, cman *xmldoc.Element) {
 	if len(c.Nodes) != 2 {
-		v.err(cman, "two_node", "two_node is for 2 nodes, this file has %d", len(c.Nodes))
+		v.err(cman, "two_node", "two_node requires 2 nodes, but this file has %d", len(c.Nodes))
 	}
 	for _, n := range c.Nodes {
 		if n.Votes != 1 {
-			v.err(n.Elem, "votes", "two_node is set, but the node has %d votes and not 1", n.Votes)
+			v.err(n.Elem, "votes", "two_node is set, but the node has %d votes instead of 1", n.Votes)
 		}
 	}
 	if c.Quorumd != nil {
-		v.err(cman, "two_node", "two_node is set together with a quorum disk: "+
-			"with it one vote is quorum whatever the disk says; remove it and set expected_votes to %d",
-			c.NodeVotes()+c.DeviceVotes())
+		v.err(cman, "two_node", "two_node is set together with a quorum disk: a single vote would give quorum "+
+			"regardless of the disk; remove it and set expected_votes to %d", c.NodeVotes()+c.DeviceVotes())
 	}
 	if c.Cman.ExpectedVotes > 1 {
 		v.warn(cman, "expected_votes", "expected_votes should be 1 with two_node")
@@ -188,7 +191,7 @@ func (v *validator) quorumDisk(c *Config) {
 		v.err(q.Elem, "", "the quorum disk has neither label nor device")
 	}
 	if q.Device != "" && q.Label != "" {
-		v.warn(q.Elem, "device", "device is not used: label wins")
+		v.warn(q.Elem, "device", "device is ignored, because label is set")
 	}
 	if q.VotesAuto {
 		for _, n := range c.Nodes {
@@ -211,7 +214,7 @@ func (v *validator) quorumDisk(c *Config) {
 	}
 	total = max(total, 1)
 	if q.MinScore > total {
-		v.warn(q.Elem, "min_score", "a score of %d is never reached: all heuristics together give %d",
+		v.warn(q.Elem, "min_score", "a score of %d can never be reached: all heuristics together give %d",
 			q.MinScore, total)
 	}
 	if (reader{q.Elem}).flag("master_wins", false) && !q.MasterWins {
@@ -233,7 +236,7 @@ func (v *validator) quorumDiskTimes(c *Config) {
 	}
 	cman, cycle := c.Doc.Root.Child("cman"), q.Interval*time.Duration(q.TKO)
 	if cman.Has("quorum_dev_poll") && c.Cman.QuorumDevPoll < cycle {
-		v.warn(cman, "quorum_dev_poll", "%d ms are too short: qdiskd refuses less than interval x tko, which is %d ms",
+		v.warn(cman, "quorum_dev_poll", "%d ms is too short: qdiskd refuses less than interval x tko, which is %d ms",
 			c.Cman.QuorumDevPoll.Milliseconds(), cycle.Milliseconds())
 	}
 	if q.TKO < minTKO {
@@ -253,7 +256,8 @@ func (v *validator) watchdog(c *Config) {
 	}
 	if q.Watchdog == "" {
 		if q.Elem.Has("watchdog_timeout") {
-			v.warn(q.Elem, "watchdog_timeout", `there is no watchdog for this timeout: add watchdog="/dev/watchdog"`)
+			v.warn(q.Elem, "watchdog_timeout",
+				`this timeout has no effect without a watchdog: add watchdog="/dev/watchdog"`)
 		}
 		return
 	}
@@ -291,7 +295,7 @@ func (v *validator) network(c *Config) {
 	port := c.Cman.Port
 	alt := reader{cman.Child("altmulticast")}.num("port", defaultPort)
 	if a, ok := addr["altmulticast"]; ok && a == addr["multicast"] && alt >= port-1 && alt <= port+1 {
-		v.err(cman.Child("altmulticast"), "addr", "both rings use %v and ports next to each other", a)
+		v.err(cman.Child("altmulticast"), "addr", "both rings use %v with adjacent ports", a)
 	}
 }
 
@@ -311,7 +315,7 @@ func (v *validator) fencing(c *Config) {
 	fd := c.Doc.Root.Child("fence_daemon")
 	if c.FenceDaemon.CleanStart {
 		v.warn(fd, "clean_start",
-			"clean_start: nodes that are not seen at the start are treated as off without fencing")
+			"clean_start: nodes that are absent at startup are treated as off without fencing")
 	}
 	for _, name := range []string{"post_join_delay", "post_fail_delay", "override_time"} {
 		if (reader{fd}).num(name, 0) < 0 {
@@ -332,10 +336,9 @@ func (v *validator) nodeFencing(c *Config, n Node, used map[string]bool) {
 	}
 	if split := c.SplitGuests(n); split != nil {
 		v.warn(n.Methods[0].Elem, "",
-			"the fence devices %s fence one z/VM guest at different addresses: "+
-				"a member of an SSI cluster calls a guest off that runs on another; "+
-				"make one fence device with the addresses of all members in ipaddr, separated by commas",
-			strings.Join(split, ", "))
+			"the fence devices %s fence one z/VM guest at different addresses: a member of an SSI cluster reports a "+
+				"guest as off while it is running on another member; define one fence device with the addresses of "+
+				"all members in ipaddr, separated by commas", strings.Join(split, ", "))
 	}
 	forDuplicates(n.Methods, func(m Method) string { return m.Name }, func(m, first Method) {
 		v.err(m.Elem, "name", "method %s of node %s is already defined in line %d: "+
@@ -366,8 +369,7 @@ func (v *validator) deviceList(c *Config, n Node, list []Device, used map[string
 			continue
 		}
 		if size := len(FenceArgs(d, *fd, n.Name)); size > MaxFenceArgs {
-			v.err(d.Elem, "", "the arguments for the agent are %d bytes long, at most %d are possible",
-				size, MaxFenceArgs)
+			v.err(d.Elem, "", "the arguments for the agent are %d bytes long, but the limit is %d", size, MaxFenceArgs)
 		}
 	}
 }
@@ -380,7 +382,7 @@ func (v *validator) treeFaults(set *resource.Set) {
 		case resource.FaultMissing:
 			// The grammar names the attribute; rgmanager does more than that.
 			if f.Elem.Parent != nil && f.Elem.Parent.Name == "rm" {
-				v.err(f.Elem, "", "this %s cannot be loaded, and no other below it in the file", typ)
+				v.err(f.Elem, "", "this %s cannot be loaded, nor can any that follow it in the file", typ)
 			}
 		case resource.FaultCollision:
 			if typ == "promote" {
@@ -395,20 +397,20 @@ func (v *validator) treeFaults(set *resource.Set) {
 			v.err(f.Elem, f.Attr, "reference to %s %q, which is defined inside a service (line %d); "+
 				"only those in resources can be shared", typ, clip(f.Value), lineOf(f.Other.Elem))
 		case resource.FaultMaxRefs:
-			v.err(f.Elem, f.Attr, "%s %q is used more than %s: this use is left out",
+			v.err(f.Elem, f.Attr, "%s %q is used more than %s: this use is ignored",
 				typ, clip(f.Value), times(f.Rule.MaxInstances))
 		case resource.FaultLost:
-			v.err(f.Elem, "", "this %s is left out because of the fault before it", typ)
+			v.err(f.Elem, "", "this %s is ignored because of the previous error", typ)
 			v.markIgnored()
 		case resource.FaultForbidden:
-			v.warn(f.Elem, "", "a %s is never used inside a %s: it is left out", typ, f.Elem.Parent.Name)
+			v.warn(f.Elem, "", "a %s cannot be used inside a %s, and is ignored", typ, f.Elem.Parent.Name)
 		}
 	}
 	for _, top := range set.Tree {
 		top.All(func(n *resource.Node) {
 			for _, a := range n.Elem.Attrs {
 				if n.Elem.Has("ref") && n.Resource.Rule.Param(a.Name) != nil {
-					v.warn(n.Elem, a.Name, "%s is ignored beside ref", a.Name)
+					v.warn(n.Elem, a.Name, "%s is ignored when ref is set", a.Name)
 				}
 			}
 		})
@@ -427,15 +429,16 @@ func (v *validator) domains(c *Config) {
 	forDuplicates(list, func(e *xmldoc.Element) string { return strings.ToLower(e.Get("name")) },
 		func(e, first *xmldoc.Element) {
 			v.err(e, "name",
-				"failover domain %s is already defined in line %d: this one and all that follow are not read",
+				"failover domain %s is already defined in line %d: this one and all that follow are ignored",
 				clip(e.Get("name")), lineOf(first))
 		})
 	for _, e := range list {
 		members := e.ChildrenNamed("failoverdomainnode")
 		forDuplicates(members, func(m *xmldoc.Element) string { return strings.ToLower(m.Get("name")) },
 			func(m, first *xmldoc.Element) {
-				v.err(m, "name", "node %s is in this domain already, in line %d: "+
-					"this one and all that follow are not read", clip(m.Get("name")), lineOf(first))
+				v.err(m, "name",
+					"node %s is already in this domain, in line %d: this one and all that follow are ignored",
+					clip(m.Get("name")), lineOf(first))
 			})
 		for _, m := range members {
 			if name := m.Get("name"); name != "" && c.Node(name) == nil {
@@ -452,7 +455,7 @@ func (v *validator) domains(c *Config) {
 func (v *validator) groups(c *Config, set *resource.Set) {
 	for _, n := range set.Tree {
 		if len(n.ID()) > resource.RGNameMax {
-			v.err(n.Elem, "name", "the name %s is longer than %d bytes with its type",
+			v.err(n.Elem, "name", "the name %s is longer than %d bytes, including its type",
 				clip(n.ID()), resource.RGNameMax)
 		}
 		s := n.Service()
@@ -460,25 +463,25 @@ func (v *validator) groups(c *Config, set *resource.Set) {
 			v.domainHasNode(c, set, n, s.Domain)
 		}
 		v.choice(n.Elem, resource.AttrRecovery, "recovery policy", n.Get(resource.AttrRecovery))
-		v.choice(n.Elem, resource.AttrDependMode, "mode of a dependency", n.Get(resource.AttrDependMode))
+		v.choice(n.Elem, resource.AttrDependMode, "dependency mode", n.Get(resource.AttrDependMode))
 		n.All(func(x *resource.Node) { v.choice(x.Elem, "__recovery", "recovery policy", x.Elem.Get("__recovery")) })
 		if word := n.Get(resource.AttrExclusive); s.Exclusive == 0 && resource.IsYes(word) {
 			v.add(severity.Warning, n.Elem, resource.AttrExclusive, "the service is not exclusive with this value",
-				"yes, or a number from 1", word)
+				"yes, or a positive integer", word)
 		}
 		if s.HardRecovery &&
 			(len(c.Nodes) < 2 || !slices.ContainsFunc(c.Nodes, func(x Node) bool { return len(x.Methods) > 0 })) {
 			v.warn(n.Elem, "hardrecovery", "hardrecovery has no effect without a fence method and a second node")
 		}
 		if n.Resource.Rule.Type == "service" && len(n.Children) == 0 {
-			v.warn(n.Elem, "", "service %s has no resource: it is up wherever it is", n.Resource.Name())
+			v.warn(n.Elem, "", "service %s has no resources, so it never fails", n.Resource.Name())
 		}
 		n.All(func(x *resource.Node) {
 			if x.Resource.Rule.Type != "apache" && x.Resource.Rule.Type != "samba" || x.Parent == nil {
 				return
 			}
 			if !slices.ContainsFunc(n.Children, func(y *resource.Node) bool { return y.Resource.Rule.Type == "ip" }) {
-				v.warn(x.Elem, "", "%s listens on the addresses of its service, but that has no ip resource",
+				v.warn(x.Elem, "", "%s listens on the addresses of its service, which has no ip resource",
 					x.Resource.Rule.Type)
 			}
 		})
@@ -498,7 +501,7 @@ func (v *validator) domainHasNode(c *Config, set *resource.Set, n *resource.Node
 		}
 	}
 	if d.Restricted {
-		v.warn(n.Elem, "domain", "restricted failover domain %s has no node of this cluster: %s never runs",
+		v.warn(n.Elem, "domain", "restricted failover domain %s has no node of this cluster: %s can never run",
 			d.Name, n.ID())
 	} else {
 		v.warn(n.Elem, "domain", "failover domain %s has no node of this cluster: it has no effect", d.Name)
@@ -522,7 +525,7 @@ func (v *validator) addresses(set *resource.Set) {
 				fmt.Sprintf("0 to %d", a.BitLen()),
 				bits)
 		case seen[a] != nil:
-			v.warn(r.Elem, "address", "address %v is that of line %d too: two services would fight for it",
+			v.warn(r.Elem, "address", "address %v is already used in line %d: two services cannot share it",
 				a, lineOf(seen[a].Elem))
 		default:
 			seen[a] = r
@@ -534,7 +537,7 @@ func (v *validator) addresses(set *resource.Set) {
 func (v *validator) choice(e *xmldoc.Element, attr, what, value string) {
 	kind := strings.TrimPrefix(attr, "__")
 	if counts, legal := resource.Choose(kind, value); !legal {
-		v.add(severity.Warning, e, attr, "unknown "+what+": it counts as "+counts,
+		v.add(severity.Warning, e, attr, "unknown "+what+": it is treated as "+counts,
 			strings.Join(resource.Choices(kind), ", "),
 			value)
 	}
@@ -544,7 +547,7 @@ func (v *validator) choice(e *xmldoc.Element, attr, what, value string) {
 func (v *validator) timeExpressions(set *resource.Set) {
 	check := func(e *xmldoc.Element, attr string) {
 		if text := e.Get(attr); strings.Trim(text, "0123456789smhdwySMHDWY ") != "" {
-			v.add(severity.Warning, e, attr, "not a time: what is not understood counts as 0",
+			v.add(severity.Warning, e, attr, "invalid duration: the invalid part is treated as 0",
 				"numbers with the units s, m, h, d, w, y", text)
 		}
 	}
@@ -555,13 +558,13 @@ func (v *validator) timeExpressions(set *resource.Set) {
 			check(x.Elem, "__restart_expire_time")
 			pair := func(number, window string) {
 				if x.Elem.Has(number) != x.Elem.Has(window) {
-					v.warn(x.Elem, "", "%s and %s work together only: one of them is missing", number, window)
+					v.warn(x.Elem, "", "%s and %s must be set together: one of them is missing", number, window)
 				}
 			}
 			pair("__max_failures", "__failure_expire_time")
 			pair("__max_restarts", "__restart_expire_time")
 			if x.Elem.Has("__independent_subtree") && x.Parent == nil {
-				v.warn(x.Elem, "__independent_subtree", "__independent_subtree has no effect at the top")
+				v.warn(x.Elem, "__independent_subtree", "__independent_subtree has no effect at the top level")
 			}
 		})
 	}
@@ -576,7 +579,7 @@ func (v *validator) timeExpressions(set *resource.Set) {
 func (v *validator) eventTriggers() {
 	for _, e := range v.doc.Root.Child("rm").Child("events").ChildrenNamed("event") {
 		if c := e.Get("class"); c == "config" || c == "reconfig" {
-			v.warn(e, "class", "events of class %s are known but never delivered: the event is left out", c)
+			v.warn(e, "class", "events of class %s are never delivered, so the event is ignored", c)
 		}
 		if e.Get("file") == "" && strings.TrimSpace(e.Text()) == "" {
 			v.err(e, "", "event %s has neither a file nor a script", clip(e.Get("name")))

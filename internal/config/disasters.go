@@ -25,7 +25,7 @@ func (c *Config) confinedTo(set *resource.Set, nodes []string) (f whatif.Forecas
 		places := c.Places(set, top)
 		if places != nil && !slices.ContainsFunc(places, func(n string) bool { return !slices.Contains(nodes, n) }) {
 			f.Gaps = append(f.Gaps, whatif.Gap{
-				Topic: whatif.OfService, Service: top.ID(), Remedy: "let it run at another place too",
+				Topic: whatif.OfService, Service: top.ID(), Remedy: "allow it to run in another location too",
 				Text: strings.TrimPrefix(top.ID(), "service:") + " may run only on " + strings.Join(places, ", "),
 			})
 		}

@@ -42,8 +42,8 @@ func (v *validator) fenceIBMZ(c *Config) {
 				v.err(d.Elem, "", "%s is a z/VM guest, and %s %s: use %s", clip(n.Name), agent, killsAllGuests,
 					AgentHostLPAR)
 			case agent == AgentHostLPAR && len(zvm) > 1:
-				v.err(d.Elem, "", "%s can move in its SSI cluster, so %s could call it off while it runs on another "+
-					"member: remove this device, or use %s", clip(n.Name), agent, AgentQdisk)
+				v.err(d.Elem, "", "%s can move in its SSI cluster, so %s could report it as off while it is running "+
+					"on another member: remove this device, or use %s", clip(n.Name), agent, AgentQdisk)
 			case slices.Contains(c.partitions(d), ""):
 				v.err(d.Elem, "", `%s needs port="CPC/PARTITION"; "%[1]s -o list" prints the names`, agent)
 			}

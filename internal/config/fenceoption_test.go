@@ -57,7 +57,7 @@ func TestValidate_ReadsAsTheDaemons(t *testing.T) {
 		{"", apc, fs("enabled"), "without force_unmount", true},
 		{"", apc, fs("y"), "without force_unmount", false},
 		{"", apc, `<rm><service name="s" exclusive="true"/></rm>`, "is not exclusive", true},
-		{"", apc, `<rm><service name="s" depend_mode="sotf"/></rm>`, "it counts as hard", true},
+		{"", apc, `<rm><service name="s" depend_mode="sotf"/></rm>`, "it is treated as hard", true},
 	} {
 		issues := Validate(withFenceDevice(t, tt.use, tt.device, tt.rest).Doc, Options{}).Issues
 		says := func(i Issue) bool { return strings.Contains(i.Text, tt.words) }

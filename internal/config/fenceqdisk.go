@@ -83,12 +83,11 @@ func (v *validator) qdiskDevice(c *Config, d Device) {
 		}
 	}
 	if options.Verify() {
-		v.err(d.Elem, "verify", `fence_qdisk never has the status "off", so the method would always fail: `+
-			"remove verify")
+		v.err(d.Elem, "verify", `fence_qdisk never reports "off", so the method would always fail: remove verify`)
 	}
 	limit := options.AgentLimit()
 	if needed := QdiskFenceLimit(c.Quorumd.WatchdogTimeout); limit > 0 && limit < needed {
-		v.err(d.Elem, "agent_limit", "fence_qdisk would be ended after %v, but may need %v: remove agent_limit",
+		v.err(d.Elem, "agent_limit", "fence_qdisk would be killed after %v, but may need %v: remove agent_limit",
 			limit, needed)
 	}
 }

@@ -35,8 +35,8 @@ func (v *validator) fenceSBD(c *Config) {
 	for _, n := range c.Nodes {
 		for _, d := range c.devicesWith(n, AgentSBD) {
 			if c.FenceOptions(d).Verify() {
-				v.err(d.Elem, "verify", `fence_sbd never has the status "off", so the method would always fail: `+
-					"remove verify")
+				v.err(d.Elem, "verify",
+					`fence_sbd never reports "off", so the method would always fail: remove verify`)
 			}
 		}
 		if q := c.Quorumd; q != nil && q.Watchdog == firstWatchdog && c.SBDSlots(&n) != nil {

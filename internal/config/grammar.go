@@ -374,13 +374,13 @@ func (g *grammar) topLevel() []string {
 func (a *attrDef) allowed() string {
 	switch a.typ {
 	case nonEmpty:
-		return "any text but none"
+		return "any non-empty text"
 	case integer:
 		return "a number"
 	case natural:
-		return "a number from 0"
+		return "0 or a positive integer"
 	case positive:
-		return "a number from 1"
+		return "a positive integer"
 	case oneOf:
 		return strings.Join(a.values, ", ")
 	case shortText:
@@ -388,7 +388,7 @@ func (a *attrDef) allowed() string {
 	case ranged:
 		return "1 to " + strconv.Itoa(a.max)
 	case idName:
-		return "a name that begins with a letter, used once"
+		return "a unique name that begins with a letter"
 	case idRef:
 		return "the name of a fencedevice"
 	case scheduler:

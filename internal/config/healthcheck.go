@@ -76,7 +76,7 @@ func (v *validator) healthCheckValues(e *xmldoc.Element) {
 	check("the absolute path of a PEM file, or none", func(s string) bool {
 		return s == resource.NoCA || path.IsAbs(s)
 	}, "ca")
-	check("whole seconds from 1, as in 5, 90s or 2m", isPositiveTime, "interval", "timeout", "grace")
+	check("a duration of at least 1 s, such as 5, 90s or 2m", isPositiveTime, "interval", "timeout", "grace")
 	check("0, 1", func(s string) bool { return resource.IsYes(s) || resource.IsNo(s) }, "peer", "sockets")
 }
 

@@ -45,7 +45,7 @@ func TestValidate_HealthCheck(t *testing.T) {
 		`<healthcheck timeout="500ms"/>`:                            "invalid timeout",
 		`<healthcheck interval="0.5"/>`:                             "invalid interval",
 		`<healthcheck grace="0"/>`:                                  "invalid grace",
-		`<healthcheck threshold="0"/>`:                              "a number from 1",
+		`<healthcheck threshold="0"/>`:                              "a positive integer",
 		`<healthcheck peer="maybe"/>`:                               "invalid peer",
 		`<healthcheck peer="0"/><healthcheck peer="0"/>`:            "one healthcheck",
 		`<ip address="10.0.0.5"><healthcheck/></ip>`:                "directly below",

@@ -12,7 +12,7 @@ import (
 // package corosyncconf remarks on at a join are not repeated. TestGrammar_EffectOrWarning
 // keeps the list complete.
 var ineffectiveAttrs = []struct{ elements, attrs, why string }{
-	{"cman", "shutdown_timeout ccsd_poll nodename", "only cman read it"},
+	{"cman", "shutdown_timeout ccsd_poll nodename", "only cman used it"},
 	{"totem",
 		"version nodeid threads token_retransmit heartbeat_failures_allowed max_network_delay vsftype " +
 			"clear_node_high_bit " +
@@ -21,7 +21,7 @@ var ineffectiveAttrs = []struct{ elements, attrs, why string }{
 			"rrp_autorecovery_check_timeout", "it is not passed to corosync 3"},
 	{"altname", "mcast ttl", "corosync 3 does not use multicast"},
 	{"quorumd", "use_uptime", "qdiskd never measures time by the wall clock"},
-	{"fence_daemon", "skip_undefined", "fenced takes it only on its command line"},
+	{"fence_daemon", "skip_undefined", "fenced accepts it only on its command line"},
 	{"fence_xvmd", "debug port use_uuid multicast_address auth hash uri key_file multicast_interface",
 		"fence_virtd has its own file"},
 	{"group", "groupd_compat", "there is no groupd"},
@@ -31,8 +31,8 @@ var ineffectiveAttrs = []struct{ elements, attrs, why string }{
 	{"gfs_controld", "enable_withdraw", "there is no gfs_controld"},
 	{"rm", "transition_throttling", "events are handled at once"},
 	{"rm", "reboot_on_pid_exhaustion", "an agent that cannot be started is tried again"},
-	{"event", "node_clean node_local", "the event happens whatever it says"},
-	{"fs clusterfs netfs", "use_findmnt", "the built-in agent reads the kernel's table of mounts"},
+	{"event", "node_clean node_local", "the event fires regardless of its value"},
+	{"fs clusterfs netfs", "use_findmnt", "the built-in agent reads the kernel's mount table"},
 	{"nfsclient", "svcname", "the built-in agent does not read it"},
 }
 

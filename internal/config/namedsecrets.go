@@ -70,10 +70,10 @@ func (v *validator) namedSecrets(c *Config) {
 			_, named := secrets.Named(a.Value)
 			switch {
 			case !takesNamed(e.Name, a.Name):
-				v.warn(e, a.Name, "this value is used as it stands: "+
-					"only passwords and keys of fence devices, alerts and postgres can name a secret")
+				v.warn(e, a.Name, "this value is used literally: only passwords and keys of fence devices, "+
+					"alerts and postgres can refer to a secret")
 			case !named:
-				v.warn(e, a.Name, "this value is used as it stands, because %v", secrets.ErrName)
+				v.warn(e, a.Name, "this value is used literally, because %v", secrets.ErrName)
 			}
 		}
 	})

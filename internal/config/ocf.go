@@ -20,7 +20,7 @@ func (v *validator) ocfParameters(set *resource.Set) {
 	for _, r := range resourcesOf(set, "ocf") {
 		a, ok := resource.ParseOCFAgent(r.Value("agent"))
 		if !ok {
-			v.add(severity.Problem, r.Elem, "agent", "not the name of an OCF agent", "PROVIDER:TYPE", r.Value("agent"))
+			v.add(severity.Problem, r.Elem, "agent", "invalid OCF agent name", "PROVIDER:TYPE", r.Value("agent"))
 			continue
 		}
 		if agent := v.ocfAgent(a); agent != nil {

@@ -235,22 +235,23 @@ func (p *pitfallFinder) noUnfence(warn warnFunc) {
 		if p.FenceAgent(d).Reserves &&
 			!slices.ContainsFunc(n.Unfence, func(u Device) bool { return p.Agent(u) == a }) {
 			warn(d.Elem, "",
-				"%s without unfencing: node %s has no key on the disks, so it cannot be fenced, or never gets back "+
-					"after it was; add <unfence><device name=%q action=\"on\"/></unfence>", a, n.Name, d.Name)
+				"%s without unfencing: node %s has no key on the disks, so it cannot be fenced, "+
+					`or cannot regain access afterwards; add <unfence><device name=%q action="on"/></unfence>`,
+				a, n.Name, d.Name)
 		}
 	}
 }
 
 func (p *pitfallFinder) fabricWithQdisk(warn warnFunc) {
 	if p.Quorumd != nil {
-		p.onlyAgents(warn, "reservations of disks as the only fencing beside a quorum disk: "+
+		p.onlyAgents(warn, "disk reservations are the only fencing in a cluster with a quorum disk: "+
 			"the node is cut off, but keeps running; add a method with a power device",
 			func(a FenceAgent) bool { return a.Reserves })
 	}
 }
 
 func (p *pitfallFinder) sharedPower(warn warnFunc) {
-	p.onlyAgents(warn, "the only fence device shares the power supply of the node: "+
+	p.onlyAgents(warn, "the only fence device shares the node's power supply: "+
 		"without power the node cannot be fenced, and its services stay down; add a second method",
 		func(a FenceAgent) bool { return a.SharesPower })
 }
@@ -293,7 +294,7 @@ func (p *pitfallFinder) wrongAction(warn warnFunc) {
 				}
 			}
 			if !off {
-				warn(m.Elem, "", "the method only switches on: it fails")
+				warn(m.Elem, "", "the method only switches the node on, so it always fails")
 			}
 		}
 	}
@@ -313,7 +314,7 @@ func (p *pitfallFinder) zvmGuest(warn warnFunc) {
 			return len(g) > 8 || strings.ContainsAny(g, " *")
 		}):
 			warn(d.Elem, "port", "no z/VM guest can have the name %q: fencing fails; "+
-				"a user id has at most 8 characters, and no blank or *", clip(guest))
+				"a user id has at most 8 characters, and no space or *", clip(guest))
 		}
 	}
 }
@@ -329,7 +330,7 @@ func (p *pitfallFinder) fenceSelf(warn warnFunc) {
 	for n, d := range p.fenceUses {
 		target := plug{d.Name, p.ownPlug(d)}
 		if o := seen[target]; target.port != "" && o != "" && o != n.Name {
-			warn(d.Elem, "port", "plug %s of %s belongs to node %s, too: one of the two is switched off for the other",
+			warn(d.Elem, "port", "plug %s of %s belongs to node %s, too: fencing one node would switch off the other",
 				clip(target.port), clip(target.device), o)
 		}
 		seen[target] = n.Name
@@ -340,8 +341,8 @@ func (p *pitfallFinder) raceOfTwo(warn warnFunc) {
 	if p.Cman.TwoNode && len(p.Nodes) == 2 && p.FenceDaemon.Race == "none" &&
 		p.Nodes[0].FenceDelay == p.Nodes[1].FenceDelay {
 		warn(p.Doc.Root.Child("fence_daemon"), "fence_race",
-			"two nodes that lose each other fence each other at the same time: "+
-				"leave fence_race out, or give one of them a delay")
+			"two nodes that lose contact will fence each other at the same time: remove fence_race, "+
+				"or give one of them a delay")
 	}
 }
 
@@ -359,7 +360,7 @@ func (p *pitfallFinder) heuristicPing(warn warnFunc) {
 	for _, x := range p.Quorumd.Heuristics {
 		if pingCommand.MatchString(x.Program) && !pingLimit.MatchString(x.Program) {
 			warn(x.Elem, "program", "ping without -w or -W waits 10 seconds for an address that does not answer; "+
-				"-t is the time to live of the packet and no timeout")
+				"-t sets the packet's time to live, not a timeout")
 		}
 	}
 }
@@ -368,9 +369,9 @@ func (p *pitfallFinder) heuristicMissing(warn warnFunc) {
 	// A disk with a site is there to decide between the sites, and no RHEL 6 node reads such a file.
 	if q := p.Quorumd; q != nil && len(p.Nodes) > 2 && len(q.Heuristics) == 0 && q.Votes > 0 && q.Site == "" {
 		warn(q.Elem, "",
-			"a quorum disk without a heuristic in a cluster of %d nodes: "+
-				"after a split the part with the disk's master goes on, whether clients reach it or not; "+
-				"the qdiskd of late RHEL 6 refuses to start", len(p.Nodes))
+			"a quorum disk without a heuristic in a cluster of %d nodes: after a split the side with the disk's "+
+				"master survives, even if clients cannot reach it; the qdiskd of late RHEL 6 refuses to start",
+			len(p.Nodes))
 	}
 }
 
@@ -380,21 +381,23 @@ func (p *pitfallFinder) heuristicSlow(warn warnFunc) {
 	}
 	for _, x := range p.Quorumd.Heuristics {
 		if patience := x.Interval * time.Duration(x.TKO); patience >= p.Totem.Token {
-			warn(x.Elem, "", "this heuristic fails after %v at the earliest, the token is lost after %v: "+
-				"it decides nothing", patience, p.Totem.Token)
+			warn(x.Elem, "",
+				"this heuristic takes at least %v to fail, but the token timeout is %v, so it never decides a split",
+				patience, p.Totem.Token)
 		}
 	}
 }
 
 func (p *pitfallFinder) qdiskVotes(warn warnFunc) {
 	if q := p.Quorumd; q != nil && len(p.Nodes) > 1 && q.Votes >= len(p.Nodes) {
-		warn(q.Elem, "votes", "the quorum disk has %d votes, as many as all nodes: "+
-			"without the disk all of them together have no quorum", q.Votes)
+		warn(q.Elem, "votes",
+			"the quorum disk has %d votes, as many as all nodes: if the disk fails, the cluster loses quorum", q.Votes)
 	}
 }
 
 func (p *pitfallFinder) unstableDevice(warn warnFunc) {
-	const text = "%s can be another disk after the next boot: use a name below /dev/disk, a label, or a logical volume"
+	const text = "%s may be a different disk after the next boot: use a name under /dev/disk, a label, " +
+		"or a logical volume"
 	if q := p.Quorumd; q != nil && q.Label == "" && unstableName.MatchString(q.Device) {
 		warn(q.Elem, "device", text, q.Device)
 	}
@@ -414,7 +417,7 @@ func (p *pitfallFinder) consensusShort(warn warnFunc) {
 
 func (p *pitfallFinder) tokenShort(warn warnFunc) {
 	if t := p.Totem.Token; p.Totem.TokenSet && t < time.Second {
-		warn(p.Doc.Root.Child("totem"), "token", "a token of %v: a node that pauses for a moment is fenced", t)
+		warn(p.Doc.Root.Child("totem"), "token", "with a token timeout of %v, a node that pauses briefly is fenced", t)
 	}
 }
 
@@ -425,7 +428,7 @@ func (p *pitfallFinder) serverBeforeAddress(warn warnFunc) {
 			switch t := n.Resource.Rule.Type; {
 			case t == "ip" && server != nil:
 				warn(server.Elem, "", "%s starts before the address %s of its service: it cannot listen there; "+
-					"put it below the address", server.Resource.Rule.Type, clip(n.Resource.Value("address")))
+					"nest it inside the address", server.Resource.Rule.Type, clip(n.Resource.Value("address")))
 				server = nil
 			case server == nil && slices.Contains(servers, t):
 				server = n
@@ -452,8 +455,8 @@ func (p *pitfallFinder) balancerAddress(warn warnFunc) {
 				return x.Resource.Rule.Type == "ip" && hostOf(x) == hostOf(n)
 			})
 			if at < 0 {
-				warn(n.Elem, "", "the service has no ip resource with the address %s, so no client reaches "+
-					"this load balancer; add one", clip(n.Resource.Value("address")))
+				warn(n.Elem, "", "the service has no ip resource with the address %s, "+
+					"so no client can reach this load balancer; add one", clip(n.Resource.Value("address")))
 			} else if at < i {
 				warn(n.Elem, "", "lvs starts after its address, so a move resets open connections; "+
 					"put it directly below the service")
@@ -495,7 +498,7 @@ func (p *pitfallFinder) clusterFileSystemAsFs(warn warnFunc) {
 	}
 	for _, r := range resourcesOf(p.set, "clusterfs") {
 		if t := r.Value("fstype"); strings.HasPrefix(t, "ext") || t == "xfs" || t == "btrfs" {
-			warn(r.Elem, "fstype", "%s breaks when two nodes mount it: use fs", t)
+			warn(r.Elem, "fstype", "%s is corrupted if two nodes mount it: use fs", t)
 		}
 	}
 }
@@ -503,7 +506,7 @@ func (p *pitfallFinder) clusterFileSystemAsFs(warn warnFunc) {
 func (p *pitfallFinder) mountpointTwice(warn warnFunc) {
 	at := func(r *resource.Resource) string { return strings.TrimSuffix(r.Value("mountpoint"), "/") }
 	forDuplicates(resourcesOf(p.set, "fs"), at, func(r, first *resource.Resource) {
-		warn(r.Elem, "mountpoint", "%s is the mount point of line %d, too: one hides the files of the other",
+		warn(r.Elem, "mountpoint", "%s is also the mount point in line %d: one hides the files of the other",
 			clip(at(r)), lineOf(first.Elem))
 	})
 }
@@ -541,7 +544,7 @@ func (p *pitfallFinder) scriptOnServiceDisk(warn warnFunc) {
 			f := n.Resource.Value("file")
 			if n.Resource.Rule.Type == "script" &&
 				slices.ContainsFunc(points, func(point string) bool { return strings.HasPrefix(f, point) }) {
-				warn(n.Elem, "file", "%s lies on a file system of the service itself: "+
+				warn(n.Elem, "file", "%s is on a file system of the service itself: "+
 					"it is missing on every node that does not run the service, and when the disk fails", clip(f))
 			}
 		})
@@ -551,8 +554,8 @@ func (p *pitfallFinder) scriptOnServiceDisk(warn warnFunc) {
 func (p *pitfallFinder) nfsserverTwice(warn warnFunc) {
 	forDuplicates(resourcesOf(p.set, "nfsserver"), func(r *resource.Resource) string { return r.Rule.Type },
 		func(r, first *resource.Resource) {
-			warn(r.Elem, "", "a second nfsserver beside that of line %d: "+
-				"a machine has one NFS server, so the stop of one service ends the other's", lineOf(first.Elem))
+			warn(r.Elem, "", "there is already an nfsserver in line %d: a machine has one NFS server, "+
+				"so stopping one service also stops the other's", lineOf(first.Elem))
 		})
 }
 
@@ -570,7 +573,8 @@ func (p *pitfallFinder) nfsserverAndExport(warn warnFunc) {
 	for _, top := range p.set.Tree {
 		if export := first(top, "nfsexport"); export != nil && first(top, "nfsserver") == nil {
 			warn(export.Elem, "",
-				"another service has an nfsserver, whose stop ends this export too; keep them on different nodes")
+				"another service has an nfsserver, and stopping it removes this export too; "+
+					"keep them on different nodes")
 		}
 	}
 }
@@ -583,8 +587,8 @@ func (p *pitfallFinder) addressBeforeExport(warn warnFunc) {
 				address = n
 			} else if t == "nfsclient" && address != nil {
 				warn(address.Elem, "",
-					"this address starts before the NFS export of line %d: in a move, clients get errors and lose "+
-						"their locks; put it after the exports", lineOf(n.Elem))
+					"this address starts before the NFS export of line %d: when the service moves, "+
+						"clients get errors and lose their locks; put it after the exports", lineOf(n.Elem))
 				break
 			}
 		}
@@ -596,7 +600,7 @@ func (p *pitfallFinder) nodeAddressAsService(warn warnFunc) {
 		a, ok := parseAddr(r.Value("address"))
 		for _, n := range p.Nodes {
 			if own, err := netip.ParseAddr(n.Name); ok && err == nil && own.Unmap() == a {
-				warn(r.Elem, "address", "%v is the address of node %s itself: a stop of the service cuts the node off",
+				warn(r.Elem, "address", "%v is the address of node %s itself: stopping the service cuts the node off",
 					a, n.Name)
 			}
 		}
@@ -609,8 +613,8 @@ func (p *pitfallFinder) singleNodeDomain(warn warnFunc) {
 	}
 	for _, top := range p.set.Tree {
 		if d := p.set.DomainOf(top); d != nil && d.Restricted && len(d.Nodes) == 1 {
-			warn(top.Elem, "domain", "the restricted failover domain %s has one node: nothing takes the service over",
-				d.Name)
+			warn(top.Elem, "domain",
+				"the restricted failover domain %s has only one node, so the service cannot fail over", d.Name)
 		}
 	}
 }
@@ -634,7 +638,7 @@ func (p *pitfallFinder) nonCriticalShared(warn warnFunc) {
 			if n.MadeCritical {
 				warn(n.Elem, "__independent_subtree",
 					"%s is used more than once, so it stays critical here and its failure takes down %s: "+
-						"define a resource of its own for each use", n.ID(), top.ID())
+						"define a separate resource for each use", n.ID(), top.ID())
 			}
 		})
 	}
@@ -642,7 +646,7 @@ func (p *pitfallFinder) nonCriticalShared(warn warnFunc) {
 
 func (p *pitfallFinder) managerOff(warn warnFunc) {
 	if p.RM.Disabled && len(p.set.Tree) > 0 {
-		warn(p.Doc.Root.Child("rm"), "disabled", "rgmanager is switched off: no service runs")
+		warn(p.Doc.Root.Child("rm"), "disabled", "rgmanager is disabled, so no service will run")
 	}
 }
 
@@ -657,7 +661,7 @@ func (p *pitfallFinder) nameUnknown(warn warnFunc) {
 		list, err := p.opt.Resolve(n.Name)
 		switch {
 		case err != nil:
-			warn(n.Elem, "name", "%s cannot be resolved on this machine: put it into /etc/hosts of every node",
+			warn(n.Elem, "name", "%s cannot be resolved on this machine: add it to /etc/hosts on every node",
 				clip(n.Name))
 		case slices.ContainsFunc(list, netip.Addr.IsLoopback) && len(p.Nodes) > 1:
 			warn(n.Elem, "name", "%s resolves to a loopback address on this machine, which other nodes cannot reach: "+
@@ -688,8 +692,8 @@ func (p *pitfallFinder) noAgent(warn warnFunc) {
 		if a, ok := resource.ParseOCFAgent(r.Value("agent")); ok && r.Rule.Type == "ocf" &&
 			!p.opt.HasResource(a.File()) {
 			warn(r.Elem, "agent",
-				"there is no agent %s on this machine: its service cannot start; correct the name, or install it",
-				a.File())
+				"the agent %s is not installed on this machine: its service cannot start; correct the name, "+
+					"or install it", a.File())
 		}
 	}
 }

@@ -102,30 +102,31 @@ func (v *validator) qdevice(c *Config) {
 	cman, total := c.Doc.Root.Child("cman"), c.NodeVotes()+q.Votes
 	switch {
 	case c.Quorumd != nil:
-		v.err(q.Elem, "", "corosync takes only one quorum device: remove <qdevice> or <quorumd>")
+		v.err(q.Elem, "", "corosync supports only one quorum device: remove <qdevice> or <quorumd>")
 	case c.Cman.TwoNode:
-		v.err(cman, "two_node", "with two_node, both nodes have quorum whatever the quorum device says: remove it")
+		v.err(cman, "two_node", "with two_node, both nodes have quorum regardless of the quorum device: remove it")
 	case len(c.Nodes) < 2:
 		v.err(q.Elem, "", "a quorum device needs at least two nodes: remove it, or add a node first")
 	case TwoQuorums(c.ExpectedVotes(), total):
 		v.err(cman, "expected_votes", "with %d expected votes, both sides of a split could have quorum: "+
 			"set expected_votes to %d", c.ExpectedVotes(), total)
 	case c.ExpectedVotes()-q.Votes < 2: // corosync would not start.
-		v.err(q.Elem, "votes", "corosync needs at least 2 expected votes beside the %d of the quorum device", q.Votes)
+		v.err(q.Elem, "votes", "corosync needs at least 2 expected votes in addition to the %d of the quorum device",
+			q.Votes)
 	case q.Algorithm == QdeviceFFSplit && len(c.Nodes)%2 == 1:
-		v.warn(q.Elem, "", "with %d nodes, ffsplit lets no more of them fail, and one failure fewer while "+
-			"corosync-qnetd is down: remove the quorum device, or add a node", len(c.Nodes))
+		v.warn(q.Elem, "", "with %d nodes, ffsplit tolerates no additional failure, "+
+			"and one fewer while corosync-qnetd is down: remove the quorum device, or add a node", len(c.Nodes))
 	}
 	v.qnetdHost(c)
 	if q.Certificate != "" && secrets.CheckName(CertificateSecrets(q.Certificate)[1]) != nil {
-		v.err(q.Elem, "certificate", `this is not the name of a certificate: "haobox quorum device add" makes one`)
+		v.err(q.Elem, "certificate", `this is not the name of a certificate: "haobox quorum device add" creates one`)
 	}
 	if q.Algorithm == QdeviceFFSplit && q.Votes != 1 {
 		v.err(q.Elem, "votes", "the quorum device has %d votes, but ffsplit works only with 1", q.Votes)
 	}
 	for _, n := range c.Nodes {
 		if n.Votes != 1 {
-			v.err(n.Elem, "votes", "the quorum device counts nodes, so each needs 1 vote and not %d", n.Votes)
+			v.err(n.Elem, "votes", "the quorum device counts nodes, so each needs 1 vote, not %d", n.Votes)
 		}
 	}
 	named := c.NodeByID(reader{q.Elem}.num("tie_breaker", 0))

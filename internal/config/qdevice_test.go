@@ -16,7 +16,7 @@ func TestQdevice_Refusals(t *testing.T) {
 		valid      bool
 	}{
 		{2, `<qdevice host="q" certificate="qdevice-0a"/>`, "", true},
-		{3, q, "lets no more of them fail", true},
+		{3, q, "tolerates no additional failure", true},
 		{1, q, "at least two nodes", false},
 		{2, `<cman two_node="1" expected_votes="1"/>` + q, "both nodes have quorum", false},
 		{2, `<cman expected_votes="1"/>` + q, "both sides", false},

@@ -93,11 +93,12 @@ func (k *relationChecker) syntax(n *resource.Node) {
 	copies := n.Get("copies")
 	if number, err := strconv.ParseUint(copies, 10, 15); copies != "" && copies != "all" &&
 		(err != nil || number == 0) {
-		k.add(severity.Problem, n.Elem, "copies", "not a number of copies", "all, or a number from 1", copies)
+		k.add(severity.Problem, n.Elem, "copies", "not a valid number of instances",
+			"all, or a positive integer", copies)
 	}
 	if word, legal := n.Get(resource.AttrOnStandby), resource.Choices(resource.AttrOnStandby); word != "" &&
 		!slices.Contains(legal, word) {
-		k.add(severity.Problem, n.Elem, resource.AttrOnStandby, "not what a service can do on standby",
+		k.add(severity.Problem, n.Elem, resource.AttrOnStandby, "invalid action for a node on standby",
 			strings.Join(legal, ", "), word)
 	}
 	if _, err := resource.ParsePorts(n.Get(resource.AttrOpenPorts)); err != nil {
@@ -129,7 +130,7 @@ func (k *relationChecker) names(n *resource.Node, r resource.Relations) {
 		case target == nil && attr == "depend":
 			k.err(n.Elem, attr, "depends on %q, which does not exist", clip(name))
 		case target == nil:
-			k.err(n.Elem, attr, "%s names %q, which does not exist", attr, clip(name))
+			k.err(n.Elem, attr, "%s refers to %q, which does not exist", attr, clip(name))
 			if attr != "require" { // It does not need the other one, which may be left out for a fault of its own.
 				k.markIgnored()
 			}
@@ -204,23 +205,24 @@ func (k *relationChecker) fits(n *resource.Node, uses []resource.Amount) {
 		}
 	}
 	if len(nodes) > 0 {
-		k.err(n.Elem, "uses", "%s never starts: no node that may run it has the capacity %q; "+
-			"a node has 0 of what the capacity of its clusternode does not name", n.ID(), clip(n.Get("uses")))
+		k.err(n.Elem, "uses", "%s can never start: no node that may run it has the capacity %q; "+
+			"anything not listed in a node's capacity counts as 0", n.ID(), clip(n.Get("uses")))
 	}
 }
 
 // copies checks a service with copies.
 func (k *relationChecker) copies(n *resource.Node) {
 	if n.Service().Exclusive > 0 {
-		k.err(n.Elem, "exclusive", "a service with copies cannot be exclusive: remove one of the two")
+		k.err(n.Elem, "exclusive", `a clone cannot be exclusive: remove the attribute "copies" or "exclusive"`)
 	}
 	if nodes := len(k.allowed(n)); n.Copies() > nodes {
-		k.warn(n.Elem, "copies", "a node runs one copy at most, and %d may run %s: there are never %d copies",
+		k.warn(n.Elem, "copies",
+			"each node runs at most one instance, and only %d may run %s: it can never have %d instances",
 			nodes, n.ID(), n.Copies())
 	}
 	for _, node := range k.conf.Nodes {
 		if other := k.byName[resource.CopyName(n.ID(), node.Name)]; other != nil {
-			k.err(other.Elem, "name", "%s is the name of the copy of %s on %s: rename this service",
+			k.err(other.Elem, "name", "%s is the name of the instance of %s on %s: rename this service",
 				other.ID(), n.ID(), node.Name)
 		}
 	}
@@ -230,11 +232,12 @@ func (k *relationChecker) copies(n *resource.Node) {
 	n.All(func(x *resource.Node) {
 		switch x.Resource.Rule.Type {
 		case "ip", "vm":
-			k.err(x.Elem, "", "%s would be on several nodes at once, because %s has copies: "+
-				"move it into a service without copies", x.ID(), n.ID())
+			k.err(x.Elem, "",
+				"%s would be on several nodes at once, because %s is a clone: move it to a service that is not",
+				x.ID(), n.ID())
 		case "fs", "lvm":
-			k.warn(x.Elem, "", "each copy of %s uses %s at the same time: "+
-				"that destroys the data unless every node has a disk of its own for it", n.ID(), x.ID())
+			k.warn(x.Elem, "", "all instances of %s use %s at the same time: "+
+				"that destroys the data unless every node has its own disk", n.ID(), x.ID())
 		}
 	})
 }
@@ -257,11 +260,12 @@ func (k *relationChecker) promote(role, p *resource.Node, count int) {
 	synchronous := slices.IndexFunc(all, (*resource.Node).Synchronous)
 	switch {
 	case target.Get("copies") == "":
-		k.err(p.Elem, "", `%s has no copies to promote: add copies="all" to it`, name)
+		k.err(p.Elem, "", `%s is not a clone, so it cannot be promoted: add copies="all" to it`, name)
 	case len(all) == 0:
-		k.err(p.Elem, "", "%s has nothing to promote: it needs a postgres, or an ocf whose agent has roles", name)
+		k.err(p.Elem, "",
+			"%s has nothing to promote: it needs a postgres resource, or an ocf resource whose agent has roles", name)
 	case synchronous >= 0 && role.Copies() != 0:
-		k.err(role.Elem, "copies", "%s has only one primary, so the service that promotes it cannot have copies",
+		k.err(role.Elem, "copies", "%s has only one primary, so the service that promotes it cannot be a clone",
 			all[synchronous].ID())
 	case synchronous >= 0 && count > 1:
 		k.err(p.Elem, "", "%s needs a service with only this promote: give the others a service of their own",
@@ -274,14 +278,14 @@ func (k *relationChecker) promote(role, p *resource.Node, count int) {
 		}
 		promotes := func(a resource.Action) bool { return a.Name == resource.ActionPromote }
 		if agent := k.ocfAgent(a); agent != nil && !slices.ContainsFunc(agent.Actions, promotes) {
-			k.err(x.Resource.Elem, "", `%s promotes %s, but %s has no action promote: add promotable="0"`,
+			k.err(x.Resource.Elem, "", `%s promotes %s, but %s has no promote action: add promotable="0"`,
 				role.ID(), x.ID(), x.Get("agent"))
 		}
 	}
 }
 
 func (v *validator) secondPromote(e *xmldoc.Element, service string, first *xmldoc.Element) {
-	v.err(e, "", "line %d promotes %s already: only one promote may name a service", lineOf(first), clip(service))
+	v.err(e, "", "line %d already promotes %s: only one promote may name a service", lineOf(first), clip(service))
 }
 
 // synchronous checks the resources of a service whose standby rgmanager chooses.

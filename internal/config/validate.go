@@ -167,7 +167,7 @@ func (v *validator) shownIssues() []Issue {
 	left := len(list) - MaxIssues
 	if left > 0 {
 		rest := Issue{Severity: severity.Warning, elem: v.doc.Root}
-		rest.Text = fmt.Sprintf("%d more faults are not shown", left)
+		rest.Text = fmt.Sprintf("%d more errors are not shown", left)
 		for _, i := range list[MaxIssues:] {
 			if i.Severity == severity.Problem {
 				rest.Severity, rest.Schema = i.Severity, rest.Schema || i.Schema

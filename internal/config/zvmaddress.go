@@ -42,8 +42,8 @@ func (p *pitfallFinder) ssiIgnored(warn warnFunc) {
 	for _, d := range p.fenceUses {
 		if p.FenceOptions(d).word("ssi_unreachable") == "ignore" && !warned[d.Name] {
 			warned[d.Name] = true
-			warn(d.Elem, "", "ssi_unreachable=\"ignore\" of %s is dangerous: a running guest counts as off when its "+
-				"SMAPI server is out of reach; leave it out, and add a second method", clip(d.Name))
+			warn(d.Elem, "", `ssi_unreachable="ignore" of %s is dangerous: a running guest is treated as off when `+
+				"its SMAPI server is unreachable; leave it out, and add a second method", clip(d.Name))
 		}
 	}
 }

@@ -182,7 +182,7 @@ func (a *Alerts) close() {
 	defer cancel()
 	<-limit.Done()
 	if a.ctx.Err() == nil {
-		a.d.Warnf("ending with alerts that are not delivered yet; another node sends them, if one is left")
+		a.d.Warnf("exiting with undelivered alerts; another node will send them, if one is left")
 	}
 }
 
@@ -215,11 +215,11 @@ func sendAlert(ctx context.Context, env platform.Env, to config.Alert, e alert.N
 	case err != nil || res.OK():
 		return err
 	case res.TimedOut:
-		return fmt.Errorf("%s did not end within %v", to.Program, to.Timeout)
+		return fmt.Errorf("%s did not finish within %v", to.Program, to.Timeout)
 	}
 	output := strings.TrimSpace(string(out.Bytes()))
 	output = config.WithoutPasswords(output[strings.LastIndexByte(output, '\n')+1:])
-	return fmt.Errorf("%s ended with status %d: %.200s", to.Program, res.ExitCode, cmp.Or(output, "no output"))
+	return fmt.Errorf("%s exited with status %d: %.200s", to.Program, res.ExitCode, cmp.Or(output, "no output"))
 }
 
 // addHeaders adds those of the alert, and the signature.

@@ -128,7 +128,7 @@ func activeServices(st *api.Status, staleDisks []string) (active []confchange.Se
 		case s.Flags&api.FlagFrozen != 0, s.Wait.For == api.WaitForThaw:
 			a.Hold = fmt.Sprintf(`it is frozen; run "haobox service thaw %s" first`, name)
 		case s.StopFailed():
-			a.Hold = fmt.Sprintf(`its stop has failed; run "haobox service stop %s" first`, name)
+			a.Hold = fmt.Sprintf(`it failed to stop; run "haobox service stop %s" first`, name)
 		case st.Locked:
 			a.Hold = `services are locked; run "clusvcadm -u" first`
 		case slices.Contains(unseen, s.Wait.For):
@@ -175,7 +175,8 @@ func (c RolloutClient) Disarm(ctx context.Context, length time.Duration, reason 
 			err = set(api.Disarm{By: by})
 		}
 		if err != nil {
-			return fmt.Errorf(`the cluster stays disarmed for up to %v, or until "haobox cluster maintenance off": %w`, length, err)
+			return fmt.Errorf("the cluster stays in maintenance mode for up to %v, "+
+				`or until "haobox cluster maintenance off": %w`, length, err)
 		}
 		return nil
 	}
@@ -211,7 +212,7 @@ func (d *Daemon) serveOrders(e cluster.Engine) {
 		defer d.superviseChange()
 		return d.cfg.Rollout.Obey(ctx, e.Local().Name, order, func() {
 			if d.Env.Getenv(confinedVariable) != "" {
-				d.Log.Warnf("programs run with the few rights of this daemon: ricci's worker is not listening")
+				d.Log.Warnf("programs run with this daemon's limited privileges: ricci's worker is not listening")
 			}
 		})
 	})

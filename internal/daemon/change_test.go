@@ -34,7 +34,7 @@ func TestActiveServices(t *testing.T) {
 		"maintenance mode": {api.Status{DisarmedUntil: time.Unix(1, 0)}, started},
 		"locked":           {api.Status{Locked: true}, started},
 		"frozen":           {api.Status{}, api.Service{Owner: 1, Flags: api.FlagFrozen}},
-		"stop has failed":  {api.Status{}, api.Service{State: api.ServiceDisabled, StopFailedOn: 1}},
+		"failed to stop":   {api.Status{}, api.Service{State: api.ServiceDisabled, StopFailedOn: 1}},
 		"state is unknown": {api.Status{}, api.Service{Owner: 1, Wait: api.Wait{For: api.WaitForOwner}}},
 	} {
 		tc.cluster.Services = []api.Service{tc.service, {State: api.ServiceDisabled}}

@@ -35,7 +35,7 @@ func Lock(env platform.Env, name string) (release func(), holder int, err error)
 		}
 	}()
 	if err := env.FS.MkdirAll(RunDir, 0o755); err != nil {
-		return nil, 0, fmt.Errorf("make the folder %s: %w", RunDir, err)
+		return nil, 0, fmt.Errorf("create the directory %s: %w", RunDir, err)
 	}
 	err = reserve.Use(env.FS, func() (err error) {
 		release, holder, err = proc.Lock(env.FS.Path(lockPath(name)))
@@ -86,13 +86,12 @@ func (d *Daemon) firstConfig() error {
 		return d.take(file, true)
 	case runErr == nil:
 		if err != nil {
-			d.Log.Warnf("going on with the running configuration, version %d: %v", running.Version, err)
+			d.Log.Warnf("continuing with the running configuration, version %d: %v", running.Version, err)
 		} else if file.Version > running.Version {
-			d.Log.Warnf("going on with the running configuration, version %d: "+
-				"run \"cman_tool version -r\" to activate %s, version %d",
-				running.Version, localnode.File(d.Env), file.Version)
+			d.Log.Warnf(`continuing with the running configuration, version %d: run "cman_tool version -r" to `+
+				"activate %s, version %d", running.Version, localnode.File(d.Env), file.Version)
 		} else if file.Version < running.Version || !bytes.Equal(file.Doc.Bytes(), running.Doc.Bytes()) {
-			d.Log.Warnf("going on with the running configuration: %s %s",
+			d.Log.Warnf("continuing with the running configuration: %s %s",
 				localnode.File(d.Env), confchange.Raise(file.Version, running.Version))
 		}
 		return d.take(running, false)
@@ -100,7 +99,7 @@ func (d *Daemon) firstConfig() error {
 		return nil
 	}
 	if file, fatal := localnode.ReadConfig(d.Env, localnode.File(d.Env), localnode.Startable); fatal == nil {
-		d.Log.Errorf("starting without the services that have a fault: %v", err)
+		d.Log.Errorf("starting without the services that are misconfigured: %v", err)
 		return d.take(file, true)
 	}
 	if d.cfg.NoConfig { // ricci is how a broken file gets replaced
@@ -115,14 +114,14 @@ func (d *Daemon) take(c *config.Config, write bool) error {
 	unkept := false
 	if write {
 		if err := revision.Record(d.Env.FS, d.Env.Clock.Now(), d.Conf(), c); err != nil {
-			d.Log.Warnf("keep version %d for \"haobox config history\": %v", c.Version, err)
+			d.Log.Warnf(`save version %d for "haobox config history": %v`, c.Version, err)
 		}
 		err := d.keepRunning(c)
 		if err != nil && (d.Conf() != nil || !platform.Full(err)) {
 			return err
 		}
 		if err != nil { // A node whose daemons stay away is fenced.
-			d.Log.Errorf("%v; starting all the same, but free some space in /run", err)
+			d.Log.Errorf("%v; starting anyway, but free some space in /run", err)
 			unkept = true
 		}
 	}

@@ -272,7 +272,7 @@ func (d *Daemon) runUntilStopped(ctx context.Context) error {
 		select {
 		case <-done:
 		case <-limit.Done():
-			d.Log.Errorf("ending although something still hangs after %v", d.cfg.EndLimit)
+			d.Log.Errorf("exiting, although a task is still hung after %v", d.cfg.EndLimit)
 		}
 	}
 	d.mu.Lock()
@@ -321,7 +321,7 @@ func (d *Daemon) signals(ctx context.Context, c <-chan os.Signal) {
 }
 
 // errStuck means that the loop of a daemon hangs.
-var errStuck = errors.New("ended by a signal that it did not react to")
+var errStuck = errors.New("terminated by a signal that it did not handle")
 
 // handleInLoop has a signal handled in the loop, and ends a daemon whose loop does
 // not come to it.

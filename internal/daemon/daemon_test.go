@@ -297,18 +297,18 @@ func TestDaemon_RunningConfigurationAtStart(t *testing.T) {
 		log           string
 	}{
 		{"the file is newer", 3, 2, "", 2,
-			"going on with the running configuration, version 2: " +
-				"run \"cman_tool version -r\" to activate /etc/cluster/cluster.conf, version 3"},
+			"continuing with the running configuration, version 2: " +
+				`run "cman_tool version -r" to activate /etc/cluster/cluster.conf, version 3`},
 		{"the running one is newer", 2, 3, "", 3,
-			"going on with the running configuration: /etc/cluster/cluster.conf has version 2, " +
-				"older than the running one, 3: raise its config_version to 4 and reload"},
+			"continuing with the running configuration: /etc/cluster/cluster.conf has version 2, " +
+				"older than the active one, 3: raise its config_version to 4 and reload"},
 		{"the same", 2, 2, "", 2, ""},
 		{"the same version of something else", 2, 2, "<!-- -->", 2,
-			"going on with the running configuration: /etc/cluster/cluster.conf was changed but still has version " +
-				"2, which is the running one: raise its config_version to 3 and reload"},
+			"continuing with the running configuration: /etc/cluster/cluster.conf was changed but still has version " +
+				"2, which is the active one: raise its config_version to 3 and reload"},
 		{"nothing runs", 2, 0, "", 2, ""},
 		{"the file is gone", 0, 2, "", 2,
-			"going on with the running configuration, version 2: no valid configuration"},
+			"continuing with the running configuration, version 2: no valid configuration"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

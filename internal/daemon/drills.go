@@ -109,7 +109,7 @@ func (d *Daemon) KeepDrills(e cluster.Engine) {
 	}
 	g, err := e.Join(drillGroup, k.step)
 	if err != nil {
-		d.Warnf("this node does not learn the results of drills: %v", err)
+		d.Warnf("this node cannot receive the results of drills: %v", err)
 	}
 	k.mu.Lock()
 	k.group = g
@@ -217,7 +217,7 @@ func (k *drillKeeper) record(_ context.Context, in *api.DrillRecord) (any, error
 	}
 	k.mu.Unlock()
 	if !changed && in.Result == nil {
-		return nil, unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("no drill of %.64q is known", name))
+		return nil, unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("no drill of %.64q is recorded", name))
 	}
 	return nil, errors.Join(k.send(), k.save())
 }

@@ -131,7 +131,7 @@ func (h *History) load() {
 	}()
 	take := func(text []byte) {
 		if damaged := h.log.Load(text); damaged > 0 {
-			h.d.Warnf("read %s: damaged lines are left out (%d); the other nodes fill in what they have",
+			h.d.Warnf("read %s: damaged lines were skipped (%d); the other nodes fill in what they have",
 				h.file, damaged)
 		}
 		h.loaded = true

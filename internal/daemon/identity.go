@@ -66,7 +66,7 @@ func (d *Daemon) accept(ctx context.Context) error {
 		err = m.Connect()
 	}
 	if err == nil && conf != running {
-		d.Log.Infof("taking %s, version %d: it fits corosync, and the running configuration does not",
+		d.Log.Infof("using %s, version %d: it matches corosync, and the running configuration does not",
 			localnode.File(d.Env), conf.Version)
 		err = d.take(conf, true)
 	}
@@ -74,7 +74,7 @@ func (d *Daemon) accept(ctx context.Context) error {
 	case err != nil:
 		return err
 	case len(m.Differences) > 0:
-		d.Log.Warnf("going on, as during a change of the cluster, although %v", m)
+		d.Log.Warnf("assuming that a configuration change is in progress: %v", m)
 	case !m.Accepted:
 		return engine.Accept(ctx, corosync.Config{})
 	}

@@ -180,7 +180,7 @@ func TestLog_Repeats(t *testing.T) {
 	if n := len(got); n > 4*maxOfKind || n < maxOfKind {
 		t.Errorf("%d lines of 28000 in 28 s", n)
 	}
-	if want := "message repeated 9950 times in similar words: ["; !strings.HasPrefix(got[maxOfKind], want) {
+	if want := "message repeated 9950 times with variations: ["; !strings.HasPrefix(got[maxOfKind], want) {
 		t.Errorf("after the first lines: %q, want %q", got[maxOfKind], want)
 	}
 	for i := range 1000 { // a node that takes over many services

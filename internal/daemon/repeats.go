@@ -109,7 +109,7 @@ func (r *repeats) due(now time.Time) (out []line) {
 	r.oldest, r.anySuppressed = now, false
 	for key, k := range r.kinds {
 		if over(k) {
-			out = append(out, k.summary(" in similar words")...)
+			out = append(out, k.summary(" with variations")...)
 			delete(r.kinds, key)
 			continue
 		}
@@ -125,7 +125,7 @@ func (r *repeats) due(now time.Time) (out []line) {
 func (r *repeats) flush() (out []line) {
 	out, r.anySuppressed = r.identical.summary(""), false
 	for _, k := range r.kinds {
-		out = append(out, k.summary(" in similar words")...)
+		out = append(out, k.summary(" with variations")...)
 	}
 	return out
 }

@@ -117,7 +117,7 @@ func (r *reporter) step(ev cluster.Event) {
 	}
 	err := noteUnguarded(r.d.Env.FS, news)
 	if err != nil {
-		r.d.Errorf("note which nodes run without sbd: %v", err)
+		r.d.Errorf("record which nodes run without sbd: %v", err)
 	}
 }
 

@@ -33,7 +33,7 @@ func TestReports(t *testing.T) {
 	a.Start("fenced", "-D")
 	b.Start("fenced", "-D")
 	shows := func(text string) { t.Helper(); a.Await(text, "haobox", "status") }
-	shows("the quorum disk does not vote on b: qdiskd is not running")
+	shows("the quorum disk is not voting on b: qdiskd is not running")
 	shows("alert mail cannot be sent from b: there is no " + alert)
 
 	b.Write("alert", "#!/bin/sh\necho no mail; exit 1\n")

@@ -59,7 +59,7 @@ func (d *Daemon) AnswerAboutRestarts(ctx context.Context, e cluster.Engine) {
 	}
 	err := answerAboutRestarts(ctx, e, systemd.Manager{}.Describe, func() {})
 	if err != nil {
-		d.Warnf("cannot tell other nodes of a slow restart of fenced: %v", err)
+		d.Warnf("cannot tell other nodes about a slow restart of fenced: %v", err)
 	}
 }
 

@@ -47,7 +47,7 @@ func (d *Daemon) keepRunning(c *config.Config) error {
 		err = d.Env.FS.WriteFile(config.RunningPath, c.Doc.Bytes(), 0o600)
 	}
 	if err != nil {
-		return fmt.Errorf("keep the running configuration: %w", err)
+		return fmt.Errorf("save the running configuration: %w", err)
 	}
 	return nil
 }

@@ -90,7 +90,7 @@ func notedSBDFault(files platform.FS) string {
 	}
 	text, _ := files.ReadFile(sbdFaultFile)
 	if len(text) == 0 {
-		return "rgmanager.log says why"
+		return "see rgmanager.log"
 	}
 	return string(text)
 }

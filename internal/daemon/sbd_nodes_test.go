@@ -23,7 +23,7 @@ func TestSBD_Missing(t *testing.T) {
 	}
 	a.Await("fence_sbd cannot fence b: sbd is not running", "haobox", "status")
 	a.Await("sbd does not guard b", "haobox", "fence_sbd", "-o", "status", "-n", "b")
-	a.AwaitLog("rgmanager", "Services wait until rgmanager runs on b")
+	a.AwaitLog("rgmanager", "Services cannot start until rgmanager is running on b")
 	if out := nodes[1].Log("rgmanager"); strings.Contains(out, "I am node") {
 		t.Errorf("safety rule: b has joined without sbd:\n%s", out)
 	}

@@ -67,9 +67,9 @@ func TestCheckSBD(t *testing.T) {
 		{"proc/70/fd/4", "->/dev/null", "without a watchdog"},
 		{"sys/class/watchdog/watchdog0/timeout", "15", "the watchdog takes 15s"},
 		{"etc/default/sbd", "SBD_DEVICE='/dev/A;/dev/B'", "SBD_DEVICE has /dev/B"},
-		{"proc/71/cmdline", "sbd: watcher: /dev/A - slot: 0 - uuid: 5d", "does not watch"},
-		{"proc/71/cmdline", "sbd: watcher: /dev/B - slot: 1 - uuid: 5d", "does not watch"},
-		{"proc/71/status", "Pid:\t71\nPPid:\t700\n", "does not watch"},
+		{"proc/71/cmdline", "sbd: watcher: /dev/A - slot: 0 - uuid: 5d", "is not watching"},
+		{"proc/71/cmdline", "sbd: watcher: /dev/B - slot: 1 - uuid: 5d", "is not watching"},
+		{"proc/71/status", "Pid:\t71\nPPid:\t700\n", "is not watching"},
 		{"list", "0\tn2\tclear\t\n", "has no slot n1"},
 		{"dump", "", "has no timeout"},
 	} {

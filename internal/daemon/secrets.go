@@ -66,7 +66,7 @@ func DistributeSecret(ctx context.Context, node *rollout.Node, c secrets.Change)
 		err = errors.New(strings.Join(inventory.Faults(), "; "))
 	}
 	if err != nil {
-		return fmt.Errorf("give all nodes the secret %s: %w", c.Name, err)
+		return fmt.Errorf("distribute the secret %s: %w", c.Name, err)
 	}
 	return nil
 }

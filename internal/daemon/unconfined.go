@@ -55,7 +55,7 @@ const (
 func ServeUnconfined(ctx context.Context, env platform.Env) error {
 	proc.Reserve()
 	if err := env.FS.MkdirAll(RunDir, 0o755); err != nil {
-		return fmt.Errorf("make the folder %s: %w", RunDir, err)
+		return fmt.Errorf("create the directory %s: %w", RunDir, err)
 	}
 	l, err := Listen(ctx, env, api.Agents.Socket())
 	if err != nil {
@@ -120,7 +120,7 @@ type unconfinedRunner struct {
 // confined runs cmd in the sandbox, because the helper did not: why says the reason.
 func (r *unconfinedRunner) confined(ctx context.Context, cmd platform.Cmd, why error) (platform.Result, error) {
 	if ctx.Err() == nil && !r.warnedOfSandbox.Swap(true) {
-		r.warnf("programs run with the few rights of this daemon: %v", why)
+		r.warnf("programs run with this daemon's limited privileges: %v", why)
 	}
 	res, err := r.Runner.Run(ctx, cmd)
 	res.Confined = true

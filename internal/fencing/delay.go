@@ -148,7 +148,7 @@ func (fc *fencer) detectPause(now time.Time) {
 			wait = fc.cfg.Token
 		}
 		fc.pausedUntil = later(fc.pausedUntil, now.Add(wait))
-		fc.log(slog.LevelDebug, "paused for %s, waiting for news of the cluster", gap.Round(time.Millisecond))
+		fc.log(slog.LevelDebug, "paused for %s, waiting for the current membership", gap.Round(time.Millisecond))
 	}
 }
 

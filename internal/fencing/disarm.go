@@ -48,7 +48,7 @@ func (ds *disarmer) shareDecision() {
 	case ds.savedDecision.At.After(agreed.At) && !ds.sent.savedDisarm:
 		ds.sent.savedDisarm = true
 		if ds.now.Before(ds.savedDecision.Until) {
-			ds.log(slog.LevelWarn, "still disarmed until %s: nobody is fenced (%s)",
+			ds.log(slog.LevelWarn, "still in maintenance mode until %s: fencing is suspended (%s)",
 				ds.savedDecision.Until.Format(time.RFC3339), ds.savedDecision.By)
 		}
 		ds.send(command{

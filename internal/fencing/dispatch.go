@@ -78,9 +78,9 @@ func (m *stateMachine) Restore(b []byte, replaced bool) {
 	st, err := decodeState(b)
 	if err != nil {
 		if errors.Is(err, ErrVersion) {
-			c.log(slog.LevelError, "fenced ends: %v: install the others' haobox", err)
+			c.log(slog.LevelError, "fenced is exiting: %v: install the same haobox release as on the other nodes", err)
 		} else {
-			c.log(slog.LevelError, "state of the fence domain not understood: %v", err)
+			c.log(slog.LevelError, "cannot decode the state of the fence domain: %v", err)
 		}
 		c.exit(err)
 		return
@@ -143,8 +143,8 @@ func (m *stateMachine) Sum() uint64 {
 func (m *stateMachine) Differed(members []cluster.Member) {
 	m.group.repairs++
 	for _, x := range members {
-		(*Core)(m).log(slog.LevelError, "the fence domain as node %d knows it differs from that of the others: "+
-			"it takes theirs over; please report this", x.Node)
+		(*Core)(m).log(slog.LevelError, "the fence domain state on node %d differs from that on the other nodes, "+
+			"and is being replaced with theirs; please report this", x.Node)
 	}
 }
 

@@ -536,14 +536,14 @@ func TestStartup_Looks(t *testing.T) {
 		t.Errorf("the next daemon hears of %v", got)
 	}
 	for i, linked := range []bool{true, false, true, true} {
-		r.wantLog(0, "can be reached")
+		r.wantLog(0, "is reachable")
 		r.endWith("1: look 3", Result{Linked: linked, Entries: []DeviceResult{{Code: api.CodeStatusError}}})
 		r.after(defaultOverrideTime<<i, "1: look 3")
 	}
 	r.wantLog(1, "it is not known to be off")
 	r.wait(retryLogEvery)
 	r.endWith("1: look 3", Result{Linked: true})
-	r.wantLog(2, "can be reached")
+	r.wantLog(2, "is reachable")
 	r.tellAll(r.nextRing([]cluster.NodeID{1, 2, 3})[:2]...)
 	r.wantNodes(2, "member member unknown")
 }
@@ -647,7 +647,7 @@ func TestStatus_Unfencing(t *testing.T) {
 		ev   Event
 		want string
 	}{
-		{Join{}, "its agent has not ended yet"}, {failed, fault}, {Leave{}, ""}, {Join{}, fault}, {failed, fault},
+		{Join{}, "its agent has not finished yet"}, {failed, fault}, {Leave{}, ""}, {Join{}, fault}, {failed, fault},
 		{Reconfigured{without}, ""},
 	} {
 		r.tell(1, step.ev)

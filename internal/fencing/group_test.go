@@ -23,7 +23,8 @@ func TestReplica_UnreadableMessages(t *testing.T) {
 
 func TestReplica_UnreadableState(t *testing.T) {
 	t.Parallel()
-	for text, first := range map[string]byte{"install the others' haobox": version + 1, "not understood": version} {
+	for text, first := range map[string]byte{"install the same haobox release as on the other nodes": version + 1,
+		"not understood": version} {
 		for _, stale := range []bool{false, true} {
 			r := newRig(t, 3)
 			c := r.core(1)
@@ -57,7 +58,7 @@ func TestReplica_Restore(t *testing.T) {
 		"it is off": {true, true, func(_, other *state) { other.Victims = other.Victims[1:] },
 			"the others may have taken over", false},
 		"a master was lost": {true, true, func(_, other *state) { other.Victims[0].MasterLost = true },
-			"an order to fence it", false},
+			"a request to fence it", false},
 		"no member is left": {true, true, func(_, other *state) { other.Members = nil }, "no member is left", false},
 		"its order is unknown": {true, true, func(_, other *state) { other.Victims[1].FenceIssued = false },
 			"its side has begun to fence n3", false},

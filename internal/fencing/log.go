@@ -127,10 +127,10 @@ func (dl *domainLog) logApplied(from cluster.Member, cmd command, released bool)
 	case cmd.Kind == kindOverride && released:
 		dl.log(slog.LevelWarn, "fence %s overridden by administrator intervention", dl.nodeName(cmd.Node))
 	case cmd.Kind == kindDisarm && dl.disarmed():
-		dl.log(slog.LevelWarn, "disarmed until %s: nobody is fenced (%s)",
+		dl.log(slog.LevelWarn, "maintenance mode is on until %s: fencing is suspended (%s)",
 			cmd.DisarmUntil.Format(time.RFC3339), cmd.DisarmedBy)
 	case cmd.Kind == kindDisarm:
-		dl.log(slog.LevelInfo, "armed: failed nodes are fenced")
+		dl.log(slog.LevelInfo, "maintenance mode is off: failed nodes will be fenced")
 	}
 }
 

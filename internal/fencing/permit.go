@@ -79,7 +79,7 @@ func (fc *fencer) reviewOrder(j *job, v *victim) {
 	case fc.isBack(v), v.FenceIssued && fc.hasRestarted(v):
 		fc.denyPermit(j, "it is back")
 	case fc.disarmed():
-		fc.denyPermit(j, "the cluster is disarmed")
+		fc.denyPermit(j, "the cluster is in maintenance mode")
 	case fc.relocations.moving.has(j.node) && fc.now.Before(j.seenAt.Add(RelocationLimit)):
 		fc.denyPermit(j, "it is moving to another host")
 	}

@@ -60,7 +60,7 @@ func TestProve_Waits(t *testing.T) {
 		"switched off":     {func(r *rig) { r.core(1).cfg.Prove = false }, false, `cluster.conf has fence_proof="0"`},
 		"after a leave":    {func(r *rig) { r.tell(1, Leave{}) }, false, ""},
 		"alone":            {func(r *rig) { r.tell(2, Leave{}) }, true, "no other node is in the fence domain"},
-		"a victim":         {func(r *rig) { r.fail(2) }, false, "a node is to be fenced first"},
+		"a victim":         {func(r *rig) { r.fail(2) }, false, "a node must be fenced first"},
 		"a relocation":     {func(r *rig) { r.report(api.VoteMoving, 2, 1) }, false, "n2 is moving to another host"},
 		"a report":         {func(r *rig) { r.still = true; r.report(api.VoteOff, 2, 1) }, false, ""},
 		"a late heartbeat": {func(r *rig) { r.silence(2) }, true, ""},

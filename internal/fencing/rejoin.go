@@ -82,7 +82,7 @@ func (rj *rejoiner) advance() {
 	case v == nil || v.daemon() != rj.self:
 		rj.giveUp("the others may have taken over from it")
 	case !rj.state.mayRejoin(v, rj.now):
-		rj.giveUp("an order to fence it may be under way")
+		rj.giveUp("a request to fence it may be in progress")
 	case len(rj.state.Members) == 0:
 		rj.giveUp("no member is left to readmit it")
 	case rj.dlm == dlmNotAsked:
@@ -105,7 +105,7 @@ func (rj *rejoiner) takeDLM(ev DLMFound) {
 
 // readmitted notes that the master has made a victim a member again.
 func (rj *rejoiner) readmitted(id cluster.NodeID) {
-	rj.log(slog.LevelWarn, "%s rejoins without fencing: no fence order was sent, and nothing was taken over",
+	rj.log(slog.LevelWarn, "%s rejoins without fencing: no fence request was sent, and nothing was taken over",
 		rj.nodeName(id))
 	if id == rj.self.Node {
 		rj.group.rejoining = false

@@ -123,7 +123,7 @@ func (ef *earlyFencer) probeSilent(s *suspect) {
 	allowed := ef.mayProbe(s.node) && ef.budget.spend(ef.now)
 	if !allowed {
 		s.probes.count = maxProbes
-		ef.log(slog.LevelInfo, "%s has missed heartbeats, but its fence devices are spared another login; "+
+		ef.log(slog.LevelInfo, "%s has missed heartbeats, but its fence devices will not be queried again now; "+
 			"waiting for the token timeout", name)
 		return
 	}
@@ -146,7 +146,7 @@ func (ef *earlyFencer) silenceProbed(s *suspect, r Result) {
 		ef.log(slog.LevelWarn, "cannot find out whether %s is off (%s); waiting for the token timeout",
 			name, lastFault(r))
 	case s.probes.count == 1:
-		ef.log(slog.LevelInfo, "%s has power, so it gets the whole token timeout", name)
+		ef.log(slog.LevelInfo, "%s is powered on; waiting for the full token timeout", name)
 	}
 	if s.probes.last == api.CodeStatusOn {
 		s.aliveAt = ef.now
@@ -160,6 +160,6 @@ func (ef *earlyFencer) silenceEnded(s *suspect) {
 		ef.prover.proveAgain(s.node)
 	}
 	if s.stalled {
-		ef.log(slog.LevelInfo, "%s answers again", ef.nodeName(s.node))
+		ef.log(slog.LevelInfo, "%s is responding again", ef.nodeName(s.node))
 	}
 }

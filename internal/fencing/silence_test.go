@@ -84,9 +84,9 @@ func TestSilence_OnChangesNothing(t *testing.T) {
 	r.wait(time.Minute)
 	r.want()
 	r.wantNodes(1, "member member member")
-	r.wantLog(1, "n3 has power, so it gets the whole token timeout")
+	r.wantLog(1, "n3 is powered on; waiting for the full token timeout")
 	r.resume()
-	r.wantLog(1, "n3 answers again")
+	r.wantLog(1, "n3 is responding again")
 	r.wantLog(0, "ignoring")
 }
 
@@ -198,7 +198,7 @@ func TestSilence_RingTurns(t *testing.T) {
 	r.resume()
 	r.wait(time.Minute)
 	r.want()
-	r.wantLog(0, "n3 answers again")
+	r.wantLog(0, "n3 is responding again")
 	if _, proven := r.core(1).prover.attempts[3]; !proven {
 		t.Error("a late heartbeat makes the devices be proven again")
 	}
@@ -239,7 +239,7 @@ func TestSilence_Budget(t *testing.T) {
 		pause("1: look 3", "1: cancel look 3")
 	}
 	pause()
-	r.wantLog(1, "spared another login")
+	r.wantLog(1, "will not be queried again")
 	r.wait(budgetPeriod - (silenceBudget+1)*stallTime)
 	pause("1: look 3", "1: cancel look 3")
 }

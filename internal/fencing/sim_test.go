@@ -448,7 +448,7 @@ func TestCore_StartedAlone(t *testing.T) {
 	l.want(1, "1:unknown 2:victim")
 	l.wantFenced()
 	if log := strings.Join(l.nodes[1].log,
-		"\n"); strings.Count(log, "CNODE2 has not joined the cluster, and services wait for it; it is on: "+
+		"\n"); strings.Count(log, "CNODE2 has not joined the cluster, and services are waiting for it; it is on: "+
 		"start the cluster there. If it hangs, run haobox node fence CNODE2") != 1 {
 		t.Errorf("%s", log)
 	}
@@ -493,7 +493,8 @@ func TestCore_Stranger(t *testing.T) {
 	l.want(1, "1:unknown 2:victim")
 	l.wantFenced()
 	if log := strings.Join(l.nodes[1].log,
-		"\n"); strings.Count(log, "corosync there can be reached, but does not join: is its byte order,") != 1 {
+		"\n"); strings.Count(log,
+		"corosync there is reachable, but does not join: does it have a different byte order,") != 1 {
 		t.Errorf("%s", log)
 	}
 }

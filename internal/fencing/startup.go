@@ -50,8 +50,8 @@ func (fc *fencer) unseenChecked(j *job, r Result) {
 			Method: last.Method, Device: last.Device, Agent: last.Agent, Code: last.Code}
 		return
 	case r.Linked && linked: // Once is not enough: it may have been about to join.
-		text = "corosync there can be reached, but does not join: " +
-			"is its byte order, version or configuration another one?"
+		text = "corosync there is reachable, but does not join: does it have a different byte order, " +
+			"version or configuration?"
 	case last.Code == api.CodeStatusOn:
 		text = "it is on: start the cluster there"
 	default:
@@ -59,8 +59,8 @@ func (fc *fencer) unseenChecked(j *job, r Result) {
 	}
 	if text != j.lastResult || !fc.now.Before(j.logAgainAt) {
 		j.lastResult, j.logAgainAt = text, fc.now.Add(retryLogEvery)
-		fc.log(slog.LevelWarn, "%s has not joined the cluster, and services wait for it; %s. "+
-			"If it hangs, run haobox node fence %s", name, text, name)
+		fc.log(slog.LevelWarn, "%s has not joined the cluster, and services are waiting for it; %s. If it hangs, "+
+			"run haobox node fence %s", name, text, name)
 	}
 	j.retryAt = fc.now.Add(fc.retryPause(j.attempt))
 }

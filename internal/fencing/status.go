@@ -206,7 +206,7 @@ func (rr *reporter) Unfencing() string {
 		return ""
 	}
 	if rr.joiner.unfence == unfenceRunning {
-		return cmp.Or(rr.joiner.unfenceFault, "its agent has not ended yet")
+		return cmp.Or(rr.joiner.unfenceFault, "its agent has not finished yet")
 	}
 	return rr.joiner.unfenceFault
 }
@@ -236,7 +236,7 @@ func (rr *reporter) ProofStatuses(now time.Time) (all []api.ProofStatus) {
 		case !rr.cfg.Prove:
 			s.WaitReason = `cluster.conf has fence_proof="0"`
 		case len(rr.state.Victims) > 0:
-			s.WaitReason = "a node is to be fenced first"
+			s.WaitReason = "a node must be fenced first"
 		case len(rr.relocations.moving) > 0:
 			s.WaitReason = rr.nodeName(rr.relocations.moving[0].node) + " is moving to another host"
 		case rr.prover.proverOf(n.ID) == 0:

@@ -74,7 +74,7 @@ func (rc *rollCall) findUnresponsive(mine *member) cluster.Member {
 	for _, m := range rc.state.Members {
 		daemon := cluster.Member{Node: m.Node, Instance: m.Instance}
 		if rc.missed[daemon] >= missedLimit && (!m.Unresponsive || mine.Unresponsive) {
-			rc.log(slog.LevelWarn, "fenced on %s does not answer; fencing goes on without it", rc.nodeName(m.Node))
+			rc.log(slog.LevelWarn, "fenced on %s does not answer; fencing continues without it", rc.nodeName(m.Node))
 			return daemon
 		}
 	}

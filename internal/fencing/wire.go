@@ -15,9 +15,9 @@ import (
 // Errors of messages.
 var (
 	// ErrBadMessage means that no fence daemon would send the message.
-	ErrBadMessage = errors.New("not a message of a fence daemon")
+	ErrBadMessage = errors.New("not a fenced message")
 	// ErrVersion means that a message or a state has a protocol version that this release does not know.
-	ErrVersion = errors.New("another version of fenced")
+	ErrVersion = errors.New("incompatible version of fenced")
 )
 
 // The first byte of commands and snapshots is their version. The members of the
@@ -167,7 +167,8 @@ func decode(b []byte, pointer any) (uint8, error) {
 		return 0, fmt.Errorf("0 bytes: %w", ErrBadMessage)
 	}
 	if b[0] < oldest || b[0] > version {
-		return 0, fmt.Errorf("%w: it speaks version %d, this one %d to %d", ErrVersion, b[0], oldest, version)
+		return 0, fmt.Errorf("%w: it uses version %d, and this one supports %d to %d",
+			ErrVersion, b[0], oldest, version)
 	}
 	if err := wireCodec().Decode(b[1:], b[0], pointer); err != nil {
 		return 0, fmt.Errorf("%d bytes: %w: %w", len(b), err, ErrBadMessage)

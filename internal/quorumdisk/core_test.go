@@ -728,7 +728,7 @@ func TestDisk_Hangs(t *testing.T) {
 		}
 		b.hang = false
 		b.answer()
-		b.wantLog("The quorum disk was out of reach for too long: abdicating")
+		b.wantLog("The quorum disk was unreachable for too long: abdicating")
 		if b.own().State == StateMaster || b.voted.Cast {
 			t.Errorf("it is master again at once: %+v", b.own())
 		}

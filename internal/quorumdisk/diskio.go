@@ -95,7 +95,7 @@ func (c *Core) checkDiskTimeout() {
 		c.logf(Emergency, "Failed to %s %s (%s) - REBOOTING", what, plural(c.cfg.silenceLimit()), micros(d))
 		c.reboot("the quorum disk is silent")
 	case c.phase == phaseRun && silent >= limit && c.stopping:
-		c.end(0, "stopped; the disk is silent, and says nothing of a successor")
+		c.end(0, "stopped; the disk is not responding, so the next master is unknown")
 	case c.phase == phaseLeaving && c.now.Mono-c.cycle.startedAt >= limit:
 		c.end(0, "the last block could not be written")
 	default:

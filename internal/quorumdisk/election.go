@@ -105,7 +105,7 @@ func (c *Core) elect() {
 	case c.own.State == StateMaster && late && !c.leaseHolds():
 		// The others may have gone on without this node; what it knows of
 		// being master is old.
-		c.logf(Critical, "The quorum disk was out of reach for too long: abdicating")
+		c.logf(Critical, "The quorum disk was unreachable for too long: abdicating")
 		c.abdicate()
 		c.election.master = 0
 	}

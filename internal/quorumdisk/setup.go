@@ -98,8 +98,8 @@ func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 		return s, logs, fmt.Errorf("the name of the quorum device has %d bytes: at most %d", len(s.Name), maxName)
 	}
 	if len(conf.Nodes) > 2 && len(q.Heuristics) == 0 {
-		logf(Warning, "There are %d nodes and no heuristic: after a split the part with the master goes on, "+
-			"whether clients reach it or not; see qdisk(5)", len(conf.Nodes))
+		logf(Warning, "There are %d nodes and no heuristic: after a split the side with the master survives, "+
+			"even if clients cannot reach it; see qdisk(5)", len(conf.Nodes))
 	}
 	if q.VotesAuto {
 		if err := checkAutoVotes(conf, logf); err != nil {
@@ -226,7 +226,7 @@ func (s Setup) Reloaded(conf *config.Config) (next Setup, logs []Log, removed bo
 	case !known:
 		logf(Error, "Unable to determine new vote value; retaining old value of %d", s.Votes)
 	case q.Votes != s.Votes:
-		logf(Notice, "The quorum disk has %d votes now, it had %d", q.Votes, s.Votes)
+		logf(Notice, "The quorum disk now has %d votes instead of %d", q.Votes, s.Votes)
 		next.Votes = q.Votes
 		if s.RunFlags&flagAutoWins != 0 {
 			next.MasterWins = false // which the core says
@@ -234,7 +234,7 @@ func (s Setup) Reloaded(conf *config.Config) (next Setup, logs []Log, removed bo
 		}
 	}
 	if late := s.needRestart(q, next.MasterWins); len(late) > 0 {
-		logf(Warning, "What is new in %s of the quorum disk counts only after a restart of qdiskd",
+		logf(Warning, "Changes to %s of the quorum disk take effect only after qdiskd is restarted",
 			strings.Join(late, ", "))
 	}
 	return next, logs, false

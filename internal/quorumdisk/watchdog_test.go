@@ -117,7 +117,7 @@ func TestWatchdog_FirstHeartbeatHangs(t *testing.T) {
 	b.tell(Start{})
 	b.until(func() bool { return strings.Contains(strings.Join(b.log, "\n"), "the watchdog resets it") })
 	if log := strings.Join(b.log, "\n"); !strings.Contains(log, "resets it in 7 seconds") {
-		t.Errorf("the warning does not come when half of the time is over:\n%s", log)
+		t.Errorf("the warning does not come when half of timed out:\n%s", log)
 	}
 }
 

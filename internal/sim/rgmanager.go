@@ -169,7 +169,7 @@ func (p *rgmanagerProcess) Do(a executor.Action) {
 		if strings.HasPrefix(a.Text, "Taking over service") {
 			w.count("takeovers")
 		}
-		if strings.Contains(a.Text, "is no longer the heir") {
+		if strings.Contains(a.Text, "is no longer the successor") {
 			w.count("dismissals")
 		}
 		if w.cfg.Trace && a.Level >= platform.LevelInfo {

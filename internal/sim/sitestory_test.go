@@ -80,7 +80,7 @@ func TestPromises_Oracle(t *testing.T) {
 				s.wait(time.Minute)
 				s.suffer("node logged off", s.hosts[s.hosts[2].qdiskd.core.Master()-1])
 			}},
-		{"the link is cut with a quorum device", "AB", deviceOutside, "hmc", oneService, "across the cut",
+		{"the link is cut with a quorum device", "AB", deviceOutside, "hmc", oneService, "across the split",
 			func(s *siteStory) { s.suffer("link cut", s.place("s1", 1)) }},
 		{"the service has crashed on the other node", "AB", noArbiter, "", oneService, "has failed on n1",
 			func(s *siteStory) {

@@ -127,7 +127,7 @@ func refusal(d *decoder) error {
 	case 0:
 		return d.err
 	case duplicateRegistration:
-		return errors.New("another subagent serves it already")
+		return errors.New("another subagent already serves it")
 	default:
 		return fmt.Errorf("the master refuses with error %d of RFC 2741", code)
 	}

@@ -26,7 +26,7 @@ var (
 	// ErrAlign means that an offset or a length is not a whole number of sectors. That is a bug in the caller.
 	ErrAlign = errors.New("not whole sectors")
 	// ErrTimeout means that the device did not answer within the limit, and may still.
-	ErrTimeout = errors.New("no answer of the device within the limit")
+	ErrTimeout = errors.New("the device did not respond in time")
 	// ErrStuck means that an earlier call that ran into its limit is still under way.
 	ErrStuck = errors.New("the device has not yet answered an earlier call")
 )
@@ -101,7 +101,7 @@ func (d *Device) measure(o Options) error {
 	// IoctlGetInt would look for in eight: wrong on a big-endian machine.
 	sector, err := unix.IoctlGetUint32(int(d.f.Fd()), unix.BLKSSZGET)
 	if err != nil {
-		return fmt.Errorf("ask for its sector size: %w", err)
+		return fmt.Errorf("get its sector size: %w", err)
 	}
 	d.sector = int(sector)
 	// Opening it for writing may succeed anyway.
@@ -109,7 +109,7 @@ func (d *Device) measure(o Options) error {
 		return ErrReadOnly
 	}
 	if d.size, err = d.f.Seek(0, io.SeekEnd); err != nil {
-		return fmt.Errorf("ask for its size: %w", err)
+		return fmt.Errorf("get its size: %w", err)
 	}
 	return nil
 }

@@ -124,7 +124,7 @@ func TestUses(t *testing.T) {
 	}{
 		{"nothing", nil, false, ""},
 		{"a physical volume", func(f *os.File) { at(512, "LABELONE")(f); at(512+24, "LVM2 001")(f) }, false,
-			"a physical volume of LVM"},
+			"an LVM physical volume"},
 		{"half a label of LVM", at(512, "LABELONE"), false, ""},
 		{"a superblock of md 1.2", at(4096, md), false, "a member of a RAID array"},
 		{"a superblock of md 1.1", at(0, md), false, "a member of a RAID array"},

@@ -82,7 +82,7 @@ func (d Info) stackedUse() string {
 	case d.RAID == Part:
 		return "a member of an active RAID array"
 	case d.Holders > 0:
-		return "below another block device (LVM, multipath or encryption)"
+		return "used by another block device (LVM, multipath or encryption)"
 	}
 	return ""
 }
@@ -136,7 +136,7 @@ func signature(d *Device) (string, error) {
 	}
 	for at := 0; at+32 <= len(b) && at < 2048; at += 512 {
 		if string(b[at:at+8]) == lvmLabel && string(b[at+24:at+32]) == lvmType {
-			return "a physical volume of LVM", nil
+			return "an LVM physical volume", nil
 		}
 	}
 	if isMD(b) || len(b) > 4096 && isMD(b[4096:]) { // superblocks 1.1 and 1.2

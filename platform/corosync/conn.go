@@ -572,7 +572,7 @@ var (
 	// errCallTimedOut means that the caller's time is over. The connection remains usable.
 	errCallTimedOut = errors.New("gave up")
 	// errLater means that the daemon answers when the membership is settled.
-	errLater = errors.New("the membership changes")
+	errLater = errors.New("the membership is changing")
 )
 
 // attempt runs the request until it is answered with something other than
@@ -591,7 +591,7 @@ func (c *Conn) attempt(
 			if later {
 				return errCallTimedOut
 			}
-			return fmt.Errorf("service %s: the daemon took no request: %w", c.service, ErrTryAgain)
+			return fmt.Errorf("service %s: the daemon did not accept the request: %w", c.service, ErrTryAgain)
 		}
 		t := time.NewTimer(pause)
 		select {

@@ -26,7 +26,7 @@ var (
 	// ErrLost means that the daemon is gone, or dropped the connection.
 	ErrLost = errors.New("connection to corosync lost")
 	// ErrTimeout means that no answer came within the limit. The connection remains usable.
-	ErrTimeout = errors.New("no answer from corosync within the limit")
+	ErrTimeout = errors.New("corosync did not respond in time")
 	// ErrProtocol means that something was received that no corosync 3 sends.
 	ErrProtocol = errors.New("not the protocol of corosync 3")
 	// ErrOverrun means that events were not read and exceeded Config.QueueLimit.
@@ -89,7 +89,7 @@ func (e Error) Error() string {
 		ErrAccess:        "access denied",
 		ErrNotExist:      "does not exist",
 		ErrNameTooLong:   "name too long",
-		ErrExist:         "exists already",
+		ErrExist:         "already exists",
 		ErrNoSpace:       "no space",
 		ErrInterrupt:     "interrupted",
 		ErrNameNotFound:  "name not found",

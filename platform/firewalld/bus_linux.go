@@ -37,7 +37,7 @@ func Connect(ctx context.Context) (*Conn, error) {
 			e.Name == "org.freedesktop.DBus.Error.NameHasNoOwner"):
 			return ErrNotRunning
 		case errors.Is(err, context.DeadlineExceeded):
-			return errors.New("firewalld has not answered in time")
+			return errors.New("firewalld did not answer in time")
 		case err == nil && out != nil:
 			err = call.Store(out)
 		}

@@ -21,7 +21,7 @@ var (
 	ErrNoSupport = errors.New("this kernel has no IUCV sockets: run 'modprobe af_iucv' (on Linux for IBM Z; " +
 		"it works in a z/VM guest only)")
 	// ErrNotZVM means that the kernel has AF_IUCV, but there is no z/VM below it.
-	ErrNotZVM = errors.New("this Linux does not run in a z/VM guest, so it has no IUCV: " +
+	ErrNotZVM = errors.New("this machine is not a z/VM guest, so it has no IUCV: " +
 		"reach the server over TCP instead (fence_zvmip)")
 	// ErrNotLoggedOn means that the guest to connect to is not there.
 	ErrNotLoggedOn = errors.New("that guest is not logged on: start it (XAUTOLOG) or check the name")
@@ -61,7 +61,7 @@ var _ net.Addr = Addr{}
 func padded(what, name string) (string, error) {
 	name = strings.ToUpper(strings.TrimRight(name, " "))
 	if name == "" || len(name) > NameLength {
-		return "", fmt.Errorf("%s name %q: it has 1 to %d characters", what, name, NameLength)
+		return "", fmt.Errorf("%s name %q: it must have 1 to %d characters", what, name, NameLength)
 	}
 	for i := range len(name) {
 		if name[i] <= ' ' || name[i] > '~' {

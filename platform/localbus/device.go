@@ -13,7 +13,7 @@ import (
 
 var (
 	// ErrWrongRing means that the ring has changed. The caller should act on the new one.
-	ErrWrongRing = errors.New("not the ring of the moment")
+	ErrWrongRing = errors.New("the membership has changed")
 	// ErrNoDevice means that the node has no quorum device of that name.
 	ErrNoDevice = errors.New("no such quorum device")
 	// ErrOtherDevice means that the node has a quorum device with another name.

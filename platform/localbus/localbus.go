@@ -45,13 +45,13 @@ var (
 	// ErrNotJoined means that the group was not joined, or left.
 	ErrNotJoined = errors.New("not a member of the group")
 	// ErrJoined means that the group was joined before.
-	ErrJoined = errors.New("a member of the group already")
+	ErrJoined = errors.New("already a member of the group")
 	// ErrTooBig means that a message exceeds MaxMessage.
 	ErrTooBig = errors.New("message too big")
 	// ErrNoNode means that no such node is there.
 	ErrNoNode = errors.New("no such node")
 	// ErrTimeout means that the hub did not answer within the limit.
-	ErrTimeout = errors.New("no answer of the hub")
+	ErrTimeout = errors.New("no answer from the hub")
 )
 
 const (

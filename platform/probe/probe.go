@@ -33,7 +33,7 @@ type Client struct{}
 // its answer, 100 to 999. ctx bounds it all.
 func (Client) Get(ctx context.Context, at netip.AddrPort, page string) (int, error) {
 	if strings.ContainsAny(page, " \r\n") || !strings.HasPrefix(page, "/") {
-		return 0, fmt.Errorf("ask %s for %q: no path of a page", at, page)
+		return 0, fmt.Errorf("ask %s for %q: not a valid path", at, page)
 	}
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", at.String())
 	if err != nil {

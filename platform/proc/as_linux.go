@@ -22,7 +22,7 @@ func As(uid, gid int, f func() error) error {
 	const keep = ^uintptr(0)
 	set := func(call uintptr, id int) error {
 		if _, _, errno := unix.RawSyscall(call, keep, uintptr(id), keep); errno != 0 {
-			return fmt.Errorf("take the id %d: %w", id, errno)
+			return fmt.Errorf("switch to ID %d: %w", id, errno)
 		}
 		return nil
 	}
@@ -37,7 +37,7 @@ func As(uid, gid int, f func() error) error {
 		}
 	}()
 	if err := unix.Setgroups(nil); err != nil && len(groups) > 0 {
-		return fmt.Errorf("give up the groups of root: %w", err)
+		return fmt.Errorf("drop root's groups: %w", err)
 	}
 	if err := set(unix.SYS_SETRESGID, gid); err != nil {
 		return err

@@ -220,7 +220,7 @@ func (p *process) Wait() (platform.Result, error) {
 // is negative; 0 only asks whether it exists.
 func Kill(pid, signal int) error {
 	if pid == 0 || pid == -1 {
-		return fmt.Errorf("send signal %d to process %d: that means many", signal, pid)
+		return fmt.Errorf("send signal %d to process %d: that ID would address several processes", signal, pid)
 	}
 	return syscall.Kill(pid, syscall.Signal(signal))
 }

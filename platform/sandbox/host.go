@@ -59,7 +59,7 @@ func (h *Host) make() (err error) {
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		runtime.UnlockOSThread()
 		h.using.RUnlock()
-		return fmt.Errorf("make a network namespace: %w", err)
+		return fmt.Errorf("create a network namespace: %w", err)
 	}
 	if h.hostNS, err = os.Open(threadNet); err != nil {
 		err = fmt.Errorf("open a new network namespace: %w", err)

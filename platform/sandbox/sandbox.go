@@ -55,7 +55,7 @@ func Stage(dir string, at netip.Prefix) error {
 	// another one when that is unplugged: the stage would become unreachable.
 	br := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: bridge, HardwareAddr: MAC(at.Addr())}}
 	if err := netlink.LinkAdd(br); err != nil {
-		return fmt.Errorf("make the bridge %s: %w", bridge, err)
+		return fmt.Errorf("create the bridge %s: %w", bridge, err)
 	}
 	return configure(bridge, at)
 }
@@ -123,14 +123,14 @@ func plug(port string, mac net.HardwareAddr, namespace any) error {
 		LinkAttrs: netlink.LinkAttrs{Name: port}, PeerName: cable, PeerHardwareAddr: mac, PeerNamespace: namespace,
 	}
 	if err := netlink.LinkAdd(veth); err != nil {
-		return fmt.Errorf("make the cable %s: %w", port, err)
+		return fmt.Errorf("create the veth pair %s: %w", port, err)
 	}
 	br, err := netlink.LinkByName(bridge)
 	if err != nil {
 		return fmt.Errorf("find the bridge %s: %w", bridge, err)
 	}
 	if err := netlink.LinkSetMaster(veth, br); err != nil {
-		return fmt.Errorf("connect the cable %s: %w", port, err)
+		return fmt.Errorf("connect the veth pair %s: %w", port, err)
 	}
 	return netlink.LinkSetUp(veth)
 }
@@ -140,7 +140,7 @@ func plug(port string, mac net.HardwareAddr, namespace any) error {
 func Unplug(port string) error {
 	link, err := netlink.LinkByName(port)
 	if err != nil {
-		return fmt.Errorf("find the cable %s: %w", port, err)
+		return fmt.Errorf("find the veth pair %s: %w", port, err)
 	}
 	return netlink.LinkDel(link)
 }
@@ -261,7 +261,7 @@ func Init(ctx context.Context, programs []Program) error {
 				break
 			}
 			if name, ok := names[pid]; ok {
-				return fmt.Errorf("%s has ended: exit status %d, signal %d",
+				return fmt.Errorf("%s has exited: exit status %d, signal %d",
 					name, status.ExitStatus(), max(status.Signal(), 0))
 			}
 		}

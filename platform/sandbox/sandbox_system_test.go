@@ -228,7 +228,7 @@ func nodePart(ctx context.Context, dir, self string) error {
 		[]Program{
 			{Path: "/bin/sh", Args: []string{"sh", "-c", "(exit 7) & (exit 8) & exit 3"}, Output: dir + "/sh.out"},
 		})
-	if err == nil || err.Error() != "sh has ended: exit status 3, signal 0" {
+	if err == nil || err.Error() != "sh has exited: exit status 3, signal 0" {
 		return fmt.Errorf("init of a program that ends: %v", err)
 	}
 	if err := Init(ctx,

@@ -65,7 +65,7 @@ func (c Client) Guards(ctx context.Context, devices []string, slot string) error
 	// With further disks, it could outlive the loss of those that have the message.
 	for _, own := range Configured(files) {
 		if !slices.ContainsFunc(devices, func(d string) bool { return sameDevice(files, d, own) }) {
-			return fmt.Errorf("SBD_DEVICE has %s, but the fence device has not", own)
+			return fmt.Errorf("SBD_DEVICE has %s, but the fence device does not", own)
 		}
 	}
 	for _, d := range disks {
@@ -75,7 +75,7 @@ func (c Client) Guards(ctx context.Context, devices []string, slot string) error
 		case err != nil:
 			return err
 		case !slices.ContainsFunc(watched, reads):
-			return fmt.Errorf("sbd does not watch the slot %s on %s", slot, d.Path)
+			return fmt.Errorf("sbd is not watching the slot %s on %s", slot, d.Path)
 		case timeout >= d.Delivery():
 			return fmt.Errorf("the watchdog takes %v, but %s lets the others wait only %v",
 				timeout, d.Path, d.Delivery())
@@ -104,7 +104,7 @@ func watchdogOf(files platform.FS, pid string) (time.Duration, error) {
 		seconds, _ := strconv.Atoi(strings.TrimSpace(string(text)))
 		return time.Duration(seconds) * time.Second, nil
 	}
-	return 0, errors.New("sbd runs without a watchdog")
+	return 0, errors.New("sbd is running without a watchdog")
 }
 
 // watcher is a process that reads a slot.

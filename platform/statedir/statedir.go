@@ -71,7 +71,7 @@ type Dir struct {
 // others, or when others could replace one of its parents.
 func Open(path string) (*Dir, error) {
 	if !filepath.IsAbs(path) {
-		return nil, unsafef("state folder %s: the path is not absolute", path)
+		return nil, unsafef("state directory %s: the path is not absolute", path)
 	}
 	path = filepath.Clean(path)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -84,7 +84,7 @@ func Open(path string) (*Dir, error) {
 		return unix.Open(path, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	})
 	if errors.Is(err, unix.ELOOP) {
-		return nil, unsafef("state folder %s: is a symbolic link", path)
+		return nil, unsafef("state directory %s: is a symbolic link", path)
 	}
 	if err != nil {
 		return nil, &fs.PathError{Op: "open", Path: path, Err: err}
@@ -104,18 +104,18 @@ func (d *Dir) check(fd int) error {
 	}
 	switch {
 	case uint32(st.Mode)&unix.S_IFMT != unix.S_IFDIR:
-		return unsafef("state folder %s: is not a folder", d.path)
+		return unsafef("state directory %s: is not a directory", d.path)
 	case uint32(st.Uid) != d.uid:
-		return unsafef("state folder %s: belongs to user %d, not %d", d.path, st.Uid, d.uid)
+		return unsafef("state directory %s: belongs to user %d, not %d", d.path, st.Uid, d.uid)
 	case st.Mode&0o022 != 0:
-		return unsafef("state folder %s: writable by others, mode %o", d.path, st.Mode&0o777)
+		return unsafef("state directory %s: writable by others, mode %o", d.path, st.Mode&0o777)
 	}
 	for p := filepath.Dir(d.path); ; p = filepath.Dir(p) {
 		if err := unix.Stat(p, &st); err != nil {
 			return &fs.PathError{Op: "stat", Path: p, Err: err}
 		}
 		if st.Mode&0o002 != 0 && st.Mode&unix.S_ISVTX == 0 {
-			return unsafef("state folder %s: anybody can write to its parent %s", d.path, p)
+			return unsafef("state directory %s: anybody can write to its parent %s", d.path, p)
 		}
 		if p == "/" {
 			return nil

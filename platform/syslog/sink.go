@@ -131,7 +131,7 @@ func newSink(stderr *os.File, root string) *sink {
 	s.queue.Write = s.write
 	s.queue.Lost = func(n int) record {
 		return record{at: time.Now(), tag: "haobox", facility: facilityDaemon, level: platform.LevelWarning,
-			text: fmt.Sprintf("%d log lines were dropped: the log did not read", n)}
+			text: fmt.Sprintf("%d log lines were dropped: the system log was not accepting them", n)}
 	}
 	return s
 }

@@ -21,7 +21,7 @@ const maxOutput = 16 << 10
 
 // ErrNoAnswer means that systemctl was ended before it could answer, by its limit, by the context or by a signal. What
 // it was asked to do may have been done.
-var ErrNoAnswer = errors.New("it has not ended in time")
+var ErrNoAnswer = errors.New("it did not finish in time")
 
 // ExitError is the answer of a systemctl that has ended with a status other than 0. For verbs such as is-enabled,
 // that only means "no".

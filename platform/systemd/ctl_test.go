@@ -35,8 +35,8 @@ func TestCtl_Failures(t *testing.T) {
 			true},
 		{"a no", "inactive\n", "", "inactive", platform.Result{ExitCode: 3}, true},
 		{"silence", "", "", "exit status 4", platform.Result{ExitCode: 4}, true},
-		{"the limit", "", "", "it has not ended in time", platform.Result{TimedOut: true}, false},
-		{"a signal", "", "", "it has not ended in time", platform.Result{ExitCode: -1, Signal: 15}, false},
+		{"the limit", "", "", "it did not finish in time", platform.Result{TimedOut: true}, false},
+		{"a signal", "", "", "it did not finish in time", platform.Result{ExitCode: -1, Signal: 15}, false},
 	} {
 		out, err := answering(tc.stdout, tc.stderr, tc.result, new(string)).Output(t.Context(), "start", "a")
 		if err == nil || err.Error() != "systemctl start a: "+tc.want || out != strings.TrimSpace(tc.stdout) {

@@ -64,7 +64,7 @@ func (p properties) failure() string {
 	case result == "exit-code" && status != 0 && p["ExecMainCode"] == childExited:
 		return fmt.Sprint("it exited with status ", status)
 	case (result == "signal" || result == "core-dump") && status != 0 && p["ExecMainCode"] != childExited:
-		return fmt.Sprintf("it was ended by signal %d (%v)", status, syscall.Signal(status))
+		return fmt.Sprintf("it was killed by signal %d (%v)", status, syscall.Signal(status))
 	}
 	return "its result is " + result
 }

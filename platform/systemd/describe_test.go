@@ -43,7 +43,7 @@ func TestFailure(t *testing.T) {
 		{"success", 2, 15, ""},
 		{"exit-code", 1, 78, "it exited with status 78"},
 		{"exit-code", 2, 15, "its result is exit-code"}, // ExecStartPost has failed
-		{"core-dump", 3, 11, "it was ended by signal 11 (segmentation fault)"},
+		{"core-dump", 3, 11, "it was killed by signal 11 (segmentation fault)"},
 		{"oom-kill", 2, 9, "it ran out of memory and was killed"},
 		{"watchdog", 3, 6, "its result is watchdog"},
 	} {

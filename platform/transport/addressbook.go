@@ -33,7 +33,7 @@ const (
 )
 
 // ErrLookupLimit means that a look-up has reached [AddressBook.Limit].
-var ErrLookupLimit = errors.New("the name service did not answer in time")
+var ErrLookupLimit = errors.New("name resolution timed out")
 
 // AddressBook looks host names up, and remembers the last address at which each host was reached. That address stands
 // in for a name service that does not answer.
@@ -197,7 +197,7 @@ func (t *Target) dialFresh(ctx context.Context, port string, open Open) (net.Con
 // service.
 func (t *Target) dialLast(ctx context.Context, port string, open Open) (net.Conn, error) {
 	if t.book.Warn != nil {
-		t.book.Warn(fmt.Sprintf("the name service has no answer for %s; using its last address, %v", t.host, t.last))
+		t.book.Warn(fmt.Sprintf("cannot resolve %s; using its last known address, %v", t.host, t.last))
 	}
 	conn, _, err := dialAny(ctx, []netip.Addr{t.last}, port)
 	if err == nil {

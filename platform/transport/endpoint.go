@@ -156,7 +156,7 @@ func cutScheme(text string) (Endpoint, string, error) {
 	if found && (isIP || isLocal && e.Family == 0) {
 		return e, rest, nil
 	}
-	return Endpoint{}, "", e.fault(text, errors.New("the scheme is none of tcp, tls, iucv, vsock and unix"))
+	return Endpoint{}, "", e.fault(text, errors.New("the scheme must be tcp, tls, iucv, vsock or unix"))
 }
 
 // hostPort reads HOST, HOST:PORT, [HOST] or [HOST]:PORT. An IPv6 address
@@ -172,7 +172,7 @@ func (e *Endpoint) hostPort(s string, def Defaults) (err error) {
 		host, port = s[1:end], s[end+1:]
 		port, hasPort = strings.CutPrefix(port, ":")
 		if !hasPort && port != "" {
-			return errors.New("after ']' comes ':' and the port")
+			return errors.New("expected ':' and a port after ']'")
 		}
 	case strings.Count(s, ":") == 1:
 		host, port, hasPort = strings.Cut(s, ":")

@@ -33,7 +33,7 @@ func Listen(ctx context.Context, e Endpoint, config *tls.Config) (*Listener, err
 	switch e.Scheme {
 	case TCP, TLS:
 		if e.Scheme == TLS && config == nil {
-			return nil, fmt.Errorf("listen at %s: no certificate", e)
+			return nil, fmt.Errorf("listen on %s: no certificate", e)
 		}
 		out.Listener, err = new(net.ListenConfig).Listen(ctx, e.network(), e.address())
 		if err != nil {
@@ -57,7 +57,7 @@ func Listen(ctx context.Context, e Endpoint, config *tls.Config) (*Listener, err
 		out.Listener, err = listenUnix(ctx, e.Host)
 		out.base = out.Listener
 	default:
-		err = fmt.Errorf("listen at %q: %w", e.String(), ErrEndpoint)
+		err = fmt.Errorf("listen on %q: %w", e.String(), ErrEndpoint)
 	}
 	if err != nil {
 		return nil, err
@@ -100,7 +100,7 @@ func removeStale(ctx context.Context, path string) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
 	if err == nil {
 		conn.Close()
-		return fmt.Errorf("listen at unix socket %s: %w: another process listens there", path, syscall.EADDRINUSE)
+		return fmt.Errorf("listen on unix socket %s: %w: another process is listening there", path, syscall.EADDRINUSE)
 	}
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return os.Remove(path)

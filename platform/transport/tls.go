@@ -31,7 +31,7 @@ var (
 	ErrPlainServer = errors.New(
 		"the server does not speak TLS on this port: use the TLS port, or connect without TLS (tcp:, disable_ssl=1)")
 	// ErrNoHandshake means that the server ended the connection in the handshake.
-	ErrNoHandshake = errors.New("the server ended the connection in the TLS handshake: " +
+	ErrNoHandshake = errors.New("the server closed the connection during the TLS handshake: " +
 		"perhaps it does not speak TLS on this port (tcp:, disable_ssl=1)")
 	// ErrSilentServer means that the server took the connection, and did not finish the handshake in time.
 	// That is no evidence of a server without TLS, so the text must not advise sending a password in clear.
@@ -39,16 +39,16 @@ var (
 		"try again, and check the port and the load of both machines")
 	// ErrUntrusted means that no trusted authority signed the server's certificate.
 	ErrUntrusted = errors.New("the server's certificate is signed by an unknown authority: " +
-		"give the authority's certificate (ssl_ca=FILE)")
+		"give the CA certificate (ssl_ca=FILE)")
 	// ErrWrongHost means that the certificate belongs to another host.
 	ErrWrongHost = errors.New("the server's certificate is for another host: connect by a name in the certificate")
 	// ErrWeakSignature means that an authority signed the certificate with SHA-1 or MD5.
-	ErrWeakSignature = errors.New("the server's certificate has an outdated signature: " +
-		"renew it, or trust that very certificate (ssl_ca=FILE)")
+	ErrWeakSignature = errors.New("the server's certificate has an outdated signature: renew it, " +
+		"or trust this specific certificate (ssl_ca=FILE)")
 	// ErrExpired means that the certificate is out of its time.
-	ErrExpired = errors.New("the server's certificate is not valid at this time: renew it, or set the clock right")
+	ErrExpired = errors.New("the server's certificate is not valid at this time: renew it, or correct the clock")
 	// ErrTLSVersion means that the server speaks only versions below 1.2.
-	ErrTLSVersion = errors.New("the server has no TLS version from 1.2 on: enable one there")
+	ErrTLSVersion = errors.New("the server does not support TLS 1.2 or later: enable it there")
 	// ErrCipherSuite means that the server accepts none of the cipher suites.
 	ErrCipherSuite = errors.New("the server accepts none of the cipher suites offered: " +
 		"enable one there with AES and ECDHE, or AES and RSA")
@@ -81,7 +81,7 @@ type ClientTLS struct {
 // The warnings of a connection that is outdated, but safe enough to use.
 const (
 	warnNoForwardSecrecy = "the TLS server offers no cipher suite with ECDHE: " +
-		"who learns its key can read recorded passwords; enable one there"
+		"anyone who obtains its key can read passwords from recorded traffic; enable one there"
 	warnCommonName = "the TLS server's certificate names its host only in the Common Name, which is outdated: " +
 		"renew it with a subject alternative name"
 )
@@ -271,7 +271,7 @@ func (s ServerTLS) Config(e Endpoint) (config *tls.Config, certificate []byte, e
 	}
 	pair, err := selfSigned(names, s.NotBefore, s.NotAfter)
 	if err != nil {
-		return nil, nil, fmt.Errorf("make a certificate for %q: %w", names, err)
+		return nil, nil, fmt.Errorf("create a certificate for %q: %w", names, err)
 	}
 	config.Certificates = []tls.Certificate{pair}
 	return config, encodeChain(pair.Certificate), nil

@@ -28,13 +28,13 @@ var (
 	// ErrNoVSock means that the kernel has no AF_VSOCK.
 	ErrNoVSock = errors.New("this kernel has no vsock: run 'modprobe vsock'")
 	// ErrVSockNoTransport means that nothing carries vsock to that context id.
-	ErrVSockNoTransport = errors.New("nothing carries vsock to that context id: load vsock_loopback for 1, " +
+	ErrVSockNoTransport = errors.New("no vsock transport for that context id: load vsock_loopback for 1, " +
 		"vmw_vsock_virtio_transport in a guest that has a vsock device, vhost_vsock on its host")
 	// ErrVSockNoAnswer means that the connect timed out in the kernel, after two seconds.
 	ErrVSockNoAnswer = errors.New(
 		"no answer from that context id: there is no such machine, or, for 1, vsock_loopback is not loaded")
 	// ErrVSockNoListener means that the other side has no listener at that port.
-	ErrVSockNoListener = errors.New("nothing listens at that port")
+	ErrVSockNoListener = errors.New("nothing is listening on that port")
 )
 
 // DialVSock connects to a port of the machine with the context id cid.
@@ -54,7 +54,7 @@ func DialVSock(ctx context.Context, cid, port uint32) (net.Conn, error) {
 func ListenVSock(port uint32) (net.Listener, error) {
 	l, err := vsock.ListenContextID(VSockAny, port, nil)
 	if err != nil {
-		return nil, fmt.Errorf("listen at vsock port %d: %w", port, explain(err))
+		return nil, fmt.Errorf("listen on vsock port %d: %w", port, explain(err))
 	}
 	return l, nil
 }

@@ -20,7 +20,7 @@ func Device(file string) string {
 func Room(dir string) (uint64, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, fmt.Errorf("ask for the room in %s: %w", dir, err)
+		return 0, fmt.Errorf("check the free space in %s: %w", dir, err)
 	}
 	if st.Flags&unix.ST_RDONLY != 0 || st.Files > 0 && st.Ffree == 0 { // some file systems do not count their inodes
 		return 0, nil

@@ -123,7 +123,7 @@ func (w *Watcher) Set(key string, targets []Target) error {
 	var kept []Target
 	for _, t := range targets {
 		if w.count >= MaxTargets {
-			faults = append(faults, fmt.Errorf("watch %s: %d targets are watched already", key, w.count))
+			faults = append(faults, fmt.Errorf("watch %s: %d targets are already watched", key, w.count))
 			break
 		}
 		if err := w.begin(key, &t); err != nil {

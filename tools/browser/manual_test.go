@@ -75,7 +75,7 @@ func (u *user) createCluster() {
 	u.do("idle")
 	u.shell("CNODE1", "cp /etc/cluster/cluster.conf "+createdConf)
 	// The reboot has killed ricci in the middle of its batch.
-	if log := u.shell("CNODE1", "cat /var/log/cluster/ricci.log"); strings.Count(log, "goes on") != 1 {
+	if log := u.shell("CNODE1", "cat /var/log/cluster/ricci.log"); strings.Count(log, " resumed; ") != 1 {
 		u.Errorf("the batch did not continue exactly once:\n%s", log)
 	}
 }

@@ -108,7 +108,7 @@ func TestApply(t *testing.T) {
 	n1.run(1, n1.run(0, "", "config show")[len("passwords and comments are hidden; --secrets prints a file that "+
 		"can be applied\n"):], "apply -", "--secrets")
 	n2.Write(config.Path, strings.Replace(twoToChange, `name="d"/>`, `name="mine"/>`, 1))
-	n1.run(1, "", "apply /new.xml", "node n2 has an edit")
+	n1.run(1, "", "apply /new.xml", "node n2 has changes")
 	n2.Write(config.Path, twoToChange)
 	if inForce(n1, n2) != twoToChange || n1.read(config.Path+".old") != "" {
 		t.Error("a check or a refusal has changed a file")
@@ -123,7 +123,8 @@ func TestApply(t *testing.T) {
 	// Its author goes on with the file, but another one of version 1 would undo that change.
 	n1.Write("/new.xml", strings.Replace(next, "<rm>", "<rm><!-- why -->", 1))
 	n1.run(0, "", "apply /new.xml", "Only comments", "changed: version 3")
-	n2.run(1, twoToChange, "apply -", "made from version 1, and version 3 (fred on n1, haobox config apply ", ":/new.xml")
+	n2.run(1, twoToChange, "apply -", "made from version 1, and version 3 (fred on n1, haobox config apply ",
+		":/new.xml")
 	n2.run(0, twoToChange, "apply - --overwrite", "changed: version 4")
 	n2.run(1, next, "apply -", "made from version 1")
 	n1.run(0, "", "config history", "fred  n2  haobox config apply -", "\n1 ")

@@ -68,7 +68,7 @@ func TestTransaction_RefusesWhatHasToWait(t *testing.T) {
 	c.n1.run(0, "", "service thaw web")
 	c.killManagers(c.n2)
 	c.n1.Await("n2 2 Online n3", "clustat")
-	c.n1.run(1, broken, "apply -", "until rgmanager on n2 has joined")
+	c.n1.run(1, broken, "apply -", "for rgmanager on n2 to join")
 	c.n1.run(0, strings.Replace(c.conf, `port="n1"`, `port="n1" delay="5"`, 1), "apply -", "changed: version 2")
 }
 

@@ -121,7 +121,7 @@ func (c threeNodes) awaitRollback(t *testing.T) {
 		n.Write("/go", "")
 	}
 	c.n3.Await("rolled back: ", "haobox", "config", "history")
-	c.n3.run(0, "", "config history", "web does not start with the change", "out of order", "(rolled back)")
+	c.n3.run(0, "", "config history", "web failed to start after the change", "out of order", "(rolled back)")
 	c.n3.Await("started", "clustat", "-s", "web")
 	if got := inForce(c.n2, c.n3); !strings.Contains(got, "/good") || !strings.Contains(got, `version="3"`) {
 		t.Errorf("after the rollback:\n%s", got)
@@ -179,7 +179,7 @@ func TestTransaction_RestoresWhatWas(t *testing.T) {
 	// A node that cannot see the services does not lead their change.
 	c.rgmanager["n1"].Signal(syscall.SIGTERM)
 	c.n1.Await("is not running", "haobox", "service", "list")
-	c.n1.run(1, broken, "apply - --overwrite", "rgmanager does not run on n1")
+	c.n1.run(1, broken, "apply - --overwrite", "rgmanager is not running on n1")
 }
 
 // No rgmanager can say which services are running when the members agree to this change. It is verified all the same.
@@ -234,7 +234,7 @@ func TestTransaction_WhileServicesAreUnknown(t *testing.T) {
 	c.n1.run(1, broken, "apply -", "rgmanager is still starting on n2")
 	// The members cannot name a service either, but a node without rgmanager must not conclude that none is running.
 	c.killManagers(c.n1, c.n3)
-	c.n1.run(1, broken, "apply -", "rgmanager does not run on n1")
+	c.n1.run(1, broken, "apply -", "rgmanager is not running on n1")
 	c.n2.release()
 	if got := inForce(c.n1, c.n2, c.n3); !strings.Contains(got, "/good") {
 		t.Errorf("after the refusals:\n%s", got)
@@ -330,7 +330,7 @@ func TestTransaction_TriesSecrets(t *testing.T) {
 	t.Parallel()
 	const ca = "/etc/cluster/fence-ca.pem"
 	c := startThree(t, `"secret:fence"`, `"secret:fence" ssl_ca="`+ca+`"`)
-	c.n1.run(1, "S3CRET\n", "secret set fence", "keeps its value", "cannot be fenced", "wrong password", "--force")
+	c.n1.run(1, "S3CRET\n", "secret set fence", "was not changed", "cannot be fenced", "wrong password", "--force")
 	if got := c.n1.read("/etc/cluster/secrets/fence") + c.n2.read("/etc/cluster/secrets/fence"); got != "rightright" {
 		t.Errorf("the nodes have %q", got)
 	}
@@ -340,10 +340,11 @@ func TestTransaction_TriesSecrets(t *testing.T) {
 	// A device that fails already stands in the way of nothing else.
 	c.n1.run(0, strings.Replace(c.conf, `port="n1"`, `port="n1" delay="5"`, 1), "apply -", "changed: version 2")
 	c.n2.run(0, "right\n", "secret set fence")
-	c.n3.run(0, "", "config history", "fred  n2  haobox security secret set fence\n2 ", "haobox security secret set fence (forced)")
+	c.n3.run(0, "", "config history", "fred  n2  haobox security secret set fence\n2 ",
+		"haobox security secret set fence (forced)")
 
 	c.n1.Write("/usr/sbin/fence_test", "#!/bin/sh\ngrep -q right "+c.n1.Root+"$(sed -n s/^ssl_ca=//p)\n")
-	c.n1.run(1, "a\nwrong one\n", "secret set "+ca, "keeps its value")
+	c.n1.run(1, "a\nwrong one\n", "secret set "+ca, "was not changed")
 	c.n1.run(0, "the\nright one\n", "secret set "+ca)
 	if got := c.n3.read(ca); got != "the\nright one\n" {
 		t.Errorf("n3 has the file %q", got)

@@ -133,7 +133,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			plant(func(f *Facts) { f.Conf, f.Fault = nil, "cluster.conf:3:1: not well-formed" }),
 			`^problem config .*not well-formed -> correct`},
 		{"two nodes with one id", another(`nodeid="2"`, `nodeid="1"`),
-			`^problem config line 5: nodeid 1 is that of node cnode1.*no node joins`},
+			`^problem config line 5: nodeid 1 is already used by node cnode1.*no node joins`},
 		{"a reference to nothing", another(`<service name="web">`, `<service name="web"><ip ref="1.2.3.4"/>`),
 			`^problem config line 10: reference to ip .* -> correct`},
 		{"a token too short for the quorum disk", another(`<rm>`, `<totem token="5000"/><rm>`),
@@ -210,7 +210,8 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"the sample cluster", plant(func(f *Facts) { f.Match.Sample = true }),
 			`^warning cluster .* sample cluster .* -> .*cman_tool join`},
 		{"another cluster", plant(func(f *Facts) { f.Match.Differences = []corosyncconf.Difference{{Text: "X"}} }),
-			`^problem cluster corosync does not have the cluster of cluster.conf, so no daemon starts: X -> correct`},
+			"^problem cluster corosync's configuration does not match cluster.conf, so no daemon starts: " +
+				"X -> correct"},
 		{"half a change",
 			plant(func(f *Facts) {
 				f.Match.Accepted, f.Match.Differences = true, []corosyncconf.Difference{{Text: "X"}}
@@ -247,7 +248,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			another(`<script name="app" file="/etc/init.d/app"/>`, `<openldap name="l" config_file="/x"/>`),
 			`^problem agents openldap:l cannot start.* -> use systemd with slapd.service`},
 		{"an alert without its program", another(`<rm>`, `<logging><alert name="a" program="/x"/></logging><rm>`),
-			`^warning agents alert a cannot be sent from this node: there is no /x`},
+			`^warning agents alert a cannot be sent from this node: /x does not exist`},
 		{"shared storage without its unit", func(t *testing.T, f *Facts) {
 			another(`<rm>`, `<clvmd/><rm>`)(t, f)
 			f.Loaded["dlm"], f.Files["/usr/sbin/dlm_controld"] = true, true

@@ -22,7 +22,7 @@ func TestEditSettings(t *testing.T) {
 		{"no value", "", []string{"work_mem"}, "error: cannot read"},
 		{"a second line", "", []string{"a=1\nport=2"}, "error: control character"},
 		{"the cluster's", "", []string{"recovery_target_time=now"}, "error: belongs to the cluster"},
-		{"the node's", "", []string{"include=/tmp/x"}, "error: belongs to each node"},
+		{"the node's", "", []string{"include=/tmp/x"}, "error: is specific to each node"},
 		{"a forced one can go", "port=1", []string{"port="}, ""},
 		{"an editor's mistake", "a=1 b", []string{"c=1"}, "error: config edit"},
 	} {

@@ -142,7 +142,7 @@ type Fault struct{ Text, Remedy string }
 
 // Faults compares the files of this node with r.
 func (s Store) Faults(r secrets.Record) (faults []Fault) {
-	const unwritable = "check that its file system is writable and not full; the repair follows automatically"
+	const unwritable = "check that its file system is writable and not full; it will then be repaired automatically"
 	for _, file := range s.staleCopies(r) {
 		faults = append(faults, Fault{"the record " + file + " is missing, damaged or old", unwritable})
 	}

@@ -109,7 +109,7 @@ func (m Mark) Concerns(node Mark, public KeyID) bool {
 }
 
 // ErrMalformed means that some bytes are not a Mark.
-var ErrMalformed = errors.New("malformed history of the configuration")
+var ErrMalformed = errors.New("malformed configuration history")
 
 // markHead begins an encoded Mark. The retired keys and the history follow. All integers are big-endian.
 type markHead struct {

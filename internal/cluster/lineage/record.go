@@ -167,7 +167,7 @@ func Update(files platform.FS, cluster string, change func(*Record)) (Record, er
 	}
 	err := cmp.Or(files.MkdirAll(path.Dir(Path), 0o755), files.WriteFile(Path, after, 0o600))
 	if err != nil {
-		return r, fmt.Errorf("keep the history of the configuration: %w", err)
+		return r, fmt.Errorf("save the configuration history: %w", err)
 	}
 	return r, nil
 }

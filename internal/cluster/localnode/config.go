@@ -37,7 +37,7 @@ func ReadConfig(env platform.Env, file string, tolerance Tolerance) (*config.Con
 	b, err := env.FS.ReadFile(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && tolerance != Running:
-		return nil, fmt.Errorf(`%w: %w; make a cluster with "haobox init", or join one with "haobox join"`,
+		return nil, fmt.Errorf(`%w: %w; create a cluster with "haobox init", or join one with "haobox join"`,
 			ErrConfig, err)
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
@@ -57,7 +57,7 @@ func ReadConfig(env platform.Env, file string, tolerance Tolerance) (*config.Con
 		fault = &report.Issues[i]
 	}
 	if fault != nil {
-		return nil, fmt.Errorf("%w: %v (ccs_config_validate prints all faults)", ErrConfig, fault)
+		return nil, fmt.Errorf("%w: %v (ccs_config_validate lists all errors)", ErrConfig, fault)
 	}
 	return config.Decode(doc), nil
 }

@@ -33,7 +33,7 @@ func ForCorosync(ctx context.Context, env platform.Env, cfg *config.Config, o *c
 		}
 		o.HaveKey = true
 	case !errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("look at the key: %w", err)
+		return fmt.Errorf("check the key: %w", err)
 	}
 	var out bytes.Buffer
 	// Where corosync is missing, its start says so.

@@ -64,7 +64,7 @@ func Match(
 		return m, nil
 	}
 	if err != nil {
-		return m, fmt.Errorf("ask corosync which cluster it has: %w", err)
+		return m, fmt.Errorf("ask corosync which cluster it is running: %w", err)
 	}
 	m.Accepted = accepted
 	if conf != nil {

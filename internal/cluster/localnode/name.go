@@ -25,7 +25,7 @@ func LocalName(ctx context.Context, env platform.Env, conf *config.Config) (stri
 	}
 	hostname, err := env.Hostname()
 	if err != nil {
-		return "", fmt.Errorf("ask for the host name: %w", err)
+		return "", fmt.Errorf("get the host name: %w", err)
 	}
 	if name := conf.LocalNode(hostname); name != "" {
 		return name, nil

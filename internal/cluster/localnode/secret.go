@@ -45,8 +45,8 @@ func recordedKey(env platform.Env, conf *config.Config) secrets.Entry {
 }
 
 // ErrNoSecret means that members have nothing to prove themselves with.
-var ErrNoSecret = errors.New(`the cluster has neither a secret key nor a password in cluster.conf: ` +
-	`make a key with "haobox security key"`)
+var ErrNoSecret = errors.New("the cluster has neither a secret key nor a password in cluster.conf: " +
+	`create a key with "haobox security key"`)
 
 // SecretKey returns corosync's key, or nil if this node has none that is secret. A key is
 // no secret if other users can read it, or if it is made from the cluster's name. conf may be nil.

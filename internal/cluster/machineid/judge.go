@@ -99,7 +99,7 @@ func (f Facts) Judge(conf *config.Config, node string) Verdict {
 		case !given:
 			v.Ask = append(v.Ask, t)
 		case r.Absent:
-			v.differ(fmt.Sprintf("this machine has the UUID %s, but guest %s of fence device %s has another one",
+			v.differ(fmt.Sprintf("this machine has the UUID %s, but guest %s of fence device %s has a different one",
 				f.Machine.UUID, t.Options.Plug(), t.device),
 				fmt.Sprintf(`name its host and its guest with "haobox fence set %s uri=URI --node %s=GUEST"`,
 					t.device, node))
@@ -111,9 +111,9 @@ func (f Facts) Judge(conf *config.Config, node string) Verdict {
 	}
 	v.Comparison = conf.CompareNode(n, v.Machine, "this machine")
 	if v.Match == config.MatchDiffers {
-		v.differ(v.Fault, fmt.Sprintf(`if this machine is to be %s, run "%s" on a member, or here if no node is `+
-			"running; a copy of the cluster needs a --node for each of its nodes; "+
-			`only if it is a clone for another use, run "haobox cluster destroy --local"`, node, v.Remedy))
+		v.differ(v.Fault, fmt.Sprintf(`if this machine is meant to be %s, run "%s" on a member, or here if no node `+
+			"is running; a duplicated cluster needs a --node for each of its nodes; "+
+			`only if it is a cloned guest for another purpose, run "haobox cluster destroy --local"`, node, v.Remedy))
 		return v
 	}
 	for _, d := range n.Devices() {
@@ -154,7 +154,7 @@ func (f Facts) judgeLocation(v *Verdict, conf *config.Config, n *config.Node, ta
 	switch {
 	case here == Location{} || known == nil:
 		if v.Match == config.MatchSame && here.UUID == "" {
-			v.Unchecked = append(v.Unchecked, "whether it is a copy with the same name on another system")
+			v.Unchecked = append(v.Unchecked, "whether it is a cloned guest with the same name on another system")
 		}
 		return
 	case v.Recorded, f.hmcDeclares(conf, n, known), slices.ContainsFunc(active, isNew),
@@ -169,8 +169,8 @@ func (f Facts) judgeLocation(v *Verdict, conf *config.Config, n *config.Node, ta
 	v.Moved = true
 	v.differ(fmt.Sprintf("this machine runs in %v, but the %s that fence device %s switches off was in %v",
 		here, t.Options.Plug(), t.device, known[len(known)-1]),
-		fmt.Sprintf(`give a copy its own hypervisor with "haobox fence set %s %s=ADDRESS"; if this is the original, `+
-			`and the device still controls it, run "haobox fence set %[1]s %[2]s=%s --force" here`,
+		fmt.Sprintf(`give a cloned guest its own hypervisor with "haobox fence set %s %s=ADDRESS"; if this is the `+
+			`original, and the device still controls it, run "haobox fence set %[1]s %[2]s=%s --force" here`,
 			t.device, t.option, t.addresses))
 }
 

@@ -140,17 +140,17 @@ func waitsFor(s cluster.Status, strange []string) string {
 	}
 	text := fmt.Sprintf("waiting for quorum, %d of %d votes", s.Total, s.Needed)
 	if s.Total >= s.Needed {
-		text = "waiting for quorum: all nodes must be there at the first start"
+		text = "waiting for quorum: all nodes must be online for the first start"
 	}
 	if len(missing) > 0 {
 		text += "; missing: " + strings.Join(missing, ", ")
 	}
 	switch {
 	case len(strange) > 0:
-		text += fmt.Sprintf(". %s can be reached, but corosync there does not join this one: "+
-			"is its byte order, version or configuration another one?", strings.Join(strange, ", "))
+		text += fmt.Sprintf(". %s is reachable, but its corosync does not join this one: "+
+			"does it have a different byte order, version or configuration?", strings.Join(strange, ", "))
 	case s.TwoNode && len(missing) == 1:
-		text += `. "haobox status" tells whether this node can start without ` + missing[0]
+		text += `. "haobox status" shows whether this node can start without ` + missing[0]
 	}
 	return text
 }

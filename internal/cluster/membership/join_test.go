@@ -25,11 +25,12 @@ func TestWaitsFor(t *testing.T) {
 		linked []cluster.NodeID
 		want   string
 	}{
-		{"two nodes", two, []cluster.NodeID{1}, `waiting for quorum: all nodes must be there at the first start; ` +
-			`missing: n2. "haobox status" tells whether this node can start without n2`},
+		{"two nodes", two, []cluster.NodeID{1}, "waiting for quorum: all nodes must be online for the first start; " +
+			`missing: n2. "haobox status" shows whether this node can start without n2`},
 		{"a stranger", two, []cluster.NodeID{1, 2},
-			`waiting for quorum: all nodes must be there at the first start; missing: n2. n2 can be reached, ` +
-				`but corosync there does not join this one: is its byte order, version or configuration another one?`},
+			"waiting for quorum: all nodes must be online for the first start; missing: n2. n2 is reachable, " +
+				"but its corosync does not join this one: does it have a different byte order, " +
+				"version or configuration?"},
 		{"three nodes", three, nil, `waiting for quorum, 1 of 2 votes; missing: n2, n3`},
 	} {
 		if got := waitsFor(tc.status, strangers(tc.status, tc.linked)); got != tc.want {

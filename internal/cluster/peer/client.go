@@ -147,7 +147,7 @@ func CallMembers[In, Out any](
 	members := status.Members()
 	return each(nodes, func(name string) (out Out, _ error) {
 		if err != nil && !errors.Is(err, cluster.ErrNotRunning) {
-			return out, rpc.Unreachable(fmt.Errorf("ask who is a member: %w", err))
+			return out, rpc.Unreachable(fmt.Errorf("list the members: %w", err))
 		}
 		n := c.Conf.Node(name)
 		if n == nil || !slices.Contains(members, status.Local) || !slices.Contains(members, cluster.NodeID(n.ID)) {

@@ -39,8 +39,8 @@ const (
 )
 
 // ErrOtherSecret means that the other end has not proved that it has the key.
-var ErrOtherSecret = errors.New("it has another key than this node; " +
-	`without a key, cluster.conf needs the same passwords on both, until you run "haobox security key"`)
+var ErrOtherSecret = errors.New("its key differs from this node's; without a key, " +
+	`cluster.conf needs the same passwords on both, until you run "haobox security key"`)
 
 // Key is the seed of an Ed25519 key pair that both ends of a connection have.
 type Key []byte
@@ -98,7 +98,7 @@ func (k Key) TLS(name string) (*tls.Config, error) {
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}}
 	cert, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
 	if err != nil {
-		return nil, fmt.Errorf("make a certificate for %q: %w", name, err)
+		return nil, fmt.Errorf("create a certificate for %q: %w", name, err)
 	}
 	return &tls.Config{
 		Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: private}},

@@ -136,7 +136,7 @@ func CertificateOf(conf *config.Config) string {
 
 // load reads a certificate from this node's secrets.
 func load(files platform.FS, name string) (*Certificate, error) {
-	const remedy = `"haobox quorum device add" makes a new one`
+	const remedy = `"haobox quorum device add" creates a new one`
 	var values []string
 	for _, secret := range config.CertificateSecrets(name) {
 		value, err := secrets.Read(files, secret)

@@ -70,7 +70,7 @@ func Install(ctx context.Context, env platform.Env, conf *config.Config) error {
 		defer removeFolder(files, next) // It is only left after a failure.
 		err := create(ctx, env, next, name)
 		if err != nil {
-			return fmt.Errorf("make the NSS database for corosync-qdevice: %w", err)
+			return fmt.Errorf("create the NSS database for corosync-qdevice: %w", err)
 		}
 	}
 	var err error

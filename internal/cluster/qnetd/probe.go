@@ -46,7 +46,7 @@ const (
 	serverName = "Qnetd Server"
 )
 
-var errProtocol = errors.New("the answer is not that of corosync-qnetd")
+var errProtocol = errors.New("the server does not respond like corosync-qnetd")
 
 // Check returns why this node would not get the votes of the quorum device of conf, and what to do, or nil.
 func Check(ctx context.Context, env platform.Env, conf *config.Config) error {
@@ -60,7 +60,7 @@ func Check(ctx context.Context, env platform.Env, conf *config.Config) error {
 	own := func(a netip.Addr) bool { return a.IsLoopback() || slices.Contains(host.Local(), a.Unmap()) }
 	switch {
 	case len(addresses) == 0:
-		return fmt.Errorf("there is no address for %s; add it to /etc/hosts or to the name service", q.Host)
+		return fmt.Errorf("cannot resolve %s; add it to /etc/hosts or to DNS", q.Host)
 	case slices.ContainsFunc(addresses, own):
 		return fmt.Errorf("%s is this node itself; run corosync-qnetd on a machine outside the cluster", q.Host)
 	}
@@ -69,7 +69,8 @@ func Check(ctx context.Context, env platform.Env, conf *config.Config) error {
 	case q.Certificate != "":
 		c, err = load(env.FS, q.Certificate)
 	case q.TLS != config.QdeviceTLSOff && !hasOwnDatabase(env.FS):
-		err = fmt.Errorf(`this node has no certificate; "haobox quorum device add %s" makes one for all nodes`, q.Host)
+		err = fmt.Errorf(`this node has no certificate; "haobox quorum device add %s" creates one for all nodes`,
+			q.Host)
 	}
 	if err != nil {
 		return err
@@ -124,7 +125,7 @@ func probe(conn net.Conn, cluster, useTLS string, c *Certificate) error {
 	case offer[0] == tlsRequired && useTLS == config.QdeviceTLSOff:
 		return errors.New(`corosync-qnetd requires TLS; use "haobox quorum device add" without --no-tls`)
 	case offer[0] == tlsUnsupported && useTLS == config.QdeviceTLSRequired:
-		return errors.New(`corosync-qnetd has TLS switched off; take "-s off" out of its options, or use --no-tls`)
+		return errors.New(`corosync-qnetd has TLS disabled; remove "-s off" from its options, or use --no-tls`)
 	case offer[0] == tlsUnsupported || useTLS == config.QdeviceTLSOff || c == nil:
 		return nil
 	}

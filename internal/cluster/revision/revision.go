@@ -234,7 +234,7 @@ func Get(files platform.FS, version int) confchange.Revision {
 func List(files platform.FS, cluster string) (list []confchange.Revision, err error) {
 	all, err := allVersions(files)
 	if err != nil {
-		return nil, fmt.Errorf("read the history of the configuration: %w", err)
+		return nil, fmt.Errorf("read the configuration history: %w", err)
 	}
 	for _, version := range all {
 		h := readHead(files, version)

@@ -329,7 +329,7 @@ func (a *activation) commit(ctx context.Context, steps []confchange.Step) (err e
 	after, statusErr := a.status(ctx)
 	behind := a.behind(ctx, after)
 	if err == nil && len(behind) > 0 {
-		err = fmt.Errorf(`no daemon could be told on %s: run "cman_tool version -r -S" there`,
+		err = fmt.Errorf(`no daemon could be notified on %s: run "cman_tool version -r -S" there`,
 			strings.Join(behind, ", "))
 	}
 	return cmp.Or(err, statusErr)
@@ -387,7 +387,7 @@ func (a *activation) restartDisk(ctx context.Context) error {
 	for _, id := range a.nodes {
 		err := a.do(ctx, confchange.RestartDisk, id)
 		if err != nil {
-			return fmt.Errorf("%w; correct that, then restart haobox-qdiskd on one member after the other", err)
+			return fmt.Errorf("%w; correct that, then restart haobox-qdiskd on one member at a time", err)
 		}
 	}
 	return nil

@@ -96,7 +96,7 @@ func (op *operation) addressStep(ctx context.Context, step confchange.Step, conf
 	}
 	for _, m := range moves {
 		if slices.Contains(s.Members(), cluster.NodeID(m.ID)) {
-			return fmt.Errorf("node %s has joined meanwhile: stop the cluster there, and repeat this",
+			return fmt.Errorf("node %s has joined in the meantime: stop the cluster there, and try again",
 				conf.NodeByID(m.ID).Name)
 		}
 		op.detached = append(op.detached, m.ID)

@@ -74,7 +74,7 @@ func (t *transaction) apply(ctx context.Context) error {
 	err = a.keepAndThen(ctx, func() error {
 		_, _, err := t.Daemons.Changeover(ctx)
 		if errors.Is(err, ErrDaemonNotRunning) && a.verified() && !a.origin.Forced {
-			return fmt.Errorf("rgmanager does not run on %s, so it cannot see whether the services run with the "+
+			return fmt.Errorf("rgmanager is not running on %s, so it cannot verify that the services work after the "+
 				`change: use another node, or run "haobox node start" there`, a.origin.Node)
 		}
 		err = t.preflight(ctx, old, a.conf)
@@ -104,7 +104,7 @@ func (t *transaction) confirm(ctx context.Context, a *activation, running *confi
 	case len(a.plan.Differences) == 0 && a.behind(ctx, a.before) == nil:
 		return a.settle(ctx) // An earlier activation may have given up waiting.
 	}
-	a.infof("version %d is not active on all members yet; completing that", running.Version)
+	a.infof("version %d is not active on all members yet; finishing its activation", running.Version)
 	return a.complete(context.WithoutCancel(ctx), running, nil)
 }
 
@@ -246,7 +246,8 @@ func (a *activation) handOver(ctx context.Context, order Order, members []cluste
 func (a Answer) refusal(node string) error {
 	switch {
 	case a.Code == codeOf(ErrPendingEdit):
-		return fmt.Errorf(`node %s %w: there, run "haobox config apply %s" to activate it, or "cp %s %[3]s" to drop it`,
+		return fmt.Errorf(`node %s %w: there, run "haobox config apply %s" to activate it, `+
+			`or "cp %s %[3]s" to discard it`,
 			node, ErrPendingEdit, config.Path, config.RunningPath)
 	case a.Error != "":
 		return fmt.Errorf("node %s: %s", node, a.Error)
@@ -298,7 +299,7 @@ func (n *Node) checkProposal(ctx context.Context, p StepRequest) (plan confchang
 	}
 	plan, err = n.Plan(ctx, doc)
 	if err == nil && plan.Steps == nil {
-		err = errors.New(`its corosync does not run this cluster: see "haobox doctor" there`)
+		err = errors.New(`its corosync is not running this cluster: see "haobox doctor" there`)
 	}
 	// A check that has run out of time may have missed something.
 	err = cmp.Or(err, ctx.Err())

@@ -108,7 +108,7 @@ func (p *preparation) recallKey(ctx context.Context, conf *config.Config) error 
 }
 
 func (p *preparation) howToGetKey(ctx context.Context, conf *config.Config) string {
-	const lastResort = `restore a backup, or make a new key with "haobox security key --force"`
+	const lastResort = `restore a backup, or create a new key with "haobox security key --force"`
 	others := peer.Client{Env: p.Env, Conf: conf}.Others(ctx)
 	if others == nil {
 		return lastResort

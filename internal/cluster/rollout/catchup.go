@@ -242,7 +242,7 @@ func (c *catchUp) store(file []byte, from reply) error {
 		if err != nil {
 			return err
 		}
-		c.infof("%s had version %d; took version %d from node %s", c.file(), version, from.Version, from.Node)
+		c.infof("%s had version %d; fetched version %d from node %s", c.file(), version, from.Version, from.Node)
 	}
 	return nil
 }

@@ -93,7 +93,7 @@ func (n *Node) PlanAlone(ctx context.Context, old, next *config.Config) (confcha
 		return plan, nil
 	}
 	if err := n.checkServicesAlone(ctx, old, next); err != nil {
-		plan.Refuse("the services cannot change now", err.Error())
+		plan.Refuse("the services cannot be changed right now", err.Error())
 	}
 	return plan, nil
 }
@@ -113,7 +113,7 @@ func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live 
 		return live, nil
 	}
 	if err != nil {
-		return live, fmt.Errorf("ask for the members of the cluster: %w", err)
+		return live, fmt.Errorf("list the cluster members: %w", err)
 	}
 	match, err := localnode.Match(ctx, n.Env, next, corosync.Config{Limit: AskLimit})
 	if err != nil {
@@ -173,7 +173,7 @@ func (n *Node) unfenced(ctx context.Context, members []int) (ids []int, err erro
 	})
 	err = errors.Join(failures...)
 	if err != nil {
-		return nil, fmt.Errorf("find out whether all nodes that have failed are fenced: %w", err)
+		return nil, fmt.Errorf("check whether all failed nodes are fenced: %w", err)
 	}
 	for _, id := range victims {
 		ids = append(ids, int(id))
@@ -198,8 +198,8 @@ func (n *Node) checkAddresses(ctx context.Context, plan *confchange.Plan, old, n
 			found, _ := host.Addresses(ctx, n.Env.Runner, name) // No answer is the same as no address.
 			switch {
 			case len(found) == 0:
-				plan.Refuse("there is no address for the new name "+name,
-					"add it to /etc/hosts or to the name service")
+				plan.Refuse("cannot resolve the new name "+name,
+					"add it to /etc/hosts or to DNS")
 			case node.Name == local && !slices.ContainsFunc(found, isLocal):
 				plan.Refuse(fmt.Sprintf("%s is not an address of node %s", name, local), "set up that interface first")
 			}
@@ -239,7 +239,7 @@ func checkKept(plan *confchange.Plan, old, next *config.Config, live confchange.
 	case len(live.Corosync) > 0:
 		plan.Refuse(live.Corosync[0].Text, keptRemedy)
 	case old.Quorumd == nil && next.Quorumd != nil:
-		plan.Refuse("a quorum disk needs a corosync.conf that is made from cluster.conf",
+		plan.Refuse("a quorum disk needs a corosync.conf that is generated from cluster.conf",
 			"remove "+corosyncconf.KeepPath+" on all nodes first")
 	}
 }

@@ -153,7 +153,7 @@ func (n *Node) installCorosync(text []byte) error {
 		}
 		err = n.Env.FS.WriteFile(backup, old, mode)
 		if err != nil {
-			return fmt.Errorf("keep %s: %w", corosyncconf.Path, err)
+			return fmt.Errorf("back up %s: %w", corosyncconf.Path, err)
 		}
 	}
 	err = n.write(corosyncconf.Path, text, 0o644)

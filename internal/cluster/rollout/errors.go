@@ -35,17 +35,17 @@ var (
 
 var (
 	// ErrOutdated means that somebody else has changed the configuration since it was read.
-	ErrOutdated = rpc.Errorf("outdated", "somebody else has changed the configuration meanwhile")
+	ErrOutdated = rpc.Errorf("outdated", "somebody else has changed the configuration in the meantime")
 	// ErrPendingEdit means that Apply would replace an edit of a node's cluster.conf, which would be lost.
-	ErrPendingEdit = errors.New("has an edit of cluster.conf that is not in force")
+	ErrPendingEdit = errors.New("has changes in cluster.conf that are not active")
 	// ErrInterrupted means that the caller has stopped waiting.
 	ErrInterrupted = errors.New("interrupted; " + goesOn)
 
 	errUnknownFile = errors.New("it does not have that file")
 )
 
-const goesOn = `the cluster finishes a change that it has begun, and rolls it back if a service does not start: ` +
-	`"haobox config history" has the result, and "haobox config undo" rolls back one that has worked`
+const goesOn = "the cluster will finish the change if it has begun, and roll it back if a service does not start: " +
+	`see "haobox config history" for the result, or revert it with "haobox config undo"`
 
 // codes are the errors that keep their identity on the way from the worker, by the Code of a confchange.Outcome
 // or Answer.
@@ -92,7 +92,7 @@ type RefusedError struct {
 
 func (e *RefusedError) Error() string {
 	return fmt.Sprintf("Not reloading, %v. Correct %s on each node that has it, or copy %s over it: "+
-		"a cluster that starts again would use it", e.Reason, e.File, config.RunningPath)
+		"the cluster would use it after a restart", e.Reason, e.File, config.RunningPath)
 }
 
 func (e *RefusedError) Unwrap() error { return e.Reason }

@@ -62,7 +62,7 @@ func (n *Node) saveRunning(old, conf *config.Config) error {
 	for _, name := range []string{config.RunningPath, LastPath} {
 		err := n.write(name, conf.Doc.Bytes(), 0o600)
 		if err != nil {
-			return fmt.Errorf("keep the running configuration: %w", err)
+			return fmt.Errorf("save the running configuration: %w", err)
 		}
 	}
 	return nil

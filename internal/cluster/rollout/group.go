@@ -18,7 +18,7 @@ import (
 const leaveLimit = 10 * time.Second
 
 // errUnanswered means that an exchange ended, by its limit or its context, while answers were missing.
-var errUnanswered = errors.New("not all members have answered in time")
+var errUnanswered = errors.New("not all members answered in time")
 
 // groupJob carries out one request, and sends the answer to the group.
 type groupJob func(cluster.Group)

@@ -45,11 +45,11 @@ func Lock(ctx context.Context, env platform.Env, name string) (release func(), e
 			written, changed = info.ModTime(), now
 		}
 		if now.Sub(changed) > editLimit {
-			return nil, fmt.Errorf("another command has been editing %s for %v: try again when it has ended",
+			return nil, fmt.Errorf("another command has been editing %s for %v: try again when it has finished",
 				path, editLimit)
 		}
 		if now.Sub(began) > queueLimit {
-			return nil, fmt.Errorf("other commands have been editing %s for %v: try again when they have ended",
+			return nil, fmt.Errorf("other commands have been editing %s for %v: try again when they have finished",
 				path, queueLimit)
 		}
 		if err := env.Clock.Sleep(ctx, lockEvery); err != nil {

@@ -25,7 +25,7 @@ const addressPath = "/var/lib/haobox/addresses"
 func (op *operation) localName(ctx context.Context, conf *config.Config) (string, error) {
 	hostname, err := op.Env.Hostname()
 	if err != nil {
-		return "", fmt.Errorf("ask for the host name: %w", err)
+		return "", fmt.Errorf("get the host name: %w", err)
 	}
 	wanted := cmp.Or(op.Overrides.NodeName, op.Env.Getenv("CMAN_NODENAME"))
 	if len(wanted) > maxNodeName {
@@ -41,8 +41,8 @@ func (op *operation) localName(ctx context.Context, conf *config.Config) (string
 		return "", errNodeNotFound
 	}
 	if address := conf.Node(name).Address; address != "" && !localnode.Resolves(name, machine) {
-		return "", fmt.Errorf("node %s has the address %s in %s, and this machine has not: correct the interfaces",
-			name, address, op.file())
+		return "", fmt.Errorf("node %s has the address %s in %s, but this machine does not have it: "+
+			"correct the interfaces", name, address, op.file())
 	}
 	if !localnode.Resolves(name, machine) {
 		return "", fmt.Errorf("node name %s does not resolve to an address of this machine; "+
@@ -117,12 +117,12 @@ func (op *operation) resolveAll(ctx context.Context, conf *config.Config) (map[s
 	for i, r := range op.resolveEach(ctx, names) {
 		name := names[i]
 		if len(r.addresses) == 0 {
-			return nil, fmt.Errorf("node %s: there is no address for the name %s, and corosync cannot start "+
-				"without one: add it to /etc/hosts, or correct the name service or %s", nodeOf[name], name, op.file())
+			return nil, fmt.Errorf("node %s: cannot resolve %s, and corosync cannot start without its address: "+
+				"add it to /etc/hosts, or correct DNS or %s", nodeOf[name], name, op.file())
 		}
 		if r.remembered {
 			remembered[name] = r.preferred().String()
-			op.infof("warning: node %s: the name service does not know %s now; using its last address, %v",
+			op.infof("warning: node %s: cannot resolve %s; using its last known address, %v",
 				nodeOf[name], name, r.preferred())
 		}
 		fmt.Fprintf(&hosts, "%v %s\n", r.preferred(), name)
@@ -132,7 +132,7 @@ func (op *operation) resolveAll(ctx context.Context, conf *config.Config) (map[s
 		err = op.write(addressPath, []byte(hosts.String()), 0o644)
 	}
 	if err != nil {
-		op.infof("warning: keep the nodes' addresses for a time without name service: %v", err)
+		op.infof("warning: cache the nodes' addresses: %v", err)
 	}
 	return remembered, nil
 }

@@ -142,7 +142,7 @@ func callMembers(ctx context.Context, caller *groupCaller) (*members, error) {
 	if err != nil {
 		i := slices.IndexFunc(m.caller.Members, unknown)
 		if i >= 0 {
-			err = fmt.Errorf("node %d: %w; another activation may be under way", m.caller.Members[i].Node, err)
+			err = fmt.Errorf("node %d: %w; another activation may be in progress", m.caller.Members[i].Node, err)
 		}
 		return nil, fmt.Errorf("call the other members: %w", err)
 	}
@@ -189,7 +189,7 @@ func (m *members) exchange(
 	order.Asker, order.Round = m.caller.Self(), int(rounds.Add(1))
 	text := order.bytes()
 	if len(text) > maxMessage {
-		return fmt.Errorf("the order is too large, with %d bytes", len(text))
+		return fmt.Errorf("the request is too large (%d bytes)", len(text))
 	}
 	err := m.caller.Exchange(ctx, limit, text, func(ev cluster.Message) (isOrder bool) {
 		got, ok := decode(ev.Payload)

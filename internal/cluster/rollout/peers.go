@@ -74,7 +74,7 @@ type Peers struct {
 func OpenPeers(port int, state func() PeerState, onQuestion func(Packet)) (*Peers, error) {
 	conn, err := net.ListenUDP("udp", &net.UDPAddr{Port: port})
 	if err != nil {
-		return nil, fmt.Errorf("answer questions for the configuration: %w", err)
+		return nil, fmt.Errorf("serve configuration requests: %w", err)
 	}
 	p := &Peers{conn: conn, state: state, onQuestion: onQuestion, answers: make(chan Packet, 64)}
 	p.callers = make(chan netip.AddrPort, maxCallers)
@@ -153,8 +153,8 @@ func (p *Peers) round(
 // The reasons why fetch gets no file.
 var (
 	errTimeUp     = fmt.Errorf("it did not arrive within %v: copy it by hand", fetchLimit)
-	errUnreadable = errors.New("that node does not hand it over, because the two have neither a secret key nor the " +
-		"password of a fence device in common: copy it by hand")
+	errUnreadable = errors.New("that node will not send it, because the two nodes share neither a secret key nor a " +
+		"fence device password: copy it by hand")
 )
 
 // fetch gets the cluster.conf of a node, or its lineage.Record, part by part.

@@ -42,8 +42,8 @@ func TestAgree(t *testing.T) {
 			[]int{2, 2, 2}, -1, ""},
 		{"the cluster has a newer one", []int{1, 3}, []JoinState{starting, quorate}, []int{3, 0}, -1, ""},
 		{"the cluster has an older one", []int{4, 3}, []JoinState{starting, quorate}, []int{3, 0}, -1, ""},
-		{"another byte order", []int{1, 1}, []JoinState{starting, waiting}, []int{1, 0}, 1,
-			"node b has another byte order"},
+		{"a different byte order", []int{1, 1}, []JoinState{starting, waiting}, []int{1, 0}, 1,
+			"node b has a different byte order"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

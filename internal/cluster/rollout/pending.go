@@ -67,7 +67,7 @@ func (n *Node) agree(
 	}
 	last, found := ReadPending(n.Env)
 	if found && last.Version == old.Version && last.Services != nil && !by.Forced {
-		return fmt.Errorf("it has yet to verify the services with version %d: try again in a moment", old.Version)
+		return fmt.Errorf("it is still verifying the services with version %d: try again in a moment", old.Version)
 	}
 	p := Pending{Version: next.Version, Origin: by, Terms: *terms, Old: old.Doc.Bytes(), Steps: steps}
 	if n.Safeguards != nil {

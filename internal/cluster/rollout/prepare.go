@@ -54,7 +54,8 @@ func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 	}
 	old, err := n.Env.FS.ReadFile(corosyncconf.Path)
 	if err == nil && corosyncconf.Foreign(old) && !localnode.KeepsCorosyncConf(n.Env) {
-		p.infof(`%s was not made from cluster.conf and is left alone; "cman_tool join" replaces it`, corosyncconf.Path)
+		p.infof(`%s was not generated from cluster.conf and is left alone; "cman_tool join" replaces it`,
+			corosyncconf.Path)
 		p.keepsCorosync = true
 		if stayout.Current(n.Env.FS) == nil {
 			return nil
@@ -120,10 +121,10 @@ func (p *preparation) replaceSample(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p.infof("corosync runs the sample cluster of its package; replacing it")
+	p.infof("corosync is running its package's sample cluster; replacing it")
 	err = localnode.EndCorosync(ctx, p.Env, p.unattended)
 	if err != nil {
-		return fmt.Errorf("end the sample cluster: %v; stop corosync and try again", err)
+		return fmt.Errorf("stop the sample cluster: %v; stop corosync and try again", err)
 	}
 	return nil
 }
@@ -197,7 +198,7 @@ func (p *preparation) configure(ctx context.Context) error {
 	if logging.ToLogfile {
 		err = p.Env.FS.MkdirAll(path.Dir(logging.Logfile), 0o755)
 		if err != nil {
-			return fmt.Errorf("make the folder of corosync's log: %w", err)
+			return fmt.Errorf("create corosync's log directory: %w", err)
 		}
 	}
 	return p.saveRunning(nil, conf)
@@ -249,10 +250,10 @@ func (p *preparation) initialConfig(ctx context.Context) (conf *config.Config, f
 	case err != nil && (!p.unattended || noLast != nil):
 		return nil, false, err
 	case err != nil:
-		p.infof("%v; going on with version %d, which this node used last", err, last.Version)
+		p.infof("%v; continuing with version %d, which this node used last", err, last.Version)
 		return last, false, nil
 	case noLast == nil && p.neverActivated(ctx, conf, last):
-		p.infof("%s, version %d, was never activated; joining the cluster with the configuration that it runs",
+		p.infof("%s, version %d, was never activated; joining the cluster with its active configuration",
 			p.file(), conf.Version)
 		return last, false, nil
 	}

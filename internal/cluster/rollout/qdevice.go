@@ -42,7 +42,7 @@ func (n *Node) checkQdevice(ctx context.Context, plan *confchange.Plan, old, nex
 	}
 	running, err := engine.Running(ctx, corosync.Config{Limit: AskLimit})
 	if err != nil {
-		plan.Refuse("corosync cannot be asked for its quorum device", err.Error())
+		plan.Refuse("cannot query corosync about its quorum device", err.Error())
 		return
 	}
 	differences := running.QdeviceDifferences(next)
@@ -98,7 +98,7 @@ func (n *Node) awaitVote(ctx context.Context) error {
 		status, err := localnode.Status(ctx, n.Env)
 		local, _ := status.Node(status.Local)
 		if err != nil || !local.DeviceVote {
-			return "the quorum device does not vote"
+			return "the quorum device is not voting"
 		}
 		return ""
 	})
@@ -170,7 +170,7 @@ func (n *Node) dependsOnQdevice(ctx context.Context) bool {
 // that does not vote, and could lose fewer nodes than before.
 func (t *transaction) rollBackQdevice(ctx context.Context, failure error) error {
 	failure = reasonOf(failure)
-	t.infof("the change of the quorum device has failed, so it is rolled back")
+	t.infof("changing the quorum device failed; rolling back")
 	err := t.activateOld(ctx, "")
 	_, incomplete := errors.AsType[*IncompleteError](err)
 	if err != nil && !incomplete {
@@ -181,9 +181,9 @@ func (t *transaction) rollBackQdevice(ctx context.Context, failure error) error 
 	_, err = t.verifyRollback(ctx, reasonOf(err))
 	t.end(ctx, "rolled back: "+failure.Error())
 	if err != nil {
-		return fmt.Errorf("%v; the change is rolled back, but %v", failure, err)
+		return fmt.Errorf("%v; the change was rolled back, but %v", failure, err)
 	}
-	return fmt.Errorf("%v; the change is rolled back", failure)
+	return fmt.Errorf("%v; the change was rolled back", failure)
 }
 
 // reasonOf returns err without the words of cman that an IncompleteError has.

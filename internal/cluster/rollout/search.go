@@ -86,7 +86,7 @@ func (n *Node) searchEmbedded(ctx context.Context, conf *config.Config) error {
 	defer e.Close()
 	s, err := e.Status(ctx)
 	if err == nil && len(s.Members()) > 0 {
-		return errors.New("the cluster runs on other nodes: restore the backup on one of those")
+		return errors.New("the cluster is running on other nodes: restore the backup on one of those")
 	}
 	return err
 }
@@ -153,8 +153,8 @@ func (op *operation) conclude(
 	for _, caller := range callers {
 		answered := slices.ContainsFunc(answers, func(s searchAnswer) bool { return s.from.Addr() == caller })
 		if !answered && best.State != Quorate {
-			return found, fmt.Errorf("corosync on %v calls this node, so the cluster runs there, but it does not "+
-				`answer to the key that this node has: bring this node back with "haobox node replace" there, `+
+			return found, fmt.Errorf("corosync on %v is contacting this node, so the cluster is running there, "+
+				`but it does not accept this node's key: bring this node back with "haobox node replace" there, `+
 				"or stop the cluster there", caller)
 		}
 	}
@@ -171,11 +171,11 @@ func (op *operation) conclude(
 		doc, err = config.Parse("cluster.conf of "+best.Node, file)
 	}
 	if err != nil {
-		return found, fmt.Errorf("the cluster runs on %s; fetch its cluster.conf: %w", best.Node, err)
+		return found, fmt.Errorf("the cluster is running on %s; fetch its cluster.conf: %w", best.Node, err)
 	}
 	found = Found{KnownConfig: KnownConfig{config.Decode(doc), best.tried.Key}, Quorate: best.State == Quorate}
 	if found.Conf.Name != best.tried.Conf.Name {
-		return Found{}, fmt.Errorf("node %s runs the cluster %s with the same key", best.Node, found.Conf.Name)
+		return Found{}, fmt.Errorf("node %s is running the cluster %s with the same key", best.Node, found.Conf.Name)
 	}
 	for _, s := range answers {
 		found.Nodes = append(found.Nodes, s.Node)

@@ -23,7 +23,8 @@ func TestSearch_LaterNode(t *testing.T) {
 		patience         time.Duration
 	}{
 		{name: "the same key", key: "saved", patience: platformtest.Patience},
-		{name: "another key", key: "later", fault: "corosync on 127.0.0.1 calls this node", patience: askEvery},
+		{name: "another key", key: "later", fault: "corosync on 127.0.0.1 is contacting this node",
+			patience: askEvery},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

@@ -139,7 +139,7 @@ func (n *Node) trySecret(ctx context.Context, running *config.Config, c secrets.
 	}
 	f := n.Safeguards.Preflight(ctx, n.Env, Candidate{Old: running, New: running, Secret: c, Force: c.Force})
 	if f.Problems != nil {
-		return fmt.Errorf(`%v keeps its value, because %w; or "haobox security secret set --force" sets it anyway`,
+		return fmt.Errorf(`%v was not changed, because %w; or "haobox security secret set --force" sets it anyway`,
 			c.ID(), f.err())
 	}
 	return nil

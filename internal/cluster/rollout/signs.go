@@ -35,7 +35,7 @@ func (n *Node) SignsOfLife(ctx context.Context, conf *config.Config) (signs []Si
 			name = node.Name
 		}
 		if missing(node) {
-			signs = append(signs, Sign{Node: name, Text: name + " writes to the quorum disk"})
+			signs = append(signs, Sign{Node: name, Text: name + " is writing to the quorum disk"})
 		}
 	}
 	return signs
@@ -61,7 +61,7 @@ func (op *operation) signsOnNetwork(
 	for _, r := range s.all() {
 		sign := Sign{Node: r.name, Text: r.name + " answers on the network", Quorate: r.State == Quorate}
 		if r.foreign && state.Keys.private { // Only root can read the key.
-			sign.Text += ", with another key"
+			sign.Text += ", with a different key"
 		}
 		signs = append(signs, sign)
 	}

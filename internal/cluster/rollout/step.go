@@ -90,7 +90,7 @@ func (op *operation) checkOwn(ctx context.Context, order Order) error {
 		return err
 	}
 	if !bytes.Equal(op.sum(conf), order.Sum) {
-		return fmt.Errorf("its %s has version %d too, but other content; %s", op.file(), conf.Version, remedy)
+		return fmt.Errorf("its %s has version %d too, but different content; %s", op.file(), conf.Version, remedy)
 	}
 	return op.keepStored(ctx, conf, plan, order)
 }
@@ -142,7 +142,7 @@ func (op *operation) advance(ctx context.Context, order Order, local string) err
 		return op.undo(ctx, local, running, conf)
 	}
 	if conf == nil || conf.Version < order.Version {
-		return fmt.Errorf(`it has not taken version %d: run "cman_tool version -r -S" there`, order.Version)
+		return fmt.Errorf(`it has not loaded version %d: run "cman_tool version -r -S" there`, order.Version)
 	}
 	switch order.Step {
 	case confchange.Write:
@@ -196,7 +196,7 @@ func (n *Node) handToDaemons(ctx context.Context, old, next *config.Config) erro
 	err = await(ctx, n.Env.Clock, func() string {
 		disk, err := n.Daemons.Disk(ctx)
 		if !errors.Is(err, ErrDaemonNotRunning) && !disk.Voting {
-			return "qdiskd does not vote"
+			return "qdiskd is not voting"
 		}
 		return ""
 	})
@@ -286,7 +286,7 @@ func (n *Node) unsettled(ctx context.Context, conf *config.Config) string {
 		case version < conf.Version:
 			return fmt.Sprintf("%s uses version %d", name, version)
 		case name == "qdiskd" && conf.Quorumd == nil:
-			return "qdiskd has not ended"
+			return "qdiskd has not exited"
 		}
 	}
 	version, pending, err := n.Daemons.Changeover(ctx)
@@ -298,7 +298,7 @@ func (n *Node) unsettled(ctx context.Context, conf *config.Config) string {
 	case version != 0 && version < conf.Version:
 		return fmt.Sprintf("rgmanager uses version %d", version)
 	case len(pending) > 0:
-		return strings.Join(pending, ", ") + ` has not changed over; "haobox why" says what it does`
+		return strings.Join(pending, ", ") + ` has not applied the change yet; see "haobox why"`
 	}
 	return ""
 }

@@ -56,13 +56,13 @@ func (n *Node) Store(ctx context.Context, doc *xmldoc.Document, o StoreOptions) 
 		own := n.OwnCluster(ctx)
 		if own != nil && own.Name != "" && own.Name != next.Name {
 			return fmt.Errorf("this node belongs to cluster %q, and keeps its cluster.conf: "+
-				`"ccs -i --setconf" gives it that of %.40q`, own.Name, next.Name)
+				`"ccs -i --setconf" replaces it with that of %.40q`, own.Name, next.Name)
 		}
 	}
 	plan, err := n.Plan(ctx, doc)
 	err = cmp.Or(err, plan.Err(), ctx.Err())
 	if err != nil {
-		return fmt.Errorf("the running cluster cannot take this cluster.conf: %w", err)
+		return fmt.Errorf("the running cluster cannot accept this cluster.conf: %w", err)
 	}
 	err = n.checkNoProposal()
 	if err != nil {
@@ -75,7 +75,7 @@ func (n *Node) Store(ctx context.Context, doc *xmldoc.Document, o StoreOptions) 
 func (n *Node) checkNoProposal() error {
 	announced, at := revision.Announced(n.Env.FS)
 	if announced.Proposed && n.Env.Clock.Now().Sub(at).Abs() < proposalLimit {
-		return fmt.Errorf("somebody else is changing the configuration on %s; do it again", announced.Node)
+		return fmt.Errorf("somebody else is changing the configuration on %s; try again", announced.Node)
 	}
 	return nil
 }
@@ -89,7 +89,7 @@ func (n *Node) replace(next *config.Config) error {
 	}
 	previous, err := n.keepOld(text)
 	if err != nil {
-		return fmt.Errorf("keep the old cluster.conf: %w", err)
+		return fmt.Errorf("back up the old cluster.conf: %w", err)
 	}
 	err = config.Write(n.Env.FS, config.Path, text)
 	if err != nil {
@@ -104,12 +104,12 @@ func (n *Node) replace(next *config.Config) error {
 // allows returns why next must not replace stored, or nil.
 func (o StoreOptions) allows(stored, next *config.Config) error {
 	if o.Replaces != nil && stored.Version != *o.Replaces {
-		return fmt.Errorf("somebody else has changed cluster.conf: it has version %d, and no longer %d; do it again",
+		return fmt.Errorf("somebody else has changed cluster.conf: it now has version %d instead of %d; try again",
 			stored.Version, *o.Replaces)
 	}
 	if o.KeepNewer && stored.Name == next.Name && stored.Version > next.Version {
 		return fmt.Errorf("this node has a newer cluster.conf, with version %d, and keeps it: "+
-			`"ccs --setconf" replaces it by version %d`, stored.Version, next.Version)
+			`"ccs --setconf" replaces it with version %d`, stored.Version, next.Version)
 	}
 	return nil
 }
@@ -191,7 +191,7 @@ func (n *Node) CheckEdit(ctx context.Context, file string, doc *xmldoc.Document,
 	plan, err := n.Plan(ctx, doc)
 	err = cmp.Or(err, plan.Err())
 	if err != nil {
-		return fmt.Errorf("nothing was changed, because the running cluster cannot take it: %w", err)
+		return fmt.Errorf("nothing was changed, because the running cluster cannot accept it: %w", err)
 	}
 	if warn != nil {
 		for _, problem := range n.Preflight(ctx, config.Decode(doc)).Problems {

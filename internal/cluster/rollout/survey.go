@@ -170,8 +170,8 @@ func (s *survey) checkByteOrder() error {
 	own := s.peers.state().Own
 	for _, r := range s.all() {
 		if r.listed && !r.foreign && r.BigEndian != own.BigEndian && (r.State != Starting || r.Node < own.Node) {
-			return fmt.Errorf("node %s has another byte order than this one, "+
-				"and corosync cannot have both in one cluster; see docs/mixed.md for what works", r.Node)
+			return fmt.Errorf("node %s has a different byte order from this one, "+
+				"and corosync cannot mix them in one cluster; see docs/mixed.md for what works", r.Node)
 		}
 	}
 	return nil

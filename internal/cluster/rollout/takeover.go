@@ -46,7 +46,7 @@ func (t *transaction) giveBack(ctx context.Context) error {
 	if !t.pending.TakesOver || t.Safeguards == nil {
 		return nil
 	}
-	t.infof("giving the units back as they were")
+	t.infof("restoring the units to their previous state")
 	done, err := t.Safeguards.GiveBack(ctx, t.Env, t.pending.Version)
 	t.note("done: ", done...)
 	return err

@@ -192,7 +192,7 @@ func (v Verdict) err() error {
 	if v.Down == "" {
 		return v.Unknown
 	}
-	return fmt.Errorf(`%s does not run: %s; repair that, then run "haobox service start %[1]s"`, v.Down, v.Reason)
+	return fmt.Errorf(`%s is not running: %s; fix that, then run "haobox service start %[1]s"`, v.Down, v.Reason)
 }
 
 // conclude verifies a change that is in force, rolls it back if need be, and tells all members the result. incomplete
@@ -209,14 +209,13 @@ func (t *transaction) conclude(ctx context.Context, a *activation, incomplete er
 	switch {
 	case errors.Is(v.Unknown, ErrDaemonNotRunning):
 		t.endPending(t.pending.Version)
-		return fmt.Errorf("version %d is active, but rgmanager has ended on this node; %s",
-			t.pending.Version, goesOn)
+		return fmt.Errorf("version %d is active, but rgmanager has exited on this node; %s", t.pending.Version, goesOn)
 	case v.Unknown != nil:
 		err = fmt.Errorf("version %d is active, but %w", t.pending.Version, v.Unknown)
 		result = "not verified: " + v.Unknown.Error()
 	case v.Down != "" && t.pending.Origin.Forced:
-		t.note("warning: ", v.Down+" does not run with the change, which stays because it was forced: "+v.Reason)
-		err, result = incomplete, v.Down+" does not run: "+v.Reason
+		t.note("warning: ", v.Down+" is not running after the change, which was kept because it was forced: "+v.Reason)
+		err, result = incomplete, v.Down+" is not running: "+v.Reason
 	case v.Down != "":
 		result, err = t.rollBack(ctx, v)
 	case !a.slow || a.settle(ctx) != nil: // The services may take longer than a step.
@@ -228,12 +227,12 @@ func (t *transaction) conclude(ctx context.Context, a *activation, incomplete er
 
 // rollBack brings the old file into force as the next version, and waits until the services run with it.
 func (t *transaction) rollBack(ctx context.Context, v Verdict) (result string, err error) {
-	what := v.Down + " does not start"
+	what := v.Down + " failed to start"
 	if v.Held {
 		what = v.Down + " cannot be verified"
 	}
-	t.infof("%s, so the change is rolled back", what)
-	cause := fmt.Sprintf("%s with the change: %s", what, v.Reason)
+	t.infof("%s; rolling back the change", what)
+	cause := fmt.Sprintf("%s after the change: %s", what, v.Reason)
 	err = t.activateOld(ctx, v.Down)
 	_, incomplete := errors.AsType[*IncompleteError](err)
 	if err != nil && !incomplete {
@@ -243,21 +242,22 @@ func (t *transaction) rollBack(ctx context.Context, v Verdict) (result string, e
 	t.outcome.RolledBack = true
 	back, err := t.verifyRollback(ctx, err)
 	if err != nil {
-		return "rolled back: " + cause, fmt.Errorf("%s; the change is rolled back, but %w", cause, err)
+		return "rolled back: " + cause, fmt.Errorf("%s; the change was rolled back, but %w", cause, err)
 	}
 	if v.Held {
-		return "rolled back: " + cause, errors.New(cause + "; the change is rolled back, so repeat it afterwards")
+		return "rolled back: " + cause, errors.New(cause + "; the change was rolled back, so try again afterwards")
 	}
 	isNew := func(e Expectation) bool { return e.New && strings.TrimPrefix(e.Service, "service:") == v.Down }
 	if slices.ContainsFunc(t.pending.Services, isNew) {
-		removed := "; it is removed again"
+		removed := "; it has been removed again"
 		if t.pending.TakesOver {
-			removed += ", and its units are as they were"
+			removed += ", and its units have been restored"
 		}
 		return "rolled back: " + cause, errors.New(cause + removed)
 	}
 	return "rolled back: " + cause,
-		fmt.Errorf("%s; it runs on %s again, with its old settings", cause, cmp.Or(back.Nodes[v.Down], "its node"))
+		fmt.Errorf("%s; it is running on %s again, with its old settings",
+			cause, cmp.Or(back.Nodes[v.Down], "its node"))
 }
 
 // activateOld activates the file from before the change. The service down is being stopped already.
@@ -309,7 +309,7 @@ func (op *operation) resume(ctx context.Context) {
 	switch {
 	case running.Version < p.Version:
 		// A member that has taken the file after all proposes it again.
-		op.infof("version %d from %s has not come into force here; dropping it", p.Version, p.Origin.Node)
+		op.infof("version %d from %s was never activated here; discarding it", p.Version, p.Origin.Node)
 		next, _ := op.load(NextPath, "checked configuration")
 		err = op.undo(ctx, a.origin.Node, running, cmp.Or(next, running))
 		op.withdraw(p.Version)

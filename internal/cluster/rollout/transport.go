@@ -60,13 +60,13 @@ func (v CheckResults) Refusal() error {
 		err := plan.Err()
 		if err != nil && !slices.Contains(reasons, err.Error()) {
 			reasons = append(reasons, err.Error())
-			texts = append(texts, fmt.Sprintf("%v (says %s)", err, v.Hosts[i]))
+			texts = append(texts, fmt.Sprintf("%v (reported by %s)", err, v.Hosts[i]))
 		}
 	}
 	if texts == nil {
 		return confchange.CheckMoves(v.Hosts, v.Plans)
 	}
-	return errors.New("the running cluster cannot take it: " + strings.Join(texts, "; "))
+	return errors.New("the running cluster cannot accept it: " + strings.Join(texts, "; "))
 }
 
 // Notes returns the notes of the first plan that has any.

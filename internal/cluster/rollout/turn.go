@@ -20,7 +20,7 @@ import (
 const turnGroup = "haobox:turn"
 
 // errTurnTaken is the answer to somebody who does not wait for the turn.
-var errTurnTaken = errors.New("another change is under way")
+var errTurnTaken = errors.New("another change is in progress")
 
 // leading holds a value while this process has the turn, or asks for it.
 var leading = make(chan struct{}, 1)
@@ -33,7 +33,7 @@ func AwaitActivation(ctx context.Context) error {
 		<-leading
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("a change is under way on this node: %w", ctx.Err())
+		return fmt.Errorf("a change is in progress on this node: %w", ctx.Err())
 	}
 }
 
@@ -46,13 +46,13 @@ func (op *operation) takeTurn(ctx context.Context, wait bool) (release func(), e
 		if !wait {
 			return nil, errTurnTaken
 		}
-		op.infof("waiting for a change that is under way on this node")
+		op.infof("waiting for a change that is in progress on this node")
 		limited, cancel := context.WithTimeout(ctx, queueLimit)
 		defer cancel()
 		select {
 		case leading <- struct{}{}:
 		case <-limited.Done():
-			return nil, fmt.Errorf("wait for the change that is under way on this node: %w", limited.Err())
+			return nil, fmt.Errorf("wait for the change that is in progress on this node: %w", limited.Err())
 		}
 	}
 	leave, err := op.joinAlone(ctx, wait)
@@ -76,7 +76,7 @@ func (op *operation) joinAlone(ctx context.Context, wait bool) (leave func(), er
 		caller, err := joinGroup(context.WithoutCancel(ctx), e, turnGroup)
 		if err != nil {
 			e.Close()
-			return nil, fmt.Errorf("ask whether somebody else changes the configuration: %w", err)
+			return nil, fmt.Errorf("check whether another configuration change is in progress: %w", err)
 		}
 		err = caller.Exchange(ctx, callLimit, []byte("turn"),
 			func(m cluster.Message) bool { return m.From == caller.Self() }, func() bool { return true })
@@ -99,10 +99,10 @@ func (op *operation) joinAlone(ctx context.Context, wait bool) (leave func(), er
 		if err == nil {
 			where := nodeName(ctx, e, caller.Members[other].Node)
 			if op.Env.Clock.Now().Sub(began) > queueLimit {
-				err = fmt.Errorf("a change on %s is still under way after %v: try again later", where, queueLimit)
+				err = fmt.Errorf("a change on %s is still in progress after %v: try again later", where, queueLimit)
 			} else if !told {
 				told = true
-				op.infof("waiting for a change that is under way on %s", where)
+				op.infof("waiting for a change that is in progress on %s", where)
 			}
 		}
 		caller.Close()
@@ -111,7 +111,7 @@ func (op *operation) joinAlone(ctx context.Context, wait bool) (leave func(), er
 		}
 		if err != nil {
 			e.Close()
-			return nil, fmt.Errorf("wait for the turn to change the configuration: %w", err)
+			return nil, fmt.Errorf("wait for other configuration changes: %w", err)
 		}
 	}
 }

@@ -163,7 +163,7 @@ func (s situation) diverged(r reply) *lineage.Evidence {
 
 // superseded is for a newer configuration that this node cannot get. source says who has it.
 func (s situation) superseded(source string, mark lineage.Mark) *lineage.Evidence {
-	text := fmt.Sprintf("it has version %d of cluster.conf, but the cluster has gone on with version %d",
+	text := fmt.Sprintf("it has version %d of cluster.conf, but the cluster has moved on to version %d",
 		s.own.Version, mark.File.Version)
 	if mark.ReplacedKeyOf(s.own.Mark) {
 		text = "the cluster has replaced the key that this node has"
@@ -175,13 +175,14 @@ func (s situation) superseded(source string, mark lineage.Mark) *lineage.Evidenc
 // rival is for a cluster of this name that has quorum, and that this node can neither join nor believe. It counts only
 // for as long as it answers.
 func (s situation) rival(r reply) *lineage.Evidence {
-	what, remedy := "another cluster.conf", "copy its cluster.conf to this node"
+	what, remedy := "a different cluster.conf", "copy its cluster.conf to this node"
 	if r.foreign {
-		what, remedy = "another key", s.keyRemedy()
+		what, remedy = "a different key", s.keyRemedy()
 	}
 	remedy = "if that is the real cluster, " + remedy + "; otherwise stop the cluster there"
 	if !r.listed {
 		remedy += "; only if it shares no disk and no address with this node, run " + chooseCommand(s.own.Node)
 	}
-	return refusal(lineage.Mark{}, r.name+" is running a cluster of this name, with quorum and "+what, remedy)
+	return refusal(lineage.Mark{}, r.name+" is running a cluster with the same name, which has quorum and "+what,
+		remedy)
 }

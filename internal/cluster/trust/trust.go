@@ -116,7 +116,7 @@ const Stamp = "2006-01-02 15:04"
 func (t Trust) Term() string {
 	switch {
 	case t.Until.IsZero():
-		return "no end"
+		return "no expiry"
 	case t.Renews:
 		return t.Until.Local().Format(time.DateOnly) + " if unused"
 	}

@@ -88,7 +88,7 @@ func CheckMoves(hosts []string, plans []Plan) error {
 			continue
 		}
 		return fmt.Errorf("the members disagree on an address: %s has %s, and %s has %s; "+
-			"correct /etc/hosts or the name service on all nodes", hosts[first],
+			"correct /etc/hosts or DNS on all nodes", hosts[first],
 			strings.Join(plans[first].Absent, ", "), hosts[i], strings.Join(p.Absent, ", "))
 	}
 	return nil

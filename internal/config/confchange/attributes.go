@@ -127,7 +127,7 @@ func (c *comparison) attributes() {
 			case r.effect == atStart:
 				c.Refuse(what, stopAll)
 			case r.effect == atDLM && c.live.DLM:
-				c.Refuse(what+" while dlm_controld runs", "unmount GFS2 and stop dlm.service on all nodes first")
+				c.Refuse(what+" while dlm_controld is running", "unmount GFS2 and stop dlm.service on all nodes first")
 			case r.effect == never:
 				c.add(Live, what+", which has no effect", "")
 			default:

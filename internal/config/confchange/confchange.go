@@ -207,11 +207,10 @@ func Differs(a, b *xmldoc.Document) bool {
 // Raise says what to do about a file that differs from the running one but has no higher version.
 func Raise(file, running int) string {
 	if file == running {
-		return fmt.Sprintf("was changed but still has version %d, which is the running one: "+
-			"raise its config_version to %d and reload",
-			file, running+1)
+		return fmt.Sprintf("was changed but still has version %d, which is the active one: "+
+			"raise its config_version to %d and reload", file, running+1)
 	}
-	return fmt.Sprintf("has version %d, older than the running one, %d: raise its config_version to %d and reload",
+	return fmt.Sprintf("has version %d, older than the active one, %d: raise its config_version to %d and reload",
 		file, running, running+1)
 }
 
@@ -222,7 +221,7 @@ func Compare(old, next *config.Config, live Cluster) Plan {
 	for _, d := range live.Corosync {
 		// Another name is found below, with a better remedy.
 		if d.Grave && old.Name == next.Name {
-			c.Refuse(d.Text, "a member keeps its name and its id; "+stopFirst("that node"))
+			c.Refuse(d.Text, "a member cannot change its name or ID; "+stopFirst("that node"))
 		}
 	}
 	if c.Err() != nil {
@@ -234,7 +233,7 @@ func Compare(old, next *config.Config, live Cluster) Plan {
 	case next.Version <= old.Version:
 		c.Refuse(NotNewer, "the file "+Raise(next.Version, old.Version))
 	case live.CutOff:
-		c.Refuse("this part of the cluster has lost quorum, and the other part may go on without the change",
+		c.Refuse("this part of the cluster has lost quorum, and the other part may continue without the change",
 			regainQuorum)
 	default:
 		c.add(Live, fmt.Sprintf("version %d replaces version %d", next.Version, old.Version), "")
@@ -269,7 +268,7 @@ func (c *comparison) secrets() {
 		c.Refuse("the secret "+name+" is missing on this node", secrets.Remedy(name)+" first")
 	}
 	if c.live.NoKey {
-		c.Refuse("the file names secrets, but the nodes have no key to prove themselves to each other",
+		c.Refuse("the file refers to secrets, but the nodes have no key to authenticate each other",
 			`run "haobox security key" first`)
 	}
 }
@@ -282,10 +281,10 @@ func (c *comparison) nodes() {
 			c.removed(was, now)
 		case !c.member(was.ID):
 			c.add(Live, "node "+was.Name+" is not a member",
-				fmt.Sprintf("it takes version %d from the members when it starts", c.next.Version))
+				fmt.Sprintf("it will fetch version %d from the members when it starts", c.next.Version))
 		case len(was.Methods) > 0 && len(now.Methods) == 0:
 			c.add(Live, "node "+was.Name+" loses its last fence method",
-				"if it fails, its services stay down until a person steps in")
+				"if it fails, its services stay down until an administrator steps in")
 		}
 	}
 	for _, n := range c.next.Nodes {
@@ -312,9 +311,9 @@ func (c *comparison) removed(was config.Node, now *config.Node) {
 			`run "haobox node stop `+was.Name+`" first, which moves its services`)
 	case slices.Contains(c.live.Unfenced, was.ID):
 		c.Refuse(what+", but it has not been fenced",
-			`wait for that, or see "haobox status" for how to end the wait`)
+			`wait until it is fenced, or see "haobox status" for other options`)
 	case !c.live.Quorate:
-		c.Refuse(what+", but it may run in a part of the cluster that has quorum", regainQuorum)
+		c.Refuse(what+", but it may be running in a part of the cluster that has quorum", regainQuorum)
 	case now != nil: // What the daemons know of a node goes by its id.
 		c.Refuse(what, inTwoChanges)
 	case renamed && c.live.Alone:
@@ -339,7 +338,7 @@ func (c *comparison) network() {
 		case ring >= len(now):
 			c.add(Live, what+" is removed", "")
 		case was[ring] != now[ring]:
-			c.Refuse(what+" gets another port", inTwoChanges)
+			c.Refuse(what+" gets a different port", inTwoChanges)
 		}
 	}
 	active := func(conf *config.Config, links int) bool { return links > 1 && conf.Totem.RRPMode == "active" }

@@ -26,7 +26,7 @@ func (c *comparison) qdevice() {
 	case c.live.Kept:
 		c.add(Live, what, "restart or stop corosync-qdevice yourself, because you maintain corosync.conf")
 	case c.old.Quorumd != nil || c.next.Quorumd != nil:
-		c.Refuse("the quorum disk and the quorum device replace each other", inTwoChanges)
+		c.Refuse("the change switches between a quorum disk and a quorum device", inTwoChanges)
 	case was != nil && totalVotes(c.old)-c.memberVotes(c.old) >= c.old.Quorum(0):
 		c.Refuse(what+", but the nodes that are not members could still get quorum from the old one",
 			"start them first")
@@ -35,7 +35,7 @@ func (c *comparison) qdevice() {
 	case c.live.Alone:
 		c.steps(what, how, false)
 	case !c.live.Systemd:
-		c.Refuse(what+", and no systemd runs here to start and stop corosync-qdevice", stopAll)
+		c.Refuse(what+", and systemd is not running here to start and stop corosync-qdevice", stopAll)
 	default:
 		c.Steps = steps
 		c.steps(what, how, true)

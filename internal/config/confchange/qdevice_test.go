@@ -38,13 +38,13 @@ func TestCompare_Qdevice(t *testing.T) {
 		{"lms is removed", three, lms, "", nil, Steps, removed},
 		{"in place of a disk", two, `<cman expected_votes="3"/><quorumd label="q"/>`, q, nil, Refused, inTwoChanges},
 		{"replaced by a disk", two, q, `<cman expected_votes="3"/><quorumd label="q"/>`, nil, Refused,
-			"replace each other"},
+			"switches between"},
 		{"an addition is named", two, pair, q, nil, Steps, "the quorum device is added"},
 		{"a removal is named", two, q, pair, nil, Steps, "the quorum device is removed"},
 		{"removed, with too many expected votes", two, q, `<cman expected_votes="9"/>`,
-			func(c *Cluster) { c.Systemd = false }, Refused, "no systemd"},
+			func(c *Cluster) { c.Systemd = false }, Refused, "systemd is not running"},
 		{"by one daemon", two, pair, q, func(c *Cluster) { c.Alone = true }, Refused, "by itself"},
-		{"without systemd", two, pair, q, func(c *Cluster) { c.Systemd = false }, Refused, "no systemd"},
+		{"without systemd", two, pair, q, func(c *Cluster) { c.Systemd = false }, Refused, "systemd is not running"},
 		{"in a corosync.conf of their own", two, q, r, func(c *Cluster) { c.Kept = true }, Live, "yourself"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -62,7 +62,7 @@ func TestCompare_Qdevice(t *testing.T) {
 			if worst(p) != tc.class || !strings.Contains(text, tc.says) || p.ChangesQdevice() != (tc.class == Steps) {
 				t.Errorf("%s: %s; want %s and %q", worst(p), text, tc.class, tc.says)
 			}
-			if tc.says == added && strings.Contains(text, "can no longer lose") {
+			if tc.says == added && strings.Contains(text, "can no longer survive the loss of") {
 				t.Errorf("the new vote is not counted: %s", text)
 			}
 		})

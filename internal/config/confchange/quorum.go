@@ -7,7 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
-const regainQuorum = `start the other nodes, or see "haobox status" for how to go on without them`
+const regainQuorum = `start the other nodes, or see "haobox status" for how to continue without them`
 
 // disk compares the quorum disks, with the values that follow from the token and the nodes.
 func (c *comparison) disk() {
@@ -26,16 +26,16 @@ func (c *comparison) disk() {
 		c.steps("the quorum disk is added", "qdiskd starts on all members, and the votes change when it has a master",
 			c.live.Systemd)
 	case now == nil:
-		c.steps("the quorum disk is removed", "the votes change, and qdiskd ends on all members", true)
+		c.steps("the quorum disk is removed", "the votes change, and qdiskd stops on all members", true)
 	case was.Label != now.Label || now.Label == "" && was.Device != now.Device:
 		c.Refuse("the quorum disk is replaced by another one", inTwoChanges)
 	case timing(was) != timing(now):
 		c.Refuse(fmt.Sprintf("the timing of the quorum disk changes from %s to %s", timing(was), timing(now)),
-			"all nodes must count alike, and the defaults follow the token; write the old values into <quorumd>, or "+
-				inTwoChanges)
+			"all nodes must use the same timing, and the defaults depend on the token timeout; "+
+				"write the old values into <quorumd>, or "+inTwoChanges)
 	case needsRestart(was, now) && c.needsDiskVotes() && onlyDefaultTimeout(was, now):
 		// This is safe, because fence_qdisk waits by the timeout that its victim has announced.
-		c.add(Live, "the default timeout of the watchdog changes", "each qdiskd takes it at its next restart")
+		c.add(Live, "the default timeout of the watchdog changes", "each qdiskd applies it at its next restart")
 	case needsRestart(was, now):
 		c.restartDisk()
 	case was.Reboot != now.Reboot:
@@ -76,13 +76,13 @@ func (c *comparison) needsDiskVotes() bool {
 }
 
 func (c *comparison) restartDisk() {
-	const what = "settings of the quorum disk change that qdiskd reads at its start"
+	const what = "the change affects quorum disk settings that qdiskd reads only at startup"
 	if c.needsDiskVotes() {
 		c.Refuse(what+", and the members have no quorum without it", "start the other nodes first")
 		return
 	}
 	c.Steps = append(c.Steps, RestartDisk)
-	c.steps(what, "qdiskd restarts on one member after the other", c.live.Systemd)
+	c.steps(what, "qdiskd restarts on one member at a time", c.live.Systemd)
 }
 
 // steps adds a difference that needs steps, or refuses it if nobody would do them.
@@ -91,7 +91,7 @@ func (c *comparison) steps(what, how string, possible bool) {
 	case c.live.Alone:
 		c.Refuse(what+", which one node cannot do by itself", `on corosync, run "cman_tool version -r"; or `+stopAll)
 	case !possible:
-		c.Refuse(what+", and no systemd runs here to start qdiskd", stopAll)
+		c.Refuse(what+", and systemd is not running here to start qdiskd", stopAll)
 	default:
 		c.add(Steps, what, how)
 	}
@@ -181,7 +181,7 @@ func (c *comparison) votes() {
 		c.Refuse("the members could lose quorum for a moment while the votes change",
 			"start the missing nodes, or take smaller steps")
 	case c.canLoseNode(old) && !c.canLoseNode(next):
-		c.add(Live, what, "the cluster can no longer lose a node")
+		c.add(Live, what, "the cluster can no longer survive the loss of a node")
 	default:
 		c.add(Live, what, "")
 	}

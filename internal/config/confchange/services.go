@@ -86,7 +86,7 @@ func (c ServiceChange) Check(active []Service, forced bool) error {
 		switch {
 		case s.StaleDisk && hasOther(recipients, s.ID):
 			return fmt.Errorf("%s still uses a disk of an earlier configuration, so no other service can get one: %s",
-				name, cmp.Or(s.Hold, "try again when it has changed over"))
+				name, cmp.Or(s.Hold, "try again when it has applied the last change"))
 		case s.Hold == "" || was == nil:
 			continue
 		case config.LosesDisk(was, now):

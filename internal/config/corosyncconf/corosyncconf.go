@@ -133,7 +133,7 @@ func (t *translator) line(text string) {
 func (t *translator) key(name string, value any) {
 	v := fmt.Sprint(value)
 	if strings.ContainsAny(v, "\n\r{}") {
-		t.fatal(t.c.Doc.Root.Pos(), "%s %q has characters that corosync.conf cannot hold", name, v)
+		t.fatal(t.c.Doc.Root.Pos(), "%s %q has characters that are not allowed in corosync.conf", name, v)
 		return
 	}
 	t.line(name + ": " + v)
@@ -177,7 +177,7 @@ func (t *translator) totem() {
 	}
 	for _, a := range []string{"disable_openais", "upgrading", "debug_mask", "disallowed", "broadcast"} {
 		if cman.Get(a) != "" {
-			t.note(cman.AttrPos(a), "%s means nothing to corosync 3", a)
+			t.note(cman.AttrPos(a), "%s has no effect in corosync 3", a)
 		}
 	}
 	for _, e := range totem.ChildrenNamed("interface") {
@@ -334,7 +334,7 @@ func (t *translator) nodelist() {
 			case seen[id]:
 				t.fatal(n.Elem.AttrPos("nodeid"), "nodeid %d is used twice", id)
 			case t.c.Quorumd != nil && id > config.MaxDiskNode:
-				t.fatal(n.Elem.AttrPos("nodeid"), "nodeid %d: with a quorum disk ids are 1 to %d",
+				t.fatal(n.Elem.AttrPos("nodeid"), "nodeid %d: with a quorum disk, IDs must be 1 to %d",
 					id, config.MaxDiskNode)
 			}
 			seen[id] = true
@@ -374,9 +374,9 @@ func (t *translator) quorum() {
 		t.key("provider", "corosync_votequorum")
 		switch {
 		case two && t.c.Quorumd != nil:
-			t.fatal(cman.AttrPos("two_node"), "two_node and a quorum disk exclude each other: remove two_node")
+			t.fatal(cman.AttrPos("two_node"), "two_node and a quorum disk cannot be combined: remove two_node")
 		case two && t.c.Qdevice != nil:
-			t.fatal(cman.AttrPos("two_node"), "two_node and a quorum device exclude each other: remove two_node")
+			t.fatal(cman.AttrPos("two_node"), "two_node and a quorum device cannot be combined: remove two_node")
 		case t.c.Qdevice != nil && config.TwoQuorums(expected, t.c.NodeVotes()+t.c.DeviceVotes()+max(t.o.Votes-1, 0)):
 			t.fatal(t.c.Qdevice.Elem.Pos(), "with %d expected votes and a quorum device, "+
 				"both sides of a split could have quorum", expected)

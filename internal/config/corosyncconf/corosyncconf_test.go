@@ -65,7 +65,7 @@ func TestTranslate_Fatal(t *testing.T) {
 		{"id over 16 with a disk", `<cluster name="c" config_version="1"><clusternodes>` +
 			`<clusternode name="a" nodeid="17"/></clusternodes><quorumd label="q"/></cluster>`, "nodeid 17"},
 		{"two_node with a disk", `<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/>` +
-			nodes + `<quorumd label="q"/></cluster>`, "exclude each other"},
+			nodes + `<quorumd label="q"/></cluster>`, "cannot be combined"},
 		{"two_node with one node", `<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/>` +
 			`<clusternodes><clusternode name="a" nodeid="1"/></clusternodes></cluster>`, "not 2 nodes"},
 		{"two_node with two votes",
@@ -79,7 +79,7 @@ func TestTranslate_Fatal(t *testing.T) {
 		{"no key although named", `<cluster name="c" config_version="1"><cman keyfile="/k"/>` + nodes + `</cluster>`,
 			"there is no key /k"},
 		{"a line end in a name", "<cluster name=\"c\" config_version=\"1\"><clusternodes><clusternode name=\"a&#10; " +
-			" nodeid: 9\" nodeid=\"1\"/></clusternodes></cluster>", "cannot hold"},
+			" nodeid: 9\" nodeid=\"1\"/></clusternodes></cluster>", "not allowed in corosync.conf"},
 	} {
 		_, notes := corosyncconf.Translate(load(t, tc.text), corosyncconf.Options{})
 		found := false
@@ -113,10 +113,10 @@ func TestTranslate_Crypto(t *testing.T) {
 		{"plain text so far, now with a key", "", corosyncconf.Options{Crypto: plain, HaveKey: true},
 			"aes256", "file", ""},
 		{"plain text so far, corosync refuses it", "", corosyncconf.Options{Crypto: plain, MustEncrypt: true},
-			"aes256", "public", "does not understand nodes"},
+			"aes256", "public", "cannot talk to nodes"},
 		{"plain text so far, now with a key, corosync refuses it", "",
 			corosyncconf.Options{Crypto: plain, MustEncrypt: true, HaveKey: true}, "aes256", "file",
-			"does not understand nodes"},
+			"cannot talk to nodes"},
 		{"another cipher so far", "", corosyncconf.Options{Crypto: old, HaveKey: true}, "aes128", "file", ""},
 		{"off", off, corosyncconf.Options{HaveKey: true}, "none", "", "remove secauth"},
 		{"off, corosync refuses it", off, corosyncconf.Options{MustEncrypt: true}, "aes256", "public",

@@ -95,7 +95,7 @@ func CheckKey(name string, info fs.FileInfo) error {
 		return fmt.Errorf("key %s can be read or changed by others (mode %04o); run chmod 0400 %s",
 			name, info.Mode().Perm(), name)
 	case !KeyFits(info.Size()):
-		return fmt.Errorf("key %s has %d bytes, corosync takes %d to %d; make one with corosync-keygen",
+		return fmt.Errorf("key %s has %d bytes, but corosync needs %d to %d; create one with corosync-keygen",
 			name, info.Size(), minKey, maxKey)
 	}
 	return nil
@@ -116,11 +116,11 @@ func (t *translator) crypto(totem *xmldoc.Element, cluster string) {
 		t.note(totem.AttrPos("secauth"), "secauth is ignored: this corosync refuses plain text")
 	case !t.o.HaveKey && named:
 		t.fatal(totem.Pos(),
-			"there is no key %s: make one with corosync-keygen and copy it to all nodes, or remove keyfile", file)
+			"there is no key %s: create one with corosync-keygen and copy it to all nodes, or remove keyfile", file)
 	case alone:
 		t.note(t.c.Doc.Root.Pos(),
-			"this corosync refuses plain text and does not understand nodes of this cluster that still send it; "+
-				"run \"haobox security key\" on one of them")
+			"this corosync refuses plain text and cannot talk to nodes of this cluster that still send it; "+
+				`run "haobox security key" on one of them`)
 	case !t.o.HaveKey && use.Plain():
 		t.note(t.c.Doc.Root.Pos(),
 			"the nodes of this cluster send plain text, which the next releases of corosync refuse; "+
@@ -142,8 +142,8 @@ func (t *translator) crypto(totem *xmldoc.Element, cluster string) {
 	}
 	if !off && !alone {
 		t.note(t.c.Doc.Root.Pos(),
-			"there is no key %s: what the nodes send is encrypted with a key made from the cluster's name, "+
-				"which is not secret; \"haobox security key\" makes one for all nodes", file)
+			"there is no key %s: cluster traffic is encrypted with a key derived from the cluster's name, "+
+				`which is not secret; "haobox security key" creates one for all nodes`, file)
 	}
 	t.key("key", PublicKey(cluster))
 }

@@ -246,16 +246,16 @@ func (c *comparison) links(n Node, own *config.Node) {
 	case known && own.Address != "":
 		c.differ(false, "node %s has the address %s in corosync and %s in cluster.conf", own.Name, links, own.Address)
 	case known:
-		c.differ(false, "node %s has the address %s in corosync, but its name stands for %v",
+		c.differ(false, "node %s has the address %s in corosync, but its name resolves to %v",
 			own.Name, links, c.addresses(own.Name)[0])
 	case n.Name == "":
-		c.differ(false, "node %d has no name in corosync, and the name service does not say whether %s is %s",
+		c.differ(false, "node %d has no name in corosync, and name resolution does not confirm that %s is %s",
 			n.ID, links, own.Name)
 	}
 }
 
 // ErrOtherCluster means that corosync does not have the cluster of cluster.conf.
-var ErrOtherCluster = errors.New("corosync does not have the cluster of cluster.conf")
+var ErrOtherCluster = errors.New("corosync's configuration does not match cluster.conf")
 
 // Match says how the corosync of a node fits a cluster.conf.
 type Match struct {
@@ -292,7 +292,7 @@ func (m Match) Change() error {
 func (m Match) refuse(differs bool) error {
 	switch {
 	case m.Sample:
-		return fmt.Errorf("%w: it runs the sample cluster of its package; %s", ErrOtherCluster, ReplaceSample)
+		return fmt.Errorf("%w: it is running its package's sample cluster; %s", ErrOtherCluster, ReplaceSample)
 	case differs:
 		return fmt.Errorf("%w: %v; %s", ErrOtherCluster, m, ReplaceOther)
 	}

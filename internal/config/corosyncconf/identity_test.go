@@ -68,9 +68,9 @@ func TestCompare(t *testing.T) {
 		{"a neighbour's address", "web", "1 a a 10.1.0.2, 2 b b", dns,
 			"node a has the address 10.1.0.2 in corosync, which belongs to node b"},
 		{"a stranger's address", "web", "1 a 10.9.0.1, 2 b b", dns,
-			"node a has the address 10.9.0.1 in corosync, but its name stands for 10.0.0.1"},
+			"node a has the address 10.9.0.1 in corosync, but its name resolves to 10.0.0.1"},
 		{"nothing to go by", "web", "1 - 10.0.0.1, 2 b b", "",
-			"node 1 has no name in corosync, and the name service does not say whether 10.0.0.1 is a"},
+			"node 1 has no name in corosync, and name resolution does not confirm that 10.0.0.1 is a"},
 	} {
 		id := corosyncconf.IdentityOf(written(tc.cluster, strings.Split(tc.nodes, ",")...))
 		for i, n := range id.Nodes {

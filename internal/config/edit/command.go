@@ -295,13 +295,13 @@ func (x *editor) remove(parent *xmldoc.Element, s step, found []*xmldoc.Element,
 	found = slices.DeleteFunc(found, func(e *xmldoc.Element) bool { return !hasAttrs(e, x.attrs) })
 	switch {
 	case x.c.action == pick && len(x.attrs) == 0:
-		return refuse("say which %s: --%s needs options such as name=value", s, x.c.Name)
+		return refuse("specify which %s: --%s needs options such as name=value", s, x.c.Name)
 	case len(found) == 0 && x.c.action == pick:
 		return refuse("%s with these options does not exist %s", s, in)
 	case len(found) == 0:
 		return refuse("%s does not exist %s", s, in)
 	case len(found) > 1 && x.c.action == pick:
-		return refuse("%d times there is %s with these options %s: say more of them", len(found), s, in)
+		return refuse("there are %d matches for %s with these options %s: give more options", len(found), s, in)
 	}
 	for _, e := range found {
 		parent.Remove(e)

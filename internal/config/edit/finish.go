@@ -49,8 +49,8 @@ func votesNote(old, doc *xmldoc.Document) string {
 	case nodes != 2 && RepairTwoNode(doc):
 		return "two_node and expected_votes were removed, because the cluster no longer has two nodes"
 	case !conf.Cman.TwoNode && VotesFor(conf).TwoNode:
-		return `with two nodes, one alone has no quorum; ` +
-			`if no third one follows, run "ccs --setcman two_node=1 expected_votes=1"`
+		return "with two nodes, one alone has no quorum; unless you are adding a third, " +
+			`run "ccs --setcman two_node=1 expected_votes=1"`
 	}
 	return ""
 }
@@ -66,7 +66,7 @@ func Save(files platform.FS, file string, doc *xmldoc.Document) error {
 	if err == nil && unreadable == nil {
 		err = files.WriteFile(file+".old", old, info.Mode().Perm())
 		if err != nil {
-			return fmt.Errorf("keep the previous file: %w", err)
+			return fmt.Errorf("back up the previous file: %w", err)
 		}
 	}
 	err = config.Write(files, file, doc.Bytes())

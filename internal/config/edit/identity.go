@@ -30,11 +30,11 @@ func SetIdentity(doc *xmldoc.Document, name string, to Identity) error {
 	}
 	rings := node.Elem.ChildrenNamed("altname")
 	if to.AltNames != nil && len(to.AltNames) != len(rings) {
-		return fmt.Errorf("node %s has %d further rings: give a name or address for each", name, len(rings))
+		return fmt.Errorf("node %s has %d additional rings: give a name or address for each", name, len(rings))
 	}
 	for _, other := range conf.Nodes {
 		if other.Name != name && (strings.EqualFold(other.Name, to.Name) || other.Host() == to.Address) {
-			return fmt.Errorf("node %s has that name or address already", other.Name)
+			return fmt.Errorf("node %s already has that name or address", other.Name)
 		}
 	}
 	for i, alt := range to.AltNames {

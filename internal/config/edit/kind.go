@@ -19,7 +19,7 @@ import (
 func setAll(e *xmldoc.Element, more []config.Arg) error {
 	for _, a := range more {
 		if is, ok := e.Attr(a.Name); ok && is != a.Value {
-			return refuse("%s=%s: the %s is '%s' already", a.Name, a.Value, a.Name, is)
+			return refuse("%s=%s: the %s is already '%s'", a.Name, a.Value, a.Name, is)
 		}
 		e.SetAttr(a.Name, a.Value)
 	}
@@ -43,7 +43,7 @@ func (n ToolNode) Add(doc *xmldoc.Document) error {
 	case n.ID == "":
 		return refuse("nodeid not specified")
 	case strings.ContainsFunc(n.Name, unicode.IsSpace):
-		return refuse("'%s' has a blank: a node name is that of a host", n.Name)
+		return refuse("'%s' contains a space: a node name must be a host name", n.Name)
 	case conf.Node(n.Name) == nil && id > 0 && conf.NodeByID(id) != nil:
 		return refuse("nodeid %s already in use", n.ID)
 	case conf.Node(n.Name) == nil && n.Fence != "" && conf.FenceDevice(n.Fence) == nil:

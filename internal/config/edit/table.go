@@ -23,23 +23,23 @@ func Commands() []Command {
 		domain  = "rm failoverdomains failoverdomain:name:1"
 	)
 	return []Command{
-		{Name: "createcluster", Args: "NAME", Help: "make a new configuration; with -i also over an old one"},
+		{Name: "createcluster", Args: "NAME", Help: "create a configuration; with -i, overwrite an existing one"},
 		{Name: "getconf", Help: "print the configuration"},
-		{Name: "setconf", Help: "send the file of -f to the host of -h"},
-		{Name: "checkconf", Help: "say whether all nodes have the same configuration"},
+		{Name: "setconf", Help: "send the file given with -f to the host given with -h"},
+		{Name: "checkconf", Help: "check whether all nodes have the same configuration"},
 		{Name: "getschema", Help: "print the RELAX NG grammar of cluster.conf"},
 		{Name: "getversion", Help: "print the config_version"},
 		{Name: "setversion", Args: "VERSION", Help: "set the config_version", action: custom, finish: setVersion},
-		{Name: "incversion", Help: "add one to the config_version", action: custom},
+		{Name: "incversion", Help: "increment the config_version", action: custom},
 		{Name: "startall", Help: "start the cluster on all nodes"},
 		{Name: "stopall", Help: "stop the cluster, with all services, on all nodes"},
-		{Name: "start", Help: "start the cluster on the host of -h"},
-		{Name: "stop", Help: "stop it there; its services move"},
+		{Name: "start", Help: "start the cluster on the host given with -h"},
+		{Name: "stop", Help: "stop the cluster on the host given with -h; its services move"},
 
 		{Name: "lsnodes", Help: "list the nodes"},
 		{Name: "addnode", Args: "NODE [--nodeid ID] [--votes VOTES] " + attributes, Help: "add a node",
 			action: custom, message: "Node $1 added.", finish: addNode},
-		{Name: "rmnode", Args: "NODE", Help: "remove a node, also from its failover domains", action: remove,
+		{Name: "rmnode", Args: "NODE", Help: "remove a node from the cluster and its failover domains", action: remove,
 			path: node + "1", finish: leaveDomains},
 		{Name: "addalt", Args: "NODE ALTNAME " + attributes, Help: "set a node's name on the second ring", action: set,
 			path: node + "1 altname=name:2"},
@@ -47,84 +47,96 @@ func Commands() []Command {
 
 		{Name: "lsfenceopts", Args: "[AGENT]", Help: "list the installed fence agents, or the options of one"},
 		{Name: "lsfencedev", Help: "list the fence devices"},
-		{Name: "lsfenceinst", Args: "[NODE]", Help: "list how the nodes are fenced"},
+		{Name: "lsfenceinst", Args: "[NODE]", Help: "list the fence methods of the nodes"},
 		{Name: "addfencedev", Args: "DEVICE agent=AGENT " + attributes, Help: "add a fence device", action: add,
 			path: "fencedevices fencedevice:name:1"},
 		{Name: "rmfencedev", Args: "DEVICE", Help: "remove it", action: remove,
 			path:   "fencedevices fencedevice:name:1",
 			finish: refuseIfUsed},
-		{Name: "addmethod", Args: "METHOD NODE", Help: "add a method to fence a node", action: add, path: method,
+		{Name: "addmethod", Args: "METHOD NODE", Help: "add a fence method to a node", action: add, path: method,
 			message: "Method $1 added to $2."},
 		{Name: "rmmethod", Args: "METHOD NODE", Help: "remove it", action: remove, path: method},
-		{Name: "addfenceinst", Args: "DEVICE NODE METHOD " + attributes, Help: "use a fence device in a method",
+		{Name: "addfenceinst", Args: "DEVICE NODE METHOD " + attributes, Help: "add a fence device to a method",
 			action: add, path: devices + "=name:1", finish: unfence},
-		{Name: "rmfenceinst", Args: "DEVICE NODE METHOD", Help: "stop using it there", action: remove,
+		{Name: "rmfenceinst", Args: "DEVICE NODE METHOD", Help: "remove a fence device from a method", action: remove,
 			path: devices + ":name:1"},
-		{Name: "addunfenceinst", Args: "DEVICE NODE " + attributes, Help: "let a device unfence a node", action: add,
-			path: node + "2 unfence device=name:1"},
-		{Name: "rmunfenceinst", Args: "DEVICE NODE", Help: "stop that", action: remove,
+		{Name: "addunfenceinst", Args: "DEVICE NODE " + attributes, Help: "add an unfencing device to a node",
+			action: add,
+			path:   node + "2 unfence device=name:1"},
+		{Name: "rmunfenceinst", Args: "DEVICE NODE", Help: "remove an unfencing device from a node", action: remove,
 			path: node + "2 unfence device:name:1"},
 
 		{Name: "lsfailoverdomain", Help: "list the failover domains"},
 		{Name: "addfailoverdomain", Args: "DOMAIN [restricted] [ordered] [nofailback]", Help: "add a failover domain",
 			action: add, path: domain, flags: "restricted ordered nofailback"},
 		{Name: "rmfailoverdomain", Args: "DOMAIN", Help: "remove it", action: remove, path: domain},
-		{Name: "addfailoverdomainnode", Args: "DOMAIN NODE [PRIORITY]", Help: "add a node to it", action: add,
-			path: domain + " failoverdomainnode:name:2=priority:3?"},
-		{Name: "rmfailoverdomainnode", Args: "DOMAIN NODE", Help: "remove a node from it", action: remove,
-			path: domain + " failoverdomainnode:name:2"},
+		{Name: "addfailoverdomainnode", Args: "DOMAIN NODE [PRIORITY]", Help: "add a node to a failover domain",
+			action: add,
+			path:   domain + " failoverdomainnode:name:2=priority:3?"},
+		{Name: "rmfailoverdomainnode", Args: "DOMAIN NODE", Help: "remove a node from a failover domain",
+			action: remove,
+			path:   domain + " failoverdomainnode:name:2"},
 
 		{Name: "lsserviceopts", Args: "[TYPE]", Help: "list the resource types, or the options of one"},
-		{Name: "lsresourceopts", Args: "[TYPE]", Help: "the same"},
+		{Name: "lsresourceopts", Args: "[TYPE]", Help: "same as --lsserviceopts"},
 		{Name: "lsservices", Help: "list the services and the shared resources"},
 		{Name: "addresource", Args: "TYPE " + attributes, Help: "add a shared resource", action: add,
 			path: "rm resources $1"},
-		{Name: "rmresource", Args: "TYPE " + attributes, Help: "remove the one with these options", action: pick,
-			path: "rm resources $1"},
+		{Name: "rmresource", Args: "TYPE " + attributes, Help: "remove the shared resource with these options",
+			action: pick,
+			path:   "rm resources $1"},
 		{Name: "addservice", Args: "SERVICE " + attributes, Help: "add a service", action: add,
 			path: "rm service:name:1"},
 		{Name: "rmservice", Args: "SERVICE", Help: "remove it", action: remove, path: "rm service:name:1"},
 		{Name: "addsubservice", Args: "SERVICE PLACE " + attributes, Help: "add a resource to a service; " +
 			"PLACE is TYPE, or TYPE[N]:TYPE for one below the N-th, from 0", action: custom, finish: subservice},
-		{Name: "rmsubservice", Args: "SERVICE PLACE", Help: "remove it, with all below it", action: custom,
+		{Name: "rmsubservice", Args: "SERVICE PLACE", Help: "remove a resource and its children from a service",
+			action: custom,
 			finish: subservice},
 		{Name: "addvm", Args: "VM " + attributes, Help: "add a virtual machine", action: add, path: "rm vm:name:1"},
 		{Name: "rmvm", Args: "VM", Help: "remove it", action: remove, path: "rm vm:name:1"},
 		{Name: "addaction", Args: "RESOURCE ACTION " + attributes,
 			Help: "set interval, depth or timeout of a resource's action", action: custom, finish: resourceAction},
-		{Name: "rmaction", Args: "RESOURCE ACTION " + attributes, Help: "remove that", action: custom,
+		{Name: "rmaction", Args: "RESOURCE ACTION " + attributes, Help: "remove the settings of a resource's action",
+			action: custom,
 			finish: resourceAction},
 
 		{Name: "lsquorum", Help: "show the quorum disk"},
-		{Name: "setquorumd", Args: attributes, Help: "set its options; without any there is no quorum disk",
+		{Name: "setquorumd", Args: attributes, Help: "set the options of the quorum disk; without options, remove it",
 			action: replace, path: "quorumd"},
-		{Name: "addquorumd", Args: attributes, Help: "the same", action: replace, path: "quorumd"},
+		{Name: "addquorumd", Args: attributes, Help: "same as --lsserviceopts", action: replace, path: "quorumd"},
 		{Name: "addheuristic", Args: attributes, Help: "add a heuristic", action: add, path: "!quorumd heuristic"},
-		{Name: "rmheuristic", Args: attributes, Help: "remove the one with these options", action: pick,
+		{Name: "rmheuristic", Args: attributes, Help: "remove the shared resource with these options", action: pick,
 			path: "!quorumd heuristic"},
 
-		{Name: "lsmisc", Help: "show everything else"},
+		{Name: "lsmisc", Help: "show all other settings"},
 		{Name: "settotem", Args: attributes, Help: "set the options of corosync's protocol", action: set,
 			path: "totem"},
-		{Name: "setuidgid", Args: "uid=USER gid=GROUP", Help: "let a user use corosync", action: add, path: "uidgid"},
-		{Name: "rmuidgid", Args: "uid=USER gid=GROUP", Help: "no longer", action: pick, path: "uidgid"},
+		{Name: "setuidgid", Args: "uid=USER gid=GROUP", Help: "allow a user to access corosync",
+			action: add, path: "uidgid"},
+		{Name: "rmuidgid", Args: "uid=USER gid=GROUP", Help: "revoke a user's access to corosync",
+			action: pick, path: "uidgid"},
 		{Name: "setdlm", Args: attributes, Help: "set the options of the lock manager", action: set, path: "dlm"},
 		{Name: "setrm", Args: attributes, Help: "set the options of rgmanager", action: set, path: "rm"},
 		{Name: "setcman", Args: attributes, Help: "set the options of the cluster manager", action: set, path: "cman"},
 		{Name: "setmulticast", Args: "[ADDRESS] " + attributes, Help: "set the multicast address", action: set,
 			path: "cman multicast=addr:1?"},
-		{Name: "setaltmulticast", Args: "[ADDRESS] " + attributes, Help: "set that of the second ring", action: set,
+		{Name: "setaltmulticast", Args: "[ADDRESS] " + attributes,
+			Help: "set the multicast address of the second ring", action: set,
 			path: "cman altmulticast=addr:1?"},
 		{Name: "setfencedaemon", Args: attributes, Help: "set the options of fenced", action: set,
 			path: "fence_daemon"},
-		{Name: "setlogging", Args: attributes, Help: "set the options of all logs", action: set, path: "logging"},
-		{Name: "addlogging", Args: "name=DAEMON " + attributes, Help: "set those of one daemon's log", action: add,
-			path: "logging logging_daemon"},
-		{Name: "rmlogging", Args: "name=DAEMON " + attributes, Help: "remove that", action: pick,
-			path: "logging logging_daemon"},
+		{Name: "setlogging", Args: attributes, Help: "set the logging options of all daemons",
+			action: set, path: "logging"},
+		{Name: "addlogging", Args: "name=DAEMON " + attributes, Help: "set the logging options of one daemon",
+			action: add,
+			path:   "logging logging_daemon"},
+		{Name: "rmlogging", Args: "name=DAEMON " + attributes, Help: "remove the settings of a resource's action",
+			action: pick,
+			path:   "logging logging_daemon"},
 		{Name: "addalert", Args: "name=NAME " + attributes, Help: "send events to a program or a webhook", action: add,
 			path: "logging alert"},
-		{Name: "rmalert", Args: "name=NAME " + attributes, Help: "stop sending them", action: pick,
+		{Name: "rmalert", Args: "name=NAME " + attributes, Help: "remove an alert", action: pick,
 			path: "logging alert"},
 
 		{Name: "exp", Args: "ELEMENT [PLACE] " + attributes, Help: "add any element, at the XPath PLACE",
@@ -140,7 +152,7 @@ func Commands() []Command {
 
 func setVersion(x *editor) error {
 	if n, err := strconv.Atoi(x.words[0]); err != nil || n < 1 {
-		return refuse("'%s' is not a version: it must be a number from 1", x.words[0])
+		return refuse("'%s' is not a version: it must be a positive integer", x.words[0])
 	}
 	x.doc.Root.SetAttr("config_version", x.words[0])
 	return nil
@@ -162,8 +174,8 @@ func refuseIfUsed(x *editor) error {
 	if users == nil || x.c.Ignore {
 		return nil
 	}
-	return refuse("node %s uses the fence device %s: stop that with --rmfenceinst or --rmunfenceinst first, or use -i",
-		users[0], x.words[0])
+	return refuse("node %s uses the fence device %s: remove it there with --rmfenceinst or --rmunfenceinst first, "+
+		"or use -i", users[0], x.words[0])
 }
 
 // unfence lets a device unfence the node as well, if it is one that cuts nodes off
@@ -286,7 +298,7 @@ func expert(x *editor) error {
 }
 
 func (x *editor) nothingAt(place string, err error) error {
-	return refuse("%s: nothing is at %s: %v; a place is written as /cluster/clusternodes/clusternode[2]",
+	return refuse("%s: nothing is at %s: %v; write a location like /cluster/clusternodes/clusternode[2]",
 		x.doc.Name, place, err)
 }
 

@@ -244,7 +244,7 @@ type Problem struct {
 }
 
 // ClientsDigest names the digest of the rules that admit clients. If it differs, a failover may lock some of them out.
-const ClientsDigest = "the rules for clients"
+const ClientsDigest = "the client access rules"
 
 // These kinds of Problem have a meaning outside the agent too.
 const (

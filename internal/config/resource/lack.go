@@ -104,7 +104,7 @@ func (s *Set) markRoles() {
 
 // leaveOut stops a subtree whose start has failed. The result is Failure only if that stop fails too.
 func (w *walk) leaveOut(n *Node) Result {
-	w.note(KindWarning, "Subtree "+n.ID()+" did not start, and is left out")
+	w.note(KindWarning, "Subtree "+n.ID()+" did not start, so the service runs without it")
 	delete(w.exits, n) // that was its start
 	n.Quiesce, n.leftOut = true, true
 	return w.stop(n) & Failure

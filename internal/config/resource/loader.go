@@ -33,7 +33,7 @@ func LoadRules(
 	}
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {
-		return nil, fmt.Errorf("read the folder of resource agents %s: %w", dir, err)
+		return nil, fmt.Errorf("read the directory of resource agents %s: %w", dir, err)
 	}
 	rules := Rules{}
 	for _, e := range entries {

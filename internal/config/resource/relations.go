@@ -97,7 +97,7 @@ func ParseAmounts(list string) (all []Amount, err error) {
 		case bad != nil || !IsAttributeName(name):
 			err = fmt.Errorf("%q is not a name with a whole number", word)
 		case seen[name]:
-			err = fmt.Errorf("%s is there twice", name)
+			err = fmt.Errorf("%s is listed twice", name)
 		default:
 			all, seen[name] = append(all, Amount{name, int64(count)}), true
 		}

@@ -32,7 +32,7 @@ const (
 
 // ErrName is the error of a bad name. It does not repeat the name, which may be a value in the wrong place.
 var ErrName = fmt.Errorf(
-	"the name of a secret has up to %d letters, digits, hyphens and underscores, and begins with a letter", maxName)
+	"a secret's name must have up to %d letters, digits, hyphens and underscores, and begin with a letter", maxName)
 
 // CheckName returns ErrName unless a secret can have this name.
 func CheckName(name string) error {
@@ -54,10 +54,10 @@ func Named(value string) (name string, ok bool) {
 func checkValue(value string) error {
 	if value == "" || len(value) > MaxValue || !utf8.ValidString(value) ||
 		strings.ContainsFunc(value, unicode.IsControl) {
-		return fmt.Errorf("a secret is one line of text with 1 to %d bytes", MaxValue)
+		return fmt.Errorf("a secret must be one line of text with 1 to %d bytes", MaxValue)
 	}
 	if _, named := Named(value); named {
-		return errors.New("a secret cannot name another one")
+		return errors.New("a secret cannot refer to another one")
 	}
 	return nil
 }
@@ -165,9 +165,9 @@ func (c Change) Apply(files platform.FS, r *Record, by Origin, used bool) error 
 	case !c.Remove:
 		r.Set(id, []byte(c.Value), by)
 	case used:
-		return fmt.Errorf("cluster.conf uses %v; take it out there and activate that first", id)
+		return fmt.Errorf("cluster.conf uses %v; remove the reference and apply that change first", id)
 	case noFile != nil && !r.Get(id).Exists():
-		return fmt.Errorf(`there is no secret %s; "haobox security secret list" has the names`, c.Name)
+		return fmt.Errorf(`there is no secret %s; "haobox security secret list" lists them`, c.Name)
 	default:
 		r.Remove(id, by)
 	}

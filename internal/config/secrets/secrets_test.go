@@ -30,9 +30,9 @@ func TestApply_Refuses(t *testing.T) {
 	t.Parallel()
 	files, r := platformtest.NewEnv(t).Env.FS, with(Record{}, zvm, Origin{}, "hush")
 	for c, want := range map[Change]string{
-		{Name: "../hush", Value: "x"}:                       "the name of a secret",
-		{Name: "a/../../hush", Value: "x"}:                  "the name of a secret",
-		{Name: KeyPath, Value: "x"}:                         "the name of a secret",
+		{Name: "../hush", Value: "x"}:                       "a secret's name",
+		{Name: "a/../../hush", Value: "x"}:                  "a secret's name",
+		{Name: KeyPath, Value: "x"}:                         "a secret's name",
 		{Name: FenceKeyPath}:                                "must have 1 to",
 		{Name: "a"}:                                         "one line",
 		{Name: "a", Value: "hush\naction=reboot"}:           "one line",

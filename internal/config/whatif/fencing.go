@@ -9,7 +9,7 @@ import (
 const (
 	ifSeenDown    = "the other members of the SSI cluster see it go down"
 	ifDeactivated = "the HMC shows its LPAR as deactivated"
-	ifStorage     = "the disks that are used for fencing stay in reach"
+	ifStorage     = "the disks that are used for fencing stay reachable"
 )
 
 // judgeFencing adds to a how the members that are left would fence a victim, or why they could not. Of the proven
@@ -86,13 +86,13 @@ func (q question) noMethod(victim Node, left group) (text, remedy string) {
 	if q.Arbiter.Disk {
 		remedy = "add a fence method with fence_qdisk"
 	} else if q.Arbiter.Votes > 0 {
-		remedy = "replace the quorum device by a quorum disk at a third place, with fence_qdisk"
+		remedy = "replace the quorum device with a quorum disk at a third site, with fence_qdisk"
 	}
 	switch reached, _ := q.reach(left); {
 	case len(victim.Methods) == 0:
 		return victim.Name + " has no fence method", `add a fence device with "haobox fence add"`
 	case byDisk && !reached:
-		return "fencing needs the quorum disk, which is in site " + q.Arbiter.Site, "move it to a third place"
+		return "fencing needs the quorum disk, which is in site " + q.Arbiter.Site, "move it to a third site"
 	case byDisk && !q.allUseArbiter(left):
 		return "fencing needs the quorum disk, and it does not work on every node", ""
 	case q.event.Kind == HostLoss:
@@ -100,7 +100,7 @@ func (q question) noMethod(victim Node, left group) (text, remedy string) {
 	case q.event.Kind == SiteLoss:
 		return "only devices in that site can prove that its nodes are off", remedy
 	case q.event.Kind == LinkLoss:
-		return "no fence method works across the cut, so services wait for a person", remedy
+		return "no fence method works across the split, so services wait for an administrator", remedy
 	}
 	return "no fence method of " + victim.Name + " can switch it off", `add a fence device with "haobox fence add"`
 }

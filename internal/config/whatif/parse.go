@@ -33,7 +33,7 @@ func (c Cluster) Parse(text string) (Event, error) {
 	if host, is := strings.CutPrefix(what, "host="); is && verb == "kill" {
 		guests := group(c.Nodes).where(func(n Node) bool { return c.hostOf(n) == host && host != "" })
 		if len(guests) == 0 {
-			return Event{}, fmt.Errorf(`no node runs on a host %q; "haobox status" names the hosts`, host)
+			return Event{}, fmt.Errorf(`no node runs on host %q; "haobox status" lists the hosts`, host)
 		}
 		return Event{HostLoss, guests.names(), host}, nil
 	}

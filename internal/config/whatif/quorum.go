@@ -6,7 +6,7 @@ import (
 )
 
 // addDisk is the remedy for most gaps in a layout.
-const addDisk = `add a quorum disk at a third place with "haobox quorum disk add"`
+const addDisk = `add a quorum disk at a third site with "haobox quorum disk add"`
 
 // isSite reports whether a name is that of a site with nodes.
 func (q question) isSite(name string) bool { return slices.Contains(group(q.Nodes).sites(), name) }
@@ -18,9 +18,9 @@ func (q question) reach(left group) (reached bool, condition string) {
 	case e.Kind != SiteLoss && e.Kind != LinkLoss && (e.Kind != HostLoss || !q.wholeSite()):
 		return e.Kind != HostLoss || at != e.Name, ""
 	case at == "" && q.Arbiter.Disk:
-		return true, "the disk is at a third place"
+		return true, "the disk is at a third site"
 	case at == "":
-		return true, "the quorum device is at a third place"
+		return true, "the quorum device is at a third site"
 	case e.Kind == LinkLoss && left[0].Site == e.Name:
 		return at == e.Name || !q.isSite(at), ""
 	}
@@ -52,11 +52,11 @@ func (q question) judgeQuorum(a *Answer, left group) bool {
 		a.lack(OfQuorum, q.tooFew(votes), q.moreVotes())
 	case !reached:
 		a.lack(OfQuorum, "the others need "+arbiter.noun()+", which is in site "+arbiter.Site,
-			"move it to a third place")
+			"move it to a third site")
 	case !q.allUseArbiter(left) && arbiter.Disk:
 		a.lack(OfQuorum, "the others need the quorum disk, and it does not work on every node", "")
 	case !q.allUseArbiter(left):
-		a.lack(OfQuorum, "the others need the quorum device, and it does not vote on all of them", "")
+		a.lack(OfQuorum, "the others need the quorum device, and it is not voting on all of them", "")
 	default:
 		a.assume(condition, q.unrivalled(left))
 		return true
@@ -65,7 +65,7 @@ func (q question) judgeQuorum(a *Answer, left group) bool {
 }
 
 // IfNoRival is the condition of survivors that a quorum device would not prefer to the nodes that are missing already.
-const IfNoRival = "no missing node is running behind a cut link"
+const IfNoRival = "no missing node is running behind a broken link"
 
 // unrivalled returns IfNoRival or "". corosync-qnetd decides again when the members change, and also counts nodes that
 // were fenced and have booted since.

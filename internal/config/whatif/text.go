@@ -63,11 +63,11 @@ func (a Answer) details() (text string) {
 	case a.Event.Kind != LinkLoss && a.Event.Kind != Split:
 		return text
 	case a.EitherSide:
-		return text + ": one side goes on"
+		return text + ": one side keeps running"
 	case a.Event.Kind == LinkLoss && a.Subject != onlyLink && !a.hitSideGoesOn():
-		return text + ": the other sites go on"
+		return text + ": the other sites keep running"
 	}
-	return text + ": the cluster goes on with " + list(a.Survivors)
+	return text + ": the cluster continues with " + list(a.Survivors)
 }
 
 func (a Answer) hitSideGoesOn() bool {

@@ -80,7 +80,7 @@ func (q question) lose(gone group) (a Answer) {
 	}
 	for _, n := range left {
 		if q.event.Kind == SiteLoss && n.Site == "" {
-			a.assume(n.Name + " is at another place")
+			a.assume(n.Name + " is at a different location")
 		}
 	}
 	if quorate {
@@ -114,7 +114,7 @@ func (q question) loseHost(guests group) (a Answer) {
 		case n.Hypervisor != ZVM:
 			a.lack(OfState, "any of these hosts may run all nodes", "")
 		case q.States[n.Name].HostUnknown:
-			a.lack(OfState, n.Name+" does not say on which member of the SSI cluster it runs", "")
+			a.lack(OfState, n.Name+" does not report which SSI member it is running on", "")
 		}
 	}
 	if a.Gaps != nil {

@@ -45,7 +45,7 @@ func TestOutput_WhoGetsIt(t *testing.T) {
 		nodetest.Eventually(t, get, func() bool { return holds(get(), want) })
 	}
 	for _, n := range nodes {
-		awaits(func() string { return n.Run("haobox", "why", "web") }, "| Its answer: "+private, "!hush")
+		awaits(func() string { return n.Run("haobox", "why", "web") }, "| Response: "+private, "!hush")
 	}
 	awaits(func() string { return nodes[0].Run("haobox", "why", "--no-output", "web") }, "503", "!"+private)
 	awaits(full.String, private, "!hush")

@@ -252,7 +252,7 @@ func (n *Node) startRicci(options ...string) *exec.Cmd {
 // StartListener starts the half of ricci that talks to the network.
 func (n *Node) StartListener() {
 	n.t.Helper()
-	starts := func() int { return strings.Count(n.Read("/ricci.err"), "listening at port") }
+	starts := func() int { return strings.Count(n.Read("/ricci.err"), "listening on port") }
 	before := starts()
 	n.listener = n.startRicci("--listen", n.Host)
 	n.t.Cleanup(n.StopListener)
@@ -293,7 +293,7 @@ func (n *Node) AwaitProofs() {
 	n.t.Helper()
 	Eventually(n.t, func() string { return "the proofs of fencing on " + n.Name }, func() bool {
 		page, _ := n.Command(n.t.Context(), "haobox", "status").Output() // It fails for any problem.
-		return !strings.Contains(string(page), "a proof is under way")
+		return !strings.Contains(string(page), "a check is in progress")
 	})
 }
 

@@ -68,7 +68,7 @@ func New(o Options) (*Cluster, error) {
 		return nil, err
 	}
 	if strings.ContainsFunc(o.Token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return nil, errors.New("the token has a blank or a special character in it; copy it again")
+		return nil, errors.New("the token has a space or a special character in it; copy it again")
 	}
 	config, err := tlsConfig(o)
 	if err != nil {
@@ -107,11 +107,11 @@ func tlsConfig(o Options) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	switch {
 	case o.Fingerprint != "" && o.CA != nil:
-		return nil, errors.New("give a fingerprint or a file with authorities, not both")
+		return nil, errors.New("give a fingerprint or a CA file, not both")
 	case o.CA != nil:
 		config.RootCAs = x509.NewCertPool()
 		if !config.RootCAs.AppendCertsFromPEM(o.CA) {
-			return nil, errors.New("the file with the authorities has no certificate in the format PEM")
+			return nil, errors.New("the CA file has no certificate in PEM format")
 		}
 	case o.Fingerprint != "":
 		want, err := hex.DecodeString(strings.ReplaceAll(o.Fingerprint, ":", ""))
@@ -220,7 +220,7 @@ func (c *Cluster) send(ctx context.Context, method, path, accept string, body []
 	defer res.Body.Close()
 	refusal := new(webapi.Error)
 	if json.NewDecoder(io.LimitReader(res.Body, maxAnswer)).Decode(refusal) != nil || refusal.Kind == "" {
-		return nil, fmt.Errorf("%s answers with the status %d, and not as luci's API does; "+
+		return nil, fmt.Errorf("%s returned HTTP %d, and does not look like luci's API; "+
 			"check the address and luci's release", c.base, res.StatusCode)
 	}
 	return nil, refusal
@@ -240,6 +240,5 @@ func (c *Cluster) explain(method string, err error) error {
 	if method == http.MethodGet || isOp && op.Op == "dial" {
 		return rpc.Unreachable(fmt.Errorf("ask luci at %s: %w", c.base, err))
 	}
-	return fmt.Errorf(`the result is unknown, because luci at %s has not answered: %w; see "haobox status"`,
-		c.base, err)
+	return fmt.Errorf(`the result is unknown, because luci at %s did not answer: %w; see "haobox status"`, c.base, err)
 }

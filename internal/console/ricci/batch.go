@@ -140,7 +140,7 @@ func (b *Batch) Response() (*Response, error) {
 		return nil, BatchMissing
 	}
 	if !b.Status.Ended() {
-		return nil, fmt.Errorf("batch %d has not ended", b.ID)
+		return nil, fmt.Errorf("batch %d has not finished", b.ID)
 	}
 	var last *Response
 	for i := range b.Modules {

@@ -94,17 +94,17 @@ func (c Code) Error() string {
 	case TooManyGuesses:
 		return `too many wrong passwords, so this one was not checked: try again later, or see --unlock in ricci(8)`
 	case BatchMissing, ModuleMissing:
-		return "the request has nothing to do in it"
+		return "the request is empty"
 	case BatchUnknown:
-		return "it does not know this batch, or has reported its end already"
+		return "it does not know this batch, or has already reported its result"
 	case ModuleFailure:
 		return "a module failed"
 	case OtherCluster:
 		return "it belongs to another cluster"
 	case OtherOrigin:
-		return "its cluster does not have the node that the cluster.conf was read from"
+		return "its cluster does not include the node that the cluster.conf was read from"
 	}
-	return "it answers with the unknown code " + strconv.Itoa(int(c))
+	return "it returned the unknown code " + strconv.Itoa(int(c))
 }
 
 // Hello describes a server in its greeting and in each answer. All but
@@ -238,7 +238,7 @@ func ParseAnswer(e *xmldoc.Element) (*Answer, error) {
 	if s, has := e.Attr("success"); has {
 		n, err := strconv.ParseInt(s, 10, 16)
 		if err != nil {
-			return nil, fmt.Errorf("ricci answers with success=%.20q, which is not a number", s)
+			return nil, fmt.Errorf("ricci returned success=%.20q, which is not a number", s)
 		}
 		a.Code = Code(n)
 	}
@@ -255,13 +255,13 @@ func ParseAnswer(e *xmldoc.Element) (*Answer, error) {
 func dismissal(name string) error {
 	switch name {
 	case "SSL_required":
-		return errors.New("ricci wants TLS")
+		return errors.New("ricci requires TLS")
 	case "Clients_SSL_certificate_required":
 		return errors.New("ricci requires a client certificate")
 	case "Timeout_reached_without_valid_XML_request":
 		return errors.New("ricci waited too long for a request")
 	case "bye":
-		return errors.New("ricci ended the connection")
+		return errors.New("ricci closed the connection")
 	}
 	return fmt.Errorf("this is not ricci: it answers with <%.40s>", name)
 }

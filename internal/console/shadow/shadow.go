@@ -54,11 +54,11 @@ func ask(ctx context.Context, runner platform.Runner, user, mode, password strin
 	case res.TimedOut:
 		return false, fmt.Errorf("%s did not answer within %v", helper, limit)
 	case res.Signal != 0:
-		return false, fmt.Errorf("%s was ended by signal %d", helper, res.Signal)
+		return false, fmt.Errorf("%s was killed by signal %d", helper, res.Signal)
 	case res.ExitCode == 0, res.ExitCode == tooYoung && mode == "chkexpiry":
 		return true, nil
 	case slices.Contains([]int{wrongPassword, mustChange, accountExpired, passwordExpired}, res.ExitCode):
 		return false, nil
 	}
-	return false, fmt.Errorf("%s ended with status %d: user %s has %w", helper, res.ExitCode, user, ErrNoEntry)
+	return false, fmt.Errorf("%s exited with status %d: user %s has %w", helper, res.ExitCode, user, ErrNoEntry)
 }

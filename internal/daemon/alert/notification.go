@@ -128,7 +128,7 @@ func text(kind config.EventKind, e api.Event) string {
 	case config.ProblemBegan:
 		return e.Problem.Line()
 	case config.ProblemEnded:
-		return "no longer true: " + e.Problem.Text
+		return "resolved: " + e.Problem.Text
 	}
 	return serviceText(kind, e)
 }

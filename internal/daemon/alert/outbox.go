@@ -103,7 +103,7 @@ func (o *Outbox) Add(e Notification, to config.Alert) ([]byte, error) {
 		}
 	}
 	if waiting >= MaxWaiting {
-		return nil, fmt.Errorf("%d events are waiting already", waiting)
+		return nil, fmt.Errorf("%d events are already queued", waiting)
 	}
 	d := Delivery{To: to.Name, Event: e, Attempts: webhookAttempts}
 	if to.Program != "" {

@@ -21,8 +21,8 @@ func Sign(keys, id string, now time.Time, body []byte) (map[string]string, error
 		key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(text, "whsec_"))
 		if err != nil || len(key) < minKey {
 			return nil,
-				fmt.Errorf(`its key for signing is not %d bytes or more in base64; `+
-					`"openssl rand -base64 32" makes one`, minKey)
+				fmt.Errorf("its signing key must have at least %d bytes, in base64; "+
+					`"openssl rand -base64 32" generates one`, minKey)
 		}
 		mac := hmac.New(sha256.New, key)
 		fmt.Fprintf(mac, "%s.%d.%s", id, now.Unix(), body)

@@ -68,17 +68,17 @@ func (s Signs) advise(goOn string, nodes ...string) string {
 	case s.Gap != "":
 		return s.Gap
 	}
-	return `"haobox status" tells whether the cluster can go on without ` + names
+	return `"haobox status" shows whether the cluster can continue without ` + names
 }
 
 // Advice names the sign, and says how to get on safely. missing names the nodes from which it may come.
 func (s Sign) Advice(missing string) string {
 	node := cmp.Or(s.Node, missing)
-	text := s.Text + `, so services may be running there: see "haobox status" on ` + node +
-		", and check the network, the firewall and the key between the nodes; " +
-		"if " + node + " cannot return, switch it off and look again"
+	text := s.Text + `, so services may be running there: see "haobox status" on ` + node + ", and check the " +
+		"network, the firewall and the key between the nodes; if " + node + " cannot return, " +
+		"switch it off and check again"
 	if s.Liveness == Indirect || s.Node == "" {
-		text += " (if it is off already, see SIGNS OF LIFE in haobox(8))"
+		text += " (if it is already off, see SIGNS OF LIFE in haobox(8))"
 	}
 	return text
 }
@@ -118,18 +118,19 @@ func (f Facts) confirmOff(node string) string {
 	if !f.Status.Quorate || !f.fencingIsStuck(node) {
 		return `"haobox why ` + node + `" shows how its fencing is going`
 	}
-	return f.Signs.advise(`if it is off, say so with "haobox fence confirm `+node+`"`, node)
+	return f.Signs.advise(`if it is off, confirm that with "haobox fence confirm `+node+`"`, node)
 }
 
 // startAlone is the remedy for the wait for nodes that have not started. The command would fence all of them.
 func (f Facts) startAlone() string {
 	nodes := f.Awaited()
-	return f.Signs.advise("to go on without "+strings.Join(nodes, ", ")+`, run "haobox cluster start --alone"`, nodes...)
+	return f.Signs.advise("to continue without "+strings.Join(nodes, ", ")+`, run "haobox cluster start --alone"`,
+		nodes...)
 }
 
 func (f Facts) quorumRemedy() string {
 	if f.Awaited() == nil {
-		return `"haobox node list" shows the votes, and "haobox config edit" corrects them`
+		return `check the votes with "haobox node list", and correct them with "haobox config edit"`
 	}
 	return `check the network, or run "haobox cluster start"; ` + f.startAlone()
 }

@@ -26,7 +26,7 @@ func TestAdvice(t *testing.T) {
 		}{
 			{Signs{Searched: searched}, ""},
 			{Signs{Searched: searched, Found: []Sign{{"CNODE3", Active, "another"}}}, ""},
-			{Signs{}, `"haobox status" tells whether`},
+			{Signs{}, `"haobox status" shows whether`},
 			{Signs{Gap: "it is being asked"}, "it is being asked"},
 			{Signs{Searched: searched, Found: []Sign{{"CNODE2", Indirect, "it has power"}}}, "it has power"},
 			{Signs{Searched: searched, Found: []Sign{{"CNODE2", Indirect, "weak"}, {"", Active, "strong"}}}, "strong"},

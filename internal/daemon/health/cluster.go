@@ -9,7 +9,7 @@ import (
 )
 
 // noForecast is the reason why nothing is promised without rgmanager's answer.
-const noForecast = "rgmanager does not say what would happen"
+const noForecast = "rgmanager cannot predict what would happen"
 
 // diskWorks reports whether this node can count on the quorum disk. d may be nil.
 func diskWorks(d *api.DiskStatus) bool { return d != nil && (d.Vote || d.NextInLine) }
@@ -132,7 +132,7 @@ func (f Facts) hasArbiter(n api.Node, arbiter whatif.Arbiter) bool {
 func (f Facts) unfenceable(node string) string {
 	switch {
 	case f.reported(KindUnguarded, node):
-		return "sbd does not guard it"
+		return "sbd is not protecting it"
 	case f.outOfReach(node) != "":
 		return f.outOfReach(node)
 	case !f.proven(node):
@@ -152,7 +152,7 @@ func (f Facts) obstacle() string {
 	case f.Fenced != nil || f.Domain.Stale || !f.Domain.Joined:
 		return "fenced is not working on this node"
 	case !st.DisarmedUntil.IsZero() || !f.Domain.DisarmedUntil.IsZero():
-		return "the cluster is disarmed"
+		return "the cluster is in maintenance mode"
 	case st.Locked:
 		return "services are locked"
 	}

@@ -177,7 +177,7 @@ func FailoverOf(st *api.Status, g *api.Service) *Failover {
 	case data.Synchronous:
 		return &Failover{[]string{}, false, "a failover is not possible now"}
 	case len(data.Eligible) == 0: // Some agents give scores only once the promoted copy is gone.
-		return &Failover{[]string{}, false, "the agent names no other eligible copy now"}
+		return &Failover{[]string{}, false, "the agent reports no other instance that can be promoted"}
 	}
 	return &Failover{data.Eligible, false,
 		"the agent allows a failover to " + strings.Join(data.Eligible, " or ") + ", which may lose data"}
@@ -197,7 +197,7 @@ func (j *serviceJudge) copiesRow(name string) ServiceRow {
 		}
 		if g.Reason != "" && (g.State == api.ServiceStarting || g.State == api.ServiceStopping) {
 			g.State = api.ServiceStopped // so that the problem does not end with each attempt
-			g.Wait = api.Wait{For: api.WaitForRetry, Text: "has failed, and is tried again"}
+			g.Wait = api.Wait{For: api.WaitForRetry, Text: "it failed, and will be retried"}
 		}
 		own := j.row(g)
 		c.State, c.Why = own.State, own.Why()
@@ -245,12 +245,12 @@ func (j *serviceJudge) judgeStream(g api.Service, c *Copy) api.Level {
 		return api.LevelBusy // The primary's problem has the cause.
 	}
 	x := api.Problem{Level: j.settling(g.Transition, role.Transition), Kind: KindNotStreaming, Object: c.Name,
-		Text: c.Name + " does not receive the data of " + role.OwnerName + ", or does not keep up"}
+		Text: c.Name + " is not replicating from " + role.OwnerName + ", or is falling behind"}
 	if x.Level == api.LevelBad {
-		x.Remedy = "check the network between them; rgmanager.log on " + c.Node + " says what the copy is doing"
+		x.Remedy = "check the network between them; rgmanager.log on " + c.Node + " shows what the instance is doing"
 	}
 	j.add(x)
-	c.Why = "it does not receive the data, or does not keep up"
+	c.Why = "it is not replicating, or is falling behind"
 	return x.Level
 }
 
@@ -266,7 +266,7 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 	if node := g.Replication.AwaitsFencing; node != "" && row.Failover != nil {
 		j.addProblem(api.LevelBad, resource.ProblemCommitsWait, row.Name,
 			"the commits of "+row.Name+" wait until its synchronous standby "+node+" is fenced",
-			`"haobox why `+node+`" says how far that is`)
+			`"haobox why `+node+`" shows the progress`)
 		row.Level = api.LevelBad
 	}
 	if row.Failover == nil || !g.Replication.Synchronous || g.Replication.SyncStandby != "" {
@@ -275,8 +275,8 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 	x := api.Problem{Level: api.LevelBad, Kind: KindNoFailover, Object: row.Name,
 		Text: row.Name + " has no synchronous standby: a failover is not possible now"}
 	for _, name := range g.Replication.Copies {
-		x.Remedy = `bring another copy of ` + shortName(name) + ` back; "haobox service show ` + shortName(name) +
-			`" says what each one waits for`
+		x.Remedy = "bring another instance of " + shortName(name) + " back; " +
+			`"haobox service show ` + shortName(name) + `" shows what each one is waiting for`
 		for _, other := range j.f.Status.Copies(name) {
 			if other.State.Running() && other.Owner != g.Owner && other.Reason == "" {
 				x.Level = min(x.Level, j.settling(g.Transition, other.Transition))
@@ -297,16 +297,16 @@ func (j *serviceJudge) ofRelation(g api.Service) api.Problem {
 	switch g.Wait.For {
 	case api.WaitForCopy:
 		x.Kind, x.Level = KindWaitDependency, api.LevelBusy
-		x.Remedy = `"haobox why ` + name + `" names the copy`
+		x.Remedy = `"haobox why ` + name + `" shows which instance`
 		for _, c := range j.f.Status.Services {
 			needed := g.Replication == nil || slices.Contains(g.Replication.Copies, c.CopyOf)
 			if c.CopyOn == on && needed && c.State == api.ServiceDisabled &&
 				strings.Contains(g.Wait.Text, shortName(c.CopyOf)) {
-				x.Level, x.Remedy = api.LevelBad, `"haobox service start `+shortName(c.CopyOf)+`" starts both`
+				x.Level, x.Remedy = api.LevelBad, `start both with "haobox service start `+shortName(c.CopyOf)+`"`
 			}
 		}
 	case api.WaitForService:
-		x.Kind, x.Level, x.Remedy = KindWaitDependency, api.LevelBusy, `"haobox why `+shortName(on)+`" tells why`
+		x.Kind, x.Level, x.Remedy = KindWaitDependency, api.LevelBusy, `see "haobox why `+shortName(on)+`"`
 	case api.WaitForPromotable:
 		x.Kind, x.Remedy = KindWaitEligible, eligibleRemedy(g)
 	case api.WaitForDecision:
@@ -321,10 +321,10 @@ func eligibleRemedy(g api.Service) string {
 	promote := `"haobox service promote ` + shortName(g.Name) + ` NODE`
 	switch {
 	case g.Wait.On != "":
-		return "bring " + g.Wait.On + " and its copy back; if its data is gone for good, " + promote +
-			` --accept-loss" goes on without it`
+		return "bring " + g.Wait.On + " and its instance back; if its data is gone for good, " +
+			promote + ` --accept-loss" continues without it`
 	case g.Replication != nil && g.Replication.Synchronous:
-		return promote + `" names the node that has the data`
+		return "choose the node that has the data with " + promote + `"`
 	}
 	return "the agent's log may say why; " + promote + ` --accept-loss" overrides the agent`
 }

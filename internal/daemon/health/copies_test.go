@@ -46,7 +46,7 @@ func TestCopies(t *testing.T) {
 			stop(p.standby, api.WaitForStandby, "CNODE2")
 			p.Status.Nodes[1].Standby = true
 		}, "2 no-failover db, 1 node-standby CNODE2", "CNODE2 stopped"},
-		{"a spare copy", func(p parts) { ocf(p); stop(p.standby, api.WaitForVacancy, "") }, "", "no other eligible"},
+		{"a spare copy", func(p parts) { ocf(p); stop(p.standby, api.WaitForVacancy, "") }, "", "no other instance"},
 		{"an attempt does not end the problem", func(p parts) {
 			ocf(p)
 			p.standby.State, p.standby.Role, p.standby.Reason = api.ServiceStarting, "", "no host answers"

@@ -78,11 +78,11 @@ func (j *serviceJudge) judgeData(g api.Service, c *Copy) (worst api.Level) {
 	})
 	switch {
 	case d.Health.Stalled != "" && !named:
-		add(api.LevelBad, KindDiskStalled, " is stalled: "+d.Health.Stalled, "look at the storage of "+d.Node)
+		add(api.LevelBad, KindDiskStalled, " is stalled: "+d.Health.Stalled, "check the storage on "+d.Node)
 	case d.Health.Unfit != "":
-		add(api.LevelBad, KindStandbyUnfit, " could not be promoted: "+d.Health.Unfit, "repair that on "+d.Node)
+		add(api.LevelBad, KindStandbyUnfit, " could not be promoted: "+d.Health.Unfit, "fix that on "+d.Node)
 	case d.Stale && c.Follower != nil:
-		add(api.LevelBusy, KindStandbyStale, " is behind with its replay, so it serves no read address", "")
+		add(api.LevelBusy, KindStandbyStale, " is lagging in replay, so it does not get the read-only address", "")
 	}
 	for _, p := range d.Health.Problems {
 		if p.Kind == resource.ProblemCommitsWait && role.Replication.AwaitsFencing != "" {
@@ -97,17 +97,17 @@ func (j *serviceJudge) judgeData(g api.Service, c *Copy) (worst api.Level) {
 	primary := role.Replication.On(role.OwnerName).Health.Digests
 	if clientsDiffer(d.Health.Digests, primary) && !d.Remote {
 		add(api.LevelBad, KindClientsDiffer,
-			" and the primary have different lines for clients in pg_hba.conf, so one of them may refuse clients",
-			`make those lines the same; "haobox postgres hba" changes all copies`)
+			" and the primary have different client rules in pg_hba.conf, so one of them may refuse clients",
+			`make those rules the same; "haobox postgres hba" changes all instances`)
 	}
 	if names := missingSlots(d.Health, role.Replication.On(role.OwnerName).Health); len(names) > 0 {
 		add(api.LevelBusy, resource.ProblemSlot, " has no current copy of these logical slots, so a failover to it "+
 			"may lose them: "+strings.Join(names, ", "),
-			"wait until their subscribers have read on; if this lasts, the server's log has the reason")
+			"wait until their subscribers have caught up; if this persists, the server's log has the reason")
 	}
 	if names := drift(d.Health.Digests, primary); names != nil {
 		add(api.LevelBusy, KindSettingsDiffer, " differs from the primary in "+strings.Join(names, ", "),
-			`"haobox postgres set" and "haobox postgres hba" change all copies`)
+			`"haobox postgres set" and "haobox postgres hba" change all instances`)
 	}
 	return worst
 }
@@ -137,11 +137,11 @@ func drift(a, b []resource.Digest) (names []string) {
 // decisionRemedy names the commands that lead on when data and record disagree.
 func decisionRemedy(g api.Service) string {
 	data, name := *cmp.Or(g.Replication, &api.Replication{}), shortName(g.Name)
-	repair := "if a node has the wrong data, mount its disk and restart its copy; "
+	repair := "if a node has the wrong data, mount its disk and restart its instance; "
 	if i := slices.IndexFunc(data.Data, func(d api.CopyData) bool { return d.Complete && !d.Remote }); i >= 0 {
 		node := data.Data[i].Node
-		return repair + `or run "haobox service promote ` + name + " " + node + `", because ` + node +
-			" holds all that is known to exist"
+		return repair + `or run "haobox service promote ` + name + " " + node + `", ` +
+			"because " + node + " has all known data"
 	}
-	return repair + `if the newest data are gone for good, "haobox service promote ` + name + ` NODE --accept-loss" goes on`
+	return repair + `if the newest data is gone for good, run "haobox service promote ` + name + ` NODE --accept-loss"`
 }

@@ -24,8 +24,8 @@ func (p *Page) judgeDrills(f Facts) {
 		if !r.Passed {
 			p.add(api.Problem{
 				Level: api.LevelBad, Kind: KindDrillFailed, Object: r.Service, Since: r.Time,
-				Text:   fmt.Sprintf("%s has failed the step %s of a drill: %s", r.Service, r.Step, r.Detail),
-				Remedy: fmt.Sprintf(`repair the cause, then run "haobox drill %s"`, again),
+				Text:   fmt.Sprintf("%s failed the %s step of a drill: %s", r.Service, r.Step, r.Detail),
+				Remedy: fmt.Sprintf(`fix the cause, then run "haobox drill %s"`, again),
 			})
 		}
 	}

@@ -43,7 +43,8 @@ func WrongMachine(node, fault, remedy string) []api.Problem {
 		return nil
 	}
 	return []api.Problem{{Level: api.LevelBad, Kind: KindWrongMachine, Object: node,
-		Text: node + " neither joins nor fences: " + fault, Remedy: "on " + node + ": " + remedy}}
+		Text:   node + " will not join the cluster or fence other nodes: " + fault,
+		Remedy: "on " + node + ": " + remedy}}
 }
 
 // explainJoining removes what only follows from the problems above. Those remedies would not help.

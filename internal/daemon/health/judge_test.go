@@ -112,7 +112,7 @@ func TestLosses(t *testing.T) {
 			f.Reports = reportsWith(QdeviceNotVoting("q", "CNODE2"))
 		}, 1, "Cannot lose CNODE1: the others need the quorum device"},
 		{"no sbd", func(f *Facts) { f.Reports = reportsWith(Unguarded("CNODE1", "")) },
-			1, "Cannot lose CNODE1: sbd does not guard it"},
+			1, "Cannot lose CNODE1: sbd is not protecting it"},
 		{"alone", func(f *Facts) { f.Status.Nodes[1].Online = false }, 0,
 			"Cannot lose CNODE1: it is the only member."},
 		{"no quorum", func(f *Facts) { f.Status.Quorate = false }, 0, "no quorum"},

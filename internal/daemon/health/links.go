@@ -24,14 +24,14 @@ var linkFaults = []linkFault{{
 	kind: KindLinkDown,
 	size: func(l api.LinkFault) int { return phrase.Bit(l.Down()) },
 	text: func(link int, where string, _ int) string {
-		return fmt.Sprintf("link %d of corosync is down %s, so the cluster has one ring less there", link, where)
+		return fmt.Sprintf("corosync link %d is down %s, which reduces redundancy", link, where)
 	},
 	remedy: `repair that network; "corosync-cfgtool -s" shows its addresses and its state`,
 }, {
 	kind: KindLinkLossy,
 	size: func(l api.LinkFault) int { return l.LossPercent },
 	text: func(link int, where string, percent int) string {
-		return fmt.Sprintf("link %d of corosync loses frames %s: %d%% of its heartbeats get no answer",
+		return fmt.Sprintf("corosync link %d is losing frames %s: %d%% of its heartbeats get no answer",
 			link, where, percent)
 	},
 	remedy: `check that network and its load; "ip -s link" shows errors and drops`,
@@ -39,8 +39,8 @@ var linkFaults = []linkFault{{
 	kind: KindLinkMTU,
 	size: func(l api.LinkFault) int { return l.MTU },
 	text: func(link int, where string, mtu int) string {
-		return fmt.Sprintf("link %d of corosync does not carry large frames %s: those with the MTU of %d bytes "+
-			"are dropped", link, where, mtu)
+		return fmt.Sprintf("corosync link %d does not carry large frames %s: "+
+			"those with the MTU of %d bytes are dropped", link, where, mtu)
 	},
 	remedy: `give the interfaces and the switches the same MTU; "ping -M do -s SIZE" shows what gets through`,
 }}

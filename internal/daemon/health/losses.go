@@ -80,7 +80,7 @@ func (p *Page) SystemLosses() (lines []string) {
 	ofNode := func(a whatif.Answer) bool { return a.Event.Kind == whatif.NodeLoss }
 	for _, a := range whatif.Merge(slices.DeleteFunc(slices.Clone(p.Promises), ofNode)) {
 		if name := p.notServing(); name != "" && a.Survives {
-			a.Conditions = append([]string{name + " serves again"}, a.Conditions...)
+			a.Conditions = append([]string{name + " is serving again"}, a.Conditions...)
 		}
 		lines = append(lines, a.Sentence())
 	}

@@ -24,7 +24,7 @@ func TestSystemLosses(t *testing.T) {
 		s.Proof = &api.Proof{Answers: append([]api.DeviceAnswer{{Method: "second", Outcome: o}}, s.Proof.Answers...)}
 		n.Methods = append(n.Methods, whatif.Method{Name: "second", Needs: []whatif.Need{need}})
 	}
-	const addDisk = `; add a quorum disk at a third place with "haobox quorum disk add".`
+	const addDisk = `; add a quorum disk at a third site with "haobox quorum disk add".`
 	const seenDown = ", if the other members of the SSI cluster see it go down."
 	ssi := func(lpars ...string) func(*Facts) {
 		return func(f *Facts) {
@@ -71,8 +71,8 @@ func TestSystemLosses(t *testing.T) {
 		{"SSI", ssi("L1", "L2"), "Survives the loss of z/VM L1 or L2" + seenDown},
 		{"both were moved to one member", ssi("L1", "L1"),
 			"Does not survive the loss of z/VM L1: all nodes run on it."},
-		{"one does not say where it is", ssi("L1", ""), "Does not survive the loss of z/VM L1 or x,y: " +
-			"CNODE2 does not say on which member of the SSI cluster it runs."},
+		{"one does not say where it is", ssi("L1", ""),
+			"Does not survive the loss of z/VM L1 or x,y: CNODE2 does not report which SSI member it is running on."},
 		{"a service is tied", func(f *Facts) { ssi("L1", "L2")(f); strands(f, "Y") },
 			"Does not survive the loss of z/VM L1: Y. Survives the loss of z/VM L2" + seenDown},
 		{"two of three votes", func(f *Facts) {

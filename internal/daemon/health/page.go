@@ -184,27 +184,29 @@ func (f Facts) begin() *Page {
 	if f.StaysOut != nil {
 		p.addProblem(api.LevelBad, KindStaysOut, "", f.StaysOut.Problem(), f.StaysOut.Remedy)
 		if f.StaysOut.WrongMachine {
-			p.addProblem(api.LevelBad, KindWrongMachine, "", "fencing this node would switch another machine off", "")
+			p.addProblem(api.LevelBad, KindWrongMachine, "", "fencing this node would switch off a different machine",
+				"")
 		}
 		return p
 	}
 	if st == nil {
-		p.addProblem(api.LevelBad, KindEngineDown, "", fmt.Sprint(f.Engine), `"haobox doctor" tells more`)
+		p.addProblem(api.LevelBad, KindEngineDown, "", fmt.Sprint(f.Engine), `run "haobox doctor" for details`)
 		return p
 	}
 	p.Cluster, p.Quorate, p.Complete = st.Cluster, st.Quorate, f.RGManager == nil && st.ConfigVersion != 0
 	if !st.Quorate {
 		p.addProblem(api.LevelBad, KindNoQuorum, "",
-			"this part of the cluster has no quorum: it starts no service and fences no node",
+			"this part of the cluster has no quorum: it cannot start services or fence nodes",
 			f.quorumRemedy())
 	}
 	if f.RGManager != nil {
 		why, remedy := f.noAnswer("rgmanager", f.RGManager)
-		p.addProblem(api.LevelBad, KindRGManagerDown, f.localName(), "what the services do is unknown: "+why, remedy)
+		p.addProblem(api.LevelBad, KindRGManagerDown, f.localName(), "the state of the services is unknown: "+why,
+			remedy)
 	}
 	if st.Locked {
-		p.addProblem(api.LevelBusy, KindLocked, "", "services are locked, so none starts",
-			`"haobox cluster start" unlocks them`)
+		p.addProblem(api.LevelBusy, KindLocked, "", "services are locked, so none can start",
+			`unlock them with "haobox cluster start"`)
 	}
 	p.judgeNodes(f)
 	return p
@@ -236,7 +238,7 @@ func startCluster(node string) string { return `run "haobox node start ` + node 
 // startDaemons is for a member, which may not take orders from other nodes.
 func startDaemons(node string) string { return `run "haobox node start" on ` + node }
 
-func joinHint(node string) string { return "rgmanager.log on " + node + " says what it is doing" }
+func joinHint(node string) string { return "rgmanager.log on " + node + " shows what it is doing" }
 
 // localName is the name of this node, or "".
 func (f Facts) localName() string {
@@ -261,12 +263,12 @@ func (p *Page) judgeFencing(f Facts) {
 		return // The whole node is stopped, which is one problem.
 	case f.Fenced != nil:
 		why, remedy := f.noAnswer("fenced", f.Fenced)
-		p.addProblem(api.LevelBad, KindFencedDown, self, "no node is fenced from here: "+why, remedy)
+		p.addProblem(api.LevelBad, KindFencedDown, self, "this node cannot fence others: "+why, remedy)
 	case in.Stale:
 		p.addProblem(api.LevelBad, KindFencedDown, self, "this node was cut off from the cluster", "restart the node")
 	case !in.Joined && p.Quorate: // a join waits for quorum
 		p.addProblem(api.LevelBad, KindFencedDown, self, "this node is not in the fence domain",
-			`"haobox node start" joins it`)
+			`join it with "haobox node start"`)
 	}
 	disarmed := f.Fenced == nil && !f.Domain.DisarmedUntil.IsZero()
 	if disarmed {
@@ -282,16 +284,17 @@ func (p *Page) judgeFencing(f Facts) {
 		switch last, tried := f.lastAttempt(n); {
 		case !p.Quorate:
 			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name,
-				n.Name+" is not known to be off, and fencing waits for quorum", "")
+				n.Name+" is not known to be off, and fencing is waiting for quorum", "")
 		case disarmed:
-			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name, n.Name+" is not fenced while the cluster is disarmed",
-				`"haobox cluster maintenance off" ends that`)
+			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name,
+				n.Name+" will not be fenced while the cluster is in maintenance mode",
+				`end it with "haobox cluster maintenance off"`)
 		case n.Moving && !tried:
 			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name,
 				n.Name+" is moving to another host, and fencing waits up to a minute for its arrival", "")
 		case tried && last.Code == api.CodeNoMethod, !f.starting() && f.lacksFenceMethod(n.Name):
 			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name,
-				n.Name+" is missing and has no fencing, so no service of it starts elsewhere", f.confirmOff(n.Name))
+				n.Name+" is missing and has no fencing, so its services cannot start elsewhere", f.confirmOff(n.Name))
 		case tried && !last.OK:
 			why, _ := api.Diagnose("", last.Detail) // The problems of the device have the remedy.
 			text := fmt.Sprintf("%s could not be fenced: %s (attempts: %d)",
@@ -299,7 +302,7 @@ func (p *Page) judgeFencing(f Facts) {
 			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name, text, f.confirmOff(n.Name))
 		case f.starting():
 			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name, n.Name+" is not known to be off",
-				`if it stays away, `+startCluster(n.Name)+"; "+f.startAlone())
+				"if it does not come back, "+startCluster(n.Name)+"; "+f.startAlone())
 		default:
 			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name, n.Name+" is being fenced", "")
 		}
@@ -308,13 +311,13 @@ func (p *Page) judgeFencing(f Facts) {
 
 func (p *Page) disarmed(until time.Time, effect, by string) {
 	if until.Unix() == api.AdoptionEnd {
-		p.addProblem(api.LevelBad, KindDisarmed, "", "an adoption is open: "+effect,
-			`"haobox cluster maintenance off" or "haobox config import --undo" ends that`)
+		p.addProblem(api.LevelBad, KindDisarmed, "", "an adoption is in progress: "+effect,
+			`finish it with "haobox cluster maintenance off", or cancel it with "haobox config import --undo"`)
 		return
 	}
 	p.addProblem(api.LevelBad, KindDisarmed, "",
-		fmt.Sprintf("disarmed until %s: %s (%s)", formatTime(until), effect, by),
-		`"haobox cluster maintenance off" ends that`)
+		fmt.Sprintf("in maintenance mode until %s: %s (%s)", formatTime(until), effect, by),
+		`end it with "haobox cluster maintenance off"`)
 }
 
 // lastAttempt returns the newest attempt to fence a node.
@@ -358,8 +361,8 @@ func (p *Page) judgeNodes(f Facts) {
 			// A disk that is being added gets its votes in the last step.
 			if (!n.Online || f.Disk != nil && !diskWorks(f.Disk)) && (n.Votes > 0 || !f.activating()) {
 				p.addProblem(api.LevelBad, KindDiskNotVoting, f.localName(),
-					"the quorum device "+n.Name+" does not vote on "+f.localName(),
-					`"haobox quorum disk show `+n.Name+`" tells more`)
+					"the quorum device "+n.Name+" is not voting on "+f.localName(),
+					`run "haobox quorum disk show `+n.Name+`" for details`)
 			}
 			continue
 		}
@@ -390,11 +393,11 @@ func (p *Page) judgeNode(f Facts, n api.Node) (worst api.Level) {
 		report(api.LevelBad, KindNodeOffline, n.Name+" is offline", "once it is up, "+startCluster(n.Name))
 		return worst
 	case slices.ContainsFunc(f.Nodes, func(v api.FenceNode) bool { return v.Name == n.Name && v.ProvenOffAt != 0 }):
-		report(api.LevelBad, KindNodeOffline, n.Name+" is off, and corosync has yet to notice",
+		report(api.LevelBad, KindNodeOffline, n.Name+" is off, but corosync has not noticed yet",
 			"once it is up, "+startCluster(n.Name))
 		return worst
 	case n.Estranged:
-		report(api.LevelBad, KindNodeEstranged, n.Name+" is a member and not in cluster.conf",
+		report(api.LevelBad, KindNodeEstranged, n.Name+" is a member, but is not in cluster.conf",
 			`run "haobox node stop" there, or add it to cluster.conf`)
 		return worst
 	case !p.Quorate: // its daemons wait for quorum
@@ -419,7 +422,7 @@ func (p *Page) judgeNode(f Facts, n api.Node) (worst api.Level) {
 	}
 	if n.Standby {
 		report(api.LevelBusy, KindNodeStandby, n.Name+" is on standby and gets no services",
-			`"haobox node standby --off `+n.Name+`" ends that`)
+			`bring it back with "haobox node standby --off `+n.Name+`"`)
 	}
 	return worst
 }

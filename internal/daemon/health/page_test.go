@@ -49,7 +49,7 @@ func TestJudge(t *testing.T) {
 		f.Nodes[1].State = api.NodeVictim
 		db := &f.Status.Services[1]
 		db.State = api.ServiceRecovering
-		db.Wait = api.Wait{For: api.WaitForOwner, On: "CNODE2", Text: "waits until CNODE2 is known to be off"}
+		db.Wait = api.Wait{For: api.WaitForOwner, On: "CNODE2", Text: "waiting for confirmation that CNODE2 is off"}
 	}
 	var got strings.Builder
 	for _, tc := range []struct {

@@ -78,7 +78,7 @@ func (p *Page) judgeProofs(f Facts) {
 		switch {
 		case !s.HasMethods && (len(f.Proofs) > 1 || s.Postponed): // nobody would fence the only node
 			x.Kind = KindFencingMissing
-			x.Text = "there is no fencing for " + s.Name + ": if it fails, its services wait for a person"
+			x.Text = "there is no fencing for " + s.Name + ": if it fails, its services wait for an administrator"
 			x.Remedy = `add a fence device with "haobox fence add"`
 		case !s.HasMethods:
 			continue
@@ -102,7 +102,7 @@ func broken(s api.ProofStatus) api.Problem {
 		what += " by method " + a.Method
 	}
 	why, remedy := api.Diagnose(a.Device, a.Detail)
-	remedy = cmp.Or(remedy, `repair the device, or change it with "haobox fence set"; "haobox fence check" asks again`)
+	remedy = cmp.Or(remedy, `fix the device, or change it with "haobox fence set"; then run "haobox fence check"`)
 	switch {
 	case a.Outcome == api.OutcomeDenied:
 		remedy = `let the device's user switch the node off, then run "haobox fence check --retry-password"`
@@ -115,34 +115,35 @@ func broken(s api.ProofStatus) api.Problem {
 	}
 	return api.Problem{Level: api.LevelBad, Kind: KindFencingBroken, Object: s.Name, Since: s.Proof.Since,
 		Remedy: remedy,
-		Text:   fmt.Sprintf("%s: device %s, asked by %s: %s", what, cmp.Or(a.Device, "none"), s.By, why)}
+		Text:   fmt.Sprintf("%s: device %s, checked by %s: %s", what, cmp.Or(a.Device, "none"), s.By, why)}
 }
 
 // unproven is Busy while a proof is under way, or if somebody chose an agent or a setting that gives none.
 func unproven(s api.ProofStatus) api.Problem {
 	x := api.Problem{Level: api.LevelBusy, Kind: KindFencingUnproven, Object: s.Name, Text: "the fencing of " + s.Name}
-	why, byHand := cmp.Or(s.WaitReason, "a proof is under way"), s.WaitReason != ""
+	why, byHand := cmp.Or(s.WaitReason, "a check is in progress"), s.WaitReason != ""
 	switch {
 	case s.Proof == nil, s.SelfChecked:
 		x.Text += " was never proven by another node"
 	case s.ConfigChanged:
-		x.Kind, x.Text = KindFencingChanged, x.Text+" has changed since its proof"
-		why = cmp.Or(s.WaitReason, "the next one comes as soon as the nodes use the same cluster.conf")
+		x.Kind, x.Text = KindFencingChanged, x.Text+" has changed since it was last checked"
+		why = cmp.Or(s.WaitReason, "it will be checked again as soon as the nodes use the same cluster.conf")
 	case !s.Proof.Works():
 		i := slices.IndexFunc(s.Proof.Answers, func(a api.DeviceAnswer) bool {
 			return a.Outcome == api.OutcomeUnknown
 		})
-		x.Text += " cannot be proven without harm"
+		x.Text += " cannot be proven without switching the node off"
 		if i >= 0 {
 			x.Text += ": " + s.Proof.Answers[i].Detail
 		}
 		x.Remedy = fmt.Sprintf(
-			`use an agent that has a status, or try "haobox node fence %s", which switches the node off`, s.Name)
+			`use an agent that has a status action, or try "haobox node fence %s", which switches the node off`,
+			s.Name)
 		return x
 	default:
 		x.Kind, x.Since = KindFencingOld, s.Proof.Time.Add(api.ProofMaxAge)
 		x.Text += " was last proven at " + formatTime(s.Proof.Time.Local())
-		why, byHand = cmp.Or(s.WaitReason, "no automatic proof has worked since"), true
+		why, byHand = cmp.Or(s.WaitReason, "no automatic check has succeeded since"), true
 	}
 	x.Text += ": " + why
 	if byHand {

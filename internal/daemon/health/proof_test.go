@@ -38,7 +38,7 @@ func TestProofs(t *testing.T) {
 		{name: "no method", want: "2 fencing-missing"},
 		{name: "the only node needs none", alone: true},
 		{name: "away", status: with(status{})},
-		{name: "first proof", status: with(member), want: "1 fencing-unproven", part: "under way|."},
+		{name: "first proof", status: with(member), want: "1 fencing-unproven", part: "in progress|."},
 		{name: "switched off", status: with(status{Member: true, WaitReason: "why"}), want: "1 fencing-unproven",
 			part: `why|run "haobox fence check"`},
 		{name: "by itself", status: with(status{Member: true, SelfChecked: true}, works),

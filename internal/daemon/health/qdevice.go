@@ -32,8 +32,8 @@ func Qdevice(st *api.Status) []api.Problem {
 func QdeviceNotVoting(host, node string) api.Problem {
 	return api.Problem{
 		Level: api.LevelBad, Kind: KindQdeviceNotVoting, Object: node,
-		Text: "the quorum device at " + host + " does not vote on " + node,
-		Remedy: `check corosync-qnetd on ` + host + `; on the node, "haobox quorum device status" tries the connection, ` +
-			`and "systemctl restart corosync-qdevice" asks for the vote again`,
+		Text: "the quorum device at " + host + " is not voting on " + node,
+		Remedy: "check corosync-qnetd on " + host + `; on the node, "haobox quorum device status" tests the ` +
+			`connection, and "systemctl restart corosync-qdevice" asks for the vote again`,
 	}
 }

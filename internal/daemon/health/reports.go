@@ -52,9 +52,9 @@ func (p *Page) judgeReports(f Facts) {
 		})
 		if n.Online && !n.QDisk && !reported && !explained {
 			p.add(api.Problem{Level: api.LevelBusy, Kind: KindNoReport, Object: n.Name,
-				Text: n.Name +
-					" has not reported on itself: its fenced is starting, is not running, or is of an older release",
-				Remedy: fmt.Sprintf("if that lasts, update %s and run \"systemctl restart haobox-fenced\" there",
+				Text: n.Name + " has not reported its state: its fenced is starting, is not running, " +
+					"or is from an older release",
+				Remedy: fmt.Sprintf(`if this persists, update %s and run "systemctl restart haobox-fenced" there`,
 					n.Name)})
 		}
 	}

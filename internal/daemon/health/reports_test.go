@@ -46,7 +46,7 @@ func TestReports(t *testing.T) {
 		}, ``},
 		{"the link of one node", func(_ *Facts, r []api.NodeReport) {
 			r[0].Links, r[1].Links, r[2].Links = dead(true, "c"), dead(false, "c"), dead(false, "a", "b")
-		}, `2 link-down link 1: link 1 of corosync is down on c,.*`},
+		}, `2 link-down link 1: corosync link 1 is down on c,.*`},
 		{"the link of a pair", func(_ *Facts, r []api.NodeReport) {
 			r[0].Links, r[1].Links = dead(false, "b"), dead(false, "a")
 		},

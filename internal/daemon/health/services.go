@@ -112,20 +112,21 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 		report(api.LevelBusy, KindServiceDown, g.Transition, "is stopped", "")
 	case g.State == api.ServiceStopped:
 		report(api.LevelBad, KindServiceDown, g.Transition, "is stopped",
-			fmt.Sprintf(`"haobox why %s" tells why, and "haobox service start %[1]s" starts it`, name))
+			fmt.Sprintf(`see "haobox why %s", or start it with "haobox service start %[1]s"`, name))
 	case g.State == api.ServiceRecovering || g.State == api.ServiceRecoverable || g.State == api.ServiceChecking:
-		report(api.LevelBad, KindServiceDown, row.Since, "is "+row.State, `"haobox why `+name+`" tells why`)
+		report(api.LevelBad, KindServiceDown, row.Since, "is "+row.State, `see "haobox why `+name+`"`)
 	case g.Failures.Disabled:
 		row.Reason = g.Reason
 		report(api.LevelBad, KindServiceDown, g.Transition, "has failed, and its recovery policy has disabled it",
-			fmt.Sprintf(`"haobox service start %s" starts it, and "haobox service stop %[1]s" leaves it so`, name))
+			fmt.Sprintf(`start it with "haobox service start %s", or keep it stopped with "haobox service stop %[1]s"`,
+				name))
 	case g.State != api.ServiceStarted: // disabled, as somebody wanted it
 		row.Level = api.LevelBusy
 	}
 	if g.Flags&api.FlagFrozen != 0 {
 		report(api.LevelBusy, KindServiceFrozen, time.Time{},
 			"is frozen: the cluster does not check, start or stop it",
-			`"haobox service thaw `+name+`" ends that`)
+			`unfreeze it with "haobox service thaw `+name+`"`)
 	}
 	if g.Flags&api.FlagPartial != 0 {
 		row.Reason = g.Reason
@@ -137,7 +138,7 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 	}
 	if g.Failures.Repeating {
 		report(api.LevelBad, KindServiceFailing, g.Failures.Since,
-			"has failed "+g.Failures.String()+", and no recovery has held", `"haobox why `+name+`" tells why`)
+			"has failed "+g.Failures.String()+", despite recovery", `see "haobox why `+name+`"`)
 	}
 	j.judgeServing(&g, &row)
 	j.judgeFailover(g, &row)
@@ -147,11 +148,11 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 // lackOf returns the text and the remedy for a service that runs without some subtrees.
 func lackOf(g api.Service) (text, remedy string) {
 	name := shortName(g.Name)
-	text = "runs without " + cmp.Or(g.Missing, "some of its resources")
+	text = "is running without " + cmp.Or(g.Missing, "some of its resources")
 	if g.RetryAt.IsZero() && g.Wait.For != api.WaitForRepair {
-		return text, `"haobox service start ` + name + `" starts them again`
+		return text, `start them again with "haobox service start ` + name + `"`
 	}
-	return text, `repair the cause, then "haobox service start ` + name + `" tries at once`
+	return text, `fix the cause, then run "haobox service start ` + name + `" to retry at once`
 }
 
 // waits adds the problem of a service that waits.
@@ -162,9 +163,6 @@ func (j *serviceJudge) waits(g api.Service, row *ServiceRow) {
 		row.WaitsOn = shortName(g.Wait.On)
 	}
 	x.Text = row.Name + ": " + g.Wait.Text
-	if strings.HasPrefix(g.Wait.Text, "waits") {
-		x.Text = row.Name + " " + g.Wait.Text
-	}
 	if x.Kind == KindNoQuorum {
 		return // the page has it already
 	}
@@ -198,30 +196,30 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 	case api.WaitForLease:
 		return api.Problem{Level: api.LevelBusy, Kind: KindWaitHeir, Object: on}
 	case api.WaitForArming:
-		return bad(KindWaitPerson, `"haobox cluster maintenance off" does that`)
+		return bad(KindWaitPerson, `run "haobox cluster maintenance off"`)
 	case api.WaitForCleanup:
 		return bad(KindWaitPerson, `clean up by hand, or give it back with "haobox config import --undo"`)
 	case api.WaitForRefresh:
-		return bad(KindServiceDown, `"haobox service refresh `+name+`" looks again`)
+		return bad(KindServiceDown, `check again with "haobox service refresh `+name+`"`)
 	case api.WaitForUnlock:
-		return bad(KindWaitPerson, `"haobox cluster start" does that`)
+		return bad(KindWaitPerson, `run "haobox cluster start"`)
 	case api.WaitForThaw:
-		return bad(KindServiceDown, `"haobox service thaw `+name+`" does that`)
+		return bad(KindServiceDown, `run "haobox service thaw `+name+`"`)
 	case api.WaitForDependency:
 		if !j.disabled[g.Wait.On] { // that one has a problem of its own, or is on its way
 			return api.Problem{
-				Level: api.LevelBusy, Kind: KindWaitDependency, Remedy: `"haobox why ` + on + `" tells why`,
+				Level: api.LevelBusy, Kind: KindWaitDependency, Remedy: `see "haobox why ` + on + `"`,
 			}
 		}
-		return bad(KindWaitDependency, `"haobox service start `+on+`" starts both`)
+		return bad(KindWaitDependency, `start both with "haobox service start `+on+`"`)
 	case api.WaitForConfig:
 		return api.Problem{Level: api.LevelBusy, Kind: KindChanging}
 	case api.WaitForRetry:
-		return bad(KindWaitRetry, `repair the cause, then "haobox service start `+name+`" tries at once`)
+		return bad(KindWaitRetry, `fix the cause, then run "haobox service start `+name+`" to retry at once`)
 	case api.WaitForRepair:
-		return bad(KindServiceDown, `"haobox why `+name+`" tells what failed`)
+		return bad(KindServiceDown, `"haobox why `+name+`" shows what failed`)
 	case api.WaitForCheck:
-		return bad(KindUnchecked, "look at the processes, descriptors and memory of "+on)
+		return bad(KindUnchecked, "check whether "+on+" is out of processes, file descriptors or memory")
 	case api.WaitForCopy, api.WaitForService, api.WaitForPromotable, api.WaitForDecision, api.WaitForVacancy:
 		return j.ofRelation(g)
 	}
@@ -253,8 +251,8 @@ func (j *serviceJudge) ofAbsent(w api.Wait) api.Problem {
 	case n.Joining:
 		x.Remedy = joinHint(w.On)
 	case w.For == api.WaitForNode:
-		x.Remedy = startDaemons(w.On) + `; if no service runs there, say so with "haobox node idle ` + w.On +
-			`"`
+		x.Remedy = startDaemons(w.On) + "; if no service is running there, " +
+			`confirm that with "haobox node idle ` + w.On + `"`
 	default:
 		x.Remedy = startDaemons(w.On) + `, or fence it with "haobox node fence ` + w.On + `"`
 	}
@@ -266,14 +264,14 @@ func (j *serviceJudge) ofWork(g api.Service) api.Problem {
 	x := api.Problem{Level: api.LevelBusy, Kind: KindChanging}
 	if g.State == api.ServiceRecoverable {
 		x.Level, x.Kind, x.Since = api.LevelBad, KindServiceDown, g.Transition
-		x.Remedy = `"haobox why ` + shortName(g.Name) + `" tells what failed`
+		x.Remedy = `"haobox why ` + shortName(g.Name) + `" shows what failed`
 	}
 	// In these states, the last transition was not the beginning of the work.
 	untimed := g.State == api.ServiceStarted || g.State == api.ServiceStopped || g.State == api.ServiceDisabled ||
 		g.Transition.IsZero()
 	if took := j.f.Now.Sub(g.Transition); took >= slowAfter && !untimed {
 		x.Kind, x.Since = KindServiceSlow, g.Transition
-		x.Remedy = "rgmanager.log on " + g.Wait.On + " has the agent; if it hangs, end its process"
+		x.Remedy = "rgmanager.log on " + g.Wait.On + " shows which agent; if it is hung, kill its process"
 		if took >= stuckAfter {
 			x.Level = api.LevelBad
 		}

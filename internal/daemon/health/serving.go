@@ -51,13 +51,13 @@ func ServingOf(g *api.Service) Serving {
 	case h.State == api.HealthFailing && h.Check == "":
 		s.State, s.Text = api.HealthFailing, withDetail("is not serving", h.Text)
 	case h.State == api.HealthFailing:
-		s.State, s.Text = api.HealthFailing, withDetail("fails its health check", h.Text)
+		s.State, s.Text = api.HealthFailing, withDetail("is failing its health check", h.Text)
 	case h.Recovering:
-		s.State, s.Text = api.HealthFailing, withDetail("failed its health check, and has yet to pass again", h.Text)
+		s.State, s.Text = api.HealthFailing, withDetail("failed its health check, and has not passed it since", h.Text)
 	case h.State == api.HealthPending && h.Check == "":
 		s.State, s.Text = api.HealthPending, withDetail("is not serving yet", h.Text)
 	case h.State == api.HealthPending || g.Wait.For == api.WaitForHealth:
-		s.State, s.Text = api.HealthPending, withDetail("has yet to pass its health check", h.Text)
+		s.State, s.Text = api.HealthPending, withDetail("has not passed its health check yet", h.Text)
 	case h.Peer == api.HealthFailing:
 		s.State, s.Text = api.HealthFailing, withDetail("answers only on its own node", h.PeerText)
 	default:
@@ -90,8 +90,8 @@ func (j *serviceJudge) judgeServing(g *api.Service, row *ServiceRow) {
 		x.Remedy = "check the firewall of each node, and the network; " +
 			`if the nodes are not meant to reach it, set peer="0" in the <healthcheck> of ` + name
 	case h.Everywhere:
-		x.Remedy = "no other node is left to try, so it keeps running on " + row.Node +
-			"; look at what it depends on; " + x.Remedy
+		x.Remedy = "no other node is left to try, so it keeps running on " + row.Node + "; check what it depends " +
+			"on; " + x.Remedy
 	case h.Check == "":
 		x.Remedy += `; without a health check it is not recovered, but "haobox service restart ` + row.Name +
 			`" restarts it`

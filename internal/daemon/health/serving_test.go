@@ -21,11 +21,11 @@ func TestServing(t *testing.T) {
 	}{
 		{h{}, api.LevelGood, "no health check"},
 		{h{Check: url, State: passing, Peer: pending}, api.LevelGood, "Can lose"},
-		{h{Check: url, State: pending}, api.LevelBusy, "has yet to pass its health check"},
+		{h{Check: url, State: pending}, api.LevelBusy, "has not passed its health check yet"},
 		{h{State: pending}, api.LevelBusy, "is not serving yet"},
-		{h{Check: url, State: pending, Recovering: true}, api.LevelBad, "has yet to pass again"},
-		{h{Check: url, State: failing, Text: "status 503"}, api.LevelBad, "fails its health check: status 503"},
-		{h{Check: url, State: failing, Everywhere: true}, api.LevelBad, "keeps running on CNODE1; look at what it"},
+		{h{Check: url, State: pending, Recovering: true}, api.LevelBad, "has not passed it since"},
+		{h{Check: url, State: failing, Text: "status 503"}, api.LevelBad, "is failing its health check: status 503"},
+		{h{Check: url, State: failing, Everywhere: true}, api.LevelBad, "keeps running on CNODE1; check what it"},
 		{h{State: failing}, api.LevelBad, "haobox service restart"},
 		{h{State: passing, Peer: failing, PeerText: "port 80"}, api.LevelBad, "port 80; check the firewall of each"},
 	} {

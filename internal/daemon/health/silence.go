@@ -32,7 +32,7 @@ func (f Facts) noAnswer(daemon api.Daemon, err error) (why, remedy string) {
 		x := Hangs(daemon, cmp.Or(f.localName(), "this node"))
 		return x.Text, x.Remedy
 	}
-	return err.Error(), string(daemon) + ".log tells more"
+	return err.Error(), "see " + string(daemon) + ".log"
 }
 
 // OldReport is the problem of a node whose fenced no longer repeats its report.
@@ -45,8 +45,8 @@ func OldReport(node string, age api.Age) api.Problem {
 // RingStalled is the problem of a node whose own report does not come back.
 func RingStalled(node string, age api.Age) api.Problem {
 	return api.Problem{Level: age.Level(), Kind: KindRingStalled, Object: node,
-		Text:   "corosync delivers no messages on " + node + ", so the state of the cluster is unknown",
-		Remedy: `a node may just have failed; if this lasts, check the network and its MTU, and corosync's log`}
+		Text:   "corosync is not delivering messages on " + node + ", so the state of the cluster is unknown",
+		Remedy: "a node may just have failed; if this persists, check the network and its MTU, and corosync's log"}
 }
 
 // silence says why the word of a member cannot be relied on, or returns "".
@@ -56,9 +56,9 @@ func (p *Page) silence() string {
 		case KindDaemonHangs:
 			return "a daemon on " + x.Object + " does not answer"
 		case KindRingStalled:
-			return "corosync delivers no messages"
+			return "corosync is not delivering messages"
 		case KindNoReport:
-			return x.Object + " has not reported on itself"
+			return x.Object + " has not reported its state"
 		}
 	}
 	return ""

@@ -54,10 +54,10 @@ func (c Certificate) worksUntil() time.Time {
 func (c Certificate) problem(now time.Time, hasSuccessor bool) []api.Problem {
 	what := fmt.Sprintf("the certificate %.80q that fence device %s needs at %s", c.Subject, c.Device, c.Address)
 	end := c.Expires.UTC().Format("2006-01-02 15:04 UTC")
-	remedy := "have it renewed; the nodes read the files of libvirt for each connection"
+	remedy := "have it renewed; the nodes read libvirt's files for each connection"
 	switch {
 	case hasSuccessor:
-		remedy = fmt.Sprintf("its successor (%.11s...) is trusted already: have that installed on the server",
+		remedy = fmt.Sprintf("its replacement (%.11s...) is already trusted: have it installed on the server",
 			c.LastPinned)
 	case c.CanPin:
 		remedy = fmt.Sprintf(`have it renewed, and run "haobox fence trust %s"`, c.Device)
@@ -77,5 +77,6 @@ func (c Certificate) problem(now time.Time, hasSuccessor bool) []api.Problem {
 		return problem(health.KindCertificateInvalid, c.Device,
 			fmt.Sprintf("%s is not trusted, so the device fails: %.200s", what, why), remedy)
 	}
-	return problem(health.KindCertificateExpires, c.Device, what+" expires on "+end+"; the device fails then", remedy)
+	return problem(health.KindCertificateExpires, c.Device,
+		what+" expires on "+end+"; the device will then stop working", remedy)
 }

@@ -22,7 +22,7 @@ func TestCertificates(t *testing.T) {
 		`^fence-certificate-expires .* at b expires on 2030-01-02 .*trust z --certificate FILE[^\n]*$`: {
 			cert("a", 48*time.Hour, ""), cert("b", 24*time.Hour, ""),
 		},
-		`its successor \(BB\.\.\.\) is trusted already`: {pinned("a", "AA", "BB")},
+		`its replacement \(BB\.\.\.\) is already trusted`: {pinned("a", "AA", "BB")},
 		`have it renewed`: {pinned("a", "AA", "BB"), pinned("b", "BB", "BB")},
 		`^fence-certificate-invalid .* expired on 2029-12-31`: {cert("a", -time.Hour, "")},
 		`^fence-certificate-invalid .* at b is not trusted.*unknown.*"haobox fence trust z"$`: {

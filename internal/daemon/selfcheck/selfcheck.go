@@ -39,9 +39,9 @@ func (f File) Check(node string, running *config.Config) []api.Problem {
 	var state, remedy string
 	switch {
 	case f.Missing:
-		state, remedy = "is missing, so that node does not join after a boot", restore
+		state, remedy = "is missing, so that node will not join after a reboot", restore
 	case f.Conf == nil:
-		state, remedy = "is not valid", unlessEdited+`correct it; "ccs_config_validate" there prints the faults`
+		state, remedy = "is not valid", unlessEdited+`correct it; "ccs_config_validate" there lists the errors`
 	case f.Conf.Version > running.Version:
 		state, remedy = fmt.Sprintf("has version %d, which is not active", f.Conf.Version), unlessEdited+activate
 	case f.Conf.Version < running.Version:
@@ -70,28 +70,27 @@ func Corosync(node string, differences []string) []api.Problem {
 		return nil
 	}
 	return problem(health.KindCorosyncDiffers, node,
-		"corosync on "+node+" does not run as cluster.conf says: "+phrase.Clauses(differences),
+		"corosync on "+node+" does not match cluster.conf: "+phrase.Clauses(differences),
 		`raise config_version in cluster.conf and run "cman_tool version -r"; `+
-			`what remains needs a restart of corosync`)
+			"any remaining difference needs a restart of corosync")
 }
 
 // NoKey is the problem of a cluster without a secret key. Its level is Good: cman's clusters had
 // no key either, and a cluster survives all failures without one.
 func NoKey(conf *config.Config, file string) []api.Problem {
-	remedy := `make one for all nodes with "haobox security key"`
+	remedy := `create one for all nodes with "haobox security key"`
 	if !conf.Totem.SecAuth {
 		remedy = "remove secauth from cluster.conf, then " + remedy
 	}
 	return []api.Problem{{Level: api.LevelGood, Kind: health.KindNoSecretKey, Remedy: remedy,
-		Text: "there is no secret key " + file +
-			" in use: others on the network can read and forge what the nodes send"}}
+		Text: "there is no secret key " + file + " in use: others on the network can read and forge cluster traffic"}}
 }
 
 // Outsider describes a machine that takes itself for a node, and cannot join. It is only a note while that stays out.
 func Outsider(node string, removed, quorate bool) api.Problem {
 	x := api.Problem{Level: api.LevelGood, Kind: health.KindOutsider, Object: node,
 		Text:   node + " is running with an old key or a diverged cluster.conf",
-		Remedy: `"haobox status" on ` + node + " says how it can join"}
+		Remedy: `"haobox status" on ` + node + " explains how it can join"}
 	if removed {
 		x.Text = node + " was removed from the cluster, but that machine is running with its old configuration"
 		x.Remedy = `run "haobox cluster destroy --local" on ` + node
@@ -113,7 +112,7 @@ type Qdiskd struct {
 // Check compares the status with the quorumd of cluster.conf. On the embedded engine, qdiskd
 // ignores the watchdog on purpose.
 func (s Qdiskd) Check(node string, q *config.Quorumd, embedded bool) []api.Problem {
-	const noVote = "the quorum disk does not vote on %s: qdiskd %s"
+	const noVote = "the quorum disk is not voting on %s: qdiskd %s"
 	text, remedy := "", `run "systemctl restart haobox-qdiskd" there while all nodes are online`
 	// Where the master wins, it alone casts the votes.
 	follows := q.MasterWins && s.State == "Running" && (s.Master != 0 || s.Successor != 0) && s.Master != s.Node
@@ -124,7 +123,7 @@ func (s Qdiskd) Check(node string, q *config.Quorumd, embedded bool) []api.Probl
 			`if that fails, "haobox doctor" checks the disk and the watchdog`
 	case s.Unreachable:
 		return problem(health.KindDiskUnreachable, node, node+" cannot reach the quorum disk, and lacks its votes",
-			"check the path from "+node+" to "+s.Device+"; stop no node until it is back")
+			"check the path from "+node+" to "+s.Device+"; do not stop any node until it is back")
 	case s.Erased:
 		return problem(health.KindDiskErased, node,
 			"the quorum disk has lost its content, so qdiskd cannot start again",
@@ -133,11 +132,11 @@ func (s Qdiskd) Check(node string, q *config.Quorumd, embedded bool) []api.Probl
 	case !s.Vote && !follows:
 		text = fmt.Sprintf(noVote, node,
 			fmt.Sprintf("is in state %s, with a score of %d (%d needed)", s.State, s.Score, s.Needed))
-		remedy = `"journalctl -u haobox-qdiskd" there tells why`
+		remedy = `see "journalctl -u haobox-qdiskd" there`
 	case q.Watchdog != "" && s.Watchdog == 0 && !embedded:
 		text = fmt.Sprintf("qdiskd on %s has not armed the watchdog %s", node, q.Watchdog)
 	case len(s.Pending) > 0:
-		text = fmt.Sprintf("qdiskd on %s still runs with the old %s of the quorum disk",
+		text = fmt.Sprintf("qdiskd on %s is still using the old %s of the quorum disk",
 			node, strings.Join(s.Pending, ", "))
 	default:
 		return nil
@@ -153,7 +152,7 @@ func AlertsMissing(node string, alerts []config.Alert) []api.Problem {
 	var texts []string
 	for _, a := range alerts {
 		texts = append(texts,
-			fmt.Sprintf("alert %s cannot be sent from %s: there is no %s", a.Name, node, AlertFile(a)))
+			fmt.Sprintf("alert %s cannot be sent from %s: %s does not exist", a.Name, node, AlertFile(a)))
 	}
 	return oneProblem(health.KindAlertMissing, node, texts, `install it on every node, then run "haobox alert test"`)
 }
@@ -164,7 +163,7 @@ func SecretsMissing(node string, names []string) []api.Problem {
 		return nil
 	}
 	return problem(health.KindSecretMissing, node,
-		fmt.Sprintf("the secret %s is missing on %s, so the fence devices and alerts that name it fail there",
+		fmt.Sprintf("the secret %s is missing on %s, so the fence devices and alerts that use it fail there",
 			strings.Join(names, ", "), node),
 		secrets.Remedy(names[0]))
 }
@@ -192,7 +191,7 @@ func AlertsFailed(node string, all []Failure) []api.Problem {
 		texts = append(texts, fmt.Sprintf("the last attempt of %s to send alert %s failed: %s", node, f.Name, f.Error))
 	}
 	return oneProblem(health.KindAlertUndelivered, node, texts,
-		`repair the receiver, then run "haobox alert test" on `+node)
+		`fix the receiver, then run "haobox alert test" on `+node)
 }
 
 // Rivals takes what starts resources outside the cluster. The remedy is that of the first.
@@ -217,7 +216,7 @@ func Replaced(node string, daemons []string) []api.Problem {
 		return nil
 	}
 	return problem(health.KindProgramReplaced, node,
-		fmt.Sprintf("haobox was replaced on %s, but the old program still runs as %s",
+		fmt.Sprintf("haobox was replaced on %s, but the old program is still running as %s",
 			node, strings.Join(daemons, ", ")),
 		`run "systemctl start haobox-restart" there, on one node at a time; the services keep running`)
 }
@@ -295,6 +294,6 @@ func (d Device) memberAway() []api.Problem {
 // MemberDown is the problem of a fence device that does without a member that is shut down.
 func MemberDown(device, summary string) []api.Problem {
 	return []api.Problem{{Level: api.LevelBusy, Kind: health.KindSSIMemberAway, Object: device,
-		Text:   "fence device " + device + " works, but a member is away: " + summary,
+		Text:   "fence device " + device + " works, but a member is down: " + summary,
 		Remedy: "bring the member back when its maintenance is done"}}
 }

@@ -65,7 +65,7 @@ func TestChecks(t *testing.T) {
 			`bad disk-erased a: .*mkqdisk .* -l Q".*`},
 		{"no master",
 			disk(Qdiskd{DiskStatus: api.DiskStatus{Node: 2, State: "Running"}}, config.Quorumd{MasterWins: true}),
-			`.*does not vote.*`},
+			`.*is not voting.*`},
 		{"a watchdog", disk(Qdiskd{DiskStatus: api.DiskStatus{Vote: true, Watchdog: 15}}, watched), ``},
 		{"an idle watchdog", disk(Qdiskd{DiskStatus: api.DiskStatus{Vote: true}}, watched),
 			`.*has not armed the watchdog /dev/w -> .*restart.*`},

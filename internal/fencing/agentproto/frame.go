@@ -144,11 +144,10 @@ func Password(ctx context.Context, env platform.Env, v *Values, action string) (
 		case err != nil:
 			return "", usagef("Failed: password_script could not be run: %v", err)
 		case res.TimedOut:
-			return "", usagef("Failed: password_script gave no answer in %v and was stopped",
+			return "", usagef("Failed: password_script did not finish within %v and was stopped",
 				v.scale(PasswordScriptLimit))
 		case !res.OK():
-			return "", usagef("Failed: password_script ended with exit status %d; run it by hand to see why",
-				res.ExitCode)
+			return "", usagef("Failed: password_script exited with status %d; run it by hand to see why", res.ExitCode)
 		}
 		password = strings.TrimRight(out.String(), " \t\r\n")
 	case file != "":

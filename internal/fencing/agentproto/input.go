@@ -146,7 +146,7 @@ func FromStdin(options []Option, r io.Reader, clock platform.Clock) (*Values, er
 			v, err := FromText(options, text)
 			if err == nil {
 				if _, given := v.Given("action"); !given {
-					err = usagef("Parse error: standard input fell silent for %v before it ended or named an action",
+					err = usagef("Parse error: standard input was idle for %v without ending or naming an action",
 						InputIdle)
 				}
 			}
@@ -293,7 +293,7 @@ func (v *Values) put(o *Option, value string, strict bool) error {
 		}
 	case Integer:
 		if n, err := strconv.Atoi(value); err != nil || n < 0 {
-			return usagef("Failed: The value of %s must be a whole number from 0 on, not '%s'",
+			return usagef("Failed: The value of %s must be 0 or a positive integer, not '%s'",
 				o.Name, abbreviate(value))
 		}
 	case Seconds:

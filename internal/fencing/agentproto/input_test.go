@@ -79,7 +79,7 @@ func TestFromText(t *testing.T) {
 		{name: "seconds below zero", text: "delay=-1", err: "delay must be"},
 		{name: "seconds that are not a number", text: "delay=NaN", err: "delay must be"},
 		{name: "seconds without end", text: "delay=Inf", err: "delay must be"},
-		{name: "a number that is none", text: "ipport=http", err: "ipport must be a whole number"},
+		{name: "a number that is none", text: "ipport=http", err: "ipport must be 0 or a positive integer"},
 		{name: "a choice in any case", text: "method=Cycle", want: set{"method": "cycle"}},
 		{name: "a choice that is none", text: "method=axe", err: "method must be one of onoff, cycle, not 'axe'"},
 		{name: "a NUL byte", text: "plug=A\x00B", err: "line 1 of standard input has a NUL byte"},
@@ -102,7 +102,7 @@ func TestFromText(t *testing.T) {
 		{name: "a NUL byte at the start", text: "\x00plug=A", err: "NUL byte"},
 		{name: "just not too much", text: strings.Repeat("#", 64<<10), want: set{}},
 		{name: "the number zero", text: "verbose_level=0", want: set{"verbose_level": "0"}},
-		{name: "a number below zero", text: "verbose_level=-1", err: "verbose_level must be a whole number"},
+		{name: "a number below zero", text: "verbose_level=-1", err: "verbose_level must be 0 or a positive integer"},
 		{name: "a boolean with an argument is dropped too", text: "disable_timeout=maybe", want: set{}, notes: 1},
 	}
 	for _, tc := range tests {

@@ -18,7 +18,7 @@ func AwaitPermit(ctx context.Context, env platform.Env) *FaultError {
 		return nil
 	}
 	if err := api.NewClient(env.FS).AwaitPermit(ctx, ticket); err != nil {
-		return &FaultError{Detail: "the order was not sent, because fenced gave no permit: " + err.Error()}
+		return &FaultError{Detail: "the fence request was not sent, because fenced did not permit it: " + err.Error()}
 	}
 	return nil
 }

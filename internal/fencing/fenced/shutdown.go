@@ -90,8 +90,8 @@ func (d *Daemon) endMember() {
 			return
 		}
 		if !d.core.Info().Joined && !d.core.Refused() {
-			d.log(slog.LevelInfo, "stopped during a restart; this node joins the fence domain to leave it in order")
-			d.setShutdownStatus("waiting until this node is back in the fence domain, to leave it in order")
+			d.log(slog.LevelInfo, "stopped during a restart; rejoining the fence domain to leave it cleanly")
+			d.setShutdownStatus("waiting until this node is back in the fence domain, to leave it cleanly")
 			d.Step(fencing.Join{})
 		}
 		d.awaitJoin(0)
@@ -141,8 +141,8 @@ func (d *Daemon) handOver() {
 			return
 		}
 		if d.shutdown.status == "" {
-			d.log(slog.LevelInfo, "before this node leaves the fence domain, rgmanager hands its services over")
-			d.setShutdownStatus("waiting until rgmanager has handed the services of this node over")
+			d.log(slog.LevelInfo, "rgmanager is moving this node's services away before it leaves the fence domain")
+			d.setShutdownStatus("waiting for rgmanager to move this node's services away")
 		}
 		d.world.After(shutdownPollEvery, d.handOver)
 	})
@@ -162,10 +162,11 @@ func (d *Daemon) leaveWhenUnused() {
 			d.askBusy(d.leave)
 			return
 		}
-		d.setShutdownStatus(fmt.Sprintf("cannot leave the fence domain: %v; unmount it, or end what uses it", err))
+		d.setShutdownStatus(fmt.Sprintf("cannot leave the fence domain: %v; unmount it, or stop whatever is using it",
+			err))
 		if now.Sub(d.shutdown.inUseSince) >= inUseLimit {
-			d.log(slog.LevelError, "%v, which relies on fencing, is still there after %v: "+
-				"ending without leaving, so that the others fence this node", err, inUseLimit)
+			d.log(slog.LevelError, "%v, which relies on fencing, is still there after %v: exiting without leaving, "+
+				"so that the others fence this node", err, inUseLimit)
 			d.end(true)
 			return
 		}
@@ -204,7 +205,7 @@ func (d *Daemon) limitLeave(waited time.Duration) {
 		d.world.After(shutdownPollEvery, func() { d.limitLeave(waited + shutdownPollEvery) })
 	default:
 		d.log(slog.LevelError,
-			"the fence domain did not hear in %v that this node leaves: the others may fence it", waited)
+			"the fence domain did not confirm within %v that this node has left: the others may fence it", waited)
 		d.end(false)
 	}
 }

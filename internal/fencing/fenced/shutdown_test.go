@@ -16,7 +16,7 @@ func TestTerminate(t *testing.T) {
 	t.Parallel()
 	type answers = map[Question][]answer
 	const (
-		handsOver = "0s Restarting, 0s HandOver, 0s (waiting until rgmanager), "
+		handsOver = "0s Restarting, 0s HandOver, 0s (waiting for rgmanager), "
 		inUse     = "0s Restarting, 0s HandOver, 0s InUse, "
 	)
 	yes, gone, mounted := answer{n: 1}, answer{err: ErrNotRunning}, errors.New("a file system is mounted")
@@ -123,7 +123,7 @@ func TestTerminate_DuringRestart(t *testing.T) {
 		{name: "nor after it was closed", before: func(old *node) { old.sim.Freeze(2) }, then: (*node).Close,
 			story: strings.TrimSuffix(rejoins, ", "), state: "member"},
 		{name: "after the join it says that it waits for rgmanager", then: func(n *node) { n.answers = nil },
-			story: rejoins + "0s HandOver, 0s (waiting until rgmanager)", state: "member"},
+			story: rejoins + "0s HandOver, 0s (waiting for rgmanager)", state: "member"},
 		{name: "a node that had left does not join", before: func(old *node) { old.Step(fencing.Leave{}) },
 			story: "0s Busy, 0s ends", state: "left"},
 	} {

@@ -37,8 +37,9 @@ func (r *Run) refusal(number int, devices []config.Device) []step {
 		case whole.Match == config.MatchDiffers && r.conf.CompareDevice(r.victim, d, known.Machine, r.victim) == whole:
 			o.detail = fmt.Sprintf(`%s; run "%s"`, whole.Fault, whole.Remedy)
 		case !r.opt.Running && known.CalledOff != nil && slices.Contains(known.CalledOff, targetOf(r.conf, d)):
-			o.detail = fmt.Sprintf(`fence device %s has called %s off while it was running, so it proves nothing; `+
-				`correct it with "haobox fence set %[1]s --node %[2]s=PORT"`, d.Name, r.victim)
+			o.detail = fmt.Sprintf("fence device %s reported %s as off while it was running, "+
+				`so it cannot be trusted; correct it with "haobox fence set %[1]s --node %[2]s=PORT"`,
+				d.Name, r.victim)
 		default:
 			continue
 		}

@@ -646,7 +646,7 @@ func (r *Run) recordResult(now time.Time, o step, code api.FenceCode, detail str
 	case mustBeOff:
 		if code != api.CodeStatusOff {
 			if e.Detail == "" {
-				e.Detail = "the agent reported success, its status says otherwise"
+				e.Detail = "the agent reported success, but its status says otherwise"
 			}
 			r.addEntry(e)
 			return r.failMethod(now)

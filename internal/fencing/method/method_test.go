@@ -218,13 +218,13 @@ func TestRun(t *testing.T) {
 			node:    `<fence><method name="a"><device name="d1"/></method></fence>`, exits: []int{0, 0},
 			asked: []string{"one nodename=CNODE1 agent=one action=off", "one nodename=CNODE1 action=status agent=one"},
 			lines: []string{"CNODE1 dev 0.0 agent one result: status on (the agent reported success, " +
-				"its status says otherwise)"}},
+				"but its status says otherwise)"}},
 		{name: "verify: an unknown status is not off", devices: two,
 			node:  `<fence><method name="a"><device name="d1" action="off" verify="1"/></method></fence>`,
 			exits: []int{0, 1},
 			asked: []string{"one action=off nodename=CNODE1 agent=one", "one nodename=CNODE1 action=status agent=one"},
 			lines: []string{"CNODE1 dev 0.0 agent one result: status error (the agent reported success, " +
-				"its status says otherwise)"}},
+				"but its status says otherwise)"}},
 		{name: "verify: a reboot is off, status, on", devices: zvm,
 			node:  `<fence><method name="a"><device name="d1" verify="1"/></method></fence>`,
 			exits: []int{0, 2, 0}, ok: true,

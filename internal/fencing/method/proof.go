@@ -13,7 +13,7 @@ import (
 
 // wrongMachine returns the fault of a device that says "off" of a node that runs. z/VM says so of a misspelt name too.
 func wrongMachine(conf *config.Config, d config.Device) string {
-	const off = "the device says that the node is off, but it runs: "
+	const off = "the device reports the node as off, but it is running: "
 	if plug := GuestOf(conf, d).Plug; plug != "" && conf.FenceAgent(d).UnknownIsOff {
 		return fmt.Sprintf("%sz/VM %s %s that is logged on; correct the port of the device",
 			off, api.CauseNoGuest, plug)

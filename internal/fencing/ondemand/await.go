@@ -35,7 +35,7 @@ func AwaitOff(ctx context.Context, env platform.Env, node cluster.NodeID, limit 
 		case n.State == api.NodeOff, n.LastOffRing > offBefore:
 			return errNodeOff
 		case n.State == api.NodeLeft:
-			return errors.New("it left the fence domain before it failed: nobody fences it")
+			return errors.New("it left the fence domain before it failed: it will not be fenced")
 		}
 		return nil
 	})
@@ -43,7 +43,7 @@ func AwaitOff(ctx context.Context, env platform.Env, node cluster.NodeID, limit 
 	case errors.Is(err, errNodeOff):
 		return nil
 	case err == nil:
-		err = errors.New("fenced ended")
+		err = errors.New("fenced exited")
 	case ctx.Err() != nil:
 		err = fmt.Errorf("it is not known to be off after %v", limit)
 	}

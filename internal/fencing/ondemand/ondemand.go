@@ -18,7 +18,7 @@ import (
 const CallLimit = 10 * time.Second
 
 // ErrGaveWay means that a check has ended because a node is to be fenced.
-var ErrGaveWay = errors.New(`the check has given way to a real fencing; "haobox status" shows how that goes`)
+var ErrGaveWay = errors.New(`the check was canceled because a node is being fenced; see "haobox status"`)
 
 // MethodResult is what the devices of one fence method have answered in a check.
 type MethodResult struct {

@@ -37,7 +37,7 @@ func Prove(ctx context.Context, env platform.Env, conf *config.Config, drivers g
 	case err != nil:
 		return fmt.Errorf("ask the fence devices: %w", err)
 	case checker.RecordErr() != nil:
-		return fmt.Errorf("give fenced the proofs: %w", checker.RecordErr())
+		return fmt.Errorf("send the results to fenced: %w", checker.RecordErr())
 	}
 	return nil
 }

@@ -87,7 +87,7 @@ func (p *Passwords) awaitTurn(ctx context.Context, password string) (api.LoginTu
 	turn, err := p.Fenced.WithLimit(limit).BeginLogin(ctx, want)
 	switch {
 	case err != nil && p.Routine:
-		return turn, fmt.Errorf("wait for the turn to log in: %w", err)
+		return turn, fmt.Errorf("wait for other logins to finish: %w", err)
 	case err != nil:
 		turn.OK = true
 	}

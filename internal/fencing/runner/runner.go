@@ -113,12 +113,12 @@ func (r Runner) start(ctx context.Context, s method.Start) method.Ended {
 	case err != nil:
 		ev.Failure, ev.Detail = method.CannotExec, err.Error()
 	case res.TimedOut:
-		ev.Failure, ev.Detail = method.TimedOut, fmt.Sprintf("ended after %v", s.Limit)
+		ev.Failure, ev.Detail = method.TimedOut, fmt.Sprintf("killed after %v", s.Limit)
 		if out.said.reason != "" {
-			ev.Detail += "; it had said: " + out.said.reason
+			ev.Detail += "; its last output was: " + out.said.reason
 		}
 		if ctx.Err() != nil {
-			ev.Failure, ev.Detail = method.Killed, "ended with this program"
+			ev.Failure, ev.Detail = method.Killed, "killed because this program is exiting"
 		}
 	case res.Signal != 0:
 		ev.Failure, ev.Detail = method.Killed, fmt.Sprintf("killed by signal %d", res.Signal)
@@ -132,7 +132,7 @@ func (r Runner) start(ctx context.Context, s method.Start) method.Ended {
 		}
 	}
 	if res.Confined && ev.Detail != "" && ev.Exit != 0 {
-		ev.Detail += " (maybe for lack of rights: haobox-agents.service is not running)"
+		ev.Detail += " (maybe for lack of privileges: haobox-agents.service is not running)"
 	}
 	return ev
 }

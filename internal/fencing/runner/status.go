@@ -29,7 +29,7 @@ func (r Runner) AskStatus(ctx context.Context, s method.Start) method.Ended {
 	}
 	metadata, err := askMetadata(ctx, r.Env, file, s.Agent, MetadataLimit)
 	declared := declaredActions(metadata)
-	why := " does not declare the action status in its metadata, so it is not run"
+	why := " does not declare a status action in its metadata, so it is not run"
 	switch {
 	case err != nil:
 		return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: err.Error()}
@@ -41,7 +41,7 @@ func (r Runner) AskStatus(ctx context.Context, s method.Start) method.Ended {
 			ev.Exit = 1 // 2 does not mean "off" here
 			return ev
 		}
-		why = " reaches the device, but has no action status that would show whether it knows the node"
+		why = " reaches the device, but has no status action that would show whether it knows the node"
 	}
 	return method.Ended{ID: s.ID, Exit: -1, Failure: method.NotAsked, Detail: path.Base(s.Agent) + why}
 }

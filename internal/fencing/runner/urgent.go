@@ -60,7 +60,7 @@ func (u *Urgent) identify(ctx context.Context, r Runner, s method.Start) login {
 	l.Password, l.withheld = account.PasswordID, account.Withheld.Error()
 	if s.Urge == api.UrgeFence {
 		l.Servers = strings.Join(account.Addresses, ",")
-		l.withheld = "the refused password is sent again soon, or as soon as it is changed: " + l.withheld
+		l.withheld = "the refused password will be retried shortly, or as soon as it is changed: " + l.withheld
 	}
 	return l
 }
@@ -76,7 +76,7 @@ func (u *Urgent) run(ctx context.Context, r Runner, s method.Start) method.Ended
 		var err error
 		turn, err = u.Budget.BeginLogin(ctx, l.LoginRequest)
 		if err != nil {
-			return notRun(s, "wait for the turn to log in: "+err.Error())
+			return notRun(s, "wait for other logins to finish: "+err.Error())
 		}
 	}
 	if !turn.OK {

@@ -113,7 +113,7 @@ func (r *request) checkAddresses() error {
 		CAFile: v.Text("ssl_ca"), Pinned: pinned, Insecure: v.Bool("ssl_insecure"), Warn: r.log.Debug,
 	}
 	if trust.Insecure && v.Bool("ssl_secure") {
-		return usagef("Failed: ssl_secure and ssl_insecure exclude each other; leave out one of them")
+		return usagef("Failed: ssl_secure and ssl_insecure cannot be combined; remove one of them")
 	}
 	for name := range strings.FieldsSeq(strings.ReplaceAll(v.Text("ip"), ",", " ")) {
 		host, port, err := agentproto.HostPort(name, v.Text("ipport"))
@@ -150,7 +150,7 @@ func (r *request) checkPlugs() error {
 	for _, part := range parts {
 		cpc, name, _ := strings.Cut(strings.TrimSpace(part), "/")
 		if cpc == "" || name == "" {
-			return usagef("Failed: plug '%s' is not CPC/PARTITION; the action list prints the names", part)
+			return usagef("Failed: plug '%s' is not CPC/PARTITION; the list action prints the names", part)
 		}
 		r.plugs = append(r.plugs, plug{cpc, name})
 	}
@@ -224,11 +224,11 @@ func (r *request) proveOff(ctx context.Context) error {
 	case on == nil:
 		return err
 	case on.state() == halted:
-		return failf(agentproto.GenericError, "%s, which is not off: it can go on, and so can its I/O; "+
-			"deactivate (DPM: stop) this partition on the HMC, and fencing goes on", on)
+		return failf(agentproto.GenericError, "%s, which is not off: it can resume, and so can its I/O; "+
+			"deactivate (DPM: stop) this partition on the HMC to let fencing complete", on)
 	}
-	return failf(agentproto.GenericError, "%s, so its guests may be running; "+
-		"if z/VM has failed, deactivate (DPM: stop) this partition on the HMC, and fencing goes on", on)
+	return failf(agentproto.GenericError, "%s, so its guests may be running; if z/VM has failed, deactivate (DPM: "+
+		"stop) this partition on the HMC to let fencing complete", on)
 }
 
 // list does monitor, list and list-status. A line has the plug, the partition's name as an alias, and the state.

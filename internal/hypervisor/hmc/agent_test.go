@@ -185,7 +185,7 @@ func TestHost_OnlyReads(t *testing.T) {
 		{"", "plug=C/LP1;action=status", "0 Status: ON"},
 		{"pause C/LP1", "plug=C/LP1", `1 .*"not-operating", which is not off.*deactivate`},
 		{"status D/db stopping", "plug=D/db", "1 "},
-		{"status C not-communicating", "plug=C/LP2", "1 .*knows nothing"},
+		{"status C not-communicating", "plug=C/LP2", "1 .*cannot see"},
 	} {
 		r := newRig(t, nil)
 		r.do(tc.before)
@@ -204,7 +204,7 @@ func TestOff_LinkLostBetweenQuestions(t *testing.T) {
 			_ = h.Do(req.Context(), hmcsim.Command{Do: "status", Target: "C", Status: "not-communicating"})
 		}
 	})
-	r.expect(r.run(Host, "plug=C/LP2"), "1 .*knows nothing")
+	r.expect(r.run(Host, "plug=C/LP2"), "1 .*cannot see")
 }
 
 func TestSeveralHMCs(t *testing.T) {

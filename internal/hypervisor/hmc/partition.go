@@ -93,7 +93,7 @@ func (s *session) find(ctx context.Context, name plug) (p partition, err error) 
 	case err != nil:
 		return p, fmt.Errorf("find the partition %s: %w", name, err)
 	case p.state() == unknown:
-		return p, failf(agentproto.StatusUnknown, "%s, which is neither on nor off; look at it on the HMC", p)
+		return p, failf(agentproto.StatusUnknown, "%s, which is neither on nor off; check it on the HMC", p)
 	case p.state() == off:
 		// The HMC may have lost the machine since the first question.
 		_, err = s.findCPC(ctx, name.cpc)
@@ -108,7 +108,7 @@ func (s *session) findCPC(ctx context.Context, name string) (object, error) {
 	case err != nil:
 		return cpc, fmt.Errorf("find the CPC %s: %w", name, err)
 	case !cpc.reachable():
-		return cpc, failf(agentproto.StatusUnknown, "the CPC %s has the status %q, so the HMC knows nothing of its "+
+		return cpc, failf(agentproto.StatusUnknown, "the CPC %s has the status %q, so the HMC cannot see its "+
 			"partitions; repair its connection to the support element, or name a second HMC", name, cpc.Status)
 	}
 	return cpc, nil
@@ -131,8 +131,8 @@ func (s *session) named(ctx context.Context, parent, kind, name string) (object,
 	}
 	all = slices.DeleteFunc(all, func(o object) bool { return o.Name != name })
 	if len(all) != 1 {
-		return object{}, failf(agentproto.StatusUnknown, "user %s sees %d of that name; case matters, and the "+
-			"user needs access to the object; the action list prints the names", s.user, len(all))
+		return object{}, failf(agentproto.StatusUnknown, "user %s sees %d with that name; case matters, "+
+			"and the user needs access to the object; the list action prints the names", s.user, len(all))
 	}
 	return all[0], nil
 }

@@ -14,7 +14,7 @@ func TestPower_NoPermit(t *testing.T) {
 	r := newRig(t, nil)
 	r.env.Vars[agentproto.TicketVariable] = "1-1"
 	for _, plug := range []string{"C/LP1", "D/web (1)"} {
-		r.expect(r.run(config.AgentLPAR, "action=reboot;plug="+plug), "1 .*fenced gave no permit")
+		r.expect(r.run(config.AgentLPAR, "action=reboot;plug="+plug), "1 .*fenced did not permit")
 	}
 	r.expect(r.loaded(), "LP1 web$")
 }

@@ -20,7 +20,7 @@ const (
 )
 
 // errLate means that a wait has reached its limit.
-var errLate = errors.New("the time is over")
+var errLate = errors.New("timed out")
 
 // power does on, off or reboot. Several plugs are parts of one node: a reboot switches all off before it switches
 // any on. already says that there was nothing to do.
@@ -94,7 +94,7 @@ func (s *session) start(ctx context.Context, p partition) (err error) {
 		detach: s.action == agentproto.Reboot && s.values.Bool("skip_wait_on")}
 	switch {
 	case p.cpc.DPM && p.state() == halted:
-		return fmt.Errorf("%s, and only a stopped partition can be started; use the action reboot", p)
+		return fmt.Errorf("%s, and only a stopped partition can be started; use the reboot action", p)
 	case p.cpc.DPM:
 		last.name, last.from = "start", []state{off}
 	case p.state() == off && s.values.Bool("load_on_activate"):

@@ -41,7 +41,7 @@ var (
 
 // passwordAdvice follows an error about a password.
 const passwordAdvice = "check the password, and that the user may use the Web Services API; " +
-	"the HMC disables a user after some wrong passwords"
+	"the HMC disables a user after several wrong passwords"
 
 // code is the HTTP status and the reason of an answer, which IBM writes as 403.5.
 type code struct{ status, reason int }
@@ -162,7 +162,7 @@ func (s *session) logOn(ctx context.Context) error {
 	case err != nil:
 		return failf(agentproto.LoginDenied, "log on: %w", err)
 	case answer.Token == "":
-		return failf(agentproto.LoginDenied, "log on: the answer has no session; check that this is an HMC of IBM Z")
+		return failf(agentproto.LoginDenied, "log on: the answer has no session; check that this is an IBM Z HMC")
 	}
 	s.token = answer.Token
 	return nil
@@ -197,7 +197,8 @@ func (s *session) call(ctx context.Context, method, path string, in, out any) er
 		err = s.exchange(ctx, method, path, in, out)
 	}
 	if codeOf(err) == codeNoPermission {
-		return failf(agentproto.PrivilegesMissing, "%w; give user %s this task and object on the HMC", err, s.user)
+		return failf(agentproto.PrivilegesMissing, "%w; give user %s access to this task and object on the HMC",
+			err, s.user)
 	}
 	return err
 }
@@ -264,7 +265,7 @@ func decode(status int, text []byte, out any) error {
 	}
 	err := json.Unmarshal(text, out)
 	if err != nil {
-		return fmt.Errorf("the answer is not the JSON of an HMC: %w", err)
+		return fmt.Errorf("the response is not valid HMC JSON: %w", err)
 	}
 	return nil
 }

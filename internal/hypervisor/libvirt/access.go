@@ -47,7 +47,7 @@ func prepareAccess(ctx context.Context, env platform.Env, r driver.Request) (a d
 			return !errors.Is(err, fs.ErrNotExist)
 		}
 		if h.transport == "unix" && !slices.ContainsFunc(h.sockets(), exists) {
-			return a, fmt.Errorf("%s means libvirt on this machine, where none listens: "+
+			return a, fmt.Errorf("%s means libvirt on this machine, which is not listening: "+
 				"name the host that runs this guest, as in qemu+ssh://USER@HOST/system", h.URI)
 		}
 		if h.transport != "ssh" {
@@ -135,8 +135,8 @@ func (h Host) confirmHostKey(ctx context.Context, env platform.Env, r driver.Req
 		})
 	}
 	if err := isKnown(h.address, &net.TCPAddr{}, key); err != nil {
-		return nil, fmt.Errorf("%s shows another host key than known_hosts has, %s: if the host has a new key, "+
-			`remove the old one with "ssh-keygen -R %s"`,
+		return nil, fmt.Errorf("%s presents a host key that differs from the one in known_hosts, %s: "+
+			`if the host has a new key, remove the old one with "ssh-keygen -R %s"`,
 			h.URI, ssh.FingerprintSHA256(key), knownhosts.Normalize(h.address))
 	}
 	if certificate, is := key.(*ssh.Certificate); is {
@@ -151,12 +151,12 @@ func (h Host) acceptedKey(ctx context.Context, env platform.Env, file string, ho
 	if file == "" {
 		file, otherwise = config.FenceKeyFile, ", or give a key that it accepts as identity_file=FILE"
 		if err := makeKey(env.FS, file); err != nil {
-			return nil, fmt.Errorf("make the cluster's key for ssh: %w", err)
+			return nil, fmt.Errorf("create the cluster's SSH key: %w", err)
 		}
 	}
 	text, err := env.FS.ReadFile(file)
 	if err != nil {
-		return nil, fmt.Errorf("read the key for ssh: %w", err)
+		return nil, fmt.Errorf("read the SSH key: %w", err)
 	}
 	key, err := ssh.ParsePrivateKey(text)
 	if err != nil {

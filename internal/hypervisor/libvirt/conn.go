@@ -177,7 +177,7 @@ func (p *packets) Read(b []byte) (n int, err error) {
 	}
 	if err != nil {
 		p.once.Do(func() {
-			p.why = failf(agentproto.ConnectionLost, "the connection has ended: %w", err)
+			p.why = failf(agentproto.ConnectionLost, "the connection was closed: %w", err)
 			close(p.ended)
 		})
 		return n, io.EOF
@@ -192,7 +192,7 @@ func (p *packets) nextLength() (int, error) {
 	}
 	length := binary.BigEndian.Uint32(head)
 	if length < minPacket || length > maxPacket {
-		return 0, errors.New("what answers there is not libvirt")
+		return 0, errors.New("the server is not libvirt")
 	}
 	return int(length), nil
 }

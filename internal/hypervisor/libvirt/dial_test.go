@@ -91,7 +91,7 @@ func TestSSH(t *testing.T) {
 	}{
 		{"only one of the host's keys is known", true, 1, 2, "socket"},
 		{"the host forwards no sockets", false, 1, 2, "virt-ssh-helper qemu:///system"},
-		{"the host is unknown", true, 1, 0, "has no key of the host"},
+		{"the host is unknown", true, 1, 0, "has no key for the host"},
 		{"the host has another key", true, 1, 3, "the host's key is not the one in"},
 		{"the host refuses our key", true, 3, 2, "add it to authorized_keys of fence"},
 	} {

@@ -49,7 +49,7 @@ func hasPanicDriver(files platform.FS) bool {
 
 // judgeGuest judges the guest that plug names, for the machine that has the marks own.
 func judgeGuest(domains []domain, own marks, plug string, panicDriver bool) (f driver.Findings) {
-	const correct = "correct port of the device below this node in cluster.conf"
+	const correct = "correct the port of this node's fence device in cluster.conf"
 	actual := own.find(domains)
 	if actual != nil && !actual.isNamed(plug) {
 		return nil // The check "machine" says that this is another guest.
@@ -111,8 +111,8 @@ func judgeStarts(d domain, copies []domain) (f driver.Findings) {
 	}
 	switch {
 	case !d.persistent:
-		f.Add(severity.Warning, "guest "+d.Name+" is transient: libvirt forgets it when it ends, so nobody can prove "+
-			"that it is off, or start it again", d.virsh("dumpxml")+" | virsh define /dev/stdin")
+		f.Add(severity.Warning, "guest "+d.Name+" is transient: libvirt forgets it when it stops, "+
+			"so nobody can prove that it is off, or start it again", d.virsh("dumpxml")+" | virsh define /dev/stdin")
 	case len(starters) > 1, len(starters) == 1 && !d.autostart:
 		f.Add(severity.Warning, fmt.Sprintf("guest %s runs at %s and has autostart at %s: the boot of a host may "+
 			"start it a second time", d.Name, d.uri, strings.Join(starters, " and ")), d.virsh("autostart --disable"))

@@ -215,7 +215,7 @@ func TestReal_Ends(t *testing.T) {
 	h.load("define", "g")
 	r := watch(t, h.uri)
 	fence(t, h.uri, "status", "nobody", failed, "no host in uri has such a guest")
-	fence(t, h.uri, "status", "g", failed, "has not seen it end")
+	fence(t, h.uri, "status", "g", failed, "has not seen it stop")
 	fence(t, h.uri, "on", "g", ok, "Powered ON")
 	fence(t, h.uri, "list-status", "", ok, ",ON\n")
 	fence(t, h.uri+"-ro", "off", "g", failed, "correct privileges")
@@ -253,7 +253,7 @@ func TestReal_Doubts(t *testing.T) {
 	fence(t, h.uri, "status", "g", failed, "no answer in 100ms", "login_timeout=0.1")
 	h.signal("KILL", "pid", "rm qemu/g.xml") // libvirtd forgets the guest, which runs on.
 	h.await()
-	fence(t, h.uri, "status", "g", failed, "has not seen it end")
+	fence(t, h.uri, "status", "g", failed, "has not seen it stop")
 	fence(t, h.uri, "off", "g", failed, `"write" lock`)
 }
 

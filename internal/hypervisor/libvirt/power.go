@@ -199,8 +199,8 @@ func (g *guest) startAndDestroy(ctx context.Context, v hostReports) error {
 	for _, i := range v.where(v.condition()) {
 		err := g.hosts[i].start(ctx, v[i].domain, true)
 		if err != nil {
-			return failf(agentproto.StatusUnknown, "libvirt has not seen it end, and a paused start does not show "+
-				"that it has: %w; look for its QEMU on that host", err)
+			return failf(agentproto.StatusUnknown, "libvirt has not seen it stop, "+
+				"and a paused start does not show that it has: %w; look for its QEMU on that host", err)
 		}
 		if err := g.hosts[i].destroy(ctx, v[i].domain); err != nil {
 			return err

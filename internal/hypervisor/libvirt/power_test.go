@@ -186,8 +186,8 @@ func TestStatus(t *testing.T) {
 			"shutdown", "destroyed", "crashed", "snapshot", "daemon", "destroyed,missing", "unknown,crashed",
 			"failed,crashed", "migrated sent,crashed received", "migrated,migrated sent,crashed received",
 		},
-		"has not seen it end": {"unknown", "failed", "new-reason", "unknown,missing"},
-		"has migrated from a": {"migrated", "migrated,missing", "migrated,unknown"},
+		"has not seen it stop": {"unknown", "failed", "new-reason", "unknown,missing"},
+		"has migrated from a":  {"migrated", "migrated,missing", "migrated,unknown"},
 		"remembers its arrival": {
 			"migrated,destroyed", "migrated sent,destroyed", "migrated sent,destroyed received-other",
 			"migrated received,destroyed received", "migrated sent,destroyed sent",

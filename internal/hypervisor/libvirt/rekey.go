@@ -63,7 +63,7 @@ func replaceKey(ctx context.Context, env platform.Env, r driver.KeyReplacement) 
 	}
 	old, next, err := stageKeys(env.FS)
 	if err != nil {
-		return fmt.Errorf("make a new key for ssh: %w", err)
+		return fmt.Errorf("create a new SSH key: %w", err)
 	}
 	for _, h := range hosts {
 		r.Progress("Adding the new key on " + h.URI + ".")

@@ -26,7 +26,8 @@ func (Driver) Agents() []driver.Agent {
 		Name: AgentName, Options: Options(), Title: "KVM – libvirt", ReplaceKey: replaceKey,
 		DeviceForm: []driver.Field{
 			{Option: "uri", Label: "libvirt URI", Required: true,
-				Help: "Such as qemu+ssh://USER@HOST/system. If the guests migrate, name all hosts, with commas."},
+				Help: "Such as qemu+ssh://USER@HOST/system. If the guests migrate, list all hosts, " +
+					"separated by commas."},
 			{Option: "identity_file", Label: "SSH Private Key File", Help: "Each node needs this file."},
 			{Option: "known_hosts", Label: "SSH Known Hosts File", Help: "Each node needs this file."},
 		},
@@ -35,7 +36,8 @@ func (Driver) Agents() []driver.Agent {
 		},
 		Setup: &driver.Setup{Synopsis: "--libvirt URI", Prepare: prepareAccess, Flags: []driver.Flag{{
 			Name: "libvirt", Option: "uri",
-			Usage: "the KVM host, as a `URI` like qemu+ssh://USER@HOST/system; for migration all, with commas",
+			Usage: "the KVM host, as a `URI` like qemu+ssh://USER@HOST/system; if guests migrate, list all hosts, " +
+				"separated by commas",
 		}}},
 	}}
 }

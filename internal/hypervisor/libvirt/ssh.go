@@ -80,7 +80,7 @@ func runHelper(client *ssh.Client, tcp net.Conn, name string) (net.Conn, error) 
 	go func() {
 		_ = session.Wait() // Its message says more than its status.
 		said := strings.Join(strings.Fields(stderr.String()), " ")
-		stdout.CloseWithError(errors.New(cmp.Or(said, "virt-ssh-helper has ended")))
+		stdout.CloseWithError(errors.New(cmp.Or(said, "virt-ssh-helper has exited")))
 	}()
 	go func() {
 		_ = client.Wait() // It only waits for the end.
@@ -133,7 +133,7 @@ func (h Host) ownKeys(fs platform.FS, folder string) (keys []ssh.Signer, err err
 		_ = read(path.Join(folder, name)) // One is enough.
 	}
 	if len(keys) == 0 {
-		return nil, fmt.Errorf("%s has no key without a passphrase; make one with ssh-keygen, or set identity_file",
+		return nil, fmt.Errorf("%s has no key without a passphrase; create one with ssh-keygen, or set identity_file",
 			folder)
 	}
 	return keys, nil
@@ -169,7 +169,7 @@ func (h Host) hostKeys(fs platform.FS, folder string, remote net.Addr) (ssh.Host
 		if files[0] == config.FenceHostsFile { // The cluster undoes an edit of that file.
 			remedy = `add it to a copy with ssh-keyscan, and run "haobox security secret set ` + files[0] + ` <COPY"`
 		}
-		return nil, nil, fmt.Errorf("%s has no key of the host; %s", files[0], remedy)
+		return nil, nil, fmt.Errorf("%s has no key for the host; %s", files[0], remedy)
 	}
 	var algorithms []string
 	for _, known := range refusal.Want {

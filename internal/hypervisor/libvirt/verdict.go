@@ -156,20 +156,21 @@ func (v hostReports) isOn(missingAsOff bool) (bool, error) {
 	case ended:
 		return false, nil
 	case exported:
-		return doubt("%s has saved it to a file, from which it can go on; delete that file, and start the guest", host)
+		return doubt("%s has saved it to a file, from which it can resume; delete that file, and start the guest",
+			host)
 	case migrated:
-		return doubt("it has migrated from %s, and no host in uri has it or has seen it end; "+
+		return doubt("it has migrated from %s, and no host in uri has it or has seen it stop; "+
 			"name all its hosts in uri", host)
 	case untraced:
 		return doubt("it has migrated from %s, and no host in uri remembers its arrival; "+
 			"name all its hosts in uri; if you have, restart libvirt on that one", host)
 	case unexplained:
-		return doubt("%s calls it shut off, but has not seen it end, as after a restart of libvirt; "+
-			"the action off makes sure", host)
+		return doubt("%s reports it as shut off, but has not seen it stop, as after a restart of libvirt; "+
+			"use the off action to make sure", host)
 	default:
 		if missingAsOff {
 			return false, nil
 		}
-		return doubt("no host in uri has such a guest; the action list prints the names")
+		return doubt("no host in uri has such a guest; the list action prints the names")
 	}
 }

@@ -41,7 +41,7 @@ func Follow(ctx context.Context, env platform.Env, undelivered func(error)) erro
 		case q, more := <-votes:
 			stop()
 			if !more {
-				return errors.New("virsh has ended, so failures are no longer reported; start both again")
+				return errors.New("virsh has exited, so failures are no longer reported; start both again")
 			}
 			report(q)
 		}

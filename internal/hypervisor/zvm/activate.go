@@ -22,8 +22,8 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 	case c.plan.Action == agentproto.Reboot && !d.alreadyActiveAt.IsZero() &&
 		(d.assumption != "" || elsewhere && !seen):
 		c.fail(&agentproto.FaultError{Fault: agentproto.WaitingOff, Detail: fmt.Sprintf(
-			"guest %s is not active here, but Image_Activate says that it is active already: it runs on another "+
-				"member of the SSI cluster; name the addresses of all members in ip, separated by commas",
+			"guest %s is not active here, but Image_Activate says that it is already active: it is running on "+
+				"another member of the SSI cluster; name the addresses of all members in ip, separated by commas",
 			c.plan.Guest)})
 		return
 	case seen, elsewhere && c.plan.Action == agentproto.On:

@@ -162,12 +162,12 @@ func (r *request) check(ctx context.Context, env platform.Env) error {
 	v := r.values
 	for _, name := range []string{"tls1.0", "notls"} {
 		if v.Bool(name) {
-			return usagef("Failed: %s is refused: TLS 1.2 is the least that is spoken; disable_ssl=1 is plain TCP",
+			return usagef("Failed: %s is refused: TLS 1.2 is the oldest supported version; disable_ssl=1 is plain TCP",
 				name)
 		}
 	}
 	if v.Bool("inet4_only") && v.Bool("inet6_only") {
-		return usagef("Failed: inet4_only and inet6_only exclude each other; leave out one of them")
+		return usagef("Failed: inet4_only and inet6_only cannot be combined; remove one of them")
 	}
 	if _, err := smapi.ParseForceTime(v.Text("force_time")); err != nil {
 		return usagef("Failed: force_time: %v", err)
@@ -198,7 +198,7 @@ func (r *request) checkUser() error {
 	case r.user == "":
 		return usagef("Failed: You have to set login name")
 	case !smapi.ValidUserID(r.user):
-		return usagef("Failed: login name '%s' is not a z/VM user id: 1 to 8 characters without blanks", r.user)
+		return usagef("Failed: login name '%s' is not a z/VM user id: 1 to 8 characters without spaces", r.user)
 	}
 	return nil
 }
@@ -252,7 +252,7 @@ func (r *request) checkPlugs() error {
 		case p == "*":
 			return usagef("Failed: plug '*' means all guests to z/VM; name the user id of one guest")
 		case !smapi.ValidUserID(p):
-			return usagef("Failed: plug '%s' is not a z/VM user id: 1 to 8 characters without blanks", p)
+			return usagef("Failed: plug '%s' is not a z/VM user id: 1 to 8 characters without spaces", p)
 		}
 		if !slices.Contains(r.plugs, p) {
 			r.plugs = append(r.plugs, p)
@@ -265,7 +265,7 @@ func (r *request) checkPlugs() error {
 func (r *request) checkPassword(ctx context.Context, env platform.Env) error {
 	password, err := agentproto.Password(ctx, env, r.values, r.action)
 	if len(password) > smapi.MaxPasswordLength {
-		return usagef("Failed: the password is longer than the %d bytes that SMAPI takes", smapi.MaxPasswordLength)
+		return usagef("Failed: the password is longer than the %d bytes that SMAPI accepts", smapi.MaxPasswordLength)
 	}
 	r.password = smapi.Secret(password)
 	return err

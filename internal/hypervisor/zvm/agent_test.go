@@ -175,7 +175,7 @@ func TestAgent_Actions(t *testing.T) {
 		{name: "an address that is none", stdin: "action=off\nip=bad", status: 1,
 			stderr: "address 'bad': not an endpoint", state: zvmsim.On},
 		{name: "both families", stdin: "action=off\ninet4_only=1\ninet6_only=1", status: 1,
-			stderr: "exclude each other", state: zvmsim.On},
+			stderr: "cannot be combined", state: zvmsim.On},
 		{name: "an unknown key goes to the debug log", stdin: "action=off\nfrob=1", status: 0,
 			stdout: "Success: Powered OFF\n", state: zvmsim.Off},
 		{name: "force_time WITHIN warns", stdin: "action=off\nforce_time=WITHIN 5", status: 0,
@@ -305,7 +305,7 @@ func TestAgent_PasswordSources(t *testing.T) {
 			Result: platform.Result{ExitCode: -1, Signal: 9, TimedOut: true},
 		}
 		if s := b.args(append(slices.Clone(base), "password_script", "sleep 99")...); s != 1 ||
-			!strings.Contains(b.env.Stderr.String(), "gave no answer in 10s") {
+			!strings.Contains(b.env.Stderr.String(), "did not finish within 10s") {
 			t.Errorf("a script that hangs: status %d: %s", s, b.env.Stderr)
 		}
 	})
@@ -557,7 +557,7 @@ func TestAgent_BadServers(t *testing.T) {
 		{"do=length,value=2147483647", 1, "output length 2147483647 is above the limit of 1048576"},
 		{"do=length,value=-2147483648", 1, "is above the limit of 1048576"},
 		{"do=array,value=+100,function=Image_Status_Query", 1, "110 bytes announced, 10 left"},
-		{"do=garbage", 1, "the answer is not SMAPI's"},
+		{"do=garbage", 1, "not an SMAPI response"},
 		{"do=code,rc=900,rs=12", 1,
 			"SMAPI Image_Status_Query returned 900/12 (FUNC_UNKNOWN: the server does not know the function)"},
 		{"do=code,rc=128", 1, "Unable to connect/login to fencing device"},

@@ -431,7 +431,7 @@ func (c *Core) answerStatus(now time.Time, i int, res result, names []string) {
 	}
 	if m.excused && !c.activated {
 		c.fail(&agentproto.FaultError{Fault: agentproto.StatusUnknown,
-			Detail: c.prefix(i) + "answers late that guest " + c.plan.Guest + " is logged on there; try again"})
+			Detail: c.prefix(i) + "reported late that guest " + c.plan.Guest + " is logged on there; try again"})
 	}
 	m.seenOn, m.askedAt = true, m.sentAt
 	c.seenOn, c.home, c.allOffAt = true, i, time.Time{}
@@ -836,7 +836,7 @@ func (c *Core) offFault() *agentproto.FaultError {
 	}
 	if fault == nil {
 		fault = &agentproto.FaultError{
-			Fault: agentproto.StatusUnknown, Detail: "no member says whether guest " + c.plan.Guest + " is on",
+			Fault: agentproto.StatusUnknown, Detail: "no member reports whether guest " + c.plan.Guest + " is on",
 		}
 	}
 	if c.anyOn() {

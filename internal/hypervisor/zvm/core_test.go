@@ -250,15 +250,15 @@ func TestCore(t *testing.T) {
 		{
 			name: "Activate says that a guest runs elsewhere: the reboot fails", action: "reboot",
 			world: func() *world { w := newWorld(powerOff); w.elsewhere, w.members[0].noSSI = true, true; return w }(),
-			want: "Failed: Timed out waiting to power OFF: " +
-				"guest CNODE1 is not active here, but Image_Activate says that it is active already",
+			want: "Failed: Timed out waiting to power OFF: guest CNODE1 is not active here, " +
+				"but Image_Activate says that it is already active",
 			calls: "Status_Query SSI_Query Recycle Activate",
 		},
 		{
 			name: "also when SSI_Query knows of no other member", action: "reboot",
 			world: func() *world { w := newWorld(powerOff); w.elsewhere = true; return w }(),
-			want: "Failed: Timed out waiting to power OFF: " +
-				"guest CNODE1 is not active here, but Image_Activate says that it is active already",
+			want: "Failed: Timed out waiting to power OFF: guest CNODE1 is not active here, " +
+				"but Image_Activate says that it is already active",
 		},
 		{
 			name: "on of a guest that runs elsewhere is done", action: "on",

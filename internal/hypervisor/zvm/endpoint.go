@@ -40,7 +40,7 @@ func endpoint(agent, addr string, v *agentproto.Values) (Endpoint, error) {
 		name := strings.ToUpper(addr)
 		if !smapi.ValidUserID(name) {
 			return e,
-				usagef("Failed: '%s' is not a z/VM user id for the SMAPI server: 1 to 8 characters without blanks",
+				usagef("Failed: '%s' is not a z/VM user id for the SMAPI server: 1 to 8 characters without spaces",
 					addr)
 		}
 		e.Text = "iucv:" + name

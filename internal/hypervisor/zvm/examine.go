@@ -32,7 +32,7 @@ func examineGuest(ctx context.Context, env platform.Env, n driver.Node) (f drive
 	if guest == "" {
 		needsIUCV := func(d config.FenceDevice) bool { return path.Base(d.Agent) == IUCV }
 		if n.Conf != nil && slices.ContainsFunc(n.Conf.FenceDevices, needsIUCV) {
-			f.Add(severity.Problem, "fence_zvm needs IUCV, and this Linux does not run in a z/VM guest",
+			f.Add(severity.Problem, "fence_zvm needs IUCV, and this machine is not a z/VM guest",
 				"use fence_zvmip, which reaches z/VM over TCP")
 		}
 		return f, nil
@@ -54,7 +54,7 @@ func examineGuest(ctx context.Context, env platform.Env, n driver.Node) (f drive
 	if stopsOnPanic(env.FS) {
 		f.Add(severity.Warning, "after a kernel panic this guest stays logged on, so without z/VM's events the "+
 			"failover waits for the token timeout",
-			`if you need no dump, have it log off: ON_PANIC=vmcmd and VMCMD_1="LOGOFF" for dumpconf(8)`)
+			`if you do not need a dump, have it log off: ON_PANIC=vmcmd and VMCMD_1="LOGOFF" for dumpconf(8)`)
 	}
 	if f == nil {
 		f.Add(severity.OK, "guest "+guest, "")

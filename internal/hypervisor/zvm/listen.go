@@ -61,7 +61,7 @@ const (
 )
 
 // displacedAdvice goes with ErrDisplaced.
-const displacedAdvice = "to have events on all nodes, use fence_zvm, with which each node is a user of its own"
+const displacedAdvice = "to receive events on all nodes, use fence_zvm, where each node connects as a different user"
 
 // RetryAdvice is the advice for a fault that may pass by itself.
 const RetryAdvice = "trying again"

@@ -70,7 +70,7 @@ func (all *moves) renew(now time.Time) {
 	for guest, m := range all.last {
 		if m.underWay(now) && now.Sub(m.reported) >= moveRenewal {
 			all.last[guest] = move{begun: m.begun, reported: now}
-			all.report(api.VoteMoving, guest, "guest "+guest+": relocation goes on")
+			all.report(api.VoteMoving, guest, "guest "+guest+": relocation is still in progress")
 		}
 	}
 }

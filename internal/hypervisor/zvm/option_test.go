@@ -113,7 +113,7 @@ func TestAgent_NothingIsDone(t *testing.T) {
 		{"plug=a b", "", refused + "'A B' is not a z/VM user id"},
 		{"passwd=", "", refused + "enter password or password script"},
 		{"passwd_script=x", "", refused + "could not be run"},
-		{"passwd_script=x", "exit 3", refused + "exit status 3"},
+		{"passwd_script=x", "exit 3", refused + "exited with status 3"},
 		{"passwd_script=x", "exit 0", refused + "gave an empty one"},
 		{"passwd=" + strings.Repeat("x", smapi.MaxPasswordLength+1), "", refused + "the password is longer"},
 		{"action=validate-all; inet4_only=1; passwd=" + strings.Repeat("x", smapi.MaxPasswordLength), "",

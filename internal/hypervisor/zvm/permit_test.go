@@ -19,7 +19,7 @@ func TestAgent_NoPermit(t *testing.T) {
 			b.env.Vars[agentproto.TicketVariable] = "1-1"
 			status := b.stdin(manualStdin + options)
 			said := b.env.Stderr.String()
-			if status != 1 || !strings.Contains(said, "fenced gave no permit") || b.sim.State("CNODE1") != zvmsim.On {
+			if status != 1 || !strings.Contains(said, "fenced did not permit") || b.sim.State("CNODE1") != zvmsim.On {
 				t.Errorf("%q: status %d, CNODE1 is %v: %s", options, status, b.sim.State("CNODE1"), said)
 			}
 		})

@@ -49,13 +49,14 @@ func (Driver) Agents() []driver.Agent {
 				Help: "Or " + secrets.Prefix + "NAME, which keeps it out of cluster.conf."},
 		},
 		Setup: &driver.Setup{Synopsis: "--zvm HOST --user USER", Prepare: prepareAccess, Flags: []driver.Flag{
-			{Name: "zvm", Option: "ip", Usage: "z/VM's SMAPI server, as `HOST[:PORT]`; for SSI all, with commas"},
+			{Name: "zvm", Option: "ip",
+				Usage: "z/VM's SMAPI server, as `HOST[:PORT]`; for SSI, list all members, separated by commas"},
 			{Name: "user", Option: "username", Required: true, Usage: "the z/VM `USER` that may log the guests off"},
 			{Name: "all-systems", Option: "all_systems", Switch: true,
 				Usage: "declare that --zvm names every z/VM system on which the guests can run"},
 			{Name: "no-tls", Option: "disable_ssl", Switch: true, Excludes: []string{"ca", "fingerprint"},
-				Usage: "send the password to z/VM in clear"},
-			{Name: "ca", Option: "ssl_ca", Usage: "trust the authorities in this `FILE` for z/VM's certificate"},
+				Usage: "send the password to z/VM unencrypted"},
+			{Name: "ca", Option: "ssl_ca", Usage: "verify z/VM's certificate with the CA certificates in `FILE`"},
 		}},
 	}, {
 		Name: IUCV, Options: Options(IUCV), Title: "IBM z/VM – SMAPI over IUCV", InstanceForm: instance,
@@ -120,19 +121,19 @@ func reachSystem(ctx context.Context, env platform.Env, r driver.Request, host s
 			return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), r.Trust(driver.Credential{
 				Host: host, Kind: "certificate", Fingerprint: transport.Fingerprint(sha256.Sum256(der)).String(),
 				Alternative: "--ca FILE",
-				Question:    "Is that the one of your z/VM?",
+				Question:    "Is this your z/VM's certificate?",
 			})
 		}
 	}
 	switch {
 	case errors.Is(err, transport.ErrNoHandshake): // A busy server with TLS may do that too.
-		return nil, fmt.Errorf("%s ended the connection in the TLS handshake: "+
-			"try again, and check that --zvm HOST:PORT names its TLS port", host)
+		return nil, fmt.Errorf("%s closed the connection during the TLS handshake: try again, "+
+			"and check that --zvm HOST:PORT names its TLS port", host)
 	case errors.Is(err, transport.ErrPlainServer): // Only an answer that is not TLS justifies this advice.
 		return nil, fmt.Errorf("%s does not speak TLS: give its TLS port as --zvm HOST:PORT, "+
-			"or allow with --no-tls that the password crosses the network in clear", host)
+			"or use --no-tls to send the password unencrypted", host)
 	case errors.As(err, new(*net.DNSError)):
-		return nil, fmt.Errorf("found no address of %s: check --zvm HOST[:PORT], and the name service", host)
+		return nil, fmt.Errorf("cannot resolve %s: check --zvm HOST[:PORT] and DNS", host)
 	case err != nil:
 		return nil, fmt.Errorf("reach the SMAPI server of z/VM: %w; check --zvm HOST[:PORT]", err)
 	}

@@ -22,7 +22,7 @@ func TestReachSystem_AdvisesPlainTCPOnlyWithEvidence(t *testing.T) {
 		advised bool
 	}{
 		{"is slow", func(_ net.Conn, expire func()) { expire() }, "did not finish in time", false},
-		{"hangs up", func(c net.Conn, _ func()) { c.Close() }, "ended the connection", false},
+		{"hangs up", func(c net.Conn, _ func()) { c.Close() }, "closed the connection", false},
 		{"answers in clear", func(c net.Conn, _ func()) { c.Write(make([]byte, 20)) }, "does not speak TLS", true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -254,7 +254,7 @@ func TestStories_SilentMembers(t *testing.T) {
 		{"down: a member that has crashed needs a person", "off", "off | closed", down("Joined Unknown"),
 			twice + "10s Unable to connect*ZVM2 Unknown*SET SSI MEMBER*"},
 		{"down: its late word counts", "off", "off; SSI: - -@5s | on; Status: -@3s", down("Joined Down"),
-			"1s SSI_Query@1, 1s member ZVM2:" + isDown + "1s SSI_Query@1, 3s *member ZVM2: answers late*"},
+			"1s SSI_Query@1, 1s member ZVM2:" + isDown + "1s SSI_Query@1, 3s *member ZVM2: reported late*"},
 		{"down: but not after our own logon", "reboot", "off | off; Status: on@1200ms", down("Joined Down"),
 			"1s SSI_Query@1, 1s member ZVM2:" + isDown + "1s SSI_Query@1, 1s Recycle@1, 1s Activate@1, 1s ok"},
 		{"down: it does not get the guest", "reboot", "off; Status: -@3s | off; SSI: - -@5s", down("Down Joined"),
@@ -271,7 +271,7 @@ func TestStories_SilentMembers(t *testing.T) {
 			asked + "20s *was forced off on ZVM1, 20s ok"},
 		{"forced: nor a call without an end", "off", "on | dead", patient, forced + "10s ok"},
 		{"forced: Image_Activate takes it back", "reboot", "on; Activate: 200/8 | closed", nil,
-			forced + "10s Activate@1, 12s *it runs on another member*"},
+			forced + "10s Activate@1, 12s *it is running on another member*"},
 		{"forced: a system that stands alone says nothing about another", "off", "on; SSI: 4/3008... | closed",
 			nil, unproven},
 		{"forced: a guest that was given time may have moved", "off", "on | closed", func(_ *world, p *Plan) {
@@ -298,7 +298,7 @@ func TestStories_SilentMembers(t *testing.T) {
 
 // TestStories_Reboot has what Image_Activate proves, and what it takes back (docs/adr/0025).
 func TestStories_Reboot(t *testing.T) {
-	const checked, runs = "0s SSI_Query, 0s Recycle, 0s Activate, ", " *power OFF: *it runs on another member*"
+	const checked, runs = "0s SSI_Query, 0s Recycle, 0s Activate, ", " *power OFF: *it is running on another member*"
 	slow := func(w *world, _ *Plan) { w.logon = 8 * time.Second }
 	runStories(t, []story{
 		{"an assumption needs an accepted logon", "reboot", "off; SSI: 100/16; Activate: 100/16", nil,

@@ -11,7 +11,7 @@ func shortText(agent string) string {
 // longText is the description in the metadata, paragraphs separated by blank
 // lines.
 func longText(agent string) string {
-	who := "the z/VM user id given as username, best one of class G without disks that is used for nothing else"
+	who := "the z/VM user id given as username, preferably one of class G without disks that is used for nothing else"
 	how := agent + " switches z/VM guests off and on through the Systems Management API of z/VM, over TCP. " +
 		"TLS with a verified certificate is the default; disable_ssl=1 uses plain TCP, as older agents did."
 	if agent == IUCV {

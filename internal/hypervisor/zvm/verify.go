@@ -209,8 +209,8 @@ func (c *Core) answerVerification(now time.Time, q Call, a *Answer) {
 		case res.is(200, 4):
 			c.failMissing()
 		case res.ret == 0, res.is(200, 16), res.is(200, 8):
-			c.fail(&agentproto.FaultError{Fault: agentproto.WaitingOff, Detail: "guest " + c.plan.Guest +
-				" was logged on while it was being fenced, and is on its way off and on again; fence it once more"})
+			c.fail(&agentproto.FaultError{Fault: agentproto.WaitingOff, Detail: "guest " + c.plan.Guest + " was " +
+				"logged on while it was being fenced, and is now being recycled; fence it again"})
 		case len(d.existenceQuestions) == 0:
 			c.existenceUnproven()
 		}

@@ -202,7 +202,7 @@ func (w *watcher) takeEvent(ctx context.Context, dev *watchedDevice, e smapi.Gue
 	case e.Kind == smapi.GuestLogoff:
 		w.vote(dev, api.VoteOff, e.Guest, "logoff of guest "+e.Guest)
 	case w.deviceCanProveOff(ctx, dev, node, voterName):
-		w.vote(dev, api.VoteFailed, e.Guest, "guest "+e.Guest+" cannot run on, as after a kernel panic")
+		w.vote(dev, api.VoteFailed, e.Guest, "guest "+e.Guest+" has stopped running, as after a kernel panic")
 	}
 }
 

@@ -95,7 +95,7 @@ func ProbeDisk(path string) (FoundDisk, error) {
 	case a := <-done:
 		return a.f, a.err
 	case <-time.After(ProbeLimit):
-		return FoundDisk{}, fmt.Errorf("look at %s: %w (%v)", path, blockdev.ErrTimeout, ProbeLimit)
+		return FoundDisk{}, fmt.Errorf("probe %s: %w (%v)", path, blockdev.ErrTimeout, ProbeLimit)
 	}
 }
 

@@ -33,7 +33,7 @@ func (c Checker) CheckWatchdog(q *config.Quorumd) error {
 	case info.Software && q.Fencing:
 		return fmt.Errorf("%s is softdog, which hangs with the kernel; unload it, then %s", q.Watchdog, remedy)
 	case info.NoWayOut:
-		return fmt.Errorf("%s cannot be disarmed; load its module with nowayout=0", q.Watchdog)
+		return fmt.Errorf("%s cannot be stopped; load its module with nowayout=0", q.Watchdog)
 	}
 	switch holders := host.WatchdogHolders(c.FS, q.Watchdog); {
 	case holders == nil || slices.Contains(holders, "qdiskd"):

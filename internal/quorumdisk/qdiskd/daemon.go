@@ -221,7 +221,7 @@ func (d *Daemon) act(action quorumdisk.Action) {
 		d.leave()
 	case quorumdisk.Exit:
 		d.leftCleanly = d.stopRequested && a.Code == 0
-		d.log(quorumdisk.Info, "ending: %s", a.Reason)
+		d.log(quorumdisk.Info, "exiting: %s", a.Reason)
 		d.end(a.Code, a.Reason)
 	case quorumdisk.Publish:
 		d.report = a.Report

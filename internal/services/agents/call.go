@@ -177,9 +177,9 @@ func (o Output) Summary() string {
 func (o Output) ExitText() string {
 	switch {
 	case o.TimedOut:
-		return fmt.Sprintf("did not end within %v", o.Elapsed.Round(time.Second))
+		return fmt.Sprintf("did not finish within %v", o.Elapsed.Round(time.Second))
 	case o.Signal != 0:
-		return fmt.Sprintf("ended by signal %d", o.Signal)
+		return fmt.Sprintf("killed by signal %d", o.Signal)
 	}
 	return fmt.Sprintf("exit status %d", o.ExitCode)
 }
@@ -250,7 +250,7 @@ func (c *Call) Stream(ctx context.Context, file, word string, env []string, line
 	cmd := platform.Cmd{Path: path, Args: []string{file, word}, Env: env, Stdout: w, Stderr: w, Limit: LongLimit}
 	res, err := c.runWithLimit(ctx, cmd)
 	if n := w.Close(); n > 0 {
-		c.Warnf("%d more lines of output of %s were dropped", n, file)
+		c.Warnf("%d more lines of output from %s were dropped", n, file)
 	}
 	c.recordShortage(cmd, res, short)
 	return Output{Result: res, Text: why.text}, startError(err)
@@ -339,7 +339,7 @@ func (c *Call) runWithLimit(ctx context.Context, cmd platform.Cmd) (platform.Res
 	case e := <-done:
 		res.Signal = e.res.Signal
 	case <-gone:
-		c.Errorf("%s (process %d) does not go, even when killed", cmd.Args[0], p.PID())
+		c.Errorf("%s (process %d) did not exit after SIGKILL", cmd.Args[0], p.PID())
 	}
 	return res, nil
 }
@@ -359,7 +359,7 @@ func (c *Call) Find(name string) (string, error) {
 			return c.Env.FS.Path(p), nil
 		}
 	}
-	return "", Fail(NotInstalled, "no program %s in %s; install the package that has it", name, Path)
+	return "", Fail(NotInstalled, "program %s not found in %s; install the package that provides it", name, Path)
 }
 
 // Query is Exec for a program that must succeed. It returns the standard output. The
@@ -409,7 +409,7 @@ func (c *Call) Await(ctx context.Context, limit time.Duration, find func() error
 	if err == nil || limit <= 0 {
 		return err
 	}
-	c.Noticef("Waiting for up to %v: %v", limit, err)
+	c.Noticef("Waiting up to %v: %v", limit, err)
 	c.Poll(ctx, awaitInterval, limit, func() bool { err = find(); return err == nil })
 	return err
 }

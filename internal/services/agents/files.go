@@ -66,9 +66,9 @@ func CheckFolder(c *Call, dir string) error {
 	case !path.IsAbs(dir):
 		return fmt.Errorf("%q is not an absolute path", dir)
 	case err != nil:
-		return fmt.Errorf("%q is not a folder: %w", dir, err)
+		return fmt.Errorf("%q is not a directory: %w", dir, err)
 	case !info.IsDir():
-		return fmt.Errorf("%q is not a folder", dir)
+		return fmt.Errorf("%q is not a directory", dir)
 	}
 	return nil
 }

@@ -109,11 +109,10 @@ func HoldUnit(ctx context.Context, c *Call, u Units, unit string, parts []string
 	defer cancel()
 	loose, err := u.Hold(ctx, unit, parts)
 	if err != nil {
-		c.Warnf("%v; a shutdown may stop it before its turn", err)
+		c.Warnf("%v; a shutdown may stop it too early", err)
 	}
 	for _, name := range loose {
-		c.Warnf("%s is ordered after the cluster's manager, so a shutdown stops it before its turn; check its After=",
-			name)
+		c.Warnf("%s is ordered after the cluster manager, so a shutdown stops it too early; check its After=", name)
 	}
 }
 

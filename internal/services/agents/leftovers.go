@@ -122,13 +122,13 @@ func (c *Call) StopProgram(
 	}
 	switch {
 	case cannotRun != nil:
-		c.Warnf("%v; ending what it has started instead", cannotRun)
+		c.Warnf("%v; killing the processes that it started instead", cannotRun)
 		wait = 0
 	case c.cgroupOf("/proc/self/") == "":
 		return nil
 	}
 	if !c.EndLeftovers(ctx, kill, wait) {
-		return Fail(Generic, "%s: processes that %s has started do not end", c.Instance(), c.Param("name"))
+		return Fail(Generic, "%s: processes started by %s do not exit", c.Instance(), c.Param("name"))
 	}
 	return nil
 }

@@ -82,7 +82,7 @@ func (a *Agent) describeExtraArgs(env platform.Env, action string, words []strin
 	if err == nil && allowed == 0 && c.isBare() && a.Knows(action) {
 		return fmt.Sprintf("cannot %s %q: %s", action, words[0], notACommand)
 	}
-	return fmt.Sprintf("surplus argument %q after %s; parameters come in OCF_RESKEY_ variables",
+	return fmt.Sprintf("unexpected argument %q after %s; parameters are passed in OCF_RESKEY_ variables",
 		words[allowed], action)
 }
 

@@ -68,7 +68,7 @@ func (c *Call) checkRequired() error {
 	for i := range c.rule.Params {
 		p := &c.rule.Params[i]
 		if p.Required && c.Param(p.Name) == "" {
-			return c.Misconfigured("no parameter %q for %s: %s", p.Name, c.Instance(), strings.ToLower(p.Short))
+			return c.Misconfigured("missing parameter %q for %s: %s", p.Name, c.Instance(), strings.ToLower(p.Short))
 		}
 	}
 	return nil
@@ -83,18 +83,18 @@ func (c *Call) IsDefault(param string) bool {
 func CheckName(c *Call) error {
 	bad := func(r rune) bool { return unicode.IsControl(r) || strings.ContainsRune("/\\\"'%$\ufffd", r) }
 	if c.Name == "" {
-		return Fail(BadArguments, "no name for the %s resource", c.Type)
+		return Fail(BadArguments, "the %s resource has no name", c.Type)
 	}
 	if strings.ContainsFunc(c.Name, bad) || len(c.Name) > 200 {
-		return Fail(BadArguments, "name of the %s resource is %q; it names files, so it must have no slash, quote, "+
-			"backslash, $, %% or control character and at most 200 bytes", c.Type, c.Name)
+		return Fail(BadArguments, "name of the %s resource is %q; it is used in file names, so it must have no "+
+			"slash, quote, backslash, $, %% or control character and at most 200 bytes", c.Type, c.Name)
 	}
 	return nil
 }
 
 // NeverStarted logs an error that would have prevented any start, and lets the stop succeed.
 func NeverStarted(c *Call, err error) error {
-	c.Warnf("%v; so it was never started", err)
+	c.Warnf("%v; it cannot have been started", err)
 	return nil
 }
 
@@ -132,7 +132,7 @@ func SplitWords(text string) ([]string, error) {
 		}
 	}
 	if quote != 0 || escaped {
-		return nil, errors.New("its value ends inside a quote")
+		return nil, errors.New("its value has an unclosed quote")
 	}
 	if open {
 		out = append(out, b.String())
@@ -144,7 +144,7 @@ func SplitWords(text string) ([]string, error) {
 func OptionWords(c *Call, name string) ([]string, error) {
 	v := c.Param(name)
 	if strings.ContainsRune(v, 0) {
-		return nil, Fail(BadArguments, "parameter %s of %s holds a NUL character", name, c.Instance())
+		return nil, Fail(BadArguments, "parameter %s of %s contains a NUL character", name, c.Instance())
 	}
 	words, err := SplitWords(v)
 	if err != nil {

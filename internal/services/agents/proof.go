@@ -104,7 +104,7 @@ func (m Machine) ProveInactive(ctx context.Context, c *Call, node string) (proof
 // errNoNode is the reason for leaving a mark whose name is not that of a node. It could be anything, even the host
 // name of a running node.
 var errNoNode = errors.New(
-	"no node of the cluster has that name; if no machine uses it, remove that mark as lvm.sh(8) shows")
+	"no cluster node has that name; if no machine uses it, remove that mark as lvm.sh(8) shows")
 
 // proveInactiveByPacemaker is ProveInactive for Pacemaker, which starts a resource only when all lost nodes are
 // fenced.
@@ -133,7 +133,7 @@ func proveInactiveByPacemaker(ctx context.Context, c *Call, node string) (proof 
 	if !strings.Contains(out, `host="`+node+`" value="stopped"`) {
 		return "", errors.New("it is a member of the cluster")
 	}
-	return "it has stopped it, and could not remove its mark", nil
+	return "it has stopped the resource, but could not remove its ownership mark", nil
 }
 
 // stoppedAttribute is the node attribute of Pacemaker that SetStoppedAttribute sets.

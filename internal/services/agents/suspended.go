@@ -81,7 +81,8 @@ func (c *Call) CheckNotSuspended(ctx context.Context, pids ...int) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return Fail(Generic, "%s cannot serve: %s; freeze a service before you suspend its processes", c.Instance(), why)
+	return Fail(Generic, "%s cannot serve clients: %s; freeze a service before you suspend its processes",
+		c.Instance(), why)
 }
 
 // Resume lets suspended processes run again, so that they can obey a stop.

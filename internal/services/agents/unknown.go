@@ -151,7 +151,7 @@ func (c *Call) runAction(ctx context.Context, do Action) error {
 	if why == nil || platform.Unknown(err) || err == nil && c.Action != "stop" {
 		return err
 	}
-	return fmt.Errorf("%s: the result of %s is not certain: %w", c.Instance(), c.Action, why)
+	return fmt.Errorf("%s: the result of %s is unknown: %w", c.Instance(), c.Action, why)
 }
 
 // runWithRetries is runAction for Pacemaker, which has no status for "unknown" or "transient". It repeats an uncertain

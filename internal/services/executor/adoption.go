@@ -109,9 +109,9 @@ func (ad *adopter) adoptService(l *localService) string {
 	case x.unclear != nil:
 		return here + ad.prober.describeFailure(found, x.unclear[0])
 	case x.running != nil && x.stopped != nil:
-		return here + "it is half started, with " + joinIDs(x.running) + " and without " + joinIDs(x.stopped)
+		return here + "it is only partly started, with " + joinIDs(x.running) + " and without " + joinIDs(x.stopped)
 	case x.running != nil && other != "":
-		return here + "it also runs on " + other
+		return here + "it is also running on " + other
 	}
 	return ""
 }

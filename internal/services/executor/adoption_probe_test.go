@@ -64,10 +64,10 @@ func TestAdoption_Checks(t *testing.T) {
 		saved     []api.SavedService
 		leftAlone string
 	}{
-		"running":       {foundRunning, foundRunning, whole, ""},
-		"stopped":       {foundStopped, AgentEnded{Exit: resource.ExitNotInstalled}, nil, ""},
-		"half started":  {foundRunning, foundStopped, part, "it is half started"},
-		"maybe running": {foundRunning, AgentEnded{Unknown: true}, part, "script:b has failed"},
+		"running":             {foundRunning, foundRunning, whole, ""},
+		"stopped":             {foundStopped, AgentEnded{Exit: resource.ExitNotInstalled}, nil, ""},
+		"only partly started": {foundRunning, foundStopped, part, "it is only partly started"},
+		"maybe running":       {foundRunning, AgentEnded{Unknown: true}, part, "script:b has failed"},
 		"maybe stopped": {
 			foundStopped, AgentEnded{Exit: resource.ExitNotRunning, Unknown: true}, part, "script:b has failed",
 		},
@@ -191,7 +191,7 @@ func TestAdoption_WhatCannotBeChecked(t *testing.T) {
 		t.Error("a resource that came after the search began counts as checked")
 	}
 	n.Actions = nil
-	if end := (&sequence{owner: p.sequences}).probe(&n); end.Reason != "its agent has no check" {
+	if end := (&sequence{owner: p.sequences}).probe(&n); end.Reason != "its agent has no status check" {
 		t.Errorf("a resource without a check: %+v", end)
 	}
 	p.services.copies = nil

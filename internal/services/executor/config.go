@@ -55,7 +55,8 @@ func (rc *reconfigurer) configure(ev Config) {
 		}
 	case p.Version <= rc.conf.policy.Version:
 		if p.Sum != rc.conf.policy.Sum || p.Version < rc.conf.policy.Version {
-			rc.log(platform.LevelErr, "", "configuration %d is not taken: version %d is in use and it is not newer",
+			rc.log(platform.LevelErr, "",
+				"ignoring configuration version %d: it is not newer than the active version %d",
 				p.Version, rc.conf.policy.Version)
 		}
 	default:
@@ -110,7 +111,8 @@ func (rc *reconfigurer) adoptNextConfig() {
 	}
 	if p := rc.st.Policy; p.Version != rc.conf.nextPolicy.Version || p.Sum != rc.conf.nextPolicy.Sum {
 		if p.Version >= rc.conf.nextPolicy.Version {
-			rc.log(platform.LevelErr, "", "configuration %d is not taken: the cluster runs another %d",
+			rc.log(platform.LevelErr, "",
+				"ignoring configuration version %d: the cluster is using a different file with version %d",
 				rc.conf.nextPolicy.Version, p.Version)
 			rc.conf.next, rc.conf.nextPolicy = nil, nil
 		}

@@ -181,7 +181,7 @@ func TestConfig_ResourceMoves(t *testing.T) {
 		r.slow["1: stop b"] = true
 		r.configure(2, tc.conf, 1)
 		r.wait(2 * time.Second)
-		r.wantLog(1, "Service service:new waits until service:web has stopped script:")
+		r.wantLog(1, "Service service:new waiting for service:web to stop script:")
 		if r.calls["1: start b"].Service == "service:new" {
 			t.Errorf("%s: it starts before it has stopped", tc.name)
 		}
@@ -199,7 +199,7 @@ func TestConfig_TwoOfOneVersion(t *testing.T) {
 	r.configure(2, webWithC, 1)
 	r.wait(2 * time.Second)
 	r.want()
-	r.wantLog(1, "1: configuration 2 is not taken")
+	r.wantLog(1, "1: ignoring configuration version 2")
 }
 
 func TestConfig_VersionZero(t *testing.T) {

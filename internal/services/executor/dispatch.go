@@ -60,9 +60,9 @@ func (m replicaAdapter) Restore(b []byte, replaced bool) {
 		c.group.refused = fmt.Errorf("the state of the group: %w", err)
 		what := ""
 		if errors.Is(err, state.ErrVersion) {
-			what = ": install the haobox that the other nodes have, or stop their rgmanagers first"
+			what = ": install the same haobox release as on the other nodes, or stop rgmanager there first"
 		}
-		c.log(platform.LevelErr, "", "%v; rgmanager ends%s", c.group.refused, what)
+		c.log(platform.LevelErr, "", "%v; rgmanager is exiting%s", c.group.refused, what)
 		return
 	}
 	c.replaceState(st.WithVersion(c.group.agreed.Version), replaced)
@@ -144,9 +144,8 @@ func (m replicaAdapter) Agreed(a cluster.Agreement) {
 	if a.Outside {
 		if oldest, newest := m.Versions(); !was.Outside {
 			c.log(platform.LevelErr, "",
-				"The other rgmanagers use version %d of their protocol, and this one knows %d to %d: "+
-					"it starts and stops nothing; %s",
-				a.Version, oldest, newest, cluster.UpdateAdvice)
+				"The other rgmanagers use protocol version %d, but this one supports %d to %d, "+
+					"so it will not start or stop anything; %s", a.Version, oldest, newest, cluster.UpdateAdvice)
 		}
 		return
 	}
@@ -158,8 +157,7 @@ func (m replicaAdapter) Agreed(a cluster.Agreement) {
 	}
 	if was.Outside {
 		c.log(platform.LevelNotice, "",
-			"The other rgmanagers and this one have version %d of their protocol in common again",
-			a.Version)
+			"This rgmanager is compatible with the others again (protocol version %d)", a.Version)
 	}
 	c.st = c.st.WithVersion(c.group.agreed.Version)
 }
@@ -173,8 +171,8 @@ func (m replicaAdapter) Differed(members []cluster.Member) {
 	for _, x := range members {
 		ids = append(ids, x.Node)
 	}
-	c.log(platform.LevelAlert, "", "The services as rgmanager of %s knows them differ from those of the others: "+
-		"it takes theirs over. Please report this", c.st.NodeNames(ids))
+	c.log(platform.LevelAlert, "", "The service state on %s differs from that on the other nodes, "+
+		"and is being replaced with theirs. Please report this", c.st.NodeNames(ids))
 }
 
 // returned notes that a message of this node has come back, or never will.
@@ -279,8 +277,8 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 		c.worker.reviewDone(j, res)
 	case forWatch:
 		if !ok && !l.CheckFailed() {
-			c.log(platform.LevelErr, l.Name(), "Service %s failed, and this rgmanager may not restart it: "+
-				"it does not know the version of the others", l.Name())
+			c.log(platform.LevelErr, l.Name(), "Service %s failed, but this rgmanager cannot restart it: "+
+				"it does not support the other nodes' protocol version", l.Name())
 		}
 		l.EndUnreportedCheck(ok)
 	case forInit:
@@ -295,7 +293,7 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 	case forRetry:
 		if !ok {
 			c.log(platform.LevelErr, l.Name(),
-				"Service %s still cannot be stopped here: %s; repair that, or this node reboots if it loses quorum",
+				"Service %s still cannot be stopped here: %s; fix that, or this node reboots if it loses quorum",
 				l.Name(), j.reason)
 		}
 	case forStray:

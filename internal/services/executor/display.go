@@ -70,7 +70,7 @@ func (rr *reporter) wait(r *state.Record) api.Wait {
 	case r.Owner == 0 && (r.State == api.ServiceDisabled || r.State == api.ServiceFailed):
 		return api.Wait{}
 	case !rr.hasQuorum():
-		return api.Wait{For: api.WaitForQuorum, On: "", Text: "waits for quorum"}
+		return api.Wait{For: api.WaitForQuorum, On: "", Text: "waiting for quorum"}
 	case r.Owner != 0 && (rr.away(r.Owner) || s.OwnerLost(r)):
 		return rr.waitForOwner(r)
 	case r.Refresh.Doubt != "" && (r.Task == record.NoTask || r.Refresh.Asking()):
@@ -81,10 +81,10 @@ func (rr *reporter) wait(r *state.Record) api.Wait {
 		return rr.waitToStart(r)
 	case s.Constraints.Blocker(r) != nil:
 		on := s.Constraints.Blocker(r).Name
-		return api.Wait{For: api.WaitForService, On: on, Text: "waits until " + on + " has stopped"}
+		return api.Wait{For: api.WaitForService, On: on, Text: "waiting for " + on + " to stop"}
 	case s.Pairs.AwaitsSyncStandby(r):
 		return api.Wait{For: api.WaitForAgent, On: s.NodeName(r.Owner),
-			Text: "waits until the next node is the synchronous standby"}
+			Text: "waiting for the target node to become the synchronous standby"}
 	}
 	for _, id := range r.PendingProbes {
 		if !s.Node(id).Alive() {
@@ -99,9 +99,9 @@ func (rr *reporter) waitForOwner(r *state.Record) api.Wait {
 	w := rr.waitForNode(api.WaitForOwner, r.Owner)
 	switch _, off := rr.offProofs[r.Owner]; {
 	case rr.services.takingOver(r.Name) && rr.services.locals[r.Name].Started():
-		w.Text += "; its heir " + rr.st.NodeName(rr.self.Node) + " runs it already"
+		w.Text += "; its successor " + rr.st.NodeName(rr.self.Node) + " is already running it"
 	case off && r.Heir != 0 && r.Heir != rr.self.Node:
-		w.Text += "; its heir " + rr.st.NodeName(r.Heir) + " may run it already"
+		w.Text += "; its successor " + rr.st.NodeName(r.Heir) + " may already be running it"
 	}
 	return w
 }
@@ -112,9 +112,9 @@ func (rr *reporter) waitForNode(why api.Obstacle, id cluster.NodeID) api.Wait {
 	case !slices.Contains(rr.engine.members, id):
 		return api.Wait{For: why, On: name, Text: state.WhyOwnerGone(name)}
 	case rr.away(id):
-		return api.Wait{For: why, On: name, Text: "waits until the cluster has noticed that " + name + " is off"}
+		return api.Wait{For: why, On: name, Text: "waiting for the cluster to notice that " + name + " is off"}
 	}
-	return api.Wait{For: why, On: name, Text: "waits until rgmanager on " + name + " has joined"}
+	return api.Wait{For: why, On: name, Text: "waiting for rgmanager on " + name + " to join"}
 }
 
 func (rr *reporter) waitForHeir(r *state.Record) api.Wait {
@@ -122,10 +122,10 @@ func (rr *reporter) waitForHeir(r *state.Record) api.Wait {
 	heir := s.NodeName(r.Heir)
 	if s.Node(r.Heir).Alive() || s.Node(r.AppointedBy).Alive() {
 		return api.Wait{For: api.WaitForLease, On: heir,
-			Text: "waits until its heir " + heir + " has answered, or its lease has run out"}
+			Text: "waiting for its successor " + heir + " to answer, or for that node's lease to expire"}
 	}
 	w := rr.waitForNode(api.WaitForNode, r.Heir)
-	w.Text += ", because that node is its heir"
+	w.Text += ", because that node is its successor"
 	return w
 }
 
@@ -134,11 +134,11 @@ func (rr *reporter) waitToStart(r *state.Record) api.Wait {
 	s := rr.st
 	switch unknown := s.UnknownNodes(); {
 	case s.DisarmedUntil != 0:
-		return api.Wait{For: api.WaitForArming, On: "", Text: "waits until the cluster is armed"}
+		return api.Wait{For: api.WaitForArming, On: "", Text: "waiting for maintenance mode to end"}
 	case s.Unmanaged(r):
-		return api.Wait{For: api.WaitForThaw, On: "", Text: "waits until it is unfrozen"}
+		return api.Wait{For: api.WaitForThaw, On: "", Text: "waiting to be unfrozen"}
 	case s.Locked:
-		return api.Wait{For: api.WaitForUnlock, On: "", Text: "waits until services are unlocked"}
+		return api.Wait{For: api.WaitForUnlock, On: "", Text: "waiting for services to be unlocked"}
 	case s.Clones.MayRunUnseen(r):
 		return rr.waitForNode(api.WaitForNode, unknown[0])
 	case !s.Constraints.DependencyMet(r):
@@ -146,9 +146,9 @@ func (rr *reporter) waitToStart(r *state.Record) api.Wait {
 		return api.Wait{For: api.WaitForDependency, On: on, Text: s.Constraints.MissingDependency(r)}
 	case s.Constraints.Predecessor(r) != nil:
 		return api.Wait{For: api.WaitForService, On: s.Constraints.Predecessor(r).Name,
-			Text: "waits for " + s.Constraints.Predecessor(r).Name}
+			Text: "waiting for " + s.Constraints.Predecessor(r).Name}
 	case s.Clones.Surplus(r):
-		return api.Wait{For: api.WaitForVacancy, On: "", Text: "is spare: enough copies run"}
+		return api.Wait{For: api.WaitForVacancy, On: "", Text: "spare: enough instances are running"}
 	}
 	placement := s.Placer.Place(r, 0)
 	switch {
@@ -158,13 +158,13 @@ func (rr *reporter) waitToStart(r *state.Record) api.Wait {
 		return api.Wait{}
 	case r.StateChangedAt == 0:
 		return api.Wait{
-			For: api.WaitForConfig, On: "", Text: "waits until its failover domain has the new configuration",
+			For: api.WaitForConfig, On: "", Text: "waiting for its failover domain to load the new configuration",
 		}
 	}
 	if s.PolicyOf(r).Sensor {
-		return api.Wait{For: api.WaitForRetry, Text: "no host answers, and it is tried again every few seconds"}
+		return api.Wait{For: api.WaitForRetry, Text: "no host answers; retrying every few seconds"}
 	}
-	return api.Wait{For: api.WaitForRetry, Text: "no node could start it, and it is tried again within a minute"}
+	return api.Wait{For: api.WaitForRetry, Text: "no node could start it; retrying within a minute"}
 }
 
 // waitForAgent names the agent if it runs on this node.
@@ -175,35 +175,35 @@ func (rr *reporter) waitForAgent(r *state.Record) api.Wait {
 		step := l.job.runs[0].step
 		if giver := rr.services.formerHolder(step.Node); giver != nil && l.job.runs[0].waitLogged {
 			return api.Wait{For: api.WaitForResource, On: giver.Name(),
-				Text: "waits until " + giver.Name() + " has stopped " + step.Node.ID()}
+				Text: "waiting for " + giver.Name() + " to stop " + step.Node.ID()}
 		}
 		if l.job.purpose == forUpdate {
 			return api.Wait{For: api.WaitForAgent, On: self,
-				Text: "changes over to the new configuration, and waits for the " + step.Action + " of " +
-					step.Node.ID()}
+				Text: "applying the new configuration: waiting for the " + step.Action + " of " + step.Node.ID()}
 		}
 		return api.Wait{For: api.WaitForAgent, On: self,
-			Text: "waits for the " + step.Action + " of " + step.Node.ID() + " on " + self}
+			Text: "waiting for the " + step.Action + " of " + step.Node.ID() + " on " + self}
 	}
 	switch {
 	case len(r.PendingProbes) > 0:
 		return api.Wait{For: api.WaitForAgent, On: rr.st.NodeName(r.PendingProbes[0]),
-			Text: "is being looked for on " + rr.st.NodeNames(r.PendingProbes)}
+			Text: "checking whether it is already running on " + rr.st.NodeNames(r.PendingProbes)}
 	case r.Task == record.TaskConvalesce:
-		return api.Wait{For: api.WaitForRepair, On: rr.st.NodeName(r.Owner), Text: "a part of it is being repaired"}
+		return api.Wait{For: api.WaitForRepair, On: rr.st.NodeName(r.Owner),
+			Text: "some of its resources are being recovered"}
 	case r.Refresh.Asking():
-		return api.Wait{For: api.WaitForAgent, On: self, Text: "waits until related services have been looked for"}
+		return api.Wait{For: api.WaitForAgent, On: self, Text: "checking where related services are running"}
 	case r.Task != record.NoTask:
 		return api.Wait{
 			For: api.WaitForAgent, On: rr.st.NodeName(r.Owner),
-			Text: "waits for its agents on " + rr.st.NodeName(r.Owner),
+			Text: "waiting for its agents on " + rr.st.NodeName(r.Owner),
 		}
 	case l != nil && l.Report().Kind == state.ReportCheckFailed && l.Report().Epoch == r.Epoch:
-		return api.Wait{For: api.WaitForAgent, On: self, Text: "waits until the cluster has heard of its fault"}
+		return api.Wait{For: api.WaitForAgent, On: self, Text: "reporting its failure to the cluster"}
 	case r.HealthCheck.Start.Waiting:
 		on := rr.st.NodeName(r.Owner)
 		return api.Wait{For: api.WaitForHealth, On: on,
-			Text: strings.TrimSuffix("waits for its health check on "+on+": "+r.HealthCheck.Report.Text, ": ")}
+			Text: strings.TrimSuffix("waiting for its health check on "+on+": "+r.HealthCheck.Report.Text, ": ")}
 	case l != nil && l.Started() && l.unchecked.resource != "":
 		return api.Wait{For: api.WaitForCheck, On: self,
 			Text: "cannot check " + l.unchecked.resource + ": " + unknownReason}

@@ -16,7 +16,7 @@ import (
 func TestReport_Waits(t *testing.T) {
 	t.Parallel()
 	const only1 = `<service name="web" domain="only1"/>`
-	const early = "recovering n1 [owner n1] waits until the cluster has noticed that n1 is off; its heir n2 "
+	const early = "recovering n1 [owner n1] waiting for the cluster to notice that n1 is off; its heir n2 "
 	slowStart := func(r *rig) {
 		r.slow["1: start web"] = true
 		r.ask(1, "restart", "web", 0)
@@ -30,15 +30,15 @@ func TestReport_Waits(t *testing.T) {
 		{"it runs", web, func(*rig) {}, 2, "started n1 [ ]"},
 		{"a person stops it", web, func(r *rig) { r.ask(1, "stop", "web", 0) }, 2, "stopped  [ ]"},
 		{"its node fails", web, func(r *rig) { r.fail(1) }, 2,
-			"recovering n1 [owner n1] waits until n1 is known to be off"},
+			"recovering n1 [owner n1] waiting for confirmation that n1 is off"},
 		{"and is fenced", web, func(r *rig) { r.fail(1); r.fence(1) }, 3, "started n2 [ ]"},
 		{"its node is off before the token", web, func(r *rig) { r.logOff(1) }, 3,
-			"recovering n1 [owner n1] waits until the cluster has"},
-		{"its heir has taken over", web, func(r *rig) { r.watch(); r.logOff(1) }, 2, early + "runs it already"},
+			"recovering n1 [owner n1] waiting for the cluster to"},
+		{"its heir has taken over", web, func(r *rig) { r.watch(); r.logOff(1) }, 2, early + "is already running it"},
 		{"which the others cannot know", web, func(r *rig) { r.watch(); r.logOff(1) }, 3,
-			early + "may run it already"},
+			early + "may already be running it"},
 		{"its rgmanager dies", web, func(r *rig) { r.quit(1, cluster.Died) }, 2,
-			"started n1 [owner n1] waits until rgmanager on n1"},
+			"started n1 [owner n1] waiting for rgmanager on n1"},
 		{"its node loses quorum", web, func(r *rig) { r.fail(2, 3) }, 1, "stopped  [quorum ]"},
 		{"and is slow to stop it", web, func(r *rig) { r.slow["1: stop web"] = true; r.fail(2, 3) }, 1,
 			"stopping n1 [quorum ]"},
@@ -67,12 +67,12 @@ func TestReport_Waits(t *testing.T) {
 			"stopped  [dependency service:db] needs service:db"},
 		{"its start fails", only1, func(r *rig) { r.fails["1: start web"] = true; r.ask(1, "restart", "web", 0) }, 2,
 			"stopped  [retry ]"},
-		{"its agent is slow", web, slowStart, 1, "starting n1 [agent n1] waits for the start of service:web on n1"},
-		{"seen from another node", web, slowStart, 2, "starting n1 [agent n1] waits for its agents on n1"},
+		{"its agent is slow", web, slowStart, 1, "starting n1 [agent n1] waiting for the start of service:web on n1"},
+		{"seen from another node", web, slowStart, 2, "starting n1 [agent n1] waiting for its agents on n1"},
 		{"it changes over", webWithC, func(r *rig) {
 			r.slow["1: stop c"] = true
 			r.configure(2, strings.Replace(webWithC, "/c", "/d", 1), 1, 2, 3)
-		}, 1, "started n1 [agent n1] changes over to the new configuration, and waits for the stop of script:c"},
+		}, 1, "started n1 [agent n1] applying the new configuration: waiting for the stop of script:c"},
 		{"its heir is silent", web, func(r *rig) { r.watch(); r.fail(2); r.ask(1, "relocate", "web", 3) }, 3,
 			"stopping n1 [lease n2]"},
 	} {
@@ -94,7 +94,7 @@ func TestReport_NodeThatWasNeverSeen(t *testing.T) {
 	t.Parallel()
 	r := emptyRig(t, 3, web)
 	r.boot(1, 2)
-	if got, want := shownWeb(r, 1), "stopped  [node n3] waits until n3 is known to be off"; got != want {
+	if got, want := shownWeb(r, 1), "stopped  [node n3] waiting for confirmation that n3 is off"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -91,7 +91,7 @@ func (nd *node) noteProgress() { nd.emergency.since = nd.runTime() }
 func (es *emergencyStop) advance() {
 	if !es.emergency.active() && !es.join.initialized && es.conf.current != nil && es.engine.quorum.Ring.Seq != 0 &&
 		!es.engine.quorum.Quorate && len(es.services.saved) > 0 {
-		es.begin("the process before this one left services running, and there is no quorum")
+		es.begin("the previous rgmanager left services running, and there is no quorum")
 	}
 	if es.engine.lost && es.disk.adopting() {
 		es.finish(1) // the next process finds the services again

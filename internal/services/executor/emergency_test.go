@@ -193,7 +193,7 @@ func TestEmergency_Disarmed(t *testing.T) {
 		want []string
 	}{
 		{"quorum returns", func(r *rig) { r.regainQuorum(1); r.resume(); r.wait(10 * time.Minute) }, nil},
-		{"the time is over", func(r *rig) { r.wait(5*time.Minute - time.Second) }, []string{"1: stop web"}},
+		{"timed out", func(r *rig) { r.wait(5*time.Minute - time.Second) }, []string{"1: stop web"}},
 		{"the engine goes", func(r *rig) { r.send(1, Engine{cluster.Lost{}}) }, []string{"1: stop web"}},
 		{"a shutdown", func(r *rig) { r.send(1, Shutdown{}) }, []string{"1: stop web"}},
 	} {

@@ -102,7 +102,7 @@ func (lk *link) logBadMessage(from cluster.Member, err error) {
 	}
 	lk.group.ignored[from] = true
 	lk.logNode(from.Node, platform.LevelErr, "", fmt.Sprintf(
-		"rgmanager of %s is ignored: %v; install the same haobox on all nodes", lk.st.NodeName(from.Node), err))
+		"Ignoring rgmanager on %s: %v; install the same haobox release on all nodes", lk.st.NodeName(from.Node), err))
 }
 
 // broadcast sends a message to all members, unless one with the same subject is still on its way.

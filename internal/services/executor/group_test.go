@@ -65,8 +65,8 @@ func TestReplica_BadState(t *testing.T) {
 		r, p, _, _ := owner(t, web)
 		replicaAdapter{p.Core}.Restore([]byte(state), false)
 		r.step(p, Tick{})
-		r.wantLog(1, "rgmanager ends")
-		r.wantLog(hints, "install the haobox that the other nodes have")
+		r.wantLog(1, "rgmanager is exiting")
+		r.wantLog(hints, "install the same haobox release as on the other nodes")
 	}
 }
 

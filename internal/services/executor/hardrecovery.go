@@ -33,7 +33,7 @@ func (nd *node) mayBeFenced() bool {
 
 // fenceSelf leaves the cluster as a node that has failed, so that fenced fences it.
 func (es *emergencyStop) fenceSelf() {
-	es.log(platform.LevelEmerg, "", "%s; this node goes down", es.fenceReason)
+	es.log(platform.LevelEmerg, "", "%s; this node is going down", es.fenceReason)
 	es.do(HardDown{Reason: es.fenceReason, Fence: true})
 	es.exited = true
 }
@@ -41,7 +41,7 @@ func (es *emergencyStop) fenceSelf() {
 // requestFencing records that the state wants this node to be fenced because of a service. fenceSelf does it, once
 // the replica has finished its step.
 func (es *emergencyStop) requestFencing(r *state.Record) {
-	es.fenceReason = "service " + r.Name + " could not be stopped, and has hardrecovery"
+	es.fenceReason = "service " + r.Name + " could not be stopped, and hardrecovery is set"
 	if r.Task == record.NoTask {
 		es.fenceReason = "service " + r.Name + " has failed, and its recovery policy is fence"
 	}

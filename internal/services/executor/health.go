@@ -81,7 +81,7 @@ func (hm *healthMonitor) of(l *localService) resource.Health {
 	case l.Promoted():
 		h.Problems = append(slices.Clone(h.Problems), resource.Problem{Kind: "state-unwritable",
 			Text:   "cannot write " + api.SettingsFile + ", so commits would wait for a standby that has failed",
-			Remedy: "free or repair that disk"})
+			Remedy: "free up space on that disk, or repair it"})
 	default:
 		h.Unfit = cmp.Or(h.Unfit, "its node cannot write "+api.SettingsFile)
 	}

@@ -76,7 +76,7 @@ func TestHeir_ClaimsItsOwn(t *testing.T) {
 	r.fail(1)
 	r.wantState(3, "web started on 2")
 	r.want("1: stop web", "2: start web")
-	if last := r.proc(3).st.RecentDecisions(); last[len(last)-2].Why != "n2 was its heir" {
+	if last := r.proc(3).st.RecentDecisions(); last[len(last)-2].Why != "n2 was its successor" {
 		t.Errorf("the claim was not accepted: %+v", last)
 	}
 }
@@ -264,7 +264,7 @@ func TestHeir_ClaimOfAnEarlierLife(t *testing.T) {
 
 func TestHeir_HintAfterAWhile(t *testing.T) {
 	t.Parallel()
-	const hint = "3: Service service:web waits for its heir n2, until that node answers or has been silent for 17s"
+	const hint = "3: Service service:web is waiting for its successor n2 to answer, for up to 17s"
 	r := toldToStart(t)
 	r.wait(heirPatience - 1)
 	r.wantLog(0, hint)
@@ -279,7 +279,7 @@ func TestTakeover_String(t *testing.T) {
 		0: "2.0 s after", 2 * time.Second: "0.0 s before", 5 * time.Second: "3.0 s before",
 	} {
 		x := takeover{offAt: off, endedAt: off.Add(2 * time.Second), noticedAt: off.Add(noticed)}
-		if got := x.String(); got != "taken over as heir, 2.00 s after the logoff, "+want+" the cluster noticed" {
+		if got := x.String(); got != "taken over early, 2.00 s after the logoff, "+want+" the cluster noticed" {
 			t.Errorf("noticed after %v: %s", noticed, got)
 		}
 	}

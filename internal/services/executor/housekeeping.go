@@ -53,14 +53,15 @@ func (hk *housekeeper) logUnknownNodes() {
 	if names := hk.st.NodeNames(unknown); names != hk.waitsFor {
 		hk.waitsFor = names
 		if names != "" {
-			hk.log(platform.LevelNotice, "", "Services wait until rgmanager runs on %s, or it is known to be off",
-				names)
+			hk.log(platform.LevelNotice, "",
+				"Services cannot start until rgmanager is running on %s, or it is confirmed to be off", names)
 		}
 		hk.hintAt = hk.now.Add(hintAfter)
 	}
 	if idle := hk.idleNames(); idle != "" && !hk.hintAt.IsZero() && !hk.now.Before(hk.hintAt) {
 		hk.hintAt = time.Time{}
-		hk.log(platform.LevelNotice, "", "If you know that none of them runs there, confirm it: haobox node idle %s", idle)
+		hk.log(platform.LevelNotice, "",
+			"If you know that no service is running there, confirm it: haobox node idle %s", idle)
 	}
 }
 

@@ -56,7 +56,7 @@ type inspection struct {
 func (ip *inspector) confirmInactive(ev ConfirmInactive) {
 	say := func(res api.Result, reason string) { ip.do(Reply{ID: ev.ID, Result: res, Reason: reason}) }
 	if !ip.MayAct() || ip.join.phase != phaseReady || ip.me() == nil {
-		say(api.ResultAgain, "this node is not a working member of a cluster with quorum")
+		say(api.ResultAgain, "this node is not an active member of a cluster with quorum")
 		return
 	}
 	n, l := ip.st.Node(ev.Node), ip.starting(ev.Resource)
@@ -64,7 +64,7 @@ func (ip *inspector) confirmInactive(ev ConfirmInactive) {
 	canAnswer := n.Alive() && n.ConfigSum == ip.me().ConfigSum
 	switch {
 	case n == nil:
-		say(api.ResultNoNode, "no node of the cluster has that name")
+		say(api.ResultNoNode, "no cluster node has that name")
 	case !there && !n.Member && ip.provenGone(n):
 		say(api.ResultOK, "it is not in the cluster")
 	case l != nil && l.handover == (handover{n.ID, l.Epoch()}) && (!canAnswer || n.Leaving):
@@ -77,7 +77,7 @@ func (ip *inspector) confirmInactive(ev ConfirmInactive) {
 		say(api.ResultFail, "it is a member of the cluster")
 	case !canAnswer:
 		say(api.ResultAgain,
-			"it is a member of the cluster, and its rgmanager is missing, is older or has another cluster.conf")
+			"it is a cluster member, but its rgmanager is not running, is older, or has a different cluster.conf")
 	default:
 		ip.waitingClients[ev.ID] = true
 		m := state.ConfirmInactiveMsg{
@@ -151,7 +151,7 @@ func (ip *inspector) inspectionEnded(ev AgentEnded) {
 	case ev.Exit == notRunning && !ev.Unknown:
 		ip.answerInspection(m, true, "it has checked that "+m.Resource+" is not active there")
 	default:
-		ip.answerInspection(m, false, "its check says: "+state.OneLine(ev.Reason))
+		ip.answerInspection(m, false, "its check reports: "+state.OneLine(ev.Reason))
 	}
 }
 

@@ -430,7 +430,7 @@ func (jr *jobRunner) awaitsFormerHolder(r *run) bool {
 	if !r.waitLogged {
 		r.waitLogged = true
 		jr.log(platform.LevelNotice, l.Name(),
-			"Service %s waits until %s has stopped %s; if %[2]s is frozen or failed, unfreeze or disable it",
+			"Service %s is waiting for %s to stop %s; if %[2]s is frozen or failed, unfreeze or disable it",
 			l.Name(), giver.Name(), r.step.Node.ID())
 	}
 	return true

@@ -78,7 +78,7 @@ func (jn *joiner) beginInit() {
 	if !jn.join.initialized {
 		jn.log(platform.LevelInfo, "", "Initializing Services")
 		if jn.disk.adopting() {
-			jn.log(platform.LevelNotice, "", "Adopting the services that run: nothing is started or stopped")
+			jn.log(platform.LevelNotice, "", "Adopting the running services without starting or stopping anything")
 		}
 		if jn.opt.SkipInit {
 			jn.log(platform.LevelInfo, "", "Skipping stop-before-start: overridden by administrator")

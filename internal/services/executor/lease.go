@@ -99,8 +99,8 @@ func (ls *leases) noteProof(p MemberProvenOff) {
 	named := func(r *state.Record) bool { return r.Heir == ls.self.Node && r.Owner == p.Node }
 	if p.Ring != 0 && !ls.leased(p.Node) && slices.ContainsFunc(ls.st.OrderedRecords(), named) {
 		ls.log(platform.LevelWarning, "",
-			"%s is off, but has not answered this heir for %v; its services wait for the token timeout",
-			ls.st.NodeName(p.Node), state.HeirLease)
+			"%s is off, but has not renewed this node's takeover lease for %v; "+
+				"its services must wait for the token timeout", ls.st.NodeName(p.Node), state.HeirLease)
 	}
 }
 

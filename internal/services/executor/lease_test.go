@@ -41,7 +41,7 @@ func TestProof_HeirWithoutLease(t *testing.T) {
 	r.logOff(1)
 	r.wait(time.Second)
 	r.want()
-	r.wantLog(1, "2: n1 is off, but has not answered this heir for 15s")
+	r.wantLog(1, "2: n1 is off, but has not renewed this node's takeover lease for 15s")
 }
 
 // The lease counts from the heir's heartbeat, however late the answer arrives.
@@ -154,7 +154,7 @@ func TestLease_OnlyTheOwnerIsMissed(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
 	r.logOff(3)
-	r.wantLog(0, "has not answered this heir")
+	r.wantLog(0, "has not renewed this node's takeover lease")
 }
 
 // Two heirs hold up a service each. Each one is dismissed once, when its own lease has run out.

@@ -65,7 +65,7 @@ func (nd *node) rebootIfUnstoppable(l *localService) {
 	if !unreported && (r.State == api.ServiceFailed || r.State == api.ServiceDisabled) {
 		return
 	}
-	nd.hardDown("service " + l.Name() + " runs here, belongs to another node and could not be stopped")
+	nd.hardDown("service " + l.Name() + " belongs to another node, but is running here and could not be stopped")
 }
 
 // Config returns the configuration that the services of this node come from, or nil.

@@ -85,7 +85,8 @@ func (nt *notifier) awaitsNotified(l *localService, r *state.Record) bool {
 		nt.agenda.dueBy(w.until)
 		return true
 	}
-	nt.log(platform.LevelWarning, l.Name(), "Service %s goes on, although the copy on %s has not answered for %v",
+	nt.log(platform.LevelWarning, l.Name(),
+		"Continuing with service %s, although the instance on %s has not answered for %v",
 		l.Name(), nt.st.NodeName(w.missing[0].node), NotifyLimit)
 	w.missing = nil
 	return false

@@ -32,7 +32,7 @@ type outage struct {
 func (o outage) report(now time.Time, found resource.Findings) state.ReportMsg {
 	text := fmt.Sprintf("%s (for %.1f s)", o.reason, now.Sub(o.since).Seconds())
 	if found.Restored {
-		text += "; it was repaired in place"
+		text += "; it was recovered in place"
 	}
 	return state.ReportMsg{Code: state.CodeOutlasted, Resource: state.OneLine(o.resource), Reason: state.OneLine(text)}
 }
@@ -88,7 +88,8 @@ func (jr *jobRunner) noteOutage(j *job, failed *resource.Step) {
 		return
 	}
 	l.outage = outage{resource: failed.Node.ID(), reason: j.reason, since: jr.now}
-	jr.log(platform.LevelWarning, l.Name(), "Service %s keeps running for up to %v, in case this passes: %s",
+	jr.log(platform.LevelWarning, l.Name(),
+		"Service %s keeps running for up to %v, in case the fault is temporary: %s",
 		l.Name(), jr.tolerance(j), j.reason)
 }
 

@@ -51,7 +51,7 @@ func (ob *outbox) logNode(about cluster.NodeID, level slog.Level, service, text 
 // hardDown reboots this node without stopping anything. It is the last resort when a service cannot be stopped that
 // another node may start.
 func (ob *outbox) hardDown(why string) {
-	ob.log(platform.LevelEmerg, "", "%s; this node goes down", why)
+	ob.log(platform.LevelEmerg, "", "%s; this node is going down", why)
 	ob.do(HardDown{Reason: why})
 	ob.exited = true
 }

@@ -216,7 +216,8 @@ func (rp *replicator) savedInTime(l *localService, r *state.Record) bool {
 		l.unsavedAt = rp.now.Add(SaveLimit)
 	case !rp.now.Before(l.unsavedAt):
 		l.unsavedAt = rp.now.Add(AlarmAfter)
-		rp.log(platform.LevelAlert, r.Name, "Commits of %s may wait until %s can be written; free or repair that disk",
+		rp.log(platform.LevelAlert, r.Name,
+			"Commits of %s may wait until %s can be written; free up space on that disk, or repair it",
 			r.Name, api.SettingsFile)
 	}
 	return false
@@ -374,7 +375,7 @@ func (rp *replicator) awaitsSyncStandby(l *localService, r *state.Record) bool {
 	}
 	l.Acknowledge(r.Epoch)
 	l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch, Code: state.CodeStays,
-		Reason: "the next node did not become the synchronous standby within " + CatchUpLimit.String()})
+		Reason: "the target node did not become the synchronous standby within " + CatchUpLimit.String()})
 	rp.agenda.touch(l)
 	return true
 }
@@ -406,8 +407,9 @@ func (rp *replicator) confirmStall(l *localService, r *state.Record) {
 		r := rp.st.Records[service] // the state may have been replaced
 		stalled := end.Report.Health != nil && end.Report.Health.Stalled != ""
 		if stalled && rp.owns(r) && rp.st.Pairs.Stall(r) == stall && rp.st.Pairs.SyncStandbyWrites(r) {
-			rp.reports.failCopy(l, end.Report.Health.Stalled+", while the copy on "+rp.disk.pair(l.clone).SyncStandby+
-				" works", 0)
+			rp.reports.failCopy(l,
+				end.Report.Health.Stalled+", while the instance on "+rp.disk.pair(l.clone).SyncStandby+" is healthy",
+				0)
 		}
 	})
 }

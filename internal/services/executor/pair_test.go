@@ -503,10 +503,10 @@ func TestRole_Promotion(t *testing.T) {
 			b.cancel()
 			return fmt.Sprint(did, " ", b.run(), b.disk.pair(pgClone).Primary)
 		}},
-		{"it is broken off at once", "=> 1 the promotion was broken off", func(b *bench) any {
+		{"it is broken off at once", "=> 1 the promotion was interrupted", func(b *bench) any {
 			return b.runSequence(func(seq *sequence) AgentEnded { b.cancel(); return b.roles.promote(seq, b.role) })
 		}},
-		{"the role has left before", "=> 1 service:db has left the configuration", func(b *bench) any {
+		{"the role has left before", "=> 1 service:db was removed from the configuration", func(b *bench) any {
 			delete(b.st.Records, b.r.Name)
 			return promotes(nil)(b)
 		}},
@@ -561,7 +561,7 @@ func TestRole_Demotion(t *testing.T) {
 	playBench(t, 1, 2, []benchCase{
 		{"it fails, and has worked", done, demotes(same, 1, 0)},
 		{"it fails", "demote, status => 1 demote1...", demotes(same, 1, promoted)},
-		{"it lies", "demote, status => 1 postgres:main of service:pg@n1 is not demoted...",
+		{"it lies", "demote, status => 1 Demoting postgres:main of service:pg@n1 did not take...",
 			demotes(same, 0, promoted)},
 		{"it stops the server", "demote, status => 0; check true", demotes(same, 0, resource.ExitNotRunning)},
 		{"the check finds nothing out", "demote, status => 1 status-1...", demotes(same, 0, unknown)},
@@ -608,7 +608,7 @@ func TestRole_StandsInForAnAgent(t *testing.T) {
 	}
 	missing := func(b *bench) { b.services.copies = nil }
 	stopped := func(b *bench) { b.l.setPossiblyRunning(false) }
-	const notRunning = "=> 1 the copy of service:pg is not running here"
+	const notRunning = "=> 1 the instance of service:pg is not running here"
 	playBench(t, 1, 2, []benchCase{
 		{"a stop without a copy", "=> 0", does("stop", missing)},
 		{"with a stopped one", "=> 0", does("stop", stopped)},

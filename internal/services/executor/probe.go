@@ -86,7 +86,8 @@ func (pb *prober) expireProbes() {
 	})
 	for _, l := range late {
 		if j := l.job; j != nil && j.purpose == forProbe && !j.abandoned {
-			pb.log(platform.LevelWarning, l.Name(), "Looking for %s took longer than %v", l.Name(), ProbeLimit)
+			pb.log(platform.LevelWarning, l.Name(), "Checking whether %s is running took longer than %v",
+				l.Name(), ProbeLimit)
 			pb.jobs.abandon(j)
 		}
 	}

@@ -35,7 +35,7 @@ func (ResetDue) isEvent() {}
 // setResetDue takes that event.
 func (rt *readinessTracker) setResetDue(due bool) {
 	if due {
-		rt.log(platform.LevelWarning, "", "This node takes no services until its watchdog has reset it")
+		rt.log(platform.LevelWarning, "", "This node will not run services until its watchdog has reset it")
 	}
 	rt.own.ResetDue = due
 }
@@ -85,7 +85,7 @@ func (rt *readinessTracker) take(ev ReadinessChecked) {
 // replace sets own, and logs the end of the last shortfall.
 func (rt *readinessTracker) replace(next state.Readiness) {
 	if len(next.Shortfalls) == 0 && len(rt.own.Shortfalls) > 0 {
-		rt.log(platform.LevelNotice, "", "%s no longer lacks anything for the services that it may take", rt.opt.Name)
+		rt.log(platform.LevelNotice, "", "%s is ready to run its services again", rt.opt.Name)
 	}
 	rt.own = next
 }

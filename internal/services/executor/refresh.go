@@ -59,7 +59,7 @@ func resourcesOf(l *localService) (all []*resource.Node) {
 func (seq *sequence) probe(n *resource.Node) AgentEnded {
 	call, has := n.CallFor("status")
 	if !has {
-		return failure("its agent has no check")
+		return failure("its agent has no status check")
 	}
 	call.Probe, call.Copy = true, seq.owner.services.describeCopy(seq.copy)
 	if call.Copy != nil {
@@ -94,7 +94,7 @@ func (pb *prober) foundOf(found probeResults, n *resource.Node) AgentEnded {
 	case len(all):
 		return AgentEnded{}
 	}
-	return failure("only a part of the copy is promoted")
+	return failure("the instance is only partly promoted")
 }
 
 // takeInventory sorts some resources.
@@ -126,7 +126,7 @@ func (pb *prober) runRefresh(l *localService, r *state.Record) {
 		return
 	case r.Refresh.Phase == record.RefreshClearing && l.ProbeEpoch() != r.Epoch:
 		l.BeginProbe(r.Epoch)
-		pb.log(platform.LevelNotice, l.Name(), "Stopping what was found of service %s", l.Name())
+		pb.log(platform.LevelNotice, l.Name(), "Stopping leftover resources of service %s", l.Name())
 		pb.jobs.begin(l, resource.Stop, forStray, record.NoTask, "")
 	case l.ProbeEpoch() != r.Epoch:
 		pb.beginProbing(l, r)
@@ -238,7 +238,8 @@ func (pb *prober) probeResult(l *localService, found probeResults) record.ProbeR
 	all := checkedResources(l)
 	x := pb.takeInventory(found, all)
 	if i := slices.IndexFunc(x.unclear, func(n *resource.Node) bool { return pb.foundOf(found, n).Unknown }); i >= 0 {
-		pb.log(platform.LevelErr, l.Name(), "Cannot find out whether %s of %s runs here: its check does not answer",
+		pb.log(platform.LevelErr, l.Name(),
+			"Cannot tell whether %s of %s is running here: its status check does not answer",
 			x.unclear[i].ID(), l.Name())
 		return record.SeenUnknown
 	}
@@ -278,7 +279,8 @@ func (pb *prober) strayStopped(j *job, ok bool) {
 		pb.reports.reportProbeResult(l, record.SeenStopped)
 		return
 	}
-	pb.log(platform.LevelErr, l.Name(), "What was found of service %s could not be stopped: %s", l.Name(), j.reason)
+	pb.log(platform.LevelErr, l.Name(), "Leftover resources of service %s could not be stopped: %s",
+		l.Name(), j.reason)
 	pb.reports.reportProbeResult(l, record.SeenUnstoppable)
 }
 

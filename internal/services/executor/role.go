@@ -34,7 +34,7 @@ func (rm *roleManager) perform(seq *sequence, action, clone string, role *localS
 	case action == "stop":
 		return rm.demoteOrStop(seq)
 	case !seq.copy.Started():
-		return failure("the copy of %s is not running here", clone)
+		return failure("the instance of %s is not running here", clone)
 	case action == "start":
 		return rm.promote(seq, role)
 	case action == "status":
@@ -56,11 +56,11 @@ func (l *localService) stoppedForSure() bool {
 func (rm *roleManager) promote(seq *sequence, role *localService) AgentEnded {
 	l := seq.copy
 	if !seq.await(seq.may) {
-		return failure("the promotion was broken off")
+		return failure("the promotion was interrupted")
 	}
 	r := rm.st.Records[role.Name()]
 	if r == nil {
-		return failure("%s has left the configuration", role.Name())
+		return failure("%s was removed from the configuration", role.Name())
 	}
 	standby := ""
 	if rm.st.PolicyOf(r).Synchronous() == l.clone {
@@ -128,7 +128,7 @@ func (rm *roleManager) demote(seq *sequence) AgentEnded {
 		case first.Exit != 0 && !demoted(end):
 			return first
 		case !demoted(end):
-			return failure("%s of %s is not demoted after its demotion: %s", n.ID(), l.Name(), end.Reason)
+			return failure("Demoting %s of %s did not take effect: %s", n.ID(), l.Name(), end.Reason)
 		}
 		l.notePosition(first.Report.Position)
 	}
@@ -143,7 +143,7 @@ func (rm *roleManager) demoteOrStop(seq *sequence) AgentEnded {
 	if end.Exit == 0 || end.Unknown || seq.canceled {
 		return end
 	}
-	rm.log(platform.LevelErr, l.Name(), "%s could not be demoted, so it is stopped: %s", l.Name(), end.Reason)
+	rm.log(platform.LevelErr, l.Name(), "Stopping %s because it could not be demoted: %s", l.Name(), end.Reason)
 	why := "it could not be demoted: " + end.Reason
 	stopped := resource.OperateNode(resource.Stop, l.Tree(), resource.Shell{Run: func(call resource.Call) int {
 		call.Copy = rm.services.describeCopy(l)
@@ -187,12 +187,12 @@ func (rm *roleManager) becomePrimary(seq *sequence, r *state.Record) AgentEnded 
 	}
 	self := rm.st.NodeName(rm.self.Node)
 	if !seq.await(seq.may) {
-		return failure("the promotion was broken off")
+		return failure("the promotion was interrupted")
 	}
 	r = rm.st.Records[r.Name] // the state may have been replaced
 	pair := rm.disk.pair(l.clone)
 	if r == nil || !rm.mayBePrimary(r) {
-		return failure("the copy of %s is no longer known to have all data", l.clone)
+		return failure("the instance of %s is no longer known to have all data", l.clone)
 	}
 	if pair.Primary != self {
 		// Commits waited for this copy, so what others have beyond it on the old primary's timeline is unacknowledged.
@@ -221,8 +221,8 @@ func (rm *roleManager) awaitDisk(seq *sequence, saved func() bool) AgentEnded {
 	limit := rm.runTime().Add(wait)
 	seq.await(func() bool { return saved() || rm.expired(limit) })
 	if seq.canceled || !saved() {
-		return failure("cannot save in %s within %v that this node is the primary; free or repair that disk",
-			api.SettingsFile, wait)
+		return failure("could not record in %s within %v that this node is the primary; free up space on that disk, "+
+			"or repair it", api.SettingsFile, wait)
 	}
 	return AgentEnded{}
 }
@@ -251,10 +251,10 @@ func (rm *roleManager) checkedCopy(j *job, n *resource.Node, exit int) int {
 	l.FoundRole(true)
 	tolerated := func(r *state.Record) bool { return rm.st.Unmanaged(r) || rm.owns(r) && r.Task == record.TaskStart }
 	if role == nil && j.purpose == forStatus && !slices.ContainsFunc(rm.st.Promoters(l.clone), tolerated) {
-		rm.log(platform.LevelAlert, l.Name(), "%s of %s is promoted, and the cluster did not do that; it is demoted",
+		rm.log(platform.LevelAlert, l.Name(), "%s of %s was promoted outside the cluster; demoting it",
 			n.ID(), l.Name())
 		rm.sequences.add(&sequence{copy: l, may: rm.MayAct}, func(seq *sequence) { rm.demoteOrStop(seq) })
-		j.recovered, j.reason = true, n.ID()+" was promoted, and the cluster did not do that"
+		j.recovered, j.reason = true, n.ID()+" was promoted outside the cluster"
 	}
 	return 0
 }

@@ -129,7 +129,7 @@ func (seq *sequence) run(call resource.Call) AgentEnded {
 	mayRun := func() bool { return !seq.copy.job.running() && seq.may() && (call.Probe || !sq.disk.adopting()) }
 	permitted := seq.await(mayRun)
 	if !permitted {
-		return AgentEnded{Exit: 1, Reason: call.Action + " of " + call.Node.ID() + " was broken off"}
+		return AgentEnded{Exit: 1, Reason: call.Action + " of " + call.Node.ID() + " was interrupted"}
 	}
 	seq.runID = sq.newRunID()
 	sq.do(RunAgent{ID: seq.runID, Service: seq.copy.Name(), Call: call,

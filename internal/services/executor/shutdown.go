@@ -48,7 +48,7 @@ func (lv *leaver) advance() {
 	busy := slices.ContainsFunc(lv.services.all(), func(l *localService) bool { return l.job.running() })
 	if !busy && !lv.alone && !lv.now.Before(lv.lastEventAt.Add(LeaveLimit)) {
 		lv.alone = true
-		lv.stopper.begin("the cluster did not answer a shutdown")
+		lv.stopper.begin("the cluster did not answer the shutdown request")
 		if lv.conf.current != nil {
 			lv.stopper.stopAll()
 			return

@@ -64,7 +64,7 @@ func (t *takeover) String() string {
 	if lead < 0 {
 		lead, word = -lead, "after"
 	}
-	return fmt.Sprintf("taken over as heir, %.2f s after the logoff, %.1f s %s the cluster noticed",
+	return fmt.Sprintf("taken over early, %.2f s after the logoff, %.1f s %s the cluster noticed",
 		t.endedAt.Sub(t.offAt).Seconds(), lead.Seconds(), word)
 }
 
@@ -311,11 +311,10 @@ func (hs *heirs) awaitHeir(l *localService, r *state.Record) {
 		l.heirHint.at = time.Time{}
 		if heir := hs.st.NodeName(r.Heir); hs.st.Node(r.AppointedBy).Alive() {
 			hs.log(platform.LevelWarning, l.Name(),
-				"Service %s waits for its heir %s, until that node answers or has been silent for %v",
-				l.Name(), heir, state.HeirLimit)
+				"Service %s is waiting for its successor %s to answer, for up to %v", l.Name(), heir, state.HeirLimit)
 		} else {
 			hs.log(platform.LevelWarning, l.Name(),
-				"Service %s cannot move until its heir %s answers or is fenced; check rgmanager on that node",
+				"Service %s cannot move until its successor %s answers or is fenced; check rgmanager on that node",
 				l.Name(), heir)
 		}
 	}

@@ -29,7 +29,7 @@ const (
 
 // unknownReason is what the log says of a third result; the agent's own line, just
 // before it, says more.
-const unknownReason = "this node is short of something, or a program that knows does not answer"
+const unknownReason = "this node is low on resources, or a required program is not responding"
 
 // describeCall names the work of a step: "stop ip:10.0.0.1 of service:web".
 func describeCall(l *localService, call *resource.Call) string {
@@ -66,11 +66,11 @@ func (jr *jobRunner) repeat(r *run) bool {
 	case past >= limit && j.purpose != forProbe:
 		if check && l.PossiblyRunning() {
 			// The service was healthy when the last process checked it, so it is adopted. Later checks will tell.
-			jr.log(platform.LevelAlert, l.Name(), "Could not %s for %v; it counts as running",
+			jr.log(platform.LevelAlert, l.Name(), "Could not %s for %v; assuming that it is running",
 				describeCall(l, call), limit)
 			r.step.Exit = resource.ExitUnknown
 		} else {
-			jr.log(platform.LevelAlert, l.Name(), "Could not %s for %v; this counts as a failure",
+			jr.log(platform.LevelAlert, l.Name(), "Could not %s for %v; treating this as a failure",
 				describeCall(l, call), limit)
 		}
 		return false
@@ -80,7 +80,7 @@ func (jr *jobRunner) repeat(r *run) bool {
 	case past >= AlarmAfter && !r.alarmed:
 		r.alarmed = true
 		jr.log(platform.LevelAlert, l.Name(),
-			"Still cannot %s after %v; look at the processes, descriptors and memory of this node",
+			"Still cannot %s after %v; check whether this node is out of processes, file descriptors or memory",
 			describeCall(l, call), past.Round(time.Second))
 	}
 	r.retryAt = jr.now.Add(min(repeatPause<<min(r.unknownCount, 4), repeatPauseMax))
@@ -102,12 +102,12 @@ func (jr *jobRunner) unchecked(l *localService, call *resource.Call) {
 	switch {
 	case l.unchecked.resource == "":
 		l.unchecked = unchecked{resource: call.Node.ID(), since: jr.now}
-		jr.log(platform.LevelWarning, l.Name(), "Cannot %s now: %s; it counts as running",
+		jr.log(platform.LevelWarning, l.Name(), "Cannot %s now: %s; assuming that it is running",
 			describeCall(l, call), unknownReason)
 	case l.unchecked.resource == call.Node.ID() && !l.unchecked.alarmed && past >= AlarmAfter:
 		l.unchecked.alarmed = true
 		jr.log(platform.LevelAlert, l.Name(),
-			"Still cannot %s after %v; look at the processes, descriptors and memory of this node",
+			"Still cannot %s after %v; check whether this node is out of processes, file descriptors or memory",
 			describeCall(l, call), past.Round(time.Second))
 	}
 }

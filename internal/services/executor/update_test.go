@@ -17,7 +17,7 @@ func TestUpdate_StatesDiffer(t *testing.T) {
 	if p.StateRepairs() != 1 || r.proc(3).st.Locked {
 		t.Errorf("%d differences; node 3 keeps its own state: %v", p.StateRepairs(), r.proc(3).st.Locked)
 	}
-	r.wantLog(1, "1: The services as rgmanager of n3 knows them differ")
+	r.wantLog(1, "1: The service state on n3 differs")
 }
 
 // Without a common version, a process still checks what is started here.

@@ -99,7 +99,7 @@ func (vd *validator) validateAndSend(q *heldRequest) {
 	switch n := vd.st.Node(next); {
 	case stops && next != 0 && q.forced():
 		vd.log(platform.LevelNotice, q.service,
-			"Service %s is stopped without a check of the next node, as was asked for", q.service)
+			"Stopping service %s without checking the target node, as requested", q.service)
 		vd.sendRequest(q)
 	case stops && next != 0:
 		q.node, q.until = n.Process(), vd.now.Add(ValidateLimit)
@@ -129,7 +129,7 @@ func (vd *validator) sendRequest(q *heldRequest) {
 }
 
 func (vd *validator) refuse(q *heldRequest) {
-	vd.log(platform.LevelWarning, q.service, "Service %s is not stopped: %s", q.service, q.reason)
+	vd.log(platform.LevelWarning, q.service, "Not stopping service %s: %s", q.service, q.reason)
 	vd.reply(q, Reply{Result: api.ResultRestored, Reason: q.reason + "; clusvcadm --force skips this check"})
 }
 
@@ -282,11 +282,12 @@ func (vd *validator) expire() {
 			vd.validateAndSend(q)
 		case q.id == 0:
 			vd.log(platform.LevelWarning, q.service,
-				"Service %s is not stopped: %s did not say within %v whether it can run it",
+				"Not stopping service %s: %s did not report within %v whether it can run it",
 				q.service, name, ValidateLimit)
 		default:
-			vd.log(platform.LevelWarning, q.service, "%s did not say within %v whether it can run %s; "+
-				"continuing without its answer", name, ValidateLimit, q.service)
+			vd.log(platform.LevelWarning, q.service,
+				"%s did not report within %v whether it can run %s; continuing without its answer",
+				name, ValidateLimit, q.service)
 			vd.sendRequest(q)
 		}
 	}

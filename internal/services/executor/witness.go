@@ -120,10 +120,10 @@ func (rp *replicator) useFallback(l *localService, service string) {
 // unsavedWithdrawal is the problem of a primary whose witnesses do not answer.
 func unsavedWithdrawal(w state.Witnesses) resource.Problem {
 	return resource.Problem{Kind: "witness-missing",
-		Text: "cannot replace its synchronous standby " + w.Standby +
-			" until other nodes have saved that, so commits may wait",
-		Remedy: "check that rgmanager runs and can write " + api.SettingsFile + " on " + w.Standby + ", or on " +
-			strings.ReplaceAll(w.Nodes, " ", ", ")}
+		Text: "cannot replace its synchronous standby " + w.Standby + " until other nodes have recorded the change, " +
+			"so commits may wait",
+		Remedy: "check that rgmanager is running and can write " + api.SettingsFile + " on " + w.Standby + ", or " +
+			"on " + strings.ReplaceAll(w.Nodes, " ", ", ")}
 }
 
 // yieldToFallback makes the fallback the primary of the pair once it has been given the service. The standby does
@@ -149,8 +149,8 @@ func (rm *roleManager) awaitYield(seq *sequence) AgentEnded {
 	}
 	yielded := func() bool { return rm.disk.pair(l.clone).Primary == self }
 	if rm.awaitDisk(seq, yielded).Exit != 0 {
-		return failure("%s has not saved in %s within %v that this node is the primary; free or repair that disk",
-			old.Claimant(), api.SettingsFile, rm.saveLimit())
+		return failure("%s did not record in %s within %v that this node is the primary; "+
+			"free up space on that disk, or repair it", old.Claimant(), api.SettingsFile, rm.saveLimit())
 	}
 	l.claimPair(old)
 	return AgentEnded{}

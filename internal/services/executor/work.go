@@ -157,7 +157,7 @@ func (wk *worker) stopAgain(l *localService, r *state.Record) {
 	if !due {
 		return
 	}
-	wk.log(platform.LevelNotice, l.Name(), "Stopping service %s once more: its last stop here failed", l.Name())
+	wk.log(platform.LevelNotice, l.Name(), "Stopping service %s again: its last stop here failed", l.Name())
 	wk.jobs.begin(l, resource.Stop, forRetry, record.NoTask, "")
 }
 
@@ -167,7 +167,7 @@ func (wk *worker) takeConfirmedStop(x state.ConfirmedStop) {
 	if x.Node != wk.self.Node || l == nil || !l.StopFailed() {
 		return
 	}
-	wk.log(platform.LevelNotice, l.Name(), "Service %s counts as stopped here: an administrator has confirmed that",
+	wk.log(platform.LevelNotice, l.Name(), "Treating service %s as stopped here, as confirmed by an administrator",
 		l.Name())
 	l.ConfirmStop()
 	l.resetCopy()
@@ -186,7 +186,7 @@ func (wk *worker) beginTask(l *localService, r *state.Record) {
 		l.PrepareStart(wk.conf.tree[l.Name()])
 		if silent := wk.prober.unprobedNodes(r); len(silent) > 0 {
 			wk.log(platform.LevelNotice, l.Name(),
-				"Could not check whether %s runs on %s: rgmanager is not running there",
+				"Could not check whether %s is running on %s: rgmanager is not running there",
 				l.Name(), wk.st.NodeNames(silent))
 		}
 		wk.jobs.begin(l, resource.Start, forTask, r.Task, "")

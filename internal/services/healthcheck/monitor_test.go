@@ -195,7 +195,7 @@ func TestSockets_PageMovesWithAChange(t *testing.T) {
 	r.run(1, Passed, api.HealthPassing)
 	r.sockets = r.sockets[1:]
 	r.run(20, Passed, api.HealthFailing)
-	if r.last.Text != "it does not listen on port 8080" {
+	if r.last.Text != "it is not listening on port 8080" {
 		t.Errorf("got %+v", r.last)
 	}
 }

@@ -153,7 +153,7 @@ func notAccepting(port uint16) Result {
 }
 
 func notListening(port uint16) Result {
-	return Result{Outcome: Silent, Text: fmt.Sprintf("it does not listen on port %d", port)}
+	return Result{Outcome: Silent, Text: fmt.Sprintf("it is not listening on port %d", port)}
 }
 
 // forClients returns the sockets that take connections to an address of the service, sorted by port. For a service

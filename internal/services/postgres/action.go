@@ -76,7 +76,7 @@ func (a *action) owner() (uid, gid int, err error) {
 	}
 	if err != nil || u.Uid == "0" {
 		return 0, 0, agents.Fail(agents.NotInstalled,
-			"/etc/passwd has no user %q for %s; install PostgreSQL, or correct user",
+			"/etc/passwd has no user %q for %s; install PostgreSQL, or correct the user parameter",
 			a.call.Param("user"), a.call.Instance())
 	}
 	uid, _ = strconv.Atoi(u.Uid) // they are numbers on Linux
@@ -121,7 +121,7 @@ func (a *action) rebuildAsked() bool { return a.meta("rebuild") == "true" }
 
 // refuse returns the error for data that only an administrator may discard.
 func (a *action) refuse(format string, args ...any) error {
-	return fmt.Errorf(`%w; to put these data aside and copy the primary's, run "haobox postgres rebuild %s %s"`,
+	return fmt.Errorf(`%w; to set this data aside and copy the primary's, run "haobox postgres rebuild %s %s"`,
 		fmt.Errorf(format, args...), cmp.Or(a.meta("service"), "SERVICE"), a.meta("on_node"))
 }
 

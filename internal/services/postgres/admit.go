@@ -90,7 +90,7 @@ func (na nodeAccess) inspectAdmission(ctx context.Context, _ bool, found *resour
 	na.admitInBackground(ctx)
 	if fault := na.admission.fault; fault != nil {
 		found.Problems = append(found.Problems, resource.Problem{Kind: "nodes-not-admitted", Minor: true,
-			Text: fault.Error(), Remedy: "repair that, or a standby may be refused; see postgres.sh(8)"})
+			Text: fault.Error(), Remedy: "fix that, or a standby may be refused; see postgres.sh(8)"})
 	}
 }
 
@@ -105,7 +105,7 @@ func (na nodeAccess) admitNodes(ctx context.Context, refresh bool) error {
 	var text []byte
 	read := func() (err error) { text, err = agents.ReadLimited(na.call, file, maxConf); return err }
 	if err := na.asOwner(read); err != nil {
-		return fmt.Errorf("cannot admit the nodes: %w", err)
+		return fmt.Errorf("cannot give the nodes replication access: %w", err)
 	}
 	_, known := splitHBA(string(text))
 	sources, unknown := na.findSources(ctx, hosts, known, refresh)
@@ -131,10 +131,10 @@ func (na nodeAccess) admitNodes(ctx context.Context, refresh bool) error {
 		if errno, ok := errors.AsType[syscall.Errno](err); ok {
 			err = errno // The whole error has the name of a temporary file, which is new each time.
 		}
-		return fmt.Errorf("cannot write the lines for the nodes into %s: %s", file, err.Error())
+		return fmt.Errorf("cannot write the nodes' entries to %s: %s", file, err.Error())
 	}
 	if changed {
-		na.call.Noticef("Wrote the lines for the nodes into %s", file)
+		na.call.Noticef("Wrote the nodes' entries to %s", file)
 	}
 	if main := na.procs.postmaster(); changed && main != 0 {
 		_ = na.m.Kill(main, agents.SIGHUP) // A server that has just ended reads them at its start.
@@ -168,7 +168,7 @@ func (na nodeAccess) findSources(ctx context.Context, hosts []string, known []so
 			found = before
 		}
 		if len(found) == 0 {
-			unknown = fmt.Errorf("cannot admit %s, because that name has no address", name)
+			unknown = fmt.Errorf("cannot give %s replication access: that name does not resolve", name)
 		}
 		for _, a := range found {
 			add(a, name)

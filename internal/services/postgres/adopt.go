@@ -43,8 +43,8 @@ func FindServer(ctx context.Context, env platform.Env, m agents.Machine, data st
 	s, c := &Server{own: own}, own.call
 	main := s.own.procs.list().Main()
 	if main == 0 {
-		return nil, fmt.Errorf("no PostgreSQL server runs in %s; start it, or run this on the node that has the "+
-			`database ("SHOW data_directory" names the folder)`, data)
+		return nil, fmt.Errorf("no PostgreSQL server is running in %s; start it, or run this on the node that has "+
+			`the database ("SHOW data_directory" shows the directory)`, data)
 	}
 	s.Unit = unitOf(ctx, c, main)
 	uid, _, _ := strings.Cut(c.ProcStatus(main, "Uid"), " ")
@@ -62,7 +62,7 @@ func FindServer(ctx context.Context, env platform.Env, m agents.Machine, data st
 		(SELECT rolpassword FROM pg_authid WHERE rolname = '`+Login+`')`)
 	if err != nil {
 		s.Close()
-		return nil, fmt.Errorf("ask the server in %s: %w", data, err)
+		return nil, fmt.Errorf("query the server in %s: %w", data, err)
 	}
 	s.Standby, s.HasLogin, s.verifier = row[0] == "t", row[1] == "t", row[7]
 	if row[2] != c.Param("port") {
@@ -106,8 +106,8 @@ func (s *Server) findObstacles(sends, waits, listens bool) {
 			s.Obstacles = append(s.Obstacles, text)
 		}
 	}
-	note(!sends, "it cannot feed a standby; remove wal_level, max_wal_senders and max_replication_slots from its "+
-		"settings, and restart it")
+	note(!sends, "it cannot replicate to a standby; remove wal_level, "+
+		"max_wal_senders and max_replication_slots from its settings, and restart it")
 	note(!waits, "its commits would not wait for a standby; set synchronous_commit = on")
 	note(!listens, "it would not listen on the service's address; set listen_addresses = '*', and restart it")
 	if m := ownSettings().FindStringSubmatch(s.own.dir.readData("postgresql.auto.conf")); m != nil {
@@ -139,7 +139,7 @@ func (s *Server) SetLogin(ctx context.Context, password string) error {
 	ctx, cancel := platform.WithLimit(ctx, answerLimit)
 	defer cancel()
 	if _, err := s.own.sql.query(ctx, sql); err != nil {
-		return fmt.Errorf("make the role %s in %s: %w", Login, s.own.data, err)
+		return fmt.Errorf("create the role %s in %s: %w", Login, s.own.data, err)
 	}
 	return nil
 }
@@ -202,7 +202,7 @@ func Examine(
 	note(row[0] == "t", "pg_rewind needs full_page_writes, and data checksums or wal_log_hints")
 	note(row[1] == "t", "the role "+Login+" is missing, or may not log in for replication")
 	if row[1] == "t" {
-		note(verifies(row[2], password), "the role "+Login+" has another password than the cluster")
+		note(verifies(row[2], password), "the password of the role "+Login+" differs from the cluster's")
 		note(row[3] == "t", "the role "+Login+" may not call the functions that pg_rewind needs")
 	}
 	return found, nil

@@ -24,18 +24,18 @@ func (sb standby) align(ctx context.Context, to *upstream) error {
 	case err != nil:
 		return err
 	case sb.rebuildAsked():
-		return needsRebuild("a rebuild was asked for")
+		return needsRebuild("a rebuild was requested")
 	case !filled:
 		return needsRebuild("%s is empty", sb.data)
 	case sb.call.Exists(sb.dir.rewindMark()):
-		return needsRebuild("pg_rewind was broken off") // it began only because these data could be given up
+		return needsRebuild("pg_rewind was interrupted") // it began only because these data could be given up
 	}
 	own, err := sb.freezeWAL(ctx, to)
 	if err != nil {
 		return err
 	}
 	if system := own.position().System; system != to.system {
-		return sb.refuse("%s holds another database than %s has (system identifier %s, not %s)",
+		return sb.refuse("%s holds a different database from %s (system identifier %s, not %s)",
 			sb.data, to.node, system, to.system)
 	}
 	if own.end > to.end { // it may have received more since the primary was asked
@@ -89,9 +89,9 @@ func (sb standby) reconcile(ctx context.Context, to *upstream, own walExtent) er
 	heading := sb.wal.ownHistory()
 	switch {
 	case !same:
-		return needsRebuild("its WAL is not that of %s, although the timeline is", to.node)
+		return needsRebuild("its WAL differs from that of %s on the same timeline", to.node)
 	case !contained && (ambiguous || min(fork, own.end) > to.end):
-		return needsRebuild("it was promoted apart from %s, to a timeline of the same number", to.node)
+		return needsRebuild("it was promoted independently of %s, to a timeline with the same number", to.node)
 	case !complete && contained && slices.Contains(to.history, heading[len(heading)-1]):
 		return sb.catchUp(ctx, to, own.end)
 	case !complete:
@@ -140,10 +140,10 @@ func (sb standby) replayOwn(ctx context.Context, end lsn) error {
 		return nil
 	case errors.Is(err, errTarget), errors.Is(err, errDelay):
 		return cmp.Or(sb.server.stopTemporarily(ctx),
-			retryLater("the server in %s is started again, because %v", sb.data, err))
+			retryLater("restarting the server in %s because %v", sb.data, err))
 	case errors.Is(err, errNotReady) && control["Database cluster state"] == "in archive recovery" &&
 		progress.quiet() > idleLimit:
 		return nil // some servers need more WAL before they take connections
 	}
-	return retryLater("the server in %s still replays its own WAL", sb.data)
+	return retryLater("the server in %s is still replaying its own WAL", sb.data)
 }

@@ -98,7 +98,7 @@ func parseArchiveState(row []string) (s archiveState, err error) {
 	id, err3 := strconv.ParseUint(row[2], 16, 32)
 	size, err4 := strconv.ParseUint(row[4], 10, 31)
 	if errors.Join(err1, err2, err3, err4) != nil || size == 0 {
-		return s, errors.New("the primary has given an answer that is not PostgreSQL's")
+		return s, errors.New("unexpected response from the primary")
 	}
 	s = archiveState{saved: parseArchived(string(saved)), gap: string(gap), segment: lsn(size)}
 	end := parseLSN(row[3])
@@ -207,7 +207,7 @@ func (ar archive) startCheck(ctx context.Context) <-chan struct{} {
 		ctx, cancel := platform.WithLimit(context.WithoutCancel(ctx), archiveCheckLimit)
 		defer cancel()
 		if err := ar.check(ctx, w); err != nil {
-			ar.call.Debugf("Look at the archive of %s: %v", ar.data, err) // the next check repeats it
+			ar.call.Debugf("Check the archive of %s: %v", ar.data, err) // the next check repeats it
 		}
 	}()
 	return ended
@@ -413,18 +413,18 @@ func (ar archive) evaluateArchiver(ctx context.Context, w *archiveWatch, server 
 	log := serverLog{ar.action}
 	switch {
 	case failed != "" && failed == w.conflict:
-		note("archive-conflict", "cannot archive "+failed+", because the archive has another file of that name",
+		note("archive-conflict", "cannot archive "+failed+", because the archive has a different file with that name",
 			"move that file out of the archive; it is incomplete, or from another server")
 	case failed != "" && w.reconciled == server:
-		note("archive-failing", "cannot archive its WAL, so backups grow old and pg_wal fills up",
-			"repair the archive or archive_command; the server's log has the reason, see "+log.place())
+		note("archive-failing", "cannot archive its WAL, so backups fall behind and pg_wal fills up",
+			"fix the archive or archive_command; the server's log has the reason, see "+log.place())
 	case oldest != "" && now.Sub(w.since) >= archiveStall:
 		note("archive-stuck", fmt.Sprintf("has WAL to archive, and has archived none for %v", archiveStall),
-			"see whether archive_command is set, and whether it hangs; see also "+log.place())
+			"check whether archive_command is set, and whether it hangs; see also "+log.place())
 	}
 	if gap := strings.Fields(ar.dir.readData(gapFile)); len(gap) > 0 && w.reconciled == server {
-		note("archive-gap", fmt.Sprintf("may have a gap in its WAL archive from %.24s to %.24s, which no older "+
-			"backup can be recovered across", gap[0], gap[len(gap)-1]),
+		note("archive-gap", fmt.Sprintf("may have a gap in its WAL archive from %.24s to %.24s, "+
+			"and older backups cannot be recovered past it", gap[0], gap[len(gap)-1]),
 			"take a new backup, then remove "+ar.data+"/"+gapFile+" on that node")
 	}
 	w.mu.Lock()

@@ -32,7 +32,7 @@ func (sb standby) clone(ctx context.Context, to *upstream, dir string, locations
 		sb.call.Noticef("Restored a backup for %s, and recovered it up to the WAL of %s", sb.call.Instance(), to.node)
 		return true
 	}
-	sb.call.Warnf("clone_command has made no standby, so the data come from %s: %v", to.node, err)
+	sb.call.Warnf("clone_command did not produce a standby; copying the data from %s instead: %v", to.node, err)
 	sb.call.Warn(sb.swap.clearStages(dir, locations))
 	return false
 }
@@ -47,7 +47,7 @@ func (r *recovery) becomeStandby(ctx context.Context, to *upstream) error {
 		return err
 	}
 	if system := control["Database system identifier"]; system != to.system {
-		return fmt.Errorf("the backup is of another database (system identifier %s, not %s)", system, to.system)
+		return fmt.Errorf("the backup is from a different database (system identifier %s, not %s)", system, to.system)
 	}
 	reader, err := r.archiveReader()
 	if err = cmp.Or(err, r.remote.copyHistories(ctx, to, r.wal)); err != nil {
@@ -68,7 +68,7 @@ func (r *recovery) becomeStandby(ctx context.Context, to *upstream) error {
 		return err
 	}
 	if !slices.Equal(r.wal.ownHistory(), to.history) {
-		return fmt.Errorf("the archive has another history than %s", to.node)
+		return fmt.Errorf("the archive's timeline history differs from that of %s", to.node)
 	}
 	present, err := r.remote.readFiles(ctx, to, slices.Concat(settingsFiles, []string{archivedFile, gapFile})...)
 	if err != nil {
@@ -138,7 +138,7 @@ func (sb standby) catchUp(ctx context.Context, to *upstream, from lsn) (err erro
 			}
 			_, missing := os.Stat(own)
 			if at == first && missing == nil && !samePrefix(file, own, int64(from-first)) {
-				return fmt.Errorf("%s of the archive does not go on from the WAL in %s", name, sb.data)
+				return fmt.Errorf("%s in the archive does not continue the WAL in %s", name, sb.data)
 			}
 			added++
 			return os.Rename(file, own)
@@ -156,7 +156,7 @@ func (sb standby) catchUp(ctx context.Context, to *upstream, from lsn) (err erro
 	if err := sb.server.replicate(ctx, ""); err != nil {
 		return err
 	}
-	return retryLater("it catches up from the archive, from %v on", from)
+	return retryLater("it is catching up from the archive, starting at %v", from)
 }
 
 // checkSegment returns nil if a file is the whole segment of that name of the primary's database, and on the disk.
@@ -172,7 +172,7 @@ func checkSegment(file, name string, to *upstream) error {
 	info, err := f.Stat()
 	if cmp.Or(unread, err) != nil || !ok || fmt.Sprint(format.system) != to.system ||
 		info.Size() != int64(to.segment) || isSpareSegment(f, name, info.Size()) {
-		return fmt.Errorf("%s of the archive is incomplete, or of another database", name)
+		return fmt.Errorf("%s in the archive is incomplete, or from a different database", name)
 	}
 	return f.Sync()
 }

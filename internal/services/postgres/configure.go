@@ -69,10 +69,11 @@ func (cf settings) validate(context.Context) error {
 			`%s is missing or empty; mount its disk, or set rebuild="1" to copy the primary's data`, cf.data)
 	case filled && version == "":
 		return agents.Fail(agents.NotInstalled,
-			"%s is not a data folder that the user %s can read; correct data or user",
+			"%s is not a data directory that the user %s can read; correct the data or user parameter",
 			cf.data, cf.call.Param("user"))
 	case filled && number < oldestVersion:
-		return agents.Fail(agents.NotInstalled, "%s is of PostgreSQL %s; replication needs %d or later", cf.data,
+		return agents.Fail(agents.NotInstalled, "%s was created by PostgreSQL %s; replication needs %d or later",
+			cf.data,
 			version, oldestVersion)
 	}
 	if _, err := cf.dir.binFolder(version); err != nil {
@@ -91,7 +92,7 @@ func (cf settings) validateTLS() error {
 		file := cf.call.Param(name)
 		switch inside := strings.HasPrefix(path.Clean(file), cf.data+"/"); {
 		case file != "" && (!path.IsAbs(file) || inside && name != "sslrootcert"):
-			return cf.call.Misconfigured("%s of %s is %q; it must be an absolute path outside the data folder, "+
+			return cf.call.Misconfigured("%s of %s is %q; it must be an absolute path outside the data directory, "+
 				"which a rebuild replaces", name, cf.call.Instance(), file)
 		case file != "" && !cf.call.Exists(file):
 			return agents.Fail(agents.NotInstalled, "%s has no %s; put it there, or correct %s",
@@ -117,7 +118,7 @@ func (cf settings) endAutostart(ctx context.Context) error {
 	if err != nil || !changed {
 		return err
 	}
-	cf.call.Noticef("Wrote manual into %s, because the cluster starts this server", file)
+	cf.call.Noticef("Set %s to manual, because the cluster starts this server", file)
 	if !cf.call.Exists("/run/systemd/system") {
 		return nil
 	}
@@ -197,7 +198,7 @@ func (cf settings) reconfigure(ctx context.Context, set runSettings) error {
 		coalesce(error, name || ' belongs to the cluster; end it with ALTER SYSTEM RESET')) FROM pg_file_settings
 		WHERE error IS NOT NULL OR sourcefile LIKE '%.auto.conf'
 		AND name IN ('primary_conninfo', 'synchronous_standby_names')`)
-	return fmt.Errorf("the server in %s does not take new settings: %s", cf.data,
+	return fmt.Errorf("the server in %s did not apply the new settings: %s", cf.data,
 		cmp.Or(strings.Join(slices.Concat(rows...), "; "), "see its log"))
 }
 

@@ -64,7 +64,7 @@ func (d dataDir) binFolder(version string) (string, error) {
 		}
 	}
 	return "", agents.Fail(agents.NotInstalled,
-		"no server of %s for %s; install it, or name the folder of pg_ctl in bindir",
+		"no %s server found for %s; install it, or set bindir to the directory of pg_ctl",
 		strings.TrimSpace("PostgreSQL "+version), d.call.Instance())
 }
 
@@ -116,8 +116,8 @@ func (d dataDir) control(ctx context.Context) (map[string]string, error) {
 func (d dataDir) needConfig(filled bool) error {
 	if file := d.config(); !d.call.Exists(file) && (filled || path.Dir(file) != d.data) {
 		return agents.Fail(agents.NotInstalled,
-			"%s has no %s; copy the folder with the primary's settings to this node, "+
-				"or correct config_file", d.call.Instance(), file)
+			"%s has no %s; copy the directory with the primary's settings to this node, or correct config_file",
+			d.call.Instance(), file)
 	}
 	return nil
 }
@@ -128,10 +128,10 @@ func (d dataDir) unusable() error {
 	case err != nil:
 		return err
 	case !filled:
-		return fmt.Errorf("%s has no data yet; it needs a primary to copy them from", d.data)
+		return fmt.Errorf("%s has no data yet; it needs a primary to copy it from", d.data)
 	case d.call.Exists(d.rewindMark()):
-		return fmt.Errorf(`pg_rewind was broken off in %s, so its data are damaged; set rebuild="1" to copy the `+
-			`primary's, or restore them and remove %s`, d.data, d.rewindMark())
+		return fmt.Errorf("pg_rewind was interrupted in %s, so its data is damaged; "+
+			`set rebuild="1" to copy the primary's, or restore it and remove %s`, d.data, d.rewindMark())
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ const (
 func (db database) String() string { return [databases]string{"postgres", "template1"}[db] }
 
 var (
-	errNotReady = errors.New("the server takes no connections yet")
+	errNotReady = errors.New("the server is not accepting connections yet")
 	// errBlocked is a kind of errNotReady. A standby keeps the locks of the primary's open transactions until its
 	// promotion, so that wait may never end by itself.
 	errBlocked = fmt.Errorf("%w, because a system catalog is locked", errNotReady)

@@ -83,8 +83,8 @@ func (cf settings) inspectSettings(ctx context.Context, _ bool, found *resource.
 		found.Problems = append(found.Problems, resource.Problem{Kind: SettingsNotInForce, Text: text, Remedy: remedy})
 	}
 	if _, why, _ := strings.Cut(cf.call.ReadText(cf.appliedFile()), "\n"); why != "" {
-		report("lacks settings of cluster.conf: "+why,
-			`correct them with "haobox postgres", or repair the node and restart its copy`)
+		report("has not applied settings from cluster.conf: "+why,
+			`correct them with "haobox postgres", or fix the node and restart its instance`)
 	}
 	rows, _ := cf.sql.query(ctx, fmt.Sprintf(faultsSQL, pgsql.Literal(cf.call.Env.FS.Path(cf.sharedFile()))))
 	byKind := map[string][]string{}
@@ -100,14 +100,14 @@ func (cf settings) inspectSettings(ctx context.Context, _ bool, found *resource.
 		return strings.Join(slices.Compact(slices.Sorted(slices.Values(byKind[kind]))), ", ")
 	}
 	if wrong := byKind["wrong"]; wrong != nil {
-		report("could not start again, because of "+wrong[0], "correct that line, and reload the server")
+		report("would fail to restart because of "+wrong[0], "correct that line, and reload the server")
 	}
 	if list := names("overridden"); list != "" {
-		report("has values of ALTER SYSTEM that override those of cluster.conf: "+list,
+		report("has ALTER SYSTEM settings that override cluster.conf: "+list,
 			"run ALTER SYSTEM RESET for each on that node, and reload the server")
 	}
 	if list := names("pending"); list != "" {
 		found.Problems = append(found.Problems, resource.Problem{Kind: PendingRestart, Minor: true,
-			Text: "has a pending restart for " + list, Remedy: `restart all copies with "haobox service restart"`})
+			Text: "has a pending restart for " + list, Remedy: `restart all instances with "haobox service restart"`})
 	}
 }

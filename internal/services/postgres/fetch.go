@@ -116,7 +116,8 @@ func (wd walDir) reserveTimelines(ctx context.Context) {
 	defer cancel()
 	last, err := wd.lastTaken(asking, max(own, parseArchived(wd.dir.readData(archivedFile)).taken))
 	if err != nil && !errors.Is(err, errNoArchive) {
-		wd.call.Warnf("The archive has not told within %v whether timeline %d is free: %v", timelineLimit, last+1, err)
+		wd.call.Warnf("Could not tell from the archive within %v whether timeline %d is free: %v",
+			timelineLimit, last+1, err)
 	}
 	if last > own {
 		wd.call.Noticef("The archive has timelines up to %d that are not the cluster's; the promotion skips them",

@@ -134,7 +134,7 @@ func (d dataDir) claimFolder(dir string) error {
 		})
 	}
 	if err != nil {
-		return fmt.Errorf(`%s needs a folder of the user %s: %w; run "install -d -m 700 -o %[2]s %[4]s"`,
+		return fmt.Errorf(`%s needs a directory of the user %s: %w; run "install -d -m 700 -o %[2]s %[4]s"`,
 			d.call.Instance(), d.call.Param("user"), err, dir)
 	}
 	return nil

@@ -79,7 +79,7 @@ func (sb standby) follow(ctx context.Context) error {
 		err = sb.join(ctx, &upstream{node: node, host: cmp.Or(sb.meta("primary_host"), node)})
 	}
 	if errors.As(err, &retryError{}) && ctx.Err() == nil {
-		sb.call.Warnf("%s does not follow yet: %v", sb.call.Instance(), err)
+		sb.call.Warnf("%s is not replicating yet: %v", sb.call.Instance(), err)
 		return nil
 	}
 	return err
@@ -120,7 +120,7 @@ func (sb standby) join(ctx context.Context, to *upstream) error {
 	_, _ = sb.sql.query(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "+
 		"WHERE starts_with(slot_name, '"+slotPrefix+"') AND NOT active AND slot_name <> '"+archiveSlot+"'")
 	sb.archive.startCheck(ctx)
-	sb.call.Noticef("The server in %s follows %s", sb.data, to.node)
+	sb.call.Noticef("The server in %s is following %s", sb.data, to.node)
 	return nil
 }
 
@@ -139,7 +139,7 @@ func (sb standby) prepareData(ctx context.Context, to *upstream) error {
 	err = sb.align(ctx, to)
 	if errors.As(err, &rebuildError{}) {
 		if !sb.call.Bool("rebuild") && !sb.rebuildAsked() {
-			return sb.refuse(`%s cannot follow %s: %w; set rebuild="1" to have that repaired unasked`,
+			return sb.refuse(`%s cannot follow %s: %w; set rebuild="1" to fix this automatically`,
 				sb.data, to.node, err)
 		}
 		sb.call.Noticef("Copying the data of %s, because %v", to.node, err)
@@ -157,13 +157,13 @@ func (sb standby) rewind(ctx context.Context, to *upstream, end, fork lsn) error
 	if err := sb.remote.awaitSource(ctx, to); err != nil {
 		return err
 	}
-	sb.call.Noticef("The data in %s go on behind %v, where %s has taken over; rewinding them", sb.data, fork, to.node)
+	sb.call.Noticef("The data in %s continues past %v, where %s took over; rewinding it", sb.data, fork, to.node)
 	if err := sb.server.stopTemporarily(ctx); err != nil {
 		return err
 	}
 	work := path.Dir(sb.dir.rewindMark())
 	if err := sb.wal.saveWAL(ctx, work, to.history.walFile(fork, to.segment)); err != nil {
-		return fmt.Errorf("save the WAL of %s before its rewind: %w; make room beside it", sb.data, err)
+		return fmt.Errorf("save the WAL of %s before its rewind: %w; free up space on that disk", sb.data, err)
 	}
 	putLogBack := sb.swap.setLogAside(ctx, work)
 	err := sb.runRewind(ctx, to, fork)
@@ -172,6 +172,6 @@ func (sb standby) rewind(ctx context.Context, to *upstream, end, fork lsn) error
 		return err
 	}
 	kept := sb.dir.keptName("diverged")
-	sb.call.Noticef("Rewound %s; the WAL that %s never got is in %s", sb.data, to.node, kept)
+	sb.call.Noticef("Rewound %s; the WAL that %s never received is in %s", sb.data, to.node, kept)
 	return sb.dir.move(work, kept)
 }

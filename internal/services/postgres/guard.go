@@ -123,7 +123,8 @@ func (g guard) inspect(_ context.Context, _ bool, found *resource.Health) {
 	_ = g.register() // rgmanager reports a state folder that cannot be written.
 	if err := g.install(); err != nil && g.call.Shortage() == nil {
 		found.Problems = append(found.Problems, resource.Problem{Kind: problemUnguarded,
-			Text:   "could be started outside the cluster, as a second primary: " + err.Error(),
-			Remedy: "let the user " + g.call.Param("user") + " write that file, or add the line of postgres.sh(8)"})
+			Text: "could be started outside the cluster, as a second primary: " + err.Error(),
+			Remedy: "let the user " + g.call.Param("user") + " write that file, " +
+				"or add the line shown in postgres.sh(8)"})
 	}
 }

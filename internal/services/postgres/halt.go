@@ -48,7 +48,7 @@ func (sv server) halt(ctx context.Context) error {
 	}) {
 		return sv.call.Shortage()
 	}
-	return platform.NoAnswer(fmt.Errorf("killed processes of %s do not end; look at the disk of %s",
+	return platform.NoAnswer(fmt.Errorf("processes of %s did not exit after SIGKILL; check the disk of %s",
 		sv.call.Instance(), sv.data))
 }
 
@@ -131,7 +131,7 @@ func (sv server) awaitShutdown(ctx context.Context, failed bool, main int, gone 
 		}
 		_ = sv.m.Kill(archiver, agents.SIGTERM) // it begins no further file, and their .ready files stay
 		if !sv.poll(ctx, archiverLimit, gone) {
-			sv.call.Warnf("The archive_command of the server in %s does not end; its WAL stays in pg_wal", sv.data)
+			sv.call.Warnf("The archive_command of the server in %s is not finishing; its WAL stays in pg_wal", sv.data)
 			_ = sv.m.Kill(-archiver, agents.SIGKILL) // it leads a process group, and the postmaster ends with it
 		}
 		return sv.poll(ctx, abortLimit, gone)
@@ -205,7 +205,7 @@ func (sv server) killAll(ctx context.Context) (gone bool, err error) {
 		return known
 	})
 	if !complete {
-		return false, fmt.Errorf("processes of %s cannot be killed; look at those that work in %s",
+		return false, fmt.Errorf("processes of %s cannot be killed; check those whose working directory is %s",
 			sv.call.Instance(), sv.data)
 	}
 	return sv.poll(ctx, abortLimit, none), sv.call.Shortage()

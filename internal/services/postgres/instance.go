@@ -106,7 +106,7 @@ func (p instance) start(ctx context.Context) error {
 		if !p.call.Bool("rebuild") && !p.rebuildAsked() {
 			return why
 		}
-		p.call.Noticef("%s waits for a primary to copy its data from", p.call.Instance())
+		p.call.Noticef("%s is waiting for a primary to copy its data from", p.call.Instance())
 		return p.setState(stateTemporarilyStopped)
 	}
 	return p.server.launch(ctx, runSettings{standbys: p.waitingFor("")})

@@ -161,7 +161,7 @@ func (mo monitor) diskStall() (why string) {
 	if a := mo.watch.probe.running(); a != nil {
 		mo.watch.with(func() {
 			if a.state.quiet >= hangLimit || a.state.waited >= writeLimit {
-				why = "the disk of " + mo.targetOf(&a.state).dir + " completes no writes"
+				why = "the disk of " + mo.targetOf(&a.state).dir + " is not completing writes"
 			}
 		})
 	}
@@ -387,13 +387,13 @@ func (mo monitor) evaluateLogin(ctx context.Context, main int, before sample, di
 		silent, tooLong = false, false
 	}
 	if tooLong {
-		return true, fmt.Sprintf("its main process %d hangs", main)
+		return true, fmt.Sprintf("its main process %d is hung", main)
 	}
 	mo.watch.with(func() { mo.watch.waited += round })
 	// A standby has its locks from the WAL, so it would have them again after a restart.
 	replayedLock := mo.state() != statePromoted && mo.procs.loginWaitsForLock(mainDatabase)
 	if diskAnswers && !replayedLock && !mo.procs.isBusy() && mo.staysIdle(ctx) {
-		return silent, "logins do not end, although it is idle"
+		return silent, "logins hang, although it is idle"
 	}
 	return silent, ""
 }

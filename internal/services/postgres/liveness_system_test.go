@@ -90,7 +90,7 @@ func TestReal_PostgresServesNoClients(t *testing.T) {
 		n.send(syscall.SIGTERM)
 		until(t, "the check fails", func() bool {
 			n.do(t.Context(), "status", resource.Copy{})
-			return strings.Contains(n.log.String(), "shut it down")
+			return strings.Contains(n.log.String(), "being shut down")
 		})
 		n.want(agents.OK, "demote", resource.Copy{})
 	}

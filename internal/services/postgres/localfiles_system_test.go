@@ -55,7 +55,7 @@ func TestReal_PostgresKeepsLocalFiles(t *testing.T) {
 	fails := func(marks int) {
 		t.Helper()
 		until(t, "the rewind fails", func() bool { return a.do(t.Context(), "follow", b.asPrimary()) != agents.OK })
-		a.says("pg_rewind has failed")
+		a.says("pg_rewind failed")
 		wantFiles(t, marks, a.data+".rewind/begun")
 	}
 	sh(t, "mkdir", "-m", "700", b.data+"/unreadable")

@@ -104,7 +104,7 @@ const slotsSQL = `SELECT current_setting('server_version_num')::int >= 170000 AN
 var slotWarnings = []struct{ kind, text, remedy string }{
 	{"too old", "has logical slots that a failover or switchover loses", "PostgreSQL 17 and later can keep them"},
 	{"failover false", "has logical slots that a failover or switchover loses",
-		"make them with failover = true, or set that with ALTER SUBSCRIPTION"},
+		"create them with failover = true, or set that with ALTER SUBSCRIPTION"},
 	{"stale", "keeps WAL for logical slots from its time as the primary",
 		"drop them there with pg_drop_replication_slot"},
 	{"invalid", "has logical slots that are no longer valid",

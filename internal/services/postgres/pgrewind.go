@@ -35,9 +35,9 @@ func (sb standby) runRewind(ctx context.Context, to *upstream, fork lsn) error {
 			}
 			return sb.endRewind()
 		case o.OK():
-			return cmp.Or(sb.endRewind(), needsRebuild("pg_rewind does not see that it has WAL behind %v", fork))
+			return cmp.Or(sb.endRewind(), needsRebuild("pg_rewind does not detect that it has WAL past %v", fork))
 		}
-		failed := needsRebuild("pg_rewind has failed: %s", o.Summary())
+		failed := needsRebuild("pg_rewind failed: %s", o.Summary())
 		if o.ExitCode <= 0 || before == "" || sb.dir.fingerprint() != before {
 			return failed
 		}

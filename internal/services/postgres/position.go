@@ -291,7 +291,7 @@ func (wd walDir) checkIntact(own walExtent) error {
 		return nil
 	}
 	return fmt.Errorf("the standby in %s has WAL up to %v, but its files are damaged at %v; "+
-		"promote another copy, and look at this disk", wd.data, own.received, own.end)
+		"promote another instance, and check this disk", wd.data, own.received, own.end)
 }
 
 // reach is the action that succeeds if the copy has all WAL up to the position that rgmanager names.
@@ -312,13 +312,13 @@ func (rp replay) reach(ctx context.Context) (err error) {
 	case has.Contains(wanted):
 		return rp.wal.checkIntact(own)
 	case has.System != wanted.System:
-		return fmt.Errorf("%s holds another database (system identifier %s, not %s); mount the right disk, or "+
-			"promote another copy", rp.data, has.System, wanted.System)
+		return fmt.Errorf("%s holds a different database (system identifier %s, not %s); mount the right disk, "+
+			"or promote another instance", rp.data, has.System, wanted.System)
 	case has.TooFarFrom(wanted):
 		return fmt.Errorf("it is unknown whether %s has the commits up to %v, which is more than %d promotions ago; "+
 			`check its data, and run "haobox service promote --accept-loss"`, rp.data, wanted, resource.MaxTimelines)
 	default:
-		return fmt.Errorf("%s holds WAL up to %v, and lacks commits up to %v; promote a copy that has them",
+		return fmt.Errorf("%s holds WAL up to %v, and lacks commits up to %v; promote an instance that has them",
 			rp.data, has, wanted)
 	}
 }

@@ -167,7 +167,7 @@ func TestReal_PositionsAreExact(t *testing.T) {
 	b.want(agents.Generic, "reach", resource.Copy{Position: ahead})
 	b.says("lacks commits up to " + ahead.String())
 	b.want(agents.Generic, "reach", resource.Copy{Position: foreign})
-	b.says("holds another database")
+	b.says("holds a different database")
 }
 
 // reads begins a transaction on a standby, and leaves it open. The result reports whether the session is still there.
@@ -396,7 +396,7 @@ func TestReal_RewindNeedsPermission(t *testing.T) {
 	b.reads("SELECT")
 	a.abandoned = []resource.Timeline{own.Timeline()}
 	a.follows(b)
-	a.says("no connection free for pg_rewind")
+	a.says("no free connection for pg_rewind")
 	a.has("2")
 	a.abandoned = nil
 	a.set("rebuild", "0")
@@ -450,7 +450,7 @@ func TestReal_UnusualStandbys(t *testing.T) {
 	a.crash()
 	b.crash()
 	b.want(agents.OK, "start", resource.Copy{})
-	b.says("takes no connections yet")
+	b.says("is not accepting connections yet")
 	b.takeOver(a, last)
 	b.sql("INSERT INTO t VALUES (3)")
 	b.has("1 2 3")

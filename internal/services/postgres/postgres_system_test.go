@@ -173,7 +173,7 @@ func (n *testNode) follows(primary *testNode) {
 	n.t.Helper()
 	until(n.t, "follow has done its work", func() bool {
 		n.want(agents.OK, "follow", primary.asPrimary())
-		return !strings.Contains(n.log.String(), "does not follow yet")
+		return !strings.Contains(n.log.String(), "is not replicating yet")
 	})
 	until(n.t, n.name+" streams", func() bool { return primary.lists(n) })
 }
@@ -353,7 +353,7 @@ func TestReal_PostgresSync(t *testing.T) {
 	// The setting shows everywhere, but no commit waits until the checkpointer has read it.
 	a.signal("checkpointer", syscall.SIGSTOP)
 	a.want(agents.Generic, "sync", resource.Copy{SyncStandby: b.name})
-	a.says("do not wait yet")
+	a.says("are not synchronous yet")
 	a.signal("checkpointer", syscall.SIGCONT)
 	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
 
@@ -413,7 +413,7 @@ func TestReal_PostgresRebuild(t *testing.T) {
 	b.want(agents.Generic, "follow", a.asPrimary())
 	b.says("may hold acknowledged commits")
 	b.abandoned = []resource.Timeline{twin}
-	refuses("is not that of")
+	refuses("differs from that of")
 	b.abandoned = nil
 	b.has("1")
 
@@ -455,10 +455,10 @@ func TestReal_PostgresRebuild(t *testing.T) {
 	}
 	b.want(agents.OK, "status", resource.Copy{})
 	b.want(agents.Generic, "promote", resource.Copy{})
-	b.says("pg_rewind was broken off")
+	b.says("pg_rewind was interrupted")
 	b.want(agents.OK, "stop", resource.Copy{})
 	b.want(agents.OK, "start", resource.Copy{})
-	refuses("pg_rewind was broken off")
+	refuses("pg_rewind was interrupted")
 	b.has("2")
 }
 
@@ -469,7 +469,8 @@ func TestReal_PostgresRefusals(t *testing.T) {
 	a, b := newPair(t)
 	for _, step := range [][2]string{
 		{"SELECT", "[]"}, {"REVOKE ALL ON FUNCTION pg_read_binary_file(text) FROM haobox", "may not call"},
-		{"ALTER ROLE haobox PASSWORD 'other'", "another password"}, {"ALTER ROLE haobox NOLOGIN", "may not log in"},
+		{"ALTER ROLE haobox PASSWORD 'other'", "differs from the cluster"}, {"ALTER ROLE haobox NOLOGIN",
+			"may not log in"},
 	} {
 		a.sql(step[0])
 		found, err := Examine(t.Context(), host.Env(), agents.Machine{AsUser: proc.As, IsRoot: true}, a.name,
@@ -487,7 +488,7 @@ func TestReal_PostgresRefusals(t *testing.T) {
 	c.set("rebuild", "1")
 	c.want(agents.OK, "start", resource.Copy{})
 	c.want(agents.OK, "follow", resource.Copy{Primary: "gone", PrimaryHost: "127.0.0.9"})
-	c.says("does not follow yet")
+	c.says("is not replicating yet")
 	c.set("password", "wrong")
 	c.isRefusedBy(a)
 	c.set("password", "secret:pg")
@@ -499,7 +500,7 @@ func TestReal_PostgresRefusals(t *testing.T) {
 	c.initdb()
 	c.want(agents.OK, "start", resource.Copy{})
 	c.want(agents.Generic, "follow", a.asPrimary())
-	c.says("holds another database")
+	c.says("holds a different database")
 	c.want(agents.OK, "stop", resource.Copy{})
 
 	// The server is one that somebody else has started, as a primary.

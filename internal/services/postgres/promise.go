@@ -147,8 +147,8 @@ func (p promiseState) problems(standby bool) []resource.Problem {
 	}
 	if p.checksLeft == 0 {
 		all = append(all, resource.Problem{Kind: resource.ProblemUnchecked, Minor: true,
-			Text:   "could not be asked whether all commits wait for the standby",
-			Remedy: "if this lasts, check the load of the node, and pg_locks for locks on system catalogs"})
+			Text:   "did not report whether all commits wait for the standby",
+			Remedy: "if this persists, check the load of the node, and pg_locks for locks on system catalogs"})
 	}
 	return all
 }

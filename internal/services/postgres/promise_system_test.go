@@ -107,7 +107,7 @@ func checkExemptions(t *testing.T, a, b *testNode) {
 	if _, err := locker.Query(t.Context(), "BEGIN; LOCK pg_subscription"); err != nil {
 		t.Fatal(err)
 	}
-	a.awaitProblem(resource.ProblemUnchecked, "could not be asked")
+	a.awaitProblem(resource.ProblemUnchecked, "did not report")
 	a.want(resource.ExitPromoted, "status", resource.Copy{})
 	if a.bypasses(b) {
 		t.Error("a lock costs the standby its right")

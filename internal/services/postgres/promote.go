@@ -116,7 +116,7 @@ func (pr primary) leaveRecovery(ctx context.Context, own walExtent) error {
 		if o, err := pr.call.Run(ctx, cmd); err != nil || !o.OK() {
 			why := o.Summary()
 			if pr.procs.postmaster() == 0 { // pg_ctl does not know why it has ended.
-				why = "it has ended: " + pr.procs.exitReason("FATAL:")
+				why = "it has exited: " + pr.procs.exitReason("FATAL:")
 			}
 			return errors.Join(err, fmt.Errorf("promote the server in %s: %s", pr.data, why))
 		}
@@ -262,8 +262,9 @@ func (pr primary) holdCommits(ctx context.Context, set runSettings, why error) e
 func (pr primary) checkPromotion(ctx context.Context, before walExtent) error {
 	after, err := pr.wal.readExtent(ctx, 0, noLimit) // a promotion flushes its first record
 	if err == nil && !after.position().Contains(before.position()) {
-		err = fmt.Errorf("the recovery of the server in %s has ended at %v, but it had WAL up to %v; "+
-			"promote another copy, and see %s", pr.data, after.history[len(after.history)-1].begin, before.position(),
+		err = fmt.Errorf("the recovery of the server in %s ended at %v, but it had WAL up to %v; "+
+			"promote another instance, and see %s",
+			pr.data, after.history[len(after.history)-1].begin, before.position(),
 			serverLog{pr.action}.place())
 	}
 	if main := pr.procs.postmaster(); err != nil && main != 0 {

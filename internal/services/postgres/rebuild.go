@@ -85,7 +85,7 @@ func (sb standby) locations(ctx context.Context, to *upstream) (all []location, 
 		oid, digits, _ := strings.Cut(word, ":")
 		source, err := hex.DecodeString(digits)
 		if err != nil || strings.Trim(oid, "0123456789") != "" {
-			return nil, fmt.Errorf("%s has given an answer that is not PostgreSQL's", to.node)
+			return nil, fmt.Errorf("unexpected response from %s", to.node)
 		}
 		link := "pg_tblspc/" + oid
 		all = append(all, location{link, cmp.Or(sb.dir.linkTarget(link), string(source)), string(source)})

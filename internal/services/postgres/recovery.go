@@ -81,8 +81,8 @@ func (r *recovery) examine(ctx context.Context) (control map[string]string, err 
 		return nil, fmt.Errorf("%s has no database that the user %s can read", r.data, r.call.Param("user"))
 	}
 	if r.dir.readData("tablespace_map") != "" {
-		return nil, fmt.Errorf("%s/tablespace_map leads to the present tablespaces; restore them to other folders, "+
-			"link those in pg_tblspc, and remove that file", r.data)
+		return nil, fmt.Errorf("%s/tablespace_map points to the current tablespaces; "+
+			"restore them to other directories, link those in pg_tblspc, and remove that file", r.data)
 	}
 	err = r.asOwner(func() error {
 		// The WAL would make a missing tablespace again, where the present one is.
@@ -90,8 +90,8 @@ func (r *recovery) examine(ctx context.Context) (control map[string]string, err 
 			present, unknown := r.call.Env.FS.Stat(r.live.data + "/" + link)
 			own, err := r.call.Env.FS.Stat(r.data + "/" + link)
 			if unknown == nil && (err != nil || os.SameFile(present, own)) {
-				return fmt.Errorf("the backup in %s has no %s of its own, so its recovery would change the present "+
-					"one; restore that to another folder", r.data, link)
+				return fmt.Errorf("the backup in %s has no %s of its own, "+
+					"so its recovery would change the current one; restore that to another directory", r.data, link)
 			}
 		}
 		return nil
@@ -222,7 +222,8 @@ func (r *recovery) await(ctx context.Context, done func() (bool, error)) error {
 		}
 		if now.Sub(told) > reportInterval {
 			told = now
-			r.call.Noticef("The recovery in %s goes on, at the WAL file %s", r.data, cmp.Or(at, "of the backup"))
+			r.call.Noticef("The recovery in %s is still running, at the WAL file %s",
+				r.data, cmp.Or(at, "of the backup"))
 		}
 		if err := r.call.Sleep(ctx, recoveryPause); err != nil {
 			return err
@@ -248,5 +249,5 @@ func (r *recovery) stop(ctx context.Context) error {
 		_ = r.m.Kill(pid, agents.SIGKILL)
 	}
 	r.poll(ctx, abortLimit, gone)
-	return fmt.Errorf("the server in %s has not ended in order", r.data)
+	return fmt.Errorf("the server in %s did not shut down cleanly", r.data)
 }

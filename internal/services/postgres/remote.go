@@ -145,7 +145,7 @@ func (pc primaryClient) identify(ctx context.Context, to *upstream) error {
 	file, err3 := hex.DecodeString(row[5])
 	_, err4 := strconv.Atoi(row[1])
 	if errors.Join(err1, err2, err3, err4) != nil || segment == 0 {
-		return fmt.Errorf("%s has given an answer that is not PostgreSQL's", to.node)
+		return fmt.Errorf("unexpected response from %s", to.node)
 	}
 	to.system, to.version, to.end, to.segment = row[0], row[1], parseLSN(row[2]), lsn(segment)
 	to.history, to.historyFile = parseHistory(id, string(file)), string(file)
@@ -189,7 +189,7 @@ func (pc primaryClient) compareWAL(
 		return false, false, err
 	}
 	if len(row) != 2 {
-		return false, false, fmt.Errorf("%s has given an answer that is not PostgreSQL's", to.node)
+		return false, false, fmt.Errorf("unexpected response from %s", to.node)
 	}
 	file := pc.data + "/pg_wal/" + own.history.until(at).walFile(at-1, to.segment)
 	local, err := pc.readSample(pc.call.Env.FS.Path(file), offset)
@@ -271,7 +271,7 @@ func (pc primaryClient) awaitSource(ctx context.Context, to *upstream) (err erro
 	if _, gone := pc.query(ctx, to, sql); gone != nil {
 		return gone
 	}
-	return needsRebuild("%s has had no connection free for pg_rewind for %v", to.node, sessionWait)
+	return needsRebuild("%s has had no free connection for pg_rewind for %v", to.node, sessionWait)
 }
 
 // readFiles returns small files of the primary's data folder, or "" for those that it lacks.
@@ -349,5 +349,5 @@ func (pc primaryClient) baseBackup(ctx context.Context, to *upstream, dir string
 	if _, gone := pc.query(ctx, to, "SELECT 1"); errors.As(gone, &retryError{}) || pc.call.Shortage() != nil {
 		return retryLater("copy the data of %s: %s", to.node, why)
 	}
-	return fmt.Errorf("copy the data of %s to %s: %s; it is tried again when the copy starts", to.node, dir, why)
+	return fmt.Errorf("copy the data of %s to %s: %s; this is retried when the instance starts", to.node, dir, why)
 }

@@ -67,7 +67,7 @@ func (rp replay) endBlockers(ctx context.Context) {
 		if len(rows) == 0 {
 			return
 		}
-		rp.call.Noticef("Ended %d of the sessions in %s, because they held up the replay", len(rows), rp.data)
+		rp.call.Noticef("Terminated %d of the sessions in %s because they were blocking replay", len(rows), rp.data)
 		var pids []string
 		for _, row := range rows {
 			pids = append(pids, row[0])
@@ -85,7 +85,7 @@ var (
 	// errTarget is the state of a server that was started with a recovery target. Only a restart clears that.
 	errTarget = errors.New("it has stopped at a recovery target")
 	// errDelay is the result of an ALTER SYSTEM. A promotion ends that wait.
-	errDelay = errors.New("it waits for recovery_min_apply_delay")
+	errDelay = errors.New("it is waiting for recovery_min_apply_delay")
 )
 
 // targetsOff empties all recovery targets. The server refuses to empty one while another one is set, but of several
@@ -148,7 +148,7 @@ func (rp replay) awaitReplay(ctx context.Context, end lsn, promoting bool) (err 
 	defer w.work.stop()
 	for done := false; !done; {
 		if ctx.Err() != nil || clock.Elapsed() > progressLimit {
-			return fmt.Errorf("the server in %s has not ended its recovery in time", rp.data)
+			return fmt.Errorf("the server in %s did not finish recovery in time", rp.data)
 		}
 		// A short poll stays quick, for a replay that meets one query after another.
 		done = rp.poll(ctx, 2*wakeInterval, func() (over bool) {
@@ -169,7 +169,7 @@ func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, er
 	case row[0] == "f" || !w.promoting && replayed >= w.end:
 		return true, nil
 	case !agents.Alive(rp.call, w.main):
-		return false, fmt.Errorf("the server in %s has ended in its promotion: %s", rp.data,
+		return false, fmt.Errorf("the server in %s exited during promotion: %s", rp.data,
 			rp.procs.exitReason("FATAL:"))
 	case errors.Is(why, errBlocked) && !w.promoting:
 		return false, why
@@ -179,8 +179,8 @@ func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, er
 		rp.call.NoteProgress()
 		w.progress, w.advanced, w.busy = row[1], now, now
 	case min(now.Sub(w.advanced), w.work.quiet()) > promoteStall:
-		return false, fmt.Errorf("the promotion of the server in %s hangs: it has made no progress for %v; "+
-			"look at its disk and at %s", rp.data, promoteStall, serverLog{rp.action}.place())
+		return false, fmt.Errorf("the promotion of the server in %s is stuck: it has made no progress for %v; "+
+			"check its disk and %s", rp.data, promoteStall, serverLog{rp.action}.place())
 	case now.Sub(w.advanced) < time.Second && now.Sub(w.woken) > wakeInterval:
 		// It may have gone to sleep for wal_retrieve_retry_interval.
 		w.woken = now
@@ -189,7 +189,7 @@ func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, er
 	left := max(w.end, parseLSN(row[2])).since(replayed)
 	if now.Sub(w.reported) > reportInterval {
 		w.reported = now
-		rp.call.Warnf("The promotion of the server in %s goes on; it must still replay %d bytes", rp.data, left)
+		rp.call.Warnf("The promotion of the server in %s is in progress, with %d bytes left to replay", rp.data, left)
 	}
 	if row[0] == "" || left == 0 || now.Sub(w.began) < queryGrace {
 		return false, nil
@@ -202,8 +202,8 @@ func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, er
 		w.busy = now
 	}
 	if now.Sub(w.busy) > idleLimit {
-		return false, fmt.Errorf("the server in %s has WAL up to %v, but cannot replay it beyond %v; promote "+
-			"another copy, and see %s", rp.data, w.end, replayed, serverLog{rp.action}.place())
+		return false, fmt.Errorf("the server in %s has WAL up to %v, but cannot replay it beyond %v; "+
+			"promote another instance, and see %s", rp.data, w.end, replayed, serverLog{rp.action}.place())
 	}
 	return false, err
 }

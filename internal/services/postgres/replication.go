@@ -106,7 +106,7 @@ func (rl replication) sync(ctx context.Context) error {
 		return rl.release(ctx, set) // What keeps us out may be a lock of a commit that waits.
 	}
 	if err != nil || standby {
-		return errors.Join(err, fmt.Errorf("the server in %s is not a primary that answers", rl.data))
+		return errors.Join(err, fmt.Errorf("the server in %s is not a primary, or is not responding", rl.data))
 	}
 	if node == "" {
 		return rl.release(ctx, set)
@@ -128,7 +128,7 @@ func (rl replication) catchUp(ctx context.Context, node string) error {
 	chosen := "(SELECT count(*) = 1 FROM pg_stat_get_wal_senders() WHERE sync_priority > 0) AND " +
 		"EXISTS (SELECT FROM " + sendersSQL + " WHERE w.sync_priority > 0 AND " + ours + ")"
 	if ok, err := rl.sql.await(ctx, syncLimit, chosen); !ok {
-		return errors.Join(err, fmt.Errorf("%s does not stream from the server in %s", node, rl.data))
+		return errors.Join(err, fmt.Errorf("%s is not streaming from the server in %s", node, rl.data))
 	}
 	// From now on every commit waits for the node. Commits that are already waiting are only released by its next
 	// reply, so we write a record that it must confirm.
@@ -179,7 +179,8 @@ func (rl replication) proveWaiting(ctx context.Context) error {
 	cancel()
 	<-ended
 	if !seen {
-		return errors.Join(err, fmt.Errorf("commits in %s do not wait yet; a checkpoint may be under way", rl.data))
+		return errors.Join(err, fmt.Errorf("commits in %s are not synchronous yet; a checkpoint may be in progress",
+			rl.data))
 	}
 	rl.waits = true
 	return nil
@@ -194,7 +195,7 @@ func (rl replication) release(ctx context.Context, set runSettings) error {
 	ctx, cancel := platform.WithLimit(ctx, syncLimit)
 	defer cancel()
 	if _, err := rl.sql.query(ctx, "SET LOCAL synchronous_commit = on; "+emptyCommit); err != nil {
-		return fmt.Errorf("commits in %s still wait; a checkpoint may be under way: %w", rl.data, err)
+		return fmt.Errorf("commits in %s are still waiting; a checkpoint may be in progress: %w", rl.data, err)
 	}
 	return nil
 }

@@ -59,8 +59,8 @@ func ParseTarget(text string, local *time.Location) (Target, error) {
 			}
 		}
 	}
-	return Target{}, fmt.Errorf(`%q is no target; give a time such as "2026-03-01 14:30:00+01", an LSN, the name of `+
-		`a restore point, or latest`, text)
+	return Target{}, fmt.Errorf(`%q is not a recovery target; give a time such as "2026-03-01 14:30:00+01", an LSN, `+
+		"the name of a restore point, or latest", text)
 }
 
 func (t Target) String() string { return cmp.Or(t.Value, "the end of the WAL") }
@@ -77,7 +77,7 @@ type RestoreRequest struct {
 // These are the phases of a restore.
 const (
 	phaseRecovered = "recovered"
-	phaseAside     = "the present data are aside"
+	phaseAside     = "the current data has been set aside"
 	phaseInstalled = "installed"
 )
 
@@ -165,7 +165,7 @@ func (r *Restore) accept(q RestoreRequest) error {
 		return errors.New("there is no backup to restore; give --command or --from, or set clone_command")
 	case strings.HasPrefix(restored, present) || strings.HasPrefix(present, restored),
 		q.Folder != "" && strings.HasPrefix(restored, r.folder()+"/"):
-		return fmt.Errorf("%s is not apart from the present data in %s; restore the backup to another folder",
+		return fmt.Errorf("%s overlaps the current data in %s; restore the backup to another directory",
 			r.backup.data, r.live.data)
 	}
 	return nil
@@ -230,7 +230,7 @@ func (r *Restore) Abandon(ctx context.Context) error {
 		}
 		return len(left) == 0
 	}) {
-		return fmt.Errorf("the programs that restore a backup do not end; look at the disk of %s", b.data)
+		return fmt.Errorf("the restore programs did not exit; check the disk of %s", b.data)
 	}
 	return r.Finish()
 }
@@ -248,14 +248,14 @@ func (r *Restore) Recover(ctx context.Context, q RestoreRequest) error {
 		return nil
 	}
 	if b.procs.postmaster() == 0 && len(b.procs.list().InData()) > 0 {
-		return fmt.Errorf("a server runs in %s; stop it", b.data)
+		return fmt.Errorf("a server is running in %s; stop it", b.data)
 	}
 	*r.state = RestoreState{Request: request, Folder: q.Folder, Present: r.presentTimeline()}
 	if err := r.persist(); err != nil {
 		return err
 	}
 	if err := cmp.Or(r.Abandon(ctx), b.dir.makeFolder(r.folder())); err != nil {
-		return fmt.Errorf("make %s: %w", r.folder(), err)
+		return fmt.Errorf("create %s: %w", r.folder(), err)
 	}
 	var err error
 	if q.Folder == "" {
@@ -316,7 +316,7 @@ func (r *Restore) recover(ctx context.Context) error {
 func (r *Restore) checkAge(ctx context.Context, control map[string]string) error {
 	b, target := r.backup, r.request.Target
 	if b.call.Exists(b.data+"/standby.signal") && control["Database cluster state"] == "shut down" {
-		return fmt.Errorf("the recovery in %s has ended already; restore the backup again", b.data)
+		return fmt.Errorf("the recovery in %s has already finished; restore the backup again", b.data)
 	}
 	late := target.Kind == "lsn" && parseLSN(target.Value) < parseLSN(control["Latest checkpoint location"])
 	begin := control["Latest checkpoint location"]
@@ -384,8 +384,8 @@ func (r *Restore) awaitTarget(ctx context.Context) error {
 		return err == nil, nil
 	})
 	if err != nil && strings.Contains(err.Error(), "before configured recovery target") {
-		return fmt.Errorf(`the WAL ends before %q: there is no such point after the backup, nothing was `+
-			`committed later, or the archive lacks a file; "--to latest" takes all that there is; see %s`,
+		return fmt.Errorf("the WAL ends before %q: there is no such point after the backup, nothing was committed "+
+			`later, or the archive lacks a file; "--to latest" recovers as far as possible; see %s`,
 			r.request.Target, agents.OutputFile(b.call.Type, b.call.Name))
 	}
 	if err != nil {
@@ -416,7 +416,7 @@ func (r *Restore) checkEnd(ctx context.Context, reader string, present, segment 
 	// Its last line says why the timeline before has ended.
 	reason := strings.TrimSpace(b.dir.readData("pg_wal/" + historyName(last.id)))
 	if len(own) == 1 || strings.HasSuffix(reason, "no recovery target specified") != (r.request.Target.Kind == "") {
-		return fmt.Errorf("the recovery in %s has not ended at %v; restore the backup again", b.data, r.request.Target)
+		return fmt.Errorf("the recovery in %s did not stop at %v; restore the backup again", b.data, r.request.Target)
 	}
 	if r.request.Target.Kind != "" {
 		return nil
@@ -426,7 +426,7 @@ func (r *Restore) checkEnd(ctx context.Context, reader string, present, segment 
 		more, _ = b.wal.fetchWith(ctx, reader, own[:len(own)-1].walFile(last.begin+i*segment, segment), nil)
 	}
 	if more {
-		return fmt.Errorf("the recovery has ended at %v, but the WAL goes on: the archive lacks a file; "+
+		return fmt.Errorf("the recovery stopped at %v, but the WAL continues: the archive lacks a file; "+
 			"restore a later backup, or give an earlier target", last.begin)
 	}
 	return nil
@@ -457,14 +457,14 @@ func (r *Restore) Loss(ctx context.Context) string {
 	defer r.live.sql.close()
 	own, err := r.live.replay.extent(ctx)
 	if err != nil {
-		return "What the present data hold is not known: " + err.Error() + "."
+		return "Cannot tell what the current data contains: " + err.Error() + "."
 	}
 	control, _ := r.backup.dir.control(ctx) // then it counts as another database
 	if own.position().System != control["Database system identifier"] {
-		return "The present data are those of another database, and all of them are given up."
+		return "The current data belongs to a different database, and all of it will be replaced."
 	}
 	fork, _ := own.history.fork(r.backup.wal.ownHistory())
-	return fmt.Sprintf("The present data end at %v. They have %d bytes of WAL that the recovered ones lack.",
+	return fmt.Sprintf("The current data ends at %v. It has %d bytes of WAL that the recovered data lacks.",
 		own.position(), own.end.since(fork))
 }
 
@@ -473,13 +473,13 @@ func (r *Restore) CheckInstall() error {
 	p := r.live
 	switch whole := p.dir.readData("global/pg_control") != ""; {
 	case len(p.procs.list().InData()) > 0:
-		return fmt.Errorf("a server still runs in %s; stop it", p.data)
+		return fmt.Errorf("a server is still running in %s; stop it", p.data)
 	case r.backup.dir.readData("global/pg_control") == "":
-		return fmt.Errorf("the recovered data in %s are gone; restore the backup again", r.backup.data)
+		return fmt.Errorf("the recovered data in %s is gone; restore the backup again", r.backup.data)
 	case whole && r.state.Phase != phaseRecovered:
-		return fmt.Errorf("%s has been filled with other data meanwhile; restore the backup again", p.data)
+		return fmt.Errorf("%s has since been filled with other data; restore the backup again", p.data)
 	case whole && r.presentTimeline() >= r.state.Timeline && r.presentTimeline() != r.state.Present:
-		return fmt.Errorf("a promotion has taken timeline %d meanwhile; restore the backup again", r.state.Timeline)
+		return fmt.Errorf("a promotion has since used timeline %d; restore the backup again", r.state.Timeline)
 	}
 	return nil
 }
@@ -517,7 +517,7 @@ func (r *Restore) Install(ctx context.Context) error {
 		err = p.swap.install(ctx, fresh, locations)
 	}
 	if err != nil {
-		return fmt.Errorf("put the recovered data into %s: %w; repair that", p.data, err)
+		return fmt.Errorf("put the recovered data into %s: %w; fix that", p.data, err)
 	}
 	return r.save(phaseInstalled)
 }

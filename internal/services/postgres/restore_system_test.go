@@ -95,7 +95,7 @@ func TestReal_PostgresStandbyFromBackup(t *testing.T) {
 		!strings.Contains(string(text), "7MB") {
 		t.Errorf("the new standby has these settings:\n%s", text)
 	}
-	rebuild(testProgram(t, "initdb")+" -N -D %p", "of another database")
+	rebuild(testProgram(t, "initdb")+" -N -D %p", "from a different database")
 	sh(t, "sh", "-c", "rm "+testArchive+"/archive/db/*/00000004*/*")
 	rebuild(backRest+" --pg1-path=%p restore", "do not lead up to the WAL")
 }
@@ -150,8 +150,8 @@ func TestReal_PostgresRestoreFromFolder(t *testing.T) {
 	a.sql("SELECT pg_create_restore_point('it''s good')")
 	a.sql("INSERT INTO t VALUES (3)")
 
-	a.refusesRestore("latest", RestoreRequest{Folder: a.data}, "is not apart")
-	a.refusesRestore("latest", early, "would change the present one")
+	a.refusesRestore("latest", RestoreRequest{Folder: a.data}, "overlaps")
+	a.refusesRestore("latest", early, "would change the current one")
 	a.refusesRestore("0/1", late, "restore an older one")
 	r, err := a.restore("it's good", late)
 	if err != nil {

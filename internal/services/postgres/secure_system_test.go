@@ -153,7 +153,7 @@ func TestReal_PostgresLayouts(t *testing.T) {
 	sh(t, "mount", "-o", "remount,size=20m", b.dir)
 	sh(t, "sh", "-ec", `rm -r "$0".old-*`, b.data)
 	b.want(agents.Generic, "follow", a.asRebuilding())
-	b.says("make room")
+	b.says("free up space")
 	wantFiles(t, 0, b.data+"/"+stageName+"/*")
 	wantFiles(t, 0, b.data+".old-*")
 	b.follows(a)
@@ -177,7 +177,7 @@ func TestReal_PostgresLayouts(t *testing.T) {
 		a.want(agents.OK, "promote", resource.Copy{})
 		until(t, "it is rewound", func() bool {
 			b.want(agents.OK, "follow", info)
-			return !strings.Contains(b.log.String(), "does not follow yet")
+			return !strings.Contains(b.log.String(), "is not replicating yet")
 		})
 		b.says("Rewound")
 		b.follows(a)

@@ -64,8 +64,7 @@ func (sv server) launch(ctx context.Context, set runSettings) error {
 func (sv server) launchWith(ctx context.Context, set runSettings, options string) error {
 	if m := ownSettings().FindStringSubmatch(sv.dir.readData("postgresql.auto.conf")); m != nil {
 		return agents.Fail(agents.NotConfigured,
-			"%s/postgresql.auto.conf sets %s, which belongs to the cluster; remove that line",
-			sv.data, m[1])
+			"%s/postgresql.auto.conf sets %s, which is managed by the cluster; remove that line", sv.data, m[1])
 	}
 	if err := sv.prepareStart(set); err != nil {
 		return fmt.Errorf("prepare the start of the server in %s: %w", sv.data, err)
@@ -89,11 +88,11 @@ func (sv server) launchWith(ctx context.Context, set runSettings, options string
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case sv.procs.postmaster() == 0:
-		return fmt.Errorf("the server in %s does not start: %s", sv.data, sv.procs.exitReason("FATAL:"))
+		return fmt.Errorf("the server in %s failed to start: %s", sv.data, sv.procs.exitReason("FATAL:"))
 	case platform.Unknown(err):
 		return agents.Fail(agents.NotConfigured, "%s", err.Error()) // without a session, it could never be promoted
 	case err != nil:
-		sv.call.Noticef("The server in %s still recovers, and takes no connections yet", sv.data)
+		sv.call.Noticef("The server in %s is still recovering, and is not accepting connections yet", sv.data)
 	}
 	return sv.setState("")
 }

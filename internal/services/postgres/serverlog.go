@@ -86,7 +86,7 @@ func (sl serverLog) read() logExcerpt {
 		_ = sl.asOwner(func() error { text = sl.tail(file.name); return nil })
 		e = logExcerpt{file.name, parseLog(file.format, text)}
 	} else if dataDir(sl).configured("log_destination") == "syslog" {
-		e.place = "the system's log"
+		e.place = "the system log"
 	}
 	return e
 }

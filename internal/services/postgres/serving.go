@@ -79,7 +79,7 @@ func (c clientView) judgePrimary(found *resource.Health) {
 	}
 	if len(c.unserved) > 0 {
 		add(len(c.unserved) == len(c.addresses), resource.Problem{Kind: problemAddress, Text: c.addressFault(),
-			Remedy: "set listen_addresses = '*' on that node, and restart its copy"})
+			Remedy: "set listen_addresses = '*' on that node, and restart its instance"})
 	}
 	for _, d := range c.disks {
 		if d.bytes < fullBelow {
@@ -102,7 +102,7 @@ func (c clientView) judgePrimary(found *resource.Health) {
 }
 
 func (c clientView) addressFault() string {
-	return "the server does not listen on " + strings.Join(c.unserved, ", ")
+	return "the server is not listening on " + strings.Join(c.unserved, ", ")
 }
 
 // reportClientView adds what a client would meet to the result of a check.

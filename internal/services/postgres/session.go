@@ -96,7 +96,7 @@ func (se session) queryMain(ctx context.Context, sql string) (rows [][]string, e
 func (se session) row(ctx context.Context, columns int, sql string) ([]string, error) {
 	rows, err := se.query(ctx, sql)
 	if err == nil && (len(rows) != 1 || len(rows[0]) != columns) {
-		err = fmt.Errorf("the server in %s has answered with %d rows", se.data, len(rows))
+		err = fmt.Errorf("the server in %s returned %d rows", se.data, len(rows))
 	}
 	if err != nil {
 		return make([]string, columns), err

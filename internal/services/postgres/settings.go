@@ -88,9 +88,10 @@ func (cf settings) checkPrerequisites(s Setting) error {
 	number, _ := strconv.Atoi(s.Value)
 	switch {
 	case s.Name == "max_replication_slots" && number < count("/pg_replslot"):
-		return fmt.Errorf("%v is less than the slots in %s; drop some first", s, cf.data)
+		return fmt.Errorf("%v is less than the number of slots in %s; drop some first", s, cf.data)
 	case s.Name == "max_prepared_transactions" && number < count("/pg_twophase"):
-		return fmt.Errorf("%v is less than the prepared transactions in %s; end them first", s, cf.data)
+		return fmt.Errorf("%v is less than the number of prepared transactions in %s; commit or roll back some first",
+			s, cf.data)
 	case s.Name == "log_directory" && path.IsAbs(s.Value):
 		return cf.asOwner(func() error {
 			dir := cf.call.Env.FS.Path(s.Value)
@@ -99,7 +100,7 @@ func (cf settings) checkPrerequisites(s Setting) error {
 			}
 			probe, err := os.MkdirTemp(dir, ".haobox")
 			if err != nil {
-				return fmt.Errorf("the user %s cannot write to %v; make that folder", cf.call.Param("user"), s)
+				return fmt.Errorf("the user %s cannot write to %v; create that directory", cf.call.Param("user"), s)
 			}
 			return os.Remove(probe)
 		})
@@ -132,7 +133,7 @@ func (cf settings) dryRun(ctx context.Context, settings []Setting, rules []strin
 		return cf.populate(dir, files, named)
 	})
 	if err != nil {
-		return platform.NoAnswer(fmt.Errorf("try the settings of %s: %w", cf.call.Instance(), err))
+		return platform.NoAnswer(fmt.Errorf("test the settings of %s: %w", cf.call.Instance(), err))
 	}
 	if cf.procs.postmaster() != 0 && cf.dir.configured("huge_pages") == "on" {
 		options = append(options, "--huge_pages=try") // the running server has them
@@ -151,7 +152,7 @@ func (cf settings) dryRun(ctx context.Context, settings []Setting, rules []strin
 	case err == nil && unaccepted == nil:
 		return nil
 	case err != nil || o.ExitCode <= 0 || ctx.Err() != nil:
-		return platform.NoAnswer(fmt.Errorf("try the settings of %s: %w", cf.call.Instance(),
+		return platform.NoAnswer(fmt.Errorf("test the settings of %s: %w", cf.call.Instance(),
 			cmp.Or(err, errors.New(o.ExitText()))))
 	}
 	return fmt.Errorf("PostgreSQL refuses that: %s", refusalReason(o.Lines(), dir))
@@ -225,7 +226,7 @@ func (cf settings) applyShared(ctx context.Context) {
 	why := ""
 	if err := errors.Join(cf.applySettings(ctx), cf.applyRules(ctx)); err != nil {
 		why = strings.ReplaceAll(err.Error(), "\n", "; ")
-		cf.call.Errorf("%s lacks settings of cluster.conf: %s", cf.call.Instance(), why)
+		cf.call.Errorf("%s has not applied settings from cluster.conf: %s", cf.call.Instance(), why)
 	}
 	cf.call.Warn(cf.call.WriteText(cf.appliedFile(), cf.sharedSum()+"\n"+why, 0o644))
 }

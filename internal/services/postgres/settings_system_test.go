@@ -77,7 +77,7 @@ func TestReal_PostgresSettings(t *testing.T) {
 	differ("")
 	for _, wrong := range [][3]string{
 		{"settings", "wrok_mem=1MB", "wrok_mem"}, {"settings", "work_mem=much", `"work_mem": "much"`},
-		{"settings", "port=1", "belongs to the cluster"}, {"settings", "synchronous_commit=off", "take over"},
+		{"settings", "port=1", "is managed by the cluster"}, {"settings", "synchronous_commit=off", "take over"},
 		{"settings", "shared_preload_libraries=gone", "gone"}, {"settings", "session_preload_libraries=gone", "gone"},
 		{"settings", "ssl=on", "server.crt"}, {"settings", "wal_level=minimal", "wal_level"},
 		{"settings", "max_connections=2", "max_connections"}, {"settings", "log_directory=/root/log", "cannot write"},
@@ -116,7 +116,7 @@ func TestReal_PostgresSettings(t *testing.T) {
 	a.reconfig("settings", good)
 	a.complains(PendingRestart, "")
 	a.sql("ALTER SYSTEM SET work_mem = '1MB'")
-	a.complains(SettingsNotInForce, "override those of cluster.conf: work_mem")
+	a.complains(SettingsNotInForce, "override cluster.conf: work_mem")
 	a.sql("ALTER SYSTEM RESET work_mem")
 	appendTo(t, a.data+"/pg_hba.conf", "host all\n")
 	a.complains(SettingsNotInForce, "pg_hba.conf, line")

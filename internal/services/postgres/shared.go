@@ -54,11 +54,11 @@ func ParseSettings(text string) (all []Setting, err error) {
 		m := settingWord().FindStringSubmatch(text)
 		if m == nil {
 			name, _, _ := strings.Cut(strings.Fields(text)[0], "=")
-			return all, fmt.Errorf("cannot read the settings from %q on; write NAME=VALUE or NAME='SOME WORDS'", name)
+			return all, fmt.Errorf("cannot parse the settings at %q; write NAME=VALUE or NAME='SOME WORDS'", name)
 		}
 		s := Setting{strings.ToLower(m[1]), strings.ReplaceAll(m[2], "''", "'") + m[3]}
 		if slices.ContainsFunc(all, func(other Setting) bool { return other.Name == s.Name }) {
-			return all, fmt.Errorf("the settings have %s twice; remove one", s.Name)
+			return all, fmt.Errorf("%s is set twice; remove one", s.Name)
 		}
 		all, text = append(all, s), text[len(m[0]):]
 	}
@@ -95,16 +95,17 @@ func (s Setting) Check() error {
 	case strings.ContainsFunc(s.Value, unicode.IsControl):
 		return fmt.Errorf("the value of %s has a control character; remove it", s.Name)
 	case belongsToCluster(s.Name):
-		return fmt.Errorf("%s belongs to the cluster; see postgres.sh(8)", s.Name)
+		return fmt.Errorf("%s is managed by the cluster; see postgres.sh(8)", s.Name)
 	case slices.Contains(nodeSettings, s.Name), slices.Contains([]string{"include", "include_dir",
 		"include_if_exists"}, s.Name):
-		return fmt.Errorf("%s belongs to each node; write it into the node's postgresql.conf", s.Name)
+		return fmt.Errorf("%s is specific to each node; set it in the node's postgresql.conf", s.Name)
 	case s.Name == "synchronous_commit" && !on && s.Value != "remote_apply":
 		return fmt.Errorf("with %v, no standby could take over; lower it only for a role or a session", s)
 	case s.Name == "full_page_writes" && !on:
 		return fmt.Errorf("with %v, pg_rewind could not bring an old primary back; leave it on", s)
 	case (s.Name == "max_wal_senders" || s.Name == "max_replication_slots") && number < fewestSenders:
-		return fmt.Errorf("with %v, the primary could not feed its standbys; give at least %d", s, fewestSenders)
+		return fmt.Errorf("with %v, the primary could not replicate to its standbys; use at least %d",
+			s, fewestSenders)
 	}
 	return nil
 }
@@ -134,7 +135,7 @@ func ParseRules(text string) (lines []string, err error) {
 		case fields[0] != "local" && !strings.HasPrefix(line, "host"):
 			return nil, fmt.Errorf("a line for pg_hba.conf must begin with host or local, not with %q", fields[0])
 		case strings.HasSuffix(line, `\`) || strings.ContainsFunc(line, unicode.IsControl):
-			return nil, fmt.Errorf("line %d for pg_hba.conf goes on in another line; write it as one", len(lines)+1)
+			return nil, fmt.Errorf("line %d for pg_hba.conf continues on another line; write it as one", len(lines)+1)
 		}
 		lines = append(lines, line)
 	}

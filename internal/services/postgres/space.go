@@ -63,7 +63,7 @@ func (sb standby) makeRoom(ctx context.Context, to *upstream, fresh string, loca
 	}
 	for _, d := range sb.demands(ctx, to, fresh, locations) {
 		if free, err := volume.Room(sb.call.Env.FS.Path(d.dir)); err == nil && free < d.size {
-			return fmt.Errorf("the data of %s need %d MB, and the disk of %s has %d MB free; %s", to.node,
+			return fmt.Errorf("the data of %s needs %d MB, and the disk of %s has %d MB free; %s", to.node,
 				d.size>>20, d.dir, free>>20, sb.roomAdvice())
 		}
 	}

@@ -108,7 +108,7 @@ func (ck checker) failure(v liveness, state string) error {
 	case !v.answered, errors.Is(v.err, errBlocked):
 		return nil // it is slow
 	case v.stopping:
-		why = "somebody has begun to shut it down"
+		why = "it is being shut down outside the cluster"
 	case errors.Is(v.err, errNotReady) && state != statePromoted:
 		return nil // a standby in its recovery
 	case errors.Is(v.err, errNotReady), errors.Is(v.err, syscall.ECONNREFUSED):
@@ -151,11 +151,11 @@ func (ck checker) reportHealth(ctx context.Context, v liveness, standby bool) {
 		found.Unfit = "the agent cannot log in: " + v.err.Error()
 	case lockedOut:
 		found.Problems = append(found.Problems, resource.Problem{Kind: problemLogin,
-			Text:   "does not let the agent in: " + v.err.Error(),
+			Text:   "refuses the agent's login: " + v.err.Error(),
 			Remedy: "correct that; until then it cannot change its synchronous standby"})
 	case waited >= stuckLimit && v.stalled == "":
 		found.Problems = append(found.Problems, resource.Problem{Kind: problemSlowLogin,
-			Text: "keeps new connections waiting", Remedy: "look at the load of the node, and at pg_locks"})
+			Text: "keeps new connections waiting", Remedy: "check the node's load and pg_locks"})
 	case locked:
 		found.Problems = append(found.Problems, resource.Problem{Kind: problemSlowLogin,
 			Text:   "a locked system catalog keeps new connections to the database postgres waiting",
@@ -210,7 +210,7 @@ func (ck checker) inspectInTime(ctx context.Context, standby bool) {
 func (ck checker) statusWithoutServer(ctx context.Context, state string) error {
 	ck.procs.awaitCollector()
 	left := slices.DeleteFunc(ck.procs.list().All(), ck.procs.isDying)
-	const stray = "process %d works in %s, but not in a server that the cluster runs"
+	const stray = "process %d works in %s, but is not part of a server that the cluster manages"
 	switch {
 	case len(left) > 0 && (state == statePromoted || !ck.call.Exists(ck.data+"/standby.signal")):
 		return agents.Fail(resource.ExitFailedPromoted, stray, left[0], ck.data)

@@ -55,7 +55,7 @@ func (sw dataSwap) prepareRebuild(locations []location) (fresh string, err error
 	}
 	for _, at := range locations {
 		if dir := sw.call.ResolveMountPoint(at.dir, nil); strings.HasPrefix(dir, below) && dir != below+walFolder {
-			return "", fmt.Errorf("%s cannot be rebuilt, because %s leads to a folder inside it; move %s out",
+			return "", fmt.Errorf("%s cannot be rebuilt, because %s points to a directory inside it; move %s out",
 				sw.data, at.link, dir)
 		}
 		if err := sw.asOwner(func() error { return sw.dir.claimFolder(at.dir) }); err != nil {
@@ -111,10 +111,10 @@ func (sw dataSwap) moveAside(ctx context.Context, fresh, kept string, locations 
 			}
 		}
 		_ = sw.call.Env.FS.Remove(kept) // root may have made it
-		return fmt.Errorf("keep the old data of %s in %s: %w; make room, or move them away yourself",
+		return fmt.Errorf("keep the old data of %s in %s: %w; free up space, or move it away yourself",
 			sw.data, kept, err)
 	}
-	sw.call.Noticef("The old data of %s go to %s; remove that when you no longer need them", sw.call.Instance(), kept)
+	sw.call.Noticef("Moving the old data of %s to %s; delete it when you no longer need it", sw.call.Instance(), kept)
 	for i, t := range all {
 		err = sw.finishTransfer(ctx, t)
 		if i == 0 && err == nil {
@@ -329,7 +329,7 @@ func (sw dataSwap) checkRoom(from, to string, names []string) error {
 		})
 	}
 	if free < need {
-		return fmt.Errorf("the copy of %s needs %d MB, and %s has %d MB free", from, need>>20, to, free>>20)
+		return fmt.Errorf("copying %s needs %d MB, and %s has %d MB free", from, need>>20, to, free>>20)
 	}
 	return nil
 }

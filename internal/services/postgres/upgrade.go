@@ -87,7 +87,7 @@ func upgradedBin(bin, from, to string) string {
 func (u *Upgrade) Check(ctx context.Context) ([]string, error) {
 	from, _ := strconv.ParseUint(u.from, 10, 16) // The agent runs no version with a dot.
 	if to, err := strconv.ParseUint(u.to, 10, 16); err != nil || to <= from {
-		return nil, fmt.Errorf("%s is of PostgreSQL %s; name a later major version, not '%s'",
+		return nil, fmt.Errorf("%s was created by PostgreSQL %s; name a later major version, not '%s'",
 			u.old.data, u.from, u.to)
 	}
 	options, err := u.method.check(ctx)

@@ -20,8 +20,8 @@ func (u debianUpgrade) check(context.Context) ([]string, error) {
 	case !u.old.call.Exists("/usr/lib/postgresql/" + u.to + "/bin/pg_upgrade"):
 		return nil, fmt.Errorf("PostgreSQL %s is missing; install postgresql-%[1]s on all nodes", u.to)
 	case u.old.call.Exists(u.Config):
-		return nil, fmt.Errorf(`this node has a cluster %s/%s already; if you do not need it, run `+
-			`"pg_dropcluster --stop %[1]s %s"`, u.to, u.cluster)
+		return nil, fmt.Errorf("this node already has a cluster %s/%s; if you do not need it, "+
+			`run "pg_dropcluster --stop %[1]s %s"`, u.to, u.cluster)
 	}
 	return nil, nil
 }

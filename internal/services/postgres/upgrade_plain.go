@@ -39,7 +39,7 @@ func (u plainUpgrade) check(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	if left := u.newTablespaces(u.old.dir); left != nil {
-		return nil, fmt.Errorf("%s belongs to another server of PostgreSQL %s; move it away", left[0], u.to)
+		return nil, fmt.Errorf("%s belongs to another PostgreSQL %s server; move it away", left[0], u.to)
 	}
 	return u.initOptions(ctx)
 }
@@ -66,7 +66,7 @@ func (u plainUpgrade) initOptions(ctx context.Context) ([]string, error) {
 		CASE WHEN current_setting('data_directory_mode') = '0750' THEN '--allow-group-access' END
 		FROM pg_database WHERE datname = 'template1'`)
 	if err != nil {
-		return nil, fmt.Errorf("ask the server in %s how it was made: %w", u.old.data, err)
+		return nil, fmt.Errorf("read the initdb options of the server in %s: %w", u.old.data, err)
 	}
 	return without(row, func(option string) bool { return option == "" }), nil
 }
@@ -108,7 +108,7 @@ func (u plainUpgrade) convert(ctx context.Context, options []string, say func(st
 		_ = next.swap.moveAll(context.WithoutCancel(ctx), u.Data+"/"+upgradeOutput, u.logs()) // It may have none.
 		return fmt.Errorf("%w; its logs are now in %s", err, u.logs())
 	}
-	say("any scripts that pg_upgrade has named are in " + u.logs())
+	say("any scripts that pg_upgrade mentioned are in " + u.logs())
 	return nil
 }
 

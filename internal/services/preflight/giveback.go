@@ -124,7 +124,7 @@ func (n Node) restoreUnits(ctx context.Context, r takenResource, current []rival
 		failure = errors.Join(n.systemctl(ctx, "enable", toEnable), n.systemctl(ctx, "start", toStart))
 		running, enabled, err = n.unitsInUse(ctx, r, current)
 	}
-	why := "systemctl has had no effect"
+	why := "systemctl had no effect"
 	failure = errors.Join(err, failure)
 	if failure != nil {
 		why = strings.ReplaceAll(failure.Error(), "\n", "; ")

@@ -72,7 +72,7 @@ func TestNode_GivesUnitsBack(t *testing.T) {
 		},
 		"the start has no effect": {
 			before: oneUnit{active: true, ignores: "start"}, after: oneUnit{ignores: "start"}, version: 2,
-			want: []string{"cannot start app.service on n1 again: systemctl has had no effect"},
+			want: []string{"cannot start app.service on n1 again: systemctl had no effect"},
 		},
 		"another version":        {before: both, version: 3},
 		"the cluster has it now": {before: both, version: 2, inForce: service},

@@ -117,8 +117,8 @@ func (c Change) checksOfOneNode(old, now *resource.Set) (found []api.Finding) {
 			if n.Name != u.Hostname() && now.Allows(top, n.Name) {
 				found = append(found, api.Finding{
 					Verdict: severity.Problem, Fix: "leave the host out of the URL, or use localhost",
-					Text: fmt.Sprintf("the health check of %s would ask %s even while the service runs on %s",
-						top.ID(), u.Hostname(), n.Name),
+					Text: fmt.Sprintf("the health check of %s would connect to %s even while the service is running "+
+						"on %s", top.ID(), u.Hostname(), n.Name),
 				})
 				break
 			}
@@ -194,8 +194,8 @@ func (n Node) tryHealthCheck(ctx context.Context, t trial) []api.Finding {
 	}
 	if t.Check.Command != "" && !n.Authentic {
 		return []api.Finding{{
-			Verdict: severity.Warning, Fix: `make a key with "haobox security key"`,
-			Text: fmt.Sprintf("the health check of %s is not tried in advance on %s, "+
+			Verdict: severity.Warning, Fix: `create a key with "haobox security key"`,
+			Text: fmt.Sprintf("the health check of %s was not tested in advance on %s, "+
 				"because the request to run its command could be forged", t.Service, n.Name),
 		}}
 	}

@@ -43,7 +43,7 @@ func TestChange_HealthCheck(t *testing.T) {
 		"passes":        {now: `<healthcheck command="exit 0"/>`},
 		"passes later":  {now: `<healthcheck command="! mkdir ` + t.TempDir() + `/once"/>`},
 		"fails":         {now: failing + `/>`, want: `fails on n2: the command exited with status 1`},
-		"one node":      {now: `<healthcheck url="tcp://n2:1"/><ip address="10.0.0.6"/>`, want: "would ask n2"},
+		"one node":      {now: `<healthcheck url="tcp://n2:1"/><ip address="10.0.0.6"/>`, want: "would connect to n2"},
 		"new resources": {now: failing + `/><ip address="10.0.0.6"/>`},
 		"more patient":  {old: failing + `/>`, now: failing + ` timeout="9" threshold="9"/>`},
 		"removed":       {old: failing + `/>`},

@@ -101,7 +101,7 @@ func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
 		if !slices.Contains(s.Nodes, n.Name) {
 			continue
 		}
-		doc, err := xmldoc.Parse("the question", []byte(s.XML))
+		doc, err := xmldoc.Parse("the request", []byte(s.XML))
 		if err != nil {
 			return n.unknown(err)
 		}
@@ -307,7 +307,7 @@ func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Quest
 		if vital {
 			return []api.Finding{{
 				Verdict: severity.Problem, Fix: "choose another unit",
-				Text: fmt.Sprintf("%s is needed on %s at all times, so no service can have it", remedy.Unit, n.Name),
+				Text: fmt.Sprintf("%s is needed on %s at all times, so no service can manage it", remedy.Unit, n.Name),
 			}}
 		}
 	}
@@ -321,7 +321,7 @@ func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Quest
 		}
 		if err != nil {
 			return []api.Finding{{
-				Verdict: severity.Problem, Text: fmt.Sprintf("take the units over on %s: %v", n.Name, err),
+				Verdict: severity.Problem, Text: fmt.Sprintf("take over the units on %s: %v", n.Name, err),
 				Fix: "stop and disable them by hand, and repeat the command",
 			}}
 		}
@@ -362,7 +362,7 @@ func (n Node) systemctl(ctx context.Context, verb string, units []string) error 
 func (n Node) proveCured(ctx context.Context, claims, current []rivals.Claim) error {
 	left, _, err := n.InspectNew(ctx, claims, current)
 	if err == nil && len(left) > 0 {
-		err = fmt.Errorf("systemctl %s %s has had no effect", left[0].Verb, left[0].Unit)
+		err = fmt.Errorf("systemctl %s %s had no effect", left[0].Verb, left[0].Unit)
 	}
 	return err
 }

@@ -25,7 +25,7 @@ func (w *Watch) Occupied(ports []executor.ServicePort, sockets []netip.AddrPort)
 		}
 		if p.Listens && users[p.Port] == 1 && w.services[p.Service] != nil && slices.ContainsFunc(sockets, clashes) {
 			found = append(found, api.Shortfall{Service: p.Service, Resource: fmt.Sprint("listen:", p.Port),
-				Text: fmt.Sprintf(`port %d is already in use; "ss -ltnp" shows by which program`, p.Port)})
+				Text: fmt.Sprintf(`port %d is already in use; "ss -ltnp" shows which program is using it`, p.Port)})
 		}
 	}
 	return found

@@ -203,7 +203,7 @@ func conflicts(top *resource.Node, users map[string][]string) (found []api.Findi
 		what := possession(n)
 		if i := slices.IndexFunc(users[what], func(id string) bool { return id != top.ID() }); i >= 0 {
 			found = append(found, api.Finding{
-				Verdict: severity.Problem, Text: fmt.Sprintf("%s belongs to %s", what, users[what][i]),
+				Verdict: severity.Problem, Text: fmt.Sprintf("%s already belongs to %s", what, users[what][i]),
 				Fix: "choose another for " + top.ID(),
 			})
 		}
@@ -243,8 +243,8 @@ func (r *report) add(q Question, answers map[string][]api.Finding) (steps bool) 
 			if _, asked := answers[node]; !asked {
 				r.findings = append(r.findings, api.Finding{
 					Verdict: severity.Warning, Node: node,
-					Text: "nothing is checked or disabled on " + node + ", where rgmanager does not run",
-					Fix:  `look at "haobox status" when it is back`,
+					Text: "nothing was checked or disabled on " + node + ": rgmanager is not running there",
+					Fix:  `check "haobox status" when it is back`,
 				})
 			}
 		}

@@ -61,8 +61,8 @@ func TestChange_Run(t *testing.T) {
 		},
 		"a node is away": {
 			services: added, answers: answers{"n1": nil}, asked: "c",
-			want: api.PreflightResult{Warnings: []string{"nothing is checked or disabled on n2, where rgmanager " +
-				`does not run; look at "haobox status" when it is back`}},
+			want: api.PreflightResult{Warnings: []string{"nothing was checked or disabled on n2: " +
+				`rgmanager is not running there; check "haobox status" when it is back`}},
 		},
 		"an address in another spelling": {
 			services: `<service name="new"><ip address="10.0.0.5"/></service>`,

@@ -258,9 +258,9 @@ func (r *Record) Check() error {
 	}
 	switch {
 	case !slices.Contains(tasks, r.Task) || owned != (r.Owner != 0):
-		return fmt.Errorf("%s: task %d and owner %d do not go with that state", r.Summary(), r.Task, r.Owner)
+		return fmt.Errorf("%s: task %d and owner %d are inconsistent with that state", r.Summary(), r.Task, r.Owner)
 	case r.State == api.ServiceFailed && r.MayStart(), r.State == api.ServiceStarting && r.StopFailedOn != 0:
-		return fmt.Errorf("%s: a failed stop on node %d does not go with that state", r.Summary(), r.StopFailedOn)
+		return fmt.Errorf("%s: a failed stop on node %d is inconsistent with that state", r.Summary(), r.StopFailedOn)
 	case r.Task != TaskProbe && (len(r.PendingProbes) > 0 || r.StartAfterProbes != 0 || r.Refresh.Asking()):
 		return fmt.Errorf("%s: it waits for probes that are not its task", r.Summary())
 	case r.State != api.ServiceStarted && (r.HealthCheck.Start.Waiting || r.HealthState != api.HealthUnknown):

@@ -161,6 +161,7 @@ func (d *Daemon) Requeue(id uint64) {
 	}
 	a.kill = nil
 	d.agents.waiting = append([]*agent{a}, d.agents.waiting...)
-	d.log(platform.LevelDebug, a.Service, "%s on %s waits: this process was paused", a.Call.Action, a.Call.Node.ID())
+	d.log(platform.LevelDebug, a.Service, "%s on %s is delayed: this process was paused",
+		a.Call.Action, a.Call.Node.ID())
 	d.Step(executor.Tick{}) // the core notices the pause, too
 }

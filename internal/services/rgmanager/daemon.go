@@ -202,7 +202,7 @@ func (d *Daemon) Reload() {
 	d.loggedRM = c.RM
 	set, left := d.world.Services(c)
 	for _, l := range left {
-		d.log(platform.LevelErr, l.ID, "%s is left out, repair the configuration: %v", l.ID, l.Why)
+		d.log(platform.LevelErr, l.ID, "Ignoring %s until the configuration is fixed: %v", l.ID, l.Why)
 	}
 	for _, m := range set.Messages {
 		if m.Kind == resource.KindError || m.Kind == resource.KindWarning || m.Kind == resource.KindStderr {

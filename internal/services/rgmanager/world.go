@@ -60,5 +60,5 @@ var (
 	ErrIncompatible = errors.New("rgmanager cannot join the other nodes, which run an incompatible release: " +
 		cluster.UpdateAdvice)
 	// ErrEnded means that the daemon ended before it could answer.
-	ErrEnded = errors.New("rgmanager has ended")
+	ErrEnded = errors.New("rgmanager has exited")
 )

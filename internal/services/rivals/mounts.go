@@ -48,7 +48,7 @@ func (s *inspection) checkMounts(claims []Claim) error {
 		if source, point := mountedAtBoot(line); point != "" {
 			if c := find(source, point); c != nil {
 				s.add(severity.Warning, nil, fstabFix,
-					"line %d of %s on %s mounts %s outside the cluster, which has it as %s",
+					"line %d of %s on %s mounts %s outside the cluster, which manages it as %s",
 					i+1, fstab, s.Name, point, c.Resource)
 			}
 		}
@@ -56,7 +56,7 @@ func (s *inspection) checkMounts(claims []Claim) error {
 	for _, m := range mounts {
 		if c := find(m.Source, m.Point); c != nil && c.Device != "" && m.Type != "autofs" {
 			s.add(severity.Problem, c.Services, "umount "+m.Point,
-				"%s is mounted at %s on %s outside the cluster, which has it as %s",
+				"%s is mounted at %s on %s outside the cluster, which manages it as %s",
 				m.Source, m.Point, s.Name, c.Resource)
 		}
 	}

@@ -179,7 +179,7 @@ func (n Node) Inspect(ctx context.Context, claims []Claim) (out []api.Finding) {
 	// A service may start or stop meanwhile, so what the cluster runs is read twice.
 	before, early := n.Running()
 	if err := s.checkUnits(ctx, claims); err != nil {
-		s.add(severity.Unknown, nil, "", "cannot check the units of systemd on %s: %v", n.Name, err)
+		s.add(severity.Unknown, nil, "", "cannot check the systemd units on %s: %v", n.Name, err)
 	}
 	if err := s.checkMounts(claims); err != nil {
 		s.add(severity.Unknown, nil, "", "cannot check the file systems on %s: %v", n.Name, err)

@@ -152,7 +152,7 @@ func (s *inspection) checkRunning(c *Claim, f *initsys.UnitGroup, owners map[str
 				fix = "systemctl kill " + shell.Word(u.Name)
 			}
 			s.add(severity.Problem, owners[u.Name], fix,
-				"%s is running on %s outside the cluster: it can be a second copy of %s",
+				"%s is running on %s outside the cluster: it may be a second instance of %s",
 				u.Name, s.Name, c.Resource)
 			s.remedyWith("stop", u.Name)
 		}
@@ -160,8 +160,7 @@ func (s *inspection) checkRunning(c *Claim, f *initsys.UnitGroup, owners map[str
 	for _, u := range f.Triggers {
 		if !u.Down() {
 			s.add(severity.Warning, owners[u.Name], "systemctl stop "+shell.Word(u.Name),
-				"%s is active on %s: it can trigger a second copy of %s",
-				u.Name, s.Name, c.Resource)
+				"%s is active on %s: it can trigger a second instance of %s", u.Name, s.Name, c.Resource)
 			s.remedyWith("stop", u.Name)
 		}
 	}
@@ -191,7 +190,7 @@ func (s *inspection) checkEnabled(
 				fix += ", or keep it from starting " + u.Name
 			}
 			s.add(severity.Warning, nil, fix,
-				"%s is enabled on %s: after a boot it can start a second copy of %s",
+				"%s is enabled on %s: after a boot it can start a second instance of %s",
 				cause.Name, s.Name, c.Resource)
 			if f.Has(cause.Name) && fix != fstabFix && cause.File != "static" {
 				s.remedyWith("disable", cause.Name)

@@ -310,10 +310,10 @@ func (r *Runner) Run(ctx context.Context, j Job) Result {
 		if j.isReadOnly() {
 			level = slog.LevelDebug
 		}
-		r.log(j, level, "%s on %s:%s was broken off", j.Action, j.Type, j.Name)
+		r.log(j, level, "%s on %s:%s was interrupted", j.Action, j.Type, j.Name)
 	case res.Unknown:
 		// Exit is Generic, or Unknown; neither is the resource's.
-		r.log(j, slog.LevelWarn, `%s on %s "%s" found nothing out`, j.Action, j.Type, j.Name)
+		r.log(j, slog.LevelWarn, `%s on %s "%s" gave no result`, j.Action, j.Type, j.Name)
 	case res.Exit != agents.OK && !j.ExpectFailure:
 		r.log(j, platform.LevelNotice, "%s", j.exitText(res.Exit))
 	}
@@ -353,7 +353,7 @@ func (r *Runner) runForeign(ctx context.Context, j Job, file string) Result {
 		return Result{Exit: agents.Unimplemented} // only our agents know this action
 	}
 	if !r.exists(file) {
-		r.log(j, slog.LevelError, "%s of %s:%s: there is no agent %s", j.Action, j.Type, j.Name, file)
+		r.log(j, slog.LevelError, "%s of %s:%s: the agent %s is not installed", j.Action, j.Type, j.Name, file)
 		return Result{Exit: agents.NotInstalled}
 	}
 	cmd := platform.Cmd{Path: r.Env.FS.Path(file), Args: r.arguments(file, j), Env: j.Environ}
@@ -454,7 +454,7 @@ func (r *Runner) runInProcess(ctx context.Context, a *agents.Agent, c *agents.Ca
 		code := agents.Generic
 		defer func() {
 			if p := recover(); p != nil {
-				r.log(j, slog.LevelError, "[%s] %s of %s:%s: the agent broke off: %v",
+				r.log(j, slog.LevelError, "[%s] %s of %s:%s: the agent crashed: %v",
 					j.Type, j.Action, j.Type, j.Name, p)
 			}
 			done <- code
@@ -479,7 +479,7 @@ func (r *Runner) runInProcess(ctx context.Context, a *agents.Agent, c *agents.Ca
 	select {
 	case <-done:
 	case <-grace:
-		r.log(j, slog.LevelError, "Task %s of %s:%s did not end when told to", j.Action, j.Type, j.Name)
+		r.log(j, slog.LevelError, "Task %s of %s:%s did not stop when canceled", j.Action, j.Type, j.Name)
 		out.Stuck = true
 	}
 	return out
@@ -599,7 +599,7 @@ func (r *Runner) childResult(j Job, res platform.Result, err error) Result {
 		r.log(j, slog.LevelError, "%s of %s:%s: %v", j.Action, j.Type, j.Name, err)
 		return Result{Exit: agents.Generic}
 	case res.Signal != 0:
-		r.log(j, slog.LevelError, "%s on %s:%s was ended by signal %d", j.Action, j.Type, j.Name, res.Signal)
+		r.log(j, slog.LevelError, "%s on %s:%s was killed by signal %d", j.Action, j.Type, j.Name, res.Signal)
 		return Result{Exit: agents.Generic, Signal: res.Signal}
 	case res.ExitCode < 0:
 		return Result{Exit: agents.Generic}

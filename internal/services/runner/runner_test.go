@@ -97,14 +97,14 @@ func TestRun_ShellAgents(t *testing.T) {
 		{"a check of what was not started is silent", "exit 7",
 			func() Job { j := bad("status"); j.ExpectFailure = true; return j }(), Result{Exit: 7}, ""},
 		{"a signal is a failure", "kill -9 $$", bad("stop"), Result{Exit: 1, Signal: 9},
-			"ERROR stop on bad:x was ended by signal 9\nINFO+2 stop on bad \"x\" returned 1 (generic error)"},
+			"ERROR stop on bad:x was killed by signal 9\nINFO+2 stop on bad \"x\" returned 1 (generic error)"},
 		{"a shell without descriptors", "ulimit -n 4; x=$(echo $(echo 1)); exit 7", bad("status"),
 			Result{Exit: 2, Unknown: true}, "*"},
 		{"a status of a script that is ours alone", "exit 75", bad("status"), Result{Exit: 75},
 			`INFO+2 status on bad "x" returned 75 (unspecified)`},
 		{"a file that may be missing because nothing is mounted yet", `echo "<err> no /srv/x/app"; exit 5`, unmounted,
 			Result{Exit: 5, Unknown: true},
-			"DEBUG [bad:x] no /srv/x/app\nDEBUG validate-all on bad \"x\" found nothing out"},
+			"DEBUG [bad:x] no /srv/x/app\nDEBUG validate-all on bad \"x\" gave no result"},
 		{"a file that is missing whatever is mounted", `echo "<err> no /etc/app"; exit 5`, unmounted, Result{Exit: 5},
 			"DEBUG [bad:x] no /etc/app\nDEBUG validate-all on bad \"x\" returned 5 (program not installed)"},
 		{"output becomes lines with the resource's name", `echo "one  "; echo two >&2; printf 'three\001\033[2Jx'`,
@@ -123,7 +123,7 @@ func TestRun_ShellAgents(t *testing.T) {
 		{"the target of a migration is the second word", `echo "$# $1 $2"`,
 			func() Job { j := bad("migrate"); j.Target = "n2"; return j }(), Result{}, "INFO [bad:x] 2 migrate n2"},
 		{"there is no agent", "", bad("start"), Result{Exit: 5},
-			"ERROR start of bad:x: there is no agent /agents/bad.sh\n" +
+			"ERROR start of bad:x: the agent /agents/bad.sh is not installed\n" +
 				"INFO+2 start on bad \"x\" returned 5 (program not installed)"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -181,7 +181,7 @@ func TestRun_Reason(t *testing.T) {
 		{"after more lines than the log takes", `yes | head -n 1001; echo "<err> no disk"; exit 1`, "[bad:x] no disk"},
 		{"no level", "echo one; echo two >&2; exit 1", "[bad:x] two"},
 		{"nothing", "exit 4", `start on bad "x" returned 4 (insufficient privileges)`},
-		{"a signal", "kill -9 $$", "start on bad:x was ended by signal 9"},
+		{"a signal", "kill -9 $$", "start on bad:x was killed by signal 9"},
 		{"a password", `echo "<err> login with sesame failed"; exit 1`, "[bad:x] login with *** failed"},
 	} {
 		b := newBench(t, tc.script)
@@ -315,7 +315,7 @@ func TestRun_InProcess(t *testing.T) {
 			"INFO [script] Checking x\nERROR [script] gone\nINFO+2 status on script \"x\" returned 7 (unspecified)"},
 		{"a panic is a failure", func(context.Context, *agents.Call) error { panic("oops") },
 			Result{Exit: 1, InProcess: true},
-			"ERROR [script] status of script:x: the agent broke off: oops\n" +
+			"ERROR [script] status of script:x: the agent crashed: oops\n" +
 				"INFO+2 status on script \"x\" returned 1 (generic error)"},
 		{"progress restarts the limit", func(ctx context.Context, c *agents.Call) error {
 			for range 3 {
@@ -532,13 +532,13 @@ func TestRun_BrokenOff(t *testing.T) {
 		log          string
 	}{
 		{"a check in a child", "status", false, Result{Exit: 1, Canceled: true, Signal: 9},
-			"DEBUG status on bad:x was broken off"},
+			"DEBUG status on bad:x was interrupted"},
 		{"a start in a child", "start", false, Result{Exit: 1, Canceled: true, Signal: 9},
-			"WARN start on bad:x was broken off"},
+			"WARN start on bad:x was interrupted"},
 		{"a check in this process", "status", true, Result{Exit: 1, Canceled: true, InProcess: true},
-			"DEBUG [script] context canceled\nDEBUG status on script:x was broken off"},
+			"DEBUG [script] context canceled\nDEBUG status on script:x was interrupted"},
 		{"a start in this process", "start", true, Result{Exit: 1, Canceled: true, InProcess: true},
-			"ERROR [script] context canceled\nWARN start on script:x was broken off"},
+			"ERROR [script] context canceled\nWARN start on script:x was interrupted"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

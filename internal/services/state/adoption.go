@@ -35,12 +35,13 @@ func (s *State) AdoptionRefusal(q Request) string {
 	}
 	switch q.(type) {
 	case Disarm, ServiceRequest:
-		return `an adoption is open: end it with "haobox cluster maintenance off" or "haobox config import --undo"`
+		return `an adoption is in progress: end it with "haobox cluster maintenance off" or "haobox config ` +
+			`import --undo"`
 	case Arm:
 		for _, n := range s.Nodes {
 			if !n.Alive() && (n.Member || !n.Safe) {
-				return "what runs on " + n.Name + ` is not adopted: run "haobox config import --adopt" on all nodes, ` +
-					`or "fence_node ` + n.Name + `" if that node has failed`
+				return "the services on " + n.Name + ` have not been adopted: run "haobox config import --adopt" on ` +
+					`all nodes, or "fence_node ` + n.Name + `" if that node has failed`
 			}
 		}
 	}

@@ -35,7 +35,7 @@ func TestAdoption_RunsTwice(t *testing.T) {
 
 func TestAdoption_Refusals(t *testing.T) {
 	t.Parallel()
-	const open, unknown = "an adoption is open", "what runs on lnx2 is not adopted"
+	const open, unknown = "an adoption is in progress", "the services on lnx2 have not been adopted"
 	for _, c := range []struct {
 		name                 string
 		request              Request

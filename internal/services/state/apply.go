@@ -130,7 +130,7 @@ func (s *State) applyConfig(p *Policy) {
 	for _, n := range s.Nodes {
 		// Nobody will ever fence a node that was removed, and a removal is refused while it may run something.
 		if !n.ServicesKnown && s.isRemoved(n) {
-			s.membership.markIdle(n.ID, "node "+n.Name+" is removed")
+			s.membership.markIdle(n.ID, "node "+n.Name+" was removed")
 		}
 	}
 }

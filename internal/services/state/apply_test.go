@@ -71,7 +71,7 @@ func TestApply_PrimaryStays(t *testing.T) {
 	}
 	playCases(t, []databaseCase{
 		{"it has not begun its stop",
-			"db started on 1; = Failed; service running on original owner: the next node did not catch up",
+			"db started on 1; = Failed; service running on original owner: the target node did not catch up",
 			report(ReportDone, false)},
 		{"a check cannot say so", "db stopping on 1", report(ReportCheckFailed, false)},
 		{"nor can a start", "db recoverable on 2", report(ReportDone, true)},

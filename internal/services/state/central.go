@@ -62,7 +62,7 @@ func TriggerFaults(set *resource.Set, p *Policy) (out []string) {
 		}
 		if e.File != "" {
 			out = append(out,
-				fmt.Sprintf("event %s: script %s is not run; write orders into the element", e.Name, e.File))
+				fmt.Sprintf("event %s: script %s is not run; put commands inside the element", e.Name, e.File))
 		} else if _, err := parseTrigger(e, p); err != nil {
 			out = append(out, fmt.Sprintf("event %s: %v", e.Name, err))
 		}
@@ -89,7 +89,7 @@ func parseTrigger(e *resource.Event, p *Policy) (trigger, error) {
 		t.Orders = append(t.Orders, o)
 	}
 	if len(t.Orders) == 0 && !t.Final {
-		return t, fmt.Errorf("no orders")
+		return t, fmt.Errorf("no commands")
 	}
 	return t, nil
 }
@@ -97,7 +97,7 @@ func parseTrigger(e *resource.Event, p *Policy) (trigger, error) {
 // parseOrder reads a line of an event. The line must not be blank.
 func parseOrder(line string, p *Policy) (ServiceRequest, error) {
 	w := strings.Fields(line)
-	notAnOrder := fmt.Errorf("%q is not an order", strings.TrimSpace(line))
+	notAnOrder := fmt.Errorf("%q is not a command", strings.TrimSpace(line))
 	if len(w) < 2 || w[0] == "migrate" || NewServiceRequest(w[0], "", Options{}) == nil {
 		return nil, notAnOrder
 	}
@@ -227,7 +227,7 @@ func (lc *lifecycle) displace(r *Record) bool {
 	lc.log(o.Owner, platform.LevelInfo, o, "STOPPING service %s because %s is a higher priority.", o.Name, r.Name)
 	lc.addDecision(Decision{
 		Service: o.Name, From: api.ServiceStarted, To: api.ServiceStopping,
-		Why: r.Name + " is exclusive and has a stronger claim",
+		Why: r.Name + " is exclusive and has a higher priority",
 	})
 	r.BeginDisplacing()
 	o.EndAttempt()

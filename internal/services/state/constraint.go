@@ -161,9 +161,9 @@ func (cs *Constraints) unmet(r *Record) string {
 		case !cs.holds(c, r.Owner, false, assumptions{}, nil):
 			return "the condition " + c.String() + " no longer holds on " + cs.NodeName(r.Owner)
 		case cs.pairs.readsStale(r, c, r.Owner):
-			return "the standby of " + c.Service + " on " + cs.NodeName(r.Owner) + " is cut off or lags"
+			return "the standby of " + c.Service + " on " + cs.NodeName(r.Owner) + " is disconnected or lagging"
 		case cs.needsUnhealthyCopy(r, c, r.Owner):
-			return c.Service + " does not pass its health check on " + cs.NodeName(r.Owner)
+			return c.Service + " is not passing its health check on " + cs.NodeName(r.Owner)
 		}
 	}
 	return ""

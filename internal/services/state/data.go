@@ -132,7 +132,7 @@ func (ps *Pairs) checkPrimary(r *Record, id cluster.NodeID) api.Wait {
 	case unread != "":
 		return waitForPosition(unread)
 	case own == nil:
-		return waitForCopy(pair.Primary, "which was promoted last and may alone have the newest data")
+		return waitForCopy(pair.Primary, "which was promoted last and may be the only one with the newest data")
 	case confirmed:
 		return api.Wait{}
 	}
@@ -160,17 +160,18 @@ func (ps *Pairs) checkSavedPair(r *Record, own resource.Position) api.Wait {
 }
 
 func waitForPosition(node string) api.Wait {
-	return api.Wait{For: api.WaitForAgent, On: node, Text: "waits until " + node + " reported its replication position"}
+	return api.Wait{For: api.WaitForAgent, On: node,
+		Text: "waiting for " + node + " to report its replication position"}
 }
 
 func waitForCopy(node, why string) api.Wait {
-	return api.Wait{For: api.WaitForPromotable, On: node, Text: "waits for the copy on " + node + ", " + why}
+	return api.Wait{For: api.WaitForPromotable, On: node, Text: "waiting for the instance on " + node + ", " + why}
 }
 
 // disagreement says what the record knows, and what each copy holds.
 func (ps *Pairs) disagreement(r *Record) api.Wait {
 	pair := ps.PairOf(r)
-	record := "the record has " + pair.Primary + " as the last primary"
+	record := "the cluster recorded " + pair.Primary + " as the last primary"
 	if last := ps.Settings.LastKnown(pair.Service); !last.Empty() {
 		record += ", at " + last.String()
 	}
@@ -181,7 +182,7 @@ func (ps *Pairs) disagreement(r *Record) api.Wait {
 		}
 	}
 	return api.Wait{For: api.WaitForDecision, On: pair.Primary,
-		Text: "waits because the data and the record disagree: " + strings.Join(facts, "; ")}
+		Text: "waiting because the data and the cluster's record disagree: " + strings.Join(facts, "; ")}
 }
 
 // describe returns a position in words that follow "holds".
@@ -191,7 +192,7 @@ func (ps *Pairs) describe(r *Record, p resource.Position) string {
 	case p.Empty():
 		return p.String()
 	case !last.Empty() && p.System != last.System:
-		return fmt.Sprintf("another database (system identifier %s)", p.System)
+		return fmt.Sprintf("a different database (system identifier %s)", p.System)
 	}
 	return "data up to " + p.String()
 }

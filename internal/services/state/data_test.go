@@ -187,7 +187,7 @@ func TestData_Primary(t *testing.T) {
 				d.ask("enable", d.r)
 				return fmt.Sprint(own, " ", other, " ", d.st.Pairs.positionOn(d.r, "b"))
 			}},
-		{"a text without a position", "disagree: the record has a as the last primary; a holds no data",
+		{"a text without a position", "disagree: the cluster recorded a as the last primary; a holds no data",
 			func(d database) any {
 				d.st.Pairs.setLastKnown(pg, resource.Position{})
 				d.stop().hold(atNothing)

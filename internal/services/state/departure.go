@@ -86,7 +86,7 @@ func (s *State) departInOrder(d whatif.Departure, now int64, order playOrder) wh
 }
 
 func unknownForecast(err error) whatif.Forecast {
-	text := "what the services would do is unknown: " + err.Error()
+	text := "cannot predict what the services would do: " + err.Error()
 	return whatif.Forecast{Gaps: []whatif.Gap{{Topic: whatif.OfState, Text: text}}}
 }
 
@@ -175,7 +175,7 @@ func (j *departureJudge) gapOf(r *Record, e whatif.Effect) whatif.Gap {
 	case e.From == "" || e.Stays, e.Copy && (p.Sensor || slices.ContainsFunc(j.before.RecordsOf(p.CopyOf), runs)):
 		return whatif.Gap{}
 	case e.Copy:
-		return whatif.Gap{Text: "no copy of " + p.CopyOf + " would be left"}
+		return whatif.Gap{Text: "no instance of " + p.CopyOf + " would be left"}
 	case host == nil:
 		return j.whyDown(r, e)
 	case j.departs(host.ID): // It has come back to the node on standby.
@@ -216,7 +216,7 @@ func (j *departureJudge) lostData(r *Record) whatif.Gap {
 	case slices.Contains(j.Nodes, data.SyncStandby):
 		return whatif.Gap{
 			Text:   r.ShortName() + " would lose both its primary and its synchronous standby " + data.SyncStandby,
-			Remedy: "it needs a copy in another site that keeps up and is not remote",
+			Remedy: "it needs an instance at another site that keeps up and is not remote",
 		}
 	}
 	return whatif.Gap{}
@@ -239,10 +239,10 @@ func (j *departureJudge) blockedCommits(r *Record) whatif.Gap {
 	wait := "the commits of " + r.ShortName() + " would wait"
 	switch {
 	case !hasStandby && slices.ContainsFunc(p.Roles, func(x Role) bool { return x.NeedsStandby }):
-		return whatif.Gap{Text: wait + " for a standby, because min_copies is 2", Remedy: "add a copy"}
+		return whatif.Gap{Text: wait + " for a standby, because min_copies is 2", Remedy: "add an instance"}
 	case primary.ID == r.Owner && j.Kind == whatif.NodeLoss && slices.Contains(j.Nodes, promise.Standby) &&
 		len(witnesses) < promise.Need:
-		return whatif.Gap{Text: wait + ", because too few nodes would be left to save that its standby is gone"}
+		return whatif.Gap{Text: wait + ", because too few nodes would be left to record that its standby is gone"}
 	}
 	return whatif.Gap{}
 }

@@ -53,7 +53,7 @@ func TestDepart(t *testing.T) {
 			"[a moves from n1 to n2 b restarts on n3] "},
 		{`<service name="c" copies="all" require="!#uname=n3"/>`, "node n1", "[c@n1 stops on n1] "},
 		{`<service name="c" copies="all" require="#uname=n1"/>`, "node n1",
-			"[c@n1 stops on n1] no copy of service:c would be left"},
+			"[c@n1 stops on n1] no instance of service:c would be left"},
 	} {
 		words := strings.Fields(tc.event)
 		d := whatif.Departure{Kind: whatif.Kind(words[0]), Nodes: words[1:]}

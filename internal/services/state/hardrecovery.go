@@ -60,21 +60,21 @@ func (lc *lifecycle) fenceOwner(r *Record) {
 	n := lc.Node(r.Owner)
 	r.CountFailure(lc.event())
 	if r.NoteFencing(lc.now) {
-		lc.log(0, platform.LevelErr, r, "Service %s has had %s fenced twice, and is not started there for an hour",
-			r.Name, n.Name)
+		lc.log(0, platform.LevelErr, r,
+			"Service %s has caused %s to be fenced twice, and will not start there for an hour", r.Name, n.Name)
 	}
 	n.Joined, lc.out.SoleAffected, lc.out.ToFence = false, nil, r
 	if r.Task == record.NoTask {
 		lc.cause = "status check of " + r.Name + " failed" + lc.agentReason
 		lc.log(0, platform.LevelCrit, r,
-			"Service %s has failed on %s; that node is fenced, as its recovery policy says", r.Name, n.Name)
+			"Service %s has failed on %s; fencing that node, as its recovery policy requires", r.Name, n.Name)
 		lc.addDecision(Decision{
 			Service: r.Name, From: r.State, To: r.State, Why: "recovery policy fence: " + n.Name + " is fenced",
 		})
 		return
 	}
 	lc.cause = "stop of " + r.Name + " failed" + lc.agentReason
-	lc.log(0, platform.LevelCrit, r, "Service %s failed to stop on %s; that node is fenced, as hardrecovery says",
+	lc.log(0, platform.LevelCrit, r, "Service %s failed to stop on %s; fencing that node, because hardrecovery is set",
 		r.Name, n.Name)
 	lc.addDecision(
 		Decision{Service: r.Name, From: r.State, To: r.State, Why: "hardrecovery is set: " + n.Name + " is fenced"})

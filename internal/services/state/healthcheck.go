@@ -184,7 +184,7 @@ func (hc *HealthChecks) apply(r *Record, report healthcheck.Report) {
 		return
 	case report.State == api.HealthPassing && (was.Recovery.Active || was.Report.State == api.HealthFailing):
 		hc.cause = r.Name + " serves again on " + owner
-		hc.explain(r, platform.LevelNotice, "it serves again")
+		hc.explain(r, platform.LevelNotice, "it is serving again")
 		if !r.Lack.Retried {
 			r.ForgetReason()
 		}
@@ -205,10 +205,10 @@ func (hc *HealthChecks) applyPeer(r *Record, report healthcheck.Report) {
 	switch now := hc.Of(r); {
 	case now.Peer == api.HealthFailing && was != now.Peer:
 		hc.cause = r.Name + " is unreachable: " + now.PeerText
-		hc.explain(r, platform.LevelWarning, "it serves on its own node, so it is not restarted")
+		hc.explain(r, platform.LevelWarning, "it responds on its own node, so it is not restarted")
 	case now.Peer == api.HealthPassing && was == api.HealthFailing:
 		hc.cause = r.Name + " is reachable again"
-		hc.explain(r, platform.LevelNotice, "other nodes reach it again")
+		hc.explain(r, platform.LevelNotice, "other nodes can reach it again")
 	}
 }
 
@@ -236,7 +236,7 @@ func (hc *HealthChecks) review(r *Record) {
 	reason := fmt.Sprintf("%s: the health check (%s) failed: %s", hc.NodeName(r.Owner), p.Health.Check, h.Report.Text)
 	awaited := cmp.Or(hc.failingBackend(r), hc.restartingCopy(r))
 	if awaited != nil {
-		reason += "; its recovery waits for " + awaited.Name
+		reason += "; its recovery is waiting for " + awaited.Name
 	}
 	r.NoteReason(reason)
 	if r.Task != record.NoTask || !hc.Watched(r) || h.Changed || !hc.lifecycle.mayStartAgain(r) {
@@ -341,7 +341,7 @@ func (hc *HealthChecks) migrateBack(r *Record) bool {
 	r.TryRemedyOn(r.Owner)
 	hc.replyToRequester(r, api.ResultFail)
 	hc.addDecision(Decision{
-		Service: r.Name, From: r.State, To: api.ServiceMigrating, Node: origin, Why: "the migration is taken back",
+		Service: r.Name, From: r.State, To: api.ServiceMigrating, Node: origin, Why: "the migration is rolled back",
 	})
 	hc.lifecycle.migrate(r, origin)
 	return true

@@ -80,7 +80,8 @@ func (hs *Heirs) applyClaim(r *Record) {
 	}
 	hs.cause = "its node was confirmed off before the token timeout"
 	hs.addDecision(
-		Decision{Service: r.Name, From: r.State, To: api.ServiceStarting, Node: n.ID, Why: n.Name + " was its heir"})
+		Decision{Service: r.Name, From: r.State, To: api.ServiceStarting, Node: n.ID,
+			Why: n.Name + " was its successor"})
 	hs.lifecycle.endTask(r)
 	r.Claim(hs.event(), n.Process())
 	hs.lifecycle.announceTask(r)
@@ -158,10 +159,10 @@ func (hs *Heirs) applyDismissal(r *Record, heir cluster.NodeID) {
 	name := hs.NodeName(heir)
 	hs.cause = "its successor does not respond"
 	hs.log(r.AppointedBy, platform.LevelNotice, r,
-		"%s is no longer the heir of service %s: it has not answered for %v",
-		name, r.Name, HeirLimit)
+		"%s is no longer the successor of service %s: it has not answered for %v", name, r.Name, HeirLimit)
 	hs.addDecision(Decision{
-		Service: r.Name, From: r.State, To: r.State, Why: "no longer waits for " + name + ", whose lease has run out",
+		Service: r.Name, From: r.State, To: r.State,
+		Why: "no longer waiting for " + name + ", whose lease has expired",
 	})
 	r.EndAppointment()
 }

@@ -204,7 +204,7 @@ func (lc *lifecycle) stopDone(r *Record, ok bool) {
 		lc.dropRecord(r)
 	case record.AfterStopRestart:
 		if lc.placer.mayRestartOn(r, owner) && lc.constraints.DependencyMet(r) {
-			lc.startOn(r, owner, "restart was asked for")
+			lc.startOn(r, owner, "a restart was requested")
 		} else {
 			r.Exclude(owner)
 			lc.startOnNextNode(r)
@@ -220,7 +220,7 @@ func (lc *lifecycle) stopDone(r *Record, ok bool) {
 func (lc *lifecycle) stay(r *Record) {
 	lc.cause = r.EndTask(lc.event())
 	lc.addDecision(Decision{
-		Service: r.Name, From: r.State, To: api.ServiceStarted, Node: r.Owner, Why: "the next node did not catch up",
+		Service: r.Name, From: r.State, To: api.ServiceStarted, Node: r.Owner, Why: "the target node did not catch up",
 	})
 	r.MarkStarted(lc.event())
 	lc.replyToRequester(r, api.ResultRestored)
@@ -256,7 +256,7 @@ func (lc *lifecycle) migrateDone(r *Record, ok bool, code int) {
 		r.MarkStarted(lc.event())
 		lc.addDecision(Decision{
 			Service: r.Name, From: api.ServiceMigrating, To: api.ServiceStarted, Node: owner,
-			Why: fmt.Sprintf("the migration failed with %d and it still runs", code),
+			Why: fmt.Sprintf("the migration failed with code %d, and it is still running", code),
 		})
 		lc.replyToRequester(r, res)
 		r.EndAttempt()

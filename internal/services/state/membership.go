@@ -235,7 +235,7 @@ func (ms *membership) reconcile(r *Record, n *Node, m JoinMsg) {
 			Service: r.Name, From: was, To: api.ServiceStarted, Node: n.ID, Why: "was left running and is adopted",
 		})
 	case r.Owner == n.ID:
-		ms.ownerStopped(r, "no longer runs on "+n.Name)
+		ms.ownerStopped(r, "is no longer running on "+n.Name)
 	case failed:
 		ms.lifecycle.markFailed(r, n.ID, api.ResultFail)
 	}
@@ -356,14 +356,14 @@ func (ms *membership) applyRelease(m ReleaseMsg) {
 			r.EndAppointment()
 		}
 		if r != nil && r.Owner == n.ID {
-			ms.ownerStopped(r, "no longer runs on "+n.Name)
+			ms.ownerStopped(r, "is no longer running on "+n.Name)
 		}
 	}
 	ms.evaluator.placeServices(n.ID, takesNoServices)
 }
 
 // WhyOwnerGone returns the text for a service that waits for the fencing of a node.
-func WhyOwnerGone(name string) string { return "waits until " + name + " is known to be off" }
+func WhyOwnerGone(name string) string { return "waiting for confirmation that " + name + " is off" }
 
 // assumeIdle takes an administrator's word that a node runs no services.
 func (ms *membership) assumeIdle(via cluster.NodeID, q AssumeIdle) api.Result {
@@ -371,8 +371,8 @@ func (ms *membership) assumeIdle(via cluster.NodeID, q AssumeIdle) api.Result {
 		return api.ResultInvalid
 	}
 	who := cmp.Or(q.RequestedBy, "somebody")
-	ms.log(0, platform.LevelWarning, nil, "%s on %s says that %s runs no services",
+	ms.log(0, platform.LevelWarning, nil, "%s on %s confirmed that %s is running no services",
 		who, ms.NodeName(via), ms.NodeName(q.Node))
-	ms.markIdle(q.Node, who+" says that "+ms.NodeName(q.Node)+" runs no services")
+	ms.markIdle(q.Node, who+" confirmed that "+ms.NodeName(q.Node)+" is running no services")
 	return api.ResultOK
 }

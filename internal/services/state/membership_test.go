@@ -321,7 +321,7 @@ func TestNodes_Services(t *testing.T) {
 	web := []string{"service:web"}
 	checkRules(t, []rule{
 		{"a node that leaves releases its service", story(inDomain(1, 2), sends(1, ReleaseMsg(web))),
-			"web starting on 2 | no longer runs on lnx1"},
+			"web starting on 2 | is no longer running on lnx1"},
 		{"not after it has gone", story(nodeFails(1), sends(1, ReleaseMsg(web))), webRuns},
 		{"an adoption takes what was known to be stopped",
 			story(isStopped, isAdopting, joins(2, JoinMsg{Running: web})),
@@ -330,7 +330,7 @@ func TestNodes_Services(t *testing.T) {
 			joins(2, JoinMsg{Running: []string{"service:web", "service:db"}})), webRuns + "; db stopped"},
 		{"a node that is taken to be idle is not waited for",
 			story(isStopped, nodeFails(2), sends(3, RequestMsg{Request: AssumeIdle{Node: 2}})),
-			"web starting on 3, not known; = Success | somebody says that lnx2 runs no services"},
+			"web starting on 3, not known; = Success | somebody confirmed that lnx2 is running no services"},
 		{"a new configuration does not do that",
 			story(isStopped, nodeFails(2), reconfigured, func(w *world) { w.has(3) }),
 			"web stopped, not known"},

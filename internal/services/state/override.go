@@ -56,7 +56,7 @@ func (ov *overrides) markStandby(n *Node, on bool) bool {
 	}
 	n.Standby = on
 	if on {
-		ov.logNode(0, n.ID, platform.LevelNotice, "Node %s is on standby: its services move away", n.Name)
+		ov.logNode(0, n.ID, platform.LevelNotice, "Node %s is on standby: moving its services away", n.Name)
 		ov.cause = "node " + n.Name + " is on standby"
 	} else {
 		ov.logNode(0, n.ID, platform.LevelNotice, "Node %s is no longer on standby", n.Name)
@@ -83,10 +83,11 @@ func (ov *overrides) markDisarmed(until int64, by string) (armed bool) {
 		if was == 0 {
 			ov.letMovesFinish()
 		}
-		ov.log(0, platform.LevelWarning, nil, "Disarmed until %s: rgmanager does nothing about failures (%s)",
+		ov.log(0, platform.LevelWarning, nil,
+			"Maintenance mode is on until %s: rgmanager will not react to failures (%s)",
 			time.Unix(until, 0).UTC().Format(time.RFC3339), by)
 	case was != 0:
-		ov.log(0, platform.LevelNotice, nil, "Armed: rgmanager manages the services again")
+		ov.log(0, platform.LevelNotice, nil, "Maintenance mode is off: rgmanager is managing the services again")
 		ov.cause, armed = "maintenance mode ended", true
 		ov.endFinishing()
 		ov.refresher.refreshAll()
@@ -123,7 +124,7 @@ func (ov *overrides) mergeSettings(saved Settings) {
 	for _, r := range ov.OrderedRecords() {
 		if c := ov.Settings.Get(SettingFrozen, r.Name); c.MadeAt != 0 && c.On != (r.Flags&api.FlagFrozen != 0) {
 			ov.setFrozen(r, c.On)
-			ov.addDecision(Decision{Service: r.Name, From: r.State, Why: "a saved decision freezes or unfreezes it"})
+			ov.addDecision(Decision{Service: r.Name, From: r.State, Why: "its saved freeze setting was restored"})
 		}
 		if before.Get(SettingDisabled, r.Name).On && !ov.lifecycle.disabled(r) && ov.PolicyOf(r).Autostart {
 			ov.undoDisable(r)

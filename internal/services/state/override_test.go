@@ -24,7 +24,7 @@ func TestOverride_Requests(t *testing.T) {
 		{"a second freeze is not", story(isFrozen, asks("freeze", 0)), webRuns + ", frozen"},
 		{"a saved standby", brings(chosen("lnx1", SettingStandby, true, 1)), webRuns + "; move service:web"},
 		{"a saved freeze", brings(chosen("service:web", SettingFrozen, true, 1)),
-			webRuns + ", frozen | a saved decision"},
+			webRuns + ", frozen | its saved freeze setting"},
 		{"a saved disarm", story(isStopped, brings(Setting{What: SettingDisarmed, On: true, MadeAt: 1, Until: 2000})),
 			"web stopped"},
 	})

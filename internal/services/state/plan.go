@@ -16,7 +16,7 @@ import (
 )
 
 // ErrPlan means that an event cannot be planned.
-var ErrPlan = errors.New("not an event that can be planned")
+var ErrPlan = errors.New("cannot plan this event")
 
 // PlanUsage lists the events of Plan.
 const PlanUsage = "kill NODE, leave NODE, standby NODE, fail SERVICE, enable SERVICE [NODE], disable SERVICE, " +
@@ -33,7 +33,7 @@ func (p *planner) nodeEvent(plan *Forecast, word, what string) error {
 	for name := range strings.FieldsSeq(what) {
 		n := p.st.nodeByName(name)
 		if !n.Alive() {
-			return fmt.Errorf("rgmanager is not running on a node %q: %w", name, ErrPlan)
+			return fmt.Errorf("rgmanager is not running on node %q: %w", name, ErrPlan)
 		}
 		nodes, names = append(nodes, n), append(names, n.Name)
 	}
@@ -45,7 +45,7 @@ func (p *planner) nodeEvent(plan *Forecast, word, what string) error {
 	case "standby":
 		plan.Event = who + " is put on standby"
 	case "leave":
-		plan.Event = who + " shuts down in order"
+		plan.Event = who + " shuts down cleanly"
 	default:
 		plan.Event, kind = who+" fails", whatif.NodeLoss
 		plan.Assumed = "the other nodes stay quorate, " + who + " is fenced, and every start and stop succeeds"
@@ -84,7 +84,7 @@ func (p *planner) failure(plan *Forecast, what string) error {
 	st := p.st
 	r := st.Records[st.FullName(what)]
 	if r == nil || r.State != api.ServiceStarted || st.OwnerLost(r) {
-		return fmt.Errorf("no service %q is started: %w", what, ErrPlan)
+		return fmt.Errorf("service %q is not started: %w", what, ErrPlan)
 	}
 	plan.Event, p.subjects = "a status check of "+r.Name+" fails", []*Record{r}
 	owner, report := st.Node(r.Owner), ReportMsg{Kind: ReportCheckFailed, Service: r.Name, Epoch: r.Epoch}
@@ -105,7 +105,7 @@ func (p *planner) request(plan *Forecast, asker *Node, word, what string) error 
 	word, lenient := strings.CutPrefix(word, api.PlanLenient)
 	service, o := st.FullName(what), Options{Lenient: lenient}
 	if word != "move" && NewServiceRequest(word, service, o) == nil {
-		return fmt.Errorf("%w; there are: %s", ErrPlan, PlanUsage)
+		return fmt.Errorf("%w; choose from: %s", ErrPlan, PlanUsage)
 	}
 	// Names of services may hold blanks, those of nodes do not.
 	if at := strings.LastIndexByte(what, ' '); at >= 0 && st.Records[service] == nil {
@@ -120,7 +120,7 @@ func (p *planner) request(plan *Forecast, asker *Node, word, what string) error 
 	}
 	action, o := actionOf(word, service, o)
 	q := NewServiceRequest(action, service, o)
-	plan.Event = "somebody asks to " + word + " " + service + st.destination(q)
+	plan.Event = "an administrator asks to " + word + " " + service + st.destination(q)
 	p.subjects = st.RecordsOf(service)
 	if word == "restart" { // Whoever restarts all copies means the promoted one too.
 		p.subjects = append(p.subjects, st.Promoters(service)...)
@@ -232,7 +232,7 @@ func (p *planner) stamp() Stamp { return Stamp{p.st.Version, p.now} }
 func (p *planner) lose(nodes ...*Node) {
 	i := slices.IndexFunc(p.st.Nodes, func(n *Node) bool { return n.Alive() && !slices.Contains(nodes, n) })
 	if i < 0 {
-		p.err = fmt.Errorf("no other node has a rgmanager: %w", ErrPlan)
+		p.err = fmt.Errorf("rgmanager is not running on any other node: %w", ErrPlan)
 		return
 	}
 	by := p.st.Nodes[i]
@@ -273,7 +273,7 @@ func (p *planner) finish() {
 		p.playPair(next)
 		p.send(worker, p.work(next, worker).Encode(p.stamp()))
 	}
-	p.err = fmt.Errorf("no end after %d steps: %w", planSteps, ErrPlan)
+	p.err = fmt.Errorf("no result after %d steps: %w", planSteps, ErrPlan)
 }
 
 // crowd is the number of services from which a plan lets tasks end at the same moment. Ours: each single report makes
@@ -344,7 +344,7 @@ func (p *planner) outcome(r *Record) ReportMsg {
 	case p.distrustful && slices.Contains(r.Suspects, owner.ID):
 		report.Reason = "it has failed there before"
 		gap.Text = r.ShortName() + " has failed on " + owner.Name + ", and has not run there since"
-		gap.Remedy = `repair it there, and try it with "haobox service move ` + r.ShortName() + " " + owner.Name + `"`
+		gap.Remedy = `fix it there, and test it with "haobox service move ` + r.ShortName() + " " + owner.Name + `"`
 	default:
 		return report
 	}
@@ -480,7 +480,7 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 	word, what, _ := strings.Cut(strings.TrimSpace(event), " ")
 	what = strings.TrimSpace(what)
 	if (what == "") != (word == "arm") {
-		return nil, fmt.Errorf("%q: %w; there are: %s", event, ErrPlan, PlanUsage)
+		return nil, fmt.Errorf("%q: %w; choose from: %s", event, ErrPlan, PlanUsage)
 	}
 	p := &Forecast{After: st, Assumed: "every start and stop succeeds"}
 	from := st.LastDecision
@@ -489,15 +489,15 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 		asker = st.Node(st.LowestMember())
 	}
 	if asker == nil {
-		return nil, fmt.Errorf("%q: no rgmanager is a working member: %w", event, ErrPlan)
+		return nil, fmt.Errorf("%q: rgmanager is not active on any node: %w", event, ErrPlan)
 	}
 	switch word {
 	case "kill", "leave", "standby":
 		err = run.nodeEvent(p, word, what)
 	case "arm":
-		p.Event, run.before = "somebody arms the cluster", s.Records
+		p.Event, run.before = "maintenance mode is turned off", s.Records
 		if slices.ContainsFunc(s.OrderedRecords(), s.refresher.lacksPreview) {
-			p.Assumed += ", and where a node has not answered, nothing was changed by hand"
+			p.Assumed += ", and nothing was changed by hand on nodes that did not answer"
 		}
 		run.send(asker, RequestMsg{ID: 1, Request: Arm{}}.Encode(run.stamp()))
 	case "fail":

@@ -48,11 +48,11 @@ func (lc *lifecycle) beginProbes(r *Record, target cluster.NodeID) bool {
 		return false
 	}
 	if len(unfenced) > 0 {
-		lc.log(r.Owner, platform.LevelNotice, r, "Service %s waits until %s is known to be off, where it may run",
-			r.Name, lc.NodeNames(unfenced))
+		lc.log(r.Owner, platform.LevelNotice, r,
+			"Service %s may be running on %s; waiting for confirmation that it is off", r.Name, lc.NodeNames(unfenced))
 		lc.addDecision(Decision{
 			Service: r.Name, From: r.State, To: r.State,
-			Why: "it may run on " + lc.NodeNames(unfenced) + ", and waits until that is known to be off",
+			Why: "it may be running on " + lc.NodeNames(unfenced) + ", which is not yet confirmed to be off",
 		})
 	}
 	r.BeginProbes(lc.event(), append(who, unfenced...), target)
@@ -86,11 +86,11 @@ func (s *State) applyProbed(m ReportMsg) {
 // adopt makes the node on which a probe has found a service its owner.
 func (lc *lifecycle) adopt(r *Record, n *Node) {
 	was := r.State
-	lc.log(n.ID, platform.LevelNotice, r, "Service %s is found running on member %d", r.Name, n.ID)
+	lc.log(n.ID, platform.LevelNotice, r, "Service %s was found running on member %d", r.Name, n.ID)
 	r.Adopt(lc.event(), n.Process())
 	lc.addDecision(Decision{
 		Service: r.Name, From: was, To: api.ServiceStarted, Node: n.ID,
-		Why: "it runs there already, though rgmanager did not start it",
+		Why: "it is already running there, though rgmanager did not start it",
 	})
 	lc.replyToRequester(r, api.ResultOK)
 	r.EndAttempt()
@@ -121,12 +121,12 @@ func (lc *lifecycle) continueAfterProbes(r *Record) {
 		lc.giveUpStart(r, api.ResultAgain, "services are locked", nil)
 	case !r.LocationKnown && len(lc.UnknownNodes()) > 0:
 		lc.giveUpStart(r, api.ResultFencePending,
-			"it is not known whether it runs on "+lc.NodeNames(lc.UnknownNodes()),
+			"it is not known whether it is running on "+lc.NodeNames(lc.UnknownNodes()),
 			nil)
 	case !lc.constraints.DependencyMet(r):
 		lc.giveUpStart(r, api.ResultDepend, lc.constraints.MissingDependency(r), nil)
 	case lc.placer.refusal(r, target) == scheduler.Fits:
-		lc.startOn(r, target, "no other member runs it")
+		lc.startOn(r, target, "no other member is running it")
 	default:
 		r.ExpireProbes() // the target was not asked, and the guest may have migrated there
 		lc.startOnNextNode(r)

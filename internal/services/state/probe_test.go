@@ -18,7 +18,7 @@ func TestProbe_Rules(t *testing.T) {
 			"web started on 2 | the nodes were probed for service:web: it runs there already"},
 		{"a new one is nowhere", story(isGuest, isStopped, func(w *world) { w.web.LocationKnown = false },
 			asks("enable", 1), timerFires, notOn(2, 3)),
-			"web starting on 1, not known | enable from node 3: no other member runs it"},
+			"web starting on 1, not known | enable from node 3: no other member is running it"},
 		{"a refresh that is broken off begins again",
 			story(asks("refresh", 0), notOn(2), joins(1, JoinMsg{Running: []string{"service:web"}})),
 			webRuns + ", asks [1 2 3]; = Success"},

@@ -110,8 +110,8 @@ func (pr *Promotion) force(r *Record, q Promote) bool {
 	case complete && pair.Primary == "":
 		pr.log(0, platform.LevelNotice, r, "%s names %s as the first primary of %s", who, name, r.Name)
 	case complete:
-		pr.log(0, platform.LevelNotice, r, "%s promotes %s on %s, which holds all that the other copies hold",
-			who, r.Name, name)
+		pr.log(0, platform.LevelNotice, r,
+			"%s promotes %s on %s, which has all the data that the other instances have", who, r.Name, name)
 	case !q.AcceptLoss:
 		return false
 	default:
@@ -148,9 +148,9 @@ func (pr *Promotion) waitForPromotable(r *Record) api.Wait {
 	pair := pr.Settings.Pair(clone)
 	switch primary := pr.NodeNamed(pair.Primary); {
 	case clone == "":
-		w.Text = "waits until the agent gives a started copy a promotion score"
+		w.Text = "waiting for the agent to give a running instance a promotion score"
 	case pair.Primary == "":
-		w.Text = "waits until a person names the first primary"
+		w.Text = "waiting for an administrator to choose the first primary"
 	case primary.Alive() && !pr.pairs.hasAllData(r, primary.ID):
 		return pr.pairs.checkPrimary(r, primary.ID)
 	default:

@@ -16,14 +16,14 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 	lc.cause = "status check of " + r.Name + " failed" + lc.agentReason
 	switch p := lc.PolicyOf(r); {
 	case m.Code == CodeOutlasted:
-		lc.keepRunning(r, "the fault has passed, so it keeps running")
+		lc.keepRunning(r, "the fault has cleared, so it keeps running")
 	case m.Outage && lc.viewPending:
 		return // The owner sends it again, and then the state knows which nodes are left.
 	case m.Outage && lc.placer.Stranded(r, m.Resource):
 		lc.keepRunning(r, "no other node could do better, so it keeps running")
 	case m.Code == CodeRecovered && !lc.failures.LastChance(r.Name, m.Resource):
 		r.CountFailedCheck(lc.event(), m.Resource, record.WholeService)
-		lc.keepRunning(r, "it was repaired in place"+ordinal(r))
+		lc.keepRunning(r, "it was recovered in place"+ordinal(r))
 	case m.Lack.Subtrees != "":
 		lc.subtreesFailed(r, m.Resource, m.Lack)
 	case lc.beginProbes(r, 0):
@@ -31,7 +31,7 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 	case p.CopyOf != "" && (m.Code == CodeGiveUp || p.Sensor):
 		r.CountFailedCheck(lc.event(), m.Resource, record.WholeService)
 		lc.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopped,
-			Why: "it is tried again later"})
+			Why: "it will be retried later"})
 		lc.leaveOwner(r)
 	default:
 		r.CountFailedCheck(lc.event(), m.Resource, record.WholeService)
@@ -53,7 +53,7 @@ func (lc *lifecycle) keepRunning(r *Record, why string) {
 // cancelRecovery ends a recovery whose stop has not begun, because the failed check passes again. The failure counts.
 func (lc *lifecycle) cancelRecovery(r *Record) {
 	lc.cause = r.EndTask(lc.event())
-	lc.log(r.Owner, platform.LevelNotice, r, "Service %s is not stopped: its check passes again", r.Name)
+	lc.log(r.Owner, platform.LevelNotice, r, "Not stopping service %s: its check passes again", r.Name)
 	lc.addDecision(Decision{
 		Service: r.Name, From: r.State, To: api.ServiceStarted, Node: r.Owner,
 		Why: "its check passes again, so it is not stopped",
@@ -83,7 +83,7 @@ func (lc *lifecycle) recoverStopped(r *Record, owner cluster.NodeID) {
 			lc.addDecision(
 				Decision{
 					Service: r.Name, From: api.ServiceRecovering, To: api.ServiceStopped,
-					Why: "an event leaves the default policy out",
+					Why: "an event script overrides the default policy",
 				})
 			return
 		}
@@ -226,7 +226,7 @@ func (lc *lifecycle) startOnNextNode(r *Record) {
 	}
 	if o := r.Origin; r.FallBack() && lc.placer.mayRestartOn(r, o) {
 		lc.log(o, platform.LevelWarning, r, "#70: Failed to relocate %s; restarting locally", r.Name)
-		lc.startOn(r, o, "nobody else could start it")
+		lc.startOn(r, o, "no other node could start it")
 		return
 	}
 	res := api.ResultFail
@@ -247,7 +247,7 @@ func (lc *lifecycle) giveUpStart(r *Record, res api.Result, why string, all []sc
 	}
 	r.RetryLater(lc.now + lc.failures.retryDelay(r))
 	if lc.PolicyOf(r).CopyOf != "" && len(r.Tried) > 0 {
-		why, all = "a copy does not move, and is tried again later", nil
+		why, all = "an instance of a clone cannot move, so it will be retried later", nil
 	}
 	lc.addDecision(Decision{Service: r.Name, From: was, To: api.ServiceStopped, Why: why, Candidates: all})
 	lc.replyToRequester(r, res)
@@ -263,7 +263,7 @@ func (lc *lifecycle) stopFailed(r *Record) {
 		was := r.State
 		r.MarkFailed(lc.event(), owner, true)
 		lc.addDecision(Decision{
-			Service: r.Name, From: was, To: api.ServiceDisabled, Why: "asked for, though its stop failed again",
+			Service: r.Name, From: was, To: api.ServiceDisabled, Why: "as requested, although it failed to stop again",
 		})
 		q, _ := r.Serving.Request.(Disable)
 		lc.replyToRequester(r, api.ResultWarning)

@@ -14,7 +14,7 @@ func TestRecovery_FailedCheck(t *testing.T) {
 	third := story(restart, restart, checkFails, ends(true))
 	checkAnswers(t, func(w *world) any { return fmt.Sprint(w.web.Failures, ": ", w) }, []rule{
 		{"it is repaired in place", repaired,
-			"1: " + webRuns + " | service:web failed: down: it was repaired in place"},
+			"1: " + webRuns + " | service:web failed: down: it was recovered in place"},
 		{"that report counts once", func(w *world) {
 			m := sends(1,
 				ReportMsg{Kind: ReportCheckFailed, Service: w.web.Name, Epoch: w.web.Epoch, Code: CodeRecovered})
@@ -24,7 +24,7 @@ func TestRecovery_FailedCheck(t *testing.T) {
 		{"each resource has its own count",
 			story(repaired, repaired, check(ReportMsg{Code: CodeRecovered, Resource: "ip:a"})), "3: " + webRuns},
 		{"an outage that has passed is no failure", check(ReportMsg{Code: CodeOutlasted, Reason: "no link"}),
-			"0: " + webRuns + " | no link: the fault has passed"},
+			"0: " + webRuns + " | no link: the fault has cleared"},
 		{"only a subtree has failed", check(ReportMsg{Lack: subtree(1)}), "1: " + webRuns + ", busy"},
 		{"it is repaired", story(check(ReportMsg{Lack: subtree(1), Reason: "down"}), ends(true)), "1: " + webRuns},
 		{"a copy is restarted", story(isCopy, checkFails), "1: web recoverable on 1"},
@@ -58,7 +58,8 @@ func TestRecovery_NoNodeStartsIt(t *testing.T) {
 	checkRules(t, []rule{
 		{"the first pause is short", story(onlyOn(1), fails), "web stopped, again in 10 | no node could start it"},
 		{"a service says that it moves", fails, "web starting on 3, tried [1] | #71"},
-		{"a copy stays", story(isCopy, fails), "web stopped, again in 10 | a copy does not move"},
+		{"an instance of a copy stays", story(isCopy, fails),
+			"web stopped, again in 10 | an instance of a clone cannot move"},
 		{"a lock is no round", blocked, "web stopped, again in 60; = Temporary failure; try again"},
 		{"a relocation goes back", story(back, ends(true)),
 			webRuns + "; = Failed; service running on original owner"},

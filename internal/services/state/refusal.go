@@ -81,11 +81,11 @@ func (pl *Placer) dataRefusal(r *Record, id cluster.NodeID) string {
 	node := pl.NodeName(id)
 	switch {
 	case pl.pairs.isRemote(r, node):
-		return fmt.Sprintf(`the copy on %s is remote, so it is never synchronous; run "haobox service stop %s", `+
+		return fmt.Sprintf(`the instance on %s is remote, so it is never synchronous; run "haobox service stop %s", `+
 			`and then "haobox service promote %[2]s %[1]s"`, node, r.ShortName())
 	case pl.pairs.unfit(r, id):
 		health := pl.RecordOn(pl.PolicyOf(r).Synchronous(), id).Health
-		return fmt.Sprintf("the copy on %s could not be promoted: %s", node, cmp.Or(health.Stalled, health.Unfit))
+		return fmt.Sprintf("the instance on %s could not be promoted: %s", node, cmp.Or(health.Stalled, health.Unfit))
 	}
 	return ""
 }

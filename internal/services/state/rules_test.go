@@ -302,7 +302,7 @@ func TestRules_Stop(t *testing.T) {
 			w.web.Flags = api.FlagPartial
 			w.ask("disable", 0)
 			w.done(false)
-		}, "web disabled, may run on 1; = Warning; see system logs | though its stop failed again"},
+		}, "web disabled, may run on 1; = Warning; see system logs | although it failed to stop again"},
 		{"the owner leaves", func(w *world) { w.from(1, LeavingMsg{}.Encode); w.done(true) },
 			"web starting on 3 | node lnx1 is leaving"},
 		{"and services are locked", func(w *world) {
@@ -419,7 +419,7 @@ func TestRules_Recovery(t *testing.T) {
 			"web starting on 3, tried [1]"},
 		{"an event comes before the policy", event(true, false, "web"), "web disabled"},
 		{"it may leave the policy out", event(true, true, "other"),
-			"web stopped | an event leaves the default policy out"},
+			"web stopped | an event script overrides the default policy"},
 		{"only with central processing", event(false, true, "web"), "web starting on 1"},
 		{"it chooses the node for a guest", func(w *world) {
 			w.event(true, whenWeb(api.ServiceRecovering), "")

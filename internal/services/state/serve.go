@@ -161,7 +161,7 @@ func (rq *requests) serve(r *Record, q record.Pending) (res api.Result, done boo
 	res, done = rq.begin(r, q)
 	if unproven && earlier.Node != 0 && r.Serving.From != earlier {
 		rq.reply(earlier, Reply{Result: api.ResultFail, Owner: r.Owner,
-			Reason: "another request came before its health check had passed"})
+			Reason: "another request arrived before its health check had passed"})
 	}
 	if done && res != api.ResultOK {
 		rq.amendDecision(asked, ": "+res.String())
@@ -329,7 +329,7 @@ func (rq *requests) enable(r *Record, from record.Requester, q Enable) (api.Resu
 	}
 	rq.markEnabled(r, q)
 	r.Serve(from, q)
-	rq.lifecycle.start(r, placement.Node, "enable was asked for", placement.Candidates)
+	rq.lifecycle.start(r, placement.Node, "a start was requested", placement.Candidates)
 	return 0, false
 }
 
@@ -501,7 +501,7 @@ func (rq *requests) enableCopy(r *Record, q record.Pending, target cluster.NodeI
 		return api.ResultDepend, true
 	}
 	r.Serve(q.From, q.Request)
-	rq.lifecycle.start(r, p.CopyOn, "enable was asked for", nil)
+	rq.lifecycle.start(r, p.CopyOn, "a start was requested", nil)
 	return 0, false
 }
 
@@ -536,6 +536,6 @@ func (rq *requests) servePromote(r *Record, from record.Requester, q Promote) (a
 	}
 	rq.recordSetting(SettingDisabled, r.Name, false)
 	r.Serve(from, q)
-	rq.lifecycle.start(r, q.Node, "a person has named that node", nil)
+	rq.lifecycle.start(r, q.Node, "an administrator chose that node", nil)
 	return 0, false
 }

@@ -33,13 +33,13 @@ func (lc *lifecycle) deferStart(r *Record, obstacle startObstacle) {
 		r.Disable(lc.event())
 		decide(api.ServiceDisabled, "autostart is off")
 	case locationUnknown:
-		decide(api.ServiceStopped, "it is not known whether it runs on "+lc.NodeNames(lc.UnknownNodes())+
-			", which is not there and not known to be off")
+		decide(api.ServiceStopped,
+			"it may be running on "+lc.NodeNames(lc.UnknownNodes())+", which is offline but not confirmed to be off")
 	case dependencyMissing:
 		lc.log(lc.LowestMember(), platform.LevelDebug, r, "Skipping RG %s: Dependency missing", r.Name)
 		decide(api.ServiceStopped, lc.constraints.MissingDependency(r))
 	case predecessorBusy:
-		decide(api.ServiceStopped, "waits for "+lc.constraints.Predecessor(r).Name)
+		decide(api.ServiceStopped, "waiting for "+lc.constraints.Predecessor(r).Name)
 	case configPending:
 		if r.RetryAt == 0 {
 			r.RetryLater(lc.now + configWait)
@@ -53,10 +53,10 @@ func (lc *lifecycle) startAsPlaced(r *Record, placement scheduler.Placement) {
 	if placement.Node != 0 {
 		why := "best node of its failover domain"
 		if lc.PolicyOf(r).Domain == "" {
-			why = "best node, it has no failover domain"
+			why = "best node (it has no failover domain)"
 		}
 		if p := lc.PolicyOf(r); p.CopyOf != "" {
-			why = "the node of this copy"
+			why = "the node of this instance"
 		} else if p.related() {
 			why = "best node"
 		}
@@ -139,7 +139,7 @@ func (lc *lifecycle) failBack(r *Record, id cluster.NodeID, validated bool) {
 		word = "Migrating"
 	}
 	lc.log(r.Owner, platform.LevelNotice, r, "%s %s to better node %s", word, r.Name, lc.NodeName(id))
-	why := "its failover domain likes " + lc.NodeName(id) + " better"
+	why := "its failover domain prefers " + lc.NodeName(id)
 	if service := lc.placer.schedulerService(r); len(lc.PolicyOf(r).Prefer) > 0 &&
 		service.Rate(id, nil).Prefer != service.Rate(r.Owner, nil).Prefer {
 		why = "its conditions prefer " + lc.NodeName(id)
@@ -184,6 +184,6 @@ func (lc *lifecycle) startBestCopies(r *Record) {
 		if best == nil {
 			return
 		}
-		lc.start(best, placement.Node, "best node without a copy", placement.Candidates)
+		lc.start(best, placement.Node, "best node without an instance", placement.Candidates)
 	}
 }

@@ -14,17 +14,18 @@ func TestStart_Why(t *testing.T) {
 		w.st.lifecycle.startIfPossible(w.web)
 		return fmt.Sprint(w.web.State, ": ", lastDecision(w))
 	}, []rule{
-		{"without a domain", story(), "starting: best node, it has no failover domain"},
+		{"without a domain", story(), "starting: best node (it has no failover domain)"},
 		{"with one", inDomain(2), "starting: best node of its failover domain"},
 		{"with conditions", prefersNode2, "starting: best node"},
-		{"a copy", isCopy, "starting: the node of this copy"},
-		{"one of some copies", func(w *world) { w.web = w.copies(1, 0)[3] }, "starting: best node without a copy"},
+		{"a copy", isCopy, "starting: the node of this instance"},
+		{"one of some copies", func(w *world) { w.web = w.copies(1, 0)[3] },
+			"starting: best node without an instance"},
 		{"no node", onStandby(1, 2, 3), "stopped: no node may run it"},
 		{"no dependency", needsDisabled, "stopped: needs service:db, which is not started"},
 		{"no autostart", story(isNew, func(w *world) { w.pol().Autostart, w.web.LocationKnown = false, false }),
 			"disabled: autostart is off"},
 		{"a node is in doubt", story(isStopped, nodeFails(2)),
-			"stopped: it is not known whether it runs on lnx2, which is not there and not known to be off"},
+			"stopped: it may be running on lnx2, which is offline but not confirmed to be off"},
 		{"another service comes first", story(asks("restart", 0), func(w *world) {
 			after := resource.Constraints{After: []string{"service:web"}}
 			w.web = w.add("app", 0, ServicePolicy{Relations: Relations{Constraints: after}})
@@ -61,6 +62,6 @@ func TestStart_FailBack(t *testing.T) {
 			moves + "Relocating service:web to better node lnx2"},
 		{"for its conditions", story(prefersNode2, validated), moves + "its conditions prefer lnx2"},
 		{"for its domain", story(better, constrained(resource.Constraints{Prefer: beside("db")}), validated),
-			moves + "its failover domain likes lnx2 better"},
+			moves + "its failover domain prefers lnx2"},
 	})
 }

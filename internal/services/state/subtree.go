@@ -111,7 +111,7 @@ func (lc *lifecycle) noteLack(r *Record, lack resource.Lack) {
 	if !lack.Retried {
 		return
 	}
-	lc.log(r.Owner, platform.LevelWarning, r, "Service %s runs without %s, which is tried again in %d s",
+	lc.log(r.Owner, platform.LevelWarning, r, "Service %s is running without %s; retrying in %d s",
 		r.Name, lack.Subtrees, r.Pause())
 	lc.addDecision(Decision{
 		Service: r.Name, From: api.ServiceStarted, To: api.ServiceStarted, Node: r.Owner,

@@ -82,7 +82,7 @@ func (rf *refresher) decide(r *Record) (v verdict) {
 	case len(found) == 1:
 		v.keeper = found[0]
 	case len(found) > 1:
-		return verdict{doubt: "runs on " + rf.NodeNames(found) + "; stop it by hand on all of them but one"}
+		return verdict{doubt: "is running on " + rf.NodeNames(found) + "; stop it by hand on all but one of them"}
 	}
 	v.strays = slices.DeleteFunc(x.Where(record.SeenFault, record.SeenWhole), func(id cluster.NodeID) bool {
 		return id == v.keeper || id == r.Owner && v.keeper == 0
@@ -109,22 +109,23 @@ func (rf *refresher) doubtOf(r *Record, v verdict) string {
 	case len(stuck) > 0:
 		return "cannot be stopped on " + rf.NodeNames(stuck) + ", where it should not run; stop it there by hand"
 	case len(silent) > 0:
-		return "may run on " + rf.NodeNames(silent) + ", where it could not be checked; repair or fence that node"
+		return "may be running on " + rf.NodeNames(silent) + ", where it could not be checked; fix or fence that node"
 	case slices.ContainsFunc(v.strays, rf.gone):
-		return "was found on " + rf.NodeNames(v.strays) + ", where rgmanager has ended since"
+		return "was found on " + rf.NodeNames(v.strays) + ", where rgmanager has since exited"
 	case moves && rf.PolicyOf(r).Synchronous() != "" && !rf.promotion.Promotable(r, v.keeper):
-		return fmt.Sprintf(`is promoted on %s, which may lack acknowledged commits; stop that server, `+
-			`or keep it with "haobox service promote %s %[1]s --accept-loss"`, keeper, strings.TrimPrefix(r.Name, "service:"))
+		return fmt.Sprintf("is promoted on %s, which may lack acknowledged commits; stop that server, "+
+			`or keep it with "haobox service promote %s %[1]s --accept-loss"`,
+			keeper, strings.TrimPrefix(r.Name, "service:"))
 	case !rf.LeftAlone(r):
 		return ""
 	case moves && (len(v.strays) > 0 || rf.needsStart(r, v.keeper)):
-		return "was found on " + keeper + ", and moves there when the cluster manages it again"
+		return "was found on " + keeper + ", and will move there when the cluster manages it again"
 	case len(v.strays) > 0:
-		return "was found on " + rf.NodeNames(v.strays) +
-			", and is stopped there when the cluster manages it again"
+		return "was found on " + rf.NodeNames(v.strays) + ", and will be stopped there when the cluster manages " +
+			"it again"
 	case r.Owner != 0 && !whole && x.On(r.Owner) != record.SeenUnknown:
-		return "does not run properly on " + rf.NodeName(r.Owner) +
-			", and is recovered when the cluster manages it again"
+		return "is not running properly on " + rf.NodeName(r.Owner) + ", and will be recovered when the cluster " +
+			"manages it again"
 	}
 	return ""
 }
@@ -161,7 +162,7 @@ func (rf *refresher) clearStrays(r *Record, v verdict) {
 	level := platform.LevelWarning
 	switch twice := r.Refresh.Where(record.SeenPromoted, record.SeenWhole); {
 	case len(twice) > 1:
-		why, level = "it runs on "+rf.NodeNames(twice)+", and is stopped on "+rf.NodeNames(v.strays),
+		why, level = "it is running on "+rf.NodeNames(twice)+", and will be stopped on "+rf.NodeNames(v.strays),
 			platform.LevelAlert
 	case v.keeper != 0:
 		why = fmt.Sprintf("it was found on %s, so what is left on %s is stopped",
@@ -221,14 +222,14 @@ func (rf *refresher) recoverMissing(r *Record, atOwner record.ProbeResult) {
 	p, decision := rf.PolicyOf(r), Decision{Service: r.Name, From: r.State, To: api.ServiceRecoverable}
 	switch owner := rf.NodeName(r.Owner); {
 	case rf.clones.Surplus(r):
-		decision.To, decision.Why = api.ServiceStopping, "another copy runs in its place"
+		decision.To, decision.Why = api.ServiceStopping, "another instance is running in its place"
 		rf.addDecision(decision)
 		rf.lifecycle.stop(r, record.AfterStopEvaluate)
 	case atOwner == record.SeenPart && len(p.Roles) == 0: // the check knows which parts are repaired in place
-		decision.To, decision.Why = r.State, "a part of it does not run on "+owner+"; it is checked at once"
+		decision.To, decision.Why = r.State, "part of it is not running on "+owner+"; checking it now"
 		rf.addDecision(decision)
 	default:
-		decision.Why = "it no longer runs on " + owner + ", and was not found on another node"
+		decision.Why = "it is no longer running on " + owner + ", and was not found on another node"
 		rf.addDecision(decision)
 		if p.Migratory {
 			r.MarkProbed()

@@ -16,7 +16,7 @@ const (
 )
 
 // ErrVersion means that a message or a snapshot has a version that this process does not know.
-var ErrVersion = errors.New("another version of rgmanager")
+var ErrVersion = errors.New("incompatible version of rgmanager")
 
 // WithVersion returns the state for the version that the members have agreed on. s must no longer be used. If that
 // version is older, what it lacks is forgotten, just as by a member that gets a snapshot.

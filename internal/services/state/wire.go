@@ -11,7 +11,7 @@ import (
 )
 
 // ErrMessage means that some bytes are not a message or a snapshot of any rgmanager.
-var ErrMessage = errors.New("not a message of rgmanager")
+var ErrMessage = errors.New("not an rgmanager message")
 
 // messageTypes and requestTypes have one value of each type. Its index identifies the type on the wire, so new ones
 // go to the end.
@@ -66,9 +66,9 @@ func readHeader(b []byte, letters string, newest uint8) (version uint8, body []b
 		return 0, nil, fmt.Errorf("%d bytes: %w", len(b), ErrMessage)
 	}
 	if b[2] < Oldest || b[2] > newest {
-		text := "%w: it speaks version %d, this one %d to %d"
+		text := "%w: it uses version %d, and this one supports %d to %d"
 		if letters == "RS" {
-			text = "%w: it is of version %d, this one speaks %d to %d"
+			text = "%w: it has version %d, and this one supports %d to %d"
 		}
 		return 0, nil, fmt.Errorf(text, ErrVersion, b[2], Oldest, newest)
 	}

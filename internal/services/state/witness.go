@@ -176,7 +176,7 @@ func (pl *Placer) planFallback(r *Record, witnesses []string) string {
 func (ps *Pairs) Successor(r *Record) (string, api.Wait) {
 	pair := ps.PairOf(r)
 	w, primary := pair.Witnesses, ps.NodeNamed(pair.Primary)
-	wait := waitForCopy(pair.Primary, "which was promoted last and may alone have the newest data")
+	wait := waitForCopy(pair.Primary, "which was promoted last and may be the only one with the newest data")
 	switch {
 	case primary != nil && primary.Member, pair.SyncStandby == "", ps.SyncState(r) != record.Unsynced:
 		return "", wait
@@ -217,7 +217,7 @@ func (ps *Pairs) furthest(r *Record, fallback string) (string, api.Wait) {
 		best = fallback
 	}
 	if ps.isRemote(r, best) {
-		return "", waitForCopy(pair.Primary, "because the copy on "+best+" is remote")
+		return "", waitForCopy(pair.Primary, "because the instance on "+best+" is remote")
 	}
 	return best, api.Wait{}
 }

@@ -21,7 +21,7 @@ func ParseProxies(text string) (all Proxies, err error) {
 		case err != nil || p.Addr().Is4In6():
 			return nil, fmt.Errorf("%q is not an address or a network; write it like 192.0.2.7 or 2001:db8::/64", word)
 		case p.Bits() == 0:
-			return nil, fmt.Errorf("%s would let everybody choose their address; name only the proxies", word)
+			return nil, fmt.Errorf("%s would let any client forge its address; name only the proxies", word)
 		}
 		all = append(all, p)
 	}

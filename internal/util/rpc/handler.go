@@ -89,7 +89,7 @@ func Confirm(ctx context.Context, q Question) error {
 		return nil
 	}
 	if !answers.Yes || q.Word != "" {
-		return &Error{Code: Unconfirmed, Text: "this needs a confirmation: " + whole, Question: &q}
+		return &Error{Code: Unconfirmed, Text: "this needs confirmation: " + whole, Question: &q}
 	}
 	for _, line := range q.Plan {
 		Progress(ctx, line)

@@ -78,7 +78,7 @@ func (t Table) Call(ctx context.Context, r Request, progress func(string)) (Repl
 		return Refuse(Errorf(Forbidden, "only root on a node may use %s; run the command there", row.Name)), nil
 	}
 	if row.Guests != r.Guest.IsValid() {
-		return Refuse(Errorf(Forbidden, "%s is not for this kind of client", row.Name)), nil
+		return Refuse(Errorf(Forbidden, "%s is not available to this kind of client", row.Name)), nil
 	}
 	in, err := row.Decode(r.Input)
 	if err != nil {

@@ -93,7 +93,7 @@ func Read(r *http.Request, v any) error {
 		return fmt.Errorf("read the request's JSON: %w", err)
 	}
 	if d.More() {
-		return errors.New("read the request's JSON: something follows the object")
+		return errors.New("read the request's JSON: unexpected data after the object")
 	}
 	return nil
 }
@@ -232,8 +232,8 @@ func refusal(method, path string, status int, text []byte) *Error {
 	if json.Unmarshal(text, &e) != nil || e.Error == "" {
 		e.Error = fmt.Sprintf("%s %s: %s", method, path, strings.TrimSpace(string(text)))
 		if status == http.StatusNotFound {
-			e.Error = fmt.Sprintf("the daemon does not know the request %s %s, so it is probably of another release: "+
-				"finish the update of haobox on this node", method, path)
+			e.Error = fmt.Sprintf("the daemon does not know the request %s %s, "+
+				"so it is probably from a different release: finish updating haobox on this node", method, path)
 		}
 	}
 	return &Error{Status: status, Text: e.Error, starting: e.Starting}

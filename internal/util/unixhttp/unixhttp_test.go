@@ -54,7 +54,7 @@ func TestClientAndServer(t *testing.T) {
 	}{
 		{"GET", "/v1/wrong", nil, 404, "there is no such thing"},
 		{"GET", "/v1/unknown", nil, 404, "the daemon does not know the request GET /v1/unknown, " +
-			"so it is probably of another release: finish the update of haobox on this node"},
+			"so it is probably from a different release: finish updating haobox on this node"},
 		{"GET", "/v1/double", nil, 405, "GET /v1/double: Method Not Allowed"},
 		{"POST", "/v1/double", map[string]int{"m": 1}, 400, `read the request's JSON: json: unknown field "m"`},
 		{"POST", "/v1/double", "text", 400, "cannot unmarshal string"},

@@ -21,7 +21,7 @@ const byteOrderMark = "\ufeff"
 func Parse(name string, text []byte) (*Document, error) {
 	p := &parser{doc: &Document{Name: name, lines: []int{0}}}
 	if len(text) > MaxSize {
-		return nil, p.fail(-1, ErrTooLong, fmt.Sprintf("%d bytes, at most %d are read", len(text), MaxSize))
+		return nil, p.fail(-1, ErrTooLong, fmt.Sprintf("%d bytes, but the limit is %d", len(text), MaxSize))
 	}
 	if err := p.source(text); err != nil {
 		return nil, err
@@ -200,7 +200,7 @@ func (p *parser) open(t xml.StartElement, start, end int) error {
 	p.depth++
 	if p.depth > MaxDepth {
 		return p.fail(start, ErrTooDeep,
-			fmt.Sprintf("<%s> is below %d elements, at most %d are read", e.Name, p.depth-1, MaxDepth))
+			fmt.Sprintf("<%s> is nested in %d elements, but the limit is %d", e.Name, p.depth-1, MaxDepth))
 	}
 	if err := p.attrs(e, t.Attr, start, end); err != nil {
 		return err

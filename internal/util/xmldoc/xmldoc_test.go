@@ -180,7 +180,7 @@ func TestParse_Errors(t *testing.T) {
 			`f: /: encoding not supported: found "IBM1047"; allowed: UTF-8, US-ASCII, ISO-8859-1`, ErrEncoding},
 		{"deep", strings.Repeat("<a>", MaxDepth+1), "", ErrTooDeep},
 		{"long", "<a>" + strings.Repeat(" ", MaxSize) + "</a>",
-			"f: /: document too long: 67108871 bytes, at most 67108864 are read", ErrTooLong},
+			"f: /: document too long: 67108871 bytes, but the limit is 67108864", ErrTooLong},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

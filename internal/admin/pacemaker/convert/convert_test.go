@@ -233,7 +233,7 @@ func TestImport(t *testing.T) {
 		"utilization": {
 			cluster{properties: "placement-strategy=balanced", resources: `<dummy a><utilization id="u">` +
 				`<nvpair id="cpu" name="cpu" value="2"/></utilization></dummy>`},
-			`name="a" uses="cpu=2".*Refused.*never starts`,
+			`name="a" uses="cpu=2".*Refused.*can never start`,
 		},
 		"fence levels": {
 			cluster{

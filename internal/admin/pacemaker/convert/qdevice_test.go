@@ -15,7 +15,7 @@ func TestImport_Qdevice(t *testing.T) {
 		"written votes":       {"", "votes: 1", "algorithm: lms", `Refused.*both sides.*expected_votes: 4`},
 		"too few expected":    {"expected_votes: 3", "votes: 2", "algorithm: lms", `Refused.*both sides.*to 5`},
 		"ffsplit, no votes":   {"", "", "", `Refused.*ffsplit works only with 1`},
-		"two_node":            {"two_node: 1", "", "algorithm: lms", `Refused.*whatever the quorum device says`},
+		"two_node":            {"two_node: 1", "", "algorithm: lms", `Refused.*regardless of the quorum device`},
 		"a test algorithm":    {"expected_votes: 4", "votes: 1", "algorithm: test", `Refused.*algorithm`},
 		"nobody breaks a tie": {"", "", "algorithm: lms\ntie_breaker: 7", `Refused.*tie_breaker must be`},
 	} {

@@ -121,8 +121,8 @@ func NodeFingerprint(fsys platform.FS) (string, error) {
 	text, err := fsys.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "",
-			fmt.Errorf("%w; ricci makes its certificate at the first start: "+
-				"run \"systemctl enable --now haobox-ricci\"", err)
+			fmt.Errorf("%w; ricci creates its certificate when it first starts: "+
+				`run "systemctl enable --now haobox-ricci"`, err)
 	} else if err != nil {
 		return "", fmt.Errorf("read the certificate of this node: %w", err)
 	}

@@ -76,7 +76,7 @@ func TestNodeFingerprint(t *testing.T) {
 		{CertFile, "-----BEGIN CERTIFICATE-----\nYWJj\n-----END CERTIFICATE-----\n", trust.ID([]byte("abc"))},
 		{CertFile, "junk", "is not a certificate"},
 		{CertFile + "/file", "", "read the certificate of this node"},
-		{keyFile, "", "makes its certificate at the first start"},
+		{keyFile, "", "creates its certificate when it first starts"},
 	} {
 		files, name := platformtest.NewEnv(t).FS, path.Join(NodeDir, tc.file)
 		err := errors.Join(files.MkdirAll(path.Dir(name), 0o700), files.WriteFile(name, []byte(tc.text), 0o600))

@@ -178,10 +178,11 @@ func OpenInvitations(env platform.Env, conf *config.Config) (map[string]Guest, e
 
 // These are the refusals of ShowInvitation.
 var (
-	ErrNotInvited = errors.New("the token was used, or is too old or revoked, or its node has left cluster.conf")
-	ErrNotGuest   = errors.New("the token is for another machine")
-	ErrClaimed    = errors.New("the token belongs to another machine")
-	ErrNotRoot    = errors.New("the token counts only from a privileged port")
+	ErrNotInvited = errors.New("the token has been used, has expired or was revoked, " +
+		"or its node was removed from cluster.conf")
+	ErrNotGuest = errors.New("the token is for another machine")
+	ErrClaimed  = errors.New("the token belongs to another machine")
+	ErrNotRoot  = errors.New("the token is accepted only from a privileged port")
 )
 
 // ShowInvitation returns who is invited with the token of a visitor. The invitation belongs to that visitor from

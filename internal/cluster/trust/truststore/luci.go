@@ -50,7 +50,7 @@ func WipeLuci(ctx context.Context, env platform.Env, cluster, keep string) (done
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	} else if err != nil {
-		return nil, fmt.Errorf("open luci's folder: %w", err)
+		return nil, fmt.Errorf("open luci's directory: %w", err)
 	}
 	defer root.Close()
 	parts := []string{"versions/" + name + ".d", "handover/" + name + ".json", "clusters/" + name + ".json"}
@@ -72,7 +72,7 @@ func WipeLuci(ctx context.Context, env platform.Env, cluster, keep string) (done
 		err = errors.Join(err, ctl.Run(ctx, "start", LuciUnit))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("remove cluster %s from luci's folder %s: %w", cluster, dir, err)
+		return nil, fmt.Errorf("remove cluster %s from luci's directory %s: %w", cluster, dir, err)
 	}
 	return []string{fmt.Sprintf("luci no longer serves %s; its users and its audit log stay in %s", cluster, dir)}, nil
 }

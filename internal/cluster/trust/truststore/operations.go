@@ -18,10 +18,11 @@ import (
 // These operations are about the records of one node. Package clustertrust has those for a whole cluster.
 var (
 	GetRecords = rpc.Operation[rpc.None, trust.Records]{
-		Name: "trust.records", Summary: "List whom one node trusts.", Permission: access.ChangeNodes, ReadOnly: true,
+		Name: "trust.records", Summary: "List the clients that one node trusts.",
+		Permission: access.ChangeNodes, ReadOnly: true,
 	}
 	Exchange = rpc.Operation[Delivery, trust.Records]{
-		Name: "trust.exchange", Summary: "Give revocations to one node.", Permission: access.Administer,
+		Name: "trust.exchange", Summary: "Send revocations to one node.", Permission: access.Administer,
 	}
 	// GetFingerprint returns that of the node's ricci, or "" if that has never run.
 	GetFingerprint = rpc.Operation[rpc.None, string]{

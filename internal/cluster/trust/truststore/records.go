@@ -74,7 +74,7 @@ func (c *Clients) key(conf *config.Config) trust.Trust {
 	if info, err := c.FS.Stat(file); err == nil {
 		t.Since = info.ModTime()
 	} else {
-		t.Name, t.By = "who knows cluster.conf", "no key: run haobox security key"
+		t.Name, t.By = "anyone who has cluster.conf", "no key: run haobox security key"
 	}
 	return t
 }
@@ -195,7 +195,7 @@ func Select(all []string, start string) (string, error) {
 	})
 	slices.Sort(found)
 	if len(slices.Compact(slices.Clone(found))) > 1 {
-		return "", fmt.Errorf("several IDs begin with %s: give more of it", start)
+		return "", fmt.Errorf("several IDs begin with %s: give more characters", start)
 	}
 	return cmp.Or(found...), nil
 }

@@ -43,7 +43,7 @@ func RecordClients(r *secrets.Record, conf *config.Config, survey trust.Report, 
 		trusted := slices.ContainsFunc(survey.Trusts, func(t trust.Trust) bool { return t.ID == e.Name })
 		if !trusted && len(survey.Missed) == 0 {
 			r.Remove(e.ID, by)
-			logf(r, conf, by, "no node trusts the client %s any longer", trust.Short(e.Name))
+			logf(r, conf, by, "the client %s is no longer trusted on any node", trust.Short(e.Name))
 			changed = true
 		}
 	}

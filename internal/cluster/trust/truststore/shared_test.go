@@ -95,7 +95,7 @@ func TestRecordClients(t *testing.T) {
 		after(trusted, "trusted the client "+trust.Short(id))
 		after(trusted, "")
 		after(trust.Report{Missed: []trust.Missed{{Node: "n2"}}}, "")
-		after(trust.Report{}, "no node trusts")
+		after(trust.Report{}, "no longer trusted on any node")
 		after(trusted, "trusted the client")
 		n.end(trust.Revocation{ID: id, Cluster: conf.Name})
 		after(trust.Report{}, "revoked "+trust.Short(id))

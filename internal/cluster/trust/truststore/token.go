@@ -17,7 +17,7 @@ type Token struct {
 }
 
 // errToken: the text was not copied whole.
-var errToken = errors.New("this is not a token of \"haobox node invite\": copy the whole line")
+var errToken = errors.New(`this is not a token from "haobox node invite": copy the whole line`)
 
 // NewToken is the invitation of a server with this certificate (DER). secret
 // has letters and digits alone.

@@ -53,7 +53,7 @@ func Run(ctx context.Context, env platform.Env, args []string, o Options) error 
 	}
 	defer local.Close()
 	if err := leaveRoot(); err != nil {
-		return exit.Errorf(1, "modclusterd: become the user %s: %w; \"systemd-sysusers haobox.conf\" makes that user",
+		return exit.Errorf(1, `modclusterd: become the user %s: %w; "systemd-sysusers haobox.conf" creates that user`,
 			modclusterd.User, err)
 	}
 	signal.Ignore(syscall.SIGHUP) // there is nothing to read again
@@ -91,7 +91,7 @@ func leaveRoot() error {
 	uid, _ := strconv.Atoi(u.Uid)
 	gid, _ := strconv.Atoi(u.Gid)
 	if uid == 0 {
-		return errors.New("it has the number of root")
+		return errors.New("it has root's user ID")
 	}
 	return proc.Become(uid, gid)
 }

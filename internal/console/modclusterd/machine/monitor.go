@@ -83,7 +83,7 @@ func (m *monitor) run(ctx context.Context, local net.Listener) {
 			c.close()
 			c = nil
 			m.reportStatus(slog.LevelWarn,
-				fmt.Sprintf("cannot learn the state of this node: %v; is haobox-ricci-worker.service running?", err))
+				fmt.Sprintf("cannot read the state of this node: %v; is haobox-ricci-worker.service running?", err))
 		} else {
 			c = m.broadcast(ctx, c, b)
 		}

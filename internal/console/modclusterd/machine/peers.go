@@ -49,10 +49,10 @@ func (m *monitor) broadcast(ctx context.Context, c *peerGroup, b *modclusterd.No
 		c.close()
 		c = &peerGroup{m: m, identity: of, outbox: map[string]chan []byte{}, addresses: map[string][]netip.Addr{}}
 		if err := c.open(ctx, b, others); err != nil {
-			m.reportStatus(slog.LevelWarn, "not listening to the network: "+err.Error())
+			m.reportStatus(slog.LevelWarn, "not listening on the network: "+err.Error())
 			return nil
 		}
-		m.reportStatus(slog.LevelInfo, fmt.Sprintf("listening to the other nodes at %v, port %d", c.own, m.port))
+		m.reportStatus(slog.LevelInfo, fmt.Sprintf("listening for the other nodes at %v, port %d", c.own, m.port))
 	}
 	text := b.View.Message(b.Local)
 	for _, box := range c.outbox {
@@ -70,8 +70,8 @@ func (c *peerGroup) open(ctx context.Context, b *modclusterd.NodeInfo, others []
 	case b.Local == "" || len(others) == 0:
 		return errors.New("this machine is not one of several nodes in cluster.conf")
 	case b.Seed == nil:
-		return errors.New(`the cluster has no secret key, so nodes cannot prove who they are; ` +
-			`make one with "haobox security key"`)
+		return errors.New("the cluster has no secret key, so nodes cannot prove who they are; " +
+			`create one with "haobox security key"`)
 	}
 	if c.tls, err = b.Seed.TLS(b.Local); err != nil {
 		return err
@@ -79,7 +79,7 @@ func (c *peerGroup) open(ctx context.Context, b *modclusterd.NodeInfo, others []
 	const places = 4 * modclusterd.MaxNodes
 	c.room.Places = gate.Places{Silent: places, Talking: places, Known: places}
 	ctx, c.stop = context.WithCancel(ctx)
-	err = fmt.Errorf("the name %s has no address", b.Local)
+	err = fmt.Errorf("cannot resolve %s", b.Local)
 	for _, a := range c.m.resolve(ctx, b.Local) {
 		var l net.Listener
 		at := transport.Endpoint{Scheme: transport.TCP, Host: a.String(), Port: uint32(c.m.port)}
@@ -153,7 +153,7 @@ func (m *monitor) receive(in *ricci.Conn, names []string) error {
 	}
 	// A user of a node can pass on the connection of another one without reading it.
 	if !slices.Contains(names, from) {
-		return fmt.Errorf("it passes on what %.64q says", from)
+		return fmt.Errorf("it is relaying a message from %.64q", from)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -70,7 +70,7 @@ func (f Fingerprints) Confirm(ctx context.Context, env platform.Env, p *prompt.P
 	} else if len(f) > 0 {
 		return notGiven(print)
 	}
-	const question = `Nothing proves that the machine that answers is %s. Its certificate has the fingerprint
+	const question = `The identity of %s cannot be verified. Its certificate has the fingerprint
 %s
 Compare that with "ricci --fingerprint" on %[1]s. Is it the same (yes/no/[fingerprint])? `
 	answer, err := p.Line(ctx, env, fmt.Sprintf(question, host, print))
@@ -141,7 +141,7 @@ func (s *Session) firstContact(ctx context.Context) error {
 			return err
 		}
 	} else if print != s.conn.fingerprint {
-		return errors.New("what listens at its port is not its ricci: " +
+		return errors.New("the program listening on its port is not its ricci: " +
 			"the node does not confirm this certificate; nothing was sent")
 	}
 	return s.checkKnownHost(s.address, s.conn.fingerprint, true)
@@ -184,7 +184,7 @@ func (d *Dialer) checkKnownHost(address, print string, accept bool) error {
 			others.WriteString(strings.TrimSuffix(line, "\n") + "\n")
 		case f[1] != print:
 			return fmt.Errorf("this is not the node that was there before: its certificate has changed; "+
-				"if it was reinstalled, remove the line of %s from %s", address, file)
+				"if it was reinstalled, remove the line for %s from %s", address, file)
 		case slices.Contains(f[2:], checked):
 			return nil
 		}

@@ -238,7 +238,7 @@ func (s *Session) Config() (*xmldoc.Document, error) {
 	}
 	e := vars.XML("cluster.conf")
 	if e == nil {
-		return nil, fmt.Errorf("ricci on %s sends no cluster.conf", s.Host)
+		return nil, fmt.Errorf("ricci on %s sent no cluster.conf", s.Host)
 	}
 	return parseConfig(s.Host+":"+config.Path, e)
 }

@@ -122,7 +122,7 @@ func TestSession(t *testing.T) {
 	// Only a node that says so has no cluster.conf.
 	lies.Store(true)
 	_, err = s.Config()
-	wantError(t, err, "sends no cluster.conf")
+	wantError(t, err, "sent no cluster.conf")
 	node.Write(config.Path, "<broken")
 	_, err = s.Config()
 	wantError(t, err, "ricci on "+node.Host)

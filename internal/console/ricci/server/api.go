@@ -31,7 +31,7 @@ func (s *session) chooseTLS(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	}
 	settings, err := s.l.Keyring.Lookup(hello.Context(), hello.ServerName, hello.Conn.RemoteAddr())
 	if err != nil {
-		s.l.Log.Warnf("no answer from the part of ricci that runs as root: %v", err)
+		s.l.Log.Warnf("no answer from ricci's worker: %v", err)
 		return nil, err
 	}
 	s.member = settings != nil

@@ -167,6 +167,6 @@ func (f *folded) count(ctx context.Context) {
 // logCounts uses the words of the other daemons (docs/adr/0022).
 func (f *folded) logCounts(all []fold.Held[string]) {
 	for _, h := range all {
-		f.Log.Warnf("message repeated %d times in similar words: [%s]", h.N, h.Last)
+		f.Log.Warnf("message repeated %d times with variations: [%s]", h.N, h.Last)
 	}
 }

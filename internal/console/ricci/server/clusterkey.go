@@ -25,7 +25,7 @@ func (w *Worker) admit(ctx context.Context, greeted string, r *ricci.Request) ri
 		w.Log.Warnf("refusing a request for cluster %.40q: this node belongs to %q", r.Cluster, own.Name)
 		return ricci.OtherCluster
 	case r.Origin != "" && own.Node(r.Origin) == nil:
-		w.Log.Warnf("refusing a request that follows the cluster.conf of %.80q, which is not a node of this cluster",
+		w.Log.Warnf("refusing a request based on the cluster.conf of %.80q, which is not a node of this cluster",
 			r.Origin)
 		return ricci.OtherOrigin
 	}

@@ -142,7 +142,7 @@ func (w *Worker) command(ctx context.Context, args ...string) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("run %s: %w", args[0], err)
 	case res.TimedOut:
-		return "", fmt.Errorf("%s has not ended in time", strings.Join(args, " "))
+		return "", fmt.Errorf("%s did not finish in time", strings.Join(args, " "))
 	case !res.OK():
 		why := cmp.Or(lastLine(fault.String()), lastLine(out.String()), fmt.Sprintf("exit status %d", res.ExitCode))
 		return out.String(), fmt.Errorf("%s: %s", strings.Join(args, " "), why)

@@ -67,7 +67,7 @@ func Unlock(fsys platform.FS, fingerprint string) error {
 			fingerprint)
 	}
 	if err := noteSeen(fsys, plain, rand.Text()[:26]); err != nil {
-		return fmt.Errorf("note the certificate: %w; run this as root on a node where ricci has run", err)
+		return fmt.Errorf("record the certificate: %w; run this as root on a node where ricci has run", err)
 	}
 	return nil
 }
@@ -85,7 +85,7 @@ func (s *session) classifyConnection() {
 		defer s.l.seenMu.Unlock()
 		if fsys := s.l.Clients.FS; seenEntry(fsys, fingerprint) == "" {
 			if err := noteSeen(fsys, fingerprint, ""); err != nil {
-				s.l.Log.Warnf("%v: cannot note its certificate: %v", s.from, err)
+				s.l.Log.Warnf("%v: cannot record its certificate: %v", s.from, err)
 			}
 		}
 	})

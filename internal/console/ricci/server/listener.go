@@ -168,7 +168,7 @@ func (s *session) serve(ctx context.Context) string {
 		case errors.Is(err, net.ErrClosed): // ricci ends
 			return ""
 		case err != nil:
-			s.l.Log.Warnf("%v: ended the connection: %v", s.from, err)
+			s.l.Log.Warnf("%v: closed the connection: %v", s.from, err)
 			return "bye"
 		case e.Name != "ricci":
 			return "not_ricci_message"
@@ -190,7 +190,7 @@ func (s *session) hello(ctx context.Context) ricci.Hello {
 	}
 	_, hello, done, err := s.worker(ctx)
 	if err != nil {
-		s.l.Log.Warnf("no answer from the part of ricci that runs as root: %v", err)
+		s.l.Log.Warnf("no answer from ricci's worker: %v", err)
 		return ricci.Hello{Authenticated: s.trusted}
 	}
 	done()
@@ -261,7 +261,7 @@ func (s *session) forward(ctx context.Context, r *ricci.Request) *ricci.Answer {
 			return a
 		}
 	}
-	s.l.Log.Warnf("no answer from the part of ricci that runs as root: %v", err)
+	s.l.Log.Warnf("no answer from ricci's worker: %v", err)
 	return &ricci.Answer{Hello: ricci.Hello{Authenticated: true}, Code: ricci.InternalError}
 }
 

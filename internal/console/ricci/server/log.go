@@ -40,7 +40,7 @@ func (w *Worker) log(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	if log.JournalError != nil && len(log.Lines) == 0 {
 		return nil, log.JournalError
 	} else if log.JournalError != nil {
-		leftOut = append(leftOut, "lines of the journal are left out: "+log.JournalError.Error())
+		leftOut = append(leftOut, "some journal lines are left out: "+log.JournalError.Error())
 	}
 	var entries []*xmldoc.Element
 	for _, l := range log.Lines {

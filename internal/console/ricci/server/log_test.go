@@ -130,7 +130,7 @@ func TestLog_FilesFillTheGaps(t *testing.T) {
 	n.file("fenced", time.Minute, "far back", strings.Repeat("x", logs.MaxTail), "near")
 	got, leftOut := n.get("ar", "cluster")
 	if !slices.Equal(got, []string{"fenced: near"}) || !strings.Contains(leftOut, "haobox-fenced are") ||
-		!strings.Contains(leftOut, "journal are") {
+		!strings.Contains(leftOut, "journal lines are") {
 		t.Errorf("without a journal: %q and %q", got, leftOut)
 	}
 }
@@ -194,8 +194,8 @@ func TestFold_CountsStrangers(t *testing.T) {
 		log.Warnf("%d: wrong password", 7)
 		end()
 		want := []string{"no worker:  " + strings.Repeat("x", maxWarning-12) + "...",
-			"message repeated 990 times in similar words: [999: wrong password]",
-			"message repeated 1 times in similar words: [7: wrong password]", ""}
+			"message repeated 990 times with variations: [999: wrong password]",
+			"message repeated 1 times with variations: [7: wrong password]", ""}
 		if diff := cmp.Diff(want, strings.Split(got.String(), "\n")[warningBurst:]); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}

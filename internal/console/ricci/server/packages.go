@@ -168,7 +168,8 @@ func (w *Worker) packages(ctx context.Context, how, names []string) error {
 	case err := <-ended:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("%s goes on, and ricci no longer waits: see %s", strings.Join(args, " "), log)
+		return fmt.Errorf("%s is still running, and ricci has stopped waiting for it: see %s",
+			strings.Join(args, " "), log)
 	}
 }
 

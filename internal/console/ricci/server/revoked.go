@@ -39,7 +39,7 @@ func (s *session) untilRevoked(ctx context.Context) (_ context.Context, stop fun
 			// The client may give the password, or give up its trust, during the look.
 			if s.trustedByCertificate.Load() && !s.l.Clients.Known(s.certs, s.l.Clock.Now()) &&
 				s.trustedByCertificate.Load() {
-				s.l.Log.Infof("%v: its certificate is no longer trusted; ended the connection", s.from)
+				s.l.Log.Infof("%v: its certificate is no longer trusted; closed the connection", s.from)
 				s.conn.NetConn().Close()
 				end()
 			}

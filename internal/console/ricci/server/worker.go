@@ -106,7 +106,7 @@ func (w *Worker) Load(ctx context.Context) error {
 		err = w.Env.FS.MkdirAll(w.Dir, 0o700)
 	}
 	if err != nil {
-		return fmt.Errorf("make the folder of the queue: %w", err)
+		return fmt.Errorf("create the queue directory: %w", err)
 	}
 	files, err := w.Env.FS.ReadDir(w.Dir)
 	if err != nil {
@@ -120,7 +120,7 @@ func (w *Worker) Load(ctx context.Context) error {
 		name := path.Join(w.Dir, f.Name())
 		b, err := w.read(name)
 		if err == nil && b.ID != int(id) {
-			err = errors.New("it has another number")
+			err = errors.New("its ID does not match")
 		}
 		if err != nil {
 			w.Log.Warnf("removing batch %s, which cannot be read: %v", f.Name(), err)
@@ -134,7 +134,7 @@ func (w *Worker) Load(ctx context.Context) error {
 			close(j.done)
 			continue
 		}
-		w.Log.Infof("batch %d goes on; %s", b.ID, b.Client)
+		w.Log.Infof("batch %d resumed; %s", b.ID, b.Client)
 		w.start(ctx, j)
 	}
 	return nil
@@ -278,7 +278,7 @@ func (w *Worker) add(b ricci.Batch) (*job, error) {
 		}
 	}
 	if len(w.jobs) >= maxBatches {
-		return nil, fmt.Errorf("there are %d already", len(w.jobs))
+		return nil, fmt.Errorf("there are already %d", len(w.jobs))
 	}
 	for b.ID == 0 || w.jobs[b.ID] != nil {
 		var random [4]byte
@@ -318,7 +318,7 @@ func (w *Worker) change(j *job, at int, f func(m *ricci.Module)) error {
 	f(&j.batch.Modules[at])
 	err := w.store(j)
 	if err != nil {
-		w.Log.Warnf("after a restart, batch %d would go on from an earlier step: %v", j.batch.ID, err)
+		w.Log.Warnf("after a restart, batch %d would continue from an earlier step: %v", j.batch.ID, err)
 	}
 	return err
 }
@@ -363,7 +363,7 @@ func (w *Worker) run(ctx context.Context, j *job) {
 			}
 			switch {
 			case m.Status == ricci.Running && f != nil && f.kind == atMostOnce:
-				a = failure(c, errors.New("ricci ended while this ran, and does not know the result"))
+				a = failure(c, errors.New("ricci exited while this was running, so the result is unknown"))
 			case f != nil && f.kind == reboots:
 				a = w.reboot(ctx, j, i, c)
 			default:
@@ -401,7 +401,7 @@ func (w *Worker) run(ctx context.Context, j *job) {
 	}
 	j.endedAt = w.Env.Clock.Now()
 	if err := w.store(j); err != nil {
-		w.Log.Warnf("the end of batch %d would be lost with a restart: %v", j.batch.ID, err)
+		w.Log.Warnf("the result of batch %d would be lost in a restart: %v", j.batch.ID, err)
 	}
 	close(j.done)
 }
@@ -424,7 +424,7 @@ func (w *Worker) reboot(ctx context.Context, j *job, at int, c ricci.Call) ricci
 		err = w.systemctl(ctx, "reboot")
 		if err == nil {
 			_ = w.Env.Clock.Sleep(ctx, rebootLimit)
-			err = fmt.Errorf("the machine has not gone down for %v", rebootLimit)
+			err = fmt.Errorf("the machine did not go down within %v", rebootLimit)
 		}
 		if ctx.Err() != nil { // it goes down, which may have ended systemctl first
 			return done

@@ -125,7 +125,7 @@ func TestWorker_Interrupted(t *testing.T) {
 	after := newWorker(t, env) // which fails the test if it fences
 	check(t, after.Load(t.Context()))
 	b := finish(t, after, j.batch.ID)
-	if _, err := b.Response(); err == nil || !strings.Contains(err.Error(), "does not know the result") {
+	if _, err := b.Response(); err == nil || !strings.Contains(err.Error(), "the result is unknown") {
 		t.Errorf("the fencing: %v", err)
 	}
 	if b.Status != ricci.Failed || b.Modules[1].Status != ricci.Removed || !n.Runs("web") {

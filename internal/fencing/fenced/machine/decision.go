@@ -46,7 +46,8 @@ func (m *machine) loadDecision() {
 	}
 	switch {
 	case err != nil:
-		m.d.Warnf("read %s: %v; fencing is armed unless another node knows better", decisionFile, err)
+		m.d.Warnf("read %s: %v; assuming that maintenance mode is off, unless another node reports otherwise",
+			decisionFile, err)
 	case saved.Cluster == m.d.Conf().Name:
 		m.Step(saved.DisarmDecision)
 	}
@@ -55,7 +56,7 @@ func (m *machine) loadDecision() {
 // saveDecision saves a decision.
 func (m *machine) saveDecision(x fencing.DisarmDecision) {
 	saved := fencing.SavedDecision{Cluster: m.d.Conf().Name, DisarmDecision: x}
-	m.saveJSON(&m.decisionWrites, decisionFile, 0o644, saved, "whether fencing is disarmed")
+	m.saveJSON(&m.decisionWrites, decisionFile, 0o644, saved, "whether maintenance mode is on")
 }
 
 // saveJSON saves a value in a file, after the writes that have begun. what names its content in a warning.

@@ -35,7 +35,7 @@ func (m *machine) saveDomains() {
 			}
 			err := engine.SaveDomain(m.ctx, corosync.Config{Limit: fenced.AskLimit}, ids)
 			if err != nil && m.ctx.Err() == nil {
-				m.d.Debugf("the next fenced of this node will not know the domain: %v", err)
+				m.d.Debugf("after a restart, fenced will not know the domain: %v", err)
 			}
 		}
 	}

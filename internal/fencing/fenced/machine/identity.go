@@ -56,7 +56,7 @@ func (m *machine) watchIdentity() {
 		waiting = waiting && canAsk(*v)
 		m.Step(fencing.Identified{Machine: v.Machine, HoldJoin: waiting || v.Err() != nil})
 		if v.Err() != nil {
-			m.d.Errorf("%s, so it neither joins nor fences; %s", v.Fault, v.Remedy)
+			m.d.Errorf("%s, so it will not join the cluster or fence other nodes; %s", v.Fault, v.Remedy)
 			m.d.Status(v.Fault)
 		}
 	}

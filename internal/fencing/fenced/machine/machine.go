@@ -271,7 +271,7 @@ func (m *machine) Do(a fencing.Action) {
 	case fencing.DisarmDecision:
 		m.saveDecision(a)
 	case fencing.Proofs:
-		m.saveJSON(&m.proofWrites, proofFile, 0o644, a, "how far fencing is proven")
+		m.saveJSON(&m.proofWrites, proofFile, 0o644, a, "the results of the fencing checks")
 		if m.certificates.all() != nil { // The proof may have met a new certificate.
 			m.certificates.request()
 		}

@@ -53,7 +53,7 @@ const (
 )
 
 // errOldRequest means that the bytes are not a request of the old tools.
-var errOldRequest = errors.New("not a request of fence_tool")
+var errOldRequest = errors.New("not a fence_tool request")
 
 // oldRequest is a header.
 type oldRequest struct {
@@ -100,7 +100,7 @@ func (m *machine) serveOld() {
 	for _, name := range []string{oldCommands, oldQueries} {
 		l, err := new(net.ListenConfig).Listen(m.ctx, "unix", "@"+name+"\x00")
 		if err != nil {
-			m.d.Warnf("no old socket %s: %v", name, err)
+			m.d.Warnf("cannot open the legacy socket %s: %v", name, err)
 			continue
 		}
 		context.AfterFunc(m.ctx, func() { l.Close() })
@@ -130,7 +130,7 @@ func (m *machine) answerOld(conn io.ReadWriter, queries bool) {
 	}
 	r, err := decodeOld(head)
 	if err != nil {
-		m.d.Debugf("old socket: %v", err)
+		m.d.Debugf("legacy socket: %v", err)
 		return
 	}
 	if !queries {

@@ -56,7 +56,7 @@ func (m *machine) restrict(ctx context.Context, in *api.FenceRestriction) (any, 
 // inLoop runs f in the loop. After an error, f may or may not run.
 func (m *machine) inLoop(ctx context.Context, f func()) error {
 	if m.d.Loop.Do(ctx, f) != nil {
-		return errors.New("fenced is ending")
+		return errors.New("fenced is shutting down")
 	}
 	return nil
 }
@@ -72,7 +72,7 @@ func (m *machine) reply(f func() any) http.HandlerFunc {
 // leave does not fail when fenced is ending: this very request may have ended it.
 func (m *machine) leave(w http.ResponseWriter, r *http.Request) {
 	if m.runsServices(r.Context()) {
-		unixhttp.Fail(w, http.StatusConflict, errors.New("rgmanager runs services on this node"))
+		unixhttp.Fail(w, http.StatusConflict, errors.New("rgmanager is running services on this node"))
 		return
 	}
 	if m.inLoop(r.Context(), func() { m.Step(fencing.Leave{}) }) == nil {
@@ -114,7 +114,7 @@ func (m *machine) ack(ctx context.Context, in *api.Ack) (any, error) {
 	if err := m.inLoop(ctx, func() { known = m.Ack(in.Name) }); err != nil || known {
 		return nil, err
 	}
-	return nil, unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is not to be fenced", in.Name))
+	return nil, unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is not waiting to be fenced", in.Name))
 }
 
 // streamNodes streams the nodes' states: first all, then those that change.

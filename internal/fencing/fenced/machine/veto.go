@@ -22,7 +22,7 @@ func (m *machine) vetoShutdowns() {
 	}
 	for m.ctx.Err() == nil { // A connection that has ended is made again.
 		if err := m.answerShutdowns(); m.ctx.Err() == nil {
-			m.d.Debugf("not asked before corosync stops: %v", err)
+			m.d.Debugf("cannot register for corosync's shutdown requests: %v", err)
 		}
 		_ = m.d.Env.Clock.Sleep(m.ctx, vetoPause)
 	}

@@ -243,9 +243,10 @@ func (r *run) askDirectory(ctx context.Context) {
 func (r *run) sumUpAuthority() {
 	if len(r.refused) == 0 {
 		r.report.leaveOpen(authority,
-			"nothing was refused: it holds if the user has only the lines of haobox fence zvm-setup")
+			"nothing was refused: the assumption holds if the user has only the lines of haobox fence zvm-setup")
 		return
 	}
-	r.report.leaveOpen(authority, "%s were refused: it differs if the user has the lines of haobox fence zvm-setup",
+	r.report.leaveOpen(authority,
+		"%s were refused: the assumption is wrong if the user has the lines of haobox fence zvm-setup",
 		strings.Join(r.refused, ", "))
 }

@@ -195,7 +195,7 @@ func (r *run) takeGuestEvents(e smapi.Event) string {
 	if err != nil {
 		r.report.judge(eventLengths, false, "%v, in %x", err, e.Data)
 	} else {
-		r.report.judge(eventLengths, true, "all that came could be read")
+		r.report.judge(eventLengths, true, "all received events could be read")
 	}
 	var words []string
 	for _, g := range events {

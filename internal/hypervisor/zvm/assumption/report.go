@@ -98,19 +98,19 @@ func assumptions() []Finding {
 		{authority, "several AUTHLIST lines of one user add up", Open, notTried},
 		{latency, "a status query takes less than " + slowCall.String(), Open, notTried},
 		{directory, "the directory manager answers, though more slowly", Open, notTried},
-		{unknownGuest, "a guest that does not exist is called not active", Open, notTried},
+		{unknownGuest, "a guest that does not exist is reported as not active", Open, notTried},
 		{ssi, "SSI_Query lists the members, or says that there is no SSI cluster", Open, notTried},
 		{heartbeat, "an added event reaches a subscriber with an empty key", Open, needsEvents},
 		{addedEvent, "it comes with the type 1, and then its id", Open, needsEvents},
 		{twoSubscriptions, "one user can have two subscriptions", Open, needsEvents},
-		{longSubscription, "a subscription outlasts a time without events", Open, needsEvents},
+		{longSubscription, "a subscription survives a period without events", Open, needsEvents},
 		{eventLengths, "the lengths of all events of CP are known", Open, "log a guest on while the test listens"},
 		{logoff, "a guest is not active as soon as its logoff is reported", Open,
 			"log the test guest off while the test listens"},
 		{failure, "a kernel panic is reported as an event of kind 2", Open,
 			"let the test guest panic, without kdump, while the test listens"},
 		{relocation, "a relocation is reported, and not as a logoff", Open, needsMove},
-		{elsewhere, "a guest on another SSI member is called not active", Open, needsMove},
+		{elsewhere, "a guest on another SSI member is reported as not active", Open, needsMove},
 	}
 }
 

@@ -88,7 +88,7 @@ func FilesForGuests(guests []string, user, directoryManager string) ([]File, err
 		s.nodes = append(s.nodes, node{guest: guest})
 	}
 	user = strings.ToUpper(cmp.Or(user, fencer))
-	err := userID(user, "the user that fences")
+	err := userID(user, "the fencing user")
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +135,7 @@ func (s *setup) files(directoryManager string) ([]File, error) {
 	for i, f := range files {
 		if slices.ContainsFunc(files[:i], func(o File) bool { return o.Name == f.Name }) {
 			return nil,
-				fmt.Errorf("%s would be two user ids: nodes, the users that fence, %s and %s need names of their own",
+				fmt.Errorf("%s is used for two user IDs: nodes, the fencing users, %s and %s need distinct names",
 					strings.TrimSuffix(f.Name, ".DIRECT"), owner, manager)
 		}
 	}
@@ -182,7 +182,7 @@ func (s *setup) node(n config.Node) error {
 // userID checks a name that ends up in files and commands of z/VM.
 func userID(name, what string) error {
 	if name == "" || len(name) > 8 || strings.Trim(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789@#$_-") != "" {
-		return fmt.Errorf("%s: z/VM has no user id '%.20s'; it has 1 to 8 letters, digits, @, #, $, _ or -",
+		return fmt.Errorf("%s: '%.20s' is not a valid z/VM user ID; use 1 to 8 letters, digits, @, #, $, _ or -",
 			what, name)
 	}
 	return nil

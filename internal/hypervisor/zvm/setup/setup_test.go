@@ -106,12 +106,14 @@ func TestFiles_Faults(t *testing.T) {
 	for _, tc := range []struct{ name, conf, manager, want string }{
 		{"manager", zvm, "racf", "'racf' is unknown"},
 		{"no nodes", `<cluster name="z"/>`, DirMaint, "has no nodes"},
-		{"a path as a guest", strings.Replace(zvm, "lnx1", "../../x", 1), DirMaint, "no user id '../../X'"},
+		{"a path as a guest", strings.Replace(zvm, "lnx1", "../../x", 1), DirMaint, "'../../X' is not a valid"},
 		{"too long", strings.Replace(zvm, `port="lnx1"`, `port="production1"`, 1), DirMaint,
 			"add port with its user id"},
 		{"a quote in the login", strings.Replace(zvm, `"HA"`, `"H'A"`, 1), DirMaint, "login of fence device f"},
-		{"one guest for two nodes", strings.Replace(zvm, "lnx1", "LNX2", 1), DirMaint, "LNX2 would be two user ids"},
-		{"the owner as a node", strings.Replace(zvm, "lnx1", "common", 1), DirMaint, "COMMON would be two user ids"},
+		{"one guest for two nodes", strings.Replace(zvm, "lnx1", "LNX2", 1), DirMaint,
+			"LNX2 is used for two user IDs"},
+		{"the owner as a node", strings.Replace(zvm, "lnx1", "common", 1), DirMaint,
+			"COMMON is used for two user IDs"},
 	} {
 		_, _, err := files(t, tc.conf, tc.manager)
 		if err == nil || !strings.Contains(err.Error(), tc.want) {

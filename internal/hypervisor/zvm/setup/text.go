@@ -179,16 +179,16 @@ func (s *setup) readme() string {
 	if s.dirMaint {
 		say("  <GROUP>     the group of volumes for minidisks in DirMaint's EXTENT CONTROL")
 	}
-	say("\nz/VM systems of one SSI cluster share the directory; the steps 1 and 4 are for each of them.")
-	next("Define the virtual switch, if there is none. As MAINT, for now:\n")
+	say("\nz/VM systems of one SSI cluster share the directory; repeat steps 1 and 4 on each of them.")
+	next("Define the virtual switch, if there is none. As MAINT, for the running system:\n")
 	say("     CP DEFINE VSWITCH <VSWITCH> RDEV <RDEV> CONTROLLER * ETH CONNECT\n")
-	say("   and for every IPL the same statement, without CP, in SYSTEM CONFIG on the disk CF0 of PMAINT.")
+	say("   To make it permanent, add the same statement, without CP, to SYSTEM CONFIG on the disk CF0 of PMAINT.")
 	next("Send all *.DIRECT, CLUSTER.EXEC and PROFILE.EXEC as text to the A disk of a user id that may change the\n" +
 		"   directory, and run CLUSTER there.")
 	next("Put PROFILE EXEC, and SWAPGEN EXEC with its module, on the disk that all guests have as their A disk:\n")
 	say("     LINK %s %s 1191 MR\n     FORMAT 1191 Z\n     COPYFILE PROFILE EXEC A = = Z", owner, cmsDisk.address)
-	next("Allow fencing: add the lines of VSMWORK1.AUTHLIST to the file VSMWORK1 AUTHLIST. " +
-		"The columns 1, 66 and 131 count.\n")
+	next("Allow fencing: add the lines of VSMWORK1.AUTHLIST to the file VSMWORK1 AUTHLIST. Keep columns 1, " +
+		"66 and 131.\n")
 	say("     VMLINK .DIR VMSYS:VSMWORK1. (WRITE\n     XEDIT VSMWORK1 AUTHLIST")
 	next("Install Linux on the disks %s and %s of each guest:\n", linuxDisks[0].address, linuxDisks[1].address)
 	for _, n := range s.nodes {
@@ -212,20 +212,21 @@ func (s *setup) readme() string {
 		next("Run linux.sh on every node.")
 	}
 	if s.conf == nil {
-		next("Try the user that fences, and make the cluster. Both commands need its password:\n")
+		next("Test the fencing user, and create the cluster. Both commands need its password:\n")
 		say("     smapictl -c tls:<HOST> -u %s --password-file <FILE> selftest", s.requesters[0])
 		say("     haobox init <NAME> --zvm <HOST> --user %s", s.requesters[0])
-		say("\n   When the cluster has services or a quorum disk, haobox fence zvm-setup also writes their shared disks.")
+		say("\n   When the cluster has services or a quorum disk, haobox fence zvm-setup also writes their " +
+			"shared disks.")
 	} else if len(s.users) > 0 {
 		name := append(s.conf.NamedSecrets(), "zvm")[0]
-		next("On one node, run haobox security secret set %s, and type the password of the user id that fences. cluster.conf\n"+
-			"   only names it: passwd=\"secret:%s\".", name, name)
+		next("On one node, run haobox security secret set %s, and type the password of the user id that fences. "+
+			"cluster.conf\n   only names it: passwd=\"secret:%s\".", name, name)
 	}
-	next("On every node, haobox doctor says what is still missing.")
+	next("On every node, run haobox doctor to see what is still missing.")
 	for _, u := range s.users {
 		if u == fencer {
-			say("\n%s exists to fence: it has no disks and no privileges. "+
-				"Use it in the fence devices, as login=%[1]q, and not the\npassword of a guest.", fencer)
+			say("\n%s is only for fencing: it has no disks and no privileges. Use it in the fence devices, "+
+				"as login=%[1]q, and not the\npassword of a guest.", fencer)
 		}
 	}
 	return b.String()

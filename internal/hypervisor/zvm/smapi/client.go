@@ -25,7 +25,7 @@ var (
 	ErrLost = errors.New("no complete answer")
 	// ErrProtocol means that what came is not an answer of SMAPI. The request may have
 	// been executed or not.
-	ErrProtocol = errors.New("the answer is not SMAPI's")
+	ErrProtocol = errors.New("not an SMAPI response")
 	// ErrTLSServer means that the server expects TLS and the connection has none. It
 	// comes with ErrLost or ErrProtocol.
 	ErrTLSServer = errors.New("the server expects TLS; use it, for a fence agent with ssl=1")
@@ -143,7 +143,7 @@ func (x *exchange) do() (Response, error) {
 		return Response{}, err
 	}
 	if resp.ResponseID != resp.RequestID && c.Log != nil {
-		c.Log.Warn("SMAPI response carries another request id than was announced", "function", x.req.Function,
+		c.Log.Warn("SMAPI response carries a different request id than was announced", "function", x.req.Function,
 			"announced", resp.RequestID, "got", resp.ResponseID)
 	}
 	return resp, nil
@@ -281,7 +281,7 @@ func (x *exchange) send() error {
 // need not send an alert. Only a TCP connection without TLS has SetNoDelay.
 func (x *exchange) hint() string {
 	if _, ok := x.conn.(interface{ SetNoDelay(bool) error }); ok {
-		return ", as one does that expects TLS (ssl=1)"
+		return ", so it may expect TLS (ssl=1)"
 	}
 	return ""
 }

@@ -321,7 +321,7 @@ func TestClient_RefusesBadRequests(t *testing.T) {
 		{
 			"target with a blank", Client{User: "U"},
 			func(c *Client) error { _, err := c.ImageStatus(t.Context(), "CNODE 1"); return err },
-			"field 9 (target) has a blank or control character; nothing was sent",
+			"field 9 (target) has a space or control character; nothing was sent",
 		},
 	}
 	for _, tc := range tests {

@@ -178,7 +178,7 @@ func appendUserID(b []byte, name string) []byte {
 // ErrMalformed, with the guest events before the fault.
 func DecodeGuestEvents(e Event) ([]GuestEvent, error) {
 	if e.Type != GuestEvents {
-		return nil, fmt.Errorf("%w: event type %d is none of guests", ErrMalformed, e.Type)
+		return nil, fmt.Errorf("%w: event type %d is not a guest event", ErrMalformed, e.Type)
 	}
 	var list []GuestEvent
 	for d := (decoder{b: e.Data}); len(d.b) > 0; {

@@ -360,7 +360,7 @@ func EncodeSSI(s SSI) []byte {
 func DecodeSSI(data []byte) (SSI, error) {
 	fields := splitZero(data)
 	if len(fields) < 4 {
-		return SSI{}, fmt.Errorf("%w: SSI with %d strings, 4 are the least", ErrMalformed, len(fields))
+		return SSI{}, fmt.Errorf("%w: SSI with %d strings, expected at least 4", ErrMalformed, len(fields))
 	}
 	s := SSI{Name: fields[0], Mode: fields[1], CrossSystemTimeouts: fields[2], PDR: fields[3]}
 	for _, text := range fields[4:] {
@@ -414,7 +414,7 @@ func DecodeDiskLinks(data []byte) ([]DiskLink, error) {
 	for _, line := range splitZero([]byte(text)) {
 		w := strings.Fields(line)
 		if len(w) < 4 {
-			return links, fmt.Errorf("%w: link %q has not four words", ErrMalformed, line)
+			return links, fmt.Errorf("%w: link %q does not have four words", ErrMalformed, line)
 		}
 		links = append(links, DiskLink{w[0], w[1], w[2], w[3]})
 	}
@@ -462,7 +462,7 @@ func DecodeRelocations(data []byte) ([]Relocation, error) {
 	for _, line := range splitZero(data) {
 		w := strings.Fields(line)
 		if len(w) < 5 {
-			return list, fmt.Errorf("%w: relocation %q has not five words", ErrMalformed, line)
+			return list, fmt.Errorf("%w: relocation %q does not have five words", ErrMalformed, line)
 		}
 		w = append(w, "")
 		list = append(list, Relocation{w[0], w[1], w[2], w[3], w[4], w[5]})

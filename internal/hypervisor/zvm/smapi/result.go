@@ -101,7 +101,7 @@ var codes = []code{
 	{100, anyReason, "", Privilege, "NOT_AUTH_ESM", "the external security manager does not allow it"},
 	{104, anyReason, "", Permanent, "AUTHFILE_MISSING", "the server's AUTHLIST file does not exist"},
 	{106, anyReason, "", Permanent, "AUTHFILE_RO", "the server's AUTHLIST file cannot be written"},
-	{108, anyReason, "", Permanent, "AUTH_EXISTS", "the AUTHLIST entry exists already"},
+	{108, anyReason, "", Permanent, "AUTH_EXISTS", "the AUTHLIST entry already exists"},
 	{112, anyReason, "", Permanent, "AUTH_NOENTRY", "the AUTHLIST entry does not exist"},
 	{120, anyReason, "", Credentials, "BAD_USER_PW", "the user id or the password is wrong"},
 	{128, anyReason, "", Credentials, "PW_EXPIRED", "the password has expired"},
@@ -110,7 +110,7 @@ var codes = []code{
 	{196, anyReason, "", Permanent, "CSL_FAIL", "a callable service of the server failed"},
 	{200, 0, "", Permanent, "IMG_ERROR", "the operation on the image failed"},
 	{200, 4, "", State, "IMG_NOT_FOUND", "there is no such image"},
-	{200, 8, "", State, "IMG_ALREADY_ACTIVE", "the image is active already"},
+	{200, 8, "", State, "IMG_ALREADY_ACTIVE", "the image is already active"},
 	{200, 12, "", State, "IMG_NOT_ACTIVE", "the image is not active"},
 	{200, 16, "", State, "IMG_BEING_DEACTIVATED", "the image is being deactivated: its logoff is pending"},
 	{200, 24, "", Permanent, "LIST_NOT_FOUND", "there is no such list of images"},
@@ -119,29 +119,29 @@ var codes = []code{
 	{200, 36, ImageDeactivate, Permanent, "BAD_FORCE_TIME", "the time before the image is forced off is too long"},
 	{200, 36, "", State, "SOME_NOT_RECYCLED", "some images of the list were not recycled"},
 	{200, anyReason, "", Permanent, "IMG_OTHER", "the operation on the image failed"},
-	{204, anyReason, "", Permanent, "DEVICE", "the device cannot be used so"},
-	{208, anyReason, "", Permanent, "DISK", "the disk cannot be used so"},
-	{212, anyReason, "", Permanent, "NETWORK", "the network or adapter cannot be used so"},
-	{216, anyReason, "", Permanent, "CPU", "the virtual processor cannot be used so"},
+	{204, anyReason, "", Permanent, "DEVICE", "the device cannot be used this way"},
+	{208, anyReason, "", Permanent, "DISK", "the disk cannot be used this way"},
+	{212, anyReason, "", Permanent, "NETWORK", "the network or adapter cannot be used this way"},
+	{216, anyReason, "", Permanent, "CPU", "the virtual processor cannot be used this way"},
 	{300, anyReason, "", Permanent, "VOLUME", "the volume operation failed"},
 	{396, anyReason, "", Transient, "INTERNAL", "internal error of the product; the reason code is its own"},
 	{400, 4, "", State, "DEF_NOT_FOUND", "there is no such entry in the user directory"},
-	{400, 8, "", Permanent, "DEF_EXISTS", "the user directory has the entry already"},
+	{400, 8, "", Permanent, "DEF_EXISTS", "the user directory already has the entry"},
 	{400, 12, "", Transient, "DEF_LOCKED", "the directory entry is locked"},
 	{400, 16, "", Permanent, "DEF_NO_DELETE", "the directory entry cannot be deleted"},
 	{400, 24, "", Permanent, "DEF_NOT_LOCKED", "the directory entry is not locked"},
 	{400, anyReason, "", Permanent, "DEF_OTHER", "the operation on the directory entry failed"},
-	{444, anyReason, "", Permanent, "PW_POLICY", "the password is against the rules"},
-	{448, anyReason, "", Permanent, "ACCOUNT_POLICY", "the account number is against the rules"},
+	{444, anyReason, "", Permanent, "PW_POLICY", "the password violates the policy"},
+	{448, anyReason, "", Permanent, "ACCOUNT_POLICY", "the account number violates the policy"},
 	{452, 4, "", Permanent, "TASK_UNKNOWN", "there is no such task"},
 	{460, 4, "", Permanent, "NO_IPL", "the directory entry has no IPL statement"},
-	{500, 4, "", Transient, "DM_NO_UPDATES", "the directory manager takes no updates now"},
+	{500, 4, "", Transient, "DM_NO_UPDATES", "the directory manager is not accepting updates"},
 	{500, 8, "", Transient, "DM_DOWN", "the directory manager is not available"},
 	{500, 20, "", Permanent, "DM_PW_FORMAT", "the password format is not supported by the directory manager"},
 	{500, anyReason, "", Permanent, "DM_FAIL", "the directory manager cannot do it"},
 	{504, anyReason, "", Permanent, "DM_LIST", "the target was not added to the directory manager's list"},
 	{520, anyReason, "", Permanent, "CPU_DEF", "the processor definition is not possible"},
-	{592, anyReason, "", Started, "ASYNC_STARTED", "the operation has been started and goes on"},
+	{592, anyReason, "", Started, "ASYNC_STARTED", "the operation has started and is still running"},
 	{596, anyReason, "", Permanent, "DM_INTERNAL",
 		"internal error of the directory manager; the reason code is its own"},
 	{600, anyReason, "", Permanent, "SEGMENT", "the operation on the shared segment failed"},
@@ -153,7 +153,7 @@ var codes = []code{
 	{900, 16, "", Transient, "SRV_TABLE", "the server's function table is faulty"},
 	{900, 20, "", Permanent, "LENGTH_MISMATCH", "the total length and the parameters of the request disagree"},
 	{900, 24, "", Transient, "SRV_SFS", "the server cannot reach its file pool"},
-	{900, 28, "", Transient, "SRV_OUTPUT", "the server cannot make the output"},
+	{900, 28, "", Transient, "SRV_OUTPUT", "the server cannot create the output"},
 	{900, 32, "", Transient, "SRV_WORKER_REPLY", "the server's worker gave a faulty reply"},
 	{900, 36, "", Permanent, "LENGTH_RANGE", "a length in the request is out of range"},
 	{900, 40, "", Transient, "SRV_SOCKET", "the server has a socket fault"},
@@ -173,7 +173,7 @@ func lookup(function string, ret, reason int) code {
 	if ret >= 404 && ret <= 460 {
 		return code{class: Permanent, name: "DEF_ERROR", meaning: "the operation on the directory definition failed"}
 	}
-	return code{class: Permanent, name: "UNKNOWN", meaning: "codes that are not in the book; see the server's console"}
+	return code{class: Permanent, name: "UNKNOWN", meaning: "undocumented codes; see the server's console"}
 }
 
 // Describe returns the symbolic name and the meaning in plain words of an
@@ -213,7 +213,7 @@ var syntaxKinds = []struct {
 	kind    SyntaxKind
 	meaning string
 }{
-	{1, "starts with a colon, as a list name must not"},
+	{1, "starts with a colon, which is not allowed in a list name"},
 	{10, "is not a decimal number"},
 	{11, "is not supported"},
 	{SyntaxTooLong, "is too long"},
@@ -234,7 +234,7 @@ var syntaxKinds = []struct {
 	{44, "has characters other than A-Z, 0-9 and @#$+-:="},
 	{45, "is not the name of a file pool, directory or file"},
 	{SyntaxEnd, "ends unexpectedly"},
-	{SyntaxBlank, "has a blank or control character"},
+	{SyntaxBlank, "has a space or control character"},
 }
 
 // String returns the kind in words that follow the name of a parameter.
@@ -244,7 +244,7 @@ func (k SyntaxKind) String() string {
 			return s.meaning
 		}
 	}
-	return fmt.Sprintf("is wrong in a way that has no text (%02d)", int(k))
+	return fmt.Sprintf("has an undocumented syntax error (%02d)", int(k))
 }
 
 // SyntaxReason is the reason code for a fault of field n.

@@ -41,7 +41,7 @@ func TestResultError(t *testing.T) {
 		{ResultError{Function: ImageDeactivate, Return: 24, Reason: 1119}, Permanent,
 			"(SYNTAX): field 11 is not one of the known values"},
 		{ResultError{Function: ImageRecycle, Return: 24, Reason: 977}, Permanent,
-			"field 9 (target) is wrong in a way that has no text (77)"},
+			"field 9 (target) has an undocumented syntax error (77)"},
 		{ResultError{Function: ImageRecycle, Return: 24, Reason: -1}, Permanent, "(SYNTAX)"},
 		{ResultError{Function: SSIQuery, Return: 4, Reason: 3008}, Warning, "(NOT_SSI_MEMBER)"},
 		{ResultError{Function: ImageRecycle, Return: 8, Reason: 3006}, Transient, "(SSI_NOT_STABLE)"},

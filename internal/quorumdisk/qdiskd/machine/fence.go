@@ -87,7 +87,7 @@ func (s *shell) awaitAnswer(ctx context.Context, node string, ask func(id int, r
 	case <-ctx.Done():
 		err = ctx.Err()
 	case <-s.ctx.Done():
-		err = errors.New("qdiskd on this node has ended")
+		err = errors.New("qdiskd on this node has exited")
 	}
 	switch {
 	case errors.Is(err, quorumdisk.ErrNotReady):

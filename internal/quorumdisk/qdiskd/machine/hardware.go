@@ -151,7 +151,7 @@ func heuristic(ctx context.Context, env platform.Env, program string) error {
 	case r.TimedOut:
 		return errors.New("took too long")
 	case !r.OK() && r.Confined:
-		return fmt.Errorf("%w: sh returned %d, maybe for lack of rights: haobox-agents.service is not running",
+		return fmt.Errorf("%w: sh returned %d, maybe for lack of privileges: haobox-agents.service is not running",
 			quorumdisk.ErrUnclear, r.ExitCode)
 	case !r.OK():
 		return fmt.Errorf("sh returned %d", r.ExitCode)

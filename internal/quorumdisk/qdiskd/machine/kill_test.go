@@ -81,7 +81,7 @@ func TestKill(t *testing.T) {
 		{"no watch", &slowRing{watchErr: errBroken}, time.Second, "[1]", ""},
 		{"no group", &slowRing{joinErr: errBroken}, time.Second, "[1]", ""},
 		{"the kill fails", &slowRing{next: rebooted(), killErr: errBroken}, 2 * time.Second, "[1]",
-			"end the cluster manager of node 1: broken"},
+			"kill the cluster manager of node 1: broken"},
 	} {
 		inBubble(t, func(t *testing.T, s *shell) {
 			s.engine = tc.engine

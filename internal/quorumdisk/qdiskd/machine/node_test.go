@@ -164,7 +164,7 @@ func TestWatchdog(t *testing.T) {
 		{"the reboot fails", func(n *node, _ *engineStub) {
 			n.do(func() { n.Do(quorumdisk.Reboot{Reason: "evicted"}) })
 		},
-			255, "has to go down (evicted), and still runs: " + errNoReboot.Error(), ""},
+			255, "has to go down (evicted), but is still running: " + errNoReboot.Error(), ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

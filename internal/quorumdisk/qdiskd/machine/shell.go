@@ -272,7 +272,7 @@ func (s *shell) kill(admin cluster.Admin, node int, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(s.ctx, limit)
 	defer cancel()
 	if err := admin.Kill(ctx, cluster.NodeID(node), "evicted from the quorum disk"); err != nil {
-		s.d.Warnf("end the cluster manager of node %d: %v", node, err)
+		s.d.Warnf("kill the cluster manager of node %d: %v", node, err)
 	}
 }
 
@@ -349,7 +349,7 @@ func (s *shell) reboot(reason string) {
 		s.hardware.watchdog.Abandon()
 		s.hardware.watchdog = nil
 	}
-	s.End(ExitFailed, fmt.Sprintf("this node has to go down (%s), and still runs: %v", reason, err))
+	s.End(ExitFailed, fmt.Sprintf("this node has to go down (%s), but is still running: %v", reason, err))
 }
 
 // End ends the process.

@@ -205,7 +205,7 @@ func (b *boot) waitForEngine(ctx context.Context) (cluster.Engine, error) {
 func (b *boot) checkCorosync(ctx context.Context, setup *quorumdisk.Setup) {
 	c, err := corosync.DialCMap(ctx, corosync.Config{})
 	if err != nil {
-		b.d.Warnf("look at the configuration of corosync: %v", err)
+		b.d.Warnf("read corosync's configuration: %v", err)
 		return
 	}
 	defer c.Close()
@@ -223,8 +223,8 @@ func (b *boot) checkCorosync(ctx context.Context, setup *quorumdisk.Setup) {
 	recovery := setup.Interval * time.Duration(setup.TKO+setup.MasterWait+setup.UpgradeWait)
 	if ms, err := c.Uint(ctx,
 		"runtime.config.totem.token"); err == nil && time.Duration(ms)*time.Millisecond <= recovery {
-		b.d.Warnf("the token of corosync is %d ms, and a new master takes up to %d ms: "+
-			"a part may lose quorum meanwhile", ms, recovery.Milliseconds())
+		b.d.Warnf("corosync's token timeout is %d ms, and a new master takes up to %d ms: "+
+			"one side of a split may lose quorum during that time", ms, recovery.Milliseconds())
 	}
 }
 

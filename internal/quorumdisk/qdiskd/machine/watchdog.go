@@ -101,7 +101,7 @@ func arm(
 	d *daemon.Daemon, path string, setup *quorumdisk.Setup, open func(string, time.Duration) (watchdog, error),
 ) (watchdog, error) {
 	if info, _ := host.InspectWatchdog(d.Env.FS, path); info.NoWayOut { // if the device is missing, open says so
-		return nil, fmt.Errorf("the watchdog %s cannot be disarmed, so each stop of qdiskd would reset this node: "+
+		return nil, fmt.Errorf("the watchdog %s cannot be stopped, so each stop of qdiskd would reset this node: "+
 			"load its module with nowayout=0", path)
 	}
 	wanted := setup.WatchdogTimeout
@@ -118,7 +118,8 @@ func arm(
 		return nil, fmt.Errorf("arm the watchdog %s: %w", path, errors.Join(err, w.Stop()))
 	}
 	if setup.Watchdog != wanted {
-		d.Warnf("The watchdog %s does not take a timeout of %v; the nearest one is %v", path, wanted, setup.Watchdog)
+		d.Warnf("The watchdog %s does not support a timeout of %v; the nearest one is %v",
+			path, wanted, setup.Watchdog)
 	}
 	setup.HardWatchdog = !w.Software()
 	if setup.Fencing && !setup.HardWatchdog {

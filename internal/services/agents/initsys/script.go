@@ -79,11 +79,12 @@ func checkScript(c *agents.Call, file string) error {
 	info, err := c.Env.FS.Stat(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return agents.Fail(agents.NotInstalled, "%s: there is no %s", c.Instance(), file)
+		return agents.Fail(agents.NotInstalled, "%s: %s does not exist", c.Instance(), file)
 	case err != nil:
-		return agents.Fail(agents.Generic, "%s: look at %s: %w", c.Instance(), file, err)
+		return agents.Fail(agents.Generic, "%s: check %s: %w", c.Instance(), file, err)
 	case !info.Mode().IsRegular():
-		return agents.Fail(agents.BadArguments, "%s: %s is not a file but a %v; it must be a script or program",
+		return agents.Fail(agents.BadArguments,
+			"%s: %s is not a regular file (type %v); it must be a script or program",
 			c.Instance(), file, info.Mode().Type())
 	case info.Size() == 0:
 		return agents.Fail(agents.Generic, "%s: %s is empty", c.Instance(), file)
@@ -99,7 +100,8 @@ func validateScript(_ context.Context, c *agents.Call) error {
 		return err // A start finds out by itself whether the interpreter works.
 	}
 	if missing := missingInterpreter(c, file); missing != "" {
-		return agents.Fail(agents.NotInstalled, "%s: the interpreter of %s is missing: there is no %q", c.Instance(),
+		return agents.Fail(agents.NotInstalled, "%s: the interpreter of %s is missing: %q does not exist",
+			c.Instance(),
 			file, missing)
 	}
 	return nil

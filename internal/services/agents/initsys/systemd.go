@@ -61,7 +61,7 @@ func (s systemdAgent) unit(c *agents.Call) (string, error) {
 	name := c.Param("unit")
 	// systemd.unit(5): letters, digits and ":-_.\@", at most 255 characters.
 	if name == "" || len(name) > 240 || strings.HasPrefix(name, "-") || !agents.Alphanumeric(name, `:-_.\@`) {
-		return "", c.Misconfigured("parameter unit of %s is %q; it must be the name of a unit of systemd",
+		return "", c.Misconfigured("parameter unit of %s is %q; it must be the name of a systemd unit",
 			c.Instance(), name)
 	}
 	return UnitName(name), nil
@@ -84,7 +84,7 @@ func (s systemdAgent) validate(_ context.Context, c *agents.Call) error {
 func unitLimit(c *agents.Call, param string) (limit time.Duration, set bool) {
 	limit, err := c.Seconds(param, 0)
 	if err != nil {
-		c.Warnf("%v; the limits of the unit apply", err)
+		c.Warnf("%v; using the unit's own timeouts", err)
 	}
 	if limit == 0 {
 		return agents.MaxSeconds * time.Second, false
@@ -117,7 +117,7 @@ func (s systemdAgent) existingGroup(ctx context.Context, c *agents.Call) (*UnitG
 	case f.Unit.Up():
 		return f, nil
 	case f.Unit.Load == "not-found":
-		return nil, agents.Fail(agents.NotInstalled, "%s: systemd knows no unit %s", c.Instance(), f.Unit.Name)
+		return nil, agents.Fail(agents.NotInstalled, "%s: systemd unit %s not found", c.Instance(), f.Unit.Name)
 	case f.Unit.Load != "loaded" && c.Action == "start":
 		return nil, agents.Fail(agents.NotConfigured, "%s: unit %s is %s; see systemctl status %[2]s",
 			c.Instance(), f.Unit.Name, f.Unit.Load)
@@ -144,7 +144,7 @@ func (s systemdAgent) start(ctx context.Context, c *agents.Call) error {
 	agents.HoldUnit(ctx, c, s.units, f.Unit.Name, unitNames(f.Parts))
 	unit := f.Unit.Name
 	if f.firstFaulty() == nil {
-		c.Debugf("%s is active already", unit)
+		c.Debugf("%s is already active", unit)
 		return nil
 	}
 	c.Infof("Starting %s", unit)
@@ -189,7 +189,7 @@ func (s systemdAgent) withFailure(ctx context.Context, c *agents.Call, cause err
 }
 
 // errUnitLate means that the jobs of runJobs did not end within its limit.
-var errUnitLate = errors.New("the job did not end in time")
+var errUnitLate = errors.New("the job did not finish in time")
 
 // runJobs does a job for one unit after the other.
 func (s systemdAgent) runJobs(
@@ -226,7 +226,7 @@ func (s systemdAgent) stop(ctx context.Context, c *agents.Call) error {
 		c.Warnf("%v", err) // the stop gets past a hold too, only later
 	}
 	if f.stopped() {
-		c.Debugf("%s is %s already", unit, f.Unit.Active)
+		c.Debugf("%s is already %s", unit, f.Unit.Active)
 		return nil
 	}
 	c.Infof("Stopping %s", unit)
@@ -262,7 +262,7 @@ func (s systemdAgent) stopJobs(ctx context.Context, c *agents.Call, f *UnitGroup
 			return err
 		}
 		if name != f.Unit.Name {
-			c.Infof("Waiting for the stop of %s, which belongs to %s", name, f.Unit.Name)
+			c.Infof("Waiting for %s, which belongs to %s, to stop", name, f.Unit.Name)
 		}
 		err = s.units.Stop(ctx, name)
 		if err == nil || platform.Unknown(err) || ctx.Err() != nil || name == f.Unit.Name {
@@ -279,7 +279,7 @@ func (s systemdAgent) stopJobs(ctx context.Context, c *agents.Call, f *UnitGroup
 // endLeftovers ends the processes that systemd has left, and proves the stop.
 func (s systemdAgent) endLeftovers(ctx context.Context, c *agents.Call, f *UnitGroup, wait time.Duration) (err error) {
 	if wait > 0 {
-		c.Warnf("%s; sending SIGTERM, and waiting for up to %v", f.stillRunning(), wait.Round(time.Second))
+		c.Warnf("%s; sending SIGTERM and waiting up to %v", f.stillRunning(), wait.Round(time.Second))
 		s.signal(f, agents.SIGTERM)
 		f, err = s.await(ctx, c, wait, (*UnitGroup).stopped)
 		if err != nil || f.stopped() {

@@ -145,7 +145,7 @@ const shownProcesses = 5
 func unitState(u *platform.Unit) string {
 	text := fmt.Sprintf("%s is %s (%s)", u.Name, u.Active, u.Sub)
 	if !u.Up() && len(u.Processes) > 0 {
-		text += fmt.Sprintf(", with the processes %v", u.Processes[:min(len(u.Processes), shownProcesses)])
+		text += fmt.Sprintf(", with processes %v", u.Processes[:min(len(u.Processes), shownProcesses)])
 	}
 	if !u.Up() && u.Failure != "" {
 		text += ": " + u.Failure

@@ -167,7 +167,7 @@ func (ip *ipAgent) start(ctx context.Context, c *agents.Call) error {
 	if have != nil {
 		if have.Failed {
 			return agents.Fail(agents.Generic,
-				"%s address %v is configured, but another node has it (duplicate address detection)",
+				"%s address %v is configured, but another node is using it (duplicate address detection)",
 				a.family(), a.Addr)
 		}
 		c.Debugf("%s already configured", a.Text())
@@ -246,7 +246,7 @@ func (ip *ipAgent) add(
 			return fmt.Errorf("look for %v on other nodes: %w", a.Addr, err)
 		}
 		if owner != "" {
-			return agents.Fail(agents.Generic, "%s address collision %v: %s has it", a.family(), a.Addr, owner)
+			return agents.Fail(agents.Generic, "%s address collision %v: in use by %s", a.family(), a.Addr, owner)
 		}
 	}
 	allowTakeover(c, state, l, a)
@@ -353,7 +353,7 @@ func repeatAnnouncements(ctx context.Context, c *agents.Call, net agents.Net, l 
 			return nil
 		}
 		if owner != "" {
-			c.Errorf("address collision %v: %s has it, too; removing it here", p.Addr(), owner)
+			c.Errorf("address collision %v: also in use by %s; removing it here", p.Addr(), owner)
 			return net.Remove(l.Index, p)
 		}
 		if err := net.Announce(l, p.Addr()); err != nil {
@@ -400,7 +400,7 @@ func (ip *ipAgent) stop(ctx context.Context, c *agents.Call) error {
 	}
 	pause, err := sleepTime(c)
 	if err != nil {
-		c.Warnf("%v; a stop does not wait", err)
+		c.Warnf("%v; stopping without a delay", err)
 	}
 	net, _, state, err := ip.locate(c, a)
 	if err != nil {
@@ -418,7 +418,7 @@ func (ip *ipAgent) stop(ctx context.Context, c *agents.Call) error {
 		return nil
 	}
 	if pause > 0 {
-		c.Debugf("Waiting %v after the removal of %v", pause, a.Addr)
+		c.Debugf("Waiting %v after removing %v", pause, a.Addr)
 		return c.Sleep(ctx, pause)
 	}
 	return nil
@@ -459,7 +459,7 @@ func (ip *ipAgent) remove(c *agents.Call, net agents.Net, l *platform.Link, a ad
 		return errors.Join(removeErr, err)
 	case after.Has(have.Link, have.Prefix):
 		return agents.Fail(agents.Generic, "Failed to remove %v: %w",
-			a.Addr, cmp.Or(removeErr, errors.New("the kernel still has it")))
+			a.Addr, cmp.Or(removeErr, errors.New("it is still configured")))
 	case removeErr != nil:
 		c.Warnf("%v", removeErr)
 	case !have.Failed:
@@ -507,7 +507,7 @@ func (ip *ipAgent) checkPresent(
 	broken, down := c.Dialect.Choose(agents.NotRunning, agents.Generic),
 		c.Dialect.Choose(agents.BadArguments, agents.Generic)
 	if have.Failed {
-		return agents.Fail(broken, "%v on %s: another node has it (duplicate address detection)", a.Addr, l.Name)
+		return agents.Fail(broken, "%v on %s: another node is using it (duplicate address detection)", a.Addr, l.Name)
 	}
 	if !l.Up {
 		return agents.Transient(down, "%s, the interface of %v, is down", l.Name, a.Addr)
@@ -578,8 +578,8 @@ func (ip *ipAgent) reorderAddresses(
 	if !own.IsValid() {
 		return nil
 	}
-	c.Noticef("%v came before %v, the interface's own address, and was the source of what this node sends; "+
-		"putting it behind", have.Prefix.Addr(), own)
+	c.Noticef("%v was listed before the interface's own address %v, and was used as the source address; "+
+		"reordering them", have.Prefix.Addr(), own)
 	ip.reordering.Lock()
 	defer ip.reordering.Unlock()
 	before = slices.DeleteFunc(before, func(p netip.Prefix) bool {

@@ -184,7 +184,7 @@ func TestIP_LateCollision(t *testing.T) {
 		one.want(agents.OK, "status", addr)
 		one.want(agents.OK, "announce", addr)
 		if out := one.env.Stdout.String(); !strings.Contains(out,
-			lab.HW("n2", "eth0")+" has it, too; removing it here") {
+			lab.HW("n2", "eth0")+"; removing it here") {
 			t.Errorf("no late collision in:\n%s", out)
 		}
 		one.want(agents.NotRunning, "status", addr)

@@ -220,7 +220,7 @@ func TestIP_ReorderAfterAStop(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Log = func(_ slog.Level, text string) {
-		if strings.Contains(text, "putting it behind") {
+		if strings.Contains(text, "reordering them") {
 			faultOf(t, env, ip, "stop", "address=10.1.2.6")
 		}
 	}

@@ -44,14 +44,14 @@ func ExamineAddress(ctx context.Context, n agents.PreflightResource, c *agents.C
 	// The cluster's own address answers, of course.
 	mustBeFree := checkDuplicate(c) && !slices.Contains(n.Held, a.Addr.String())
 	if have := a.find(c, state); have != nil && mustBeFree {
-		return fmt.Errorf("%s has the address %v already; choose a free one", state.Link(have.Link).Name, a.Addr)
+		return fmt.Errorf("%s already has the address %v; choose a free one", state.Link(have.Link).Name, a.Addr)
 	}
 	l, p, err := chooseLink(state, a, false)
 	if err != nil {
 		return fmt.Errorf("%w; choose an address in %s", err, networksOf(state, a))
 	}
 	if isReserved(p) {
-		return fmt.Errorf("%v is the first or last address of its network, which no host can have; choose another", p)
+		return fmt.Errorf("%v is the first or last address of its network, which no host can use; choose another", p)
 	}
 	if !mustBeFree {
 		return nil
@@ -63,7 +63,7 @@ func ExamineAddress(ctx context.Context, n agents.PreflightResource, c *agents.C
 			return fmt.Errorf("look for %v on other machines: %w", a.Addr, err)
 		}
 		if owner != "" {
-			return fmt.Errorf("the machine %s answers on %v; choose a free address", owner, a.Addr)
+			return fmt.Errorf("another machine (%s) is already using %v; choose a free address", owner, a.Addr)
 		}
 	}
 	return nil
@@ -79,7 +79,7 @@ func networksOf(state *platform.Network, a address) string {
 		}
 	}
 	if all == nil {
-		return "a network of the nodes"
+		return "one of the nodes' networks"
 	}
 	return strings.Join(all, " or ")
 }

@@ -84,12 +84,12 @@ func chooseLink(n *platform.Network, a address, monitor bool) (*platform.Link, n
 		case a.prefer != "" && l.Name != a.prefer:
 			near = append(near, l.Name+": prefer_interface is "+a.prefer)
 		case a.bits >= 0 && a.bits != have.Prefix.Bits():
-			near = append(near, fmt.Sprintf("%s: its address %v has another prefix length", l.Name, have.Prefix))
+			near = append(near, fmt.Sprintf("%s: its address %v has a different prefix length", l.Name, have.Prefix))
 		}
 	}
 	switch {
 	case a.prefer != "" && !slices.ContainsFunc(n.Links, func(l platform.Link) bool { return l.Name == a.prefer }):
-		near = []string{"prefer_interface is " + a.prefer + ", which is not here"}
+		near = []string{"prefer_interface is " + a.prefer + ", which does not exist"}
 	case len(near) == 0:
 		near = []string{"no interface has an address in its network"}
 	}

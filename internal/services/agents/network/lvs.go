@@ -57,7 +57,7 @@ func loadIPVS(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	if err := c.ExecChecked(ctx, agents.QueryLimit, "modprobe", "ip_vs"); err != nil {
-		return agents.Fail(agents.NotInstalled, "load IPVS: %w; install the kernel's module ip_vs", err)
+		return agents.Fail(agents.NotInstalled, "load IPVS: %w; install the kernel module ip_vs", err)
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func (lvsAgent) validate(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	if err := c.ExecChecked(ctx, agents.QueryLimit, "modprobe", "--dry-run", "ip_vs"); err != nil {
-		return agents.Fail(agents.NotInstalled, "look for IPVS: %w; install the kernel's module ip_vs", err)
+		return agents.Fail(agents.NotInstalled, "look for IPVS: %w; install the kernel module ip_vs", err)
 	}
 	return nil
 }
@@ -284,7 +284,7 @@ func (a lvsAgent) check(ctx context.Context, b balancer, at netip.AddrPort) erro
 	}
 	status, err := a.checker.Get(ctx, at, b.checkPath)
 	if err == nil && status >= firstHTTPError {
-		return fmt.Errorf("GET %s has the status %d", b.checkPath, status)
+		return fmt.Errorf("GET %s returned HTTP %d", b.checkPath, status)
 	}
 	return err
 }
@@ -311,7 +311,7 @@ func setServers(c *agents.Call, table agents.IPVS, b balancer, results checkResu
 		log("Real server %v of %v %s", change.server.At, b.virtual.At, change.why)
 	}
 	if len(changes) > 0 && serving == 0 {
-		c.Errorf("%v refuses new connections: all its real servers have failed or have the weight 0", b.virtual.At)
+		c.Errorf("%v refuses new connections: all its real servers have failed or have weight 0", b.virtual.At)
 	}
 	return nil
 }

@@ -47,8 +47,8 @@ func (s *LVSBackup) Keep(ctx context.Context, resources []*agents.Call) error {
 		if first == nil {
 			want, first = b.sync, c
 		} else if b.sync != want {
-			faults = append(faults, fmt.Errorf("%s and %s differ in sync_interface or sync_id, but a node has only "+
-				"one connection sync; the first one counts", first.Instance(), c.Instance()))
+			faults = append(faults, fmt.Errorf("%s and %s differ in sync_interface or sync_id, "+
+				"but a node has only one connection sync; using the first", first.Instance(), c.Instance()))
 		}
 	}
 	// A mistake in a parameter must not stop a sync that runs.

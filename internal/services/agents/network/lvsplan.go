@@ -90,7 +90,7 @@ func parseBalancer(c *agents.Call) (balancer, error) {
 		},
 	}
 	p.require(strings.HasPrefix(b.checkPath, "/") && !strings.ContainsAny(b.checkPath, " \t\r\n"),
-		"check_path", "a path that begins with / and has no blanks")
+		"check_path", "a path that begins with / and has no spaces")
 	p.require(len(b.sync.Interface) <= maxInterfaceName && !strings.ContainsAny(b.sync.Interface, " /"),
 		"sync_interface", "the name of an interface")
 	words := strings.Fields(strings.ReplaceAll(c.Param("servers"), ",", " "))
@@ -132,7 +132,7 @@ func (b *balancer) parseServer(word string) (s platform.RealServer, fault string
 	case !b.nat && at.Port() != b.virtual.At.Port():
 		fault = `direct routing cannot change the port; leave it out, or use forward="nat"`
 	case indexOfServer(b.servers, at) >= 0:
-		fault = "that server is in the list twice"
+		fault = "that server is listed twice"
 	}
 	return platform.RealServer{At: at, Weight: int(weight), NAT: b.nat}, fault
 }
@@ -159,14 +159,14 @@ func planServers(want, have []platform.RealServer, results checkResults) (change
 	for _, s := range want {
 		i := indexOfServer(have, s.At)
 		failure, known := results[s.At]
-		why := fmt.Sprintf("has the weight %d", s.Weight)
+		why := fmt.Sprintf("has weight %d", s.Weight)
 		switch {
 		case s.Weight == 0:
-			why = "drains: it has the weight 0"
+			why = "is draining: its weight is 0"
 		case failure != nil:
 			s.Weight, why = 0, fmt.Sprintf("gets no new connections: %v", failure)
 		case !known && i >= 0 && have[i].Weight == 0:
-			s.Weight, why = 0, "waits for its check" // unknown is not healthy again
+			s.Weight, why = 0, "has not been checked yet" // unknown is not healthy again
 		}
 		if s.Weight > 0 {
 			serving++
@@ -183,9 +183,9 @@ func planServers(want, have []platform.RealServer, results checkResults) (change
 		// counted.
 		if s.Weight > 0 {
 			s.Weight = 0
-			changes = append(changes, serverChange{server: s, why: "drains: it is not in the configuration"})
+			changes = append(changes, serverChange{server: s, why: "is draining: it is not in the configuration"})
 		} else if s.Connections == 0 {
-			changes = append(changes, serverChange{server: s, remove: true, why: "is removed: it has drained"})
+			changes = append(changes, serverChange{server: s, remove: true, why: "was removed: it has drained"})
 		}
 	}
 	return changes, serving

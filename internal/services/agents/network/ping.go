@@ -31,8 +31,8 @@ func Ping(m agents.Machine) *agents.Agent {
 		Validate: func(_ context.Context, c *agents.Call) error {
 			hosts := strings.Fields(c.Param("hosts"))
 			if len(hosts) == 0 || !agents.Alphanumeric(strings.Join(hosts, ""), ".:-_%") {
-				return c.Misconfigured("parameter hosts of %s is %q; it must be addresses or host names with "+
-					"blanks between them", c.Instance(), c.Param("hosts"))
+				return c.Misconfigured("parameter hosts of %s is %q; it must be addresses or host names separated "+
+					"by spaces", c.Instance(), c.Param("hosts"))
 			}
 			return nil
 		},

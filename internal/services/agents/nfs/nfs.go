@@ -154,7 +154,7 @@ func canonicalClient(client string) string {
 func (n nfsClient) verify(_ context.Context, c *agents.Call) error {
 	for _, p := range []string{"target", "path", "options", "fsid"} {
 		if v := c.Param(p); strings.ContainsFunc(v, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-			return agents.Fail(agents.BadArguments, "parameter %s of %s holds a control character: %q", p,
+			return agents.Fail(agents.BadArguments, "parameter %s of %s contains a control character: %q", p,
 				c.Instance(), v)
 		}
 	}

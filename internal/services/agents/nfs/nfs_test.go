@@ -190,7 +190,7 @@ func TestNFS_LateAddress(t *testing.T) {
 	agentstest.Write(t, n.Env, lockdGrace, "Y\n")
 	agentstest.Write(t, n.Env, pendingFolder+"/nfsserver:nfs", "a")
 	n.address("start", "192.0.2.50", "0")
-	if log := fmt.Sprint(n.Log); !strings.Contains(log, "192.0.2.50 came after the grace period") {
+	if log := fmt.Sprint(n.Log); !strings.Contains(log, "192.0.2.50 was added after the grace period") {
 		t.Errorf("log:\n%s", log)
 	}
 }
@@ -371,7 +371,7 @@ func TestNFS_Reclaimers(t *testing.T) {
 // says both. The VM case nfs-recorded-late has the real Python and the real database.
 func TestNFS_RecordAfterGrace(t *testing.T) {
 	t.Parallel()
-	const warning, cured, lost = "would lose their locks", "are recorded now", "will lose their locks"
+	const warning, cured, lost = "would lose their locks", "are now recorded", "will lose their locks"
 	for _, tc := range []struct {
 		name string
 		// failures is how often Python fails. With stops, the server is stopped during the last of them.

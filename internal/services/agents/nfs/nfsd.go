@@ -108,7 +108,7 @@ func nfsPrograms(c *agents.Call, names []string) (pids []int) {
 func nfsThreads(c *agents.Call) int {
 	text, ok := agents.WithLimit(c, agents.QueryLimit, func() string { return c.ReadText(nfsControl + "/threads") })
 	if !ok {
-		err := fmt.Errorf("the kernel does not say within %v whether the NFS server runs", agents.QueryLimit)
+		err := fmt.Errorf("timed out after %v asking the kernel whether the NFS server is running", agents.QueryLimit)
 		c.Warn(c.RecordUnknown(platform.NoAnswer(err))) // so that 0 proves no stop
 	}
 	n, _ := strconv.Atoi(strings.TrimSpace(text)) // there is no such file without the server's module
@@ -135,7 +135,7 @@ func (n nfsd) withLock(ctx context.Context, c *agents.Call, f func() error) erro
 	})
 	if !locked {
 		return platform.NoAnswer(
-			fmt.Errorf("waited %v for another agent that changes the NFS server: %s: %w", limit, file, err))
+			fmt.Errorf("waited %v for another agent that is changing the NFS server: %s: %w", limit, file, err))
 	}
 	defer release()
 	return f()
@@ -201,7 +201,7 @@ func (n nfsd) start(ctx context.Context, c *agents.Call, names ...string) error 
 		return len(names) == 0
 	}) {
 		return agents.Fail(agents.Generic,
-			"NFS daemon %s is not running %v after its start; its messages are in the system log",
+			"NFS daemon %s is not running %v after it was started; its messages are in the system log",
 			names[0], nfsWait)
 	}
 	return nil
@@ -254,14 +254,14 @@ func (n nfsd) stop(ctx context.Context, c *agents.Call, names ...string) error {
 	programs := slices.DeleteFunc(slices.Clone(names), func(s string) bool { return s == kernelServer })
 	for _, p := range agents.SystemDaemons(c, programs...) {
 		if err := n.Kill(p.PID, agents.SIGTERM); err != nil && agents.Alive(c, p.PID) {
-			return agents.Fail(agents.Generic, "end %s (process %d): %w", p.Command, p.PID, err)
+			return agents.Fail(agents.Generic, "stop %s (process %d): %w", p.Command, p.PID, err)
 		}
 	}
 	if !c.Poll(ctx, agents.PollInterval, nfsWait, func() bool {
 		names = nfsRunning(c, names...)
 		return len(names) == 0
 	}) {
-		return agents.Fail(agents.Generic, "NFS daemon %s still runs %v after its stop", names[0], nfsWait)
+		return agents.Fail(agents.Generic, "NFS daemon %s is still running %v after it was stopped", names[0], nfsWait)
 	}
 	return nil
 }
@@ -362,7 +362,7 @@ func stateFolder(c *agents.Call, top, dir string) (*os.Root, error) {
 			continue
 		}
 		if err := root.Mkdir(way, 0o755); err != nil {
-			return nil, fmt.Errorf("make the folder %s, which must not be a link: %w", path.Join(top, way), err)
+			return nil, fmt.Errorf("create the directory %s, which must not be a link: %w", path.Join(top, way), err)
 		}
 		if err := root.Chmod(way, 0o755); err != nil { // whatever the umask
 			return nil, err

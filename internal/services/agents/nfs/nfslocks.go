@@ -269,7 +269,7 @@ func recordGracePeriod(c *agents.Call, own []string) error {
 		c.Warn(agents.WriteKernelFile(c, lockdGrace, "Y"))
 	case len(awaited) > 0 && !inGrace(c) && mountsVersion3(c):
 		c.Errorf("%d clients of NFS version 3 cannot reclaim their locks: this node has NFS mounts of its own, "+
-			"which keep lockd from a new grace period; mount them with nolock or version 4", len(awaited))
+			"which keep lockd from starting a new grace period; mount them with nolock or version 4", len(awaited))
 	}
 	return nil
 }
@@ -415,7 +415,7 @@ func (n nfsd) addAddress(ctx context.Context, c *agents.Call, start agents.Actio
 		return nil
 	}
 	if !inGrace(c) {
-		c.Errorf("%d NFS clients lose their locks: %s came after the grace period; raise grace-time in nfs.conf",
+		c.Errorf("%d NFS clients lose their locks: %s was added after the grace period; raise grace-time in nfs.conf",
 			len(clients), server)
 		return nil
 	}

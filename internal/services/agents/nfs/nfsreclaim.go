@@ -56,7 +56,7 @@ func watchReclaims(ctx context.Context, c *agents.Call) {
 		Env:   []string{agents.InstanceVariable + "nfsserver:" + recordAction},
 	})
 	if err != nil {
-		c.Errorf("Clients of NFS version 4.0 will lose their locks in the next move: %v", err)
+		c.Errorf("NFSv4.0 clients will lose their locks when the service next moves: %v", err)
 		return
 	}
 	go p.Wait() // inside rgmanager it would stay as a zombie
@@ -92,17 +92,17 @@ func (n nfsd) recordReclaims(ctx context.Context, c *agents.Call) error {
 		err := n.withLock(ctx, c, func() error { return recordClients(ctx, c, recorded) })
 		switch {
 		case err != nil && giveUp:
-			return fmt.Errorf("clients of NFS version 4.0 will lose their locks in the next move: "+
+			return fmt.Errorf("NFSv4.0 clients will lose their locks when the service next moves: "+
 				"add them to nfsdcld's database: %w", err)
 		case err != nil:
 			if !failed {
-				c.Errorf("Clients of NFS version 4.0 would lose their locks in a move now, trying again every %v: "+
+				c.Errorf("NFSv4.0 clients would lose their locks if the service moved now; retrying every %v: "+
 					"add them to nfsdcld's database: %v", recordRetry, err)
 			}
 			pause, failed = recordRetry, true
 			continue
 		case failed && len(recorded) > before:
-			c.Noticef("Clients of NFS version 4.0 are recorded now, and will keep their locks in a move")
+			c.Noticef("NFSv4.0 clients are now recorded, and will keep their locks when the service moves")
 		}
 		if graceOver || giveUp {
 			return nil

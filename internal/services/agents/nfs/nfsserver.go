@@ -184,8 +184,8 @@ func (n nfsServer) serve(ctx context.Context, c *agents.Call) error {
 			break
 		}
 		if try == trackerTries {
-			c.Errorf("The kernel does not use nfsdcld, so clients of NFS version 4 lose their locks in a move; " +
-				"see the kernel's log")
+			c.Errorf("The kernel does not use nfsdcld, so NFSv4 clients lose their locks when the service moves; " +
+				"see the kernel log")
 			break
 		}
 		if err := n.server.endThreads(ctx, c); err != nil {
@@ -282,7 +282,7 @@ func (n nfsServer) status(ctx context.Context, c *agents.Call) error {
 func (nfsServer) checkState(c *agents.Call) error {
 	_, folders := clientTracking(c)
 	if !c.Exists(nameFile) || slices.ContainsFunc(folders, func(dir string) bool { return !isBound(c, dir) }) {
-		return agents.Fail(agents.Generic, "%s: the NFS server does not run with the state of the service",
+		return agents.Fail(agents.Generic, "%s: the NFS server is not using the service's state directory",
 			c.Instance())
 	}
 	return nil
@@ -304,7 +304,7 @@ func (n nfsServer) updateClient(ctx context.Context, c *agents.Call) error {
 	}
 	client, add := c.Args[0], c.Action == "add-client"
 	if !isClientName(client) {
-		return agents.Fail(agents.BadArguments, "%q is not a name of an NFS client", client)
+		return agents.Fail(agents.BadArguments, "%q is not a valid NFS client name", client)
 	}
 	if c.Param("path") == "" {
 		var faults []error

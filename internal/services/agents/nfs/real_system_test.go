@@ -74,7 +74,7 @@ func TestReal_NFSClient(t *testing.T) {
 	for _, tc := range []struct{ name, param, says string }{
 		{"an unknown option", "options=rw,bogus", "Export Option bogus invalid"},
 		{"an option with a command", "options=rw,$(touch /tmp/room/evil)", "invalid"},
-		{"a path that is none", "path=/tmp/room/none", "is not a folder"},
+		{"a path that is none", "path=/tmp/room/none", "is not a directory"},
 		{"an option as target", "target=-a", "must be a host"},
 		{"a line end", "target=a\nb", "control character"},
 	} {

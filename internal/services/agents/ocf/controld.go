@@ -35,12 +35,12 @@ func awaitFencing(ctx context.Context, c *agents.Call) error {
 		domain, err := api.NewClient(c.Env.FS).FenceDomain(ctx)
 		switch {
 		case err != nil:
-			return agents.Fail(agents.Generic, "%s: DLM is not started, because fenced does not answer: %w",
+			return agents.Fail(agents.Generic, "%s: cannot start DLM because fenced does not answer: %w",
 				c.Instance(), err)
 		case domain.Established && len(domain.Victims) == 0:
 			return nil
 		}
 	}
-	return agents.Fail(agents.Generic, "%s: DLM is not started before all absent nodes are fenced; "+
-		"'fence_tool ls' shows the state", c.Instance())
+	return agents.Fail(agents.Generic,
+		"%s: cannot start DLM until all absent nodes are fenced; 'fence_tool ls' shows the state", c.Instance())
 }

@@ -107,7 +107,7 @@ func CheckInstalled(c *agents.Call) error {
 	info, err := c.Env.FS.Stat(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return agents.Fail(agents.NotInstalled, "%s: there is no agent %s", c.Instance(), file)
+		return agents.Fail(agents.NotInstalled, "%s: the agent %s is not installed", c.Instance(), file)
 	case err != nil:
 		return err
 	case !info.Mode().IsRegular() || info.Mode().Perm()&0o111 == 0:
@@ -134,7 +134,7 @@ func (o *ocf) run(ctx context.Context, c *agents.Call, word string) error {
 	}
 	file := a.File()
 	if _, err := c.Env.FS.Stat(file); errors.Is(err, fs.ErrNotExist) {
-		return agents.Fail(agents.NotInstalled, "%s: there is no agent %s", c.Instance(), file)
+		return agents.Fail(agents.NotInstalled, "%s: the agent %s is not installed", c.Instance(), file)
 	}
 	out, err := c.Stream(ctx, file, word, o.environ(c, a, word), func(line string) { logLine(c, word, line) })
 	if err != nil {
@@ -208,7 +208,7 @@ func result(c *agents.Call, word, typ string, o agents.Output) error {
 	case word == "monitor" && o.ExitCode == resource.ExitPromoted:
 		return promotedResult(c)
 	case word == "monitor" && (o.ExitCode == ocfDegraded || o.ExitCode == ocfDegradedPromoted):
-		c.Warnf("%s: %s runs, but says that it is degraded (%d)", c.Instance(), typ, o.ExitCode)
+		c.Warnf("%s: %s is running, but reports that it is degraded (%d)", c.Instance(), typ, o.ExitCode)
 		if o.ExitCode == ocfDegradedPromoted {
 			return promotedResult(c)
 		}

@@ -195,7 +195,7 @@ func TestOCF_Actions(t *testing.T) {
 		{"failed while promoted", "exit 9", "status", "acme:thing", agents.Generic,
 			"<err> ocf:x: thing has failed while promoted (9)\n"},
 		{"degraded", "exit 190", "status", "acme:thing", agents.OK,
-			"<warning> ocf:x: thing runs, but says that it is degraded (190)\n"},
+			"<warning> ocf:x: thing is running, but reports that it is degraded (190)\n"},
 		{"stop of what is not running", "exit 7", "stop", "acme:thing", agents.OK, ""},
 		{"a signal", "kill -9 $$", "start", "acme:thing", agents.Generic,
 			"<err> ocf:x: start of thing: ended by signal 9\n"},

@@ -83,8 +83,7 @@ func (o *ocf) stop(ctx context.Context, c *agents.Call, kill agents.Kill) error 
 	}
 	if cannotRun != nil && c.Exists(ocfRecord(c, ocfWithoutProcesses)) {
 		return agents.Fail(agents.Generic,
-			"%v; it was active here, and nothing shows that it has stopped: repair the agent",
-			cannotRun)
+			"%v; it was active here, and nothing shows that it has stopped: fix the agent", cannotRun)
 	}
 	forgetRunning(c)
 	return nil

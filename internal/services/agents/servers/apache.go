@@ -97,7 +97,7 @@ func (a apache) program(c *agents.Call) (string, error) {
 		}
 	}
 	return "", agents.Fail(agents.NotInstalled,
-		"no /usr/sbin/httpd and no /usr/sbin/apache2; install the web server or set the parameter httpd")
+		"neither /usr/sbin/httpd nor /usr/sbin/apache2 exists; install the web server or set the parameter httpd")
 }
 
 // verify checks what the server needs and asks it to check its configuration.
@@ -158,7 +158,7 @@ func (a apache) makeRunFolders(c *agents.Call, vars []agents.Param) error {
 				v = to
 			}
 			if err := c.Env.FS.MkdirAll(v, 0o755); err != nil {
-				return agents.Fail(agents.Generic, "make the folder %s of %s: %w", k, c.Instance(), err)
+				return agents.Fail(agents.Generic, "create the directory %s of %s: %w", k, c.Instance(), err)
 			}
 		}
 	}
@@ -226,7 +226,7 @@ func (a apache) checkPages(ctx context.Context, c *agents.Call) error {
 			case status < 400:
 				return nil
 			case status >= 500:
-				last = fmt.Errorf("GET %s is answered with status %d", page, status)
+				last = fmt.Errorf("GET %s returned HTTP %d", page, status)
 			default:
 				last = nil // it works and says that it does not show the page
 			}
@@ -249,6 +249,6 @@ func (a apache) checkPages(ctx context.Context, c *agents.Call) error {
 			return nil
 		}
 	}
-	return agents.Fail(agents.Generic, "Checking %s > Failed: no address to ask in %s answers (%v)",
+	return agents.Fail(agents.Generic, "Checking %s > Failed: none of the addresses in %s answers (%v)",
 		c.Instance(), generatedFile(c, "httpd.conf"), err)
 }

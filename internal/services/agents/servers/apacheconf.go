@@ -293,13 +293,13 @@ func (r *rewriter) glob(pattern string) ([]string, error) {
 		}
 		names = next
 		if len(names) > maxIncludes {
-			return nil, fmt.Errorf("%s means more than %d files", pattern, maxIncludes)
+			return nil, fmt.Errorf("%s matches more than %d files", pattern, maxIncludes)
 		}
 	}
 	slices.Sort(names)
 	for _, n := range names {
 		if info, err := r.c.Env.FS.Stat(n); err == nil && info.IsDir() {
-			return nil, fmt.Errorf("%s is a folder", n) // left to httpd
+			return nil, fmt.Errorf("%s is a directory", n) // left to httpd
 		}
 	}
 	return names, nil

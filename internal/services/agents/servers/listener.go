@@ -30,7 +30,7 @@ func (s *server) awaitListening(ctx context.Context, c *agents.Call, want []neti
 	}) {
 		return nil
 	}
-	return fmt.Errorf("%s (process %d) does not listen at %v: is the address on this node, and the port free?",
+	return fmt.Errorf("%s (process %d) is not listening on %v: is the address on this node, and the port free?",
 		s.programs[0], pid, missing)
 }
 

@@ -70,7 +70,7 @@ func (m mysql) settings(c *agents.Call) (set settings, err error) {
 			"/usr/sbin/mariadbd"})
 	if set.program == "" {
 		return set, agents.Fail(agents.NotInstalled,
-			"no /usr/bin/mysqld_safe and no server of its own for %s; install MySQL or MariaDB", c.Instance())
+			"found neither /usr/bin/mysqld_safe nor a server binary for %s; install MySQL or MariaDB", c.Instance())
 	}
 	return set, nil
 }
@@ -142,7 +142,8 @@ func chownFolder(ctx context.Context, c *agents.Call, dir, user string) error {
 		return nil
 	}
 	if !agents.RootsAlone(c.Env.FS, dir) {
-		return agents.Fail(agents.Generic, "give %s to user %s: others than root can write in a folder above it", dir,
+		return agents.Fail(agents.Generic,
+			"change the owner of %s to %s: a parent directory is writable by users other than root", dir,
 			user)
 	}
 	o, err := c.Exec(ctx, agents.QueryLimit, "chown", "--", user, c.Env.FS.Path(dir))
@@ -150,7 +151,7 @@ func chownFolder(ctx context.Context, c *agents.Call, dir, user string) error {
 		return err
 	}
 	if !o.OK() {
-		return agents.Fail(agents.Generic, "give %s to user %s: %s", dir, user, o.LastLine())
+		return agents.Fail(agents.Generic, "change the owner of %s to %s: %s", dir, user, o.LastLine())
 	}
 	return nil
 }
@@ -207,7 +208,7 @@ func (m mysql) stop(ctx context.Context, c *agents.Call) error {
 	}
 	m.stopSafe(ctx, c, s, agents.SignalWait)
 	if pid := m.runningSafePID(c, s); pid != 0 {
-		return agents.Fail(agents.Generic, "Stopping Service %s > Failed: mysqld_safe (process %d) does not end",
+		return agents.Fail(agents.Generic, "Stopping Service %s > Failed: mysqld_safe (process %d) did not exit",
 			c.Instance(), pid)
 	}
 	if err := c.Env.FS.Remove(s.safePIDFile()); err != nil && !agents.IsMissing(err) {

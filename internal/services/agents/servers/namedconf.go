@@ -97,7 +97,7 @@ func statements(tokens []namedToken, from, to int) ([]statement, error) {
 		case "}":
 			depth--
 			if depth < 0 {
-				return nil, fmt.Errorf("a brace is closed that was not opened")
+				return nil, fmt.Errorf("unmatched closing brace")
 			}
 			if depth == 0 && s.close == 0 {
 				s.close = i

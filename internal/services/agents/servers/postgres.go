@@ -85,7 +85,7 @@ func checkPostgresState(c *agents.Call, pid int) error {
 // user of the question (PostgreSQL documentation, "Error Codes").
 func checkPostgresReply(answer string) error {
 	if strings.HasPrefix(answer, "E") && strings.Contains(answer, "C57P03\x00") {
-		return errors.New("it takes no connections yet")
+		return errors.New("it is not accepting connections yet")
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (p postgres) removeStaleLocks(c *agents.Call, data string) error {
 		err := c.Env.FS.Remove(file)
 		switch {
 		case err == nil:
-			c.Noticef("Removed %s, which a server has left that no longer runs", file)
+			c.Noticef("Removed the stale lock file %s", file)
 		case !agents.IsMissing(err):
 			c.Warnf("Remove a stale lock file: %v", err) // the server may cope
 		}

@@ -141,7 +141,7 @@ func (s *server) awaitReady(ctx context.Context, c *agents.Call, limit time.Dura
 	return err
 }
 
-var errEnded = errors.New("the server ended before it answered")
+var errEnded = errors.New("the server exited before it answered")
 
 // workDone returns what the processes of the server have done so far.
 func (s *server) workDone(c *agents.Call) platform.Work {

@@ -194,14 +194,14 @@ func (s *server) checkExists(c *agents.Call) error {
 	if state == pidNone {
 		c.LogNotRunning("Checking Existence Of File %s [%s] > Failed", s.pidFile, c.Instance())
 		if left := s.leftovers(c, 0); len(left) > 0 {
-			c.LogNotRunning("Monitoring Service %s > Service Has Lost Its PID File, But Process %d Runs",
+			c.LogNotRunning("Monitoring Service %s > Service Has Lost Its PID File, But Process %d Is Running",
 				c.Instance(), left[0])
 			return agents.Quiet(agents.Generic)
 		}
 		c.LogNotRunning("Monitoring Service %s > Service Is Not Running", c.Instance())
 		return agents.Quiet(agents.NotRunning)
 	}
-	c.LogNotRunning("Monitoring Service %s > Service Is Not Running: process %d has ended and left %s",
+	c.LogNotRunning("Monitoring Service %s > Service Is Not Running: process %d has exited and left %s",
 		c.Instance(), pid, s.pidFile)
 	return agents.Quiet(c.Dialect.Choose(agents.Generic, agents.NotRunning))
 }
@@ -227,11 +227,12 @@ func (s *server) prepare(ctx context.Context, c *agents.Call) error {
 		c.Infof("Starting Service %s", c.Instance())
 	}
 	if err := c.Env.FS.MkdirAll(path.Dir(s.pidFile), 0o755); err != nil {
-		return agents.Fail(agents.Generic, "make the folder of pid file %s: %w", s.pidFile, err)
+		return agents.Fail(agents.Generic, "create the directory of pid file %s: %w", s.pidFile, err)
 	}
 	pid, state := s.readPID(c)
 	if !s.endLeftovers(ctx, c, pid) {
-		return agents.Fail(agents.Generic, "Starting Service %s > Failed: processes %v of an earlier start do not end",
+		return agents.Fail(agents.Generic,
+			"Starting Service %s > Failed: processes %v from an earlier start did not exit",
 			c.Instance(), s.leftovers(c, pid))
 	}
 	if state == pidStale {
@@ -355,7 +356,7 @@ func (s *server) escalate(ctx context.Context, c *agents.Call, main int, steps [
 		if ended {
 			break
 		}
-		c.Warnf("Stopping Service %s: process %d goes on %v after signal %d", inst, main, st.wait, st.signal)
+		c.Warnf("Stopping Service %s: process %d is still running %v after signal %d", inst, main, st.wait, st.signal)
 	}
 	return nil
 }
@@ -370,7 +371,7 @@ func (s *server) endLeftovers(ctx context.Context, c *agents.Call, leader int) b
 func stopWait(c *agents.Call, def time.Duration) time.Duration {
 	d, err := shutdownWaitOf(c, def)
 	if err != nil {
-		c.Warnf("%v; a stop waits %v", err, def)
+		c.Warnf("%v; waiting %v for the stop", err, def)
 		return def
 	}
 	return d

@@ -186,7 +186,7 @@ func generate(c *agents.Call, file, from, text string, mode fs.FileMode) error {
 		text += "\n"
 	}
 	if err := c.Env.FS.MkdirAll(path.Dir(file), 0o755); err != nil {
-		return agents.Fail(agents.Generic, "make the folder of %s: %w", file, err)
+		return agents.Fail(agents.Generic, "create the directory of %s: %w", file, err)
 	}
 	if err := c.Env.FS.WriteFile(file, []byte(text+sumMark+checksum(text)+"\n"), mode); err != nil {
 		return agents.Fail(agents.Generic, "write the generated configuration %s: %w", file, err)

@@ -35,7 +35,7 @@ func checkInUse(m agents.Machine, c *agents.Call, device string) (bool, error) {
 	})
 	switch {
 	case !ok:
-		err := fmt.Errorf("%s: %s does not say within %v whether it is in use", c.Instance(), device, inUseLimit)
+		err := fmt.Errorf("%s: could not tell within %v whether %s is in use", c.Instance(), inUseLimit, device)
 		return false, platform.NoAnswer(err)
 	case a.err != nil:
 		return false, fmt.Errorf("%s: find out whether %s is in use: %w", c.Instance(), device, a.err)
@@ -138,7 +138,7 @@ func (m mounter) validate(c *agents.Call) error {
 	}
 	if o := c.Param("options"); strings.ContainsFunc(o, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
 		return c.Misconfigured("parameter options of %s is %q; it must be mount options separated by commas, "+
-			"without blanks", c.Instance(), o)
+			"without spaces", c.Instance(), o)
 	}
 	if m.kind == "netfs" {
 		if h := c.Param("host"); strings.HasPrefix(h, "-") || strings.ContainsAny(h, " \t\n") {
@@ -247,12 +247,13 @@ func (m mounter) mount(ctx context.Context, c *agents.Call) error {
 		m.recordMount(c, device, place)
 		return m.checkWritable(c, here)
 	case elsewhere == "/" && m.kind == "fs":
-		return agents.Fail(agents.BadArguments, "%s: device %s has the root file system of this node; "+
-			"a service needs one of its own", c.Instance(), device)
+		return agents.Fail(agents.BadArguments,
+			"%s: device %s holds the root file system of this node; a service needs one of its own",
+			c.Instance(), device)
 	case elsewhere != "" && m.kind == "fs":
 		// The service needs its files at the configured mount point. And even if this start fails, no other node may
 		// mount the device until this node has released it.
-		c.Warnf("Device %s is mounted on %s; the stop of %s takes it off there, too", device, elsewhere, c.Instance())
+		c.Warnf("Device %s is mounted on %s; stopping %s will unmount it there too", device, elsewhere, c.Instance())
 		m.recordMount(c, device, place)
 	}
 	if inUse {
@@ -284,7 +285,7 @@ func makeMountPoint(c *agents.Call, device, point string) error {
 			return agents.Fail(agents.BadArguments, "%s: create mount point %s: %w", c.Instance(), point, err)
 		}
 	case err != nil:
-		return fmt.Errorf("%s: look at mount point %s: %w", c.Instance(), point, err)
+		return fmt.Errorf("%s: check mount point %s: %w", c.Instance(), point, err)
 	case !info.IsDir():
 		return agents.Fail(agents.BadArguments, "%s: mount point %s exists but is not a directory", c.Instance(),
 			point)
@@ -356,7 +357,7 @@ func fsck(ctx context.Context, c *agents.Call, device, fstype string) error {
 	var e *agents.Error
 	switch {
 	case errors.As(err, &e) && e.Code == agents.NotInstalled:
-		c.Warnf("%s is not checked: %v", device, err)
+		c.Warnf("Skipping the check of %s: %v", device, err)
 		return nil
 	case err != nil:
 		return err
@@ -486,7 +487,7 @@ func (m mounter) unmountAll(ctx context.Context, c *agents.Call, v userFinder, p
 	if m.kind == "fs" && c.Bool("force_unmount") {
 		// A file system that is frozen for a backup unmounts, but keeps its device.
 		if o, err := c.Exec(ctx, syncLimit, "fsfreeze", "--unfreeze", last.Point); err == nil && o.OK() {
-			c.Warnf("%s was frozen, and is thawed now", last.Point)
+			c.Warnf("%s was frozen, and has been thawed", last.Point)
 		}
 	}
 	logged := map[string]bool{}
@@ -644,7 +645,7 @@ func (m mounter) ensureUnused(ctx context.Context, c *agents.Call, device, point
 func (m mounter) inUseError(c *agents.Call, v userFinder, device, point string) error {
 	logBlockers(c, v.leftoverBlockers(c, point))
 	if v.logUsers(c, device) {
-		advice := "end that process, or set force_unmount"
+		advice := "stop that process, or set force_unmount"
 		if c.Bool("force_unmount") {
 			advice = "it cannot be killed, or the node needs it"
 		}
@@ -653,7 +654,7 @@ func (m mounter) inUseError(c *agents.Call, v userFinder, device, point string) 
 	}
 	why := "look for a loop device, an overlay or an NFS export with files on it, or a frozen file system"
 	if above := devicesAbove(c, path.Base(device)); len(above) > 0 {
-		why = "remove what is built on it: " + strings.Join(above, ", ")
+		why = "remove what is stacked on it: " + strings.Join(above, ", ")
 	}
 	return agents.Fail(agents.Generic,
 		"%s: %s is not mounted here and no process uses it, but the kernel still does; %s",
@@ -682,7 +683,7 @@ func (m mounter) prepareUnmount(ctx context.Context, c *agents.Call, here *agent
 		}
 		o, err := c.Exec(ctx, agents.QueryLimit, "rpcinfo", "-t", c.Param("host"), "nfs")
 		if err != nil {
-			c.Warnf("the NFS server is not asked: %v", err)
+			c.Warnf("could not check the NFS server: %v", err)
 		} else if !o.OK() {
 			selfFence(ctx, m.Machine, c, "NFS server not responding - REBOOTING")
 		}
@@ -787,7 +788,7 @@ func (m mounter) status(ctx context.Context, c *agents.Call) error {
 		c.Errorf("%s: failed write test on [%s]: %s", c.Instance(), point, why)
 		return agents.Fail(agents.Generic, "%s: Mount point is not accessible!", c.Instance())
 	}
-	return agents.Fail(agents.Generic, "%s: look into %s: %s: %s", c.Instance(), point, o.ExitText(), why)
+	return agents.Fail(agents.Generic, "%s: list %s: %s: %s", c.Instance(), point, o.ExitText(), why)
 }
 
 // checkWritable fails for a mount that is read-only against the configuration: the kernel
@@ -795,7 +796,7 @@ func (m mounter) status(ctx context.Context, c *agents.Call) error {
 func (m mounter) checkWritable(c *agents.Call, here *agents.Mount) error {
 	for _, state := range []string{"emergency_ro", "shutdown"} {
 		if agents.HasOption(here.Options, state) {
-			return agents.Fail(agents.Generic, "%s: %s has the state %s; see the kernel's log for errors of %s",
+			return agents.Fail(agents.Generic, "%s: %s has the state %s; see the kernel log for errors of %s",
 				c.Instance(), here.Point, state, here.Source)
 		}
 	}
@@ -803,8 +804,9 @@ func (m mounter) checkWritable(c *agents.Call, here *agents.Mount) error {
 	if !here.ReadOnly || agents.HasOption(o, "ro") || agents.HasOption(o, "spectator") {
 		return nil
 	}
-	return agents.Fail(agents.Generic, "%s: %s is read-only, and parameter options does not ask for that; "+
-		"see the kernel's log for errors of %s", c.Instance(), here.Point, here.Source)
+	return agents.Fail(agents.Generic,
+		"%s: %s is read-only, although its mount options do not say so; see the kernel log for errors of %s",
+		c.Instance(), here.Point, here.Source)
 }
 
 // checkAccess is the action of the program that status starts: it looks into the
@@ -819,7 +821,7 @@ func (m mounter) checkAccess(_ context.Context, c *agents.Call) error {
 		return agents.Fail(noDirectory, "%v", info.Mode().Type())
 	}
 	if m.kind == "fs" && disks.IsShutDown(c.Env.FS.Path(point)) {
-		return agents.Fail(readFailed, "the file system is shut down; see the kernel's log")
+		return agents.Fail(readFailed, "the file system is shut down; see the kernel log")
 	}
 	if c.Depth < 10 {
 		return nil

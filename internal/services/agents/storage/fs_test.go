@@ -357,7 +357,7 @@ func TestGuard_Stuck(t *testing.T) {
 	if got := FS(agents.Machine{}).Do(t.Context(), c); got != agents.Generic {
 		t.Errorf("status %d", got)
 	}
-	if !strings.Contains(env.Stderr.String(), "does not go, even when killed") ||
+	if !strings.Contains(env.Stderr.String(), "did not exit after SIGKILL") ||
 		!strings.Contains(env.Stderr.String(), "does not answer within") {
 		t.Errorf("messages:\n%s", env.Stderr)
 	}

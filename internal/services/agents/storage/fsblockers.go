@@ -213,13 +213,13 @@ func (v userFinder) leftoverBlockers(c *agents.Call, point string) []blocker {
 	for _, u := range v.users(c) {
 		if u.What == copyOnly && isSpared(c, u) {
 			s.found = append(s.found,
-				blocker{description: fmt.Sprintf("the copy of the mount that process %d (%s) has", u.PID, u.Command),
+				blocker{description: fmt.Sprintf("the mount in the namespace of process %d (%s)", u.PID, u.Command),
 					command: unmount(agents.ProcFile(u.PID, "ns/mnt"), "--lazy", u.Path)})
 		}
 	}
 	for _, x := range s.table {
 		if x.Type == "nsfs" && strings.HasPrefix(x.Root, "mnt:") {
-			s.found = append(s.found, blocker{description: "any copy of the mount in the namespace " + x.Point,
+			s.found = append(s.found, blocker{description: "any such mount in the namespace " + x.Point,
 				command: unmount(x.Point, "--all-targets", v.deviceFile)})
 		}
 	}

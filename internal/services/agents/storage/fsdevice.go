@@ -93,7 +93,7 @@ func (m mounter) findDisks(ctx context.Context, c *agents.Call, missing int) ([]
 		return nil, err
 	}
 	if err != nil {
-		c.Warnf("%v; going by what udev knows of %s", err, name)
+		c.Warnf("%v; using udev's information about %s", err, name)
 	}
 	// blkid does not know the names of all partitions of multipath disks.
 	byUdev := err != nil || strings.HasPrefix(key, "PART")
@@ -142,7 +142,7 @@ func scanDisks(ctx context.Context, c *agents.Call, tag string) ([]disk, error) 
 		return nil, err
 	}
 	if !o.OK() && o.ExitCode != noMatch {
-		return nil, fmt.Errorf("look at all disks with blkid: %s", o.Summary())
+		return nil, fmt.Errorf("scan all disks with blkid: %s", o.Summary())
 	}
 	var found []disk
 	for line := range strings.Lines(o.Stdout) {
@@ -279,7 +279,7 @@ func (m mounter) recordMount(c *agents.Call, device, point string) mountRecord {
 	n := mountRecord{device, point, m.source(c)}
 	text := strings.Join([]string{c.Instance(), n.point, n.source, diskIdentity(c, device), ""}, "\n")
 	if err := c.WriteText(mountRecordFile(device), text, 0o644); err != nil {
-		c.Warnf("note that %s is mounted: %v", device, err)
+		c.Warnf("record that %s is mounted: %v", device, err)
 	}
 	return n
 }

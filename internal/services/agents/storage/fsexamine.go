@@ -69,7 +69,7 @@ func ExamineMount(
 	}
 	// The check itself claims the device for a moment, so two checks at once can find each other.
 	if !c.Poll(ctx, 50*time.Millisecond, releasePause, free) {
-		err = fmt.Errorf(`%s is in use; "lsblk %[1]s" may show by what`, device)
+		err = fmt.Errorf(`%s is in use; "lsblk %[1]s" may show what is using it`, device)
 	}
 	return uuid, err
 }
@@ -82,7 +82,7 @@ func examineVolume(ctx context.Context, c *agents.Call) error {
 	}
 	o, err := c.Exec(ctx, agents.QueryLimit, "lvs", "--foreign", "--", parts[2]+"/"+parts[3])
 	if err == nil && !o.OK() {
-		err = fmt.Errorf(`%s is no logical volume; "lvs --foreign" lists them`, c.Param("device"))
+		err = fmt.Errorf(`%s is not a logical volume; "lvs --foreign" lists them`, c.Param("device"))
 	}
 	return err
 }
@@ -109,7 +109,7 @@ func examineContent(ctx context.Context, c *agents.Call, kind, device string) (u
 	case have == "":
 		return "", fmt.Errorf("%s has no file system; if it is the right disk, make one with mkfs", device)
 	case tags["USAGE"] != "filesystem":
-		return "", fmt.Errorf("%s holds %s, which is no file system; name another device", device, have)
+		return "", fmt.Errorf("%s holds %s, which is not a file system; name another device", device, have)
 	case kind == "clusterfs" && !strings.HasPrefix(have, "gfs"):
 		return "", fmt.Errorf("%s holds %s, which only one node may mount; use the resource type fs", device, have)
 	case want != "" && want != have && (want != "ext4" || !strings.HasPrefix(have, "ext")):

@@ -239,13 +239,12 @@ func (l lvmAgent) checkServes(ctx context.Context, c *agents.Call, g *volumeGrou
 		name := c.Param("vg_name") + "/" + v.name
 		if v.attr[4] == 'd' || v.attr[4] == 'i' || v.attr[8] == 'F' { // it has no live table, or its pool has failed
 			return agents.Fail(agents.Generic,
-				"HA LVM:  %s is broken (attributes %.10s); see lvs(8) and the kernel's log",
-				name, v.attr)
+				"HA LVM:  %s is broken (attributes %.10s); see lvs(8) and the kernel log", name, v.attr)
 		}
 		suspended := sysBlock + kernelName(c, c.RealPath("/dev/"+name)) + "/dm/suspended"
 		limit := min(volumeSuspendedLimit, c.Budget(volumeSuspendedLimit))
 		if !c.Poll(ctx, lvmPause, limit, func() bool { return c.ReadText(suspended) != "1\n" }) {
-			return agents.Fail(agents.Generic, `HA LVM:  %s has been suspended for %v; "dmsetup resume" continues it`,
+			return agents.Fail(agents.Generic, `HA LVM:  %s has been suspended for %v; "dmsetup resume" resumes it`,
 				name, limit)
 		}
 	}
@@ -336,9 +335,8 @@ func (l lvmAgent) start(ctx context.Context, c *agents.Call) error {
 	case g.clustered:
 		if o, err := c.Exec(ctx, agents.QueryLimit, "clvmd", "-V"); err != nil || !o.OK() {
 			return agents.Fail(agents.Generic,
-				"HA LVM:  Improper setup detected: %s is clustered and clvmd is not here; convert it: "+
-					"vgchange --lock-type dlm %s",
-				vg, vg)
+				"HA LVM:  Improper setup detected: %s is clustered and clvmd is not installed; convert it: "+
+					"vgchange --lock-type dlm %s", vg, vg)
 		}
 		return c.ExecChecked(ctx, agents.ActionLimit, l.changeProgram(c), "-aey", what)
 	}
@@ -523,7 +521,7 @@ func (l lvmAgent) stop(ctx context.Context, c *agents.Call) error {
 		c.Warn(l.recordClaim(c, g)) // a person or the boot may have activated it
 		err = l.deactivate(ctx, c, g)
 	}
-	why := "LVM has left them"
+	why := "LVM did not deactivate them"
 	if agents.Code(err) == agents.NotInstalled {
 		why = err.Error()
 	} else if err != nil {
@@ -536,10 +534,10 @@ func (l lvmAgent) stop(ctx context.Context, c *agents.Call) error {
 		c.Warn(err)
 	}
 	if err != nil {
-		c.Infof("%v; no volume of it is active", err)
+		c.Infof("%v; none of its volumes is active", err)
 		c.SetStoppedAttribute(ctx)
 	} else if err := l.release(ctx, c, g); err != nil {
-		c.Warnf("%v; %s keeps the mark of this node", err, l.name(c))
+		c.Warnf("%v; %s is still marked as owned by this node", err, l.name(c))
 		c.SetStoppedAttribute(ctx)
 	}
 	return nil

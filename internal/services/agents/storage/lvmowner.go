@@ -97,7 +97,7 @@ func (l lvmAgent) warnOfOldInitrd(c *agents.Call) {
 			return
 		}
 	}
-	c.Warnf("HA LVM:  Improper setup detected: no initial RAM disk in /boot is newer than lvm.conf; make it again")
+	c.Warnf("HA LVM:  Improper setup detected: no initial RAM disk in /boot is newer than lvm.conf; rebuild it")
 }
 
 // holders returns the nodes whose marks the group bears. A mark that names no node is returned
@@ -241,7 +241,7 @@ func (l lvmAgent) release(ctx context.Context, c *agents.Call, g *volumeGroup) e
 	case err != nil || !slices.Contains(holders, node):
 		return err
 	case g.partial:
-		return errors.New("a disk is missing on this node, and LVM would note it as missing for all nodes")
+		return errors.New("a disk is missing on this node, and LVM would mark it as missing for all nodes")
 	case g.systemID != "" && slices.ContainsFunc(g.others, volume.needed):
 		return nil // the group is more than this resource
 	case g.systemID != "":

@@ -240,7 +240,7 @@ func (v vm) status(ctx context.Context, c *agents.Call) error {
 	case vmGone:
 		return agents.Fail(agents.Generic, "Virtual machine %s is %s", c.Name, text)
 	case vmPaused:
-		c.Warnf("Virtual machine %s is %s, and serves nobody until it is resumed", c.Name, text)
+		c.Warnf("Virtual machine %s is %s, and is unavailable until it is resumed", c.Name, text)
 	}
 	if err := g.checkServes(ctx, s, text); err != nil {
 		return err
@@ -279,7 +279,7 @@ func (v vm) start(ctx context.Context, c *agents.Call) error {
 	case vmUnknown, vmGone, vmLost:
 		// A second instance of the guest would corrupt its disk.
 		return platform.NoAnswer(agents.Fail(agents.Generic,
-			"Virtual machine %s is not started, because it is not known whether it runs: %s", c.Name, text))
+			"Not starting virtual machine %s: cannot tell whether it is already running: %s", c.Name, text))
 	}
 	if err := g.boot(ctx); err != nil {
 		return err
@@ -294,8 +294,7 @@ func (v vm) start(ctx context.Context, c *agents.Call) error {
 	})
 	if last != nil {
 		return agents.Fail(agents.Generic,
-			"Virtual machine %s was started, but its status program does not succeed: %w",
-			c.Name, last)
+			"Virtual machine %s was started, but its status program fails: %w", c.Name, last)
 	}
 	return nil
 }
@@ -340,7 +339,7 @@ func (v vm) stop(ctx context.Context, c *agents.Call) error {
 		return nil
 	case vmUnknown:
 		return platform.NoAnswer(
-			agents.Fail(agents.Generic, "Virtual machine %s: it is not known whether it runs: %s", c.Name, text))
+			agents.Fail(agents.Generic, "Cannot tell whether virtual machine %s is running: %s", c.Name, text))
 	}
 	if g.isLocalQEMU() {
 		c.Resume(v.kill, g.qemuProcesses()...)
@@ -350,7 +349,7 @@ func (v vm) stop(ctx context.Context, c *agents.Call) error {
 		if err == nil {
 			return nil
 		}
-		c.Warnf("Save virtual machine %s: %v; it is shut down instead", c.Name, err)
+		c.Warnf("Save virtual machine %s: %v; shutting it down instead", c.Name, err)
 	}
 	wait := g.shutdownWait()
 	if s == vmRunning { // no other guest can be asked
@@ -361,8 +360,7 @@ func (v vm) stop(ctx context.Context, c *agents.Call) error {
 	}
 	if c.Bool("no_kill") {
 		return agents.Fail(agents.Generic,
-			"Virtual machine %s did not shut down (%s), and no_kill forbids to destroy it",
-			c.Name, text)
+			"Virtual machine %s did not shut down (%s), and no_kill forbids destroying it", c.Name, text)
 	}
 	return g.destroy(ctx, v.kill, min(wait, vmWait))
 }

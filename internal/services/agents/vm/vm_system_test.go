@@ -151,7 +151,7 @@ func TestReal_VM(t *testing.T) {
 	// Now nothing is known, and a second guest is not risked.
 	r.Want(agents.Generic, "status")
 	r.Want(agents.Generic, "start")
-	r.Says("not known whether it runs")
+	r.Says("cannot tell whether it is already running")
 }
 
 // TestReal_VMTestDriver has a guest that obeys a shutdown: one of libvirt's own

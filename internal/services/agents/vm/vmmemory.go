@@ -38,7 +38,7 @@ func (g *guest) stamp(file string) (string, error) {
 		return "", err
 	}
 	if !info.Mode().IsRegular() {
-		return "", fmt.Errorf("%s is not a regular file, so nothing would show a write from another node", file)
+		return "", fmt.Errorf("%s is not a regular file, so writes from another node cannot be detected", file)
 	}
 	f, err := g.c.Env.FS.Open(file)
 	if err != nil {
@@ -72,7 +72,7 @@ func (g *guest) diskFiles(ctx context.Context) (files []string, err error) {
 				continue
 			}
 			if !source.Has("file") {
-				return nil, fmt.Errorf("on a disk of type %s, nothing would show a write from another node",
+				return nil, fmt.Errorf("writes from another node cannot be detected on a disk of type %s",
 					d.Get("type"))
 			}
 			if _, err := g.stamp(source.Get("file")); err != nil {
@@ -125,7 +125,7 @@ func (g *guest) staleness(snap string) (why string, err error) {
 		return "", err
 	}
 	if len(stamps) == 0 {
-		return "no stop has recorded the state of its disks", nil
+		return "the state of its disks was not recorded when it stopped", nil
 	}
 	for line := range strings.Lines(string(stamps)) {
 		_, file, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")

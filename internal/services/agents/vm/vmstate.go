@@ -83,7 +83,7 @@ func parseDomainState(text string) (vmState, string) {
 	state, reason, _ := strings.Cut(strings.TrimSuffix(strings.ToLower(text), ")"), " (")
 	switch {
 	case state == "":
-		return vmUnknown, "virsh has printed no state"
+		return vmUnknown, "virsh printed no state"
 	case slices.Contains([]string{"running", "idle", "no state", "blocked"}, state):
 		return vmRunning, state
 	case state == "paused" && slices.Contains(deliberatePauses, reason):

@@ -99,7 +99,7 @@ func (m *machine) judgeHealth(memory health.Memory) (next health.Memory, service
 	if !slices.Equal(next, memory) {
 		text, _ := json.Marshal(next) // strings and times of day
 		if err := m.d.Env.FS.WriteFile(daemon.ProblemsFile, text, 0o600); err != nil {
-			m.d.Debugf("save since when there are problems: %v", err)
+			m.d.Debugf("save the start times of problems: %v", err)
 		}
 	}
 	return next, services
@@ -126,7 +126,8 @@ func healthMetrics(page *unixhttp.Metrics, p *health.Page) {
 	if p == nil {
 		return
 	}
-	page.Family("haobox_health", "The worst problem: 0 none, 1 passes by itself or is intended, 2 needs a person.").
+	page.Family("haobox_health",
+		"Severity of the worst problem: 0 none, 1 temporary or intended, 2 needs an administrator.").
 		Sample(int(p.Level))
 	page.Family("haobox_problem_since_seconds", "When a problem began, in Unix seconds. haobox status has its remedy.")
 	seen := map[[2]string]bool{}

@@ -34,7 +34,7 @@ func (m *machine) serveKill(ctx context.Context, in *api.KillRequest) (any, erro
 	defer done()
 	targets, err := catalog.FindTargets(ctx, node, resources)
 	if err == nil && in.Kill {
-		m.d.Warnf("a drill kills %s", in.Service)
+		m.d.Warnf("a drill is killing %s", in.Service)
 		err = catalog.KillTargets(node, targets)
 	}
 	return targets, err

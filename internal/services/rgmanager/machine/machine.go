@@ -154,7 +154,7 @@ func (m *machine) start(ctx context.Context) error {
 func (m *machine) join(e cluster.Engine) error {
 	m.engine, m.alerts = e, m.d.StartAlerts(e, m.d.Env)
 	if err := daemon.UnmarkIdle(m.d.Env.FS); err != nil {
-		return fmt.Errorf("remove the note that no service is running on this node: %w", err)
+		return fmt.Errorf("remove the record that no service is running on this node: %w", err)
 	}
 	var saved []api.SavedService
 	if !m.o.StrictExit {
@@ -268,7 +268,7 @@ func (m *machine) Do(a executor.Action) {
 		m.saveServices(a.Services)
 	case executor.Leave:
 		if err := daemon.MarkIdle(m.d.Env.FS); err != nil {
-			m.d.Warnf("note that no service is running on this node: %v", err)
+			m.d.Warnf("record that no service is running on this node: %v", err)
 		}
 	case executor.SaveSettings:
 		m.saveSettings(a)
@@ -377,13 +377,13 @@ func (m *machine) loadServices() []api.SavedService {
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil || info.Size() > maxSavedBytes {
-		m.d.Errorf("read %s: it has more than %d bytes; every service is stopped and started",
+		m.d.Errorf("read %s: it has more than %d bytes; all services will be restarted",
 			daemon.SavedServicesFile, maxSavedBytes)
 		return nil
 	}
 	var saved []api.SavedService
 	if err := json.NewDecoder(f).Decode(&saved); err != nil {
-		m.d.Errorf("read %s: %v; every service is stopped and started", daemon.SavedServicesFile, err)
+		m.d.Errorf("read %s: %v; all services will be restarted", daemon.SavedServicesFile, err)
 		return nil
 	}
 	return saved
@@ -399,7 +399,7 @@ func (m *machine) saveServices(saved []api.SavedService) {
 		err = daemon.SaveServices(m.d.Env.FS, text)
 	}
 	if err != nil && m.unsaved == nil {
-		m.d.Errorf("keep the list of services for the next process: %v; trying again", err)
+		m.d.Errorf("save the list of services for the next process: %v; trying again", err)
 	}
 	m.unsaved = nil
 	if err != nil {

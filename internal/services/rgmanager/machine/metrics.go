@@ -162,12 +162,13 @@ func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 	p.Family("haobox_build_info", "The version.").Sample(1, "version", version.String())
 	p.Family("haobox_quorate", "Whether this node's part of the cluster has quorum.").Sample(m.quorate)
 	p.Family("haobox_members", "Members of the cluster.").Sample(m.members)
-	p.Family("haobox_ring", "Sequence of the ring.").Sample(m.ring)
+	p.Family("haobox_ring", "Sequence number of the corosync ring.").Sample(m.ring)
 	p.Family("haobox_locked", "Whether services are locked (clusvcadm -l).").Sample(st.Locked)
 	p.Family("haobox_config_version", "Version of the configuration in use.").Sample(max(st.ConfigVersion, 0))
 	p.Family("haobox_state_repairs_total",
-		"How often the members knew different things of the services, and were made to agree.").Sample(repairs)
-	p.Family("haobox_node_waiting", "A node that is gone and not known to be off: its services wait.")
+		"How often the members disagreed about the state of the services and were resynchronized.").Sample(repairs)
+	p.Family("haobox_node_waiting",
+		"A node that was lost and is not confirmed to be off, so its services cannot be recovered yet.")
 	for _, n := range st.Nodes {
 		p.Sample(n.Waiting, "node", n.Name)
 	}
@@ -176,7 +177,7 @@ func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 		p.Sample(int(g.State), "service", g.Name, "state", g.State.String(), "owner", g.OwnerName)
 	}
 	p.Family("haobox_service_failure",
-		"1 with the reason of a service's last failure, until it is started again or stopped by a person.")
+		"1 with the reason of a service's last failure, until it is started again or stopped by an administrator.")
 	for _, g := range st.Services {
 		if g.Reason != "" {
 			p.Sample(1, "service", g.Name, "reason", g.Reason)
@@ -209,7 +210,7 @@ func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 	for _, k := range sortedKeys(m.failures) {
 		p.Sample(m.failures[k], "type", k[0], "action", k[1])
 	}
-	p.Family("haobox_agent_unknown_total", "Runs of resource agents on this node that found or did nothing, "+
+	p.Family("haobox_agent_unknown_total", "Runs of resource agents on this node that gave no result, "+
 		"for lack of processes, descriptors, memory or an answer.")
 	for _, k := range sortedKeys(m.unknown) {
 		p.Sample(m.unknown[k], "type", k[0], "action", k[1])
@@ -234,7 +235,7 @@ func failureMetrics(p *unixhttp.Metrics, services []api.Service) {
 	for _, g := range services {
 		p.Sample(g.Failures.Count, "service", g.Name)
 	}
-	p.Family("haobox_service_failing", "Whether a service fails again and again, and no recovery has held.")
+	p.Family("haobox_service_failing", "Whether a service keeps failing despite recovery.")
 	for _, g := range services {
 		p.Sample(g.Failures.Repeating, "service", g.Name)
 	}
@@ -245,7 +246,7 @@ func failureMetrics(p *unixhttp.Metrics, services []api.Service) {
 }
 
 func roleMetrics(p *unixhttp.Metrics, services []api.Service) {
-	p.Family("haobox_copy_promoted", "Whether a copy is promoted. Each copy has this, with its service and its node.")
+	p.Family("haobox_copy_promoted", "Whether an instance of a clone is promoted, by service and node.")
 	var roles []api.Service
 	for _, g := range services {
 		if g.CopyOf != "" {

@@ -92,12 +92,12 @@ func (m *machine) explainChecks(t healthcheck.Target, next func(healthcheck.Repo
 	var was api.HealthState
 	return func(r healthcheck.Report) {
 		if r.State == api.HealthFailing && was != r.State && !t.Peer {
-			f := m.newFailure(t.Service, "it does not serve: "+r.Text)
+			f := m.newFailure(t.Service, "it is not serving: "+r.Text)
 			for _, top := range t.Trees {
 				top.All(f.add)
 			}
 			if r.Output != "" {
-				f.Output = []string{"Its answer: " + r.Output}
+				f.Output = []string{"Response: " + r.Output}
 			}
 			m.output.queue(f)
 		}

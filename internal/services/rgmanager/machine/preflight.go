@@ -56,7 +56,7 @@ func (m *machine) askHealthChecks(ctx context.Context, q preflight.Question) (ma
 		out[r.Node] = r.Out
 		if r.Err != nil {
 			out[r.Node] = []api.Finding{{
-				Verdict: severity.Unknown, Text: fmt.Sprintf("cannot try the health checks on %s: %v", r.Node, r.Err),
+				Verdict: severity.Unknown, Text: fmt.Sprintf("cannot test the health checks on %s: %v", r.Node, r.Err),
 			}}
 		}
 	}
@@ -99,7 +99,8 @@ func (m *machine) askPreflight(ctx context.Context, q preflight.Question) (map[s
 	}
 	text, _ := json.Marshal(q) // It has only strings and booleans.
 	if len(text) > state.MaxPreflight {
-		return nil, fmt.Errorf("too much changes at once to be checked: %d bytes; change fewer services", len(text))
+		return nil, fmt.Errorf("the change is too large to check (%d bytes); change fewer services at a time",
+			len(text))
 	}
 	limit := q.Limit() + answersLimit
 	nodes, answers, err := m.queryMembers(ctx, string(text), limit)
@@ -109,7 +110,7 @@ func (m *machine) askPreflight(ctx context.Context, q preflight.Question) (map[s
 		if !answered {
 			found = []api.Finding{{
 				Verdict: severity.Unknown, Fix: `see "haobox status", and repeat the command`,
-				Text: fmt.Sprintf("rgmanager on %s has not answered within %v", m.nodeName(id), limit),
+				Text: fmt.Sprintf("rgmanager on %s did not answer within %v", m.nodeName(id), limit),
 			}}
 		}
 		out[m.nodeName(id)] = found
@@ -123,7 +124,7 @@ func (m *machine) answerPreflight(s executor.Query) {
 	go func() {
 		var q preflight.Question
 		if err := json.Unmarshal(s.Preflight, &q); err != nil {
-			s.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " cannot read the question"}}
+			s.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " cannot read the request"}}
 		} else if q.HealthChecks == nil {
 			s.Findings = m.answerQuestion(m.ctx, conf, name, q, false)
 		} else if accepted, authentic := trustInGroup(m.d.Env, conf); accepted {
@@ -134,7 +135,7 @@ func (m *machine) answerPreflight(s executor.Query) {
 		m.d.Loop.Post(func() {
 			if q.TakeOver || q.GiveBack {
 				for _, f := range s.Findings {
-					m.d.Infof("For a new configuration of %s: %s", m.nodeName(s.Asker.Node), f.Text)
+					m.d.Infof("For a configuration change from %s: %s", m.nodeName(s.Asker.Node), f.Text)
 				}
 			}
 			s.From, s.Preflight = m.Self().Node, nil
@@ -177,6 +178,6 @@ func validateWith(r *runner.Runner) func(context.Context, executor.RunAgent) str
 		if !executor.ValidationFailed(res.Exit, res.Unknown || res.Canceled) {
 			return ""
 		}
-		return cmp.Or(state.OneLine(res.Reason), fmt.Sprintf("validate-all has the exit status %d", res.Exit))
+		return cmp.Or(state.OneLine(res.Reason), fmt.Sprintf("validate-all exited with status %d", res.Exit))
 	}
 }

@@ -294,7 +294,7 @@ func (x *resourceWatch) onEvent(key string) {
 	_, resource, _ := strings.Cut(key, "\n")
 	x.m.metrics.observeEvent(now, service)
 	x.m.logResource(slog.LevelDebug, service, resource,
-		fmt.Sprintf("something happened to %s of %s; checking it", resource, service))
+		fmt.Sprintf("Detected a change in %s of %s; checking it", resource, service))
 	x.m.Step(executor.Check{Service: service, Resource: resource})
 	for _, after := range recheckDelays {
 		x.m.d.Loop.After(after, func() { x.check(key) })

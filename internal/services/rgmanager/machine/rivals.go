@@ -59,7 +59,7 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 	for _, n := range nodes {
 		found, answered := answers[n]
 		if !answered {
-			text := fmt.Sprintf("%s did not say within %v whether anything starts resources outside the cluster",
+			text := fmt.Sprintf("%s did not report within %v whether anything starts resources outside the cluster",
 				m.nodeName(n), answersLimit)
 			found = []api.Finding{{Verdict: severity.Unknown, Text: text}}
 		}
@@ -156,7 +156,7 @@ func (m *machine) inspect() {
 			found = node.Inspect(ctx, claims)
 		}
 		if err := daemon.NoteRivals(m.d.Env.FS, found); err != nil {
-			m.d.Debugf("note what starts resources outside the cluster: %v", err)
+			m.d.Debugf("record what starts resources outside the cluster: %v", err)
 		}
 		m.d.Loop.Post(func() {
 			for _, q := range questions {

@@ -37,7 +37,7 @@ func (m *machine) loadBoot() uint64 {
 	}
 	boot = rand.Uint64() | 1
 	if err := m.d.Env.FS.WriteFile(bootFile, strconv.AppendUint(nil, boot, 10), 0o600); err != nil {
-		m.d.Errorf("write %s: %v; node attributes will not outlive a restart of rgmanager", bootFile, err)
+		m.d.Errorf("write %s: %v; node attributes will not survive a restart of rgmanager", bootFile, err)
 	}
 	return boot
 }
@@ -49,7 +49,7 @@ func (m *machine) requestCopies(
 ) (api.Answer, error) {
 	if in.Action == "relocate" || in.Action == "migrate" {
 		return api.Answer{Code: api.ResultInvalid, Text: api.ResultInvalid.String(),
-			Reason: "copies do not move; move the service that promotes one"}, nil
+			Reason: "the instances of a clone cannot be moved; move the service that promotes one"}, nil
 	}
 	if in.Target != 0 {
 		return m.requestOne(ctx, in, resource.CopyName(name, m.nodeName(in.Target)))
@@ -157,7 +157,7 @@ func (m *machine) dampenings(r *http.Request) (any, error) {
 func (m *machine) dampen(ctx context.Context, in *api.Dampen) (any, error) {
 	if in.Name != "" && !resource.IsAttributeName(in.Name) || in.Seconds < 0 || in.Seconds > api.MaxDampening {
 		return nil, unixhttp.Refuse(http.StatusBadRequest,
-			fmt.Errorf("a delay needs the name of an attribute, and has 0 to %d seconds", api.MaxDampening))
+			fmt.Errorf("a delay needs the name of an attribute, and must be 0 to %d seconds", api.MaxDampening))
 	}
 	return m.submitForAnswer(ctx, state.Dampen(*in))
 }
@@ -167,14 +167,15 @@ func (m *machine) setAttribute(ctx context.Context, in *api.SetAttribute) (any, 
 	var err error
 	switch {
 	case !resource.IsAttributeName(in.Name):
-		err = fmt.Errorf("the name of an attribute has 1 to %d letters, digits and the characters -_.:#",
+		err = fmt.Errorf("an attribute name must have 1 to %d letters, digits and the characters -_.:#",
 			resource.MaxAttributeName)
 	case len(in.Value) > resource.MaxAttributeValue || strings.ContainsFunc(in.Value, unicode.IsControl):
-		err = fmt.Errorf("the value of an attribute has at most %d printable characters", resource.MaxAttributeValue)
+		err = fmt.Errorf("an attribute value must have at most %d printable characters", resource.MaxAttributeValue)
 	case in.Lifetime != api.Forever && (in.Lifetime != api.UntilReboot || in.Node == ""):
-		err = fmt.Errorf("the lifetime of an attribute is %s, or for that of a node %s", api.Forever, api.UntilReboot)
+		err = fmt.Errorf("the lifetime of an attribute must be %s, or %s for a node attribute",
+			api.Forever, api.UntilReboot)
 	case len(in.Node) > maxName:
-		err = fmt.Errorf("the name of a node has at most %d bytes", maxName)
+		err = fmt.Errorf("a node name must have at most %d bytes", maxName)
 	}
 	if err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)

@@ -149,7 +149,8 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("no such action: %q", in.Action))
 	}
 	if in.Service == "" || len(in.Service) > maxName {
-		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("a service's name has 1 to %d bytes", maxName))
+		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("a service name must have 1 to %d bytes",
+			maxName))
 	}
 	if in.Verify {
 		return m.requestVerified(ctx, *in)
@@ -329,7 +330,7 @@ func (m *machine) why(r *http.Request) (any, error) {
 		}
 		if copies := m.Core().Copies(name); copies != nil {
 			return unixhttp.Refuse(http.StatusNotFound,
-				fmt.Errorf("%s has copies; ask for one of them: %s", name, strings.Join(copies, ", ")))
+				fmt.Errorf("%s is a clone; name one of its instances: %s", name, strings.Join(copies, ", ")))
 		}
 		return unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("there is no service %s", name))
 	})

@@ -24,7 +24,7 @@ func (m *machine) awaitSBD(ctx context.Context, node string) error {
 			told = ""
 		} else if ctx.Err() == nil && fault.Error() != told {
 			told = fault.Error()
-			m.d.Errorf("fence_sbd cannot fence this node: %s; rgmanager joins the cluster only with sbd", told)
+			m.d.Errorf("fence_sbd cannot fence this node: %s; rgmanager will not join the cluster without sbd", told)
 		}
 		return fault == nil
 	}

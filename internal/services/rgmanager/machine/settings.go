@@ -59,7 +59,7 @@ func (m *machine) loadAdoptedAttributes() (all []api.Attribute) {
 			err = json.Unmarshal(text, &some)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			m.d.Errorf("read %s: %v; an adoption lacks these node attributes", file, err)
+			m.d.Errorf("read %s: %v; adopting the services without these node attributes", file, err)
 		}
 		all = append(all, some...)
 	}

@@ -51,7 +51,7 @@ func (m *machine) verify(ctx context.Context, in api.Request) (api.Answer, error
 	switch {
 	case moves && s.Owner == before.Owner && s.Owner != a.Owner && shortcoming(s) == "":
 		a.Code = api.ResultRestored
-		a.Reason = fmt.Sprintf(`%s has not stayed on the new node; see "haobox why %[1]s"`, name)
+		a.Reason = fmt.Sprintf(`%s did not stay on the new node; see "haobox why %[1]s"`, name)
 	case shortcoming(s) == "":
 		return a, nil
 	default:

@@ -77,10 +77,10 @@ func RunListener(ctx context.Context, env platform.Env, args []string, o Options
 		}).Dial,
 	}
 	if err := srv.Clients.Start(env.Clock.Now()); err != nil {
-		srv.Log.Warnf("clients of earlier releases stay trusted without an end: %v", err)
+		srv.Log.Warnf("clients of earlier releases stay trusted indefinitely: %v", err)
 	}
 	if o.Foreground {
-		fmt.Fprintf(env.Stderr, "listening at port %d\n", l.Endpoint.Port)
+		fmt.Fprintf(env.Stderr, "listening on port %d\n", l.Endpoint.Port)
 	}
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
 	ready()
@@ -159,8 +159,8 @@ func account(name string) (uid, gid int, err error) {
 	}
 	if err != nil {
 		return 0, 0,
-			fmt.Errorf("there is no user %s: make it with \"useradd --system --home-dir %s --shell "+
-				"/usr/sbin/nologin %s\"", name, truststore.StateDir, name)
+			fmt.Errorf(`there is no user %s: create it with "useradd --system --home-dir %s --shell `+
+				`/usr/sbin/nologin %s"`, name, truststore.StateDir, name)
 	}
 	uid, err = strconv.Atoi(u.Uid)
 	if err == nil {

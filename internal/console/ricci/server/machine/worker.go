@@ -83,7 +83,7 @@ func stopAfterActivation(ctx context.Context, d *daemon.Daemon) {
 	defer cancel()
 	err := rollout.AwaitActivation(ctx)
 	if err != nil {
-		d.Warnf("ending in the middle of an activation: %v", err)
+		d.Warnf("exiting in the middle of an activation: %v", err)
 	}
 	d.Stop(nil)
 }
