@@ -133,3 +133,28 @@ func TestADR_References(t *testing.T) {
 		t.Error("found no reference to any decision")
 	}
 }
+
+// TestADR_Rules checks that the pages of rules cite each decision that still holds, and no other.
+func TestADR_Rules(t *testing.T) {
+	atTop(t)
+	const index = "docs/adr/README.md"
+	citation, citedBy := regexp.MustCompile(`\(ADR\s[\d,\s]+\)`), map[int]string{}
+	for name, text := range readPages(t, "docs/rules/*.md") {
+		for _, n := range numbersIn(strings.Join(citation.FindAllString(text, -1), " ")) {
+			citedBy[n] = name
+		}
+	}
+	for _, row := range adrRow.FindAllStringSubmatch(readPages(t, index)[index], -1) {
+		n, status := numbersIn(row[1])[0], row[3]
+		if strings.HasPrefix(status, "superseded") || strings.HasPrefix(status, "folded") {
+			continue
+		}
+		if citedBy[n] == "" {
+			t.Errorf("no page in docs/rules cites decision %d: add its rule there, or mark it as superseded", n)
+		}
+		delete(citedBy, n)
+	}
+	for n, name := range citedBy {
+		t.Errorf("%s cites decision %d, which %s does not list as valid", name, n, index)
+	}
+}

@@ -99,7 +99,7 @@ func TestDemo(t *testing.T) {
 		}
 		acts = append(acts, act)
 	}
-	want := []string{"start of all nodes", "relocate by clusvcadm", "web server killed", "CNODE1 frozen",
+	want := []string{"start of all nodes", "service moved by hand", "web server killed", "CNODE1 frozen",
 		`CNODE1 back, nofailback="1"`, `nofailback="0"`, "web server hangs"}
 	if diff := cmp.Diff(want, acts); !found || diff != "" {
 		t.Errorf("the acts in docs/demo.md (-want +got):\n%s", diff)

@@ -112,7 +112,7 @@ func (x *scene) startNodes(ctx, lifetime context.Context, all *sync.WaitGroup) e
 func (x *scene) relocate(ctx context.Context) error {
 	s, n2, n1 := x.story, x.nodes[0], x.nodes[1]
 	s.heading("Act 2: clusvcadm -r ZHA_WEBSERVICE -m CNODE2")
-	row := actResult{name: "relocate by clusvcadm", startedAt: x.env.Clock.Now()}
+	row := actResult{name: "service moved by hand", startedAt: x.env.Clock.Now()}
 	if _, err := x.command(ctx, n1, "clusvcadm", "-r", "ZHA_WEBSERVICE", "-m", "CNODE2"); err != nil {
 		return err
 	}

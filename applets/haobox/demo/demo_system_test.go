@@ -152,7 +152,7 @@ func testStory(t *testing.T, binary string, args, want []string) {
 		`(?m)^ service:ZHA_WEBSERVICE +CNODE2 +started`,
 		`\[fs\] mounting /dev/loop`, `\[ip\] Adding IPv4 address 172\.17\.16\.3/24 to eth0`,
 		`(?m)^  start of all nodes +- +- +\d+\.\d+ s +-$`,
-		`(?m)^  relocate by clusvcadm +- +- +\d+\.\d+ s +[1-9]\d*$`,
+		`(?m)^  service moved by hand +- +- +\d+\.\d+ s +[1-9]\d*$`,
 		`(?m)^  web server killed +\d+\.\d+ s +- +\d+\.\d+ s +[1-9]\d*$`,
 		`(?m)^  web server hangs +\d+\.\d+ s +- +\d+\.\d+ s +[1-9]\d*$`,
 		`(?m)^  CNODE1 frozen +\d+\.\d+ s +\d+\.\d+ s +\d+\.\d+ s +[1-9]\d*$`,

@@ -1,0 +1,140 @@
+package docs_test
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets"
+	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/haobox"
+)
+
+// readPages returns the text of each file that matches one of the patterns, by its name.
+func readPages(t *testing.T, patterns ...string) map[string]string {
+	t.Helper()
+	pages := map[string]string{}
+	for _, pattern := range patterns {
+		names, err := filepath.Glob(pattern)
+		if err != nil || len(names) == 0 {
+			t.Fatalf("no file matches %s: %v", pattern, err)
+		}
+		for _, name := range names {
+			text, err := os.ReadFile(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			pages[name] = string(text)
+		}
+	}
+	return pages
+}
+
+var oldTool = regexp.MustCompile(`\b(ccs(_\w+)?|clu(stat|svcadm|log|findhostname)|cman_tool|mkqdisk|rg_test|` +
+	`fence_(ack_manual|check|history|node|tool))\b`)
+
+// mayNameOldTools lists the pages outside docs/rhel6 that may name the RHEL 6 tools, each with the reason.
+var mayNameOldTools = map[string]string{
+	"docs/architecture.md": "it is for developers",
+	"docs/commands.md":     "it lists all applets",
+	"docs/faults.md":       "it records what the lab cases run",
+	"docs/speed.md":        "it records what the benchmarks run",
+	"docs/mainframe.md":    "it belongs to the RHEL 6 part",
+	"docs/not-included.md": "it belongs to the RHEL 6 part",
+}
+
+// TestGuides_NoOldTools checks that a reader of the guides needs no command of the RHEL 6 cluster suite.
+func TestGuides_NoOldTools(t *testing.T) {
+	atTop(t)
+	// Two of these are paths. The third is for DRBD's handler, which must not wait for the services.
+	allowed := strings.NewReplacer("/root/.ccs", "", "rhel6/ccs.md", "", "[fence_node(8)](../man/fence_node.8)", "")
+	for name, text := range readPages(t, "docs/*.md") {
+		found := oldTool.FindAllString(allowed.Replace(text), -1)
+		if found != nil && mayNameOldTools[name] == "" {
+			t.Errorf("%s names %q: use a haobox command, or move the text to docs/rhel6", name, found)
+		}
+	}
+}
+
+// typedCommand matches the arguments of a haobox command in a code span, or at the start of a line in a code block.
+var typedCommand = regexp.MustCompile("(?m)`haobox\\s+([^`|]+)|^ {4,}(?:\\w*[#$] )?(?:bin/)?haobox ([^#|;\n]+)")
+
+// commandFault says which of the arguments of haobox is not a present command or one of its options, or returns "".
+func commandFault(app *cli.App, arguments string) string {
+	words := strings.Fields(regexp.MustCompile(`'[^']*'|"[^"]*"| -- (?s:.*)`).ReplaceAllString(arguments, " X"))
+	command := &cli.Command{Name: app.Name, Subcommands: app.Commands}
+	for len(words) > 0 && len(command.Subcommands) > 0 && regexp.MustCompile(`^[a-z]`).MatchString(words[0]) {
+		next := command.Command(words[0])
+		if next == nil {
+			return fmt.Sprintf("%s has no command %s", command.Name, words[0])
+		}
+		command, words = next, words[1:]
+	}
+	flags := slices.Concat(command.Flags, app.Flags)
+	for _, word := range words {
+		option, isOption := strings.CutPrefix(strings.Split(word, "=")[0], "--")
+		if isOption && !slices.ContainsFunc(flags, func(f cli.Flag) bool { return f.Names()[0] == option }) {
+			return fmt.Sprintf("%s has no option --%s", command.Name, option)
+		}
+	}
+	return ""
+}
+
+// TestGuides_CommandsExist checks that the guides use the present spellings of commands and options.
+func TestGuides_CommandsExist(t *testing.T) {
+	atTop(t)
+	app, checked := haobox.App(applets.All()), 0
+	for _, wrong := range []string{"disarm", "service melt shop", "roll --restart -- true"} {
+		if commandFault(app, wrong) == "" {
+			t.Errorf("found no fault in %q", wrong)
+		}
+	}
+	pages := readPages(t, "README.md", "docs/*.md", "docs/rhel6/*.md", "docs/rules/*.md")
+	// Release 0.2.0 knows only the old spellings.
+	pages["docs/update.md"], _, _ = strings.Cut(pages["docs/update.md"], "\n## Update from 0.2.0")
+	for name, text := range pages {
+		for _, match := range typedCommand.FindAllStringSubmatch(text, -1) {
+			arguments := match[1] + match[2]
+			first, _, _ := strings.Cut(arguments, " ")
+			if slices.ContainsFunc(applets.All(), func(e applet.Entry) bool { return e.Name == first }) {
+				continue
+			}
+			checked++
+			if fault := commandFault(app, arguments); fault != "" {
+				t.Errorf("%s: haobox %s: %s", name, arguments, fault)
+			}
+		}
+	}
+	if checked < 300 {
+		t.Errorf("found only %d commands", checked)
+	}
+}
+
+// TestLinks_Sections checks that a link to a section of a document leads to a heading.
+func TestLinks_Sections(t *testing.T) {
+	atTop(t)
+	heading, punctuation := regexp.MustCompile(`(?m)^#+ (.*)`), regexp.MustCompile(`[^\w -]`)
+	link := regexp.MustCompile(`\]\(([\w./-]+\.md)?#([^)]+)\)`)
+	pages, sections := readPages(t, "*.md", "*/*.md", "docs/*/*.md"), map[string]bool{}
+	for name, text := range pages {
+		for _, match := range heading.FindAllStringSubmatch(text, -1) {
+			words := punctuation.ReplaceAllString(strings.ToLower(match[1]), "")
+			sections[name+"#"+strings.ReplaceAll(words, " ", "-")] = true
+		}
+	}
+	for name, text := range pages {
+		for _, match := range link.FindAllStringSubmatch(text, -1) {
+			target := filepath.Join(filepath.Dir(name), cmp.Or(match[1], filepath.Base(name))) + "#" + match[2]
+			if !sections[target] {
+				t.Errorf("%s: there is no section %s", name, target)
+			}
+		}
+	}
+}
