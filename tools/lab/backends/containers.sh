@@ -358,10 +358,12 @@ make_base() {
 	flock 7
 	if [ -e "$base/etc/debian_version" ]; then return; fi
 	for file in /etc/apt/sources.list /etc/apt/sources.list.d/*debian.sources; do
-		[ -s "$file" ] || continue
-		sed "s/\b$own_suite\b/$suite/g" "$file" >"$LAB_CACHE/${file##*/}"
-		sources+=("$LAB_CACHE/${file##*/}")
+		if [ -s "$file" ]; then sources+=("$file"); fi
 	done
+	# Only the suite itself: unstable has no suites for updates, and an old release loses them.
+	if [ "$suite" != "$own_suite" ]; then
+		sources=("deb $(apt-get indextargets --no-release-info --format '$(REPO_URI)' "Release: $own_suite" | head -n 1) $suite main")
+	fi
 	echo "lab: making the machines' root, once" >&2
 	rm -rf "$new"
 	apt-config dump Acquire >"$LAB_CACHE/apt.conf" # packages come from where this computer gets them
