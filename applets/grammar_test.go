@@ -28,7 +28,7 @@ const everything = `<cluster name="c" config_version="1">
 <fence_daemon/><fence_xvmd/><group/><clvmd/><gfs_controld/><uidgid/><storage/>
 <dlm><lockspace name="l"><master name="a"/></lockspace></dlm>
 <logging><logging_daemon name="corosync" to_syslog="no"/>
-<alert name="a" url="https://example.org/"><header name="h" value="v"/></alert></logging>
+<alert name="a" url="https://example.org/"><header name="h" value="v"/></alert><metrics/></logging>
 <clusternodes>
 <clusternode name="a" nodeid="1"><altname name="a2"/><fence><method name="m"><device name="d"/></method></fence>
 </clusternode>

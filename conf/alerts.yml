@@ -23,7 +23,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.instance }} does not answer"
-          description: "Run haobox status on another node. If the node is well, check rgmanager's --metrics and the firewall."
+          description: "Run haobox status on another node. If the node is well, haobox cluster metrics enable checks its port and firewall."
       - alert: NothingScraped
         expr: absent({__name__=~"haobox[_:].+"})
         for: 5m

@@ -72,6 +72,7 @@ func (t tool) cluster() *cli.Command {
 			conn.remote(maintenanceCommands{conn}.maintenance()),
 			conn.remote(operationCommands{conn}.command()),
 			luciCommands{t.terminal}.command(),
+			conn.remote(metricsCommands{conn}.command()),
 			backupCommands{conn}.backup(),
 			backupCommands{conn}.restore(),
 			report.Command(t.env),

@@ -51,7 +51,7 @@ func TestLife(t *testing.T) {
 	m.logged("metrics: http://127.0.0.1:")
 	at := slices.IndexFunc(m.log(), func(s string) bool { return strings.HasPrefix(s, "metrics: ") })
 	url := strings.TrimPrefix(m.log()[at], "metrics: ")
-	for target, want := range map[string]int{url: 200, strings.TrimSuffix(url, "metrics") + "status": 404} {
+	for target, want := range map[string]int{url: 200, strings.TrimSuffix(url, "metrics") + "v1/status": 404} {
 		r, err := http.Get(target)
 		if err != nil {
 			t.Fatal(err)

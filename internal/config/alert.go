@@ -62,17 +62,31 @@ var eventKinds = []EventKind{NodeJoined, NodeLeft, NodeLost, FenceSucceeded, Fen
 // Alerts returns the alerts in the order of the file.
 func (c *Config) Alerts() (all []Alert) {
 	for _, e := range c.Doc.Root.Child("logging").ChildrenNamed("alert") {
-		var headers []Arg
-		for _, h := range e.ChildrenNamed("header") {
-			headers = append(headers, Arg{h.Get("name"), h.Get("value")})
-		}
-		all = append(all,
-			Alert{Elem: e, Name: e.Get("name"), Program: e.Get("program"), URL: e.Get("url"), CA: e.Get("ssl_ca"),
-				Key: e.Get("secret"), Headers: headers,
-				Events:  strings.Fields(strings.ReplaceAll(e.Get("events"), ",", " ")),
-				Timeout: time.Duration(max(reader{e}.num("timeout", defaultAlertTimeout), 1)) * time.Second})
+		all = append(all, AlertOf(e))
 	}
 	return all
+}
+
+// AlertOf decodes an element alert.
+func AlertOf(e *xmldoc.Element) Alert {
+	var headers []Arg
+	for _, h := range e.ChildrenNamed("header") {
+		headers = append(headers, Arg{h.Get("name"), h.Get("value")})
+	}
+	return Alert{Elem: e, Name: e.Get("name"), Program: e.Get("program"), URL: e.Get("url"), CA: e.Get("ssl_ca"),
+		Key: e.Get("secret"), Headers: headers,
+		Events:  strings.Fields(strings.ReplaceAll(e.Get("events"), ",", " ")),
+		Timeout: time.Duration(max(reader{e}.num("timeout", defaultAlertTimeout), 1)) * time.Second}
+}
+
+// Faults says what is wrong with an alert that is not in a file yet.
+func (a Alert) Faults() (texts []string) {
+	var v validator
+	v.alert(a)
+	for _, i := range v.issues {
+		texts = append(texts, i.Text)
+	}
+	return texts
 }
 
 // Wants reports whether the alert is for events of this kind. What an application has written may be confidential, so
@@ -102,23 +116,27 @@ func (v *validator) alerts(c *Config) {
 		v.err(a.Elem, "name", "there is already an alert %s, in line %d", a.Name, lineOf(first.Elem))
 	})
 	for _, a := range all {
-		switch {
-		case (a.Program == "") == (a.URL == ""):
-			v.err(a.Elem, "", "an alert needs either program or url")
-		case a.Program != "" && !path.IsAbs(a.Program):
-			v.err(a.Elem, "program", "the program of an alert must be an absolute path")
-		case a.Program != "" && (a.Key != "" || a.Headers != nil):
-			v.err(a.Elem, "", "only an alert with a url can have a secret and headers")
-		case a.URL != "" && a.Webhook() == nil && !isReference(a.URL):
-			v.err(a.Elem, "url", "the url of an alert must begin with http://HOST or https://HOST")
-		}
-		for _, h := range a.Elem.ChildrenNamed("header") {
-			v.header(h)
-		}
-		for _, pattern := range a.Events {
-			if !slices.ContainsFunc(eventKinds, Alert{Events: []string{pattern}}.Wants) {
-				v.err(a.Elem, "events", "no event matches %q; the events are %v", clip(pattern), eventKinds)
-			}
+		v.alert(a)
+	}
+}
+
+func (v *validator) alert(a Alert) {
+	switch {
+	case (a.Program == "") == (a.URL == ""):
+		v.err(a.Elem, "", "an alert needs either program or url")
+	case a.Program != "" && !path.IsAbs(a.Program):
+		v.err(a.Elem, "program", "the program of an alert must be an absolute path")
+	case a.Program != "" && (a.Key != "" || a.Headers != nil):
+		v.err(a.Elem, "", "only an alert with a url can have a secret and headers")
+	case a.URL != "" && a.Webhook() == nil && !isReference(a.URL):
+		v.err(a.Elem, "url", "the url of an alert must begin with http://HOST or https://HOST")
+	}
+	for _, h := range a.Elem.ChildrenNamed("header") {
+		v.header(h)
+	}
+	for _, pattern := range a.Events {
+		if !slices.ContainsFunc(eventKinds, Alert{Events: []string{pattern}}.Wants) {
+			v.err(a.Elem, "events", "no event matches %q; the events are %v", clip(pattern), eventKinds)
 		}
 	}
 }

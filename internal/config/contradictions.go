@@ -38,6 +38,7 @@ func (v *validator) contradictions() {
 	v.fenceSBD(c)
 	v.fenceIBMZ(c)
 	v.alerts(c)
+	v.metrics(c)
 	v.namedSecrets(c)
 	set := c.Set(v.opt.Rules.Clone())
 	v.treeFaults(set)

@@ -216,7 +216,10 @@ func (g *grammar) addCore() {
 		{name: "syslog_facility", typ: oneOf, values: facilities},
 		{name: "syslog_priority", typ: oneOf, values: priorities}, {name: "logfile", typ: nonEmpty},
 		{name: "logfile_priority", typ: oneOf, values: priorities}, choice("debug", "on", "off")}
-	g.add("logging", &elemDef{attrs: logging, children: many("logging_daemon", "alert")})
+	g.add("logging", &elemDef{attrs: logging, children: append(many("logging_daemon", "alert"), one("metrics")...)})
+	g.add("metrics",
+		&elemDef{attrs: slices.Concat([]attrDef{{name: "port", typ: ranged, max: 65535}}, text("allow"),
+			flags("firewall"))})
 	g.add("alert",
 		&elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("program", "url", "secret", "ssl_ca", "events"),
 			[]attrDef{{name: "timeout", typ: ranged, max: 3600}}), children: many("header")})

@@ -22,7 +22,8 @@ var notDrawn = map[string][]string{
 	},
 	"it changes nothing in the cluster":                                 {"config.plan", "report.make"},
 	"it needs a stopped cluster, and a round begins with a running one": {"config.apply_stopped", "config.store"},
-	"the lab has no consoles, alerts or qdevice":                        {"trust.*", "alert.test", "qdevice.remove"},
+	"the lab has no consoles, alerts or qdevice":                        {"trust.*", "alert.*", "qdevice.remove"},
+	"the lab has no Prometheus":                                         {"metrics.*"},
 	"the judge needs the same votes in each round":                      {"qdisk.add", "qdisk.remove"},
 	"the judge needs the same nodes in each round": {
 		"cluster.destroy", "cluster.init", "join.*", "node.destroy", "node.invite", "node.join", "node.remove",

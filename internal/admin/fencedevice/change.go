@@ -6,8 +6,6 @@ import (
 	"context"
 	"fmt"
 	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/haobox/haobox/internal/admin/operate"
@@ -19,18 +17,10 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// Secrets are the named secrets of a cluster.
-type Secrets interface {
-	// Value returns that of a secret, or "" if there is none.
-	Value(name string) string
-	// Change sets or removes one on all members. The fence devices that use it try a new value first.
-	Change(ctx context.Context, c secrets.Change) error
-}
-
 // Operator changes the fence devices of a cluster for a person.
 type Operator struct {
 	Cluster operate.Local
-	Secrets Secrets
+	Secrets operate.SecretStore
 	// Options go with each change of the configuration.
 	Options api.ApplyOptions
 }
@@ -55,7 +45,7 @@ type change struct {
 	spec *Spec
 	add  bool
 	// created are the secrets that it has made.
-	created []string
+	created operate.NewSecrets
 }
 
 // run has the devices try the change before a secret is stored, so that a refusal leaves nothing behind.
@@ -87,10 +77,8 @@ func (c *change) run(ctx context.Context) (api.Change, error) {
 		}
 		return c.store(ctx, doc, passwords)
 	})
-	for _, name := range c.created {
-		if err != nil && ctx.Err() == nil { // The cluster refuses this if it uses the secret after all.
-			_ = c.Secrets.Change(ctx, secrets.Change{Name: name, Remove: true, By: c.Options.By})
-		}
+	if err != nil {
+		c.created.Discard(ctx, c.Secrets, c.Options.By)
 	}
 	return result, err
 }
@@ -143,28 +131,16 @@ func onlySecret(before, after *xmldoc.Document, passwords []password) *secrets.C
 	return &secrets.Change{Name: name, Value: p.value}
 }
 
-// store replaces passwords by named secrets. No secret that exists gets another value: the device must keep its old
-// password until it has its new address or user too, and "haobox config undo" brings both back.
+// store replaces passwords by named secrets.
 func (c *change) store(ctx context.Context, doc *xmldoc.Document, passwords []password) error {
 	used := config.Decode(doc).NamedSecrets()
 	for _, p := range passwords {
-		base := p.secretName(c.spec.Name)
-		taken := func(name string) bool {
-			value := c.Secrets.Value(name)
-			return slices.Contains(used, name) || value != "" && value != p.value
-		}
-		name := base
-		for n := 2; taken(name); n++ {
-			name = base + "-" + strconv.Itoa(n)
-		}
-		if c.Secrets.Value(name) == "" {
-			c.created = append(c.created, name)
-		}
-		err := c.Secrets.Change(ctx, secrets.Change{Name: name, Value: p.value, By: c.Options.By})
+		secret := secrets.Change{Name: p.secretName(c.spec.Name), Value: p.value, By: c.Options.By}
+		reference, err := c.created.Add(ctx, c.Secrets, secret, used)
 		if err != nil {
-			return fmt.Errorf("give all nodes the secret %s: %w", name, err)
+			return err
 		}
-		p.elem.SetAttr(p.attr, secrets.Prefix+name)
+		p.elem.SetAttr(p.attr, reference)
 	}
 	return nil
 }

@@ -12,11 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
-	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/transport"
@@ -26,7 +23,7 @@ import (
 type Handlers struct{ Node operate.Local }
 
 func (h Handlers) operator(ctx context.Context, o operate.ChangeOptions) Operator {
-	return Operator{Cluster: h.Node, Secrets: memberSecrets{node: h.Node.Node}, Options: o.Options(ctx)}
+	return Operator{Cluster: h.Node, Secrets: operate.MemberSecrets{Node: h.Node.Node}, Options: o.Options(ctx)}
 }
 
 // Show calls Describe.
@@ -242,29 +239,4 @@ func (h Handlers) successor(
 	rpc.Progress(ctx, fmt.Sprintf("The certificate %q is valid from %s to %s.", next.Subject.String(),
 		next.NotBefore.UTC().Format(time.DateOnly), next.NotAfter.UTC().Format(time.DateOnly)))
 	return []transport.Fingerprint{transport.FingerprintOf(next)}, nil
-}
-
-// memberSecrets are the Secrets of the cluster of which this machine is a member.
-type memberSecrets struct {
-	node *rollout.Node
-	// mayBeAlone accepts a change that only this node has.
-	mayBeAlone bool
-}
-
-func (s memberSecrets) Value(name string) string {
-	value, _ := secrets.Read(s.node.Env.FS, name) // Change fails too if the folder cannot be read.
-	return value
-}
-
-func (s memberSecrets) Change(ctx context.Context, c secrets.Change) error {
-	inventory, alone, err := daemon.ChangeSecret(ctx, s.node, c)
-	switch {
-	case err != nil:
-		return err
-	case alone && !s.mayBeAlone:
-		return errors.New("only this node has it, because fenced is not running here; use another node")
-	case inventory.Faults() != nil:
-		return errors.New(strings.Join(inventory.Faults(), "; "))
-	}
-	return nil
 }

@@ -82,7 +82,7 @@ func (r recovery) editFile(ctx context.Context, next *config.Config, fresh []pas
 	if r.Options.Check {
 		return out, nil
 	}
-	r.Secrets = memberSecrets{node: r.node, mayBeAlone: true}
+	r.Secrets = operate.MemberSecrets{Node: r.node, MayBeAlone: true}
 	if err := r.store(ctx, next.Doc, fresh); err != nil {
 		return DeviceResult{}, err
 	}

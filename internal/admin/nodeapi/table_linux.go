@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/lifecycle"
 	"github.com/haobox/haobox/internal/admin/logs"
 	"github.com/haobox/haobox/internal/admin/maintenance"
+	"github.com/haobox/haobox/internal/admin/monitoring"
 	"github.com/haobox/haobox/internal/admin/observe"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/qdevice"
@@ -35,7 +36,7 @@ func Table(node operate.Local) rpc.Table {
 	trusts, records := clustertrust.Cluster{Env: node.Env, Rollout: node.Node}, truststore.Host{Env: node.Env}
 	nodes, key := lifecycle.Handlers{Node: node}, rekey.Handlers{Node: node}
 	drills := drill.Handlers{Runner: Runner(node)}
-	disk := qdisk.Handlers{Node: node}
+	disk, monitor := qdisk.Handlers{Node: node}, monitoring.Handlers{Node: node}
 	observer := observe.NewHandlers(node.Env)
 	return rpc.Table{
 		// The state of the cluster
@@ -90,7 +91,6 @@ func Table(node operate.Local) rpc.Table {
 		operate.GetAttribute.Handle(general.GetAttribute),
 		operate.SetAttribute.Handle(general.SetAttribute),
 		operate.DeleteAttribute.Handle(general.DeleteAttribute),
-		operate.TestAlerts.Handle(general.TestAlerts),
 		qdevice.GetStatus.Handle(qdevice.Handlers{Node: node}.GetStatus),
 		qdevice.Remove.Handle(qdevice.Handlers{Node: node}.Remove),
 		qdisk.Add.Handle(disk.Add),
@@ -98,6 +98,16 @@ func Table(node operate.Local) rpc.Table {
 		qdisk.GetStatus.Handle(disk.GetStatus),
 		qdisk.Inspect.Handle(disk.Inspect),
 		qdisk.GetNode.Handle(disk.GetNode),
+
+		// Alerts and metrics
+		monitoring.ListAlerts.Handle(monitor.ListAlerts),
+		monitoring.AddAlert.Handle(monitor.AddAlert),
+		monitoring.RemoveAlert.Handle(monitor.RemoveAlert),
+		monitoring.TestAlerts.Handle(monitor.TestAlerts),
+		monitoring.TryAlert.Handle(monitor.TryAlert),
+		monitoring.EnableMetrics.Handle(monitor.EnableMetrics),
+		monitoring.DisableMetrics.Handle(monitor.DisableMetrics),
+		monitoring.InspectMetrics.Handle(monitor.InspectMetrics),
 
 		// Fencing and maintenance
 		operate.GetFences.Handle(general.GetFences),

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -42,4 +43,31 @@ func (h Handlers) exchangeSecrets(ctx context.Context, c secrets.Change) (s Secr
 		return s, errors.New("not all members have answered; " + strings.Join(faults, "; "))
 	}
 	return s, nil
+}
+
+// MemberSecrets is the SecretStore of the cluster of which this machine is a member.
+type MemberSecrets struct {
+	Node *rollout.Node
+	// MayBeAlone accepts a change that only this node has.
+	MayBeAlone bool
+}
+
+// Value implements SecretStore.
+func (s MemberSecrets) Value(name string) string {
+	value, _ := secrets.Read(s.Node.Env.FS, name) // Change fails too if the folder cannot be read.
+	return value
+}
+
+// Change implements SecretStore.
+func (s MemberSecrets) Change(ctx context.Context, c secrets.Change) error {
+	inventory, alone, err := daemon.ChangeSecret(ctx, s.Node, c)
+	switch {
+	case err != nil:
+		return err
+	case alone && !s.MayBeAlone:
+		return errors.New("only this node has it, because fenced is not running here; use another node")
+	case inventory.Faults() != nil:
+		return errors.New(strings.Join(inventory.Faults(), "; "))
+	}
+	return nil
 }

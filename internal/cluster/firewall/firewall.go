@@ -71,6 +71,33 @@ func (l Link) Anywhere(port string) firewalld.Traffic {
 	return t
 }
 
+// MetricsTraffic returns the traffic of those who may read the metrics. Clients outside this node's networks are
+// expected on own, its links in the cluster.
+func MetricsTraffic(m *config.Metrics, own []Link) (all []firewalld.Traffic) {
+	port := fmt.Sprintf("%d/tcp", m.Port)
+	if len(m.Allow) == 0 {
+		for _, l := range own {
+			all = append(all, l.Anywhere(port), l.Nearby(port))
+		}
+	}
+	networks := host.Networks()
+	for _, from := range m.Allow {
+		var links []Link
+		for _, n := range networks {
+			if n.Prefix.Overlaps(from) && !n.Prefix.Addr().IsLoopback() {
+				links = append(links, Link{n, n.Prefix.Addr()})
+			}
+		}
+		if links == nil {
+			links = own
+		}
+		for _, l := range links {
+			all = append(all, firewalld.Traffic{Interface: l.Interface, From: from, To: l.To, Port: port})
+		}
+	}
+	return all
+}
+
 // Nodes says how the other nodes reach this one.
 type Nodes struct {
 	Own   []Link

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/monitoring"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -96,7 +96,7 @@ func (r configPages) testAlerts() error {
 		return err
 	}
 	errs := r.scope.state.onEach(nodes, func(_ int, p *peer) error {
-		_, err := operate.TestAlerts.Call(r.Context(), p.client, operate.AlertTest{Name: name})
+		_, err := monitoring.TestAlerts.Call(r.Context(), p.client, monitoring.AlertTest{Name: name})
 		return err
 	})
 	var delivered []string

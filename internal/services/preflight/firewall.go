@@ -12,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/firewall"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/platform/firewalld"
@@ -57,7 +58,7 @@ func (w *Watch) KeepFirewall(
 }
 
 func (w *Watch) syncRules(v firewallView, logf func(string, ...any)) {
-	var wanted []firewalld.Rule
+	wanted := v.metricsRules(w.node.Metrics)
 	for _, top := range w.node.Current.Tree {
 		if w.node.Current.Allows(top, w.node.Name) {
 			wanted = append(wanted, v.rules(top)...)
@@ -131,6 +132,20 @@ func (v firewallView) rules(top *resource.Node) (all []firewalld.Rule) {
 					all = append(all, r)
 				}
 			}
+		}
+	}
+	return all
+}
+
+// metricsRules returns those for the port of the metrics. rgmanager itself refuses the clients that are not allowed.
+func (v firewallView) metricsRules(m *config.Metrics) (all []firewalld.Rule) {
+	if m == nil || !m.Firewall {
+		return nil
+	}
+	for _, t := range firewall.MetricsTraffic(m, v.own()) {
+		r := firewalld.Rule{Zone: v.ZoneOf(t), Priority: firewall.ServicePriority, Port: t.Port}
+		if !v.Bans(t) && !slices.Contains(all, r) {
+			all = append(all, r)
 		}
 	}
 	return all

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/catalog"
@@ -53,6 +54,8 @@ type Node struct {
 	// Current are the resources in force. Nobody else may use this set meanwhile.
 	Current *resource.Set
 	Rules   resource.Rules
+	// Metrics is nil unless the node serves them.
+	Metrics *config.Metrics
 	// Validate runs validate-all of a resource. It returns why the agent objects, or "".
 	Validate func(ctx context.Context, call executor.RunAgent) string
 	// Room returns how many bytes can still be written into a folder.

@@ -68,8 +68,9 @@ type machine struct {
 	alerts    *daemon.Alerts
 	health    *healthWatch
 
-	readiness readinessWatch
-	checks    *healthcheck.Monitor
+	metricsPort metricsListener
+	readiness   readinessWatch
+	checks      *healthcheck.Monitor
 
 	// resetDue is what the core was last told about the watchdog.
 	resetDue bool
@@ -124,11 +125,8 @@ func (m *machine) start(ctx context.Context) error {
 	m.d.OnStop(func() { m.watch.close(); closeAgents() })
 	m.rules = m.loadRules()
 	m.registerRoutes()
-	if m.o.MetricsAddress != "" {
-		if err := m.listenMetrics(); err != nil {
-			return err
-		}
-	}
+	m.keepMetricsPort()
+	m.d.OnReload(func(*config.Config) { m.keepMetricsPort() })
 	m.d.OnSignal(func(os.Signal) { m.terminate() })
 	m.d.Infof("Waiting for CMAN to start")
 	go func() {
@@ -187,6 +185,7 @@ func (m *machine) join(e cluster.Engine) error {
 // to save.
 func (m *machine) refresh() {
 	m.d.Refresh()
+	m.keepMetricsPort()
 	m.checkNewPorts()
 	m.checkReset()
 	if m.unsaved != nil {

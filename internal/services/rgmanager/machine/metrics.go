@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -346,28 +347,54 @@ func addOtherDaemons(page *unixhttp.Metrics, conf *config.Config, fetch func(nam
 // daemonLimit bounds the wait for the page of another daemon. Our choice.
 const daemonLimit = 2 * time.Second
 
-// metricsAddress returns the address to listen on. One without a host is for this
-// machine alone.
-func metricsAddress(s string) string {
-	host, port, err := net.SplitHostPort(s)
+// metricsAddress returns the address to listen on, or "". cluster.conf wins over the option --metrics, where an
+// address without a host is for this machine alone.
+func metricsAddress(m *config.Metrics, option string) string {
+	if m != nil {
+		return fmt.Sprint(":", m.Port)
+	}
+	host, port, err := net.SplitHostPort(option)
 	if err == nil && host == "" {
 		return net.JoinHostPort("127.0.0.1", port)
 	}
-	return s
+	return option
 }
 
-// listenMetrics serves the metrics on a TCP address, to everybody: they hold
-// names of services and nodes, and nothing can be changed there.
-func (m *machine) listenMetrics() error {
-	l, err := new(net.ListenConfig).Listen(m.ctx, "tcp", metricsAddress(m.o.MetricsAddress))
-	if err != nil {
-		return fmt.Errorf("open the address for metrics: %w", err)
+// metricsListener is the TCP port of the metrics. It belongs to the loop.
+type metricsListener struct {
+	// address is "" while no port is open. Otherwise close closes it.
+	address string
+	close   func()
+	// fault is the last error that was logged.
+	fault string
+}
+
+// keepMetricsPort opens, moves or closes the port. No service depends on it, so a failure is only logged, and refresh
+// tries again.
+func (m *machine) keepMetricsPort() {
+	p, address := &m.metricsPort, metricsAddress(m.Conf().Metrics(), m.o.MetricsAddress)
+	if address != p.address && p.address != "" {
+		p.close()
+		*p = metricsListener{}
 	}
-	m.d.Infof("metrics: http://%s%s", l.Addr(), metricsPath)
+	if address == p.address {
+		return
+	}
+	l, err := new(net.ListenConfig).Listen(m.ctx, "tcp", address)
+	if err != nil {
+		if err.Error() != p.fault {
+			m.d.Errorf("Cannot serve metrics: %v; retrying", err)
+		}
+		p.fault = err.Error()
+		return
+	}
+	ctx, cancel := context.WithCancel(m.ctx)
+	*p = metricsListener{address: address, close: func() { cancel(); l.Close() }}
+	m.d.Infof("metrics: http://%s%s", l.Addr(), config.MetricsPath)
+	allows := func(client netip.Addr) bool { return m.Conf().Metrics().Allows(client) }
 	go func() {
-		if err := serveMetricsPort(m.ctx, l, m.metricsPage); err != nil {
+		if err := serveMetricsPort(ctx, l, allows, m.metricsPage); err != nil {
 			m.d.Errorf("metrics: %v", err)
 		}
 	}()
-	return nil
 }

@@ -8,8 +8,10 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"net/netip"
 	"time"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
@@ -26,8 +28,8 @@ const (
 	metricsHeader = 8 << 10
 )
 
-// metricsPath is the only path of that address.
-const metricsPath = "/v1/metrics"
+// oldMetricsPath is the same page as config.MetricsPath, for a Prometheus that was set up for release 0.2.0.
+const oldMetricsPath = "/v1/metrics"
 
 // metricsPlaces leave the descriptors to the services, even with a limit of 1,024.
 var metricsPlaces = gate.Places{Silent: 256, Talking: 128, Heavy: 16}
@@ -65,17 +67,26 @@ func (s *sharedPage) get(server, ctx context.Context) (*unixhttp.Metrics, error)
 
 // serveMetricsPort serves the metrics on l until ctx ends.
 func serveMetricsPort(
-	ctx context.Context, l net.Listener, page func(context.Context) (*unixhttp.Metrics, error),
+	ctx context.Context, l net.Listener, allows func(netip.Addr) bool,
+	page func(context.Context) (*unixhttp.Metrics, error),
 ) error {
 	type connKey struct{}
 	room, shared := &gate.Room{Places: metricsPlaces}, &sharedPage{render: page, turn: make(chan struct{}, 1)}
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET "+metricsPath, func(w http.ResponseWriter, r *http.Request) {
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		client, _ := netip.ParseAddrPort(r.RemoteAddr) // No network has the zero address.
+		if !allows(client.Addr()) {
+			w.Header().Set("Connection", "close")
+			http.Error(w, client.Addr().String()+" may not read the metrics", http.StatusForbidden)
+			return
+		}
 		conn := r.Context().Value(connKey{}).(*gate.Conn)
 		conn.Stranger(gate.Address(r.RemoteAddr)) // silent ones can no longer push it out
 		page, err := shared.get(ctx, conn.Context())
 		replyMetrics(w, page, err)
-	})
+	}
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET "+config.MetricsPath, serve)
+	mux.HandleFunc("GET "+oldMetricsPath, serve)
 	s := &http.Server{
 		Handler: mux, ReadTimeout: metricsLimit, WriteTimeout: 2 * metricsLimit, IdleTimeout: metricsIdle,
 		MaxHeaderBytes: metricsHeader,

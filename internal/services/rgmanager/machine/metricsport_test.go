@@ -6,6 +6,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,7 +24,8 @@ func metricsPort(t *testing.T) (address string, scrape func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go serveMetricsPort(t.Context(), l, func(context.Context) (*unixhttp.Metrics, error) {
+	everybody := func(netip.Addr) bool { return true }
+	go serveMetricsPort(t.Context(), l, everybody, func(context.Context) (*unixhttp.Metrics, error) {
 		page := new(unixhttp.Metrics)
 		page.Family("up", "It is.").Sample(1)
 		return page, nil

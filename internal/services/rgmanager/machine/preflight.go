@@ -165,7 +165,7 @@ func (m *machine) startedHere() map[string]bool {
 func (m *machine) preflightNode(conf *config.Config, name string, r *runner.Runner) preflight.Node {
 	return preflight.Node{
 		Node: rivals.ThisNode(m.d.Env, name), Machine: m.runs.machine, Rules: m.rules,
-		Current: conf.Set(m.rules.Clone()), Validate: validateWith(r), Room: volume.Room,
+		Current: conf.Set(m.rules.Clone()), Validate: validateWith(r), Room: volume.Room, Metrics: conf.Metrics(),
 	}
 }
 
