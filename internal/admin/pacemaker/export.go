@@ -437,6 +437,10 @@ func (x *exporter) needsLevels() bool {
 	return false
 }
 
+// dropFencingEnabled works with every Pacemaker. To set that property would not: older tools refuse its name.
+const dropFencingEnabled = "# Since Pacemaker 3.0.2, fencing-enabled overrides stonith-enabled.\n" +
+	"crm_attribute --type crm_config --name fencing-enabled --delete\n"
+
 func (x *exporter) pcs() {
 	for _, r := range x.all {
 		fmt.Fprintf(&x.b, "pcs stonith create %s %s", r.name, r.agent)
@@ -453,7 +457,7 @@ func (x *exporter) pcs() {
 			fmt.Fprintf(&x.b, "pcs stonith level add %d %s %s\n", l.index, l.node, strings.Join(l.devices, " "))
 		}
 	}
-	x.b.WriteString("pcs property set stonith-enabled=true\n")
+	x.b.WriteString(dropFencingEnabled + "pcs property set stonith-enabled=true\n")
 	x.model.pcs(&x.b)
 }
 
@@ -511,7 +515,7 @@ func (x *exporter) crm() error {
 		}
 		x.b.WriteString("\n")
 	}
-	x.b.WriteString("crm configure property stonith-enabled=true\n")
+	x.b.WriteString(dropFencingEnabled + "crm configure property stonith-enabled=true\n")
 	return x.model.crm(&x.b)
 }
 

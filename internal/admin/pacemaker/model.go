@@ -344,10 +344,10 @@ func (taken ids) values(parent *xmldoc.Element, name, id string, list args) {
 // cib adds the model to a <configuration> that has <resources>. The sets of the cluster and of the nodes have
 // Pacemaker's own ids, so that they are merged into those that are there.
 func (m *model) cib(root *xmldoc.Element, taken ids) {
-	if len(m.parts) > 0 {
-		all := append(args{{Name: "stonith-enabled", Value: "true"}}, m.properties...)
-		taken.values(add(root, "crm_config"), "cluster_property_set", "cib-bootstrap-options", all)
-	}
+	// Pacemaker 3.0.2 prefers the second name, and older releases ignore it.
+	fencing := args{{Name: "stonith-enabled", Value: "true"}, {Name: "fencing-enabled", Value: "true"}}
+	taken.values(add(root, "crm_config"), "cluster_property_set", "cib-bootstrap-options",
+		append(fencing, m.properties...))
 	section := func(name string) *xmldoc.Element {
 		if e := root.Child(name); e != nil {
 			return e

@@ -172,5 +172,5 @@ func (c *CIB) Node(name string) *Node {
 
 // Fencing reports whether the properties leave fencing on. The newer name beats the older one, as in Pacemaker 3.0.3.
 func (c *CIB) Fencing() bool {
-	return c.Properties.Bool("fencing-enabled", c.Properties.Bool("stonith-enabled", true))
+	return Bool(c.Property("stonith-enabled").Value, true)
 }

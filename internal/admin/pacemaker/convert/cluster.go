@@ -55,15 +55,14 @@ var properties = func() map[string]fixedOption {
 	}
 	// These are Pacemaker's own notes, or are read elsewhere in this package.
 	for _, name := range strings.Fields(`dc-version cluster-infrastructure last-lrm-refresh expected-quorum-votes
-		cluster-name symmetric-cluster stonith-enabled fencing-enabled stonith-action fencing-action stonith-timeout
-		fencing-timeout`) {
+		cluster-name symmetric-cluster stonith-enabled stonith-action stonith-timeout`) {
 		all[name] = fixedOption{same: "*"}
 	}
 	for _, name := range strings.Fields(`batch-limit migration-limit node-action-limit load-threshold cluster-delay
 		dc-deadtime election-timeout shutdown-escalation shutdown-lock-limit cluster-recheck-interval transition-delay
 		crmd-transition-delay crmd-integration-timeout crmd-finalization-timeout join-integration-timeout
 		join-finalization-timeout pe-input-series-max pe-warn-series-max pe-error-series-max cluster-ipc-limit
-		concurrent-fencing stonith-max-attempts fencing-max-attempts node-pending-timeout`) {
+		concurrent-fencing stonith-max-attempts fence-reaction node-pending-timeout`) {
 		all[name] = fixedOption{differs: "left out: it tunes Pacemaker's own daemons"}
 	}
 	return all
@@ -88,14 +87,16 @@ func (m *importer) cluster() *xmldoc.Element {
 	}
 	m.corosync(root)
 	for _, v := range m.effective(m.Properties) {
-		option, fixed := properties[v.Name]
-		switch {
+		option, fixed := properties[cib.OldName(v.Name)]
+		switch counts := m.Property(v.Name).Name; {
+		case counts != v.Name && counts != "":
+			m.differs(v.Elem, "left out: %s overrides it since Pacemaker 3.0.2", counts)
 		case v.Name == "priority-fencing-delay" && cib.Score(v.Value) > 0:
 			root.Add("fence_daemon", "fence_race", "services", "fence_race_delay", seconds(v.Value))
 			m.differs(v.Elem, "the side with more services fences first, whatever their priority")
 		case v.Name == "have-watchdog":
 			m.reportHaveWatchdog(v)
-		case v.Name == "stonith-watchdog-timeout" || v.Name == "fencing-watchdog-timeout":
+		case cib.OldName(v.Name) == "stonith-watchdog-timeout":
 			m.reportWatchdogTimeout(v)
 		case fixed:
 			m.reportFixed(option, v)

@@ -387,6 +387,10 @@ func TestImport(t *testing.T) {
 		"no fencing, in the newer word": {
 			cluster{properties: "stonith-enabled=true fencing-enabled=false"}, `Refused \(1\).*pcs stonith create`,
 		},
+		"the newer word wins": {
+			cluster{properties: "stop-orphan-resources=true stop-removed-resources=false"},
+			`stop-removed-resources overrides it.*removed from the file is stopped`,
+		},
 		"a long name": {cluster{properties: "cluster-name=sixteen-letters-"}, `<cluster name="sixteen-letters-"`},
 		"a name that DLM has no room for": {
 			cluster{properties: "cluster-name=" + strings.Repeat("x", 64)}, `Refused \(1\).*more than 63`,

@@ -32,7 +32,7 @@ var fenceOptions = func() map[string]fixedOption {
 // fencing writes the fence devices, and the methods of each node.
 func (m *importer) fencing(root *xmldoc.Element) {
 	if !m.Fencing() {
-		m.addRow(Row{Verdict: Refused, What: "property stonith-enabled", Fencing: true,
+		m.addRow(Row{Verdict: Refused, What: "property " + m.Property("stonith-enabled").Name, Fencing: true,
 			Text: `haobox does not run without fencing: add a device with "pcs stonith create", and set this to true`})
 	}
 	list := xmldoc.NewElement("fencedevices")
@@ -124,7 +124,7 @@ func (m *importer) agentLimit(t *xmldoc.Element, r *cib.Resource) {
 	names := []string{"pcmk_reboot_timeout", "pcmk_off_timeout"}
 	var longest time.Duration
 	for _, name := range names {
-		limit := cmp.Or(r.Params.Get(name), m.Properties.Get("fencing-timeout", "stonith-timeout"))
+		limit := cmp.Or(r.Params.Get(name), m.Property("stonith-timeout").Value)
 		longest = max(longest, duration(limit))
 	}
 	t.Set("agent_limit", formatSeconds(longest))
@@ -313,7 +313,7 @@ func (m *importer) use(parent *xmldoc.Element, r *cib.Resource, n *cib.Node) *xm
 	}
 	off := func(action string) bool { return action == "off" || action == "poweroff" }
 	if off(r.Params.Get("pcmk_reboot_action", "action")) || awaitsDump(r) ||
-		off(m.Properties.Get("fencing-action", "stonith-action")) {
+		off(m.Property("stonith-action").Value) {
 		t.Set("action", "off")
 	}
 	// Each node checks for itself that it has a slot on the disks of sbd.
