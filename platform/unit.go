@@ -9,6 +9,8 @@ type Unit struct {
 	Load, Active, Sub string
 	// File is the state of the unit file: "enabled", "disabled", "generated" and so on.
 	File string
+	// Source is the file from which a generator has made the unit, such as a Podman Quadlet, or "".
+	Source string
 	// Failure says how the last run has failed, such as "it exited with status 78". It is "" if it has not.
 	Failure string
 	// Job says that a start, stop or reload is queued or running.

@@ -81,7 +81,7 @@ func (c *conn) describe(ctx context.Context, name string) (platform.Unit, error)
 	tested, _ := p["ConditionTimestamp"].(uint64)
 	u := platform.Unit{
 		Name: p.text("Id"), Load: p.text("LoadState"), Active: p.text("ActiveState"), Sub: p.text("SubState"),
-		File: p.text("UnitFileState"), Failure: p.failure(),
+		File: p.text("UnitFileState"), Source: p.text("SourcePath"), Failure: p.failure(),
 		Job: jobID(p["Job"]) != 0, Skipped: tested != 0 && p["ConditionResult"] == false,
 		OneShot: p.text("Type") == "oneshot", NoKill: p["SendSIGKILL"] == false,
 		Parts:       p.units("ConsistsOf", "BoundBy", "PropagatesStopTo", "Triggers"),

@@ -25,6 +25,14 @@ func TestInspectNew(t *testing.T) {
 		"what the cluster runs is never stopped": {
 			units: units{{Name: "app.service", Active: "active"}}, current: app,
 		},
+		"a Quadlet cannot be disabled": {
+			units:    units{{Name: "app.service", File: "generated", Source: "/etc/app.container", WantedBy: boot}},
+			findings: 1,
+		},
+		"an init script can": {
+			units: units{{Name: "app.service", File: "generated", Source: "/etc/rc.d/init.d/app", WantedBy: boot}},
+			want:  []Remedy{{"disable", "app.service"}},
+		},
 		"another unit that wants it is only reported": {
 			units: units{
 				{Name: "app.service", WantedBy: []string{"other.service"}}, {Name: "other.service", WantedBy: boot},

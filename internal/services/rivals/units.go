@@ -182,22 +182,35 @@ func (s *inspection) checkEnabled(
 			if s.beforeStart && c.EndsAutostart && cause.Name == "postgresql.service" {
 				continue
 			}
-			fix := "systemctl disable " + shell.Word(cause.Name)
-			if ext := path.Ext(cause.Name); cause.File == "generated" && (ext == ".mount" || ext == ".automount") {
-				fix = fstabFix
+			fix, byHand := autostartFix(cause)
+			level := severity.Warning
+			if byHand && s.beforeStart && c.Own && f.Has(cause.Name) {
+				level = severity.Problem
 			}
 			if !f.Has(cause.Name) {
 				fix += ", or keep it from starting " + u.Name
 			}
-			s.add(severity.Warning, nil, fix,
+			s.add(level, nil, fix,
 				"%s is enabled on %s: after a boot it can start a second instance of %s",
 				cause.Name, s.Name, c.Resource)
-			if f.Has(cause.Name) && fix != fstabFix && cause.File != "static" {
+			if f.Has(cause.Name) && !byHand && cause.File != "static" {
 				s.remedyWith("disable", cause.Name)
 			}
 		}
 	}
 	return nil
+}
+
+// autostartFix says how to keep a boot from starting a unit. byHand means that "systemctl disable" would succeed and
+// change nothing, as it does for every generated unit except that of an init script.
+func autostartFix(u platform.Unit) (fix string, byHand bool) {
+	switch ext := path.Ext(u.Name); {
+	case u.File == "generated" && (ext == ".mount" || ext == ".automount"):
+		return fstabFix, true
+	case u.File == "generated" && u.Source != "" && path.Base(path.Dir(u.Source)) != "init.d":
+		return "remove the [Install] section from " + shell.Word(u.Source) + ", then run systemctl daemon-reload", true
+	}
+	return "systemctl disable " + shell.Word(u.Name), false
 }
 
 // bootCauses returns the enabled units that start u at a boot: u itself, or units that want it.
