@@ -44,7 +44,7 @@ LAB                   ?= change-a-running-cluster fencing-is-proven tutorial upd
 	boot-after-new-configuration restart-during-change
 # make lab-postgres: the layouts of tools/lab/postgres.sh. lab-cases has that of Debian.
 LAYOUTS               ?= rhel
-# make lab-postgres test-postgres: another Debian, for its PostgreSQL. bullseye has 13, and testing the newest.
+# make lab-suite lab-postgres test-postgres: another Debian. bullseye has PostgreSQL 13, and testing the newest.
 SUITE                 ?=
 # Options of tools/nemesis: make nemesis NEMESIS='-n 2q,5 -m 60'.
 NEMESIS               ?= -n 2,2q,3,4,5 -r 100
@@ -287,7 +287,13 @@ lab: ## as root: boot clusters of real machines and let some things happen to th
 lab-cases: tools ## as root: all cases of docs/faults.md once; takes hours
 	bash -c '. tools/lab/agents.sh && tools/lab/lab base' # beforehand: it would use up the time limit of a case
 	bash -c '. tools/lab/adopt.sh && tools/lab/lab base'
+	LAB_PACKAGES=firewalld,prometheus tools/lab/lab base
+	LAB_SUITE=trixie LAB_PACKAGES=podman,catatonit,busybox-static tools/lab/lab base
 	tools/lab/run -2 -j 2 -o bin/lab $(notdir $(wildcard tools/lab/cases/*))
+
+lab-suite: export LAB_SUITE = $(SUITE)
+lab-suite: tools ## as root: the README's commands and the cases in LAB, on the Debian SUITE
+	tools/lab/run -2 -j 2 -o bin/lab four-commands start-and-stop $(LAB)
 
 lab-postgres: export LAB_SUITE = $(SUITE)
 lab-postgres: tools ## as root: the cases of PostgreSQL in each of LAYOUTS, with the version that the Debian SUITE has

@@ -50,6 +50,9 @@ jobs:
           - check CHECKS=commit
           - nightly
           - lab-cases
+          # The oldest and the newest systemd and corosync that Debian has.
+          - lab-suite SUITE=bullseye
+          - lab-suite SUITE=unstable
           - vmlab
           - nemesis
           - endurance
