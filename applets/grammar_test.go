@@ -146,6 +146,7 @@ func effects(t *testing.T, doc *xmldoc.Document, rules resource.Rules) string {
 	all := []any{string(corosync), len(notes), pacemaker.DLMWithFenced(c, ""), fencing.ConfigOf(c, 1),
 		c.FenceDaemon.OverridePath, c.NamedSecrets(), withoutDisk.Layout(),
 		disk, c.Logging("rgmanager"), c.RM, page.ClusterID, page.Nodes, page.Devices, page.Domains, page.Services}
+	all = append(all, fmt.Sprint(c.Metrics()))
 	for _, a := range c.Alerts() {
 		a.Elem = nil
 		all = append(all, fmt.Sprintf("%#v", a))

@@ -92,7 +92,6 @@ func (ac alertCommands) askSecrets(c *cli.Context, s *monitoring.AlertSpec) (fau
 	if s.URL == "-" {
 		s.URL = ask("webhook URL")
 	} else if s.URL != "" {
-		s.URL = strings.Clone(s.URL)
 		argv.Hide(s.URL)
 	}
 	for i, h := range s.Headers {

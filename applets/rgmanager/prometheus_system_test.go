@@ -38,7 +38,7 @@ func TestPrometheus_Scrape(t *testing.T) {
 	}
 	config := regexp.MustCompile(`(?m)^    rule_files:(.+\n)+`).FindString(sh(t, "cat ../../docs/monitoring.md"))
 	node := address(m.root+"/stderr", "metrics: http://")
-	config = strings.NewReplacer(`"cnode1:9611", "cnode2:9611"`, `"`+node+`"`, "15s", "1s").Replace(config)
+	config = strings.NewReplacer(`"192.0.2.11:9611", "192.0.2.12:9611"`, `"`+node+`"`, "15s", "1s").Replace(config)
 	l.write(l.dir+"/prometheus.yml", config+"    global: {evaluation_interval: 1s}\n", 0o644)
 	l.write(l.dir+"/alerts.yml", sh(t, "cat ../../conf/alerts.yml"), 0o644)
 	server := exec.CommandContext(t.Context(), "sh", "-c",

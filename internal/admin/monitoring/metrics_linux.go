@@ -81,7 +81,7 @@ func (h Handlers) EnableMetrics(ctx context.Context, in MetricsSetup) (out Metri
 	}
 	m := conf.Metrics()
 	for _, n := range conf.Nodes {
-		out.Targets = append(out.Targets, net.JoinHostPort(n.Name, strconv.Itoa(m.Port)))
+		out.Targets = append(out.Targets, net.JoinHostPort(cmp.Or(n.Address, n.Name), strconv.Itoa(m.Port)))
 	}
 	if in.Check || in.Force {
 		return out, nil
