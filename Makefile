@@ -179,7 +179,7 @@ clean: ## remove bin and dist
 
 # The targets below need root and Debian packages. They run in tools/cleanroom, which has them.
 IN_CLEANROOM := nightly test-system test-long test-tools test-host test-race test-kernel test-guest test-browser test-gfs2 test-ocf \
-	test-postgres check lab lab-cases lab-postgres lab-all nemesis endurance oracle vmlab mainframe mainframe-packages bench
+	test-postgres check lab lab-cases lab-suite lab-postgres lab-all nemesis endurance oracle vmlab mainframe mainframe-packages bench
 .PHONY: $(IN_CLEANROOM)
 
 ifndef HAOBOX_CLEANROOM
