@@ -83,6 +83,10 @@ func (p *play) doCopies(w []string) bool {
 				fmt.Fprintf(&p.out, "    %s (%v): %s\n", row.Name, row.Level, row.Remedy)
 			}
 		}
+	case "observe":
+		for _, o := range p.any().Core().ObserveAll() {
+			fmt.Fprintf(&p.out, "    %s: %s %v %q\n", o.Service, o.Condition, o.Nodes, o.Cause)
+		}
 	case "waits":
 		for _, s := range p.any().Core().Report().Services {
 			if s.Wait.Text != "" {

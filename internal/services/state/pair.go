@@ -182,6 +182,14 @@ func (ps *Pairs) unfencedStandby(r *Record) string {
 	return ""
 }
 
+// BlockingStandby returns the failed node for which the commits of a running service wait, or nil.
+func (ps *Pairs) BlockingStandby(r *Record) *Node {
+	if ps.PolicyOf(r).Synchronous() == "" || ps.unfencedStandby(r) == "" {
+		return nil
+	}
+	return ps.NodeNamed(ps.unfencedStandby(r))
+}
+
 // syncCandidates returns those of some followers that commits may wait for. One that could not be promoted still keeps
 // the data safe, so it is left out only if there is a better one.
 func (ps *Pairs) syncCandidates(r *Record, followers []resource.Follower) (all []cluster.NodeID) {

@@ -23,6 +23,7 @@ func (m *machine) followFenced() {
 				if off := n.State == api.NodeOff; off || n.State == api.NodeLeft {
 					m.metrics.observeNodeDown(m.Now(), n.ID, !off)
 				}
+				m.observer.noteFenced(n)
 				m.UpdateFenceNode(n)
 				m.health.invalidate()
 			})

@@ -62,6 +62,7 @@ type machine struct {
 	settings  settingsWriter
 	eventLog  *daemon.History
 	output    outputReader
+	observer  *observer
 	moves     moveTracker
 	retries   retryFilter
 	metrics   *metrics
@@ -102,6 +103,7 @@ func newMachine(d *daemon.Daemon, o Options) *machine {
 func (m *machine) start(ctx context.Context) error {
 	m.ctx = ctx
 	m.eventLog = m.d.OpenHistory()
+	m.observer = startObserver(m.d)
 	m.d.Events.Subscribe(m.d.Loop, daemon.OfKind(api.EventServiceChanged), m.metrics.countTransitions)
 	// Newest first: watcher, agents, group and engine end in this order.
 	m.d.OnStop(func() {
@@ -221,6 +223,7 @@ func (m *machine) Engine() cluster.Engine {
 	return cluster.Via{Engine: m.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
 		m.d.Loop.Post(func() {
 			m.metrics.observeEngine(m.Now(), ev)
+			m.observer.noteEngine(ev)
 			deliver(ev)
 			m.announceChange()
 		})
@@ -259,6 +262,7 @@ func (m *machine) Do(a executor.Action) {
 		m.moves.step(a, m.Core().IsGoneOrLeaving)
 		m.publishTransition(a)
 		m.noteStart(a)
+		m.observer.changed[a.New.Name] = true
 	case executor.WatchHealth:
 		m.checks.Watch(a.Target, m.explainChecks(a.Target, func(r healthcheck.Report) { m.Step(a.Checked(r)) }))
 	case executor.ForgetHealth:
@@ -302,6 +306,7 @@ func (m *machine) evict(reason string) {
 func (m *machine) Stepped() {
 	m.checks.Tick()
 	m.publishDecisions()
+	m.observer.stepped(m.Core())
 	m.checkNewReadiness()
 	if now := m.Now(); now.Sub(m.refreshedAt) >= refreshEvery { // The ticks spare it a timer of its own.
 		m.refreshedAt = now

@@ -5,6 +5,7 @@ package machine
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/internal/services/runner"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
 )
 
@@ -26,6 +28,9 @@ import (
 
 // maxUnreadOutputs is how many failures may wait for their output to be read. Further ones get none. Our choice.
 const maxUnreadOutputs = 64
+
+// maxOutputReaders is how many clients may have the present output read at a time. Our choice: each costs a process.
+const maxOutputReaders = 4
 
 // outputReader reads the output of one failure at a time, so that a journal that hangs costs one process.
 type outputReader struct {
@@ -37,12 +42,15 @@ type outputReader struct {
 // failure is an event of the kind EventOutput, with the places where its lines are.
 type failure struct {
 	api.Event
-	started      time.Time
-	units, files []string
+	started time.Time
+	outputSources
 }
 
+// outputSources are the places where applications write their lines.
+type outputSources struct{ units, files []string }
+
 // add adds the output of a resource.
-func (f *failure) add(n *resource.Node) {
+func (f *outputSources) add(n *resource.Node) {
 	if kind := n.Resource.Rule.Type; kind == "systemd" {
 		f.units = append(f.units, initsys.UnitName(n.Get("unit")))
 	} else {
@@ -145,15 +153,8 @@ func (m *machine) readOutputs() {
 }
 
 func (m *machine) readOutput(f failure) {
-	env, lines := m.d.Env, []string{}
-	for _, file := range f.files {
-		lines = append(lines, applog.File(env.FS, file, f.started)...)
-	}
-	if f.units != nil {
-		_ = env.Clock.Sleep(m.ctx, applog.JournalDelay-max(0, env.Clock.Now().Sub(f.Time)))
-		lines = append(lines, applog.Journal(m.ctx, env.Runner, withParts(m.ctx, f.units), f.started, f.Time)...)
-	}
-	known, err := config.LoadRedactor(env.FS)
+	lines := f.read(m.ctx, m.d.Env, f.started, f.Time)
+	known, err := config.LoadRedactor(m.d.Env.FS)
 	if err != nil {
 		m.d.Warnf("the output of %s is not kept, because its secrets could not be masked: %v", f.Service, err)
 		return
@@ -162,6 +163,37 @@ func (m *machine) readOutput(f failure) {
 	if f.Output != nil {
 		m.d.Events.Publish(f.Event)
 	}
+}
+
+// read returns the lines that were written between two times. They may have secrets.
+func (f *outputSources) read(ctx context.Context, env platform.Env, from, to time.Time) (lines []string) {
+	for _, file := range f.files {
+		lines = append(lines, applog.File(env.FS, file, from)...)
+	}
+	if f.units != nil {
+		_ = env.Clock.Sleep(ctx, applog.JournalDelay-max(0, env.Clock.Now().Sub(to)))
+		lines = append(lines, applog.Journal(ctx, env.Runner, withParts(ctx, f.units), from, to)...)
+	}
+	return lines
+}
+
+// lastOutput answers with the last lines of a service on this node, whether it has failed or not.
+func (m *machine) lastOutput(r *http.Request) (any, error) {
+	var sources outputSources
+	err := m.whenManaging(r.Context(), func() error {
+		if top := m.Resources().ByID(r.URL.Query().Get("service")); top != nil {
+			top.All(sources.add)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	known, err := config.LoadRedactor(m.d.Env.FS)
+	if err != nil {
+		return nil, fmt.Errorf("mask the secrets in the output: %w", err)
+	}
+	return applog.Clean(sources.read(r.Context(), m.d.Env, time.Time{}, m.Now().Add(-applog.JournalDelay)), known), nil
 }
 
 // withParts adds the units that belong to some units, as far as systemd answers.

@@ -47,6 +47,8 @@ func (m *machine) registerRoutes() {
 	m.d.HandleFunc("POST /v1/shutdown", unixhttp.Take(m.shutdown))
 	m.d.HandleFunc("GET /v1/why", unixhttp.Answer(m.why))
 	m.d.HandleFunc("GET /v1/history", unixhttp.Answer(m.history))
+	m.d.HandleFunc("GET /v1/observations", unixhttp.Answer(m.observer.answer))
+	m.d.HandleFunc("GET /v1/output", atMost(func() int { return maxOutputReaders }, unixhttp.Answer(m.lastOutput)))
 	m.d.HandleFunc("GET /v1/rivals", unixhttp.Answer(m.rivals))
 	m.d.HandleFunc("POST /v1/trial", unixhttp.Take(m.servePreflight))
 	m.d.HandleFunc("POST /v1/trial/health", unixhttp.Take(m.serveHealthChecks))

@@ -1,0 +1,53 @@
+package api
+
+import (
+	"context"
+	"net/url"
+)
+
+// Condition is what one node has seen of a service. The words are saved on disk, so a condition keeps its word.
+type Condition string
+
+// These are the conditions. Where two nodes disagree, the one that is listed later wins (docs/adr/0184).
+const (
+	// PresumedDown is the view of a node that may itself be cut off, or that has missed what came before.
+	PresumedDown Condition = "presumed-down"
+	// SeenUnchecked means that the cluster does not know whether the service serves.
+	SeenUnchecked Condition = "unchecked"
+	SeenUp        Condition = "up"
+	// SeenStopped means that an administrator wants the service to be stopped.
+	SeenStopped Condition = "stopped"
+	SeenDown    Condition = "down"
+	// UncheckedOnHeir and UpOnHeir are the view of an heir that has started the service before the others know it.
+	UncheckedOnHeir Condition = "unchecked-on-heir"
+	UpOnHeir        Condition = "up-on-heir"
+)
+
+// Span is a time during which a node has seen a service in one condition.
+type Span struct {
+	// From and To are in Unix milliseconds.
+	From      int64     `json:"from"`
+	To        int64     `json:"to"`
+	Condition Condition `json:"condition"`
+	Cause     string    `json:"cause,omitempty"`
+}
+
+// Observations is all that one node has seen of a service.
+type Observations struct {
+	// Now is the time on the node's clock, in Unix milliseconds.
+	Now int64 `json:"now,omitempty"`
+	// AddedAt is when the service was added, in Unix milliseconds. It is 0 if the node has not seen that.
+	AddedAt int64 `json:"added_at,omitempty"`
+	// Spans leave out the time in which the node was not watching.
+	Spans []Span `json:"spans"`
+}
+
+// Observations returns what this node has seen of a service, which has the full name from cluster.conf.
+func (c Client) Observations(ctx context.Context, service string) (Observations, error) {
+	return get[Observations](ctx, c, RGManager, "/v1/observations?service="+url.QueryEscape(service))
+}
+
+// Output returns the last lines that the applications of a service have written on this node, without known secrets.
+func (c Client) Output(ctx context.Context, service string) ([]string, error) {
+	return get[[]string](ctx, c, RGManager, "/v1/output?service="+url.QueryEscape(service))
+}

@@ -1,0 +1,316 @@
+// Package availability works out for how long each service has served its clients. On every node, a Recorder keeps
+// what that node has seen. Combine makes one Report from the observations of all nodes. No decision of the cluster
+// depends on either (docs/adr/0184).
+package availability
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/fold"
+)
+
+// These limits are all ours.
+const (
+	// Days is how far back a Report goes.
+	Days   = 30
+	window = Days * 24 * time.Hour
+	// MaxGap is the longest time between two observations that still counts as observed.
+	MaxGap = 10 * time.Second
+	// clockTolerance is the largest step of a clock, or difference between two clocks, that is ignored.
+	clockTolerance = time.Second
+	// clockSettling is how long after its start a daemon expects the clock to be set, as it is after a boot.
+	clockSettling = 10 * time.Minute
+	// A service keeps its share of totalSpans, but between minSpans and maxSpans. An outage takes two.
+	totalSpans, minSpans, maxSpans = 100_000, 20, 2000
+	// maxCause bounds a cause, in bytes.
+	maxCause = 200
+)
+
+// These conditions occur only in an Observation. What is recorded for them depends on what came before.
+const (
+	// Starting means that the service is on its way up, and has not failed on that way.
+	Starting api.Condition = "starting"
+	// Rechecking means that the service is running, but that its health check has started over.
+	Rechecking api.Condition = "rechecking"
+)
+
+// Observation is the condition of a service at one moment.
+type Observation struct {
+	// Service is the full name that cluster.conf has.
+	Service   string
+	Condition api.Condition
+	Cause     string
+	// Nodes are the nodes on which it serves.
+	Nodes []cluster.NodeID
+	// Awaits is the missing node for whose fencing the service waits, or 0.
+	Awaits cluster.NodeID
+	// Blocked says that it is running elsewhere, but has been unable to serve since that node fell silent.
+	Blocked bool
+}
+
+// Recorder keeps what one node has seen of all services. It measures durations without the time of day, so a step of
+// the clock changes none of them. Call Advance before each use.
+type Recorder struct {
+	// now is the time of day, and age the time since the daemon's start. Both are in milliseconds.
+	now, age int64
+	// sweptAt is the age at the last call of ObserveAll, or -1 if there was none or the node has lost quorum since.
+	sweptAt  int64
+	services map[string]*timeline
+	silent   map[cluster.NodeID]silence
+	changes  int
+}
+
+// silence is the loss of a node. since is the Recorder's age at the node's last sign of life.
+type silence struct {
+	since int64
+	cause string
+}
+
+// timeline is what a node has seen of one service.
+type timeline struct {
+	// earlier is from the processes before this one.
+	earlier api.Observations
+	// own has spans that are in order and do not overlap.
+	own api.Observations
+	// last is the latest observation.
+	last Observation
+	// heirUntil is the age up to which other nodes may not know yet that this one has taken the service over.
+	heirUntil int64
+}
+
+// NewRecorder returns a Recorder for a daemon that starts now.
+func NewRecorder(now time.Time) *Recorder {
+	return &Recorder{
+		now: now.UnixMilli(), sweptAt: -1, services: map[string]*timeline{}, silent: map[cluster.NodeID]silence{},
+	}
+}
+
+// Advance takes the time of day, and the time since the daemon's start on a clock that never steps.
+func (r *Recorder) Advance(now time.Time, age time.Duration) {
+	r.now += age.Milliseconds() - r.age
+	r.age = age.Milliseconds()
+	step := now.UnixMilli() - r.now
+	if max(step, -step) <= clockTolerance.Milliseconds() {
+		return
+	}
+	r.now += step
+	r.changes++
+	for _, t := range r.services {
+		shift(&t.own, step)
+		if age > clockSettling { // An earlier step corrects an error that the processes before did not have.
+			shift(&t.earlier, step)
+		}
+	}
+}
+
+func shift(o *api.Observations, by int64) {
+	if o.AddedAt != 0 {
+		o.AddedAt += by
+	}
+	for i := range o.Spans {
+		o.Spans[i].From += by
+		o.Spans[i].To += by
+	}
+}
+
+// Changes returns a number that grows whenever there is more to save than the passing of time.
+func (r *Recorder) Changes() int { return r.changes }
+
+// NodeLost notes how long ago a node gave its last sign of life. The first report of a loss counts.
+func (r *Recorder) NodeLost(id cluster.NodeID, name string, ago time.Duration) {
+	if _, known := r.silent[id]; !known {
+		r.silent[id] = silence{max(0, r.age-max(0, ago.Milliseconds())), "node " + name + " stopped responding"}
+	}
+}
+
+// NodeJoined forgets the loss of a node.
+func (r *Recorder) NodeJoined(id cluster.NodeID) { delete(r.silent, id) }
+
+// ObserveAll takes an observation of each service. With quorum, the others are known to have been removed.
+func (r *Recorder) ObserveAll(all []Observation, quorate bool) {
+	present := make(map[string]bool, len(all))
+	if !quorate {
+		r.sweptAt = -1
+	}
+	for _, o := range all {
+		present[o.Service] = true
+		r.Observe(o)
+	}
+	if quorate {
+		r.sweptAt = r.age
+		r.changes += len(r.services) - len(present)
+		maps.DeleteFunc(r.services, func(name string, _ *timeline) bool { return !present[name] })
+	}
+}
+
+// Observe takes an observation of one service.
+func (r *Recorder) Observe(o Observation) {
+	t := r.services[o.Service]
+	if t == nil {
+		t = new(timeline)
+		r.services[o.Service] = t
+		if r.sweptAt >= 0 && r.age-r.sweptAt <= MaxGap.Milliseconds() {
+			t.own.AddedAt = r.now
+		}
+	}
+	if t.own.AddedAt != 0 && t.own.Spans == nil {
+		t.own.AddedAt = r.now
+		if o.Condition == Starting || o.Condition == Rechecking { // Nobody misses a service before its first start.
+			return
+		}
+	}
+	if open := t.open(r.now); open != nil {
+		open.To = r.now
+		if t.last.Nodes == nil && (open.Condition == api.UpOnHeir || open.Condition == api.UncheckedOnHeir) {
+			t.heirUntil = r.age + 2*clockTolerance.Milliseconds()
+		}
+	}
+	r.backdate(t, o)
+	if o.Condition == api.SeenUp && r.age < t.heirUntil {
+		o.Condition = api.UpOnHeir
+	}
+	if t.record(o, r.now) {
+		r.changes++
+		t.limit(min(max(totalSpans/len(r.services), minSpans), maxSpans))
+	}
+	t.last = o
+	for _, id := range o.Nodes {
+		delete(r.silent, id)
+	}
+}
+
+// backdate makes an outage begin with the last sign of life of the nodes on which the service depended.
+func (r *Recorder) backdate(t *timeline, o Observation) {
+	needed := t.last.Nodes
+	if len(needed) == 0 || o.Condition == api.SeenUnchecked {
+		return
+	}
+	if o.Blocked {
+		needed = []cluster.NodeID{o.Awaits}
+	}
+	var latest silence
+	for _, id := range needed {
+		s, lost := r.silent[id]
+		if !lost || slices.Contains(o.Nodes, id) {
+			return
+		}
+		if s.since >= latest.since {
+			latest = s
+		}
+	}
+	// The node was alive when the service came up on it.
+	up := &t.own.Spans[len(t.own.Spans)-1]
+	from := max(r.now-r.age+latest.since, up.From)
+	up.To, t.last.Awaits = min(up.To, from), needed[0]
+	t.own.Spans = append(t.own.Spans,
+		api.Span{From: from, To: r.now, Condition: api.PresumedDown, Cause: latest.cause})
+	r.changes++
+}
+
+// open returns the span that is still going on, or nil.
+func (t *timeline) open(now int64) *api.Span {
+	if n := len(t.own.Spans); n > 0 && now-t.own.Spans[n-1].To <= MaxGap.Milliseconds() {
+		return &t.own.Spans[n-1]
+	}
+	return nil
+}
+
+// record reports whether an observation has changed the spans. A span keeps its first cause.
+func (t *timeline) record(o Observation, now int64) (changed bool) {
+	var before api.Condition
+	if open := t.open(now); open != nil {
+		// A node that sees the recovery go on is not the one that was cut off.
+		if open.Condition == api.PresumedDown && t.last.Awaits != 0 && o.recoversFrom(t.last.Awaits) {
+			open.Condition, changed = api.SeenDown, true
+		}
+		before = open.Condition
+	}
+	next := resolve(before, o.Condition)
+	if next == before {
+		return changed
+	}
+	t.own.Spans = append(t.own.Spans,
+		api.Span{From: now, To: now, Condition: next, Cause: fold.Short(o.Cause, maxCause)})
+	return true
+}
+
+// recoversFrom reports whether the cluster has gone on without a node.
+func (o Observation) recoversFrom(lost cluster.NodeID) bool {
+	return o.Condition != api.PresumedDown && o.Condition != api.SeenUnchecked && !slices.Contains(o.Nodes, lost)
+}
+
+// resolve returns the condition to record. before is "" if the node was not watching.
+func resolve(before, seen api.Condition) api.Condition {
+	wasUp, wasUnknown := stateOf(before) == Up, before == "" || before == api.SeenUnchecked
+	switch {
+	case seen != Starting && seen != Rechecking:
+		return seen
+	case before == api.UpOnHeir, !wasUp && !wasUnknown:
+		return before
+	case seen == Rechecking:
+		return api.SeenUnchecked
+	case wasUp:
+		return api.SeenDown
+	}
+	return api.PresumedDown
+}
+
+// limit drops the oldest spans. Their time becomes unknown, whether the service was up or down.
+func (t *timeline) limit(most int) {
+	for _, o := range []*api.Observations{&t.own, &t.earlier} {
+		o.Spans = o.Spans[max(0, len(o.Spans)-most):]
+		most -= len(o.Spans)
+	}
+}
+
+// Of returns what this node has seen of a service up to now.
+func (r *Recorder) Of(service string) api.Observations {
+	t := r.services[service]
+	if t == nil {
+		return api.Observations{Now: r.now}
+	}
+	o := t.all()
+	o.Now = r.now
+	if t.open(r.now) != nil {
+		o.Spans[len(o.Spans)-1].To = r.now
+	}
+	return o
+}
+
+func (t *timeline) all() api.Observations {
+	return api.Observations{
+		AddedAt: max(t.earlier.AddedAt, t.own.AddedAt), Spans: slices.Concat(t.earlier.Spans, t.own.Spans),
+	}
+}
+
+// Saved is what a node keeps on its disk, by service.
+type Saved map[string]api.Observations
+
+// Save returns what the next process needs. It shares no memory with the Recorder.
+func (r *Recorder) Save() Saved {
+	saved := make(Saved, len(r.services))
+	for name, t := range r.services {
+		o := t.all()
+		if r.age > clockSettling.Milliseconds() {
+			o.Spans = slices.DeleteFunc(o.Spans, func(s api.Span) bool {
+				return s.To < r.now-window.Milliseconds() || s.From > r.now
+			})
+		}
+		saved[name] = o
+	}
+	return saved
+}
+
+// Load takes what the process before has saved. Observations may have begun already.
+func (r *Recorder) Load(saved Saved) {
+	for name, o := range saved {
+		if r.services[name] == nil {
+			r.services[name] = new(timeline)
+		}
+		r.services[name].earlier = o
+	}
+}
