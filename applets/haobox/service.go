@@ -16,6 +16,8 @@ import (
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/services/availability"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/proc"
 )
@@ -387,7 +389,32 @@ func (sc serviceCommands) showService(c *cli.Context) error {
 		row(label, strings.Repeat("  ", r.Depth)+strings.TrimSpace(line))
 		label = ""
 	}
-	return sc.result(c, s, text.String())
+	return sc.result(c, s, text.String()+availabilityText(s.Availability, cmdline.Zone(sc.env)))
+}
+
+// shownPeriods is how many outages and other periods "service show" lists. Our choice: they fit on a screen.
+const shownPeriods = 20
+
+// availabilityText returns "" for the nil of an older node.
+func availabilityText(r *availability.Report, zone *time.Location) string {
+	if r == nil {
+		return ""
+	}
+	var text strings.Builder
+	fmt.Fprintf(&text, "\nAvailability %s: %s (%s)\n", r.Scope(), r.Share(), r.Totals())
+	older := max(0, len(r.Periods)-shownPeriods)
+	if older > 0 {
+		fmt.Fprintf(&text, "  (--json also lists %s)\n", phrase.Count(older, "earlier period"))
+	}
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	for _, p := range r.Periods[older:] {
+		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\n", p.From.In(zone).Format(time.DateTime), p.State, p.Length(), p.Cause)
+	}
+	_ = table.Flush() // It writes to memory.
+	if caveat := r.Caveat(); caveat != "" {
+		fmt.Fprintf(&text, "Note: %s.\n", caveat)
+	}
+	return text.String()
 }
 
 // pairs returns "KEY=VALUE ..." for all attributes but some.

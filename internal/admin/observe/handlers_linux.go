@@ -25,6 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/sensitive"
 	"github.com/haobox/haobox/internal/daemon/history"
+	"github.com/haobox/haobox/internal/services/catalog"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
@@ -160,6 +161,22 @@ func (h *Handlers) ResourceAgents(ctx context.Context, _ rpc.None) (map[string]s
 		}
 	}
 	return metadata, nil
+}
+
+// ResourceTypes returns the types of the agents that are built in or installed, in order.
+func (h *Handlers) ResourceTypes(ctx context.Context, _ rpc.None) (types []string, _ error) {
+	installed, err := resource.LoadRules(ctx, h.env.FS, h.env.Runner, resource.AgentDir, nil)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, r := range installed {
+		types = append(types, r.Type)
+	}
+	for _, k := range catalog.Kinds() {
+		types = append(types, k.Type)
+	}
+	slices.Sort(types)
+	return slices.Compact(types), nil
 }
 
 // ResourceDefaults looks at this node's files.

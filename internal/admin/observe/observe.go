@@ -51,6 +51,10 @@ var (
 		Name: "resource.agents", Permission: access.View, ReadOnly: true, Limit: time.Minute,
 		Summary: "Get the metadata of the resource agents that are not part of haobox, by their programs.",
 	}
+	ResourceTypes = rpc.Operation[rpc.None, []string]{
+		Name: "resource.types", Permission: access.Configure, ReadOnly: true, Limit: time.Minute,
+		Summary: "List the resource types for which a node has an agent.",
+	}
 	ResourceDefaults = rpc.Operation[rpc.None, resource.Defaults]{
 		Name: "resource.defaults", Permission: access.Configure, ReadOnly: true, Limit: time.Minute,
 		Summary: "Say where a node's distribution keeps the files of servers.",

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/services/availability"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -33,6 +34,8 @@ type Info struct {
 	Failover *health.Failover `json:"failover,omitempty"`
 	// Health says whether it serves, and on which ports.
 	Health api.ServiceHealth `json:"health,omitzero"`
+	// Availability covers the last 30 days. Only Show sets it.
+	Availability *availability.Report `json:"availability,omitempty"`
 
 	// HealthCheck has the attributes of its <healthcheck>.
 	HealthCheck map[string]string `json:"healthcheck,omitempty"`
@@ -150,21 +153,28 @@ func (h Handlers) List(ctx context.Context, _ rpc.None) (Infos, error) {
 	return all, nil
 }
 
-// Show describes one service.
-func (h Handlers) Show(ctx context.Context, in Name) (Info, error) {
+// readOne is read for one service. The name of an instance stands for its clone.
+func (h Handlers) readOne(ctx context.Context, name string) (definition, *api.Status, error) {
 	doc, st, err := h.read(ctx)
 	if err != nil {
-		return Info{}, err
+		return definition{}, nil, err
 	}
-	if c := st.Service(st.FullName(in.Service)); c != nil {
-		in.Service = c.ConfiguredName()
+	if c := st.Service(st.FullName(name)); c != nil {
+		name = c.ConfiguredName()
 	}
-	d, err := find(doc, in.Service)
+	d, err := find(doc, name)
+	return d, st, err
+}
+
+// Show describes one service.
+func (h Handlers) Show(ctx context.Context, in Name) (Info, error) {
+	d, st, err := h.readOne(ctx, in.Service)
 	if err != nil {
 		return Info{}, err
 	}
-	set := resource.Outline(doc.Root)
+	set := resource.Outline(d.doc.Root)
 	info := d.infoWith(set, st)
+	info.Availability = h.availabilityOf(ctx, d, st)
 	for _, other := range set.Tree {
 		if slices.Contains(set.Relations(other).Depend, d.id()) {
 			info.NeededBy = append(info.NeededBy, shortName(other.ID()))

@@ -1,0 +1,58 @@
+// This file helps a form to show an error beside the input that has caused it.
+
+package service
+
+import (
+	"slices"
+	"strings"
+)
+
+// CheckSettings returns an error for settings that are wrong in any cluster. It does not name the option.
+func CheckSettings(settings []Setting) error {
+	s := new(Spec)
+	for _, x := range settings {
+		if err := s.take(x); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// IsNameTaken reports whether a line of an error of Add says that another service has the name.
+func IsNameTaken(line string) bool { return strings.Contains(line, errExists.Error()) }
+
+// Relevance says how clearly a line of an error of Add is about the setting of a service. It is 0 if it is not. The
+// nodes answer in sentences, so it looks for what they name: a resource, a quoted value, or an attribute.
+func (x Setting) Relevance(line, service string) int {
+	s := new(Spec)
+	if s.take(x) != nil {
+		return 0
+	}
+	words := strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(` "',;=<>()`, r) })
+	has := func(value string) bool {
+		return value != "" && value != service && slices.ContainsFunc(words, func(w string) bool {
+			return strings.TrimSuffix(strings.TrimRight(w, ".:"), ".service") == value
+		})
+	}
+	var namesResource, namesValue, quotesValue bool
+	for _, e := range slices.Concat(s.lists, s.resources) {
+		namesResource = namesResource || strings.Contains(" "+line, " "+e.Name+":") ||
+			strings.Contains(line, "["+e.Name+"]") || strings.Contains(line, "<"+e.Name+">")
+		namesValue = namesValue || has(keyOf(e)) || has(e.Get("device"))
+	}
+	for _, a := range slices.Concat(s.attrs, s.health) {
+		namesValue = namesValue || has(a.Name)
+	}
+	for _, value := range slices.Concat(s.prefer, s.depend, []string{x.Value}) {
+		quotesValue = quotesValue || strings.Contains(strings.ReplaceAll(line, `'`, `"`), `"`+value+`"`)
+	}
+	namesCheck := s.ChoosesCheck() && strings.Contains(strings.ToLower(line), "health check")
+	namesValue = namesValue || slices.ContainsFunc(s.depend, has)
+	relevance := 0
+	for i, found := range []bool{namesValue, namesCheck, quotesValue, namesResource} {
+		if found {
+			relevance += i + 1
+		}
+	}
+	return relevance
+}
