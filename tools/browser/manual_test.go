@@ -33,6 +33,7 @@ func TestManual(t *testing.T) {
 		{"service group", u.addService},
 		{"quorum disk", u.addQuorumDisk},
 		{"the same with ccs", u.compareWithCCS},
+		{"a service in one dialog", u.addServiceAtOnce},
 		{"a failed Create", u.failToCreate},
 		{"maintenance", u.maintain},
 		{"a drill", u.drill},
@@ -91,8 +92,8 @@ func (u *user) tour() {
 	u.examine("Compact overview")
 	u.click("Logs")
 	u.see("fence SHOP3 success")
-	u.click("Configure", "Fence Daemon", "Network", "Redundant Ring", "Logging", "History", "Version 1", "Nodes",
-		"Add", "Cancel",
+	u.click("Configure", "Fence Daemon", "Network", "Redundant Ring", "Logging", "Quorum Device", "History",
+		"Version 1", "Nodes", "Add", "Cancel",
 		"SHOP1", "Update Properties", "Cancel", "Connect")
 }
 
@@ -151,7 +152,7 @@ func (u *user) served() {
 }
 
 func (u *user) addService() {
-	u.click("Service Groups", "Add")
+	u.click("Service Groups", "Add Step by Step")
 	u.fill("Service Name", "ZHA_WEBSERVICE", "Failover Domain", "ZHA_FAILOVER", "Recovery Policy", "Relocate")
 	u.click("Submit")
 	for _, resource := range []string{"ZHA-GFS", "172.17.16.3/24", "ZHA-WEB"} {
@@ -165,6 +166,23 @@ func (u *user) addService() {
 	u.click("Start")
 	u.see("ZHA_WEBSERVICE Running on CNODE")
 	u.served()
+}
+
+// addServiceAtOnce removes its service again, because the later parts expect the cluster of the manual.
+func (u *user) addServiceAtOnce() {
+	u.click("Service Groups", "Add a Service")
+	u.fill("Service Name", "extra", "IP Address", "172.17.16")
+	u.click("Add and Start")
+	u.see("correct the marked fields")
+	u.examine("Add a Service with an error")
+	u.fill("IP Address", "172.17.16.9/24")
+	u.click("Add and Start")
+	u.see("extra Running on CNODE")
+	u.click("extra")
+	u.see("Availability.*100%")
+	u.examine("Service with its availability")
+	u.shell("CNODE1", "haobox service remove extra --yes")
+	u.click("Overview")
 }
 
 func (u *user) disable() {

@@ -104,6 +104,8 @@ var accessTable = []struct{ request, who, form string }{
 	{"GET c/setup", "members " + owners, ""},
 	{"GET c/configure/general", editors, ""},
 	{"GET c/edit/domain", editors, ""},
+	{"GET c/quorum-device", viewers, ""},
+	{"GET c/add-service", editors, ""},
 	{"GET c/secret", editors, ""},
 	{"GET c/review", editors, ""},
 	{"GET c/add-nodes", "members " + owners, ""},
@@ -120,6 +122,8 @@ var accessTable = []struct{ request, who, form string }{
 	{"POST c/edit/domain", editors, "name=new"},
 	{"POST c/move" + atShare, editors, "way=up"},
 	{"POST c/delete" + atShare, editors, ""},
+	{"POST c/add-service", editors, "-"},          // see TestNewService
+	{"POST c/remove-quorum-device", editors, "-"}, // It needs corosync.
 	{"POST c/secret", editors, "name=new&value=new-hush"},
 	{"POST c/sync", editors, "version=2"},
 	{"POST c/service-action", "services operator " + owners, "do=stop&name=web&confirmed=1"},

@@ -27,7 +27,8 @@ func (r dialogMaker) configureTabs(current string) []button {
 			{"configure/network", "Network"}, {"configure/ring", "Redundant Ring"}, {"configure/qdisk", "QDisk"},
 			{"configure/logging", "Logging"}})
 	return append(r.ifPermitted(access.Configure, forms...),
-		tabs(r.scope.url(""), current, []option{{"alerts", "Alerts"}, {"versions", "History"}})...)
+		tabs(r.scope.url(""), current,
+			[]option{{"quorum-device", "Quorum Device"}, {"alerts", "Alerts"}, {"versions", "History"}})...)
 }
 
 func (r configPages) configurePage() error {
@@ -260,6 +261,9 @@ func (r configPages) qdiskDialog(root *xmldoc.Element) *dialog {
 		}
 		return "Configure the quorum disk"
 	}, slices.Concat([]*section{use, device}, rows, []*section{dog, score})...)
+	if root.Child("qdevice") != nil {
+		d.Intro = "This cluster has a quorum device. Remove that before you add a quorum disk."
+	}
 	d.More = "Add Another Heuristic"
 	return d
 }

@@ -30,6 +30,8 @@ const (
 // masked stands for a secret wherever one would be shown.
 const masked = "***"
 
+const correctFields = "Please correct the marked fields."
+
 type option struct{ Value, Label string }
 
 // choices makes a menu of words, with an entry for "not set" first.
@@ -167,8 +169,7 @@ type form struct {
 	// Action is where it goes; "" is the same address. With Get it only chooses a page.
 	Action string
 	Get    bool
-	// Button sends it, More is a second button that asks for more rows, Back is where
-	// Cancel leads.
+	// Button sends it, More is a second button after which the form comes back, and Back is where Cancel leads.
 	Button, More, Back string
 	Danger             bool
 	// Files is for a form whose only field is an upload.
@@ -190,7 +191,7 @@ func (r *request) read(f *form) bool {
 			x.Advanced = x.Advanced && !x.changed()
 			x.Error = x.fault()
 			if x.Error != "" {
-				r.status, f.Error = http.StatusUnprocessableEntity, "Please correct the marked fields."
+				r.status, f.Error = http.StatusUnprocessableEntity, correctFields
 			}
 		}
 	}

@@ -57,7 +57,7 @@ func TestManual(t *testing.T) {
 	}
 	b.click("Failover Domains", "Add").fill("Name", "ZHA_FAILOVER", "No Failback", "on", "CNODE1 > Member", "on",
 		"CNODE2 > Member", "on").click("Create")
-	b.click("Service Groups", "Add").
+	b.click("Service Groups", "Add Step by Step").
 		fill("Service Name", "WEB", "Failover Domain", "ZHA_FAILOVER", "Recovery Policy", "Relocate").click("Submit")
 	for _, r := range []string{"ZHA-WEB (Apache)", "ZHA-GFS (GFS/GFS2)", "172.17.16.3/24 (IP Address)"} {
 		b.click("Add Resource").fill("Resource", r).click("Continue", "Submit")
@@ -182,6 +182,6 @@ func TestForms_HealthCheck(t *testing.T) {
 	b := c.as(root).open("/cluster/c/services/shop").sees("has no resources yet")
 	b.click("Service Groups", "Edit: shop").fill(field, "http://:81/").click("Submit")
 	b.editWeb(field, "tcp://:82").click("Submit").editWeb(field, "").click("Submit")
-	b.click("Service Groups", "Add").fill("Service Name", "new", field, "tcp://:83").click("Submit").apply()
+	b.click("Service Groups", "Add Step by Step").fill("Service Name", "new", field, "tcp://:83").click("Submit").apply()
 	n.has(t, `<healthcheck grace="9" url="http://:81/"/>`, `<healthcheck url="tcp://:83"/>`, "!:82", "!<healthcheck/>")
 }

@@ -43,6 +43,7 @@ var forwarded = map[string]string{
 	"GET resources": "config.get", "GET alerts": "config.get", "GET cluster.conf": "config.get",
 	"POST service-action": "service.move", "POST promote": "service.promote", "POST fence-check": "fence.check",
 	"disarm": "cluster.disarm", "POST arm": "cluster.arm", "POST unlock": "cluster.unlock",
+	"add-service": "service.add", "GET quorum-device": "qdevice.status", "POST remove-quorum-device": "qdevice.remove",
 	"POST test-alerts": "alert.test",
 	"GET logs":         "logs.get", "GET doctor": "node.doctor", "secret": "secret.set",
 	"POST node-action": "node.stop", "GET timeline": "node.timeline", "POST new-key": "key.change",

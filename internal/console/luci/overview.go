@@ -108,10 +108,14 @@ func (s *snapshot) tiles() []tile {
 	quorum := tile{"Quorum", s.Status,
 		fmt.Sprintf("%s, %d needed", phrase.Count(s.status.Votes, "vote"), s.status.Quorum),
 		goodIf(s.status.Quorate, bad)}
+	voter := "quorum disk"
+	if s.conf.Qdevice != nil {
+		voter = "quorum device"
+	}
 	if d := s.status.Disk; d != nil && d.Online {
-		quorum.Note += ", with the quorum disk"
+		quorum.Note += ", with the " + voter
 	} else if d != nil {
-		quorum.Note += ", quorum disk offline"
+		quorum.Note += ", " + voter + " offline"
 	}
 	nodes := tile{"Nodes joined", fraction(s.Joined, len(s.Nodes)), "", goodIf(s.Joined == len(s.Nodes), bad)}
 	nodes.Note = strings.Join(append(s.status.Losses(), s.status.SystemLosses()...), " ")

@@ -108,6 +108,7 @@ type card struct {
 	Rows        [][]cell
 	Tree        []branch
 	Lines       []line
+	Uptime      *uptime
 	// Half cards stand side by side where there is room.
 	Half bool
 }

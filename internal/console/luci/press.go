@@ -40,6 +40,8 @@ type order[Out any] struct {
 	lasting bool
 	// done tells the user of each success, if the browser has waited for it. It may be nil.
 	done func(Out)
+	// answer replaces the error page and the return to tab, if the browser has waited. It may be nil.
+	answer func(error) error
 	// ended gets each result, also if the browser has left. It must not use the request, and may be nil.
 	ended func(Out, error)
 }
@@ -124,6 +126,8 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 			o.explain(p)
 		}
 		return r.showQuestion(p, answers)
+	case o.answer != nil:
+		return o.answer(err)
 	case err != nil:
 		return errors.New(c.forAllUsers(err.Error()))
 	}

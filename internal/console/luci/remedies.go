@@ -117,7 +117,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindWrongMachine:     all(f.doctor, f.openNode),
 		health.KindUnfencing:        all(f.doctor, f.openNode),
 		health.KindUnguarded:        all(f.doctor, f.openNode),
-		health.KindQdeviceNotVoting: all(f.doctor, nodes),
+		health.KindQdeviceNotVoting: all(page("Quorum Device", "quorum-device"), f.doctor),
 		health.KindLinkDown:         all(f.doctor, form("Edit Rings", "ring")),
 		health.KindLinkLossy:        f.doctor,
 		health.KindLinkMTU:          f.doctor,

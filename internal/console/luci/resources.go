@@ -2,6 +2,7 @@ package luci
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -11,6 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/admin/observe"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/console/ricci/client"
+	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -32,6 +35,11 @@ var resourceTypes = []option{
 }
 
 func resourceType(name string) string { return cmp.Or(labelOf(resourceTypes, name), name) }
+
+var recoveryPolicies = []option{{"", "Default (Restart)"}, {"relocate", "Relocate"}, {"restart", "Restart"},
+	{"restart-disable", "Restart-Disable"}, {"disable", "Disable"}, {"fence", "Fence Its Node"}}
+
+const cloneHelp = "To run it on several nodes at once, enter their number, or all."
 
 // knownParams have the labels and the order of figures 22 to 26 of the manual. Each
 // agent gets those that it has; its other parameters follow. What few people change is folded away.
@@ -69,10 +77,8 @@ var knownParams = []field{
 	{Attr: "exclusive", Label: "Run Exclusive", Kind: checkbox, Advanced: true,
 		Help: "It runs only on a node that has no other service."},
 	{Attr: "domain", Label: "Failover Domain"},
-	{Attr: resource.AttrRecovery, Label: "Recovery Policy",
-		Options: []option{{"", "Default (Restart)"}, {"relocate", "Relocate"}, {"restart", "Restart"},
-			{"restart-disable", "Restart-Disable"}, {"disable", "Disable"}, {"fence", "Fence Its Node"}}},
-	{Attr: "copies", Label: "Copies", Help: "Empty: it runs on one node. all: on every node. Or a number of nodes."},
+	{Attr: resource.AttrRecovery, Label: "Recovery Policy", Options: recoveryPolicies},
+	{Attr: "copies", Label: "Clone", Help: cloneHelp},
 	{Attr: resource.AttrOpenPorts, Label: "Ports to Open in firewalld",
 		Help: "Such as 80,443,53/udp. Every node that may run it opens them for its addresses."},
 	{Attr: "require", Label: "Run Only Where", Advanced: true,
@@ -193,12 +199,16 @@ func freeFSID(root *xmldoc.Element, name string) string {
 	}
 }
 
-// resourceMenu lists global resources as "TYPE:NAME", then the types.
-func resourceMenu(global []*xmldoc.Element, rules resource.Rules) (menu []option) {
+// globalMenu lists global resources as "TYPE:NAME".
+func globalMenu(global []*xmldoc.Element) (menu []option) {
 	for _, e := range global {
 		menu = append(menu, option{e.Name + ":" + nameOf(e), nameOf(e) + " (" + resourceType(e.Name) + ")"})
 	}
-	var types []option
+	return menu
+}
+
+// typeMenu lists the resource types, whether they are installed or not.
+func typeMenu(rules resource.Rules) (types []option) {
 	for _, rule := range rules {
 		if rule.Type != "service" && rule.Type != "vm" {
 			types = append(types, option{rule.Type, resourceType(rule.Type)})
@@ -207,7 +217,37 @@ func resourceMenu(global []*xmldoc.Element, rules resource.Rules) (menu []option
 	slices.SortFunc(types, func(a, b option) int {
 		return cmp.Compare(strings.ToLower(a.Label), strings.ToLower(b.Label))
 	})
-	return append(menu, types...)
+	return types
+}
+
+// installedTypes is typeMenu without the types for which no node has an agent. One that only some nodes have may do
+// for a restricted failover domain, so its label names the others. If no node answers, nothing is ruled out.
+func (r servicePages) installedTypes(rules resource.Rules) (menu []option) {
+	peers := r.scope.state.peers
+	types := make([][]string, len(peers))
+	errs := parallel.Run(len(peers), func(i int) (err error) {
+		types[i], err = ask(r, peers[i], func(c *client.Client, ctx context.Context) ([]string, error) {
+			return client.Ask(ctx, c, observe.ResourceTypes, none{})
+		})
+		return err
+	})
+	for _, o := range typeMenu(rules) {
+		var lacking []string
+		installed := false
+		for i, p := range peers {
+			if slices.Contains(types[i], o.Value) {
+				installed = true
+			} else if errs[i] == nil {
+				lacking = append(lacking, p.Name)
+			}
+		}
+		if lacking == nil {
+			menu = append(menu, o)
+		} else if installed {
+			menu = append(menu, option{o.Value, o.Label + " (not installed on " + list(lacking) + ")"})
+		}
+	}
+	return menu
 }
 
 // addResourceDialog adds a global resource, or one below a service or a resource.
@@ -216,7 +256,8 @@ func (r servicePages) addResourceDialog(root, parent *xmldoc.Element) (*dialog, 
 	if parent != root {
 		title, global = "Add Resource to "+nameOf(parent), element(root, "rm", "resources").Elements()
 	}
-	if menu := resourceMenu(global, rules); labelOf(menu, r.dialogs.chosen()) == "" {
+	if labelOf(append(globalMenu(global), typeMenu(rules)...), r.dialogs.chosen()) == "" {
+		menu := append(globalMenu(global), r.installedTypes(rules)...)
 		return r.dialogs.chooser(title, "Resource", "-- Select a Resource Type --", menu), nil
 	}
 	kind, ref, isRef := strings.Cut(r.dialogs.chosen(), ":")

@@ -123,11 +123,11 @@ func (r servicePages) servicesPage() error {
 	}
 	p := &page{Title: "Service Groups", Tab: "services", Live: true, Search: "Find a service group",
 		Cards: []*card{table},
-		Buttons: append(
-			r.ifPermitted(access.Configure,
-				button{Label: "New Replicated PostgreSQL", Href: r.scope.url("edit/database")},
-				button{Label: "New Virtual Machine", Href: r.scope.url("edit/service", "type", "vm")}),
-			r.dialogs.addButton("service")...)}
+		Buttons: r.ifPermitted(access.Configure,
+			button{Label: "New Replicated PostgreSQL", Href: r.scope.url("edit/database")},
+			button{Label: "New Virtual Machine", Href: r.scope.url("edit/service", "type", "vm")},
+			button{Label: "Add Step by Step", Href: r.scope.url("edit/service")},
+			button{Label: "Add a Service", Style: "primary", Href: r.scope.url("add-service")})}
 	doc := r.changes.draft()
 	set := resource.Outline(doc.Root)
 	for _, e := range r.searchPage(p, serviceGroups(doc)) {
@@ -165,7 +165,8 @@ func (r servicePages) servicePage() error {
 		p.Cards = append(p.Cards, r.treeCard(doc, e))
 	}
 	if _, known := r.scope.state.services[name]; known {
-		p.Cards = slices.Concat(r.dataCards(name), p.Cards, []*card{r.controlCard(name)})
+		uptime, log := r.observedCards(name)
+		p.Cards = slices.Concat(r.dataCards(name), p.Cards, []*card{r.controlCard(name), uptime, log})
 		if asked := r.PathValue("name"); r.scope.state.row(asked).Copies == nil { // each copy has a story of its own
 			p.Cards = append(p.Cards, r.whyCard(asked))
 		}
