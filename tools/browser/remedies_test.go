@@ -19,12 +19,12 @@ func (u *user) failToCreate() {
 }
 
 func (u *user) maintain() {
-	u.click("ZCLUSTER", "Disarm")
+	u.click("ZCLUSTER", "Maintenance Mode")
 	u.fill("Reason", "new switch")
-	u.click("Disarm")
+	u.click("Start Maintenance")
 	u.see("What Needs You.*new switch")
 	u.examine("Overview while disarmed")
-	u.click("Arm", "Support Report", "Configure", "History", "Upload", "Alerts", "Add")
+	u.click("End Maintenance", "Support Report", "Configure", "History", "Upload", "Alerts", "Add")
 	u.fill("Receiver", "Program")
 	u.click("Continue")
 	u.fill("Name", "pager", "Full Path to Program", "/bin/true")
@@ -41,7 +41,7 @@ func (u *user) drill() {
 	u.see(`Fence CNODE\d.*Type CNODE\d to confirm`)
 	u.open(u.luci + "/cluster/ZCLUSTER/drill?step=move")
 	u.click("Show the Plan", "Run the Drill")
-	u.see("Move Passed.*It has passed")
+	u.see("Move Passed.*It passed")
 	u.examine("Drills with results")
 	u.do("idle")
 }

@@ -30,7 +30,7 @@ type Account struct {
 
 // These are the ways to log in, as the page Logins names them.
 const (
-	byLuci   = "Kept by luci"
+	byLuci   = "Stored in luci"
 	bySystem = "System account"
 	byOIDC   = "OpenID Connect"
 )
@@ -266,7 +266,7 @@ func (r accountPages) loginsPage() error {
 		return !matches(r.FormValue("q"), l.user, l.from)
 	})
 	slices.SortFunc(all, func(a, b *login) int { return b.beganAt.Compare(a.beganAt) })
-	table := &card{Head: []string{"User", "Since", "By", "From", "Until, If Not Used", ""}}
+	table := &card{Head: []string{"User", "Since", "By", "From", "Expires If Idle", ""}}
 	p := &page{Title: "Logins", Sub: adminTabs("/logins"), Search: "Find a login", Cards: []*card{table}}
 	for _, l := range paginate(r.request, p, all) {
 		who, by := cell{Text: l.user, Href: userURL(l.user)}, cell{Text: l.by}
@@ -277,7 +277,7 @@ func (r accountPages) loginsPage() error {
 		end, doubted := r.s.expiry(l), l.unconfirmedSince
 		r.s.mu.Unlock()
 		if !doubted.IsZero() {
-			by.Note = "No answer about the account since " + timestamp(doubted)
+			by.Note = "The account has not been verified since " + timestamp(doubted)
 		}
 		table.add(who, cell{Text: timestamp(l.beganAt)}, by, cell{Text: l.from}, cell{Text: timestamp(end)},
 			cell{Buttons: []button{

@@ -102,7 +102,7 @@ func TestLogins_NoAnswerIsNotALock(t *testing.T) {
 		c.recheck(t.Context())
 		c.clock.ahead.Add(int64(unconfirmedLimit - 1))
 		c.recheck(t.Context())
-		b.open("/admin/logins").sees("No answer about the account since")
+		b.open("/admin/logins").sees("not been verified since")
 	}
 	silence()
 	c.accounts.join(root)

@@ -175,7 +175,7 @@ func TestFence(t *testing.T) {
 	n1.Run("fence_zvmip", "--ip=127.0.0.1", "--ipport="+zvm.Port, "--disable-ssl",
 		"-l", "me", "-p", "fence-hush", "-n", "G2", "-o", "on")
 	b := c.as(root).click("c", "Nodes", "n2", "Fence").fill("Type n2 to confirm", "n1").click("Fence").
-		sees("That is not the name")
+		sees("name does not match")
 	b.fill("Type n2 to confirm", "n2").click("Fence")
 	c.finished()
 	if got := zvm.Logoffs(); !slices.Equal(got, []string{"G2"}) {

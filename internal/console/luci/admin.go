@@ -54,7 +54,7 @@ func (s *accountStore) loginMethod(u *user) cell {
 	case u.Hash != nil:
 		way.Text = byLuci
 	case u.Member:
-		way.Note = "Came in through a group"
+		way.Note = "Has access through a group"
 	}
 	return way
 }
@@ -78,7 +78,7 @@ func (r accountPages) addUserPage() error {
 			return "", fmt.Errorf("the user %s already exists", name)
 		}
 		if !takesPassword(name) {
-			return "", errors.New("this name is kept for a group, or for a user of OpenID Connect; choose another one")
+			return "", errors.New("this name is reserved for a group or an OpenID Connect user; choose another one")
 		}
 		r.action = "Add user " + name
 		if err := r.record(); err != nil {
@@ -128,7 +128,7 @@ func (r accountPages) userPage() error {
 	account := &section{Title: "Account",
 		Fields: []field{{Name: "role", Label: "Role for All Clusters", Options: roles, Value: u.Role},
 			{Name: "password", Label: "New Password", Kind: secret,
-				Help: "luci keeps it, and no longer asks the system. This ends the user's logins."}}}
+				Help: "luci stores it and uses it instead of the system password. The user is logged out."}}}
 	p := &page{
 		Title: "User " + u.Name, Sub: adminTabs(""),
 		Form: &form{Sections: []*section{global, account}, Button: "Submit", Back: "/admin"},
@@ -141,7 +141,7 @@ func (r accountPages) userPage() error {
 	} else if u.Name != root && u.Name != r.user.Name {
 		account.Fields = append(account.Fields,
 			field{Name: "locked", Label: "Locked", Kind: checkbox, Value: tick(u.Locked),
-				Help: "The user is logged out and cannot log in, also not through a group."})
+				Help: "The user is logged out and cannot log in, even through a group."})
 	}
 	if u.Name == root || r.user.administersBy(u.Name) { // nobody locks themselves out
 		global.Fields[0].Value, global.Fields[0].Fixed = tick(u.may(access.Administer, "")), true
@@ -193,7 +193,7 @@ func (r accountPages) deleteUser() error {
 		return errors.New("you cannot delete root, yourself, or a group that makes you an administrator")
 	}
 	title, intro := "Delete user "+name+
-		"?", "The user is logged out and loses all pending changes. A system account stays. "+
+		"?", "The user is logged out and loses all pending changes. The system account is not deleted. "+
 		"A member of a group with permissions can log in again; lock the user to prevent that."
 	if isGroup(name) {
 		title, intro = "Delete "+name+"?", "Its members lose its permissions at once."

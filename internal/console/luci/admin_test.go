@@ -24,7 +24,7 @@ func TestAdmin_Users(t *testing.T) {
 	}
 	check(t, c.save("users", "eve", map[string]any{"role": 7}))
 	ann := c.as("ann").click("Admin")
-	ann.sees("ann Luci Administrator c System account", "bob Viewer None Kept by luci", "eve Damaged",
+	ann.sees("ann Luci Administrator c System account", "bob Viewer None Stored in luci", "eve Damaged",
 		"root Luci Administrator")
 	ann.gets("404", "GET", "/admin/users/nobody", "").gets("404", "GET", "/admin/users/eve", "")
 	for name, fixed := range map[string]bool{root: true, "ann": true, "bob": false} {
@@ -120,7 +120,7 @@ func TestAdmin_LoginMethods(t *testing.T) {
 	shows(user{Name: root}, bySystem, "")
 	check(t, d.SetPassword("ann", userPassword, true))
 	shows(user{Name: root}, "None", "luci has another administrator.")
-	shows(user{Name: "bob", Member: true}, bySystem, "Came in through a group")
+	shows(user{Name: "bob", Member: true}, bySystem, "Has access through a group")
 	shows(user{Name: "oidc:cem", Subject: "issuer 7"}, byOIDC, "issuer 7")
 }
 

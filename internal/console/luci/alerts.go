@@ -14,7 +14,7 @@ import (
 func (r configPages) alertsPage() error {
 	table := &card{Head: []string{"Name", "Sends To", "Events", ""}}
 	p := &page{Title: "Alerts", Tab: r.dialogs.configureTab(), Sub: r.dialogs.configureTabs("alerts"), Live: true,
-		Lead:  "The cluster tells a webhook or a program what happens. A test goes out from every node.",
+		Lead:  "The cluster reports events to a webhook or a program. A test is sent from every node.",
 		Cards: []*card{table}, Buttons: r.dialogs.addButton("alert")}
 	inForce := element(r.scope.state.conf.Doc.Root, "logging")
 	for _, e := range element(r.changes.draft().Root, "logging").ChildrenNamed("alert") {
@@ -31,7 +31,7 @@ func (r configPages) alertsPage() error {
 		table.add(name, to, cell{Text: cmp.Or(r.scope.redact(e.Get("events")), "All")}, cell{Buttons: buttons})
 	}
 	if table.Rows == nil {
-		p.Notices = []notice{{idle, "This cluster has no alerts, so nobody is told when something fails."}}
+		p.Notices = []notice{{idle, "This cluster has no alerts, so nobody is notified when something fails."}}
 		p.Cards = nil
 	}
 	for _, x := range r.scope.state.Problems {
@@ -51,9 +51,10 @@ func alertSection(kind string, e *xmldoc.Element) *section {
 			Help: "It must be on every node. It runs as root, and gets the event on its standard input."}}
 	if kind == "url" {
 		fields[1] = field{Attr: "url", Label: "URL", Required: true,
-			Help: "It gets each event as JSON. It counts as a password; secret:NAME keeps it out of cluster.conf."}
+			Help: "It receives each event as JSON. The URL is treated as a password; " +
+				"secret:NAME keeps it out of cluster.conf."}
 		fields = append(fields,
-			field{Attr: "secret", Label: "Key for Signatures", Advanced: true, Help: "As in Standard Webhooks."},
+			field{Attr: "secret", Label: "Signing Key", Advanced: true, Help: "As in Standard Webhooks."},
 			field{Attr: "ssl_ca", Label: "File of Trusted Certificates", Advanced: true, Default: "those of the node"})
 	}
 	fields = append(fields,

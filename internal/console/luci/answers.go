@@ -49,7 +49,7 @@ func changePermissions(give bool) func(accountPages, webapi.Permissions) (webapi
 		name := r.PathValue("name")
 		administers := func(word string) bool { _, p := readWord(word); return p == string(access.Administer) }
 		if !give && r.user.administersBy(name) && slices.ContainsFunc(in.Permissions, administers) {
-			return out, errors.New("you cannot take admin from yourself, or from a group that gives it to you")
+			return out, errors.New("you cannot revoke admin from yourself, or from a group that gives it to you")
 		}
 		r.action = grantAction(name, in.Permissions, give)
 		if err := r.record(); err != nil {

@@ -284,8 +284,8 @@ func (r apiRequest) answerWith(p *page) error {
 		}
 		return &webapi.Error{Kind: webapi.Invalid, Text: strings.Join(faults, " ")}
 	case p.Form.Hidden.Has("trusted"):
-		return &webapi.Error{Kind: webapi.Unconfirmed, Text: "no password was sent, because a node has another " +
-			`fingerprint; compare the notices with "ricci --fingerprint" on the nodes`}
+		return &webapi.Error{Kind: webapi.Unconfirmed, Text: "no password was sent, " +
+			`because a node has a different fingerprint; compare the notices with "ricci --fingerprint" on the nodes`}
 	}
 	warning := cmp.Or(p.Form.Intro, "Read the notices.")
 	return &webapi.Error{Kind: webapi.Unconfirmed,

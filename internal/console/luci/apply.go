@@ -198,7 +198,7 @@ func (r configChanges) review(changes []change) *review {
 	v := &review{proposal: r.proposal(b.doc, changes), base: b.doc}
 	switch {
 	case v.refused():
-		v.effects = []notice{{idle, "The cluster is asked when the checks pass."}}
+		v.effects = []notice{{idle, "The preflight runs once the checks pass."}}
 	case err != nil:
 		v.take(api.Change{}, err)
 	case b.stopped:
@@ -213,7 +213,7 @@ func (r configChanges) review(changes []change) *review {
 	for _, name := range nodeNames(v.doc) {
 		if !r.scope.state.member(name) && r.scope.state.peer(name).reachable() != nil {
 			v.effects = append(v.effects,
-				notice{busy, "Node " + name + " is out of reach. It gets the cluster's version when it joins."})
+				notice{busy, "Node " + name + " is unreachable. It gets the cluster's version when it joins."})
 		}
 	}
 	return v
@@ -289,9 +289,9 @@ func (r configPages) reviewPage() error {
 			cell{Buttons: []button{{Label: "Discard", Of: c.Title, Post: r.scope.url("discard", "change", c.ID)}}})
 	}
 	if len(v.findings) == 0 {
-		v.findings = []notice{{good, "The validator finds nothing new."}}
+		v.findings = []notice{{good, "Validation found no new problems."}}
 	}
-	commands, host := &card{Title: "The Same with ccs", Help: "Passwords are shown as " + masked + "."}, "NODE"
+	commands, host := &card{Title: "Equivalent ccs Commands", Help: "Passwords are shown as " + masked + "."}, "NODE"
 	if source := r.scope.state.source(); source != nil {
 		host = source.Host
 	}
@@ -303,7 +303,7 @@ func (r configPages) reviewPage() error {
 	}
 	p.Cards = []*card{{Title: "Checks", Notices: v.findings, Half: true},
 		{Title: "What Will Happen", Notices: v.effects, Half: true},
-		steps, {Title: "Difference in cluster.conf", Lines: confchange.Diff(v.base, v.doc)}, commands}
+		steps, {Title: "Changes to cluster.conf", Lines: confchange.Diff(v.base, v.doc)}, commands}
 	if len(v.verdict) > 0 {
 		p.Cards = slices.Insert(p.Cards, 2, &card{Title: "In the Running Cluster", Notices: v.verdict})
 	}
@@ -313,10 +313,10 @@ func (r configPages) reviewPage() error {
 // reviewButtons returns what the user can do after a review, in words and as buttons.
 func (r configPages) reviewButtons(v *review) (lead string, all []button) {
 	reviewed := r.s.seal("review", v.digest)
-	lead = "These changes cannot be applied. Correct or discard what the checks have found."
+	lead = "These changes cannot be applied. Fix the problems that the checks found, or discard the changes."
 	all = []button{{Label: "Discard All", Post: r.scope.url("discard")}}
 	if !v.refused() {
-		lead = "Nothing has changed yet. Apply hands your changes to the cluster."
+		lead = "Nothing has changed yet. Apply sends your changes to the cluster."
 		all = append(all, button{Label: "Apply", Style: "primary", Post: r.scope.url("apply", "reviewed", reviewed)})
 	}
 	if v.forcible {
@@ -357,7 +357,7 @@ func (r configChanges) applyPending(force bool) error {
 	next := r.proposal(b.doc, changes)
 	reviewed, _ := r.s.unseal("review", r.FormValue("reviewed"))
 	if reviewed != next.digest || firstBad(next.findings) != nil {
-		return errors.New("the configuration has changed since you opened the review; look at it again")
+		return errors.New("the configuration has changed since you opened the review; check it again")
 	}
 	r.action = fmt.Sprintf("Apply version %d%s: %s",
 		r.scope.c.nextVersion(b, next.doc), withForce(force), strings.Join(script(b.node.Host, changes), "; "))
@@ -392,7 +392,7 @@ func (r configPages) syncNodes() error {
 	r.action = fmt.Sprintf("Send version %d to all nodes", config.VersionOf(newest))
 	if r.FormValue("version") != strconv.Itoa(config.VersionOf(newest)) ||
 		config.VersionOf(newest) < config.VersionOf(b.doc) {
-		return errors.New("the configuration has changed since you opened the page; look at it again")
+		return errors.New("the configuration has changed since you opened the page; check it again")
 	}
 	if err := r.record(); err != nil {
 		return err

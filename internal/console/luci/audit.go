@@ -170,8 +170,8 @@ func (r *request) record(details ...string) error {
 func newAuditID() string { return rand.Text()[:12] }
 
 func unrecorded(err error) error {
-	return fmt.Errorf("nothing was done, because luci cannot write its audit log: %w; "+
-		"make room on that disk, or use clusvcadm, fence_node and ccs on a node", err)
+	return fmt.Errorf("nothing was done, because luci cannot write its audit log: %w; free up space on that disk, "+
+		"or use the haobox command on a node", err)
 }
 
 // recordOutcome writes how the request has ended.
@@ -287,7 +287,8 @@ func (e auditEntry) row() []cell {
 	if e.Error != "" {
 		result = cell{Level: bad, Text: "Failed", Note: e.Error}
 	} else if e.running() {
-		result = cell{Level: unknown, Text: "No result", Note: "It is still running, or luci has ended meanwhile."}
+		result = cell{Level: unknown, Text: "No result",
+			Note: "It is still running, or luci was stopped before it finished."}
 	}
 	if head, commands, ok := strings.Cut(e.Action, ": ccs "); ok {
 		action = cell{Text: head, Note: strings.TrimSuffix("ccs "+commands+"; "+e.Detail, "; ")}

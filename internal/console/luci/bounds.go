@@ -150,7 +150,7 @@ const (
 	// maxProblems of a cluster are put into words. Pages show the first few, and count the others.
 	maxProblems = 100
 
-	errPageTooLarge = refusal("this page would be too large; search for less, or shorten the names in cluster.conf")
+	errPageTooLarge = refusal("this page would be too large; narrow your search, or shorten the names in cluster.conf")
 )
 
 // pageBuffer refuses to grow beyond maxPage.

@@ -99,7 +99,7 @@ func (c change) replay(base *xmldoc.Document) (doc *xmldoc.Document, notes []str
 		}
 		if c.Uploaded && config.VersionOf(doc) < config.VersionOf(base) {
 			notes = []string{fmt.Sprintf("The file has version %d, and the cluster has version %d. It may undo what "+
-				"others have changed since; read the difference.", config.VersionOf(doc), config.VersionOf(base))}
+				"others have changed since; check the diff.", config.VersionOf(doc), config.VersionOf(base))}
 		}
 		config.SetVersion(doc, config.VersionOf(base))
 		return doc, notes, nil

@@ -69,7 +69,7 @@ func generalDialog(root *xmldoc.Element) *dialog {
 	head := bind("", "", root, field{Attr: "name", Label: "Cluster Name", Fixed: true},
 		field{
 			Attr: "config_version", Label: "Configuration Version", Kind: number, Required: true,
-			Help: "It goes up by itself with each change.",
+			Help: "It increases automatically with each change.",
 		})
 	rest := []*section{
 		settings("Cluster Manager", root, "cman",
@@ -103,11 +103,11 @@ func fenceDaemonDialog(root *xmldoc.Element) *dialog {
 		advancedFields("fence_race_delay retry_max override_path override_time=3 clean_start=0 skip_undefined=0",
 			field{
 				Attr: "post_fail_delay", Label: "Post Fail Delay (seconds)", Kind: number, Default: "0",
-				Help: "The wait before a failed node is fenced.",
+				Help: "How long to wait before a failed node is fenced.",
 			},
 			field{
 				Attr: "post_join_delay", Label: "Post Join Delay (seconds)", Kind: number, Default: "6",
-				Help: "The wait for missing nodes when the cluster starts.",
+				Help: "How long to wait for missing nodes when the cluster starts.",
 			},
 			field{Attr: "fence_race", Label: "Fence Race", Options: choices("services lowest qdisk none"),
 				Help: "Which half fences first when the cluster splits; see fenced(8)."})...)
@@ -129,7 +129,7 @@ func networkDialog(root *xmldoc.Element) *dialog {
 		settings("Timing", root, "totem",
 			advancedFields("join=60 consensus token_retransmits_before_loss_const fail_recv_const netmtu secauth=on",
 				field{Attr: "token", Label: "Token Timeout (milliseconds)", Kind: number, Default: "10000",
-					Help: "A node that is silent for this long has failed."})...),
+					Help: "A node that is silent for this long is considered failed."})...),
 		settings("Transport", root, "cman",
 			advancedFields("broadcast=no", field{Attr: "transport", Label: "Network Transport Type", Kind: radio,
 				Options: []option{{"", "UDP Multicast"}, {"udpb", "UDP Broadcast"},

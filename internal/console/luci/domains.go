@@ -13,7 +13,7 @@ func (r servicePages) domainsPage() error {
 	table := &card{Head: []string{"Name", "Members", "Prioritized", "Restricted", "No Failback", "Used By", ""}}
 	users, set := usage(root), resource.Outline(root)
 	p := &page{
-		Title: "Failover Domains", Lead: "A domain says which nodes a service group prefers.", Tab: "failovers",
+		Title: "Failover Domains", Lead: "A domain defines which nodes a service group prefers.", Tab: "failovers",
 		Search: "Find a domain", Buttons: r.dialogs.addButton("domain"), Cards: []*card{table},
 	}
 	for _, d := range r.searchPage(p, element(root, "rm", "failoverdomains").Elements()) {

@@ -40,14 +40,14 @@ func (r buttonMaker) drillButton(label string, query ...string) []button {
 
 func (r maintenancePages) drillsPage() error {
 	p := &page{Title: "Drills", Live: true, Buttons: r.buttons.drillButton("Run a Drill"),
-		Lead: "A drill moves a service, kills it and has its node fenced, while a client asks it. That proves that " +
-			"this cluster recovers, and shows how long it takes."}
+		Lead: "A drill moves a service, kills it and has its node fenced, while a client sends requests. " +
+			"This proves that this cluster recovers, and shows how long it takes."}
 	for i := range p.Buttons {
 		p.Buttons[i].Style = "primary"
 	}
 	results := &card{Title: "Results", Head: []string{"Service", "Step", "Result", "What a Client Saw", "When", ""}}
 	for i, x := range r.scope.state.status.Drills {
-		result, saw, more := cell{Level: good, Text: "Passed"}, cell{Text: "No client has watched"}, cell{}
+		result, saw, more := cell{Level: good, Text: "Passed"}, cell{Text: "Not measured"}, cell{}
 		if !x.Passed {
 			result = cell{Level: bad, Text: "Failed"}
 		}
@@ -76,10 +76,10 @@ func (r maintenancePages) drillsPage() error {
 }
 
 func (r maintenancePages) drillCard(d api.Drill) *card {
-	c := &card{Title: "Last Drill: " + d.Service, Notices: []notice{{good, "It has passed."}}}
+	c := &card{Title: "Last Drill: " + d.Service, Notices: []notice{{good, "It passed."}}}
 	switch {
 	case !d.Done:
-		c.Title, c.Notices = "Drill of "+d.Service, []notice{{busy, "It is under way. You can leave this page."}}
+		c.Title, c.Notices = "Drill of "+d.Service, []notice{{busy, "It is in progress. You can leave this page."}}
 	case d.Error != "":
 		c.Notices = []notice{{bad, r.scope.redact(sentence(errors.New(d.Error)))}}
 	}
@@ -106,13 +106,13 @@ func (r maintenancePages) drillSection() *section {
 			Value: tick(!query.Has("step") || slices.Contains(query["step"], step.Value))})
 	}
 	node := field{Name: "node", Label: "Node to Fence", Advanced: true,
-		Options: []option{{"", "The one that disturbs least"}}}
+		Options: []option{{"", "The least disruptive one"}}}
 	for _, name := range nodeNames(r.scope.state.conf.Doc) {
 		node.Options = append(node.Options, option{name, name})
 	}
 	s.Fields = append(s.Fields, node)
 	if r.may(access.Configure) { // It has a node send requests, from inside its network.
-		s.Fields = append(s.Fields, field{Name: "url", Label: "What the Client Asks", Advanced: true,
+		s.Fields = append(s.Fields, field{Name: "url", Label: "URL to Test", Advanced: true,
 			Default: "the service's address", Help: "http://…, https://…, tcp://HOST:PORT or ping://HOST"})
 	}
 	return s
@@ -130,7 +130,7 @@ func (r maintenancePages) drillRequest(s *section) (drill.Request, error) {
 	case q.URL == "" && r.PostForm.Get("url") != "":
 		return q, errForbidden
 	case len(q.Steps) == 0:
-		return q, errors.New("tick at least one step")
+		return q, errors.New("select at least one step")
 	case len(q.Steps) == len(api.DrillSteps()):
 		q.Steps = nil
 	}
@@ -177,7 +177,7 @@ func (r maintenancePages) startDrill(q drill.Request) error {
 	if q.Node != "" {
 		o.title += ", and fence " + q.Node
 		o.explain = func(p *page) {
-			p.Form.Intro = q.Node + " is cut off at once. Data that it has not written is lost."
+			p.Form.Intro = q.Node + " is cut off immediately. Any unwritten data is lost."
 		}
 	}
 	return press(r.scope, drill.Run, o, q)
@@ -197,11 +197,11 @@ func (r maintenancePages) forgetDrills() error {
 	if !r.confirmed("") {
 		return r.confirm(&page{Title: "Forget the drills of " + name + "?",
 			Form: &form{Button: "Forget", Back: r.scope.back("drills"),
-				Intro: "All its results go, also those that have passed. That repairs nothing."}}, "")
+				Intro: "This deletes all of its results, including those that passed. It does not fix anything."}}, "")
 	}
 	return press(r.scope, drill.Forget, order[rpc.None]{
 		title: "Forget the drills of " + name, doing: "forgetting", tab: "drills",
-		done: func(rpc.None) { r.notify(good, "The drills of %s are forgotten.", name) },
+		done: func(rpc.None) { r.notify(good, "The drill results of %s were deleted.", name) },
 	}, drill.Selection{Service: name})
 }
 

@@ -383,7 +383,7 @@ func (r memberPages) createPage() error {
 
 func (r memberPages) importPage() error {
 	p := &page{Title: "Add Existing Cluster",
-		Lead: "Name one node as cluster.conf does. luci then asks for the others.",
+		Lead: "Enter the name of one node as it appears in cluster.conf. luci then asks for the others.",
 		Form: &form{Sections: []*section{{}}, Button: "Connect", Back: "/cluster/"}}
 	return r.enroll(p, make([]Node, 1), func(all []*candidate) (string, error) {
 		c, doc, err := r.s.importNodes(r.Context(), all)

@@ -55,7 +55,7 @@ func TestDeleteCluster(t *testing.T) {
 	}
 	send(ann, "c").sees("Not Allowed")
 	send(bob, "").sees("Destroy the whole cluster?")
-	send(bob, "n1").sees("That is not the name.")
+	send(bob, "n1").sees("The name does not match.")
 	if n.file() == "" || c.cluster("c") == nil {
 		t.Fatal("a refused request has deleted the cluster")
 	}

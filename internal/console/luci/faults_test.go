@@ -49,7 +49,7 @@ func TestTwoEditors(t *testing.T) {
 	// The same field: the later one has to look again, and is told.
 	ann.editWeb(restarts, "4").click("Submit", "Review and Apply")
 	bob.editWeb(restarts, "5").click("Submit").apply()
-	ann.click("Apply").sees("look at it again", `max_restarts of service group web from "3" to "5"`)
+	ann.click("Apply").sees("check it again", `max_restarts of service group web from "3" to "5"`)
 	n.has(t, `max_restarts="5"`)
 
 	// An edit by hand is not lost, even without a new version.
@@ -298,7 +298,7 @@ func TestAddAndDeleteNodes(t *testing.T) {
 		return c.as(root).click("c", "Nodes", "Add").enter(1, n2, ricciPassword).fill(fields...).
 			click("Add Nodes", "Trust and Continue")
 	}
-	add("Fence Options", "password=typed").sees("luci keeps no passwords")
+	add("Fence Options", "password=typed").sees("not store passwords")
 	add("Guest Name", "G1").awaits("Guest G1 is node n1").click("Give Up").sees("!Creating node")
 	if c.cluster("c").snapshot().peer("n2") != nil || n2.trusts(c.client(Node{}, "").ID()) {
 		t.Error("luci keeps a machine that was given up")

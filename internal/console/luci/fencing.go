@@ -245,7 +245,8 @@ func (r nodePages) methodsCard(node *xmldoc.Element) *card {
 	}
 	if c.Tree == nil {
 		c.Notices = []notice{
-			{bad, "This node cannot be fenced. If it fails, its services stay down until a person steps in."},
+			{bad,
+				"This node cannot be fenced. If it fails, its services stay down until an administrator intervenes."},
 		}
 	}
 	if below := instances(element(node, "unfence")); below != nil {
@@ -293,8 +294,8 @@ func (r nodePages) fencesPage() error {
 			r.proofCell(proofs, nameOf(d), nodes...), cell{Buttons: r.dialogs.rowButtons("fence", d)})
 	}
 	return r.show(&page{Title: "Fence Devices", Tab: "fences", Live: true, Cards: []*card{table, r.fenceHistory()},
-		Lead: "A check asks each device for the status of each node. It switches nothing off. " +
-			"The cluster also checks by itself.",
+		Lead: "A check asks each device for the status of each node. It does not power anything off. " +
+			"The cluster also runs this check automatically.",
 		Buttons: slices.Concat(r.ifPermitted(access.RunNodes,
 			button{Label: "Check Now", Post: r.scope.url("fence-check")}),
 			r.ifPermitted(access.Configure, button{Label: "Set a Secret", Href: r.scope.url("secret")}),
@@ -349,8 +350,8 @@ func (r nodePages) checkFencing() error {
 	if insist && !r.confirmed("") {
 		return r.confirm(&page{Title: "Check the fencing again?", Tab: "fences",
 			Form: &form{Button: "Check Again", Back: r.scope.back("fences"),
-				Intro: "Nothing is switched off. Each device gets its password again, even if it has refused it. " +
-					"After a few wrong ones, z/VM may lock the account."}}, "")
+				Intro: "Nothing is switched off. The password is sent again, even to a device that rejected it. " +
+					"After a few failed logins, z/VM may lock the account."}}, "")
 	}
 	return press(r.scope, operate.CheckFencing, order[operate.FenceList]{
 		title: "Check the fence devices", doing: "checking", tab: "fences", patient: true,

@@ -61,7 +61,7 @@ func (r configPages) downloadWholeConfig() error {
 
 func (r configPages) uploadPage() error {
 	s := &section{Fields: []field{{Name: "file", Label: "cluster.conf", Kind: upload,
-		Help: "Passwords that a download from this luci has replaced by " + masked + " come back by themselves."}}}
+		Help: "Passwords that a download from this luci has replaced by " + masked + " are restored automatically."}}}
 	p := &page{Title: "Upload a Configuration", Tab: r.dialogs.configureTab(),
 		Sub:  r.dialogs.configureTabs("versions"),
 		Lead: "The file replaces the whole configuration. Nothing changes until you have reviewed and applied it.",
@@ -109,7 +109,7 @@ func (r configPages) uploadedFile() (name, text string, err error) {
 		}
 		data, err := platform.ReadAtMost(part, maxConfBytes)
 		if err != nil {
-			return "", "", fmt.Errorf("read the file, which may have %d MiB: %w", maxConfBytes>>20, err)
+			return "", "", fmt.Errorf("read the file, which is limited to %d MiB: %w", maxConfBytes>>20, err)
 		}
 		return part.FileName(), string(data), nil
 	}

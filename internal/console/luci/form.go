@@ -233,7 +233,7 @@ func (f *field) fault() string {
 	case f.Value == "" && f.Required:
 		return "This field is required."
 	case len(f.Value) > maxValue || strings.ContainsFunc(f.Value, unicode.IsControl):
-		return "This is too long, or has a control character in it."
+		return "This is too long, or contains a control character."
 	case f.Value == "" || !f.changed():
 		return ""
 	}
@@ -299,7 +299,7 @@ func (r *request) confirm(p *page, word string) error {
 	if word != "" {
 		f := field{Name: "word", Label: fmt.Sprintf("Type %s to confirm", word), Required: true}
 		if r.PostForm.Has("confirmed") {
-			f.Error = "That is not the name."
+			f.Error = "The name does not match."
 		}
 		p.Form.Sections = append(p.Form.Sections, &section{Fields: []field{f}})
 	}

@@ -132,7 +132,7 @@ func TestForms(t *testing.T) {
 		b.fill("Name", name, "Full Path to Script File", "/"+name).click("Submit")
 	}
 	b.click("Up: b").sees("2 b", "3 a").click("Remove: a", "Edit: b").
-		fill("If This Resource Fails", "Non-Critical: go on without this part").click("Submit")
+		fill("If This Resource Fails", "Non-Critical: continue without this part").click("Submit")
 	gives(`name="n2" priority="5"`, `file="/b" __independent_subtree="2"`, `!file="/a"`)
 
 	b.click("Configure", "Redundant Ring").fill("n1 > Alternate Name", "n1b").click("Review and Apply").
@@ -182,6 +182,7 @@ func TestForms_HealthCheck(t *testing.T) {
 	b := c.as(root).open("/cluster/c/services/shop").sees("has no resources yet")
 	b.click("Service Groups", "Edit: shop").fill(field, "http://:81/").click("Submit")
 	b.editWeb(field, "tcp://:82").click("Submit").editWeb(field, "").click("Submit")
-	b.click("Service Groups", "Add Step by Step").fill("Service Name", "new", field, "tcp://:83").click("Submit").apply()
+	b.click("Service Groups", "Add Step by Step").fill("Service Name",
+		"new", field, "tcp://:83").click("Submit").apply()
 	n.has(t, `<healthcheck grace="9" url="http://:81/"/>`, `<healthcheck url="tcp://:83"/>`, "!:82", "!<healthcheck/>")
 }

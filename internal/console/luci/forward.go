@@ -159,7 +159,7 @@ func (f forwarder) callNode(ctx context.Context, p *peer, r rpc.Request, progres
 	}
 	reply, err := p.client.Call(call, r, progress)
 	if err != nil && call.Err() != nil && ctx.Err() == nil {
-		err = fmt.Errorf("the result is unknown: node %s has failed before it answered; see History and Logs", p.Name)
+		err = fmt.Errorf("the result is unknown: node %s failed before it answered; see History and Logs", p.Name)
 	}
 	return reply, err
 }

@@ -37,7 +37,7 @@ func checkEntry(name string) error {
 	_, group, _ := strings.Cut(name, ":")
 	if group == "" || len(url.PathEscape(name)) > 200 ||
 		strings.ContainsFunc(group, func(r rune) bool { return !unicode.IsPrint(r) }) {
-		return fmt.Errorf("%q cannot be the name of a group: it is empty, too long, or has a control character in it",
+		return fmt.Errorf("%q cannot be the name of a group: it is empty, too long, or contains a control character",
 			group)
 	}
 	return nil
@@ -125,7 +125,7 @@ func (s *accountStore) grant(name string, words []string, give bool) error {
 		return nil
 	})
 	if errors.Is(err, fs.ErrNotExist) && isGroup(name) {
-		err = fmt.Errorf("luci has no group %s; the page Admin lists them", name)
+		err = fmt.Errorf("luci has no group %s; the Admin page lists them", name)
 	} else if errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("luci has no user or group %s; the name of a group begins with %s or %s",
 			name, systemGroup, oidcGroup)

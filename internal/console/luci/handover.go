@@ -49,7 +49,7 @@ func (s *fleet) HandOver(ctx context.Context, cluster string, nodes []Node) erro
 		c := s.cluster(cluster)
 		err := forEach(all, func(n *candidate) error {
 			if s.isEnrolledElsewhere(n.Node, c) {
-				return errors.New("luci has this machine by another name, or in another cluster; remove it there")
+				return errors.New("luci knows this machine under another name, or in another cluster; remove it there")
 			}
 			return nil
 		})
@@ -83,7 +83,8 @@ func (s *fleet) awaitHandover(ctx context.Context, cluster string, nodes []Node)
 			return nil
 		}
 	}
-	return errors.New(`luci has not taken the nodes; see "journalctl -u haobox-luci", and restart it after an update`)
+	return errors.New(`luci has not picked up the nodes; see "journalctl -u haobox-luci", ` +
+		"and restart it after an update")
 }
 
 // takeHandovers connects the nodes that a command has left. The caller holds s.enrolling.

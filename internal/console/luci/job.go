@@ -31,7 +31,8 @@ const (
 	maxBacklog = 256
 
 	errTooManyTasks = refusal("this cluster has too many tasks; wait for them, and dismiss those that have failed")
-	errRestarted    = refusal("the result is unknown, because luci was restarted meanwhile; see History and Logs")
+	errRestarted    = refusal("the result is unknown, because luci was restarted in the meantime; " +
+		"see History and Logs")
 )
 
 // startJob runs work, which must not use a request. t needs its Title, its User and at least one of its Steps. The

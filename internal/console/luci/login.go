@@ -109,7 +109,7 @@ func (r signIn) logout() error {
 
 const (
 	errWrongPassword = refusal("wrong user name or password")
-	errNoSystemCheck = refusal("luci could not check the password with the system; its log says why")
+	errNoSystemCheck = refusal("luci could not check the password with the system; see its log for the reason")
 )
 
 // checkPassword limits guesses, and does the work of a check for unknown users, too.

@@ -27,7 +27,7 @@ func (s *snapshot) disarmed() bool { return s.countProblems(health.KindDisarmed)
 func (r buttonMaker) clusterButtons() []button {
 	var all []button
 	if r.scope.state.status.Member && !r.scope.state.disarmed() {
-		all = r.offer("Disarm", "disarm")
+		all = r.offer("Maintenance Mode", "disarm")
 	}
 	return slices.Concat(all, r.offer("Drills", "drills"), r.offer("Support Report", "report"))
 }
@@ -36,17 +36,17 @@ func (r maintenancePages) disarmPage() error {
 	longest := int(api.MaxDisarm / time.Minute)
 	s := &section{Fields: []field{
 		{Name: "minutes", Label: "Minutes", Kind: number, Required: true, Value: "60",
-			Help: fmt.Sprintf("The cluster then arms itself. At most %d, which is a week.", longest),
+			Help: fmt.Sprintf("Maintenance mode then ends automatically. The maximum is %d (one week).", longest),
 			check: func(f *field) string {
 				if n, _ := strconv.Atoi(f.Value); n < 1 || n > longest {
 					return fmt.Sprintf("Enter 1 to %d.", longest)
 				}
 				return ""
 			}},
-		{Name: "reason", Label: "Reason", Help: "Everybody who looks at the cluster sees it."},
+		{Name: "reason", Label: "Reason", Help: "It is shown in the cluster's status."},
 	}}
-	p := &page{Title: "Disarm the Cluster", Lead: "This is for work on switches, storage or z/VM.",
-		Form: &form{Sections: []*section{s}, Button: "Disarm", Danger: true, Back: r.scope.url(""),
+	p := &page{Title: "Maintenance Mode", Lead: "Use this while you work on switches, storage or z/VM.",
+		Form: &form{Sections: []*section{s}, Button: "Start Maintenance", Danger: true, Back: r.scope.url(""),
 			Intro: "Services keep running as they are, even without quorum. The cluster does not check, start or " +
 				"stop them, and no node is fenced. A node that is still missing at the end is fenced then."}}
 	if !r.read(p.Form) {
@@ -55,8 +55,9 @@ func (r maintenancePages) disarmPage() error {
 	minutes, _ := strconv.Atoi(s.get("minutes").Value)
 	length, reason := phrase.Count(minutes, "minute"), r.scope.redact(s.get("reason").Value)
 	return press(r.scope, maintenance.Disarm, order[maintenance.Arming]{
-		title: strings.TrimSuffix("Disarm for "+length+": "+quoted(reason, maxQuoted), ": "), doing: "disarming",
-		done: func(maintenance.Arming) { r.notify(good, "The cluster is disarmed for %s.", length) },
+		title: strings.TrimSuffix("Maintenance mode for "+length+": "+quoted(reason, maxQuoted),
+			": "), doing: "starting maintenance mode",
+		done: func(maintenance.Arming) { r.notify(good, "The cluster is in maintenance mode for %s.", length) },
 	}, maintenance.DisarmRequest{Seconds: minutes * 60, Reason: reason})
 }
 
@@ -66,12 +67,12 @@ func (r maintenancePages) arm() error {
 		return !r.scope.state.unfenced(n)
 	})
 	if len(missing) > 0 && !r.confirmed("") {
-		return r.confirm(&page{Title: "Arm the cluster?", Form: &form{Button: "Arm", Back: r.scope.back(""),
+		return r.confirm(&page{Title: "End maintenance mode?", Form: &form{Button: "End Maintenance", Back: r.scope.back(""),
 			Intro: "The cluster will fence " + list(missing) + " at once."}}, "")
 	}
-	return press(r.scope, maintenance.Arm, order[maintenance.Arming]{title: "Arm", doing: "arming the cluster",
+	return press(r.scope, maintenance.Arm, order[maintenance.Arming]{title: "End Maintenance", doing: "ending maintenance mode",
 		done: func(maintenance.Arming) {
-			r.notify(good, "The cluster is armed: it fences failed nodes and checks services.")
+			r.notify(good, "Maintenance mode has ended. The cluster fences failed nodes and checks services again.")
 		}}, none{})
 }
 
@@ -83,7 +84,7 @@ func (r maintenancePages) unlockServices() error {
 func (r maintenancePages) newKey() error {
 	if !r.confirmed("") {
 		return r.confirm(&page{Title: "Make a new key?", Form: &form{Button: "Make a Key", Back: r.scope.back(""),
-			Intro: "All nodes switch to a new secret key, without a pause. Each of them must be a member."}}, "")
+			Intro: "All nodes switch to a new secret key, without interruption. Each of them must be a member."}}, "")
 	}
 	return press(r.scope, rekey.Change, order[rekey.KeyChange]{
 		title: "Make a new key", doing: "changing", patient: true,
@@ -107,7 +108,7 @@ func (r maintenancePages) restoreFile() error {
 	}
 	return press(r.scope, maintenance.RestoreFile, order[rpc.None]{
 		title: "Restore cluster.conf on " + p.Name, doing: "restoring cluster.conf on", button: "Restore",
-		done: func(rpc.None) { r.notify(good, "%s has the cluster.conf that it runs with.", p.Name) },
+		done: func(rpc.None) { r.notify(good, "The cluster.conf on %s matches the active configuration.", p.Name) },
 	}, repairOf(p.Name))
 }
 
@@ -121,8 +122,8 @@ func (r maintenancePages) reportPage() error {
 		table.add(r.scope.link("nodes", name), r.scope.state.nodeState(name), get)
 	}
 	return r.show(&page{Title: "Support Report", Cards: []*card{table},
-		Lead: "A report has the logs, configuration and history of a node, without passwords. It names hosts and " +
-			"addresses. The node may need two minutes before the download begins."})
+		Lead: "A report contains the logs, configuration and history of a node, without passwords. " +
+			"It includes hostnames and addresses. The node may need two minutes before the download begins."})
 }
 
 // attachment begins an answer that the browser saves as a file.

@@ -250,7 +250,7 @@ func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[strin
 		verb, out.Href = "enable", r.whatIf("enable", row.Name, "")
 	}
 	if row.Copies != "" {
-		out.Href, out.Note = out.State.Href, "copies: "+row.Copies
+		out.Href, out.Note = out.State.Href, "instances: "+row.Copies
 	}
 	word := cmp.Or(state.Brief, state.Text)
 	for i, place := range row.Cells {

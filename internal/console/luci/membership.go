@@ -21,7 +21,8 @@ import (
 func (r memberPages) addNodesPage() error {
 	choices, particulars := setupSection(setup{}), r.particularsSection(setup{})
 	p := &page{Title: "Add Nodes to Cluster", Tab: "nodes",
-		Lead: "This takes effect at once. A new node is fenced in the same way as the others, which is tested first.",
+		Lead: "This takes effect immediately. A new node is fenced in the same way as the others, " +
+			"which is tested first.",
 		Form: &form{Sections: []*section{{}, choices, particulars}, Button: "Add Nodes", Back: r.scope.url("nodes")}}
 	return r.enroll(p, make([]Node, 1), func(all []*candidate) (string, error) {
 		o, err := r.withParticulars(setup{}.with(choices), particulars)
@@ -106,7 +107,7 @@ func (r memberPages) removeNodes(names []string) error {
 		return p.status != nil && p.status.Member && !slices.Contains(names, p.Name)
 	})
 	if i < 0 {
-		return errors.New("no member that stays answers; start one, or stop the cluster on all nodes")
+		return errors.New("none of the remaining members answers; start one, or stop the cluster on all nodes")
 	}
 	var inputs []lifecycle.RemovalRequest
 	for _, name := range names {
@@ -151,7 +152,7 @@ func (r memberPages) finishRemoval(name string, by *peer, removal lifecycle.Reti
 		r.dismissMachine(p, by, len(removal.Wiped) > 0)
 	}
 	if r.failure == nil && len(removal.Left) == 0 {
-		r.notify(good, "The trust in %s has ended on all nodes that are members.", name)
+		r.notify(good, "All members have revoked their trust in %s.", name)
 	}
 	for _, text := range removal.Done {
 		r.notify(good, "%s", r.scope.redact(sentence(errors.New(text))))
@@ -170,7 +171,7 @@ func (r memberPages) finishRemoval(name string, by *peer, removal lifecycle.Reti
 func (r memberPages) dismissMachine(p, by *peer, wiped bool) {
 	ids := []string{p.Fingerprint}
 	if !wiped && p.reachable() == nil {
-		r.notify(idle, "luci still reaches %s, and wipes it itself.", p.Name)
+		r.notify(idle, "luci can still reach %s, and wipes it directly.", p.Name)
 		ids = r.enrollment.wipe(p.Name)
 	}
 	left, err := ask(r, by, (*client.Client).Trusts)
@@ -182,7 +183,7 @@ func (r memberPages) dismissMachine(p, by *peer, wiped bool) {
 	}
 	if err != nil {
 		r.failure = err
-		r.notify(bad, "The other nodes may still trust %s; see the tab Trust. %s", p.Name, sentence(err))
+		r.notify(bad, "The other nodes may still trust %s; see the Trust tab. %s", p.Name, sentence(err))
 	}
 }
 

@@ -34,21 +34,22 @@ var nodeVerbs = []nodeVerb{
 	{"reboot", "Reboot", "", ""},
 	{"start", "Start", "", ""},
 	{"stop", "Stop", "", ""},
-	{"standby", "Standby", "The node keeps its vote, but hands its services to other nodes.", "standby"},
+	{"standby", "Standby", "The node keeps its vote, but its services move to other nodes.", "standby"},
 	{"standby-off", "End Standby", "", ""},
-	{"fence", "Fence", "The node is cut off at once. Data that it has not written is lost.", "kill"},
-	{"confirm", "Confirm It Is Off", "The cluster takes your word, and starts the node's services elsewhere at " +
-		"once. If the node still runs, two nodes write to the same disks, and that destroys the data. Switch it off " +
-		"yourself first, and see that it is off. A node that does not answer may still be running.", ""},
-	{"idle", "Confirm It Is Idle", "The cluster takes your word, and starts the node's services elsewhere at once. " +
-		"If a part of one still runs on the node, it runs twice and may destroy its data. " +
-		"Look on the node first.", ""},
+	{"fence", "Fence", "The node is cut off immediately. Any unwritten data is lost.", "kill"},
+	{"confirm", "Confirm It Is Off", "The cluster takes your word for it, and immediately starts the node's " +
+		"services elsewhere. If the node is still running, two nodes write to the same disks, and that destroys the " +
+		"data. Power it off yourself first, and verify that it is off. A node that does not answer may still " +
+		"be running.", ""},
+	{"idle", "Confirm It Is Idle", "The cluster takes your word for it, and immediately starts the node's services " +
+		"elsewhere. If any part of a service is still running on the node, it runs twice and may destroy its data. " +
+		"Check the node first.", ""},
 	{"start-rgmanager", "Start rgmanager", "", ""},
 	{"start-fenced", "Join Fence Domain", "", ""},
 	{"restart-fenced", "Restart fenced", "Services keep running. If fenced does not come back, the other nodes " +
 		"fence this one.", ""},
-	{"restart-qdiskd", "Restart qdiskd", "The quorum disk does not vote on this node for a while. Unless all nodes " +
-		"are members, that may cost the quorum.", ""},
+	{"restart-qdiskd", "Restart qdiskd", "The quorum disk does not vote on this node for a while. " +
+		"Unless all nodes are members, the cluster may lose quorum.", ""},
 	{"restart-daemons", "Restart Daemons", "The daemons restart one after the other, and services keep running. " +
 		"Do this on one node at a time.", ""},
 }
@@ -115,7 +116,7 @@ func (r nodePages) nodeAction() error {
 	case "start", "stop", "reboot", "fence":
 		return r.startOrStop(v, names)
 	case "standby", "standby-off":
-		return pressOnNodes(r.scope, maintenance.Standby, v, "changing the standby of", names,
+		return pressOnNodes(r.scope, maintenance.Standby, v, "changing the standby mode of", names,
 			func(n string) maintenance.StandbyRequest {
 				return maintenance.StandbyRequest{Node: n, Off: v.name == "standby-off"}
 			})
@@ -195,15 +196,15 @@ func (r nodePages) signsOfLife(names []string) (warnings []notice, err error) {
 		_, _, silent := p.client.Greet(ctx)
 		alive[i] = silent == nil
 		if alive[i] && p.status != nil && p.status.Member {
-			return fmt.Errorf("%s is not off: it has just answered luci, and the cluster runs there; "+
-				"switch it off first", name)
+			return fmt.Errorf("%s is not off: it has just answered luci, and the cluster is running there; "+
+				"power it off first", name)
 		}
 		return nil
 	})...)
 	for i, name := range names {
 		if alive[i] {
 			warnings = append(warnings, notice{bad, name + " has just answered luci, so it is running. " +
-				"Go on only if it has been off or has booted since it failed."})
+				"Continue only if it has been powered off or rebooted since it failed."})
 		}
 	}
 	return warnings, err
@@ -333,7 +334,7 @@ func (r nodePages) daemonsCard(name string) *card {
 func (r nodePages) nodeDialog(_, node *xmldoc.Element) (*dialog, error) {
 	s := bind("", "", node, field{Attr: "votes", Label: "Number of votes", Kind: number, Default: "1"},
 		field{Attr: "capacity", Label: "Capacity",
-			Help: "What its service groups may use together, such as memory=64 cpu=8."},
+			Help: "The total that its service groups may use, such as memory=64 cpu=8."},
 		field{Attr: "weight", Label: "DLM Lockspace Weight", Kind: number, Advanced: true})
 	delay := bind("Fencing", "", element(node, "fence"),
 		field{

@@ -110,7 +110,7 @@ func (s *accountStore) provider() (*provider, error) {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	found, err := oidc.NewProvider(oidc.ClientContext(s.ctx, client), o.Issuer)
 	if err == nil && !strings.HasPrefix(found.Endpoint().AuthURL, "https://") {
-		err = errors.New("its page for logins does not use HTTPS")
+		err = errors.New("its login page does not use HTTPS")
 	}
 	rp.discoveryErr, rp.triedAt = err, s.now()
 	if err == nil {
@@ -148,7 +148,7 @@ func (s *accountStore) oidcLink(next string) string {
 const (
 	errNoOIDC   = refusal("luci is not set up for OpenID Connect")
 	errNoFlow   = refusal("this login did not begin in this browser, or took too long; try again")
-	errProvider = refusal("the login with OpenID Connect did not work; luci's log says why")
+	errProvider = refusal("the login with OpenID Connect did not work; see luci's log for the reason")
 )
 
 func (r signIn) beginOIDC() error {
@@ -301,7 +301,7 @@ func (p *provider) idToken(ctx context.Context, token *oauth2.Token) (*oidc.IDTo
 	var c struct{ Azp string }
 	if id.Claims(&c) != nil || id.Subject == "" ||
 		c.Azp != p.options.ClientID && (c.Azp != "" || len(id.Audience) > 1) {
-		return nil, errors.New("the ID token names nobody, or was made for another client")
+		return nil, errors.New("the ID token has no subject, or was issued for another client")
 	}
 	return id, nil
 }

@@ -19,7 +19,8 @@ func operations() []operation {
 			"/preferences"),
 		typed("listTokens", "GET /tokens", "List the user's tokens, or for an administrator those of all users.",
 			func(r accountPages, _ none) ([]webapi.Token, error) { return r.ownTokens(), nil }, "/tokens"),
-		typed("addToken", "POST /tokens", "Make a token that ends with this one.", accountPages.makeToken, "/tokens"),
+		typed("addToken", "POST /tokens", "Create a token that expires with this one.",
+			accountPages.makeToken, "/tokens"),
 		action[webapi.ByID]("revokeToken", "POST /tokens/revoke", "Revoke a token.", "POST /tokens/revoke"),
 
 		typed("listUsers", "GET /users", "List users and groups.", accountPages.listUsers, "GET /admin"),
@@ -42,12 +43,12 @@ func operations() []operation {
 		typed("listClusters", "GET /clusters", "List the clusters that the user may see, the worst first.",
 			clusterAnswers.listClusters, "GET /{$}", "GET /cluster/{$}"),
 		action[webapi.NewCluster]("createCluster", "POST /clusters", "Create a cluster.", "/create"),
-		action[webapi.Hosts]("importCluster", "POST /import", "Add a cluster that exists.", "/import"),
+		action[webapi.Hosts]("importCluster", "POST /import", "Add an existing cluster.", "/import"),
 		action[webapi.Confirmation]("removeCluster", post+"/remove", "Remove the cluster from luci.", sent+"remove"),
 
 		typed("listIncidents", get+"/incidents", "List the problems grouped by their causes, the worst first.",
 			clusterAnswers.listIncidents, shown+"{$}"),
-		typed("listTasks", get+"/tasks", "List the tasks that run or have failed.",
+		typed("listTasks", get+"/tasks", "List the running and failed tasks.",
 			clusterAnswers.listTasks, shown+"{$}"),
 		action[webapi.TaskID]("dismissTask", post+"/tasks/dismiss", "Dismiss a task that has failed.", sent+"dismiss"),
 
@@ -55,7 +56,7 @@ func operations() []operation {
 			clusterAnswers.listContacts, shown+"nodes"),
 		typed("listDaemons", get+"/nodes/{name}/daemons", "List the daemons of a node.",
 			clusterAnswers.listDaemons, shown+"nodes/{name}"),
-		action[webapi.SetupRetry]("retrySetup", post+"/setup", "Go on with setups that have failed.", c+"setup"),
+		action[webapi.SetupRetry]("retrySetup", post+"/setup", "Retry the failed setups.", c+"setup"),
 		action[webapi.Confirmation]("giveUp", post+"/give-up", "Undo a cluster whose creation has failed.",
 			sent+"give-up"),
 		action[webapi.NewNodes]("addNodes", post+"/nodes", "Add nodes to the cluster.", c+"add-nodes"),
@@ -82,8 +83,9 @@ func operations() []operation {
 		action[webapi.Reviewed]("applyPending", post+"/pending/apply", "Apply the pending changes.", sent+"apply"),
 		action[webapi.Discard]("discardPending", post+"/pending/discard", "Drop pending changes.", sent+"discard"),
 
-		typed("listTrusts", get+"/trusts", "List who has power over the nodes.",
+		typed("listTrusts", get+"/trusts", "List the clients that the nodes trust.",
 			clusterAnswers.listTrusts, shown+"trust"),
-		action[webapi.ByID]("revokeTrust", post+"/trusts/revoke", "End a trust on all nodes.", sent+"revoke"),
+		action[webapi.ByID]("revokeTrust", post+"/trusts/revoke", "Revoke a trusted client on all nodes.",
+			sent+"revoke"),
 	}
 }

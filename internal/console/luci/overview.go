@@ -276,7 +276,7 @@ func (r buttonMaker) planCard(title, event string) (*card, map[string]plannedMov
 		to := cell{Text: m.To}
 		moves[m.Service] = m
 		if m.To == "" && groupOf(r.scope.state.conf, m.Service) != m.Service {
-			to = cell{Level: idle, Text: "Stops", Note: "a copy never moves"}
+			to = cell{Level: idle, Text: "Stops", Note: "an instance never moves"}
 		} else if m.To == "" {
 			to = cell{Level: bad, Text: "Nowhere", Note: m.State}
 		}

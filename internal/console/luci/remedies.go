@@ -82,7 +82,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindEngineDown:    all(f.startMissing, f.doctor),
 		health.KindNoQuorum:      all(f.startMissing, nodes),
 		health.KindDiskNotVoting: all(onNode("restart-qdiskd"), form("Edit Quorum Disk", "qdisk"), f.doctor),
-		health.KindDisarmed:      page("Arm", "arm"),
+		health.KindDisarmed:      page("End Maintenance", "arm"),
 		health.KindLocked:        page("Unlock", "unlock"),
 		health.KindWaitPerson:    f.endMaintenance,
 
@@ -263,7 +263,7 @@ func (x remedyFinder) arm() []button {
 	if !x.scope.state.disarmed() {
 		return nil
 	}
-	return x.offer("Arm", "arm")
+	return x.offer("End Maintenance", "arm")
 }
 
 func (x remedyFinder) endMaintenance() []button {

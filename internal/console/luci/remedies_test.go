@@ -88,9 +88,9 @@ func TestRemedies(t *testing.T) {
 	mend("Not Quorate", "Start the Cluster on n1")
 
 	b.awaits("n2 is not fenced yet", "Edit zvm")
-	viewer.open("").sees("n2 is not fenced yet", "!Edit zvm", "!Confirm It Is Off", "!Disarm")
+	viewer.open("").sees("n2 is not fenced yet", "!Edit zvm", "!Confirm It Is Off", "!Maintenance Mode")
 	b.click("Confirm It Is Off").sees("destroys the data").fill("Type n2 to confirm", "n1").
-		click("Confirm It Is Off").sees("That is not the name")
+		click("Confirm It Is Off").sees("name does not match")
 	if n.Runs("web") {
 		t.Fatal("safety rule: web has started before n2 was confirmed off")
 	}
@@ -98,9 +98,10 @@ func TestRemedies(t *testing.T) {
 	b.post("/cluster/c/node-action?do=confirm&name=n1", url.Values{"confirmed": {"1"}, "word": {"n1"}}).
 		sees("nothing to confirm")
 
-	b.open("/cluster/c/").click("Disarm").fill("Minutes", "0").click("Disarm").sees("Enter 1 to")
-	b.fill("Minutes", "5", "Reason", "new switch").click("Disarm")
-	mend("root in luci: new switch", "Arm")
+	b.open("/cluster/c/").click("Maintenance Mode").
+		fill("Minutes", "0").click("Start Maintenance").sees("Enter 1 to")
+	b.fill("Minutes", "5", "Reason", "new switch").click("Start Maintenance")
+	mend("root in luci: new switch", "End Maintenance")
 	for _, tc := range []struct{ cause, problem, button string }{
 		{"clusvcadm -l", "services are locked", "Unlock"},
 		{"clusvcadm -Z web", "web is frozen", "Thaw"},
@@ -130,7 +131,7 @@ func TestRemedies(t *testing.T) {
 	n.Write(config.Path, "<cluster")
 	b.post("/cluster/c/restore-file?name=n1", nil).click("Restore")
 	n.has(t, "fence-hush")
-	b.click("Admin", "Audit Log").sees("Confirm It Is Off: n2", "Disarm for 5 minutes", "Restore cluster.conf on n1")
+	b.click("Admin", "Audit Log").sees("Confirm It Is Off: n2", "mode for 5 minutes", "Restore cluster.conf on n1")
 }
 
 // TestConfirmOff_RunningNode: a node on which the cluster runs is not off, whatever anybody says.
@@ -156,14 +157,14 @@ func TestDrill(t *testing.T) {
 	nodes := c.manage(sample("c", "n1", "n2"), "n1", "n2")
 	b := c.as("ann", access.RunNodes, access.RunServices).click("c", "Drills", "Run a Drill")
 	b.post("", url.Values{"url": {"http://inside"}, "confirmed": {"1"}}).sees("Not Allowed")
-	b.open("").click("Show the Plan").sees("Fence n", "to confirm").click("Run the Drill").sees("That is not the name")
+	b.open("").click("Show the Plan").sees("Fence n", "to confirm").click("Run the Drill").sees("name does not match")
 	if nodes[1].Starts("web") != 0 {
 		t.Fatal("the drill has begun without the name of its victim")
 	}
 	b.click("Cancel", "Run a Drill").fill("Kill It", "", "Fence Its Node", "").click("Show the Plan").
 		sees("Move web from n1 to n2", "!Fence n").click("Run the Drill")
 	c.finished()
-	b.awaits("It has passed", "web Move Passed", "ann in luci")
+	b.awaits("It passed", "web Move Passed", "ann in luci")
 	if nodes[1].Starts("web") != 1 || !nodes[0].Runs("web") || len(nodes[0].zvm.Logoffs()) > 1 {
 		t.Errorf("web did not go to n2 and back, or a node was fenced: %q", nodes[0].zvm.Logoffs())
 	}

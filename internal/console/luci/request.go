@@ -51,7 +51,7 @@ func (r refusal) Error() string { return string(r) }
 
 const (
 	errNotFound  = refusal("this does not exist, or you are not allowed to see it")
-	errForbidden = refusal("you do not have the permission for this; a luci administrator can give it to you")
+	errForbidden = refusal("you do not have permission to do this; a luci administrator can grant it")
 )
 
 func (r *request) posted() bool { return r.Method == http.MethodPost }

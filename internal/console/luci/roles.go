@@ -128,8 +128,8 @@ func (s *snapshot) failoverNotices(role health.ServiceRow) []notice {
 // copiesCard is controlCard for a service group with copies.
 func (r servicePages) copiesCard(name string) *card {
 	v, role := r.scope.state.services[name], r.scope.state.roleOver(name)
-	c := &card{Title: "Copies", Head: []string{"Node", "Status", "Replication", ""},
-		Help:    "A copy never moves. Start and Stop up here act on all copies.",
+	c := &card{Title: "Instances", Head: []string{"Node", "Status", "Replication", ""},
+		Help:    "An instance never moves. These Start and Stop buttons act on all instances.",
 		Notices: r.scope.state.failoverNotices(role),
 		Buttons: r.buttons.serviceButtons(name, "", "start", "stop")}
 	if role.Failover != nil {
@@ -156,7 +156,7 @@ func (r servicePages) copiesCard(name string) *card {
 func (r servicePages) dataCards(name string) (out []*card) {
 	v := r.scope.state.services[name]
 	for _, group := range v.Promotes {
-		c := &card{Title: "Copies of " + group, Head: []string{"Node", "Status", "Replication", ""},
+		c := &card{Title: "Instances of " + group, Head: []string{"Node", "Status", "Replication", ""},
 			Help: switchoverHelp, Notices: r.scope.state.failoverNotices(v),
 			Buttons: []button{{Label: "Details", Of: group, Href: r.scope.link("services", group).Href}}}
 		for _, x := range r.scope.state.services[group].Copies {
@@ -216,10 +216,11 @@ func (r servicePages) knownDataCard(name string) *card {
 func (r servicePages) addDatabaseDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	s := &section{Fields: []field{
 		{Name: "name", Label: "Service Name", Required: true, Help: "The primary runs where this service group runs."},
-		{Name: "copies", Label: "Name of the Copies", Required: true, Help: "A service group with all servers."},
-		{Name: "data", Label: "Data Folder", Required: true, Help: "Each node has it on a disk of its own."},
+		{Name: "copies", Label: "Name of the Clone", Required: true,
+			Help: "The service group that runs a server on each node."},
+		{Name: "data", Label: "Data Directory", Required: true, Help: "It must be on a local disk on each node."},
 		{Name: "login", Label: "Secret", Required: true,
-			Help: "The name of the secret that has the password of the database's role haobox."},
+			Help: "The secret that holds the password of the database role haobox."},
 		{Name: "address", Label: "IP Address", Help: "Clients reach the primary there, such as 10.0.0.6/24."},
 	}}
 	d := newDialog("Add Replicated PostgreSQL", nil, s)
@@ -258,7 +259,7 @@ func (e *editor) removePromoted(role *xmldoc.Element) {
 // attributesCard has what conditions can ask of a node, as far as cluster.conf says it.
 func (r nodePages) attributesCard(node *xmldoc.Element) *card {
 	c := &card{Title: "Attributes", Half: true, Head: []string{"Name", "Value", ""},
-		Help:    "The conditions of a service group can ask for them, such as site=east.",
+		Help:    "The conditions of a service group can refer to them, such as site=east.",
 		Buttons: r.ifPermitted(access.Configure, r.dialogs.dialogButton("Add Attribute", "attribute", node))}
 	for _, e := range node.ChildrenNamed("attribute") {
 		c.add(cell{Text: nameOf(e)}, cell{Text: r.scope.redact(e.Get("value"))},

@@ -13,12 +13,12 @@ func (r configPages) secretPage() error {
 			Help: "In use: " + list(r.scope.state.conf.NamedSecrets()) + "."},
 		{Name: "value", Label: "Value", Kind: secret, Required: true},
 		{Name: "force", Label: "Force the Change", Kind: checkbox,
-			Help: "The cluster then takes the value even if a fence device refuses it."},
+			Help: "The cluster then accepts the value even if a fence device rejects it."},
 	}}
 	p := &page{Title: "Set a Secret", Tab: "fences",
 		Form: &form{Sections: []*section{s}, Button: "Set", Back: r.scope.url("fences")},
-		Lead: "This takes effect at once, on all nodes. To use it, type " + secrets.Prefix +
-			"NAME as the password of a fence device."}
+		Lead: "This takes effect immediately, on all nodes. To use it, " +
+			"type " + secrets.Prefix + "NAME as the password of a fence device."}
 	return r.serveForm(p, func() (string, error) {
 		name := s.get("name").Value
 		if err := secrets.CheckName(name); err != nil {

@@ -54,7 +54,7 @@ func (s *Server) withServices(to *section, has []access.Permission) *section {
 	to.Fields = append(to.Fields,
 		field{Name: to.Title + "." + servicesAttr, Attr: servicesAttr, Value: strings.Join(names, ", "),
 			Label: "Run Only These Service Groups",
-			Help:  "Names with commas between them, such as web, vm:guest. The user sees the whole cluster.",
+			Help:  "Comma-separated names, such as web, vm:guest. The user sees the whole cluster.",
 			check: func(f *field) string {
 				var known map[string]bool
 				if c := s.cluster(to.Title); c != nil {

@@ -55,15 +55,15 @@ func (o setup) with(s *section) setup {
 // particularsSection has the options of "haobox join", for a node that is added.
 func (r memberPages) particularsSection(o setup) *section {
 	s := &section{Title: "Fencing and Network", Fields: []field{
-		{Name: "guest", Label: "Guest Name", Value: o.Guest, Default: "what the hypervisor says, or the host name",
+		{Name: "guest", Label: "Guest Name", Value: o.Guest, Default: "as reported by the hypervisor, or the hostname",
 			Help: "The node's name at the fence device (--guest)."},
 		{Name: "altnames", Label: "Names on Further Rings", Value: strings.Join(o.AltNames, " "),
-			Help: "One for each further ring of the cluster, with spaces between them (--altname)."},
+			Help: "One for each additional ring, separated by spaces (--altname)."},
 	}}
 	if r.may(access.Configure) { // Such an option can name a program.
 		s.Fields = append(s.Fields, field{Name: fenceOptionsField, Label: "Fence Options",
 			Value: strings.Join(o.FenceOptions, " "),
-			Help:  "Those that differ from the other nodes, such as ip=ADDRESS password=secret:NAME."})
+			Help:  "Options that differ from the other nodes, such as ip=ADDRESS password=secret:NAME."})
 	}
 	s.Fields = append(s.Fields, r.dialogs.forceField()...)
 	return s
@@ -83,7 +83,8 @@ func (r memberPages) withParticulars(o setup, s *section) (_ setup, err error) {
 	}
 	for _, a := range args {
 		if _, named := secrets.Named(a.Value); config.Password("device", a.Name) && !named {
-			return o, fmt.Errorf("luci keeps no passwords; set a named secret first, and give %s=secret:NAME", a.Name)
+			return o, fmt.Errorf("luci does not store passwords; set a named secret first, and give %s=secret:NAME",
+				a.Name)
 		}
 	}
 	o.Force, err = r.changes.forced()
@@ -183,12 +184,12 @@ func (r memberPages) setupPage() error {
 	failed := slices.DeleteFunc(r.scope.state.unfinished(), func(t task) bool {
 		return t.Node != cmp.Or(only, t.Node)
 	})
-	p := &page{Title: "Finish the Setup", Tab: "nodes", Lead: "No node has a setup that has failed."}
+	p := &page{Title: "Finish the Setup", Tab: "nodes", Lead: "No node's setup has failed."}
 	if len(failed) == 0 {
 		return r.show(p)
 	}
 	s := setupSection(*failed[0].Setup)
-	p.Lead = "With other choices for packages, reboot or storage, a node begins again at the first step."
+	p.Lead = "If you change the options for packages, reboot or storage, the node's setup starts over."
 	p.Form = &form{Sections: []*section{s}, Button: "Continue", Back: r.scope.url("nodes")}
 	var particulars *section
 	if len(failed) == 1 && !failed[0].Setup.NewCluster {
@@ -196,7 +197,7 @@ func (r memberPages) setupPage() error {
 		p.Form.Sections = append(p.Form.Sections, particulars)
 	}
 	if r.scope.state.canBeGivenUp() && r.may(access.RemoveCluster) {
-		p.Lead += " Other names or nodes need a clean start."
+		p.Lead += " To change the names or nodes, you have to start from scratch."
 		p.Buttons = r.buttons.offer("Change Names or Nodes", "give-up")
 	}
 	return r.serveForm(p, func() (string, error) {
@@ -231,7 +232,7 @@ func (r *clusterScope) abandon(t task) error {
 		return errForbidden
 	}
 	if r.state.conf.Node(t.Node) != nil {
-		return errors.New("this goes when the node is a member; try again, or give up")
+		return errors.New("this task disappears when the node becomes a member; try again, or give up")
 	}
 	r.action = "Give up node " + t.Node
 	if err := r.record(); err != nil {
@@ -275,7 +276,7 @@ func (r memberPages) giveUp() error {
 		return errors.New("only a new cluster without services can be given up; delete nodes on the Nodes tab")
 	}
 	if slices.ContainsFunc(r.scope.state.tasks, func(t task) bool { return t.Error == "" }) {
-		return errors.New("a node is still at work; wait until its task has ended")
+		return errors.New("a node is still busy; wait until its task has ended")
 	}
 	names, word := nodeNames(r.scope.state.conf.Doc), ""
 	for _, t := range r.scope.state.unfinished() {

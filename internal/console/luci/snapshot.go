@@ -212,7 +212,7 @@ func (s *snapshot) checkVersion(p *peer) {
 			name, p.status.ConfigVersion, s.conf.Version)
 	case p.status.Member && p.status.RunningVersion > 0 && p.status.RunningVersion != s.conf.Version:
 		s.problem(busy, kindDrifted, name,
-			"Node %s has version %d of the configuration, but still runs with version %d.",
+			"Node %s has version %d of the configuration, but is still using version %d.",
 			name, s.conf.Version, p.status.RunningVersion)
 	}
 }

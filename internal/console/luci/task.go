@@ -152,7 +152,7 @@ func (r *clusterScope) selected(exists func(name string) bool) ([]string, error)
 		names = r.PostForm["name"]
 	}
 	if len(names) == 0 {
-		return nil, errors.New("nothing is selected; tick one or more rows first")
+		return nil, errors.New("nothing is selected; select one or more rows first")
 	}
 	for _, name := range names {
 		if !exists(name) {

@@ -52,7 +52,7 @@ const (
 func (r overviewPages) timelinePage() error {
 	p := &page{
 		Title: "Timeline", Lead: "What happened to the nodes, the services and the configuration, and why.",
-		Tab: "timeline", Live: true, Search: "Find a node, service or person",
+		Tab: "timeline", Live: true, Search: "Find a node, service or user",
 	}
 	events, err := r.scope.marks()
 	if err != nil {
@@ -60,7 +60,7 @@ func (r overviewPages) timelinePage() error {
 		return r.show(p)
 	}
 	if status.IsFull(events) {
-		p.Lead += ` Older events are left out; "haobox why" has more of each node and service.`
+		p.Lead += ` Older events are left out; "haobox why" shows more about each node and service.`
 	}
 	entries := status.Fold(slices.DeleteFunc(events, func(e status.Mark) bool {
 		return !matches(r.FormValue("q"), e.Node, e.Service, e.Text)

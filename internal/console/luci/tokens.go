@@ -38,14 +38,14 @@ const (
 )
 
 const (
-	errNoToken = refusal(`this needs a token in the header "Authorization: Bearer"; ` +
-		`make one on luci's page Tokens, or with "luci --add-token"`)
-	errWrongToken    = refusal("the token is wrong, or has ended; make a new one on luci's page Tokens")
+	errNoToken = refusal(`this needs a token in the header "Authorization: Bearer"; make one on luci's Tokens page, ` +
+		`or with "luci --add-token"`)
+	errWrongToken    = refusal("the token is wrong, or has ended; make a new one on luci's Tokens page")
 	errTokenGuessing = refusal("too many wrong tokens have come from this address; try again later")
-	errTokenExpired  = refusal("the token has expired; make a new one on luci's page Tokens")
-	errNoLogin       = refusal("the token of a user of OpenID Connect works only while that user is logged in; " +
+	errTokenExpired  = refusal("the token has expired; make a new one on luci's Tokens page")
+	errNoLogin       = refusal("the token of an OpenID Connect user works only while that user is logged in; " +
 		"log in to luci in a browser")
-	errAccountUnknown = refusal("luci could not check the account with the system; its log says why")
+	errAccountUnknown = refusal("luci could not check the account with the system; see its log for the reason")
 )
 
 // token is a file in the folder tokens. It is read for each request, so a revocation counts at once.
@@ -97,7 +97,7 @@ func (s *accountStore) whyEnded(t *token) error {
 	case !s.now().Before(t.Expires):
 		return errTokenExpired
 	case t.Parent != "" && errors.Is(orphan, fs.ErrNotExist):
-		return errors.New("the token that has made it has ended")
+		return errors.New("the token that created it is no longer valid")
 	case errors.Is(err, fs.ErrNotExist), err == nil && u.Salt != t.Salt:
 		return errors.New("its user was deleted, or has a new password")
 	case err != nil:
@@ -161,7 +161,7 @@ func (s *accountStore) newToken(
 	}
 	if parent != nil {
 		if parent.Parent != "" {
-			return webapi.NewToken{}, errors.New("a token that another one has made cannot make tokens")
+			return webapi.NewToken{}, errors.New("a token that was created by another token cannot create tokens")
 		}
 		t.Parent = parent.ID
 		t.Expires = slices.MinFunc([]time.Time{t.Expires, parent.Expires}, time.Time.Compare)
@@ -339,11 +339,12 @@ func (r accountPages) tokensPage() error {
 		{Name: "name", Label: "What It Is For", Required: true},
 		{Name: "days", Label: "Days Until It Expires", Kind: number, Value: strconv.Itoa(defaultTokenDays)},
 		{Name: "limit", Label: "Rights", Help: "A token never has more rights than you have.", Options: []option{
-			{"", "All that I have"}, {"viewer", "At most those of a viewer"},
+			{"", "The same as mine"}, {"viewer", "At most those of a viewer"},
 			{"operator", "At most those of an operator"}, {"owner", "At most those of an owner"}}},
 	}}
 	p := &page{Title: "Tokens", Form: &form{Sections: []*section{s}, Button: "Make Token"},
-		Lead: `A token lets a program, or "haobox --server", act in your name. A new password ends all your tokens.`}
+		Lead: `A token lets a program, or "haobox --server", act on your behalf. ` +
+			"Changing your password revokes all your tokens."}
 	if r.read(p.Form) {
 		days, _ := strconv.Atoi(s.get("days").Value) // The form has checked it.
 		made, err := r.makeToken(
@@ -356,7 +357,7 @@ func (r accountPages) tokensPage() error {
 				Lines: []line{{Text: made.Secret}}}}
 		}
 	}
-	table := &card{Title: "Tokens in Force", Head: []string{"Name", "User", "Rights", "Expires", "Last Used", ""}}
+	table := &card{Title: "Active Tokens", Head: []string{"Name", "User", "Rights", "Expires", "Last Used", ""}}
 	for _, t := range paginate(r.request, p, r.ownTokens()) {
 		r.s.tokens.mu.Lock()
 		use, used := r.s.tokens.uses[t.ID]

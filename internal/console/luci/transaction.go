@@ -242,7 +242,7 @@ func (r configChanges) submitAndTell(s submission) error {
 	case change.Changed:
 		r.notify(good, "Version %d is applied.", change.Version)
 	default:
-		r.notify(good, "Version %d is applied already: the configuration is identical.", change.Version)
+		r.notify(good, "Version %d is already applied: the configuration is identical.", change.Version)
 	}
 	for _, note := range change.Notes {
 		r.notify(busy, "%s", sentence(withoutSecretsOf(errors.New(note), s.doc, s.next)))

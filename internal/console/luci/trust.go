@@ -39,7 +39,7 @@ func (r memberPages) trustPage() error {
 	all, silent := r.enrollment.trusts()
 	table := &card{Head: []string{"Who", "From", "Since", "By", "Until", "Nodes", ""}}
 	p := &page{Title: "Trust", Tab: "trust", Notices: silent, Cards: []*card{table},
-		Lead: "Each of these amounts to root on the nodes. A name is what a certificate claims; " +
+		Lead: "Each of these is equivalent to root on the nodes. A name is what a certificate claims; " +
 			"the address is what the node saw."}
 	for _, t := range paginate(r.request, p, all) {
 		who, since, action := trust.Clean(t.Who()), "", cell{Note: "this console"}
@@ -71,9 +71,9 @@ func (r memberPages) revokeTrust() error {
 	}
 	t := all[i]
 	what := trust.Clean(string(t.Kind) + " " + t.Who())
-	intro := "It loses its power on all nodes, and its open connections end."
+	intro := "It loses access to all nodes, and its open connections are closed."
 	if t.Kind == trust.Key {
-		intro = "All members get a new key, without a pause."
+		intro = "All members get a new key, without interruption."
 	}
 	if !r.confirmed("") {
 		return r.confirm(&page{Title: "Revoke " + what + "?", Tab: "trust",
@@ -127,7 +127,7 @@ func (r nodeEnrollment) revoke(by, ids, nodes []string) error {
 		r.notify(bad, "Left to do on %s: %s.", first.Name, text)
 	}
 	if whole {
-		r.notify(good, "The trust has ended on all nodes.")
+		r.notify(good, "The trust was revoked on all nodes.")
 	}
 	for _, text := range report.Done {
 		r.notify(good, "%s", sentence(errors.New(text)))
@@ -155,9 +155,8 @@ func (r nodeEnrollment) wipe(name string) (ids []string) {
 		}
 	}
 	if err != nil {
-		r.notify(bad, `Node %s still has secrets of the cluster. `+
-			`Do not start the cluster there, but run "haobox security trust wipe %s". %s`,
-			name, r.scope.c.name, sentence(err))
+		r.notify(bad, "Node %s still has secrets of the cluster. Do not start the cluster there. Instead, "+
+			`run "haobox security trust wipe %s". %s`, name, r.scope.c.name, sentence(err))
 	}
 	for _, text := range report.Left {
 		r.notify(busy, "Left to do on %s: %s.", name, text)
@@ -182,7 +181,8 @@ func (r nodeEnrollment) revokeDeletedNodes(names []string) {
 	}
 	if err := r.revoke(stay, slices.Concat(ids...), names); err != nil {
 		r.failure = err
-		r.notify(bad, `The other nodes still trust %s. Run "haobox security trust revoke --node %s" on one of them. %s`,
+		r.notify(bad,
+			`The other nodes still trust %s. Run "haobox security trust revoke --node %s" on one of them. %s`,
 			list(names), strings.Join(names, " --node "), sentence(err))
 	}
 }

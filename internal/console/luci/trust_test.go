@@ -49,7 +49,7 @@ func TestTrust_Everywhere(t *testing.T) {
 	b := c.as(root).click("c", "Trust").
 		sees("this console", trust.Short(ann), "127.0.0.1", "ricci's password", "if unused")
 	b.post("/cluster/c/revoke?id="+c.client(Node{}, "").ID(), nil).sees("luci's own certificate")
-	b.post("/cluster/c/revoke?id="+bob, nil).click("Revoke").sees("has ended on all nodes", "!"+trust.Short(bob))
+	b.post("/cluster/c/revoke?id="+bob, nil).click("Revoke").sees("revoked on all nodes", "!"+trust.Short(bob))
 
 	wipe := func(node string) error {
 		_, err := clustertrust.Wipe.Call(t.Context(), c.cluster("c").snapshot().peer("n2").client,

@@ -73,7 +73,7 @@ func New(env platform.Env, file, listen, names string) (*Certificate, error) {
 	for name := range strings.FieldsSeq(strings.ReplaceAll(names, ",", " ")) {
 		h.given = append(h.given, name)
 		if !certifiable(name) {
-			return nil, fmt.Errorf("--cert-names has %q; give host names or addresses, with commas between them", name)
+			return nil, fmt.Errorf("--cert-names has %q; give host names or addresses, separated by commas", name)
 		}
 	}
 	listen, _, _ = strings.Cut(listen, "%")
@@ -237,7 +237,7 @@ func parsePair(text []byte) (pair tls.Certificate, err error) {
 		blocks++
 	}
 	if begun := bytes.Count(append([]byte("\n"), text...), []byte("\n-----B")); begun > blocks {
-		return pair, errors.New("it is cut off or damaged")
+		return pair, errors.New("it is truncated or damaged")
 	}
 	pair, err = tls.X509KeyPair(text, text)
 	if err == nil {

@@ -89,7 +89,7 @@ func snapshot(dir fs.FS) (files, error) {
 			}
 			info, err := fs.Stat(dir, name) // host.pem may be a link
 			if err == nil && !info.Mode().IsRegular() {
-				err = fmt.Errorf("%s is not a plain file; move it out of the folder", name)
+				err = fmt.Errorf("%s is not a plain file; move it out of the directory", name)
 			}
 			if err == nil {
 				err = size.add(name, info.Size())
@@ -166,7 +166,7 @@ func unpack(from io.Reader) (files, error) {
 			// somebody has packed it again with tar
 			continue
 		case name != formatFile && !isState(name):
-			return nil, fmt.Errorf("%.100q is not a name in luci's folder", h.Name)
+			return nil, fmt.Errorf("%.100q is not a name in luci's directory", h.Name)
 		case h.Typeflag != tar.TypeReg:
 			return nil, fmt.Errorf("%q is not a plain file", name)
 		case twice:
@@ -178,7 +178,7 @@ func unpack(from io.Reader) (files, error) {
 	}
 	// gzip checks its sum at the end, after tar's padding.
 	if _, err := io.CopyN(io.Discard, z, 1<<20); err != io.EOF {
-		return nil, fmt.Errorf("it is damaged: %w", cmp.Or(err, errors.New("there is more after its end")))
+		return nil, fmt.Errorf("it is damaged: %w", cmp.Or(err, errors.New("it has trailing data")))
 	}
 	if string(all[formatFile]) != formatText || len(all[keyFile]) == 0 {
 		return nil, errNoBackup
@@ -198,7 +198,7 @@ func checkTarget(env platform.Env, dir, file string) error {
 	} else if info, err := env.FS.Lstat(file); err == nil && !info.Mode().IsRegular() {
 		return errors.New(`that is not a plain file; name one, or "-" for standard output`)
 	} else if strings.HasPrefix(file, dir+"/") {
-		return errors.New("that is in the state folder; choose a place outside of it")
+		return errors.New("that is in the state directory; choose a place outside of it")
 	}
 	return nil
 }
@@ -229,10 +229,10 @@ func Backup(env platform.Env, dir, file string) error {
 		err = syscall.Access(env.FS.Path(dir), unix.W_OK)
 	}
 	if err != nil {
-		return fmt.Errorf("%w; run as root, and name the folder that luci uses with --state", err)
+		return fmt.Errorf("%w; run as root, and name the directory that luci uses with --state", err)
 	}
 	if !exists(env.FS.Path(dir + "/" + keyFile)) {
-		return errors.New("luci has never used that folder; name the right one with --state")
+		return errors.New("luci has never used that directory; name the right one with --state")
 	}
 	if err := checkTarget(env, dir, file); err != nil {
 		return err

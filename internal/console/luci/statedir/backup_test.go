@@ -153,7 +153,7 @@ func TestBackup_Refusals(t *testing.T) {
 	env, _ := oldState(t)
 	check(t, env.FS.Symlink("state/other", "/link"))
 	for file, why := range map[string]string{
-		"/link": "not a plain file", "/state/backup": "in the state folder", "/no/backup": "no such",
+		"/link": "not a plain file", "/state/backup": "in the state directory", "/no/backup": "no such",
 	} {
 		if err := Backup(env.Env, "/state", file); err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("%s: got %v, want %q", file, err, why)

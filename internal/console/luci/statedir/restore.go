@@ -49,7 +49,7 @@ func lockState(env platform.Env, dir string, how int) (release func(), err error
 		case err != syscall.EWOULDBLOCK:
 			return err
 		case how == syscall.LOCK_EX:
-			return errors.New(`luci is using the folder; stop it first with "systemctl stop haobox-luci"`)
+			return errors.New(`luci is using the directory; stop it first with "systemctl stop haobox-luci"`)
 		}
 		return errors.New("a restore is running; try again when it has ended")
 	}
@@ -122,7 +122,7 @@ func prepareRestore(env platform.Env, folder string, all files) error {
 		if err == nil && isLog(e.Name()) {
 			logs[e.Name()], err = os.ReadFile(name)
 		} else if e.IsDir() && isState(e.Name()) && unix.Access(name, unix.W_OK) != nil {
-			return fmt.Errorf("cannot move %s away; give it to the owner of the state folder", name)
+			return fmt.Errorf("cannot move %s away; give it to the owner of the state directory", name)
 		}
 	}
 	if err != nil {

@@ -42,10 +42,11 @@ func Use(env platform.Env, dir string) (release func(), err error) {
 		err = syscall.Access(env.FS.Path(dir), unix.W_OK)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open the state folder %s: %w; run as root, or choose a folder with --state", dir, err)
+		return nil, fmt.Errorf("open the state directory %s: %w; run as root, or choose a folder with --state",
+			dir, err)
 	}
 	if release, err = lockState(env, dir, syscall.LOCK_SH); err != nil {
-		return nil, fmt.Errorf("open the state folder %s: %w", dir, err)
+		return nil, fmt.Errorf("open the state directory %s: %w", dir, err)
 	}
 	if err := env.FS.MkdirAll(dir+"/certs", 0o700); err != nil {
 		release()
@@ -76,7 +77,7 @@ func becomeOwner(dir string) error {
 func AsOwner(fsys platform.FS, dir string, f func() error) error {
 	var owner syscall.Stat_t
 	if err := syscall.Stat(fsys.Path(dir), &owner); err != nil {
-		return fmt.Errorf("open the state folder %s: %w", dir, err)
+		return fmt.Errorf("open the state directory %s: %w", dir, err)
 	}
 	return asUser(int(owner.Uid), int(owner.Gid), f)
 }

@@ -43,7 +43,7 @@ func (s System) pam(ctx context.Context, service, user, password string) (bool, 
 	}
 	dir, err := os.MkdirTemp("", "luci")
 	if err != nil {
-		return false, fmt.Errorf("make a folder for saslauthd: %w", err)
+		return false, fmt.Errorf("make a directory for saslauthd: %w", err)
 	}
 	defer os.RemoveAll(dir)
 	ctx, stop := context.WithTimeout(ctx, passwordLimit)
