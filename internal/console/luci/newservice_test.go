@@ -41,3 +41,12 @@ func TestNewService(t *testing.T) {
 	c.as("viewer", access.View).open("/cluster/c/services/shop").sees("in 1 outage", "!100%", "!order 4711")
 	c.tokenOf("viewer", "", access.View).gets(200, "GET c/service.output?service=shop", "", "withheld", "!order 4711")
 }
+
+func TestQuorumDevice_Page(t *testing.T) {
+	c := newConsole(t)
+	c.manageStopped(strings.Replace(sample("c", "n1", "n2"), "<clusternodes>",
+		`<qdevice host="arbiter" tls="off"/><clusternodes>`, 1), "n1", "n2")
+	c.as("viewer", access.View).open("/cluster/c/quorum-device").sees("arbiter", "ffsplit", "!Has its vote", "!Remove")
+	c.as(root).open("/cluster/c/configure/qdisk").sees("has a quorum device").click("Quorum Device", "Remove").
+		sees("only the votes of its nodes")
+}
