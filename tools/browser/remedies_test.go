@@ -23,7 +23,7 @@ func (u *user) maintain() {
 	u.fill("Reason", "new switch")
 	u.click("Start Maintenance")
 	u.see("What Needs You.*new switch")
-	u.examine("Overview while disarmed")
+	u.examine("Overview in maintenance mode")
 	u.click("End Maintenance", "Support Report", "Configure", "History", "Upload", "Alerts", "Add")
 	u.fill("Receiver", "Program")
 	u.click("Continue")

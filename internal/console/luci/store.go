@@ -42,7 +42,7 @@ func (s *site) save(folder, name string, value any) error {
 func (s *site) stored(folder string) (names []string) {
 	entries, err := s.Env.FS.ReadDir(path.Join(s.Dir, folder))
 	if !errors.Is(err, fs.ErrNotExist) {
-		s.warn("list "+directory, err)
+		s.warn("list "+folder, err)
 	}
 	for _, e := range entries {
 		base, ok := strings.CutSuffix(e.Name(), ".json")
