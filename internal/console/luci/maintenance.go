@@ -67,10 +67,12 @@ func (r maintenancePages) arm() error {
 		return !r.scope.state.unfenced(n)
 	})
 	if len(missing) > 0 && !r.confirmed("") {
-		return r.confirm(&page{Title: "End maintenance mode?", Form: &form{Button: "End Maintenance", Back: r.scope.back(""),
+		return r.confirm(&page{Title: "End maintenance mode?", Form: &form{
+			Button: "End Maintenance", Back: r.scope.back(""),
 			Intro: "The cluster will fence " + list(missing) + " at once."}}, "")
 	}
-	return press(r.scope, maintenance.Arm, order[maintenance.Arming]{title: "End Maintenance", doing: "ending maintenance mode",
+	return press(r.scope, maintenance.Arm, order[maintenance.Arming]{title: "End Maintenance",
+		doing: "ending maintenance mode",
 		done: func(maintenance.Arming) {
 			r.notify(good, "Maintenance mode has ended. The cluster fences failed nodes and checks services again.")
 		}}, none{})

@@ -25,7 +25,8 @@ func TestNewService(t *testing.T) {
 	nodes := c.manage(sample("c", "n1", "n2"), "n1", "n2")
 	b := c.as("editor", access.Configure).open("/cluster/c/services").click("Add a Service")
 	b.sees("Apache", "!Db2").fill("Service Name", "web").click("Add and Start").sees("at least one resource")
-	b.fill("IP Address", "10.0.0", "Script", "db").click("Add and Start").marks("ip", "10.0.0'").marks("script", "'db'")
+	b.fill("IP Address", "10.0.0", "Script", "db").click("Add and Start").
+		marks("ip", "10.0.0'").marks("script", "'db'")
 	b.fill("IP Address", "", "Script", "/missing").click("Add and Start").marks("name", "exists")
 	b.fill("Service Name", "shop", "Preferred Nodes", "n2 n9").click("Add and Start").marks("prefer", "n9")
 	b.fill("Preferred Nodes", "n2, n1").click("Add and Start").marks("script", "/missing")

@@ -85,6 +85,8 @@ const notPlaced = "no node could run it"
 func (rr *reporter) observeRecord(r *state.Record) availability.Observation {
 	s, o := rr.st, availability.Observation{Service: r.Name}
 	switch {
+	case rr.stoppedOnPurpose(r) && !rr.hasQuorum(): // The other nodes may have started it since.
+		o.Condition, o.Cause = api.SeenUnchecked, "the cluster had no quorum"
 	case rr.stoppedOnPurpose(r):
 		o.Condition, o.Cause = api.SeenStopped, cmp.Or(r.TaskCause, "it was disabled")
 	case s.DisarmedUntil != 0 && s.LeftAlone(r):
