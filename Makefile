@@ -137,7 +137,7 @@ uninstall: build ## remove what install put there, but for configuration
 	rm -f '$(COMPDIR)/haobox' '$(ZSHDIR)/_haobox' '$(FISHDIR)/haobox.fish'
 	rm -rf '$(SHARE)/doc/haobox' '$(SHARE)/ansible/roles/haobox'
 
-demo: build ## move a web service between two nodes, through everything that happens to it
+demo: build ## run a web service on two nodes through moves, crashes and hangs
 	@bin/haobox demo service --luci $$([ -t 0 ] && echo --keep)
 
 # In a run of all packages, most tests start a reduced binary, and stay cached until that changes (docs/adr/0145).

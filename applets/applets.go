@@ -57,8 +57,7 @@ func Main(ctx context.Context, env platform.Env, argv []string) error {
 		a, ok = Find(haobox.Name)
 	}
 	if !ok {
-		return exit.Errorf(ExitNotFound, "%s: no applet of this name; 'haobox --list' prints those in this binary",
-			name)
+		return exit.Errorf(ExitNotFound, "%s: no applet of this name; 'haobox --list' lists the applets", name)
 	}
 	sensitive.UseAgentsOf(env.FS)
 	return a.Run(ctx, env, append([]string{name}, argv[1:]...))

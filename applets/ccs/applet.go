@@ -45,7 +45,7 @@ const exitFailed = 1
 const help = `Usage: ccs [-f FILE | -h HOST] --COMMAND [arguments] [name=value ...]
 {{define "line"}}  {{spellings . | printf "%%-44s"}}  {{.Usage}}
 {{end}}
-Where and how:
+Options:
 {{range slice .Flags 0 %[1]d}}{{template "line" .}}{{end}}
 Commands, one at a time:
 {{range slice .Flags %[1]d}}{{template "line" .}}{{end}}`
@@ -91,7 +91,7 @@ func (t *tool) run(words []string) error {
 	case command == nil && !t.has("sync"):
 		return fail("ccs: no command given: 'ccs --help' prints all options")
 	case command == nil && len(words) > 0:
-		return fail("ccs: --sync needs no '%s'", words[0])
+		return fail("ccs: --sync takes no argument, but got '%s'", words[0])
 	}
 	for _, attribute := range []string{"nodeid", "votes"} {
 		if t.has(attribute) {
@@ -120,22 +120,22 @@ func (t *tool) generalFlags() []cli.Flag {
 		return f
 	}
 	return []cli.Flag{
-		cmdline.HelpFlag("--help", "print this text"),
-		option("f", "file", "FILE", "work on this cluster.conf"),
-		option("h", "host", "HOST", "work on that of a node, through its ricci (localhost)"),
-		option("", "sync", "", "send it to all its nodes afterwards"),
-		option("", "activate", "", "with --sync: let the running cluster use it"),
+		cmdline.HelpFlag("--help", "show help"),
+		option("f", "file", "FILE", "edit this cluster.conf file"),
+		option("h", "host", "HOST", "edit the cluster.conf of this node, through ricci (default: localhost)"),
+		option("", "sync", "", "send the configuration to all its nodes afterwards"),
+		option("", "activate", "", "with --sync: activate the configuration in the running cluster"),
 		option("i", "ignore", "", "write the configuration even if it has errors"),
-		option("b", "backup", "", "keep the old one in ~/.ccs/backup"),
-		option("p", "password", "PASSWORD", "that of the user ricci, which others can read here then"),
-		cmdline.FingerprintFlag("accept this certificate of a node, and ask about none", t.fingerprints.Add),
-		option("", "usealt", "", "try a node's alternate name if it does not answer"),
-		option("d", "debug", "", "print what is sent to ricci, and its answers"),
-		option("", "noenable", "", "with --start and --startall: not at each boot"),
-		option("", "nodisable", "", "with --stop and --stopall: again at the next boot"),
-		option("", "nodeid", "ID", "with --addnode; otherwise the lowest free one"),
-		option("", "votes", "VOTES", "with --addnode; otherwise 1"),
-		option("", "nounfence", "", "with --addfenceinst: add no unfencing for fence_scsi and fence_mpath"),
+		option("b", "backup", "", "back up the old configuration in ~/.ccs/backup"),
+		option("p", "password", "PASSWORD", "the password of the user ricci; other users can see it here"),
+		cmdline.FingerprintFlag("accept this node certificate, and do not prompt for any", t.fingerprints.Add),
+		option("", "usealt", "", "try a node's alternate name if it does not respond"),
+		option("d", "debug", "", "print the requests to ricci, and its responses"),
+		option("", "noenable", "", "with --start or --startall: do not enable the cluster at boot"),
+		option("", "nodisable", "", "with --stop or --stopall: leave the cluster enabled at boot"),
+		option("", "nodeid", "ID", "with --addnode: the node ID (default: the lowest unused one)"),
+		option("", "votes", "VOTES", "with --addnode: the node's votes (default: 1)"),
+		option("", "nounfence", "", "with --addfenceinst: do not add unfencing for fence_scsi and fence_mpath"),
 	}
 }
 
@@ -162,11 +162,11 @@ func (t *tool) checkOptions(command *edit.Command) error {
 	for _, only := range [][2]string{{"nodeid", "addnode"}, {"votes", "addnode"}, {"nounfence", "addfenceinst"},
 		{"noenable", "start"}, {"nodisable", "stop"}} {
 		if t.has(only[0]) && (command == nil || strings.TrimSuffix(command.Name, "all") != only[1]) {
-			return fmt.Errorf("--%s is for --%s", only[0], only[1])
+			return fmt.Errorf("--%s needs --%s", only[0], only[1])
 		}
 	}
 	if t.has("activate") && !t.has("sync") {
-		return errors.New("--activate goes with --sync")
+		return errors.New("--activate needs --sync")
 	}
 	return nil
 }
@@ -210,7 +210,7 @@ func (t *tool) onConfig(c *edit.Command, args, words []string) error {
 	case c != nil && c.Name == "createcluster":
 		now, err = t.create(p.name, old, words[0])
 	case old == nil:
-		return fail("ccs: %s does not exist; --createcluster makes a new one", p.name)
+		return fail("ccs: %s does not exist; --createcluster creates a new one", p.name)
 	case c == nil || c.Name == "setconf":
 		return t.commit(c, p, old, old, "")
 	case c.Name == "checkconf":
@@ -277,7 +277,7 @@ func (t *tool) open(c *edit.Command) (*store, error) {
 	file := t.set["file"]
 	sends := c != nil && c.Name == "setconf"
 	if sends && (file == "" || !t.has("host")) {
-		return nil, fail("ccs: --setconf sends the file of -f to the host of -h: both are needed")
+		return nil, fail("ccs: --setconf needs both -f FILE and -h HOST")
 	}
 	// Whatever there is, it is to go.
 	replaces := c != nil && c.Name == "createcluster" && t.has("ignore")
@@ -310,7 +310,7 @@ func (t *tool) open(c *edit.Command) (*store, error) {
 	case sends:
 		p.write = t.send
 	case t.has("host"):
-		return nil, fail("ccs: -f or -h: only --setconf takes both")
+		return nil, fail("ccs: use either -f or -h: only --setconf takes both")
 	}
 	return p, nil
 }
@@ -359,7 +359,7 @@ func (t *tool) create(place string, old *xmldoc.Document, name string) (*xmldoc.
 	malformed := func(i config.Issue) bool { return i.Schema }
 	if slices.ContainsFunc(config.Validate(doc, config.Options{}).Issues, malformed) ||
 		utf8.RuneCountInString(name) > config.ShortClusterName {
-		return nil, fail("ccs: no cluster can be called '%s': a name has 1 to 15 characters", name)
+		return nil, fail("ccs: invalid cluster name '%s': it must have 1 to 15 characters", name)
 	}
 	if old != nil {
 		t.warnOfChanges(old, doc)
@@ -388,7 +388,7 @@ func (t *tool) change(
 	case fault != nil:
 		t.warn("this error was ignored: %v", fault)
 	case open != nil:
-		t.warn("the cluster cannot use the file before another edit: %v", open)
+		t.warn("the file needs another edit before the cluster can use it: %v", open)
 	}
 	for _, w := range warnings {
 		// What was added is not finished: the next commands repair the rest.

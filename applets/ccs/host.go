@@ -144,7 +144,8 @@ func (t *tool) preflight(doc *xmldoc.Document, v rollout.CheckResults) error {
 		t.client.Force = true
 		t.warn("warning: %s", strings.Join(problems, "; "))
 	default:
-		return fail("ccs: nothing was changed, because %s; or -i activates it anyway", strings.Join(problems, "; "))
+		return fail("ccs: nothing was changed, because %s; or use -i to activate it anyway",
+			strings.Join(problems, "; "))
 	}
 	return nil
 }
@@ -172,8 +173,8 @@ func (t *tool) approve(doc *xmldoc.Document) (hosts []string, err error) {
 		return nil, fail("ccs: nothing was changed, because %v", v.Refusal())
 	case silent > 0 && t.has("activate") && !t.has("ignore"):
 		return nil,
-			fail("ccs: nothing was changed, because %d of %d nodes could not be asked: "+
-				"fix that, or use -i to continue without them", silent, len(all))
+			fail("ccs: nothing was changed, because %d of %d nodes could not be reached: fix that, "+
+				"or use -i to continue without them", silent, len(all))
 	}
 	if err := t.preflight(doc, v); err != nil {
 		return nil, err
@@ -218,7 +219,7 @@ func (t *tool) check(doc *xmldoc.Document) error {
 		case other == nil:
 			return fmt.Errorf("%s has no configuration", s.Host)
 		case string(config.Dump(other)) != want:
-			return fmt.Errorf("%s has another configuration: its version is %d, that of %s is %d",
+			return fmt.Errorf("%s has a different configuration: its version is %d, that of %s is %d",
 				s.Host, config.VersionOf(other), doc.Name, config.VersionOf(doc))
 		}
 		return nil
@@ -231,8 +232,7 @@ func (t *tool) check(doc *xmldoc.Document) error {
 		return fail("ccs: all nodes have the same file, but %v", v.Refusal())
 	}
 	if v.RunningAnotherFile() != nil {
-		t.warn("the file is not active on %s: --sync --activate does that",
-			strings.Join(v.RunningAnotherFile(), ", "))
+		t.warn("the file is not active on %s: use --sync --activate", strings.Join(v.RunningAnotherFile(), ", "))
 	}
 	return t.print("All nodes in sync.\n")
 }

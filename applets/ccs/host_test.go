@@ -48,7 +48,7 @@ func TestHosts(t *testing.T) {
 		}
 	}
 	expect("authenticate to ricci on "+a+": wrong password", 1, "yes\nwrong\n", "-h", a, "--lsnodes")
-	expect("the cluster.conf of "+a+" does not exist; --createcluster makes a new one", 1, secret+"\n", "-h",
+	expect("the cluster.conf of "+a+" does not exist; --createcluster creates a new one", 1, secret+"\n", "-h",
 		a, "--lsnodes")
 	// From here on the certificate is enough.
 	expect("", 0, "", "-h", a, "--createcluster", "ZCLUSTER")
@@ -107,7 +107,7 @@ func TestHosts(t *testing.T) {
 	if out, _ := run("", "-h", a, "--lsservices"); strings.Count(out, "  ip: address=192.0.2.") != 4 {
 		t.Errorf("a change was lost:\n%s", out)
 	}
-	expect(b+" has another configuration: its version is 5, that of "+a+":/etc/cluster/cluster.conf is 9",
+	expect(b+" has a different configuration: its version is 5, that of "+a+":/etc/cluster/cluster.conf is 9",
 		1, "", "-h", a, "--checkconf")
 
 	// A file is sent, and spread.
@@ -146,7 +146,7 @@ func TestHosts(t *testing.T) {
 
 	// A node that does not answer keeps the new version from being activated.
 	second.StopListener()
-	expect("nothing was changed, because 1 of 2 nodes could not be asked: "+
+	expect("nothing was changed, because 1 of 2 nodes could not be reached: "+
 		"fix that, or use -i to continue without them", 1,
 		"", "-h", a, "--sync", "--activate")
 	uses(5)

@@ -34,7 +34,7 @@ func runDump(ctx context.Context, env platform.Env, args []string) error {
 	return runApp(ctx, env, args, dumpName+":", &cli.App{
 		Name: dumpName, Usage: dumpSummary,
 		Flags: []cli.Flag{
-			boolean("running", "r", "the running configuration instead of the file"),
+			boolean("running", "r", "print the running configuration instead of the file"),
 			boolean("version", "V", "print the version"),
 		},
 		Action: func(c *cli.Context) error { return dump(c.Context, env, c.Bool("running")) },

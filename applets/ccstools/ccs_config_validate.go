@@ -51,16 +51,16 @@ func runValidate(ctx context.Context, env platform.Env, args []string) error {
 		Name: validateName, Usage: validateSummary,
 		Flags: []cli.Flag{
 			boolean("version", "V", "print the version"),
-			boolean("verbose", "v", "say what is done"),
+			boolean("verbose", "v", "print each step"),
 			boolean("quiet", "q", "print nothing for a valid configuration, and no warnings"),
 			str("file", "f", "validate `FILE` as it is"),
 			str("load-file", "l", "load `FILE` and validate the result"),
 			boolean("running", "r", "validate the running configuration"),
-			str("loader", "C", "load with `LOADER`; there is "+loader+" alone"),
+			str("loader", "C", "load with `LOADER`; only "+loader+" is supported"),
 			boolean("no-update", "u", "do not ask installed agents for unknown resource types"),
-			str("temp", "t", "write what was loaded to `TMP`"),
-			boolean("keep", "n", "keep that file"),
-			boolean("overwrite", "o", "overwrite that file if it exists"),
+			str("temp", "t", "write the loaded configuration to the temporary file `TMP`"),
+			boolean("keep", "n", "keep the temporary file"),
+			boolean("overwrite", "o", "overwrite the temporary file if it exists"),
 			str("newer-than", "R", "require a config_version greater than `VERSION`"),
 		},
 		Action: t.action,
@@ -100,7 +100,7 @@ func (t *validateCmd) action(c *cli.Context) error {
 	}
 	if l := c.String("loader"); c.IsSet("loader") && l != loader {
 		return exit.Errorf(validateExitError,
-			"Unable to get the configuration: the loader '%s' is not known, there is %s", l, loader)
+			"Unable to get the configuration: the loader '%s' is not known; only %s is supported", l, loader)
 	}
 	doc, err := t.load(c)
 	if err != nil {

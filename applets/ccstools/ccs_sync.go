@@ -52,17 +52,19 @@ func runSync(ctx context.Context, env platform.Env, args []string) error {
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: syncHelp,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "f", Usage: "`FILE` the file (/etc/cluster/cluster.conf)", Destination: &t.File},
-			&cli.BoolFlag{Name: "i", Usage: "add one to its config_version before", Destination: &t.increment},
+			&cli.StringFlag{Name: "f", Usage: "`FILE` the file to send (default: /etc/cluster/cluster.conf)",
+				Destination: &t.File},
+			&cli.BoolFlag{Name: "i", Usage: "increment config_version before sending", Destination: &t.increment},
 			&cli.BoolFlag{Name: "w", Usage: "send nothing if the file has warnings", Destination: &t.Strict},
 			&cli.StringFlag{
-				Name: "c", Usage: "`DIR` the folder of cacert.pem and privkey.pem (/var/lib/ricci/certs)",
+				Name:        "c",
+				Usage:       "`DIR` the directory with cacert.pem and privkey.pem (default: /var/lib/ricci/certs)",
 				Destination: &t.certs,
 			},
-			cmdline.PortFlag("ricci's port (11111)", func(port uint16) { t.port = int(port) }),
-			cmdline.FingerprintFlag("accept this certificate of a ricci, and ask about none", t.fingerprints.Add),
-			&cli.BoolFlag{Name: "v", Usage: "say which nodes have it", Destination: &t.verbose},
-			cmdline.HelpFlag("-h", "this text"),
+			cmdline.PortFlag("ricci's port (default: 11111)", func(port uint16) { t.port = int(port) }),
+			cmdline.FingerprintFlag("accept this ricci certificate, and do not prompt for any", t.fingerprints.Add),
+			&cli.BoolFlag{Name: "v", Usage: "list the nodes that received the file", Destination: &t.verbose},
+			cmdline.HelpFlag("-h", "show help"),
 			cmdline.SuiteVersionFlag(args[0]),
 		},
 		Action: func(c *cli.Context) error {

@@ -52,7 +52,7 @@ func runTool(ctx context.Context, env platform.Env, args []string) error {
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "help", Aliases: []string{"h"}, Usage: "print the commands"},
 			&cli.BoolFlag{Name: "V", Usage: "print the version"},
-			&cli.BoolFlag{Name: "verbose", Usage: "say what is done"},
+			&cli.BoolFlag{Name: "verbose", Usage: "print each step"},
 		},
 		Commands: t.commands(), Action: t.root,
 		OnUsageError: usageError,

@@ -41,14 +41,17 @@ func (t *toolCmd) commands() []*cli.Command {
 			Action: t.query,
 			Flags:  []cli.Flag{boolean("lite", "n", "use the reduced path language")}},
 		{Name: "addnode", Usage: "add a node", ArgsUsage: "NAME [name=value...]", Action: t.addNode,
-			Flags: editFlags(str("nodeid", "n", "the node's `ID`"), str("votes", "v", "its `VOTES` (1)"),
-				str("altname", "a", "its `NAME` on the second ring"),
-				str("fence", "f", "the `DEVICE` that fences it"))},
+			Flags: editFlags(str("nodeid", "n", "the node's `ID`"), str("votes", "v",
+				"the node's `VOTES` (default: 1)"),
+				str("altname", "a", "the node's `NAME` on the second ring"),
+				str("fence", "f", "the `DEVICE` that fences the node"))},
 		{Name: "addfence", Usage: "add a fence device", ArgsUsage: "NAME AGENT [name=value...]",
 			Action: t.addPlain("fence", "agent"), Flags: editFlags()},
 		{Name: "addservice", Usage: "add a service", ArgsUsage: "NAME [name=value...]", Action: t.addPlain("service"),
-			Flags: editFlags(str("domain", "d", "its failover `DOMAIN`"), str("autostart", "a", "0 or 1"),
-				str("exclusive", "x", "0 or 1"), str(resource.AttrRecovery, "r", "its `POLICY`"))},
+			Flags: editFlags(str("domain", "d", "the service's failover `DOMAIN`"),
+				str("autostart", "a", "whether the service starts automatically: `0|1`"),
+				str("exclusive", "x", "whether the service needs a node to itself: `0|1`"),
+				str(resource.AttrRecovery, "r", "the service's recovery `POLICY`"))},
 		{Name: "addscript", Usage: "add a shared script", ArgsUsage: "NAME FILE [name=value...]",
 			Action: t.addPlain("script", "file"), Flags: editFlags()},
 		{Name: "addip", Usage: "add a shared address", ArgsUsage: "ADDRESS [name=value...]", Action: t.addPlain("ip"),
@@ -56,9 +59,9 @@ func (t *toolCmd) commands() []*cli.Command {
 		{Name: "addfs", Usage: "add a shared file system", ArgsUsage: "NAME DEVICE MOUNTPOINT [name=value...]",
 			Action: t.addPlain("fs", "device", "mountpoint"), Flags: editFlags()},
 		{Name: "addfdomain", Usage: "add a failover domain", ArgsUsage: "NAME NODE[:PRIORITY]...", Action: t.addDomain,
-			Flags: editFlags(boolean("restricted", "r", "the service runs only on these nodes"),
-				boolean("ordered", "p", "the nodes have priorities"),
-				boolean("nofailback", "f", "no move to a better node"))},
+			Flags: editFlags(boolean("restricted", "r", "run services only on these nodes"),
+				boolean("ordered", "p", "prefer nodes by their priority"),
+				boolean("nofailback", "f", "do not fail back when a preferred node returns"))},
 		t.list("lsnode", "list the nodes", lsNode),
 		t.list("lsfence", "list the fence devices", lsFence),
 		t.list("lsservice", "list the services", lsService),
@@ -66,18 +69,19 @@ func (t *toolCmd) commands() []*cli.Command {
 		t.list("lsip", "list the shared addresses", lsResource("ip", "IP Address", "Monitor Link", "monitor_link")),
 		t.list("lsfs", "list the shared file systems", lsResource("fs", "Name", "Mountpoint", "mountpoint")),
 		t.list("lsfdomains", "list the failover domains", lsDomains),
-		{Name: "create", Usage: "make a new configuration", ArgsUsage: "NAME", Action: t.create,
-			Flags: []cli.Flag{boolean("two-node", "2", "a cluster of two nodes without a quorum disk"),
-				str("nodes", "n", "with `N` nodes"),
-				str("fence", "f", "with a fence device of `AGENT`"), inFlag()}},
-		{Name: "addnodeids", Usage: "give an id to every node without one", Action: t.addNodeIDs,
-			Flags: editFlags(str("start", "n", "count from `START` (1)"),
-				str("multicast", "m", "also set the multicast `ADDRESS`"), boolean("verbose", "v", "print the ids"))},
+		{Name: "create", Usage: "create a new configuration", ArgsUsage: "NAME", Action: t.create,
+			Flags: []cli.Flag{boolean("two-node", "2", "create a two-node cluster without a quorum disk"),
+				str("nodes", "n", "add `N` nodes"),
+				str("fence", "f", "add a fence device that uses `AGENT`"), inFlag()}},
+		{Name: "addnodeids", Usage: "assign an ID to every node that has none", Action: t.addNodeIDs,
+			Flags: editFlags(str("start", "n", "count from `START` (default: 1)"),
+				str("multicast", "m", "also set the multicast `ADDRESS`"), boolean("verbose", "v",
+					"print the assigned IDs"))},
 	}
 	for _, k := range edit.Kinds() {
 		list = append(list,
 			&cli.Command{
-				Name: "del" + k.Word, Usage: "delete a " + k.What, ArgsUsage: "NAME", Action: t.remove(k),
+				Name: "del" + k.Word, Usage: "delete the named " + k.What, ArgsUsage: "NAME", Action: t.remove(k),
 				Flags: editFlags(),
 			})
 	}
@@ -184,7 +188,7 @@ func (t *toolCmd) create(c *cli.Context) error {
 func (t *toolCmd) addNodeIDs(c *cli.Context) error {
 	start, err := strconv.Atoi(cmp.Or(c.String("start"), "1"))
 	if err != nil || start < 1 {
-		return exit.Errorf(toolExitFailed, "ccs_tool addnodeids: -n needs a number from 1, not '%s'",
+		return exit.Errorf(toolExitFailed, "ccs_tool addnodeids: -n needs a positive number, not '%s'",
 			c.String("start"))
 	}
 	return t.edit(c, func(doc *xmldoc.Document) error {
@@ -195,7 +199,7 @@ func (t *toolCmd) addNodeIDs(c *cli.Context) error {
 		})
 		if !edit.SetMulticast(doc, c.String("multicast")) {
 			fmt.Fprintln(t.env.Stderr,
-				"WARNING: this configuration has no multicast address: it follows from the name of the cluster.")
+				"WARNING: this configuration has no multicast address: it is derived from the cluster name.")
 			fmt.Fprintln(t.env.Stderr, "WARNING: use -m to set one if another cluster of that name is on the network.")
 		}
 		return nil

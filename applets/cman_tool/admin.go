@@ -109,7 +109,7 @@ func (t *tool) find(e cluster.Engine, name string) (cluster.Node, error) {
 func (t *tool) services() error {
 	domain, err := api.NewClient(t.env.FS).FenceDomain(t.ctx)
 	if err != nil {
-		return t.die("ask for the fence domain: %v", err)
+		return t.die("query the fence domain: %v", err)
 	}
 	if !domain.Joined {
 		return t.die("this node is not in the fence domain; join it with \"fence_tool join\"")

@@ -76,7 +76,7 @@ func (t *tool) run(c *cli.Context) error {
 		return err
 	}
 	if t.onCorosync() && !localnode.OnCorosync(t.env) {
-		return t.die("%s is for corosync; the nodes of the embedded engine (%s) come and go with their daemons",
+		return t.die("%s is for corosync; the nodes of the embedded engine (%s) join and leave with their daemons",
 			t.command, localnode.EngineVariable)
 	}
 	switch t.command {

@@ -12,8 +12,8 @@ import (
 const (
 	helpHead      = "Usage:\n\ncman_tool COMMAND [options]\n\n"
 	helpParagraph = "  {{printf `%-17s` .Name}}{{.Usage}}\n{{.Description}}\n"
-	helpFoot      = "Options of all commands:\n    -h, -?           this help; also --help\n" +
-		"    -V               the version\n"
+	helpFoot      = "Options of all commands:\n    -h, -?           show help; " +
+		"also --help\n    -V               print the version\n"
 	help        = helpHead + "{{range .Commands}}" + helpParagraph + "{{end}}" + helpFoot
 	commandHelp = helpHead + helpParagraph + helpFoot
 )
@@ -28,65 +28,65 @@ func commands(action cli.ActionFunc) []*cli.Command {
 		}
 	}
 	return []*cli.Command{
-		command("join", "make corosync's configuration from cluster.conf and start it", `
+		command("join", "generate corosync.conf from cluster.conf, and start corosync", `
     -n NAME          the name of this node in cluster.conf
     -c NAME          the name of the cluster
     -N ID            the id of this node
     -v VOTES         the votes of this node
     -e VOTES         the expected votes of the cluster
-    -2               one vote makes quorum in a cluster of two; needs -e 1
+    -2               let one of two nodes have quorum; needs -e 1
     -p PORT          the UDP port
     -k FILE          the key file
-    -D MODE          attached: fail, warn or none on a bad cluster.conf
+    -D MODE          if cluster.conf is invalid: -Dfail, -Dwarn or -Dnone
     -w               wait until the node is a member
     -q               wait until the cluster is quorate
-    -t SECONDS       limit of the waiting
-    -m ADDR          accepted; multicast is no longer used
-    -C MODULE        accepted
-    -o NAME          accepted
-    -i ID            accepted
-    -A               accepted
-    -P               accepted
-    -z               accepted
-    -X               refused: corosync 3 needs a list of nodes
+    -t SECONDS       how long to wait
+    -m ADDR          ignored; multicast is no longer used
+    -C MODULE        ignored
+    -o NAME          ignored
+    -i ID            ignored
+    -A               ignored
+    -P               ignored
+    -z               ignored
+    -X               not supported: corosync 3 needs a list of nodes
 `),
-		command("prepare", "make corosync's configuration as join does, at a boot", ""),
-		command("leave", "stop corosync in order", `
-    remove           lower the quorum of the others
-    force            go even if a client refuses
+		command("prepare", "generate corosync.conf as join does; used at boot", ""),
+		command("leave", "leave the cluster, and stop corosync cleanly", `
+    remove           lower the quorum of the remaining nodes
+    force            leave even if a client refuses
     -w               keep trying while a client refuses
-    -t SECONDS       limit of the waiting
+    -t SECONDS       how long to wait
 `),
-		command("kill", "make corosync of other nodes end at once", `
-    -n NAME          the node; may be repeated
+		command("kill", "make corosync exit immediately on other nodes", `
+    -n NAME          the node to kill; may be repeated
 `),
 		command("expected", "change the expected votes of the cluster", `
-    -e VOTES         the new number
+    -e VOTES         the new number of expected votes
 `),
 		command("votes", "change the votes of a node", `
-    -v VOTES         the new number
-    -n NAME          the node; without it this one
+    -v VOTES         the new number of votes
+    -n NAME          the node to change (default: this node)
 `),
 		command("version", "show the version of the running configuration", `
-    -r               attached value ignored: load the new cluster.conf
-    -S               do not run ccs_sync before
-    --fingerprint [HOST=]SHA256  for ccs_sync: accept this certificate of a ricci
-    -D MODE          attached: fail, warn or none on a bad cluster.conf
+    -r               activate the new cluster.conf; an attached version is ignored
+    -S               do not run ccs_sync first
+    --fingerprint [HOST=]SHA256  for ccs_sync: accept this ricci certificate
+    -D MODE          if cluster.conf is invalid: -Dfail, -Dwarn or -Dnone
 `),
 		command("wait", "wait until the node is a member", `
     -q               wait until the cluster is quorate
-    -t SECONDS       limit of the waiting
+    -t SECONDS       how long to wait
 `),
 		command("status", "show the cluster and this node", ""),
 		command("nodes", "show all nodes", `
-    -a               with their addresses
-    -n NAME          only this node; may be repeated
-    -F FIELDS        fields instead of the table: id,name,type,addr,votes,exp,state
+    -a               also show the addresses
+    -n NAME          show only this node; may be repeated
+    -F FIELDS        print only these fields: id,name,type,addr,votes,exp,state
 `),
 		command("services", "show the fence domain", ""),
-		command("debug", "switch corosync's debug messages", `
-    -d MASK          attached: 0 for off
-    -f               accepted
+		command("debug", "turn corosync's debug messages on or off", `
+    -d MASK          -d0 turns them off, and any other number on
+    -f               ignored
 `),
 	}
 }

@@ -80,7 +80,7 @@ func (t *tool) step() error {
 	var order rollout.StepRequest
 	err := json.NewDecoder(t.env.Stdin).Decode(&order)
 	if err != nil {
-		return t.die("read the order: %v", err)
+		return t.die("read the request: %v", err)
 	}
 	answer, _ := assemble.Rollout(t.env).Step(t.ctx, order) // The answer has the error.
 	return json.NewEncoder(t.env.Stdout).Encode(answer)

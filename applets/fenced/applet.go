@@ -42,7 +42,7 @@ const help = `Usage:
 fenced [options]
 
 {{options .Flags 2 10}}
-What is given here is not read from cluster.conf.
+These options override cluster.conf.
 `
 
 // options are the command line.
@@ -55,7 +55,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	var o options
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: help,
-		Flags: append(o.flags(), cmdline.HelpFlag("-h", "this text"),
+		Flags: append(o.flags(), cmdline.HelpFlag("-h", "show help"),
 			cmdline.SuiteVersionFlag(args[0])),
 		Action: cmdline.RefuseOperands(func(*cli.Context) error { return serve(ctx, env, args, o) }),
 	}, args)
@@ -104,7 +104,7 @@ func (o *options) flags() []cli.Flag {
 		},
 		&cmdline.FuncFlag{
 			Name: "r", Arg: "PATH", Set: cmdline.NeverFails(o.addDir),
-			Usage: "a folder that must be empty at the start; may be repeated,\nand \"-r -\" drops the default ones",
+			Usage: "a directory that must be empty at startup; may be repeated,\nand \"-r -\" drops the default ones",
 		},
 		&cli.BoolFlag{
 			Name: "c", Usage: "do not wait for missing nodes at startup", Destination: &o.CleanStart,
@@ -113,19 +113,20 @@ func (o *options) flags() []cli.Flag {
 			Name: "s", Usage: "do not wait at startup for missing nodes without a method",
 			Destination: &o.SkipUndefined,
 		},
-		&cli.BoolFlag{Name: "q", Usage: "no D-Bus signals", Destination: &o.NoDBus},
-		delayFlag("j", "delay before fencing after a node joined (6); -1 forever", -1, &o.PostJoinDelay),
-		delayFlag("f", "delay before fencing after a node failed (0); -1 forever", -1, &o.PostFailDelay),
-		delayFlag("R", "wait for a manual override after a failed attempt (3)", minOverride, &o.OverrideTime),
+		&cli.BoolFlag{Name: "q", Usage: "do not send D-Bus signals", Destination: &o.NoDBus},
+		delayFlag("j", "delay before fencing after a node joins (default: 6); -1 means forever", -1, &o.PostJoinDelay),
+		delayFlag("f", "delay before fencing after a node fails (default: 0); -1 means forever", -1, &o.PostFailDelay),
+		delayFlag("R", "how long to wait for a manual override after a failed attempt (default: 3)",
+			minOverride, &o.OverrideTime),
 		&cli.StringFlag{
-			Name: "O", Usage: "`PATH` the pipe for it (/var/run/cluster/fenced_override)",
+			Name: "O", Usage: "`PATH` the FIFO for manual overrides (default: /var/run/cluster/fenced_override)",
 			Destination: &o.OverridePath,
 		},
 		&cli.BoolFlag{
 			Name: "join", Usage: `join the fence domain at once, as "fence_tool join" does`, Destination: &o.Join,
 		},
 		&cli.BoolFlag{
-			Name: "after-stop", Usage: "for systemd: leave the fence domain if no daemon has",
+			Name: "after-stop", Usage: "for systemd: leave the fence domain if the daemon has not done so",
 			Destination: &o.AfterStop,
 		},
 	}
@@ -134,7 +135,7 @@ func (o *options) flags() []cli.Flag {
 // checkCompatibility is -g.
 func checkCompatibility(value string) error {
 	if value != "0" {
-		return fmt.Errorf("-g %s: there is no cluster2 to be compatible with; only 0 works", value)
+		return fmt.Errorf("-g %s: cluster2 compatibility is not supported; only 0 works", value)
 	}
 	return nil
 }

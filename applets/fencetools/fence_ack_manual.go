@@ -42,21 +42,25 @@ const ackUsage = `Usage:
 fence_ack_manual NODE
 fence_ack_manual -n NODE
 
-Say that NODE is off. Do it only after having switched it off by hand: fenced
+Confirm that NODE is off. Do this only after powering it off by hand: fenced
 takes your word for it, and its services are started elsewhere.
 
 {{options .Flags 2 5}}`
 
 func runAck(ctx context.Context, env platform.Env, args []string) error {
 	misuse := func(c *cli.Context) error { return cmp.Or(cmdline.ShowHelp(c), exit.With(ackExitError)) }
-	help := cmdline.HelpFlag("-h", "this text")
+	help := cmdline.HelpFlag("-h", "show help")
 	if !slices.Equal(args[1:], []string{"--help"}) {
 		help.Instead = misuse // the original's -h fails
 	}
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: ackUsage,
-		Flags:                 []cli.Flag{&cli.BoolFlag{Name: "n", Usage: "accepted: how it was called before"}, help},
-		OnUsageError:          func(c *cli.Context, _ error, _ bool) error { return misuse(c) },
+		Flags: []cli.Flag{&cli.BoolFlag{Name: "n",
+			Usage: "accepted for compatibility with old scripts"}, help},
+		OnUsageError: func(c *cli.Context, err error, _ bool) error {
+			fmt.Fprintf(env.Stderr, "fence_ack_manual: %v\n", err)
+			return misuse(c)
+		},
 		Action: func(c *cli.Context) error {
 			node := c.Args().First()
 			if c.NArg() != 1 || node == "" || strings.HasPrefix(node, "-") {

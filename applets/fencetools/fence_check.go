@@ -71,27 +71,30 @@ func runCheck(ctx context.Context, env platform.Env, args []string) error {
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: checkHelp,
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "d", Usage: "no log file", Destination: &t.noLog},
-			&cli.BoolFlag{Name: "v", Usage: "tell of every check", Destination: &t.verbose},
+			&cli.BoolFlag{Name: "d", Usage: "do not write a log file", Destination: &t.noLog},
+			&cli.BoolFlag{Name: "v", Usage: "report every check", Destination: &t.verbose},
 			&cli.BoolFlag{
-				Name: "e", Usage: "show the agents' arguments where something failed", Destination: &t.showArgs,
+				Name: "e", Usage: "show the agents' arguments for failed checks", Destination: &t.showArgs,
 			},
 			&cli.BoolFlag{
-				Name: "f", Usage: "do not ask whether the cluster and the fence domain are in order",
+				Name: "f", Usage: "skip the checks of the cluster and the fence domain",
 				Destination: &t.forced,
 			},
 			&cli.BoolFlag{
-				Name: "r", Usage: "send a password again although z/VM has refused it twice",
+				Name: "r", Usage: "try a password again even if z/VM has rejected it twice",
 				Destination: &t.retryPassword,
 			},
 			&cli.StringFlag{
-				Name: "c", Usage: "`FILE` use this cluster.conf, not the one that the cluster runs with",
+				Name: "c", Usage: "`FILE` use this cluster.conf instead of the running configuration",
 				Destination: &t.file,
 			},
-			cmdline.HelpFlag("-h", "this text"),
+			cmdline.HelpFlag("-h", "show help"),
 			cmdline.SuiteVersionFlag("fence_check version"),
 		},
-		OnUsageError: func(c *cli.Context, _ error, _ bool) error { return misuse(c) },
+		OnUsageError: func(c *cli.Context, err error, _ bool) error {
+			fmt.Fprintf(env.Stderr, "fence_check: %v\n", err)
+			return misuse(c)
+		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return misuse(c)

@@ -50,7 +50,7 @@ fence_domain <input
 
 Wait until the fence daemons of the cluster know that a node is off. The input
 is that of a fence agent, lines of name=value: node=NODEID, and timeout=SECONDS
-(3600) after which it fails. Nothing is switched off or on by it.
+(3600) after which it fails. It never powers a node off or on.
 
 {{options .Flags 2 5}}`
 
@@ -64,7 +64,7 @@ type domainRequest struct {
 func runDomain(ctx context.Context, env platform.Env, args []string) error {
 	return cmdline.Dialect{FaultsAreOperands: true}.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: domainHelp,
-		Flags:                 []cli.Flag{cmdline.HelpFlag("-h", "this text")},
+		Flags:                 []cli.Flag{cmdline.HelpFlag("-h", "show help")},
 		Action:                func(c *cli.Context) error { return awaitFencing(ctx, env, c.Args().Slice()) },
 	}, args)
 }
@@ -89,7 +89,7 @@ func parseDomain(in io.Reader, args []string) (domainRequest, error) {
 	lines := bufio.NewScanner(io.LimitReader(in, maxInput))
 	if len(args) > 0 {
 		if len(args) > 1 {
-			return r, fmt.Errorf("%d arguments, want a node id", len(args))
+			return r, fmt.Errorf("got %d arguments, but expected one node id", len(args))
 		}
 		lines = bufio.NewScanner(strings.NewReader("node=" + args[0]))
 	}

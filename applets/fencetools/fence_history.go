@@ -50,8 +50,8 @@ func runHistory(ctx context.Context, env platform.Env, args []string) error {
 			&cli.BoolFlag{
 				Name: "follow", Aliases: []string{"f"}, Usage: "keep printing new operations until interrupted",
 			},
-			&cli.BoolFlag{Name: "json", Usage: "print an object of JSON for each operation, one a line"},
-			&cli.StringFlag{Name: "node", Usage: "only what happened to the node `NAME`"},
+			&cli.BoolFlag{Name: "json", Usage: "print one JSON object per line, for each operation"},
+			&cli.StringFlag{Name: "node", Usage: "show only the node `NAME`"},
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
@@ -62,8 +62,7 @@ func runHistory(ctx context.Context, env platform.Env, args []string) error {
 			return showHistory(c, env, conf)
 		},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
-			return exit.Errorf(historyExitUsage, "fence_history: %s; see 'fence_history --help'",
-				cmdline.GoWording(err))
+			return exit.Errorf(historyExitUsage, "fence_history: %v; see 'fence_history --help'", err)
 		},
 	}
 	return cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
@@ -151,7 +150,7 @@ func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
 	case err != nil:
 		return exit.Errorf(historyExitFailed, "fence_history: ask fenced: %w", err)
 	}
-	return exit.Errorf(historyExitFailed, "fence_history: fenced ended")
+	return exit.Errorf(historyExitFailed, "fence_history: fenced has exited")
 }
 
 const historyHeader = "END\tNODE\tRESULT\tHOW\tBY\tTOOK\tTRIES\tDEVICE\tAGENT\tREASON\n"

@@ -98,22 +98,22 @@ func (t *nodeCmd) run(ctx context.Context, env platform.Env) error {
 func (t *nodeCmd) flags() []cli.Flag {
 	return []cli.Flag{
 		&cmdline.FuncFlag{
-			Name: "U", Usage: "unfence the node; without a name, this one",
+			Name: "U", Usage: "unfence the node (default: this node)",
 			Set: cmdline.NeverFails(func(string) { t.mode = method.ModeUnfence }),
 		},
 		&cmdline.FuncFlag{
-			Name: "S", Usage: "ask for the status, by all devices of all methods",
+			Name: "S", Usage: "query the node's status from every device of every method",
 			Set: cmdline.NeverFails(func(string) { t.mode = method.ModeStatus }),
 		},
 		&cmdline.FuncFlag{
-			Name: "m", Arg: "NUMBER", Usage: "ask only method NUMBER, from 1; with -S", Set: t.setMethod,
+			Name: "m", Arg: "NUMBER", Usage: "with -S: query only this method, counting from 1", Set: t.setMethod,
 		},
-		&cli.BoolFlag{Name: "v", Usage: "say how each device did; -vv also with its arguments", Count: &t.verbose},
+		&cli.BoolFlag{Name: "v", Usage: "show the result of each device; -vv adds its arguments", Count: &t.verbose},
 		&cmdline.FuncFlag{
-			Name: "e", Arg: "0|1", Usage: "tell fenced that the node was fenced (1)",
+			Name: "e", Arg: "0|1", Usage: "whether to tell fenced that the node was fenced (default: 1)",
 			Set: cmdline.NeverFails(func(value string) { t.notifyFenced = value != "0" }),
 		},
-		cmdline.HelpFlag("-h", "this text"),
+		cmdline.HelpFlag("-h", "show help"),
 		cmdline.SuiteVersionFlag(t.name),
 	}
 }
@@ -121,7 +121,7 @@ func (t *nodeCmd) flags() []cli.Flag {
 func (t *nodeCmd) setMethod(value string) (err error) {
 	t.method, err = strconv.Atoi(value)
 	if err != nil || t.method < 1 {
-		return fmt.Errorf("-m is %q: it must be the number of a method, from 1", value)
+		return fmt.Errorf("-m is %q: it must be a method number, counting from 1", value)
 	}
 	return nil
 }
@@ -132,7 +132,7 @@ func (t *nodeCmd) parseNode(words []string) error {
 	case len(words) > 1:
 		return exit.Errorf(nodeExitFailed, "%s: unknown option %s", t.name, words[1])
 	case t.method > 0 && t.mode != method.ModeStatus:
-		return exit.Errorf(nodeExitFailed, "%s: -m goes with -S only", t.name)
+		return exit.Errorf(nodeExitFailed, "%s: -m needs -S", t.name)
 	case len(words) == 1:
 		t.node = words[0]
 	case t.mode != method.ModeUnfence:

@@ -73,7 +73,8 @@ func sbdAction(ctx context.Context, env platform.Env, action string, v *agentpro
 	case !agentproto.NeedsPlug(action):
 		err = errors.New(`this agent has no list of nodes; see "sbd list"`)
 	case daemon.Unguarded(env.FS, node):
-		err = fmt.Errorf("by its last report, sbd does not guard %s, so a poison pill would prove nothing", node)
+		err = fmt.Errorf("according to its last report, sbd does not guard %s, so a poison pill would prove nothing",
+			node)
 	case action == agentproto.Status: // The last message in a slot says nothing about the node, so it is never "off".
 		_, err = client.Reach(ctx, devices, slot)
 	default:

@@ -71,12 +71,12 @@ type toolCmd struct {
 func runTool(ctx context.Context, env platform.Env, args []string) error {
 	t := &toolCmd{ctx: ctx, env: env, name: args[0]}
 	flags := []cli.Flag{
-		&cli.BoolFlag{Name: "n", Usage: "show all nodes; for ls", Destination: &t.showAllNodes},
-		secondsFlag("t", "try so long to reach the cluster (0), -1 forever; for join", &t.connectWait),
-		secondsFlag("q", "wait so long for quorum (0); for join", &t.quorumWait),
-		secondsFlag("m", "wait so long for all nodes of cluster.conf (0); for join", &t.membersWait),
-		secondsFlag("w", "wait so long for the result (0); for join and leave", &t.resultWait),
-		cmdline.HelpFlag("-h", "this text"),
+		&cli.BoolFlag{Name: "n", Usage: "with ls: show all nodes", Destination: &t.showAllNodes},
+		secondsFlag("t", "with join: how long to retry connecting (default: 0); -1 means forever", &t.connectWait),
+		secondsFlag("q", "with join: how long to wait for quorum (default: 0)", &t.quorumWait),
+		secondsFlag("m", "with join: how long to wait for all configured nodes (default: 0)", &t.membersWait),
+		secondsFlag("w", "with join or leave: how long to wait for the result (default: 0)", &t.resultWait),
+		cmdline.HelpFlag("-h", "show help"),
 		cmdline.SuiteVersionFlag(t.name),
 	}
 	operations := map[string]func() error{}
@@ -104,7 +104,7 @@ func runTool(ctx context.Context, env platform.Env, args []string) error {
 			command("ls", "show the state of the fence domain", t.ls),
 			command("join", "join the fence domain", t.join),
 			command("leave", "leave the fence domain", t.leave),
-			command("dump", "show what fenced logged, debug lines too", t.dump),
+			command("dump", "show fenced's log, including debug messages", t.dump),
 		},
 	}, args)
 }

@@ -30,7 +30,7 @@ const Name = "haobox-crm"
 // Applet is the table's row.
 var Applet = applet.Applet{
 	Name: Name, Section: 8, Class: applet.Agent,
-	Summary: "the commands of Pacemaker that OCF agents call",
+	Summary: "emulate the Pacemaker commands that OCF agents call",
 	Run:     run,
 }
 
@@ -69,7 +69,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		"crm_node": t.crmNode, "crm_resource": t.crmResource, "crm_mon": t.crmMon, "cibadmin": t.cibadmin,
 		"pacemakerd": t.pacemakerd,
 	}[t.name]()
-	app.Flags = append(app.Flags, cmdline.VersionFlag("print the version of Pacemaker that it stands in for",
+	app.Flags = append(app.Flags, cmdline.VersionFlag("print the emulated Pacemaker version",
 		"Pacemaker "+ocf.PacemakerVersion+" (stand-in of haobox)", "version", "$"))
 	app.HideHelpCommand = true
 	app.OnUsageError = func(_ *cli.Context, err error, _ bool) error {
@@ -92,15 +92,18 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 func explain(ctx context.Context, env platform.Env, args []string) error {
 	commands := strings.Join(ocf.PacemakerCommands(), " | ")
 	return cmdline.Run(ctx, env, &cli.App{
-		Usage: "answer OCF agents in the place of Pacemaker", ArgsUsage: commands, HideHelpCommand: true,
-		Action: func(*cli.Context) error { return exit.Errorf(exitUsage, "%s: give a command: %s", Name, commands) },
+		Usage: "answer OCF agents in place of Pacemaker", ArgsUsage: commands, HideHelpCommand: true,
+		Action: func(*cli.Context) error {
+			return exit.Errorf(exitUsage, "%s: specify a command: %s",
+				Name, commands)
+		},
 	}, args)
 }
 
 // refuse returns the error for a command line that we do not serve. Agents often discard what a command prints, so
 // rgmanager's log gets it too.
 func (t command) refuse(ctx context.Context, format string, args ...any) error {
-	text := fmt.Sprintf("%s: %s; haobox has only the part of this command that haobox-crm(8) describes", t.name,
+	text := fmt.Sprintf("%s: %s; haobox supports only the part of this command that haobox-crm(8) describes", t.name,
 		fmt.Sprintf(format, args...))
 	t.log(ctx, text)
 	return exit.Errorf(exitUsage, "%s", text)
@@ -162,6 +165,6 @@ func valueFlag(usage string, names ...string) cli.Flag {
 func (t command) pacemakerd() *cli.App {
 	return &cli.App{
 		Usage:  "print a version for OCF agents",
-		Action: func(c *cli.Context) error { return t.refuse(c.Context, "give --version") },
+		Action: func(c *cli.Context) error { return t.refuse(c.Context, "--version is required") },
 	}
 }

@@ -29,7 +29,7 @@ const (
 
 func sharedFlags() []cli.Flag {
 	return []cli.Flag{
-		valueFlag("the `NODE`", "node", "N", "uname", "U"),
+		valueFlag("the `NODE` that has the attribute", "node", "N", "uname", "U"),
 		valueFlag("`LIFETIME`: reboot or forever", "lifetime", "l"),
 		valueFlag("set the attribute to `VALUE`", "update", "v", "attr-value"),
 		switchFlag("print the attribute; this is the default", "query", "G", "get-value"),
@@ -47,7 +47,7 @@ func (t command) crmAttribute() *cli.App {
 			valueFlag("`SECTION`: status, nodes or crm_config", "type", "t"),
 			valueFlag("`SET` is ignored", "set-name", "s"),
 			&cmdline.FuncFlag{Name: "promotion", Aliases: []string{"p"}, Arg: "RESOURCE", Optional: true,
-				Usage: "the promotion score of the resource, by default of the caller's"},
+				Usage: "use the promotion score of a resource (default: the calling one)"},
 		),
 		Action: func(c *cli.Context) error {
 			if c.IsSet("promotion") {
@@ -64,7 +64,7 @@ func (t command) crmAttribute() *cli.App {
 func (t command) crmMaster() *cli.App {
 	return &cli.App{
 		Usage:  "read and write promotion scores for OCF agents",
-		Flags:  append(sharedFlags(), valueFlag("the `RESOURCE`, by default the caller's", "resource", "r")),
+		Flags:  append(sharedFlags(), valueFlag("the `RESOURCE` (default: the calling one)", "resource", "r")),
 		Action: func(c *cli.Context) error { return t.score(c, c.String("resource"), sectionForever) },
 	}
 }
@@ -89,7 +89,7 @@ func (t command) attribute(c *cli.Context, name, section string) (err error) {
 	}
 	switch {
 	case name == "":
-		return t.refuse(c.Context, "give --name")
+		return t.refuse(c.Context, "--name is required")
 	case section == sectionReboot, section == sectionForever:
 		if a.Node, err = t.node(c.Context, c.String("node")); err != nil {
 			return err
@@ -122,18 +122,18 @@ func (t command) attrdUpdater() *cli.App {
 		Usage: "read and write node attributes that last until a reboot, for OCF agents",
 		Flags: []cli.Flag{
 			valueFlag("the attribute's `NAME`", "name", "n"),
-			valueFlag("the `NODE`, by default this one", "node", "N"),
+			valueFlag("the `NODE` (default: this node)", "node", "N"),
 			valueFlag("set the attribute to `VALUE`", "update", "U", "v"),
 			valueFlag("set the attribute to `VALUE`, and its delay", "update-both", "B"),
-			switchFlag("set only its delay", "update-delay", "Y"),
-			valueFlag("changes count when all nodes have been steady for this `TIME`", "delay", "d"),
-			switchFlag("print the attribute, also if it waits; this is the default", "query", "Q"),
-			switchFlag("print it for all nodes", "all", "A"),
+			switchFlag("set only the attribute's delay", "update-delay", "Y"),
+			valueFlag("apply changes once all nodes have been stable for this `TIME`", "delay", "d"),
+			switchFlag("print the attribute, including a pending change; this is the default", "query", "Q"),
+			switchFlag("print the attribute for all nodes", "all", "A"),
 			switchFlag("remove the attribute", "delete", "D"),
-			switchFlag("let all waiting changes count now", "refresh", "R"),
+			switchFlag("apply all pending changes now", "refresh", "R"),
 			switchFlag("do not delay the change", "private", "p"),
 			switchFlag("ignored", "quiet", "q"),
-			valueFlag("`LIFETIME` is ignored, as by Pacemaker", "lifetime", "l"),
+			valueFlag("`LIFETIME` is ignored, as in Pacemaker", "lifetime", "l"),
 			valueFlag("`SET` is ignored", "set", "s"),
 		},
 		Action: t.updateAttribute,
@@ -146,9 +146,9 @@ func (t command) updateAttribute(c *cli.Context) error {
 	case c.Bool("refresh"):
 		return t.dampen(c.Context, api.Dampen{})
 	case name == "":
-		return t.refuse(c.Context, "give --name")
+		return t.refuse(c.Context, "--name is required")
 	case (c.IsSet("update-both") || c.Bool("update-delay")) && !c.IsSet("delay"):
-		return t.refuse(c.Context, "give --delay")
+		return t.refuse(c.Context, "--delay is required")
 	}
 	node, err := t.node(c.Context, c.String("node"))
 	if err != nil {

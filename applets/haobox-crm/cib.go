@@ -20,7 +20,7 @@ func (t command) cibadmin() *cli.App {
 	return &cli.App{
 		Usage: "print nodes, attributes and OCF resources as a CIB, for OCF agents",
 		Flags: []cli.Flag{
-			switchFlag("print it", "query", "Q"),
+			switchFlag("print the CIB", "query", "Q"),
 			valueFlag("print only `SECTION`: crm_config, nodes, resources, configuration or status", "scope", "o"),
 			switchFlag("ignored: all nodes give the same answer", "local", "l"),
 		},
@@ -33,7 +33,7 @@ func (t command) printCIB(c *cli.Context) error {
 	scope := c.String("scope")
 	switch {
 	case !c.Bool("query"):
-		return t.refuse(c.Context, "give --query")
+		return t.refuse(c.Context, "--query is required")
 	case !slices.Contains([]string{"", "crm_config", "nodes", "resources", "configuration", "status"}, scope):
 		return t.refuse(c.Context, "there is no section %q", scope)
 	}

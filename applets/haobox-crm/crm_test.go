@@ -62,8 +62,8 @@ func TestCommands(t *testing.T) {
 		t.Errorf("cibadmin: %v\n%s", err, n.Must("cibadmin", "-Q"))
 	}
 
-	step(64, "an order to Pacemaker", "crm_attribute -N n2 -n standby -v on")
-	step(64, "an order to Pacemaker", "crm_attribute -n maintenance-mode -v true")
+	step(64, "an instruction to Pacemaker", "crm_attribute -N n2 -n standby -v on")
+	step(64, "an instruction to Pacemaker", "crm_attribute -n maintenance-mode -v true")
 	step(64, "cannot add", "attrd_updater -n count -U value++")
 	step(0, "^$", "crm_attribute -N n2 -t status -n terminate -v false")
 	step(0, "^$", "crm_attribute -N n2 -t status -n terminate -v true")

@@ -37,7 +37,7 @@ func isOrder(a api.Attribute) bool {
 func (t command) obey(ctx context.Context, s api.SetAttribute) error {
 	switch {
 	case s.Name != terminate:
-		return t.refuse(ctx, "%s is an order to Pacemaker, which an agent cannot give here", s.Name)
+		return t.refuse(ctx, "%s is an instruction to Pacemaker, which an agent cannot give here", s.Name)
 	case s.Delete || !cib.IsTrue(s.Value) && cib.Score(s.Value) <= 0:
 		return nil // no such request is ever pending
 	}
@@ -53,7 +53,8 @@ func (t command) fence(ctx context.Context, node string) error {
 	case !s.Quorate:
 		return t.fail(ctx, "%s is not fenced, because this node has no quorum", node)
 	case !s.DisarmedUntil.IsZero():
-		return t.fail(ctx, `%s is not fenced, because the cluster is disarmed; "fence_node %[1]s" does it anyway`,
+		return t.fail(ctx,
+			`%s is not fenced, because the cluster is in maintenance mode; "fence_node %[1]s" does it anyway`,
 			node)
 	}
 	t.log(ctx, t.name+": the attribute terminate asks to fence "+node)

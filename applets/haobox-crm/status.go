@@ -28,8 +28,8 @@ func (t command) crmNode() *cli.App {
 		Usage: "tell OCF agents about the nodes",
 		Flags: []cli.Flag{
 			switchFlag("print the name of this node", "name", "n"),
-			switchFlag("print the number of this node", "cluster-id", "i"),
-			switchFlag("print number, name and state of all nodes", "list", "l"),
+			switchFlag("print the ID of this node", "cluster-id", "i"),
+			switchFlag("print the ID, name and state of all nodes", "list", "l"),
 			switchFlag("print the names of the members", "partition", "p"),
 			switchFlag("print 1 with quorum, and 0 without", "quorum", "q"),
 		},
@@ -39,7 +39,7 @@ func (t command) crmNode() *cli.App {
 
 func (t command) printNodes(c *cli.Context) error {
 	if c.NumFlags() == 0 {
-		return t.refuse(c.Context, "give an option")
+		return t.refuse(c.Context, "an option is required")
 	}
 	s, err := t.status(c.Context)
 	if err != nil {
@@ -142,9 +142,9 @@ func (t command) crmResource() *cli.App {
 	return &cli.App{
 		Usage: "tell OCF agents about a resource",
 		Flags: []cli.Flag{
-			valueFlag("the `RESOURCE`", "resource", "r"),
-			switchFlag("print the nodes that run it", "locate", "W"),
-			valueFlag("print the meta attribute `NAME`; there is only notify", "get-parameter", "g"),
+			valueFlag("the name of the `RESOURCE`", "resource", "r"),
+			switchFlag("print the nodes where the resource is running", "locate", "W"),
+			valueFlag("print the meta attribute `NAME`; only notify is supported", "get-parameter", "g"),
 			switchFlag("needed with --get-parameter", "meta", "m"),
 			switchFlag("print only the names of the nodes", "quiet", "Q"),
 		},
@@ -156,7 +156,7 @@ func (t command) printResource(c *cli.Context) error {
 	name := c.String("resource")
 	asksNotify := c.Bool("meta") && c.String("get-parameter") == "notify"
 	if name == "" || asksNotify == c.Bool("locate") {
-		return t.refuse(c.Context, "give --resource, and --locate or --meta --get-parameter notify")
+		return t.refuse(c.Context, "use --resource, and --locate or --meta --get-parameter notify")
 	}
 	_, all, err := t.primitives(c.Context)
 	if err != nil {
@@ -234,7 +234,7 @@ func (t command) crmMon() *cli.App {
 		Usage: "print nodes, attributes and OCF resources as XML, for OCF agents",
 		Flags: []cli.Flag{
 			valueFlag("`FORMAT` must be xml", "output-as"),
-			switchFlag("the older form of the XML", "as-xml", "X"),
+			switchFlag("print the older XML format", "as-xml", "X"),
 			list("include", "I", true), list("exclude", "U", false),
 			switchFlag("ignored: it always prints once", "one-shot", "1"),
 			switchFlag("ignored: it always prints stopped resources", "inactive", "r"),
@@ -263,7 +263,7 @@ func (t command) printCluster(c *cli.Context, chosen sections) error {
 	if c.Bool("as-xml") {
 		root, version = "crm_mon", `version="`+ocf.PacemakerVersion+`"`
 	} else if c.String("output-as") != "xml" {
-		return t.refuse(c.Context, "give --output-as=xml; people use clustat")
+		return t.refuse(c.Context, "--output-as=xml is required; for a readable status, use clustat")
 	}
 	s, all, err := t.primitives(c.Context)
 	if err != nil {

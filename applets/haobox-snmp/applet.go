@@ -24,7 +24,7 @@ var Applet = applet.Applet{
 	Run:     run,
 }
 
-const summary = "give the cluster's status and alerts to snmpd"
+const summary = "provide the cluster's status and alerts to snmpd"
 
 // TrapName is the name under which it sends one alert. An alert's program gets no arguments.
 const TrapName = "haobox-snmptrap"

@@ -19,11 +19,12 @@ import (
 func (ic importCommand) runAdoption(c *cli.Context) error {
 	switch {
 	case c.Bool("adopt") && c.Bool("undo"):
-		return usage(c, "give either --adopt or --undo")
+		return usage(c, "use either --adopt or --undo")
 	case c.Bool("native"):
-		return usage(c, "only the agents that have started the resources can adopt them: leave out --native")
+		return usage(c, "--native cannot be used here: resources must be adopted with the agents that started them")
 	case c.NArg() > 0 || c.IsSet("corosync") || c.IsSet("output") || c.Bool("check"):
-		return usage(c, "--adopt and --undo work on the running cluster, and take no file and no option but --json")
+		return usage(c,
+			"--adopt and --undo work on the running cluster; they take no file, and no option except --json")
 	case c.Bool("undo"):
 		return ic.undoAdoption(c)
 	}
@@ -42,7 +43,7 @@ func (ic importCommand) importer(c *cli.Context) adopt.Importer {
 			fmt.Fprint(ic.env.Stderr, result.Text())
 		}
 		if result.Refused() {
-			return adopt.Plan{}, errors.New("the cluster.conf would be incomplete: fix what is refused")
+			return adopt.Plan{}, errors.New("the cluster.conf would be incomplete: fix the refused items")
 		}
 		if review {
 			report, err := compare.Check(c.Context, ic.env, source, result)
@@ -62,8 +63,8 @@ func (ic importCommand) adopt(c *cli.Context) error {
 	if err != nil {
 		return cmdline.Fail("haobox config import --adopt: %v", err)
 	}
-	const next = `Nothing is recovered or fenced until "haobox cluster maintenance off". ` +
-		`Until then, "haobox config import --undo" gives everything back.`
+	const next = `Nothing is recovered or fenced until "haobox cluster maintenance off". Until then, ` +
+		`"haobox config import --undo" returns the cluster to Pacemaker.`
 	if len(plan.After) == 0 {
 		return ic.result(c, plan, plan.Text()+"Adopted. "+next+"\n")
 	}
@@ -71,7 +72,8 @@ func (ic importCommand) adopt(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	return cmdline.Fail("haobox config import --adopt: arming would start or stop services: read the plan before you arm")
+	return cmdline.Fail("haobox config import --adopt: leaving maintenance mode would start or stop services; " +
+		"read the plan first")
 }
 
 // undoAdoption is "haobox config import --undo".
@@ -80,5 +82,6 @@ func (ic importCommand) undoAdoption(c *cli.Context) error {
 	if err != nil {
 		return cmdline.Fail("haobox config import --undo: %v", err)
 	}
-	return ic.result(c, map[string]bool{"undone": true}, "Pacemaker has the cluster, and no adoption is open.\n")
+	return ic.result(c, map[string]bool{"undone": true},
+		"Pacemaker manages the cluster, and no adoption is in progress.\n")
 }

@@ -17,8 +17,9 @@ func (hc hostCommands) agents() *cli.Command {
 		Usage: "run fence agents and heuristics for fenced and qdiskd; haobox-agents.service calls this",
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
-				return exit.Errorf(cmdline.ExitUsage, "haobox agents: '%s' is an unexpected argument: "+
-					"it takes programs from fenced and qdiskd alone", c.Args().First())
+				return exit.Errorf(cmdline.ExitUsage,
+					"haobox agents: '%s' is an unexpected argument: it only runs programs for fenced and qdiskd",
+					c.Args().First())
 			}
 			if err := hc.runAgents(c.Context); err != nil {
 				return cmdline.Fail("haobox agents: %v", err)

@@ -20,8 +20,8 @@ type attributeCommands struct{ connection }
 func (ac attributeCommands) attribute() *cli.Command {
 	whose := func() []cli.Flag {
 		return []cli.Flag{
-			&cli.StringFlag{Name: "node", Usage: "the attribute of this `NODE` (default: this node)"},
-			&cli.BoolFlag{Name: "cluster-wide", Usage: "the attribute of the whole cluster"},
+			&cli.StringFlag{Name: "node", Usage: "use the attribute of this `NODE` (default: this node)"},
+			&cli.BoolFlag{Name: "cluster-wide", Usage: "use the cluster-wide attribute"},
 			jsonFlag(),
 		}
 	}
@@ -31,15 +31,16 @@ func (ac attributeCommands) attribute() *cli.Command {
 			Name: "list", Usage: "list the attributes of all nodes",
 			Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, ac.listAttributes),
 		}, {
-			Name: "get", Usage: "print the value that conditions see", ArgsUsage: "NAME",
-			Description: "That is the first of: the node's value until its reboot, its lasting one, the one in\n" +
-				"cluster.conf, and that of the whole cluster. The exit status is 1 if there is none.",
+			Name: "get", Usage: "print the effective value of an attribute", ArgsUsage: "NAME",
+			Description: "In order of precedence, that is the node's value set with --until-reboot, " +
+				"its permanent value, its value in cluster.conf, or the cluster-wide value. " +
+				"The exit status is 1 if none is set.",
 			Flags: whose(), Action: action(1, 1, ac.getAttribute),
 		}, {
 			Name: "set", Usage: "set an attribute", ArgsUsage: "NAME VALUE",
-			Description: "Services whose require or prefer names the attribute may move or stop.",
+			Description: "Services that require or prefer the attribute may move or stop.",
 			Flags: append(whose(),
-				&cli.BoolFlag{Name: "until-reboot", Usage: "forget it when the node is fenced or boots"}),
+				&cli.BoolFlag{Name: "until-reboot", Usage: "discard the value when the node reboots or is fenced"}),
 			Action: action(2, 2, ac.setAttribute),
 		}, {
 			Name: "delete", Usage: "remove an attribute that was set at run time", ArgsUsage: "NAME",

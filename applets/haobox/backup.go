@@ -16,8 +16,8 @@ type backupCommands struct{ connection }
 func (bc backupCommands) backup() *cli.Command {
 	return &cli.Command{
 		Name: "backup", ArgsUsage: "[FILE]", Usage: "save the configuration, the key and the secrets in one file",
-		Description: "Also saves what is disabled, frozen or on standby, but not the data of services.\n" +
-			"FILE may be a folder. Without it, the backup is made in the current one.",
+		Description: "The backup also records what is disabled, frozen or on standby. " +
+			"It does not include application data. FILE may be a directory, and defaults to the current one.",
 		Flags: []cli.Flag{jsonFlag()}, HideHelpCommand: true,
 		Action: func(c *cli.Context) error {
 			err := operands(c, 0, 1)
@@ -28,9 +28,9 @@ func (bc backupCommands) backup() *cli.Command {
 			if err != nil {
 				return failed(c, err)
 			}
-			return bc.result(c, s, fmt.Sprintf("%s has version %d of cluster %s:\n  %s\n"+
-				"It has secrets. Keep it in a safe place, away from the nodes.\n",
-				s.File, s.Version, s.Cluster, strings.Join(s.Files, "\n  ")))
+			return bc.result(c, s, fmt.Sprintf("%s contains version %d of cluster %s:\n  %s\nIt includes secrets. "+
+				"Keep it in a safe place, away from the nodes.\n",
+				s.File, s.Version, s.Cluster, strings.Join(s.Files, "\n ")))
 		},
 	}
 }

@@ -28,7 +28,7 @@ func call[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, Out],
 	}
 	out, err = op.Run(c.Context, to, in, cn.dialog(c))
 	if errors.Is(err, context.Canceled) && !op.ReadOnly {
-		err = errors.New(`interrupted; the cluster finishes what it has begun: see "haobox status"`)
+		err = errors.New(`interrupted; the cluster will finish what it has started: see "haobox status"`)
 	}
 	return out, operationFailed(c, err)
 }
@@ -83,7 +83,7 @@ func (t terminal) ask(c *cli.Context, q rpc.Question) error {
 		return err
 	}
 	if strings.TrimSpace(answer) != q.Word {
-		return errors.New("nothing was done, because nobody has confirmed it")
+		return errors.New("nothing was done, because it was not confirmed")
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func placeholderOf(flags []cli.Flag, option string) (placeholder string) {
 	name := strings.TrimLeft(option, "-")
 	for _, f := range flags {
 		if slices.Contains(f.Names(), name) || name != "" && oldOptions[f.Names()[0]] == name {
-			placeholder, _ = describeFlag(f)
+			placeholder, _ = cmdline.DescribeFlag(f)
 		}
 	}
 	return placeholder
@@ -92,8 +92,8 @@ func placeholderOf(flags []cli.Flag, option string) (placeholder string) {
 
 func optionsOf(command *cli.Command) (out []string) {
 	for _, f := range command.VisibleFlags() {
-		_, usage := describeFlag(f)
-		out = append(out, dashed(f.Names()[0])+"\t"+usage)
+		_, usage := cmdline.DescribeFlag(f)
+		out = append(out, cmdline.Dashed(f.Names()[0])+"\t"+usage)
 	}
 	return out
 }

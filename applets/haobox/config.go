@@ -30,21 +30,22 @@ type configCommands struct{ connection }
 
 func forceFlag() cli.Flag {
 	return &cli.BoolFlag{
-		Name: "force", Usage: "go on although a node cannot run a resource or be fenced, and do not roll back",
+		Name: "force", Usage: "continue even if a node cannot run a resource or be fenced, and do not roll back",
 	}
 }
 
 // apply is "haobox config apply FILE".
 func (cc configCommands) apply() *cli.Command {
 	return &cli.Command{
-		Name: "apply", ArgsUsage: "FILE", Usage: "make a file the configuration of the running cluster",
-		Description: "Shows the difference and what restarts, and raises the version. A file that says what is\n" +
-			"in force changes nothing. FILE may be - for standard input. Leave its config_version as it\n" +
-			"is, so that apply notices what others have changed since; or leave it out.",
+		Name: "apply", ArgsUsage: "FILE", Usage: "apply a cluster.conf to the running cluster",
+		Description: "Shows the changes and which services will restart, and increments the version. " +
+			"Applying an identical configuration changes nothing. Use - as FILE to read standard input. Do not edit " +
+			"config_version: it is used to detect changes that others have made in the meantime. " +
+			"You may also omit it.",
 		Flags: []cli.Flag{dryRunFlag(), forceFlag(), jsonFlag(), &cli.BoolFlag{
-			Name: "overwrite", Usage: "also undo what others have changed since the file's config_version",
+			Name: "overwrite", Usage: "discard changes that others have made since the file's config_version",
 		}, &cli.BoolFlag{
-			Name: "stopped", Usage: `after "haobox cluster stop": give the file to all nodes, for their next start`,
+			Name: "stopped", Usage: `after "haobox cluster stop": copy the file to all nodes for their next start`,
 		}},
 		HideHelpCommand: true,
 		Action:          action(1, 1, cc.applyFile),
@@ -58,12 +59,12 @@ func (cc configCommands) config() *cli.Command {
 			Flags: append(flags, jsonFlag()), HideHelpCommand: true}
 	}
 	return &cli.Command{
-		Name: "config", Usage: "show and edit the configuration, see who changed it, and undo that",
+		Name: "config", Usage: "show, edit, apply, roll back and convert the configuration",
 		HideHelpCommand: true,
 		Subcommands: []*cli.Command{
 			sub("show", "[VERSION]", "print the configuration", action(0, 1, cc.showConfig),
 				&cli.BoolFlag{Name: "secrets", Usage: "also print passwords and comments"}),
-			sub("edit", " ", "change the configuration in $VISUAL or $EDITOR", action(0, 0, cc.editConfig),
+			sub("edit", " ", "edit the configuration in $VISUAL or $EDITOR", action(0, 0, cc.editConfig),
 				forceFlag(), yesFlag()),
 			cc.apply(),
 			sub("diff", "[VERSION [VERSION] | FILE]",
@@ -110,12 +111,12 @@ func (cc configCommands) applyFile(c *cli.Context) error {
 	}
 	change, err := call(c, cc.connection, operate.ApplyConfig, in)
 	if errors.Is(err, operate.ErrOutdated) {
-		return cmdline.Fail(`%w; "haobox config diff %d" shows their changes: add those to the file and give it `+
-			"version %d, or drop them with --overwrite", err, config.VersionOf(doc), change.Version)
+		return cmdline.Fail(`%w; "haobox config diff %d" shows their changes: merge them into the file and set its `+
+			"version to %d, or discard them with --overwrite", err, config.VersionOf(doc), change.Version)
 	}
 	unanswered := err != nil && rpc.CodeOf(err) == "" && !errors.Is(err, rpc.ErrUnreachable)
 	if unanswered && !in.Check && cc.server.cluster == nil {
-		return cmdline.Fail(`%w; "haobox config history" shows whether the change has stayed`, err)
+		return cmdline.Fail(`%w; "haobox config history" shows whether the change was applied`, err)
 	}
 	return cc.changeResult(c, change, changeText(change)+outcomeText(change, in.Check), err)
 }
@@ -262,7 +263,7 @@ func (cc configCommands) diffConfig(c *cli.Context) error {
 	result.Diff = append([]string{}, operate.Diff(from, to)...)
 	text := fmt.Sprintf("--- %s\n+++ %s\n%s\n", result.From, result.To, strings.Join(result.Diff, "\n"))
 	if len(result.Diff) == 0 {
-		text = fmt.Sprintf("%s and %s say the same\n", result.From, result.To)
+		text = fmt.Sprintf("%s and %s are identical\n", result.From, result.To)
 	}
 	return cc.result(c, result, text)
 }
@@ -308,7 +309,7 @@ func (cc configCommands) undoConfig(c *cli.Context) error {
 	}
 	in, version := application(c, doc), strconv.Itoa(config.VersionOf(doc))
 	in.Base, in.Reason = config.Decode(now).Version, c.Command.HelpName+" "+version
-	change, err := cc.reviewAndApply(c, in, "Go back to what version "+version+" says?")
+	change, err := cc.reviewAndApply(c, in, "Roll back to version "+version+"?")
 	if errors.Is(err, operate.ErrOutdated) {
 		return cmdline.Fail(`%w, so nothing was undone: see "haobox config history"`, err)
 	}

@@ -30,7 +30,7 @@ type editing struct {
 	base *xmldoc.Document
 }
 
-var errCannotMerge = errors.New("somebody else has changed the same lines meanwhile")
+var errCannotMerge = errors.New("someone else has changed the same lines in the meantime")
 
 func (cc configCommands) editConfig(c *cli.Context) error {
 	base, err := cc.fetchConfig(c, operate.ConfigQuery{})
@@ -50,12 +50,12 @@ func (cc configCommands) editConfig(c *cli.Context) error {
 	change, err := e.run()
 	text, gone := cc.env.FS.ReadFile(e.file)
 	if !accepted(change, err) && gone == nil && string(text) != string(e.base.Bytes()) {
-		cc.progress(fmt.Sprintf(`your text is kept: "haobox config apply %s" applies it`, e.file))
+		cc.progress(fmt.Sprintf(`your edits were saved; apply them with "haobox config apply %s"`, e.file))
 		return err
 	}
 	left, _ := cc.env.FS.ReadDir(dir)
 	if !accepted(change, err) && len(left) > 1 {
-		cc.progress("what the editor has saved is kept in " + dir)
+		cc.progress("the editor's files were kept in " + dir)
 		return err
 	}
 	for _, entry := range left { // An editor's copies have the passwords too.
@@ -92,7 +92,7 @@ func (e *editing) openEditor() error {
 	editor := cmp.Or(e.env.Getenv("VISUAL"), e.env.Getenv("EDITOR"), "$(command -v editor || echo vi)")
 	err := proc.Interact([]string{"/bin/sh", "-c", editor + ` "$1"`, "sh", e.env.FS.Path(e.file)}, e.env.Environ())
 	if err != nil {
-		return fmt.Errorf("run the editor: %w; nothing was changed, and $VISUAL or $EDITOR chooses another one", err)
+		return fmt.Errorf("run the editor: %w; nothing was changed; set $VISUAL or $EDITOR to use another editor", err)
 	}
 	return e.c.Err()
 }
@@ -127,7 +127,7 @@ func (e *editing) apply() (api.Change, error) {
 			return change, err
 		}
 		e.base = theirs
-		e.progress("somebody else has activated version " + strconv.Itoa(config.VersionOf(theirs)) +
-			" meanwhile; your edit is now made on that")
+		e.progress("someone else has activated version " + strconv.Itoa(config.VersionOf(theirs)) + " in the " +
+			"meantime; your edits were merged into it")
 	}
 }

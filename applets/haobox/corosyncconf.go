@@ -20,17 +20,17 @@ import (
 func (fc fileCommands) corosyncConf() *cli.Command {
 	return &cli.Command{
 		Name:      "corosync",
-		Usage:     "print or check corosync's configuration made from cluster.conf",
+		Usage:     "print or check the corosync.conf that is generated from cluster.conf",
 		UsageText: "haobox config corosync [--check] [--config FILE]",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{
 				Name: "check", Usage: "print nothing; fail if " + corosyncconf.Path + " differs or cannot work",
 			},
-			&cli.StringFlag{Name: "config", Usage: "the `FILE` to read instead of " + config.Path},
+			&cli.StringFlag{Name: "config", Usage: "read this `FILE` instead of " + config.Path},
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return cmdline.UsageError(c, errors.New("corosync-conf takes no arguments"), true)
+				return cmdline.UsageError(c, errors.New("config corosync takes no arguments"), true)
 			}
 			return fc.runCorosyncConf(c.Context, c.Bool("check"), c.String("config"))
 		},
@@ -67,7 +67,7 @@ func (fc fileCommands) runCorosyncConf(ctx context.Context, check bool, file str
 	case err != nil:
 		return cmdline.Fail("haobox: read corosync's configuration: %v", err)
 	case !bytes.Equal(have, conf):
-		return cmdline.Fail("haobox: %s is not what %s gives; 'cman_tool join' or 'cman_tool version -r' writes it",
+		return cmdline.Fail("haobox: %s does not match %s; 'cman_tool join' or 'cman_tool version -r' regenerates it",
 			corosyncconf.Path, file)
 	}
 	return nil

@@ -21,17 +21,22 @@ type drillCommand struct{ connection }
 func (dc drillCommand) drill() *cli.Command {
 	return &cli.Command{
 		Name: "drill", ArgsUsage: "[SERVICE]",
-		Usage: "prove the cluster: move a service, kill it, fence its node, and show what a client saw",
-		Description: "It says what it will do, and asks. It really switches a node off, but never this one. At the " +
-			"end it puts\nthe service back. \"haobox status\" shows the result, with its age. Ctrl-C is safe.",
+		Usage: "test failover: move a service, kill it, fence its node, and measure each outage",
+		Description: "Shows its plan and asks for confirmation first. A drill really powers off a node, " +
+			`but never this one. Afterwards it moves the service back, and "haobox status" shows the result. ` +
+			"It is safe to press Ctrl-C.",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "steps", Usage: "take only the steps in `LIST`, of move,kill,fence"},
-			&cli.StringFlag{Name: "node", Usage: "fence `NODE`, and not the one with the fewest other services"},
-			&cli.StringFlag{Name: "site", Usage: "instead, switch off all nodes of the site `NAME` at once"},
-			&cli.StringFlag{Name: "url", Usage: "the client asks `URL`: http://, https://, tcp:// or ping://"},
-			&cli.DurationFlag{Name: "timeout", Usage: "the limit of each wait", Value: drill.DefaultLimit},
+			&cli.StringFlag{Name: "steps", Usage: "run only the steps in `LIST`: any of move,kill,fence"},
+			&cli.StringFlag{Name: "node",
+				Usage: "fence this `NODE` (default: the one with the fewest other services)"},
+			&cli.StringFlag{Name: "site",
+				Usage: "test the loss of site `NAME` instead, by powering off all its nodes at once"},
+			&cli.StringFlag{Name: "url",
+				Usage: "measure outages with requests to this `URL`: http://, https://, tcp:// or ping://"},
+			&cli.DurationFlag{Name: "timeout", Usage: "how long to wait at each step", Value: drill.DefaultLimit},
 			dryRunFlag(),
-			&cli.BoolFlag{Name: "forget", Usage: "only drop the results of SERVICE from the status"},
+			&cli.BoolFlag{Name: "forget",
+				Usage: "clear the drill results of SERVICE from the status, without running a drill"},
 			yesFlag(), jsonFlag(),
 		},
 		Action: dc.runDrill,
@@ -54,13 +59,13 @@ func (dc drillCommand) drillRequest(c *cli.Context) (drill.Request, error) {
 	}
 	switch err := r.Check(); {
 	case c.IsSet("site") && c.Args().Present():
-		return r, usage(c, "--site takes out all services of a site: name no service")
+		return r, usage(c, "--site affects all services of a site, so it takes no service name")
 	case r.TimeoutSeconds < 1:
 		return r, usage(c, "--timeout must be at least 1s")
 	case err != nil:
 		return r, usage(c, "%w", err)
 	case c.Bool("forget") && (r.Service == "" || c.Bool("dry-run") || c.IsSet("steps")):
-		return r, usage(c, "--forget needs the name of a service, and neither --dry-run nor --steps")
+		return r, usage(c, "--forget needs a service name, and cannot be combined with --dry-run or --steps")
 	}
 	return r, operands(c, 0, 1)
 }
@@ -74,7 +79,7 @@ func (dc drillCommand) runDrill(c *cli.Context) error {
 		if _, err := call(c, dc.connection, drill.Forget, drill.Selection{Service: r.Service}); err != nil {
 			return err
 		}
-		return dc.result(c, map[string]string{"forgotten": r.Service}, "The drills of "+r.Service+" are forgotten.\n")
+		return dc.result(c, map[string]string{"forgotten": r.Service}, "Cleared the drill results of "+r.Service+".\n")
 	}
 	if c.Bool("dry-run") {
 		plan, err := call(c, dc.connection, drill.Plan, r)

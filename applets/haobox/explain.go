@@ -19,13 +19,13 @@ type fileCommands struct{ terminal }
 func (fc fileCommands) explain() *cli.Command {
 	return &cli.Command{
 		Name:      "explain",
-		Usage:     "say what a cluster.conf does",
+		Usage:     "describe what a cluster.conf does",
 		ArgsUsage: "[FILE]",
-		Description: "Nodes and votes, the arithmetic of quorum, who fences whom and how, " +
-			"each service in start order, and what\n" +
-			"happens on each kind of failure. The default is " + config.Path + ". Passwords are left out.",
+		Description: "Describes the nodes and votes, quorum, fencing, the resources of each service in start order, " +
+			"and what happens after each kind of failure. " +
+			"FILE defaults to " + config.Path + ". Passwords are omitted.",
 		Flags: []cli.Flag{&cli.StringFlag{
-			Name: "format", Value: "text", Usage: "`FORMAT` of the page: text, json or svg (a picture)",
+			Name: "format", Value: "text", Usage: "the output `FORMAT`: text, json or svg (a diagram)",
 		}, jsonFlag()},
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 1 {
@@ -46,7 +46,7 @@ func (fc fileCommands) explain() *cli.Command {
 			}[format]
 			if !ok {
 				return exit.Errorf(cmdline.ExitUsage,
-					"haobox config explain: unknown format '%s'; there are text, json and svg", format)
+					"haobox config explain: unknown format '%s'; use text, json or svg", format)
 			}
 			doc, err := fc.readConf("haobox config explain", file)
 			if err != nil {

@@ -19,12 +19,12 @@ import (
 func (fc fileCommands) export() *cli.Command {
 	return &cli.Command{
 		Name:      "export",
-		Usage:     "write a cluster.conf for Pacemaker, or its fencing for dlm_controld",
+		Usage:     "convert a cluster.conf for Pacemaker, or its fencing for dlm_controld",
 		ArgsUsage: "[FILE]",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "to", Usage: "the `FORMAT`: " + strings.Join(pacemaker.Formats(), ", ")},
-			&cli.BoolFlag{Name: "secrets", Usage: "with the passwords; without, they are variables"},
-			&cli.BoolFlag{Name: "only-fencing", Usage: "without the services"},
+			&cli.StringFlag{Name: "to", Usage: "the output `FORMAT`: " + strings.Join(pacemaker.Formats(), ", ")},
+			&cli.BoolFlag{Name: "secrets", Usage: "include the passwords, instead of variables for them"},
+			&cli.BoolFlag{Name: "only-fencing", Usage: "export only the fencing, without the services"},
 		},
 		Action: func(c *cli.Context) error {
 			if c.String("to") == "" {
@@ -32,7 +32,8 @@ func (fc fileCommands) export() *cli.Command {
 			}
 			if c.NArg() > 1 {
 				return exit.Errorf(cmdline.ExitUsage,
-					"haobox config export: unexpected argument '%s'; see 'haobox config export --help'", c.Args().Get(1))
+					"haobox config export: unexpected argument '%s'; see 'haobox config export --help'",
+					c.Args().Get(1))
 			}
 			conf, err := config.Load(fc.env.FS, cmp.Or(c.Args().First(), config.File(fc.env.Getenv)))
 			if err != nil {

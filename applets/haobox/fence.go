@@ -21,21 +21,22 @@ type fenceCommands struct{ connection }
 // fence is "haobox fence": how nodes are switched off, and whether that works.
 func (fc fenceCommands) fence() *cli.Command {
 	return &cli.Command{
-		Name: "fence", Usage: "add, change and prove fence devices, or confirm that a node is off",
+		Name: "fence", Usage: "add, change and test fence devices, or confirm that a node is off",
 		Subcommands: slices.Insert([]*cli.Command{{
-			Name: "list", Usage: "print each node's methods and devices, and the age of their proofs",
+			Name: "list", Usage: "list each node's fence methods and devices, and when they were last checked",
 			Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, fc.listFences),
 		}, {
-			Name: "check", Usage: "prove now that the nodes could be fenced; none is switched off",
+			Name: "check", Usage: "check that the nodes can be fenced, without powering any off",
 			ArgsUsage: "[NODE]",
 			Flags: []cli.Flag{jsonFlag(), &cli.BoolFlag{
-				Name: "retry-password", Usage: "send a password again although the device has refused it twice",
+				Name: "retry-password", Usage: "try a password again even if the device has rejected it twice",
 			}},
 			Action: action(0, 1, fc.checkFences),
 		}, {
-			Name: "confirm", Usage: "say that you have switched off a node that cannot be fenced", ArgsUsage: "NODE",
-			Description: "The cluster takes your word, and starts the node's services elsewhere.\n" +
-				"If the node still runs, they run twice and destroy their data.",
+			Name: "confirm", Usage: "confirm that you have powered off a node that cannot be fenced",
+			ArgsUsage: "NODE",
+			Description: "The cluster takes your word for it, and starts the node's services elsewhere. " +
+				"If the node is still running, they will run twice and corrupt their data.",
 			Flags: []cli.Flag{jsonFlag(), yesFlag()}, Action: action(1, 1, fc.confirmFence),
 		}}, 1, (&deviceCommands{connection: fc.connection}).commands()...),
 	}
@@ -51,7 +52,7 @@ func (fc fenceCommands) listFences(c *cli.Context) error {
 
 func (fc fenceCommands) checkFences(c *cli.Context) error {
 	if c.Args().Present() && c.Args().First() == "" {
-		return usage(c, "the name of the node is empty")
+		return usage(c, "the node name is empty")
 	}
 	in := operate.FenceCheck{Node: c.Args().First(), Insist: c.Bool("retry-password")}
 	list, err := call(c, fc.connection, operate.CheckFencing, in)
@@ -87,7 +88,7 @@ func (fc fenceCommands) confirmFence(c *cli.Context) error {
 	case err != nil:
 		return err
 	case !out.Changed:
-		return fc.result(c, out, out.Node+" is known to be off already.\n")
+		return fc.result(c, out, out.Node+" is already known to be off.\n")
 	}
-	return fc.result(c, out, out.Node+" counts as off. The other nodes take its services over.\n")
+	return fc.result(c, out, out.Node+" now counts as off. The other nodes will take over its services.\n")
 }

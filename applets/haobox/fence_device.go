@@ -25,33 +25,36 @@ type deviceCommands struct {
 	nodes, unset []string
 }
 
-const deviceHelp = "KEY=VALUE are options of the agent. A password is never given here: password= without a value\n" +
-	"asks for it, and keeps it as a secret. Nothing changes unless the device answers for its nodes."
+const deviceHelp = "Each KEY=VALUE is an option of the fence agent. Do not put a password on the command line: " +
+	"use password= without a value, and you are prompted for it. It is stored as a secret. " +
+	"Nothing changes unless the device works for its nodes."
 
 func (d *deviceCommands) commands() []*cli.Command {
 	return []*cli.Command{{
 		Name: "show", Usage: "show the options and the nodes of a fence device", ArgsUsage: "DEVICE",
 		Flags: []cli.Flag{jsonFlag()}, Action: action(1, 1, d.show),
 	}, {
-		Name: "add", Usage: "try a new fence device, and add it", ArgsUsage: "DEVICE AGENT [KEY=VALUE...]",
-		Description: "Example: haobox fence add pdu fence_apc ip=pdu1 username=apc --node n1=3 --node n2=4\n\n" +
-			"Without --node it is for all nodes. It is tried after their other devices have failed.\n" + deviceHelp,
+		Name: "add", Usage: "test a new fence device, and add it", ArgsUsage: "DEVICE AGENT [KEY=VALUE...]",
+		Description: "Example: haobox fence add pdu fence_apc ip=pdu1 username=apc --node n1=3 --node " +
+			"n2=4\n\nWithout --node, the device is used for all nodes. " +
+			"It is tried after their existing devices.\n" + deviceHelp,
 		Flags: d.flags(), Action: d.change(true),
 	}, {
 		Name: "set", Usage: "change a fence device, its password or its nodes", ArgsUsage: "DEVICE [KEY=VALUE...]",
 		Description: "Example: haobox fence set fence ip=vm2.example.org password=\n\n" + deviceHelp,
 		Flags: append(d.flags(), &cmdline.FuncFlag{
-			Name: "unset", Arg: "KEY", Usage: "remove this option of the device",
+			Name: "unset", Arg: "KEY", Usage: "remove this option from the device",
 			Set: cmdline.NeverFails(func(key string) { d.unset = append(d.unset, key) }),
 		}),
 		Action: d.change(false),
 	}, d.trustCommand(), {
-		Name: "rekey", Usage: "replace the ssh key for the libvirt hosts, there and on all nodes",
+		Name: "rekey", Usage: "replace the ssh key for the libvirt hosts, on the hosts and on all nodes",
 		Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, d.rekey),
 	}, {
-		Name: "remove", Usage: "remove a fence device, or take it from some nodes", ArgsUsage: "DEVICE [NODE...]",
+		Name: "remove", Usage: "remove a fence device from the cluster, or from some nodes",
+		ArgsUsage: "DEVICE [NODE...]",
 		Flags: []cli.Flag{dryRunFlag(), yesFlag(), jsonFlag(),
-			&cli.BoolFlag{Name: "force", Usage: "remove it although nothing else can fence a node"}},
+			&cli.BoolFlag{Name: "force", Usage: "remove the device even if that leaves a node without fencing"}},
 		Action: action(1, -1, d.remove),
 	}}
 }
@@ -59,12 +62,14 @@ func (d *deviceCommands) commands() []*cli.Command {
 func (d *deviceCommands) flags() []cli.Flag {
 	return []cli.Flag{
 		&cmdline.FuncFlag{
-			Name: "node", Arg: "NODE[=PORT][,KEY=VALUE...]", Usage: "a node that it fences, with its own options",
-			Set: cmdline.NeverFails(func(word string) { d.nodes = append(d.nodes, word) }),
+			Name: "node", Arg: "NODE[=PORT][,KEY=VALUE...]",
+			Usage: "use the device for this node, with these options; may be repeated",
+			Set:   cmdline.NeverFails(func(word string) { d.nodes = append(d.nodes, word) }),
 		},
-		&cli.StringFlag{Name: "method", Usage: "put it into this `METHOD`, whose devices must all succeed"},
-		&cli.BoolFlag{Name: "first", Usage: "try its method before all others"},
-		&cli.BoolFlag{Name: "force", Usage: "change it although the device does not answer"},
+		&cli.StringFlag{Name: "method",
+			Usage: "add the device to this `METHOD`; all devices of a method must succeed"},
+		&cli.BoolFlag{Name: "first", Usage: "try the device's method before all others"},
+		&cli.BoolFlag{Name: "force", Usage: "make the change even if the device does not respond"},
 		dryRunFlag(), jsonFlag(),
 	}
 }
@@ -94,7 +99,8 @@ func (d *deviceCommands) input(c *cli.Context, add bool) (in fencedevice.DeviceE
 	for _, a := range in.AllOptions() {
 		if fencedevice.IsInline(a) {
 			argv.Hide(a.Value)
-			fault = fmt.Errorf("others can see a command line; %s= without a value asks for it", a.Name)
+			fault = fmt.Errorf("other users can see the command line; use %s= without a value to be prompted for it",
+				a.Name)
 		}
 	}
 	return in, fault
@@ -115,7 +121,7 @@ func (d *deviceCommands) change(add bool) cli.ActionFunc {
 		for _, p := range out.Missing {
 			value, err := d.askSecret(c)(p.Prompt)
 			if _, named := secrets.Named(value); err == nil && (named || value == "") {
-				err = errors.New("it is empty, or names a secret")
+				err = errors.New("it is empty, or refers to a secret")
 			}
 			if err != nil {
 				return fmt.Errorf("read the %s: %w", p.Prompt, err)

@@ -19,13 +19,13 @@ import (
 func (d *deviceCommands) trustCommand() *cli.Command {
 	return &cli.Command{
 		Name: "trust", Usage: "trust the new certificate of a fence device on all nodes", ArgsUsage: "DEVICE",
-		Description: "Example: haobox fence trust fence --certificate next.pem\n\n" +
-			"Run that before the server gets its new certificate, and fencing works throughout. If the server\n" +
-			"has it already, leave the file out: the command connects, and asks you to confirm the fingerprint.",
+		Description: "Example: haobox fence trust fence --certificate next.pem\n\nRun this before the server " +
+			"switches to its new certificate, so that fencing keeps working. If it has already switched, " +
+			"omit --certificate: the command connects, and asks you to confirm the fingerprint.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "certificate", Usage: "trust the server certificate in this `FILE`"},
-			&cli.StringSliceFlag{Name: "fingerprint", Usage: "trust the certificate that has this `SHA256`"},
-			&cli.BoolFlag{Name: "force", Usage: "change the device although it does not answer"},
+			&cli.StringSliceFlag{Name: "fingerprint", Usage: "trust the certificate with this `SHA256` fingerprint"},
+			&cli.BoolFlag{Name: "force", Usage: "make the change even if the device does not respond"},
 			dryRunFlag(), jsonFlag(),
 		},
 		Action: action(1, 1, d.trust),
@@ -49,7 +49,7 @@ func (d *deviceCommands) trust(c *cli.Context) (err error) {
 		}
 		err = d.trustCredential(c, driver.Credential{
 			Host: out.Untrusted.Host, Kind: "certificate", Fingerprint: out.Untrusted.Fingerprint,
-			Alternative: "--certificate FILE", Question: "Is that the new one of this server?",
+			Alternative: "--certificate FILE", Question: "Is this the server's new certificate?",
 		})
 		if err != nil {
 			return err
@@ -64,7 +64,7 @@ func (t terminal) trustCredential(c *cli.Context, x driver.Credential) error {
 		if slices.ContainsFunc(c.StringSlice("fingerprint"), x.Has) {
 			return nil
 		}
-		return fmt.Errorf("the %s of %s has another fingerprint, %s: ask its administrator which is right",
+		return fmt.Errorf("the %s of %s has a different fingerprint, %s: ask its administrator which is right",
 			x.Kind, x.Host, x.Fingerprint)
 	}
 	answer, err := t.prompter.Line(c.Context, t.env, fmt.Sprintf(
@@ -74,8 +74,8 @@ func (t terminal) trustCredential(c *cli.Context, x driver.Credential) error {
 		return err
 	}
 	if !slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))) {
-		return fmt.Errorf("the %s of %s is not trusted, and no password was sent: "+
-			"answer 'y', or give --fingerprint SHA256 or %s", x.Kind, x.Host, x.Alternative)
+		return fmt.Errorf("the %s of %s is not trusted, and no password was sent: answer 'y', "+
+			"or use --fingerprint SHA256 or %s", x.Kind, x.Host, x.Alternative)
 	}
 	return nil
 }

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/urfave/cli/v2"
 
@@ -40,7 +39,7 @@ Every command accepts --help and --json. Exit status: 0 success, 1 failure, 2 us
 // showOverview prints "haobox --help".
 func (t tool) showOverview(c *cli.Context) error {
 	return cmdline.Print(c.App.Writer, helpHead+section("COMMANDS", commandList(c.App.VisibleCommands()))+
-		section("APPLETS", t.appletList())+section("OPTIONS", optionList(c.App.VisibleFlags()))+helpTail)
+		section("APPLETS", t.appletList())+section("OPTIONS", cmdline.OptionList(c.App.VisibleFlags()))+helpTail)
 }
 
 // showHelp prints the help of a command.
@@ -54,7 +53,7 @@ func showHelp(c *cli.Context) error {
 		section("USAGE", indent(cmp.Or(command.UsageText, synopsis)))+
 		section("DESCRIPTION", paragraphs(command.Description))+
 		section("COMMANDS", commandList(command.VisibleCommands()))+
-		section("OPTIONS", optionList(command.VisibleFlags())))
+		section("OPTIONS", cmdline.OptionList(command.VisibleFlags())))
 }
 
 func helpFlag(show cli.ActionFunc) cli.Flag {
@@ -130,58 +129,6 @@ func (t tool) appletList() string {
 		}
 	}
 	return b.String()
-}
-
-func optionList(flags []cli.Flag) string {
-	var b strings.Builder
-	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	for _, f := range flags {
-		var spellings []string
-		for _, name := range f.Names() {
-			spellings = append(spellings, dashed(name))
-		}
-		placeholder, text := describeFlag(f)
-		if preset := defaultOf(f); preset != "" {
-			text += " (default: " + preset + ")"
-		}
-		fmt.Fprintf(w, "   %s\t%s\n", strings.TrimSpace(strings.Join(spellings, ", ")+" "+placeholder), text)
-	}
-	_ = w.Flush() // A Builder cannot fail.
-	return b.String()
-}
-
-func dashed(option string) string { return strings.Repeat("-", min(len(option), 2)) + option }
-
-// describeFlag returns the placeholder of a flag's value, or "" if it takes none, and its description.
-func describeFlag(f cli.Flag) (placeholder, usage string) {
-	switch f := f.(type) {
-	case *cmdline.FuncFlag:
-		return f.Arg, f.Usage
-	case *cli.DurationFlag:
-		return "TIME", strings.ReplaceAll(f.Usage, "`", "")
-	case cli.DocGenerationFlag:
-		parts := strings.Split(f.GetUsage(), "`")
-		if len(parts) > 1 {
-			placeholder = parts[1]
-		} else if f.TakesValue() {
-			placeholder = "VALUE"
-		}
-		return placeholder, strings.Join(parts, "")
-	}
-	return "", ""
-}
-
-// defaultOf returns the default of a flag as one would type it, or "" if it is empty, zero or false.
-func defaultOf(f cli.Flag) string {
-	documented, ok := f.(cli.DocGenerationFlag)
-	if !ok {
-		return ""
-	}
-	text := strings.Trim(documented.GetDefaultText(), `"`)
-	if text == "0" || text == "0s" || text == "false" {
-		return ""
-	}
-	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(text)
 }
 
 // help is "haobox help [COMMAND...]".

@@ -12,13 +12,12 @@ import (
 func (mc maintenanceCommands) idle() *cli.Command {
 	return &cli.Command{
 		Name:      "idle",
-		Usage:     "confirm that a node without rgmanager runs no services",
+		Usage:     "confirm that a node without rgmanager is not running any services",
 		ArgsUsage: "NODE",
-		Description: "Services that may run on NODE, because its rgmanager is not there to say so, " +
-			"are not started elsewhere. This\n" +
-			"confirms that none of them runs there. If one does, it will run twice and may destroy its data. " +
-			"Check first.\n" +
-			"Without -y the name of the node has to be typed again. If it is off: haobox fence confirm.",
+		Description: "While rgmanager is down on NODE, the cluster cannot tell which services are running there, " +
+			"and does not start them elsewhere. This command confirms that none is. Check first: a service that is " +
+			"still running will run twice, and may corrupt its data. Without --yes, " +
+			`you must type the node name again. If the node is powered off, use "haobox fence confirm" instead.`,
 		Flags:  []cli.Flag{yesFlag()},
 		Action: mc.assumeIdle,
 	}
@@ -26,7 +25,7 @@ func (mc maintenanceCommands) idle() *cli.Command {
 
 func (mc maintenanceCommands) assumeIdle(c *cli.Context) error {
 	if c.NArg() != 1 {
-		return usage(c, "the name of one node is needed")
+		return usage(c, "specify exactly one node")
 	}
 	in := maintenance.IdleRequest{Node: c.Args().First(), Checked: c.Bool("yes")}
 	out, err := call(c, mc.connection, maintenance.Idle, in)
@@ -34,8 +33,8 @@ func (mc maintenanceCommands) assumeIdle(c *cli.Context) error {
 	case err != nil:
 		return err
 	case !out.Changed:
-		return cmdline.Print(mc.env.Stdout, "Nothing waits for "+out.Node+".\n")
+		return cmdline.Print(mc.env.Stdout, "No service is waiting for "+out.Node+".\n")
 	}
 	return cmdline.Print(mc.env.Stdout,
-		out.Node+" runs no services, as you confirmed. Services that waited for it are started.\n")
+		"You confirmed that "+out.Node+" runs no services. The services that were waiting for it will now start.\n")
 }

@@ -36,17 +36,17 @@ func TestIdle(t *testing.T) {
 	nodes[0].AwaitLog("rgmanager", "Services cannot start until rgmanager is running on n2, n3, n4")
 	// The refusals come first: had one of them sent its word, nothing would wait for n2 later.
 	for _, tc := range []struct{ name, args, typed, out, fault, logged string }{
-		{name: "yes is not a name", args: "n2", typed: "yes\n", fault: "nobody has confirmed"},
-		{name: "nothing was typed", args: "n2", fault: "nobody has confirmed"},
-		{name: "an endless answer", args: "n2", typed: strings.Repeat("n2", 3000), fault: "nobody has confirmed"},
+		{name: "yes is not a name", args: "n2", typed: "yes\n", fault: "was not confirmed"},
+		{name: "nothing was typed", args: "n2", fault: "was not confirmed"},
+		{name: "an endless answer", args: "n2", typed: strings.Repeat("n2", 3000), fault: "was not confirmed"},
 		{name: "its rgmanager runs", args: "-y n1", fault: "rgmanager runs on n1"},
 		{name: "it is off", args: "-y n3", fault: "how to go on without it"},
 		{name: "no node of that name", args: "-y n9", fault: "'n9' is not a node"},
-		{name: "two nodes", args: "n2 n4", fault: "one node is needed"},
-		{name: "the name was typed", args: "n2", typed: "n2\n", out: "as you confirmed",
+		{name: "two nodes", args: "n2 n4", fault: "exactly one node"},
+		{name: "the name was typed", args: "n2", typed: "n2\n", out: "You confirmed",
 			logged: "fred as root on n1 says that n2 runs no"},
-		{name: "-y", args: "-y n4", out: "as you confirmed", logged: "fred as root on n1 says that n4 runs no"},
-		{name: "nobody waits for it", args: "-y n4", out: "Nothing waits for n4"},
+		{name: "-y", args: "-y n4", out: "You confirmed", logged: "fred as root on n1 says that n4 runs no"},
+		{name: "nobody waits for it", args: "-y n4", out: "No service is waiting for n4"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			env := envOf(t, nodes[0])

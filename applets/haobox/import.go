@@ -26,15 +26,17 @@ type importCommand struct{ terminal }
 func (ic importCommand) importCIB() *cli.Command {
 	return &cli.Command{
 		Name:      "import",
-		Usage:     "turn the CIB of a Pacemaker cluster into a cluster.conf",
+		Usage:     "convert the CIB of a Pacemaker cluster to a cluster.conf",
 		ArgsUsage: "[FILE]",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "corosync", Usage: "take addresses and quorum from this corosync.conf `FILE`"},
+			&cli.StringFlag{Name: "corosync",
+				Usage: "read addresses and quorum settings from this corosync.conf `FILE`"},
 			&cli.BoolFlag{Name: "native", Usage: "use haobox's own agents where they do the same job"},
-			&cli.BoolFlag{Name: "check", Usage: "compare the decisions with those of crm_simulate"},
+			&cli.BoolFlag{Name: "check", Usage: "compare haobox's decisions with those of crm_simulate"},
 			&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Usage: "write the result to this new `FILE`"},
 			&cli.BoolFlag{Name: "adopt", Usage: "take over the running cluster; run it on all nodes at the same time"},
-			&cli.BoolFlag{Name: "undo", Usage: "give it back to Pacemaker, unless it is armed; run it on all nodes"},
+			&cli.BoolFlag{Name: "undo",
+				Usage: "hand the cluster back to Pacemaker while still in maintenance mode; run it on all nodes"},
 			jsonFlag(),
 		},
 		Action: ic.runImport,
@@ -84,9 +86,10 @@ func (ic importCommand) runImport(c *cli.Context) error {
 	}
 	switch {
 	case result.Refused():
-		return cmdline.Fail("haobox config import: the cluster.conf is incomplete: fix what is refused, and import again")
+		return cmdline.Fail("haobox config import: the cluster.conf is incomplete: fix the refused items, " +
+			"and import again")
 	case out.Check != nil && !out.Check.Clean():
-		return cmdline.Fail("haobox config import: haobox would decide differently: read the table, and what differs")
+		return cmdline.Fail("haobox config import: haobox would decide differently: see the differences in the table")
 	}
 	return nil
 }
@@ -95,7 +98,7 @@ func (ic importCommand) runImport(c *cli.Context) error {
 func (ic importCommand) printImport(c *cli.Context, out imported, result *convert.Result) error {
 	if name := c.String("output"); name != "" {
 		if _, err := ic.env.FS.Lstat(name); err == nil {
-			return cmdline.Fail("haobox config import: %s exists already: remove it, or name another file", name)
+			return cmdline.Fail("haobox config import: %s already exists: remove it, or choose another name", name)
 		}
 		err := ic.env.FS.WriteFile(name, result.Conf, 0o600)
 		if err != nil {

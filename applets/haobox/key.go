@@ -16,10 +16,10 @@ type securityCommands struct{ connection }
 func (sc securityCommands) key() *cli.Command {
 	return sc.remote(&cli.Command{
 		Name:      "key",
-		Usage:     "make a secret key for corosync and give it to all members, without a pause",
+		Usage:     "create or rotate the cluster key, without downtime",
 		UsageText: "haobox security key [--force]",
-		Description: "In a running cluster, all members get the key over TLS and switch to it together.\n" +
-			"Before the first start it is made on this node; copy it to the others.",
+		Description: "In a running cluster, all members receive corosync's new key over TLS, and switch to it " +
+			"together. Before the first start, the key is created only on this node; copy it to the others.",
 		Flags: []cli.Flag{&cli.BoolFlag{
 			Name: "force", Usage: "continue without nodes that are down, or replace the key of a stopped cluster",
 		}, jsonFlag()},

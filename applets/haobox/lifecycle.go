@@ -29,13 +29,13 @@ func (l lifecycleCommands) start() *cli.Command {
 	var off []string
 	return l.remote(&cli.Command{
 		Name: "start", Usage: "start the cluster on all nodes, and wait until the services are running",
-		Description: "The nodes also start it at each boot. Services that somebody has disabled stay stopped.\n" +
-			"With --alone, the nodes that are there go on without the missing ones, even without a majority.\n" +
-			"Each missing node is fenced first, unless it is off. If that fails, you must confirm that it is off.",
+		Description: "Also enables the cluster at boot. Disabled services stay stopped.\n\nWith --alone, " +
+			"the available nodes continue without the missing ones, even without a majority. Each missing node is " +
+			"fenced first, unless it is already off. If fencing fails, you must confirm that the node is off.",
 		Flags: l.flags(
-			&cli.BoolFlag{Name: "alone", Usage: "start only this node, and go on without the missing nodes"},
+			&cli.BoolFlag{Name: "alone", Usage: "start only this node, and continue without the missing nodes"},
 			&cmdline.FuncFlag{Name: "confirm-off", Arg: "NODE",
-				Usage: "with --alone: you have seen that this node is off; --yes does not say that",
+				Usage: "with --alone: confirm that this node is powered off; --yes does not confirm that",
 				Set:   cmdline.NeverFails(func(name string) { off = append(off, name) })},
 		),
 		Action: onAllNodes(func(c *cli.Context, in lifecycle.ClusterRequest) error {
@@ -44,7 +44,7 @@ func (l lifecycleCommands) start() *cli.Command {
 				return carryOut(c, l, lifecycle.StartAlone,
 					lifecycle.AloneRequest{Off: off, AskOff: !c.Bool("yes"), ClusterRequest: in})
 			case off != nil:
-				return usage(c, "--confirm-off is for --alone")
+				return usage(c, "--confirm-off needs --alone")
 			}
 			return carryOut(c, l, lifecycle.Start, in)
 		}),
@@ -54,9 +54,10 @@ func (l lifecycleCommands) start() *cli.Command {
 // stop is "haobox cluster stop".
 func (l lifecycleCommands) stop() *cli.Command {
 	return l.remote(withDryRun(action(0, 0, l.forecastClusterStop), &cli.Command{
-		Name: "stop", Usage: "stop all services, and the cluster on all nodes",
-		Description: "Each service stops where it is, and nobody is fenced. The cluster stays stopped after a\n" +
-			"boot, until \"haobox cluster start\". For that, each node keeps listening on TCP port 11111 (ricci).",
+		Name: "stop", Usage: "stop all services, then stop the cluster on all nodes",
+		Description: "Services stop where they are, and no node is fenced. The cluster stays stopped, even after a " +
+			`reboot, until you run "haobox cluster start". Each node keeps listening for that on TCP port ` +
+			"11111 (ricci).",
 		Flags: l.flags(), Action: onAllNodes(func(c *cli.Context, in lifecycle.ClusterRequest) error {
 			return carryOut(c, l, lifecycle.Stop, in)
 		}),
@@ -67,28 +68,29 @@ func (l lifecycleCommands) stop() *cli.Command {
 func (l lifecycleCommands) ofNode() []*cli.Command {
 	force := func(usage string) cli.Flag { return &cli.BoolFlag{Name: "force", Usage: usage} }
 	return []*cli.Command{{
-		Name: "start", Usage: "start the cluster on a node, now and at each boot", ArgsUsage: "[NODE]",
-		Description: "Without NODE it is this one. Another node must be listening on TCP port 11111 (ricci),\n" +
-			"as it is after \"haobox node stop\".",
+		Name: "start", Usage: "start the cluster on a node, and enable it at boot", ArgsUsage: "[NODE]",
+		Description: "NODE defaults to this node. Any other node must be listening on TCP port 11111 (ricci), " +
+			`as it is after "haobox node stop".`,
 		Flags: l.flags(&cli.StringFlag{
-			Name: "config-from", Usage: "on a node that stays out, use the cluster.conf of `NODE`",
+			Name:  "config-from",
+			Usage: "if this node refuses to join because of its configuration, use the cluster.conf of `NODE`",
 		}),
 		Action: onOneNode(0, func(c *cli.Context, in lifecycle.NodeRequest) error {
 			return carryOut(c, l, lifecycle.StartNode,
 				lifecycle.NodeStart{Node: in.Node, ConfigFrom: c.String("config-from"), Waiting: in.Waiting})
 		}),
 	}, withDryRun(action(0, 1, l.forecastNodeStop), &cli.Command{
-		Name: "stop", Usage: "move the services of a node away, and stop the cluster on it", ArgsUsage: "[NODE]",
-		Description: "Without NODE it is this one. It stays out after a boot, until \"haobox node start\".\n" +
-			"For that, it keeps listening on TCP port 11111 (ricci).",
-		Flags: l.flags(force("even if the other nodes lose quorum, and stop all services")),
+		Name: "stop", Usage: "move a node's services away, and stop the cluster on it", ArgsUsage: "[NODE]",
+		Description: "NODE defaults to this node. It stays out of the cluster, even after a reboot, " +
+			`until you run "haobox node start". It keeps listening for that on TCP port 11111 (ricci).`,
+		Flags: l.flags(force("stop the node even if the others would lose quorum and stop all services")),
 		Action: onOneNode(0, func(c *cli.Context, in lifecycle.NodeRequest) error {
 			return carryOut(c, l, lifecycle.StopNode, in)
 		}),
 	}), l.withDeclinedRun(&cli.Command{
 		Name: "fence", Usage: "fence a node now (STONITH), and recover its services elsewhere", ArgsUsage: "NODE",
-		Description: "Run it on another node. Most fence devices switch NODE on again.",
-		Flags:       l.flags(force("even during a drill, a rolling update or the removal of a node")),
+		Description: "Run this on a different node. Most fence devices power NODE on again afterwards.",
+		Flags:       l.flags(force("fence the node even during a drill, a rolling update or the removal of a node")),
 		Action: onOneNode(1, func(c *cli.Context, in lifecycle.NodeRequest) error {
 			return carryOut(c, l, lifecycle.FenceNode, in)
 		}),
@@ -100,7 +102,7 @@ func onAllNodes(run func(*cli.Context, lifecycle.ClusterRequest) error) cli.Acti
 	return func(c *cli.Context) error {
 		if c.Args().Present() {
 			return usage(c,
-				"this is for the whole cluster; did you mean 'haobox node %[1]s' or 'haobox service %[1]s'?",
+				"this command acts on the whole cluster; did you mean 'haobox node %[1]s' or 'haobox service %[1]s'?",
 				c.Command.Name+" "+c.Args().First())
 		}
 		return run(c, lifecycle.ClusterRequest{Waiting: waiting(c)})
@@ -111,7 +113,7 @@ func onAllNodes(run func(*cli.Context, lifecycle.ClusterRequest) error) cli.Acti
 func onOneNode(least int, run func(*cli.Context, lifecycle.NodeRequest) error) cli.ActionFunc {
 	return action(least, 1, func(c *cli.Context) error {
 		if c.NArg() > 0 && c.Args().First() == "" { // A script with an empty variable must not act on its own machine.
-			return usage(c, "the name of the node is empty")
+			return usage(c, "the node name is empty")
 		}
 		return run(c, lifecycle.NodeRequest{Node: c.Args().First(), Force: c.Bool("force"), Waiting: waiting(c)})
 	})

@@ -29,19 +29,20 @@ const logTime = "2006-01-02 15:04:05.000"
 func (l logsCommand) command() *cli.Command {
 	return &cli.Command{
 		Name: "logs", Usage: "show the logs of all nodes, merged by time", ArgsUsage: "[WORD...]",
-		Description: "Example: haobox logs --since 10m --service shop\n\n" +
-			"A line must have each WORD, in any case. TIME is an age such as 90s, 10m or 2d, or a time such as\n" +
-			"03:15 or '2026-05-17 03:15'. If a node does not answer, it is named, and the exit status is 1.",
+		Description: "Example: haobox logs --since 10m --service shop\n\nShows the lines that contain every WORD, " +
+			"ignoring case. TIME is an age such as 90s, 10m or 2d, or a time such as\n03:15 or '2026-05-17 03:15'. " +
+			"If a node does not respond, it is reported, and the exit status is 1.",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "since", Value: "1h", Usage: "leave out the lines before this `TIME`"},
-			&cli.StringFlag{Name: "until", Usage: "leave out the lines after this `TIME`"},
-			&cli.StringSliceFlag{Name: "node", Usage: "only the lines of this `NODE`"},
-			&cli.StringFlag{Name: "service", Usage: "only the lines about this `SERVICE`"},
+			&cli.StringFlag{Name: "since", Value: "1h", Usage: "start at this `TIME`"},
+			&cli.StringFlag{Name: "until", Usage: "end at this `TIME`"},
+			&cli.StringSliceFlag{Name: "node", Usage: "show only lines from this `NODE`; may be repeated"},
+			&cli.StringFlag{Name: "service", Usage: "show only lines about this `SERVICE`"},
 			&cli.StringSliceFlag{Name: "program",
-				Usage: "the lines of this `PROGRAM`, such as fenced or kernel (default: the cluster's daemons)"},
+				Usage: "show lines from this `PROGRAM`, such as fenced or kernel (default: the cluster's daemons)"},
 			&cli.IntFlag{Name: "lines", Aliases: []string{"n"}, Value: logs.MaxLines,
 				Usage: "show only the newest `NUMBER` lines"},
-			&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "go on showing new lines, until Ctrl-C"},
+			&cli.BoolFlag{Name: "follow", Aliases: []string{"f"},
+				Usage: "keep showing new lines until you press Ctrl-C"},
 			jsonFlag(),
 		},
 		Action: func(c *cli.Context) error {
@@ -74,7 +75,8 @@ func (l logsCommand) query(c *cli.Context) (q logs.Query, err error) {
 	case c.Int("lines") < 1 || c.Int("lines") > logs.MaxLines:
 		return q, fmt.Errorf("--lines takes a number from 1 to %d; --until shows older lines", logs.MaxLines)
 	case c.IsSet("until") && (c.Bool("follow") || q.Until.Before(q.Since)):
-		return q, fmt.Errorf("--until %s must be later than --since, and excludes --follow", c.String("until"))
+		return q, fmt.Errorf("--until %s must be later than --since, and cannot be combined with --follow",
+			c.String("until"))
 	}
 	return q, nil
 }
@@ -102,7 +104,7 @@ func parseLogTime(word string, now time.Time) (time.Time, error) {
 			return at, nil
 		}
 	}
-	return now, fmt.Errorf("'%s' is not a time; write it like 10m, 2d, 03:15 or '2026-05-17 03:15'", word)
+	return now, fmt.Errorf("'%s' is not a time; use a form such as 10m, 2d, 03:15 or '2026-05-17 03:15'", word)
 }
 
 func (l logsCommand) show(c *cli.Context, q logs.Query) error {
@@ -218,7 +220,7 @@ func (l logsCommand) text(lines []logs.Line, nodes []string) string {
 // notes returns what a reader has to know about the lines. withCut also says where they were cut off.
 func (l logsCommand) notes(r logs.Report, withCut bool) (notes []string) {
 	if withCut && !r.CutAt.IsZero() {
-		notes = append(notes, fmt.Sprintf("older lines are left out; --until '%s' shows them",
+		notes = append(notes, fmt.Sprintf("older lines were omitted; --until '%s' shows them",
 			r.CutAt.In(cmdline.Zone(l.env)).Add(time.Millisecond).Format(logTime)))
 	}
 	for _, text := range r.Warnings {

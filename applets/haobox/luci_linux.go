@@ -14,11 +14,12 @@ type luciCommands struct{ terminal }
 
 func (l luciCommands) command() *cli.Command {
 	return &cli.Command{
-		Name: "luci", Usage: "enable or disable the web console for this cluster on this node",
+		Name: "luci", Usage: "enable or disable the web console on this node",
 		Subcommands: []*cli.Command{{
 			Name: "enable", Usage: "start luci here and ricci on all members, and print the address and a login",
-			Description: "It needs no password of a node. Run it again when a node has joined, or was down.",
-			Flags:       []cli.Flag{jsonFlag()}, Action: l.enable,
+			Description: "You do not need the nodes' passwords. Run it again after a node has joined, " +
+				"or if one was down.",
+			Flags: []cli.Flag{jsonFlag()}, Action: l.enable,
 		}, {
 			Name: "disable", Usage: "stop luci here, and revoke the nodes' trust in it",
 			Flags: []cli.Flag{jsonFlag()}, Action: l.disable,
@@ -40,8 +41,8 @@ func (l luciCommands) enable(c *cli.Context) error {
 	}
 	login := "Log in as before. \"luci --set-password USER --admin\" sets a new password.\n"
 	if r.Password != "" {
-		login = fmt.Sprintf("Log in as %s with the password %s\nIt is not shown again; change it under Preferences.\n",
-			r.User, r.Password)
+		login = fmt.Sprintf("Log in as %s with the password %s\nIt will not be shown again; "+
+			"change it under Preferences.\n", r.User, r.Password)
 	}
 	err = l.result(c, r, fmt.Sprintf("luci serves cluster %s (%s) at %s\n"+
 		"Its certificate has the SHA-256 fingerprint %s\n%s",

@@ -19,15 +19,14 @@ type maintenanceCommands struct{ connection }
 func (mc maintenanceCommands) standby() *cli.Command {
 	return withDryRun(mc.forecast("standby", 1, 1), &cli.Command{
 		Name:      "standby",
-		Usage:     "move all services away from a node, and give it none",
+		Usage:     "move all services off a node, and keep them off",
 		ArgsUsage: "NODE",
-		Description: "Services move as soon as another node can run them; " +
-			"one that nobody else can run stays where it is, unless it\n" +
-			"has on_standby=\"stop\". The node remains a member of the cluster, with its vote.\n" +
-			"That lasts until --off, even if the node restarts.",
+		Description: "Each service moves as soon as another node can run it. If none can, it stays where it is, " +
+			`unless it has on_standby="stop". The node remains a cluster member, and keeps its vote. ` +
+			"It stays on standby until you use --off, even after a reboot.",
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "off", Usage: "the node may run services again"},
-			moveLimitFlag("how long to wait until the services have moved"), yesFlag(), jsonFlag(),
+			&cli.BoolFlag{Name: "off", Usage: "take the node off standby, so that it can run services again"},
+			moveLimitFlag("how long to wait for the services to move"), yesFlag(), jsonFlag(),
 		},
 		Action: action(1, 1, mc.putOnStandby),
 	})
@@ -60,15 +59,15 @@ const defaultDisarm = time.Hour
 func (mc maintenanceCommands) disarm() *cli.Command {
 	return &cli.Command{
 		Name:  "on",
-		Usage: "suspend fencing and recovery, for maintenance of the whole cluster",
-		Description: "For work on switches, storage or z/VM. Services keep running as they are, even " +
-			"without quorum. Nothing\n" +
-			"checks, starts or stops them, and no node is fenced. It ends by itself, or with \"haobox cluster maintenance off\". " +
-			"What is still missing then is fenced.\n" +
-			"A move that is under way is finished, and the command waits for that.",
+		Usage: "enter maintenance mode: suspend fencing and recovery in the whole cluster",
+		Description: "Use this for work on switches, storage or z/VM. Services keep running, even without quorum, " +
+			"but they are not monitored, started or stopped, and no node is fenced. The command first waits for " +
+			"moves that are in progress.\n\nMaintenance mode ends when its time is up, " +
+			`or with "haobox cluster maintenance off". Any node that is still missing then is fenced.`,
 		Flags: []cli.Flag{
-			&cli.DurationFlag{Name: "for", Value: defaultDisarm, Usage: "how long, at most a week (168h)"},
-			&cli.StringFlag{Name: "reason", Usage: "why, for the logs and for who looks at the cluster"},
+			&cli.DurationFlag{Name: "for", Value: defaultDisarm,
+				Usage: "how long to stay in maintenance mode, up to a week (168h)"},
+			&cli.StringFlag{Name: "reason", Usage: "a `TEXT` to show in the status and the logs"},
 			moveLimitFlag("how long to wait for services that are moving"),
 		},
 		Action: func(c *cli.Context) error {
@@ -81,8 +80,8 @@ func (mc maintenanceCommands) disarm() *cli.Command {
 			})
 			if out.Done {
 				until := out.Until.In(cmdline.Zone(mc.env)).Format("2006-01-02 15:04:05 MST")
-				err = cmp.Or(err, cmdline.Print(mc.env.Stdout, "Disarmed until "+until+
-					": no node is fenced, and no service is monitored. \"haobox cluster maintenance off\" ends it.\n"))
+				err = cmp.Or(err, cmdline.Print(mc.env.Stdout, "Maintenance mode is on until "+until+": no node is "+
+					"fenced, and no service is monitored. End it with \"haobox cluster maintenance off\".\n"))
 			}
 			return eachLineFailed(c, err)
 		},
@@ -93,16 +92,17 @@ func (mc maintenanceCommands) disarm() *cli.Command {
 func (mc maintenanceCommands) arm() *cli.Command {
 	return withDryRun(mc.forecast("maintenance off", 0, 0), &cli.Command{
 		Name:  "off",
-		Usage: "end \"disarm\": fence and recover again",
-		Description: "All nodes first look what runs, and what was moved or promoted by hand stays there.\n" +
-			"\"haobox plan maintenance off\" says what will happen.",
+		Usage: "leave maintenance mode: resume fencing and recovery",
+		Description: "All nodes first check what is running. Anything that you moved or promoted by hand stays " +
+			"where it is.",
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
-				return exit.Errorf(cmdline.ExitUsage, "haobox cluster maintenance off: '%s' is an unexpected argument", c.Args().First())
+				return exit.Errorf(cmdline.ExitUsage, "haobox cluster maintenance off: '%s' is an unexpected argument",
+					c.Args().First())
 			}
 			out, err := call(c, mc.connection, maintenance.Arm, rpc.None{})
 			if out.Done {
-				const text = "Armed: failed nodes are fenced, and services monitored.\n"
+				const text = "Maintenance mode is off: fencing and service monitoring have resumed.\n"
 				err = cmp.Or(err, cmdline.Print(mc.env.Stdout, text))
 			}
 			return eachLineFailed(c, err)

@@ -25,9 +25,9 @@ func (fc fileCommands) migrate() *cli.Command {
 		Name:      "migrate",
 		Usage:     "check and convert a cluster.conf from RHEL 6",
 		ArgsUsage: "FILE",
-		Description: "What works as before, what means something else now, and what this machine has no agent for: " +
-			"run it on a new\n" +
-			"node. The exit status is 3 if something is left for you to fix.",
+		Description: "Reports what works as before, what has changed its meaning, and which agents are missing on " +
+			"this machine, so run it on one of the new nodes. The exit status is 3 if something is left for you " +
+			"to fix.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "o", Usage: "write the corrected file to `NEW`, which must not exist"},
 			&cli.BoolFlag{
@@ -37,7 +37,7 @@ func (fc fileCommands) migrate() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
-				return exit.Errorf(cmdline.ExitUsage, "haobox config migrate: one file is needed, not %d", c.NArg())
+				return exit.Errorf(cmdline.ExitUsage, "haobox config migrate: specify one file, not %d", c.NArg())
 			}
 			file, to := c.Args().First(), c.String("o")
 			if c.IsSet("o") && to == "" {
@@ -60,7 +60,8 @@ func (fc fileCommands) migrate() *cli.Command {
 			})
 			if to != "" {
 				if _, err := fc.env.FS.Lstat(to); !errors.Is(err, fs.ErrNotExist) {
-					return cmdline.Fail("haobox config migrate: %s already exists: give the corrected file another name", to)
+					return cmdline.Fail("haobox config migrate: %s already exists: "+
+						"give the corrected file another name", to)
 				}
 				// It has passwords, as the old one.
 				if err := fc.env.FS.WriteFile(to, r.Doc.Bytes(), 0o640); err != nil {
@@ -77,7 +78,7 @@ func (fc fileCommands) migrate() *cli.Command {
 				return err
 			case to != "":
 				fmt.Fprintf(fc.env.Stderr,
-					"the corrected file is %s; what it does, and what is dangerous: haobox config explain %s\n", to, to)
+					"the corrected file is %s; review it with \"haobox config explain %s\"\n", to, to)
 			}
 			if !r.Done() {
 				return exit.With(exitManualWork)

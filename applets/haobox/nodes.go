@@ -27,26 +27,27 @@ func moveLimitFlag(usage string) cli.Flag {
 func (nc nodeCommands) node() *cli.Command {
 	conn := nc.connection
 	flags := func() []cli.Flag {
-		return []cli.Flag{jsonFlag(), yesFlag(), moveLimitFlag("how long to wait until the services have moved")}
+		return []cli.Flag{jsonFlag(), yesFlag(), moveLimitFlag("how long to wait for the services to move")}
 	}
 	return conn.remote(&cli.Command{
-		Name: "node", Usage: "list, start, stop, fence, rename, remove or replace nodes, or put one on standby",
+		Name: "node", Usage: "invite, start, stop, fence and remove nodes, or put one on standby",
 		HideHelpCommand: true,
 		Subcommands: slices.Concat([]*cli.Command{{
-			Name: "list", Usage: "print each node with its state, its fencing and its services",
+			Name: "list", Usage: "list the nodes with their state, fencing and services",
 			Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, nc.listNodes),
 		}}, lifecycleCommands{conn}.ofNode(), []*cli.Command{
 			maintenanceCommands{conn}.standby(), nc.nodeSet(),
 			nc.withDeclinedRun(&cli.Command{
-				Name: "remove", Usage: "take a node out of the cluster for good", ArgsUsage: "NODE",
-				Description: "Run it on a node that stays. A running NODE hands its services over, leaves, and loses\n" +
-					"its configuration, key and secrets. The votes follow, and the cluster gets a new key.",
+				Name: "remove", Usage: "remove a node from the cluster permanently", ArgsUsage: "NODE",
+				Description: "Run this on one of the remaining nodes. If NODE is running, it hands over its " +
+					"services, leaves the cluster, and deletes its configuration, key and secrets. " +
+					"The votes are adjusted, and the cluster key is rotated.",
 				Flags: flags(), Action: action(1, 1, retireCommands{conn}.removeNode),
 			}),
 			nc.withDeclinedRun(&cli.Command{
-				Name: "replace", Usage: "let a new machine take the place of a node", ArgsUsage: "NODE",
-				Description: "As \"remove\", but the name, id, fence entry and failover domains stay for the new\n" +
-					"machine. The last line is the command to run there.",
+				Name: "replace", Usage: "replace a node with a new machine", ArgsUsage: "NODE",
+				Description: `Works like "haobox node remove", but keeps the name, ID, ` +
+					"fence settings and failover domains for the new machine. Prints the command to run there.",
 				Flags: flags(), Action: action(1, 1, retireCommands{conn}.replaceNode),
 			}),
 		}),
@@ -57,14 +58,15 @@ func (nc nodeCommands) node() *cli.Command {
 func (nc nodeCommands) nodeSet() *cli.Command {
 	var to operate.NodeChange
 	return &cli.Command{
-		Name: "set", Usage: "give a node another address or name", ArgsUsage: "NODE",
-		Description: "Stop the cluster on NODE first, and run this on a member. NODE takes it when it starts.\n" +
-			"Without options, the members look its names up again, as is needed after a change of /etc/hosts.",
+		Name: "set", Usage: "change the name or address of a node", ArgsUsage: "NODE",
+		Description: "Stop the cluster on NODE first, then run this on a member. NODE picks up the change when it " +
+			"starts. Without options, the members resolve its names again; do that after changing /etc/hosts.",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "name", Usage: "its new host `NAME`", Destination: &to.Name},
-			&cli.StringFlag{Name: "address", Usage: "its new IP `ADDRESS`", Destination: &to.Address},
-			&cmdline.FuncFlag{Name: "altname", Arg: "ADDRESS", Usage: "its address on a further ring; once for each",
-				Set: cmdline.NeverFails(func(name string) { to.AltNames = append(to.AltNames, name) })},
+			&cli.StringFlag{Name: "name", Usage: "the node's new host `NAME`", Destination: &to.Name},
+			&cli.StringFlag{Name: "address", Usage: "the node's new IP `ADDRESS`", Destination: &to.Address},
+			&cmdline.FuncFlag{Name: "altname", Arg: "ADDRESS",
+				Usage: "the node's address on an additional ring; repeat for each ring",
+				Set:   cmdline.NeverFails(func(name string) { to.AltNames = append(to.AltNames, name) })},
 			dryRunFlag(), jsonFlag(),
 		},
 		Action: action(1, 1, func(c *cli.Context) error {

@@ -31,7 +31,7 @@ func (x operationCommands) command() *cli.Command {
 			Name: name, ArgsUsage: "[ID|KIND]", Usage: summary, Flags: append(flags, jsonFlag()),
 			Action: func(c *cli.Context) error {
 				if c.NArg() > 1 {
-					return usage(c, "give at most one operation")
+					return usage(c, "specify at most one operation")
 				}
 				o, err := act(c, runner.Selection{ID: c.Args().First()})
 				if err != nil {
@@ -42,7 +42,7 @@ func (x operationCommands) command() *cli.Command {
 		}
 	}
 	return &cli.Command{
-		Name: "operation", Usage: "list, follow, resume and cancel long operations, such as a roll or a drill",
+		Name: "operation", Usage: "list, follow, resume and cancel long operations, such as a drill",
 		Action: x.list, Flags: []cli.Flag{jsonFlag()},
 		Subcommands: []*cli.Command{
 			{
@@ -52,7 +52,7 @@ func (x operationCommands) command() *cli.Command {
 			sub("follow", "show the progress of an operation, and wait for its result", x.follow),
 			sub("resume", "continue an interrupted operation", x.resume, yesFlag()),
 			sub("cancel", "stop an operation, and undo its steps", x.cancel, yesFlag(),
-				&cli.BoolFlag{Name: "force", Usage: "give up an interrupted operation without undoing anything"}),
+				&cli.BoolFlag{Name: "force", Usage: "abandon an interrupted operation without undoing anything"}),
 		},
 	}
 }
@@ -103,7 +103,8 @@ func callLong[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, O
 	})
 }
 
-var errDetached = errors.New(`interrupted; an operation that has started goes on, see "haobox cluster operation list"`)
+var errDetached = errors.New("interrupted; if the operation has started, it continues: " +
+	`see "haobox cluster operation list"`)
 
 // attend gives run a context and a dialog for which signals have the meaning that callLong describes.
 func attend[Out any](
@@ -143,7 +144,7 @@ func (cn connection) interrupt(ctx context.Context, to rpc.Endpoint, call string
 	defer stop()
 	got, err := runner.Interrupt.Call(ctx, to, runner.InterruptRequest{Call: call})
 	if err == nil && got.Found {
-		cn.progress("Interrupted. The operation stops at the next safe point.")
+		cn.progress("Interrupted. The operation will stop at the next safe point.")
 		<-ctx.Done()
 	}
 }

@@ -41,7 +41,7 @@ func dryRunFlag() cli.Flag {
 }
 
 func yesFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "do not ask"}
+	return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "do not ask for confirmation"}
 }
 
 // operands returns a usage error unless the command has between least and most operands. most is -1 for any number.
@@ -82,7 +82,7 @@ func (t terminal) result(c *cli.Context, value any, text string) error {
 // progress tells the user on standard error what the command does now, or what it waits for.
 func (t terminal) progress(line string) { fmt.Fprintln(t.env.Stderr, line) }
 
-var errDeclined = errors.New("nothing was done; answer 'y', or give --yes")
+var errDeclined = errors.New("nothing was done; answer 'y', or use --yes")
 
 // confirm asks a question, unless --yes answers it. It returns nil for "y" or "yes".
 func (t terminal) confirm(c *cli.Context, question string) error {
@@ -126,18 +126,18 @@ func (t terminal) serviceResult(c *cli.Context) func(service.Result, error) erro
 		text := r.Name + " is " + r.State
 		switch r.State {
 		case "started":
-			text = r.Name + " runs on " + r.Node
+			text = r.Name + " is running on " + r.Node
 			if r.Unhealthy != "" {
 				text = "Warning: " + r.Name + " is started, but " + r.Unhealthy
 			}
 		case "disabled":
-			text = fmt.Sprintf(`%s is stopped, and stays so until "haobox service start %[1]s"`, r.Name)
+			text = fmt.Sprintf(`%s is stopped, and stays stopped until "haobox service start %[1]s"`, r.Name)
 		}
 		switch {
 		case c.Bool("dry-run") && r.Changed:
-			text = changeText(*r.Change) + "All nodes accept that; nothing was done"
+			text = changeText(*r.Change) + "All nodes accept the change; nothing was done"
 		case c.Bool("dry-run"):
-			text = r.Name + " is so already; nothing would change"
+			text = r.Name + " is already configured that way; nothing would change"
 		case !r.Changed:
 			text += "; nothing has changed"
 		}

@@ -8,7 +8,7 @@ type postgresCommands struct{ connection }
 // postgres is "haobox postgres".
 func (pc postgresCommands) postgres() *cli.Command {
 	return &cli.Command{
-		Name: "postgres", Usage: "configure, rebuild, restore and upgrade a replicated PostgreSQL",
+		Name: "postgres", Usage: "configure, rebuild, restore and upgrade a replicated PostgreSQL database",
 		Subcommands: []*cli.Command{
 			// Sorted by name.
 			pc.remote(pc.postgresHBA()),

@@ -9,10 +9,11 @@ import (
 // postgresRebuild is "haobox postgres rebuild".
 func (pc postgresCommands) postgresRebuild() *cli.Command {
 	return &cli.Command{
-		Name: "rebuild", Usage: "replace the data of a standby with the primary's", ArgsUsage: "SERVICE NODE",
-		Description: "It asks first, and returns when the standby streams. By default, its old data are kept.",
+		Name: "rebuild", Usage: "rebuild a standby from the primary's data", ArgsUsage: "SERVICE NODE",
+		Description: "Asks for confirmation, and waits until the standby is streaming. By default, " +
+			"its old data is kept.",
 		Flags: []cli.Flag{
-			serviceWait(service.RebuildWait, "the copy"),
+			serviceWait(service.RebuildWait, "the data transfer"),
 			&cli.BoolFlag{Name: "delete-old", Usage: "delete the old data first, if the disk has no room for both"},
 			yesFlag(), jsonFlag(),
 		},
@@ -27,9 +28,10 @@ func (pc postgresCommands) postgresRebuild() *cli.Command {
 // postgresUpgrade is "haobox postgres upgrade".
 func (pc postgresCommands) postgresUpgrade() *cli.Command {
 	return &cli.Command{
-		Name: "upgrade", Usage: "take the database to a new major version", ArgsUsage: "SERVICE VERSION",
-		Description: "Run it on the primary. It asks, stops the database, copies it with pg_upgrade, starts\n" +
-			"the new version, and rebuilds the standbys. The old data are kept, and run again if the upgrade fails.",
+		Name: "upgrade", Usage: "upgrade the database to a new major version", ArgsUsage: "SERVICE VERSION",
+		Description: "Run this on the primary. After you confirm, it stops the database, runs pg_upgrade, " +
+			"starts the new version, and rebuilds the standbys. The old data is kept, " +
+			"and the old version is restarted if the upgrade fails.",
 		Flags: serviceFlags(""),
 		Action: action(2, 2, func(c *cli.Context) error {
 			return pc.serviceResult(c)(callLong(c, pc.connection, service.PostgresUpgrade,

@@ -14,17 +14,18 @@ import (
 // sharedFlags returns the options of a command that changes what the copies of a database share.
 func sharedFlags(more ...cli.Flag) []cli.Flag {
 	return append(more, dryRunFlag(), jsonFlag(),
-		serviceWait(service.DefaultWait, "the copies"),
-		&cli.BoolFlag{Name: "force", Usage: "change cluster.conf although a node finds a problem"})
+		serviceWait(service.DefaultWait, "the instances"),
+		&cli.BoolFlag{Name: "force", Usage: "change cluster.conf even if a node reports a problem"})
 }
 
 // postgresSet is "haobox postgres set".
 func (pc postgresCommands) postgresSet() *cli.Command {
 	return &cli.Command{
-		Name: "set", Usage: "change settings on all copies, or list them", ArgsUsage: "NAME [SETTING=VALUE...]",
-		Description: "Example: haobox postgres set db work_mem=64MB max_connections=200\n\n" +
-			"SETTING= removes one, so that postgresql.conf counts again. All nodes try the values first.\n" +
-			"Nothing is restarted; it says where a restart is pending.",
+		Name: "set", Usage: "change settings on the primary and all standbys, or list them",
+		ArgsUsage: "NAME [SETTING=VALUE...]",
+		Description: "Example: haobox postgres set db work_mem=64MB max_connections=200\n\nSETTING= removes a " +
+			"setting, so that postgresql.conf applies again. All nodes validate the values first. " +
+			"Nothing is restarted; the command reports where a restart is pending.",
 		Flags: sharedFlags(),
 		Action: action(1, -1, func(c *cli.Context) error {
 			if c.NArg() > 1 {
@@ -54,9 +55,10 @@ func (pc postgresCommands) postgresHBA() *cli.Command {
 			Set: cmdline.NeverFails(func(line string) { *to = append(*to, line) })}
 	}
 	return &cli.Command{
-		Name: "hba", Usage: "change lines of pg_hba.conf on all copies, or list them", ArgsUsage: "NAME",
-		Description: "Example: haobox postgres hba db --add 'host shop shop 10.0.0.0/24 scram-sha-256'\n\n" +
-			"The lines come after each node's own, and the first line that matches counts. All nodes try them first.",
+		Name: "hba", Usage: "change pg_hba.conf rules on the primary and all standbys, or list them",
+		ArgsUsage: "NAME",
+		Description: "Example: haobox postgres hba db --add 'host shop shop 10.0.0.0/24 scram-sha-256'\n\nThese " +
+			"rules follow each node's own, and the first match wins. All nodes validate them first.",
 		Flags: sharedFlags(collect("add", "append this line", &add), collect("remove", "remove this line", &remove)),
 		Action: action(1, 1, func(c *cli.Context) error {
 			if len(add)+len(remove) > 0 {
@@ -69,7 +71,7 @@ func (pc postgresCommands) postgresHBA() *cli.Command {
 			if err != nil {
 				return err
 			}
-			none := "cluster.conf has no lines of pg_hba.conf for " + list.Name + "."
+			none := "cluster.conf has no pg_hba.conf rules for " + list.Name + "."
 			return pc.result(c, list, cmp.Or(strings.Join(list.Rules, "\n"), none)+"\n")
 		}),
 	}
@@ -82,18 +84,18 @@ func (pc postgresCommands) sharedResult(c *cli.Context) func(service.SharedResul
 		case err != nil:
 			return err
 		case c.Bool("dry-run") && r.Change.Changed:
-			return pc.result(c, r, changeText(r.Change)+"All nodes accept that; nothing was done.\n")
+			return pc.result(c, r, changeText(r.Change)+"All nodes accept the change; nothing was done.\n")
 		case c.Bool("dry-run"):
-			return pc.result(c, r, r.Name+" is so already; nothing would change.\n")
+			return pc.result(c, r, r.Name+" is already configured that way; nothing would change.\n")
 		}
 		text, advice := "", ""
 		for _, on := range r.Copies {
 			state := "has applied it"
 			if !on.Running {
-				state = "gets it when its server starts"
+				state = "will apply it when its server starts"
 			} else if on.Pending != "" {
 				state = on.Pending
-				advice = fmt.Sprintf("Run \"haobox service restart %s\" when it suits you.\n", r.Name)
+				advice = fmt.Sprintf("Run \"haobox service restart %s\" at a convenient time.\n", r.Name)
 			}
 			text += fmt.Sprintf("%s@%s %s.\n", r.Name, on.Node, state)
 		}

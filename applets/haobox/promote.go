@@ -9,14 +9,15 @@ import (
 // promote is "haobox service promote".
 func (sc serviceCommands) promote() *cli.Command {
 	return &cli.Command{
-		Name: "promote", Usage: "name the primary of a service when no copy is known to have all data",
+		Name: "promote", Usage: "choose the primary when no instance is known to have all the data",
 		ArgsUsage: "SERVICE NODE",
-		Description: "SERVICE is the one with <promote>. You need this for the first primary, when the node with\n" +
-			"the newest data is gone for good, and when the data and the cluster's record disagree.\n" +
-			"It shows what each copy holds, and asks before data may be lost.\n" +
-			`For a switchover, run "haobox service move".`,
+		Description: "SERVICE is the service that promotes a clone. You need this command to choose the first " +
+			"primary, when the node with the newest data is permanently lost, or when the data and the cluster's " +
+			"records disagree. It shows what data each instance has, and asks before any can be lost. " +
+			`For a normal switchover, use "haobox service move".`,
 		Flags: append(serviceFlags(""),
-			&cli.BoolFlag{Name: "accept-loss", Usage: "promote it although it may lack acknowledged data"}),
+			&cli.BoolFlag{Name: "accept-loss",
+				Usage: "promote the instance even if it may be missing acknowledged writes"}),
 		Action: action(2, 2, func(c *cli.Context) error {
 			return sc.serviceResult(c)(call(c, sc.connection, service.Promote, service.Promotion{
 				Request: serviceRequest(c), Node: c.Args().Get(1), AcceptLoss: c.Bool("accept-loss"),

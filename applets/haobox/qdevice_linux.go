@@ -29,32 +29,36 @@ func qdeviceCommand(conn connection) *cli.Command {
 	q := &qdeviceCommands{connection: conn}
 	s := &q.settings
 	return &cli.Command{
-		Name: "device", Usage: "add, show or remove a third vote over the network",
+		Name: "device", Usage: "add, show or remove a quorum device (corosync-qnetd)",
 		Subcommands: []*cli.Command{{
-			Name: "add", ArgsUsage: "HOST", Usage: "get votes from corosync-qnetd on HOST, or change the settings",
-			Description: "HOST needs the package corosync-qnetd, and each node corosync-qdevice. The command\n" +
-				"logs in to HOST with ssh, to have the cluster's certificate signed. No service is interrupted.",
+			Name: "add", ArgsUsage: "HOST",
+			Usage: "use corosync-qnetd on HOST as the quorum device, or change its settings",
+			Description: "Install corosync-qnetd on HOST, and corosync-qdevice on each node. The command logs in to " +
+				"HOST with ssh to get the cluster's certificate signed. No service is interrupted.",
 			Flags: []cli.Flag{
-				&cli.StringFlag{Name: "port", Usage: "its `PORT`, if that is not 5403", Destination: &s.Port},
-				&cli.StringFlag{Name: "algorithm", Usage: "`NAME`: ffsplit (the default) or lms",
+				&cli.StringFlag{Name: "port", Usage: "the `PORT` of corosync-qnetd (default: 5403)",
+					Destination: &s.Port},
+				&cli.StringFlag{Name: "algorithm", Usage: "the `NAME` of the algorithm: ffsplit (the default) or lms",
 					Destination: &s.Algorithm},
 				&cli.StringFlag{Name: "tie-breaker", Destination: &s.TieBreaker,
 					Usage: "the node `ID` whose side wins an even split: lowest (the default), highest or a number"},
-				&cli.StringFlag{Name: "site", Usage: "the `NAME` of the place where HOST is", Destination: &s.Site},
+				&cli.StringFlag{Name: "site", Usage: "the `NAME` of the site where HOST is", Destination: &s.Site},
 				&cli.StringFlag{Name: "ssh", Destination: &q.login,
 					Usage: "log in as `USER@HOST` instead of root@HOST; other users need sudo without a password"},
 				&cli.BoolFlag{Name: "manual", Destination: &q.manual,
-					Usage: "do without ssh: print a command to run on HOST, and read its answer"},
-				&cli.BoolFlag{Name: "renew", Usage: "get a new certificate in any case", Destination: &s.Renew},
+					Usage: "instead of using ssh, print a command to run on HOST, and prompt for its output"},
+				&cli.BoolFlag{Name: "renew", Usage: "get a new certificate even if the current one is valid",
+					Destination: &s.Renew},
 				&cli.BoolFlag{Name: "no-tls", Usage: "use neither encryption nor certificates", Destination: &s.NoTLS},
 				jsonFlag(),
 			},
 			Action: action(1, 1, q.add),
 		}, conn.remote(&cli.Command{
-			Name: "status", ArgsUsage: " ", Usage: "show which members have its votes, and try the connection",
+			Name: "status", ArgsUsage: " ",
+			Usage: "show which members get the device's votes, and test the connection",
 			Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, q.show),
 		}), conn.remote(&cli.Command{
-			Name: "remove", ArgsUsage: " ", Usage: "go on without the quorum device",
+			Name: "remove", ArgsUsage: " ", Usage: "remove the quorum device from the cluster",
 			Flags: []cli.Flag{dryRunFlag(), jsonFlag()}, Action: action(0, 0, q.remove),
 		})},
 	}
@@ -63,7 +67,7 @@ func qdeviceCommand(conn connection) *cli.Command {
 func (q *qdeviceCommands) add(c *cli.Context) error {
 	q.settings.Host = c.Args().First()
 	if q.settings.Host == "" || q.manual && q.login != "" {
-		return usage(c, "give a HOST, and at most one of --ssh and --manual")
+		return usage(c, "specify a HOST, and at most one of --ssh and --manual")
 	}
 	sign := q.signOverSSH
 	if q.manual {
@@ -98,7 +102,7 @@ func (q *qdeviceCommands) signOverSSH(_ context.Context, command string) (string
 		"sh", login, command, answer.Name()}, q.env.Environ())
 	if err != nil {
 		return "", fmt.Errorf("have the certificate signed by %s over ssh: %w; nothing was changed; "+
-			"--ssh names another login, and --manual does without ssh", login, err)
+			"use --ssh for a different login, or --manual to avoid ssh", login, err)
 	}
 	text, err := os.ReadFile(answer.Name())
 	return string(text), err
@@ -127,8 +131,8 @@ func (q *qdeviceCommands) show(c *cli.Context) error {
 	case s.Fault != "":
 		return errors.New(s.Fault)
 	case len(s.NotVoting) > 0:
-		return fmt.Errorf(`corosync-qnetd answers, but does not vote on %s; there, run `+
-			`"systemctl restart corosync-qdevice", or "haobox doctor"`, strings.Join(s.NotVoting, ", "))
+		return fmt.Errorf("corosync-qnetd responds, but does not vote on %s; "+
+			`run "systemctl restart corosync-qdevice" or "haobox doctor" there`, strings.Join(s.NotVoting, ", "))
 	}
 	return nil
 }

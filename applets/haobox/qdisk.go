@@ -24,12 +24,12 @@ func (qc quorumCommands) qdisk(conn connection) *cli.Command {
 		Usage: "add, show or remove a quorum disk",
 		Subcommands: append(qdiskCommands{conn}.commands(), &cli.Command{
 			Name:      "show",
-			Usage:     "print every block of a quorum disk; only reads",
+			Usage:     "print the blocks of a quorum disk, without changing it",
 			ArgsUsage: "DEVICE",
 			Flags: []cli.Flag{
-				&cli.BoolFlag{Name: "json", Usage: "as JSON, with --watch an object a line"},
-				&cli.BoolFlag{Name: "watch", Usage: "again every second, until interrupted"},
-				&cli.BoolFlag{Name: "all", Usage: "also the blocks of nodes in state None"},
+				&cli.BoolFlag{Name: "json", Usage: "print JSON; with --watch, one object per line"},
+				&cli.BoolFlag{Name: "watch", Usage: "refresh every second until you press Ctrl-C"},
+				&cli.BoolFlag{Name: "all", Usage: "include the blocks of nodes in state None"},
 			},
 			Action: qc.qdiskShow,
 		}),

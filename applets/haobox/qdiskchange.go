@@ -17,12 +17,14 @@ type qdiskCommands struct{ connection }
 
 func (q qdiskCommands) commands() []*cli.Command {
 	return []*cli.Command{{
-		Name: "add", ArgsUsage: "DEVICE", Usage: "format a shared disk, and add its votes and watchdog fencing",
-		Description: "DEVICE must be empty, and may have another name on the other nodes. Each node needs a\n" +
-			"hardware watchdog. No service is interrupted. A failure or Ctrl-C rolls the change back.",
+		Name: "add", ArgsUsage: "DEVICE",
+		Usage: "format a shared disk as the quorum disk, and set up watchdog fencing",
+		Description: "DEVICE must be empty, and may have a different name on the other nodes. Each node needs " +
+			"a\nhardware watchdog. No service is interrupted. A failure or Ctrl-C rolls the change back.",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "site", Usage: "the `NAME` of the place where the disk is"},
-			&cli.StringFlag{Name: "watchdog", Usage: "the watchdog's `PATH` on all nodes, if not /dev/watchdog"},
+			&cli.StringFlag{Name: "site", Usage: "the `NAME` of the site where the disk is"},
+			&cli.StringFlag{Name: "watchdog",
+				Usage: "the `PATH` of the watchdog on all nodes (default: /dev/watchdog)"},
 			dryRunFlag(), yesFlag(), jsonFlag(),
 		},
 		Action: action(1, 1, q.add),
@@ -30,7 +32,7 @@ func (q qdiskCommands) commands() []*cli.Command {
 		Name: "status", ArgsUsage: " ", Usage: "show the disk's votes and the watchdog of each node",
 		Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, q.status),
 	}), q.remote(&cli.Command{
-		Name: "remove", ArgsUsage: " ", Usage: "go on without the quorum disk and its fence method",
+		Name: "remove", ArgsUsage: " ", Usage: "remove the quorum disk and its fence method from the cluster",
 		Flags: []cli.Flag{dryRunFlag(), forceFlag(), yesFlag(), jsonFlag()}, Action: action(0, 0, q.remove),
 	})}
 }

@@ -17,15 +17,17 @@ import (
 // restore is "haobox cluster restore FILE".
 func (bc backupCommands) restore() *cli.Command {
 	return &cli.Command{
-		Name: "restore", ArgsUsage: "FILE", Usage: "go back to a backup, or bring a node or a cluster back from one",
-		Description: "Where the cluster runs, this applies the saved configuration, and keeps the present nodes.\n" +
-			"On a stopped or bare node, it puts the files in place and starts the cluster. It looks for\n" +
-			"the other nodes first, and joins them if they run.",
+		Name: "restore", ArgsUsage: "FILE",
+		Usage: "restore the configuration, a node or the whole cluster from a backup",
+		Description: "In a running cluster, this applies the saved configuration, and keeps the current nodes. " +
+			"On a stopped or newly installed node, it restores the files and starts the cluster. " +
+			"It looks for the other nodes first, and joins them if they are running.",
 		Flags: []cli.Flag{
 			dryRunFlag(), jsonFlag(), yesFlag(), noFirewallFlag(),
-			&cli.BoolFlag{Name: "with-nodes", Usage: "take the nodes of the backup in place of the present ones"},
+			&cli.BoolFlag{Name: "with-nodes", Usage: "replace the current list of nodes with that in the backup"},
 			&cli.BoolFlag{
-				Name: "others-are-off", Usage: "confirm that all nodes that do not answer are off, also later ones",
+				Name:  "others-are-off",
+				Usage: "confirm that all unreachable nodes are off, including any added after the backup",
 			},
 		},
 		HideHelpCommand: true,
@@ -88,9 +90,9 @@ func restoreOutcome(r *backup.Restore, check bool) string {
 	case check:
 		return fmt.Sprintf("would change: this node would join the others with version %d\n", r.Version)
 	case r.Quorate:
-		return fmt.Sprintf("changed: this node runs with version %d, and has quorum\n", r.Version)
+		return fmt.Sprintf("changed: this node is running with version %d, and has quorum\n", r.Version)
 	}
-	return fmt.Sprintf("changed: this node runs with version %d, and waits for quorum\n", r.Version)
+	return fmt.Sprintf("changed: this node is running with version %d, and is waiting for quorum\n", r.Version)
 }
 
 func otherNodes(r *backup.Restore) string {
@@ -105,15 +107,15 @@ func (bc backupCommands) confirmOthersOff(c *cli.Context, r *backup.Restore) err
 	if c.Bool("others-are-off") {
 		return nil
 	}
-	bc.progress("No node with quorum answers, but one may run where this node cannot hear it. If so, services\n" +
-		"would run twice and could destroy their data. Make sure that " + otherNodes(r) + " are off.")
+	bc.progress("No node with quorum responds, but one may be running out of this node's reach. If so, " +
+		"services\nwould run twice and could corrupt their data. Make sure that " + otherNodes(r) + " are off.")
 	if !c.Bool("yes") {
 		answer, err := bc.prompter.Line(c.Context, bc.env, "If they are, type 'off': ")
 		if err == nil && strings.TrimSpace(answer) == "off" {
 			return nil
 		}
 	}
-	return errors.New("nothing was done; if the other nodes are off, type 'off', or give --others-are-off")
+	return errors.New("nothing was done; if the other nodes are off, type 'off', or use --others-are-off")
 }
 
 func asLines(lines []string) string {

@@ -21,11 +21,12 @@ type retireCommands struct{ connection }
 func (rc retireCommands) destroy() *cli.Command {
 	return rc.remote(rc.withDeclinedRun(&cli.Command{
 		Name: "destroy", Usage: "stop all services and remove the cluster from all nodes",
-		Description: "Asks first, and keeps a backup on this machine. The data of the services stays.\n" +
-			"Afterwards each machine is ready for \"haobox init\", \"haobox join\" or \"haobox cluster restore\".",
+		Description: "Asks for confirmation, and keeps a backup on this machine. Application data is not touched. " +
+			`Afterwards, each machine is ready for "haobox init", "haobox join" or "haobox cluster restore".`,
 		Flags: []cli.Flag{
-			jsonFlag(), yesFlag(), moveLimitFlag("how long to wait until a service has stopped"),
-			&cli.BoolFlag{Name: "local", Usage: "only on this machine, such as one that was off when it was removed"},
+			jsonFlag(), yesFlag(), moveLimitFlag("how long to wait for each service to stop"),
+			&cli.BoolFlag{Name: "local",
+				Usage: "wipe only this machine, for example if it was down when it was removed"},
 		},
 		Action: action(0, 0, rc.destroyCluster),
 	}))
@@ -40,10 +41,11 @@ func (rc retireCommands) printRetirement(c *cli.Context, r lifecycle.Retirement,
 	lines := append([]string{done}, r.Notes...)
 	if r.Passwords != nil {
 		lines = append(lines,
-			"Change these passwords, which that machine has known:\n  "+strings.Join(r.Passwords, "\n  "))
+			"Change these passwords, which that machine had access to:\n  "+strings.Join(r.Passwords, "\n  "))
 	}
 	if r.Backup != "" {
-		lines = append(lines, fmt.Sprintf(`"haobox cluster restore %s" brings it back. That file has its secrets.`, r.Backup))
+		lines = append(lines, fmt.Sprintf(`To bring it back, run "haobox cluster restore %s". `+
+			"That file contains its secrets.", r.Backup))
 	}
 	if r.Join != "" {
 		lines = append(lines, "On the new machine, run:", r.Join)
@@ -63,12 +65,12 @@ func removalRequest(c *cli.Context) lifecycle.RemovalRequest {
 func (rc retireCommands) removeNode(c *cli.Context) error {
 	in := removalRequest(c)
 	r, err := callLong(c, rc.connection, lifecycle.RemoveNode, in)
-	done := in.Node + " is removed, and no longer trusted."
+	done := in.Node + " was removed, and is no longer trusted."
 	switch {
 	case !r.Changed:
-		done = in.Node + " was removed before."
+		done = in.Node + " was already removed."
 	case r.Left != nil:
-		done = in.Node + " is removed, but not all trust in it has ended."
+		done = in.Node + " was removed, but some of its access could not be revoked."
 	}
 	return rc.printRetirement(c, r, err, done)
 }
@@ -76,7 +78,7 @@ func (rc retireCommands) removeNode(c *cli.Context) error {
 func (rc retireCommands) replaceNode(c *cli.Context) error {
 	in := removalRequest(c)
 	r, err := callLong(c, rc.connection, lifecycle.ReplaceNode, in)
-	done := " is out. The new machine needs its name and address, and must answer to its fence entry."
+	done := " has left. The new machine needs the same name and address, and the same fence settings must work for it."
 	if r.Left != nil {
 		done = " has left, but is still trusted. Fix that, and repeat this command."
 	}
@@ -93,12 +95,12 @@ func (rc retireCommands) destroyCluster(c *cli.Context) (err error) {
 		r, err = callLong(c, rc.connection, lifecycle.Destroy, in)
 		wiped = strings.Join(r.Wiped, ", ")
 	}
-	done := "The cluster is gone from " + wiped + "."
+	done := "The cluster was removed from " + wiped + "."
 	switch {
 	case !r.Changed:
-		done = "This machine belongs to no cluster."
+		done = "This machine is not part of a cluster."
 	case wiped == "":
-		done = "The services are stopped, but no node is wiped."
+		done = "The services are stopped, but no node was wiped."
 	}
 	return rc.printRetirement(c, r, err, done)
 }

@@ -30,29 +30,31 @@ type rollCommand struct {
 func (x rollCommand) command() *cli.Command {
 	return &cli.Command{
 		Name: "roll", ArgsUsage: "[-- COMMAND...]",
-		Usage: "run a command on one node after the other, and reboot each, while the services keep running",
-		Description: "For example: haobox roll --reboot -- apt-get -y upgrade\n" +
-			"For each node it checks that the cluster can lose it, moves its services, runs the command, reboots,\n" +
-			"and waits until the cluster is healthy. It stops at the first doubt. It goes on without this\n" +
-			"terminal, and when this node reboots. Ctrl-C stops it after the node that it is at.",
+		Usage: "update or reboot one node at a time, while the services keep running",
+		Description: "Example: haobox roll --reboot -- apt-get -y upgrade\n\nFor each node, a rolling update checks " +
+			"that the cluster can spare it, moves its services away, runs COMMAND, reboots the node if you ask for " +
+			"that, and waits until the cluster is healthy. It stops at the first sign of trouble. It continues if " +
+			"you close the terminal, or when this node reboots. Ctrl-C stops it after the current node.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "reboot", Usage: "reboot each node after the command"},
-			&cli.StringFlag{Name: "nodes", Usage: "take only the nodes in `LIST`, in that order"},
+			&cli.StringFlag{Name: "nodes", Usage: "update only the nodes in `LIST`, in that order"},
 			&cli.StringFlag{
-				Name: "interrupt", Usage: "accept that the services in `LIST` stop or restart when others move",
+				Name: "interrupt", Usage: "allow the services in `LIST` to stop or restart when others move",
 			},
 			&cli.DurationFlag{
-				Name: "timeout", Usage: "the limit of the command, and of each wait", Value: roll.DefaultTimeout,
+				Name: "timeout", Usage: "the time limit for the command, and for each wait",
+				Value: roll.DefaultTimeout,
 			},
 			&cli.DurationFlag{
-				Name: "settle", Usage: "how long services that have moved must run well", Value: roll.DefaultSettle,
-				DefaultText: "by their health checks, or 20s",
+				Name: "settle", Usage: "how long services must stay healthy after a move", Value: roll.DefaultSettle,
+				DefaultText: "derived from their health checks, or 20s",
 			},
-			&cli.StringFlag{Name: "url", Usage: "a client also asks `URL`: http://, https://, tcp:// or ping://"},
+			&cli.StringFlag{Name: "url",
+				Usage: "also measure outages with requests to this `URL`: http://, https://, tcp:// or ping://"},
 			dryRunFlag(),
-			&cli.BoolFlag{Name: "wait", Usage: "show the progress of the last roll until it ends, and its result"},
-			&cli.BoolFlag{Name: "resume", Usage: "go on with a roll that has stopped"},
-			&cli.BoolFlag{Name: "abort", Usage: "give a roll up, and take its node off standby"},
+			&cli.BoolFlag{Name: "wait", Usage: "follow the latest rolling update until it ends, and show its result"},
+			&cli.BoolFlag{Name: "resume", Usage: "resume a rolling update that has stopped"},
+			&cli.BoolFlag{Name: "abort", Usage: "abort a rolling update, and take its current node off standby"},
 			&cli.BoolFlag{Name: "run", Hidden: true},
 			yesFlag(), jsonFlag(),
 		},
@@ -83,7 +85,7 @@ func (x rollCommand) run() error {
 		if err != nil {
 			return err
 		}
-		return x.result(c, r, rollText(r)+"\nThe roll is aborted.\n")
+		return x.result(c, r, rollText(r)+"\nThe rolling update was aborted.\n")
 	case c.Bool("dry-run"):
 		plan, err := call(c, x.connection, roll.Preview, x.request())
 		if err != nil {
@@ -113,11 +115,12 @@ func (x rollCommand) checkUsage() error {
 		}
 		for _, name := range c.LocalFlagNames() {
 			if name != mode && !slices.Contains(allowed[mode], name) {
-				return usage(c, "--%s does not go with --%s", name, mode)
+				return usage(c, "--%s cannot be combined with --%s", name, mode)
 			}
 		}
 		if c.NArg() > 0 {
-			return usage(c, "--%s takes no command; for another command, abort the roll and begin a new one", mode)
+			return usage(c,
+				"--%s takes no command; to change the command, abort the rolling update and start a new one", mode)
 		}
 	}
 	return nil
@@ -161,7 +164,7 @@ func (x rollCommand) finish(r roll.Result, outcome error) error {
 		text = rollText(r)
 	}
 	if r.State == api.OperationDone {
-		text += "\nThe roll is done.\n"
+		text += "\nThe rolling update is complete.\n"
 	}
 	if err := x.result(x.c, r, text); err != nil {
 		return err

@@ -22,13 +22,14 @@ func (sc securityCommands) secret() *cli.Command {
 	}
 	return &cli.Command{
 		Name:        "secret",
-		Usage:       "keep passwords on all nodes, outside cluster.conf",
-		Description: `cluster.conf names a secret in place of a password: passwd="secret:NAME".`,
+		Usage:       "store passwords on all nodes, outside cluster.conf",
+		Description: `In cluster.conf, refer to a secret instead of writing the password: passwd="secret:NAME".`,
 		Subcommands: []*cli.Command{
-			sub("set", "NAME", "ask for the value, or read it from standard input, and give it to all nodes",
-				sc.changeSecret, &cli.BoolFlag{Name: "force", Usage: "keep a value that a fence device refuses"}),
+			sub("set", "NAME", "store a secret on all nodes; prompts for the value, or reads standard input",
+				sc.changeSecret, &cli.BoolFlag{Name: "force",
+					Usage: "store the value even if a fence device rejects it"}),
 			sub("list", " ", "show which nodes have which secret, and whether they agree", sc.listSecrets),
-			sub("remove", "NAME", "remove a secret that is not in use from all nodes", sc.changeSecret),
+			sub("remove", "NAME", "remove an unused secret from all nodes", sc.changeSecret),
 		},
 	}
 }
@@ -61,17 +62,17 @@ func (sc securityCommands) changeSecret(c *cli.Context) (err error) {
 	text := ""
 	for _, h := range s.Holders {
 		if h.Down {
-			text += h.Node + " is down, and follows when it joins\n"
+			text += h.Node + " is down, and will be updated when it joins\n"
 		} else if h.Error == "" {
 			reached = append(reached, h.Node)
 		}
 	}
 	if s.Alone {
 		reached = []string{"this node only"}
-		text = "fenced is not running here; the other nodes follow when it runs on both sides\n"
+		text = "fenced is not running here; the other nodes will be updated once it is running here and there\n"
 	}
 	if verb == "set" && id.Kind == secrets.Secret {
-		text += fmt.Sprintf("cluster.conf names it like this: passwd=\"%s%s\"\n", secrets.Prefix, name.Name)
+		text += fmt.Sprintf("refer to it in cluster.conf like this: passwd=\"%s%s\"\n", secrets.Prefix, name.Name)
 	}
 	text = fmt.Sprintf("%s is %s on %s\n%s", name.Name, done, strings.Join(reached, ", "), text)
 	if err := sc.result(c, s.Inventory, text); err != nil {

@@ -121,10 +121,10 @@ func (cn connection) chooseServer(command string, isRemote bool) error {
 	}
 	o.Token = strings.TrimSpace(string(token))
 	if o.Token == "" {
-		return errors.New("--server needs a token in HAOBOX_TOKEN or --token-file; make one on luci's page Tokens")
+		return errors.New("--server needs a token in HAOBOX_TOKEN or --token-file; create one on luci's Tokens page")
 	}
 	if o.CA, err = cn.readOption(values["ca-file"]); err != nil {
-		return fmt.Errorf("read the authorities: %w", err)
+		return fmt.Errorf("read the CA certificates: %w", err)
 	}
 	cn.server.cluster, err = remote.New(o)
 	return err

@@ -32,40 +32,43 @@ func (sc serviceCommands) service() *cli.Command {
 		Usage: "add, change, start, stop and move services",
 		Subcommands: []*cli.Command{
 			sc.serviceAdd(),
-			{Name: "list", Usage: "list the services, and where they run", Flags: []cli.Flag{jsonFlag()},
+			{Name: "list", Usage: "list the services, and where they are running", Flags: []cli.Flag{jsonFlag()},
 				Action: action(0, 0, sc.listServices)},
 			{Name: "show", Usage: "show the state, settings and resources of a service", ArgsUsage: "NAME",
 				Flags: []cli.Flag{jsonFlag()}, Action: action(1, 1, sc.showService)},
 			withDryRun(sc.forecast("start", 1, 2), &cli.Command{
-				Name: "start", Usage: "start a service, also one that has failed", ArgsUsage: "NAME [NODE]",
-				Description: "For a service that has failed, it asks first, and has the stop tried again.",
-				Flags:       serviceFlags("start a failed service although its stop fails again"),
-				Action:      sc.place(service.Start),
+				Name: "start", Usage: "start a stopped or failed service", ArgsUsage: "NAME [NODE]",
+				Description: "If the service has failed, this asks for confirmation, " +
+					"and tries to stop it cleanly before starting it.",
+				Flags:  serviceFlags("start a failed service even if it still cannot be stopped cleanly"),
+				Action: sc.place(service.Start),
 			}),
 			withDryRun(sc.forecast("disable", 1, 1), &cli.Command{
 				Name: "stop", Usage: "stop a service, and keep it stopped", ArgsUsage: "NAME",
 				Description: `It stays stopped until "haobox service start", even if all nodes restart.`,
-				Flags:       serviceFlags("confirm that nothing of it is running, although its stop fails"),
+				Flags:       serviceFlags("if the stop fails, confirm that no part of the service is running"),
 				Action:      sc.act(service.Stop),
 			}),
 			withDryRun(sc.forecast("restart", 1, 1), &cli.Command{
 				Name: "restart", Usage: "stop a service, and start it again", ArgsUsage: "NAME",
-				Flags: serviceFlags("stop it without checking that it can start again"),
+				Flags: serviceFlags("skip the check that the service can start again"),
 				Action: action(1, 1, func(c *cli.Context) error { // That of a database's copies is a long operation.
 					return sc.serviceResult(c)(callLong(c, sc.connection, service.Restart, serviceRequest(c)))
 				}),
 			}),
 			withDryRun(sc.forecast("move", 1, 2), &cli.Command{
-				Name: "move", Usage: "move a service to a node, or to the best other one", ArgsUsage: "NAME [NODE]",
-				Flags:  serviceFlags("stop it without checking that the other node can start it"),
-				Action: sc.place(service.Move),
+				Name: "move", Usage: "move a service to another node; by default, the best available one",
+				ArgsUsage: "NAME [NODE]",
+				Flags:     serviceFlags("skip the check that the target node can start the service"),
+				Action:    sc.place(service.Move),
 			}),
 			sc.serviceFreeze(), sc.serviceThaw(), sc.serviceRefresh(),
 			sc.promote(), sc.serviceSet(),
 			{
-				Name: "remove", Usage: "stop a service, and take it out of the cluster", ArgsUsage: "NAME",
-				Description: "Its data stay on the disks, and its units stay disabled. A role takes its copies along.",
-				Flags:       append(serviceFlags("remove it although its stop fails"), dryRunFlag()),
+				Name: "remove", Usage: "stop a service, and remove it from the cluster", ArgsUsage: "NAME",
+				Description: "Its data stays on disk, and its units stay disabled. If the service promotes a clone, " +
+					"the clone is removed too.",
+				Flags: append(serviceFlags("remove the service even if it cannot be stopped"), dryRunFlag()),
 				Action: action(1, 1, func(c *cli.Context) error {
 					return sc.serviceResult(c)(call(c, sc.connection, service.Remove, service.Removal{
 						Name: serviceName(c), ChangeOptions: changeOptions(c), Waiting: waiting(c),
@@ -99,7 +102,7 @@ func (sc serviceCommands) place(op rpc.Operation[service.Placement, service.Resu
 
 // serviceWait returns --wait. what completes "how long ... may take".
 func serviceWait(preset time.Duration, what string) cli.Flag {
-	return &cli.DurationFlag{Name: "wait", Value: preset, Usage: "how long " + what + " may take",
+	return &cli.DurationFlag{Name: "wait", Value: preset, Usage: "how long to wait for " + what,
 		Action: func(c *cli.Context, limit time.Duration) error {
 			if limit <= 0 {
 				return usage(c, "--wait needs a time, such as 90s")
@@ -138,35 +141,35 @@ func (o *specOptions) flags() []cli.Flag {
 		return check(attr, "SECONDS", fmt.Sprintf("%s (default: %.0f)", text, preset.Seconds()))
 	}
 	return []cli.Flag{
-		o.flag("ip", "ADDRESS", "an address that moves with the service, such as 10.0.0.5/24"),
-		o.flag("fs", "DEVICE:FOLDER", "a file system, such as LABEL=shop:/srv/www or nas:/shop:/srv/www"),
-		o.flag("lvm", "GROUP", "a volume group that only the node with the service activates"),
-		o.flag("unit", "UNIT", "a unit of systemd, such as nginx"),
-		o.flag("script", "FILE", "a script that knows start, stop and status"),
+		o.flag("ip", "ADDRESS", "an IP address that moves with the service, such as 10.0.0.5/24"),
+		o.flag("fs", "DEVICE:DIR", "a file system, such as LABEL=shop:/srv/www or nas:/shop:/srv/www"),
+		o.flag("lvm", "GROUP", "an LVM volume group, activated only where the service runs"),
+		o.flag("unit", "UNIT", "a systemd unit, such as nginx"),
+		o.flag("script", "FILE", "a script that supports start, stop and status"),
 		o.flag("resource", "TYPE,KEY=VALUE...", "any other resource, or attributes of one"),
-		o.flag("prefer", "NODE,...", "the nodes on which it should run, the best first"),
-		&cli.BoolFlag{Name: "only", Usage: "run it on no other nodes than those"},
-		&cli.BoolFlag{Name: "stay", Usage: "do not move it back when a better node returns"},
+		o.flag("prefer", "NODE,...", "the preferred nodes, best first"),
+		&cli.BoolFlag{Name: "only", Usage: "run the service only on the preferred nodes"},
+		&cli.BoolFlag{Name: "stay", Usage: "do not fail back when a preferred node returns"},
 		o.flag(resource.AttrRecovery, "WHAT",
 			"after a failure: "+strings.Join(resource.Choices(resource.AttrRecovery), ", ")+" (default: restart)"),
-		o.flag("depend", "SERVICE,...", "the services that must run first; it stops when one of them does"),
-		o.flag("clone", "all|NUMBER", "run it as a clone, on all nodes or on this many"),
-		o.flag("promote", "SERVICE", "promote the copy of that service on its node"),
-		o.flag("require", "CONDITIONS", "run it only where all hold, such as 'service:db site=east'"),
+		o.flag("depend", "SERVICE,...", "services that must be running first; this one stops when they do"),
+		o.flag("clone", "all|NUMBER", "run the service as a clone, on all nodes or on this many"),
+		o.flag("promote", "SERVICE", "promote the instance of this clone on the node where the service runs"),
+		o.flag("require", "CONDITIONS", "run only where all these conditions hold, such as 'service:db site=east'"),
 		o.flag("health", "URL|none", "the health check, such as http://:8080/ready, https://:443/ or tcp://:5432"),
-		check("command", "COMMAND", "check with a command instead; exit status 0 passes"),
-		check("status", "LIST", "the HTTP statuses that pass, such as 200,401 (default: 200-399)"),
-		check("text", "TEXT", "text that the page must contain"),
+		check("command", "COMMAND", "use a command as the health check; exit status 0 means healthy"),
+		check("status", "LIST", "the healthy HTTP status codes, such as 200,401 (default: 200-399)"),
+		check("text", "TEXT", "text that the response must contain"),
 		check("host", "NAME", "the Host header, and the name that the certificate must have"),
-		check("ca", "FILE", "the certificates to trust, or none to accept any (default: those of the system)"),
-		seconds("interval", "how often to check", resource.DefaultHealthInterval),
-		seconds("timeout", "how long an answer may take", resource.DefaultHealthTimeout),
+		check("ca", "FILE", "the CAs to trust, or none to accept any certificate (default: the system's)"),
+		seconds("interval", "how often to run the health check", resource.DefaultHealthInterval),
+		seconds("timeout", "how long to wait for a response", resource.DefaultHealthTimeout),
 		check("threshold", "NUMBER",
-			fmt.Sprintf("how many attempts in a row must fail (default: %d)", resource.DefaultHealthThreshold)),
-		seconds("grace", "how long it may take to pass after a start", resource.DefaultHealthGrace),
-		check("peer", "on|off", "whether other nodes try its address too (default: on)"),
-		check("sockets", "on|off", "whether its ports are watched if it has no check (default: on)"),
-		o.flag("open-port", "PORT,...", "open these in firewalld on all its nodes, such as 80,53/udp"),
+			fmt.Sprintf("how many checks in a row must fail (default: %d)", resource.DefaultHealthThreshold)),
+		seconds("grace", "how long the service may take to become healthy", resource.DefaultHealthGrace),
+		check("peer", "on|off", "also check the service's address from other nodes (default: on)"),
+		check("sockets", "on|off", "without a health check, watch the service's listening ports (default: on)"),
+		o.flag("open-port", "PORT,...", "ports to open in firewalld on the service's nodes, such as 80,53/udp"),
 		noFirewallFlag(), dryRunFlag(),
 	}
 }
@@ -231,11 +234,11 @@ func (sc serviceCommands) add(c *cli.Context, in service.Edit) (service.Result, 
 	}
 	if !proc.IsTerminal(sc.env.Stdin) || c.Bool("yes") || c.Bool("json") || !sc.accepts(c, check.Offer) {
 		result.ProposedCheck = check.Command
-		sc.progress("This adds a check that passes: " + check.Command)
+		sc.progress("To add a health check that the service passes, run: " + check.Command)
 		return result, nil
 	}
 	if _, err := sc.take(c, in, check.Offer); err != nil {
-		return result, cmdline.Fail("%w; %s is added, but not its health check", err, result.Name)
+		return result, cmdline.Fail("%w; %s was added, but without a health check", err, result.Name)
 	}
 	result.Changed = true
 	return result, nil
@@ -258,16 +261,17 @@ func (sc serviceCommands) addPostgres(c *cli.Context, in service.PostgresAdditio
 func (sc serviceCommands) serviceAdd() *cli.Command {
 	var options specOptions
 	return &cli.Command{
-		Name: "add", Usage: "check a new service on all nodes, add it, and wait until it runs",
+		Name: "add", Usage: "add a service, and wait until it is running",
 		ArgsUsage: "NAME [KEY=VALUE...]",
-		Description: "Example: haobox service add shop --ip 10.0.0.5/24 --fs LABEL=shop:/srv/www --unit nginx\n\n" +
-			"Nothing changes unless all nodes can run it. From then on only the cluster starts its units: they are\n" +
-			"stopped and disabled at boot on all nodes. If it does not start, they are given back as they were.\n" +
-			"Each option for a resource can be given several times. Without a check, it proposes one.\n" +
-			"KEY=VALUE is an attribute of the service, such as max_restarts=3, prefer=service:db or uses=memory=8.",
+		Description: "Example: haobox service add shop --ip 10.0.0.5/24 --fs LABEL=shop:/srv/www --unit " +
+			"nginx\n\nNothing changes unless all nodes can run the service. Its units are stopped and disabled at " +
+			"boot on all nodes, because the cluster starts them from now on. If the service fails to start, " +
+			"they are restored.\n\nYou can repeat each resource option. Without --health, the command suggests a " +
+			"health check. KEY=VALUE sets a service attribute, such as max_restarts=3, " +
+			"prefer=service:db or uses=memory=8.",
 		Flags: slices.Concat([]cli.Flag{&cli.StringFlag{Name: "postgres",
-			Usage: "replicate the PostgreSQL server that runs in this data `FOLDER` to all nodes"}},
-			options.flags(), serviceFlags("add it although a node finds a problem")),
+			Usage: "replicate the PostgreSQL server with this data `DIR` to all nodes"}},
+			options.flags(), serviceFlags("add the service even if a node reports a problem")),
 		Action: action(1, -1, func(c *cli.Context) error {
 			if c.IsSet("postgres") {
 				in := service.PostgresAddition{Edit: options.input(c), Data: c.String("postgres")}
@@ -280,16 +284,17 @@ func (sc serviceCommands) serviceAdd() *cli.Command {
 
 func (sc serviceCommands) serviceSet() *cli.Command {
 	var options specOptions
-	drop := options.flag("drop", "TYPE[:NAME]", "take resources out, such as fs or ip:10.0.0.5")
+	drop := options.flag("drop", "TYPE[:NAME]", "remove resources, such as fs or ip:10.0.0.5")
 	return &cli.Command{
-		Name: "set", Usage: "change a service, and wait until it runs again", ArgsUsage: "NAME [KEY=VALUE...]",
-		Description: "Example: haobox service set shop --ip 10.0.0.6/24\n\n" +
-			"--ip, --fs, --lvm, --unit and --script replace all resources of their kind. --resource changes the\n" +
-			"attributes of one, or adds it. An empty value removes an attribute, --prefer '' all preferences, and\n" +
-			"--depend '' all dependencies. Settings such as these, max_restarts and priority restart nothing.\n" +
-			"It asks before it interrupts the service. If the service then does not start, the change is rolled back.",
+		Name: "set", Usage: "change the resources or settings of a service", ArgsUsage: "NAME [KEY=VALUE...]",
+		Description: "Example: haobox service set shop --ip 10.0.0.6/24\n\n--ip, --fs, --lvm, --unit and --script " +
+			"replace all resources of their kind. --resource changes the\nattributes of one, or adds it. " +
+			"An empty value removes an attribute, --prefer '' all preferences, and\n--depend '' all dependencies. " +
+			"\n\nSettings such as preferences, dependencies, max_restarts and priority need no restart. " +
+			"The command asks before it interrupts the service. If the service then fails to start, " +
+			"the change is rolled back.",
 		Flags: slices.Concat(options.flags(), []cli.Flag{drop},
-			serviceFlags("change it although a node finds a problem, and keep the change if it does not start")),
+			serviceFlags("continue even if a node reports a problem, and do not roll back")),
 		Action: action(1, -1, func(c *cli.Context) error {
 			return sc.serviceResult(c)(sc.edit(c, service.Set, options.input(c)))
 		}),
@@ -302,7 +307,7 @@ func (sc serviceCommands) listServices(c *cli.Context) error {
 		return err
 	}
 	if len(all) == 0 {
-		return sc.result(c, all, `There are no services; "haobox service add" makes one.`+"\n")
+		return sc.result(c, all, "There are no services; add one with \"haobox service add\".\n")
 	}
 	var text, notes strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
@@ -368,7 +373,7 @@ func (sc serviceCommands) showService(c *cli.Context) error {
 	row("health", strings.TrimSuffix(string(verdict)+": "+why, ": "))
 	row("answer", s.Health.Output)
 	row("ports", strings.Trim(fmt.Sprint(s.Health.Ports), "[]"))
-	label := "copies"
+	label := "instances"
 	for _, c := range s.Copies {
 		row(label, strings.TrimSuffix(c.String()+": "+c.Why, ": "))
 		label = ""

@@ -12,28 +12,29 @@ import (
 
 func (sc serviceCommands) serviceFreeze() *cli.Command {
 	return &cli.Command{
-		Name: "freeze", Usage: "leave a service as it is, so that you can work on it by hand", ArgsUsage: "NAME",
-		Description: `Nobody checks, starts or stops it until "haobox service thaw". A role takes its copies along.`,
-		Flags:       serviceFlags(""),
-		Action:      sc.act(service.Freeze),
+		Name: "freeze", Usage: "stop managing a service, so that you can work on it by hand", ArgsUsage: "NAME",
+		Description: `The cluster does not monitor, start or stop the service until you run "haobox service thaw". ` +
+			"If it promotes a clone, the clone is frozen too.",
+		Flags:  serviceFlags(""),
+		Action: sc.act(service.Freeze),
 	}
 }
 
 func (sc serviceCommands) serviceThaw() *cli.Command {
 	return &cli.Command{
-		Name: "thaw", Usage: "look after a frozen service again", ArgsUsage: "NAME",
-		Description: "All nodes first look for it. If you have moved or promoted it by hand, it stays there.",
-		Flags:       serviceFlags(""),
-		Action:      sc.act(service.Thaw),
+		Name: "thaw", Usage: "resume managing a frozen service", ArgsUsage: "NAME",
+		Description: "All nodes first check where the service is running. If you moved or promoted it by hand, " +
+			"it stays there.",
+		Flags:  serviceFlags(""),
+		Action: sc.act(service.Thaw),
 	}
 }
 
 func (sc serviceCommands) serviceRefresh() *cli.Command {
 	return &cli.Command{
-		Name: "refresh", Usage: "look on all nodes where a service runs, or all of them", ArgsUsage: "[NAME]",
-		Description: "The cluster takes over what it finds. " +
-			"While the service is frozen or the cluster is disarmed,\n" +
-			"that starts and stops nothing.",
+		Name: "refresh", Usage: "probe all nodes to find out where services are running", ArgsUsage: "[NAME]",
+		Description: "The cluster adopts the state that it finds. Without NAME, it probes all services. " +
+			"Nothing is started or stopped while the service is frozen or the cluster is in maintenance mode.",
 		Flags: serviceFlags(""),
 		Action: action(0, 1, func(c *cli.Context) error {
 			if c.Args().Present() {

@@ -23,7 +23,7 @@ import (
 	"github.com/haobox/haobox/platform/argv"
 )
 
-const notStarted = `the files are written; "haobox node start" starts the node` + "\n"
+const notStarted = "the files are written; start the node with \"haobox node start\"\n"
 
 const noFencing = "It has no fencing, so \"haobox status\" shows a problem until you add a fence device.\n" +
 	"If a node fails, make sure that it is off, and run \"haobox fence confirm NODE\": " +
@@ -33,11 +33,11 @@ const noFencing = "It has no fencing, so \"haobox status\" shows a problem until
 func machineFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "guest",
-			Usage: "this machine's `NAME` at the fence device (default: what the hypervisor says, or the host name)"},
-		&cli.StringFlag{Name: "address", Usage: "this machine's `IP` address in the cluster (default: found out)"},
+			Usage: "this machine's `NAME` at the fence device (default: from the hypervisor, or the hostname)"},
+		&cli.StringFlag{Name: "address", Usage: "this machine's `IP` address in the cluster (default: detected)"},
 		&cli.StringFlag{Name: "site",
 			Usage: "the `NAME` of this machine's data centre (default: its z/VM system or host)"},
-		&cli.BoolFlag{Name: "no-start", Usage: "only write the files"},
+		&cli.BoolFlag{Name: "no-start", Usage: "write the files, but do not start the cluster"},
 		&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "open the ports in firewalld without asking"},
 		noFirewallFlag(), jsonFlag(),
 	}
@@ -53,7 +53,8 @@ func (sc setupCommands) machine(c *cli.Context, words []string) (setup.Machine, 
 	for _, a := range args {
 		if config.Password("device", a.Name) && a.Value != "" {
 			argv.Hide(a.Value)
-			sc.progress(fmt.Sprintf("warning: others can see a command line; %s= without a value asks for it", a.Name))
+			sc.progress(fmt.Sprintf("warning: other users can see the command line; "+
+				"use %s= without a value to be prompted for it", a.Name))
 		}
 	}
 	return m, setup.Options{
@@ -91,14 +92,15 @@ func (sc setupCommands) initCluster() *cli.Command {
 	}
 	return &cli.Command{
 		Name:      "init",
-		Usage:     "make this machine the first node of a new cluster, with proven fencing",
+		Usage:     "create a cluster, with this machine as its first node",
 		ArgsUsage: "NAME (" + strings.Join(fencingWays(), " | ") + ")",
-		Description: "Asks for the password, tries the fence device, makes the key, and starts the cluster, now and " +
-			"at each boot.\nThen it prints the command for the second node. After a failure, run it again.",
+		Description: "Prompts for the fence device's password, tests the device, creates the cluster key, " +
+			"starts the cluster, and enables it at boot. Then it prints the command to run on the second node. " +
+			"If it fails, you can safely run it again.",
 		Flags: slices.Concat(flags, []cli.Flag{
 			&cli.StringSliceFlag{Name: "fingerprint",
-				Usage: "trust the hypervisor's certificate or host key if it has this `SHA256`"},
-			&cli.StringFlag{Name: "fence", Usage: "another fence `AGENT`; its options follow as KEY=VALUE"},
+				Usage: "trust the hypervisor's certificate or host key if it has this `SHA256` fingerprint"},
+			&cli.StringFlag{Name: "fence", Usage: "use any other fence `AGENT`; add its options as KEY=VALUE"},
 			&cli.BoolFlag{Name: "no-fencing",
 				Usage: "only for testing: each failover waits for \"haobox fence confirm\""},
 		}, machineFlags()),
@@ -135,7 +137,7 @@ func chooseFencing(c *cli.Context, p *setup.Plan) error {
 		}
 	}
 	if len(slices.DeleteFunc(choices, func(flag string) bool { return !isGiven(c, flag) })) != 1 {
-		return usage(c, "say how nodes are fenced, in one of these ways: %s", strings.Join(fencingWays(), " | "))
+		return usage(c, "specify how nodes are fenced, in one of these ways: %s", strings.Join(fencingWays(), " | "))
 	}
 	var options []config.Arg
 	for _, a := range guidedAgents() {
@@ -147,9 +149,9 @@ func chooseFencing(c *cli.Context, p *setup.Plan) error {
 	}
 	switch {
 	case p.Setup == nil && c.IsSet("fingerprint"):
-		return usage(c, "--fingerprint is of no use with --fence or --no-fencing")
+		return usage(c, "--fingerprint cannot be combined with --fence or --no-fencing")
 	case p.Agent == "" && (p.NamesGuest() || len(p.FenceArgs) > 0):
-		return usage(c, "with --no-fencing there is no fence device: leave out --guest and KEY=VALUE")
+		return usage(c, "with --no-fencing there is no fence device: omit --guest and KEY=VALUE")
 	}
 	p.FenceArgs = append(options, p.FenceArgs...)
 	return nil
@@ -162,11 +164,11 @@ func optionsOfFlags(c *cli.Context, flags []driver.Flag) (options []config.Arg, 
 		given, clash := isGiven(c, f.Name), slices.IndexFunc(f.Excludes, c.IsSet)
 		switch {
 		case given && !chosen:
-			return nil, usage(c, "--%s belongs to --%s: leave it out", f.Name, flags[0].Name)
+			return nil, usage(c, "--%s can only be used with --%s", f.Name, flags[0].Name)
 		case !given && chosen && f.Required:
 			return nil, usage(c, "--%s needs --%s, %s", flags[0].Name, f.Name, strings.ReplaceAll(f.Usage, "`", ""))
 		case given && clash >= 0:
-			return nil, usage(c, "with --%s, --%s is of no use: leave one out", f.Name, f.Excludes[clash])
+			return nil, usage(c, "--%s cannot be combined with --%s", f.Name, f.Excludes[clash])
 		case given && f.Switch:
 			options = append(options, config.Arg{Name: f.Option, Value: "1"})
 		case given:
@@ -216,21 +218,22 @@ func (sc setupCommands) runInit(c *cli.Context) error {
 	if !out.Proven {
 		fencing = ". " + noFencing
 	}
-	return sc.result(c, out, fmt.Sprintf("Cluster %s runs on %s%sWithin an hour, run this on the next node:\n\n%s\n",
-		out.Cluster, out.Node, fencing, ticket.Join))
+	return sc.result(c, out, fmt.Sprintf("Cluster %s is running on %s%sWithin an hour, "+
+		"run this on the next node:\n\n%s\n", out.Cluster, out.Node, fencing, ticket.Join))
 }
 
 // invite is "haobox node invite": a token with which one node joins once.
 func (sc setupCommands) invite() *cli.Command {
 	return &cli.Command{
 		Name:      "invite",
-		Usage:     "print the command with which one more node joins this cluster",
+		Usage:     "print the command that a new node runs to join this cluster",
 		ArgsUsage: "[NODE]",
-		Description: "Without NODE, the first machine that shows the token may join. " +
-			"A NODE that is in cluster.conf keeps its entry.",
-		Flags: []cli.Flag{&cli.DurationFlag{Name: "valid", Usage: "for how long", Value: invitation.Lifetime},
-			&cli.StringFlag{Name: "from", Usage: "the `ADDRESS` from which the node comes, or any"},
-			&cli.BoolFlag{Name: "secret", Usage: "print a token for the prompt of \"haobox join\", not a command"},
+		Description: "Without NODE, the first machine that presents the token can join. " +
+			"If NODE is already in cluster.conf, it keeps its settings.",
+		Flags: []cli.Flag{&cli.DurationFlag{Name: "valid", Usage: "how long the invitation is valid",
+			Value: invitation.Lifetime},
+			&cli.StringFlag{Name: "from", Usage: "the `ADDRESS` that the node will connect from, or any"},
+			&cli.BoolFlag{Name: "secret", Usage: `print only a token, to enter at the prompt of "haobox join"`},
 			jsonFlag()},
 		Action: func(c *cli.Context) error {
 			if err := operands(c, 0, 1); err != nil {
@@ -245,15 +248,15 @@ func (sc setupCommands) invite() *cli.Command {
 				return err
 			}
 			if !ticket.Served {
-				sc.progress(`No systemd runs for this node: run "haobox invitations" here until the other has joined.`)
+				sc.progress(`This node has no systemd: run "haobox invitations" here until the new node has joined.`)
 			}
 			if ticket.Blocked != "" {
 				sc.progress(fmt.Sprintf(`Warning: the firewall blocks %s; run "firewall-cmd --add-port=%d/tcp".`,
 					ticket.Blocked, peer.Port))
 			}
-			until := "It works once, until " + ticket.Until.Format(time.DateTime) + ".\n"
+			until := "It can be used once, until " + ticket.Until.Format(time.DateTime) + ".\n"
 			if c.Bool("secret") {
-				sc.progress(fmt.Sprintf("Run %q on the new node, and give it this token. %s", ticket.Join, until))
+				sc.progress(fmt.Sprintf("Run %q on the new node, and enter this token. %s", ticket.Join, until))
 				return sc.result(c, ticket, ticket.Token+"\n")
 			}
 			sc.progress("Run this as root on the new node. " + until)
@@ -266,8 +269,9 @@ func (sc setupCommands) invite() *cli.Command {
 func (sc setupCommands) invitations() *cli.Command {
 	return &cli.Command{
 		Name:  "invitations",
-		Usage: "on a node without systemd: let invited nodes in, until no invitation is open",
-		Flags: []cli.Flag{&cli.IntFlag{Name: "port", Usage: "the TCP port", Value: invitation.SparePort}},
+		Usage: "on a node without systemd: admit invited nodes until no invitation is left",
+		Flags: []cli.Flag{&cli.IntFlag{Name: "port", Usage: "the TCP `PORT` to listen on",
+			Value: invitation.SparePort}},
 		Action: func(c *cli.Context) error {
 			if err := operands(c, 0, 0); err != nil {
 				return err
@@ -281,14 +285,15 @@ func (sc setupCommands) invitations() *cli.Command {
 func (sc setupCommands) join() *cli.Command {
 	return &cli.Command{
 		Name:      "join",
-		Usage:     "make this machine a node of the cluster that invited it",
+		Usage:     "add this machine to an existing cluster",
 		ArgsUsage: "HOST [TOKEN] [KEY=VALUE...]",
-		Description: "\"haobox init\" and \"haobox node invite\" print this command. Without TOKEN, it is read from " +
-			"standard input.\nThe node is fenced as HOST is; KEY=VALUE are options of the fence agent that differ. " +
-			"After a failure, run it again.",
+		Description: `"haobox init" and "haobox node invite" print this command for you. If you omit TOKEN, ` +
+			"it is read from standard input. The new node is fenced in the same way as HOST; " +
+			"use KEY=VALUE for fence agent options that differ. If the command fails, you can safely run it again.",
 		Flags: append(machineFlags(),
-			&cli.StringSliceFlag{Name: "altname", Usage: "this machine's `NAME` on a further ring"},
-			&cli.IntFlag{Name: "port", Usage: "the TCP port on HOST", DefaultText: "11111, or else 11112"}),
+			&cli.StringSliceFlag{Name: "altname",
+				Usage: "this machine's `NAME` on an additional ring; repeat for each ring"},
+			&cli.IntFlag{Name: "port", Usage: "the TCP `PORT` on HOST", DefaultText: "11111, then 11112"}),
 		Action: sc.runJoin,
 	}
 }
@@ -332,13 +337,13 @@ func (sc setupCommands) runJoin(c *cli.Context) (err error) {
 	if err != nil {
 		return failed(c, err)
 	}
-	text := fmt.Sprintf("%s is a member of cluster %s, which has the nodes %s. ", r.Node, r.Cluster,
+	text := fmt.Sprintf("%s is a member of cluster %s (nodes: %s). ", r.Node, r.Cluster,
 		strings.Join(r.Nodes, ", "))
 	switch {
 	case !r.Started:
 		text = notStarted
 	case r.Proven:
-		text += "Fencing is proven.\nNext: \"haobox service add\", or \"haobox node invite\" for one more node.\n"
+		text += "Fencing is proven.\nNext: \"haobox service add\", or \"haobox node invite\" to add another node.\n"
 	default:
 		text += noFencing + "Next: \"haobox service add\".\n"
 	}

@@ -28,17 +28,15 @@ type statusCommands struct{ connection }
 func (sc statusCommands) status() *cli.Command {
 	return &cli.Command{
 		Name:  "status",
-		Usage: "show the whole cluster on one page: what needs you, nodes, services",
-		Description: "Exit status 0: nothing needs attention; 1: something does, or is unknown. STATE is one of: " +
-			"good, quorate,\n" +
-			"NODE=online, NODE=offline, SERVICE=started or another state of a service. " +
-			"Colours are for terminals, and NO_COLOR\n" +
-			"switches them off.",
+		Usage: "show the cluster's problems, nodes and services",
+		Description: "The exit status is 0 if all is well, and 1 if something needs attention or is unknown. " +
+			"STATE is good, quorate, NODE=online, NODE=offline, or a service with a state, such as SERVICE=started. " +
+			"Set NO_COLOR to turn off colours.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "json", Usage: "print JSON"},
-			&cli.BoolFlag{Name: "watch", Usage: "again every second, until interrupted"},
+			&cli.BoolFlag{Name: "watch", Usage: "refresh every second until you press Ctrl-C"},
 			&cli.StringFlag{Name: "wait-for", Usage: "print nothing, and exit when the cluster has reached `STATE`"},
-			&cli.DurationFlag{Name: "timeout", Usage: "how long --wait-for waits", Value: waitLimit},
+			&cli.DurationFlag{Name: "timeout", Usage: "the time limit for --wait-for", Value: waitLimit},
 		},
 		Action: sc.showStatus,
 	}
@@ -47,17 +45,18 @@ func (sc statusCommands) status() *cli.Command {
 func (sc statusCommands) showStatus(c *cli.Context) error {
 	switch {
 	case c.Args().Present():
-		return exit.Errorf(cmdline.ExitUsage, "haobox status: '%s' is an unexpected argument; "+
-			"clustat -s shows one service, haobox why explains it", c.Args().First())
+		return exit.Errorf(cmdline.ExitUsage, "haobox status: '%s' is an unexpected argument; for one service, "+
+			`use "haobox service show" or "haobox why"`, c.Args().First())
 	case c.IsSet("wait-for") && (c.Bool("watch") || c.Bool("json")):
-		return exit.Errorf(cmdline.ExitUsage, "haobox status: --wait-for prints nothing: leave out --watch and --json")
+		return exit.Errorf(cmdline.ExitUsage,
+			"haobox status: --wait-for prints nothing, so it cannot be combined with --watch or --json")
 	case c.IsSet("wait-for"):
 		return sc.waitFor(c)
 	case c.IsSet("timeout"):
-		return exit.Errorf(cmdline.ExitUsage, "haobox status: --timeout is for --wait-for")
+		return exit.Errorf(cmdline.ExitUsage, "haobox status: --timeout needs --wait-for")
 	case c.Bool("watch") && c.Bool("json"):
 		return exit.Errorf(cmdline.ExitUsage,
-			"haobox status: --watch is for people, --json for programs: use one of them")
+			"haobox status: --watch cannot be combined with --json")
 	}
 	return sc.printStatus(c)
 }

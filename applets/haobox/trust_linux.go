@@ -19,17 +19,18 @@ import (
 // trust is "haobox security trust": who has power over this cluster, and how that ends.
 func (sc securityCommands) trust() *cli.Command {
 	all := []*cli.Command{{
-		Name: "list", Usage: "print whom the nodes trust, since when, by whom and until when",
+		Name: "list", Usage: "list who the nodes trust, who granted that, and when it expires",
 		Flags: []cli.Flag{jsonFlag()}, Action: sc.trustAction(0, 0, sc.listTrust),
 	}, {
-		Name: "revoke", Usage: "end a trust on all nodes, or all trust in a node that was removed",
+		Name: "revoke", Usage: "revoke trusted clients or a removed node, on all nodes",
 		ArgsUsage: "[ID...]",
 		Flags: []cli.Flag{jsonFlag(),
-			&cli.DurationFlag{Name: "after", Usage: "end it after this time, not at once"},
+			&cli.DurationFlag{Name: "after", Usage: "revoke after this delay, instead of immediately"},
 			&cli.StringSliceFlag{
-				Name: "node", Usage: "revoke and wipe this removed node, and change the cluster's key",
+				Name: "node", Usage: "revoke and wipe this removed `NODE`, and rotate the cluster key",
 			},
-			&cli.StringFlag{Name: "keep", Usage: "with --node: keep this ID, such as that of a luci on that machine"},
+			&cli.StringFlag{Name: "keep",
+				Usage: "with --node: keep trusting this `ID`, such as that of a luci on that machine"},
 			&cli.BoolFlag{Name: "no-wipe", Usage: "with --node: do not contact that machine"}},
 		Action: sc.trustAction(0, -1, sc.revokeTrust),
 	}, {
@@ -40,7 +41,7 @@ func (sc securityCommands) trust() *cli.Command {
 		sc.remote(command)
 	}
 	all = append(all, &cli.Command{
-		Name: "wipe", Usage: "on a node that was removed: delete its copies of the cluster's secrets",
+		Name: "wipe", Usage: "on a node that was removed: delete the cluster's secrets",
 		ArgsUsage: "CLUSTER",
 		Flags:     []cli.Flag{jsonFlag()}, Action: sc.trustAction(1, 1, sc.wipeHere),
 	})
@@ -65,7 +66,7 @@ func (sc securityCommands) trustAction(least, most int, do func(*cli.Context) (t
 			return err
 		}
 		for _, m := range r.Missed {
-			fmt.Fprintf(sc.env.Stderr, "%s: node %s was not reached: %s\n", name, m.Node, m.Why)
+			fmt.Fprintf(sc.env.Stderr, "%s: node %s could not be reached: %s\n", name, m.Node, m.Why)
 		}
 		for _, line := range r.Left {
 			fmt.Fprintf(sc.env.Stderr, "%s: left to do: %s\n", name, line)
@@ -107,8 +108,8 @@ func trustText(r trust.Report, listing bool) string {
 		b.WriteString(line + "\n")
 	}
 	if len(r.Change) > 0 {
-		b.WriteString("change these passwords, which a removed node has known:\n  " +
-			strings.Join(r.Change, "\n  ") + "\n")
+		b.WriteString("change these passwords, " +
+			"which a removed node had access to:\n  " + strings.Join(r.Change, "\n  ") + "\n")
 	}
 	return b.String()
 }

@@ -20,11 +20,9 @@ func (qc quorumCommands) vote() *cli.Command {
 		Name:      "vote",
 		Usage:     "tell fenced that a node is down before corosync notices",
 		ArgsUsage: "watch | failed NODE | off NODE | moving NODE | arrived NODE",
-		Description: "Run it on every node. \"watch\" promises reports for the next 90 seconds. " +
-			"\"failed\" reports a node that has power\n" +
-			"but cannot run, \"off\" one that has no power. fenced checks each report before it acts. " +
-			"For KVM guests:\n" +
-			"virsh -c URI event --event lifecycle --loop | haobox vote --virsh",
+		Description: `Run it on every node. "watch" promises reports for the next 90 seconds. "failed" reports a ` +
+			"node that has power\nbut cannot run, \"off\" one that has no power. fenced checks each report before " +
+			"it acts. \n\nExample for KVM guests:\nvirsh -c URI event --event lifecycle --loop | haobox vote --virsh",
 		Flags: []cli.Flag{&cli.BoolFlag{
 			Name: "virsh", Usage: "read the output of \"virsh event\" from standard input",
 		}},

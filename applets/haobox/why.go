@@ -14,20 +14,19 @@ import (
 func (sc statusCommands) why() *cli.Command {
 	return &cli.Command{
 		Name:      "why",
-		Usage:     "say why a service is where it is, or what happened to a node",
+		Usage:     "explain why a service is where it is, or what happened to a node",
 		ArgsUsage: "SERVICE | NODE",
-		Description: "For a service: the decisions about it, each with what it was based on. For a node: " +
-			"when it was last heard, how\n" +
-			"it was missed, who fenced it and how, what moved, and when it was back. " +
-			"node:NAME always means the node.\n" +
-			"Every node keeps this history on disk, and answers even while the cluster is stopped.",
+		Description: "For a service, shows the cluster's decisions and their reasons. For a node, shows when it was " +
+			"last seen, how its failure was detected, who fenced it and how, which services moved, and when it " +
+			"returned. Use node:NAME if a service has the same name. Every node keeps this history on disk, " +
+			"so this works even while the cluster is stopped.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "json", Usage: "print JSON"},
-			&cli.BoolFlag{Name: "no-output", Usage: "leave out what the application has written"},
+			&cli.BoolFlag{Name: "no-output", Usage: "omit the application's output"},
 		},
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
-				return usage(c, "the name of one service or node is needed")
+				return usage(c, "specify one service or node")
 			}
 			explanation, err := call(c, sc.connection, operate.GetWhy, operate.WhyQuery{Subject: c.Args().First()})
 			if explanation.Hint != "" {
@@ -52,12 +51,13 @@ func (sc statusCommands) why() *cli.Command {
 func (sc statusCommands) plan() *cli.Command {
 	return &cli.Command{
 		Name:      "plan",
-		Usage:     "say what would happen after an event, without doing it",
+		Usage:     "predict what would happen if a node, site or service failed",
 		ArgsUsage: "EVENT",
-		Description: "EVENT is one of: kill NODES, cut NODES, leave NODES, standby NODES, fail SERVICE,\n" +
-			"enable SERVICE [NODE], disable SERVICE, stop SERVICE, restart SERVICE, relocate SERVICE [NODE],\n" +
-			"migrate SERVICE NODE, arm. NODES are one or more names, or site=NAME. \"cut link\" cuts the link\n" +
-			"between two sites. The answer comes from the running state, and from the code that would decide.",
+		Description: "Example: haobox plan kill n2\n\nEVENT is one of:\n  kill|cut|leave|standby NODES\n  cut " +
+			"link\n  fail|restart|disable|stop SERVICE\n  start|move|enable|relocate|migrate SERVICE [NODE]\n  " +
+			"maintenance off\n\nNODES is one or more names, or site=NAME. \"cut link\" is the loss of the link " +
+			"between two sites. The prediction uses the cluster's current state, " +
+			"and the code that makes the real decisions. Nothing is changed.",
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "json", Usage: "print JSON"}},
 		Action: func(c *cli.Context) error {
 			in := api.PlanRequest{Event: strings.Join(c.Args().Slice(), " ")}

@@ -20,20 +20,20 @@ import (
 func (fc fileCommands) zvmSetup() *cli.Command {
 	return &cli.Command{
 		Name:      "zvm-setup",
-		Usage:     "write the files that z/VM needs for a cluster",
-		UsageText: "haobox fence zvm-setup [--conf FILE | --guests NAMES [--user USER]] [--for MANAGER] [-o FOLDER]",
-		Description: "Directory entries, PROFILE EXEC, the virtual switch, who may fence, the shared disks, " +
-			"and a README with the steps.\n" +
-			"It only writes files, which you then apply to z/VM. Passwords are left out.",
+		Usage:     "generate the files that z/VM needs for a cluster",
+		UsageText: "haobox fence zvm-setup [--conf FILE | --guests NAMES [--user USER]] [--for MANAGER] [-o DIR]",
+		Description: "Generates the directory entries, PROFILE EXEC, the virtual switch, the fencing permissions, " +
+			"the shared disks, and a README with the steps. You then apply these files to z/VM yourself. " +
+			"Passwords are omitted.",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "conf", Usage: "the `FILE` to read instead of " + config.Path},
-			&cli.StringFlag{Name: "guests", Usage: "for a new cluster: the `NAMES` of its guests, with commas"},
+			&cli.StringFlag{Name: "conf", Usage: "read this `FILE` instead of " + config.Path},
+			&cli.StringFlag{Name: "guests", Usage: "for a new cluster: the comma-separated `NAMES` of its guests"},
 			&cli.StringFlag{Name: "user", Usage: "with --guests: the `USER` that will fence them (default: HAO)"},
 			&cli.StringFlag{
 				Name: "for", Value: setup.DirMaint,
 				Usage: "the directory `MANAGER`: " + strings.Join(setup.Managers(), " or "),
 			},
-			&cli.StringFlag{Name: "o", Usage: "write the files into a new `FOLDER`, and print nothing"},
+			&cli.StringFlag{Name: "o", Usage: "write the files to this new `DIR` instead of printing them"},
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
@@ -61,7 +61,7 @@ func (fc fileCommands) zvmSetup() *cli.Command {
 func (fc fileCommands) setupFiles(c *cli.Context) ([]setup.File, error) {
 	switch {
 	case c.IsSet("guests") && c.IsSet("conf"):
-		return nil, cmdline.UsageError(c, errors.New("give --guests or --conf, not both"), true)
+		return nil, cmdline.UsageError(c, errors.New("use --guests or --conf, not both"), true)
 	case c.IsSet("guests"):
 		files, err := setup.FilesForGuests(strings.Split(c.String("guests"), ","), c.String("user"), c.String("for"))
 		if err != nil && !errors.Is(err, setup.ErrManager) {
@@ -74,8 +74,8 @@ func (fc fileCommands) setupFiles(c *cli.Context) ([]setup.File, error) {
 	file := cmp.Or(c.String("conf"), config.File(fc.env.Getenv))
 	_, err := fc.env.FS.Lstat(file)
 	if errors.Is(err, fs.ErrNotExist) && !c.IsSet("conf") {
-		return nil, cmdline.Fail("haobox fence zvm-setup: there is no %s yet; for the AUTHLIST lines and the other files "+
-			"of a new cluster, name its guests: haobox fence zvm-setup --guests CNODE1,CNODE2", file)
+		return nil, cmdline.Fail("haobox fence zvm-setup: there is no %s yet; for the AUTHLIST lines and the other "+
+			"files of a new cluster, name its guests: haobox fence zvm-setup --guests CNODE1,CNODE2", file)
 	}
 	doc, err := fc.readConf("haobox fence zvm-setup", file)
 	if err != nil {
@@ -91,13 +91,13 @@ func (fc fileCommands) setupFiles(c *cli.Context) ([]setup.File, error) {
 // writeSetup makes a folder for root alone: somebody writes passwords into the files.
 func (fc fileCommands) writeSetup(dir string, files []setup.File) error {
 	if dir == "" {
-		return exit.Errorf(cmdline.ExitUsage, "haobox fence zvm-setup: -o needs the name of a folder")
+		return exit.Errorf(cmdline.ExitUsage, "haobox fence zvm-setup: -o needs the name of a directory")
 	}
 	if _, err := fc.env.FS.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
-		return cmdline.Fail("haobox fence zvm-setup: %s already exists: name a new folder", dir)
+		return cmdline.Fail("haobox fence zvm-setup: %s already exists: choose a new directory", dir)
 	}
 	if err := fc.env.FS.MkdirAll(dir, 0o700); err != nil {
-		return cmdline.Fail("haobox fence zvm-setup: make the folder: %v", err)
+		return cmdline.Fail("haobox fence zvm-setup: create the directory: %v", err)
 	}
 	for _, f := range files {
 		if err := fc.env.FS.WriteFile(path.Join(dir, f.Name), []byte(f.Text), 0o600); err != nil {

@@ -48,7 +48,7 @@ luci [--state DIR] --add-token USER | --list-tokens | --revoke-token ID
 luci [options] --add-cluster [NODE=]HOST[:PORT] ...
 luci [--state DIR] --backup FILE | --restore FILE
 
-On a node, "haobox cluster luci enable" serves luci for that cluster; "haobox cluster luci disable" ends that.
+On a node, "haobox cluster luci enable" sets up luci for that cluster.
 
 {{options .Flags 2 21}}`
 
@@ -61,7 +61,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	o := options{"listen": machine.DefaultListen, "state": statedir.Default, "idle": luci.DefaultIdle.String()}
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: help,
-		Flags: append(o.flags(), cmdline.HelpFlag("-h, --help", "this text"),
+		Flags: append(o.flags(), cmdline.HelpFlag("-h, --help", "show help"),
 			cmdline.SuiteVersionFlag(args[0])),
 		Action: func(c *cli.Context) error {
 			return dispatch(ctx, env, o, c.LocalFlagNames(), c.Args().Slice())
@@ -80,35 +80,35 @@ func (o options) flags() []cli.Flag {
 		})}
 	}
 	return []cli.Flag{
-		option("listen", "ADDRESS", "serve HTTPS at this [HOST]:PORT (:8084)"),
-		option("cert-names", "NAMES", "more names for luci's own certificate, with commas"),
-		option("state", "DIR", "keep users, clusters and certificates here (/var/lib/luci)"),
-		option("idle", "TIME", "end a login that is not used for this long (15m)"),
-		option("trusted-proxy", "CIDR,...", "believe the X-Forwarded headers of these reverse proxies"),
-		option("unlock", "USER", "print a link for a new browser while strangers guess the password"),
-		option("set-password", "USER", "add a user, or change the password; asks for it"),
+		option("listen", "ADDRESS", "serve HTTPS on this [HOST]:PORT (default: :8084)"),
+		option("cert-names", "NAMES", "additional comma-separated names for luci's own certificate"),
+		option("state", "DIR", "keep users, clusters and certificates here (default: /var/lib/luci)"),
+		option("idle", "TIME", "log out sessions that are idle for this long (default: 15m)"),
+		option("trusted-proxy", "CIDR,...", "trust the X-Forwarded headers of these reverse proxies"),
+		option("unlock", "USER", "print a login link for a user who is locked out by password guessing"),
+		option("set-password", "USER", "add a user or change a password; prompts for the password"),
 		option("admin", "", "with --set-password: make the user an administrator"),
-		option("grant", "WHO", "give permissions: admin, a role, or CLUSTER.PERMISSION"),
-		option("revoke", "WHO", "take permissions away"),
-		option("add-token", "USER", "print a new token for the API"),
-		option("token-name", "TEXT", "with --add-token: what it is for"),
-		option("token-days", "DAYS", "with --add-token: how long it lasts (90)"),
-		option("token-limit", "ROLE", "with --add-token: no rights beyond viewer, operator or owner"),
+		option("grant", "WHO", "grant permissions: admin, a role, or CLUSTER.PERMISSION"),
+		option("revoke", "WHO", "revoke permissions"),
+		option("add-token", "USER", "create and print an API token"),
+		option("token-name", "TEXT", "with --add-token: a description of the token"),
+		option("token-days", "DAYS", "with --add-token: how many days the token is valid (default: 90)"),
+		option("token-limit", "ROLE", "with --add-token: limit the token to viewer, operator or owner"),
 		option("list-tokens", "", "list the tokens of all users"),
-		option("revoke-token", "ID", "end a token"),
-		option("setup-pam", "", "let PAM check system accounts, also those of LDAP and SSSD"),
-		option("oidc-issuer", "URL", "offer a login with this provider of OpenID Connect"),
-		option("oidc-client-id", "ID", "luci's name at the provider"),
-		option("oidc-secret-file", "FILE", "the file with luci's secret at the provider"),
+		option("revoke-token", "ID", "revoke a token"),
+		option("setup-pam", "", "authenticate system accounts with PAM, including LDAP and SSSD"),
+		option("oidc-issuer", "URL", "offer a login with this OpenID Connect provider"),
+		option("oidc-client-id", "ID", "luci's client ID at the provider"),
+		option("oidc-secret-file", "FILE", "the file that contains luci's client secret"),
 		option("oidc-redirect-url", "URL", "https://HOST[:PORT]/login/oidc/callback"),
-		option("oidc-ca", "FILE", "trust only these authorities for the provider"),
-		option("oidc-scopes", "LIST", "ask for these scopes beside openid (profile)"),
-		option("oidc-name-claim", "NAME", "  the claim with a user's name (preferred_username)"),
-		option("oidc-groups-claim", "NAME", "the claim with a user's groups (groups)"),
-		option("add-cluster", "", "add the cluster of these nodes; asks for ricci's password"),
+		option("oidc-ca", "FILE", "trust only these CAs for the provider"),
+		option("oidc-scopes", "LIST", "request these scopes in addition to openid (default: profile)"),
+		option("oidc-name-claim", "NAME", "  the claim with a user's name (default: preferred_username)"),
+		option("oidc-groups-claim", "NAME", "the claim with a user's groups (default: groups)"),
+		option("add-cluster", "", "add the cluster of these nodes; prompts for ricci's password"),
 		option("fingerprint", "[NODE=]SHA256", "with --add-cluster: accept only these certificates"),
-		option("backup", "FILE", "write all that luci keeps to this file; - is standard output"),
-		option("restore", "FILE", "replace it by this backup; - is standard input"),
+		option("backup", "FILE", "back up luci's data to this file; - is standard output"),
+		option("restore", "FILE", "restore luci's data from this backup; - is standard input"),
 		option("check-password", "", "check a system password for luci; systemd runs this"),
 	}
 }
@@ -121,9 +121,9 @@ func dispatch(ctx context.Context, env platform.Env, o options, given, words []s
 	case o.has("backup") || o.has("restore"):
 		err = moveState(env, o, given, words)
 	case o.has("admin") && !o.has("set-password"):
-		err = errors.New("--admin goes with --set-password")
+		err = errors.New("--admin needs --set-password")
 	case o.has("fingerprint") && !o.has("add-cluster"):
-		err = errors.New("--fingerprint goes with --add-cluster")
+		err = errors.New("--fingerprint needs --add-cluster")
 	case o.has("add-cluster") && (len(words) == 0 || o.has("set-password")):
 		err = errors.New("--add-cluster needs the nodes of the cluster, and no other command")
 	case o.has("grant") || o.has("revoke"):
@@ -149,7 +149,7 @@ func dispatch(ctx context.Context, env platform.Env, o options, given, words []s
 func work(ctx context.Context, env platform.Env, o options, words []string) error {
 	idle, err := time.ParseDuration(o["idle"])
 	if err != nil || idle <= 0 {
-		return fmt.Errorf("--idle is %q; give a time such as 15m or 8h", o["idle"])
+		return fmt.Errorf("--idle is %q; use a time such as 15m or 8h", o["idle"])
 	}
 	proxies, err := gate.ParseProxies(o["trusted-proxy"])
 	if err != nil {
@@ -167,7 +167,7 @@ func work(ctx context.Context, env platform.Env, o options, words []string) erro
 	case o.has("grant") || o.has("revoke"):
 		return server.Grant(o["grant"]+o["revoke"], words, o.has("grant"))
 	case o.has("set-password"):
-		password, err := new(prompt.Prompter).Secret(ctx, env, "New password of "+o["set-password"])
+		password, err := new(prompt.Prompter).Secret(ctx, env, "New password for "+o["set-password"])
 		if err != nil {
 			return fmt.Errorf("read the password: %w", err)
 		}
@@ -239,7 +239,7 @@ func moveState(env platform.Env, o options, given, words []string) error {
 	}
 	others := slices.ContainsFunc(given, func(option string) bool { return option != name && option != "state" })
 	if o[name] == "" || len(words) > 0 || others {
-		return fmt.Errorf("--%s takes one file, and no other option than --state", name)
+		return fmt.Errorf("--%s takes one file, and no option except --state", name)
 	}
 	dir, err := filepath.Abs(o["state"])
 	file := o[name]

@@ -29,12 +29,12 @@ func (o options) provider(env platform.Env) (*luci.OIDC, error) {
 		return nil, errors.New("OpenID Connect needs --oidc-issuer, --oidc-client-id and --oidc-redirect-url")
 	}
 	if u, err := url.Parse(o["oidc-issuer"]); err != nil || u.Scheme != "https" || u.Host == "" {
-		return nil, fmt.Errorf("--oidc-issuer is %q; give the provider's URL, with https://", o["oidc-issuer"])
+		return nil, fmt.Errorf("--oidc-issuer is %q; use the provider's URL, with https://", o["oidc-issuer"])
 	}
 	back := o["oidc-redirect-url"]
 	if u, err := url.Parse(back); err != nil || u.Host == "" || back != "https://"+u.Host+luci.CallbackPath {
-		return nil, fmt.Errorf("--oidc-redirect-url is %q; give https://HOST[:PORT]%s, as browsers reach luci",
-			back, luci.CallbackPath)
+		return nil, fmt.Errorf("--oidc-redirect-url is %q; use https://HOST[:PORT]%s, "+
+			"with the address that browsers use for luci", back, luci.CallbackPath)
 	}
 	secret, err := o.file(env, "oidc-secret-file")
 	if err != nil {

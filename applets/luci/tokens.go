@@ -25,7 +25,7 @@ var (
 // checkTokenOptions refuses options for tokens that would be ignored. given are the names of all options.
 func checkTokenOptions(o options, given []string) error {
 	if slices.ContainsFunc(tokenDetails, o.has) && !o.has("add-token") {
-		return errors.New("--token-name, --token-days and --token-limit go with --add-token")
+		return errors.New("--token-name, --token-days and --token-limit need --add-token")
 	}
 	others := slices.DeleteFunc(slices.Clone(given), func(name string) bool {
 		return name == "state" || slices.Contains(tokenDetails, name)
@@ -55,14 +55,14 @@ func manageTokens(ctx context.Context, env platform.Env, server *luci.Server, o 
 		var err error
 		in.Days, err = strconv.Atoi(o["token-days"])
 		if err != nil || in.Days < 1 {
-			return fmt.Errorf("--token-days is %q; give a number of days", o["token-days"])
+			return fmt.Errorf("--token-days is %q; use a number of days", o["token-days"])
 		}
 	}
 	made, err := server.AddToken(ctx, o["add-token"], in)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(env.Stderr, "Token %s lasts until %s. luci cannot show it again.\n",
+	fmt.Fprintf(env.Stderr, "Token %s is valid until %s. luci cannot show it again.\n",
 		made.Token.ID, made.Token.Expires.Format(time.DateOnly))
 	_, err = fmt.Fprintln(env.Stdout, made.Secret)
 	return err

@@ -24,7 +24,7 @@ import (
 // Applet is the command.
 var Applet = applet.Applet{
 	Name: name, Section: 8, Class: applet.Tool,
-	Summary: "make and list quorum disks",
+	Summary: "create and list quorum disks",
 	Run:     run,
 }
 

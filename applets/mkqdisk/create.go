@@ -28,12 +28,11 @@ const (
 // the original asked first.
 func (c command) create(ctx context.Context) error {
 	if len(c.label) > quorumdisk.MaxLabel {
-		return failed("the label has %d characters: use at most %d (the original cut it, "+
-			"and then no configuration matched)", len(c.label), quorumdisk.MaxLabel)
+		return failed("the label has %d characters: use at most %d (the original truncated it, "+
+			"so that no configuration matched)", len(c.label), quorumdisk.MaxLabel)
 	}
 	if strings.ContainsFunc(c.label, unicode.IsControl) {
-		return failed("the label %q has control characters: lists of disks would not show it as it is; "+
-			"use letters, digits and signs", c.label)
+		return failed("the label %q has control characters; use only letters, digits and punctuation", c.label)
 	}
 	path := c.env.FS.Path(c.device)
 	var unknown error
@@ -41,7 +40,7 @@ func (c command) create(ctx context.Context) error {
 		var uses []string
 		uses, unknown = blockdev.Uses(path, blockdev.SystemRoots(c.env.FS.Path))
 		if len(uses) > 0 {
-			return failed("%s is %s: choose another device, or use --force if its content may be lost",
+			return failed("%s is %s: choose another device, or use --force to overwrite it",
 				c.device, strings.Join(uses, ", "))
 		}
 	}
@@ -55,7 +54,7 @@ func (c command) create(ctx context.Context) error {
 	}
 	defer dev.Close()
 	if unknown != nil { // and not because it cannot be opened
-		return failed("check whether %s is in use: %v: use --force if its content may be lost", c.device, unknown)
+		return failed("check whether %s is in use: %v: use --force to overwrite it anyway", c.device, unknown)
 	}
 	if need := quorumdisk.MinSize(dev.SectorSize()); dev.Size() < need {
 		return failed("%s is too small: it has %d bytes and a quorum disk needs %d", c.device, dev.Size(), need)
@@ -79,7 +78,7 @@ func (c command) create(ctx context.Context) error {
 func (c command) format(d *progressDisk, before error) error {
 	host, err := c.env.Hostname()
 	if err != nil {
-		return failed("ask for this machine's name: %v", err)
+		return failed("get the hostname: %v", err)
 	}
 	fmt.Fprintf(c.env.Stdout, "Writing new quorum disk label '%s' to %s.\nWARNING: About to destroy all data on %s; "+
 		"proceed [N/y] ? ", c.label, c.device, c.device)
@@ -128,7 +127,7 @@ func (p *progressDisk) WriteAt(b []byte, offset int64) error {
 			stop()
 			return err
 		case <-after:
-			fmt.Fprintf(p.c.env.Stderr, "%s: %s has not answered for %v; it has %v in all\n",
+			fmt.Fprintf(p.c.env.Stderr, "%s: %s has not answered for %v; the limit is %v\n",
 				name, p.c.device, waited, writeLimit)
 		}
 	}

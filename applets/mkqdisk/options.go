@@ -57,7 +57,7 @@ func parse(ctx context.Context, env platform.Env, args []string, action func(req
 		CustomAppHelpTemplate: usage + " [-d]\n\n{{options .Flags 3 13}}",
 		Flags: append(r.flags(),
 			&cmdline.FuncFlag{Name: "h", Usage: "print the usage", Instead: afterBanner(shortHelp)},
-			&cmdline.FuncFlag{Name: "help", Usage: "print this", Instead: afterBanner(cmdline.ShowHelp)}),
+			&cmdline.FuncFlag{Name: "help", Usage: "show help", Instead: afterBanner(cmdline.ShowHelp)}),
 		Action: afterBanner(func(*cli.Context) error { return action(r) }),
 	}, args)
 }
@@ -67,23 +67,24 @@ func (r *request) flags() []cli.Flag {
 		return &cmdline.FuncFlag{Name: name, Arg: arg, Usage: usage, Set: cmdline.NeverFails(set)}
 	}
 	return []cli.Flag{
-		option("c", "DEVICE", "make a quorum disk of DEVICE; needs -l", func(v string) {
+		option("c", "DEVICE", "format DEVICE as a quorum disk; needs -l", func(v string) {
 			r.device, r.hasDevice = v, true
 		}),
-		option("l", "LABEL", "its label, at most 118 characters", func(v string) { r.label, r.hasLabel = v, true }),
+		option("l", "LABEL", "the label of the new disk, up to 118 characters",
+			func(v string) { r.label, r.hasLabel = v, true }),
 		option("L", "", "list all quorum disks", func(string) { r.list, r.find = true, false }),
-		option("f", "LABEL", "list those with that label", func(v string) {
+		option("f", "LABEL", "list the quorum disks with this label", func(v string) {
 			r.label, r.hasLabel = v, true
 			r.list, r.find = false, true
 		}),
-		option("d", "", "say more; five of them show the blocks of the nodes", func(string) {
+		option("d", "", "print more detail; -ddddd shows each node's block", func(string) {
 			r.verbosity = min(r.verbosity+1, maxVerbosity)
 		}),
 		&cli.BoolFlag{
-			Name: "y", Aliases: []string{"yes"}, Usage: "do not ask before DEVICE is overwritten", Destination: &r.yes,
+			Name: "y", Aliases: []string{"yes"}, Usage: "do not ask before overwriting DEVICE", Destination: &r.yes,
 		},
 		&cli.BoolFlag{
-			Name: "force", Usage: "overwrite a device that is mounted, in use, or of LVM or RAID, or a file",
+			Name: "force", Usage: "overwrite DEVICE even if it is mounted, in use, part of LVM or RAID, or a file",
 			Destination: &r.force,
 		},
 	}

@@ -20,7 +20,7 @@ import (
 // Applet is the table's row.
 var Applet = applet.Applet{
 	Name: "modclusterd", Section: 8, Class: applet.Daemon,
-	Summary: "know the state of all nodes, for luci and ricci",
+	Summary: "collect the state of all nodes for luci and ricci",
 	Run:     run,
 }
 
@@ -41,7 +41,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 			&cli.BoolFlag{Name: "d", Usage: "log each connection that fails", Destination: &o.Debug},
 			&cli.StringFlag{Name: "c", Usage: "`VER` ignored: the generation of the cluster suite"},
 			&cli.StringFlag{Name: "v", Usage: "`LEVEL` ignored: how much is logged"},
-			cmdline.HelpFlag("-h", "this text"),
+			cmdline.HelpFlag("-h", "show help"),
 			cmdline.SuiteVersionFlag(args[0]),
 		},
 		Action: cmdline.RefuseOperands(func(*cli.Context) error { return machine.Run(ctx, env, args, o) }),

@@ -27,7 +27,7 @@ var Applet = applet.Applet{
 
 const (
 	name    = "qdiskd"
-	summary = "daemon of the quorum disk"
+	summary = "quorum disk daemon"
 )
 
 func run(ctx context.Context, env platform.Env, args []string) error {
@@ -40,11 +40,11 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 				Name: "foreground", Aliases: []string{"f"},
 				Usage: "stay in the foreground and log to standard error as well",
 			},
-			&cli.BoolFlag{Name: "debug", Aliases: []string{"d"}, Usage: "log debug lines; SIGUSR1 switches them"},
+			&cli.BoolFlag{Name: "debug", Aliases: []string{"d"}, Usage: "log debug messages; SIGUSR1 toggles them"},
 			&cli.BoolFlag{Name: "quiet", Aliases: []string{"Q"}, Usage: "accepted for old scripts"},
 			&cli.StringFlag{
 				Name: "watchdog", Aliases: []string{"w"},
-				Usage: "use the watchdog `DEVICE` instead of that of cluster.conf",
+				Usage: "use the watchdog `DEVICE` instead of the one in cluster.conf",
 			},
 			&cli.BoolFlag{Name: "no-reboot", Usage: "for testing: exit instead of rebooting the node"},
 		},

@@ -39,7 +39,7 @@ func Run(ctx context.Context, env platform.Env, args []string) error {
 		CustomAppHelpTemplate: help,
 		Flags:                 flags(&o),
 		OnUsageError: func(c *cli.Context, err error, _ bool) error {
-			return exit.Errorf(exitUsage, "%s: %v; -h prints the options", c.App.Name, err)
+			return exit.Errorf(exitUsage, "%s: %v; -h lists the options", c.App.Name, err)
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
@@ -58,24 +58,24 @@ func flags(o *machine.Options) []cli.Flag {
 		&cli.BoolFlag{
 			Name: "f", Usage: "stay in the foreground, and log to standard error, too", Destination: &o.Foreground,
 		},
-		&cli.BoolFlag{Name: "d", Usage: "debug: log everything, no watchdog", Destination: &o.Debug},
-		&cli.BoolFlag{Name: "w", Usage: "no watchdog", Destination: &o.NoWatchdog},
-		&cli.BoolFlag{Name: "N", Usage: "do not stop all services once at the start", Destination: &o.SkipInit},
-		&cli.BoolFlag{Name: "q", Usage: "accepted: there are no D-Bus signals"},
+		&cli.BoolFlag{Name: "d", Usage: "debug mode: log everything, and disable the watchdog", Destination: &o.Debug},
+		&cli.BoolFlag{Name: "w", Usage: "disable the watchdog", Destination: &o.NoWatchdog},
+		&cli.BoolFlag{Name: "N", Usage: "skip the initial stop of all services at startup", Destination: &o.SkipInit},
+		&cli.BoolFlag{Name: "q", Usage: "ignored: rgmanager sends no D-Bus signals"},
 		&cmdline.FuncFlag{
 			Name: "C", Arg: "0|1", Optional: true, Set: checkLocking,
-			Usage: "attached argument; accepted: there is one way of locking",
+			Usage: "ignored: -C0 and -C1 use the same locking",
 		},
 		&cli.BoolFlag{
 			Name: "strict-exit", Destination: &o.StrictExit,
-			Usage: "as the original: a stop or restart of the daemon stops its\n" +
-				"services, and when it is killed this machine is rebooted",
+			Usage: "behave like the original: stopping or restarting the daemon stops its\nservices, " +
+				"and killing it reboots this machine",
 		},
 		&cli.StringFlag{
 			Name: "metrics", Destination: &o.MetricsAddress,
 			Usage: "`ADDR` answer GET /v1/metrics on this TCP address, too; \":9611\" is\nfor this machine alone",
 		},
-		cmdline.HelpFlag("-h, --help", "this text"),
+		cmdline.HelpFlag("-h, --help", "show help"),
 	}
 }
 

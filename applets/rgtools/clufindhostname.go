@@ -56,8 +56,8 @@ func runFindHostname(ctx context.Context, env platform.Env, args []string, r res
 	return cmdline.Run(ctx, env, &cli.App{
 		Usage: findHostnameSummary, UsageText: args[0] + " -i ADDRESS\n" + args[0] + " -n NAME",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "i", Usage: "the address, of IPv4 or IPv6"},
-			&cli.StringFlag{Name: "n", Usage: "the name"},
+			&cli.StringFlag{Name: "i", Usage: "look up this IPv4 or IPv6 `ADDRESS`"},
+			&cli.StringFlag{Name: "n", Usage: "look up this host `NAME`"},
 		},
 		OnUsageError: func(*cli.Context, error, bool) error { return misuse },
 		Action: func(c *cli.Context) error {

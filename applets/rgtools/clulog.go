@@ -29,7 +29,7 @@ import (
 // Clulog is the table's row.
 var Clulog = applet.Applet{
 	Name: "clulog", Section: 8, Class: applet.Tool,
-	Summary: "put a line into rgmanager's log",
+	Summary: "write a line to rgmanager's log",
 	Run:     RunClulog,
 }
 
@@ -55,13 +55,13 @@ func RunClulog(ctx context.Context, env platform.Env, args []string) error {
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: clulogHelp,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "m", Usage: "`name` what logs: \"[name] \" goes in front of the text"},
+			&cli.StringFlag{Name: "m", Usage: "`name` prefix the message with \"[name] \""},
 			&cmdline.FuncFlag{
 				Name: "s", Aliases: []string{"l"}, Arg: "number",
-				Usage: "severity, 0 (emerg) to 7 (debug); 6 without it",
+				Usage: "the severity, from 0 (emerg) to 7 (debug); the default is 6",
 				Set:   cmdline.NeverFails(func(value string) { level, _ = platform.ParseLevel(value) }),
 			},
-			cmdline.HelpFlag("-h, --help", "this text"),
+			cmdline.HelpFlag("-h, --help", "show help"),
 		},
 		OnUsageError: func(c *cli.Context, _ error, _ bool) error { return usage(c) },
 		Action: func(c *cli.Context) error {

@@ -82,7 +82,7 @@ func TestClulog(t *testing.T) {
 
 const usageText = "clulog [-m logname] -s severity \"message text\"\n\n" +
 	"   -m name      what logs: \"[name] \" goes in front of the text\n" +
-	"   -s, -l number  severity, 0 (emerg) to 7 (debug); 6 without it\n" +
+	"   -s, -l number  the severity, from 0 (emerg) to 7 (debug); the default is 6\n" +
 	"   -h, --help   this text\n"
 
 // TestRun_HandsItsLineToRGManager: a process that writes to a log file on a disk

@@ -106,11 +106,11 @@ func (t *clustatCmd) run() error {
 func (t *clustatCmd) flags() []cli.Flag {
 	return []cli.Flag{
 		&cmdline.FuncFlag{
-			Name: "i", Arg: "SECONDS", Usage: "refresh every SECONDS seconds; not together with -x",
+			Name: "i", Arg: "SECONDS", Usage: "refresh every SECONDS seconds; cannot be combined with -x",
 			Set: t.setInterval,
 		},
 		&cli.BoolFlag{Name: "I", Usage: "print the id of the local node", Destination: &t.printLocalID},
-		&cli.BoolFlag{Name: "l", Usage: "long form of the services", Destination: &t.view.Long},
+		&cli.BoolFlag{Name: "l", Usage: "show services in the long format", Destination: &t.view.Long},
 		&cli.StringFlag{
 			Name: "m", Usage: "`MEMBER` show only this member; exit status 0 if it is online",
 			Destination: &t.view.Member,
@@ -119,13 +119,15 @@ func (t *clustatCmd) flags() []cli.Flag {
 			Name: "s", Usage: "`SERVICE` show only this service; exit status 0 if it is started, starting or stopping",
 			Destination: &t.view.Service,
 		},
-		&cli.BoolFlag{Name: "Q", Usage: "no output; exit status 0 if there is quorum", Destination: &t.checkQuorum},
+		&cli.BoolFlag{Name: "Q", Usage: "print nothing; exit status 0 if there is quorum",
+			Destination: &t.checkQuorum},
 		cmdline.VersionFlag("print the version", "clustat version "+version.String(), "v"),
 		&cmdline.FuncFlag{Name: "x", Usage: "print XML", Set: t.setXML},
 		&cli.BoolFlag{
-			Name: "f", Usage: "fast: only what this node knows, without the configuration", Destination: &t.fast,
+			Name: "f", Usage: "fast mode: show only what this node knows, without the configuration",
+			Destination: &t.fast,
 		},
-		cmdline.HelpFlag("-h, -?", "print this text"),
+		cmdline.HelpFlag("-h, -?", "show help"),
 		&cli.BoolFlag{Name: "json", Usage: "print JSON", Destination: &t.json},
 	}
 }
@@ -297,7 +299,7 @@ func (t *clustatCmd) members() (*api.Status, error) {
 				`run "systemctl start haobox-cluster.target", or "cman_tool join" for corosync alone`
 		case errors.Is(err, cluster.ErrDenied), errors.Is(err, corosync.ErrNotAllowed),
 			errors.Is(err, os.ErrPermission):
-			text, hint = "Permission denied", "only root may ask rgmanager and the cluster engine"
+			text, hint = "Permission denied", "only root may query rgmanager and the cluster engine"
 		case errors.Is(err, cluster.ErrSilent), errors.Is(err, context.DeadlineExceeded):
 			text, hint = "Connection timed out", fmt.Sprintf("corosync did not answer within %v", t.limit)
 		}

@@ -65,7 +65,7 @@ func clustatText(s *api.Status, v clustatView) string {
 		}
 		fmt.Fprintf(&b, "Member Status: %s\n", quorate)
 		if !s.DisarmedUntil.IsZero() {
-			fmt.Fprintf(&b, "Disarmed until %s (%s)\n", v.time(s.DisarmedUntil), s.DisarmedBy)
+			fmt.Fprintf(&b, "Maintenance mode until %s (%s)\n", v.time(s.DisarmedUntil), s.DisarmedBy)
 		}
 		b.WriteByte('\n')
 		writeMembers(s, &b, v)

@@ -87,11 +87,11 @@ func TestMembersOnly(t *testing.T) {
 		{name: "corosync hangs", root: dir, limit: "200ms", frozen: true, exit: 1,
 			err: "Could not connect to CMAN: Connection timed out\nclustat: corosync did not answer within 200ms\n"},
 		{name: "not root", root: dir, nobody: true, exit: 1, err: "Could not connect to CMAN: Permission denied\n" +
-			"clustat: only root may ask rgmanager and the cluster engine\n"},
+			"clustat: only root may query rgmanager and the cluster engine\n"},
 		{name: "the embedded engine", root: embedded, out: members},
 		{name: "the embedded engine, not root", root: embedded, nobody: true, exit: 1,
 			err: "Could not connect to CMAN: Permission denied\n" +
-				"clustat: only root may ask rgmanager and the cluster engine\n"},
+				"clustat: only root may query rgmanager and the cluster engine\n"},
 	} {
 		words := append([]string{tool}, tc.args...)
 		if tc.nobody {

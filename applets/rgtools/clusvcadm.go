@@ -90,7 +90,8 @@ func RunClusvcadm(ctx context.Context, env platform.Env, args []string) error {
 			case t.verb.option != "":
 				fmt.Fprintf(env.Stderr, "%s: the name of the group is empty\n", c.App.Name)
 			case len(args) > 1:
-				fmt.Fprintf(env.Stderr, "%s: there is nothing to do: no option names a request\n", c.App.Name)
+				fmt.Fprintf(env.Stderr, "%s: there is nothing to do: specify an operation, such as -e or -r\n",
+					c.App.Name)
 			}
 			return clusvcadmMisuse(c)
 		},

@@ -110,7 +110,7 @@ func (t *rgTestCmd) agent(c resource.Call) int {
 		t.progress(fmt.Sprintf("%s on %s timed out after %d seconds", c.Action, c.Node.ID(), int(c.Timeout.Seconds())))
 		return 1
 	case res.Signal != 0:
-		t.progress(fmt.Sprintf("rg_test: %s of %s was ended by signal %d", c.Action, c.Node.ID(), res.Signal))
+		t.progress(fmt.Sprintf("rg_test: %s of %s was killed by signal %d", c.Action, c.Node.ID(), res.Signal))
 		return 1
 	}
 	return res.ExitCode

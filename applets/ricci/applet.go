@@ -65,7 +65,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	}
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: help,
-		Flags: append(flags(&o), cmdline.HelpFlag("-h", "this text"),
+		Flags: append(flags(&o), cmdline.HelpFlag("-h", "show help"),
 			cmdline.SuiteVersionFlag(args[0])),
 		Action: cmdline.RefuseOperands(action),
 	}, args)
@@ -73,27 +73,28 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 
 func flags(o *machine.Options) []cli.Flag {
 	return []cli.Flag{
-		cmdline.PortFlag("listen at this port (11111)", func(port uint16) { o.Port = uint32(port) }),
-		&cli.StringFlag{Name: "listen", Usage: "`ADDRESS` listen at this address only", Destination: &o.Address},
+		cmdline.PortFlag("listen on this port (default: 11111)", func(port uint16) { o.Port = uint32(port) }),
+		&cli.StringFlag{Name: "listen", Usage: "`ADDRESS` listen on this address only", Destination: &o.Address},
 		&cli.StringFlag{
-			Name: "u", Usage: "`USER` run as this user or user id (ricci), if started by root",
+			Name: "u", Usage: "`USER` if started by root, run as this user or user ID (default: ricci)",
 			Value: server.User, Destination: &o.User,
 		},
 		&cli.BoolFlag{
-			Name: "c", Usage: "tell the name of the node and the cluster to everybody", Destination: &o.Announce,
+			Name: "c", Usage: "show the node and cluster names to unauthenticated clients", Destination: &o.Announce,
 		},
 		&cli.BoolFlag{Name: "f", Usage: "stay in the foreground, log to standard error"},
-		&cli.BoolFlag{Name: "d", Usage: "the same"},
-		&cli.BoolFlag{Name: "F", Aliases: []string{"s", "x"}, Usage: "ignored: options of the original"},
+		&cli.BoolFlag{Name: "d", Usage: "the same as -f"},
+		&cli.BoolFlag{Name: "F", Aliases: []string{"s", "x"}, Usage: "ignored; accepted for compatibility"},
 		&cli.StringFlag{
-			Name: "unlock", Usage: "`FINGERPRINT` let this new client try the password while strangers guess it",
+			Name: "unlock", Usage: "`FINGERPRINT` let this new client log in while password guessing locks others out",
 		},
-		&cli.BoolFlag{Name: "worker", Usage: "be the part that runs as root"},
+		&cli.BoolFlag{Name: "worker", Usage: "run as the privileged worker"},
 		&cli.BoolFlag{
-			Name: "fingerprint", Usage: "print the SHA-256 of this node's certificate, which clients ask about",
+			Name: "fingerprint", Usage: "print the SHA-256 fingerprint of this node's certificate",
 		},
-		&cli.BoolFlag{Name: "list-clients", Usage: "print the certificates of the clients that are trusted"},
-		&cli.StringFlag{Name: "revoke", Usage: "`FINGERPRINT` on this node, no longer trust the one that begins so"},
+		&cli.BoolFlag{Name: "list-clients", Usage: "list the certificates of trusted clients"},
+		&cli.StringFlag{Name: "revoke",
+			Usage: "`FINGERPRINT` on this node, revoke the client whose fingerprint starts with this"},
 	}
 }
 

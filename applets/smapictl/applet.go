@@ -22,7 +22,7 @@ import (
 
 const (
 	name    = "smapictl"
-	summary = "call a z/VM SMAPI server and explain what it answers"
+	summary = "call a z/VM SMAPI server and explain its responses"
 )
 
 // Applet is the row of the table.
@@ -72,22 +72,22 @@ func (t *tool) app() *cli.App {
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "connect", Aliases: []string{"c"}, Value: "iucv:" + smapi.RequestServer,
 				Usage: "`ENDPOINT` of the server: tcp:HOST[:PORT], tls:HOST[:PORT], iucv:GUEST[:PROGRAM], " +
-					"vsock:CID[:PORT] or unix:[NAME@]PATH; also " + connectVariable},
+					"vsock:CID[:PORT] or unix:[NAME@]PATH; or set " + connectVariable},
 			&cli.StringFlag{
 				Name: "user", Aliases: []string{"u"},
-				Usage: "`USER` id that the server knows; none over IUCV; also " + userVariable,
+				Usage: "the `USER` ID to log in with, except over IUCV; or set " + userVariable,
 			},
 			&cli.StringFlag{
 				Name:  "password-file",
-				Usage: "the password is the first line of `FILE`; also " + passwordVariable + " has a password",
+				Usage: "read the password from the first line of `FILE`; or put it in " + passwordVariable,
 			},
 			&cli.StringFlag{
 				Name: "password-script", Aliases: []string{"S"},
-				Usage: "the password is the first line that the shell command `SCRIPT` prints",
+				Usage: "read the password from the first line that the shell command `SCRIPT` prints",
 			},
 			&cli.StringFlag{
 				Name: "password", Aliases: []string{"p"},
-				Usage: "the `PASSWORD`, which everybody on this machine can read then",
+				Usage: "the `PASSWORD`; other users of this machine can see it here",
 			},
 			&cli.StringFlag{Name: "ca", Usage: "trust the certificates in `FILE`, not the system's"},
 			&cli.StringFlag{
@@ -95,8 +95,8 @@ func (t *tool) app() *cli.App {
 			},
 			&cli.BoolFlag{Name: "insecure", Usage: "trust any certificate"},
 			&cli.StringFlag{Name: "timeout", Aliases: []string{"t"}, Value: smapi.DefaultExchangeLimit.String(),
-				Usage: "`LIMIT` of a whole call with the connect, in seconds or as 1m30s"},
-			&cli.BoolFlag{Name: "json", Usage: "print a JSON object per result, one a line"},
+				Usage: "the time `LIMIT` for each call, including connecting, in seconds or as 1m30s"},
+			&cli.BoolFlag{Name: "json", Usage: "print one JSON object per line, for each result"},
 			&cli.StringFlag{Name: "trace", Usage: "log requests and responses to `FILE`, - for standard output"},
 		},
 		Commands:     t.commands(),
@@ -107,7 +107,7 @@ func (t *tool) app() *cli.App {
 
 func (t *tool) noCommand(c *cli.Context) error {
 	if c.Args().Present() {
-		return exit.Errorf(exitUsage, "smapictl: no command is called '%s'; see 'smapictl --help'", c.Args().First())
+		return exit.Errorf(exitUsage, "smapictl: unknown command '%s'; see 'smapictl --help'", c.Args().First())
 	}
 	return exit.Errorf(exitUsage, "smapictl: the command is missing; see 'smapictl --help'")
 }
@@ -175,7 +175,7 @@ func parseLimit(s string) (time.Duration, error) {
 		d, err = time.Duration(n)*time.Second, nil
 	}
 	if err != nil || d <= 0 {
-		return 0, fmt.Errorf("'%s' is not a time above 0 in seconds or as 1m30s", s)
+		return 0, fmt.Errorf("'%s' is not a valid time; use a positive number of seconds, or a form such as 1m30s", s)
 	}
 	return d, nil
 }

@@ -17,22 +17,24 @@ import (
 func (t *tool) commands() []*cli.Command {
 	return []*cli.Command{
 		t.command("activate", "GUEST ...", "log guests on", t.activate),
-		t.command("check", "", "ask whether the server accepts user and password", t.check),
+		t.command("check", "", "check that the server accepts the user and password", t.check),
 		t.command("config", "GUEST ...", "print memory, processors and devices of active guests", t.config),
 		t.command("console", "GUEST ...",
-			"send the console output of active guests to the reader of the user who asks", t.console),
+			"send the console output of active guests to the reader of the calling user", t.console),
 		t.command("deactivate", "GUEST ...",
-			"log guests off, by default with a shutdown signal and the system's time for it", t.deactivate,
+			"log guests off, by default with a shutdown signal and the system's shutdown timeout", t.deactivate,
 			&cli.BoolFlag{
-				Name: "now", Usage: "force them off at once, as fencing does: the same as --force-time=IMMED",
+				Name:  "now",
+				Usage: "force the guests off immediately, as fencing does: the same as --force-time=IMMED",
 			},
 			&cli.StringFlag{
-				Name: "force-time", Usage: "`WHEN` to force them off: IMMED, 'WITHIN n' seconds or 'BY hh:mm:ss'",
+				Name:  "force-time",
+				Usage: "`WHEN` to force the guests off: IMMED, 'WITHIN n' seconds or 'BY hh:mm:ss'",
 			}),
 		t.command("directory", "GUEST ...", "print the user directory entries of guests", t.directory),
 		t.command("events", "", "print events of guests until interrupted", t.events,
-			&cli.StringFlag{Name: "key", Usage: "only events that match `KEY`"},
-			&cli.IntFlag{Name: "count", Aliases: []string{"n"}, Usage: "end after `N` events"}),
+			&cli.StringFlag{Name: "key", Usage: "show only events that match `KEY`"},
+			&cli.IntFlag{Name: "count", Aliases: []string{"n"}, Usage: "exit after `N` events"}),
 		t.command("level", "", "print the functional level of the API", t.level),
 		t.command("links", "GUEST ...",
 			"print who uses a minidisk of the first guest, and whether the other guests do", t.links,
@@ -47,7 +49,8 @@ func (t *tool) commands() []*cli.Command {
 			t.relocations),
 		t.selftestCommand(),
 		t.command("ssi", "", "print the state of the single-system image cluster", t.ssi),
-		t.command("status", "[GUEST ...]", "print whether guests are active; without GUEST all that are", t.status),
+		t.command("status", "[GUEST ...]", "print whether guests are active; without GUEST, list all active ones",
+			t.status),
 	}
 }
 
@@ -130,7 +133,7 @@ func (t *tool) deactivate(c *cli.Context) error {
 	when := c.String("force-time")
 	if c.Bool("now") {
 		if c.IsSet("force-time") {
-			return exit.Errorf(exitUsage, "smapictl: give --now or --force-time, not both")
+			return exit.Errorf(exitUsage, "smapictl: use --now or --force-time, not both")
 		}
 		when = smapi.Immediate
 	}

@@ -31,7 +31,7 @@ func (t *tool) password(c *cli.Context) (smapi.Secret, error) {
 		}
 	}
 	if given > 1 {
-		return "", errors.New("give one of --password, --password-file and --password-script")
+		return "", errors.New("use only one of --password, --password-file and --password-script")
 	}
 	switch {
 	case c.IsSet("password"):
@@ -79,7 +79,7 @@ func (t *tool) passwordScript(ctx context.Context, script string) (smapi.Secret,
 	case res.TimedOut:
 		return "", fmt.Errorf("--password-script: no answer within %v", passwordScriptLimit)
 	case !res.OK():
-		return "", fmt.Errorf("--password-script: it ended with exit status %d", res.ExitCode)
+		return "", fmt.Errorf("--password-script: it exited with status %d", res.ExitCode)
 	}
 	if s := firstLine(out.String()); s != "" {
 		return s, nil

@@ -16,7 +16,8 @@ import (
 
 func (t *tool) selftestCommand() *cli.Command {
 	return t.command("selftest", "[GUEST ...]",
-		"try what haobox assumes about z/VM, and print a report; it changes nothing, and takes a minute", t.selftest,
+		"test haobox's assumptions about z/VM, and print a report; this changes nothing, and takes a minute",
+		t.selftest,
 		&cli.StringFlag{
 			Name: "listen", Value: assumption.DefaultListen.String(), Usage: "wait for events for this `TIME`",
 		},

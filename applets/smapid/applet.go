@@ -79,7 +79,7 @@ func usageError(_ *cli.Context, err error, isSubcommand bool) error {
 	if isSubcommand && errors.As(err, &fault) {
 		return exit.Errorf(exitUsage, "smapid ctl: %v; see 'smapid ctl --help'", fault)
 	}
-	return exit.Errorf(exitUsage, "smapid: %s; see 'smapid --help'", cmdline.GoWording(err))
+	return exit.Errorf(exitUsage, "smapid: %v; see 'smapid --help'", err)
 }
 
 // daemonFlags are the options of the service.
@@ -97,7 +97,8 @@ func daemonFlags(f *smapid.Flags) []cli.Flag {
 		text(&f.Config, "config", "read the systems from the YAML `FILE`"),
 		list(&f.Listen, "listen", "serve SMAPI at `ENDPOINT`: tcp:HOST:PORT, tls:HOST:PORT, unix:PATH, "+
 			"vsock:PORT or iucv:PROGRAM, with the options ,member=NAME ,peer=USERID ,tls=FAULT; may be repeated"),
-		text(&f.Guests, "guests", "`NAMES` of guests with commas between them, logged on; NAME=off is not"),
+		text(&f.Guests, "guests",
+			"the comma-separated `NAMES` of guests; they start logged on, unless written as NAME=off"),
 		list(&f.Authorize, "authorize", "let `USER:PASSWORD` do everything; may be repeated"),
 		list(&f.AuthorizeFencing, "authorize-fencing",
 			"give `USER:PASSWORD` only the five functions that IBM prescribes for fencing; may be repeated"),
@@ -106,26 +107,29 @@ func daemonFlags(f *smapid.Flags) []cli.Flag {
 		list(&f.Faults, "fault",
 			"add a `FAULT`, such as function=Image_Deactivate,count=2,do=lost-answer; may be repeated"),
 		list(&f.Switches, "switch", "set the switch `NAME[=VALUE]`; may be repeated"),
-		&cli.DurationFlag{Name: "logoff-delay", Usage: "a forced logoff takes `TIME` (1.5s)"},
-		&cli.DurationFlag{Name: "logoff-spread", Usage: "and a random part of up to `TIME` (0)"},
-		&cli.DurationFlag{Name: "logon-delay", Usage: "an activation takes `TIME` (500ms)"},
-		&cli.DurationFlag{Name: "answer-delay", Usage: "a request takes `TIME` (500ms)"},
-		&cli.DurationFlag{Name: "directory-delay", Usage: "one for the directory manager takes `TIME` longer (1.5s)"},
-		&cli.BoolFlag{Name: "instant", Usage: "these two are 0 by default (" + instantVariable + "=1)"},
+		&cli.DurationFlag{Name: "logoff-delay", Usage: "the `TIME` that a forced logoff takes (default: 1.5s)"},
+		&cli.DurationFlag{Name: "logoff-spread", Usage: "add a random `TIME` of up to this much to each logoff"},
+		&cli.DurationFlag{Name: "logon-delay", Usage: "the `TIME` that an activation takes (default: 500ms)"},
+		&cli.DurationFlag{Name: "answer-delay", Usage: "the `TIME` that a request takes (default: 500ms)"},
+		&cli.DurationFlag{Name: "directory-delay",
+			Usage: "the extra `TIME` that a directory manager request takes (default: 1.5s)"},
+		&cli.BoolFlag{Name: "instant",
+			Usage: "answer requests without these delays by default; or set " + instantVariable + "=1"},
 		text(&f.OnLogoff, "on-logoff",
 			"run `COMMAND` when a guest is logged off, and report the logoff only when it is done"),
 		text(&f.OnLogon, "on-logon", "run `COMMAND` when a guest is activated"),
-		&cli.DurationFlag{Name: "hook-limit", Usage: "end such a command after `TIME` (30s)"},
+		&cli.DurationFlag{Name: "hook-limit",
+			Usage: "kill a logoff or activation command after `TIME` (default: 30s)"},
 		text(&f.Control, "control", "answer 'smapid ctl' on the unix socket `PATH` (SMAPID_CONTROL)"),
 		text(&f.State, "state", "keep the state of guests and members in `FILE`"),
 		text(&f.Audit, "audit", "append a line of JSON for every request to `FILE`"),
 		text(&f.ReadyFile, "ready-file", "write the endpoints to `FILE` when all are open"),
-		text(&f.CertFile, "tls-cert", "show the certificate in `FILE` (PEM) instead of one that is made"),
-		text(&f.KeyFile, "tls-key", "with its key in `FILE`"),
-		list(&f.CertNames, "tls-name", "make the certificate for `NAME` or address; may be repeated"),
+		text(&f.CertFile, "tls-cert", "use the certificate in `FILE` (PEM) instead of generating one"),
+		text(&f.KeyFile, "tls-key", "read the certificate's key from `FILE`"),
+		list(&f.CertNames, "tls-name", "generate the certificate for this `NAME` or address; may be repeated"),
 		text(&f.CAFile, "tls-write-cert", "write the certificates that clients have to trust to `FILE`"),
-		text(&f.Seed, "seed", "start random decisions at `NUMBER` (0)"),
-		text(&f.Rate, "clock-rate", "let time run `FACTOR` times as fast (1)"),
+		text(&f.Seed, "seed", "seed random decisions with `NUMBER` (default: 0)"),
+		text(&f.Rate, "clock-rate", "let time run `FACTOR` times as fast (default: 1)"),
 	}
 }
 

@@ -48,7 +48,7 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 		return &cli.Command{Name: name, ArgsUsage: args, Usage: usage, Flags: flags, HideHelpCommand: true,
 			Action: func(c *cli.Context) error {
 				if n := c.NArg(); n < least || n > most {
-					return exit.Errorf(exitUsage, "smapid ctl %s: %d arguments; it is 'smapid ctl %s %s'",
+					return exit.Errorf(exitUsage, "smapid ctl %s: got %d arguments; usage: 'smapid ctl %s %s'",
 						name, n, name, args)
 				}
 				return t.failed(name, f(c))
@@ -57,9 +57,9 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 	guest := func(do string) func(c *cli.Context) error {
 		return func(c *cli.Context) error { return t.guest(c, do, c.Args().Get(1)) }
 	}
-	system := &cli.StringFlag{Name: "system", Usage: "the guest of the system `NAME`"}
+	system := &cli.StringFlag{Name: "system", Usage: "look for the guest on the system `NAME`"}
 	return &cli.Command{
-		Name: "ctl", Usage: "look at a running simulator and change it", ArgsUsage: "COMMAND [argument ...]",
+		Name: "ctl", Usage: "inspect and control a running simulator", ArgsUsage: "COMMAND [argument ...]",
 		HideHelpCommand: true,
 		Flags: []cli.Flag{
 			&cli.StringFlag{
@@ -72,7 +72,7 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return exit.Errorf(exitUsage, "smapid ctl: no command is called '%s'; see 'smapid ctl --help'",
+				return exit.Errorf(exitUsage, "smapid ctl: unknown command '%s'; see 'smapid ctl --help'",
 					c.Args().First())
 			}
 			return cmdline.ShowHelp(c)
@@ -87,7 +87,7 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 			command("logon", "NAME [MEMBER]", "log a guest on as an operator does", 1, 2, guest("logon"), system),
 			command("relocate", "NAME MEMBER", "move a guest to another member of its SSI cluster while it runs", 2, 2,
 				guest("relocate"), system),
-			command("die", "NAME", "end a guest as if by itself", 1, 1, guest("die"), system),
+			command("die", "NAME", "simulate a guest that logs itself off", 1, 1, guest("die"), system),
 			command("panic", "NAME", "report that the kernel of a guest has stopped", 1, 1, guest("panic"), system),
 			command("wait", "NAME STATE", "wait until a guest is OFF, STARTING, ON or STOPPING", 2, 2, t.wait, system,
 				&cli.DurationFlag{Name: "limit", Value: time.Minute, Usage: "give up after `TIME`"}),
@@ -96,8 +96,9 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 					return t.client().SetMemberState(t.ctx, c.Args().First(), c.Args().Get(1))
 				}),
 			command("authority", "MEMBER", "replace the AUTHLIST and NAMELIST of a member", 1, 1, t.authority,
-				&cli.StringFlag{Name: "authlist", Usage: "by the AUTHLIST in `FILE`; without it, the member has none"},
-				&cli.StringFlag{Name: "namelist", Usage: "and the NAMELIST in `FILE`"}),
+				&cli.StringFlag{Name: "authlist",
+					Usage: "use the AUTHLIST in `FILE`; without this option, the member has none"},
+				&cli.StringFlag{Name: "namelist", Usage: "use the NAMELIST in `FILE`"}),
 			command("faults", "", "show the faults", 0, 0, func(*cli.Context) error {
 				out, err := t.client().Faults(t.ctx)
 				return t.show(out, err, func(w io.Writer) { printFaults(w, out) })
@@ -110,18 +111,19 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 				return t.client().RemoveFault(t.ctx, c.Args().First())
 			}),
 			command("verbs", "", "list what a fault can do", 0, 0, func(*cli.Context) error { return t.verbs() }),
-			command("tls", "FAULT [ENDPOINT]", "give the TLS of an endpoint, or of all, a fault: "+
-				strings.Join(smapid.TLSFaults(), ", "), 1, 2, func(c *cli.Context) error {
-				in := smapid.TLSRequest{Fault: c.Args().First(), Endpoint: c.Args().Get(1)}
-				return t.client().SetTLSFault(t.ctx, in)
-			}),
+			command("tls", "FAULT [ENDPOINT]",
+				"inject a TLS fault into one endpoint, or all: "+strings.Join(smapid.TLSFaults(), ", "),
+				1, 2, func(c *cli.Context) error {
+					in := smapid.TLSRequest{Fault: c.Args().First(), Endpoint: c.Args().Get(1)}
+					return t.client().SetTLSFault(t.ctx, in)
+				}),
 			command("hmc", "[TASK CPC/PARTITION | status NAME [STATUS] | fault FAULT]",
 				"show the partitions of the HMC, change one, or add a fault", 0, 3, t.hmc),
 			command("clock", "[advance TIME | rate FACTOR]", "show the clock, move it forward, or change its speed",
 				0, 2, t.clock),
 			command("log", "", "show the operator's log", 0, 0, t.log,
 				&cli.BoolFlag{Name: "follow", Usage: "keep printing new lines until interrupted"}),
-			command("stop", "", "end the simulator", 0, 0, func(*cli.Context) error {
+			command("stop", "", "stop the simulator", 0, 0, func(*cli.Context) error {
 				return t.client().Stop(t.ctx)
 			}),
 		},
@@ -147,7 +149,8 @@ func (t *control) dial(ctx context.Context) (net.Conn, error) {
 	path := cmp.Or(t.path, t.env.Getenv(controlVariable))
 	if path == "" {
 		return nil, exit.Errorf(exitUsage,
-			"smapid ctl: no control socket; give --control PATH as to the simulator, or set %s", controlVariable)
+			"smapid ctl: no control socket; use the same --control PATH as for the simulator, or set %s",
+			controlVariable)
 	}
 	var err error
 	for range platform.Poll(ctx, t.env.Clock, retryPause, t.patience) {
@@ -202,7 +205,7 @@ func (t *control) status(*cli.Context) error {
 func printGuest(w io.Writer, g zvmsim.GuestStatus) {
 	var notes []string
 	if g.Waiting {
-		notes = append(notes, "its logoff hook runs")
+		notes = append(notes, "its logoff hook is running")
 	}
 	if g.HookFailed {
 		notes = append(notes, "its logoff hook failed")
@@ -317,7 +320,7 @@ func (t *control) clock(c *cli.Context) error {
 		}
 		in.Rate = rate
 	case c.NArg() > 0:
-		return exit.Errorf(exitUsage, "smapid ctl clock: it is 'clock', 'clock advance TIME' or 'clock rate FACTOR'")
+		return exit.Errorf(exitUsage, "smapid ctl clock: use 'clock', 'clock advance TIME' or 'clock rate FACTOR'")
 	}
 	out, err := t.client().Clock(t.ctx, in)
 	return t.show(out, err, func(w io.Writer) {

@@ -70,7 +70,7 @@ power_loss() {
 # all_served: no agent has called a command in a way that we refuse.
 all_served() {
 	for n in $NODES; do
-		if "$LAB" log "$n" | grep -m 1 'haobox has only the part'; then wrong "a command was refused on $n"; fi
+		if "$LAB" log "$n" | grep -m 1 'haobox supports only the part'; then wrong "a command was refused on $n"; fi
 	done
 	right "$@"
 }

@@ -38,7 +38,7 @@ func (x *scene) playActs(ctx, lifetime context.Context, all *sync.WaitGroup) err
 			defer cancel()
 			return x.host.DialContext(ctx, network, address)
 		}
-		s.log("client", "a separate host, 172.17.16.%d, asks http://%s/ every 10 ms", clientHost, x.address)
+		s.log("client", "a separate host, 172.17.16.%d, requests http://%s/ every 10 ms", clientHost, x.address)
 	}
 
 	if err := x.startNodes(ctx, lifetime, all); err != nil {
@@ -85,7 +85,7 @@ func (x *scene) introduce() {
 		what += ", its pages on " + x.device + " (ext4)"
 	}
 	s.log("service", "ZHA_WEBSERVICE: %s", what)
-	s.log("health check", "asks for the page every second, and fails after three attempts")
+	s.log("health check", "requests the page every second, and fails after three attempts")
 }
 
 func (x *scene) startNodes(ctx, lifetime context.Context, all *sync.WaitGroup) error {
@@ -102,7 +102,7 @@ func (x *scene) startNodes(ctx, lifetime context.Context, all *sync.WaitGroup) e
 		return err
 	}
 	x.results = append(x.results, actResult{name: "start of all nodes", startedAt: start, recoveredAt: back})
-	s.logAt(back, "client", "has the first answer of http://%s/", x.address)
+	s.logAt(back, "client", "gets the first response from http://%s/", x.address)
 	if err := x.showNeighbour(); err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (x *scene) crashWeb(ctx context.Context) error {
 }
 
 func (x *scene) hangWeb(ctx context.Context) error {
-	x.story.heading("Act 7: the web server on CNODE1 hangs; its processes live, but its health check fails")
+	x.story.heading("Act 7: the web server on CNODE1 hangs; its processes are alive, but its health check fails")
 	return x.breakWeb(ctx, "web server hangs", syscall.SIGSTOP, x.nodes[1])
 }
 
@@ -163,7 +163,7 @@ func (x *scene) freeze(ctx context.Context) error {
 	proc.StopTree(n1.proc.PID())
 	s.log("CNODE1", "is frozen: its processes exist, but do not answer")
 	var err error
-	row.detectedAt, err = x.awaitObservation(ctx, "the token is lost: CNODE1 has said nothing for too long",
+	row.detectedAt, err = x.awaitObservation(ctx, "the token is lost: CNODE1 has been silent for too long",
 		row.startedAt,
 		func(s observation) bool { return s.nodeLost })
 	if err != nil {
@@ -187,7 +187,8 @@ func (x *scene) freeze(ctx context.Context) error {
 	}
 	row.fencedAt = op.End
 	s.logAt(op.Start, "fenced", "CNODE%d fences CNODE1", op.Master)
-	s.logAt(op.End, "fenced", "%s has seen CNODE1 off, after %.3f s", op.Agent, op.End.Sub(op.Start).Seconds())
+	s.logAt(op.End, "fenced", "%s confirmed that CNODE1 is off, after %.3f s",
+		op.Agent, op.End.Sub(op.Start).Seconds())
 	if err := x.finishAct(ctx, n2, &row); err != nil {
 		return err
 	}
@@ -213,9 +214,9 @@ func (x *scene) rejoin(ctx, lifetime context.Context) error {
 	if err := x.awaitRgmanagers(ctx); err != nil {
 		return err
 	}
-	s.log("CNODE1", "has joined the fence domain; rgmanager runs there")
+	s.log("CNODE1", "has joined the fence domain; rgmanager is running there")
 	stays := x.env.Clock.Now()
-	if err := x.eventually(ctx, "it is sure that nothing moves",
+	if err := x.eventually(ctx, "it is certain that nothing moves",
 		func() bool { return x.env.Clock.Now().Sub(stays) > stayTime }); err != nil {
 		return err
 	}

@@ -23,9 +23,9 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 	t := tool{env: env, all: all}
 	return &cli.Command{
 		Name:  "demo",
-		Usage: "show what haobox does, using only this machine",
-		Description: "Without a name, the first one is shown. Nothing is installed, nothing leaves this machine, " +
-			"and nothing is left.",
+		Usage: "see haobox in action, using only this machine",
+		Description: "Without a command, runs the first demo. Demos install nothing, contact no other machine, " +
+			"and clean up after themselves.",
 		Subcommands: append([]*cli.Command{t.demoFence(), t.demoKsys(), t.demoLuci(), t.demoPostgres(),
 			t.demoService(), t.demoGuard()}, t.demoParts()...),
 		Action: func(c *cli.Context) error {

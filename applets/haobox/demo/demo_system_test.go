@@ -156,7 +156,7 @@ func testStory(t *testing.T, binary string, args, want []string) {
 		`(?m)^  web server killed +\d+\.\d+ s +- +\d+\.\d+ s +[1-9]\d*$`,
 		`(?m)^  web server hangs +\d+\.\d+ s +- +\d+\.\d+ s +[1-9]\d*$`,
 		`(?m)^  CNODE1 frozen +\d+\.\d+ s +\d+\.\d+ s +\d+\.\d+ s +[1-9]\d*$`,
-		`client +lost no request; the service is on CNODE2|client +is answered again by CNODE2`,
+		`client +lost no request; the service is on CNODE2|client +gets responses again from CNODE2`,
 		// a machine that is busy may be late with an answer
 		`(?m)^  CNODE1 back, nofailback="1" +- +- +(-|\d+\.\d+ s) +\d+$`,
 		`client +a separate host, 172\.17\.16\.100`,

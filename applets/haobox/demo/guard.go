@@ -24,7 +24,7 @@ const (
 func storyMark(dir string) string { return storyVariable + "=" + dir }
 
 func (t tool) demoGuard() *cli.Command {
-	return &cli.Command{Name: "guard", Hidden: true, Usage: "a process of the others",
+	return &cli.Command{Name: "guard", Hidden: true, Usage: "a helper process of the demos",
 		Action: func(c *cli.Context) error {
 			return t.guard(c.Args().First())
 		}}
@@ -34,7 +34,7 @@ func (t tool) demoGuard() *cli.Command {
 // A process between fork and exec still holds the other end of that pipe.
 func (t tool) guard(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, storyFile)); err != nil {
-		return exit.Errorf(cmdline.ExitUsage, "haobox demo guard: only a story starts it: %v", err)
+		return exit.Errorf(cmdline.ExitUsage, "haobox demo guard: only a demo may start it: %v", err)
 	}
 	if _, err := io.Copy(io.Discard, t.env.Stdin); err != nil {
 		return cmdline.Fail("haobox demo guard: %v", err)

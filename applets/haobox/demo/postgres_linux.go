@@ -82,7 +82,8 @@ func findPostgres() (string, error) {
 			return filepath.Dir(found[len(found)-1]), nil
 		}
 	}
-	return "", errors.New("found no initdb; install the server of PostgreSQL 13 or later, or put its folder in PATH")
+	return "", errors.New("found no initdb; install the PostgreSQL server, version 13 or later, " +
+		"or add its directory to PATH")
 }
 
 func (t tool) runPostgresDemo(ctx context.Context) error {
@@ -110,12 +111,12 @@ func (x *scene) playDatabase(ctx, lifetime context.Context, all *sync.WaitGroup)
 	if err := d.prepareDatabase(ctx, lifetime); err != nil {
 		return err
 	}
-	s.heading("Act 1: CNODE2 has a database, and CNODE1 gets a copy")
+	s.heading("Act 1: CNODE2 has a database, and CNODE1 becomes its standby")
 	if err := d.begin(ctx, lifetime); err != nil {
 		return err
 	}
 	all.Go(func() { d.write(lifetime) })
-	s.log("client", "inserts rows, one after the other, on whichever server takes them")
+	s.log("client", "inserts rows, one after the other, on whichever server accepts them")
 	switchOver := func() error { _, err := x.command(ctx, n2, "haobox", "service", "move", "db", n1.name); return err }
 	logOff := func() error {
 		if err := proc.KillTree(n1.proc.PID()); err != nil {
@@ -147,7 +148,7 @@ func (x *scene) playDatabase(ctx, lifetime context.Context, all *sync.WaitGroup)
 	}
 	kept, _ := filepath.Glob(n1.dir + "/data.diverged-*") // the pattern is valid
 	for _, dir := range kept {
-		s.log(n1.name, "has kept WAL that no client was told of in %s", filepath.Base(dir))
+		s.log(n1.name, "has kept WAL with unacknowledged commits in %s", filepath.Base(dir))
 	}
 	s.heading("The end: everything is stopped and removed")
 	return nil
@@ -206,7 +207,7 @@ func (d *database) prepareDatabase(ctx, lifetime context.Context) error {
 			return err
 		}
 	}
-	d.story.log("initdb", "has made a database with %s", d.options.postgres)
+	d.story.log("initdb", "has created a database with %s", d.options.postgres)
 	return nil
 }
 

@@ -365,7 +365,7 @@ func (x *scene) finishAct(ctx context.Context, m *member, row *actResult) error 
 		x.story.log("client", "lost no request; the service is on %s", m.name)
 	} else {
 		row.recoveredAt = back
-		x.story.logAt(back, "client", "is answered again by %s, after %.3f s; %d requests were lost",
+		x.story.logAt(back, "client", "gets responses again from %s, after %.3f s; %d requests were lost",
 			m.name, back.Sub(row.startedAt).Seconds(), lost)
 		if err := x.showNeighbour(); err != nil {
 			return err
@@ -471,8 +471,8 @@ func (x *scene) printSummary(ctx context.Context) error {
 	}
 	x.story.heading("clustat on CNODE2")
 	fmt.Fprint(x.env.Stdout, text)
-	x.story.heading("What it took; the client asked every 10 ms and gave up after " +
-		strconv.Itoa(int(requestLimit.Milliseconds())) + " ms")
+	x.story.heading("Timings; the client sent a request every 10 ms, " +
+		"with a timeout of " + strconv.Itoa(int(requestLimit.Milliseconds())) + " ms")
 	x.story.printResults(x.results)
 	fmt.Fprintln(x.env.Stdout)
 	return nil
@@ -578,7 +578,7 @@ func (x *scene) nodeNames() string {
 func (x *scene) printInstructions() {
 	on, err := x.writeOnScript()
 	if err != nil {
-		x.story.log("left out", "a way to play: %v", err)
+		x.story.log("left out", "the script for running commands on the nodes: %v", err)
 	}
 	if x.console != nil {
 		x.story.log("luci", "%s", x.console.login())

@@ -45,7 +45,7 @@ func (o serviceOptions) check() error {
 	case o.nodes < 2 || o.nodes > 3:
 		return fmt.Errorf("--nodes %d: it must be 2 or 3", o.nodes)
 	case o.corosync && o.loopback:
-		return errors.New("--corosync and --loopback: corosync needs nodes with a network of their own")
+		return errors.New("--corosync and --loopback: corosync needs nodes with their own network")
 	}
 	return nil
 }
@@ -53,16 +53,15 @@ func (o serviceOptions) check() error {
 func (t tool) demoService() *cli.Command {
 	return &cli.Command{
 		Name:  "service",
-		Usage: "move a web service between two nodes, through everything that happens to it",
-		Description: "Nodes in namespaces of their own run a web service; " +
-			"a client asks it every 10 ms.\n" +
-			"It needs root; otherwise a smaller demo runs on loopback addresses.",
+		Usage: "run a web service on two nodes through moves, crashes and hangs",
+		Description: "Each node runs in its own namespaces, and a client sends a request every 10 ms. " +
+			"This needs root; without it, a smaller demo runs on loopback addresses.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "keep", Usage: "keep the cluster running at the end, until interrupted"},
 			&cli.BoolFlag{Name: "loopback", Usage: "run the smaller demo that needs no root"},
-			&cli.BoolFlag{Name: "corosync", Usage: "let real corosync daemons keep the nodes together"},
+			&cli.BoolFlag{Name: "corosync", Usage: "use real corosync daemons for the membership"},
 			&cli.BoolFlag{Name: "luci", Usage: "show the cluster in the web console, and print its address"},
-			&cli.IntFlag{Name: "nodes", Value: 2, Usage: "how many nodes: 2 or `3`"},
+			&cli.IntFlag{Name: "nodes", Value: 2, Usage: "the `NUMBER` of nodes: 2 or 3"},
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
@@ -86,10 +85,10 @@ func (t tool) demoLuci() *cli.Command {
 	return &cli.Command{
 		Name:  "luci",
 		Usage: "run three clusters and three free nodes, and show them in the web console",
-		Description: "It prints an address and a password, and runs until it is interrupted. " +
-			"As root, the free nodes have all that the\n" +
-			"manual's cluster needs. Without root, services can only consist of scripts.",
-		Flags: []cli.Flag{&cli.BoolFlag{Name: "loopback", Usage: "use no namespaces, as without root"}},
+		Description: "Prints an address and a password, and runs until you press Ctrl-C. As root, the free nodes " +
+			"have everything that a web cluster needs: addresses, shared disks and Apache. Without root, " +
+			"services can only consist of scripts.",
+		Flags: []cli.Flag{&cli.BoolFlag{Name: "loopback", Usage: "do not use namespaces, even as root"}},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, errNoArguments, true)
@@ -108,8 +107,8 @@ func (t tool) demoLuci() *cli.Command {
 func (t tool) demoPostgres() *cli.Command {
 	return &cli.Command{
 		Name:        "postgres",
-		Usage:       "write into a replicated PostgreSQL while it moves and fails, and count the lost rows",
-		Description: "It needs the programs of a PostgreSQL server, and a user who is not root.",
+		Usage:       "write to a replicated PostgreSQL through switchovers and failures, and count lost rows",
+		Description: "The PostgreSQL server must be installed. Run this as a user other than root.",
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, errNoArguments, true)
@@ -129,7 +128,7 @@ func (t tool) demoFence() *cli.Command {
 	return &cli.Command{
 		Name:    "fence",
 		Aliases: []string{"freeze"},
-		Usage:   "play only the acts of 'demo service' in which a node freezes and is fenced",
+		Usage:   "freeze a node, and watch it get fenced (the short version of 'demo service')",
 		Flags: []cli.Flag{
 			&cli.DurationFlag{Name: "logoff-delay", Value: demoLogoff, Usage: "how long the guest takes to log off"},
 		},

@@ -118,11 +118,11 @@ func (t tool) runInNamespaces(
 	res, err := t.env.Runner.Run(run, cmd)
 	switch {
 	case errors.Is(err, syscall.EPERM):
-		return smaller("this process may not make any (CAP_SYS_ADMIN)")
+		return smaller("this process is not allowed to create them (CAP_SYS_ADMIN)")
 	case errors.Is(err, syscall.ENOSYS), errors.Is(err, syscall.EINVAL), errors.Is(err, syscall.ENOSPC):
 		var no syscall.Errno
 		errors.As(err, &no)
-		return smaller("the kernel gives none (" + no.Error() + ")")
+		return smaller("the kernel does not provide them (" + no.Error() + ")")
 	case err != nil:
 		return err
 	case res.ExitCode == exitNoStage:
@@ -283,7 +283,7 @@ func (t tool) makeStoryDir() (dir string, err error) {
 		}
 		err := sandbox.Fits(parent, minFreeBytes)
 		if err == nil && len(parent) > maxParentLength {
-			err = fmt.Errorf("%s: the name is too long for that of a socket", parent)
+			err = fmt.Errorf("%s: the name is too long for a socket", parent)
 		}
 		if err == nil {
 			dir, err = os.MkdirTemp(parent, "d-")
@@ -293,7 +293,7 @@ func (t tool) makeStoryDir() (dir string, err error) {
 		}
 		faults = append(faults, err.Error())
 	}
-	return "", fmt.Errorf("no folder for the story's files (TMPDIR can name one): %s", strings.Join(faults, "; "))
+	return "", fmt.Errorf("no directory for the demo's files (set TMPDIR): %s", strings.Join(faults, "; "))
 }
 
 // freePort is a port that nobody listens on at the moment.
@@ -506,7 +506,7 @@ func nodePID(dir, name string) (pid int, err error) {
 		return 0, cmdline.Fail("haobox demo service: there is no node %s: %v", name, err)
 	}
 	if _, err := fmt.Sscan(string(text), &pid); err != nil || pid < 2 {
-		return 0, cmdline.Fail("haobox demo service: %s.pid is %q, which is not a process number", name, text)
+		return 0, cmdline.Fail("haobox demo service: %s.pid is %q, which is not a process ID", name, text)
 	}
 	return pid, nil
 }

@@ -31,7 +31,7 @@ func (x *scene) showcases() []*showcase {
 		{name: "SHOP", about: "recovers from a crash of SHOP3 by itself: see its timeline", size: 3, login: "CMANAGER",
 			services: []string{"storefront", "database", "payments", "search", "mail"},
 			commands: []string{"fence_check -f"}, crash: true},
-		{name: "BILLING", about: "is in maintenance: a node on standby, a frozen service", size: 2, login: "CMANAGER",
+		{name: "BILLING", about: "is being worked on: a node on standby, a frozen service", size: 2, login: "CMANAGER",
 			services: []string{"invoices", "ledger", "reports"},
 			commands: []string{"haobox node standby BILLING2", "clusvcadm -Z reports"}},
 		{name: "ARCHIVE", about: "cannot fence its crashed node; change its z/VM user to CMANAGER", size: 2,

@@ -85,7 +85,7 @@ func (t tool) startGuard(ctx context.Context, self, dir string) (tidy func(), er
 	})
 	if err != nil {
 		w.Close()
-		return nil, fmt.Errorf("start the guard of the story: %w", err)
+		return nil, fmt.Errorf("start the demo's cleanup process: %w", err)
 	}
 	return func() {
 		_ = os.RemoveAll(dir) // the guard tries it, too

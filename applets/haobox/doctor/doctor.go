@@ -24,20 +24,18 @@ func Command(env platform.Env) *cli.Command {
 	t := tool{env: env}
 	return &cli.Command{
 		Name:      "doctor",
-		Usage:     "say what is missing or wrong on this node, and what to do about it",
+		Usage:     "check this node for problems, and show how to fix them",
 		UsageText: "haobox doctor [--fix] [--json]\nhaobox doctor --times [--json]",
-		Description: "Checks this machine and " + config.Path +
-			", before the node joins or at any time. It changes nothing without --fix.\n" +
-			"The exit status is 1 if there is a problem, which keeps the cluster or a service from working. " +
-			"Warnings and what could not\n" +
-			"be found out leave it at 0.",
+		Description: "Checks this machine and " + config.Path + ". You can run it at any time, even before the node " +
+			"joins; it changes nothing without --fix. The exit status is 1 if a problem would keep the cluster or a " +
+			"service from working. Warnings and inconclusive checks do not affect it.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{
-				Name: "fix", Usage: "first run the commands that are marked as safe: they disturb nothing that runs",
+				Name: "fix", Usage: "first apply the fixes that are marked as safe for running services",
 			},
 			&cli.BoolFlag{Name: "json", Usage: "print JSON"},
 			&cli.BoolFlag{
-				Name: "times", Usage: "print all times that follow from cluster.conf, and where each comes from",
+				Name: "times", Usage: "print all timeouts that result from cluster.conf, and where each comes from",
 			},
 		},
 		Action: func(c *cli.Context) error {
@@ -45,7 +43,7 @@ func Command(env platform.Env) *cli.Command {
 			case c.Args().Present():
 				return cmdline.UsageError(c, errors.New("doctor takes no arguments"), true)
 			case c.Bool("times") && c.Bool("fix"):
-				return cmdline.UsageError(c, errors.New("--times changes nothing: leave out --fix"), true)
+				return cmdline.UsageError(c, errors.New("--times cannot be combined with --fix"), true)
 			case c.Bool("times"):
 				return t.times(c)
 			}
@@ -73,7 +71,7 @@ func (t tool) times(c *cli.Context) error {
 
 func (t tool) examine(c *cli.Context) error {
 	if c.Bool("fix") && t.env.FS.Path("/") != "/" {
-		return cmdline.Fail("haobox doctor: --fix is for the machine itself: unset HAOBOX_ROOT")
+		return cmdline.Fail("haobox doctor: --fix only works on the real machine: unset HAOBOX_ROOT")
 	}
 	facts, err := doctor.Gather(c.Context, t.env, new(sync.WaitGroup))
 	if err != nil {

@@ -19,9 +19,9 @@ import (
 // placementFlags returns the flags that install and uninstall share.
 func placementFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "root", Value: "/", Usage: "install below `DIR` instead of /"},
-		&cli.StringFlag{Name: "prefix", Value: "/usr", Usage: "`DIR` of sbin, bin and share, below the root"},
-		&cli.BoolFlag{Name: "dry-run", Usage: "say what would be done and do nothing"},
+		&cli.StringFlag{Name: "root", Value: "/", Usage: "use `DIR` as the root directory"},
+		&cli.StringFlag{Name: "prefix", Value: "/usr", Usage: "the `DIR` that contains sbin, bin and share"},
+		&cli.BoolFlag{Name: "dry-run", Usage: "show what would happen, without changing anything"},
 	}
 }
 
@@ -29,15 +29,14 @@ func placementFlags() []cli.Flag {
 func Command(env platform.Env, all []applet.Entry) *cli.Command {
 	return &cli.Command{
 		Name:      "install",
-		Usage:     "install the binary as PREFIX/sbin/haobox, with the applets' symlinks and the units",
+		Usage:     "install the binary, the applets' symlinks and the systemd units on this machine",
 		ArgsUsage: "[APPLET ...]",
-		Description: "Without names, everything is installed, except where another program's file is in the way: " +
-			"the output names it. With\n" +
-			"--force, such a file is kept beside the link with the suffix " + install.SavedSuffix +
-			", and uninstall puts it back.",
+		Description: "Installs the binary as PREFIX/sbin/haobox, and the named applets or all of them. " +
+			"Files of other programs are reported and left alone. With --force, " +
+			"they are renamed with the suffix " + install.SavedSuffix + ", and uninstall restores them.",
 		Flags: append(placementFlags(),
-			&cli.BoolFlag{Name: "force", Usage: "move files out of the way that are not haobox's"},
-			&cli.BoolFlag{Name: "no-copy", Usage: "only make the links; the binary is there already"}),
+			&cli.BoolFlag{Name: "force", Usage: "move conflicting files of other programs out of the way"},
+			&cli.BoolFlag{Name: "no-copy", Usage: "only create the links, because the binary is already installed"}),
 		Action: func(c *cli.Context) error {
 			p, links, err := readTarget(c, env, all)
 			if err != nil {
@@ -59,11 +58,11 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 func Uninstall(env platform.Env, all []applet.Entry) *cli.Command {
 	return &cli.Command{
 		Name:      "uninstall",
-		Usage:     "remove the applets' symlinks, and without names everything but configuration",
+		Usage:     "remove haobox, or some applets, from this machine",
 		ArgsUsage: "[APPLET ...]",
-		Description: "Only links that point to the installed binary are removed; " +
-			"files that install moved away come back. Configuration stays.\n" +
-			"While the cluster is running on this machine, only single applets can be removed.",
+		Description: "Removes only links that point to the installed binary, and restores the files that install " +
+			"moved away. The configuration is kept. While the cluster is running on this machine, " +
+			"you can only remove individual applets.",
 		Flags: placementFlags(),
 		Action: func(c *cli.Context) error {
 			p, links, err := readTarget(c, env, all)
@@ -72,8 +71,9 @@ func Uninstall(env platform.Env, all []applet.Entry) *cli.Command {
 			}
 			running := runningDaemon(p.FS)
 			if p.Complete && running != "" {
-				return cmdline.Fail(`haobox node uninstall: %s is running, and this node could neither stop its services `+
-					`nor fence without the program: run "haobox node stop" or "haobox node remove" first`, running)
+				return cmdline.Fail("haobox node uninstall: %s is running, and this node could neither stop its "+
+					`services nor fence without the program: run "haobox node stop" or "haobox node remove" first`,
+					running)
 			}
 			return cmdline.FailAll([]error{p.Uninstall(links)})
 		},
@@ -100,7 +100,7 @@ func readTarget(c *cli.Context, env platform.Env, all []applet.Entry) (*install.
 		i := slices.IndexFunc(all, func(e applet.Entry) bool { return e.Answers(name) })
 		if i < 0 {
 			return nil, nil, exit.Errorf(cmdline.ExitUsage,
-				"%s: no applet is called '%s'; 'haobox --list' prints them", c.Command.HelpName, name)
+				"%s: unknown applet '%s'; 'haobox --list' lists them", c.Command.HelpName, name)
 		}
 		entries = append(entries, all[i])
 	}

@@ -18,9 +18,8 @@ func Command(env platform.Env) *cli.Command {
 		Name:      "report",
 		Usage:     "collect logs, configuration, status and history for a support case",
 		UsageText: "haobox cluster report [-o FILE]",
-		Description: "Writes one archive about this node and what its daemons know of the others. " +
-			"Passwords and other secrets are\n" +
-			"replaced. It changes nothing, and takes up to two minutes.",
+		Description: "Writes one archive with information about this node, and what it knows about the others. " +
+			"Passwords and other secrets are masked. This changes nothing, and takes up to two minutes.",
 		Flags: []cli.Flag{&cli.StringFlag{
 			Name: "o", Usage: "the `FILE` to write, which must not exist; - is standard output (default: " +
 				"haobox-HOST-TIME.tar.gz)",
@@ -32,7 +31,8 @@ func Command(env platform.Env) *cli.Command {
 			case c.IsSet("o") && c.String("o") == "":
 				return exit.Errorf(cmdline.ExitUsage, "haobox cluster report: -o needs the name of a file")
 			case c.String("o") == "-" && c.Bool("json"):
-				return exit.Errorf(cmdline.ExitUsage, "haobox cluster report: -o - and --json both need standard output")
+				return exit.Errorf(cmdline.ExitUsage,
+					"haobox cluster report: -o - and --json both need standard output")
 			}
 			err := report.Write(c.Context, env, c.String("o"))
 			if err != nil {

@@ -43,25 +43,24 @@ func Command(env platform.Env) *cli.Command {
 	t := tool{env: env}
 	return &cli.Command{
 		Name:      "simulate",
-		Usage:     "run the services of a cluster.conf through random failures in virtual time",
+		Usage:     "test a cluster.conf against random failures in a simulation",
 		ArgsUsage: "[FILE]",
-		Description: "The code of rgmanager, fenced and qdiskd decides, and that of the z/VM agents fences; " +
-			"nodes, z/VM, other fence\n" +
-			"devices, the quorum disk and resource agents are simulated, and nothing is touched. The default is " +
-			config.Path + ".\n" +
-			"The status is 3 if something happened that must never happen.",
+		Description: "Runs the real code of rgmanager, fenced, qdiskd and the z/VM fence agents in virtual time. " +
+			"Nodes, z/VM, other fence devices, the quorum disk and resource agents are simulated, so nothing real " +
+			"is touched. FILE defaults to " + config.Path + ". The exit status is 3 if a safety rule was violated.",
 		Flags: []cli.Flag{
-			&cli.Uint64Flag{Name: "seeds", Value: 20, Usage: "`NUMBER` of runs"},
-			&cli.Uint64Flag{Name: "from", Usage: "`SEED` of the first run"},
-			&cli.Float64Flag{Name: "hours", Value: 720, Usage: "`HOURS` with faults in each run"},
-			&cli.DurationFlag{Name: "every", Value: 4 * time.Hour, Usage: "mean `TIME` between faults of the cluster"},
-			&cli.BoolFlag{Name: "people", Usage: "people restart daemons and move services, too"},
-			&cli.BoolFlag{Name: "agents", Usage: "resource agents fail for good and lie, too"},
+			&cli.Uint64Flag{Name: "seeds", Value: 20, Usage: "the `NUMBER` of runs"},
+			&cli.Uint64Flag{Name: "from", Usage: "the `SEED` of the first run"},
+			&cli.Float64Flag{Name: "hours", Value: 720, Usage: "how many `HOURS` of faults to simulate in each run"},
+			&cli.DurationFlag{Name: "every", Value: 4 * time.Hour, Usage: "the mean `TIME` between faults"},
+			&cli.BoolFlag{Name: "people", Usage: "also simulate administrators who restart daemons and move services"},
+			&cli.BoolFlag{Name: "agents",
+				Usage: "also simulate resource agents that fail permanently or report wrong results"},
 			&cli.StringSliceFlag{Name: "defect",
-				Usage: "play with a `DEFECT` such as \"start of script:web fails on n1\"; may be repeated"},
-			&cli.Uint64Flag{Name: "seed", Usage: "run this `SEED` alone"},
-			&cli.BoolFlag{Name: "trace", Usage: "print what happened, with --seed"},
-			&cli.StringFlag{Name: "svg", Usage: "draw what happened into `FILE`, with --seed"},
+				Usage: "inject a `DEFECT` such as \"start of script:web fails on n1\"; may be repeated"},
+			&cli.Uint64Flag{Name: "seed", Usage: "run only this `SEED`"},
+			&cli.BoolFlag{Name: "trace", Usage: "with --seed: print a timeline of the run"},
+			&cli.StringFlag{Name: "svg", Usage: "with --seed: write a diagram of the run to `FILE`"},
 			&cli.BoolFlag{Name: "json", Usage: "print the report as JSON"},
 		},
 		Action: t.runSimulation,
@@ -106,7 +105,7 @@ func (t tool) runSimulation(c *cli.Context) error {
 	if err := verdict(report); err != nil || c.Context.Err() == nil {
 		return err
 	}
-	return cmdline.Fail("haobox config simulate: interrupted after %d of %d runs; the report is of those",
+	return cmdline.Fail("haobox config simulate: interrupted after %d of %d runs; the report covers only those",
 		report.Seeds, seeds.Count)
 }
 
@@ -117,16 +116,18 @@ func checkOptions(c *cli.Context) error {
 	case c.NArg() > 1:
 		return exit.Errorf(cmdline.ExitUsage, "haobox config simulate: one file at a time, not %d", c.NArg())
 	case !one && (c.Bool("trace") || c.IsSet("svg")):
-		return exit.Errorf(cmdline.ExitUsage, "haobox config simulate: --trace and --svg show one run; say which with --seed")
+		return exit.Errorf(cmdline.ExitUsage,
+			"haobox config simulate: --trace and --svg show one run; choose it with --seed")
 	case c.Bool("json") && c.Bool("trace"):
 		return exit.Errorf(cmdline.ExitUsage,
-			"haobox config simulate: --trace is for people and --json for programs: one of them at a time")
+			"haobox config simulate: --trace cannot be combined with --json")
 	case c.Uint64("seeds") == 0 || !(c.Float64("hours") > 0) || c.Duration("every") < time.Second:
 		return exit.Errorf(cmdline.ExitUsage,
 			"haobox config simulate: --seeds and --hours must be more than 0, and --every at least 1s")
 	case c.Float64("hours") > maxHours:
 		return exit.Errorf(cmdline.ExitUsage,
-			"haobox config simulate: --hours must be at most %d: more runs (--seeds) see more than one long one", maxHours)
+			"haobox config simulate: --hours must be at most %d: several runs (--seeds) find more than one long one",
+			maxHours)
 	}
 	return nil
 }
@@ -141,7 +142,7 @@ func verdict(r *sim.Report) error {
 	}
 	if n := len(r.Violations); n > 0 {
 		return exit.Errorf(exitViolated,
-			"haobox config simulate: %d times something happened that must not; please report the file and a seed", n)
+			"haobox config simulate: safety rules were violated %d times; please report the file and a seed", n)
 	}
 	return nil
 }
@@ -176,7 +177,7 @@ func (t tool) readConfig(c *cli.Context) (sim.Config, error) {
 		return i.Severity == severity.Problem
 	}); i >= 0 {
 		fmt.Fprintf(t.env.Stderr, "haobox config simulate: the daemons would refuse this file: "+
-			"%v (ccs_config_validate prints all faults)\n", report.Issues[i])
+			"%v (\"haobox config check\" lists all errors)\n", report.Issues[i])
 	}
 	return cfg, nil
 }

@@ -30,7 +30,7 @@ func TestSimulate_Verdict(t *testing.T) {
 	}{
 		{"nothing", good, 0, ""},
 		{"a rule", bad, exitViolated,
-			"haobox config simulate: 1 times something happened that must not; please report the file and a seed"},
+			"haobox config simulate: safety rules were violated 1 times; please report the file and a seed"},
 		{"the simulation", broken, cmdline.ExitFailed,
 			"haobox config simulate: seed 7: the simulation itself failed 0s into the story: runtime error: " +
 				"invalid memory address or nil pointer dereference; please report the file and the seed"},

@@ -54,7 +54,7 @@ func helpCommand(onUsageError cli.OnUsageErrorFunc) *cli.Command {
 	showParent := func(c *cli.Context) error { return ShowHelp(c.Lineage()[1]) }
 	return &cli.Command{
 		Name: "help", Aliases: []string{"h"}, ArgsUsage: "[command]",
-		Usage:    "Shows a list of commands or help for one command",
+		Usage:    "list the commands, or show help for one",
 		Flags:    []cli.Flag{&FuncFlag{Name: "help", Instead: showParent}},
 		HideHelp: true, OnUsageError: onUsageError,
 		Action: func(c *cli.Context) error {
@@ -99,8 +99,12 @@ func Help(c *cli.Context) string {
 		head, _ := helpEntry(f)
 		return head
 	}
+	// The library's own list shows defaults such as "false" and "0s".
+	layout = strings.ReplaceAll(layout, `{{template "visibleFlagTemplate" .}}`, "\n{{optionList .VisibleFlags}}")
+	optionList := func(flags []cli.Flag) string { return strings.TrimSuffix(OptionList(flags), "\n") }
 	var b strings.Builder
-	cli.HelpPrinterCustom(&b, layout, data, map[string]any{"options": listOptions, "spellings": spellings})
+	cli.HelpPrinterCustom(&b, layout, data,
+		map[string]any{"optionList": optionList, "options": listOptions, "spellings": spellings})
 	return b.String()
 }
 
@@ -136,7 +140,7 @@ func helpEntry(f cli.Flag) (head, usage string) {
 	}
 	var spellings []string
 	for _, name := range f.Names() {
-		spellings = append(spellings, strings.Repeat("-", min(len(name), 2))+name)
+		spellings = append(spellings, Dashed(name))
 	}
 	return strings.TrimSpace(cmp.Or(label, strings.Join(spellings, ", ")) + " " + arg), usage
 }

@@ -38,18 +38,6 @@ func GlibcWording(fault *getopt.SyntaxError) string {
 	return fault.Error()
 }
 
-// GoWording returns a mistake as Go's flag package reports it.
-func GoWording(err error) string {
-	var fault *getopt.SyntaxError
-	switch {
-	case errors.As(err, &fault) && errors.Is(fault, getopt.ErrUnknown):
-		return "flag provided but not defined: -" + strings.TrimLeft(fault.Spelling, "-")
-	case errors.Is(err, getopt.ErrMissingValue):
-		return "flag needs an argument: -" + strings.TrimLeft(fault.Spelling, "-")
-	}
-	return err.Error()
-}
-
 // UsageError is the cli.OnUsageErrorFunc of the commands that the cluster suite did not have:
 // one line that names the help, and ExitUsage.
 func UsageError(c *cli.Context, err error, _ bool) error {
@@ -61,14 +49,14 @@ func UsageError(c *cli.Context, err error, _ bool) error {
 	if errors.As(err, &fault) && len(declaredSubcommands(c.Command)) == 0 {
 		return exit.Errorf(ExitUsage, "%s: %v%s", command, fault, optionHint(c, fault, command))
 	}
-	text := GoWording(err)
+	text := err.Error()
 	if c.Command != nil {
 		for _, f := range c.Command.Flags {
-			d, ok := f.(*cli.DurationFlag)
-			if ok { // the flag package gives no reason
-				text = strings.Replace(text, " -"+d.Name+": parse error",
-					" -"+d.Name+": write a time as 90s, 30m or 48h", 1)
+			want, name := "it must be a number", f.Names()[0] // The flag package gives no reason.
+			if _, ok := f.(*cli.DurationFlag); ok {
+				want = "use a time such as 90s, 30m or 48h"
 			}
+			text = strings.Replace(text, "flag -"+name+": parse error", Dashed(name)+": "+want, 1)
 		}
 	}
 	return exit.Errorf(ExitUsage, "%s: %s%s", c.App.Name, text, optionHint(c, fault, command))

@@ -26,7 +26,7 @@ func TestOthersAreNamed(t *testing.T) {
 	n1.run(1, "", "service move a", "b moves from n1 to n2", "nothing was done")
 	n1.run(0, "", "service show b", "started on n1")
 	n1.run(0, "", "service restart b")
-	n1.run(0, "y\n", "service move a n2", "b moves from n1 to n2", "a runs on n2")
+	n1.run(0, "y\n", "service move a n2", "b moves from n1 to n2", "a is running on n2")
 	n1.Await("service:b n2 started", "clustat")
 	var stderr bytes.Buffer
 	cmd := n1.Command("clusvcadm", "-d", "a")

@@ -129,7 +129,7 @@ func TestApply(t *testing.T) {
 	n2.run(1, next, "apply -", "made from version 1")
 	n1.run(0, "", "config history", "fred  n2  haobox config apply -", "\n1 ")
 	n1.run(0, "", "config diff", "--- version 3", `+    <service name="a"/>`)
-	n1.run(0, "", "config diff 1", "say the same")
+	n1.run(0, "", "config diff 1", "are identical")
 	n1.run(1, "n\n", "config undo", "this stops service:a", "nothing was done")
 	n1.run(0, "y\n", "config undo", "changed: version 5")
 	if got := inForce(n1, n2); !strings.Contains(got, "S3CRET2") || !strings.Contains(got, "why") {
@@ -180,7 +180,7 @@ func TestConfigEdit(t *testing.T) {
 	}
 	// Somebody changes the same line while the editor is open.
 	editor(n1, `sed -i 's/"disable"/"restart"/' "$1"; `+n1.Command("haobox").Path+" config undo --yes")
-	n1.run(1, "", "config edit", "changed the same lines", "your text is kept")
+	n1.run(1, "", "config edit", "changed the same lines", "your edits were saved")
 	kept, _ := filepath.Glob(n1.Root + "/var/tmp/*/cluster.conf")
 	if len(kept) != 1 || !strings.Contains(n1.read(strings.TrimPrefix(kept[0], n1.Root)), `"restart"`) {
 		t.Errorf("the typed text is lost: %v", kept)

@@ -12,8 +12,8 @@ func TestFenceDevices(t *testing.T) {
 	const add = "fence add pdu fence_test ip=pdu1 password= --node n1=1 --node n2,port=2"
 
 	// What is refused leaves nothing behind.
-	n1.run(2, "", "fence add pdu fence_test password=S3CRET", "others can see")
-	n1.run(2, "", "fence set d --node n1,passwd=S3CRET", "others can see")
+	n1.run(2, "", "fence add pdu fence_test password=S3CRET", "users can see")
+	n1.run(2, "", "fence set d --node n1,passwd=S3CRET", "users can see")
 	n1.run(1, "S3CRET\n", add, "cannot be fenced", "wrong password")
 	n1.run(1, "", "fence add bmc fence_test ip=bmc1", "the same machine off for n1 and for n2")
 	n1.run(1, "", "fence add vm fence_zvmip pasword=", "fence_zvmip has no option pasword")

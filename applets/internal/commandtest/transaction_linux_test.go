@@ -295,7 +295,7 @@ func TestTransaction_OutlivesItsClient(t *testing.T) {
 			signal, wait := c.applyLate(t)
 			signal(sig)
 			if sig == syscall.SIGINT {
-				if out := wait(); !strings.Contains(out, "interrupted; the cluster finishes") {
+				if out := wait(); !strings.Contains(out, "interrupted; the cluster will finish") {
 					t.Errorf("apply says:\n%s", out)
 				}
 			}

@@ -131,7 +131,7 @@ func TestRemove_RunningNode(t *testing.T) {
 	keystoretest.RemoveKey(t, n1.Root)
 	keystoretest.RemoveKey(t, n2.Root)
 	// The record tells any member what is left to do.
-	expect(t, n2, "node remove n3 --yes", `^0: .*n3 is removed, and no longer trusted.* fencedevice pdu: passwd`)
+	expect(t, n2, "node remove n3 --yes", `^0: .*n3 was removed, and is no longer trusted.* fencedevice pdu: passwd`)
 	if text := n2.Read(config.RunningPath); strings.Contains(text, `"n3"`) || !strings.Contains(text, `two_node="1"`) {
 		t.Errorf("n2 runs with %s", text)
 	}
@@ -145,7 +145,7 @@ func TestRemove_LastButOne(t *testing.T) {
 	nodes := start(t, text, 2)
 	n1, n2 := nodes[0], nodes[1]
 	await(t, n2, "status", `started.*started`)
-	expect(t, n2, "node remove n1 --yes", `^1: .*n1 is removed, but `)
+	expect(t, n2, "node remove n1 --yes", `^1: .*n1 was removed, but `)
 	expectWiped(t, n1)
 	expect(t, n2, "node list", `^0: .*SERVICES n2 2 1 online \D*db, web$`)
 	expect(t, n2, "node remove n2 --yes", `^1: .*only node`)
@@ -172,7 +172,8 @@ func TestDestroy(t *testing.T) {
 	expect(t, n1, "destroy", `^1: These services stop: db, web.*n3 cannot be reached.*nothing was done`)
 	starts := func() int { return n1.Starts("web") + n2.Starts("web") + n1.Starts("db") + n2.Starts("db") }
 	before := starts()
-	expect(t, n1, "destroy --yes", `^1: .*gone from n1, n2.*haobox cluster restore.*n3 was not wiped.*destroy --local`)
+	expect(t, n1, "destroy --yes",
+		"^1: .*removed from n1, n2.*haobox cluster restore.*n3 was not wiped.*destroy --local")
 	for _, n := range nodes {
 		expectWiped(t, n)
 	}
@@ -180,12 +181,12 @@ func TestDestroy(t *testing.T) {
 	if len(backups) != 1 || starts() != before {
 		t.Errorf("the backups are %v, and services started %d times", backups, starts()-before)
 	}
-	expect(t, n1, "destroy --yes", `^0: This machine belongs to no cluster`)
+	expect(t, n1, "destroy --yes", `^0: This machine is not part of a cluster`)
 
 	n2.Write(config.Path, "<cluster")
 	n2.Write("/etc/corosync/authkey", "key")
 	expect(t, n2, "destroy --yes", `^1: .*destroy --local`)
-	expect(t, n2, "destroy --local --yes", `^0: .*gone from this machine.*A copy of cluster.conf is in`)
+	expect(t, n2, "destroy --local --yes", `^0: .*removed from this machine.*A copy of cluster.conf is in`)
 	expectWiped(t, n2)
 	if n2.Read("/etc/corosync/authkey") != "" {
 		t.Error("the key is still there")

@@ -68,7 +68,7 @@ func TestStartAlone_NeedsEvidence(t *testing.T) {
 	cmd.Stdin = strings.NewReader("y\nn2\nyes\n")
 	out, err := cmd.CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "If n3 is still running") ||
-		!strings.Contains(string(out), "nobody has confirmed") {
+		!strings.Contains(string(out), "was not confirmed") {
 		t.Errorf("only its name may confirm that a node is off: %v, %s", err, out)
 	}
 }

@@ -159,7 +159,7 @@ func TestRoll(t *testing.T) {
 
 	n1.roll(nil, 2, "give a command")
 	n1.roll(nil, 2, "put -- in front", "patch-me", "-y")
-	n1.roll(nil, 2, "--reboot does not go with --resume", "--resume", "--reboot")
+	n1.roll(nil, 2, "--reboot cannot be combined with --resume", "--resume", "--reboot")
 	n1.roll(nil, 1, "no roll is under way", "--resume")
 	n1.roll(nil, 1, `n3 has no program "patch-you"`, "--", "patch-you")
 	n1.roll(nil, 1, "nothing was done", "--", "patch-me")
