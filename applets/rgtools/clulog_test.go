@@ -81,9 +81,9 @@ func TestClulog(t *testing.T) {
 }
 
 const usageText = "clulog [-m logname] -s severity \"message text\"\n\n" +
-	"   -m name      what logs: \"[name] \" goes in front of the text\n" +
+	"   -m name      prefix the message with \"[name] \"\n" +
 	"   -s, -l number  the severity, from 0 (emerg) to 7 (debug); the default is 6\n" +
-	"   -h, --help   this text\n"
+	"   -h, --help   show help\n"
 
 // TestRun_HandsItsLineToRGManager: a process that writes to a log file on a disk
 // that hangs could not end. A daemon that hangs holds nothing up either.
