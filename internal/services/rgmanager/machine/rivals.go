@@ -11,6 +11,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/rivals"
@@ -20,6 +21,9 @@ import (
 const (
 	// answersLimit is how long the answers of the nodes are waited for. Our choice: a person waits for them.
 	answersLimit = 4 * time.Second
+	// freshLimit is how long a question waits for a new inspection. Then the previous one answers it, because an
+	// inspection may take longer than answersLimit. Our choice: it leaves time to send the answer.
+	freshLimit = answersLimit / 2
 	// inspectLimit bounds an inspection of this machine. Our choice: that of an agent's question to systemd.
 	inspectLimit = 10 * time.Second
 	// inspectEvery is the pause after an inspection. Our choice: each asks systemd about every unit.
@@ -33,14 +37,28 @@ const (
 type queries struct {
 	lastID uint64                         // the ID of this node's last question
 	asked  map[uint64]chan executor.Query // this node's questions
-	// waiting are the questions that the next inspection answers.
-	waiting []executor.Query
+	// waiting are the replies that the next inspection sends. Each one takes effect only once.
+	waiting []func([]api.Finding)
+	// last is the last inspection that has finished.
+	last inspection
 	// due asks for an inspection although no question waits.
 	due bool
 	// inspecting says that an inspection is under way. Only one is at a time.
 	inspecting bool
 	// stopTimer cancels the next periodic inspection. It is nil before the first.
 	stopTimer func()
+}
+
+// An inspection is what this machine was found to have at some time, for the resources of one configuration.
+type inspection struct {
+	resources *resource.Set
+	ended     time.Time
+	found     []api.Finding
+}
+
+// validFor reports whether the inspection is of these resources, and the next one is not overdue.
+func (i inspection) validFor(resources *resource.Set, now time.Time) bool {
+	return i.resources == resources && now.Sub(i.ended) <= inspectEvery+inspectLimit
 }
 
 // rivals asks all nodes, and returns what each one has found.
@@ -116,14 +134,30 @@ func (m *machine) onQuery(s executor.Query) {
 		return
 	}
 	if s.From == 0 {
-		m.queries.waiting = append(m.queries.waiting, s)
-		m.inspect()
+		m.answerRivals(s)
 		return
 	}
 	select {
 	case m.queries.asked[s.ID] <- s:
 	default: // it comes too late
 	}
+}
+
+// answerRivals answers a question with a new inspection, or after freshLimit with the previous one.
+func (m *machine) answerRivals(q executor.Query) {
+	reply := func(found []api.Finding) {
+		if q.From == 0 {
+			q.From, q.Findings = m.Self().Node, found
+			m.Step(q)
+		}
+	}
+	m.queries.waiting = append(m.queries.waiting, reply)
+	m.d.Loop.After(freshLimit, func() {
+		if last := m.queries.last; last.validFor(m.Resources(), m.d.Env.Clock.Now()) {
+			reply(last.found)
+		}
+	})
+	m.inspect()
 }
 
 // scheduleInspection examines this machine without a question, so that luci, the metrics and the alerts know of
@@ -138,14 +172,14 @@ func (m *machine) inspect() {
 	if m.queries.inspecting || len(m.queries.waiting) == 0 && !m.queries.due {
 		return
 	}
-	questions := m.queries.waiting
+	replies, resources := m.queries.waiting, m.Resources()
 	m.queries.waiting, m.queries.due, m.queries.inspecting = nil, false, true
 	if m.queries.stopTimer != nil {
 		m.queries.stopTimer()
 	}
 	var claims []rivals.Claim
-	if m.Resources() != nil {
-		claims = rivals.Claims(m.Resources(), m.Name())
+	if resources != nil {
+		claims = rivals.Claims(resources, m.Name())
 	}
 	node := rivals.ThisNode(m.d.Env, m.Name())
 	go func() {
@@ -159,9 +193,9 @@ func (m *machine) inspect() {
 			m.d.Debugf("record what starts resources outside the cluster: %v", err)
 		}
 		m.d.Loop.Post(func() {
-			for _, q := range questions {
-				q.From, q.Findings = m.Self().Node, found
-				m.Step(q)
+			m.queries.last = inspection{resources, m.d.Env.Clock.Now(), found}
+			for _, reply := range replies {
+				reply(found)
 			}
 			pause := inspectEvery
 			if len(found) > 0 {
