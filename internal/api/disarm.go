@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // Disarm is the body of POST /v1/disarm, of both rgmanager and fenced. While the cluster is
@@ -29,7 +31,8 @@ const (
 // Check returns what is wrong with the values, or nil.
 func (d Disarm) Check() error {
 	if d.Seconds < 0 || d.Seconds > int(MaxDisarm/time.Second) {
-		return fmt.Errorf("maintenance mode cannot last %d s: the maximum is %v", d.Seconds, MaxDisarm)
+		return fmt.Errorf("maintenance mode cannot last %d s: the maximum is %v", d.Seconds,
+			phrase.Duration(MaxDisarm))
 	}
 	if len(d.By) > maxBy || strings.ContainsFunc(d.By, unicode.IsControl) {
 		return fmt.Errorf("user name and reason must be at most %d printable characters", maxBy)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // Changeover is the answer to GET /v1/changeover.
@@ -70,7 +71,7 @@ func (a Answer) Refusal() string { return cmp.Or(a.Reason, a.Text) }
 const SaveLimit = 10 * time.Second
 
 // ErrSlowDisk is the reason of Unsaved when SaveLimit has passed.
-var ErrSlowDisk = fmt.Errorf("the write did not finish within %v", SaveLimit)
+var ErrSlowDisk = fmt.Errorf("the write did not finish within %v", phrase.Duration(SaveLimit))
 
 // Unsaved returns the text of Answer.Unsaved, or "" if err is nil.
 func Unsaved(file string, err error) string {

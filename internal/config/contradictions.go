@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -250,10 +251,11 @@ func (v *validator) watchdog(c *Config) {
 	switch least, ring := MinWatchdog(q.Interval, q.TKO), ringRecovery(c.Totem, q); {
 	case q.WatchdogTimeout < least:
 		v.err(q.Elem, "watchdog_timeout", "a timeout of %v would reset healthy nodes: qdiskd refuses less than %v",
-			q.WatchdogTimeout, least)
+			phrase.Duration(q.WatchdogTimeout), phrase.Duration(least))
 	case q.WatchdogTimeout < ring:
 		v.warn(q.Elem, "watchdog_timeout",
-			"a new membership takes up to %v: without the disk, all nodes may be reset meanwhile", ring)
+			"a new membership takes up to %v: without the disk, all nodes may be reset meanwhile",
+			phrase.Duration(ring))
 	}
 	if q.Watchdog == "" {
 		if q.Elem.Has("watchdog_timeout") {

@@ -4,6 +4,8 @@ import (
 	"path"
 	"slices"
 	"time"
+
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // firstWatchdog is the device that AgentQdisk uses unless quorumd names another.
@@ -88,6 +90,6 @@ func (v *validator) qdiskDevice(c *Config, d Device) {
 	limit := options.AgentLimit()
 	if needed := QdiskFenceLimit(c.Quorumd.WatchdogTimeout); limit > 0 && limit < needed {
 		v.err(d.Elem, "agent_limit", "fence_qdisk would be killed after %v, but may need %v: remove agent_limit",
-			limit, needed)
+			phrase.Duration(limit), phrase.Duration(needed))
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon/alert"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -215,7 +216,7 @@ func sendAlert(ctx context.Context, env platform.Env, to config.Alert, e alert.N
 	case err != nil || res.OK():
 		return err
 	case res.TimedOut:
-		return fmt.Errorf("%s did not finish within %v", to.Program, to.Timeout)
+		return fmt.Errorf("%s did not finish within %v", to.Program, phrase.Duration(to.Timeout))
 	}
 	output := strings.TrimSpace(string(out.Bytes()))
 	output = config.WithoutPasswords(output[strings.LastIndexByte(output, '\n')+1:])
@@ -264,7 +265,7 @@ func callWebhook(ctx context.Context, env platform.Env, to config.Alert, id stri
 	status, err := roundTrip(req, to.CA)
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return fmt.Errorf("%s did not answer within %v", u.Host, to.Timeout)
+		return fmt.Errorf("%s did not answer within %v", u.Host, phrase.Duration(to.Timeout))
 	case err != nil:
 		return fmt.Errorf("call the webhook at %s: %w", u.Host, err)
 	case status/100 != 2:

@@ -49,11 +49,11 @@ func TestSendAlert_Webhook(t *testing.T) {
 	}
 	login := strings.Replace(s.URL, "//", "//me:SECRET@", 1) + "/SECRET"
 	for want, to := range map[string]config.Alert{
-		"<nil>":                       {URL: login, CA: ca, Timeout: time.Minute},
-		"certificate":                 {URL: login, Timeout: time.Minute},
-		"answered 401 Unauthorized":   {URL: s.URL + "/SECRET", CA: ca, Timeout: time.Minute},
-		"did not answer within 300ms": {URL: login + "/hang", CA: ca, Timeout: 300 * time.Millisecond},
-		"not valid":                   {URL: "http://[SECRET", Timeout: time.Minute},
+		"<nil>":                        {URL: login, CA: ca, Timeout: time.Minute},
+		"certificate":                  {URL: login, Timeout: time.Minute},
+		"answered 401 Unauthorized":    {URL: s.URL + "/SECRET", CA: ca, Timeout: time.Minute},
+		"did not answer within 300 ms": {URL: login + "/hang", CA: ca, Timeout: 300 * time.Millisecond},
+		"not valid":                    {URL: "http://[SECRET", Timeout: time.Minute},
 	} {
 		got := fmt.Sprint(SendAlert(t.Context(), platformtest.NewEnv(t).Env, to, alert.Notification{}))
 		if !strings.Contains(got, want) || strings.Contains(got, "SECRET") {

@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
@@ -176,7 +177,7 @@ func (c RolloutClient) Disarm(ctx context.Context, length time.Duration, reason 
 		}
 		if err != nil {
 			return fmt.Errorf("the cluster stays in maintenance mode for up to %v, "+
-				`or until "haobox cluster maintenance off": %w`, length, err)
+				`or until "haobox cluster maintenance off": %w`, phrase.Duration(length), err)
 		}
 		return nil
 	}

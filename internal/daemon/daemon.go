@@ -52,6 +52,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -272,7 +273,7 @@ func (d *Daemon) runUntilStopped(ctx context.Context) error {
 		select {
 		case <-done:
 		case <-limit.Done():
-			d.Log.Errorf("exiting, although a task is still hung after %v", d.cfg.EndLimit)
+			d.Log.Errorf("exiting, although a task is still hung after %v", phrase.Duration(d.cfg.EndLimit))
 		}
 	}
 	d.mu.Lock()

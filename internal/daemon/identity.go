@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform/corosync"
 )
 
@@ -38,7 +39,7 @@ func (d *Daemon) Admit(
 		}
 		e.Close()
 		if waited == 0 {
-			d.Log.Warnf("waiting up to %v: %v", admitLimit, err)
+			d.Log.Warnf("waiting up to %v: %v", phrase.Duration(admitLimit), err)
 		}
 		d.Status("waiting: " + err.Error())
 		if waited >= admitLimit {

@@ -65,7 +65,7 @@ func TestCheckSBD(t *testing.T) {
 		{"", "", "<nil>"},
 		{"proc/70/cmdline", "sleep", "sbd is not running"},
 		{"proc/70/fd/4", "->/dev/null", "without a watchdog"},
-		{"sys/class/watchdog/watchdog0/timeout", "15", "the watchdog takes 15s"},
+		{"sys/class/watchdog/watchdog0/timeout", "15", "the watchdog takes 15 s"},
 		{"etc/default/sbd", "SBD_DEVICE='/dev/A;/dev/B'", "SBD_DEVICE has /dev/B"},
 		{"proc/71/cmdline", "sbd: watcher: /dev/A - slot: 0 - uuid: 5d", "is not watching"},
 		{"proc/71/cmdline", "sbd: watcher: /dev/B - slot: 1 - uuid: 5d", "is not watching"},

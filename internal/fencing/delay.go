@@ -148,7 +148,8 @@ func (fc *fencer) detectPause(now time.Time) {
 			wait = fc.cfg.Token
 		}
 		fc.pausedUntil = later(fc.pausedUntil, now.Add(wait))
-		fc.log(slog.LevelDebug, "paused for %s, waiting for the current membership", gap.Round(time.Millisecond))
+		fc.log(slog.LevelDebug, "paused for %s, waiting for the current membership",
+			phrase.Duration(gap.Round(time.Millisecond)))
 	}
 }
 
@@ -168,7 +169,7 @@ func (fc *fencer) awaitsArrival(j *job) bool {
 	if !j.arrivalLogged {
 		j.arrivalLogged = true
 		fc.log(slog.LevelWarn, "%s is moving to another host; fencing waits for its arrival, for at most %s",
-			fc.nodeName(j.node), limit.Sub(fc.now).Round(time.Second))
+			fc.nodeName(j.node), phrase.Duration(limit.Sub(fc.now).Round(time.Second)))
 	}
 	fc.wakeAt(limit)
 	return true

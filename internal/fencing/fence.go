@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // fencer fences the victims while this node is the master. delay.go has what it waits for, race.go how it takes turns
@@ -321,7 +322,7 @@ func (fc *fencer) attemptEnded(ev FenceEnded) {
 	}
 	pause := fc.retryPause(j.attempt)
 	j.retryAt = fc.now.Add(pause)
-	fc.log(slog.LevelDebug, "fence %s attempt %d failed, next in %s", name, j.attempt, pause)
+	fc.log(slog.LevelDebug, "fence %s attempt %d failed, next in %s", name, j.attempt, phrase.Duration(pause))
 	if fc.ready() {
 		fc.send(command{Kind: kindAttemptFailed, Op: op})
 	}

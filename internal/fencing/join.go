@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // joiner takes this node into the fence domain, and out of it.
@@ -114,7 +115,7 @@ func (jn *joiner) awaitRestart() {
 	}
 	if jn.leaveAwaits != node {
 		jn.log(slog.LevelInfo, "waiting up to %s for fenced on %s to restart before leaving the fence domain",
-			end.Sub(jn.now).Round(time.Second), jn.nodeName(node))
+			phrase.Duration(end.Sub(jn.now).Round(time.Second)), jn.nodeName(node))
 	}
 	jn.leaveAwaits = node
 	jn.wakeAt(end)
@@ -177,7 +178,7 @@ func (jn *joiner) unfenceEnded(r Result) {
 	jn.unfence, jn.unfenceAt = unfencePending, jn.now.Add(unfencePause)
 	if news {
 		jn.log(slog.LevelError, "unfence %s failed: %s; trying again every %v before joining the fence domain",
-			name, fault, unfencePause)
+			name, fault, phrase.Duration(unfencePause))
 	}
 }
 

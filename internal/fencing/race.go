@@ -219,7 +219,7 @@ func (fc *fencer) logRaceWait(j *job, v *victim, until time.Time) {
 	if !j.raceLogged && j.attempt == 0 && fc.cfg.rank(v) > 0 {
 		j.raceLogged = true
 		fc.log(slog.LevelInfo, "fence race with %s by %s: the other side goes first, waiting %s",
-			fc.nodeName(j.node), fc.raceText(v), until.Sub(fc.now).Round(time.Millisecond))
+			fc.nodeName(j.node), fc.raceText(v), phrase.Duration(until.Sub(fc.now).Round(time.Millisecond)))
 	}
 }
 

@@ -982,7 +982,7 @@ func TestCore_Races(t *testing.T) {
 		l.run(3 * time.Second)
 		l.wantFenced("1 by 2")
 		if log := strings.Join(l.nodes[2].log,
-			"\n"); !strings.Contains(log, "fence race with CNODE1 by lowest: the other side goes first, waiting 6s") {
+			"\n"); !strings.Contains(log, "fence race with CNODE1 by lowest: the other side goes first, waiting 6 s") {
 			t.Errorf("%s", log)
 		}
 	})

@@ -1193,7 +1193,7 @@ func TestConfig_Validate(t *testing.T) {
 		{func(c *Config) { c.Node = 17 }, "node id 17: a quorum disk has slots for 1 to 16"},
 		{func(c *Config) { c.VoteTimeout = 3 * time.Second }, "set quorum_dev_poll to more than interval x tko"},
 		{func(c *Config) { c.Interval, c.TKO = 0, 0 }, "tko 0: it must be 1 or more"},
-		{func(c *Config) { c.Interval = 0 }, "interval 0s: it must be more than 0"},
+		{func(c *Config) { c.Interval = 0 }, "interval 0 s: it must be more than 0"},
 		{func(c *Config) { c.TKOUp = 0 }, "tko_up 0,"},
 		{func(c *Config) { c.UpgradeWait = -1 }, "upgrade_wait -1,"},
 		{func(c *Config) { c.MasterWait = 0 }, "master_wait 0: too small"},

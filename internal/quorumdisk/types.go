@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -86,14 +87,16 @@ func (c Config) Validate() error {
 		}
 	}
 	fault(c.Node < 1 || c.Node > MaxNodes, "node id %d: a quorum disk has slots for 1 to %d", c.Node, MaxNodes)
-	fault(c.Interval <= 0, "interval %v: it must be more than 0", c.Interval)
+	fault(c.Interval <= 0, "interval %v: it must be more than 0", phrase.Duration(c.Interval))
 	fault(c.TKO < 1, "tko %d: it must be 1 or more", c.TKO)
 	fault(c.TKOUp < 1 || c.UpgradeWait < 0 || c.MasterWait < 1,
 		"tko_up %d, upgrade_wait %d, master_wait %d: too small", c.TKOUp, c.UpgradeWait, c.MasterWait)
 	fault(c.VoteTimeout < c.evictionTimeout(), "the votes of the disk last %v, but a node is evicted after %v: "+
-		"set quorum_dev_poll to more than interval x tko", c.VoteTimeout, c.evictionTimeout())
+		"set quorum_dev_poll to more than interval x tko", phrase.Duration(c.VoteTimeout),
+		phrase.Duration(c.evictionTimeout()))
 	least := config.MinWatchdog(c.Interval, c.TKO)
-	fault(c.Watchdog != 0 && c.Watchdog < least, "watchdog timeout %v: it must be at least %v", c.Watchdog, least)
+	fault(c.Watchdog != 0 && c.Watchdog < least, "watchdog timeout %v: it must be at least %v",
+		phrase.Duration(c.Watchdog), phrase.Duration(least))
 	return errors.Join(errs...)
 }
 

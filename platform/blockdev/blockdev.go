@@ -263,6 +263,6 @@ func (l *Limited) do(f func() error) error {
 		return err
 	case <-t.C:
 		l.stuckCall = done
-		return fmt.Errorf("%w (%v)", ErrTimeout, l.limit)
+		return fmt.Errorf("%w (%g s)", ErrTimeout, l.limit.Seconds())
 	}
 }

@@ -254,7 +254,7 @@ func (n *Net) Ping(ctx context.Context, a netip.Addr, vrf string, limit time.Dur
 	case ctx.Err() != nil:
 		err = ctx.Err()
 	case limited.Err() != nil:
-		err = fmt.Errorf("no answer within %v", limit)
+		err = fmt.Errorf("no answer within %g s", limit.Seconds())
 	}
 	return fmt.Errorf("ping %v: %w", a, err)
 }

@@ -77,8 +77,8 @@ func (c Client) Guards(ctx context.Context, devices []string, slot string) error
 		case !slices.ContainsFunc(watched, reads):
 			return fmt.Errorf("sbd is not watching the slot %s on %s", slot, d.Path)
 		case timeout >= d.Delivery():
-			return fmt.Errorf("the watchdog takes %v, but %s lets the others wait only %v",
-				timeout, d.Path, d.Delivery())
+			return fmt.Errorf("the watchdog takes %g s, but %s lets the others wait only %g s",
+				timeout.Seconds(), d.Path, d.Delivery().Seconds())
 		}
 	}
 	return nil

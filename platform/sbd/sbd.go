@@ -161,7 +161,7 @@ func (c Client) run(ctx context.Context, limit time.Duration, devices []string, 
 		platform.Cmd{Path: program, Args: args, Stdout: &out, Stderr: &complaint, Limit: limit})
 	switch {
 	case err == nil && res.TimedOut:
-		err = fmt.Errorf("it did not finish within %v", limit)
+		err = fmt.Errorf("it did not finish within %g s", limit.Seconds())
 	case err == nil && !res.OK():
 		err = errors.New(cmp.Or(strings.Join(strings.Fields(complaint.String()), " "), "it has failed"))
 	}

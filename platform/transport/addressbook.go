@@ -143,7 +143,7 @@ func (t *Target) resolve(ctx context.Context, family int) {
 	}
 	t.fresh, t.err = resolve(ctx, map[int]string{0: "ip", 4: "ip4", 6: "ip6"}[family], t.host)
 	if t.err != nil && errors.Is(context.Cause(ctx), ErrLookupLimit) {
-		t.err = fmt.Errorf("look up %s: %w (%v)", t.host, ErrLookupLimit, t.book.Limit)
+		t.err = fmt.Errorf("look up %s: %w (%g s)", t.host, ErrLookupLimit, t.book.Limit.Seconds())
 	}
 	if t.err == nil && len(t.fresh) == 0 {
 		t.err = &net.DNSError{Err: "no such host", Name: t.host, IsNotFound: true}

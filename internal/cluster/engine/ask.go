@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // Ask opens an engine, asks it for the whole state of the cluster, and closes
@@ -53,7 +54,7 @@ func Ask(
 	case ctx.Err() != nil:
 		return cluster.Status{}, ctx.Err()
 	case within.Err() != nil || errors.Is(a.err, context.DeadlineExceeded):
-		a.err = fmt.Errorf("%w: %w within %v (%v)", cluster.ErrLost, cluster.ErrSilent, limit, a.err)
+		a.err = fmt.Errorf("%w: %w within %v (%v)", cluster.ErrLost, cluster.ErrSilent, phrase.Duration(limit), a.err)
 	}
 	return cluster.Status{}, cluster.NewUnavailable(a.err)
 }

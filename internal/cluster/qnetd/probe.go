@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 )
@@ -86,7 +87,8 @@ func Check(ctx context.Context, env platform.Env, conf *config.Config) error {
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	err = probe(conn, conf.Name, q.TLS, c)
 	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("%s does not answer within %v; check corosync-qnetd there", server, ProbeLimit)
+		return fmt.Errorf("%s does not answer within %v; check corosync-qnetd there", server,
+			phrase.Duration(ProbeLimit))
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", server, err)

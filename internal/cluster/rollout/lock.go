@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 )
@@ -46,11 +47,11 @@ func Lock(ctx context.Context, env platform.Env, name string) (release func(), e
 		}
 		if now.Sub(changed) > editLimit {
 			return nil, fmt.Errorf("another command has been editing %s for %v: try again when it has finished",
-				path, editLimit)
+				path, phrase.Duration(editLimit))
 		}
 		if now.Sub(began) > queueLimit {
 			return nil, fmt.Errorf("other commands have been editing %s for %v: try again when they have finished",
-				path, queueLimit)
+				path, phrase.Duration(queueLimit))
 		}
 		if err := env.Clock.Sleep(ctx, lockEvery); err != nil {
 			return nil, err

@@ -17,6 +17,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 const (
@@ -202,7 +203,7 @@ func (m *members) exchange(
 		return got.Answer == nil
 	}, done)
 	if errors.Is(err, errUnanswered) {
-		return fmt.Errorf("no answer within %v", limit)
+		return fmt.Errorf("no answer within %v", phrase.Duration(limit))
 	}
 	return err
 }

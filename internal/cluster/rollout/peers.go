@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -152,7 +153,7 @@ func (p *Peers) round(
 
 // The reasons why fetch gets no file.
 var (
-	errTimeUp     = fmt.Errorf("it did not arrive within %v: copy it by hand", fetchLimit)
+	errTimeUp     = fmt.Errorf("it did not arrive within %v: copy it by hand", phrase.Duration(fetchLimit))
 	errUnreadable = errors.New("that node will not send it, because the two nodes share neither a secret key nor a " +
 		"fence device password: copy it by hand")
 )

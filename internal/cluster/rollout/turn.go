@@ -13,6 +13,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform/corosync"
 )
 
@@ -99,7 +100,8 @@ func (op *operation) joinAlone(ctx context.Context, wait bool) (leave func(), er
 		if err == nil {
 			where := nodeName(ctx, e, caller.Members[other].Node)
 			if op.Env.Clock.Now().Sub(began) > queueLimit {
-				err = fmt.Errorf("a change on %s is still in progress after %v: try again later", where, queueLimit)
+				err = fmt.Errorf("a change on %s is still in progress after %v: try again later", where,
+					phrase.Duration(queueLimit))
 			} else if !told {
 				told = true
 				op.infof("waiting for a change that is in progress on %s", where)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -399,7 +400,7 @@ func (t *translator) quorum() {
 			cycle := q.Interval * time.Duration(q.TKO)
 			if t.c.Cman.QuorumDevPoll <= cycle {
 				t.note(cman.Pos(), "quorum_dev_poll %v must be longer than interval x tko of quorumd, %v",
-					t.c.Cman.QuorumDevPoll, cycle)
+					phrase.Duration(t.c.Cman.QuorumDevPoll), phrase.Duration(cycle))
 			}
 			t.section("device", func() {
 				t.key("model", "haobox-qdiskd")

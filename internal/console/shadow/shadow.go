@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -52,7 +53,7 @@ func ask(ctx context.Context, runner platform.Runner, user, mode, password strin
 	case err != nil:
 		return false, fmt.Errorf("run %s, which belongs to PAM: %w", helper, err)
 	case res.TimedOut:
-		return false, fmt.Errorf("%s did not answer within %v", helper, limit)
+		return false, fmt.Errorf("%s did not answer within %v", helper, phrase.Duration(limit))
 	case res.Signal != 0:
 		return false, fmt.Errorf("%s was killed by signal %d", helper, res.Signal)
 	case res.ExitCode == 0, res.ExitCode == tooYoung && mode == "chkexpiry":

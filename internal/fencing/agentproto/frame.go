@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -145,7 +146,7 @@ func Password(ctx context.Context, env platform.Env, v *Values, action string) (
 			return "", usagef("Failed: password_script could not be run: %v", err)
 		case res.TimedOut:
 			return "", usagef("Failed: password_script did not finish within %v and was stopped",
-				v.scale(PasswordScriptLimit))
+				phrase.Duration(v.scale(PasswordScriptLimit)))
 		case !res.OK():
 			return "", usagef("Failed: password_script exited with status %d; run it by hand to see why", res.ExitCode)
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -147,7 +148,7 @@ func FromStdin(options []Option, r io.Reader, clock platform.Clock) (*Values, er
 			if err == nil {
 				if _, given := v.Given("action"); !given {
 					err = usagef("Parse error: standard input was idle for %v without ending or naming an action",
-						InputIdle)
+						phrase.Duration(InputIdle))
 				}
 			}
 			return v, err

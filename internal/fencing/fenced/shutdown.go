@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 const (
@@ -114,7 +115,8 @@ func (d *Daemon) awaitJoin(waited time.Duration) {
 			d.world.After(shutdownPollEvery, func() { d.awaitJoin(waited + shutdownPollEvery) })
 			return
 		}
-		d.log(slog.LevelError, "this node is not back in the fence domain after %v: the others may fence it", waited)
+		d.log(slog.LevelError, "this node is not back in the fence domain after %v: the others may fence it",
+			phrase.Duration(waited))
 	}
 	d.setShutdownStatus("")
 	d.shutdown.answeredAt = d.world.Now()
@@ -136,7 +138,7 @@ func (d *Daemon) handOver() {
 			d.shutdown.answeredAt = now
 		case now.Sub(d.shutdown.answeredAt) >= leaveLimit:
 			d.log(slog.LevelError, "rgmanager has not answered for %v: "+
-				"its services keep running here, and no other node starts them", leaveLimit)
+				"its services keep running here, and no other node starts them", phrase.Duration(leaveLimit))
 			d.leaveWhenUnused()
 			return
 		}
@@ -166,7 +168,7 @@ func (d *Daemon) leaveWhenUnused() {
 			err))
 		if now.Sub(d.shutdown.inUseSince) >= inUseLimit {
 			d.log(slog.LevelError, "%v, which relies on fencing, is still there after %v: exiting without leaving, "+
-				"so that the others fence this node", err, inUseLimit)
+				"so that the others fence this node", err, phrase.Duration(inUseLimit))
 			d.end(true)
 			return
 		}
@@ -205,7 +207,8 @@ func (d *Daemon) limitLeave(waited time.Duration) {
 		d.world.After(shutdownPollEvery, func() { d.limitLeave(waited + shutdownPollEvery) })
 	default:
 		d.log(slog.LevelError,
-			"the fence domain did not confirm within %v that this node has left: the others may fence it", waited)
+			"the fence domain did not confirm within %v that this node has left: the others may fence it",
+			phrase.Duration(waited))
 		d.end(false)
 	}
 }

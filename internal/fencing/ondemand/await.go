@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -45,7 +46,7 @@ func AwaitOff(ctx context.Context, env platform.Env, node cluster.NodeID, limit 
 	case err == nil:
 		err = errors.New("fenced exited")
 	case ctx.Err() != nil:
-		err = fmt.Errorf("it is not known to be off after %v", limit)
+		err = fmt.Errorf("it is not known to be off after %v", phrase.Duration(limit))
 	}
 	return fmt.Errorf("wait for the fencing of node %d: %w", node, err)
 }

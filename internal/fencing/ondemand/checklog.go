@@ -13,6 +13,7 @@ import (
 	"path"
 	"time"
 
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -41,7 +42,8 @@ func LockedText(pid int) string { return fmt.Sprintf("Another process (%d) is ho
 // UnfinishedText says why a check has ended early. err is that of its context.
 func UnfinishedText(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Sprintf("Unable to perform fence_check: the devices have not all answered within %v", CheckLimit)
+		return fmt.Sprintf("Unable to perform fence_check: the devices have not all answered within %v",
+			phrase.Duration(CheckLimit))
 	}
 	return "Unable to perform fence_check: interrupted"
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -113,7 +114,7 @@ func (r Runner) start(ctx context.Context, s method.Start) method.Ended {
 	case err != nil:
 		ev.Failure, ev.Detail = method.CannotExec, err.Error()
 	case res.TimedOut:
-		ev.Failure, ev.Detail = method.TimedOut, fmt.Sprintf("killed after %v", s.Limit)
+		ev.Failure, ev.Detail = method.TimedOut, fmt.Sprintf("killed after %v", phrase.Duration(s.Limit))
 		if out.said.reason != "" {
 			ev.Detail += "; its last output was: " + out.said.reason
 		}

@@ -49,7 +49,7 @@ func TestRunner(t *testing.T) {
 			shown: []string{strings.Repeat("x", 900), "bytes of output not shown"}},
 		{name: "a hang, also of what it started", script: `sleep 1000 & sleep 1000`, mode: 0o755,
 			limit: 200 * time.Millisecond, want: method.Ended{Exit: -1, Failure: method.TimedOut},
-			detail: "killed after 200ms"},
+			detail: "killed after 200 ms"},
 		{name: "a child that keeps the output open", script: `sleep 3 & exit 0`, mode: 0o755},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -138,9 +139,10 @@ func (s *session) change(ctx context.Context, p partition, op operation) (partit
 		due := !accepted && !clock.Now().Before(patience)
 		switch {
 		case !clock.Now().Before(end) && failed != nil:
-			return p, fmt.Errorf("%w after %v, and %s: %w", errLate, limit, p, failed)
+			return p, fmt.Errorf("%w after %v, and %s: %w", errLate, phrase.Duration(limit), p, failed)
 		case !clock.Now().Before(end):
-			return p, fmt.Errorf("%s: %w after %v, and %s; see power_timeout", op.name, errLate, limit, p)
+			return p, fmt.Errorf("%s: %w after %v, and %s; see power_timeout", op.name, errLate,
+				phrase.Duration(limit), p)
 		case due && failed != nil && !mayRepeat(failed):
 			return p, failed
 		case due && slices.Contains(op.from, p.state()):
@@ -244,5 +246,6 @@ func (s *session) awaitJob(ctx context.Context, uri string) error {
 		return fmt.Errorf("the job is %s: %w", job.Status,
 			&answerError{code{job.Code, job.Reason}, job.Results.Message})
 	}
-	return fmt.Errorf("%w after %v, and the job is still running; see operation_timeout", errLate, limit)
+	return fmt.Errorf("%w after %v, and the job is still running; see operation_timeout", errLate,
+		phrase.Duration(limit))
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/util/parallel"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -89,7 +90,7 @@ func (h Host) limitLogin(ctx context.Context) (context.Context, context.CancelFu
 }
 
 func noAnswerIn(limit time.Duration) error {
-	return failf(agentproto.TimedOut, "%w in %v", errNoAnswer, limit)
+	return failf(agentproto.TimedOut, "%w in %v", errNoAnswer, phrase.Duration(limit))
 }
 
 // within returns a context that ends after limit, with errNoAnswer as its cause.

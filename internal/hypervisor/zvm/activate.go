@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // elsewhereAfter is how long a guest that is active already, as
@@ -130,5 +131,6 @@ func (c *Core) onFault(now time.Time) *agentproto.FaultError {
 		}
 	}
 	return &agentproto.FaultError{Fault: agentproto.WaitingOn,
-		Detail: fmt.Sprintf("guest %s is not logged on after %v", c.plan.Guest, now.Sub(c.onSince).Round(time.Second))}
+		Detail: fmt.Sprintf("guest %s is not logged on after %v", c.plan.Guest,
+			phrase.Duration(now.Sub(c.onSince).Round(time.Second)))}
 }

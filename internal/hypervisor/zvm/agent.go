@@ -30,6 +30,7 @@ import (
 
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -326,7 +327,7 @@ func (r *request) execute(ctx context.Context, env platform.Env, log *agentproto
 		return agentproto.Print(env, r.listing(guests))
 	}
 	if delay := v.Duration("delay"); delay > 0 && (r.action == agentproto.Off || r.action == agentproto.Reboot) {
-		log.Debug("waiting for the delay of " + delay.String())
+		log.Debug("waiting for the delay of " + phrase.Duration(delay))
 		if err := env.Clock.Sleep(ctx, delay); err != nil {
 			return r.conclude(log,
 				&agentproto.FaultError{

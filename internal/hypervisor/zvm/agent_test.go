@@ -305,7 +305,7 @@ func TestAgent_PasswordSources(t *testing.T) {
 			Result: platform.Result{ExitCode: -1, Signal: 9, TimedOut: true},
 		}
 		if s := b.args(append(slices.Clone(base), "password_script", "sleep 99")...); s != 1 ||
-			!strings.Contains(b.env.Stderr.String(), "did not finish within 10s") {
+			!strings.Contains(b.env.Stderr.String(), "did not finish within 10 s") {
 			t.Errorf("a script that hangs: status %d: %s", s, b.env.Stderr)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // Pacing of the calls. SMAPI gives no event when a guest goes off, so the
@@ -828,7 +829,7 @@ func (c *Core) offFault() *agentproto.FaultError {
 		case fault == nil && c.seenOn:
 			fault = &agentproto.FaultError{Fault: agentproto.WaitingOff,
 				Detail: fmt.Sprintf("%sguest %s is still logged on after %v",
-					c.prefix(c.home), c.plan.Guest, c.plan.PowerTimeout)}
+					c.prefix(c.home), c.plan.Guest, phrase.Duration(c.plan.PowerTimeout))}
 		case fault == nil:
 			fault = &agentproto.FaultError{Fault: agentproto.TimedOut,
 				Detail: fmt.Sprintf("%sno answer on guest %s", c.prefix(i), c.plan.Guest)}

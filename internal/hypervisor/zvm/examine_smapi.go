@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
 )
@@ -104,7 +105,7 @@ func examineDirectory(ctx context.Context, env platform.Env, n driver.Node) (dri
 	_, err := client.DirectoryManagerLevel(ctx)
 	if errors.Is(err, smapi.ErrTimeout) {
 		return nil, fmt.Errorf("z/VM's directory manager gave no answer within %v; "+
-			"if it is DirMaint, have it sleep 10 seconds instead of 2 minutes", driver.CheckLimit)
+			"if it is DirMaint, have it sleep 10 seconds instead of 2 minutes", phrase.Duration(driver.CheckLimit))
 	}
 	if err != nil {
 		return nil, nil // The user may not ask it, or the check "fencing" says why.
@@ -115,7 +116,7 @@ func examineDirectory(ctx context.Context, env platform.Env, n driver.Node) (dri
 func judgeDirectory(took time.Duration) (f driver.Findings) {
 	if took > maxDirectoryDelay {
 		f.Add(severity.Warning, fmt.Sprintf("z/VM's directory manager took %v to answer, and fencing may have to ask "+
-			"it whether a guest exists", took.Round(time.Second)),
+			"it whether a guest exists", phrase.Duration(took.Round(time.Second))),
 			"have DirMaint sleep 10 seconds instead of 2 minutes")
 	} else {
 		f.Add(severity.OK, "z/VM's directory manager answers", "")

@@ -120,7 +120,7 @@ func TestStories_Off(t *testing.T) {
 			"0s Deactivate, 5s Deactivate, 6s ok"},
 		{"but not one that gives the guest time", "off", "on; Deactivate: lie",
 			func(_ *world, p *Plan) { p.ForceTime = "WITHIN 8" },
-			"0s Deactivate, 20s *power OFF: guest CNODE1 is still logged on after 20s"},
+			"0s Deactivate, 20s *power OFF: guest CNODE1 is still logged on after 20 s"},
 		{"a logoff that is pending gets 5 s as well", "off", "on; Deactivate: 200/16", nil,
 			"0s Deactivate, 5s Deactivate, 6s ok"},
 		{"a syntax error is not a time-out", "off", "on; Deactivate: 24/813", nil,
@@ -135,7 +135,7 @@ func TestStories_Off(t *testing.T) {
 			"0s Deactivate, 0s Unable to connect*"},
 		{"a refused password is not sent again", "off", "locked", nil, "0s Status_Query, 0s Unable to connect*120/0*"},
 		{"the message names the member that has the guest", "off", "off | on", stuck,
-			"0s Deactivate@2, 20s *power OFF: member ZVM2: guest CNODE1 is still logged on after 20s"},
+			"0s Deactivate@2, 20s *power OFF: member ZVM2: guest CNODE1 is still logged on after 20 s"},
 		{"a refusal is named before silence", "off", "closed | locked | closed", nil,
 			"0s Status_Query@2, 10s *member ZVM2: *120/0*"},
 		{"a guest that stays on is a time-out, whoever is silent", "off", "closed | on", stuck,
@@ -327,7 +327,7 @@ func TestStories_Reboot(t *testing.T) {
 			"0s Deactivate, 0s SSI_Query, 0s Activate, 2s" + runs},
 		{"the time to log on counts from the logoff", "reboot", "on; Activate: lie...",
 			func(_ *world, p *Plan) { p.PowerTimeout = 4 * time.Second },
-			"0s Deactivate, 1s Activate, 5s *not logged on after 4s, 5s ok"},
+			"0s Deactivate, 1s Activate, 5s *not logged on after 4 s, 5s ok"},
 	})
 }
 
@@ -344,7 +344,7 @@ func TestStories_On(t *testing.T) {
 			"0s Activate@1, 0s Status_Query@1, 0s *privileges*"},
 		{"the only server is named if it is silent", "on", "closed", once, "10s Unable to connect*"},
 		{"one of several is not", "on", "off; Activate: lie... | closed", brief,
-			"0s Activate@1, 1s Activate@1, 3s *not logged on after 3s"},
+			"0s Activate@1, 1s Activate@1, 3s *not logged on after 3 s"},
 		{"the next attempt looks first", "on", "off; Activate: lie | off; Status: - on", brief,
 			"0s Activate@1, 1s ok"},
 		{"a guest that runs elsewhere is on, whatever the attempt", "on", "off",

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform/blockdev"
 )
 
@@ -95,7 +96,7 @@ func ProbeDisk(path string) (FoundDisk, error) {
 	case a := <-done:
 		return a.f, a.err
 	case <-time.After(ProbeLimit):
-		return FoundDisk{}, fmt.Errorf("probe %s: %w (%v)", path, blockdev.ErrTimeout, ProbeLimit)
+		return FoundDisk{}, fmt.Errorf("probe %s: %w (%v)", path, blockdev.ErrTimeout, phrase.Duration(ProbeLimit))
 	}
 }
 

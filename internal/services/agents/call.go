@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -177,7 +178,7 @@ func (o Output) Summary() string {
 func (o Output) ExitText() string {
 	switch {
 	case o.TimedOut:
-		return fmt.Sprintf("did not finish within %v", o.Elapsed.Round(time.Second))
+		return fmt.Sprintf("did not finish within %v", phrase.Duration(o.Elapsed.Round(time.Second)))
 	case o.Signal != 0:
 		return fmt.Sprintf("killed by signal %d", o.Signal)
 	}
@@ -409,7 +410,7 @@ func (c *Call) Await(ctx context.Context, limit time.Duration, find func() error
 	if err == nil || limit <= 0 {
 		return err
 	}
-	c.Noticef("Waiting up to %v: %v", limit, err)
+	c.Noticef("Waiting up to %v: %v", phrase.Duration(limit), err)
 	c.Poll(ctx, awaitInterval, limit, func() bool { err = find(); return err == nil })
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -112,7 +113,7 @@ func WriteKernelFile(c *Call, file, word string) error {
 		return err
 	})
 	if !ok {
-		return fmt.Errorf("write %s to %s: no answer within %v", word, file, QueryLimit)
+		return fmt.Errorf("write %s to %s: no answer within %v", word, file, phrase.Duration(QueryLimit))
 	}
 	return err
 }

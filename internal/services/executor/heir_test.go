@@ -264,7 +264,7 @@ func TestHeir_ClaimOfAnEarlierLife(t *testing.T) {
 
 func TestHeir_HintAfterAWhile(t *testing.T) {
 	t.Parallel()
-	const hint = "3: Service service:web is waiting for its successor n2 to answer, for up to 17s"
+	const hint = "3: Service service:web is waiting for its successor n2 to answer, for up to 17 s"
 	r := toldToStart(t)
 	r.wait(heirPatience - 1)
 	r.wantLog(0, hint)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -100,7 +101,8 @@ func (ls *leases) noteProof(p MemberProvenOff) {
 	if p.Ring != 0 && !ls.leased(p.Node) && slices.ContainsFunc(ls.st.OrderedRecords(), named) {
 		ls.log(platform.LevelWarning, "",
 			"%s is off, but has not renewed this node's takeover lease for %v; "+
-				"its services must wait for the token timeout", ls.st.NodeName(p.Node), state.HeirLease)
+				"its services must wait for the token timeout", ls.st.NodeName(p.Node),
+			phrase.Duration(state.HeirLease))
 	}
 }
 

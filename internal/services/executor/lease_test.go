@@ -41,7 +41,7 @@ func TestProof_HeirWithoutLease(t *testing.T) {
 	r.logOff(1)
 	r.wait(time.Second)
 	r.want()
-	r.wantLog(1, "2: n1 is off, but has not renewed this node's takeover lease for 15s")
+	r.wantLog(1, "2: n1 is off, but has not renewed this node's takeover lease for 15 s")
 }
 
 // The lease counts from the heir's heartbeat, however late the answer arrives.

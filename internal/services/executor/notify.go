@@ -7,6 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -87,7 +88,7 @@ func (nt *notifier) awaitsNotified(l *localService, r *state.Record) bool {
 	}
 	nt.log(platform.LevelWarning, l.Name(),
 		"Continuing with service %s, although the instance on %s has not answered for %v",
-		l.Name(), nt.st.NodeName(w.missing[0].node), NotifyLimit)
+		l.Name(), nt.st.NodeName(w.missing[0].node), phrase.Duration(NotifyLimit))
 	w.missing = nil
 	return false
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -90,7 +91,7 @@ func (jr *jobRunner) noteOutage(j *job, failed *resource.Step) {
 	l.outage = outage{resource: failed.Node.ID(), reason: j.reason, since: jr.now}
 	jr.log(platform.LevelWarning, l.Name(),
 		"Service %s keeps running for up to %v, in case the fault is temporary: %s",
-		l.Name(), jr.tolerance(j), j.reason)
+		l.Name(), phrase.Duration(jr.tolerance(j)), j.reason)
 }
 
 // endOutage forgets an outage that the cluster has been told of, or that a stop makes meaningless.

@@ -9,6 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -375,7 +376,7 @@ func (rp *replicator) awaitsSyncStandby(l *localService, r *state.Record) bool {
 	}
 	l.Acknowledge(r.Epoch)
 	l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch, Code: state.CodeStays,
-		Reason: "the target node did not become the synchronous standby within " + CatchUpLimit.String()})
+		Reason: "the target node did not become the synchronous standby within " + phrase.Duration(CatchUpLimit)})
 	rp.agenda.touch(l)
 	return true
 }

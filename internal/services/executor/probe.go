@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -87,7 +88,7 @@ func (pb *prober) expireProbes() {
 	for _, l := range late {
 		if j := l.job; j != nil && j.purpose == forProbe && !j.abandoned {
 			pb.log(platform.LevelWarning, l.Name(), "Checking whether %s is running took longer than %v",
-				l.Name(), ProbeLimit)
+				l.Name(), phrase.Duration(ProbeLimit))
 			pb.jobs.abandon(j)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -222,7 +223,7 @@ func (rm *roleManager) awaitDisk(seq *sequence, saved func() bool) AgentEnded {
 	seq.await(func() bool { return saved() || rm.expired(limit) })
 	if seq.canceled || !saved() {
 		return failure("could not record in %s within %v that this node is the primary; free up space on that disk, "+
-			"or repair it", api.SettingsFile, wait)
+			"or repair it", api.SettingsFile, phrase.Duration(wait))
 	}
 	return AgentEnded{}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -311,7 +312,8 @@ func (hs *heirs) awaitHeir(l *localService, r *state.Record) {
 		l.heirHint.at = time.Time{}
 		if heir := hs.st.NodeName(r.Heir); hs.st.Node(r.AppointedBy).Alive() {
 			hs.log(platform.LevelWarning, l.Name(),
-				"Service %s is waiting for its successor %s to answer, for up to %v", l.Name(), heir, state.HeirLimit)
+				"Service %s is waiting for its successor %s to answer, for up to %v", l.Name(), heir,
+				phrase.Duration(state.HeirLimit))
 		} else {
 			hs.log(platform.LevelWarning, l.Name(),
 				"Service %s cannot move until its successor %s answers or is fenced; check rgmanager on that node",

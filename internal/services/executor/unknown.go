@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -67,21 +68,21 @@ func (jr *jobRunner) repeat(r *run) bool {
 		if check && l.PossiblyRunning() {
 			// The service was healthy when the last process checked it, so it is adopted. Later checks will tell.
 			jr.log(platform.LevelAlert, l.Name(), "Could not %s for %v; assuming that it is running",
-				describeCall(l, call), limit)
+				describeCall(l, call), phrase.Duration(limit))
 			r.step.Exit = resource.ExitUnknown
 		} else {
 			jr.log(platform.LevelAlert, l.Name(), "Could not %s for %v; treating this as a failure",
-				describeCall(l, call), limit)
+				describeCall(l, call), phrase.Duration(limit))
 		}
 		return false
 	case r.unknownCount == 0:
 		jr.log(platform.LevelErr, l.Name(), "Cannot %s now: %s; trying again for up to %v",
-			describeCall(l, call), unknownReason, limit)
+			describeCall(l, call), unknownReason, phrase.Duration(limit))
 	case past >= AlarmAfter && !r.alarmed:
 		r.alarmed = true
 		jr.log(platform.LevelAlert, l.Name(),
 			"Still cannot %s after %v; check whether this node is out of processes, file descriptors or memory",
-			describeCall(l, call), past.Round(time.Second))
+			describeCall(l, call), phrase.Duration(past.Round(time.Second)))
 	}
 	r.retryAt = jr.now.Add(min(repeatPause<<min(r.unknownCount, 4), repeatPauseMax))
 	r.unknownCount++
@@ -108,7 +109,7 @@ func (jr *jobRunner) unchecked(l *localService, call *resource.Call) {
 		l.unchecked.alarmed = true
 		jr.log(platform.LevelAlert, l.Name(),
 			"Still cannot %s after %v; check whether this node is out of processes, file descriptors or memory",
-			describeCall(l, call), past.Round(time.Second))
+			describeCall(l, call), phrase.Duration(past.Round(time.Second)))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -283,11 +284,11 @@ func (vd *validator) expire() {
 		case q.id == 0:
 			vd.log(platform.LevelWarning, q.service,
 				"Not stopping service %s: %s did not report within %v whether it can run it",
-				q.service, name, ValidateLimit)
+				q.service, name, phrase.Duration(ValidateLimit))
 		default:
 			vd.log(platform.LevelWarning, q.service,
 				"%s did not report within %v whether it can run %s; continuing without its answer",
-				name, ValidateLimit, q.service)
+				name, phrase.Duration(ValidateLimit), q.service)
 			vd.sendRequest(q)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -150,7 +151,8 @@ func (rm *roleManager) awaitYield(seq *sequence) AgentEnded {
 	yielded := func() bool { return rm.disk.pair(l.clone).Primary == self }
 	if rm.awaitDisk(seq, yielded).Exit != 0 {
 		return failure("%s did not record in %s within %v that this node is the primary; "+
-			"free up space on that disk, or repair it", old.Claimant(), api.SettingsFile, rm.saveLimit())
+			"free up space on that disk, or repair it", old.Claimant(), api.SettingsFile,
+			phrase.Duration(rm.saveLimit()))
 	}
 	l.claimPair(old)
 	return AgentEnded{}

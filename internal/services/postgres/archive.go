@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -419,7 +420,8 @@ func (ar archive) evaluateArchiver(ctx context.Context, w *archiveWatch, server 
 		note("archive-failing", "cannot archive its WAL, so backups fall behind and pg_wal fills up",
 			"fix the archive or archive_command; the server's log has the reason, see "+log.place())
 	case oldest != "" && now.Sub(w.since) >= archiveStall:
-		note("archive-stuck", fmt.Sprintf("has WAL to archive, and has archived none for %v", archiveStall),
+		note("archive-stuck", fmt.Sprintf("has WAL to archive, and has archived none for %v",
+			phrase.Duration(archiveStall)),
 			"check whether archive_command is set, and whether it hangs; see also "+log.place())
 	}
 	if gap := strings.Fields(ar.dir.readData(gapFile)); len(gap) > 0 && w.reconciled == server {

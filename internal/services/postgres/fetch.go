@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -117,7 +118,7 @@ func (wd walDir) reserveTimelines(ctx context.Context) {
 	last, err := wd.lastTaken(asking, max(own, parseArchived(wd.dir.readData(archivedFile)).taken))
 	if err != nil && !errors.Is(err, errNoArchive) {
 		wd.call.Warnf("Could not tell from the archive within %v whether timeline %d is free: %v",
-			timelineLimit, last+1, err)
+			phrase.Duration(timelineLimit), last+1, err)
 	}
 	if last > own {
 		wd.call.Noticef("The archive has timelines up to %d that are not the cluster's; the promotion skips them",

@@ -16,6 +16,7 @@ import (
 
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/servers"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
@@ -217,7 +218,8 @@ func (r *recovery) await(ctx context.Context, done func() (bool, error)) error {
 		now := watch.Now()
 		at = cmp.Or(segmentInTitle().FindString(r.procs.startupTitle()), at)
 		if progress.quiet() > recoveryStall {
-			return fmt.Errorf("the recovery in %s has not advanced for %v; see %s", r.data, recoveryStall,
+			return fmt.Errorf("the recovery in %s has not advanced for %v; see %s", r.data,
+				phrase.Duration(recoveryStall),
 				agents.OutputFile(r.call.Type, r.call.Name))
 		}
 		if now.Sub(told) > reportInterval {

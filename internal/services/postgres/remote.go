@@ -18,6 +18,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/pgsql"
@@ -271,7 +272,7 @@ func (pc primaryClient) awaitSource(ctx context.Context, to *upstream) (err erro
 	if _, gone := pc.query(ctx, to, sql); gone != nil {
 		return gone
 	}
-	return needsRebuild("%s has had no free connection for pg_rewind for %v", to.node, sessionWait)
+	return needsRebuild("%s has had no free connection for pg_rewind for %v", to.node, phrase.Duration(sessionWait))
 }
 
 // readFiles returns small files of the primary's data folder, or "" for those that it lacks.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -180,7 +181,7 @@ func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, er
 		w.progress, w.advanced, w.busy = row[1], now, now
 	case min(now.Sub(w.advanced), w.work.quiet()) > promoteStall:
 		return false, fmt.Errorf("the promotion of the server in %s is stuck: it has made no progress for %v; "+
-			"check its disk and %s", rp.data, promoteStall, serverLog{rp.action}.place())
+			"check its disk and %s", rp.data, phrase.Duration(promoteStall), serverLog{rp.action}.place())
 	case now.Sub(w.advanced) < time.Second && now.Sub(w.woken) > wakeInterval:
 		// It may have gone to sleep for wal_retrieve_retry_interval.
 		w.woken = now

@@ -20,6 +20,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
@@ -556,7 +557,8 @@ func (r *Restore) AwaitArchive(ctx context.Context, limit time.Duration) error {
 			s.now.next >= parseLSN(row[0])
 	}) {
 		return cmp.Or(ctx.Err(),
-			fmt.Errorf(`the new primary has not archived its WAL within %v; see "haobox status"`, limit))
+			fmt.Errorf(`the new primary has not archived its WAL within %v; see "haobox status"`,
+				phrase.Duration(limit)))
 	}
 	p.call.Noticef("the archive has the WAL of the new timeline")
 	return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/internal/services/healthcheck/prober"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
@@ -175,7 +176,7 @@ func (n Node) answerHealthChecks(ctx context.Context, text []byte) (found []api.
 		case some := <-result:
 			found = append(found, some...)
 		case <-ctx.Done(): // A look at a file may hang.
-			return n.unknown(fmt.Errorf("the health checks take more than %v", checkLimit))
+			return n.unknown(fmt.Errorf("the health checks take more than %v", phrase.Duration(checkLimit)))
 		}
 	}
 	return found

@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/services/catalog"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -139,7 +140,7 @@ func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
 	}
 	all.Wait()
 	if ctx.Err() != nil {
-		return n.unknown(fmt.Errorf("it takes more than %v", q.Limit()))
+		return n.unknown(fmt.Errorf("it takes more than %v", phrase.Duration(q.Limit())))
 	}
 	// An answer has room for only so many findings, and must lose no problem.
 	found = append(found, slices.Concat(results...)...)

@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -43,7 +44,7 @@ func (r *Runner) dispatchPatiently(ctx context.Context, j Job) Result {
 		}
 		if first {
 			r.log(j, slog.LevelWarn, "%s on %s:%s failed slowly, so it may only be paused; checking again for %v",
-				j.Action, j.Type, j.Name, left.Round(time.Second))
+				j.Action, j.Type, j.Name, phrase.Duration(left.Round(time.Second)))
 		}
 		j.failure.clear()
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -159,7 +160,8 @@ func (hs *Heirs) applyDismissal(r *Record, heir cluster.NodeID) {
 	name := hs.NodeName(heir)
 	hs.cause = "its successor does not respond"
 	hs.log(r.AppointedBy, platform.LevelNotice, r,
-		"%s is no longer the successor of service %s: it has not answered for %v", name, r.Name, HeirLimit)
+		"%s is no longer the successor of service %s: it has not answered for %v", name, r.Name,
+		phrase.Duration(HeirLimit))
 	hs.addDecision(Decision{
 		Service: r.Name, From: r.State, To: r.State,
 		Why: "no longer waiting for " + name + ", whose lease has expired",

@@ -32,6 +32,7 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/internal/util/idle"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -424,7 +425,7 @@ func (w *Worker) reboot(ctx context.Context, j *job, at int, c ricci.Call) ricci
 		err = w.systemctl(ctx, "reboot")
 		if err == nil {
 			_ = w.Env.Clock.Sleep(ctx, rebootLimit)
-			err = fmt.Errorf("the machine did not go down within %v", rebootLimit)
+			err = fmt.Errorf("the machine did not go down within %v", phrase.Duration(rebootLimit))
 		}
 		if ctx.Err() != nil { // it goes down, which may have ended systemctl first
 			return done

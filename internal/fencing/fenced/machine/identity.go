@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/guestwatch"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 const (
@@ -66,7 +67,8 @@ func (m *machine) watchIdentity() {
 		if first.Pending {
 			limit = movedJoinWait
 		}
-		m.d.Infof("waiting up to %v for the hypervisor to confirm that this machine is the node", limit)
+		m.d.Infof("waiting up to %v for the hypervisor to confirm that this machine is the node",
+			phrase.Duration(limit))
 		m.After(limit, func() { waiting = false; tell() })
 	}
 	m.d.OnWrongMachine(func(node string, is config.Machine) { m.Step(fencing.StaysOut{Node: node, Machine: is}) })

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 const (
@@ -64,7 +65,8 @@ func (r *run) events(ctx context.Context) {
 	}
 	r.receive(ctx, r.Listen, func() bool { return false })
 	if works {
-		r.beat(ctx, longSubscription, fmt.Sprintf("the subscription, after %v", r.Listen), r.subscriptions...)
+		r.beat(ctx, longSubscription, fmt.Sprintf("the subscription, after %v", phrase.Duration(r.Listen)),
+			r.subscriptions...)
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // Verdict says how an assumption has fared.
@@ -96,7 +98,7 @@ func assumptions() []Finding {
 			"run the test as a user without that entry"},
 		{refusal, "a refusal has codes and no output", Open, "run the test as a user with less authority"},
 		{authority, "several AUTHLIST lines of one user add up", Open, notTried},
-		{latency, "a status query takes less than " + slowCall.String(), Open, notTried},
+		{latency, "a status query takes less than " + phrase.Duration(slowCall), Open, notTried},
 		{directory, "the directory manager answers, though more slowly", Open, notTried},
 		{unknownGuest, "a guest that does not exist is reported as not active", Open, notTried},
 		{ssi, "SSI_Query lists the members, or says that there is no SSI cluster", Open, notTried},

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -340,7 +341,7 @@ func expiry(ctx context.Context, limit time.Duration) error {
 	case cause == nil:
 		return nil
 	case errors.Is(cause, ErrTimeout):
-		return fmt.Errorf("%w: %v", ErrTimeout, limit)
+		return fmt.Errorf("%w: %v", ErrTimeout, phrase.Duration(limit))
 	case errors.Is(cause, context.DeadlineExceeded):
 		return fmt.Errorf("%w: %w", ErrTimeout, cause)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/systemd"
@@ -119,7 +120,7 @@ func arm(
 	}
 	if setup.Watchdog != wanted {
 		d.Warnf("The watchdog %s does not support a timeout of %v; the nearest one is %v",
-			path, wanted, setup.Watchdog)
+			path, phrase.Duration(wanted), phrase.Duration(setup.Watchdog))
 	}
 	setup.HardWatchdog = !w.Software()
 	if setup.Fencing && !setup.HardWatchdog {
@@ -131,11 +132,11 @@ func arm(
 		setup.WatchdogKeptOpen = err == nil
 		if err != nil {
 			d.Warnf("fence_qdisk will take %v longer to fence this node, because systemd does not keep %s open: %v",
-				setup.Watchdog, path, err)
+				phrase.Duration(setup.Watchdog), path, err)
 		}
 	}
 	d.Watchdog.Disable() // A kill by systemd would make the reset certain, even if the daemon was only slow.
-	d.Infof("Watchdog %s armed, with a timeout of %v", path, setup.Watchdog)
+	d.Infof("Watchdog %s armed, with a timeout of %v", path, phrase.Duration(setup.Watchdog))
 	return armed{w, d.Env.FS}, nil
 }
 
@@ -151,7 +152,8 @@ func awaitReset(ctx context.Context, d *daemon.Daemon) error {
 	}
 	limit := timeout + resetSlack
 	d.Line(quorumdisk.Critical,
-		fmt.Sprintf("The last qdiskd did not stop cleanly; waiting up to %v for the watchdog's reset", limit))
+		fmt.Sprintf("The last qdiskd did not stop cleanly; waiting up to %v for the watchdog's reset",
+			phrase.Duration(limit)))
 	if err := d.Env.Clock.Sleep(ctx, limit); err != nil {
 		return err
 	}

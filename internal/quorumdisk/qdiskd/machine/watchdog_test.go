@@ -45,10 +45,10 @@ func TestArm(t *testing.T) {
 		says           string
 		refused, stops bool
 	}{
-		{"as asked", "0", 8 * time.Second, nil, "Watchdog /dev/watchdog armed, with a timeout of 8s", false, false},
-		{"longer", "0", 15 * time.Second, nil, "does not support a timeout of 8s; the nearest one is 15s",
+		{"as asked", "0", 8 * time.Second, nil, "Watchdog /dev/watchdog armed, with a timeout of 8 s", false, false},
+		{"longer", "0", 15 * time.Second, nil, "does not support a timeout of 8 s; the nearest one is 15 s",
 			false, false},
-		{"too short", "0", 3 * time.Second, nil, "it must be at least 4s", true, true},
+		{"too short", "0", 3 * time.Second, nil, "it must be at least 4 s", true, true},
 		{"nowayout", "1\n", 8 * time.Second, errBroken, "load its module with nowayout=0", true, false},
 		{"busy", "0", 0, errBroken, "broken", true, false},
 	} {

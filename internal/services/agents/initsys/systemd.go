@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -154,7 +155,7 @@ func (s systemdAgent) start(ctx context.Context, c *agents.Call) error {
 	err = s.runJobs(ctx, limit, s.units.Start, append(f.enabledTriggers(), unit))
 	if errors.Is(err, errUnitLate) {
 		return agents.Fail(agents.Generic, "%s: %s did not start within %v; raise start_timeout, or leave it out",
-			c.Instance(), unit, limit)
+			c.Instance(), unit, phrase.Duration(limit))
 	}
 	if err != nil {
 		return s.withFailure(ctx, c, err)
@@ -279,7 +280,7 @@ func (s systemdAgent) stopJobs(ctx context.Context, c *agents.Call, f *UnitGroup
 // endLeftovers ends the processes that systemd has left, and proves the stop.
 func (s systemdAgent) endLeftovers(ctx context.Context, c *agents.Call, f *UnitGroup, wait time.Duration) (err error) {
 	if wait > 0 {
-		c.Warnf("%s; sending SIGTERM and waiting up to %v", f.stillRunning(), wait.Round(time.Second))
+		c.Warnf("%s; sending SIGTERM and waiting up to %v", f.stillRunning(), phrase.Duration(wait.Round(time.Second)))
 		s.signal(f, agents.SIGTERM)
 		f, err = s.await(ctx, c, wait, (*UnitGroup).stopped)
 		if err != nil || f.stopped() {

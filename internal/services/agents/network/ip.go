@@ -13,6 +13,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -418,7 +419,7 @@ func (ip *ipAgent) stop(ctx context.Context, c *agents.Call) error {
 		return nil
 	}
 	if pause > 0 {
-		c.Debugf("Waiting %v after removing %v", pause, a.Addr)
+		c.Debugf("Waiting %v after removing %v", phrase.Duration(pause), a.Addr)
 		return c.Sleep(ctx, pause)
 	}
 	return nil

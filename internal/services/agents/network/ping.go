@@ -11,6 +11,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -92,5 +93,5 @@ func pingHosts(ctx context.Context, c *agents.Call, m agents.Machine) error {
 		detail = " (" + err.Error() + ")"
 	}
 	return agents.Fail(agents.Generic, "%s: no answer from %s in %v%s", c.Instance(), strings.Join(hosts, " or "),
-		pingTries*pingPause, detail)
+		phrase.Duration(pingTries*pingPause), detail)
 }

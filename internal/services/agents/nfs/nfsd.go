@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -108,7 +109,8 @@ func nfsPrograms(c *agents.Call, names []string) (pids []int) {
 func nfsThreads(c *agents.Call) int {
 	text, ok := agents.WithLimit(c, agents.QueryLimit, func() string { return c.ReadText(nfsControl + "/threads") })
 	if !ok {
-		err := fmt.Errorf("timed out after %v asking the kernel whether the NFS server is running", agents.QueryLimit)
+		err := fmt.Errorf("timed out after %v asking the kernel whether the NFS server is running",
+			phrase.Duration(agents.QueryLimit))
 		c.Warn(c.RecordUnknown(platform.NoAnswer(err))) // so that 0 proves no stop
 	}
 	n, _ := strconv.Atoi(strings.TrimSpace(text)) // there is no such file without the server's module
@@ -135,7 +137,8 @@ func (n nfsd) withLock(ctx context.Context, c *agents.Call, f func() error) erro
 	})
 	if !locked {
 		return platform.NoAnswer(
-			fmt.Errorf("waited %v for another agent that is changing the NFS server: %s: %w", limit, file, err))
+			fmt.Errorf("waited %v for another agent that is changing the NFS server: %s: %w", phrase.Duration(limit),
+				file, err))
 	}
 	defer release()
 	return f()
@@ -202,7 +205,7 @@ func (n nfsd) start(ctx context.Context, c *agents.Call, names ...string) error 
 	}) {
 		return agents.Fail(agents.Generic,
 			"NFS daemon %s is not running %v after it was started; its messages are in the system log",
-			names[0], nfsWait)
+			names[0], phrase.Duration(nfsWait))
 	}
 	return nil
 }
@@ -261,7 +264,8 @@ func (n nfsd) stop(ctx context.Context, c *agents.Call, names ...string) error {
 		names = nfsRunning(c, names...)
 		return len(names) == 0
 	}) {
-		return agents.Fail(agents.Generic, "NFS daemon %s is still running %v after it was stopped", names[0], nfsWait)
+		return agents.Fail(agents.Generic, "NFS daemon %s is still running %v after it was stopped", names[0],
+			phrase.Duration(nfsWait))
 	}
 	return nil
 }

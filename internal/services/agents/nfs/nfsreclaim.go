@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -97,7 +98,7 @@ func (n nfsd) recordReclaims(ctx context.Context, c *agents.Call) error {
 		case err != nil:
 			if !failed {
 				c.Errorf("NFSv4.0 clients would lose their locks if the service moved now; retrying every %v: "+
-					"add them to nfsdcld's database: %v", recordRetry, err)
+					"add them to nfsdcld's database: %v", phrase.Duration(recordRetry), err)
 			}
 			pause, failed = recordRetry, true
 			continue

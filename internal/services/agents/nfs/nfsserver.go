@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // Server runs the NFS server of the node with its state on a file system of the
@@ -172,7 +173,7 @@ func (n nfsServer) serve(ctx context.Context, c *agents.Call) error {
 		if !opened {
 			return agents.Fail(agents.Generic,
 				"%s: nfsdcld did not open %s/%s within %v; see the system log, and storagedir in nfs.conf",
-				c.Instance(), varNFS, clientDaemon, nfsWait)
+				c.Instance(), varNFS, clientDaemon, phrase.Duration(nfsWait))
 		}
 	}
 	for try := 1; ; try++ {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -116,7 +117,8 @@ func (s *server) awaitReady(ctx context.Context, c *agents.Call, limit time.Dura
 			err = errEnded
 		}
 		if err != nil && !logged && waited() >= agents.SignalWait {
-			c.Noticef("Waiting for %s to answer, for %v or as long as it is busy: %v", c.Instance(), limit, err)
+			c.Noticef("Waiting for %s to answer, for %v or as long as it is busy: %v", c.Instance(),
+				phrase.Duration(limit), err)
 			logged = true
 		}
 		return err == nil || errors.Is(err, errEnded)
@@ -134,7 +136,7 @@ func (s *server) awaitReady(ctx context.Context, c *agents.Call, limit time.Dura
 	for before := s.workDone(c); !round(); {
 		now := s.workDone(c)
 		if !now.BusySince(before, half) || waited() >= most || ctx.Err() != nil {
-			return fmt.Errorf("the server does not answer after %v: %w", waited(), err)
+			return fmt.Errorf("the server does not answer after %v: %w", phrase.Duration(waited()), err)
 		}
 		before = now
 	}

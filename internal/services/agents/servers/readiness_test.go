@@ -58,14 +58,14 @@ func TestServer_Ready(t *testing.T) {
 		{name: "at once", then: "R"},
 		{name: "a refusal is an answer", then: noRole},
 		{name: "within the limit", first: starting, then: "R", seconds: 3},
-		{name: "silent and idle", then: "R", seconds: 9, want: "does not answer after 4s: no answer: EOF"},
+		{name: "silent and idle", then: "R", seconds: 9, want: "does not answer after 4 s: no answer: EOF"},
 		{name: "not ready and idle", first: starting, then: "R", seconds: 9, ticks: 1,
-			want: "after 4s: it is not accepting connections yet"},
+			want: "after 4 s: it is not accepting connections yet"},
 		{name: "a recovery that computes", first: starting, then: "R", seconds: 9, ticks: 50},
 		{name: "a recovery that reads", first: starting, then: "R", seconds: 9, bytes: 1 << 20},
 		{name: "a recovery that takes longer than Pacemaker waits", then: "R", seconds: 9, ticks: 50,
 			timeout: 8 * time.Second,
-			want:    "does not answer after 7s"},
+			want:    "does not answer after 7 s"},
 		{name: "it ends", seconds: 2, ends: true, want: "exited before it answered"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

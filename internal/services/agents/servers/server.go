@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -257,7 +258,7 @@ func (s *server) launch(ctx context.Context, c *agents.Call, cmd platform.Cmd, w
 	}
 	c.Poll(ctx, agents.PollInterval, cmd.Limit, func() bool { _, err = s.runningPID(c); return err == nil })
 	if err != nil {
-		return fmt.Errorf("%w after %v", err, cmd.Limit)
+		return fmt.Errorf("%w after %v", err, phrase.Duration(cmd.Limit))
 	}
 	return nil
 }
@@ -356,7 +357,8 @@ func (s *server) escalate(ctx context.Context, c *agents.Call, main int, steps [
 		if ended {
 			break
 		}
-		c.Warnf("Stopping Service %s: process %d is still running %v after signal %d", inst, main, st.wait, st.signal)
+		c.Warnf("Stopping Service %s: process %d is still running %v after signal %d", inst, main,
+			phrase.Duration(st.wait), st.signal)
 	}
 	return nil
 }
@@ -371,7 +373,7 @@ func (s *server) endLeftovers(ctx context.Context, c *agents.Call, leader int) b
 func stopWait(c *agents.Call, def time.Duration) time.Duration {
 	d, err := shutdownWaitOf(c, def)
 	if err != nil {
-		c.Warnf("%v; waiting %v for the stop", err, def)
+		c.Warnf("%v; waiting %v for the stop", err, phrase.Duration(def))
 		return def
 	}
 	return d

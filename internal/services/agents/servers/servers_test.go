@@ -238,7 +238,7 @@ func TestServer_Stop(t *testing.T) {
 		says  string
 	}{
 		{"obeys the first signal", []int{agents.SIGTERM}, agents.OK, "> Succeed"},
-		{"obeys the second one", []int{agents.SIGQUIT}, agents.OK, "goes on 20s after signal 15"},
+		{"obeys the second one", []int{agents.SIGQUIT}, agents.OK, "is still running 20 s after signal 15"},
 		{"obeys none", nil, agents.Generic, "> Failed - Timeout Error"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

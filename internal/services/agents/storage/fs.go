@@ -16,6 +16,7 @@ import (
 
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/nfs"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	disks "github.com/haobox/haobox/platform/volume"
 )
@@ -35,7 +36,8 @@ func checkInUse(m agents.Machine, c *agents.Call, device string) (bool, error) {
 	})
 	switch {
 	case !ok:
-		err := fmt.Errorf("%s: could not tell within %v whether %s is in use", c.Instance(), inUseLimit, device)
+		err := fmt.Errorf("%s: could not tell within %v whether %s is in use", c.Instance(),
+			phrase.Duration(inUseLimit), device)
 		return false, platform.NoAnswer(err)
 	case a.err != nil:
 		return false, fmt.Errorf("%s: find out whether %s is in use: %w", c.Instance(), device, a.err)
@@ -200,7 +202,7 @@ func (m mounter) start(ctx context.Context, c *agents.Call) error {
 	var err error
 	for try := range mountTries {
 		if try > 0 {
-			c.Noticef("Trying again in %v: %v", mountPause, err)
+			c.Noticef("Trying again in %v: %v", phrase.Duration(mountPause), err)
 			if c.Sleep(ctx, mountPause) != nil {
 				break
 			}
@@ -779,7 +781,7 @@ func (m mounter) status(ctx context.Context, c *agents.Call) error {
 		return ctx.Err()
 	case o.TimedOut:
 		return agents.Fail(agents.Generic, "%s: %s does not answer within %v: Mount point is not accessible!",
-			c.Instance(), point, limit)
+			c.Instance(), point, phrase.Duration(limit))
 	case o.ExitCode == noDirectory:
 		return agents.Fail(agents.Generic, "%s: %s is not a directory: %s", c.Instance(), point, why)
 	case o.ExitCode == readFailed:

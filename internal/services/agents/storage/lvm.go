@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // LVM activates a volume group, or one logical volume of it, on one node at a time.
@@ -245,7 +246,7 @@ func (l lvmAgent) checkServes(ctx context.Context, c *agents.Call, g *volumeGrou
 		limit := min(volumeSuspendedLimit, c.Budget(volumeSuspendedLimit))
 		if !c.Poll(ctx, lvmPause, limit, func() bool { return c.ReadText(suspended) != "1\n" }) {
 			return agents.Fail(agents.Generic, `HA LVM:  %s has been suspended for %v; "dmsetup resume" resumes it`,
-				name, limit)
+				name, phrase.Duration(limit))
 		}
 	}
 	return nil

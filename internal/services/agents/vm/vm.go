@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -356,7 +357,7 @@ func (v vm) stop(ctx context.Context, c *agents.Call) error {
 		if g.shutDown(ctx, wait) {
 			return nil
 		}
-		text = "still running after " + wait.String()
+		text = "still running after " + phrase.Duration(wait)
 	}
 	if c.Bool("no_kill") {
 		return agents.Fail(agents.Generic,

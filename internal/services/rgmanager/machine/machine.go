@@ -26,6 +26,7 @@ import (
 	"github.com/haobox/haobox/internal/services/rgmanager"
 	"github.com/haobox/haobox/internal/services/runner"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 )
@@ -295,7 +296,7 @@ func (m *machine) evict(reason string) {
 	}
 	totem := m.Conf().Totem
 	limit := totem.Token + totem.Consensus + fencingLimit
-	m.d.Errorf("waiting to be fenced; this node reboots if that takes more than %v", limit)
+	m.d.Errorf("waiting to be fenced; this node reboots if that takes more than %v", phrase.Duration(limit))
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(m.ctx), limit)
 	defer cancel()
 	_ = admin.Kill(ctx, m.Self().Node, reason) // the engine may end before it answers

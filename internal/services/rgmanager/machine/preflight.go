@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/services/rivals"
 	"github.com/haobox/haobox/internal/services/runner"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -110,7 +111,7 @@ func (m *machine) askPreflight(ctx context.Context, q preflight.Question) (map[s
 		if !answered {
 			found = []api.Finding{{
 				Verdict: severity.Unknown, Fix: `see "haobox status", and repeat the command`,
-				Text: fmt.Sprintf("rgmanager on %s did not answer within %v", m.nodeName(id), limit),
+				Text: fmt.Sprintf("rgmanager on %s did not answer within %v", m.nodeName(id), phrase.Duration(limit)),
 			}}
 		}
 		out[m.nodeName(id)] = found

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
@@ -78,7 +79,7 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 		found, answered := answers[n]
 		if !answered {
 			text := fmt.Sprintf("%s did not report within %v whether anything starts resources outside the cluster",
-				m.nodeName(n), answersLimit)
+				m.nodeName(n), phrase.Duration(answersLimit))
 			found = []api.Finding{{Verdict: severity.Unknown, Text: text}}
 		}
 		for i := range found {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/services/runner"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -79,7 +80,7 @@ func (m *machine) confirmStart(ctx context.Context, start runner.Result, status 
 // awaitRollback returns when this node uses a later version, when the change has ended, or after rollbackLimit.
 func (m *machine) awaitRollback(ctx context.Context, service string, version int) {
 	m.d.Infof("Service %s has failed with version %d: waiting up to %v for the rollback",
-		service, version, rollbackLimit)
+		service, version, phrase.Duration(rollbackLimit))
 	ctx, cancel := context.WithTimeout(ctx, rollbackLimit)
 	defer cancel()
 	for range platform.Poll(ctx, m.d.Env.Clock, verifyPause, platform.NoLimit) {
