@@ -33,7 +33,7 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 	})
 	for _, i := range report.Issues {
 		if i.Severity == severity.Problem || !c.Bool("quiet") {
-			fmt.Fprintln(t.env.Stderr, i)
+			fmt.Fprintln(t.env.Stderr, i.Legacy())
 		}
 	}
 	if !c.Bool("quiet") {

@@ -24,7 +24,7 @@ func TestTenThousandServices(t *testing.T) {
 	// A file of nothing but faults is cut, but says how many there are.
 	bad := strings.ReplaceAll(services(10000), "<ip address=", "<ip colour=")
 	r := Validate(mustParse(t, bad), Options{})
-	if len(r.Issues) != MaxIssues+1 || !strings.Contains(r.Issues[MaxIssues].Text, "more errors are not shown") ||
+	if len(r.Issues) != MaxIssues+1 || !strings.Contains(r.Issues[MaxIssues].Text, "more issues are not shown") ||
 		r.Valid() {
 		t.Errorf("%d issues, the last: %v", len(r.Issues), r.Issues[len(r.Issues)-1])
 	}

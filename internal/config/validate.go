@@ -25,7 +25,7 @@ type Issue struct {
 	Pos    xmldoc.Pos
 	// Path is the XPath of the element, with "/@name" for an attribute.
 	Path string
-	// Text says what is wrong. For Schema it begins as libxml2 words it.
+	// Text says what is wrong.
 	Text string
 	// Found is the value in question if HasFound is set; secrets are not in
 	// it. Allowed is what may stand there, "" if there is nothing to say.
@@ -36,6 +36,8 @@ type Issue struct {
 
 	elem *xmldoc.Element
 	attr string
+	// libxml is Text in the words of libxml2, or "" if the issue is not about the grammar.
+	libxml string
 	// gist is Text without its line number, or "" if it has none.
 	gist string
 	// ignored is true if the service runs anyway, without the part that the finding is about.
@@ -47,7 +49,7 @@ func (i Issue) Element() *xmldoc.Element { return i.elem }
 
 // Gist returns what the issue says, without its position and line numbers. It stays the same when an edit elsewhere
 // moves the issue.
-func (i Issue) Gist() string { return cmp.Or(i.gist, i.Text) + "\x00" + i.Found }
+func (i Issue) Gist() string { return cmp.Or(i.gist, i.libxml, i.Text) + "\x00" + i.Found }
 
 // place fills in Path and Pos. That costs time, so it is done only for the issues that are shown.
 func (i *Issue) place(paths xmldoc.Paths) {
@@ -61,13 +63,19 @@ func (i *Issue) place(paths xmldoc.Paths) {
 // String returns the issue as one line: "file:line:column: path: text".
 func (i Issue) String() string {
 	label := "warning"
-	switch {
-	case i.Schema:
-		label = "Relax-NG validity error "
-	case i.Severity == severity.Problem:
+	if i.Severity == severity.Problem {
 		label = "error"
 	}
 	return fmt.Sprintf("%v: %s: %s: %s", i.Pos, i.Path, label, i.Message())
+}
+
+// Legacy is String for the original tools, which ran xmllint. Scripts read its wording of a breach of the grammar.
+func (i Issue) Legacy() string {
+	if !i.Schema {
+		return i.String()
+	}
+	i.Text = cmp.Or(i.libxml, i.Text)
+	return fmt.Sprintf("%v: %s: Relax-NG validity error : %s", i.Pos, i.Path, i.Message())
 }
 
 // Message describes the problem without its position.
@@ -151,7 +159,7 @@ func check(doc *xmldoc.Document, opt Options) *validator {
 	}
 	v := &validator{g: newGrammar(opt.Rules), opt: opt, doc: doc, asked: map[resource.OCFAgent]*resource.Rule{}}
 	if doc.Root.Name != "cluster" {
-		v.addSchema(doc.Root, "", "Expecting element cluster, got "+doc.Root.Name, "cluster", doc.Root.Name)
+		v.addSchema(doc.Root, "", wrongRoot(doc.Root), "cluster", doc.Root.Name)
 	} else {
 		v.element(doc.Root, v.g.defs["cluster"])
 		v.references()
@@ -167,7 +175,7 @@ func (v *validator) shownIssues() []Issue {
 	left := len(list) - MaxIssues
 	if left > 0 {
 		rest := Issue{Severity: severity.Warning, elem: v.doc.Root}
-		rest.Text = fmt.Sprintf("%d more errors are not shown", left)
+		rest.Text = fmt.Sprintf("%d more issues are not shown", left)
 		for _, i := range list[MaxIssues:] {
 			if i.Severity == severity.Problem {
 				rest.Severity, rest.Schema = i.Severity, rest.Schema || i.Schema
@@ -205,9 +213,10 @@ func (v *validator) add(level severity.Level, e *xmldoc.Element, attr, text, all
 }
 
 // addSchema is add for a breach of the grammar.
-func (v *validator) addSchema(e *xmldoc.Element, attr, text, allowed string, found ...string) {
-	v.add(severity.Problem, e, attr, text, allowed, found...)
-	v.issues[len(v.issues)-1].Schema = true
+func (v *validator) addSchema(e *xmldoc.Element, attr string, b breach, allowed string, found ...string) {
+	v.add(severity.Problem, e, attr, b.text, allowed, found...)
+	i := &v.issues[len(v.issues)-1]
+	i.Schema, i.libxml = true, oneLine(b.libxml)
 }
 
 // oneLine makes a text fit for printing after "file:line:column: ". Names from the file may be of any length, and
@@ -271,13 +280,10 @@ func (v *validator) element(e *xmldoc.Element, d *elemDef) {
 		switch {
 		case def != nil:
 			if !def.accepts(a.Value) {
-				v.addSchema(e, a.Name, fmt.Sprintf("Element %s failed to validate attribute %s", e.Name, a.Name),
-					def.allowed(), a.Value)
+				v.addSchema(e, a.Name, invalidValue(e, a.Name), def.allowed(), a.Value)
 			}
 		case !d.open && !(isRef && a.Name == "ref"):
-			v.addSchema(e, a.Name,
-				fmt.Sprintf("Invalid attribute %s for element %s%s", a.Name, e.Name, remark(e.Name, a.Name)),
-				attrNames(d), a.Value)
+			v.addSchema(e, a.Name, unknownOption(e, a.Name), attrNames(d), a.Value)
 			v.markIgnored()
 		}
 	}
@@ -287,7 +293,7 @@ func (v *validator) element(e *xmldoc.Element, d *elemDef) {
 			if d.use {
 				allowed += ", or a ref to a shared resource"
 			}
-			v.addSchema(e, "", fmt.Sprintf("Element %s needs the attribute %s", e.Name, a.name), allowed)
+			v.addSchema(e, "", missingOption(e, a.name), allowed)
 		}
 	}
 	v.children(e, d)
@@ -317,8 +323,7 @@ func (v *validator) children(e *xmldoc.Element, d *elemDef) {
 	var seen []string
 	for _, n := range e.Nodes {
 		if n.Kind == xmldoc.KindText && !d.text && strings.TrimSpace(n.Text) != "" {
-			v.addSchema(e, "", fmt.Sprintf("Did not expect text in element %s content", e.Name), "elements only",
-				strings.Join(strings.Fields(n.Text), " "))
+			v.addSchema(e, "", strayText(e), "elements only", strings.Join(strings.Fields(n.Text), " "))
 		}
 		c := n.Element
 		if c == nil {
@@ -327,13 +332,13 @@ func (v *validator) children(e *xmldoc.Element, d *elemDef) {
 		def, many := v.child(d, c.Name)
 		switch {
 		case def == nil && c.Name == resource.HealthCheckElement:
-			v.addSchema(c, "", "Did not expect element healthcheck there: "+healthCheckPlace, "")
+			v.addSchema(c, "", misplaced(c, ": "+healthCheckPlace), "")
 			continue
 		case def == nil:
-			v.addSchema(c, "", fmt.Sprintf("Did not expect element %s there", c.Name), v.childNames(d))
+			v.addSchema(c, "", misplaced(c, ""), v.childNames(d))
 			continue
 		case !many && slices.Contains(seen, c.Name):
-			v.addSchema(c, "", fmt.Sprintf("Extra element %s in interleave", c.Name), "one "+c.Name)
+			v.addSchema(c, "", repeated(c), "one "+c.Name)
 		}
 		if !many {
 			seen = append(seen, c.Name)
@@ -342,7 +347,7 @@ func (v *validator) children(e *xmldoc.Element, d *elemDef) {
 	}
 	for _, c := range d.children {
 		if name := v.g.defs[c.def].name; c.required && !slices.Contains(seen, name) {
-			v.addSchema(e, "", fmt.Sprintf("Element %s needs an element %s", e.Name, name), "one "+name)
+			v.addSchema(e, "", missingElement(e, name), "one "+name)
 		}
 	}
 }
@@ -373,7 +378,7 @@ func (v *validator) references() {
 			continue
 		}
 		if first := ids[name]; first != nil {
-			v.addSchema(e, "name", "ID "+clip(name)+" already defined",
+			v.addSchema(e, "name", duplicateDevice(name),
 				fmt.Sprintf("a name other than that of line %d", first.Pos().Line), name)
 			continue
 		}
@@ -382,8 +387,7 @@ func (v *validator) references() {
 	for _, n := range descend(v.doc.Root, "clusternodes", "clusternode") {
 		for _, d := range append(descend(n, "fence", "method", "device"), descend(n, "unfence", "device")...) {
 			if name, ok := d.Attr("name"); ok && ids[name] == nil {
-				v.addSchema(d, "name", fmt.Sprintf("IDREF attribute name references an unknown ID %q", clip(name)),
-					"the name of a fencedevice", name)
+				v.addSchema(d, "name", unknownDevice(name), "the name of a fencedevice", name)
 			}
 		}
 	}

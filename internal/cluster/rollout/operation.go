@@ -50,7 +50,7 @@ func (op *operation) validate(
 		return true // ccs_config_validate warns of what is legal but dangerous.
 	}
 	for _, issue := range report.Issues {
-		op.notify(Finding, issue.String())
+		op.notify(Finding, issue.Legacy())
 	}
 	return op.Validation == ReportFaults || acceptable(report)
 }

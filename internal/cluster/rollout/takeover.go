@@ -18,14 +18,14 @@ import (
 // takeOver stops and disables the units that the preflight has found. The members hear of it first, so that each of
 // them can undo it.
 func (t *transaction) takeOver(ctx context.Context, a *activation, old *config.Config) error {
-	t.infof("taking the units of the new resources over on all nodes")
+	t.infof("handing the systemd units over to the cluster")
 	order := a.order(confchange.TakeOver)
 	order.Services = t.added
 	a.tell(ctx, order) // A member that misses this only cannot finish that part in place of this node.
 	t.pending.Version = a.conf.Version
 	t.pending.addTakeover(t.added)
 	done, err := t.Safeguards.TakeOver(ctx, t.Env, Candidate{Old: old, New: a.conf, Force: t.request.Origin.Forced})
-	t.note("done: ", done...)
+	t.note("", done...)
 	return err
 }
 
@@ -48,7 +48,7 @@ func (t *transaction) giveBack(ctx context.Context) error {
 	}
 	t.infof("restoring the units to their previous state")
 	done, err := t.Safeguards.GiveBack(ctx, t.Env, t.pending.Version)
-	t.note("done: ", done...)
+	t.note("", done...)
 	return err
 }
 

@@ -1,7 +1,6 @@
 package confchange
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -119,10 +118,7 @@ func (c *comparison) attributes() {
 			if r.effect == byMeaning || slices.Equal(r.values(c.old.Doc, attr), r.values(c.next.Doc, attr)) {
 				continue
 			}
-			what := "<" + cmp.Or(r.path[strings.LastIndex(r.path, "/")+1:], "cluster") + "> changes"
-			if attr != all {
-				what = attr + " of " + what
-			}
+			what := c.describe(r, attr)
 			switch {
 			case r.effect == atStart:
 				c.Refuse(what, stopAll)

@@ -64,7 +64,7 @@ func TestCompare(t *testing.T) {
 		class          Class
 		says           string
 	}{
-		{"a service", "", three, `<rm><service name="s"/></rm>`, three, nil, Live, "<rm> changes"},
+		{"a service", "", three, `<rm><service name="s"/></rm>`, three, nil, Live, "service s is added"},
 		{"a node is down", "", three, "", three, members(1, 2), Live,
 			"node c is not a member: it will fetch version 2"},
 		{"the last fence method", "", `a 1 ><fence><method name="m"/></fence>`, "", "a 1", nil, Live,

@@ -129,20 +129,21 @@ func (n Node) restoreUnits(ctx context.Context, r takenResource, current []rival
 	if failure != nil {
 		why = strings.ReplaceAll(failure.Error(), "\n", "; ")
 	}
-	judge := func(verb string, units, done []string) {
+	judge := func(verb, past string, units, done []string) {
 		for _, unit := range units {
-			f := api.Finding{Verdict: step, Text: fmt.Sprintf("%s %s on %s again", verb, unit, n.Name)}
+			f := api.Finding{Verdict: step, Text: fmt.Sprintf("%s %s on %s again", past, unit, n.Name)}
 			if !slices.Contains(done, unit) {
 				f = api.Finding{
-					Verdict: severity.Problem, Text: fmt.Sprintf("cannot %s: %s", f.Text, why),
-					Fix: fmt.Sprintf(`run "systemctl %s %s" there`, verb, unit),
+					Verdict: severity.Problem,
+					Text:    fmt.Sprintf("cannot %s %s on %s again: %s", verb, unit, n.Name, why),
+					Fix:     fmt.Sprintf(`run "systemctl %s %s" there`, verb, unit),
 				}
 			}
 			found = append(found, f)
 		}
 	}
-	judge("enable", toEnable, enabled)
-	judge("start", toStart, running)
+	judge("enable", "enabled", toEnable, enabled)
+	judge("start", "started", toStart, running)
 	return found
 }
 

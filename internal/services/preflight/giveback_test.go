@@ -60,15 +60,15 @@ func TestNode_GivesUnitsBack(t *testing.T) {
 	}{
 		"as Debian leaves it": {
 			before: both, after: both, version: 2,
-			want: []string{"enable app.service on n1 again", "start app.service on n1 again"},
+			want: []string{"enabled app.service on n1 again", "started app.service on n1 again"},
 		},
 		"only running": {
 			before: oneUnit{active: true}, after: oneUnit{active: true}, version: 2,
-			want: []string{"start app.service on n1 again"},
+			want: []string{"started app.service on n1 again"},
 		},
 		"the takeover has failed half way": {
 			before: oneUnit{true, true, "stop"}, after: oneUnit{true, true, "stop"}, version: 2,
-			want: []string{"enable app.service on n1 again"},
+			want: []string{"enabled app.service on n1 again"},
 		},
 		"the start has no effect": {
 			before: oneUnit{active: true, ignores: "start"}, after: oneUnit{ignores: "start"}, version: 2,

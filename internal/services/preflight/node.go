@@ -209,7 +209,9 @@ func (n Node) examine(ctx context.Context, c candidate, recall func(check, func(
 		return (c.active || c.fresh[x.ID()]) && !refused && !slices.Contains(c.Masked, x.ID())
 	}
 	refuse := func(x *resource.Node, why string) {
-		why = strings.ReplaceAll(strings.TrimPrefix(why, "["+x.Resource.Rule.Type+"] "), x.ID()+": ", "")
+		// The finding names the resource, so the reason need not.
+		why = strings.NewReplacer(" of "+x.ID()+": ", ": ", " for "+x.ID()+": ", ": ", x.ID()+": ", "").
+			Replace(strings.TrimPrefix(why, "["+x.Resource.Rule.Type+"] "))
 		found = append(found, outcome{resource: x, why: why})
 	}
 	for _, x := range c.examined {
@@ -331,10 +333,20 @@ func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Quest
 		}
 	}
 	for _, remedy := range remedies {
-		what := map[string]string{"stop": "stop %s on %s", "disable": "disable %s at boot on %s"}[remedy.Verb]
-		found = append(found, api.Finding{Verdict: step, Text: fmt.Sprintf(what, remedy.Unit, n.Name)})
+		found = append(found, api.Finding{Verdict: step, Text: n.stepText(remedy, q.TakeOver)})
 	}
 	return found
+}
+
+// stepText describes a step of a takeover that is planned or done.
+func (n Node) stepText(remedy rivals.Remedy, done bool) string {
+	formats := map[string]string{"stop": "stop %s on %s", "disable": "disable %s at boot on %s"}
+	if done {
+		formats = map[string]string{
+			"stop": "stopped %s on %s", "disable": "disabled %s at boot on %s; the cluster starts it from now on",
+		}
+	}
+	return fmt.Sprintf(formats[remedy.Verb], remedy.Unit, n.Name)
 }
 
 // applyRemedies calls systemctl, because only that also disables init scripts. An update of a Debian package goes by

@@ -1,0 +1,93 @@
+// This file names what has changed in the words of an administrator, who may never have seen the XML.
+
+package confchange
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// sections describes a change anywhere below the path of a rule.
+var sections = map[string]string{
+	"rm":                                 "the settings of rgmanager change",
+	"fencedevices":                       "the fence devices change",
+	"logging":                            "the logging settings change",
+	"clusternodes/clusternode/attribute": "the attributes of a node change",
+	"clusternodes/clusternode/fence":     "the fence methods of a node change",
+	"clusternodes/clusternode/unfence":   "the unfencing of a node changes",
+}
+
+// nouns has the elements that a description names one by one, besides shared resources.
+var nouns = map[string]string{
+	"service": "service", "vm": "virtual machine", "failoverdomain": "failover domain", "fencedevice": "fence device",
+	"alert": "alert",
+}
+
+// describe says what differs in an attribute of a rule, or in all that the rule covers.
+func (c *comparison) describe(r rule, attr string) string {
+	element := "<" + cmp.Or(r.path[strings.LastIndex(r.path, "/")+1:], "cluster") + ">"
+	if attr != all {
+		return attr + " of " + element + " changes"
+	}
+	return describeSection(c.old.Doc.Root.Child(r.path), c.next.Doc.Root.Child(r.path),
+		cmp.Or(sections[r.path], "the settings in "+element+" change"))
+}
+
+// describeSection lists the named objects that differ between two versions of a section, either of which may be nil.
+// other stands for any other difference.
+func describeSection(old, next *xmldoc.Element, other string) string {
+	before, after := objectsOf(old), objectsOf(next)
+	both := maps.Clone(before)
+	maps.Copy(both, after)
+	var changes []string
+	for _, name := range slices.Sorted(maps.Keys(both)) {
+		switch {
+		case before[name] == after[name]:
+			continue
+		case name == "":
+			changes = append(changes, other)
+		case before[name] == "":
+			changes = append(changes, name+" is added")
+		case after[name] == "":
+			changes = append(changes, name+" is removed")
+		default:
+			changes = append(changes, name+" changes")
+		}
+	}
+	return cmp.Or(phrase.Clauses(changes), other)
+}
+
+// objects holds the content of a section by names such as "service web". All the rest is under the name "".
+type objects map[string]string
+
+func objectsOf(section *xmldoc.Element) objects {
+	found := objects{}
+	if section != nil {
+		found.collect(section)
+	}
+	return found
+}
+
+func (o objects) collect(e *xmldoc.Element) {
+	noun := nouns[e.Name]
+	if e.Parent.Name == "resources" {
+		noun = e.Name + " resource"
+	}
+	if noun != "" {
+		name := strings.TrimSpace(noun + " " + cmp.Or(e.Get("name"), e.Get("address")))
+		o[name] += string(config.Dump(&xmldoc.Document{Root: e}))
+		return
+	}
+	for _, a := range e.Attrs {
+		o[""] += a.Name + "=" + a.Value + "\n"
+	}
+	for _, child := range e.Elements() {
+		o.collect(child)
+	}
+}
