@@ -70,7 +70,10 @@ func TestCorpus(t *testing.T) {
 		}
 		r := Validate(doc, Options{Rules: rules})
 		for _, i := range r.Issues {
-			line := i.String()
+			line := i.Legacy()
+			if i.Schema {
+				line += " | " + i.Text
+			}
 			if strings.ContainsAny(line, "\n\r") || strings.Contains(line, "SECRETPW") ||
 				strings.Contains(line, "HUSHHUSH") {
 				t.Errorf("%s: not one line without secrets: %q", name, line)

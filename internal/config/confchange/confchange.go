@@ -30,6 +30,11 @@ const (
 	Refused Class = "refused"
 )
 
+// Label returns the class as a heading for people.
+func (c Class) Label() string {
+	return map[Class]string{Live: "Takes effect at once", Steps: "Takes several steps", Refused: "Refused"}[c]
+}
+
 // Difference is one thing that a new file changes. Its texts contain no secrets.
 type Difference struct {
 	Class Class  `json:"class"`

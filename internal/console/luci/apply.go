@@ -248,7 +248,7 @@ func (v *review) take(change api.Change, err error) {
 	}
 	notes := slices.Clone(change.Notes)
 	for _, d := range change.Differences {
-		n := say(good, fmt.Sprintf("%s: %v", capital(string(d.Class)), d))
+		n := say(good, fmt.Sprintf("%s: %v", d.Class.Label(), d))
 		if d.Class == confchange.Refused {
 			n.Level, v.forcible = bad, false
 		} else if d.Note != "" {

@@ -191,7 +191,8 @@ func TestDeleteNode_AsTheCommand(t *testing.T) {
 func TestReview_Classes(t *testing.T) {
 	c := newConsole(t)
 	n := c.manage(sample("c", "n1"), "n1")[0]
-	b := c.as(root).editWeb(restarts, "3").click("Submit", "Review and Apply").sees("Live: <rm> changes")
+	b := c.as(root).editWeb(restarts, "3").click("Submit", "Review and Apply").
+		sees("Takes effect at once: service web changes")
 	b.click("Configure").fill("port", "5415").click("Review and Apply")
 	b.sees("Refused: the port changes from 5405 to 5415", "cannot be applied", "!Apply Anyway")
 	n.has(t, "!5415")
