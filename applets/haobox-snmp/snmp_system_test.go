@@ -157,7 +157,7 @@ func TestSNMP(t *testing.T) {
 
 	stop()
 	out, err = n.Command("haobox", "test-alert").CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "snmpd must run") {
+	if err == nil || !strings.Contains(string(out), "snmpd must be running") {
 		t.Errorf("an alert without snmpd: %v: %s", err, out)
 	}
 	snmpd("/snmpd-again.log")

@@ -98,7 +98,7 @@ func (l *large) writeHistory() {
 	}
 	lost := l.nodes[3]
 	add(time.Minute, status.Mark{Node: lost, Kind: status.Lost, Level: api.LevelBad,
-		Text: "Token lost: " + lost + " stopped answering", Why: "it crashed, hangs or is cut off"})
+		Text: "Token lost: " + lost + " stopped answering", Why: "it crashed, hung or was cut off"})
 	add(2*time.Second, status.Mark{Node: lost, Kind: status.Fenced, Text: lost + " was fenced"})
 	for i, s := range l.healthy.Services {
 		if to := l.nodes[4+i%5]; s.Node == lost {

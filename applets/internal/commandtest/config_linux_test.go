@@ -123,10 +123,10 @@ func TestApply(t *testing.T) {
 	// Its author goes on with the file, but another one of version 1 would undo that change.
 	n1.Write("/new.xml", strings.Replace(next, "<rm>", "<rm><!-- why -->", 1))
 	n1.run(0, "", "apply /new.xml", "Only comments", "changed: version 3")
-	n2.run(1, twoToChange, "apply -", "made from version 1, and version 3 (fred on n1, haobox config apply ",
+	n2.run(1, twoToChange, "apply -", "based on version 1, but version 3 (fred on n1, haobox config apply ",
 		":/new.xml")
 	n2.run(0, twoToChange, "apply - --overwrite", "changed: version 4")
-	n2.run(1, next, "apply -", "made from version 1")
+	n2.run(1, next, "apply -", "based on version 1")
 	n1.run(0, "", "config history", "fred  n2  haobox config apply -", "\n1 ")
 	n1.run(0, "", "config diff", "--- version 3", `+    <service name="a"/>`)
 	n1.run(0, "", "config diff 1", "are identical")
@@ -195,7 +195,7 @@ func TestRestore(t *testing.T) {
 		`<fencedevice name="e" agent="fence_zvm" passwd="secret:zvm"/></fencedevices>`, 1)
 	n1.run(0, named, "apply -")
 	n1.Must("clusvcadm", "-d", "a")
-	n1.run(1, "", "backup "+config.Path, "is no backup")
+	n1.run(1, "", "backup "+config.Path, "is not a backup")
 	n1.run(0, "", "backup /saved", "/etc/corosync/authkey", "/etc/cluster/secrets/zvm", api.SettingsFile)
 	info, err := os.Stat(filepath.Join(n1.Root, "saved"))
 	if err != nil || info.Mode().Perm() != 0o600 {
@@ -208,7 +208,7 @@ func TestRestore(t *testing.T) {
 
 	n1.run(0, strings.Replace(twoToChange, `<service name="a"/>`, "", 1), "apply - --overwrite")
 	n1.run(0, "", "secret remove zvm")
-	n2.run(0, "", "restore /saved --check", "the secret zvm comes back", `+    <service name="a"/>`, "would change")
+	n2.run(0, "", "restore /saved --check", "the secret zvm is restored", `+    <service name="a"/>`, "would change")
 	n2.run(1, "", "restore /saved", "nothing was done")
 	n2.run(0, "y\n", "restore /saved", "changed: version 4")
 	n2.run(0, "", "restore /saved", "unchanged")

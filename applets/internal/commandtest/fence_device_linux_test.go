@@ -26,7 +26,7 @@ func TestFenceDevices(t *testing.T) {
 
 	n1.run(0, "right\n", add, "n1: proven", "n2: proven", "pdu is active")
 	n1.run(0, "right\n", add, "unchanged")
-	n1.run(1, "right\n", add+" --first", "exists already")
+	n1.run(1, "right\n", add+" --first", "already exists")
 	n1.run(0, "", "fence set pdu --node n3=3 --first")
 	c.n2.run(0, "", "fence show pdu", "ip=pdu1 password=", "n2  method 2 (pdu)  port=2", "n3  method 1 (pdu)  port=3")
 	if conf := inForce(c.n1, c.n2, c.n3); strings.Contains(conf, "right") || secret("pdu") != "right" {

@@ -86,11 +86,11 @@ func Save(env platform.Env, name string) (Summary, error) {
 	case err == nil && info.IsDir():
 		name = path.Join(name, DefaultName(a.Conf, a.Time.Local()))
 	case name == "-" || err == nil && !info.Mode().IsRegular():
-		return Summary{}, fmt.Errorf("%s is no file: give the name of a file or of a folder", name)
+		return Summary{}, fmt.Errorf("%s is not a regular file: name a file or a directory", name)
 	case err == nil && info.Size() > 0:
 		_, err = Open(env.FS, name)
 		if err != nil {
-			return Summary{}, fmt.Errorf("%s is there already, and is no backup: give another name", name)
+			return Summary{}, fmt.Errorf("%s already exists and is not a backup: choose another name", name)
 		}
 	}
 	data, err := a.bytes()
@@ -107,7 +107,7 @@ func Save(env platform.Env, name string) (Summary, error) {
 func collect(env platform.Env) (*Archive, error) {
 	conf, err := localnode.RunningConfig(env)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errors.New("this machine belongs to no cluster, so there is nothing to save")
+		return nil, errors.New("this machine is not in a cluster, so there is nothing to back up")
 	}
 	if err != nil {
 		return nil, err
@@ -222,7 +222,7 @@ func (a *Archive) bytes() ([]byte, error) {
 		f := files[name]
 		size += len(f.data)
 		if size > maxSize {
-			return nil, fmt.Errorf("with %s, it would have more than %d MiB", name, maxSize>>20)
+			return nil, fmt.Errorf("with %s, the backup would exceed %d MiB", name, maxSize>>20)
 		}
 		headErr := w.WriteHeader(&tar.Header{
 			Name: strings.TrimPrefix(name, "/"), Size: int64(len(f.data)), Mode: int64(f.mode), ModTime: f.time,
@@ -247,7 +247,7 @@ func Open(files platform.FS, name string) (*Archive, error) {
 			`"haobox config apply" takes a cluster.conf`, name, err)
 	}
 	if a.Format != format {
-		return nil, fmt.Errorf("%s was made by a later release of haobox: update this one", name)
+		return nil, fmt.Errorf("%s was made by a newer release of haobox: update haobox on this machine", name)
 	}
 	a.File = name
 	return a, nil

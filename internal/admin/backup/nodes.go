@@ -44,7 +44,7 @@ func keepNodes(saved, present *config.Config) (doc *xmldoc.Document, notes []str
 		edit.LeaveDomains(doc, name)
 	}
 	if added != nil {
-		notes = append(notes, fmt.Sprintf("the backup lacks %s; what the cluster has of that stays",
+		notes = append(notes, fmt.Sprintf("the backup does not contain %s, which the restore leaves unchanged",
 			strings.Join(added, ", ")))
 	}
 	if gone != nil {

@@ -79,13 +79,13 @@ func Prepare(ctx context.Context, l operate.Local, a *Archive, o Options) (*Rest
 	r := &Restore{Backup: a.Summary, local: l, archive: a, options: o}
 	own := l.OwnCluster(ctx)
 	if own != nil && own.Name != a.Conf.Name {
-		return nil, fmt.Errorf(`this node belongs to cluster %s, and the backup to %s: "haobox cluster destroy" or `+
-			`"haobox node remove" frees the node`, own.Name, a.Conf.Name)
+		return nil, fmt.Errorf("this node belongs to cluster %s, and the backup to %s: "+
+			`first run "haobox cluster destroy" or "haobox node remove"`, own.Name, a.Conf.Name)
 	}
 	status, err := localnode.Status(ctx, l.Env)
 	if err != nil && !errors.Is(err, cluster.ErrNotRunning) && !errors.Is(err, corosync.ErrNotRunning) &&
 		!errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("find out whether the cluster runs on this node: %w", err)
+		return nil, fmt.Errorf("find out whether the cluster is running on this node: %w", err)
 	}
 	if slices.Contains(status.Members(), status.Local) && !runsSample(ctx, l.Env) {
 		return r, r.prepareApply(ctx, status)
@@ -122,11 +122,11 @@ func (r *Restore) prepareApply(ctx context.Context, status cluster.Status) error
 	text, _ := files.ReadFile(corosyncconf.Path)
 	present, err := localnode.ReadConfig(r.local.Env, config.RunningPath, localnode.Running)
 	if err != nil || corosyncconf.Foreign(text) {
-		return errors.New(`corosync runs another cluster on this node: stop that first`)
+		return errors.New("corosync is running another cluster on this node: stop that first")
 	}
 	if !status.Quorate {
-		return errors.New(`this node has no quorum, and other nodes may run without it: wait for quorum, or run ` +
-			`"haobox node stop" here and restore again`)
+		return errors.New("this node has no quorum, and other nodes may be running without it: wait for quorum, " +
+			`or run "haobox node stop" here and restore again`)
 	}
 	r.Mode, r.Quorate = Apply, true
 	notes := r.withPresentNodes(present)
@@ -137,9 +137,9 @@ func (r *Restore) prepareApply(ctx context.Context, status cluster.Status) error
 		case saved[name] == "":
 			continue // The members say if it is missing.
 		case err != nil:
-			r.missing, notes = append(r.missing, name), append(notes, "the secret "+name+" comes back")
+			r.missing, notes = append(r.missing, name), append(notes, "the secret "+name+" is restored")
 		case value != saved[name]:
-			notes = append(notes, "the secret "+name+" has changed since the backup, and keeps its present value")
+			notes = append(notes, "the secret "+name+" has changed since the backup, and keeps its current value")
 		}
 	}
 	for _, name := range namedFiles(next) {

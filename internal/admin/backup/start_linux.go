@@ -54,7 +54,7 @@ func (r *Restore) prepareStart(ctx context.Context, own *config.Config) error {
 	}
 	keepsKey := present != nil && ways[0].Key != nil && keyPath(present) == keyPath(a.Conf)
 	ways = append(ways, rollout.KnownConfig{Conf: a.Conf, Key: a.files[keyPath(a.Conf)].data})
-	r.options.Progress("looking for nodes of cluster " + a.Conf.Name + " that run")
+	r.options.Progress("looking for running nodes of cluster " + a.Conf.Name)
 	found, err := r.local.Search(ctx, ways)
 	if err != nil {
 		return fmt.Errorf("nothing was done: %w", err)
@@ -73,8 +73,8 @@ func (r *Restore) prepareStart(ctx context.Context, own *config.Config) error {
 	r.Version = conf.Version
 	r.node, err = r.local.NameIn(ctx, conf)
 	if err != nil {
-		return fmt.Errorf(`this machine is none of the nodes %s (%w): correct its name, or add it with "haobox join"`,
-			strings.Join(nodeNames(conf), ", "), err)
+		return fmt.Errorf("this machine is not one of the nodes %s (%w): correct its name, "+
+			`or add it with "haobox join"`, strings.Join(nodeNames(conf), ", "), err)
 	}
 	o := config.Options{Rules: localnode.Rules(ctx, env, r.doc, nil)}
 	if fault := config.Validate(r.doc, o).FirstFatal(); fault != nil {
@@ -114,7 +114,7 @@ func (r *Restore) follow(found rollout.Found) {
 	if found.Quorate {
 		r.Mode = Rejoin
 	}
-	r.Notes = []string{fmt.Sprintf("the cluster runs on %s, so this node takes version %d from there",
+	r.Notes = []string{fmt.Sprintf("the cluster is running on %s, so this node fetches version %d from there",
 		strings.Join(found.Nodes, ", "), found.Conf.Version)}
 	saved, _ := keepNodes(r.archive.Conf, found.Conf)
 	if confchange.SaysMore(saved, r.doc) {
@@ -137,7 +137,7 @@ func (r *Restore) raiseAbove(present *config.Config) {
 func (r *Restore) start(ctx context.Context) error {
 	err := r.placeFiles(ctx)
 	if err != nil {
-		return fmt.Errorf("put the files in place: %w", err)
+		return fmt.Errorf("install the files: %w", err)
 	}
 	r.options.Progress("the files are in place; starting the cluster on " + r.node)
 	err = r.options.Start(ctx)
@@ -159,7 +159,8 @@ func (r *Restore) start(ctx context.Context) error {
 			r.options.Progress("waiting for " + missing)
 		}
 		if r.local.Env.Clock.Sleep(ctx, startEvery) != nil {
-			return fmt.Errorf(`the files are in place, but this node still waits for %s: see "haobox doctor"`, told)
+			return fmt.Errorf(`the files are in place, but this node is still waiting for %s: see "haobox doctor"`,
+				told)
 		}
 	}
 	r.adviseOthers()
@@ -267,12 +268,12 @@ func (r *Restore) adviseOthers() {
 		}
 	}
 	if absent != nil {
-		r.Next = append(r.Next, fmt.Sprintf(`On %s, run "haobox cluster restore" with the same file. A node that still has `+
-			"its files only needs to start.", strings.Join(absent, ", ")))
+		r.Next = append(r.Next, fmt.Sprintf(`On %s, run "haobox cluster restore" with the same file. `+
+			"A node that still has its files only needs to start.", strings.Join(absent, ", ")))
 	}
 	if !r.Quorate {
 		r.Next = append(r.Next, "Services start when enough nodes are back for quorum.")
 	}
 	r.Next = append(r.Next,
-		`A node that this configuration lacks must stay off, or be emptied and added with "haobox join".`)
+		`A node that is not in this configuration must stay off, or be wiped and added with "haobox join".`)
 }

@@ -65,7 +65,7 @@ func (c Cluster) Admit(ctx context.Context, certificate []byte) ([]Admission, er
 // Grant is Admit on this node. Root of a member is root on all of them already, so this gives it no new power.
 func (c Cluster) Grant(ctx context.Context, in Console) (fingerprint string, err error) {
 	if from := rpc.OriginOf(ctx).Node; from != "" {
-		c.Env.Log.Warn(fmt.Sprintf("node %s has this node start ricci, and trust the client %s",
+		c.Env.Log.Warn(fmt.Sprintf("node %s asks this node to start ricci and trust the client %s",
 			from, trust.Short(in.Target())))
 	}
 	if err := Systemctl(ctx, c.Env, "enable", "--now", "haobox-ricci.service"); err != nil {
@@ -75,7 +75,7 @@ func (c Cluster) Grant(ctx context.Context, in Console) (fingerprint string, err
 		return "", err
 	}
 	if err := (&truststore.Clients{FS: c.Env.FS}).Grant(in.Certificate, c.Env.Clock.Now()); err != nil {
-		return "", fmt.Errorf("have ricci trust luci: %w", err)
+		return "", fmt.Errorf("make ricci trust luci: %w", err)
 	}
 	return fingerprint, nil
 }

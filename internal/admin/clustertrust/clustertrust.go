@@ -48,11 +48,11 @@ func (c Cluster) Sync(ctx context.Context, _ rpc.None) (trust.Report, error) {
 func (c Cluster) Revoke(ctx context.Context, what trust.RevocationRequest) (r trust.Report, err error) {
 	switch {
 	case len(what.Nodes) == 0 && len(what.IDs) == 0:
-		return r, rpc.Errorf(rpc.Invalid, `give an ID of "haobox security trust list", or --node`)
+		return r, rpc.Errorf(rpc.Invalid, `give an ID from "haobox security trust list", or --node`)
 	case slices.ContainsFunc(what.Nodes, func(name string) bool { return name == "" || name[0] == '-' }):
 		return r, rpc.Errorf(rpc.Invalid, "--node needs the name of a node")
 	case what.After < 0, what.After > 0 && len(what.Nodes) > 0:
-		return r, rpc.Errorf(rpc.Invalid, "--after takes a time that is not negative, and does not go with --node")
+		return r, rpc.Errorf(rpc.Invalid, "--after must not be negative, and cannot be combined with --node")
 	case len(what.Nodes) > 0:
 		return c.revokeNodes(ctx, what)
 	}
@@ -70,7 +70,7 @@ func (c Cluster) Revoke(ctx context.Context, what trust.RevocationRequest) (r tr
 		case !slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id && x.Kind == trust.Key }):
 			ends = append(ends, trust.Revocation{ID: id})
 		case what.After > 0:
-			return r, rpc.Errorf(rpc.Invalid, "the key has no end: revoke it without --after to change it now")
+			return r, rpc.Errorf(rpc.Invalid, "the key cannot expire: revoke it without --after to change it now")
 		default:
 			newKey = true
 		}

@@ -43,7 +43,7 @@ func (c Cluster) inventory(ctx context.Context) (*inventory, error) {
 	local := localnode.DisplayName(ctx, env, conf)
 	own, err := s.clients.Records(conf, env.Clock.Now())
 	if err != nil {
-		return nil, fmt.Errorf("read whom this node trusts: %w", err)
+		return nil, fmt.Errorf("read this node's trusted clients: %w", err)
 	}
 	s.Trusts, s.Revocations = trust.Merge(nil, local, own.Trusts), own.Revocations
 	if conf == nil {
@@ -134,7 +134,8 @@ func (s *inventory) find(start string) (string, error) {
 	}
 	id, err := truststore.Select(all, start)
 	if err == nil && id == "" {
-		err = fmt.Errorf("no node that answers has a trust with the ID %s: \"haobox security trust list\" shows them", start)
+		err = fmt.Errorf(`no reachable node has a trust entry with the ID %s: "haobox security trust list" shows them`,
+			start)
 	}
 	return id, err
 }

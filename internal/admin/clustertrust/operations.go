@@ -26,11 +26,11 @@ const (
 // because it protects luci's own certificate.
 var (
 	List = rpc.Operation[rpc.None, trust.Report]{
-		Name: "trust.list", Summary: "List whom the members trust.",
+		Name: "trust.list", Summary: "List the clients and keys that the members trust.",
 		Permission: access.ChangeNodes, ReadOnly: true, Limit: listLimit,
 	}
 	Revoke = rpc.Operation[trust.RevocationRequest, trust.Report]{
-		Name: "trust.revoke", Summary: "End trusts on all members, or all trust in nodes that were removed.",
+		Name: "trust.revoke", Summary: "Revoke trusted clients or removed nodes on all members.",
 		Permission: access.Administer, Limit: revokeLimit,
 	}
 	Sync = rpc.Operation[rpc.None, trust.Report]{

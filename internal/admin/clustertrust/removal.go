@@ -39,7 +39,7 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 		}
 	}
 	if i := slices.IndexFunc(what.IDs, func(id string) bool { return !trust.IsID(id) }); i >= 0 {
-		return r, rpc.Errorf(rpc.Invalid, "%q is not a whole ID: revoke it without --node", what.IDs[i])
+		return r, rpc.Errorf(rpc.Invalid, "%q is not a full ID: revoke it without --node", what.IDs[i])
 	}
 	var ends []trust.Revocation
 	for _, node := range what.Nodes {
@@ -156,7 +156,8 @@ func (c Cluster) wipeNode(ctx context.Context, conf *config.Config, node, keep s
 	theirs, err := Wipe.Run(ctx, removed, WipeRequest{Cluster: conf.Name, Node: node, Keep: keep}, rpc.Relay(ctx))
 	if err != nil {
 		r.Left = append(r.Left,
-			fmt.Sprintf("node %s was not wiped; do not start the cluster there, but run \"haobox security trust wipe %s\": %v",
+			fmt.Sprintf("node %s was not wiped; do not start the cluster there, "+
+				`but run "haobox security trust wipe %s": %v`,
 				node, conf.Name, err))
 		return nil
 	}
@@ -187,11 +188,11 @@ func (c Cluster) changeKey(ctx context.Context, r *trust.Report, gone ...string)
 		if _, err := c.Env.FS.Stat(file); err != nil {
 			return // The embedded engine needs no key.
 		}
-		err = errors.New("only corosync can change it while it runs")
+		err = errors.New("it can only be changed while corosync is running")
 	}
 	if err != nil {
-		r.Left = append(r.Left, fmt.Sprintf("the cluster keeps its key (%v), and who has it is root on all nodes; "+
-			`mend that, then run "haobox security key"`, err))
+		r.Left = append(r.Left, fmt.Sprintf("the cluster keeps its key (%v), and anyone who has it is root on all "+
+			`nodes; fix that, then run "haobox security key"`, err))
 		return
 	}
 	r.Done = append(r.Done, strings.TrimSpace(change.Report()))
@@ -204,7 +205,7 @@ func (c Cluster) Wipe(ctx context.Context, in WipeRequest) (trust.Report, error)
 	if rpc.OriginOf(ctx).Console != "" {
 		in.Home = ""
 		if in.Node == "" {
-			return trust.Report{}, rpc.Errorf(rpc.Invalid, "name the node that is to be wiped")
+			return trust.Report{}, rpc.Errorf(rpc.Invalid, "name the node to wipe")
 		}
 	}
 	if conf, err := config.Load(c.Env.FS, config.Path); err == nil && in.Node != "" {
@@ -215,7 +216,7 @@ func (c Cluster) Wipe(ctx context.Context, in WipeRequest) (trust.Report, error)
 	if c.isRunning("fenced") || c.isRunning("rgmanager") {
 		return trust.Report{}, truststore.ErrRunning
 	}
-	done := "this machine has no cluster.conf of " + in.Cluster
+	done := "this machine has no cluster.conf for " + in.Cluster
 	var databases []string
 	r, err := truststore.Wipe(c.Env, in.Cluster, in.Keep, in.Home, func() error {
 		done = "removed this machine's copies of the configuration, the key and the secrets, and its clients"

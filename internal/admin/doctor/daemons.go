@@ -28,7 +28,7 @@ func checkDaemons(f *Facts, r *report) string {
 	r.problems(severity.Warning, selfcheck.Replaced(here, f.Replaced))
 	for _, fault := range f.Unreachable {
 		r.add(severity.Warning, fault,
-			"repair that before you change the cluster; fencing and failover do not need it")
+			"fix that before you change the cluster; fencing and failover do not need it")
 	}
 	self := ""
 	if i := slices.IndexFunc(f.Reports,
@@ -65,7 +65,7 @@ func checkDaemons(f *Facts, r *report) string {
 	if len(f.Reports) == 0 {
 		return ""
 	}
-	return "the reports of " + phrase.Count(len(f.Reports), "node") + " show nothing else"
+	return "the reports of " + phrase.Count(len(f.Reports), "node") + " show no other problems"
 }
 
 // foundElsewhere reports whether a problem of "haobox status" comes from a report, or is a finding of another check.

@@ -133,7 +133,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			plant(func(f *Facts) { f.Conf, f.Fault = nil, "cluster.conf:3:1: not well-formed" }),
 			`^problem config .*not well-formed -> correct`},
 		{"two nodes with one id", another(`nodeid="2"`, `nodeid="1"`),
-			`^problem config line 5: nodeid 1 is already used by node cnode1.*no node joins`},
+			`^problem config line 5: nodeid 1 is already used by node cnode1.*from joining`},
 		{"a reference to nothing", another(`<service name="web">`, `<service name="web"><ip ref="1.2.3.4"/>`),
 			`^problem config line 10: reference to ip .* -> correct`},
 		{"a token too short for the quorum disk", another(`<rm>`, `<totem token="5000"/><rm>`),
@@ -195,7 +195,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"a port of nobody knows whom", plant(func(f *Facts) { f.UDP[5404] = "" }),
 			`^unknown ports UDP port 5404 is in use.* -> run this command as root`},
 		{"a firewall that is closed", plant(func(f *Facts) { f.Closed = []Zone{{"public", f.neededPorts()}} }),
-			`^problem firewall .* zone public does not let in 5404/udp and 5405/udp -> firewall-cmd --zone=public ` +
+			`^problem firewall .* zone public does not allow 5404/udp and 5405/udp -> firewall-cmd --zone=public ` +
 				`--add-service=haobox && .* safe$`},
 		{"a service that no client reaches", plant(withPorts(api.FirewallPort{Port: 80, Access: api.PortClosed})),
 			`^warning clients shop on n2: the firewall blocks port 80 .* -> .*set shop --open-port 80`},
@@ -234,10 +234,10 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"a method that cannot be checked", plant(func(f *Facts) {
 			f.Fencing = []ondemand.MethodResult{{Node: "cnode1", Method: 1, Skipped: true}}
 			f.FencingStopped = "interrupted"
-		}), `^unknown fencing 1 of 2 methods of fencing could not be tried: interrupted`},
+		}), `^unknown fencing 1 of 2 methods for fencing could not be tested: interrupted`},
 		{"a fence device that hangs", plant(func(f *Facts) {
 			f.Fencing, f.FencingStopped = f.Fencing[:1], "no answer within 1m0s"
-		}), `^unknown fencing 1 of 2 methods of fencing could not be tried: no answer within 1m0s`},
+		}), `^unknown fencing 1 of 2 methods for fencing could not be tested: no answer within 1m0s`},
 		{"no fence agent", plant(func(f *Facts) { f.Agents["fence_zvm"] = "file does not exist" }),
 			`^problem agents fence device ZVM cannot work: there is no agent fence_zvm`},
 		{"no OCF agent", plant(func(f *Facts) { delete(f.Files, "/usr/lib/ocf/resource.d/heartbeat/pgsql") }),

@@ -31,7 +31,7 @@ func examineMachine(ctx context.Context, env platform.Env, n driver.Node) (f dri
 	}
 	// The check "fencing" reports a hypervisor that does not answer.
 	v, _ := hypervisor.Drivers().CheckMachine(ctx, env, n.Conf, n.Name)
-	text := "this machine does not say which guest or partition it is"
+	text := "this machine does not report which guest or partition it is"
 	if name := cmp.Or(v.Machine.Guest, v.Machine.Name()); name != "" {
 		text = "this machine is " + name
 	}

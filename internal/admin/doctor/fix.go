@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -25,7 +26,7 @@ func Fix(ctx context.Context, env platform.Env, all []Finding) (ran bool) {
 			if err := openFirewall(ctx, f.Open); err != nil {
 				result = "failed: " + err.Error()
 			}
-			fmt.Fprintf(env.Stderr, "%s\n  opening them, now and for good: %s\n", f.Text, result)
+			fmt.Fprintf(env.Stderr, "%s\n  opening them, now and permanently: %s\n", f.Text, result)
 			continue
 		}
 		fmt.Fprintf(env.Stderr, "%s\n  running: %s\n", f.Text, f.Fix)
@@ -39,14 +40,14 @@ func Fix(ctx context.Context, env platform.Env, all []Finding) (ran bool) {
 		case err != nil:
 			result = "failed: " + err.Error()
 		case res.TimedOut:
-			result = fmt.Sprintf("failed: ended after %v", fixLimit)
+			result = fmt.Sprintf("failed: timed out after %v", phrase.Duration(fixLimit))
 		case !res.OK():
 			result = "failed: " + strings.TrimSpace(out.String())
 		}
 		fmt.Fprintf(env.Stderr, "  %s\n", result)
 	}
 	if !ran {
-		fmt.Fprintln(env.Stderr, "nothing that --fix can do")
+		fmt.Fprintln(env.Stderr, "nothing for --fix to do")
 	}
 	return ran
 }

@@ -36,6 +36,7 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/quorumdisk/device"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
@@ -59,7 +60,7 @@ const (
 )
 
 // errRoot is the answer to other users.
-var errRoot = errors.New("only root can find this out: run this command as root")
+var errRoot = errors.New("only root can check this: run this command as root")
 
 // answer puts what was found out into the facts.
 type answer = func(*Facts)
@@ -159,7 +160,7 @@ func gather(
 		seen[r.check] = true
 		switch {
 		case errors.Is(r.err, context.DeadlineExceeded), errors.Is(r.err, os.ErrDeadlineExceeded):
-			out.Unanswered[r.check] = fmt.Sprintf("no answer within %v", r.limit)
+			out.Unanswered[r.check] = fmt.Sprintf("no answer within %v", phrase.Duration(r.limit))
 		case errors.Is(r.err, fs.ErrPermission):
 			out.Unanswered[r.check] = errRoot.Error()
 		case r.err != nil:
@@ -489,15 +490,14 @@ func (e examiner) fencing(ctx context.Context, f *Facts) (answer, error) {
 	domain, err := api.NewClient(e.env.FS).WithLimit(corosyncLimit).FenceDomain(ctx)
 	if err == nil && len(domain.Victims) > 0 {
 		return nil,
-			errors.New("not asked, because fenced is fencing a node now and would have to wait; " +
-				"haobox status shows how far it is")
+			errors.New(`skipped, so as not to delay a fencing that is in progress; "haobox status" shows its progress`)
 	}
 	checker := ondemand.NewChecker(e.env, f.Conf, ondemand.CheckOptions{Drivers: hypervisor.Drivers(), NoRecord: true})
 	results, err := checker.CheckAll(ctx)
 	stopped := ""
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		stopped = fmt.Sprintf("no answer within %v", fenceLimit)
+		stopped = fmt.Sprintf("no answer within %v", phrase.Duration(fenceLimit))
 	case errors.Is(err, context.Canceled):
 		stopped = "interrupted"
 	}
@@ -613,7 +613,7 @@ func unlinked(
 	for _, guest := range smapi.WithoutLink(links, slices.Sorted(maps.Values(guests))) {
 		switch power, err := client.ImageStatus(ctx, guest); {
 		case err != nil:
-			return nil, fmt.Errorf("ask z/VM whether %s runs: %w", guest, err)
+			return nil, fmt.Errorf("ask z/VM whether %s is running: %w", guest, err)
 		case power == smapi.PowerOn:
 			out = append(out, guest)
 		}

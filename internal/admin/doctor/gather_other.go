@@ -12,7 +12,7 @@ import (
 
 // Gather fails: the nodes of a cluster run Linux.
 func Gather(context.Context, platform.Env, *sync.WaitGroup) (*Facts, error) {
-	return nil, errors.New("nodes of a cluster run Linux")
+	return nil, errors.New("cluster nodes must run Linux")
 }
 
 func openFirewall(context.Context, *Zone) error { return errors.ErrUnsupported }

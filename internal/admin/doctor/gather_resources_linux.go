@@ -40,7 +40,7 @@ func (e examiner) databases(ctx context.Context, f *Facts) (found []api.Finding)
 		for _, fault := range faults {
 			found = append(found, api.Finding{Verdict: severity.Problem,
 				Text: "postgres:" + res.Name() + ": " + fault,
-				Fix:  `see postgres.sh(8); "haobox service add" on the primary repairs the role when it is repeated`})
+				Fix:  `see postgres.sh(8); to repair the role, repeat "haobox service add" on the primary`})
 		}
 	}
 	return found

@@ -15,18 +15,17 @@ func otherCluster(f *Facts, r *report) bool {
 		r.add(severity.Problem, f.StaysOut.Problem(), f.StaysOut.Remedy)
 		return true
 	case m.Sample:
-		r.add(severity.Warning, "this node is in no cluster yet: corosync runs the sample cluster of its package",
+		r.add(severity.Warning, "this node is not in a cluster yet: corosync is running its package's sample cluster",
 			corosyncconf.ReplaceSample)
 	case len(m.Differences) == 0:
 		return false
 	case m.Connect() == nil:
 		r.add(severity.Problem,
-			fmt.Sprintf("corosync and cluster.conf differ, which is right only during a change: %v", m),
-			"finish the change: correct cluster.conf, raise its config_version, then cman_tool version -r")
+			fmt.Sprintf("corosync and cluster.conf differ, which is expected only during a change: %v", m),
+			`finish the change: correct cluster.conf, raise its config_version, and run "cman_tool version -r"`)
 	case f.Status == nil:
 		r.add(severity.Problem,
-			fmt.Sprintf("%s does not have the cluster of cluster.conf, so no daemon will start: %v",
-				corosyncconf.Path, m),
+			fmt.Sprintf("%s does not match cluster.conf, so no daemon will start: %v", corosyncconf.Path, m),
 			corosyncconf.ReplaceOther)
 	default:
 		r.add(severity.Problem, fmt.Sprintf("%v, so no daemon starts: %v", corosyncconf.ErrOtherCluster, m),

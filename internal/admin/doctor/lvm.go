@@ -22,7 +22,7 @@ func checkVolumes(f *Facts, r *report) string {
 			text, fix, _ := strings.Cut(strings.TrimPrefix(v.Fault, "HA LVM:  "), "; ")
 			r.add(severity.Problem, v.Resource+": "+text, fix)
 		}
-		fine = append(fine, v.Resource+" is guarded by "+v.Guard)
+		fine = append(fine, v.Resource+" is protected by "+v.Guard)
 	}
 	return strings.Join(fine, "; ")
 }

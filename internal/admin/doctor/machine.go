@@ -60,8 +60,8 @@ func checkKernel(f *Facts, r *report) string {
 					"there is no list of its modules in /lib/modules", module, why), "")
 		} else {
 			r.add(severity.Problem, fmt.Sprintf("this kernel has no %s, which %s needs", module, why),
-				"install the package with the other modules of this kernel (kernel-modules-extra, "+
-					"linux-modules-extra), or boot the kernel that is installed")
+				"install this kernel's extra modules (kernel-modules-extra, linux-modules-extra), "+
+					"or boot the kernel that is installed")
 		}
 	}
 	for _, agent := range f.fenceAgents() {
@@ -120,7 +120,7 @@ var remedies = []struct {
 }
 
 // correctPort is the remedy for a fence device that controls another machine than its node.
-const correctPort = "correct port of the device below this node in cluster.conf"
+const correctPort = "correct the port of this node's fence device in cluster.conf"
 
 // remedyFor returns what to do about a method that has failed, and the cause. The cause is "" if it is not known.
 func remedyFor(m ondemand.MethodResult) (fix, cause string) {
@@ -189,13 +189,13 @@ func checkFencing(f *Facts, r *report) string {
 	}
 	if tested < methods {
 		r.add(severity.Unknown,
-			fmt.Sprintf("%d of %s of fencing could not be tried: %s",
+			fmt.Sprintf("%d of %s for fencing could not be tested: %s",
 				methods-tested, phrase.Count(methods, "method"), refused), "haobox fence check")
 	}
 	if methods == 0 {
 		return "" // config says so
 	}
-	return fmt.Sprintf("%s answered; fence_node NODE, which switches the node off, is the full proof",
+	return fmt.Sprintf(`%s answered; for a full test, "haobox node fence NODE" switches a node off`,
 		phrase.Count(tested-skipped, "method"))
 }
 
@@ -233,7 +233,7 @@ func Needs(set *resource.Set) (out []Need) {
 		switch res.Rule.Type {
 		case "ocf":
 			if a, ok := resource.ParseOCFAgent(res.Value("agent")); ok {
-				file, fix = a.File(), "install the package with it (resource-agents)"
+				file, fix = a.File(), "install the package that provides it (resource-agents)"
 			}
 		case "script":
 			file = res.Value("file")
@@ -319,7 +319,7 @@ func checkAgents(f *Facts, r *report) string {
 		if why := f.Agents[d.Agent]; why != "" {
 			r.add(severity.Problem, fmt.Sprintf("fence device %s cannot work: there is no agent %s (%s)", d.Name,
 				d.Agent, why),
-				"install the package with it (fence-agents)")
+				"install the package that provides it (fence-agents)")
 		}
 	}
 	for _, n := range Needs(f.resourceSet()) {
@@ -355,7 +355,7 @@ func checkQuorumDisk(f *Facts, r *report) string {
 		}
 		r.add(severity.Problem, strings.TrimSuffix("there is no quorum disk "+what+" on this machine: "+f.DiskFault,
 			": "),
-			fix+"; only a new disk is labelled, on one node: mkqdisk -c DEVICE -l LABEL")
+			fix+"; if the disk is new, label it on one node: mkqdisk -c DEVICE -l LABEL")
 		return ""
 	}
 	if len(f.Disks) > 1 {
@@ -402,12 +402,12 @@ func checkSELinux(f *Facts, r *report) string {
 		v = severity.Problem
 	}
 	if f.ConfinedDLM {
-		r.add(v, "SELinux keeps dlm_controld from asking fenced: GFS2 and lvmlockd stay blocked after a node fails",
+		r.add(v, "SELinux prevents dlm_controld from asking fenced: GFS2 and lvmlockd stay blocked after a node fails",
 			"install the package haobox-selinux")
 	}
 	parts := strings.Split(f.Label, ":")
 	if len(parts) > 2 && parts[2] != "bin_t" && !strings.HasSuffix(parts[2], "_exec_t") {
-		r.addSafe(v, fmt.Sprintf("SELinux keeps systemd from starting %s: it has the type %s", f.Program, parts[2]),
+		r.addSafe(v, fmt.Sprintf("SELinux prevents systemd from starting %s: it has the type %s", f.Program, parts[2]),
 			"restorecon -F -v "+shell.Word(f.Program))
 	}
 	return f.SELinux

@@ -27,10 +27,10 @@ func checkConfig(f *Facts, r *report) string {
 	switch {
 	case f.Conf == nil && f.Fault == "":
 		r.add(severity.Warning, "there is no "+f.File+": only this machine was checked",
-			`make a cluster with "haobox init", or join one with "haobox join"`)
+			`create a cluster with "haobox init", or join one with "haobox join"`)
 		return ""
 	case f.Conf == nil:
-		r.add(severity.Problem, f.Fault, "correct the file; ccs_config_validate checks it")
+		r.add(severity.Problem, f.Fault, `correct the file; "haobox config check" checks it`)
 		return ""
 	}
 	ocf := func(a resource.OCFAgent) *resource.Rule { return f.OCF[a] }
@@ -42,7 +42,7 @@ func checkConfig(f *Facts, r *report) string {
 		case i.Severity == severity.Warning:
 			r.add(severity.Warning, text, "")
 		case stops != nil && i.Pos == stops.Pos && i.Text == stops.Text:
-			r.add(severity.Problem, text+": with this no node joins the cluster", "correct "+f.File)
+			r.add(severity.Problem, text+": this prevents all nodes from joining the cluster", "correct "+f.File)
 		default:
 			r.add(severity.Problem, text, "correct "+f.File)
 		}
@@ -90,14 +90,15 @@ func checkMembers(f *Facts, r *report) string {
 		r.add(severity.Problem,
 			fmt.Sprintf("the cluster uses a newer cluster.conf than this node, which has version %d: %s",
 				mine.Version, list(newer)),
-			"cman_tool join takes it over; if this node is a member: copy it here, then cman_tool version -r")
+			`"haobox node start" fetches it; if this node is already a member, `+
+				`copy the file here and run "cman_tool version -r"`)
 	}
 	r.problems(severity.Problem, health.CompareConfigs(configs))
 	if len(silent) > 0 {
 		r.add(severity.Unknown,
-			fmt.Sprintf("%s did not say which cluster.conf %s: the cluster does not run there, has another key, "+
-				"or a firewall is in between", list(silent), verb(silent, "it has", "they have")),
-			fmt.Sprintf("if it runs there: open UDP port %d", confPort(f.Conf)))
+			fmt.Sprintf("%s did not say which cluster.conf %s: the cluster is not running there, has another key, "+
+				"or a firewall blocks it", list(silent), verb(silent, "it has", "they have")),
+			fmt.Sprintf("if the cluster is running there, open UDP port %d", confPort(f.Conf)))
 	}
 	return "the same on " + list(same)
 }
@@ -172,7 +173,7 @@ func checkNames(f *Facts, r *report) string {
 				"or its addresses", list(rollout.NodeNames(f.Conf)), f.Host),
 			"correct the host name, /etc/hosts or the names in cluster.conf")
 	}
-	const hosts = "correct /etc/hosts, the same on every node"
+	const hosts = "correct /etc/hosts, and keep it identical on all nodes"
 	owner, missing := map[netip.Addr]string{}, []string{}
 	for _, name := range firewall.Hosts(f.Conf) {
 		if slices.Contains(f.Unresolved, name) {
@@ -190,7 +191,8 @@ func checkNames(f *Facts, r *report) string {
 			!localnode.Resolves(name,
 				localnode.Names{Local: f.Local, Lookup: func(string) []netip.Addr { return all }}):
 			r.add(severity.Problem,
-				fmt.Sprintf("%s is this node, but its address, %v, is not one of this machine", name, all[0]), hosts)
+				fmt.Sprintf("%s is this node, but its address, %v, does not belong to this machine",
+					name, all[0]), hosts)
 		}
 		for _, a := range all {
 			if other := owner[a]; other != "" && other != name && !a.IsLoopback() {
@@ -237,7 +239,7 @@ func checkPorts(f *Facts, r *report) string {
 				"run this command as root")
 		} else {
 			r.add(severity.Problem, fmt.Sprintf("the cluster needs UDP port %d, but %s uses it", p, program),
-				"stop "+program+", or set port of cman in cluster.conf")
+				"stop "+program+", or set the port of <cman> in cluster.conf")
 		}
 	}
 	return "UDP " + strings.Trim(fmt.Sprint(all), "[]") + ": free or used by the cluster"
@@ -275,14 +277,14 @@ func checkFirewall(f *Facts, r *report) string {
 			command += " --add-service=haobox-modclusterd"
 		}
 		r.all = append(r.all, Finding{Verdict: severity.Problem, Check: r.check, Safe: true, Open: &z,
-			Text: fmt.Sprintf("the firewall keeps other nodes away, now or after a reload: zone %s does not let in %s",
+			Text: fmt.Sprintf("the firewall blocks the other nodes, now or after a reload: zone %s does not allow %s",
 				z.Name, list(z.Ports)),
 			Fix: command + " && " + command + " --permanent"})
 	}
 	if !f.Firewall {
 		return ""
 	}
-	return "firewalld lets in the other nodes"
+	return "firewalld allows traffic from the other nodes"
 }
 
 // checkServicePorts checks whether the firewalls of all nodes let clients reach the services.
@@ -321,17 +323,17 @@ const maxClockOffset = time.Second
 func checkClock(f *Facts, r *report) string {
 	if !f.Synchronised {
 		r.add(severity.Warning,
-			"the clock of this machine is not synchronised: logs of the nodes do not fit together, "+
+			"the clock of this machine is not synchronised: the nodes' logs cannot be compared, "+
 				"and certificates can seem to have expired", "systemctl enable --now chronyd (Debian: chrony)")
 	}
 	near := []string{}
 	for _, name := range slices.Sorted(maps.Keys(f.Clocks)) {
 		switch d := f.Clocks[name].Round(time.Millisecond); {
 		case d >= maxClockOffset:
-			r.add(severity.Warning, fmt.Sprintf("the clock of %s is %v ahead of this one", name, d),
+			r.add(severity.Warning, fmt.Sprintf("the clock of %s is %v ahead of this one", name, phrase.Duration(d)),
 				"synchronise both: chronyc tracking")
 		case d <= -maxClockOffset:
-			r.add(severity.Warning, fmt.Sprintf("the clock of %s is %v behind this one", name, -d),
+			r.add(severity.Warning, fmt.Sprintf("the clock of %s is %v behind this one", name, phrase.Duration(-d)),
 				"synchronise both: chronyc tracking")
 		default:
 			near = append(near, name)

@@ -29,5 +29,6 @@ func checkStoragePause(f *Facts, r *report) string {
 				t.What, t.After.Seconds(), pause.Seconds()), t.Fix)
 		}
 	}
-	return fmt.Sprintf("no timeout of multipath, iSCSI, FCP, DASD or sbd ends a pause of %.0f s", pause.Seconds())
+	return fmt.Sprintf("no timeout of multipath, iSCSI, FCP, DASD or sbd expires during a pause of %.0f s",
+		pause.Seconds())
 }

@@ -39,14 +39,14 @@ func Times(c *config.Config) []Time {
 
 	t := c.Totem
 	if len(corosyncconf.Ports(c)) > 1 {
-		add("a silent link is given up for another one", corosyncconf.LinkTimeout(c), "a fifth of the token")
+		add("an unresponsive link fails over to another", corosyncconf.LinkTimeout(c), "a fifth of the token")
 	}
-	add("a node that is silent has lost the token", t.Token, from(totem, "token", "default"))
+	add("an unresponsive node loses the token", t.Token, from(totem, "token", "default"))
 	consensus := "token + 2 s, with more than 2 nodes"
 	if len(c.Nodes) <= 2 {
 		consensus = "a fifth of the token, 200 ms to 2 s, with 2 nodes"
 	}
-	add("the others agree on who is left", t.Consensus, from(totem, "consensus", consensus))
+	add("the others agree on the new membership", t.Consensus, from(totem, "consensus", consensus))
 	if q := c.Quorumd; q != nil {
 		e := q.Elem
 		add("qdiskd writes to the quorum disk every", q.Interval, from(e, "interval", "default"))
@@ -68,10 +68,10 @@ func Times(c *config.Config) []Time {
 	}
 	d := c.FenceDaemon
 	add("fenced waits before it fences a failed node", d.PostFailDelay, from(fd, "post_fail_delay", "default"))
-	add("fenced waits at its start for nodes to come", d.PostJoinDelay, from(fd, "post_join_delay", "default"))
+	add("fenced waits at startup for missing nodes", d.PostJoinDelay, from(fd, "post_join_delay", "default"))
 	for _, n := range c.Nodes {
 		if n.FenceDelay > 0 {
-			add("more before "+n.Name+" is fenced", n.FenceDelay, from(n.Elem.Child("fence"), "delay", ""))
+			add("extra delay before "+n.Name+" is fenced", n.FenceDelay, from(n.Elem.Child("fence"), "delay", ""))
 		}
 	}
 	if race := fencing.ConfigOf(c, 0); race.Race != fencing.RaceNone {
@@ -80,15 +80,15 @@ func Times(c *config.Config) []Time {
 	}
 	for _, x := range c.FenceDevices {
 		limit := method.Limit(c, config.Device{Name: x.Name}, method.DefaultAgentLimit)
-		add("a hanging agent of fence device "+x.Name+" is ended", limit, from(x.Elem, "agent_limit", "default"))
+		add("a hung agent of fence device "+x.Name+" is killed", limit, from(x.Elem, "agent_limit", "default"))
 	}
-	add("an attempt to fence waits for fence_ack_manual", d.OverrideTime, from(fd, "override_time", "default"))
+	add("a failed fencing waits for a confirmation", d.OverrideTime, from(fd, "override_time", "default"))
 	if c.RM.StatusPollSet {
 		add("no service is checked more often than every", c.RM.StatusPollInterval,
 			from(rm, "status_poll_interval", ""))
 	}
 	add("services of a failed node start elsewhere after", t.Token+t.Consensus+max(d.PostFailDelay, 0),
-		"token + consensus + post_fail_delay; fencing and start come on top")
+		"token + consensus + post_fail_delay, plus the time to fence and start")
 	return out
 }
 

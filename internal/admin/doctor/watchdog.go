@@ -50,22 +50,22 @@ func checkWatchdog(f *Facts, r *report) string {
 			fix)
 	case w == nil && q.Watchdog == "":
 		r.addSafe(severity.Warning,
-			"there is no "+path+": a node that hangs as a whole does not go down by itself when it is evicted", load)
+			"there is no "+path+": a completely hung node does not reset itself when it is evicted", load)
 	case w == nil:
 		r.addSafe(severity.Problem, "there is no "+path+", so qdiskd does not start", load)
 	case w.NoWayOut && q.Watchdog != "":
-		r.add(severity.Problem, path+" cannot be disarmed (nowayout), so qdiskd does not start", wayOut)
+		r.add(severity.Problem, path+" cannot be stopped (nowayout), so qdiskd does not start", wayOut)
 	case w.NoWayOut:
-		r.add(severity.Warning, path+" cannot be disarmed (nowayout), so qdiskd cannot use it", wayOut)
+		r.add(severity.Warning, path+" cannot be stopped (nowayout), so qdiskd cannot use it", wayOut)
 	case q.Watchdog == "" && w.Idle:
 		r.add(severity.Warning,
-			"qdiskd does not use "+path+": a node that hangs as a whole does not go down by itself when it is evicted",
-			fmt.Sprintf("add watchdog=%q to quorumd, and restart qdiskd on one node after the other", path))
+			"qdiskd does not use "+path+": a completely hung node does not reset itself when it is evicted",
+			fmt.Sprintf("add watchdog=%q to quorumd, and restart qdiskd on one node at a time", path))
 	case q.Watchdog == "":
-		return "there is " + path + "; cluster.conf does not name it"
+		return path + " exists, but cluster.conf does not use it"
 	case q.WatchdogTimeout < w.Min || w.Max > 0 && q.WatchdogTimeout > w.Max:
 		r.add(severity.Warning,
-			fmt.Sprintf("%s takes timeouts from %.0f to %.0f s, so qdiskd uses the nearest one instead of %.0f s",
+			fmt.Sprintf("%s supports timeouts from %.0f to %.0f s, so qdiskd uses the nearest one instead of %.0f s",
 				path, w.Min.Seconds(), w.Max.Seconds(), q.WatchdogTimeout.Seconds()),
 			"set watchdog_timeout of quorumd to one of these")
 	}

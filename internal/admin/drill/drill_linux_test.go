@@ -226,7 +226,7 @@ func TestRun(t *testing.T) {
 	d = n1.drill(t, func(line string, _ *exec.Cmd) {
 		switch {
 		case line == "Fencing n2.":
-			n2.refuses(t, 1, "is under way on n1", "--yes")
+			n2.refuses(t, 1, "is in progress on n1", "--yes")
 			n2.powerOff()
 			n1.Write("../off", "")
 		case strings.HasPrefix(line, "Waiting until n2 is back"):

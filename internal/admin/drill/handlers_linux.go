@@ -37,7 +37,8 @@ func (h Handlers) Run(ctx context.Context, in Request) (api.Drill, error) {
 			return err
 		}
 		_ = os.Chdir("/") // Without a worker this is the command, whose folder may be on a disk that has to move.
-		return rpc.Confirm(ctx, rpc.Question{Plan: Lines(d.Drill), Text: "This interrupts " + d.Service + ". Go on?"})
+		return rpc.Confirm(ctx, rpc.Question{Plan: Lines(d.Drill),
+			Text: "This interrupts " + d.Service + ". Continue?"})
 	})
 	if d.run == nil {
 		return opened.Drill, err
@@ -62,7 +63,7 @@ func (h Handlers) Last(context.Context, rpc.None) (api.Drill, error) {
 func (h Handlers) Stop(ctx context.Context, _ rpc.None) (out rpc.None, err error) {
 	o, _, err := Kind.Last(h.Runner.Node.Env)
 	if errors.Is(err, runner.ErrNone) || err == nil && !o.Unfinished() {
-		return out, errors.New("no drill is under way")
+		return out, errors.New("no drill is in progress")
 	}
 	if err == nil {
 		_, err = h.Runner.Abort(ctx, o, false)

@@ -25,7 +25,7 @@ const planLimit = 2 * time.Minute
 var (
 	Plan = rpc.Operation[Request, api.Drill]{
 		Name: "drill.plan", Permission: access.RunNodes, ReadOnly: true, Limit: planLimit,
-		Summary: "Say what a drill would do.",
+		Summary: "Show what a drill would do.",
 	}
 	Run = rpc.Operation[Request, api.Drill]{
 		Name: "drill.run", Permission: access.RunNodes, Limit: rpc.WaitLimit,
@@ -37,7 +37,7 @@ var (
 	}
 	Stop = rpc.Operation[rpc.None, rpc.None]{
 		Name: "drill.stop", Permission: access.RunNodes, Limit: rpc.WaitLimit,
-		Summary: "Have the drill finish its step and put its service back.",
+		Summary: "Stop the drill after its current step, and move its service back.",
 	}
 	Forget = rpc.Operation[Selection, rpc.None]{
 		Name: "drill.forget", Permission: access.RunNodes,
@@ -49,7 +49,7 @@ var (
 	}
 	Restrict = rpc.Operation[Restriction, rpc.None]{
 		Name: "drill.restrict", Permission: access.Root,
-		Summary: "Leave this node's fenced only one method for some nodes, for the leader of the drill of a site.",
+		Summary: "Restrict this node's fenced to one method for some nodes, during a site drill.",
 	}
 )
 
@@ -114,7 +114,7 @@ func (r Request) ofSite() bool { return strings.HasPrefix(r.Service, whatif.Site
 // Check returns what is wrong with the request, whatever the cluster.
 func (r Request) Check() error {
 	if r.ofSite() && (len(r.Steps) > 0 || r.Node != "") {
-		return errors.New("the drill of a site has one step, which takes all its nodes: name neither steps nor a node")
+		return errors.New("a site drill has a single step that covers all its nodes: omit the steps and the node")
 	}
 	for _, step := range r.Steps {
 		if !slices.Contains(api.DrillSteps(), step) {

@@ -115,8 +115,8 @@ func chooseService(st *api.Status, name string) (string, error) {
 	var names, wanted []string
 	for _, g := range st.Services {
 		if g.CopyOf != "" && (g.Name == st.FullName(name) || g.CopyOf == st.FullName(name)) {
-			return "", fmt.Errorf("a copy never moves, so it has no drill: name a service that promotes or needs %s",
-				status.Short(g.CopyOf))
+			return "", fmt.Errorf("a clone never moves, so it cannot be drilled: "+
+				"name a service that promotes or needs %s", status.Short(g.CopyOf))
 		}
 		if g.CopyOf != "" {
 			continue
@@ -128,7 +128,7 @@ func chooseService(st *api.Status, name string) (string, error) {
 	}
 	switch {
 	case len(names) == 0:
-		return "", errors.New(cmp.Or(st.Error, `the cluster has no service: "haobox service add" makes one`))
+		return "", errors.New(cmp.Or(st.Error, `the cluster has no service: "haobox service add" adds one`))
 	case name != "" && st.Service(st.FullName(name)) == nil:
 		return "", fmt.Errorf("there is no service %q%s", name, suggest.Hint(name, names))
 	case name != "":
@@ -322,7 +322,7 @@ func (d *drill) chooseVictim(st *api.Status, page *health.Page, places []string)
 		case d.conf.Node(name) == nil:
 			return "", fmt.Errorf("there is no node %q%s", name, suggest.Hint(name, places))
 		case name == d.local:
-			return "", fmt.Errorf("a drill never fences its own node: run it on another one than %s", name)
+			return "", fmt.Errorf("a drill never fences its own node: run it on a node other than %s", name)
 		case !slices.Contains(places, name):
 			return "", fmt.Errorf("%s may not run %s: name one of %s", name, d.Service, phrase.Names(places))
 		}
@@ -402,15 +402,15 @@ func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.KillTarge
 		}
 		unfit := ""
 		if len(t.Processes)+len(t.Addresses) == 0 {
-			unfit = "it has no process and no address that the cluster knows of"
+			unfit = "the cluster knows of no process or address that belongs to it"
 		} else if after != nil && after.State != api.ServiceStarted {
 			unfit = "its recovery policy would leave it " + after.State.String()
 		}
 		switch {
 		case unfit == "" && len(t.Processes) > 0:
-			take(api.DrillKill, "Kill %s, and wait until the cluster has repaired that.", victims(t))
+			take(api.DrillKill, "Kill %s, and wait until the cluster has recovered the service.", victims(t))
 		case unfit == "":
-			take(api.DrillKill, "Take %s away, and wait until the cluster has repaired that.", victims(t))
+			take(api.DrillKill, "Remove %s, and wait until the cluster has recovered the service.", victims(t))
 		case len(d.request.Steps) > 0:
 			return fmt.Errorf("%s cannot be killed: %s; leave that step out", d.Service, unfit)
 		default:
@@ -418,19 +418,21 @@ func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.KillTarge
 		}
 	}
 	if d.Victim != "" {
-		take(api.DrillFence, "Fence %s while it runs %s. It loses its power, and all that runs there ends at once.",
+		take(api.DrillFence, "Fence %s while it runs %s. It is powered off, and everything on it stops immediately.",
 			d.Victim, d.Service)
 		if others := d.bystanders(st, d.Victim); len(others) > 0 {
 			d.Plan[len(d.Plan)-1] += " That interrupts " + phrase.Names(others) + " too."
 		}
 		d.Plan = append(d.Plan, fmt.Sprintf("Wait up to %v until %s is back. If fencing leaves it off, switch it on.",
-			d.Limit, d.Victim))
+			phrase.Duration(d.Limit), d.Victim))
 	}
-	d.Plan = append(d.Plan, fmt.Sprintf("Put %s back on %s.", d.Service, d.Home))
+	d.Plan = append(d.Plan, fmt.Sprintf("Move %s back to %s.", d.Service, d.Home))
 	if d.target == nil {
-		d.Plan = append(d.Plan, "No client watches, as the service answers at no known address. A URL would give one.")
+		d.Plan = append(d.Plan,
+			"No client measures the outage, because the service has no known address; specify one with --url.")
 	} else {
-		d.Plan = append(d.Plan, fmt.Sprintf("A client on %s asks %s every %v.", d.local, d.URL, RequestEvery))
+		d.Plan = append(d.Plan, fmt.Sprintf("A client on %s sends a request to %s every %v.",
+			d.local, d.URL, phrase.Duration(RequestEvery)))
 	}
 	return nil
 }

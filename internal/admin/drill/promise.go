@@ -50,8 +50,8 @@ func newSiteLoss(
 			untested = append(untested, fmt.Sprintf("the fence method %s (%s) of %s, which a real loss needs, "+
 				"because its hypervisor stays up", f.Method, f.Agent, f.Node))
 		case !canHold(f.Node):
-			untested = append(untested, fmt.Sprintf("that %s is proven off when it stays silent, because no fence "+
-				"device can keep it off", f.Node))
+			untested = append(untested, fmt.Sprintf("that %s is confirmed off when it stops responding, "+
+				"because no fence device can keep it off", f.Node))
 		default:
 			s.Only[f.Node] = f.Method
 		}
@@ -97,7 +97,7 @@ func (s *siteLoss) broken(st *api.Status) error {
 		case g.State == api.ServiceFailed || g.State == api.ServiceDisabled:
 			return errors.New(Describe(g))
 		case s.effect(was.Service) == nil && g.State == api.ServiceStarted && !was.unchanged(g):
-			return fmt.Errorf("%s was interrupted, although it ran on %s", status.Short(g.Name), was.Node)
+			return fmt.Errorf("%s was interrupted, although it was running on %s", status.Short(g.Name), was.Node)
 		}
 	}
 	return nil
@@ -136,8 +136,8 @@ func (s *siteLoss) fenced(attempts []api.FenceOp) (done bool, err error) {
 		}
 		op := attempts[i]
 		if s.Only[f.Node] != "" && (op.How != api.HowAgent || path.Base(op.Agent) != path.Base(f.Agent)) {
-			return true, fmt.Errorf(`%s was not proven off by %s, so the drill shows nothing about a real loss; `+
-				`"haobox why %[1]s" says what has happened`, f.Node, f.Agent)
+			return true, fmt.Errorf("%s was not proven off by %s, so the drill shows nothing about a real loss; "+
+				`"haobox why %[1]s" shows what happened`, f.Node, f.Agent)
 		}
 	}
 	return true, nil

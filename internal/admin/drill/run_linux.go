@@ -148,11 +148,11 @@ func (d *drill) record(ctx context.Context, r api.DrillResult, outcome error) er
 	r.Service, r.Time, r.By, r.Passed = d.Service, d.Began, d.By, outcome == nil
 	if outcome != nil {
 		r.Detail = outcome.Error()
-		outcome = fmt.Errorf("the step %s has failed: %w", r.Step, outcome)
+		outcome = fmt.Errorf("the step %s failed: %w", r.Step, outcome)
 	}
 	d.Steps = append(d.Steps, r)
 	if err := d.daemons.RecordDrill(context.WithoutCancel(ctx), r); err != nil {
-		return cmp.Or(outcome, fmt.Errorf("keep the result of the step %s: %w", r.Step, err))
+		return cmp.Or(outcome, fmt.Errorf("save the result of the step %s: %w", r.Step, err))
 	}
 	return outcome
 }
@@ -170,9 +170,9 @@ func (d *drill) await(ctx context.Context, limit time.Duration, check func() (do
 		case done:
 			return err
 		case waited > limit && err != nil:
-			return fmt.Errorf("after %v, %w", limit, err)
+			return fmt.Errorf("after %v, %w", phrase.Duration(limit), err)
 		case waited > reminder && err != nil:
-			sayf(ctx, "Still waiting after %v: %v.", reminder, err)
+			sayf(ctx, "Still waiting after %v: %v.", phrase.Duration(reminder), err)
 			reminder += min(reminder, 4*remindEvery)
 		}
 	}
@@ -245,13 +245,13 @@ func (d *drill) relocate(ctx context.Context, node string) error {
 		Request(ctx, api.Request{Service: d.FullName, Action: "relocate", Target: target.ID})
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return failed("after %v, %s has not moved to %s", d.Limit, d.Service, node)
+		return failed("after %v, %s has not moved to %s", phrase.Duration(d.Limit), d.Service, node)
 	case err != nil:
 		return fmt.Errorf("move %s to %s: %w", d.Service, node, err)
 	case a.Code != api.ResultOK && a.Code != api.ResultAlreadyRunning:
 		return failed("%s did not move to %s: %s", d.Service, node, cmp.Or(a.Reason, a.Text))
 	case a.Owner != 0 && a.Owner != target.ID:
-		return failed(`%s did not start on %s, and runs on %s; "haobox why %[1]s" tells more`,
+		return failed(`%s did not start on %s, and is running on %s; "haobox why %[1]s" has details`,
 			d.Service, node, st.NodeName(a.Owner))
 	}
 	return nil
@@ -264,7 +264,7 @@ func (d *drill) move(ctx context.Context, c *Client) (string, error) {
 	}
 	owner, err := d.awaitWell(ctx, c, nil)
 	if err == nil && owner != d.away {
-		err = failed(`%s did not stay on %s; "haobox why %[1]s" tells more`, d.Service, d.away)
+		err = failed(`%s did not stay on %s; "haobox why %[1]s" has details`, d.Service, d.away)
 	}
 	return fmt.Sprintf("%s moved from %s to %s", d.Service, d.Home, owner), err
 }
@@ -328,7 +328,7 @@ func (d *drill) aim(ctx, lingering context.Context) error {
 		return err
 	}
 	if owner != d.Victim {
-		return fmt.Errorf("%s has left %s, so nobody is fenced", d.Service, d.Victim)
+		return fmt.Errorf("%s has left %s, so no node is fenced", d.Service, d.Victim)
 	}
 	page, err := d.healthy(ctx)
 	if err != nil {
@@ -355,8 +355,8 @@ func (d *drill) fence(ctx context.Context, c *Client) (string, error) {
 	err = d.await(ctx, limit, func() (bool, error) {
 		_, g, err := d.look(ctx)
 		if err == nil && g.State == before.State && g.Owner == before.Owner && g.Transition.Equal(before.Transition) {
-			err = failed("%s still runs %s, though its fence agent has reported success; check that the fence entry "+
-				"names the right machine", d.Victim, d.Service)
+			err = failed("%s is still running %s, although its fence agent reported success; "+
+				"check that the fence entry names the right machine", d.Victim, d.Service)
 		}
 		return err == nil, err
 	})
@@ -373,7 +373,7 @@ func (d *drill) awaitReturn(ctx context.Context, victims ...string) error {
 	if len(victims) > 1 {
 		verb = "are"
 	}
-	sayf(ctx, "Waiting until %s %s back, for at most %v.", phrase.Names(victims), verb, d.Limit)
+	sayf(ctx, "Waiting until %s %s back (up to %v).", phrase.Names(victims), verb, phrase.Duration(d.Limit))
 	return d.await(ctx, d.Limit, func() (bool, error) {
 		page, err := status.Page(ctx, d.env, false)
 		if err != nil {
@@ -391,7 +391,7 @@ func (d *drill) putBack(ctx context.Context) error {
 	d.returned = true
 	st, g, err := d.look(ctx)
 	if err != nil {
-		return fmt.Errorf("put %s back on %s: %w", d.Service, d.Home, err)
+		return fmt.Errorf("move %s back to %s: %w", d.Service, d.Home, err)
 	}
 	switch home := st.Node(d.Home); {
 	case g.State != api.ServiceStarted && g.Wait.For != api.WaitForHealth:
@@ -402,7 +402,7 @@ func (d *drill) putBack(ctx context.Context) error {
 		return fmt.Errorf(`%s stays on %s: once %s is back, run "haobox service move %[1]s %[3]s"`,
 			d.Service, g.OwnerName, d.Home)
 	}
-	sayf(ctx, "Putting %s back on %s.", d.Service, d.Home)
+	sayf(ctx, "Moving %s back to %s.", d.Service, d.Home)
 	var c *Client
 	err = d.relocate(ctx, d.Home)
 	if err == nil && d.target != nil {

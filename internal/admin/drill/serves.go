@@ -14,11 +14,11 @@ func Serves(g *api.Service) error {
 	state, why := g.Health.Verdict()
 	switch {
 	case state == api.HealthFailing:
-		return fmt.Errorf("%s does not serve on %s (%s)", status.Short(g.Name), g.OwnerName, why)
+		return fmt.Errorf("%s is not serving on %s (%s)", status.Short(g.Name), g.OwnerName, why)
 	case g.State != api.ServiceStarted:
 		return errors.New(Describe(g))
 	case state == api.HealthPending:
-		return fmt.Errorf("%s does not serve on %s yet (%s)", status.Short(g.Name), g.OwnerName,
+		return fmt.Errorf("%s is not serving on %s yet (%s)", status.Short(g.Name), g.OwnerName,
 			cmp.Or(why, "its health is being checked"))
 	}
 	return nil

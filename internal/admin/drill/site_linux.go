@@ -80,19 +80,20 @@ func (d siteDrill) plan(ctx context.Context) error {
 	}
 	say := func(format string, args ...any) { d.Plan = append(d.Plan, fmt.Sprintf(format, args...)) }
 	a, nodes := d.Site.Promise, phrase.Names(d.Site.nodes())
-	say("Status promises that the cluster %s.", a.Clause())
-	say("Switch off %s at once. All that runs there ends without warning.", nodes)
+	say(`"haobox status" predicts that the cluster %s.`, a.Clause())
+	say("Switch off %s at once. Everything there stops without warning.", nodes)
 	for _, f := range a.Fencings {
 		if d.Site.Only[f.Node] != "" {
-			say("Leave the cluster only the method %s (%s) to prove that %s is off.", f.Method, f.Agent, f.Node)
+			say("Allow the cluster only the method %s (%s) to prove that %s is off.", f.Method, f.Agent, f.Node)
 		}
 	}
 	for _, e := range a.Effects {
 		say("Expect that %v.", e)
 	}
-	say("Switch %s on, wait up to %v until the cluster is healthy, and put the services back.", nodes, d.Limit)
+	say("Switch %s on, wait up to %v until the cluster is healthy, and move the services back.",
+		nodes, phrase.Duration(d.Limit))
 	for _, t := range d.targets {
-		say("A client on %s asks %s every %v.", d.local, t, RequestEvery)
+		say("A client on %s sends a request to %s every %v.", d.local, t, phrase.Duration(RequestEvery))
 	}
 	say("Not tested: %s.", strings.Join(d.Untested, "; "))
 	return nil
@@ -134,7 +135,7 @@ func (d siteDrill) lose(ctx context.Context) error {
 	}
 	if !slices.Equal(agreed.nodes(), d.Site.nodes()) || !maps.Equal(agreed.Only, d.Site.Only) ||
 		!slices.Equal(agreed.Promise.Effects, d.Site.Promise.Effects) {
-		return errors.New("the cluster has changed since the plan was made, so nobody is fenced; repeat the drill")
+		return errors.New("the cluster has changed since the plan was made, so no node is fenced; repeat the drill")
 	}
 	var clients []*Client
 	for _, t := range d.targets {
@@ -148,7 +149,7 @@ func (d siteDrill) lose(ctx context.Context) error {
 		}
 	}
 	if err == nil {
-		sayf(ctx, "The promise has held: %s.%s", detail, clientText(r.Client))
+		sayf(ctx, "The prediction was correct: %s.%s", detail, clientText(r.Client))
 	}
 	err = cmp.Or(err, d.switchOn(context.WithoutCancel(ctx)))
 	if err == nil {

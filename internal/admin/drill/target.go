@@ -45,7 +45,7 @@ func ParseURL(text string) (*Target, error) {
 		u.Scheme == "tcp" && u.Port() == "":
 		return nil, errors.New("the URL must look like http://HOST/PATH, https://HOST, tcp://HOST:PORT or ping://HOST")
 	case u.User != nil:
-		return nil, errors.New("the URL must have no user and no password: name a page that needs none")
+		return nil, errors.New("the URL must not contain a user or a password: choose a page that needs no login")
 	}
 	return plainTarget(u.String()), nil
 }
@@ -58,7 +58,7 @@ func TryURL(ctx context.Context, text string) (*Target, error) {
 	}
 	err = t.Ask(ctx)
 	if err != nil {
-		return t, fmt.Errorf("a request to %s fails even now: %w; check the URL", t, err)
+		return t, fmt.Errorf("a request to %s already fails: %w; check the URL", t, err)
 	}
 	return t, nil
 }
@@ -145,8 +145,8 @@ func ChooseTarget(ctx context.Context, all []*Target) (*Target, error) {
 		case err == nil:
 			return t, nil
 		case !t.isPing():
-			fault = cmp.Or(fault, fmt.Errorf("a request to %s fails even now: %w; fix that first, or set "+
-				`peer="0" in its <healthcheck> if the nodes are not meant to reach it`, t, err))
+			fault = cmp.Or(fault, fmt.Errorf("a request to %s already fails: %w; fix that first, "+
+				`or set peer="0" in its <healthcheck> if the nodes are not meant to reach it`, t, err))
 		}
 	}
 	return nil, cmp.Or(ctx.Err(), fault)

@@ -16,7 +16,7 @@ func Change(old, now *xmldoc.Document, rules resource.Rules) (out []string) {
 	say := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	was, is := config.Decode(old), config.Decode(now)
 	if is.Version <= was.Version {
-		say("version %d is not higher than %d: a running cluster does not take it over", is.Version, was.Version)
+		say("version %d is not higher than %d: a running cluster will not accept it", is.Version, was.Version)
 	}
 	for _, n := range is.Nodes {
 		if before := was.Node(n.Name); before != nil && fenced(was, *before) && !fenced(is, n) {
@@ -48,7 +48,7 @@ func spareNodes(c *config.Config) (most int) {
 
 // IfRunning ends each line of Interrupted that holds only for a service that is running. A caller that knows the state
 // of the service may cut it off.
-const IfRunning = " if it runs"
+const IfRunning = " if it is running"
 
 // Interrupted says which running services are stopped, or parts of them restarted. It
 // leaves its marks on both sets.
@@ -63,11 +63,12 @@ func Interrupted(old, now *resource.Set) (out []string) {
 		case after == nil:
 			out = append(out, fmt.Sprintf("this stops %s"+IfRunning, n.ID()))
 		case (n.Copies() == 0) != (after.Copies() == 0):
-			with := "with"
+			form := "a clone"
 			if after.Copies() == 0 {
-				with = "without"
+				form = "a single service"
 			}
-			out = append(out, fmt.Sprintf("this stops %s if it runs, and starts it again %s copies", n.ID(), with))
+			out = append(out, fmt.Sprintf("this stops %s if it is running, and starts it again as %s",
+				n.ID(), form))
 		case len(stops) > 0:
 			starts := calls(resource.CondStart, "start", after)
 			again := slices.DeleteFunc(slices.Clone(stops), func(id string) bool {

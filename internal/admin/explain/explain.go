@@ -210,21 +210,12 @@ func New(doc *xmldoc.Document, rules resource.Rules) *Page {
 	return p
 }
 
-// durationText writes a duration as people say it: "10 s", "200 ms", "1 min 30 s".
+// durationText is phrase.Duration for the times of cluster.conf, in which a negative one never ends.
 func durationText(d time.Duration) string {
-	switch {
-	case d < 0:
+	if d < 0 {
 		return "forever"
-	case d == 0:
-		return "0 s"
-	case d%time.Second != 0:
-		return strconv.FormatInt(d.Milliseconds(), 10) + " ms"
-	case d < 2*time.Minute:
-		return strconv.Itoa(int(d/time.Second)) + " s"
-	case d%time.Minute == 0:
-		return strconv.Itoa(int(d/time.Minute)) + " min"
 	}
-	return strconv.Itoa(int(d/time.Minute)) + " min " + strconv.Itoa(int(d%time.Minute/time.Second)) + " s"
+	return phrase.Duration(d)
 }
 
 func node(c *config.Config, n config.Node) Node {

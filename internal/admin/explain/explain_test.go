@@ -229,9 +229,9 @@ func TestSystemFailures(t *testing.T) {
 		"a", "b"))
 	got := strings.Join(strings.Fields(render(t, p, asText)), " ")
 	for _, want := range []string{
-		"its z/VM system a fails: noticed after 12 s, fenced by method 2 (fence_ibmz_host) after those before it",
+		"its z/VM system a fails: noticed after 12 s, fenced by method 2 (fence_ibmz_host) after the earlier methods",
 		"works only if the HMC shows its LPAR as deactivated",
-		"its z/VM system b fails: it waits for a person: only that system can prove that its nodes are off",
+		"its z/VM system b fails: it waits for an administrator: only that system can prove that its nodes are off",
 		"its z/VM system fails: it may run on no other system",
 		"warning: the cluster does not survive the loss of z/VM b",
 	} {

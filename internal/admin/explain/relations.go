@@ -28,24 +28,24 @@ func rules(set *resource.Set, n *resource.Node) (out []string) {
 		}
 	}
 	if r.Copies == resource.AllCopies {
-		out = append(out, "Copies: one on every node that may run it")
+		out = append(out, "Clone: one instance on every node that may run it")
 	} else {
-		say("Copies: %s, on the best nodes", n.Get("copies"))
+		say("Instances: %s, on the best nodes", n.Get("copies"))
 	}
 	for _, name := range r.Promotes {
 		if isSynchronous(byID(set, name)) {
-			say("Role: promotes the copy of %s on its node. Only the primary and its synchronous standby are "+
+			say("Role: promotes the instance of %s on its node. Only the primary and its synchronous standby are "+
 				"eligible, so a failover loses no acknowledged commit.", name)
 		} else {
-			say("Role: promotes the copy of %s on its node. The OCF agent says which copies are eligible, so the "+
-				"data is as safe as with that agent under Pacemaker, and no safer.", name)
+			say("Role: promotes the instance of %s on its node. The OCF agent says which instances are eligible, "+
+				"so the data is as safe as with that agent under Pacemaker, and no safer.", name)
 		}
 	}
 	say("Requires: a node where %s", conditionsText(r.Require, ", and "))
 	say("Prefers, and moves to: a node where %s", conditionsText(r.Prefer, "; then where "))
-	say("Prefers when it starts anyway: a node where %s", conditionsText(r.PreferAtStart, "; then where "))
+	say("Prefers at its next start: a node where %s", conditionsText(r.PreferAtStart, "; then where "))
 	say("Waits while these are starting: %s", strings.Join(r.After, ", "))
-	say("Uses of the node's capacity: %s", n.Get("uses"))
+	say("Node capacity used: %s", n.Get("uses"))
 	return out
 }
 
@@ -87,38 +87,38 @@ func combinationText(c resource.Condition) string {
 func copyFailure(n *resource.Node) string {
 	switch n.Service().Recovery {
 	case resource.RecoverDisable:
-		return "that copy is stopped and disabled: you have to enable it"
+		return "that instance is stopped and disabled: you have to enable it"
 	case resource.RecoverRelocate:
-		return "that copy is stopped, and " + replacement(n)
+		return "that instance is stopped, and " + replacement(n)
 	}
-	return "that copy is stopped and started again; if that fails, " + replacement(n)
+	return "that instance is stopped and started again; if that fails, " + replacement(n)
 }
 
 func replacement(n *resource.Node) string {
 	if n.Copies() == resource.AllCopies {
 		return "it is tried again later"
 	}
-	return "the copy of another node starts if there is a spare one"
+	return "an instance starts on another node if one is free"
 }
 
 // copyOutcomes are the outcomes that differ for a service with copies.
 func copyOutcomes(n *resource.Node) []Outcome {
-	start, lost := replacement(n), "the other copies keep running"
+	start, lost := replacement(n), "the other instances keep running"
 	if n.Service().Recovery.Disables() {
-		start = "that copy is disabled: you have to enable it"
+		start = "that instance is disabled: you have to enable it"
 	}
 	if n.Copies() > 0 {
 		lost += "; once it is fenced, " + replacement(n)
 	}
-	stop := "that copy is marked failed, and the others keep running"
+	stop := "that instance is marked failed, and the others keep running"
 	if n.Service().HardRecovery {
 		stop = "its node is fenced (hardrecovery), if the cluster can lose it; otherwise " + stop
 	}
 	return []Outcome{
-		{"a copy does not start", "what was started is stopped again, and " + start},
-		{"a copy does not stop", stop},
+		{"an instance does not start", "what was started is stopped again, and " + start},
+		{"an instance does not stop", stop},
 		{"a node fails", lost},
-		{"the cluster loses quorum", "the copies are stopped"},
+		{"the cluster loses quorum", "the instances are stopped"},
 	}
 }
 
@@ -128,15 +128,15 @@ func relationOutcomes(set *resource.Set, n *resource.Node) (out []Outcome) {
 	for _, name := range r.Depend {
 		then := "it is stopped too, and started again after it"
 		if n.Service().DependMode == resource.DependSoft {
-			then = "it keeps running, but cannot start again before that does"
+			then = "it keeps running, but cannot start again until that one is running"
 		}
 		if other := byID(set, name); other != nil && other.Copies() != 0 {
-			name = "the copy of " + name + " on its node"
+			name = "the instance of " + name + " on its node"
 		}
 		out = append(out, Outcome{name + " stops", then})
 	}
 	for _, name := range r.Promotes {
-		out = append(out, Outcome{"no copy of " + name + " is eligible",
+		out = append(out, Outcome{"no instance of " + name + " is eligible",
 			"it stays stopped until one is, or until you run 'haobox service promote'"})
 		if isSynchronous(byID(set, name)) {
 			out = append(out, Outcome{"the synchronous standby of " + name + " fails",
@@ -144,7 +144,7 @@ func relationOutcomes(set *resource.Set, n *resource.Node) (out []Outcome) {
 		}
 	}
 	if len(r.Require) > 0 {
-		out = append(out, Outcome{"a condition of require no longer holds",
+		out = append(out, Outcome{"a required condition no longer holds",
 			"it is stopped there, and runs only where all hold"})
 	}
 	return out
@@ -155,7 +155,7 @@ func relationOutcomes(set *resource.Set, n *resource.Node) (out []Outcome) {
 func displaced(old, now *resource.Set, n, after *resource.Node, restarts bool) (out []string) {
 	was, is := old.Relations(n), now.Relations(after)
 	if was.Copies != 0 && is.Copies > 0 && (was.Copies == resource.AllCopies || is.Copies < was.Copies) {
-		out = append(out, fmt.Sprintf("this stops all copies of %s but %d", n.ID(), is.Copies))
+		out = append(out, fmt.Sprintf("this stops all instances of %s but %d", n.ID(), is.Copies))
 	}
 	added := slices.DeleteFunc(slices.Clone(is.Require), func(c resource.Condition) bool {
 		return slices.Contains(was.Require, c)
@@ -165,7 +165,7 @@ func displaced(old, now *resource.Set, n, after *resource.Node, restarts bool) (
 			n.ID(), conditionsText(added, " and ")))
 	}
 	if len(is.Prefer) > 0 && !slices.Equal(was.Prefer, is.Prefer) && is.Copies == 0 {
-		out = append(out, fmt.Sprintf("this moves %s if another node meets more of prefer", n.ID()))
+		out = append(out, fmt.Sprintf("this moves %s if another node meets more of its preferences", n.ID()))
 	}
 	if restarts && was.Copies != 0 {
 		for _, role := range old.Tree {

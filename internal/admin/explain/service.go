@@ -196,16 +196,17 @@ func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service
 	n.All(func(x *resource.Node) {
 		switch {
 		case x.NonCritical && x.MaxRestarts == 0:
-			add(x.ID()+" fails", "it is stopped with what is below it and stays so; "+
-				"the service goes on and is marked partial, until 'clusvcadm -c' or a restart")
+			add(x.ID()+" fails", "it and its children are stopped; the service keeps running and is marked partial, "+
+				"until 'haobox service start' or a restart")
 		case x.NonCritical:
 			add(x.ID()+" fails",
-				"it is restarted in place; over its limit it is stopped and the service keeps running without it")
+				"it is restarted in place; after too many restarts it is stopped and the service keeps running "+
+					"without it")
 		case ownsPolicy(x) && x.MaxRestarts == 0:
 			add(x.ID()+" fails", "the whole service is recovered, with the policy "+string(x.Recovery))
 		case x.Independent:
-			add(x.ID()+" fails", "it is restarted in place with what is below it; the rest of the service is "+
-				"not touched; if that fails or does not hold, the service moves")
+			add(x.ID()+" fails", "it is restarted in place with its children; "+
+				"the rest of the service is not touched; if that fails or it soon fails again, the service moves")
 		}
 	})
 	if s.Copies != "" {
@@ -324,20 +325,20 @@ func placeFailure(c *config.Config, service string, nodes []string, a whatif.Ans
 	}
 	a = whatif.Ask(whatif.Cluster{Layout: c.Layout()}, a.Event) // The gaps of other services do not count here.
 	if !a.Survives {
-		return "it waits for a person: " + a.Why()
+		return "it waits for an administrator: " + a.Why()
 	}
 	proof := a.Fencings[0]
 	text := "noticed after " + durationText(c.Totem.Token+c.Totem.Consensus) + ", fenced by method " + proof.Method +
 		" (" + proof.Agent + ")"
 	if methods := c.Node(proof.Node).Methods; len(methods) > 0 && proof.Method != methods[0].Name {
-		text += " after those before it"
+		text += " after the earlier methods"
 	}
 	if proof.Agent == config.AgentQdisk && c.Quorumd != nil {
 		text += ", at least " + durationText(c.QdiskFencedAfter().Round(time.Second)) + " after the failure"
 	}
 	text += ", and then started on another node"
 	if a.Conditions != nil {
-		text += "; that works only if " + a.Condition() + ", and otherwise it waits for a person"
+		text += "; that works only if " + a.Condition() + ", and otherwise it waits for an administrator"
 	}
 	return text
 }
@@ -349,7 +350,7 @@ func failback(d *resource.Domain, s *Service) string {
 	case d.NoFailback:
 		return "the service stays where it is (nofailback)"
 	case d.Ordered:
-		return "the service moves back if that node has the better priority"
+		return "the service moves back if that node has a higher priority"
 	case s.Elsewhere:
 		return "the service moves back if it had to leave the domain"
 	}

@@ -79,9 +79,11 @@ func (t printer) quorum(p *Page) {
 	t.line("  Expected votes: %d (%s). The nodes have %d, the quorum %s has %d.",
 		q.Expected, q.ExpectedWhy, q.NodeVotes, device, q.DiskVotes)
 	if q.TwoNode {
-		t.line("  Two-node mode: one vote is quorum. A node that loses the other one fences it and continues.")
+		t.line("  Two-node mode: one vote is quorum. A node that loses contact with the other fences it " +
+			"and continues.")
 	} else {
-		t.line("  Quorum: %s, more than half of the expected and of the present ones.", phrase.Count(q.Quorum, "vote"))
+		t.line("  Quorum: %s, more than half of the expected votes and of those present.",
+			phrase.Count(q.Quorum, "vote"))
 	}
 	for _, c := range q.Cases {
 		disk := ""
@@ -110,7 +112,7 @@ func (t printer) quorum(p *Page) {
 		t.line("    Each node writes every %s; one that misses more than %d in a row is evicted, after %s. "+
 			"A new master is elected after %s.", d.Interval, d.TKO, d.Evicts, d.Recovery)
 		if d.MasterWins {
-			t.line("    The vote goes to the master alone: of two nodes that lose each other one wins.")
+			t.line("    The vote goes only to the master, so one node wins if two lose contact.")
 		}
 		for _, h := range d.Heuristics {
 			t.line("    Heuristic %s", h)
@@ -124,7 +126,7 @@ func (t printer) quorum(p *Page) {
 func (t printer) fencing(p *Page) {
 	t.head("Fencing")
 	f := p.Failure
-	t.line("  A node that does not answer is out after %s (token) and %s (consensus).", f.Token, f.Consensus)
+	t.line("  A node that does not respond is dropped after %s (token) and %s (consensus).", f.Token, f.Consensus)
 	t.line("  It is fenced %s later; at the start of the cluster, missing nodes after %s.", f.FailDelay, f.JoinDelay)
 	for _, n := range p.Nodes {
 		if len(n.Methods) == 0 {
@@ -143,10 +145,10 @@ func (t printer) fencing(p *Page) {
 			}
 		}
 		for _, u := range n.Unfence {
-			t.line("  %s is let in again by %s", n.Name, u)
+			t.line("  %s is unfenced by %s", n.Name, u)
 		}
 	}
-	t.line("  If every method fails it begins again, forever, with %s for you to confirm through %s.",
+	t.line("  If every method fails, fencing is retried indefinitely, with %s for you to confirm through %s.",
 		f.OverrideTime, f.Override)
 	for _, d := range p.Devices {
 		t.line("  Device %s: %s", d.Name, strings.TrimSpace(d.Agent+" "+strings.Join(d.Args, " ")))
@@ -185,13 +187,13 @@ func (t printer) service(s *Service) {
 	t.head("Service " + s.ID)
 	on := cmp.Or(strings.Join(s.RunsOn, ", "), "no node")
 	if s.Elsewhere {
-		on += "; elsewhere if none of them is there"
+		on += "; elsewhere if none of them is available"
 	}
 	if s.Domain != "" {
 		on += " (domain " + s.Domain + ")"
 	}
 	t.line("  Runs on: %s", on)
-	start := "starts by itself when there is quorum"
+	start := "starts automatically when there is quorum"
 	if !s.Autostart {
 		start = "waits for you to enable it"
 	}

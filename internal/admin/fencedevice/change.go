@@ -97,7 +97,7 @@ func (c *change) edit(doc *xmldoc.Document) (fresh []password, err error) {
 		}
 	}
 	if c.add && config.Decode(before).FenceDevice(e.Name) != nil && confchange.Differs(before, doc) {
-		return nil, fmt.Errorf(`%s exists already, with other settings; see "haobox fence show %[1]s", `+
+		return nil, fmt.Errorf(`%s already exists, with different settings; see "haobox fence show %[1]s", `+
 			`and change it with "haobox fence set"`, e.Name)
 	}
 	if c.Options.Force {
@@ -164,8 +164,8 @@ func (o Operator) Remove(ctx context.Context, name string, nodes []string) (api.
 	edit := func(doc *xmldoc.Document) error {
 		unfenced, err := remove(doc, name, nodes)
 		if err == nil && unfenced != nil && !o.Options.Force {
-			err = fmt.Errorf(`nothing could fence %s without %s, so that no service would fail over; `+
-				`run "haobox fence add" first, or give --force`, strings.Join(unfenced, ", "), name)
+			err = fmt.Errorf("nothing could fence %s without %s, so no service would fail over; "+
+				`run "haobox fence add" first, or use --force`, strings.Join(unfenced, ", "), name)
 		}
 		return err
 	}

@@ -52,7 +52,7 @@ func ParseUse(word string) (u Use, err error) {
 		case err == nil:
 			u.Options = append(u.Options, args...)
 		case u.Options == nil:
-			return u, errors.New("give --node once for each node, as NODE, NODE=PORT or NODE,KEY=VALUE")
+			return u, errors.New("use --node once for each node, as NODE, NODE=PORT or NODE,KEY=VALUE")
 		default:
 			u.Options[len(u.Options)-1].Value += "," + piece
 		}

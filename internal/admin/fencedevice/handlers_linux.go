@@ -65,9 +65,9 @@ func (in DeviceEdit) check(add bool) error {
 	switch {
 	case slices.ContainsFunc(all, breaks), slices.Contains(in.Unset, "name"),
 		add && config.FenceOptions(in.Spec.Options).Get("agent") == "":
-		return rpc.Errorf(rpc.Invalid, "a fence device keeps its name, and needs an agent")
+		return rpc.Errorf(rpc.Invalid, "a fence device cannot be renamed, and needs an agent")
 	case len(all)+len(in.Nodes)+len(in.Unset) == 0 && in.Method == "" && !in.First:
-		return rpc.Errorf(rpc.Invalid, "say what is to change, such as password=; see 'haobox fence set --help'")
+		return rpc.Errorf(rpc.Invalid, "specify what to change, such as password=; see 'haobox fence set --help'")
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ func (c *change) runAndProve(ctx context.Context) (out DeviceResult, err error) 
 		out.Note, err = ondemand.ErrGaveWay.Error(), nil
 	}
 	if err != nil {
-		err = fmt.Errorf(`%s is changed, but %w; fix that, and run "haobox fence check"`, c.spec.Name, err)
+		err = fmt.Errorf(`%s was changed, but %w; fix that, and run "haobox fence check"`, c.spec.Name, err)
 	}
 	return out, err
 }
@@ -198,9 +198,9 @@ func (h Handlers) Trust(ctx context.Context, in DeviceTrust) (out DeviceResult, 
 	switch trusted := errors.Is(err, ErrNothingToTrust); {
 	case trusted && len(more) == 0:
 		return DeviceResult{Change: api.Change{Version: conf.Version}, Note: "No change: the servers of " + in.Name +
-			" are trusted. To trust the next certificate, give --certificate FILE."}, nil
+			" are trusted. To trust the next certificate, use --certificate FILE."}, nil
 	case trusted:
-		rpc.Progress(ctx, "The servers of "+in.Name+" are trusted, so the fingerprint counts as that of the next "+
+		rpc.Progress(ctx, "The servers of "+in.Name+" are trusted, so the fingerprint is used for the next "+
 			"certificate.\nOnly --certificate FILE would also check its name and its dates.")
 	case err != nil:
 		return out, err
@@ -216,7 +216,7 @@ func (in DeviceTrust) fingerprints() ([]transport.Fingerprint, error) {
 	given, err := transport.ParseFingerprints(strings.Join(in.Fingerprints, ","))
 	switch {
 	case in.Certificate != nil && len(in.Fingerprints) > 0:
-		return nil, rpc.Errorf(rpc.Invalid, "give either --certificate or --fingerprint")
+		return nil, rpc.Errorf(rpc.Invalid, "specify either --certificate or --fingerprint")
 	case err != nil:
 		return nil, rpc.Errorf(rpc.Invalid, "--fingerprint: %v", err)
 	case len(in.Fingerprints) > 0 && len(given) == 0:

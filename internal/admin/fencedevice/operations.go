@@ -30,7 +30,7 @@ var (
 	}
 	Remove = rpc.Operation[DeviceRemoval, api.Change]{
 		Name: "fence.remove", Permission: access.Configure, Limit: rpc.WaitLimit,
-		Summary: "Remove a fence device, or take it from some nodes.",
+		Summary: "Remove a fence device from all or some nodes.",
 	}
 )
 

@@ -66,7 +66,8 @@ func (r recovery) confirmMove(m config.Machine) (DeviceResult, error) {
 	}
 	r.node.Env.Log.Warn(fmt.Sprintf("%s confirms that %s has moved to %v", r.Options.By, r.local,
 		machineid.LocationOf(m)))
-	out.Note = fmt.Sprintf(`%s now belongs in %v. Repeat this on each node that has moved, and run "haobox cluster start".`,
+	out.Note = fmt.Sprintf("%s now belongs in %v. Repeat this on each node that has moved, "+
+		`and run "haobox cluster start".`,
 		r.local, machineid.LocationOf(m))
 	return out, nil
 }
@@ -119,8 +120,8 @@ func (r recovery) check(ctx context.Context, next *config.Config) error {
 	for _, n := range next.Nodes {
 		uses := slices.ContainsFunc(n.Devices(), func(d config.Device) bool { return d.Name == r.spec.Name })
 		if uses && named(r.local) && !named(n.Name) {
-			return fmt.Errorf("this machine may be a copy, which would still fence the original of %s: "+
-				"also give --node %[1]s=GUEST, even if that guest stays the same", n.Name)
+			return fmt.Errorf("this machine may be a cloned guest, which would still fence the original of %s: "+
+				"also use --node %[1]s=GUEST, even if that guest stays the same", n.Name)
 		}
 	}
 	return nil

@@ -19,7 +19,7 @@ import (
 )
 
 // ErrNothingToTrust means that all servers of a device have a certificate that is trusted already.
-var ErrNothingToTrust = errors.New("its certificates are trusted already")
+var ErrNothingToTrust = errors.New("its certificates are already trusted")
 
 // TrustSpec returns the change by which a device trusts more certificates. Those that it trusts now stay trusted.
 func TrustSpec(conf *config.Config, name string, more []transport.Fingerprint) (*Spec, error) {
@@ -52,8 +52,7 @@ func CheckCanPin(conf *config.Config, name string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("the agent %s cannot pin a certificate; change its file of authorities on all nodes",
-		device.Agent)
+	return fmt.Errorf("the agent %s cannot pin a certificate; change its CA file on all nodes", device.Agent)
 }
 
 // Successor returns the first certificate of a file in PEM or DER form. It must be that of a server which is to come.
@@ -110,7 +109,7 @@ func Untrusted(
 		sums, _ := transport.ParseFingerprints(c.Fingerprint) // The driver has written it.
 		switch {
 		case c.Expires.IsZero():
-			nothing = fmt.Errorf(`%s was not reached; "haobox fence check" says why`, c.Address)
+			nothing = fmt.Errorf(`%s could not be reached; "haobox fence check" says why`, c.Address)
 		case env.Clock.Now().After(c.Expires):
 			nothing = fmt.Errorf("the certificate of %s has expired; give that server a new one first", c.Address)
 		case c.Fault != "" && !slices.Contains(confirmed, sums[0]):

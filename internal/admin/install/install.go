@@ -121,7 +121,7 @@ func (t *Target) addAlias(name, unit string) error {
 	if err != nil || t.isAlias(name, unit) {
 		return err
 	}
-	_, err = fmt.Fprintf(t.Out, "keep %s, which is not haobox's: use the name %s\n", name, unit)
+	_, err = fmt.Fprintf(t.Out, "keep %s, which does not belong to haobox: use the name %s\n", name, unit)
 	return err
 }
 
@@ -230,13 +230,14 @@ func (t *Target) link(name string) error {
 	case info.Mode()&fs.ModeSymlink != 0 && t.linksToUs(name):
 		return nil
 	case info.IsDir():
-		return fmt.Errorf("link %s: a folder is in the way; remove it first", name)
+		return fmt.Errorf("link %s: a directory is in the way; remove it first", name)
 	case !t.Force && t.Complete:
-		_, err := fmt.Fprintf(t.Out, "keep %s, which is not haobox's: 'haobox node install --force %s' replaces it\n",
+		_, err := fmt.Fprintf(t.Out,
+			"keep %s, which does not belong to haobox: 'haobox node install --force %s' replaces it\n",
 			name, path.Base(name))
 		return err
 	case !t.Force:
-		return fmt.Errorf("link %s: there is a file that is not haobox's; --force keeps it as %s",
+		return fmt.Errorf("link %s: there is a file that does not belong to haobox; --force keeps it as %s",
 			name, name+SavedSuffix)
 	}
 	err = t.do("move "+name+" to "+name+SavedSuffix, func() error {

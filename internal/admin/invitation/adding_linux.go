@@ -55,7 +55,7 @@ var Adding = runner.Kind[addition]{
 // add brings an entry into force, and withdraws it unless arrive succeeds.
 func (v *visit) add(ctx context.Context, e setup.Entry, arrive func(context.Context) error) error {
 	if !v.guest.New {
-		return fmt.Errorf("the token is for node %s as cluster.conf has it", v.guest.Node)
+		return fmt.Errorf("the token is for node %s with its existing settings in cluster.conf", v.guest.Node)
 	}
 	name := trust.Clean(e.Name)
 	_, err := Adding.Start(ctx, v.Local, "the join of "+name, func(_ context.Context, a *addition) error {
@@ -117,7 +117,7 @@ func (a *addition) withdraw(ctx context.Context) error {
 		return nil
 	}
 	name := a.Added.Name
-	err := a.change(ctx, "haobox join: "+name+" has not come", func(doc *xmldoc.Document) error {
+	err := a.change(ctx, "haobox join: "+name+" did not join", func(doc *xmldoc.Document) error {
 		return setup.Withdraw(doc, *a.Added, a.Votes)
 	})
 	if err != nil {

@@ -122,7 +122,7 @@ func (r route) explain(err error) error {
 	case rpc.CodeOf(err) != "":
 		return fmt.Errorf("%s says: %s", r.host, err.Error())
 	}
-	return fmt.Errorf("talk to %s: %w; the same command can be run again", r.host, err)
+	return fmt.Errorf("talk to %s: %w; you can run the command again", r.host, err)
 }
 
 // dialer returns one for connections from an address, which may be zero.
@@ -141,7 +141,7 @@ func (r route) connect(ctx context.Context) (net.Conn, error) {
 	raw, err := peer.DialAsRoot(ctx, *dialer(r.from), r.at(r.host))
 	switch {
 	case errors.As(err, new(*net.DNSError)):
-		return nil, fmt.Errorf("found no address of %s: correct the name, or give that node's address", r.host)
+		return nil, fmt.Errorf("cannot resolve %s: correct the name, or give that node's address", r.host)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return nil, fmt.Errorf("%s %w", r.host, errNoInvitation)
 	case err != nil:
@@ -154,7 +154,7 @@ func (r route) connect(ctx context.Context) (net.Conn, error) {
 		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if !r.token.From(s.PeerCertificates[0].Raw) {
-				return errors.New("it is not the host that gave this token: copy the whole line again")
+				return errors.New("it is not the host that issued this token: copy the whole line again")
 			}
 			return nil
 		},

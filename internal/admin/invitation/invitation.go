@@ -29,13 +29,13 @@ const (
 // These are the operations for people.
 var (
 	Invite = rpc.Operation[Terms, Ticket]{
-		Name: "node.invite", Summary: "Make a token with which one machine joins the cluster.",
+		Name: "node.invite", Summary: "Create a token that lets one machine join the cluster.",
 		Permission: access.Administer,
 	}
 	// Join is "haobox join" for a console. The command itself calls Joiner.Join in its own process, so that it can
 	// wait for the rollback after Ctrl-C.
 	Join = rpc.Operation[JoinRequest, setup.Result]{
-		Name: "node.join", Summary: "Make a machine a node of the cluster that has invited it.",
+		Name: "node.join", Summary: "Join a machine to the cluster that invited it.",
 		Permission: access.Administer, Limit: setup.Limit,
 	}
 )

@@ -132,7 +132,7 @@ func TestJoin(t *testing.T) {
 		return env
 	}
 	join("a mistyped token", "n2", "", mistyped, "the token has been used, or")
-	join("the token of another host", "n2", "", foreign, "not the host that gave this token")
+	join("the token of another host", "n2", "", foreign, "not the host that issued this token")
 	join("from another address", "n3", "", elsewhere, "the token is for another machine, not for 127.0.0.1")
 	join("another machine", "n3", "", n.token, "node n2 was invited, and this machine, n3, is not that node")
 	join("in another cluster", "n2", `<cluster name="b"/>`, n.token, "this machine belongs to cluster b")
@@ -221,7 +221,7 @@ func TestToken_NoFilesOfAMember(t *testing.T) {
 	}
 	guest := n.from("127.0.0.1:700")
 	offer, err := invitation.Offer.Call(t.Context(), guest, invitation.Visit{Secret: n.token.Secret})
-	if offer.Files.Conf != nil || !says(err, "n2 is a member already") {
+	if offer.Files.Conf != nil || !says(err, "n2 is already a member") {
 		t.Errorf("the token of n2 gets %+v and %v", offer, err)
 	}
 	anybody, err := truststore.Invite(n.env, conf, truststore.Guest{New: true, Secret: true}, invitation.Lifetime)
@@ -231,7 +231,7 @@ func TestToken_NoFilesOfAMember(t *testing.T) {
 	for _, name := range []string{"n1", "n2"} {
 		f, err := invitation.Enter.Call(t.Context(), guest,
 			invitation.Visit{Secret: anybody.Secret, Entry: setup.Entry{Name: name}, Known: true, NoStart: true})
-		if !says(err, "a member already") || f.Key != nil {
+		if !says(err, "already a member") || f.Key != nil {
 			t.Errorf("as %s: got %+v and %v", name, f, err)
 		}
 	}

@@ -28,14 +28,15 @@ const socketUnit = "haobox-ricci.socket"
 func (s *Inviter) Invite(ctx context.Context, terms Terms) (Ticket, error) {
 	env, valid := s.node.Env, cmp.Or(time.Duration(terms.ValidSeconds*float64(time.Second)), Lifetime)
 	if valid < 0 {
-		return Ticket{}, rpc.Errorf(rpc.Invalid, "the time for which a token is valid must not be negative")
+		return Ticket{}, rpc.Errorf(rpc.Invalid, "the token's lifetime must not be negative")
 	}
 	conf, err := setup.OwnConfig(env)
 	if err != nil {
 		return Ticket{}, err
 	}
 	if conf == nil {
-		return Ticket{}, errors.New(`this machine is in no cluster: run this on a node, or begin with "haobox init"`)
+		return Ticket{}, errors.New("this machine is not in a cluster: run this on a node, " +
+			`or begin with "haobox init"`)
 	}
 	local, err := localNode(ctx, env, conf)
 	if err != nil {
@@ -101,7 +102,7 @@ func (t Terms) addresses(ctx context.Context, env platform.Env, conf *config.Con
 	}
 	all := truststore.Addresses(ctx, env.Runner, names...)
 	if len(all) == 0 {
-		return nil, fmt.Errorf("found no address of %s: add it to /etc/hosts, or give --from", names[0])
+		return nil, fmt.Errorf("cannot resolve %s: add it to /etc/hosts, or use --from", names[0])
 	}
 	return all, nil
 }
@@ -111,7 +112,7 @@ func localNode(ctx context.Context, env platform.Env, conf *config.Config) (*con
 	name, _ := localnode.LocalName(ctx, env, conf) // Without a name there is no node.
 	n := conf.Node(name)
 	if n == nil {
-		return nil, fmt.Errorf("this machine is not a node of cluster %s: invite on one that is", conf.Name)
+		return nil, fmt.Errorf("this machine is not a node of cluster %s: run this on one of its nodes", conf.Name)
 	}
 	return n, nil
 }

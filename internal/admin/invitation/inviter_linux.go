@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -92,7 +93,7 @@ func (s *Inviter) Offer(ctx context.Context, in Visit) (Offered, error) {
 	if err != nil {
 		return Offered{}, err
 	}
-	v.logf("%s has shown an invitation of %s", v.Address(), v.guest.By)
+	v.logf("%s presented an invitation from %s", v.Address(), v.guest.By)
 	if err := v.checkAbsent(ctx, v.guest.Node); err != nil {
 		return Offered{}, err
 	}
@@ -121,7 +122,7 @@ func (s *Inviter) Enter(ctx context.Context, in Visit) (none setup.Files, err er
 	name := in.Entry.Name
 	defer func() {
 		if err != nil {
-			v.logf("the join of %s has failed: %q", trust.Clean(name), api.WithoutAnswers(err.Error()))
+			v.logf("%s failed to join: %q", trust.Clean(name), api.WithoutAnswers(err.Error()))
 		}
 	}()
 	if v.guest.Node != "" && !sameHost(v.guest.Node, name) || !v.guest.New && name != v.guest.Node {
@@ -250,8 +251,8 @@ func (v *visit) checkToken() (*config.Config, error) {
 	case errors.Is(err, truststore.ErrNotRoot):
 		return nil, fmt.Errorf(`%w: run this as root; behind NAT, run "haobox node invite --secret" there`, err)
 	case errors.Is(err, truststore.ErrClaimed):
-		return nil, fmt.Errorf(`%w, at %s: run "haobox node invite" there; if that machine is not yours, revoke its token `+
-			"and change the passwords", err, strings.Join(v.guest.From, " or "))
+		return nil, fmt.Errorf(`%w, at %s: run "haobox node invite" there; if that machine is not yours, `+
+			"revoke its token and change the passwords", err, strings.Join(v.guest.From, " or "))
 	case errors.Is(err, truststore.ErrNotGuest):
 		return nil, fmt.Errorf(`%w, not for %s: run "haobox node invite --from %[2]s" there`, err, v.Address())
 	case errors.Is(err, truststore.ErrNotInvited):
@@ -320,7 +321,7 @@ func (v *visit) handOver(ctx context.Context, node string, final bool) (none set
 	if err != nil {
 		return none, err
 	}
-	v.logf("%s gets its files", node)
+	v.logf("sending the cluster's files to %s", node)
 	return f, nil
 }
 
@@ -329,7 +330,7 @@ func (v *visit) checkAbsent(ctx context.Context, node string) error {
 	member, err := isMember(ctx, v.Env, node)
 	switch {
 	case member || node == v.inviter:
-		return fmt.Errorf("node %s is a member already: give this machine another host name, or stop that node", node)
+		return fmt.Errorf("node %s is already a member: give this machine another host name, or stop that node", node)
 	case err != nil && !errors.Is(err, cluster.ErrNotRunning) && !errors.Is(err, corosync.ErrNotRunning):
 		return fmt.Errorf("ask for the members: %w", err)
 	}
@@ -352,5 +353,5 @@ func awaitMember(ctx context.Context, env platform.Env, node string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s has not become a member within %v", node, silenceLimit)
+	return fmt.Errorf("%s has not become a member within %v", node, phrase.Duration(silenceLimit))
 }

@@ -69,7 +69,7 @@ func (j Joiner) Join(ctx context.Context) (setup.Result, error) {
 	if !j.NoStart {
 		j.AskFirewall(ctx, j.Host)
 	}
-	j.Sayf("asking %s for the cluster", j.Host)
+	j.Sayf("asking %s for the cluster configuration", j.Host)
 	way, v, err := j.greet(ctx)
 	if err != nil {
 		return none, err
@@ -199,7 +199,7 @@ func (j Joiner) start(ctx context.Context, e *entering, inviter string, wasNode 
 		if fault != nil {
 			j.Sayf("could not roll everything back: %v", fault)
 		}
-		return none, fmt.Errorf("%w; the same command can be run again", err)
+		return none, fmt.Errorf("%w; you can run the command again", err)
 	}
 	if len(conf.Node(name).Methods) > 0 {
 		j.Sayf("proving that %s and %s can fence each other", name, inviter)
@@ -244,7 +244,7 @@ func (j Joiner) resume(ctx context.Context, own *config.Config) (setup.Result, e
 	case own.Nodes[i].Name == local.Name:
 		return setup.Result{}, fmt.Errorf("this is %s itself: run the command on the new node", local.Name)
 	}
-	j.Sayf("%s is a member of cluster %s already; the token is not used", local.Name, own.Name)
+	j.Sayf("%s is already a member of cluster %s; the token is not used", local.Name, own.Name)
 	err = j.Start(ctx)
 	if err != nil {
 		return setup.Result{}, err
@@ -288,12 +288,12 @@ func (j Joiner) check(ctx context.Context, way route, r Visit, offer Offered, ow
 	case err != nil:
 		return r, err
 	case r.Known && j.Site != "" && j.Site != conf.SiteOf(name):
-		return r, fmt.Errorf(`node %s is in cluster.conf already, and not in site %s: leave out --site, or change `+
-			`its attribute "site" with "haobox config edit" on a member`, name, j.Site)
+		return r, fmt.Errorf("node %s is already in cluster.conf, and not in site %s: omit --site, "+
+			`or change its attribute "site" with "haobox config edit" on a member`, name, j.Site)
 	case r.Known && (j.Guest+j.Address != "" || len(j.FenceArgs)+len(j.AltNames) > 0):
-		j.Sayf("node %s is in cluster.conf already, and keeps its address and its fencing", name)
+		j.Sayf("node %s is already in cluster.conf, and keeps its address and its fencing", name)
 	case !r.Known && j.NoStart:
-		return r, errors.New("the cluster would miss the vote of a new node that does not start: leave out --no-start")
+		return r, errors.New("the cluster would miss the vote of a new node that does not start: omit --no-start")
 	case !r.Known:
 		err = j.addTo(ctx, &f, conf, &r.Entry, offer.Inviter)
 		if err != nil {
@@ -318,7 +318,7 @@ func (j Joiner) check(ctx context.Context, way route, r Visit, offer Offered, ow
 func (j Joiner) addTo(ctx context.Context, f *setup.Files, conf *config.Config, e *setup.Entry, inviter string) error {
 	like := e.FencedLike(conf, inviter)
 	if len(conf.Node(like).Methods) == 0 && (j.NamesGuest() || len(j.FenceArgs) > 0) {
-		return fmt.Errorf("%s has no fence device, so the new node gets none: leave out --guest and KEY=VALUE", like)
+		return fmt.Errorf("%s has no fence device, so the new node gets none: omit --guest and KEY=VALUE", like)
 	}
 	if !j.NamesGuest() {
 		if err := j.FindGuest(ctx, *f, like, e); err != nil {
@@ -350,7 +350,7 @@ func (j Joiner) knownAs(ctx context.Context, conf *config.Config) (string, error
 	}
 	n := conf.Node(name)
 	if !j.NoStart && localnode.OnCorosync(j.Env) && !localnode.Resolves(name, machine) {
-		return "", fmt.Errorf("cluster %s has a node %s already, at %s, which is not an address of this machine: "+
+		return "", fmt.Errorf("cluster %s already has a node %s, at %s, which is not an address of this machine: "+
 			`give this machine another host name, or run "haobox node remove %[2]s" on a member`,
 			conf.Name, name, n.Host())
 	}
@@ -369,7 +369,7 @@ func (j Joiner) newEntry(ctx context.Context, way route, inviter *config.Node) (
 	}
 	conn, err := dialer(netip.MustParseAddr(e.Address)).DialContext(ctx, "tcp", way.at(peer.String()))
 	if err != nil {
-		return e, fmt.Errorf("the address %s does not reach node %s at %v: give another with --address",
+		return e, fmt.Errorf("the address %s does not reach node %s at %v: specify another with --address",
 			e.Address, inviter.Name, peer)
 	}
 	return e, conn.Close()

@@ -35,7 +35,7 @@ func Serve(ctx context.Context, env platform.Env, port int) error {
 		}
 		cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, changeLimit
 		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-		all.Go(func() { stop(fmt.Errorf("ricci has ended: %w", cmp.Or(cmd.Run(), errors.New("it was stopped")))) })
+		all.Go(func() { stop(fmt.Errorf("ricci has exited: %w", cmp.Or(cmd.Run(), errors.New("it was stopped")))) })
 	}
 	if !workerIsRunning(ctx, env) {
 		ricci("--worker")

@@ -28,6 +28,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/util/parallel"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -94,8 +95,8 @@ func (j job) aloneSteps(in AloneRequest, missing []string, r *Result) []runner.S
 		}
 		lowered, err := j.claimQuorum(ctx, engine)
 		if lowered {
-			r.Notes = append(r.Notes, "A missing node joins as usual when it starts. If this node boots before that, "+
-				`repeat this command. "haobox node remove" takes a node out for good.`)
+			r.Notes = append(r.Notes, "A missing node joins as usual when it starts. If this node boots before "+
+				`that, repeat this command. "haobox node remove" removes a node permanently.`)
 		}
 		return err
 	}, Check: func(ctx context.Context) error {
@@ -105,7 +106,7 @@ func (j job) aloneSteps(in AloneRequest, missing []string, r *Result) []runner.S
 	}}
 }
 
-var errChanged = errors.New(`the members have changed meanwhile: see "haobox status", and repeat this command`)
+var errChanged = errors.New(`the members have changed in the meantime: see "haobox status", and repeat this command`)
 
 // confirmAlone returns the nodes that may have to be fenced, after the person has agreed to that.
 func (j job) confirmAlone(ctx context.Context, in AloneRequest, r *Result) (missing []string, err error) {
@@ -129,9 +130,9 @@ func (j job) confirmAlone(ctx context.Context, in AloneRequest, r *Result) (miss
 	}
 	names := strings.Join(missing, ", ")
 	return missing, r.confirm(ctx,
-		"The cluster goes on without "+names+", and starts all services here.",
+		"The cluster continues without "+names+", and starts all services here.",
 		"Each of those nodes is fenced first, unless it is off. If only the network has failed, "+
-			"that ends the services which are running there.")
+			"that kills the services that are running there.")
 }
 
 // refuseActive fails if the cluster may be at work on one of the missing nodes. A node that says itself that it has no
@@ -148,7 +149,7 @@ func (j job) refuseActive(ctx context.Context, missing []string, signs health.Si
 		page, err := j.pageOf(ctx, name)
 		sign := signs.Strongest(name)
 		if errors.Is(err, peer.ErrOtherSecret) && sign.Liveness == health.Answering {
-			sign = health.Sign{Node: name, Liveness: health.Active, Text: name + " answers with another key"}
+			sign = health.Sign{Node: name, Liveness: health.Active, Text: name + " uses a different key"}
 		}
 		switch {
 		case err == nil && page.Quorate:
@@ -183,7 +184,8 @@ func (j job) joinWhoever(ctx context.Context) (engine cluster.Status, err error)
 	_, member := membership(ctx, j.Env)
 	err = j.launch(ctx, here)
 	if err == nil && !member {
-		rpc.Progress(ctx, fmt.Sprintf("The cluster is starting on this node. The others get %v to join.", joinLimit))
+		rpc.Progress(ctx, fmt.Sprintf("The cluster is starting on this node. The others have %v to join.",
+			phrase.Duration(joinLimit)))
 		err = j.await(ctx, joinLimit, func() (string, error) {
 			engine, _ = membership(ctx, j.Env)
 			if len(engine.Members()) < len(j.conf.Nodes) {
@@ -197,7 +199,7 @@ func (j job) joinWhoever(ctx context.Context) (engine cluster.Status, err error)
 	}
 	engine, member = membership(ctx, j.Env)
 	if !member {
-		return engine, errors.New(`corosync has not started: "haobox doctor" tells why`)
+		return engine, errors.New(`corosync has not started: "haobox doctor" shows why`)
 	}
 	return engine, nil
 }
@@ -232,7 +234,7 @@ func (j job) ensureOff(ctx context.Context, name string, in AloneRequest) (evide
 	if err := confirmOff(ctx, name, in, err); err != nil {
 		return 0, err
 	}
-	j.Env.Log.Warn("a person confirms that " + name + " is off")
+	j.Env.Log.Warn("an administrator confirms that " + name + " is off")
 	return confirmed, nil
 }
 
@@ -280,7 +282,7 @@ func (j job) claimQuorum(ctx context.Context, before cluster.Status) (lowered bo
 	if err != nil {
 		return false, fmt.Errorf("set the expected votes to %d: %w", votes, err)
 	}
-	j.Env.Log.Warn(fmt.Sprintf("expected votes set to %d by hand, to go on without the missing nodes", votes))
+	j.Env.Log.Warn(fmt.Sprintf("expected votes set to %d by hand, to continue without the missing nodes", votes))
 	return true, nil
 }
 

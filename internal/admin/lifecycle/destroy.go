@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
@@ -44,7 +45,7 @@ func (h Handlers) Destroy(ctx context.Context, in Destruction) (Retirement, erro
 		others, err = j.confirmDestroy(ctx)
 		return err
 	}
-	err = j.lead(ctx, Destroying, "the end of the cluster", prepare, func(run *runner.Run) []runner.Step {
+	err = j.lead(ctx, Destroying, "the destruction of the cluster", prepare, func(run *runner.Run) []runner.Step {
 		return j.destroySteps(run, others, &r)
 	})
 	if err != nil {
@@ -52,7 +53,7 @@ func (h Handlers) Destroy(ctx context.Context, in Destruction) (Retirement, erro
 	}
 	// This cannot be a step, because it removes the record of the steps.
 	local := j.ownName(ctx)
-	sayf(ctx, "Stopping the cluster on %s, and wiping it (at most %v).", local, leaveLimit)
+	sayf(ctx, "Stopping the cluster on %s, and wiping it (up to %v).", local, phrase.Duration(leaveLimit))
 	r.noteWipe(local, j.leave(ctx, forGood, &r.Notes, here)[0])
 	slices.Sort(r.Wiped)
 	return r, r.incomplete()
@@ -70,13 +71,15 @@ func (j job) confirmDestroy(ctx context.Context) (attendance, error) {
 	}
 	var plan []string
 	if running != nil {
-		plan = append(plan, "These services stop: "+strings.Join(running, ", ")+". Their data stays.")
+		plan = append(plan, "These services stop: "+strings.Join(running, ", ")+". Their data is kept.")
 	}
 	local := j.ownName(ctx)
-	plan = append(plan, fmt.Sprintf("Cluster %s ends on %s. Its configuration, key, secrets and history are removed "+
-		"there. A backup stays on %s.", j.conf.Name, strings.Join(append(others.reached, local), ", "), local))
+	plan = append(plan, fmt.Sprintf("Cluster %s will be destroyed on %s. Its configuration, key, "+
+		"secrets and history are removed there. A backup is kept on %s.",
+		j.conf.Name, strings.Join(append(others.reached, local), ", "), local))
 	for _, name := range others.absent {
-		plan = append(plan, fmt.Sprintf("%s cannot be reached, and keeps everything: %v.", name, cluster.ErrNotMember))
+		plan = append(plan, fmt.Sprintf("%s cannot be reached, and will not be wiped: %v.",
+			name, cluster.ErrNotMember))
 	}
 	return others, rpc.Confirm(ctx, rpc.Question{Plan: plan, Text: "Destroy the cluster?"})
 }
@@ -93,7 +96,7 @@ func (j job) destroySteps(run *runner.Run, others attendance, r *Retirement) []r
 		}},
 		{Name: "the stop of the daemons", NoReturn: true, Do: func(ctx context.Context) error {
 			// All votes stay until the last fenced has left. Each wipe tries again, and reports a failure.
-			sayf(ctx, "Stopping the daemons on all members (at most %v).", stopLimit)
+			sayf(ctx, "Stopping the daemons on all members (up to %v).", phrase.Duration(stopLimit))
 			j.leave(ctx, daemonsOnly, &r.Notes, others.reached...)
 			j.leave(ctx, daemonsOnly, &r.Notes, here)
 			return nil
@@ -130,7 +133,7 @@ func (h Handlers) DestroyLocal(ctx context.Context, _ rpc.None) (Retirement, err
 		"This machine stops the cluster, and loses its configuration, key, secrets and history.",
 		"Its services move if another member can run them, and stop otherwise.",
 		`The other nodes keep it in their configuration until "haobox node remove" has run on one of them.`,
-		"If this machine is only a clone of a node, do not run that: it would remove the original.",
+		"If this machine is a cloned guest, do not run that: it would remove the original.",
 	}})
 	if err != nil {
 		return r, err
@@ -163,11 +166,11 @@ func (h Handlers) DestroyLocal(ctx context.Context, _ rpc.None) (Retirement, err
 func (r *Retirement) saveBackup(ctx context.Context, env platform.Env) error {
 	err := env.FS.MkdirAll(backupDir, 0o700)
 	if err != nil {
-		return fmt.Errorf("make the folder for the backup: %w", err)
+		return fmt.Errorf("create the backup directory: %w", err)
 	}
 	saved, err := backup.Save(env, backupDir)
 	if err != nil {
-		return fmt.Errorf("make the backup: %w", err)
+		return fmt.Errorf("create the backup: %w", err)
 	}
 	r.Backup = saved.File
 	sayf(ctx, "The backup is %s.", saved.File)
@@ -181,7 +184,8 @@ func (j job) checkStoppable(ctx context.Context) (running []string, err error) {
 		return nil, err
 	}
 	if !st.DisarmedUntil.IsZero() {
-		return nil, errors.New(`the cluster is disarmed, so it stops no service: run "haobox cluster maintenance off" first`)
+		return nil, errors.New("the cluster is in maintenance mode, so it cannot stop services: " +
+			`run "haobox cluster maintenance off" first`)
 	}
 	domain, err := j.daemons().FenceDomain(ctx)
 	if err == nil && st.Quorate && len(domain.Victims) > 0 {
@@ -191,11 +195,11 @@ func (j job) checkStoppable(ctx context.Context) (running []string, err error) {
 		name := status.Short(s.Name)
 		switch {
 		case s.Owner != 0 && s.Flags&api.FlagFrozen != 0:
-			return nil, fmt.Errorf(`%s is frozen, and would go on running: run "haobox service thaw %[1]s" first`,
+			return nil, fmt.Errorf(`%s is frozen, and would keep running: run "haobox service thaw %[1]s" first`,
 				name)
 		case s.StopFailed():
-			return nil, fmt.Errorf(`%s has failed, and part of it may still run: `+
-				`clean up, then run "haobox service stop %[1]s"`, name)
+			return nil, fmt.Errorf("%s has failed, and part of it may still be running: clean up, "+
+				`then run "haobox service stop %[1]s"`, name)
 		case s.Owner != 0:
 			running = append(running, name)
 		}
@@ -214,11 +218,11 @@ func (j job) stopServices(ctx context.Context, action string) error {
 	if err != nil || !st.Quorate {
 		return err
 	}
-	sayf(ctx, "Stopping %s (at most %v).", strings.Join(running, ", "), j.limit)
+	sayf(ctx, "Stopping %s (up to %v).", strings.Join(running, ", "), phrase.Duration(j.limit))
 	j.requestForEach(ctx, st, action)
 	running, err = j.checkStoppable(ctx)
 	if err == nil && running != nil {
-		err = fmt.Errorf(`%s did not stop: "haobox why %s" tells more`, strings.Join(running, ", "), running[0])
+		err = fmt.Errorf(`%s did not stop: "haobox why %s" has details`, strings.Join(running, ", "), running[0])
 	}
 	return err
 }

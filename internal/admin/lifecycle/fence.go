@@ -38,7 +38,7 @@ func (j job) fence(ctx context.Context, in NodeRequest, r *Result) (m moves, err
 	if !in.Force {
 		_, release, err := runner.Lock(ctx, j.Env, "the fencing of "+in.Node)
 		if err != nil {
-			return m, fmt.Errorf("%w, or give --force", err)
+			return m, fmt.Errorf("%w, or use --force", err)
 		}
 		defer release()
 	}
@@ -48,7 +48,7 @@ func (j job) fence(ctx context.Context, in NodeRequest, r *Result) (m moves, err
 	}
 	m = j.planFence(ctx, d)
 	err = r.confirm(ctx,
-		append(m.lines, in.Node+" is cut off at once, and loses the data that it has not written.")...)
+		append(m.lines, in.Node+" is cut off immediately, and loses any unwritten data.")...)
 	if err != nil {
 		return m, err
 	}
@@ -73,8 +73,8 @@ func (j job) examineVictim(ctx context.Context, name string) (d departure, err e
 	case engine.Local == cluster.NodeID(node.ID):
 		return d, fmt.Errorf("%s is this machine: run the command on another node", name)
 	case !engine.Quorate:
-		return d, errors.New(`this node has no quorum, so the services may be running on the missing nodes: ` +
-			`"haobox status" tells whether it can go on without them`)
+		return d, errors.New("this node has no quorum, so the services may be running on the missing nodes: " +
+			`"haobox status" shows whether it can continue without them`)
 	}
 	d.conf, d.engine, d.node.ID, d.node.Name = j.conf, engine, cluster.NodeID(node.ID), name
 	return d, nil
@@ -91,7 +91,7 @@ func (j job) planFence(ctx context.Context, d departure) (m moves) {
 	case err != nil:
 		return m
 	case !st.DisarmedUntil.IsZero():
-		return moves{lines: []string{"Warning: the cluster is disarmed, so no service starts elsewhere."}}
+		return moves{lines: []string{"Warning: the cluster is in maintenance mode, so no service starts elsewhere."}}
 	}
 	m, err = j.predict(ctx, st, "kill", d.node.Name)
 	if err != nil {

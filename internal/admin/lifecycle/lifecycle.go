@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
@@ -59,7 +60,7 @@ func (h Handlers) newJob(ctx context.Context, w operate.Waiting) (j job, err err
 		j.conf, err = localnode.RunningConfig(j.Env)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		err = errors.New("this machine belongs to no cluster: run this on a member")
+		err = errors.New("this machine is not in a cluster: run this on a member")
 	}
 	return j, err
 }
@@ -171,12 +172,12 @@ func (j job) status(ctx context.Context) (*api.Status, error) {
 			return nil, notFenced(n.Name)
 		}
 	}
-	return nil, fmt.Errorf("ask rgmanager: %w; run this on a node on which the cluster runs", err)
+	return nil, fmt.Errorf("ask rgmanager: %w; run this on a node on which the cluster is running", err)
 }
 
 func notFenced(node string) error {
-	return fmt.Errorf(`%s has not been fenced and may still run services: wait for that, `+
-		`or see "haobox status" for how to end the wait`, node)
+	return fmt.Errorf("%s has not been fenced and may still be running services: wait for that, "+
+		`or see "haobox status" for what you can do`, node)
 }
 
 func sayf(ctx context.Context, format string, args ...any) {
@@ -186,7 +187,7 @@ func sayf(ctx context.Context, format string, args ...any) {
 // confirm asks whether to carry out a plan.
 func (r *Result) confirm(ctx context.Context, plan ...string) error {
 	r.Plan = plan
-	return rpc.Confirm(ctx, rpc.Question{Plan: plan, Text: "Go on?"})
+	return rpc.Confirm(ctx, rpc.Question{Plan: plan, Text: "Continue?"})
 }
 
 // incomplete returns ErrIncomplete with what is left to do, or nil.
@@ -209,11 +210,11 @@ func (j job) await(ctx context.Context, limit time.Duration, look func() (string
 		case err != nil || what == "":
 			return err
 		case waited >= limit:
-			return fmt.Errorf("%w after %v: %s", errLate, limit, what)
+			return fmt.Errorf("%w after %v: %s", errLate, phrase.Duration(limit), what)
 		case what != told && waited-toldAt >= tellPause:
 			told, toldAt = what, waited
 			sayf(ctx, "Waiting: %s.", what)
 		}
 	}
-	return errors.New(`the wait was interrupted; what has been started goes on: see "haobox status"`)
+	return errors.New(`the wait was interrupted; the operation continues: see "haobox status"`)
 }

@@ -38,7 +38,7 @@ func TestRemove_SurvivesItsCaller(t *testing.T) {
 	_ = command.Process.Kill()
 	_ = command.Wait() // It was killed.
 	for _, args := range []string{"node stop n2", "stop", "node fence n1", "node remove n1", "destroy"} {
-		expect(t, nodes[1], args+" --yes", `^1: .*the removal of n3 is under way on n1`)
+		expect(t, nodes[1], args+" --yes", `^1: .*the removal of n3 is in progress on n1`)
 	}
 	release()
 	await(t, nodes[1], "node list", `^0: .* n2 2 1 online \D*$`)

@@ -47,18 +47,18 @@ var daemonUnits = []string{
 var (
 	Launch = rpc.Operation[rpc.None, rpc.None]{
 		Name: "machine.launch", Permission: access.Root, Limit: leaveLimit,
-		Summary: "Have systemd start the cluster on this machine, now and at each boot.",
+		Summary: "Start the cluster on this machine, now and at every boot.",
 	}
 	CheckLeave = rpc.Operation[Departure, Presence]{
 		Name: "machine.check_leave", Permission: access.Root, ReadOnly: true,
-		Summary: "Say whether this machine would leave the cluster.",
+		Summary: "Check whether this machine can leave the cluster.",
 	}
 	Leave = rpc.Operation[Departure, Result]{
 		Name: "machine.leave", Permission: access.Root, Limit: leaveLimit,
-		Summary: "Stop the cluster on this machine in order.",
+		Summary: "Stop the cluster on this machine cleanly.",
 	}
 	Reboot = rpc.Operation[rpc.None, rpc.None]{
-		Name: "machine.reboot", Permission: access.Root, Summary: "Have systemd reboot this machine.",
+		Name: "machine.reboot", Permission: access.Root, Summary: "Reboot this machine.",
 	}
 )
 
@@ -99,7 +99,7 @@ func (h Handlers) Launch(ctx context.Context, none rpc.None) (rpc.None, error) {
 		return none, err
 	}
 	if err != nil {
-		return none, fmt.Errorf(`%w; "haobox doctor" and "journalctl -u haobox-config -u corosync" tell why`, err)
+		return none, fmt.Errorf(`%w; "haobox doctor" and "journalctl -u haobox-config -u corosync" show why`, err)
 	}
 	if noDomain == nil && !domain.Joined { // fenced was running already, and may have been told to leave.
 		_ = fenced.JoinFenceDomain(ctx) // The wait for this node decides.
@@ -175,7 +175,7 @@ func clusterName(env platform.Env) string {
 func checkOwnCorosync(env platform.Env) error {
 	text, err := env.FS.ReadFile(corosyncconf.Path)
 	if err == nil && corosyncconf.Foreign(text) {
-		return fmt.Errorf("%s was not made by haobox, so another cluster may use corosync and its key; "+
+		return fmt.Errorf("%s was not created by haobox, so another cluster may use corosync and its key; "+
 			"move that file away if none does", corosyncconf.Path)
 	}
 	return nil
@@ -210,7 +210,7 @@ func stopDaemons(ctx context.Context, env platform.Env) error {
 	err := systemctl(ctx, env, stopLimit, "stop", daemonUnits...)
 	if name := runningDaemon(env); name != "" {
 		why := cmp.Or(err, errors.New("systemd has not started it"))
-		return fmt.Errorf(`%s has not ended (%w); see "haobox status" there`, name, why)
+		return fmt.Errorf(`%s has not exited (%w); see "haobox status" there`, name, why)
 	}
 	return err
 }

@@ -75,7 +75,7 @@ func movesOf(st *api.Status, a whatif.Answer, node string) moves {
 		return slices.Contains(stranded, status.Short(g.Service))
 	})
 	if gap := a.Gap(whatif.OfState); gap != nil {
-		m.lines = append(m.lines, "Warning: the services may not go on elsewhere: "+gap.Text+".")
+		m.lines = append(m.lines, "Warning: the services may not start elsewhere: "+gap.Text+".")
 	}
 	if warning := a.Warning(); warning != "" {
 		m.lines = append(m.lines, "Warning: "+warning+".")
@@ -117,17 +117,17 @@ func (j job) awaitMoves(ctx context.Context, m moves, ask ...string) error {
 	err := j.await(ctx, j.limit, func() (string, error) {
 		st, err := j.statusOf(ctx, ask)
 		if err != nil {
-			return fmt.Sprintf("it is unknown whether its services run elsewhere: %v", err), nil
+			return fmt.Sprintf("it is unknown whether its services are running elsewhere: %v", err), nil
 		}
 		m.Services = slices.DeleteFunc(m.Services, func(name string) bool { return m.runsAgain(st.Service(name)) })
 		if len(m.Services) == 0 {
 			return "", nil
 		}
 		name := status.Short(m.Services[0])
-		return fmt.Sprintf(`%s is not running: "haobox why %[1]s" on a member tells more`, name), nil
+		return fmt.Sprintf(`%s is not running: "haobox why %[1]s" on a member has details`, name), nil
 	})
 	if err != nil {
-		return fmt.Errorf("%s is out of the cluster, but %w", m.From, err)
+		return fmt.Errorf("%s has left the cluster, but %w", m.From, err)
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 var (
 	StartNode = rpc.Operation[NodeStart, Result]{
 		Name: "node.start", Permission: access.RunNodes, Limit: rpc.WaitLimit,
-		Summary: "Start the cluster on a node, now and at each boot.",
+		Summary: "Start the cluster on a node, now and at every boot.",
 	}
 	StopNode = rpc.Operation[NodeRequest, Result]{
 		Name: "node.stop", Permission: access.RunNodes, Limit: rpc.WaitLimit,
@@ -30,7 +30,7 @@ var (
 	}
 	RemoveNode = rpc.Operation[RemovalRequest, Retirement]{
 		Name: "node.remove", Permission: access.ChangeNodes, Limit: rpc.WaitLimit,
-		Summary: "Take a node out of the cluster for good, and change the key.",
+		Summary: "Remove a node from the cluster permanently, and change the key.",
 	}
 	// ReplaceNode returns an invitation, which is a secret.
 	ReplaceNode = rpc.Operation[RemovalRequest, Retirement]{
@@ -64,7 +64,7 @@ var (
 )
 
 // ErrIncomplete comes with a Retirement that has something left to do.
-var ErrIncomplete = &rpc.Error{Code: "incomplete", Text: "something is left to do"}
+var ErrIncomplete = &rpc.Error{Code: "incomplete", Text: "some steps are incomplete"}
 
 // NodeStart is the input of StartNode.
 type NodeStart struct {

@@ -29,6 +29,7 @@ import (
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/systemd"
@@ -63,7 +64,7 @@ func removalKind(name string) runner.Kind[removal] {
 }
 
 // errRemoved ends a removal that has nothing to do.
-var errRemoved = errors.New("it was removed before")
+var errRemoved = errors.New("it was already removed")
 
 // RemoveNode takes a node out of the cluster. A running one hands its services over, leaves and is wiped. All trust in
 // it ends, and the cluster gets a new key.
@@ -129,7 +130,8 @@ func (s *removal) planRemoval(ctx context.Context, j job) ([]string, error) {
 	}
 	s.Trusted = slices.Compact(slices.Sorted(slices.Values(append(s.Trusted, unfinished...))))
 	if slices.Contains(unfinished, s.Node) {
-		return []string{s.Node + " has left the configuration. All trust in it ends, and the key changes."}, nil
+		return []string{s.Node + " is no longer in the configuration. Its access is revoked, " +
+			"and the key changes."}, nil
 	}
 	ends, _ := (&truststore.Clients{FS: j.Env.FS}).Revocations(j.conf.Name) // Without the folder there are none.
 	revoked := slices.ContainsFunc(ends, func(e trust.Revocation) bool { return e.Node == s.Node })
@@ -142,8 +144,8 @@ func (s *removal) planRemoval(ctx context.Context, j job) ([]string, error) {
 	}
 	s.WasOnStandby = d.node.Standby
 	notes, err := j.checkWithout(ctx, d)
-	return d.plan(append([]string{s.Node + " is removed from cluster.conf, with its fence entry and its " +
-		"places in failover domains."}, notes...)...), err
+	return d.plan(append([]string{s.Node + " is removed from cluster.conf, " +
+		"with its fence entry and its failover domain memberships."}, notes...)...), err
 }
 
 func (s *removal) steps(run *runner.Run) []runner.Step {
@@ -185,7 +187,7 @@ func (s *removal) moveAway(ctx context.Context, j job) error {
 		return err
 	}
 	if d.moves != nil {
-		sayf(ctx, "Moving %s (at most %v).", strings.Join(d.moves, ", "), j.limit)
+		sayf(ctx, "Moving %s (up to %v).", strings.Join(d.moves, ", "), phrase.Duration(j.limit))
 	}
 	_, err = maintenance.SetStandby(ctx, j.Env, s.Node, true, j.limit)
 	return err
@@ -221,13 +223,14 @@ func (s *removal) depart(ctx context.Context, j job) error {
 	}
 	inLuci, err := clustertrust.WipeLuci.Call(ctx, j.peers().Node(s.Node), rpc.None{})
 	if err != nil {
-		inLuci = []string{fmt.Sprintf(`luci may keep a copy of cluster.conf (%v); run "haobox security trust wipe %s" there`,
+		inLuci = []string{fmt.Sprintf("luci may keep a copy of cluster.conf (%v); "+
+			`run "haobox security trust wipe %s" there`,
 			err, j.conf.Name)}
 	}
 	for _, line := range inLuci {
 		r.Notes = append(r.Notes, "On "+s.Node+", "+line+".")
 	}
-	sayf(ctx, "Stopping the cluster on %s, and wiping it (at most %v).", s.Node, leaveLimit)
+	sayf(ctx, "Stopping the cluster on %s, and wiping it (up to %v).", s.Node, phrase.Duration(leaveLimit))
 	err = j.leaveAndAwait(ctx, forGood, &r.Notes, s.Node)
 	if err == nil {
 		r.Wiped = []string{s.Node}
@@ -273,12 +276,12 @@ func (s *removal) drop(ctx context.Context, j job, what string, remove func(*xml
 // endTrust revokes the old machines on all members, and changes the key.
 func (s *removal) endTrust(ctx context.Context, node operate.Local) error {
 	r, names := &s.Result, strings.Join(s.Trusted, ", ")
-	sayf(ctx, "Ending all trust in %s, and changing the cluster's key.", names)
+	sayf(ctx, "Revoking the access of %s, and changing the cluster's key.", names)
 	r.Changed = true
 	what := trust.RevocationRequest{Nodes: s.Trusted, Replaced: s.Replace}
 	report, err := clustertrust.Cluster{Env: node.Env, Rollout: node.Node}.Revoke(ctx, what)
 	if err != nil {
-		return fmt.Errorf("revoke the trust in %s: %w; then repeat this command", names, err)
+		return fmt.Errorf("revoke the access of %s: %w; then repeat this command", names, err)
 	}
 	r.Done, r.Left, r.Passwords = report.Done, report.Left, report.Change
 	for _, m := range report.Missed {
@@ -336,10 +339,10 @@ func (d departure) plan(more ...string) (lines []string) {
 	}
 	lines = append(lines, more...)
 	if d.absent != nil {
-		return append(lines, "All trust in the machine ends. The key cannot change until "+
+		return append(lines, "The machine's access is revoked. The key cannot change until "+
 			strings.Join(d.absent, ", ")+" is back, so this command will have to be repeated.")
 	}
-	return append(lines, "All trust in the machine ends, and the cluster gets a new key.")
+	return append(lines, "The machine's access is revoked, and the cluster gets a new key.")
 }
 
 // examine returns why a node cannot go now. It changes nothing.
@@ -356,16 +359,17 @@ func (j job) examine(ctx context.Context, name string) (d departure, err error) 
 	node := st.Node(name)
 	switch {
 	case len(conf.Nodes) == 1:
-		return d, fmt.Errorf(`%s is the only node: "haobox cluster destroy" ends the cluster`, name)
+		return d, fmt.Errorf(`%s is the only node: "haobox cluster destroy" removes the cluster`, name)
 	case node == nil || st.Error != "" && st.Quorate:
-		return d, fmt.Errorf(`rgmanager does not know yet what runs on %s; see "haobox status"`, name)
+		return d, fmt.Errorf(`rgmanager does not know yet what is running on %s; see "haobox status"`, name)
 	case node.Local:
 		return d, fmt.Errorf("%s is this machine: run the command on a node that stays", name)
 	case !st.Quorate:
-		return d, errors.New(`the cluster has no quorum: start the other nodes, ` +
-			`or see "haobox status" for how to go on without them`)
+		return d, errors.New("the cluster has no quorum: start the other nodes, " +
+			`or see "haobox status" for how to continue without them`)
 	case !st.DisarmedUntil.IsZero():
-		return d, errors.New(`the cluster is disarmed, so it neither moves services nor fences: run "haobox cluster maintenance off"`)
+		return d, errors.New("the cluster is in maintenance mode, so it neither moves services nor fences: " +
+			`run "haobox cluster maintenance off"`)
 	}
 	d = departure{conf: conf, node: *node}
 	for _, n := range st.Nodes {
@@ -441,8 +445,8 @@ func planMoves(drain whatif.Answer, st *api.Status, node *api.Node) (moves []str
 	for _, s := range st.Services {
 		name := status.Short(s.Name)
 		if s.FailedOn(node.ID) {
-			return nil, fmt.Errorf(`%s has failed on %s, and part of it may still run there: `+
-				`clean up, then run "haobox service stop %[1]s"`, name, node.Name)
+			return nil, fmt.Errorf("%s has failed on %s, and part of it may still be running there: clean up, "+
+				`then run "haobox service stop %[1]s"`, name, node.Name)
 		}
 		if s.Owner != node.ID {
 			continue
@@ -456,16 +460,16 @@ func planMoves(drain whatif.Answer, st *api.Status, node *api.Node) (moves []str
 		case i >= 0:
 			moves = append(moves, name+" to "+drain.Effects[i].To)
 		case !node.RGManager:
-			return nil, fmt.Errorf(`%s may still run on %s, whose rgmanager does not answer; `+
+			return nil, fmt.Errorf("%s may still be running on %s, whose rgmanager does not answer; "+
 				`"haobox why %[1]s" says what to do`, name, node.Name)
 		case s.Flags&api.FlagFrozen != 0:
 			return nil, fmt.Errorf(`%s is frozen on %s: run "haobox service thaw %[1]s" first`, name, node.Name)
 		case st.Locked:
 			return nil, errors.New(`services are locked, so none can move: run "haobox cluster start" first`)
 		case s.State != api.ServiceStarted:
-			return nil, fmt.Errorf("%s is %s on %s: try again when that has ended", name, s.State, node.Name)
+			return nil, fmt.Errorf("%s is %s on %s: try again when that has finished", name, s.State, node.Name)
 		default:
-			return nil, fmt.Errorf(`no other node can run %s: let one ("haobox why %[1]s" tells more), `+
+			return nil, fmt.Errorf(`no other node can run %s: allow another node ("haobox why %[1]s" has details), `+
 				`or run "haobox service stop %[1]s" first`, name)
 		}
 	}
@@ -518,7 +522,7 @@ func (j job) checkWithout(ctx context.Context, d departure) (notes []string, err
 func (j job) checkOthersAnswer(ctx context.Context) error {
 	for _, r := range peer.CallMembers(ctx, j.peers(), j.peers().Others(ctx), CheckLeave, Departure{}) {
 		if r.Err != nil && !errors.Is(r.Err, cluster.ErrNotMember) {
-			return fmt.Errorf("%s could not take the change: %w", r.Node, r.Err)
+			return fmt.Errorf("%s could not apply the change: %w", r.Node, r.Err)
 		}
 	}
 	return nil

@@ -113,7 +113,7 @@ func TestRemove_RunningNode(t *testing.T) {
 
 	expect(t, n1, "fence check n1", `^0: .* n1 power pdu fence_test N1 .* ago by n2 proven$`)
 	n1.Write("/broken", "")
-	expect(t, n1, "fence check n3", `^1: .* ago by n1 failed: .*no route.* the fencing of n3 is not in order`)
+	expect(t, n1, "fence check n3", `^1: .* ago by n1 failed: .*no route.* the fencing of n3 has a problem`)
 	expect(t, n1, "fence confirm n3 --yes", `^1: .*no fencing of n3 is pending`)
 
 	expect(t, n1, "node remove", `^2: `)

@@ -54,7 +54,7 @@ func (h Handlers) StartNode(ctx context.Context, in NodeStart) (r Result, err er
 		return []runner.Step{{Name: "the start of the daemons", Do: func(ctx context.Context) error {
 			r.Changed = true
 			j.note(ctx, run, api.ActionStart, in.Node)
-			sayf(ctx, "Starting the cluster on %s, now and at each boot.", nameOf(name))
+			sayf(ctx, "Starting the cluster on %s, now and at every boot.", nameOf(name))
 			if in.ConfigFrom != "" {
 				return j.launchWith(ctx, in.ConfigFrom)
 			}
@@ -75,9 +75,10 @@ func (j job) confirmChoice(ctx context.Context, in NodeStart, r *Result) error {
 	case !j.isHere(ctx, in.Node):
 		return fmt.Errorf("only %s itself can choose its configuration: run this command there", in.Node)
 	case stayout.Current(j.Env.FS) == nil:
-		return errors.New(`nothing keeps this node out, so there is nothing to choose: run "haobox node start"`)
+		return errors.New("nothing prevents this node from joining, so there is nothing to choose: " +
+			`run "haobox node start"`)
 	case in.ConfigFrom == in.Node:
-		return r.confirm(ctx, "This node goes on with its own cluster.conf and key, although they are out of date.",
+		return r.confirm(ctx, "This node continues with its own cluster.conf and key, although they are out of date.",
 			"If the other nodes are running or start later, services can run twice and destroy their data.")
 	}
 	return nil // Nothing is lost, and the node may be one that this node's file lacks.
@@ -162,7 +163,7 @@ func (j job) launchAll(ctx context.Context, r *Result) (names []string, errs []e
 		}
 	}
 	r.Changed = len(names) > 1 || j.lack(page, here) != ""
-	rpc.Progress(ctx, "Starting the cluster on all nodes, now and at each boot.")
+	rpc.Progress(ctx, "Starting the cluster on all nodes, now and at every boot.")
 	return names, parallel.Run(len(names), func(i int) error { return j.launch(ctx, names[i]) })
 }
 
@@ -189,7 +190,7 @@ func (j job) awaitMembers(
 		case errs[i] != nil:
 			left = append(left, errs[i])
 		default:
-			left = append(left, fmt.Errorf(`%s has not joined: "haobox doctor" there tells why`, nameOf(name)))
+			left = append(left, fmt.Errorf(`%s has not joined: "haobox doctor" there shows why`, nameOf(name)))
 		}
 	}
 	if !page.Quorate {
@@ -240,7 +241,7 @@ func absence(page *health.Page, name string) string {
 	case online && page.Quorate:
 		return ""
 	case !online && page.Cluster != "":
-		return nameOf(name) + ` has not joined; "haobox doctor" there tells why`
+		return nameOf(name) + ` has not joined; "haobox doctor" there shows why`
 	}
 	return problemOf(page, health.KindStaysOut, health.KindEngineDown, health.KindNoQuorum)
 }
@@ -340,7 +341,7 @@ func awaitedService(st *api.Status) (what string, err error) {
 			continue
 		}
 		busy = busy || x.Awaited() != ""
-		what = fmt.Sprintf(`%s is not fully running (%v); "haobox why %[1]s" tells why`, status.Short(x.Name), x.State)
+		what = fmt.Sprintf(`%s is not fully running (%v); "haobox why %[1]s" shows why`, status.Short(x.Name), x.State)
 		if how := cmp.Or(x.Unhealthy(), x.Unproven()); how != "" {
 			what = status.Short(x.Name) + " " + how
 		}

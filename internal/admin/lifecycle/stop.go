@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/util/parallel"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
@@ -120,8 +121,8 @@ func (j job) stopMember(ctx context.Context, in NodeRequest, how extent, title, 
 			_, err = j.rollCall(ctx, how, in.Node)
 		}
 		if self && ask == nil && m.Services != nil {
-			m.Services, r.Notes = nil, []string{`No other member answers this node, so it could not watch the ` +
-				`services move: see "haobox status" on a member.`}
+			m.Services, r.Notes = nil, []string{"This node cannot reach another member, " +
+				`so it could not watch the services move: see "haobox status" on a member.`}
 		}
 		if err != nil {
 			return err
@@ -130,7 +131,7 @@ func (j job) stopMember(ctx context.Context, in NodeRequest, how extent, title, 
 	}
 	err = j.lead(ctx, Stopping, title, prepare, func(run *runner.Run) []runner.Step {
 		return []runner.Step{{Name: "the departure of " + in.Node, Do: func(ctx context.Context) error {
-			sayf(ctx, "Stopping the cluster on %s (at most %v).", in.Node, leaveLimit)
+			sayf(ctx, "Stopping the cluster on %s (up to %v).", in.Node, phrase.Duration(leaveLimit))
 			j.note(ctx, run, how.action(), in.Node)
 			r.Changed = true
 			if self {
@@ -207,14 +208,14 @@ func (j job) planStop(ctx context.Context, d departure, force bool) (m moves, er
 	case noStatus == nil:
 		err = checkMovable(st, d.node.Name)
 	case j.mayRunServices(ctx, d.engine) && d.node.ID != d.engine.Local:
-		err = fmt.Errorf("ask rgmanager what runs on %s: %w; or run this there", d.node.Name, noStatus)
+		err = fmt.Errorf("ask rgmanager what is running on %s: %w; or run this there", d.node.Name, noStatus)
 	}
 	switch loss := d.quorumLoss(ctx, j.Env); {
 	case err != nil:
 		return m, err
 	case loss != "" && !force:
 		return m, fmt.Errorf(`%s: start another node first, stop the whole cluster with "haobox cluster stop", `+
-			"or give --force", loss)
+			"or use --force", loss)
 	case loss != "":
 		m.lines = []string{"Warning: " + loss + "."}
 	case noStatus == nil:
@@ -247,7 +248,8 @@ func (j job) mayRunServices(ctx context.Context, engine cluster.Status) bool {
 // checkMovable fails if a node would leave services running that nobody looks after.
 func checkMovable(st *api.Status, node string) error {
 	if !st.DisarmedUntil.IsZero() {
-		return errors.New(`the cluster is disarmed, so it neither stops nor moves services: run "haobox cluster maintenance off" first`)
+		return errors.New("the cluster is in maintenance mode, so it neither stops nor moves services: " +
+			`run "haobox cluster maintenance off" first`)
 	}
 	for _, s := range st.Services {
 		if s.Owner != 0 && s.OwnerName == node && s.Flags&api.FlagFrozen != 0 {
@@ -357,7 +359,7 @@ func (h Handlers) Stop(ctx context.Context, in ClusterRequest) (r Result, err er
 			{Name: "the stop of the services", Do: j.lockAndStopServices},
 			{Name: "the stop of the daemons", NoReturn: true, Do: func(ctx context.Context) error {
 				j.note(ctx, run, api.ActionStop, append([]string{j.ownName(ctx)}, others.reached...)...)
-				sayf(ctx, "Stopping the daemons on all members (at most %v).", stopLimit)
+				sayf(ctx, "Stopping the daemons on all members (up to %v).", phrase.Duration(stopLimit))
 				if err := cmp.Or(j.leave(ctx, daemonsOnly, &r.Notes, others.reached...)...); err != nil {
 					return err
 				}
@@ -376,8 +378,8 @@ func (h Handlers) Stop(ctx context.Context, in ClusterRequest) (r Result, err er
 	case err != nil:
 		return r, err
 	case others.absent != nil && !engine.Quorate:
-		return r, fmt.Errorf(`this part of the cluster is stopped, but it had no quorum, so %s may still run `+
-			`services: run "haobox cluster stop" there`, strings.Join(others.absent, ", "))
+		return r, fmt.Errorf("this partition is stopped, but it had no quorum, so %s may still be running services: "+
+			`run "haobox cluster stop" there`, strings.Join(others.absent, ", "))
 	}
 	r.Text = `The cluster is stopped. "haobox cluster start" starts it again.`
 	return r, nil
@@ -387,8 +389,8 @@ func (h Handlers) Stop(ctx context.Context, in ClusterRequest) (r Result, err er
 func (j job) stopFromOutside(ctx context.Context) (r Result, err error) {
 	if _, err := localnode.Status(ctx, j.Env); err != nil && !errors.Is(err, cluster.ErrNotRunning) {
 		// Such a corosync gives neither the lock nor the members, and it holds the ports that the search needs.
-		err = cmp.Or(Handlers{j.Local}.CheckStop(ctx), r.confirm(ctx, "Warning: corosync does not answer, so it "+
-			"is killed, and only this node stops. Other nodes may fence it and take its services over."))
+		err = cmp.Or(Handlers{j.Local}.CheckStop(ctx), r.confirm(ctx, "Warning: corosync does not answer, "+
+			"so it is killed, and only this node stops. Other nodes may fence it and take over its services."))
 		if err == nil && runningDaemon(j.Env) != "" { // rgmanager would wait for it before it stops a service.
 			err = systemd.Ctl{Runner: j.Env.Runner, Limit: callLimit}.Run(ctx, "kill", "-s", "KILL", "corosync")
 		}
@@ -399,7 +401,7 @@ func (j job) stopFromOutside(ctx context.Context) (r Result, err error) {
 			return r, err
 		}
 	}
-	sayf(ctx, "The cluster is not running on this node. Looking for nodes on which it is.")
+	sayf(ctx, "The cluster is not running on this node. Looking for nodes where it is running.")
 	found, err := j.Search(ctx, []rollout.KnownConfig{{Conf: j.conf, Key: localnode.SecretKey(j.Env, j.conf)}})
 	if err == nil && found.Nodes != nil {
 		err = errors.New("the cluster is running on " + strings.Join(found.Nodes, ", "))

@@ -34,7 +34,7 @@ func (h Handlers) ApplyStopped(ctx context.Context, in StoppedChange) (change ap
 		return change, err
 	}
 	if where := config.Hidden(doc, conf.Doc); where != "" {
-		return change, fmt.Errorf(`%s has "***" in place of a secret: begin with "haobox config show --secrets"`,
+		return change, fmt.Errorf(`%s has "***" in place of a secret: start from "haobox config show --secrets"`,
 			where)
 	}
 	change.Version = conf.Version

@@ -90,7 +90,7 @@ func (h Handlers) Get(ctx context.Context, in Request) (r Report, err error) {
 	}
 	for _, x := range ask(ctx, peer.Client{Env: h.Env, Conf: conf}, others, GetOwn, q) {
 		if errors.Is(x.Err, cluster.ErrNotMember) {
-			x.Err = errors.New("it is not a member, or this node is not")
+			x.Err = errors.New("either it or this node is not a member")
 		}
 		if x.Err != nil {
 			x.Out = Answer{Error: fmt.Sprintf(`%v; run "haobox logs --node %s" there`, x.Err, x.Node)}
@@ -115,7 +115,7 @@ func (a Answer) report(node string, began, ended time.Time) Report {
 	}
 	// Older lines do not matter if the room is used up by newer ones.
 	if a.Unread != nil && a.CutAt.IsZero() {
-		r.Missing = append(r.Missing, Gap{node, fmt.Sprintf("the older ones of %s are too many to search; "+
+		r.Missing = append(r.Missing, Gap{node, fmt.Sprintf("%s has too many older lines to search; "+
 			"use journalctl there, or a later --since", strings.Join(a.Unread, ", "))})
 	}
 	if skew := max(a.Now.Sub(ended), began.Sub(a.Now)); !a.Now.IsZero() && skew > maxSkew {

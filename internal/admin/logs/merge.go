@@ -42,7 +42,7 @@ type Gap struct {
 	Reason string `json:"reason"`
 }
 
-func (g Gap) String() string { return fmt.Sprintf("lines of %s are missing: %s", g.Node, g.Reason) }
+func (g Gap) String() string { return fmt.Sprintf("lines from %s are missing: %s", g.Node, g.Reason) }
 
 // Source returns what some nodes have logged. A node that does not answer is a Gap, and no error.
 type Source func(ctx context.Context, nodes []string, q Query) (Report, error)

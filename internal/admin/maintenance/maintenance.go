@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -184,14 +185,14 @@ func (e evacuation) await(ctx context.Context, env platform.Env, limit time.Dura
 	}
 	switch {
 	case len(broken) > 0:
-		return fmt.Errorf(`%s is on standby, but %s failed during the move; "haobox why %s" tells more`,
+		return fmt.Errorf(`%s is on standby, but %s failed during the move; "haobox why %s" has details`,
 			e.node.Name, strings.Join(broken, ", "), broken[0])
 	case len(late) > 0:
-		return fmt.Errorf(`%s is on standby, but %s did not move in %v; "haobox why %s" tells more`,
-			e.node.Name, strings.Join(late, ", "), limit, late[0])
+		return fmt.Errorf(`%s is on standby, but %s did not move in %v; "haobox why %s" has details`,
+			e.node.Name, strings.Join(late, ", "), phrase.Duration(limit), late[0])
 	case len(staying) > 0:
 		return fmt.Errorf("%s is on standby, but no other node can run %s: it stays there until one can; "+
-			`"haobox why %s" tells more`, e.node.Name, strings.Join(staying, ", "), staying[0])
+			`"haobox why %s" has details`, e.node.Name, strings.Join(staying, ", "), staying[0])
 	}
 	return nil
 }
@@ -220,7 +221,7 @@ func (e evacuation) undo(ctx context.Context, env platform.Env, services []api.S
 			return fmt.Errorf("%s is on standby, but %s; end the standby: %w", e.node.Name, outcome, err)
 		}
 		if err := e.moveBack(ctx, env, s.Name, limit); err != nil {
-			outcomes = append(outcomes, outcome+"; moving it back has not helped: "+err.Error())
+			outcomes = append(outcomes, outcome+"; moving it back did not help: "+err.Error())
 		} else {
 			outcomes = append(outcomes, outcome+"; it was moved back")
 		}
@@ -261,7 +262,7 @@ func (e evacuation) moveBack(ctx context.Context, env platform.Env, name string,
 	case s.Owner != e.node.ID && a.Code != api.ResultOK:
 		return errors.New(a.Refusal())
 	case s.Owner != e.node.ID || !s.Up() || s.Unhealthy()+s.Awaited() != "":
-		return errors.New("it " + cmp.Or(s.Unhealthy(), s.Awaited(), "does not run on "+e.node.Name))
+		return errors.New("it " + cmp.Or(s.Unhealthy(), s.Awaited(), "is not running on "+e.node.Name))
 	}
 	return nil
 }
@@ -281,7 +282,7 @@ func (e evacuation) waitWhileAny(
 		}
 	}
 	if ctx.Err() != nil {
-		return nil, fmt.Errorf("interrupted while the services move: %w", ctx.Err())
+		return nil, fmt.Errorf("interrupted while the services were moving: %w", ctx.Err())
 	}
 	return st, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -19,7 +20,7 @@ import (
 var (
 	Standby = rpc.Operation[StandbyRequest, StandbyResult]{
 		Name: "node.standby", Permission: access.RunNodes, Limit: rpc.WaitLimit,
-		Summary: "Move all services away from a node and give it none, or end that.",
+		Summary: "Put a node on standby, which moves its services away, or take it off standby.",
 	}
 	Idle = rpc.Operation[IdleRequest, operate.Confirmation]{
 		Name: "node.idle", Permission: access.RunNodes, Limit: operate.ReadLimit,
@@ -27,11 +28,11 @@ var (
 	}
 	Disarm = rpc.Operation[DisarmRequest, Arming]{
 		Name: "cluster.disarm", Permission: access.RunNodes, Limit: rpc.WaitLimit,
-		Summary: "Suspend fencing and recovery in the whole cluster.",
+		Summary: "Turn maintenance mode on, which suspends fencing and recovery in the whole cluster.",
 	}
 	Arm = rpc.Operation[rpc.None, Arming]{
 		Name: "cluster.arm", Permission: access.RunNodes, Limit: rpc.WaitLimit,
-		Summary: "Fence and recover again.",
+		Summary: "Turn maintenance mode off.",
 	}
 	Unlock = rpc.Operation[rpc.None, rpc.None]{
 		Name: "cluster.unlock", Permission: access.RunServices, Limit: operate.ReadLimit,
@@ -105,7 +106,7 @@ func (h Handlers) confirmDrain(ctx context.Context, o service.Operator, node str
 	drain, _, err := status.WhatIf(ctx, h.Node.Env, "standby "+node)
 	switch {
 	case err == nil && drain.Warning() != "":
-		return o.Confirm("Go on?", "warning: "+drain.Warning())
+		return o.Confirm("Continue?", "warning: "+drain.Warning())
 	case err == nil && drain.Survives:
 		return nil
 	}
@@ -129,14 +130,15 @@ func (h Handlers) Idle(ctx context.Context, in IdleRequest) (out operate.Confirm
 	case err != nil:
 		return out, err
 	case n.RGManager:
-		err = fmt.Errorf("rgmanager runs on %s and knows what it runs; to move its services away: "+
-			"stop rgmanager there, or use haobox service move", n.Name)
+		err = fmt.Errorf("rgmanager is running on %s, so no confirmation is needed; to move its services away, "+
+			`use "haobox node standby"`, n.Name)
 	case !n.Online:
-		err = fmt.Errorf(`%s is not a member of the cluster; "haobox status" tells how to go on without it`, n.Name)
+		err = fmt.Errorf(`%s is not a member of the cluster; "haobox status" shows how to continue without it`, n.Name)
 	case !in.Checked:
 		err = rpc.Confirm(ctx, rpc.Question{
-			Plan: []string{"If part of a service runs on " + n.Name + ", it will run twice and may destroy its data."},
-			Text: "Did you look on " + n.Name + ", and nothing runs there? Then type its name:", Word: n.Name,
+			Plan: []string{"If part of a service is running on " + n.Name + ", it will run twice and may destroy " +
+				"its data."},
+			Text: "If you have checked that no service is running on " + n.Name + ", type its name:", Word: n.Name,
 		})
 	}
 	if err != nil {
@@ -163,7 +165,7 @@ type DisarmRequest struct {
 
 // Target implements rpc.Targeted.
 func (in DisarmRequest) Target() string {
-	return fmt.Sprint("for ", time.Duration(in.Seconds)*time.Second)
+	return "for " + phrase.Duration(time.Duration(in.Seconds)*time.Second)
 }
 
 // Arming is the output of Arm and Disarm.
@@ -181,7 +183,7 @@ func (h Handlers) Disarm(ctx context.Context, in DisarmRequest) (Arming, error) 
 		return Arming{}, rpc.Errorf(rpc.Invalid, "%v", err)
 	}
 	if d.Seconds < 1 { // That would arm the cluster.
-		return Arming{}, rpc.Errorf(rpc.Invalid, "--for needs a second at least")
+		return Arming{}, rpc.Errorf(rpc.Invalid, "--for must be at least 1s")
 	}
 	until := h.Node.Env.Clock.Now().Add(time.Duration(d.Seconds) * time.Second)
 	unsaved, err := h.daemons().Disarm(ctx, d)

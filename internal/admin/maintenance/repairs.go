@@ -22,7 +22,7 @@ const unitLimit = 30 * time.Minute
 var (
 	JoinFenceDomain = rpc.Operation[Repair, rpc.None]{
 		Name: "node.start-fenced", Permission: access.RunNodes, Limit: time.Minute,
-		Summary: "Start fenced on a node, and have it join the fence domain.",
+		Summary: "Start fenced on a node, and join the fence domain.",
 	}
 	RestartDaemons = rpc.Operation[Repair, rpc.None]{
 		Name: "node.restart-daemons", Permission: access.RunNodes, Limit: time.Minute,
@@ -38,11 +38,11 @@ var (
 	}
 	RestartQdiskd = rpc.Operation[Repair, rpc.None]{
 		Name: "node.restart-qdiskd", Permission: access.RunNodes, Limit: unitLimit,
-		Summary: "Restart qdiskd on a node. The quorum disk does not vote there meanwhile.",
+		Summary: "Restart qdiskd on a node. The quorum disk does not vote there in the meantime.",
 	}
 	RestoreFile = rpc.Operation[Repair, rpc.None]{
 		Name: "node.restore-file", Permission: access.Configure, Limit: time.Minute,
-		Summary: "Replace cluster.conf on a node by the one that it is running with.",
+		Summary: "Replace cluster.conf on a node with the active configuration.",
 	}
 )
 
@@ -114,8 +114,7 @@ func (h Handlers) RestoreFile(ctx context.Context, in Repair) (none rpc.None, er
 		return none, fmt.Errorf("read the active configuration: %w", err)
 	}
 	err = rpc.Confirm(ctx, rpc.Question{Text: "Restore cluster.conf on " + in.Node + "?", Plan: []string{
-		"The file gets the configuration that the node runs with. What somebody has changed in it " +
-			"is kept beside it, as cluster.conf.old.",
+		"The file is replaced with the node's active configuration. The edited file is kept as cluster.conf.old.",
 	}})
 	if err != nil {
 		return none, err

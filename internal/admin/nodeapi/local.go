@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
@@ -36,8 +37,8 @@ func (l Local) Call(ctx context.Context, r rpc.Request, progress func(string)) (
 		return api.NewClient(l.Node.Env.FS).Dial(ctx, api.NodeAPI)
 	})
 	if silent(ctx, worker) {
-		progress(fmt.Sprintf(`warning: ricci's worker has not answered in %v, so this command does the work itself `+
-			`and must keep running; see "systemctl status haobox-ricci-worker"`, pingLimit))
+		progress(fmt.Sprintf("warning: ricci's worker has not answered in %v, so this command does the work itself "+
+			`and must keep running; see "systemctl status haobox-ricci-worker"`, phrase.Duration(pingLimit)))
 		return table.Call(ctx, r, progress)
 	}
 	reply, err := worker.Call(ctx, r, progress)

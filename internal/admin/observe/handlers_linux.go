@@ -33,7 +33,7 @@ import (
 // questionLimit bounds a question to a daemon about its state. Our choice.
 const questionLimit = 5 * time.Second
 
-var errNoConfig = errors.New("this node has no cluster.conf that can be read")
+var errNoConfig = errors.New("this node has no readable cluster.conf")
 
 // Handlers carries out the operations of this package on a node. It is safe for concurrent use.
 type Handlers struct {
@@ -114,7 +114,7 @@ func (h *Handlers) Doctor(ctx context.Context, _ rpc.None) ([]doctor.Finding, er
 	select {
 	case h.examinations <- struct{}{}:
 	case <-ctx.Done():
-		return nil, errors.New(`earlier checks of this node have not ended; run "haobox doctor" there`)
+		return nil, errors.New(`earlier checks of this node are still running; run "haobox doctor" there`)
 	}
 	var questions sync.WaitGroup
 	defer func() { go h.endExamination(&questions) }()
@@ -190,7 +190,7 @@ const reportFile = truststore.QueueDir + "/report.tar.gz"
 // MakeReport replaces the support report.
 func (h *Handlers) MakeReport(ctx context.Context, _ rpc.None) (out SupportReport, err error) {
 	if !h.reporting.TryLock() {
-		return out, errors.New("this node is making a report for somebody else; try again in a minute")
+		return out, errors.New("this node is creating a report for another user; try again in a minute")
 	}
 	defer h.reporting.Unlock()
 	h.reportID = ""

@@ -37,7 +37,7 @@ var (
 	}
 	Doctor = rpc.Operation[rpc.None, []doctor.Finding]{
 		Name: "node.doctor", Permission: access.View, ReadOnly: true, Limit: time.Minute,
-		Summary: "Say what is missing or wrong on a node.",
+		Summary: "Show what is missing or wrong on a node.",
 	}
 	FenceAgents = rpc.Operation[rpc.None, []string]{
 		Name: "fence.agents", Permission: access.Configure, ReadOnly: true, Limit: time.Minute,
@@ -57,11 +57,11 @@ var (
 	}
 	ResourceDefaults = rpc.Operation[rpc.None, resource.Defaults]{
 		Name: "resource.defaults", Permission: access.Configure, ReadOnly: true, Limit: time.Minute,
-		Summary: "Say where a node's distribution keeps the files of servers.",
+		Summary: "Show where a node's distribution keeps the files of servers.",
 	}
 	MakeReport = rpc.Operation[rpc.None, SupportReport]{
 		Name: "report.make", Permission: access.Configure, Limit: reportLimit,
-		Summary: "Make the support report of a node. report.read gets it from the same node.",
+		Summary: "Create the support report of a node. report.read gets it from the same node.",
 	}
 	ReadReport = rpc.Operation[ReportQuery, ReportPart]{
 		Name: "report.read", Permission: access.Configure, ReadOnly: true, Limit: time.Minute,

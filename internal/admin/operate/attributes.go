@@ -71,7 +71,7 @@ type AttributeChange struct {
 	Text string `json:"text"`
 }
 
-var errClusterWide = rpc.Errorf(rpc.Invalid, "--cluster-wide goes with neither --node nor --until-reboot")
+var errClusterWide = rpc.Errorf(rpc.Invalid, "--cluster-wide cannot be combined with --node or --until-reboot")
 
 // ListAttributes asks rgmanager.
 func (h Handlers) ListAttributes(ctx context.Context, _ rpc.None) (AttributeList, error) {
@@ -88,14 +88,15 @@ func (l Local) namedAttribute(ctx context.Context, in AttributeName) (api.Attrib
 	a := api.Attribute{Name: in.Name}
 	switch {
 	case !resource.IsAttributeName(a.Name):
-		return a, rpc.Errorf(rpc.Invalid, "%q is not a name; use up to %d letters, digits and the characters -_.:#",
+		return a, rpc.Errorf(rpc.Invalid,
+			"%q is not a valid name; use up to %d letters, digits and the characters -_.:#",
 			a.Name, resource.MaxAttributeName)
 	case in.ClusterWide && in.Node != "":
 		return a, errClusterWide
 	case in.ClusterWide:
 		return a, nil
 	case in.Node == "" && rpc.OriginOf(ctx).Console != "": // A console may have reached any node.
-		return a, rpc.Errorf(rpc.Invalid, "say whose attribute it is, with --node or --cluster-wide")
+		return a, rpc.Errorf(rpc.Invalid, "specify either --node or --cluster-wide")
 	}
 	s, err := l.Status(ctx)
 	if err != nil {
@@ -155,7 +156,7 @@ func (h Handlers) SetAttribute(ctx context.Context, in AttributeValue) (out Attr
 	}
 	out = AttributeChange{Set: a, Text: fmt.Sprintf("%s of %s is now %q.", a.Name, ownerOf(a), a.Value)}
 	if own, _, _ := h.Node.attributesLike(ctx, a); len(own) > 0 && own[0].Value != a.Value {
-		out.Text = fmt.Sprintf("%s of %s is set, but the value %q counts until the node reboots; "+
+		out.Text = fmt.Sprintf("%s of %s is set, but the value %q overrides it until the node reboots; "+
 			"'haobox node attribute delete' removes both.", a.Name, ownerOf(a), own[0].Value)
 	}
 	return out, nil
@@ -171,13 +172,13 @@ func (h Handlers) DeleteAttribute(ctx context.Context, in AttributeName) (out At
 	if err != nil {
 		return out, err
 	}
-	deleted, text := []api.Attribute{}, fmt.Sprintf("%s has no attribute %s now.", ownerOf(a), a.Name)
+	deleted, text := []api.Attribute{}, fmt.Sprintf("%s no longer has the attribute %s.", ownerOf(a), a.Name)
 	for _, x := range slices.Backward(own) { // so that no hidden value shows for a moment
 		switch {
 		case x.Lifetime == api.Configured && len(own) == 1:
 			return out, fmt.Errorf("%s of %s is in cluster.conf; remove it there", a.Name, a.Node)
 		case x.Lifetime == api.Configured:
-			text = fmt.Sprintf("%s of %s is now %q, as cluster.conf says.", a.Name, a.Node, x.Value)
+			text = fmt.Sprintf("%s of %s is now %q, as set in cluster.conf.", a.Name, a.Node, x.Value)
 			continue
 		}
 		if err := h.Node.changeAttribute(ctx, api.SetAttribute{Attribute: x, Delete: true}); err != nil {

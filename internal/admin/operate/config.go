@@ -31,11 +31,11 @@ var (
 	}
 	PlanConfig = rpc.Operation[Proposal, confchange.Plan]{
 		Name: "config.plan", Permission: access.Configure, Limit: ReadLimit,
-		Summary: "Say what one node's running cluster makes of a cluster.conf, as ccs and cman_tool ask it.",
+		Summary: "Check a cluster.conf against the running cluster on one node, for ccs and cman_tool.",
 	}
 	ApplyConfig = rpc.Operation[Application, api.Change]{
 		Name: "config.apply", Permission: access.Configure, Limit: rpc.WaitLimit,
-		Summary: "Make a cluster.conf the configuration of the running cluster, or check it.",
+		Summary: "Apply a cluster.conf to the running cluster, or only check it.",
 	}
 )
 
@@ -153,8 +153,8 @@ func (h Handlers) ApplyConfig(ctx context.Context, in Application) (change api.C
 	if err != nil || change.NotStarted == nil || in.Force {
 		return change, err
 	}
-	return change, fmt.Errorf(`version %d is active, but %s does not start: "haobox why %s" says why, and `+
-		`"haobox config undo" takes the change back`, change.Version, strings.Join(change.NotStarted, ", "),
+	return change, fmt.Errorf(`version %d is active, but %s does not start: "haobox why %s" says why, `+
+		`and "haobox config undo" rolls the change back`, change.Version, strings.Join(change.NotStarted, ", "),
 		change.NotStarted[0])
 }
 
@@ -182,7 +182,7 @@ func applyFile(
 				strings.Contains(o.Reason, ":/")
 			if !sameFile && last.Version != from {
 				return api.Change{Version: o.Base, Diff: Diff(now, file)}, fmt.Errorf(
-					"%w: the file was made from version %d, and version %d%s is active", ErrOutdated, from, o.Base,
+					"%w: the file is based on version %d, but version %d%s is active", ErrOutdated, from, o.Base,
 					madeBy(last))
 			}
 		}

@@ -25,7 +25,7 @@ var (
 	}
 	GetProofs = rpc.Operation[rpc.None, []api.ProofStatus]{
 		Name: "fence.proofs", Permission: access.View, ReadOnly: true, Limit: ReadLimit,
-		Summary: "Say for each node whether its fencing is proven.",
+		Summary: "Show for each node whether its fencing is proven.",
 	}
 	CheckFencing = rpc.Operation[FenceCheck, FenceList]{
 		Name: "fence.check", Permission: access.RunNodes, Limit: rpc.WaitLimit,
@@ -107,19 +107,19 @@ func (h Handlers) ConfirmOff(ctx context.Context, in NodeName) (Confirmation, er
 	case state == api.NodeOff:
 		return out, nil
 	case state != api.NodeVictim:
-		return out, fmt.Errorf(`no fencing of %s is pending, so there is nothing to confirm; `+
-			`"haobox status" says what the cluster waits for`, in.Node)
+		return out, fmt.Errorf("no fencing of %s is pending, so there is nothing to confirm; "+
+			`"haobox status" says what the cluster is waiting for`, in.Node)
 	case !page.Quorate:
-		return out, errors.New(`without quorum no confirmation counts: start the other nodes, ` +
-			`or see "haobox status" for how to go on without them`)
+		return out, errors.New("a confirmation needs quorum: start the other nodes, " +
+			`or see "haobox status" for how to continue without them`)
 	}
 	if sign := status.SignsOf(ctx, h.Node.Env, in.Node).Strongest(in.Node); sign.Liveness >= health.Answering {
 		return out, fmt.Errorf("%s is not off: %s", in.Node, sign.Advice(in.Node))
 	}
 	err = rpc.Confirm(ctx, rpc.Question{
 		Plan: []string{
-			"The cluster will take your word, and start the services of " + in.Node + " elsewhere.",
-			"If " + in.Node + " still runs, they run twice and destroy their data. " +
+			"The cluster will rely on your confirmation, and start the services of " + in.Node + " elsewhere.",
+			"If " + in.Node + " is still running, they will run twice and destroy their data. " +
 				"A node that does not answer may still be running.",
 		},
 		Text: "Have you switched " + in.Node + " off, or seen that it is off?",
@@ -183,7 +183,7 @@ func FenceRows(conf *config.Config, proofs []api.ProofStatus, node string) []Fen
 			}
 		}
 		if len(rows) == before {
-			rows = append(rows, FenceRow{Node: n.Name, State: FenceMissing, Detail: "nobody can fence this node"})
+			rows = append(rows, FenceRow{Node: n.Name, State: FenceMissing, Detail: "this node cannot be fenced"})
 		}
 	}
 	return rows
@@ -208,13 +208,13 @@ func (r *FenceRow) judge(s api.ProofStatus) {
 	r.CheckedAt, r.CheckedBy, r.Detail = s.Proof.Time, s.By, ""
 	switch {
 	case s.ConfigChanged:
-		r.State, r.Detail = FenceOutdated, "the configuration has changed since"
+		r.State, r.Detail = FenceOutdated, "the configuration has changed since the last check"
 	case answer.Failed():
 		r.State, r.Detail = FenceFailed, answer.Detail
 	case answer.Outcome == api.OutcomeUnknown:
 		r.Detail = answer.Detail
 	case s.Expired:
-		r.State, r.Detail = FenceOutdated, "the proof is too old"
+		r.State, r.Detail = FenceOutdated, "the last check is too old"
 	case s.SelfChecked:
 		r.State, r.Detail = FenceSelfProven, "no other node has asked the device"
 	default:

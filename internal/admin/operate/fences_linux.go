@@ -41,7 +41,7 @@ func (h Handlers) CheckFencing(ctx context.Context, in FenceCheck) (FenceList, e
 		}
 	}
 	if faulty != nil {
-		err = fmt.Errorf("the fencing of %s is not in order: %s", strings.Join(slices.Compact(faulty), ", "),
+		err = fmt.Errorf("the fencing of %s has a problem: %s", strings.Join(slices.Compact(faulty), ", "),
 			cmp.Or(remedy, `fix the device, or its entry with "haobox fence set"`))
 	}
 	return FenceList{rows}, err

@@ -47,7 +47,7 @@ func (l Local) Request(ctx context.Context, r api.Request) (api.Answer, error) {
 func (l Local) Config(context.Context) (*xmldoc.Document, error) {
 	conf, err := localnode.RunningConfig(l.Env)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf(`this machine is in no cluster: %w; run "haobox init" or "haobox join", `+
+		return nil, fmt.Errorf(`this machine is not in a cluster: %w; run "haobox init" or "haobox join", `+
 			"or reach one with --server", err)
 	}
 	if err != nil {
@@ -69,7 +69,7 @@ func (l Local) Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptio
 	}
 	if where := config.Hidden(doc, now); where != "" {
 		return api.Change{}, fmt.Errorf(`%s has "***" in place of a secret: write the secret there, `+
-			`or begin with "haobox config show --secrets"`, where)
+			`or start from "haobox config show --secrets"`, where)
 	}
 	r := confchange.Request{Base: o.Base, Check: o.Check, Wait: o.Wait, Origin: confchange.Origin{
 		By: fold.Short(o.By, maxReason), Command: fold.Short(config.RedactorOf(doc).Text(o.Reason), maxReason),
@@ -160,7 +160,7 @@ func (l Local) awaitNew(ctx context.Context, added []string, o api.ApplyOptions,
 			break
 		}
 		if l.Env.Clock.Sleep(ctx, startPause) != nil {
-			return fmt.Errorf(`version %d is active, but %s; the cluster goes on with it: see "haobox status"`,
+			return fmt.Errorf(`version %d is active, but %s; the cluster is still working on it: see "haobox status"`,
 				change.Version, waits)
 		}
 		if waits != told {

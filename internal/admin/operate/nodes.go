@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/suggest"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -143,7 +144,7 @@ type NodeRow struct {
 func askProofs(ctx context.Context, env platform.Env) ([]api.ProofStatus, error) {
 	proofs, err := api.NewClient(env.FS).Proofs(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("ask fenced for its proofs: %w", err)
+		return nil, fmt.Errorf("ask fenced for the results of its checks: %w", err)
 	}
 	return proofs, nil
 }
@@ -167,6 +168,6 @@ func (l Local) ConfirmOff(ctx context.Context, node string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf(`the fence domain has not taken the confirmation within %v, which needs quorum; `+
-		`see "haobox status"`, confirmLimit)
+	return fmt.Errorf("the fence domain has not accepted the confirmation within %v; it needs quorum; "+
+		`see "haobox status"`, phrase.Duration(confirmLimit))
 }

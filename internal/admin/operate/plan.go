@@ -18,7 +18,7 @@ import (
 // rgmanager.
 func (h Handlers) GetPlan(ctx context.Context, in api.PlanRequest) (api.Plan, error) {
 	if in.Event == "" {
-		return api.Plan{}, rpc.Errorf(rpc.Invalid, "an event is needed, like 'kill CNODE1'")
+		return api.Plan{}, rpc.Errorf(rpc.Invalid, "specify an event, such as 'kill CNODE1'")
 	}
 	if in.Event == "maintenance off" {
 		in.Event = "arm" // That is its name in the protocol.
@@ -80,7 +80,7 @@ func departure(a whatif.Answer, st *api.Status) string {
 func eventText(a whatif.Answer) string {
 	verbs, several := map[whatif.Kind][2]string{
 		whatif.NodeLoss: {" fails", " fail"},
-		whatif.Leave:    {" shuts down in order", " shut down in order"},
+		whatif.Leave:    {" shuts down cleanly", " shut down cleanly"},
 		whatif.Standby:  {" is put on standby", " are put on standby"},
 	}, min(len(a.Event.Nodes)-1, 1)
 	if verb, known := verbs[a.Event.Kind]; known {
@@ -95,7 +95,7 @@ func assumption(a whatif.Answer, assumed string) string {
 	case a.Survivors == nil:
 		return assumed
 	case a.Gap(whatif.OfFencing) != nil:
-		return "fencing works after all or a person confirms it, " + assumed
+		return "fencing works after all or an administrator confirms it, " + assumed
 	case a.EitherSide:
 		return "the side of " + a.Survivors[0] + " wins, " + assumed
 	}

@@ -19,7 +19,7 @@ var (
 		Permission: access.Configure, ReadOnly: true, Limit: secretLimit,
 	}
 	SetSecret = rpc.Operation[SecretValue, Secrets]{
-		Name: "secret.set", Summary: "Give a named secret to all members.",
+		Name: "secret.set", Summary: "Distribute a named secret to all members.",
 		Permission: access.Configure, Limit: secretLimit,
 	}
 	RemoveSecret = rpc.Operation[SecretName, Secrets]{

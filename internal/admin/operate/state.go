@@ -29,11 +29,11 @@ var (
 	}
 	GetWhy = rpc.Operation[WhyQuery, why.Explanation]{
 		Name: "cluster.why", Permission: access.View, ReadOnly: true, Limit: ReadLimit,
-		Summary: "Say why a service is where it is, or what has happened to a node.",
+		Summary: "Show why a service is where it is, or what has happened to a node.",
 	}
 	GetPlan = rpc.Operation[api.PlanRequest, api.Plan]{
 		Name: "cluster.plan", Permission: access.View, ReadOnly: true, Limit: ReadLimit,
-		Summary: "Say what would happen after an event, without doing it.",
+		Summary: "Show what would happen after an event, without doing it.",
 	}
 )
 

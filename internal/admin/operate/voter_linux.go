@@ -16,7 +16,7 @@ func (l Local) CheckVoter(what string, old, next *xmldoc.Document) error {
 	case !localnode.OnCorosync(l.Env):
 		return fmt.Errorf("%s needs corosync, and this cluster runs on the embedded engine", what)
 	case localnode.KeepsCorosyncConf(l.Env):
-		return fmt.Errorf("you maintain %s: remove %s on all nodes to leave it to haobox",
+		return fmt.Errorf("%s is maintained by hand: remove %s on all nodes to let haobox manage it",
 			corosyncconf.Path, corosyncconf.KeepPath)
 	}
 	_, err := edit.Finish(old, next.Clone())

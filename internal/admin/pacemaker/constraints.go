@@ -102,8 +102,8 @@ func (t *translation) guard(s *service) {
 				expression{score, "not_defined", "", ""}, expression{score, "lt", "integer", "0"})
 		}
 		t.locate(step{p, s.id()}, "eligible", -infinity, r)
-		t.note("Pacemaker adds preferences to the promotion scores, and moves a role when another node " +
-			"gets a higher sum. The rules named *-eligible keep it from copies without a score.")
+		t.note("Pacemaker adds preferences to the promotion scores, and moves a role when another node gets a " +
+			"higher sum. The rules named *-eligible keep it from instances without a score.")
 	}
 }
 
@@ -227,7 +227,7 @@ func (t *translation) place(s *service) {
 		} else if score := l.nodes[n.Name]; score > 0 {
 			t.locateOn(scored, n.Name, score)
 			if len(l.atStart) > 0 && score > l.atStart[0] {
-				t.note("%s: its failover domain now counts more than prefer_at_start", s.id())
+				t.note("%s: its failover domain now takes precedence over prefer_at_start", s.id())
 			}
 		}
 	}
@@ -346,7 +346,8 @@ func (t *translation) relate(s *service) {
 		if other.Copies != 0 && hard {
 			t.colocate(s.anchor(), other.last(), infinity, givesWay)
 		} else if other.Copies != 0 {
-			t.note("%s: with a soft dependency, Pacemaker may start it on a node without a copy of %s", s.id(), id)
+			t.note("%s: with a soft dependency, Pacemaker may start it on a node without an instance of %s",
+				s.id(), id)
 		}
 	}
 	for _, id := range s.After {

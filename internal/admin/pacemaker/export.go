@@ -34,9 +34,9 @@ var (
 	// ErrNothing means that no node has a method with a fence device, and that no service can be exported.
 	ErrNothing = errors.New("no fence device is used by any node: there is nothing to export")
 	// ErrWord means that crmsh has no way to write a value.
-	ErrWord = errors.New("crm has no way to write this value; pcs and pacemaker have")
+	ErrWord = errors.New("crm cannot express this value; use the format pcs or pacemaker")
 	// ErrName means that the name of a node, a fence device or an agent is not a plain word.
-	ErrName = errors.New("a name with blanks or with characters that mean something to a shell cannot be exported")
+	ErrName = errors.New("a name with spaces or shell metacharacters cannot be exported")
 )
 
 // Formats are the words for Export.
@@ -159,7 +159,7 @@ func (x *exporter) methodIsComplete(node string, m config.Method) bool {
 	for _, d := range m.Devices {
 		switch fd := x.conf.FenceDevice(d.Name); {
 		case fd == nil || fd.Agent == "":
-			x.note("node %s, method %s is left out: the fence device %s is not there or has no agent",
+			x.note("node %s, method %s is left out: the fence device %s does not exist or has no agent",
 				node, m.Name, d.Name)
 			return false
 		case base(fd.Agent) == config.AgentQdisk:
@@ -184,7 +184,7 @@ func addOnce(list *[]string, s string) {
 // resources makes the stonith resources and levels.
 func (x *exporter) resources() {
 	if r := x.conf.FenceDaemon.Race; r != "" && r != "none" && len(x.conf.Nodes) == 2 {
-		x.note("fence_race=%q has no counterpart: when the two nodes lose each other, "+
+		x.note("fence_race=%q has no equivalent: when the two nodes lose contact, "+
 			"pcmk_delay_base of one of them or the property priority-fencing-delay decides", r)
 	}
 	for _, n := range x.conf.Nodes {
@@ -280,8 +280,7 @@ func (x *exporter) resource(n config.Node, d config.Device, fd config.FenceDevic
 			continue // Pacemaker passes these itself
 		case "verify":
 			if options.Verify() {
-				x.note("fence device %s: verify has no counterpart; Pacemaker believes the agent's exit status",
-					d.Name)
+				x.note("fence device %s: verify has no equivalent; Pacemaker trusts the agent's exit status", d.Name)
 			}
 		case "agent_limit":
 			if limit := options.AgentLimit(); limit > 0 {
@@ -483,8 +482,8 @@ func crmWord(v string) (string, error) {
 
 func (x *exporter) crm() error {
 	if len(x.hidden) > 0 {
-		x.note(`crm reads quotes and backslashes in values once more: ` +
-			`in a password without a blank, put a backslash in front of each`)
+		x.note("crm interprets quotes and backslashes in values a second time: in a password without a space, " +
+			"put a backslash in front of each")
 	}
 	for _, r := range x.all {
 		fmt.Fprintf(&x.b, "crm configure primitive %s stonith:%s params", r.name, r.agent)
@@ -609,7 +608,7 @@ func (x *exporter) comments(where string) []string {
 
 func (x *exporter) text() string {
 	where := "the CIB, /var/lib/pacemaker/cib/cib.xml, which every user of the cluster can read, " +
-		"and on the way in the list of processes"
+		"and briefly in the process list"
 	if len(x.all) == 0 {
 		where = "/etc/dlm/dlm.conf: make that mode 0600"
 	}
@@ -638,15 +637,15 @@ func (x *exporter) dlm() {
 		"# fence_all /usr/sbin/fence_domain\n# Without it, dlm_controld does the same by itself:\n")
 	var devices, connects, unfence []string
 	if r := x.conf.FenceDaemon.Race; r != "" && r != "none" && len(x.conf.Nodes) == 2 {
-		x.note("fence_race=%q has no counterpart: give the devices of one node a delay", r)
+		x.note("fence_race=%q has no equivalent: give the devices of one node a delay", r)
 	}
 	for _, n := range x.conf.Nodes {
 		if len(n.Methods) == 0 {
 			x.note("node %s has no method: nothing can fence it", n.Name)
 		}
 		if n.FenceDelay > 0 {
-			x.note("node %s: the delay of its fence element has no counterpart; "+
-				"its devices may have one, if their agents know it", n.Name)
+			x.note("node %s: the delay of its fence element has no equivalent; its devices may have one, "+
+				"if their agents know it", n.Name)
 		}
 		last := -1
 		for mi, m := range n.Methods {
@@ -708,7 +707,7 @@ func (x *exporter) dlmMethod(n config.Node, m config.Method) (out []dlmLine) {
 	for _, d := range m.Devices {
 		if a := action(d, *x.conf.FenceDevice(d.Name)); method.OnlyAsks(a) {
 			x.note("node %s, method %s is left out: with action=%s %s switches nothing off, "+
-				"and dlm_controld would take its success for fencing", n.Name, m.Name, a, d.Name)
+				"and dlm_controld would mistake its success for fencing", n.Name, m.Name, a, d.Name)
 			return nil
 		}
 	}
@@ -734,8 +733,8 @@ func (x *exporter) dlmMethod(n config.Node, m config.Method) (out []dlmLine) {
 		args, ok := x.dlmWords(x.passed(config.Device{}, fd), d.Name)
 		node, ok2 := x.dlmWords(own, d.Name)
 		if !ok || !ok2 {
-			x.note("node %s, method %s is left out: a value of the fence device %s has a blank, "+
-				"which dlm.conf has no way to write", n.Name, m.Name, d.Name)
+			x.note("node %s, method %s is left out: a value of the fence device %s has a space, "+
+				"which dlm.conf cannot express", n.Name, m.Name, d.Name)
 			return nil
 		}
 		out = append(out, dlmLine{d.Name, fd.Agent, args, node})
@@ -755,7 +754,7 @@ func (x *exporter) dlmWords(args []config.Arg, device string) (string, bool) {
 		case "name", "agent":
 			continue
 		case "verify", "agent_limit":
-			x.note("fence device %s: %s has no counterpart", device, a.Name)
+			x.note("fence device %s: %s has no equivalent", device, a.Name)
 			continue
 		}
 		if strings.ContainsFunc(a.Value, unicode.IsSpace) {

@@ -129,7 +129,7 @@ func (t *translation) obstacle(s *service) string {
 		case !slices.ContainsFunc(catalog.Kinds(), func(k agents.Kind) bool { return k.Type == typ }):
 			return "haobox has no OCF agent for " + n.ID() + "; write it as <ocf> with an agent of Pacemaker"
 		case n.Resource.Refs > 1 && typ != "nfsexport" && typ != "nfsclient": // these take their path from above
-			return n.ID() + " is used more than once, which Pacemaker cannot do; give it a service with copies"
+			return n.ID() + " is used more than once, which Pacemaker cannot do; put it into a clone"
 		}
 	}
 	for _, id := range s.needs() {
@@ -446,7 +446,8 @@ func (t *translation) timeout(n *resource.Node, a resource.Action) string {
 	if n.EnforceTimeouts && a.Timeout > 0 {
 		return seconds(a.Timeout)
 	}
-	t.note("Pacemaker ends each action at its timeout. Without __enforce_timeouts ours were only hints: check them.")
+	t.note("Pacemaker aborts each action at its timeout. " +
+		"Without __enforce_timeouts the timeouts in cluster.conf were only hints: check them.")
 	if v, _ := n.Value(a.Name + "_timeout"); n.Resource.Rule.Type == "systemd" {
 		a.Timeout = max(a.Timeout, resource.ParseTime(v))
 	}
@@ -505,22 +506,22 @@ func (t *translation) noteRest(s *service) {
 			t.note("%s: %s", s.id(), fmt.Sprintf(format, args...))
 		}
 	}
-	say(s.Exclusive > 0, "exclusive has no counterpart; give it a node's whole capacity")
+	say(s.Exclusive > 0, "exclusive has no equivalent; give it a node's whole capacity")
 	say(s.Recovery == resource.RecoverRestartDisable,
 		"after its last restart Pacemaker moves it, and does not disable it")
-	say(len(s.parts) == 0 && len(s.Uses) > 0, "uses has no counterpart for a role")
+	say(len(s.parts) == 0 && len(s.Uses) > 0, "uses has no equivalent for a role")
 	say(len(s.needs()) > 0 && s.DependMode == resource.DependHard,
 		`when what it needs restarts, Pacemaker may keep it on its node, as with depend_mode="ordered"`)
-	say(len(s.parts) == 0, "it has become the promoted role, which follows the recovery policy of its copies")
+	say(len(s.parts) == 0, "it has become the promoted role, which follows the recovery policy of its instances")
 	for i, n := range s.members {
-		say(n.MaxFailures > 0, "__max_failures of %s has no counterpart: the first failure counts", n.ID())
+		say(n.MaxFailures > 0, "__max_failures of %s has no equivalent: the first failure counts", n.ID())
 		say(slices.Contains([]string{"apache", "mysql", "named", "postgres-8", "samba"}, n.Resource.Rule.Type),
 			"%s listens where its own configuration says, and no longer on the addresses of the service", n.ID())
 		outside := func(m *resource.Node) bool { return !within(m, func(a *resource.Node) bool { return a == n }) }
 		say(n.Independent && slices.ContainsFunc(s.members[i:], outside),
-			"a failure of %s also stops all that starts after it", n.ID())
+			"a failure of %s also stops everything that starts after it", n.ID())
 		if i > 0 && !within(n, isIndependent) {
-			t.note("After a failure Pacemaker restarts a resource and those behind it, not the whole service.")
+			t.note("After a failure Pacemaker restarts a resource and those after it, not the whole service.")
 		}
 		if s.limit(n).failures > 0 && s.limit(n).expire == "" {
 			t.note("A resource that has left a node after failures returns there only after a cleanup.")
@@ -545,7 +546,7 @@ func (t *translation) nodes() {
 	}
 	if slices.ContainsFunc(t.kept, func(s *service) bool { return len(s.Uses) > 0 }) {
 		t.properties.add("placement-strategy", "utilization")
-		t.note("Pacemaker may stop or move a resource to make room for one with a better priority.")
+		t.note("Pacemaker may stop or move a resource to make room for one with a higher priority.")
 	}
 }
 
@@ -556,11 +557,11 @@ func (t *translation) rest() {
 		t.note("<qdevice> belongs to corosync.conf: keep that file, and enable corosync-qdevice.service")
 	}
 	if t.conf.Quorumd != nil {
-		t.note("<quorumd> has no counterpart: use corosync's quorum device, or sbd")
+		t.note("<quorumd> has no equivalent: use corosync's quorum device, or sbd")
 	}
 	for _, e := range slices.Concat(root.Elements(), root.Child("rm").Elements()) {
 		if e.Name == "events" || e.Name == "alerts" || e.Name == "alert" {
-			t.note("<%s> is left out: Pacemaker's alerts and rules work in another way", e.Name)
+			t.note("<%s> is left out: Pacemaker's alerts and rules work differently", e.Name)
 		}
 	}
 	for _, s := range t.kept {

@@ -93,8 +93,8 @@ func TestExport_ServicesUnusual(t *testing.T) {
 			[]string{"target-role=Unpromoted"}, nil},
 		{"a service that does not start by itself", service("a", `autostart="0"`),
 			[]string{"target-role=Stopped"}, nil},
-		{"no counterpart", service("a", `exclusive="1" recovery="restart-disable" max_restarts="1"`),
-			[]string{"exclusive has no counterpart", "does not disable it", "migration-threshold=2"}, nil},
+		{"no equivalent", service("a", `exclusive="1" recovery="restart-disable" max_restarts="1"`),
+			[]string{"exclusive has no equivalent", "does not disable it", "migration-threshold=2"}, nil},
 		{"a resource that is not critical",
 			`<service name="a"><ip address="192.0.2.1"/>` +
 				`<script name="s" file="/s" __independent_subtree="2"/></service>`,

@@ -132,11 +132,11 @@ func dropUnused(ctx context.Context, c operate.Local, name, by string) {
 var (
 	GetStatus = rpc.Operation[rpc.None, Status]{
 		Name: "qdevice.status", Permission: access.View, ReadOnly: true, Limit: operate.ReadLimit,
-		Summary: "Say which members have the votes of the quorum device, and try the connection.",
+		Summary: "Show which members have the votes of the quorum device, and try the connection.",
 	}
 	Remove = rpc.Operation[operate.ChangeOptions, api.Change]{
 		Name: "qdevice.remove", Permission: access.Configure, Limit: rpc.WaitLimit,
-		Summary: "Go on without the quorum device.",
+		Summary: "Remove the quorum device.",
 	}
 )
 

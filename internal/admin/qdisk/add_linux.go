@@ -87,7 +87,7 @@ func (h Handlers) Add(ctx context.Context, in Settings) (api.Change, error) {
 		if err != nil || !a.change.Changed {
 			return err
 		}
-		return rpc.Confirm(ctx, rpc.Question{Plan: plan, Text: "Go on?"})
+		return rpc.Confirm(ctx, rpc.Question{Plan: plan, Text: "Continue?"})
 	})
 	if err != nil {
 		return api.Change{}, err
@@ -132,7 +132,7 @@ func (a *addition) preflight(ctx context.Context) (plan []string, err error) {
 func (a *addition) describe(next *config.Config) (plan []string) {
 	q := next.Quorumd
 	if a.Label == "" {
-		plan = append(plan, a.Device+" is the quorum disk already, so only its settings change.")
+		plan = append(plan, a.Device+" is already the quorum disk, so only its settings change.")
 	} else {
 		plan = append(plan, fmt.Sprintf("%s will be formatted. If all nodes can read it, it gets %d of %d votes.",
 			a.Device, q.Votes, next.ExpectedVotes()))
@@ -191,8 +191,8 @@ func (a *addition) edit(doc *xmldoc.Document) (was before, err error) {
 	conf := config.Decode(doc)
 	switch {
 	case conf.Qdevice != nil:
-		return was, errors.New(`corosync takes either a quorum disk or a quorum device; run "haobox quorum device remove" ` +
-			"first, which interrupts no service")
+		return was, errors.New("corosync supports either a quorum disk or a quorum device; " +
+			`run "haobox quorum device remove" first, which interrupts no service`)
 	case len(conf.Nodes) < 2:
 		return was, errors.New(`a quorum disk needs at least two nodes; add one with "haobox node invite" first`)
 	case (conf.Quorumd == nil) == (a.Label == ""):

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/quorumdisk/device"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
 )
@@ -98,7 +99,8 @@ func bounded[T any](d disk, call func() (T, error)) (none T, err error) {
 	case err = <-done:
 		return result, err
 	case <-time.After(device.ProbeLimit):
-		return none, fmt.Errorf("%s has not answered in %v; check the path to it", d.path, device.ProbeLimit)
+		return none, fmt.Errorf("%s has not answered in %v; check the path to it",
+			d.path, phrase.Duration(device.ProbeLimit))
 	}
 }
 
@@ -145,7 +147,8 @@ func (d disk) checkIs(q *config.Quorumd) error {
 		if err == nil && (q.Label != "" && q.Label == header.Label || q.Label == "" && own == configured) {
 			return nil
 		}
-		return fmt.Errorf(`the cluster has another quorum disk than %s; run "haobox quorum disk remove" first`, d.path)
+		return fmt.Errorf(`the cluster already has a quorum disk other than %s; run "haobox quorum disk remove" first`,
+			d.path)
 	})
 }
 

@@ -19,11 +19,11 @@ var (
 	}
 	Remove = rpc.Operation[operate.ChangeOptions, api.Change]{
 		Name: "qdisk.remove", Permission: access.Configure, Limit: rpc.WaitLimit,
-		Summary: "Go on without the quorum disk and its fence method.",
+		Summary: "Remove the quorum disk and its fence method.",
 	}
 	GetStatus = rpc.Operation[rpc.None, Status]{
 		Name: "qdisk.status", Permission: access.View, ReadOnly: true, Limit: time.Minute,
-		Summary: "Say which nodes have the votes of the quorum disk, and can be fenced through it.",
+		Summary: "Show which nodes have the votes of the quorum disk, and can be fenced through it.",
 	}
 	Inspect = rpc.Operation[Inspection, []string]{
 		Name: "member.qdisk-inspect", Permission: access.Root, ReadOnly: true, Limit: 2 * time.Minute,

@@ -23,8 +23,8 @@ func (h Handlers) Remove(ctx context.Context, in operate.ChangeOptions) (api.Cha
 		edit.RemoveQuorumDevice(doc)
 		for _, n := range config.Decode(doc).Nodes {
 			if len(n.Devices()) == 0 && len(conf.Node(n.Name).Devices()) > 0 && !in.Force {
-				return fmt.Errorf(`nothing could fence %s without the quorum disk, so no service would fail over; `+
-					`run "haobox fence add" first, or give --force`, n.Name)
+				return fmt.Errorf("nothing could fence %s without the quorum disk, so no service would fail over; "+
+					`run "haobox fence add" first, or use --force`, n.Name)
 			}
 		}
 		return h.checkAllMembers(ctx, conf)

@@ -50,7 +50,7 @@ func (h Handlers) GetStatus(ctx context.Context, none rpc.None) (Status, error) 
 	for _, r := range peer.CallMembers(ctx, h.peers(conf), rollout.NodeNames(conf), GetNode, none) {
 		r.Out.Name = r.Node
 		if r.Err != nil {
-			r.Out.Fault = "qdiskd cannot be asked: " + r.Err.Error()
+			r.Out.Fault = "qdiskd cannot be reached: " + r.Err.Error()
 		}
 		s.Nodes = append(s.Nodes, r.Out)
 	}
@@ -103,8 +103,8 @@ func (h Handlers) checkAllMembers(ctx context.Context, conf *config.Config) erro
 	}
 	for _, n := range conf.Nodes {
 		if !slices.Contains(s.Members(), cluster.NodeID(n.ID)) {
-			return fmt.Errorf(`%s is not a member, and the quorum disk changes only with all nodes; start it, or run `+
-				`"haobox node remove %[1]s"`, n.Name)
+			return fmt.Errorf("%s is not a member, and the quorum disk can only be changed while all nodes are "+
+				`online; start it, or run "haobox node remove %[1]s"`, n.Name)
 		}
 	}
 	return nil

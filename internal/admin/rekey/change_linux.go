@@ -86,9 +86,9 @@ func (h Handlers) Change(ctx context.Context, in Request) (KeyChange, error) {
 	case conf == nil:
 		return KeyChange{}, WriteFirst(ctx, h.Node.Env, in.Force)
 	}
-	s, err := Changing.Start(ctx, h.Node, "a change of the key", func(ctx context.Context, s *rotation) error {
+	s, err := Changing.Start(ctx, h.Node, "a key change", func(ctx context.Context, s *rotation) error {
 		if err := h.Node.CheckReload(ctx); err != nil {
-			return fmt.Errorf("the cluster keeps its key: %w", err)
+			return fmt.Errorf("the cluster's key was not changed: %w", err)
 		}
 		if err := s.chooseNodes(ctx, h.Node.Env, conf, in); err != nil {
 			return err
@@ -126,8 +126,8 @@ func (h Handlers) runningCluster(ctx context.Context) (*config.Config, error) {
 		return nil, err
 	}
 	if localnode.KeepsCorosyncConf(h.Node.Env) {
-		return nil, fmt.Errorf("you maintain %s, and so its key: "+
-			"remove %s on all nodes to leave both to haobox", corosyncconf.Path, corosyncconf.KeepPath)
+		return nil, fmt.Errorf("%s and its key are maintained by hand: remove %s on all nodes to let haobox "+
+			"manage both", corosyncconf.Path, corosyncconf.KeepPath)
 	}
 	if file, named := corosyncconf.KeyFile(conf, corosyncconf.Options{}); named || !conf.Totem.SecAuth {
 		return nil, fmt.Errorf("cluster.conf says keyfile=%q, secauth=%v: "+
@@ -146,7 +146,7 @@ func newKey() []byte {
 func WriteFirst(ctx context.Context, env platform.Env, force bool) error {
 	_, err := secrets.ReadFile(env.FS, corosyncconf.KeyPath)
 	if errors.Is(err, secrets.ErrLost) && !force {
-		return fmt.Errorf("%w; if no node has it, --force makes a new one", err)
+		return fmt.Errorf("%w; if no node has it, --force creates a new one", err)
 	}
 	if !errors.Is(err, fs.ErrNotExist) && !force {
 		return fmt.Errorf("there is a key %s, and the cluster is not running; --force replaces it",
@@ -178,8 +178,9 @@ func (h Handlers) copiedKey(ctx context.Context, fresh []byte) ([]byte, error) {
 	return nil, cmp.Or(err, errCopy)
 }
 
-var errCopy = errors.New("the members have no secret yet with which to prove themselves to each other: copy " +
-	localnode.StagedKeyPath + ` from this node to all others, mode 0400, and run "haobox security key" again`)
+var errCopy = errors.New("the members have no shared secret yet to authenticate each other: " +
+	"copy " + localnode.StagedKeyPath + " from this node to all others, mode 0400, " +
+	`and run "haobox security key" again`)
 
 func (s *rotation) chooseNodes(ctx context.Context, env platform.Env, conf *config.Config, in Request) (err error) {
 	if s.Nodes, err = members(ctx, env); err != nil {
@@ -240,7 +241,7 @@ func (s *rotation) stage(ctx context.Context) error {
 	case s.Copied:
 		return fmt.Errorf("%w; %w", err, errCopy)
 	}
-	return fmt.Errorf("the cluster keeps its key: %w", err)
+	return fmt.Errorf("the cluster's key was not changed: %w", err)
 }
 
 func (s *rotation) discard(ctx context.Context) error {
@@ -279,7 +280,7 @@ func (s *rotation) pause(ctx context.Context) error {
 	}
 	if err != nil {
 		release()
-		return fmt.Errorf("disarm the cluster for the switch of its key: %w", err)
+		return fmt.Errorf("turn on maintenance mode for the key change: %w", err)
 	}
 	s.resume = func() error { release(); return arm() }
 	return nil
@@ -299,10 +300,10 @@ func (s *rotation) endPause(context.Context) error {
 func (s *rotation) checkMembers(ctx context.Context) error {
 	now, err := members(ctx, s.run.Node.Env)
 	if err == nil && !slices.Equal(now, s.Nodes) {
-		err = errors.New("its members have changed meanwhile; try again")
+		err = errors.New("its members have changed in the meantime; try again")
 	}
 	if err := cmp.Or(err, s.run.Node.CheckReload(ctx)); err != nil {
-		return fmt.Errorf("the cluster keeps its key: %w", err)
+		return fmt.Errorf("the cluster's key was not changed: %w", err)
 	}
 	return nil
 }

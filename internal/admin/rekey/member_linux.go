@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -25,7 +26,7 @@ import (
 // These are the operations that the leader calls on each member. All may be repeated.
 var (
 	Stage = rpc.Operation[Secret, rpc.None]{
-		Name: "key.stage", Permission: access.Root, Summary: "Keep a new key beside the one in use.",
+		Name: "key.stage", Permission: access.Root, Summary: "Stage a new key next to the active one.",
 	}
 	Discard = rpc.Operation[Staged, rpc.None]{
 		Name: "key.discard", Permission: access.Root, Summary: "Remove the staged key.",
@@ -135,10 +136,10 @@ func (h Handlers) Await(ctx context.Context, in Ring) (none rpc.None, err error)
 			reloaded = ring.Ring
 		}
 		if !mayReturn(ctx, h.Node.Env, namesIn(ring), in.Nodes...) {
-			return none, errors.New("a node has left its ring, and does not answer")
+			return none, errors.New("a node has left the cluster, and does not answer")
 		}
 	}
-	return none, fmt.Errorf("its ring still lacks a node after %v", limit)
+	return none, fmt.Errorf("a node is still missing after %v", phrase.Duration(limit))
 }
 
 // workingRing returns this node's ring after the token has gone round several times. corosync reports the old members

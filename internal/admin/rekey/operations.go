@@ -13,7 +13,7 @@ import (
 // Change is "haobox security key".
 var Change = rpc.Operation[Request, KeyChange]{
 	Name: "key.change", Permission: access.ChangeNodes, Limit: rpc.WaitLimit,
-	Summary: "Have all nodes switch to a new secret key, without a pause.",
+	Summary: "Switch all nodes to a new secret key, without downtime.",
 }
 
 // Request is the input of Change.
@@ -40,7 +40,7 @@ func (c KeyChange) Report() string {
 	var text string
 	switch c.Switched {
 	case 0:
-		text = "made " + corosyncconf.KeyPath + "; copy it to all nodes, mode 0400, before you start them\n"
+		text = "created " + corosyncconf.KeyPath + "; copy it to all nodes, mode 0400, before you start them\n"
 	case 1:
 		text = "this node uses a new key now\n"
 	default:

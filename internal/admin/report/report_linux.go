@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -103,7 +104,7 @@ func Write(ctx context.Context, env platform.Env, to string) (err error) {
 	}
 	if to != "-" {
 		fmt.Fprintf(c.env.Stderr,
-			"%s is ready; README in it says what it holds, and how to get the logs of the other nodes\n", to)
+			"%s is ready; its README lists the contents, and explains how to get the logs of the other nodes\n", to)
 	}
 	return nil
 }
@@ -116,12 +117,11 @@ func unreadableSecrets(file string, err error) error {
 		errors.Is(err, syscall.ENAMETOOLONG):
 		return nil
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("read %s, to know which passwords to leave out: run this command as root", file)
+		return fmt.Errorf("read %s to find the passwords to hide: run this command as root", file)
 	case errors.Is(err, platform.ErrTooLong):
-		return fmt.Errorf("read %s, to know which passwords to leave out: %w; shorten the file, or move it away",
-			file, err)
+		return fmt.Errorf("read %s to find the passwords to hide: %w; shorten the file, or move it away", file, err)
 	}
-	return fmt.Errorf("read the passwords to leave out: %w; make %s readable, or remove it", err, file)
+	return fmt.Errorf("read the passwords to hide: %w; make %s readable, or remove it", err, file)
 }
 
 // readConfigs reads the configurations, and all secrets that are where they belong.
@@ -360,7 +360,7 @@ func (c collector) gatherSource(ctx context.Context, s Source) (string, error) {
 		case r := <-done:
 			return r.text, r.err
 		case <-ctx.Done():
-			return "", fmt.Errorf("no answer within %v", limit)
+			return "", fmt.Errorf("no answer within %v", phrase.Duration(limit))
 		}
 	}
 	cmd := platform.Cmd{Path: s.Command[0], Args: s.Command, Limit: limit}
@@ -375,7 +375,7 @@ func (c collector) gatherSource(ctx context.Context, s Source) (string, error) {
 	cmd.Stdout, cmd.Stderr = &out, &out
 	res, err := c.env.Runner.Run(ctx, cmd)
 	if err == nil && res.TimedOut {
-		err = fmt.Errorf("ended after %v", limit)
+		err = fmt.Errorf("timed out after %v", phrase.Duration(limit))
 	}
 	return lastLines(&out), err // a status of 1 is an answer, too
 }

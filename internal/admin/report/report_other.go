@@ -11,5 +11,5 @@ import (
 
 // Write fails: the nodes of a cluster run Linux.
 func Write(context.Context, platform.Env, string) error {
-	return errors.New("it knows Linux only")
+	return errors.New("only Linux is supported")
 }

@@ -62,7 +62,7 @@ func (g *migration) toXFS(set *resource.Set, r *resource.Resource) {
 	}
 	refuse := func(why, fix string) {
 		g.missing[id(r)] = true
-		g.addRow(Wrong, r.Elem, id(r), "cannot become XFS: "+why, "", fix)
+		g.addRow(Wrong, r.Elem, id(r), "cannot be converted to XFS: "+why, "", fix)
 	}
 	switch {
 	case len(uses) == 0:

@@ -153,7 +153,7 @@ func (g *migration) works(c *config.Config) {
 		phrase.Count(len(c.Nodes), "node"), c.Quorum(0), phrase.Count(c.NodeVotes()+c.DeviceVotes(), "vote"))
 	g.addRow(Works, g.doc.Root.Child("clusternodes"), "clusternodes", votes, "", "")
 	if q := c.Quorumd; q != nil {
-		g.addRow(Works, q.Elem, "quorumd", "qdiskd takes the disk over as it is", "", "")
+		g.addRow(Works, q.Elem, "quorumd", "qdiskd uses the disk as it is", "", "")
 	}
 	for _, d := range c.FenceDevices {
 		var nodes []string

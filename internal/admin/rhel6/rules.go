@@ -28,7 +28,7 @@ var rules = []func(*migration, *config.Config){
 // obsolete are attributes, or with none whole elements, that are no longer read. The
 // corrected file leaves them out.
 var obsolete = []struct{ path, attrs, why string }{
-	{"", "alias", "the name alone counts"},
+	{"", "alias", "only the name is used"},
 	{"cman", "transport broadcast", knet},
 	{"cman/multicast", "", knet},
 	{"cman/altmulticast", "", knet},
@@ -37,7 +37,7 @@ var obsolete = []struct{ path, attrs, why string }{
 	{"cman", "cluster_id hash_cluster_id", "clusters are told apart by their names and keys"},
 	{"cman",
 		"nodename shutdown_timeout ccsd_poll disallowed upgrading disable_openais debug_mask max_queued " +
-			"startup_config_timeout", "cman alone read it"},
+			"startup_config_timeout", "only cman used it"},
 	{"totem",
 		"version nodeid threads token_retransmit heartbeat_failures_allowed max_network_delay " +
 			"rrp_problem_count_threshold " +
@@ -47,11 +47,11 @@ var obsolete = []struct{ path, attrs, why string }{
 	{"quorumd", "use_uptime", "qdiskd never measures time by the wall clock"},
 	{"group", "", "there is no groupd"},
 	{"gfs_controld", "", "there is no gfs_controld: the kernel and dlm_controld do its work"},
-	{"fence_xvmd", "", "the host's side of fence_xvm is fence_virtd, which has a file of its own"},
+	{"fence_xvmd", "", "the host's side of fence_xvm is fence_virtd, which has its own configuration file"},
 	{"rm", "reboot_on_pid_exhaustion", "an agent that cannot be started for lack of processes is tried again"},
 }
 
-const knet = "corosync 3 sends to each node by itself (knet)"
+const knet = "corosync 3 uses unicast (knet)"
 
 // removeObsolete takes out what is no longer read.
 func (g *migration) removeObsolete(*config.Config) {
@@ -117,7 +117,7 @@ func (g *migration) votes(c *config.Config) {
 	switch cman, fit := g.doc.Root.Child("cman"), edit.VotesFor(c); {
 	case c.Quorumd != nil:
 		g.addRow(Changed, cman, "cman",
-			"two_node beside a quorum disk: one vote would be quorum, whatever the disk says",
+			"two_node together with a quorum disk: one vote would be quorum, regardless of the disk",
 			fmt.Sprintf("expected_votes=%q without two_node", strconv.Itoa(fit.Expected)), "")
 	case len(c.Nodes) != 2:
 		g.addRow(Changed, cman, "cman", "two_node with "+phrase.Count(len(c.Nodes), "node"), removed, "")
@@ -155,7 +155,7 @@ func (g *migration) diskLog(*config.Config) {
 		if facility != "" && d.Get("syslog_facility") == "" {
 			d.SetAttr("syslog_facility", facility)
 		}
-		g.addRow(Changed, q, "quorumd", "log_level, log_facility: all daemons have them in logging",
+		g.addRow(Changed, q, "quorumd", "log_level, log_facility: these belong in <logging> for all daemons",
 			`moved to logging_daemon name="QDISKD"`, "")
 	}
 }
@@ -171,9 +171,10 @@ func (g *migration) encryption(c *config.Config) {
 	for _, e := range []*xmldoc.Element{g.doc.Root.Child("cman"), totem} {
 		if e != nil && e.Get("keyfile") != "" {
 			g.addRow(Changed, e, e.Name,
-				"keyfile: corosync 3 needs a key of 128 to 4096 bytes that root alone can read",
+				"keyfile: corosync 3 needs a key of 128 to 4096 bytes that only root can read",
 				"",
-				"make one with corosync-keygen and copy it to all nodes; or remove keyfile and run: haobox security key")
+				"create one with corosync-keygen and copy it to all nodes; or remove keyfile and run: "+
+					"haobox security key")
 		}
 	}
 }
@@ -199,17 +200,18 @@ func (g *migration) fencing(c *config.Config) {
 		switch agent := path.Base(d.Agent); {
 		case config.FenceAgentNamed(agent).Manual:
 			g.missing["fencedevice:"+d.Name] = true
-			g.addRow(Missing, d.Elem, what, agent+" no longer exists: it only waited for a person", "",
-				"take it out of the methods; fence_ack_manual says that a node is off")
+			g.addRow(Missing, d.Elem, what, agent+" no longer exists: it only waited for an administrator", "",
+				`remove it from the methods; "haobox fence confirm" confirms that a node is off`)
 		case d.Agent != "" && !g.machine.HasAgent(d.Agent):
 			g.missing["fencedevice:"+d.Name] = true
 			g.addRow(Missing, d.Elem, what, "there is no agent "+d.Agent+" on this machine", "",
-				"install the package with it (fence-agents)")
+				"install the package that provides it (fence-agents)")
 		case agent == config.AgentZVMIP &&
 			!slices.ContainsFunc(d.Args, func(a config.Arg) bool { return strings.Contains(a.Name, "ssl") }):
 			d.Elem.SetAttr("disable_ssl", "1")
-			g.addRow(Changed, d.Elem, what, "fence_zvmip uses TLS; that of RHEL 6 had none", `disable_ssl="1"`,
-				"remove it when z/VM's SMAPI server has TLS: until then the password crosses the network in clear")
+			g.addRow(Changed, d.Elem, what, "fence_zvmip uses TLS; the RHEL 6 version did not", `disable_ssl="1"`,
+				"remove it when z/VM's SMAPI server has TLS: until then the password crosses the network in "+
+					"clear text")
 		}
 	}
 	for _, n := range c.Nodes {
@@ -231,7 +233,7 @@ func (g *migration) locking(*config.Config) {
 			"systemctl enable haobox-dlm")
 	}
 	if e := g.doc.Root.Child("clvmd"); e != nil {
-		g.addRow(Changed, e, "clvmd", "lvmlockd took its place", "",
+		g.addRow(Changed, e, "clvmd", "lvmlockd has replaced it", "",
 			"systemctl enable haobox-clvmd, and convert clustered volume groups, see "+gfs2Page)
 	}
 }
@@ -241,7 +243,7 @@ func (g *migration) events(c *config.Config) {
 	for _, e := range below(g.doc.Root, "rm/events/event") {
 		if c.RM.CentralProcessing {
 			g.addRow(Wrong, e, "event "+e.Get("name"), "S/Lang scripts are not run", "",
-				"write orders instead, as: start SERVICE on NODE")
+				"write commands instead, such as: start SERVICE on NODE")
 		}
 	}
 }
@@ -252,7 +254,7 @@ func (g *migration) resources(c *config.Config) {
 		switch {
 		case r.Rule.Type == "vm" && r.Elem.Get("use_virsh") == "0":
 			r.Elem.RemoveAttr("use_virsh")
-			g.addRow(Changed, r.Elem, id(r), "use_virsh: the xm command of Xen is gone, virsh does its work",
+			g.addRow(Changed, r.Elem, id(r), "use_virsh: virsh has replaced Xen's xm command",
 				"removed", "")
 		case r.Rule.Type == "clusterfs" && r.Value("fstype") == "gfs":
 			g.missing[id(r)] = true

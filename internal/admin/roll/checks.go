@@ -67,7 +67,7 @@ func (s snapshot) healthy() error {
 // stopped or removed does not count, nor one whose outage they have accepted.
 func (s snapshot) allRun(r *Roll) error {
 	if !s.st.Quorate || !s.page.Complete {
-		return errors.New("the cluster has no quorum, or rgmanager does not say what runs")
+		return errors.New("the cluster has no quorum, or rgmanager does not report what is running")
 	}
 	for _, wanted := range r.Services {
 		g := s.st.Service(wanted.Name)
@@ -81,7 +81,7 @@ func (s snapshot) allRun(r *Roll) error {
 			started, wanted = started || g.State == api.ServiceStarted, wanted || !unwanted(&g)
 		}
 		if wanted && !started && !s.excused(r, name) {
-			return fmt.Errorf("no copy of %s is running", status.Short(name))
+			return fmt.Errorf("no instance of %s is running", status.Short(name))
 		}
 	}
 	return drill.AllServe(s.st)
@@ -136,7 +136,7 @@ func (s snapshot) needs(r *Roll, node string) bool {
 func (s snapshot) othersOnline(current string) error {
 	for _, n := range s.st.Nodes {
 		if !n.QDisk && !n.Online && n.Name != current {
-			return fmt.Errorf("%s has left the cluster, although it was the turn of %s", n.Name, current)
+			return fmt.Errorf("%s has left the cluster while %s was being updated", n.Name, current)
 		}
 	}
 	return nil

@@ -54,10 +54,10 @@ func TestChecks(t *testing.T) {
 		{problem(api.LevelBusy), "not healthy: a link is down"},
 		{problem(api.LevelBad), "not healthy: a link is down"},
 		{func(s snapshot) { web(s).Health.State = api.HealthPassing }, ""},
-		{func(s snapshot) { web(s).Health.State = api.HealthPending }, "checked); web does not serve on n2 yet"},
+		{func(s snapshot) { web(s).Health.State = api.HealthPending }, "checked); web is not serving on n2 yet"},
 		{func(s snapshot) { web(s).Health.State, web(s).Health.Peer = api.HealthPassing, api.HealthFailing },
-			"; web does not serve"},
-		{func(s snapshot) { s.st.Services[3].Health.State = api.HealthFailing }, "; pg@n1 does not serve"},
+			"; web is not serving"},
+		{func(s snapshot) { s.st.Services[3].Health.State = api.HealthFailing }, "; pg@n1 is not serving"},
 		{behind(maxLag, 0), ""},
 		{behind(maxLag, 1), "on n2 is 16 MiB behind"},
 		{func(s snapshot) {
@@ -69,7 +69,7 @@ func TestChecks(t *testing.T) {
 		{func(s snapshot) { web(s).State, web(s).Owner, web(s).Reason = api.ServiceFailed, 0, "why" },
 			"web is failed (why);"},
 		{func(s snapshot) { s.st.Quorate = false }, "no quorum"},
-		{func(s snapshot) { s.page.Complete = false }, "rgmanager does not say"},
+		{func(s snapshot) { s.page.Complete = false }, "rgmanager does not report"},
 		{func(s snapshot) { web(s).State = api.ServiceStarting }, "web is starting on n2;"},
 		{func(s snapshot) { web(s).State = api.ServiceDisabled }, ""},
 		{func(s snapshot) { web(s).State, web(s).Failures.Disabled = api.ServiceDisabled, true }, "web is disabled"},
@@ -82,7 +82,7 @@ func TestChecks(t *testing.T) {
 		{func(s snapshot) { s.st.Nodes[2].RGManager = false }, "not working on n3"},
 		{func(s snapshot) { s.st.Nodes[2].Checking = true }, "still checking"},
 		{func(s snapshot) { s.st.Nodes[1].Online = false }, "n2 has left"},
-		{func(s snapshot) { web(s).Failures.Last = time.Unix(2, 0) }, "web has failed meanwhile"},
+		{func(s snapshot) { web(s).Failures.Last = time.Unix(2, 0) }, "web has failed in the meantime"},
 		{func(s snapshot) { web(s).Failures.Last = time.Time{} }, ""},
 	} {
 		s, r := wellCluster()
@@ -137,7 +137,7 @@ func TestMayDrain(t *testing.T) {
 		// accept ends the refusal, unless it is "". down is what the roll then does not wait for.
 		refusal, accept, down string
 	}{
-		"stops":        {web(""), gap("web"), "web stops on n2; to accept that, give --interrupt web", "web", "web"},
+		"stops":        {web(""), gap("web"), "web stops on n2; to accept that, use --interrupt web", "web", "web"},
 		"restarts":     {web("n2"), nil, "web restarts on n2", "web", ""},
 		"pushed out":   {web("n3"), nil, "web moves from n2 to n3", "service:web", ""},
 		"last copy":    {lastCopy, gap("pg"), "--interrupt pg", "pg", "pg"},

@@ -22,7 +22,7 @@ import (
 )
 
 // ErrNoRoll means that there is no roll to resume, to abort or to wait for.
-var ErrNoRoll = errors.New(`no roll is under way; "haobox roll --reboot -- COMMAND" begins one`)
+var ErrNoRoll = errors.New(`no rolling update is in progress; "haobox roll --reboot -- COMMAND" starts one`)
 
 // These are the operations of a roll. They run any command as root, so no console gets them.
 var (
@@ -35,11 +35,11 @@ var (
 		Permission: access.Root, Limit: rpc.WaitLimit,
 	}
 	Abort = rpc.Operation[rpc.None, Result]{
-		Name: "roll.abort", Summary: "Give up a rolling update, and take its nodes off standby.",
+		Name: "roll.abort", Summary: "Abort a rolling update, and take its nodes off standby.",
 		Permission: access.Root, Limit: rpc.WaitLimit,
 	}
 	Instruct = rpc.Operation[Order, Report]{
-		Name: "roll.instruct", Summary: "Carry out an order of the leader of a rolling update on this node.",
+		Name: "roll.instruct", Summary: "Run a step of a rolling update on this node, for its leader.",
 		Permission: access.Root,
 	}
 )
@@ -71,7 +71,7 @@ type Plan struct {
 	Steps []string `json:"steps"`
 }
 
-func (p Plan) String() string { return "The roll:\n  " + strings.Join(p.Steps, "\n  ") }
+func (p Plan) String() string { return "The rolling update:\n  " + strings.Join(p.Steps, "\n  ") }
 
 // Handlers carries out the operations of a roll on a node.
 type Handlers struct{ Node operate.Local }
@@ -134,7 +134,7 @@ func checkDrains(ctx context.Context, env platform.Env, s snapshot, r *Roll) (ma
 		case errors.As(err, new(unaccepted)):
 			return nil, err
 		case err != nil:
-			return nil, fmt.Errorf("%w; repair that, or leave %s out with --nodes", err, n.Name)
+			return nil, fmt.Errorf("%w; fix that, or leave %s out with --nodes", err, n.Name)
 		}
 		drains[n.Name] = drain
 	}
@@ -159,13 +159,13 @@ func (h Handlers) Start(ctx context.Context, q StartRequest) (Result, error) {
 		last, _, _ := Kind.Last(h.Node.Env) // There may be none.
 		before = &last
 		return rpc.Confirm(ctx, rpc.Question{
-			Plan: strings.Split(p.String(), "\n"), Text: "Each service that moves is interrupted for a moment. Go on?",
+			Plan: strings.Split(p.String(), "\n"), Text: "Each service that moves is briefly interrupted. Continue?",
 		})
 	}
 	if q.Resume {
 		_, err = Kind.Resume(ctx, h.Node, confirm)
 	} else {
-		_, err = Kind.Start(ctx, h.Node, "the roll", confirm)
+		_, err = Kind.Start(ctx, h.Node, "the rolling update", confirm)
 	}
 	o, r, _ := Kind.Last(h.Node.Env) // Without a record, it has not begun.
 	if before == nil || o.ID == before.ID && o.Attempt == before.Attempt {
@@ -183,10 +183,10 @@ func (h Handlers) Abort(ctx context.Context, _ rpc.None) (Result, error) {
 	question := "The remaining nodes stay as they are."
 	for _, n := range r.Nodes {
 		if n.Standby {
-			question += fmt.Sprintf(" %s, which is in the step %s, may run services again.", n.Name, n.Step)
+			question += fmt.Sprintf(" %s, which is at the step %s, may run services again.", n.Name, n.Step)
 		}
 	}
-	err = rpc.Confirm(ctx, rpc.Question{ID: "abort-" + o.ID, Text: question + " Give the roll up?"})
+	err = rpc.Confirm(ctx, rpc.Question{ID: "abort-" + o.ID, Text: question + " Abort the rolling update?"})
 	if err == nil {
 		_, err = runner.Member{Node: h.Node, Kinds: []runner.AnyKind{Kind}}.Abort(ctx, o, false)
 	}
@@ -247,8 +247,8 @@ func prepare(ctx context.Context, env platform.Env, q Request, r *Roll) (Plan, e
 	for _, n := range r.Nodes {
 		answer, err := ask(ctx, env, n.Name, Order{Verb: verbCheck, Reboot: r.Reboot, job: job{Command: r.Command}})
 		if err == nil && answer.Running {
-			err = fmt.Errorf(`the command of an earlier roll is still running on %s: wait for its end, or run `+
-				`"systemctl stop %s" there`, n.Name, commandUnit)
+			err = fmt.Errorf("the command of an earlier rolling update is still running on %s: "+
+				`wait for it to finish, or run "systemctl stop %s" there`, n.Name, commandUnit)
 		}
 		if err != nil {
 			return Plan{}, err
@@ -334,7 +334,7 @@ func prepareResume(ctx context.Context, node operate.Local, r *Roll) error {
 	r.Failures, r.Failed = s.lastFailures(), nil
 	r.Nodes = slices.DeleteFunc(r.Nodes, func(n Node) bool { return s.st.Node(n.Name) == nil })
 	if r.Current() == nil {
-		return errors.New(`no node of the roll is left to do; "haobox roll --abort" ends it`)
+		return errors.New(`no node is left to update; "haobox roll --abort" ends it`)
 	}
 	err = s.othersOnline(r.Current().Name)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // arrival is what has been seen of a service on its present node.
@@ -61,7 +62,8 @@ func (e evidence) see(now time.Time, st *api.Status, set *resource.Set, clients 
 		need := min(proofTime(top.HealthCheck(), asked), DefaultSettle)
 		a.missing = nil
 		if now.Sub(a.clean) < need && now.Sub(a.serving) < DefaultSettle {
-			a.missing = fmt.Errorf("%s has to serve on %s for %v", status.Short(g.Name), g.OwnerName, need)
+			a.missing = fmt.Errorf("%s must stay healthy on %s for %v",
+				status.Short(g.Name), g.OwnerName, phrase.Duration(need))
 		}
 		e[g.Name] = a
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -99,8 +100,8 @@ func (m *monitor) judgeHealth(r *Roll, g *api.Service) error {
 	if !m.lasts(fmt.Sprint(g.Name, " ", g.Owner, " ", g.Health.Since.Unix()), limit) {
 		return nil
 	}
-	return fmt.Errorf("%s has answered with errors on %s for %v (%s; %s)",
-		status.Short(g.Name), g.OwnerName, limit, g.Health.Text, graceHint(g.ConfiguredName()))
+	return fmt.Errorf("%s has returned errors on %s for %v (%s; %s)",
+		status.Short(g.Name), g.OwnerName, phrase.Duration(limit), g.Health.Text, graceHint(g.ConfiguredName()))
 }
 
 // judgeClient judges a client that is not served. Its time counts only while the cluster sees nothing wrong.
@@ -178,7 +179,7 @@ func (s snapshot) lastFailures() map[string]time.Time {
 func (s snapshot) counted(r *Roll) (all []failure) {
 	for _, g := range s.st.Services {
 		if !g.Failures.Last.IsZero() && !g.Failures.Last.Equal(r.Failures[g.Name]) {
-			err := fmt.Errorf(`%s has failed meanwhile ("haobox why %[1]s" tells more)`, status.Short(g.Name))
+			err := fmt.Errorf(`%s has failed in the meantime ("haobox why %[1]s" has details)`, status.Short(g.Name))
 			all = append(all, failure{err, []string{g.Name}})
 		}
 	}

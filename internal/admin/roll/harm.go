@@ -91,8 +91,8 @@ func (s snapshot) mayDrain(r *Roll, drain whatif.Answer) error {
 	}
 	if texts != nil {
 		slices.Sort(names)
-		return unaccepted{fmt.Errorf("draining %s does more than move its services: %s; to accept that, give "+
-			"--interrupt %s", drain.Subject, strings.Join(texts, "; "), strings.Join(slices.Compact(names), ","))}
+		return unaccepted{fmt.Errorf("draining %s does more than move its services: %s; to accept that, "+
+			"use --interrupt %s", drain.Subject, strings.Join(texts, "; "), strings.Join(slices.Compact(names), ","))}
 	}
 	return s.canLose(r, drain.Event.Nodes[0])
 }

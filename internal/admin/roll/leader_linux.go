@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -30,7 +31,7 @@ const (
 )
 
 var (
-	errHalted = errors.New("a person has stopped it")
+	errHalted = errors.New("an administrator stopped it")
 	// errBusy is the refusal of a request that may be repeated.
 	errBusy = errors.New("the service is busy with another request")
 )
@@ -80,7 +81,7 @@ func newPlan(run *runner.Run, r *Roll) runner.Plan {
 	if len(r.Command) > 0 {
 		what = r.Command[0] // Viewers read the log. The journal of the command's unit has the arguments.
 	}
-	plan := runner.Plan{Suspend: l.windDown, Audit: "rolls " + what + " through the cluster"}
+	plan := runner.Plan{Suspend: l.windDown, Audit: "starts a rolling update with " + what}
 	for _, n := range r.Nodes {
 		plan.Steps = append(plan.Steps, runner.Step{
 			Name: n.Name,
@@ -137,8 +138,8 @@ func (l *leader) release(ctx context.Context, node string) error {
 	}
 	answer, err := ask(ctx, l.env, node, l.order(verbLook))
 	if answer.Running {
-		return fmt.Errorf(`the command is still running on %s: wait for its end, or run "systemctl stop %s" there`,
-			node, commandUnit)
+		return fmt.Errorf("the command is still running on %s: wait for it to finish, "+
+			`or run "systemctl stop %s" there`, node, commandUnit)
 	}
 	if err != nil && st.Node(node).Online {
 		return err
@@ -178,7 +179,7 @@ func retry(ctx context.Context, clock platform.Clock, limit time.Duration, try f
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return timeout{fmt.Errorf("after %v, %w", limit, err)}
+	return timeout{fmt.Errorf("after %v, %w", phrase.Duration(limit), err)}
 }
 
 // await is retry for a check of the cluster. It says what it waits for. Before each check it looks for a reason to
@@ -191,11 +192,20 @@ func (l *leader) await(ctx context.Context, limit time.Duration, check func(snap
 			err = check(s)
 		}
 		if err != nil && !errors.As(err, new(fatal)) && l.env.Clock.Now().Sub(began) > reminder {
-			l.run.Sayf("  Still waiting after %v: %s.", reminder, strings.TrimSuffix(err.Error(), "."))
+			l.remind(reminder, err)
 			reminder += min(reminder, remindAtLeast)
 		}
 		return err
 	})
+}
+
+// remind says what a wait is still waiting for.
+func (l *leader) remind(waited time.Duration, why error) {
+	if s, is := errors.AsType[settling](why); is {
+		l.run.Sayf("  Watching the services (%s).", s.progress())
+		return
+	}
+	l.run.Sayf("  Still waiting after %s: %s.", phrase.Duration(waited), strings.TrimSuffix(why.Error(), "."))
 }
 
 // whileLooking makes a request that may block, and keeps looking at the cluster. A reason to stop cancels the request,

@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
@@ -127,7 +128,7 @@ func (h Handlers) Instruct(ctx context.Context, q Order) (Report, error) {
 	oneOrder.Lock()
 	defer oneOrder.Unlock()
 	if (q.Verb == verbRun || q.Verb == verbReboot) && q.Token.Outdated(h.Node.Env) {
-		return Report{Refusal: "knows of a later leader of the roll"}, nil
+		return Report{Refusal: "reports that another node now leads the rolling update"}, nil
 	}
 	if ctx.Err() != nil {
 		return Report{}, ctx.Err()
@@ -219,7 +220,7 @@ func (m machine) run(ctx context.Context, args ...string) (out string, ok bool, 
 	res, err := m.env.Runner.Run(ctx,
 		platform.Cmd{Path: args[0], Args: args, Stdout: text, Stderr: text, Limit: callLimit})
 	if err == nil && res.ExitCode < 0 {
-		err = fmt.Errorf("%s was ended by a signal, or has not answered in %v", args[0], callLimit)
+		err = fmt.Errorf("%s was ended by a signal, or has not answered in %v", args[0], phrase.Duration(callLimit))
 	}
 	return strings.Join(strings.Fields(string(text.Bytes())), " "), res.OK(), err
 }
@@ -234,7 +235,7 @@ func (m machine) check(ctx context.Context, q Order) error {
 	if len(q.Command) > 0 && m.findProgram(q.Command[0]) == "" {
 		hint := "install it there"
 		if strings.ContainsAny(q.Command[0], " \t") {
-			hint = "give each word as an argument of its own, or put sh -c in front"
+			hint = "pass each word as a separate argument, or put sh -c in front"
 		}
 		return fmt.Errorf("has no program %q: %s", q.Command[0], hint)
 	}
@@ -277,10 +278,10 @@ func (m machine) start(ctx context.Context, j job) error {
 	}
 	program, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("could not find the file of haobox: %w", err)
+		return fmt.Errorf("could not find the haobox binary: %w", err)
 	}
 	out, ok, err := m.run(ctx, "systemd-run", "--quiet", "--collect", "--unit="+commandUnit,
-		"--description=Command of a roll (haobox)", "--property=KillMode=process",
+		"--description=Command of a rolling update (haobox)", "--property=KillMode=process",
 		"--property=SyslogIdentifier=haobox-roll", program, "roll", "--run")
 	if !ok {
 		return fmt.Errorf("could not start the unit %s: %w", commandUnit, cmp.Or(err, errors.New(out)))
@@ -302,7 +303,7 @@ func (m machine) reboot(ctx context.Context, q Order) error {
 	}
 	now, _, err := m.look(ctx, q.ID)
 	if err == nil && !now.ShuttingDown {
-		return fmt.Errorf("has refused to reboot: %w", refusal)
+		return fmt.Errorf("refused to reboot: %w", refusal)
 	}
 	return nil
 }
@@ -330,9 +331,9 @@ func RunCommand(ctx context.Context, env platform.Env) error {
 	case res.TimedOut:
 		j.Result.Failure = "was stopped"
 	case res.Signal != 0:
-		j.Result.Failure = fmt.Sprint("was ended by signal ", res.Signal)
+		j.Result.Failure = fmt.Sprint("was killed by signal ", res.Signal)
 	case res.ExitCode != 0:
-		j.Result.Failure = fmt.Sprint("has ended with status ", res.ExitCode)
+		j.Result.Failure = fmt.Sprint("exited with status ", res.ExitCode)
 	}
 	return save(env.FS, CommandFile, j)
 }

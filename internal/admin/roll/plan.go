@@ -33,7 +33,7 @@ func Check(r Request) error {
 	case len(r.Command) > 0 && r.Command[0] == "":
 		return errors.New("the name of the program is empty")
 	case len(r.Command) > 0 && strings.Contains(r.Command[0], "/") && !strings.HasPrefix(r.Command[0], "/"):
-		return fmt.Errorf("%q is a relative path: give the full one, which all nodes must have", r.Command[0])
+		return fmt.Errorf("%q is a relative path: use an absolute path that exists on all nodes", r.Command[0])
 	case r.TimeoutSeconds < 1:
 		return errors.New("--timeout must be at least 1s")
 	case r.SettleSeconds < 0:
@@ -190,7 +190,8 @@ func Describe(r *Roll, st *api.Status, drains map[string]whatif.Answer) (lines [
 		}
 	}
 	if r.Reboot && awaitsTurn(r, st.NodeName(st.Local)) {
-		lines = append(lines, `The roll goes on when this node reboots: "haobox roll --wait" shows it on any node.`)
+		lines = append(lines,
+			`The rolling update continues when this node reboots: "haobox roll --wait" shows it on any node.`)
 	}
 	return lines
 }

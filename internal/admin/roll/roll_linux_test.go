@@ -160,7 +160,7 @@ func TestRoll(t *testing.T) {
 	n1.roll(nil, 2, "give a command")
 	n1.roll(nil, 2, "put -- in front", "patch-me", "-y")
 	n1.roll(nil, 2, "--reboot cannot be combined with --resume", "--resume", "--reboot")
-	n1.roll(nil, 1, "no roll is under way", "--resume")
+	n1.roll(nil, 1, "no rolling update is in progress", "--resume")
 	n1.roll(nil, 1, `n3 has no program "patch-you"`, "--", "patch-you")
 	n1.roll(nil, 1, "nothing was done", "--", "patch-me")
 	n1.roll(nil, 0, "", "--dry-run", "--reboot", "--", "patch-me")
@@ -176,7 +176,7 @@ func TestRoll(t *testing.T) {
 	n2.Write("fail", "")
 	n1.roll(nil, 1, "n2| no space left", "--yes", "--reboot", "--settle", "0s", "--", "patch-me", "--json")
 	n1.story("n3 runs --json, n3 reboots, n2 runs --json")
-	n3.Await("! the roll has stopped at n2: the command has ended with status 3", "haobox", "status")
+	n3.Await("! the roll has stopped at n2: the command exited with status 3", "haobox", "status")
 	n3.roll(nil, 1, "the roll has stopped at n2", "--yes", "--reboot")
 	n2.remove("fail")
 	r := n3.roll(nil, 0, "n1 is done", "--yes", "--resume")
@@ -184,7 +184,7 @@ func TestRoll(t *testing.T) {
 	if r.State != api.OperationDone || r.Services[0].Moves != 1 || r.Services[1].Moves != 1 {
 		t.Errorf("the roll is %s, after these moves: %+v", r.State, r.Services)
 	}
-	n2.AwaitLog("ricci", "on n1 rolls patch-me")
+	n2.AwaitLog("ricci", "on n1 starts a rolling update with patch-me")
 	n2.roll(nil, 0, "n3 (1 of 3)", "--wait")
 }
 
@@ -215,7 +215,7 @@ func TestRoll_Interruptions(t *testing.T) {
 
 	t.Log("another node takes over from a leader that is killed, and only stops the roll")
 	stopLeader := running(n2, func(*exec.Cmd) { n3.Worker().Signal(syscall.SIGKILL) })
-	n1.roll(stopLeader, 1, "n3, which led it, has failed", "--yes", "--resume")
+	n1.roll(stopLeader, 1, "n3, which was running it, has failed", "--yes", "--resume")
 	n3.Worker()
 	n1.roll(nil, 1, "the command is still running on n2", "--yes", "--abort")
 	n1.roll(func(line string, _ *exec.Cmd) { // The command of the last attempt ends, and is not started again.
@@ -254,7 +254,7 @@ func TestRoll_Operation(t *testing.T) {
 	}
 	n3.Await("the roll is in progress: running the command on n1", "haobox", "status")
 	for range 2 {
-		if said := <-refusals; !strings.Contains(said, "is under way on n") {
+		if said := <-refusals; !strings.Contains(said, "is in progress on n") {
 			t.Fatalf("a caller has ended with %q", said)
 		}
 	}
@@ -278,7 +278,7 @@ func TestRoll_Operation(t *testing.T) {
 
 	t.Log("another node cancels it while it runs")
 	r := n1.roll(func(line string, _ *exec.Cmd) {
-		if strings.Contains(line, "Watching for") {
+		if strings.Contains(line, "Watching the services for") {
 			n3.Must("haobox", "operation", "cancel", "--yes")
 		}
 	}, 1, "the roll was cancelled", "--yes", "--settle", "1h", "--nodes", "n2,n1", "--", "patch-me")
@@ -316,7 +316,7 @@ func TestRoll_FallsBack(t *testing.T) {
 			}
 			r := n1.roll(nil, 1, c.said, "--yes", "--settle", "1s", "--nodes", c.nodes+",n3", "--", "patch-me")
 			n1.story(c.story)
-			if !slices.Contains(r.Log, "All services run.") || !strings.Contains(r.Fault, "--health-grace") {
+			if !slices.Contains(r.Log, "All services are running.") || !strings.Contains(r.Fault, "--health-grace") {
 				t.Errorf("the roll has stopped with %q, after %q", r.Fault, r.Log)
 			}
 			for _, n := range nodes {
@@ -343,7 +343,7 @@ func TestRoll_Interrupts(t *testing.T) {
 			n1.Must("clusvcadm", "-e", "web", "-m", "n3")
 			n1.remove("hang")
 		}
-	}, 1, "give --interrupt web", "--yes", "--settle", "0s", "--nodes", "n1,n2", "--", "patch-me")
+	}, 1, "use --interrupt web", "--yes", "--settle", "0s", "--nodes", "n1,n2", "--", "patch-me")
 	n1.story("n1 runs")
 	n1.roll(nil, 1, "did you mean 'web'", "--yes", "--resume", "--interrupt", "wbe")
 	n1.roll(nil, 0, "n2 is done", "--yes", "--resume", "--interrupt", "web")

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
@@ -320,6 +321,17 @@ func (l *leader) nextMove(
 	return "", "", nil
 }
 
+// settling is the result of a check while the services are fine, but have to be watched for longer.
+type settling struct{ passed, total time.Duration }
+
+func (s settling) Error() string {
+	return "the services are still being watched (" + s.progress() + ")"
+}
+
+func (s settling) progress() string {
+	return fmt.Sprintf("%.0f of %.0f s", s.passed.Seconds(), s.total.Seconds())
+}
+
 // settle waits until a check passes and all clients are served, and until the last move has held.
 func (l *leader) settle(ctx context.Context, check func(snapshot) error) (err error) {
 	well := func(s snapshot) error {
@@ -343,7 +355,7 @@ func (l *leader) settle(ctx context.Context, check func(snapshot) error) (err er
 		case l.roll.Adaptive && quiet >= quietFor:
 			return l.evidence.missing(s.st)
 		case quiet < hold:
-			return errors.New("the services have not run for long enough")
+			return settling{quiet, hold}
 		}
 		return nil
 	}
@@ -351,7 +363,7 @@ func (l *leader) settle(ctx context.Context, check func(snapshot) error) (err er
 	case held(l.seen) == nil:
 		return nil
 	case !l.roll.Adaptive:
-		l.run.Sayf("  Watching for %v whether the services keep running.", hold)
+		l.run.Sayf("  Watching the services for %v.", phrase.Duration(hold))
 	case missing != nil:
 		l.run.Sayf("  Watching the services: %v.", missing)
 	}
@@ -387,7 +399,7 @@ func (l *leader) runCommand(ctx context.Context, node string) error {
 	case err != nil:
 		return err
 	case now.Result == nil:
-		return fmt.Errorf("the command has left no result: %s has restarted meanwhile, or its disk is full (see %s)",
+		return fmt.Errorf("the command left no result: %s has restarted in the meantime, or its disk is full (see %s)",
 			node, journal)
 	case now.Result.Failure != "":
 		lines := strings.FieldsFunc(now.Result.Output, func(c rune) bool { return c == '\n' || c == '\r' })

@@ -97,7 +97,7 @@ func (l *leader) sayOutcome(ctx context.Context, err error) {
 	case n.Standby && n.Stops != nil:
 		l.run.Sayf("The outage of %s lasts until %s comes off standby.", phrase.Names(n.Stops), n.Name)
 	default:
-		l.run.Sayf("All services run.")
+		l.run.Sayf("All services are running.")
 	}
 	for _, n := range r.Nodes {
 		if n.Standby {
@@ -189,7 +189,7 @@ func (l *leader) moveBack(ctx context.Context, s snapshot, g *api.Service, movin
 		if _, tried := l.stopping.underWay[move{g.Name, to}]; tried {
 			continue
 		}
-		left = fmt.Errorf("%s has not gone back from %s to %s", status.Short(g.Name), g.OwnerName, to)
+		left = fmt.Errorf("%s has not moved back from %s to %s", status.Short(g.Name), g.OwnerName, to)
 		if s.st.Node(to).Standby || g.State != api.ServiceStarted && g.Wait.For != api.WaitForHealth {
 			return left
 		}
@@ -207,7 +207,7 @@ func (l *leader) moveBack(ctx context.Context, s snapshot, g *api.Service, movin
 			if err != nil || !arrives(plan, g.Name, to) {
 				continue
 			}
-			l.run.Sayf("  Moving %s back to %s, which this roll has not updated.", status.Short(x.Name), to)
+			l.run.Sayf("  Moving %s back to %s, which this rolling update has not updated.", status.Short(x.Name), to)
 			done := make(chan error, 1)
 			l.stopping.underWay[m], moving[x.Name] = done, true
 			go func() { done <- l.requestMove(ctx, action, m.service, s.st.Node(to)) }()

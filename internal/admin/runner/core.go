@@ -27,7 +27,7 @@ const (
 )
 
 // ErrBusy means that another operation is in the way.
-var ErrBusy = &rpc.Error{Code: "operation_in_progress", Text: "try again when it has ended"}
+var ErrBusy = &rpc.Error{Code: "operation_in_progress", Text: "try again when it has finished"}
 
 // Recovery says what happens to an operation whose leader is lost.
 type Recovery int
@@ -139,7 +139,8 @@ func (r record) admit(p Policy, quorate bool) error {
 	for _, o := range r {
 		switch {
 		case o.State == api.OperationRunning && (quorate && !o.Unlocked || !p.Repeatable):
-			return fmt.Errorf(`%s is under way on %s (see "haobox cluster operation list"): %w`, o.Title, o.Leader, ErrBusy)
+			return fmt.Errorf(`%s is in progress on %s (see "haobox cluster operation list"): %w`,
+				o.Title, o.Leader, ErrBusy)
 		case o.State == api.OperationInterrupted && !p.Repeatable:
 			return rpc.Errorf(ErrBusy.Code, "%v", Outcome(o.OperationSummary))
 		}
@@ -177,7 +178,7 @@ func (a absence) mayTakeOver(o api.Operation) bool {
 
 // takeOver returns the next term of a running operation that has no leader. If it is still running, local leads it.
 func takeOver(o api.Operation, p Policy, local string) api.Operation {
-	next, lost := nextTerm(o, local), fmt.Sprintf("%s, which led it, has failed or does not answer", o.Leader)
+	next, lost := nextTerm(o, local), fmt.Sprintf("%s, which was running it, has failed or does not answer", o.Leader)
 	known := p.Name == o.Kind && p.Version == o.Version
 	if known && o.Offered && o.Leader == local {
 		return next

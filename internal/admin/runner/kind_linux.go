@@ -72,7 +72,7 @@ var errNoQuorum = errors.New(`the cluster has no quorum or is not running on thi
 // lockKey has the *lock in the context of its holder.
 type lockKey struct{}
 
-// Lock takes the lock for work that has no steps, such as fencing a node. title completes "... is under way on n1".
+// Lock takes the lock for work that has no steps, such as fencing a node. title completes "... is in progress on n1".
 // Operations that are started with the returned context, or with that of a step, share the lock.
 func Lock(ctx context.Context, env platform.Env, title string) (locked context.Context, release func(), err error) {
 	t, err := take(ctx, env, title)
@@ -132,7 +132,7 @@ func (t lockedView) attempt(ctx context.Context, o api.Operation) api.Operation 
 
 // Start takes the lock and calls prepare, which has the checks and rpc.Confirm, and fills in the state. It then runs
 // the steps, and returns when the operation has ended. The end of ctx stops only prepare, unless ctx shares the lock.
-// title completes "... is under way on n1". The state is returned in any case, and the error wraps a failed step's.
+// title completes "... is in progress on n1". The state is returned in any case, and the error wraps a failed step's.
 func (k Kind[S]) Start(
 	ctx context.Context, node operate.Local, title string, prepare func(ctx context.Context, state *S) error,
 ) (*S, error) {
@@ -207,14 +207,15 @@ func (t lockedView) reclaim(ctx context.Context, p Policy, wanted api.Operation)
 	case !t.quorate && !p.Offline:
 		return o, errNoQuorum
 	case o.State == api.OperationRunning && o.Leader != t.local && unfenced(ctx, t.nodeView, o.Leader):
-		return o, fmt.Errorf(`%s, which led %s, has not been fenced yet; see "haobox status"`, o.Leader, o.Title)
+		return o, fmt.Errorf(`%s, which was running %s, has not been fenced yet; see "haobox status"`,
+			o.Leader, o.Title)
 	}
 	newer := slices.DeleteFunc(slices.Clone(t.known), func(x api.Operation) bool { return compare(x, o) <= 0 })
 	return o, newer.admit(Policy{Repeatable: true}, t.quorate)
 }
 
 func errEnded(o api.Operation) error {
-	return fmt.Errorf(`%s has ended; see "haobox cluster operation list"`, o.Title)
+	return fmt.Errorf(`%s has already ended; see "haobox cluster operation list"`, o.Title)
 }
 
 // begin leads a new attempt. After a HandOver it follows the next leader for as long as the client is there.
@@ -234,7 +235,7 @@ func (k Kind[S]) begin(
 		return o, err
 	}
 	if !o.Offered {
-		return o, fmt.Errorf(`%w; "haobox cluster operation follow" on a member shows what becomes of it`, err)
+		return o, fmt.Errorf(`%w; "haobox cluster operation follow" on a member shows its progress`, err)
 	}
 	if o, err = Await(ctx, node.Env, o, func(line string) { rpc.Progress(ctx, line) }); err != nil {
 		return o, err

@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/util/idle"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -179,7 +180,8 @@ func awaitTurn(ctx context.Context, here nodeView, self cluster.Member, events <
 			if len(q.ahead) > 0 {
 				return busy("", here.name(q.ahead[0].Node))
 			}
-			return fmt.Errorf(`the cluster has not answered in %v: "haobox status" tells more`, entryLimit)
+			return fmt.Errorf(`the cluster has not answered in %v: "haobox status" has details`,
+				phrase.Duration(entryLimit))
 		case ev := <-events:
 			switch ev := ev.(type) {
 			case cluster.Lost:
@@ -219,5 +221,5 @@ func (q *queue) first(self cluster.Member, v cluster.View) bool {
 
 func busy(title, node string) error {
 	title = strings.Join(strings.FieldsFunc(title, unicode.IsControl), " ")
-	return fmt.Errorf("%.200s is under way on %s: %w", cmp.Or(title, "another operation"), node, ErrBusy)
+	return fmt.Errorf("%.200s is in progress on %s: %w", cmp.Or(title, "another operation"), node, ErrBusy)
 }

@@ -136,8 +136,8 @@ func forward[In any](
 ) (api.OperationSummary, error) {
 	out, err := op.Run(ctx, to, in, rpc.Relay(ctx))
 	if errors.Is(err, rpc.ErrUnreachable) {
-		return o.OperationSummary, fmt.Errorf(`only %s can continue or undo %s: %w; bring it back, `+
-			`or give up with "haobox cluster operation cancel --force"`, o.Leader, o.Title, err)
+		return o.OperationSummary, fmt.Errorf("only %s can continue or undo %s: %w; bring it back, "+
+			`or abandon it with "haobox cluster operation cancel --force"`, o.Leader, o.Title, err)
 	}
 	return out, err
 }
@@ -169,7 +169,7 @@ func (m Member) Cancel(ctx context.Context, in CancelRequest) (api.OperationSumm
 	case err != nil:
 		return o.OperationSummary, err
 	case in.Force:
-		q = rpc.Question{ID: "abandon-" + o.ID, Text: "Give up " + o.Title + ", and leave everything as it is now?"}
+		q = rpc.Question{ID: "abandon-" + o.ID, Text: "Abandon " + o.Title + ", and leave everything as it is now?"}
 	case o.Committed:
 		return o.OperationSummary, errCommitted(o)
 	case owner != nil:
@@ -187,7 +187,7 @@ func errCommitted(o api.Operation) error {
 		return fmt.Errorf("%s is past its point of no return; %s", o.Title, o.Remedy())
 	}
 	return fmt.Errorf(`%s is past its point of no return; finish it with "haobox cluster operation resume", `+
-		"or give --force to leave everything as it is", o.Title)
+		"or use --force to leave everything as it is", o.Title)
 }
 
 // Abort cancels an operation without asking, and returns nil once it is undone. With force, nothing is undone.
@@ -230,7 +230,7 @@ func (m Member) stopLeader(ctx context.Context, o api.Operation) (api.Operation,
 	if err != nil || o.State == api.OperationCancelled {
 		return o, err
 	}
-	return o, cmp.Or(Outcome(o.OperationSummary), fmt.Errorf("%s was done before it could be cancelled", o.Title))
+	return o, cmp.Or(Outcome(o.OperationSummary), fmt.Errorf("%s finished before it could be cancelled", o.Title))
 }
 
 // Interrupt is the handler of the operation Interrupt.

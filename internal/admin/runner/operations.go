@@ -30,7 +30,7 @@ var (
 		Permission: access.Administer, Limit: rpc.WaitLimit,
 	}
 	Interrupt = rpc.Operation[InterruptRequest, Interruption]{
-		Name: "operation.interrupt", Summary: "Pass Ctrl-C on to the operation that one's own call has started.",
+		Name: "operation.interrupt", Summary: "Pass Ctrl-C on to the operation that this client started.",
 		Permission: access.RunServices,
 	}
 	Exchange = rpc.Operation[Offer, Holding]{

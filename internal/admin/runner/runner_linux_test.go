@@ -203,7 +203,7 @@ func TestLock_IsSharedOnlyWithSteps(t *testing.T) {
 		}
 		release()
 		_, _, err = Lock(t.Context(), b.Node.Env, "another one")
-		if !errors.Is(err, ErrBusy) || !strings.HasPrefix(err.Error(), "the test is under way on n1:") {
+		if !errors.Is(err, ErrBusy) || !strings.HasPrefix(err.Error(), "the test is in progress on n1:") {
 			t.Errorf("another caller got %v", err)
 		}
 		return nil

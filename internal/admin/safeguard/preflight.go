@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -88,7 +89,7 @@ func sameButForFencing(a, b config.Node) bool {
 // tryResources has all nodes check the resources that are new or changed.
 func tryResources(ctx context.Context, env platform.Env, c rollout.Candidate) rollout.Findings {
 	unchecked := func(why string) rollout.Findings {
-		return rollout.Findings{Warnings: []string{"no resource is checked, because " + why}}
+		return rollout.Findings{Warnings: []string{"the resources were not checked, because " + why}}
 	}
 	if len(c.New.Doc.Root.Child("rm").Elements()) == 0 {
 		return rollout.Findings{}
@@ -96,9 +97,9 @@ func tryResources(ctx context.Context, env platform.Env, c rollout.Candidate) ro
 	st, err := statusOnceStarted(ctx, env, c.Progress)
 	switch {
 	case api.IsNotRunning(err):
-		return unchecked("rgmanager does not run on this node")
+		return unchecked("rgmanager is not running on this node")
 	case unixhttp.IsStarting(err):
-		problem := fmt.Sprintf("check the new resources: after %v, %v", startLimit, err)
+		problem := fmt.Sprintf("check the new resources: after %v, %v", phrase.Duration(startLimit), err)
 		return rollout.Findings{Problems: []string{problem}}
 	case err == nil && (!st.Quorate || st.Error != ""):
 		return unchecked("rgmanager is not a working member on this node")
@@ -110,8 +111,8 @@ func tryResources(ctx context.Context, env platform.Env, c rollout.Candidate) ro
 	}
 	problems := append(result.Problems, unmetDependencies(st, c.Old, c.New)...)
 	if result.Steps != nil && st != nil && (st.Locked || !st.DisarmedUntil.IsZero()) {
-		problems = append(problems, "the cluster would take units over while it starts no services; "+
-			`run "haobox cluster maintenance off" or "clusvcadm -u" first`)
+		problems = append(problems, "the cluster cannot take over units while it is not starting services; "+
+			`run "haobox cluster maintenance off" or "haobox cluster start" first`)
 	}
 	return rollout.Findings{Problems: problems, Warnings: result.Warnings, Steps: result.Steps}
 }
@@ -135,7 +136,7 @@ func statusOnceStarted(ctx context.Context, env platform.Env, progress func(stri
 			break
 		}
 		if progress != nil {
-			progress(fmt.Sprintf("waiting up to %v for rgmanager to finish starting", startLimit))
+			progress(fmt.Sprintf("waiting up to %v for rgmanager to finish starting", phrase.Duration(startLimit)))
 			progress = nil
 		}
 	}
@@ -151,7 +152,7 @@ func (Checks) TakeOver(ctx context.Context, env platform.Env, c rollout.Candidat
 	request := api.PreflightRequest{Config: string(c.New.Doc.Bytes()), TakeOver: true, Force: c.Force}
 	result, err := api.NewClient(env.FS).Preflight(ctx, request)
 	if err != nil {
-		return nil, fmt.Errorf("take the units of the new resources over: %w", err)
+		return nil, fmt.Errorf("take over the units of the new resources: %w", err)
 	}
 	return result.Steps, result.Err()
 }
@@ -160,7 +161,7 @@ func (Checks) TakeOver(ctx context.Context, env platform.Env, c rollout.Candidat
 func (Checks) GiveBack(ctx context.Context, env platform.Env, version int) ([]string, error) {
 	result, err := api.NewClient(env.FS).Preflight(ctx, api.PreflightRequest{GiveBack: version})
 	if err != nil {
-		return nil, fmt.Errorf("give the units of the new resources back: %w; start and enable them by hand", err)
+		return nil, fmt.Errorf("restore the units of the new resources: %w; start and enable them by hand", err)
 	}
 	return result.Steps, result.Err()
 }

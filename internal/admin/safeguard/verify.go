@@ -13,6 +13,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -97,8 +98,8 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v rollout.Verificati
 			return l.verdict
 		case limited.Err() != nil, now.Sub(began) >= v.Limit && !w.awaitsHealth:
 			return rollout.Verdict{Unknown: fmt.Errorf(
-				`after %v, %s; the cluster goes on with it: see "haobox status"`,
-				max(v.Limit, now.Sub(began).Truncate(time.Second)), l.waits)}
+				`after %v, %s; the cluster is still working on it: see "haobox status"`,
+				phrase.Duration(max(v.Limit, now.Sub(began).Truncate(time.Second))), l.waits)}
 		case now.Sub(answered) > silenceLimit:
 			return rollout.Verdict{Unknown: fmt.Errorf(`%s: see "haobox status"`, l.waits)}
 		case l.waits != told:
@@ -156,11 +157,12 @@ func (w *watch) look(now time.Time, st *api.Status) (l look) {
 			l.waits = "disabling " + short(s.Name) + " again"
 		case s != nil && e.New && s.State == api.ServiceFailed: // A rollback would forget what is left of it.
 			return look{verdict: rollout.Verdict{Unknown: fmt.Errorf(
-				`%s has failed, and parts of it may still run: %s; repair that, then run "haobox service start %[1]s"`,
+				"%s has failed, and parts of it may still be running: %s; fix that, "+
+					`then run "haobox service start %[1]s"`,
 				short(s.Name), verdictOn(s).Reason)}}
 		case s != nil && w.altered(e) && !e.MayWait && !w.Forced && inMaintenance(st, s):
 			return look{verdict: rollout.Verdict{
-				Down: short(s.Name), Held: true, Reason: "it was frozen or the cluster was disarmed meanwhile",
+				Down: short(s.Name), Held: true, Reason: "it was frozen, or maintenance mode was turned on",
 			}}
 		case s == nil || e.Disabled || leftAlone(st, s), e.New && w.Restore && s.Busy() == "":
 			continue
@@ -177,7 +179,7 @@ func (w *watch) look(now time.Time, st *api.Status) (l look) {
 		case e.New && s.Reason != "":
 			return look{verdict: verdictOn(s)}
 		case awaitsAnother(st, s):
-			l.waits = cmp.Or(l.waits, short(s.Name)+" waits: "+s.Wait.Text)
+			l.waits = cmp.Or(l.waits, short(s.Name)+": "+s.Wait.Text)
 			w.awaitsHealth = w.awaitsHealth || slices.ContainsFunc(st.Services, func(other api.Service) bool {
 				return other.Wait.For == api.WaitForHealth
 			})

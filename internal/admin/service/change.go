@@ -47,7 +47,7 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 		return Result{}, err
 	}
 	if !spec.HasResources() {
-		return Result{}, rpc.Errorf(rpc.Invalid, "say what it is made of, such as --ip 10.0.0.5/24 --unit nginx")
+		return Result{}, rpc.Errorf(rpc.Invalid, "specify its resources, such as --ip 10.0.0.5/24 --unit nginx")
 	}
 	o, name := h.editor(ctx, in), in.Service
 	st, err := o.status(ctx)
@@ -73,9 +73,10 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 	result := resultOf(s, change.Changed)
 	switch {
 	case s.State == api.ServiceStopped && !added.settings().Autostart:
-		o.Progress("with autostart=0 the cluster does not start it by itself")
+		o.Progress("with autostart=0 the cluster does not start it automatically")
 	case s.State == api.ServiceDisabled && s.Reason == "" && !change.Changed:
-		err = fmt.Errorf(`%s exists already, and somebody has stopped it; run "haobox service start %[1]s"`, name)
+		err = fmt.Errorf(`%s already exists, but an administrator has stopped it; run "haobox service start %[1]s"`,
+			name)
 	case s.Up(), s.State == api.ServiceFailed, change.Changed && s.Reason != "":
 		result, err = o.proveNew(ctx, added, change.Changed)
 	default:
@@ -149,7 +150,7 @@ func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
 	}
 	if spec.IsEmpty() {
 		return Result{}, rpc.Errorf(rpc.Invalid,
-			"say what is to change, such as --ip 10.0.0.6/24; see 'haobox service set --help'")
+			"specify what to change, such as --ip 10.0.0.6/24; see 'haobox service set --help'")
 	}
 	o := h.editor(ctx, in)
 	st, s, err := o.look(ctx, in.Service)
@@ -256,12 +257,12 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 	if err := hindrance(st, s, false); err != nil {
 		return Result{}, err
 	}
-	question := fmt.Sprintf("Remove %s? Its data stay on the disks.", result.Name)
+	question := fmt.Sprintf("Remove %s? Its data stays on the disks.", result.Name)
 	if s != nil && s.OwnerName != "" {
-		question = fmt.Sprintf("Stop %s on %s, and remove it? Its data stay on the disks.", result.Name, s.OwnerName)
+		question = fmt.Sprintf("Stop %s on %s, and remove it? Its data stays on the disks.", result.Name, s.OwnerName)
 	}
 	for _, id := range ids[1:] {
-		question = fmt.Sprintf("The copies of %s are stopped and removed with it.\n%s", shortName(id), question)
+		question = fmt.Sprintf("The instances of %s are stopped and removed with it.\n%s", shortName(id), question)
 	}
 	if err := o.Confirm(question); err != nil {
 		return Result{}, err

@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
@@ -132,11 +133,12 @@ func (o Operator) look(ctx context.Context, name string) (*api.Status, *api.Serv
 func hindrance(st *api.Status, s *api.Service, starts bool) error {
 	switch {
 	case !st.DisarmedUntil.IsZero():
-		return errors.New(`the cluster is disarmed, and neither starts nor stops services; run "haobox cluster maintenance off" first`)
+		return errors.New("the cluster is in maintenance mode, and neither starts nor stops services; " +
+			`run "haobox cluster maintenance off" first`)
 	case s != nil && s.Flags&api.FlagFrozen != 0:
 		return fmt.Errorf(`%s is frozen; run "haobox service thaw %[1]s" first`, shortName(s.Name))
 	case starts && st.Locked:
-		return errors.New(`services are locked, so that none starts; "haobox cluster start" unlocks them`)
+		return errors.New(`services are locked, so none can start; "haobox cluster start" unlocks them`)
 	}
 	return nil
 }
@@ -151,11 +153,11 @@ func (o Operator) lookToAct(ctx context.Context, name string, starts bool) (*api
 }
 
 // errStillBusy means that a wait has reached its limit. The cluster goes on with its work.
-var errStillBusy = errors.New("the cluster goes on with it")
+var errStillBusy = errors.New("the cluster is still working on it")
 
 func (o Operator) timedOut(id, what string) error {
-	return fmt.Errorf(`after %v, %s %s; %w: see "haobox why %[2]s", or give a longer --wait`,
-		o.Wait, shortName(id), what, errStillBusy)
+	return fmt.Errorf(`after %v, %s %s; %w: see "haobox why %[2]s", or use a longer --wait`,
+		phrase.Duration(o.Wait), shortName(id), what, errStillBusy)
 }
 
 // request sends a request, and repeats it while the cluster is not ready for it. The error says why it has failed.
@@ -174,9 +176,9 @@ func (o Operator) request(ctx context.Context, r api.Request) error {
 		}
 		switch {
 		case err != nil && limited.Err() != nil && ctx.Err() == nil:
-			return o.timedOut(r.Service, "is not done")
+			return o.timedOut(r.Service, "has not finished")
 		case err != nil && ctx.Err() != nil:
-			return o.gaveUp(ctx, r.Service, "is not done")
+			return o.gaveUp(ctx, r.Service, "has not finished")
 		case err != nil:
 			return err
 		case early:
@@ -229,13 +231,13 @@ func (o Operator) refusal(ctx context.Context, r api.Request, a api.Answer) erro
 	case s.Flags&api.FlagPartial != 0 && a.Code == api.ResultFail:
 		return notRunning(s, cmp.Or(a.Reason, s.Reason))
 	case s.State == api.ServiceStarted && a.Reason == "" && a.Code == api.ResultRestored:
-		return fmt.Errorf(`%s still runs on %s: no other node can take it; see "haobox why %[1]s"`,
+		return fmt.Errorf(`%s is still running on %s: no other node can take it; see "haobox why %[1]s"`,
 			shortName(s.Name), s.OwnerName)
 	case s.State == api.ServiceStarted:
-		return fmt.Errorf("%s still runs on %s: %s", shortName(s.Name), s.OwnerName, why)
+		return fmt.Errorf("%s is still running on %s: %s", shortName(s.Name), s.OwnerName, why)
 	case r.Action == "disable" || r.Action == "stop":
-		return fmt.Errorf("%s could not be stopped, and parts of it may still run: %s; repair that, and repeat this; "+
-			`if you are sure that nothing of it runs, give --force to "haobox service stop"`,
+		return fmt.Errorf("%s could not be stopped, and parts of it may still be running: %s; fix that, "+
+			`and repeat this; if you are sure that no part of it is running, add --force to "haobox service stop"`,
 			shortName(s.Name), cmp.Or(a.Reason, s.Reason, a.Text))
 	case r.Action == "enable" && a.Code == api.ResultFail && s.StopFailed(),
 		r.Target != 0 && a.Reason != "" && (a.Code == api.ResultNoNode || a.Code == api.ResultDepend):
@@ -254,10 +256,10 @@ type downError struct {
 
 func (e *downError) Error() string {
 	if e.missing != "" {
-		return fmt.Sprintf(`%s runs on %s without %s: %s; repair that, then run "haobox service start %[1]s"`,
+		return fmt.Sprintf(`%s is running on %s without %s: %s; fix that, then run "haobox service start %[1]s"`,
 			e.name, e.node, e.missing, e.why)
 	}
-	return fmt.Sprintf(`%s does not run (it is %v): %s; repair that, then run "haobox service start %[1]s"`,
+	return fmt.Sprintf(`%s is not running (it is %v): %s; fix that, then run "haobox service start %[1]s"`,
 		e.name, e.state, e.why)
 }
 
@@ -333,7 +335,8 @@ func (o Operator) proveRunning(ctx context.Context, id string, node cluster.Node
 	case s.Unhealthy() != "":
 		return Result{}, unhealthy(s, "")
 	case node != 0 && s.Owner != node:
-		return Result{}, fmt.Errorf(`%s runs on %s, not on the node that you asked for; "haobox why %[1]s" says why`,
+		return Result{}, fmt.Errorf("%s is running on %s, not on the node that you asked for; "+
+			`"haobox why %[1]s" says why`,
 			shortName(id), s.OwnerName)
 	}
 	return resultOf(s, changed), nil
@@ -391,7 +394,8 @@ func (o Operator) Start(ctx context.Context, name, node string) (Result, error) 
 	name, runs, partial := shortName(s.Name), s.Up(), s.Flags&api.FlagPartial != 0
 	switch {
 	case runs && target != 0 && s.Owner != target:
-		err = fmt.Errorf(`%s runs on %s; to move it, run "haobox service move %[1]s %[3]s"`, name, s.OwnerName, node)
+		err = fmt.Errorf(`%s is running on %s; to move it, run "haobox service move %[1]s %[3]s"`,
+			name, s.OwnerName, node)
 	case s.Wait.For == api.WaitForHealth: // Another request would end that wait.
 		return o.proveRunning(ctx, s.Name, target, false)
 	case runs && partial:
@@ -416,13 +420,14 @@ func (o Operator) Start(ctx context.Context, name, node string) (Result, error) 
 func (o Operator) clear(ctx context.Context, s *api.Service) error {
 	name := shortName(s.Name)
 	if s.State == api.ServiceFailed {
-		err := o.Confirm(fmt.Sprintf("Warning: %s has failed: %s\nParts of it may still run on %s, and a second "+
-			"copy can destroy its data.\nStop it there once more, and then start it?",
+		err := o.Confirm(fmt.Sprintf("Warning: %s has failed: %s\nParts of it may still be running on %s, "+
+			"and a second instance can destroy its data.\nStop it there once more, and then start it?",
 			name, cmp.Or(s.Reason, "it could not be stopped"), cmp.Or(s.LastOwnerName, s.OwnerName, "its last node")))
 		if err != nil {
 			return err
 		}
-		o.Progress("clearing " + name + ": stopping what is left of it, so that no second copy can destroy its data")
+		o.Progress("clearing " + name + ": stopping what is left of it, " +
+			"so that no second instance can destroy its data")
 	}
 	return o.disable(ctx, s.Name, o.Options.Force)
 }
@@ -443,7 +448,7 @@ func (o Operator) ConfirmOthers(ctx context.Context, event ...string) error {
 	if warning == "" {
 		return nil
 	}
-	return o.Confirm("Go on?", "warning: "+warning)
+	return o.Confirm("Continue?", "warning: "+warning)
 }
 
 // Stop stops a service, and keeps it stopped until somebody starts it. It asks first if others stop with it.

@@ -47,7 +47,7 @@ func (o Operator) startCopies(ctx context.Context, st *api.Status, id, node stri
 		changed = true
 	}
 	if changed {
-		o.Progress("starting the copies of " + shortName(id))
+		o.Progress("starting the instances of " + shortName(id))
 	}
 	if err := o.enable(ctx, id, 0); err != nil {
 		return Result{}, err
@@ -98,11 +98,11 @@ func refuseMove(st *api.Status, s *api.Service) error {
 	}
 	for _, role := range st.Services {
 		if role.Replication != nil && role.CopyOf == "" && slices.Contains(role.Replication.Copies, id) {
-			return fmt.Errorf(`a copy of %s never moves; for a switchover, run "haobox service move %s"`,
+			return fmt.Errorf(`an instance of %s cannot be moved; for a switchover, run "haobox service move %s"`,
 				shortName(id), shortName(role.Name))
 		}
 	}
-	return fmt.Errorf(`a copy never moves; "haobox service stop %s@NODE" stops one`, shortName(id))
+	return fmt.Errorf(`an instance of a clone cannot be moved; "haobox service stop %s@NODE" stops one`, shortName(id))
 }
 
 // Promote starts a service with <promote> on a node whose copy is not known to have all data. Without AcceptLoss that
@@ -110,7 +110,7 @@ func refuseMove(st *api.Status, s *api.Service) error {
 func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
 	o, name, node := h.operator(ctx, in.Request), in.Service, in.Node
 	if node == "" {
-		return Result{}, rpc.Errorf(rpc.Invalid, "name the node whose copy is to be the primary")
+		return Result{}, rpc.Errorf(rpc.Invalid, "name the node that should become the primary")
 	}
 	st, s, err := o.lookToAct(ctx, name, true)
 	if err != nil {
@@ -169,8 +169,8 @@ func (o Operator) promote(ctx context.Context, p api.Promote) (api.Answer, error
 
 // LossWarning says what a person accepts who forces a promotion.
 func LossWarning(service, node string) string {
-	return fmt.Sprintf("The copy on %s may lack data that clients of %s were told is safe. That data is then lost: "+
-		"the other copies follow %[1]s.", node, service)
+	return fmt.Sprintf("The instance on %s may lack commits that were acknowledged to clients of %s. "+
+		"They are then lost: the other instances follow %[1]s.", node, service)
 }
 
 // PromoteError says why rgmanager has not promoted a node, or returns nil.
@@ -183,16 +183,16 @@ func PromoteError(a api.Answer, service, node string) error {
 		}
 		return nil
 	case api.ResultNo:
-		return fmt.Errorf("%s may lack acknowledged data of %s, so nothing was done; "+
-			"wait for the node that has it, or give --accept-loss", node, service)
+		return fmt.Errorf("%s may lack acknowledged data of %s, so nothing was done; wait for the node that has it, "+
+			"or use --accept-loss", node, service)
 	case api.ResultDepend:
-		why = "its copy there is not started, or a condition or the failover domain rules that node out"
+		why = "its instance there is not started, or a condition or the failover domain rules that node out"
 	case api.ResultNoNode:
-		why = "that node is offline, on standby, or takes no services for another reason"
+		why = "that node is offline, on standby, or cannot run services for another reason"
 	case api.ResultFencePending:
-		why = "it may still run on a node that is not known to be off"
+		why = "it may still be running on a node that is not known to be off"
 	case api.ResultAlreadyRunning:
-		why = "it runs on another node"
+		why = "it is running on another node"
 	}
 	return fmt.Errorf(`cannot promote %s on %s: %s; see "haobox why %[1]s"`, service, node, why)
 }
@@ -200,7 +200,7 @@ func PromoteError(a api.Answer, service, node string) error {
 func notARole(st *api.Status, s *api.Service) error {
 	for _, role := range st.Services {
 		if role.Replication != nil && slices.Contains(role.Replication.Copies, s.ConfiguredName()) {
-			return fmt.Errorf("%s has the copies; name the service that promotes them, %s",
+			return fmt.Errorf("%s is the clone; name the service that promotes it, %s",
 				shortName(s.ConfiguredName()), shortName(role.ConfiguredName()))
 		}
 	}
@@ -212,9 +212,9 @@ func KnownData(st *api.Status, s *api.Service) (lines []string) {
 	data := s.Replication
 	switch {
 	case !data.Synchronous:
-		lines = append(lines, "The OCF agent says which copies are eligible.")
+		lines = append(lines, "The OCF agent says which instances are eligible.")
 	case data.Primary == "":
-		lines = append(lines, "No copy has been promoted yet.")
+		lines = append(lines, "No instance has been promoted yet.")
 	default:
 		lines = append(lines, data.Primary+" was promoted last.")
 	}
@@ -223,7 +223,7 @@ func KnownData(st *api.Status, s *api.Service) (lines []string) {
 		for _, c := range health.CopiesOf(st, name) {
 			states = append(states, c.String())
 		}
-		lines = append(lines, "Copies of "+shortName(name)+": "+strings.Join(states, "; ")+".")
+		lines = append(lines, "Instances of "+shortName(name)+": "+strings.Join(states, "; ")+".")
 	}
 	if data.LastKnown != "" {
 		lines = append(lines, "The database is known to have reached "+data.LastKnown+".")
@@ -265,7 +265,7 @@ func (d definition) checkUnused(leaving []definition) error {
 			return fmt.Errorf(`%s depends on %s; remove it first, or run "haobox service set %[1]s --depend ''"`,
 				other.name(), d.name())
 		case attr != "":
-			return fmt.Errorf(`%s names %s in %s; remove it first, or run "haobox service set %[1]s %[3]s="`,
+			return fmt.Errorf(`%s refers to %s in %s; remove it first, or run "haobox service set %[1]s %[3]s="`,
 				other.name(), d.name(), attr)
 		}
 	}

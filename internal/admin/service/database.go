@@ -18,15 +18,15 @@ const copyLimit = 7 * RebuildWait
 var (
 	PostgresShow = rpc.Operation[Name, Shared]{
 		Name: "postgres.show", Permission: access.View, ReadOnly: true,
-		Summary: "List the settings and the lines of pg_hba.conf that all copies of a database share.",
+		Summary: "List the settings and the lines of pg_hba.conf that all instances of a database share.",
 	}
 	PostgresSet = rpc.Operation[SettingsChange, SharedResult]{
 		Name: "postgres.set", Permission: access.Configure, Limit: rpc.WaitLimit,
-		Summary: "Change settings on all copies of a database.",
+		Summary: "Change settings on all instances of a database.",
 	}
 	PostgresHBA = rpc.Operation[RulesChange, SharedResult]{
 		Name: "postgres.hba", Permission: access.Configure, Limit: rpc.WaitLimit,
-		Summary: "Change lines of pg_hba.conf on all copies of a database.",
+		Summary: "Change lines of pg_hba.conf on all instances of a database.",
 	}
 	PostgresRebuild = rpc.Operation[RebuildRequest, Result]{
 		Name: "postgres.rebuild", Permission: access.Administer, Limit: copyLimit,
@@ -92,9 +92,9 @@ func (in RestoreRequest) Check() error {
 	case in.To == "":
 		return rpc.Errorf(rpc.Invalid, "--to needs a time, an LSN, the name of a restore point, or latest")
 	case in.Folder != "" && in.Command != "":
-		return rpc.Errorf(rpc.Invalid, "give either --from or --command")
+		return rpc.Errorf(rpc.Invalid, "specify either --from or --command")
 	case in.Folder != "" && !path.IsAbs(in.Folder):
-		return rpc.Errorf(rpc.Invalid, "--from needs a folder that begins with /")
+		return rpc.Errorf(rpc.Invalid, "--from needs an absolute path")
 	}
 	return nil
 }

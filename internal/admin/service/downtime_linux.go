@@ -107,7 +107,8 @@ func (d *downtime) checkPrimary(ctx context.Context, former string) error {
 		return err
 	}
 	if other := rivalOf(role, d.Node, former); other != "" {
-		return fmt.Errorf("%s has become the primary of %s meanwhile, and its commits would be lost", other, d.name())
+		return fmt.Errorf("%s has become the primary of %s in the meantime, and its commits would be lost",
+			other, d.name())
 	}
 	return nil
 }

@@ -131,7 +131,7 @@ func setAttrs(e *xmldoc.Element, attrs []xmldoc.Attr) {
 }
 
 // errExists means that a service has the name already, and is not as a Spec says.
-var errExists = errors.New("exists already, with other settings")
+var errExists = errors.New("already exists, with different settings")
 
 // add puts a new service into a document. It leaves one alone that is as the Spec says.
 func (s *Spec) add(doc *xmldoc.Document, name string) error {
@@ -364,7 +364,7 @@ func (d definition) drop(word string) error {
 // removeLeaf removes a resource that no other one depends on.
 func (d definition) removeLeaf(use *xmldoc.Element) error {
 	if below := (definition{d.doc, use}).uses(); len(below) > 0 {
-		return fmt.Errorf("%s:%s depends on %s:%s; give --drop %[1]s:%[2]s first", below[0].Name, nameOf(below[0]),
+		return fmt.Errorf("%s:%s depends on %s:%s; use --drop %[1]s:%[2]s first", below[0].Name, nameOf(below[0]),
 			use.Name, nameOf(use))
 	}
 	d.removeUse(use)

@@ -98,7 +98,7 @@ func TestEdit(t *testing.T) {
 		"drop by unit": {shop(nested), "set", "drop unit:u",
 			shop(`<fs name="a" device="/dev/a" mountpoint="/a" fstype="xfs"/>`)},
 		"drop takes nothing else": {shop(nested), "set", "drop fs",
-			"systemd:u depends on fs:a; give --drop systemd:u first"},
+			"systemd:u depends on fs:a; use --drop systemd:u first"},
 		"which of two": {shop(`<fs name="a"/><fs name="b"/>`), "set", "resource fs,options=ro",
 			"shop has 2 resources of the type fs; say which, such as fs,name=a"},
 		"prefer": {`<service name="shop"/>`, "set", "prefer n2",
@@ -116,9 +116,9 @@ func TestEdit(t *testing.T) {
 			shop(`<healthcheck peer="0"/>`)},
 		"a check outlasts a unit": {shop(`<systemd name="u" unit="u"/>` + check), "set", "drop unit", shop(check)},
 		"two checks": {"", "add", "url tcp://:1 command /x",
-			"a service has one health check; give either one URL or one command"},
+			"a service has one health check; specify either one URL or one command"},
 		"a folder of the node": {"", "add", "fs /dev/a:/var/",
-			"/var belongs to the node; mount the file system on a folder of its own"},
+			"/var is a system directory; mount the file system on a dedicated directory"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -15,7 +15,7 @@ func (s *Spec) Health(attr, value string) error {
 	a := xmldoc.Attr{Name: attr, Value: value}
 	switch {
 	case isTarget(a) && s.ChoosesCheck():
-		return errors.New("a service has one health check; give either one URL or one command")
+		return errors.New("a service has one health check; specify either one URL or one command")
 	case isTarget(a) && value == "": // A script with an empty variable must not remove the check.
 		return errors.New("the value is empty; --health none removes the check")
 	case attr == "url" && value == "none":

@@ -118,7 +118,7 @@ func (d definition) infoWith(set *resource.Set, st *api.Status) Info {
 	info := d.infoIn(set)
 	s := st.Summary(d.id())
 	if s == nil {
-		info.State, info.Note = "unknown", cmp.Or(st.Error, `rgmanager does not have it; see "haobox status"`)
+		info.State, info.Note = "unknown", cmp.Or(st.Error, `rgmanager does not know it; see "haobox status"`)
 		return info
 	}
 	info.State, info.Node, info.Since, info.Flags = s.State.String(), s.OwnerName, s.Transition, s.Flags.Names()

@@ -38,27 +38,27 @@ var (
 	}
 	Freeze = rpc.Operation[Request, Result]{
 		Name: "service.freeze", Permission: access.RunSomeService, Limit: rpc.WaitLimit,
-		Summary: "Leave a service as it is, for work by hand.",
+		Summary: "Freeze a service: the cluster stops managing it, so that you can work on it.",
 	}
 	Thaw = rpc.Operation[Request, Result]{
 		Name: "service.thaw", Permission: access.RunSomeService, Limit: rpc.WaitLimit,
-		Summary: "Look after a frozen service again.",
+		Summary: "Resume managing a frozen service.",
 	}
 	Refresh = rpc.Operation[Request, Result]{
 		Name: "service.refresh", Permission: access.RunSomeService, Limit: rpc.WaitLimit,
-		Summary: "Look on all nodes where a service is running.",
+		Summary: "Probe all nodes to find where a service is running.",
 	}
 	RefreshAll = rpc.Operation[operate.Waiting, []Result]{
 		Name: "service.refresh-all", Permission: access.RunServices, Limit: rpc.WaitLimit,
-		Summary: "Look on all nodes where each service is running.",
+		Summary: "Probe all nodes to find where each service is running.",
 	}
 	Promote = rpc.Operation[Promotion, Result]{
 		Name: "service.promote", Permission: access.RunSomeService, Limit: rpc.WaitLimit,
-		Summary: "Name the primary of a service when no copy is known to have all data.",
+		Summary: "Name the primary of a service when no instance is known to have all data.",
 	}
 	Add = rpc.Operation[Edit, Result]{
 		Name: "service.add", Permission: access.Configure, Limit: rpc.WaitLimit,
-		Summary: "Check a new service on all nodes, add it, and wait until it runs.",
+		Summary: "Check a new service on all nodes, add it, and wait until it is running.",
 	}
 	AddPostgres = rpc.Operation[PostgresAddition, Result]{
 		Name: "service.add-postgres", Permission: access.Root, Limit: rpc.WaitLimit,
@@ -70,11 +70,11 @@ var (
 	}
 	Set = rpc.Operation[Edit, Result]{
 		Name: "service.set", Permission: access.Configure, Limit: rpc.WaitLimit,
-		Summary: "Change a service, and wait until it runs again.",
+		Summary: "Change a service, and wait until it is running again.",
 	}
 	Remove = rpc.Operation[Removal, Result]{
 		Name: "service.remove", Permission: access.Configure, Limit: rpc.WaitLimit,
-		Summary: "Stop a service, and take it out of the configuration.",
+		Summary: "Stop a service, and remove it from the configuration.",
 	}
 )
 

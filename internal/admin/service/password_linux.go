@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/postgres"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -72,7 +73,8 @@ func (h Handlers) SetSecret(ctx context.Context, in operate.SecretValue) (operat
 }
 
 func (h Handlers) awaitPassword(ctx context.Context, conf *config.Config, secret operate.SecretName) (err error) {
-	rpc.Progress(ctx, fmt.Sprintf("Giving the password to PostgreSQL on all members (at most %v).", passwordLimit))
+	rpc.Progress(ctx, fmt.Sprintf("Setting the PostgreSQL password on all members (up to %v).",
+		phrase.Duration(passwordLimit)))
 	members := peer.Client{Env: h.Node.Env, Conf: conf, Local: rpc.Table{ApplyPassword.Handle(h.ApplyPassword)}}
 	for range platform.Poll(ctx, h.Node.Env.Clock, passwordPause, passwordLimit) {
 		var running bool
@@ -81,7 +83,7 @@ func (h Handlers) awaitPassword(ctx context.Context, conf *config.Config, secret
 			continue
 		}
 		if !running {
-			rpc.Progress(ctx, "The database is stopped. It takes the password when it starts.")
+			rpc.Progress(ctx, "The database is stopped. It gets the new password when it starts.")
 		}
 		return nil
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/postgres"
 	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -66,7 +67,7 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 	o, env, name, data := h.editor(ctx, in.Edit), h.Node.Env, in.Service, in.Data
 	a := &adoption{Operator: o, env: env, spec: spec, name: name, data: path.Clean(data)}
 	if !path.IsAbs(data) {
-		return Result{}, fmt.Errorf("'%s' does not begin with /; give the data folder of the server", data)
+		return Result{}, fmt.Errorf("'%s' is not an absolute path; give the data directory of the server", data)
 	}
 	st, err := o.status(ctx)
 	if err == nil {
@@ -98,8 +99,8 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 		return Result{Name: name, Changed: change.Changed, Change: &change}, err
 	}
 	if change.Changed {
-		err = o.Confirm(fmt.Sprintf("This restarts the server in %s, and copies its data to the other nodes. Go on?",
-			a.data))
+		err = o.Confirm(fmt.Sprintf("This restarts the server in %s, "+
+			"and copies its data to the other nodes. Continue?", a.data))
 	}
 	if err == nil && !a.server.Standby {
 		err = a.prepareLogin(ctx)
@@ -153,8 +154,8 @@ func (a *adoption) offerServerPort(ctx context.Context) error {
 		return err
 	}
 	if reportsOn(st, a.copies()).allClosedOn(s.OwnerName) {
-		return fmt.Errorf("%s runs on %s, but firewalld keeps its standbys out; open the port, and repeat this "+
-			"command (--no-firewall skips this check)", a.name, s.OwnerName)
+		return fmt.Errorf("%s is running on %s, but firewalld blocks its standbys; open the port, "+
+			"and repeat this command (--no-firewall skips this check)", a.name, s.OwnerName)
 	}
 	return nil
 }
@@ -280,7 +281,7 @@ func (a *adoption) promoteFirst(ctx context.Context) error {
 		case answer.Code == api.ResultNo:
 			return a.behind(ctx)
 		case answer.Code != api.ResultAgain || waited >= a.Wait:
-			return fmt.Errorf("promote %s on %s: %s; repair that, and repeat this command", a.name, a.node,
+			return fmt.Errorf("promote %s on %s: %s; fix that, and repeat this command", a.name, a.node,
 				cmp.Or(answer.Reason, answer.Text))
 		}
 	}
@@ -294,8 +295,8 @@ func (a *adoption) behind(ctx context.Context) error {
 			a.Progress(line)
 		}
 	}
-	return fmt.Errorf(`another copy of %s may hold commits that %s lacks, so none was promoted; run "haobox service promote `+
-		`%[1]s NODE" for the node with the right data`, a.name, a.node)
+	return fmt.Errorf("another instance of %s may hold commits that %s lacks, so none was promoted; "+
+		`run "haobox service promote %[1]s NODE" for the node with the right data`, a.name, a.node)
 }
 
 // awaitStandbys waits until the copies of all nodes that take services stream, and one of them is synchronous.
@@ -319,10 +320,10 @@ func (a *adoption) awaitStandbys(ctx context.Context) error {
 			a.Progress(s.Replication.SyncStandby + " has every commit, and can take over")
 			return nil
 		case missing == nil && len(s.Replication.Followers) == 0 && s.State == api.ServiceStarted:
-			a.Progress("warning: no other node runs a copy now, so " + a.name + " cannot fail over")
+			a.Progress("warning: no other node is running an instance, so " + a.name + " cannot fail over")
 			return nil
 		}
-		what = "waits for a synchronous standby"
+		what = "is waiting for a synchronous standby"
 		if missing != nil {
 			what = "is being copied to " + strings.Join(missing, ", ")
 		}
@@ -333,7 +334,7 @@ func (a *adoption) awaitStandbys(ctx context.Context) error {
 			a.Progress(a.name + " " + what)
 			told, toldAt = what, waited
 		case waited-toldAt >= copyReport:
-			a.Progress(fmt.Sprintf("%s %s (%v so far)", a.name, what, waited.Round(time.Second)))
+			a.Progress(fmt.Sprintf("%s %s (%v so far)", a.name, what, phrase.Duration(waited.Round(time.Second))))
 			toldAt = waited
 		}
 	}
@@ -357,7 +358,7 @@ func (a *adoption) missingStandbys(
 			continue
 		}
 		if tried[c.CopyOn] {
-			return nil, fmt.Errorf("%s runs on %s, but its copy on %s does not: %s; then repeat this command",
+			return nil, fmt.Errorf("%s is running on %s, but its instance on %s is not: %s; then repeat this command",
 				a.name, role.OwnerName, c.CopyOn, cmp.Or(c.Reason, c.Wait.Text))
 		}
 		tried[c.CopyOn], a.acted = true, true

@@ -132,7 +132,7 @@ func (h Handlers) ProposeCheck(ctx context.Context, in Name) (out ProposedCheck,
 		return out, ctx.Err()
 	}
 	if strings.HasPrefix(p.url, "tcp") {
-		o.Progress("A TCP check only shows that it takes connections; --health-command can ask the server itself.")
+		o.Progress("A TCP check only shows that it accepts connections; --health-command can ask the server itself.")
 	}
 	question := fmt.Sprintf(`The check "%s" passes. Add it?`, p.options())
 	return ProposedCheck{

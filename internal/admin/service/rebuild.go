@@ -13,6 +13,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -50,7 +51,8 @@ func (o Operator) findReplicated(ctx context.Context, name string) (replicated, 
 			}
 		}
 	}
-	return replicated{}, fmt.Errorf(`%s is no replicated PostgreSQL; see "haobox service list"`, shortName(s.Name))
+	return replicated{}, fmt.Errorf(`%s is not a replicated PostgreSQL service; see "haobox service list"`,
+		shortName(s.Name))
 }
 
 // rebuilding is the rebuild of one standby.
@@ -98,9 +100,10 @@ func (r rebuilding) examine(ctx context.Context) (*api.Status, *api.Service, err
 	name, own, n := shortName(r.role), st.Service(r.id()), st.Node(r.node)
 	switch {
 	case own == nil:
-		err = fmt.Errorf(`%s has no copy on '%s'; "haobox service show %[1]s" lists them`, shortName(r.copies), r.node)
+		err = fmt.Errorf(`%s has no instance on '%s'; "haobox service show %[1]s" lists them`,
+			shortName(r.copies), r.node)
 	case n == nil || !n.Online || !n.RGManager:
-		err = fmt.Errorf(`%s takes no services now; "haobox status" says why`, r.node)
+		err = fmt.Errorf(`%s cannot run services now; "haobox status" says why`, r.node)
 	case role.OwnerName == r.node:
 		err = fmt.Errorf(`%s is the primary of %s, and only a standby can be rebuilt; `+
 			`run "haobox service move %[2]s" first`, r.node, name)
@@ -118,11 +121,11 @@ func (r rebuilding) question(st *api.Status, role *api.Service) string {
 	now := "is " + own.State.String()
 	switch {
 	case streams(role, r.node):
-		now = "streams from " + role.OwnerName
+		now = "is streaming from " + role.OwnerName
 	case own.State != api.ServiceStarted && own.Reason != "":
 		now += ": " + own.Reason
 	}
-	kept := "The old data"
+	kept := "The old files"
 	if r.deleteOld {
 		kept = "The old tables and WAL are deleted first, which cannot be undone. Only settings and logs"
 	}
@@ -163,14 +166,14 @@ func (r rebuilding) run(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), takeBackLimit)
 	defer cancel()
 	if stays := r.setRequest(limited, false); stays != nil {
-		return fmt.Errorf("rebuild %s: %w; the request holds until %s boots: %w",
+		return fmt.Errorf("rebuild %s: %w; the request remains pending until %s boots: %w",
 			shortName(r.id()), err, r.node, stays)
 	}
 	if r.deleteOld {
 		return fmt.Errorf("rebuild %s: %w; the request is withdrawn, but the old data may be gone",
 			shortName(r.id()), err)
 	}
-	return fmt.Errorf("rebuild %s: %w; the request is withdrawn, and no data are deleted", shortName(r.id()), err)
+	return fmt.Errorf("rebuild %s: %w; the request is withdrawn, and no data is deleted", shortName(r.id()), err)
 }
 
 func (r rebuilding) setRequest(ctx context.Context, on bool) error {
@@ -182,7 +185,7 @@ func (r rebuilding) setRequest(ctx context.Context, on bool) error {
 		Node: r.node, Name: resource.RebuildAttribute(r.copies), Value: value, Lifetime: api.UntilReboot,
 	}})
 	if err == nil && a.Code != api.ResultOK {
-		err = fmt.Errorf("rgmanager answers: %s", cmp.Or(a.Reason, a.Text))
+		err = fmt.Errorf("rgmanager reports: %s", cmp.Or(a.Reason, a.Text))
 	}
 	return err
 }
@@ -217,12 +220,12 @@ func (r rebuilding) awaitData(ctx context.Context) error {
 				return err
 			}
 		case down:
-			return errors.New(cmp.Or(own.Reason, own.Wait.Text, "the copy was stopped"))
+			return errors.New(cmp.Or(own.Reason, own.Wait.Text, "the instance was stopped"))
 		case spent >= r.Wait:
-			return fmt.Errorf("it is not done after %v; give a longer --wait", r.Wait)
+			return fmt.Errorf("it has not finished after %v; use a longer --wait", phrase.Duration(r.Wait))
 		case spent >= told:
-			r.Progress(fmt.Sprintf("copying the data of %s to %s (%v so far)", role.OwnerName, r.node,
-				spent.Round(time.Second)))
+			r.Progress(fmt.Sprintf("copying the data of %s to %s (%v so far)",
+				role.OwnerName, r.node, phrase.Duration(spent.Round(time.Second))))
 			told = spent + rebuildReport
 		}
 	}
@@ -231,7 +234,7 @@ func (r rebuilding) awaitData(ctx context.Context) error {
 
 // awaitStream waits until the copy has caught up, and a failover is possible if this copy can make it so.
 func (r rebuilding) awaitStream(ctx context.Context) error {
-	r.Progress("the data on " + r.node + " are replaced; waiting until it has caught up")
+	r.Progress("the data on " + r.node + " has been replaced; waiting until it has caught up")
 	for range r.poll(ctx) {
 		st, role, err := r.examine(ctx)
 		if err != nil {
@@ -245,9 +248,9 @@ func (r rebuilding) awaitStream(ctx context.Context) error {
 		}
 	}
 	if ctx.Err() != nil {
-		return r.gaveUp(ctx, r.id(), "catches up")
+		return r.gaveUp(ctx, r.id(), "is catching up")
 	}
-	return r.timedOut(r.id(), "does not stream yet")
+	return r.timedOut(r.id(), "is not streaming yet")
 }
 
 // checkHost returns an error if a service could not start on a node. It is for commands that replace data first, for
@@ -255,7 +258,7 @@ func (r rebuilding) awaitStream(ctx context.Context) error {
 func (o Operator) checkHost(ctx context.Context, st *api.Status, id, name string) error {
 	switch n := st.Node(name); {
 	case n == nil || !n.Online || !n.RGManager:
-		return fmt.Errorf(`%s takes no services now; "haobox status" says why`, name)
+		return fmt.Errorf(`%s cannot run services now; "haobox status" says why`, name)
 	case n.Standby:
 		return fmt.Errorf(`%s is on standby; run "haobox node standby --off %[1]s" first`, name)
 	}

@@ -79,10 +79,10 @@ func (o Operator) refresh(ctx context.Context, name string) (Result, error) {
 	case err != nil:
 		return Result{}, err
 	case s.State == api.ServiceDisabled || s.State == api.ServiceFailed:
-		return Result{}, fmt.Errorf(`%s is %v, so the cluster does not look for it; run "haobox service start %[1]s"`,
+		return Result{}, fmt.Errorf(`%s is %v, so the cluster does not probe it; run "haobox service start %[1]s"`,
 			shortName(s.Name), s.State)
 	}
-	o.Progress("looking for " + shortName(s.Name) + " on all nodes")
+	o.Progress("checking all nodes for " + shortName(s.Name))
 	if err := o.request(ctx, api.Request{Service: s.Name, Action: "refresh"}); err != nil {
 		return Result{}, err
 	}
@@ -188,7 +188,8 @@ func leftDown(st *api.Status, names []string) error {
 	var errs []error
 	for _, s := range st.Services {
 		if slices.Contains(names, s.Name) && (s.State == api.ServiceFailed || s.State == api.ServiceStopped) {
-			errs = append(errs, fmt.Errorf(`%s is %v, and stays down until "haobox cluster maintenance off"; see "haobox why %[1]s"`,
+			errs = append(errs, fmt.Errorf(`%s is %v, and stays down until "haobox cluster maintenance off"; `+
+				`see "haobox why %[1]s"`,
 				shortName(s.Name), s.State))
 		}
 	}

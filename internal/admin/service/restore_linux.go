@@ -85,7 +85,8 @@ func (h Handlers) PostgresRestore(ctx context.Context, in RestoreRequest) (Resul
 			if len(answers.Confirmed) == 0 {
 				r.request = &q
 			} else if !slices.Contains(answers.Confirmed, r.Files.ID()) {
-				return errors.New("another restore has replaced the recovered data meanwhile; repeat this command")
+				return errors.New("another restore has replaced the recovered data in the meantime; " +
+					"repeat this command")
 			}
 			return nil
 		})
@@ -111,7 +112,7 @@ func (r *restoration) prepare(ctx context.Context, h Handlers, in RestoreRequest
 	}
 	r.procedure, r.Node = o.newProcedure(s.Name, copies), st.NodeName(st.Local)
 	if st.Service(r.ownCopy()) == nil {
-		return fmt.Errorf("%s has no copy on %s; run this on another node", shortName(copies), r.Node)
+		return fmt.Errorf("%s has no instance on %s; run this on another node", shortName(copies), r.Node)
 	}
 	if _, last, err := RestoreKind.Last(h.Node.Env); err == nil && last.ownCopy() == r.ownCopy() {
 		r.Files = last.Files
@@ -170,7 +171,7 @@ func (r *restoration) recover(ctx context.Context, files *postgres.Restore) erro
 		return files.CheckRecovered()
 	}
 	if err := files.Recover(ctx, *r.request); err != nil {
-		return cmp.Or(ctx.Err(), fmt.Errorf("%s; %s is as it was", config.WithoutPasswords(err.Error()), r.name()))
+		return cmp.Or(ctx.Err(), fmt.Errorf("%s; %s is unchanged", config.WithoutPasswords(err.Error()), r.name()))
 	}
 	last := "It has replayed no commit since the backup."
 	if !r.Files.LastCommit.IsZero() {
@@ -181,9 +182,9 @@ func (r *restoration) recover(ctx context.Context, files *postgres.Restore) erro
 	r.question = rpc.Question{
 		ID: r.Files.ID(), Text: "Stop " + r.name() + ", and start it with the recovered data?",
 		Plan: []string{
-			"If you say no, the recovered data stay in " + files.Folder() + " until you use or remove them.",
-			fmt.Sprintf("Warning: every later commit of %s is lost to its clients, on all nodes. The present data "+
-				"of %s are kept under another name.", r.name(), r.Node),
+			"If you say no, the recovered data stays in " + files.Folder() + " until you use or remove it.",
+			fmt.Sprintf("Warning: every later commit of %s is lost to its clients, on all nodes. "+
+				"The current data of %s is kept under another name.", r.name(), r.Node),
 		},
 	}
 	return nil
@@ -212,7 +213,7 @@ func (r *restoration) askAgain(ctx context.Context, node operate.Local) error {
 		return err
 	}
 	return rpc.Confirm(ctx, rpc.Question{Word: r.name(), Text: fmt.Sprintf("Warning: %s may have run since the "+
-		"restore was interrupted, and those commits are lost too. Type %[1]s to go on:", r.name())})
+		"restore was interrupted, and those commits are lost too. Type %[1]s to continue:", r.name())})
 }
 
 func (r *restoration) install(ctx context.Context, files *postgres.Restore) error {

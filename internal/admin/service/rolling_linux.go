@@ -118,7 +118,7 @@ func (r rollingRestart) restartStandbys(ctx context.Context, onlyPending bool) e
 
 // awaitReplay waits, if needed, until a standby has replayed what the primary wrote at its start.
 func (r rollingRestart) awaitReplay(ctx context.Context, node string, needed bool) error {
-	_, err := r.awaitStatus(ctx, r.role, "waits for its standby on "+node, func(st *api.Status) bool {
+	_, err := r.awaitStatus(ctx, r.role, "is waiting for its standby on "+node, func(st *api.Status) bool {
 		role := st.Service(r.role)
 		return !needed || role != nil && slices.ContainsFunc(role.Replication.Followers,
 			func(f resource.Follower) bool { return f.Node == node && f.Lag+f.Backlog < replayedLag })
@@ -144,11 +144,11 @@ func (r rollingRestart) restart(ctx context.Context, id string) (*api.Status, er
 // awaitStandby waits until the primary runs, has a synchronous standby if any copy can be one, and all were checked.
 func (r rollingRestart) awaitStandby(ctx context.Context) (*api.Status, error) {
 	told := false
-	_, err := r.awaitStatus(ctx, r.role, "has no synchronous standby, so the restart has ended here",
+	_, err := r.awaitStatus(ctx, r.role, "has no synchronous standby, so the restart stops here",
 		func(st *api.Status) bool {
 			ready := r.ready(st)
 			if !ready && !told {
-				r.Progress(shortName(r.role) + " waits for a synchronous standby")
+				r.Progress(shortName(r.role) + " is waiting for a synchronous standby")
 			}
 			told = true
 			return ready
@@ -156,7 +156,7 @@ func (r rollingRestart) awaitStandby(ctx context.Context) (*api.Status, error) {
 	if err != nil {
 		return nil, err
 	}
-	st, err := r.awaitChecks(ctx, r.id, "is not checked yet", func(resource.Health) bool { return true })
+	st, err := r.awaitChecks(ctx, r.id, "has not been checked yet", func(resource.Health) bool { return true })
 	if err == nil && !r.ready(st) {
 		err = fmt.Errorf(`%s has failed during the restart; see "haobox why %[1]s"`, shortName(r.role))
 	}
@@ -184,8 +184,8 @@ func (r rollingRestart) proveNothingPending(ctx context.Context) error {
 	}
 	for _, c := range st.Copies(r.id) {
 		if p := problemOf(checkOf(st, &c), postgres.PendingRestart); p.Text != "" {
-			return fmt.Errorf("all copies were restarted, but %s %s; run CHECKPOINT on the primary, and repeat this",
-				shortName(c.Name), p.Text)
+			return fmt.Errorf("all instances were restarted, but %s %s; run CHECKPOINT on the primary, "+
+				"and repeat this", shortName(c.Name), p.Text)
 		}
 	}
 	return nil

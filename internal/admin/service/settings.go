@@ -60,7 +60,8 @@ func sharedServer(doc *xmldoc.Document, name string) (definition, *xmldoc.Elemen
 			return copies, servers[0], nil
 		}
 	}
-	return d, nil, fmt.Errorf(`%s is no replicated PostgreSQL; "haobox service add --postgres" makes one`, d.name())
+	return d, nil, fmt.Errorf(`%s is not a replicated PostgreSQL service; "haobox service add --postgres" creates one`,
+		d.name())
 }
 
 // PostgresShow returns the shared settings and rules of a database, without secrets.
@@ -161,7 +162,7 @@ func (o Operator) changeShared(
 		return err
 	})
 	if hasSecret && err == nil { // a preflight gets no secrets
-		o.Progress("warning: the resource has a secret, so the nodes try the change only when they take it")
+		o.Progress("warning: the resource has a secret, so the nodes cannot test the change before they apply it")
 	}
 	result.Name, result.Copies = shortName(id), []SharedOnCopy{}
 	if err != nil || o.Options.Check {
@@ -170,7 +171,7 @@ func (o Operator) changeShared(
 	taken := func(h resource.Health) bool {
 		return slices.Contains(h.Digests, resource.Digest{Name: postgres.SharedDigest, Sum: sum})
 	}
-	st, err := o.awaitChecks(ctx, id, "has not taken the change on all nodes", taken)
+	st, err := o.awaitChecks(ctx, id, "has not applied the change on all nodes", taken)
 	if err != nil {
 		return result, err
 	}

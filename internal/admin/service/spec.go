@@ -117,7 +117,7 @@ func (s *Spec) HasResources() bool { return len(s.lists)+len(s.resources) > 0 }
 func CheckName(name string) error {
 	const longest = resource.RGNameMax - len("service:")
 	if len(name) > longest || !regexp.MustCompile(`^\w[\w.-]*$`).MatchString(name) {
-		return fmt.Errorf("'%s' is not a name for a service; use at most %d letters, digits and _.-", name, longest)
+		return fmt.Errorf("'%s' is not a valid service name; use at most %d letters, digits and _.-", name, longest)
 	}
 	return nil
 }
@@ -140,7 +140,7 @@ func (s *Spec) Address(word string) error {
 		a = p.Addr()
 	}
 	if err != nil || !a.IsGlobalUnicast() && !a.IsLinkLocalUnicast() {
-		return fmt.Errorf("'%s' is not an address for a service; write it like 10.0.0.5/24", word)
+		return fmt.Errorf("'%s' is not a valid service address; write it like 10.0.0.5/24", word)
 	}
 	return s.list("ip", "address", word)
 }
@@ -153,7 +153,7 @@ func (s *Spec) FileSystem(word string) error {
 	}
 	device, point := word[:at], path.Clean(word[at+1:])
 	if slices.Contains(systemFolders, point) {
-		return fmt.Errorf("%s belongs to the node; mount the file system on a folder of its own", point)
+		return fmt.Errorf("%s is a system directory; mount the file system on a dedicated directory", point)
 	}
 	if host, export, remote := strings.Cut(device, ":/"); remote && !path.IsAbs(device) {
 		return s.list("netfs", "host", strings.Trim(host, "[]"), "export", "/"+export, "mountpoint", point)
@@ -184,7 +184,7 @@ func (s *Spec) Unit(word string) error {
 // Script takes the path of an init script.
 func (s *Spec) Script(word string) error {
 	if !path.IsAbs(word) {
-		return fmt.Errorf("'%s' does not begin with /; give the path that the script has on all nodes", word)
+		return fmt.Errorf("'%s' is not an absolute path; give the path that the script has on all nodes", word)
 	}
 	return s.list("script", "file", word)
 }
@@ -238,7 +238,7 @@ func (s *Spec) Attribute(word string) error {
 func (s *Spec) setAttribute(key, value string) error {
 	switch legal := resource.Choices(key); {
 	case key == "name":
-		return fmt.Errorf("a service keeps its name; remove it, and add %s", value)
+		return fmt.Errorf("a service cannot be renamed; remove it, and add %s", value)
 	case legal != nil && value != "" && !slices.Contains(legal, value):
 		return fmt.Errorf("the %s '%s' is not one of %s%s",
 			key, value, strings.Join(legal, ", "), suggest.Hint(value, legal))

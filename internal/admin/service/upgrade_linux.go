@@ -58,7 +58,7 @@ func (h Handlers) PostgresUpgrade(ctx context.Context, in UpgradeRequest) (Resul
 	u, err := UpgradeKind.Start(ctx, h.Node, "the upgrade of "+shortName(in.Service),
 		func(ctx context.Context, u *upgrading) error { return u.prepare(ctx, o, h.Node.Env, in) })
 	if err != nil && u.run != nil && !u.run.Operation().Unfinished() {
-		err = fmt.Errorf("upgrade %s: %w; it runs with the old version again", u.name(), err)
+		err = fmt.Errorf("upgrade %s: %w; it is running with the old version again", u.name(), err)
 	}
 	return u.result, err
 }
@@ -96,7 +96,7 @@ func (u *upgrading) prepare(ctx context.Context, o Operator, env platform.Env, i
 		return err
 	}
 	return o.Confirm(fmt.Sprintf("This stops %s on all nodes while pg_upgrade copies %s to %s. "+
-		"Then it starts %[1]s with PostgreSQL %[4]s, and rebuilds the standbys. The old data are kept.\nUpgrade it?",
+		"Then it starts %[1]s with PostgreSQL %[4]s, and rebuilds the standbys. The old data is kept.\nUpgrade it?",
 		u.name(), u.Old["data"], files.Data, u.Version))
 }
 
@@ -120,7 +120,7 @@ func (u *upgrading) with(step func(context.Context, *postgres.Upgrade) error) fu
 func (u *upgrading) lookStopped(ctx context.Context) (*api.Service, error) {
 	_, own, err := u.operator(ctx).look(ctx, u.ownCopy())
 	if err == nil && own.State != api.ServiceDisabled {
-		err = fmt.Errorf("%s was started meanwhile", shortName(own.Name))
+		err = fmt.Errorf("%s was started in the meantime", shortName(own.Name))
 	}
 	return own, cmp.Or(u.checkPrimary(ctx, u.Node), err)
 }
@@ -144,7 +144,7 @@ func (u *upgrading) convert(ctx context.Context, files *postgres.Upgrade) error 
 	}
 	after, err := u.lookStopped(ctx)
 	if err == nil && !after.Transition.Equal(before.Transition) {
-		err = fmt.Errorf("%s was started meanwhile", shortName(after.Name))
+		err = fmt.Errorf("%s was started in the meantime", shortName(after.Name))
 	}
 	return err
 }
@@ -230,7 +230,7 @@ func (u *upgrading) promote(ctx context.Context, files *postgres.Upgrade) error 
 	if err := u.promoteOwn(ctx, u.Node); err != nil {
 		return err
 	}
-	u.run.Sayf("%s runs with PostgreSQL %s", u.name(), u.Version)
+	u.run.Sayf("%s is running with PostgreSQL %s", u.name(), u.Version)
 	return nil
 }
 

@@ -157,19 +157,20 @@ func AddNode(doc *xmldoc.Document, e Entry, inviter string) (Passwords, error) {
 	for _, n := range conf.Nodes {
 		id = max(id, n.ID+1)
 		if strings.EqualFold(n.Name, e.Name) {
-			return nil, fmt.Errorf("cluster %s has a node %s already: give this machine another host name, "+
+			return nil, fmt.Errorf("cluster %s already has a node %s: give this machine another host name, "+
 				`or run "haobox node replace %[2]s" on a member`, conf.Name, n.Name)
 		}
 		if n.Host() == e.Address {
-			return nil, fmt.Errorf("%s is the address of node %s: give another with --address", e.Address, n.Name)
+			return nil, fmt.Errorf("%s is the address of node %s: specify another with --address", e.Address, n.Name)
 		}
 	}
 	model := conf.Node(like)
 	if model == nil {
-		return nil, fmt.Errorf("node %s is not in cluster %s: invite on another node", like, conf.Name)
+		return nil, fmt.Errorf(`node %s is not in cluster %s: run "haobox node invite" on another node`,
+			like, conf.Name)
 	}
 	if rings := len(model.AltNames); rings != len(e.AltNames) {
-		return nil, fmt.Errorf("the nodes have %d further rings: give --altname once for each", rings)
+		return nil, fmt.Errorf("the nodes have %d additional rings: use --altname once for each", rings)
 	}
 	node, err := e.addTo(doc, id)
 	if err != nil {
@@ -260,8 +261,8 @@ func checkOwnFencing(conf *config.Config, name string) error {
 		if guest := conf.FenceOptions(d).Plug(); guest != "" {
 			return fmt.Errorf("guest %s is node %s: give the guest of this machine with --guest", guest, other)
 		}
-		return fmt.Errorf("the fence device %s would switch node %s off: "+
-			"give the options of this machine's own, such as ip=ADDRESS", d.Name, other)
+		return fmt.Errorf("the fence device %s would switch node %s off: give this machine's own options, "+
+			"such as ip=ADDRESS", d.Name, other)
 	}
 	return nil
 }

@@ -53,8 +53,8 @@ func TestAddNode(t *testing.T) {
 		{"the other's guest", "fence_zvmip", "n1", zvm, "n1", "",
 			"guest N1 is node n1: give the guest of this machine with --guest", nil},
 		{"the other's device", "fence_ipmilan", "", ipmi, "n2", "",
-			"the fence device fence would switch node n1 off: " +
-				"give the options of this machine's own, such as ip=ADDRESS", nil},
+			"the fence device fence would switch node n1 off: give this machine's own options, such as ip=ADDRESS",
+			nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

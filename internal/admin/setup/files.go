@@ -128,6 +128,6 @@ func OwnConfig(env platform.Env) (*config.Config, error) {
 
 // Taken returns the refusal for a machine that has the cluster.conf of another cluster.
 func Taken(env platform.Env, own *config.Config) error {
-	return fmt.Errorf(`this machine belongs to cluster %s: end that with "haobox node remove" or "haobox cluster destroy", `+
-		"or move %s away if no such cluster runs", own.Name, config.File(env.Getenv))
+	return fmt.Errorf(`this machine belongs to cluster %s: leave it with "haobox node remove" or "haobox cluster `+
+		`destroy", or move %s away if no such cluster is running`, own.Name, config.File(env.Getenv))
 }

@@ -33,10 +33,10 @@ func (m Machine) openFirewall(ctx context.Context) {
 	}
 	missing, err := firewall.Check(ctx, m.Env, firewall.Hosts(conf), firewall.Ports(conf))
 	if ports := firewall.Describe(missing); missing != nil && m.MayOpen(ports) {
-		m.Sayf("opening %s of firewalld, now and permanently", ports)
+		m.Sayf("opening %s in firewalld, now and permanently", ports)
 		err = firewall.Open(ctx, m.Env, conf)
 	} else if missing != nil {
-		m.Sayf(`warning: the firewall blocks %s; "haobox doctor --fix" lets the other nodes in`, ports)
+		m.Sayf(`warning: the firewall blocks %s; "haobox doctor --fix" opens the ports`, ports)
 	}
 	if err != nil {
 		m.Sayf(`warning: %v; "haobox doctor" checks it again`, err)

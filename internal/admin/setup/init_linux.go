@@ -124,10 +124,10 @@ func (m Machine) resume(ctx context.Context, p Plan, own *config.Config) (Result
 	sameFencing := p.Agent == "" && len(node.Methods) == 0 ||
 		p.Agent != "" && slices.ContainsFunc(node.Devices(), fits)
 	if !sameFencing || p.Address != "" && p.Address != node.Address || p.Site != "" && p.Site != node.NamedSite() {
-		return Result{}, fmt.Errorf(`cluster %s exists, with other settings: change them with "haobox config edit", `+
-			`or begin again after "haobox cluster destroy"`, own.Name)
+		return Result{}, fmt.Errorf("cluster %s exists, with different settings: "+
+			`change them with "haobox config edit", or start over after "haobox cluster destroy"`, own.Name)
 	}
-	m.Sayf("cluster %s exists already; its settings and its password stay", own.Name)
+	m.Sayf("cluster %s already exists; its settings and password are unchanged", own.Name)
 	if p.NoStart {
 		return ResultOf(own, node.Name, false), nil
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -89,7 +90,7 @@ func (m Machine) Sayf(format string, args ...any) { m.Progress(fmt.Sprintf(forma
 // CheckCaller returns why the user of a command could not start a cluster, or nil.
 func CheckCaller() error {
 	if !systemd.Running() {
-		return errors.New("systemd does not run here: give --no-start, and start the cluster in your own way")
+		return errors.New("systemd is not running here: use --no-start, and start the cluster yourself")
 	}
 	if os.Geteuid() != 0 {
 		return errors.New("only root can start a cluster: run this as root")
@@ -134,7 +135,7 @@ func (m Machine) CheckVacant(ctx context.Context) error {
 	c.Close()
 	match, err := localnode.Match(ctx, m.Env, nil, corosync.Config{Limit: localnode.CallLimit})
 	if err == nil && !match.Sample {
-		err = fmt.Errorf(`corosync runs a cluster here: end it with "systemctl stop %s corosync"`, clusterUnit)
+		err = fmt.Errorf(`corosync is running a cluster here: stop it with "systemctl stop %s corosync"`, clusterUnit)
 	}
 	return err
 }
@@ -148,7 +149,7 @@ func (m Machine) Entry(ctx context.Context, o Options, peer netip.Addr) (e Entry
 	short, _, _ := strings.Cut(hostname, ".")
 	e.Name = cmp.Or(o.NodeName, short)
 	if e.Name == "" || e.Name == "localhost" {
-		return e, errors.New(`this machine has no name of its own: give it one with "hostnamectl set-hostname NAME"`)
+		return e, errors.New(`this machine has no unique host name: set one with "hostnamectl set-hostname NAME"`)
 	}
 	e.AltNames, e.Site = o.AltNames, o.Site
 	e.FenceArgs = slices.DeleteFunc(slices.Clone(o.FenceArgs),
@@ -193,7 +194,7 @@ func (m Machine) address(ctx context.Context, o Options, hostname string, peer n
 		// A cluster that lives on one machine has addresses of the loopback interface.
 		if !slices.Contains(local, a) && (!a.IsLoopback() || localnode.OnCorosync(m.Env)) {
 			return a, fmt.Errorf("%s is not an address at which other nodes reach this machine: "+
-				"give one of %v with --address", given, local)
+				"specify one of %v with --address", given, local)
 		}
 		return a, nil
 	case peer.IsValid():
@@ -212,8 +213,8 @@ func (m Machine) address(ctx context.Context, o Options, hostname string, peer n
 			return a, nil
 		}
 	}
-	return netip.Addr{}, fmt.Errorf("cannot tell which address the cluster should use: give one of %v with --address",
-		local)
+	return netip.Addr{}, fmt.Errorf("cannot tell which address the cluster should use: "+
+		"specify one of %v with --address", local)
 }
 
 // sourceOf returns the address from which this machine would send to another, or zero. It sends nothing.
@@ -237,7 +238,7 @@ func (m Machine) Start(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return errors.New("interrupted before the start")
 	}
-	m.Sayf("starting the cluster, now and at each boot")
+	m.Sayf("starting the cluster, now and at every boot")
 	ctx, cancel := context.WithTimeout(ctx, StartLimit)
 	defer cancel()
 	// systemd reads all its units again for this, while the sample cluster takes its time to end.
@@ -273,7 +274,7 @@ func (m Machine) Start(ctx context.Context) error {
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return fmt.Errorf("interrupted while waiting for %s", awaited)
 		}
-		return fmt.Errorf("gave up after %v of waiting for %s", StartLimit, awaited)
+		return fmt.Errorf("gave up after %v of waiting for %s", phrase.Duration(StartLimit), awaited)
 	}
 }
 

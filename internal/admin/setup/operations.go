@@ -62,7 +62,7 @@ func ParseFenceArgs(words []string) ([]config.Arg, error) {
 	}
 	for _, a := range args {
 		if a.Name == "name" || a.Name == "agent" || a.Name == "action" {
-			return nil, rpc.Errorf(rpc.Invalid, "the cluster sets %s itself: leave it out", a.Name)
+			return nil, rpc.Errorf(rpc.Invalid, "the cluster sets %s itself: omit it", a.Name)
 		}
 	}
 	return args, nil

@@ -57,7 +57,7 @@ func (m Machine) TryOwn(ctx context.Context, f Files, name string) error {
 	case err != nil:
 		return err
 	case verdict.Err() != nil && !verdict.Moved: // Its start refuses a move, and the remedy then has the files.
-		return fmt.Errorf("%s: correct the device, or leave out --guest", verdict.Fault)
+		return fmt.Errorf("%s: correct the device, or omit --guest", verdict.Fault)
 	}
 	if guest := GuestOf(conf, conf.Node(name)); guest != "" {
 		m.Sayf("asking the fence device for guest %s", guest)
@@ -145,7 +145,7 @@ func check(ctx context.Context, env platform.Env, conf *config.Config, o ondeman
 		}
 	}
 	if err := checker.RecordErr(); err != nil {
-		return fmt.Errorf("give fenced the proof: %w", err)
+		return fmt.Errorf("send the result to fenced: %w", err)
 	}
 	return nil
 }
@@ -156,12 +156,12 @@ func explain(conf *config.Config, r ondemand.MethodResult) error {
 	off := r.SaidOff()
 	switch {
 	case (off || api.CauseNoGuest.In(r.Reason())) && guest != "":
-		return fmt.Errorf("guest %s is off or does not exist, so it is not %s: give the right one with --guest",
+		return fmt.Errorf("guest %s is off or does not exist, so it is not %s: specify the right one with --guest",
 			guest, r.Node)
 	case off:
 		return fmt.Errorf("the fence device says that its machine is off, so that is not %s: correct its options",
 			r.Node)
 	}
 	return fmt.Errorf("%s could not be fenced: %s; correct that, and try again", r.Node,
-		cmp.Or(r.Reason(), "the agent gives no status"))
+		cmp.Or(r.Reason(), "the agent reports no status"))
 }

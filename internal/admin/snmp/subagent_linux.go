@@ -29,7 +29,7 @@ const (
 	retryPause = time.Second
 )
 
-const advice = `snmpd must run, with "master agentx" in snmpd.conf`
+const advice = `snmpd must be running, with "master agentx" in snmpd.conf`
 
 // Serve answers snmpd until ctx ends, and connects again whenever that has gone. It asks the daemons of this node
 // only when snmpd asks. It writes a line to standard error when the state of the connection changes.
@@ -79,7 +79,7 @@ func Trap(ctx context.Context, env platform.Env, socket string, n alert.Notifica
 		err = s.Notify(trap(n))
 	}
 	if err != nil {
-		return fmt.Errorf("hand the trap to snmpd: %w; %s", err, advice)
+		return fmt.Errorf("send the trap to snmpd: %w; %s", err, advice)
 	}
 	return nil
 }

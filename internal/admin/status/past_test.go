@@ -54,7 +54,8 @@ func TestTimeline_AfterRestart(t *testing.T) {
 	}
 	if diff := cmp.Diff([]string{"a joined the cluster", "ann changed the configuration to version 7",
 		"web started on a",
-		"The cluster was disarmed by bob", "The cluster was armed", "Quorum lost on a", "Quorum gained on a",
+		"Maintenance mode was turned on by bob", "Maintenance mode was turned off", "Quorum lost on a",
+		"Quorum gained on a",
 		"web stopping on a", "web disabled on a", "web starting on b"}, got); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}

@@ -49,12 +49,12 @@ func AddSigns(ctx context.Context, env platform.Env, f *health.Facts) {
 	for i, node := range nodes {
 		switch {
 		case errs[i] != nil:
-			f.Signs.Gap = "whether " + node + " is on is unknown until fenced answers on this node"
+			f.Signs.Gap = "the power state of " + node + " is unknown until fenced responds on this node"
 		case power[i] == api.PowerOn:
 			f.Signs.Found = append(f.Signs.Found, health.Sign{Node: node, Liveness: health.Indirect,
 				Text: "the fence device says that " + node + " is on"})
 		case power[i] == api.PowerPending:
-			f.Signs.Gap = "the fence device is being asked whether " + node + " is on, so look again in a few seconds"
+			f.Signs.Gap = "the fence device is being asked whether " + node + " is on, so try again in a few seconds"
 		}
 		if errs[i] != nil || power[i] == api.PowerPending {
 			f.Signs.Searched = slices.DeleteFunc(f.Signs.Searched, func(n string) bool { return n == node })

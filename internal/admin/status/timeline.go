@@ -208,7 +208,7 @@ func configMark(p api.Event) Mark {
 func lossMark(at time.Time, node string, conf *config.Config) Mark {
 	return Mark{Time: at, Node: node, Kind: Lost, Level: api.LevelBad,
 		Text: "Token lost: " + node + " stopped answering",
-		Why:  fmt.Sprintf("it crashed, hangs or is cut off; the token timeout is %g s", conf.Totem.Token.Seconds())}
+		Why:  fmt.Sprintf("it crashed, hung or was cut off; the token timeout is %g s", conf.Totem.Token.Seconds())}
 }
 
 // withUnobserved adds those of fenced's events that this node did not observe, because it was away, ricci was
@@ -229,17 +229,19 @@ func withUnobserved(observed []Mark, past []api.Event, conf *config.Config) []Ma
 		case api.EventLost:
 			e = lossMark(p.Time, p.Node, conf)
 		case api.EventQuorumLost:
-			e = quorumMark(p.Time, p.Node, false, "its part of the cluster had only "+p.Detail)
+			e = quorumMark(p.Time, p.Node, false, "its partition had only "+p.Detail)
 		case api.EventQuorumRegained:
 			e = quorumMark(p.Time, p.Node, true, "enough votes were present again")
 		case api.EventConfigured:
 			e = configMark(p)
 		case api.EventDisarmed:
 			who, reason, _ := strings.Cut(p.By, ": ")
-			e = Mark{Time: p.Time, Kind: Disarmed, Level: api.LevelBusy, Text: "The cluster was disarmed by " + who,
-				Why: cmp.Or(reason, "it does nothing about failures until it is armed again")}
+			e = Mark{Time: p.Time, Kind: Disarmed, Level: api.LevelBusy,
+				Text: "Maintenance mode was turned on by " + who,
+				Why:  cmp.Or(reason, "the cluster ignores failures until it is turned off")}
 		case api.EventArmed:
-			e = Mark{Time: p.Time, Kind: Armed, Text: "The cluster was armed", Why: "it acts on failures again"}
+			e = Mark{Time: p.Time, Kind: Armed, Text: "Maintenance mode was turned off",
+				Why: "the cluster responds to failures again"}
 		default:
 			continue
 		}
@@ -370,7 +372,7 @@ func withReasons(marks []Mark) []Mark {
 	for i := range marks {
 		e := &marks[i]
 		before := cmp.Or(last[e.Service],
-			&Mark{Why: "rgmanager has forgotten why, because it was restarted or much has happened since"})
+			&Mark{Why: "the reason is no longer in rgmanager's history"})
 		if e.Service != "" && e.Why == "" {
 			if e.Kind == before.Kind && (e.Node == before.Node || e.Node == "") {
 				e.Kind = ""

@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -39,7 +40,7 @@ func WaitFor(
 			if p.Level != api.LevelGood && len(p.Problems) > 0 { // advice is not the reason
 				why = ": " + p.Problems[0].Text
 			}
-			return fmt.Errorf("the cluster is not %s after %v%s", want, limit, why)
+			return fmt.Errorf("the cluster is not %s after %v%s", want, phrase.Duration(limit), why)
 		}
 	}
 	return fmt.Errorf("interrupted before the cluster was %s", want)

@@ -85,7 +85,7 @@ func WaitForDomain(ctx context.Context, env platform.Env, _ *config.Config) erro
 		}
 		if !announced {
 			fmt.Fprintln(env.Stdout,
-				"waiting for quorum, and until absent nodes are fenced; 'fence_tool ls' shows the state")
+				"waiting for quorum, and for absent nodes to be fenced; 'haobox status' shows the state")
 		}
 		if err := env.Clock.Sleep(ctx, domainEvery); err != nil {
 			return err

@@ -74,7 +74,8 @@ func (a Asker) Explain(ctx context.Context, subject string) (Answer, error) {
 		if !configuredService(a.Conf(), name) {
 			return a.node(ctx, name)
 		}
-		fmt.Fprintf(a.Env.Stderr, "haobox why: '%s' is also a node; \"haobox why node:%[1]s\" tells its story\n", name)
+		fmt.Fprintf(a.Env.Stderr, "haobox why: '%s' is also a node; \"haobox why node:%[1]s\" shows its history\n",
+			name)
 	}
 	return a.service(ctx, name)
 }
@@ -142,7 +143,7 @@ func (a Asker) node(ctx context.Context, name string) (Answer, error) {
 	}
 	moves, err := a.history(api.RGManager).Events(ctx, api.EventQuery{Kind: api.EventMoved, Node: story.Node})
 	if err != nil && nodes != nil {
-		story.Notes = append(story.Notes, fmt.Sprintf("Moves of services may be missing: %v", err))
+		story.Notes = append(story.Notes, fmt.Sprintf("Service moves may be missing: %v", err))
 	}
 	if st, err := fenced.Client.Status(ctx); err == nil && st.Node(story.Node) != nil {
 		story.Standby = st.Node(story.Node).Standby

@@ -69,7 +69,7 @@ func TestLaptop(t *testing.T) {
 	l.runs(2, "attribute set site east", "--node or --cluster-wide")
 	l.runs(0, "attribute set site east --node n2")
 	l.runs(0, "attribute get site --node n2", "east")
-	l.runs(1, "idle n2 --yes", "rgmanager runs on n2")
+	l.runs(1, "idle n2 --yes", "rgmanager is running on n2")
 	l.runs(0, "fence show zvm", "fence_zvmip")
 	l.runs(0, "drill web --steps move --check", "The drill of web")
 

@@ -34,7 +34,7 @@ func TestRoles_Promote(t *testing.T) {
 	c.add(run(nodes))
 	b := c.as(root).open("/cluster/c/services/data").awaits("n1 Unpromoted", "n2 Unpromoted")
 	b.open("/cluster/c/services/db").awaits("Promote n2").click("Promote n2").
-		sees("Eligible now: no node").click("Promote").sees("may lack data", "Eligible now: no node")
+		sees("Eligible now: no node").click("Promote").sees("may lack commits", "Eligible now: no node")
 	if b.click("Promote"); nodes[1].Runs("promoted") {
 		t.Fatal("n2 was promoted although the user has not typed its name")
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // LastHeard is a kind that only a Line has.
@@ -295,7 +296,7 @@ func length(d time.Duration) string {
 	if d < time.Minute {
 		return fmt.Sprintf("%.1f s", max(d, 0).Seconds())
 	}
-	return d.Round(time.Second).String()
+	return phrase.Duration(d.Round(time.Second))
 }
 
 // Text is the output of "haobox why NODE". zone is where times are shown.

@@ -83,15 +83,15 @@ func (p Plan) settings(conf *config.Config, at time.Time) state.SavedSettings {
 // refusal returns why a cluster cannot be adopted as it is, or nil.
 func refusal(c *cib.CIB) error {
 	if c.Properties.Bool(maintenance, false) {
-		return errors.New(`the cluster is in maintenance: finish that work, and end it with ` +
-			`"crm_attribute --name maintenance-mode --delete"`)
+		return errors.New("the cluster is in maintenance mode: finish that work, " +
+			`and end it with "crm_attribute --name maintenance-mode --delete"`)
 	}
 	if c.WatchdogOnly() {
 		return errors.New("the cluster uses sbd without a disk, which needs Pacemaker: " + cib.WatchdogOnlySteps)
 	}
 	for _, n := range c.Nodes {
 		if cib.IsTrue(n.Attributes["maintenance"]) || cib.IsTrue(n.Transient["maintenance"]) {
-			return fmt.Errorf("node %s is in maintenance: finish that work, and remove its attribute", n.Name)
+			return fmt.Errorf("node %s is in maintenance mode: finish that work, and remove its attribute", n.Name)
 		}
 	}
 	return c.Unsettled()
@@ -104,7 +104,7 @@ func unmarked(c *cib.CIB, value string) (names []string) {
 		case n.Remote, n.Online && has == value:
 			continue
 		case n.Online && has != "" && has != markBack && value != markBack:
-			names = append(names, n.Name+" (its last run has made another cluster.conf)")
+			names = append(names, n.Name+" (its last run produced a different cluster.conf)")
 		default:
 			names = append(names, n.Name)
 		}

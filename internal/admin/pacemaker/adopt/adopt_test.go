@@ -78,7 +78,7 @@ func TestUnmarked(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ name, has, crmd, awaited, want string }{
 		{"the same plan", "plan-1", "", "plan-1", "n1"},
-		{"another plan", "plan-2", "", "plan-1", "n1, n2 (its last run has made another cluster.conf)"},
+		{"another plan", "plan-2", "", "plan-1", "n1, n2 (its last run produced a different cluster.conf)"},
 		{"the mark of a node that is away", markBack, "offline", markBack, "n1, n2"},
 		{"ready is not back", "plan-1", "", markBack, "n1, n2"},
 		{"back is not ready", markBack, "", "plan-1", "n1, n2"},

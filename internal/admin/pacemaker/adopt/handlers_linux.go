@@ -59,7 +59,7 @@ func checkDLM(files platform.FS, pid int) error {
 		return nil
 	}
 	if old, err := files.ReadFile(storage.DLMRelay); err == nil && !storage.IsDLMRelay(old) {
-		return fmt.Errorf("%s is not haobox's, and DLM needs that place: move the file", storage.DLMRelay)
+		return fmt.Errorf("%s does not belong to haobox, and DLM needs that path: move the file", storage.DLMRelay)
 	}
 	environ, err := files.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/systemd"
@@ -75,7 +76,7 @@ type run struct {
 // begin keeps other commands of this node out until end is called.
 func begin(ctx context.Context, m setup.Machine) (r *run, end func(), err error) {
 	if !systemd.Running() {
-		return nil, nil, errors.New("systemd does not run here: run this on a node of the cluster")
+		return nil, nil, errors.New("systemd is not running here: run this on a node of the cluster")
 	}
 	r = &run{Machine: m}
 	err = cmp.Or(setup.CheckCaller(), m.CheckInstalled(ctx))
@@ -87,7 +88,7 @@ func begin(ctx context.Context, m setup.Machine) (r *run, end func(), err error)
 	}
 	end, holder, err := proc.Lock(m.Env.FS.Path(lockFile))
 	if errors.Is(err, proc.ErrLocked) {
-		err = fmt.Errorf("process %d is at work on this node already: wait for it, or interrupt it", holder)
+		err = fmt.Errorf("process %d is already working on this node: wait for it, or interrupt it", holder)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -163,7 +164,7 @@ func (r *run) output(ctx context.Context, args ...string) ([]byte, error) {
 	case ctx.Err() != nil:
 		err = errors.New("interrupted")
 	case err == nil && res.TimedOut:
-		err = fmt.Errorf("it has not ended in %v", commandLimit)
+		err = fmt.Errorf("it did not finish within %v", phrase.Duration(commandLimit))
 	case err == nil && !res.OK():
 		err = errors.New(cmp.Or(state.OneLine(complaint.String()), fmt.Sprint("status ", res.ExitCode)))
 	}
@@ -205,7 +206,7 @@ const awaitIdle = "crm_resource --wait"
 func (r *run) readCIB(ctx context.Context) (*cib.CIB, error) {
 	text, err := r.output(ctx, "cibadmin", "--query")
 	if err != nil {
-		return nil, fmt.Errorf("ask Pacemaker, which must run on this node: %w", err)
+		return nil, fmt.Errorf("ask Pacemaker, which must be running on this node: %w", err)
 	}
 	return cib.Parse("the CIB", text)
 }
@@ -249,7 +250,7 @@ func (r *run) await(ctx context.Context, look func() (missing string, err error)
 	if ctx.Err() != nil {
 		return fmt.Errorf("interrupted while waiting for %s", cmp.Or(told, "the cluster"))
 	}
-	return fmt.Errorf("gave up after %v of waiting for %s", waitLimit, told)
+	return fmt.Errorf("gave up after %v of waiting for %s", phrase.Duration(waitLimit), told)
 }
 
 // commandOn describes the wait for a person to run the command on other nodes. It returns "" if there are none.

@@ -23,12 +23,12 @@ func (r *run) checkSBD(ctx context.Context, conf *config.Config) error {
 		return fmt.Errorf("ask systemd for %s: %w", sbd.Unit, err)
 	}
 	if units[0].Up() && len(sbd.Configured(r.Env.FS)) == 0 && conf.SBDSlots(conf.Node(r.progress.Node)) == nil {
-		return errors.New("sbd runs here without a disk, which needs Pacemaker: " + cib.WatchdogOnlySteps)
+		return errors.New("sbd is running here without a disk, which needs Pacemaker: " + cib.WatchdogOnlySteps)
 	}
 	err = daemon.CheckSBD(ctx, r.Env, conf, r.progress.Node)
 	switch {
 	case err != nil:
-		return fmt.Errorf("a poison pill might not end this node: %w; fix that node by node (docs/sbd.md)", err)
+		return fmt.Errorf("a poison pill might not reset this node: %w; fix that node by node (docs/sbd.md)", err)
 	case conf.SBDSlots(conf.Node(r.progress.Node)) != nil && units[0].File != "enabled":
 		return errors.New(`sbd would not start after a boot: run "systemctl enable sbd"`)
 	}

@@ -29,7 +29,7 @@ import (
 type Importer func(c *cib.CIB, review bool) (Plan, error)
 
 // ErrArmed means that the adoption has ended.
-var ErrArmed = errors.New("the cluster has been armed, so the adoption is over")
+var ErrArmed = errors.New("maintenance mode has been turned off, so the adoption is final")
 
 // Take does this node's part of an adoption, or the rest of it, and waits for the other nodes. It returns what arming
 // would do.
@@ -46,7 +46,8 @@ func Take(ctx context.Context, m setup.Machine, importer Importer) (api.Plan, er
 	case armed:
 		return api.Plan{}, ErrArmed
 	case r.progress.Step == stepUndoing:
-		return api.Plan{}, errors.New(`this node is on its way back to Pacemaker: finish "haobox config import --undo" first`)
+		return api.Plan{}, errors.New("this node is being returned to Pacemaker: " +
+			`finish "haobox config import --undo" first`)
 	case r.progress.Step == "" || r.progress.Step == stepReady:
 		err = r.agree(ctx, importer)
 		if err != nil {
@@ -93,7 +94,8 @@ func (r *run) agree(ctx context.Context, importer Importer) error {
 		case err != nil || c.Properties.Get(mark) == id:
 			return "", err
 		case c.Properties.Get(mark) != "":
-			return "", errors.New(`another adoption is open: end it with "haobox config import --undo" on all nodes`)
+			return "", errors.New(`another adoption is in progress: end it with "haobox config import --undo" on ` +
+				"all nodes")
 		case unmarked(c, id) != nil:
 			return commandOn("--adopt", unmarked(c, id)), nil
 		}
@@ -161,11 +163,11 @@ func (r *run) checkMachine(ctx context.Context, c *cib.CIB) error {
 		return fmt.Errorf("ask systemd for the units of the cluster: %w", err)
 	}
 	if !units[0].Up() {
-		return fmt.Errorf("%s is not active: only a Pacemaker that systemd runs can be adopted", pacemakerUnit)
+		return fmt.Errorf("%s is not active: only a Pacemaker managed by systemd can be adopted", pacemakerUnit)
 	}
 	for _, u := range units[1:] {
 		if u.Up() {
-			return fmt.Errorf("%s runs, and needs Pacemaker: hand DLM over to the resource controld first, "+
+			return fmt.Errorf("%s is running, and needs Pacemaker: hand DLM over to the resource controld first, "+
 				"node by node; see docs/adopt.md", u.Name)
 		}
 	}
@@ -191,8 +193,8 @@ func (r *run) checkKillMode(ctx context.Context) error {
 		slices.Contains([]string{"inactive", "failed"}, unit["ActiveState"]) {
 		return err
 	}
-	return fmt.Errorf("a stop of %s would end the servers that its agents have started: "+
-		"unmask it, or give it KillMode=process", pacemakerUnit)
+	return fmt.Errorf("stopping %s would kill the servers that its agents have started: unmask it, "+
+		"or give it KillMode=process", pacemakerUnit)
 }
 
 func (r *run) config() (*config.Config, error) {
@@ -230,13 +232,13 @@ func (r *run) checkPorts(ctx context.Context, conf *config.Config) (warnings []s
 	own, _ := r.ctl().Show(ctx, "haobox-ricci.socket", "ActiveState")
 	listeners, _ := r.output(ctx, "ss", "-Htln", fmt.Sprint("sport = ", peer.Port)) // Unknown is not in use.
 	if len(listeners) > 0 && own["ActiveState"] != "active" {
-		warnings = append(warnings, fmt.Sprintf(`each change of the cluster needs TCP port %d, which is in use; `+
+		warnings = append(warnings, fmt.Sprintf("changes to the cluster need TCP port %d, which is in use; "+
 			`"ss -tlnp" shows the program`, peer.Port))
 	}
 	missing, _ := firewall.Check(ctx, r.Env, firewall.Hosts(conf), firewall.Ports(conf)) // The doctor checks again.
 	if missing != nil {
-		warnings = append(warnings, fmt.Sprintf(`the firewall blocks %s; after the adoption, "haobox doctor --fix" `+
-			"lets the other nodes in", firewall.Describe(missing)))
+		warnings = append(warnings, fmt.Sprintf("the firewall blocks %s; after the adoption, "+
+			`"haobox doctor --fix" opens the ports`, firewall.Describe(missing)))
 	}
 	return warnings
 }
@@ -252,14 +254,14 @@ func (r *run) commit(ctx context.Context, c *cib.CIB, importer Importer) error {
 		return err
 	}
 	if plan.id() != r.progress.Plan.id() {
-		return errors.New("the configuration has changed meanwhile: run this command again on all nodes")
+		return errors.New("the configuration has changed in the meantime: run this command again on all nodes")
 	}
 	return r.commands(ctx, "crm_attribute --name "+mark+" --update "+plan.id())
 }
 
 // beginMaintenance has Pacemaker leave all resources alone, and saves what it knows.
 func (r *run) beginMaintenance(ctx context.Context) error {
-	r.Sayf("putting Pacemaker into maintenance")
+	r.Sayf("putting Pacemaker into maintenance mode")
 	err := r.commands(ctx, "crm_attribute --name "+maintenance+" --update true", awaitIdle)
 	if err != nil {
 		return err
@@ -274,7 +276,7 @@ func (r *run) beginMaintenance(ctx context.Context) error {
 	}
 	own := c.Node(r.progress.Node)
 	if !c.Properties.Bool(maintenance, false) || own == nil {
-		return errors.New("the CIB does not show this node in maintenance, so Pacemaker must not stop")
+		return errors.New("the CIB does not show this node in maintenance mode, so Pacemaker must not stop")
 	}
 	err = r.write(CIBFile, c.Doc.Bytes(), 0o600)
 	if err == nil {
@@ -297,7 +299,7 @@ func (r *run) replacePacemaker(ctx context.Context) error {
 	}
 	// An earlier run may have ended before Pacemaker did, and a person may have ended the maintenance since.
 	if c, err := r.readCIB(ctx); err == nil && !c.Properties.Bool(maintenance, false) {
-		return errors.New("the maintenance has ended, so Pacemaker must not stop")
+		return errors.New("maintenance mode has ended, so Pacemaker must not stop")
 	}
 	r.Sayf("stopping Pacemaker on this node; the resources keep running")
 	err = r.checkSBDDisks(ctx)
@@ -340,10 +342,10 @@ func (r *run) replacePacemaker(ctx context.Context) error {
 
 // startDisarmed starts the daemons, and waits until all nodes have found their services.
 func (r *run) startDisarmed(ctx context.Context) (api.Plan, error) {
-	r.Sayf("starting haobox, disarmed")
+	r.Sayf("starting haobox in maintenance mode")
 	atBoot := "enable " + clusterUnit
 	if !r.progress.AtBoot {
-		r.Sayf(`like Pacemaker, it will not start at a boot; "systemctl %s" changes that`, atBoot)
+		r.Sayf(`like Pacemaker, it will not start at boot; "systemctl %s" changes that`, atBoot)
 		atBoot = "disable " + clusterUnit
 	}
 	// A stop of the target takes corosync along. So it is left out, unless a boot has ended corosync.
@@ -362,7 +364,7 @@ func (r *run) startDisarmed(ctx context.Context) (api.Plan, error) {
 	}
 	plan, err := daemons.Plan(ctx, "arm")
 	if err == nil && plan.Result != api.ResultOK.String() {
-		err = fmt.Errorf("arming would be refused: %s", plan.Result)
+		err = fmt.Errorf("maintenance mode cannot be turned off yet: %s", plan.Result)
 	}
 	return plan, err
 }
@@ -388,7 +390,7 @@ func notAdopted(ctx context.Context, daemons api.Client) (string, error) {
 		case n.RGManager || n.QDisk:
 			continue
 		case n.Local || n.Joining:
-			return "rgmanager on " + n.Name + ` to find its services ("haobox status" there says more)`, nil
+			return "rgmanager on " + n.Name + ` to find its services ("haobox status" there has details)`, nil
 		}
 		absent = append(absent, n.Name)
 	}

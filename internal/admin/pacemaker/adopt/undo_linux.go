@@ -125,7 +125,7 @@ func (r *run) restorePacemaker(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.Sayf("starting Pacemaker, in maintenance")
+	r.Sayf("starting Pacemaker in maintenance mode")
 	err = r.systemctl(ctx, "unmask "+pacemakerUnit, "start "+pacemakerUnit)
 	if err != nil {
 		return err
@@ -151,7 +151,7 @@ func (r *run) endMaintenance(ctx context.Context) (missing string, err error) {
 	case unmarked(c, markBack) != nil:
 		return commandOn("--undo", unmarked(c, markBack)), nil
 	}
-	r.Sayf("ending the maintenance")
+	r.Sayf("turning maintenance mode off")
 	return "", r.commands(ctx, awaitIdle,
 		"crm_attribute --name "+maintenance+" --delete", "crm_attribute --name "+mark+" --delete")
 }

@@ -75,7 +75,7 @@ func (s Schema) Before(major, minor int) bool {
 var lastMinor = map[int]int{1: 3, 2: 10, 3: 10, 4: 0}
 
 // ErrSchema means that validate-with names a schema that is not known.
-var ErrSchema = errors.New("only the schemas pacemaker-1.0 to pacemaker-4.0 are known, which Pacemaker 3.0 reads")
+var ErrSchema = errors.New("only the schemas pacemaker-1.0 to pacemaker-4.0 are supported, as in Pacemaker 3.0")
 
 func parseSchema(name string) (s Schema, ok bool) {
 	if name == "" || name == "none" || name == "pacemaker-next" {
@@ -151,7 +151,7 @@ func (c *CIB) readNodes() {
 			Transient: map[string]string{},
 		}
 		if n.Name == "" || c.Node(n.Name) != nil {
-			c.fault(e, "it needs a name that no other node has")
+			c.fault(e, "it needs a unique name")
 			continue
 		}
 		n.Attributes = n.Permanent.Map()

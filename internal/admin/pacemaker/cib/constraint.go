@@ -99,7 +99,7 @@ func (c *CIB) named(constraint *xmldoc.Element, id string) (all []*Resource) {
 		}
 		return all
 	}
-	c.fault(constraint, "it names %q, which is no resource that could be read", id)
+	c.fault(constraint, "it names %q, which is not a known resource", id)
 	return nil
 }
 
@@ -115,7 +115,7 @@ func (c *CIB) sets(e *xmldoc.Element) (all []set) {
 			s.members = append(s.members, c.named(e, member.Get("id"))...)
 		}
 		if !Bool(x.Get("require-all"), true) && len(s.members) > 1 {
-			c.fault(e, "any one of a set is enough for it (require-all=false): name the resource that is needed")
+			c.fault(e, "it requires any one resource of a set (require-all=false): name the resource that is needed")
 		}
 		all = append(all, s)
 	}
@@ -193,7 +193,7 @@ func (c *CIB) readRule(constraint, e *xmldoc.Element, depth int) Rule {
 		case x.Name != "expression" || x.Get("attribute") == "":
 			c.fault(constraint, "its rule has a <%s> that cannot be read: simplify the rule", x.Name)
 		case cmp.Or(x.Get("value-source"), "literal") != "literal" || strings.Contains(x.Get("attribute"), "%"):
-			c.fault(constraint, "its rule takes a name or value from the resource: write that out")
+			c.fault(constraint, "its rule takes a name or value from the resource: use a literal value")
 		default:
 			rule.Rules = append(rule.Rules, Rule{
 				Attribute: x.Get("attribute"), Operation: x.Get("operation"), Value: x.Get("value"),

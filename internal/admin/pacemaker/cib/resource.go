@@ -140,7 +140,7 @@ func (c *CIB) readResource(e *xmldoc.Element, parent, from *Resource) *Resource 
 	case !known:
 		return nil
 	case r.ID == "" || c.resources[r.ID] != nil:
-		c.fault(e, "it needs an ID that no other resource has")
+		c.fault(e, "it needs a unique ID")
 		return nil
 	case parent != nil && (kind >= parent.Kind || parent.Kind == Clone && len(parent.Children) > 0):
 		c.fault(e, "it cannot be inside %s", parent.ID)

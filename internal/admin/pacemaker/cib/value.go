@@ -33,7 +33,7 @@ func (c *CIB) Values(parent *xmldoc.Element, kind string) (all Values) {
 		case block == nil:
 			continue
 		case block.Child("rule") != nil:
-			c.fault(block, "its values depend on a rule: write values that hold always and on all nodes")
+			c.fault(block, "its values depend on a rule: use values that apply at all times and on all nodes")
 		default:
 			blocks = append(blocks, block)
 		}

@@ -218,7 +218,7 @@ func ask(c *cib.CIB, imported *convert.Result, start cib.Placement) []question {
 		add(text+" and starts nowhere", fails, fault{convert.StartsNowhere, instance{resource: r.ID}})
 		add(text+" and cannot stop", fails, fault{convert.FailedStop, here})
 		if at.Promoted {
-			add("the promotion of "+r.ID+" does not hold on "+at.Node, fault{convert.LostRole, here})
+			add("the promotion of "+r.ID+" does not last on "+at.Node, fault{convert.LostRole, here})
 		}
 	}
 	return all

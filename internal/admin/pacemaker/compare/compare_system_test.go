@@ -49,7 +49,7 @@ func TestCheck_LastingFaults(t *testing.T) {
 	t.Parallel()
 	c, imported := importGuide(t, "paf")
 	report := must(Check(t.Context(), host.Env(), c, imported))(t)
-	if text := report.Text(); !report.Clean() || !strings.Contains(text, "does not hold") ||
+	if text := report.Text(); !report.Clean() || !strings.Contains(text, "does not last") ||
 		!strings.Contains(text, "] resources: a node where a resource has failed is not banned") {
 		t.Errorf("want a clean check, with a listed difference:\n%s", text)
 	}

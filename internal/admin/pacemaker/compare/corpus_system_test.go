@@ -73,7 +73,7 @@ func TestCorpus(t *testing.T) {
 	var importing, real, realImporting []specimen
 	for _, s := range all {
 		for _, row := range s.imported.Rows {
-			if strings.Contains(row.Text, "the import does not know it") {
+			if strings.Contains(row.Text, "the import does not support it") {
 				t.Errorf("%s: %s", s.name, row)
 			}
 		}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
 	"github.com/haobox/haobox/internal/admin/pacemaker/convert"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -79,7 +80,7 @@ func newPacemaker(env platform.Env, c *cib.CIB, imported *convert.Result) (*pace
 	p.folder = path.Join(cmp.Or(env.Getenv("TMPDIR"), "/tmp"), "haobox-check-"+rand.Text())
 	err := env.FS.MkdirAll(p.folder, 0o700)
 	if err != nil {
-		return nil, fmt.Errorf("cannot make a folder for crm_simulate: %w; set TMPDIR", err)
+		return nil, fmt.Errorf("cannot create a directory for crm_simulate: %w; set TMPDIR", err)
 	}
 	return p, nil
 }
@@ -142,10 +143,10 @@ func (p *pacemaker) schedule(ctx context.Context, scene []byte) ([]action, time.
 	case err != nil:
 		return nil, 0, fmt.Errorf("cannot run crm_simulate: %w; install Pacemaker's command line tools", err)
 	case result.TimedOut:
-		return nil, 0, fmt.Errorf("crm_simulate has not answered within %v", simulateLimit)
+		return nil, 0, fmt.Errorf("crm_simulate has not answered within %v", phrase.Duration(simulateLimit))
 	case !result.OK():
 		lines := strings.Split(strings.TrimSpace(complaint.String()), "\n")
-		return nil, 0, fmt.Errorf(`crm_simulate ended with status %d: %s; try the CIB with "crm_verify -V -x FILE"`,
+		return nil, 0, fmt.Errorf(`crm_simulate exited with status %d: %s; try the CIB with "crm_verify -V -x FILE"`,
 			result.ExitCode, lines[len(lines)-1])
 	}
 	text, err := p.env.FS.ReadFile(name + ".out")

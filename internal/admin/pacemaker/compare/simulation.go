@@ -21,7 +21,7 @@ const (
 )
 
 // errLoop means that haobox has repeated an action without a pause.
-var errLoop = errors.New("haobox repeats its actions without end; please report this, with the CIB")
+var errLoop = errors.New("haobox repeats its actions endlessly; please report this, with the CIB")
 
 // simulation runs the cores of rgmanager on all nodes in virtual time. A message arrives at once, and an agent of the
 // world takes no time.

@@ -53,7 +53,7 @@ func (m *importer) writeItem(parent *xmldoc.Element, x *item, whole bool) {
 	if x.role {
 		t = parent.Add("promote", "service", m.members(x.res)[0].service.name)
 		// Each check of the role runs the agent once more, which Pacemaker does not.
-		t.Add("action", "name", "status", "interval", "3600").Note = "The copy's check notices a lost role."
+		t.Add("action", "name", "status", "interval", "3600").Note = "The instance's check notices a lost role."
 	} else {
 		t = m.primitive(parent, x)
 		m.subtree(t, x, whole)
@@ -103,7 +103,7 @@ func (m *importer) primitive(parent *xmldoc.Element, x *item) *xmldoc.Element {
 		m.calls(r)
 	}
 	if r.Class == "service" {
-		m.differs(r.Elem, "it is taken to be a systemd unit; use <script> for a file in /etc/init.d")
+		m.differs(r.Elem, "it is assumed to be a systemd unit; use <script> for a file in /etc/init.d")
 	}
 	m.operations(t, x)
 	return t

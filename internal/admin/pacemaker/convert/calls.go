@@ -19,8 +19,8 @@ var outsideCalls = [][2]string{
 	{"controld", "DLM asks fenced about a failed node, not Pacemaker: leave dlm.service and haobox-dlm disabled"},
 	{"SAPHanaTopology", ""},
 	{"SAPHanaFilesystem", ""},
-	{"SAPHana", "HANA's hooks call /usr/sbin/crm_attribute themselves: make that a link to haobox, or the agent " +
-		"does not hear that replication has broken; see docs/import.md"},
+	{"SAPHana", "HANA's hooks call /usr/sbin/crm_attribute themselves: make that a link to haobox, " +
+		"or the agent does not learn that replication has broken; see docs/import.md"},
 	{"db2hadr", "Db2 and db2cm change the CIB themselves, which needs Pacemaker"},
 	{"db2inst", "Db2 and db2cm change the CIB themselves, which needs Pacemaker"},
 	{"rdqm", "MQ's commands for RDQM change the CIB themselves, which needs Pacemaker"},

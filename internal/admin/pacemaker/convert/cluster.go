@@ -39,18 +39,18 @@ func (m *importer) reportFixed(option fixedOption, v cib.Value) {
 var properties = func() map[string]fixedOption {
 	all := map[string]fixedOption{
 		"no-quorum-policy":       {"stop", "a node without quorum stops its services; one of two nodes keeps quorum"},
-		"maintenance-mode":       {"false", `cluster.conf cannot say it: use "haobox cluster maintenance on"`},
-		"stop-all-resources":     {"false", `cluster.conf cannot say it: use "haobox service stop"`},
+		"maintenance-mode":       {"false", `cluster.conf cannot express it: use "haobox cluster maintenance on"`},
+		"stop-all-resources":     {"false", `cluster.conf cannot express it: use "haobox service stop"`},
 		"start-failure-is-fatal": {"true", "after a failed start, the next node is tried"},
-		"startup-fencing":        {"true", "a node that is missing at the start is fenced"},
-		"enable-startup-probes":  {"true", "a node always looks for resources before it joins"},
+		"startup-fencing":        {"true", "a node that is missing at startup is fenced"},
+		"enable-startup-probes":  {"true", "a node always probes for resources before it joins"},
 		"stop-orphan-resources":  {"true", "a service that is removed from the file is stopped"},
 		"stop-orphan-actions":    {"true", "a check that is removed from the file ends"},
-		"enable-acl":             {"false", `give people their rights with "haobox security trust"`},
+		"enable-acl":             {"false", `manage access with "haobox security trust"`},
 		"shutdown-lock":          {"false", "the services of a node that shuts down always move"},
 		"node-health-strategy":   {"none", "health attributes count only where require names them"},
 		"placement-strategy": {
-			"default utilization", "of the nodes with room, the one with the fewest services is taken",
+			"default utilization", "among the nodes with enough capacity, the one with the fewest services is chosen",
 		},
 	}
 	// These are Pacemaker's own notes, or are read elsewhere in this package.
@@ -175,7 +175,8 @@ func (m *importer) nodeValues(t *xmldoc.Element, n *cib.Node) {
 		case fixed:
 			m.reportFixed(option, v)
 		case ofAgent:
-			m.differs(v.Elem, `an agent keeps it, so it is not in the file: --adopt or "haobox node attribute set" sets it`)
+			m.differs(v.Elem,
+				`an agent keeps it, so it is not in the file: --adopt or "haobox node attribute set" sets it`)
 		case !resource.IsAttributeName(v.Name) || strings.Contains(v.Name, ":") || v.Value == "":
 			m.differs(v.Elem, `left out: an attribute needs a value, and a name of letters, digits and "-_.#"`)
 		default:
@@ -187,8 +188,9 @@ func (m *importer) nodeValues(t *xmldoc.Element, n *cib.Node) {
 }
 
 var nodeStates = map[string]fixedOption{
-	"standby":     {"false", `cluster.conf cannot say it: --adopt or "haobox node standby" sets it`},
-	"maintenance": {"false", `a node has no maintenance mode: use "haobox service freeze" or "haobox cluster maintenance on"`},
+	"standby": {"false", `cluster.conf cannot express it: --adopt or "haobox node standby" sets it`},
+	"maintenance": {"false",
+		`a node has no maintenance mode: use "haobox service freeze" or "haobox cluster maintenance on"`},
 }
 
 // amounts returns a utilization. Pacemaker ignores it unless placement-strategy asks for it.
@@ -238,12 +240,13 @@ func (m *importer) corosync(root *xmldoc.Element) {
 		values[name] = value
 		row := Row{Verdict: Same, What: "corosync.conf " + name}
 		if !isName(name) { // it may be a line of another file, with a secret
-			row = Row{Verdict: Differs, What: "corosync.conf", Text: "left out: lines that are no settings"}
+			row = Row{Verdict: Differs, What: "corosync.conf", Text: "left out: lines that are not settings"}
 			m.others = addOnce(m.others, row)
 			return
 		}
 		if !slices.Contains(carried, name) && (name != "totem.transport" || value != "knet") {
-			row.Verdict, row.Text = Differs, "not in cluster.conf: it holds while this file is kept, as after --adopt"
+			row.Verdict, row.Text = Differs,
+				"not in cluster.conf: it applies as long as this file is kept, as after --adopt"
 		}
 		m.addRow(row)
 	})
@@ -251,7 +254,7 @@ func (m *importer) corosync(root *xmldoc.Element) {
 	if m.opt.Corosync == nil {
 		twoNode = len(m.nodes) == 2
 		m.addRow(Row{Verdict: Differs, What: "corosync.conf",
-			Text: "not given, so addresses, quorum and times are haobox's defaults: name it with --corosync"})
+			Text: "not given, so addresses, quorum and timeouts are haobox's defaults: name it with --corosync"})
 	}
 	if twoNode {
 		root.Add("cman", "two_node", "1", "expected_votes", "1")

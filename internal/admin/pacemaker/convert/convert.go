@@ -135,14 +135,14 @@ func (m *importer) rest() {
 		m.refuse(e, "haobox has no tickets: make one cluster of the sites, or remove the constraint")
 	}
 	for _, e := range m.Configuration.Child("resources").ChildrenNamed("template") {
-		m.same(e, "written out where it is used")
+		m.same(e, "expanded where it is used")
 		e.Walk(m.overridden)
 	}
 	for _, e := range m.Configuration.Child("tags").Elements() {
-		m.same(e, "written out where it is used")
+		m.same(e, "expanded where it is used")
 	}
 	for _, e := range m.Configuration.Child("acls").Elements() {
-		m.differs(e, `left out: give people their rights with "haobox security trust"`)
+		m.differs(e, `left out: manage access with "haobox security trust"`)
 	}
 	for _, e := range m.Configuration.Child("alerts").Elements() {
 		m.differs(e, "left out: programs of <alert> get other variables; see docs/monitoring.md")

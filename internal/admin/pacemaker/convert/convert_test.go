@@ -371,7 +371,7 @@ func TestImport(t *testing.T) {
 		},
 		"a member that stays stopped": {
 			cluster{resources: `<dummy a on-fail="stop"/><dummy b/>`, constraints: bWithA},
-			`Differs.*primitive a .*not all that needs it`,
+			`Differs.*primitive a .*not all of its dependents`,
 		},
 		"a stop that blocks by default": {
 			cluster{resources: ab, more: `<op_defaults>{on-fail=block}</op_defaults>`}, `<service name="a">`,
@@ -455,7 +455,7 @@ func TestImport(t *testing.T) {
 				constraints: `<rsc_ticket id="t" rsc="a" ticket="site"/>` +
 					colocation(`rsc="b" with-rsc="n" score="INFINITY"`),
 			},
-			`Differs.*rsc_colocation with.*left out, because n is.*Refused \(4\)`,
+			`Differs.*rsc_colocation with.*left out, because n is left out.*Refused \(4\)`,
 		},
 		"an element of a later release": {
 			cluster{resources: `<dummy a><novelty id="x"/></dummy>`, constraints: `<rsc_novelty id="y"/>`},

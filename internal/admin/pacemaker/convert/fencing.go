@@ -16,7 +16,8 @@ import (
 // fenceOptions are the parameters of a fence device that Pacemaker reads itself.
 var fenceOptions = func() map[string]fixedOption {
 	all := map[string]fixedOption{
-		"pcmk_delay_max":  {"false", "no delay is random: fence_race of fenced(8) says which side fences first"},
+		"pcmk_delay_max": {"false",
+			"random delays are not supported: fence_race of fenced(8) says which side fences first"},
 		"pcmk_host_check": {"static-list none", "the device is not asked for its nodes: check the <fence> of each"},
 		// To account, "off" is a word for false.
 		"pcmk_off_action":    {"false", `the action is "off"`},
@@ -63,7 +64,7 @@ func (m *importer) fenceDevice(list *xmldoc.Element, r *cib.Resource) bool {
 		m.overridden(v.Elem)
 	}
 	for _, op := range r.Monitors() {
-		m.differs(op.Elem, "fenced asks for the status at its own times")
+		m.differs(op.Elem, "fenced checks the status on its own schedule")
 	}
 	if cib.ParseRole(r.Meta.Get("target-role")) == cib.Stopped {
 		m.differs(r.Elem, "left out, because it is disabled")
@@ -88,7 +89,8 @@ func (m *importer) fenceDevice(list *xmldoc.Element, r *cib.Resource) bool {
 		case m.pacemakersOption(v):
 			continue
 		case v.Value == inCibsecret:
-			m.refuse(v.Elem, `cibsecret keeps its value: store it with "haobox security secret set", and write secret:NAME`)
+			m.refuse(v.Elem,
+				`cibsecret keeps its value: store it with "haobox security secret set", and write secret:NAME`)
 		case !isName(v.Name) || v.Name == "name" || v.Name == "agent":
 			m.refuse(v.Elem, "a fence device cannot have a parameter of this name")
 		default:
@@ -130,7 +132,7 @@ func (m *importer) agentLimit(t *xmldoc.Element, r *cib.Resource) {
 	t.Set("agent_limit", formatSeconds(longest))
 	for _, v := range r.Params.Effective() {
 		if slices.Contains(names, v.Name) && duration(v.Value) != longest {
-			m.differs(v.Elem, "a device has one limit for all actions: %s s", formatSeconds(longest))
+			m.differs(v.Elem, "a device has one timeout for all actions: %s s", formatSeconds(longest))
 		}
 	}
 }
@@ -204,14 +206,15 @@ func (m *importer) levels(n *cib.Node, devices []*cib.Resource) (all [][]*cib.Re
 			return !matches
 		}
 		if name, has := e.Attr("target-attribute"); has {
-			m.differs(e, "it is written out for the nodes that have the attribute now")
+			m.differs(e, "it is expanded for the nodes that have the attribute now")
 			return n.Attributes[name] != e.Get("target-value")
 		}
 		return !strings.EqualFold(e.Get("target"), n.Name)
 	})
 	for _, e := range levels {
 		if e.Has("target") != levels[0].Has("target") {
-			m.differs(e, "%s has levels by its name and others, and all of them count: check its <fence>", n.Name)
+			m.differs(e, "%s has levels both by name and by other targets, and all of them apply: check its <fence>",
+				n.Name)
 		}
 	}
 	slices.SortStableFunc(levels, func(a, b *xmldoc.Element) int {
@@ -318,7 +321,7 @@ func (m *importer) use(parent *xmldoc.Element, r *cib.Resource, n *cib.Node) *xm
 	}
 	// Each node checks for itself that it has a slot on the disks of sbd.
 	if r.Params.Get("pcmk_host_list", "pcmk_host_map", "hostlist", "hostname") == "" && !r.IsSBD() {
-		m.differs(r.Elem, "it names no nodes, and is taken to reach all: check the <fence> of each")
+		m.differs(r.Elem, "it names no nodes, and is assumed to reach all: check the <fence> of each")
 	}
 	return t
 }

@@ -42,8 +42,8 @@ func (m *importer) spread() {
 			}
 		}
 		if v, _ := clone.Meta.Find("clone-node-max"); limit > 1 && limit < len(all) {
-			m.differs(v.Elem, "a node may get more instances than that, if the others are away")
+			m.differs(v.Elem, "a node may get more instances than that, if the others are offline")
 		}
-		m.differs(clone.Elem, "each instance is a service of its own, and their number stays %d", len(clone.Children))
+		m.differs(clone.Elem, "each instance is a separate service, and their number stays %d", len(clone.Children))
 	}
 }

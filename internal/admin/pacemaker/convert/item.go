@@ -41,10 +41,10 @@ var metaAttributes = func() map[string]fixedOption {
 		"allow-migrate":   {"false", "it is stopped and started; only a <vm> migrates"},
 		"requires":        {"fencing unfencing", "every start waits for quorum and fencing"},
 		"multiple-active": {"stop_start", "a node stops what it finds running before it joins"},
-		"interleave":      {"true", "a copy waits only for the copies on its own node"},
+		"interleave":      {"true", "an instance waits only for the instances on its own node"},
 		"notify":          {"true", "an agent that has the action notify always gets it"},
-		"priority":        {"false", "it counts only among services that use capacity"},
-		"is-managed":      {"true", `cluster.conf cannot say it: --adopt or "haobox service freeze" sets it`},
+		"priority":        {"false", "it applies only among services that use capacity"},
+		"is-managed":      {"true", `cluster.conf cannot express it: --adopt or "haobox service freeze" sets it`},
 		"record-pending":  {same: "*"},
 	}
 	all["maintenance"] = fixedOption{"false", all["is-managed"].differs}
@@ -101,7 +101,7 @@ func (m *importer) readItem(r *cib.Resource) {
 		if option, fixed := metaAttributes[v.Name]; fixed {
 			m.reportFixed(option, v)
 		} else {
-			m.differs(v.Elem, "left out: it is no option that haobox has")
+			m.differs(v.Elem, "left out: haobox has no such option")
 		}
 	}
 	if r.Kind != cib.Primitive {
@@ -109,7 +109,7 @@ func (m *importer) readItem(r *cib.Resource) {
 			m.overridden(v.Elem) // its members inherit them
 		}
 		if v, _ := r.Meta.Find("ordered"); r.Kind == cib.Clone && cib.IsTrue(v.Value) {
-			m.differs(v.Elem, "copies start at the same time")
+			m.differs(v.Elem, "instances start at the same time")
 		}
 		m.kept(r.Elem)
 		for _, child := range r.Children {
@@ -151,7 +151,7 @@ func (m *importer) addRole(clone *cib.Resource, members []*item) {
 	m.differs(cmp.Or(v.Elem, clone.Elem),
 		"the role moves when its own score falls below another, whatever the stickiness, and not when another rises")
 	if clone.Elem.Name == "master" && m.Doc.Root.Get("validate-with") == "none" {
-		m.differs(clone.Elem, "it runs, although Pacemaker 3 overlooks a <master> in a CIB without a schema")
+		m.differs(clone.Elem, "it runs, although Pacemaker 3 ignores a <master> in a CIB without a schema")
 	}
 }
 

@@ -32,7 +32,7 @@ func (m *importer) leftOut(e *xmldoc.Element, resources ...*cib.Resource) bool {
 			return true
 		}
 		if len(m.members(r)) == 0 {
-			m.differs(e, "left out, because %s is", r.ID)
+			m.differs(e, "left out, because %s is left out", r.ID)
 			return true
 		}
 	}
@@ -143,7 +143,7 @@ func (m *importer) locate(x *item, l cib.Location, rule cib.Rule) {
 	isScore := func(p *item) bool { return slices.Equal(names, []string{"master-" + p.res.ID}) }
 	if x.role && l.Score == -cib.Infinity && slices.ContainsFunc(m.members(x.res), isScore) &&
 		!rule.Holds(withValue(names[0], "0")) && !rule.Holds(withValue(names[0], "1")) {
-		m.same(l.Elem, "not needed: a copy without a promotion score is never promoted")
+		m.same(l.Elem, "not needed: an instance without a promotion score is never promoted")
 		return
 	}
 	m.weighed(x, l)
@@ -163,7 +163,7 @@ func (m *importer) locate(x *item, l cib.Location, rule cib.Rule) {
 			m.refuse(l.Elem, "a condition can only ask whether %s is set, or has one value: simplify the rule", name)
 			return
 		}
-		m.differs(l.Elem, "it is written out for the values that %s has now", name)
+		m.differs(l.Elem, "it is expanded for the values that %s has now", name)
 	}
 	for i, n := range m.nodes {
 		if rule.Holds(n) {

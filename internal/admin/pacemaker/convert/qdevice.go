@@ -24,7 +24,7 @@ func (m *importer) qdevice(root *xmldoc.Element, values map[string]string) {
 	model := values["quorum.device.model"]
 	if model != "net" {
 		if model != "" {
-			refuse("quorum.device.model", `only "net" is known: remove the section device`)
+			refuse("quorum.device.model", `only "net" is supported: remove the section device`)
 		}
 		return
 	}

@@ -98,7 +98,7 @@ func (m *importer) bans() {
 		return
 	}
 	e := m.Configuration.Child("resources")
-	const notBanned = "a node where a resource has failed is not banned: a copy is started there again after a " +
+	const notBanned = "a node where a resource has failed is not banned: an instance is started there again after a " +
 		"pause, and a service may come back to it"
 	m.announce(e, gap{Banned, anyItem, anyPlace}, notBanned)
 	m.announce(e, gap{anyFailure, func(x *item) bool { return x.threshold() < cib.Infinity }, RunsMore}, notBanned)
@@ -108,7 +108,7 @@ func (m *importer) bans() {
 	// Seen with Pacemaker 3.0.0 on booted nodes, in story 158 of the oracle.
 	if promotable := func(x *item) bool { return x.res.Top().Promotable }; slices.ContainsFunc(m.items, promotable) {
 		m.announce(e, gap{FailedPromotion, promotable, Restarts},
-			"a copy whose promotion fails is demoted and keeps running; Pacemaker restarts it, and may try again")
+			"an instance whose promotion fails is demoted and keeps running; Pacemaker restarts it, and may try again")
 	}
 	const retried = "a resource that starts on no node is tried again after pauses, which can restart what is tied " +
 		"to it, and displace what must be apart from it; the rest of its service may end on another node"
@@ -133,7 +133,7 @@ func (m *importer) leavesInPlace(l link, score int) {
 		m.announce(l.elem, g, "if %s fails on all other nodes, it runs beside %s, which does not move",
 			from.name, to.name)
 	case influence && l.to.copies != "all" && score > 0:
-		m.announce(l.elem, g, "if %s fails on its node for good, that does not move %s", from.name, to.name)
+		m.announce(l.elem, g, "if %s fails permanently on its node, that does not move %s", from.name, to.name)
 	}
 }
 
@@ -160,7 +160,8 @@ func (m *importer) hardRecovery(t *xmldoc.Element, s *service) {
 		}
 		if blocks(x) {
 			m.announce(x.res.Elem, gap{FailedStop, x.is, anyPlace},
-				"after a failed stop, service %s waits for a person; the rest of it stops, and what needs it", s.name)
+				"after a failed stop, service %s waits for an administrator; the rest of it stops, "+
+					"and so do its dependents", s.name)
 		}
 	}
 }
@@ -192,7 +193,7 @@ func (m *importer) subtree(t *xmldoc.Element, x *item, whole bool) {
 			"if it does not start, the others run without it, and do not try another node")
 		if m.neededOutside(x) {
 			m.announce(x.res.Elem, gap{anyFailure, x.holds, RunsMore | Restarts},
-				"after its failure, only what is inside it stops, and not all that needs it")
+				"after its failure, only its children stop, and not all of its dependents")
 		}
 	case x.concernsService():
 		if !ignored && (x.policy() != "restart" || x.belowOtherPolicy()) {
@@ -200,7 +201,7 @@ func (m *importer) subtree(t *xmldoc.Element, x *item, whole bool) {
 		}
 		if !ignored && x.policy() == "restart" {
 			m.announce(x.res.Elem, gap{FailedCheck, x.is, Restarts},
-				"its failure restarts more of service %s than what is inside it", x.service.name)
+				"its failure restarts more of service %s than its children", x.service.name)
 		}
 		m.announce(x.res.Elem, gap{StartsNowhere, x.is, RunsLess},
 			"if it starts on no node, all of service %s stays stopped", x.service.name)
@@ -242,7 +243,7 @@ func (m *importer) neededOutside(x *item) bool {
 var otherAnswers = map[string]string{
 	"block":   "a failed check is ignored, and the service is still managed",
 	"standby": "the service moves, and the node is not put on standby",
-	"demote":  "the copy is restarted, not only demoted",
+	"demote":  "the instance is restarted, not only demoted",
 }
 
 // accountOnFail judges the setting on-fail of an operation.
@@ -252,11 +253,11 @@ func (m *importer) accountOnFail(x *item, o cib.Op, v cib.Value) {
 		(o.Name != "monitor" || x.onFail() == v.Value):
 		m.kept(v.Elem)
 	case o.Name == "stop":
-		m.differs(v.Elem, "after a failed stop, the service waits for a person")
+		m.differs(v.Elem, "after a failed stop, the service waits for an administrator")
 	case o.Name != "monitor":
 		m.differs(v.Elem, "after a failed start or promotion, the next node is tried")
 	case v.Value != x.onFail():
-		m.differs(v.Elem, "all checks of a resource have one answer to a failure, the strictest")
+		m.differs(v.Elem, "all checks of a resource share the strictest of their on-fail policies")
 	case otherAnswers[v.Value] != "":
 		m.announce(v.Elem, gap{FailedCheck | LostRole, x.is, anyPlace}, "%s", otherAnswers[v.Value])
 	default:

@@ -119,10 +119,10 @@ func (m *importer) addLocationRule(x *item, w locationRule) {
 		m.same(w.elem, "prefer_at_start=%q of service %s", w.condition, s.name)
 	}
 	if s.hasRole() {
-		m.differs(w.elem, "it is not added to the promotion scores, but counts before or after them")
+		m.differs(w.elem, "it is not added to the promotion scores, but ranks above or below them")
 	}
 	if slices.Max(append(s.scores(), 0)) > w.score {
-		m.differs(w.elem, "it counts before the preferences for nodes, although their scores are higher")
+		m.differs(w.elem, "it takes precedence over the preferences for nodes, although their scores are higher")
 	}
 }
 
@@ -183,7 +183,7 @@ func (m *importer) colocation(c cib.Colocation) {
 	unpromoted := c.PrimaryRole == cib.Unpromoted
 	switch {
 	case c.DependentRole == cib.Unpromoted, unpromoted && (role == nil || c.Score < 0):
-		m.refuse(c.Elem, "a condition cannot say this of unpromoted copies: name the promoted role, or none")
+		m.refuse(c.Elem, "a condition cannot express this for unpromoted instances: name the promoted role, or none")
 		return
 	case c.Score == cib.Infinity && c.Primary.Numbered:
 		m.refuse(c.Elem, "a condition cannot ask for any one instance of %s: give the constraint a finite score",
@@ -193,7 +193,7 @@ func (m *importer) colocation(c cib.Colocation) {
 		return
 	case c.DependentRole == cib.Promoted && !c.Dependent.Top().Promotable,
 		c.PrimaryRole == cib.Promoted && role == nil:
-		m.differs(c.Elem, "it names the promoted role of a resource without roles, and now holds for the resource")
+		m.differs(c.Elem, "it names the promoted role of a resource without roles, and now applies to the resource")
 	}
 	for _, l := range m.colocated(c) {
 		if c.Score == cib.Infinity {
@@ -233,7 +233,7 @@ func (m *importer) convertScoredColocation(l link, score int) {
 	default:
 		there.Not = score < 0
 		from.preferAtStart = append(from.preferAtStart, locationRule{there, max(score, -score), l.elem})
-		m.differs(l.elem, "it counts only when %s starts, because %s follows that service", from.name, to.name)
+		m.differs(l.elem, "it applies only when %s starts, because %s follows that service", from.name, to.name)
 	}
 }
 
@@ -329,7 +329,7 @@ func (m *importer) orderWithin(o sequence, all []sequence) {
 				"%s also stops before %s, and restarts with it", o.from, o.to)
 		}
 	case o.starts && o.mandatory:
-		m.refuse(o.elem, "%s and %s would wait for each other: remove one of the orders", o.from, o.to)
+		m.refuse(o.elem, "%s and %s would wait for each other: remove one of the order constraints", o.from, o.to)
 	default:
 		m.differs(o.elem, "left out: %s starts after %s, so it stops before it", o.to, o.from)
 	}
@@ -382,11 +382,12 @@ func (m *importer) orderBetween(o sequence) {
 		m.same(o.elem, "depend=%q of service %s", to.name, from.name)
 	case everywhere && n == 1:
 		m.announce(o.elem, gap{anyFailure, to.reliesOn, Restarts | RunsLess | Moves},
-			"%s needs the copy of %s on its own node, and no other", from.name, to.name)
+			"%s needs the instance of %s on its own node, and no other", from.name, to.name)
 	default:
 		needed = m.markers(to, n)
 		m.announce(o.elem, gap{anyFailure, to.reliesOn, Restarts},
-			"%s depends on empty services that run with copies of %s, and restarts when one moves", from.name, to.name)
+			"%s depends on empty services that run with instances of %s, and restarts when one moves",
+			from.name, to.name)
 	}
 	o.from.bound, o.to.awaited = true, o.to.awaited || o.stops
 	for _, x := range needed {
@@ -513,7 +514,7 @@ func (m *importer) writeRelations(t *xmldoc.Element, s *service) {
 		t.Set("depend_mode", "ordered")
 	}
 	if len(s.hard) > 0 && len(s.hard) < len(s.depend) {
-		m.differs(s.items[0].res.Elem, "it stops with all that it depends on, also where the order is not symmetrical")
+		m.differs(s.items[0].res.Elem, "it stops with all that it depends on, even where the order is not symmetrical")
 	}
 	m.reportSharedConditions(s)
 }

@@ -136,7 +136,7 @@ func (l *ledger) below(parent *xmldoc.Element, all []Row) []Row {
 		if len(notes) == 0 && e.Name == "nvpair" && (!set || value == "#default") { // that sets nothing
 			notes = []note{{Same, ""}}
 		} else if len(notes) == 0 && !container {
-			notes = []note{{Refused, "the import does not know it in this place: remove it"}}
+			notes = []note{{Refused, "the import does not support it here: remove it"}}
 		}
 		worst := Same
 		for _, v := range []Verdict{Differs, Refused} {

@@ -21,7 +21,7 @@ type combination struct {
 func (m *importer) convertCombinedRule(x *item, l cib.Location, rule cib.Rule) bool {
 	c, found := m.combine(rule)
 	if c.constant && !c.holds && found {
-		m.same(l.Elem, "no effect, because its rule holds on no node")
+		m.same(l.Elem, "no effect, because its rule matches no node")
 		return true
 	}
 	_, err := resource.ParseConditions(c.condition.String()) // it may be too long, or have a comma in a value

@@ -56,6 +56,6 @@ func (m *importer) reportWatchdogTimeout(v cib.Value) {
 	if cib.Score(v.Value) == 0 {
 		m.kept(v.Elem)
 	} else {
-		m.differs(v.Elem, "left out: a node is never taken to be off just because its watchdog has had time")
+		m.differs(v.Elem, "left out: a node is never assumed to be off just because its watchdog timeout has passed")
 	}
 }

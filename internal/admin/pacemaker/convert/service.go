@@ -278,7 +278,8 @@ func (m *importer) writeServices(rm *xmldoc.Element) {
 		t.Note = sourceComment(s)
 		for _, marker := range s.markers {
 			t := services.Add("service", "name", marker.name)
-			t.Note = "It runs where a copy of " + s.name + " does. Who depends on it needs no copy on its own node."
+			t.Note = "It runs where an instance of " + s.name + " does. " +
+				"Its dependents need no instance on their own node."
 			m.writeRelations(t, marker)
 			t.Set("depend_mode", "ordered")
 		}
@@ -380,7 +381,7 @@ func (m *importer) domain(list *xmldoc.Element, s *service) string {
 			node.Set("priority", strconv.Itoa(rank+1))
 		}
 		if ordered && !stays && rank > 0 && stickiness >= ranks[rank-1]-score {
-			m.differs(s.items[0].res.Elem, "it moves to every better node, also where its stickiness held it")
+			m.differs(s.items[0].res.Elem, "it moves to every better node, even where its stickiness kept it in place")
 		}
 	}
 	// All attributes but the first, which is the name, must be the same.
