@@ -147,7 +147,8 @@ func (w *Why) FindTrigger(events []Event) {
 		shortlyBefore := e.Time.After(before.Time) && e.Time.Before(d.Time.Add(time.Second)) &&
 			d.Time.Sub(e.Time) < RequestReach
 		switch {
-		case e.Kind == EventConfigured && e.By != "" && strings.HasPrefix(d.Cause, fmt.Sprintf(ConfigCause, e.Version)):
+		case e.Kind == EventConfigured && e.By != "" &&
+			strings.HasPrefix(d.Cause, fmt.Sprintf(ConfigCause, e.Version)):
 			w.Trigger = strings.TrimSuffix(e.By+" on "+e.Node, " on ") + " changed the configuration"
 			if e.Detail != "" {
 				w.Trigger += " (" + e.Detail + ")"

@@ -16,7 +16,8 @@ func TestStory_Summary(t *testing.T) {
 		// events has "KIND:DETAIL", one for each minute. "hour" lets one pass.
 		events, want string
 	}{
-		{api.NodeOff, "requested:fence lost fenced", "was fenced because ann asked to fence it, and has not rejoined."},
+		{api.NodeOff, "requested:fence lost fenced",
+			"was fenced because ann asked to fence it, and has not rejoined."},
 		{api.NodeOff, "lost requested:fence fenced", lost},
 		{api.NodeOff, "requested:stop lost fenced", lost},
 		{api.NodeOff, "requested:fence hour lost fenced", lost},

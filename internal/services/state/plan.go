@@ -127,7 +127,8 @@ func (p *planner) request(plan *Forecast, asker *Node, word, what string) error 
 	}
 	if copies := st.relations.copies[service]; copies != nil {
 		for _, name := range copies {
-			p.send(asker, RequestMsg{ID: 1, Request: NewServiceRequest(action, name, Options{Lenient: lenient})}.Encode(p.stamp()))
+			each := NewServiceRequest(action, name, Options{Lenient: lenient})
+			p.send(asker, RequestMsg{ID: 1, Request: each}.Encode(p.stamp()))
 		}
 		return nil
 	}

@@ -64,7 +64,8 @@ func TestRole_Scores(t *testing.T) {
 			return d.eligible()
 		}},
 		{"a person's word is for one node, and makes no record", "c 0 0", func(d database) any {
-			d.scored().stop().from(nodeC, RequestMsg{ID: 1, Request: Promote{Service: d.r.Name, Node: nodeC, AcceptLoss: true}})
+			d.scored().stop().from(nodeC,
+				RequestMsg{ID: 1, Request: Promote{Service: d.r.Name, Node: nodeC, AcceptLoss: true}})
 			return fmt.Sprint(d.eligible(), " ", d.st.Settings.count(SettingPair),
 				d.st.Settings.count(SettingPosition))
 		}},
