@@ -82,7 +82,8 @@ func TestKey(t *testing.T) {
 			}
 			// Without any secret, the nodes cannot tell each other from strangers until they have the same staged key.
 			for _, id := range []int{1, 1, 2, 1} {
-				if out, err := sh(id, l.bin+" haobox security key", ""); err == nil || !strings.Contains(out, "authkey.new") {
+				if out, err := sh(id, l.bin+" haobox security key", ""); err == nil ||
+					!strings.Contains(out, "authkey.new") {
 					t.Fatalf("a member without the cluster's secret has set a key: %v, %s", err, out)
 				}
 			}

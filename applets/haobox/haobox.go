@@ -74,7 +74,8 @@ func App(all []applet.Entry) *cli.App { return tool{all: all}.app() }
 // app returns the command line with all commands.
 func (t tool) app() *cli.App {
 	t.server = &server{given: map[string]string{}}
-	app := &cli.App{Name: Name, Usage: Summary, Commands: t.commands(), Action: t.root, OnUsageError: cmdline.UsageError}
+	app := &cli.App{Name: Name, Usage: Summary, Commands: t.commands(), Action: t.root,
+		OnUsageError: cmdline.UsageError}
 	app.CustomAppHelpTemplate = helpHead // Without one, cmdline would enable the library's completion.
 	t.offerServer(app)
 	app.Flags = append(app.Flags,

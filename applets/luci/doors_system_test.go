@@ -31,8 +31,9 @@ const doorsConf = `<cluster name="c" config_version="1"><cman two_node="1" expec
 <failoverdomain name="none" restricted="1"/></failoverdomains>
 <service name="web" domain="both"><script name="web" file="/etc/init.d/web"/></service></rm></cluster>`
 
-// doors are all ways to change a cluster of two nodes. The Ansible role calls "haobox config apply", and "haobox --server" is
-// the client of the JSON API. "cman_tool version -r" needs corosync: see the lab's case change-loses-its-leader.
+// doors are all ways to change a cluster of two nodes. The Ansible role calls "haobox config apply", and "haobox
+// --server" is the client of the JSON API. "cman_tool version -r" needs corosync: see the lab's case
+// change-loses-its-leader.
 type doors struct {
 	t      *testing.T
 	nodes  []*nodetest.Node

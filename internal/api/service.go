@@ -217,10 +217,12 @@ const (
 	// WaitForCopy has in On a node whose copy is not started.
 	WaitForCopy Obstacle = "copy"
 	// WaitForPromotable says that no started copy is known to have all data. On is the node that has it or knows who
-	// does. It is empty before the first promotion, and if an OCF agent has given no score. "haobox service promote" ends it.
+	// does. It is empty before the first promotion, and if an OCF agent has given no score. "haobox service promote"
+	// ends it.
 	WaitForPromotable Obstacle = "eligible"
 	// WaitForDecision says that the data of the copies and the record of their last primary disagree. On is that
-	// node. Replication.Data says what each copy holds. A repair of the data ends it, and so does "haobox service promote".
+	// node. Replication.Data says what each copy holds. A repair of the data ends it, and so does "haobox service
+	// promote".
 	WaitForDecision Obstacle = "decision"
 	// WaitForVacancy is a spare copy: enough others run. That is no problem, and has no On.
 	WaitForVacancy Obstacle = "vacancy"

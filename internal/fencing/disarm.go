@@ -15,8 +15,8 @@ type disarmer struct {
 	savedDecision DisarmDecision
 }
 
-// DisarmDecision is the last "haobox cluster maintenance on" or "haobox cluster maintenance off". It outlives the daemons: as an
-// action, the daemon saves it on disk; as an event before Join, it is what was saved.
+// DisarmDecision is the last "haobox cluster maintenance on" or "haobox cluster maintenance off". It outlives the
+// daemons: as an action, the daemon saves it on disk; as an event before Join, it is what was saved.
 // Of those that the nodes bring along, the newest one counts.
 type DisarmDecision struct {
 	// Until is when fencing begins again. It is zero if the decision was to arm.

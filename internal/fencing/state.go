@@ -36,7 +36,8 @@ type state struct {
 	Records []nodeRecord `cbor:"6,keyasint,omitempty"`
 	// History holds the last HistorySize operations, oldest first. Nothing is decided by it.
 	History []api.FenceOp `cbor:"7,keyasint,omitempty"`
-	// Disarm is the newest "haobox cluster maintenance on" or "haobox cluster maintenance off". It is zero if there was none. Its At only rises.
+	// Disarm is the newest "haobox cluster maintenance on" or "haobox cluster maintenance off". It is zero if there
+	// was none. Its At only rises.
 	Disarm DisarmDecision `cbor:"8,keyasint,omitempty"`
 	// LoginTurn is the one daemon that may try a password at a fence device. It is zero if the turn is free.
 	// It is cleared when that daemon gives the turn back or leaves the group.

@@ -232,7 +232,8 @@ func stall(r *round, s step) {
 
 var operatorActions = []*action{
 	{"standby", "N", 1, 0, typed("haobox node standby --wait 20s $1", "haobox node standby --off $1")},
-	{"disarm", "", 1, harmless, typed("haobox cluster maintenance on --for 10m --reason nemesis", "haobox cluster maintenance off")},
+	{"disarm", "", 1, harmless, typed("haobox cluster maintenance on --for 10m --reason nemesis",
+		"haobox cluster maintenance off")},
 	{"lock", "", 1, harmless, typed("clusvcadm -l", "clusvcadm -u")},
 	{"move", "ST", 2, 0, typed("clusvcadm -r $1 -m $2", "")},
 	{"disable", "S", 1, lasts, typed("clusvcadm -d $1", "clusvcadm -e $1 -F")},

@@ -28,7 +28,8 @@ var (
 	// takeover matches the commands that go on without another node. Its group is the node that is said to be off.
 	takeover = regexp.MustCompile(`start --alone|cman_tool expected|(?:fence confirm|fence_ack_manual) (\S+)`)
 	// untypable matches the commands that only show something, or that need more than the advice says.
-	untypable = regexp.MustCompile(`^\S+ (status|why|logs|init|cluster restore)\b| (list|show|edit|diff|history|status)\b|` +
+	untypable = regexp.MustCompile(`^\S+ (status|why|logs|init|cluster restore|config check)\b|` +
+		` (list|show|edit|diff|history|status)\b|` +
 		`\b(NODE|NAME|FILE|HOST|TOKEN)\b|\.\.\.`)
 	joinLine = regexp.MustCompile(`(?m)^\s*(haobox join .*)$`)
 	nodeName = regexp.MustCompile(`\bn\d\b`)

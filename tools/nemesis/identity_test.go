@@ -11,8 +11,8 @@ func TestReadTips(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		`see "haobox status", or run "haobox node start" on n1`: "[{n2 n1 haobox node start 0}]",
-		`run "haobox cluster destroy --local", and "haobox security key" on a member`: "[{n2 n2 haobox cluster destroy --local 0} " +
-			"{n2 a member haobox security key 1}]",
+		`run "haobox cluster destroy --local", and "haobox security key" on a member`: "[{n2 n2 haobox cluster " +
+			"destroy --local 0} {n2 a member haobox security key 1}]",
 		`"haobox init" creates a cluster, "haobox join" joins one`: "[{n2 a member haobox node invite n2 0}]",
 		`run "haobox config apply FILE" or "haobox config edit"`:   "[]",
 	} {

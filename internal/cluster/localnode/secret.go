@@ -25,7 +25,8 @@ func KeyID(key []byte) string {
 	return fmt.Sprintf("%.8x", sha256.Sum256(append([]byte("haobox key ID "), key...)))
 }
 
-// ManagesKey reports whether "haobox security key" is in charge of corosync's key. Only then is it recorded. conf may be nil.
+// ManagesKey reports whether "haobox security key" is in charge of corosync's key. Only then is it recorded. conf may
+// be nil.
 func ManagesKey(env platform.Env, conf *config.Config) bool {
 	if conf != nil {
 		if _, named := corosyncconf.KeyFile(conf, corosyncconf.Options{}); named || !conf.Totem.SecAuth {

@@ -80,7 +80,7 @@ func (op *operation) checkOwn(ctx context.Context, order Order) error {
 	if conf.Version != order.Version {
 		return fmt.Errorf("its %s has version %d, not %d; %s", op.file(), conf.Version, order.Version, remedy)
 	}
-	plan, err := op.check(ctx, conf, fmt.Errorf("its %w: run ccs_config_validate there", ErrInvalid))
+	plan, err := op.check(ctx, conf, fmt.Errorf(`its %w: run "haobox config check" there`, ErrInvalid))
 	// A check that has run out of time may have missed something, and the leader no longer waits for it.
 	err = cmp.Or(err, plan.Err(), ctx.Err())
 	if err == nil && order.Plan != nil {

@@ -121,7 +121,8 @@ func TestFailover_LossIsNeverGreen(t *testing.T) {
 	}
 }
 
-// TestEnable runs "haobox cluster luci enable" on a node. The stand-in for systemctl starts nothing, so the test runs luci.
+// TestEnable runs "haobox cluster luci enable" on a node. The stand-in for systemctl starts nothing, so the test runs
+// luci.
 func TestEnable(t *testing.T) {
 	t.Parallel()
 	names := []string{nodetest.Address(), nodetest.Address()}

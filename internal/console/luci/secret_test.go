@@ -87,7 +87,8 @@ func TestNobodySeesPasswords(t *testing.T) {
 	}
 
 	const file = " " + config.Path
-	for _, command := range []string{"haobox config explain", "haobox config explain --format=json", "haobox config export --to pcs",
+	for _, command := range []string{"haobox config explain", "haobox config explain --format=json",
+		"haobox config export --to pcs",
 		"haobox doctor --times",
 		"haobox config migrate" + file, "ccs_config_validate", "ccs_tool lsnode -v", "ccs_tool lsfence -v",
 		"rg_test test" + file,

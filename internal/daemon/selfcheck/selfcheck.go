@@ -41,7 +41,7 @@ func (f File) Check(node string, running *config.Config) []api.Problem {
 	case f.Missing:
 		state, remedy = "is missing, so that node will not join after a reboot", restore
 	case f.Conf == nil:
-		state, remedy = "is not valid", unlessEdited+`correct it; "ccs_config_validate" there lists the errors`
+		state, remedy = "is not valid", unlessEdited+`correct it; "haobox config check" there lists the errors`
 	case f.Conf.Version > running.Version:
 		state, remedy = fmt.Sprintf("has version %d, which is not active", f.Conf.Version), unlessEdited+activate
 	case f.Conf.Version < running.Version:

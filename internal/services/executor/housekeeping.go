@@ -65,8 +65,8 @@ func (hk *housekeeper) logUnknownNodes() {
 	}
 }
 
-// idleNames returns the nodes for which "haobox node idle" works: members of the cluster that are not in the group. For
-// others there is fence_ack_manual.
+// idleNames returns the nodes for which "haobox node idle" works: members of the cluster that are not in the group.
+// For others there is fence_ack_manual.
 func (hk *housekeeper) idleNames() string {
 	var ids []cluster.NodeID
 	for _, id := range hk.st.UnknownNodes() {

@@ -62,8 +62,8 @@ func (p Pair) Setting() Setting {
 		Abandoned: p.AbandonedText, Revision: p.Revision, Witnesses: p.Witnesses}
 }
 
-// Next returns the pair that follows p. now is in Unix seconds. It matters only after "haobox service promote", whose pair
-// should win against those that an absent node knows.
+// Next returns the pair that follows p. now is in Unix seconds. It matters only after "haobox service promote", whose
+// pair should win against those that an absent node knows.
 func (p Pair) Next(now int64, primary, standby string) Pair {
 	return Pair{p.Service, max(now, p.Counter+1), primary, standby, p.AbandonedText, 0, Witnesses{}}
 }

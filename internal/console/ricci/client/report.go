@@ -12,8 +12,8 @@ import (
 // maxReport bounds a support report, in bytes. Ours: a report has up to 8 MiB of each log before it is packed.
 const maxReport = 256 << 20
 
-// Report has the node make the archive of "haobox cluster report". When that is ready, it calls open with the size, and
-// copies the archive to the writer that it gets.
+// Report has the node make the archive of "haobox cluster report". When that is ready, it calls open with the size,
+// and copies the archive to the writer that it gets.
 func (c *Client) Report(ctx context.Context, open func(size int) io.Writer) error {
 	made, err := observe.MakeReport.Call(ctx, c, rpc.None{})
 	if err != nil {

@@ -125,7 +125,8 @@ func (m *machine) shareSecrets() {
 					break
 				}
 				if pause < shareMax && 2*pause >= shareMax {
-					m.d.Warnf(`the nodes may have different secrets, which "haobox security secret list" shows: %v`, err)
+					m.d.Warnf(`the nodes may have different secrets, which "haobox security secret list" shows: %v`,
+						err)
 				}
 				again, stop := m.d.Env.Clock.After(pause)
 				m.awaitDue(again)

@@ -89,7 +89,8 @@ func TestNamedSecrets(t *testing.T) {
 
 	// What is missing is a problem, and no proof that a node is off.
 	says(n1, "", "haobox security secret list", false, "pin yes MISSING MISSING zvm yes ok ok")
-	says(n1, "", "fence_node -vv n2", false, `the secret pin is missing on this node; run "haobox security secret set pin"`)
+	says(n1, "", "fence_node -vv n2", false,
+		`the secret pin is missing on this node; run "haobox security secret set pin"`)
 	awaits(n1, "haobox status", "the secret pin is missing on n2")
 	awaits(n1, "haobox doctor", "the secret pin is missing on this node")
 	says(n1, "", "ccs -f "+config.Path+" --setversion 2", false, "the secret pin is missing")
