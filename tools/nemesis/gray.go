@@ -95,8 +95,8 @@ func lasting(begin func(*round, step) (end func())) func(*round, step) {
 
 func (r *round) isDiskMaster(node string) bool {
 	return r.shape.qdisk && node != "" &&
-		r.on(node, "haobox quorum disk show /dev/quorum | grep -q '^ *"+strings.TrimPrefix(node,
-			"n")+" Master'") == nil
+		r.on(node, "haobox quorum disk show /dev/quorum | grep -q '^ *"+
+			strings.TrimPrefix(node, "n")+" Master'") == nil
 }
 
 func (r *round) setPorts(how string, nodes ...string) {
