@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -46,7 +47,7 @@ It was restarted 2 times in a row.
 		t.Errorf("after one restart: %s", got)
 	}
 	w.Service.Heir = "CNODE1"
-	if got := w.Text(time.UTC); !strings.Contains(got, ".\nIf its node fails, CNODE1 takes over") {
+	if got := w.Text(time.UTC); !strings.Contains(got, ".\nIf its node fails, the successor CNODE1 ") {
 		t.Errorf("with an heir: %s", got)
 	}
 	w = Why{Service: Service{Name: "service:x", State: ServiceStopped, Transition: time.Unix(1270000001, 0)}}
@@ -107,6 +108,16 @@ func TestWhy_Summary(t *testing.T) {
 		if got := w.Summary(); got != "web is running on n2"+tc.want {
 			t.Errorf("%s: %s", tc.name, got)
 		}
+	}
+}
+
+func TestWhy_SummaryOfADrain(t *testing.T) {
+	t.Parallel()
+	w := movedTo("n1", "n2", ValidatedCause("n2"))
+	w.Decisions = slices.Insert(w.Decisions, 1,
+		Decision{From: "started", To: "stopping", Node: "n2", Cause: ValidatedCause("n2"), Why: "n1 is on standby"})
+	if got := w.Summary(); got != "web is running on n2 because n1 is on standby." {
+		t.Error(got)
 	}
 }
 

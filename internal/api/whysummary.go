@@ -26,6 +26,9 @@ func RequestCause(action, by string) string { return action + requestedBy + by }
 // ConfigCause is the format of the Cause for a new version of the configuration.
 const ConfigCause = "configuration %d was applied"
 
+// ValidatedCause returns the Cause of a move that the cluster has chosen, once the next node has passed its check.
+func ValidatedCause(node string) string { return "node " + node + " can run it" }
+
 // Request returns the arguments of RequestCause. Both are empty if nobody has asked for the decision.
 func (d Decision) Request() (action, by string) {
 	if old, is := strings.CutPrefix(d.Cause, "request "); is { // Release 0.2.0 wrote "request enable from node 1".
@@ -67,6 +70,9 @@ func (w *Why) decisive() (d, before Decision) {
 		if x.places() && !sameStart {
 			before = x
 		}
+	}
+	if stop := changes[max(len(changes)-2, 0)]; d.Cause == ValidatedCause(d.Node) && stop.Cause == d.Cause {
+		d.Cause = stop.Why // The first half of the move says why it was made.
 	}
 	return d, before
 }

@@ -354,7 +354,7 @@ func plausibleTime(e Mark, cause string, last time.Time, nodes []Mark) time.Time
 	}
 	for _, n := range nodes {
 		awaited := e.Kind == Waiting && n.Kind == Lost && n.Node == e.Node
-		caused := n.Kind == Joined && (cause == "node "+n.Node+" can run it" || cause == "node "+n.Node+" joined")
+		caused := n.Kind == Joined && (cause == api.ValidatedCause(n.Node) || cause == "node "+n.Node+" joined")
 		if (awaited || caused) && n.Time.After(at) && n.Time.Sub(at) < lag {
 			at = n.Time
 		}

@@ -106,7 +106,7 @@ func (rq *requests) route(r *Record, q record.Pending) (res api.Result, done boo
 		return api.ResultFencePending, true
 	case isFailback:
 		if r.Task == record.NoTask && !rq.Unmanaged(r) && !rq.Locked {
-			rq.cause = "node " + rq.NodeName(failback.Node) + " can run it"
+			rq.cause = api.ValidatedCause(rq.NodeName(failback.Node))
 			rq.lifecycle.failBack(r, failback.Node, true)
 		}
 		return 0, false
