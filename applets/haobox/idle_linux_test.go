@@ -44,8 +44,9 @@ func TestIdle(t *testing.T) {
 		{name: "no node of that name", args: "-y n9", fault: "'n9' is not a node"},
 		{name: "two nodes", args: "n2 n4", fault: "exactly one node"},
 		{name: "the name was typed", args: "n2", typed: "n2\n", out: "You confirmed",
-			logged: "fred as root on n1 says that n2 runs no"},
-		{name: "-y", args: "-y n4", out: "You confirmed", logged: "fred as root on n1 says that n4 runs no"},
+			logged: "fred as root on n1 confirmed that n2 is running no"},
+		{name: "-y", args: "-y n4", out: "You confirmed",
+			logged: "fred as root on n1 confirmed that n4 is running no"},
 		{name: "nobody waits for it", args: "-y n4", out: "No service is waiting for n4"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

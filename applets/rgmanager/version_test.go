@@ -109,7 +109,8 @@ func TestAnotherVersion(t *testing.T) {
 	}
 	want = append(want,
 		"the state of the group: incompatible version of rgmanager: it has version 9, and this one supports 8 to 8; "+
-			"rgmanager ends: install the same haobox release as on the other nodes, or stop rgmanager there first")
+			"rgmanager is exiting: install the same haobox release as on the other nodes, "+
+			"or stop rgmanager there first")
 	if diff := cmp.Diff(want, lines(n1, "version")); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}

@@ -87,9 +87,9 @@ func TestRelations(t *testing.T) {
 		{"name of a copy", ">", s("a", `copies="all"`) + s("a@n2", ""), "error: service:a@n2 is the name of", "a"},
 		{"two promotes", ">", pgCopies + pgRole +
 			`<service name="x"><promote service="pg"/><ip address="::2"/></service>`,
-			"error: line 1 promotes service:pg already", "pg db"},
+			"error: line 1 already promotes service:pg", "pg db"},
 		{"two spellings", ">", pgCopies + pgRole + `<service name="x"><promote service="service:pg"/></service>`,
-			"error: line 1 promotes service:pg already", "pg db"},
+			"error: line 1 already promotes service:pg", "pg db"},
 		{"promote nothing", ">", pgRole, `error: promotes "service:pg", which does not exist`, ""},
 		{"promote without copies", ">", s("pg", "") + pgRole,
 			"error: service:pg is not a clone, so it cannot be promoted", "pg"},

@@ -66,7 +66,7 @@ func TestSendAlert_Signed(t *testing.T) {
 	set("auth", "Bearer hush")
 	send("the secret key is missing") // and nothing goes out without a signature
 	set("key", "hush")
-	send("is not 24 bytes")
+	send("at least 24 bytes")
 	set("key", key("a")+" "+key("b"))
 	send("<nil>")
 	if path := <-calls; path != "/hush" || header.Get("Authorization") != "Bearer hush" ||

@@ -100,7 +100,7 @@ func TestTransaction_RollsBackWithoutASecret(t *testing.T) {
 		keystoretest.RemoveKey(t, n.Root)
 	}
 	c.n1.run(1, strings.NewReplacer(` passwd="right"`, "", "/good", "/fails").Replace(c.conf),
-		"apply -", "runs on n2 again")
+		"apply -", "is running on n2 again")
 }
 
 // With no worker left, the daemons finish the change themselves.

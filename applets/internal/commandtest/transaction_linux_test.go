@@ -140,7 +140,8 @@ func TestTransaction_RollsBack(t *testing.T) {
 		t.Errorf("the clients have waited for %d failed starts, want one", len(tried))
 	}
 	// The file of version 1 is not outdated by that. A start that does not last is no start.
-	c.n1.run(1, strings.Replace(c.conf, "/good", "/dies", 1), "apply -", "its status check fails", "runs on n2 again")
+	c.n1.run(1, strings.Replace(c.conf, "/good", "/dies", 1), "apply -", "its status check fails",
+		"is running on n2 again")
 	// A service that would wait for one that is stopped has not failed, but would be down all the same.
 	c.n1.run(1, "", "service set web depend=service:off --yes", "it depends on off, which is disabled")
 	c.n1.run(1, "", "config undo --yes", "no configuration from before version 1")
@@ -164,7 +165,7 @@ func TestTransaction_RollsBackToAFileWithFaults(t *testing.T) {
 	t.Parallel()
 	c := startThree(t, `name="off"`, `name="off" colour="red"`)
 	c.n1.run(1, strings.NewReplacer(` colour="red"`, "", "/good", "/dies").Replace(c.conf),
-		"apply -", "runs on n2 again")
+		"apply -", "is running on n2 again")
 }
 
 func TestTransaction_RestoresWhatWas(t *testing.T) {
@@ -174,7 +175,7 @@ func TestTransaction_RestoresWhatWas(t *testing.T) {
 	c.n1.run(0, more, "apply -")
 	c.n1.run(0, "", "service stop x")
 	broken := strings.Replace(c.conf, "/good", "/dies", 1)
-	c.n1.run(1, broken, "apply - --overwrite", "runs on n2 again")
+	c.n1.run(1, broken, "apply - --overwrite", "is running on n2 again")
 	c.n1.Await("disabled", "clustat", "-s", "x")
 	// A node that cannot see the services does not lead their change.
 	c.rgmanager["n1"].Signal(syscall.SIGTERM)
@@ -204,7 +205,8 @@ func TestTransaction_WhileRGManagersStart(t *testing.T) {
 	c.n1.Await("n1 1 Online, Local, rgmanager", "clustat")
 	c.n2.release()
 	// Only an owner that has been told of the service notices at once that this start does not last.
-	if out := wait(); !strings.Contains(out, "its status check fails") || !strings.Contains(out, "runs on n2 again") {
+	if out := wait(); !strings.Contains(out, "its status check fails") || !strings.Contains(out,
+		"is running on n2 again") {
 		t.Errorf("apply says:\n%s", out)
 	}
 }

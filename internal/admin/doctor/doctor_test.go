@@ -280,7 +280,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"an unused watchdog", plant(func(f *Facts) { f.Watchdog.Idle, f.Conf.Quorumd.Watchdog = true, "" }),
 			`^warning watchdog .* -> add watchdog="/dev/watchdog"`},
 		{"an old daemon", plant(func(f *Facts) { f.Replaced = []string{"ricci"} }),
-			`^warning daemons .* still runs as ricci -> .*haobox-restart`},
+			`^warning daemons .* still running as ricci -> .*haobox-restart`},
 		{"what another node reports", plant(func(f *Facts) {
 			for i, r := range f.Reports { // config checks the file of this node
 				f.Reports[i].Problems = []api.Problem{

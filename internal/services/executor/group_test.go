@@ -55,7 +55,7 @@ func TestReplica_BadCommands(t *testing.T) {
 		})
 		r.say(2, func(s state.Stamp) []byte { return append(state.LeavingMsg{}.Encode(s), 0) })
 	}
-	r.wantLog(1, "1: rgmanager of n2 is ignored")
+	r.wantLog(1, "1: Ignoring rgmanager on n2")
 	r.wantLog(2, "1: message 8 of node 2")
 }
 

@@ -480,7 +480,7 @@ func TestRole_Promotion(t *testing.T) {
 			return b.runSequence(func(seq *sequence) AgentEnded { return b.roles.promote(seq, b.role) })
 		}
 	}
-	const refused = "=> 1 the copy of service:pg is no longer known..."
+	const refused = "=> 1 the instance of service:pg is no longer known..."
 	playBench(t, 2, 1, []benchCase{
 		{"the pair is saved first", "reach, save, promote => 0", promotes(func(*bench) {})},
 		{"what others have beyond its data may be rewound", "true", func(b *bench) any {

@@ -81,7 +81,7 @@ func TestApply_PrimaryStays(t *testing.T) {
 func TestApply_Validated(t *testing.T) {
 	checkAnswers(t, lastDecision, []rule{
 		{"a refusal is noted", sends(2, ValidatedMsg{Service: "service:web", Reason: "no disk"}),
-			"lnx2 cannot run it: no disk | it was asked before"},
+			"lnx2 cannot run it: no disk | the next node was checked before"},
 		{"consent is not", sends(2, ValidatedMsg{Service: "service:web", OK: true}), ""},
 	})
 }

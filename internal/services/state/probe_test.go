@@ -15,7 +15,7 @@ func TestProbe_Rules(t *testing.T) {
 		{"one that has failed is waited for", story(nodeFails(2), missed),
 			webRuns + ", asks [2 3] | it may run on lnx2"},
 		{"a guest is found", story(missed, func(w *world) { w.says(2, ReportProbed, ReportMsg{OK: true}) }),
-			"web started on 2 | the nodes were probed for service:web: it runs there already"},
+			"web started on 2 | the nodes were probed for service:web: it is already running there"},
 		{"a new one is nowhere", story(isGuest, isStopped, func(w *world) { w.web.LocationKnown = false },
 			asks("enable", 1), timerFires, notOn(2, 3)),
 			"web starting on 1, not known | enable from node 3: no other member is running it"},
