@@ -66,8 +66,11 @@ func prose(name, text string) string {
 // oldLines are messages of the original programs. Scripts read them, so they stay.
 var oldLines = []string{"can not be set together", "can not be longer than 8", "can not inherit", "can not start."}
 
+// goodEnglish removes what contains a rejected phrase, and is right all the same.
+var goodEnglish = strings.NewReplacer("there is no ", "", " on standby", "")
+
 func stilted(text string, list []phrase) (found []phrase) {
-	text = strings.ReplaceAll(strings.ToLower(text), "there is no ", "") // good English
+	text = goodEnglish.Replace(strings.ToLower(text))
 	for _, old := range oldLines {
 		text = strings.ReplaceAll(text, old, "")
 	}

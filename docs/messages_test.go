@@ -46,8 +46,8 @@ var messagePhrases = []phrase{
 // identifiers matches what is not prose in a string: a single word, such as a key, and paths and struct tags.
 var identifiers = regexp.MustCompile(`^\S*$|\S*/\S*|\w+:"[^"]*"`)
 
-// wireValues are sent to other nodes, so they stay.
-var wireValues = []string{"in force"}
+// notMessages are a value that is sent to other nodes, and a field in the dump of a record.
+var notMessages = []string{"in force", ", heir "}
 
 // messages returns the strings of a Go source without identifiers, one per line. Concatenated literals are joined.
 func messages(source []byte) string {
@@ -61,7 +61,7 @@ func messages(source []byte) string {
 			part, _ := strconv.Unquote(literal) // The compiler has checked it.
 			parts = append(parts, part)
 		} else if kind != token.ADD && parts != nil {
-			if text := strings.Join(parts, ""); !slices.Contains(wireValues, text) {
+			if text := strings.Join(parts, ""); !slices.Contains(notMessages, text) {
 				all.WriteString(identifiers.ReplaceAllString(text, "-") + "\n")
 			}
 			parts = nil

@@ -88,7 +88,7 @@ func unknownSubcommand(c *cli.Context, group *cli.Command, word string) error {
 			others[row[0]] = []string{verb}
 		}
 	}
-	return usage(c, "unknown command '%s'%s", word, cmp.Or(didYouMean(similar(word, group.Subcommands, others)),
+	return usage(c, "there is no '%s' command%s", word, cmp.Or(didYouMean(similar(word, group.Subcommands, others)),
 		"; use one of: "+strings.Join(visibleNames(group.Subcommands), ", ")))
 }
 

@@ -11,18 +11,18 @@
       <content type="string"/>
     </parameter>
     <parameter name="sybase_home" unique="1" required="1">
-      <longdesc lang="en">Home folder of the installation.</longdesc>
-      <shortdesc lang="en">Home folder of the installation</shortdesc>
+      <longdesc lang="en">Home directory of the installation.</longdesc>
+      <shortdesc lang="en">Home directory of the installation</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="sybase_ase" unique="1" required="1">
-      <longdesc lang="en">Folder of the server.</longdesc>
-      <shortdesc lang="en">Folder of the server</shortdesc>
+      <longdesc lang="en">Directory of the server.</longdesc>
+      <shortdesc lang="en">Directory of the server</shortdesc>
       <content type="string" default="ASE-15_0"/>
     </parameter>
     <parameter name="sybase_ocs" unique="1" required="1">
-      <longdesc lang="en">Folder of the clients.</longdesc>
-      <shortdesc lang="en">Folder of the clients</shortdesc>
+      <longdesc lang="en">Directory of the clients.</longdesc>
+      <shortdesc lang="en">Directory of the clients</shortdesc>
       <content type="string" default="OCS-15_0"/>
     </parameter>
     <parameter name="server_name" unique="1" required="1">
@@ -46,13 +46,13 @@
       <content type="string" default="sybase"/>
     </parameter>
     <parameter name="shutdown_timeout" unique="1" required="1">
-      <longdesc lang="en">Seconds to wait for the end on stop.</longdesc>
-      <shortdesc lang="en">Seconds to wait for the end on stop</shortdesc>
+      <longdesc lang="en">Seconds to wait for the server to stop.</longdesc>
+      <shortdesc lang="en">Seconds to wait for the server to stop</shortdesc>
       <content type="integer"/>
     </parameter>
     <parameter name="start_timeout" unique="1" required="1">
-      <longdesc lang="en">Seconds to wait for the start.</longdesc>
-      <shortdesc lang="en">Seconds to wait for the start</shortdesc>
+      <longdesc lang="en">Seconds to wait for the server to start.</longdesc>
+      <shortdesc lang="en">Seconds to wait for the server to start</shortdesc>
       <content type="integer"/>
     </parameter>
     <parameter name="deep_probe_timeout" unique="1" required="1">

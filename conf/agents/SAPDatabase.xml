@@ -11,13 +11,13 @@
       <content type="string"/>
     </parameter>
     <parameter name="DIR_EXECUTABLE">
-      <longdesc lang="en">Folder of the programs.</longdesc>
-      <shortdesc lang="en">Folder of the programs</shortdesc>
+      <longdesc lang="en">Directory of the programs.</longdesc>
+      <shortdesc lang="en">Directory of the programs</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="DBTYPE" required="1">
       <longdesc lang="en">ORA, ADA or DB6.</longdesc>
-      <shortdesc lang="en">ORA</shortdesc>
+      <shortdesc lang="en">Database type</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="NETSERVICENAME">
@@ -46,13 +46,13 @@
       <content type="boolean" default="false"/>
     </parameter>
     <parameter name="DIR_BOOTSTRAP">
-      <longdesc lang="en">Folder of the bootstrap files.</longdesc>
-      <shortdesc lang="en">Folder of the bootstrap files</shortdesc>
+      <longdesc lang="en">Directory of the bootstrap files.</longdesc>
+      <shortdesc lang="en">Directory of the bootstrap files</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="DIR_SECSTORE">
-      <longdesc lang="en">Folder of the secure store.</longdesc>
-      <shortdesc lang="en">Folder of the secure store</shortdesc>
+      <longdesc lang="en">Directory of the secure store.</longdesc>
+      <shortdesc lang="en">Directory of the secure store</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="DB_JARS">

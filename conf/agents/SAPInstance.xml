@@ -11,13 +11,13 @@
       <content type="string"/>
     </parameter>
     <parameter name="DIR_EXECUTABLE">
-      <longdesc lang="en">Folder of the programs.</longdesc>
-      <shortdesc lang="en">Folder of the programs</shortdesc>
+      <longdesc lang="en">Directory of the programs.</longdesc>
+      <shortdesc lang="en">Directory of the programs</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="DIR_PROFILE">
-      <longdesc lang="en">Folder of the profiles.</longdesc>
-      <shortdesc lang="en">Folder of the profiles</shortdesc>
+      <longdesc lang="en">Directory of the profiles.</longdesc>
+      <shortdesc lang="en">Directory of the profiles</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="START_PROFILE">

@@ -27,12 +27,12 @@
     </parameter>
     <parameter name="httpd_options">
       <longdesc lang="en">Extra options. Quotes group words; nothing is expanded.</longdesc>
-      <shortdesc lang="en">More options of the program</shortdesc>
+      <shortdesc lang="en">Additional options for the program</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="shutdown_wait">
       <longdesc lang="en">Seconds to wait for the server to exit on stop; 0 means the default.</longdesc>
-      <shortdesc lang="en">Seconds to wait for the end of the service on stop</shortdesc>
+      <shortdesc lang="en">Seconds to wait for the server to stop</shortdesc>
       <content type="integer" default="20"/>
     </parameter>
     <parameter name="service_name" inherit="service%name">

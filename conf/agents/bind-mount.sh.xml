@@ -2,7 +2,7 @@
 <!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd">
 <resource-agent name="bind-mount">
   <version>1.0</version>
-  <longdesc lang="en">Mounts a folder in a second place.</longdesc>
+  <longdesc lang="en">Mounts a directory in a second place.</longdesc>
   <shortdesc lang="en">A bind mount</shortdesc>
   <parameters>
     <parameter name="name" primary="1" unique="1">
@@ -11,18 +11,18 @@
       <content type="string"/>
     </parameter>
     <parameter name="mountpoint" unique="1" required="1">
-      <longdesc lang="en">Where it is mounted.</longdesc>
-      <shortdesc lang="en">Where it is mounted</shortdesc>
+      <longdesc lang="en">Mount point.</longdesc>
+      <shortdesc lang="en">Mount point</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="source" required="1">
-      <longdesc lang="en">Folder to mount.</longdesc>
-      <shortdesc lang="en">Folder to mount</shortdesc>
+      <longdesc lang="en">Directory to mount.</longdesc>
+      <shortdesc lang="en">Directory to mount</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="force_unmount">
-      <longdesc lang="en">Kill the processes that hold it when it does not unmount.</longdesc>
-      <shortdesc lang="en">Kill the processes that hold it when it does not unmount</shortdesc>
+      <longdesc lang="en">Kill the processes that prevent unmounting.</longdesc>
+      <shortdesc lang="en">Kill the processes that prevent unmounting</shortdesc>
       <content type="boolean"/>
     </parameter>
   </parameters>

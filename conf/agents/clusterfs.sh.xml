@@ -12,7 +12,7 @@
     </parameter>
     <parameter name="mountpoint" unique="1" required="1">
       <longdesc lang="en">The mount point; it is created if it is missing.</longdesc>
-      <shortdesc lang="en">Where it is mounted</shortdesc>
+      <shortdesc lang="en">Mount point</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="device" unique="1" required="1">
@@ -37,12 +37,12 @@
     </parameter>
     <parameter name="self_fence">
       <longdesc lang="en">1: reboot the node if the unmount fails.</longdesc>
-      <shortdesc lang="en">Reboot the node when it does not unmount</shortdesc>
+      <shortdesc lang="en">Reboot the node if unmounting fails</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="fsid">
       <longdesc lang="en">Used by nested NFS exports; ignored here.</longdesc>
-      <shortdesc lang="en">File system id for NFS exports below</shortdesc>
+      <shortdesc lang="en">File system ID for its NFS exports</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="nfslock" inherit="service%nfslock">

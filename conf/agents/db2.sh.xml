@@ -11,8 +11,8 @@
       <content type="string"/>
     </parameter>
     <parameter name="dblist">
-      <longdesc lang="en">Names of the databases, separated by blanks.</longdesc>
-      <shortdesc lang="en">Names of the databases, separated by blanks</shortdesc>
+      <longdesc lang="en">Names of the databases, separated by spaces.</longdesc>
+      <shortdesc lang="en">Names of the databases, separated by spaces</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="admin">

@@ -12,7 +12,7 @@
     </parameter>
     <parameter name="mountpoint" unique="1" required="1">
       <longdesc lang="en">The mount point; it is created if it is missing.</longdesc>
-      <shortdesc lang="en">Where it is mounted</shortdesc>
+      <shortdesc lang="en">Mount point</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="device" unique="1" required="1">
@@ -27,17 +27,17 @@
     </parameter>
     <parameter name="force_unmount">
       <longdesc lang="en">1: kill the processes that use the file system, including those in containers, and release anything else that keeps it busy.</longdesc>
-      <shortdesc lang="en">Kill the processes that hold the file system when it does not unmount</shortdesc>
+      <shortdesc lang="en">Kill the processes that prevent unmounting</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="quick_status">
       <longdesc lang="en">1: check only the mount table.</longdesc>
-      <shortdesc lang="en">Look at the mount table alone in checks</shortdesc>
+      <shortdesc lang="en">Check only the mount table</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="self_fence">
       <longdesc lang="en">1: reboot the node if the unmount fails.</longdesc>
-      <shortdesc lang="en">Reboot the node when it does not unmount</shortdesc>
+      <shortdesc lang="en">Reboot the node if unmounting fails</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="nfslock" inherit="nfslock">
@@ -47,7 +47,7 @@
     </parameter>
     <parameter name="fsid">
       <longdesc lang="en">Used by nested NFS exports; ignored here.</longdesc>
-      <shortdesc lang="en">File system id for NFS exports below</shortdesc>
+      <shortdesc lang="en">File system ID for its NFS exports</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="force_fsck">

@@ -32,7 +32,7 @@
     </parameter>
     <parameter name="sleep_time">
       <longdesc lang="en">Another spelling of sleeptime.</longdesc>
-      <shortdesc lang="en">Other spelling of sleeptime</shortdesc>
+      <shortdesc lang="en">Alias of sleeptime</shortdesc>
       <content type="integer"/>
     </parameter>
     <parameter name="disable_rdisc">
@@ -42,7 +42,7 @@
     </parameter>
     <parameter name="prefer_interface">
       <longdesc lang="en">Use this interface. If the address states its prefix length, the interface needs no address of the same network.</longdesc>
-      <shortdesc lang="en">Interface to use if several fit</shortdesc>
+      <shortdesc lang="en">Interface to use if several match</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="update_source">
@@ -52,7 +52,7 @@
     </parameter>
     <parameter name="check_duplicate">
       <longdesc lang="en">0 or no: do not probe for duplicates. By default the agent probes for 0.06 seconds before adding the address, and for 0.8 seconds afterwards. rgmanager(8) skips the first probe if it removed the address from this interface within the last second, as it does to restart a service.</longdesc>
-      <shortdesc lang="en">Ask the neighbours before the address is added</shortdesc>
+      <shortdesc lang="en">Check for a duplicate address before adding it</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="arp_refresh">

@@ -22,7 +22,7 @@
     </parameter>
     <parameter name="self_fence">
       <longdesc lang="en">1: reboot the node if deactivation fails.</longdesc>
-      <shortdesc lang="en">Reboot the node when it does not deactivate</shortdesc>
+      <shortdesc lang="en">Reboot the node if deactivation fails</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="nfslock" inherit="service%nfslock">

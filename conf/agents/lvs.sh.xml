@@ -52,12 +52,12 @@
     </parameter>
     <parameter name="check_path" reconfig="1">
       <longdesc lang="en">The page that the HTTP check requests.</longdesc>
-      <shortdesc lang="en">Page of the http check</shortdesc>
+      <shortdesc lang="en">URL path of the HTTP check</shortdesc>
       <content type="string" default="/"/>
     </parameter>
     <parameter name="check_timeout" reconfig="1">
       <longdesc lang="en">The timeout for one attempt, from 1 to 10 seconds.</longdesc>
-      <shortdesc lang="en">Seconds for one try of a check</shortdesc>
+      <shortdesc lang="en">Timeout of each check, in seconds</shortdesc>
       <content type="integer" default="2"/>
     </parameter>
     <parameter name="sync_interface" reconfig="1">
@@ -67,7 +67,7 @@
     </parameter>
     <parameter name="sync_id" reconfig="1">
       <longdesc lang="en">A number from 1 to 255 that distinguishes the clusters on that network.</longdesc>
-      <shortdesc lang="en">Number of the connection sync</shortdesc>
+      <shortdesc lang="en">ID of the connection sync</shortdesc>
       <content type="integer" default="1"/>
     </parameter>
   </parameters>

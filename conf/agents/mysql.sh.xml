@@ -22,17 +22,17 @@
     </parameter>
     <parameter name="mysqld_options">
       <longdesc lang="en">Extra options.</longdesc>
-      <shortdesc lang="en">More options of the server</shortdesc>
+      <shortdesc lang="en">Additional options for the server</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="shutdown_wait">
       <longdesc lang="en">Seconds to wait for the server to exit on stop; 0 means the default.</longdesc>
-      <shortdesc lang="en">Seconds to wait for the end of the service on stop</shortdesc>
+      <shortdesc lang="en">Seconds to wait for the server to stop</shortdesc>
       <content type="integer" default="20"/>
     </parameter>
     <parameter name="startup_wait">
       <longdesc lang="en">Seconds to wait for the first response; 0 means the default. A server that is still busy at that point, for example with crash recovery, gets up to an hour. Under Pacemaker, the start timeout limits the wait.</longdesc>
-      <shortdesc lang="en">Seconds to wait for the server on start</shortdesc>
+      <shortdesc lang="en">Seconds to wait for the server to start</shortdesc>
       <content type="integer" default="300"/>
     </parameter>
     <parameter name="service_name" inherit="service%name">

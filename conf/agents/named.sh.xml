@@ -22,12 +22,12 @@
     </parameter>
     <parameter name="named_working_dir">
       <longdesc lang="en">Working directory. If the default is missing, /var/cache/bind is used.</longdesc>
-      <shortdesc lang="en">Working folder</shortdesc>
+      <shortdesc lang="en">Working directory</shortdesc>
       <content type="string" default="/var/named"/>
     </parameter>
     <parameter name="named_options">
       <longdesc lang="en">Extra options.</longdesc>
-      <shortdesc lang="en">More options of the server</shortdesc>
+      <shortdesc lang="en">Additional options for the server</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="update_source">
@@ -37,7 +37,7 @@
     </parameter>
     <parameter name="shutdown_wait">
       <longdesc lang="en">Seconds to wait for the server to exit on stop; 0 means the default.</longdesc>
-      <shortdesc lang="en">Seconds to wait for the end of the service on stop</shortdesc>
+      <shortdesc lang="en">Seconds to wait for the server to stop</shortdesc>
       <content type="integer" default="5"/>
     </parameter>
     <parameter name="service_name" inherit="service%name">

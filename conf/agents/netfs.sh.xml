@@ -12,7 +12,7 @@
     </parameter>
     <parameter name="mountpoint" unique="1" required="1">
       <longdesc lang="en">The mount point; it is created if it is missing.</longdesc>
-      <shortdesc lang="en">Where it is mounted</shortdesc>
+      <shortdesc lang="en">Mount point</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="host" required="1">
@@ -27,7 +27,7 @@
     </parameter>
     <parameter name="fstype">
       <longdesc lang="en">nfs (the default), nfs4 or cifs.</longdesc>
-      <shortdesc lang="en">nfs</shortdesc>
+      <shortdesc lang="en">Type of the file system</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="no_unmount">
@@ -37,7 +37,7 @@
     </parameter>
     <parameter name="force_unmount">
       <longdesc lang="en">1: kill the processes that use the file system, and use umount -f for NFS.</longdesc>
-      <shortdesc lang="en">Kill the processes that hold the file system when it does not unmount</shortdesc>
+      <shortdesc lang="en">Kill the processes that prevent unmounting</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="options">

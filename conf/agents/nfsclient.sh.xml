@@ -47,7 +47,7 @@
     </parameter>
     <parameter name="use_cache" inherit="service%nfs_client_cache">
       <longdesc lang="en">1: cache the export table for 30 seconds.</longdesc>
-      <shortdesc lang="en">Share one reading of the export table</shortdesc>
+      <shortdesc lang="en">Cache the export table</shortdesc>
       <content type="boolean"/>
     </parameter>
   </parameters>

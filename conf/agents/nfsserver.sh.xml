@@ -17,7 +17,7 @@
     </parameter>
     <parameter name="nfspath">
       <longdesc lang="en">State directory below that path.</longdesc>
-      <shortdesc lang="en">Folder for the state below it</shortdesc>
+      <shortdesc lang="en">State directory on that file system</shortdesc>
       <content type="string" default=".clumanager/nfs"/>
     </parameter>
     <parameter name="statdport">

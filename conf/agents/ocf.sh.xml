@@ -22,12 +22,12 @@
     </parameter>
     <parameter name="validate" reconfig="1">
       <longdesc lang="en">0: do not run the agent's validate-all before a move or a restart. In some agents, this check fails even though the resource works; their service could then be moved only with "haobox service move --force", and would never fail back to a preferred node. Changing this restarts nothing.</longdesc>
-      <shortdesc lang="en">Ask the agent before a move</shortdesc>
+      <shortdesc lang="en">Validate the resource before a move</shortdesc>
       <content type="boolean" default="1"/>
     </parameter>
     <parameter name="promotable">
       <longdesc lang="en">0: the agent has no roles, so promote.sh(8) leaves this resource alone.</longdesc>
-      <shortdesc lang="en">A promote acts on this resource</shortdesc>
+      <shortdesc lang="en">Include this resource in a promotion</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="service_name" inherit="service%name">

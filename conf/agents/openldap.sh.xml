@@ -21,13 +21,13 @@
       <content type="string" default="ldap:///"/>
     </parameter>
     <parameter name="slapd_options">
-      <longdesc lang="en">More options of the server.</longdesc>
-      <shortdesc lang="en">More options of the server</shortdesc>
+      <longdesc lang="en">Additional options for the server.</longdesc>
+      <shortdesc lang="en">Additional options for the server</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="shutdown_wait">
-      <longdesc lang="en">Seconds to wait for the end of the service on stop.</longdesc>
-      <shortdesc lang="en">Seconds to wait for the end of the service on stop</shortdesc>
+      <longdesc lang="en">Seconds to wait for the server to stop.</longdesc>
+      <shortdesc lang="en">Seconds to wait for the server to stop</shortdesc>
       <content type="integer" default="20"/>
     </parameter>
     <parameter name="service_name" inherit="service%name">

@@ -16,13 +16,13 @@
       <content type="string"/>
     </parameter>
     <parameter name="home" required="1">
-      <longdesc lang="en">Home folder of the installation.</longdesc>
-      <shortdesc lang="en">Home folder of the installation</shortdesc>
+      <longdesc lang="en">Home directory of the installation.</longdesc>
+      <shortdesc lang="en">Home directory of the installation</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="listeners">
-      <longdesc lang="en">Names of the listeners that belong to the instance, separated by blanks.</longdesc>
-      <shortdesc lang="en">Names of the listeners that belong to the instance, separated by blanks</shortdesc>
+      <longdesc lang="en">Names of the listeners that belong to the instance, separated by spaces.</longdesc>
+      <shortdesc lang="en">Names of the listeners that belong to the instance, separated by spaces</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="vhost">
@@ -36,8 +36,8 @@
       <content type="string"/>
     </parameter>
     <parameter name="tns_admin">
-      <longdesc lang="en">Folder with tnsnames.ora, listener.ora and sqlnet.ora.</longdesc>
-      <shortdesc lang="en">Folder with tnsnames.ora, listener.ora and sqlnet.ora</shortdesc>
+      <longdesc lang="en">Directory with tnsnames.ora, listener.ora and sqlnet.ora.</longdesc>
+      <shortdesc lang="en">Directory with tnsnames.ora, listener.ora and sqlnet.ora</shortdesc>
       <content type="string"/>
     </parameter>
   </parameters>

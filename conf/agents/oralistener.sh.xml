@@ -16,13 +16,13 @@
       <content type="string"/>
     </parameter>
     <parameter name="home" required="1">
-      <longdesc lang="en">Home folder of the installation.</longdesc>
-      <shortdesc lang="en">Home folder of the installation</shortdesc>
+      <longdesc lang="en">Home directory of the installation.</longdesc>
+      <shortdesc lang="en">Home directory of the installation</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="tns_admin">
-      <longdesc lang="en">Folder with tnsnames.ora, listener.ora and sqlnet.ora.</longdesc>
-      <shortdesc lang="en">Folder with tnsnames.ora, listener.ora and sqlnet.ora</shortdesc>
+      <longdesc lang="en">Directory with tnsnames.ora, listener.ora and sqlnet.ora.</longdesc>
+      <shortdesc lang="en">Directory with tnsnames.ora, listener.ora and sqlnet.ora</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="service_name" inherit="service%name">

@@ -3,7 +3,7 @@
 <resource-agent name="ping">
   <version>1.0</version>
   <longdesc lang="en">Fails when none of its hosts answers a ping. Put it in a clone, and let other services prefer or require that clone.</longdesc>
-  <shortdesc lang="en">The connection to other hosts</shortdesc>
+  <shortdesc lang="en">Connectivity to other hosts</shortdesc>
   <parameters>
     <parameter name="name" primary="1">
       <longdesc lang="en">Name of the resource.</longdesc>

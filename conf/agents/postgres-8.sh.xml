@@ -32,7 +32,7 @@
     </parameter>
     <parameter name="startup_wait">
       <longdesc lang="en">Seconds to wait for the first response; 0 means the default. A server that is still busy at that point, for example with crash recovery, gets up to an hour. Under Pacemaker, the start timeout limits the wait.</longdesc>
-      <shortdesc lang="en">Seconds to wait for the server on start</shortdesc>
+      <shortdesc lang="en">Seconds to wait for the server to start</shortdesc>
       <content type="integer" default="300"/>
     </parameter>
     <parameter name="service_name" inherit="service%name">

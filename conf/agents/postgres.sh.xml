@@ -12,7 +12,7 @@
     </parameter>
     <parameter name="data" unique="1" required="1">
       <longdesc lang="en">The data directory, on the node's own disk. It should not be a mount point, because the agent keeps old data next to it.</longdesc>
-      <shortdesc lang="en">The data folder</shortdesc>
+      <shortdesc lang="en">The data directory</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="port">
@@ -27,27 +27,27 @@
     </parameter>
     <parameter name="password">
       <longdesc lang="en">The password of the role haobox, as secret:NAME. When it changes, the agent gives it to the role and to the standbys, without a restart.</longdesc>
-      <shortdesc lang="en">Password for the replication</shortdesc>
+      <shortdesc lang="en">Replication password</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="sslmode">
       <longdesc lang="en">How a standby verifies the primary: prefer, require, verify-ca or verify-full. With verify-full, the certificate must have the name of the node, or its address if that is a host name. The setting applies to the WAL receiver and to all programs that the agent runs.</longdesc>
-      <shortdesc lang="en">TLS for the replication</shortdesc>
+      <shortdesc lang="en">TLS mode for replication</shortdesc>
       <content type="string" default="prefer"/>
     </parameter>
     <parameter name="sslrootcert">
       <longdesc lang="en">The file of certificate authorities that sign the servers' certificates.</longdesc>
-      <shortdesc lang="en">Authorities for the replication</shortdesc>
+      <shortdesc lang="en">CA certificates for replication</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="sslcert">
       <longdesc lang="en">The certificate that a standby presents, if pg_hba.conf asks for one.</longdesc>
-      <shortdesc lang="en">Client certificate for the replication</shortdesc>
+      <shortdesc lang="en">Client certificate for replication</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="sslkey">
       <longdesc lang="en">The key of sslcert. Keep these files, and those of the server, outside the data directory.</longdesc>
-      <shortdesc lang="en">Client key for the replication</shortdesc>
+      <shortdesc lang="en">Client key for replication</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="rebuild">
@@ -77,7 +77,7 @@
     </parameter>
     <parameter name="bindir">
       <longdesc lang="en">The directory of pg_ctl(1), if it is not where packages put it.</longdesc>
-      <shortdesc lang="en">Folder of PostgreSQL's programs</shortdesc>
+      <shortdesc lang="en">Directory of PostgreSQL's programs</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="systemd_unit" reconfig="1">

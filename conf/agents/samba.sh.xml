@@ -17,17 +17,17 @@
     </parameter>
     <parameter name="smbd_options">
       <longdesc lang="en">Extra options for smbd.</longdesc>
-      <shortdesc lang="en">More options of smbd</shortdesc>
+      <shortdesc lang="en">Additional options for smbd</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="nmbd_options">
       <longdesc lang="en">Extra options for nmbd.</longdesc>
-      <shortdesc lang="en">More options of nmbd</shortdesc>
+      <shortdesc lang="en">Additional options for nmbd</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="shutdown_wait">
       <longdesc lang="en">Seconds to wait for the server to exit on stop; 0 means the default.</longdesc>
-      <shortdesc lang="en">Seconds to wait for the end of the service on stop</shortdesc>
+      <shortdesc lang="en">Seconds to wait for the server to stop</shortdesc>
       <content type="integer" default="20"/>
     </parameter>
     <parameter name="service_name" inherit="service%name">

@@ -36,13 +36,13 @@
       <content type="boolean" default="0"/>
     </parameter>
     <parameter name="nfs_client_cache">
-      <longdesc lang="en">Let NFS clients share one reading of the export table for 30 seconds.</longdesc>
-      <shortdesc lang="en">Let NFS clients share one reading of the export table for 30 seconds</shortdesc>
+      <longdesc lang="en">Cache the NFS export table for 30 seconds.</longdesc>
+      <shortdesc lang="en">Cache the NFS export table for 30 seconds</shortdesc>
       <content type="boolean" default="0"/>
     </parameter>
     <parameter name="recovery" reconfig="1">
       <longdesc lang="en">What to do when the service fails: restart, relocate, disable, restart-disable or fence.</longdesc>
-      <shortdesc lang="en">What to do when the service fails: restart</shortdesc>
+      <shortdesc lang="en">Recovery policy</shortdesc>
       <content type="string" default="restart"/>
     </parameter>
     <parameter name="depend">
@@ -52,7 +52,7 @@
     </parameter>
     <parameter name="depend_mode">
       <longdesc lang="en">hard: stop when the dependency stops; ordered: stop before it does, and keep the node while it restarts; soft: only start after it.</longdesc>
-      <shortdesc lang="en">hard: stop when the dependency stops</shortdesc>
+      <shortdesc lang="en">Dependency mode</shortdesc>
       <content type="string" default="hard"/>
     </parameter>
     <parameter name="max_restarts">
@@ -82,12 +82,12 @@
     </parameter>
     <parameter name="prefer" reconfig="1">
       <longdesc lang="en">Prefer nodes where more of these conditions are true, and move when another node is better. Earlier conditions take precedence.</longdesc>
-      <shortdesc lang="en">Conditions that make a node better</shortdesc>
+      <shortdesc lang="en">Conditions for preferring a node</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="prefer_at_start" reconfig="1">
       <longdesc lang="en">Like prefer, but applied only when it has to start anyway.</longdesc>
-      <shortdesc lang="en">Conditions that make a node better for a start</shortdesc>
+      <shortdesc lang="en">Conditions for preferring a node, only at a start</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="after" reconfig="1">
@@ -97,7 +97,7 @@
     </parameter>
     <parameter name="uses" reconfig="1">
       <longdesc lang="en">How much of a node's capacity it uses, such as memory=8 cpu=2.</longdesc>
-      <shortdesc lang="en">What it takes of the capacity of a node</shortdesc>
+      <shortdesc lang="en">Node capacity that the service uses</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="on_standby" reconfig="1">

@@ -3,7 +3,7 @@
 <resource-agent name="smb">
   <version>1.0</version>
   <longdesc lang="en">Runs a Samba server with a configuration made once from the addresses and file systems of the service.</longdesc>
-  <shortdesc lang="en">A Samba server of the old kind</shortdesc>
+  <shortdesc lang="en">A Samba server (legacy agent)</shortdesc>
   <parameters>
     <parameter name="name" primary="1" unique="1">
       <longdesc lang="en">Name of the server.</longdesc>

@@ -26,13 +26,13 @@
       <content type="string"/>
     </parameter>
     <parameter name="catalina_base">
-      <longdesc lang="en">Base folder.</longdesc>
-      <shortdesc lang="en">Base folder</shortdesc>
+      <longdesc lang="en">Base directory.</longdesc>
+      <shortdesc lang="en">Base directory</shortdesc>
       <content type="string" default="/usr/share/tomcat6"/>
     </parameter>
     <parameter name="shutdown_wait">
-      <longdesc lang="en">Seconds to wait for the end of the service on stop.</longdesc>
-      <shortdesc lang="en">Seconds to wait for the end of the service on stop</shortdesc>
+      <longdesc lang="en">Seconds to wait for the server to stop.</longdesc>
+      <shortdesc lang="en">Seconds to wait for the server to stop</shortdesc>
       <content type="integer" default="30"/>
     </parameter>
     <parameter name="service_name" inherit="service%name">

@@ -32,7 +32,7 @@
     </parameter>
     <parameter name="recovery" reconfig="1">
       <longdesc lang="en">What to do when the guest fails: restart, relocate, disable, restart-disable or fence.</longdesc>
-      <shortdesc lang="en">What to do when the guest fails: restart</shortdesc>
+      <shortdesc lang="en">Recovery policy</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="migration_mapping" reconfig="1">
@@ -57,12 +57,12 @@
     </parameter>
     <parameter name="path">
       <longdesc lang="en">Colon-separated directories that hold such descriptions, as NAME or NAME.xml.</longdesc>
-      <shortdesc lang="en">Folders with guest configurations</shortdesc>
+      <shortdesc lang="en">Directories with guest configurations</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="snapshot">
       <longdesc lang="en">File, or directory, to save the guest to on stop. The state of its disks is recorded beside it, in a file that ends in .disks.</longdesc>
-      <shortdesc lang="en">Folder where the guest is saved on stop</shortdesc>
+      <shortdesc lang="en">Directory where the guest is saved on stop</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="depend">
@@ -72,7 +72,7 @@
     </parameter>
     <parameter name="depend_mode">
       <longdesc lang="en">hard: stop when the dependency stops; ordered: stop before it does, and keep the node while it restarts; soft: only start after it.</longdesc>
-      <shortdesc lang="en">hard: stop when the dependency stops</shortdesc>
+      <shortdesc lang="en">Dependency mode</shortdesc>
       <content type="string" default="hard"/>
     </parameter>
     <parameter name="max_restarts" reconfig="1">
@@ -107,12 +107,12 @@
     </parameter>
     <parameter name="migrate_options">
       <longdesc lang="en">Extra options for virsh migrate.</longdesc>
-      <shortdesc lang="en">More options for the migration</shortdesc>
+      <shortdesc lang="en">Additional migration options</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="tunnelled">
       <longdesc lang="en">1: migrate through libvirt's connection.</longdesc>
-      <shortdesc lang="en">Migrate through the connection of libvirt</shortdesc>
+      <shortdesc lang="en">Tunnel the migration through libvirt</shortdesc>
       <content type="boolean"/>
     </parameter>
     <parameter name="no_kill">
@@ -127,12 +127,12 @@
     </parameter>
     <parameter name="prefer" reconfig="1">
       <longdesc lang="en">Prefer nodes where more of these conditions are true, and move when another node is better. Earlier conditions take precedence.</longdesc>
-      <shortdesc lang="en">Conditions that make a node better</shortdesc>
+      <shortdesc lang="en">Conditions for preferring a node</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="prefer_at_start" reconfig="1">
       <longdesc lang="en">Like prefer, but applied only when it has to start anyway.</longdesc>
-      <shortdesc lang="en">Conditions that make a node better for a start</shortdesc>
+      <shortdesc lang="en">Conditions for preferring a node, only at a start</shortdesc>
       <content type="string"/>
     </parameter>
     <parameter name="after" reconfig="1">
@@ -142,7 +142,7 @@
     </parameter>
     <parameter name="uses" reconfig="1">
       <longdesc lang="en">How much of a node's capacity it uses, such as memory=8 cpu=2.</longdesc>
-      <shortdesc lang="en">What it takes of the capacity of a node</shortdesc>
+      <shortdesc lang="en">Node capacity that the service uses</shortdesc>
       <content type="string"/>
     </parameter>
   </parameters>

@@ -58,7 +58,7 @@ func (w *world) healthyBut() bool {
 // handOver returns the requests that take a service from the cluster, and those that give it back.
 func (w *world) handOver(s *service) (leave, resume []state.Request) {
 	if w.chance(40) {
-		w.count("moves while disarmed")
+		w.count("moves in maintenance mode")
 		return []state.Request{state.Disarm{Until: w.now().Add(time.Hour).Unix()}}, []state.Request{state.Arm{}}
 	}
 	w.count("moves while frozen")

@@ -161,7 +161,7 @@ func (d *database) attend() {
 	for _, r := range d.replicas {
 		switch {
 		case waits && d.everPromoted && g.Replication.Primary != "" && g.Replication.On(r.h.name).Complete:
-			w.count("promotions on a person's word")
+			w.count("promotions by an administrator")
 			w.sendRequest(h, state.Promote{Service: role.name, Node: r.h.id})
 		case !w.faultsOver:
 			continue

@@ -91,7 +91,7 @@ func (w *world) recordRequest(p *rgmanagerProcess, r state.Request) func(executo
 func (ck *checker) checkDisabled(h *host, s *service) {
 	for _, c := range ck.w.decisions {
 		if c.confirmedBy == h && c.decisionSubject == (decisionSubject{kind: state.SettingDisabled, service: s.name}) {
-			ck.w.violation("decided", "%s starts %s, which a person has disabled there", h.name, s.name)
+			ck.w.violation("decided", "%s starts %s, which an administrator has disabled there", h.name, s.name)
 		}
 	}
 }

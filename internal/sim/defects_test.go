@@ -132,7 +132,7 @@ func TestDefects(t *testing.T) {
 func TestByHand(t *testing.T) {
 	t.Parallel()
 	_, counts := play(t, 2000, 20, handSeeds(t))
-	for _, name := range []string{"moves while frozen", "moves while disarmed", "accepted moves"} {
+	for _, name := range []string{"moves while frozen", "moves in maintenance mode", "accepted moves"} {
 		if counts[name] == 0 {
 			t.Errorf("%q never happened: the seeds do not test it", name)
 		}

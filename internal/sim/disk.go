@@ -44,7 +44,7 @@ func diskSetups(c *config.Config) (all []quorumdisk.Setup, why string) {
 	case c.Quorumd == nil:
 		return nil, ""
 	case c.Cman.TwoNode:
-		return nil, "two_node and a quorum disk exclude each other"
+		return nil, "two_node and a quorum disk cannot be combined"
 	case c.DeviceVotes() <= 0:
 		return nil, "it has no votes"
 	}

@@ -175,7 +175,8 @@ func Assumptions(c *config.Config) (out []string) {
 			fmt.Sprintf("%s: no fence method; services of it wait until it comes back", strings.Join(none, ", ")))
 	}
 	if rm := c.Doc.Root.Child("rm"); hasElement(rm, "promote") {
-		out = append(out, "replicated data is a model; a person names the first primary, and never accepts a loss")
+		out = append(out,
+			"replicated data is a model; an administrator names the first primary, and never accepts a loss")
 	}
 	return append(append(out, diskAssumptions(c)...), "long times in which nothing changes are skipped")
 }
@@ -298,7 +299,7 @@ func (f *fenceWorld) restartCutOffNodes() {
 	}
 	for _, h := range f.w.hosts {
 		if h.poweredOn {
-			h.off("a person restarts it")
+			h.off("an administrator restarts it")
 			h.bootLater()
 		}
 	}

@@ -245,7 +245,7 @@ func (h *host) thaw() {
 	if !h.w.sim.Frozen(h.id) {
 		return
 	}
-	h.w.line(h.id, true, platform.LevelInfo, "%s goes on", h.name)
+	h.w.line(h.id, true, platform.LevelInfo, "%s resumes", h.name)
 	h.span("frozen", h.frozenSince)
 	h.thawedAt = h.w.elapsed()
 	h.w.sim.Thaw(h.id)

@@ -38,7 +38,7 @@ func (s *story) maintenance() {
 		}
 		for _, h := range w.hosts {
 			if d := h.fenced; d != nil && !d.Core().Info().DisarmedUntil.Equal(until) {
-				w.violation("decision forgotten", "%s is disarmed until %v, and not until %v",
+				w.violation("decision forgotten", "%s is in maintenance mode until %v, and not until %v",
 					h.name, d.Core().Info().DisarmedUntil, until)
 			}
 		}

@@ -109,7 +109,7 @@ func (s *story) cleanOutage() {
 // stopRgmanager is a person who stops rgmanager. It stays off until resumeRgmanager.
 func (h *host) stopRgmanager() {
 	if h.running() && h.rgmanager != nil {
-		h.note("a person stops rgmanager on %s", h.name)
+		h.note("an administrator stops rgmanager on %s", h.name)
 		h.rgmanagerOff = true
 		h.rgmanager.Shutdown(false)
 	}
@@ -247,7 +247,7 @@ func (s *story) ackBlindly(at *host) {
 		return // The rules for services cannot hold after that.
 	}
 	x := w.host(at.fenced.Core().Info().Victims[0])
-	w.note("a person at %s vouches for %s (it runs: %v)", at.name, x.name, x.poweredOn)
+	w.note("an administrator at %s vouches for %s (it runs: %v)", at.name, x.name, x.poweredOn)
 	w.count("overrides")
 	if x.poweredOn {
 		x.wronglyAckedBoot = x.bootCount

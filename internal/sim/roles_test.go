@@ -129,7 +129,7 @@ func TestRoles_PairRules(t *testing.T) {
 func TestRoles_Data(t *testing.T) {
 	t.Parallel()
 	_, counts := play(t, 6000, 80, roleSeeds(t, synchronousServices, restartingServices))
-	want := []string{"promotions", "rewinds", "takeovers", "rebuilds", "promotions on a person's word"}
+	want := []string{"promotions", "rewinds", "takeovers", "rebuilds", "promotions by an administrator"}
 	for _, f := range roleFaults {
 		want = append(want, f.name)
 	}

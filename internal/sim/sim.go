@@ -196,7 +196,7 @@ func (w *world) recordPanic(why any, stack []byte) {
 	at := w.elapsed().Round(time.Millisecond)
 	text, _, _ := strings.Cut(fmt.Sprint(why), "\n")
 	w.res.Failure = fmt.Sprintf("%v into the story: %s", at, text)
-	w.line(0, true, slog.LevelError, "the story cannot go on: %s", text)
+	w.line(0, true, slog.LevelError, "the story cannot continue: %s", text)
 	for line := range strings.Lines(string(stack)) {
 		w.line(0, true, platform.LevelDebug, "%s", strings.TrimSuffix(line, "\n"))
 	}

@@ -239,7 +239,7 @@ func TestSeeds_Together(t *testing.T) {
 			}
 			paused++
 			for _, later := range lines[i:] {
-				if strings.HasSuffix(later.Text, "goes on") {
+				if strings.HasSuffix(later.Text, " resumes") {
 					break
 				}
 				if strings.HasPrefix(later.Text, "the network splits") {
@@ -405,7 +405,7 @@ func TestDisk_LeftOut(t *testing.T) {
 <rm><service name="s"><script name="s" file="/s"/></service></rm></cluster>`
 	for _, tc := range []struct{ name, conf, want string }{
 		{"two_node", `<cman two_node="1" expected_votes="1"/><quorumd label="q"/>`,
-			"two_node and a quorum disk exclude each other"},
+			"two_node and a quorum disk cannot be combined"},
 		{"no votes", `<quorumd label="q" votes="0"/>`, "it has no votes"},
 		{"no device", `<quorumd/>`, "quorumd has neither label nor device"},
 		{"a token that is too short", `<totem token="5000"/><quorumd label="q"/>`, "a token of 5000 ms is too short"},

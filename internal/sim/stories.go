@@ -591,7 +591,7 @@ func (s *story) ackVictim() {
 			if x.poweredOn && w.rng.IntN(8) > 0 {
 				continue
 			}
-			w.note("a person at %s vouches for %s (it runs: %v)", h.name, x.name, x.poweredOn)
+			w.note("an administrator at %s vouches for %s (it runs: %v)", h.name, x.name, x.poweredOn)
 			w.count("overrides")
 			if x.poweredOn {
 				x.wronglyAckedBoot = x.bootCount

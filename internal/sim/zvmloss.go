@@ -44,7 +44,7 @@ func (l Loss) String() string {
 func outcome(down []string, seconds float64) string {
 	switch {
 	case len(down) > 0:
-		return "a person is needed for " + strings.Join(down, ", ")
+		return "an administrator is needed for " + strings.Join(down, ", ")
 	case seconds == 0:
 		return "no service is interrupted"
 	}

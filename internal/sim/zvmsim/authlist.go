@@ -106,7 +106,7 @@ func parseEntry(line string) (Entry, error) {
 			return Entry{}, fmt.Errorf("%w: the %s is %d characters long, its field has %d",
 				ErrMisaligned, names[n], len(word), fieldWidth)
 		case strings.ContainsAny(word, "\t\v\f"):
-			return Entry{}, fmt.Errorf("%w: there is a tab in the %s; only blanks fill columns",
+			return Entry{}, fmt.Errorf("%w: there is a tab in the %s; pad columns with spaces",
 				ErrMisaligned, names[n])
 		}
 		fields[n] = smapi.Upper(word)

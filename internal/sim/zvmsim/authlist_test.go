@@ -48,7 +48,7 @@ func TestParseAuthList(t *testing.T) {
 			fault: `misaligned: "D" in column 140 is one field too many`},
 		{name: "a field too wide", line: record(1, "A", 66, "B", 131, long+"A"),
 			fault: "misaligned: the function is 65 characters long, its field has 64"},
-		{name: "tabs", line: "A\t", fault: "misaligned: there is a tab in the requester; only blanks fill columns"},
+		{name: "tabs", line: "A\t", fault: "misaligned: there is a tab in the requester; pad columns with spaces"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

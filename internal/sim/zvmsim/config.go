@@ -271,7 +271,7 @@ func (c *Config) Validate() error {
 	var systems, members []string
 	unique := func(seen *[]string, what, name string) {
 		if !smapi.ValidUserID(smapi.Upper(name)) {
-			bad("%s %q: a name has 1 to %d characters without blanks", what, name, smapi.MaxNameLength)
+			bad("%s %q: a name has 1 to %d characters without spaces", what, name, smapi.MaxNameLength)
 		}
 		for _, s := range *seen {
 			if s == smapi.Upper(name) {

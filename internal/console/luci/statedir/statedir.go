@@ -42,7 +42,7 @@ func Use(env platform.Env, dir string) (release func(), err error) {
 		err = syscall.Access(env.FS.Path(dir), unix.W_OK)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open the state directory %s: %w; run as root, or choose a folder with --state",
+		return nil, fmt.Errorf("open the state directory %s: %w; run as root, or choose a directory with --state",
 			dir, err)
 	}
 	if release, err = lockState(env, dir, syscall.LOCK_SH); err != nil {
