@@ -72,3 +72,21 @@ func TestPlanMoves_FailedOnOfflineNode(t *testing.T) {
 		t.Errorf("the node of the failure: %v", err)
 	}
 }
+
+func TestPlanMoves_AfterAnOldFailure(t *testing.T) {
+	t.Parallel()
+	st := &api.Status{
+		Nodes:    []api.Node{{ID: 1, Name: "n1", RGManager: true}},
+		Services: []api.Service{{Name: "service:web", State: api.ServiceStarted, Owner: 1}},
+	}
+	for effect, want := range map[whatif.Effect]string{
+		{To: "n2"}: "web to n2", {To: "n1"}: "web to another node", {To: "n1", Stays: true}: "", {}: "",
+	} {
+		effect.Service, effect.From = "service:web", "n1"
+		drain := whatif.Answer{Effects: []whatif.Effect{effect}, Gaps: []whatif.Gap{{Topic: whatif.OfService}}}
+		moves, err := planMoves(drain, st, st.Node("n1"))
+		if strings.Join(moves, "") != want || (err != nil) != (want == "") {
+			t.Errorf("%v: got %q and %v, want %q", effect, moves, err, want)
+		}
+	}
+}

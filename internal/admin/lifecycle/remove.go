@@ -451,14 +451,11 @@ func planMoves(drain whatif.Answer, st *api.Status, node *api.Node) (moves []str
 		if s.Owner != node.ID {
 			continue
 		}
-		i := slices.IndexFunc(drain.Effects, func(e whatif.Effect) bool {
-			return e.Service == s.Name && e.To != "" && e.To != node.Name
-		})
-		switch {
+		switch target := targetOf(drain, s.Name); {
 		case s.CopyOf != "" && node.RGManager && s.Flags&api.FlagFrozen == 0:
 			continue // A copy stops with its node.
-		case i >= 0:
-			moves = append(moves, name+" to "+drain.Effects[i].To)
+		case target != "":
+			moves = append(moves, name+" to "+target)
 		case !node.RGManager:
 			return nil, fmt.Errorf("%s may still be running on %s, whose rgmanager does not answer; "+
 				`"haobox why %[1]s" says what to do`, name, node.Name)
@@ -474,6 +471,22 @@ func planMoves(drain whatif.Answer, st *api.Status, node *api.Node) (moves []str
 		}
 	}
 	return moves, nil
+}
+
+// targetOf says where a drain would take a service, or returns "". A move that is expected to fail and to end where it
+// began is worth a try: the cause may have been repaired, the person is warned, and a failure undoes the removal.
+func targetOf(drain whatif.Answer, service string) string {
+	for _, e := range drain.Effects {
+		switch {
+		case e.Service != service || e.Stays:
+			continue
+		case e.To != e.From:
+			return e.To
+		case drain.Gap(whatif.OfService) != nil:
+			return "another node"
+		}
+	}
+	return ""
 }
 
 // checkWithout returns why the members that stay would refuse the configuration without the node, or else what

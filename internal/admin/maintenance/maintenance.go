@@ -122,6 +122,13 @@ func (e evacuation) returned(s api.Service) bool {
 	return e.unserved[s.Name] != "" && s.Owner == e.node.ID && s.Up()
 }
 
+// fellBack reports whether a service has failed on another node, and runs on the evacuated one again.
+func (e evacuation) fellBack(s api.Service) bool {
+	was := e.before.Service(s.Name)
+	return was != nil && s.Owner == e.node.ID && s.State == api.ServiceStarted && s.LastOwner != s.Owner &&
+		!s.Failures.Last.IsZero() && !s.Failures.Last.Equal(was.Failures.Last) && !s.Transition.Equal(was.Transition)
+}
+
 // affects reports whether the plan changes a service that was in order.
 func (e evacuation) affects(s api.Service) bool {
 	was := e.before.Service(s.Name)
@@ -133,7 +140,7 @@ func (e evacuation) affects(s api.Service) bool {
 func (e evacuation) moving(s api.Service) bool {
 	planned := e.after.Service(s.Name)
 	switch {
-	case planned == nil, s.State == api.ServiceFailed, s.State == api.ServiceDisabled, e.returned(s):
+	case planned == nil, s.State == api.ServiceFailed, s.State == api.ServiceDisabled, e.returned(s), e.fellBack(s):
 		return false
 	case !e.affects(s):
 		return s.Owner == e.node.ID

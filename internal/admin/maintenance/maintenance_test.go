@@ -2,6 +2,7 @@ package maintenance
 
 import (
 	"testing"
+	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -45,5 +46,20 @@ func TestEvacuation_ToMoveBack(t *testing.T) {
 		if back := i == 2; e.moving(st.Services[0]) == back || (e.toMoveBack(&st) != nil) != back {
 			t.Errorf("look %d at a service that rgmanager brings back is misjudged", i)
 		}
+	}
+}
+
+func TestEvacuation_EndsAfterAFailedStart(t *testing.T) {
+	t.Parallel()
+	s := api.Service{Name: "service:a", State: api.ServiceStarted, Owner: 1, LastOwner: 2}
+	s.Failures.Last = time.Unix(1, 0)
+	plan := api.Status{Services: []api.Service{s}}
+	e := evacuation{node: &api.Node{ID: 1}, before: plan, after: plan}
+	if !e.moving(s) {
+		t.Error("an old failure ends the wait")
+	}
+	s.Failures.Last, s.Transition = time.Unix(2, 0), time.Unix(3, 0)
+	if e.moving(s) {
+		t.Error("the wait goes on for a service that has failed and come back")
 	}
 }
