@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // These are the kinds of problems of a service that is not known to serve.
@@ -109,11 +110,20 @@ func (g ServiceRow) Serves() bool {
 // OK reports whether "haobox status" exits with 0: nothing needs a person, and no service has yet to pass its check.
 func (p *Page) OK() bool { return p.Level != api.LevelBad && p.notServing() == "" }
 
-// notServing names the first service that is not known to serve, or returns "".
+// notServing names the first service that is not known to serve, or returns "". One that a person has disabled, or
+// that is just moving, does not count.
 func (p *Page) notServing() string {
 	for _, x := range p.Problems {
 		if x.Kind == KindUnhealthy || x.Kind == KindUnreachable || x.Kind == KindHealthPending {
 			return x.Object
+		}
+		if x.Kind == resource.ProblemCommitsWait && x.Level == api.LevelBad {
+			return x.Object
+		}
+	}
+	for _, g := range p.Services {
+		if g.Level == api.LevelBad && g.State != api.ServiceStarted.String() {
+			return g.Name
 		}
 	}
 	return ""

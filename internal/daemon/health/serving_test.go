@@ -51,6 +51,19 @@ func TestServing(t *testing.T) {
 	}
 }
 
+// A promise covers only the services that run, so it names one that should run and does not.
+func TestServing_PromiseWhileDown(t *testing.T) {
+	t.Parallel()
+	for state, plain := range map[api.ServiceState]bool{api.ServiceStopped: false, api.ServiceDisabled: true} {
+		f := well()
+		f.Status.Services[1] = api.Service{Name: "service:db", State: state}
+		text := strings.Join(Judge(f).Losses(), "\n")
+		if strings.Contains(text, "Can lose") != plain || strings.Contains(text, "db") == plain {
+			t.Errorf("db is %v: %s", state, text)
+		}
+	}
+}
+
 // One outage is one alert, however long the steps of its recovery take.
 func TestServing_OneAlert(t *testing.T) {
 	t.Parallel()
