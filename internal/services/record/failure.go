@@ -191,7 +191,7 @@ func (r *Record) MarkHeld() {
 	if !r.Lack.Retried {
 		r.ClearFailures()
 		r.forgetFencing(r.Owner)
-		if !r.HealthCheck.Recovery.Active {
+		if !r.HealthCheck.Recovery.Active && !r.HealthCheck.yetToServe() {
 			r.Trust(r.Owner)
 		}
 	} else if x := r.On(r.Owner); x != nil {

@@ -125,6 +125,10 @@ func (r *Record) NoteHealthReport(ev Event, report healthcheck.Report) {
 		h.Recovery.ReviewAt, h.Recovery.ExhaustedAt = 0, 0
 	}
 	if report.State != api.HealthPassing {
+		// A person or a roll may take it away before a failure is counted.
+		if h.yetToServe() && (report.Rejected || report.State == api.HealthFailing && !report.Inconclusive) {
+			r.suspect(r.Owner)
+		}
 		return
 	}
 	r.Trust(r.Owner)

@@ -121,7 +121,7 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 		if lc.moveForSubtrees(r, lack) {
 			return
 		}
-	case !r.HealthCheck.Recovery.Active:
+	case !r.HealthCheck.Recovery.Active && lc.PolicyOf(r).Health.Check == "": // Otherwise it has to pass first.
 		r.Trust(r.Owner)
 	}
 	home := r.BackAtOrigin
