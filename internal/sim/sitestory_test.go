@@ -17,7 +17,7 @@ import (
 func TestPromises(t *testing.T) {
 	t.Parallel()
 	rules := resource.Builtin()
-	for _, seed := range []uint64{1273, 1455, 4927, 5142, 7252, 7965} { // These have found something.
+	for _, seed := range []uint64{1273, 1455, 4927, 5142, 7252, 7965, 20120} { // These have found something.
 		if wrong := SiteStory(rules, seed, false).wrong(); len(wrong) > 0 {
 			t.Errorf("seed %d: %q", seed, wrong)
 		}

@@ -66,7 +66,7 @@ func (s *State) departInOrder(d whatif.Departure, now int64, order playOrder) wh
 	if err != nil {
 		return unknownForecast(err)
 	}
-	run.order = order
+	run.order, run.distrustful = order, true
 	var nodes []*Node
 	for _, name := range d.Nodes {
 		if n := run.st.NodeNamed(name); n != nil {

@@ -50,13 +50,13 @@ func (p *planner) nodeEvent(plan *Forecast, word, what string) error {
 		plan.Event, kind = who+" fails", whatif.NodeLoss
 		plan.Assumed = "the other nodes stay quorate, " + who + " is fenced, and every start and stop succeeds"
 	}
+	p.distrustful = kind != whatif.Standby // The command waits for the moves of this plan, which will be tried.
 	p.depart(kind, nodes)
 	return nil
 }
 
 // depart plays the beginning of a whatif.Departure.
 func (p *planner) depart(kind whatif.Kind, nodes []*Node) {
-	p.distrustful = true
 	for _, r := range p.st.OrderedRecords() {
 		if slices.Contains(nodes, p.st.Node(r.Owner)) {
 			p.subjects = append(p.subjects, r)
@@ -261,7 +261,7 @@ func (p *planner) finish() {
 			}
 			continue
 		}
-		if p.err == nil && p.playCrowd() {
+		if p.err == nil && (p.playResignations() || p.playCrowd()) {
 			continue
 		}
 		next, worker := p.nextTask()
@@ -275,6 +275,21 @@ func (p *planner) finish() {
 		p.send(worker, p.work(next, worker).Encode(p.stamp()))
 	}
 	p.err = fmt.Errorf("no result after %d steps: %w", planSteps, ErrPlan)
+}
+
+// playResignations lets the heirs that can no longer take a service over give up the capacity that they have reserved.
+// It reports whether there were any.
+func (p *planner) playResignations() (any bool) {
+	for _, r := range p.st.dependents(capacitySubject) {
+		if r.Heir != 0 && !r.HeirMayStart() && p.st.Node(r.Heir).Alive() {
+			p.sendUnsettled(p.st.Node(r.Heir), HeirMsg{{Op: OpResign, Service: r.Name}})
+			any = true
+		}
+	}
+	if any {
+		p.settle()
+	}
+	return any
 }
 
 // crowd is the number of services from which a plan lets tasks end at the same moment. Ours: each single report makes
