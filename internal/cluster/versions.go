@@ -98,8 +98,8 @@ func (r *Replica) handleNote(ev Message) (done bool, err error) {
 		return false, nil
 	}
 	kind, body := ev.Payload[noteSize], ev.Payload[noteSize+1:]
-	sizes := map[byte]int{noteVersions: 3, noteCommand: 17, noteQuestion: 8, noteAnswer: 16}
-	if size, known := sizes[kind]; !known || r.vm == nil {
+	sizes := [256]uint8{noteVersions: 3, noteCommand: 17, noteQuestion: 8, noteAnswer: 16}
+	if size := int(sizes[kind]); size == 0 || r.vm == nil {
 		return true, nil // of a version that is to come
 	} else if len(body) < size {
 		return true, fmt.Errorf("note %q of %d bytes from node %d: %w", kind, len(body), ev.From.Node, ErrBadFrame)

@@ -3,6 +3,7 @@ package config
 import (
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/sensitive"
@@ -79,13 +80,10 @@ func Secret(element, attr string) bool {
 	if hasHarmlessSuffix(a) || strings.HasPrefix(a, "pcmk_") {
 		return false
 	}
-	for word := range strings.FieldsSeq(harmless) {
-		if word == a {
-			return false
-		}
-	}
-	return true
+	return !slices.Contains(harmlessWords(), a)
 }
+
+var harmlessWords = sync.OnceValue(func() []string { return strings.Fields(harmless) })
 
 // hasHarmlessSuffix reports whether a name ends like those that say where a secret is or how to get it, not what it
 // is.

@@ -273,12 +273,17 @@ func (h *host) span(what string, from time.Duration) {
 func (h *host) After(d time.Duration, do func()) {
 	life := h.bootCount
 	h.w.sim.After(d, func() {
-		if h.bootCount == life {
+		switch {
+		case h.bootCount != life || !h.poweredOn:
+			return
+		case h.w.sim.Frozen(h.id): // Only this case pays for another closure.
 			h.run(func() {
 				if h.bootCount == life && h.poweredOn {
 					do()
 				}
 			})
+		default:
+			do()
 		}
 	})
 }

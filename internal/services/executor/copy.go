@@ -124,13 +124,19 @@ func (tb *serviceTable) describeCopy(l *localService) *resource.Copy {
 		x.PromotedMax = max(x.PromotedMax, 1) // its <promote> may have left the configuration
 	}
 	x.Sources = tb.sources(l.clone, x.Nodes)
-	for _, r := range tb.st.Promoters(l.clone) {
+	x.Primary, x.PrimaryHost = tb.otherPrimary(l.clone)
+	return x
+}
+
+// otherPrimary returns the name and the address of another node on which a clone is promoted, or "".
+func (tb *serviceTable) otherPrimary(clone string) (name, host string) {
+	for _, r := range tb.st.Promoters(clone) {
 		n := tb.conf.current.Config.NodeByID(int(r.Owner))
 		if n != nil && r.Owner != tb.self.Node && r.State == api.ServiceStarted && !tb.st.OwnerLost(r) {
-			x.Primary, x.PrimaryHost = n.Name, n.Host()
+			name, host = n.Name, n.Host()
 		}
 	}
-	return x
+	return name, host
 }
 
 // clientAddresses returns the addresses of a service with <promote>, unless something else than the promoted copy may

@@ -100,24 +100,25 @@ func (rp *replicator) mayFollow(l *localService, r, own *state.Record) bool {
 // driveStandby takes the next step of a copy that is not promoted. It makes the copy follow the present primary. If
 // there is none, the same action of the agent stops the replication and reads the copy's position.
 func (rp *replicator) driveStandby(l *localService, r *state.Record) {
-	facts := rp.services.describeCopy(l)
-	primary := facts.Primary
+	node := l.Name()[len(l.clone)+1:]
+	primary, _ := rp.services.otherPrimary(l.clone)
 	if primary == "" && r.Owner != 0 {
 		return // nobody knows yet who it will be
 	}
 	if rp.sequences.has(l) {
 		// It may be waiting for a node that is gone, or for a rebuild that the person has taken back.
-		if primary != l.following || l.rebuilding && !facts.Rebuild {
+		if primary != l.following || l.rebuilding && !rp.st.Pairs.RebuildWanted(l.clone, node) {
 			rp.sequences.cancel(func(seq *sequence) bool { return seq.copy == l && seq.routine && !l.followsNobody })
 		}
 		return
 	}
 	pair := rp.disk.pair(l.clone)
-	facts.Abandoned = pair.Abandoned()
-	facts.Rebuild = rp.rebuildWanted(l) && primary != "" && pair.SyncStandby != facts.Node
-	if !rp.followDue(l, r, facts) {
+	rebuild := rp.rebuildWanted(l) && primary != "" && pair.SyncStandby != node
+	if !rp.followDue(l, r, primary, rebuild) {
 		return
 	}
+	facts := rp.services.describeCopy(l)
+	facts.Abandoned, facts.Rebuild = pair.Abandoned(), rebuild
 	l.following, l.followedAt, l.followsNobody = primary, time.Time{}, primary == ""
 	l.rebuilding = facts.Rebuild
 	if primary != "" {
@@ -140,13 +141,13 @@ func (rp *replicator) driveStandby(l *localService, r *state.Record) {
 }
 
 // followDue reports whether it is time for a follow with these facts.
-func (rp *replicator) followDue(l *localService, r *state.Record, facts *resource.Copy) bool {
+func (rp *replicator) followDue(l *localService, r *state.Record, primary string, rebuild bool) bool {
 	switch {
-	case facts.Primary != l.following || l.followedAt.IsZero():
+	case primary != l.following || l.followedAt.IsZero():
 		return true
-	case facts.Primary == "" && l.position == nil:
+	case primary == "" && l.position == nil:
 		return rp.reached(l.followedAt.Add(rereadEvery))
-	case facts.Primary != "" && rp.st.Pairs.Follows(r, rp.self.Node) && !facts.Rebuild:
+	case primary != "" && rp.st.Pairs.Follows(r, rp.self.Node) && !rebuild:
 		return false
 	}
 	return rp.reached(l.followedAt.Add(followEvery))

@@ -68,7 +68,9 @@ func scoreByDomain(p *planner, s *Service, out *Placement) {
 		for i, n := range p.nodes {
 			scores[i] = ranking.score(n.ID)
 		}
-		p.domainScores[key] = scores
+		if p.domainScores != nil {
+			p.domainScores[key] = scores
+		}
 	}
 	for i, c := range out.remaining() {
 		c.Score = scores[i]

@@ -114,6 +114,9 @@ var (
 // Plan changes none of its arguments.
 func Plan(nodes []Node, services []Service, running Running) []Placement {
 	p := newPlanner(nodes, running)
+	if len(services) > 1 {
+		p.domainScores = map[domainKey][]int32{}
+	}
 	placements := make([]Placement, len(services))
 	for i := range services {
 		p.earlier = placements[:i]
@@ -145,7 +148,7 @@ type planner struct {
 	candidates []Candidate
 	// loads include the services that were placed so far.
 	loads []Load
-	// domainScores remembers the scores of the nodes, since many services share a domain.
+	// domainScores remembers the scores of the nodes, since many services share a domain. It is nil for a single one.
 	domainScores map[domainKey][]int32
 	// ratings are those of the service that is being placed. They are empty if it has none.
 	ratings []Rating
@@ -155,10 +158,7 @@ type planner struct {
 }
 
 func newPlanner(nodes []Node, running Running) *planner {
-	p := &planner{
-		nodes: nodes, candidates: make([]Candidate, len(nodes)), loads: make([]Load, len(nodes)),
-		domainScores: map[domainKey][]int32{},
-	}
+	p := &planner{nodes: nodes, candidates: make([]Candidate, len(nodes)), loads: make([]Load, len(nodes))}
 	for i, n := range nodes {
 		p.candidates[i] = Candidate{Node: n.ID, Verdict: n.Verdict()}
 		p.loads[i] = running[n.ID]

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 
@@ -209,10 +210,12 @@ type relationIndex struct {
 	namedBy map[string][]string
 	// promotedBy has, for a service with copies, the services that promote it.
 	promotedBy map[string][]string
+	// promoted has the keys of promotedBy, sorted.
+	promoted []string
 }
 
 func newRelationIndex(p *Policy) relationIndex {
-	x := relationIndex{map[string][]string{}, map[string][]string{}, map[string][]string{}}
+	x := relationIndex{map[string][]string{}, map[string][]string{}, map[string][]string{}, nil}
 	for _, s := range p.startOrder() {
 		if s.CopyOf != "" {
 			x.copies[s.CopyOf] = append(x.copies[s.CopyOf], s.Name)
@@ -237,5 +240,6 @@ func newRelationIndex(p *Policy) relationIndex {
 			x.namedBy[subject] = append(x.namedBy[subject], s.Name)
 		}
 	}
+	x.promoted = slices.Sorted(maps.Keys(x.promotedBy))
 	return x
 }

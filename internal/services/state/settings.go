@@ -74,7 +74,10 @@ type SavedSettings struct {
 
 func (t Settings) find(what SettingKind, name string) (int, bool) {
 	return sort.Find(len(t), func(i int) int { // slices.BinarySearchFunc would copy each setting.
-		return cmp.Or(strings.Compare(name, t[i].Name), cmp.Compare(what, t[i].What))
+		if name != t[i].Name {
+			return strings.Compare(name, t[i].Name)
+		}
+		return strings.Compare(string(what), string(t[i].What))
 	})
 }
 

@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 
@@ -60,10 +59,7 @@ func (p Pair) Claimant() string { return cmp.Or(p.SyncStandby, p.Witnesses.Stand
 
 // Roles returns the services that promote a synchronous resource.
 func (ps *Pairs) Roles() (all []*Record) {
-	if len(ps.relations.promotedBy) == 0 {
-		return nil
-	}
-	for _, clone := range slices.Sorted(maps.Keys(ps.relations.promotedBy)) {
+	for _, clone := range ps.relations.promoted {
 		if roles := ps.Promoters(clone); roles != nil && ps.PolicyOf(roles[0]).Synchronous() == clone {
 			all = append(all, roles[0])
 		}

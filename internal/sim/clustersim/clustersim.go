@@ -193,6 +193,9 @@ func New(cfg Config) *Sim {
 
 // node returns a node, or nil. For so few, a map is slower.
 func (s *Sim) node(id cluster.NodeID) *node {
+	if i := uint(id) - 1; i < uint(len(s.nodes)) && s.nodes[i].id == id { // Most clusters count from 1.
+		return s.nodes[i]
+	}
 	for _, n := range s.nodes {
 		if n.id == id {
 			return n

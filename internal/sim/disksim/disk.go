@@ -97,13 +97,25 @@ type Port struct {
 	queue   []func(done func(tell func()))
 	busy    bool
 	process Process
+	buffers *buffers
+}
+
+// buffers take the results of the reads of one daemon, which would otherwise be a quarter of a story's garbage. The
+// daemon has one read of each kind under way, and keeps only the last fence blocks that it got without an error.
+type buffers struct {
+	blocks quorumdisk.Blocks
+	fence  [2]quorumdisk.FenceBlocks
+	// kept is the index of those blocks.
+	kept int
 }
 
 // Port returns a new, working path to the disk.
 func (d *Disk) Port() *Port { return &Port{disk: d} }
 
 // Open opens the disk for a new run of the daemon.
-func (p *Port) Open(process Process) { p.queue, p.busy, p.process = nil, false, process }
+func (p *Port) Open(process Process) {
+	p.queue, p.busy, p.process, p.buffers = nil, false, process, &buffers{}
+}
 
 // SetPath changes the state of the path to the disk. Hung calls resume unless the
 // new path hangs too.
@@ -156,25 +168,29 @@ func (p *Port) next() {
 
 // Read reads all blocks.
 func (p *Port) Read(tell func(*quorumdisk.Blocks)) {
+	got := &p.buffers.blocks
 	p.read(func(err error) func() {
-		got := p.disk.blocks
+		*got = p.disk.blocks
 		if err != nil {
 			for i := range got {
 				got[i].Err = err
 			}
 		}
-		return func() { tell(&got) }
+		return func() { tell(got) }
 	})
 }
 
 // ReadFence reads all fence blocks.
 func (p *Port) ReadFence(tell func(*quorumdisk.FenceBlocks, error)) {
+	b := p.buffers
 	p.read(func(err error) func() {
-		got := p.disk.fence
-		if p.FenceFails {
-			err = errIO
+		if err != nil || p.FenceFails {
+			return func() { tell(nil, errIO) }
 		}
-		return func() { tell(&got, err) }
+		b.kept = 1 - b.kept
+		got := &b.fence[b.kept]
+		*got = p.disk.fence
+		return func() { tell(got, nil) }
 	})
 }
 
