@@ -157,6 +157,8 @@ type FenceNode struct {
 	// ProvenOffAt is when a member of Ring was logged off, in Unix milliseconds. It is 0 unless the node is proven
 	// off and the others keep quorum.
 	ProvenOffAt int64 `json:"off_at,omitempty"`
+	// Silent says that a member is missing heartbeats or was reported as failed, and that no message passes.
+	Silent bool `json:"silent,omitempty"`
 	// Watched says of this node that the others would learn of its failure before the token timeout.
 	Watched bool `json:"watched,omitempty"`
 	// Moving says that the node's hypervisor is relocating it. Fencing waits for that, within a limit.

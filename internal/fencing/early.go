@@ -358,7 +358,9 @@ func (ef *earlyFencer) awaitStall(s *suspect) {
 	s.stalled = !ef.now.Before(s.stallAt)
 	if !s.stalled {
 		ef.wakeAt(s.stallAt)
+		return
 	}
+	ef.revision++
 }
 
 // checkSuspect asks the fence devices about a node that is said to be off.

@@ -195,8 +195,11 @@ func (rr *reporter) visibleStatus() visibleStatus {
 func (rr *reporter) addEarlyStatus(n *api.FenceNode) {
 	n.Watched = n.ID == rr.self.Node && rr.isWatched()
 	n.Moving = rr.relocations.moving.has(n.ID)
-	if s := rr.early.suspect(n.ID); s != nil && s.proven && n.Ring == rr.early.ring {
-		n.ProvenOffAt = s.offAt.UnixMilli()
+	if s := rr.early.suspect(n.ID); s != nil && n.Ring == rr.early.ring {
+		n.Silent = s.stalled
+		if s.proven {
+			n.ProvenOffAt = s.offAt.UnixMilli()
+		}
 	}
 }
 

@@ -175,6 +175,9 @@ func (f Facts) unsettledNode() string {
 		if n.ProvenOffAt != 0 {
 			return n.Name + " has just failed"
 		}
+		if n.Silent {
+			return n.Name + " is not responding"
+		}
 	}
 	for _, n := range f.Status.Nodes {
 		switch {

@@ -130,6 +130,7 @@ func TestLosses(t *testing.T) {
 		},
 			0, "C is not fenced"},
 		{"a logoff", func(f *Facts) { f.Nodes[1].ProvenOffAt = 1 }, 0, "CNODE2 has just failed"},
+		{"silence", func(f *Facts) { f.Nodes[1].Silent = true }, 0, "CNODE2 is not responding"},
 		{"no proof", func(f *Facts) { f.Proofs[1].Proof = nil }, 1, "Cannot lose CNODE2: fencing is not proven."},
 		{"a changed device", func(f *Facts) { f.Proofs[0].ConfigChanged = true }, 1,
 			"Cannot lose CNODE1: fencing is not proven."},
