@@ -17,12 +17,9 @@ import (
 func TestPromises(t *testing.T) {
 	t.Parallel()
 	rules := resource.Builtin()
-	for _, seed := range []uint64{1273, 1455, 4927, 5142, 7252, 7965, 20120} { // These have found something.
-		if wrong := SiteStory(rules, seed, false).wrong(); len(wrong) > 0 {
-			t.Errorf("seed %d: %q", seed, wrong)
-		}
-	}
-	_, counts := play(t, 5000, 200, func(seed uint64, trace bool) *Result { return SiteStory(rules, seed, trace) })
+	story := func(seed uint64, trace bool) *Result { return SiteStory(rules, seed, trace) }
+	replay(t, story, 1273, 1455, 4927, 5142, 7252, 7965, 20120)
+	_, counts := play(t, 5000, 200, story)
 	wanted := []string{"boots behind the cut", "node: kept in part", "site: warned", "link: warned"}
 	for _, f := range siteFaults {
 		wanted = append(wanted, "fault: "+f.name, string(f.kind)+": "+verdictKept)
@@ -38,11 +35,26 @@ func TestPromises(t *testing.T) {
 func TestPromises_Capacity(t *testing.T) {
 	t.Parallel()
 	rules := resource.Builtin()
-	play(t, 2000, 60, func(seed uint64, trace bool) *Result {
+	story := func(seed uint64, trace bool) *Result {
 		s := newSiteStory(rules, seed, trace)
 		s.layout.services, s.cfg.Events = largeServices, int(min(seed%4, 1))
 		return s.runProtected(func(*world) { s.play() })
-	})
+	}
+	replay(t, story, 2167, 2376, 2388)
+	play(t, 2000, 60, story)
+}
+
+// replay runs the seeds that have once found a bug, unless the command line chooses the seeds.
+func replay(t *testing.T, story func(seed uint64, trace bool) *Result, seeds ...uint64) {
+	t.Helper()
+	if *oneSeed >= 0 || *allSeeds > 0 {
+		return
+	}
+	for _, seed := range seeds {
+		if wrong := story(seed, false).wrong(); len(wrong) > 0 {
+			t.Errorf("seed %d: %q", seed, wrong)
+		}
+	}
 }
 
 // suffer strikes a host with the fault of a name.

@@ -35,8 +35,33 @@ func (s *State) Depart(d whatif.Departure, now int64) whatif.Forecast {
 // playOrder is an order in which fencings and tasks end. The zero value is that of the nodes and the records.
 type playOrder struct {
 	reversed bool
+	// slowFencing lets each fencing end only when there are no tasks. Otherwise all fencings end first.
+	slowFencing bool
+	early       earlyEnd
 	// slowest names a service whose tasks end only when there are no others.
 	slowest string
+}
+
+// earlyEnd says whether the tasks that the survivors are working on end before the state learns of a failure.
+type earlyEnd uint8
+
+const (
+	notEarly   earlyEnd = iota
+	inOldRing           // A service may then be handed to a node that has failed.
+	beforeView          // The new ring has formed, and no node may be given a service yet.
+)
+
+// lossOrders returns the orders for the failure of some nodes, the zero value first. busy says that there are tasks.
+func lossOrders(nodes int, busy bool) (all []playOrder) {
+	for _, early := range []earlyEnd{notEarly, inOldRing, beforeView} {
+		for _, slow := range []bool{false, true} {
+			if busy || early == notEarly && (!slow || nodes > 1) {
+				all = append(all, playOrder{early: early, slowFencing: slow},
+					playOrder{early: early, slowFencing: slow, reversed: true})
+			}
+		}
+	}
+	return all
 }
 
 // maxSlowest bounds the services that otherOrders makes the slowest in turn. Ours: each costs two plays.
@@ -52,11 +77,17 @@ func (s *State) otherOrders(d whatif.Departure) (all []playOrder) {
 		return nil
 	}
 	all = []playOrder{{reversed: true}}
-	if d.Kind == whatif.NodeLoss || len(moving) == 2 || len(s.Records) >= crowd {
+	switch {
+	case len(s.Records) >= crowd:
+		return all
+	case d.Kind == whatif.NodeLoss:
+		busy := slices.ContainsFunc(moving, func(r *Record) bool { return r.Task != record.NoTask })
+		return lossOrders(len(d.Nodes), busy)[1:]
+	case len(moving) == 2:
 		return all
 	}
 	for _, r := range moving[:min(len(moving), maxSlowest)] {
-		all = append(all, playOrder{false, r.Name}, playOrder{true, r.Name})
+		all = append(all, playOrder{slowest: r.Name}, playOrder{slowest: r.Name, reversed: true})
 	}
 	return all
 }
@@ -82,7 +113,19 @@ func (s *State) departInOrder(d whatif.Departure, now int64, order playOrder) wh
 		return unknownForecast(run.err)
 	}
 	j := departureJudge{Departure: d, before: s, after: run.st, run: run, others: s.others(run, now)}
+	j.undisturbed = sync.OnceValue(func() *State { return s.undisturbed(now) })
 	return j.forecast()
+}
+
+// undisturbed returns the state after all tasks have ended, or s itself if that cannot be played.
+func (s *State) undisturbed(now int64) *State {
+	run, err := s.newPlanner(now)
+	if err != nil {
+		return s
+	}
+	run.distrustful = true
+	run.finish()
+	return run.st
 }
 
 func unknownForecast(err error) whatif.Forecast {
@@ -111,6 +154,8 @@ type departureJudge struct {
 	run           *planner
 	// others are the services on other nodes that the departure interrupts.
 	others []api.Interrupted
+	// undisturbed returns the state that would come without the departure.
+	undisturbed func() *State
 }
 
 // departs reports whether a node is one of those that go.
@@ -160,6 +205,9 @@ func (j *departureJudge) effectOn(r *Record) (e whatif.Effect, concerned bool) {
 	switch {
 	case r.Removed, r.Task == record.TaskStop && r.StopsForGood():
 		return e, false
+	case e.Indirect && e.To == "" && !isUp(r.State): // It is on its way, and would not arrive.
+		otherwise := j.undisturbed().Records[r.Name]
+		return e, otherwise != nil && isUp(otherwise.State)
 	case e.Indirect:
 		return e, slices.ContainsFunc(j.others, func(x api.Interrupted) bool { return x.Service == r.Name })
 	}

@@ -159,6 +159,8 @@ type planner struct {
 	replies []Reply
 	err     error
 	order   playOrder
+	// failed are nodes that do no more work, while the state has yet to learn of that.
+	failed []*Node
 	// failedStart says why the first start has failed that was played as a failure, or is "".
 	failedStart string
 	// failedStarts has the same for each service.
@@ -237,19 +239,32 @@ func (p *planner) lose(nodes ...*Node) {
 		return
 	}
 	by := p.st.Nodes[i]
+	p.failed = nodes
+	if p.order.early == inOldRing {
+		p.finish()
+	}
 	p.view.Ring.Seq += 4
 	p.view.Members = slices.DeleteFunc(slices.Clone(p.view.Members), func(m cluster.Member) bool {
 		return slices.Contains(nodes, p.st.Node(m.Node))
 	})
+	if p.order.early == beforeView {
+		p.finish()
+	}
+	p.failed = nil
 	p.send(by, ViewMsg{Ring: p.view.Ring.Seq, Quorate: true, Members: p.view.Members}.Encode(p.stamp()))
 	for _, n := range nodes {
+		if p.order.slowFencing {
+			p.finish()
+		}
 		p.send(by, SafeMsg{Node: n.ID, Ring: p.view.Ring.Seq}.Encode(p.stamp()))
 	}
 }
 
 // finish lets every owner do what it is told, until nothing is left to do.
 func (p *planner) finish() {
-	p.stopped, p.failedStarts = map[*Record]bool{}, map[string]whatif.Gap{}
+	if p.stopped == nil {
+		p.stopped, p.failedStarts = map[*Record]bool{}, map[string]whatif.Gap{}
+	}
 	for range planSteps {
 		if moves := p.st.out.Moves; len(moves) > 0 && p.err == nil {
 			p.st.out.Moves = nil
@@ -448,7 +463,8 @@ func (p *planner) nextTask() (next *Record, worker *Node) {
 // worker returns a node that can work on the task of a service now, or nil.
 func (p *planner) worker(r *Record) *Node {
 	switch {
-	case r.Task == record.NoTask || p.st.OwnerLost(r) || p.st.Constraints.Blocker(r) != nil:
+	case r.Task == record.NoTask || p.st.OwnerLost(r) || p.st.Constraints.Blocker(r) != nil,
+		slices.Contains(p.failed, p.st.Node(r.Owner)):
 		return nil
 	case r.Task != record.TaskProbe:
 		return p.st.Node(r.Owner)
