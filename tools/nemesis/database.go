@@ -40,6 +40,8 @@ type databaseState struct {
 	// hidden is the node whose data were hidden, at the time hiddenAt.
 	hidden   string
 	hiddenAt time.Time
+	// damagedWAL is the node whose WAL was damaged.
+	damagedWAL string
 	// help has what the operator has done for the database, and rows what its clients have seen.
 	help []string
 	rows string

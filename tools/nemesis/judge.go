@@ -81,10 +81,14 @@ type replication struct {
 	Data      []struct{ Node, Holds string }
 }
 
-// newest gives the node whose data go furthest on the highest timeline, if all have said what they hold.
-func (r *replication) newest() (node string) {
+// newest gives the node whose data go furthest on the highest timeline, if all have said what they hold. It does
+// not wait for the node whose disk is known to be damaged.
+func (r *replication) newest(damaged string) (node string) {
 	var furthest []int
 	for _, d := range r.Data {
+		if d.Node == damaged && d.Holds == "" {
+			continue
+		}
 		var high, low, timeline int
 		if _, err := fmt.Sscanf(d.Holds, "data up to %X/%X on timeline %d", &high, &low, &timeline); err != nil {
 			return ""

@@ -236,11 +236,14 @@ func TestJudge_Newest(t *testing.T) {
 	t.Parallel()
 	r := replication{Data: []struct{ Node, Holds string }{{"n1", "data up to 1/0 on timeline 9"},
 		{"n2", "data up to 0/A0 on timeline 10"}, {"n3", "data up to 0/9F on timeline 10"}}}
-	if got := r.newest(); got != "n2" {
+	if got := r.newest(""); got != "n2" {
 		t.Errorf("the newest data are on %q", got)
 	}
 	r.Data[2].Holds = ""
-	if got := r.newest(); got != "" {
+	if got := r.newest("n3"); got != "n2" {
+		t.Errorf("without the damaged node, the newest is %q", got)
+	}
+	if got := r.newest(""); got != "" {
 		t.Errorf("%s is chosen although a copy has not answered", got)
 	}
 }

@@ -176,6 +176,7 @@ var siteActions = []*action{
 		r.blockPromotion()
 	}},
 	{"damaged-wal", "N", 0, needsSites | needsDatabase | needsPerson | voids, func(r *round, s step) {
+		r.damagedWAL = s.node()
 		r.onDisks(s.node(), `shred -n 0 -z "$(ls -t srv/pg/pg_wal/0*[0-9A-F] | head -n 1)"`)
 	}},
 }

@@ -210,7 +210,7 @@ func (o *operator) promote(known *replication) {
 	if slices.ContainsFunc(o.shape.nodes(), func(n string) bool { return o.enter(command + n + " --yes") }) {
 		return
 	}
-	if node := known.newest(); node != "" && o.has(needsPerson) && !o.has(hidesData) {
+	if node := known.newest(o.damagedWAL); node != "" && o.has(needsPerson) && !o.has(hidesData) {
 		o.enter(command + node + " --yes --accept-loss")
 	}
 }

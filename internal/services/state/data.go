@@ -132,7 +132,7 @@ func (ps *Pairs) checkPrimary(r *Record, id cluster.NodeID) api.Wait {
 	case unread != "":
 		return waitForPosition(unread)
 	case own == nil:
-		return waitForCopy(pair.Primary, "which was promoted last and may be the only one with the newest data")
+		return ps.waitForCopy(r, pair.Primary, "which was promoted last and may be the only one with the newest data")
 	case confirmed:
 		return api.Wait{}
 	}
@@ -147,13 +147,13 @@ func (ps *Pairs) checkSavedPair(r *Record, own resource.Position) api.Wait {
 	standby, last := ps.positionOn(r, pair.Claimant()), ps.Settings.LastKnown(pair.Service)
 	switch fallback := pair.Witnesses.Fallback; {
 	case pair.Claimant() != "" && standby == nil:
-		return waitForCopy(pair.Claimant(), "which was the synchronous standby and may have been promoted since")
+		return ps.waitForCopy(r, pair.Claimant(), "which was the synchronous standby and may have been promoted since")
 	case pair.SyncStandby != "" && !ps.agrees(r, standby):
 		return ps.disagreement(r)
 	case fallback != "" && ps.positionOn(r, fallback) == nil && ps.receiptOf(r, pair.Claimant()).Node == 0:
-		return waitForCopy(fallback, "which may have been promoted: "+pair.Claimant()+" has lost its record")
+		return ps.waitForCopy(r, fallback, "which may have been promoted: "+pair.Claimant()+" has lost its record")
 	case own.Timeline() != last.Timeline() && ps.unseen(r) != "":
-		return waitForCopy(ps.unseen(r),
+		return ps.waitForCopy(r, ps.unseen(r),
 			"which may have been promoted: the record is older than the data on "+pair.Primary)
 	}
 	return api.Wait{}
@@ -164,7 +164,12 @@ func waitForPosition(node string) api.Wait {
 		Text: "waiting for " + node + " to report its replication position"}
 }
 
-func waitForCopy(node, why string) api.Wait {
+// waitForCopy returns the wait for the data of a node. It says so if the node is back and that has not helped.
+func (ps *Pairs) waitForCopy(r *Record, node, why string) api.Wait {
+	x := ps.Records[resource.CopyName(ps.PolicyOf(r).Synchronous(), node)]
+	if x != nil && ps.reachable(x) && x.Data.Read && x.Data.Position == nil {
+		why += "; it is running, but cannot read its data"
+	}
 	return api.Wait{For: api.WaitForPromotable, On: node, Text: "waiting for the instance on " + node + ", " + why}
 }
 

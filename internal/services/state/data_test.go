@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
@@ -63,6 +64,10 @@ func TestData_AfterABoot(t *testing.T) {
 		allowed := d.where(func(n *Node) bool { return d.st.Pairs.complete(d.r, n.Name) })
 		if w.For != tc.wait || w.On != tc.waitOn || allowed != tc.allowed || w.For != "" && d.eligible() != "" {
 			t.Errorf("%s: %q are eligible, %q complete, and it waits for %+v", tc.name, d.eligible(), allowed, w)
+		}
+		unreadable := map[string]string{"a": tc.a, "b": tc.b, "c": tc.c}[w.On] == "?"
+		if strings.Contains(w.Text, "cannot read its data") != unreadable {
+			t.Errorf("%s: the reason is %q", tc.name, w.Text)
 		}
 	}
 }

@@ -155,7 +155,7 @@ func (pr *Promotion) waitForPromotable(r *Record) api.Wait {
 		return pr.pairs.checkPrimary(r, primary.ID)
 	default:
 		node, missing := pr.pairs.Successor(r)
-		return cmp.Or(missing, waitForCopy(node, "which has the newest data"))
+		return cmp.Or(missing, pr.pairs.waitForCopy(r, node, "which has the newest data"))
 	}
 	return w
 }

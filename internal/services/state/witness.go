@@ -172,7 +172,7 @@ func (pl *Placer) planFallback(r *Record, witnesses []string) string {
 func (ps *Pairs) Successor(r *Record) (string, api.Wait) {
 	pair := ps.PairOf(r)
 	w, primary := pair.Witnesses, ps.NodeNamed(pair.Primary)
-	wait := waitForCopy(pair.Primary, "which was promoted last and may be the only one with the newest data")
+	wait := ps.waitForCopy(r, pair.Primary, "which was promoted last and may be the only one with the newest data")
 	switch {
 	case primary != nil && primary.Member, pair.SyncStandby == "", ps.SyncState(r) != record.Unsynced:
 		return "", wait
@@ -203,9 +203,9 @@ func (ps *Pairs) furthest(r *Record, fallback string) (string, api.Wait) {
 	case unread != "":
 		return "", waitForPosition(unread)
 	case own == nil:
-		return "", waitForCopy(best, "which was the synchronous standby")
+		return "", ps.waitForCopy(r, best, "which was the synchronous standby")
 	case other == nil:
-		return "", waitForCopy(fallback, "which may have confirmed the last commits")
+		return "", ps.waitForCopy(r, fallback, "which may have confirmed the last commits")
 	case !ps.agrees(r, own) || other.System != own.System,
 		promotedSince(*own) || slices.ContainsFunc(ps.ahead(r, *own), promotedSince):
 		return "", ps.disagreement(r)
@@ -213,7 +213,7 @@ func (ps *Pairs) furthest(r *Record, fallback string) (string, api.Wait) {
 		best = fallback
 	}
 	if ps.isRemote(r, best) {
-		return "", waitForCopy(pair.Primary, "because the instance on "+best+" is remote")
+		return "", ps.waitForCopy(r, pair.Primary, "because the instance on "+best+" is remote")
 	}
 	return best, api.Wait{}
 }
