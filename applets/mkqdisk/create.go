@@ -14,6 +14,7 @@ import (
 
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/quorumdisk/device"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform/blockdev"
 )
 
@@ -128,7 +129,7 @@ func (p *progressDisk) WriteAt(b []byte, offset int64) error {
 			return err
 		case <-after:
 			fmt.Fprintf(p.c.env.Stderr, "%s: %s has not answered for %v; the limit is %v\n",
-				name, p.c.device, waited, writeLimit)
+				name, p.c.device, phrase.Duration(waited), phrase.Duration(writeLimit))
 		}
 	}
 }

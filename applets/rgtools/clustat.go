@@ -28,6 +28,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -301,7 +302,8 @@ func (t *clustatCmd) members() (*api.Status, error) {
 			errors.Is(err, os.ErrPermission):
 			text, hint = "Permission denied", "only root may query rgmanager and the cluster engine"
 		case errors.Is(err, cluster.ErrSilent), errors.Is(err, context.DeadlineExceeded):
-			text, hint = "Connection timed out", fmt.Sprintf("corosync did not answer within %v", t.limit)
+			text, hint = "Connection timed out", fmt.Sprintf("corosync did not answer within %v",
+				phrase.Duration(t.limit))
 		}
 		return nil, exit.Errorf(clustatExitError, "Could not connect to CMAN: %s\nclustat: %s", text, hint)
 	}

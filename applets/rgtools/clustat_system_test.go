@@ -85,7 +85,7 @@ func TestMembersOnly(t *testing.T) {
 		{name: "rgmanager hangs, a service", root: hangs, limit: "3s", args: []string{"-s", "web"}, exit: 255,
 			err: "Timed out waiting for a response from Resource Group Manager\n"},
 		{name: "corosync hangs", root: dir, limit: "200ms", frozen: true, exit: 1,
-			err: "Could not connect to CMAN: Connection timed out\nclustat: corosync did not answer within 200ms\n"},
+			err: "Could not connect to CMAN: Connection timed out\nclustat: corosync did not answer within 200 ms\n"},
 		{name: "not root", root: dir, nobody: true, exit: 1, err: "Could not connect to CMAN: Permission denied\n" +
 			"clustat: only root may query rgmanager and the cluster engine\n"},
 		{name: "the embedded engine", root: embedded, out: members},

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/argv"
 )
@@ -77,7 +78,7 @@ func (t *tool) passwordScript(ctx context.Context, script string) (smapi.Secret,
 	case err != nil:
 		return "", fmt.Errorf("--password-script: %w", err)
 	case res.TimedOut:
-		return "", fmt.Errorf("--password-script: no answer within %v", passwordScriptLimit)
+		return "", fmt.Errorf("--password-script: no answer within %v", phrase.Duration(passwordScriptLimit))
 	case !res.OK():
 		return "", fmt.Errorf("--password-script: it exited with status %d", res.ExitCode)
 	}

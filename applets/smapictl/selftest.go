@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/assumption"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 func (t *tool) selftestCommand() *cli.Command {
@@ -81,5 +82,5 @@ To learn more, do one of these now, with a guest that you can spare:
   log it off         CP FORCE %[2]s
   let it panic       echo c > /proc/sysrq-trigger, in %[2]s, without kdump
   move it (SSI)      CP VMRELOCATE MOVE %[2]s TO MEMBER
-`, listen, guest)
+`, phrase.Duration(listen), guest)
 }

@@ -384,7 +384,7 @@ func TestPassword(t *testing.T) {
 		{"script", []string{"-S", "good"}, "", 0, ``},
 		{"script that fails", []string{"-S", "bad"}, "", 2,
 			`smapictl: --password-script: it exited with status 3\n`},
-		{"script that hangs", []string{"-S", "slow"}, "", 2, `smapictl: --password-script: no answer within 10s\n`},
+		{"script that hangs", []string{"-S", "slow"}, "", 2, `smapictl: --password-script: no answer within 10 s\n`},
 		{"script without output", []string{"-S", "silent"}, "", 2,
 			`smapictl: --password-script: it printed no password\n`},
 		{"script that cannot start", []string{"-S", "missing"}, "", 2, `smapictl: --password-script: .*\n`},

@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/sim/smapid"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
@@ -253,7 +254,7 @@ func (t *control) wait(c *cli.Context) error {
 			return nil
 		}
 		if left <= 0 || c.Context.Err() != nil {
-			return fmt.Errorf("guest %s is %s after %v, not %s", g.Name, g.State, limit, state)
+			return fmt.Errorf("guest %s is %s after %v, not %s", g.Name, g.State, phrase.Duration(limit), state)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/daemon/history"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
@@ -142,7 +143,8 @@ func (h *History) load() {
 	case text := <-read:
 		take(text)
 	case <-late:
-		h.d.Warnf("read %s: no answer in %v; the history is incomplete until the disk answers", h.file, historyLimit)
+		h.d.Warnf("read %s: no answer in %v; the history is incomplete until the disk answers", h.file,
+			phrase.Duration(historyLimit))
 		go func() {
 			text := <-read
 			h.loop.Post(func() {
@@ -190,7 +192,7 @@ func (h *History) written(err error, whole bool) {
 		pause = historyRetry
 	}
 	if failing && !h.failureLogged {
-		h.d.Warnf("save the history: %v; trying again every %v", err, historyRetry)
+		h.d.Warnf("save the history: %v; trying again every %v", err, phrase.Duration(historyRetry))
 	}
 	h.failureLogged = failing
 	h.planWrite(pause)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -95,7 +96,7 @@ func (c Commands) start(
 	case res.TimedOut && ctx.Err() != nil:
 		return o, fmt.Errorf("run %s: %w", line, ctx.Err())
 	case res.TimedOut:
-		return o, fmt.Errorf("run %s: no answer within %v: %w", line, limit, context.DeadlineExceeded)
+		return o, fmt.Errorf("run %s: no answer within %v: %w", line, phrase.Duration(limit), context.DeadlineExceeded)
 	case res.Signal != 0:
 		return o, fmt.Errorf("run %s: %w %d", line, errSignal, res.Signal)
 	}

@@ -141,7 +141,7 @@ func TestCommands_Daemon(t *testing.T) {
 		{"not executable", platformtest.Program{Err: fs.ErrPermission}, DaemonUnknown, true, "look up lssrc in /bin"},
 		{"too slow",
 			platformtest.Program{Stdout: ok, Result: platform.Result{ExitCode: -1, Signal: 15, TimedOut: true}},
-			DaemonUnknown, false, "no answer within 1s"},
+			DaemonUnknown, false, "no answer within 1 s"},
 		{"killed", platformtest.Program{Result: platform.Result{ExitCode: -1, Signal: 9}}, DaemonUnknown, false,
 			"ended by a signal"},
 		{"garbage", platformtest.Program{Stdout: "\x01\x02"}, DaemonUnknown, false, "printed"},

@@ -18,6 +18,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/sim/smapid"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/sandbox"
@@ -434,7 +435,7 @@ func (x *scene) eventually(ctx context.Context, what string, look func() bool) e
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err != nil:
-			return fmt.Errorf("waited for %v until %s", actLimit, what)
+			return fmt.Errorf("waited for %v until %s", phrase.Duration(actLimit), what)
 		}
 	}
 	return nil

@@ -25,6 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/sandbox"
@@ -137,7 +138,7 @@ func (t tool) runInNamespaces(
 	case ctx.Err() != nil:
 		return errors.New("interrupted")
 	case res.TimedOut:
-		return fmt.Errorf("it took longer than %v", serviceLimit)
+		return fmt.Errorf("it took longer than %v", phrase.Duration(serviceLimit))
 	case !res.OK():
 		return exit.With(cmdline.ExitFailed) // it said why
 	}
@@ -493,7 +494,7 @@ func (t tool) powerOff(ctx context.Context, dir, name string) error {
 	defer cancel()
 	for syscall.Kill(pid, 0) == nil {
 		if t.env.Clock.Sleep(ctx, 20*time.Millisecond) != nil {
-			return fmt.Errorf("waited for %v until %s is gone", readyLimit, name)
+			return fmt.Errorf("waited for %v until %s is gone", phrase.Duration(readyLimit), name)
 		}
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/sim/smapid"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -69,7 +70,7 @@ func (t tool) startZVM(
 		case <-limit:
 			stopTick()
 			z.stop()
-			return nil, fmt.Errorf("smapid was not ready after %v", readyLimit)
+			return nil, fmt.Errorf("smapid was not ready after %v", phrase.Duration(readyLimit))
 		case <-ctx.Done():
 			stopTick()
 			z.stop()

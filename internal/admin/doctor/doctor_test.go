@@ -236,8 +236,8 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			f.FencingStopped = "interrupted"
 		}), `^unknown fencing 1 of 2 methods for fencing could not be tested: interrupted`},
 		{"a fence device that hangs", plant(func(f *Facts) {
-			f.Fencing, f.FencingStopped = f.Fencing[:1], "no answer within 1m0s"
-		}), `^unknown fencing 1 of 2 methods for fencing could not be tested: no answer within 1m0s`},
+			f.Fencing, f.FencingStopped = f.Fencing[:1], "no answer within 60 s"
+		}), `^unknown fencing 1 of 2 methods for fencing could not be tested: no answer within 60 s`},
 		{"no fence agent", plant(func(f *Facts) { f.Agents["fence_zvm"] = "file does not exist" }),
 			`^problem agents fence device ZVM cannot work: there is no agent fence_zvm`},
 		{"no OCF agent", plant(func(f *Facts) { delete(f.Files, "/usr/lib/ocf/resource.d/heartbeat/pgsql") }),
@@ -304,8 +304,8 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			`^problem selinux .*user_home_t -> restorecon -F -v /usr/sbin/haobox safe$`},
 		{"dlm_controld without our module", plant(func(f *Facts) { f.ConfinedDLM = true }),
 			`^problem selinux .*dlm_controld.* -> install the package haobox-selinux$`},
-		{"a check that hung", plant(func(f *Facts) { f.Unanswered["clock"] = "no answer within 3s" }),
-			`^unknown clock no answer within 3s`},
+		{"a check that hung", plant(func(f *Facts) { f.Unanswered["clock"] = "no answer within 3 s" }),
+			`^unknown clock no answer within 3 s`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

@@ -51,7 +51,7 @@ func TestGather(t *testing.T) {
 				}},
 			})
 		want := map[string]string{
-			"hangs": "no answer within 10s", "forbidden": errRoot.Error(), "fails": "no such thing",
+			"hangs": "no answer within 10 s", "forbidden": errRoot.Error(), "fails": "no such thing",
 		}
 		if diff := cmp.Diff(want, f.Unanswered); diff != "" || !f.Firewall || f.FencingStopped != "half" {
 			t.Errorf("facts %v, %q (-want +got)\n%s", f.Firewall, f.FencingStopped, diff)

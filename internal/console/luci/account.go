@@ -229,9 +229,9 @@ func (s *accountStore) recheckLogin(l *login, ask func() (Account, error)) {
 	switch {
 	case first:
 		s.warn(fmt.Sprintf("find out whether %s may stay logged in, which is assumed for %v",
-			l.user, unconfirmedLimit), err)
+			l.user, phrase.Duration(unconfirmedLimit)), err)
 	case err != nil && s.now().Sub(doubted) >= unconfirmedLimit:
-		s.endLogin(l, fmt.Errorf("the account could not be checked for %v", unconfirmedLimit))
+		s.endLogin(l, fmt.Errorf("the account could not be checked for %v", phrase.Duration(unconfirmedLimit)))
 	case err == nil:
 		if why := now.changeSince(l.account); why != nil {
 			s.endLogin(l, why)

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/fold"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // This file decides what goes into the audit log; auditfile.go keeps it. See docs/adr/0072.
@@ -157,7 +158,7 @@ func (r *request) record(details ...string) error {
 		r.action = ""
 		return fmt.Errorf("nothing was done: you have used up your share of the audit log; "+
 			"wait %v, or ask somebody else",
-			over.Truncate(time.Second)+time.Second)
+			phrase.Duration(over.Truncate(time.Second)+time.Second))
 	}
 	if err := r.writeCharged(e); err != nil {
 		r.action = ""

@@ -88,7 +88,7 @@ func serve(t *testing.T, f func(net.Conn)) string {
 func TestAgent_WithoutLibvirt(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ says, limit, want string }{
-		{"", "0.05", "no answer in 50ms"},
+		{"", "0.05", "no answer in 50 ms"},
 		{"SSH-2.0-OpenSSH\r\n", "0", "is not libvirt"},
 		{"\x00\x00\x00\x04", "0", "is not libvirt"},
 	} {

@@ -250,7 +250,7 @@ func TestReal_Doubts(t *testing.T) {
 
 	h.virsh("start", "g")
 	h.signal("STOP", "pid", "")
-	fence(t, h.uri, "status", "g", failed, "no answer in 100ms", "login_timeout=0.1")
+	fence(t, h.uri, "status", "g", failed, "no answer in 100 ms", "login_timeout=0.1")
 	h.signal("KILL", "pid", "rm qemu/g.xml") // libvirtd forgets the guest, which runs on.
 	h.await()
 	fence(t, h.uri, "status", "g", failed, "has not seen it stop")

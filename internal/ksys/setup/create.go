@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/ksys"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/shell"
 )
 
@@ -572,7 +573,8 @@ func (r *creator) restartClcomd() (string, error) {
 			return stateOf(q.Stdout, "clcomd") == part.want
 		}) {
 			return "",
-				r.failure(CommandResult{Err: fmt.Errorf("clcomd is not %s within %v", part.want, srcWait)}, argv...)
+				r.failure(CommandResult{Err: fmt.Errorf("clcomd is not %s within %v", part.want,
+					phrase.Duration(srcWait))}, argv...)
 		}
 	}
 	return "ok", nil
@@ -807,7 +809,8 @@ func (r *creator) awaitStable() (string, error) {
 		return "",
 			r.failure(
 				CommandResult{
-					Err: fmt.Errorf("%s is not online on a stable cluster within %v", ksys.ResourceGroup, r.o.Wait),
+					Err: fmt.Errorf("%s is not online on a stable cluster within %v", ksys.ResourceGroup,
+						phrase.Duration(r.o.Wait)),
 				},
 				"clRGinfo", "-c")
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/ksys"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/shell"
 )
 
@@ -138,7 +139,8 @@ func (r *remover) startDomain() (string, error) {
 		return "", err
 	}
 	if !r.until(domainWait, statePause, func() bool { return r.domainState() == "Online" }) {
-		return "", r.failure(CommandResult{Err: fmt.Errorf("the domain is not online within %v", domainWait)}, argv...)
+		return "", r.failure(CommandResult{Err: fmt.Errorf("the domain is not online within %v",
+			phrase.Duration(domainWait))}, argv...)
 	}
 	return "ok", nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/console/luci"
 	"github.com/haobox/haobox/internal/console/shadow"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -27,7 +28,7 @@ func (s System) run(ctx context.Context, args ...string) (string, int, error) {
 	case err != nil:
 		return "", 0, fmt.Errorf("run %s: %w", args[0], err)
 	case res.TimedOut:
-		return "", 0, fmt.Errorf("%s did not answer within %v", args[0], passwordLimit)
+		return "", 0, fmt.Errorf("%s did not answer within %v", args[0], phrase.Duration(passwordLimit))
 	case res.Signal != 0:
 		return "", 0, fmt.Errorf("%s was ended by signal %d", args[0], res.Signal)
 	}

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -60,14 +61,16 @@ func (s System) pam(ctx context.Context, service, user, password string) (bool, 
 	conn, err := net.Dial("unix", dir+"/mux")
 	for ; err != nil; conn, err = net.Dial("unix", dir+"/mux") {
 		if s.Env.Clock.Sleep(ctx, saslPoll) != nil {
-			return false, fmt.Errorf("saslauthd has ended, or did not start within %v; see its log", passwordLimit)
+			return false, fmt.Errorf("saslauthd has ended, or did not start within %v; see its log",
+				phrase.Duration(passwordLimit))
 		}
 	}
 	defer conn.Close()
 	context.AfterFunc(ctx, func() { conn.Close() })
 	right, err := askSASL(conn, user, password, service, "")
 	if err != nil {
-		return false, fmt.Errorf("saslauthd has ended, or PAM did not answer within %v: %w", passwordLimit, err)
+		return false, fmt.Errorf("saslauthd has ended, or PAM did not answer within %v: %w",
+			phrase.Duration(passwordLimit), err)
 	}
 	return right, nil
 }
