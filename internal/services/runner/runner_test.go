@@ -399,7 +399,7 @@ func TestRun_NativeChild(t *testing.T) {
 	if want := config.PathVariable + "=/other.conf"; !slices.Contains(started.cmd.Env, want) {
 		t.Errorf("no %s in the environment %q", want, started.cmd.Env)
 	}
-	want := `ERROR [fs] no parameter "mountpoint" for fs:x: mount point
+	want := `ERROR [fs] missing parameter "mountpoint" for fs:x: mount point
 INFO+2 start on fs "x" returned 2 (invalid argument(s))`
 	if diff := cmp.Diff(want, b.log.String()); diff != "" {
 		t.Errorf("log (-want +got):\n%s", diff)

@@ -106,7 +106,7 @@ func parseAddress(c *agents.Call) (address, error) {
 	text := strings.TrimSpace(c.Param("address"))
 	if text == "" {
 		return address{},
-			c.Misconfigured("%s: no parameter \"address\": an IPv4 or IPv6 address, with or without /bits",
+			c.Misconfigured("%s: missing parameter \"address\": an IPv4 or IPv6 address, with or without /bits",
 				c.Instance())
 	}
 	a := address{bits: -1, prefer: c.Param("prefer_interface")}
