@@ -95,17 +95,20 @@ func (mc maintenanceCommands) arm() *cli.Command {
 		Usage: "leave maintenance mode: resume fencing and recovery",
 		Description: "All nodes first check what is running. Anything that you moved or promoted by hand stays " +
 			"where it is.",
+		Flags: []cli.Flag{jsonFlag()},
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox cluster maintenance off: '%s' is an unexpected argument",
 					c.Args().First())
 			}
 			out, err := call(c, mc.connection, maintenance.Arm, rpc.None{})
-			if out.Done {
-				const text = "Maintenance mode is off: fencing and service monitoring have resumed.\n"
-				err = cmp.Or(err, cmdline.Print(mc.env.Stdout, text))
+			err = eachLineFailed(c, err)
+			if !out.Done {
+				return err
 			}
-			return eachLineFailed(c, err)
+			result := outcomeOf(err)
+			result.Lines = []string{"Maintenance mode is off: fencing and service monitoring have resumed."}
+			return cmp.Or(err, mc.result(c, result, result.Lines[0]+"\n"))
 		},
 	})
 }
