@@ -71,8 +71,8 @@ func TestHosts(t *testing.T) {
 	expect("Started "+a, 0, "", "-h", a, "--startall")
 	nodetest.Eventually(t, func() string { return "the daemons of both nodes" }, func() bool {
 		page, _ := first.Command(t.Context(), "haobox", "status").Output() // It fails, because there is no fencing.
-		return strings.Contains(string(page), "2 of 2 nodes online") && strings.Count(string(page), "\n! ") == 2 &&
-			strings.Count(string(page), "\n! there is no fencing") == 2
+		return strings.Contains(string(page), "2 of 2 nodes online") && strings.Count(string(page), "\n! ") == 1 &&
+			strings.Count(string(page), "there is no fencing for") == 2
 	})
 	expect("", 0, "", "-h", a, "--incversion", "--sync")
 	uses(4)

@@ -40,10 +40,12 @@ func similar(word string, commands []*cli.Command, others map[string][]string) [
 	if paths[word] != nil {
 		return paths[word]
 	}
-	if name := suggest.Closest(word, names); name != "" {
-		return []string{name}
+	// The names of this level come first, so they win a tie.
+	best := suggest.Closest(word, slices.Concat(names, slices.Sorted(maps.Keys(paths))))
+	if slices.Contains(names, best) {
+		return []string{best}
 	}
-	return paths[suggest.Closest(word, slices.Sorted(maps.Keys(paths)))]
+	return paths[best]
 }
 
 // collectPaths records the path of each listed command under its last word.

@@ -24,7 +24,7 @@ func TestParse(t *testing.T) {
 		{"-dddddddddd operand -L", request{list: true, verbosity: 7}},
 		{"-Lhc", request{}},
 		{"-L -- -c x", request{list: true, verbosity: 1}},
-		{"-v -L --fo -c", request{label: "o", hasLabel: true, find: true, verbosity: 1}},
+		{"-v -L -fo -c", request{label: "o", hasLabel: true, find: true, verbosity: 1}},
 		{"-y --yes --force", request{verbosity: 1, yes: true, force: true}},
 		{"--help", request{}},
 	} {

@@ -245,7 +245,7 @@ func TestCommands(t *testing.T) {
 		{"unknown command", nil, "reboot CNODE1", 2, ``, `smapictl: unknown command 'reboot'; .*\n`},
 		{"unknown option", nil, "status --foo", 2, ``, `smapictl: unknown option '--foo'; .*\n`},
 		{"option of another command", nil, "status --now", 2, ``,
-			`smapictl: unknown option '--now'; .*\n`},
+			`smapictl: flag provided but not defined: -now; .*\n`},
 		{"no guest", nil, "recycle", 2, ``, `smapictl: recycle needs a guest\n`},
 		{"operand too many", nil, "check CNODE1", 2, ``, `smapictl: check takes no operand, got 'CNODE1'\n`},
 		{"guest too long", nil, "status " + strings.Repeat("A", 65), 2, ``, `smapictl: Image_Status_Query A+: ` +
@@ -390,7 +390,7 @@ func TestPassword(t *testing.T) {
 		{"script that cannot start", []string{"-S", "missing"}, "", 2, `smapictl: --password-script: .*\n`},
 		{"argument", []string{"-p" + word}, "", 0,
 			`smapictl: warning: every user of this machine can read a password on the command line; .*\n`},
-		{"two sources", []string{"-p" + word, "-S", "good"}, "", 2, `smapictl: give one of .*\n`},
+		{"two sources", []string{"-p" + word, "-S", "good"}, "", 2, `smapictl: use only one of .*\n`},
 		{"environment", nil, word, 0, ``},
 		{"none", nil, "", 1, `smapictl: Check_Authentication: return code \d+, .*\n`},
 	}
@@ -543,7 +543,7 @@ func TestTimeout(t *testing.T) {
 	}).login()
 	code, _, stderr := b.run("check", "--timeout", "1s")
 	want := "smapictl: " + b.endpoint +
-		": Check_Authentication: no complete answer: time limit passed: 1s; --timeout sets the limit\n"
+		": Check_Authentication: no complete answer: time limit passed: 1 s; --timeout sets the limit\n"
 	if code != exitTransport || stderr != want {
 		t.Errorf("exit status %d, %q; want %q", code, stderr, want)
 	}

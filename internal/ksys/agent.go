@@ -73,7 +73,7 @@ const agentMetadata = `<?xml version="1.0"?>
 // status is the long-running monitor's.
 func Agent(ctx context.Context, env platform.Env, m Machine, words []string) int {
 	if len(words) > 1 {
-		fmt.Fprintf(env.Stderr, "ksys.sh: surplus argument %q after %s; parameters come in OCF_RESKEY_ variables\n",
+		fmt.Fprintf(env.Stderr, "ksys.sh: unexpected argument %q after %s; parameters come in OCF_RESKEY_ variables\n",
 			words[1], words[0])
 	}
 	if len(words) != 1 {

@@ -135,7 +135,7 @@ func (s *story) printResults(acts []actResult) {
 		fmt.Fprintf(s.out, form, a.name, after(a.detectedAt), after(a.fencedAt), after(a.recoveredAt), lost)
 	}
 	fmt.Fprint(s.out,
-		"\n  Times count from the start of the act. Detected: rgmanager on CNODE2, polled every 10 ms, "+
-			"shows the fault.\n  Fenced: the agent confirms that CNODE1 is off. Back: "+
+		"\n  Timed from the start of each act. Detected: rgmanager on CNODE2 "+
+			"shows the fault.\n  Fenced: the agent reports CNODE1 off. Back: "+
 			"the first response after the last lost request.\n")
 }

@@ -40,7 +40,7 @@ func TestTransaction_MovesADisk(t *testing.T) {
 	c.n1.run(1, moved, "apply - --overwrite --force", "a may still be using a disk", "haobox service thaw a")
 	c.n1.run(0, "", "service thaw a")
 	c.n1.run(1, with("", fmt.Sprintf(disk, `<script name="f" file="/fails"/>`)), "apply - --overwrite",
-		"b does not start", "with its old settings")
+		"b failed to start", "with its old settings")
 	awaitFile(t, c.n1, "/mounted")
 	c.n1.run(0, moved, "apply - --overwrite --force")
 	awaitFile(t, c.n3, "/mounted")

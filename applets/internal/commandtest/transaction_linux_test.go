@@ -133,7 +133,7 @@ func TestTransaction_RollsBack(t *testing.T) {
 	c := startThree(t)
 	_, wait := c.applyLate(t)
 	c.awaitRollback(t)
-	if out := wait(); !strings.Contains(out, "it runs on n2 again, with its old settings") {
+	if out := wait(); !strings.Contains(out, "it is running on n2 again, with its old settings") {
 		t.Errorf("apply says:\n%s", out)
 	}
 	if tried := c.n1.read("/tried") + c.n2.read("/tried") + c.n3.read("/tried"); tried != "\n" {
@@ -149,7 +149,7 @@ func TestTransaction_RollsBack(t *testing.T) {
 		`<service name="new"><script name="new" file="/late"/></service></rm>`, 1)
 	c.n1.run(1, added, "apply -", "the new service new does not start", "version 6 is active")
 	c.n1.run(0, strings.Replace(c.conf, "/good", "/late", 1), "apply - --overwrite --force", "because it was forced")
-	c.n3.run(0, "", "config history", "(forced); web does not run")
+	c.n3.run(0, "", "config history", "(forced); web is not running")
 }
 
 func TestTransaction_RollsBackNoGoodChange(t *testing.T) {

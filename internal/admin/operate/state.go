@@ -67,7 +67,7 @@ type WhyQuery struct {
 // GetWhy asks the daemons, or reads their history files.
 func (h Handlers) GetWhy(ctx context.Context, in WhyQuery) (e why.Explanation, err error) {
 	if strings.TrimPrefix(in.Subject, "node:") == "" {
-		return e, rpc.Errorf(rpc.Invalid, "the name of one service or node is needed")
+		return e, rpc.Errorf(rpc.Invalid, "specify one service or node")
 	}
 	env := h.Node.Env
 	var hint strings.Builder
