@@ -64,7 +64,7 @@ func TestGuides_NoOldTools(t *testing.T) {
 }
 
 // typedCommand matches the arguments of a haobox command in a code span, or at the start of a line in a code block.
-var typedCommand = regexp.MustCompile("(?m)`haobox\\s+([^`|]+)|^ {4,}(?:\\w*[#$] )?(?:bin/)?haobox ([^#|;\n]+)")
+var typedCommand = regexp.MustCompile("(?m)`haobox\\s+([^`|]+)|^ {4,}(?:\\w*[#$] )?(?:bin/)?haobox (\\S[^#|;\n]*)")
 
 // commandFault says which of the arguments of haobox is not a present command or one of its options, or returns "".
 func commandFault(app *cli.App, arguments string) string {
@@ -90,7 +90,8 @@ func commandFault(app *cli.App, arguments string) string {
 // TestGuides_CommandsExist checks that the guides use the present spellings of commands and options.
 func TestGuides_CommandsExist(t *testing.T) {
 	atTop(t)
-	app, checked := haobox.App(applets.All()), 0
+	all := applets.All()
+	app, checked := haobox.App(all), 0
 	for _, wrong := range []string{"disarm", "service melt shop", "roll --restart -- true"} {
 		if commandFault(app, wrong) == "" {
 			t.Errorf("found no fault in %q", wrong)
@@ -103,7 +104,7 @@ func TestGuides_CommandsExist(t *testing.T) {
 		for _, match := range typedCommand.FindAllStringSubmatch(text, -1) {
 			arguments := match[1] + match[2]
 			first, _, _ := strings.Cut(arguments, " ")
-			if slices.ContainsFunc(applets.All(), func(e applet.Entry) bool { return e.Name == first }) {
+			if slices.ContainsFunc(all, func(e applet.Entry) bool { return e.Name == first }) {
 				continue
 			}
 			checked++
