@@ -128,7 +128,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		want string
 	}{
 		{"no cluster.conf", plant(func(f *Facts) { f.Conf = nil }),
-			`^warning config there is no /etc/cluster/cluster.conf.* -> make a cluster`},
+			`^warning config there is no /etc/cluster/cluster.conf.* -> create a cluster`},
 		{"a file that is not XML",
 			plant(func(f *Facts) { f.Conf, f.Fault = nil, "cluster.conf:3:1: not well-formed" }),
 			`^problem config .*not well-formed -> correct`},
@@ -157,7 +157,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"a node that does not answer", plant(func(f *Facts) { f.Members = nil }),
 			`^unknown members cnode2 did not say .* -> .*UDP port 5404`},
 		{"no quorum", plant(func(f *Facts) { f.Status.Quorate, f.Status.Nodes[1].State = false, cluster.NodeDead }),
-			`^problem cluster .* has no quorum.* -> .*"haobox status" tells whether .* without cnode2$`},
+			`^problem cluster .* has no quorum.* -> .*"haobox status" shows whether .* without cnode2$`},
 		{"no quorum, and the daemons have advice", plant(func(f *Facts) {
 			f.Status.Quorate, f.Status.Nodes[1].State = false, cluster.NodeDead
 			f.Problems = []api.Problem{{Kind: "no-quorum", Text: "it has no quorum", Remedy: "their advice"}}

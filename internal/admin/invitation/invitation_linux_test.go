@@ -131,7 +131,7 @@ func TestJoin(t *testing.T) {
 		}
 		return env
 	}
-	join("a mistyped token", "n2", "", mistyped, "the token has been used, or")
+	join("a mistyped token", "n2", "", mistyped, "the token has been used")
 	join("the token of another host", "n2", "", foreign, "not the host that issued this token")
 	join("from another address", "n3", "", elsewhere, "the token is for another machine, not for 127.0.0.1")
 	join("another machine", "n3", "", n.token, "node n2 was invited, and this machine, n3, is not that node")
@@ -149,7 +149,7 @@ func TestJoin(t *testing.T) {
 	if info, err := env.FS.Stat(corosyncconf.KeyPath); err != nil || info.Mode().Perm() != 0o400 {
 		t.Errorf("the key is %v, %v", info, err)
 	}
-	join("a token that was used", "n2", "", n.token, "the token has been used, or")
+	join("a token that was used", "n2", "", n.token, "the token has been used")
 	if err := truststore.EndInvitation(n.env.FS, elsewhere.Secret); err != nil {
 		t.Fatal(err)
 	}

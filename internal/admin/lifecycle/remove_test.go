@@ -126,7 +126,7 @@ func TestRemove_RunningNode(t *testing.T) {
 	}
 
 	// The embedded engine cannot change a key, which is a failure until it is mended.
-	expect(t, n1, "node remove n3 --yes", `^1: .*n3 is removed, but .*the cluster keeps its key.*haobox security key`)
+	expect(t, n1, "node remove n3 --yes", `^1: .*n3 was removed, but .*the cluster keeps its key.*haobox security key`)
 	expectWiped(t, n3)
 	keystoretest.RemoveKey(t, n1.Root)
 	keystoretest.RemoveKey(t, n2.Root)
@@ -158,7 +158,7 @@ func TestRemove_NodeThatNeverStarted(t *testing.T) {
 	await(t, n1, "node list", `^0: .* n2 2 1 online .* n3 3 1 offline, to be fenced`)
 	expect(t, n1, "node remove n3 --yes", `^1: .*has not been fenced.*haobox status`)
 	expect(t, n1, "fence confirm n3", `^1: .*destroy their data.*nothing was done`)
-	await(t, n1, "fence confirm n3 --yes", `^0: .*n3 counts as off`)
+	await(t, n1, "fence confirm n3 --yes", `^0: .*n3 .*off`)
 	await(t, n1, "node remove n3 --yes", `^1: .*n3 is not running, so it was not wiped`)
 	nodetest.Eventually(t, func() string { return "db on n1" }, func() bool { return n1.Runs("db") })
 }
@@ -206,6 +206,6 @@ func TestStandby_OfflineNodeWithFailedService(t *testing.T) {
 	n3.Crash()
 	await(t, n1, "node list", `^0: .* n3 3 1 offline`)
 	expect(t, n1, "node standby n3", failed)
-	await(t, n1, "fence confirm n3 --yes", `^0: .*n3 counts as off`)
+	await(t, n1, "fence confirm n3 --yes", `^0: .*n3 .*off`)
 	await(t, n1, "node standby n3", `^0: .*runs no services`)
 }

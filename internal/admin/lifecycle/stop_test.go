@@ -61,7 +61,7 @@ func TestStartAlone_NeedsEvidence(t *testing.T) {
 	await(t, n1, "status", `no quorum.*haobox cluster start --alone`)
 	// Status may say that while the daemons are still starting, before the node is a member.
 	await(t, n1, "node fence n2 --yes", `^1: .*this node has no quorum`)
-	expect(t, n1, "start --alone", `^1: .*goes on without n2, n3.*nothing was done`)
+	expect(t, n1, "start --alone", `^1: .*continues without n2, n3.*nothing was done`)
 	expect(t, n1, "start --alone --yes", `^1: .*n2 could not be fenced.*--confirm-off n2$`)
 	expect(t, n1, "start --alone --yes --confirm-off n2", `^1: .*--confirm-off n3$`)
 	cmd := n1.Command(t.Context(), "haobox", "start", "--alone")

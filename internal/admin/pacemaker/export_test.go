@@ -143,7 +143,7 @@ func TestExport_Unusual(t *testing.T) {
 			[]string{"is left out: the fence device gone"}, []string{"\ndevice"}},
 		{"one of two supplies cannot be written", "dlm",
 			method(`<device name="A" port="1" action="off"/><device name="B" port="1" action="off"/>`),
-			[]string{"is left out: a value of the fence device B has a blank"}, []string{"\ndevice"}},
+			[]string{"is left out: a value of the fence device B has a space"}, []string{"\ndevice"}},
 		{"off and on at the same time", "dlm",
 			method(`<device name="A" port="1" action="off"/><device name="A" port="1" action="on"/>`),
 			[]string{`the node stays off`, "device A fa ip=1\nconnect A node=1 port=1 action=off\n"},

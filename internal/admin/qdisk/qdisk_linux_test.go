@@ -96,7 +96,7 @@ func TestEdit(t *testing.T) {
 		"four nodes":              {4, "", "new", fine},
 		"a disk without fencing":  {2, hasDisk, "", fine},
 		"one node":                {1, "", "new", "two nodes"},
-		"a quorum device":         {2, `<qdevice host="q"/>`, "new", "qdevice remove"},
+		"a quorum device":         {2, `<qdevice host="q"/>`, "new", "quorum device remove"},
 		"a disk has come":         {2, hasDisk, "new", "somebody else"},
 		"the disk has gone":       {2, "", "", "somebody else"},
 	} {

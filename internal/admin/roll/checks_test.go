@@ -75,7 +75,7 @@ func TestChecks(t *testing.T) {
 		{func(s snapshot) { web(s).State, web(s).Failures.Disabled = api.ServiceDisabled, true }, "web is disabled"},
 		{func(s snapshot) { s.st.Services[2].Owner = 3 }, "pg@n3 is stopped"},
 		{func(s snapshot) { s.st.Services[2].State = api.ServiceStarting }, "pg@n3 is starting"},
-		{func(s snapshot) { s.st.Services[3].State = api.ServiceDisabled }, "no copy of pg"},
+		{func(s snapshot) { s.st.Services[3].State = api.ServiceDisabled }, "no instance of pg"},
 		{func(s snapshot) { s.st.Services = s.st.Services[:2] }, ""},
 		{func(s snapshot) { s.st.Nodes[2].Standby = false }, "n3 is not on standby"},
 		{func(s snapshot) { s.st.Nodes[2].Online = false }, "n3 has not joined"},

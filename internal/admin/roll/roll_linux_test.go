@@ -176,8 +176,8 @@ func TestRoll(t *testing.T) {
 	n2.Write("fail", "")
 	n1.roll(nil, 1, "n2| no space left", "--yes", "--reboot", "--settle", "0s", "--", "patch-me", "--json")
 	n1.story("n3 runs --json, n3 reboots, n2 runs --json")
-	n3.Await("! the roll has stopped at n2: the command exited with status 3", "haobox", "status")
-	n3.roll(nil, 1, "the roll has stopped at n2", "--yes", "--reboot")
+	n3.Await("! the rolling update has stopped at n2: the command exited with status 3", "haobox", "status")
+	n3.roll(nil, 1, "the rolling update has stopped at n2", "--yes", "--reboot")
 	n2.remove("fail")
 	r := n3.roll(nil, 0, "n1 is done", "--yes", "--resume")
 	n1.story("n2 runs --json, n2 reboots, n1 runs --json, n1 reboots")
@@ -208,7 +208,7 @@ func TestRoll_Interruptions(t *testing.T) {
 
 	t.Log("Ctrl-C lets the node finish, and a person's standby stays")
 	interrupt := running(n1, func(cmd *exec.Cmd) { _ = cmd.Process.Signal(os.Interrupt) })
-	n1.roll(interrupt, 1, "stopped at n2: a person", "--yes", "--settle", "0s", "--nodes", "n1,n2,n3",
+	n1.roll(interrupt, 1, "stopped at n2: an admin", "--yes", "--settle", "0s", "--nodes", "n1,n2,n3",
 		"--", "patch-me")
 	n1.story("n1 runs")
 	n1.Await("n1 is on standby", "haobox", "status")
@@ -252,7 +252,7 @@ func TestRoll_Operation(t *testing.T) {
 		callers = append(callers, cmd)
 		go func() { _ = cmd.Wait(); refusals <- said.String() }()
 	}
-	n3.Await("the roll is in progress: running the command on n1", "haobox", "status")
+	n3.Await("the rolling update is in progress: running the command on n1", "haobox", "status")
 	for range 2 {
 		if said := <-refusals; !strings.Contains(said, "is in progress on n") {
 			t.Fatalf("a caller has ended with %q", said)
@@ -281,7 +281,7 @@ func TestRoll_Operation(t *testing.T) {
 		if strings.Contains(line, "Watching the services for") {
 			n3.Must("haobox", "operation", "cancel", "--yes")
 		}
-	}, 1, "the roll was cancelled", "--yes", "--settle", "1h", "--nodes", "n2,n1", "--", "patch-me")
+	}, 1, "the rolling update was cancelled", "--yes", "--settle", "1h", "--nodes", "n2,n1", "--", "patch-me")
 	n1.story("n2 runs")
 	if r.State != "aborted" {
 		t.Errorf("the roll is %s", r.State)
@@ -317,7 +317,7 @@ func TestRoll_FallsBack(t *testing.T) {
 			r := n1.roll(nil, 1, c.said, "--yes", "--settle", "1s", "--nodes", c.nodes+",n3", "--", "patch-me")
 			n1.story(c.story)
 			if !slices.Contains(r.Log, "All services are running.") || !strings.Contains(r.Fault, "--health-grace") {
-				t.Errorf("the roll has stopped with %q, after %q", r.Fault, r.Log)
+				t.Errorf("the rolling update has stopped with %q, after %q", r.Fault, r.Log)
 			}
 			for _, n := range nodes {
 				_, err := os.Stat(n.Root + "/web")

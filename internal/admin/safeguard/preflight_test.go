@@ -65,7 +65,7 @@ func TestPreflight_WhileRGManagerStarts(t *testing.T) {
 		n1.Start("fenced", "-D", "--join")
 		n1.AwaitLog("rgmanager", "Fence domain joined")
 	}}
-	expect("there is no /missing")
+	expect("/missing does not exist")
 }
 
 // Until rgmanager has checked its own node, it does not know which services are running. That does not mean "none".

@@ -21,7 +21,7 @@ func TestEditSettings(t *testing.T) {
 		{"a name is no second setting", "", []string{"a b=2"}, "error: cannot read"},
 		{"no value", "", []string{"work_mem"}, "error: cannot read"},
 		{"a second line", "", []string{"a=1\nport=2"}, "error: control character"},
-		{"the cluster's", "", []string{"recovery_target_time=now"}, "error: belongs to the cluster"},
+		{"the cluster's", "", []string{"recovery_target_time=now"}, "error: managed by the cluster"},
 		{"the node's", "", []string{"include=/tmp/x"}, "error: is specific to each node"},
 		{"a forced one can go", "port=1", []string{"port="}, ""},
 		{"an editor's mistake", "a=1 b", []string{"c=1"}, "error: config edit"},
@@ -53,7 +53,7 @@ func TestEditRules(t *testing.T) {
 		{"no such line", a, nil, []string{b}, "error: has no line"},
 		{"no rule", "", []string{"# END"}, nil, "error: must begin with"},
 		{"an open quote", "", []string{`host "a`}, nil, "error: lacks a closing"},
-		{"a continuation", "", []string{a + `\`}, nil, "error: goes on"},
+		{"a continuation", "", []string{a + `\`}, nil, "error: continues"},
 	} {
 		got, err := editRules(tc.old, tc.add, tc.remove)
 		wantEdit(t, tc.name, got, err, tc.want)
