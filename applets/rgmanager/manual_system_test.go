@@ -207,7 +207,7 @@ func TestManual(t *testing.T) {
 		fmt.Fprintf(&got, "CNODE%d\n", i+1)
 		for _, line := range read(i)[before[i]:] {
 			if strings.HasPrefix(line, "Detected a change") || strings.HasPrefix(line, "watching the processes") ||
-				strings.Contains(line, " does not serve on ") {
+				strings.Contains(line, " is not serving on ") {
 				continue // ours, and as often as the kernel says, or only if a scan of the sockets comes first
 			}
 			line = tidy.ReplaceAllStringFunc(line, func(s string) string {

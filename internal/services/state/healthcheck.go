@@ -183,13 +183,13 @@ func (hc *HealthChecks) apply(r *Record, report healthcheck.Report) {
 	case report.State == was.Report.State:
 		return
 	case report.State == api.HealthPassing && (was.Recovery.Active || was.Report.State == api.HealthFailing):
-		hc.cause = r.Name + " serves again on " + owner
+		hc.cause = r.Name + " is serving again on " + owner
 		hc.explain(r, platform.LevelNotice, "it is serving again")
 		if !r.Lack.Retried {
 			r.ForgetReason()
 		}
 	case report.State == api.HealthFailing && check == "":
-		hc.cause = r.Name + " does not serve on " + owner + ": " + report.Text
+		hc.cause = r.Name + " is not serving on " + owner + ": " + report.Text
 		hc.explain(r, platform.LevelWarning, "it has no health check, so it is not restarted")
 	case report.State == api.HealthFailing:
 		hc.cause = hc.failure(r)
