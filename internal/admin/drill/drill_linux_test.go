@@ -213,7 +213,7 @@ func TestRun(t *testing.T) {
 	}
 	n1.Must("fence_check", "-f")
 	n1.drill(t, func(line string, cmd *exec.Cmd) {
-		if strings.HasPrefix(line, "Moving web") {
+		if strings.HasPrefix(line, "Moving web from") {
 			_ = cmd.Process.Signal(os.Interrupt)
 		}
 	}, "--steps", "move,kill")
@@ -246,7 +246,7 @@ func TestRun(t *testing.T) {
 	n1.proofs(t, "")
 
 	t.Log("a drill survives its caller")
-	n1.breakDrill(t, "Moving web", func(cmd *exec.Cmd) { _ = cmd.Process.Kill() })
+	n1.breakDrill(t, "Moving web from", func(cmd *exec.Cmd) { _ = cmd.Process.Kill() })
 	n2.Must("haobox", "operation", "follow")
 	n2.proofs(t, "move=true kill=true")
 

@@ -59,7 +59,7 @@ func TestPreflight_WhileRGManagerStarts(t *testing.T) {
 
 	n1.Start("rgmanager", "-f")
 	n1.Await("to join the fence domain", "clustat", "-s", "web")
-	expect("after 15s, rgmanager is waiting for this node to join the fence domain")
+	expect("after 15 s, rgmanager is waiting for this node to join the fence domain")
 
 	env.Clock = pauseHook{env.Clock, func() {
 		n1.Start("fenced", "-D", "--join")

@@ -93,7 +93,7 @@ func TestAddNode(t *testing.T) {
 func TestAddNode_Refuses(t *testing.T) {
 	t.Parallel()
 	for want, e := range map[string]Entry{
-		"has a node n1 already":   {Name: "N1", Address: "10.0.0.2", Guest: "n2"},
+		"already has a node n1":   {Name: "N1", Address: "10.0.0.2", Guest: "n2"},
 		"the address of node n1":  {Name: "n2", Address: "10.0.0.1", Guest: "n2"},
 		"is not an IP address":    {Name: "n2", Address: "n2", Guest: "n2"},
 		"--altname once for each": {Name: "n2", Address: "10.0.0.2", Guest: "n2", AltNames: []string{"n2b"}},

@@ -277,7 +277,7 @@ func TestImport(t *testing.T) {
 				more: `<fencing-topology><fencing-level id="l1" index="1" target="n1" devices="pdu"/>` +
 					`<fencing-level id="l2" index="1" target-pattern="n1" devices="zvm"/></fencing-topology>`,
 			},
-			`<device name="pdu" port="4"/> <device name="zvm" port="A"/>.*Differs.*by its name.*devices of both`,
+			`<device name="pdu" port="4"/> <device name="zvm" port="A"/>.*Differs.*by name.*devices of both`,
 		},
 		"a delay behind fence_kdump, and one behind a power device": {
 			cluster{
