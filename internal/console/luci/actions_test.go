@@ -104,7 +104,7 @@ func TestActions_NameOthers(t *testing.T) {
 
 	// What was done before a question is not done again after it.
 	b.post("/cluster/c/service-action?do=restart&name=app&name=web&again=patiently", nil).click("Restart").
-		sees("Go on?").click("Restart")
+		sees("Continue?").click("Restart")
 	c.finished()
 	if asked := nodes[0].Asked() + nodes[1].Asked(); strings.Count(asked, `service.restart "app"`) != 1 ||
 		nodes[0].Starts("web") != 2 {

@@ -61,7 +61,7 @@ func TestIncidents(t *testing.T) {
 		{"two nodes fail", "node-offline:n2 node-offline:n3 wait-place:web", nil,
 			[]string{"node-offline:n2 2", "node-offline:n3 1"}},
 		{"the worst effect counts", "service-failed:x wait-place:web -service-frozen:y -node-standby:n2", nil,
-			[]string{"service-failed:x 1", "node-standby:n2 2", "service-frozen:y 1"}},
+			[]string{"node-standby:n2 2", "service-failed:x 1", "service-frozen:y 1"}},
 		{"the standby's node is gone", "no-failover:db node-offline:n2", nil, []string{"node-offline:n2 2"}},
 		{"services wait for each other", "wait-dependency:a wait-dependency:b", nil, []string{"wait-dependency:b 2"}},
 		{"kinds of a newer release", "new:n1 new:n2 node-offline:n1", nil,

@@ -256,7 +256,7 @@ func TestNarrate(t *testing.T) {
 			`the earlier methods failed; 3 attempts had failed
 00:42 web, nfs moved to a
 00:43 db moved to c
-01:22 back in the cluster after 1m4s`},
+01:22 back in the cluster after 64 s`},
 		"a false report, and a logoff": {[]api.Event{saw(1, api.EventReported, "b", "z/VM", "panic"),
 			saw(2, api.EventRefuted, "b", "z/VM", ""),
 			saw(17, api.EventReported, "b", "z/VM", "logoff"), b(30, api.EventLost),
