@@ -20,7 +20,6 @@ import (
 	"github.com/haobox/haobox/internal/ksys/setup"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
-	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -80,8 +79,7 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 		},
 		&cli.BoolFlag{Name: "no-online", Usage: "do not bring the cluster online"},
 		&cli.DurationFlag{
-			Name: "wait", Value: d.Wait, DefaultText: phrase.Duration(d.Wait),
-			Usage: "wait at most `TIME` for the resource group",
+			Name: "wait", Value: d.Wait, Usage: "wait at most `TIME` for the resource group",
 		},
 		&cli.BoolFlag{Name: "dry-run", Usage: "print the commands without running them"},
 		&cli.BoolFlag{Name: "probe", Usage: "with --dry-run: run the queries, and print only what is left to do"},

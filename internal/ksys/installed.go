@@ -32,8 +32,11 @@ func CheckNode(files platform.FS) error {
 // SimulatorHint says how to try a command on a machine that is not a KSYS node.
 func SimulatorHint(command string) string {
 	setUp := "phasim init --defined sim"
-	if command == "phaksyssetup" {
+	switch command {
+	case "phaksyssetup":
 		setUp = "phasim init sim"
+	case "ksysstatus": // The resource group has to come online first.
+		setUp += " && haobox phasim --dir sim run --until 200"
 	}
 	return "try it in the simulator: haobox " + setUp + " && haobox phasim --dir sim exec ksys7001 " + command
 }

@@ -67,10 +67,10 @@ func TestNotOurs(t *testing.T) {
 		want    string
 	}{
 		{"a cluster with one more node", defined(func(*rig) {}), create, ExitExisting,
-			"nodes: ksys810,ksys811,ksys812 exist"},
+			"its nodes are ksys810,ksys811,ksys812,"},
 		{"a node of the wanted name on another host", defined(func(r *rig) {
 			r.w.Cluster.Nodes, r.w.Node("ksys812").Label = []string{"ksys810", "ksys812"}, "ksys811"
-		}), create, ExitExisting, "nodes: ksys810,ksys812 exist"},
+		}), create, ExitExisting, "its nodes are ksys810,ksys812,"},
 		{"the same nodes with another group", two(defined(addGroup)), create, ExitExisting,
 			"other resource groups (erp_rg), so it was not changed; to add KSYS to it, " +
 				"give --cluster-name ksys810_cluster"},
