@@ -51,7 +51,7 @@
       <content type="boolean"/>
     </parameter>
     <parameter name="check_duplicate">
-      <longdesc lang="en">0 or no: do not probe for duplicates. By default the agent probes for 0.06 seconds before adding the address, and for 0.8 seconds afterwards. rgmanager(8) skips the first probe if it removed the address from this interface within the last second, as it does to restart a service.</longdesc>
+      <longdesc lang="en">0 or no: do not probe for duplicates. By default the agent probes for 0.06 seconds before adding the address, and for 0.8 seconds afterwards. The cluster skips the first probe if it removed the address from this interface within the last second, as it does to restart a service.</longdesc>
       <shortdesc lang="en">Check for a duplicate address before adding it</shortdesc>
       <content type="boolean"/>
     </parameter>
