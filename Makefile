@@ -54,7 +54,7 @@ MINUTES               ?= 120
 VMLAB                 ?=
 
 .NOTPARALLEL:
-.PHONY: help build binary dist packages source release repo aix install uninstall demo setup tools test mutate fuzz soak soak-roles clean
+.PHONY: help build binary dist packages source release repo aix install uninstall demo setup tools man test mutate fuzz soak soak-roles clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -66,6 +66,9 @@ build: ## bin/haobox for this machine, and bin/links with a symlink per applet
 
 binary: ## only the binary, as it ships: make binary OUT=FILE
 	$(BUILD) -o '$(or $(OUT),bin/haobox)' .
+
+man: ## rewrite the generated parts of the manual pages
+	go test ./man -update
 
 dist: ## static binaries for every target in dist/
 	@mkdir -p dist

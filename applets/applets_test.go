@@ -1,7 +1,6 @@
 package applets_test
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/haobox/haobox/applets"
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -74,50 +72,13 @@ func TestApplets_Folders(t *testing.T) {
 	}
 }
 
-// TestApplets_Complete checks that each applet has its manual page, which
-// mentions every alias and every flag of its help, and a script.
-func TestApplets_Complete(t *testing.T) {
+// TestApplets_Scripts checks that each applet has a script. Package man checks its manual page.
+func TestApplets_Scripts(t *testing.T) {
 	t.Parallel()
 	for _, e := range applets.All() {
-		t.Run(e.Name, func(t *testing.T) {
-			if scripts, _ := filepath.Glob("testdata/" + e.Name + "_*.txtar"); len(scripts) == 0 {
-				t.Errorf("no script testdata/%s_*.txtar", e.Name)
-			}
-			page := fmt.Sprintf("man/%s.%d", e.Name, e.Section)
-			source, err := os.ReadFile(page)
-			if err != nil {
-				t.Fatalf("no manual page: %v", err)
-			}
-			for _, alias := range e.Aliases {
-				if !strings.Contains(string(source), alias) {
-					t.Errorf("%s does not mention the alias %s", page, alias)
-				}
-			}
-			documented := pageFlags(source)
-			help := helpOf(t, e.Applet)
-			calls := [][]string{nil}
-			for _, c := range helpCommands(help) {
-				calls = append(calls, []string{c})
-			}
-			for _, call := range calls {
-				help := helpOf(t, e.Applet, call...)
-				flags := helpFlags(help)
-				if len(flags) == 0 {
-					t.Errorf("%s --help shows no option at all:\n%s", strings.Join(call, " "), help)
-				}
-				for _, f := range flags {
-					if !slices.Contains(documented, f) {
-						t.Errorf("%s does not mention %s, which %s --help does",
-							page, f, strings.Join(append([]string{e.Name}, call...), " "))
-					}
-				}
-			}
-			for _, c := range calls[1:] {
-				if !strings.Contains(string(source), c[0]) {
-					t.Errorf("%s does not mention the command %s", page, c[0])
-				}
-			}
-		})
+		if scripts, _ := filepath.Glob("testdata/" + e.Name + "_*.txtar"); len(scripts) == 0 {
+			t.Errorf("no script testdata/%s_*.txtar", e.Name)
+		}
 	}
 }
 
@@ -253,35 +214,6 @@ func helpFlags(help string) []string {
 	return out
 }
 
-// pageFlags returns the options that an mdoc page marks with Fl.
-func pageFlags(source []byte) []string {
-	var out []string
-	for line := range bytes.Lines(source) {
-		if line[0] != '.' {
-			continue
-		}
-		words := strings.Fields(strings.ReplaceAll(string(line[1:]), `\-`, "-"))
-		dashes := "" // of the option that the next word names
-		after := ""  // the word before
-		for _, w := range words {
-			isDelimiter := strings.Trim(w, ",|;:.()[]") == "" // in "Fl a | b", it does not end the macro
-			switch {
-			case w == "Fl" && after == "Fl":
-				dashes += "-"
-			case w == "Fl":
-				dashes = "-"
-			case len(w) == 2 && w[0] >= 'A' && w[0] <= 'Z':
-				dashes = ""
-			case dashes != "" && !isDelimiter:
-				out = append(out, dashes+w)
-				dashes = "-"
-			}
-			after = w
-		}
-	}
-	return out
-}
-
 func TestHelpCommands(t *testing.T) {
 	t.Parallel()
 	help := "USAGE:\n   x [options]\n\nCOMMANDS:\n   install     copy\n   ctl, c      talk\n\nOPTIONS:\n" +
@@ -302,48 +234,5 @@ func TestHelpFlags(t *testing.T) {
 	got := strings.Join(helpFlags(help), " ")
 	if want := "--plug -n --ssl -z -v --verbose -o --action"; got != want {
 		t.Errorf("got %s, want %s", got, want)
-	}
-}
-
-func TestPageFlags(t *testing.T) {
-	t.Parallel()
-	page := ".It Fl n , Fl -plug Ns = Ns Ar guest\n.Op Fl vz\nFl x\n.Fl Fl ssl\n.Fl a | b Ar c\n.It Fl \\-quiet\n"
-	got := strings.Join(pageFlags([]byte(page)), " ")
-	if want := "-n --plug -vz --ssl -a -b --quiet"; got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
-}
-
-// TestPageParameters: the page of a resource agent names every parameter of its
-// metadata. Those of <service> and <vm> are in cluster.conf(5).
-func TestPageParameters(t *testing.T) {
-	t.Parallel()
-	service, ok := resource.BuiltinRule("service.sh")
-	if !ok {
-		t.Fatal("no rule of service.sh")
-	}
-	checked := 0
-	for _, e := range applets.All() {
-		rule, ok := resource.BuiltinRule(e.Name)
-		if !ok {
-			continue
-		}
-		page, err := os.ReadFile(fmt.Sprintf("man/%s.%d", e.Name, e.Section))
-		if err != nil {
-			t.Error(err)
-			continue
-		}
-		for _, p := range rule.Params {
-			if service.Param(p.Name) != nil && (e.Name == "service.sh" || e.Name == "vm.sh") {
-				continue
-			}
-			checked++
-			if !strings.Contains(string(page), p.Name) {
-				t.Errorf("man/%s.%d does not name the parameter %s", e.Name, e.Section, p.Name)
-			}
-		}
-	}
-	if checked < 100 {
-		t.Errorf("only %d parameters were looked for", checked)
 	}
 }

@@ -10,6 +10,7 @@ package conf
 //go:generate go test ../internal/config/resource ../internal/config -update
 //go:generate go test ../internal/admin/explain ../applets/rgtools -update
 //go:generate go test ../internal/console/luci -run TestOpenAPI -update
+//go:generate go test ../man -update
 //go:generate go -C ../tools generate ./apiclient
 
 import (

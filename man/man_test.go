@@ -1,28 +1,175 @@
+// Package man_test keeps the manual pages equal to what the binary says about itself (docs/adr/0182).
+// "make man" rewrites their generated parts, and README.md.
 package man_test
 
 import (
+	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/haobox/haobox/internal/util/cmdtest"
+	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
-// TestTitles: the title of each page has the name and the section of its file.
-func TestTitles(t *testing.T) {
+var prebuilt = flag.String("binary", "", "ask this haobox instead of building one")
+
+var (
+	generatedPart = regexp.MustCompile(`(?ms)^(\.\\" BEGIN ([^:\n]+):.*?\n).*?^(\.\\" END\n)`)
+	note          = regexp.MustCompile(`(?ms)^\.\\" note on (.*?)\n.*?^\.\\" end of note\n`)
+)
+
+// TestPages checks that each applet has a page, and that its generated parts are complete and up to date.
+func TestPages(t *testing.T) {
 	t.Parallel()
-	pages, err := filepath.Glob("*.[1-8]")
-	if err != nil || len(pages) == 0 {
-		t.Fatalf("no pages: %v", err)
+	b := binary(*prebuilt)
+	if b == "" {
+		b = binary(cmdtest.Build(t))
 	}
-	for _, page := range pages {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
+	for row := range strings.Lines(b.output(t, "haobox", "--list-full")) {
+		fields := strings.Split(row, "\t")
+		name, file, aliases, links := fields[0], fields[0]+"."+fields[2], fields[3], fields[4]
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			page, c := read(t, file), b.describe(t, name)
+			needed := append(strings.Split(aliases, ","), "BEGIN synopsis:")
+			if strings.HasPrefix(links, "share/cluster/") {
+				needed = append(needed, "BEGIN parameters:")
+			} else {
+				needed = append(needed, "BEGIN options:")
+			}
+			if len(c.subcommands) > 0 {
+				needed = append(needed, "BEGIN commands:")
+			}
+			for _, text := range needed {
+				if !strings.Contains(page, text) {
+					t.Errorf("%s lacks %q", file, text)
+				}
+			}
+			page = generatedPart.ReplaceAllStringFunc(page, func(old string) string {
+				return b.regenerate(t, name, c, old)
+			})
+			goldentest.Compare(t, file, page)
+			checkMentions(t, page)
+		})
+	}
+}
+
+// regenerate returns a generated part of the page of an applet. It keeps the notes of the old one.
+func (b binary) regenerate(t *testing.T, applet string, c *command, old string) string {
+	t.Helper()
+	w := writer{notes: map[string]string{}}
+	for _, m := range note.FindAllStringSubmatch(old, -1) {
+		w.notes[m[1]] += m[0]
+	}
+	m := generatedPart.FindStringSubmatch(old)
+	kind, unlisted, _ := strings.Cut(m[2], " of ")
+	if unlisted != "" {
+		c = b.describe(t, applet, unlisted)
+	}
+	switch kind {
+	case "synopsis":
+		w.synopsis(c)
+	case "options":
+		w.options(nil, c.options)
+	case "commands":
+		w.commands(nil, c)
+	case "parameters":
+		w.parameters(b.parameters(t, applet))
+	}
+	if w.Len() == 0 {
+		t.Errorf("the help has no %s", m[2])
+	}
+	for subject := range w.notes {
+		t.Errorf("there is a note on %q, which the help does not list: rename or remove the note", subject)
+		w.note(subject) // -update must not lose it
+	}
+	return m[1] + w.String() + m[3]
+}
+
+// checkMentions checks that the long options in the prose of a page exist. Write those of other commands with Ql.
+func checkMentions(t *testing.T, page string) {
+	t.Helper()
+	option := regexp.MustCompile(`\bFl -[-\w]+`)
+	generated := note.ReplaceAllString(strings.Join(generatedPart.FindAllString(page, -1), ""), "")
+	known := append(option.FindAllString(generated, -1), "Fl -help", "Fl -json")
+	for _, mention := range option.FindAllString(page, -1) {
+		if !slices.Contains(known, mention) {
+			t.Errorf("the prose has %q, which the help does not list", mention)
 		}
+	}
+}
+
+// TestTitles checks that the title of each page has the name and the section of its file.
+func TestTitles(t *testing.T) {
+	for _, page := range pages(t) {
 		section := filepath.Ext(page)
 		want := ".Dt " + strings.ToUpper(strings.TrimSuffix(page, section)) + " " + section[1:]
-		if !strings.Contains(string(text), "\n"+want+"\n") {
+		if !strings.Contains(read(t, page), "\n"+want+"\n") {
 			t.Errorf("%s has no line %q", page, want)
 		}
 	}
+}
+
+const differencesHead = `# Differences from the originals
+
+The applets keep the names, options, exit statuses and output of the programs that they replace. This page lists where
+they differ on purpose. See also [all manual pages](../docs/commands.md), and
+[what haobox leaves out](../docs/not-included.md).
+
+<!-- "make man" copies this from the sections DIFFERENCES FROM THE ORIGINAL. Edit those. -->
+`
+
+// TestDifferences checks that README.md has the differences of all pages, and that the project's README links to it.
+func TestDifferences(t *testing.T) {
+	section := regexp.MustCompile(`(?s)\n\.Sh DIFFERENCES FROM THE ORIGINAL\n(.*?)\n\.Sh `)
+	var index strings.Builder
+	for _, page := range pages(t) {
+		if m := section.FindStringSubmatch(read(t, page)); m != nil {
+			name := strings.TrimSuffix(page, filepath.Ext(page))
+			fmt.Fprintf(&index, "\n## [%s](%s)\n\n%s\n", name, page, markdown(t, m[1]))
+		}
+	}
+	goldentest.Compare(t, "README.md", differencesHead+index.String())
+	if !strings.Contains(read(t, "../README.md"), "(man/README.md)") {
+		t.Error("the project's README does not link to man/README.md")
+	}
+}
+
+// markdown converts the few macros that a list of differences may use.
+func markdown(t *testing.T, mdoc string) string {
+	t.Helper()
+	for _, rule := range [][2]string{
+		{`(?m)^\.Ql (.*?)(?: ([.,;:]))?$`, "`$1`$2"},
+		{`(?m)^\.Xr (\S+) (\d) ?(.?)$`, "[$1($2)]($1.$2)$3"},
+		{`\n?\.Bl -bullet`, "\r"}, {`\n\.It\n`, "\r- "}, {`\n\.El|\\&`, ""},
+	} {
+		mdoc = regexp.MustCompile(rule[0]).ReplaceAllString(mdoc, rule[1])
+	}
+	if macro := regexp.MustCompile(`(?m)(^|\r- )\..*`).FindString(mdoc); macro != "" {
+		t.Errorf("%q: a list of differences can use only Bl -bullet, It, El, Ql and Xr", macro)
+	}
+	return strings.TrimSpace(strings.NewReplacer("\n", " ", "\r", "\n").Replace(mdoc))
+}
+
+func pages(t *testing.T) []string {
+	t.Helper()
+	names, err := filepath.Glob("*.[1-8]")
+	if err != nil || len(names) == 0 {
+		t.Fatalf("no pages: %v", err)
+	}
+	return names
+}
+
+func read(t *testing.T, file string) string {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
 }

@@ -55,7 +55,7 @@ type Applet struct {
 	// the description. Commands of an applet stand below a line "COMMANDS:",
 	// one a line, up to an empty line that no heading of a group follows; each
 	// answers --help in the same way.
-	// The test of the manual pages and the shell completion read these lines;
+	// The generator of the manual pages and the shell completion read these lines;
 	// nothing else lists an applet's options.
 	Run func(ctx context.Context, env platform.Env, args []string) error
 }

@@ -99,13 +99,17 @@ func TestCorpus(t *testing.T) {
 	goldentest.Compare(t, "testdata/corpus.golden", all.String())
 }
 
-// The manual page names every element and attribute of the grammar but those
+// The manual pages name every element and attribute of the grammar but those
 // of the resource types, which their agents document.
 func TestManualPage_Complete(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../man/cluster.conf.5")
-	if err != nil {
-		t.Fatal(err)
+	var text []byte
+	for _, name := range []string{"cluster.conf.5", "qdisk.5"} {
+		page, err := os.ReadFile("../../man/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, page...)
 	}
 	words := map[string]bool{}
 	for _, w := range strings.FieldsFunc(string(text), func(r rune) bool {
