@@ -34,7 +34,7 @@ func TestReports(t *testing.T) {
 	b.Start("fenced", "-D")
 	shows := func(text string) { t.Helper(); a.Await(text, "haobox", "status") }
 	shows("the quorum disk is not voting on b: qdiskd is not running")
-	shows("alert mail cannot be sent from b: there is no " + alert)
+	shows("alert mail cannot be sent from b: " + alert + " does not exist")
 
 	b.Write("alert", "#!/bin/sh\necho no mail; exit 1\n")
 	if err := os.Symlink(b.Root+"/alert", alert); err != nil {

@@ -24,7 +24,7 @@ func TestReplica_UnreadableMessages(t *testing.T) {
 func TestReplica_UnreadableState(t *testing.T) {
 	t.Parallel()
 	for text, first := range map[string]byte{"install the same haobox release as on the other nodes": version + 1,
-		"not understood": version} {
+		"cannot decode": version} {
 		for _, stale := range []bool{false, true} {
 			r := newRig(t, 3)
 			c := r.core(1)

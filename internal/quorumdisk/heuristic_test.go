@@ -286,7 +286,7 @@ func TestReloaded(t *testing.T) {
 			t.Errorf("%s: (-want +got):\n%s", tc.name, diff)
 		}
 		pending := got.Pending(conf(tc.after))
-		if said := fmt.Sprint(logs); strings.Contains(said, "after a restart") != (pending != nil) && !removed ||
+		if said := fmt.Sprint(logs); strings.Contains(said, "is restarted") != (pending != nil) && !removed ||
 			!strings.Contains(said, strings.Join(pending, ", ")) && !removed || got.Pending(nil) != nil {
 			t.Errorf("%s: pending %q", tc.name, pending)
 		}

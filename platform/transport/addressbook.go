@@ -32,8 +32,9 @@ const (
 	nextAddressAfter = 250 * time.Millisecond
 )
 
-// ErrLookupLimit means that a look-up has reached [AddressBook.Limit].
-var ErrLookupLimit = errors.New("name resolution timed out")
+// ErrLookupLimit means that a look-up has reached [AddressBook.Limit]. fenced looks for its words in the output of
+// a fence agent.
+var ErrLookupLimit = errors.New("the name service did not answer in time")
 
 // AddressBook looks host names up, and remembers the last address at which each host was reached. That address stands
 // in for a name service that does not answer.

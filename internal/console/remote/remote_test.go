@@ -39,8 +39,8 @@ func TestServer_TrustsNoStranger(t *testing.T) {
 		{Options{URL: strings.Replace(stranger.URL, "127.0.0.1", "localhost", 1), CA: ca}, "no token was sent", 0},
 		{Options{URL: strings.Replace(stranger.URL, "https", "http", 1)}, "must look like", 0},
 		{Options{URL: strings.Replace(stranger.URL, "//", "//ann:hush@", 1)}, "must look like", 0},
-		{Options{URL: stranger.URL, Fingerprint: fingerprint}, "status 307", 1},
-		{Options{URL: strings.TrimPrefix(stranger.URL, "https://"), CA: ca}, "status 307", 1},
+		{Options{URL: stranger.URL, Fingerprint: fingerprint}, "HTTP 307", 1},
+		{Options{URL: strings.TrimPrefix(stranger.URL, "https://"), CA: ca}, "HTTP 307", 1},
 	} {
 		row.options.Token = "token-hush"
 		c, err := New(row.options)

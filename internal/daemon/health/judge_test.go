@@ -116,9 +116,9 @@ func TestLosses(t *testing.T) {
 		{"alone", func(f *Facts) { f.Status.Nodes[1].Online = false }, 0,
 			"Cannot lose CNODE1: it is the only member."},
 		{"no quorum", func(f *Facts) { f.Status.Quorate = false }, 0, "no quorum"},
-		{"an older rgmanager", func(f *Facts) { f.Status.Quorum = 0 }, 0, "does not say"},
-		{"rgmanager is disarmed", func(f *Facts) { f.Status.DisarmedUntil = now }, 0, "disarmed"},
-		{"fenced is disarmed", func(f *Facts) { f.Domain.DisarmedUntil = now }, 0, "disarmed"},
+		{"an older rgmanager", func(f *Facts) { f.Status.Quorum = 0 }, 0, "cannot predict"},
+		{"rgmanager is disarmed", func(f *Facts) { f.Status.DisarmedUntil = now }, 0, "maintenance mode"},
+		{"fenced is disarmed", func(f *Facts) { f.Domain.DisarmedUntil = now }, 0, "maintenance mode"},
 		{"locked", func(f *Facts) { f.Status.Locked = true }, 0, "locked"},
 		{"no fenced here", func(f *Facts) { f.Fenced = errors.New("no") }, 0, "fenced is not working"},
 		{"no fenced there", func(f *Facts) { f.Nodes[1].State = api.NodeLeft }, 0,
@@ -210,7 +210,7 @@ func TestWaits(t *testing.T) {
 		{"of a new rule", "", refused, api.LevelBad, KindWaitPlace, "do this"},
 		{api.WaitForRetry, "", refused, api.LevelBad, KindWaitRetry, "do this"},
 		{api.WaitForRetry, "", nil, api.LevelBad, KindWaitRetry, "haobox service start web"},
-		{api.WaitForCheck, "CNODE1", nil, api.LevelBad, KindUnchecked, "memory of CNODE1"},
+		{api.WaitForCheck, "CNODE1", nil, api.LevelBad, KindUnchecked, "CNODE1 is out of"},
 		{api.WaitForAgent, "CNODE1", nil, api.LevelBusy, KindChanging, ""},
 		{api.WaitForAgent, "CNODE1", func(f *Facts) { f.Now = now.Add(slowAfter) }, api.LevelBusy, KindServiceSlow,
 			"rgmanager.log on CNODE1"},
@@ -220,12 +220,12 @@ func TestWaits(t *testing.T) {
 	} {
 		f := well()
 		f.Status.Services[0] = api.Service{Name: "service:web", State: api.ServiceStarting, Transition: now,
-			Wait: api.Wait{For: tc.why, On: tc.on, Text: "waits"}}
+			Wait: api.Wait{For: tc.why, On: tc.on, Text: "waiting"}}
 		if tc.change != nil {
 			tc.change(&f)
 		}
 		p := Judge(f)
-		i := slices.IndexFunc(p.Problems, func(x api.Problem) bool { return x.Text == "web waits" })
+		i := slices.IndexFunc(p.Problems, func(x api.Problem) bool { return x.Text == "web: waiting" })
 		row := p.Services[slices.IndexFunc(p.Services, func(g ServiceRow) bool { return g.Name == "web" })]
 		if i < 0 || p.Problems[i].Level != tc.level || p.Problems[i].Kind != tc.kind || row.Level != tc.level ||
 			!strings.Contains(row.Why(), tc.remedy) {
@@ -239,11 +239,11 @@ func TestWaits_Shared(t *testing.T) {
 	t.Parallel()
 	f := well()
 	for i := range f.Status.Services {
-		f.Status.Services[i].Wait = api.Wait{For: api.WaitForOwner, On: "CNODE2", Text: "waits"}
+		f.Status.Services[i].Wait = api.Wait{For: api.WaitForOwner, On: "CNODE2", Text: "waiting"}
 	}
 	p := Judge(f)
 	if reached, _ := p.Reached("db=started"); reached || len(p.Problems) != 1 ||
-		p.Problems[0].Text != "web waits (and 1 more)" {
+		p.Problems[0].Text != "web: waiting (and 1 more)" {
 		t.Errorf("db=started is %t on this page:\n%s", reached, p.Text(View{Now: now}))
 	}
 }

@@ -49,7 +49,7 @@ func TestProofs(t *testing.T) {
 			want: "1 fencing-changed"},
 		{name: "old", status: with(status{Member: true, Expired: true}, works), want: "1 fencing-proof-old"},
 		{name: "failed", status: with(member, fails), want: "2 fencing-broken",
-			part: "a cannot be fenced: device d, asked by b: no guest"},
+			part: "a cannot be fenced: device d, checked by b: no guest"},
 		{name: "a victim", status: with(status{}, fails), victim: true},
 		{name: "one method", status: with(member, works, fails), proven: true, want: "2 fencing-broken",
 			part: "by method 2"},

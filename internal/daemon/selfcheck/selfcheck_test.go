@@ -56,7 +56,7 @@ func TestChecks(t *testing.T) {
 		{"a disk that votes", disk(Qdiskd{DiskStatus: api.DiskStatus{Vote: true}}, plain), ``},
 		{"no qdiskd", disk(Qdiskd{NoStatusReason: "is not running"}, plain),
 			`bad qdiskd-not-in-force a: .*qdiskd is not running -> .*start.*`},
-		{"no vote", disk(second, plain), `.*does not vote on a: qdiskd is in state Running.*`},
+		{"no vote", disk(second, plain), `.*is not voting on a: qdiskd is in state Running.*`},
 		{"only the master votes", disk(second, config.Quorumd{MasterWins: true}), ``},
 		{"a handover", disk(Qdiskd{DiskStatus: api.DiskStatus{Node: 2, State: "Running", Successor: 2}},
 			config.Quorumd{MasterWins: true}), ``},

@@ -145,7 +145,7 @@ func Password(ctx context.Context, env platform.Env, v *Values, action string) (
 		case err != nil:
 			return "", usagef("Failed: password_script could not be run: %v", err)
 		case res.TimedOut:
-			return "", usagef("Failed: password_script did not finish within %v and was stopped",
+			return "", usagef("Failed: password_script gave no answer in %v and was stopped",
 				phrase.Duration(v.scale(PasswordScriptLimit)))
 		case !res.OK():
 			return "", usagef("Failed: password_script exited with status %d; run it by hand to see why", res.ExitCode)

@@ -16,7 +16,7 @@ func TestPatience(t *testing.T) {
 		want []int
 	}{
 		"no answer":         {failed("Connection timed out: z: no answer"), time.Minute, []int{2, 4, 8, 8, 8}},
-		"a slow script":     {failed("password_script did not finish within 10 s"), time.Minute, []int{2, 4, 8, 8, 8}},
+		"a slow script":     {failed("password_script gave no answer in 10 s"), time.Minute, []int{2, 4, 8, 8, 8}},
 		"the agent's limit": {Ended{Failure: TimedOut}, time.Minute, []int{2, 4, 8, 8, 8}},
 		"no connection":     {failed("Unable to connect/login"), time.Minute, []int{2, 2, 2, 2, 2}},
 		"a closed port":     {failed("connect: connection refused"), time.Minute, []int{0, 0, 0, 0, 0}},

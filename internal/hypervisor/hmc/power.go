@@ -21,7 +21,7 @@ const (
 )
 
 // errLate means that a wait has reached its limit.
-var errLate = errors.New("timed out")
+var errLate = errors.New("gave up")
 
 // power does on, off or reboot. Several plugs are parts of one node: a reboot switches all off before it switches
 // any on. already says that there was nothing to do.

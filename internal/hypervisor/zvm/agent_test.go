@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/rapidtest"
+	"github.com/haobox/haobox/platform/transport"
 )
 
 // manualStdin is what fenced sends for the cluster.conf of the manual's
@@ -305,7 +306,7 @@ func TestAgent_PasswordSources(t *testing.T) {
 			Result: platform.Result{ExitCode: -1, Signal: 9, TimedOut: true},
 		}
 		if s := b.args(append(slices.Clone(base), "password_script", "sleep 99")...); s != 1 ||
-			!strings.Contains(b.env.Stderr.String(), "did not finish within 10 s") {
+			!strings.Contains(b.env.Stderr.String(), "gave no answer in 10 s") || !api.TooSlow(b.env.Stderr.String()) {
 			t.Errorf("a script that hangs: status %d: %s", s, b.env.Stderr)
 		}
 	})
@@ -551,7 +552,7 @@ func TestAgent_BadServers(t *testing.T) {
 		{"do=refuse", 1,
 			"ERROR: ZVM1: Image_Status_Query CNODE1: cannot connect: dial sim: connect: connection refused"},
 		{"do=silence", 1, "ERROR: Connection timed out"},
-		{"do=silence-after-id", 1, "time limit passed: 5s; login_timeout and shell_timeout set the limits"},
+		{"do=silence-after-id", 1, "time limit passed: 5 s; login_timeout and shell_timeout set the limits"},
 		{"do=length,value=3", 1, "output length 3 is below 12"},
 		{"do=length,value=-1,function=Image_Status_Query", 1, "10 bytes announced, 9 left"},
 		{"do=length,value=2147483647", 1, "output length 2147483647 is above the limit of 1048576"},
@@ -628,5 +629,13 @@ func TestAgent_LimitFactor(t *testing.T) {
 				t.Errorf("with the factor %s: status %d: %s", factor, status, b.env.Stderr.String())
 			}
 		})
+	}
+}
+
+// fenced learns only from the agent's words that the next attempt needs more time.
+func TestAgent_SlowLookupIsRecognized(t *testing.T) {
+	t.Parallel()
+	if !api.TooSlow(transport.ErrLookupLimit.Error()) {
+		t.Errorf("api.TooSlow does not recognize %q", transport.ErrLookupLimit)
 	}
 }

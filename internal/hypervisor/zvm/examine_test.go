@@ -68,7 +68,7 @@ func TestJudgeTopologyAndDirectory(t *testing.T) {
 		expectFinding(t, judgeTopology("Z", s), want)
 	}
 	expectFinding(t, judgeDirectory(time.Second), `^ok `)
-	expectFinding(t, judgeDirectory(70*time.Second), `^warning .*took 1m10s.* -> have DirMaint sleep 10 seconds`)
+	expectFinding(t, judgeDirectory(70*time.Second), `^warning .*took 70 s.* -> have DirMaint sleep 10 seconds`)
 }
 
 // TestFirstReachable: the questions about z/VM go to a member that is there.

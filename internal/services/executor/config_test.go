@@ -181,7 +181,7 @@ func TestConfig_ResourceMoves(t *testing.T) {
 		r.slow["1: stop b"] = true
 		r.configure(2, tc.conf, 1)
 		r.wait(2 * time.Second)
-		r.wantLog(1, "Service service:new waiting for service:web to stop script:")
+		r.wantLog(1, "Service service:new is waiting for service:web to stop script:")
 		if r.calls["1: start b"].Service == "service:new" {
 			t.Errorf("%s: it starts before it has stopped", tc.name)
 		}

@@ -16,7 +16,7 @@ import (
 func TestReport_Waits(t *testing.T) {
 	t.Parallel()
 	const only1 = `<service name="web" domain="only1"/>`
-	const early = "recovering n1 [owner n1] waiting for the cluster to notice that n1 is off; its heir n2 "
+	const early = "recovering n1 [owner n1] waiting for the cluster to notice that n1 is off; its successor n2 "
 	slowStart := func(r *rig) {
 		r.slow["1: start web"] = true
 		r.ask(1, "restart", "web", 0)

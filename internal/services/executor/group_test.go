@@ -216,7 +216,7 @@ func TestReplica_DisarmedTwice(t *testing.T) {
 		r.send(2, Client{ID: id + 1, Request: state.Disarm{Until: r.now.Unix() + 1}})
 		r.wait(3 * time.Second)
 	}
-	r.wantLog(2, "1: Armed: ")
+	r.wantLog(2, "1: Maintenance mode is off: ")
 }
 
 // The node is no longer watched right after a review, and a message comes before the next one.

@@ -497,7 +497,7 @@ func TestRole_Promotion(t *testing.T) {
 			b.knows("n1", "")
 		})},
 		{"the role has been removed", "reach " + refused, promotes(func(b *bench) { delete(b.st.Records, b.r.Name) })},
-		{"it is broken off", "reach => 1 cannot save...", promotes(func(b *bench) { b.cancel() })},
+		{"it is broken off", "reach => 1 could not record...", promotes(func(b *bench) { b.cancel() })},
 		{"the node is paused, and then it is broken off", "reach => -1 n2", func(b *bench) any {
 			did := promotes(func(b *bench) { b.pause.active = true })(b)
 			b.cancel()
@@ -580,7 +580,7 @@ func TestRole_Demotion(t *testing.T) {
 			b.fails("stop", 1, 0)
 			return b.runSequence(b.roles.demoteOrStop)
 		}},
-		{"one that is broken off stops nothing", "demote => 1 postgres:main of...", func(b *bench) any {
+		{"one that is broken off stops nothing", "demote => 1 Demoting postgres:main...", func(b *bench) any {
 			b.during[resource.ActionDemote] = b.cancel
 			return b.runSequence(b.roles.demoteOrStop)
 		}},

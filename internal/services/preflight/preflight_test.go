@@ -67,7 +67,7 @@ func TestChange_Run(t *testing.T) {
 		"an address in another spelling": {
 			services: `<service name="new"><ip address="10.0.0.5"/></service>`,
 			want: api.PreflightResult{
-				Problems: []string{"10.0.0.5 belongs to service:old; choose another for service:new"},
+				Problems: []string{"10.0.0.5 already belongs to service:old; choose another for service:new"},
 			},
 		},
 	} {

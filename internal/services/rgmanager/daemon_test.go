@@ -230,7 +230,7 @@ func TestDaemon_Reload(t *testing.T) {
 		`<rm status_poll_interval="7" status_child_max="3"><service name="web"><ip/></service></rm>`)[0]
 	m.left = []config.LeftOut{{ID: "service:db"}}
 	m.start()
-	m.wantLog(1, "service:db is left out")
+	m.wantLog(1, "Ignoring service:db")
 	m.wantLog(1, "Status Polling Interval set to 7\n")
 	m.wantLog(1, "Status Child Max set to 3\n")
 	m.Reload()

@@ -140,7 +140,8 @@ var verdicts = [verdictCount]Row{
 		applies: func(s *Service) bool { return len(s.Barred) > 0 },
 		refuses: func(s *Service, n *Node) bool { return slices.Contains(s.Barred, n.ID) },
 		Results: Results{api.ResultDepend, elsewhere, elsewhere, elsewhere}, Reason: chooseAnother,
-		Obstacle: api.WaitForRetry, Remedy: `repair the cause, then "haobox service start {service}" tries at once`,
+		Obstacle: api.WaitForRetry,
+		Remedy:   `fix the cause, then run "haobox service start {service}" to retry at once`,
 	},
 	NotInDomain: {
 		Text:     "is not in the restricted failover domain",

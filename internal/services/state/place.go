@@ -113,7 +113,7 @@ func (pl *Placer) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
 		}
 	}
 	if len(verdicts) < len(all) {
-		verdicts = append(verdicts, "the others: "+scheduler.NotInDomain.String())
+		verdicts = append(verdicts, "the others: not in the restricted failover domain")
 	}
 	text := "no node may run it (" + strings.Join(verdicts, "; ") + ")"
 	row, words := easiest.Verdict.Row(), pl.words(r, easiest)

@@ -29,7 +29,7 @@ func TestRecovery_FailedCheck(t *testing.T) {
 		{"it is repaired", story(check(ReportMsg{Lack: subtree(1), Reason: "down"}), ends(true)), "1: " + webRuns},
 		{"a copy is restarted", story(isCopy, checkFails), "1: web recoverable on 1"},
 		{"unless that is hopeless", story(isCopy, hopeless),
-			"1: web recoverable on 1, tried [1] | it is tried again later"},
+			"1: web recoverable on 1, tried [1] | it will be retried later"},
 		{"or it is a sensor", story(isCopy, isSensor, checkFails), "1: web recoverable on 1, tried [1]"},
 		{"another service is anyway", hopeless, "1: web recoverable on 1"},
 		{"a guest is missed", story(isGuest, checkFails, func(w *world) { w.notOn(2, 3) }),

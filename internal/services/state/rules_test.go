@@ -370,7 +370,7 @@ func TestRules_Migration(t *testing.T) {
 			w.ask("migrate", 2)
 			w.says(1, ReportDone, ReportMsg{Code: 7})
 		},
-			"web started on 1; = Failure | the migration failed with 7"},
+			"web started on 1; = Failure | the migration failed with code 7"},
 	})
 }
 
@@ -622,7 +622,7 @@ func TestRules_StoppedServices(t *testing.T) {
 			w.add("db", 2, ServicePolicy{Exclusive: 2})
 		}), "web starting on 3; db started on 2"},
 
-		{"it is tried again", retry(0, nothing), "web starting on 3 | retry: best node"},
+		{"it is tried again", retry(0, nothing), "web starting on 3 | a retry was due: best node"},
 		{"not too early", retry(1, nothing), "web stopped, again in 1"},
 		{"not after a person has stopped it", retry(0, func(w *world) { w.web.RetryAt = 0 }), "web stopped"},
 		{"not if it is disabled by then", retry(0, func(w *world) { w.web.State = api.ServiceDisabled }),
@@ -634,7 +634,7 @@ func TestRules_StoppedServices(t *testing.T) {
 			retry(0, func(w *world) { w.standby(1, 3); w.add("db", 2, ServicePolicy{Exclusive: 1}) }), noRoom},
 
 		{"a node has the configuration", func(w *world) { w.stopped(); w.has(2) },
-			"web starting on 3 | configuration 1 on lnx2"},
+			"web starting on 3 | configuration 1 was applied on lnx2"},
 		{"one that is on standby", func(w *world) { w.stopped(); w.standby(2); w.has(2) }, "web stopped"},
 	})
 }

@@ -144,7 +144,7 @@ func TestRequests_Idle(t *testing.T) {
 	const refused = "web started on 1; = Invalid operation for resource"
 	checkRules(t, []rule{
 		{"it is in doubt", idle(2, func(w *world) { w.goes(2, cluster.Failed) }),
-			"web started on 1; = Success | alice on lnx3 says"},
+			"web started on 1; = Success | alice on lnx3 confirmed"},
 		{"it is known", idle(2, func(w *world) { w.goes(2, cluster.Left) }), refused},
 		{"it is a member", idle(2, func(w *world) { w.st.Node(2).ServicesKnown = false }), refused},
 		{"it does not exist", idle(7, func(*world) {}), refused},

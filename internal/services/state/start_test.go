@@ -29,7 +29,7 @@ func TestStart_Why(t *testing.T) {
 		{"another service comes first", story(asks("restart", 0), func(w *world) {
 			after := resource.Constraints{After: []string{"service:web"}}
 			w.web = w.add("app", 0, ServicePolicy{Relations: Relations{Constraints: after}})
-		}), "stopped: waits for service:web"},
+		}), "stopped: waiting for service:web"},
 	})
 }
 

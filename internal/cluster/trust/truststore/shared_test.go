@@ -87,7 +87,7 @@ func TestRecordClients(t *testing.T) {
 			by := secrets.Origin{Time: time.Now()}
 			check(t, n.Clients.Sync(&r, conf, by))
 			RecordClients(&r, conf, survey, by)
-			if len(r.History) != min(len(want), 1) || want != "" && !strings.HasPrefix(r.History[0].Text, want) {
+			if len(r.History) != min(len(want), 1) || want != "" && !strings.Contains(r.History[0].Text, want) {
 				t.Errorf("the history has %v, want %q", r.History, want)
 			}
 		}

@@ -283,7 +283,7 @@ func TestClient_CancelAndClock(t *testing.T) {
 		c.Clock, c.ExchangeLimit = clock, time.Hour
 		c.Trace = func(byte, []byte) { clock.Advance(time.Hour) }
 		err := c.CheckAuthentication(t.Context())
-		if !errors.Is(err, ErrTimeout) || !errors.Is(err, ErrLost) || !strings.Contains(err.Error(), "1h0m0s") {
+		if !errors.Is(err, ErrTimeout) || !errors.Is(err, ErrLost) || !strings.Contains(err.Error(), "1 h") {
 			t.Errorf("error %v", err)
 		}
 		p.wg.Wait()

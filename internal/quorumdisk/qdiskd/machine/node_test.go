@@ -156,7 +156,7 @@ func TestWatchdog(t *testing.T) {
 		status    int
 		says, log string
 	}{
-		{"stopped", func(n *node, _ *engineStub) { n.sig <- os.Interrupt }, 0, "<nil>", "ending: stopped"},
+		{"stopped", func(n *node, _ *engineStub) { n.sig <- os.Interrupt }, 0, "<nil>", "exiting: stopped"},
 		{"the engine is gone", func(_ *node, e *engineStub) { e.watch(cluster.Lost{Err: errBroken}) },
 			255, "the cluster manager is gone: broken", "its watchdog will reset it"},
 		{"a vote is refused", func(_ *node, e *engineStub) { e.fail(errBroken) },
