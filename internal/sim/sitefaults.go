@@ -38,8 +38,8 @@ var siteFaults = []siteFault{
 	{"site lost piece by piece", 2, whatif.SiteLoss, coversNothing, true, loseInPieces},
 
 	{"link cut", 6, whatif.LinkLoss, coversAll, false, func(_ *siteStory, h *host) { h.site.block(linkTraffic) }},
-	{"link cut for corosync", 1, whatif.LinkLoss, coversServices, false, cutOnly(ringTraffic)},
-	{"link cut for replication", 1, whatif.LinkLoss, coversServices, false, cutOnly(dataTraffic)},
+	{"link cut for corosync", 1, whatif.LinkLoss, coversServices, false, cutRing},
+	{"link cut for replication", 1, whatif.LinkLoss, coversServices, false, cutReplication},
 	{"link healed during the wait", 2, whatif.LinkLoss, coversServices, false, flap(1, 90*time.Second)},
 	{"link flapping", 1, whatif.LinkLoss, coversServices, false, flap(4, 30*time.Second)},
 
@@ -148,8 +148,17 @@ func loseInPieces(s *siteStory, h *host) {
 	}
 }
 
-func cutOnly(t traffic) func(*siteStory, *host) {
-	return func(_ *siteStory, h *host) { h.site.block(t) }
+func cutRing(_ *siteStory, h *host) { h.site.block(ringTraffic) }
+
+// cutReplication fences nobody, so each primary stays where it is. If one has min_copies="2" and no standby in its
+// site, its commits must wait. The promise about the link is for the side that wins a split, and does not cover that.
+func cutReplication(s *siteStory, at *host) {
+	at.site.block(dataTraffic)
+	for _, h := range s.hosts {
+		for _, r := range h.replicas {
+			s.unseen = s.unseen || r.promoted && r.db.needsStandby && len(r.followers()) == 0
+		}
+	}
 }
 
 // flap cuts the link several times. Each cut and each pause lasts up to longest.
