@@ -84,7 +84,7 @@ func TestGet_Page(t *testing.T) {
 	t.Parallel()
 	for _, page := range []string{"", "x", "/ HTTP/1.0\r\nX: y"} {
 		if _, err := (Client{}).Get(t.Context(), netip.MustParseAddrPort("127.0.0.1:1"),
-			page); err == nil || !strings.Contains(err.Error(), "no path") {
+			page); err == nil || !strings.Contains(err.Error(), "not a valid path") {
 			t.Errorf("page %q is asked for: %v", page, err)
 		}
 	}

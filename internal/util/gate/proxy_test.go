@@ -15,7 +15,7 @@ func TestParseProxies(t *testing.T) {
 		"::ffff:192.0.2.0/120":         "is not an address",
 		"proxy.example":                "is not an address",
 		"10.0.0.0/33":                  "is not an address",
-		"::1,0.0.0.0/0":                "everybody",
+		"::1,0.0.0.0/0":                "any client",
 	} {
 		if got := fmt.Sprint(ParseProxies(text)); !strings.Contains(got, want) {
 			t.Errorf("%q: got %s, want %s", text, got, want)
