@@ -60,9 +60,9 @@ func TestStory_Table(t *testing.T) {
 	want := "  act                                detected after  fenced after  back after  requests lost\n  " +
 		"start                                           -             -     1.500 s              -\n  " +
 		"frozen                                    2.000 s       4.000 s     5.000 s            466\n  " +
-		"nothing                                         -             -           -              0\n\n  Times " +
-		"count from the start of the act. Detected: rgmanager on CNODE2, polled every 10 ms, shows the fault.\n  " +
-		"Fenced: the agent confirms that CNODE1 is off. Back: the first response after the last lost request.\n"
+		"nothing                                         -             -           -              0\n\n  Timed " +
+		"from the start of each act. Detected: rgmanager on CNODE2 shows the fault.\n  " +
+		"Fenced: the agent reports CNODE1 off. Back: the first response after the last lost request.\n"
 	if diff := cmp.Diff(want, out.String()); diff != "" {
 		t.Errorf("table (-want +got):\n%s", diff)
 	}

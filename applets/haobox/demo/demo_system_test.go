@@ -172,7 +172,7 @@ func testStory(t *testing.T, binary string, args, want []string) {
 		t.Errorf("a secret, or something was left out:\n%s", out)
 	}
 	for line := range strings.Lines(out) {
-		if len([]rune(line)) > 101 {
+		if len([]rune(line)) > 101 && line[0] == ' ' { // The excerpts from the logs are not wrapped.
 			t.Errorf("wider than 100 columns: %s", line)
 		}
 	}

@@ -39,5 +39,5 @@ func TestLogs(t *testing.T) {
 	c.n1.Worker().Signal(syscall.SIGKILL)
 	c.fenced["n1"].Signal(syscall.SIGKILL)
 	c.rgmanager["n1"].Signal(syscall.SIGKILL)
-	c.n2.run(1, "", "logs --program qdiskd", "qdiskd: four", "lines of n1 are missing", "not complete without n1")
+	c.n2.run(1, "", "logs --program qdiskd", "qdiskd: four", "lines from n1 are missing", "not complete without n1")
 }
