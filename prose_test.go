@@ -18,6 +18,7 @@ import (
 var textReaders = map[string]string{
 	"applets/phasim":                         "the faults that a user injects",
 	"internal/admin/qdisk/machine_linux.go":  "iscsiadm's",
+	"internal/admin/service/relevance.go":    "the refusals of the nodes, only to place them in a form",
 	"internal/api/whysummary.go":             "the causes in the history files of release 0.2.0",
 	"internal/cluster/localnode/corosync.go": "corosync's",
 	"internal/cluster/rollout/check.go":      "corosync's",

@@ -152,7 +152,7 @@ func TestAudit_FullDisk(t *testing.T) {
 	d, done := newAuditor(t), 0
 	d.disk.full = true
 	page := d.call(root, acts(&done), "POST", "/act", "").Body.String()
-	if done > 0 || !holds(page, []string{"Nothing was done", "no space left", "clusvcadm"}) {
+	if done > 0 || !holds(page, []string{"Nothing was done", "no space left", "haobox command"}) {
 		t.Errorf("%d actions, and the page: %s", done, page)
 	}
 	if err := d.SetPassword("ann", "12345678", true); err == nil || slices.Contains(d.stored("users"), "ann") {

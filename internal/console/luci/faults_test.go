@@ -157,7 +157,7 @@ func TestApply_Stopped(t *testing.T) {
 	nodes := c.manageStopped(sample("c", "n1", "n2", "n3"), "n1", "n2", "n3")
 	nodes[2].StopListener()
 	b := c.as(root).awaits("cannot reach node n3").editWeb(restarts, "3").click("Submit", "Review and Apply")
-	b.sees("The cluster is stopped", "n3 is out of reach").apply().sees("n3 does not have version 2")
+	b.sees("The cluster is stopped", "n3 is unreachable").apply().sees("n3 does not have version 2")
 	nodes[0].has(t, `config_version="2"`, `max_restarts="3"`)
 	nodes[1].has(t, `config_version="2"`, `max_restarts="3"`)
 	nodes[2].StartListener()

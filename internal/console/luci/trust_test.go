@@ -43,7 +43,7 @@ func TestTrust_Everywhere(t *testing.T) {
 	ann, bob, cem := c.visitor(n1, n2), c.visitor(n1, n2), c.visitor(n1, n2)
 
 	out, err := n1.Command(t.Context(), "haobox", "trust", "revoke", ann[:8]).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "node n2 was not reached") || n1.trusts(ann) || !n2.trusts(ann) {
+	if err == nil || !strings.Contains(string(out), "n2 could not be reached") || n1.trusts(ann) || !n2.trusts(ann) {
 		t.Fatalf("with a node that is down: %v\n%s", err, out)
 	}
 	b := c.as(root).click("c", "Trust").

@@ -84,7 +84,7 @@ func (p *play) doCopies(w []string) bool {
 			}
 		}
 	case "observe":
-		for _, o := range p.any().Core().ObserveAll() {
+		for _, o := range p.procs[w[1]].Core().ObserveAll() {
 			fmt.Fprintf(&p.out, "    %s: %s %v %q\n", o.Service, o.Condition, o.Nodes, o.Cause)
 		}
 	case "waits":

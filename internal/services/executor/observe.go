@@ -109,6 +109,8 @@ func (rr *reporter) observeRecord(r *state.Record) availability.Observation {
 		o.Condition, o.Cause = availability.Rechecking, "the cluster was checking where it is running"
 	case r.State == api.ServiceStarted || r.State == api.ServiceMigrating || rr.stopWaits(r):
 		return rr.observeRunning(r)
+	case r.State == api.ServiceDisabled:
+		o.Condition, o.Cause = api.SeenDown, "its recovery policy disabled it after a failure"
 	case r.IsNew(), r.State == api.ServiceStarting && r.FailureReason == "":
 		o.Condition, o.Cause = availability.Starting, "it had not started yet"
 	default:

@@ -145,7 +145,7 @@ func TestCertificate_Replaced(t *testing.T) {
 	for _, tc := range []struct{ text, why string }{
 		{"", "failed to find any PEM data"},
 		{own.CertPEM + authority.CertPEM, `ending in "PRIVATE KEY"`},
-		{own.KeyPEM + own.CertPEM + authority.CertPEM[:200], "cut off"},
+		{own.KeyPEM + own.CertPEM + authority.CertPEM[:200], "truncated"},
 		{own.CertPEM + authority.KeyPEM, "does not match"},
 		{own.KeyPEM + own.CertPEM + strings.ReplaceAll(own.KeyPEM, "PRIVATE KEY", "CERTIFICATE"), "x509: "},
 		{expired.CertPEM + expired.KeyPEM, "it expired on"},
