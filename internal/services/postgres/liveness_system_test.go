@@ -79,7 +79,7 @@ func TestReal_PostgresServesNoClients(t *testing.T) {
 	a.sql("INSERT INTO t VALUES (1)")
 	a.send(syscall.SIGSTOP)
 	a.want(resource.ExitFailedPromoted, "status", resource.Copy{})
-	a.says("hangs")
+	a.says("is hung")
 	a.switchTo(b)
 	a.follows(b)
 	b.want(agents.OK, "sync", resource.Copy{SyncStandby: a.name})

@@ -157,7 +157,7 @@ func TestReal_PostgresClientView(t *testing.T) {
 	service := resource.Copy{Addresses: []string{a.host}}
 	a.want(resource.ExitPromoted, "status", service)
 	b.want(agents.OK, "status", service)
-	if a.report.Health.Stalled != "" || !strings.Contains(b.report.Health.Unfit, "listen on 127.0.0.1:5432") {
+	if a.report.Health.Stalled != "" || !strings.Contains(b.report.Health.Unfit, "listening on 127.0.0.1:5432") {
 		t.Errorf("the primary has %+v, and the standby %+v", a.report.Health, b.report.Health)
 	}
 
