@@ -6,11 +6,13 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
@@ -92,10 +94,28 @@ func (t tool) unfence() *cli.Command {
 			if err != nil {
 				return err
 			}
-			if !st.Quorate {
-				return errors.New("this node has no quorum, so the other nodes may have fenced it on purpose")
+			domain, err := api.NewClient(t.env.FS).FenceDomain(c.Context)
+			if err != nil {
+				return fmt.Errorf("ask fenced whether this node is a member: %w", err)
+			}
+			if doubt := membershipDoubt(st.Quorate, domain); doubt != "" {
+				return fmt.Errorf(`%s, so another node may have fenced it on purpose; see "haobox status"`, doubt)
 			}
 			return t.runApplet(c, t.allOnStdout(), "fence_node", "-U", "-v")
 		}),
 	}
+}
+
+// membershipDoubt says why this node may have been cut off from the cluster, or returns "". Quorum alone does not rule
+// that out, because both nodes of a split pair have it.
+func membershipDoubt(quorate bool, d api.FenceDomain) string {
+	switch {
+	case !quorate:
+		return "this node has no quorum"
+	case !d.Established || !d.Current || d.Stale:
+		return "this node is not a full member of the fence domain"
+	case len(d.Victims) > 0 || d.Wait != api.PhaseIdle:
+		return "this node is waiting for fencing or for a membership change"
+	}
+	return ""
 }
