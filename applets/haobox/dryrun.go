@@ -12,10 +12,12 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/internal/admin/lifecycle"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -54,18 +56,29 @@ func (cn connection) printForecast(c *cli.Context, event ...string) error {
 	if err == nil && !slices.Contains(accepted, plan.Result) {
 		return fmt.Errorf("the request would fail: %s", plan.Result)
 	}
+	if err == nil && event[0] == "leave" && plan.Promise != nil && plan.Promise.Gap(whatif.OfQuorum) != nil {
+		return errors.New("the other nodes would have no quorum")
+	}
 	return err
 }
 
 // forecastNodeStop is the dry run of "haobox node stop".
 func (cn connection) forecastNodeStop(c *cli.Context) error {
-	switch {
-	case c.NArg() > 0:
-		return cn.printForecast(c, "leave", c.Args().First())
-	case cn.server.cluster != nil:
-		return usage(c, "the node name is missing")
+	node := c.Args().First()
+	if c.NArg() == 0 {
+		if cn.server.cluster != nil {
+			return usage(c, "the node name is missing")
+		}
+		node = localnode.DisplayName(c.Context, cn.env, status.Conf(cn.env))
 	}
-	return cn.printForecast(c, "leave", localnode.DisplayName(c.Context, cn.env, status.Conf(cn.env)))
+	st, err := call(c, cn, operate.GetStatus, rpc.None{})
+	if err != nil {
+		return err
+	}
+	if err := lifecycle.CheckMovable(st, node); err != nil {
+		return err
+	}
+	return cn.printForecast(c, "leave", node)
 }
 
 // forecastClusterStop is the dry run of "haobox cluster stop".
@@ -73,6 +86,11 @@ func (cn connection) forecastClusterStop(c *cli.Context) error {
 	list, err := call(c, cn, operate.GetNodes, rpc.None{})
 	if err != nil {
 		return err
+	}
+	if st, err := call(c, cn, operate.GetStatus, rpc.None{}); err == nil { // A cluster may stop without rgmanager.
+		if _, err := lifecycle.ServicesToStop(st); err != nil {
+			return err
+		}
 	}
 	var plan []string
 	for _, n := range list.Nodes {

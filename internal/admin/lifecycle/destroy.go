@@ -7,15 +7,12 @@ package lifecycle
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/haobox/haobox/internal/admin/backup"
 	"github.com/haobox/haobox/internal/admin/runner"
-	"github.com/haobox/haobox/internal/admin/status"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
@@ -183,28 +180,11 @@ func (j job) checkStoppable(ctx context.Context) (running []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if !st.DisarmedUntil.IsZero() {
-		return nil, errors.New("the cluster is in maintenance mode, so it cannot stop services: " +
-			`run "haobox cluster maintenance off" first`)
-	}
 	domain, err := j.daemons().FenceDomain(ctx)
-	if err == nil && st.Quorate && len(domain.Victims) > 0 {
+	if err == nil && st.Quorate && len(domain.Victims) > 0 && st.DisarmedUntil.IsZero() {
 		return nil, notFenced(st.NodeName(domain.Victims[0]))
 	}
-	for _, s := range st.Services {
-		name := status.Short(s.Name)
-		switch {
-		case s.Owner != 0 && s.Flags&api.FlagFrozen != 0:
-			return nil, fmt.Errorf(`%s is frozen, and would keep running: run "haobox service thaw %[1]s" first`,
-				name)
-		case s.StopFailed():
-			return nil, fmt.Errorf("%s has failed, and part of it may still be running: clean up, "+
-				`then run "haobox service stop %[1]s"`, name)
-		case s.Owner != 0:
-			running = append(running, name)
-		}
-	}
-	return running, nil
+	return ServicesToStop(st)
 }
 
 // stopServices stops all services with the action "disable" or "stop", so that none moves from one node that ends to

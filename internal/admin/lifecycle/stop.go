@@ -206,7 +206,7 @@ func (j job) planStop(ctx context.Context, d departure, force bool) (m moves, er
 	st, noStatus := j.Status(ctx)
 	switch {
 	case noStatus == nil:
-		err = checkMovable(st, d.node.Name)
+		err = CheckMovable(st, d.node.Name)
 	case j.mayRunServices(ctx, d.engine) && d.node.ID != d.engine.Local:
 		err = fmt.Errorf("ask rgmanager what is running on %s: %w; or run this there", d.node.Name, noStatus)
 	}
@@ -233,7 +233,7 @@ func (h Handlers) CheckStop(ctx context.Context) error {
 	}
 	for _, n := range st.Nodes {
 		if n.Local {
-			return checkMovable(st, n.Name)
+			return CheckMovable(st, n.Name)
 		}
 	}
 	return nil
@@ -243,20 +243,6 @@ func (h Handlers) CheckStop(ctx context.Context) error {
 func (j job) mayRunServices(ctx context.Context, engine cluster.Status) bool {
 	domain, _ := j.daemons().FenceDomain(ctx) // Without fenced, no victim is known.
 	return engine.Quorate && len(domain.Victims) == 0 && !j.conf.RM.Disabled
-}
-
-// checkMovable fails if a node would leave services running that nobody looks after.
-func checkMovable(st *api.Status, node string) error {
-	if !st.DisarmedUntil.IsZero() {
-		return errors.New("the cluster is in maintenance mode, so it neither stops nor moves services: " +
-			`run "haobox cluster maintenance off" first`)
-	}
-	for _, s := range st.Services {
-		if s.Owner != 0 && s.OwnerName == node && s.Flags&api.FlagFrozen != 0 {
-			return fmt.Errorf(`%s is frozen on %s: run "haobox service thaw %[1]s" first`, status.Short(s.Name), node)
-		}
-	}
-	return nil
 }
 
 // quorumLoss says how the departure costs other members their quorum, or returns "". It asks with the facts of

@@ -22,6 +22,8 @@ func TestStop(t *testing.T) {
 	expect(t, n1, "service freeze db", `^0: `)
 	expect(t, n1, "node stop n2 --yes", `^1: .*db is frozen on n2`)
 	expect(t, n1, "stop --yes", `^1: .*db is frozen`)
+	expect(t, n1, "node stop n2 --dry-run", `^1: .*db is frozen on n2`)
+	expect(t, n1, "cluster stop --dry-run", `^1: .*db is frozen`)
 	expect(t, n1, "service thaw db", `^0: `)
 
 	expect(t, n1, "node stop n3 --yes", `^0: .*web to n.*is stopped on n3`)
@@ -30,6 +32,7 @@ func TestStop(t *testing.T) {
 	}
 	expect(t, n1, "node stop n3", `^0: n3 is not a member`)
 	expect(t, n1, "node stop n2 --yes", `^1: .*without n2 the others have only 1 of the 2 votes`)
+	await(t, n1, "node stop n2 --dry-run", `^1: .*would have no quorum`)
 
 	starts := func() int { return strings.Count(n1.Read("/run/web.calls")+n2.Read("/run/web.calls"), "start") }
 	before := starts()
