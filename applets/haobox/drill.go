@@ -24,7 +24,7 @@ func (dc drillCommand) drill() *cli.Command {
 		Usage: "test failover: move a service, kill it, fence its node, and measure each outage",
 		Description: "Shows its plan and asks for confirmation first. A drill really powers off a node, " +
 			`but never this one. Afterwards it moves the service back, and "haobox status" shows the result. ` +
-			"It is safe to press Ctrl-C.",
+			"It is safe to press Ctrl-C. You can leave out SERVICE if the cluster has only one.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "steps", Usage: "run only the steps in `LIST`: any of move,kill,fence"},
 			&cli.StringFlag{Name: "node",

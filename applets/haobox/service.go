@@ -268,7 +268,8 @@ func (sc serviceCommands) serviceAdd() *cli.Command {
 			"boot on all nodes, because the cluster starts them from now on. If the service fails to start, " +
 			"they are restored.\n\nYou can repeat each resource option. Without --health, the command suggests a " +
 			"health check. KEY=VALUE sets a service attribute, such as max_restarts=3, " +
-			"prefer=service:db or uses=memory=8.",
+			"prefer=service:db or uses=memory=8.\n\nA health check URL without a host, such as " +
+			"http://:8080/ready, means the first IP address of the service.",
 		Flags: slices.Concat([]cli.Flag{&cli.StringFlag{Name: "postgres",
 			Usage: "replicate the PostgreSQL server with this data `DIR` to all nodes"}},
 			options.flags(), serviceFlags("add the service even if a node reports a problem")),
