@@ -135,7 +135,7 @@ func (h Host) confirmHostKey(ctx context.Context, env platform.Env, r driver.Req
 		})
 	}
 	if err := isKnown(h.address, &net.TCPAddr{}, key); err != nil {
-		return nil, fmt.Errorf("%s presents a host key that differs from the one in known_hosts, %s: "+
+		return nil, fmt.Errorf("%s presents the host key %s, which differs from the one in known_hosts: "+
 			`if the host has a new key, remove the old one with "ssh-keygen -R %s"`,
 			h.URI, ssh.FingerprintSHA256(key), knownhosts.Normalize(h.address))
 	}

@@ -141,7 +141,7 @@ func TestPrepareAccess(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = prepare(config.Arg{Name: "known_hosts", Value: known})
-	if !strings.Contains(fmt.Sprint(err), "a host key that differs") {
+	if !strings.Contains(fmt.Sprint(err), "which differs from the one in known_hosts") {
 		t.Errorf("with a host whose key has changed: %v", err)
 	}
 }

@@ -87,7 +87,7 @@ var verdicts = [verdictCount]Row{
 	LowerScore:           {Text: "has a lower promotion score"},
 	LessPreferredAtStart: {Text: "does not meet the start preference"},
 	LowerPriority:        {Text: "is less preferred by the failover domain", Minor: true},
-	WorseForOthers:       {Text: "is worse for the services that depend on this one", Minor: true},
+	WorseForOthers:       {Text: "is worse for the services that refer to this one", Minor: true},
 	BusierNode:           {Text: "same preference, but it already runs more services or has a lower ID", Minor: true},
 
 	NotMember: {
