@@ -46,8 +46,11 @@ var messagePhrases = []phrase{
 // identifiers matches what is not prose in a string: a single word, such as a key, and paths and struct tags.
 var identifiers = regexp.MustCompile(`^\S*$|\S*/\S*|\w+:"[^"]*"`)
 
-// notMessages are a value that is sent to other nodes, and a field in the dump of a record.
-var notMessages = []string{"in force", ", heir "}
+// notMessages are values that are saved or sent to other programs, and a field in the dump of a record.
+var notMessages = []string{
+	"in force", "the present data are aside", ", heir ",
+	"rgmanager on the service's node has ended, or that node has failed; the cluster goes on",
+}
 
 // messages returns the strings of a Go source without identifiers, one per line. Concatenated literals are joined.
 func messages(source []byte) string {

@@ -90,7 +90,8 @@ func withhold(services []Service, may Reader) {
 }
 
 // answerMark comes before an application's answer, which takes the rest of its line.
-const answerMark = "; its response was "
+// Its words are protocol: nodes with another release look for them to hide the answer.
+const answerMark = "; its answer was "
 
 // WithAnswer ends the line that refuses a health check with the application's answer, unless that is "".
 func WithAnswer(line, answer string) string {

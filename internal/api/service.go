@@ -243,8 +243,8 @@ type Wait struct {
 
 // ReasonOwnerGone comes with ResultFail if the service's owner has gone in the middle of a request. The outcome is
 // still open then.
-const ReasonOwnerGone = "rgmanager on the service's node has exited, or that node has failed; " +
-	"the cluster will recover the service"
+// Its words are protocol: a client of another release compares them.
+const ReasonOwnerGone = "rgmanager on the service's node has ended, or that node has failed; the cluster goes on"
 
 // Result is what became of a request, with rgmanager's numbers.
 type Result int

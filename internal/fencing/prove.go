@@ -30,7 +30,8 @@ const (
 
 // WithheldDetail is the Detail of a device that was not asked, because its last failure may have been a wrong
 // password.
-const WithheldDetail = "not retried after a failure, because wrong passwords may lock the account"
+// Its words are protocol: all members must recognize them, or their replicated proofs differ.
+const WithheldDetail = "not asked again after a failure, because wrong passwords may lock the account"
 
 // Proofs outlive the daemons. As an action, the daemon saves them on disk; as an event, they are what was saved.
 type Proofs []api.Proof

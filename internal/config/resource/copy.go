@@ -244,7 +244,8 @@ type Problem struct {
 }
 
 // ClientsDigest names the digest of the rules that admit clients. If it differs, a failover may lock some of them out.
-const ClientsDigest = "the client access rules"
+// The name is protocol: nodes compare their digests by it.
+const ClientsDigest = "the rules for clients"
 
 // These kinds of Problem have a meaning outside the agent too.
 const (

@@ -75,10 +75,10 @@ type RestoreRequest struct {
 	Folder, Command string
 }
 
-// These are the phases of a restore.
+// These are the phases of a restore. They are saved on disk, so their words must not change.
 const (
 	phaseRecovered = "recovered"
-	phaseAside     = "the current data has been set aside"
+	phaseAside     = "the present data are aside"
 	phaseInstalled = "installed"
 )
 
