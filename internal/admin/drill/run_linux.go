@@ -20,6 +20,8 @@ import (
 const (
 	// lookEvery is the pause between two looks at the cluster. Our choice. The client measures, so it can be coarse.
 	lookEvery = 200 * time.Millisecond
+	// After a slow look, the pause is pausePerLook times as long as the look was, up to longestPause.
+	pausePerLook, longestPause = 4, 10 * time.Second
 	// steadyTime is how long a service must be well before a step has passed. Our choice: rgmanager checks a
 	// resource again half a second after an event.
 	steadyTime = time.Second
@@ -157,10 +159,19 @@ func (d *drill) record(ctx context.Context, r api.DrillResult, outcome error) er
 	return outcome
 }
 
+// pauseAfter returns the pause after a look at the cluster that took so long. On slow nodes, looks in a row would take
+// the processor from the recovery that the drill is waiting for.
+func pauseAfter(look time.Duration) time.Duration {
+	return min(max(pausePerLook*look, lookEvery), longestPause)
+}
+
 // await calls check until that is done, and returns its last error. An error without done says what is missing.
 func (d *drill) await(ctx context.Context, limit time.Duration, check func() (done bool, err error)) error {
 	reminder := remindEvery
-	for waited := range platform.Poll(ctx, d.env.Clock, lookEvery, platform.NoLimit) {
+	var began time.Duration
+	pause := func(now time.Duration) time.Duration { return pauseAfter(now - began) }
+	for waited := range platform.PollPaced(ctx, d.env.Clock, pause, platform.NoLimit) {
+		began = waited
 		done, err := check()
 		switch {
 		case done && err == nil:
