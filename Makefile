@@ -290,7 +290,7 @@ lab: ## as root: boot clusters of real machines and let some things happen to th
 lab-cases: tools ## as root: all cases of docs/faults.md once; takes hours
 	bash -c '. tools/lab/agents.sh && tools/lab/lab base' # beforehand: it would use up the time limit of a case
 	bash -c '. tools/lab/adopt.sh && tools/lab/lab base'
-	LAB_PACKAGES=firewalld,prometheus tools/lab/lab base
+	LAB_PACKAGES=firewalld,netbase,prometheus tools/lab/lab base
 	LAB_SUITE=trixie LAB_PACKAGES=podman,catatonit,busybox-static tools/lab/lab base
 	tools/lab/run -2 -j 2 -o bin/lab $(notdir $(wildcard tools/lab/cases/*))
 
