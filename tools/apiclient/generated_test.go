@@ -157,6 +157,46 @@ type AuditEntry struct {
 	User *string   `json:"user,omitempty"`
 }
 
+// AvailabilityPeriod Period is a time during which a service was not known to serve.
+type AvailabilityPeriod struct {
+	// Cause Cause says what began it.
+	Cause string    `json:"cause"`
+	From  time.Time `json:"from"`
+
+	// Ongoing Ongoing says that it had not ended when the report was made.
+	Ongoing *bool `json:"ongoing,omitempty"`
+
+	// State State is "down", "stopped" (by an administrator) or "unknown".
+	State string    `json:"state"`
+	To    time.Time `json:"to"`
+}
+
+// AvailabilityReport Report is the availability of a service over the last 30 days.
+type AvailabilityReport struct {
+	DownSeconds float64 `json:"down_seconds"`
+
+	// From From is 30 days before To, unless the service was added since.
+	From time.Time `json:"from"`
+
+	// Missing Missing are the nodes that have not answered. What only they have seen is unknown.
+	Missing *[]string `json:"missing,omitempty"`
+
+	// Outages Outages counts the periods in which it was down.
+	Outages int `json:"outages"`
+
+	// Percent Percent is the time up, as a share of the time up or down. It is rounded down to three decimals, and left out if there is no such time.
+	Percent *float64 `json:"percent,omitempty"`
+
+	// Periods Periods are in the order of time. The service was up between them.
+	Periods        []AvailabilityPeriod `json:"periods"`
+	StoppedSeconds float64              `json:"stopped_seconds"`
+	To             time.Time            `json:"to"`
+	UnknownSeconds float64              `json:"unknown_seconds"`
+
+	// UpSeconds UpSeconds, DownSeconds, StoppedSeconds and UnknownSeconds add up to the whole time.
+	UpSeconds float64 `json:"up_seconds"`
+}
+
 // ByID ByID names a token, a task or a trust.
 type ByID struct {
 	// Confirm Confirm answers the page's question with yes. Without it, such a request gets the status 428 and the warning.
@@ -843,7 +883,7 @@ type HealthFenceFault struct {
 	AskedBy string `json:"asked_by"`
 	Device  string `json:"device"`
 
-	// Reason Reason is "password" if the device refuses the login, "authority" if it does not let its user switch the node off, "certificate" if the node does not trust it, and empty for any other failure.
+	// Reason Reason is "password" if the device refuses the login, "authority" if it does not let its user switch the node off, "certificate" if the node does not trust it, "refused" if it refuses the connection, "unreachable" if it does not answer, and empty for any other failure.
 	Reason *string `json:"reason,omitempty"`
 }
 
@@ -852,11 +892,17 @@ type HealthIncident struct {
 	// Cause Problem is something that is not as it should be. Kind and Object identify it.
 	Cause Problem `json:"cause"`
 
+	// Down Down names the services that do not serve their clients because of it.
+	Down *[]string `json:"down,omitempty"`
+
 	// Effects Effects are what follows from the cause, without the output of fence agents, and without remedies.
 	Effects []Problem `json:"effects"`
 
 	// FenceFault FenceFault says which fence device has failed for a node, in a proof or in a real fencing.
 	FenceFault *HealthFenceFault `json:"fence_fault,omitempty"`
+
+	// Headline Headline says in one line which services are down, if any, and what the cause is.
+	Headline string `json:"headline"`
 
 	// Level Level is that of its worst problem.
 	Level string `json:"level"`
@@ -1020,6 +1066,9 @@ type HistoryStory struct {
 
 	// Notes Notes say what could not be asked, and what the history does not know.
 	Notes *[]string `json:"notes,omitempty"`
+
+	// Standby Standby is true if rgmanager says that the node is on standby now.
+	Standby *bool `json:"standby,omitempty"`
 
 	// State State is what fenced says of the node now. It never comes from the history.
 	State string `json:"state"`
@@ -1328,6 +1377,128 @@ type MaintenanceStandbyResult struct {
 	Standby bool   `json:"standby"`
 }
 
+// MonitoringAlertInfo AlertInfo is what everybody may know about an alert.
+type MonitoringAlertInfo struct {
+	Events *[]string `json:"events,omitempty"`
+	Name   string    `json:"name"`
+
+	// Program Program is empty for a webhook.
+	Program *string `json:"program,omitempty"`
+
+	// Secrets Secrets are the names of the secrets that it uses.
+	Secrets *[]string `json:"secrets,omitempty"`
+}
+
+// MonitoringAlertRemoval AlertRemoval is the input of RemoveAlert.
+type MonitoringAlertRemoval struct {
+	// Check Check changes nothing, and only finds out what would change.
+	Check *bool `json:"check,omitempty"`
+
+	// Force Force goes on although the preflight finds a problem, and does not roll back.
+	Force *bool  `json:"force,omitempty"`
+	Name  string `json:"name"`
+
+	// Reason Reason describes the change in the history. The command line sends its own words.
+	Reason *string `json:"reason,omitempty"`
+}
+
+// MonitoringAlertResult AlertResult is the output of AddAlert.
+type MonitoringAlertResult struct {
+	// Change Change is what a new cluster.conf has changed, or would change. It contains no secrets.
+	Change     Change                `json:"change"`
+	Deliveries *[]MonitoringDelivery `json:"deliveries,omitempty"`
+}
+
+// MonitoringAlertTest AlertTest is the input of TestAlerts.
+type MonitoringAlertTest struct {
+	// AllNodes AllNodes also sends the test from the other members.
+	AllNodes *bool `json:"all_nodes,omitempty"`
+
+	// Name Name is that of an alert. "" means all alerts.
+	Name *string `json:"name,omitempty"`
+}
+
+// MonitoringDelivery Delivery is the result of the test of one alert from one node.
+type MonitoringDelivery struct {
+	Alert string `json:"alert"`
+
+	// Error Error is empty if the receiver has accepted the event.
+	Error *string `json:"error,omitempty"`
+	Node  string  `json:"node"`
+}
+
+// MonitoringMetricsRemoval MetricsRemoval is the input of DisableMetrics.
+type MonitoringMetricsRemoval struct {
+	// Check Check changes nothing, and only finds out what would change.
+	Check *bool `json:"check,omitempty"`
+
+	// Force Force goes on although the preflight finds a problem, and does not roll back.
+	Force *bool `json:"force,omitempty"`
+
+	// Reason Reason describes the change in the history. The command line sends its own words.
+	Reason *string `json:"reason,omitempty"`
+}
+
+// MonitoringMetricsResult MetricsResult is the output of EnableMetrics.
+type MonitoringMetricsResult struct {
+	// Change Change is what a new cluster.conf has changed, or would change. It contains no secrets.
+	Change Change `json:"change"`
+
+	// Targets Targets has HOST:PORT for each node, as prometheus.yml needs it.
+	Targets *[]string `json:"targets,omitempty"`
+}
+
+// MonitoringMetricsSetup MetricsSetup is the input of EnableMetrics. A setting that is left out stays as it is.
+type MonitoringMetricsSetup struct {
+	// Allow Allow has the addresses and networks that may read the metrics, or the word "all", which holds at first.
+	Allow *[]string `json:"allow,omitempty"`
+
+	// Check Check changes nothing, and only finds out what would change.
+	Check *bool `json:"check,omitempty"`
+
+	// Firewall Firewall says whether the nodes open the port in firewalld. At first they do.
+	Firewall *bool `json:"firewall,omitempty"`
+
+	// Force Force goes on although the preflight finds a problem, and does not roll back.
+	Force *bool `json:"force,omitempty"`
+
+	// Port Port is a TCP port. It is 9611 at first.
+	Port *int `json:"port,omitempty"`
+
+	// Reason Reason describes the change in the history. The command line sends its own words.
+	Reason *string `json:"reason,omitempty"`
+}
+
+// MonitoringNewAlert NewAlert is the input of AddAlert. With Force, the alert is added without a test.
+type MonitoringNewAlert struct {
+	// Ca CA is a file of trusted certificates on every node.
+	Ca *string `json:"ca,omitempty"`
+
+	// Check Check changes nothing, and only finds out what would change.
+	Check *bool `json:"check,omitempty"`
+
+	// Events Events are patterns such as "fence-*". None means all events except service-output.
+	Events *[]string `json:"events,omitempty"`
+
+	// Force Force goes on although the preflight finds a problem, and does not roll back.
+	Force   *bool        `json:"force,omitempty"`
+	Headers *[]ConfigArg `json:"headers,omitempty"`
+
+	// Key Key signs each request, as in Standard Webhooks.
+	Key  *string `json:"key,omitempty"`
+	Name string  `json:"name"`
+
+	// Program Program is an absolute path on every node.
+	Program *string `json:"program,omitempty"`
+
+	// Reason Reason describes the change in the history. The command line sends its own words.
+	Reason *string `json:"reason,omitempty"`
+
+	// TimeoutSeconds TimeoutSeconds bounds one attempt to deliver an event. The default is 30.
+	TimeoutSeconds *int    `json:"timeout_seconds,omitempty"`
+	Url            *string `json:"url,omitempty"`
+}
+
 // NewCluster NewCluster creates a cluster.
 type NewCluster struct {
 	Name         string `json:"name"`
@@ -1475,12 +1646,6 @@ type ObserveSupportReport struct {
 	Size int `json:"size"`
 }
 
-// OperateAlertTest AlertTest is the input of TestAlerts.
-type OperateAlertTest struct {
-	// Name Name is that of an alert. "" means all alerts.
-	Name *string `json:"name,omitempty"`
-}
-
 // OperateApplication Application is the input of ApplyConfig.
 type OperateApplication struct {
 	// Base Base is the version that must be active. With 0, the file's config_version says from which version it was made, and the file is refused if somebody else has changed the configuration since.
@@ -1572,14 +1737,6 @@ type OperateConfirmation struct {
 	// Changed Changed is false if the cluster was not waiting for that word.
 	Changed bool   `json:"changed"`
 	Node    string `json:"node"`
-}
-
-// OperateDelivery Delivery is the result of the test of one alert.
-type OperateDelivery struct {
-	Alert string `json:"alert"`
-
-	// Error Error is empty if the receiver has taken the event.
-	Error *string `json:"error,omitempty"`
 }
 
 // OperateFenceCheck FenceCheck is the input of CheckFencing.
@@ -2322,6 +2479,9 @@ type ServiceInfo struct {
 	// Attributes Attributes are those of the service itself, as cluster.conf has them.
 	Attributes map[string]string `json:"attributes"`
 
+	// Availability Report is the availability of a service over the last 30 days.
+	Availability *AvailabilityReport `json:"availability,omitempty"`
+
 	// Copies Copies are set for a service with copies, and Failover for a started one with <promote>.
 	Copies     *[]HealthCopy `json:"copies,omitempty"`
 	DependMode *string       `json:"depend_mode,omitempty"`
@@ -2365,6 +2525,16 @@ type ServiceInfo struct {
 	Stays *bool  `json:"stays,omitempty"`
 }
 
+// ServiceNodeOutput NodeOutput is what an application has written on one node.
+type ServiceNodeOutput struct {
+	// Error Error says why they could not be read.
+	Error *string `json:"error,omitempty"`
+
+	// Lines Lines are the last ones, oldest first. Known secrets are masked.
+	Lines *[]string `json:"lines,omitempty"`
+	Node  string    `json:"node"`
+}
+
 // ServiceOffer Offer is a change that only turned out to be useful after the operation had acted, when it could no longer ask. A client accepts it with the operation service.set.
 type ServiceOffer struct {
 	// Question Question is what the person is asked.
@@ -2374,6 +2544,18 @@ type ServiceOffer struct {
 	Repeat   *bool            `json:"repeat,omitempty"`
 	Service  string           `json:"service"`
 	Settings []ServiceSetting `json:"settings"`
+}
+
+// ServiceOutput Output is what the application of a service has written last.
+type ServiceOutput struct {
+	// Nodes Nodes has an entry for each node on which it is running, or else ran last.
+	Nodes []ServiceNodeOutput `json:"nodes"`
+
+	// Service Service is the full name of the service.
+	Service string `json:"service"`
+
+	// Withheld Withheld says that the lines are left out, because the user may neither run nor configure the service.
+	Withheld *bool `json:"withheld,omitempty"`
 }
 
 // ServicePlacement Placement is the input of Start and Move.
@@ -3160,6 +3342,9 @@ type Why struct {
 	// Service Service is the status of a service or virtual machine. It is the only such struct: other forms, such as clustat's, are made from it.
 	Service Service `json:"service"`
 
+	// Trigger Trigger says who has changed the configuration, or acted on the service's node, just before the last change of its state. rgmanager leaves it out, because the history of fenced has that.
+	Trigger *string `json:"trigger,omitempty"`
+
 	// Unready Unready says what the nodes lack to start the service, one sentence for each shortfall.
 	Unready *[]string `json:"unready,omitempty"`
 }
@@ -3188,6 +3373,27 @@ type SearchAuditParams struct {
 // ListClustersParams defines parameters for ListClusters.
 type ListClustersParams struct {
 	Words *string `form:"words,omitempty" json:"words,omitempty"`
+}
+
+// AlertAddParams defines parameters for AlertAdd.
+type AlertAddParams struct {
+	On        *string   `form:"on,omitempty" json:"on,omitempty"`
+	Call      *string   `form:"call,omitempty" json:"call,omitempty"`
+	Yes       *bool     `form:"yes,omitempty" json:"yes,omitempty"`
+	Confirmed *[]string `form:"confirmed,omitempty" json:"confirmed,omitempty"`
+}
+
+// AlertListParams defines parameters for AlertList.
+type AlertListParams struct {
+	On *string `form:"on,omitempty" json:"on,omitempty"`
+}
+
+// AlertRemoveParams defines parameters for AlertRemove.
+type AlertRemoveParams struct {
+	On        *string   `form:"on,omitempty" json:"on,omitempty"`
+	Call      *string   `form:"call,omitempty" json:"call,omitempty"`
+	Yes       *bool     `form:"yes,omitempty" json:"yes,omitempty"`
+	Confirmed *[]string `form:"confirmed,omitempty" json:"confirmed,omitempty"`
 }
 
 // AlertTestParams defines parameters for AlertTest.
@@ -3488,6 +3694,22 @@ type LogsGetParams struct {
 	Nodes   *[]string  `form:"nodes,omitempty" json:"nodes,omitempty"`
 }
 
+// MetricsDisableParams defines parameters for MetricsDisable.
+type MetricsDisableParams struct {
+	On        *string   `form:"on,omitempty" json:"on,omitempty"`
+	Call      *string   `form:"call,omitempty" json:"call,omitempty"`
+	Yes       *bool     `form:"yes,omitempty" json:"yes,omitempty"`
+	Confirmed *[]string `form:"confirmed,omitempty" json:"confirmed,omitempty"`
+}
+
+// MetricsEnableParams defines parameters for MetricsEnable.
+type MetricsEnableParams struct {
+	On        *string   `form:"on,omitempty" json:"on,omitempty"`
+	Call      *string   `form:"call,omitempty" json:"call,omitempty"`
+	Yes       *bool     `form:"yes,omitempty" json:"yes,omitempty"`
+	Confirmed *[]string `form:"confirmed,omitempty" json:"confirmed,omitempty"`
+}
+
 // NodeDoctorParams defines parameters for NodeDoctor.
 type NodeDoctorParams struct {
 	On *string `form:"on,omitempty" json:"on,omitempty"`
@@ -3766,6 +3988,11 @@ type ResourceDefaultsParams struct {
 	On *string `form:"on,omitempty" json:"on,omitempty"`
 }
 
+// ResourceTypesParams defines parameters for ResourceTypes.
+type ResourceTypesParams struct {
+	On *string `form:"on,omitempty" json:"on,omitempty"`
+}
+
 // SecretListParams defines parameters for SecretList.
 type SecretListParams struct {
 	On *string `form:"on,omitempty" json:"on,omitempty"`
@@ -3814,6 +4041,12 @@ type ServiceMoveParams struct {
 	Call      *string   `form:"call,omitempty" json:"call,omitempty"`
 	Yes       *bool     `form:"yes,omitempty" json:"yes,omitempty"`
 	Confirmed *[]string `form:"confirmed,omitempty" json:"confirmed,omitempty"`
+}
+
+// ServiceOutputParams defines parameters for ServiceOutput.
+type ServiceOutputParams struct {
+	On      *string `form:"on,omitempty" json:"on,omitempty"`
+	Service string  `form:"service" json:"service"`
 }
 
 // ServicePromoteParams defines parameters for ServicePromote.
@@ -3945,8 +4178,14 @@ type TrustWipeParams struct {
 // CreateClusterJSONRequestBody defines body for CreateCluster for application/json ContentType.
 type CreateClusterJSONRequestBody = NewCluster
 
+// AlertAddJSONRequestBody defines body for AlertAdd for application/json ContentType.
+type AlertAddJSONRequestBody = MonitoringNewAlert
+
+// AlertRemoveJSONRequestBody defines body for AlertRemove for application/json ContentType.
+type AlertRemoveJSONRequestBody = MonitoringAlertRemoval
+
 // AlertTestJSONRequestBody defines body for AlertTest for application/json ContentType.
-type AlertTestJSONRequestBody = OperateAlertTest
+type AlertTestJSONRequestBody = MonitoringAlertTest
 
 // AttributeDeleteJSONRequestBody defines body for AttributeDelete for application/json ContentType.
 type AttributeDeleteJSONRequestBody = OperateAttributeName
@@ -4013,6 +4252,12 @@ type GiveUpJSONRequestBody = Confirmation
 
 // KeyChangeJSONRequestBody defines body for KeyChange for application/json ContentType.
 type KeyChangeJSONRequestBody = RekeyRequest
+
+// MetricsDisableJSONRequestBody defines body for MetricsDisable for application/json ContentType.
+type MetricsDisableJSONRequestBody = MonitoringMetricsRemoval
+
+// MetricsEnableJSONRequestBody defines body for MetricsEnable for application/json ContentType.
+type MetricsEnableJSONRequestBody = MonitoringMetricsSetup
 
 // NodeFenceJSONRequestBody defines body for NodeFence for application/json ContentType.
 type NodeFenceJSONRequestBody = LifecycleNodeRequest
@@ -4311,14 +4556,47 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters (the `CreateCluster` operationId).
 	CreateCluster(ctx context.Context, body CreateClusterJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// AlertTestWithBody Send a test event from one node to the alerts in its cluster.conf.
+	// AlertAddWithBody Test a new alert from every member, and add it.
+	//
+	// Takes any type of body and a specified content type.
+	//
+	// Corresponds with POST /clusters/{cluster}/alert.add (the `AlertAdd` operationId).
+	AlertAddWithBody(ctx context.Context, cluster string, params *AlertAddParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// AlertAdd Test a new alert from every member, and add it.
+	//
+	// Takes a body of the `application/json` content type.
+	//
+	// Corresponds with POST /clusters/{cluster}/alert.add (the `AlertAdd` operationId).
+	AlertAdd(ctx context.Context, cluster string, params *AlertAddParams, body AlertAddJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// AlertList List the alerts, without their secrets.
+	//
+	// Corresponds with GET /clusters/{cluster}/alert.list (the `AlertList` operationId).
+	AlertList(ctx context.Context, cluster string, params *AlertListParams, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// AlertRemoveWithBody Remove an alert.
+	//
+	// Takes any type of body and a specified content type.
+	//
+	// Corresponds with POST /clusters/{cluster}/alert.remove (the `AlertRemove` operationId).
+	AlertRemoveWithBody(ctx context.Context, cluster string, params *AlertRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// AlertRemove Remove an alert.
+	//
+	// Takes a body of the `application/json` content type.
+	//
+	// Corresponds with POST /clusters/{cluster}/alert.remove (the `AlertRemove` operationId).
+	AlertRemove(ctx context.Context, cluster string, params *AlertRemoveParams, body AlertRemoveJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// AlertTestWithBody Send a test event to the alerts, from one node or from all members.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/alert.test (the `AlertTest` operationId).
 	AlertTestWithBody(ctx context.Context, cluster string, params *AlertTestParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// AlertTest Send a test event from one node to the alerts in its cluster.conf.
+	// AlertTest Send a test event to the alerts, from one node or from all members.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -4368,7 +4646,7 @@ type ClientInterface interface {
 	// Corresponds with GET /clusters/{cluster}/cluster-with-passwords.conf (the `GetConfigWithPasswords` operationId).
 	GetConfigWithPasswords(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ClusterArm Fence and recover again.
+	// ClusterArm Turn maintenance mode off.
 	//
 	// Corresponds with POST /clusters/{cluster}/cluster.arm (the `ClusterArm` operationId).
 	ClusterArm(ctx context.Context, cluster string, params *ClusterArmParams, reqEditors ...RequestEditorFn) (*http.Response, error)
@@ -4387,14 +4665,14 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/cluster.destroy (the `ClusterDestroy` operationId).
 	ClusterDestroy(ctx context.Context, cluster string, params *ClusterDestroyParams, body ClusterDestroyJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ClusterDisarmWithBody Suspend fencing and recovery in the whole cluster.
+	// ClusterDisarmWithBody Turn maintenance mode on, which suspends fencing and recovery in the whole cluster.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/cluster.disarm (the `ClusterDisarm` operationId).
 	ClusterDisarmWithBody(ctx context.Context, cluster string, params *ClusterDisarmParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ClusterDisarm Suspend fencing and recovery in the whole cluster.
+	// ClusterDisarm Turn maintenance mode on, which suspends fencing and recovery in the whole cluster.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -4420,7 +4698,7 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/cluster.init (the `ClusterInit` operationId).
 	ClusterInit(ctx context.Context, cluster string, params *ClusterInitParams, body ClusterInitJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ClusterPlan Say what would happen after an event, without doing it.
+	// ClusterPlan Show what would happen after an event, without doing it.
 	//
 	// Corresponds with GET /clusters/{cluster}/cluster.plan (the `ClusterPlan` operationId).
 	ClusterPlan(ctx context.Context, cluster string, params *ClusterPlanParams, reqEditors ...RequestEditorFn) (*http.Response, error)
@@ -4477,19 +4755,19 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/cluster.unlock (the `ClusterUnlock` operationId).
 	ClusterUnlock(ctx context.Context, cluster string, params *ClusterUnlockParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ClusterWhy Say why a service is where it is, or what has happened to a node.
+	// ClusterWhy Show why a service is where it is, or what has happened to a node.
 	//
 	// Corresponds with GET /clusters/{cluster}/cluster.why (the `ClusterWhy` operationId).
 	ClusterWhy(ctx context.Context, cluster string, params *ClusterWhyParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ConfigApplyWithBody Make a cluster.conf the configuration of the running cluster, or check it.
+	// ConfigApplyWithBody Apply a cluster.conf to the running cluster, or only check it.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/config.apply (the `ConfigApply` operationId).
 	ConfigApplyWithBody(ctx context.Context, cluster string, params *ConfigApplyParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ConfigApply Make a cluster.conf the configuration of the running cluster, or check it.
+	// ConfigApply Apply a cluster.conf to the running cluster, or only check it.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -4506,14 +4784,14 @@ type ClientInterface interface {
 	// Corresponds with GET /clusters/{cluster}/config.history (the `ConfigHistory` operationId).
 	ConfigHistory(ctx context.Context, cluster string, params *ConfigHistoryParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ConfigPlanWithBody Say what one node's running cluster makes of a cluster.conf, as ccs and cman_tool ask it.
+	// ConfigPlanWithBody Check a cluster.conf against the running cluster on one node, for ccs and cman_tool.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/config.plan (the `ConfigPlan` operationId).
 	ConfigPlanWithBody(ctx context.Context, cluster string, params *ConfigPlanParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ConfigPlan Say what one node's running cluster makes of a cluster.conf, as ccs and cman_tool ask it.
+	// ConfigPlan Check a cluster.conf against the running cluster on one node, for ccs and cman_tool.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -4567,7 +4845,7 @@ type ClientInterface interface {
 	// Corresponds with GET /clusters/{cluster}/drill.last (the `DrillLast` operationId).
 	DrillLast(ctx context.Context, cluster string, params *DrillLastParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// DrillPlan Say what a drill would do.
+	// DrillPlan Show what a drill would do.
 	//
 	// Corresponds with GET /clusters/{cluster}/drill.plan (the `DrillPlan` operationId).
 	DrillPlan(ctx context.Context, cluster string, params *DrillPlanParams, reqEditors ...RequestEditorFn) (*http.Response, error)
@@ -4586,7 +4864,7 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/drill.run (the `DrillRun` operationId).
 	DrillRun(ctx context.Context, cluster string, params *DrillRunParams, body DrillRunJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// DrillStop Have the drill finish its step and put its service back.
+	// DrillStop Stop the drill after its current step, and move its service back.
 	//
 	// Corresponds with POST /clusters/{cluster}/drill.stop (the `DrillStop` operationId).
 	DrillStop(ctx context.Context, cluster string, params *DrillStopParams, reqEditors ...RequestEditorFn) (*http.Response, error)
@@ -4653,19 +4931,19 @@ type ClientInterface interface {
 	// Corresponds with GET /clusters/{cluster}/fence.list (the `FenceList` operationId).
 	FenceList(ctx context.Context, cluster string, params *FenceListParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// FenceProofs Say for each node whether its fencing is proven.
+	// FenceProofs Show for each node whether its fencing is proven.
 	//
 	// Corresponds with GET /clusters/{cluster}/fence.proofs (the `FenceProofs` operationId).
 	FenceProofs(ctx context.Context, cluster string, params *FenceProofsParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// FenceRemoveWithBody Remove a fence device, or take it from some nodes.
+	// FenceRemoveWithBody Remove a fence device from all or some nodes.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/fence.remove (the `FenceRemove` operationId).
 	FenceRemoveWithBody(ctx context.Context, cluster string, params *FenceRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// FenceRemove Remove a fence device, or take it from some nodes.
+	// FenceRemove Remove a fence device from all or some nodes.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -4724,14 +5002,14 @@ type ClientInterface interface {
 	// Corresponds with GET /clusters/{cluster}/incidents (the `ListIncidents` operationId).
 	ListIncidents(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// KeyChangeWithBody Have all nodes switch to a new secret key, without a pause.
+	// KeyChangeWithBody Switch all nodes to a new secret key, without downtime.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/key.change (the `KeyChange` operationId).
 	KeyChangeWithBody(ctx context.Context, cluster string, params *KeyChangeParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// KeyChange Have all nodes switch to a new secret key, without a pause.
+	// KeyChange Switch all nodes to a new secret key, without downtime.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -4743,7 +5021,35 @@ type ClientInterface interface {
 	// Corresponds with GET /clusters/{cluster}/logs.get (the `LogsGet` operationId).
 	LogsGet(ctx context.Context, cluster string, params *LogsGetParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NodeDoctor Say what is missing or wrong on a node.
+	// MetricsDisableWithBody Stop serving metrics, and close their port.
+	//
+	// Takes any type of body and a specified content type.
+	//
+	// Corresponds with POST /clusters/{cluster}/metrics.disable (the `MetricsDisable` operationId).
+	MetricsDisableWithBody(ctx context.Context, cluster string, params *MetricsDisableParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// MetricsDisable Stop serving metrics, and close their port.
+	//
+	// Takes a body of the `application/json` content type.
+	//
+	// Corresponds with POST /clusters/{cluster}/metrics.disable (the `MetricsDisable` operationId).
+	MetricsDisable(ctx context.Context, cluster string, params *MetricsDisableParams, body MetricsDisableJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// MetricsEnableWithBody Make every node serve metrics for Prometheus, or change how it does.
+	//
+	// Takes any type of body and a specified content type.
+	//
+	// Corresponds with POST /clusters/{cluster}/metrics.enable (the `MetricsEnable` operationId).
+	MetricsEnableWithBody(ctx context.Context, cluster string, params *MetricsEnableParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// MetricsEnable Make every node serve metrics for Prometheus, or change how it does.
+	//
+	// Takes a body of the `application/json` content type.
+	//
+	// Corresponds with POST /clusters/{cluster}/metrics.enable (the `MetricsEnable` operationId).
+	MetricsEnable(ctx context.Context, cluster string, params *MetricsEnableParams, body MetricsEnableJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// NodeDoctor Show what is missing or wrong on a node.
 	//
 	// Corresponds with GET /clusters/{cluster}/node.doctor (the `NodeDoctor` operationId).
 	NodeDoctor(ctx context.Context, cluster string, params *NodeDoctorParams, reqEditors ...RequestEditorFn) (*http.Response, error)
@@ -4776,28 +5082,28 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/node.idle (the `NodeIdle` operationId).
 	NodeIdle(ctx context.Context, cluster string, params *NodeIdleParams, body NodeIdleJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NodeInviteWithBody Make a token with which one machine joins the cluster.
+	// NodeInviteWithBody Create a token that lets one machine join the cluster.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/node.invite (the `NodeInvite` operationId).
 	NodeInviteWithBody(ctx context.Context, cluster string, params *NodeInviteParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NodeInvite Make a token with which one machine joins the cluster.
+	// NodeInvite Create a token that lets one machine join the cluster.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/node.invite (the `NodeInvite` operationId).
 	NodeInvite(ctx context.Context, cluster string, params *NodeInviteParams, body NodeInviteJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NodeJoinWithBody Make a machine a node of the cluster that has invited it.
+	// NodeJoinWithBody Join a machine to the cluster that invited it.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/node.join (the `NodeJoin` operationId).
 	NodeJoinWithBody(ctx context.Context, cluster string, params *NodeJoinParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NodeJoin Make a machine a node of the cluster that has invited it.
+	// NodeJoin Join a machine to the cluster that invited it.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -4823,14 +5129,14 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/node.reboot (the `NodeReboot` operationId).
 	NodeReboot(ctx context.Context, cluster string, params *NodeRebootParams, body NodeRebootJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NodeRemoveWithBody Take a node out of the cluster for good, and change the key.
+	// NodeRemoveWithBody Remove a node from the cluster permanently, and change the key.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/node.remove (the `NodeRemove` operationId).
 	NodeRemoveWithBody(ctx context.Context, cluster string, params *NodeRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NodeRemove Take a node out of the cluster for good, and change the key.
+	// NodeRemove Remove a node from the cluster permanently, and change the key.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -4879,28 +5185,28 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/node.restart-fenced (the `NodeRestartFenced` operationId).
 	NodeRestartFenced(ctx context.Context, cluster string, params *NodeRestartFencedParams, body NodeRestartFencedJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NodeRestartQdiskdWithBody Restart qdiskd on a node. The quorum disk does not vote there meanwhile.
+	// NodeRestartQdiskdWithBody Restart qdiskd on a node. The quorum disk does not vote there in the meantime.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/node.restart-qdiskd (the `NodeRestartQdiskd` operationId).
 	NodeRestartQdiskdWithBody(ctx context.Context, cluster string, params *NodeRestartQdiskdParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NodeRestartQdiskd Restart qdiskd on a node. The quorum disk does not vote there meanwhile.
+	// NodeRestartQdiskd Restart qdiskd on a node. The quorum disk does not vote there in the meantime.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/node.restart-qdiskd (the `NodeRestartQdiskd` operationId).
 	NodeRestartQdiskd(ctx context.Context, cluster string, params *NodeRestartQdiskdParams, body NodeRestartQdiskdJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NodeRestoreFileWithBody Replace cluster.conf on a node by the one that it is running with.
+	// NodeRestoreFileWithBody Replace cluster.conf on a node with the active configuration.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/node.restore-file (the `NodeRestoreFile` operationId).
 	NodeRestoreFileWithBody(ctx context.Context, cluster string, params *NodeRestoreFileParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NodeRestoreFile Replace cluster.conf on a node by the one that it is running with.
+	// NodeRestoreFile Replace cluster.conf on a node with the active configuration.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -4921,42 +5227,42 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/node.set (the `NodeSet` operationId).
 	NodeSet(ctx context.Context, cluster string, params *NodeSetParams, body NodeSetJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NodeStandbyWithBody Move all services away from a node and give it none, or end that.
+	// NodeStandbyWithBody Put a node on standby, which moves its services away, or take it off standby.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/node.standby (the `NodeStandby` operationId).
 	NodeStandbyWithBody(ctx context.Context, cluster string, params *NodeStandbyParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NodeStandby Move all services away from a node and give it none, or end that.
+	// NodeStandby Put a node on standby, which moves its services away, or take it off standby.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/node.standby (the `NodeStandby` operationId).
 	NodeStandby(ctx context.Context, cluster string, params *NodeStandbyParams, body NodeStandbyJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NodeStartWithBody Start the cluster on a node, now and at each boot.
+	// NodeStartWithBody Start the cluster on a node, now and at every boot.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/node.start (the `NodeStart` operationId).
 	NodeStartWithBody(ctx context.Context, cluster string, params *NodeStartParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NodeStart Start the cluster on a node, now and at each boot.
+	// NodeStart Start the cluster on a node, now and at every boot.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/node.start (the `NodeStart` operationId).
 	NodeStart(ctx context.Context, cluster string, params *NodeStartParams, body NodeStartJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NodeStartFencedWithBody Start fenced on a node, and have it join the fence domain.
+	// NodeStartFencedWithBody Start fenced on a node, and join the fence domain.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/node.start-fenced (the `NodeStartFenced` operationId).
 	NodeStartFencedWithBody(ctx context.Context, cluster string, params *NodeStartFencedParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// NodeStartFenced Start fenced on a node, and have it join the fence domain.
+	// NodeStartFenced Start fenced on a node, and join the fence domain.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -5072,14 +5378,14 @@ type ClientInterface interface {
 	// Corresponds with GET /clusters/{cluster}/operation.follow (the `OperationFollow` operationId).
 	OperationFollow(ctx context.Context, cluster string, params *OperationFollowParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// OperationInterruptWithBody Pass Ctrl-C on to the operation that one's own call has started.
+	// OperationInterruptWithBody Pass Ctrl-C on to the operation that this client started.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/operation.interrupt (the `OperationInterrupt` operationId).
 	OperationInterruptWithBody(ctx context.Context, cluster string, params *OperationInterruptParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// OperationInterrupt Pass Ctrl-C on to the operation that one's own call has started.
+	// OperationInterrupt Pass Ctrl-C on to the operation that this client started.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -5152,14 +5458,14 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/pending/discard (the `DiscardPending` operationId).
 	DiscardPending(ctx context.Context, cluster string, body DiscardPendingJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// PostgresHbaWithBody Change lines of pg_hba.conf on all copies of a database.
+	// PostgresHbaWithBody Change lines of pg_hba.conf on all instances of a database.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/postgres.hba (the `PostgresHba` operationId).
 	PostgresHbaWithBody(ctx context.Context, cluster string, params *PostgresHbaParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// PostgresHba Change lines of pg_hba.conf on all copies of a database.
+	// PostgresHba Change lines of pg_hba.conf on all instances of a database.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -5180,59 +5486,59 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/postgres.rebuild (the `PostgresRebuild` operationId).
 	PostgresRebuild(ctx context.Context, cluster string, params *PostgresRebuildParams, body PostgresRebuildJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// PostgresSetWithBody Change settings on all copies of a database.
+	// PostgresSetWithBody Change settings on all instances of a database.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/postgres.set (the `PostgresSet` operationId).
 	PostgresSetWithBody(ctx context.Context, cluster string, params *PostgresSetParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// PostgresSet Change settings on all copies of a database.
+	// PostgresSet Change settings on all instances of a database.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/postgres.set (the `PostgresSet` operationId).
 	PostgresSet(ctx context.Context, cluster string, params *PostgresSetParams, body PostgresSetJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// PostgresShow List the settings and the lines of pg_hba.conf that all copies of a database share.
+	// PostgresShow List the settings and the lines of pg_hba.conf that all instances of a database share.
 	//
 	// Corresponds with GET /clusters/{cluster}/postgres.show (the `PostgresShow` operationId).
 	PostgresShow(ctx context.Context, cluster string, params *PostgresShowParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// QdeviceRemoveWithBody Go on without the quorum device.
+	// QdeviceRemoveWithBody Remove the quorum device.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/qdevice.remove (the `QdeviceRemove` operationId).
 	QdeviceRemoveWithBody(ctx context.Context, cluster string, params *QdeviceRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// QdeviceRemove Go on without the quorum device.
+	// QdeviceRemove Remove the quorum device.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/qdevice.remove (the `QdeviceRemove` operationId).
 	QdeviceRemove(ctx context.Context, cluster string, params *QdeviceRemoveParams, body QdeviceRemoveJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// QdeviceStatus Say which members have the votes of the quorum device, and try the connection.
+	// QdeviceStatus Show which members have the votes of the quorum device, and try the connection.
 	//
 	// Corresponds with GET /clusters/{cluster}/qdevice.status (the `QdeviceStatus` operationId).
 	QdeviceStatus(ctx context.Context, cluster string, params *QdeviceStatusParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// QdiskRemoveWithBody Go on without the quorum disk and its fence method.
+	// QdiskRemoveWithBody Remove the quorum disk and its fence method.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/qdisk.remove (the `QdiskRemove` operationId).
 	QdiskRemoveWithBody(ctx context.Context, cluster string, params *QdiskRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// QdiskRemove Go on without the quorum disk and its fence method.
+	// QdiskRemove Remove the quorum disk and its fence method.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/qdisk.remove (the `QdiskRemove` operationId).
 	QdiskRemove(ctx context.Context, cluster string, params *QdiskRemoveParams, body QdiskRemoveJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// QdiskStatus Say which nodes have the votes of the quorum disk, and can be fenced through it.
+	// QdiskStatus Show which nodes have the votes of the quorum disk, and can be fenced through it.
 	//
 	// Corresponds with GET /clusters/{cluster}/qdisk.status (the `QdiskStatus` operationId).
 	QdiskStatus(ctx context.Context, cluster string, params *QdiskStatusParams, reqEditors ...RequestEditorFn) (*http.Response, error)
@@ -5251,7 +5557,7 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/remove (the `RemoveCluster` operationId).
 	RemoveCluster(ctx context.Context, cluster string, body RemoveClusterJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ReportMake Make the support report of a node. report.read gets it from the same node.
+	// ReportMake Create the support report of a node. report.read gets it from the same node.
 	//
 	// Corresponds with POST /clusters/{cluster}/report.make (the `ReportMake` operationId).
 	ReportMake(ctx context.Context, cluster string, params *ReportMakeParams, reqEditors ...RequestEditorFn) (*http.Response, error)
@@ -5276,10 +5582,15 @@ type ClientInterface interface {
 	// Corresponds with GET /clusters/{cluster}/resource.agents (the `ResourceAgents` operationId).
 	ResourceAgents(ctx context.Context, cluster string, params *ResourceAgentsParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ResourceDefaults Say where a node's distribution keeps the files of servers.
+	// ResourceDefaults Show where a node's distribution keeps the files of servers.
 	//
 	// Corresponds with GET /clusters/{cluster}/resource.defaults (the `ResourceDefaults` operationId).
 	ResourceDefaults(ctx context.Context, cluster string, params *ResourceDefaultsParams, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// ResourceTypes List the resource types for which a node has an agent.
+	//
+	// Corresponds with GET /clusters/{cluster}/resource.types (the `ResourceTypes` operationId).
+	ResourceTypes(ctx context.Context, cluster string, params *ResourceTypesParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
 	// RestoreRevision Make an old version the pending change.
 	//
@@ -5305,42 +5616,42 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/secret.remove (the `SecretRemove` operationId).
 	SecretRemove(ctx context.Context, cluster string, params *SecretRemoveParams, body SecretRemoveJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// SecretSetWithBody Give a named secret to all members.
+	// SecretSetWithBody Distribute a named secret to all members.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/secret.set (the `SecretSet` operationId).
 	SecretSetWithBody(ctx context.Context, cluster string, params *SecretSetParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// SecretSet Give a named secret to all members.
+	// SecretSet Distribute a named secret to all members.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/secret.set (the `SecretSet` operationId).
 	SecretSet(ctx context.Context, cluster string, params *SecretSetParams, body SecretSetJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServiceAddWithBody Check a new service on all nodes, add it, and wait until it runs.
+	// ServiceAddWithBody Check a new service on all nodes, add it, and wait until it is running.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/service.add (the `ServiceAdd` operationId).
 	ServiceAddWithBody(ctx context.Context, cluster string, params *ServiceAddParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServiceAdd Check a new service on all nodes, add it, and wait until it runs.
+	// ServiceAdd Check a new service on all nodes, add it, and wait until it is running.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/service.add (the `ServiceAdd` operationId).
 	ServiceAdd(ctx context.Context, cluster string, params *ServiceAddParams, body ServiceAddJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServiceFreezeWithBody Leave a service as it is, for work by hand.
+	// ServiceFreezeWithBody Freeze a service: the cluster stops managing it, so that you can work on it.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/service.freeze (the `ServiceFreeze` operationId).
 	ServiceFreezeWithBody(ctx context.Context, cluster string, params *ServiceFreezeParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServiceFreeze Leave a service as it is, for work by hand.
+	// ServiceFreeze Freeze a service: the cluster stops managing it, so that you can work on it.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -5366,14 +5677,19 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/service.move (the `ServiceMove` operationId).
 	ServiceMove(ctx context.Context, cluster string, params *ServiceMoveParams, body ServiceMoveJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServicePromoteWithBody Name the primary of a service when no copy is known to have all data.
+	// ServiceOutput Get the last log lines of a service's application.
+	//
+	// Corresponds with GET /clusters/{cluster}/service.output (the `ServiceOutput` operationId).
+	ServiceOutput(ctx context.Context, cluster string, params *ServiceOutputParams, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// ServicePromoteWithBody Name the primary of a service when no instance is known to have all data.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/service.promote (the `ServicePromote` operationId).
 	ServicePromoteWithBody(ctx context.Context, cluster string, params *ServicePromoteParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServicePromote Name the primary of a service when no copy is known to have all data.
+	// ServicePromote Name the primary of a service when no instance is known to have all data.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -5385,42 +5701,42 @@ type ClientInterface interface {
 	// Corresponds with GET /clusters/{cluster}/service.propose-check (the `ServiceProposeCheck` operationId).
 	ServiceProposeCheck(ctx context.Context, cluster string, params *ServiceProposeCheckParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServiceRefreshWithBody Look on all nodes where a service is running.
+	// ServiceRefreshWithBody Probe all nodes to find where a service is running.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/service.refresh (the `ServiceRefresh` operationId).
 	ServiceRefreshWithBody(ctx context.Context, cluster string, params *ServiceRefreshParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServiceRefresh Look on all nodes where a service is running.
+	// ServiceRefresh Probe all nodes to find where a service is running.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/service.refresh (the `ServiceRefresh` operationId).
 	ServiceRefresh(ctx context.Context, cluster string, params *ServiceRefreshParams, body ServiceRefreshJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServiceRefreshAllWithBody Look on all nodes where each service is running.
+	// ServiceRefreshAllWithBody Probe all nodes to find where each service is running.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/service.refresh-all (the `ServiceRefreshAll` operationId).
 	ServiceRefreshAllWithBody(ctx context.Context, cluster string, params *ServiceRefreshAllParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServiceRefreshAll Look on all nodes where each service is running.
+	// ServiceRefreshAll Probe all nodes to find where each service is running.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/service.refresh-all (the `ServiceRefreshAll` operationId).
 	ServiceRefreshAll(ctx context.Context, cluster string, params *ServiceRefreshAllParams, body ServiceRefreshAllJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServiceRemoveWithBody Stop a service, and take it out of the configuration.
+	// ServiceRemoveWithBody Stop a service, and remove it from the configuration.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/service.remove (the `ServiceRemove` operationId).
 	ServiceRemoveWithBody(ctx context.Context, cluster string, params *ServiceRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServiceRemove Stop a service, and take it out of the configuration.
+	// ServiceRemove Stop a service, and remove it from the configuration.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -5441,14 +5757,14 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/service.restart (the `ServiceRestart` operationId).
 	ServiceRestart(ctx context.Context, cluster string, params *ServiceRestartParams, body ServiceRestartJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServiceSetWithBody Change a service, and wait until it runs again.
+	// ServiceSetWithBody Change a service, and wait until it is running again.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/service.set (the `ServiceSet` operationId).
 	ServiceSetWithBody(ctx context.Context, cluster string, params *ServiceSetParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServiceSet Change a service, and wait until it runs again.
+	// ServiceSet Change a service, and wait until it is running again.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -5488,35 +5804,35 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/service.stop (the `ServiceStop` operationId).
 	ServiceStop(ctx context.Context, cluster string, params *ServiceStopParams, body ServiceStopJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServiceThawWithBody Look after a frozen service again.
+	// ServiceThawWithBody Resume managing a frozen service.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/service.thaw (the `ServiceThaw` operationId).
 	ServiceThawWithBody(ctx context.Context, cluster string, params *ServiceThawParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServiceThaw Look after a frozen service again.
+	// ServiceThaw Resume managing a frozen service.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/service.thaw (the `ServiceThaw` operationId).
 	ServiceThaw(ctx context.Context, cluster string, params *ServiceThawParams, body ServiceThawJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// RetrySetupWithBody Go on with setups that have failed.
+	// RetrySetupWithBody Retry the failed setups.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/setup (the `RetrySetup` operationId).
 	RetrySetupWithBody(ctx context.Context, cluster string, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// RetrySetup Go on with setups that have failed.
+	// RetrySetup Retry the failed setups.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/setup (the `RetrySetup` operationId).
 	RetrySetup(ctx context.Context, cluster string, body RetrySetupJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ListTasks List the tasks that run or have failed.
+	// ListTasks List the running and failed tasks.
 	//
 	// Corresponds with GET /clusters/{cluster}/tasks (the `ListTasks` operationId).
 	ListTasks(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*http.Response, error)
@@ -5535,38 +5851,38 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/tasks/dismiss (the `DismissTask` operationId).
 	DismissTask(ctx context.Context, cluster string, body DismissTaskJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// TrustExchangeWithBody Give revocations to one node.
+	// TrustExchangeWithBody Send revocations to one node.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/trust.exchange (the `TrustExchange` operationId).
 	TrustExchangeWithBody(ctx context.Context, cluster string, params *TrustExchangeParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// TrustExchange Give revocations to one node.
+	// TrustExchange Send revocations to one node.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/trust.exchange (the `TrustExchange` operationId).
 	TrustExchange(ctx context.Context, cluster string, params *TrustExchangeParams, body TrustExchangeJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// TrustList List whom the members trust.
+	// TrustList List the clients and keys that the members trust.
 	//
 	// Corresponds with GET /clusters/{cluster}/trust.list (the `TrustList` operationId).
 	TrustList(ctx context.Context, cluster string, params *TrustListParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// TrustRecords List whom one node trusts.
+	// TrustRecords List the clients that one node trusts.
 	//
 	// Corresponds with GET /clusters/{cluster}/trust.records (the `TrustRecords` operationId).
 	TrustRecords(ctx context.Context, cluster string, params *TrustRecordsParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// TrustRevokeWithBody End trusts on all members, or all trust in nodes that were removed.
+	// TrustRevokeWithBody Revoke trusted clients or removed nodes on all members.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/trust.revoke (the `TrustRevoke` operationId).
 	TrustRevokeWithBody(ctx context.Context, cluster string, params *TrustRevokeParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// TrustRevoke End trusts on all members, or all trust in nodes that were removed.
+	// TrustRevoke Revoke trusted clients or removed nodes on all members.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -5592,19 +5908,19 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/trust.wipe (the `TrustWipe` operationId).
 	TrustWipe(ctx context.Context, cluster string, params *TrustWipeParams, body TrustWipeJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ListTrusts List who has power over the nodes.
+	// ListTrusts List the clients that the nodes trust.
 	//
 	// Corresponds with GET /clusters/{cluster}/trusts (the `ListTrusts` operationId).
 	ListTrusts(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// RevokeTrustWithBody End a trust on all nodes.
+	// RevokeTrustWithBody Revoke a trusted client on all nodes.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/trusts/revoke (the `RevokeTrust` operationId).
 	RevokeTrustWithBody(ctx context.Context, cluster string, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// RevokeTrust End a trust on all nodes.
+	// RevokeTrust Revoke a trusted client on all nodes.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -5625,14 +5941,14 @@ type ClientInterface interface {
 	// Corresponds with POST /groups (the `AddGroup` operationId).
 	AddGroup(ctx context.Context, body AddGroupJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ImportClusterWithBody Add a cluster that exists.
+	// ImportClusterWithBody Add an existing cluster.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /import (the `ImportCluster` operationId).
 	ImportClusterWithBody(ctx context.Context, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ImportCluster Add a cluster that exists.
+	// ImportCluster Add an existing cluster.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -5677,14 +5993,14 @@ type ClientInterface interface {
 	// Corresponds with GET /tokens (the `ListTokens` operationId).
 	ListTokens(ctx context.Context, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// AddTokenWithBody Make a token that ends with this one.
+	// AddTokenWithBody Create a token that expires with this one.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /tokens (the `AddToken` operationId).
 	AddTokenWithBody(ctx context.Context, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// AddToken Make a token that ends with this one.
+	// AddToken Create a token that expires with this one.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -5875,7 +6191,90 @@ func (c *Client) CreateCluster(ctx context.Context, body CreateClusterJSONReques
 	return c.Client.Do(req)
 }
 
-// AlertTestWithBody Send a test event from one node to the alerts in its cluster.conf.
+// AlertAddWithBody Test a new alert from every member, and add it.
+//
+// Takes any type of body and a specified content type.
+//
+// Corresponds with POST /clusters/{cluster}/alert.add (the `AlertAdd` operationId).
+func (c *Client) AlertAddWithBody(ctx context.Context, cluster string, params *AlertAddParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewAlertAddRequestWithBody(c.Server, cluster, params, contentType, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// AlertAdd Test a new alert from every member, and add it.
+//
+// Takes a body of the `application/json` content type.
+//
+// Corresponds with POST /clusters/{cluster}/alert.add (the `AlertAdd` operationId).
+func (c *Client) AlertAdd(ctx context.Context, cluster string, params *AlertAddParams, body AlertAddJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewAlertAddRequest(c.Server, cluster, params, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// AlertList List the alerts, without their secrets.
+//
+// Corresponds with GET /clusters/{cluster}/alert.list (the `AlertList` operationId).
+func (c *Client) AlertList(ctx context.Context, cluster string, params *AlertListParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewAlertListRequest(c.Server, cluster, params)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// AlertRemoveWithBody Remove an alert.
+//
+// Takes any type of body and a specified content type.
+//
+// Corresponds with POST /clusters/{cluster}/alert.remove (the `AlertRemove` operationId).
+func (c *Client) AlertRemoveWithBody(ctx context.Context, cluster string, params *AlertRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewAlertRemoveRequestWithBody(c.Server, cluster, params, contentType, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// AlertRemove Remove an alert.
+//
+// Takes a body of the `application/json` content type.
+//
+// Corresponds with POST /clusters/{cluster}/alert.remove (the `AlertRemove` operationId).
+func (c *Client) AlertRemove(ctx context.Context, cluster string, params *AlertRemoveParams, body AlertRemoveJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewAlertRemoveRequest(c.Server, cluster, params, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// AlertTestWithBody Send a test event to the alerts, from one node or from all members.
 //
 // Takes any type of body and a specified content type.
 //
@@ -5892,7 +6291,7 @@ func (c *Client) AlertTestWithBody(ctx context.Context, cluster string, params *
 	return c.Client.Do(req)
 }
 
-// AlertTest Send a test event from one node to the alerts in its cluster.conf.
+// AlertTest Send a test event to the alerts, from one node or from all members.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -6022,7 +6421,7 @@ func (c *Client) GetConfigWithPasswords(ctx context.Context, cluster string, req
 	return c.Client.Do(req)
 }
 
-// ClusterArm Fence and recover again.
+// ClusterArm Turn maintenance mode off.
 //
 // Corresponds with POST /clusters/{cluster}/cluster.arm (the `ClusterArm` operationId).
 func (c *Client) ClusterArm(ctx context.Context, cluster string, params *ClusterArmParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -6071,7 +6470,7 @@ func (c *Client) ClusterDestroy(ctx context.Context, cluster string, params *Clu
 	return c.Client.Do(req)
 }
 
-// ClusterDisarmWithBody Suspend fencing and recovery in the whole cluster.
+// ClusterDisarmWithBody Turn maintenance mode on, which suspends fencing and recovery in the whole cluster.
 //
 // Takes any type of body and a specified content type.
 //
@@ -6088,7 +6487,7 @@ func (c *Client) ClusterDisarmWithBody(ctx context.Context, cluster string, para
 	return c.Client.Do(req)
 }
 
-// ClusterDisarm Suspend fencing and recovery in the whole cluster.
+// ClusterDisarm Turn maintenance mode on, which suspends fencing and recovery in the whole cluster.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -6154,7 +6553,7 @@ func (c *Client) ClusterInit(ctx context.Context, cluster string, params *Cluste
 	return c.Client.Do(req)
 }
 
-// ClusterPlan Say what would happen after an event, without doing it.
+// ClusterPlan Show what would happen after an event, without doing it.
 //
 // Corresponds with GET /clusters/{cluster}/cluster.plan (the `ClusterPlan` operationId).
 func (c *Client) ClusterPlan(ctx context.Context, cluster string, params *ClusterPlanParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -6301,7 +6700,7 @@ func (c *Client) ClusterUnlock(ctx context.Context, cluster string, params *Clus
 	return c.Client.Do(req)
 }
 
-// ClusterWhy Say why a service is where it is, or what has happened to a node.
+// ClusterWhy Show why a service is where it is, or what has happened to a node.
 //
 // Corresponds with GET /clusters/{cluster}/cluster.why (the `ClusterWhy` operationId).
 func (c *Client) ClusterWhy(ctx context.Context, cluster string, params *ClusterWhyParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -6316,7 +6715,7 @@ func (c *Client) ClusterWhy(ctx context.Context, cluster string, params *Cluster
 	return c.Client.Do(req)
 }
 
-// ConfigApplyWithBody Make a cluster.conf the configuration of the running cluster, or check it.
+// ConfigApplyWithBody Apply a cluster.conf to the running cluster, or only check it.
 //
 // Takes any type of body and a specified content type.
 //
@@ -6333,7 +6732,7 @@ func (c *Client) ConfigApplyWithBody(ctx context.Context, cluster string, params
 	return c.Client.Do(req)
 }
 
-// ConfigApply Make a cluster.conf the configuration of the running cluster, or check it.
+// ConfigApply Apply a cluster.conf to the running cluster, or only check it.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -6380,7 +6779,7 @@ func (c *Client) ConfigHistory(ctx context.Context, cluster string, params *Conf
 	return c.Client.Do(req)
 }
 
-// ConfigPlanWithBody Say what one node's running cluster makes of a cluster.conf, as ccs and cman_tool ask it.
+// ConfigPlanWithBody Check a cluster.conf against the running cluster on one node, for ccs and cman_tool.
 //
 // Takes any type of body and a specified content type.
 //
@@ -6397,7 +6796,7 @@ func (c *Client) ConfigPlanWithBody(ctx context.Context, cluster string, params 
 	return c.Client.Do(req)
 }
 
-// ConfigPlan Say what one node's running cluster makes of a cluster.conf, as ccs and cman_tool ask it.
+// ConfigPlan Check a cluster.conf against the running cluster on one node, for ccs and cman_tool.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -6531,7 +6930,7 @@ func (c *Client) DrillLast(ctx context.Context, cluster string, params *DrillLas
 	return c.Client.Do(req)
 }
 
-// DrillPlan Say what a drill would do.
+// DrillPlan Show what a drill would do.
 //
 // Corresponds with GET /clusters/{cluster}/drill.plan (the `DrillPlan` operationId).
 func (c *Client) DrillPlan(ctx context.Context, cluster string, params *DrillPlanParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -6580,7 +6979,7 @@ func (c *Client) DrillRun(ctx context.Context, cluster string, params *DrillRunP
 	return c.Client.Do(req)
 }
 
-// DrillStop Have the drill finish its step and put its service back.
+// DrillStop Stop the drill after its current step, and move its service back.
 //
 // Corresponds with POST /clusters/{cluster}/drill.stop (the `DrillStop` operationId).
 func (c *Client) DrillStop(ctx context.Context, cluster string, params *DrillStopParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -6757,7 +7156,7 @@ func (c *Client) FenceList(ctx context.Context, cluster string, params *FenceLis
 	return c.Client.Do(req)
 }
 
-// FenceProofs Say for each node whether its fencing is proven.
+// FenceProofs Show for each node whether its fencing is proven.
 //
 // Corresponds with GET /clusters/{cluster}/fence.proofs (the `FenceProofs` operationId).
 func (c *Client) FenceProofs(ctx context.Context, cluster string, params *FenceProofsParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -6772,7 +7171,7 @@ func (c *Client) FenceProofs(ctx context.Context, cluster string, params *FenceP
 	return c.Client.Do(req)
 }
 
-// FenceRemoveWithBody Remove a fence device, or take it from some nodes.
+// FenceRemoveWithBody Remove a fence device from all or some nodes.
 //
 // Takes any type of body and a specified content type.
 //
@@ -6789,7 +7188,7 @@ func (c *Client) FenceRemoveWithBody(ctx context.Context, cluster string, params
 	return c.Client.Do(req)
 }
 
-// FenceRemove Remove a fence device, or take it from some nodes.
+// FenceRemove Remove a fence device from all or some nodes.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -6938,7 +7337,7 @@ func (c *Client) ListIncidents(ctx context.Context, cluster string, reqEditors .
 	return c.Client.Do(req)
 }
 
-// KeyChangeWithBody Have all nodes switch to a new secret key, without a pause.
+// KeyChangeWithBody Switch all nodes to a new secret key, without downtime.
 //
 // Takes any type of body and a specified content type.
 //
@@ -6955,7 +7354,7 @@ func (c *Client) KeyChangeWithBody(ctx context.Context, cluster string, params *
 	return c.Client.Do(req)
 }
 
-// KeyChange Have all nodes switch to a new secret key, without a pause.
+// KeyChange Switch all nodes to a new secret key, without downtime.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -6987,7 +7386,75 @@ func (c *Client) LogsGet(ctx context.Context, cluster string, params *LogsGetPar
 	return c.Client.Do(req)
 }
 
-// NodeDoctor Say what is missing or wrong on a node.
+// MetricsDisableWithBody Stop serving metrics, and close their port.
+//
+// Takes any type of body and a specified content type.
+//
+// Corresponds with POST /clusters/{cluster}/metrics.disable (the `MetricsDisable` operationId).
+func (c *Client) MetricsDisableWithBody(ctx context.Context, cluster string, params *MetricsDisableParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewMetricsDisableRequestWithBody(c.Server, cluster, params, contentType, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// MetricsDisable Stop serving metrics, and close their port.
+//
+// Takes a body of the `application/json` content type.
+//
+// Corresponds with POST /clusters/{cluster}/metrics.disable (the `MetricsDisable` operationId).
+func (c *Client) MetricsDisable(ctx context.Context, cluster string, params *MetricsDisableParams, body MetricsDisableJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewMetricsDisableRequest(c.Server, cluster, params, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// MetricsEnableWithBody Make every node serve metrics for Prometheus, or change how it does.
+//
+// Takes any type of body and a specified content type.
+//
+// Corresponds with POST /clusters/{cluster}/metrics.enable (the `MetricsEnable` operationId).
+func (c *Client) MetricsEnableWithBody(ctx context.Context, cluster string, params *MetricsEnableParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewMetricsEnableRequestWithBody(c.Server, cluster, params, contentType, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// MetricsEnable Make every node serve metrics for Prometheus, or change how it does.
+//
+// Takes a body of the `application/json` content type.
+//
+// Corresponds with POST /clusters/{cluster}/metrics.enable (the `MetricsEnable` operationId).
+func (c *Client) MetricsEnable(ctx context.Context, cluster string, params *MetricsEnableParams, body MetricsEnableJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewMetricsEnableRequest(c.Server, cluster, params, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// NodeDoctor Show what is missing or wrong on a node.
 //
 // Corresponds with GET /clusters/{cluster}/node.doctor (the `NodeDoctor` operationId).
 func (c *Client) NodeDoctor(ctx context.Context, cluster string, params *NodeDoctorParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -7070,7 +7537,7 @@ func (c *Client) NodeIdle(ctx context.Context, cluster string, params *NodeIdleP
 	return c.Client.Do(req)
 }
 
-// NodeInviteWithBody Make a token with which one machine joins the cluster.
+// NodeInviteWithBody Create a token that lets one machine join the cluster.
 //
 // Takes any type of body and a specified content type.
 //
@@ -7087,7 +7554,7 @@ func (c *Client) NodeInviteWithBody(ctx context.Context, cluster string, params 
 	return c.Client.Do(req)
 }
 
-// NodeInvite Make a token with which one machine joins the cluster.
+// NodeInvite Create a token that lets one machine join the cluster.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -7104,7 +7571,7 @@ func (c *Client) NodeInvite(ctx context.Context, cluster string, params *NodeInv
 	return c.Client.Do(req)
 }
 
-// NodeJoinWithBody Make a machine a node of the cluster that has invited it.
+// NodeJoinWithBody Join a machine to the cluster that invited it.
 //
 // Takes any type of body and a specified content type.
 //
@@ -7121,7 +7588,7 @@ func (c *Client) NodeJoinWithBody(ctx context.Context, cluster string, params *N
 	return c.Client.Do(req)
 }
 
-// NodeJoin Make a machine a node of the cluster that has invited it.
+// NodeJoin Join a machine to the cluster that invited it.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -7187,7 +7654,7 @@ func (c *Client) NodeReboot(ctx context.Context, cluster string, params *NodeReb
 	return c.Client.Do(req)
 }
 
-// NodeRemoveWithBody Take a node out of the cluster for good, and change the key.
+// NodeRemoveWithBody Remove a node from the cluster permanently, and change the key.
 //
 // Takes any type of body and a specified content type.
 //
@@ -7204,7 +7671,7 @@ func (c *Client) NodeRemoveWithBody(ctx context.Context, cluster string, params 
 	return c.Client.Do(req)
 }
 
-// NodeRemove Take a node out of the cluster for good, and change the key.
+// NodeRemove Remove a node from the cluster permanently, and change the key.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -7323,7 +7790,7 @@ func (c *Client) NodeRestartFenced(ctx context.Context, cluster string, params *
 	return c.Client.Do(req)
 }
 
-// NodeRestartQdiskdWithBody Restart qdiskd on a node. The quorum disk does not vote there meanwhile.
+// NodeRestartQdiskdWithBody Restart qdiskd on a node. The quorum disk does not vote there in the meantime.
 //
 // Takes any type of body and a specified content type.
 //
@@ -7340,7 +7807,7 @@ func (c *Client) NodeRestartQdiskdWithBody(ctx context.Context, cluster string, 
 	return c.Client.Do(req)
 }
 
-// NodeRestartQdiskd Restart qdiskd on a node. The quorum disk does not vote there meanwhile.
+// NodeRestartQdiskd Restart qdiskd on a node. The quorum disk does not vote there in the meantime.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -7357,7 +7824,7 @@ func (c *Client) NodeRestartQdiskd(ctx context.Context, cluster string, params *
 	return c.Client.Do(req)
 }
 
-// NodeRestoreFileWithBody Replace cluster.conf on a node by the one that it is running with.
+// NodeRestoreFileWithBody Replace cluster.conf on a node with the active configuration.
 //
 // Takes any type of body and a specified content type.
 //
@@ -7374,7 +7841,7 @@ func (c *Client) NodeRestoreFileWithBody(ctx context.Context, cluster string, pa
 	return c.Client.Do(req)
 }
 
-// NodeRestoreFile Replace cluster.conf on a node by the one that it is running with.
+// NodeRestoreFile Replace cluster.conf on a node with the active configuration.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -7425,7 +7892,7 @@ func (c *Client) NodeSet(ctx context.Context, cluster string, params *NodeSetPar
 	return c.Client.Do(req)
 }
 
-// NodeStandbyWithBody Move all services away from a node and give it none, or end that.
+// NodeStandbyWithBody Put a node on standby, which moves its services away, or take it off standby.
 //
 // Takes any type of body and a specified content type.
 //
@@ -7442,7 +7909,7 @@ func (c *Client) NodeStandbyWithBody(ctx context.Context, cluster string, params
 	return c.Client.Do(req)
 }
 
-// NodeStandby Move all services away from a node and give it none, or end that.
+// NodeStandby Put a node on standby, which moves its services away, or take it off standby.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -7459,7 +7926,7 @@ func (c *Client) NodeStandby(ctx context.Context, cluster string, params *NodeSt
 	return c.Client.Do(req)
 }
 
-// NodeStartWithBody Start the cluster on a node, now and at each boot.
+// NodeStartWithBody Start the cluster on a node, now and at every boot.
 //
 // Takes any type of body and a specified content type.
 //
@@ -7476,7 +7943,7 @@ func (c *Client) NodeStartWithBody(ctx context.Context, cluster string, params *
 	return c.Client.Do(req)
 }
 
-// NodeStart Start the cluster on a node, now and at each boot.
+// NodeStart Start the cluster on a node, now and at every boot.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -7493,7 +7960,7 @@ func (c *Client) NodeStart(ctx context.Context, cluster string, params *NodeStar
 	return c.Client.Do(req)
 }
 
-// NodeStartFencedWithBody Start fenced on a node, and have it join the fence domain.
+// NodeStartFencedWithBody Start fenced on a node, and join the fence domain.
 //
 // Takes any type of body and a specified content type.
 //
@@ -7510,7 +7977,7 @@ func (c *Client) NodeStartFencedWithBody(ctx context.Context, cluster string, pa
 	return c.Client.Do(req)
 }
 
-// NodeStartFenced Start fenced on a node, and have it join the fence domain.
+// NodeStartFenced Start fenced on a node, and join the fence domain.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -7806,7 +8273,7 @@ func (c *Client) OperationFollow(ctx context.Context, cluster string, params *Op
 	return c.Client.Do(req)
 }
 
-// OperationInterruptWithBody Pass Ctrl-C on to the operation that one's own call has started.
+// OperationInterruptWithBody Pass Ctrl-C on to the operation that this client started.
 //
 // Takes any type of body and a specified content type.
 //
@@ -7823,7 +8290,7 @@ func (c *Client) OperationInterruptWithBody(ctx context.Context, cluster string,
 	return c.Client.Do(req)
 }
 
-// OperationInterrupt Pass Ctrl-C on to the operation that one's own call has started.
+// OperationInterrupt Pass Ctrl-C on to the operation that this client started.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -8006,7 +8473,7 @@ func (c *Client) DiscardPending(ctx context.Context, cluster string, body Discar
 	return c.Client.Do(req)
 }
 
-// PostgresHbaWithBody Change lines of pg_hba.conf on all copies of a database.
+// PostgresHbaWithBody Change lines of pg_hba.conf on all instances of a database.
 //
 // Takes any type of body and a specified content type.
 //
@@ -8023,7 +8490,7 @@ func (c *Client) PostgresHbaWithBody(ctx context.Context, cluster string, params
 	return c.Client.Do(req)
 }
 
-// PostgresHba Change lines of pg_hba.conf on all copies of a database.
+// PostgresHba Change lines of pg_hba.conf on all instances of a database.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -8074,7 +8541,7 @@ func (c *Client) PostgresRebuild(ctx context.Context, cluster string, params *Po
 	return c.Client.Do(req)
 }
 
-// PostgresSetWithBody Change settings on all copies of a database.
+// PostgresSetWithBody Change settings on all instances of a database.
 //
 // Takes any type of body and a specified content type.
 //
@@ -8091,7 +8558,7 @@ func (c *Client) PostgresSetWithBody(ctx context.Context, cluster string, params
 	return c.Client.Do(req)
 }
 
-// PostgresSet Change settings on all copies of a database.
+// PostgresSet Change settings on all instances of a database.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -8108,7 +8575,7 @@ func (c *Client) PostgresSet(ctx context.Context, cluster string, params *Postgr
 	return c.Client.Do(req)
 }
 
-// PostgresShow List the settings and the lines of pg_hba.conf that all copies of a database share.
+// PostgresShow List the settings and the lines of pg_hba.conf that all instances of a database share.
 //
 // Corresponds with GET /clusters/{cluster}/postgres.show (the `PostgresShow` operationId).
 func (c *Client) PostgresShow(ctx context.Context, cluster string, params *PostgresShowParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -8123,7 +8590,7 @@ func (c *Client) PostgresShow(ctx context.Context, cluster string, params *Postg
 	return c.Client.Do(req)
 }
 
-// QdeviceRemoveWithBody Go on without the quorum device.
+// QdeviceRemoveWithBody Remove the quorum device.
 //
 // Takes any type of body and a specified content type.
 //
@@ -8140,7 +8607,7 @@ func (c *Client) QdeviceRemoveWithBody(ctx context.Context, cluster string, para
 	return c.Client.Do(req)
 }
 
-// QdeviceRemove Go on without the quorum device.
+// QdeviceRemove Remove the quorum device.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -8157,7 +8624,7 @@ func (c *Client) QdeviceRemove(ctx context.Context, cluster string, params *Qdev
 	return c.Client.Do(req)
 }
 
-// QdeviceStatus Say which members have the votes of the quorum device, and try the connection.
+// QdeviceStatus Show which members have the votes of the quorum device, and try the connection.
 //
 // Corresponds with GET /clusters/{cluster}/qdevice.status (the `QdeviceStatus` operationId).
 func (c *Client) QdeviceStatus(ctx context.Context, cluster string, params *QdeviceStatusParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -8172,7 +8639,7 @@ func (c *Client) QdeviceStatus(ctx context.Context, cluster string, params *Qdev
 	return c.Client.Do(req)
 }
 
-// QdiskRemoveWithBody Go on without the quorum disk and its fence method.
+// QdiskRemoveWithBody Remove the quorum disk and its fence method.
 //
 // Takes any type of body and a specified content type.
 //
@@ -8189,7 +8656,7 @@ func (c *Client) QdiskRemoveWithBody(ctx context.Context, cluster string, params
 	return c.Client.Do(req)
 }
 
-// QdiskRemove Go on without the quorum disk and its fence method.
+// QdiskRemove Remove the quorum disk and its fence method.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -8206,7 +8673,7 @@ func (c *Client) QdiskRemove(ctx context.Context, cluster string, params *QdiskR
 	return c.Client.Do(req)
 }
 
-// QdiskStatus Say which nodes have the votes of the quorum disk, and can be fenced through it.
+// QdiskStatus Show which nodes have the votes of the quorum disk, and can be fenced through it.
 //
 // Corresponds with GET /clusters/{cluster}/qdisk.status (the `QdiskStatus` operationId).
 func (c *Client) QdiskStatus(ctx context.Context, cluster string, params *QdiskStatusParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -8255,7 +8722,7 @@ func (c *Client) RemoveCluster(ctx context.Context, cluster string, body RemoveC
 	return c.Client.Do(req)
 }
 
-// ReportMake Make the support report of a node. report.read gets it from the same node.
+// ReportMake Create the support report of a node. report.read gets it from the same node.
 //
 // Corresponds with POST /clusters/{cluster}/report.make (the `ReportMake` operationId).
 func (c *Client) ReportMake(ctx context.Context, cluster string, params *ReportMakeParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -8330,11 +8797,26 @@ func (c *Client) ResourceAgents(ctx context.Context, cluster string, params *Res
 	return c.Client.Do(req)
 }
 
-// ResourceDefaults Say where a node's distribution keeps the files of servers.
+// ResourceDefaults Show where a node's distribution keeps the files of servers.
 //
 // Corresponds with GET /clusters/{cluster}/resource.defaults (the `ResourceDefaults` operationId).
 func (c *Client) ResourceDefaults(ctx context.Context, cluster string, params *ResourceDefaultsParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
 	req, err := NewResourceDefaultsRequest(c.Server, cluster, params)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// ResourceTypes List the resource types for which a node has an agent.
+//
+// Corresponds with GET /clusters/{cluster}/resource.types (the `ResourceTypes` operationId).
+func (c *Client) ResourceTypes(ctx context.Context, cluster string, params *ResourceTypesParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewResourceTypesRequest(c.Server, cluster, params)
 	if err != nil {
 		return nil, err
 	}
@@ -8409,7 +8891,7 @@ func (c *Client) SecretRemove(ctx context.Context, cluster string, params *Secre
 	return c.Client.Do(req)
 }
 
-// SecretSetWithBody Give a named secret to all members.
+// SecretSetWithBody Distribute a named secret to all members.
 //
 // Takes any type of body and a specified content type.
 //
@@ -8426,7 +8908,7 @@ func (c *Client) SecretSetWithBody(ctx context.Context, cluster string, params *
 	return c.Client.Do(req)
 }
 
-// SecretSet Give a named secret to all members.
+// SecretSet Distribute a named secret to all members.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -8443,7 +8925,7 @@ func (c *Client) SecretSet(ctx context.Context, cluster string, params *SecretSe
 	return c.Client.Do(req)
 }
 
-// ServiceAddWithBody Check a new service on all nodes, add it, and wait until it runs.
+// ServiceAddWithBody Check a new service on all nodes, add it, and wait until it is running.
 //
 // Takes any type of body and a specified content type.
 //
@@ -8460,7 +8942,7 @@ func (c *Client) ServiceAddWithBody(ctx context.Context, cluster string, params 
 	return c.Client.Do(req)
 }
 
-// ServiceAdd Check a new service on all nodes, add it, and wait until it runs.
+// ServiceAdd Check a new service on all nodes, add it, and wait until it is running.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -8477,7 +8959,7 @@ func (c *Client) ServiceAdd(ctx context.Context, cluster string, params *Service
 	return c.Client.Do(req)
 }
 
-// ServiceFreezeWithBody Leave a service as it is, for work by hand.
+// ServiceFreezeWithBody Freeze a service: the cluster stops managing it, so that you can work on it.
 //
 // Takes any type of body and a specified content type.
 //
@@ -8494,7 +8976,7 @@ func (c *Client) ServiceFreezeWithBody(ctx context.Context, cluster string, para
 	return c.Client.Do(req)
 }
 
-// ServiceFreeze Leave a service as it is, for work by hand.
+// ServiceFreeze Freeze a service: the cluster stops managing it, so that you can work on it.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -8560,7 +9042,22 @@ func (c *Client) ServiceMove(ctx context.Context, cluster string, params *Servic
 	return c.Client.Do(req)
 }
 
-// ServicePromoteWithBody Name the primary of a service when no copy is known to have all data.
+// ServiceOutput Get the last log lines of a service's application.
+//
+// Corresponds with GET /clusters/{cluster}/service.output (the `ServiceOutput` operationId).
+func (c *Client) ServiceOutput(ctx context.Context, cluster string, params *ServiceOutputParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewServiceOutputRequest(c.Server, cluster, params)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// ServicePromoteWithBody Name the primary of a service when no instance is known to have all data.
 //
 // Takes any type of body and a specified content type.
 //
@@ -8577,7 +9074,7 @@ func (c *Client) ServicePromoteWithBody(ctx context.Context, cluster string, par
 	return c.Client.Do(req)
 }
 
-// ServicePromote Name the primary of a service when no copy is known to have all data.
+// ServicePromote Name the primary of a service when no instance is known to have all data.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -8609,7 +9106,7 @@ func (c *Client) ServiceProposeCheck(ctx context.Context, cluster string, params
 	return c.Client.Do(req)
 }
 
-// ServiceRefreshWithBody Look on all nodes where a service is running.
+// ServiceRefreshWithBody Probe all nodes to find where a service is running.
 //
 // Takes any type of body and a specified content type.
 //
@@ -8626,7 +9123,7 @@ func (c *Client) ServiceRefreshWithBody(ctx context.Context, cluster string, par
 	return c.Client.Do(req)
 }
 
-// ServiceRefresh Look on all nodes where a service is running.
+// ServiceRefresh Probe all nodes to find where a service is running.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -8643,7 +9140,7 @@ func (c *Client) ServiceRefresh(ctx context.Context, cluster string, params *Ser
 	return c.Client.Do(req)
 }
 
-// ServiceRefreshAllWithBody Look on all nodes where each service is running.
+// ServiceRefreshAllWithBody Probe all nodes to find where each service is running.
 //
 // Takes any type of body and a specified content type.
 //
@@ -8660,7 +9157,7 @@ func (c *Client) ServiceRefreshAllWithBody(ctx context.Context, cluster string, 
 	return c.Client.Do(req)
 }
 
-// ServiceRefreshAll Look on all nodes where each service is running.
+// ServiceRefreshAll Probe all nodes to find where each service is running.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -8677,7 +9174,7 @@ func (c *Client) ServiceRefreshAll(ctx context.Context, cluster string, params *
 	return c.Client.Do(req)
 }
 
-// ServiceRemoveWithBody Stop a service, and take it out of the configuration.
+// ServiceRemoveWithBody Stop a service, and remove it from the configuration.
 //
 // Takes any type of body and a specified content type.
 //
@@ -8694,7 +9191,7 @@ func (c *Client) ServiceRemoveWithBody(ctx context.Context, cluster string, para
 	return c.Client.Do(req)
 }
 
-// ServiceRemove Stop a service, and take it out of the configuration.
+// ServiceRemove Stop a service, and remove it from the configuration.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -8745,7 +9242,7 @@ func (c *Client) ServiceRestart(ctx context.Context, cluster string, params *Ser
 	return c.Client.Do(req)
 }
 
-// ServiceSetWithBody Change a service, and wait until it runs again.
+// ServiceSetWithBody Change a service, and wait until it is running again.
 //
 // Takes any type of body and a specified content type.
 //
@@ -8762,7 +9259,7 @@ func (c *Client) ServiceSetWithBody(ctx context.Context, cluster string, params 
 	return c.Client.Do(req)
 }
 
-// ServiceSet Change a service, and wait until it runs again.
+// ServiceSet Change a service, and wait until it is running again.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -8862,7 +9359,7 @@ func (c *Client) ServiceStop(ctx context.Context, cluster string, params *Servic
 	return c.Client.Do(req)
 }
 
-// ServiceThawWithBody Look after a frozen service again.
+// ServiceThawWithBody Resume managing a frozen service.
 //
 // Takes any type of body and a specified content type.
 //
@@ -8879,7 +9376,7 @@ func (c *Client) ServiceThawWithBody(ctx context.Context, cluster string, params
 	return c.Client.Do(req)
 }
 
-// ServiceThaw Look after a frozen service again.
+// ServiceThaw Resume managing a frozen service.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -8896,7 +9393,7 @@ func (c *Client) ServiceThaw(ctx context.Context, cluster string, params *Servic
 	return c.Client.Do(req)
 }
 
-// RetrySetupWithBody Go on with setups that have failed.
+// RetrySetupWithBody Retry the failed setups.
 //
 // Takes any type of body and a specified content type.
 //
@@ -8913,7 +9410,7 @@ func (c *Client) RetrySetupWithBody(ctx context.Context, cluster string, content
 	return c.Client.Do(req)
 }
 
-// RetrySetup Go on with setups that have failed.
+// RetrySetup Retry the failed setups.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -8930,7 +9427,7 @@ func (c *Client) RetrySetup(ctx context.Context, cluster string, body RetrySetup
 	return c.Client.Do(req)
 }
 
-// ListTasks List the tasks that run or have failed.
+// ListTasks List the running and failed tasks.
 //
 // Corresponds with GET /clusters/{cluster}/tasks (the `ListTasks` operationId).
 func (c *Client) ListTasks(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -8979,7 +9476,7 @@ func (c *Client) DismissTask(ctx context.Context, cluster string, body DismissTa
 	return c.Client.Do(req)
 }
 
-// TrustExchangeWithBody Give revocations to one node.
+// TrustExchangeWithBody Send revocations to one node.
 //
 // Takes any type of body and a specified content type.
 //
@@ -8996,7 +9493,7 @@ func (c *Client) TrustExchangeWithBody(ctx context.Context, cluster string, para
 	return c.Client.Do(req)
 }
 
-// TrustExchange Give revocations to one node.
+// TrustExchange Send revocations to one node.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -9013,7 +9510,7 @@ func (c *Client) TrustExchange(ctx context.Context, cluster string, params *Trus
 	return c.Client.Do(req)
 }
 
-// TrustList List whom the members trust.
+// TrustList List the clients and keys that the members trust.
 //
 // Corresponds with GET /clusters/{cluster}/trust.list (the `TrustList` operationId).
 func (c *Client) TrustList(ctx context.Context, cluster string, params *TrustListParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -9028,7 +9525,7 @@ func (c *Client) TrustList(ctx context.Context, cluster string, params *TrustLis
 	return c.Client.Do(req)
 }
 
-// TrustRecords List whom one node trusts.
+// TrustRecords List the clients that one node trusts.
 //
 // Corresponds with GET /clusters/{cluster}/trust.records (the `TrustRecords` operationId).
 func (c *Client) TrustRecords(ctx context.Context, cluster string, params *TrustRecordsParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -9043,7 +9540,7 @@ func (c *Client) TrustRecords(ctx context.Context, cluster string, params *Trust
 	return c.Client.Do(req)
 }
 
-// TrustRevokeWithBody End trusts on all members, or all trust in nodes that were removed.
+// TrustRevokeWithBody Revoke trusted clients or removed nodes on all members.
 //
 // Takes any type of body and a specified content type.
 //
@@ -9060,7 +9557,7 @@ func (c *Client) TrustRevokeWithBody(ctx context.Context, cluster string, params
 	return c.Client.Do(req)
 }
 
-// TrustRevoke End trusts on all members, or all trust in nodes that were removed.
+// TrustRevoke Revoke trusted clients or removed nodes on all members.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -9126,7 +9623,7 @@ func (c *Client) TrustWipe(ctx context.Context, cluster string, params *TrustWip
 	return c.Client.Do(req)
 }
 
-// ListTrusts List who has power over the nodes.
+// ListTrusts List the clients that the nodes trust.
 //
 // Corresponds with GET /clusters/{cluster}/trusts (the `ListTrusts` operationId).
 func (c *Client) ListTrusts(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -9141,7 +9638,7 @@ func (c *Client) ListTrusts(ctx context.Context, cluster string, reqEditors ...R
 	return c.Client.Do(req)
 }
 
-// RevokeTrustWithBody End a trust on all nodes.
+// RevokeTrustWithBody Revoke a trusted client on all nodes.
 //
 // Takes any type of body and a specified content type.
 //
@@ -9158,7 +9655,7 @@ func (c *Client) RevokeTrustWithBody(ctx context.Context, cluster string, conten
 	return c.Client.Do(req)
 }
 
-// RevokeTrust End a trust on all nodes.
+// RevokeTrust Revoke a trusted client on all nodes.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -9209,7 +9706,7 @@ func (c *Client) AddGroup(ctx context.Context, body AddGroupJSONRequestBody, req
 	return c.Client.Do(req)
 }
 
-// ImportClusterWithBody Add a cluster that exists.
+// ImportClusterWithBody Add an existing cluster.
 //
 // Takes any type of body and a specified content type.
 //
@@ -9226,7 +9723,7 @@ func (c *Client) ImportClusterWithBody(ctx context.Context, contentType string, 
 	return c.Client.Do(req)
 }
 
-// ImportCluster Add a cluster that exists.
+// ImportCluster Add an existing cluster.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -9341,7 +9838,7 @@ func (c *Client) ListTokens(ctx context.Context, reqEditors ...RequestEditorFn) 
 	return c.Client.Do(req)
 }
 
-// AddTokenWithBody Make a token that ends with this one.
+// AddTokenWithBody Create a token that expires with this one.
 //
 // Takes any type of body and a specified content type.
 //
@@ -9358,7 +9855,7 @@ func (c *Client) AddTokenWithBody(ctx context.Context, contentType string, body 
 	return c.Client.Do(req)
 }
 
-// AddToken Make a token that ends with this one.
+// AddToken Create a token that expires with this one.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -9796,6 +10293,287 @@ func NewCreateClusterRequestWithBody(server string, contentType string, body io.
 	queryURL, err := serverURL.Parse(operationPath)
 	if err != nil {
 		return nil, err
+	}
+
+	req, err := http.NewRequest(http.MethodPost, queryURL.String(), body)
+	if err != nil {
+		return nil, err
+	}
+
+	req.Header.Add("Content-Type", contentType)
+
+	return req, nil
+}
+
+// NewAlertAddRequest calls the generic AlertAdd builder with application/json body
+func NewAlertAddRequest(server string, cluster string, params *AlertAddParams, body AlertAddJSONRequestBody) (*http.Request, error) {
+	var bodyReader io.Reader
+	buf, err := runtime.JSONMarshal(body)
+	if err != nil {
+		return nil, err
+	}
+	bodyReader = bytes.NewReader(buf)
+	return NewAlertAddRequestWithBody(server, cluster, params, "application/json", bodyReader)
+}
+
+// NewAlertAddRequestWithBody constructs an http.Request for the AlertAdd method, with any body, and a specified content type
+func NewAlertAddRequestWithBody(server string, cluster string, params *AlertAddParams, contentType string, body io.Reader) (*http.Request, error) {
+	var err error
+
+	var pathParam0 string
+
+	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "cluster", cluster, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
+	if err != nil {
+		return nil, err
+	}
+
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+
+	operationPath := "/clusters/" + pathParam0 + "/alert.add"
+	if operationPath[0] == '/' {
+		operationPath = "." + operationPath
+	}
+
+	queryURL, err := serverURL.Parse(operationPath)
+	if err != nil {
+		return nil, err
+	}
+
+	if params != nil {
+		// queryValues collects non-styled parameters (passthrough, JSON)
+		// that are safe to round-trip through url.Values.Encode().
+		queryValues := queryURL.Query()
+		// rawQueryFragments collects pre-encoded query fragments from
+		// styled parameters, preserving literal commas as delimiters
+		// per the OpenAPI spec (e.g. "color=blue,black,brown").
+		var rawQueryFragments []string
+
+		if params.On != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "on", *params.On, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if params.Call != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "call", *params.Call, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if params.Yes != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "yes", *params.Yes, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "boolean", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if params.Confirmed != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "confirmed", *params.Confirmed, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "array", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if encoded := queryValues.Encode(); encoded != "" {
+			rawQueryFragments = append(rawQueryFragments, encoded)
+		}
+		queryURL.RawQuery = strings.Join(rawQueryFragments, "&")
+	}
+
+	req, err := http.NewRequest(http.MethodPost, queryURL.String(), body)
+	if err != nil {
+		return nil, err
+	}
+
+	req.Header.Add("Content-Type", contentType)
+
+	return req, nil
+}
+
+// NewAlertListRequest constructs an http.Request for the AlertList method
+func NewAlertListRequest(server string, cluster string, params *AlertListParams) (*http.Request, error) {
+	var err error
+
+	var pathParam0 string
+
+	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "cluster", cluster, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
+	if err != nil {
+		return nil, err
+	}
+
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+
+	operationPath := "/clusters/" + pathParam0 + "/alert.list"
+	if operationPath[0] == '/' {
+		operationPath = "." + operationPath
+	}
+
+	queryURL, err := serverURL.Parse(operationPath)
+	if err != nil {
+		return nil, err
+	}
+
+	if params != nil {
+		// queryValues collects non-styled parameters (passthrough, JSON)
+		// that are safe to round-trip through url.Values.Encode().
+		queryValues := queryURL.Query()
+		// rawQueryFragments collects pre-encoded query fragments from
+		// styled parameters, preserving literal commas as delimiters
+		// per the OpenAPI spec (e.g. "color=blue,black,brown").
+		var rawQueryFragments []string
+
+		if params.On != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "on", *params.On, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if encoded := queryValues.Encode(); encoded != "" {
+			rawQueryFragments = append(rawQueryFragments, encoded)
+		}
+		queryURL.RawQuery = strings.Join(rawQueryFragments, "&")
+	}
+
+	req, err := http.NewRequest(http.MethodGet, queryURL.String(), nil)
+	if err != nil {
+		return nil, err
+	}
+
+	return req, nil
+}
+
+// NewAlertRemoveRequest calls the generic AlertRemove builder with application/json body
+func NewAlertRemoveRequest(server string, cluster string, params *AlertRemoveParams, body AlertRemoveJSONRequestBody) (*http.Request, error) {
+	var bodyReader io.Reader
+	buf, err := runtime.JSONMarshal(body)
+	if err != nil {
+		return nil, err
+	}
+	bodyReader = bytes.NewReader(buf)
+	return NewAlertRemoveRequestWithBody(server, cluster, params, "application/json", bodyReader)
+}
+
+// NewAlertRemoveRequestWithBody constructs an http.Request for the AlertRemove method, with any body, and a specified content type
+func NewAlertRemoveRequestWithBody(server string, cluster string, params *AlertRemoveParams, contentType string, body io.Reader) (*http.Request, error) {
+	var err error
+
+	var pathParam0 string
+
+	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "cluster", cluster, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
+	if err != nil {
+		return nil, err
+	}
+
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+
+	operationPath := "/clusters/" + pathParam0 + "/alert.remove"
+	if operationPath[0] == '/' {
+		operationPath = "." + operationPath
+	}
+
+	queryURL, err := serverURL.Parse(operationPath)
+	if err != nil {
+		return nil, err
+	}
+
+	if params != nil {
+		// queryValues collects non-styled parameters (passthrough, JSON)
+		// that are safe to round-trip through url.Values.Encode().
+		queryValues := queryURL.Query()
+		// rawQueryFragments collects pre-encoded query fragments from
+		// styled parameters, preserving literal commas as delimiters
+		// per the OpenAPI spec (e.g. "color=blue,black,brown").
+		var rawQueryFragments []string
+
+		if params.On != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "on", *params.On, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if params.Call != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "call", *params.Call, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if params.Yes != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "yes", *params.Yes, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "boolean", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if params.Confirmed != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "confirmed", *params.Confirmed, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "array", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if encoded := queryValues.Encode(); encoded != "" {
+			rawQueryFragments = append(rawQueryFragments, encoded)
+		}
+		queryURL.RawQuery = strings.Join(rawQueryFragments, "&")
 	}
 
 	req, err := http.NewRequest(http.MethodPost, queryURL.String(), body)
@@ -13836,6 +14614,226 @@ func NewLogsGetRequest(server string, cluster string, params *LogsGetParams) (*h
 	if err != nil {
 		return nil, err
 	}
+
+	return req, nil
+}
+
+// NewMetricsDisableRequest calls the generic MetricsDisable builder with application/json body
+func NewMetricsDisableRequest(server string, cluster string, params *MetricsDisableParams, body MetricsDisableJSONRequestBody) (*http.Request, error) {
+	var bodyReader io.Reader
+	buf, err := runtime.JSONMarshal(body)
+	if err != nil {
+		return nil, err
+	}
+	bodyReader = bytes.NewReader(buf)
+	return NewMetricsDisableRequestWithBody(server, cluster, params, "application/json", bodyReader)
+}
+
+// NewMetricsDisableRequestWithBody constructs an http.Request for the MetricsDisable method, with any body, and a specified content type
+func NewMetricsDisableRequestWithBody(server string, cluster string, params *MetricsDisableParams, contentType string, body io.Reader) (*http.Request, error) {
+	var err error
+
+	var pathParam0 string
+
+	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "cluster", cluster, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
+	if err != nil {
+		return nil, err
+	}
+
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+
+	operationPath := "/clusters/" + pathParam0 + "/metrics.disable"
+	if operationPath[0] == '/' {
+		operationPath = "." + operationPath
+	}
+
+	queryURL, err := serverURL.Parse(operationPath)
+	if err != nil {
+		return nil, err
+	}
+
+	if params != nil {
+		// queryValues collects non-styled parameters (passthrough, JSON)
+		// that are safe to round-trip through url.Values.Encode().
+		queryValues := queryURL.Query()
+		// rawQueryFragments collects pre-encoded query fragments from
+		// styled parameters, preserving literal commas as delimiters
+		// per the OpenAPI spec (e.g. "color=blue,black,brown").
+		var rawQueryFragments []string
+
+		if params.On != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "on", *params.On, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if params.Call != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "call", *params.Call, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if params.Yes != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "yes", *params.Yes, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "boolean", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if params.Confirmed != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "confirmed", *params.Confirmed, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "array", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if encoded := queryValues.Encode(); encoded != "" {
+			rawQueryFragments = append(rawQueryFragments, encoded)
+		}
+		queryURL.RawQuery = strings.Join(rawQueryFragments, "&")
+	}
+
+	req, err := http.NewRequest(http.MethodPost, queryURL.String(), body)
+	if err != nil {
+		return nil, err
+	}
+
+	req.Header.Add("Content-Type", contentType)
+
+	return req, nil
+}
+
+// NewMetricsEnableRequest calls the generic MetricsEnable builder with application/json body
+func NewMetricsEnableRequest(server string, cluster string, params *MetricsEnableParams, body MetricsEnableJSONRequestBody) (*http.Request, error) {
+	var bodyReader io.Reader
+	buf, err := runtime.JSONMarshal(body)
+	if err != nil {
+		return nil, err
+	}
+	bodyReader = bytes.NewReader(buf)
+	return NewMetricsEnableRequestWithBody(server, cluster, params, "application/json", bodyReader)
+}
+
+// NewMetricsEnableRequestWithBody constructs an http.Request for the MetricsEnable method, with any body, and a specified content type
+func NewMetricsEnableRequestWithBody(server string, cluster string, params *MetricsEnableParams, contentType string, body io.Reader) (*http.Request, error) {
+	var err error
+
+	var pathParam0 string
+
+	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "cluster", cluster, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
+	if err != nil {
+		return nil, err
+	}
+
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+
+	operationPath := "/clusters/" + pathParam0 + "/metrics.enable"
+	if operationPath[0] == '/' {
+		operationPath = "." + operationPath
+	}
+
+	queryURL, err := serverURL.Parse(operationPath)
+	if err != nil {
+		return nil, err
+	}
+
+	if params != nil {
+		// queryValues collects non-styled parameters (passthrough, JSON)
+		// that are safe to round-trip through url.Values.Encode().
+		queryValues := queryURL.Query()
+		// rawQueryFragments collects pre-encoded query fragments from
+		// styled parameters, preserving literal commas as delimiters
+		// per the OpenAPI spec (e.g. "color=blue,black,brown").
+		var rawQueryFragments []string
+
+		if params.On != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "on", *params.On, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if params.Call != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "call", *params.Call, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if params.Yes != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "yes", *params.Yes, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "boolean", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if params.Confirmed != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "confirmed", *params.Confirmed, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "array", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if encoded := queryValues.Encode(); encoded != "" {
+			rawQueryFragments = append(rawQueryFragments, encoded)
+		}
+		queryURL.RawQuery = strings.Join(rawQueryFragments, "&")
+	}
+
+	req, err := http.NewRequest(http.MethodPost, queryURL.String(), body)
+	if err != nil {
+		return nil, err
+	}
+
+	req.Header.Add("Content-Type", contentType)
 
 	return req, nil
 }
@@ -18000,6 +18998,67 @@ func NewResourceDefaultsRequest(server string, cluster string, params *ResourceD
 	return req, nil
 }
 
+// NewResourceTypesRequest constructs an http.Request for the ResourceTypes method
+func NewResourceTypesRequest(server string, cluster string, params *ResourceTypesParams) (*http.Request, error) {
+	var err error
+
+	var pathParam0 string
+
+	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "cluster", cluster, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
+	if err != nil {
+		return nil, err
+	}
+
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+
+	operationPath := "/clusters/" + pathParam0 + "/resource.types"
+	if operationPath[0] == '/' {
+		operationPath = "." + operationPath
+	}
+
+	queryURL, err := serverURL.Parse(operationPath)
+	if err != nil {
+		return nil, err
+	}
+
+	if params != nil {
+		// queryValues collects non-styled parameters (passthrough, JSON)
+		// that are safe to round-trip through url.Values.Encode().
+		queryValues := queryURL.Query()
+		// rawQueryFragments collects pre-encoded query fragments from
+		// styled parameters, preserving literal commas as delimiters
+		// per the OpenAPI spec (e.g. "color=blue,black,brown").
+		var rawQueryFragments []string
+
+		if params.On != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "on", *params.On, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if encoded := queryValues.Encode(); encoded != "" {
+			rawQueryFragments = append(rawQueryFragments, encoded)
+		}
+		queryURL.RawQuery = strings.Join(rawQueryFragments, "&")
+	}
+
+	req, err := http.NewRequest(http.MethodGet, queryURL.String(), nil)
+	if err != nil {
+		return nil, err
+	}
+
+	return req, nil
+}
+
 // NewRestoreRevisionRequest constructs an http.Request for the RestoreRevision method
 func NewRestoreRevisionRequest(server string, cluster string, name string) (*http.Request, error) {
 	var err error
@@ -18709,6 +19768,75 @@ func NewServiceMoveRequestWithBody(server string, cluster string, params *Servic
 	}
 
 	req.Header.Add("Content-Type", contentType)
+
+	return req, nil
+}
+
+// NewServiceOutputRequest constructs an http.Request for the ServiceOutput method
+func NewServiceOutputRequest(server string, cluster string, params *ServiceOutputParams) (*http.Request, error) {
+	var err error
+
+	var pathParam0 string
+
+	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "cluster", cluster, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
+	if err != nil {
+		return nil, err
+	}
+
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+
+	operationPath := "/clusters/" + pathParam0 + "/service.output"
+	if operationPath[0] == '/' {
+		operationPath = "." + operationPath
+	}
+
+	queryURL, err := serverURL.Parse(operationPath)
+	if err != nil {
+		return nil, err
+	}
+
+	if params != nil {
+		// queryValues collects non-styled parameters (passthrough, JSON)
+		// that are safe to round-trip through url.Values.Encode().
+		queryValues := queryURL.Query()
+		// rawQueryFragments collects pre-encoded query fragments from
+		// styled parameters, preserving literal commas as delimiters
+		// per the OpenAPI spec (e.g. "color=blue,black,brown").
+		var rawQueryFragments []string
+
+		if params.On != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "on", *params.On, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if queryFrag, err := runtime.StyleParamWithOptions("form", true, "service", params.Service, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+			return nil, err
+		} else {
+			for _, qp := range strings.Split(queryFrag, "&") {
+				rawQueryFragments = append(rawQueryFragments, qp)
+			}
+		}
+
+		if encoded := queryValues.Encode(); encoded != "" {
+			rawQueryFragments = append(rawQueryFragments, encoded)
+		}
+		queryURL.RawQuery = strings.Join(rawQueryFragments, "&")
+	}
+
+	req, err := http.NewRequest(http.MethodGet, queryURL.String(), nil)
+	if err != nil {
+		return nil, err
+	}
 
 	return req, nil
 }
@@ -21234,14 +22362,49 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters (the `CreateCluster` operationId).
 	CreateClusterWithResponse(ctx context.Context, body CreateClusterJSONRequestBody, reqEditors ...RequestEditorFn) (*CreateClusterReply, error)
 
-	// AlertTestWithBodyWithResponse Send a test event from one node to the alerts in its cluster.conf.
+	// AlertAddWithBodyWithResponse Test a new alert from every member, and add it.
+	//
+	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with POST /clusters/{cluster}/alert.add (the `AlertAdd` operationId).
+	AlertAddWithBodyWithResponse(ctx context.Context, cluster string, params *AlertAddParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*AlertAddReply, error)
+
+	// AlertAddWithResponse Test a new alert from every member, and add it.
+	//
+	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with POST /clusters/{cluster}/alert.add (the `AlertAdd` operationId).
+	AlertAddWithResponse(ctx context.Context, cluster string, params *AlertAddParams, body AlertAddJSONRequestBody, reqEditors ...RequestEditorFn) (*AlertAddReply, error)
+
+	// AlertListWithResponse List the alerts, without their secrets.
+	//
+	// Returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with GET /clusters/{cluster}/alert.list (the `AlertList` operationId).
+	AlertListWithResponse(ctx context.Context, cluster string, params *AlertListParams, reqEditors ...RequestEditorFn) (*AlertListReply, error)
+
+	// AlertRemoveWithBodyWithResponse Remove an alert.
+	//
+	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with POST /clusters/{cluster}/alert.remove (the `AlertRemove` operationId).
+	AlertRemoveWithBodyWithResponse(ctx context.Context, cluster string, params *AlertRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*AlertRemoveReply, error)
+
+	// AlertRemoveWithResponse Remove an alert.
+	//
+	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with POST /clusters/{cluster}/alert.remove (the `AlertRemove` operationId).
+	AlertRemoveWithResponse(ctx context.Context, cluster string, params *AlertRemoveParams, body AlertRemoveJSONRequestBody, reqEditors ...RequestEditorFn) (*AlertRemoveReply, error)
+
+	// AlertTestWithBodyWithResponse Send a test event to the alerts, from one node or from all members.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/alert.test (the `AlertTest` operationId).
 	AlertTestWithBodyWithResponse(ctx context.Context, cluster string, params *AlertTestParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*AlertTestReply, error)
 
-	// AlertTestWithResponse Send a test event from one node to the alerts in its cluster.conf.
+	// AlertTestWithResponse Send a test event to the alerts, from one node or from all members.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -21297,7 +22460,7 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with GET /clusters/{cluster}/cluster-with-passwords.conf (the `GetConfigWithPasswords` operationId).
 	GetConfigWithPasswordsWithResponse(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*GetConfigWithPasswordsReply, error)
 
-	// ClusterArmWithResponse Fence and recover again.
+	// ClusterArmWithResponse Turn maintenance mode off.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
@@ -21318,14 +22481,14 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/cluster.destroy (the `ClusterDestroy` operationId).
 	ClusterDestroyWithResponse(ctx context.Context, cluster string, params *ClusterDestroyParams, body ClusterDestroyJSONRequestBody, reqEditors ...RequestEditorFn) (*ClusterDestroyReply, error)
 
-	// ClusterDisarmWithBodyWithResponse Suspend fencing and recovery in the whole cluster.
+	// ClusterDisarmWithBodyWithResponse Turn maintenance mode on, which suspends fencing and recovery in the whole cluster.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/cluster.disarm (the `ClusterDisarm` operationId).
 	ClusterDisarmWithBodyWithResponse(ctx context.Context, cluster string, params *ClusterDisarmParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ClusterDisarmReply, error)
 
-	// ClusterDisarmWithResponse Suspend fencing and recovery in the whole cluster.
+	// ClusterDisarmWithResponse Turn maintenance mode on, which suspends fencing and recovery in the whole cluster.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -21353,7 +22516,7 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/cluster.init (the `ClusterInit` operationId).
 	ClusterInitWithResponse(ctx context.Context, cluster string, params *ClusterInitParams, body ClusterInitJSONRequestBody, reqEditors ...RequestEditorFn) (*ClusterInitReply, error)
 
-	// ClusterPlanWithResponse Say what would happen after an event, without doing it.
+	// ClusterPlanWithResponse Show what would happen after an event, without doing it.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
@@ -21416,21 +22579,21 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/cluster.unlock (the `ClusterUnlock` operationId).
 	ClusterUnlockWithResponse(ctx context.Context, cluster string, params *ClusterUnlockParams, reqEditors ...RequestEditorFn) (*ClusterUnlockReply, error)
 
-	// ClusterWhyWithResponse Say why a service is where it is, or what has happened to a node.
+	// ClusterWhyWithResponse Show why a service is where it is, or what has happened to a node.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with GET /clusters/{cluster}/cluster.why (the `ClusterWhy` operationId).
 	ClusterWhyWithResponse(ctx context.Context, cluster string, params *ClusterWhyParams, reqEditors ...RequestEditorFn) (*ClusterWhyReply, error)
 
-	// ConfigApplyWithBodyWithResponse Make a cluster.conf the configuration of the running cluster, or check it.
+	// ConfigApplyWithBodyWithResponse Apply a cluster.conf to the running cluster, or only check it.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/config.apply (the `ConfigApply` operationId).
 	ConfigApplyWithBodyWithResponse(ctx context.Context, cluster string, params *ConfigApplyParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ConfigApplyReply, error)
 
-	// ConfigApplyWithResponse Make a cluster.conf the configuration of the running cluster, or check it.
+	// ConfigApplyWithResponse Apply a cluster.conf to the running cluster, or only check it.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -21451,14 +22614,14 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with GET /clusters/{cluster}/config.history (the `ConfigHistory` operationId).
 	ConfigHistoryWithResponse(ctx context.Context, cluster string, params *ConfigHistoryParams, reqEditors ...RequestEditorFn) (*ConfigHistoryReply, error)
 
-	// ConfigPlanWithBodyWithResponse Say what one node's running cluster makes of a cluster.conf, as ccs and cman_tool ask it.
+	// ConfigPlanWithBodyWithResponse Check a cluster.conf against the running cluster on one node, for ccs and cman_tool.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/config.plan (the `ConfigPlan` operationId).
 	ConfigPlanWithBodyWithResponse(ctx context.Context, cluster string, params *ConfigPlanParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ConfigPlanReply, error)
 
-	// ConfigPlanWithResponse Say what one node's running cluster makes of a cluster.conf, as ccs and cman_tool ask it.
+	// ConfigPlanWithResponse Check a cluster.conf against the running cluster on one node, for ccs and cman_tool.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -21514,7 +22677,7 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with GET /clusters/{cluster}/drill.last (the `DrillLast` operationId).
 	DrillLastWithResponse(ctx context.Context, cluster string, params *DrillLastParams, reqEditors ...RequestEditorFn) (*DrillLastReply, error)
 
-	// DrillPlanWithResponse Say what a drill would do.
+	// DrillPlanWithResponse Show what a drill would do.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
@@ -21535,7 +22698,7 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/drill.run (the `DrillRun` operationId).
 	DrillRunWithResponse(ctx context.Context, cluster string, params *DrillRunParams, body DrillRunJSONRequestBody, reqEditors ...RequestEditorFn) (*DrillRunReply, error)
 
-	// DrillStopWithResponse Have the drill finish its step and put its service back.
+	// DrillStopWithResponse Stop the drill after its current step, and move its service back.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
@@ -21612,21 +22775,21 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with GET /clusters/{cluster}/fence.list (the `FenceList` operationId).
 	FenceListWithResponse(ctx context.Context, cluster string, params *FenceListParams, reqEditors ...RequestEditorFn) (*FenceListReply, error)
 
-	// FenceProofsWithResponse Say for each node whether its fencing is proven.
+	// FenceProofsWithResponse Show for each node whether its fencing is proven.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with GET /clusters/{cluster}/fence.proofs (the `FenceProofs` operationId).
 	FenceProofsWithResponse(ctx context.Context, cluster string, params *FenceProofsParams, reqEditors ...RequestEditorFn) (*FenceProofsReply, error)
 
-	// FenceRemoveWithBodyWithResponse Remove a fence device, or take it from some nodes.
+	// FenceRemoveWithBodyWithResponse Remove a fence device from all or some nodes.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/fence.remove (the `FenceRemove` operationId).
 	FenceRemoveWithBodyWithResponse(ctx context.Context, cluster string, params *FenceRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*FenceRemoveReply, error)
 
-	// FenceRemoveWithResponse Remove a fence device, or take it from some nodes.
+	// FenceRemoveWithResponse Remove a fence device from all or some nodes.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -21689,14 +22852,14 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with GET /clusters/{cluster}/incidents (the `ListIncidents` operationId).
 	ListIncidentsWithResponse(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*ListIncidentsReply, error)
 
-	// KeyChangeWithBodyWithResponse Have all nodes switch to a new secret key, without a pause.
+	// KeyChangeWithBodyWithResponse Switch all nodes to a new secret key, without downtime.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/key.change (the `KeyChange` operationId).
 	KeyChangeWithBodyWithResponse(ctx context.Context, cluster string, params *KeyChangeParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*KeyChangeReply, error)
 
-	// KeyChangeWithResponse Have all nodes switch to a new secret key, without a pause.
+	// KeyChangeWithResponse Switch all nodes to a new secret key, without downtime.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -21710,7 +22873,35 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with GET /clusters/{cluster}/logs.get (the `LogsGet` operationId).
 	LogsGetWithResponse(ctx context.Context, cluster string, params *LogsGetParams, reqEditors ...RequestEditorFn) (*LogsGetReply, error)
 
-	// NodeDoctorWithResponse Say what is missing or wrong on a node.
+	// MetricsDisableWithBodyWithResponse Stop serving metrics, and close their port.
+	//
+	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with POST /clusters/{cluster}/metrics.disable (the `MetricsDisable` operationId).
+	MetricsDisableWithBodyWithResponse(ctx context.Context, cluster string, params *MetricsDisableParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*MetricsDisableReply, error)
+
+	// MetricsDisableWithResponse Stop serving metrics, and close their port.
+	//
+	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with POST /clusters/{cluster}/metrics.disable (the `MetricsDisable` operationId).
+	MetricsDisableWithResponse(ctx context.Context, cluster string, params *MetricsDisableParams, body MetricsDisableJSONRequestBody, reqEditors ...RequestEditorFn) (*MetricsDisableReply, error)
+
+	// MetricsEnableWithBodyWithResponse Make every node serve metrics for Prometheus, or change how it does.
+	//
+	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with POST /clusters/{cluster}/metrics.enable (the `MetricsEnable` operationId).
+	MetricsEnableWithBodyWithResponse(ctx context.Context, cluster string, params *MetricsEnableParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*MetricsEnableReply, error)
+
+	// MetricsEnableWithResponse Make every node serve metrics for Prometheus, or change how it does.
+	//
+	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with POST /clusters/{cluster}/metrics.enable (the `MetricsEnable` operationId).
+	MetricsEnableWithResponse(ctx context.Context, cluster string, params *MetricsEnableParams, body MetricsEnableJSONRequestBody, reqEditors ...RequestEditorFn) (*MetricsEnableReply, error)
+
+	// NodeDoctorWithResponse Show what is missing or wrong on a node.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
@@ -21745,28 +22936,28 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/node.idle (the `NodeIdle` operationId).
 	NodeIdleWithResponse(ctx context.Context, cluster string, params *NodeIdleParams, body NodeIdleJSONRequestBody, reqEditors ...RequestEditorFn) (*NodeIdleReply, error)
 
-	// NodeInviteWithBodyWithResponse Make a token with which one machine joins the cluster.
+	// NodeInviteWithBodyWithResponse Create a token that lets one machine join the cluster.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/node.invite (the `NodeInvite` operationId).
 	NodeInviteWithBodyWithResponse(ctx context.Context, cluster string, params *NodeInviteParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*NodeInviteReply, error)
 
-	// NodeInviteWithResponse Make a token with which one machine joins the cluster.
+	// NodeInviteWithResponse Create a token that lets one machine join the cluster.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/node.invite (the `NodeInvite` operationId).
 	NodeInviteWithResponse(ctx context.Context, cluster string, params *NodeInviteParams, body NodeInviteJSONRequestBody, reqEditors ...RequestEditorFn) (*NodeInviteReply, error)
 
-	// NodeJoinWithBodyWithResponse Make a machine a node of the cluster that has invited it.
+	// NodeJoinWithBodyWithResponse Join a machine to the cluster that invited it.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/node.join (the `NodeJoin` operationId).
 	NodeJoinWithBodyWithResponse(ctx context.Context, cluster string, params *NodeJoinParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*NodeJoinReply, error)
 
-	// NodeJoinWithResponse Make a machine a node of the cluster that has invited it.
+	// NodeJoinWithResponse Join a machine to the cluster that invited it.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -21794,14 +22985,14 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/node.reboot (the `NodeReboot` operationId).
 	NodeRebootWithResponse(ctx context.Context, cluster string, params *NodeRebootParams, body NodeRebootJSONRequestBody, reqEditors ...RequestEditorFn) (*NodeRebootReply, error)
 
-	// NodeRemoveWithBodyWithResponse Take a node out of the cluster for good, and change the key.
+	// NodeRemoveWithBodyWithResponse Remove a node from the cluster permanently, and change the key.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/node.remove (the `NodeRemove` operationId).
 	NodeRemoveWithBodyWithResponse(ctx context.Context, cluster string, params *NodeRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*NodeRemoveReply, error)
 
-	// NodeRemoveWithResponse Take a node out of the cluster for good, and change the key.
+	// NodeRemoveWithResponse Remove a node from the cluster permanently, and change the key.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -21850,28 +23041,28 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/node.restart-fenced (the `NodeRestartFenced` operationId).
 	NodeRestartFencedWithResponse(ctx context.Context, cluster string, params *NodeRestartFencedParams, body NodeRestartFencedJSONRequestBody, reqEditors ...RequestEditorFn) (*NodeRestartFencedReply, error)
 
-	// NodeRestartQdiskdWithBodyWithResponse Restart qdiskd on a node. The quorum disk does not vote there meanwhile.
+	// NodeRestartQdiskdWithBodyWithResponse Restart qdiskd on a node. The quorum disk does not vote there in the meantime.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/node.restart-qdiskd (the `NodeRestartQdiskd` operationId).
 	NodeRestartQdiskdWithBodyWithResponse(ctx context.Context, cluster string, params *NodeRestartQdiskdParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*NodeRestartQdiskdReply, error)
 
-	// NodeRestartQdiskdWithResponse Restart qdiskd on a node. The quorum disk does not vote there meanwhile.
+	// NodeRestartQdiskdWithResponse Restart qdiskd on a node. The quorum disk does not vote there in the meantime.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/node.restart-qdiskd (the `NodeRestartQdiskd` operationId).
 	NodeRestartQdiskdWithResponse(ctx context.Context, cluster string, params *NodeRestartQdiskdParams, body NodeRestartQdiskdJSONRequestBody, reqEditors ...RequestEditorFn) (*NodeRestartQdiskdReply, error)
 
-	// NodeRestoreFileWithBodyWithResponse Replace cluster.conf on a node by the one that it is running with.
+	// NodeRestoreFileWithBodyWithResponse Replace cluster.conf on a node with the active configuration.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/node.restore-file (the `NodeRestoreFile` operationId).
 	NodeRestoreFileWithBodyWithResponse(ctx context.Context, cluster string, params *NodeRestoreFileParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*NodeRestoreFileReply, error)
 
-	// NodeRestoreFileWithResponse Replace cluster.conf on a node by the one that it is running with.
+	// NodeRestoreFileWithResponse Replace cluster.conf on a node with the active configuration.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -21892,42 +23083,42 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/node.set (the `NodeSet` operationId).
 	NodeSetWithResponse(ctx context.Context, cluster string, params *NodeSetParams, body NodeSetJSONRequestBody, reqEditors ...RequestEditorFn) (*NodeSetReply, error)
 
-	// NodeStandbyWithBodyWithResponse Move all services away from a node and give it none, or end that.
+	// NodeStandbyWithBodyWithResponse Put a node on standby, which moves its services away, or take it off standby.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/node.standby (the `NodeStandby` operationId).
 	NodeStandbyWithBodyWithResponse(ctx context.Context, cluster string, params *NodeStandbyParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*NodeStandbyReply, error)
 
-	// NodeStandbyWithResponse Move all services away from a node and give it none, or end that.
+	// NodeStandbyWithResponse Put a node on standby, which moves its services away, or take it off standby.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/node.standby (the `NodeStandby` operationId).
 	NodeStandbyWithResponse(ctx context.Context, cluster string, params *NodeStandbyParams, body NodeStandbyJSONRequestBody, reqEditors ...RequestEditorFn) (*NodeStandbyReply, error)
 
-	// NodeStartWithBodyWithResponse Start the cluster on a node, now and at each boot.
+	// NodeStartWithBodyWithResponse Start the cluster on a node, now and at every boot.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/node.start (the `NodeStart` operationId).
 	NodeStartWithBodyWithResponse(ctx context.Context, cluster string, params *NodeStartParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*NodeStartReply, error)
 
-	// NodeStartWithResponse Start the cluster on a node, now and at each boot.
+	// NodeStartWithResponse Start the cluster on a node, now and at every boot.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/node.start (the `NodeStart` operationId).
 	NodeStartWithResponse(ctx context.Context, cluster string, params *NodeStartParams, body NodeStartJSONRequestBody, reqEditors ...RequestEditorFn) (*NodeStartReply, error)
 
-	// NodeStartFencedWithBodyWithResponse Start fenced on a node, and have it join the fence domain.
+	// NodeStartFencedWithBodyWithResponse Start fenced on a node, and join the fence domain.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/node.start-fenced (the `NodeStartFenced` operationId).
 	NodeStartFencedWithBodyWithResponse(ctx context.Context, cluster string, params *NodeStartFencedParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*NodeStartFencedReply, error)
 
-	// NodeStartFencedWithResponse Start fenced on a node, and have it join the fence domain.
+	// NodeStartFencedWithResponse Start fenced on a node, and join the fence domain.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -22053,14 +23244,14 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with GET /clusters/{cluster}/operation.follow (the `OperationFollow` operationId).
 	OperationFollowWithResponse(ctx context.Context, cluster string, params *OperationFollowParams, reqEditors ...RequestEditorFn) (*OperationFollowReply, error)
 
-	// OperationInterruptWithBodyWithResponse Pass Ctrl-C on to the operation that one's own call has started.
+	// OperationInterruptWithBodyWithResponse Pass Ctrl-C on to the operation that this client started.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/operation.interrupt (the `OperationInterrupt` operationId).
 	OperationInterruptWithBodyWithResponse(ctx context.Context, cluster string, params *OperationInterruptParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*OperationInterruptReply, error)
 
-	// OperationInterruptWithResponse Pass Ctrl-C on to the operation that one's own call has started.
+	// OperationInterruptWithResponse Pass Ctrl-C on to the operation that this client started.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -22137,14 +23328,14 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/pending/discard (the `DiscardPending` operationId).
 	DiscardPendingWithResponse(ctx context.Context, cluster string, body DiscardPendingJSONRequestBody, reqEditors ...RequestEditorFn) (*DiscardPendingReply, error)
 
-	// PostgresHbaWithBodyWithResponse Change lines of pg_hba.conf on all copies of a database.
+	// PostgresHbaWithBodyWithResponse Change lines of pg_hba.conf on all instances of a database.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/postgres.hba (the `PostgresHba` operationId).
 	PostgresHbaWithBodyWithResponse(ctx context.Context, cluster string, params *PostgresHbaParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*PostgresHbaReply, error)
 
-	// PostgresHbaWithResponse Change lines of pg_hba.conf on all copies of a database.
+	// PostgresHbaWithResponse Change lines of pg_hba.conf on all instances of a database.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -22165,63 +23356,63 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/postgres.rebuild (the `PostgresRebuild` operationId).
 	PostgresRebuildWithResponse(ctx context.Context, cluster string, params *PostgresRebuildParams, body PostgresRebuildJSONRequestBody, reqEditors ...RequestEditorFn) (*PostgresRebuildReply, error)
 
-	// PostgresSetWithBodyWithResponse Change settings on all copies of a database.
+	// PostgresSetWithBodyWithResponse Change settings on all instances of a database.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/postgres.set (the `PostgresSet` operationId).
 	PostgresSetWithBodyWithResponse(ctx context.Context, cluster string, params *PostgresSetParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*PostgresSetReply, error)
 
-	// PostgresSetWithResponse Change settings on all copies of a database.
+	// PostgresSetWithResponse Change settings on all instances of a database.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/postgres.set (the `PostgresSet` operationId).
 	PostgresSetWithResponse(ctx context.Context, cluster string, params *PostgresSetParams, body PostgresSetJSONRequestBody, reqEditors ...RequestEditorFn) (*PostgresSetReply, error)
 
-	// PostgresShowWithResponse List the settings and the lines of pg_hba.conf that all copies of a database share.
+	// PostgresShowWithResponse List the settings and the lines of pg_hba.conf that all instances of a database share.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with GET /clusters/{cluster}/postgres.show (the `PostgresShow` operationId).
 	PostgresShowWithResponse(ctx context.Context, cluster string, params *PostgresShowParams, reqEditors ...RequestEditorFn) (*PostgresShowReply, error)
 
-	// QdeviceRemoveWithBodyWithResponse Go on without the quorum device.
+	// QdeviceRemoveWithBodyWithResponse Remove the quorum device.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/qdevice.remove (the `QdeviceRemove` operationId).
 	QdeviceRemoveWithBodyWithResponse(ctx context.Context, cluster string, params *QdeviceRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*QdeviceRemoveReply, error)
 
-	// QdeviceRemoveWithResponse Go on without the quorum device.
+	// QdeviceRemoveWithResponse Remove the quorum device.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/qdevice.remove (the `QdeviceRemove` operationId).
 	QdeviceRemoveWithResponse(ctx context.Context, cluster string, params *QdeviceRemoveParams, body QdeviceRemoveJSONRequestBody, reqEditors ...RequestEditorFn) (*QdeviceRemoveReply, error)
 
-	// QdeviceStatusWithResponse Say which members have the votes of the quorum device, and try the connection.
+	// QdeviceStatusWithResponse Show which members have the votes of the quorum device, and try the connection.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with GET /clusters/{cluster}/qdevice.status (the `QdeviceStatus` operationId).
 	QdeviceStatusWithResponse(ctx context.Context, cluster string, params *QdeviceStatusParams, reqEditors ...RequestEditorFn) (*QdeviceStatusReply, error)
 
-	// QdiskRemoveWithBodyWithResponse Go on without the quorum disk and its fence method.
+	// QdiskRemoveWithBodyWithResponse Remove the quorum disk and its fence method.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/qdisk.remove (the `QdiskRemove` operationId).
 	QdiskRemoveWithBodyWithResponse(ctx context.Context, cluster string, params *QdiskRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*QdiskRemoveReply, error)
 
-	// QdiskRemoveWithResponse Go on without the quorum disk and its fence method.
+	// QdiskRemoveWithResponse Remove the quorum disk and its fence method.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/qdisk.remove (the `QdiskRemove` operationId).
 	QdiskRemoveWithResponse(ctx context.Context, cluster string, params *QdiskRemoveParams, body QdiskRemoveJSONRequestBody, reqEditors ...RequestEditorFn) (*QdiskRemoveReply, error)
 
-	// QdiskStatusWithResponse Say which nodes have the votes of the quorum disk, and can be fenced through it.
+	// QdiskStatusWithResponse Show which nodes have the votes of the quorum disk, and can be fenced through it.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
@@ -22242,7 +23433,7 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/remove (the `RemoveCluster` operationId).
 	RemoveClusterWithResponse(ctx context.Context, cluster string, body RemoveClusterJSONRequestBody, reqEditors ...RequestEditorFn) (*RemoveClusterReply, error)
 
-	// ReportMakeWithResponse Make the support report of a node. report.read gets it from the same node.
+	// ReportMakeWithResponse Create the support report of a node. report.read gets it from the same node.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
@@ -22277,12 +23468,19 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with GET /clusters/{cluster}/resource.agents (the `ResourceAgents` operationId).
 	ResourceAgentsWithResponse(ctx context.Context, cluster string, params *ResourceAgentsParams, reqEditors ...RequestEditorFn) (*ResourceAgentsReply, error)
 
-	// ResourceDefaultsWithResponse Say where a node's distribution keeps the files of servers.
+	// ResourceDefaultsWithResponse Show where a node's distribution keeps the files of servers.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with GET /clusters/{cluster}/resource.defaults (the `ResourceDefaults` operationId).
 	ResourceDefaultsWithResponse(ctx context.Context, cluster string, params *ResourceDefaultsParams, reqEditors ...RequestEditorFn) (*ResourceDefaultsReply, error)
+
+	// ResourceTypesWithResponse List the resource types for which a node has an agent.
+	//
+	// Returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with GET /clusters/{cluster}/resource.types (the `ResourceTypes` operationId).
+	ResourceTypesWithResponse(ctx context.Context, cluster string, params *ResourceTypesParams, reqEditors ...RequestEditorFn) (*ResourceTypesReply, error)
 
 	// RestoreRevisionWithResponse Make an old version the pending change.
 	//
@@ -22312,42 +23510,42 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/secret.remove (the `SecretRemove` operationId).
 	SecretRemoveWithResponse(ctx context.Context, cluster string, params *SecretRemoveParams, body SecretRemoveJSONRequestBody, reqEditors ...RequestEditorFn) (*SecretRemoveReply, error)
 
-	// SecretSetWithBodyWithResponse Give a named secret to all members.
+	// SecretSetWithBodyWithResponse Distribute a named secret to all members.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/secret.set (the `SecretSet` operationId).
 	SecretSetWithBodyWithResponse(ctx context.Context, cluster string, params *SecretSetParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*SecretSetReply, error)
 
-	// SecretSetWithResponse Give a named secret to all members.
+	// SecretSetWithResponse Distribute a named secret to all members.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/secret.set (the `SecretSet` operationId).
 	SecretSetWithResponse(ctx context.Context, cluster string, params *SecretSetParams, body SecretSetJSONRequestBody, reqEditors ...RequestEditorFn) (*SecretSetReply, error)
 
-	// ServiceAddWithBodyWithResponse Check a new service on all nodes, add it, and wait until it runs.
+	// ServiceAddWithBodyWithResponse Check a new service on all nodes, add it, and wait until it is running.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/service.add (the `ServiceAdd` operationId).
 	ServiceAddWithBodyWithResponse(ctx context.Context, cluster string, params *ServiceAddParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ServiceAddReply, error)
 
-	// ServiceAddWithResponse Check a new service on all nodes, add it, and wait until it runs.
+	// ServiceAddWithResponse Check a new service on all nodes, add it, and wait until it is running.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/service.add (the `ServiceAdd` operationId).
 	ServiceAddWithResponse(ctx context.Context, cluster string, params *ServiceAddParams, body ServiceAddJSONRequestBody, reqEditors ...RequestEditorFn) (*ServiceAddReply, error)
 
-	// ServiceFreezeWithBodyWithResponse Leave a service as it is, for work by hand.
+	// ServiceFreezeWithBodyWithResponse Freeze a service: the cluster stops managing it, so that you can work on it.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/service.freeze (the `ServiceFreeze` operationId).
 	ServiceFreezeWithBodyWithResponse(ctx context.Context, cluster string, params *ServiceFreezeParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ServiceFreezeReply, error)
 
-	// ServiceFreezeWithResponse Leave a service as it is, for work by hand.
+	// ServiceFreezeWithResponse Freeze a service: the cluster stops managing it, so that you can work on it.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -22375,14 +23573,21 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/service.move (the `ServiceMove` operationId).
 	ServiceMoveWithResponse(ctx context.Context, cluster string, params *ServiceMoveParams, body ServiceMoveJSONRequestBody, reqEditors ...RequestEditorFn) (*ServiceMoveReply, error)
 
-	// ServicePromoteWithBodyWithResponse Name the primary of a service when no copy is known to have all data.
+	// ServiceOutputWithResponse Get the last log lines of a service's application.
+	//
+	// Returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with GET /clusters/{cluster}/service.output (the `ServiceOutput` operationId).
+	ServiceOutputWithResponse(ctx context.Context, cluster string, params *ServiceOutputParams, reqEditors ...RequestEditorFn) (*ServiceOutputReply, error)
+
+	// ServicePromoteWithBodyWithResponse Name the primary of a service when no instance is known to have all data.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/service.promote (the `ServicePromote` operationId).
 	ServicePromoteWithBodyWithResponse(ctx context.Context, cluster string, params *ServicePromoteParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ServicePromoteReply, error)
 
-	// ServicePromoteWithResponse Name the primary of a service when no copy is known to have all data.
+	// ServicePromoteWithResponse Name the primary of a service when no instance is known to have all data.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -22396,42 +23601,42 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with GET /clusters/{cluster}/service.propose-check (the `ServiceProposeCheck` operationId).
 	ServiceProposeCheckWithResponse(ctx context.Context, cluster string, params *ServiceProposeCheckParams, reqEditors ...RequestEditorFn) (*ServiceProposeCheckReply, error)
 
-	// ServiceRefreshWithBodyWithResponse Look on all nodes where a service is running.
+	// ServiceRefreshWithBodyWithResponse Probe all nodes to find where a service is running.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/service.refresh (the `ServiceRefresh` operationId).
 	ServiceRefreshWithBodyWithResponse(ctx context.Context, cluster string, params *ServiceRefreshParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ServiceRefreshReply, error)
 
-	// ServiceRefreshWithResponse Look on all nodes where a service is running.
+	// ServiceRefreshWithResponse Probe all nodes to find where a service is running.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/service.refresh (the `ServiceRefresh` operationId).
 	ServiceRefreshWithResponse(ctx context.Context, cluster string, params *ServiceRefreshParams, body ServiceRefreshJSONRequestBody, reqEditors ...RequestEditorFn) (*ServiceRefreshReply, error)
 
-	// ServiceRefreshAllWithBodyWithResponse Look on all nodes where each service is running.
+	// ServiceRefreshAllWithBodyWithResponse Probe all nodes to find where each service is running.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/service.refresh-all (the `ServiceRefreshAll` operationId).
 	ServiceRefreshAllWithBodyWithResponse(ctx context.Context, cluster string, params *ServiceRefreshAllParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ServiceRefreshAllReply, error)
 
-	// ServiceRefreshAllWithResponse Look on all nodes where each service is running.
+	// ServiceRefreshAllWithResponse Probe all nodes to find where each service is running.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/service.refresh-all (the `ServiceRefreshAll` operationId).
 	ServiceRefreshAllWithResponse(ctx context.Context, cluster string, params *ServiceRefreshAllParams, body ServiceRefreshAllJSONRequestBody, reqEditors ...RequestEditorFn) (*ServiceRefreshAllReply, error)
 
-	// ServiceRemoveWithBodyWithResponse Stop a service, and take it out of the configuration.
+	// ServiceRemoveWithBodyWithResponse Stop a service, and remove it from the configuration.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/service.remove (the `ServiceRemove` operationId).
 	ServiceRemoveWithBodyWithResponse(ctx context.Context, cluster string, params *ServiceRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ServiceRemoveReply, error)
 
-	// ServiceRemoveWithResponse Stop a service, and take it out of the configuration.
+	// ServiceRemoveWithResponse Stop a service, and remove it from the configuration.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -22452,14 +23657,14 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/service.restart (the `ServiceRestart` operationId).
 	ServiceRestartWithResponse(ctx context.Context, cluster string, params *ServiceRestartParams, body ServiceRestartJSONRequestBody, reqEditors ...RequestEditorFn) (*ServiceRestartReply, error)
 
-	// ServiceSetWithBodyWithResponse Change a service, and wait until it runs again.
+	// ServiceSetWithBodyWithResponse Change a service, and wait until it is running again.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/service.set (the `ServiceSet` operationId).
 	ServiceSetWithBodyWithResponse(ctx context.Context, cluster string, params *ServiceSetParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ServiceSetReply, error)
 
-	// ServiceSetWithResponse Change a service, and wait until it runs again.
+	// ServiceSetWithResponse Change a service, and wait until it is running again.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -22501,35 +23706,35 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/service.stop (the `ServiceStop` operationId).
 	ServiceStopWithResponse(ctx context.Context, cluster string, params *ServiceStopParams, body ServiceStopJSONRequestBody, reqEditors ...RequestEditorFn) (*ServiceStopReply, error)
 
-	// ServiceThawWithBodyWithResponse Look after a frozen service again.
+	// ServiceThawWithBodyWithResponse Resume managing a frozen service.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/service.thaw (the `ServiceThaw` operationId).
 	ServiceThawWithBodyWithResponse(ctx context.Context, cluster string, params *ServiceThawParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ServiceThawReply, error)
 
-	// ServiceThawWithResponse Look after a frozen service again.
+	// ServiceThawWithResponse Resume managing a frozen service.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/service.thaw (the `ServiceThaw` operationId).
 	ServiceThawWithResponse(ctx context.Context, cluster string, params *ServiceThawParams, body ServiceThawJSONRequestBody, reqEditors ...RequestEditorFn) (*ServiceThawReply, error)
 
-	// RetrySetupWithBodyWithResponse Go on with setups that have failed.
+	// RetrySetupWithBodyWithResponse Retry the failed setups.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/setup (the `RetrySetup` operationId).
 	RetrySetupWithBodyWithResponse(ctx context.Context, cluster string, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*RetrySetupReply, error)
 
-	// RetrySetupWithResponse Go on with setups that have failed.
+	// RetrySetupWithResponse Retry the failed setups.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/setup (the `RetrySetup` operationId).
 	RetrySetupWithResponse(ctx context.Context, cluster string, body RetrySetupJSONRequestBody, reqEditors ...RequestEditorFn) (*RetrySetupReply, error)
 
-	// ListTasksWithResponse List the tasks that run or have failed.
+	// ListTasksWithResponse List the running and failed tasks.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
@@ -22550,42 +23755,42 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/tasks/dismiss (the `DismissTask` operationId).
 	DismissTaskWithResponse(ctx context.Context, cluster string, body DismissTaskJSONRequestBody, reqEditors ...RequestEditorFn) (*DismissTaskReply, error)
 
-	// TrustExchangeWithBodyWithResponse Give revocations to one node.
+	// TrustExchangeWithBodyWithResponse Send revocations to one node.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/trust.exchange (the `TrustExchange` operationId).
 	TrustExchangeWithBodyWithResponse(ctx context.Context, cluster string, params *TrustExchangeParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*TrustExchangeReply, error)
 
-	// TrustExchangeWithResponse Give revocations to one node.
+	// TrustExchangeWithResponse Send revocations to one node.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/trust.exchange (the `TrustExchange` operationId).
 	TrustExchangeWithResponse(ctx context.Context, cluster string, params *TrustExchangeParams, body TrustExchangeJSONRequestBody, reqEditors ...RequestEditorFn) (*TrustExchangeReply, error)
 
-	// TrustListWithResponse List whom the members trust.
+	// TrustListWithResponse List the clients and keys that the members trust.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with GET /clusters/{cluster}/trust.list (the `TrustList` operationId).
 	TrustListWithResponse(ctx context.Context, cluster string, params *TrustListParams, reqEditors ...RequestEditorFn) (*TrustListReply, error)
 
-	// TrustRecordsWithResponse List whom one node trusts.
+	// TrustRecordsWithResponse List the clients that one node trusts.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with GET /clusters/{cluster}/trust.records (the `TrustRecords` operationId).
 	TrustRecordsWithResponse(ctx context.Context, cluster string, params *TrustRecordsParams, reqEditors ...RequestEditorFn) (*TrustRecordsReply, error)
 
-	// TrustRevokeWithBodyWithResponse End trusts on all members, or all trust in nodes that were removed.
+	// TrustRevokeWithBodyWithResponse Revoke trusted clients or removed nodes on all members.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/trust.revoke (the `TrustRevoke` operationId).
 	TrustRevokeWithBodyWithResponse(ctx context.Context, cluster string, params *TrustRevokeParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*TrustRevokeReply, error)
 
-	// TrustRevokeWithResponse End trusts on all members, or all trust in nodes that were removed.
+	// TrustRevokeWithResponse Revoke trusted clients or removed nodes on all members.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -22613,21 +23818,21 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/trust.wipe (the `TrustWipe` operationId).
 	TrustWipeWithResponse(ctx context.Context, cluster string, params *TrustWipeParams, body TrustWipeJSONRequestBody, reqEditors ...RequestEditorFn) (*TrustWipeReply, error)
 
-	// ListTrustsWithResponse List who has power over the nodes.
+	// ListTrustsWithResponse List the clients that the nodes trust.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with GET /clusters/{cluster}/trusts (the `ListTrusts` operationId).
 	ListTrustsWithResponse(ctx context.Context, cluster string, reqEditors ...RequestEditorFn) (*ListTrustsReply, error)
 
-	// RevokeTrustWithBodyWithResponse End a trust on all nodes.
+	// RevokeTrustWithBodyWithResponse Revoke a trusted client on all nodes.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/trusts/revoke (the `RevokeTrust` operationId).
 	RevokeTrustWithBodyWithResponse(ctx context.Context, cluster string, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*RevokeTrustReply, error)
 
-	// RevokeTrustWithResponse End a trust on all nodes.
+	// RevokeTrustWithResponse Revoke a trusted client on all nodes.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -22648,14 +23853,14 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /groups (the `AddGroup` operationId).
 	AddGroupWithResponse(ctx context.Context, body AddGroupJSONRequestBody, reqEditors ...RequestEditorFn) (*AddGroupReply, error)
 
-	// ImportClusterWithBodyWithResponse Add a cluster that exists.
+	// ImportClusterWithBodyWithResponse Add an existing cluster.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /import (the `ImportCluster` operationId).
 	ImportClusterWithBodyWithResponse(ctx context.Context, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ImportClusterReply, error)
 
-	// ImportClusterWithResponse Add a cluster that exists.
+	// ImportClusterWithResponse Add an existing cluster.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -22704,14 +23909,14 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with GET /tokens (the `ListTokens` operationId).
 	ListTokensWithResponse(ctx context.Context, reqEditors ...RequestEditorFn) (*ListTokensReply, error)
 
-	// AddTokenWithBodyWithResponse Make a token that ends with this one.
+	// AddTokenWithBodyWithResponse Create a token that expires with this one.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /tokens (the `AddToken` operationId).
 	AddTokenWithBodyWithResponse(ctx context.Context, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*AddTokenReply, error)
 
-	// AddTokenWithResponse Make a token that ends with this one.
+	// AddTokenWithResponse Create a token that expires with this one.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -23050,17 +24255,161 @@ func (r CreateClusterReply) ContentType() string {
 	return ""
 }
 
-type AlertTestReply struct {
+type AlertAddReply struct {
 	Body         []byte
 	HTTPResponse *http.Response
 	// JSON200 the response for an HTTP 200 `application/json` response
-	JSON200 *[]OperateDelivery
+	JSON200 *MonitoringAlertResult
 	// JSONDefault the response for an HTTP default `application/json` response
 	JSONDefault *Failure
 }
 
 // GetJSON200 returns the response for an HTTP 200 `application/json` response
-func (r AlertTestReply) GetJSON200() *[]OperateDelivery {
+func (r AlertAddReply) GetJSON200() *MonitoringAlertResult {
+	return r.JSON200
+}
+
+// GetJSONDefault returns the response for an HTTP default `application/json` response
+func (r AlertAddReply) GetJSONDefault() *Failure {
+	return r.JSONDefault
+}
+
+// GetBody returns the raw response body bytes
+func (r AlertAddReply) GetBody() []byte {
+	return r.Body
+}
+
+// Status returns HTTPResponse.Status
+func (r AlertAddReply) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r AlertAddReply) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
+}
+
+// ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
+func (r AlertAddReply) ContentType() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Header.Get("Content-Type")
+	}
+	return ""
+}
+
+type AlertListReply struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *[]MonitoringAlertInfo
+	// JSONDefault the response for an HTTP default `application/json` response
+	JSONDefault *Failure
+}
+
+// GetJSON200 returns the response for an HTTP 200 `application/json` response
+func (r AlertListReply) GetJSON200() *[]MonitoringAlertInfo {
+	return r.JSON200
+}
+
+// GetJSONDefault returns the response for an HTTP default `application/json` response
+func (r AlertListReply) GetJSONDefault() *Failure {
+	return r.JSONDefault
+}
+
+// GetBody returns the raw response body bytes
+func (r AlertListReply) GetBody() []byte {
+	return r.Body
+}
+
+// Status returns HTTPResponse.Status
+func (r AlertListReply) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r AlertListReply) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
+}
+
+// ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
+func (r AlertListReply) ContentType() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Header.Get("Content-Type")
+	}
+	return ""
+}
+
+type AlertRemoveReply struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *Change
+	// JSONDefault the response for an HTTP default `application/json` response
+	JSONDefault *Failure
+}
+
+// GetJSON200 returns the response for an HTTP 200 `application/json` response
+func (r AlertRemoveReply) GetJSON200() *Change {
+	return r.JSON200
+}
+
+// GetJSONDefault returns the response for an HTTP default `application/json` response
+func (r AlertRemoveReply) GetJSONDefault() *Failure {
+	return r.JSONDefault
+}
+
+// GetBody returns the raw response body bytes
+func (r AlertRemoveReply) GetBody() []byte {
+	return r.Body
+}
+
+// Status returns HTTPResponse.Status
+func (r AlertRemoveReply) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r AlertRemoveReply) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
+}
+
+// ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
+func (r AlertRemoveReply) ContentType() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Header.Get("Content-Type")
+	}
+	return ""
+}
+
+type AlertTestReply struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *[]MonitoringDelivery
+	// JSONDefault the response for an HTTP default `application/json` response
+	JSONDefault *Failure
+}
+
+// GetJSON200 returns the response for an HTTP 200 `application/json` response
+func (r AlertTestReply) GetJSON200() *[]MonitoringDelivery {
 	return r.JSON200
 }
 
@@ -25211,6 +26560,102 @@ func (r LogsGetReply) StatusCode() int {
 
 // ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
 func (r LogsGetReply) ContentType() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Header.Get("Content-Type")
+	}
+	return ""
+}
+
+type MetricsDisableReply struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *Change
+	// JSONDefault the response for an HTTP default `application/json` response
+	JSONDefault *Failure
+}
+
+// GetJSON200 returns the response for an HTTP 200 `application/json` response
+func (r MetricsDisableReply) GetJSON200() *Change {
+	return r.JSON200
+}
+
+// GetJSONDefault returns the response for an HTTP default `application/json` response
+func (r MetricsDisableReply) GetJSONDefault() *Failure {
+	return r.JSONDefault
+}
+
+// GetBody returns the raw response body bytes
+func (r MetricsDisableReply) GetBody() []byte {
+	return r.Body
+}
+
+// Status returns HTTPResponse.Status
+func (r MetricsDisableReply) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r MetricsDisableReply) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
+}
+
+// ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
+func (r MetricsDisableReply) ContentType() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Header.Get("Content-Type")
+	}
+	return ""
+}
+
+type MetricsEnableReply struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *MonitoringMetricsResult
+	// JSONDefault the response for an HTTP default `application/json` response
+	JSONDefault *Failure
+}
+
+// GetJSON200 returns the response for an HTTP 200 `application/json` response
+func (r MetricsEnableReply) GetJSON200() *MonitoringMetricsResult {
+	return r.JSON200
+}
+
+// GetJSONDefault returns the response for an HTTP default `application/json` response
+func (r MetricsEnableReply) GetJSONDefault() *Failure {
+	return r.JSONDefault
+}
+
+// GetBody returns the raw response body bytes
+func (r MetricsEnableReply) GetBody() []byte {
+	return r.Body
+}
+
+// Status returns HTTPResponse.Status
+func (r MetricsEnableReply) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r MetricsEnableReply) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
+}
+
+// ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
+func (r MetricsEnableReply) ContentType() string {
 	if r.HTTPResponse != nil {
 		return r.HTTPResponse.Header.Get("Content-Type")
 	}
@@ -27652,6 +29097,54 @@ func (r ResourceDefaultsReply) ContentType() string {
 	return ""
 }
 
+type ResourceTypesReply struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *[]string
+	// JSONDefault the response for an HTTP default `application/json` response
+	JSONDefault *Failure
+}
+
+// GetJSON200 returns the response for an HTTP 200 `application/json` response
+func (r ResourceTypesReply) GetJSON200() *[]string {
+	return r.JSON200
+}
+
+// GetJSONDefault returns the response for an HTTP default `application/json` response
+func (r ResourceTypesReply) GetJSONDefault() *Failure {
+	return r.JSONDefault
+}
+
+// GetBody returns the raw response body bytes
+func (r ResourceTypesReply) GetBody() []byte {
+	return r.Body
+}
+
+// Status returns HTTPResponse.Status
+func (r ResourceTypesReply) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r ResourceTypesReply) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
+}
+
+// ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
+func (r ResourceTypesReply) ContentType() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Header.Get("Content-Type")
+	}
+	return ""
+}
+
 type RestoreRevisionReply struct {
 	Body         []byte
 	HTTPResponse *http.Response
@@ -28037,6 +29530,54 @@ func (r ServiceMoveReply) StatusCode() int {
 
 // ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
 func (r ServiceMoveReply) ContentType() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Header.Get("Content-Type")
+	}
+	return ""
+}
+
+type ServiceOutputReply struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *ServiceOutput
+	// JSONDefault the response for an HTTP default `application/json` response
+	JSONDefault *Failure
+}
+
+// GetJSON200 returns the response for an HTTP 200 `application/json` response
+func (r ServiceOutputReply) GetJSON200() *ServiceOutput {
+	return r.JSON200
+}
+
+// GetJSONDefault returns the response for an HTTP default `application/json` response
+func (r ServiceOutputReply) GetJSONDefault() *Failure {
+	return r.JSONDefault
+}
+
+// GetBody returns the raw response body bytes
+func (r ServiceOutputReply) GetBody() []byte {
+	return r.Body
+}
+
+// Status returns HTTPResponse.Status
+func (r ServiceOutputReply) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r ServiceOutputReply) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
+}
+
+// ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
+func (r ServiceOutputReply) ContentType() string {
 	if r.HTTPResponse != nil {
 		return r.HTTPResponse.Header.Get("Content-Type")
 	}
@@ -29926,7 +31467,72 @@ func (c *ClientWithResponses) CreateClusterWithResponse(ctx context.Context, bod
 	return ParseCreateClusterReply(rsp)
 }
 
-// AlertTestWithBodyWithResponse Send a test event from one node to the alerts in its cluster.conf.
+// AlertAddWithBodyWithResponse Test a new alert from every member, and add it.
+//
+// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
+//
+// Corresponds with POST /clusters/{cluster}/alert.add (the `AlertAdd` operationId).
+func (c *ClientWithResponses) AlertAddWithBodyWithResponse(ctx context.Context, cluster string, params *AlertAddParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*AlertAddReply, error) {
+	rsp, err := c.AlertAddWithBody(ctx, cluster, params, contentType, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseAlertAddReply(rsp)
+}
+
+// AlertAddWithResponse Test a new alert from every member, and add it.
+//
+// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+//
+// Corresponds with POST /clusters/{cluster}/alert.add (the `AlertAdd` operationId).
+func (c *ClientWithResponses) AlertAddWithResponse(ctx context.Context, cluster string, params *AlertAddParams, body AlertAddJSONRequestBody, reqEditors ...RequestEditorFn) (*AlertAddReply, error) {
+	rsp, err := c.AlertAdd(ctx, cluster, params, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseAlertAddReply(rsp)
+}
+
+// AlertListWithResponse List the alerts, without their secrets.
+//
+// Returns a wrapper object for the known response body format(s).
+//
+// Corresponds with GET /clusters/{cluster}/alert.list (the `AlertList` operationId).
+func (c *ClientWithResponses) AlertListWithResponse(ctx context.Context, cluster string, params *AlertListParams, reqEditors ...RequestEditorFn) (*AlertListReply, error) {
+	rsp, err := c.AlertList(ctx, cluster, params, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseAlertListReply(rsp)
+}
+
+// AlertRemoveWithBodyWithResponse Remove an alert.
+//
+// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
+//
+// Corresponds with POST /clusters/{cluster}/alert.remove (the `AlertRemove` operationId).
+func (c *ClientWithResponses) AlertRemoveWithBodyWithResponse(ctx context.Context, cluster string, params *AlertRemoveParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*AlertRemoveReply, error) {
+	rsp, err := c.AlertRemoveWithBody(ctx, cluster, params, contentType, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseAlertRemoveReply(rsp)
+}
+
+// AlertRemoveWithResponse Remove an alert.
+//
+// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+//
+// Corresponds with POST /clusters/{cluster}/alert.remove (the `AlertRemove` operationId).
+func (c *ClientWithResponses) AlertRemoveWithResponse(ctx context.Context, cluster string, params *AlertRemoveParams, body AlertRemoveJSONRequestBody, reqEditors ...RequestEditorFn) (*AlertRemoveReply, error) {
+	rsp, err := c.AlertRemove(ctx, cluster, params, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseAlertRemoveReply(rsp)
+}
+
+// AlertTestWithBodyWithResponse Send a test event to the alerts, from one node or from all members.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -29939,7 +31545,7 @@ func (c *ClientWithResponses) AlertTestWithBodyWithResponse(ctx context.Context,
 	return ParseAlertTestReply(rsp)
 }
 
-// AlertTestWithResponse Send a test event from one node to the alerts in its cluster.conf.
+// AlertTestWithResponse Send a test event to the alerts, from one node or from all members.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -30043,7 +31649,7 @@ func (c *ClientWithResponses) GetConfigWithPasswordsWithResponse(ctx context.Con
 	return ParseGetConfigWithPasswordsReply(rsp)
 }
 
-// ClusterArmWithResponse Fence and recover again.
+// ClusterArmWithResponse Turn maintenance mode off.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -30082,7 +31688,7 @@ func (c *ClientWithResponses) ClusterDestroyWithResponse(ctx context.Context, cl
 	return ParseClusterDestroyReply(rsp)
 }
 
-// ClusterDisarmWithBodyWithResponse Suspend fencing and recovery in the whole cluster.
+// ClusterDisarmWithBodyWithResponse Turn maintenance mode on, which suspends fencing and recovery in the whole cluster.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -30095,7 +31701,7 @@ func (c *ClientWithResponses) ClusterDisarmWithBodyWithResponse(ctx context.Cont
 	return ParseClusterDisarmReply(rsp)
 }
 
-// ClusterDisarmWithResponse Suspend fencing and recovery in the whole cluster.
+// ClusterDisarmWithResponse Turn maintenance mode on, which suspends fencing and recovery in the whole cluster.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -30147,7 +31753,7 @@ func (c *ClientWithResponses) ClusterInitWithResponse(ctx context.Context, clust
 	return ParseClusterInitReply(rsp)
 }
 
-// ClusterPlanWithResponse Say what would happen after an event, without doing it.
+// ClusterPlanWithResponse Show what would happen after an event, without doing it.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -30264,7 +31870,7 @@ func (c *ClientWithResponses) ClusterUnlockWithResponse(ctx context.Context, clu
 	return ParseClusterUnlockReply(rsp)
 }
 
-// ClusterWhyWithResponse Say why a service is where it is, or what has happened to a node.
+// ClusterWhyWithResponse Show why a service is where it is, or what has happened to a node.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -30277,7 +31883,7 @@ func (c *ClientWithResponses) ClusterWhyWithResponse(ctx context.Context, cluste
 	return ParseClusterWhyReply(rsp)
 }
 
-// ConfigApplyWithBodyWithResponse Make a cluster.conf the configuration of the running cluster, or check it.
+// ConfigApplyWithBodyWithResponse Apply a cluster.conf to the running cluster, or only check it.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -30290,7 +31896,7 @@ func (c *ClientWithResponses) ConfigApplyWithBodyWithResponse(ctx context.Contex
 	return ParseConfigApplyReply(rsp)
 }
 
-// ConfigApplyWithResponse Make a cluster.conf the configuration of the running cluster, or check it.
+// ConfigApplyWithResponse Apply a cluster.conf to the running cluster, or only check it.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -30329,7 +31935,7 @@ func (c *ClientWithResponses) ConfigHistoryWithResponse(ctx context.Context, clu
 	return ParseConfigHistoryReply(rsp)
 }
 
-// ConfigPlanWithBodyWithResponse Say what one node's running cluster makes of a cluster.conf, as ccs and cman_tool ask it.
+// ConfigPlanWithBodyWithResponse Check a cluster.conf against the running cluster on one node, for ccs and cman_tool.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -30342,7 +31948,7 @@ func (c *ClientWithResponses) ConfigPlanWithBodyWithResponse(ctx context.Context
 	return ParseConfigPlanReply(rsp)
 }
 
-// ConfigPlanWithResponse Say what one node's running cluster makes of a cluster.conf, as ccs and cman_tool ask it.
+// ConfigPlanWithResponse Check a cluster.conf against the running cluster on one node, for ccs and cman_tool.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -30446,7 +32052,7 @@ func (c *ClientWithResponses) DrillLastWithResponse(ctx context.Context, cluster
 	return ParseDrillLastReply(rsp)
 }
 
-// DrillPlanWithResponse Say what a drill would do.
+// DrillPlanWithResponse Show what a drill would do.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -30485,7 +32091,7 @@ func (c *ClientWithResponses) DrillRunWithResponse(ctx context.Context, cluster 
 	return ParseDrillRunReply(rsp)
 }
 
-// DrillStopWithResponse Have the drill finish its step and put its service back.
+// DrillStopWithResponse Stop the drill after its current step, and move its service back.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -30628,7 +32234,7 @@ func (c *ClientWithResponses) FenceListWithResponse(ctx context.Context, cluster
 	return ParseFenceListReply(rsp)
 }
 
-// FenceProofsWithResponse Say for each node whether its fencing is proven.
+// FenceProofsWithResponse Show for each node whether its fencing is proven.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -30641,7 +32247,7 @@ func (c *ClientWithResponses) FenceProofsWithResponse(ctx context.Context, clust
 	return ParseFenceProofsReply(rsp)
 }
 
-// FenceRemoveWithBodyWithResponse Remove a fence device, or take it from some nodes.
+// FenceRemoveWithBodyWithResponse Remove a fence device from all or some nodes.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -30654,7 +32260,7 @@ func (c *ClientWithResponses) FenceRemoveWithBodyWithResponse(ctx context.Contex
 	return ParseFenceRemoveReply(rsp)
 }
 
-// FenceRemoveWithResponse Remove a fence device, or take it from some nodes.
+// FenceRemoveWithResponse Remove a fence device from all or some nodes.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -30771,7 +32377,7 @@ func (c *ClientWithResponses) ListIncidentsWithResponse(ctx context.Context, clu
 	return ParseListIncidentsReply(rsp)
 }
 
-// KeyChangeWithBodyWithResponse Have all nodes switch to a new secret key, without a pause.
+// KeyChangeWithBodyWithResponse Switch all nodes to a new secret key, without downtime.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -30784,7 +32390,7 @@ func (c *ClientWithResponses) KeyChangeWithBodyWithResponse(ctx context.Context,
 	return ParseKeyChangeReply(rsp)
 }
 
-// KeyChangeWithResponse Have all nodes switch to a new secret key, without a pause.
+// KeyChangeWithResponse Switch all nodes to a new secret key, without downtime.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -30810,7 +32416,59 @@ func (c *ClientWithResponses) LogsGetWithResponse(ctx context.Context, cluster s
 	return ParseLogsGetReply(rsp)
 }
 
-// NodeDoctorWithResponse Say what is missing or wrong on a node.
+// MetricsDisableWithBodyWithResponse Stop serving metrics, and close their port.
+//
+// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
+//
+// Corresponds with POST /clusters/{cluster}/metrics.disable (the `MetricsDisable` operationId).
+func (c *ClientWithResponses) MetricsDisableWithBodyWithResponse(ctx context.Context, cluster string, params *MetricsDisableParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*MetricsDisableReply, error) {
+	rsp, err := c.MetricsDisableWithBody(ctx, cluster, params, contentType, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseMetricsDisableReply(rsp)
+}
+
+// MetricsDisableWithResponse Stop serving metrics, and close their port.
+//
+// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+//
+// Corresponds with POST /clusters/{cluster}/metrics.disable (the `MetricsDisable` operationId).
+func (c *ClientWithResponses) MetricsDisableWithResponse(ctx context.Context, cluster string, params *MetricsDisableParams, body MetricsDisableJSONRequestBody, reqEditors ...RequestEditorFn) (*MetricsDisableReply, error) {
+	rsp, err := c.MetricsDisable(ctx, cluster, params, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseMetricsDisableReply(rsp)
+}
+
+// MetricsEnableWithBodyWithResponse Make every node serve metrics for Prometheus, or change how it does.
+//
+// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
+//
+// Corresponds with POST /clusters/{cluster}/metrics.enable (the `MetricsEnable` operationId).
+func (c *ClientWithResponses) MetricsEnableWithBodyWithResponse(ctx context.Context, cluster string, params *MetricsEnableParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*MetricsEnableReply, error) {
+	rsp, err := c.MetricsEnableWithBody(ctx, cluster, params, contentType, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseMetricsEnableReply(rsp)
+}
+
+// MetricsEnableWithResponse Make every node serve metrics for Prometheus, or change how it does.
+//
+// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
+//
+// Corresponds with POST /clusters/{cluster}/metrics.enable (the `MetricsEnable` operationId).
+func (c *ClientWithResponses) MetricsEnableWithResponse(ctx context.Context, cluster string, params *MetricsEnableParams, body MetricsEnableJSONRequestBody, reqEditors ...RequestEditorFn) (*MetricsEnableReply, error) {
+	rsp, err := c.MetricsEnable(ctx, cluster, params, body, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseMetricsEnableReply(rsp)
+}
+
+// NodeDoctorWithResponse Show what is missing or wrong on a node.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -30875,7 +32533,7 @@ func (c *ClientWithResponses) NodeIdleWithResponse(ctx context.Context, cluster 
 	return ParseNodeIdleReply(rsp)
 }
 
-// NodeInviteWithBodyWithResponse Make a token with which one machine joins the cluster.
+// NodeInviteWithBodyWithResponse Create a token that lets one machine join the cluster.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -30888,7 +32546,7 @@ func (c *ClientWithResponses) NodeInviteWithBodyWithResponse(ctx context.Context
 	return ParseNodeInviteReply(rsp)
 }
 
-// NodeInviteWithResponse Make a token with which one machine joins the cluster.
+// NodeInviteWithResponse Create a token that lets one machine join the cluster.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -30901,7 +32559,7 @@ func (c *ClientWithResponses) NodeInviteWithResponse(ctx context.Context, cluste
 	return ParseNodeInviteReply(rsp)
 }
 
-// NodeJoinWithBodyWithResponse Make a machine a node of the cluster that has invited it.
+// NodeJoinWithBodyWithResponse Join a machine to the cluster that invited it.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -30914,7 +32572,7 @@ func (c *ClientWithResponses) NodeJoinWithBodyWithResponse(ctx context.Context, 
 	return ParseNodeJoinReply(rsp)
 }
 
-// NodeJoinWithResponse Make a machine a node of the cluster that has invited it.
+// NodeJoinWithResponse Join a machine to the cluster that invited it.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -30966,7 +32624,7 @@ func (c *ClientWithResponses) NodeRebootWithResponse(ctx context.Context, cluste
 	return ParseNodeRebootReply(rsp)
 }
 
-// NodeRemoveWithBodyWithResponse Take a node out of the cluster for good, and change the key.
+// NodeRemoveWithBodyWithResponse Remove a node from the cluster permanently, and change the key.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -30979,7 +32637,7 @@ func (c *ClientWithResponses) NodeRemoveWithBodyWithResponse(ctx context.Context
 	return ParseNodeRemoveReply(rsp)
 }
 
-// NodeRemoveWithResponse Take a node out of the cluster for good, and change the key.
+// NodeRemoveWithResponse Remove a node from the cluster permanently, and change the key.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31070,7 +32728,7 @@ func (c *ClientWithResponses) NodeRestartFencedWithResponse(ctx context.Context,
 	return ParseNodeRestartFencedReply(rsp)
 }
 
-// NodeRestartQdiskdWithBodyWithResponse Restart qdiskd on a node. The quorum disk does not vote there meanwhile.
+// NodeRestartQdiskdWithBodyWithResponse Restart qdiskd on a node. The quorum disk does not vote there in the meantime.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31083,7 +32741,7 @@ func (c *ClientWithResponses) NodeRestartQdiskdWithBodyWithResponse(ctx context.
 	return ParseNodeRestartQdiskdReply(rsp)
 }
 
-// NodeRestartQdiskdWithResponse Restart qdiskd on a node. The quorum disk does not vote there meanwhile.
+// NodeRestartQdiskdWithResponse Restart qdiskd on a node. The quorum disk does not vote there in the meantime.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31096,7 +32754,7 @@ func (c *ClientWithResponses) NodeRestartQdiskdWithResponse(ctx context.Context,
 	return ParseNodeRestartQdiskdReply(rsp)
 }
 
-// NodeRestoreFileWithBodyWithResponse Replace cluster.conf on a node by the one that it is running with.
+// NodeRestoreFileWithBodyWithResponse Replace cluster.conf on a node with the active configuration.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31109,7 +32767,7 @@ func (c *ClientWithResponses) NodeRestoreFileWithBodyWithResponse(ctx context.Co
 	return ParseNodeRestoreFileReply(rsp)
 }
 
-// NodeRestoreFileWithResponse Replace cluster.conf on a node by the one that it is running with.
+// NodeRestoreFileWithResponse Replace cluster.conf on a node with the active configuration.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31148,7 +32806,7 @@ func (c *ClientWithResponses) NodeSetWithResponse(ctx context.Context, cluster s
 	return ParseNodeSetReply(rsp)
 }
 
-// NodeStandbyWithBodyWithResponse Move all services away from a node and give it none, or end that.
+// NodeStandbyWithBodyWithResponse Put a node on standby, which moves its services away, or take it off standby.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31161,7 +32819,7 @@ func (c *ClientWithResponses) NodeStandbyWithBodyWithResponse(ctx context.Contex
 	return ParseNodeStandbyReply(rsp)
 }
 
-// NodeStandbyWithResponse Move all services away from a node and give it none, or end that.
+// NodeStandbyWithResponse Put a node on standby, which moves its services away, or take it off standby.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31174,7 +32832,7 @@ func (c *ClientWithResponses) NodeStandbyWithResponse(ctx context.Context, clust
 	return ParseNodeStandbyReply(rsp)
 }
 
-// NodeStartWithBodyWithResponse Start the cluster on a node, now and at each boot.
+// NodeStartWithBodyWithResponse Start the cluster on a node, now and at every boot.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31187,7 +32845,7 @@ func (c *ClientWithResponses) NodeStartWithBodyWithResponse(ctx context.Context,
 	return ParseNodeStartReply(rsp)
 }
 
-// NodeStartWithResponse Start the cluster on a node, now and at each boot.
+// NodeStartWithResponse Start the cluster on a node, now and at every boot.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31200,7 +32858,7 @@ func (c *ClientWithResponses) NodeStartWithResponse(ctx context.Context, cluster
 	return ParseNodeStartReply(rsp)
 }
 
-// NodeStartFencedWithBodyWithResponse Start fenced on a node, and have it join the fence domain.
+// NodeStartFencedWithBodyWithResponse Start fenced on a node, and join the fence domain.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31213,7 +32871,7 @@ func (c *ClientWithResponses) NodeStartFencedWithBodyWithResponse(ctx context.Co
 	return ParseNodeStartFencedReply(rsp)
 }
 
-// NodeStartFencedWithResponse Start fenced on a node, and have it join the fence domain.
+// NodeStartFencedWithResponse Start fenced on a node, and join the fence domain.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31447,7 +33105,7 @@ func (c *ClientWithResponses) OperationFollowWithResponse(ctx context.Context, c
 	return ParseOperationFollowReply(rsp)
 }
 
-// OperationInterruptWithBodyWithResponse Pass Ctrl-C on to the operation that one's own call has started.
+// OperationInterruptWithBodyWithResponse Pass Ctrl-C on to the operation that this client started.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31460,7 +33118,7 @@ func (c *ClientWithResponses) OperationInterruptWithBodyWithResponse(ctx context
 	return ParseOperationInterruptReply(rsp)
 }
 
-// OperationInterruptWithResponse Pass Ctrl-C on to the operation that one's own call has started.
+// OperationInterruptWithResponse Pass Ctrl-C on to the operation that this client started.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31603,7 +33261,7 @@ func (c *ClientWithResponses) DiscardPendingWithResponse(ctx context.Context, cl
 	return ParseDiscardPendingReply(rsp)
 }
 
-// PostgresHbaWithBodyWithResponse Change lines of pg_hba.conf on all copies of a database.
+// PostgresHbaWithBodyWithResponse Change lines of pg_hba.conf on all instances of a database.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31616,7 +33274,7 @@ func (c *ClientWithResponses) PostgresHbaWithBodyWithResponse(ctx context.Contex
 	return ParsePostgresHbaReply(rsp)
 }
 
-// PostgresHbaWithResponse Change lines of pg_hba.conf on all copies of a database.
+// PostgresHbaWithResponse Change lines of pg_hba.conf on all instances of a database.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31655,7 +33313,7 @@ func (c *ClientWithResponses) PostgresRebuildWithResponse(ctx context.Context, c
 	return ParsePostgresRebuildReply(rsp)
 }
 
-// PostgresSetWithBodyWithResponse Change settings on all copies of a database.
+// PostgresSetWithBodyWithResponse Change settings on all instances of a database.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31668,7 +33326,7 @@ func (c *ClientWithResponses) PostgresSetWithBodyWithResponse(ctx context.Contex
 	return ParsePostgresSetReply(rsp)
 }
 
-// PostgresSetWithResponse Change settings on all copies of a database.
+// PostgresSetWithResponse Change settings on all instances of a database.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31681,7 +33339,7 @@ func (c *ClientWithResponses) PostgresSetWithResponse(ctx context.Context, clust
 	return ParsePostgresSetReply(rsp)
 }
 
-// PostgresShowWithResponse List the settings and the lines of pg_hba.conf that all copies of a database share.
+// PostgresShowWithResponse List the settings and the lines of pg_hba.conf that all instances of a database share.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -31694,7 +33352,7 @@ func (c *ClientWithResponses) PostgresShowWithResponse(ctx context.Context, clus
 	return ParsePostgresShowReply(rsp)
 }
 
-// QdeviceRemoveWithBodyWithResponse Go on without the quorum device.
+// QdeviceRemoveWithBodyWithResponse Remove the quorum device.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31707,7 +33365,7 @@ func (c *ClientWithResponses) QdeviceRemoveWithBodyWithResponse(ctx context.Cont
 	return ParseQdeviceRemoveReply(rsp)
 }
 
-// QdeviceRemoveWithResponse Go on without the quorum device.
+// QdeviceRemoveWithResponse Remove the quorum device.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31720,7 +33378,7 @@ func (c *ClientWithResponses) QdeviceRemoveWithResponse(ctx context.Context, clu
 	return ParseQdeviceRemoveReply(rsp)
 }
 
-// QdeviceStatusWithResponse Say which members have the votes of the quorum device, and try the connection.
+// QdeviceStatusWithResponse Show which members have the votes of the quorum device, and try the connection.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -31733,7 +33391,7 @@ func (c *ClientWithResponses) QdeviceStatusWithResponse(ctx context.Context, clu
 	return ParseQdeviceStatusReply(rsp)
 }
 
-// QdiskRemoveWithBodyWithResponse Go on without the quorum disk and its fence method.
+// QdiskRemoveWithBodyWithResponse Remove the quorum disk and its fence method.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31746,7 +33404,7 @@ func (c *ClientWithResponses) QdiskRemoveWithBodyWithResponse(ctx context.Contex
 	return ParseQdiskRemoveReply(rsp)
 }
 
-// QdiskRemoveWithResponse Go on without the quorum disk and its fence method.
+// QdiskRemoveWithResponse Remove the quorum disk and its fence method.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31759,7 +33417,7 @@ func (c *ClientWithResponses) QdiskRemoveWithResponse(ctx context.Context, clust
 	return ParseQdiskRemoveReply(rsp)
 }
 
-// QdiskStatusWithResponse Say which nodes have the votes of the quorum disk, and can be fenced through it.
+// QdiskStatusWithResponse Show which nodes have the votes of the quorum disk, and can be fenced through it.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -31798,7 +33456,7 @@ func (c *ClientWithResponses) RemoveClusterWithResponse(ctx context.Context, clu
 	return ParseRemoveClusterReply(rsp)
 }
 
-// ReportMakeWithResponse Make the support report of a node. report.read gets it from the same node.
+// ReportMakeWithResponse Create the support report of a node. report.read gets it from the same node.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -31863,7 +33521,7 @@ func (c *ClientWithResponses) ResourceAgentsWithResponse(ctx context.Context, cl
 	return ParseResourceAgentsReply(rsp)
 }
 
-// ResourceDefaultsWithResponse Say where a node's distribution keeps the files of servers.
+// ResourceDefaultsWithResponse Show where a node's distribution keeps the files of servers.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -31874,6 +33532,19 @@ func (c *ClientWithResponses) ResourceDefaultsWithResponse(ctx context.Context, 
 		return nil, err
 	}
 	return ParseResourceDefaultsReply(rsp)
+}
+
+// ResourceTypesWithResponse List the resource types for which a node has an agent.
+//
+// Returns a wrapper object for the known response body format(s).
+//
+// Corresponds with GET /clusters/{cluster}/resource.types (the `ResourceTypes` operationId).
+func (c *ClientWithResponses) ResourceTypesWithResponse(ctx context.Context, cluster string, params *ResourceTypesParams, reqEditors ...RequestEditorFn) (*ResourceTypesReply, error) {
+	rsp, err := c.ResourceTypes(ctx, cluster, params, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseResourceTypesReply(rsp)
 }
 
 // RestoreRevisionWithResponse Make an old version the pending change.
@@ -31928,7 +33599,7 @@ func (c *ClientWithResponses) SecretRemoveWithResponse(ctx context.Context, clus
 	return ParseSecretRemoveReply(rsp)
 }
 
-// SecretSetWithBodyWithResponse Give a named secret to all members.
+// SecretSetWithBodyWithResponse Distribute a named secret to all members.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31941,7 +33612,7 @@ func (c *ClientWithResponses) SecretSetWithBodyWithResponse(ctx context.Context,
 	return ParseSecretSetReply(rsp)
 }
 
-// SecretSetWithResponse Give a named secret to all members.
+// SecretSetWithResponse Distribute a named secret to all members.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31954,7 +33625,7 @@ func (c *ClientWithResponses) SecretSetWithResponse(ctx context.Context, cluster
 	return ParseSecretSetReply(rsp)
 }
 
-// ServiceAddWithBodyWithResponse Check a new service on all nodes, add it, and wait until it runs.
+// ServiceAddWithBodyWithResponse Check a new service on all nodes, add it, and wait until it is running.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31967,7 +33638,7 @@ func (c *ClientWithResponses) ServiceAddWithBodyWithResponse(ctx context.Context
 	return ParseServiceAddReply(rsp)
 }
 
-// ServiceAddWithResponse Check a new service on all nodes, add it, and wait until it runs.
+// ServiceAddWithResponse Check a new service on all nodes, add it, and wait until it is running.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31980,7 +33651,7 @@ func (c *ClientWithResponses) ServiceAddWithResponse(ctx context.Context, cluste
 	return ParseServiceAddReply(rsp)
 }
 
-// ServiceFreezeWithBodyWithResponse Leave a service as it is, for work by hand.
+// ServiceFreezeWithBodyWithResponse Freeze a service: the cluster stops managing it, so that you can work on it.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -31993,7 +33664,7 @@ func (c *ClientWithResponses) ServiceFreezeWithBodyWithResponse(ctx context.Cont
 	return ParseServiceFreezeReply(rsp)
 }
 
-// ServiceFreezeWithResponse Leave a service as it is, for work by hand.
+// ServiceFreezeWithResponse Freeze a service: the cluster stops managing it, so that you can work on it.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32045,7 +33716,20 @@ func (c *ClientWithResponses) ServiceMoveWithResponse(ctx context.Context, clust
 	return ParseServiceMoveReply(rsp)
 }
 
-// ServicePromoteWithBodyWithResponse Name the primary of a service when no copy is known to have all data.
+// ServiceOutputWithResponse Get the last log lines of a service's application.
+//
+// Returns a wrapper object for the known response body format(s).
+//
+// Corresponds with GET /clusters/{cluster}/service.output (the `ServiceOutput` operationId).
+func (c *ClientWithResponses) ServiceOutputWithResponse(ctx context.Context, cluster string, params *ServiceOutputParams, reqEditors ...RequestEditorFn) (*ServiceOutputReply, error) {
+	rsp, err := c.ServiceOutput(ctx, cluster, params, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseServiceOutputReply(rsp)
+}
+
+// ServicePromoteWithBodyWithResponse Name the primary of a service when no instance is known to have all data.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32058,7 +33742,7 @@ func (c *ClientWithResponses) ServicePromoteWithBodyWithResponse(ctx context.Con
 	return ParseServicePromoteReply(rsp)
 }
 
-// ServicePromoteWithResponse Name the primary of a service when no copy is known to have all data.
+// ServicePromoteWithResponse Name the primary of a service when no instance is known to have all data.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32084,7 +33768,7 @@ func (c *ClientWithResponses) ServiceProposeCheckWithResponse(ctx context.Contex
 	return ParseServiceProposeCheckReply(rsp)
 }
 
-// ServiceRefreshWithBodyWithResponse Look on all nodes where a service is running.
+// ServiceRefreshWithBodyWithResponse Probe all nodes to find where a service is running.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32097,7 +33781,7 @@ func (c *ClientWithResponses) ServiceRefreshWithBodyWithResponse(ctx context.Con
 	return ParseServiceRefreshReply(rsp)
 }
 
-// ServiceRefreshWithResponse Look on all nodes where a service is running.
+// ServiceRefreshWithResponse Probe all nodes to find where a service is running.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32110,7 +33794,7 @@ func (c *ClientWithResponses) ServiceRefreshWithResponse(ctx context.Context, cl
 	return ParseServiceRefreshReply(rsp)
 }
 
-// ServiceRefreshAllWithBodyWithResponse Look on all nodes where each service is running.
+// ServiceRefreshAllWithBodyWithResponse Probe all nodes to find where each service is running.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32123,7 +33807,7 @@ func (c *ClientWithResponses) ServiceRefreshAllWithBodyWithResponse(ctx context.
 	return ParseServiceRefreshAllReply(rsp)
 }
 
-// ServiceRefreshAllWithResponse Look on all nodes where each service is running.
+// ServiceRefreshAllWithResponse Probe all nodes to find where each service is running.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32136,7 +33820,7 @@ func (c *ClientWithResponses) ServiceRefreshAllWithResponse(ctx context.Context,
 	return ParseServiceRefreshAllReply(rsp)
 }
 
-// ServiceRemoveWithBodyWithResponse Stop a service, and take it out of the configuration.
+// ServiceRemoveWithBodyWithResponse Stop a service, and remove it from the configuration.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32149,7 +33833,7 @@ func (c *ClientWithResponses) ServiceRemoveWithBodyWithResponse(ctx context.Cont
 	return ParseServiceRemoveReply(rsp)
 }
 
-// ServiceRemoveWithResponse Stop a service, and take it out of the configuration.
+// ServiceRemoveWithResponse Stop a service, and remove it from the configuration.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32188,7 +33872,7 @@ func (c *ClientWithResponses) ServiceRestartWithResponse(ctx context.Context, cl
 	return ParseServiceRestartReply(rsp)
 }
 
-// ServiceSetWithBodyWithResponse Change a service, and wait until it runs again.
+// ServiceSetWithBodyWithResponse Change a service, and wait until it is running again.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32201,7 +33885,7 @@ func (c *ClientWithResponses) ServiceSetWithBodyWithResponse(ctx context.Context
 	return ParseServiceSetReply(rsp)
 }
 
-// ServiceSetWithResponse Change a service, and wait until it runs again.
+// ServiceSetWithResponse Change a service, and wait until it is running again.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32279,7 +33963,7 @@ func (c *ClientWithResponses) ServiceStopWithResponse(ctx context.Context, clust
 	return ParseServiceStopReply(rsp)
 }
 
-// ServiceThawWithBodyWithResponse Look after a frozen service again.
+// ServiceThawWithBodyWithResponse Resume managing a frozen service.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32292,7 +33976,7 @@ func (c *ClientWithResponses) ServiceThawWithBodyWithResponse(ctx context.Contex
 	return ParseServiceThawReply(rsp)
 }
 
-// ServiceThawWithResponse Look after a frozen service again.
+// ServiceThawWithResponse Resume managing a frozen service.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32305,7 +33989,7 @@ func (c *ClientWithResponses) ServiceThawWithResponse(ctx context.Context, clust
 	return ParseServiceThawReply(rsp)
 }
 
-// RetrySetupWithBodyWithResponse Go on with setups that have failed.
+// RetrySetupWithBodyWithResponse Retry the failed setups.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32318,7 +34002,7 @@ func (c *ClientWithResponses) RetrySetupWithBodyWithResponse(ctx context.Context
 	return ParseRetrySetupReply(rsp)
 }
 
-// RetrySetupWithResponse Go on with setups that have failed.
+// RetrySetupWithResponse Retry the failed setups.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32331,7 +34015,7 @@ func (c *ClientWithResponses) RetrySetupWithResponse(ctx context.Context, cluste
 	return ParseRetrySetupReply(rsp)
 }
 
-// ListTasksWithResponse List the tasks that run or have failed.
+// ListTasksWithResponse List the running and failed tasks.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -32370,7 +34054,7 @@ func (c *ClientWithResponses) DismissTaskWithResponse(ctx context.Context, clust
 	return ParseDismissTaskReply(rsp)
 }
 
-// TrustExchangeWithBodyWithResponse Give revocations to one node.
+// TrustExchangeWithBodyWithResponse Send revocations to one node.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32383,7 +34067,7 @@ func (c *ClientWithResponses) TrustExchangeWithBodyWithResponse(ctx context.Cont
 	return ParseTrustExchangeReply(rsp)
 }
 
-// TrustExchangeWithResponse Give revocations to one node.
+// TrustExchangeWithResponse Send revocations to one node.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32396,7 +34080,7 @@ func (c *ClientWithResponses) TrustExchangeWithResponse(ctx context.Context, clu
 	return ParseTrustExchangeReply(rsp)
 }
 
-// TrustListWithResponse List whom the members trust.
+// TrustListWithResponse List the clients and keys that the members trust.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -32409,7 +34093,7 @@ func (c *ClientWithResponses) TrustListWithResponse(ctx context.Context, cluster
 	return ParseTrustListReply(rsp)
 }
 
-// TrustRecordsWithResponse List whom one node trusts.
+// TrustRecordsWithResponse List the clients that one node trusts.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -32422,7 +34106,7 @@ func (c *ClientWithResponses) TrustRecordsWithResponse(ctx context.Context, clus
 	return ParseTrustRecordsReply(rsp)
 }
 
-// TrustRevokeWithBodyWithResponse End trusts on all members, or all trust in nodes that were removed.
+// TrustRevokeWithBodyWithResponse Revoke trusted clients or removed nodes on all members.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32435,7 +34119,7 @@ func (c *ClientWithResponses) TrustRevokeWithBodyWithResponse(ctx context.Contex
 	return ParseTrustRevokeReply(rsp)
 }
 
-// TrustRevokeWithResponse End trusts on all members, or all trust in nodes that were removed.
+// TrustRevokeWithResponse Revoke trusted clients or removed nodes on all members.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32487,7 +34171,7 @@ func (c *ClientWithResponses) TrustWipeWithResponse(ctx context.Context, cluster
 	return ParseTrustWipeReply(rsp)
 }
 
-// ListTrustsWithResponse List who has power over the nodes.
+// ListTrustsWithResponse List the clients that the nodes trust.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -32500,7 +34184,7 @@ func (c *ClientWithResponses) ListTrustsWithResponse(ctx context.Context, cluste
 	return ParseListTrustsReply(rsp)
 }
 
-// RevokeTrustWithBodyWithResponse End a trust on all nodes.
+// RevokeTrustWithBodyWithResponse Revoke a trusted client on all nodes.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32513,7 +34197,7 @@ func (c *ClientWithResponses) RevokeTrustWithBodyWithResponse(ctx context.Contex
 	return ParseRevokeTrustReply(rsp)
 }
 
-// RevokeTrustWithResponse End a trust on all nodes.
+// RevokeTrustWithResponse Revoke a trusted client on all nodes.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32552,7 +34236,7 @@ func (c *ClientWithResponses) AddGroupWithResponse(ctx context.Context, body Add
 	return ParseAddGroupReply(rsp)
 }
 
-// ImportClusterWithBodyWithResponse Add a cluster that exists.
+// ImportClusterWithBodyWithResponse Add an existing cluster.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32565,7 +34249,7 @@ func (c *ClientWithResponses) ImportClusterWithBodyWithResponse(ctx context.Cont
 	return ParseImportClusterReply(rsp)
 }
 
-// ImportClusterWithResponse Add a cluster that exists.
+// ImportClusterWithResponse Add an existing cluster.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32656,7 +34340,7 @@ func (c *ClientWithResponses) ListTokensWithResponse(ctx context.Context, reqEdi
 	return ParseListTokensReply(rsp)
 }
 
-// AddTokenWithBodyWithResponse Make a token that ends with this one.
+// AddTokenWithBodyWithResponse Create a token that expires with this one.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -32669,7 +34353,7 @@ func (c *ClientWithResponses) AddTokenWithBodyWithResponse(ctx context.Context, 
 	return ParseAddTokenReply(rsp)
 }
 
-// AddTokenWithResponse Make a token that ends with this one.
+// AddTokenWithResponse Create a token that expires with this one.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -33016,6 +34700,105 @@ func ParseCreateClusterReply(rsp *http.Response) (*CreateClusterReply, error) {
 	return response, nil
 }
 
+// ParseAlertAddReply parses an HTTP response from a AlertAddWithResponse call
+func ParseAlertAddReply(rsp *http.Response) (*AlertAddReply, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &AlertAddReply{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest MonitoringAlertResult
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Failure
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSONDefault = &dest
+
+	}
+
+	return response, nil
+}
+
+// ParseAlertListReply parses an HTTP response from a AlertListWithResponse call
+func ParseAlertListReply(rsp *http.Response) (*AlertListReply, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &AlertListReply{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest []MonitoringAlertInfo
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Failure
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSONDefault = &dest
+
+	}
+
+	return response, nil
+}
+
+// ParseAlertRemoveReply parses an HTTP response from a AlertRemoveWithResponse call
+func ParseAlertRemoveReply(rsp *http.Response) (*AlertRemoveReply, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &AlertRemoveReply{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest Change
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Failure
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSONDefault = &dest
+
+	}
+
+	return response, nil
+}
+
 // ParseAlertTestReply parses an HTTP response from a AlertTestWithResponse call
 func ParseAlertTestReply(rsp *http.Response) (*AlertTestReply, error) {
 	bodyBytes, err := io.ReadAll(rsp.Body)
@@ -33031,7 +34814,7 @@ func ParseAlertTestReply(rsp *http.Response) (*AlertTestReply, error) {
 
 	switch {
 	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
-		var dest []OperateDelivery
+		var dest []MonitoringDelivery
 		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
 			return nil, err
 		}
@@ -34491,6 +36274,72 @@ func ParseLogsGetReply(rsp *http.Response) (*LogsGetReply, error) {
 	switch {
 	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
 		var dest LogsReport
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Failure
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSONDefault = &dest
+
+	}
+
+	return response, nil
+}
+
+// ParseMetricsDisableReply parses an HTTP response from a MetricsDisableWithResponse call
+func ParseMetricsDisableReply(rsp *http.Response) (*MetricsDisableReply, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &MetricsDisableReply{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest Change
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Failure
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSONDefault = &dest
+
+	}
+
+	return response, nil
+}
+
+// ParseMetricsEnableReply parses an HTTP response from a MetricsEnableWithResponse call
+func ParseMetricsEnableReply(rsp *http.Response) (*MetricsEnableReply, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &MetricsEnableReply{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest MonitoringMetricsResult
 		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
 			return nil, err
 		}
@@ -36193,6 +38042,39 @@ func ParseResourceDefaultsReply(rsp *http.Response) (*ResourceDefaultsReply, err
 	return response, nil
 }
 
+// ParseResourceTypesReply parses an HTTP response from a ResourceTypesWithResponse call
+func ParseResourceTypesReply(rsp *http.Response) (*ResourceTypesReply, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &ResourceTypesReply{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest []string
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Failure
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSONDefault = &dest
+
+	}
+
+	return response, nil
+}
+
 // ParseRestoreRevisionReply parses an HTTP response from a RestoreRevisionWithResponse call
 func ParseRestoreRevisionReply(rsp *http.Response) (*RestoreRevisionReply, error) {
 	bodyBytes, err := io.ReadAll(rsp.Body)
@@ -36447,6 +38329,39 @@ func ParseServiceMoveReply(rsp *http.Response) (*ServiceMoveReply, error) {
 	switch {
 	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
 		var dest ServiceResult
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Failure
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSONDefault = &dest
+
+	}
+
+	return response, nil
+}
+
+// ParseServiceOutputReply parses an HTTP response from a ServiceOutputWithResponse call
+func ParseServiceOutputReply(rsp *http.Response) (*ServiceOutputReply, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &ServiceOutputReply{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest ServiceOutput
 		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
 			return nil, err
 		}
