@@ -44,7 +44,7 @@ func TestReports(t *testing.T) {
 		t.Fatal("the alert works")
 	}
 	b.Write("etc/cluster/cluster.conf", strings.Replace(conf, `version="1"`, `version="2"`, 1))
-	shows("the last attempt of b to send alert mail failed: " + alert + " ended with status 1: no mail")
+	shows("the last attempt of b to send alert mail failed: " + alert + " exited with status 1: no mail")
 	shows("cluster.conf on b has version 2, which is not active")
 
 	b.Write("alert", "#!/bin/sh\n")
@@ -54,7 +54,7 @@ func TestReports(t *testing.T) {
 	cmdtest.Eventually(t, func() error {
 		out, _ := a.Command("haobox", "status").Output() // it fails for the quorum disk
 		text := string(out)
-		if !strings.Contains(text, "vote on b") || strings.Contains(text, "last attempt") ||
+		if !strings.Contains(text, "voting on b") || strings.Contains(text, "last attempt") ||
 			strings.Contains(text, "not active") {
 			return fmt.Errorf("the repairs are not shown:\n%s", out)
 		}

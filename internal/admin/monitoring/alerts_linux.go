@@ -259,6 +259,10 @@ func (h Handlers) TestAlerts(ctx context.Context, in AlertTest) (all []Delivery,
 func (h Handlers) testOthers(ctx context.Context, conf *config.Config, name string, own []Delivery) (all []Delivery) {
 	c := h.peers(conf)
 	for _, r := range withoutOffline(ctx, peer.CallMembers(ctx, c, c.Others(ctx), TestAlerts, AlertTest{Name: name})) {
+		if errors.Is(r.Err, localnode.ErrNoSecret) { // The nodes cannot call each other, but their alerts may work.
+			rpc.Progress(ctx, fmt.Sprintf("warning: %s was not tested, because %v", r.Node, r.Err))
+			continue
+		}
 		all = append(all, r.Out...)
 		if len(r.Out) == 0 {
 			for _, d := range own {
