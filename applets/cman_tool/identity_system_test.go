@@ -56,7 +56,7 @@ func TestIdentity(t *testing.T) {
 	must("mount -t tmpfs tmpfs /var/log; mkdir /var/log/corosync; cp sample /etc/corosync/corosync.conf; "+
 		"corosync && echo runs", "runs")
 	soon("@haobox status", "it is running its package's sample cluster")
-	must("@haobox security key --force", "made /etc/corosync/authkey")
+	must("@haobox security key --force", "created /etc/corosync/authkey")
 	must("@cman_tool join && @cman_tool status", "Cluster Name: lab")
 	must("@cman_tool leave && rm -r /run/haobox && echo done", "done")
 

@@ -99,7 +99,8 @@ func TestIP_Takeover(t *testing.T) {
 
 			// The second node does not take it while the first has it.
 			two.want(agents.Generic, "start", addr)
-			if !strings.Contains(two.env.Stdout.String(), "address collision "+tc.text+": "+lab.HW("n1", "eth0")) {
+			collision := "address collision " + tc.text + ": in use by " + lab.HW("n1", "eth0")
+			if !strings.Contains(two.env.Stdout.String(), collision) {
 				t.Errorf("no collision in:\n%s", two.env.Stdout)
 			}
 			two.want(agents.NotRunning, "status", addr)
