@@ -85,5 +85,5 @@ func TestIdentity(t *testing.T) {
 	stopFenced()
 	fenced()
 	soon(works, "works")
-	soon("cat fenced.log", "although node n3 (id 3) is only in cluster.conf")
+	soon("cat fenced.log", "in progress: node n3 (id 3) is only in cluster.conf")
 }
