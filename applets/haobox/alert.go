@@ -130,7 +130,7 @@ func (ac alertCommands) list(c *cli.Context) error {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", a.Name, cmp.Or(a.Program, "webhook"),
 			cmp.Or(strings.Join(a.Events, ","), "all"), cmp.Or(strings.Join(a.Secrets, ","), "-"))
 	}
-	table.Flush()
+	_ = table.Flush() // It writes to memory.
 	return ac.result(c, all, text.String())
 }
 
