@@ -21,6 +21,8 @@ func (q question) reach(left group) (reached bool, condition string) {
 		return true, "the disk is at a third site"
 	case at == "":
 		return true, "the quorum device is at a third site"
+	case q.sparesArbiter:
+		return true, ""
 	case e.Kind == LinkLoss && left[0].Site == e.Name:
 		return at == e.Name || !q.isSite(at), ""
 	}

@@ -11,7 +11,7 @@ import "slices"
 // Ask says what would follow from an event. Where several outcomes are possible, it describes the worst.
 func Ask(c Cluster, e Event) Answer {
 	hit := c.members().where(func(n Node) bool { return slices.Contains(e.Nodes, n.Name) })
-	q := question{c, e}
+	q := question{Cluster: c, event: e}
 	var a Answer
 	switch {
 	case len(hit) == 0:
@@ -53,6 +53,8 @@ func Departures(c Cluster, events ...Event) (all []Departure) {
 type question struct {
 	Cluster
 	event Event
+	// sparesArbiter says that both sides of a cut still reach the Arbiter, wherever it is.
+	sparesArbiter bool
 }
 
 // others returns the members that are not in a group.
@@ -135,8 +137,15 @@ func (q question) loseHost(guests group) (a Answer) {
 // cut judges a split between some members and the others. The side that keeps quorum has to fence the other one.
 func (q question) cut(side group) Answer {
 	var outcomes []Answer
-	for _, winner := range q.winners(side, q.others(side)) {
-		outcomes = append(outcomes, q.lose(q.others(winner)))
+	judged := map[string]bool{}
+	// A cut may spare the path to an Arbiter in one of the sites, so that the other site can win too.
+	for _, q.sparesArbiter = range []bool{false, true} {
+		for _, winner := range q.winners(side, q.others(side)) {
+			if !judged[winner[0].Name] {
+				judged[winner[0].Name] = true
+				outcomes = append(outcomes, q.lose(q.others(winner)))
+			}
+		}
 	}
 	a := worst(outcomes)
 	a.EitherSide = len(outcomes) > 1
