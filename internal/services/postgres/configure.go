@@ -171,7 +171,7 @@ recovery_min_apply_delay = 0
 `+targetsOff+`recovery_target_timeline = 'latest'
 primary_conninfo = %s
 primary_slot_name = '%s'
-include_if_exists 'logical'
+include_if_exists '`+slotSyncSwitch+`'
 %s`, cf.call.Instance(), confQuote(cf.call.Env.FS.Path(cf.dir.config())), confQuote(cf.call.Env.FS.Path(cf.data)),
 		confQuote(cf.call.Env.FS.Path(cf.pidFile())), confQuote(cf.call.Param("port")), confQuote(set.conninfo), slot,
 		standbysLine(set.standbys)), 0o644)

@@ -40,10 +40,14 @@ func awaitedSlot(standbys string) string {
 	return ""
 }
 
+// slotSyncSwitch is the file that useSlotSync writes. It must not be called "logical": after a rollback, release 0.2.0
+// would take it for a sign that the server has the settings of PostgreSQL 17.
+const slotSyncSwitch = "slot-sync-switch.conf"
+
 // useSlotSync says whether the server is to read slotSyncFile. That has a file of its own, because an inspection may
 // outlive its action, and so must never write the file that names the synchronous standby.
 func (cf settings) useSlotSync(on bool) (changed bool, err error) {
-	file, text := cf.run+"/logical", "# The server has no logical slots to synchronize.\n"
+	file, text := cf.run+"/"+slotSyncSwitch, "# The server has no logical slots to synchronize.\n"
 	if on {
 		text = "include '" + slotSyncFile + "'\n"
 	}
