@@ -297,6 +297,8 @@ func (w *world) observe() {
 	for _, s := range w.services {
 		if w.cfg.hasDefects() {
 			w.check.observeClients(s)
+		} else {
+			s.clients.servedOn = 0 // A story can repair its defects.
 		}
 		var at cluster.NodeID
 		for _, h := range w.hosts {

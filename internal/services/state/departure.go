@@ -18,7 +18,7 @@ import (
 // that is about services. What cannot be played is a gap.
 func (s *State) Depart(d whatif.Departure, now int64) whatif.Forecast {
 	f := s.departInOrder(d, now, playOrder{})
-	for _, order := range s.otherOrders(d) {
+	for _, order := range s.variants(d) {
 		other := s.departInOrder(d, now, order)
 		if len(f.Gaps) == 0 && len(other.Gaps) > 0 {
 			f = other
@@ -40,6 +40,22 @@ type playOrder struct {
 	early       earlyEnd
 	// slowest names a service whose tasks end only when there are no others.
 	slowest string
+	// trusting lets a start succeed on a node where the service has failed before.
+	trusting bool
+}
+
+// variants returns the ways in which a departure may go, besides that of the zero playOrder. A start where a service
+// has failed before may end either way, and its success can displace another service.
+func (s *State) variants(d whatif.Departure) []playOrder {
+	all := s.otherOrders(d)
+	if !slices.ContainsFunc(s.OrderedRecords(), func(r *Record) bool { return len(r.Suspects) > 0 }) {
+		return all
+	}
+	for _, order := range append([]playOrder{{}}, all...) {
+		order.trusting = true
+		all = append(all, order)
+	}
+	return all
 }
 
 // earlyEnd says whether the tasks that the survivors are working on end before the state learns of a failure.
@@ -97,7 +113,7 @@ func (s *State) departInOrder(d whatif.Departure, now int64, order playOrder) wh
 	if err != nil {
 		return unknownForecast(err)
 	}
-	run.order, run.distrustful = order, true
+	run.order, run.distrustful = order, !order.trusting
 	var nodes []*Node
 	for _, name := range d.Nodes {
 		if n := run.st.NodeNamed(name); n != nil {
