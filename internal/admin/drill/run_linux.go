@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/runner"
@@ -139,7 +140,11 @@ func clientText(c *api.DrillClient) string {
 	if c == nil {
 		return ""
 	}
-	return fmt.Sprintf(" The client saw an outage of %s, and lost %d of %d requests.", c.Outage(), c.Lost, c.Requests)
+	text := fmt.Sprintf(" The client saw an outage of %s, and lost %d of %d requests.", c.Outage(), c.Lost, c.Requests)
+	if strings.HasPrefix(c.URL, "tcp:") {
+		text += " It only opened connections, so queries and commits may have waited longer."
+	}
+	return text
 }
 
 // record gives all nodes the result of a step, unless that is unknown. It returns what ends the drill.
