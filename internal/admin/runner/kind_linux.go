@@ -126,6 +126,9 @@ func (t lockedView) attempt(ctx context.Context, o api.Operation) api.Operation 
 	origin := rpc.OriginOf(ctx)
 	o = nextTerm(o, t.local)
 	o.By = api.CallerOf(origin).On(cmp.Or(t.local, "this machine"))
+	if origin.Guest.IsValid() { // A machine that joins has no known user.
+		o.By = "the machine at " + origin.Guest.Addr().Unmap().String()
+	}
 	o.State, o.Attempt, o.Call, o.Fault, o.Halt, o.Takeovers = api.OperationRunning, o.Attempt+1, origin.Call, "", 0, 0
 	return o
 }
