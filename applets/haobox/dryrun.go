@@ -14,6 +14,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/lifecycle"
 	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -37,6 +38,17 @@ func withDryRun(dry cli.ActionFunc, command *cli.Command) *cli.Command {
 // forecast returns a dry run that is "haobox plan EVENT OPERANDS", for between least and most operands.
 func (cn connection) forecast(event string, least, most int) cli.ActionFunc {
 	return action(least, most, func(c *cli.Context) error {
+		return cn.printForecast(c, append([]string{event}, c.Args().Slice()...)...)
+	})
+}
+
+// forecastAction is forecast for a command that acts on a service. It first makes the checks of that command.
+func (cn connection) forecastAction(event string, most int) cli.ActionFunc {
+	return action(1, most, func(c *cli.Context) error {
+		in := service.Action{Name: serviceName(c), Verb: c.Command.Name, Node: c.Args().Get(1)}
+		if _, err := call(c, cn, service.CheckAction, in); err != nil {
+			return err
+		}
 		return cn.printForecast(c, append([]string{event}, c.Args().Slice()...)...)
 	})
 }
@@ -129,7 +141,8 @@ func (cn connection) withDeclinedRun(command *cli.Command) *cli.Command {
 		c.Context = context.WithValue(c.Context, declineKey{}, true)
 		err := act(c)
 		if declined, ok := errors.AsType[declinedError](err); ok {
-			return cn.printDryRun(c, declined.Plan)
+			lines := strings.Split(declined.Text, "\n") // The last one is the question itself.
+			return cn.printDryRun(c, slices.Concat(declined.Plan, lines[:len(lines)-1]))
 		}
 		return err
 	}, command)

@@ -12,10 +12,10 @@ func (pc postgresCommands) postgres() *cli.Command {
 		Subcommands: []*cli.Command{
 			// Sorted by name.
 			pc.remote(pc.postgresHBA()),
-			pc.remote(pc.postgresRebuild()),
+			pc.remote(pc.withDeclinedRun(pc.postgresRebuild())),
 			pc.postgresRestore(),
 			pc.remote(pc.postgresSet()),
-			pc.postgresUpgrade(),
+			pc.withDeclinedRun(pc.postgresUpgrade()),
 		},
 	}
 }

@@ -36,27 +36,27 @@ func (sc serviceCommands) service() *cli.Command {
 				Action: action(0, 0, sc.listServices)},
 			{Name: "show", Usage: "show the state, settings and resources of a service", ArgsUsage: "NAME",
 				Flags: []cli.Flag{jsonFlag()}, Action: action(1, 1, sc.showService)},
-			withDryRun(sc.forecast("start", 1, 2), &cli.Command{
+			withDryRun(sc.forecastAction("start", 2), &cli.Command{
 				Name: "start", Usage: "start a stopped or failed service", ArgsUsage: "NAME [NODE]",
 				Description: "If the service has failed, this asks for confirmation, " +
 					"and tries to stop it cleanly before starting it.",
 				Flags:  serviceFlags("start a failed service even if it still cannot be stopped cleanly"),
 				Action: sc.place(service.Start),
 			}),
-			withDryRun(sc.forecast("disable", 1, 1), &cli.Command{
+			withDryRun(sc.forecastAction("disable", 1), &cli.Command{
 				Name: "stop", Usage: "stop a service, and keep it stopped", ArgsUsage: "NAME",
 				Description: `It stays stopped until "haobox service start", even if all nodes restart.`,
 				Flags:       serviceFlags("if the stop fails, confirm that no part of the service is running"),
 				Action:      sc.act(service.Stop),
 			}),
-			withDryRun(sc.forecast("restart", 1, 1), &cli.Command{
+			withDryRun(sc.forecastAction("restart", 1), &cli.Command{
 				Name: "restart", Usage: "stop a service, and start it again", ArgsUsage: "NAME",
 				Flags: serviceFlags("skip the check that the service can start again"),
 				Action: action(1, 1, func(c *cli.Context) error { // That of a database's copies is a long operation.
 					return sc.serviceResult(c)(callLong(c, sc.connection, service.Restart, serviceRequest(c)))
 				}),
 			}),
-			withDryRun(sc.forecast("move", 1, 2), &cli.Command{
+			withDryRun(sc.forecastAction("move", 2), &cli.Command{
 				Name: "move", Usage: "move a service to another node; by default, the best available one",
 				ArgsUsage: "NAME [NODE]",
 				Flags:     serviceFlags("skip the check that the target node can start the service"),

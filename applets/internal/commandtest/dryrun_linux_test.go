@@ -21,6 +21,7 @@ func TestDryRun_ChangesNothingEvenWithYes(t *testing.T) {
 	} {
 		c.n1.run(0, "y\n", command+" --dry-run --yes", says)
 	}
+	c.n1.run(1, "", "service start web n3 --dry-run", "to move it")
 	c.n1.run(1, "", "service stop nothing --dry-run")
 	c.n1.run(2, "", "node standby n2 --off --dry-run", "--off")
 	c.n1.run(0, "", "fence history --json", "[]")
@@ -31,6 +32,7 @@ func TestDryRun_ChangesNothingEvenWithYes(t *testing.T) {
 	// Unlike clusvcadm -e, a start goes by the failover domain, and not to the node that asks.
 	c.n1.run(0, "", "service stop web")
 	c.n3.Await("disabled", "clustat", "-s", "web")
+	c.n3.run(1, "", "service move web n3 --dry-run", `run "haobox service start web"`)
 	c.n3.run(0, "", "service start web --dry-run", "started on n2")
 	c.n3.run(0, "", "service start web", "on n2")
 }

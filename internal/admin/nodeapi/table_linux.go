@@ -75,6 +75,7 @@ func Table(node operate.Local) rpc.Table {
 		service.Promote.Handle(services.Promote),
 		service.Add.Handle(services.Add),
 		service.AddPostgres.Handle(services.AddPostgres),
+		service.CheckAction.Handle(services.CheckAction),
 		service.ProposeCheck.Handle(services.ProposeCheck),
 		service.Set.Handle(services.Set),
 		service.Remove.Handle(services.Remove),

@@ -46,6 +46,8 @@ type Operator struct {
 	NoFirewall bool
 	// NoMigration has Move stop and start a virtual machine.
 	NoMigration bool
+	// dryRun ends Start, Stop, Restart and Move with errWouldAct, before they change anything.
+	dryRun bool
 }
 
 // NewOperator returns the Operator for the call of ctx. Outside a call it reports no progress, and refuses whatever
@@ -162,6 +164,9 @@ func (o Operator) timedOut(id, what string) error {
 
 // request sends a request, and repeats it while the cluster is not ready for it. The error says why it has failed.
 func (o Operator) request(ctx context.Context, r api.Request) error {
+	if o.dryRun {
+		return errWouldAct
+	}
 	limited, cancel := context.WithTimeout(ctx, o.Wait)
 	defer cancel()
 	told := api.ResultOK
@@ -506,6 +511,9 @@ func (o Operator) Restart(ctx context.Context, name string) (Result, error) {
 	_, s, err := o.lookRunning(ctx, name)
 	if err == nil {
 		err = o.ConfirmOthers(ctx, "restart", s.Name)
+	}
+	if err == nil && o.dryRun { // A rolling restart would make its requests through another Operator.
+		err = errWouldAct
 	}
 	if err != nil {
 		return Result{}, err
