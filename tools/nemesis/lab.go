@@ -299,9 +299,7 @@ func (l *lab) save(folder string, nodes []string, since time.Time) {
 		files[name] = l.read(name)
 	}
 	for _, n := range nodes {
-		files[n+".journal"], _ = l.run(l.ctx, toolLimit, nil, "journalctl", "-D",
-			filepath.Join(l.dir, n, "upper/var/log/journal"),
-			"--no-pager", "-o", "short-precise", "--since", fmt.Sprint("@", since.Unix()))
+		files[n+".journal"] = l.journal(n, since)
 		files[n+".status"], _ = l.ask(n, toolLimit,
 			"exec 2>&1; haobox status; haobox status --json; fence_tool ls; systemctl list-jobs; "+
 				"cat "+recordFile+"; "+
@@ -313,4 +311,11 @@ func (l *lab) save(folder string, nodes []string, since time.Time) {
 			l.log("save "+name, "", err)
 		}
 	}
+}
+
+// journal returns as much of a machine's log as it can read, even if the machine is off.
+func (l *lab) journal(node string, since time.Time) string {
+	text, _ := l.run(l.ctx, toolLimit, nil, "journalctl", "-D", filepath.Join(l.dir, node, "upper/var/log/journal"),
+		"--no-pager", "-o", "short-precise", fmt.Sprintf("--since=@%.3f", float64(since.UnixMilli())/1000))
+	return text
 }

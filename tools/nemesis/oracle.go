@@ -261,12 +261,21 @@ func (r *round) awaitOutcome() error {
 		rows = r.checkRows(p.before.at)
 	}
 	err = cmp.Or(rows, err)
+	p.void = p.void || err != nil && p.binds() && r.withdrawn(p)
 	p.verdict = p.judge(err == nil)
 	r.lab.log("outcome: "+p.String(), "", err)
 	if p.verdict == broken {
 		return fmt.Errorf("%s said that the cluster %s, but then %w", p.from, p.Clause(), err)
 	}
 	return rows
+}
+
+// withdrawn reports whether a primary gave up its standby between the question and the sudden loss of its site. The
+// answer was then out of date before the fault came.
+func (r *round) withdrawn(p *promise) bool {
+	return p.Event.Kind == whatif.SiteLoss && !p.gradual && slices.ContainsFunc(p.Event.Nodes, func(n string) bool {
+		return r.lab.is(n, "off") && strings.Contains(r.lab.journal(n, p.before.at), "lost its synchronous standby")
+	})
 }
 
 // takeoverLimit is how long the nemesis waits for an outcome that is better than promised.
