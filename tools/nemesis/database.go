@@ -73,12 +73,17 @@ var databaseActions = []*action{
 // cutPower switches nodes off in the same moment, until the repair. z/VM reports nothing.
 func (r *round) cutPower(nodes ...string) {
 	r.doom(nodes...)
-	for _, n := range nodes {
-		_ = os.WriteFile(r.lab.group(n)+"/cgroup.freeze", []byte("1"), 0o644) // A node that is off has no group.
-	}
+	r.freezeAtOnce(nodes)
 	for _, n := range nodes {
 		r.lab.do("crash", n)
 		r.away = append(r.away, n)
+	}
+}
+
+// freezeAtOnce starts no process, which can take seconds on a busy computer.
+func (r *round) freezeAtOnce(nodes []string) {
+	for _, n := range nodes {
+		r.setFrozen(n, true)
 	}
 }
 

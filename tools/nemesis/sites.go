@@ -81,6 +81,7 @@ var siteActions = []*action{
 	// Before each of these, status is asked whether the cluster survives it.
 	{"lose-site", "X", 0, needsSites | asks, func(r *round, s step) {
 		r.expect(whatif.SiteLoss, r.site(s), s.arg(aSite))
+		r.freezeAtOnce(r.site(s))
 		r.cutLink("all")
 		r.destroy(r.site(s)...)
 	}},
@@ -92,6 +93,7 @@ var siteActions = []*action{
 	{"lose-part", "XI", 0, needsSites | asks, (*round).losePart},
 	{"freeze-site", "X", 0, needsSites | asks, func(r *round, s step) {
 		r.expect(whatif.SiteLoss, r.site(s), s.arg(aSite))
+		r.freezeAtOnce(r.site(s)) // A cut that comes seconds earlier is another fault, with another promise.
 		r.cutLink("all")
 		for _, n := range r.site(s) {
 			r.hang(n)

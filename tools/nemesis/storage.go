@@ -197,7 +197,9 @@ func (o *operator) repairDatabase() {
 		case g.Wait.For == "eligible" || g.Wait.For == "decision":
 			o.promote(g.Replication)
 		case g.Wait.For == "retry" && o.has(needsPerson):
-			o.enter("haobox service start " + name + " --wait 10s")
+			if !o.enter("haobox service start "+name+" --wait 10s") && name == database && o.damagedWAL != "" {
+				o.promote(g.Replication) // The standby keeps its right, although no promotion can succeed.
+			}
 		}
 	}
 }
