@@ -4022,6 +4022,14 @@ type ServiceAddParams struct {
 	Confirmed *[]string `form:"confirmed,omitempty" json:"confirmed,omitempty"`
 }
 
+// ServiceCheckActionParams defines parameters for ServiceCheckAction.
+type ServiceCheckActionParams struct {
+	On      *string `form:"on,omitempty" json:"on,omitempty"`
+	Service string  `form:"service" json:"service"`
+	Verb    string  `form:"verb" json:"verb"`
+	Node    *string `form:"node,omitempty" json:"node,omitempty"`
+}
+
 // ServiceFreezeParams defines parameters for ServiceFreeze.
 type ServiceFreezeParams struct {
 	On        *string   `form:"on,omitempty" json:"on,omitempty"`
@@ -5643,6 +5651,11 @@ type ClientInterface interface {
 	//
 	// Corresponds with POST /clusters/{cluster}/service.add (the `ServiceAdd` operationId).
 	ServiceAdd(ctx context.Context, cluster string, params *ServiceAddParams, body ServiceAddJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
+
+	// ServiceCheckAction Make the checks of a start, stop, restart or move, without doing it.
+	//
+	// Corresponds with GET /clusters/{cluster}/service.check-action (the `ServiceCheckAction` operationId).
+	ServiceCheckAction(ctx context.Context, cluster string, params *ServiceCheckActionParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
 	// ServiceFreezeWithBody Freeze a service: the cluster stops managing it, so that you can work on it.
 	//
@@ -8949,6 +8962,21 @@ func (c *Client) ServiceAddWithBody(ctx context.Context, cluster string, params 
 // Corresponds with POST /clusters/{cluster}/service.add (the `ServiceAdd` operationId).
 func (c *Client) ServiceAdd(ctx context.Context, cluster string, params *ServiceAddParams, body ServiceAddJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error) {
 	req, err := NewServiceAddRequest(c.Server, cluster, params, body)
+	if err != nil {
+		return nil, err
+	}
+	req = req.WithContext(ctx)
+	if err := c.applyEditors(ctx, req, reqEditors); err != nil {
+		return nil, err
+	}
+	return c.Client.Do(req)
+}
+
+// ServiceCheckAction Make the checks of a start, stop, restart or move, without doing it.
+//
+// Corresponds with GET /clusters/{cluster}/service.check-action (the `ServiceCheckAction` operationId).
+func (c *Client) ServiceCheckAction(ctx context.Context, cluster string, params *ServiceCheckActionParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
+	req, err := NewServiceCheckActionRequest(c.Server, cluster, params)
 	if err != nil {
 		return nil, err
 	}
@@ -19491,6 +19519,95 @@ func NewServiceAddRequestWithBody(server string, cluster string, params *Service
 	return req, nil
 }
 
+// NewServiceCheckActionRequest constructs an http.Request for the ServiceCheckAction method
+func NewServiceCheckActionRequest(server string, cluster string, params *ServiceCheckActionParams) (*http.Request, error) {
+	var err error
+
+	var pathParam0 string
+
+	pathParam0, err = runtime.StyleParamWithOptions("simple", false, "cluster", cluster, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationPath, Type: "string", Format: ""})
+	if err != nil {
+		return nil, err
+	}
+
+	serverURL, err := url.Parse(server)
+	if err != nil {
+		return nil, err
+	}
+
+	operationPath := "/clusters/" + pathParam0 + "/service.check-action"
+	if operationPath[0] == '/' {
+		operationPath = "." + operationPath
+	}
+
+	queryURL, err := serverURL.Parse(operationPath)
+	if err != nil {
+		return nil, err
+	}
+
+	if params != nil {
+		// queryValues collects non-styled parameters (passthrough, JSON)
+		// that are safe to round-trip through url.Values.Encode().
+		queryValues := queryURL.Query()
+		// rawQueryFragments collects pre-encoded query fragments from
+		// styled parameters, preserving literal commas as delimiters
+		// per the OpenAPI spec (e.g. "color=blue,black,brown").
+		var rawQueryFragments []string
+
+		if params.On != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "on", *params.On, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if queryFrag, err := runtime.StyleParamWithOptions("form", true, "service", params.Service, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+			return nil, err
+		} else {
+			for _, qp := range strings.Split(queryFrag, "&") {
+				rawQueryFragments = append(rawQueryFragments, qp)
+			}
+		}
+
+		if queryFrag, err := runtime.StyleParamWithOptions("form", true, "verb", params.Verb, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+			return nil, err
+		} else {
+			for _, qp := range strings.Split(queryFrag, "&") {
+				rawQueryFragments = append(rawQueryFragments, qp)
+			}
+		}
+
+		if params.Node != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "node", *params.Node, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if encoded := queryValues.Encode(); encoded != "" {
+			rawQueryFragments = append(rawQueryFragments, encoded)
+		}
+		queryURL.RawQuery = strings.Join(rawQueryFragments, "&")
+	}
+
+	req, err := http.NewRequest(http.MethodGet, queryURL.String(), nil)
+	if err != nil {
+		return nil, err
+	}
+
+	return req, nil
+}
+
 // NewServiceFreezeRequest calls the generic ServiceFreeze builder with application/json body
 func NewServiceFreezeRequest(server string, cluster string, params *ServiceFreezeParams, body ServiceFreezeJSONRequestBody) (*http.Request, error) {
 	var bodyReader io.Reader
@@ -23537,6 +23654,13 @@ type ClientWithResponsesInterface interface {
 	//
 	// Corresponds with POST /clusters/{cluster}/service.add (the `ServiceAdd` operationId).
 	ServiceAddWithResponse(ctx context.Context, cluster string, params *ServiceAddParams, body ServiceAddJSONRequestBody, reqEditors ...RequestEditorFn) (*ServiceAddReply, error)
+
+	// ServiceCheckActionWithResponse Make the checks of a start, stop, restart or move, without doing it.
+	//
+	// Returns a wrapper object for the known response body format(s).
+	//
+	// Corresponds with GET /clusters/{cluster}/service.check-action (the `ServiceCheckAction` operationId).
+	ServiceCheckActionWithResponse(ctx context.Context, cluster string, params *ServiceCheckActionParams, reqEditors ...RequestEditorFn) (*ServiceCheckActionReply, error)
 
 	// ServiceFreezeWithBodyWithResponse Freeze a service: the cluster stops managing it, so that you can work on it.
 	//
@@ -29392,6 +29516,54 @@ func (r ServiceAddReply) ContentType() string {
 	return ""
 }
 
+type ServiceCheckActionReply struct {
+	Body         []byte
+	HTTPResponse *http.Response
+	// JSON200 the response for an HTTP 200 `application/json` response
+	JSON200 *map[string]any
+	// JSONDefault the response for an HTTP default `application/json` response
+	JSONDefault *Failure
+}
+
+// GetJSON200 returns the response for an HTTP 200 `application/json` response
+func (r ServiceCheckActionReply) GetJSON200() *map[string]any {
+	return r.JSON200
+}
+
+// GetJSONDefault returns the response for an HTTP default `application/json` response
+func (r ServiceCheckActionReply) GetJSONDefault() *Failure {
+	return r.JSONDefault
+}
+
+// GetBody returns the raw response body bytes
+func (r ServiceCheckActionReply) GetBody() []byte {
+	return r.Body
+}
+
+// Status returns HTTPResponse.Status
+func (r ServiceCheckActionReply) Status() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Status
+	}
+	return http.StatusText(0)
+}
+
+// StatusCode returns HTTPResponse.StatusCode
+func (r ServiceCheckActionReply) StatusCode() int {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.StatusCode
+	}
+	return 0
+}
+
+// ContentType is a convenience method to retrieve the Content-Type value from the HTTP response headers
+func (r ServiceCheckActionReply) ContentType() string {
+	if r.HTTPResponse != nil {
+		return r.HTTPResponse.Header.Get("Content-Type")
+	}
+	return ""
+}
+
 type ServiceFreezeReply struct {
 	Body         []byte
 	HTTPResponse *http.Response
@@ -33649,6 +33821,19 @@ func (c *ClientWithResponses) ServiceAddWithResponse(ctx context.Context, cluste
 		return nil, err
 	}
 	return ParseServiceAddReply(rsp)
+}
+
+// ServiceCheckActionWithResponse Make the checks of a start, stop, restart or move, without doing it.
+//
+// Returns a wrapper object for the known response body format(s).
+//
+// Corresponds with GET /clusters/{cluster}/service.check-action (the `ServiceCheckAction` operationId).
+func (c *ClientWithResponses) ServiceCheckActionWithResponse(ctx context.Context, cluster string, params *ServiceCheckActionParams, reqEditors ...RequestEditorFn) (*ServiceCheckActionReply, error) {
+	rsp, err := c.ServiceCheckAction(ctx, cluster, params, reqEditors...)
+	if err != nil {
+		return nil, err
+	}
+	return ParseServiceCheckActionReply(rsp)
 }
 
 // ServiceFreezeWithBodyWithResponse Freeze a service: the cluster stops managing it, so that you can work on it.
@@ -38230,6 +38415,39 @@ func ParseServiceAddReply(rsp *http.Response) (*ServiceAddReply, error) {
 	switch {
 	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
 		var dest ServiceResult
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSON200 = &dest
+
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && true:
+		var dest Failure
+		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
+			return nil, err
+		}
+		response.JSONDefault = &dest
+
+	}
+
+	return response, nil
+}
+
+// ParseServiceCheckActionReply parses an HTTP response from a ServiceCheckActionWithResponse call
+func ParseServiceCheckActionReply(rsp *http.Response) (*ServiceCheckActionReply, error) {
+	bodyBytes, err := io.ReadAll(rsp.Body)
+	defer func() { _ = rsp.Body.Close() }()
+	if err != nil {
+		return nil, err
+	}
+
+	response := &ServiceCheckActionReply{
+		Body:         bodyBytes,
+		HTTPResponse: rsp,
+	}
+
+	switch {
+	case strings.Contains(rsp.Header.Get("Content-Type"), "json") && rsp.StatusCode == 200:
+		var dest map[string]any
 		if err := runtime.JSONUnmarshal(bodyBytes, &dest); err != nil {
 			return nil, err
 		}
