@@ -50,7 +50,7 @@ func (r *clusterScope) logLines(age time.Duration, words, node string) (lines []
 		}
 	}
 	if silent != nil {
-		missing = append(missing, notice{unknown, "The lines of " + list(silent) + " are missing, too."})
+		missing = append(missing, notice{unknown, "Lines from " + list(silent) + " are missing too."})
 	}
 	for _, text := range reasons {
 		who := "Node"
