@@ -131,7 +131,7 @@ func (s *siteStory) strike(f siteFault, h *host, extras []trouble) {
 	if f.kind == arbiterLoss {
 		t = s.beginTrial(s.promiseWithoutArbiter())
 	} else {
-		t = s.beginTrial(s.ask(facts, event))
+		t = s.beginTrial(s.bindingAnswer(facts, event))
 	}
 	t.covers, t.seen = f.covers, f.seen
 	s.count("fault: " + f.name)
@@ -145,6 +145,21 @@ func (s *siteStory) strike(f siteFault, h *host, extras []trouble) {
 		t.covers = coversNothing
 	}
 	t.judge()
+}
+
+// bindingAnswer asks with the facts of one member. For the millisecond in which a message has reached only some
+// members, the most cautious one counts, because that message can be lost together with them.
+func (s *siteStory) bindingAnswer(facts health.Facts, e whatif.Event) whatif.Answer {
+	a := s.ask(facts, e)
+	if s.sim.Delivered() {
+		return a
+	}
+	for _, h := range s.members() {
+		if other := s.ask(h.facts(), e); len(other.Gaps) > len(a.Gaps) {
+			a = other
+		}
+	}
+	return a
 }
 
 // carryOn prepares the next fault, and reports whether there can be one. What was lost stays away, or boots behind the

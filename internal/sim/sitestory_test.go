@@ -18,7 +18,7 @@ func TestPromises(t *testing.T) {
 	t.Parallel()
 	rules := resource.Builtin()
 	story := func(seed uint64, trace bool) *Result { return SiteStory(rules, seed, trace) }
-	replay(t, story, 1273, 1455, 4927, 5142, 7252, 7965, 20120, 31403, 42157, 56270)
+	replay(t, story, 1273, 1455, 4927, 5142, 7252, 7965, 15864, 20120, 31403, 42157, 56270)
 	_, counts := play(t, 5000, 200, story)
 	wanted := []string{"boots behind the cut", "node: kept in part", "site: warned", "link: warned"}
 	for _, f := range siteFaults {

@@ -626,6 +626,13 @@ func (r *ring) order(s *Sim, e entry) {
 	}
 }
 
+// Delivered reports whether each running node has received all that its ring has put into the agreed order.
+func (s *Sim) Delivered() bool {
+	return !slices.ContainsFunc(s.nodes, func(n *node) bool {
+		return n.up && !n.frozen && n.ring != nil && n.next < len(n.ring.log)
+	})
+}
+
 // run does something on a node now, or when it is thawed.
 func (n *node) run(do func()) {
 	if n.frozen {
