@@ -24,6 +24,9 @@ var otherWords = map[string]string{
 
 // similar returns the listed commands that word may stand for, at any depth. others maps further words to commands.
 func similar(word string, commands []*cli.Command, others map[string][]string) []string {
+	if word == "unstandby" { // The closest name means the opposite.
+		return []string{Name + " node standby NODE --off"}
+	}
 	names := visibleNames(commands)
 	for ours := range strings.FieldsSeq(otherWords[word]) {
 		if slices.Contains(names, ours) {

@@ -183,7 +183,7 @@ func (h Handlers) Abort(ctx context.Context, _ rpc.None) (Result, error) {
 	question := "The remaining nodes stay as they are."
 	for _, n := range r.Nodes {
 		if n.Standby {
-			question += fmt.Sprintf(" %s, which is at the step %s, may run services again.", n.Name, n.Step)
+			question += fmt.Sprintf(" %s is at the step %q, and will be taken off standby.", n.Name, n.Step)
 		}
 	}
 	err = rpc.Confirm(ctx, rpc.Question{ID: "abort-" + o.ID, Text: question + " Abort the rolling update?"})
