@@ -49,6 +49,9 @@ func (cn connection) forecastAction(event string, most int) cli.ActionFunc {
 		if _, err := call(c, cn, service.CheckAction, in); err != nil {
 			return err
 		}
+		if in.Verb == "move" || in.Verb == "restart" {
+			cn.progress("A dry run relies on the nodes' last readiness checks. The real command checks again.")
+		}
 		return cn.printForecast(c, append([]string{event}, c.Args().Slice()...)...)
 	})
 }
@@ -64,9 +67,8 @@ func (cn connection) printForecast(c *cli.Context, event ...string) error {
 	if err == nil {
 		err = cn.result(c, plan, plan.Text())
 	}
-	accepted := []string{"", api.ResultOK.String(), api.ResultAlreadyRunning.String()}
-	if err == nil && !slices.Contains(accepted, plan.Result) {
-		return fmt.Errorf("the request would fail: %s", plan.Result)
+	if err == nil && plan.Failure() != "" {
+		return fmt.Errorf("the request would fail: %s", plan.Failure())
 	}
 	if err == nil && event[0] == "leave" && plan.Promise != nil && plan.Promise.Gap(whatif.OfQuorum) != nil {
 		return errors.New("the other nodes would have no quorum")

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -66,6 +67,8 @@ type Plan struct {
 	Assumed string `json:"assumed"`
 	// Result is the answer that the event would get, if it is a request.
 	Result string `json:"result,omitempty"`
+	// Reason says why that request would fail, if there is more to say than Result.
+	Reason string `json:"reason,omitempty"`
 	// Before are the services that would change, as they are now.
 	Before []Service `json:"before"`
 	// After are those services as they would be.
@@ -259,12 +262,25 @@ func (p *Plan) Verdict() (lines []string) {
 	return lines
 }
 
+// Failure says why the request would fail. It is "" if that would succeed, or if the event is not a request.
+func (p *Plan) Failure() string {
+	switch p.Result {
+	case "", ResultOK.String(), ResultAlreadyRunning.String():
+		return ""
+	case ResultRestored.String():
+		return cmp.Or(p.Reason, "no other node can take the service")
+	}
+	return cmp.Or(p.Reason, p.Result)
+}
+
 // Text returns the output of "haobox plan".
 func (p *Plan) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "If %s:\n", p.Event)
-	if p.Result != "" {
-		fmt.Fprintf(&b, "  the answer is: %s\n", p.Result)
+	if why := p.Failure(); why != "" {
+		fmt.Fprintf(&b, "  the request would fail: %s\n", why)
+	} else if p.Result != "" {
+		b.WriteString("  the request would succeed\n")
 	}
 	width := 0
 	for _, g := range p.After {

@@ -1945,6 +1945,9 @@ type Plan struct {
 	// Promise Answer says what would follow from an event.
 	Promise *WhatifAnswer `json:"promise,omitempty"`
 
+	// Reason Reason says why that request would fail, if there is more to say than Result.
+	Reason *string `json:"reason,omitempty"`
+
 	// Result Result is the answer that the event would get, if it is a request.
 	Result *string `json:"result,omitempty"`
 }

@@ -29,6 +29,10 @@ func TestDryRun_ChangesNothingEvenWithYes(t *testing.T) {
 		t.Errorf("a dry run has changed the cluster: %s", now)
 	}
 
+	c.n1.run(2, "", "node unstandby n1", "node standby NODE --off")
+	c.n1.run(0, "", "node standby n1")
+	c.n1.run(1, "", "service move web n1 --dry-run", "would fail: n1 is on standby")
+
 	// Unlike clusvcadm -e, a start goes by the failover domain, and not to the node that asks.
 	c.n1.run(0, "", "service stop web")
 	c.n3.Await("disabled", "clustat", "-s", "web")

@@ -21,8 +21,8 @@ type Plan struct {
 	After  []api.Service
 	// Assumed is on what conditions.
 	Assumed string
-	// Result is the answer to a request.
-	Result string
+	// Result is the answer to a request, and Reason says why it would fail.
+	Result, Reason string
 	// Others are the running services that the event interrupts besides those that it is about.
 	Others []api.Interrupted
 }
@@ -33,7 +33,10 @@ func (rr *reporter) Plan(event string, now time.Time) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{Event: f.Event, Decisions: f.Decisions, Assumed: f.Assumed, Result: f.Result, Others: f.Others}
+	p := &Plan{
+		Event: f.Event, Decisions: f.Decisions, Assumed: f.Assumed, Result: f.Result, Reason: f.Reason,
+		Others: f.Others,
+	}
 	p.compare(serviceStatuses(rr.st, rr.now), serviceStatuses(f.After, time.Time{}))
 	return p, nil
 }

@@ -492,6 +492,8 @@ type Forecast struct {
 	Assumed string
 	// Result is the answer to a request, or "" for other events.
 	Result string
+	// Reason says why the request would fail, or is "".
+	Reason string
 	// Decisions are those that would be made, in order.
 	Decisions []Decision
 	// Others are the running services that the event interrupts besides those that it is about.
@@ -549,7 +551,7 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 	}
 	p.Others = s.others(run, now)
 	for _, r := range run.replies {
-		p.Result = r.Result.String()
+		p.Result, p.Reason = r.Result.String(), r.Reason
 	}
 	for _, d := range st.RecentDecisions() {
 		if d.Serial > from {

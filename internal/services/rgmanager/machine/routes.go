@@ -384,7 +384,7 @@ func (m *machine) plan(ctx context.Context, in *api.PlanRequest) (any, error) {
 			return err
 		}
 		out = api.Plan{
-			Event: p.Event, Assumed: p.Assumed, Result: p.Result,
+			Event: p.Event, Assumed: p.Assumed, Result: p.Result, Reason: p.Reason,
 			Before: p.Before, After: p.After, Decisions: m.decisions(p.Decisions), Others: p.Others,
 		}
 		return nil
