@@ -295,7 +295,7 @@ func TestAPI_Operates(t *testing.T) {
 	}
 	inputs := map[string]string{
 		"cluster.why": "subject=web", "cluster.plan": "event=kill+n1", "service.show": "service=web",
-		"fence.show": "name=zvm", "service.output": "service=web",
+		"fence.show": "name=zvm", "service.output": "service=web", "service.check-action": "service=web&verb=stop",
 	}
 	for _, row := range nodeapi.Operations() {
 		if row.ReadOnly && row.Permission == access.View {
