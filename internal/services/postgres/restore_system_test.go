@@ -238,3 +238,21 @@ func TestReal_PostgresRestore(t *testing.T) {
 	sh(t, "sh", "-c", `rm -r "$0" `+testArchive+"/archive/db/*/*/"+gone+"*", b.data)
 	b.refusesRestore("latest", lastBackup, "the archive lacks a file")
 }
+
+// A leader is lost while it copies a folder of the WAL to a separate disk.
+func TestReal_PostgresContinuesACopyToAnotherDisk(t *testing.T) {
+	if !inside(t) {
+		return
+	}
+	private(t, "/tmp/room", "/tmp/room/disk")
+	sh(t, "sh", "-ec", "cd /tmp/room; mkdir -p new/status disk/status; echo whole >new/status/a; touch disk/status/a")
+	r, err := NewRestore(host.Env(), agents.Machine{AsUser: func(_, _ int, f func() error) error { return f() }}, "db",
+		[]agents.Param{{Name: "data", Value: "/tmp/room/data"}}, RestoreRecord{State: new(RestoreState)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := r.live.swap.moveAll(t.Context(), "/tmp/room/new", "/tmp/room/disk"); err != nil {
+		t.Fatal(err)
+	}
+	sh(t, "sh", "-ec", "grep -qx whole /tmp/room/disk/status/a; test ! -e /tmp/room/new/status")
+}

@@ -269,13 +269,16 @@ func (sw dataSwap) moveAll(ctx context.Context, from, to string) (err error) {
 func (sw dataSwap) moveEntry(ctx context.Context, t *transfer, name string) error {
 	from, copied := t.from+"/"+name, t.copied
 	if !copied {
-		err := sw.asOwner(func() error { return sw.call.Env.FS.Rename(from, t.to+"/"+name) })
+		// os.Rename refuses a folder that an interrupted copy has begun, before the kernel can answer with EXDEV.
+		err := sw.asOwner(func() error {
+			return syscall.Rename(sw.call.Env.FS.Path(from), sw.call.Env.FS.Path(t.to+"/"+name))
+		})
 		copied = errors.Is(err, syscall.EXDEV)
 		if copied {
 			err = sw.copyEntries(ctx, t.from, t.to, name)
 		}
 		if err != nil {
-			return err
+			return fmt.Errorf("move %s: %w", from, err)
 		}
 	}
 	return sw.asOwner(func() error {
