@@ -29,6 +29,8 @@ func play(story string) (api.Observations, time.Time) {
 			pass(0)
 		case "lost1", "lost2":
 			r.NodeLost(cluster.NodeID(word[4]-'0'), word[4:], d)
+		case "failing":
+			r.CheckFailed("web", d)
 		case "paused":
 			pass(d)
 		case "off":
@@ -86,6 +88,11 @@ func TestStories(t *testing.T) {
 			"100% stopped 0-10"},
 		{"frozen", "up 10, unchecked 20, rechecking 2, up 8", "100% unknown 10-32"},
 		{"a new check is no outage", "up 10, rechecking 2, up 8", "100% unknown 10-12"},
+		{"from the first failed check", "up 49, failing 11, up 1, down 3, up 47 | up 50, down 3, up 47",
+			"85% down 38-53"},
+		{"that check counts once", "up 50, failing 8, down 1, up 4, down 1, up 44", "90% down 42-51 down 55-56"},
+		{"it led to nothing", "up 50, failing 12, up 40, down 10", "90% down 90-100"},
+		{"it was inconclusive", "up 50, failing 12, unchecked 5, up 45", "100% unknown 50-55"},
 		{"from the last sign of life", "up 50, lost1 20, fencing 5, starting 5, up2 40", "70% down 30-60"},
 		{"a failover between two looks", "up 50, lost1 20, up2 50", "80% down 30-50"},
 		{"the hypervisor knows better", "up 50, lost1 1, lost1 20, up2 50", "99% down 49-50"},

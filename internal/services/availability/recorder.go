@@ -80,6 +80,9 @@ type timeline struct {
 	last Observation
 	// heirUntil is the age up to which other nodes may not know yet that this one has taken the service over.
 	heirUntil int64
+	// failedAt is the age at which this node's health check was last declared failed, and failingSince the age at its
+	// first failed attempt.
+	failedAt, failingSince int64
 }
 
 // NewRecorder returns a Recorder for a daemon that starts now.
@@ -129,6 +132,14 @@ func (r *Recorder) NodeLost(id cluster.NodeID, name string, ago time.Duration) {
 
 // NodeJoined forgets the loss of a node.
 func (r *Recorder) NodeJoined(id cluster.NodeID) { delete(r.silent, id) }
+
+// CheckFailed notes how long ago the health check of a service began to fail. If the service is then seen to be down,
+// its outage counts from that time.
+func (r *Recorder) CheckFailed(service string, ago time.Duration) {
+	if t := r.services[service]; t != nil {
+		t.failedAt, t.failingSince = r.age, r.age-ago.Milliseconds()
+	}
+}
 
 // ObserveAll takes an observation of each service. With quorum, the others are known to have been removed.
 func (r *Recorder) ObserveAll(all []Observation, quorate bool) {
@@ -183,10 +194,16 @@ func (r *Recorder) Observe(o Observation) {
 	}
 }
 
-// backdate makes an outage begin with the last sign of life of the nodes on which the service depended.
+// backdate makes an outage begin with the first failed check, or with the last sign of life of the nodes on which the
+// service depended.
 func (r *Recorder) backdate(t *timeline, o Observation) {
 	needed := t.last.Nodes
 	if len(needed) == 0 || o.Condition == api.SeenUnchecked {
+		return
+	}
+	if o.Condition == api.SeenDown && t.failedAt != 0 && r.age-t.failedAt <= MaxGap.Milliseconds() {
+		t.failedAt = 0
+		r.beginOutage(t, t.failingSince, api.SeenDown, fold.Short(o.Cause, maxCause))
 		return
 	}
 	if o.Blocked {
@@ -202,12 +219,16 @@ func (r *Recorder) backdate(t *timeline, o Observation) {
 			latest = s
 		}
 	}
-	// The node was alive when the service came up on it.
+	t.last.Awaits = needed[0]
+	r.beginOutage(t, latest.since, api.PresumedDown, latest.cause)
+}
+
+// beginOutage ends the last span, in which the service was up, at the age since. It leaves earlier spans alone.
+func (r *Recorder) beginOutage(t *timeline, since int64, c api.Condition, cause string) {
 	up := &t.own.Spans[len(t.own.Spans)-1]
-	from := max(r.now-r.age+latest.since, up.From)
-	up.To, t.last.Awaits = min(up.To, from), needed[0]
-	t.own.Spans = append(t.own.Spans,
-		api.Span{From: from, To: r.now, Condition: api.PresumedDown, Cause: latest.cause})
+	from := max(r.now-r.age+since, up.From)
+	up.To = min(up.To, from)
+	t.own.Spans = append(t.own.Spans, api.Span{From: from, To: r.now, Condition: c, Cause: cause})
 	r.changes++
 }
 

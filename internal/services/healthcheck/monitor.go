@@ -119,6 +119,8 @@ type watch struct {
 	report, delivered Report
 	// failures counts the attempts in a row that have not passed, and faults those that have shown a fault.
 	failures, faults int
+	// firstFaultAt is when the first of those faults began.
+	firstFaultAt time.Time
 	// paused is Monitor.paused as of those attempts.
 	paused  time.Duration
 	sockets socketState
@@ -176,6 +178,9 @@ func (w *watch) count(a attempt, res Result) {
 	if a.paused != w.m.paused {
 		return
 	}
+	if w.faults == 0 {
+		w.firstFaultAt = a.at
+	}
 	w.failures++
 	w.faults++
 	if res.Outcome == Unknown || res.Outcome == Invalid {
@@ -185,6 +190,7 @@ func (w *watch) count(a attempt, res Result) {
 	switch {
 	case w.failures >= w.Check.Threshold && (w.decided() || age >= w.Check.Grace):
 		r.State, r.Inconclusive = api.HealthFailing, w.faults < w.Check.Threshold
+		r.FailingFor = w.m.now().Sub(w.firstFaultAt)
 	case w.decided(), age < longestPause: // Most servers need a moment, which is not worth a message.
 		return
 	default:

@@ -5,6 +5,7 @@ package healthcheck
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/haobox/haobox/internal/api"
 )
@@ -61,9 +62,11 @@ type Report struct {
 	Inconclusive bool     `cbor:"5,keyasint,omitempty"`
 	Ports        []uint16 `cbor:"6,keyasint,omitempty"`
 	Page         string   `cbor:"7,keyasint,omitempty"`
+	// FailingFor is the time since the first of the failed attempts began. It stays on the node that has made them.
+	FailingFor time.Duration `cbor:"-" json:"-"`
 }
 
-// Same reports whether two reports differ in nothing but Output, which may be new in each answer.
+// Same reports whether two reports differ in nothing but Output and FailingFor, which may be new each time.
 func (r Report) Same(o Report) bool {
 	return r.State == o.State && r.Text == o.Text && r.Rejected == o.Rejected && r.Inconclusive == o.Inconclusive &&
 		slices.Equal(r.Ports, o.Ports) && r.Page == o.Page

@@ -135,6 +135,12 @@ func (o *observer) noteFenced(n api.FenceNode) {
 	}
 }
 
+// noteCheck takes how long a service has been failing its health check. An instance of a clone does not count, because
+// another one may have served meanwhile.
+func (o *observer) noteCheck(service string, ago time.Duration) {
+	o.use(func(r *availability.Recorder) { r.CheckFailed(service, ago) })
+}
+
 // answer also works before the daemon has joined the cluster.
 func (o *observer) answer(req *http.Request) (out any, _ error) {
 	o.use(func(r *availability.Recorder) { out = r.Of(req.URL.Query().Get("service")) })

@@ -74,7 +74,8 @@ func (r *outputReader) queue(f failure) {
 	}
 }
 
-// explainAgent takes the result of an agent. If an application has failed, it has its output read.
+// explainAgent takes the result of an agent. If an application has failed, it tells the observer
+// and has the output read.
 func (m *machine) explainAgent(a executor.RunAgent, j runner.Job, res runner.Result) {
 	if res.Reason == "" || res.Unknown || res.Canceled || j.ExpectFailure {
 		return
@@ -100,6 +101,7 @@ func (m *machine) explainChecks(t healthcheck.Target, next func(healthcheck.Repo
 	var was api.HealthState
 	return func(r healthcheck.Report) {
 		if r.State == api.HealthFailing && was != r.State && !t.Peer {
+			m.observer.noteCheck(t.Service, r.FailingFor)
 			f := m.newFailure(t.Service, "it is not serving: "+r.Text)
 			for _, top := range t.Trees {
 				top.All(f.add)
