@@ -107,7 +107,7 @@ func (mc maintenanceCommands) arm() *cli.Command {
 				return err
 			}
 			result := outcomeOf(err)
-			result.Lines = []string{"Maintenance mode is off: fencing and service monitoring have resumed."}
+			result.Lines = []string{"Maintenance mode is off: fencing and service monitoring are active."}
 			return cmp.Or(err, mc.result(c, result, result.Lines[0]+"\n"))
 		},
 	})

@@ -40,3 +40,10 @@ func TestDryRun_ChangesNothingEvenWithYes(t *testing.T) {
 	c.n3.run(0, "", "service start web --dry-run", "started on n2")
 	c.n3.run(0, "", "service start web", "on n2")
 }
+
+func TestWhy_NamesTheStandby(t *testing.T) {
+	t.Parallel()
+	c := startThree(t)
+	c.n1.run(0, "", "node standby n2")
+	c.n1.run(0, "", "why web", "because node n2 was put on standby.")
+}

@@ -235,7 +235,7 @@ func (n *narrator) fenced(e api.Event) {
 		n.addLine(l, "fenced by hand: an administrator on %s confirmed that it is off%s",
 			e.By, notes)
 	case op.How == api.HowExternal:
-		n.addLine(l, "fenced by hand%s", notes)
+		n.addLine(l, "fenced on request%s", notes)
 	case op.Code == api.CodeStatusOff && op.Reason == api.ReasonStartup:
 		n.addLine(l, "%s found it off%s%s", e.By, device, notes)
 	default:

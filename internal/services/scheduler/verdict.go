@@ -88,7 +88,7 @@ var verdicts = [verdictCount]Row{
 	LessPreferredAtStart: {Text: "does not meet the start preference"},
 	LowerPriority:        {Text: "is less preferred by the failover domain", Minor: true},
 	WorseForOthers:       {Text: "is worse for the services that refer to this one", Minor: true},
-	BusierNode:           {Text: "same preference, but it already runs more services or has a lower ID", Minor: true},
+	BusierNode:           {Text: "is equally suitable, but at least as busy", Minor: true},
 
 	NotMember: {
 		Text:    "rgmanager is not running there",
@@ -117,12 +117,12 @@ var verdicts = [verdictCount]Row{
 		Obstacle: api.WaitForStandby, On: "{node}", Remedy: `"haobox node standby --off {node}" gives it a node`,
 	},
 	OtherConfig: {
-		Text:    "has a different configuration",
+		Text:    "does not have the current configuration yet",
 		Results: Results{api.ResultNoNode, elsewhere, elsewhere, elsewhere}, Reason: takesNone,
 		Obstacle: api.WaitForConfig, On: "{node}", Remedy: `"cman_tool version -r" gives {node} the configuration`,
 	},
 	TriedBefore: {
-		Text:    "was already tried",
+		Text:    "has just run the service, or has already been tried",
 		applies: func(s *Service) bool { return len(s.Tried) > 0 },
 		refuses: func(s *Service, n *Node) bool { return slices.Contains(s.Tried, n.ID) },
 		Results: Results{api.ResultDepend, elsewhere, elsewhere, elsewhere}, Reason: chooseAnother,

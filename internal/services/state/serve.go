@@ -479,6 +479,9 @@ func (j *Journal) causeOf(from record.Requester, q Request) string {
 	if from.Node == 0 {
 		return api.RequestCause(q.String(), "an event script")
 	}
+	if _, moves := q.(Relocate); moves && from.ID == 0 { // Nobody waits for a reply: moveAway has asked for it.
+		return "node " + j.NodeName(from.Node) + " was put on standby"
+	}
 	return api.RequestCause(q.String(), cmp.Or(from.By, j.NodeName(from.Node)))
 }
 
