@@ -288,8 +288,8 @@ lab: ## as root: boot clusters of real machines and let some things happen to th
 	SMAPID_INSTANT=1 tools/lab/run -2 -j 2 $(LAB)
 
 lab-cases: tools ## as root: all cases of docs/faults.md once; takes hours
-	bash -c '. tools/lab/agents.sh && tools/lab/lab base' # beforehand: it would use up the time limit of a case
-	bash -c '. tools/lab/adopt.sh && tools/lab/lab base'
+	@# Making an image would use up the time limit of a case.
+	for image in agents adopt firewalld ocf qdevice; do bash -c ". tools/lab/$$image.sh && tools/lab/lab base" || exit 1; done
 	LAB_PACKAGES=firewalld,netbase,prometheus tools/lab/lab base
 	LAB_SUITE=trixie LAB_PACKAGES=podman,catatonit,busybox-static tools/lab/lab base
 	tools/lab/run -2 -j 2 -o bin/lab $(notdir $(wildcard tools/lab/cases/*))
