@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // Incident is one cause with all problems that follow from it.
@@ -271,7 +272,7 @@ func (g *grouping) serviceCauses(x api.Problem) []int {
 		return slices.Concat(away, g.absence(row.WaitsOn), g.find(row.WaitsOn, KindNodeStandby))
 	case KindWaitDependency:
 		return slices.Concat(g.outage(row.WaitsOn), g.absence(row.WaitsOn))
-	case KindNoFailover:
+	case KindNoFailover, resource.ProblemCommitsWait:
 		return g.lostStandbys(row)
 	case KindNotStreaming, KindStandbyStale:
 		return slices.Concat(away, g.find(x.Object, KindDiskStalled))

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
@@ -25,7 +26,7 @@ func (g *grouping) whyDown(row ServiceRow) (found []int) {
 	started := row.State == api.ServiceStarted.String()
 	for _, name := range names {
 		if started {
-			found = append(found, g.find(name, KindUnhealthy)...)
+			found = append(found, g.find(name, KindUnhealthy, resource.ProblemCommitsWait)...)
 		} else {
 			found = append(found, g.outage(name)...)
 		}
