@@ -45,7 +45,6 @@ var mayNameOldTools = map[string]string{
 	"docs/architecture.md": "it is for developers",
 	"docs/commands.md":     "it lists all applets",
 	"docs/faults.md":       "it records what the lab cases run",
-	"docs/speed.md":        "it records what the benchmarks run",
 	"docs/mainframe.md":    "it belongs to the RHEL 6 part",
 	"docs/not-included.md": "it belongs to the RHEL 6 part",
 }

@@ -129,7 +129,7 @@ func loseN3(s *status.Status) {
 	}
 }
 
-// TestUpdate_Bytes has the figures of docs/speed.md. Each change used to send the whole page, 275 KB.
+// TestUpdate_Bytes measures the size of live updates. Each change used to send the whole page, 275 KB.
 func TestUpdate_Bytes(t *testing.T) {
 	const goal = 275_000 / 10
 	c := newConsole(t)
