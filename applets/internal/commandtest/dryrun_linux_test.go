@@ -45,5 +45,5 @@ func TestWhy_NamesTheStandby(t *testing.T) {
 	t.Parallel()
 	c := startThree(t)
 	c.n1.run(0, "", "node standby n2")
-	c.n1.run(0, "", "why web", "because node n2 was put on standby.")
+	c.n1.Await("because node n2 was put on standby.", "haobox", "why", "web")
 }

@@ -63,7 +63,7 @@ type Report struct {
 	Ports        []uint16 `cbor:"6,keyasint,omitempty"`
 	Page         string   `cbor:"7,keyasint,omitempty"`
 	// FailingFor is the time since the first of the failed attempts began. It stays on the node that has made them.
-	FailingFor time.Duration `cbor:"-" json:"-"`
+	FailingFor time.Duration `cbor:"-"`
 }
 
 // Same reports whether two reports differ in nothing but Output and FailingFor, which may be new each time.

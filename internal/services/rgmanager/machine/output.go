@@ -74,8 +74,7 @@ func (r *outputReader) queue(f failure) {
 	}
 }
 
-// explainAgent takes the result of an agent. If an application has failed, it tells the observer
-// and has the output read.
+// explainAgent takes the result of an agent. If an application has failed, it has its output read.
 func (m *machine) explainAgent(a executor.RunAgent, j runner.Job, res runner.Result) {
 	if res.Reason == "" || res.Unknown || res.Canceled || j.ExpectFailure {
 		return
@@ -96,7 +95,8 @@ func (m *machine) explainAgent(a executor.RunAgent, j runner.Job, res runner.Res
 	m.output.queue(f)
 }
 
-// explainChecks passes the reports of a watch on to next. When the service begins to fail, it has its output read.
+// explainChecks passes the reports of a watch on to next. When the service begins to fail, it tells the observer
+// and has the output read.
 func (m *machine) explainChecks(t healthcheck.Target, next func(healthcheck.Report)) func(healthcheck.Report) {
 	var was api.HealthState
 	return func(r healthcheck.Report) {
