@@ -1,7 +1,7 @@
 // Mutate breaks the code that decides safety and access, in one place at a time, and
 // fails if no test notices. Run it at the root of the module. See docs/dev/mutation.md.
 //
-//	mutate [-j N] [FILE | PACKAGE-FOLDER]...
+//	mutate [-j N] [-resume] [-budget DURATION] [FILE | PACKAGE-FOLDER]...
 package main
 
 import (
@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // lists are the files that name what is mutated by default, and the harmless mutants.
@@ -26,13 +27,25 @@ const lists = "tools/mutate/lists/*.txt"
 var errSurvivors = errors.New("write a test for each survivor, or say in tools/mutate/lists why it is harmless; " +
 	"delete stale lines")
 
+// options are the settings of a run.
+type options struct {
+	cache   string // the folder that remembers which test killed which mutant
+	workers int
+	resume  bool
+	budget  time.Duration // 0 means no limit
+}
+
 func main() {
-	workers := flag.Int("j", runtime.NumCPU(), "how many mutants to try at a time")
+	var o options
+	flag.IntVar(&o.workers, "j", runtime.NumCPU(), "how many mutants to try at a time")
+	flag.BoolVar(&o.resume, "resume", false, "skip the mutants that an earlier run has killed, and the harmless ones")
+	flag.DurationVar(&o.budget, "budget", 0, "report a mutant as undecided after tests with this much processor time")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	cache, err := os.UserCacheDir()
 	if err == nil {
-		err = mutate(ctx, os.Stdout, filepath.Join(cache, "haobox", "mutate"), flag.Args(), max(*workers, 1))
+		o.cache = filepath.Join(cache, "haobox", "mutate")
+		err = mutate(ctx, os.Stdout, flag.Args(), o)
 	}
 	stop()
 	if err != nil {
@@ -77,7 +90,7 @@ func readLists() (map[string]entry, error) {
 }
 
 // mutate tries the mutants of some files and folders, by default of all listed files.
-func mutate(ctx context.Context, out io.Writer, cache string, args []string, workers int) error {
+func mutate(ctx context.Context, out io.Writer, args []string, o options) error {
 	listed, err := readLists()
 	if err != nil {
 		return err
@@ -98,7 +111,7 @@ func mutate(ctx context.Context, out io.Writer, cache string, args []string, wor
 	}
 	var failure error
 	for _, dir := range slices.Sorted(maps.Keys(folders)) {
-		err := tryPackage(ctx, cache, dir, folders[dir], listed, workers, func(f *file) {
+		err := tryPackage(ctx, dir, folders[dir], listed, o, func(f *file) {
 			if !report(out, f, listed[f.name].harmless) {
 				failure = errSurvivors
 			}

@@ -60,7 +60,8 @@ func TestMutate(t *testing.T) {
 	write("p/p_test.go", sampleTest)
 	write(list, harmless+"\tClamp: n = 9 => nothing // not true\n")
 	var out strings.Builder
-	if err := mutate(t.Context(), &out, t.TempDir(), nil, 2); !errors.Is(err, errSurvivors) {
+	o := options{cache: t.TempDir(), workers: 2}
+	if err := mutate(t.Context(), &out, nil, o); !errors.Is(err, errSurvivors) {
 		t.Errorf("with a survivor: %v", err)
 	}
 	want := `p/p.go:4: not reached: Clamp: on => true
@@ -74,12 +75,20 @@ p/p.go: 11 mutants, 8 killed, 1 hung, 1 harmless, 1 survived
 	write("p/p.go", "// The lines move.\n"+sample)
 	write("p/p_test.go", strings.Replace(sampleTest, "if Clamp", "if Clamp(10, false) != 10 || Clamp", 1))
 	write(list, harmless)
-	if err := mutate(t.Context(), &out, t.TempDir(), []string{"p"}, 2); err != nil {
+	if err := mutate(t.Context(), &out, []string{"p"}, o); err != nil {
 		t.Errorf("without a survivor: %v\n%s", err, &out)
 	}
+	// A resumed run trusts a kill only while its test exists, and a spent budget is no pass.
+	before, _, _ := strings.Cut(sampleTest, "func TestSum")
+	write("p/p_test.go", before+"func TestA(*testing.T) { Sum(3) }\nfunc TestB(*testing.T) { Sum(3) }\n")
+	o.resume, o.budget = true, 1
+	out.Reset()
+	err := mutate(t.Context(), &out, nil, o)
+	if !errors.Is(err, errSurvivors) || !strings.Contains(out.String(), "undecided: Sum: sum + i => -") {
+		t.Errorf("resumed with weaker tests: %v\n%s", err, &out)
+	}
 	write("q/q.go", sample)
-	if err := mutate(t.Context(), &out, t.TempDir(), []string{"q"},
-		2); err == nil || !strings.Contains(err.Error(), "has no tests") {
+	if err := mutate(t.Context(), &out, []string{"q"}, o); err == nil || !strings.Contains(err.Error(), "has no tests") {
 		t.Errorf("without tests: %v", err)
 	}
 }

@@ -27,6 +27,8 @@ var switches string
 const (
 	// splitAbove is the processor time from which the subtests of a test run one by one.
 	splitAbove = 150 * time.Millisecond
+	// largestBatch limits the tests in one process, which runs them in its own order.
+	largestBatch = 40
 	// A mutant hangs if its tests take patience times as long as without it, and then
 	// spinLimit more of processor time or waitLimit more on the clock. The first limit ends
 	// endless loops, the second deadlocks. See switches.go.txt.
@@ -44,6 +46,7 @@ const (
 	fateHung      fate = "hung"
 	fateSurvived  fate = "survived"
 	fateUnreached fate = "not reached" // it would make no difference in any test
+	fateUndecided fate = "undecided"   // it has survived the tests that fit into the budget
 )
 
 // test is a test or subtest, and what it does without a mutant.
@@ -56,17 +59,18 @@ type test struct {
 
 // campaign tries the mutants of one package.
 type campaign struct {
+	options
 	tmp   string
-	tests []*test // the cheapest first
-	// killers has the test that killed a mutant in an earlier run, by file and key. It
-	// only decides which test runs first.
+	tests []*test
+	// killers has the test that killed a mutant in an earlier run, by file and key. Without
+	// -resume it only decides which test runs first.
 	killers map[string]string
 	mu      sync.Mutex
 }
 
 // tryPackage finds the fate of each mutant in the wanted files of a package, and calls done after each file.
 func tryPackage(
-	ctx context.Context, cache, dir string, wanted []string, listed map[string]entry, workers int, done func(*file),
+	ctx context.Context, dir string, wanted []string, listed map[string]entry, o options, done func(*file),
 ) error {
 	tmp, err := os.MkdirTemp("", "mutate")
 	if err != nil {
@@ -89,7 +93,7 @@ func tryPackage(
 		testedBy = append(testedBy, listed[f.name].testedBy...)
 	}
 	slices.Sort(testedBy)
-	t := &campaign{tmp: tmp, killers: map[string]string{}}
+	t := &campaign{options: o, tmp: tmp, killers: map[string]string{}}
 	for _, d := range slices.Compact(testedBy) {
 		if err := t.addTests(ctx, overlay, d); err != nil {
 			return err
@@ -99,21 +103,32 @@ func tryPackage(
 		return errors.New("it has no tests; write some, or name the folders that test it after the file's name in " +
 			"tools/mutate/lists")
 	}
-	slices.SortStableFunc(t.tests, func(a, b *test) int { return cmp.Compare(a.cpu, b.cpu) })
-	defer t.recall(filepath.Join(cache, dir, "killers.json"))()
+	save := t.recall(filepath.Join(o.cache, dir, "killers.json"))
 	for _, f := range files {
-		dirs := append([]string{dir}, listed[f.name].testedBy...)
-		group, ctx := errgroup.WithContext(ctx)
-		group.SetLimit(workers)
-		for _, m := range f.mutants {
-			group.Go(func() error { return t.try(ctx, f.name, m, dirs) })
-		}
-		if err := group.Wait(); err != nil {
+		err := t.tryFile(ctx, f, listed[f.name])
+		save()
+		if err != nil {
 			return err
 		}
 		done(f)
 	}
 	return nil
+}
+
+// tryFile finds the fate of each mutant in a file.
+func (t *campaign) tryFile(ctx context.Context, f *file, e entry) error {
+	tests := slices.DeleteFunc(slices.Clone(t.tests), func(x *test) bool {
+		return x.dir != filepath.Dir(f.name) && !slices.Contains(e.testedBy, x.dir)
+	})
+	ranks := newRanking(f, tests)
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(max(t.workers, 1))
+	for _, m := range f.mutants {
+		if !t.resume || e.harmless[m.key] == "" {
+			group.Go(func() error { return t.try(ctx, f.name+" "+m.key, m, reaching(tests, m), ranks) })
+		}
+	}
+	return group.Wait()
 }
 
 // recall reads the killers of earlier runs, and returns the function that saves them.
@@ -240,40 +255,66 @@ func (t *campaign) command(ctx context.Context, tests []*test, env ...string) *e
 	return cmd
 }
 
-// try runs the tests of dirs that reach a mutant, in batches that grow, until one fails.
-func (t *campaign) try(ctx context.Context, file string, m *mutant, dirs []string) error {
+// try finds the fate of a mutant with the tests that reach it, and keeps its killer under key.
+func (t *campaign) try(ctx context.Context, key string, m *mutant, tests []*test, ranks ranking) (err error) {
 	t.mu.Lock()
-	killer := t.killers[file+" "+m.key]
+	killer := named(tests, t.killers[key])
+	ranks.sort(tests, m)
 	t.mu.Unlock()
-	var tests []*test
-	for _, x := range t.tests {
-		switch {
-		case !x.reaches[m.id] || !slices.Contains(dirs, x.dir):
-		case x.name == killer || x.name == strings.Split(killer, "/")[0]:
-			tests = slices.Insert(tests, 0, x)
-		default:
-			tests = append(tests, x)
-		}
+	if killer != nil {
+		tests = slices.Insert(slices.DeleteFunc(tests, func(x *test) bool { return x == killer }), 0, killer)
 	}
-	m.fate = fateUnreached
-	for size := 1; len(tests) > 0; size *= 3 {
-		n := 1
-		for n < min(size, len(tests)) && tests[n].dir == tests[0].dir {
-			n++
-		}
-		var err error
-		if m.fate, killer, err = t.run(ctx, m, tests[:n]); err != nil {
-			return err
-		}
-		if m.fate != fateSurvived {
-			t.mu.Lock()
-			defer t.mu.Unlock()
-			t.killers[file+" "+m.key] = cmp.Or(killer, tests[0].name)
-			return nil
-		}
-		tests = tests[n:]
+	if killer != nil && t.resume {
+		m.fate = fateKilled
+	} else if m.fate, killer, err = t.findKiller(ctx, m, tests); err != nil {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.killers, key)
+	if killer != nil {
+		t.killers[key] = killer.name
+		ranks.add(killer, m, 1)
 	}
 	return nil
+}
+
+// named returns the test that has a name, or whose subtest has it, or nil.
+func named(tests []*test, name string) *test {
+	parent, _, _ := strings.Cut(name, "/")
+	for _, x := range tests {
+		if x.name == name || x.name == parent {
+			return x
+		}
+	}
+	return nil
+}
+
+// findKiller runs tests in batches that grow, until one fails. The test is nil if none does.
+func (t *campaign) findKiller(ctx context.Context, m *mutant, tests []*test) (fate, *test, error) {
+	if len(tests) == 0 {
+		return fateUnreached, nil, nil
+	}
+	var spent time.Duration
+	for size := 1; len(tests) > 0; size = min(size*3, largestBatch) {
+		var batch, rest []*test
+		for _, x := range tests {
+			if len(batch) < size && x.dir == tests[0].dir && (t.budget == 0 || spent < t.budget) {
+				batch, spent = append(batch, x), spent+x.cpu
+			} else {
+				rest = append(rest, x)
+			}
+		}
+		if batch == nil {
+			return fateUndecided, nil, nil
+		}
+		result, name, err := t.run(ctx, m, batch)
+		if result != fateSurvived {
+			return result, cmp.Or(named(batch, name), batch[0]), err
+		}
+		tests = rest
+	}
+	return fateSurvived, nil, nil
 }
 
 var failed = regexp.MustCompile(`--- FAIL: ([^/ ]+/[^/ ]+|[^/ ]+)`)
