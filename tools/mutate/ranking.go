@@ -35,7 +35,8 @@ func reaching(tests []*test, m *mutant) []*test {
 	return slices.DeleteFunc(slices.Clone(tests), func(x *test) bool { return !x.reaches[m.id] })
 }
 
-// add notes a clue that x is about the code around m. A kill has the weight 1.
+// add notes a clue that x is about the code around m. A kill weighs as much as the number of tests
+// that it took to find x, so that a test that sees what the others miss moves to the front.
 func (r ranking) add(x *test, m *mutant, weight float64) {
 	function, _, _ := strings.Cut(m.key, ": ")
 	r[clue{x, function}] += weight

@@ -274,7 +274,7 @@ func (t *campaign) try(ctx context.Context, key string, m *mutant, tests []*test
 	delete(t.killers, key)
 	if killer != nil {
 		t.killers[key] = killer.name
-		ranks.add(killer, m, 1)
+		ranks.add(killer, m, float64(1+slices.Index(tests, killer)))
 	}
 	return nil
 }
