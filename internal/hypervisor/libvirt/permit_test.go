@@ -39,3 +39,13 @@ func TestSwitchOff_SlowPermit(t *testing.T) {
 		}
 	})
 }
+
+// TestSwitchOff_OffNeedsNoPermit: a guest that has ended is reported as off, whatever fenced would say.
+func TestSwitchOff_OffNeedsNoPermit(t *testing.T) {
+	t.Parallel()
+	g, _ := newGuest("destroyed")
+	g.awaitPermit = func(context.Context) *agentproto.FaultError { return &agentproto.FaultError{} }
+	if changed, err := g.switchOff(t.Context(), time.Hour); changed || err != nil {
+		t.Errorf("got %t, %v", changed, err)
+	}
+}

@@ -639,3 +639,24 @@ func TestAgent_SlowLookupIsRecognized(t *testing.T) {
 		t.Errorf("api.TooSlow does not recognize %q", transport.ErrLookupLimit)
 	}
 }
+
+// TestAgent_LastAddress: every way to z/VM falls back to the last address of a name that cannot be resolved.
+func TestAgent_LastAddress(t *testing.T) {
+	t.Parallel()
+	const dir, name = "/var/lib/haobox/fence_addresses/", "zvm..invalid" // No name server is asked for such a name.
+	const options = manualStdin + "action=monitor\nipport=1\nipaddr=" + name
+	env, agent := platformtest.NewEnv(t), Agent{Name: IP, Dial: Dial}
+	env.Env.Clock = platform.SystemClock{}
+	entry := []byte("127.0.0.1 2000-01-01T00:00:00Z")
+	if err := errors.Join(env.FS.MkdirAll(dir, 0o700), env.FS.WriteFile(dir+name, entry, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	agent.Run(t.Context(), env.WithStdin(options), nil)
+	l := Listener{Agent: &agent, Env: env.Env, Options: []byte(options), Guard: new(heard).guard}
+	_, err := l.Inactive(t.Context(), "CNODE1")
+	for i, said := range []any{env.Stderr, err, l.Provable(t.Context())} {
+		if !strings.Contains(fmt.Sprint(said), "its last address does not work") {
+			t.Errorf("way %d: %v", i, said)
+		}
+	}
+}

@@ -24,6 +24,7 @@ func TestEndpoint(t *testing.T) {
 		{IP, "a b", "", "", "not a host name"},
 		{IP, "[::1", "", "", "not a host name"},
 		{IP, "vm]", "", "", "not a host name"},
+		{IP, "vm", "ssl_fingerprint=ab", "", "not a SHA-256 fingerprint"},
 		{IUCV, "vsmreqiu", "", "iucv:VSMREQIU", ""},
 		{IUCV, "vm.example.org", "", "", "not a z/VM user id"},
 	} {

@@ -449,3 +449,37 @@ func TestListen_ClearsTheWay(t *testing.T) {
 		})
 	}
 }
+
+// TestListen_Pauses: they stay short only while an attempt costs no login.
+func TestListen_Pauses(t *testing.T) {
+	t.Parallel()
+	for fault, attempts := range map[string]int{"do=refuse": 14, "do=drop": 6} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench(t, zeroDelays(zvmtest.Config("CNODE1")))
+			b.fault(t, fault)
+			b.listen(t, manualStdin).expect(t, time.Minute, slices.Repeat([]string{RetryAdvice}, attempts)...)
+		})
+	}
+}
+
+// TestListen_RefusalsCount: the guard learns of a password that a subscription or a proof has found to be wrong.
+func TestListen_RefusalsCount(t *testing.T) {
+	t.Parallel()
+	for code, wrong := range map[string]bool{"rc=120,rs=0": true, "rc=900,rs=99": false} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench(t, zeroDelays(zvmtest.Config("CNODE1")))
+			b.fault(t, "function=Event_Subscribe,do=code,"+code)
+			b.fault(t, "function=Check_Authentication,do=code,"+code)
+			h := b.listen(t, manualStdin)
+			h.expect(t, resubscribeFirst/2, smapi.EventSubscribe)
+			if h.refused.Load() != wrong || (h.guarded > 1) != wrong {
+				t.Errorf("%s: refused is %t after %d logins", code, h.refused.Load(), h.guarded)
+			}
+			l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin), Guard: new(heard).guard}
+			first, second := l.Provable(t.Context()), l.Provable(t.Context())
+			if errors.Is(second, ErrWithheld) != wrong {
+				t.Errorf("%s: the proof ends with %v, and then with %v", code, first, second)
+			}
+		})
+	}
+}

@@ -110,6 +110,10 @@ func TestQueryTopology(t *testing.T) {
 			if _, err := query(options, 0); !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("%s: %v", options, err)
 			}
+			l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin + options)}
+			if err := l.Provable(t.Context()); !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("a proof with %s: %v", options, err)
+			}
 		}
 		for options, limit := range map[string]time.Duration{"": time.Second, "login_timeout=1": 0} {
 			if c, err := query("ip=mute,ZVM1\n"+options, limit); err != nil || c.Forbidden {
