@@ -209,3 +209,17 @@ func TestOrder(t *testing.T) {
 		}
 	}
 }
+
+// TestAcceptedOutage: a service or a clone that may be down neither holds up the drain nor ends the standby.
+func TestAcceptedOutage(t *testing.T) {
+	t.Parallel()
+	s, r := wellCluster()
+	for _, name := range []string{"service:web", "service:pg@n1"} {
+		g := s.st.Service(name)
+		g.State, g.Owner, g.Wait.For = api.ServiceStopped, 0, api.WaitForStandby
+	}
+	r.Nodes = []Node{{Name: "n3", Step: StepDrain, Standby: true, Stops: []string{"web", "pg"}}}
+	if err := s.drained(r, "n3"); err != nil || s.needs(r, "n3") {
+		t.Errorf("got %v, or n3 is needed", err)
+	}
+}

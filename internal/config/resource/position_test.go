@@ -35,6 +35,8 @@ func TestPosition_Contains(t *testing.T) {
 		{"a twin", own, "7 310 5:290", false},
 		{"a child", own, "7 510 5:300 6:500", false},
 		{"in the part that was cut off", own, "7 100 1:0", false},
+		{"early in another database", own, "8 100 1:0", false},
+		{"no data on either side", "", "", true},
 		{"beyond the part that was cut off", own, "7 101 1:0", false},
 		{"an early branch with a later number", own, "7 90 2:50", false},
 	} {

@@ -315,3 +315,11 @@ func TestAccess(t *testing.T) {
 		}
 	}
 }
+
+// TestAccess_RootOfLuci: luci's user root is not root on a node.
+func TestAccess_RootOfLuci(t *testing.T) {
+	t.Parallel()
+	if u := (&user{Name: root}); u.may(access.Root, "c") || !u.may(access.Administer, "") {
+		t.Error("root does not have just the permissions of an administrator")
+	}
+}

@@ -29,6 +29,9 @@ func TestGrants_Allow(t *testing.T) {
 		if diff := cmp.Diff(tc.want, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
+		if tc.grants.Allow(Root, "c") {
+			t.Errorf("%s may do what is only for root", name)
+		}
 	}
 }
 

@@ -95,3 +95,40 @@ func TestAccount_WithoutAnEntry(t *testing.T) {
 		t.Errorf("a user who is not in /etc/passwd is called %q", got)
 	}
 }
+
+// TestCertificate_Damage: a key that merely cannot be read is not damaged, so nobody replaces it.
+func TestCertificate_Damage(t *testing.T) {
+	t.Parallel()
+	for file, damaged := range map[string]bool{"/other": true, "/" + keyFile: true, "/" + keyFile + "/file": false} {
+		files := platformtest.NewEnv(t).FS
+		_, err := Load(files, "/", "ccs")
+		err = errors.Join(err, files.Remove("/"+keyFile), files.MkdirAll(path.Dir(file), 0o700),
+			files.WriteFile(file, nil, 0o600))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Load(files, "/", "ccs"); err == nil || errors.Is(err, ErrDamaged) != damaged {
+			t.Errorf("with an empty %s: %v", file, err)
+		}
+	}
+}
+
+func TestRemove(t *testing.T) {
+	t.Parallel()
+	files := platformtest.NewEnv(t).FS
+	made := errors.Join(files.MkdirAll("/ann/d", 0o700), files.MkdirAll("/eve", 0o700),
+		os.Symlink("../ann/d", files.Path("/eve/d")))
+	if _, err := Load(files, "/ann/d", "ccs"); made != nil || err != nil {
+		t.Fatal(made, err)
+	}
+	for _, step := range []struct {
+		home  string
+		fails bool
+		left  int
+	}{{"/nobody", false, 2}, {"/eve", true, 2}, {"/ann/d/" + keyFile, true, 2}, {"/ann", false, 0}} {
+		err := Remove(files, step.home, "d")
+		if left, _ := files.ReadDir("/ann/d"); (err != nil) != step.fails || len(left) != step.left {
+			t.Errorf("in %s: %v, and %v are left", step.home, err, left)
+		}
+	}
+}

@@ -22,3 +22,16 @@ func TestInviterCertificate_IsReplacedAfterDamage(t *testing.T) {
 		}
 	}
 }
+
+// TestInviterCertificate_Lasts: open invitations depend on it, so an error of the disk must not replace it.
+func TestInviterCertificate_Lasts(t *testing.T) {
+	t.Parallel()
+	files := host.NewFS(t.TempDir())
+	token := NewToken(must(InviterCertificate(files)).Certificate[0], "secret")
+	if _, err := InviterCertificate(faulty{files, "read", "privkey.pem"}); err == nil {
+		t.Error("a key that cannot be read causes no error")
+	}
+	if !token.From(must(InviterCertificate(files)).Certificate[0]) {
+		t.Error("the certificate was replaced")
+	}
+}

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/invitation"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
@@ -119,6 +121,30 @@ func TestAPI_Keys(t *testing.T) {
 		must(ricci.NewConn(conn).Hello())
 		if shown := conn.ConnectionState().PeerCertificates; len(shown) != 1 || !shown[0].Equal(nodeCert.Leaf) {
 			t.Error("a stranger is shown more than the node's own certificate")
+		}
+	})
+}
+
+// TestAPI_Guests: a machine that wants to join needs no certificate, and the worker learns its address.
+func TestAPI_Guests(t *testing.T) {
+	atDoor(t, func(t *testing.T, d *door) {
+		var who rpc.Origin
+		d.Guests = invitation.NewGuests(rpc.Table{
+			invitation.GetCertificate.Handle(func(context.Context, rpc.None) (invitation.KeyPair, error) {
+				key, err := x509.MarshalPKCS8PrivateKey(nodeCert.PrivateKey)
+				return invitation.KeyPair{Certificate: nodeCert.Leaf.Raw, Key: key}, err
+			}),
+			invitation.Claim.Handle(func(ctx context.Context, _ invitation.Visit) (invitation.Claimed, error) {
+				who = rpc.OriginOf(ctx)
+				return invitation.Claimed{}, nil
+			}),
+		})
+		settings := as(tls.Certificate{})
+		settings.NextProtos = []string{invitation.Protocol}
+		node := peer.Over(tls.Client(d.dial(desk.String()), settings))
+		_, err := invitation.Claim.Call(t.Context(), node, invitation.Visit{Secret: "secret"})
+		if err != nil || who.Guest.Addr() != desk {
+			t.Errorf("the guest is %+v: %v", who, err)
 		}
 	})
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/shadow"
+	"github.com/haobox/haobox/internal/util/idle"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -353,6 +354,19 @@ func TestListener_HangsUpAtItsEnd(t *testing.T) {
 		end()
 		if got := remainingDocuments(c); got != "" {
 			t.Errorf("the connection lasted until %q", got)
+		}
+	})
+}
+
+// TestGuesses_KeepTheProcess: a listener that exits when it is idle would forget the wrong passwords.
+func TestGuesses_KeepTheProcess(t *testing.T) {
+	atDoor(t, func(t *testing.T, d *door) {
+		c, _ := d.greet(stranger)
+		d.ask(c, "a guess", login("a"), ricci.AuthenticationFailed, false)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if idle.Wait(ctx, time.Second) == nil {
+			t.Error("the process is idle")
 		}
 	})
 }
