@@ -428,3 +428,24 @@ func TestSequence_CloseEndsAWait(t *testing.T) {
 		t.Error("the sequence goes on")
 	}
 }
+
+// A database is told of the addresses at which only it can be meant to answer.
+func TestCopy_ClientAddresses(t *testing.T) {
+	t.Parallel()
+	const postgres = `<postgres name="main" data="/srv/pg"/>`
+	for _, c := range []struct{ copy, role, want string }{
+		{postgres, "", "[192.0.2.9]"},
+		{postgres, `<script name="pool" file="/pool"/>`, "[]"},
+		{postgres, `<healthcheck sockets="0"/>`, "[]"},
+		{`<ocf name="a" agent="x:y"/>`, "", "[]"},
+	} {
+		r, l := withCopies(t, `<service name="data" copies="all">`+c.copy+`</service>`+
+			`<service name="db"><promote service="data"/><ip address="192.0.2.9"/>`+c.role+`</service>`)
+		if got := fmt.Sprint(r.proc(1).services.describeCopy(l).Addresses); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+	if got := clientAddresses(nil); got != nil {
+		t.Errorf("a role that this node lacks has %q", got)
+	}
+}

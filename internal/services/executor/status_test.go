@@ -212,3 +212,73 @@ func TestStatus_Refreshing(t *testing.T) {
 		t.Error("a client would wait for a service whose owner is lost")
 	}
 }
+
+func TestStatus_Merge(t *testing.T) {
+	t.Parallel()
+	conf := newRig(t, 3, web).proc(1).Config()
+	st := Status{Locked: true, Services: make([]api.Service, 1), Nodes: []NodeStatus{
+		{ID: 1, Joining: true},
+		{ID: 2, RGManager: true, Standby: true},
+		{ID: 3, RGManager: true, Readiness: state.Readiness{
+			Shortfalls: make([]api.Shortfall, 1), Firewall: api.Firewall{Running: true},
+		}},
+	}}
+	for _, tc := range []struct {
+		central bool
+		until   int64
+		want    []string
+	}{
+		{false, 0, []string{"locked, services", "joining", "standby", "lacks, firewall"}},
+		{true, 9, []string{"locked, services, disarmed", "joining", "standby, master", "lacks, firewall, worker"}},
+	} {
+		conf.RM.CentralProcessing, st.DisarmedUntil = tc.central, tc.until
+		s := st.Merge(cluster.Status{}, conf)
+		got := []string{
+			words(s.Locked, "locked", len(s.Services) == 1, "services", !s.DisarmedUntil.IsZero(), "disarmed"),
+		}
+		for _, n := range s.Nodes {
+			got = append(got, words(n.Joining, "joining", n.Standby, "standby", len(n.Lacks) > 0, "lacks",
+				n.Firewall.Running, "firewall", n.Master, "master", n.Worker, "worker"))
+		}
+		if !slices.Equal(got, tc.want) {
+			t.Errorf("got %q, want %q", got, tc.want)
+		}
+	}
+}
+
+func TestStatus_StopFailed(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2, web+`<service name="db"/>`)
+	r.fails["1: stop web"] = true
+	r.ask(1, "stop", "web", 0)
+	for name, want := range map[string]bool{"service:web": true, "service:db": false, "service:none": false} {
+		if r.proc(2).StopFailed(name) != want {
+			t.Errorf("%s: want %t", name, want)
+		}
+	}
+}
+
+func TestStatus_CheckRecords(t *testing.T) {
+	t.Parallel()
+	_, p, _, w := owner(t, `<service name="db"/>`+web)
+	w.Owner = 0
+	if p.CheckRecords() == nil {
+		t.Error("a started service may have no owner")
+	}
+}
+
+// The service keeps its old resources, because their stop hangs.
+func TestStatus_StaleDisks(t *testing.T) {
+	t.Parallel()
+	const old = `<service name="web" domain="d"><fs name="x" device="/dev/x" mountpoint="/mnt"/></service>`
+	for services, want := range map[string]int{
+		strings.Replace(old, "/dev/x", "/dev/y", 1): 1, strings.Replace(old, "/mnt", "/srv", 1): 0, "": 1,
+	} {
+		r := newRig(t, 2, old)
+		r.slow["1: stop x"] = true
+		r.configure(2, services, 1, 2)
+		if here, there := r.proc(1).StaleDisks(), r.proc(2).StaleDisks(); len(here) != want || there != nil {
+			t.Errorf("%q: the owner has %q, and the other node %q", services, here, there)
+		}
+	}
+}

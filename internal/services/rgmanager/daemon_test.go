@@ -31,6 +31,7 @@ type machine struct {
 	log    string
 	// steps and timers count the calls of Stepped and After.
 	steps, timers int
+	leftIdle      bool
 }
 
 const (
@@ -126,6 +127,8 @@ func (m *machine) Do(a executor.Action) {
 		m.did = append(m.did, fmt.Sprint("save ", len(a.Services)))
 	case executor.HardDown:
 		m.did = append(m.did, "reboot")
+	case executor.Leave:
+		m.leftIdle = true
 	case nil:
 		m.t.Error("no action")
 	}
@@ -221,6 +224,31 @@ func TestDaemon_Proof(t *testing.T) {
 		executor.HypervisorWatching(true)}
 	if !slices.Equal(m.queue, want) {
 		t.Errorf("the core is told %+v", m.queue)
+	}
+}
+
+// A member of the fence domain counts as idle only if fenced says so.
+func TestDaemon_IdleMember(t *testing.T) {
+	t.Parallel()
+	m := working(t)
+	m.stepping = true // what the core would be told waits
+	for _, ring := range []uint64{0, 4} {
+		m.UpdateFenceNode(api.FenceNode{ID: 3, State: api.NodeMember, Ring: 8, IdleRing: ring})
+	}
+	if !slices.Equal(m.queue, []executor.Event{executor.NodeSafe{Node: 3, Ring: 4, Left: true, Idle: true}}) {
+		t.Errorf("the core is told %+v", m.queue)
+	}
+}
+
+func TestDaemon_LeavesIdleUnlessServicesStay(t *testing.T) {
+	t.Parallel()
+	for _, keep := range []bool{false, true} {
+		m := working(t)
+		m.Shutdown(keep)
+		m.sim.Run(time.Second)
+		if m.leftIdle == keep {
+			t.Errorf("the services stay: %t; the node is idle: %t", keep, m.leftIdle)
+		}
 	}
 }
 
@@ -449,5 +477,17 @@ func TestDaemon_ConfirmInactive(t *testing.T) {
 	working(t).ConfirmInactive("lvm:data", 9, func(a executor.Reply) { got = append(got, a.Result) })
 	if !slices.Equal(got, []api.Result{api.ResultNoNode}) {
 		t.Errorf("the answers are %v", got)
+	}
+}
+
+func TestDaemon_IncompatibleRelease(t *testing.T) {
+	t.Parallel()
+	all := newMachines(t, 2, "", web)
+	all[1].opt.Newest = state.Oldest - 1
+	for _, m := range all {
+		m.start()
+	}
+	if err := all[1].CheckManaging(); err != ErrIncompatible {
+		t.Errorf("the older node says %v", err)
 	}
 }

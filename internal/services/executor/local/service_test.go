@@ -133,3 +133,35 @@ func TestService_Adoption(t *testing.T) {
 		t.Errorf("after it was found stopped, its script is %v", got)
 	}
 }
+
+// Only the return of the pending report lets it be sent again.
+func TestService_ReportReturned(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		kind     state.ReportKind
+		epoch    uint64
+		inFlight bool
+	}{{state.ReportCheckFailed, 2, false}, {state.ReportCheckFailed, 1, true}, {state.ReportDone, 2, true}} {
+		s := New("service:web")
+		s.BeginTask(2)
+		s.FailCheck(time.Unix(1, 0), state.ReportMsg{})
+		m := s.SendReport()
+		s.ReportReturned(tc.kind, tc.epoch)
+		if s.ReportInFlight() != tc.inFlight || m.Service != s.Name() || !s.CheckFailed() {
+			t.Errorf("%+v: %+v", tc, s)
+		}
+	}
+}
+
+func TestService_WhenChecksAreDue(t *testing.T) {
+	t.Parallel()
+	s := New("service:web")
+	for _, by := range []int64{7, 5, 9} {
+		s.ScheduleCheck(time.Unix(by, 0))
+	}
+	s.RequestCheck()
+	got := []bool{s.BeginCheck(time.Unix(3, 0)), s.BeginCheck(time.Unix(4, 0)), s.BeginCheck(time.Unix(5, 0))}
+	if !slices.Equal(got, []bool{true, false, true}) {
+		t.Errorf("on request, after that, and at the earliest time: %v", got)
+	}
+}

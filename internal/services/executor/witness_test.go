@@ -1,0 +1,275 @@
+package executor
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
+	"github.com/haobox/haobox/internal/services/state"
+)
+
+// agree makes a pair known to all, and puts it on the disk.
+func (b *bench) agree(pair state.Pair) {
+	b.st.Settings.Merge(pair.Setting())
+	b.disk.savePair(pair)
+	b.disk.onDisk, b.out = b.disk.settings, nil
+}
+
+// promise makes a node the only witness, and the fallback.
+func (b *bench) promise(witness string) {
+	pair := b.disk.pair(pgClone)
+	b.agree(pair.Amend(1, state.Witnesses{Standby: pair.SyncStandby, Nodes: witness, Need: 1, Fallback: witness}))
+}
+
+// savedBy gives the state the receipts of nodes for its pair.
+func (b *bench) savedBy(ids ...cluster.NodeID) {
+	pair := b.st.Pairs.PairOf(b.r)
+	for _, id := range ids {
+		b.r.NoteReceipt(record.Receipt{Node: id, Counter: pair.Counter, Revision: pair.Revision})
+	}
+}
+
+// sent returns the messages among the actions of the present step.
+func (c *Core) sent() (all []state.Message) {
+	for _, a := range c.out {
+		if s, ok := a.(Send); ok {
+			m, _, _ := c.st.Decode(s.Payload[len(c.rep.Command(nil)):])
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+func TestWitness_Receipts(t *testing.T) {
+	t.Parallel()
+	sends := func(change func(*bench)) func(*bench) any {
+		return func(b *bench) any {
+			b.r.Receipts, b.l.tenure = nil, tenure{}
+			change(b)
+			b.pairs.sendReceipt(b.r)
+			sent := b.sent()
+			return b.run() + words(len(sent) > 0 && sent[0].(state.PairMsg).Receipt.Retained, ", retained")
+		}
+	}
+	const plain, retained = "send receipt", "send receipt, retained"
+	counter := func(b *bench) int64 { return b.disk.pair(pgClone).Counter }
+	unsaved := func(b *bench) { b.disk.settings = b.disk.shared(); b.disk.onDisk = b.disk.settings }
+	restarted := func(b *bench) { b.r.Sync = record.Unsynced }
+	playBench(t, 2, 1, []benchCase{
+		{"the standby has its right", retained, sends(func(*bench) {})},
+		{"a new process cannot know that", plain, sends(restarted)},
+		{"the old one remembers it", retained, sends(func(b *bench) {
+			restarted(b)
+			b.l.tenure.retained = counter(b)
+		})},
+		{"unless it has resigned", plain, sends(func(b *bench) {
+			b.l.tenure.retained, b.r.Sync = counter(b), record.Revoked
+			b.pairs.resign(b.l, b.r)
+			b.out = nil
+			clear(b.inFlight)
+		})},
+		{"a node without a copy is only a witness", plain, sends(func(b *bench) { b.services.copies = nil })},
+		{"nothing is sent before the join", "", sends(func(b *bench) { b.join.phase = phaseJoining })},
+		{"or after it has left", "", sends(func(b *bench) { b.shutdown.left = true })},
+		{"the receipt is saved first", "save", sends(unsaved)},
+		{"a pair at second hand gets none", "", sends(func(b *bench) { unsaved(b); b.r.DoubtPrimary(2) })},
+	})
+	playBench(t, 2, 3, []benchCase{{"a witness has no right", plain, sends(func(*bench) {})}})
+}
+
+func TestWitness_WhichReceiptsAreSaved(t *testing.T) {
+	t.Parallel()
+	saves := func(change func(*bench)) func(*bench) any {
+		return func(b *bench) any {
+			b.disk.settings = nil
+			change(b)
+			b.disk.save()
+			return len(b.disk.settings) - len(b.disk.shared())
+		}
+	}
+	playBench(t, 2, 3, []benchCase{
+		{"one at first hand", "1", saves(func(*bench) {})},
+		{"none at second hand", "0", saves(func(b *bench) { b.r.DoubtPrimary(2) })},
+		{"but an old one is kept", "1", saves(func(b *bench) { b.disk.save(); b.r.DoubtPrimary(2) })},
+		{"none before the join", "0", saves(func(b *bench) { b.join.phase = phaseJoining })},
+		{"none without a standby", "0", saves(func(b *bench) { b.agree(b.disk.pair(pgClone).WithoutStandby(1)) })},
+	})
+	playBench(t, 1, 2, []benchCase{{"none on the primary", "0", saves(func(*bench) {})}})
+}
+
+func TestWitness_Promise(t *testing.T) {
+	t.Parallel()
+	next := func(change func(*bench)) func(*bench) any {
+		return func(b *bench) any {
+			b.savedBy(2, 3)
+			change(b)
+			b.pairs.updateWitnesses(b.l, b.r)
+			w := b.disk.pair(pgClone).Witnesses
+			return words(b.run() == "save", "new", !w.None(), w.Nodes, w.Withdrawn, "withdrawn")
+		}
+	}
+	leaves := func(b *bench) { b.promise("n3"); b.st.Node(3).Leaving = true }
+	withdrawn := func(b *bench) { leaves(b); b.agree(b.disk.pair(pgClone).Withdraw(1)) }
+	givenUp := func(b *bench) { b.promise("n3"); b.agree(b.disk.pair(pgClone).WithoutStandby(1)) }
+	playBench(t, 1, 2, []benchCase{
+		{"it names a witness", "new, n3", next(func(*bench) {})},
+		{"once", "n3", next(func(b *bench) { b.promise("n3") })},
+		{"not for a standby without its right", "", next(func(b *bench) { b.r.Sync = record.Revoked })},
+		{"not during a stop", "", next(func(b *bench) { b.give(1, api.ServiceStopping) })},
+		{"not if it has quorum alone", "", next(func(b *bench) { b.Config().Node("n1").Votes = 3 })},
+		{"a change begins with a withdrawal", "new, n3, withdrawn", next(leaves)},
+		{"which it waits for", "n3, withdrawn", next(withdrawn)},
+		{"until it is saved", "new", next(func(b *bench) { withdrawn(b); b.savedBy(2) })},
+		{"it waits before it goes on alone", "n3, withdrawn", next(givenUp)},
+		{"until the witness knows", "new", next(func(b *bench) { givenUp(b); b.savedBy(3) })},
+	})
+}
+
+func TestWitness_Votes(t *testing.T) {
+	t.Parallel()
+	votes := votesOf(parse(t, `<cluster name="c" config_version="1"><quorumd label="q" votes="2"/><clusternodes>`+
+		`<clusternode name="a" nodeid="1" votes="2"/><clusternode name="b" nodeid="2"/></clusternodes></cluster>`,
+	).Config)
+	if votes.Spare != 2 || votes.Of(1) != 2 || votes.Of(9) != 0 {
+		t.Errorf("%d are spare, node 1 has %d, and a stranger %d", votes.Spare, votes.Of(1), votes.Of(9))
+	}
+}
+
+// The primary has given up its standby, and no witness answers.
+func TestWitness_Fallback(t *testing.T) {
+	t.Parallel()
+	// after takes a step after each pause.
+	after := func(change func(*bench), pauses ...time.Duration) func(*bench) any {
+		return func(b *bench) any {
+			b.promise("n3")
+			b.agree(b.disk.pair(pgClone).WithoutStandby(1))
+			b.pairs.noteWithdrawal(b.l)
+			change(b)
+			var did []string
+			for _, d := range pauses {
+				b.now = b.now.Add(d)
+				b.pairs.drivePrimary(b.l, b.r)
+				did = append(did, b.run())
+			}
+			return fmt.Sprintf("%q %s", did, words(b.l.waitKnown, b.l.waitsFor))
+		}
+	}
+	amend := func(w state.Witnesses) func(*bench) {
+		return func(b *bench) { b.agree(b.disk.pair(pgClone).Amend(1, w)) }
+	}
+	const used = `["sync n3"] n3`
+	playBench(t, 1, 2, []benchCase{
+		{"it is used once, after a wait", `["" "sync n3" ""] n3`, after(func(*bench) {}, fallbackAfter-1, 1, 1)},
+		{"at once if the standby is off", used, after(func(b *bench) {
+			b.offProofs[2] = MemberProvenOff{Node: 2, Ring: b.engine.ring}
+		}, 0)},
+		{"again if that is in doubt", used,
+			after(func(b *bench) { b.l.waitsFor, b.l.waitKnown = "n3", false }, fallbackAfter)},
+		{"a failure is repeated after a pause", `["sync n3" "" "sync n3"] `,
+			after(func(b *bench) { b.fails(resource.ActionSync, 1) }, fallbackAfter, observeEvery-1, 1)},
+		{"a call that is broken off proves nothing", `["sync n3"] `,
+			after(func(b *bench) { b.during[resource.ActionSync] = b.cancel }, fallbackAfter)},
+		{"not before the withdrawal is on its own disk", `[""] n2`,
+			after(func(b *bench) { b.disk.onDisk = nil }, fallbackAfter)},
+		{"without a fallback, commits go on waiting", `[""] n2`,
+			after(amend(state.Witnesses{Standby: "n2", Nodes: "n3", Need: 1, Withdrawn: true}), fallbackAfter)},
+		{"a standby that the state does not know is not off", `[""] n2`,
+			after(amend(state.Witnesses{Standby: "stranger", Nodes: "n3", Need: 1, Fallback: "n3"}), 0)},
+	})
+}
+
+func TestWitness_MissingOneIsAProblem(t *testing.T) {
+	t.Parallel()
+	shows := func(after time.Duration, change func(*bench)) func(*bench) any {
+		return func(b *bench) any {
+			b.promise("n3")
+			change(b)
+			b.pairs.noteWithdrawal(b.l)
+			b.now = b.now.Add(b.saveLimit() + after)
+			return b.health.of(b.l).Problems
+		}
+	}
+	givenUp := func(b *bench) { b.agree(b.disk.pair(pgClone).WithoutStandby(1)) }
+	playBench(t, 1, 2, []benchCase{
+		{"after the time of a save", "[{witness-missing...", shows(0, givenUp)},
+		{"not before", "[]", shows(-1, givenUp)},
+		{"not while it keeps its standby", "[]",
+			shows(0, func(b *bench) { b.agree(b.disk.pair(pgClone).Withdraw(1)) })},
+		{"not before the witnesses were told", "[]",
+			shows(0, func(b *bench) { b.disk.savePair(b.disk.pair(pgClone).WithoutStandby(1)) })},
+		{"its own disk comes first", "[{state-unwritable...",
+			shows(0, func(b *bench) { givenUp(b); b.l.health.saves = b.disk.saves })},
+	})
+}
+
+// The primary is gone, the others have restarted, and the fallback has more data than the standby.
+func TestWitness_FallbackTakesOver(t *testing.T) {
+	t.Parallel()
+	holds := func(b *bench, id cluster.NodeID, end uint64) {
+		b.st.RecordOn(pgClone, id).NotePosition(record.PositionReport{Read: true, Position: at(end)})
+	}
+	prepare := func(b *bench, fallback cluster.NodeID) {
+		b.hear(2, state.PairMsg{Op: state.PairObserve, Pair: b.disk.pair(pgClone),
+			Observation: state.Observation{Position: *at(5)}})
+		b.promise(b.st.NodeName(fallback))
+		b.savedBy(1, 3)
+		b.st.Node(2).Member, b.r.Sync, b.l.tenure = false, record.Unsynced, tenure{}
+		holds(b, 1, 5)
+		holds(b, 3, 5)
+		holds(b, fallback, 6)
+		b.give(fallback, api.ServiceStarting)
+	}
+	primary := func(change func(*bench)) func(*bench) any {
+		return func(b *bench) any {
+			prepare(b, 3)
+			change(b)
+			b.pairs.advance()
+			return b.disk.pair(pgClone).Primary
+		}
+	}
+	playBench(t, 2, 1, []benchCase{
+		{"the standby yields", "n3", primary(func(*bench) {})},
+		{"and says so only when that is on its disk", "0 1", func(b *bench) any {
+			prepare(b, 3)
+			b.pairs.yieldToFallback(b.l, b.r)
+			b.pairs.sendPair(b.l, b.r)
+			early := len(b.sent())
+			b.run()
+			b.pairs.sendPair(b.l, b.r)
+			return fmt.Sprint(early, len(b.sent()))
+		}},
+		{"only for a start", "n2", primary(func(b *bench) { b.give(3, api.ServiceStopping) })},
+		{"only to the successor", "n2", primary(func(b *bench) { holds(b, 1, 7) })},
+		{"not to itself", "n2", primary(func(b *bench) { holds(b, 1, 7); b.give(1, api.ServiceStarting) })},
+		{"not after a pause", "n2", primary(func(b *bench) { b.pause.active = true })},
+		{"not if it knows a newer pair", "n2", primary(func(b *bench) { b.knows("n2", "n1") })},
+	})
+	promotes := func(meanwhile func(*bench)) func(*bench) any {
+		return func(b *bench) any {
+			prepare(b, 1)
+			var end AgentEnded
+			b.sequences.add(b.sequences.routine(b.l), func(seq *sequence) { end = b.roles.becomePrimary(seq, b.r) })
+			early := b.run()
+			meanwhile(b)
+			late := b.run()
+			return fmt.Sprintf("%q %q %t %s", early, late, b.l.rollback != nil, end.Reason)
+		}
+	}
+	playBench(t, 2, 3, []benchCase{
+		{"the fallback waits for that, and can go back", `"" "reach" true `,
+			promotes(func(b *bench) { b.knows("n1", "") })},
+		{"it gives up in time", `"" "" false n3 did not record...`,
+			promotes(func(b *bench) { b.now = b.now.Add(b.saveLimit()) })},
+		{"it has nothing to yield to the standby", "n2", func(b *bench) any {
+			prepare(b, 1)
+			holds(b, 3, 7)
+			b.give(3, api.ServiceStarting)
+			b.pairs.advance()
+			return b.disk.pair(pgClone).Primary
+		}},
+	})
+}
