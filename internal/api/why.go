@@ -183,7 +183,7 @@ func (w *Why) Text(zone *time.Location) string {
 		if d.Time.Nanosecond() != 0 {
 			layout += ".000"
 		}
-		fmt.Fprintf(&b, "%s  %s\n", d.Time.In(zone).Format(layout), d.Cause)
+		fmt.Fprintf(&b, "%s  %s\n", d.Time.In(zone).Format(layout), d.inCommandVerbs().Cause)
 		d.write(&b)
 	}
 	for _, o := range w.Outputs {
@@ -234,9 +234,9 @@ func (d *Decision) write(b *strings.Builder) {
 	if d.Node != "" {
 		b.WriteString(" on " + d.Node)
 	}
-	fmt.Fprintf(b, ": %s\n", d.Why)
+	fmt.Fprintf(b, ": %s\n", d.inCommandVerbs().Why)
 	for _, c := range d.Candidates {
-		fmt.Fprintf(b, "        %s\n", c.sentence())
+		fmt.Fprintf(b, "        %s\n", c.sentence(d.Candidates))
 	}
 }
 

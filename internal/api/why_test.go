@@ -34,7 +34,7 @@ It was restarted 2 times in a row.
 2010-03-31 01:46:40  node CNODE1 is off
     stopped -> starting on CNODE2: best of the domain d
         CNODE1 is not chosen: rgmanager is not running there.
-        CNODE2 is chosen: it is preferred, and runs 2 services.
+        CNODE2 is chosen: it is suitable, and runs 2 services.
 
 2010-03-31 01:46:42.034  freeze requested by ann in luci
     started: asked to freeze
@@ -62,6 +62,27 @@ It was restarted 2 times in a row.
 	}
 }
 
+func TestWhy_PreferredOverAnotherNode(t *testing.T) {
+	t.Parallel()
+	for score, want := range map[int]string{1: "preferred", 2: "preferred", 3: "suitable"} {
+		w := Why{Decisions: []Decision{decision()}}
+		w.Decisions[0].Candidates[0].Score = score
+		if got := w.Text(time.UTC); !strings.Contains(got, "CNODE2 is chosen: it is "+want) {
+			t.Errorf("beside a node with the score %d:\n%s", score, got)
+		}
+	}
+}
+
+func TestWhy_UsesTheVerbsOfTheCommands(t *testing.T) {
+	t.Parallel()
+	for action, verb := range map[string]string{"enable": "start", "disable": "stop", "relocate": "move"} {
+		w := Why{Decisions: []Decision{{Cause: RequestCause(action, "ann"), Why: "asked to " + action}}}
+		if got := w.Text(time.UTC); !strings.Contains(got, verb+" requested by ann\n    : asked to "+verb) {
+			t.Errorf("%s:\n%s", action, got)
+		}
+	}
+}
+
 func TestPlan_Text(t *testing.T) {
 	t.Parallel()
 	p := Plan{Event: "CNODE1 fails", Assumed: "it is fenced", Decisions: []Decision{decision()},
@@ -75,7 +96,7 @@ The decisions:
   service:web, because node CNODE1 is off
     stopped -> starting on CNODE2: best of the domain d
         CNODE1 is not chosen: rgmanager is not running there.
-        CNODE2 is chosen: it is preferred, and runs 2 services.
+        CNODE2 is chosen: it is suitable, and runs 2 services.
 
 Assumed: it is fenced. Nothing was done.
 `
@@ -99,7 +120,7 @@ func TestWhy_Summary(t *testing.T) {
 	move := RequestCause("relocate", "ann in luci")
 	for _, tc := range []struct{ name, from, to, cause, want string }{
 		{"a move", "n1", "n2", move, " because it was moved there by ann in luci."},
-		{"a move that came to nothing", "n2", "n2", move, " because of the relocate requested by ann in luci."},
+		{"a move that came to nothing", "n2", "n2", move, " because of the move requested by ann in luci."},
 		{"release 0.2.0", "n1", "n2", "request enable from node 1", " because it was started by node 1."},
 		{"words of an agent", "n1", "n2", "start failed: " + move, " because start failed: " + move + "."},
 		{"the last start is missing", "n1", "n3", move, "."},

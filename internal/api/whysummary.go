@@ -48,6 +48,23 @@ func (d Decision) Requested() bool {
 	return action != ""
 }
 
+// commandVerb returns the verb of "haobox service" for the name that a request has in the history.
+func commandVerb(action string) string {
+	verbs := map[string]string{
+		"enable": "start", "disable": "stop", "user stop": "stop", "relocate": "move", "unfreeze": "thaw",
+	}
+	return cmp.Or(verbs[action], action)
+}
+
+// inCommandVerbs returns the decision for display, with its request named by commandVerb.
+func (d Decision) inCommandVerbs() Decision {
+	if action, by := d.Request(); action != "" {
+		d.Cause = RequestCause(commandVerb(action), by)
+		d.Why = strings.Replace(d.Why, "asked to "+action, "asked to "+commandVerb(action), 1)
+	}
+	return d
+}
+
 // places reports whether the decision gives the service to a node.
 func (d Decision) places() bool {
 	return d.From != d.To && d.Node != "" && (d.To == ServiceStarting.String() || d.To == ServiceStarted.String())
@@ -118,7 +135,7 @@ func (d Decision) reason(from string) string {
 	case stopped && (action == "disable" || action == "user stop"):
 		return "it was stopped by " + by
 	}
-	return "of the " + RequestCause(action, by)
+	return "of the " + d.inCommandVerbs().Cause
 }
 
 // withSubject turns a phrase that begins with a verb into a clause.
@@ -172,10 +189,13 @@ const (
 	VerdictNextChoice = "next choice"
 )
 
-// sentence says why the node was chosen, or why not.
-func (c Candidate) sentence() string {
-	merits := cmp.Or(map[int]string{1: "outside the failover domain", 2: "in the failover domain"}[c.Score],
-		"preferred")
+// sentence says why the node was chosen, or why not. Without a failover domain, all candidates have the best score.
+func (c Candidate) sentence(all []Candidate) string {
+	best := "suitable"
+	if slices.ContainsFunc(all, func(x Candidate) bool { return x.Score > 0 && x.Score < c.Score }) {
+		best = "preferred"
+	}
+	merits := cmp.Or(map[int]string{1: "outside the failover domain", 2: "in the failover domain"}[c.Score], best)
 	if c.Running == 0 {
 		merits += ", and idle"
 	} else {
