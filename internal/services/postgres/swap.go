@@ -316,6 +316,7 @@ func (sw dataSwap) copyEntries(ctx context.Context, from, to string, names ...st
 	return nil
 }
 
+// checkRoom asks for no room for what an interrupted copy has written, because cp overwrites that in place.
 func (sw dataSwap) checkRoom(from, to string, names []string) error {
 	free, err := volume.Room(sw.call.Env.FS.Path(to))
 	if err != nil {
@@ -323,11 +324,10 @@ func (sw dataSwap) checkRoom(from, to string, names []string) error {
 	}
 	need := uint64(spareRoom)
 	for _, name := range names {
+		source, target := filepath.Join(sw.call.Env.FS.Path(from), name), filepath.Join(sw.call.Env.FS.Path(to), name)
 		// cp reports what cannot be read.
-		_ = filepath.WalkDir(sw.call.Env.FS.Path(from+"/"+name), func(file string, _ fs.DirEntry, _ error) error {
-			if info, err := os.Lstat(file); err == nil {
-				need += uint64(info.Size())
-			}
+		_ = filepath.WalkDir(source, func(file string, _ fs.DirEntry, _ error) error {
+			need += uint64(max(0, entrySize(file)-entrySize(target+strings.TrimPrefix(file, source))))
 			return nil
 		})
 	}
@@ -335,4 +335,13 @@ func (sw dataSwap) checkRoom(from, to string, names []string) error {
 		return fmt.Errorf("copying %s needs %d MB, and %s has %d MB free", from, need>>20, to, free>>20)
 	}
 	return nil
+}
+
+// entrySize returns the size of a file or link, or 0 if there is none.
+func entrySize(file string) int64 {
+	info, err := os.Lstat(file)
+	if err != nil {
+		return 0
+	}
+	return info.Size()
 }

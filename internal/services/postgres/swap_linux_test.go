@@ -3,11 +3,13 @@ package postgres
 import (
 	"cmp"
 	"errors"
+	"os"
 	"path"
 	"testing"
 
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/volume"
 )
 
 // A leader is lost after it has moved the control file.
@@ -36,5 +38,33 @@ func TestRestore_KeepsTheOldDataTogether(t *testing.T) {
 		r.moveAside(t.Context(), nil))
 	if all, _ := env.FS.ReadDir(kept); err != nil || len(all) != 2 {
 		t.Errorf("%s has %v: %v", kept, all, err)
+	}
+}
+
+func TestRestore_NeedsRoomOnlyForTheRestOfACopy(t *testing.T) {
+	t.Parallel()
+	from, to := t.TempDir(), t.TempDir()
+	free, unknown := volume.Room(to)
+	r, err := NewRestore(host.Env(), agents.Machine{}, "db", []agents.Param{{Name: "data", Value: from}},
+		RestoreRecord{State: new(RestoreState)})
+	if err = cmp.Or(err, unknown); err != nil {
+		t.Fatal(err)
+	}
+	sparse := func(file string, size uint64) {
+		t.Helper()
+		err := errors.Join(os.MkdirAll(path.Dir(file), 0o700), os.WriteFile(file, nil, 0o600),
+			os.Truncate(file, int64(size)))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	whole := free + 64<<30 // Others may free up space meanwhile.
+	sparse(from+"/base/1", whole)
+	sparse(to+"/base/unrelated", whole)
+	for copied, fits := range map[uint64]bool{0: false, whole - 1: true, whole + 2*spareRoom: true} {
+		sparse(to+"/base/1", copied)
+		if err := r.live.swap.checkRoom(from, to, []string{"base"}); (err == nil) != fits {
+			t.Errorf("%d of %d bytes are copied: %v", copied, whole, err)
+		}
 	}
 }
