@@ -210,6 +210,9 @@ func TestWaits(t *testing.T) {
 		{"of a new rule", "", refused, api.LevelBad, KindWaitPlace, "do this"},
 		{api.WaitForRetry, "", refused, api.LevelBad, KindWaitRetry, "do this"},
 		{api.WaitForRetry, "", nil, api.LevelBad, KindWaitRetry, "haobox service start web"},
+		{api.WaitForRetry, "", func(f *Facts) {
+			f.Status.Services[0].Replication = &api.Replication{Synchronous: true}
+		}, api.LevelBad, KindWaitRetry, `"haobox service promote web NODE"`},
 		{api.WaitForCheck, "CNODE1", nil, api.LevelBad, KindUnchecked, "CNODE1 is out of"},
 		{api.WaitForAgent, "CNODE1", nil, api.LevelBusy, KindChanging, ""},
 		{api.WaitForAgent, "CNODE1", func(f *Facts) { f.Now = now.Add(slowAfter) }, api.LevelBusy, KindServiceSlow,

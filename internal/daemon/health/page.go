@@ -316,7 +316,7 @@ func (p *Page) disarmed(until time.Time, effect, by string) {
 		return
 	}
 	p.addProblem(api.LevelBad, KindDisarmed, "",
-		fmt.Sprintf("in maintenance mode until %s: %s (%s)", formatTime(until), effect, by),
+		fmt.Sprintf("in maintenance mode until %s: %s (requested by %s)", formatTime(until), effect, by),
 		`end it with "haobox cluster maintenance off"`)
 }
 

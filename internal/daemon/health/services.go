@@ -215,7 +215,7 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 	case api.WaitForConfig:
 		return api.Problem{Level: api.LevelBusy, Kind: KindChanging}
 	case api.WaitForRetry:
-		return bad(KindWaitRetry, `fix the cause, then run "haobox service start `+name+`" to retry at once`)
+		return bad(KindWaitRetry, retryRemedy(g))
 	case api.WaitForRepair:
 		return bad(KindServiceDown, `"haobox why `+name+`" shows what failed`)
 	case api.WaitForCheck:
@@ -224,6 +224,18 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 		return j.ofRelation(g)
 	}
 	return j.ofWork(g)
+}
+
+// retryRemedy also names the way out for a standby that keeps its right to be promoted, although no promotion can
+// succeed. It leaves out --accept-loss, so that the command first shows what is known of each instance.
+func retryRemedy(g api.Service) string {
+	name := shortName(g.Name)
+	remedy := `fix the cause, then run "haobox service start ` + name + `" to retry at once`
+	if g.Replication != nil && g.Replication.Synchronous {
+		remedy += `; if the standby's data is damaged, bring the old primary back, and choose it with ` +
+			`"haobox service promote ` + name + ` NODE"`
+	}
+	return remedy
 }
 
 // ofPlacement judges a service that no node may run. The remedy comes from the scheduler's table of verdicts.
