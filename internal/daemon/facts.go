@@ -4,6 +4,7 @@ package daemon
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"time"
 
@@ -88,5 +89,13 @@ func askSchedule(
 	if len(all) > 0 && st.Layout != nil {
 		known, _ = client.Forecasts(ctx, all) // What is not known is a gap.
 	}
+	for _, forecast := range known {
+		for i, gap := range forecast.Gaps {
+			forecast.Gaps[i].Text = fullName.ReplaceAllString(gap.Text, "$1$2")
+		}
+	}
 	return health.Recorded(st, known)
 }
+
+// fullName matches the prefix with which rgmanager names a service in a sentence. Commands leave it out.
+var fullName = regexp.MustCompile(`(^| )service:(\S)`)

@@ -33,3 +33,20 @@ func TestStandby_ServiceFailsOnArrival(t *testing.T) {
 	c.n3.Write("/good", "#!/bin/sh\nexit 1\n")
 	c.n1.run(1, "", "node standby n2", "n2 is on standby, but web failed during the move", "haobox why web")
 }
+
+func TestStandby_WarnsWithShortNames(t *testing.T) {
+	t.Parallel()
+	c := startThree(t, `<service name="off" autostart="0"/>`,
+		`<service name="batch" require="#uname=n2" on_standby="stop"/>`)
+	c.n1.Await("started", "clustat", "-s", "batch")
+	c.n1.run(1, "n\n", "node standby n2", "no other node may run batch")
+}
+
+func TestMaintenance_AcceptsYes(t *testing.T) {
+	t.Parallel()
+	c := startThree(t)
+	c.n1.run(0, "", "cluster maintenance on -y", "mode is on")
+	c.n1.run(0, "", "cluster maintenance off --dry-run --yes", "Nothing was done")
+	c.n1.run(1, "", "drill web --dry-run", "in maintenance mode", "(requested by ")
+	c.n1.run(0, "", "cluster maintenance off --yes", "mode is off")
+}
