@@ -8,6 +8,7 @@ import (
 func TestDryRun_ChangesNothingEvenWithYes(t *testing.T) {
 	t.Parallel()
 	c := startThree(t)
+	c.n2.Write("/good.on", "the first start") // A stop removes this file, and a start empties it.
 	for command, says := range map[string]string{
 		"service stop web":        "disabled",
 		"service restart web":     "web",
@@ -28,6 +29,9 @@ func TestDryRun_ChangesNothingEvenWithYes(t *testing.T) {
 	if now := strings.Join(strings.Fields(c.n1.Must("clustat")), " "); !strings.Contains(now, "web n2 started") {
 		t.Errorf("a dry run has changed the cluster: %s", now)
 	}
+	if c.n2.read("/good.on") == "" {
+		t.Error("a dry run has restarted web")
+	}
 
 	c.n1.run(2, "", "node unstandby n1", "node standby NODE --off")
 	c.n1.run(0, "", "node standby n1")
@@ -38,6 +42,9 @@ func TestDryRun_ChangesNothingEvenWithYes(t *testing.T) {
 	c.n3.Await("disabled", "clustat", "-s", "web")
 	c.n3.run(1, "", "service move web n3 --dry-run", `run "haobox service start web"`)
 	c.n3.run(0, "", "service start web --dry-run", "started on n2")
+	if now := strings.Join(strings.Fields(c.n3.Must("clustat")), " "); !strings.Contains(now, "web (n2) disabled") {
+		t.Errorf("a dry run has started web: %s", now)
+	}
 	c.n3.run(0, "", "service start web", "on n2")
 }
 

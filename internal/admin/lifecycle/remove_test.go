@@ -121,8 +121,10 @@ func TestRemove_RunningNode(t *testing.T) {
 	expect(t, n1, "node remove n1 --yes", `^1: .*is this machine`)
 	expect(t, n1, "node remove n2 --yes", `^1: .*no other node can run db`)
 	expect(t, n1, "node remove n3", `^1: These services stop and move: web to n.*nothing was done`)
+	expect(t, n1, "node remove n3 --dry-run --yes", `^0: .*web to n.*This was a dry run`)
+	expect(t, n1, "node replace n3 --dry-run --yes", `^0: .*keeps its name.*This was a dry run`)
 	if n3.Starts("web") != 1 || !n3.Runs("web") {
-		t.Error("a refusal has touched web")
+		t.Error("a refusal or a dry run has touched web")
 	}
 
 	// The embedded engine cannot change a key, which is a failure until it is mended.
@@ -170,6 +172,10 @@ func TestDestroy(t *testing.T) {
 	await(t, n1, "fence confirm n3 --yes", `^0: `)
 	await(t, n1, "status", `started.*started`)
 	expect(t, n1, "destroy", `^1: These services stop: db, web.*n3 cannot be reached.*nothing was done`)
+	expect(t, n1, "cluster destroy --dry-run --yes", `^0: These services stop: db, web.*This was a dry run`)
+	if !n1.Runs("web") && !n2.Runs("web") {
+		t.Error("a dry run has stopped web")
+	}
 	starts := func() int { return n1.Starts("web") + n2.Starts("web") + n1.Starts("db") + n2.Starts("db") }
 	before := starts()
 	expect(t, n1, "destroy --yes",
