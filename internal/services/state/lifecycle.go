@@ -279,6 +279,7 @@ func (lc *lifecycle) migrateDone(r *Record, ok bool, code int) {
 // endTask forgets what the owner had to do, and what should have followed.
 func (lc *lifecycle) endTask(r *Record) {
 	r.EndTask(lc.event())
+	r.ExpireProbes()
 	lc.replyToRequester(r, api.ResultAgain)
 	r.EndAttempt()
 }

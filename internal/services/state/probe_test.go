@@ -39,3 +39,21 @@ func TestProbe_UnfinishedRefreshIsDueAgain(t *testing.T) {
 		t.Errorf("its phase is %d", w.web.Refresh.Phase)
 	}
 }
+
+func TestProbe_FoundGuestStartsDependents(t *testing.T) {
+	checkRules(t, []rule{
+		{"even one that was stopped", story(isGuest, checkFails, another("app", 0, needsWeb, byHand),
+			func(w *world) { w.says(2, ReportProbed, ReportMsg{OK: true}) }), "web started on 2; app starting on 3"},
+	})
+}
+
+// A fencing can take long enough for somebody to start the guest by hand.
+func TestProbe_AnswersEndWithTheStop(t *testing.T) {
+	missed := story(isGuest, checkFails, func(w *world) { w.notOn(2, 3) })
+	fenced := story(nodeFails(1), sends(3, SafeMsg{Node: 1, Ring: 8}))
+	checkRules(t, []rule{
+		{"the owner fails", story(missed, fenced), "web stopped, asks [2]"},
+		{"it could not stop the guest", story(missed, joins(1, JoinMsg{Failed: []string{"service:web"}}), fenced),
+			"web stopped, asks [2], not known"},
+	})
+}

@@ -305,6 +305,7 @@ func (lc *lifecycle) endFailedStop(r *Record) {
 func (lc *lifecycle) markFailed(r *Record, owner cluster.NodeID, res api.Result) {
 	was := r.State
 	r.MarkFailed(lc.event(), owner, false)
+	r.ExpireProbes()
 	lc.log(owner, platform.LevelNotice, r, "Service %s is failed", r.Name)
 	lc.log(owner, platform.LevelAlert, r, "#2: Service %s returned failure code.  Last Owner: %s",
 		r.Name, lc.NodeName(owner))
