@@ -7,6 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/healthcheck"
 )
 
 var (
@@ -40,6 +41,8 @@ var withoutProof = []func(*Record, Event){
 	func(r *Record, ev Event) { r.BeginProbes(ev, nil, 2) },
 	func(r *Record, ev Event) { r.Freeze(ev, !r.Frozen()) },
 	func(r *Record, ev Event) { r.NoteLack(ev, resource.Lack{Subtrees: "ip"}) },
+	func(r *Record, ev Event) { r.NoteHealthReport(ev, healthcheck.Report{State: api.HealthPassing}) },
+	(*Record).RecheckHealth,
 	(*Record).CountFailure,
 }
 
@@ -117,6 +120,8 @@ func TestCheck(t *testing.T) {
 		"probes without the task":  func(r *Record) { r.PendingProbes = []cluster.NodeID{2} },
 		"a start after no probes":  func(r *Record) { r.StartAfterProbes = 2 },
 		"refreshed without probes": func(r *Record) { r.Refresh.Phase = RefreshProbing },
+		"stopped and passing":      func(r *Record) { r.MarkStopped(unseen); passes(r) },
+		"stopped and unproven":     func(r *Record) { r.MarkStopped(unseen); awaited(r) },
 		"stopped with a process":   func(r *Record) { r.MarkStopped(unseen); r.OwnerInstance = 7 },
 		"stopped without subtrees": func(r *Record) { r.MarkStopped(unseen); r.Lack.Retried = true },
 		"partial without an owner": func(r *Record) { r.MarkStopped(unseen); r.Flags = api.FlagPartial },
@@ -134,7 +139,7 @@ func TestCheck_TheLifeOfAGuest(t *testing.T) {
 	r := running()
 	for i, step := range []func(){
 		func() { r.BeginMigration(unseen, 2) },
-		func() { r.MarkMigrated(unseen, n2) },
+		func() { r.MarkMigrated(unseen, n2); awaited(r); passes(r) },
 		func() { r.BeginRecovery(unseen, AfterStopRecover, "") },
 		func() { r.MarkStopped(unseen); r.BeginProbes(unseen, []cluster.NodeID{1}, 2) },
 	} {

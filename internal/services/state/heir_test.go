@@ -226,3 +226,29 @@ func TestHeir_ClaimKeepsTheLastOwner(t *testing.T) {
 		story(heirIs(2), func(w *world) { w.st.Node(1).JoinSerial = 0 }, joins(1, JoinMsg{}),
 			sends(2, heirMsgFor(OpClaim, 0))), "1"}})
 }
+
+func TestHeir_LeavesRoomForOthers(t *testing.T) {
+	uses := func(w *world) { w.pol().Uses = slot(); withSlots(w) }
+	other := func(owner cluster.NodeID, steps ...step) step { return another("db", owner, story(steps...), uses) }
+	checkAnswers(t, func(w *world) any { return w.st.Heirs.PlanHeirs(1, []*Record{w.web})[w.web.Name] }, []rule{
+		{"another service has lost its owner", story(uses, other(2, isLost)), "0"},
+		{"or is stopping", story(uses, other(2, asks("restart", 0))), "0"},
+		{"the present heir stays", story(uses, heirIs(3), other(2, isLost)), "3"},
+		{"web needs no room", other(2, isLost), "3"},
+		{"a stopped one would fit", story(uses, other(0)), "0"},
+		{"but is a spare instance", story(uses, other(0, relates(Relations{CopyOf: dns, CopyOn: 2}))), "3"},
+		{"may still be running", story(uses, other(0, func(w *world) { w.web.StopFailedOn = 2 })), "3"},
+		{"or lacks its dependency", story(uses, another("app", 0, uses, needsDisabled)), "3"},
+	})
+}
+
+func TestHeir_ReleaseIsNews(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	heirIs(2)(w)
+	w.goes(2, cluster.Died)
+	sends(1, ViewMsg{Ring: 8, Quorate: true, Members: w.view.Members})(w)
+	if w.web.Heir != 0 || w.st.out.NoneAffected {
+		t.Errorf("%s; no service is affected: %v", w, w.st.out.NoneAffected)
+	}
+}

@@ -92,3 +92,12 @@ func TestJournal_LackEndsWithTheService(t *testing.T) {
 		{"it is stopped", story(lacksSubtree, asks("stop", 0), ends(true)), ""},
 	})
 }
+
+func TestJournal_ProbeIsNoChange(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	story(isGuest, isStopped, node2Comes)(w)
+	if w.web.Host() == 0 || w.st.out.Changes != nil {
+		t.Errorf("%s; the changes are %v", w, w.st.out.Changes)
+	}
+}

@@ -134,6 +134,8 @@ func TestLifecycle_Notices(t *testing.T) {
 		return all
 	}, []rule{
 		{"a restart", second(asks("restart", 0), ends(true, true)), "[pre-stop post-stop pre-start post-start]"},
+		{"a stop is resumed", second(asks("stop", 0), joins(2, JoinMsg{Running: []string{dns + "@lnx2"}})),
+			"[pre-stop pre-stop]"},
 		{"a probe", second(asks("refresh", 0)), "[]"},
 		{"the node is off", second(nodeFails(2), sends(3, SafeMsg{Node: 2, Ring: 8})), "[post-stop]"},
 	})

@@ -407,3 +407,12 @@ func TestNodes_Idle(t *testing.T) {
 		}
 	}
 }
+
+func TestNodes_IdleStartsServices(t *testing.T) {
+	idle := func(id cluster.NodeID) step { return sends(3, SafeMsg{Node: id, Ring: 12, Idle: true}) }
+	checkAnswers(t, summary, []rule{
+		{"its own", story(nodeLeft(1), idle(1)), "web starting on 3 | rgmanager has ended on lnx1"},
+		{"those that have waited for it", story(isStopped, nodeFails(2), idle(2)), "web starting on 3"},
+		{"an unknown node", idle(9), webRuns},
+	})
+}

@@ -155,6 +155,8 @@ func TestPair_PlanStandby(t *testing.T) {
 				Nodes: []scheduler.DomainNode{{ID: nodeA, Priority: 1}, {ID: nodeB, Priority: 2}}}}
 		}))},
 		{"but not before a switchover", "2", plan("b c", far(func(d database) { d.r.Target = nodeB }))},
+		{"even if the present one is there", "3",
+			plan("b c", sites("A", "B", "A", func(d database) { d.r.Target = nodeC }))},
 		{"nobody follows there", "2", plan("b", far(same))},
 		{"the copy there is unfit", "2", plan("b c", far(func(d database) { d.check(nodeC, unfit) }))},
 		{"or remote", "2", plan("b c", far(func(d database) { d.role().Remote = []string{"c"} }))},
@@ -313,5 +315,55 @@ func TestPair_NodeIsRenamed(t *testing.T) {
 		{"the standby", "a new", func(d database) any { return rename(d.stop(), "b") }},
 		{"another node", "a b", func(d database) any { return rename(d.stop(), "c") }},
 		{"a running primary makes its own pair", "a b", func(d database) any { return rename(d, "b") }},
+	})
+}
+
+func TestPair_Shutdown(t *testing.T) {
+	t.Parallel()
+	awaits := func(change func(database)) func(database) any {
+		return func(d database) any {
+			d.alone()
+			d.role().Remote = []string{"c"}
+			change(d)
+			d.from(nodeA, LeavingMsg{})
+			return d.st.Pairs.AwaitsSyncStandby(d.r)
+		}
+	}
+	playCases(t, []databaseCase{
+		{"a standby can catch up", "true", awaits(func(database) {})},
+		{"it is leaving too", "false",
+			awaits(func(d database) { d.ask("freeze", d.copy(nodeB)); d.from(nodeB, LeavingMsg{}) })},
+		{"the role is being disabled", "false",
+			awaits(func(d database) { d.from(nodeC, RequestMsg{ID: 1, Request: Disable{Service: d.r.Name}}) })},
+	})
+}
+
+func TestPair_Questions(t *testing.T) {
+	t.Parallel()
+	deletes := func(value string) func(database) any {
+		return func(d database) any {
+			d.from(nodeA, RequestMsg{Request: setting("b", resource.RebuildAttribute(pg), value, api.UntilReboot)})
+			return d.st.Pairs.RebuildDeletesOld(pg, "b")
+		}
+	}
+	playCases(t, []databaseCase{
+		{"a rebuild keeps the old data", "false", deletes("1")},
+		{"unless it is told otherwise", "true", deletes(resource.RebuildDeletingOld)},
+		{"an unfenced standby blocks commits", "true", func(d database) any {
+			b := d.st.Node(nodeB)
+			b.Member, b.Safe, b.GoneReason = false, false, cluster.Failed
+			return d.st.Pairs.BlockingStandby(d.r) == b
+		}},
+		{"only data that were read can be unreadable", "c", func(d database) any {
+			d.stop().hold(atRecord, "-", "?")
+			return d.where(func(n *Node) bool {
+				return strings.Contains(d.st.Pairs.waitForCopy(d.r, n.Name, "").Text, "cannot read")
+			})
+		}},
+		{"a lost node is not said to be running", "false", func(d database) any {
+			d.stop().hold("?")
+			d.st.Node(nodeA).Joined = false
+			return strings.Contains(d.st.Pairs.waitForCopy(d.r, "a", "").Text, "is running")
+		}},
 	})
 }

@@ -96,3 +96,38 @@ func TestRecovery_NewChance(t *testing.T) {
 		{"what is stopping has not held", past(asks("restart", 0), reports(ReportHeld, ReportMsg{})), "[2] [3]"},
 	})
 }
+
+func TestRecovery_Outage(t *testing.T) {
+	outage := reports(ReportCheckFailed, ReportMsg{Outage: true})
+	stranded, changing := story(unreadyOn(2), unreadyOn(3)), func(w *world) { w.view.Members = members(1, 3) }
+	checkAnswers(t, summary, []rule{
+		{"another node may do better", outage, "web recoverable on 1"},
+		{"none would", story(stranded, outage), webRuns + " | no other node could do better"},
+		{"nobody knows which are left", story(changing, outage), webRuns},
+		{"other faults are recovered anyway", story(stranded, changing, checkFails), "web recoverable on 1"},
+	})
+}
+
+func TestRecovery_Canceled(t *testing.T) {
+	stays := reports(ReportDone, ReportMsg{Code: CodeStays})
+	meanwhile := func(steps ...step) step {
+		return story(reports(ReportCheckFailed, ReportMsg{Reason: "down"}), story(steps...), stays)
+	}
+	checkRules(t, []rule{
+		{"the check passes again", meanwhile(), webRuns + " | so it is not stopped"},
+		{"another node has become better", meanwhile(prefersNode2), webRuns + ", moves in 6"},
+		{"a dependent has stopped", meanwhile(another("app", 0, needsWeb, byHand)), webRuns + "; app starting on 3"},
+		{"maintenance mode has begun", meanwhile(onStandby(1), isDisarmed), webRuns},
+		{"only the report of the stop cancels it", story(checkFails, reports(ReportHeld, ReportMsg{Code: CodeStays})),
+			"web recoverable on 1"},
+	})
+}
+
+func TestRecovery_WhichMayBeCanceled(t *testing.T) {
+	checkAnswers(t, func(w *world) any { return w.st.RecoveryMayBeCanceled(w.web) }, []rule{
+		{"the first", checkFails, "true"},
+		{"the second", story(checkFails, ends(true, true), checkFails), "false"},
+		{"that of a role", story(hasScoredRole, checkFails), "false"},
+		{"that of a start", story(asks("restart", 0), ends(true, false)), "false"},
+	})
+}

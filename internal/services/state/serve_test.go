@@ -252,3 +252,40 @@ func TestRequests_EnableARole(t *testing.T) {
 		}},
 	})
 }
+
+func TestRequests_EachGetsOneReply(t *testing.T) {
+	waits := story(crowdedOut, asks("enable", 0))
+	checkAnswers(t, func(w *world) any {
+		var all []api.Result
+		for _, a := range w.st.out.Replies {
+			all = append(all, a.Result)
+		}
+		return all
+	}, []rule{
+		{"no room is made after all", story(waits, underLock, about("db", ends(false))),
+			"[Temporary failure; try again]"},
+		{"the node is no longer allowed", story(waits, onlyOn(1), about("db", ends(true))),
+			"[Temporary failure; try again]"},
+		{"a second request takes its place",
+			story(waits, sends(2, RequestMsg{ID: 2, Request: Enable{Service: "service:web", ByDomain: true}})),
+			"[Temporary failure; try again]"},
+		{"nobody has asked for the unproven start", story(isUnproven, asks("stop", 0)), "[]"},
+	})
+}
+
+func TestRequests_WithoutAClient(t *testing.T) {
+	checkRules(t, []rule{
+		{"a thaw starts a stopped service",
+			story(isStopped, byHand, sends(2, RequestMsg{Request: Unfreeze{"service:web"}})),
+			"web starting on 3; = Success | " + api.RequestCause("unfreeze", "lnx2")},
+	})
+}
+
+func TestRequests_RemovedServiceLeavesNoSetting(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	story((*world).removed, ends(false), asks("disable", 0), ends(true))(w)
+	if len(w.st.Records) != 0 || w.st.lifecycle.disabled(w.web) {
+		t.Errorf("%s; the settings are %v", w, w.st.Settings)
+	}
+}

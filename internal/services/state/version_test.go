@@ -35,3 +35,10 @@ func TestVersion_OnlyAnOlderOneForgets(t *testing.T) {
 		}
 	}
 }
+
+func TestVersion_SameOneKeepsTheState(t *testing.T) {
+	t.Parallel()
+	if s := newWorld(t).st; s.WithVersion(Version) != s {
+		t.Error("the state was replaced")
+	}
+}

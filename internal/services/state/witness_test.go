@@ -2,9 +2,11 @@ package state
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 )
 
@@ -99,8 +101,22 @@ func TestWitness_Primary(t *testing.T) {
 		{"the fallback need not be seen", "true", boots(atRecord, "?", func(d database) { d.witnessed() })},
 		{"unless the standby has lost its record", "false",
 			boots(atRecord, "?", func(d database) { d.witnessed().rejoin(nodeB) })},
+		{"then its data decide", "true", boots(atRecord, atRecord, func(d database) { d.witnessed().rejoin(nodeB) })},
+		{"nobody waits for an unknown standby", "true",
+			func(d database) any { d.st.Node(nodeB).Name = "other"; return free()(d) }},
+		{"or a removed one", "true", func(d database) any {
+			d.ask("disable", d.copy(nodeB))
+			d.st.Node(nodeB).Member, d.st.Policy.Nodes = false, slices.Delete(d.st.Policy.Nodes, 1, 2)
+			return free()(d)
+		}},
+		{"without a promise, a new pair gives the standby up", "true",
+			func(d database) any { return d.pair().WithoutStandby(d.now) == d.pair().Next(d.now, "a", "") }},
 		{"a stopped primary retains its standby", "true", retained(func(d database) { d.stop() })},
 		{"a running one may not", "false", retained(func(database) {})},
+		{"nor one that is away", "false", retained(func(d database) { d.stop().st.Node(nodeA).Joined = false })},
+		{"or has lent the role", "false", retained(func(d database) { d.stop().r.LentTo = nodeC })},
+		{"or has revoked the right", "false", retained(func(d database) { d.stop().r.Sync = record.Revoked })},
+		{"or has made another pair", "false", retained(func(d database) { d.alone(); d.stop() })},
 		{"nor one that was away", "false", retained(func(d database) { d.stop().rejoin(nodeA) })},
 	})
 }
@@ -115,7 +131,7 @@ func TestWitness_Plan(t *testing.T) {
 				n.Name, n.Member, n.Joined, n.Quorate = fmt.Sprint(id), true, true, true
 				d.st.Policy.Nodes = append(d.st.Policy.Nodes, policyNode{ID: id, Name: n.Name})
 			}
-			for id := nodeB; id <= present; id++ {
+			for id := nodeA; id <= present; id++ {
 				d.r.NoteReceipt(record.Receipt{Node: id, Counter: d.pair().Counter})
 			}
 			w := d.st.Placer.PlanWitnesses(d.r, Votes{Spare: spare, Of: func(cluster.NodeID) int { return 1 }})
@@ -125,10 +141,80 @@ func TestWitness_Plan(t *testing.T) {
 	playCases(t, []databaseCase{
 		{"three nodes", "1/c/c", plan(3, 3, 1)},
 		{"one is absent", "0//", plan(3, 2, 1)},
+		{"or leaving", "0//", func(d database) any { d.st.Node(nodeC).Leaving = true; return plan(3, 3, 1)(d) }},
+		{"there is no standby", "0//", func(d database) any { d.alone(); return plan(3, 3, 1)(d) }},
+		{"the better of two followers is the fallback", "1/c 4/4", func(d database) any {
+			plan(4, 4, 1)(d)
+			w := &world{d.planner, t, d.r}
+			w.add("pg@4", 4, ServicePolicy{Relations: Relations{CopyOf: pg, CopyOn: 4}})
+			d.st.Node(4).Instance, d.r.Followers = 4, append(d.r.Followers, resource.Follower{Node: "4"})
+			d.st.Policy.Nodes = d.st.Policy.Nodes[:3]
+			w.prefers(4)
+			return plan(4, 4, 1)(d)
+		}},
 		{"a quorum disk lets one node work alone", "0//", plan(3, 3, 2)},
 		{"four nodes", "1/c 4/c", plan(4, 4, 1)},
 		{"with a quorum device", "1/c 4/c", plan(4, 4, 2)},
 		{"five nodes", "2/c 4 5/", plan(5, 5, 2)},
 		{"one is absent", "1/c 4/c", plan(5, 4, 2)},
+	})
+}
+
+func TestWitness_Evidence(t *testing.T) {
+	t.Parallel()
+	orphan := func(d database) {
+		d.stop().restartCopy(nodeB)
+		a := d.st.Node(nodeA)
+		a.Member, a.Joined, a.Quorate, d.r.Confirmed = false, false, false, 0
+	}
+	missing := func(b string, change func(database)) func(database) any {
+		return func(d database) any {
+			orphan(d.witnessed())
+			change(d)
+			d.hold("-", b, atRecord)
+			_, wait := d.st.Pairs.Successor(d.r)
+			return wait.Text + "."
+		}
+	}
+	receipt := func(from, of cluster.NodeID) func(database) any {
+		return func(d database) any {
+			d.st.Node(nodeC).Joined = false
+			d.from(from, PairMsg{Op: PairReceipt, Pair: d.pair(), Receipt: record.Receipt{Node: of, Counter: 1}})
+			return len(d.r.Receipts)
+		}
+	}
+	playCases(t, []databaseCase{
+		{"the standby's receipt", "b has not confirmed", missing(atRecord, func(d database) { d.rejoin(nodeB) })},
+		{"one for the present pair", "no confirmation from c", missing(atRecord, func(d database) {
+			d.r.NoteReceipt(record.Receipt{Node: nodeC, Counter: 1, Revision: d.pair().Revision})
+		})},
+		{"its data", "on b, which was the synchronous standby", missing("?", func(database) {})},
+		{"without a promise, only the primary", "with the newest data.",
+			missing(atRecord, func(d database) { d.st.Pairs.mergePair(d.pair().Amend(d.now, Witnesses{})) })},
+		{"a receipt counts", "1", receipt(nodeB, nodeB)},
+		{"not for another node", "0", receipt(nodeA, nodeB)},
+		{"nor before the join", "0", receipt(nodeC, nodeC)},
+		{"none is not one for the first revision", "false",
+			func(d database) any { return d.st.Pairs.hasSaved(d.r, "b") }},
+		{"a fallback on an abandoned timeline is not ahead", "b", func(d database) any {
+			const fork = "7 300 1:0 2:100 3:150"
+			d.st.Pairs.mergePair(d.pair().Abandon(positionOf(fork)).Amend(d.now, Witnesses{}))
+			orphan(d.witnessed())
+			d.hold("-", atRecord, fork)
+			return d.eligible()
+		}},
+		{"only a new successor is news", "true false false", func(d database) any {
+			orphan(d.witnessed())
+			d.hold("-", atRecord)
+			news := func(p *resource.Position) bool {
+				d.st.from, d.st.dirty = d.st.Node(nodeC).Process(), nil
+				d.st.Pairs.applyPosition(PositionMsg{pg, record.PositionReport{Read: true, Position: p}})
+				return len(d.st.dirty) > 0
+			}
+			p := positionOf(atRecord)
+			return fmt.Sprint(news(&p), news(&p), news(nil))
+		}},
+		{"the role of an agent has no witnesses", "0",
+			func(d database) any { d.role().Synchronous = false; return len(d.st.Pairs.Roles()) }},
 	})
 }

@@ -1,0 +1,129 @@
+package state
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
+)
+
+// finds lets the nodes answer a refresh, from the first on. They have found the Whole service, a Part, nothing (-),
+// or could not tell (?). A blank is no answer.
+func finds(answers string) step {
+	return func(w *world) {
+		for i, c := range answers {
+			code, ok := map[rune]record.ProbeResult{
+				'W': record.SeenWhole, 'P': record.SeenPart, '-': record.SeenNothing, '?': record.SeenUnknown}[c]
+			if ok {
+				w.says(cluster.NodeID(i+1), ReportProbed, ReportMsg{Code: int32(code)})
+			}
+		}
+	}
+}
+
+func isRefreshed(w *world)        { w.st.refresher.refresh(w.web); timerFires(w) }
+func foundAs(answers string) step { return story(isRefreshed, finds(answers)) }
+func hasScoredRole(w *world)      { relates(Relations{Roles: []Role{{Of: dns, Scores: []string{"s"}}}})(w) }
+
+func TestVerdict_Outcome(t *testing.T) {
+	const missed = "web recoverable on 1"
+	because := func(cause string) step { return story(isRefreshed, func(w *world) { w.web.TaskCause = cause }) }
+	both := story(because("first"), another("app", 2, needsWeb, because("second")),
+		finds("---"), about("app", finds("---")))
+	checkRules(t, []rule{
+		{"a part is missing", foundAs("P--"), webRuns + " | part of it is not running on lnx1"},
+		{"all of it", foundAs("---"), missed},
+		{"a guest is not looked for again", story(isGuest, foundAs("---")), missed + ", is nowhere else"},
+		{"the owner keeps it outside of its domain", story(onlyOn(2), foundAs("W--")), webRuns},
+		{"what is left is stopped first", story(because("asked"), timerFires, finds("-WP")),
+			webRuns + ", asks [1 3] | asked: it was found on lnx2, so what is left on lnx1, lnx3 is stopped"},
+		{"a part elsewhere is completed", story(foundAs("-P-"), func(w *world) {
+			w.says(1, ReportProbed, ReportMsg{Code: int32(record.SeenStopped)})
+		}), "web starting on 2"},
+		{"the old owner is free while a guest is looked for", story(isGuest, foundAs("-P-"), func(w *world) {
+			w.says(1, ReportProbed, ReportMsg{Code: int32(record.SeenStopped)})
+		}), "web stopped, asks [1 3]"},
+		{"a part of a role is not promoted", story(isStopped, hasScoredRole, foundAs("-P-")), "web stopped, asks [2]"},
+		{"a promotion by hand needs no score", story(isStopped, hasScoredRole, foundAs("-W-")), "web started on 2"},
+		{"a node that has joined since is asked",
+			story(notJoined(3), foundAs("-"), joins(3, JoinMsg{}), finds(" -")), webRuns + ", asks [1 2 3]"},
+		{"each service keeps its cause", both, missed + "; app recoverable on 2 | first: it is no longer running"},
+		{"the second one too", both, missed + "; app recoverable on 2 | second: it is no longer running"},
+		{"a move that was put off", story(prefersNode2, foundAs("W--")), webRuns + ", moves in 6"},
+		{"not under a lock", story(prefersNode2, underLock, foundAs("W--")), webRuns},
+		{"also after an adoption", story(isStopped, prefersNode2, foundAs("W--")), webRuns + ", moves in 6"},
+		{"which starts dependents", story(isStopped, another("app", 0, needsWeb, byHand), foundAs("W--")),
+			webRuns + "; app starting on 3"},
+		{"others have waited for the answers",
+			story(isStopped, byHand,
+				another("app", 0, constrained(resource.Constraints{After: []string{"service:web"}})),
+				foundAs("---")), "web stopped, by hand; app starting on 3"},
+	})
+}
+
+func TestVerdict_Doubts(t *testing.T) {
+	frozen := func(answers string) step { return story(isFrozen, foundAs(answers)) }
+	const silent, moves = "may be running on lnx2", "was found on lnx2 | and will move there"
+	checkAnswers(t, func(w *world) any { doubt, _, _ := strings.Cut(w.web.Refresh.Doubt, ","); return doubt }, []rule{
+		{"a node is joining", story(notJoined(2), foundAs("- -")), silent + " | : it may be running"},
+		{"one has left", story(nodeLeft(2), foundAs("- -")), ""},
+		{"with services", story(another("db", 2), nodeLeft(2), foundAs("- -")), silent},
+		{"or after it has found this one", story(isStopped, foundAs("-W"), nodeLeft(2), finds("  -")),
+			"was found on lnx2 | has since exited"},
+		{"frozen, with a rest on the owner", frozen("PW-"), moves},
+		{"in part elsewhere", frozen("-P-"), moves},
+		{"with a rest elsewhere", frozen("WP-"), "was found on lnx2 | and will be stopped there"},
+		{"not checked", frozen("?--"), ""},
+	})
+}
+
+func TestVerdict_SaysItOnce(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.st.Node(2).Name = strings.Repeat("n", maxReason)
+	story(foundAs("-?-"), later(60), finds("-?"))(w)
+	if !w.st.settled {
+		t.Error("the wait for an answer counts as work")
+	}
+	finds("  -")(w)
+	if doubt := w.web.Refresh.Doubt; len(w.st.out.Logs) != 1 || len(doubt) > maxReason {
+		t.Errorf("the doubt is %q, and the log has %v", doubt, w.st.out.Logs)
+	}
+}
+
+func TestVerdict_LimitedClone(t *testing.T) {
+	answers := func(second string) step {
+		return story(about("dns@lnx1", foundAs("-")), about("dns@lnx2", finds(second)))
+	}
+	one := story(hasCopies(1, 1), about("dns@lnx3", isDisabled))
+	checkAnswers(t, func(w *world) any { return w.st.RecordOn(dns, 1).State }, []rule{
+		{"no instance runs", story(one, answers(" -")), "recoverable"},
+		{"a node has none", story(one, func(w *world) { w.st.ensureNode(4) }, answers(" -")), "recoverable"},
+		{"another may run", story(one, answers(" ?")), "started | may be running on lnx2"},
+		{"another does", story(one, answers(" W")), "stopping | another instance is running in its place"},
+	})
+}
+
+func TestVerdict_AcceptsOnlyWhatWasPromoted(t *testing.T) {
+	t.Parallel()
+	accept := func(found, named cluster.NodeID, synchronous bool) func(database) any {
+		return func(d database) any {
+			d.role().Synchronous = synchronous
+			d.r.Refresh = record.RefreshState{Phase: record.RefreshUndecided,
+				Seen: []record.NodeResult{{Node: found, What: record.SeenWhole}}}
+			d.from(nodeA, RequestMsg{ID: 1, Request: Promote{Service: d.r.Name, Node: named}})
+			return d.replies[len(d.replies)-1].Result
+		}
+	}
+	refused := api.ResultFrozen.String()
+	playCases(t, []databaseCase{
+		{"the synchronous standby", "Success", accept(nodeB, nodeB, true)},
+		{"another node was found", refused, accept(nodeC, nodeB, true)},
+		{"the owner", refused, accept(nodeA, nodeA, true)},
+		{"no node", refused, accept(0, 0, true)},
+		{"the role of an agent", refused, accept(nodeB, nodeB, false)},
+	})
+}
