@@ -46,6 +46,7 @@ func TestStart_RegistersSlowly(t *testing.T) {
 	b.tell(Start{})
 	b.cycles(4)
 	b.did()
+	b.tell(Timer{}) // The next cycle is not due yet.
 	for range 20 {
 		b.cycles(1)
 		b.wantDid("ReadDisk, write None, Alive")

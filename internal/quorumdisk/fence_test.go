@@ -2,7 +2,9 @@ package quorumdisk
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -158,4 +160,185 @@ func TestFence_SlowDiskFeeds(t *testing.T) {
 	b.did()
 	b.answerAfter(b.cfg.ProofLimit())
 	b.wantDid("vote true, Alive")
+}
+
+// fencer is voter with fence_qdisk, in a ring with node 1. It has given its guarantee to nodes 1 and 3, and has just
+// read the fence blocks. Node 3 has given its guarantee too, and has been silent for exactly as long as the wait.
+func fencer() *Core {
+	c := voter()
+	withDefaultVotes(&c.cfg)
+	c.cfg.Boot, c.members = 20, MaskOf(1, 2)
+	c.guarantee = guaranteeState{given: true, witnesses: MaskOf(1, 3)}
+	own := FenceBlock{Run: 22, Boot: 20, Sequence: 7, Watchdog: c.cfg.Watchdog, Ring: c.ring}
+	other := FenceBlock{Run: 33, Boot: 30, Sequence: 5, Watchdog: c.cfg.Watchdog, KeptOpen: true}
+	c.fenceDisk = fenceDisk{
+		want: own, writing: own, writingAt: 99 * time.Second, renewed: 7, renewedAt: 99 * time.Second,
+		written: true, writtenAt: 91 * time.Second, verified: true,
+		blocks: &FenceBlocks{1: own, 2: other}, calledAt: c.now.Mono, readAt: c.now.Mono,
+	}
+	c.victims[3] = victim{
+		guarantee: Signal{Run: 33, Boot: 30, Time: c.cfg.Watchdog},
+		evidence:  evidence{run: 33, boot: 30, block: other, onDisk: true, aliveAt: 77500 * time.Millisecond},
+	}
+	return c
+}
+
+// fencing is a fencer that began to fence node 3 at second 90, and only lacks the last probe.
+func fencing() *Core {
+	c := fencer()
+	c.victims[3].job = &fenceJob{
+		guarantee: c.victims[3].guarantee, startedAt: 90 * time.Second, noticed: true, boundAt: c.fenceDisk.writtenAt,
+	}
+	c.nextProbeAt = c.now.Mono
+	return c
+}
+
+// These are changes of a fencer.
+func withoutFencing(c *Core)   { c.cfg.Fencing = false }
+func withoutGuarantee(c *Core) { c.victims[3].guarantee = Signal{} }
+func lowerQuorum(c *Core)      { c.cfg.Quorum = 2 }
+func victimIsMember(c *Core)   { c.members = c.members.With(3) }
+func releasing(c *Core)        { c.guarantee.releasing = true }
+func unverified(c *Core)       { c.fenceDisk.verified = false }
+func unnoticed(c *Core)        { c.victims[3].job.noticed = false }
+func unbound(c *Core)          { c.victims[3].job.boundAt = 0 }
+
+// together combines changes.
+func together(changes ...func(*Core)) func(*Core) {
+	return func(c *Core) {
+		for _, change := range changes {
+			change(c)
+		}
+	}
+}
+
+func TestFence_Check(t *testing.T) {
+	t.Parallel()
+	notReady := func(err error) string { return "not ready: " + err.Error() + " " }
+	checkRules(t, func() *Core { c := fencer(); c.members = MaskOf(2, 3); return c }, func(c *Core) string {
+		return fmt.Sprint(c.CheckFence(3), c.Unfenceable())
+	}, []rule[string]{
+		{"all is well", nil, "<nil> []"},
+		{"no fence_qdisk", withoutFencing, errNotFencing.Error() + " [2 3]"},
+		{"stopping", releasing, errStopping.Error() + " [2 3]"},
+		{"absent", func(c *Core) { c.members = MaskOf(2) }, errAbsent.Error() + " []"},
+		{"starting", func(c *Core) { *c = *New(c.cfg) }, notReady(errNoNotice) + "[]"},
+		{"own block not read back", unverified, notReady(errNoNotice) + "[2 3]"},
+		{"an old read", func(c *Core) { c.now.Mono += 4 * time.Second }, "<nil> []"},
+		{"an older one", func(c *Core) { c.now.Mono += 4*time.Second + 1 }, notReady(errNoNotice) + "[2 3]"},
+		{"no own guarantee", func(c *Core) { c.guarantee.given = false }, "<nil> [2]"},
+		{"none of the victim", withoutGuarantee, notReady(errNoGuarantee) + "[3]"},
+		{"another run on the disk", func(c *Core) { c.fenceDisk.blocks[2].Run++ }, notReady(errNoBlock) + "[3]"},
+	})
+}
+
+func TestFence_Request(t *testing.T) {
+	t.Parallel()
+	const noSlot = "a quorum disk has no slot for the node id "
+	for id, want := range map[int]string{
+		0: noSlot + "0", 1: errNoGuarantee.Error(), 2: "a node does not fence itself", 3: "probe",
+		16: errNoGuarantee.Error(), 17: noSlot + "17",
+	} {
+		c := fencer()
+		c.nextProbeAt = c.now.Mono + 1
+		if got := react(c, Fence{id}); got != want {
+			t.Errorf("node %d: %q, want %q", id, got, want)
+		}
+	}
+	if got := react(fencer(), Fence{3}, Fence{3}); got != "probe" {
+		t.Errorf("two requests: %q", got)
+	}
+}
+
+// The result is reported and logged once.
+func TestFence_Result(t *testing.T) {
+	t.Parallel()
+	for err, want := range map[error]string{nil: "Node 3 is fenced", errIO: "Could not fence node 3"} {
+		c := fencing()
+		c.endFencing(3, err)
+		c.endFencing(3, err)
+		if len(c.out) != 2 || !strings.HasPrefix(c.out[0].(Log).Text, want) {
+			t.Errorf("%v: %v", err, c.out)
+		}
+	}
+}
+
+// The last probe is sent only when nothing else is missing. At the limit, the error says what is.
+func TestFence_Progress(t *testing.T) {
+	t.Parallel()
+	block := func(b FenceBlock) func(*Core) { return func(c *Core) { c.fenceDisk.blocks[2] = b } }
+	released, blank := block(FenceBlock{Run: 33, Released: true}), block(FenceBlock{})
+	newBoot := block(FenceBlock{Run: 34, Boot: 31})
+	rebooted := func(c *Core) { newBoot(c); c.victims[3].evidence.rebooted = true }
+	atLimit := func(c *Core) { c.now.Mono = 165 * time.Second }
+	readAt := func(d time.Duration) func(*Core) { return func(c *Core) { c.fenceDisk.readAt = d } }
+	checkRules(t, fencing, reactionTo(Timer{}, Timer{}), []rule[string]{
+		{"the wait is over", nil, "probe"},
+		{"the last read began before that", readAt(100*time.Second - 1), ""},
+		{"no quorum was seen", together(atLimit, unnoticed, unverified), errUnsteady.Error()},
+		{"no notice", together(atLimit, unverified), errNoNotice.Error()},
+		{"no block", together(atLimit, unbound, blank), errNoBlock.Error()},
+		{"a member", together(atLimit, victimIsMember), errMember.Error()},
+		{"no reply", atLimit, errUnsteady.Error()},
+		{"a release", together(released, readAt(90*time.Second)), errReleased.Error()},
+		{"read before the request", together(released, readAt(90*time.Second-1)), ""},
+		{"read before the notice", together(released, unnoticed), "probe"},
+		{"read without the notice", together(released, unverified), ""},
+		{"a new daemon in the same boot", block(FenceBlock{Run: 34, Boot: 30}), errReleased.Error()},
+		{"in another boot", newBoot, "probe"},
+		{"maybe before the notice", together(newBoot, unbound), errReleased.Error()},
+		{"in an unknown boot",
+			together(block(FenceBlock{Run: 34}), func(c *Core) { c.victims[3].job.guarantee.Boot = 0 }), "probe"},
+		{"a proven reboot", rebooted, "fenced"},
+		{"before quorum was seen", together(rebooted, unnoticed), "probe"},
+		{"with a master elsewhere", func(c *Core) { rebooted(c); c.victims[3].evidence.contested = true }, "probe"},
+		{"that may have had quorum", together(rebooted, unbound), errReleased.Error()},
+		{"that cannot", func(c *Core) { rebooted(c); unbound(c); c.victims[3].job.needsAllNodes = true }, "fenced"},
+	})
+}
+
+func TestFence_QuorumReply(t *testing.T) {
+	t.Parallel()
+	reply := QuorumReply{Sent: 100 * time.Second, Ring: fencer().ring, Quorate: true, Needed: 3}
+	kept := func(c *Core) { c.victims[3].origin = retained }
+	began := func(d time.Duration) func(*Core) { return func(c *Core) { c.victims[3].job.startedAt = d } }
+	checkRules(t, fencing, func(c *Core) string {
+		c.handleQuorumReply(reply)
+		c.callFenceDisk()
+		return describeActions(c.out)
+	}, []rule[string]{
+		{"the last one", nil, "fenced"},
+		{"of another ring", func(c *Core) { c.ring.Seq++ }, ""},
+		{"the victim is back", victimIsMember, ""},
+		{"sent during the wait", func(c *Core) { c.victims[3].evidence.aliveAt++; c.fenceDisk.readAt++ }, ""},
+		{"the first one", together(unnoticed, began(reply.Sent)), "WriteFence"},
+		{"sent before the request", together(unnoticed, began(reply.Sent+1)), ""},
+		{"the notice is there already", func(c *Core) { unnoticed(c); c.fenceDisk.want.Notices[2] = 33 }, ""},
+		{"a retained guarantee", together(unnoticed, kept), "WriteFence"},
+		{"with a lower quorum", together(unnoticed, kept, lowerQuorum), errNoGuarantee.Error()},
+		{"that came after the notice", together(kept, lowerQuorum), "fenced"},
+	})
+	reply.Quorate = false
+	if got := react(fencing(), reply); got != errNoQuorum.Error() {
+		t.Errorf("without quorum: %q", got)
+	}
+}
+
+// A guarantee of the victim proves a reboot only if both boots are known.
+func TestFence_VictimSpeaks(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		run, oldBoot, boot uint64
+		want               string
+	}{
+		{33, 30, 30, ""}, {34, 30, 31, "fenced"}, {34, 30, 30, errReleased.Error()},
+		{34, 30, 0, errReleased.Error()}, {34, 0, 31, errReleased.Error()},
+	} {
+		c := fencing()
+		c.victims[3].job.guarantee.Boot = tc.oldBoot
+		c.handleGuarantee(3, Signal{Run: tc.run, Boot: tc.boot, Ring: c.ring, Witnesses: MaskOf(2)})
+		if got := describeActions(c.out); got != tc.want {
+			t.Errorf("%+v: %q", tc, got)
+		}
+	}
 }

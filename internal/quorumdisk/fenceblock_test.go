@@ -49,3 +49,28 @@ func FuzzDecodeSignal(f *testing.F) {
 		}
 	})
 }
+
+// All releases must look for the blocks in the same place.
+func TestFenceBlocks_Place(t *testing.T) {
+	t.Parallel()
+	if got := fenceOffset(1, 512); got != Offset(endSlot, 512) {
+		t.Errorf("the first block is at %d", got)
+	}
+}
+
+func TestFenceBlocks_Faults(t *testing.T) {
+	t.Parallel()
+	d := &memory{sector: 512, b: make([]byte, MinFenceSize(512))}
+	d.fail = func(string, int64, int) error { return errIO }
+	if _, err := ReadFenceBlocks(d, make([]byte, ReadAllSize(512))); err == nil {
+		t.Error("a failed read gives blocks")
+	}
+	if WriteFenceBlock(&memory{sector: 16}, 1, FenceBlock{}) == nil {
+		t.Error("a block fits into 16 bytes")
+	}
+	foreign := bytes.Repeat([]byte{1}, 512)
+	clear(foreign[:envelopeSize])
+	if err := seal(foreign, fenceSize, 0); err != nil || decodeFenceBlock(foreign) != (FenceBlock{}) {
+		t.Errorf("another kind of block reads as %+v, %v", decodeFenceBlock(foreign), err)
+	}
+}

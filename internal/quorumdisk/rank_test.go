@@ -2,6 +2,7 @@ package quorumdisk
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/haobox/haobox/internal/config"
@@ -26,6 +27,13 @@ func TestSetup_Sites(t *testing.T) {
 		s, _, err := Prepare(config.Decode(doc), 1)
 		if err != nil || s.Remote != tc.remote || s.Site != tc.site {
 			t.Errorf("%+v: remote %v, site %v, %v", tc, s.Remote, s.Site, err)
+		}
+		s.Remote, s.Site = !s.Remote, MaskOf(9)
+		c := New(s.Config)
+		s, _, _ = s.Reloaded(config.Decode(doc))
+		react(c, Reload{s.Config})
+		if c.cfg.Remote != tc.remote || c.cfg.Site != tc.site {
+			t.Errorf("%+v: after a reload, remote %v, site %v", tc, c.cfg.Remote, c.cfg.Site)
 		}
 	}
 }
@@ -80,6 +88,142 @@ func TestRemote_Return(t *testing.T) {
 		b.cycles(1)
 		if b.voted.Cast != want {
 			t.Errorf("vote %v after %d heartbeats", b.voted.Cast, i+1)
+		}
+	}
+}
+
+// Only an eviction notice gets the benefit of the doubt.
+func TestRemote_ForeignWrite(t *testing.T) {
+	t.Parallel()
+	c := voter()
+	c.cfg.Remote = true
+	if !c.checkOwnBlock(Status{Updater: 1, State: StateRunning}) {
+		t.Error("the daemon goes on")
+	}
+}
+
+// insider returns a node in that state whose services have that weight.
+func insider(s State, weight uint16) peer {
+	return peer{everRead: true, state: s, standing: StandingInside,
+		block: Status{State: s, Rank: Rank{Standing: StandingInside, Weight: weight}}}
+}
+
+func TestRank_First(t *testing.T) {
+	t.Parallel()
+	for last, want := range []Standing{StandingOutside, StandingOutside, StandingRestarted, StandingRestarted} {
+		if got := New(Config{LastStanding: Standing(last)}).own.Rank.Standing; got != want {
+			t.Errorf("after the standing %d, it starts with %d, want %d", last, got, want)
+		}
+	}
+}
+
+// The weight of this node has changed from 1 to 5.
+func TestRank_Update(t *testing.T) {
+	t.Parallel()
+	before, inside := Rank{Standing: StandingRestarted, Weight: 1}, Rank{StandingInside, 5, 1, 5}
+	apart := func(c *Core) { c.members = MaskOf(2, 3) }
+	excluded := func(c *Core) { apart(c); c.peers[1].block.MasterMask = MaskOf(1) }
+	checkRules(t, voter, func(c *Core) Rank {
+		c.own.Rank = before
+		react(c, Weight{5})
+		c.updateRank()
+		return c.own.Rank
+	}, []rule[Rank]{
+		{"with the master", nil, inside},
+		{"that is silent", func(c *Core) { c.peers[1].misses = 1 }, before},
+		{"that has not noticed a split", apart, before},
+		{"that has gone on", excluded, Rank{Standing: StandingOutside}},
+		{"one of two has", func(c *Core) { c.peers[4] = c.peers[1]; excluded(c) }, Rank{Standing: StandingOutside}},
+		{"a master itself", func(c *Core) { excluded(c); c.own.State = StateMaster }, inside},
+		{"with quorum", func(c *Core) { excluded(c); react(c, Quorum{true}) }, Rank{StandingInside, 0, 0, 1}},
+		{"the running members of its site count", func(c *Core) {
+			c.cfg.Site, c.members = MaskOf(2, 3, 4, 5), MaskOf(1, 2, 3, 4)
+			c.peers[3], c.peers[4] = insider(StateRunning, 10), insider(StateInitializing, 20)
+			c.peers[5] = insider(StateRunning, 40)
+		}, Rank{StandingInside, 15, 2, 5}},
+	})
+}
+
+func TestRank_NeedsAGoodRead(t *testing.T) {
+	t.Parallel()
+	for err, want := range map[error]uint16{nil: 5, errIO: 0} {
+		b := follow(t, nil)
+		b.disk.Node(9).Err = err
+		b.tell(Weight{5})
+		b.cycles(1)
+		if got := b.own().Rank.Weight; got != want {
+			t.Errorf("%v: the weight on the disk is %d, want %d", err, got, want)
+		}
+	}
+}
+
+// The last node has the best rank, which counts unless an older release takes part.
+func TestRank_Best(t *testing.T) {
+	t.Parallel()
+	older := func(p peer) func(*Core) { return func(c *Core) { c.peers[5] = p } }
+	checkRules(t, voter, func(c *Core) int {
+		c.peers[1], c.peers[MaxNodes] = peer{}, insider(StateRunning, 1)
+		return c.best(c.candidates())
+	}, []rule[int]{
+		{"all have ranks", nil, MaxNodes},
+		{"an older release runs", older(peer{state: StateRunning}), 2},
+		{"it starts", older(peer{state: StateInitializing}), 2},
+		{"it leaves", older(peer{state: StateExiting}), 2},
+		{"this node is unfit", func(c *Core) { c.peers[5].state, c.own.State = StateRunning, StateNone }, 5},
+	})
+}
+
+// bidder is a voter without a standing whose bid has lasted long enough.
+func bidder() *Core {
+	c := voter()
+	c.election, c.peers[1], c.own.Message = election{bidAge: 2}, peer{}, MessageBid
+	return c
+}
+
+func TestRank_Bid(t *testing.T) {
+	t.Parallel()
+	silent := func(cycles int) func(*Core) {
+		return func(c *Core) { c.peers[4] = peer{standing: StandingInside, standingAge: cycles} }
+	}
+	remote := func(c *Core) { c.cfg.Remote = true }
+	inside := func(c *Core) { c.own.Rank.Standing = StandingInside }
+	bids := func(s State) func(*Core) {
+		return func(c *Core) { c.peers[3] = insider(s, 0); c.peers[3].block.Message = MessageBid }
+	}
+	starts := func(c *Core) {
+		c.peers[3] = peer{state: StateInitializing, block: Status{State: StateInitializing, Rank: c.own.Rank}}
+	}
+	checkRules(t, bidder, func(c *Core) string {
+		c.runForMaster()
+		return fmt.Sprint(c.own.State, c.own.Message)
+	}, []rule[string]{
+		{"the disk is reserved", silent(30), "Running none"},
+		{"no longer", silent(31), "Master none"},
+		{"a remote disk is", together(silent(60), remote), "Running none"},
+		{"not for ever", together(silent(61), remote), "Master none"},
+		{"not for an equal", together(silent(0), inside), "Master none"},
+		{"not for a member", func(c *Core) { silent(0)(c); c.members = MaskOf(2, 4) }, "Master none"},
+		{"not with an older release", func(c *Core) { silent(0)(c); c.peers[3].state = StateRunning }, "Running bid"},
+		{"a better bid is accepted all the same", together(silent(0), bids(StateRunning)), "Running ack"},
+		{"unless its node is down", bids(StateNone), "Master none"},
+		{"an equal is starting", starts, "Running bid"},
+		{"a lower node is", together(starts, inside), "Master none"},
+	})
+}
+
+// A reservation is logged once, and runs out even if the block of its node is torn.
+func TestRank_ReservationRunsOut(t *testing.T) {
+	t.Parallel()
+	for _, err := range []error{nil, ErrDataCRC} {
+		c := bidder()
+		c.cfg.MasterWins, c.ballot.cast, c.peers[4].standing = true, false, StandingInside
+		reads := 0
+		for ; !c.NextInLine() && reads < 100; reads++ {
+			c.runForMaster()
+			c.observeBlocks(&Blocks{3: {Err: err}})
+		}
+		if lines := strings.Count(fmt.Sprint(c.out), "Not bidding"); reads != 31 || lines != 1 {
+			t.Errorf("%v: it is next in line after %d reads and %d log lines", err, reads, lines)
 		}
 	}
 }

@@ -63,3 +63,45 @@ func TestRollCall(t *testing.T) {
 		})
 	}
 }
+
+// The last node is a member, and has missed two heartbeats.
+func TestRollCall_Needed(t *testing.T) {
+	t.Parallel()
+	checkRules(t, func() *Core {
+		c := voter()
+		c.members, c.peers[MaxNodes] = MaskOf(2, MaxNodes), peer{state: StateRunning}
+		return c
+	}, func(c *Core) string {
+		c.peers[MaxNodes].misses = 2
+		c.callRoll()
+		return describeActions(c.out)
+	}, []rule[string]{
+		{"nodes without a slot answer", func(c *Core) { react(c, Answered{-1}, Answered{MaxNodes + 1}) }, "RollCall"},
+		{"it answers", func(c *Core) { react(c, Answered{MaxNodes}) }, ""},
+		{"it reports a hung call", func(c *Core) { react(c, PeerHung{MaxNodes, CallRead}) }, ""},
+		{"it is down", func(c *Core) { c.peers[MaxNodes].state = StateNone }, ""},
+	})
+}
+
+// Node 4 has been spared, and has left the ring since.
+func TestRollCall_SparedNode(t *testing.T) {
+	t.Parallel()
+	start := func() *Core {
+		c := voter()
+		c.peers[4] = peer{everRead: true, spared: true, misses: 5, block: Status{State: StateRunning}}
+		return c
+	}
+	checkRules(t, start, func(c *Core) bool { c.spare(4); return c.Evicted(4) }, []rule[bool]{
+		{"it stays silent", nil, true},
+		{"on a remote disk", func(c *Core) { c.cfg.Remote = true }, true},
+		{"not for long enough", func(c *Core) { c.peers[4].misses = 4 }, false},
+		{"it had quorum last", func(c *Core) { c.peers[4].standing = StandingInside }, false},
+		{"it has a notice already", func(c *Core) { c.peers[4].observe(0, 4, Status{Updater: 1}) }, false},
+		{"it joins after its eviction", func(c *Core) { c.spare(4); c.members = MaskOf(2, 4) }, true},
+	})
+	p := start().peers[4]
+	p.observe(0, 4, Status{Updater: 4, State: StateRunning, Timestamp: 1})
+	if !p.countsInElection(4) {
+		t.Error("an election ignores it after a new heartbeat")
+	}
+}

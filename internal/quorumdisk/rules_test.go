@@ -425,3 +425,130 @@ func TestRules_NextInLine(t *testing.T) {
 		}
 	}
 }
+
+// A rule says what follows from one change of a core. The change may be nil.
+type rule[T comparable] struct {
+	name   string
+	change func(c *Core)
+	want   T
+}
+
+// checkRules applies each change to a new core, and compares the result.
+func checkRules[T comparable](t *testing.T, start func() *Core, result func(*Core) T, rules []rule[T]) {
+	t.Helper()
+	for _, r := range rules {
+		c := start()
+		if r.change != nil {
+			r.change(c)
+		}
+		if got := result(c); got != r.want {
+			t.Errorf("%s: got %+v, want %+v", r.name, got, r.want)
+		}
+	}
+}
+
+// react passes events to a core, and describes what it does for fencing, roll calls and its end.
+func react(c *Core, events ...Event) string {
+	var all []Action
+	for _, ev := range events {
+		all = append(all, c.Step(c.now, ev)...)
+	}
+	return describeActions(all)
+}
+
+// reactionTo is react as a result for checkRules.
+func reactionTo(events ...Event) func(*Core) string {
+	return func(c *Core) string { return react(c, events...) }
+}
+
+func describeActions(actions []Action) string {
+	var all []string
+	for _, a := range actions {
+		switch a := a.(type) {
+		case Signal:
+			all = append(all, map[SignalKind]string{
+				SignalGuarantee: fmt.Sprint("guarantee ", a.Time, a.Witnesses.IDs()),
+				SignalObservers: fmt.Sprint("observers ", a.Witnesses.IDs()),
+				SignalAsk:       "ask", SignalProbe: "probe", SignalAlive: "may I feed", SignalRelease: "release",
+				SignalReleased: fmt.Sprint("released ", a.Run), SignalAck: fmt.Sprint("ack ", a.Run, a.Time),
+			}[a.Kind])
+		case Fenced:
+			if a.Err != nil {
+				all = append(all, a.Err.Error())
+			} else {
+				all = append(all, "fenced")
+			}
+		case Reboot:
+			all = append(all, "reboot: "+a.Reason)
+		case ReadDisk, ReadFence, WriteFence, QueryQuorum, Alive, RollCall, Unregister:
+			all = append(all, strings.TrimPrefix(fmt.Sprintf("%T", a), "quorumdisk."))
+		}
+	}
+	return strings.Join(all, ", ")
+}
+
+// No part of a decision reaches the disk before the vote is withdrawn.
+func TestRules_HeldDecision(t *testing.T) {
+	t.Parallel()
+	for _, own := range []Status{
+		{State: StateMaster}, {MasterMask: 1}, {Message: MessageAck}, {Argument: 1}, {Sequence: 1},
+	} {
+		w := withdrawal{pending: true}
+		if got := w.nextBlock(0, own); got != (Status{}) {
+			t.Errorf("it writes %+v", got)
+		}
+	}
+}
+
+// An unconfirmed withdrawal that holds up no decision does not end the daemon.
+func TestRules_NothingHeld(t *testing.T) {
+	t.Parallel()
+	c := voter()
+	c.withdrawal.pending, c.io.reading = true, true
+	if got := react(c, Read{&Blocks{}}); got != "" {
+		t.Errorf("it did %q", got)
+	}
+}
+
+func TestRules_Erased(t *testing.T) {
+	t.Parallel()
+	c := voter()
+	for id := 1; id <= MaxNodes; id++ {
+		c.handleUnreadable(id, ErrMagic, false)
+		c.publish()
+		if r := c.out[len(c.out)-1].(Publish).Report; r.Erased != (id > 8) || r.State != StateRunning {
+			t.Errorf("with %d damaged blocks, it reports %+v", id, r)
+		}
+	}
+}
+
+// During a lease, no other ring can have replaced the master.
+func TestRules_DoubtAfterSilence(t *testing.T) {
+	t.Parallel()
+	checkRules(t, voter, func(c *Core) int {
+		c.io.lastGoodReadAt = 0
+		c.doubtAfterSilence()
+		return c.peers[1].heartbeatsOwed
+	}, []rule[int]{{"no lease", nil, 3}, {"a lease", func(c *Core) { c.pause.leaseEnd = time.Hour }, 0}})
+}
+
+func TestRules_NoCallNoHang(t *testing.T) {
+	t.Parallel()
+	c := voter()
+	c.nextWakeUp()
+	if len(c.out) > 0 {
+		t.Errorf("without a call of the disk, it does %v", c.out)
+	}
+}
+
+// A node with a low score reboots only after the whole delay.
+func TestRules_RebootDelay(t *testing.T) {
+	t.Parallel()
+	c := voter()
+	c.score, c.cfg.RebootDelay = 0, 2*time.Second
+	for i, want := range []bool{false, false, true} {
+		if c.checkScore() != want {
+			t.Errorf("cycle %d: it reboots: %v", i+1, !want)
+		}
+	}
+}

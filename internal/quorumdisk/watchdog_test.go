@@ -156,3 +156,41 @@ func TestWatchdog_Setup(t *testing.T) {
 		}
 	}
 }
+
+// A late feeding matters only if another node may use the shorter wait.
+func TestWatchdog_FedLate(t *testing.T) {
+	t.Parallel()
+	start := func() *Core {
+		c := fencer()
+		c.cfg.WatchdogKeptOpen = true
+		c.feed(c.now.Mono - 6250*time.Millisecond - 1)
+		return c
+	}
+	checkRules(t, start, func(c *Core) bool { return c.FedLate(c.now) }, []rule[bool]{
+		{"too late", nil, true},
+		{"just in time", func(c *Core) { c.now.Mono-- }, false},
+		{"not kept open", func(c *Core) { c.cfg.WatchdogKeptOpen = false }, false},
+		{"no witnesses", func(c *Core) { c.guarantee.witnesses = 0 }, false},
+	})
+}
+
+// With fence_qdisk, heartbeats without renewals do not put off the proof through the ring.
+func TestWatchdog_NextPing(t *testing.T) {
+	t.Parallel()
+	checkRules(t, fencer, (*Core).nextPing, []rule[time.Duration]{
+		{"all is well", nil, 102 * time.Second},
+		{"a renewal is missing", func(c *Core) { c.fenceDisk.renewedAt -= time.Second }, 101 * time.Second},
+		{"no watchdog", func(c *Core) { c.cfg.Watchdog = 0 }, 0},
+	})
+}
+
+// With a lease, an echo is enough, and the log does not claim a quorum of nodes.
+func TestWatchdog_Lease(t *testing.T) {
+	t.Parallel()
+	c := fencer()
+	c.pause.leaseEnd = time.Hour
+	c.handleEcho(Echo{c.now.Mono})
+	if !slices.Equal(c.out, []Action{Alive{}}) {
+		t.Errorf("it does %#v", c.out)
+	}
+}

@@ -1,6 +1,7 @@
 package qdiskd
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -397,5 +398,47 @@ func TestFence_LateFeeding(t *testing.T) {
 		if got := w.story("Reboot"); got != want {
 			t.Errorf("after a stall of %v, the daemon did %q", stall, w.story())
 		}
+	}
+}
+
+// TestRollCall: a silent member is evicted if its daemon answers the call or leaves in order, but not if it fails.
+func TestRollCall(t *testing.T) {
+	t.Parallel()
+	other := cluster.Member{Node: 3}
+	for name, tc := range map[string]struct {
+		event   cluster.Event
+		sent    string
+		evicted bool
+	}{
+		"it answers":   {cluster.Message{From: other, Payload: []byte("!")}, "?", true},
+		"it calls too": {cluster.Message{From: other, Payload: []byte("?")}, "?!", false},
+		"it leaves":    {cluster.View{Left: []cluster.Change{{Member: other, Reason: cluster.Left}}}, "?", true},
+		"it fails":     {cluster.View{Left: []cluster.Change{{Member: other, Reason: cluster.Failed}}}, "?", false},
+	} {
+		w := newWorld(t, nil).master()
+		for beat := range uint64(5) {
+			w.disk.Node(3).Status = quorumdisk.Status{
+				Updater: 3, Node: 3, State: quorumdisk.StateRunning, Incarnation: 3, Timestamp: beat,
+			}
+			w.run(time.Second)
+		}
+		w.run(2 * time.Second)
+		w.toGroup(tc.event)
+		sent := string(bytes.Join(w.sent, nil))
+		w.run(5 * time.Second)
+		if evicted := w.d.Core().Evicted(3); sent != tc.sent || evicted != tc.evicted {
+			t.Errorf("%s: the daemon sent %q; evicted is %v", name, sent, evicted)
+		}
+	}
+}
+
+// TestQuorum: a node that has quorum says so in its heartbeat, even before there is a master.
+func TestQuorum(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, nil).start()
+	w.toWatch(cluster.Quorum{Quorate: true})
+	w.run(time.Second)
+	if w.written.Rank.Standing != quorumdisk.StandingInside {
+		t.Errorf("its rank is %+v", w.written.Rank)
 	}
 }

@@ -30,6 +30,7 @@ type world struct {
 
 	toGroup, toWatch func(cluster.Event)
 	sent             [][]byte
+	written          quorumdisk.Status
 	feedTakes        time.Duration
 	diskHangs        bool
 	// unanswered has the votes that a silent engine has not confirmed.
@@ -125,6 +126,7 @@ func (w *world) Read(done func(*quorumdisk.Blocks)) {
 
 func (w *world) Write(b quorumdisk.WriteBlock, done func(error)) {
 	w.note("write %v", b.Status.State)
+	w.written = b.Status
 	w.After(0, func() { done(w.fails["write"]) })
 }
 
