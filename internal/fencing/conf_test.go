@@ -130,7 +130,7 @@ func TestConfigOf_Hosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := ConfigOf(config.Decode(doc), 1).Nodes
-	if n[0].Hypervisor != config.ZVM {
+	if n[0].Hypervisor != config.ZVM || !n[0].NeedsPassword || n[1].NeedsPassword {
 		t.Errorf("%+v", n)
 	}
 }

@@ -29,3 +29,23 @@ func TestDelay_LateVotes(t *testing.T) {
 	r.tellAll(events[1])
 	r.want("1: fence 3")
 }
+
+// TestDelay_OtherNewQuorum checks that all other quorum is like a join: more nodes may be on their way.
+func TestDelay_OtherNewQuorum(t *testing.T) {
+	t.Parallel()
+	before, now, some := cluster.RingID{Seq: 4}, cluster.RingID{Seq: 8}, []cluster.NodeID{2}
+	without := cluster.Quorum{Ring: now}
+	for name, e := range map[string]engineView{
+		"the first of its ring": {
+			members: cluster.Membership{Ring: now, Left: some}, quorum: cluster.Quorum{Ring: before},
+		},
+		"before the members": {members: cluster.Membership{Ring: before, Left: some}, quorum: without},
+		"a node has joined":  {members: cluster.Membership{Ring: now, Left: some, Joined: some}, quorum: without},
+		"no node has left":   {members: cluster.Membership{Ring: now}, quorum: without},
+	} {
+		e.quorumChanged(cluster.Quorum{Ring: now, Quorate: true})
+		if !e.justGainedQuorum {
+			t.Errorf("%s: post_join_delay does not apply", name)
+		}
+	}
+}

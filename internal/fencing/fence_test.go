@@ -186,10 +186,10 @@ func TestDelay_OfOneNode(t *testing.T) {
 
 func TestDelay_FenceCheck(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, 5)
+	r := newRig(t, 5, func(c *Config) { c.CheckDelay = 4 * time.Second })
 	r.tell(1, CheckRunning{PID: 42})
 	r.fail(5)
-	r.after(defaultCheckDelay, "1: stopcheck", "1: fence 5")
+	r.after(4*time.Second, "1: stopcheck", "1: fence 5")
 	r.fail(4)
 	r.want("1: fence 4")
 }

@@ -166,9 +166,21 @@ func TestLogin_Fencing(t *testing.T) {
 	r.tell(1, at(3, "typo", "b"))
 	r.tell(1, at(4, "right", "a"))
 	r.want("1: no login 2", "1: login 3", "1: login 4")
-	r.wait(defaultRetryMax - time.Second)
+	r.wait(defaultRetryMax / 2)
+	r.tell(1, at(2, "typo", "a"))
+	r.want("1: no login 2")
+	r.wait(defaultRetryMax/2 - time.Second)
 	r.tell(1, at(5, "typo", "a"))
 	r.want("1: login 5")
+
+	r.tell(1, LoginEnded{Login: at(5, "typo", "a").Login}) // Silence is no refusal.
+	r.tell(1, at(6, "typo", "a"))
+	r.tell(1, LoginEnded{at(6, "typo", "a").Login, api.VerdictRefused})
+	r.tell(2, LoginEnded{typo(0, 1), api.VerdictRefused})
+	r.tell(2, at(2, "typo", "")) // Only a routine login of this node was refused.
+	r.tell(2, LoginEnded{typo(2, 1), api.VerdictAccepted})
+	r.tell(1, at(7, "typo", "a"))
+	r.want("1: login 6", "2: login 2", "1: login 7")
 }
 
 // TestLogin_RepairEndsThePause: the next attempt comes as soon as the password may be right.
@@ -229,4 +241,144 @@ func TestLogin_TwoNodesProbe(t *testing.T) {
 		r.stall(Vote{Verb: VoteSilent, Node: 2, Spare: 1})
 		r.after(stallTime, want...)
 	}
+}
+
+// TestLogin_StalledRing: a node acts on all that it knows, and sends each piece of news once.
+func TestLogin_StalledRing(t *testing.T) {
+	t.Parallel()
+	refused, other := LoginEnded{typo(0, 1), api.VerdictRefused}, Login{ID: 9, PasswordID: "other"}
+	saved := Refusals{{PasswordID: "typo", Count: maxRefusals, At: time.Unix(1, 0)}}
+	for name, story := range map[string]func(r *rig){
+		"its disk counts at once, and in full": func(r *rig) {
+			r.tell(2, LoginEnded{other, api.VerdictRefused})
+			r.tell(1, saved)
+			r.deliver()
+			r.wantSent(1, kindLoginVerdict)
+			r.tell(1, WantLogin{typo(1, 1), api.UrgeProbe})
+			r.deliver()
+			r.tell(2, WantLogin{Login: typo(1, 9)})
+			r.want("1: no login 1", "2: no login 1")
+			r.tell(1, saved)
+			r.wantQueue(0)
+		},
+		"the newer disk wins": func(r *rig) {
+			r.tell(1, Refusals{{PasswordID: "typo", At: r.now}})
+			r.tell(2, saved)
+			r.resume()
+			r.tell(2, WantLogin{Login: typo(1, 1)})
+			r.want("2: login 1")
+		},
+		"a refusal counts before it is saved": func(r *rig) {
+			r.tell(2, refused)
+			r.tell(1, WantLogin{Login: typo(1, 1)})
+			r.deliver()
+			r.want("1: no login 1")
+		},
+		"it does not count for another password": func(r *rig) {
+			r.tell(1, refused)
+			r.tell(1, WantLogin{other, api.UrgeProbe})
+			r.want("1: login 9")
+		},
+		"silence and the usual success are no news": func(r *rig) {
+			r.tell(1, refused)
+			r.tell(1, LoginEnded{Login: typo(0, 1)})
+			r.tell(1, LoginEnded{other, api.VerdictAccepted})
+			r.wantSent(1, kindLoginVerdict)
+		},
+		"it asks for the turn once": func(r *rig) {
+			r.tell(1, Weight{Weight: 1})
+			r.tell(1, WantLogin{Login: other})
+			r.deliver()
+			r.wantSent(1, kindLoginTurn)
+		},
+		"but only after all its verdicts": func(r *rig) {
+			r.tell(1, refused)
+			r.tell(1, refused)
+			r.tell(1, WantLogin{Login: other})
+			r.deliver()
+			r.wantSent(0, kindLoginTurn)
+		},
+		"the check of a report is announced once": func(r *rig) {
+			r.tell(1, WantLogin{other, api.UrgeReport})
+			r.wantSent(1, kindLoginTurn)
+		},
+		"no other command is taken for a lost verdict": func(r *rig) {
+			r.tell(1, WantLogin{Login: other})
+			r.tell(1, Refusals{{PasswordID: "old", At: r.now}})
+			r.tell(1, refused)
+			r.deliver()
+			r.deliver()
+			r.drop()
+			r.tell(2, WantLogin{Login: typo(1, 1)})
+			r.want("1: login 9", "2: no login 1")
+		},
+		"a verdict may come back twice": func(r *rig) {
+			r.tell(1, refused)
+			(*stateMachine)(r.core(1)).Dropped(command{Kind: kindPresent}.encode())
+			r.wantSent(2, kindLoginVerdict)
+			r.resume()
+			r.tell(1, WantLogin{Login: other})
+			r.want("1: login 9")
+		},
+		"a stale node sends nothing": func(r *rig) {
+			r.core(1).group.stale, r.core(1).sent.stale = true, true
+			r.tell(1, WantLogin{Login: other})
+			r.tell(1, refused)
+			r.wantQueue(0)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, 2)
+			r.still = true
+			story(r)
+		})
+	}
+}
+
+// TestLogin_RepeatedCommands: a command that was sent again neither takes the turn nor ends one.
+func TestLogin_RepeatedCommands(t *testing.T) {
+	t.Parallel()
+	for holder, wants := range map[cluster.Member]bool{{}: false, {Node: 1}: true, {Node: 2}: false} {
+		s := state{LoginTurn: holder}
+		s.applyLogin(cluster.Member{Node: 1}, command{Kind: kindLoginTurn, WantsTurn: wants})
+		if s.LoginTurn != holder {
+			t.Errorf("the turn has gone from %v to %v", holder, s.LoginTurn)
+		}
+	}
+}
+
+// TestLogin_AnyRefused: fencings ask for their logins from a refusal until its end. The disk is written only for news.
+func TestLogin_AnyRefused(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2)
+	for i, step := range []struct {
+		do             func()
+		refused, saves bool
+	}{
+		{func() { r.stall(LoginEnded{typo(0, 1), api.VerdictRefused}) }, true, false},
+		{r.resume, true, true},
+		{func() { r.tellAll(Tick{}) }, true, false},
+		{func() { r.tell(2, LoginEnded{typo(0, 1), api.VerdictAccepted}) }, false, true},
+	} {
+		r.refusals = nil
+		step.do()
+		if got := r.core(1).AnyRefused(); got != step.refused || (r.refusals != nil) != step.saves {
+			t.Errorf("step %d: refused is %v, and %v was saved", i, got, r.refusals)
+		}
+	}
+}
+
+// TestLogin_PauseStays: a refusal is no repair, and a node that is in the cluster keeps its time to join.
+func TestLogin_PauseStays(t *testing.T) {
+	t.Parallel()
+	r := fencing3(t)
+	r.end("1: fence 3", false)
+	r.tell(2, LoginEnded{typo(0, 1), api.VerdictRefused})
+	r.after(defaultOverrideTime, "1: fence 3")
+
+	r = diedRig(t)
+	r.end("1: fence 3", false)
+	r.tell(1, PasswordChanged{})
+	r.after(defaultOverrideTime, "1: fence 3")
 }

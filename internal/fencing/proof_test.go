@@ -189,3 +189,14 @@ func TestProof_EndsWithItsRing(t *testing.T) {
 	r.step(r.core(1), r.nextRing([]cluster.NodeID{1, 2, 3})[1])
 	r.wantNodes(1, "member member member")
 }
+
+// A node may leave the domain just before it fails. It is switched off all the same.
+func TestProof_SuspectHasLeft(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3)
+	r.still = true
+	r.tell(3, Leave{})
+	r.report(api.VoteFailed, 3, 1)
+	r.deliver()
+	r.after(stallTime, "1: off 3")
+}

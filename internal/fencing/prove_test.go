@@ -1,14 +1,30 @@
 package fencing
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
 )
+
+func failing(p *api.Proof)       { p.Answers[0].Outcome = api.OutcomeFailed }
+func unanswered(p *api.Proof)    { p.Answers[0].Outcome = api.OutcomeUnknown }
+func denied(p *api.Proof)        { p.Answers[0].Outcome = api.OutcomeDenied }
+func authoritative(p *api.Proof) { p.Authoritative = true }
+func otherConfig(p *api.Proof)   { p.Sum++ }
 
 func TestProve_NextIsDue(t *testing.T) {
 	t.Parallel()
+	restart := func(r *rig) {
+		r.quit(2, cluster.Left)
+		r.nojoin = true
+		r.boot(2)
+		r.identify(2, "A")
+		r.tell(2, Join{})
+	}
 	for name, tc := range map[string]struct {
 		then func(*rig)
 		want time.Duration
@@ -19,8 +35,38 @@ func TestProve_NextIsDue(t *testing.T) {
 		"with another state": {func(r *rig) {
 			(*stateMachine)(r.core(1)).Restore(r.core(2).state.encode(), false)
 		}, 0},
+		"twice without a result":   {func(r *rig) { r.tellAll(ProofStarted{2}, ProofStarted{2}) }, 2 * reproveFirst},
+		"after a failure":          {func(r *rig) { r.prove(2, failing) }, reproveFirst},
+		"after an outdated result": {func(r *rig) { r.prove(2, otherConfig) }, reproveFirst},
+		"after fence_node":         {func(r *rig) { r.prove(2, authoritative) }, 0},
+		"with a new password":      {func(r *rig) { r.tell(1, PasswordChanged{}) }, 0},
+		"after a refusal":          {func(r *rig) { r.tell(2, LoginEnded{typo(0, 1), api.VerdictRefused}) }, 0},
+		"if the clock is set back": {func(r *rig) { r.core(1).now = r.now.Add(-time.Hour) }, 0},
+		"with a new daemon":        {restart, 0},
+		"without a result, of two daemons": {func(r *rig) {
+			r.tell(1, ProofStarted{2})
+			restart(r)
+			r.tell(1, ProofStarted{2})
+		}, reproveFirst},
+		"after a result during a split": {func(r *rig) {
+			r.asks = true
+			away := r.cutOff(2)
+			r.prove(2)
+			r.merge(away)
+		}, reproveFirst},
+		"after another node's check": {func(r *rig) {
+			r.tell(2, Proved{api.Proof{Node: 2, Answers: []api.DeviceAnswer{{Outcome: api.OutcomeFailed}}}})
+		}, 0},
+		"on another machine":         {func(r *rig) { r.identify(2, "B") }, 0},
+		"after its own identity":     {func(r *rig) { r.identify(1, "B") }, proveEvery},
+		"after news of the same one": {func(r *rig) { r.prove(2, calledOff("a")) }, proveEvery},
+		"after an outdated identity": {func(r *rig) {
+			r.tell(1, Identities{{Node: "n2", Time: r.now.Add(-1)}, {Node: "n9", Time: r.now}})
+		}, proveEvery},
 	} {
-		r := provenRig(t, 2)
+		r := newRig(t, 2, withPowerStatus)
+		r.identify(2, "A")
+		r.prove(2)
 		tc.then(r)
 		if id, at := r.core(1).NextProof(); id != 2 || max(at.Sub(r.now), 0) != tc.want {
 			t.Errorf("%s: node %d is next, at %v", name, id, at)
@@ -34,10 +80,11 @@ func TestProve_InFlight(t *testing.T) {
 	r := newRig(t, 2)
 	r.still = true
 	r.tell(1, Weight{Weight: 1})
+	r.tell(2, Proved{api.Proof{Node: 9, Answers: make([]api.DeviceAnswer, 1)}})
 	r.tell(1, Proofs{{Node: 1, By: 2, Time: r.now}})
 	r.prove(2)
-	r.wantQueue(3)
-	for i, want := range []bool{true, true, false} {
+	r.wantQueue(4)
+	for i, want := range []bool{true, true, true, false} {
 		r.deliver()
 		if got := r.core(1).ProofInFlight(); got != want {
 			t.Errorf("after message %d, a proof is on its way: %v", i, got)
@@ -87,5 +134,149 @@ func TestProve_Status(t *testing.T) {
 	}
 	if s := r.core(2).ProofStatuses(lastMoment.Add(1))[0]; !s.ConfigChanged || !s.Expired || !s.SelfChecked {
 		t.Errorf("a node's own old proof, of another configuration: %+v", s)
+	}
+}
+
+// Which node does node 1 prove next?
+func TestProve_WhoIsNext(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		then func(*rig)
+		want cluster.NodeID
+	}{
+		"the older proof":         {func(r *rig) { r.prove(2); r.wait(1); r.prove(3) }, 2},
+		"the failed proof":        {func(r *rig) { r.prove(2); r.prove(3, failing) }, 3},
+		"not one without methods": {func(r *rig) { r.core(1).cfg.Nodes[1].HasMethods = false }, 3},
+		"not one that has left":   {func(r *rig) { r.tell(2, Leave{}); r.prove(2, failing); r.prove(3) }, 3},
+		"none while it joins":     {func(r *rig) { r.core(1).state.member(1).Established = false }, 0},
+	} {
+		r := newRig(t, 3)
+		tc.then(r)
+		if id, _ := r.core(1).NextProof(); id != tc.want {
+			t.Errorf("%s: node %d is next", name, id)
+		}
+	}
+	r := provenRig(t, 1)
+	if id, _ := r.core(1).NextProof(); id != 1 || !r.core(1).ProofStatuses(r.now)[0].Proven() {
+		t.Error("a cluster of one node does not prove itself")
+	}
+}
+
+// Node 1 makes two proofs of a node. What does the second one change?
+func TestProve_SecondProof(t *testing.T) {
+	t.Parallel()
+	type edits = []func(*api.Proof)
+	const ignored, confirms, replaces = "is ignored", "confirms", "replaces"
+	withheld := func(p *api.Proof) { failing(p); p.Answers[0].Detail = WithheldDetail }
+	otherMethod := func(p *api.Proof) { p.Answers[0].Method = "other" }
+	otherDevice := func(p *api.Proof) { p.Answers[0].Device = "other" }
+	backup := func(p *api.Proof) {
+		p.Answers = append(p.Answers, api.DeviceAnswer{Method: "backup", Outcome: api.OutcomeWorks})
+	}
+	for i, tc := range []struct {
+		node          cluster.NodeID
+		first, second edits
+		effect        string
+		outcome       api.Outcome
+	}{
+		{2, nil, nil, confirms, api.OutcomeWorks},
+		{2, nil, edits{failing}, replaces, api.OutcomeFailed},
+		{2, nil, edits{unanswered}, ignored, api.OutcomeWorks},
+		{2, nil, edits{unanswered, otherConfig}, replaces, api.OutcomeUnknown},
+		{2, nil, edits{unanswered, backup}, confirms, api.OutcomeUnknown},
+		{2, edits{failing}, nil, replaces, api.OutcomeWorks},
+		{2, edits{failing}, edits{unanswered, backup}, confirms, api.OutcomeFailed},
+		{2, edits{failing}, edits{withheld}, confirms, api.OutcomeFailed},
+		{2, edits{denied}, nil, confirms, api.OutcomeDenied},
+		{2, edits{denied}, edits{authoritative}, replaces, api.OutcomeWorks},
+		{2, edits{denied}, edits{otherMethod}, replaces, api.OutcomeWorks},
+		{2, edits{denied}, edits{otherDevice}, replaces, api.OutcomeWorks},
+		// Its word about itself counts only if it is news.
+		{1, nil, nil, ignored, api.OutcomeWorks},
+		{1, nil, edits{otherConfig}, replaces, api.OutcomeWorks},
+		{1, edits{failing}, nil, replaces, api.OutcomeWorks},
+		// Node 3 has failed in between.
+		{3, nil, edits{failing}, ignored, api.OutcomeWorks},
+		{3, nil, edits{failing, authoritative}, replaces, api.OutcomeFailed},
+	} {
+		r := newRig(t, 3)
+		r.prove(tc.node, tc.first...)
+		r.fail(3)
+		r.wait(time.Second)
+		r.prove(tc.node, tc.second...)
+		p, effect := r.core(2).state.Proofs.find(tc.node), ignored
+		if p.Since.Equal(r.now) {
+			effect = replaces
+		} else if p.Time.Equal(r.now) {
+			effect = confirms
+		}
+		if effect != tc.effect || p.Answers[0].Outcome != tc.outcome || p.Answers[0].Detail != "" {
+			t.Errorf("case %d: it %s: %+v", i, effect, p)
+		}
+	}
+}
+
+func TestProve_LogsOnlyNews(t *testing.T) {
+	t.Parallel()
+	r := provenRig(t, 2, unanswered)
+	for range 3 {
+		r.prove(2, failing)
+	}
+	r.wantLog(1, "fence device d does not work for n2")
+	r.prove(2)
+	r.prove(2)
+	r.prove(2, otherConfig)
+	r.wantLog(2, "the fence devices answer for n2")
+}
+
+// A node sends only proofs that the others can use. They save the newest one.
+func TestProve_WhatIsShared(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2)
+	answers := make([]api.DeviceAnswer, maxAnswers+1)
+	newest := api.Proof{Node: 2, By: 1, Sum: 7, Time: r.now, Answers: answers[1:]}
+	r.still = true
+	r.tell(1, Proofs{newest})
+	r.tell(2, Proofs{{Node: 2, Time: r.now.Add(-time.Hour)}})
+	r.resume()
+	r.want("2: proofs")
+	if p := r.core(2).state.Proofs.find(2); p.Sum != newest.Sum {
+		t.Errorf("an older proof has won: %+v", p)
+	}
+
+	r.still = true
+	r.tell(1, Proofs{newest, {Node: 9, Time: r.now}, {Node: 1, Time: r.now, Answers: answers}})
+	r.tell(1, Proved{api.Proof{Node: 2}})
+	r.wantQueue(0)
+	r.core(1).group.stale = true
+	r.tell(1, Proved{newest})
+	r.wantSent(0, kindProof)
+}
+
+// Each change to the fencing of a node voids its proof. The checksum tells too little to guess a password.
+func TestFingerprint(t *testing.T) {
+	t.Parallel()
+	const conf = `<cluster name="c" config_version="1"><clusternodes><clusternode name="n" nodeid="1"><fence>
+<method name="first"><device name="d" port="PORT"/><device name="undefined"/></method></fence></clusternode>
+</clusternodes><fencedevices><fencedevice name="d" agent="AGENT" passwd="SECRET" all_systems="SYSTEMS"/>
+</fencedevices></cluster>`
+	with := func(old, value string) uint64 {
+		doc, err := config.Parse("cluster.conf", []byte(strings.Replace(conf, old, value, 1)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := config.Decode(doc)
+		return Fingerprint(c, c.Node("n"))
+	}
+	const value, twin = "v206", "v222" // Their hashes begin with the same 16 bits.
+	for word, hashed := range map[string]bool{
+		"first": false, "undefined": false, "PORT": false, "AGENT": false, "SECRET": true, "SYSTEMS": true,
+	} {
+		if with(word, value) == with(word, word) {
+			t.Errorf("%s does not count", word)
+		}
+		if got := with(word, value) == with(word, twin); got != hashed {
+			t.Errorf("%s counts with only 16 bits: %v", word, got)
+		}
 	}
 }

@@ -44,6 +44,8 @@ type rig struct {
 	asks bool
 	// dlm says that all nodes use DLM.
 	dlm bool
+	// slowSearch is a node whose FindDLM is in did, and is answered by the test.
+	slowSearch cluster.NodeID
 	// hung has the daemons that hang, with the events that wait for them.
 	hung map[*Core][]Event
 }
@@ -107,7 +109,7 @@ func (r *rig) react(c *Core, actions []Action) {
 		if f, is := a.(Fence); is && !f.StatusOnly && !f.Early && !r.asks {
 			r.step(c, OrderDue{Run: f.Run})
 		}
-		if _, is := a.(FindDLM); is {
+		if _, is := a.(FindDLM); is && c.self.Node != r.slowSearch {
 			r.step(c, DLMFound{r.dlm})
 		}
 	}
@@ -159,7 +161,12 @@ func (r *rig) act(c *Core, a Action) {
 			return
 		}
 		line += map[bool]string{false: "permit", true: "no permit"}[a.Withheld]
-	case DisarmDecision, FindDLM:
+	case FindDLM:
+		if c.self.Node != r.slowSearch {
+			return
+		}
+		line += "find DLM"
+	case DisarmDecision:
 		return
 	case Refusals:
 		r.refusals = a
@@ -219,11 +226,28 @@ func (r *rig) flow() {
 	}
 }
 
+// replicaHeader is the number of bytes that a replica puts before a command.
+const replicaHeader = 35
+
+// wantSent checks how many commands of a kind are waiting, after each core has had the chance to repeat its own.
+func (r *rig) wantSent(want int, k kind) {
+	r.t.Helper()
+	r.tellAll(Tick{})
+	got := 0
+	for _, m := range r.queue {
+		if c, err := decodeCommand(m.Payload[replicaHeader:]); err == nil && c.Kind == k {
+			got++
+		}
+	}
+	if got != want {
+		r.t.Fatalf("%d commands of kind %d are waiting, want %d", got, k, want)
+	}
+}
+
 // drop makes the waiting commands come from a state that has become void.
 func (r *rig) drop() {
-	const header = 35 // of a replica's command
 	for _, m := range r.queue {
-		(*stateMachine)(r.core(m.From.Node)).Dropped(m.Payload[header:])
+		(*stateMachine)(r.core(m.From.Node)).Dropped(m.Payload[replicaHeader:])
 	}
 	r.queue, r.still = nil, false
 	r.tellAll(Tick{})

@@ -449,3 +449,28 @@ func TestRace_ProbeIsCanceled(t *testing.T) {
 		r.want("2: look 1", "2: cancel look 1")
 	}
 }
+
+// A member is shown as silent only once the ring stands still.
+func TestSilence_IsShown(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3)
+	r.silence(3)
+	for _, want := range []bool{false, true} {
+		if n := r.core(1).Nodes()[2]; n.Silent != want {
+			t.Errorf("%+v, want silent: %v", n, want)
+		}
+		r.wait(stallTime)
+	}
+}
+
+// A voter does not speed up the failover of a node whose agent is not trusted.
+func TestWatch_NotWithAnUntrustedAgent(t *testing.T) {
+	t.Parallel()
+	for agent, want := range map[string]bool{"": true, "fence_other": false} {
+		r := newRig(t, 2, func(c *Config) { c.Nodes[0].UntrustedAgent = agent })
+		r.report(api.VoteWatch, 1, 1)
+		if n := r.core(1).Nodes()[0]; n.Watched != want {
+			t.Errorf("with the agent %q: %+v", agent, n)
+		}
+	}
+}

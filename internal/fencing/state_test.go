@@ -451,3 +451,39 @@ func TestState_History(t *testing.T) {
 		}
 	}
 }
+
+// TestState_DepartureStays: the end of a daemon does not undo that its node is off, or that it was refused.
+func TestState_DepartureStays(t *testing.T) {
+	t.Parallel()
+	for _, want := range []departure{departureOff, departureRefused} {
+		s, v := newState()
+		s.record(4).Departure = want
+		s.applyView(gone(v, 8, cluster.Member{Node: 4}, cluster.Failed))
+		if got := s.record(4).Departure; got != want {
+			t.Errorf("departure %d has become %d", want, got)
+		}
+	}
+}
+
+// TestState_NoStartupVictimAfterALeave: a node that has left in order runs nothing.
+func TestState_NoStartupVictimAfterALeave(t *testing.T) {
+	t.Parallel()
+	s, one := &state{Records: []nodeRecord{{Node: 2, Departure: departureLeft}}}, cluster.Member{Node: 1}
+	s.apply(one, come(cluster.View{}, 4, one), command{Kind: kindJoin, StartupVictims: []namedNode{{ID: 2}, {ID: 3}}})
+	if s.victim(2) != nil || s.victim(3) == nil {
+		t.Errorf("the victims are %+v", s.Victims)
+	}
+}
+
+// TestState_Bounded: a snapshot can still be read after very many nodes have come and gone.
+func TestState_Bounded(t *testing.T) {
+	t.Parallel()
+	var s state
+	for id := range cluster.NodeID(maxProofs + 1) {
+		s.Proofs.put(api.Proof{Node: id + 1})
+		s.Identities.put(Identity{Node: fmt.Sprint(id), Time: time.Unix(1, 0)})
+	}
+	if _, err := decodeState(s.encode()); err != nil {
+		t.Error(err)
+	}
+}

@@ -90,10 +90,14 @@ func TestTakeover_NoRejoin(t *testing.T) {
 
 func TestTakeover_AnotherMemberHangs(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, 3)
-	r.hang(2)
-	r.fail(3)
-	r.after(takeoverTime, "1: fence 3")
+	for _, nodes := range []int{3, 5} {
+		r := newRig(t, nodes)
+		r.hang(2)
+		r.fail(3)
+		r.after(takeoverTime, "1: fence 3")
+		r.wait(2 * presencePause)
+		r.wantLog(1, "fenced on n2 does not answer")
+	}
 }
 
 func TestTakeover_MarkedMemberIsNeededAgain(t *testing.T) {
@@ -140,5 +144,48 @@ func TestTakeover_NotWithoutQuorum(t *testing.T) {
 	r.wait(time.Minute)
 	if slices.ContainsFunc(r.core(2).state.Members, func(m member) bool { return m.Unresponsive }) {
 		t.Error("a member is marked")
+	}
+}
+
+// The only member that is not marked leaves. One of the others is needed as the master, whichever still works.
+func TestTakeover_AllAreMarked(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 4)
+	r.fail(4)
+	for _, c := range r.cores {
+		c.state.member(1).Unresponsive, c.state.member(2).Unresponsive = true, true
+	}
+	r.hang(1)
+	r.tell(3, Leave{})
+	r.want("1: fence 4")
+	r.after(takeoverTime, "2: fence 4")
+}
+
+func TestTakeover_MarkedMemberIsLeftAlone(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3)
+	wake := r.hang(1)
+	r.fail(3)
+	r.after(takeoverTime, "2: fence 3")
+	wake()
+	r.tell(2, Leave{})
+	r.want("2: cancel fence 3", "1: fence 3")
+	r.end("1: fence 3", true)
+	r.wait(presenceDelay)
+	if r.core(1).localMember().Unresponsive {
+		t.Error("its mark stays")
+	}
+}
+
+// Neither a second report nor one about an earlier daemon interrupts the master.
+func TestTakeover_MarksOnce(t *testing.T) {
+	t.Parallel()
+	s, v := newState()
+	before := s.ChangeSeq
+	for _, named := range []cluster.Member{v.Members[1], v.Members[1], {Node: 3, Instance: 29}} {
+		s.apply(v.Members[0], v, command{Kind: kindPresent, Unresponsive: named})
+	}
+	if s.ChangeSeq != before+1 {
+		t.Errorf("%d changes: %+v", s.ChangeSeq-before, s.Members)
 	}
 }

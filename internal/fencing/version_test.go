@@ -152,6 +152,9 @@ func TestVersions_Greeting(t *testing.T) {
 	for c, want := range map[*Core]string{r.newCore(1): "\x03\x01\x00\x00\x00\x00\x00\x00\x00\x00", r.core(1): ""} {
 		m := (*stateMachine)(c)
 		m.Agreed(cluster.Agreement{Version: 3, Outside: true})
+		if got := m.Snapshot()[0]; got != version {
+			t.Errorf("it writes version %d, which it does not know", got)
+		}
 		if got := string(m.Refused()); got != want || c.Stale() != (want == "") {
 			t.Errorf("it sends %q, want %q; stale: %v", got, want, c.Stale())
 		}
@@ -162,7 +165,10 @@ func TestVersions_Greeting(t *testing.T) {
 // may have lost.
 func TestVersions_StepBack(t *testing.T) {
 	t.Parallel()
-	sent := inFlight{savedDisarm: true, savedProofs: true, logins: 1, proofs: 1}
+	sent := inFlight{
+		savedDisarm: true, savedProofs: true, savedIdentities: true, savedRefusals: true,
+		identity: true, logins: 1, proofs: 1, verdicts: 1,
+	}
 	for before, want := range map[uint8]inFlight{version: sent, nextVersion: {}} {
 		m := (*stateMachine)(newRig(t, 1).core(1))
 		m.state.version, m.sent = before, sent

@@ -266,3 +266,48 @@ func TestSave(t *testing.T) {
 		}
 	}
 }
+
+// TestRejoin: only a clear answer lets a node that was frozen rejoin, or tells the other one that it runs nothing.
+func TestRejoin(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		dlm, idle     answer
+		member, shown bool
+	}{
+		{member: true},
+		{idle: answer{n: 1}, member: true, shown: true},
+		{idle: answer{n: 1, err: ErrNoAnswer}, member: true},
+		{dlm: answer{n: 1}},
+	} {
+		n, other := pair(t, setup{})
+		n.answers = map[Question][]answer{UsesDLM{}: {tc.dlm}, Idle{}: {tc.idle}}
+		n.sim.Freeze(1)
+		n.sim.Run(5 * time.Minute)
+		n.sim.Thaw(1)
+		n.sim.Run(5 * time.Minute)
+		got := other.Core().Nodes()[0]
+		if (got.State == api.NodeMember) != tc.member || (got.IdleRing > 0) != tc.shown {
+			t.Errorf("%+v: %+v", tc, got)
+		}
+	}
+}
+
+// TestPermit_IsAnswered: an agent that waits for its permit gets one answer, whatever ends the wait.
+func TestPermit_IsAnswered(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(n *node){
+		"granted": func(*node) {}, "confirmed": func(n *node) { n.Ack("n2") }, "closed": (*node).Close,
+	} {
+		n, _ := pair(t, setup{other: oneDevice, exits: exits{"reboot": "hangs"}})
+		n.conf.FenceDevices[0].Agent = config.AgentZVMIP
+		n.sim.Crash(2)
+		n.sim.Run(5 * time.Minute)
+		var got []bool
+		n.AskPermit(n.ticket(n.attempts[0]), func(granted bool) { got = append(got, granted) })
+		end(n)
+		n.sim.Run(time.Minute)
+		if !slices.Equal(got, []bool{name == "granted"}) {
+			t.Errorf("%s: the answers are %v", name, got)
+		}
+	}
+}

@@ -130,7 +130,7 @@ func (n *node) Changed() {
 }
 
 func (n *node) Ask(q Question, then func(uint32, error)) (cancel func()) {
-	if _, is := q.(Weight); is || q == (Idle{}) {
+	if _, is := q.(Weight); is || q == (Idle{}) && n.answers[q] == nil {
 		then(0, nil)
 		return func() {}
 	}

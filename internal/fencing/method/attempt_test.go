@@ -271,3 +271,52 @@ func TestLimit(t *testing.T) {
 		}
 	}
 }
+
+// TestStart_Purpose: which agents need a permit, and how urgent is their login? The method switches off, asks and
+// switches on.
+func TestStart_Purpose(t *testing.T) {
+	t.Parallel()
+	const device = `<device name="d" verify="1"/>`
+	c := conf(t, `<fence><method name="m">`+device+`</method></fence><unfence>`+device+`</unfence>`,
+		`<fencedevice name="d" agent="a"/>`)
+	for i, tc := range []struct {
+		mode    Mode
+		opt     Options
+		urge    api.LoginUrge
+		permits []bool
+	}{
+		{ModeFence, Options{}, api.UrgeFence, []bool{true, false, false}},
+		{ModeFence, Options{Early: true}, api.UrgeReport, []bool{true, false}},
+		{ModeFence, Options{Early: true, SwitchOn: true}, api.UrgeFence, []bool{false}},
+		{ModeStatus, Options{Early: true, Probe: true}, api.UrgeProbe, []bool{false}},
+		{ModeUnfence, Options{}, api.UrgeFence, []bool{false}},
+	} {
+		var permits []bool
+		play(t, c, tc.mode, tc.opt, func(s Start) Ended {
+			permits = append(permits, s.SwitchesOff)
+			if s.Urge != tc.urge {
+				t.Errorf("case %d: the urge is %v", i, s.Urge)
+			}
+			if s.AsksStatus() {
+				return Ended{Exit: 2}
+			}
+			return Ended{}
+		})
+		if !slices.Equal(permits, tc.permits) {
+			t.Errorf("case %d: permits are needed for %v", i, permits)
+		}
+	}
+}
+
+// TestStart_Answered: exit status 2 is an answer only to a question for the status.
+func TestStart_Answered(t *testing.T) {
+	t.Parallel()
+	status, reboot := Start{Stdin: Secret("nodename=n\naction=status\n")}, Start{}
+	for end, want := range map[Ended][2]bool{
+		{}: {true, true}, {Exit: 2}: {true, false}, {Exit: 1}: {}, {Failure: Killed}: {},
+	} {
+		if got := [2]bool{status.Answered(end), reboot.Answered(end)}; got != want {
+			t.Errorf("%+v: %v", end, got)
+		}
+	}
+}

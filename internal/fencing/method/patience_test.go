@@ -38,3 +38,15 @@ func TestPatience(t *testing.T) {
 		}
 	}
 }
+
+// The agent of a slow device runs longer, up to the default limit.
+func TestPatience_Limit(t *testing.T) {
+	t.Parallel()
+	for factor, want := range map[int]time.Duration{0: time.Minute, 2: 2 * time.Minute, 8: DefaultAgentLimit} {
+		opt := Options{AgentLimit: time.Minute, Patience: Patience{"d0.0": factor}}
+		_, actions, _ := Fence(epoch, methods(t, "a"), "CNODE1", opt)
+		if got := actions[0].(Start).Limit; got != want {
+			t.Errorf("factor %d: %v, want %v", factor, got, want)
+		}
+	}
+}

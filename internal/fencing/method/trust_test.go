@@ -57,3 +57,14 @@ func TestTrust(t *testing.T) {
 		}
 	}
 }
+
+// Switching on proves nothing, so a third-party agent may do it.
+func TestTrust_SwitchOn(t *testing.T) {
+	t.Parallel()
+	c := methods(t, "a")
+	c.FenceDaemon.TrustAllAgents = false
+	_, done, _ := play(t, c, ModeFence, Options{Early: true, SwitchOn: true}, func(Start) Ended { return Ended{} })
+	if !done.Result.OK {
+		t.Errorf("%+v", done)
+	}
+}
