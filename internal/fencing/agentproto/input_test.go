@@ -295,3 +295,20 @@ func TestFromText_Notes(t *testing.T) {
 		}
 	}
 }
+
+// An operand that names another action is refused: "-n GUEST status" must not reboot the guest.
+func TestFromCommandLine_ActionAsOperand(t *testing.T) {
+	t.Parallel()
+	options := []Option{{Name: "action", Kind: String, Arg: "ACTION"}, {Name: "help", Kind: Boolean}}
+	off := Setting{Name: "action", Value: "off"}
+	for _, tc := range []struct {
+		setting Setting
+		operand string
+		refused bool
+	}{{off, "status", true}, {off, "off", false}, {off, "", false}, {Setting{Name: "help"}, "status", false}} {
+		line := &CommandLine{Settings: []Setting{tc.setting}, Operands: []string{tc.operand}}
+		if _, err := FromCommandLine(options, line); (err != nil) != tc.refused {
+			t.Errorf("%+v: %v", tc, err)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing"
 )
 
@@ -70,6 +71,10 @@ func TestTerminate(t *testing.T) {
 		{name: "outside the domain it ends at once", stranger: true, story: "0s Busy, 0s ends", state: "left"},
 		{name: "but says no good-bye while services may run", stranger: true, answers: answers{Busy{}: {yes}},
 			story: "0s Busy, 0s ends silently", state: "unknown"},
+		{name: "a join before that answer makes it a member", stranger: true,
+			before:  func(n *node) { n.Step(fencing.Join{}) },
+			answers: answers{Busy{}: {{until: time.Second, n: 1, takes: time.Second}, {}}},
+			story:   "0s Busy, 1s Restarting, 1s HandOver, 1s InUse, 1s ends", state: "left"},
 		{name: "a slow join makes it a member", stranger: true, before: func(n *node) {
 			n.sim.Freeze(2)
 			n.After(3*time.Second, func() { n.sim.Thaw(2) })
@@ -171,6 +176,74 @@ func TestTerminate_CutOff(t *testing.T) {
 	n.story, n.begun = nil, n.sim.Now()
 	n.Terminate()
 	if got := strings.Join(n.story, ", "); got != "0s Busy, 0s ends" {
+		t.Error(got)
+	}
+}
+
+// TestTerminate_WhileAnotherRestarts: the limit for the leave does not run while the core delays it.
+func TestTerminate_WhileAnotherRestarts(t *testing.T) {
+	t.Parallel()
+	n, other := pair(t, setup{})
+	n.answers = map[Question][]answer{HandOver{}: {{err: ErrNotRunning}}}
+	other.Close()
+	n.sim.Kill(other.engine)
+	n.sim.Run(time.Second)
+	n.Terminate()
+	for range time.Minute / fencing.RestartPoll {
+		n.Step(fencing.Starting{Node: 2})
+		n.sim.Run(fencing.RestartPoll)
+	}
+	if n.closed {
+		t.Fatalf("it has not waited: %q", n.story)
+	}
+	n.core.Step(n.Now(), fencing.Leave{}) // The delay ends, and the leave is lost.
+	n.sim.Run(leaveLimit + time.Second)
+	if !n.closed {
+		t.Errorf("it waits without a limit: %q", n.story)
+	}
+}
+
+// oldRelease is the state of a fence daemon that has no protocol version in common with this one.
+type oldRelease struct{}
+
+func (oldRelease) Versions() (oldest, newest uint8) { return 1, 1 }
+func (oldRelease) Apply(cluster.Member, []byte)     {}
+func (oldRelease) Snapshot() []byte                 { return []byte{1} }
+func (oldRelease) Restore([]byte, bool)             {}
+func (oldRelease) Changed(cluster.View, bool)       {}
+func (oldRelease) Dropped([]byte)                   {}
+func (oldRelease) Agreed(cluster.Agreement)         {}
+func (oldRelease) Refused() []byte                  { return nil }
+func (oldRelease) Sum() uint64                      { return 0 }
+func (oldRelease) Differed([]cluster.Member)        {}
+
+// TestTerminate_Refused: a daemon that the others have refused hands its services over without trying to join.
+func TestTerminate_Refused(t *testing.T) {
+	t.Parallel()
+	sim := newSim()
+	n, other := newNode(t, sim, 1, setup{}), newNode(t, sim, 2, setup{})
+	var group cluster.Group
+	var replica *cluster.Replica
+	step := func(ev cluster.Event) {
+		messages, _ := replica.Step(ev)
+		for _, m := range messages {
+			_ = group.Send(m)
+		}
+	}
+	group, err := other.engine.Join(fencing.Group, step)
+	if err != nil {
+		t.Fatal(err)
+	}
+	replica = cluster.NewReplica(oldRelease{}, group.Self())
+	_, err = other.engine.Watch(step)
+	sim.Run(2 * time.Minute)
+	if err = errors.Join(err, n.Start([]cluster.NodeID{1, 2})); err != nil {
+		t.Fatal(err)
+	}
+	sim.Run(time.Second)
+	n.story, n.begun, n.answers = nil, sim.Now(), map[Question][]answer{HandOver{}: {{err: ErrNotRunning}}}
+	n.Terminate()
+	if got := strings.Join(n.story, ", "); got != "0s Restarting, 0s HandOver, 0s InUse, 0s Busy, 0s ends" {
 		t.Error(got)
 	}
 }

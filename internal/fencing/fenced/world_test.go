@@ -50,6 +50,7 @@ type answer struct {
 	until time.Duration
 	n     uint32
 	err   error
+	takes time.Duration // It is 0 for an answer that comes at once.
 }
 
 func (n *node) tell(what string) {
@@ -141,7 +142,11 @@ func (n *node) Ask(q Question, then func(uint32, error)) (cancel func()) {
 			break
 		}
 	}
-	then(a.n, a.err)
+	if a.takes > 0 {
+		n.After(a.takes, func() { then(a.n, a.err) })
+	} else {
+		then(a.n, a.err)
+	}
 	return func() {}
 }
 

@@ -35,9 +35,12 @@ func TestCalledOff(t *testing.T) {
 		conf := config.Decode(doc)
 		said := []fencing.DeviceResult{{Code: api.CodeStatusOff}, {Device: 1, Code: tc.second}}
 		known := fencing.Identity{CalledOff: ProofOfStatus(conf, &conf.Nodes[0], said, true).CalledOff}
-		_, actions, _ := Fence(time.Time{}, conf, "n", Options{Identity: known})
+		run, actions, _ := Fence(time.Time{}, conf, "n", Options{Identity: known})
 		if got := actions[0].(Start).Device; got != tc.want {
 			t.Errorf("%+v: got %s", tc, got)
+		}
+		if said := lines(run.done); (len(said) > 0) != (tc.want == "spare") {
+			t.Errorf("%+v: of the first method, the log says %q", tc, said)
 		}
 	}
 }
