@@ -168,6 +168,10 @@ func TestTransitions_Details(t *testing.T) {
 		},
 		"only a failed stop is overridden": func(r *Record) bool { r.OverrideFailedStop(); return !r.StopOverridden },
 		"no fallback without an origin":    func(r *Record) bool { return !r.FallBack() },
+		"an empty receipt only removes one": func(r *Record) bool {
+			r.NoteReceipt(Receipt{Node: 2})
+			return r.Receipts == nil
+		},
 		"displacing ends": func(r *Record) bool {
 			r.BeginDisplacing()
 			r.EndDisplacing()

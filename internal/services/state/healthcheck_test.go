@@ -186,6 +186,8 @@ func TestHealthCheck_Answers(t *testing.T) {
 			story(restarted, sees(0, healthcheck.Report{Ports: []uint16{80}}),
 				func(w *world) { w.pol().Health.Check = "" }, timerFires), webRuns + "; = Success"},
 		{"a migration waits", migrated, "web started on 2"},
+		{"without a check, none is suspended", story(isGuest, asks("migrate", 2), isDisarmed, ends(true)),
+			"web started on 2; = Success"},
 		{"a pass ends the reason", story(hasCheck, isUnclear, serves), webRuns},
 		{"unless a subtree is missing", story(hasCheck, lacksSubtree, isUnclear, serves),
 			webRuns + ", partial" + reason},
@@ -247,6 +249,9 @@ func TestHealthCheck_Placement(t *testing.T) {
 	drained := story(onStandby(1), node2Comes)
 	checkRules(t, []rule{
 		{"no failback to where it has failed", story(inDomain(2, 1), unhealthyOn(2), node2Comes), webRuns},
+		{"nor for the role of an agent",
+			story(relates(Relations{Roles: []Role{{Of: dns}}}), inDomain(2, 1), unhealthyOn(2), node2Comes),
+			webRuns + ", awaits 2"},
 		{"standby does not repeat a failed move",
 			story(isDisabled, another("db", 2, unhealthyOn(1)), onStandby(2), func(w *world) { w.has(3) }),
 			"web disabled; db started on 2 | its health check has failed on lnx1"},

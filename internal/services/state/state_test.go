@@ -67,6 +67,7 @@ func TestSnapshot_Sum(t *testing.T) {
 	w := newWorld(t)
 	sum := w.st.Checksum()
 	w.web.TaskCause, w.web.FailureReason, w.st.DisarmedBy = "a", "b", "c"
+	w.web.HealthCheck.Start.Reason = "d"
 	w.st.addDecision(Decision{Node: 1})
 	if w.st.Checksum() != sum {
 		t.Error("words change it")

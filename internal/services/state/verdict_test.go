@@ -31,6 +31,7 @@ func hasScoredRole(w *world)      { relates(Relations{Roles: []Role{{Of: dns, Sc
 func TestVerdict_Outcome(t *testing.T) {
 	const missed = "web recoverable on 1"
 	because := func(cause string) step { return story(isRefreshed, func(w *world) { w.web.TaskCause = cause }) }
+	follower := another("app", 0, constrained(resource.Constraints{After: []string{"service:web"}}))
 	both := story(because("first"), another("app", 2, needsWeb, because("second")),
 		finds("---"), about("app", finds("---")))
 	checkRules(t, []rule{
@@ -57,10 +58,11 @@ func TestVerdict_Outcome(t *testing.T) {
 		{"also after an adoption", story(isStopped, prefersNode2, foundAs("W--")), webRuns + ", moves in 6"},
 		{"which starts dependents", story(isStopped, another("app", 0, needsWeb, byHand), foundAs("W--")),
 			webRuns + "; app starting on 3"},
+		{"stopped services start in their order",
+			story(isStopped, follower, about("app", isRefreshed), foundAs("---"), about("app", finds("---"))),
+			"web starting on 3; app stopped"},
 		{"others have waited for the answers",
-			story(isStopped, byHand,
-				another("app", 0, constrained(resource.Constraints{After: []string{"service:web"}})),
-				foundAs("---")), "web stopped, by hand; app starting on 3"},
+			story(isStopped, byHand, follower, foundAs("---")), "web stopped, by hand; app starting on 3"},
 	})
 }
 
@@ -84,13 +86,18 @@ func TestVerdict_SaysItOnce(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.st.Node(2).Name = strings.Repeat("n", maxReason)
-	story(foundAs("-?-"), later(60), finds("-?"))(w)
-	if !w.st.settled {
-		t.Error("the wait for an answer counts as work")
-	}
-	finds("  -")(w)
+	story(foundAs("-?-"), later(60), finds("-?-"))(w)
 	if doubt := w.web.Refresh.Doubt; len(w.st.out.Logs) != 1 || len(doubt) > maxReason {
 		t.Errorf("the doubt is %q, and the log has %v", doubt, w.st.out.Logs)
+	}
+}
+
+func TestVerdict_WaitsForRelatedServices(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	story(another("app", 2, needsWeb, isRefreshed), foundAs("---"))(w)
+	if !w.web.Refresh.Asking() || !w.st.settled {
+		t.Errorf("%s; settled is %v", w, w.st.settled)
 	}
 }
 

@@ -116,7 +116,7 @@ func TestWitness_Primary(t *testing.T) {
 		{"nor one that is away", "false", retained(func(d database) { d.stop().st.Node(nodeA).Joined = false })},
 		{"or has lent the role", "false", retained(func(d database) { d.stop().r.LentTo = nodeC })},
 		{"or has revoked the right", "false", retained(func(d database) { d.stop().r.Sync = record.Revoked })},
-		{"or has made another pair", "false", retained(func(d database) { d.alone(); d.stop() })},
+		{"or has made another pair", "false", retained(func(d database) { d.rejoin(nodeB); d.alone(); d.stop() })},
 		{"nor one that was away", "false", retained(func(d database) { d.stop().rejoin(nodeA) })},
 	})
 }
