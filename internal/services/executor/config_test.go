@@ -524,3 +524,26 @@ func TestConfig_TakenAfterAStop(t *testing.T) {
 		t.Error("it keeps its old tree")
 	}
 }
+
+// A stop of a new service must not hit the resource that it is to get from another one.
+func TestConfig_NewHolderCountsAsStopped(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, webWithC)
+	r.configure(2, web+`<service name="db" autostart="0"><script name="c" file="/c"/></service>`, 1)
+	if !r.proc(1).services.get("service:db").stoppedForSure() || r.count("1: stop db") > 0 {
+		t.Errorf("it is not known to be stopped, or was stopped: %q", r.did)
+	}
+}
+
+// No other service has to wait for a resource that an update has never started.
+func TestConfig_FailedUpdateHoldsNothingNew(t *testing.T) {
+	t.Parallel()
+	r, _, l, _ := owner(t, webWithScripts)
+	r.slow["1: stop b"], r.fails["1: stop b"] = true, true
+	r.configure(2, webWithC, 1, 2, 3)
+	r.still = true
+	r.end("1: stop b")
+	if !l.holds("script:b") || l.holds("script:c") {
+		t.Errorf("it holds the old script: %t; the new one: %t", l.holds("script:b"), l.holds("script:c"))
+	}
+}

@@ -81,6 +81,15 @@ func TestEmergency_ProgressExtendsTheLimit(t *testing.T) {
 	r.want("1: reboot")
 }
 
+func TestEmergency_LateEndIsNoReasonToReboot(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	p := r.proc(2)
+	p.emergency = emergency{why: "quorum was lost", since: p.runTime().Add(-2 * StopLimit)}
+	r.send(2, Tick{})
+	r.want()
+}
+
 func TestEmergency_PauseDoesNotCount(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)

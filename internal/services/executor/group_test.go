@@ -306,3 +306,33 @@ func TestReplica_IsOwnerOrHeir(t *testing.T) {
 		}
 	}
 }
+
+// The others go on without a process that they have refused, so all that it knows of them is void.
+func TestReplica_RefusedForgetsTheState(t *testing.T) {
+	t.Parallel()
+	p := newRig(t, 3, web).proc(2)
+	replicaAdapter{p.Core}.Refused()
+	if p.Ready() || len(p.Status().Services) > 0 {
+		t.Errorf("it still knows:\n%s", p.Dump())
+	}
+}
+
+// A node that is off stays off, but an idle one may have started something since an earlier ring.
+func TestReplica_IdleCountsInItsOwnRing(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		idle  bool
+		age   uint64
+		moves bool
+	}{{true, 0, true}, {true, 4, false}, {false, 4, true}} {
+		r := newRig(t, 3, web)
+		r.fail(1)
+		r.cutPower(1)
+		ring := r.ring.Seq + 8
+		r.send(2, ringOf(ring, 2, 3))
+		r.send(2, NodeSafe{Node: 1, Ring: ring - tc.age, Left: tc.idle, Idle: tc.idle})
+		if r.runs["2: web"] != tc.moves {
+			t.Errorf("%+v: the cores did %q", tc, r.did)
+		}
+	}
+}

@@ -132,3 +132,16 @@ func TestHardRecovery_OfferAfterAFailedCheck(t *testing.T) {
 		}
 	}
 }
+
+// A standby that cannot follow its primary is given up. Fencing its node would not help.
+func TestRecoveryFence_NotForACopyThatGivesUp(t *testing.T) {
+	t.Parallel()
+	p := fenceable(t, `<service name="web" domain="d" recovery="fence"/>`).proc(1)
+	l := p.services.get("service:web")
+	for code, want := range map[int32]int32{0: state.CodeFence, state.CodeGiveUp: state.CodeGiveUp} {
+		p.reports.failCopy(l, "it is broken", code)
+		if got := l.Report().Code; got != want {
+			t.Errorf("the code %d is reported as %d, want %d", code, got, want)
+		}
+	}
+}

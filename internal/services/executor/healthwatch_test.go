@@ -73,7 +73,12 @@ func TestHealthWatch_Steps(t *testing.T) {
 	}{
 		{"news is sent", 1, "send", fails},
 		{"nothing else", 1, "", func(w watcher) { w.sees(api.HealthPassing) }},
-		{"not that of an old watch", 1, "", func(w watcher) { w.checks.lastID--; fails(w) }},
+		{"not that of an old watch", 1, "", func(w watcher) {
+			old := w.checks.lastID
+			w.nextSeries()
+			w.did()
+			w.checks.take(HealthChecked{old, w.l.Name(), healthcheck.Report{State: api.HealthFailing}})
+		}},
 		{"or of one that has ended", 1, "forget", func(w watcher) { w.checks.review(w.l.Name(), nil); fails(w) }},
 		{"not before the join", 1, "", func(w watcher) { fails(w); w.join.phase = phaseJoining }},
 		{"not after it has left", 1, "", func(w watcher) { fails(w); w.shutdown.left = true }},

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -196,6 +197,32 @@ func TestHeir_Dependency(t *testing.T) {
 	db.Owner, db.OwnerInstance, db.Task = 2, p.self.Instance, record.TaskStart
 	if p.heirs.dependencyStarts(w) {
 		t.Error("it waits")
+	}
+}
+
+// A dependency with a health check is not known to serve while the ring stands still.
+func TestHeir_DependencyMustServe(t *testing.T) {
+	t.Parallel()
+	for check, want := range map[string]bool{"": true, `<healthcheck url="tcp://:80"/>`: false} {
+		_, p, _, w := owner(t, `<service name="db" domain="d">`+check+`</service>`+
+			`<service name="web" domain="d" depend="service:db"/>`)
+		p.services.get("service:db").takeover = &takeover{}
+		if p.heirs.dependencyRuns(w) != want {
+			t.Errorf("%q: want %t", check, want)
+		}
+	}
+}
+
+func TestHeir_ReportsTheDependencyFirst(t *testing.T) {
+	t.Parallel()
+	_, p, l, w := owner(t, strings.Replace(webNeedsDB, "only3", "d", 1))
+	w.Task, l.takeover = record.TaskStart, &takeover{noticedAt: p.now}
+	for _, task := range []record.Task{record.TaskStart, record.NoTask} {
+		p.st.Records["service:db"].Task = task
+		p.heirs.finishTakeover(l, w)
+		if l.HasReport() != (task == record.NoTask) {
+			t.Errorf("while db has the task %d, the report is %+v", task, l.Report())
+		}
 	}
 }
 

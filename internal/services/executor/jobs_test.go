@@ -438,3 +438,65 @@ func TestJobs_Handover(t *testing.T) {
 		}
 	}
 }
+
+func TestJobs_KindsOfChecks(t *testing.T) {
+	t.Parallel()
+	const script = `<script name="a" file="/a"/></service>`
+	for _, tc := range []struct {
+		service         string
+		why             purpose
+		started, frozen bool
+		want            string
+	}{
+		{"service:web", forStatus, true, true, ""},
+		{"service:web", forAdopt, true, false, "adopting"},
+		{"service:web", forAdopt, false, false, ""},
+		{"service:web", forAdopt, true, true, "adopting, probe"},
+		{"service:web@n1", forAdopt, true, true, "adopting"},
+	} {
+		copies := words(strings.Contains(tc.service, "@"), ` copies="all"`)
+		r := newRig(t, 1, `<service name="web"`+copies+`>`+script)
+		p := r.proc(1)
+		l := p.services.get(tc.service)
+		l.EndStart(tc.started)
+		p.disk.settings = state.Settings{{What: state.SettingFrozen, Name: l.Name(), On: tc.frozen}}
+		step := &resource.Step{Call: resource.Call{Node: l.Tree().Children[0], Action: "status"}}
+		j := &job{service: l, purpose: tc.why}
+		j.runs = []*run{{job: j, step: step}}
+		p.jobs.issue(j)
+		a := p.out[0].(RunAgent)
+		if got := words(a.Adopting, "adopting", a.Call.Probe, "probe"); got != tc.want {
+			t.Errorf("%+v: got %q", tc, got)
+		}
+	}
+}
+
+// Each agent here claims a transient fault. Progress is what puts off the reboot in an emergency.
+func TestJobs_WhatTheEndOfAnAgentShows(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		op     resource.Op
+		action string
+		end    AgentEnded
+		want   string
+	}{
+		{resource.Stop, "stop", AgentEnded{}, "progress"},
+		{resource.Stop, "stop", AgentEnded{Exit: 1}, "culprit"},
+		{resource.Start, resource.PrepareStart, AgentEnded{Exit: 1}, ""},
+		{resource.Status, "status", AgentEnded{}, ""},
+		{resource.Status, "status", AgentEnded{Exit: 1}, "culprit, transient"},
+		{resource.Status, "status", AgentEnded{Exit: 1, Unknown: true}, ""},
+	} {
+		_, p, l, _ := owner(t, web)
+		j := &job{service: l, op: tc.op}
+		x := &run{job: j, step: &resource.Step{Call: resource.Call{Node: l.Tree(), Action: tc.action}}}
+		tc.end.ID, tc.end.Report.Fault, p.emergency = p.newRunID(), resource.Transient, emergency{}
+		p.jobs.running[tc.end.ID], j.runs = x, []*run{x, {id: p.newRunID()}} // the second one keeps the job open
+		p.jobs.runEnded(tc.end)
+		got := words(!p.emergency.since.IsZero(), "progress", j.culprit != "", "culprit",
+			x.step.Fault == resource.Transient, "transient")
+		if got != tc.want {
+			t.Errorf("%s with %+v: got %q, want %q", tc.action, tc.end, got, tc.want)
+		}
+	}
+}

@@ -60,6 +60,21 @@ func TestReview_OnlyOnce(t *testing.T) {
 	}
 }
 
+// A review that finds nothing out neither cancels nor delays the recovery.
+func TestReview_FindsNothingOut(t *testing.T) {
+	t.Parallel()
+	const check = "1: status a"
+	r := newRig(t, 2, webWithScripts)
+	r.proc(1).deaf, r.fails[check] = true, true
+	r.send(1, Check{Service: "service:web"})
+	r.wait(2 * freshFor)
+	r.unknown[check] = true
+	r.hear(1)
+	if r.count("1: stop a") != 1 {
+		t.Errorf("the cores did %q; the log:\n%s", r.did, strings.Join(r.log, "\n"))
+	}
+}
+
 // The check that has failed is repeated, and not a shallower one that would pass.
 func TestReview_SameDepth(t *testing.T) {
 	t.Parallel()
@@ -187,6 +202,35 @@ func TestOutage_NobodyCouldDoBetter(t *testing.T) {
 		if stops := r.count("1: stop db") > 0; stops != tc.stops {
 			t.Errorf("%s: stops is %v; the log:\n%s", tc.name, stops, strings.Join(r.log, "\n"))
 		}
+	}
+}
+
+// Only the regular check of the owner may wait without a limit.
+func TestOutage_WhoIsStranded(t *testing.T) {
+	t.Parallel()
+	_, p, l, r := owner(t, web)
+	p.st.Node(2).Member, p.st.Node(3).Member = false, false
+	waits := func(why purpose) bool { return p.jobs.stranded(&job{service: l, purpose: why}, l.Tree()) }
+	check, adoption := waits(forStatus), waits(forAdopt)
+	r.OwnerInstance++
+	if former := waits(forStatus); !check || adoption || former {
+		t.Errorf("a check waits: %t; an adoption: %t; a former owner: %t", check, adoption, former)
+	}
+}
+
+// The repeated checks of an outage do not fill the log, and the next start is not blamed for it.
+func TestOutage_EndsWithAStop(t *testing.T) {
+	t.Parallel()
+	const check = "1: status a"
+	r := newRig(t, 1, webWithScripts)
+	r.fails[check], r.fault = true, resource.Transient
+	r.send(1, Check{Service: "service:web"})
+	r.wait(time.Second)
+	quiet := r.calls[check].FailureExpected
+	r.fails[check] = false
+	r.ask(1, "restart", "web", 0)
+	if o := r.proc(1).services.get("service:web").outage; !quiet || o != (outage{}) {
+		t.Errorf("the checks were quiet: %t; after the restart the outage is %+v", quiet, o)
 	}
 }
 

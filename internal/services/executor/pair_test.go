@@ -203,7 +203,7 @@ func TestPair_Primary(t *testing.T) {
 		}},
 		{"the agent learns from where a standby connects", "[n2=192.0.2.2]", func(b *bench) any {
 			b.hear(2, state.HealthMsg{Service: pgClone, Health: resource.Health{Source: "192.0.2.2"}})
-			return b.services.sources(pgClone, []string{"n1", "n2"})
+			return b.services.describeCopy(b.l).Sources
 		}},
 		{"not during a job", "", due(func(b *bench) { b.l.job = &job{purpose: forUpdate} })},
 		{"not with a copy that is not started", "", due(func(b *bench) { b.l.Degrade() })},
@@ -270,6 +270,34 @@ func TestPair_Primary(t *testing.T) {
 			alone(b)
 			b.during[resource.ActionSync] = b.cancel
 		})},
+		{"of two that did not catch up, the first is not forgotten", "n3", func(b *bench) any {
+			alone(b)
+			b.l.followers = append(b.l.followers, resource.Follower{Node: "n3"})
+			b.l.backOff("n2", b.now)
+			b.l.backOff("n3", b.now)
+			return b.pairs.wantedSyncStandby(b.l, b.r).Name
+		}},
+		{"one that has caught up after all stays", "", keeps(func(b *bench) {
+			b.l.followers = append(b.l.followers, resource.Follower{Node: "n3"})
+			b.l.backOff("n2", b.now)
+		})},
+		{"after a demotion by hand, it cannot know what commits wait for", "false", func(b *bench) any {
+			b.sequences.add(b.sequences.routine(b.l), func(seq *sequence) {
+				b.prober.probeAll(seq, b.l.Tree().Promotables(), probeResults{})
+			})
+			b.run()
+			return b.l.waitKnown
+		}},
+		{"a role that has been removed has no handover", "", func(b *bench) any {
+			delete(b.st.Records, b.r.Name)
+			return b.jobs.database(&job{service: b.role, op: resource.Stop, purpose: forTask})
+		}},
+		{"what a check has seen must fit into a message", "false 0", func(b *bench) any {
+			b.health.note(b.l, AgentEnded{Report: resource.Report{Health: &resource.Health{Source: "a\nb",
+				Problems: []resource.Problem{{AtRisk: "a\nb"}}, Slots: make([]string, resource.MaxSlots+1)}}})
+			h := b.health.of(b.l)
+			return fmt.Sprint(strings.Contains(h.Source+h.Problems[0].AtRisk, "\n"), len(h.Slots)-resource.MaxSlots)
+		}},
 		{"lag and backlog add up, and count after lagLimit", "[] [n2 n3]", func(b *bench) any {
 			b.l.followers = []resource.Follower{{Node: "n2", Lag: syncLag, Backlog: 1}}
 			first := b.pairs.lagging(b.l, b.r)
@@ -330,6 +358,7 @@ func TestPair_Stall(t *testing.T) {
 			}
 			return fmt.Sprint(failsAfter(59*time.Second), failsAfter(time.Second))
 		}},
+		{"it has ended", "false", fails(func(b *bench) { b.results["status"][0].Report.Health = &resource.Health{} })},
 		{"the answer is to a later stall", "false", fails(answered)},
 		{"the standby has become unfit", "false", fails(func(b *bench) {
 			b.hear(2, state.HealthMsg{Service: pgClone, Health: resource.Health{Unfit: "full"}})
@@ -417,6 +446,13 @@ func TestPair_Standby(t *testing.T) {
 			b.run()
 			return fmt.Sprint(again, b.l.rebuilt)
 		}},
+		{"every agent hears of it, and whether the old data may go", "true true", func(b *bench) any {
+			b.hear(2, state.RequestMsg{Request: state.SetAttribute{Attribute: api.Attribute{
+				Node: "n1", Name: resource.RebuildAttribute(pgClone), Value: resource.RebuildDeletingOld,
+				Lifetime: api.UntilReboot}}})
+			x := b.services.describeCopy(b.l)
+			return fmt.Sprint(x.Rebuild, x.DeleteOld)
+		}},
 		{"a rollback", "n2 false", failed(func(*bench) {})},
 		{"none while the copy may be promoted", "n1 true", failed(func(b *bench) { b.l.FoundRole(true) })},
 		{"or is being promoted again", "n1 true",
@@ -487,6 +523,10 @@ func TestRole_Promotion(t *testing.T) {
 			b.results[resource.ActionReach] = []AgentEnded{{Report: resource.Report{Position: at(5)}}}
 			promotes(func(*bench) {})(b)
 			return slices.Contains(b.disk.pair(pgClone).Abandoned(), at(5).Timeline())
+		}},
+		{"the health of the standby is forgotten", "", func(b *bench) any {
+			promotes(func(b *bench) { b.l.health.seen.Stalled = "it hangs" })(b)
+			return b.health.of(b.l).Stalled
 		}},
 		{"the right has ended meanwhile", "reach " + refused, promotes(func(b *bench) {
 			b.hear(1, state.PairMsg{Op: state.PairRevoke, Pair: b.disk.pair(pgClone)})

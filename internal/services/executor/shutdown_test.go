@@ -199,3 +199,25 @@ func TestShutdown_Idle(t *testing.T) {
 		}
 	}
 }
+
+// A process that keeps the services has not looked for guests that have migrated here.
+func TestShutdown_KeepIsNeverIdle(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	r.send(2, Shutdown{Keep: true})
+	r.want("2: leave")
+	if r.leftIdle {
+		t.Error("it has left as an idle node")
+	}
+}
+
+func TestShutdown_StopWithoutTheClusterHasALimit(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	r.still, r.slow["1: stop web"] = true, true
+	r.send(1, Shutdown{})
+	r.wait(LeaveLimit + StopLimit)
+	r.want("1: stop web")
+	r.wait(TickEvery)
+	r.want("1: reboot")
+}

@@ -13,6 +13,8 @@ func TestMembership(t *testing.T) {
 			want: 2, verdicts: refused(NotQuorate)},
 		{name: "leaving comes before standby", nodes: third(func(n *Node) { n.Leaving, n.Standby = true, true }),
 			want: 2, verdicts: refused(NodeLeaving)},
+		{name: "about to be reset", nodes: third(func(n *Node) { n.ResetDue = true }),
+			want: 2, verdicts: refused(AwaitsReset)},
 		{name: "all are gone", nodes: changed(gone, 1, 2, 3), verdicts: []Verdict{NotMember, NotMember, NotMember}},
 	})
 }
