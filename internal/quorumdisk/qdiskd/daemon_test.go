@@ -395,7 +395,7 @@ func TestFence_LateFeeding(t *testing.T) {
 		w := guaranteed(t)
 		w.feedTakes = stall
 		w.run(time.Second)
-		if got := w.story("Reboot"); got != want {
+		if w.story("Reboot") != want || !strings.HasSuffix(w.story(), want) {
 			t.Errorf("after a stall of %v, the daemon did %q", stall, w.story())
 		}
 	}
@@ -440,5 +440,19 @@ func TestQuorum(t *testing.T) {
 	w.run(time.Second)
 	if w.written.Rank.Standing != quorumdisk.StandingInside {
 		t.Errorf("its rank is %+v", w.written.Rank)
+	}
+}
+
+// TestVote_SlowConfirmation: the answer to a withdrawal counts although the daemon has repeated it since.
+func TestVote_SlowConfirmation(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, func(s *quorumdisk.Setup) { s.Heuristics = nil }).master()
+	w.fails["vote"] = cluster.ErrSilent
+	w.d.Step(quorumdisk.Score{Score: 0, Max: 1})
+	w.run(time.Second)
+	w.unanswered[0](nil)
+	w.run(time.Second)
+	if got := w.story("write"); got != "write Master; write None" {
+		t.Errorf("the daemon did %q", got)
 	}
 }

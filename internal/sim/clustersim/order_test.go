@@ -446,9 +446,12 @@ func TestReplica_BadSnapshots(t *testing.T) {
 }
 
 // committer is a list whose commands cannot be taken back.
-type committer struct{ list }
+type committer struct {
+	list
+	ago time.Duration
+}
 
-func (c *committer) Committed(cluster.View) (time.Duration, bool) { return 0, len(c.all) > 0 }
+func (c *committer) Committed(cluster.View) (time.Duration, bool) { return c.ago, len(c.all) > 0 }
 
 // A part that has acted counts before one that was quorate later.
 func TestReplica_Committed(t *testing.T) {
@@ -461,6 +464,19 @@ func TestReplica_Committed(t *testing.T) {
 	g.newRing(1)
 	g.step(1, cluster.Quorum{Ring: g.ring, Quorate: true})
 	g.settle()
+	g.newRing(1, 2)
+	g.want("2:a", 1, 2)
+}
+
+// Of two parts that have acted, the one that did so later counts.
+func TestReplica_BothCommitted(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, []machine{&committer{ago: time.Minute}, &committer{ago: time.Second}}, 1, 2)
+	for id := 1; id <= 2; id++ {
+		g.newRing(id)
+		g.say(id, "a")
+		g.settle()
+	}
 	g.newRing(1, 2)
 	g.want("2:a", 1, 2)
 }

@@ -18,11 +18,12 @@ type speaker struct {
 	list
 	oldest, newest uint8
 	agreed         cluster.Agreement
+	refusal        []byte
 	differed       [][]cluster.NodeID
 }
 
 func (m *speaker) Versions() (uint8, uint8)   { return m.oldest, m.newest }
-func (m *speaker) Refused() []byte            { return nil }
+func (m *speaker) Refused() []byte            { return m.refusal }
 func (m *speaker) Agreed(a cluster.Agreement) { m.agreed = a }
 func (m *speaker) Sum() uint64 {
 	h := fnv.New64a()
@@ -207,6 +208,9 @@ func TestReplica_CommandOfANewerVersion(t *testing.T) {
 func TestReplica_NewcomersDoNotOutvote(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, speakers(1, 1, 2, 2, 2, 2), 1)
+	for id := 1; id <= 3; id++ {
+		g.step(id, cluster.Quorum{Ring: g.ring, Quorate: true})
+	}
 	g.say(1, "a")
 	g.view(1, 2, 3)
 	g.want("1:a", 1)
@@ -366,5 +370,28 @@ func TestReplica_QuestionBesideAnOutsider(t *testing.T) {
 		if send, err := g.all[id].r.Step(question); len(send) > 0 || err != nil {
 			t.Errorf("node %d: %v, answer %x", id, err, send)
 		}
+	}
+}
+
+// The members know who is outside, and apply its answer to their snapshot.
+func TestReplica_Refusal(t *testing.T) {
+	t.Parallel()
+	inside := &speaker{oldest: 1, newest: 1}
+	g := newGroup(t, []machine{inside, &speaker{oldest: 2, newest: 2, refusal: []byte("no")}}, 1)
+	g.view(1, 2)
+	g.want("2:no", 1)
+	if diff := cmp.Diff([]cluster.Member{g.all[2].self}, inside.agreed.Outsiders); diff != "" {
+		t.Errorf("the outsiders (-want +got)\n%s", diff)
+	}
+}
+
+func TestReplica_OutsiderGetsABadSnapshot(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, speakers(1, 1, 2, 2), 1)
+	g.view(1, 2)
+	g.flush(1, 2)
+	short := cluster.Message{From: g.all[1].self, Payload: g.all[1].out[0][:9]}
+	if send, err := g.all[2].r.Step(short); len(send) > 0 || !errors.Is(err, cluster.ErrBadFrame) {
+		t.Errorf("%v, answer %x", err, send)
 	}
 }

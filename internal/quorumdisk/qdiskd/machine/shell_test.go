@@ -251,3 +251,16 @@ func TestFenced(t *testing.T) {
 		t.Errorf("%d results, want only the failure", n)
 	}
 }
+
+// TestVote_WithoutADevice: an engine that counts no votes of a disk does not keep a withdrawal waiting.
+func TestVote_WithoutADevice(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, s *shell) {
+		done := make(chan error, 1)
+		s.Vote(quorumdisk.Poll{}, func(err error) { done <- err })
+		synctest.Wait()
+		if len(done) == 0 || <-done != nil {
+			t.Error("the vote is not confirmed")
+		}
+	})
+}
