@@ -660,3 +660,12 @@ func TestAgent_LastAddress(t *testing.T) {
 		}
 	}
 }
+
+// TestAnswerOf_KeepsTheError: a server that does not answer is not blamed for a malformed response.
+func TestAnswerOf_KeepsTheError(t *testing.T) {
+	t.Parallel()
+	a := AnswerOf(1, smapi.Request{Function: smapi.ImageDeactivate}, smapi.Response{}, smapi.ErrTimeout)
+	if !errors.Is(a.Err, smapi.ErrTimeout) || errors.Is(a.Err, smapi.ErrProtocol) {
+		t.Errorf("got %v", a.Err)
+	}
+}

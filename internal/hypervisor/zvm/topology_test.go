@@ -116,7 +116,7 @@ func TestQueryTopology(t *testing.T) {
 			}
 		}
 		for options, limit := range map[string]time.Duration{"": time.Second, "login_timeout=1": 0} {
-			if c, err := query("ip=mute,ZVM1\n"+options, limit); err != nil || c.Forbidden {
+			if c, err := query("ip=mute,ZVM1\n"+options, limit); err != nil || c.Forbidden || c.Gap == nil {
 				t.Errorf("with a silent address and the limit %v: %+v, %v", limit, c, err)
 			}
 		}
