@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io/fs"
 	"net/netip"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -109,6 +111,60 @@ func TestClients_DiskFaultsGiveNoTrust(t *testing.T) {
 				t.Errorf("cannot %s: Add returns %v, and Grant %v", disk.call, added, granted)
 			}
 			n.knows("cannot "+disk.call, stranger, false)
+		}
+	})
+}
+
+func TestClients_UnreadableRevocationCounts(t *testing.T) {
+	onNode(t, func(_ *testing.T, n *node) {
+		n.write(revocationPrefix+trust.ID(luci.Leaf.Raw), "damaged")
+		n.knows("with a damaged revocation", luci, false)
+	})
+}
+
+// TestClients_AreListed: the list says who is trusted, why, and since when.
+func TestClients_AreListed(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		branch := issue("branch", &ourCA, authority)
+		n.knows("through an intermediate authority", issue("bob", &branch, nil), true)
+		check(t, n.Clients.Add([]byte("not a certificate"), desk, time.Now()))
+		var got []string
+		for _, x := range n.trusts() {
+			got = append(got, fmt.Sprintf("%s by %s since %d", x.Name, x.By, x.Since.UTC().Year()))
+		}
+		for _, want := range []string{
+			"luci by ricci's password since 2000", " by ricci's password since 2000",
+			"bob by authority CA since 2000", "CA by auth_CAs.pem since 1990",
+		} {
+			if !slices.Contains(got, want) {
+				t.Errorf("%q lacks %q", got, want)
+			}
+		}
+	})
+}
+
+func TestClients_AddNeedsItsFolder(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		for _, call := range []string{"list", "mkdir"} {
+			c := &Clients{FS: faulty{n.env.FS, call, "/clients"}}
+			if err := c.Add(stranger.Leaf.Raw, desk, time.Now()); !errors.Is(err, fs.ErrPermission) {
+				t.Errorf("cannot %s: got %v", call, err)
+			}
+		}
+	})
+}
+
+// TestClients_Limit: a client that gives the password again takes no second place.
+func TestClients_Limit(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		check(t, n.Clients.Add(luci.Leaf.Raw, desk, time.Now()))
+		file := n.env.FS.Path(must(n.Clients.files())[0].file)
+		for i := range MaxTrusted - 2 {
+			check(t, os.Link(file, fmt.Sprint(file, i)))
+		}
+		check(t, n.Clients.Add(formerLuci.Leaf.Raw, desk, time.Now()))
+		if n.Clients.Add(stranger.Leaf.Raw, desk, time.Now()) == nil {
+			t.Errorf("more than %d clients are trusted", MaxTrusted)
 		}
 	})
 }
