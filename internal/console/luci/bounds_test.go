@@ -26,6 +26,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -177,6 +178,29 @@ func TestHostileNode_Memory(t *testing.T) {
 	b.open("/cluster/c/versions").awaits("Version 2 of the configuration is not shown", "300 bytes in its name")
 	conf.Store(confOf(3, 1, ""))
 	b.awaits("Version 3", "!not shown")
+}
+
+// TestInTurn_Pages: a browser's request goes through the queue of its cluster.
+func TestInTurn_Pages(t *testing.T) {
+	c := newConsole(t)
+	queue := make(slots) // It has no room, so the test sees who enters and leaves.
+	must(c.register("c", nil)).viewing.queue = queue
+	var queued atomic.Bool
+	go func() {
+		for {
+			select {
+			case place := <-queue:
+				queued.Store(true)
+				queue <- place
+			case <-t.Context().Done():
+				return
+			}
+		}
+	}()
+	c.as("ann", access.View).open("/cluster/c/")
+	if !queued.Load() {
+		t.Error("the page has not waited for its turn")
+	}
 }
 
 // TestInTurn counts the requests for one cluster that run while all of them hang. A viewer takes no place of an
