@@ -88,7 +88,8 @@ p/p.go: 11 mutants, 8 killed, 1 hung, 1 harmless, 1 survived
 		t.Errorf("resumed with weaker tests: %v\n%s", err, &out)
 	}
 	write("q/q.go", sample)
-	if err := mutate(t.Context(), &out, []string{"q"}, o); err == nil || !strings.Contains(err.Error(), "has no tests") {
+	err = mutate(t.Context(), &out, []string{"q"}, o)
+	if err == nil || !strings.Contains(err.Error(), "has no tests") {
 		t.Errorf("without tests: %v", err)
 	}
 }
