@@ -190,6 +190,9 @@ func (r *Record) MarkStopped(ev Event) {
 		r.LentTo = 0
 	}
 	r.LocationKnown, r.StoppedByHand = true, r.AfterStop == AfterStopStay
+	if r.StoppedByHand {
+		r.RetryAt = 0 // That time was for a subtree, and would now start the whole service.
+	}
 	r.become(end, nobody)
 }
 
