@@ -125,3 +125,44 @@ func TestDampen_Snapshot(t *testing.T) {
 		}
 	}
 }
+
+func TestDampen_WhatWaits(t *testing.T) {
+	delay := func(name string, seconds int64) step { return orders(Dampen{name, seconds}) }
+	sets := func(node, name string) step {
+		q := setting(node, name, "1", api.UntilReboot)
+		q.Dampened = true
+		return orders(q)
+	}
+	const waiting = "1031 [{{pingd 30} [{lnx1 1 false}] 1031}]"
+	one := story(delay("pingd", 30), sets("lnx1", "pingd"), later(5))
+	two := story(one, sets("lnx2", "pingd"), later(5))
+	checkAnswers(t, func(w *world) any { return fmt.Sprint(w.st.Attributes.DueAt(), w.st.Attributes.Dampenings()) },
+		[]rule{
+			{"a change", one, waiting},
+			{"not after its time", story(one, later(26)), "0 [{{pingd 30} [] 0}]"},
+			{"a lasting value is separate", story(one, orders(setting("lnx1", "pingd", "2", api.Forever))), waiting},
+			{"a person prolongs nothing", story(two, orders(setting("lnx2", "pingd", "2", api.UntilReboot))),
+				"1036 [{{pingd 30} [{lnx1 1 false}] 1036}]"},
+			{"an agent that takes its change back does", story(two, func(w *world) { w.pings("lnx2", "") }),
+				"1041 [{{pingd 30} [{lnx1 1 false}] 1041}]"},
+			{"a person confirms it", story(one, orders(setting("lnx1", "pingd", "1", api.UntilReboot))),
+				"0 [{{pingd 30} [] 0}]"},
+			{"each name has its time", story(one, delay("a", 60), sets("lnx2", "a")),
+				"1031 [{{a 60} [{lnx2 1 false}] 1066} {{pingd 30} [{lnx1 1 false}] 1031}]"},
+		})
+}
+
+func TestDampen_Limits(t *testing.T) {
+	full := func(w *world) {
+		for i := range maxAttributes {
+			w.st.Attributes.dampenings = append(w.st.Attributes.dampenings, &dampening{Name: fmt.Sprint("a", i)})
+		}
+	}
+	checkRules(t, []rule{
+		{"the longest delay", orders(Dampen{"a", api.MaxDampening}), webRuns + "; = Success"},
+		{"too many names", story(full, orders(Dampen{"b", 1})), webRuns + "; = Failure"},
+		{"a known name", story(full, orders(Dampen{"a1", 1})), webRuns + "; = Success"},
+		{"no change is no news", story(isStopped, requires([]resource.Condition{{Attribute: "a", Not: true}}),
+			orders(Dampen{"a", 1}), timerFires), "web stopped; = Success"},
+	})
+}

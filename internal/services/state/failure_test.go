@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/record"
 )
@@ -50,5 +51,34 @@ func TestFailures_SubtreeAfterARound(t *testing.T) {
 			"web started on 1 | stops only script:extra"},
 		{"more has failed there, but not often", after(record.WholeService, usualStreak-1), "web recoverable on 1"},
 		{"as much has not held there", after(1, usualStreak), "web recoverable on 1"},
+	})
+}
+
+func TestFailures_HowLongShown(t *testing.T) {
+	ago := func(seconds int64) step { return func(w *world) { w.web.FailedAt = w.now - seconds } }
+	once := failedBefore(record.NodeFailures{Node: 1})
+	lapsed := failedBefore(record.NodeFailures{Node: 1, Lapsed: true})
+	checkAnswers(t, func(w *world) any { return w.st.Failures.FailuresOf(w.web, w.now) != api.Failures{} }, []rule{
+		{"there was none", story(), "false"},
+		{"for an hour", story(once, ago(3599)), "true"},
+		{"and no longer", story(once, ago(3600)), "false"},
+		{"unless it has disabled the service", story(once, isDisabled, ago(3600)), "true"},
+		{"or repeats", story(lapsed, ago(3600)), "true"},
+		{"which is normal for a sensor", story(lapsed, isSensor, ago(3600)), "false"},
+	})
+}
+
+func TestFailures_RepairsInPlace(t *testing.T) {
+	checkAnswers(t, func(w *world) any {
+		for w.web.Failures < 20 && !w.st.Failures.LastChance(w.web.Name, "ip") {
+			w.web.CountFailedCheck(w.st.event(), "ip", 1)
+		}
+		return w.web.Failures
+	}, []rule{
+		{"by default", story(), "2"},
+		{"max_restarts", func(w *world) { w.pol().MaxRestarts = 5 }, "5"},
+		{"__max_restarts", func(w *world) { w.pol().OwnRestarts = 4 }, "4"},
+		{"at most", func(w *world) { w.pol().MaxRestarts = 50 }, "9"},
+		{"a service that is gone has no limit", func(w *world) { delete(w.st.Records, w.web.Name) }, "20"},
 	})
 }

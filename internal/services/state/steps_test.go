@@ -170,3 +170,26 @@ func lastDecision(w *world) any {
 	}
 	return w.st.history[len(w.st.history)-1].Why
 }
+
+func isStarting(w *world)  { w.web.State, w.web.Task = api.ServiceStarting, record.TaskStart }
+func isFinishing(w *world) { w.web.Finishing = true }
+
+func isStopping(next record.AfterStop) step {
+	return func(w *world) { w.web.State, w.web.Task, w.web.AfterStop = api.ServiceStopping, record.TaskStop, next }
+}
+
+// dnsEverywhere adds a clone that runs on all nodes.
+func dnsEverywhere(w *world) { w.copies(resource.AllCopies, 3) }
+
+// servicesWhere returns the question for which services something is true.
+func servicesWhere(is func(*State, *Record) bool) func(*world) any {
+	return func(w *world) any {
+		var all []*Record
+		for _, r := range w.st.OrderedRecords() {
+			if is(w.st, r) {
+				all = append(all, r)
+			}
+		}
+		return namesOf(all)
+	}
+}

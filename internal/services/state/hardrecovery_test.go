@@ -1,0 +1,76 @@
+package state
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/services/record"
+)
+
+func offersFencing(kind ReportKind) step { return reports(kind, ReportMsg{Code: CodeFence}) }
+
+func TestHardRecovery_WhenFencingHelps(t *testing.T) {
+	stopFails := story(isStopping(record.AfterStopStay), offersFencing(ReportDone))
+	fails := story(recovers(recoverFence), offersFencing(ReportCheckFailed))
+	alone := func(steps ...step) step { return story(onlyOn(1), story(steps...)) }
+	avoidsWeb := requires(apartFrom("web"))
+	checkAnswers(t, func(w *world) any { return w.st.out.ToFence != nil }, []rule{
+		{"a failed stop", stopFails, "true"},
+		{"a failed start", story(isStarting, offersFencing(ReportDone)), "false"},
+		{"a failed check", fails, "true"},
+		{"with another policy", offersFencing(ReportCheckFailed), "false"},
+		{"during a stop", story(isStopping(record.AfterStopStay), fails), "false"},
+		{"another report", story(recovers(recoverFence), offersFencing(ReportHeld)), "false"},
+		{"a person repeats a stop", story(isFailed, asks("disable", 0), offersFencing(ReportDone)), "false"},
+		{"frozen", story(isFrozen, stopFails), "false"},
+		{"the last move before maintenance", story(isDisarmed, isFinishing, stopFails), "false"},
+		{"a lock", story(underLock, stopFails), "false"},
+		{"one node at a time", story(notJoined(2), stopFails), "false"},
+		{"one that has left does not count", story(nodeLeft(2), stopFails), "true"},
+		{"nobody gains by the stop", alone(another("app", 1), stopFails), "false"},
+		{"another service avoids it", alone(another("app", 2, avoidsWeb), stopFails), "true"},
+		{"but is disabled", alone(another("app", 0, avoidsWeb, isDisabled), stopFails), "false"},
+		{"or removed", alone(another("app", 2, avoidsWeb, isRemoved), stopFails), "false"},
+		{"it avoids another", alone(another("app", 2), requires(apartFrom("app")), stopFails), "true"},
+		{"another stop waits", story(isStopping(record.AfterStopStay),
+			another("app", 1, onlyOn(1), requires(beside("web")), stopFails)), "true"},
+		{"nobody gains after the check", alone(another("app", 2), fails), "false"},
+		{"a service on that node does", alone(another("app", 1), fails), "true"},
+		{"not a frozen one", alone(another("app", 1, isFrozen), fails), "false"},
+		{"not a copy", alone(dnsEverywhere, fails), "false"},
+	})
+}
+
+func TestHardRecovery_Fencing(t *testing.T) {
+	const stopping = "web stopping on 1; = Failure, lost true, failures 1, barred [] false | "
+	const failing = webRuns + ", lost true, failures 1, barred "
+	stopFails := story(asks("stop", 0), offersFencing(ReportDone))
+	fails := story(recovers(recoverFence), offersFencing(ReportCheckFailed))
+	checkAnswers(t, func(w *world) any {
+		return fmt.Sprintf("%v, lost %t, failures %d, barred %v %t", w, w.st.OwnerLost(w.web), w.web.Failures,
+			w.web.BarredNodes(w.now), strings.Contains(w.said(), "fenced twice"))
+	}, []rule{
+		{"a stop", stopFails, stopping + "stop of service:web failed: hardrecovery is set: lnx1 is fenced"},
+		{"a check", fails, failing + "[] false | check of service:web failed: recovery policy fence: lnx1 is fenced"},
+		{"the second time", story(func(w *world) { w.web.NoteFencing(w.now) }, fails), failing + "[1] true"},
+	})
+}
+
+// Node 1 runs web, which will not give way.
+func TestHardRecovery_StartsBeside(t *testing.T) {
+	avoidsWeb, avoidsApp := requires(apartFrom("web")), requires(apartFrom("app"))
+	checkAnswers(t, func(w *world) any {
+		w.st.lifecycle.cancelStartsBeside(w.web, 1)
+		return w.st.Records["service:app"].State
+	}, []rule{
+		{"one that avoids it", another("app", 1, avoidsWeb, isStarting),
+			"recoverable | service:web is on lnx1: the two must not run on one node"},
+		{"on another node", another("app", 2, avoidsWeb, isStarting), "starting"},
+		{"with a lost owner", another("app", 1, avoidsWeb, isStarting, isLost), "starting"},
+		{"with no start", another("app", 1, avoidsWeb), "started"},
+		{"one that only names it", story(isFailed, another("app", 1, needsWeb, isStarting)), "starting"},
+		{"one that it avoids, and can stop for", story(avoidsApp, another("app", 1, isStarting)), "starting"},
+		{"or cannot", story(avoidsApp, isFailed, another("app", 1, isStarting)), "recoverable"},
+	})
+}

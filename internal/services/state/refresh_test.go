@@ -1,0 +1,83 @@
+package state
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
+)
+
+func TestRefresh_WhoIsAsked(t *testing.T) {
+	const all, withCopies = "web[1 2 3]", "web[1 2 3]dns@lnx1[1]dns@lnx2[2]dns@lnx3[3]"
+	role, preview := story(dnsEverywhere, hasScoredRole), orders(Preview{})
+	checkAnswers(t, func(w *world) any {
+		text := ""
+		for _, r := range w.st.OrderedRecords() {
+			if r.Refresh.Phase != record.NoRefresh {
+				text += fmt.Sprint(r.ShortName(), r.PendingProbes)
+			}
+		}
+		return text
+	}, []rule{
+		{"all nodes", story(another("app", 2, needsWeb), isRefreshed), all},
+		{"that work", story(notJoined(2), isRefreshed), "web[1 3]"},
+		{"and stay", story(isRefreshed, nodeLeft(2)), "web[1 3]"},
+		{"a role with its copies", story(role, isRefreshed), withCopies},
+		{"a copy with its role", story(role, about("dns@lnx2", isRefreshed)), withCopies},
+		{"disabled", story(isDisabled, isRefreshed), ""},
+		{"failed", story(isFailed, isRefreshed), ""},
+		{"removed", story(isDisarmed, isRemoved, preview), ""},
+		{"a sensor", story(isSensor, isRefreshed), ""},
+		{"a busy one", story(isSensor, isBusy, isRefreshed), ""},
+		{"a task comes first", story(isBusy, isRefreshed), "web[]"},
+		{"and may disable it", story(asks("disable", 0), isRefreshed, ends(true)), ""},
+		{"fencing comes first", story(isLost, isRefreshed), "web[]"},
+		{"so does a new view", story(func(w *world) { w.view.Members = members(1, 3) }, isRefreshed), "web[]"},
+		{"an undecided one waits", story(isUndecided, later(8)), "web[]"},
+		{"until its time", story(isUndecided, later(9)), all},
+		{"or a node comes", story(isUndecided, node2Comes), all},
+		{"after maintenance", story(another("app", 2, isFrozen), isDisarmed, orders(Arm{})), all},
+		{"a preview", story(isDisarmed, preview), all},
+		{"only in maintenance", preview, ""},
+		{"not during a task", story(isDisarmed, isBusy, preview), ""},
+		{"not instead of a refresh", story(isDisarmed, isUndecided, preview), "web[]"},
+	})
+}
+
+func TestRefresh_WhatIsForgotten(t *testing.T) {
+	checkAnswers(t, func(w *world) any { return fmt.Sprint(w.web.BrokenNodes(), w.web.Refresh.Doubt) }, []rule{
+		{"failures and doubts", story(brokenOn(2), isUndecided, isRefreshed), "[]"},
+		{"not why it was disabled", story(brokenOn(2), isDisabled, isRefreshed), "[2]"},
+	})
+}
+
+func TestRefresh_LacksPreview(t *testing.T) {
+	checkAnswers(t, func(w *world) any { return w.st.refresher.lacksPreview(w.web) }, []rule{
+		{"armed", story(), "false"},
+		{"disarmed", isDisarmed, "true"},
+		{"disabled", story(isDisarmed, isDisabled), "false"},
+		{"an answer is missing", story(isDisarmed, orders(Preview{}), finds("W-")), "true"},
+		{"all have answered", story(isDisarmed, orders(Preview{}), finds("W--")), "false"},
+	})
+}
+
+func TestRefresh_WhichEndTogether(t *testing.T) {
+	answered := func(w *world) { w.web.BeginRefresh(w.st.event(), nil) }
+	waits := func(w *world) { w.web.PendingProbes = []cluster.NodeID{2} }
+	due := func(w *world) { w.web.Refresh.Phase = record.RefreshDue }
+	checkAnswers(t, func(w *world) any {
+		another("app", 2, needsWeb, answered)(w)
+		return namesOf(w.st.refresher.refreshGroup(w.st.Records["service:app"]))
+	}, []rule{
+		{"web is not refreshed", story(), "[app]"},
+		{"it has its answers", answered, "[web app]"},
+		{"so have others", story(answered, another("db", 3, needsWeb, answered), another("x", 3, answered)),
+			"[web db app]"},
+		{"it lacks one", story(answered, waits), "[]"},
+		{"and its owner", story(answered, waits, isLost), "[app]"},
+		{"it is probed for another reason", waits, "[app]"},
+		{"it is about to ask", due, "[]"},
+		{"after a task", story(due, isBusy), "[app]"},
+	})
+}
