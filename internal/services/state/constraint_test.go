@@ -42,6 +42,11 @@ func nameOrNone(r *Record) string {
 	return r.ShortName()
 }
 
+// needsSickCopy makes web require dns, whose health check fails on node 1 and passes on node 2.
+func needsSickCopy(w *world) {
+	story(requires(beside("dns")), dnsEverywhere, about("dns@lnx1", isUnhealthy), about("dns@lnx2", isHealthy))(w)
+}
+
 // Node 3 is taken to be lost.
 func TestConstraint_Require(t *testing.T) {
 	with, without := requires(beside("db")), requires(apartFrom("db"))
@@ -59,6 +64,7 @@ func TestConstraint_Require(t *testing.T) {
 		{"its absence", story(without, another("db", 3, heirIs(2))), "[0 1 0]"},
 		{"one that has a new place", story(requires(beside("placed")), another("placed", 3, heirIs(2))), "[0 1 1]"},
 		{"a copy goes nowhere", story(requires(beside("dns")), dnsEverywhere), "[0 0 0]"},
+		{"an unhealthy one", needsSickCopy, "[1 0 0]"},
 		{"the first that is false", requires(append(onNode("lnx2"), beside("db")...)), "[1 2 1]"},
 	})
 }
@@ -125,6 +131,7 @@ func TestConstraint_Crowded(t *testing.T) {
 func TestConstraint_NoLongerMet(t *testing.T) {
 	checkAnswers(t, func(w *world) any { return w.st.Constraints.unmet(w.web) }, []rule{
 		{"a hard one", requires(beside("db")), "the condition service:db no longer holds on lnx1"},
+		{"an unhealthy copy", needsSickCopy, "service:dns is not passing its health check on lnx1"},
 		{"a soft one", requires([]resource.Condition{{Service: "service:db", Soft: true}}), ""},
 	})
 }
@@ -188,6 +195,9 @@ func TestConstraint_FirstStartOfACopy(t *testing.T) {
 	needs := story(alsoRequires("dns"), inDomain(2, 1))
 	checkAnswers(t, predecessorOfApp, []rule{
 		{"a preference waits", app(prefers("dns")), "dns@lnx2"},
+		{"also behind others", app(constrained(resource.Constraints{
+			After: []string{"service:web"}, Prefer: beside("web"), PreferAtStart: beside("dns"),
+		})), "dns@lnx2"},
 		{"not for a later start", story(app(prefers("dns")), about("dns@lnx2", ranOnNode1)), "none"},
 		{"only for a copy", story(another("db", 2, isStarting), app(prefers("db"))), "none"},
 		{"a requirement does not", app(alsoRequires("dns")), "none"},

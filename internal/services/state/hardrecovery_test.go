@@ -33,6 +33,7 @@ func TestHardRecovery_WhenFencingHelps(t *testing.T) {
 		{"but is disabled", alone(another("app", 0, avoidsWeb, isDisabled), stopFails), "false"},
 		{"or removed", alone(another("app", 2, avoidsWeb, isRemoved), stopFails), "false"},
 		{"it avoids another", alone(another("app", 2), requires(apartFrom("app")), stopFails), "true"},
+		{"or only itself", alone(avoidsWeb, stopFails), "false"},
 		{"another stop waits", story(isStopping(record.AfterStopStay),
 			another("app", 1, onlyOn(1), requires(beside("web")), stopFails)), "true"},
 		{"nobody gains after the check", alone(another("app", 2), fails), "false"},
