@@ -122,6 +122,10 @@ func TestVersions_RefusedDaemonLeaves(t *testing.T) {
 		if _, err := decodeState(r.core(1).state.encode()); err != nil {
 			t.Error(err)
 		}
+		r.setRing([]cluster.NodeID{1})
+		if got := r.core(1).Incompatible(); got != nil {
+			t.Errorf("n1 reports %q, which has left the cluster", got)
+		}
 	}
 }
 
@@ -158,6 +162,20 @@ func TestVersions_Greeting(t *testing.T) {
 		if got := string(m.Refused()); got != want || c.Stale() != (want == "") {
 			t.Errorf("it sends %q, want %q; stale: %v", got, want, c.Stale())
 		}
+	}
+}
+
+// TestVersions_RefusalKeepsWhatIsKnown: a daemon that was cut off stays so, and a member's node stays in the domain.
+func TestVersions_RefusalKeepsWhatIsKnown(t *testing.T) {
+	t.Parallel()
+	c := newRig(t, 2).core(1)
+	c.state.refuseDaemon(cluster.Member{Node: 2, Instance: 99})
+	if got := c.Incompatible(); got != nil {
+		t.Errorf("it reports %q, whose first daemon is still a member", got)
+	}
+	c.group.stale, c.group.reliedOn = true, false
+	if sent := (*stateMachine)(c).Refused(); sent != nil || len(c.state.Members) > 0 {
+		t.Errorf("it sends %q, and knows the members %v", sent, c.state.Members)
 	}
 }
 

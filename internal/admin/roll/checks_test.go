@@ -223,3 +223,90 @@ func TestAcceptedOutage(t *testing.T) {
 		t.Errorf("got %v, or n3 is needed", err)
 	}
 }
+
+func TestStalled_OnlyForWhatTheRollAwaits(t *testing.T) {
+	t.Parallel()
+	const web, standbyCopy, lastCopy = 1, 2, 3
+	for name, c := range map[string]struct {
+		waits  int
+		change func(*api.Status, *Roll)
+		want   bool
+	}{
+		"no quorum":    {web, func(st *api.Status, _ *Roll) { st.Quorate = false }, false},
+		"no obstacle":  {web, func(st *api.Status, _ *Roll) { st.Services[web].Wait = st.Services[0].Wait }, false},
+		"has an owner": {web, func(st *api.Status, _ *Roll) { st.Services[web].Owner = 2 }, false},
+		"did not run":  {web, func(_ *api.Status, r *Roll) { r.Services = nil }, false},
+		"recovers":     {web, func(st *api.Status, _ *Roll) { st.Services[web].State = api.ServiceRecovering }, true},
+		"not excused":  {web, func(_ *api.Status, r *Roll) { r.Nodes = []Node{{Standby: true}} }, true},
+		"one of two":   {standbyCopy, func(*api.Status, *Roll) {}, false},
+		"last copy":    {lastCopy, func(*api.Status, *Roll) {}, true},
+		"no copy ran":  {lastCopy, func(_ *api.Status, r *Roll) { r.Copies = nil }, false},
+	} {
+		s, r := wellCluster()
+		g := &s.st.Services[c.waits]
+		g.State, g.Owner, g.Wait.For = api.ServiceStopped, 0, api.WaitForCapacity
+		c.change(s.st, r)
+		if err := s.stalled(r); (err != nil) != c.want {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+func TestInterrupt_Names(t *testing.T) {
+	t.Parallel()
+	s, r := wellCluster()
+	if err := s.checkNames([]string{"service:web", "pg", "wbe"}); !strings.Contains(fmt.Sprint(err), `"wbe"`) {
+		t.Errorf("got %v", err)
+	}
+	r.Interrupt = []string{""}
+	if s.accepted(r, "") {
+		t.Error("an empty name accepts the gaps that belong to no service")
+	}
+	r.Interrupt = []string{"web"}
+	drain := whatif.Answer{
+		Gaps: []whatif.Gap{
+			{Topic: whatif.OfService, Service: "service:db"}, {Topic: whatif.OfService, Service: "service:web"},
+		},
+		Effects: []whatif.Effect{{Service: "service:db", From: "n1"}, {Service: "service:web", From: "n1", To: "n2"}},
+	}
+	if err := s.mayDrain(r, drain); !strings.HasSuffix(fmt.Sprint(err), "--interrupt db,web") {
+		t.Errorf("got %v", err)
+	}
+	if got := s.stopped(r, drain); got != nil {
+		t.Errorf("the roll does not wait for %q", got)
+	}
+	drain.Gaps = append(drain.Gaps, whatif.Gap{Topic: whatif.OfQuorum, Text: "no quorum"})
+	if err := s.mayDrain(r, drain); !strings.HasSuffix(fmt.Sprint(err), "no quorum") {
+		t.Errorf("where --interrupt would not help: %v", err)
+	}
+}
+
+func TestCanFence(t *testing.T) {
+	t.Parallel()
+	s, _ := wellCluster()
+	promise := func(kind whatif.Kind, node string, topic whatif.Topic) whatif.Answer {
+		event := whatif.Event{Kind: kind, Nodes: []string{node}}
+		return whatif.Answer{Event: event, Gaps: []whatif.Gap{{Topic: topic}}}
+	}
+	s.page.Promises = []whatif.Answer{
+		promise("standby", "n2", whatif.OfQuorum),
+		promise(whatif.NodeLoss, "n1", whatif.OfFencing), promise(whatif.NodeLoss, "n2", whatif.OfService),
+	}
+	if n1, n2 := s.canFence("n1"), s.canFence("n2"); n1 == nil || n2 != nil {
+		t.Errorf("n1: %v; n2: %v", n1, n2)
+	}
+}
+
+func TestStranded(t *testing.T) {
+	t.Parallel()
+	drain := whatif.Answer{Effects: []whatif.Effect{
+		{Service: "hopeless", From: "n1"}, {Service: "stops", From: "n1"}, {Service: "stays", From: "n1", To: "n1"},
+		{Service: "moves", From: "n1", To: "n2"}, {Service: "copy", Copy: true}, {Service: "other", Indirect: true},
+	}, Gaps: []whatif.Gap{{Service: "hopeless"}}}
+	for _, e := range drain.Effects[1:] {
+		drain.Gaps = append(drain.Gaps, whatif.Gap{Service: e.Service, Remedy: "try it"})
+	}
+	if got := stranded(drain); !slices.Equal(got, []string{"stops", "stays"}) {
+		t.Errorf("got %q", got)
+	}
+}

@@ -18,6 +18,8 @@ func midRoll(t *testing.T, check string) (snapshot, *Roll, *monitor) {
 	t.Helper()
 	doc, err := config.Parse("cluster.conf", []byte(`<cluster><rm><service name="db"/>
 		<service name="web" depend="service:db"><ip address="192.0.2.9"/><healthcheck `+check+`/></service>
+		<service name="bound" domain="d"/><failoverdomains><failoverdomain name="d" restricted="1">
+		<failoverdomainnode name="n3"/></failoverdomain></failoverdomains>
 		</rm></cluster>`))
 	if err != nil {
 		t.Fatal(err)
@@ -60,6 +62,16 @@ func TestMonitor(t *testing.T) {
 		"silent client": {client: map[int]error{1: errBroken}, want: "61 [service:web]"},
 		"cannot ask":    {client: map[int]error{1: platform.NoAnswer(errBroken)}},
 		"foreign URL":   {client: map[int]error{2: drill.Rejection("503")}, want: "10 [service:db service:web]"},
+		"passes again":  {health: api.ServiceHealth{State: api.HealthPassing, Rejected: true}},
+		"peer is back": {
+			health: unreachable, want: "0 [service:web]",
+			change: func(r *Roll) { r.Nodes[2].Step, r.Nodes[2].Standby = StepRejoin, false },
+		},
+		"client agrees with the peer": {
+			health: unreachable, client: map[int]error{1: errBroken}, want: "61 [service:web]",
+			change: func(r *Roll) { r.Nodes[2].Step = StepReboot },
+		},
+		"patient client": {client: map[int]error{1: errBroken}, check: `grace="80"`, want: "81 [service:web]"},
 		"URL of web": {
 			client: map[int]error{2: drill.Rejection("503")}, want: "10 [service:web]",
 			change: func(r *Roll) { r.Services[2].URL = "http://192.0.2.9/" },
@@ -103,6 +115,79 @@ func TestFallbacks(t *testing.T) {
 		got := fmt.Sprint(mustLeave(r, web), m.fallbacks(s, r, web))
 		if got != c.want {
 			t.Errorf("row %d: got %s, want %s", i, got, c.want)
+		}
+	}
+}
+
+func TestFallbacks_OnlyNodesThatCanTakeIt(t *testing.T) {
+	t.Parallel()
+	s, r, m := midRoll(t, "")
+	r.Nodes = r.Nodes[1:]
+	want := func(g *api.Service, nodes string) {
+		t.Helper()
+		if got := fmt.Sprint(m.fallbacks(s, r, g)); got != nodes {
+			t.Errorf("%s: got %s, want %s", g.Name, got, nodes)
+		}
+	}
+	want(&api.Service{Name: "service:gone", Owner: 2, OwnerName: "n2"}, "[n1 n3]")
+	want(&api.Service{Name: "service:bound", Owner: 2, OwnerName: "n2"}, "[n3]")
+	want(&api.Service{Name: "service:web", Owner: 3, OwnerName: "n3"}, "[]")
+	s.st.Nodes[0].Standby = true
+	want(&s.st.Services[1], "[n3]")
+}
+
+func TestBehind(t *testing.T) {
+	t.Parallel()
+	const db, web, onN3 = 0, 1, 2
+	for i, c := range []struct {
+		service int
+		state   api.ServiceState
+		node    Node
+		want    string
+	}{
+		{db, api.ServiceStarted, Node{Name: "n3", Step: StepRejoin}, "[]"},
+		{db, api.ServiceStarted, Node{Name: "n1", Step: StepReboot}, "[service:db]"},
+		{web, api.ServiceStopped, Node{Name: "n3"}, "[service:web]"},
+		{web, api.ServiceDisabled, Node{Name: "n3"}, "[]"},
+		{web, api.ServiceStopped, Node{Name: "n3", Standby: true, Stops: []string{"web"}}, "[]"},
+		{onN3, api.ServiceStarted, Node{Name: "n3", Step: StepRejoin}, "[service:pg@n3]"},
+	} {
+		s, r, m := midRoll(t, "")
+		r.Nodes, r.Services, s.st.Services[c.service].State = []Node{c.node}, nil, c.state
+		var got []string
+		for _, g := range m.behind(s, r, Service{URL: "http://192.0.2.1/"}) {
+			got = append(got, g.Name)
+		}
+		if fmt.Sprint(got) != c.want {
+			t.Errorf("row %d: got %v, want %s", i, got, c.want)
+		}
+	}
+}
+
+func TestMonitor_ServiceThatHasLeftTheFile(t *testing.T) {
+	t.Parallel()
+	_, r, m := midRoll(t, "")
+	g := &api.Service{Name: "service:gone"}
+	if m.patienceFor(g) != defaultPatience || len(m.suspects(r, g)) != 1 {
+		t.Errorf("it gets %v, and the suspects are %q", m.patienceFor(g), m.suspects(r, g))
+	}
+}
+
+func TestMustLeave_NeedsANode(t *testing.T) {
+	t.Parallel()
+	_, r, _ := midRoll(t, "")
+	if mustLeave(r, &api.Service{Name: "service:web"}) {
+		t.Error("a service that runs nowhere must leave")
+	}
+}
+
+func TestAttractor(t *testing.T) {
+	t.Parallel()
+	s, r, _ := midRoll(t, "")
+	r.Services[1].Prefers = "n2"
+	for i, want := range []string{"", "n2", "", "n1"} {
+		if got := attractor(r, &s.st.Services[i]); got != want {
+			t.Errorf("%s is drawn to %q, want %q", s.st.Services[i].Name, got, want)
 		}
 	}
 }

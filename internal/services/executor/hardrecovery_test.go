@@ -145,3 +145,18 @@ func TestRecoveryFence_NotForACopyThatGivesUp(t *testing.T) {
 		}
 	}
 }
+
+func TestHardRecovery_NotAfterARemovalFromTheFile(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*Core){
+		"nothing":     func(*Core) {},
+		"the service": func(c *Core) { clear(c.conf.tree) },
+		"the node":    func(c *Core) { c.self.Node = 9 },
+	} {
+		p := fenceable(t, hardWeb).proc(1)
+		change(p.Core)
+		if offers := p.worker.wantsFencing(p.services.get("service:web")); offers != (name == "nothing") {
+			t.Errorf("%s is removed, and the node offers to be fenced: %t", name, offers)
+		}
+	}
+}

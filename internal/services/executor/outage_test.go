@@ -244,3 +244,44 @@ func TestStatus_ReportOnItsWay(t *testing.T) {
 		t.Errorf("it is shown as %+v", s)
 	}
 }
+
+// The cluster may go on waiting only for the resource whose outage still lasts. Its check is then repeated soon.
+func TestOutage_WhatIsReported(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		attributes, out string
+		fault           resource.FaultClass
+		want            string
+	}{
+		{"", "script:a", resource.Transient, "report, outage, lasts, repeated"},
+		{"", "script:a", resource.Lasting, "report"},
+		{"", "script:b", resource.Transient, "report"},
+		{`__max_failures="5" __failure_expire_time="1h"`, "script:a", resource.Transient, "lasts"},
+	} {
+		r := newRig(t, 1, webWithPart(tc.attributes))
+		l := r.proc(1).services.get("service:web")
+		r.still, r.fault, l.outage.resource = true, tc.fault, tc.out
+		r.breaks("a")
+		r.wait(12 * time.Second)
+		reported, m, lasts := l.HasReport(), l.Report(), l.outage.resource != ""
+		l.DropReport()
+		r.did, r.proc(1).agenda.all = nil, true
+		r.wait(2 * time.Second)
+		got := words(reported, "report", m.Outage, "outage", lasts, "lasts", m.Outage && r.did != nil, "repeated")
+		if got != tc.want || l.verdict.staleAt.IsZero() == reported {
+			t.Errorf("%+v: got %q, with the verdict %v", tc, got, l.verdict)
+		}
+	}
+}
+
+func TestOutage_OutlastsAnUnfinishedCheck(t *testing.T) {
+	t.Parallel()
+	r, _, l, _ := owner(t, webWithPart(""))
+	r.still, r.slow["1: status b"], l.outage.resource = true, true, "script:a"
+	r.breaks("b")
+	l.Tree().Children[0].Recheck() // b may fail only because a has changed since its check.
+	r.end("1: status b")
+	if l.HasReport() {
+		t.Errorf("it reports %+v", l.Report())
+	}
+}

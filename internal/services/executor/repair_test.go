@@ -274,12 +274,14 @@ func TestFailures_WhyASubtreeIsLeftOut(t *testing.T) {
 
 func TestFailures_RepairWithoutATree(t *testing.T) {
 	t.Parallel()
-	_, p, l, w := owner(t, web)
-	w.Task = record.TaskConvalesce
-	l.setTree(nil)
-	p.worker.beginRepair(l, w)
-	if l.job != nil || l.Report().Kind != state.ReportDone {
-		t.Errorf("it does not end: %+v", l.Report())
+	for _, repair := range []record.Repair{record.RepairAll, record.RepairLeaveOut} {
+		_, p, l, w := owner(t, web)
+		w.Task, w.Repair = record.TaskConvalesce, repair
+		l.setTree(nil)
+		p.worker.beginRepair(l, w)
+		if l.job != nil || l.Report().Kind != state.ReportDone {
+			t.Errorf("it does not end: %+v", l.Report())
+		}
 	}
 }
 
@@ -307,5 +309,60 @@ func TestFailures_ServiceWithRareChecksHoldsInTime(t *testing.T) {
 	r.wait(2 * time.Second)
 	if early || w.AwaitsProof() {
 		t.Errorf("it has held too early: %t; at all: %t", early, !w.AwaitsProof())
+	}
+}
+
+// The log calls a repair a success only if it was one.
+func TestFailures_EndOfARepair(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		op             resource.Op
+		ok             bool
+		leftOut, wants string
+	}{
+		{resource.Convalesce, true, "", "was successful"},
+		{resource.Convalesce, false, "", "Failed to repair service:web"},
+		{resource.Convalesce, true, nonCritical, "Failed to repair service:web"},
+		{resource.CondStop, false, "", "web failed"},
+		{resource.CondStart, true, critical, "web failed"},
+		{resource.CondStart, true, "", "web complete"},
+		{resource.CondStart, true, nonCritical, "to restore them to operation."},
+	} {
+		r := newRig(t, 1, webWithPart(tc.leftOut))
+		p, l := r.proc(1), r.proc(1).services.get("service:web")
+		if a := l.Tree().Children[0]; tc.leftOut != "" {
+			a.State, a.NeedStop, a.NeedStart = resource.Disabled, true, tc.leftOut == critical
+			a.LeaveOut()
+		}
+		goesOn := p.worker.continueRepair(&job{service: l, op: tc.op}, tc.ok)
+		if last, _ := p.out[len(p.out)-1].(Log); goesOn || !strings.HasSuffix(last.Text, tc.wants) {
+			t.Errorf("%+v: the log ends with %q; it goes on: %t", tc, last.Text, goesOn)
+		}
+		l.leftOutFor = "why"
+		if got := l.withLack(state.ReportMsg{}).Reason; (got == "why") != (tc.leftOut == critical) {
+			t.Errorf("%+v: the reason is %q", tc, got)
+		}
+	}
+}
+
+func TestFailures_LongLackFitsIntoAReport(t *testing.T) {
+	t.Parallel()
+	all := strings.Repeat("script:a, ", 1000)
+	if got := forReport(resource.Lack{Subtrees: all}).Subtrees; got == "" || len(got) >= len(all) {
+		t.Errorf("the report has %d of %d bytes", len(got), len(all))
+	}
+}
+
+func TestFailures_RepairInPlaceNamesItsResource(t *testing.T) {
+	t.Parallel()
+	r, _, l, w := owner(t, `<service name="web" domain="d"><nfsexport name="x">`+everySecond+`</nfsexport>`+
+		`<script name="b" file="/b" __max_failures="5" __failure_expire_time="1h"/></service>`)
+	r.still = true
+	r.breaks("x", "b")
+	m := l.Report()
+	clear(r.fails)
+	r.resume()
+	if m.Code != state.CodeRecovered || m.Resource != "nfsexport:x" || l.repairedIn != w.Epoch {
+		t.Errorf("it reports %+v, and awaits the proof of epoch %d in %d", m, l.repairedIn, w.Epoch)
 	}
 }

@@ -7,8 +7,10 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"errors"
+	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/invitation"
@@ -129,6 +131,7 @@ func TestAPI_Keys(t *testing.T) {
 func TestAPI_Guests(t *testing.T) {
 	atDoor(t, func(t *testing.T, d *door) {
 		var who rpc.Origin
+		d.Room.Places.Talking = 2
 		d.Guests = invitation.NewGuests(rpc.Table{
 			invitation.GetCertificate.Handle(func(context.Context, rpc.None) (invitation.KeyPair, error) {
 				key, err := x509.MarshalPKCS8PrivateKey(nodeCert.PrivateKey)
@@ -138,11 +141,14 @@ func TestAPI_Guests(t *testing.T) {
 				who = rpc.OriginOf(ctx)
 				return invitation.Claimed{}, nil
 			}),
+			invitation.Report.Handle(func(ctx context.Context, _ invitation.Visit) (rpc.None, error) {
+				return rpc.None{}, d.flood(ctx)
+			}),
 		})
 		settings := as(tls.Certificate{})
 		settings.NextProtos = []string{invitation.Protocol}
 		node := peer.Over(tls.Client(d.dial(desk.String()), settings))
-		_, err := invitation.Claim.Call(t.Context(), node, invitation.Visit{Secret: "secret"})
+		_, err := invitation.Report.Call(t.Context(), node, invitation.Visit{Secret: "secret"})
 		if err != nil || who.Guest.Addr() != desk {
 			t.Errorf("the guest is %+v: %v", who, err)
 		}
@@ -180,6 +186,105 @@ func TestAPI_ChangeOutlivesItsConsole(t *testing.T) {
 				t.Errorf("revoked %v: the change has ended with %v", revoked, err)
 			}
 			time.Sleep(time.Minute)
+		}
+	})
+}
+
+// flood has strangers take two places for talking and more, and returns the error of a call that has given way.
+func (d *door) flood(ctx context.Context) error {
+	for range 3 {
+		d.greet(stranger)
+	}
+	return d.Clock.Sleep(ctx, time.Second)
+}
+
+func TestAPI_CallsOutlastStrangers(t *testing.T) {
+	atDoor(t, func(t *testing.T, d *door) {
+		d.Room.Places.Talking = 2
+		d.offerAPI(d.flood)
+		for name, settings := range map[string]*tls.Config{"luci": as(luci), "n2": must(d.setKey(t, "a").TLS("n2"))} {
+			if _, err := d.call(t, settings, forConsoles.Name); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	})
+}
+
+func TestAPI_Handshake(t *testing.T) {
+	atDoor(t, func(t *testing.T, d *door) {
+		d.offerAPI(nil)
+		key := d.setKey(t, "a")
+		conn := tls.Client(d.dial(desk.String()), must(key.TLS("n2")))
+		check(t, conn.Handshake())
+		if shown := conn.ConnectionState().PeerCertificates; !shown[len(shown)-1].Equal(nodeCert.Leaf) {
+			t.Error("a member is not shown the node's own certificate")
+		}
+		for _, protocols := range [][]string{nil, {peer.Protocol}} {
+			old := as(luci)
+			old.NextProtos, old.MaxVersion = protocols, tls.VersionTLS12
+			if err := tls.Client(d.dial(desk.String()), old).Handshake(); (err == nil) != (protocols == nil) {
+				t.Errorf("TLS 1.2 for %q: %v", protocols, err)
+			}
+		}
+		synctest.Wait()
+		d.Keyring = peer.NewKeyring(rpc.Table{})
+		if _, err := d.call(t, must(key.TLS("n2")), forRoot.Name); err == nil || errors.Is(err, peer.ErrOtherSecret) {
+			t.Errorf("while the worker does not answer, a member is told %v", err)
+		}
+	})
+}
+
+func TestAPI_TrustIsCheckedBeforeAndAfterTheRequest(t *testing.T) {
+	atDoor(t, func(t *testing.T, d *door) {
+		d.offerAPI(func(context.Context) error { t.Error("a revoked console was served"); return nil })
+		settings := as(luci)
+		settings.NextProtos, d.TLS.SessionTicketsDisabled = []string{peer.Protocol}, true
+		conn := tls.Client(d.dial(desk.String()), settings)
+		check(t, conn.Handshake())
+		synctest.Wait()
+		check(t, d.Clients.Remove(luci.Leaf.Raw))
+		_, _ = forConsoles.Call(t.Context(), peer.Over(conn), rpc.None{})
+
+		conn = tls.Client(d.dial(desk.String()), settings)
+		must(io.WriteString(conn, "GET / HTTP/1.0\r\n\r\n"))
+		if answer, _ := io.ReadAll(conn); !bytes.HasPrefix(answer, []byte("HTTP/1.0 401")) {
+			t.Errorf("a stranger is told %q", answer)
+		}
+	})
+}
+
+// aimed is the input of an operation that acts on something.
+type aimed struct{ Name string }
+
+func (x aimed) Target() string { return x.Name }
+
+// Only what every viewer may read stays out of the log. A read ends with its client.
+func TestAPI_Reads(t *testing.T) {
+	atDoor(t, func(t *testing.T, d *door) {
+		for _, op := range []rpc.Operation[aimed, rpc.None]{
+			{Name: "test.view", Permission: access.View, ReadOnly: true},
+			{Name: "test.secret", Permission: access.Configure, ReadOnly: true},
+			{Name: "test.touch", Permission: access.View},
+		} {
+			settings, raw, ended := as(luci), d.dial(desk.String()), make(chan error, 1)
+			settings.NextProtos = []string{peer.Protocol}
+			d.Operations = rpc.Table{op.Handle(func(ctx context.Context, _ aimed) (rpc.None, error) {
+				rpc.Progress(ctx, api.WithAnswer("it fails", "hush"))
+				ended <- d.Clock.Sleep(ctx, time.Second)
+				return rpc.None{}, nil
+			})}
+			d.API = d.Operations
+			r, told := rpc.Request{Operation: op.Name, Input: []byte(`{"Name":"web"}`)}, ""
+			hangUp := func(line string) { told = line; raw.Close() }
+			_, _ = peer.Over(tls.Client(raw, settings)).Call(t.Context(), r, hangUp)
+			err, logged := <-ended, strings.Contains(d.log.String(), op.Name+` "web";`)
+			if told != "it fails" || (err != nil) != op.ReadOnly || logged == (op.Name == "test.view") {
+				t.Errorf("%s has told %q and ended with %v; the log:\n%s", op.Name, told, err, d.log.String())
+			}
+			time.Sleep(time.Minute)
+		}
+		if got := Describe(nil, rpc.Request{Operation: "new"}); got != `"new"` {
+			t.Errorf("an unknown operation is logged as %s", got)
 		}
 	})
 }
