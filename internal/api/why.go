@@ -183,7 +183,7 @@ func (w *Why) Text(zone *time.Location) string {
 		if d.Time.Nanosecond() != 0 {
 			layout += ".000"
 		}
-		fmt.Fprintf(&b, "%s  %s\n", d.Time.In(zone).Format(layout), d.inCommandVerbs().Cause)
+		fmt.Fprintf(&b, "%s  %s\n", d.Time.In(zone).Format(layout), d.InCommandVerbs().Cause)
 		d.write(&b)
 	}
 	for _, o := range w.Outputs {
@@ -234,7 +234,7 @@ func (d *Decision) write(b *strings.Builder) {
 	if d.Node != "" {
 		b.WriteString(" on " + d.Node)
 	}
-	fmt.Fprintf(b, ": %s\n", d.inCommandVerbs().Why)
+	fmt.Fprintf(b, ": %s\n", d.InCommandVerbs().Why)
 	for _, c := range d.Candidates {
 		fmt.Fprintf(b, "        %s\n", c.sentence(d.Candidates))
 	}

@@ -56,8 +56,8 @@ func commandVerb(action string) string {
 	return cmp.Or(verbs[action], action)
 }
 
-// inCommandVerbs returns the decision for display, with its request named by commandVerb.
-func (d Decision) inCommandVerbs() Decision {
+// InCommandVerbs returns the decision for display: its request has the verb of "haobox service", such as "move".
+func (d Decision) InCommandVerbs() Decision {
 	if action, by := d.Request(); action != "" {
 		d.Cause = RequestCause(commandVerb(action), by)
 		d.Why = strings.Replace(d.Why, "asked to "+action, "asked to "+commandVerb(action), 1)
@@ -135,7 +135,7 @@ func (d Decision) reason(from string) string {
 	case stopped && (action == "disable" || action == "user stop"):
 		return "it was stopped by " + by
 	}
-	return "of the " + d.inCommandVerbs().Cause
+	return "of the " + d.InCommandVerbs().Cause
 }
 
 // withSubject turns a phrase that begins with a verb into a clause.

@@ -284,6 +284,7 @@ func decisionMarks(decisions []api.Decision, nodes, observed []Mark) (marks []Ma
 		if isTransient(d, decisions[i+1:]) {
 			continue
 		}
+		d = d.InCommandVerbs()
 		before, target := previous[d.Service], d.Node
 		previous[d.Service] = d
 		switch d.To {
@@ -464,6 +465,7 @@ func serviceMark(d api.Decision) Mark {
 // Reason returns a decision in one line: its cause, the rule, and the first candidates.
 func Reason(d api.Decision) string {
 	const most = 4
+	d = d.InCommandVerbs()
 	text := strings.Join(slices.Compact([]string{d.Cause, d.Why}), ": ")
 	var verdicts []string
 	for _, c := range d.Candidates[:min(len(d.Candidates), most)] {

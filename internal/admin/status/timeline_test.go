@@ -97,3 +97,17 @@ func TestObserve_Outage(t *testing.T) {
 		t.Errorf("got %+v", marks)
 	}
 }
+
+func TestMarks_NameRequestsAsTheCommandsDo(t *testing.T) {
+	t.Parallel()
+	d := api.Decision{
+		Service: "service:web", From: "started", To: "started", Cause: api.RequestCause("unfreeze", "ann"),
+		Why: "asked to unfreeze",
+	}
+	if got := Reason(d); got != "thaw requested by ann: asked to thaw" {
+		t.Errorf("the reason is %q", got)
+	}
+	if got := decisionMarks([]api.Decision{d}, nil, nil)[0].Text; got != "web: asked to thaw" {
+		t.Errorf("the mark is %q", got)
+	}
+}

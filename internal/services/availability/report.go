@@ -140,7 +140,7 @@ func overlay(spans []api.Span, from, to int64) []api.Span {
 func (r *Report) add(s api.Span) {
 	p := Period{
 		From: time.UnixMilli(s.From).UTC(), To: time.UnixMilli(s.To).UTC(), State: stateOf(s.Condition),
-		Cause: s.Cause, Ongoing: s.To == r.To.UnixMilli(),
+		Cause: api.Decision{Cause: s.Cause}.InCommandVerbs().Cause, Ongoing: s.To == r.To.UnixMilli(),
 	}
 	if n := len(r.Periods); n > 0 {
 		last := &r.Periods[n-1]
