@@ -12,7 +12,6 @@ import (
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -128,18 +127,6 @@ func dropUnused(ctx context.Context, c operate.Local, name, by string) {
 	}
 }
 
-// These are operations of the node API. Add is none, because it has the certificate signed at the terminal.
-var (
-	GetStatus = rpc.Operation[rpc.None, Status]{
-		Name: "qdevice.status", Permission: access.View, ReadOnly: true, Limit: operate.ReadLimit,
-		Summary: "Show which members have the votes of the quorum device, and try the connection.",
-	}
-	Remove = rpc.Operation[operate.ChangeOptions, api.Change]{
-		Name: "qdevice.remove", Permission: access.Configure, Limit: rpc.WaitLimit,
-		Summary: "Remove the quorum device.",
-	}
-)
-
 // Handlers carries out the operations of this package on a node.
 type Handlers struct{ Node operate.Local }
 
@@ -152,20 +139,6 @@ func (h Handlers) Remove(ctx context.Context, in operate.ChangeOptions) (api.Cha
 		}
 		return nil
 	})
-}
-
-// Status is the quorum device as one node sees it.
-type Status struct {
-	Host      string `json:"host"`
-	Port      int    `json:"port"`
-	Algorithm string `json:"algorithm"`
-	TLS       string `json:"tls"`
-	Votes     int    `json:"votes"`
-	// Voting and NotVoting are the members that have its votes, and those that lack them.
-	Voting    []string `json:"voting"`
-	NotVoting []string `json:"not_voting"`
-	// Fault says why this node cannot use corosync-qnetd, and what to do. It is "" if it can.
-	Fault string `json:"fault,omitempty"`
 }
 
 // GetStatus asks corosync for the votes, and tries the connection. It needs none of our daemons, and no quorum.

@@ -2,7 +2,26 @@
 
 package prober
 
-import "syscall"
+import (
+	"context"
+	"syscall"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/healthcheck"
+	"github.com/haobox/haobox/platform"
+)
 
 // halfOpen needs Linux. Elsewhere the server sees an ordinary connection.
 func halfOpen(_, _ string, _ syscall.RawConn) error { return nil }
+
+// Prober runs no checks here, because a node runs only on Linux.
+type Prober struct{}
+
+// New returns a Prober.
+func New(platform.Env, agents.Machine) *Prober { return new(Prober) }
+
+// Check returns the outcome Unknown.
+func (*Prober) Check(context.Context, resource.HealthCheck) healthcheck.Result {
+	return healthcheck.Result{Outcome: healthcheck.Unknown, Text: "only a Linux node can run it"}
+}
