@@ -104,7 +104,7 @@ func TestRoles_StartBesideTakeover(t *testing.T) {
 }
 
 // TestRoles_PairRules has a seed for each rule of state/pair.go that loses a commit without it. tools/pair-rules
-// shows that.
+// shows that. The exception is save-first: none of 5,000 seeds needs it at present, so only the executor's tests do.
 func TestRoles_PairRules(t *testing.T) {
 	t.Parallel()
 	pin := func(test string, run func(uint64, bool) *Result, seeds map[string]uint64) {
@@ -117,11 +117,11 @@ func TestRoles_PairRules(t *testing.T) {
 		}
 	}
 	pin("TestRoles_Data", roleSeeds(t, synchronousServices, restartingServices), map[string]uint64{
-		"catch-up-first": 93, "resign-first": 22, "right-ends": 95, "both-answer": 173, "save-first": 122,
+		"catch-up-first": 134, "resign-first": 74, "right-ends": 31, "both-answer": 752, "save-first": 122,
 	})
 	pin("TestRoles_Blackout", blackoutSeeds(t), map[string]uint64{
-		"tell-witnesses": 12, "receipt-on-disk": 9, "first-hand": 270, "promise-exists": 31, "standby-confirms": 51,
-		"witnesses-confirm": 270, "fallback-counts": 24, "same-process": 24,
+		"tell-witnesses": 12, "receipt-on-disk": 184, "first-hand": 65, "promise-exists": 31, "standby-confirms": 65,
+		"witnesses-confirm": 198, "fallback-counts": 24, "same-process": 24,
 	})
 }
 
