@@ -17,7 +17,7 @@
 %global policy /usr/share/selinux/packages/haobox.cil
 
 Name: haobox
-Version: 0.2.0
+Version: 0.3.0
 Release: 1%{?dist}
 Summary: High availability on IBM Z in one static binary
 License: Apache-2.0
@@ -168,6 +168,9 @@ semodule -X 200 -i %{policy} ||
 %files sim -f haobox-sim.files
 
 %changelog
+* Sun Jan 03 2027 The haobox project <haobox@users.noreply.github.com> - 0.3.0-1
+- /usr/share/doc/haobox/CHANGELOG.md has what is new.
+
 * Thu Dec 31 2026 The haobox project <haobox@users.noreply.github.com> - 0.2.0-1
 - /usr/share/doc/haobox/CHANGELOG.md has what is new.
 

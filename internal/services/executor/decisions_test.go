@@ -17,8 +17,8 @@ import (
 )
 
 // released is the newest version that a release has: what is decided by it must
-// not change any more. Raise it with each release; it is 0 until release 0.3.0.
-const released = 0
+// not change any more. Raise it with each release.
+const released = 8
 
 // recorded are the scenarios that are recorded: together they have every kind of
 // message and most decisions.
