@@ -19,9 +19,6 @@ import (
 	"github.com/haobox/haobox/platform/testskip"
 )
 
-// noRelease names the run before release 0.3.0, in which this build plays both parts.
-const noRelease = "no compatible release yet, so this build on both nodes"
-
 // TestPreviousReleases: two nodes are updated one after the other. While one has a
 // release of tools/previous-releases and the other one this, requests work on both,
 // also after stops that failed, and both nodes know the same of the services.
@@ -35,15 +32,12 @@ func TestPreviousReleases(t *testing.T) {
 	}
 	releases := strings.Fields(string(out))
 	if len(releases) == 0 {
-		releases = []string{noRelease}
+		t.Fatal("tools/previous-releases names no release")
 	}
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
-			old := ""
-			if release != noRelease {
-				old = buildOld(t, release)
-			}
+			old := buildOld(t, release)
 			for _, first := range []int{0, 1} {
 				t.Run(fmt.Sprintf("n%d first", first+1), func(t *testing.T) {
 					t.Parallel()
@@ -68,17 +62,15 @@ func buildOld(t *testing.T, commit string) string {
 	return filepath.Join(dir, "haobox.old")
 }
 
-// updateOneByOne begins with the program old on both nodes, or with this one if that is "".
+// updateOneByOne begins with the program old on both nodes.
 func updateOneByOne(t *testing.T, old string, first int) {
 	const two = `<service name="web" recovery="restart"><script name="web" file="/web"/></service>` +
 		`<service name="db"><script name="db" file="/db"/></service>`
 	l := newLab(t, 2, `<cman two_node="1" expected_votes="1"/>`, two, "web", "db").local()
 	current := l.nodes[0].start
 	for _, m := range l.nodes {
-		if old != "" {
-			m.start = func(args ...string) *exec.Cmd {
-				return exec.Command(old, append([]string{machine.Name}, args...)...)
-			}
+		m.start = func(args ...string) *exec.Cmd {
+			return exec.Command(old, append([]string{machine.Name}, args...)...)
 		}
 		m.run()
 	}
