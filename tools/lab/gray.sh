@@ -18,9 +18,7 @@ cable() { for n in "${@:2}"; do echo "link set v$n $1"; done | ip -n "$LAB_NAME"
 # pause SECONDS NODE: the hypervisor does not run that guest.
 pause() {
 	"$LAB" freeze "$2"
-	ip -n "$LAB_NAME" link set "v$2" nomaster # The shared kernel would answer ARP for it.
 	sleep "$1"
-	ip -n "$LAB_NAME" link set "v$2" master br0
 	"$LAB" thaw "$2"
 }
 

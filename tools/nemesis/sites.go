@@ -170,9 +170,11 @@ var siteActions = []*action{
 	}},
 	// These hit the survivors after status was asked.
 	{"read-only-disk", "", 0, needsSites | needsScripts | voids, func(r *round, _ step) {
-		disk := strings.TrimSpace(r.lab.read("dev/data"))
-		r.lab.host("blockdev", "--setro", disk)
-		r.mend = append(r.mend, func() { r.lab.host("blockdev", "--setrw", disk) })
+		for _, n := range r.shape.nodes() {
+			disk := strings.TrimSpace(r.lab.read(n + "/dev/data"))
+			r.lab.host("blockdev", "--setro", disk)
+			r.mend = append(r.mend, func() { r.lab.host("blockdev", "--setrw", disk) })
+		}
 	}},
 	{"no-promotion", "", 0, needsSites | needsDatabase | needsPerson | voids, func(r *round, _ step) {
 		r.blockPromotion()

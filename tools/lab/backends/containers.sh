@@ -1,8 +1,8 @@
 # shellcheck shell=bash
 #
 # The back end "containers": each of the machines n1 to n9 is a systemd-nspawn container on an overlay, with a network
-# and control groups of its own. They boot in seconds, and share this computer's kernel, which answers pings for a
-# frozen one. After "systemctl reboot" in a machine, the watcher boots it again; for z/VM it stays logged on.
+# and control groups of its own. They boot in seconds, and share this computer's kernel; docs/faults.md lists what
+# follows from that. After "systemctl reboot" in a machine, the watcher boots it again; for z/VM it stays logged on.
 #
 #   lab build CHECKOUT [COMMIT]  without COMMIT, that build is also the default for LAB_BUILD
 #   lab install NODE BUILD       put the files of a build over the old ones, as a package manager does
@@ -87,13 +87,29 @@ state() {
 
 is_frozen() { grep -qs FROZEN "$groups/$1/freezer.state" || grep -qs 'frozen 1' "$groups/$1/cgroup.events"; }
 
-set_frozen() {
+freeze_processes() {
 	if [ -e "$groups/$1/freezer.state" ]; then
 		if [ "$2" = 1 ]; then echo FROZEN; else echo THAWED; fi >"$groups/$1/freezer.state"
 	elif [ -e "$groups/$1/cgroup.freeze" ]; then
 		echo "$2" >"$groups/$1/cgroup.freeze"
 	fi
 	[ "$2" = 0 ] || until_ms 10000 is_frozen "$1" || die "$1 cannot be frozen"
+}
+
+# set_frozen NODE 1|0: the machine's network is silent only while no process runs, so none of them can notice that.
+set_frozen() {
+	if [ "$2" = 1 ]; then
+		freeze_processes "$1" 1 && load_rules "$1" frozen
+	else
+		load_rules "$1" thawed && freeze_processes "$1" 0
+	fi
+}
+
+# load_rules NODE frozen|thawed: a machine may be off, or may just be losing its power.
+load_rules() {
+	local network=/run/netns/$LAB_NAME-$1 complaint
+	complaint=$(nsenter --net="$network" nft -f "$here/backends/$2.nft" 2>&1) || [ ! -e "$network" ] ||
+		die "cannot load $2.nft in $1: $complaint"
 }
 
 # ---- the network -----------------------------------------------------------
@@ -146,6 +162,29 @@ fill() {
 }
 
 free() { rm -f "$LAB_DIR/$1/disks$2"/ballast{,.rest}; }
+
+# ---- the shared disk -----------------------------------------------------------
+
+# attach_data NODE gives a machine a device of its own for the shared disk, as a SAN does. With one device for all, the
+# kernel would tell each machine whether another has mounted the disk, and the agent fs would refuse a second mount.
+attach_data() {
+	local own=$LAB_DIR/$1/dev/data
+	[ ! -e "$own" ] || return 0
+	mkdir -p "${own%/*}"
+	attach "$(losetup -n -O BACK-FILE "$(cat "$LAB_DIR/dev/data")")" "$own"
+}
+
+# attach IMAGE RECORD makes a loop device, and writes its name into the file RECORD.
+attach() {
+	losetup --show -f "$1" >"$2" || die "no loop device for $1"
+	blockdev --setrw "$(cat "$2")" # The flag outlives a lab that was interrupted.
+}
+
+# has_released_data NODE: the kernel has unmounted the disk for a machine that has ended, and writes to it no more.
+has_released_data() {
+	[ ! -e "$LAB_DIR/$1/dev/data" ] ||
+		perl -MFcntl -e 'exit(!sysopen(my $disk, $ARGV[0], O_RDONLY | O_EXCL) && $!{EBUSY})' "$(cat "$LAB_DIR/$1/dev/data")"
+}
 
 # ---- watchdogs, and paths to the quorum disk -----------------------------------
 
@@ -209,6 +248,7 @@ boot() {
 	reap "$1" || die "$1: processes of its last boot are left"
 	unplug "$1"
 	plug_in "$1" $((10 + ${1#n})) || die "$1 has no network"
+	attach_data "$1"
 	mkdir -p "$dir/upper/etc" "$dir/work" "$dir/merged"
 	awk -v n="$1" '$2 == n {print $NF}' "$LAB_DIR/hosts" >"$dir/upper/etc/hostname"
 	cp "$LAB_DIR/hosts" "$dir/upper/etc/hosts"
@@ -271,7 +311,7 @@ wait_for() {
 reap() {
 	local pid tree disk
 	for pid in $(processes "$1"); do kill -KILL "$pid" 2>/dev/null; done
-	set_frozen "$1" 0 # a frozen process takes its SIGKILL only then
+	freeze_processes "$1" 0 # a frozen process takes its SIGKILL only then
 	for disk in $(own_disks); do fsfreeze -u "$LAB_DIR/$1/disks$disk" 2>/dev/null; done # so does one that writes there
 	until_ms 20000 is_empty "$1" || return 1
 	for tree in "${trees[@]}"; do
@@ -288,6 +328,7 @@ crash() {
 	ip -n "$LAB_NAME" link del "v$1" 2>/dev/null
 	if pid=$(leader "$1"); then kill -KILL "$pid" 2>/dev/null; fi
 	reap "$1" || die "$1: processes are left"
+	until_ms 20000 has_released_data "$1" || note "$1 has left the shared disk mounted"
 	ip netns del "$LAB_NAME-$1" 2>/dev/null # its addresses would answer as long as it exists
 	rm -f "$LAB_DIR/$1"/{leader.pid,nspawn.pid,failed}
 	note "$1 has no power"
@@ -422,11 +463,10 @@ build() {
 
 # ---- the whole lab -----------------------------------------------------------
 
-# disk NAME MEGABYTES: a loop device that all machines see as /dev/NAME.
+# disk NAME MEGABYTES: a disk that all machines see as /dev/NAME.
 disk() {
 	truncate -s "$2M" "$LAB_DIR/$1.img"
-	losetup --show -f "$LAB_DIR/$1.img" >"$LAB_DIR/dev/$1" || die "no loop device for $1"
-	blockdev --setrw "$(cat "$LAB_DIR/dev/$1")" # The flag outlives a lab that was interrupted.
+	attach "$LAB_DIR/$1.img" "$LAB_DIR/dev/$1"
 }
 
 up() {
