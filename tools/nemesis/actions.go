@@ -33,6 +33,10 @@ const (
 	gray
 	// severs: while it lasts, the others may take the node for failed.
 	severs
+	// needsFencing: its node fails, but keeps its power. No service may leave it before it is fenced.
+	needsFencing
+	// delaysFencing: until the repair, z/VM switches a node off late, or not at all.
+	delaysFencing
 	needsDisk
 	needsDatabase
 	needsThree
@@ -130,7 +134,7 @@ var machineActions = []*action{
 			}
 		})
 	}},
-	{"panic", "N", 3, stalls | fatal, func(r *round, s step) {
+	{"panic", "N", 3, stalls | fatal | needsFencing, func(r *round, s step) {
 		r.hang(s.node())
 		r.panicked[s.node()] = true
 		r.zvm("panic", guest(s.node()))
@@ -141,7 +145,7 @@ var machineActions = []*action{
 		}
 		r.zvm("panic", guest(s.node()))
 	}},
-	{"hang", "N", 1, stalls, func(r *round, s step) {
+	{"hang", "N", 3, stalls | needsFencing, func(r *round, s step) {
 		if r.hang(s.node()); r.shape.count == 2 { // if it wakes up in time, it may win the fence race
 			r.doom(r.shape.nodes()...)
 		}
@@ -153,12 +157,13 @@ var machineActions = []*action{
 			r.lab.do("thaw", s.node())
 		}
 	}},
-	{"cable", "N", 1, stalls, func(r *round, s step) {
+	{"cable", "N", 2, stalls | needsFencing, func(r *round, s step) {
 		if r.doom(s.node()); r.shape.count == 2 {
 			r.doom(r.shape.nodes()...)
 		}
 		r.cut("cut", s.node())
 	}},
+	{"isolate", "N", 2, stalls | hidden | needsFencing, isolate},
 	{"link", "NP", 1, stalls | hidden, func(r *round, s step) { r.disturb("cut", s.node(), s.arg(aPeer)) }},
 	{"lossy", "N", 1, stalls | hidden, func(r *round, s step) { r.disturb("loss", s.node(), "10") }},
 	{"reset", "N", 1, stalls, func(r *round, s step) {
@@ -178,9 +183,12 @@ var machineActions = []*action{
 		r.doom(s.node())
 		r.start(s.arg(aPeer), "fence_node "+s.node())
 	}},
-	{"smapi-away", "", 1, hidden, func(r *round, _ step) { r.zvm("member", "ZVM1", "noservice") }},
-	{"smapi-slow", "", 1, harmless, func(r *round, _ step) { r.lab.write("slow-logoff", "5") }},
-	{"refused", "", 2, 0, func(r *round, _ step) {
+	{"smapi-away", "", 1, hidden | delaysFencing, func(r *round, _ step) { r.zvm("member", "ZVM1", "noservice") }},
+	{"smapi-ignores", "", 1, hidden | harmless | delaysFencing, func(r *round, _ step) {
+		r.zvm("fault", "function=Image_Deactivate,do=not-executed")
+	}},
+	{"smapi-slow", "", 1, harmless | delaysFencing, func(r *round, _ step) { r.lab.write("slow-logoff", "5") }},
+	{"refused", "", 2, delaysFencing, func(r *round, _ step) {
 		r.zvm("fault", "do=auth")
 		r.busy.Go(func() { // or nobody would log in for half a minute
 			if out, _ := r.lab.exec(r.console(), commandLimit,
@@ -196,7 +204,7 @@ var machineActions = []*action{
 const loginAgain = "fence_check -f -r"
 
 var daemonActions = []*action{
-	{"kill-corosync", "N", 1, stalls, func(r *round, s step) {
+	{"kill-corosync", "N", 1, stalls | needsFencing, func(r *round, s step) {
 		r.doom(s.node())
 		r.signal(s.node(), "KILL", "corosync")
 	}},
@@ -271,7 +279,15 @@ var serviceActions = []*action{
 	{"bad-start", "ST", 1, hidden, func(r *round, s step) {
 		r.misbehave(s, ".start."+s.arg(aTarget), "exit 1", " -m "+s.arg(aTarget))
 	}},
-	{"bad-stop", "S", 3, hidden | lasts, func(r *round, s step) {
+	{"bad-stop", "S", 3, hidden | lasts, failingStop(func(r *round, s step) {
+		r.misbehave(s, ".stop."+r.owner(s), "exit 1", "")
+	})},
+	{"bad-unmount", "V", 2, hidden | lasts, failingStop(holdFileSystem)},
+}
+
+// failingStop makes an action of a fault after which the owner cannot stop the step's service.
+func failingStop(inject func(*round, step)) func(*round, step) {
+	return func(r *round, s step) {
 		owner := r.owner(s)
 		if owner == r.keep {
 			return
@@ -281,8 +297,20 @@ var serviceActions = []*action{
 			r.doom(owner)
 		}
 		r.mayFail[s.service()] = true
-		r.misbehave(s, ".stop."+owner, "exit 1", "")
-	}},
+		inject(r, s)
+	}
+}
+
+// unmountTime is a little longer than the agent fs tries to unmount a busy file system.
+const unmountTime = 12 * time.Second
+
+// holdFileSystem has systemd open a FIFO on the shared disk, and moves the service. force_unmount spares process 1.
+func holdFileSystem(r *round, s step) {
+	owner := r.owner(s)
+	r.on(owner, "systemd-run --unit=holder --socket-property=ListenFIFO=/srv/data/holder true")
+	r.mend = append(r.mend, func() { r.on(owner, "systemctl stop holder.socket") })
+	r.operator("clusvcadm -r " + s.service())
+	r.sleep(unmountTime)
 }
 
 // misbehave gives an order to the script of a service (tools/lab/server), and moves the service.
@@ -305,6 +333,7 @@ func (r *round) logoff(node string) {
 	r.doom(node)
 	// z/VM takes its time. Until then the cluster looks well, and must not be judged.
 	if r.zvm("logoff", guest(node)) == nil {
+		r.ownLogoffs++
 		r.busy.Go(func() { r.zvm("wait", guest(node), "OFF") })
 	}
 }

@@ -195,7 +195,8 @@ func (r *round) playDatabase() error {
 		r.repair()
 		err = cmp.Or(r.broken, r.recover())
 	}
-	return cmp.Or(blameless(r.lab.read("watch.log")[watch:], r.lab.read("power.log")[power:], r.doomed, nil),
+	logoffs := r.lab.read("power.log")[power:]
+	return cmp.Or(blameless(r.lab.read("watch.log")[watch:], logoffs, r.doomed, nil), r.oneWinner(logoffs),
 		err, r.checkRows(began))
 }
 

@@ -53,10 +53,7 @@ var grayActions = []*action{
 	})},
 	{"loss", "NL", 1, grayFault | severs, lasting(filter("loss", lostFrames))},
 	{"small-mtu", "NL", 1, grayFault | severs, lasting(filter("mtu", largestFrame))},
-	{"suspend", "NL", 2, grayFault | severs, lasting(func(r *round, s step) func() {
-		r.setFrozen(s.node(), true)
-		return func() { r.setFrozen(s.node(), false) }
-	})},
+	{"suspend", "NL", 2, grayFault | severs, lasting(suspend)},
 	{"throttle", "NL", 1, grayFault | severs, lasting(throttle)},
 	{"little-memory", "NL", 1, grayFault | severs | optional, lasting(limitMemory)},
 	{"slow-disk", "NL", 1, grayFault, lasting(func(r *round, s step) func() {
@@ -113,10 +110,26 @@ func filter(command, value string) func(*round, step) func() {
 	}
 }
 
-// setFrozen is "lab freeze" without its marks, and fast. A node that hangs for another action stays so.
+// suspend is "lab freeze" and "lab thaw" without their marks, and fast.
+func suspend(r *round, s step) func() {
+	r.setFrozen(s.node(), true)
+	r.lab.loadRules(s.node(), "frozen.nft")
+	return func() {
+		if !r.hasFailed(s.node()) {
+			r.lab.loadRules(s.node(), "thawed.nft")
+		}
+		r.setFrozen(s.node(), false)
+	}
+}
+
+// hasFailed reports whether another action has made a node hang, or has cut it off.
+func (r *round) hasFailed(node string) bool { return r.lab.read(node+"/failed") != "" }
+
+// setFrozen freezes or thaws the processes of a node, while its kernel still answers. A node that has failed
+// stays frozen.
 func (r *round) setFrozen(node string, frozen bool) {
 	value := "0"
-	if frozen || r.lab.read(node+"/failed") != "" {
+	if frozen || r.hasFailed(node) {
 		value = "1"
 	}
 	_ = os.WriteFile(r.lab.group(node)+"/cgroup.freeze", []byte(value), 0) // It may be off.

@@ -55,10 +55,7 @@ type identityState struct {
 
 // identityRound draws a fault, and in every other round a change before it.
 func (p planner) identityRound(random *rand.Rand) plan {
-	steps := []step{
-		p.step(identityChanges[random.IntN(len(identityChanges))], random),
-		p.step(p.bag[random.IntN(len(p.bag))], random),
-	}
+	steps := []step{p.draw(identityChanges, random), p.draw(p.bag, random)}
 	return plan{shape: p.shape, steps: steps[random.IntN(2):]}
 }
 
@@ -78,8 +75,8 @@ func (r *round) must(node, line string) error {
 	return nil
 }
 
-// forIdentity makes the file independent of the members, and adds s0. That service has no address and no disk, whose
-// agents would notice that it is running elsewhere.
+// forIdentity makes the file independent of the members, and adds s0. That service has no address, whose agent would
+// notice that it is running elsewhere.
 func (c conf) forIdentity() conf {
 	return c.replace(`(?s) *<failoverdomains>.*</failoverdomains>\n| domain="d\d"`, "").
 		replace(`  </rm>`, `    <service name="s0"><script name="s0" file="/lab/svc/s0"/></service>`+"\n$0")

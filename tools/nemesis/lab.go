@@ -134,6 +134,11 @@ func (l *lab) isStarting(node string) bool {
 	return err != nil || jobs != ""
 }
 
+// loadRules loads frozen.nft or thawed.nft of the back end into the network of a machine.
+func (l *lab) loadRules(node, file string) {
+	l.host("nsenter", "--net=/run/netns/"+l.name+"-"+node, "nft", "-f", filepath.Dir(l.script)+"/backends/"+file)
+}
+
 // separate drops the frames between two sets of machines that match an expression of nft, until "lab heal".
 func (l *lab) separate(some, others []string, match string) {
 	l.filter(dropped(some, others, match), dropped(others, some, match))
@@ -228,9 +233,9 @@ func (l *lab) clients() map[string]string { return readClients(l.read("client.lo
 // up boots a cluster that has a secret key, and gives its configuration. The clients also ask for the service of
 // add-service.
 func (l *lab) up(cluster shape, identity bool) (conf, error) {
-	env := []string{"QDISK=", "TOKEN=" + cmp.Or(os.Getenv("TOKEN"), "4000")}
-	if cluster.qdisk { // qdiskd refuses a shorter token
-		env = []string{"QDISK=1", "TOKEN=" + cmp.Or(os.Getenv("TOKEN"), "10000")}
+	env := []string{fmt.Sprint("TOKEN=", cluster.token()), "QDISK="}
+	if cluster.qdisk {
+		env[1] = "QDISK=1"
 	}
 	count, services := fmt.Sprint(cluster.count), fmt.Sprint("SERVICES=", len(cluster.services()))
 	asked := []string{fmt.Sprint("SERVICES=", cluster.count+1), "LAB_HTTP=1",

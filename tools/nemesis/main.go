@@ -340,6 +340,9 @@ func (c *campaign) play(r *round, name string) bool {
 	if r.lost != "" {
 		result += ", " + r.lost + " was lost"
 	}
+	if r.lostAfterwards != "" {
+		result += ", " + r.lostAfterwards + " was lost afterwards"
+	}
 	for _, p := range r.promises {
 		result += ", " + p.String()
 	}

@@ -62,16 +62,15 @@ var otherFaults = []string{"logoff", "reset", "pause", "cable", "kill-fenced", "
 
 // operationRound draws two operations and a fault. The fault hits the first caller more often than the other nodes.
 func (p planner) operationRound(random *rand.Rand) plan {
-	draw := func(bag []*action) step { return p.step(bag[random.IntN(len(bag))], random) }
-	first, second := draw(p.operations), draw(p.operations)
+	first, second := p.draw(p.operations, random), p.draw(p.operations, random)
 	for second.arg(aCaller) == first.arg(aCaller) {
-		second = draw(p.operations)
+		second = p.draw(p.operations, random)
 	}
 	faults := slices.Clone(callFaults)
 	for _, name := range otherFaults {
 		faults = append(faults, find(name))
 	}
-	fault := draw(faults)
+	fault := p.draw(faults, random)
 	if random.IntN(2) == 0 {
 		fault.args[0] = first.arg(aCaller)
 	}

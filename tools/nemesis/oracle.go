@@ -30,8 +30,8 @@ type oracleState struct {
 	injectedAt time.Time
 	// unseen: the command that was to show a fault to the cluster has not got that far.
 	unseen atomic.Bool
-	// lost is the node that the action "lose" has crashed.
-	lost string
+	// lost is the node that the action "lose" has crashed, and lostAfterwards the one of loseAfterwards.
+	lost, lostAfterwards string
 	// promises has one for each loss that status was asked about.
 	promises []*promise
 	// lie is set when haobox status has concealed an outage for too long.
@@ -105,6 +105,33 @@ func (r *round) lose(s step) error {
 	r.hold(r.ask([]string{console}, whatif.NodeLoss, r.lost), whatif.NodeLoss, []string{r.lost}).gradual = true
 	r.takeOut(r.lost, s.arg(aCrash))
 	return r.awaitOutcome()
+}
+
+// testedPromise reports whether the round has judged a loss that the cluster was said to survive.
+func (r *round) testedPromise() bool {
+	return slices.ContainsFunc(r.promises, func(p *promise) bool { return p.verdict == kept || p.verdict == broken })
+}
+
+// owesPromise reports whether the round has yet to test a promise. A story of sites chooses its own losses, and no
+// machine fails in a round of identity.
+func (r *round) owesPromise() bool {
+	return r.oracle && !r.identity && !r.shape.hasSites() && !r.testedPromise()
+}
+
+// loseAfterwards takes a cluster that has recovered at its word: it loses a node, which the round's line chooses. That
+// is a round of its own, so the earlier faults excuse nothing in it.
+func (r *round) loseAfterwards() error {
+	sum, ways := r.checksum(), fixedChoices[aCrash]
+	rank, how := 1+sum%r.shape.count, ways[sum/r.shape.count%len(ways)]
+	loss := step{action: find("lose"), args: []string{fmt.Sprint(rank), how}}
+	last := r.newRound(plan{shape: r.shape, steps: []step{loss}})
+	err := last.playSteps()
+	r.promises, r.notes = append(r.promises, last.promises...), append(r.notes, last.notes...)
+	r.lostAfterwards, r.newRows = last.lost, r.newRows+last.newRows
+	if err != nil {
+		return fmt.Errorf("after the recovery, in %q, %w", last.plan, err)
+	}
+	return nil
 }
 
 // takeOut ends a node, which stays off until the repair.

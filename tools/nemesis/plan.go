@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -60,6 +62,17 @@ func (s shape) String() string {
 	return text
 }
 
+// token returns the token timeout in milliseconds: that of the variable TOKEN, or else a short one.
+func (s shape) token() int {
+	if given, err := strconv.Atoi(os.Getenv("TOKEN")); err == nil {
+		return given
+	}
+	if s.qdisk {
+		return 10000 // qdiskd refuses a shorter one.
+	}
+	return 4000
+}
+
 func (s shape) nodes() []string { return names("n", s.count) }
 
 func (s shape) services() []string {
@@ -95,7 +108,7 @@ func (s step) arg(kind byte) string {
 }
 
 func (s step) node() string    { return s.arg(aNode) }
-func (s step) service() string { return s.arg(aService) }
+func (s step) service() string { return cmp.Or(s.arg(aService), s.arg(aDiskService)) }
 
 // A plan is a round. Its line has all that is needed to play it again: "3 on n1,n1,n3: logoff n1 +0.7 move s2 n3 +4".
 type plan struct {
@@ -198,6 +211,8 @@ const (
 	aPart      = 'I' // one of parts
 	aCut       = 'U' // one of cuts
 	aPathState = 'Z' // one of pathStates
+
+	aDiskService = 'V' // a service with a file system
 )
 
 // fixedChoices has the arguments that are the same in every cluster.
@@ -210,6 +225,8 @@ var fixedChoices = map[byte][]string{
 	aPlace:   {"other-guest", "other-zvm"},
 	aBarrier: slices.Sorted(maps.Keys(barriers)),
 	aCrash:   {"logoff", "hang"},
+
+	aDiskService: {"s1"},
 }
 
 func choices(kind byte, cluster shape) []string {
@@ -244,9 +261,17 @@ type planner struct {
 	oracle  bool
 }
 
-// How often a round has a second action, how often the oracle is asked where that is fair, and how often the advice
-// is followed in the other rounds that stall the ring, in percent.
-const secondAction, askOracle, heedAdvice = 65, 40, 30
+// These say how often something is drawn, in percent.
+const (
+	// secondAction is for all rounds.
+	secondAction = 65
+	// lastForFencing is for the rounds in which a node fails and keeps its power.
+	lastForFencing = 60
+	// askOracle is for the rounds in which that is fair.
+	askOracle = 60
+	// heedAdvice is for the other rounds that stall the ring.
+	heedAdvice = 30
+)
 
 // operationEvery says that every fifth round is one of operations.
 const operationEvery = 5
@@ -263,7 +288,8 @@ func newPlanner(cluster shape, o options) (planner, error) {
 		chosen := slices.Contains(o.only, a.name) || slices.Contains(o.with, a.name) ||
 			o.only == nil && !a.is(optional)
 		// Of two nodes, a link has the one that is kept at one end. And it may lose any fence race.
-		hitsAll := a.name == "link" && cluster.count == 2 || a.is(severs|calls) || a.name == "no-dns"
+		hitsAll := a.name == "link" && cluster.count == 2 || a.is(severs|calls) || a.name == "no-dns" ||
+			a.name == "isolate"
 		if !chosen || !a.suits(cluster) || o.keep != "" && hitsAll {
 			continue
 		}
@@ -295,17 +321,22 @@ func (p planner) plan(seed, number int) plan {
 	if p.bag[0].is(identity) {
 		return p.identityRound(random)
 	}
-	draw := func() step { return p.step(p.bag[random.IntN(len(p.bag))], random) }
-	steps := []step{draw()}
-	if second := draw(); random.IntN(100) < secondAction && !senseless(steps[0], second) &&
+	if round, ok := p.fencingRound(random); ok && number%fencingEvery == 0 {
+		return round
+	}
+	steps := []step{p.draw(p.bag, random)}
+	if second := p.draw(p.bag, random); random.IntN(100) < secondAction && !senseless(steps[0], second) &&
 		!senseless(second, steps[0]) {
-		steps[0].pause = time.Duration(random.IntN(20)) * 100 * time.Millisecond
+		steps[0].pause = shortPause(random)
 		steps = append(steps, second)
 	}
 	steps[len(steps)-1].pause = time.Duration(random.IntN(9)) * time.Second
 	round := plan{shape: p.shape, steps: steps}
 	if p.shape.database { // the faults are to follow each other quickly
 		steps[len(steps)-1].pause /= 2
+	}
+	if round.has(needsFencing) && random.IntN(100) < lastForFencing {
+		steps[len(steps)-1].pause = p.fencingPause(random)
 	}
 	fair := p.oracle && !round.has(hidden|needsDatabase)
 	if lose := p.step(find("lose"), random); random.IntN(100) < askOracle && fair {
@@ -317,6 +348,16 @@ func (p planner) plan(seed, number int) plan {
 		round.steps = append(round.steps, step{action: find("advice")})
 	}
 	return round
+}
+
+// shortPause draws the time between the two actions of a round.
+func shortPause(random *rand.Rand) time.Duration {
+	return time.Duration(random.IntN(20)) * 100 * time.Millisecond
+}
+
+// draw takes an action from a bag, and gives it arguments.
+func (p planner) draw(bag []*action, random *rand.Rand) step {
+	return p.step(bag[random.IntN(len(bag))], random)
 }
 
 func (p planner) step(a *action, random *rand.Rand) step {
@@ -337,7 +378,7 @@ func (p planner) step(a *action, random *rand.Rand) step {
 func senseless(a, b step) bool {
 	if change := a.arg(aChange); change == "member" || change == "address" {
 		// it is right to remove a node that has gone, and it does not come back
-		return b.node() != "" || b.name == "bad-stop"
+		return b.node() != "" || b.name == "bad-stop" || b.name == "bad-unmount"
 	}
 	if a.is(hidesData) && (b.arg(anOutage) != "" || b.arg(aStarter) != "") {
 		return true // together they can remove every trace of a commit

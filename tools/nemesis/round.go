@@ -72,6 +72,8 @@ type round struct {
 	away             []string
 	stalled          []step
 	mustHeal, typo   bool
+	// ownLogoffs counts the logoffs that the nemesis has ordered, and fencings those that the cluster has.
+	ownLogoffs, fencings int
 	// edited says that an operation may have changed cluster.conf.
 	edited bool
 	// undoAgain is typed once more when all operations have ended, because one may outlive its command.
@@ -164,15 +166,29 @@ func (r *round) twice(condition func() error) error {
 
 // play gives the reason of a stop, or nil.
 func (r *round) play() error {
-	if r.shape.hasSites() {
+	power := len(r.lab.read("power.log"))
+	err := r.playSteps()
+	r.fencings = max(strings.Count(r.lab.read("power.log")[power:], " logoff")-r.ownLogoffs, 0)
+	if err == nil && r.owesPromise() {
+		return r.loseAfterwards()
+	}
+	return err
+}
+
+func (r *round) playSteps() error {
+	switch {
+	case r.shape.hasSites():
 		return r.playSites()
-	}
-	if r.shape.database {
+	case r.shape.database:
 		return r.playDatabase()
-	}
-	if r.identity {
+	case r.identity:
 		return r.playIdentity()
 	}
+	return r.playApplications()
+}
+
+// playApplications plays a round in a cluster whose services are the lab's web applications.
+func (r *round) playApplications() error {
 	if err := r.arrange(); err != nil {
 		return fmt.Errorf("beforehand %w", err)
 	}
@@ -196,7 +212,7 @@ func (r *round) play() error {
 	}
 	logoffs := r.lab.read("power.log")[power:]
 	for _, n := range r.shape.nodes() {
-		if times := strings.Count(logoffs, guest(n)+" logoff"); times > 1 {
+		if times := logoffsOf(n, logoffs); times > 1 {
 			r.notes = append(r.notes, fmt.Sprintf("%s was logged off %d times", n, times))
 		}
 	}
@@ -205,7 +221,7 @@ func (r *round) play() error {
 		err = cmp.Or(blameless(seen[:r.moved-watch], "", r.doomed,
 			r.bystanders(func(n string) bool { return r.doomed[n] })), err)
 	}
-	return cmp.Or(blameless(seen, logoffs, r.doomed, nil), err, r.honest())
+	return cmp.Or(blameless(seen, logoffs, r.doomed, nil), r.oneWinner(logoffs), err, r.honest())
 }
 
 // arrange puts the services where the plan has them, or notes in the plan where they are.
@@ -262,7 +278,7 @@ func (r *round) injectFaults() error {
 		r.injectedAt = time.Now()
 		r.sleep(s.pause)
 	}
-	return nil
+	return r.awaitEmergencyStop()
 }
 
 // hitsNothing reports whether the node of a step is off, or all nodes are. A disk can be changed even then.

@@ -29,6 +29,9 @@ func (c counts) describe(what string) string {
 type tally struct {
 	rounds, stops int
 	took          time.Duration
+	// fenced counts the rounds whose own steps have made the cluster log a node off, and promised those that have
+	// tested a promise to survive.
+	fenced, promised int
 	// These count by action.
 	actions, missed, faults counts
 	// These count the faults and the acknowledged rows by shape.
@@ -81,6 +84,12 @@ func (t *tally) add(r *round, took time.Duration, stop bool) {
 	if r.promises == nil {
 		t.outcomes[string(noPromise)]++
 	}
+	if r.fencings > 0 {
+		t.fenced++
+	}
+	if r.testedPromise() {
+		t.promised++
+	}
 	if stop {
 		t.stops++
 	}
@@ -90,6 +99,7 @@ func (t tally) String() string {
 	return t.actions.describe("actions") + t.missed.describe("missed") + t.faults.describe("faults") +
 		t.clusters.describe("faults by cluster") + t.rows.describe("acknowledged rows") +
 		t.shapes.describe("rounds by cluster") + t.outcomes.describe("outcomes") +
+		fmt.Sprintf("%d rounds led to a fencing, and %d tested a promise to survive\n", t.fenced, t.promised) +
 		fmt.Sprintf("nemesis: %d rounds, %d stops, %d promises kept, %.0f s a round\n",
 			t.rounds, t.stops, t.outcomes[string(kept)], t.took.Seconds()/float64(max(t.rounds, 1)))
 }

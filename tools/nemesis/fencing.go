@@ -1,0 +1,100 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+)
+
+// In a round of fencing, a node fails but keeps its power, and z/VM may not switch it off when asked. Only such a
+// round shows whether the cluster waits for the fencing, and two random actions almost never make one.
+
+// fencingEvery says that every fourth round is one of fencing, unless it is one of operations.
+const fencingEvery = 4
+
+// A fault that lasts for a fencing goes on for a time between these two after corosync has made a new ring. The longer
+// one gives both sides of a fence race their turn.
+const shortestFencing, longestFencing = 5 * time.Second, 20 * time.Second
+
+// withTrait returns the actions of the bag that have a trait.
+func (p planner) withTrait(t trait) []*action {
+	return slices.DeleteFunc(slices.Clone(p.bag), func(a *action) bool { return !a.is(t) })
+}
+
+// fencingRound draws a fault of z/VM, and then the failure of a node. It returns false if the bag lacks either kind.
+func (p planner) fencingRound(random *rand.Rand) (plan, bool) {
+	obstacles, failures := p.withTrait(delaysFencing), p.withTrait(needsFencing)
+	if len(obstacles) == 0 || len(failures) == 0 {
+		return plan{}, false
+	}
+	obstacle, failure := p.draw(obstacles, random), p.draw(failures, random)
+	obstacle.pause, failure.pause = shortPause(random), p.fencingPause(random)
+	return plan{shape: p.shape, steps: []step{obstacle, failure}}, true
+}
+
+// fencingPause draws a time in which the cluster notices a failed node and tries to fence it.
+func (p planner) fencingPause(random *rand.Rand) time.Duration {
+	extra := time.Duration(random.Int64N(int64(longestFencing - shortestFencing)))
+	return (ringTime(p.shape.token()) + shortestFencing + extra).Round(time.Second)
+}
+
+// onlyFailure returns the step at which a node fails, if all others are faults of z/VM.
+func (p plan) onlyFailure() (step, bool) {
+	others := slices.DeleteFunc(slices.Clone(p.steps), func(s step) bool { return s.is(delaysFencing) })
+	if len(others) != 1 || !others[0].is(needsFencing) {
+		return step{}, false
+	}
+	return others[0], true
+}
+
+// awaitEmergencyStop checks that a failed node which has lost quorum stops its services while the faults last.
+func (r *round) awaitEmergencyStop() error {
+	failure, found := r.onlyFailure()
+	if !found {
+		return nil
+	}
+	node := failure.node()
+	return r.until(r.limit, func() error {
+		if s, err := r.lab.status(node); err != nil || s.Quorate {
+			return nil
+		}
+		for part, holder := range readParts(r.lab.read("watch.log")) {
+			if holder == node {
+				return fmt.Errorf("%s has no quorum, and keeps %s", node, part)
+			}
+		}
+		return nil
+	})
+}
+
+// oneWinner checks z/VM's log of a round: the failure of one node must not get all of them logged off.
+func (p plan) oneWinner(power string) error {
+	_, found := p.onlyFailure()
+	spared := func(node string) bool { return logoffsOf(node, power) == 0 }
+	if !found || slices.ContainsFunc(p.shape.nodes(), spared) {
+		return nil
+	}
+	return errors.New("the fence race had no winner: all nodes were logged off")
+}
+
+// logoffsOf counts the logoffs of a node in z/VM's log.
+func logoffsOf(node, power string) int { return strings.Count(power, guest(node)+" logoff") }
+
+// doomForSplit accepts the loss of a node that is cut off. If it keeps quorum, it may also win against the others:
+// as one of a pair, or as the master of a quorum disk without heuristics.
+func (r *round) doomForSplit(node string) {
+	r.doom(node)
+	if r.shape.count == 2 || r.isDiskMaster(node) {
+		r.doom(r.shape.nodes()...)
+	}
+}
+
+// isolate separates a node from the others. It still reaches z/VM, the disks and the clients.
+func isolate(r *round, s step) {
+	r.doomForSplit(s.node())
+	r.lab.separate([]string{s.node()}, without(r.shape.nodes(), []string{s.node()}), barriers["all"])
+	r.mustHeal = true
+}

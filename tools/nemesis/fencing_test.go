@@ -1,0 +1,66 @@
+package main
+
+import (
+	"testing"
+)
+
+func TestFencing_FaultsOftenLastLongEnough(t *testing.T) {
+	t.Parallel()
+	for _, cluster := range []shape{{count: 2}, {count: 3}, {count: 2, qdisk: true}, {count: 3, database: true}} {
+		plans := drawn(t, cluster, options{oracle: true})
+		lasting, delayed := 0, 0
+		for _, p := range plans {
+			if !p.has(needsFencing) || p.steps[len(p.steps)-1].pause < ringTime(cluster.token())+shortestFencing {
+				continue
+			}
+			lasting++
+			if p.has(delaysFencing) {
+				delayed++
+			}
+		}
+		if lasting < len(plans)/5 || delayed < len(plans)/6 {
+			t.Errorf("%s: a failure lasts for a fencing in only %d of %d rounds, and z/VM delays that in %d",
+				cluster, lasting, len(plans), delayed)
+		}
+	}
+}
+
+func TestFencing_OneWinner(t *testing.T) {
+	t.Parallel()
+	const first, second = "10:00:01.000 N1 logoff\n", "10:00:02.000 N2 logoff\n"
+	for _, c := range []struct{ name, round, power, want string }{
+		{"one side wins", "2: isolate n1 +20", first + "10:00:02.000 N1 logon\n" + first, ""},
+		{"both are shot", "2: isolate n1 +20", first + second, "no winner"},
+		{"both are shot late", "2: smapi-away +1 hang n1 +20", first + second, "no winner"},
+		{"the other has a fault too", "2: isolate n1 +1 logoff n2 +20", first + second, ""},
+		{"a third node is left", "3: isolate n1 +20", first + second, ""},
+	} {
+		wantError(t, c.name, mustParse(t, c.round).oneWinner(c.power), c.want)
+	}
+}
+
+func TestRound_OwesPromise(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name     string
+		options  options
+		cluster  shape
+		verdicts []verdict
+		want     bool
+	}{
+		{name: "no loss", options: options{oracle: true}, want: true},
+		{name: "only a warning", options: options{oracle: true}, verdicts: []verdict{predicted, better}, want: true},
+		{name: "a promise was kept", options: options{oracle: true}, verdicts: []verdict{noPromise, kept}},
+		{name: "without the oracle"},
+		{name: "identity", options: options{oracle: true, identity: true}},
+		{name: "sites", options: options{oracle: true}, cluster: shape{count: 2, inA: 1}},
+	} {
+		r := (&cluster{options: c.options}).newRound(plan{shape: c.cluster})
+		for _, v := range c.verdicts {
+			r.promises = append(r.promises, &promise{verdict: v})
+		}
+		if got := r.owesPromise(); got != c.want {
+			t.Errorf("%s: owesPromise() = %v, want %v", c.name, got, c.want)
+		}
+	}
+}
