@@ -1,5 +1,5 @@
-# haobox: "make help" lists the targets. "make demo" and "make test" need only Go, make
-# and git. No target changes this machine, except "setup", "install" and "uninstall".
+# haobox: "make help" lists the targets. "make demo", "make test" and "make test-integration" need
+# only Go, make and git. No target changes this machine, except "setup", "install" and "uninstall".
 
 MODULE  := github.com/haobox/haobox
 VERSION ?= $(shell tools/version)
@@ -13,10 +13,10 @@ DIST := linux/amd64 linux/s390x linux/ppc64le aix/ppc64
 export GOFLAGS := $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath
 export CGO_ENABLED ?= 0
 
-# A newcomer waits for these two targets, and mostly for the compiler. They leave out debug information and, but for the
-# standard library, inlining. Each compiler has one thread, because many of them run at once. The two targets share
+# A newcomer waits for these targets, and mostly for the compiler. They leave out debug information and, but for the
+# standard library, inlining. Each compiler has one thread, because many of them run at once. The targets share
 # Go's cache with each other (docs/adr/0135).
-demo test: GOFLAGS += '-gcflags=all=-dwarf=false -c=1 -l' '-gcflags=std=-dwarf=false -c=1'
+demo test test-integration: GOFLAGS += '-gcflags=all=-dwarf=false -c=1 -l' '-gcflags=std=-dwarf=false -c=1'
 
 # The compiler needs a tenth less time if it collects its garbage less often. Its output is the same.
 FAST_GC := GOGC=400
@@ -26,7 +26,6 @@ GATE := bin/tools/testgate
 # Packages that are tested at a time, with the race detector and without. Tests with real daemons wait most of their time.
 AT_A_TIME             ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 AT_A_TIME_HOST        ?= $(shell echo $$((4 + $$(getconf _NPROCESSORS_ONLN))))
-AT_A_TIME_PLAIN       ?= $(shell echo $$((6 + $$(getconf _NPROCESSORS_ONLN))))
 # Time limit of one package's tests, for a machine that is four times slower.
 TEST_TIMEOUT          ?= 30m
 TEST_TIMEOUT_EMULATED ?= 40m
@@ -34,30 +33,32 @@ FUZZTIME              ?= 10s
 # make soak: how many stories, and the seed of the first.
 SEEDS                 ?= 1000000
 FIRST                 ?= 1
-# What is tested: make test PACKAGES=./platform/...
+# What is tested: make test PACKAGES=./platform/..., or make test-integration PACKAGES=./internal/console/luci
 PACKAGES              ?= ./...
 # Arguments of tools/lab/bench: make bench BENCH='-n 1 -w haobox,patroni postgres'.
 BENCH                 ?= commands
 # make lab: the cases that CI runs, the longest first; tools/lab/cases has them all.
 LAB                   ?= change-a-running-cluster fencing-is-proven tutorial update-by-node event-panic \
 	change-loses-its-leader relocate-during-failover orderly-shutdown restart-fenced first-start-2s \
-	boot-after-new-configuration restart-during-change
+	boot-after-new-configuration restart-during-change frozen-node-is-silent
 # make lab-postgres: the layouts of tools/lab/postgres.sh. lab-cases has that of Debian.
 LAYOUTS               ?= rhel
 # make lab-suite lab-postgres test-postgres: another Debian. bullseye has PostgreSQL 13, and testing the newest.
 SUITE                 ?=
 # Options of tools/nemesis: make nemesis NEMESIS='-n 2q,5 -m 60'.
 NEMESIS               ?= -n 2,2q,3,4,5 -r 100
+# Arguments of tools/nemesis/prove: make nemesis-planted PLANTED=no-gratuitous-arp. All faults without a name.
+PLANTED               ?=
 # make endurance: how long it runs.
 MINUTES               ?= 120
 # make vmlab: cases of tools/vmlab/cases; all of them without a name.
 VMLAB                 ?=
 
 .NOTPARALLEL:
-.PHONY: help build binary dist packages source release repo aix install uninstall demo setup tools man test mutate fuzz soak soak-roles clean
+.PHONY: help build binary dist packages source release repo aix install uninstall demo setup tools man compile test test-integration mutate fuzz soak soak-roles clean
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## bin/haobox for this machine, and bin/links with a symlink per applet
 	$(BUILD) -o bin/haobox .
@@ -140,16 +141,25 @@ uninstall: build ## remove what install put there, but for configuration
 	rm -f '$(COMPDIR)/haobox' '$(ZSHDIR)/_haobox' '$(FISHDIR)/haobox.fish'
 	rm -rf '$(SHARE)/doc/haobox' '$(SHARE)/ansible/roles/haobox'
 
-demo: build ## run a web service on two nodes through moves, crashes and hangs
+demo: compile build ## run a web service on two nodes through moves, crashes and hangs
 	@bin/haobox demo service --luci $$([ -t 0 ] && echo --keep)
 
-# In a run of all packages, most tests start a reduced binary, and stay cached until that changes (docs/adr/0145).
-REDUCE = $(if $(filter ./...,$(PACKAGES)),$(FAST_GC) go run tools/reduce/main.go bin/built/reduced,true)
+compile:
+	@$(FAST_GC) tools/compile
 
 # "make check" runs go vet, so the tests do not.
-test: ## the plain tests, which need only Go: no root, no packages, no network
-	reduced=$$($(REDUCE)) && HAOBOX_TEST_REDUCED=$$reduced \
-		$(FAST_GC) go test -vet=off -p $(AT_A_TIME_PLAIN) -parallel 8 -timeout $(TEST_TIMEOUT) $(PACKAGES)
+GO_TEST = $(FAST_GC) go test -vet=off -p $(AT_A_TIME_HOST) -parallel 8 -timeout $(TEST_TIMEOUT)
+# This is empty if PACKAGES names only some.
+ALL_PACKAGES = $(filter ./...,$(PACKAGES))
+
+# Go reports the packages in the order given, so the quick ones come first.
+test: $(if $(ALL_PACKAGES),compile) ## for every edit: the tests of "go test ./...", which need no root, packages or network
+	$(GO_TEST) $(if $(ALL_PACKAGES),./platform/... ./internal/...) $(PACKAGES)
+
+test-integration: compile ## before you commit: the tests with real daemons, which need no root, packages or network either
+	@names=$$(tools/select-tests names integration) && list=$$(tools/select-tests packages integration) && \
+		echo "Testing $(if $(ALL_PACKAGES),$$(echo $$list | wc -w) packages,$(PACKAGES)) with real daemons. Each prints a line when it is done." && \
+		$(GO_TEST) -tags integration -run "$$names" $(if $(ALL_PACKAGES),$$list,$(PACKAGES))
 
 setup: ## install the Debian packages of the system tests on this machine; no other target needs it
 	tools/setup --host $(DEBS)
@@ -182,7 +192,7 @@ clean: ## remove bin and dist
 
 # The targets below need root and Debian packages. They run in tools/cleanroom, which has them.
 IN_CLEANROOM := nightly test-system test-long test-tools test-host test-race test-kernel test-guest test-browser test-gfs2 test-ocf \
-	test-postgres check lab lab-cases lab-suite lab-postgres lab-all nemesis endurance oracle vmlab mainframe mainframe-packages bench
+	test-postgres check lab lab-cases lab-suite lab-postgres lab-all nemesis nemesis-planted endurance oracle vmlab mainframe mainframe-packages bench
 .PHONY: $(IN_CLEANROOM)
 
 ifndef HAOBOX_CLEANROOM
@@ -192,11 +202,11 @@ $(IN_CLEANROOM):
 
 else
 
-# "make test" has run the plain tests. They run again only where a data race could break a failover.
+# "make test" and "make test-integration" have run their tests. These run again only where a data race could break a failover.
 test-system: tools ## as root: the tests with real daemons, on this machine's kernel
 	@rm -rf bin/test
 	@tools/stages 'make test-tools' 'make test-host' \
-		'list=$$(tools/select-tests concurrent) && make test-race RACE_TAGS= PACKAGES="$$list"' \
+		'list=$$(tools/select-tests concurrent) && make test-race RACE_TAGS=integration PACKAGES="$$list"' \
 		'$(GATE) report -partial bin/test/*.json'
 
 # The second tier of CI (docs/adr/0137). Here the race detector sees all tests, and the report checks that each test that
@@ -215,7 +225,7 @@ test-long: tools ## as root: what takes too long for CI; run it before you finis
 	go test -count=1 -timeout 0 ./internal/sim/clustersim ./internal/sim/phasim -seeds 400
 	go test -count=1 -timeout 0 -tags system -run TestVendors ./internal/admin/pacemaker/adopt -all
 	$(MAKE) lab-cases lab-postgres
-	$(MAKE) nemesis
+	$(MAKE) nemesis-planted nemesis
 	$(MAKE) oracle
 	tools/vmlab/run
 	$(MAKE) test-kernel KERNEL_TESTS=./... KERNEL_SKIP=
@@ -225,7 +235,7 @@ test-tools: tools ## a stage of test-system: the tests of the programs in tools
 	$(GATE) run -stage tools -out bin/test/tools.json -- go -C tools test -json -count=1 -tags system ./...
 
 test-host: tools ## a stage of test-system: the system tests on this machine's kernel
-	@names=$$(tools/select-tests names) && list=$$(tools/select-tests system) && \
+	@names=$$(tools/select-tests names system) && list=$$(tools/select-tests packages system) && \
 		$(GATE) run -stage host -out bin/test/host.json -- go test -json -count=1 -tags system -vet=off \
 		-p $(AT_A_TIME_HOST) -timeout $(TEST_TIMEOUT) -run "$$names" $$list
 
@@ -236,11 +246,11 @@ test-host: tools ## a stage of test-system: the system tests on this machine's k
 RACE_SKIP := ^TestHostileNode_Memory$$
 # A simulation is one goroutine, so the detector only makes it slow. "make test" runs these,
 # and the scripts of "haobox config simulate" cover the code that runs several at once.
-SIMULATIONS := ./internal/sim $(addprefix ./internal/sim/,clustersim phasim)
-# RACE_TAGS= leaves out the system tests.
+SIMULATIONS := ./internal/sim $(addprefix ./internal/sim/,clustersim disksim phasim)
+# RACE_TAGS=integration leaves out the system tests.
 RACE_TAGS ?= system
 RACE_PACKAGES = $(filter-out $(SIMULATIONS),$(patsubst $(MODULE)/%,./%,$(patsubst $(MODULE),./,$(shell go list -tags=$(RACE_TAGS) $(PACKAGES)))))
-test-race: tools ## a stage of test-system and nightly: plain and system tests with the race detector
+test-race: tools ## a stage of test-system and nightly: all kinds of tests with the race detector
 	@mkdir -p bin/test && rm -f bin/test/race-report.*
 	@CGO_ENABLED=1 GORACE='atexit_sleep_ms=10 log_path=$(CURDIR)/bin/test/race-report' \
 		$(GATE) run -stage race -out bin/test/race.json -- \
@@ -257,7 +267,7 @@ KERNEL_PACKAGES := busybox-static,lvm2,nfs-kernel-server,mount,iproute2,util-lin
 # With all tests the guest needs 20 minutes, so test-long runs those.
 KERNEL_TESTS ?= ./ ./platform/... ./applets/mkqdisk ./internal/quorumdisk/qdiskd/machine \
 	$(addprefix ./internal/,services/agents/... services/catalog services/executor quorumdisk hypervisor/zvm/smapi cluster/codec)
-KERNEL_SKIP  ?= ^TestScripts$$|^TestFS_
+KERNEL_SKIP  ?= ^Test(Integration)?Scripts$$|^TestFS_
 test-kernel: tools ## a stage of nightly: tests as s390x on Debian's s390x kernel, under emulation
 	GOFLAGS='$(GOFLAGS) -tags=system' $(GATE) run -stage kernel -out bin/test/kernel.json -- \
 		bin/tools/vm test -arch s390x -short -packages $(KERNEL_PACKAGES) -modules $(KERNEL_MODULES) \
@@ -314,6 +324,9 @@ lab-all: tools ## as root: all cases of docs/faults.md three times, and all pair
 
 nemesis: tools ## as root: random faults on booted clusters, round after round; NEMESIS has its options
 	bin/tools/nemesis $(NEMESIS)
+
+nemesis-planted: tools ## as root: shows that the nemesis stops on each fault of tools/nemesis/planted
+	tools/nemesis/prove $(PLANTED)
 
 # Nothing here restarts a daemon of n1, or can cost it its power.
 ENDURANCE_ACTIONS := logoff,panic,crash,move,disable,rerun,freeze,standby,restart,configure,add-service,remove-service,change-service,fence-values

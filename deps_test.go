@@ -614,3 +614,29 @@ func TestDeps_Licences(t *testing.T) {
 	}
 	goldentest.Compare(t, "packaging/copyright", out)
 }
+
+// The packages of the KSYS applets reach nothing that is only for Linux. "make check" builds them for AIX.
+func TestKsysBuildsForAIX(t *testing.T) {
+	t.Parallel()
+	testskip.IfForeign(t, "needs the go command")
+	packages := []string{"./platform/statedir", "./internal/ksys/...", "./internal/sim/phasim",
+		"./applets/ksystools", "./applets/phasim"}
+	for _, target := range []string{"aix/ppc64", "linux/ppc64le", "linux/amd64"} {
+		goos, arch, _ := strings.Cut(target, "/")
+		env := append(os.Environ(), "GOOS="+goos, "GOARCH="+arch, "CGO_ENABLED=0")
+		list := exec.Command("go", append([]string{"list", "-deps"}, packages...)...)
+		list.Env = env
+		out, err := list.Output()
+		if err != nil {
+			t.Fatalf("%s: %v", target, err)
+		}
+		for _, p := range strings.Fields(string(out)) {
+			for _, bad := range []string{"netlink", "godbus", "go-systemd", "vsock", "mdlayher", "iucv", "corosync",
+				"systemd", "watchdog"} {
+				if strings.Contains(p, bad) {
+					t.Errorf("%s: the KSYS applets reach %s", target, p)
+				}
+			}
+		}
+	}
+}

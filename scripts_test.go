@@ -22,9 +22,14 @@ func names() []string {
 	return slices.DeleteFunc(out, func(name string) bool { return name == "ping" })
 }
 
-// TestScripts runs testdata/*.txtar: the applets as commands. In "make test", most of them run in
-// applets/internal/commandtest instead.
+// TestScripts runs testdata/*.txtar: the applets as commands, without daemons.
 func TestScripts(t *testing.T) {
 	t.Parallel()
-	cmdtest.FullScripts(t, "testdata", goldentest.Updating())
+	cmdtest.Scripts(t, "testdata", goldentest.Updating())
+}
+
+// TestSymlinks gives the fence agents, the KSYS scripts and the cluster suite one short job each, in the real binary.
+func TestSymlinks(t *testing.T) {
+	t.Parallel()
+	cmdtest.SymlinkScripts(t, "testdata/symlinks", names())
 }

@@ -76,8 +76,10 @@ func TestApplets_Folders(t *testing.T) {
 func TestApplets_Scripts(t *testing.T) {
 	t.Parallel()
 	for _, e := range applets.All() {
-		if scripts, _ := filepath.Glob("testdata/" + e.Name + "_*.txtar"); len(scripts) == 0 {
-			t.Errorf("no script testdata/%s_*.txtar", e.Name)
+		plain, _ := filepath.Glob("testdata/" + e.Name + "_*.txtar")
+		withDaemons, _ := filepath.Glob("testdata/integration/" + e.Name + "_*.txtar")
+		if len(plain)+len(withDaemons) == 0 {
+			t.Errorf("no script %s_*.txtar in testdata or testdata/integration", e.Name)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestSources(t *testing.T) {
 			known[name] = strings.HasPrefix(name, "Test")
 		}
 	})
-	for _, pattern := range []string{"testdata/*.txtar", "testdata/system/*.txtar", "tools/*lab/cases/*"} {
+	for _, pattern := range []string{"testdata/*.txtar", "testdata/*/*.txtar", "tools/*lab/cases/*"} {
 		files, _ := filepath.Glob(pattern)
 		for _, file := range files {
 			known[filepath.Base(file)] = true

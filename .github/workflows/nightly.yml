@@ -55,6 +55,7 @@ jobs:
           - lab-suite SUITE=unstable
           - vmlab
           - nemesis
+          - nemesis-planted
           - endurance
           - lab-postgres
           # PostgreSQL 13 in the layout of RHEL 9, whose default it is, and the newest version.

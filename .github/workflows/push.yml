@@ -20,6 +20,7 @@ jobs:
       matrix:
         command:
           - make demo test
+          - make test-integration
           - tools/check tidy lint workflows
           - tools/check vulnerabilities
     steps:

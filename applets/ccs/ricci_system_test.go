@@ -1,6 +1,6 @@
 //go:build linux && system
 
-package ccs
+package ccs_test
 
 import (
 	"strconv"

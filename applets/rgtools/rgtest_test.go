@@ -168,7 +168,7 @@ func TestOwnAgents(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	binary := cmdtest.BuildReduced(t)
+	binary := cmdtest.Build(t)
 	env.Runner.Programs = map[string]platformtest.Program{"exe": {Do: func(
 		ctx context.Context, cmd platform.Cmd,
 	) (platform.Result, error) {

@@ -1,4 +1,4 @@
-package api
+package api_test
 
 import (
 	"bufio"
@@ -16,18 +16,20 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/api"
 )
 
 // routeFolders says which daemons serve the routes that a folder registers.
-var routeFolders = map[string][]Daemon{
-	"daemon":                     {RGManager, Fenced, Qdiskd, Agents},
-	"services/rgmanager/machine": {RGManager},
-	"fencing/fenced/machine":     {Fenced},
-	"quorumdisk/qdiskd/machine":  {Qdiskd},
+var routeFolders = map[string][]api.Daemon{
+	"daemon":                     {api.RGManager, api.Fenced, api.Qdiskd, api.Agents},
+	"services/rgmanager/machine": {api.RGManager},
+	"fencing/fenced/machine":     {api.Fenced},
+	"quorumdisk/qdiskd/machine":  {api.Qdiskd},
 }
 
 // anyDaemon is the argument of the methods that take a Daemon.
-const anyDaemon Daemon = "any"
+const anyDaemon api.Daemon = "any"
 
 // TestClient_Routes checks that each route of each daemon has a method, and each method a route.
 func TestClient_Routes(t *testing.T) {
@@ -52,7 +54,7 @@ func TestClient_Routes(t *testing.T) {
 }
 
 type route struct {
-	daemon  Daemon
+	daemon  api.Daemon
 	pattern string
 }
 
@@ -76,7 +78,7 @@ func registeredRoutes(t *testing.T, folder string) (patterns []string) {
 // calledRoutes calls each method with zero values, and returns the names of the methods by their routes.
 func calledRoutes(t *testing.T) map[route]string {
 	called := map[route]string{}
-	for method := range reflect.TypeFor[Client]().Methods() {
+	for method := range reflect.TypeFor[api.Client]().Methods() {
 		if slices.Contains([]string{"WithLimit", "Raw", "Disarm"}, method.Name) {
 			continue
 		}
@@ -88,7 +90,7 @@ func calledRoutes(t *testing.T) map[route]string {
 		args := []reflect.Value{reflect.ValueOf(client), reflect.ValueOf(t.Context())}
 		for i := len(args); i < method.Type.NumIn(); i++ {
 			arg := reflect.Zero(method.Type.In(i))
-			if arg.Type() == reflect.TypeFor[Daemon]() {
+			if arg.Type() == reflect.TypeFor[api.Daemon]() {
 				arg = reflect.ValueOf(anyDaemon)
 			}
 			args = append(args, arg)
@@ -103,8 +105,8 @@ func calledRoutes(t *testing.T) map[route]string {
 }
 
 // listening returns a client whose requests go to answer. That returns the body of the response, or "" to hang up.
-func listening(answer func(route) string) Client {
-	return Client{Dial: func(_ context.Context, d Daemon) (net.Conn, error) {
+func listening(answer func(route) string) api.Client {
+	return api.Client{Dial: func(_ context.Context, d api.Daemon) (net.Conn, error) {
 		near, far := net.Pipe()
 		go func() {
 			defer far.Close()
@@ -124,19 +126,20 @@ func listening(answer func(route) string) Client {
 // TestClient_DisarmInAdoption checks that fenced stays disarmed if rgmanager does not end an adoption.
 func TestClient_DisarmInAdoption(t *testing.T) {
 	t.Parallel()
-	for code, want := range map[Result][]Daemon{ResultOK: {RGManager, Fenced}, ResultAgain: {RGManager}} {
-		var got []Daemon
+	for code, want := range map[api.Result][]api.Daemon{api.ResultOK: {api.RGManager, api.Fenced},
+		api.ResultAgain: {api.RGManager}} {
+		var got []api.Daemon
 		_, err := listening(func(r route) string {
 			if r != (route{r.daemon, "POST /v1/disarm"}) {
-				if r.daemon == Fenced && code == ResultAgain {
+				if r.daemon == api.Fenced && code == api.ResultAgain {
 					return "" // Then rgmanager tells of the adoption.
 				}
 				return `{"disarmed_until": "2200-01-01T00:00:00Z"}`
 			}
 			got = append(got, r.daemon)
 			return fmt.Sprintf(`{"code": %d}`, code)
-		}).Disarm(t.Context(), Disarm{})
-		if diff := cmp.Diff(want, got); diff != "" || (err == nil) != (code == ResultOK) {
+		}).Disarm(t.Context(), api.Disarm{})
+		if diff := cmp.Diff(want, got); diff != "" || (err == nil) != (code == api.ResultOK) {
 			t.Errorf("%v: %v (-want +got)\n%s", code, err, diff)
 		}
 	}
@@ -148,16 +151,17 @@ func TestClient_DisarmOrder(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		seconds int
-		silent  Daemon
-		want    []Daemon
+		silent  api.Daemon
+		want    []api.Daemon
 	}{
-		{"disarm", 60, "", []Daemon{RGManager, Fenced}},
-		{"arm", 0, "", []Daemon{Fenced, RGManager}},
-		{"without rgmanager, fenced stays armed", 60, RGManager, []Daemon{RGManager}},
-		{"without fenced, rgmanager is armed again", 60, Fenced, []Daemon{RGManager, Fenced, RGManager}},
-		{"without fenced, rgmanager is still armed", 0, Fenced, []Daemon{Fenced, RGManager}},
+		{"disarm", 60, "", []api.Daemon{api.RGManager, api.Fenced}},
+		{"arm", 0, "", []api.Daemon{api.Fenced, api.RGManager}},
+		{"without rgmanager, fenced stays armed", 60, api.RGManager, []api.Daemon{api.RGManager}},
+		{"without fenced, rgmanager is armed again", 60, api.Fenced,
+			[]api.Daemon{api.RGManager, api.Fenced, api.RGManager}},
+		{"without fenced, rgmanager is still armed", 0, api.Fenced, []api.Daemon{api.Fenced, api.RGManager}},
 	} {
-		var got []Daemon
+		var got []api.Daemon
 		_, err := listening(func(r route) string {
 			if r == (route{r.daemon, "POST /v1/disarm"}) {
 				got = append(got, r.daemon)
@@ -166,7 +170,7 @@ func TestClient_DisarmOrder(t *testing.T) {
 				return ""
 			}
 			return "{}"
-		}).Disarm(t.Context(), Disarm{Seconds: tc.seconds})
+		}).Disarm(t.Context(), api.Disarm{Seconds: tc.seconds})
 		if diff := cmp.Diff(tc.want, got); diff != "" || (err != nil) != (tc.silent != "") {
 			t.Errorf("%s: %v (-want +got)\n%s", tc.name, err, diff)
 		}

@@ -1,14 +1,16 @@
-package api
+package api_test
 
 import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/api"
 )
 
 func TestClosest(t *testing.T) {
 	t.Parallel()
-	s := &Status{Nodes: []Node{{Name: "lnxa"}, {Name: "lnxb"}, {Name: "other"}}}
+	s := &api.Status{Nodes: []api.Node{{Name: "lnxa"}, {Name: "lnxb"}, {Name: "other"}}}
 	for _, tc := range []struct {
 		in   string
 		want []string

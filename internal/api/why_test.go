@@ -1,4 +1,4 @@
-package api
+package api_test
 
 import (
 	"slices"
@@ -7,24 +7,27 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/api"
 )
 
-func decision() Decision {
-	return Decision{Serial: 7, Service: "service:web", Time: time.Unix(1270000000, 0), Cause: "node CNODE1 is off",
+func decision() api.Decision {
+	return api.Decision{Serial: 7, Service: "service:web", Time: time.Unix(1270000000, 0), Cause: "node CNODE1 is off",
 		Why:  "best of the domain d",
-		From: "stopped", To: "starting", Node: "CNODE2", Candidates: []Candidate{
+		From: "stopped", To: "starting", Node: "CNODE2", Candidates: []api.Candidate{
 			{Node: "CNODE1", Verdict: "rgmanager is not running there"},
 			{Node: "CNODE2", Score: 3, Running: 2, Verdict: "chosen"}}}
 }
 
 func TestWhy_Text(t *testing.T) {
 	t.Parallel()
-	w := Why{Service: Service{
-		Name: "service:web", State: ServiceStarted, Owner: 2, OwnerName: "CNODE2", Restarts: 2,
-		Flags: FlagFrozen, Transition: time.Unix(1270000001, 0),
+	w := api.Why{Service: api.Service{
+		Name: "service:web", State: api.ServiceStarted, Owner: 2, OwnerName: "CNODE2", Restarts: 2,
+		Flags: api.FlagFrozen, Transition: time.Unix(1270000001, 0),
 	},
-		Decisions: []Decision{decision(),
-			{Time: time.UnixMilli(1270000002034), Cause: RequestCause("freeze", "ann in luci"), Why: "asked to freeze",
+		Decisions: []api.Decision{decision(),
+			{Time: time.UnixMilli(1270000002034), Cause: api.RequestCause("freeze", "ann in luci"),
+				Why:  "asked to freeze",
 				From: "started", To: "started"}}}
 	want := `web is running on CNODE2 (frozen) because node CNODE1 is off.
 It was frozen by ann in luci.
@@ -42,7 +45,8 @@ It was restarted 2 times in a row.
 	if diff := cmp.Diff(want, w.Text(time.UTC)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
-	w = Why{Service: Service{Name: "service:x", State: ServiceStarted, Owner: 2, OwnerName: "CNODE2", Restarts: 1}}
+	w = api.Why{Service: api.Service{Name: "service:x", State: api.ServiceStarted, Owner: 2, OwnerName: "CNODE2",
+		Restarts: 1}}
 	if got := w.Text(time.UTC); !strings.HasPrefix(got, "x is running on CNODE2.\nIt was restarted once.\n") {
 		t.Errorf("after one restart: %s", got)
 	}
@@ -50,12 +54,13 @@ It was restarted 2 times in a row.
 	if got := w.Text(time.UTC); !strings.Contains(got, ".\nIf its node fails, the successor CNODE1 ") {
 		t.Errorf("with an heir: %s", got)
 	}
-	w = Why{Service: Service{Name: "service:x", State: ServiceStopped, Transition: time.Unix(1270000001, 0)}}
-	w.Service.Wait.For = WaitForQuorum
+	w = api.Why{Service: api.Service{Name: "service:x", State: api.ServiceStopped,
+		Transition: time.Unix(1270000001, 0)}}
+	w.Service.Wait.For = api.WaitForQuorum
 	if got := w.Text(time.UTC); !strings.HasPrefix(got, "x is stopped.\n\n") {
 		t.Errorf("without quorum: %s", got)
 	}
-	w = Why{Service: Service{Name: "service:x", State: ServiceStopped}}
+	w = api.Why{Service: api.Service{Name: "service:x", State: api.ServiceStopped}}
 	if diff := cmp.Diff("x is stopped.\n\nThe history has no decisions about it.\n",
 		w.Text(time.UTC)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
@@ -65,7 +70,7 @@ It was restarted 2 times in a row.
 func TestWhy_PreferredOverAnotherNode(t *testing.T) {
 	t.Parallel()
 	for score, want := range map[int]string{1: "preferred", 2: "preferred", 3: "suitable"} {
-		w := Why{Decisions: []Decision{decision()}}
+		w := api.Why{Decisions: []api.Decision{decision()}}
 		w.Decisions[0].Candidates[0].Score = score
 		if got := w.Text(time.UTC); !strings.Contains(got, "CNODE2 is chosen: it is "+want) {
 			t.Errorf("beside a node with the score %d:\n%s", score, got)
@@ -76,7 +81,7 @@ func TestWhy_PreferredOverAnotherNode(t *testing.T) {
 func TestWhy_UsesTheVerbsOfTheCommands(t *testing.T) {
 	t.Parallel()
 	for action, verb := range map[string]string{"enable": "start", "disable": "stop", "relocate": "move"} {
-		w := Why{Decisions: []Decision{{Cause: RequestCause(action, "ann"), Why: "asked to " + action}}}
+		w := api.Why{Decisions: []api.Decision{{Cause: api.RequestCause(action, "ann"), Why: "asked to " + action}}}
 		if got := w.Text(time.UTC); !strings.Contains(got, verb+" requested by ann\n    : asked to "+verb) {
 			t.Errorf("%s:\n%s", action, got)
 		}
@@ -85,9 +90,9 @@ func TestWhy_UsesTheVerbsOfTheCommands(t *testing.T) {
 
 func TestPlan_Text(t *testing.T) {
 	t.Parallel()
-	p := Plan{Event: "CNODE1 fails", Assumed: "it is fenced", Decisions: []Decision{decision()},
-		Before: []Service{{Name: "service:web", State: ServiceStarted, Owner: 1, OwnerName: "CNODE1"}},
-		After:  []Service{{Name: "service:web", State: ServiceStarted, Owner: 2, OwnerName: "CNODE2"}}}
+	p := api.Plan{Event: "CNODE1 fails", Assumed: "it is fenced", Decisions: []api.Decision{decision()},
+		Before: []api.Service{{Name: "service:web", State: api.ServiceStarted, Owner: 1, OwnerName: "CNODE1"}},
+		After:  []api.Service{{Name: "service:web", State: api.ServiceStarted, Owner: 2, OwnerName: "CNODE2"}}}
 	want := `If CNODE1 fails:
   service:web  started on CNODE1  =>  started on CNODE2
 
@@ -106,18 +111,18 @@ Assumed: it is fenced. Nothing was done.
 }
 
 // movedTo returns the history of a service that is running on n2. It has started on from, and an hour later on to.
-func movedTo(from, to, cause string) Why {
-	start := Decision{Service: "service:web", Time: time.Unix(0, 0), From: "stopped", To: "starting", Node: from}
+func movedTo(from, to, cause string) api.Why {
+	start := api.Decision{Service: "service:web", Time: time.Unix(0, 0), From: "stopped", To: "starting", Node: from}
 	next := start
 	next.Time, next.Node, next.Cause = time.Unix(3600, 0), to, cause
-	refused := Decision{Cause: RequestCause("relocate", "eve on n1"), From: "started", To: "started"}
-	return Why{Service: Service{Name: "service:web", State: ServiceStarted, Owner: 2, OwnerName: "n2"},
-		Decisions: []Decision{start, next, refused}}
+	refused := api.Decision{Cause: api.RequestCause("relocate", "eve on n1"), From: "started", To: "started"}
+	return api.Why{Service: api.Service{Name: "service:web", State: api.ServiceStarted, Owner: 2, OwnerName: "n2"},
+		Decisions: []api.Decision{start, next, refused}}
 }
 
 func TestWhy_Summary(t *testing.T) {
 	t.Parallel()
-	move := RequestCause("relocate", "ann in luci")
+	move := api.RequestCause("relocate", "ann in luci")
 	for _, tc := range []struct{ name, from, to, cause, want string }{
 		{"a move", "n1", "n2", move, " because it was moved there by ann in luci."},
 		{"a move that came to nothing", "n2", "n2", move, " because of the move requested by ann in luci."},
@@ -134,9 +139,10 @@ func TestWhy_Summary(t *testing.T) {
 
 func TestWhy_SummaryOfADrain(t *testing.T) {
 	t.Parallel()
-	w := movedTo("n1", "n2", ValidatedCause("n2"))
+	w := movedTo("n1", "n2", api.ValidatedCause("n2"))
 	w.Decisions = slices.Insert(w.Decisions, 1,
-		Decision{From: "started", To: "stopping", Node: "n2", Cause: ValidatedCause("n2"), Why: "n1 is on standby"})
+		api.Decision{From: "started", To: "stopping", Node: "n2", Cause: api.ValidatedCause("n2"),
+			Why: "n1 is on standby"})
 	if got := w.Summary(); got != "web is running on n2 because n1 is on standby." {
 		t.Error(got)
 	}
@@ -144,13 +150,13 @@ func TestWhy_SummaryOfADrain(t *testing.T) {
 
 func TestWhy_FindTrigger(t *testing.T) {
 	t.Parallel()
-	asked := func(at int64, node, service string) Event {
-		return Event{Time: time.Unix(at, 0), Kind: EventRequested, By: "ann", Detail: "fence", Node: node,
+	asked := func(at int64, node, service string) api.Event {
+		return api.Event{Time: time.Unix(at, 0), Kind: api.EventRequested, By: "ann", Detail: "fence", Node: node,
 			Service: service}
 	}
 	for _, tc := range []struct {
 		name  string
-		event Event
+		event api.Event
 		want  string
 	}{
 		{"its node", asked(3590, "n1", ""), "ann asked to fence n1"},
@@ -158,11 +164,11 @@ func TestWhy_FindTrigger(t *testing.T) {
 		{"another service", asked(3590, "n1", "service:db"), ""},
 		{"long before", asked(60, "n1", ""), ""},
 		{"afterwards", asked(3605, "n1", ""), ""},
-		{"its version", Event{Kind: EventConfigured, Version: 9, By: "ann"}, "ann changed the configuration"},
-		{"another version", Event{Kind: EventConfigured, Version: 8, By: "ann"}, ""},
+		{"its version", api.Event{Kind: api.EventConfigured, Version: 9, By: "ann"}, "ann changed the configuration"},
+		{"another version", api.Event{Kind: api.EventConfigured, Version: 8, By: "ann"}, ""},
 	} {
 		w := movedTo("n1", "n2", "configuration 9 was applied")
-		w.FindTrigger([]Event{tc.event})
+		w.FindTrigger([]api.Event{tc.event})
 		if w.Trigger != tc.want {
 			t.Errorf("%s: got %q, want %q", tc.name, w.Trigger, tc.want)
 		}
@@ -172,10 +178,10 @@ func TestWhy_FindTrigger(t *testing.T) {
 // TestRequester_On checks that a client can neither forge a line of the history nor fill it.
 func TestRequester_On(t *testing.T) {
 	t.Parallel()
-	if got := UserOf("clusvcadm", "a\n\x1bb").On("n1"); got != "a b on n1 (clusvcadm)" {
+	if got := api.UserOf("clusvcadm", "a\n\x1bb").On("n1"); got != "a b on n1 (clusvcadm)" {
 		t.Errorf("got %q", got)
 	}
-	if got := Requester(strings.Repeat("x", 9000)).On("n1"); len(got) > 2*maxRequester {
+	if got := api.Requester(strings.Repeat("x", 9000)).On("n1"); len(got) > 2*160 {
 		t.Errorf("got %d bytes", len(got))
 	}
 }

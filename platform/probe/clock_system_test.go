@@ -1,6 +1,6 @@
 //go:build linux && system
 
-package probe
+package probe_test
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/platform/probe"
 	"github.com/haobox/haobox/platform/testskip"
 )
 
@@ -19,20 +20,20 @@ func TestClock(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	self := netip.MustParseAddr("127.0.0.1")
-	ahead, err := Client{}.Clock(ctx, self)
+	ahead, err := probe.Client{}.Clock(ctx, self)
 	if errors.Is(err, fs.ErrPermission) {
 		testskip.Kernel(t, "raw sockets", err.Error())
 	}
 	if err != nil || ahead.Abs() > time.Minute {
 		t.Errorf("ahead of itself by %v, %v", ahead, err)
 	}
-	if err := (Client{}).Ping(ctx, self); err != nil {
+	if err := (probe.Client{}).Ping(ctx, self); err != nil {
 		t.Error(err)
 	}
-	if _, err := (Client{}).Clock(ctx, netip.IPv6Loopback()); err == nil {
+	if _, err := (probe.Client{}).Clock(ctx, netip.IPv6Loopback()); err == nil {
 		t.Error("ICMPv6 tells the time")
 	}
-	if _, err := (Client{}).Synchronised(); err != nil {
+	if _, err := (probe.Client{}).Synchronised(); err != nil {
 		t.Error(err)
 	}
 }

@@ -1,4 +1,4 @@
-package probe
+package probe_test
 
 import (
 	"bufio"
@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/haobox/haobox/platform/probe"
 )
 
 // serve answers the connections of a listener with a text each.
@@ -56,14 +58,14 @@ func TestGet_Answers(t *testing.T) {
 		{"fine", "HTTP/1.1 200 OK\r\n\r\nhello", 200, nil},
 		{"forbidden", "HTTP/1.1 403 Forbidden\r\n\r\n", 403, nil},
 		{"without a reason and an end of line", "HTTP/1.0 500", 500, nil},
-		{"another protocol", "SSH-2.0-OpenSSH_9.2\r\n", 0, ErrNotHTTP},
-		{"nothing", "", 0, ErrNotHTTP},
-		{"a status that is not a number", "HTTP/1.1 2x0 OK\r\n", 0, ErrNotHTTP},
-		{"a line without end", "HTTP/1.1" + strings.Repeat("x", 10000), 0, ErrNotHTTP},
+		{"another protocol", "SSH-2.0-OpenSSH_9.2\r\n", 0, probe.ErrNotHTTP},
+		{"nothing", "", 0, probe.ErrNotHTTP},
+		{"a status that is not a number", "HTTP/1.1 2x0 OK\r\n", 0, probe.ErrNotHTTP},
+		{"a line without end", "HTTP/1.1" + strings.Repeat("x", 10000), 0, probe.ErrNotHTTP},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			got, err := Client{}.Get(t.Context(), serve(t, tc.answer, false), "/")
+			got, err := probe.Client{}.Get(t.Context(), serve(t, tc.answer, false), "/")
 			if got != tc.want || !errors.Is(err, tc.err) {
 				t.Errorf("Get gives %d, %v; want %d, %v", got, err, tc.want, tc.err)
 			}
@@ -75,7 +77,7 @@ func TestGet_HangingServer(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if _, err := (Client{}).Get(ctx, serve(t, "", true), "/"); err == nil {
+	if _, err := (probe.Client{}).Get(ctx, serve(t, "", true), "/"); err == nil {
 		t.Error("a server that says nothing is taken for a good one")
 	}
 }
@@ -83,7 +85,7 @@ func TestGet_HangingServer(t *testing.T) {
 func TestGet_Page(t *testing.T) {
 	t.Parallel()
 	for _, page := range []string{"", "x", "/ HTTP/1.0\r\nX: y"} {
-		if _, err := (Client{}).Get(t.Context(), netip.MustParseAddrPort("127.0.0.1:1"),
+		if _, err := (probe.Client{}).Get(t.Context(), netip.MustParseAddrPort("127.0.0.1:1"),
 			page); err == nil || !strings.Contains(err.Error(), "not a valid path") {
 			t.Errorf("page %q is asked for: %v", page, err)
 		}
@@ -107,24 +109,24 @@ func TestAsk(t *testing.T) {
 			c.Close()
 		}
 	}()
-	got, err := Client{}.Ask(t.Context(), "tcp", l.Addr().String(), "")
+	got, err := probe.Client{}.Ask(t.Context(), "tcp", l.Addr().String(), "")
 	if string(got) != "hello" || err != nil {
 		t.Errorf("greeting %q, %v", got, err)
 	}
-	if got, err := (Client{}).Ask(t.Context(), "tcp", l.Addr().String(), ""); !errors.Is(err, io.EOF) {
+	if got, err := (probe.Client{}).Ask(t.Context(), "tcp", l.Addr().String(), ""); !errors.Is(err, io.EOF) {
 		t.Errorf("a server that says nothing: %q, %v", got, err)
 	}
-	if _, err := (Client{}).Ask(t.Context(), "unix", t.TempDir()+"/none", ""); err == nil {
+	if _, err := (probe.Client{}).Ask(t.Context(), "unix", t.TempDir()+"/none", ""); err == nil {
 		t.Error("a greeting of nobody")
 	}
-	if got, err := (Client{}).Ask(t.Context(), "tcp", serve(t, "yes", false).String(),
+	if got, err := (probe.Client{}).Ask(t.Context(), "tcp", serve(t, "yes", false).String(),
 		"GET / HTTP/1.0\r\n\r\n"); string(got) != "yes" {
 		t.Errorf("a server that waits for the question: %q, %v", got, err)
 	}
 	at := serve(t, "", true)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if _, err := (Client{}).Ask(ctx, "tcp", at.String(), ""); err == nil {
+	if _, err := (probe.Client{}).Ask(ctx, "tcp", at.String(), ""); err == nil {
 		t.Error("a greeting of a server that hangs")
 	}
 }

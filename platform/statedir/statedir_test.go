@@ -1,6 +1,6 @@
 //go:build unix
 
-package statedir
+package statedir_test
 
 import (
 	"bytes"
@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/haobox/haobox/platform/statedir"
 )
 
 func isUnsafe(err error) bool {
@@ -21,9 +23,9 @@ func isUnsafe(err error) bool {
 	return errors.As(err, &u) && u.Unsafe()
 }
 
-func open(t *testing.T) *Dir {
+func open(t *testing.T) *statedir.Dir {
 	t.Helper()
-	d, err := Open(filepath.Join(t.TempDir(), "run"))
+	d, err := statedir.Open(filepath.Join(t.TempDir(), "run"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +72,7 @@ func TestOpen_RefusesWhatOthersCouldChange(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			d, err := Open(tc.make(t, t.TempDir()))
+			d, err := statedir.Open(tc.make(t, t.TempDir()))
 			if !isUnsafe(err) {
 				t.Errorf("opened %v, error %v", d, err)
 			}
@@ -82,22 +84,22 @@ func TestRead_RefusesUnsafeFiles(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name string
-		make func(t *testing.T, d *Dir, p string)
+		make func(t *testing.T, d *statedir.Dir, p string)
 	}{
-		{"symbolic link", func(t *testing.T, d *Dir, p string) { must(t, os.Symlink("/etc/passwd", p)) }},
-		{"FIFO without blocking", func(t *testing.T, d *Dir, p string) { must(t, unix.Mkfifo(p, 0o600)) }},
-		{"two links", func(t *testing.T, d *Dir, p string) {
+		{"symbolic link", func(t *testing.T, d *statedir.Dir, p string) { must(t, os.Symlink("/etc/passwd", p)) }},
+		{"FIFO without blocking", func(t *testing.T, d *statedir.Dir, p string) { must(t, unix.Mkfifo(p, 0o600)) }},
+		{"two links", func(t *testing.T, d *statedir.Dir, p string) {
 			must(t, os.WriteFile(p, nil, 0o600))
 			must(t, os.Link(p, p+"2"))
 		}},
-		{"writable by others", func(t *testing.T, d *Dir, p string) {
+		{"writable by others", func(t *testing.T, d *statedir.Dir, p string) {
 			must(t, os.WriteFile(p, nil, 0o600))
 			must(t, os.Chmod(p, 0o622))
 		}},
-		{"too large", func(t *testing.T, d *Dir, p string) {
-			must(t, os.WriteFile(p, bytes.Repeat([]byte("x"), MaxFile+1), 0o600))
+		{"too large", func(t *testing.T, d *statedir.Dir, p string) {
+			must(t, os.WriteFile(p, bytes.Repeat([]byte("x"), statedir.MaxFile+1), 0o600))
 		}},
-		{"folder", func(t *testing.T, d *Dir, p string) { must(t, os.Mkdir(p, 0o700)) }},
+		{"folder", func(t *testing.T, d *statedir.Dir, p string) { must(t, os.Mkdir(p, 0o700)) }},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -173,7 +175,7 @@ func TestAppendRotated(t *testing.T) {
 	t.Parallel()
 	p := filepath.Join(t.TempDir(), "log")
 	for i := range 6 {
-		must(t, AppendRotated(p, strings.Repeat(string(rune('a'+i)), 9)+"\n", 10, 3))
+		must(t, statedir.AppendRotated(p, strings.Repeat(string(rune('a'+i)), 9)+"\n", 10, 3))
 	}
 	for name, want := range map[string]string{"log": "f", "log.1": "e", "log.2": "d", "log.3": "c"} {
 		got, err := os.ReadFile(filepath.Join(filepath.Dir(p), name))
@@ -186,7 +188,7 @@ func TestAppendRotated(t *testing.T) {
 	}
 	link := filepath.Join(t.TempDir(), "link")
 	must(t, os.Symlink(p, link))
-	if err := AppendRotated(link, "x\n", 10, 3); err == nil {
+	if err := statedir.AppendRotated(link, "x\n", 10, 3); err == nil {
 		t.Error("followed a link")
 	}
 }

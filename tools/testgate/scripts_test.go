@@ -31,7 +31,7 @@ func TestStages(t *testing.T) {
 	}
 }
 
-// TestSelectTests checks that each system test that the go command knows is selected.
+// TestSelectTests checks that each integration or system test that the go command knows is selected.
 func TestSelectTests(t *testing.T) {
 	t.Parallel()
 	words := func(args ...string) []string {
@@ -45,23 +45,26 @@ func TestSelectTests(t *testing.T) {
 	}
 	const files = `-f={{range .TestGoFiles}}{{$.ImportPath}}/{{.}} {{end}}` +
 		`{{range .XTestGoFiles}}{{$.ImportPath}}/{{.}} {{end}}`
-	plain := words("go", "list", "-tags=", files, "./...")
-	system := slices.DeleteFunc(words("go", "list", "-tags=system", files, "./..."),
-		func(file string) bool { return slices.Contains(plain, file) })
-	if len(system) == 0 {
-		t.Fatal("the go command knows no system test")
-	}
 	if !slices.Contains(words("tools/select-tests", "concurrent"), "./internal/daemon/") {
 		t.Error("the race detector does not get the daemons' loop")
 	}
-	packages := words("tools/select-tests", "system")
-	names := regexp.MustCompile(words("tools/select-tests", "names")[0])
-	for _, file := range system {
-		pkg, _ := filepath.Split(file)
-		for _, test := range words("sed", "-n", `s/^func \(Test[^(]*\).*/\1/p`, file) {
-			if !slices.Contains(packages, pkg) || !names.MatchString(test) {
-				t.Errorf("no stage runs %s of %s", test, file)
+	earlier := words("go", "list", "-tags=", files, "./...")
+	for _, kind := range []string{"integration", "system"} {
+		all := words("go", "list", "-tags="+kind, files, "./...")
+		added := slices.DeleteFunc(slices.Clone(all), func(file string) bool { return slices.Contains(earlier, file) })
+		if len(added) == 0 || len(added)+len(earlier) != len(all) {
+			t.Fatalf("the tag %s adds %d files to %d, and has %d", kind, len(added), len(earlier), len(all))
+		}
+		packages := words("tools/select-tests", "packages", kind)
+		names := regexp.MustCompile(words("tools/select-tests", "names", kind)[0])
+		for _, file := range added {
+			pkg, _ := filepath.Split(file)
+			for _, test := range words("sed", "-n", `s/^func \(\(Test\|Fuzz\)[^(]*\).*/\1/p`, file) {
+				if !slices.Contains(packages, pkg) || !names.MatchString(test) {
+					t.Errorf("no stage runs %s of %s", test, file)
+				}
 			}
 		}
+		earlier = all
 	}
 }

@@ -1,4 +1,4 @@
-package explain
+package explain_test
 
 import (
 	"bytes"
@@ -11,22 +11,23 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-func page(t testing.TB, name string, text []byte) *Page {
+func page(t testing.TB, name string, text []byte) *explain.Page {
 	t.Helper()
 	doc, err := config.Parse(name, text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return New(doc, resource.Builtin())
+	return explain.New(doc, resource.Builtin())
 }
 
-func render(t testing.TB, p *Page, format func(*Page, *bytes.Buffer) error) string {
+func render(t testing.TB, p *explain.Page, format func(*explain.Page, *bytes.Buffer) error) string {
 	t.Helper()
 	var b bytes.Buffer
 	if err := format(p, &b); err != nil {
@@ -35,9 +36,9 @@ func render(t testing.TB, p *Page, format func(*Page, *bytes.Buffer) error) stri
 	return b.String()
 }
 
-func asText(p *Page, b *bytes.Buffer) error { return p.Text(b) }
-func asJSON(p *Page, b *bytes.Buffer) error { return p.JSON(b) }
-func asSVG(p *Page, b *bytes.Buffer) error  { return p.SVG(b) }
+func asText(p *explain.Page, b *bytes.Buffer) error { return p.Text(b) }
+func asJSON(p *explain.Page, b *bytes.Buffer) error { return p.JSON(b) }
+func asSVG(p *explain.Page, b *bytes.Buffer) error  { return p.SVG(b) }
 
 // The manual's cluster is explained in docs, as text and as a picture.
 func TestExample(t *testing.T) {
@@ -134,12 +135,12 @@ func TestFormats_EveryCorpusFile(t *testing.T) {
 		if err != nil || doc.Root.Name != "cluster" {
 			continue
 		}
-		p := New(doc, rules)
+		p := explain.New(doc, rules)
 		render(t, p, asText)
 		if _, err := xmldoc.Parse("svg", []byte(render(t, p, asSVG))); err != nil {
 			t.Errorf("%s: picture: %v", file, err)
 		}
-		back := Page{Matrix: p.Matrix}
+		back := explain.Page{Matrix: p.Matrix}
 		if err := json.Unmarshal([]byte(render(t, p, asJSON)), &back); err != nil {
 			t.Errorf("%s: %v", file, err)
 		}
@@ -200,7 +201,7 @@ func TestMatrix(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := NewMatrix(doc, resource.Builtin())
+	m := explain.NewMatrix(doc, resource.Builtin())
 	got := []string{fmt.Sprint(m.Columns)}
 	for _, r := range m.Rows {
 		got = append(got, fmt.Sprintf("%s %q", r.Name, r.Cells))

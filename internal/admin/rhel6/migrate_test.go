@@ -1,4 +1,4 @@
-package rhel6
+package rhel6_test
 
 import (
 	"os"
@@ -7,14 +7,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/admin/rhel6"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
 // machine is a new node: it has httpd as a unit, and no scripts.
-func machine() Machine {
-	return Machine{
+func machine() rhel6.Machine {
+	return rhel6.Machine{
 		Rules:    resource.Builtin(),
 		HasAgent: func(agent string) bool { return agent != "fence_wti" },
 		HasFile:  func(string) bool { return false },
@@ -33,11 +34,11 @@ func TestNew(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := New(doc, machine())
+	r := rhel6.New(doc, machine())
 	if r.Done() || string(doc.Bytes()) != string(text) {
 		t.Error("nothing is left to a person, or the original was changed")
 	}
-	goldentest.Compare(t, "testdata/rhel6.txt", Text(r.Rows))
+	goldentest.Compare(t, "testdata/rhel6.txt", rhel6.Text(r.Rows))
 	goldentest.Compare(t, "testdata/rhel6.corrected", string(r.Doc.Bytes()))
 }
 
@@ -63,7 +64,7 @@ func TestNew_Corpus(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		r := New(doc, m)
+		r := rhel6.New(doc, m)
 		again, err := config.Parse(file, r.Doc.Bytes())
 		if err != nil {
 			t.Errorf("the corrected file cannot be read: %v", err)
@@ -75,7 +76,7 @@ func TestNew_Corpus(t *testing.T) {
 		if report := config.Validate(again, config.Options{Rules: m.Rules}); r.Done() && !report.Valid() {
 			t.Errorf("nothing is left to do, but the corrected file has faults: %v", report.Issues)
 		}
-		for _, row := range New(again, m).Rows {
+		for _, row := range rhel6.New(again, m).Rows {
 			if row.Corrected != "" {
 				t.Errorf("%s: the corrected file is corrected again: %+v", file, row)
 			}
@@ -96,6 +97,6 @@ func TestNew_WithoutGFS2(t *testing.T) {
 	}
 	m := machine()
 	m.WithoutGFS2 = true
-	r := New(doc, m)
-	goldentest.Compare(t, "testdata/gfs2.txt", Text(r.Rows)+string(r.Doc.Bytes()))
+	r := rhel6.New(doc, m)
+	goldentest.Compare(t, "testdata/gfs2.txt", rhel6.Text(r.Rows)+string(r.Doc.Bytes()))
 }

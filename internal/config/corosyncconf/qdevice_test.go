@@ -1,4 +1,4 @@
-package corosyncconf
+package corosyncconf_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
 
 // TestQdevice_TwoQuorums has the ways to too few expected votes that cluster.conf does not show.
@@ -19,13 +20,13 @@ func TestQdevice_TwoQuorums(t *testing.T) {
 	}
 	conf := config.Decode(doc)
 	for expected, refused := range map[int]bool{0: false, 3: true, 4: false} {
-		_, notes := Translate(conf, Options{Expected: expected})
+		_, notes := corosyncconf.Translate(conf, corosyncconf.Options{Expected: expected})
 		if strings.Contains(fmt.Sprint(notes), "both sides") != refused {
 			t.Errorf("cman_tool join -e %d: %v", expected, notes)
 		}
 	}
 	for expected, differs := range map[string]bool{"": true, "3": true, "4": false} {
-		got := Running{
+		got := corosyncconf.Running{
 			"quorum.device.model": "net", "quorum.device.net.host": "q", "quorum.device.votes": "1",
 			"quorum.expected_votes": expected,
 		}.QdeviceDifferences(conf)

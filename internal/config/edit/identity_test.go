@@ -1,10 +1,11 @@
-package edit
+package edit_test
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
 )
 
 func TestSetIdentity(t *testing.T) {
@@ -21,12 +22,12 @@ func TestSetIdentity(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, to := range []Identity{{Name: "B2"}, {Address: "10.0.0.1"}, {AltNames: []string{"one", "two"}}} {
-		if SetIdentity(doc, "b", to) == nil {
+	for _, to := range []edit.Identity{{Name: "B2"}, {Address: "10.0.0.1"}, {AltNames: []string{"one", "two"}}} {
+		if edit.SetIdentity(doc, "b", to) == nil {
 			t.Errorf("%+v is accepted", to)
 		}
 	}
-	err = SetIdentity(doc, "b", Identity{Name: "x", Address: "10.0.0.22", AltNames: []string{"y"}})
+	err = edit.SetIdentity(doc, "b", edit.Identity{Name: "x", Address: "10.0.0.22", AltNames: []string{"y"}})
 	want := strings.NewReplacer("OLD", "x", "GUEST", ` port="b"`, "RING", "y", "10.0.0.2", "10.0.0.22").Replace(text)
 	if got := string(doc.Bytes()); err != nil || got != want {
 		t.Errorf("%v, got\n%s\nwant\n%s", err, got, want)

@@ -1,4 +1,4 @@
-package edit
+package edit_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -34,7 +35,7 @@ func TestNewIssues(t *testing.T) {
 		{"an old fault in a changed element", `<ip address="x"/>`, `<ip address="x" monitor_link="1"/>`, ""},
 		{"beyond those that are shown", many.String(), many.String() + `<ip address="y"/>`, "/ip"},
 	} {
-		fault := NewIssues(parse(tt.old), parse(tt.now), config.Options{}).Fault
+		fault := edit.NewIssues(parse(tt.old), parse(tt.now), config.Options{}).Fault
 		if (fault == nil) != (tt.want == "") || fault != nil && !strings.Contains(fault.Path, tt.want) {
 			t.Errorf("%s: got %v, want a fault at %q", tt.name, fault, tt.want)
 		}

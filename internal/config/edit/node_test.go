@@ -1,4 +1,4 @@
-package edit
+package edit_test
 
 import (
 	"strings"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/edit"
 )
 
 func TestRemoveNode(t *testing.T) {
@@ -23,11 +24,11 @@ func TestRemoveNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = RemoveNode(doc, "c")
+	err = edit.RemoveNode(doc, "c")
 	if err == nil || !strings.Contains(err.Error(), "only c may run db, guest:") || string(doc.Bytes()) != text {
 		t.Errorf("the last node of a restricted domain: %v", err)
 	}
-	err = RemoveNode(doc, "b")
+	err = edit.RemoveNode(doc, "b")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,8 +51,8 @@ func TestRemoveNode_QuorumDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		old := config.Decode(doc.Clone())
-		err = RemoveNode(doc, "c")
-		_, invalid := Finish(old.Doc, doc)
+		err = edit.RemoveNode(doc, "c")
+		_, invalid := edit.Finish(old.Doc, doc)
 		next := config.Decode(doc)
 		live := confchange.Cluster{
 			Members: []int{1, 2}, Quorate: true, Needed: old.Quorum(0), DiskAlive: true, Systemd: true,

@@ -1,10 +1,11 @@
-package edit
+package edit_test
 
 import (
 	"fmt"
 	"testing"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/edit"
 )
 
 func TestFitVotes(t *testing.T) {
@@ -32,7 +33,7 @@ func TestFitVotes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		FitVotes(doc)
+		edit.FitVotes(doc)
 		c := config.Decode(doc)
 		if got := fmt.Sprint(c.Cman.TwoNode, c.Cman.ExpectedVotes, " quorum ", c.Quorum(0)); got != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)

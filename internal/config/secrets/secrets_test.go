@@ -1,4 +1,4 @@
-package secrets
+package secrets_test
 
 import (
 	"fmt"
@@ -9,13 +9,14 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
-var zvm = ID{Secret, "zvm"}
+var zvm = secrets.ID{secrets.Secret, "zvm"}
 
 // with returns r after a change for each value. "" is a removal.
-func with(r Record, id ID, by Origin, values ...string) Record {
+func with(r secrets.Record, id secrets.ID, by secrets.Origin, values ...string) secrets.Record {
 	for _, value := range values {
 		if value == "" {
 			r.Remove(id, by)
@@ -28,20 +29,20 @@ func with(r Record, id ID, by Origin, values ...string) Record {
 
 func TestApply_Refuses(t *testing.T) {
 	t.Parallel()
-	files, r := platformtest.NewEnv(t).Env.FS, with(Record{}, zvm, Origin{}, "hush")
-	for c, want := range map[Change]string{
-		{Name: "../hush", Value: "x"}:                       "a secret's name",
-		{Name: "a/../../hush", Value: "x"}:                  "a secret's name",
-		{Name: KeyPath, Value: "x"}:                         "a secret's name",
-		{Name: FenceKeyPath}:                                "must have 1 to",
-		{Name: "a"}:                                         "one line",
-		{Name: "a", Value: "hush\naction=reboot"}:           "one line",
-		{Name: "a", Value: strings.Repeat("x", MaxValue+1)}: "one line",
-		{Name: "a", Value: "secret:zvm"}:                    "another one",
-		{Name: "a", Remove: true}:                           "there is no secret a",
-		{Name: "zvm", Remove: true}:                         "uses the secret zvm",
+	files, r := platformtest.NewEnv(t).Env.FS, with(secrets.Record{}, zvm, secrets.Origin{}, "hush")
+	for c, want := range map[secrets.Change]string{
+		{Name: "../hush", Value: "x"}:                               "a secret's name",
+		{Name: "a/../../hush", Value: "x"}:                          "a secret's name",
+		{Name: secrets.KeyPath, Value: "x"}:                         "a secret's name",
+		{Name: secrets.FenceKeyPath}:                                "must have 1 to",
+		{Name: "a"}:                                                 "one line",
+		{Name: "a", Value: "hush\naction=reboot"}:                   "one line",
+		{Name: "a", Value: strings.Repeat("x", secrets.MaxValue+1)}: "one line",
+		{Name: "a", Value: "secret:zvm"}:                            "another one",
+		{Name: "a", Remove: true}:                                   "there is no secret a",
+		{Name: "zvm", Remove: true}:                                 "uses the secret zvm",
 	} {
-		got := fmt.Sprint(c.Apply(files, &r, Origin{}, c.Name == "zvm"))
+		got := fmt.Sprint(c.Apply(files, &r, secrets.Origin{}, c.Name == "zvm"))
 		if !strings.Contains(got, want) || strings.Contains(got, "hush") {
 			t.Errorf("%s: got %q, want %q", c.Name, got, want)
 		}
@@ -50,11 +51,11 @@ func TestApply_Refuses(t *testing.T) {
 
 func TestMerge(t *testing.T) {
 	t.Parallel()
-	early, late := Origin{Time: time.Unix(1, 0)}, Origin{Time: time.Unix(9, 0)}
-	base := with(Record{}, zvm, late, "a")
-	next := func(by Origin, values ...string) Record { return with(base, zvm, by, values...) }
+	early, late := secrets.Origin{Time: time.Unix(1, 0)}, secrets.Origin{Time: time.Unix(9, 0)}
+	base := with(secrets.Record{}, zvm, late, "a")
+	next := func(by secrets.Origin, values ...string) secrets.Record { return with(base, zvm, by, values...) }
 	for name, c := range map[string]struct {
-		a, b     Record
+		a, b     secrets.Record
 		used     []string
 		want     string
 		conflict bool
@@ -66,12 +67,12 @@ func TestMerge(t *testing.T) {
 		"the removal of one in use": {a: base, b: next(late, ""), used: []string{"zvm"}, want: "a"},
 		"a split":                   {a: next(early, "b"), b: next(late, "c"), want: "c", conflict: true},
 		"a split with quorum": {
-			a: next(Origin{Quorate: true}, "b"), b: next(late, "c"), want: "b", conflict: true,
+			a: next(secrets.Origin{Quorate: true}, "b"), b: next(late, "c"), want: "b", conflict: true,
 		},
 		"a split with more changes": {a: next(early, "x", "b"), b: next(late, "c"), want: "b", conflict: true},
 		"a split with one value":    {a: next(early, "b"), b: next(late, "b"), want: "b"},
 	} {
-		for _, pair := range [][2]Record{{c.a, c.b}, {c.b, c.a}} {
+		for _, pair := range [][2]secrets.Record{{c.a, c.b}, {c.b, c.a}} {
 			own, other := pair[0], pair[1]
 			own.Merge(other, c.used, nil)
 			other.Merge(own, c.used, nil)
@@ -85,16 +86,16 @@ func TestMerge(t *testing.T) {
 
 func TestMerge_TakesNoDamage(t *testing.T) {
 	t.Parallel()
-	base := with(with(Record{}, zvm, Origin{}, "a"), KeyID, Origin{}, "key")
-	altered := with(base, zvm, Origin{}, "b")
+	base := with(with(secrets.Record{}, zvm, secrets.Origin{}, "a"), secrets.KeyID, secrets.Origin{}, "key")
+	altered := with(base, zvm, secrets.Origin{}, "b")
 	altered.Entries[1].Value = []byte("c")
-	for name, theirs := range map[string]Record{
+	for name, theirs := range map[string]secrets.Record{
 		"an altered value": altered,
-		"a lost value":     Decode(altered.Encode(IndexPath)),
-		"two lines":        with(base, zvm, Origin{}, "a\nb"),
-		"another folder":   with(base, ID{Secret, "../out"}, Origin{}, "b"),
-		"another file":     with(base, ID{File, "/etc/shadow"}, Origin{}, "b"),
-		"another key":      with(base, KeyID, Origin{}, "b"),
+		"a lost value":     secrets.Decode(altered.Encode(secrets.IndexPath)),
+		"two lines":        with(base, zvm, secrets.Origin{}, "a\nb"),
+		"another folder":   with(base, secrets.ID{secrets.Secret, "../out"}, secrets.Origin{}, "b"),
+		"another file":     with(base, secrets.ID{secrets.File, "/etc/shadow"}, secrets.Origin{}, "b"),
+		"another key":      with(base, secrets.KeyID, secrets.Origin{}, "b"),
 	} {
 		own := base
 		own.Merge(theirs, nil, []byte("key"))
@@ -110,15 +111,15 @@ func TestAdopt(t *testing.T) {
 	for nodes, want := range map[string]string{
 		"a": "a", "aa": "a", "-a": "a", "baa": "a", "aa.": "a", "a.": "", "ab": "", "ab.": "", "a..": "", "aabb": "",
 	} {
-		var found [][]Entry
+		var found [][]secrets.Entry
 		for _, value := range []byte(nodes) {
 			if value == '-' {
 				found = append(found, nil)
 			} else if value != '.' {
-				found = append(found, []Entry{{ID: zvm, Value: []byte{value}}})
+				found = append(found, []secrets.Entry{{ID: zvm, Value: []byte{value}}})
 			}
 		}
-		var r Record
+		var r secrets.Record
 		r.Adopt(found, len(nodes), time.Time{})
 		if got := string(r.Get(zvm).Value); got != want {
 			t.Errorf("%s: got %q, want %q", nodes, got, want)
@@ -128,7 +129,7 @@ func TestAdopt(t *testing.T) {
 
 func TestInventory_Table(t *testing.T) {
 	t.Parallel()
-	text, agreed := Inventory{Used: []string{"b"}, Holders: []Holder{
+	text, agreed := secrets.Inventory{Used: []string{"b"}, Holders: []secrets.Holder{
 		{Node: "n1", Has: map[string]bool{"a": true}}, {Node: "n2", Has: map[string]bool{"a": false}},
 		{Node: "n3", Down: true}, {Node: "n4", Error: "no answer"},
 	}}.Table()
@@ -140,11 +141,11 @@ func TestInventory_Table(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	r := with(Record{}, zvm, Origin{}, "a", "b")
-	f.Add(r.Encode(RecordPath))
+	r := with(secrets.Record{}, zvm, secrets.Origin{}, "a", "b")
+	f.Add(r.Encode(secrets.RecordPath))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		r := Decode(text)
-		if diff := cmp.Diff(r, Decode(r.Encode(RecordPath))); diff != "" {
+		r := secrets.Decode(text)
+		if diff := cmp.Diff(r, secrets.Decode(r.Encode(secrets.RecordPath))); diff != "" {
 			t.Error(diff)
 		}
 	})

@@ -1,14 +1,16 @@
-package whatif
+package whatif_test
 
 import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 func TestParse(t *testing.T) {
 	t.Parallel()
-	c := Cluster{Layout: Layout{Nodes: []Node{
+	c := whatif.Cluster{Layout: whatif.Layout{Nodes: []whatif.Node{
 		{Name: "n1", ID: 1, Site: "A", NamedSite: true, Hosts: []string{"vm"}},
 		{Name: "n2", ID: 2, Site: "A", NamedSite: true}, {Name: "n3", ID: 3, Site: "B", NamedSite: true},
 	}}}
@@ -19,7 +21,7 @@ func TestParse(t *testing.T) {
 		"leave n4": "no node", "kill site=C": "no site", "kill host=": "no node runs",
 	} {
 		e, err := c.Parse(text)
-		if got := fmt.Sprintln(e.Kind, e.Nodes, err); !strings.Contains(got, want) || !IsEvent(text) {
+		if got := fmt.Sprintln(e.Kind, e.Nodes, err); !strings.Contains(got, want) || !whatif.IsEvent(text) {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}

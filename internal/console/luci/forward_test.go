@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/haobox/haobox/internal/admin/operate"
@@ -73,24 +72,5 @@ func TestPress_Answers(t *testing.T) {
 		if got := a.Yes || slices.Contains(a.Confirmed, "q") || a.ask(rpc.Question{ID: "q"}) == nil; got != x.agrees {
 			t.Errorf("%.40s with the word %q agrees: %v", x.form, x.required, got)
 		}
-	}
-}
-
-// TestForward_PageNamesItsUser: a node learns who asks, also if the call is not part of a task.
-func TestForward_PageNamesItsUser(t *testing.T) {
-	c := newConsole(t)
-	nodes := install(t, sample("c", "n1", "n2"), "n1")
-	var named atomic.Bool
-	nodes[0].Tell(func(r rpc.Request) *rpc.Reply {
-		if r.User == "ann" {
-			named.Store(true)
-		}
-		return lie(r)
-	})
-	c.add(nodes)
-	c.as(root).open("/cluster/c/").awaits("mount")
-	c.as("ann", access.ChangeNodes).open("/cluster/c/trust")
-	if !named.Load() {
-		t.Error("no call names the user")
 	}
 }

@@ -7,14 +7,12 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -25,11 +23,8 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/haobox/haobox/internal/admin/status"
-	"github.com/haobox/haobox/internal/cluster/trust"
-	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/nodetest"
-	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -64,41 +59,7 @@ type machine struct {
 	zvm *nodetest.ZVM
 }
 
-func (m machine) contact() Node { return Node{Name: m.Name, Host: m.Host, Port: ricci.Port} }
-
 func (m machine) file() string { return m.Read(config.Path) }
-
-// uses waits until the daemons of the node have activated a version of cluster.conf.
-func (m machine) uses(t *testing.T, version int) {
-	t.Helper()
-	want := fmt.Sprintf(`config_version="%d"`, version)
-	nodetest.Eventually(t, func() string { return want + " in use on " + m.Name }, func() bool {
-		return strings.Contains(m.Read(config.RunningPath), want)
-	})
-}
-
-// hold makes the stop of a script wait until release is called.
-func (m machine) hold(t *testing.T, script string) (release func()) {
-	m.Write("/run/"+script+".held", "")
-	return func() { check(t, os.Remove(m.Root+"/run/"+script+".held")) }
-}
-
-// reinstall gives the node a new certificate, and returns its fingerprint.
-func (m machine) reinstall(t *testing.T) string {
-	const file = truststore.CertDir + "/cacert.pem"
-	m.StopListener()
-	check(t, os.Remove(m.Root+file))
-	m.StartListener()
-	block, _ := pem.Decode([]byte(m.Read(file)))
-	return trust.ID(block.Bytes)
-}
-
-// has waits until the node's cluster.conf has each text, or lacks it if it begins with "!".
-func (m machine) has(t *testing.T, texts ...string) {
-	t.Helper()
-	nodetest.Eventually(t, func() string { return fmt.Sprintf("%q in\n%s", texts, m.file()) },
-		func() bool { return holds(m.file(), texts) })
-}
 
 func holds(in string, texts []string) bool {
 	return !slices.ContainsFunc(texts, func(text string) bool {
@@ -218,63 +179,6 @@ func sample(name string, nodes ...string) string {
 <rm><failoverdomains><failoverdomain name="dom"/></failoverdomains><resources><ip address="10.0.0.1/24"/>
 <netfs name="share" mountpoint="/m" host="h" export="/e" options="ro,password=mount-hush"/></resources>
 <service name="web" domain="dom"><script name="web" file="/etc/init.d/web"/></service></rm></cluster>`
-}
-
-// install starts nodes that run only ricci, and the z/VM of their fence device.
-func install(t *testing.T, conf string, names ...string) (all []machine) {
-	w := nodetest.New(t)
-	var guests []string
-	for i := range strings.Count(conf, "<device ") {
-		guests = append(guests, fmt.Sprint("G", i+1))
-	}
-	var zvm *nodetest.ZVM
-	if len(guests) > 0 {
-		zvm = w.StartZVM("me:fence-hush", append(guests, "SPARE")...)
-		conf = strings.Replace(conf, `ipport="9"`, fmt.Sprintf("ipport=%q", zvm.Port), 1)
-	}
-	for _, name := range names {
-		all = append(all, machine{w.Add(name, conf), w, zvm})
-	}
-	return all
-}
-
-// run makes members of the nodes. The first one starts the services, because the guests
-// of the others are logged off.
-func run(all []machine) []machine {
-	for i, m := range all {
-		if guest := fmt.Sprint("G", i+1); strings.Contains(m.Read(config.Path), `"`+guest+`"`) {
-			m.zvm.Logon(guest)
-		}
-		m.Join()
-		m.Run("haobox", "status", "--wait-for", "web=started")
-	}
-	for _, m := range all {
-		m.AwaitProofs()
-	}
-	return all
-}
-
-// manage runs a cluster, and adds it to luci.
-func (c *console) manage(conf string, names ...string) []machine {
-	return c.add(run(install(c.t, conf, names...)))
-}
-
-// manageStopped is manage for nodes that run only ricci.
-func (c *console) manageStopped(conf string, names ...string) []machine {
-	return c.add(install(c.t, conf, names...))
-}
-
-// add adds a cluster as the command line does.
-func (c *console) add(all []machine) []machine {
-	c.t.Helper()
-	var nodes []Node
-	for _, m := range all {
-		nodes = append(nodes, m.contact())
-	}
-	name, err := New(c.Options).Import(c.t.Context(), nodes, ricciPassword)
-	check(c.t, err)
-	c.settle(name, func(*status.Status) bool { return true })
-	return all
 }
 
 // settle waits until luci has the configuration, and each node's status is as wanted.
@@ -480,13 +384,6 @@ func (b *browser) click(labels ...string) *browser {
 	return b
 }
 
-// target returns the address to which a button posts.
-func (b *browser) target(label string) string {
-	b.t.Helper()
-	n := b.find(b.doc, label, "button")
-	return cmp.Or(attr(n, "formaction"), attr(b.formOf(n), "action"))
-}
-
 // sees checks that the page has each text, or lacks it if it begins with "!".
 func (b *browser) sees(texts ...string) *browser {
 	b.t.Helper()
@@ -502,31 +399,4 @@ func (b *browser) awaits(texts ...string) *browser {
 	nodetest.Eventually(b.t, func() string { return fmt.Sprintf("%q in\n%s", texts, textOf(b.doc)) },
 		func() bool { return holds(textOf(b.open("").doc), texts) })
 	return b
-}
-
-// awaitsFailure is sees for the error of a button. On a slow machine, that comes later as a task.
-func (b *browser) awaitsFailure(texts ...string) *browser {
-	b.t.Helper()
-	if b.status == http.StatusOK {
-		b.awaits("Failed while")
-	}
-	return b.sees(texts...)
-}
-
-func (b *browser) apply() *browser {
-	b.t.Helper()
-	return b.open("/cluster/c/review").click("Apply").sees("is applied")
-}
-
-// force is apply for a change that the preflight refuses.
-func (b *browser) force() *browser {
-	b.t.Helper()
-	return b.open("/cluster/c/review").click("Apply Anyway", "Apply Anyway").sees("is applied")
-}
-
-// enter fills in the row of a node.
-func (b *browser) enter(row int, m machine, password string) *browser {
-	b.t.Helper()
-	in := fmt.Sprintf("Node %d > ", row)
-	return b.fill(in+"Node Name", m.Name, in+"Password", password, in+"Ricci Hostname", m.Host)
 }

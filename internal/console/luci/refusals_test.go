@@ -38,10 +38,6 @@ func setting(option, value, says string) refused {
 		input: fmt.Sprintf(`{"service":"web","settings":[{"option":%q,"value":%q}]}`, option, value)}
 }
 
-// moreServices are those beside web.
-const moreServices = `<service name="app" require="service:web"/><service name="off" autostart="0"/>
-<service name="clone" copies="all"/>`
-
 // situations build on each other. At first n1 runs web, and app which needs it. n2 has never started. Only refusals
 // that depend on the situation also name a command, because each costs two processes.
 var situations = []struct {
@@ -268,28 +264,4 @@ var withoutRefusal = map[string]string{
 	"trust.exchange":      "it only merges records",
 	"config.plan":         "its objections are its output",
 	"report.make":         "it refuses only during another report",
-}
-
-// withLastVote are refused while quorum needs both n1 and n2.
-var withLastVote = []refused{
-	{"node.stop", onN1, "node stop n1", pressN1 + "stop", "votes for quorum"},
-	{"node.stop", onN2, "", "", "votes for quorum"},
-	{"node.stop", `{"node":"n2","force":true}`, "", "", "all services would stop"},
-	{"node.reboot", onN2, "", "", "votes for quorum"},
-	{"node.fence", onN2, "", "", "all services would stop"},
-}
-
-// withoutQuorum are refused after n2 has failed too.
-var withoutQuorum = []refused{
-	{"service.start", onWeb, "service start web", "", "no quorum"},
-	{"service.stop", onWeb, "", "", "no quorum"},
-	{"service.freeze", onWeb, "", "", "no quorum"},
-	{"service.add", addNew, "", "", "no quorum"},
-	{"service.set", changeWeb, "", "", "no quorum"},
-	{"service.remove", onWeb, "", "", "no quorum"},
-	{"node.stop", onN2, "", "", "may still be running"},
-	{"node.fence", onN2, "node fence n2", "", "no quorum"},
-	{"node.remove", onN2, "", "", "no quorum"},
-	{"node.invite", "", "", "", "only a node with quorum"},
-	{"fence.confirm", onN2, "fence confirm n2", "", "needs quorum"},
 }

@@ -83,7 +83,7 @@ type Network struct {
 // the test's own process is killed.
 func New(t testing.TB) *Network {
 	t.Helper()
-	w := &Network{t: t, dir: platformtest.ShortDir(t), binary: cmdtest.BuildReduced(t)}
+	w := &Network{t: t, dir: platformtest.ShortDir(t), binary: cmdtest.Build(t)}
 	check(t, errors.Join(os.Mkdir(w.dir+"/bin", 0o755), os.WriteFile(w.dir+"/.story", nil, 0o600),
 		platformtest.WriteFile(w.dir+"/standins", standIns, 0o755),
 		platformtest.WriteFile(w.dir+"/script", script, 0o755)))

@@ -1,18 +1,19 @@
 //go:build linux
 
-package device
+package device_test
 
 import (
 	"fmt"
 	"testing"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
 func TestChecker(t *testing.T) {
 	t.Parallel()
-	checker := Checker{FS: platformtest.NewEnv(t).FS}
+	checker := device.Checker{FS: platformtest.NewEnv(t).FS}
 	withToken := func(token string) *config.Config {
 		doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><clusternodes>
 			<clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes>

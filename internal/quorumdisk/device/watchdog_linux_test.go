@@ -1,4 +1,4 @@
-package device
+package device_test
 
 import (
 	"errors"
@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -39,7 +40,7 @@ func TestCheckWatchdog(t *testing.T) {
 				t.Fatal(err, openErr)
 			}
 			defer held.Close()
-			err = Checker{FS: files}.CheckWatchdog(&config.Quorumd{Watchdog: tc.path, Fencing: true})
+			err = device.Checker{FS: files}.CheckWatchdog(&config.Quorumd{Watchdog: tc.path, Fencing: true})
 			if !strings.Contains(fmt.Sprint(err), tc.want) {
 				t.Errorf("got %v, want %q", err, tc.want)
 			}

@@ -1,4 +1,4 @@
-package qdiskd
+package qdiskd_test
 
 import (
 	"bytes"

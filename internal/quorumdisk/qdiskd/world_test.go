@@ -1,4 +1,4 @@
-package qdiskd
+package qdiskd_test
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/quorumdisk/qdiskd"
 )
 
 // world is the World of node 2, in virtual time. It is also the engine and the group.
@@ -19,7 +20,7 @@ import (
 type world struct {
 	cluster.Group
 	t      *testing.T
-	d      *Daemon
+	d      *qdiskd.Daemon
 	now    time.Duration
 	timers []*timer
 	disk   quorumdisk.Blocks
@@ -55,7 +56,7 @@ func newWorld(t *testing.T, change func(*quorumdisk.Setup)) *world {
 		change(&s)
 	}
 	w := &world{t: t, fails: map[string]error{}}
-	w.d = New(w, s)
+	w.d = qdiskd.New(w, s)
 	return w
 }
 

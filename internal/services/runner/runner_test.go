@@ -384,7 +384,7 @@ func TestRun_NativeChild(t *testing.T) {
 	b := newBench(t, "")
 	a := &agents.Agent{Type: "fs"}
 	b.Native = map[string]*agents.Agent{a.Type: a}
-	b.Self = cmdtest.BuildReduced(t)
+	b.Self = cmdtest.Build(t)
 	var started recorder
 	b.Env.Runner = &started
 	b.env.Vars["HAOBOX_ROOT"], b.env.Vars[config.PathVariable] = b.env.Root, "/other.conf" // of the same node

@@ -42,7 +42,7 @@ type Node struct {
 // the engine does.
 func Nodes(t testing.TB, conf string, names ...string) []*Node {
 	t.Helper()
-	binary, dir := BuildReduced(t), platformtest.ShortDir(t)
+	binary, dir := Build(t), platformtest.ShortDir(t)
 	var all []*Node
 	for i, name := range names {
 		n := &Node{Name: name, Root: filepath.Join(dir, fmt.Sprint(i+1)), t: t, binary: binary}

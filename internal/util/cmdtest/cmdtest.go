@@ -49,13 +49,29 @@ func Main(m *testing.M, names []string, run func() int) {
 // exec for a command that must end with that exit status.
 func Scripts(t *testing.T, dir string, update bool) {
 	t.Helper()
-	p := scriptParams(t, update)
-	p.Dir = dir
+	testscript.Run(t, scriptParams(t, dir, update))
+}
+
+// SymlinkScripts is Scripts with the binary of Build in place of the test program. Each name is a symlink to it,
+// as in an installation.
+func SymlinkScripts(t *testing.T, dir string, names []string) {
+	t.Helper()
+	binary, links := Build(t), t.TempDir()
+	for _, name := range names {
+		if err := os.Symlink(binary, filepath.Join(links, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p := scriptParams(t, dir, false)
+	setup := p.Setup
+	p.Setup = func(e *testscript.Env) error {
+		e.Setenv("PATH", links+":"+e.Getenv("PATH"))
+		return setup(e)
+	}
 	testscript.Run(t, p)
 }
 
-// scriptParams returns all parameters except for which scripts to run.
-func scriptParams(t *testing.T, update bool) testscript.Params {
+func scriptParams(t *testing.T, dir string, update bool) testscript.Params {
 	t.Helper()
 	platformtest.Contain()
 	packaging, err := filepath.Abs("packaging")
@@ -63,6 +79,7 @@ func scriptParams(t *testing.T, update bool) testscript.Params {
 		t.Fatal(err)
 	}
 	return testscript.Params{
+		Dir:                dir,
 		WorkdirRoot:        platformtest.ShortDir(t), // for sockets
 		UpdateScripts:      update,
 		RequireUniqueNames: true,

@@ -1,4 +1,4 @@
-package xmldoc
+package xmldoc_test
 
 import (
 	"errors"
@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/rapidtest"
 )
 
@@ -28,9 +29,9 @@ const sample = `<?xml version="1.0"?>
 <!-- end -->
 `
 
-func mustParse(t testing.TB, text string) *Document {
+func mustParse(t testing.TB, text string) *xmldoc.Document {
 	t.Helper()
-	d, err := Parse("f.conf", []byte(text))
+	d, err := xmldoc.Parse("f.conf", []byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,9 +82,9 @@ func TestEdit_KeepsEverythingElse(t *testing.T) {
 	nodes := d.Root.Child("clusternodes")
 	d.Root.SetAttr("config_version", "4")
 	nodes.Elements()[0].SetAttr("votes", `1"2`)
-	nodes.Append(NewElement("clusternode", "name", "CNODE3")).Append(NewElement("fence"))
-	d.Root.Child("cman").Append(NewElement("multicast", "addr", "239.0.0.1"))
-	d.Root.Prepend(NewElement("totem", "token", "10000"))
+	nodes.Append(xmldoc.NewElement("clusternode", "name", "CNODE3")).Append(xmldoc.NewElement("fence"))
+	d.Root.Child("cman").Append(xmldoc.NewElement("multicast", "addr", "239.0.0.1"))
+	d.Root.Prepend(xmldoc.NewElement("totem", "token", "10000"))
 	want := `<?xml version="1.0"?>
 <!-- the "Z" cluster -->
 <cluster name='Z &amp; Y'   config_version="4" >
@@ -123,7 +124,7 @@ func TestClone_IsIndependent(t *testing.T) {
 	d := mustParse(t, sample)
 	c := d.Clone()
 	c.Root.SetAttr("name", "other")
-	c.Root.Child("clusternodes").Append(NewElement("x"))
+	c.Root.Child("clusternodes").Append(xmldoc.NewElement("x"))
 	if diff := cmp.Diff(sample, string(d.Bytes())); diff != "" {
 		t.Errorf("original changed (-want +got)\n%s", diff)
 	}
@@ -152,39 +153,40 @@ func TestParse_Errors(t *testing.T) {
 		name, text, want string
 		is               error
 	}{
-		{"empty file", "", "f: /: not well-formed: no root element", ErrSyntax},
-		{"only a comment", "<!-- a -->", "f: /: not well-formed: no root element", ErrSyntax},
-		{"not XML", "totem {\n}\n", "f:1:1: /: not well-formed: text outside the root element", ErrSyntax},
+		{"empty file", "", "f: /: not well-formed: no root element", xmldoc.ErrSyntax},
+		{"only a comment", "<!-- a -->", "f: /: not well-formed: no root element", xmldoc.ErrSyntax},
+		{"not XML", "totem {\n}\n", "f:1:1: /: not well-formed: text outside the root element", xmldoc.ErrSyntax},
 		{"the manual's figure 1", "<a>\n<b/>\n</rm>\n",
-			"f:3:1: /a: not well-formed: </rm> where </a> is expected, to end <a> of line 1", ErrSyntax},
-		{"end without start", "</a>", "f:1:1: /: not well-formed: </a> without a start tag", ErrSyntax},
-		{"cut off", "<a>\n <b>", "f:2:5: /a/b: not well-formed: the file ends inside <b> of line 2", ErrSyntax},
-		{"cut off in a tag", "<a>\n <b c=\"", "", ErrSyntax},
-		{"two roots", "<a/><b/>", "f:1:5: /: not well-formed: a second root element <b> after </a>", ErrSyntax},
-		{"text after the root", "<a/>\n  x", "f:2:3: /: not well-formed: text outside the root element", ErrSyntax},
+			"f:3:1: /a: not well-formed: </rm> where </a> is expected, to end <a> of line 1", xmldoc.ErrSyntax},
+		{"end without start", "</a>", "f:1:1: /: not well-formed: </a> without a start tag", xmldoc.ErrSyntax},
+		{"cut off", "<a>\n <b>", "f:2:5: /a/b: not well-formed: the file ends inside <b> of line 2", xmldoc.ErrSyntax},
+		{"cut off in a tag", "<a>\n <b c=\"", "", xmldoc.ErrSyntax},
+		{"two roots", "<a/><b/>", "f:1:5: /: not well-formed: a second root element <b> after </a>", xmldoc.ErrSyntax},
+		{"text after the root", "<a/>\n  x", "f:2:3: /: not well-formed: text outside the root element",
+			xmldoc.ErrSyntax},
 		{"attribute twice", "<a b='1' c='' b='2'/>", "f:1:15: /: not well-formed: attribute b twice in <a>",
-			ErrSyntax},
-		{"no quotes", "<a b=1/>", "", ErrSyntax},
+			xmldoc.ErrSyntax},
+		{"no quotes", "<a b=1/>", "", xmldoc.ErrSyntax},
 		{"attributes not separated", "<a b='1'c='2'/>",
 			"f:1:9: /: not well-formed: no white space after a value; write a quote in it as &quot; or &apos;",
-			ErrSyntax},
-		{"less-than in a value", "<a b='<'/>", "", ErrSyntax},
-		{"control character in a value", "<a b='\x01'/>", "", ErrSyntax},
-		{"control character by reference", "<a b='&#1;'/>", "", ErrSyntax},
-		{"NUL byte", "<a>\x00</a>", "", ErrSyntax},
-		{"not UTF-8", "<a b='\xff'/>", "", ErrSyntax},
-		{"unknown entity", "<!DOCTYPE a [<!ENTITY x SYSTEM 'file:///etc/passwd'>]><a>&x;</a>", "", ErrSyntax},
+			xmldoc.ErrSyntax},
+		{"less-than in a value", "<a b='<'/>", "", xmldoc.ErrSyntax},
+		{"control character in a value", "<a b='\x01'/>", "", xmldoc.ErrSyntax},
+		{"control character by reference", "<a b='&#1;'/>", "", xmldoc.ErrSyntax},
+		{"NUL byte", "<a>\x00</a>", "", xmldoc.ErrSyntax},
+		{"not UTF-8", "<a b='\xff'/>", "", xmldoc.ErrSyntax},
+		{"unknown entity", "<!DOCTYPE a [<!ENTITY x SYSTEM 'file:///etc/passwd'>]><a>&x;</a>", "", xmldoc.ErrSyntax},
 		{"UTF-16", "\xff\xfe<\x00a\x00",
-			"f: /: encoding not supported: found UTF-16; allowed: UTF-8, US-ASCII, ISO-8859-1", ErrEncoding},
+			"f: /: encoding not supported: found UTF-16; allowed: UTF-8, US-ASCII, ISO-8859-1", xmldoc.ErrEncoding},
 		{"EBCDIC declared", "<?xml version='1.0' encoding='IBM1047'?><a/>",
-			`f: /: encoding not supported: found "IBM1047"; allowed: UTF-8, US-ASCII, ISO-8859-1`, ErrEncoding},
-		{"deep", strings.Repeat("<a>", MaxDepth+1), "", ErrTooDeep},
-		{"long", "<a>" + strings.Repeat(" ", MaxSize) + "</a>",
-			"f: /: document too long: 67108871 bytes, but the limit is 67108864", ErrTooLong},
+			`f: /: encoding not supported: found "IBM1047"; allowed: UTF-8, US-ASCII, ISO-8859-1`, xmldoc.ErrEncoding},
+		{"deep", strings.Repeat("<a>", xmldoc.MaxDepth+1), "", xmldoc.ErrTooDeep},
+		{"long", "<a>" + strings.Repeat(" ", xmldoc.MaxSize) + "</a>",
+			"f: /: document too long: 67108871 bytes, but the limit is 67108864", xmldoc.ErrTooLong},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			_, err := Parse("f", []byte(tc.text))
+			_, err := xmldoc.Parse("f", []byte(tc.text))
 			if !errors.Is(err, tc.is) {
 				t.Fatalf("got %v, want %v", err, tc.is)
 			}
@@ -202,10 +204,10 @@ func TestRead_WhatWasWritten(t *testing.T) {
 	t.Parallel()
 	rapidtest.Check(t, func(t *rapid.T) {
 		value := rapid.StringOf(rapid.RuneFrom([]rune("aä\"'<>&\t\n ]"))).Draw(t, "value")
-		d := New("f", NewElement("a"))
+		d := xmldoc.New("f", xmldoc.NewElement("a"))
 		d.Root.SetAttr("x", value)
-		d.Root.Append(NewElement("b", "y", value)).Append(NewElement("c"))
-		got, err := Parse("f", d.Bytes())
+		d.Root.Append(xmldoc.NewElement("b", "y", value)).Append(xmldoc.NewElement("c"))
+		got, err := xmldoc.Parse("f", d.Bytes())
 		if err != nil {
 			t.Fatalf("%v in %s", err, d.Bytes())
 		}
@@ -230,9 +232,9 @@ func FuzzParse(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		d, err := Parse("f", []byte(text))
+		d, err := xmldoc.Parse("f", []byte(text))
 		if err != nil {
-			var syn *SyntaxError
+			var syn *xmldoc.SyntaxError
 			if !errors.As(err, &syn) {
 				t.Fatalf("%T: %v", err, err)
 			}
@@ -242,8 +244,8 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("got %q, want %q", got, text)
 		}
 		d.Root.SetAttr("added", "<>")
-		d.Root.Append(NewElement("added"))
-		if _, err := Parse("f", d.Bytes()); err != nil {
+		d.Root.Append(xmldoc.NewElement("added"))
+		if _, err := xmldoc.Parse("f", d.Bytes()); err != nil {
 			t.Fatalf("after an edit: %v: %q", err, d.Bytes())
 		}
 	})
@@ -254,7 +256,7 @@ func TestParse_QuotesNoValue(t *testing.T) {
 	t.Parallel()
 	for _, password := range []string{"x&S3CRET", "x&S3CRET;", "x&#S3CRET;", "x<S3CRET", `x"S3CRET`, `x"S3CRET="y`,
 		`x"3S3CRET`, `x" 3S3CRET`, `x"/></S3CRET`, "\xffS3CRET"} {
-		_, err := Parse("f", []byte(`<a><b passwd="`+password+`"/></a>`))
+		_, err := xmldoc.Parse("f", []byte(`<a><b passwd="`+password+`"/></a>`))
 		if err == nil || strings.Contains(err.Error(), "S3CRET") {
 			t.Errorf("%s: got %v", password, err)
 		}

@@ -1,4 +1,4 @@
-package cib
+package cib_test
 
 import (
 	"errors"
@@ -6,11 +6,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
 )
 
-func parse(t *testing.T, configuration, status string) *CIB {
+func parse(t *testing.T, configuration, status string) *cib.CIB {
 	t.Helper()
-	c, err := Parse("cib.xml", []byte(`<cib validate-with="pacemaker-3.9"><configuration>
+	c, err := cib.Parse("cib.xml", []byte(`<cib validate-with="pacemaker-3.9"><configuration>
 <nodes><node id="1" uname="n1"/></nodes>`+configuration+`</configuration><status>`+status+`</status></cib>`))
 	if err != nil {
 		t.Fatal(err)
@@ -26,8 +28,8 @@ func TestDurations(t *testing.T) {
 		"1month": {time.Minute, time.Minute}, "500ms": {time.Second / 2, time.Second / 2},
 		"PT1M": {0, time.Minute}, "1d": {}, "": {},
 	} {
-		timeout, _ := Timeout(text)
-		interval, _ := Interval(text)
+		timeout, _ := cib.Timeout(text)
+		interval, _ := cib.Interval(text)
 		if got := [2]time.Duration{timeout, interval}; got != want {
 			t.Errorf("%q as timeout and interval is %v, want %v", text, got, want)
 		}
@@ -37,10 +39,10 @@ func TestDurations(t *testing.T) {
 func TestScore(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]int{
-		"INFINITY": Infinity, "-INFINITY": -Infinity, "inf": 0, "red": 0, "100abc": 100,
-		"99999999999999999999": Infinity,
+		"INFINITY": cib.Infinity, "-INFINITY": -cib.Infinity, "inf": 0, "red": 0, "100abc": 100,
+		"99999999999999999999": cib.Infinity,
 	} {
-		if got := Score(text); got != want {
+		if got := cib.Score(text); got != want {
 			t.Errorf("Score(%q) = %d, want %d", text, got, want)
 		}
 	}
@@ -105,8 +107,8 @@ func TestParse_Schema(t *testing.T) {
 	for name, known := range map[string]bool{
 		"pacemaker-1.2": true, "pacemaker-4.0": true, "none": true, "pacemaker-5.0": false, "transitional-0.6": false,
 	} {
-		_, err := Parse("cib.xml", []byte(`<cib validate-with="`+name+`"><configuration/></cib>`))
-		if errors.Is(err, ErrSchema) == known {
+		_, err := cib.Parse("cib.xml", []byte(`<cib validate-with="`+name+`"><configuration/></cib>`))
+		if errors.Is(err, cib.ErrSchema) == known {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -1,4 +1,4 @@
-package convert
+package convert_test
 
 import (
 	"os"
@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
+	"github.com/haobox/haobox/internal/admin/pacemaker/convert"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
@@ -35,8 +36,8 @@ func TestImport_Guides(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"scratch", "paf", "apache", "nfs", "ensa1", "ensa2", "apache-native"} {
 		guide, native := strings.CutSuffix("../testdata/guides/"+name, "-native")
-		r := Import(parse(t, readFile(t, guide+".xml")),
-			Options{Corosync: readFile(t, guide+".corosync.conf"), Native: native})
+		r := convert.Import(parse(t, readFile(t, guide+".xml")),
+			convert.Options{Corosync: readFile(t, guide+".corosync.conf"), Native: native})
 		if r.Refused() || strings.Contains(r.Text(), "example-") {
 			t.Errorf("%s has a refusal, or a password in the lists", name)
 		}
@@ -464,7 +465,7 @@ func TestImport(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := Import(parse(t, tc.xml()), Options{})
+			r := convert.Import(parse(t, tc.xml()), convert.Options{})
 			got := strings.Join(strings.Fields(string(r.Conf)+r.Text()), " ")
 			for want := range strings.Lines(tc.want) {
 				if !regexp.MustCompile(strings.TrimSpace(want)).MatchString(got) ||
@@ -480,7 +481,7 @@ func TestImport(t *testing.T) {
 func TestImport_Agents(t *testing.T) {
 	t.Parallel()
 	c := cluster{resources: `<dummy a>(state=/s extra=1)</dummy><primitive id="b" class="ocf" provider="x" type="y"/>`}
-	r := Import(parse(t, c.xml()), Options{OCF: func(a resource.OCFAgent) *resource.Rule {
+	r := convert.Import(parse(t, c.xml()), convert.Options{OCF: func(a resource.OCFAgent) *resource.Rule {
 		if a.Type != "Dummy" {
 			return nil
 		}
@@ -498,8 +499,8 @@ func TestImport_UnservedCalls(t *testing.T) {
 ${HA_SBIN_DIR}/crm_resource -r "$id" --ban || stonith_admin --reboot "$node"
 $CIBADMIN -o constraints -C -X "$xml"
 crm_resource --locate -r "$id" | grep -q x; cibadmin -Ql; crm_attribute -n standby-lag -G`
-	r := Import(parse(t, cluster{resources: ab}.xml()),
-		Options{Script: func(resource.OCFAgent) []byte { return []byte(script) }})
+	r := convert.Import(parse(t, cluster{resources: ab}.xml()),
+		convert.Options{Script: func(resource.OCFAgent) []byte { return []byte(script) }})
 	if !strings.Contains(r.Text(), "can call cibadmin -C, crm_resource --ban, stonith_admin, which") {
 		t.Error(r.Text())
 	}
@@ -509,7 +510,7 @@ crm_resource --locate -r "$id" | grep -q x; cibadmin -Ql; crm_attribute -n stand
 func TestImport_WrongCorosync(t *testing.T) {
 	t.Parallel()
 	text := cluster{resources: `<dummy a>(passwd=example-secret)</dummy>`}.xml()
-	r := Import(parse(t, text), Options{Corosync: append(text, "\nexample-secret"...)})
+	r := convert.Import(parse(t, text), convert.Options{Corosync: append(text, "\nexample-secret"...)})
 	if !r.Refused() || strings.Contains(r.Text(), "example-") {
 		t.Error(r.Text())
 	}
@@ -527,8 +528,8 @@ func FuzzImport(f *testing.F) {
 		if err != nil {
 			return
 		}
-		for _, row := range Import(c, Options{Native: len(text)%2 == 0}).Rows {
-			if row.Verdict != Same && row.Text == "" {
+		for _, row := range convert.Import(c, convert.Options{Native: len(text)%2 == 0}).Rows {
+			if row.Verdict != convert.Same && row.Text == "" {
 				t.Errorf("%s has no reason", row.What)
 			}
 		}
@@ -539,11 +540,12 @@ func FuzzImport(f *testing.F) {
 func TestAnnouncement_FailedPromotion(t *testing.T) {
 	t.Parallel()
 	c := cluster{resources: `<clone id="all">{promotable=true}<dummy db/></clone>`}
-	r := Import(parse(t, c.xml()), Options{})
-	if line := r.Announcement("db", FailedPromotion, Restarts); !strings.Contains(line, "promotion fails") {
+	r := convert.Import(parse(t, c.xml()), convert.Options{})
+	line := r.Announcement("db", convert.FailedPromotion, convert.Restarts)
+	if !strings.Contains(line, "promotion fails") {
 		t.Errorf("the restart is listed as %q", line)
 	}
-	if line := r.Announcement("db", FailedPromotion, RunsLess|Fences); line != "" {
+	if line := r.Announcement("db", convert.FailedPromotion, convert.RunsLess|convert.Fences); line != "" {
 		t.Errorf("an outage or a fencing is listed as %q", line)
 	}
 }

@@ -1,9 +1,11 @@
-package convert
+package convert_test
 
 import (
 	"fmt"
 	"regexp"
 	"testing"
+
+	"github.com/haobox/haobox/internal/admin/pacemaker/convert"
 )
 
 // TestImport_Qdevice has three nodes.
@@ -25,7 +27,7 @@ func TestImport_Qdevice(t *testing.T) {
 		}
 		conf += fmt.Sprintf("}\nquorum {\n%s\ndevice {\nmodel: net\n%s\nnet {\nhost: q\n%s\n}\n}\n}\n",
 			tc.quorum, tc.device, tc.net)
-		r := Import(parse(t, cluster{}.xml()), Options{Corosync: []byte(conf)})
+		r := convert.Import(parse(t, cluster{}.xml()), convert.Options{Corosync: []byte(conf)})
 		got := string(r.Conf) + r.Text()
 		if !regexp.MustCompile("(?s)"+tc.want).MatchString(got) || r.Refused() != (tc.want[0] == 'R') {
 			t.Errorf("%s: want %s, got:\n%s", name, tc.want, got)

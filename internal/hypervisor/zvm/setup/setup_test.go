@@ -1,4 +1,4 @@
-package setup
+package setup_test
 
 import (
 	"errors"
@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/setup"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 	"github.com/haobox/haobox/internal/sim/zvmsim/zvmtest"
@@ -19,7 +20,7 @@ func files(t *testing.T, conf, manager string) (map[string]string, string, error
 	if err != nil {
 		t.Fatal(err)
 	}
-	list, err := Files(config.Decode(doc), manager)
+	list, err := setup.Files(config.Decode(doc), manager)
 	all, text := map[string]string{}, ""
 	for _, f := range list {
 		all[f.Name] = f.Text
@@ -35,7 +36,7 @@ func TestFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range Managers() {
+	for _, m := range setup.Managers() {
 		_, text, err := files(t, string(conf), m)
 		if err != nil || strings.Contains(text, "XXXXXXX") {
 			t.Errorf("%s: %v, or the password of cluster.conf is there", m, err)
@@ -61,7 +62,7 @@ func TestFiles_InZVM(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			all, text, err := files(t, strings.ReplaceAll(twoNodes, "AGENT", tc.agent), VMSecure)
+			all, text, err := files(t, strings.ReplaceAll(twoNodes, "AGENT", tc.agent), setup.VMSecure)
 			if err != nil || strings.Contains(text, "SECRET") {
 				t.Fatalf("%v, or a password is there:\n%s", err, text)
 			}
@@ -105,21 +106,21 @@ func TestFiles_Faults(t *testing.T) {
 	zvm := strings.ReplaceAll(twoNodes, "AGENT", `agent="fence_zvmip" login="HA"`)
 	for _, tc := range []struct{ name, conf, manager, want string }{
 		{"manager", zvm, "racf", "'racf' is unknown"},
-		{"no nodes", `<cluster name="z"/>`, DirMaint, "has no nodes"},
-		{"a path as a guest", strings.Replace(zvm, "lnx1", "../../x", 1), DirMaint, "'../../X' is not a valid"},
-		{"too long", strings.Replace(zvm, `port="lnx1"`, `port="production1"`, 1), DirMaint,
+		{"no nodes", `<cluster name="z"/>`, setup.DirMaint, "has no nodes"},
+		{"a path as a guest", strings.Replace(zvm, "lnx1", "../../x", 1), setup.DirMaint, "'../../X' is not a valid"},
+		{"too long", strings.Replace(zvm, `port="lnx1"`, `port="production1"`, 1), setup.DirMaint,
 			"add port with its user id"},
-		{"a quote in the login", strings.Replace(zvm, `"HA"`, `"H'A"`, 1), DirMaint, "login of fence device f"},
-		{"one guest for two nodes", strings.Replace(zvm, "lnx1", "LNX2", 1), DirMaint,
+		{"a quote in the login", strings.Replace(zvm, `"HA"`, `"H'A"`, 1), setup.DirMaint, "login of fence device f"},
+		{"one guest for two nodes", strings.Replace(zvm, "lnx1", "LNX2", 1), setup.DirMaint,
 			"LNX2 is used for two user IDs"},
-		{"the owner as a node", strings.Replace(zvm, "lnx1", "common", 1), DirMaint,
+		{"the owner as a node", strings.Replace(zvm, "lnx1", "common", 1), setup.DirMaint,
 			"COMMON is used for two user IDs"},
 	} {
 		_, _, err := files(t, tc.conf, tc.manager)
 		if err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: %v, want %q", tc.name, err, tc.want)
 		}
-		if (tc.name == "manager") != errors.Is(err, ErrManager) {
+		if (tc.name == "manager") != errors.Is(err, setup.ErrManager) {
 			t.Errorf("%s: %v is the wrong class", tc.name, err)
 		}
 	}

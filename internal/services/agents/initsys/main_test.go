@@ -1,4 +1,4 @@
-package initsys
+package initsys_test
 
 import (
 	"testing"

@@ -1,4 +1,4 @@
-package initsys
+package initsys_test
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/agentstest"
+	"github.com/haobox/haobox/internal/services/agents/initsys"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
@@ -35,7 +36,7 @@ func TestScript_LastLine(t *testing.T) {
 		env := platformtest.NewEnv(t)
 		env.Env.Runner = proc.Runner{}
 		agentstest.Write(t, env, "app", tc.script)
-		got := agentstest.Do(t, env, Script(nil), tc.dialect, "start", 0, "file=/app")
+		got := agentstest.Do(t, env, initsys.Script(nil), tc.dialect, "start", 0, "file=/app")
 		if out := env.Stdout.String() + env.Stderr.String(); got != agents.Generic ||
 			!strings.HasSuffix(out, tc.want+"\n") {
 			t.Errorf("%s: status %d, want %q at the end of\n%s", tc.name, got, tc.want, out)
@@ -57,7 +58,7 @@ func TestScript_Interpreter(t *testing.T) {
 		}
 		c := &agents.Call{Env: env.Env, Type: "script", Name: "s", Action: "validate-all",
 			Params: []agents.Param{{Name: "name", Value: "s"}, {Name: "file", Value: "/s"}}}
-		if got := Script(nil).Do(t.Context(), c); got != want {
+		if got := initsys.Script(nil).Do(t.Context(), c); got != want {
 			t.Errorf("%q: status %d, want %d", text, got, want)
 		}
 	}
@@ -103,7 +104,7 @@ func TestScript_Checks(t *testing.T) {
 		results["good"] = tc.res
 		c := &agents.Call{Env: env.Env, Dialect: tc.dialect, Type: "script", Name: "s", Action: "status",
 			Params: []agents.Param{{Name: "name", Value: "s"}, {Name: "file", Value: tc.file}}}
-		if got := Script(nil).Do(t.Context(), c); got != tc.want {
+		if got := initsys.Script(nil).Do(t.Context(), c); got != tc.want {
 			t.Errorf("%s: %d, want %d", tc.name, got, tc.want)
 		}
 	}
@@ -127,7 +128,8 @@ func TestValidateAll_Unmounted(t *testing.T) {
 		agentstest.Write(t, env, "etc/cluster/cluster.conf",
 			`<cluster><rm><service name="s"><fs name="d" mountpoint="/data/" device="/dev/sdz1">`+
 				`<script name="x" file="/data/x"/></fs></service></rm></cluster>`)
-		if got := agentstest.Do(t, env, Script(nil), agents.InProcess, tc.action, 0, "file=/data/x"); got != tc.want {
+		got := agentstest.Do(t, env, initsys.Script(nil), agents.InProcess, tc.action, 0, "file=/data/x")
+		if got != tc.want {
 			t.Errorf("%s: %d, want %d\n%s", tc.name, got, tc.want, env.Log)
 		}
 	}

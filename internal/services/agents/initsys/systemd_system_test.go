@@ -1,6 +1,6 @@
 //go:build linux && system
 
-package initsys
+package initsys_test
 
 import (
 	"strings"

@@ -1,4 +1,4 @@
-package initsys
+package initsys_test
 
 import (
 	"testing"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/agentstest"
+	"github.com/haobox/haobox/internal/services/agents/initsys"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -135,8 +136,8 @@ func TestSystemd_Actions(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				env := platformtest.NewEnv(t)
 				env.Env.Clock = platform.SystemClock{}
-				got := agentstest.Do(t, env, Systemd(&tc.u, tc.u.Kill), tc.dialect, tc.action, 0, "unit="+tc.unit,
-					tc.action+"_timeout="+tc.timeout)
+				got := agentstest.Do(t, env, initsys.Systemd(&tc.u, tc.u.Kill), tc.dialect, tc.action, 0,
+					"unit="+tc.unit, tc.action+"_timeout="+tc.timeout)
 				if got != tc.want {
 					t.Errorf("%d, want %d\n%s%s", got, tc.want, env.Stdout, env.Stderr)
 				}

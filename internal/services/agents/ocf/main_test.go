@@ -1,4 +1,4 @@
-package ocf
+package ocf_test
 
 import (
 	"testing"

@@ -1,6 +1,6 @@
 //go:build linux && system
 
-package ocf
+package ocf_test
 
 import (
 	"os"
@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/agentstest"
+	"github.com/haobox/haobox/internal/services/agents/ocf"
 	"github.com/haobox/haobox/platform/testskip"
 )
 
@@ -23,7 +24,7 @@ func TestReal_OCF(t *testing.T) {
 		!r.Param("ip").Required {
 		t.Errorf("the metadata of IPaddr2 does not ask for an address: %+v", r)
 	}
-	agentstest.Do(t, env, Agent(nil), agents.RGManager, "start", 0, "agent=heartbeat:IPaddr2")
+	agentstest.Do(t, env, ocf.Agent(nil), agents.RGManager, "start", 0, "agent=heartbeat:IPaddr2")
 	if !strings.Contains(env.Stdout.String(), "returned 6: IP address") {
 		t.Errorf("no exit reason in\n%s", env.Stdout)
 	}
@@ -36,7 +37,7 @@ func TestReal_OCF(t *testing.T) {
 		{"status", agents.OK, true},
 		{"reload", agents.OK, true}, {"stop", agents.OK, false}, {"stop", agents.OK, false},
 	} {
-		got := agentstest.Do(t, env, Agent(nil), agents.RGManager, step.action, 0, "agent=heartbeat:Dummy",
+		got := agentstest.Do(t, env, ocf.Agent(nil), agents.RGManager, step.action, 0, "agent=heartbeat:Dummy",
 			"state="+state)
 		if _, err := os.Stat(state); got != step.want || (err == nil) != step.runs {
 			t.Errorf("%s: %d, want %d; its file: %v\n%s", step.action, got, step.want, err, env.Stdout)

@@ -1,6 +1,6 @@
 //go:build linux
 
-package ocf
+package ocf_test
 
 import (
 	"os"
@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/agentstest"
+	"github.com/haobox/haobox/internal/services/agents/ocf"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
@@ -50,7 +51,7 @@ func TestOCF_Statuses(t *testing.T) {
 	} {
 		for i, params := range [][]string{{"CRM_meta_clone=0"}, {"CRM_meta_clone=0", "CRM_meta_probe=false"}} {
 			params = append(params, "agent=test:a", "exit="+exit)
-			if got := agentstest.Do(t, env, Agent(nil), agents.InProcess, "status", 0, params...); got != want[i] {
+			if got := agentstest.Do(t, env, ocf.Agent(nil), agents.InProcess, "status", 0, params...); got != want[i] {
 				t.Errorf("%v: %d, want %d", params, got, want[i])
 			}
 		}
@@ -62,12 +63,12 @@ func TestOCF_DLMNeedsFenced(t *testing.T) {
 	t.Parallel()
 	env, read := ocfRig(t, "")
 	const folder = resource.OCFRoot + "/resource.d/test/"
-	if err := env.FS.Rename(folder+"a", folder+DLMAgent); err != nil {
+	if err := env.FS.Rename(folder+"a", folder+ocf.DLMAgent); err != nil {
 		t.Fatal(err)
 	}
-	start := agentstest.Do(t, env, Agent(nil), agents.InProcess, "start", 0, "agent=test:controld")
-	check := agentstest.Do(t, env, Agent(nil), agents.InProcess, "status", 0, "agent=test:controld")
-	_, err := env.FS.Readlink(CommandFolder + "/" + DLMFenceCommand)
+	start := agentstest.Do(t, env, ocf.Agent(nil), agents.InProcess, "start", 0, "agent=test:controld")
+	check := agentstest.Do(t, env, ocf.Agent(nil), agents.InProcess, "status", 0, "agent=test:controld")
+	_, err := env.FS.Readlink(ocf.CommandFolder + "/" + ocf.DLMFenceCommand)
 	if start != agents.Generic || check != agents.OK || read("calls") != "monitor\n" || err != nil {
 		t.Errorf("start %d, check %d, calls %q, link: %v", start, check, read("calls"), err)
 	}
@@ -79,7 +80,7 @@ func TestOCF_NotifyOnlyIfListed(t *testing.T) {
 		`<action name="start"/>`: "meta-data\n", `<action name="notify"/>`: "meta-data\nnotify\nnotify\n",
 	} {
 		env, read := ocfRig(t, actions)
-		a := Agent(nil)
+		a := ocf.Agent(nil)
 		for range 2 {
 			agentstest.Do(t, env, a, agents.InProcess, "notify", 0, "agent=test:a")
 		}
@@ -92,13 +93,13 @@ func TestOCF_NotifyOnlyIfListed(t *testing.T) {
 func TestOCF_Environment(t *testing.T) {
 	t.Parallel()
 	env, read := ocfRig(t, "")
-	a, folder := Agent(nil), env.FS.Path(CommandFolder)
+	a, folder := ocf.Agent(nil), env.FS.Path(ocf.CommandFolder)
 	for _, tc := range []struct {
 		dialect          agents.Dialect
 		params, has, not string
 	}{
 		{agents.InProcess, "", "PATH=" + folder + ":" + agents.Path + " HA_SBIN_DIR=" + folder + " _crm_feature_set=" +
-			FeatureSet +
+			ocf.FeatureSet +
 			" _interval=1000", "_clone"},
 		{agents.InProcess, "CRM_meta_probe=true CRM_meta_master_max=1", "_interval=0 _master_max=1", "_interval=1000"},
 		{agents.InProcess, "promotable=0 CRM_meta_clone_max=2 CRM_meta_master_max=1", "_clone_max=2", "_master_max"},
@@ -145,7 +146,7 @@ func TestOCF_StopNeedsAProof(t *testing.T) {
 		{"7, and it is running", "start", `[ $1 = monitor ] || exit 7`, false, agents.Generic},
 	} {
 		env, _ := ocfRig(t, "")
-		m, a := agentstest.FakeMachine{T: t, Env: env}, Agent(nil)
+		m, a := agentstest.FakeMachine{T: t, Env: env}, ocf.Agent(nil)
 		if tc.hadProcess {
 			m.AddProcess(7, "/usr/sbin/server", "S", 7)
 			m.File("/proc/7/environ", agents.InstanceVariable+"x\x00")
@@ -213,8 +214,8 @@ func TestOCF_Actions(t *testing.T) {
 			env := platformtest.NewEnv(t)
 			env.Env.Runner = proc.Runner{}
 			agentstest.Write(t, env, agent, "#!/bin/sh\n"+tc.script+"\n")
-			if got := agentstest.Do(t, env, Agent(nil), agents.RGManager, tc.action, 0, "agent="+tc.agent, "port=80",
-				"param_name=shop"); got != tc.want {
+			if got := agentstest.Do(t, env, ocf.Agent(nil), agents.RGManager, tc.action, 0, "agent="+tc.agent,
+				"port=80", "param_name=shop"); got != tc.want {
 				t.Errorf("%d, want %d", got, tc.want)
 			}
 			if diff := cmp.Diff(tc.out, env.Stdout.String()); diff != "" {
@@ -232,7 +233,7 @@ func TestOCF_OpenParameters(t *testing.T) {
 		"OCF_RESKEY_agent": "acme:thing", "OCF_RESKEY_port": "80", "OCF_RESKEY_CRM_meta_timeout": "5",
 		"OCF_RESKEY_RGMANAGER_meta_refcnt": "0",
 	}
-	c, err := Agent(nil).NewCall(env.Env, agents.RGManager, "start")
+	c, err := ocf.Agent(nil).NewCall(env.Env, agents.RGManager, "start")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -251,7 +252,7 @@ func TestOCF_ValidateOff(t *testing.T) {
 		"agent=acme:thing": agents.BadArguments, "agent=acme:thing validate=0": agents.OK,
 		"agent=acme:none validate=0": agents.NotInstalled,
 	} {
-		if got := agentstest.Do(t, env, Agent(nil), agents.RGManager, "validate-all", 0,
+		if got := agentstest.Do(t, env, ocf.Agent(nil), agents.RGManager, "validate-all", 0,
 			strings.Fields(params)...); got != want {
 			t.Errorf("%s: %d, want %d", params, got, want)
 		}

@@ -1,0 +1,53 @@
+//go:build linux && (integration || system)
+
+package luci
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/access"
+)
+
+// marks checks the error beside a field.
+func (b *browser) marks(name, want string) *browser {
+	b.t.Helper()
+	if got := textOf(b.find(b.doc, "h-"+name, "small")); !strings.Contains(got, want) {
+		b.t.Fatalf("beside %s: got %q, want %q", name, got, want)
+	}
+	return b
+}
+
+// No step fills in again what an earlier one has typed.
+func TestNewService(t *testing.T) {
+	c := newConsole(t)
+	nodes := c.manage(sample("c", "n1", "n2"), "n1", "n2")
+	b := c.as("editor", access.Configure).open("/cluster/c/services").click("Add a Service")
+	b.sees("Apache", "!Db2").fill("Service Name", "web").click("Add and Start").sees("at least one resource")
+	b.fill("IP Address", "10.0.0", "Script", "db").click("Add and Start").
+		marks("ip", "10.0.0'").marks("script", "'db'")
+	b.fill("IP Address", "", "Script", "/missing").click("Add and Start").marks("name", "exists")
+	b.fill("Service Name", "shop", "Preferred Nodes", "n2 n9").click("Add and Start").marks("prefer", "n9")
+	b.fill("Preferred Nodes", "n2, n1").click("Add and Start").marks("script", "/missing")
+	b.fill("Script", "/etc/init.d/db", "Depends On", "nosuch").click("Dry Run").marks("depend", "nosuch")
+	b.fill("Depends On", "", "URL", "ftp://x").click("Dry Run").marks("health", "ftp")
+	b.fill("URL", "").click("Dry Run").sees("would accept shop")
+	nodes[0].has(t, "!shop")
+	b.click("Add and Start").sees("shop is running on n2")
+
+	nodes[1].Write(agents.OutputFile("script", "db"), "order 4711 with fence-hush\n")
+	b.open("/cluster/c/services/shop").awaits("Since it was added", "100%", "order 4711", "!hush", "!incomplete")
+	nodes[0].Run("haobox", "service", "restart", "shop")
+	c.as("viewer", access.View).open("/cluster/c/services/shop").sees("in 1 outage", "!100%", "!order 4711")
+	c.tokenOf("viewer", "", access.View).gets(200, "GET c/service.output?service=shop", "", "withheld", "!order 4711")
+}
+
+func TestQuorumDevice_Page(t *testing.T) {
+	c := newConsole(t)
+	c.manageStopped(strings.Replace(sample("c", "n1", "n2"), "<clusternodes>",
+		`<qdevice host="arbiter" tls="off"/><clusternodes>`, 1), "n1", "n2")
+	c.as("viewer", access.View).open("/cluster/c/quorum-device").sees("arbiter", "ffsplit", "!Has its vote", "!Remove")
+	c.as(root).open("/cluster/c/configure/qdisk").sees("has a quorum device").click("Quorum Device", "Remove").
+		sees("only the votes of its nodes")
+}
