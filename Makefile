@@ -266,7 +266,7 @@ KERNEL_PACKAGES := busybox-static,lvm2,nfs-kernel-server,mount,iproute2,util-lin
 # The packages that need the guest's kernel, or whose formats depend on the byte order.
 # With all tests the guest needs 20 minutes, so test-long runs those.
 KERNEL_TESTS ?= ./ ./platform/... ./applets/mkqdisk ./internal/quorumdisk/qdiskd/machine \
-	$(addprefix ./internal/,services/agents/... services/catalog services/executor quorumdisk hypervisor/zvm/smapi cluster/codec)
+	$(addprefix ./internal/,services/agents/... services/catalog services/executor quorumdisk sim/disksim hypervisor/zvm/smapi cluster/codec)
 KERNEL_SKIP  ?= ^Test(Integration)?Scripts$$|^TestFS_
 test-kernel: tools ## a stage of nightly: tests as s390x on Debian's s390x kernel, under emulation
 	GOFLAGS='$(GOFLAGS) -tags=system' $(GATE) run -stage kernel -out bin/test/kernel.json -- \

@@ -124,6 +124,12 @@ func (a *action) suits(cluster shape) bool {
 		!slices.Contains(slices.Concat(serviceActions, configActions, applicationActions), a)
 }
 
+// mayHitAnyNode reports whether an action may harm a node that it does not name, such as the loser of a fence race.
+func (a *action) mayHitAnyNode(cluster shape) bool {
+	splitsPair := cluster.count == 2 && (a.name == "link" || a.is(needsFencing))
+	return splitsPair || a.is(severs|calls) || a.name == "no-dns" || a.name == "isolate"
+}
+
 var machineActions = []*action{
 	{"logoff", "N", 3, stalls | fatal, func(r *round, s step) { r.logoff(s.node()) }},
 	{"bounce", "N", 2, stalls, func(r *round, s step) {

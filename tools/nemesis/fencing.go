@@ -51,6 +51,7 @@ func (p plan) onlyFailure() (step, bool) {
 }
 
 // awaitEmergencyStop checks that a failed node which has lost quorum stops its services while the faults last.
+// So must one whose rgmanager no longer answers.
 func (r *round) awaitEmergencyStop() error {
 	failure, found := r.onlyFailure()
 	if !found {
@@ -58,7 +59,7 @@ func (r *round) awaitEmergencyStop() error {
 	}
 	node := failure.node()
 	return r.until(r.limit, func() error {
-		if s, err := r.lab.status(node); err != nil || s.Quorate {
+		if s, _ := r.lab.status(node); s.Quorate || !r.lab.is(node, "on") {
 			return nil
 		}
 		for part, holder := range readParts(r.lab.read("watch.log")) {

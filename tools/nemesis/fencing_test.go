@@ -1,8 +1,6 @@
 package main
 
-import (
-	"testing"
-)
+import "testing"
 
 func TestFencing_FaultsOftenLastLongEnough(t *testing.T) {
 	t.Parallel()
@@ -53,6 +51,8 @@ func TestRound_OwesPromise(t *testing.T) {
 		{name: "a promise was kept", options: options{oracle: true}, verdicts: []verdict{noPromise, kept}},
 		{name: "without the oracle"},
 		{name: "identity", options: options{oracle: true, identity: true}},
+		{name: "a pair that needs both copies", options: options{oracle: true},
+			cluster: shape{count: 2, twoCopies: true}},
 		{name: "sites", options: options{oracle: true}, cluster: shape{count: 2, inA: 1}},
 	} {
 		r := (&cluster{options: c.options}).newRound(plan{shape: c.cluster})
@@ -61,6 +61,15 @@ func TestRound_OwesPromise(t *testing.T) {
 		}
 		if got := r.owesPromise(); got != c.want {
 			t.Errorf("%s: owesPromise() = %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestTally_TooFewPromises(t *testing.T) {
+	t.Parallel()
+	for unpromised, want := range map[int]bool{0: false, 5: false, 6: true} {
+		if got := (tally{rounds: 10, unpromised: unpromised}).tooFewPromises(); got != want {
+			t.Errorf("%d of 10 rounds without a promise: %v, want %v", unpromised, got, want)
 		}
 	}
 }

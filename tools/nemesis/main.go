@@ -228,6 +228,10 @@ func run(o options) (stops int, err error) {
 		})
 	}
 	labs.Wait()
+	if c.tally.tooFewPromises() {
+		c.say("STOP: in %d of %d rounds, haobox status promised nothing", c.tally.unpromised, c.tally.rounds)
+		c.tally.stops++
+	}
 	fmt.Print(c.tally)
 	return c.tally.stops, cmp.Or(errs...)
 }
@@ -364,6 +368,9 @@ func (c *campaign) play(r *round, name string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.tally.add(r, took, err != nil)
+	if err == nil && r.owesPromise() {
+		c.tally.unpromised++
+	}
 	return err == nil
 }
 

@@ -115,7 +115,8 @@ func (r *round) testedPromise() bool {
 // owesPromise reports whether the round has yet to test a promise. A story of sites chooses its own losses, and no
 // machine fails in a round of identity.
 func (r *round) owesPromise() bool {
-	return r.oracle && !r.identity && !r.shape.hasSites() && !r.testedPromise()
+	needsBothNodes := r.shape.twoCopies && r.shape.count == 2
+	return r.oracle && !r.identity && !r.shape.hasSites() && !needsBothNodes && !r.testedPromise()
 }
 
 // loseAfterwards takes a cluster that has recovered at its word: it loses a node, which the round's line chooses. That

@@ -287,10 +287,7 @@ func newPlanner(cluster shape, o options) (planner, error) {
 	for _, a := range actions {
 		chosen := slices.Contains(o.only, a.name) || slices.Contains(o.with, a.name) ||
 			o.only == nil && !a.is(optional)
-		// Of two nodes, a link has the one that is kept at one end. And it may lose any fence race.
-		hitsAll := a.name == "link" && cluster.count == 2 || a.is(severs|calls) || a.name == "no-dns" ||
-			a.name == "isolate"
-		if !chosen || !a.suits(cluster) || o.keep != "" && hitsAll {
+		if !chosen || !a.suits(cluster) || o.keep != "" && a.mayHitAnyNode(cluster) {
 			continue
 		}
 		if a.is(calls) {

@@ -32,6 +32,8 @@ type tally struct {
 	// fenced counts the rounds whose own steps have made the cluster log a node off, and promised those that have
 	// tested a promise to survive.
 	fenced, promised int
+	// unpromised counts the rounds that were right, but in which haobox status never promised to survive a loss.
+	unpromised int
 	// These count by action.
 	actions, missed, faults counts
 	// These count the faults and the acknowledged rows by shape.
@@ -94,6 +96,9 @@ func (t *tally) add(r *round, took time.Duration, stop bool) {
 		t.stops++
 	}
 }
+
+// tooFewPromises reports whether most rounds were right only because haobox status promised nothing.
+func (t tally) tooFewPromises() bool { return 2*t.unpromised > t.rounds }
 
 func (t tally) String() string {
 	return t.actions.describe("actions") + t.missed.describe("missed") + t.faults.describe("faults") +
