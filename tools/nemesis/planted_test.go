@@ -36,11 +36,26 @@ func TestPlanted(t *testing.T) {
 				t.Errorf("its reason is no pattern: %v", err)
 			}
 			round := mustParse(t, header[1])
-			if !slices.ContainsFunc(drawn(t, round.shape, options{oracle: true}), round.isCoveredBy) {
+			if !isDrawn(t, round) {
 				t.Errorf("the planner draws no round like %q", round)
 			}
 		})
 	}
+}
+
+// isDrawn reports whether the planner ever draws a round like this one. The longest pauses are rare, so it tries many.
+func isDrawn(t *testing.T, round plan) bool {
+	t.Helper()
+	p, err := newPlanner(round.shape, options{oracle: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for number := range 100_000 {
+		if round.isCoveredBy(p.plan(1, number)) {
+			return true
+		}
+	}
+	return false
 }
 
 // isCoveredBy reports whether another round ends with the same actions, and leaves them at least as much time.
