@@ -145,20 +145,22 @@ demo: compile build ## run a web service on two nodes through moves, crashes and
 	@bin/haobox demo service --luci $$([ -t 0 ] && echo --keep)
 
 compile:
-	@$(FAST_GC) tools/compile
+	@echo 'Compiling haobox. The first time, that is about 480 packages.'
+	@$(FAST_GC) tools/progress go build -v ./applets
 
 # "make check" runs go vet, so the tests do not.
-GO_TEST = $(FAST_GC) go test -vet=off -p $(AT_A_TIME_HOST) -parallel 8 -timeout $(TEST_TIMEOUT)
+GO_TEST = $(FAST_GC) tools/progress go test -vet=off -parallel 8 -timeout $(TEST_TIMEOUT)
 # This is empty if PACKAGES names only some.
 ALL_PACKAGES = $(filter ./...,$(PACKAGES))
 
 # Go reports the packages in the order given, so the quick ones come first.
 test: $(if $(ALL_PACKAGES),compile) ## for every edit: the tests of "go test ./...", which need no root, packages or network
-	$(GO_TEST) $(if $(ALL_PACKAGES),./platform/... ./internal/...) $(PACKAGES)
+	$(GO_TEST) -p $(AT_A_TIME_HOST) $(if $(ALL_PACKAGES),./platform/... ./internal/...) $(PACKAGES)
 
+# Each package starts dozens of daemons at once, so Go's default applies: one package for each processor.
 test-integration: compile ## before you commit: the tests with real daemons, which need no root, packages or network either
 	@names=$$(tools/select-tests names integration) && list=$$(tools/select-tests packages integration) && \
-		echo "Testing $(if $(ALL_PACKAGES),$$(echo $$list | wc -w) packages,$(PACKAGES)) with real daemons. Each prints a line when it is done." && \
+		echo "Testing $(if $(ALL_PACKAGES),$$(echo $$list | wc -w) packages,$(PACKAGES)) with real daemons." && \
 		$(GO_TEST) -tags integration -run "$$names" $(if $(ALL_PACKAGES),$$list,$(PACKAGES))
 
 setup: ## install the Debian packages of the system tests on this machine; no other target needs it
