@@ -116,6 +116,9 @@ type Standby struct {
 	Node cluster.NodeID `json:"node"`
 	// On makes the node give up its services and get no new ones. Without it, the standby ends.
 	On bool `json:"on"`
+	// Temporary says that the standby is not saved, and ends when the node's rgmanager does. It is refused with the
+	// status 400 while a member has release 0.3.0.
+	Temporary bool `json:"temporary,omitempty"`
 }
 
 // Weight is the answer to GET /v1/weight: what this node's services are worth

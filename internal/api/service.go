@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -29,6 +30,9 @@ type Service struct {
 	Restarts uint32 `json:"restarts"`
 	// Failures is zero unless the service has failed within FailureMemory.
 	Failures Failures `json:"failures,omitzero"`
+	// Suspects names the other nodes of its failover domain on which it has failed for a reason of their own, and has
+	// not run since. No forecast counts on them.
+	Suspects []string `json:"suspects,omitempty"`
 	// Health says whether the service serves.
 	Health ServiceHealth `json:"health,omitzero"`
 	// Application says that the service has a resource that only a health check can prove to serve, such as a unit.
@@ -72,6 +76,13 @@ func (g *Service) StopFailed() bool { return g.State == ServiceFailed || g.StopF
 // That holds whether or not the node is online. Once the node is proven off, the service is no longer failed.
 func (g *Service) FailedOn(node cluster.NodeID) bool {
 	return g.StopFailed() && cmp.Or(g.StopFailedOn, g.LastOwner) == node
+}
+
+// DescribeSuspects says that a service cannot count on some of its Suspects, and how to end that. It needs at least one.
+func DescribeSuspects(service string, nodes ...string) (text, remedy string) {
+	return service + " cannot fail over to " + strings.Join(nodes, " or ") + ", because it failed there last time",
+		fmt.Sprintf(`"haobox why %s" shows the error; once that is fixed, prove it with "haobox service move %[1]s %s"`,
+			service, nodes[0])
 }
 
 // FailureMemory is how long a service must be without a failure for its count to begin again. Ours.

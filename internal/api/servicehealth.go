@@ -43,6 +43,11 @@ type ServiceHealth struct {
 	Ports []uint16 `json:"ports,omitempty"`
 	// Page is the URL, without a host, of a page that a service without a check has been seen to serve, or "".
 	Page string `json:"page,omitempty"`
+	// PageOK says that the last answer of that page that has passed had a status below 400. The first one after a
+	// start or a change must have such a status too.
+	PageOK bool `json:"page_ok,omitempty"`
+	// Outage says that State is failing because a resource, such as a link, is down, and the owner is waiting for it.
+	Outage bool `json:"outage,omitempty"`
 	// Peer says whether other nodes reach the service's address. It is unknown unless State is passing, and if no node
 	// can try.
 	Peer HealthState `json:"peer,omitempty"`

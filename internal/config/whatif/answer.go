@@ -51,6 +51,8 @@ type Gap struct {
 	Text string `json:"text"`
 	// Remedy says what to do, or is "".
 	Remedy string `json:"remedy,omitempty"`
+	// Suspect names the node that would take the service, if the gap is that it has failed there before.
+	Suspect string `json:"suspect,omitempty"`
 }
 
 // Fencing says how a node would be proven off.

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -22,13 +23,17 @@ func (rr *reporter) Report() Status {
 		g := &st.Services[i]
 		r := s.Records[g.Name]
 		g.Wait, g.State = rr.wait(r), rr.shownState(r)
-		switch {
+		switch outage := rr.outageOf(r); {
 		case g.State != api.ServiceStarted:
 			g.Health.State, g.Health.Peer, g.Role = api.HealthUnknown, api.HealthUnknown, ""
+		case outage != nil:
+			g.Health.State, g.Health.Peer, g.Health.Outage = api.HealthFailing, api.HealthUnknown, true
+			g.Health.Text = cmp.Or(outage.Text, "one of its resources is down")
 		case r.HealthCheck.Start.Waiting:
 			g.State = api.ServiceStarting
 		}
 		g.StateName, g.Replication = g.State.String(), s.Replication(r)
+		g.Suspects = rr.suspectsOf(r)
 		g.Application = rr.conf.tree[g.Name].HasApplication()
 		if g.State == api.ServiceStopped && g.Owner != 0 {
 			g.LastOwner, g.LastOwnerName, g.Owner, g.OwnerName = g.Owner, g.OwnerName, 0, ""
@@ -41,6 +46,29 @@ func (rr *reporter) Report() Status {
 		}
 	}
 	return st
+}
+
+// outageOf returns the resource that a service is waiting for on its owner, or nil.
+func (rr *reporter) outageOf(r *state.Record) *api.Shortfall {
+	owner := rr.st.Node(r.Owner)
+	if !owner.Alive() || !rr.st.Watched(r) {
+		return nil
+	}
+	all := owner.Readiness.Outages
+	if i := slices.IndexFunc(all, func(x api.Shortfall) bool { return x.Service == r.Name }); i >= 0 {
+		return &all[i]
+	}
+	return nil
+}
+
+// suspectsOf returns api.Service.Suspects.
+func (rr *reporter) suspectsOf(r *state.Record) (names []string) {
+	for _, id := range r.Suspects {
+		if n := rr.st.Node(id); n != nil && id != r.Owner && rr.st.Policy.Domain(rr.st.PolicyOf(r).Domain).Allows(id) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
 }
 
 // shownState returns the state that is true of a service, as far as this node can tell.

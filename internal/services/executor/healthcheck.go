@@ -156,6 +156,9 @@ func (hc *healthChecker) review(name string, r *state.Record) {
 	if peerPorts != nil {
 		known = r.HealthCheck.PeerReport(hc.self.Node)
 	}
+	if w != nil && hc.st.Version < 9 {
+		w.report.PageOK = false // The state cannot keep it.
+	}
 	if w == nil {
 		hc.watch(r, &healthWatch{
 			series: r.HealthCheck.Series, peerPorts: peerPorts, report: known, epoch: r.Epoch, served: served,
@@ -186,6 +189,7 @@ func (hc *healthChecker) watch(r *state.Record, w *healthWatch) {
 		return
 	default:
 		t.Ports, t.Page, t.Relearn = h.Report.Ports, h.Report.Page, h.Relearn
+		t.PageOK = h.Report.PageOK && (h.StartedAt != 0 || h.Changed)
 	}
 	if !t.Check.Configured() && !t.Check.GraceSet {
 		t.Check.Grace = min(max(t.Check.Grace, 2*time.Duration(h.StartSeconds)*time.Second), longestLearnedGrace)

@@ -35,6 +35,8 @@ type serviceTable struct {
 	// formerHolders are the services that may still run a resource which the configuration has taken from them, by
 	// the ID of the resource. Each list is in the order in which they lost it, which is the order of their turns.
 	formerHolders map[string][]*localService
+	// inOutage are the services that are waiting out a fault.
+	inOutage []*localService
 }
 
 // localService is what this node knows about a service on its own machine. What several parts change is in

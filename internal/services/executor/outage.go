@@ -2,8 +2,10 @@ package executor
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
@@ -89,13 +91,28 @@ func (jr *jobRunner) noteOutage(j *job, failed *resource.Step) {
 		return
 	}
 	l.outage = outage{resource: failed.Node.ID(), reason: j.reason, since: jr.now}
+	jr.services.inOutage = append(jr.services.inOutage, l)
 	jr.log(platform.LevelWarning, l.Name(),
 		"Service %s keeps running for up to %v, in case the fault is temporary: %s",
 		l.Name(), phrase.Duration(jr.tolerance(j)), j.reason)
 }
 
 // endOutage forgets an outage that the cluster has been told of, or that a stop makes meaningless.
-func (jr *jobRunner) endOutage(l *localService) { l.outage = outage{} }
+func (jr *jobRunner) endOutage(l *localService) {
+	l.outage = outage{}
+	jr.services.inOutage = slices.DeleteFunc(jr.services.inOutage, func(x *localService) bool { return x == l })
+}
+
+// lastingOutages returns state.Readiness.Outages: the faults that this node has waited for longer than for a silent node.
+func (rt *readinessTracker) lastingOutages() (all []api.Shortfall) {
+	for _, l := range rt.services.inOutage {
+		lasts := rt.now.Sub(l.outage.since) > rt.conf.current.Config.Totem.Token
+		if lasts && rt.st.Version >= 9 && rt.runsHere(rt.st.Records[l.Name()]) {
+			all = append(all, api.Shortfall{Service: l.Name(), Resource: l.outage.resource, Text: l.outage.reason})
+		}
+	}
+	return state.NewReadiness(all).Shortfalls
+}
 
 // proveRepair has all resources checked when a repair in place should have held. The service has kept running, so it
 // need not wait for its rarest check to get a new chance.

@@ -99,6 +99,7 @@ func (rt *readinessTracker) send() {
 		next.Shortfalls = slices.DeleteFunc(slices.Clone(next.Shortfalls), disproved)
 		rt.replace(next)
 	}
+	rt.own.Outages = rt.lastingOutages()
 	me := rt.me()
 	if me != nil && me.Member && !me.Readiness.Equal(rt.own) {
 		rt.broadcast(rt.own)

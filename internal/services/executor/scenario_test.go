@@ -409,7 +409,7 @@ func (p *play) ask(w []string) {
 		"idle":    state.AssumeIdle{Node: o.Node, RequestedBy: subject},
 		"standby": state.Standby{Node: o.Node}, "active": state.EndStandby{Node: o.Node},
 		"disarm": state.Disarm{RequestedBy: subject, Until: until}, "arm": state.Arm{},
-		"preview": state.Preview{},
+		"preview": state.Preview{}, "drain": state.Standby{Node: o.Node, Temporary: true},
 	}[w[1]]
 	if r == nil {
 		r = state.NewServiceRequest(w[1], a.Core().FullName(subject), o)

@@ -46,6 +46,8 @@ type Target struct {
 	// Ports and Page are those of the last Report, from any node.
 	Ports []uint16
 	Page  string
+	// PageOK says that Page did not answer with an error before this start or change, so it must not now.
+	PageOK bool
 	// Relearn says that the service may have given those up on purpose.
 	Relearn bool
 }
@@ -91,7 +93,7 @@ func (m *Monitor) now() time.Time {
 // Watch or Forget for that service.
 func (m *Monitor) Watch(t Target, report func(Report)) {
 	w := &watch{m: m, Target: t, beganAt: m.now(), deliver: report}
-	w.report = Report{Ports: t.Ports, Page: t.Page}
+	w.report = Report{Ports: t.Ports, Page: t.Page, PageOK: t.PageOK}
 	w.delivered, m.watches[t.Service] = w.report, w
 	switch {
 	case t.Peer:
@@ -99,7 +101,7 @@ func (m *Monitor) Watch(t Target, report func(Report)) {
 		w.repeat(w.reach)
 		return
 	case t.Check.Configured():
-		w.report.Page = ""
+		w.report.Page, w.report.PageOK = "", false
 		w.repeat(w.check)
 	}
 	w.sockets.dueAt = w.beganAt
@@ -172,7 +174,7 @@ func (w *watch) count(a attempt, res Result) {
 		w.failures, w.faults, w.paused = 0, 0, w.m.paused
 	}
 	if res.Outcome == Passed {
-		*r = Report{State: api.HealthPassing, Ports: r.Ports, Page: r.Page}
+		*r = Report{State: api.HealthPassing, Ports: r.Ports, Page: r.Page, PageOK: r.PageOK}
 		return
 	}
 	if a.paused != w.m.paused {

@@ -20,6 +20,7 @@ type rig struct {
 	timers []timer
 
 	outcome Outcome
+	status  int // that of a page which is Rejected
 	sockets []string
 	waiting bool
 	scanErr error
@@ -54,7 +55,7 @@ func (r *rig) After(d time.Duration, do func()) { r.timers = append(r.timers, ti
 func (r *rig) Check(h resource.HealthCheck, done func(Result)) {
 	r.asked = append(r.asked, h.Address.String()+" "+h.URL)
 	took := map[Outcome]time.Duration{Silent: h.Timeout}[r.outcome]
-	r.After(took, func() { done(Result{Outcome: r.outcome, Output: r.at.String()}) })
+	r.After(took, func() { done(Result{Outcome: r.outcome, Status: r.status, Output: r.at.String()}) })
 }
 
 func (r *rig) Reach(at netip.AddrPort, _ time.Duration, done func(Result)) {
@@ -198,6 +199,33 @@ func TestSockets_PageThatNeverAnswered(t *testing.T) {
 	if len(r.asked) != tries || r.asked[0] != "192.0.2.2 https://:8443/" {
 		t.Errorf("got the requests %v, want %d to the address of the socket", r.asked, tries)
 	}
+}
+
+func TestSockets_WorseAnswerAfterAStart(t *testing.T) {
+	r := newRig(t, "", Target{Ports: []uint16{80}, Page: "http://:80/", PageOK: true})
+	r.sockets, r.status = []string{"0.0.0.0:80"}, 403
+	r.run(30, Rejected, api.HealthPending) // Application servers answer 404 while they deploy.
+	r.run(60, Rejected, api.HealthFailing)
+	r.status = 0
+	r.run(10, Passed, api.HealthPassing)
+	r.status = 401 // An administrator locks the page while it is running.
+	r.run(100, Rejected, api.HealthPassing)
+	if r.last.PageOK {
+		t.Error("the next start must answer without an error, although the page no longer does")
+	}
+}
+
+func TestSockets_PageThatAlwaysRefuses(t *testing.T) {
+	r := newRig(t, "", Target{Ports: []uint16{80}, Page: "http://:80/"})
+	r.sockets, r.status = []string{"0.0.0.0:80"}, 403
+	r.run(10, Rejected, api.HealthPassing)
+	r.status = 0
+	r.run(10, Passed, api.HealthPassing)
+	if !r.last.PageOK {
+		t.Error("a better answer is not remembered")
+	}
+	r.status = 503
+	r.run(30, Rejected, api.HealthFailing)
 }
 
 func TestSockets_PageMovesWithAChange(t *testing.T) {

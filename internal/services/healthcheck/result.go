@@ -62,6 +62,7 @@ type Report struct {
 	Inconclusive bool     `cbor:"5,keyasint,omitempty"`
 	Ports        []uint16 `cbor:"6,keyasint,omitempty"`
 	Page         string   `cbor:"7,keyasint,omitempty"`
+	PageOK       bool     `cbor:"8,keyasint,omitempty" since:"9"`
 	// FailingFor is the time since the first of the failed attempts began. It stays on the node that has made them.
 	FailingFor time.Duration `cbor:"-"`
 }
@@ -69,5 +70,5 @@ type Report struct {
 // Same reports whether two reports differ in nothing but Output and FailingFor, which may be new each time.
 func (r Report) Same(o Report) bool {
 	return r.State == o.State && r.Text == o.Text && r.Rejected == o.Rejected && r.Inconclusive == o.Inconclusive &&
-		slices.Equal(r.Ports, o.Ports) && r.Page == o.Page
+		slices.Equal(r.Ports, o.Ports) && r.Page == o.Page && r.PageOK == o.PageOK
 }

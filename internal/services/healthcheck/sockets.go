@@ -131,7 +131,7 @@ func (w *watch) takeScan(a attempt, all []Listener, err error) {
 	stuck := slices.IndexFunc(all, func(l Listener) bool { return l.Waiting })
 	switch {
 	case err == nil && len(all) == 0 && w.Relearn && age >= relearnLimit:
-		r.Ports, r.Page = nil, ""
+		r.Ports, r.Page, r.PageOK = nil, "", false
 		if !w.Check.Configured() {
 			*r = Report{}
 		}
@@ -201,13 +201,14 @@ func (w *watch) notePorts(all []Listener, age time.Duration) {
 func pageAt(port uint16) string { return fmt.Sprintf("%s://:%d/", webPorts[port], port) }
 
 // askPage judges a service whose sockets take connections. A page counts only once it has been seen to answer, so a
-// server whose front page has always been an error is not called broken.
+// server whose front page has always been an error is not called broken. The first answer after a start must
+// be no worse than the last one before it. Later ones may be, because an administrator has locked the page.
 func (w *watch) askPage(a attempt, all []Listener) {
 	r := &w.report
 	web := slices.DeleteFunc(all, func(l Listener) bool { return webPorts[l.At.Port()] == "" })
 	i := slices.IndexFunc(web, func(l Listener) bool { return pageAt(l.At.Port()) == r.Page })
 	if i < 0 && w.Relearn {
-		r.Page = ""
+		r.Page, r.PageOK, w.PageOK = "", false, false
 	}
 	w.Relearn = false
 	switch {
@@ -223,14 +224,18 @@ func (w *watch) askPage(a attempt, all []Listener) {
 		w.sockets.guesses++
 	}
 	page := PageCheck(w.Check, pageAt(web[i].At.Port()))
+	page.Status = GoodStatuses
 	if at := web[i].At.Addr().Unmap(); !at.IsUnspecified() {
 		page.Address = at
 	}
 	w.sockets.asking = true
 	w.m.world.Check(page, func(res Result) {
 		w.sockets.asking = false
-		if res.Outcome == Passed {
-			r.Page = page.URL
+		good, refused := res.Outcome == Passed, res.Status/100 == 4
+		if refused && w.PageOK {
+			res.Text += ", but it had no error before"
+		} else if good || refused {
+			r.Page, r.PageOK, w.PageOK, res = page.URL, good, false, Result{Outcome: Passed}
 		}
 		if r.Page != "" {
 			res.Text = r.Page + ": " + res.Text
@@ -239,6 +244,9 @@ func (w *watch) askPage(a attempt, all []Listener) {
 		w.publish()
 	})
 }
+
+// GoodStatuses are the HTTP statuses that are no error.
+const GoodStatuses = "100-399"
 
 // PageCheck returns the check that stands for api.ServiceHealth.Page. Any answer below 500 passes, and any certificate
 // will do. h is the check of that service, which is not configured.

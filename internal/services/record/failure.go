@@ -38,12 +38,71 @@ type FailureHistory struct {
 	// Suspects are the nodes where it has not started, held or served, and has not run since. Neither time nor a boot
 	// ends that. They decide nothing, but no forecast counts on them.
 	Suspects []cluster.NodeID `cbor:"6,keyasint,omitempty"`
+	// Blame is about the latest outage.
+	Blame Blame `cbor:"7,keyasint,omitempty" since:"9"`
 }
 
-// suspect adds a node to Suspects.
-func (f *FailureHistory) suspect(id cluster.NodeID) {
-	if !slices.Contains(f.Suspects, id) {
-		f.Suspects = append(slices.Clip(f.Suspects), id)
+// Blame tells the failures that are a node's own from those that any node would have had (docs/adr/0187). If an outage
+// ends on a node where the service has failed too, its cause was not in a node, and it leaves no suspects.
+type Blame struct {
+	// FailedOn has the nodes on which a failure was counted in this outage.
+	FailedOn []cluster.NodeID `cbor:"1,keyasint,omitempty"`
+	// Suspects are those of FailureHistory.Suspects that this outage has added.
+	Suspects []cluster.NodeID `cbor:"2,keyasint,omitempty"`
+	// EndedAt is when the service worked again, in Unix seconds, or 0. A failure within relapseTime continues the outage.
+	EndedAt int64 `cbor:"3,keyasint,omitempty"`
+}
+
+// relapseTime is for how many seconds a service must work before its outage is over. It is state.HoldTime.
+const relapseTime = 20
+
+// expire forgets an outage that is over at a time in Unix seconds.
+func (b *Blame) expire(now int64) {
+	if b.EndedAt != 0 && now-b.EndedAt >= relapseTime {
+		*b = Blame{}
+	}
+}
+
+// withNode returns a set of nodes that has id. It never writes to the array of the old one.
+func withNode(set []cluster.NodeID, id cluster.NodeID) []cluster.NodeID {
+	if slices.Contains(set, id) {
+		return set
+	}
+	return append(slices.Clip(set), id)
+}
+
+// suspect adds the owner to Suspects.
+func (r *Record) suspect(ev Event) {
+	if ev.Version >= 9 {
+		r.Blame.expire(ev.Now)
+		r.Blame.EndedAt = 0
+		if !slices.Contains(r.Suspects, r.Owner) {
+			r.Blame.Suspects = withNode(r.Blame.Suspects, r.Owner)
+		}
+	}
+	r.Suspects = withNode(r.Suspects, r.Owner)
+}
+
+// blame is suspect for a failure that has been counted.
+func (r *Record) blame(ev Event) {
+	r.suspect(ev)
+	if ev.Version >= 9 {
+		r.Blame.FailedOn = withNode(r.Blame.FailedOn, r.Owner)
+	}
+}
+
+// EndOutage notes that the service works on its owner. stalled says that it was held up there too, although no failure
+// was counted.
+func (r *Record) EndOutage(ev Event, stalled bool) {
+	r.Trust(r.Owner)
+	r.Blame.expire(ev.Now)
+	if stalled || slices.Contains(r.Blame.FailedOn, r.Owner) {
+		for _, id := range r.Blame.Suspects {
+			r.Trust(id)
+		}
+	}
+	if len(r.Blame.Suspects)+len(r.Blame.FailedOn) > 0 && r.Blame.EndedAt == 0 {
+		r.Blame.EndedAt = ev.Now
 	}
 }
 
@@ -166,7 +225,7 @@ func (r *Record) CountFailedStart(ev Event, size uint16) {
 	x := r.On(r.Owner)
 	x.Size, x.Broken = size, size > 0
 	if x.Broken {
-		r.suspect(r.Owner)
+		r.blame(ev)
 	}
 }
 
@@ -182,7 +241,7 @@ func (r *Record) CountFailedCheck(ev Event, culprit string, size uint16) {
 	x.Size, x.Streak = size, uint8(r.FailuresOf(r.Owner, culprit))
 	x.Lapsed = x.Lapsed || x.Streak > 1
 	if x.Lapsed || r.HealthCheck.yetToServe() { // One crash of a service that has worked says nothing about its node.
-		r.suspect(r.Owner)
+		r.blame(ev)
 	}
 }
 

@@ -14,7 +14,7 @@ type HealthCheck struct {
 	// Series grows whenever all earlier results become void: with each new state or owner, a restart of subtrees and a
 	// change of the service. A result counts only if it has this number.
 	Series uint32 `cbor:"1,keyasint,omitempty"`
-	// Report is the last one of the owner. Only its Ports and its Page outlast the series.
+	// Report is the last one of the owner. Only its Ports, its Page and PageOK outlast the series.
 	Report healthcheck.Report `cbor:"2,keyasint,omitempty"`
 	// Since is api.ServiceHealth.Since in Unix seconds. It is 0 if that is Service.StateChangedAt.
 	Since int64 `cbor:"3,keyasint,omitempty"`
@@ -78,7 +78,7 @@ type HealthRecovery struct {
 func (r *Record) nextSeries() {
 	h := &r.HealthCheck
 	h.Series++
-	h.Report = healthcheck.Report{Ports: h.Report.Ports, Page: h.Report.Page}
+	h.Report = healthcheck.Report{Ports: h.Report.Ports, Page: h.Report.Page, PageOK: h.Report.PageOK}
 	h.Since, h.Peers, h.StartedAt, h.Recovery.ReviewAt, h.Recovery.ExhaustedAt = 0, nil, 0, 0, 0
 	r.HealthState = api.HealthUnknown
 }
@@ -101,8 +101,17 @@ func (r *Record) NoteChanged(ev Event, oldSum, newSum uint32) {
 	h.Changed, h.Relearn, h.Recovery = r.Owner != 0 && newSum != h.SumBefore, true, HealthRecovery{}
 }
 
-// RelearnPorts notes that a person restarts the service, perhaps to give it other ports.
-func (r *Record) RelearnPorts() { r.HealthCheck.Relearn = true }
+// RelearnPorts notes that a person restarts the service, perhaps to give it other ports or another front page. A
+// restart that is meant to repair the page does not excuse it.
+func (r *Record) RelearnPorts() {
+	r.HealthCheck.Relearn = true
+	if r.HealthState == api.HealthPassing {
+		r.ForgetAnswer()
+	}
+}
+
+// ForgetAnswer lets the page of the service answer with any status below 500 after its next start.
+func (r *Record) ForgetAnswer() { r.HealthCheck.Report.PageOK = false }
 
 // AwaitHealth follows MarkStarted at the end of a start. start is zero for a service without a check. now is 0
 // after a migration, which says nothing about how long a start takes.
@@ -127,16 +136,22 @@ func (r *Record) NoteHealthReport(ev Event, report healthcheck.Report) {
 	if report.State != api.HealthPassing {
 		// A person or a roll may take it away before a failure is counted.
 		if h.yetToServe() && (report.Rejected || report.State == api.HealthFailing && !report.Inconclusive) {
-			r.suspect(r.Owner)
+			r.suspect(ev)
 		}
 		return
 	}
-	r.Trust(r.Owner)
+	r.EndOutage(ev, h.startHasStalled(ev.Now))
 	if h.StartedAt != 0 {
 		h.StartSeconds, h.Recovery.Helped = uint32(max(ev.Now-h.StartedAt, 0)), h.Recovery.Active
 	}
 	h.Recovery.Passed = len(h.Recovery.Tried) > 0
 	h.StartedAt, h.Changed, h.Relearn, h.Recovery.Active = 0, false, false, false
+}
+
+// startHasStalled reports whether the first pass, at a time in Unix seconds, has taken much longer than the last time.
+func (h *HealthCheck) startHasStalled(now int64) bool {
+	const margin = 2 // The times are whole seconds.
+	return h.StartedAt != 0 && now-h.StartedAt > 2*int64(h.StartSeconds)+margin
 }
 
 // yetToServe reports whether a service with a check or with known ports has not served since its start.
@@ -163,7 +178,7 @@ func (r *Record) NotePeerReport(id cluster.NodeID, report healthcheck.Report) {
 // CountFailedHealthCheck counts a configured check that has begun to fail.
 func (r *Record) CountFailedHealthCheck(ev Event) {
 	r.CountFailure(ev)
-	r.suspect(r.Owner)
+	r.blame(ev)
 	r.HealthCheck.Recovery.Active, r.HealthCheck.StartedAt = true, 0
 }
 

@@ -157,7 +157,7 @@ type Record struct {
 	HealthCheck HealthCheck `cbor:"40,keyasint,omitempty"`
 
 	// FailedAttempts exists only in state.TestVersion. In every other version it is 0.
-	FailedAttempts uint32 `cbor:"255,keyasint,omitempty" since:"9"`
+	FailedAttempts uint32 `cbor:"255,keyasint,omitempty" since:"10"`
 
 	// policyIndex is where FindPolicy last found the service in the policy. It is a hint, and is not replicated.
 	policyIndex int `cbor:"-"`

@@ -12,6 +12,8 @@ import (
 type Event struct {
 	// Now is its time in Unix seconds.
 	Now int64
+	// Version is that of the protocol by which the members decide.
+	Version uint8
 	// Cause names it for the history. A task that begins keeps that in Record.TaskCause.
 	Cause string
 	// Changed is called after each transition that has changed Record.Service or Record.Host, with their old values.

@@ -48,7 +48,7 @@ func TestAdoption_Refusals(t *testing.T) {
 		{"one is back, and has not joined", Arm{}, false, true, true, unknown},
 		{"disarm", Disarm{}, true, true, false, open},
 		{"stop", NewServiceRequest("stop", "service:web", Options{}), true, true, false, open},
-		{"standby", Standby{2}, false, true, false, ""},
+		{"standby", Standby{Node: 2}, false, true, false, ""},
 	} {
 		w := newWorld(t)
 		n := w.st.Node(2)

@@ -47,7 +47,7 @@ func TestAttribute_Requests(t *testing.T) {
 		{"an empty value", setting("", "y", "", api.Forever), api.ResultOK, "/y= forever, " + both, true},
 	} {
 		w := newWorld(t)
-		w.request(Standby{3}) // a setting of another kind
+		w.request(Standby{Node: 3}) // a setting of another kind
 		w.request(setting("lnx1", "x", "1", api.UntilReboot))
 		w.request(setting("lnx1", "x", "1", api.Forever))
 		w.st.out.SettingsChanged = false

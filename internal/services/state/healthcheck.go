@@ -101,6 +101,7 @@ func (s *Store) Watched(r *Record) bool {
 func (hc *HealthChecks) Of(r *Record) api.ServiceHealth {
 	p, h := hc.PolicyOf(r).Health, &r.HealthCheck
 	out := api.ServiceHealth{Check: p.Check, Ports: h.Report.Ports, Page: h.Report.Page, StartSeconds: h.StartSeconds}
+	out.PageOK = h.Report.PageOK
 	out.Recovering = h.Recovery.Active && r.Owner != 0 && !hc.Unmanaged(r)
 	if !hc.Watched(r) || p.Check == "" && (p.IgnoreSockets || len(out.Ports) == 0) {
 		return out

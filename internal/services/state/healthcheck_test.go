@@ -228,7 +228,7 @@ func TestHealthCheck_NewChance(t *testing.T) {
 		{"or stops it", past(asks("stop", 0), ends(true)), "[]"},
 		{"or disables it", past(asks("disable", 0), ends(true)), "[]"},
 		{"a restart is none", past(asks("restart", 0), ends(true)), "[1 2]"},
-		{"nor the standby of another node", past(orders(Standby{3})), "[1 2]"},
+		{"nor the standby of another node", past(orders(Standby{Node: 3})), "[1 2]"},
 	})
 }
 

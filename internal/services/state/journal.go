@@ -97,7 +97,7 @@ func (j *Journal) logNode(at, about cluster.NodeID, level slog.Level, format str
 
 // event describes the present message to a transition of a record.
 func (j *Journal) event() record.Event {
-	return record.Event{Now: j.now, Cause: j.cause, Changed: j.changed}
+	return record.Event{Now: j.now, Version: j.Version, Cause: j.cause, Changed: j.changed}
 }
 
 // changed publishes the change of a record, and passes it on to all that it concerns.

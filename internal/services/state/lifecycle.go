@@ -121,8 +121,12 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 		if lc.moveForSubtrees(r, lack) {
 			return
 		}
-	case !r.HealthCheck.Recovery.Active && lc.PolicyOf(r).Health.Check == "": // Otherwise it has to pass first.
-		r.Trust(r.Owner)
+	case r.HealthCheck.Recovery.Active || lc.PolicyOf(r).Health.Check != "":
+		break // It has to pass first.
+	case len(r.HealthCheck.Report.Ports) > 0 && !lc.PolicyOf(r).Health.IgnoreSockets:
+		r.Trust(r.Owner) // Its sockets will show whether the outage is over.
+	default:
+		r.EndOutage(lc.event(), false)
 	}
 	home := r.BackAtOrigin
 	r.MarkStarted(lc.event())

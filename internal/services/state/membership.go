@@ -81,7 +81,7 @@ func (ms *membership) addMembers(m ViewMsg) {
 			}
 			*n = Node{
 				ID: n.ID, Name: n.Name, Instance: x.Instance, Member: true, ServicesKnown: n.ServicesKnown,
-				Standby: n.Standby, Boot: n.Boot,
+				Standby: n.Standby && !n.TemporaryStandby, Boot: n.Boot,
 			}
 		}
 	}
@@ -105,6 +105,7 @@ func (ms *membership) removeMembers(m ViewMsg) (downs []*Node) {
 			}
 			n.Member, n.Joined, n.Quorate, n.Leaving, n.Safe = false, false, false, false, false
 			n.GoneRing, n.GoneReason = m.Ring, reason
+			n.Standby, n.TemporaryStandby = n.Standby && !n.TemporaryStandby, false
 			if reason == cluster.Failed {
 				ms.markServicesUnknown(n)
 			}

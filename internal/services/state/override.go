@@ -43,7 +43,21 @@ func (ov *overrides) setStandby(id cluster.NodeID, on bool) api.Result {
 		return api.ResultNoNode
 	}
 	ov.recordSetting(SettingStandby, n.Name, on)
+	n.TemporaryStandby = false
 	if ov.markStandby(n, on) {
+		ov.evaluator.placeServices(id, mayTakeServices)
+	}
+	return api.ResultOK
+}
+
+// setTemporaryStandby takes a node out of service until its rgmanager ends. A standby that is in force stays as it is.
+func (ov *overrides) setTemporaryStandby(id cluster.NodeID) api.Result {
+	n := ov.Node(id)
+	if !n.Alive() {
+		return api.ResultNoNode
+	}
+	if ov.markStandby(n, true) {
+		n.TemporaryStandby = true
 		ov.evaluator.placeServices(id, mayTakeServices)
 	}
 	return api.ResultOK
@@ -118,7 +132,8 @@ func (ov *overrides) mergeSettings(saved Settings) {
 	}
 	for _, n := range ov.Nodes {
 		if c := ov.Settings.Get(SettingStandby, n.Name); c.MadeAt != 0 {
-			ov.markStandby(n, c.On)
+			n.TemporaryStandby = n.TemporaryStandby && !c.On
+			ov.markStandby(n, c.On || n.TemporaryStandby)
 		}
 	}
 	for _, r := range ov.OrderedRecords() {

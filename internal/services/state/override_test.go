@@ -97,7 +97,7 @@ func TestOverride_WhatIsSaved(t *testing.T) {
 		}
 		return all
 	}, []rule{
-		{"a disarm and a standby", story(orders(Disarm{"alice", 2000}), orders(Standby{2})),
+		{"a disarm and a standby", story(orders(Disarm{"alice", 2000}), orders(Standby{Node: 2})),
 			"[disarmed true 1000 alice lnx2 standby true 1000]"},
 		{"two decisions in a second", story(asks("freeze", 0), asks("unfreeze", 0)),
 			"[service:web frozen false 1001]"},

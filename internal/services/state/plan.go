@@ -74,7 +74,7 @@ func (p *planner) depart(kind whatif.Kind, nodes []*Node) {
 			p.send(n, LeavingMsg{}.Encode(p.stamp()))
 		} else {
 			n.Standby = false
-			p.send(n, RequestMsg{ID: 1, Request: Standby{n.ID}}.Encode(p.stamp()))
+			p.send(n, RequestMsg{ID: 1, Request: Standby{Node: n.ID}}.Encode(p.stamp()))
 		}
 	}
 }
@@ -373,9 +373,8 @@ func (p *planner) outcome(r *Record) ReportMsg {
 	case len(lacks) > 0:
 		report.Reason, gap.Text = lacks[0].Text, lacks[0].On(owner.Name)
 	case p.distrustful && slices.Contains(r.Suspects, owner.ID):
-		report.Reason = "it has failed there before"
-		gap.Text = r.ShortName() + " has failed on " + owner.Name + ", and has not run there since"
-		gap.Remedy = `fix it there, and test it with "haobox service move ` + r.ShortName() + " " + owner.Name + `"`
+		report.Reason, gap.Suspect = "it has failed there before", owner.Name
+		gap.Text, gap.Remedy = api.DescribeSuspects(r.ShortName(), owner.Name)
 	default:
 		return report
 	}

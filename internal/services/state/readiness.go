@@ -23,6 +23,8 @@ type Readiness struct {
 	Firewall api.Firewall `cbor:"3,keyasint,omitempty"`
 	// ResetDue says that the node's watchdog is about to reset it. Unlike a shortfall, that rules the node out.
 	ResetDue bool `cbor:"55,keyasint,omitempty"`
+	// Outages are the resources that services on this node are waiting for, such as a link. They decide nothing.
+	Outages []api.Shortfall `cbor:"4,keyasint,omitempty" since:"9"`
 }
 
 // describedShortfalls is how many shortfalls of a node keep their texts. Our choice: more than fit on a screen. A
@@ -55,7 +57,7 @@ func (x *Readiness) SetFirewall(f api.Firewall) {
 // Equal reports whether two results say the same.
 func (x Readiness) Equal(y Readiness) bool {
 	return x.Checking == y.Checking && x.ResetDue == y.ResetDue && slices.Equal(x.Shortfalls, y.Shortfalls) &&
-		x.Firewall.Equal(y.Firewall)
+		x.Firewall.Equal(y.Firewall) && slices.Equal(x.Outages, y.Outages)
 }
 
 // Of returns the shortfalls that name a service. With "" it returns those that affect all services.

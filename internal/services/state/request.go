@@ -114,6 +114,8 @@ type AssumeIdle struct {
 // Standby gives a node no new services, and moves those that it runs as soon as others can run them.
 type Standby struct {
 	Node cluster.NodeID `cbor:"1,keyasint,omitempty"`
+	// Temporary is api.Standby.Temporary.
+	Temporary bool `cbor:"2,keyasint,omitempty" since:"9"`
 }
 
 // EndStandby ends a Standby.

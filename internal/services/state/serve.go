@@ -75,6 +75,9 @@ func (rq *requests) serveCluster(from record.Requester, q Request) api.Result {
 				r.ForgetRemedies()
 			}
 		}
+		if q.Temporary {
+			return rq.overrides.setTemporaryStandby(q.Node)
+		}
 		return rq.overrides.setStandby(q.Node, true)
 	case EndStandby:
 		return rq.overrides.setStandby(q.Node, false)
@@ -381,6 +384,7 @@ func (rq *requests) serveDisable(r *Record, q record.Pending) (api.Result, bool)
 	if !rq.outlivesRemoval(r) {
 		rq.recordSetting(SettingDisabled, r.Name, true)
 	}
+	r.ForgetAnswer()
 	switch r.State {
 	case api.ServiceStopped, api.ServiceRecovering, api.ServiceRecoverable:
 		r.CancelRetry()

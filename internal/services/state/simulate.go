@@ -44,7 +44,7 @@ func Simulate(policy *Policy, scene Scenario, now int64) (*State, error) {
 	}
 	for _, name := range scene.Standby {
 		if n := st.NodeNamed(name); n != nil {
-			ask(Standby{n.ID})
+			ask(Standby{Node: n.ID})
 		}
 	}
 	for _, base := range scene.Frozen {

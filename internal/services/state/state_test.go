@@ -54,7 +54,7 @@ func TestState_Order(t *testing.T) {
 func TestState_LogNamesItsSubject(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.request(Standby{2})
+	w.request(Standby{Node: 2})
 	w.ask("stop", 0)
 	if n := w.st.out.Logs; n[0].About != 2 || n[len(n)-1].Service != w.web.Name {
 		t.Errorf("%+v", n)

@@ -6,8 +6,9 @@ import "errors"
 // all of them know (cluster.Versioned). A version is the bytes of messages and snapshots, and all that Apply decides.
 // CONTRIBUTING.md says how to make a new one.
 const (
-	// Version is the newest version that this release knows.
-	Version = 8
+	// Version is the newest version that this release knows. Version 9 has the temporary standby, the outages in
+	// Readiness, the kind of a page's last answer, and record.Blame.
+	Version = 9
 	// Oldest is the oldest one. The numbers below it belonged to 0.1.0, 0.2.0 and builds that were never released.
 	Oldest = 8
 	// TestVersion stands in for the next release in tests of rolling updates. No daemon offers or accepts it. It has

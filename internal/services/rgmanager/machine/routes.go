@@ -281,7 +281,17 @@ func (m *machine) confirmInactive(ctx context.Context, in *api.ConfirmInactiveRe
 func (m *machine) standby(ctx context.Context, in *api.Standby) (any, error) {
 	var req state.Request = state.EndStandby{Node: in.Node}
 	if in.On {
-		req = state.Standby{Node: in.Node}
+		req = state.Standby{Node: in.Node, Temporary: in.Temporary}
+	}
+	if in.Temporary {
+		var version uint8
+		if err := m.whenManaging(ctx, func() error { version = m.Core().Version(); return nil }); err != nil {
+			return nil, err
+		}
+		if version < 9 { // The answer is that of the older release itself, which does not know the field.
+			return nil, unixhttp.Refuse(http.StatusBadRequest, errors.New("a member has an older release of haobox"))
+		}
+		return m.submitForAnswer(ctx, req)
 	}
 	return m.submitAndSave(ctx, req, m.nodeName(in.Node))
 }
