@@ -55,6 +55,9 @@ type Problem struct {
 	Text string `json:"text"`
 	// Remedy says what ends the problem, with the command in quotes. It is empty if the problem passes by itself.
 	Remedy string `json:"remedy,omitempty"`
+	// Stale says that the problem cannot be checked now, because its node is away or its service is not serving. It is
+	// listed until it is seen to have ended.
+	Stale bool `json:"stale,omitempty"`
 }
 
 // Line returns the problem with its remedy.

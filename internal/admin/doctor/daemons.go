@@ -1,13 +1,13 @@
 package doctor
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
-	"github.com/haobox/haobox/internal/hypervisor/driver"
-	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
@@ -21,63 +21,47 @@ func (r *report) problems(v severity.Level, all []api.Problem) {
 	}
 }
 
-// checkDaemons checks what the nodes report on themselves (docs/adr/0064), and adds all else for which
-// "haobox status" is red. It leaves out what other checks find for themselves: those also work before the cluster
-// runs.
+// checkDaemons checks the processes of this machine, and the node API of the others.
 func checkDaemons(f *Facts, r *report) string {
-	r.problems(severity.Warning, selfcheck.Replaced(here, f.Replaced))
+	if !slices.ContainsFunc(f.Problems, func(x api.Problem) bool { return x.Kind == health.KindProgramReplaced }) {
+		r.problems(severity.Warning, selfcheck.Replaced(here, f.Replaced))
+	}
 	for _, fault := range f.Unreachable {
 		r.add(severity.Warning, fault,
 			"fix that before you change the cluster; fencing and failover do not need it")
 	}
-	self := ""
-	if i := slices.IndexFunc(f.Reports,
-		func(x api.NodeReport) bool { return f.Status != nil && x.ID == f.Status.Local }); i >= 0 {
-		self = f.Reports[i].Node
-	}
-	r.problems(severity.Warning, slices.DeleteFunc(health.Reported(f.Reports), func(x api.Problem) bool {
-		switch x.Kind {
-		case health.KindConfigNotInForce, health.KindAlertMissing, health.KindSecretMissing,
-			health.KindProgramReplaced:
-			return x.Object == self
-		case health.KindRival, health.KindUnguarded:
-			return true
-		case health.KindNoSecretKey:
-			return !f.Options.HaveKey
-		case health.KindCertificateExpires, health.KindCertificateInvalid:
-			return slices.ContainsFunc(f.FromDrivers["tls"],
-				func(o driver.Finding) bool { return o.Text == x.Text })
-		case health.KindSSIMemberAway:
-			return slices.ContainsFunc(f.FromDrivers["ssi"],
-				func(x driver.Finding) bool { return x.Verdict != severity.OK })
-		}
-		return false
-	}))
+	return ""
+}
+
+// ownChecks names the check that finds a kind of problem by itself, and then says more about it than "haobox status".
+var ownChecks = map[api.ProblemKind]string{
+	health.KindConfigNotInForce: "config", health.KindConfigsDiffer: "members", health.KindNoSecretKey: "corosync",
+	health.KindFencingBroken: "fencing", health.KindUnguarded: "sbd", health.KindRival: "resources",
+	health.KindQdeviceNotVoting: "qdevice", health.KindSSIMemberAway: "ssi",
+}
+
+// withProblems adds the problems of "haobox status" to the findings of the checks, so that both commands agree. A
+// problem that a check has found too keeps that check's line, at the worse of the two verdicts.
+func withProblems(all []Finding, f *Facts) []Finding {
+	r := report{check: "status"}
 	for _, x := range f.Problems {
 		verdict := severity.Warning
-		if x.Kind == health.KindNotReady && x.Object == self {
+		if health.Fails(x) {
 			verdict = severity.Problem
 		}
-		if (x.Level == api.LevelBad || health.WarnsOfLoss(x.Kind)) && !f.foundElsewhere(x) {
+		same := slices.IndexFunc(all, func(o Finding) bool { return o.Text == x.Text })
+		told := slices.ContainsFunc(all, func(o Finding) bool {
+			return o.Check == ownChecks[x.Kind] && o.Verdict == verdict && strings.Contains(o.Text, x.Object)
+		})
+		switch {
+		case same >= 0 && verdict == severity.Problem:
+			all[same].Verdict, all[same].Fix = verdict, cmp.Or(all[same].Fix, x.Remedy)
+		case same < 0 && !told && x.Level != api.LevelGood:
 			r.add(verdict, x.Text, x.Remedy)
 		}
 	}
-	if len(f.Reports) == 0 {
-		return ""
+	if len(f.Problems) == 0 && len(f.Reports) > 0 {
+		r.add(severity.OK, `"haobox status" shows no problems`, "")
 	}
-	return "the reports of " + phrase.Count(len(f.Reports), "node") + " show no other problems"
-}
-
-// foundElsewhere reports whether a problem of "haobox status" comes from a report, or is a finding of another check.
-func (f *Facts) foundElsewhere(x api.Problem) bool {
-	found := health.Reported(f.Reports)
-	if f.Status != nil {
-		found = append(found, health.Sketch(api.FromCluster(*f.Status, nil)).Problems...)
-	}
-	for _, m := range f.Fencing {
-		if m.Failed {
-			found = append(found, api.Problem{Kind: health.KindFencingBroken, Object: m.Node})
-		}
-	}
-	return slices.ContainsFunc(found, func(o api.Problem) bool { return o.Kind == x.Kind && o.Object == x.Object })
+	return append(r.all, all...)
 }

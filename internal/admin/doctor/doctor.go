@@ -267,6 +267,7 @@ func Judge(f *Facts) []Finding {
 		}
 		all = append(all, r.all...)
 	}
+	all = withProblems(all, f)
 	var out []Finding
 	for _, v := range [...]severity.Level{severity.Problem, severity.Warning, severity.Unknown, severity.OK} {
 		for _, f := range all {

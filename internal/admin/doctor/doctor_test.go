@@ -281,19 +281,18 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			`^warning watchdog .* -> add watchdog="/dev/watchdog"`},
 		{"an old daemon", plant(func(f *Facts) { f.Replaced = []string{"ricci"} }),
 			`^warning daemons .* still running as ricci -> .*haobox-restart`},
-		{"what another node reports", plant(func(f *Facts) {
-			for i, r := range f.Reports { // config checks the file of this node
-				f.Reports[i].Problems = []api.Problem{
-					{Kind: health.KindConfigNotInForce, Object: r.Node, Text: r.Node},
-				}
-			}
-		}), `^warning daemons cnode2 -> $`},
-		{"all else for which status is red", plant(func(f *Facts) {
-			f.Problems = []api.Problem{
-				{Level: api.LevelBad, Kind: health.KindNotReady, Object: "cnode1", Text: "no space"},
-				{Level: api.LevelBusy, Kind: health.KindNodeStandby, Object: "cnode2", Text: "standby"},
-			}
-		}), `^problem daemons no space -> $`},
+		{"what makes status yellow", plant(func(f *Facts) {
+			f.Problems = []api.Problem{{Level: api.LevelBusy, Kind: health.KindNodeStandby, Text: "standby"}}
+		}), `^warning status standby -> $`},
+		{"what makes it red", plant(func(f *Facts) {
+			f.Problems = []api.Problem{{Level: api.LevelBad, Kind: health.KindServiceDown, Text: "web is stopped"}}
+		}), `^problem status web is stopped -> $`},
+		{"what its own check has missed", plant(func(f *Facts) {
+			f.Problems = []api.Problem{{Level: api.LevelBad, Kind: health.KindFencingBroken, Text: "no fencing"}}
+		}), `^problem status no fencing -> $`},
+		{"what its own check only warns of", plant(func(f *Facts) {
+			f.Unreachable, f.Problems = []string{"same"}, []api.Problem{{Level: api.LevelBad, Text: "same"}}
+		}), `^problem daemons same -> `},
 		{"nowayout", plant(func(f *Facts) { f.Watchdog.NoWayOut = true }),
 			`^problem watchdog .*options diag288_wdt nowayout=0`},
 		{"a timeout that is too short", plant(func(f *Facts) { f.Watchdog.Min = time.Minute }),

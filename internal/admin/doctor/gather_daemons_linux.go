@@ -28,7 +28,7 @@ func (e examiner) daemons(ctx context.Context, _ *Facts) (answer, error) {
 	page := new(health.Page)
 	// A node that has yet to start is no fault, and other checks report a configuration that cannot be read.
 	if err == nil && (!api.IsNotRunning(facts.RGManager) || !api.IsNotRunning(facts.Fenced)) {
-		status.AddSigns(ctx, e.env, &facts)
+		status.Deepen(ctx, e.env, &facts)
 		page = health.Judge(facts)
 	}
 	unreachable := <-silent

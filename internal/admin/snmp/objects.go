@@ -104,7 +104,7 @@ func Objects(p *health.Page, st *api.Status, conf *config.Config) []agentx.Varia
 		}
 		code |= t.nodes(p, hosted)
 	}
-	if code == 0 && (!p.OK() || !p.Complete) {
+	if code == 0 && !p.OK() {
 		code = needsAttention
 	}
 	code = cmp.Or(code, allFunctional)
@@ -129,15 +129,11 @@ func describe(code int) string {
 }
 
 func (t *tree) health(p *health.Page) {
-	level := p.Level
-	if !p.Complete {
-		level = api.LevelBad
-	}
 	var lines []string
 	for _, x := range p.Problems {
 		lines = append(lines, x.Line())
 	}
-	t.scalars(haobox.Sub(1), 1, number(int(level)+1), number(len(lines)), text(strings.Join(lines, "\n")))
+	t.scalars(haobox.Sub(1), 1, number(int(p.Level)+1), number(len(lines)), text(strings.Join(lines, "\n")))
 	t.scalars(haobox.Sub(1), 4, list(p.CanLose)...)
 }
 

@@ -51,7 +51,11 @@ func TestObjects(t *testing.T) {
 	} {
 		st := healthy()
 		tc.change(st)
-		all := Objects(health.Sketch(st), st, nil)
+		page := health.Sketch(st)
+		if !page.Complete {
+			page = health.Judge(health.Facts{Status: st, Domain: api.FenceDomain{Joined: true}})
+		}
+		all := Objects(page, st, nil)
 		got := [5]agentx.Integer{none, none, none, none, none}
 		for i, name := range []agentx.OID{
 			redHatCluster.Sub(2, 2, 0), redHatCluster.Sub(2, 5, 0), redHatCluster.Sub(2, 7, 0),

@@ -81,10 +81,15 @@ func Page(ctx context.Context, env platform.Env, thorough bool) (*health.Page, e
 		return nil, err
 	}
 	if thorough {
-		AddSigns(ctx, env, &f)
-	}
-	if thorough && f.RGManager == nil {
-		f.Rivals, f.RivalsFresh = daemon.AskRivals(ctx, env, true), true
+		Deepen(ctx, env, &f)
 	}
 	return health.Judge(f), nil
+}
+
+// Deepen adds the facts of a thorough Page.
+func Deepen(ctx context.Context, env platform.Env, f *health.Facts) {
+	AddSigns(ctx, env, f)
+	if f.RGManager == nil {
+		f.Rivals, f.RivalsFresh = daemon.AskRivals(ctx, env, true), true
+	}
 }

@@ -22,11 +22,6 @@ const (
 // unfit returns why the promotion of a copy would fail now, or "".
 func unfit(d api.CopyData) string { return cmp.Or(d.Health.Stalled, d.Health.Unfit) }
 
-// WarnsOfLoss reports whether a kind is that of a mere warning which says that a failover may lose something.
-func WarnsOfLoss(kind api.ProblemKind) bool {
-	return kind == resource.ProblemAsynchronous || kind == resource.ProblemUnchecked || kind == resource.ProblemSlot
-}
-
 // reports says whether the last check of a copy has found a problem of a kind.
 func reports(d api.CopyData, kind string) bool {
 	return slices.ContainsFunc(d.Health.Problems, func(p resource.Problem) bool { return p.Kind == kind })

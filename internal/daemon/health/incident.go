@@ -105,7 +105,10 @@ func newGrouping(p *Page) *grouping {
 	}
 	g.parent = make([]int, len(p.Problems))
 	for i, x := range slices.Backward(p.Problems) {
-		g.parent[i], g.index[identity{x.Kind, x.Object}], g.ofKind[x.Kind] = i, i, i
+		g.parent[i] = i
+		if !x.Stale { // It is the cause of nothing.
+			g.index[identity{x.Kind, x.Object}], g.ofKind[x.Kind] = i, i
+		}
 	}
 	for i, x := range slices.Backward(p.Problems) {
 		if fault := g.faultOf(x); fault != nil {
@@ -131,7 +134,7 @@ func (g *grouping) findLostCopies() {
 // shows none.
 func (g *grouping) faultOf(x api.Problem) *FenceFault {
 	_, disarmed := g.ofKind[KindDisarmed]
-	if x.Kind == KindFencingBroken || x.Kind == KindNodeUnfenced && x.Level == api.LevelBad && !disarmed {
+	if x.Kind == KindFencingBroken && !x.Stale || x.Kind == KindNodeUnfenced && x.Level == api.LevelBad && !disarmed {
 		return g.faults[x.Object]
 	}
 	return nil
@@ -148,7 +151,7 @@ func (g *grouping) root(i int) int {
 // link gives a problem the first of its possible causes that does not follow from the problem itself.
 func (g *grouping) link(i int) {
 	x := g.Problems[i]
-	if same := g.index[identity{x.Kind, x.Object}]; same != i && x.Kind != "" {
+	if same := g.index[identity{x.Kind, x.Object}]; same != i && x.Kind != "" && !x.Stale {
 		g.parent[i] = same
 		return
 	}
@@ -182,6 +185,9 @@ func (g *grouping) first(kinds ...api.ProblemKind) (found []int) {
 
 // causes returns the problems from which one may follow, the likeliest first.
 func (g *grouping) causes(x api.Problem) []int {
+	if x.Stale {
+		return slices.Concat(g.absence(x.Object), g.outage(x.Object), g.find(x.Object, KindServiceFrozen))
+	}
 	noQuorum := g.first(KindNoQuorum)
 	switch x.Kind {
 	case KindNodeOffline:

@@ -40,7 +40,7 @@ func TestKinds_AreExplained(t *testing.T) {
 		t.Errorf("kinds without a row (-), and rows without a kind (+):\n%s", diff)
 	}
 	for _, kind := range find("../../../docs/problems.md", "(?m)^\\| `([a-z0-9-]+)` \\| [a-z ]+ \\| event \\|") {
-		if !hasOwnAlert(api.ProblemKind(kind)) {
+		if !HasOwnAlert(api.ProblemKind(kind)) {
 			t.Errorf("%s is said to have an event of its own", kind)
 		}
 	}

@@ -34,8 +34,8 @@ const (
 	KindWaitRetry      api.ProblemKind = "wait-retry"
 )
 
-// hasOwnAlert reports whether another event of docs/monitoring.md already tells of such a problem.
-func hasOwnAlert(k api.ProblemKind) bool {
+// HasOwnAlert reports whether another event of docs/monitoring.md already tells of such a problem.
+func HasOwnAlert(k api.ProblemKind) bool {
 	switch k {
 	case KindNoQuorum, KindDisarmed, KindNodeOffline, KindNodeUnfenced, KindServiceFailed, KindServiceDown,
 		KindWaitFencing, KindWaitPerson:

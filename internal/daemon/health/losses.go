@@ -39,9 +39,12 @@ func PromisedEvents(c whatif.Cluster) (all []whatif.Event) {
 
 // judgeLosses adds the promises, and the fields that sum them up.
 func (p *Page) judgeLosses(f Facts) {
-	c, cannotLose := f.Cluster(), map[string]string{}
+	c, cannotLose, losses := f.Cluster(), map[string]string{}, map[string]whatif.Answer{}
 	for _, e := range PromisedEvents(c) {
 		a := whatif.Ask(c, e)
+		if e.Kind == whatif.NodeLoss {
+			losses[e.Nodes[0]] = a
+		}
 		a.Gaps = a.Gaps[:min(len(a.Gaps), maxGaps)]
 		a.Effects = slices.DeleteFunc(slices.Clone(a.Effects), func(x whatif.Effect) bool { return !x.Indirect })
 		p.Promises = append(p.Promises, a)
@@ -58,6 +61,8 @@ func (p *Page) judgeLosses(f Facts) {
 		row := &p.Nodes[i]
 		row.Proven, row.CannotLose = !f.sketch && f.unfenceable(row.Name) == "", cannotLose[row.Name]
 	}
+	p.judgeSuspects(f, losses)
+	p.judgeUnexplained(f, c, losses)
 }
 
 func (p *Page) addSystem(a whatif.Answer, hypervisor string) {

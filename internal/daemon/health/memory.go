@@ -32,6 +32,14 @@ type identity struct {
 // Memory is what a node remembers between two pages. It is a core: it has no clock and does no I/O.
 type Memory []Remembered
 
+// since returns when a problem was first seen, or the zero time.
+func (m Memory) since(x api.Problem) time.Time {
+	if i := slices.IndexFunc(m, func(r Remembered) bool { return r.Kind == x.Kind && r.Object == x.Object }); i >= 0 {
+		return m[i].Since
+	}
+	return time.Time{}
+}
+
 // date gives the problems that do not know their beginning the time at which they were first seen.
 func (m Memory) date(all []api.Problem) {
 	since := make(map[identity]time.Time, len(m))
@@ -64,15 +72,15 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 	}
 	// Without quorum another part may speak. Without an answer of a daemon, a problem may only be out of sight.
 	speaks, sees := p.Quorate && p.Complete, f.Fenced == nil
-	unproven := p.unproven()
+	hidden := p.outOfSight(f)
 	for i := range next {
 		r := &next[i]
 		x, there := present[identity{r.Kind, r.Object}]
 		if there && r.Since.IsZero() {
 			r.Since = f.Now
 		}
-		// An outage lasts through all steps of its recovery, and their failures get no second alert.
-		if !there && (r.Kind == KindUnhealthy || r.Kind == KindUnreachable) && unproven[r.Object] ||
+		// The failures in the steps of a recovery get no second alert.
+		if !there && hidden(*r) ||
 			there && r.Kind == KindServiceFailing && r.AlertedText == "" && known[identity{KindUnhealthy, r.Object}] {
 			r.OutdatedSince = time.Time{}
 			continue
@@ -80,7 +88,9 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 		if !there && p.Complete {
 			r.Since = time.Time{}
 		}
-		switch due := there && x.Level == api.LevelBad && !hasOwnAlert(x.Kind); {
+		// A problem that becomes less urgent, as on a node that is put on standby, has not ended.
+		urgent := x.Level == api.LevelBad || x.Level == api.LevelBusy && r.AlertedText != ""
+		switch due := there && urgent && !HasOwnAlert(x.Kind); {
 		case due == (r.AlertedText != "") || !speaks || !due && !sees:
 			r.OutdatedSince = time.Time{}
 		case r.OutdatedSince.IsZero():
@@ -108,19 +118,70 @@ func (r *Remembered) flip(began bool, x api.Problem) api.Event {
 	return api.Event{Kind: api.EventProblemEnded, Problem: &ended}
 }
 
+// keepStale adds the problems that an alert has told of, and that are missing only because they are out of sight.
+func (p *Page) keepStale(f Facts) {
+	if !slices.ContainsFunc(f.Memory, func(r Remembered) bool { return r.AlertedText != "" }) {
+		return
+	}
+	hidden, listed := p.outOfSight(f), map[identity]bool{}
+	for _, x := range p.Problems {
+		listed[identity{x.Kind, x.Object}] = true
+	}
+	for _, r := range f.Memory {
+		if r.AlertedText != "" && !r.Since.IsZero() && !listed[identity{r.Kind, r.Object}] && hidden(r) {
+			p.add(api.Problem{
+				Level: api.LevelBad, Kind: r.Kind, Object: r.Object, Stale: true,
+				Text: "not known to have ended: " + r.AlertedText,
+			})
+		}
+	}
+}
+
+// outOfSight returns a function that reports whether a problem would be missing from the page even if its cause lasted.
+func (p *Page) outOfSight(f Facts) func(Remembered) bool {
+	unproven, unfenced, silent, anyOffline := p.unproven(f), map[string]bool{}, map[string]bool{}, false
+	for _, x := range p.Problems {
+		if x.Stale {
+			continue
+		}
+		unfenced[x.Object] = unfenced[x.Object] || x.Kind == KindNodeUnfenced
+		anyOffline = anyOffline || x.Kind == KindNodeOffline
+		silent[x.Object] = silent[x.Object] || slices.Contains(silencing, x.Kind)
+	}
+	return func(r Remembered) bool {
+		switch i := slices.IndexFunc(p.Nodes, func(n Node) bool { return n.Name == r.Object }); {
+		case r.Kind == KindDrillFailed: // Its result is recorded.
+			return false
+		case r.Kind == KindFencingBroken || r.Kind == KindFencingMissing: // Other nodes see these.
+			return unfenced[r.Object]
+		case r.Kind == KindLinkDown || r.Kind == KindLinkLossy || r.Kind == KindLinkMTU:
+			return anyOffline
+		case r.Kind == KindNoRedundancy && i >= 0:
+			return !slices.Contains(p.CanLose, r.Object)
+		case i >= 0 && slices.Contains(silencing, r.Kind):
+			return p.Nodes[i].State != "online"
+		}
+		return silent[r.Object] || unproven[r.Object]
+	}
+}
+
+// silencing are the kinds of problems that keep a node from reporting its other ones.
+var silencing = []api.ProblemKind{KindNodeOffline, KindRGManagerDown, KindFencedDown, KindDaemonHangs, KindNoReport}
+
 // unproven returns the names of the services and copies that should serve, and are not known to.
-func (p *Page) unproven() map[string]bool {
-	names := map[string]bool{}
-	note := func(name, state string, s Serving) {
-		if s.InDoubt() || state != api.ServiceStarted.String() && state != api.ServiceDisabled.String() {
+func (p *Page) unproven(f Facts) map[string]bool {
+	names, disarmed := map[string]bool{}, f.Status != nil && !f.Status.DisarmedUntil.IsZero()
+	note := func(name, state string, flags []string, s Serving) {
+		unchecked := disarmed || slices.Contains(flags, "frozen")
+		if state != api.ServiceDisabled.String() && (state != api.ServiceStarted.String() || s.InDoubt() || unchecked) {
 			names[name] = true
 		}
 	}
 	for _, g := range p.Services {
-		note(g.Name, g.State, g.Health)
+		note(g.Name, g.State, g.Flags, g.Health)
 		for _, c := range g.Copies {
 			if !c.Unneeded {
-				note(c.Name, c.State, c.Health)
+				note(c.Name, c.State, c.Flags, c.Health)
 			}
 		}
 	}

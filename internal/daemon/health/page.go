@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
@@ -156,6 +157,10 @@ func Judge(f Facts) *Page {
 	p.explainJoining()
 	p.judgeDrills(f)
 	p.judgeOperations(f.Operations)
+	if !p.Complete && p.OK() {
+		p.addProblem(api.LevelBad, KindRGManagerDown, f.localName(),
+			"the state of the services is unknown: rgmanager has not joined yet", joinHint("this node"))
+	}
 	return p.finish(f)
 }
 
@@ -217,6 +222,7 @@ func (p *Page) finish(f Facts) *Page {
 	if f.Status != nil {
 		p.judgeServices(f)
 		p.judgeLosses(f)
+		p.keepStale(f)
 	}
 	f.Memory.date(p.Problems)
 	slices.SortStableFunc(p.Problems, func(a, b api.Problem) int { return cmp.Compare(b.Level, a.Level) })
@@ -381,6 +387,20 @@ func (p *Page) judgeNodes(f Facts) {
 	slices.SortStableFunc(p.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 }
 
+// stillOn returns a clause about the services that are waiting to leave a node on standby, or "".
+func (f Facts) stillOn(n api.Node) string {
+	var names []string
+	for _, g := range f.Status.Services {
+		if g.Owner == n.ID && g.State == api.ServiceStarted && g.Wait.For == "" && g.Flags&api.FlagFrozen == 0 {
+			names = append(names, shortName(g.Name))
+		}
+	}
+	if names == nil {
+		return ""
+	}
+	return ", but it keeps " + phrase.Names(names) + " until another node can take over"
+}
+
 // judgeNode adds the problems of a node, and returns the level of its row.
 func (p *Page) judgeNode(f Facts, n api.Node) (worst api.Level) {
 	report := func(level api.Level, kind api.ProblemKind, text, remedy string) {
@@ -421,7 +441,7 @@ func (p *Page) judgeNode(f Facts, n api.Node) (worst api.Level) {
 		report(level, KindNotReady, text, remedy)
 	}
 	if n.Standby {
-		report(api.LevelBusy, KindNodeStandby, n.Name+" is on standby and gets no services",
+		report(api.LevelBusy, KindNodeStandby, n.Name+" is on standby and gets no services"+f.stillOn(n),
 			`bring it back with "haobox node standby --off `+n.Name+`"`)
 	}
 	return worst

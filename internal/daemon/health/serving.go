@@ -49,7 +49,7 @@ func ServingOf(g *api.Service) Serving {
 	switch {
 	case g.Owner == 0 || g.Wait.For == api.WaitForQuorum || g.Wait.For == api.WaitForOwner:
 		return s // Nobody is checking it, and another problem says so.
-	case h.State == api.HealthFailing && h.Check == "":
+	case h.State == api.HealthFailing && (h.Check == "" || h.Outage):
 		s.State, s.Text = api.HealthFailing, withDetail("is not serving", h.Text)
 	case h.State == api.HealthFailing:
 		s.State, s.Text = api.HealthFailing, withDetail("is failing its health check", h.Text)
@@ -90,12 +90,17 @@ func (j *serviceJudge) judgeServing(g *api.Service, row *ServiceRow) {
 		x.Kind = KindUnreachable
 		x.Remedy = "check the firewall of each node, and the network; " +
 			`if the nodes are not meant to reach it, set peer="0" in the <healthcheck> of ` + name
+	case h.Outage:
+		x.Remedy = "it waits for that on " + row.Node + ", because no other node could do better; repair it there"
 	case h.Everywhere:
 		x.Remedy = "no other node is left to try, so it keeps running on " + row.Node + "; check what it depends " +
 			"on; " + x.Remedy
 	case h.Check == "":
 		x.Remedy += `; without a health check it is not recovered, but "haobox service restart ` + row.Name +
 			`" restarts it`
+		if h.PageOK && h.Rejected {
+			x.Remedy += "; if that answer is intended, stop the service and start it again"
+		}
 	}
 	row.Level = max(row.Level, x.Level)
 	j.add(x)
@@ -107,8 +112,12 @@ func (g ServiceRow) Serves() bool {
 		slices.ContainsFunc(g.Copies, func(c Copy) bool { return c.Started() && !c.Health.InDoubt() }))
 }
 
-// OK reports whether "haobox status" exits with 0: nothing needs a person, and no service has yet to pass its check.
-func (p *Page) OK() bool { return p.Level != api.LevelBad && p.notServing() == "" }
+// Fails reports whether a problem gives "haobox status" and "haobox doctor" the exit status 1: it needs a person, or a
+// service has yet to pass its check.
+func Fails(x api.Problem) bool { return x.Level == api.LevelBad || x.Kind == KindHealthPending }
+
+// OK reports whether no problem Fails.
+func (p *Page) OK() bool { return !slices.ContainsFunc(p.Problems, Fails) }
 
 // notServing names the first service that is not known to serve, or returns "". One that a person has disabled, or
 // that is just moving, does not count.
