@@ -118,7 +118,8 @@ func drillText(d api.Drill) string {
 		fmt.Fprintf(&b, "\nNot tested: %s.\n", strings.Join(d.Untested, "; "))
 	}
 	if d.Error == "" {
-		fmt.Fprintf(&b, "\n%s has passed. \"haobox status\" shows these results on every node.\n", d.Service)
+		fmt.Fprintf(&b, "\nThe drill has passed: %s came back after each step. Its data was not checked, so look at "+
+			"that yourself. \"haobox status\" shows these results on every node.\n", d.Service)
 	}
 	return b.String()
 }

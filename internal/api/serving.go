@@ -1,9 +1,8 @@
-// This file says when a command may report that a service has started.
+// This file puts the health of a service into words. Package verify decides what follows from it.
 
 package api
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 )
@@ -27,10 +26,6 @@ func (g *Service) Unproven() string {
 	return strings.TrimSuffix(what+g.OwnerName+": "+why, ": ")
 }
 
-// Awaited says what a command that has started a service still waits for. When it is "", State and Unhealthy have the
-// result.
-func (g *Service) Awaited() string { return cmp.Or(g.Unproven(), g.Busy()) }
-
 // Unhealthy says why a service that is up does not serve, such as "fails its health check on n1: status 503", or
 // returns "". It has none of the application's output, so everybody may see it.
 func (g *Service) Unhealthy() string {
@@ -41,8 +36,8 @@ func (g *Service) Unhealthy() string {
 		return ""
 	case g.Health.State == HealthPassing:
 		what = "cannot be reached on "
-	case g.Health.Check == "":
-		what = "does not answer on "
+	case g.Health.Check == "" || g.Health.Outage:
+		what = "is not serving on "
 	}
 	return what + g.OwnerName + ": " + why
 }

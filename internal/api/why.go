@@ -82,6 +82,12 @@ type Plan struct {
 	Promise *whatif.Answer `json:"promise,omitempty"`
 }
 
+// Starts reports whether the plan puts a service, which it gets by its full name, on a node.
+func (p Plan) Starts(service, node string) bool {
+	after := (&Status{Services: p.After}).Service(service)
+	return after != nil && after.State == ServiceStarted && after.OwnerName == node
+}
+
 // Interrupted is a running service that an event stops, restarts or moves.
 type Interrupted struct {
 	// Service is the full name of the service.

@@ -1195,7 +1195,7 @@ type LifecycleDestruction struct {
 
 // LifecycleNodeRequest NodeRequest is the input of StopNode, RebootNode and FenceNode.
 type LifecycleNodeRequest struct {
-	// Force Force lets a stop or a reboot cost the others their quorum, and lets a fencing disturb another operation.
+	// Force Force lets a stop or a reboot cost the others their quorum, and go on although a service does not serve on its new node. It lets a fencing disturb another operation.
 	Force *bool `json:"force,omitempty"`
 
 	// Node Node is the name of the node. A node that stops itself may leave it empty.
@@ -1985,6 +1985,9 @@ type Problem struct {
 	// Since Since is when the problem began. It is zero if nobody knows.
 	Since *time.Time `json:"since,omitempty"`
 
+	// Stale Stale says that the problem cannot be checked now, because its node is away or its service is not serving. It is listed until it is seen to have ended.
+	Stale *bool `json:"stale,omitempty"`
+
 	// Text Text says what is wrong, in one line.
 	Text string `json:"text"`
 }
@@ -2406,6 +2409,9 @@ type Service struct {
 	// StopFailedOn StopFailedOn is the node on which a stop has failed, so that the service may still be running there, or 0. It stays if the service is then disabled.
 	StopFailedOn *int64 `json:"stop_failed_on,omitempty"`
 
+	// Suspects Suspects names the other nodes of its failover domain on which it has failed for a reason of their own, and has not run since. No forecast counts on them.
+	Suspects *[]string `json:"suspects,omitempty"`
+
 	// Transition Transition is when the state last changed, in whole seconds. It is zero if it never has.
 	Transition time.Time `json:"transition"`
 
@@ -2443,11 +2449,17 @@ type ServiceHealth struct {
 	// Everywhere Everywhere says that the check fails, and that no node is left to try. The service keeps running where it is.
 	Everywhere *bool `json:"everywhere,omitempty"`
 
+	// Outage Outage says that State is failing because a resource, such as a link, is down, and the owner is waiting for it.
+	Outage *bool `json:"outage,omitempty"`
+
 	// Output Output is the beginning of the page, or the last line of the command. The application has written it.
 	Output *string `json:"output,omitempty"`
 
 	// Page Page is the URL, without a host, of a page that a service without a check has been seen to serve, or "".
 	Page *string `json:"page,omitempty"`
+
+	// PageOk PageOK says that the last answer of that page that has passed had a status below 400. The first one after a start or a change must have such a status too.
+	PageOk *bool `json:"page_ok,omitempty"`
 
 	// Peer Peer says whether other nodes reach the service's address. It is unknown unless State is passing, and if no node can try.
 	Peer *string `json:"peer,omitempty"`
@@ -3280,6 +3292,9 @@ type WhatifGap struct {
 
 	// Service Service is the full name of the service that it is about, or "".
 	Service *string `json:"service,omitempty"`
+
+	// Suspect Suspect names the node that would take the service, if the gap is that it has failed there before.
+	Suspect *string `json:"suspect,omitempty"`
 
 	// Text Text says what is missing.
 	Text  string `json:"text"`

@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/suggest"
@@ -140,10 +141,11 @@ func chooseService(st *api.Status, name string) (string, error) {
 }
 
 // obstacle returns the worst problem that forbids a step, or nil. A drill that has failed is none: only another one
-// ends that. Nor is a certificate that still works.
+// ends that. Nor is a certificate that still works, or a node on which a service has failed: each step checks its own.
 func obstacle(p *health.Page) *api.Problem {
+	harmless := []api.ProblemKind{health.KindDrillFailed, health.KindCertificateExpires, health.KindNoRedundancy}
 	for _, x := range p.Problems {
-		if x.Level != api.LevelGood && x.Kind != health.KindDrillFailed && x.Kind != health.KindCertificateExpires {
+		if x.Level != api.LevelGood && !slices.Contains(harmless, x.Kind) {
 			return &x
 		}
 	}
@@ -381,8 +383,8 @@ func (d *drill) awaitVerdict(ctx context.Context) (st *api.Status, g *api.Servic
 		if !g.State.Running() {
 			return true, fmt.Errorf(`%s is %s: "haobox service start %[1]s" starts it`, d.Service, g.State)
 		}
-		state, _ := g.Health.Verdict()
-		return state != api.HealthPending, Serves(g)
+		v := verify.Check(g)
+		return !v.Pending(), v.Err()
 	})
 	return st, g, err
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/services/verify"
 )
 
 // siteLoss is what the drill of a site knows before the fault. Its methods compare the outcome with the promise.
@@ -95,7 +96,7 @@ func (s *siteLoss) broken(st *api.Status) error {
 		case g == nil || !st.Quorate:
 			continue
 		case g.State == api.ServiceFailed || g.State == api.ServiceDisabled:
-			return errors.New(Describe(g))
+			return verify.Check(g).Err()
 		case s.effect(was.Service) == nil && g.State == api.ServiceStarted && !was.unchanged(g):
 			return fmt.Errorf("%s was interrupted, although it was running on %s", status.Short(g.Name), was.Node)
 		}
@@ -106,6 +107,9 @@ func (s *siteLoss) broken(st *api.Status) error {
 func (p placement) unchanged(g *api.Service) bool {
 	return g.OwnerName == p.Node && g.Transition.Unix() == p.Since
 }
+
+// serves returns nil if a service serves, with or without its optional parts, and otherwise says why not.
+func serves(g *api.Service) error { return verify.CheckOn(verify.Terms{Partial: true}, g).Err() }
 
 // pending returns what the promise still lacks, or nil.
 func (s *siteLoss) pending(st *api.Status) error {
@@ -118,8 +122,8 @@ func (s *siteLoss) pending(st *api.Status) error {
 			continue
 		case g == nil:
 			return fmt.Errorf("rgmanager does not say where %s is running", status.Short(was.Service))
-		case Serves(g) != nil:
-			return Serves(g)
+		case serves(g) != nil:
+			return serves(g)
 		case slices.Contains(s.nodes(), was.Node) && was.unchanged(g):
 			return fmt.Errorf("%s has not left %s", status.Short(g.Name), was.Node)
 		}

@@ -9,10 +9,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/services/drain"
+	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
@@ -82,7 +85,7 @@ func (d *drill) finish(ctx context.Context) error {
 	return d.putBack(lingering)
 }
 
-// undo puts the service back after a failure. The cluster may still be repairing the last fault.
+// undo puts the service back after a failure.
 func (d *drill) undo(ctx context.Context) error {
 	if d.returned {
 		return nil
@@ -90,13 +93,6 @@ func (d *drill) undo(ctx context.Context) error {
 	if d.run.Interrupted() {
 		d.Limit = min(d.Limit, interruptLimit)
 	}
-	_ = d.await(ctx, min(d.Limit, interruptLimit), func() (bool, error) { // putBack says what is still wrong.
-		_, g, err := d.look(ctx)
-		if err == nil && g.Busy() != "" && g.Wait.For != api.WaitForHealth {
-			err = errors.New(Describe(g))
-		}
-		return err == nil, err
-	})
 	return d.putBack(ctx)
 }
 
@@ -198,51 +194,47 @@ func (d *drill) await(ctx context.Context, limit time.Duration, check func() (do
 // failed returns a failure.
 func failed(format string, args ...any) error { return failure{fmt.Errorf(format, args...)} }
 
-// givenUp reports whether a service needs a person.
-func givenUp(g *api.Service) bool {
-	return g.State == api.ServiceFailed || g.State == api.ServiceDisabled
-}
-
 // awaitWell waits until the service has been serving on one node for steadyTime, and returns that node.
 // lacks says what else is missing while it runs there. c may be nil.
 func (d *drill) awaitWell(ctx context.Context, c *Client, lacks func(owner string) error) (owner string, err error) {
-	var since time.Time
+	var watch verify.Watch
 	err = d.await(ctx, d.Limit, func() (bool, error) {
 		now := d.env.Clock.Now()
 		st, g, err := d.look(ctx)
-		switch {
-		case err != nil:
-			owner = ""
-			return false, err
-		case givenUp(g):
-			return true, failed("%s", Describe(g))
-		case d.refusePing(g) != nil:
-			return true, d.refusePing(g)
-		case Serves(g) != nil:
-			// After a kill, the health fails until the cluster has noticed and repaired that.
-			if state, _ := g.Health.Verdict(); state == api.HealthFailing && lacks == nil {
-				return true, failure{Serves(g)}
-			}
-			err = failure{Serves(g)}
-		case lacks != nil:
-			err = lacks(g.OwnerName)
-		}
-		if err == nil && AllServe(st) != nil { // A step may have restarted or moved others too.
-			err = failure{AllServe(st)}
-		}
 		if err != nil {
-			owner = ""
 			return false, err
 		}
-		if owner != g.OwnerName {
-			owner, since = g.OwnerName, now
+		if err := d.refusePing(g); err != nil {
+			return true, err
 		}
-		if c != nil && now.Sub(since) >= steadyTime {
-			if err := c.ServedSince(now.Add(-steadyTime)); err != nil {
-				return false, failed("%s, but %w", Describe(g), err)
+		owner = g.OwnerName
+		terms := verify.Terms{Hold: steadyTime, DownLimit: verify.Forever}
+		if g.State == api.ServiceDisabled {
+			terms.DownLimit = 0
+		}
+		var doubt error
+		if lacks != nil { // After a kill, the health fails until the cluster has noticed and repaired that.
+			terms.Patience = verify.Forever
+			if serves(g) == nil {
+				doubt = lacks(owner)
 			}
 		}
-		return now.Sub(since) >= steadyTime, nil
+		if err := verify.AllServe(st); err != nil && doubt == nil { // A step may have restarted or moved others too.
+			doubt = failure{err}
+		}
+		terms.Doubted = doubt != nil
+		switch v := watch.Judge(now, st, verify.Subject{Service: g, Terms: terms})[0]; {
+		case v.State == verify.Holding || v.State == verify.Passed && doubt != nil:
+			return false, doubt
+		case v.State != verify.Passed:
+			return v.Failed(), failure{v.Err()}
+		case c == nil:
+			return true, nil
+		}
+		if err := c.ServedSince(now.Add(-steadyTime)); err != nil {
+			return false, failed("%s is started on %s, but %w", d.Service, owner, err)
+		}
+		return true, nil
 	})
 	return owner, err
 }
@@ -410,22 +402,24 @@ func (d *drill) putBack(ctx context.Context) error {
 		return fmt.Errorf("move %s back to %s: %w", d.Service, d.Home, err)
 	}
 	switch home := st.Node(d.Home); {
-	case g.State != api.ServiceStarted && g.Wait.For != api.WaitForHealth:
-		return fmt.Errorf(`%s: "haobox status" says what it needs`, Describe(g))
-	case g.OwnerName == d.Home:
+	case g.OwnerName == d.Home && g.State == api.ServiceStarted:
 		return nil
+	case verify.Check(g).State == verify.Down && !g.Up():
+		return fmt.Errorf(`%v: "haobox status" says what it needs`, verify.Check(g))
 	case home == nil || !home.Online || !home.RGManager:
 		return fmt.Errorf(`%s stays on %s: once %s is back, run "haobox service move %[1]s %[3]s"`,
-			d.Service, g.OwnerName, d.Home)
+			d.Service, cmp.Or(g.OwnerName, "another node"), d.Home)
 	}
-	sayf(ctx, "Moving %s back to %s.", d.Service, d.Home)
-	var c *Client
-	err = d.relocate(ctx, d.Home)
+	back := drain.Return{Service: d.FullName, Nodes: []string{d.Home}, NoMigration: true}
+	if err = maintenance.Drainer(ctx, d.env, d.Limit).MoveBack(ctx, back); err != nil {
+		err = fmt.Errorf("move %s back to %s: %w", d.Service, d.Home, err)
+		if ctx.Err() == nil {
+			err = failure{err}
+		}
+	}
 	if err == nil && d.target != nil {
-		c = StartClient(ctx, d.env.Clock, d.target, RequestEvery)
+		c := StartClient(ctx, d.env.Clock, d.target, RequestEvery)
 		defer c.Stop()
-	}
-	if err == nil {
 		_, err = d.awaitWell(ctx, c, nil)
 	}
 	if err != nil {

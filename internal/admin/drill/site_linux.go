@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor"
+	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
@@ -64,7 +65,7 @@ func (d siteDrill) promise(ctx context.Context) (*api.Status, error) {
 		return nil, fmt.Errorf("not all nodes of %s are online: start them first", a.Subject)
 	}
 	d.Site, d.Untested = newSiteLoss(a, st, d.conf.Layout(), d.canHold)
-	return st, AllServe(st)
+	return st, verify.AllServe(st)
 }
 
 func (d siteDrill) canHold(node string) bool { return method.CanHoldOff(d.conf, d.conf.Node(node)) }

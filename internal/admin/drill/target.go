@@ -32,9 +32,12 @@ func (r Rejection) Error() string { return string(r) }
 // Target is what a client asks. Its URL has a host, and may also have the scheme ping.
 type Target struct{ resource.HealthCheck }
 
-// plainTarget accepts any certificate, and any status below 500.
+// anyAnswer are the statuses that a page without a health check may have, unless it has had a better one.
+const anyAnswer = "100-499"
+
+// plainTarget accepts any certificate, and anyAnswer.
 func plainTarget(address string) *Target {
-	return &Target{resource.HealthCheck{URL: address, Timeout: answerLimit, Status: "100-499", CA: resource.NoCA}}
+	return &Target{resource.HealthCheck{URL: address, Timeout: answerLimit, Status: anyAnswer, CA: resource.NoCA}}
 }
 
 // ParseURL checks what a person wants the client to ask.
@@ -56,11 +59,25 @@ func TryURL(ctx context.Context, text string) (*Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = t.Ask(ctx)
+	err = t.try(ctx)
 	if err != nil {
 		return t, fmt.Errorf("a request to %s already fails: %w; check the URL", t, err)
 	}
 	return t, nil
+}
+
+// try is the first Ask. If a page without a health check gives no error now, it must give none later.
+func (t *Target) try(ctx context.Context) error {
+	if t.Status != anyAnswer || !strings.HasPrefix(t.URL, "http") {
+		return t.Ask(ctx)
+	}
+	t.Status = healthcheck.GoodStatuses
+	err := t.Ask(ctx)
+	if !errors.As(err, new(Rejection)) {
+		return err
+	}
+	t.Status = anyAnswer
+	return t.Ask(ctx)
 }
 
 // Hostname returns the name or the address in the URL.
@@ -140,7 +157,7 @@ func Targets(top *resource.Node, h api.ServiceHealth) (all []*Target) {
 func ChooseTarget(ctx context.Context, all []*Target) (*Target, error) {
 	var fault error
 	for _, t := range all {
-		err := t.Ask(ctx)
+		err := t.try(ctx)
 		switch {
 		case err == nil:
 			return t, nil

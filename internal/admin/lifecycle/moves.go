@@ -6,14 +6,17 @@ package lifecycle
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/services/drain"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -21,6 +24,8 @@ import (
 type moves struct {
 	From     string
 	Services []string
+	// drains says that they move before the node goes.
+	drains bool
 	// before is the status from which they were predicted.
 	before *api.Status
 	// lines describe all that happens to services, for a person.
@@ -83,17 +88,6 @@ func movesOf(st *api.Status, a whatif.Answer, node string) moves {
 	return m
 }
 
-// runsAgain reports whether a service is running on another node, or was restarted because its node has come back.
-// s may be nil.
-func (m moves) runsAgain(s *api.Service) bool {
-	if s == nil || s.State != api.ServiceStarted || s.Awaited() != "" {
-		return false
-	}
-	was := m.before.Service(s.Name)
-	restarted := was != nil && was.State == api.ServiceStarted && !was.Transition.Equal(s.Transition)
-	return s.OwnerName != m.From || restarted
-}
-
 // statusOf returns what rgmanager knows on the first of some other nodes that answers, or without any on this one.
 func (j job) statusOf(ctx context.Context, nodes []string) (st *api.Status, err error) {
 	if nodes == nil {
@@ -108,26 +102,37 @@ func (j job) statusOf(ctx context.Context, nodes []string) (st *api.Status, err 
 	return st, err
 }
 
-// awaitMoves waits until each service has been seen running again. A node that has stopped itself names the members to
-// ask. The caller must not hold the cluster's lock, because the remedy may be to start the node again.
+// awaitMoves waits until each service has come through on another node. A node that has stopped itself names the
+// members to ask. The caller must not hold the cluster's lock, because the remedy may be to start the node again.
 func (j job) awaitMoves(ctx context.Context, m moves, ask ...string) error {
 	if len(m.Services) == 0 {
 		return nil
 	}
-	err := j.await(ctx, j.limit, func() (string, error) {
-		st, err := j.statusOf(ctx, ask)
-		if err != nil {
-			return fmt.Sprintf("it is unknown whether its services are running elsewhere: %v", err), nil
-		}
-		m.Services = slices.DeleteFunc(m.Services, func(name string) bool { return m.runsAgain(st.Service(name)) })
-		if len(m.Services) == 0 {
-			return "", nil
-		}
-		name := status.Short(m.Services[0])
-		return fmt.Sprintf(`%s is not running: "haobox why %[1]s" on a member has details`, name), nil
-	})
+	look := func(ctx context.Context) (*api.Status, error) { return j.statusOf(ctx, ask) }
+	_, err := maintenance.Drainer(ctx, j.Env, j.limit).Await(ctx, drain.After(m.From, m.before, m.Services), look)
 	if err != nil {
 		return fmt.Errorf("%s has left the cluster, but %w", m.From, err)
+	}
+	return nil
+}
+
+// moveAway drains a node that is about to leave, so that a service can still come back to it. A service that no other
+// node can run stays; the person has been warned of that.
+func (j job) moveAway(ctx context.Context, m moves) error {
+	if !m.drains {
+		return nil
+	}
+	n, err := maintenance.FindNode(ctx, j.Env, m.From)
+	if err != nil {
+		return err
+	}
+	_, err = maintenance.Drainer(ctx, j.Env, j.limit).Drain(ctx, n, true)
+	switch {
+	case errors.Is(err, drain.ErrOldRelease):
+		sayf(ctx, "The services move as %s leaves, and cannot come back to it: %v.", m.From, err)
+	case err != nil:
+		return fmt.Errorf("%s stays in the cluster, because %w; fix that, stop the service first, or use --force",
+			m.From, err)
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ package lifecycle
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -31,29 +30,6 @@ func TestMovesOf_LeavesOutWhatIsDown(t *testing.T) {
 	want := []string{"service:spare@n1", "service:web"}
 	if diff := cmp.Diff(want, movesOf(st, plan, "n2").Services); diff != "" {
 		t.Errorf("the services to wait for (-want +got):\n%s", diff)
-	}
-}
-
-// If no other node can take a service after all, the administrator starts its node again. That ends the wait.
-func TestMoves_RunsAgain(t *testing.T) {
-	t.Parallel()
-	web := func(state api.ServiceState, owner string, since int64) *api.Service {
-		return &api.Service{Name: "service:web", State: state, OwnerName: owner, Transition: time.Unix(since, 0)}
-	}
-	m := moves{From: "n1", before: &api.Status{Services: []api.Service{*web(api.ServiceStarted, "n1", 1)}}}
-	for name, test := range map[string]struct {
-		now  *api.Service
-		want bool
-	}{
-		"removed":         {nil, false},
-		"not yet stopped": {web(api.ServiceStarted, "n1", 1), false},
-		"stopped":         {web(api.ServiceStopped, "", 2), false},
-		"moved":           {web(api.ServiceStarted, "n2", 2), true},
-		"back":            {web(api.ServiceStarted, "n1", 3), true},
-	} {
-		if got := m.runsAgain(test.now); got != test.want {
-			t.Errorf("%s: got %v, want %v", name, got, test.want)
-		}
 	}
 }
 

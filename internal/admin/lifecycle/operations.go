@@ -85,7 +85,8 @@ func (in NodeStart) Target() string { return in.Node }
 type NodeRequest struct {
 	// Node is the name of the node. A node that stops itself may leave it empty.
 	Node string `json:"node"`
-	// Force lets a stop or a reboot cost the others their quorum, and lets a fencing disturb another operation.
+	// Force lets a stop or a reboot cost the others their quorum, and go on although a service does not serve on its
+	// new node. It lets a fencing disturb another operation.
 	Force bool `json:"force,omitempty"`
 	operate.Waiting
 }

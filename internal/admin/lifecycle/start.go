@@ -5,7 +5,6 @@
 package lifecycle
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
@@ -340,12 +340,13 @@ func awaitedService(st *api.Status) (what string, err error) {
 		if isAsWanted(st, x) {
 			continue
 		}
-		busy = busy || x.Awaited() != ""
+		v := verify.Check(&x)
+		busy = busy || v.Pending()
 		what = fmt.Sprintf(`%s is not fully running (%v); "haobox why %[1]s" shows why`, status.Short(x.Name), x.State)
-		if how := cmp.Or(x.Unhealthy(), x.Unproven()); how != "" {
-			what = status.Short(x.Name) + " " + how
+		if v.State == verify.Unproven || v.State == verify.Unhealthy {
+			what = v.String()
 		}
-		if isGivenUp(st, x) || x.Unhealthy() != "" {
+		if isGivenUp(st, x) || v.State == verify.Unhealthy {
 			err = errors.New(what)
 		}
 	}
@@ -359,7 +360,7 @@ func awaitedService(st *api.Status) (what string, err error) {
 func isAsWanted(st *api.Status, x api.Service) bool {
 	switch x.State {
 	case api.ServiceStarted:
-		return x.Awaited() == "" && x.Unhealthy() == "" && x.Flags&api.FlagPartial == 0
+		return verify.Check(&x).State == verify.Passed
 	case api.ServiceDisabled:
 		return !x.Failures.Disabled
 	}

@@ -115,6 +115,7 @@ func (j job) stopMember(ctx context.Context, in NodeRequest, how extent, title, 
 		if m, err = j.planStop(ctx, d, in.Force); err != nil {
 			return err
 		}
+		m.drains = m.Services != nil && !in.Force
 		if self {
 			ask = j.answering(ctx)
 		} else {
@@ -122,7 +123,7 @@ func (j job) stopMember(ctx context.Context, in NodeRequest, how extent, title, 
 		}
 		if self && ask == nil && m.Services != nil {
 			m.Services, r.Notes = nil, []string{"This node cannot reach another member, " +
-				`so it could not watch the services move: see "haobox status" on a member.`}
+				`so it could not watch the services after it had left: see "haobox status" on a member.`}
 		}
 		if err != nil {
 			return err
@@ -131,8 +132,11 @@ func (j job) stopMember(ctx context.Context, in NodeRequest, how extent, title, 
 	}
 	err = j.lead(ctx, Stopping, title, prepare, func(run *runner.Run) []runner.Step {
 		return []runner.Step{{Name: "the departure of " + in.Node, Do: func(ctx context.Context) error {
-			sayf(ctx, "Stopping the cluster on %s (up to %v).", in.Node, phrase.Duration(leaveLimit))
 			j.note(ctx, run, how.action(), in.Node)
+			if err := j.moveAway(ctx, m); err != nil {
+				return err
+			}
+			sayf(ctx, "Stopping the cluster on %s (up to %v).", in.Node, phrase.Duration(leaveLimit))
 			r.Changed = true
 			if self {
 				return j.leaveSelf(ctx, run, how, &r.Notes)

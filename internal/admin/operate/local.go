@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -146,8 +147,8 @@ func (l Local) awaitNew(ctx context.Context, added []string, o api.ApplyOptions,
 			}
 			s := st.Summary(id)
 			switch {
-			case s != nil && s.Awaited() != "":
-				waits = status.Short(id) + " " + s.Awaited()
+			case s != nil && verify.Check(s).Pending():
+				waits = status.Short(id) + " " + verify.Check(s).Text
 				return false
 			case s != nil && s.State != api.ServiceStarted && s.Reason != "":
 				change.NotStarted = append(change.NotStarted, status.Short(id))

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/postgres"
+	"github.com/haobox/haobox/internal/services/verify"
 )
 
 // maxLag is how many bytes a standby may lack and still count as having caught up. It is one segment of PostgreSQL's
@@ -30,6 +30,7 @@ func harmless(kind api.ProblemKind) bool {
 		health.KindProgramReplaced, health.KindRolling, health.KindRollStopped, health.KindNodeStandby,
 		health.KindDrillFailed, health.KindEventsOff, health.KindAlertMissing, health.KindAlertUndelivered,
 		health.KindSettingsDiffer, health.KindCertificateExpires, postgres.PendingRestart,
+		health.KindNoRedundancy, // The check of each drain says whether it matters there.
 	}, kind)
 }
 
@@ -60,7 +61,7 @@ func (s snapshot) healthy() error {
 			}
 		}
 	}
-	return drill.AllServe(s.st)
+	return verify.AllServe(s.st)
 }
 
 // allRun checks that the services that ran when the roll began are running, and that all serve. One that a person has
@@ -72,7 +73,7 @@ func (s snapshot) allRun(r *Roll) error {
 	for _, wanted := range r.Services {
 		g := s.st.Service(wanted.Name)
 		if !unwanted(g) && !s.excused(r, g.Name) && g.State != api.ServiceStarted {
-			return errors.New(drill.Describe(g))
+			return verify.Check(g).Err()
 		}
 	}
 	for _, name := range r.Copies {
@@ -84,7 +85,7 @@ func (s snapshot) allRun(r *Roll) error {
 			return fmt.Errorf("no instance of %s is running", status.Short(name))
 		}
 	}
-	return drill.AllServe(s.st)
+	return verify.AllServe(s.st)
 }
 
 // unwanted reports whether a person has stopped a service, or has removed it, so that g is nil.
@@ -105,7 +106,7 @@ func (s snapshot) drained(r *Roll, node string) error {
 func (s snapshot) empty(n *api.Node) error {
 	for _, g := range s.st.Services {
 		if g.Owner == n.ID {
-			return errors.New(drill.Describe(&g))
+			return fmt.Errorf("%s is still %v on %s", status.Short(g.Name), g.State, n.Name)
 		}
 	}
 	return nil

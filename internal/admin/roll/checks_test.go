@@ -54,9 +54,9 @@ func TestChecks(t *testing.T) {
 		{problem(api.LevelBusy), "not healthy: a link is down"},
 		{problem(api.LevelBad), "not healthy: a link is down"},
 		{func(s snapshot) { web(s).Health.State = api.HealthPassing }, ""},
-		{func(s snapshot) { web(s).Health.State = api.HealthPending }, "checked); web is not serving on n2 yet"},
+		{func(s snapshot) { web(s).Health.State = api.HealthPending }, "; web has not answered yet on n2"},
 		{func(s snapshot) { web(s).Health.State, web(s).Health.Peer = api.HealthPassing, api.HealthFailing },
-			"; web is not serving"},
+			"; web cannot be reached on n2"},
 		{func(s snapshot) { s.st.Services[3].Health.State = api.HealthFailing }, "; pg@n1 is not serving"},
 		{behind(maxLag, 0), ""},
 		{behind(maxLag, 1), "on n2 is 16 MiB behind"},
@@ -67,13 +67,13 @@ func TestChecks(t *testing.T) {
 		{func(s snapshot) { s.st.Nodes = s.st.Nodes[:2] }, "n3 is not on standby; n3 has not joined"},
 		{func(s snapshot) { slices.Reverse(s.st.Services) }, ""},
 		{func(s snapshot) { web(s).State, web(s).Owner, web(s).Reason = api.ServiceFailed, 0, "why" },
-			"web is failed (why);"},
+			"web is failed: why;"},
 		{func(s snapshot) { s.st.Quorate = false }, "no quorum"},
 		{func(s snapshot) { s.page.Complete = false }, "rgmanager does not report"},
 		{func(s snapshot) { web(s).State = api.ServiceStarting }, "web is starting on n2;"},
 		{func(s snapshot) { web(s).State = api.ServiceDisabled }, ""},
 		{func(s snapshot) { web(s).State, web(s).Failures.Disabled = api.ServiceDisabled, true }, "web is disabled"},
-		{func(s snapshot) { s.st.Services[2].Owner = 3 }, "pg@n3 is stopped"},
+		{func(s snapshot) { s.st.Services[2].Owner = 3 }, "pg@n3 is still stopped on n3"},
 		{func(s snapshot) { s.st.Services[2].State = api.ServiceStarting }, "pg@n3 is starting"},
 		{func(s snapshot) { s.st.Services[3].State = api.ServiceDisabled }, "no instance of pg"},
 		{func(s snapshot) { s.st.Services = s.st.Services[:2] }, ""},
@@ -90,7 +90,8 @@ func TestChecks(t *testing.T) {
 		r.Failures = s.lastFailures()
 		c.change(s)
 		got := ""
-		for _, f := range s.counted(r) {
+		m := monitor{set: new(resource.Set)}
+		for _, f := range m.look(time.Unix(0, 0), s, r, nil, nil).recovered {
 			got += f.Error()
 		}
 		for _, err := range []error{s.healthy(), s.drained(r, "n3"), s.joined("n3"), s.othersOnline("n3")} {
@@ -175,8 +176,8 @@ func TestStalled(t *testing.T) {
 		t.Error("the roll waits for a service whose outage is accepted")
 	}
 	r.Nodes[0].Standby = false
-	m, now := monitor{}, time.Unix(1, 0)
-	if m.failing(now, s, r, nil) != nil || m.failing(now.Add(2*stallLimit), s, r, nil) == nil {
+	m, now := monitor{set: new(resource.Set)}, time.Unix(1, 0)
+	if m.look(now, s, r, nil, nil).failing != nil || m.look(now.Add(2*stallLimit), s, r, nil, nil).failing == nil {
 		t.Error("a service without a node does not stop the roll after stallLimit")
 	}
 	s.st.Services[0].State = api.ServiceStarting

@@ -47,6 +47,7 @@ func (l *leader) served(s snapshot) error {
 func (l *leader) target(row Service) *drill.Target {
 	if row.Name == "" {
 		t, _ := drill.ParseURL(row.URL) // Check has passed.
+		t.Status = cmp.Or(row.Status, t.Status)
 		return t
 	}
 	g := l.seen.st.Service(row.Name)
@@ -57,6 +58,9 @@ func (l *leader) target(row Service) *drill.Target {
 	i := max(0, slices.IndexFunc(all, func(t *drill.Target) bool { return t.String() == row.URL }))
 	if len(all) == 0 {
 		return nil
+	}
+	if g.Health.Check == "" && all[i].String() == row.URL {
+		all[i].Status = cmp.Or(row.Status, all[i].Status)
 	}
 	return all[i]
 }
@@ -83,8 +87,8 @@ func (l *leader) watch(ctx context.Context, pause time.Duration) {
 	}
 }
 
-// verdicts returns for each service with a client whether that has been served for servedFor.
-func (l *leader) verdicts() map[string]error {
+// clientFaults returns, by the full name of each service with a client, why that has not been served for servedFor.
+func (l *leader) clientFaults() map[string]error {
 	all := map[string]error{}
 	for i, c := range l.clients {
 		all[l.roll.Services[i].Name] = c.ServedSince(l.env.Clock.Now().Add(-servedFor))

@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
@@ -295,6 +296,7 @@ func addServices(ctx context.Context, env platform.Env, r *Roll, st *api.Status)
 		if t != nil {
 			watched++
 			row.URL, row.Client = cmp.Or(row.URL, t.String()), &api.DrillClient{URL: t.String()}
+			row.Status = t.Status
 		}
 		r.Services = append(r.Services, row)
 	}
@@ -341,8 +343,8 @@ func prepareResume(ctx context.Context, node operate.Local, r *Roll) error {
 		return fmt.Errorf("%w; bring it back first", err)
 	}
 	for _, g := range s.st.Services {
-		if g.Health.State == api.HealthFailing {
-			return fmt.Errorf("%w; fix that first", drill.Serves(&g))
+		if v := verify.CheckOn(verify.Terms{Unreached: true}, &g); v.State == verify.Unhealthy {
+			return fmt.Errorf("%v; fix that first", v)
 		}
 	}
 	return nil

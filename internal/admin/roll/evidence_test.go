@@ -20,16 +20,16 @@ func TestEvidence(t *testing.T) {
 		"it has not moved":           {check: page, stays: true},
 		"three checks pass":          {check: page, want: 6},
 		"a lost request starts over": {check: page, faults: []int{5}, want: 11},
-		"but not for ever":           {check: page, faults: []int{5, 10, 15, 19}, want: 20},
+		"but not without a check":    {faults: []int{5, 10, 15, 19}, want: 20},
 		"a fault after the proof":    {check: page, faults: []int{7}, want: 6},
 		"no client":                  {check: page, noClient: true, want: 12},
 		"a command":                  {check: `command="true"`, want: 12},
 		"a rare check":               {check: page + ` interval="60"`, want: 20},
 		"no check":                   {want: 20},
 	} {
-		s, _, m := midRoll(t, c.check)
-		e, got := evidence{}, 0
-		e.trust(s.st)
+		s, r, m := midRoll(t, c.check)
+		got := 0
+		m.watch.Trust(s.st)
 		if !c.stays {
 			s.st.Services[1].OwnerName = "n1"
 		}
@@ -41,8 +41,7 @@ func TestEvidence(t *testing.T) {
 			if c.noClient {
 				clear(clients)
 			}
-			e.see(time.Unix(int64(second), 0), s.st, m.set, clients)
-			if e.missing(s.st) != nil {
+			if m.look(time.Unix(int64(second), 0), s, r, clients, nil).holding != nil {
 				got = second + 1
 			}
 		}

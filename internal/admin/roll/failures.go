@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -30,9 +30,11 @@ var defaultPatience = patience{
 	resource.DefaultHealthInterval * resource.DefaultHealthThreshold,
 }
 
-// monitor finds the services that are failing now. It reads no clock, and compares no times of different nodes.
+// monitor has package verify judge the services, and adds what the clients see. It reads no clock, and compares no times
+// of different nodes.
 type monitor struct {
-	set *resource.Set
+	set   *resource.Set
+	watch verify.Watch
 	// before and current say since when each symptom has been seen without a break, in the last look and in this one.
 	before, current map[string]time.Time
 	now             time.Time
@@ -58,50 +60,82 @@ func (m *monitor) patienceFor(g *api.Service) patience {
 	return patience{max(window, check.Grace), max(window, 2*time.Duration(g.Health.StartSeconds)*time.Second)}
 }
 
+// serves reports whether the cluster sees a service serve now.
+func serves(g *api.Service) bool {
+	return verify.CheckOn(verify.Terms{Partial: true}, g).State == verify.Passed
+}
+
 // graceHint says how to give a service more time.
 func graceHint(service string) string {
 	return fmt.Sprintf(`if it needs longer to start, run "haobox service set %s --health-grace TIME"`,
 		cmp.Or(status.Short(service), "SERVICE"))
 }
 
-// failing takes one look. unserved has the errors of the clients, by their index in r.Services.
-func (m *monitor) failing(now time.Time, s snapshot, r *Roll, unserved map[int]error) (all []failure) {
+// proofTime returns for how long a service has to serve without a fault. asked says that a client of the roll asks it.
+func proofTime(check resource.HealthCheck, asked bool) time.Duration {
+	switch {
+	case check.URL != "" && asked: // Threshold attempts pass, and the client sees any fault between them.
+		return check.Interval * time.Duration(max(1, check.Threshold-1))
+	case check.URL != "" || check.Command != "": // The owner reports only a whole series of failed attempts.
+		return check.Interval*time.Duration(check.Threshold) + check.Timeout
+	}
+	return DefaultSettle
+}
+
+// terms returns what the roll expects of a service. clients has an entry for each service that a client asks, which is
+// nil if that is being served.
+func (m *monitor) terms(r *Roll, g *api.Service, clients map[string]error) verify.Terms {
+	t := verify.Terms{
+		Failures: api.Failures{Last: r.Failures[g.Name]}, Strict: true, Partial: true, DownLimit: verify.Forever,
+		ErrorLimit: m.patienceFor(g).rejected,
+	}
+	if n := r.Current(); n != nil { // A node in the middle of its update may reach nothing. The clients still ask.
+		t.Unreached = n.Standby && updated(r, n.Name)
+	}
+	if top := m.set.ByID(g.ConfiguredName()); top != nil {
+		fault, asked := clients[g.Name]
+		t.Hold = min(proofTime(top.HealthCheck(), asked), DefaultSettle)
+		t.Doubted = fault != nil && t.Hold < DefaultSettle
+	}
+	return t
+}
+
+// findings are what one look of a monitor has found.
+type findings struct {
+	// failing are the failures that last, and recovered those that rgmanager has counted and may have recovered from.
+	failing, recovered []failure
+	// holding says which service has yet to show that it works on its node, or is nil.
+	holding error
+}
+
+// look takes one snapshot. clients is as for terms. unserved has the errors of the clients, by their index in r.Services.
+func (m *monitor) look(
+	now time.Time, s snapshot, r *Roll, clients map[string]error, unserved map[int]error,
+) (f findings) {
 	m.before, m.current, m.now = m.current, map[string]time.Time{}, now
-	for i := range s.st.Services {
-		g := &s.st.Services[i]
-		err := m.judgeHealth(r, g)
-		if err != nil {
-			all = append(all, failure{err, m.suspects(r, g)})
+	subjects := make([]verify.Subject, len(s.st.Services))
+	for i := range subjects {
+		subjects[i] = verify.Subject{Service: &s.st.Services[i], Terms: m.terms(r, &s.st.Services[i], clients)}
+	}
+	for i, v := range m.watch.Judge(now, s.st, subjects...) {
+		switch g := subjects[i].Service; v.State { //nolint:exhaustive // The steps wait for the others.
+		case verify.Unhealthy:
+			f.failing = append(f.failing, failure{v.Err(), m.suspects(r, g)})
+		case verify.Faulted:
+			f.recovered = append(f.recovered, failure{v.Err(), []string{g.Name}})
+		case verify.Holding:
+			f.holding = cmp.Or(f.holding, v.Err())
 		}
 	}
 	if err := s.stalled(r); err != nil && m.lasts("stalled", stallLimit) {
-		all = append(all, failure{error: err})
+		f.failing = append(f.failing, failure{error: err})
 	}
 	for i, row := range r.Services {
 		if unserved[i] != nil && !platform.Unknown(unserved[i]) {
-			all = append(all, m.judgeClient(s, r, row, unserved[i])...)
+			f.failing = append(f.failing, m.judgeClient(s, r, row, unserved[i])...)
 		}
 	}
-	return all
-}
-
-func (m *monitor) judgeHealth(r *Roll, g *api.Service) error {
-	state, _ := g.Health.Verdict()
-	if n := r.Current(); n.Standby && updated(r, n.Name) {
-		state = g.Health.State // A node in the middle of its update may reach nothing. The clients still ask.
-	}
-	switch {
-	case state == api.HealthFailing:
-		return drill.Serves(g)
-	case state != api.HealthPending || !g.Health.Rejected:
-		return nil
-	}
-	limit := m.patienceFor(g).rejected
-	if !m.lasts(fmt.Sprint(g.Name, " ", g.Owner, " ", g.Health.Since.Unix()), limit) {
-		return nil
-	}
-	return fmt.Errorf("%s has returned errors on %s for %v (%s; %s)",
-		status.Short(g.Name), g.OwnerName, phrase.Duration(limit), g.Health.Text, graceHint(g.ConfiguredName()))
+	return f
 }
 
 // judgeClient judges a client that is not served. Its time counts only while the cluster sees nothing wrong.
@@ -109,7 +143,7 @@ func (m *monitor) judgeClient(s snapshot, r *Roll, row Service, fault error) []f
 	limit, where := defaultPatience, row.Name+" "+row.URL
 	var services []string
 	for _, g := range m.behind(s, r, row) {
-		if drill.Serves(g) != nil && g.Health.Peer != api.HealthFailing {
+		if !serves(g) && g.Health.Peer != api.HealthFailing {
 			return nil
 		}
 		own := m.patienceFor(g)
@@ -170,17 +204,6 @@ func (s snapshot) lastFailures() map[string]time.Time {
 	for _, g := range s.st.Services {
 		if !g.Failures.Last.IsZero() {
 			all[g.Name] = g.Failures.Last
-		}
-	}
-	return all
-}
-
-// counted returns the failures that rgmanager has counted in this attempt. The services may have recovered since.
-func (s snapshot) counted(r *Roll) (all []failure) {
-	for _, g := range s.st.Services {
-		if !g.Failures.Last.IsZero() && !g.Failures.Last.Equal(r.Failures[g.Name]) {
-			err := fmt.Errorf(`%s has failed in the meantime ("haobox why %[1]s" has details)`, status.Short(g.Name))
-			all = append(all, failure{err, []string{g.Name}})
 		}
 	}
 	return all

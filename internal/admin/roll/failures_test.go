@@ -84,7 +84,7 @@ func TestMonitor(t *testing.T) {
 		}
 		got := ""
 		for second := int64(0); second < 100 && got == ""; second++ {
-			for _, f := range m.failing(time.Unix(second, 0), s, r, c.client) {
+			for _, f := range m.look(time.Unix(second, 0), s, r, nil, c.client).failing {
 				got = fmt.Sprint(second, f.services)
 			}
 		}

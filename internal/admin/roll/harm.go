@@ -1,16 +1,15 @@
 package roll
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/suggest"
 )
 
@@ -165,7 +164,7 @@ func (s snapshot) stalled(r *Roll) error {
 			!slices.ContainsFunc(s.st.Copies(g.CopyOf), func(c api.Service) bool { return c.Owner != 0 })
 		awaited := (r.Service(g.Name).Name != "" || lastCopy) && !s.excused(r, g.Name)
 		if awaited && g.Owner == 0 && slices.Contains(nowhere, g.Wait.For) {
-			stuck = errors.New(drill.Describe(&g))
+			stuck = verify.Check(&g).Err()
 		}
 	}
 	return stuck

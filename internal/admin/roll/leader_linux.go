@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/services/drain"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
@@ -30,11 +31,7 @@ const (
 	briefLimit = time.Minute
 )
 
-var (
-	errHalted = errors.New("an administrator stopped it")
-	// errBusy is the refusal of a request that may be repeated.
-	errBusy = errors.New("the service is busy with another request")
-)
+var errHalted = errors.New("an administrator stopped it")
 
 // timeout is the error of a wait that has reached its limit.
 type timeout struct{ error }
@@ -58,12 +55,13 @@ type leader struct {
 	daemons api.Client
 	// limit bounds each wait.
 	limit time.Duration
-	// seen is the last look at which rgmanager has answered, and failing what monitor has found in it.
-	seen     snapshot
-	failing  []failure
-	monitor  monitor
-	clients  clients
-	evidence evidence
+	// seen is the last look at which rgmanager has answered, and found what monitor has found in it.
+	seen    snapshot
+	found   findings
+	monitor monitor
+	clients clients
+	// begun says that this leader has begun a turn.
+	begun bool
 	// lastMove is when a service was last seen to arrive on another node.
 	lastMove time.Time
 	// stopping is nil until the roll winds down. From then on a doubt no longer ends a wait.
@@ -75,7 +73,6 @@ func newPlan(run *runner.Run, r *Roll) runner.Plan {
 	l := &leader{
 		run: run, roll: r, env: env, daemons: api.NewClient(env.FS).WithLimit(lookLimit),
 		limit: time.Duration(r.TimeoutSeconds) * time.Second, seen: snapshot{st: new(api.Status)},
-		evidence: evidence{},
 	}
 	what := "a reboot"
 	if len(r.Command) > 0 {
@@ -110,9 +107,10 @@ func (l *leader) turn(ctx context.Context, node string) error {
 	case best != l.run.Operation().Leader:
 		return runner.HandOver{To: best}
 	}
-	if len(l.evidence) == 0 && l.roll.Node(node).Step == StepPending { // In mid-turn, they may have just moved.
-		l.evidence.trust(s.st)
+	if !l.begun && l.roll.Node(node).Step == StepPending { // In mid-turn, they may have just moved.
+		l.monitor.watch.Trust(s.st)
 	}
+	l.begun = true
 	for _, n := range l.roll.Nodes {
 		if n.Step == StepDone { // The last attempt may have put it back on standby.
 			err = cmp.Or(err, l.endStandby(ctx, n.Name))
@@ -145,6 +143,13 @@ func (l *leader) release(ctx context.Context, node string) error {
 		return err
 	}
 	return l.endStandby(ctx, node)
+}
+
+// drainer returns the drain, which writes its progress into the roll's log.
+func (l *leader) drainer() drain.Drainer {
+	return drain.Drainer{
+		Daemons: l.daemons, Clock: l.env.Clock, Limit: l.limit, Progress: func(line string) { l.run.Sayf("  %s", line) },
+	}
 }
 
 // order returns an order that belongs to this term of the roll.
@@ -245,10 +250,8 @@ func (l *leader) observe(ctx context.Context) (snapshot, error) {
 		if err != nil {
 			return s, err
 		}
-		r := l.roll
-		l.evidence.see(l.env.Clock.Now(), s.st, l.monitor.set, l.verdicts())
-		l.failing = l.monitor.failing(l.env.Clock.Now(), s, r, l.unserved(s))
-		for _, f := range slices.Concat(l.failing, s.counted(r)) {
+		l.found = l.monitor.look(l.env.Clock.Now(), s, l.roll, l.clientFaults(), l.unserved(s))
+		for _, f := range slices.Concat(l.found.failing, l.found.recovered) {
 			doubt = cmp.Or(doubt, f.error)
 			l.blame(f.services...)
 		}

@@ -131,16 +131,10 @@ func moveAction(service string) string {
 	return "relocate"
 }
 
-// arrives reports whether a forecast puts a service on a node.
-func arrives(p api.Plan, service, node string) bool {
-	after := (&api.Status{Services: p.After}).Service(service)
-	return after != nil && after.State == api.ServiceStarted && after.OwnerName == node
-}
-
 // movesCleanly reports whether the forecast of a move puts a service on a node, and interrupts nothing but services
 // that go the same way.
 func movesCleanly(p api.Plan, service, from, to string) bool {
-	return arrives(p, service, to) &&
+	return p.Starts(service, to) &&
 		!slices.ContainsFunc(p.Others, func(o api.Interrupted) bool { return o.From != from || o.To != to })
 }
 

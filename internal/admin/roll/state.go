@@ -93,6 +93,8 @@ type Service struct {
 	// URL is what a client asks, or "". Client has the sums of all steps.
 	URL    string           `json:"url,omitempty"`
 	Client *api.DrillClient `json:"client,omitempty"`
+	// Status has the HTTP statuses that count as an answer at URL, by what it gave before the roll. It may be "".
+	Status string `json:"status,omitempty"`
 }
 
 // Current returns the first node that is not done, or nil.

@@ -129,20 +129,8 @@ func (l *leader) mayDrain(ctx context.Context, s snapshot, node string) error {
 	return err
 }
 
-// awaitDrained waits until the node may go. It gives up on a service that has lost the place to move to.
-func (l *leader) awaitDrained(ctx context.Context, node string) error {
-	return l.settle(ctx, func(s snapshot) error {
-		err := s.drained(l.roll, node)
-		if err == nil {
-			return nil
-		}
-		drain, _ := askDrain(ctx, l.env, node) // Without an answer the wait goes on.
-		if stays := leavesEmpty(drain); stays != nil && l.monitor.lasts("stays", stallLimit) {
-			return fatal{stays}
-		}
-		return err
-	})
-}
+// move is a service and the node that it is sent to.
+type move struct{ service, to string }
 
 // retry moves those services of a node to one that is done which only an earlier failure keeps from going there. No
 // forecast of a drain counts on that node until they have run there again, but whoever resumes a roll has repaired it.
@@ -239,11 +227,14 @@ func (l *leader) drain(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	err = l.beginStandby(ctx, &member)
+	err = l.whileLooking(ctx, func(ctx context.Context) error {
+		_, err := l.drainer().Drain(ctx, &member, false)
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	return l.awaitDrained(ctx, node)
+	return l.settle(ctx, func(s snapshot) error { return s.drained(l.roll, node) })
 }
 
 // steer moves those services to a node that is done which the standby would send to one that is not. It leaves a
@@ -279,8 +270,6 @@ func (l *leader) requestMove(ctx context.Context, action, service string, to *ap
 		err = timeout{err}
 	case err == nil && a.Code == api.ResultOK:
 		return nil
-	case a.Code == api.ResultAgain || a.Code == api.ResultDeadlock:
-		err = errBusy
 	case err == nil:
 		err = errors.New(a.Refusal())
 	}
@@ -350,24 +339,24 @@ func (l *leader) settle(ctx context.Context, check func(snapshot) error) (err er
 		return err
 	}
 	hold := time.Duration(l.roll.SettleSeconds) * time.Second
-	held := func(s snapshot) error {
+	held := func() error {
 		switch quiet := l.env.Clock.Now().Sub(l.lastMove); {
 		case l.roll.Adaptive && quiet >= quietFor:
-			return l.evidence.missing(s.st)
+			return l.found.holding
 		case quiet < hold:
 			return settling{quiet, hold}
 		}
 		return nil
 	}
-	switch missing := l.evidence.missing(l.seen.st); {
-	case held(l.seen) == nil:
+	switch missing := l.found.holding; {
+	case held() == nil:
 		return nil
 	case !l.roll.Adaptive:
 		l.run.Sayf("  Watching the services for %v.", phrase.Duration(hold))
 	case missing != nil:
 		l.run.Sayf("  Watching the services: %v.", missing)
 	}
-	return l.await(ctx, l.limit+hold, func(s snapshot) error { return cmp.Or(held(s), well(s)) })
+	return l.await(ctx, l.limit+hold, func(s snapshot) error { return cmp.Or(held(), well(s)) })
 }
 
 // runCommand has the node run the command, and waits for the result. It never ends the command: a package manager
@@ -515,15 +504,6 @@ func (l *leader) proveFencing(ctx context.Context, node string) error {
 		}
 		return s.canFence(node)
 	})
-}
-
-func (l *leader) beginStandby(ctx context.Context, n *api.Node) error {
-	answer, err := l.daemons.Standby(ctx, api.Standby{Node: n.ID, On: true})
-	if err != nil || answer.Code != api.ResultOK {
-		return fmt.Errorf("put %s on standby: %w", n.Name, cmp.Or(err, errors.New(answer.Refusal())))
-	}
-	l.daemons.NoteRequest(ctx, api.RequestNote{Action: api.ActionStandby, Node: n.Name})
-	return nil
 }
 
 // endStandby ends the standby of a node, unless that is a person's.

@@ -7,23 +7,21 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/services/drain"
+	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
-// move is a service and the node that it is sent to.
-type move struct{ service, to string }
-
 // fallback is what a leader that is stopping has done about the services that have failed. Each move and each standby
 // happens once, so that nothing goes back and forth.
 type fallback struct {
-	// underWay has the channel for the result of each move that has been requested. It is nil once that has ended.
-	underWay map[move]chan error
+	// underWay has the channel for the result of each service's way back. It is nil once that has ended.
+	underWay map[string]chan error
 	// excluded are the nodes that were put back on standby.
 	excluded map[string]bool
 	// unfinished says what is left to do after the last look, or is nil.
@@ -39,7 +37,7 @@ func (l *leader) windDown(ctx context.Context, fault error) {
 	if n == nil || ctx.Err() != nil || errors.Is(fault, errHalted) {
 		return
 	}
-	l.stopping = &fallback{underWay: map[move]chan error{}, excluded: map[string]bool{}}
+	l.stopping = &fallback{underWay: map[string]chan error{}, excluded: map[string]bool{}}
 	l.run.Sayf("Stopping: %v.", fault)
 	late := errors.As(fault, new(timeout))
 	if late {
@@ -74,9 +72,9 @@ func (l *leader) windDown(ctx context.Context, fault error) {
 func (l *leader) beyondHelp(s snapshot) bool {
 	failed := l.roll.Failed
 	undecided := func(g api.Service) bool {
-		return g.Owner != 0 && drill.Serves(&g) != nil && !slices.Contains(failed, g.Name)
+		return g.Owner != 0 && !serves(&g) && !slices.Contains(failed, g.Name)
 	}
-	return len(l.failing) > 0 && l.env.Clock.Now().Sub(l.lastMove) > defaultPatience.rejected &&
+	return len(l.found.failing) > 0 && l.env.Clock.Now().Sub(l.lastMove) > defaultPatience.rejected &&
 		!slices.ContainsFunc(s.st.Services, undecided)
 }
 
@@ -120,7 +118,7 @@ func (l *leader) blame(services ...string) {
 func (l *leader) blameUnserved() {
 	r := l.roll
 	for _, g := range l.seen.st.Services {
-		if g.State.Running() && drill.Serves(&g) != nil {
+		if g.State.Running() && !serves(&g) {
 			l.blame(g.Name)
 		}
 	}
@@ -147,29 +145,8 @@ func (l *leader) failed(s snapshot) (all []*api.Service) {
 // fallBack takes the next step to bring each failed service to a node that is not updated, and to keep it there. It
 // does not wait. The error says what is left to do.
 func (l *leader) fallBack(ctx context.Context, s snapshot) (unfinished error) {
-	moving := map[string]bool{}
-	for m, done := range l.stopping.underWay {
-		if done == nil {
-			continue
-		}
-		// Even if the move has ended, s is older than that.
-		moving[m.service], unfinished = true, fmt.Errorf("%s is moving to %s", status.Short(m.service), m.to)
-		select {
-		case err := <-done:
-			l.stopping.underWay[m] = nil
-			if errors.Is(err, errBusy) {
-				delete(l.stopping.underWay, m)
-			} else if err != nil {
-				l.run.Sayf("  Could not %v.", err)
-			}
-		default:
-		}
-	}
 	for _, g := range l.failed(s) {
-		if moving[g.Name] {
-			continue
-		}
-		err := l.moveBack(ctx, s, g, moving)
+		err := l.moveBack(ctx, s, g)
 		if err == nil {
 			err = l.exclude(ctx, s, g)
 		}
@@ -178,43 +155,37 @@ func (l *leader) fallBack(ctx context.Context, s snapshot) (unfinished error) {
 	return unfinished
 }
 
-// moveBack requests the move of a failed service, or of the one that it has to run with. It forces nothing, so a
-// database moves only to a replica that has caught up. It returns nil if no move is needed, or none is left to try.
-func (l *leader) moveBack(ctx context.Context, s snapshot, g *api.Service, moving map[string]bool) (left error) {
-	r := l.roll
-	if g.CopyOf != "" || !mustLeave(r, g) {
+// moveBack has the drain move a failed service back, once. It returns nil if that is not needed, or has ended.
+func (l *leader) moveBack(ctx context.Context, s snapshot, g *api.Service) error {
+	name := status.Short(g.Name)
+	if done, begun := l.stopping.underWay[g.Name]; begun {
+		if done == nil {
+			return nil
+		}
+		select {
+		case err := <-done:
+			l.stopping.underWay[g.Name] = nil
+			if err != nil {
+				l.run.Sayf("  Could not move %s back: %v.", name, err)
+			}
+		default:
+		}
+		return fmt.Errorf("%s is moving back", name) // Even if the move has ended, s is older than that.
+	}
+	if g.CopyOf != "" || !mustLeave(l.roll, g) {
 		return nil
 	}
-	for _, to := range l.monitor.fallbacks(s, r, g) {
-		if _, tried := l.stopping.underWay[move{g.Name, to}]; tried {
-			continue
-		}
-		left = fmt.Errorf("%s has not moved back from %s to %s", status.Short(g.Name), g.OwnerName, to)
-		if s.st.Node(to).Standby || g.State != api.ServiceStarted && g.Wait.For != api.WaitForHealth {
-			return left
-		}
-		for _, x := range append([]api.Service{*g}, movable(s.st, g.OwnerName)...) {
-			m := move{x.Name, to}
-			if _, tried := l.stopping.underWay[m]; tried || moving[x.Name] {
-				continue
-			}
-			// A virtual machine that is still starting cannot migrate.
-			action := "relocate"
-			if x.State == api.ServiceStarted {
-				action = moveAction(x.Name)
-			}
-			plan, err := l.daemons.Plan(ctx, action+" "+x.Name+" "+to)
-			if err != nil || !arrives(plan, g.Name, to) {
-				continue
-			}
-			l.run.Sayf("  Moving %s back to %s, which this rolling update has not updated.", status.Short(x.Name), to)
-			done := make(chan error, 1)
-			l.stopping.underWay[m], moving[x.Name] = done, true
-			go func() { done <- l.requestMove(ctx, action, m.service, s.st.Node(to)) }()
-			return left
-		}
+	nodes := l.monitor.fallbacks(s, l.roll, g)
+	if nodes == nil {
+		return nil
 	}
-	return left
+	if !s.st.Node(nodes[0]).Standby { // Otherwise that is about to end.
+		done := make(chan error, 1)
+		l.stopping.underWay[g.Name] = done
+		back := drain.Return{Service: g.Name, Nodes: nodes, Terms: verify.Terms{Unreached: true, Partial: true}}
+		go func() { done <- l.drainer().MoveBack(ctx, back) }()
+	}
+	return fmt.Errorf("%s has not moved back from %s to %s", name, g.OwnerName, nodes[0])
 }
 
 // exclude puts an updated node back on standby if a failed service would otherwise return to it, or if that is a copy,
@@ -241,7 +212,7 @@ func (l *leader) exclude(ctx context.Context, s snapshot, g *api.Service) error 
 	r.Node(n.Name).Standby = true
 	err = l.run.Save(ctx)
 	if err == nil {
-		err = l.beginStandby(ctx, n)
+		_, err = l.drainer().SetStandby(ctx, n, api.Standby{On: true})
 	}
 	l.stopping.excluded[n.Name], l.lastMove = err == nil, l.env.Clock.Now()
 	return cmp.Or(err, fmt.Errorf("%s has just gone on standby", n.Name))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // inHealth returns the service "flat" as a word describes it.
@@ -24,6 +25,7 @@ func inHealth(word string) api.Service {
 	case "starting", "recovering":
 		s.State, s.Wait.For = api.ServiceStarting, api.WaitForHealth
 		s.Health = api.ServiceHealth{State: api.HealthPending, Recovering: word == "recovering"}
+		s.Failures.Count = uint32(phrase.Bit(s.Health.Recovering))
 	case "died":
 		s.Failures.Count = 1
 	case "blocked":

@@ -13,6 +13,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
@@ -116,24 +117,18 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v rollout.Verificati
 	}
 }
 
-// watch judges one status after the other. It touches nothing.
+// watch has package verify judge one status after the other, and says what to do next. It touches nothing.
 type watch struct {
 	rollout.Verification
+	judge verify.Watch
 	// asked has the services whose start was requested.
 	asked map[string]bool
-	// downSince is when a service was first found stopped while no other was busy.
-	downSince map[string]time.Time
-	// healthySince and failingSince are when a service was first found so, without a break since.
-	healthySince, failingSince map[string]time.Time
 	// awaitsHealth says that the health of a service has been waited for. That has its own limit.
 	awaitsHealth bool
 }
 
 func newWatch(v rollout.Verification) *watch {
-	return &watch{
-		Verification: v, asked: map[string]bool{}, downSince: map[string]time.Time{},
-		healthySince: map[string]time.Time{}, failingSince: map[string]time.Time{},
-	}
+	return &watch{Verification: v, asked: map[string]bool{}}
 }
 
 // look is what a watch makes of a status.
@@ -146,8 +141,8 @@ type look struct {
 
 func (w *watch) look(now time.Time, st *api.Status) (l look) {
 	l.verdict.Nodes = map[string]string{}
-	var down []*api.Service
-	var up []runner
+	var expected []rollout.Expectation
+	var subjects []verify.Subject
 	for _, e := range w.Services {
 		s := serviceFor(st, e.Service)
 		switch {
@@ -159,135 +154,77 @@ func (w *watch) look(now time.Time, st *api.Status) (l look) {
 			return look{verdict: rollout.Verdict{Unknown: fmt.Errorf(
 				"%s has failed, and parts of it may still be running: %s; fix that, "+
 					`then run "haobox service start %[1]s"`,
-				short(s.Name), verdictOn(s).Reason)}}
+				short(s.Name), verify.Check(s).Cause)}}
 		case s != nil && w.altered(e) && !e.MayWait && !w.Forced && inMaintenance(st, s):
 			return look{verdict: rollout.Verdict{
 				Down: short(s.Name), Held: true, Reason: "it was frozen, or maintenance mode was turned on",
 			}}
 		case s == nil || e.Disabled || leftAlone(st, s), e.New && w.Restore && s.Busy() == "":
 			continue
-		case w.hasBroken(e, s):
-			return look{verdict: verdictOn(s)}
-		case e.Unhealthy && !e.Changed && s.Failures.Count > e.Failures:
-			continue // Its recovery has nothing to do with the change.
-		case s.Busy() != "" && (s.Wait.For != api.WaitForHealth || e.New && w.Restore):
-			delete(w.healthySince, s.Name)
+		case e.New && w.Restore:
 			l.waits = cmp.Or(l.waits, short(s.Name)+" "+s.Busy())
-		case s.Up() && (e.Partial || s.Flags&api.FlagPartial == 0):
+		default:
+			expected, subjects = append(expected, e), append(subjects, verify.Subject{Service: s, Terms: w.terms(e, s)})
+		}
+	}
+	verdicts := w.judge.Judge(now, st, subjects...)
+	working := l.waits != "" || slices.ContainsFunc(verdicts, func(v verify.Verdict) bool { return v.State == verify.Busy })
+	w.awaitsHealth = w.awaitsHealth || slices.ContainsFunc(st.Services, func(s api.Service) bool {
+		return s.Wait.For == api.WaitForHealth
+	})
+	for i, v := range verdicts {
+		e, s, waits := expected[i], subjects[i].Service, ""
+		down, action := v.State == verify.Idle || v.State == verify.Down, w.remedy(s)
+		if s.Up() && !down {
 			l.verdict.Nodes[short(e.Service)] = s.OwnerName
-			up = append(up, runner{e, s})
-		case e.New && s.Reason != "":
-			return look{verdict: verdictOn(s)}
-		case awaitsAnother(st, s):
-			l.waits = cmp.Or(l.waits, short(s.Name)+": "+s.Wait.Text)
-			w.awaitsHealth = w.awaitsHealth || slices.ContainsFunc(st.Services, func(other api.Service) bool {
-				return other.Wait.For == api.WaitForHealth
-			})
-		case !e.MayWait:
-			down = append(down, s)
-		}
-	}
-	if l.waits != "" {
-		clear(w.downSince)
-		clear(w.failingSince)
-		return l
-	}
-	for _, s := range down {
-		if w.downSince[s.Name].IsZero() {
-			w.downSince[s.Name] = now
-		}
-		limit, action := downLimit, w.remedy(s)
-		if s.Replication != nil {
-			limit = promotionLimit
 		}
 		switch {
-		case action != "" && !w.asked[s.Name]:
-			w.asked[s.Name] = true
-			delete(w.downSince, s.Name)
+		case v.Failed() && !down, down && e.New && s.Reason != "":
+			return look{verdict: rollout.Verdict{Down: v.Name, Reason: v.Cause}}
+		case v.State == verify.Passed, down && (e.MayWait || working):
+			continue
+		case down && action != "" && !w.asked[s.Name]:
+			w.asked[s.Name], waits = true, "starting "+v.Name
+			w.judge.Forget(s.Name)
 			l.requests = append(l.requests, api.Request{Service: s.Name, Action: action, ByDomain: action == "enable"})
-			l.waits = "starting " + short(s.Name)
-		case now.Sub(w.downSince[s.Name]) < limit && s.State != api.ServiceFailed:
-			l.waits = cmp.Or(l.waits, "waiting for "+short(s.Name))
-		case l.verdict.Down == "":
-			l.verdict = verdictOn(s)
+		case v.State == verify.Down && l.verdict.Down == "":
+			l.verdict.Down, l.verdict.Reason = v.Name, v.Cause
+		case v.State == verify.Idle:
+			waits = "waiting for " + v.Name
+		case v.State == verify.Holding:
+			w.awaitsHealth, waits = true, fmt.Sprintf("watching %s for %.0f s: the change is rolled back if it fails",
+				short(s.ConfiguredName()), minHealthyTime.Seconds())
+		case v.Pending():
+			w.awaitsHealth, waits = w.awaitsHealth || v.State == verify.Unproven, v.String()
 		}
-	}
-	if down == nil {
-		return w.lookAtHealth(now, up, l)
+		l.waits = cmp.Or(l.waits, waits)
 	}
 	return l
 }
 
-// runner is a service that is up, and what is expected of it.
-type runner struct {
-	rollout.Expectation
-	status *api.Service
+// terms returns what is expected of a service. s is its present status.
+func (w *watch) terms(e rollout.Expectation, s *api.Service) verify.Terms {
+	t := verify.Terms{
+		Failures: api.Failures{Count: e.Failures}, Unhealthy: e.Unhealthy, Unreached: !e.Reached, Partial: e.Partial,
+		DownLimit: downLimit,
+	}
+	if w.altered(e) { // No other node is tried then.
+		t.Strict = e.Changed && !e.Partial || e.New && e.CheckChanged
+	} else { // It may only have missed its backend.
+		t.Patience, t.Grace = minHealthyTime, max(e.Grace, minHealthyTime)
+	}
+	if s.Replication != nil {
+		t.DownLimit = promotionLimit
+	}
+	if e.MustHold && !e.Unhealthy && !w.Restore && !w.Forced {
+		t.Hold = minHealthyTime
+	}
+	return t
 }
 
 // altered reports whether the change is about the service itself, so that its first failure counts.
 func (w *watch) altered(e rollout.Expectation) bool {
 	return !w.Restore && (e.New || e.Changed || e.CheckChanged)
-}
-
-// hasBroken reports whether a service that the change alters has failed. No other node is tried then.
-func (w *watch) hasBroken(e rollout.Expectation, s *api.Service) bool {
-	counts := e.Changed && !e.Partial || e.New && e.CheckChanged
-	applied := s.Wait.For != api.WaitForConfig && s.Wait.For != api.WaitForAgent
-	return w.altered(e) && (counts && s.Failures.Count > e.Failures || applied && fails(e, s))
-}
-
-// fails reports whether the health of a service is worse than before the change.
-func fails(e rollout.Expectation, s *api.Service) bool {
-	h := s.Health
-	return !e.Unhealthy && (h.State == api.HealthFailing || h.Recovering && h.State == api.HealthPending ||
-		e.Reached && h.Peer == api.HealthFailing)
-}
-
-// lookAtHealth completes a look at services that are all up.
-func (w *watch) lookAtHealth(now time.Time, up []runner, l look) look {
-	backendStarts := slices.ContainsFunc(up, func(r runner) bool {
-		return w.altered(r.Expectation) && r.status.Health.State == api.HealthPending
-	})
-	for _, r := range up {
-		s, waits := r.status, ""
-		failing := fails(r.Expectation, s)
-		failingFor := lasted(w.failingSince, s.Name, now, failing && !backendStarts)
-		healthyFor := lasted(w.healthySince, s.Name, now, !failing && s.Health.State != api.HealthPending)
-		switch {
-		case r.Unhealthy:
-			continue
-		// One that the change does not alter gets time to recover: it may only have missed its backend.
-		case failingFor >= minHealthyTime && (s.Unproven() == "" || failingFor >= r.Grace):
-			return look{verdict: verdictOn(s)}
-		case failing, s.Unproven() != "" && (r.Reached || s.Health.State != api.HealthPassing):
-			waits = short(s.Name) + " " + cmp.Or(s.Unhealthy(), s.Unproven())
-		case r.MustHold && !w.Restore && !w.Forced && healthyFor < minHealthyTime:
-			waits = fmt.Sprintf("watching %s for %.0f s: the change is rolled back if it fails",
-				short(s.ConfiguredName()), minHealthyTime.Seconds())
-		}
-		l.waits = cmp.Or(l.waits, waits)
-	}
-	w.awaitsHealth = w.awaitsHealth || l.waits != ""
-	return l
-}
-
-// lasted returns for how long something has been true of a service. since keeps the beginnings.
-func lasted(since map[string]time.Time, name string, now time.Time, holds bool) time.Duration {
-	if !holds {
-		delete(since, name)
-		return 0
-	}
-	if since[name].IsZero() {
-		since[name] = now
-	}
-	return now.Sub(since[name])
-}
-
-// awaitsAnother reports whether a service needs others, and one may be about to run: a new one is not expected itself.
-func awaitsAnother(st *api.Status, s *api.Service) bool {
-	needs := []api.Obstacle{api.WaitForDependency, api.WaitForCondition, api.WaitForCopy}
-	return slices.Contains(needs, s.Wait.For) &&
-		slices.ContainsFunc(st.Services, func(other api.Service) bool { return other.Busy() != "" })
 }
 
 // remedy returns the request that may make a service run, or "".
@@ -323,12 +260,4 @@ func leftAlone(st *api.Status, s *api.Service) bool {
 // inMaintenance reports whether the cluster neither checks a service nor gives it a new configuration.
 func inMaintenance(st *api.Status, s *api.Service) bool {
 	return s.Flags&api.FlagFrozen != 0 || !st.DisarmedUntil.IsZero()
-}
-
-func verdictOn(s *api.Service) rollout.Verdict {
-	why := cmp.Or(s.Reason, s.Health.Text, s.Wait.Text, fmt.Sprintf(`"haobox why %s" has the reason`, short(s.Name)))
-	if s.Unhealthy() != "" {
-		why = "it " + s.Unhealthy()
-	}
-	return rollout.Verdict{Down: short(s.Name), Reason: why}
 }

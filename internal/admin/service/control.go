@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
@@ -238,6 +239,9 @@ func (o Operator) refusal(ctx context.Context, r api.Request, a api.Answer) erro
 	case s.State == api.ServiceStarted && a.Reason == "" && a.Code == api.ResultRestored:
 		return fmt.Errorf(`%s is still running on %s: no other node can take it; see "haobox why %[1]s"`,
 			shortName(s.Name), s.OwnerName)
+	case s.State == api.ServiceStarted && a.Code == api.ResultRestored:
+		return fmt.Errorf(`%s could not move: %s; it was stopped for the attempt, and is running on %s again; `+
+			`see "haobox why %[1]s"`, shortName(s.Name), why, s.OwnerName)
 	case s.State == api.ServiceStarted:
 		return fmt.Errorf("%s is still running on %s: %s", shortName(s.Name), s.OwnerName, why)
 	case r.Action == "disable" || r.Action == "stop":
@@ -337,7 +341,7 @@ func (o Operator) proveRunning(ctx context.Context, id string, node cluster.Node
 	switch {
 	case err != nil:
 		return Result{}, err
-	case s.Unhealthy() != "":
+	case verify.Check(s).Failed():
 		return Result{}, unhealthy(s, "")
 	case node != 0 && s.Owner != node:
 		return Result{}, fmt.Errorf("%s is running on %s, not on the node that you asked for; "+
@@ -349,16 +353,22 @@ func (o Operator) proveRunning(ctx context.Context, id string, node cluster.Node
 
 // proveStarted is proveRunning, but leaves it to the caller what a failing health means.
 func (o Operator) proveStarted(ctx context.Context, id string) (*api.Service, error) {
-	s, err := o.await(ctx, id, (*api.Service).Awaited)
-	switch {
-	case err != nil:
+	s, err := o.await(ctx, id, undecided)
+	if err != nil {
 		return nil, err
-	case s.State != api.ServiceStarted:
+	}
+	if verify.CheckOn(verify.Terms{Unhealthy: true, Failures: s.Failures}, s).Failed() {
 		return nil, notRunning(s, cmp.Or(s.Reason, s.Wait.Text))
-	case s.Flags&api.FlagPartial != 0:
-		return nil, notRunning(s, s.Reason)
 	}
 	return s, o.missingCopy(ctx, id)
+}
+
+// undecided says what a service has yet to show, or returns "" once it has a verdict.
+func undecided(s *api.Service) string {
+	if v := verify.Check(s); v.Pending() {
+		return v.Text
+	}
+	return ""
 }
 
 // enable has a service started, on node if that is not 0.

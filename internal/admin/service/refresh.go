@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/verify"
 )
 
 // withCopies returns a service or its copies, and the copies that it promotes, in the order of their starts.
@@ -121,7 +122,7 @@ func (o Operator) awaitRefresh(ctx context.Context, id string) (Result, error) {
 		return Result{}, err
 	}
 	for _, x := range withCopies(st, s) {
-		if s, err = o.await(ctx, x.Name, (*api.Service).Awaited); err != nil {
+		if s, err = o.await(ctx, x.Name, undecided); err != nil {
 			return Result{}, err
 		}
 		if s.Wait.For == api.WaitForRefresh {
@@ -134,7 +135,7 @@ func (o Operator) awaitRefresh(ctx context.Context, id string) (Result, error) {
 		return Result{}, err
 	case s.State != api.ServiceStarted && s.State != api.ServiceDisabled && hindrance(st, s, true) == nil:
 		return Result{}, notRunning(s, s.Wait.Text)
-	case s.Unhealthy() != "":
+	case verify.Check(s).State == verify.Unhealthy:
 		return Result{}, unhealthy(s, "")
 	}
 	return resultOf(s, true), nil

@@ -8,11 +8,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/services/drain"
+	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -26,7 +27,7 @@ func (m *machine) requestVerified(ctx context.Context, in api.Request) (api.Answ
 	done := make(chan error, 1)
 	go func() {
 		var err error
-		a, err = m.verify(context.WithoutCancel(ctx), in)
+		a, err = m.requestAndVerify(context.WithoutCancel(ctx), in)
 		done <- err
 	}()
 	select {
@@ -37,69 +38,63 @@ func (m *machine) requestVerified(ctx context.Context, in api.Request) (api.Answ
 	}
 }
 
-func (m *machine) verify(ctx context.Context, in api.Request) (api.Answer, error) {
+func (m *machine) requestAndVerify(ctx context.Context, in api.Request) (api.Answer, error) {
 	before, err := m.summary(ctx, in.Service)
 	if err != nil {
 		return api.Answer{}, err
 	}
-	a, s, err := m.requestAndWatch(ctx, in)
-	if s == nil {
+	a, err := m.requestAll(ctx, &in)
+	if err != nil || a.Code != api.ResultOK && a.Code != api.ResultAlreadyRunning {
 		return a, err
 	}
-	name, moves := strings.TrimPrefix(s.Name, "service:"), in.Action == "relocate" || in.Action == "migrate"
-	served, _ := before.Health.Verdict()
+	limit := rollout.DefaultWait + m.d.Conf().Outline().GraceAllowance()
+	s, v, err := m.awaitVerdict(ctx, in.Service, limit)
+	if err != nil {
+		return a, err
+	}
+	moves := in.Action == "relocate" || in.Action == "migrate"
 	switch {
-	case moves && s.Owner == before.Owner && s.Owner != a.Owner && shortcoming(s) == "":
-		a.Code = api.ResultRestored
-		a.Reason = fmt.Sprintf(`%s did not stay on the new node; see "haobox why %[1]s"`, name)
-	case shortcoming(s) == "":
-		return a, nil
+	case v.State != verify.Passed:
+		a.Code, a.Reason = api.ResultFail, v.String()
+	case moves && s.Owner == before.Owner && s.Owner != a.Owner:
+		a.Code, a.Reason = api.ResultRestored, "it "+cmp.Or(v.Elsewhere, "did not stay on the new node")
 	default:
-		a.Code, a.Reason = api.ResultFail, name+" "+shortcoming(s)
+		return a, nil
 	}
 	// If the service is no longer where this request has put it, a person or a recovery has decided that.
-	if moves && !in.Force && served == api.HealthPassing && s.Unhealthy() != "" && s.Owner == a.Owner {
-		m.d.Infof("Moving %s back to %s: it %s", s.Name, before.OwnerName, s.Unhealthy())
-		in.Target = before.Owner
-		answer, back, err := m.requestAndWatch(ctx, in)
-		switch {
-		case err != nil:
-			return a, fmt.Errorf("%s; move it back: %w", a.Reason, err)
-		case back == nil:
-			a.Reason += "; it could not be moved back: " + answer.Refusal()
-		case shortcoming(back) != "":
-			s, a.Reason = back, a.Reason+"; it was moved back, but "+shortcoming(back)
-		default:
-			s, a.Code, a.Reason = back, api.ResultRestored, a.Reason+"; it was moved back"
+	if moves && !in.Force && verify.Check(before).State == verify.Passed && v.State == verify.Unhealthy &&
+		s.Owner == a.Owner {
+		m.d.Infof("Moving %s back to %s: it %s", s.Name, before.OwnerName, v.Text)
+		d := drain.Drainer{Daemons: api.NewClient(m.d.Env.FS), Clock: m.d.Env.Clock, Limit: limit}
+		err := d.MoveBack(ctx, drain.Return{
+			Service: s.Name, Nodes: []string{before.OwnerName}, NoMigration: in.Action == "relocate",
+		})
+		if err == nil {
+			s, a.Code, a.Reason = before, api.ResultRestored, "it "+v.Text
+		} else {
+			a.Reason += "; " + drain.Outcome(err)
 		}
 	}
 	a.Text, a.Owner = a.Code.String(), s.Owner
 	return a, nil
 }
 
-// shortcoming says why a service is not known to serve, or returns "".
-func shortcoming(s *api.Service) string {
-	if !s.Up() {
-		return strings.TrimSuffix(fmt.Sprintf("is %v: %s", s.State, s.Reason), ": ")
-	}
-	return cmp.Or(s.Unhealthy(), s.Awaited())
-}
-
-// requestAndWatch carries out a request, and waits until it is decided whether the service serves. s is nil if the
-// request itself has failed.
-func (m *machine) requestAndWatch(ctx context.Context, in api.Request) (a api.Answer, s *api.Service, err error) {
-	a, err = m.requestAll(ctx, &in)
-	if err != nil || a.Code != api.ResultOK && a.Code != api.ResultAlreadyRunning {
-		return a, nil, err
-	}
-	limit := rollout.DefaultWait + m.d.Conf().Outline().GraceAllowance()
+// awaitVerdict waits up to limit until it is decided whether a service has come through.
+func (m *machine) awaitVerdict(
+	ctx context.Context, name string, limit time.Duration,
+) (s *api.Service, v verify.Verdict, err error) {
+	var watch verify.Watch
 	for range platform.Poll(ctx, m.d.Env.Clock, servingPause, limit) {
-		s, err = m.summary(ctx, in.Service)
-		if err != nil || s.Awaited() == "" {
+		if s, err = m.summary(ctx, name); err != nil {
+			return nil, v, err
+		}
+		subject := verify.Subject{Service: s, Terms: verify.Terms{Partial: true}} // The answer tells of missing parts.
+		v = watch.Judge(m.d.Env.Clock.Now(), new(api.Status), subject)[0]
+		if !v.Pending() {
 			break
 		}
 	}
-	return a, s, err
+	return s, v, nil
 }
 
 // summary returns the status of a service, or of all its copies.

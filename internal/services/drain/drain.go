@@ -1,0 +1,279 @@
+// Package drain empties a node, and moves back the services that do not serve on their new one. Every command that
+// takes services off a node uses it, and package verify gives the verdicts (docs/adr/0186).
+package drain
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/verify"
+	"github.com/haobox/haobox/internal/util/parallel"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform"
+)
+
+// These are our choice.
+const (
+	// lookPause is the least time between two looks at the services.
+	lookPause = 50 * time.Millisecond
+	// pausePerLook makes the pause longer after a slow look, so that the looks leave the processor to the moves.
+	pausePerLook = 4
+	// tellPause is the least time between two lines about a wait.
+	tellPause = 3 * time.Second
+)
+
+// ErrOldRelease means that a temporary standby is not possible, because a member has release 0.3.0.
+var ErrOldRelease = errors.New("a member has an older release of haobox")
+
+// Drainer acts through the rgmanager of this node. It is safe for concurrent use if Progress is.
+type Drainer struct {
+	Daemons api.Client
+	Clock   platform.Clock
+	// Limit bounds the wait for the moves, and again that for each way back.
+	Limit time.Duration
+	// Progress gets a sentence for each move back, and for what is being waited for. It may be nil.
+	Progress func(sentence string)
+}
+
+func (d Drainer) sayf(format string, args ...any) {
+	if d.Progress != nil {
+		d.Progress(fmt.Sprintf(format, args...))
+	}
+}
+
+// poll is the loop of each wait.
+func (d Drainer) poll(ctx context.Context) iter.Seq[time.Duration] {
+	return func(yield func(time.Duration) bool) {
+		var began time.Duration
+		pause := func(now time.Duration) time.Duration { return min(max(pausePerLook*(now-began), lookPause), tellPause) }
+		for began = range platform.PollPaced(ctx, d.Clock, pause, d.Limit) {
+			if !yield(began) {
+				return
+			}
+		}
+	}
+}
+
+// SetStandby begins or ends the standby of a node, and waits for nothing. unsaved says that rgmanager has taken the
+// decision, but could not save it.
+func (d Drainer) SetStandby(ctx context.Context, n *api.Node, s api.Standby) (unsaved string, err error) {
+	s.Node = n.ID
+	a, err := d.Daemons.Standby(ctx, s)
+	refusal, refused := errors.AsType[*unixhttp.Error](err)
+	switch {
+	case s.Temporary && refused && refusal.Status == http.StatusBadRequest:
+		return "", ErrOldRelease
+	case err != nil:
+		return "", fmt.Errorf("tell rgmanager: %w", err)
+	case a.Code != api.ResultOK:
+		return "", fmt.Errorf("%s: %s", n.Name, a.Refusal())
+	case s.Temporary: // The history has the stop of the node.
+		return "", nil
+	}
+	note := api.RequestNote{Action: api.ActionEndStandby, Node: n.Name}
+	if s.On {
+		note.Action = api.ActionStandby
+	}
+	d.Daemons.NoteRequest(ctx, note)
+	return a.Unsaved, nil
+}
+
+// Result is how a drain has left its node. It counts also beside an error.
+type Result struct {
+	// Standby says that the node is on standby now, and Canceled that it was, until the drain has ended that.
+	Standby, Canceled bool
+	// Left are the services that are still on the node, or could not be stopped there, when the moves have ended.
+	Left []api.Service
+	// Unsaved is as for SetStandby.
+	Unsaved string
+}
+
+// Drain puts a node on standby, and waits until the services that have to move have come through. If one does not, it
+// ends the standby, moves that service back, and returns an error that says why and what came of it. A standby that was
+// in force already is somebody else's decision, and stays.
+//
+// A temporary standby is for a node that is about to leave. It ends with the node's rgmanager, and after any error.
+func (d Drainer) Drain(ctx context.Context, n *api.Node, temporary bool) (r Result, err error) {
+	var plan api.Plan
+	if n.RGManager {
+		if plan, err = d.Daemons.Plan(ctx, "standby "+n.Name); err != nil {
+			return r, fmt.Errorf("ask rgmanager what would move: %w", err)
+		}
+	}
+	if r.Unsaved, err = d.SetStandby(ctx, n, api.Standby{On: true, Temporary: temporary}); err != nil {
+		return r, err
+	}
+	r.Standby = true
+	moves := planned(n.Name, plan)
+	st, err := d.Await(ctx, moves, d.Daemons.Status)
+	var returns []Return
+	var why []verify.Verdict
+	if st != nil {
+		returns, why = moves.returns(st)
+		r.Left = slices.DeleteFunc(slices.Clone(st.Services), func(s api.Service) bool {
+			return s.Owner != n.ID && !s.FailedOn(n.ID)
+		})
+	}
+	if err == nil || n.Standby || returns == nil && !temporary {
+		return r, err
+	}
+
+	ctx = context.WithoutCancel(ctx) // Clients are waiting.
+	unsaved, endErr := d.SetStandby(ctx, n, api.Standby{})
+	if endErr != nil {
+		return r, fmt.Errorf("%w; end the standby: %w", err, endErr)
+	}
+	r.Standby, r.Canceled, r.Unsaved = false, true, unsaved
+	if returns == nil {
+		return r, err
+	}
+	var texts []string
+	for i, err := range parallel.Run(len(returns), func(i int) error { return d.MoveBack(ctx, returns[i]) }) {
+		texts = append(texts, why[i].String()+"; "+Outcome(err))
+	}
+	return r, errors.New(phrase.Clauses(texts))
+}
+
+// Await looks at the cluster until all moves are decided. It fails for the services that have not come through, and at
+// the limit. A look that fails is repeated, because the node that is asked may be in a change of members. The status is
+// the last one, or nil.
+func (d Drainer) Await(
+	ctx context.Context, m *Moves, look func(context.Context) (*api.Status, error),
+) (last *api.Status, _ error) {
+	var failed []verify.Verdict
+	waits, told, toldAt := "", "", time.Duration(0)
+	for waited := range d.poll(ctx) {
+		st, err := look(ctx)
+		if err != nil {
+			waits = fmt.Sprintf("it is unknown where the services are running: %v", err)
+			continue
+		}
+		var pending []verify.Verdict
+		last, waits = st, ""
+		if pending, failed = m.Look(d.Clock.Now(), st); pending == nil {
+			break
+		}
+		waits = pending[0].String()
+		if waits != told && waited-toldAt >= tellPause {
+			told, toldAt = waits, waited
+			d.sayf("Waiting: %s.", waits)
+		}
+	}
+	switch {
+	case failed != nil:
+		var texts []string
+		for _, v := range failed {
+			texts = append(texts, v.String())
+		}
+		return last, fmt.Errorf(`%s; "haobox why %s" has details`, phrase.Clauses(texts), failed[0].Name)
+	case ctx.Err() != nil && (waits != "" || last == nil):
+		return last, fmt.Errorf("the wait for the services was interrupted: %w", ctx.Err())
+	case waits != "":
+		return last, fmt.Errorf(`after %v, %s; see "haobox status"`, phrase.Duration(d.Limit), waits)
+	}
+	return last, nil
+}
+
+// Return is the way back of a service.
+type Return struct {
+	// Service is the full name.
+	Service string
+	// Nodes are those to which it may go, the best first.
+	Nodes []string
+	// Terms are those on which it must serve there.
+	Terms verify.Terms
+	// NoMigration has a virtual machine stopped and started.
+	NoMigration bool
+}
+
+// MoveBack brings a service to the first node that can take it, and waits until it has come through there. It forces
+// nothing, so a database moves only to a replica that has caught up. The error speaks of the service as "it".
+func (d Drainer) MoveBack(ctx context.Context, r Return) error {
+	var watch verify.Watch
+	var refusal error
+	untried, what := slices.Clone(r.Nodes), "is not known"
+	r.Terms.DownLimit = downLimit
+	for range d.poll(ctx) {
+		st, err := d.Daemons.Status(ctx)
+		if err != nil {
+			return fmt.Errorf("ask rgmanager: %w", err)
+		}
+		s := st.Service(r.Service)
+		if s == nil {
+			return errors.New("it has been removed")
+		}
+		v := watch.Judge(d.Clock.Now(), st, verify.Subject{Service: s, Terms: r.Terms})[0]
+		what = v.Text
+		switch back := slices.Contains(r.Nodes, s.OwnerName); {
+		case v.State == verify.Busy, v.Pending() && (back || !s.Up()):
+			continue
+		case back && s.Up() && v.State == verify.Passed:
+			return nil
+		case back || !s.Up():
+			return errors.New("it " + cmp.Or(v.Text, "is "+s.State.String()))
+		case len(untried) == 0:
+			return cmp.Or(refusal, errors.New("it is running on "+s.OwnerName+" again"))
+		}
+		refusal = d.send(ctx, st, s, untried[0], r.NoMigration)
+		if !errors.Is(refusal, errBusy) {
+			untried = untried[1:]
+		}
+	}
+	return cmp.Or(ctx.Err(), fmt.Errorf("after %v, it %s", phrase.Duration(d.Limit), cmp.Or(what, "has not moved")))
+}
+
+// Outcome puts the result of MoveBack into a clause.
+func Outcome(err error) string {
+	if err != nil {
+		return "moving it back did not help: " + err.Error()
+	}
+	return "it was moved back"
+}
+
+// errBusy is the refusal of a request that may be repeated.
+var errBusy = errors.New("the service is busy with another request")
+
+// send requests the move of a service to a node, or else that of one which it has to run with. It asks for no move that
+// rgmanager predicts to fail.
+func (d Drainer) send(ctx context.Context, st *api.Status, s *api.Service, node string, noMigration bool) error {
+	target := st.Node(node)
+	refusal := errors.New(node + " cannot take it")
+	for i, x := range append([]api.Service{*s}, st.Services...) {
+		if target == nil || x.Owner != s.Owner || x.CopyOf != "" || i > 0 && x.Name == s.Name {
+			continue
+		}
+		r := api.Request{Service: x.Name, Action: "relocate", Target: target.ID}
+		if strings.HasPrefix(x.Name, "vm:") && x.State == api.ServiceStarted && !noMigration {
+			r.Action = "migrate"
+		}
+		plan, err := d.Daemons.Plan(ctx, r.Action+" "+x.Name+" "+node)
+		if err != nil {
+			return fmt.Errorf("ask rgmanager what would move: %w", err)
+		}
+		if !plan.Starts(s.Name, node) {
+			if i == 0 && plan.Reason != "" {
+				refusal = fmt.Errorf("%w: %s", refusal, plan.Reason)
+			}
+			continue
+		}
+		d.sayf("Moving %s back to %s.", strings.TrimPrefix(x.Name, "service:"), node)
+		a, err := d.Daemons.WithLimit(d.Limit).Request(ctx, r)
+		switch {
+		case err != nil, a.Code == api.ResultOK, a.Code == api.ResultAlreadyRunning:
+			return err
+		case a.Code == api.ResultAgain || a.Code == api.ResultDeadlock:
+			return errBusy
+		}
+		return errors.New(a.Refusal())
+	}
+	return refusal
+}

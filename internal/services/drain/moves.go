@@ -1,0 +1,149 @@
+package drain
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/verify"
+)
+
+// These are our choice.
+const (
+	// downLimit is how long a service may be down while nothing moves. rgmanager tries a start again after 10 s, and the
+	// copies of a database may need as long to say where their data end.
+	downLimit = 30 * time.Second
+	// stayLimit is how long a service may stay on a node on standby while nothing moves. rgmanager decides at once, but
+	// the checks of a node that has just come back take some seconds.
+	stayLimit = 15 * time.Second
+)
+
+// Moves follows the services that must leave a node, or start because of that. It reads no clock and does no I/O.
+type Moves struct {
+	from string
+	// gone says that the node has left the cluster. A service may then start on it again, because it has come back.
+	gone  bool
+	moves []*move
+	watch verify.Watch
+	// activeAt is the first look, or the last one at which the cluster was working on a service.
+	activeAt time.Time
+}
+
+// move is one service of Moves.
+type move struct {
+	before api.Service
+	// stops says that it only has to leave the node: it is a copy, was down already, or is to stop.
+	stops bool
+	// stays says that it is predicted to restart on the node.
+	stays bool
+	// left says that it has been seen away from the node.
+	left bool
+	// verdict is that of the last look.
+	verdict verify.Verdict
+}
+
+// After returns the moves of some services, by their full names, that follow when a node leaves or is fenced. before is
+// the status until then.
+func After(node string, before *api.Status, services []string) *Moves {
+	m := &Moves{from: node, gone: true}
+	for _, name := range services {
+		m.moves = append(m.moves, &move{before: *cmp.Or(before.Service(name), &api.Service{Name: name})})
+	}
+	return m
+}
+
+// planned returns the moves that rgmanager predicts for the standby of a node.
+func planned(node string, p api.Plan) *Moves {
+	m, before := &Moves{from: node}, byName(p.Before)
+	for _, after := range p.After {
+		was := cmp.Or(before[after.Name], &api.Service{Name: after.Name})
+		stops := was.DownAfterFailure() || after.CopyOn == node || after.State == api.ServiceStopped
+		m.moves = append(m.moves, &move{before: *was, stops: stops, stays: after.OwnerName == node})
+	}
+	return m
+}
+
+func byName(services []api.Service) map[string]*api.Service {
+	all := make(map[string]*api.Service, len(services))
+	for i := range services {
+		all[services[i].Name] = &services[i]
+	}
+	return all
+}
+
+// Look takes a status, and returns the verdicts on the services that are not decided yet, and on those that have failed.
+// A service that a person has stopped or removed meanwhile is in neither.
+func (m *Moves) Look(now time.Time, st *api.Status) (pending, failed []verify.Verdict) {
+	var subjects []verify.Subject
+	var judged []*move
+	services := byName(st.Services)
+	if m.activeAt.IsZero() || slices.ContainsFunc(st.Services, func(s api.Service) bool { return s.Busy() != "" }) {
+		m.activeAt = now
+	}
+	for _, x := range m.moves {
+		x.verdict = verify.Verdict{}
+		if s := services[x.before.Name]; s != nil && (s.State != api.ServiceDisabled || s.Failures.Disabled) {
+			subjects, judged = append(subjects, verify.Subject{Service: s, Terms: x.terms(s)}), append(judged, x)
+		}
+	}
+	for i, v := range m.watch.Judge(now, st, subjects...) {
+		x := judged[i]
+		x.verdict = m.place(now, x, subjects[i], v)
+		if x.verdict.Failed() {
+			failed = append(failed, x.verdict)
+		} else if x.verdict.Pending() {
+			pending = append(pending, x.verdict)
+		}
+	}
+	return pending, failed
+}
+
+func (x *move) terms(now *api.Service) verify.Terms {
+	t := verify.Since(&x.before)
+	if !now.Failures.Disabled { // Otherwise it waits for a person.
+		t.DownLimit = downLimit
+	}
+	return t
+}
+
+// place adds to a verdict whether the service is where it should be.
+func (m *Moves) place(now time.Time, x *move, subject verify.Subject, v verify.Verdict) verify.Verdict {
+	s := subject.Service
+	here := s.OwnerName == m.from
+	x.left = x.left || s.Owner != 0 && !here
+	restarted := s.Up() && (x.left || !s.Transition.Equal(x.before.Transition))
+	switch {
+	case x.stops && !here:
+		return verify.Verdict{}
+	case !here, x.stays, m.gone && (restarted || x.before.OwnerName != m.from):
+		return v
+	case restarted && subject.HasFailed(s) && s.LastOwner != s.Owner: // rgmanager has brought it back.
+		v.State, v.Text = verify.Faulted, cmp.Or(v.Elsewhere, "failed on "+s.LastOwnerName)
+		if subject.Unhealthy {
+			return verify.Verdict{}
+		}
+	case !m.gone && now.Sub(m.activeAt) >= stayLimit:
+		v.State, v.Text = verify.Down, "cannot leave "+m.from+", because no other node can take it"
+	case v.State != verify.Busy:
+		v.State, v.Text = verify.Busy, "has not left "+m.from
+	}
+	return v
+}
+
+// returns says where the services have to go that have failed, and that the cluster can still move.
+func (m *Moves) returns(st *api.Status) (all []Return, why []verify.Verdict) {
+	for _, x := range m.moves {
+		if !x.verdict.Failed() || x.before.Owner == 0 {
+			continue
+		}
+		s := st.Service(x.before.Name)
+		stayed := x.verdict.State == verify.Down && s.Owner == x.before.Owner && !x.left
+		if stayed || s.StopFailed() || s.Failures.Disabled {
+			continue
+		}
+		all = append(all, Return{Service: s.Name, Nodes: []string{x.before.OwnerName}, Terms: verify.Since(&x.before)})
+		why = append(why, x.verdict)
+	}
+	return all, why
+}

@@ -1,0 +1,330 @@
+// Package verify decides whether a service has come through a start, a move or a change. No other code does, so that
+// all commands agree (docs/adr/0186). It reads no clock and does no I/O: the caller passes one status after the other.
+//
+//	var w verify.Watch
+//	terms := verify.Since(before)
+//	v := w.Judge(now, st, verify.Subject{Service: st.Service(before.Name), Terms: terms})[0]
+package verify
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/phrase"
+)
+
+// Forever is a limit of Terms that is never reached.
+const Forever = time.Duration(math.MaxInt64)
+
+// Terms say how a service was before, and how long it gets. With the zero value, all of it must run and serve as soon
+// as the cluster has finished with it.
+type Terms struct {
+	// Failures are those that were counted before. Last is compared if it is set, and otherwise Count.
+	Failures api.Failures
+	// Unhealthy says that it did not serve before, so that neither its health nor its recovery is held against it.
+	Unhealthy bool
+	// Unreached says that other nodes need not reach it.
+	Unreached bool
+	// Partial says that it may run without some of its subtrees.
+	Partial bool
+
+	// Strict says that its first failure counts, even if the cluster recovers it.
+	Strict bool
+	// DownLimit is how long it may be down while the cluster works on none of the subjects.
+	DownLimit time.Duration
+	// Patience is how long its health may fail once the subjects without patience have started. They may be its backends.
+	Patience time.Duration
+	// Grace is how long a recovery for its health may take. With 0, that is left to rgmanager.
+	Grace time.Duration
+	// ErrorLimit is how long it may answer with errors after a start. With 0, it gets the grace period of its check.
+	ErrorLimit time.Duration
+	// Hold is how long it must serve on one node.
+	Hold time.Duration
+	// Doubted says that a client of the caller is not being served. Hold then begins again.
+	Doubted bool
+}
+
+// Since returns the terms on which a service must be no worse than it was. before may be nil.
+func Since(before *api.Service) Terms {
+	if before == nil {
+		return Terms{}
+	}
+	h := before.Health
+	return Terms{
+		Failures: before.Failures, Unreached: h.Peer == api.HealthFailing, Partial: before.Flags&api.FlagPartial != 0,
+		Unhealthy: h.State == api.HealthFailing || h.Recovering || before.DownAfterFailure(),
+	}
+}
+
+// HasFailed reports whether a failure of the service has been counted since.
+func (t Terms) HasFailed(s *api.Service) bool {
+	if t.Failures.Last.IsZero() {
+		return s.Failures.Count > t.Failures.Count
+	}
+	return !s.Failures.Last.IsZero() && !s.Failures.Last.Equal(t.Failures.Last)
+}
+
+// State is the kind of a verdict.
+type State uint8
+
+// These are the states. Those from Down on are failures, and those between Passed and Down are not decided yet.
+const (
+	// Passed means that the service has come through.
+	Passed State = iota
+	// Busy means that the cluster is working on it, or on something that it needs.
+	Busy
+	// Unproven means that it is up, and has yet to show that it serves.
+	Unproven
+	// Holding means that it serves, but not yet for Terms.Hold.
+	Holding
+	// Idle is Down within Terms.DownLimit.
+	Idle
+	// Down means that it is not running, or that a part of it is not.
+	Down
+	// Unhealthy means that it is up, and does not serve.
+	Unhealthy
+	// Faulted means that it has failed under Terms.Strict, whatever its state is now.
+	Faulted
+)
+
+// Verdict is what is known about one service.
+type Verdict struct {
+	State State
+	// Name is the short name of the service.
+	Name string
+	// Text follows Name in a sentence, such as "is failing its health check on n1: HTTP 503". It is "" after a pass.
+	Text string
+	// Cause says why the service has failed, and can stand alone. It is "" unless it has failed or is idle.
+	Cause string
+	// Elsewhere is like Text, about the last trouble that the service has had on another node. It may be "".
+	Elsewhere string
+}
+
+// Failed reports whether the service has not come through.
+func (v Verdict) Failed() bool { return v.State >= Down }
+
+// Pending reports whether that is not decided yet.
+func (v Verdict) Pending() bool { return v.State != Passed && !v.Failed() }
+
+// String returns the name and the text.
+func (v Verdict) String() string { return v.Name + " " + v.Text }
+
+// Err returns nil after a pass, and otherwise String as an error.
+func (v Verdict) Err() error {
+	if v.State == Passed {
+		return nil
+	}
+	return errors.New(v.String())
+}
+
+// Subject is a service to be judged.
+type Subject struct {
+	// Service is its present status, or the summary of its copies. It must not be nil.
+	Service *api.Service
+	Terms
+}
+
+// Watch judges one status after the other. The zero value is ready to use.
+type Watch struct{ seen map[string]*history }
+
+// history is what a Watch remembers of a service. A time says since when something has been so without a break.
+type history struct {
+	owner                                 string
+	down, failing, rejected, healthySince time.Time
+	// series is api.ServiceHealth.Since as of rejected.
+	series time.Time
+	// held says that the service has served for its Terms.Hold on owner.
+	held bool
+	// trouble is the last one on owner, and elsewhere is Verdict.Elsewhere.
+	trouble, elsewhere string
+}
+
+// Check judges one status of one service, on the zero Terms.
+func Check(s *api.Service) Verdict { return CheckOn(Terms{}, s) }
+
+// CheckOn is Check on other terms. No time passes for it.
+func CheckOn(t Terms, s *api.Service) Verdict {
+	return new(Watch).Judge(time.Unix(0, 0), new(api.Status), Subject{s, t})[0]
+}
+
+// AllServe returns the error of the first service or copy that is started or starting, and has not passed.
+func AllServe(st *api.Status) error {
+	for _, s := range st.Services {
+		if v := CheckOn(Terms{Partial: true}, &s); s.State.Running() && v.State != Passed {
+			return v.Err()
+		}
+	}
+	return nil
+}
+
+// Trust takes the services to have held where they are running now.
+func (w *Watch) Trust(st *api.Status) {
+	for _, s := range st.Services {
+		w.historyOf(&s).held = true
+	}
+}
+
+// Forget gives a service its limits anew, because the caller has just done something for it.
+func (w *Watch) Forget(service string) { delete(w.seen, service) }
+
+// Judge returns a verdict for each subject. st is the status that they are taken from.
+func (w *Watch) Judge(now time.Time, st *api.Status, subjects ...Subject) []Verdict {
+	l := look{now: now}
+	l.anyBusy = slices.ContainsFunc(st.Services, func(s api.Service) bool { return s.Busy() != "" })
+	for _, x := range subjects {
+		l.working = l.working || l.busy(x.Service) != ""
+		l.starting = l.starting || x.Patience == 0 && x.Service.Health.State == api.HealthPending
+	}
+	all := make([]Verdict, len(subjects))
+	for i, x := range subjects {
+		h := w.historyOf(x.Service)
+		all[i] = l.judge(x.Terms, *x.Service, h)
+		all[i].Name, all[i].Elsewhere = strings.TrimPrefix(x.Service.Name, "service:"), h.elsewhere
+	}
+	return all
+}
+
+// historyOf also notes the troubles of a service, which its status loses with the next start.
+func (w *Watch) historyOf(s *api.Service) *history {
+	if w.seen == nil {
+		w.seen = map[string]*history{}
+	}
+	h := cmp.Or(w.seen[s.Name], new(history))
+	w.seen[s.Name] = h
+	if h.owner != s.OwnerName {
+		*h = history{owner: s.OwnerName, failing: h.failing, elsewhere: cmp.Or(h.trouble, h.elsewhere)}
+	}
+	switch {
+	case s.Unhealthy() != "":
+		h.trouble = s.Unhealthy()
+	case s.Up() && s.Health.Text != "":
+		h.trouble = "did not pass its health check on " + s.OwnerName + ": " + s.Health.Text
+	case !s.Up() && s.Reason != "" && h.trouble == "":
+		h.elsewhere = "failed: " + s.Reason // The reason names its node.
+	}
+	return h
+}
+
+// look is what is true of all subjects at one moment.
+type look struct {
+	now time.Time
+	// anyBusy says that the cluster is working on any service, and working that it is on a subject.
+	anyBusy, working bool
+	// starting says that the health of a subject without patience is pending.
+	starting bool
+}
+
+// lasted returns for how long something has been true. since keeps the beginning.
+func (l look) lasted(since *time.Time, holds bool) time.Duration {
+	if !holds {
+		*since = time.Time{}
+		return 0
+	}
+	*since = cmp.Or(*since, l.now)
+	return l.now.Sub(*since)
+}
+
+// busy says what the cluster is doing for a service, apart from checking its health, or returns "".
+func (l look) busy(s *api.Service) string {
+	needsOthers := []api.Obstacle{api.WaitForDependency, api.WaitForCondition, api.WaitForCopy}
+	switch {
+	case s.Wait.For == api.WaitForHealth:
+		return ""
+	case s.Busy() == "" && l.anyBusy && slices.Contains(needsOthers, s.Wait.For):
+		return "is stopped: " + s.Wait.Text
+	}
+	return s.Busy()
+}
+
+// judge is the decision. s is a copy, from which it removes what the terms excuse.
+func (l look) judge(t Terms, s api.Service, h *history) Verdict {
+	if t.Unreached {
+		s.Health.Peer = api.HealthUnknown
+	}
+	if t.Unhealthy && s.Up() {
+		s.Health = api.ServiceHealth{}
+		if s.Wait.For == api.WaitForHealth {
+			s.State, s.Wait = api.ServiceStarted, api.Wait{}
+		}
+	}
+	busy, whole := l.busy(&s), s.Up() && (t.Partial || s.Flags&api.FlagPartial == 0)
+	unhealthy := l.unhealthy(t, &s, h)
+	downFor := l.lasted(&h.down, !whole && !l.working)
+	serves := whole && busy == "" && s.Unproven()+s.Unhealthy() == ""
+	servedFor := l.lasted(&h.healthySince, serves)
+	if t.Doubted && serves {
+		h.healthySince, servedFor = l.now, 0
+	}
+	h.held = serves && (h.held || servedFor >= t.Hold)
+
+	switch {
+	case unhealthy != "" && busy == "":
+		return Verdict{State: Unhealthy, Text: unhealthy, Cause: "it " + unhealthy}
+	case t.Strict && t.HasFailed(&s):
+		text := cmp.Or(h.elsewhere, h.trouble, "has failed in the meantime")
+		if s.Reason != "" {
+			return Verdict{State: Faulted, Text: "has failed: " + s.Reason, Cause: s.Reason}
+		}
+		return Verdict{State: Faulted, Text: text + seeWhy(&s), Cause: "it " + text}
+	case t.Unhealthy && t.HasFailed(&s):
+		return Verdict{}
+	case busy != "":
+		return Verdict{State: Busy, Text: busy}
+	case !whole:
+		return down(&s, downFor >= t.DownLimit || s.State == api.ServiceFailed)
+	case !serves:
+		return Verdict{State: Unproven, Text: cmp.Or(s.Unhealthy(), s.Unproven())}
+	case !h.held:
+		return Verdict{State: Holding, Text: "must stay healthy on " + s.OwnerName + " for " + phrase.Duration(t.Hold)}
+	}
+	return Verdict{}
+}
+
+// unhealthy says how a service has failed to serve for longer than it may, or returns "".
+func (l look) unhealthy(t Terms, s *api.Service, h *history) string {
+	pending := s.Health.State == api.HealthPending
+	waits := t.Patience > 0 && (l.working || l.starting)
+	failing := s.Unhealthy() != "" || pending && s.Health.Recovering
+	failingFor := l.lasted(&h.failing, failing && !waits)
+	if !h.series.Equal(s.Health.Since) {
+		h.series, h.rejected = s.Health.Since, time.Time{}
+	}
+	rejectedFor := l.lasted(&h.rejected, pending && s.Health.Rejected)
+	switch {
+	case t.ErrorLimit > 0 && rejectedFor > t.ErrorLimit:
+		return fmt.Sprintf(`has returned errors on %s for %v (%s; if it needs longer to start, run "haobox service `+
+			`set %s --health-grace TIME")`, s.OwnerName, phrase.Duration(t.ErrorLimit), s.Health.Text, configured(s))
+	case !failing || failingFor < t.Patience:
+		return ""
+	case pending && t.Grace > 0 && failingFor >= t.Grace:
+		return strings.TrimSuffix("has not passed its health check again: "+s.Health.Text, ": ")
+	}
+	return s.Unhealthy()
+}
+
+// down returns the verdict on a service that is at rest, and is not running as a whole.
+func down(s *api.Service, final bool) Verdict {
+	v := Verdict{State: Idle, Text: "is " + s.State.String(), Cause: cmp.Or(s.Reason, s.Wait.Text)}
+	if final {
+		v.State = Down
+	}
+	if s.Up() {
+		v.Text = "is running on " + s.OwnerName + " without " + cmp.Or(s.Missing, "a part that has failed")
+	}
+	if v.Cause == "" {
+		v.Cause = `"haobox why ` + configured(s) + `" has the reason`
+		return v
+	}
+	v.Text += ": " + v.Cause
+	return v
+}
+
+func configured(s *api.Service) string { return strings.TrimPrefix(s.ConfiguredName(), "service:") }
+
+func seeWhy(s *api.Service) string { return ` ("haobox why ` + configured(s) + `" has details)` }
