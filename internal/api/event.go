@@ -126,6 +126,8 @@ type Event struct {
 	Decision *Decision `json:"decision,omitempty"`
 	// Output is set for EventOutput, and is as FailureOutput.Lines.
 	Output []string `json:"output,omitempty"`
+	// LastError may be set for EventOutput, and is as FailureOutput.LastError.
+	LastError string `json:"last_error,omitempty"`
 
 	// The other fields never leave the process that found the event.
 

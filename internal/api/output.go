@@ -6,6 +6,7 @@ package api
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -23,12 +24,60 @@ type FailureOutput struct {
 	// Lines are its last lines, oldest first, and then its answer to the health check. They are left out for those who
 	// may not start and stop the service.
 	Lines []string `json:"lines,omitempty"`
+	// LastError is the line that best says what has gone wrong, if one reads like an error. It is left out like Lines.
+	LastError string `json:"last_error,omitempty"`
+}
+
+// LastError is what an application has given as the cause of its latest failure. Only those who may start and stop
+// the service get it.
+type LastError struct {
+	// Service is the full name of the service.
+	Service string `json:"service"`
+	// Node is the node on which it has failed.
+	Node string    `json:"node"`
+	Time time.Time `json:"time"`
+	// Reason says in our own words what has failed.
+	Reason string `json:"reason"`
+	// Text is the application's line. It is empty if none reads like an error.
+	Text string `json:"text,omitempty"`
+}
+
+// LastErrorOf returns the error in an event of the kind EventOutput.
+func LastErrorOf(e Event) LastError {
+	return LastError{Service: e.Service, Node: e.Node, Time: e.Time, Reason: e.Detail, Text: e.LastError}
+}
+
+// Name returns the name of the service without "service:".
+func (e LastError) Name() string { return strings.TrimPrefix(e.Service, "service:") }
+
+// String returns a clause such as `web failed on n1: "Permission denied"`.
+func (e LastError) String() string { return e.Name() + " failed on " + e.Node + `: "` + e.Text + `"` }
+
+// failureLag is how much later than its node the cluster may record a failure. Ours: clocks differ, and a start that
+// has failed is undone first.
+const failureLag = 15 * time.Second
+
+// Explains reports whether the error belongs to the latest failure of its service, and not to an earlier one.
+func (e LastError) Explains(g *Service) bool {
+	notBefore := func(t time.Time) bool { return t.Sub(e.Time) < failureLag }
+	return g.Failures.Count > 0 && notBefore(g.Failures.Last) ||
+		g.Health.State == HealthFailing && g.OwnerName == e.Node && notBefore(g.Health.Since) ||
+		g.Reason == e.Node+": "+e.Reason
+}
+
+// LastErrors has at most one error for each service.
+type LastErrors []LastError
+
+// Withhold implements OutputHolder.
+func (all *LastErrors) Withhold(may Reader) {
+	*all = slices.DeleteFunc(slices.Clone(*all), func(e LastError) bool { return !may(e.Service) })
 }
 
 // LastOutputs returns the last few of some events of the kind EventOutput.
 func LastOutputs(events []Event) (last []FailureOutput) {
 	for _, e := range events[max(0, len(events)-shownOutputs):] {
-		last = append(last, FailureOutput{Time: e.Time, Node: e.Node, Reason: e.Detail, Lines: e.Output})
+		last = append(last,
+			FailureOutput{Time: e.Time, Node: e.Node, Reason: e.Detail, Lines: e.Output, LastError: e.LastError})
 	}
 	return last
 }
@@ -61,6 +110,7 @@ type OutputHolder interface {
 func (s *Status) Withhold(may Reader) {
 	if s != nil {
 		withhold(s.Services, may)
+		s.LastErrors.Withhold(may)
 	}
 }
 
@@ -77,7 +127,7 @@ func (w *Why) Withhold(may Reader) {
 	}
 	w.Service.Health.Output = ""
 	for i := range w.Outputs {
-		w.Outputs[i].Lines = nil
+		w.Outputs[i].Lines, w.Outputs[i].LastError = nil, ""
 	}
 }
 

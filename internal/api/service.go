@@ -94,6 +94,8 @@ type Failures struct {
 	// Since is the time of the first of them, and Last that of the last, in whole seconds.
 	Since time.Time `json:"since"`
 	Last  time.Time `json:"last"`
+	// Began is when the service last stopped working, after it had run well. It is zero if the history does not tell.
+	Began time.Time `json:"began,omitzero"`
 	// Repeating says that recoveries have failed or have not held, and that none has held since.
 	Repeating bool `json:"repeating,omitempty"`
 	// Disabled says that the recovery policy has disabled the service, and that no person has answered that yet.

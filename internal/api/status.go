@@ -41,6 +41,8 @@ type Status struct {
 	Layout *whatif.Layout `json:"layout,omitempty"`
 	// Services are sorted by name.
 	Services []Service `json:"services,omitempty"`
+	// LastErrors are those that explain the latest failure of a service, and all of the last few minutes.
+	LastErrors LastErrors `json:"last_errors,omitempty"`
 	// Error says why there are no services.
 	Error string `json:"error,omitempty"`
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -152,6 +153,9 @@ func (g *Service) where() string {
 // Text returns the output of "haobox why". zone is where times are shown.
 func (w *Why) Text(zone *time.Location) string {
 	var b strings.Builder
+	if e := w.lastError(); e.Text != "" {
+		fmt.Fprintf(&b, "%v (%s)\n", e, e.Time.In(zone).Format(time.DateTime))
+	}
 	b.WriteString(w.Summary() + "\n")
 	if w.Trigger != "" {
 		fmt.Fprintf(&b, "Before that, %s.\n", w.Trigger)
@@ -183,19 +187,45 @@ func (w *Why) Text(zone *time.Location) string {
 	if len(w.Decisions) == 0 {
 		b.WriteString("\nThe history has no decisions about it.\n")
 	}
-	for _, d := range w.Decisions {
-		b.WriteByte('\n')
-		layout := time.DateTime
-		if d.Time.Nanosecond() != 0 {
-			layout += ".000"
-		}
-		fmt.Fprintf(&b, "%s  %s\n", d.Time.In(zone).Format(layout), d.InCommandVerbs().Cause)
-		d.write(&b)
-	}
-	for _, o := range w.Outputs {
-		o.write(&b, zone)
-	}
+	w.writeHistory(&b, zone)
 	return b.String()
+}
+
+// lastError returns the application's error if that has led to the present state, or to the latest failure.
+func (w *Why) lastError() LastError {
+	if len(w.Outputs) == 0 {
+		return LastError{}
+	}
+	o := w.Outputs[len(w.Outputs)-1]
+	e := LastError{Service: w.Service.Name, Node: o.Node, Time: o.Time, Reason: o.Reason, Text: o.LastError}
+	d, _ := w.decisive()
+	if w.Error != "" && len(w.Decisions) > 0 { // The state is not known.
+		d = w.Decisions[len(w.Decisions)-1]
+	}
+	if e.Explains(&w.Service) || w.Service.Failures.Count == 0 && d.Time.Sub(e.Time).Abs() < failureLag {
+		return e
+	}
+	return LastError{}
+}
+
+// writeHistory writes the decisions, newest first. The output before a failure stands below what has followed from it.
+func (w *Why) writeHistory(b *strings.Builder, zone *time.Location) {
+	outputs := w.Outputs
+	writeOutputs := func(after time.Time) {
+		for ; len(outputs) > 0 && outputs[len(outputs)-1].Time.After(after); outputs = outputs[:len(outputs)-1] {
+			outputs[len(outputs)-1].write(b, zone)
+		}
+	}
+	for _, d := range slices.Backward(w.Decisions) {
+		layout, latest := time.DateTime, d.Time.Add(time.Second)
+		if d.Time.Nanosecond() != 0 {
+			layout, latest = layout+".000", d.Time
+		}
+		writeOutputs(latest)
+		fmt.Fprintf(b, "\n%s  %s\n", d.Time.In(zone).Format(layout), d.InCommandVerbs().Cause)
+		d.write(b)
+	}
+	writeOutputs(time.Time{})
 }
 
 // writeSince writes since when the service has had its state, and how many restarts came before.

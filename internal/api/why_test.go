@@ -34,13 +34,13 @@ It was frozen by ann in luci.
 It has been in this state since 2010-03-31 01:46:41.
 It was restarted 2 times in a row.
 
+2010-03-31 01:46:42.034  freeze requested by ann in luci
+    started: asked to freeze
+
 2010-03-31 01:46:40  node CNODE1 is off
     stopped -> starting on CNODE2: best of the domain d
         CNODE1 is not chosen: rgmanager is not running there.
         CNODE2 is chosen: it is suitable, and runs 2 services.
-
-2010-03-31 01:46:42.034  freeze requested by ann in luci
-    started: asked to freeze
 `
 	if diff := cmp.Diff(want, w.Text(time.UTC)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
@@ -183,5 +183,32 @@ func TestRequester_On(t *testing.T) {
 	}
 	if got := api.Requester(strings.Repeat("x", 9000)).On("n1"); len(got) > 2*160 {
 		t.Errorf("got %d bytes", len(got))
+	}
+}
+
+func TestWhy_BeginsWithTheCause(t *testing.T) {
+	t.Parallel()
+	const first = `web failed on n1: "Permission denied" (1970-01-01 00:59:59)` + "\n"
+	const state = "web is running on n2 because it failed on n1: [systemd] it exited.\n"
+	w := movedTo("n1", "n2", "status check of service:web failed: [systemd] it exited")
+	w.Decisions = w.Decisions[:2]
+	w.Outputs = []api.FailureOutput{
+		{Time: time.Unix(3599, 0), Node: "n1", Lines: []string{"Permission denied"}, LastError: "Permission denied"}}
+	got := w.Text(time.UTC)
+	at := []int{strings.Index(got, "01:00:00 "), strings.Index(got, "| Permission"), strings.Index(got, "00:00:00 ")}
+	if !strings.HasPrefix(got, first+state) || at[0] < 0 || !slices.IsSorted(at) {
+		t.Errorf("got:\n%s", got)
+	}
+	w.Service.Failures = api.Failures{Count: 2, Last: time.Unix(4000, 0)}
+	if got := w.Text(time.UTC); !strings.HasPrefix(got, state) {
+		t.Errorf("after another failure, without output:\n%s", got)
+	}
+	w.Service.Failures = api.Failures{}
+	if w.Withhold(api.Stranger); strings.Contains(w.Text(time.UTC), "denied") {
+		t.Errorf("for a stranger:\n%s", w.Text(time.UTC))
+	}
+	w = movedTo("n2", "n2", "status check of service:web failed")
+	if got := w.Summary(); got != "web is running on n2 because it was restarted after a failure." {
+		t.Error(got)
 	}
 }

@@ -125,7 +125,7 @@ func (d Decision) reason(from string) string {
 	case d.To == ServiceFailed.String():
 		return withSubject(d.Why)
 	case action == "":
-		return strings.ReplaceAll(withSubject(d.Cause), "service:", "")
+		return strings.ReplaceAll(d.event(from), "service:", "")
 	case d.places() && d.Node != from && (action == "relocate" || action == "migrate"):
 		return "it was moved there by " + by
 	case d.places() && (action == "enable" || action == "start"):
@@ -136,6 +136,26 @@ func (d Decision) reason(from string) string {
 		return "it was stopped by " + by
 	}
 	return "of the " + d.InCommandVerbs().Cause
+}
+
+// event returns a Cause that is not a request as a clause. from is as for reason.
+func (d Decision) event(from string) string {
+	if detail, is := strings.CutPrefix(d.Cause, "status check of "+d.Service+" failed"); is {
+		switch {
+		case d.places() && d.Node == from:
+			return "it was restarted after a failure" + detail
+		case from == "":
+			return "it failed" + detail
+		}
+		return "it failed on " + from + detail
+	}
+	if rest, is := strings.CutPrefix(d.Cause, "start of "+d.Service+" on "); is {
+		return "it failed to start on " + strings.Replace(rest, " failed", "", 1)
+	}
+	if rest, is := strings.CutPrefix(d.Cause, d.Service+" "); is && rest != "started" {
+		return "it " + rest
+	}
+	return withSubject(d.Cause)
 }
 
 // withSubject turns a phrase that begins with a verb into a clause.

@@ -112,6 +112,11 @@ func (h *History) Events(ctx context.Context, q api.EventQuery) ([]api.Event, er
 	return <-events, nil
 }
 
+// Read calls read with the log, which it must neither change nor keep. It must not be called in the daemon's loop.
+func (h *History) Read(ctx context.Context, read func(*history.Log)) error {
+	return h.loop.Do(ctx, func() { read(&h.log) })
+}
+
 func (h *History) send(messages ...[]byte) {
 	for _, m := range messages {
 		if h.group != nil {

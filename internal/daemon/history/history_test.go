@@ -298,3 +298,19 @@ func TestNarrate(t *testing.T) {
 		}
 	}
 }
+
+func TestFailuresBegan(t *testing.T) {
+	t.Parallel()
+	var l Log
+	// An unrelated failure at 100, one at 500 that lasts, and a move at 900.
+	for second, from := range map[int]string{0: "stopped", 100: "started", 101: "recovering", 500: "started",
+		501: "recovering", 505: "started", 560: "stopped", 900: "started"} {
+		e := decided("service:web", second, "")
+		e.Decision.From = from
+		l.Add(e)
+	}
+	got := l.FailuresBegan("service:web", api.Failures{Since: at(100), Last: at(560)}, 20*time.Second)
+	if !got.Equal(at(500)) {
+		t.Errorf("got %v", got)
+	}
+}

@@ -171,6 +171,31 @@ func (l *Log) Events(q api.EventQuery) []api.Event {
 	})
 }
 
+// LastErrors returns the error from the newest output of each service, sorted by service.
+func (l *Log) LastErrors() (all api.LastErrors) {
+	for s, list := range l.subjects {
+		if s.kind == api.EventOutput {
+			all = append(all, api.LastErrorOf(list[len(list)-1].Event))
+		}
+	}
+	slices.SortFunc(all, func(a, b api.LastError) int { return cmp.Compare(a.Service, b.Service) })
+	return all
+}
+
+// FailuresBegan returns api.Failures.Began for a service. A service has run well if it was started, and nothing had to
+// be decided about it for the time hold.
+func (l *Log) FailuresBegan(service string, f api.Failures, hold time.Duration) time.Time {
+	list := l.subjects[subject{api.EventDecided, service}]
+	for i := len(list) - 1; i > 0 && list[i].Time.After(f.Since); i-- {
+		e := list[i]
+		ranWell := e.Decision.From == api.ServiceStarted.String() && e.Time.Sub(list[i-1].Time) >= hold
+		if !e.Time.After(f.Last) && (ranWell || e.Decision.From == api.ServiceDisabled.String()) {
+			return e.Time
+		}
+	}
+	return time.Time{}
+}
+
 func (l *Log) where(wanted func(*entry) bool) []api.Event {
 	events := []api.Event{}
 	for _, list := range l.subjects {

@@ -309,8 +309,8 @@ func (s *Story) Text(zone *time.Location) string {
 	if len(s.Lines) == 0 {
 		b.WriteString("\nThe history has no events for it.\n")
 	}
-	for i, l := range s.Lines {
-		if i == 0 || s.Lines[i-1].Kind == api.EventJoined {
+	for i, l := range slices.Backward(s.Lines) {
+		if i == len(s.Lines)-1 || l.Kind == api.EventJoined {
 			b.WriteByte('\n')
 		}
 		fmt.Fprintf(&b, "%s  %s\n", l.Time.In(zone).Format(time.DateTime), l.Text)

@@ -36,10 +36,11 @@ const (
 
 // Journal returns the lines of some units, and those of systemd about them, oldest first. They are from the runs
 // between two times. If the journal cannot be read, one line says so.
-func Journal(ctx context.Context, run platform.Runner, units []string, started, failed time.Time) []string {
+func Journal(ctx context.Context, run platform.Runner, units []string, started, failed time.Time) Output {
 	// With --since, --lines would give the oldest lines in systemd 252.
 	args := []string{"journalctl", "--quiet", "--no-pager", "--all", "--reverse", "--output=json",
-		"--output-fields=MESSAGE,_SYSTEMD_INVOCATION_ID,INVOCATION_ID,_SOURCE_REALTIME_TIMESTAMP",
+		"--output-fields=MESSAGE,_SYSTEMD_INVOCATION_ID,INVOCATION_ID,_SOURCE_REALTIME_TIMESTAMP,_PID,EXIT_CODE," +
+			UnitField,
 		fmt.Sprint("--lines=", readEntries),
 		"--until=" + failed.Add(JournalDelay).UTC().Format(time.DateTime+".000 MST")}
 	for _, unit := range units {
@@ -47,12 +48,17 @@ func Journal(ctx context.Context, run platform.Runner, units []string, started, 
 	}
 	out := &platform.Head{Limit: readBytes}
 	res, err := run.Run(ctx, platform.Cmd{Path: args[0], Args: args, Stdout: out, Limit: journalLimit})
-	lines := selectLines([]byte(out.String()), started, failed)
+	text := []byte(out.String())
+	lines := selectLines(text, started, failed)
 	if lines == nil && (err != nil || !res.OK()) {
-		return []string{`(The journal could not be read; try "journalctl -u ` + units[0] + `" on that node.)`}
+		lines = []string{`(The journal could not be read; try "journalctl -u ` + units[0] + `" on that node.)`}
 	}
-	return lines
+	return Output{Lines: lines, finding: searchJournal(selectEntries(text, started, failed), failed)}
 }
+
+// UnitField is the field with which a program of root puts a line into the journal of another unit, according to
+// systemd.journal-fields(7). Such lines are not the output of that unit.
+const UnitField = "OBJECT_SYSTEMD_UNIT"
 
 // entry is a line of journalctl. The times are in microseconds.
 type entry struct {
@@ -62,7 +68,13 @@ type entry struct {
 	// Run identifies the run of the unit that has written the line, and AboutRun the one that systemd speaks of.
 	Run      string `json:"_SYSTEMD_INVOCATION_ID"`
 	AboutRun string `json:"INVOCATION_ID"`
+	PID      string `json:"_PID"`
+	// Exit is "exited" in the line in which systemd says that a process of the unit has ended by itself.
+	Exit  string `json:"EXIT_CODE"`
+	About string `json:"OBJECT_SYSTEMD_UNIT"`
 }
+
+func (e entry) time() time.Time { return time.UnixMicro(cmp.Or(e.Sent, e.Received)) }
 
 // text returns the message. journalctl prints one with control characters as a list of numbers.
 func (e entry) text() (text string) {
@@ -73,16 +85,24 @@ func (e entry) text() (text string) {
 	return text
 }
 
-// selectLines takes the output of journalctl, newest first. journald dates standard output when it reads it, so a few
-// later lines count if they are from a run that began before the failure.
+// selectLines returns the messages of selectEntries.
 func selectLines(output []byte, started, failed time.Time) (lines []string) {
+	for _, e := range selectEntries(output, started, failed) {
+		lines = append(lines, e.text())
+	}
+	return lines
+}
+
+// selectEntries takes the output of journalctl, newest first. journald dates standard output when it reads it, so a
+// few later lines count if they are from a run that began before the failure.
+func selectEntries(output []byte, started, failed time.Time) (entries []entry) {
 	earlier, late := map[string]bool{}, 0
 	for _, text := range slices.Backward(bytes.Split(output, []byte("\n"))) {
 		var e entry
-		if json.Unmarshal(text, &e) != nil {
+		if json.Unmarshal(text, &e) != nil || e.About != "" {
 			continue
 		}
-		switch at := time.UnixMicro(cmp.Or(e.Sent, e.Received)); {
+		switch at := e.time(); {
 		case at.Before(started):
 			continue
 		case !at.After(failed):
@@ -92,9 +112,9 @@ func selectLines(output []byte, started, failed time.Time) (lines []string) {
 		default:
 			continue
 		}
-		lines = append(lines, e.text())
+		entries = append(entries, e)
 	}
-	return lines
+	return entries
 }
 
 // File returns the last whole lines of a file, or nil if it was not written after a time.
@@ -108,14 +128,19 @@ func File(files platform.FS, name string, started time.Time) []string {
 		return nil
 	}
 	defer f.Close()
-	from := max(0, info.Size()-readBytes)
+	return tail(f, 0, info.Size())
+}
+
+// tail returns the last whole lines between two offsets of a file. A line must begin at the first one.
+func tail(f io.Reader, begin, end int64) []string {
+	from := max(begin, end-readBytes)
 	at, can := f.(io.ReaderAt)
 	if !can {
 		return nil
 	}
 	text, _ := io.ReadAll(io.NewSectionReader(at, from, readBytes)) // A part is better than nothing.
 	lines := strings.Split(string(text), "\n")
-	if from > 0 {
+	if from > begin {
 		return lines[1:]
 	}
 	return lines

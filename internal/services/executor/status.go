@@ -47,6 +47,16 @@ func (rr *reporter) Status() Status {
 	return st
 }
 
+// RecoveringFrom returns the failure because of which a service is being stopped or started, as in
+// api.Service.Reason. It is "" if there is none, or if the work is what an administrator has asked for.
+func (rr *reporter) RecoveringFrom(service string) string {
+	r := rr.st.Records[service]
+	if r == nil || (api.Decision{Cause: r.TaskCause}).Requested() {
+		return ""
+	}
+	return r.FailureReason
+}
+
 // serviceStatuses returns all services of a state, sorted by name.
 func serviceStatuses(s *state.State, now time.Time) (all []api.Service) {
 	name := func(id cluster.NodeID) string {

@@ -50,6 +50,7 @@ func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 	j.ExpectFailure, j.Unmounted = j.ExpectFailure || a.FailureExpected, a.UnmountedDirs
 	j.Adopting = a.Adopting
 	j.ToleratePauses(m.Conf())
+	m.announceRecovery(a, j)
 	subject := prober.ResourceOf(a.Call.Node)
 	if a.ProvenOffOwner != "" {
 		j.Environ = append(j.Environ, agents.OffVariable+"="+a.ProvenOffOwner)

@@ -95,7 +95,7 @@ func newMachine(d *daemon.Daemon, o Options) *machine {
 		d: d, o: o, metrics: newMetrics(), health: newHealthWatch(), unproven: map[string]bool{},
 		queries: queries{asked: map[uint64]chan executor.Query{}}, readiness: readinessWatch{stopTimer: func() {}},
 	}
-	m.output = outputReader{startedAt: map[string]time.Time{}, unread: make(chan failure, maxUnreadOutputs)}
+	m.output = newOutputReader()
 	m.Daemon = rgmanager.New(m, executor.Options{SkipInit: o.SkipInit, Debug: true})
 	return m
 }
@@ -131,7 +131,6 @@ func (m *machine) start(ctx context.Context) error {
 	m.keepMetricsPort()
 	m.d.OnReload(func(*config.Config) { m.keepMetricsPort() })
 	m.d.OnSignal(func(os.Signal) { m.terminate() })
-	m.d.Infof("Waiting for CMAN to start")
 	go func() {
 		e, err := m.d.OpenEngine(ctx, engineLimit)
 		if err == nil && m.awaitSBD(ctx, e.Local().Name) != nil {
@@ -179,6 +178,7 @@ func (m *machine) join(e cluster.Engine) error {
 	m.d.StayResident()
 	m.scheduleInspection()
 	go m.readOutputs()
+	go m.measureLogs()
 	go m.followFenced()
 	go m.watchHealth()
 	return nil

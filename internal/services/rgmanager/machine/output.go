@@ -3,22 +3,28 @@
 package machine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/initsys"
 	"github.com/haobox/haobox/internal/services/applog"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/internal/services/runner"
+	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -29,20 +35,48 @@ import (
 // maxUnreadOutputs is how many failures may wait for their output to be read. Further ones get none. Our choice.
 const maxUnreadOutputs = 64
 
+// maxUnmeasuredStarts is how many starts may wait for their log files to be measured. After further ones, the output
+// may have lines of an earlier run. Our choice.
+const maxUnmeasuredStarts = 1024
+
+// recentErrors is how long the status has an error that explains nothing, such as that of a service that a rollback
+// has removed. Our choice: the command that has failed asks for it at its end.
+const recentErrors = 10 * time.Minute
+
+// historyLimit is how long a status waits for the history, which is in memory. Our choice.
+const historyLimit = 500 * time.Millisecond
+
 // maxOutputReaders is how many clients may have the present output read at a time. Our choice: each costs a process.
 const maxOutputReaders = 4
 
 // outputReader reads the output of one failure at a time, so that a journal that hangs costs one process.
 type outputReader struct {
-	// startedAt is when this node last began to start each service. It belongs to the loop.
-	startedAt map[string]time.Time
-	unread    chan failure
+	// starts has this node's last start of each service. It belongs to the loop.
+	starts map[string]*serviceStart
+	unread chan failure
+	// unmeasured has the starts whose log files have yet to be measured.
+	unmeasured chan *serviceStart
+}
+
+func newOutputReader() outputReader {
+	return outputReader{
+		starts: map[string]*serviceStart{},
+		unread: make(chan failure, maxUnreadOutputs), unmeasured: make(chan *serviceStart, maxUnmeasuredStarts),
+	}
+}
+
+// serviceStart is where the output of one run of a service begins.
+type serviceStart struct {
+	at    time.Time
+	units []string
+	// logs is nil until the log files are measured.
+	logs atomic.Pointer[applog.Sizes]
 }
 
 // failure is an event of the kind EventOutput, with the places where its lines are.
 type failure struct {
 	api.Event
-	started time.Time
+	start *serviceStart
 	outputSources
 }
 
@@ -60,7 +94,7 @@ func (f *outputSources) add(n *resource.Node) {
 
 func (m *machine) newFailure(service, reason string) failure {
 	now := m.Now()
-	return failure{started: m.output.startedAt[service], Event: api.Event{
+	return failure{start: cmp.Or(m.output.starts[service], &serviceStart{}), Event: api.Event{
 		Time: now.UTC(), Kind: api.EventOutput, ID: fmt.Sprint(now.UnixNano(), "/", m.Self().Node),
 		Node: m.Name(), Service: service, Detail: reason, Reporter: true,
 	}}
@@ -134,11 +168,55 @@ func (m *machine) maskAnswer(answer string) string {
 
 // noteStart takes a change of a service.
 func (m *machine) noteStart(c executor.Changed) {
-	switch {
-	case c.New.Owner != m.Self().Node:
-		delete(m.output.startedAt, c.Old.Name)
-	case c.New.State == api.ServiceStarting && (c.Old.State != c.New.State || c.Old.Owner != c.New.Owner):
-		m.output.startedAt[c.New.Name] = m.Now()
+	name, r := c.New.Name, &m.output
+	if c.New.Owner != m.Self().Node {
+		delete(r.starts, c.Old.Name)
+		return
+	}
+	if c.New.State != api.ServiceStarting || c.Old.State == c.New.State && c.Old.Owner == c.New.Owner {
+		return
+	}
+	var sources outputSources
+	configured, _, _ := strings.Cut(name, "@")
+	if top := m.Resources().ByID(configured); top != nil {
+		top.All(sources.add)
+	}
+	r.starts[name] = &serviceStart{at: m.Now(), units: sources.units}
+	if sources.units != nil {
+		select {
+		case r.unmeasured <- r.starts[name]:
+		default:
+		}
+	}
+}
+
+// announceRecovery says in the journal of a unit that the cluster stops or starts it because of a failure. Otherwise
+// "systemctl status" would only show that somebody has.
+func (m *machine) announceRecovery(a executor.RunAgent, j runner.Job) {
+	if j.Type != "systemd" || j.Action != "start" && j.Action != "stop" {
+		return
+	}
+	reason := m.Core().RecoveringFrom(a.Service)
+	if reason == "" {
+		return
+	}
+	verb := map[string]string{"stop": "stopping", "start": "starting"}[j.Action]
+	unit, name := initsys.UnitName(a.Call.Node.Get("unit")), strings.TrimPrefix(a.Service, "service:")
+	m.d.Line(platform.LevelNotice,
+		fmt.Sprintf(`haobox is %s %s because the service %s has failed on %s`,
+			verb, unit, name, reason),
+		slog.String("node", m.Name()), slog.String("service", a.Service), slog.String(applog.UnitField, unit))
+}
+
+// measureLogs runs beside the loop until the daemon ends. No start waits for it, because their disk may hang.
+func (m *machine) measureLogs() {
+	for {
+		select {
+		case s := <-m.output.unmeasured:
+			s.logs.Store(new(applog.Measure(m.d.Env.FS, s.units)))
+		case <-m.ctx.Done():
+			return
+		}
 	}
 }
 
@@ -155,28 +233,66 @@ func (m *machine) readOutputs() {
 }
 
 func (m *machine) readOutput(f failure) {
-	lines := f.read(m.ctx, m.d.Env, f.started, f.Time)
+	out := f.read(m.ctx, m.d.Env, f.start, f.Time)
+	out.Add(applog.Of(f.Output))
 	known, err := config.LoadRedactor(m.d.Env.FS)
 	if err != nil {
 		m.d.Warnf("the output of %s is not kept, because its secrets could not be masked: %v", f.Service, err)
 		return
 	}
-	f.Detail, f.Output = applog.Line(f.Detail, known), applog.Clean(append(lines, f.Output...), known)
+	f.Detail, f.Output = applog.Line(f.Detail, known), applog.Clean(out.Lines, known)
+	f.LastError = applog.Line(out.LastError(), known)
 	if f.Output != nil {
 		m.d.Events.Publish(f.Event)
 	}
 }
 
-// read returns the lines that were written between two times. They may have secrets.
-func (f *outputSources) read(ctx context.Context, env platform.Env, from, to time.Time) (lines []string) {
+// read returns what was written between a start and a time.
+func (f *outputSources) read(
+	ctx context.Context, env platform.Env, from *serviceStart, to time.Time,
+) (out applog.Output) {
 	for _, file := range f.files {
-		lines = append(lines, applog.File(env.FS, file, from)...)
+		out.Add(applog.Of(applog.File(env.FS, file, from.at)))
 	}
 	if f.units != nil {
+		// The files come first, before a restart adds its lines to them.
+		out.Add(applog.Logs(env.FS, f.units, *cmp.Or(from.logs.Load(), &applog.Sizes{}), from.at, to))
 		_ = env.Clock.Sleep(ctx, applog.JournalDelay-max(0, env.Clock.Now().Sub(to)))
-		lines = append(lines, applog.Journal(ctx, env.Runner, withParts(ctx, f.units), from, to)...)
+		out.Add(applog.Journal(ctx, env.Runner, withParts(ctx, f.units), from.at, to))
 	}
-	return lines
+	return out
+}
+
+// addHistory adds to a status what the history knows about the failures of its services. The status is useful without
+// that, so it waits only for historyLimit.
+func (m *machine) addHistory(ctx context.Context, st *api.Status) {
+	failed := map[string]*api.Service{}
+	for _, g := range st.Services {
+		if g.Failures.Count > 0 || g.Reason != "" || g.Health.State == api.HealthFailing {
+			failed[g.Name] = new(g) // The history's loop may outlast this call.
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, historyLimit)
+	defer cancel()
+	var all api.LastErrors
+	err := m.eventLog.Read(ctx, func(l *history.Log) {
+		all = l.LastErrors()
+		for _, g := range failed {
+			g.Failures.Began = l.FailuresBegan(g.Name, g.Failures, state.HoldTime)
+		}
+	})
+	if err != nil {
+		return
+	}
+	for i := range st.Services {
+		if g := failed[st.Services[i].Name]; g != nil {
+			st.Services[i].Failures = g.Failures
+		}
+	}
+	now := m.d.Env.Clock.Now()
+	st.LastErrors = slices.DeleteFunc(all, func(e api.LastError) bool {
+		return now.Sub(e.Time) > recentErrors && (failed[e.Service] == nil || !e.Explains(failed[e.Service]))
+	})
 }
 
 // lastOutput answers with the last lines of a service on this node, whether it has failed or not.
@@ -195,7 +311,8 @@ func (m *machine) lastOutput(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("mask the secrets in the output: %w", err)
 	}
-	return applog.Clean(sources.read(r.Context(), m.d.Env, time.Time{}, m.Now().Add(-applog.JournalDelay)), known), nil
+	out := sources.read(r.Context(), m.d.Env, &serviceStart{}, m.Now().Add(-applog.JournalDelay))
+	return applog.Clean(out.Lines, known), nil
 }
 
 // withParts adds the units that belong to some units, as far as systemd answers.

@@ -139,7 +139,9 @@ func (m *machine) clusterStatus(ctx context.Context) (*api.Status, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ask the cluster engine: %w", err)
 	}
-	return st.Merge(es, m.d.Conf()), nil
+	merged := st.Merge(es, m.d.Conf())
+	m.addHistory(ctx, merged)
+	return merged, nil
 }
 
 // maxName bounds the name in a request: resource.RGNameMax with room.

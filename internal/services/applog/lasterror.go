@@ -1,0 +1,152 @@
+// This file finds the one line that says why an application has failed. It is rarely the last one: after the cause,
+// Apache writes "Action 'start' failed." and nginx "configuration file ... test failed".
+
+package applog
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// These limits are all ours.
+const (
+	// errorAge is how long before a failure an error may have been written, and still be shown as its cause. A health
+	// check may take minutes to give up.
+	errorAge = 5 * time.Minute
+	// errorReach is how many lines before the last error a better one may stand.
+	errorReach = 4
+	// exitReach is how long before its exit a program may have written what then counts as its last words.
+	exitReach = 2 * time.Second
+)
+
+// Output is what an application has written in one or more places. It may have secrets.
+type Output struct {
+	// Lines are oldest first for each place.
+	Lines []string
+	finding
+}
+
+// finding is the line that best says what has gone wrong.
+type finding struct {
+	text string
+	rank rank
+}
+
+// rank says how well a line explains a failure.
+type rank int
+
+const (
+	noError rank = iota
+	// lastWords are those of a program that exits right afterwards, whatever they say.
+	lastWords
+	// managerError is systemd's reason for not running a program, such as a missing EnvironmentFile.
+	managerError
+	// bareFailure says that something has failed, and perhaps not why.
+	bareFailure
+	plainError
+	// systemError has a text of strerror(3).
+	systemError
+)
+
+// Of returns the output that consists of some lines of an application.
+func Of(lines []string) Output { return Output{Lines: lines, finding: search(lines)} }
+
+// Add appends the output of another place. If both have an equally good error, the first one stays.
+func (o *Output) Add(other Output) {
+	o.Lines = append(o.Lines, other.Lines...)
+	if other.rank > o.rank {
+		o.finding = other.finding
+	}
+}
+
+// LastError returns the line that best says what has gone wrong, or "" if none reads like an error.
+func (o Output) LastError() string { return o.text }
+
+// patterns match lines in lower case.
+var patterns = sync.OnceValue(func() (p struct{ harmless, system, plain, bare, stamp *regexp.Regexp }) {
+	p.harmless = regexp.MustCompile(`\b(warn|warning|notice|info|debug|note)([]:]| +[^ ])|ah00558|` +
+		`error log may have more|\b(no|0|without) errors?\b`)
+	p.system = regexp.MustCompile(`permission denied|operation not permitted|no such (file|device)|` +
+		`address (already )?in use|cannot assign requested address|no space left|read-only file system|` +
+		`input/output error|connection refused|connection timed out|no route to host|too many open files|` +
+		`cannot allocate memory|(not|is) a directory|disk quota exceeded|exec format error`)
+	p.plain = regexp.MustCompile(`(error|exception)($|[^./_a-z-])|\b(fatal|panic|emerg|crit|critical|cannot|can't|` +
+		`could not|couldn't|unable to|failed to|invalid|denied|not found|does not exist|out of memory)\b`)
+	p.bare = regexp.MustCompile(`\b(failed|failure|aborting)\b`)
+	// These are the beginnings of the lines of Redis, nginx, MariaDB, Apache and Mosquitto.
+	p.stamp = regexp.MustCompile(`^(\d+:[A-Z] \d+ \w+ \d+ [\d:.]+ . |\d{4}[-/]\d\d[-/]\d\d[ T]+\d[\d:.,+Z]+ |` +
+		`\[\w{3} \w{3} [\d :.]+\] |\d{10}: )`)
+	return p
+})
+
+func rankOf(line string) rank {
+	p, line := patterns(), strings.ToLower(line)
+	harmless, plain := p.harmless.FindStringIndex(line), p.plain.FindStringIndex(line)
+	switch {
+	case harmless != nil && (plain == nil || harmless[0] <= plain[0]): // The level of a line comes before its text.
+		return noError
+	case p.system.MatchString(line):
+		return systemError
+	case strings.HasSuffix(line, "] aborting"):
+		return bareFailure
+	case plain != nil:
+		return plainError
+	case p.bare.MatchString(line):
+		return bareFailure
+	}
+	return noError
+}
+
+// search returns the last error among the last lines, or a better one from just before it.
+func search(all []string) (best finding) {
+	var lines []string
+	for _, line := range all[max(0, len(all)-readEntries):] {
+		if line = strings.TrimSpace(line); line != "" {
+			lines = append(lines, withoutTime(line))
+		}
+	}
+	first, at := 0, 0
+	for i := len(lines) - 1; i >= first; i-- {
+		if r := rankOf(lines[i]); r > best.rank {
+			if best.rank == noError {
+				first = max(0, i-errorReach)
+			}
+			best, at = finding{lines[i], r}, i
+		}
+	}
+	// Redis writes "Permission denied" in a line of its own, and Apache puts the place before the error.
+	alone := patterns().system.FindString(strings.ToLower(best.text))
+	if at > 0 && (strings.HasSuffix(lines[at-1], ":") || strings.EqualFold(alone, best.text)) {
+		best.text = strings.Trim(lines[at-1], ">: ") + ": " + best.text
+	}
+	return best
+}
+
+func withoutTime(line string) string { return line[len(patterns().stamp.FindString(line)):] }
+
+// searchJournal prefers the application's own lines to those of systemd.
+func searchJournal(entries []entry, failed time.Time) finding {
+	entries = slices.DeleteFunc(entries, func(e entry) bool { return failed.Sub(e.time()) > errorAge })
+	var own []string
+	var last entry
+	var other finding
+	for _, e := range entries {
+		switch text := e.text(); {
+		case e.PID != "1" && strings.TrimSpace(text) != "":
+			own, last = append(own, text), e
+		case other.rank == noError && rankOf(text) == systemError:
+			other = finding{text, managerError}
+		}
+	}
+	exited := func(e entry) bool { return e.Exit == "exited" && e.time().Sub(last.time()).Abs() < exitReach }
+	if other.rank == noError && slices.ContainsFunc(entries, exited) {
+		other = finding{withoutTime(last.text()), lastWords}
+	}
+	if found := search(own); found.rank > other.rank {
+		return found
+	}
+	return other
+}

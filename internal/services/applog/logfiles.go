@@ -1,0 +1,84 @@
+// This file reads the log files of units. Debian's Redis, Mosquitto, Apache and nginx write most errors only there.
+
+package applog
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/haobox/haobox/platform"
+)
+
+const logDir = "/var/log"
+
+// Sizes has the log files of some units as they were at one time.
+type Sizes map[string]fs.FileInfo
+
+// logNames returns where packages usually put the error log of a unit, relative to logDir. For redis-server.service,
+// these are redis-server.log, and that file, redis.log, error.log and error_log in the folders redis-server and redis.
+func logNames(unit string) (names []string) {
+	name := strings.Replace(strings.TrimSuffix(unit, ".service"), "@", "-", 1)
+	family, _, _ := strings.Cut(name, "-")
+	names = []string{name + ".log"}
+	for _, dir := range []string{name, family} {
+		names = append(names, path.Join(dir, name+".log"))
+	}
+	if family == name || name == family+"-server" { // Otherwise the folder may be that of another program.
+		for _, file := range []string{family + ".log", "error.log", "error_log"} {
+			names = append(names, path.Join(name, file), path.Join(family, file))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// eachLog calls use with each log file of some units. The application's user may own the folder, so no link is
+// followed: it could make root publish another file.
+func eachLog(files platform.FS, units []string, use func(name string, f platform.File, info fs.FileInfo)) {
+	for _, unit := range units {
+		for _, name := range logNames(unit) {
+			name = path.Join(logDir, name)
+			seen, err := files.Lstat(name)
+			if err != nil || !seen.Mode().IsRegular() {
+				continue
+			}
+			f, err := files.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+			if err != nil {
+				continue
+			}
+			if info, err := f.Stat(); err == nil && os.SameFile(seen, info) {
+				use(name, f, info)
+			}
+			f.Close()
+		}
+	}
+}
+
+// Measure returns the present sizes of the log files of some units.
+func Measure(files platform.FS, units []string) Sizes {
+	sizes := Sizes{}
+	eachLog(files, units, func(name string, _ platform.File, info fs.FileInfo) { sizes[name] = info })
+	return sizes
+}
+
+// Logs returns what some units have added to their log files since these had some sizes, which may be nil. It leaves
+// out the files that were last written before a start, or long before a failure.
+func Logs(files platform.FS, units []string, before Sizes, started, failed time.Time) (out Output) {
+	eachLog(files, units, func(name string, f platform.File, info fs.FileInfo) {
+		if info.ModTime().Before(started.Truncate(time.Second)) || failed.Sub(info.ModTime()) > errorAge {
+			return
+		}
+		var begin int64
+		if was := before[name]; was != nil && os.SameFile(was, info) && was.Size() <= info.Size() {
+			begin = was.Size()
+		}
+		lines := tail(f, begin, info.Size())
+		out.Add(Of(lines[max(0, len(lines)-maxLines):])) // The lines have no times, so older ones may be days old.
+	})
+	return out
+}
