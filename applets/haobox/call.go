@@ -3,14 +3,18 @@
 package haobox
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/internal/admin/nodeapi"
 	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/prompt"
@@ -26,11 +30,50 @@ func call[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, Out],
 	if err != nil {
 		return out, failed(c, err)
 	}
+	began := cn.env.Clock.Now()
 	out, err = op.Run(c.Context, to, in, cn.dialog(c))
+	if err != nil && !op.ReadOnly && cmp.Or(rpc.CodeOf(err), rpc.Failed) == rpc.Failed {
+		for _, e := range cn.lastErrors(c.Context, to, began, err.Error()) {
+			cn.progress(e.String())
+		}
+	}
 	if errors.Is(err, context.Canceled) && !op.ReadOnly {
 		err = errors.New(`interrupted; the cluster will finish what it has started: see "haobox status"`)
 	}
 	return out, operationFailed(c, err)
+}
+
+// These say how long a command that has failed looks for the application's error, and how often. Our choice: the owner
+// reads the journal half a second after the failure.
+const (
+	lastErrorLimit = 2 * time.Second
+	lastErrorPause = 100 * time.Millisecond
+)
+
+// lastErrors returns what the applications of the services that a failure names have given as its cause, since a
+// time. The failure itself does not have that, because it is logged and shown to other users. Asking with the user's
+// own rights keeps the errors from those who may not see them.
+func (cn connection) lastErrors(ctx context.Context, to rpc.Endpoint, since time.Time, failure string) api.LastErrors {
+	ctx, cancel := context.WithTimeout(ctx, lastErrorLimit)
+	defer cancel()
+	var names []string
+	for _, word := range strings.Fields(failure) {
+		names = append(names, strings.TrimPrefix(strings.Trim(word, `"():;,.`), "service:"))
+	}
+	late := strings.Contains(failure, "[systemd] ") || strings.Contains(failure, "health check")
+	for {
+		st, err := operate.GetStatus.Run(ctx, to, rpc.None{}, rpc.Dialog{User: cn.requester()})
+		if err != nil || st == nil {
+			return nil // The failure is reported without them.
+		}
+		found := slices.DeleteFunc(st.LastErrors, func(e api.LastError) bool {
+			clone, _, _ := strings.Cut(e.Name(), "@")
+			return e.Time.Before(since) || !slices.Contains(names, e.Name()) && !slices.Contains(names, clone)
+		})
+		if len(found) > 0 || !late || cn.env.Clock.Sleep(ctx, lastErrorPause) != nil {
+			return slices.DeleteFunc(found, func(e api.LastError) bool { return e.Text == "" })
+		}
+	}
 }
 
 func (cn connection) dialog(c *cli.Context) rpc.Dialog {

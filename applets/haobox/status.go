@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/proc"
@@ -34,6 +35,7 @@ func (sc statusCommands) status() *cli.Command {
 			"Set NO_COLOR to turn off colours.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "json", Usage: "print JSON"},
+			&cli.BoolFlag{Name: "no-output", Usage: "omit the applications' own errors, as --json does"},
 			&cli.BoolFlag{Name: "watch", Usage: "refresh every second until you press Ctrl-C"},
 			&cli.StringFlag{Name: "wait-for", Usage: "print nothing, and exit when the cluster has reached `STATE`"},
 			&cli.DurationFlag{Name: "timeout", Usage: "the time limit for --wait-for", Value: waitLimit},
@@ -67,6 +69,9 @@ func (sc statusCommands) printStatus(c *cli.Context) error {
 	view := health.View{Colour: columns > 0 && sc.env.Getenv("NO_COLOR") == ""}
 	page := func() (*health.Page, error) {
 		p, err := call(c, sc.connection, operate.GetHealth, operate.HealthQuery{})
+		if c.Bool("no-output") || c.Bool("json") { // Monitoring systems store the JSON, and show it to their users.
+			p.Withhold(api.Stranger)
+		}
 		view.Now = sc.env.Clock.Now()
 		return &p, err
 	}

@@ -84,10 +84,11 @@ type News struct {
 	Sensitive []string `json:"sensitive,omitempty"`
 }
 
-// Withhold implements api.OutputHolder. It removes the checksum of cluster.conf: a reader who has the masked file
-// could test guessed passwords against it.
-func (n News) Withhold(api.Reader) {
+// Withhold implements api.OutputHolder. It also removes the checksum of cluster.conf: a reader who has the masked
+// file could test guessed passwords against it.
+func (n News) Withhold(may api.Reader) {
 	if n.Status != nil {
+		n.Status.Withhold(may)
 		n.Status.ConfigSum = ""
 	}
 }

@@ -64,7 +64,8 @@ func Sources(subjects []string) []Source {
 	doctor.Limit = doctorLimit
 	out := []Source{
 		doctor,
-		ours("status/version.txt", "haobox", "--version"), ours("status/overview.txt", "haobox", "status"),
+		ours("status/version.txt", "haobox", "--version"),
+		ours("status/overview.txt", "haobox", "status", "--no-output"),
 		ours("status/times.txt", "haobox", "doctor", "--times"),
 		ours("status/clustat.txt", "clustat"), ours("status/cman.txt", "cman_tool", "status"),
 		ours("status/nodes.txt", "cman_tool", "nodes", "-a"),

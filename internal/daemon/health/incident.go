@@ -28,6 +28,11 @@ type Incident struct {
 	Effects []api.Problem `json:"effects"`
 	// Problems are those of the page that belong to the incident, unchanged.
 	Problems []api.Problem `json:"problems"`
+	// LastError is the application's own error, if the cause is a service that has written one.
+	LastError api.LastError `json:"last_error,omitzero"`
+
+	// outage is "web is down" or the like, or "" without Down.
+	outage string
 }
 
 // Has reports whether a problem belongs to the incident.
@@ -64,7 +69,11 @@ func (p *Page) Incidents() []Incident {
 		}
 	}
 	for i := range all {
-		all[i].Headline = g.headline(all[i])
+		x := &all[i]
+		x.Headline, x.LastError = g.headline(*x), g.lastError(*x)
+		if x.Down != nil {
+			x.outage = g.downText(x.Down)
+		}
 	}
 	slices.SortStableFunc(all, func(a, b Incident) int {
 		return cmp.Or(cmp.Compare(len(b.Down), len(a.Down)), cmp.Compare(b.Level, a.Level))

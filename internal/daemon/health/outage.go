@@ -71,3 +71,53 @@ func (g *grouping) headline(x Incident) string {
 	}
 	return cause
 }
+
+// addLastErrors adds the errors that explain the problems of the page.
+func (p *Page) addLastErrors(st *api.Status) {
+	if len(st.LastErrors) == 0 {
+		return
+	}
+	troubled := map[string]bool{}
+	for _, x := range p.Problems {
+		troubled[x.Object] = troubled[x.Object] || x.Level == api.LevelBad
+	}
+	for _, e := range st.LastErrors {
+		if !troubled[e.Name()] || e.Text == "" {
+			continue
+		}
+		if g := st.Service(e.Service); g != nil && e.Explains(g) {
+			p.LastErrors = append(p.LastErrors, e)
+		}
+	}
+}
+
+// lastError returns the error of the service that is the cause of an incident. What a service has written says nothing
+// about a node that is gone, or about a lack of quorum.
+func (g *grouping) lastError(x Incident) api.LastError {
+	for _, e := range g.LastErrors {
+		if e.Name() == x.Cause.Object && x.Level == api.LevelBad {
+			return e
+		}
+	}
+	return api.LastError{}
+}
+
+// Title says in one line which services are down, and why. Unlike Headline, it always says "down" if any is, and it
+// has the application's own error, so it is only for those who may see LastError.
+func (x Incident) Title() string {
+	e := x.LastError
+	switch {
+	case e.Text != "" && slices.Equal(x.Down, []string{e.Name()}):
+		return x.outage + " after an error on " + e.Node + `: "` + e.Text + `"`
+	case e.Text != "" && x.outage != "":
+		return x.outage + ": " + e.String()
+	case e.Text != "":
+		return e.String()
+	case strings.HasPrefix(x.Headline, x.outage):
+		return x.Headline
+	}
+	if rest, is := strings.CutPrefix(x.Headline, x.Down[0]+" "); is {
+		return x.outage + ": it " + rest
+	}
+	return x.outage + ": " + strings.TrimPrefix(x.Headline, x.Down[0]+": ")
+}

@@ -141,7 +141,12 @@ type Page struct {
 	Drills []api.DrillResult `json:"drills,omitempty"`
 	// NoCluster says that the machine has neither a cluster.conf nor daemons.
 	NoCluster bool `json:"no_cluster,omitempty"`
+	// LastErrors has the applications' own errors for the services that have a problem. No text of a problem has them.
+	LastErrors api.LastErrors `json:"last_errors,omitempty"`
 }
+
+// Withhold implements api.OutputHolder.
+func (p *Page) Withhold(may api.Reader) { p.LastErrors.Withhold(may) }
 
 // Judge returns the page for the facts.
 func Judge(f Facts) *Page {
@@ -223,6 +228,7 @@ func (p *Page) finish(f Facts) *Page {
 		p.judgeServices(f)
 		p.judgeLosses(f)
 		p.keepStale(f)
+		p.addLastErrors(f.Status)
 	}
 	f.Memory.date(p.Problems)
 	slices.SortStableFunc(p.Problems, func(a, b api.Problem) int { return cmp.Compare(b.Level, a.Level) })

@@ -137,7 +137,7 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 		row.Failures = g.Failures.Count
 	}
 	if g.Failures.Repeating {
-		report(api.LevelBad, KindServiceFailing, g.Failures.Since,
+		report(api.LevelBad, KindServiceFailing, cmp.Or(g.Failures.Began, g.Failures.Since),
 			"has failed "+g.Failures.String()+", despite recovery", `see "haobox why `+name+`"`)
 	}
 	j.judgeServing(&g, &row)

@@ -93,3 +93,38 @@ func TestServing_OneAlert(t *testing.T) {
 		t.Errorf("alerts: %q", got)
 	}
 }
+
+func TestText_BeginsWithTheCause(t *testing.T) {
+	t.Parallel()
+	failing := api.Failures{Count: 6, Since: now.Add(-time.Hour), Began: now.Add(-time.Minute), Last: now,
+		Repeating: true}
+	for _, tc := range []struct {
+		state       api.ServiceState
+		failures    api.Failures
+		age         time.Duration
+		first, head string
+	}{
+		{api.ServiceStopped, failing, 0, `: web is down after an error on n1: "denied"; `, "web is down: it has"},
+		{api.ServiceStarted, failing, 0, `: web failed on n1: "denied"; `, "web has failed 6 times"},
+		{api.ServiceStopped, failing, time.Minute, ": web is down; ", "web is down: it has failed"},
+		{api.ServiceStarted, api.Failures{Count: 1, Last: now}, 0, " nodes online", ""},
+	} {
+		f := well()
+		web := &f.Status.Services[0]
+		web.State, web.Failures = tc.state, tc.failures
+		f.Status.LastErrors = api.LastErrors{{Service: web.Name, Node: "n1", Time: now.Add(-tc.age), Text: "denied"}}
+		p := Judge(f)
+		text := p.Text(View{Now: now})
+		first, _, _ := strings.Cut(text, "\n")
+		if !strings.Contains(first, tc.first) || strings.Count(text, "denied") != strings.Count(tc.first, "denied") ||
+			strings.Contains(p.ProblemsText(View{})+fmt.Sprint(p.Problems, p.Services), "denied") {
+			t.Errorf("want %q:\n%s", tc.first, text)
+		}
+		p.Withhold(api.Stranger)
+		for _, x := range p.Incidents() {
+			if !strings.HasPrefix(x.Title(), tc.head) || !x.Cause.Since.Equal(failing.Began) {
+				t.Errorf("for a stranger: %s, since %v", x.Title(), x.Cause.Since)
+			}
+		}
+	}
+}

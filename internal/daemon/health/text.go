@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 // View holds the options for printing a page.
@@ -64,8 +65,12 @@ func (v View) ago(t time.Time) string {
 	return fmt.Sprintf("%d days", int(d.Hours()/24))
 }
 
-// ProblemsText prints the problems, grouped into incidents.
-func (p *Page) ProblemsText(v View) string { return v.incidents(p.Incidents()) }
+// ProblemsText prints the problems, grouped into incidents. It leaves out the applications' own errors.
+func (p *Page) ProblemsText(v View) string {
+	public := *p
+	public.Withhold(api.Stranger)
+	return v.incidents(public.Incidents())
+}
 
 // incidents prints a marked line for each incident, and its other problems indented. Each remedy appears once in it.
 func (v View) incidents(all []Incident) string {
@@ -74,6 +79,9 @@ func (v View) incidents(all []Incident) string {
 		head := x.Cause
 		head.Text = x.Headline
 		b.WriteString(v.paint(x.Level, [...]string{"  ", "- ", "! "}[x.Level]+v.problem(head)) + "\n")
+		if x.LastError.Text != "" {
+			b.WriteString("    " + x.LastError.String() + "\n")
+		}
 		advised := map[string]bool{head.Remedy: true}
 		for _, p := range x.Problems {
 			if p.Line() == x.Cause.Line() {
@@ -118,6 +126,12 @@ func (p *Page) Losses() (lines []string) {
 	return lines
 }
 
+// AnyCannotBeLost reports whether Losses or SystemLosses name something that the cluster cannot lose.
+func (p *Page) AnyCannotBeLost() bool {
+	return slices.ContainsFunc(p.Nodes, func(n Node) bool { return n.CannotLose != "" }) ||
+		slices.ContainsFunc(p.Promises, func(a whatif.Answer) bool { return !a.Survives })
+}
+
 // anyOf names some members as "a or b". For more than a few, it names the others if those are fewer.
 func (p *Page) anyOf(names []string) string {
 	const few = 5
@@ -136,8 +150,9 @@ func (p *Page) anyOf(names []string) string {
 	return "any one node but " + strings.Join(others, " or ")
 }
 
-// heading is the first line of the page. It begins with the services that are down.
-func (p *Page) heading(incidents []Incident) string {
+// heading is the first line of the page. It begins with the services that are down, and with the error of the
+// incident explained, unless that is nil.
+func (p *Page) heading(incidents []Incident, explained *Incident) string {
 	switch {
 	case p.NoCluster:
 		return "This machine is not in a cluster."
@@ -158,7 +173,12 @@ func (p *Page) heading(incidents []Incident) string {
 		down = append(down, x.Down...)
 	}
 	text := fmt.Sprintf("%d of %d nodes online, %s", online, len(p.Nodes), quorum)
-	if len(down) > 0 {
+	switch {
+	case explained != nil && len(explained.Down) == len(down):
+		text = explained.Title() + "; " + text
+	case explained != nil:
+		text = p.downText(down) + "; " + explained.LastError.String() + "; " + text
+	case len(down) > 0:
 		text = p.downText(down) + "; " + text
 	}
 	return p.Cluster + ": " + text
@@ -168,7 +188,12 @@ func (p *Page) heading(incidents []Incident) string {
 func (p *Page) Text(v View) string {
 	var b strings.Builder
 	incidents := p.Incidents()
-	b.WriteString(p.heading(incidents) + "\n" + v.incidents(incidents))
+	var explained *Incident
+	if i := slices.IndexFunc(incidents, func(x Incident) bool { return x.LastError.Text != "" }); i >= 0 {
+		explained = new(incidents[i])
+		incidents[i].LastError = api.LastError{} // Once is enough.
+	}
+	b.WriteString(p.heading(incidents, explained) + "\n" + v.incidents(incidents))
 	if len(p.Nodes) > 0 {
 		rows := make([][]string, len(p.Nodes))
 		for i, n := range p.Nodes {
