@@ -607,6 +607,9 @@ type Error struct {
 
 // FailureOutput FailureOutput is what an application has written before one failure.
 type FailureOutput struct {
+	// LastError LastError is the line that best says what has gone wrong, if one reads like an error. It is left out like Lines.
+	LastError *string `json:"last_error,omitempty"`
+
 	// Lines Lines are its last lines, oldest first, and then its answer to the health check. They are left out for those who may not start and stop the service.
 	Lines *[]string `json:"lines,omitempty"`
 
@@ -620,7 +623,9 @@ type FailureOutput struct {
 
 // Failures Failures counts the checks, starts, stops, repairs, promotions and demotions of a service that have failed.
 type Failures struct {
-	Count int64 `json:"count"`
+	// Began Began is when the service last stopped working, after it had run well. It is zero if the history does not tell.
+	Began *time.Time `json:"began,omitempty"`
+	Count int64      `json:"count"`
 
 	// Disabled Disabled says that the recovery policy has disabled the service, and that no person has answered that yet.
 	Disabled *bool     `json:"disabled,omitempty"`
@@ -904,6 +909,9 @@ type HealthIncident struct {
 	// Headline Headline says in one line which services are down, if any, and what the cause is.
 	Headline string `json:"headline"`
 
+	// LastError LastError is what an application has given as the cause of its latest failure. Only those who may start and stop the service get it.
+	LastError *LastError `json:"last_error,omitempty"`
+
 	// Level Level is that of its worst problem.
 	Level string `json:"level"`
 
@@ -953,7 +961,10 @@ type HealthPage struct {
 
 	// Hosts Hosts says the same for the hosts of other hypervisors.
 	Hosts *[]HealthSystem `json:"hosts,omitempty"`
-	Level string          `json:"level"`
+
+	// LastErrors LastErrors has the applications' own errors for the services that have a problem. No text of a problem has them.
+	LastErrors *[]LastError `json:"last_errors,omitempty"`
+	Level      string       `json:"level"`
 
 	// NoCluster NoCluster says that the machine has neither a cluster.conf nor daemons.
 	NoCluster *bool        `json:"no_cluster,omitempty"`
@@ -1167,6 +1178,22 @@ type InvitationTicket struct {
 	Served bool      `json:"served"`
 	Token  string    `json:"token"`
 	Until  time.Time `json:"until"`
+}
+
+// LastError LastError is what an application has given as the cause of its latest failure. Only those who may start and stop the service get it.
+type LastError struct {
+	// Node Node is the node on which it has failed.
+	Node string `json:"node"`
+
+	// Reason Reason says in our own words what has failed.
+	Reason string `json:"reason"`
+
+	// Service Service is the full name of the service.
+	Service string `json:"service"`
+
+	// Text Text is the application's line. It is empty if none reads like an error.
+	Text *string   `json:"text,omitempty"`
+	Time time.Time `json:"time"`
 }
 
 // LifecycleAloneRequest AloneRequest is the input of StartAlone.
@@ -2882,6 +2909,9 @@ type Status struct {
 	// Id ID is cman's cluster id.
 	Id int `json:"id"`
 
+	// LastErrors LastErrors are those that explain the latest failure of a service, and all of the last few minutes.
+	LastErrors *[]LastError `json:"last_errors,omitempty"`
+
 	// Layout Layout is what cluster.conf says about votes, sites and fence methods.
 	Layout *WhatifLayout `json:"layout,omitempty"`
 
@@ -2956,7 +2986,10 @@ type StatusOfNode struct {
 
 	// Hosts Hosts says the same for the hosts of other hypervisors.
 	Hosts *[]HealthSystem `json:"hosts,omitempty"`
-	Level string          `json:"level"`
+
+	// LastErrors LastErrors has the applications' own errors for the services that have a problem. No text of a problem has them.
+	LastErrors *[]LastError `json:"last_errors,omitempty"`
+	Level      string       `json:"level"`
 
 	// Member Member reports whether its cluster engine answers.
 	Member bool `json:"member"`

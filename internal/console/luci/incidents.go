@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"sync"
 
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
@@ -18,6 +20,8 @@ type incident struct {
 	Effects []string
 	// Messages are its problems in the cluster's own words. They are set if they say more than the rest.
 	Messages []string
+	// History is what has happened to its service, newest first.
+	History []mark
 	// Safe has the one button that cannot destroy data and usually helps. Others has the rest.
 	Safe, Others []button
 
@@ -32,6 +36,8 @@ func (x incident) Key() string { return string(x.kind) + " " + x.object }
 const (
 	maxEffects  = 6
 	maxMessages = 12
+	// maxHistory is how many events of its service an incident lists.
+	maxHistory = 4
 )
 
 // groupProblems makes the incidents. own are the problems between luci and the cluster.
@@ -70,9 +76,10 @@ func (x incident) explains(p problem) bool {
 }
 
 func (s *snapshot) describeIncident(group health.Incident) incident {
-	cause := group.Cause
-	cause.Level, cause.Text = group.Level, group.Headline
-	if group.Fault != nil && group.Headline == group.Cause.Text {
+	cause, public := group.Cause, group
+	public.LastError = api.LastError{} // All users share a snapshot.
+	cause.Level, cause.Text = group.Level, public.Title()
+	if group.Fault != nil && cause.Text == group.Cause.Text {
 		cause.Text = capital(cause.Text) // The other texts may begin with a name.
 	}
 	x, redact := incident{problem: s.describe(cause), group: group}, s.conf.Redactor().Text
@@ -125,10 +132,61 @@ func (r buttonMaker) incidents(n int) (out []incident) {
 			}
 			return append(out, rest)
 		}
-		x.Safe, x.Others = r.incidentButtons(x)
-		out = append(out, x)
+		out = append(out, r.forUser(x))
 	}
 	return out
+}
+
+// serviceIncidents returns the incidents that a service or one of its instances has a part in.
+func (r buttonMaker) serviceIncidents(name string) (out []incident) {
+	ofService := func(p api.Problem) bool { return groupOf(r.scope.state.conf, p.Object) == name }
+	for _, x := range r.scope.state.Incidents {
+		if slices.Contains(x.group.Down, name) || slices.ContainsFunc(x.group.Problems, ofService) {
+			out = append(out, r.forUser(x))
+		}
+	}
+	return out
+}
+
+// forUser adds to an incident what depends on the user's rights: its buttons, and the application's own error.
+func (r buttonMaker) forUser(x incident) incident {
+	x.Safe, x.Others = r.incidentButtons(x)
+	x.Advice = withButtons(x.Advice, slices.Concat(x.Safe, x.Others))
+	visible := api.LastErrors{x.group.LastError}
+	if r.scope.withhold(&visible); len(visible) > 0 && visible[0].Text != "" {
+		x.What = r.scope.redact(x.group.Title())
+		x.Effects = slices.Concat([]string{r.scope.redact(x.group.Cause.Text)}, x.Effects)
+	}
+	return x
+}
+
+// addHistory gives the incidents of failed services their latest events. It asks a node only if there are any.
+func (r *clusterScope) addHistory(all []incident) []incident {
+	marks := sync.OnceValues(r.marks)
+	for i, x := range all {
+		if x.Level != bad || r.state.row(x.object).Name == "" {
+			continue
+		}
+		events, _ := marks() // The incident is useful without them.
+		for _, e := range slices.Backward(events) {
+			if e.Service == x.object && len(all[i].History) < maxHistory {
+				all[i].History = append(all[i].History, plainMark(e))
+			}
+		}
+	}
+	return all
+}
+
+// withButtons replaces the commands in some advice by the labels of the buttons that do the same.
+func withButtons(advice string, buttons []button) string {
+	for _, b := range buttons {
+		if b.command != "" {
+			command, label := `"haobox `+b.command+`"`, `"`+b.Label+`"`
+			advice = strings.NewReplacer(
+				"run "+command, "click "+label, "Run "+command, "Click "+label, command, label).Replace(advice)
+		}
+	}
+	return advice
 }
 
 // incidentButtons returns the first remedy of the cause that cannot destroy data, and all other remedies.

@@ -3,14 +3,18 @@
 package luci
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 
+	"github.com/haobox/haobox/internal/admin/nodeapi"
+	"github.com/haobox/haobox/internal/admin/observe"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/access"
 )
 
 // TestFailover_LossIsNeverGreen looks at a role that is healthy in every other respect.
@@ -29,5 +33,61 @@ func TestFailover_LossIsNeverGreen(t *testing.T) {
 		if slices.Contains(got, !lossless) {
 			t.Errorf("lossless is %t, and these look harmless: %v", lossless, got)
 		}
+	}
+}
+
+// Every answer that can have an application's error must be able to withhold it.
+func TestLastErrors_AreWithheld(t *testing.T) {
+	t.Parallel()
+	var has func(reflect.Type, map[reflect.Type]bool) bool
+	has = func(x reflect.Type, seen map[reflect.Type]bool) (found bool) {
+		switch kind := x.Kind(); {
+		case seen[x]:
+		case kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Map:
+			return has(x.Elem(), seen)
+		case kind == reflect.Struct:
+			seen[x] = true
+			for f := range x.Fields() {
+				found = found || f.IsExported() && (f.Name == "LastErrors" || f.Name == "Outputs" || has(f.Type, seen))
+			}
+		}
+		return found
+	}
+	holder := reflect.TypeFor[api.OutputHolder]()
+	for _, row := range nodeapi.Operations() {
+		if row.Permission != access.Root && has(row.Out, map[reflect.Type]bool{}) &&
+			!row.Out.Implements(holder) && !reflect.PointerTo(row.Out).Implements(holder) {
+			t.Errorf("the answer of %s cannot withhold the output of applications", row.Name)
+		}
+	}
+	errs := api.LastErrors{{Service: "service:web", Text: "private"}}
+	st, news := &api.Status{LastErrors: errs}, observe.News{Status: &status.Status{Page: health.Page{LastErrors: errs}}}
+	st.Withhold(api.Stranger)
+	if news.Withhold(api.Stranger); len(st.LastErrors)+len(news.Status.LastErrors) > 0 {
+		t.Errorf("a stranger gets %v and %v", st.LastErrors, news.Status.LastErrors)
+	}
+}
+
+func TestTiles_CannotLoseIsNeverGreen(t *testing.T) {
+	t.Parallel()
+	for want, problems := range map[level][]api.Problem{
+		idle: nil, bad: {{Level: api.LevelBad, Kind: kindNoRedundancy, Object: "web", Text: "web has failed on b"}},
+	} {
+		s := &snapshot{conf: config.Decode(must(config.Parse("", []byte(sample("c", "a", "b"))))), contact: &peer{},
+			status: &status.Status{Page: health.Page{Problems: problems, Nodes: []health.Node{
+				{Name: "a", State: "online", CannotLose: "web would stop"}, {Name: "b", State: "online"}}}}}
+		s.summarize("c")
+		if got := s.tiles()[1]; got.Level != want {
+			t.Errorf("got %+v, want %s", got, want)
+		}
+	}
+}
+
+func TestWithButtons(t *testing.T) {
+	t.Parallel()
+	got := withButtons(`Run "haobox service start a"; see "haobox why a", or "haobox why ab".`,
+		[]button{{Label: "Start", command: "service start a"}, {Label: "Why", command: "why a"}, {Label: "Logs"}})
+	if want := `Click "Start"; see "Why", or "haobox why ab".`; got != want {
+		t.Errorf("got %s", got)
 	}
 }

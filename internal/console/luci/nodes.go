@@ -63,7 +63,7 @@ func (v nodeVerb) destroysData() bool {
 func (r buttonMaker) nodeButtons(node string, verbs ...string) (out []button) {
 	for _, v := range nodeVerbs {
 		if slices.Contains(verbs, v.name) {
-			b := button{Label: v.label,
+			b := button{Label: v.label, command: "node " + strings.Replace(v.name, "-off", " --off", 1) + " " + node,
 				Post: r.scope.url("node-action", "do", v.name, "name", node, "back", r.URL.EscapedPath())}
 			if v.destroysData() {
 				b.Style = danger

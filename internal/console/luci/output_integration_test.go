@@ -29,7 +29,7 @@ func TestOutput_WhoGetsIt(t *testing.T) {
 		case r.URL.Path == "/full":
 			full.add(r)
 		case broken.Load():
-			http.Error(w, private+" with fence-hush", http.StatusServiceUnavailable)
+			http.Error(w, private+" with fence-hush is invalid", http.StatusServiceUnavailable)
 		}
 	}))
 	t.Cleanup(server.Close)
@@ -48,6 +48,13 @@ func TestOutput_WhoGetsIt(t *testing.T) {
 		awaits(func() string { return n.Run("haobox", "why", "web") }, "| Response: "+private, "!hush")
 	}
 	awaits(func() string { return nodes[0].Run("haobox", "why", "--no-output", "web") }, "503", "!"+private)
+	for option, want := range map[string]string{"--json=false": private, "--json": "!" + private,
+		"--no-output": "!" + private} {
+		awaits(func() string {
+			page, _ := nodes[1].Command(t.Context(), "haobox", "status", option).Output() // It fails for any problem.
+			return string(page)
+		}, "503", want)
+	}
 	awaits(full.String, private, "!hush")
 
 	for i, user := range []struct {
@@ -56,14 +63,16 @@ func TestOutput_WhoGetsIt(t *testing.T) {
 	}{{access.View, "!" + private}, {access.RunService("other"), "!" + private}, {access.RunService("web"), private}} {
 		name := fmt.Sprint("user", i)
 		p := c.tokenOf(name, "", user.may)
-		for _, path := range []string{"status", "why?subject=web", "plan?event=disable+web"} {
+		for _, path := range []string{"status", "health", "why?subject=web", "plan?event=disable+web"} {
 			p.gets(200, "GET c/cluster."+path, "", "503", user.want)
 		}
-		for _, path := range []string{"cluster.health", "logs.get", "logs.get?service=service:web", "node.timeline"} {
+		for _, path := range []string{"logs.get", "logs.get?service=service:web", "node.timeline"} {
 			p.gets(200, "GET c/"+path, "", "!"+private)
 		}
 		p.gets(200, "GET c/service.list", "", user.want).gets(200, "GET c/service.show?service=web", "", user.want)
-		c.as(name, user.may).open("/cluster/c/services/web").awaits("Not serving", "Last output", user.want)
+		c.as(name, user.may).open("/cluster/c/services/web").
+			awaits("web is down", "Not serving", "Last output", user.want)
+		c.as(name, user.may).open("/cluster/c/").awaits("web is down", "web is unhealthy", "!haobox why", user.want)
 	}
 
 	// The error of a button may become a task, which all users see.

@@ -119,6 +119,12 @@ func (s *snapshot) tiles() []tile {
 	}
 	nodes := tile{"Nodes joined", fraction(s.Joined, len(s.Nodes)), "", goodIf(s.Joined == len(s.Nodes), bad)}
 	nodes.Note = strings.Join(append(s.status.Losses(), s.status.SystemLosses()...), " ")
+	if nodes.Level == good && s.status.AnyCannotBeLost() { // A problem has the level, unless somebody has chosen that.
+		nodes.Level = idle
+		if i := slices.IndexFunc(s.Problems, func(p problem) bool { return p.kind == kindNoRedundancy }); i >= 0 {
+			nodes.Level = s.Problems[i].Level
+		}
+	}
 	services := tile{"Services running", fraction(s.Running, s.Services),
 		fmt.Sprint("Configuration version ", s.conf.Version), goodIf(s.Running == s.Services, busy)}
 	if slices.ContainsFunc(s.status.Services, func(v health.ServiceRow) bool { return levelOf(v.Level) == bad }) {
@@ -157,8 +163,9 @@ func (r overviewPages) overviewPage() error {
 		p.Cards = []*card{{Title: "Why It Would Move", Head: plan.Head, Rows: plan.Rows}}
 		plan.Head, plan.Rows = nil, nil
 	}
-	p.Data = map[string]any{"Tiles": r.scope.state.tiles(), "Incidents": r.buttons.incidents(8), "Plan": plan,
-		"Matrix": r.matrixView(p, moves), "Timeline": r.scope.url("timeline")}
+	p.Data = map[string]any{"Tiles": r.scope.state.tiles(), "Plan": plan,
+		"Incidents": r.scope.addHistory(r.buttons.incidents(8)),
+		"Matrix":    r.matrixView(p, moves), "Timeline": r.scope.url("timeline")}
 	return r.show(p)
 }
 

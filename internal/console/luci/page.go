@@ -80,7 +80,11 @@ type notice struct {
 // button is a link, or with Post a button that sends the ticked rows to that address.
 // Of names what it acts on, for screen readers. Style is "primary", "danger" or
 // "current".
-type button struct{ Label, Href, Post, Of, Style string }
+type button struct {
+	Label, Href, Post, Of, Style string
+	// command has the arguments with which haobox does the same, if the remedy of a problem may name them.
+	command string
+}
 
 // danger is the Style of a button that removes something, or can destroy data. No incident recommends such a button.
 const danger = "danger"

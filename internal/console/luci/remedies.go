@@ -35,11 +35,14 @@ const (
 	kindUnfinished   api.ProblemKind = "luci-unfinished"
 )
 
-// remedies returns the buttons for a problem. A kind of a newer release leads to the doctor.
+// kindNoRedundancy is the problem of a service or a node that the cluster cannot lose.
+const kindNoRedundancy api.ProblemKind = "no-redundancy"
+
+// remedies returns the buttons for a problem. A kind of a newer release leads to its object, and to the doctor.
 func (r buttonMaker) remedies(kind api.ProblemKind, object string) []button {
 	remedy := remedyTable()[kind]
 	if remedy == nil {
-		remedy = remedyFinder.doctor
+		remedy = remedyFinder.unknown
 	}
 	return remedy(remedyFinder{r, as[dialogMaker](r.request), object})
 }
@@ -139,7 +142,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindServiceFailed:  all(onService("Clear and Start", "start"), onService("Clear", "stop"), f.why),
 		health.KindServiceDown:    all(f.revive, f.why),
 		health.KindServiceFailing: all(f.why, logs),
-		health.KindUnhealthy:      all(f.why, logs),
+		health.KindUnhealthy:      all(f.why, onService("Restart", "restart"), logs),
 		health.KindUnreachable:    all(f.why, f.doctor),
 		health.KindHealthPending:  f.why,
 		health.KindServiceFrozen:  onService("Thaw", "thaw"),
@@ -159,6 +162,8 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindNoFailover:     all(f.why, logs),
 		health.KindNotStreaming:   all(f.why, logs),
 		health.KindWaitRetry:      all(onService("Try Again Now", "start"), f.why),
+
+		kindNoRedundancy: all(f.openObject, f.moveElsewhere, f.doctor),
 
 		health.KindDrillFailed: all(f.drillAgain, page("Drills", "drills")),
 		health.KindRolling:     logs,
@@ -182,13 +187,19 @@ func (r buttonMaker) offer(label, path string, query ...string) []button {
 		if !found || !r.may(to.needs) {
 			continue
 		}
+		b := button{Label: label, command: pathCommands[path]}
 		if method == "POST " {
-			return []button{{Label: label, Post: r.scope.url(path, append(query, "back", r.here())...)}}
+			b.Post = r.scope.url(path, append(query, "back", r.here())...)
+		} else {
+			b.Href = r.scope.url(path, query...)
 		}
-		return []button{{Label: label, Href: r.scope.url(path, query...)}}
+		return []button{b}
 	}
 	return nil
 }
+
+// pathCommands has button.command for the addresses that need no arguments.
+var pathCommands = map[string]string{"arm": "cluster maintenance off", "unlock": "cluster start", "doctor": "doctor"}
 
 // here is where a button of this page returns to. It is "" on a page that a POST has brought.
 func (r buttonMaker) here() string {
@@ -216,7 +227,37 @@ func (x remedyFinder) openNode() []button {
 }
 
 func (x remedyFinder) why() []button {
-	return []button{{Label: "Why", Of: x.object, Href: x.scope.link("services", x.object).Href}}
+	href := x.scope.link("services", x.object).Href
+	return []button{{Label: "Why", Of: x.object, Href: href, command: "why " + x.object}}
+}
+
+// openObject leads to the page of the service or the node that has the problem, if it is either.
+func (x remedyFinder) openObject() []button {
+	switch {
+	case x.scope.state.row(x.object).Name != "":
+		return x.why()
+	case x.scope.state.conf.Node(x.object) != nil:
+		return x.openNode()
+	}
+	return nil
+}
+
+func (x remedyFinder) unknown() []button { return append(x.openObject(), x.doctor()...) }
+
+// moveElsewhere offers to try a running service on other nodes.
+func (x remedyFinder) moveElsewhere() (out []button) {
+	const most = 2
+	state := x.scope.state
+	v := state.services[x.object]
+	for _, n := range state.conf.Nodes {
+		if v.Serves() && v.Copies == nil && n.Name != v.Node && state.active(n.Name) && len(out) < most {
+			for _, b := range of(x.object, x.serviceButtons(x.object, n.Name, "move")) {
+				b.Label = "Move to " + n.Name
+				out = append(out, b)
+			}
+		}
+	}
+	return out
 }
 
 // nodeRemedy leaves out what the node itself would have to do while it does not answer.
@@ -383,6 +424,8 @@ func (x remedyFinder) revive() []button {
 		return x.serviceRemedy("Thaw", "thaw", x.object)
 	case v.State == api.ServiceStopped.String():
 		return x.serviceRemedy("Start", "start", x.object)
+	case v.State == api.ServiceDisabled.String(): // by its recovery policy
+		return append(x.serviceRemedy("Start", "start", x.object), x.serviceRemedy("Keep Stopped", "stop", x.object)...)
 	}
 	return nil
 }

@@ -42,7 +42,7 @@ func (r buttonMaker) serviceButtons(name, node string, verbs ...string) (out []b
 		return nil
 	}
 	for _, verb := range verbs {
-		b := button{Label: capital(verb),
+		b := button{Label: capital(verb), command: strings.TrimSpace("service " + verb + " " + name + " " + node),
 			Post: r.scope.url("service-action", "do", verb, "name", name, "node", node, "back", r.URL.EscapedPath())}
 		if r.scope.state.repeatsStop(verb, name) {
 			b.Style = danger
@@ -153,8 +153,14 @@ func (r servicePages) servicePage() error {
 	p := &page{Title: name, Lead: r.scope.values(e), Badge: notice{state.Level, state.Text}, Tab: "services",
 		Live:    true,
 		Buttons: r.dialogs.rowButtons("service", e)}
+	if incidents := r.buttons.serviceIncidents(name); incidents != nil {
+		p.template, p.Data = "incidents", incidents
+	}
 	if state.Note != "" {
 		p.Notices = []notice{{state.Level, state.Note}}
+		if state.Level == good && r.scope.state.services[name].Why() != "" {
+			p.Notices[0].Level = idle // Past failures are no problem, but no good news either.
+		}
 	}
 	if h := r.scope.state.services[name].Health; h.NoCheck {
 		p.Notices = append(p.Notices, notice{idle, "It has no health check, so it is not recovered if it hangs."})

@@ -14,12 +14,14 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/rapidtest"
 )
@@ -194,4 +196,27 @@ func TestMatrix_FilterAndSort(t *testing.T) {
 	}
 	b.open("/cluster/c/?q=s19").click("Only Problems (2)", "Name", "Roomy").
 		sees("s19 10.0.0.19 Last seen on n3 waits until n3 is fenced", "!s190", "Cluster Member")
+}
+
+// A service that is running may have a problem, also of a kind that this release does not know.
+func TestIncident_OfARunningService(t *testing.T) {
+	c := newConsole(t)
+	say, now := c.large(), time.Now()
+	for kind, buttons := range map[api.ProblemKind]string{kindNoRedundancy: `Click "Move to n0"`, "newer": "Doctor"} {
+		say(func(s *status.Status) {
+			s.Level, s.Services[1].Failures = api.LevelBad, 6
+			s.Problems = []api.Problem{{Level: api.LevelBad, Kind: kind, Object: "s1", Since: now,
+				Text: "s1 cannot run on n0", Remedy: `run "haobox service move s1 n0"`}}
+			s.LastErrors = api.LastErrors{{Service: "service:s1", Node: "n0", Time: now, Text: "Permission denied"}}
+		})
+		for _, page := range []string{"/cluster/c/", "/cluster/c/services/s1"} {
+			b := c.as(root).open(page).sees(`s1 failed on n0: "Permission denied"`, "s1 cannot run on n0", buttons)
+			for _, li := range tags(b.doc, "li") {
+				if attr(li, "class") == string(good) && strings.Contains(textOf(li), "failed") {
+					t.Errorf("%s has in green: %s", page, textOf(li))
+				}
+			}
+			c.as("viewer", access.View).open(page).sees("s1 cannot run on n0", "Why", "!Permission denied")
+		}
+	}
 }
