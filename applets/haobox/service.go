@@ -14,6 +14,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/availability"
@@ -318,10 +319,9 @@ func (sc serviceCommands) listServices(c *cli.Context) error {
 		for _, r := range s.Resources {
 			parts = append(parts, r.Summary)
 		}
-		verdict, why := s.Health.Verdict()
-		check := strings.TrimPrefix(string(verdict)+", "+cmp.Or(s.Health.Check, "no check"), ", ")
+		_, why := s.Health.Verdict()
 		s.Note = cmp.Or(s.Note, why)
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", s.Name, serviceState(s), cmp.Or(s.Node, "-"), check,
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", s.Name, serviceState(s), cmp.Or(s.Node, "-"), healthText(s.Health),
 			cmp.Or(strings.Join(parts, ", "), "-"))
 		if s.Note != "" {
 			fmt.Fprintf(&notes, "%s: %s\n", s.Name, s.Note)
@@ -332,6 +332,17 @@ func (sc serviceCommands) listServices(c *cli.Context) error {
 	}
 	_ = table.Flush() // It writes to memory.
 	return sc.result(c, all, text.String()+notes.String())
+}
+
+// healthText says how a service does in its health check. Without a check nothing passes: only its ports are known.
+func healthText(h api.ServiceHealth) string {
+	verdict, _ := h.Verdict()
+	if h.Check != "" {
+		return strings.TrimPrefix(string(verdict)+", "+h.Check, ", ")
+	}
+	return map[api.HealthState]string{
+		api.HealthPassing: "listening, ", api.HealthPending: "not serving yet, ", api.HealthFailing: "not serving, ",
+	}[verdict] + "no check"
 }
 
 func serviceState(s service.Info) string {
@@ -371,6 +382,9 @@ func (sc serviceCommands) showService(c *cli.Context) error {
 	verdict, why := s.Health.Verdict()
 	row("check", strings.TrimSpace(cmp.Or(s.HealthCheck["url"], s.HealthCheck["command"], "none")+"  "+
 		pairs(s.HealthCheck, "url", "command")))
+	if s.Health.Check == "" && verdict == api.HealthPassing {
+		verdict = "listening"
+	}
 	row("health", strings.TrimSuffix(string(verdict)+": "+why, ": "))
 	row("answer", s.Health.Output)
 	row("ports", strings.Trim(fmt.Sprint(s.Health.Ports), "[]"))

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
 )
 
@@ -23,6 +24,8 @@ const (
 	// heartbeats. slowAfter is when a person is told that it takes long. Our choice.
 	writeLimit = 2 * time.Minute
 	slowAfter  = 3 * time.Second
+	// maxProbeOutput bounds what is read from blkid, in bytes. Our choice.
+	maxProbeOutput = 4 << 10
 )
 
 // create makes a disk. It asks when all that can be looked at before has been:
@@ -72,7 +75,42 @@ func (c command) create(ctx context.Context) error {
 				"stop qdiskd there, or use --force", c.device, strings.Join(ids, ", "))
 		}
 	}
+	if before != nil {
+		c.warnOfContent(ctx)
+	}
 	return c.format(d, before)
+}
+
+// warnOfContent names what blkid(8) finds on the disk. It uses standard error, because scripts know the question.
+func (c command) warnOfContent(ctx context.Context) {
+	out := &platform.Head{Limit: maxProbeOutput}
+	args := []string{"blkid", "-p", "-o", "export", "--", c.device}
+	if _, err := c.env.Runner.Run(ctx, platform.Cmd{
+		Path: args[0], Args: args, Stdout: out, Limit: device.ProbeLimit,
+	}); err != nil {
+		return // The question warns of the loss anyway.
+	}
+	if what := contentOf(out.String()); what != "" {
+		fmt.Fprintf(c.env.Stderr, "mkqdisk: warning: %s contains %s, which will be destroyed\n", c.device, what)
+	}
+}
+
+// contentOf puts the tags that blkid has printed into words. It returns "" for an empty disk.
+func contentOf(export string) string {
+	tags := map[string]string{}
+	for line := range strings.Lines(export) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		tags[key] = value
+	}
+	switch {
+	case tags["USAGE"] == "filesystem":
+		return "a file system (" + tags["TYPE"] + ")"
+	case tags["TYPE"] != "":
+		return "data (" + tags["TYPE"] + ")"
+	case tags["PTTYPE"] != "":
+		return "a partition table (" + tags["PTTYPE"] + ")"
+	}
+	return ""
 }
 
 // format asks for confirmation and writes the disk. before is the result of probing it.

@@ -209,9 +209,7 @@ func (d *Daemon) OpenEngine(ctx context.Context, limit time.Duration) (cluster.E
 	e, err := d.Admit(ctx, func(ctx context.Context) (cluster.Engine, error) {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		return engine.Wait(ctx, d.Env.Clock, func(ctx context.Context) (cluster.Engine, error) {
-			return localnode.OpenEngine(ctx, d.Env, d.Conf(), corosync.Config{})
-		})
+		return d.AwaitEngine(ctx)
 	})
 	if err != nil {
 		return nil, err
@@ -221,6 +219,23 @@ func (d *Daemon) OpenEngine(ctx context.Context, limit time.Duration) (cluster.E
 		d.serveStartingNodes(e)
 	}
 	return e, nil
+}
+
+// AwaitEngine opens the engine as soon as there is one. If it has to wait, the log says for what.
+func (d *Daemon) AwaitEngine(ctx context.Context) (cluster.Engine, error) {
+	logged := false
+	return engine.Wait(ctx, d.Env.Clock, func(ctx context.Context) (cluster.Engine, error) {
+		e, err := localnode.OpenEngine(ctx, d.Env, d.Conf(), corosync.Config{})
+		switch {
+		case logged || !errors.Is(err, cluster.ErrNotRunning):
+		case localnode.OnCorosync(d.Env):
+			d.Infof(`Waiting for corosync to start; "haobox node start" starts it with the other daemons`)
+		default:
+			d.Infof("Waiting for the embedded cluster engine to start")
+		}
+		logged = true
+		return e, err
+	})
 }
 
 // hasSeenRunning reports whether the file of the running configuration is known to be the one that was read last.

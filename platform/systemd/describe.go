@@ -3,6 +3,7 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,11 +63,32 @@ func (p properties) failure() string {
 	case result == "oom-kill":
 		return "it ran out of memory and was killed"
 	case result == "exit-code" && status != 0 && p["ExecMainCode"] == childExited:
-		return fmt.Sprint("it exited with status ", status)
+		return fmt.Sprint("it exited with status ", status, setupFailures[status])
 	case (result == "signal" || result == "core-dump") && status != 0 && p["ExecMainCode"] != childExited:
 		return fmt.Sprintf("it was killed by signal %d (%v)", status, syscall.Signal(status))
 	}
-	return "its result is " + result
+	return cmp.Or(results[result], "systemd reports the result "+result)
+}
+
+// results has the words for those results that come without a status.
+var results = map[string]string{
+	"exit-code":       "one of its commands exited with an error",
+	"signal":          "one of its commands was killed",
+	"core-dump":       "one of its commands crashed",
+	"timeout":         "it took longer than its unit allows",
+	"watchdog":        "it stopped responding to systemd's watchdog",
+	"resources":       "systemd could not prepare its environment",
+	"protocol":        "it did not report its start as its Type= requires",
+	"start-limit-hit": "systemd gave up after too many restarts",
+}
+
+// setupFailures explains the statuses with which systemd's own child exits before it has run the program. They are in
+// systemd.exec(5), "Process Exit Codes".
+var setupFailures = map[int32]string{
+	200: " (its WorkingDirectory= cannot be entered)",
+	203: " (its program cannot be run)",
+	216: " (its Group= cannot be used)",
+	217: " (its User= cannot be used)",
 }
 
 // childExited is CLD_EXITED of waitid(2).

@@ -42,10 +42,12 @@ func TestFailure(t *testing.T) {
 	}{
 		{"success", 2, 15, ""},
 		{"exit-code", 1, 78, "it exited with status 78"},
-		{"exit-code", 2, 15, "its result is exit-code"}, // ExecStartPost has failed
+		{"exit-code", 2, 15, "one of its commands exited with an error"}, // ExecStartPost has failed
 		{"core-dump", 3, 11, "it was killed by signal 11 (segmentation fault)"},
 		{"oom-kill", 2, 9, "it ran out of memory and was killed"},
-		{"watchdog", 3, 6, "its result is watchdog"},
+		{"watchdog", 3, 6, "it stopped responding to systemd's watchdog"},
+		{"exit-code", 1, 217, "it exited with status 217 (its User= cannot be used)"},
+		{"newer", 0, 0, "systemd reports the result newer"},
 	} {
 		p := properties{"Result": tc.result, "ExecMainCode": tc.code, "ExecMainStatus": tc.status}
 		if got := p.failure(); got != tc.want {

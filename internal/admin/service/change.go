@@ -238,13 +238,13 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	var ids []string
+	var ids, left []string
 	edit := func(doc *xmldoc.Document) error {
 		d, err := find(doc, name)
 		if err != nil {
 			return err
 		}
-		name = d.id()
+		name, left = d.id(), d.leftBehind()
 		ids, err = d.remove()
 		return err
 	}
@@ -284,9 +284,29 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 	}
 	if err == nil {
 		o.awaitRelease(ctx, st.Service(name), change.Version)
+		for _, line := range left {
+			o.Progress(line)
+		}
 	}
 	result.State = "removed"
 	return result, err
+}
+
+// leftBehind says what the removal of a service does not put back as it was before the cluster ran it.
+func (d definition) leftBehind() (lines []string) {
+	for _, use := range d.uses("systemd", "fs") {
+		switch e := d.resolve(use); {
+		case d.otherUser(use) != "":
+		case use.Name == "systemd":
+			lines = append(lines, fmt.Sprintf(`%s stays stopped, and does not start at boot; to run it without the `+
+				`cluster, use "systemctl enable --now %[1]s" on one node`, e.Get("unit")))
+		default:
+			lines = append(lines, fmt.Sprintf("the data stays on %s, which is no longer mounted; "+
+				"any files that you now see in %s are older ones from the node's own disk",
+				e.Get("device"), e.Get("mountpoint")))
+		}
+	}
+	return lines
 }
 
 // awaitRelease returns when the members have given back the data of a replicated database that a version of the

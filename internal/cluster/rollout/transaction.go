@@ -249,9 +249,9 @@ func (t *transaction) rollBack(ctx context.Context, v Verdict) (result string, e
 	}
 	isNew := func(e Expectation) bool { return e.New && strings.TrimPrefix(e.Service, "service:") == v.Down }
 	if slices.ContainsFunc(t.pending.Services, isNew) {
-		removed := "; it has been removed again"
+		removed := "; the new service " + v.Down + " has been removed again"
 		if t.pending.TakesOver {
-			removed += ", and its units have been restored"
+			removed += ", and its units have been restored to how they were before"
 		}
 		return "rolled back: " + cause, errors.New(cause + removed)
 	}

@@ -19,7 +19,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/daemon"
@@ -35,8 +34,6 @@ const (
 	name = "qdiskd"
 	// ExitFailed is the status after any failure to start or to go on.
 	ExitFailed = 255
-	// waitPause is the pause of the wait for the cluster manager (qdiskd(8)).
-	waitPause = time.Second
 )
 
 // Options are what the command line says.
@@ -109,7 +106,7 @@ func (b *boot) begin(ctx context.Context) error {
 	if err := awaitReset(ctx, b.d); err != nil {
 		return err
 	}
-	e, err := b.d.Admit(ctx, b.waitForEngine)
+	e, err := b.d.Admit(ctx, b.d.AwaitEngine)
 	if err != nil {
 		return err
 	}
@@ -180,24 +177,6 @@ func (b *boot) begin(ctx context.Context) error {
 		}()
 	})
 	return nil
-}
-
-// waitForEngine opens the engine as soon as there is one.
-func (b *boot) waitForEngine(ctx context.Context) (cluster.Engine, error) {
-	logged := false
-	for {
-		e, err := localnode.OpenEngine(ctx, b.d.Env, b.d.Conf(), corosync.Config{})
-		if !errors.Is(err, cluster.ErrNotRunning) {
-			return e, err
-		}
-		if !logged {
-			logged = true
-			b.d.Infof("Waiting for CMAN to start")
-		}
-		if err := b.d.Env.Clock.Sleep(ctx, waitPause); err != nil {
-			return nil, err
-		}
-	}
 }
 
 // checkCorosync fits setup to what corosync runs with, which need not come from cluster.conf. It warns of differences

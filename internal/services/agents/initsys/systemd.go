@@ -118,7 +118,8 @@ func (s systemdAgent) existingGroup(ctx context.Context, c *agents.Call) (*UnitG
 	case f.Unit.Up():
 		return f, nil
 	case f.Unit.Load == "not-found":
-		return nil, agents.Fail(agents.NotInstalled, "%s: systemd unit %s not found", c.Instance(), f.Unit.Name)
+		return nil, agents.Fail(agents.NotInstalled, "%s: systemd unit %s not found; install it, "+
+			"or use the unit's own name if this is an alias", c.Instance(), f.Unit.Name)
 	case f.Unit.Load != "loaded" && c.Action == "start":
 		return nil, agents.Fail(agents.NotConfigured, "%s: unit %s is %s; see systemctl status %[2]s",
 			c.Instance(), f.Unit.Name, f.Unit.Load)
@@ -174,7 +175,7 @@ func (s systemdAgent) start(ctx context.Context, c *agents.Call) error {
 	return nil
 }
 
-// withFailure adds to the error of a start how a unit has failed, if systemd says so.
+// withFailure replaces the error of a start by how a unit has failed, if systemd says so.
 func (s systemdAgent) withFailure(ctx context.Context, c *agents.Call, cause error) error {
 	if platform.Unknown(cause) {
 		return cause
@@ -182,7 +183,7 @@ func (s systemdAgent) withFailure(ctx context.Context, c *agents.Call, cause err
 	if f, err := s.group(ctx, c); err == nil {
 		for _, u := range f.needed() {
 			if u.Failure != "" {
-				return fmt.Errorf("%s; %w", unitState(u), cause)
+				return fmt.Errorf("%s failed to start: %s", u.Name, u.Failure)
 			}
 		}
 	}
@@ -337,10 +338,10 @@ func (s systemdAgent) status(ctx context.Context, c *agents.Call) error {
 		return platform.NoAnswer(fmt.Errorf("%s: %s, and this machine is shutting down", c.Instance(), unitState(u)))
 	}
 	if f.Unit.Down() && !slices.ContainsFunc(f.Members(), (*platform.Unit).Alive) {
-		return agents.Fail(agents.NotRunning, "%s: %s", c.Instance(), unitState(u))
+		return agents.Fail(agents.NotRunning, "%s", unitState(u))
 	}
 	// It is starting again, stopping or half stopped: it does not work now, and needs a stop.
-	return agents.Fail(agents.Generic, "%s: %s", c.Instance(), unitState(u))
+	return agents.Fail(agents.Generic, "%s", unitState(u))
 }
 
 // checkUnitsNotSuspended fails for a needed unit whose processes cannot run. systemd calls it active.

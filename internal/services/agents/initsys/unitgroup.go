@@ -144,6 +144,9 @@ const shownProcesses = 5
 // unitState is "db.service is failed (failed), with the processes [7 8]".
 func unitState(u *platform.Unit) string {
 	text := fmt.Sprintf("%s is %s (%s)", u.Name, u.Active, u.Sub)
+	if !u.Up() && u.Failure != "" { // systemd calls it "activating" while it waits to restart it.
+		text = u.Name + " has failed"
+	}
 	if !u.Up() && len(u.Processes) > 0 {
 		text += fmt.Sprintf(", with processes %v", u.Processes[:min(len(u.Processes), shownProcesses)])
 	}
