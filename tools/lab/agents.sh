@@ -28,7 +28,7 @@ both_ready() { [ "$(on n1 clustat 2>&1 | grep -c 'Online.*rgmanager')" = 2 ]; }
 runs_on() { on "$1" clustat 2>&1 | grep -qE "^ $SERVICE +$1 +started"; }
 
 # taken_over NODE WHAT: the service runs there after WHAT.
-taken_over() { within 90 runs_on "$1" || wrong "the service is not on $1 after $2: $(on "$1" haobox why "$SERVICE" | tail -n 3)"; }
+taken_over() { within 90 runs_on "$1" || wrong "the service is not on $1 after $2: $(on "$1" haobox why "$SERVICE" | head -n 12)"; }
 
 # nodes_fail CHECK: n2, which has the service, loses its power; then n1 hangs. CHECK WHAT judges the service after each.
 nodes_fail() {
