@@ -266,9 +266,14 @@ func (l *lab) up(cluster shape, identity bool) (conf, error) {
 	if cluster.hasSites() {
 		c, asked = conf(text).withSites(cluster), append(asked, l.prepareSites(cluster)...)
 	}
+	if !identity {
+		c = c.withPager()
+	}
 	l.write("first.conf", string(c))
-	_, err = l.run(l.ctx, labLimit, asked, l.script, "up", count, l.dir+"/first.conf")
-	return c, err
+	if _, err := l.run(l.ctx, labLimit, asked, l.script, "up", count, l.dir+"/first.conf"); err != nil {
+		return c, err
+	}
+	return c, l.installPager()
 }
 
 func (l *lab) makeKey(nodes []string) error {

@@ -318,6 +318,9 @@ func (c *campaign) boot(l *lab, kind shape, folder string) (*cluster, error) {
 	} else if err == nil {
 		err = r.until(c.limit, r.well)
 	}
+	if err == nil && c.oracle && !c.identity {
+		err = up.startConsole()
+	}
 	if err == nil {
 		err = blameless(l.read("watch.log"), "", nil, nil)
 	}

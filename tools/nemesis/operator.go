@@ -51,6 +51,7 @@ func (o *operator) attend() error {
 		o.activateAgain()
 		o.disableUnits()
 		o.repairDatabase()
+		o.proveSuspects()
 		o.tried = time.Now()
 	}
 	if err := o.endOperations(); err != nil {

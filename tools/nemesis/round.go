@@ -43,6 +43,8 @@ type cluster struct {
 	played, acknowledged int
 	// snapshots counts those of each node.
 	snapshots int
+	// consolePassword is that of luci's administrator. It is "" without luci.
+	consolePassword string
 	// oldDisk is the quorum disk as it was before the previous round.
 	oldDisk []byte
 	// usage is that of the node that is kept, since the lab was booted.
@@ -170,9 +172,12 @@ func (r *round) play() error {
 	err := r.playSteps()
 	r.fencings = max(strings.Count(r.lab.read("power.log")[power:], " logoff")-r.ownLogoffs, 0)
 	if err == nil && r.owesPromise() {
-		return r.loseAfterwards()
+		err = r.loseAfterwards()
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return r.agree("after the round")
 }
 
 func (r *round) playSteps() error {

@@ -1,0 +1,204 @@
+package main
+
+// This file is the oracle of one verdict: status, doctor, luci, the alerts and the clients must agree.
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon/health"
+)
+
+const (
+	// consoleNode runs luci.
+	consoleNode = "n1"
+	// alertTime is how long an alert may take: rgmanager waits health.AlertDelay, and at rest looks only that often.
+	alertTime = 3 * health.AlertDelay
+	// rgmanagerRun prints what tells one run of rgmanager from the next.
+	rgmanagerRun = "systemctl show --value -p InvocationID haobox-rgmanager"
+	// pager is the program that gets the alerts.
+	pager = "#!/bin/sh\necho \"$(hostname) $(" + rgmanagerRun + ") $(cat)\" >>/lab/alerts\n"
+)
+
+var (
+	adminPassword = regexp.MustCompile(`with the password (\S+)`)
+	healthBadge   = regexp.MustCompile(`id="health"[^>]*><span class="badge (\w+)"`)
+)
+
+func (c conf) withPager() conf {
+	return c.replace(`</cluster>`, `<logging><alert name="page" program="/lab/page"/></logging>`+"\n$0")
+}
+
+// installPager puts the program there that withPager names.
+func (l *lab) installPager() error {
+	return os.WriteFile(filepath.Join(l.dir, "shared", "page"), []byte(pager), 0o755)
+}
+
+// startConsole starts luci, and keeps the password of its administrator.
+func (c *cluster) startConsole() error {
+	out, err := c.lab.exec(consoleNode, labLimit, "haobox cluster luci enable 2>&1")
+	m := adminPassword.FindStringSubmatch(out)
+	if err != nil || m == nil {
+		return fmt.Errorf("luci cannot be enabled: %s", out)
+	}
+	c.consolePassword = m[1]
+	return nil
+}
+
+// badge returns the level that luci shows for the cluster.
+func (c *cluster) badge() (string, error) {
+	cookies, url := filepath.Join(c.lab.dir, "cookies"), "https://"+c.lab.address(consoleNode)+":8084"
+	browse := func(args ...string) (string, error) {
+		curl := []string{c.lab.script, "client", "curl", "-ksSL", "-b", cookies, "-c", cookies}
+		return c.lab.run(c.lab.ctx, toolLimit, nil, append(curl, args...)...)
+	}
+	text, err := browse(url + "/cluster/lab/")
+	if err == nil && !healthBadge.MatchString(text) {
+		text, err = browse("--data-urlencode", "username=admin", "--data-urlencode", "password="+c.consolePassword,
+			url+"/login", "--next", "-ksSL", "-b", cookies, url+"/cluster/lab/")
+	}
+	if m := healthBadge.FindStringSubmatch(text); m != nil {
+		return m[1], nil
+	}
+	return "", errors.Join(errors.New("luci shows no badge"), err)
+}
+
+// An alert is a problem of which the pager has heard the beginning, and not the end.
+type alert struct {
+	api.Problem
+	// sender is the node that has sent it, and run is the output of rgmanagerRun there.
+	sender, run string
+}
+
+// openAlerts reads what the pager has written.
+func openAlerts(log string) (open []alert) {
+	for line := range strings.Lines(log) {
+		var e struct {
+			Kind    api.EventKind
+			Problem api.Problem
+		}
+		f := strings.SplitN(line, " ", 3)
+		if len(f) < 3 || json.Unmarshal([]byte(f[2]), &e) != nil || e.Problem.Kind == "" {
+			continue
+		}
+		open = slices.DeleteFunc(open, func(a alert) bool { return sameProblem(a.Problem, e.Problem) })
+		if e.Kind == api.EventProblemBegan {
+			open = append(open, alert{e.Problem, f[0], f[1]})
+		}
+	}
+	return open
+}
+
+func sameProblem(a, b api.Problem) bool { return a.Kind == b.Kind && a.Object == b.Object }
+
+// verdicts are what each part says at one time.
+type verdicts struct {
+	page                     health.Page
+	statusFails, doctorFails bool
+	// badge is "" if luci's node is away.
+	badge  string
+	alerts []alert
+	// served has an entry for each service that a client asks.
+	served map[string]bool
+}
+
+// disagreement names two parts that say different things, or returns nil.
+func (v verdicts) disagreement() error {
+	bad := v.page.Level == api.LevelBad
+	switch {
+	case v.statusFails != bad:
+		return fmt.Errorf("status fails: %v, but its level is bad: %v", v.statusFails, bad)
+	case v.doctorFails != v.statusFails:
+		return fmt.Errorf("status fails: %v, but doctor fails: %v", v.statusFails, v.doctorFails)
+	case v.badge != "" && ((v.badge == "bad") != bad || v.badge == "good" && v.page.Level != api.LevelGood):
+		return fmt.Errorf("status fails: %v, but luci's badge is %s", v.statusFails, v.badge)
+	}
+	for _, a := range v.alerts {
+		if !slices.ContainsFunc(v.page.Problems, func(x api.Problem) bool { return sameProblem(x, a.Problem) }) {
+			return fmt.Errorf("an alert is open that status does not list: %s", a.Text)
+		}
+	}
+	for _, x := range v.page.Problems {
+		due := x.Level == api.LevelBad && !health.HasOwnAlert(x.Kind) && v.page.Quorate
+		if due && !slices.ContainsFunc(v.alerts, func(a alert) bool { return sameProblem(x, a.Problem) }) {
+			return fmt.Errorf("no alert is open for this problem: %s", x.Text)
+		}
+	}
+	for _, row := range v.page.Services {
+		if served, asked := v.served[row.Name]; asked && served != row.Serves() {
+			return fmt.Errorf("%s serves its clients: %v, but status says: %v", row.Name, served, row.Serves())
+		}
+	}
+	return nil
+}
+
+// collectVerdicts asks all parts, through a member.
+func (r *round) collectVerdicts(node string) (v verdicts, err error) {
+	text, failure := r.lab.ask(node, toolLimit, "haobox status --json")
+	if err := json.Unmarshal([]byte(text), &v.page); err != nil {
+		return v, fmt.Errorf("haobox status does not answer: %w", errors.Join(failure, err))
+	}
+	v.statusFails = failure != nil
+	_, failure = r.lab.exec(node, labLimit, "haobox doctor >/tmp/doctor || { grep -v ^ok /tmp/doctor; false; }")
+	v.doctorFails, v.served = failure != nil, map[string]bool{}
+	if r.lab.is(consoleNode, "on") {
+		if v.badge, err = r.badge(); err != nil {
+			return v, err
+		}
+	}
+	// A node's books about alerts end with its rgmanager, and no other node may have kept them (docs/adr/0063).
+	v.alerts = slices.DeleteFunc(openAlerts(r.lab.read("shared/alerts")), func(a alert) bool {
+		run, _ := r.lab.ask(a.sender, toolLimit, rgmanagerRun)
+		listed := slices.ContainsFunc(v.page.Problems, func(x api.Problem) bool { return sameProblem(x, a.Problem) })
+		return !listed && strings.TrimSpace(run) != a.run
+	})
+	owners := r.served()
+	for _, s := range r.shape.services() {
+		v.served[s] = owners[s] != ""
+	}
+	return v, nil
+}
+
+// agree waits until all parts say the same. The faults may last, but the cluster must have come to rest.
+func (r *round) agree(when string) error {
+	if r.consolePassword == "" || r.member("") == "" {
+		return nil // A round of identity replaces machines, and luci would have to be connected to them again.
+	}
+	err := r.until(alertTime*r.lab.slack, func() error {
+		v, err := r.collectVerdicts(r.member(""))
+		if err == nil {
+			err = v.disagreement()
+		}
+		if err != nil {
+			r.sleep(again)
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("%s, %w", when, err)
+	}
+	return nil
+}
+
+// proveSuspects does what status advises for a service that has failed on its standby, once all faults have ended.
+func (o *operator) proveSuspects() {
+	node := o.member("")
+	if node == "" || o.quiet() != nil {
+		return
+	}
+	p, _ := o.page(node) // Without a page there is no advice.
+	for _, x := range p.Problems {
+		for _, t := range readTips(node, x.Remedy) {
+			if p.Level == "bad" && x.Kind == string(health.KindNoRedundancy) && strings.Contains(t.command, " move ") {
+				o.follow(t)
+			}
+		}
+	}
+}
