@@ -101,6 +101,7 @@ func (m *Moves) Look(now time.Time, st *api.Status) (pending, failed []verify.Ve
 
 func (x *move) terms(now *api.Service) verify.Terms {
 	t := verify.Since(&x.before)
+	t.Steady = !t.Unhealthy     // The standby keeps the recovery from bringing it back.
 	if !now.Failures.Disabled { // Otherwise it waits for a person.
 		t.DownLimit = downLimit
 	}

@@ -24,6 +24,8 @@ func web(words string) *api.Status {
 			s.Transition = time.Unix(2, 0)
 		case "counted":
 			s.Failures, s.LastOwner = api.Failures{Count: 1, Last: time.Unix(1, 0)}, 2
+		case "repeating":
+			s.Failures.Repeating = true
 		case "stopped":
 			s.State = api.ServiceStopped
 		case "disabled":
@@ -60,6 +62,7 @@ func TestMoves_OfAStandby(t *testing.T) {
 	for name, c := range map[string]struct{ before, after, looks, want string }{
 		"it serves":              {"n1", "n2", "n1 n2+pending n2", "waits waits done"},
 		"it does not":            {"n1", "n2", "n2+failing", "back"},
+		"it keeps crashing":      {"n1", "n2", "n2+pending+counted n2+pending+counted+repeating", "waits back"},
 		"it is not reached":      {"n1", "n2", "n2+unreached", "back"},
 		"it never was":           {"n1+unreached", "n2", "n2+unreached", "done"},
 		"it never served":        {"n1+failing", "n2", "n1+failing n2+failing", "waits done"},

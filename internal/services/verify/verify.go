@@ -36,6 +36,8 @@ type Terms struct {
 
 	// Strict says that its first failure counts, even if the cluster recovers it.
 	Strict bool
+	// Steady says that it has failed once its recoveries do not hold, although the cluster keeps trying.
+	Steady bool
 	// DownLimit is how long it may be down while the cluster works on none of the subjects.
 	DownLimit time.Duration
 	// Patience is how long its health may fail once the subjects without patience have started. They may be its backends.
@@ -89,7 +91,7 @@ const (
 	Down
 	// Unhealthy means that it is up, and does not serve.
 	Unhealthy
-	// Faulted means that it has failed under Terms.Strict, whatever its state is now.
+	// Faulted means that it has failed under Terms.Strict or Terms.Steady, whatever its state is now.
 	Faulted
 )
 
@@ -266,7 +268,7 @@ func (l look) judge(t Terms, s api.Service, h *history) Verdict {
 	switch {
 	case unhealthy != "" && busy == "":
 		return Verdict{State: Unhealthy, Text: unhealthy, Cause: "it " + unhealthy}
-	case t.Strict && t.HasFailed(&s):
+	case t.HasFailed(&s) && (t.Strict || t.Steady && s.Failures.Repeating && !serves):
 		text := cmp.Or(h.elsewhere, h.trouble, "has failed in the meantime")
 		if s.Reason != "" {
 			return Verdict{State: Faulted, Text: "has failed: " + s.Reason, Cause: s.Reason}
