@@ -71,7 +71,7 @@ func TestLastErrors_AreWithheld(t *testing.T) {
 func TestTiles_CannotLoseIsNeverGreen(t *testing.T) {
 	t.Parallel()
 	for want, problems := range map[level][]api.Problem{
-		idle: nil, bad: {{Level: api.LevelBad, Kind: kindNoRedundancy, Object: "web", Text: "web has failed on b"}},
+		idle: nil, bad: {{Level: api.LevelBad, Kind: health.KindNoRedundancy, Object: "web", Text: "web has failed on b"}},
 	} {
 		s := &snapshot{conf: config.Decode(must(config.Parse("", []byte(sample("c", "a", "b"))))), contact: &peer{},
 			status: &status.Status{Page: health.Page{Problems: problems, Nodes: []health.Node{

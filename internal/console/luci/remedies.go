@@ -35,9 +35,6 @@ const (
 	kindUnfinished   api.ProblemKind = "luci-unfinished"
 )
 
-// kindNoRedundancy is the problem of a service or a node that the cluster cannot lose.
-const kindNoRedundancy api.ProblemKind = "no-redundancy"
-
 // remedies returns the buttons for a problem. A kind of a newer release leads to its object, and to the doctor.
 func (r buttonMaker) remedies(kind api.ProblemKind, object string) []button {
 	remedy := remedyTable()[kind]
@@ -163,7 +160,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindNotStreaming:   all(f.why, logs),
 		health.KindWaitRetry:      all(onService("Try Again Now", "start"), f.why),
 
-		kindNoRedundancy: all(f.openObject, f.moveElsewhere, f.doctor),
+		health.KindNoRedundancy: all(f.openObject, f.moveElsewhere, f.doctor),
 
 		health.KindDrillFailed: all(f.drillAgain, page("Drills", "drills")),
 		health.KindRolling:     logs,
