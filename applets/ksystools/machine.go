@@ -31,7 +31,7 @@ func requireNode(env platform.Env, command string, status int) error {
 	return nil
 }
 
-// usageError reports a mistake on the command line of ksysstatus or phaksyssetup.
+// usageError reports a mistake on the command line of a KSYS command.
 func usageError(c *cli.Context, err error, _ bool) error {
 	return exit.Errorf(ksys.ExitUsage, "%s: %v; see '%[1]s --help'", c.App.Name, err)
 }

@@ -5,7 +5,6 @@ package ksystools
 import (
 	"context"
 	"fmt"
-	"log/slog"
 
 	"github.com/urfave/cli/v2"
 
@@ -24,8 +23,7 @@ usage: {{.Name}} [--explain | --version | --help]
 {{options .Flags 2 11}}`
 
 // Script returns one of the four scripts: Startup, Start, Longrun or Stop. PowerHA calls
-// them without arguments. They only warn about an argument that they do not know, because
-// a monitor that refuses to answer would fail the application.
+// them without arguments, so an unknown one comes from a person, who expects it to have an effect.
 func Script(name, summary string, run func(*ksys.Script, context.Context) int) Program {
 	return func(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error {
 		help := cmdline.HelpFlag("--help", "show this help")
@@ -38,13 +36,13 @@ func Script(name, summary string, run func(*ksys.Script, context.Context) int) P
 				help,
 			},
 			Action: func(c *cli.Context) error {
+				if c.Args().Present() {
+					return usageError(c, fmt.Errorf("unknown argument %q; nothing was done", c.Args().First()), false)
+				}
 				if err := requireNode(env, name, ksys.ExitMissing); err != nil {
 					return err
 				}
 				s := ksys.NewScript(env, m, name)
-				if c.Args().Present() {
-					s.Log(slog.LevelWarn, fmt.Sprintf("arguments ignored: %q", c.Args().Slice()))
-				}
 				if c.Bool("explain") {
 					return exit.With(s.Explain(ctx))
 				}
