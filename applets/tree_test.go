@@ -68,6 +68,21 @@ func TestTree_OptionsHaveOneName(t *testing.T) {
 	}
 }
 
+func TestTree_AllCommandsAcceptYes(t *testing.T) {
+	t.Parallel()
+	var walk func(path string, commands []*cli.Command)
+	walk = func(path string, commands []*cli.Command) {
+		for _, c := range commands {
+			if len(c.Subcommands) > 0 {
+				walk(path+c.Name+" ", c.Subcommands)
+			} else if got := typed(t, path+c.Name+" --yes -y --help"); !strings.Contains(got, "USAGE:") {
+				t.Errorf("haobox %s%s: %s", path, c.Name, got)
+			}
+		}
+	}
+	walk("", haobox.App(nil).Commands)
+}
+
 func TestTree_OldSpellingsWork(t *testing.T) {
 	t.Parallel()
 	for _, row := range haobox.OldSpellings() {

@@ -93,6 +93,7 @@ func (t tool) makeAlike(commands []*cli.Command) {
 		c.HideHelpCommand = true // a service may be called "help"
 		if len(c.Subcommands) == 0 {
 			t.addJSON(c)
+			addYes(c)
 		} else {
 			refuseUnknownSubcommands(c)
 			t.makeAlike(c.Subcommands)

@@ -33,7 +33,7 @@ YOUR FIRST CLUSTER:
 `
 
 const helpTail = `
-Every command accepts --help and --json. Exit status: 0 success, 1 failure, 2 usage error.
+Every command accepts --help, --json and --yes. Exit status: 0 success, 1 failure, 2 usage error.
 `
 
 // showOverview prints "haobox --help".

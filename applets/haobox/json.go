@@ -59,7 +59,7 @@ func (o *jsonOutput) end(err error) error {
 
 // addJSON gives --json to a command whose result is a text: a file for another program, or a story.
 func (t terminal) addJSON(command *cli.Command) {
-	if slices.ContainsFunc(command.Flags, func(f cli.Flag) bool { return f.Names()[0] == "json" }) {
+	if hasFlag(command, "json") {
 		return
 	}
 	action := command.Action

@@ -52,11 +52,6 @@ func (mc maintenanceCommands) maintenance() *cli.Command {
 	}
 }
 
-// unneededYesFlag lets a script pass --yes to a command that looks as if it would ask, but does not.
-func unneededYesFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Hidden: true}
-}
-
 // defaultDisarm is how long maintenance mode lasts if nobody says. Our choice.
 const defaultDisarm = time.Hour
 
@@ -73,7 +68,7 @@ func (mc maintenanceCommands) disarm() *cli.Command {
 			&cli.DurationFlag{Name: "for", Value: defaultDisarm,
 				Usage: "how long to stay in maintenance mode, up to a week (168h)"},
 			&cli.StringFlag{Name: "reason", Usage: "a `TEXT` to show in the status and the logs"},
-			moveLimitFlag("how long to wait for services that are moving"), unneededYesFlag(),
+			moveLimitFlag("how long to wait for services that are moving"),
 		},
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
@@ -100,7 +95,7 @@ func (mc maintenanceCommands) arm() *cli.Command {
 		Usage: "leave maintenance mode: resume fencing and recovery",
 		Description: "All nodes first check what is running. Anything that you moved or promoted by hand stays " +
 			"where it is.",
-		Flags: []cli.Flag{jsonFlag(), unneededYesFlag()},
+		Flags: []cli.Flag{jsonFlag()},
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 0 {
 				return exit.Errorf(cmdline.ExitUsage, "haobox cluster maintenance off: '%s' is an unexpected argument",

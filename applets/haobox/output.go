@@ -5,6 +5,7 @@ package haobox
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -42,6 +43,18 @@ func dryRunFlag() cli.Flag {
 
 func yesFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "do not ask for confirmation"}
+}
+
+// addYes lets scripts pass --yes to every command. Only those that declare the option list it in their help.
+func addYes(command *cli.Command) {
+	if !hasFlag(command, "yes") {
+		command.Flags = append(slices.Clip(command.Flags),
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Hidden: true})
+	}
+}
+
+func hasFlag(command *cli.Command, name string) bool {
+	return slices.ContainsFunc(command.Flags, func(f cli.Flag) bool { return f.Names()[0] == name })
 }
 
 // operands returns a usage error unless the command has between least and most operands. most is -1 for any number.
@@ -109,7 +122,7 @@ func (t terminal) local() operate.Local {
 func (t terminal) readConf(who, file string) (*xmldoc.Document, error) {
 	text, err := config.Read(t.env.FS, file)
 	if err != nil {
-		return nil, cmdline.Fail("%s: read the configuration: %v", who, err)
+		return nil, cmdline.Fail("%s: read the configuration: %w", who, err)
 	}
 	return config.Parse(file, text)
 }
