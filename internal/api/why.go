@@ -342,6 +342,9 @@ func (p *Plan) Text() string {
 	if lines := p.Verdict(); lines != nil {
 		fmt.Fprintf(&b, "\n%s\n", strings.Join(lines, "\n"))
 	}
+	if p.Promise != nil && p.Promise.Caution != "" {
+		fmt.Fprintf(&b, "Warning: %s.\n", p.Promise.Caution)
+	}
 	if len(p.Decisions) > 0 {
 		b.WriteString("\nThe decisions:\n")
 	}

@@ -3232,6 +3232,9 @@ type Wait struct {
 
 // WhatifAnswer Answer says what would follow from an event.
 type WhatifAnswer struct {
+	// Caution Caution is set for a standby if quorum needs the nodes that are then on standby, which look safe to shut down.
+	Caution *string `json:"caution,omitempty"`
+
 	// Conditions Conditions complete "it survives if". They are about things that the cluster cannot see.
 	Conditions *[]string `json:"conditions,omitempty"`
 

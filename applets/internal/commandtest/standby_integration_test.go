@@ -44,6 +44,19 @@ func TestStandby_WarnsWithShortNames(t *testing.T) {
 	c.n1.run(1, "n\n", "node standby n2", "no other node may run batch")
 }
 
+// Standard input is empty, so a question would fail.
+func TestStandby_WarnsAboutQuorum(t *testing.T) {
+	t.Parallel()
+	const warning = "shutting down n2 and n3 would stop all services, because the others have only 1 of the 2 votes"
+	c := startThree(t)
+	if out := c.n1.run(0, "", "node standby n3"); out != "n3 is on standby and runs no services.\n" {
+		t.Errorf("the first standby prints %q", out)
+	}
+	c.n1.run(0, "", "node standby n2 --dry-run", warning)
+	c.n1.run(0, "", "node standby n2", warning)
+	c.n1.Await(warning, "haobox", "status")
+}
+
 func TestMaintenance_AcceptsYes(t *testing.T) {
 	t.Parallel()
 	c := startThree(t)

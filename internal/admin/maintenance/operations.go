@@ -104,6 +104,9 @@ func (h Handlers) Standby(ctx context.Context, in StandbyRequest) (out StandbyRe
 // confirmDrain asks the person if the standby of a node does harm, or if the cluster cannot tell.
 func (h Handlers) confirmDrain(ctx context.Context, o service.Operator, node string) error {
 	drain, _, err := status.WhatIf(ctx, h.Node.Env, "standby "+node)
+	if drain.Caution != "" { // The standby itself is safe, so this is no reason to ask.
+		rpc.Progress(ctx, "warning: "+drain.Caution)
+	}
 	switch {
 	case err == nil && drain.Warning() != "":
 		return o.Confirm("Continue?", "warning: "+drain.Warning())

@@ -20,6 +20,8 @@ type Answer struct {
 	Survivors []string `json:"survivors,omitempty"`
 	// EitherSide says that the other side of a cut may go on instead. The answer then describes the worse case.
 	EitherSide bool `json:"either_side,omitempty"`
+	// Caution is set for a standby if quorum needs the nodes that are then on standby, which look safe to shut down.
+	Caution string `json:"caution,omitempty"`
 	// Fencings has the best method that would be left for each node that must be fenced and can be.
 	Fencings []Fencing `json:"fencings,omitempty"`
 	// Effects has the services that would change, once the lost nodes are fenced. It is empty without Survivors,

@@ -104,6 +104,8 @@ type Cluster struct {
 type State struct {
 	// Offline says that it is not a member.
 	Offline bool
+	// Standby says that it is on standby.
+	Standby bool
 	// NoArbiter says that it could not get the votes of the Arbiter.
 	NoArbiter bool
 	// Unfenceable says why none of its fence methods counts, or is "".

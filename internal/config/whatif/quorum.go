@@ -130,3 +130,17 @@ func (q question) favours(side, other group) bool {
 	}
 	return len(side) > len(other) || len(side) == len(other) && side.has(q.Arbiter.TieBreaker)
 }
+
+// StandbyCaution warns if the members on standby, with some more that are about to be, cannot all shut down without a
+// loss of quorum. It returns a sentence without its full stop, or "".
+func (c Cluster) StandbyCaution(more ...string) string {
+	q := question{Cluster: c, event: Event{Kind: Leave}}
+	idle := c.members().where(func(n Node) bool { return c.States[n.Name].Standby || slices.Contains(more, n.Name) })
+	left := q.others(idle)
+	var a Answer
+	if len(idle) == 0 || len(left) == 0 || !q.judgeQuorum(new(Answer), c.members()) || q.judgeQuorum(&a, left) {
+		return ""
+	}
+	return "shutting down " + list(idle.names()) + " would stop all services, because " + a.Why() +
+		`; "haobox node stop" checks quorum before it stops a node`
+}

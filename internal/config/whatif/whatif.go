@@ -24,6 +24,9 @@ func Ask(c Cluster, e Event) Answer {
 	default:
 		a = q.lose(hit)
 	}
+	if e.Kind == Standby && len(hit) > 0 {
+		a.Caution = c.StandbyCaution(e.Nodes...)
+	}
 	if c.Obstacle != "" {
 		a.Gaps = slices.Insert(a.Gaps, 0, Gap{Topic: OfState, Text: c.Obstacle})
 	}

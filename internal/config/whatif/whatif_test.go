@@ -124,3 +124,30 @@ func TestAsk_Nodes(t *testing.T) {
 		}
 	}
 }
+
+func TestAsk_StandbyCaution(t *testing.T) {
+	t.Parallel()
+	standby, offline := whatif.State{Standby: true}, whatif.State{Offline: true}
+	for _, tc := range []struct {
+		name, places, arbiter string
+		states                map[string]whatif.State
+		// want names the nodes of the caution about a standby of n1.
+		want string
+	}{
+		{"one of three", "x y z", "", nil, ""},
+		{"one of a pair", "x y", twoNode, nil, ""},
+		{"both of a pair", "x y", twoNode, map[string]whatif.State{"n2": standby}, ""},
+		{"two of three", "x y z", "", map[string]whatif.State{"n3": standby}, "n1 and n3"},
+		{"two of three with a disk", "x y z", diskAtC, map[string]whatif.State{"n3": standby}, ""},
+		{"two of five", "x y z x y", "", map[string]whatif.State{"n3": standby}, ""},
+		{"one is missing", "x y z", "", map[string]whatif.State{"n3": offline}, "n1"},
+		{"no quorum anyway", "x y z x", "", map[string]whatif.State{"n3": offline, "n4": offline}, ""},
+	} {
+		c := stretched(t, tc.places, tc.arbiter, "")
+		c.States = tc.states
+		caution := whatif.Ask(c, whatif.Event{Kind: whatif.Standby, Nodes: []string{"n1"}}).Caution
+		if got, _, _ := strings.Cut(strings.TrimPrefix(caution, "shutting down "), " would"); got != tc.want {
+			t.Errorf("%s: got %q, want a caution about %q", tc.name, caution, tc.want)
+		}
+	}
+}

@@ -224,6 +224,9 @@ func (s *snapshot) planNotices(plan api.Plan) (out []notice) {
 		return nil
 	}
 	out = []notice{{goodIf(a.Survives, bad), s.conf.Redactor().Text(strings.Join(plan.Verdict(), " "))}}
+	if a.Caution != "" {
+		out = append(out, notice{busy, "Warning: " + a.Caution + "."})
+	}
 	for _, v := range s.status.Services {
 		lost := a.Event.Kind != whatif.Leave && v.Node != "" && !slices.Contains(a.Survivors, v.Node)
 		if lost && v.Failover != nil && !v.Failover.Lossless {

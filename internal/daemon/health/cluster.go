@@ -85,6 +85,7 @@ func (f Facts) layoutOf(n api.Node) whatif.Node {
 
 func (f Facts) stateOf(n api.Node, node whatif.Node, arbiter whatif.Arbiter) whatif.State {
 	s := whatif.State{Offline: !n.Online, Unfenceable: f.unfenceable(n.Name), NoArbiter: !f.hasArbiter(n, arbiter)}
+	s.Standby = n.Standby
 	proof, _ := f.reachableProof(n.Name)
 	noWatchdog := f.Disk != nil && slices.Contains(f.Disk.Unfenceable, int(n.ID)) // The proof may be a day old.
 	for _, m := range node.Methods {

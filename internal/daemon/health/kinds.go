@@ -13,6 +13,7 @@ const (
 	KindNodeOffline    api.ProblemKind = "node-offline"
 	KindNodeEstranged  api.ProblemKind = "node-estranged"
 	KindNodeStandby    api.ProblemKind = "node-standby"
+	KindStandbyQuorum  api.ProblemKind = "standby-quorum"
 	KindRGManagerDown  api.ProblemKind = "rgmanager-down"
 	KindFencedDown     api.ProblemKind = "fenced-down"
 	KindNodeUnfenced   api.ProblemKind = "node-unfenced"

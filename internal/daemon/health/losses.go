@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/whatif"
 )
 
@@ -40,6 +41,9 @@ func PromisedEvents(c whatif.Cluster) (all []whatif.Event) {
 // judgeLosses adds the promises, and the fields that sum them up.
 func (p *Page) judgeLosses(f Facts) {
 	c, cannotLose, losses := f.Cluster(), map[string]string{}, map[string]whatif.Answer{}
+	if caution := c.StandbyCaution(); caution != "" && p.Quorate {
+		p.addProblem(api.LevelBusy, KindStandbyQuorum, "", caution, "")
+	}
 	for _, e := range PromisedEvents(c) {
 		a := whatif.Ask(c, e)
 		if e.Kind == whatif.NodeLoss {
