@@ -1,16 +1,19 @@
 // Package applets holds the table of every command in the binary and finds
-// the one a command line asks for. It imports the applets and nothing else of
-// haobox, so the table stays the one place to look.
+// the one a command line asks for. The table is the one place to look.
 package applets
 
 import (
 	"context"
+	"errors"
+	"io"
+	"io/fs"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/haobox"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config/sensitive"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
@@ -60,7 +63,11 @@ func Main(ctx context.Context, env platform.Env, argv []string) error {
 		return exit.Errorf(ExitNotFound, "%s: no applet of this name; 'haobox --list' lists the applets", name)
 	}
 	sensitive.UseAgentsOf(env.FS)
-	return a.Run(ctx, env, append([]string{name}, argv[1:]...))
+	err := a.Run(ctx, env, append([]string{name}, argv[1:]...))
+	if a.Class == applet.Tool && errors.Is(err, fs.ErrPermission) && localnode.CheckRoot(env) != nil {
+		return exit.Errorf(exit.Status(err, io.Discard), "%w; %s", err, localnode.RootAdvice)
+	}
+	return err
 }
 
 // isHaoboxCommand reports whether words that begin with a name of an applet are a command of haobox. "haobox service"

@@ -48,7 +48,7 @@ func dump(ctx context.Context, env platform.Env, running bool) error {
 	}
 	doc, err := load(env, file, dumpName+": read the configuration")
 	if err != nil {
-		return exit.Errorf(dumpExitError, "%v", err)
+		return exit.Errorf(dumpExitError, "%w", err)
 	}
 	host := localnode.DisplayName(ctx, env, config.Decode(doc))
 	if _, err := env.Stdout.Write(config.Dump(config.Loaded(doc, host))); err != nil {

@@ -147,7 +147,7 @@ func (t *validateCmd) load(c *cli.Context) (*xmldoc.Document, error) {
 	t.printVerbose(c, "Reading "+file)
 	text, err := config.Read(t.env.FS, file)
 	if err != nil {
-		return nil, exit.Errorf(validateExitError, "Unable to get the configuration: %v", err)
+		return nil, exit.Errorf(validateExitError, "Unable to get the configuration: %w", err)
 	}
 	doc, err := xmldoc.Parse(file, text) // the validator names a wrong root element
 	if err != nil {

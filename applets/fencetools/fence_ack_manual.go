@@ -73,6 +73,9 @@ func runAck(ctx context.Context, env platform.Env, args []string) error {
 
 // confirmAndAcknowledge asks the administrator, and then tells fenced that the node is off.
 func confirmAndAcknowledge(ctx context.Context, env platform.Env, node string) error {
+	if err := localnode.CheckRoot(env); err != nil {
+		return exit.Errorf(ackExitError, "fence_ack_manual: %w", err)
+	}
 	pipe := config.DefaultOverridePath
 	if conf, err := localnode.RunningConfig(env); err == nil {
 		pipe = cmp.Or(conf.FenceDaemon.OverridePath, pipe)

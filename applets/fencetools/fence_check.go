@@ -106,6 +106,9 @@ func runCheck(ctx context.Context, env platform.Env, args []string) error {
 
 // run opens the log, takes the lock and checks all nodes.
 func (t *checkCmd) run(ctx context.Context, env platform.Env) error {
+	if err := localnode.CheckRoot(env); err != nil {
+		return exit.Errorf(checkExitError, "fence_check: %w", err)
+	}
 	if !t.noLog {
 		f, err := ondemand.OpenCheckLog(env)
 		if err != nil {

@@ -73,6 +73,9 @@ func runNode(ctx context.Context, env platform.Env, args []string) error {
 }
 
 func (t *nodeCmd) run(ctx context.Context, env platform.Env) error {
+	if err := localnode.CheckRoot(env); err != nil {
+		return exit.Errorf(nodeExitFailed, "%s: %w", t.name, err)
+	}
 	ctx = api.WithRequester(ctx, api.UserOf("fence_node", localnode.Person(env)))
 	r, err := ondemand.RunNode(ctx, env, ondemand.NodeRequest{
 		Node: t.node, Mode: t.mode, Method: t.method, SkipFenced: !t.notifyFenced, Drivers: hypervisor.Drivers(),

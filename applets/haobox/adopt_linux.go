@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
 	"github.com/haobox/haobox/internal/admin/pacemaker/compare"
 	"github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
 
@@ -25,6 +26,8 @@ func (ic importCommand) runAdoption(c *cli.Context) error {
 	case c.NArg() > 0 || c.IsSet("corosync") || c.IsSet("output") || c.Bool("check"):
 		return usage(c,
 			"--adopt and --undo work on the running cluster; they take no file, and no option except --json")
+	case localnode.CheckRoot(ic.env) != nil:
+		return failed(c, localnode.ErrNotRoot)
 	case c.Bool("undo"):
 		return ic.undoAdoption(c)
 	}

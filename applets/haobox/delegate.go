@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -24,11 +25,14 @@ func (t tool) runApplet(c *cli.Context, env platform.Env, args ...string) error 
 		if e.Name != args[0] {
 			continue
 		}
-		switch result := outcomeOf(e.Run(c.Context, env, args)); {
+		err := e.Run(c.Context, env, args)
+		switch result := outcomeOf(err); {
 		case result.Status == 0:
 			return nil
 		case result.Error == "":
 			return exit.With(cmdline.ExitFailed)
+		case errors.Is(err, fs.ErrPermission):
+			return cmdline.Fail("%s: %w", c.Command.HelpName, err)
 		default:
 			return failed(c, errors.New(strings.TrimPrefix(result.Error, e.Name+": ")))
 		}

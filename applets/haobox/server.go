@@ -21,6 +21,17 @@ import (
 // machineFreeCommands have nothing to do with a real cluster, so HAOBOX_SERVER does not hinder them.
 var machineFreeCommands = []string{"help", "version", "demo", "config simulate"}
 
+// unprivilegedCommands need root only for some of the files that they may be given.
+var unprivilegedCommands = slices.Concat(machineFreeCommands, []string{
+	"config check", "config corosync", "config explain", "config export", "config import", "config migrate",
+	"fence zvm-setup", "node install", "node uninstall", "quorum disk show",
+})
+
+// isAmong reports whether a command, or one above it, is in a list.
+func isAmong(command string, list []string) bool {
+	return slices.ContainsFunc(list, func(name string) bool { return strings.HasPrefix(command+" ", name+" ") })
+}
+
 // connection leads to the cluster on which a command acts: that of this machine, or with --server one behind luci.
 // The commands are built before the options are parsed, so all copies of a connection share one server, which
 // chooseServer fills in just before the action runs.
@@ -63,7 +74,8 @@ func (cn connection) remote(command *cli.Command) *cli.Command {
 	return command
 }
 
-// offerServer adds the options for luci to app, and makes each command obey or refuse them.
+// offerServer adds the options for luci to app, and makes each command obey or refuse them. Without them, a command
+// acts on this node, and so refuses a user who is not root.
 func (cn connection) offerServer(app *cli.App) {
 	for _, o := range serverOptions {
 		app.Flags = append(app.Flags, &cli.StringFlag{Name: o[0], Usage: o[2],
@@ -84,6 +96,8 @@ func (cn connection) offerServer(app *cli.App) {
 				}
 				if cn.server.cluster != nil {
 					defer cn.server.cluster.Close()
+				} else if err := localnode.CheckRoot(cn.env); err != nil && !isAmong(name, unprivilegedCommands) {
+					return failed(c, err)
 				}
 				return action(c)
 			}
@@ -94,7 +108,6 @@ func (cn connection) offerServer(app *cli.App) {
 
 // chooseServer sets cn.server.cluster if the options or the environment name a server.
 func (cn connection) chooseServer(command string, isRemote bool) error {
-	within := func(name string) bool { return command == name || strings.HasPrefix(command, name+" ") }
 	values := map[string]string{}
 	for _, o := range serverOptions {
 		value, given := cn.server.given[o[0]]
@@ -106,7 +119,7 @@ func (cn connection) chooseServer(command string, isRemote bool) error {
 	switch {
 	case values["server"] == "" && len(cn.server.given) > 0:
 		return errors.New("the options before the command need --server URL")
-	case values["server"] == "" || slices.ContainsFunc(machineFreeCommands, within):
+	case values["server"] == "" || isAmong(command, machineFreeCommands):
 		return nil
 	case !isRemote:
 		return errNotRemote

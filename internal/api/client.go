@@ -61,7 +61,7 @@ func NewClient(files platform.FS) Client {
 			}
 		}
 		if errors.Is(err, fs.ErrPermission) {
-			return nil, fmt.Errorf("only root may ask %s: %w", d, err)
+			return nil, fmt.Errorf("only root may ask %s: %w", d, syscall.EACCES)
 		}
 		return conn, err
 	}}

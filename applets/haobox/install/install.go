@@ -46,7 +46,7 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 			if !c.Bool("no-copy") {
 				err := p.CopyBinary()
 				if err != nil {
-					return cmdline.Fail("haobox node install: %v", err)
+					return cmdline.Fail("haobox node install: %w", err)
 				}
 			}
 			return cmdline.FailAll([]error{p.Install(links)})

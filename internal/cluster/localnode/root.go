@@ -1,0 +1,38 @@
+package localnode
+
+import (
+	"errors"
+	"os"
+	"path"
+	"syscall"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform"
+)
+
+// RootAdvice ends the error of a user who lacks the permission for something on a node.
+const RootAdvice = "run the command as root"
+
+// ErrNotRoot is the whole answer to a user who may not look at the node.
+var ErrNotRoot = errors.New("permission denied; " + RootAdvice)
+
+// CheckRoot returns ErrNotRoot if the node belongs to another user, so that whatever a command found out about it
+// would be wrong. Users may run nodes of their own below HAOBOX_ROOT or HAOBOX_RUN.
+func CheckRoot(env platform.Env) error { return checkOwner(env.FS, os.Geteuid()) }
+
+func checkOwner(files platform.FS, uid int) error {
+	if uid == 0 {
+		return nil
+	}
+	for _, file := range []string{config.RunningPath, config.Path} {
+		info, err := files.Stat(path.Dir(file))
+		if err != nil {
+			continue
+		}
+		if st, ok := info.Sys().(*syscall.Stat_t); ok && int(st.Uid) != uid {
+			return ErrNotRoot
+		}
+		break
+	}
+	return nil
+}
