@@ -68,8 +68,18 @@ func usageError(c *cli.Context, err error, isSubcommand bool) error {
 	return exit.Errorf(toolExitFailed, "%s: %v", c.Command.HelpName, err)
 }
 
+// replacements say what has become of the commands of RHEL 5 that runbooks still have.
+var replacements = map[string]string{
+	"update":  `Use "haobox config apply FILE" instead, or "cman_tool version -r" if you have edited ` + config.Path,
+	"upgrade": `Use "haobox config migrate FILE" to convert an old cluster.conf`,
+}
+
 func unknownCommand(word string) error {
-	return exit.Errorf(toolExitFailed, "Unknown command, %s.\nTry 'ccs_tool help' for help.", word)
+	text := "Unknown command, " + word + ".\nTry 'ccs_tool help' for help."
+	if advice := replacements[word]; advice != "" {
+		text += "\n" + advice + "."
+	}
+	return exit.Errorf(toolExitFailed, "%s", text)
 }
 
 type toolCmd struct{ env platform.Env }
@@ -109,7 +119,7 @@ func load(env platform.Env, file, prefix string) (*xmldoc.Document, error) {
 func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) error {
 	release, err := rollout.Lock(c.Context, t.env, t.file(c))
 	if err != nil {
-		return exit.Errorf(toolExitFailed, "ccs_tool: %v", err)
+		return exit.Errorf(toolExitFailed, "ccs_tool: %w", err)
 	}
 	defer release()
 	doc, err := t.input(c)
@@ -122,7 +132,7 @@ func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) 
 	}
 	result, err := edit.Finish(old, doc)
 	if err != nil {
-		return exit.Errorf(toolExitFailed, "ccs_tool: %v", err)
+		return exit.Errorf(toolExitFailed, "ccs_tool: %w", err)
 	}
 	if err := t.output(c, doc); err != nil {
 		return err
@@ -150,11 +160,11 @@ func (t *toolCmd) output(c *cli.Context, doc *xmldoc.Document) error {
 	}
 	warn := func(line string) { fmt.Fprintln(t.env.Stderr, "ccs_tool:", line) }
 	if err := assemble.Rollout(t.env).CheckEdit(c.Context, out, doc, warn); err != nil {
-		return exit.Errorf(toolExitFailed, "ccs_tool: %v", err)
+		return exit.Errorf(toolExitFailed, "ccs_tool: %w", err)
 	}
 	err := edit.Save(t.env.FS, out, doc)
 	if err != nil {
-		return exit.Errorf(toolExitFailed, "ccs_tool: %v", err)
+		return exit.Errorf(toolExitFailed, "ccs_tool: %w", err)
 	}
 	return nil
 }

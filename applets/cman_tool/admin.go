@@ -109,10 +109,13 @@ func (t *tool) find(e cluster.Engine, name string) (cluster.Node, error) {
 func (t *tool) services() error {
 	domain, err := api.NewClient(t.env.FS).FenceDomain(t.ctx)
 	if err != nil {
-		return t.die("query the fence domain: %v", err)
+		return t.die("query the fence domain: %w", err)
 	}
 	if !domain.Joined {
-		return t.die("this node is not in the fence domain; join it with \"fence_tool join\"")
+		return t.die("%s", layout.NotJoined)
+	}
+	if hint := layout.FenceDomainHint(domain); hint != "" {
+		defer t.warn(hint)
 	}
 	if _, err := io.WriteString(t.env.Stdout, layout.FenceDomain(domain)+"\n"); err != nil {
 		return t.die("write the output: %v", err)

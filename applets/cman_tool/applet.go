@@ -50,6 +50,7 @@ type tool struct {
 
 	command       string
 	remove, force bool
+	check         bool
 	names         []string // -n
 	format        []string // -F
 	set           map[string]string
@@ -116,7 +117,7 @@ func (t *tool) has(option string) bool { _, set := t.set[option]; return set }
 
 // die is an error of cman_tool: its name and a text.
 func (t *tool) die(format string, args ...any) error {
-	return exit.Errorf(exitError, "%s: %s", t.name, fmt.Sprintf(format, args...))
+	return exit.Errorf(exitError, "%s: %w", t.name, fmt.Errorf(format, args...))
 }
 
 // open connects to the cluster.
@@ -162,6 +163,9 @@ func (t *tool) show() error {
 	}
 	if _, err := io.WriteString(t.env.Stdout, out); err != nil {
 		return t.die("write the output: %v", err)
+	}
+	if t.command == "status" && !s.Quorate {
+		t.warn("this node has no quorum; " + cluster.StatusAdvice)
 	}
 	return nil
 }

@@ -147,8 +147,9 @@ func TestCluster(t *testing.T) {
 	// Two nodes wait for each other; to start one alone is for a person to say.
 	l.ok(1, "join -w -t 60")
 	l.fails(1, "join", 1, "cman_tool: Node is already active")
-	if out := l.ok(1, "status"); !strings.Contains(out, "Quorum: 1 Activity blocked\n") {
-		t.Errorf("before it has seen the other node:\n%s", out)
+	if out, errs, code := l.run(1, "status"); code != 0 || !strings.Contains(out, "Quorum: 1 Activity blocked\n") ||
+		!strings.Contains(errs, "haobox status") {
+		t.Errorf("before it has seen the other node: exit %d\n%s%s", code, out, errs)
 	}
 	l.fails(1, "wait -q -t 2", 2, "cman_tool: Timed-out waiting for cluster")
 	if _, errs, code := l.run(1, "expected -e 1"); code != 0 || !strings.Contains(errs, "warning: n2 answers") {

@@ -54,6 +54,7 @@ func commands(action cli.ActionFunc) []*cli.Command {
 		command("leave", "leave the cluster, and stop corosync cleanly", `
     remove           lower the quorum of the remaining nodes
     force            leave even if a client refuses
+    check            do not leave; only warn if the others would lose quorum
     -w               keep trying while a client refuses
     -t SECONDS       how long to wait
 `),

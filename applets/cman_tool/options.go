@@ -67,6 +67,8 @@ func (t *tool) readOperands(c *cli.Context) error {
 			t.remove = true
 		case w == "step" && t.command == "version":
 			t.command = w
+		case w == "check" && t.command == "leave":
+			t.check = true
 		case w == "force" && t.command == "leave":
 			t.force = true
 		default:

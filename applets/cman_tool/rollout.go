@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/assemble"
+	"github.com/haobox/haobox/internal/admin/lifecycle"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/membership"
 	"github.com/haobox/haobox/internal/cluster/rollout"
@@ -41,10 +42,21 @@ func (t *tool) prepare() error {
 // wait waits for membership, and with -q for quorum.
 func (t *tool) wait() error { return t.fail(membership.Wait(t.ctx, t.env, t.waitOptions())) }
 
-// leave stops corosync in order.
+// leave stops corosync in order. A loss of quorum is only a warning, because runbooks stop a cluster node by node.
 func (t *tool) leave() error {
+	if !t.remove {
+		if loss := lifecycle.QuorumLoss(t.ctx, t.env); loss != "" {
+			t.warn("warning: " + loss + `; to bring the node back, run "haobox node start" on it`)
+		}
+	}
+	if t.check {
+		return nil
+	}
 	return t.fail(membership.Leave(t.ctx, t.env, membership.LeaveOptions{
 		Remove: t.remove, Force: t.force, Retry: t.has("w"), Timeout: t.timeout(),
+		OnRetry: func() {
+			t.warn(`waiting for the daemons that use corosync to stop; "haobox node stop" stops them in order`)
+		},
 		OnVotesLost: func(votes, expected int, err error) {
 			t.warn(fmt.Sprintf("this node stays, but without its %d votes of %d expected: %s",
 				votes, expected, errnoText(err)))
@@ -135,11 +147,12 @@ func (t *tool) fail(err error) error {
 		if err.Stopped {
 			return t.die("%s\n%s: %v", localnode.NotRunningText, t.name, err)
 		}
+		return t.die("%v", err) // These are the words of the original, to which nothing may be added.
 	case *membership.LeaveError:
 		return t.die("Error leaving cluster: %s", errnoText(err.Err))
 	}
 	if errors.Is(err, localnode.ErrTimedOut) {
 		return exit.Errorf(exitTimeout, "%s: %v", t.name, err)
 	}
-	return t.die("%v", err)
+	return t.die("%w", err)
 }

@@ -85,6 +85,9 @@ func runTool(ctx context.Context, env platform.Env, args []string) error {
 		operation := operations[c.Command.Name]
 		for _, word := range c.Args().Slice() {
 			operation = operations[word]
+			if word == "wait" { // RHEL 5 had it.
+				return t.die(`unknown option wait; use "fence_tool join -w SECS" instead`)
+			}
 			if operation == nil {
 				return t.die("unknown option %s", word)
 			}
@@ -122,7 +125,7 @@ func secondsFlag(name, usage string, seconds *int) cli.Flag {
 
 // die is an error of fence_tool: its name and a text.
 func (t *toolCmd) die(format string, args ...any) error {
-	return exit.Errorf(toolExitError, "%s: %s", t.name, fmt.Sprintf(format, args...))
+	return exit.Errorf(toolExitError, "%s: %w", t.name, fmt.Errorf(format, args...))
 }
 
 // unreachable is an error about somebody who does not answer: the line of the
@@ -152,6 +155,9 @@ func (t *toolCmd) pollUntil(seconds int, waiting string, look func() bool) bool 
 		if (n+1)%reportEvery == 0 {
 			t.warn("%s", waiting)
 		}
+		if n+1 == reportEvery {
+			t.warn("%s", cluster.StatusAdvice)
+		}
 	}
 }
 
@@ -163,10 +169,13 @@ func (t *toolCmd) domain() (api.FenceDomain, error) { return t.client().FenceDom
 func (t *toolCmd) ls() error {
 	in, err := t.domain()
 	if err != nil {
-		return t.die("ls: %v", err)
+		return t.die("ls: %w", err)
 	}
 	if !in.Joined {
-		return t.die("ls: this node is not in the fence domain; join it with \"fence_tool join\"")
+		return t.die("ls: %s", layout.NotJoined)
+	}
+	if hint := layout.FenceDomainHint(in); hint != "" {
+		defer t.warn("%s", hint)
 	}
 	var b strings.Builder
 	b.WriteString(layout.FenceDomain(in))

@@ -167,6 +167,8 @@ func (t *clustatCmd) printOnce(st *api.Status, w io.Writer) error {
 	out, code := t.render(st)
 	if st.Error != "" && t.view.Member == "" {
 		fmt.Fprintln(t.env.Stderr, st.Error)
+	} else if !st.Quorate && !t.xml && !t.json && !proc.IsTerminal(t.env.Stdout) { // A terminal gets the problems.
+		fmt.Fprintln(t.env.Stderr, "clustat: this node has no quorum; "+cluster.StatusAdvice)
 	}
 	if _, err := io.WriteString(w, out); err != nil {
 		return exit.Errorf(clustatExitError, "clustat: write the output: %v", err)
@@ -223,7 +225,8 @@ func (t *clustatCmd) render(st *api.Status) (out string, code int) {
 
 // problems are the lines of "haobox status". Only a person gets them: scripts parse the rest.
 func (t *clustatCmd) problems(st *api.Status) string {
-	if !proc.IsTerminal(t.env.Stdout) || t.fast || t.view.Member != "" || t.view.Service != "" || !st.GroupMember {
+	if !proc.IsTerminal(t.env.Stdout) || t.fast || t.view.Member != "" || t.view.Service != "" ||
+		localnode.CheckRoot(t.env) != nil { // corosync may admit a user whom our daemons do not.
 		return ""
 	}
 	f, _ := status.Facts(t.ctx, t.env, problemsLimit) // the page has what is missing
@@ -296,8 +299,7 @@ func (t *clustatCmd) members() (*api.Status, error) {
 				"start fenced, rgmanager or qdiskd to make this node a member"
 		case errors.Is(err, cluster.ErrNotRunning), errors.Is(err, corosync.ErrNotRunning):
 			text = "No such file or directory"
-			hint = `corosync is not running on this node; ` +
-				`run "systemctl start haobox-cluster.target", or "cman_tool join" for corosync alone`
+			hint = "corosync is not running on this node; " + cluster.StartAdvice
 		case errors.Is(err, cluster.ErrDenied), errors.Is(err, corosync.ErrNotAllowed),
 			errors.Is(err, os.ErrPermission):
 			text, hint = "Permission denied", "only root may query rgmanager and the cluster engine"

@@ -13,6 +13,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -20,8 +22,11 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/version"
@@ -42,6 +47,8 @@ const (
 	// requestLimit bounds what is asked for. Ours, longer than the longest
 	// start of an agent with a few tries; the original waited forever.
 	requestLimit = 12 * time.Hour
+	// explainPause is the time between two looks at what holds up a request. Our choice.
+	explainPause = 5 * time.Second
 )
 
 // verb is an option that does something to a service.
@@ -162,7 +169,7 @@ func (t *clusvcadmCmd) locking(lock *bool, fault string) error {
 
 // failWithCause puts a cause that the original did not tell on standard error.
 func (t *clusvcadmCmd) failWithCause(err error) error {
-	return exit.Errorf(clusvcadmExitError, "clusvcadm: %v", err)
+	return exit.Errorf(clusvcadmExitError, "clusvcadm: %w", err)
 }
 
 // request is everything that has a service.
@@ -195,7 +202,9 @@ func (t *clusvcadmCmd) request() error {
 	t.warnOfOthers(in, r.Node)
 	io.WriteString(t.out, attempt(r))
 	in.ByDomain, in.Force, in.Lenient = t.byDomain, t.force, true
+	stop := t.explainWait(in.Service)
 	a, err := t.client(requestLimit).Request(t.ctx, in)
+	stop()
 	if err != nil {
 		if !errors.As(err, new(*unixhttp.Error)) {
 			fmt.Fprintln(t.env.Stderr, "Error receiving reply!")
@@ -208,6 +217,41 @@ func (t *clusvcadmCmd) request() error {
 		return cmp.Or(err, exit.With(clusvcadmExitError))
 	}
 	return err
+}
+
+// explainWait prints what "haobox status" says that the service is waiting for, until stop is called.
+func (t *clusvcadmCmd) explainWait(service string) (stop func()) {
+	ctx, cancel := context.WithCancel(t.ctx)
+	var done sync.WaitGroup
+	done.Go(func() {
+		told, newline := "", "\n" // The line on standard output is not complete.
+		for ticks := time.Tick(explainPause); ; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ticks:
+			}
+			page, err := status.Page(ctx, t.env, false)
+			if err != nil || ctx.Err() != nil {
+				continue
+			}
+			if text := waitOf(page, service); text != "" && text != told {
+				fmt.Fprintf(t.env.Stderr, "%sclusvcadm: %s\n", newline, text)
+				told, newline = text, ""
+			}
+		}
+	})
+	return func() { cancel(); done.Wait() }
+}
+
+// waitOf says what a service is waiting for, and what ends that. It returns "" if the wait is an ordinary one.
+func waitOf(page *health.Page, service string) string {
+	for _, row := range page.Services {
+		if row.Name == status.Short(service) && row.Waits != "" && row.Remedy != "" {
+			return row.Name + ": " + row.Waits + "; " + row.Remedy
+		}
+	}
+	return ""
 }
 
 // warnOfOthers names the other services that a request interrupts. The original asks no question.
@@ -223,8 +267,11 @@ func (t *clusvcadmCmd) warnOfOthers(in api.Request, node string) {
 func (t *clusvcadmCmd) report(st *api.Status, in api.Request, a api.Answer) error {
 	fmt.Fprintln(t.out, a.Code)
 	reason := a.Reason
-	if a.Code == api.ResultAgain && st.Locked {
+	switch {
+	case a.Code == api.ResultAgain && st.Locked:
 		reason = "clusvcadm: services are locked; clusvcadm -u unlocks them"
+	case a.Code == api.ResultNoQuorum, a.Code == api.ResultFencePending, a.Code == api.ResultAgain && reason == "":
+		reason = strings.TrimSpace(reason + "\nclusvcadm: " + cluster.StatusAdvice)
 	}
 	if reason != "" {
 		fmt.Fprintln(t.env.Stderr, reason) // scripts read the other lines

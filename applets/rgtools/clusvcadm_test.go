@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -41,6 +42,33 @@ func TestNoDaemon(t *testing.T) {
 		var status *exit.Error
 		if !errors.As(err, &status) || status.Code != 1 || env.Stdout.String() != out {
 			t.Errorf("clusvcadm %s: %v, %q", args, err, env.Stdout)
+		}
+	}
+}
+
+func TestReport_PointsToStatus(t *testing.T) {
+	t.Parallel()
+	for code, want := range map[api.Result]bool{
+		api.ResultNoQuorum: true, api.ResultFencePending: true, api.ResultAgain: true, api.ResultFrozen: false,
+	} {
+		env := platformtest.NewEnv(t)
+		cmd := clusvcadmCmd{env: env.Env, out: env.Stdout}
+		err := cmd.report(new(api.Status), api.Request{}, api.Answer{Code: code})
+		if err == nil || strings.Contains(env.Stderr.String(), "haobox status") != want {
+			t.Errorf("%v: %v, and on standard error %q", code, err, env.Stderr.String())
+		}
+	}
+}
+
+func TestWaitOf(t *testing.T) {
+	t.Parallel()
+	page := &health.Page{Services: []health.ServiceRow{
+		{Name: "busy", Waits: "waiting for its agents"},
+		{Name: "stuck", Waits: "waiting for n2", Remedy: "start it"},
+	}}
+	for service, want := range map[string]string{"busy": "", "stuck": "stuck: waiting for n2; start it"} {
+		if got := waitOf(page, "service:"+service); got != want {
+			t.Errorf("%s: got %q, want %q", service, got, want)
 		}
 	}
 }

@@ -39,6 +39,13 @@ func AbsenceOf(err error) Absence {
 	return Fault
 }
 
+// StartAdvice tells an administrator how to start the engine.
+const StartAdvice = `run "haobox node start", or "cman_tool join" for corosync alone`
+
+// StatusAdvice is the advice of a message about a cluster that is waiting. Only package health has the facts to say
+// more, such as whether it is safe to continue without a node.
+const StatusAdvice = `"haobox status" shows how to continue`
+
 // Unavailable is the error of asking for the status of the cluster: one line
 // for people, and the cause for errors.Is.
 type Unavailable struct {
@@ -54,8 +61,7 @@ func (u *Unavailable) Unwrap() error { return u.Err }
 func (u *Unavailable) Error() string {
 	switch u.Why {
 	case NotRunning:
-		return `the cluster engine is not running on this node; ` +
-			`run "haobox node start", or "cman_tool join" for corosync alone`
+		return "the cluster engine is not running on this node; " + StartAdvice
 	case Denied:
 		return "the cluster engine refuses this user; " +
 			"run the command as root, or name the user in uidgid of its configuration"

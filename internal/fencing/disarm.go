@@ -4,6 +4,8 @@ import (
 	"errors"
 	"log/slog"
 	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
 )
 
 // disarmer makes maintenance mode outlive the daemons. It keeps the decision on this node's disk equal to the one in
@@ -71,7 +73,7 @@ func (lk *link) disarmed() bool { return lk.now.Before(lk.state.Disarm.Until) }
 // CheckDisarm returns why the event Disarm would be ignored now, or nil.
 func (lk *link) CheckDisarm() error {
 	if !lk.ready() || lk.localMember() == nil {
-		return errors.New("this node is not in the fence domain: see fence_tool ls")
+		return errors.New("this node is not in the fence domain; " + cluster.StatusAdvice)
 	}
 	return nil
 }

@@ -228,7 +228,7 @@ func (pv *prover) beginProof(id cluster.NodeID) {
 // CheckProof returns why the event Proved would be ignored now, or nil.
 func (lk *link) CheckProof() error {
 	if !lk.ready() {
-		return errors.New("this node does not know the fence domain: see fence_tool ls")
+		return errors.New("this node does not know the fence domain; " + cluster.StatusAdvice)
 	}
 	return nil
 }

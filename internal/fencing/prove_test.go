@@ -113,7 +113,7 @@ func TestProve_Waits(t *testing.T) {
 		"a late heartbeat": {func(r *rig) { r.silence(2) }, true, ""},
 		"a stalled ring":   {func(r *rig) { r.silence(2); r.wait(stallTime) }, false, ""},
 		"cut off": {func(r *rig) { r.core(1).group.stale = true }, false,
-			"this node does not know the fence domain: see fence_tool ls"},
+			`this node does not know the fence domain; "haobox status" shows how to continue`},
 	} {
 		r := newRig(t, 2, withPowerStatus)
 		tc.then(r)

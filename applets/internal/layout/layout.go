@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 )
 
 // FenceDomain returns the lines that "fence_tool ls" and "cman_tool services" begin with.
@@ -18,4 +19,15 @@ func FenceDomain(d api.FenceDomain) string {
 		fmt.Fprintf(&b, "%d ", id)
 	}
 	return b.String() + "\n"
+}
+
+// NotJoined is what these commands say on a node that is not in the fence domain.
+const NotJoined = `this node is not in the fence domain; join it with "fence_tool join", or see "haobox status"`
+
+// FenceDomainHint returns their line for standard error while the domain is waiting, and otherwise "".
+func FenceDomainHint(d api.FenceDomain) string {
+	if d.Wait != api.PhaseQuorum && d.Wait != api.PhaseFencing {
+		return ""
+	}
+	return "the fence domain is waiting for " + d.Wait.String() + "; " + cluster.StatusAdvice
 }

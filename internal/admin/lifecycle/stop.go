@@ -229,7 +229,7 @@ func (j job) planStop(ctx context.Context, d departure, force bool) (m moves, er
 }
 
 // CheckStop fails if this node would leave services running when its cluster stops. It is the part of StopNode that
-// protects data. The tools of RHEL 6 get no check of quorum, because they stop a whole cluster node by node.
+// protects data. The tools of RHEL 6 may cost quorum, because they stop a whole cluster node by node.
 func (h Handlers) CheckStop(ctx context.Context) error {
 	st, err := h.Node.Status(ctx)
 	if err != nil {

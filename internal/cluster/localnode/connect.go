@@ -39,7 +39,7 @@ func CannotConnect(env platform.Env, err error) error {
 func (e *ConnectError) Error() string {
 	switch {
 	case e.Stopped:
-		return `corosync is not running on this node; start it with "cman_tool join"`
+		return "corosync is not running on this node; " + cluster.StartAdvice
 	case isDenied(e.Err):
 		return "Cannot open connection to cman, permission denied."
 	case isNotRunning(e.Err):

@@ -145,12 +145,9 @@ func waitsFor(s cluster.Status, strange []string) string {
 	if len(missing) > 0 {
 		text += "; missing: " + strings.Join(missing, ", ")
 	}
-	switch {
-	case len(strange) > 0:
-		text += fmt.Sprintf(". %s is reachable, but its corosync does not join this one: "+
+	if len(strange) > 0 {
+		return text + fmt.Sprintf(". %s is reachable, but its corosync does not join this one: "+
 			"does it have a different byte order, version or configuration?", strings.Join(strange, ", "))
-	case s.TwoNode && len(missing) == 1:
-		text += `. "haobox status" shows whether this node can start without ` + missing[0]
 	}
-	return text
+	return text + ". " + cluster.StatusAdvice
 }

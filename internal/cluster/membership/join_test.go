@@ -26,12 +26,13 @@ func TestWaitsFor(t *testing.T) {
 		want   string
 	}{
 		{"two nodes", two, []cluster.NodeID{1}, "waiting for quorum: all nodes must be online for the first start; " +
-			`missing: n2. "haobox status" shows whether this node can start without n2`},
+			`missing: n2. "haobox status" shows how to continue`},
 		{"a stranger", two, []cluster.NodeID{1, 2},
 			"waiting for quorum: all nodes must be online for the first start; missing: n2. n2 is reachable, " +
 				"but its corosync does not join this one: does it have a different byte order, " +
 				"version or configuration?"},
-		{"three nodes", three, nil, `waiting for quorum, 1 of 2 votes; missing: n2, n3`},
+		{"three nodes", three, nil,
+			`waiting for quorum, 1 of 2 votes; missing: n2, n3. "haobox status" shows how to continue`},
 	} {
 		if got := waitsFor(tc.status, strangers(tc.status, tc.linked)); got != tc.want {
 			t.Errorf("%s:\n got %s\nwant %s", tc.name, got, tc.want)

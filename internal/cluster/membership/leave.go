@@ -24,6 +24,8 @@ type LeaveOptions struct {
 	Retry bool
 	// Timeout bounds the attempts and the wait for corosync's exit, unless it is 0.
 	Timeout time.Duration
+	// OnRetry is called once, if a client refuses and Leave keeps trying. It may be nil.
+	OnRetry func()
 	// OnVotesLost is called if the node stays after Remove, and has not got its votes back. It may be nil.
 	OnVotesLost func(votes, expected int, err error)
 }
@@ -67,6 +69,10 @@ func Leave(ctx context.Context, env platform.Env, o LeaveOptions) error {
 		if ctx.Err() == nil && (!o.Retry || !refused) {
 			restoreVotes()
 			return &LeaveError{err}
+		}
+		if refused && o.OnRetry != nil {
+			o.OnRetry()
+			o.OnRetry = nil
 		}
 	}
 	restoreVotes()

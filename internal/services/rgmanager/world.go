@@ -55,7 +55,8 @@ var (
 	// ErrStarting means that the daemon has not joined the cluster.
 	ErrStarting = errors.New("rgmanager has not joined the cluster yet")
 	// ErrNotInFenceDomain means that nothing is known of services yet.
-	ErrNotInFenceDomain = errors.New("rgmanager is waiting for this node to join the fence domain: see fence_tool ls")
+	ErrNotInFenceDomain = errors.New("rgmanager is waiting for this node to join the fence domain; " +
+		cluster.StatusAdvice)
 	// ErrIncompatible means that the other rgmanagers have no protocol version in common with this one.
 	ErrIncompatible = errors.New("rgmanager cannot join the other nodes, which run an incompatible release: " +
 		cluster.UpdateAdvice)

@@ -1,0 +1,31 @@
+//go:build linux
+
+package lifecycle
+
+import (
+	"context"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/platform"
+)
+
+// QuorumLoss says why the other members would lose quorum if this node left, in the words of StopNode. It returns ""
+// if they would not, or if this node is not a member. It also works after the daemons of this node have stopped.
+func QuorumLoss(ctx context.Context, env platform.Env) string {
+	engine, member := membership(ctx, env)
+	conf, err := localnode.RunningConfig(env)
+	if !member || err != nil || conf.NodeByID(int(engine.Local)) == nil {
+		return ""
+	}
+	// This node's qdiskd may have stopped, while the disk still votes on the others.
+	if slices.ContainsFunc(engine.Nodes, func(n cluster.NodeStatus) bool { return n.DeviceVote }) {
+		engine.DeviceVotes = conf.DeviceVotes()
+	} else {
+		conf.Quorumd = nil // A disk that votes nowhere cannot be relied on.
+	}
+	node := api.Node{ID: engine.Local, Name: conf.NodeByID(int(engine.Local)).Name}
+	return departure{conf: conf, engine: engine, node: node}.quorumLoss(ctx, env)
+}
