@@ -177,11 +177,28 @@ func (m *machine) join(e cluster.Engine) error {
 	m.d.OnReload(func(*config.Config) { m.Reload(); m.scheduleInspection(); checkGuards() })
 	m.d.StayResident()
 	m.scheduleInspection()
+	m.After(startPatience, m.endStartIfWaiting)
 	go m.readOutputs()
 	go m.measureLogs()
 	go m.followFenced()
 	go m.watchHealth()
 	return nil
+}
+
+// startPatience is how long a start waits for quorum and the fence domain. Ours: a healthy cluster needs a second.
+const startPatience = 5 * time.Second
+
+// endStartIfWaiting tells systemd that the start is complete if the daemon is only waiting for other nodes. That may
+// last until a person acts, and "service rgmanager start" has no way to tell that person so.
+func (m *machine) endStartIfWaiting() {
+	if m.ready {
+		return
+	}
+	err := m.CheckManaging()
+	if errors.Is(err, rgmanager.ErrNotInFenceDomain) || err == nil && !m.Core().Status().Quorate {
+		m.d.Ready("waiting for quorum or fencing, so no service starts; " + cluster.StatusAdvice)
+	}
+	m.After(startPatience, m.endStartIfWaiting)
 }
 
 // refresh looks for a configuration that another daemon took over, and tries again
