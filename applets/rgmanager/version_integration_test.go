@@ -90,8 +90,8 @@ func TestAnotherVersion(t *testing.T) {
 		t.Errorf("unfreeze: %+v", a)
 	}
 	n1.in("web", api.ServiceStarted, 1)
-	want := []string{"Ignoring rgmanager on n2: incompatible version of rgmanager: it uses version 9, " +
-		"and this one supports 8 to 8; install the same haobox release on all nodes"}
+	want := []string{"Ignoring rgmanager on n2: incompatible version of rgmanager: it uses version 10, " +
+		"and this one supports 8 to 9; install the same haobox release on all nodes"}
 	if diff := cmp.Diff(want, lines(n1, "version")); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}

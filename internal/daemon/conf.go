@@ -228,6 +228,7 @@ func (d *Daemon) AwaitEngine(ctx context.Context) (cluster.Engine, error) {
 		e, err := localnode.OpenEngine(ctx, d.Env, d.Conf(), corosync.Config{})
 		switch {
 		case logged || !errors.Is(err, cluster.ErrNotRunning):
+			return e, err
 		case localnode.OnCorosync(d.Env):
 			d.Infof(`Waiting for corosync to start; "haobox node start" starts it with the other daemons`)
 		default:

@@ -33,7 +33,7 @@ func TestStandby_ServiceFailsOnArrival(t *testing.T) {
 	t.Parallel()
 	c := startThree(t)
 	c.n3.Write("/good", "#!/bin/sh\nexit 1\n")
-	c.n1.run(1, "", "node standby n2", "n2 is on standby, but web failed during the move", "haobox why web")
+	c.n1.run(1, "", "node standby n2", "n2 is on standby, but web is failed: n3: ", "haobox why web")
 }
 
 func TestStandby_WarnsWithShortNames(t *testing.T) {

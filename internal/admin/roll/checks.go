@@ -30,7 +30,7 @@ func harmless(kind api.ProblemKind) bool {
 		health.KindProgramReplaced, health.KindRolling, health.KindRollStopped, health.KindNodeStandby,
 		health.KindDrillFailed, health.KindEventsOff, health.KindAlertMissing, health.KindAlertUndelivered,
 		health.KindSettingsDiffer, health.KindCertificateExpires, postgres.PendingRestart,
-		health.KindNoRedundancy, // The check of each drain says whether it matters there.
+		health.KindNoRedundancy, health.KindStandbyQuorum, // The check of each drain says whether they matter there.
 	}, kind)
 }
 

@@ -297,6 +297,7 @@ func (d definition) leftBehind() (lines []string) {
 	for _, use := range d.uses("systemd", "fs") {
 		switch e := d.resolve(use); {
 		case d.otherUser(use) != "":
+			continue
 		case use.Name == "systemd":
 			lines = append(lines, fmt.Sprintf(`%s stays stopped, and does not start at boot; to run it without the `+
 				`cluster, use "systemctl enable --now %[1]s" on one node`, e.Get("unit")))

@@ -153,7 +153,8 @@ func (r buttonMaker) forUser(x incident) incident {
 	x.Safe, x.Others = r.incidentButtons(x)
 	x.Advice = withButtons(x.Advice, slices.Concat(x.Safe, x.Others))
 	visible := api.LastErrors{x.group.LastError}
-	if r.scope.withhold(&visible); len(visible) > 0 && visible[0].Text != "" {
+	r.scope.withhold(&visible)
+	if len(visible) > 0 && visible[0].Text != "" {
 		x.What = r.scope.redact(x.group.Title())
 		x.Effects = slices.Concat([]string{r.scope.redact(x.group.Cause.Text)}, x.Effects)
 	}

@@ -89,6 +89,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindNodeOffline:   all(onNode("start"), f.openNode),
 		health.KindNodeEstranged: all(history, logs),
 		health.KindNodeStandby:   onNode("standby-off"),
+		health.KindStandbyQuorum: page("Nodes", "nodes"),
 		health.KindNodeUnfenced:  all(f.arm, f.editDevices, f.addMissingFencing, fences, f.confirmOff),
 		health.KindWaitFencing:   all(fences, f.confirmOff),
 		health.KindRGManagerDown: all(f.startRGManager, logs),

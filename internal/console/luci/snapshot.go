@@ -326,9 +326,7 @@ func (s *snapshot) serviceState(name string) cell {
 	case primaries != nil && c.Note == "":
 		c.Note = "Primary on " + list(primaries)
 	}
-	if strings.Contains(v.Remedy, `"haobox `) {
-		v.Remedy = "" // Its incident has that advice, with buttons.
-	}
+	v.Remedy = "" // Its incident has that advice, with buttons.
 	if why := v.Why(); why != "" {
 		c.Note = s.conf.Redactor().Text(why)
 	}

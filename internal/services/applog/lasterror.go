@@ -104,7 +104,8 @@ func rankOf(line string) rank {
 func search(all []string) (best finding) {
 	var lines []string
 	for _, line := range all[max(0, len(all)-readEntries):] {
-		if line = strings.TrimSpace(line); line != "" {
+		line = strings.TrimSpace(line)
+		if line != "" {
 			lines = append(lines, withoutTime(line))
 		}
 	}

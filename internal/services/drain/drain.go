@@ -159,7 +159,8 @@ func (d Drainer) Await(
 		}
 		var pending []verify.Verdict
 		last, waits = st, ""
-		if pending, failed = m.Look(d.Clock.Now(), st); pending == nil {
+		pending, failed = m.Look(d.Clock.Now(), st)
+		if pending == nil {
 			break
 		}
 		waits = pending[0].String()

@@ -120,7 +120,8 @@ func (m *Moves) place(now time.Time, x *move, subject verify.Subject, v verify.V
 	case !here, x.stays, m.gone && (restarted || x.before.OwnerName != m.from):
 		return v
 	case restarted && subject.HasFailed(s) && s.LastOwner != s.Owner: // rgmanager has brought it back.
-		v.State, v.Text = verify.Faulted, cmp.Or(v.Elsewhere, "failed on "+s.LastOwnerName)
+		v.State, v.Text = verify.Faulted, cmp.Or(v.Elsewhere,
+			"failed on "+s.LastOwnerName+` ("haobox why `+v.Name+`" has details)`)
 		if subject.Unhealthy {
 			return verify.Verdict{}
 		}

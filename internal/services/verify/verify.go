@@ -172,7 +172,7 @@ func (w *Watch) Trust(st *api.Status) {
 	}
 }
 
-// Forget gives a service its limits anew, because the caller has just done something for it.
+// Forget begins the limits of a service again, because the caller has just done something for it.
 func (w *Watch) Forget(service string) { delete(w.seen, service) }
 
 // Judge returns a verdict for each subject. st is the status that they are taken from.
