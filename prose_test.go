@@ -16,7 +16,7 @@ import (
 
 // textReaders are the files and folders that may search a text for words, and whose text that is.
 var textReaders = map[string]string{
-	"applets/haobox/call.go":                 "a failure, only to decide whether to wait a moment for the application's error",
+	"applets/haobox/call.go":                 "a failure, only to wait a moment for the application's error",
 	"internal/services/applog":               "the applications' own",
 	"applets/phasim":                         "the faults that a user injects",
 	"internal/admin/qdisk/machine_linux.go":  "iscsiadm's",

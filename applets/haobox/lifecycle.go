@@ -83,7 +83,7 @@ func (l lifecycleCommands) ofNode() []*cli.Command {
 		Name: "stop", Usage: "move a node's services away, and stop the cluster on it", ArgsUsage: "[NODE]",
 		Description: "NODE defaults to this node. It stays out of the cluster, even after a reboot, " +
 			`until you run "haobox node start". It keeps listening for that on TCP port 11111 (ricci).`,
-		Flags: l.flags(force("stop the node even if the others would lose quorum, or a service does not serve on them")),
+		Flags: l.flags(force("stop the node even if the others would lose quorum, or a service fails on them")),
 		Action: onOneNode(0, func(c *cli.Context, in lifecycle.NodeRequest) error {
 			return carryOut(c, l, lifecycle.StopNode, in)
 		}),

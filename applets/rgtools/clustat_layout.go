@@ -266,6 +266,7 @@ func copyAttrs(g *api.Service) (text string) {
 // restricted as the text is.
 func clustatJSON(s *api.Status, v clustatView) (string, error) {
 	out := *s
+	out.LastErrors = nil // Monitoring systems store this output, and show it to others.
 	out.Nodes = sortedNodes(s, v.Member)
 	out.Services = sortedServices(s, v.Service)
 	for i := range out.Services {

@@ -78,11 +78,12 @@ func (g *Service) FailedOn(node cluster.NodeID) bool {
 	return g.StopFailed() && cmp.Or(g.StopFailedOn, g.LastOwner) == node
 }
 
-// DescribeSuspects says that a service cannot count on some of its Suspects, and how to end that. It needs at least one.
+// DescribeSuspects says that a service cannot count on some of its Suspects, and how to end that. It needs at least
+// one.
 func DescribeSuspects(service string, nodes ...string) (text, remedy string) {
 	return service + " cannot fail over to " + strings.Join(nodes, " or ") + ", because it failed there last time",
-		fmt.Sprintf(`"haobox why %s" shows the error; once that is fixed, prove it with "haobox service move %[1]s %s"`,
-			service, nodes[0])
+		fmt.Sprintf(`"haobox why %s" shows the error; once that is fixed, prove it with `+
+			`"haobox service move %[1]s %s"`, service, nodes[0])
 }
 
 // FailureMemory is how long a service must be without a failure for its count to begin again. Ours.

@@ -295,7 +295,8 @@ func (r *round) awaitOutcome() error {
 	if p.verdict == broken {
 		return fmt.Errorf("%s said that the cluster %s, but then %w", p.from, p.Clause(), err)
 	}
-	if rows == nil && p.verdict == kept && len(r.steps) == 1 { // With a second fault, doctor may find more than status.
+	// With a second fault, doctor may find more than status.
+	if rows == nil && p.verdict == kept && len(r.steps) == 1 {
 		return r.agree("while a node is lost")
 	}
 	return rows

@@ -28,7 +28,8 @@ func Command(env platform.Env) *cli.Command {
 		UsageText: "haobox doctor [--fix] [--json]\nhaobox doctor --times [--json]",
 		Description: "Checks this machine and " + config.Path + ". You can run it at any time, even before the node " +
 			"joins; it changes nothing without --fix. The exit status is 1 if a problem would keep the cluster or a " +
-			"service from working, and whenever that of \"haobox status\" is 1 on a node that has started. Warnings and inconclusive checks do not affect it.",
+			`service from working, and whenever that of "haobox status" is 1 on a node that has started. ` +
+			"Warnings and inconclusive checks do not affect it.",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{
 				Name: "fix", Usage: "first apply the fixes that are marked as safe for running services",

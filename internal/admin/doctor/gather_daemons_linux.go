@@ -27,7 +27,7 @@ func (e examiner) daemons(ctx context.Context, _ *Facts) (answer, error) {
 	facts, err := status.Facts(ctx, e.env, daemonLimit)
 	page := new(health.Page)
 	// A node that has yet to start is no fault, and other checks report a configuration that cannot be read.
-	if err == nil && (!api.IsNotRunning(facts.RGManager) || !api.IsNotRunning(facts.Fenced)) {
+	if err == nil && (facts.Status != nil || !api.IsNotRunning(facts.RGManager) || !api.IsNotRunning(facts.Fenced)) {
 		status.Deepen(ctx, e.env, &facts)
 		page = health.Judge(facts)
 	}

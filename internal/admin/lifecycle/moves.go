@@ -13,8 +13,10 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/maintenance"
 	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/services/drain"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -52,6 +54,11 @@ func movesOf(st *api.Status, a whatif.Answer, node string) moves {
 	var moving, stranded []string
 	for _, e := range a.Effects {
 		before, name := st.Service(e.Service), status.Short(e.Service)
+		for _, gap := range a.Gaps {
+			if gap.Service == e.Service && e.To == "" {
+				e.To = gap.Suspect // No promise counts on that node, but rgmanager will try it.
+			}
+		}
 		if e.To != "" && (before == nil || !before.DownAfterFailure()) {
 			m.Services = append(m.Services, e.Service)
 		}
@@ -109,7 +116,7 @@ func (j job) awaitMoves(ctx context.Context, m moves, ask ...string) error {
 		return nil
 	}
 	look := func(ctx context.Context) (*api.Status, error) { return j.statusOf(ctx, ask) }
-	_, err := maintenance.Drainer(ctx, j.Env, j.limit).Await(ctx, drain.After(m.From, m.before, m.Services), look)
+	err := maintenance.Drainer(ctx, j.Env, j.limit).Await(ctx, drain.After(m.From, m.before, m.Services), look)
 	if err != nil {
 		return fmt.Errorf("%s has left the cluster, but %w", m.From, err)
 	}
@@ -117,22 +124,43 @@ func (j job) awaitMoves(ctx context.Context, m moves, ask ...string) error {
 }
 
 // moveAway drains a node that is about to leave, so that a service can still come back to it. A service that no other
-// node can run stays; the person has been warned of that.
-func (j job) moveAway(ctx context.Context, m moves) error {
+// node can run stays; the person has been warned of that. If the node does not leave after all, call undo.
+func (j job) moveAway(ctx context.Context, m moves) (undo func(), err error) {
+	undo = func() {}
 	if !m.drains {
-		return nil
+		return undo, nil
 	}
 	n, err := maintenance.FindNode(ctx, j.Env, m.From)
 	if err != nil {
-		return err
+		return undo, err
 	}
-	_, err = maintenance.Drainer(ctx, j.Env, j.limit).Drain(ctx, n, true)
+	lasting := context.WithoutCancel(ctx) // A move that has begun needs its verdict, and its way back.
+	d := maintenance.Drainer(lasting, j.Env, max(j.limit, service.DefaultWait))
+	_, err = d.Drain(lasting, n, true)
 	switch {
 	case errors.Is(err, drain.ErrOldRelease):
 		sayf(ctx, "The services move as %s leaves, and cannot come back to it: %v.", m.From, err)
+		return undo, nil
 	case err != nil:
-		return fmt.Errorf("%s stays in the cluster, because %w; fix that, stop the service first, or use --force",
-			m.From, err)
+		return undo, fmt.Errorf(
+			"%s stays in the cluster, because %w; fix that, stop the service first, or use --force", m.From, err)
+	case !n.Standby:
+		undo = func() { _, _ = d.SetStandby(lasting, n, api.Standby{}) } // Without rgmanager, it has ended already.
+	}
+	return undo, j.mayStillLeave(ctx, m.From)
+}
+
+// mayStillLeave checks again what may have changed while the services were moving.
+func (j job) mayStillLeave(ctx context.Context, node string) (err error) {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	d := departure{conf: j.conf, node: api.Node{ID: j.idOf(node), Name: node}}
+	if d.engine, err = localnode.Status(ctx, j.Env); err != nil {
+		return err
+	}
+	if loss := d.quorumLoss(ctx, j.Env); loss != "" {
+		return fmt.Errorf("%s stays in the cluster, because %s: start another node first, or use --force", node, loss)
 	}
 	return nil
 }

@@ -33,6 +33,19 @@ func TestMovesOf_LeavesOutWhatIsDown(t *testing.T) {
 	}
 }
 
+// The second attempt to stop a node must drain it too, although the first has shown that the service fails elsewhere.
+func TestMovesOf_CountsOnASuspect(t *testing.T) {
+	t.Parallel()
+	st := &api.Status{Services: []api.Service{{Name: "service:web", State: api.ServiceStarted, Owner: 1}}}
+	plan := whatif.Answer{
+		Effects: []whatif.Effect{{Service: "service:web", From: "n1"}},
+		Gaps:    []whatif.Gap{{Topic: whatif.OfService, Service: "service:web", Suspect: "n2", Text: "it has failed"}},
+	}
+	if m := movesOf(st, plan, "n1"); len(m.Services) != 1 || !strings.Contains(m.lines[0], "web to n2") {
+		t.Errorf("the moves are %q, and the person hears %q", m.Services, m.lines)
+	}
+}
+
 // A node that has left in order is not fenced, so nothing has ended a service that could not be stopped there.
 func TestPlanMoves_FailedOnOfflineNode(t *testing.T) {
 	t.Parallel()

@@ -131,9 +131,15 @@ func (j job) stopMember(ctx context.Context, in NodeRequest, how extent, title, 
 		return r.confirm(ctx, append(m.lines, outcome)...)
 	}
 	err = j.lead(ctx, Stopping, title, prepare, func(run *runner.Run) []runner.Step {
-		return []runner.Step{{Name: "the departure of " + in.Node, Do: func(ctx context.Context) error {
+		return []runner.Step{{Name: "the departure of " + in.Node, Do: func(ctx context.Context) (err error) {
 			j.note(ctx, run, how.action(), in.Node)
-			if err := j.moveAway(ctx, m); err != nil {
+			undo, err := j.moveAway(ctx, m)
+			defer func() {
+				if err != nil {
+					undo()
+				}
+			}()
+			if err != nil {
 				return err
 			}
 			sayf(ctx, "Stopping the cluster on %s (up to %v).", in.Node, phrase.Duration(leaveLimit))

@@ -69,10 +69,12 @@ func SetStandby(
 	return r.Unsaved, standbyError(n, r, err)
 }
 
-// standbyError says in what state a drain has left its node. It is nil if that is empty, and all services came through.
+// standbyError says in what state a drain has left its node. It is nil if that is empty, and all services came
+// through.
 func standbyError(n *api.Node, r drain.Result, err error) error {
 	if r.Canceled {
-		return fmt.Errorf("the standby of %s is canceled, because %w; fix that, or stop the service first", n.Name, err)
+		return fmt.Errorf("the standby of %s is canceled, because %w; fix that, or stop the service first",
+			n.Name, err)
 	}
 	var staying []string
 	for _, s := range r.Left {

@@ -94,7 +94,8 @@ func (h Handlers) Standby(ctx context.Context, in StandbyRequest) (out StandbyRe
 			return out, err
 		}
 	}
-	unsaved, err := SetStandby(ctx, h.Node.Env, in.Node, !in.Off, o.Wait)
+	// A move that has begun needs its verdict and its way back, even if the person leaves.
+	unsaved, err := SetStandby(context.WithoutCancel(ctx), h.Node.Env, in.Node, !in.Off, o.Wait)
 	if err == nil {
 		out = StandbyResult{Node: in.Node, Standby: !in.Off}
 	}

@@ -30,8 +30,8 @@ var defaultPatience = patience{
 	resource.DefaultHealthInterval * resource.DefaultHealthThreshold,
 }
 
-// monitor has package verify judge the services, and adds what the clients see. It reads no clock, and compares no times
-// of different nodes.
+// monitor has package verify judge the services, and adds what the clients see. It reads no clock, and compares no
+// times of different nodes.
 type monitor struct {
 	set   *resource.Set
 	watch verify.Watch
@@ -108,7 +108,8 @@ type findings struct {
 	holding error
 }
 
-// look takes one snapshot. clients is as for terms. unserved has the errors of the clients, by their index in r.Services.
+// look takes one snapshot. clients is as for terms. unserved has the errors of the clients, by their index in
+// r.Services.
 func (m *monitor) look(
 	now time.Time, s snapshot, r *Roll, clients map[string]error, unserved map[int]error,
 ) (f findings) {

@@ -148,7 +148,8 @@ func (l *leader) release(ctx context.Context, node string) error {
 // drainer returns the drain, which writes its progress into the roll's log.
 func (l *leader) drainer() drain.Drainer {
 	return drain.Drainer{
-		Daemons: l.daemons, Clock: l.env.Clock, Limit: l.limit, Progress: func(line string) { l.run.Sayf("  %s", line) },
+		Daemons: l.daemons, Clock: l.env.Clock, Limit: l.limit,
+		Progress: func(line string) { l.run.Sayf("  %s", line) },
 	}
 }
 

@@ -164,11 +164,13 @@ func (w *watch) look(now time.Time, st *api.Status) (l look) {
 		case e.New && w.Restore:
 			l.waits = cmp.Or(l.waits, short(s.Name)+" "+s.Busy())
 		default:
-			expected, subjects = append(expected, e), append(subjects, verify.Subject{Service: s, Terms: w.terms(e, s)})
+			expected = append(expected, e)
+			subjects = append(subjects, verify.Subject{Service: s, Terms: w.terms(e, s)})
 		}
 	}
 	verdicts := w.judge.Judge(now, st, subjects...)
-	working := l.waits != "" || slices.ContainsFunc(verdicts, func(v verify.Verdict) bool { return v.State == verify.Busy })
+	working := l.waits != "" ||
+		slices.ContainsFunc(verdicts, func(v verify.Verdict) bool { return v.State == verify.Busy })
 	w.awaitsHealth = w.awaitsHealth || slices.ContainsFunc(st.Services, func(s api.Service) bool {
 		return s.Wait.For == api.WaitForHealth
 	})

@@ -61,7 +61,8 @@ func TestLastErrors_AreWithheld(t *testing.T) {
 		}
 	}
 	errs := api.LastErrors{{Service: "service:web", Text: "private"}}
-	st, news := &api.Status{LastErrors: errs}, observe.News{Status: &status.Status{Page: health.Page{LastErrors: errs}}}
+	st := &api.Status{LastErrors: errs}
+	news := observe.News{Status: &status.Status{Page: health.Page{LastErrors: errs}}}
 	st.Withhold(api.Stranger)
 	if news.Withhold(api.Stranger); len(st.LastErrors)+len(news.Status.LastErrors) > 0 {
 		t.Errorf("a stranger gets %v and %v", st.LastErrors, news.Status.LastErrors)
@@ -71,7 +72,8 @@ func TestLastErrors_AreWithheld(t *testing.T) {
 func TestTiles_CannotLoseIsNeverGreen(t *testing.T) {
 	t.Parallel()
 	for want, problems := range map[level][]api.Problem{
-		idle: nil, bad: {{Level: api.LevelBad, Kind: health.KindNoRedundancy, Object: "web", Text: "web has failed on b"}},
+		idle: nil,
+		bad:  {{Level: api.LevelBad, Kind: health.KindNoRedundancy, Object: "web", Text: "web has failed on b"}},
 	} {
 		s := &snapshot{conf: config.Decode(must(config.Parse("", []byte(sample("c", "a", "b"))))), contact: &peer{},
 			status: &status.Status{Page: health.Page{Problems: problems, Nodes: []health.Node{

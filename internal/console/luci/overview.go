@@ -121,7 +121,8 @@ func (s *snapshot) tiles() []tile {
 	nodes.Note = strings.Join(append(s.status.Losses(), s.status.SystemLosses()...), " ")
 	if nodes.Level == good && s.status.AnyCannotBeLost() { // A problem has the level, unless somebody has chosen that.
 		nodes.Level = idle
-		if i := slices.IndexFunc(s.Problems, func(p problem) bool { return p.kind == health.KindNoRedundancy }); i >= 0 {
+		i := slices.IndexFunc(s.Problems, func(p problem) bool { return p.kind == health.KindNoRedundancy })
+		if i >= 0 {
 			nodes.Level = s.Problems[i].Level
 		}
 	}

@@ -89,7 +89,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindNodeOffline:   all(onNode("start"), f.openNode),
 		health.KindNodeEstranged: all(history, logs),
 		health.KindNodeStandby:   onNode("standby-off"),
-		health.KindStandbyQuorum: page("Nodes", "nodes"),
+		health.KindStandbyQuorum: nodes,
 		health.KindNodeUnfenced:  all(f.arm, f.editDevices, f.addMissingFencing, fences, f.confirmOff),
 		health.KindWaitFencing:   all(fences, f.confirmOff),
 		health.KindRGManagerDown: all(f.startRGManager, logs),
@@ -423,7 +423,8 @@ func (x remedyFinder) revive() []button {
 	case v.State == api.ServiceStopped.String():
 		return x.serviceRemedy("Start", "start", x.object)
 	case v.State == api.ServiceDisabled.String(): // by its recovery policy
-		return append(x.serviceRemedy("Start", "start", x.object), x.serviceRemedy("Keep Stopped", "stop", x.object)...)
+		return append(x.serviceRemedy("Start", "start", x.object),
+			x.serviceRemedy("Keep Stopped", "stop", x.object)...)
 	}
 	return nil
 }

@@ -202,7 +202,9 @@ func TestMatrix_FilterAndSort(t *testing.T) {
 func TestIncident_OfARunningService(t *testing.T) {
 	c := newConsole(t)
 	say, now := c.large(), time.Now()
-	for kind, buttons := range map[api.ProblemKind]string{health.KindNoRedundancy: `Click "Move to n0"`, "newer": "Doctor"} {
+	for kind, buttons := range map[api.ProblemKind]string{
+		health.KindNoRedundancy: `Click "Move to n0"`, "newer": "Doctor",
+	} {
 		say(func(s *status.Status) {
 			s.Level, s.Services[1].Failures = api.LevelBad, 6
 			s.Problems = []api.Problem{{Level: api.LevelBad, Kind: kind, Object: "s1", Since: now,

@@ -137,15 +137,17 @@ func (p *Page) keepStale(f Facts) {
 	}
 }
 
-// outOfSight returns a function that reports whether a problem would be missing from the page even if its cause lasted.
+// outOfSight returns a function that reports whether a problem would be missing from the page even if its cause
+// lasted.
 func (p *Page) outOfSight(f Facts) func(Remembered) bool {
-	unproven, unfenced, silent, anyOffline := p.unproven(f), map[string]bool{}, map[string]bool{}, false
+	unproven, unfenced, silent := p.unproven(f), map[string]bool{}, map[string]bool{}
+	anyOffline, anyBad := false, false
 	for _, x := range p.Problems {
 		if x.Stale {
 			continue
 		}
 		unfenced[x.Object] = unfenced[x.Object] || x.Kind == KindNodeUnfenced
-		anyOffline = anyOffline || x.Kind == KindNodeOffline
+		anyOffline, anyBad = anyOffline || x.Kind == KindNodeOffline, anyBad || x.Level == api.LevelBad
 		silent[x.Object] = silent[x.Object] || slices.Contains(silencing, x.Kind)
 	}
 	return func(r Remembered) bool {
@@ -156,8 +158,8 @@ func (p *Page) outOfSight(f Facts) func(Remembered) bool {
 			return unfenced[r.Object]
 		case r.Kind == KindLinkDown || r.Kind == KindLinkLossy || r.Kind == KindLinkMTU:
 			return anyOffline
-		case r.Kind == KindNoRedundancy && i >= 0:
-			return !slices.Contains(p.CanLose, r.Object)
+		case r.Kind == KindNoRedundancy && i >= 0: // judgeUnexplained gives way to these.
+			return !slices.Contains(p.CanLose, r.Object) && (anyBad || f.obstacle() != "")
 		case i >= 0 && slices.Contains(silencing, r.Kind):
 			return p.Nodes[i].State != "online"
 		}
@@ -173,7 +175,8 @@ func (p *Page) unproven(f Facts) map[string]bool {
 	names, disarmed := map[string]bool{}, f.Status != nil && !f.Status.DisarmedUntil.IsZero()
 	note := func(name, state string, flags []string, s Serving) {
 		unchecked := disarmed || slices.Contains(flags, "frozen")
-		if state != api.ServiceDisabled.String() && (state != api.ServiceStarted.String() || s.InDoubt() || unchecked) {
+		serves := state == api.ServiceStarted.String() && !s.InDoubt() && !unchecked
+		if !serves && state != api.ServiceDisabled.String() {
 			names[name] = true
 		}
 	}

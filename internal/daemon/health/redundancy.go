@@ -18,8 +18,8 @@ const KindNoRedundancy api.ProblemKind = "no-redundancy"
 // change. Ours: they take seconds.
 const provingTime = time.Minute
 
-// judgeSuspects adds a problem for each serving service that has failed on another node. It is only a note if a further
-// node would take the service. losses has the complete answer about the loss of each member.
+// judgeSuspects adds a problem for each serving service that has failed on another node. It is only a note if a
+// further node would take the service. losses has the complete answer about the loss of each member.
 func (p *Page) judgeSuspects(f Facts, losses map[string]whatif.Answer) {
 	for _, g := range f.Status.Services {
 		if len(g.Suspects) == 0 || g.State != api.ServiceStarted || ServingOf(&g).InDoubt() {
@@ -45,7 +45,8 @@ func (p *Page) judgeSuspects(f Facts, losses map[string]whatif.Answer) {
 // judgeUnexplained adds a problem for each member that cannot be lost for its fencing or its votes, although
 // cluster.conf provides for that, and although no problem asks for a person yet.
 func (p *Page) judgeUnexplained(f Facts, c whatif.Cluster, losses map[string]whatif.Answer) {
-	if c.Obstacle != "" || slices.ContainsFunc(p.Problems, func(x api.Problem) bool { return x.Level == api.LevelBad }) {
+	isBad := func(x api.Problem) bool { return x.Level == api.LevelBad }
+	if c.Obstacle != "" || slices.ContainsFunc(p.Problems, isBad) {
 		return
 	}
 	c.States, c.Schedule = nil, nil // All is as cluster.conf describes it.
@@ -69,8 +70,8 @@ func (p *Page) judgeUnexplained(f Facts, c whatif.Cluster, losses map[string]wha
 	}
 }
 
-// excusesProof reports whether a node's fencing is not proven because of a setting or an agent that somebody has chosen,
-// or because its first check is still to come.
+// excusesProof reports whether a node's fencing is not proven because of a setting or an agent that somebody has
+// chosen, or because its first check is still to come.
 func (f Facts) excusesProof(node string) bool {
 	s := f.proofOf(node)
 	unprovable := s.Proof != nil && slices.ContainsFunc(s.Proof.Answers, func(a api.DeviceAnswer) bool {

@@ -73,6 +73,17 @@ func TestNoRedundancy_OfANode(t *testing.T) {
 	}
 }
 
+func TestNoRedundancy_EndsBesideAChosenReason(t *testing.T) {
+	t.Parallel()
+	got, _ := play(well(), func(f *Facts) {
+		strands(f, "no other node may run service:web")
+		f.Proofs[0].ConfigChanged = true
+	}, func(f *Facts) { f.Proofs[0].ConfigChanged = false })
+	if want := []string{"0 problem-began no-redundancy", "1 problem-ended no-redundancy"}; !slices.Equal(got, want) {
+		t.Errorf("the alerts are %q, want %q", got, want)
+	}
+}
+
 func TestProblem_EndsOnlyWithItsCause(t *testing.T) {
 	t.Parallel()
 	heal := func(f *Facts) {
@@ -105,7 +116,8 @@ func TestProblem_EndsOnlyWithItsCause(t *testing.T) {
 				t.Errorf("%s has left the list: %v", kind, p.Problems)
 			}
 			got, _ := play(well(), append(steps, heal)...)
-			if want := []string{"0 problem-began " + string(kind), "2 problem-ended " + string(kind)}; !slices.Equal(got, want) {
+			want := []string{"0 problem-began " + string(kind), "2 problem-ended " + string(kind)}
+			if !slices.Equal(got, want) {
 				t.Errorf("the alerts are %q, want %q", got, want)
 			}
 		}

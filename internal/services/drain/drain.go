@@ -15,7 +15,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/verify"
-	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
@@ -54,7 +53,9 @@ func (d Drainer) sayf(format string, args ...any) {
 func (d Drainer) poll(ctx context.Context) iter.Seq[time.Duration] {
 	return func(yield func(time.Duration) bool) {
 		var began time.Duration
-		pause := func(now time.Duration) time.Duration { return min(max(pausePerLook*(now-began), lookPause), tellPause) }
+		pause := func(now time.Duration) time.Duration {
+			return min(max(pausePerLook*(now-began), lookPause), tellPause)
+		}
 		for began = range platform.PollPaced(ctx, d.Clock, pause, d.Limit) {
 			if !yield(began) {
 				return
@@ -98,8 +99,8 @@ type Result struct {
 }
 
 // Drain puts a node on standby, and waits until the services that have to move have come through. If one does not, it
-// ends the standby, moves that service back, and returns an error that says why and what came of it. A standby that was
-// in force already is somebody else's decision, and stays.
+// ends the standby, moves that service back, and returns an error that says why and what came of it. A standby that
+// was in force already is somebody else's decision, and stays.
 //
 // A temporary standby is for a node that is about to leave. It ends with the node's rgmanager, and after any error.
 func (d Drainer) Drain(ctx context.Context, n *api.Node, temporary bool) (r Result, err error) {
@@ -113,41 +114,109 @@ func (d Drainer) Drain(ctx context.Context, n *api.Node, temporary bool) (r Resu
 		return r, err
 	}
 	r.Standby = true
-	moves := planned(n.Name, plan)
-	st, err := d.Await(ctx, moves, d.Daemons.Status)
-	var returns []Return
-	var why []verify.Verdict
+	b := &retreat{Drainer: d, ctx: context.WithoutCancel(ctx), node: n, moves: planned(n.Name, plan), result: &r}
+	st, err := d.await(ctx, b.moves, d.Daemons.Status, b.begin)
+	if err != nil && temporary {
+		b.endStandby()
+	}
 	if st != nil {
-		returns, why = moves.returns(st)
 		r.Left = slices.DeleteFunc(slices.Clone(st.Services), func(s api.Service) bool {
 			return s.Owner != n.ID && !s.FailedOn(n.ID)
 		})
 	}
-	if err == nil || n.Standby || returns == nil && !temporary {
-		return r, err
-	}
+	err = b.finish(err)
+	return r, err
+}
 
-	ctx = context.WithoutCancel(ctx) // Clients are waiting.
-	unsaved, endErr := d.SetStandby(ctx, n, api.Standby{})
-	if endErr != nil {
-		return r, fmt.Errorf("%w; end the standby: %w", err, endErr)
+// retreat undoes a drain. Each service goes back as soon as it has failed, while the others are still being watched.
+type retreat struct {
+	Drainer
+	// ctx does not end, because clients are waiting.
+	ctx    context.Context //nolint:containedctx // It lives for one call of Drain.
+	node   *api.Node
+	moves  *Moves
+	result *Result
+	// stuck says why the standby could not be ended.
+	stuck error
+
+	ways     []wayBack
+	outcomes []chan error
+}
+
+// endStandby reports whether the node is off standby.
+func (b *retreat) endStandby() bool {
+	if r := b.result; r.Standby && !b.node.Standby && b.stuck == nil {
+		r.Unsaved, b.stuck = b.SetStandby(b.ctx, b.node, api.Standby{})
+		r.Standby, r.Canceled = b.stuck != nil, b.stuck == nil
 	}
-	r.Standby, r.Canceled, r.Unsaved = false, true, unsaved
-	if returns == nil {
-		return r, err
+	return b.result.Canceled
+}
+
+// begin sends the services back that have failed at the last look.
+func (b *retreat) begin(st *api.Status) {
+	if b.node.Standby {
+		return
+	}
+	ways := b.moves.takeReturns(st)
+	if ways != nil && b.endStandby() {
+		b.moves.cancel()
+	}
+	for _, way := range ways {
+		done := make(chan error, 1)
+		b.ways, b.outcomes = append(b.ways, way), append(b.outcomes, done)
+		if way.Nodes[0] == b.node.Name && b.stuck == nil {
+			go func() { done <- b.MoveBack(b.ctx, way.Return) }()
+		} else {
+			done <- b.stuck
+		}
+	}
+}
+
+// finish waits for the ways back, and returns one error about them and about the other moves.
+func (b *retreat) finish(others error) error {
+	results := make([]error, len(b.ways))
+	for i, done := range b.outcomes {
+		results[i] = <-done
 	}
 	var texts []string
-	for i, err := range parallel.Run(len(returns), func(i int) error { return d.MoveBack(ctx, returns[i]) }) {
-		texts = append(texts, why[i].String()+"; "+Outcome(err))
+	for i, way := range b.ways {
+		switch {
+		case b.stuck != nil && way.why.Failed():
+			texts = append(texts, way.why.String())
+		case way.Nodes[0] != b.node.Name: // It can serve only now that the others are back.
+			texts = append(texts, way.why.String()+"; the services of "+b.node.Name+" were moved back")
+			if err := b.MoveBack(b.ctx, way.Return); err != nil {
+				texts[len(texts)-1] += ", but " + err.Error()
+			}
+		case way.why.Failed():
+			texts = append(texts, way.why.String()+"; "+Outcome(results[i]))
+		case results[i] != nil && b.stuck == nil:
+			name := strings.TrimPrefix(way.Service, "service:")
+			texts = append(texts, "moving "+name+" back failed: "+results[i].Error())
+		}
 	}
-	return r, errors.New(phrase.Clauses(texts))
+	if texts == nil && b.stuck == nil {
+		return others
+	}
+	if others != nil {
+		texts = append(texts, others.Error())
+	}
+	if b.stuck != nil {
+		return fmt.Errorf("%s; end the standby: %w", phrase.Clauses(texts), b.stuck)
+	}
+	return errors.New(phrase.Clauses(texts))
 }
 
 // Await looks at the cluster until all moves are decided. It fails for the services that have not come through, and at
-// the limit. A look that fails is repeated, because the node that is asked may be in a change of members. The status is
-// the last one, or nil.
-func (d Drainer) Await(
-	ctx context.Context, m *Moves, look func(context.Context) (*api.Status, error),
+// the limit. A look that fails is repeated, because the node that is asked may be in a change of members.
+func (d Drainer) Await(ctx context.Context, m *Moves, look func(context.Context) (*api.Status, error)) error {
+	_, err := d.await(ctx, m, look, func(*api.Status) {})
+	return err
+}
+
+// await is Await that passes each status to seen, which may take services out of m. It returns the last one, or nil.
+func (d Drainer) await(
+	ctx context.Context, m *Moves, look func(context.Context) (*api.Status, error), seen func(*api.Status),
 ) (last *api.Status, _ error) {
 	var failed []verify.Verdict
 	waits, told, toldAt := "", "", time.Duration(0)
@@ -159,7 +228,9 @@ func (d Drainer) Await(
 		}
 		var pending []verify.Verdict
 		last, waits = st, ""
-		pending, failed = m.Look(d.Clock.Now(), st)
+		m.Look(d.Clock.Now(), st)
+		seen(st)
+		pending, failed = m.Verdicts()
 		if pending == nil {
 			break
 		}
@@ -243,8 +314,8 @@ func Outcome(err error) string {
 // errBusy is the refusal of a request that may be repeated.
 var errBusy = errors.New("the service is busy with another request")
 
-// send requests the move of a service to a node, or else that of one which it has to run with. It asks for no move that
-// rgmanager predicts to fail.
+// send requests the move of a service to a node, or else that of one which it has to run with. It asks for no move
+// that rgmanager predicts to fail.
 func (d Drainer) send(ctx context.Context, st *api.Status, s *api.Service, node string, noMigration bool) error {
 	target := st.Node(node)
 	refusal := errors.New(node + " cannot take it")

@@ -11,11 +11,11 @@ import (
 
 // These are our choice.
 const (
-	// downLimit is how long a service may be down while nothing moves. rgmanager tries a start again after 10 s, and the
-	// copies of a database may need as long to say where their data end.
+	// downLimit is how long a service may be down while nothing moves. rgmanager tries a start again after 10 s, and
+	// the copies of a database may need as long to say where their data end.
 	downLimit = 30 * time.Second
-	// stayLimit is how long a service may stay on a node on standby while nothing moves. rgmanager decides at once, but
-	// the checks of a node that has just come back take some seconds.
+	// stayLimit is how long a service may stay on a node on standby while nothing moves. rgmanager decides at once,
+	// but the checks of a node that has just come back take some seconds.
 	stayLimit = 15 * time.Second
 )
 
@@ -35,7 +35,7 @@ type move struct {
 	before api.Service
 	// stops says that it only has to leave the node: it is a copy, was down already, or is to stop.
 	stops bool
-	// stays says that it is predicted to restart on the node.
+	// stays says that it may stay on the node.
 	stays bool
 	// left says that it has been seen away from the node.
 	left bool
@@ -43,8 +43,8 @@ type move struct {
 	verdict verify.Verdict
 }
 
-// After returns the moves of some services, by their full names, that follow when a node leaves or is fenced. before is
-// the status until then.
+// After returns the moves of some services, by their full names, that follow when a node leaves or is fenced. before
+// is the status until then.
 func After(node string, before *api.Status, services []string) *Moves {
 	m := &Moves{from: node, gone: true}
 	for _, name := range services {
@@ -72,9 +72,8 @@ func byName(services []api.Service) map[string]*api.Service {
 	return all
 }
 
-// Look takes a status, and returns the verdicts on the services that are not decided yet, and on those that have failed.
-// A service that a person has stopped or removed meanwhile is in neither.
-func (m *Moves) Look(now time.Time, st *api.Status) (pending, failed []verify.Verdict) {
+// Look takes a status. A service that a person has stopped or removed meanwhile passes.
+func (m *Moves) Look(now time.Time, st *api.Status) {
 	var subjects []verify.Subject
 	var judged []*move
 	services := byName(st.Services)
@@ -88,8 +87,13 @@ func (m *Moves) Look(now time.Time, st *api.Status) (pending, failed []verify.Ve
 		}
 	}
 	for i, v := range m.watch.Judge(now, st, subjects...) {
-		x := judged[i]
-		x.verdict = m.place(now, x, subjects[i], v)
+		judged[i].verdict = m.place(now, judged[i], subjects[i], v)
+	}
+}
+
+// Verdicts returns those of the last look that are not decided yet, and those that are failures.
+func (m *Moves) Verdicts() (pending, failed []verify.Verdict) {
+	for _, x := range m.moves {
 		if x.verdict.Failed() {
 			failed = append(failed, x.verdict)
 		} else if x.verdict.Pending() {
@@ -133,19 +137,43 @@ func (m *Moves) place(now time.Time, x *move, subject verify.Subject, v verify.V
 	return v
 }
 
-// returns says where the services have to go that have failed, and that the cluster can still move.
-func (m *Moves) returns(st *api.Status) (all []Return, why []verify.Verdict) {
-	for _, x := range m.moves {
-		if !x.verdict.Failed() || x.before.Owner == 0 {
-			continue
-		}
+// wayBack is a service that has to go back.
+type wayBack struct {
+	Return
+	// why is its verdict. That is a pass if it only goes back for another service.
+	why verify.Verdict
+}
+
+// takeReturns removes the services that have failed at the last look, and that the cluster can still move, and returns
+// their ways back. If one was not on the node, it has lost something that was, so all that were go back too.
+func (m *Moves) takeReturns(st *api.Status) (all []wayBack) {
+	movable := func(x *move) bool {
 		s := st.Service(x.before.Name)
-		stayed := x.verdict.State == verify.Down && s.Owner == x.before.Owner && !x.left
-		if stayed || s.StopFailed() || s.Failures.Disabled {
-			continue
-		}
-		all = append(all, Return{Service: s.Name, Nodes: []string{x.before.OwnerName}, Terms: verify.Since(&x.before)})
-		why = append(why, x.verdict)
+		return s != nil && x.before.Owner != 0 && !s.StopFailed() && s.State != api.ServiceDisabled &&
+			(x.verdict.State != verify.Down || s.Owner != x.before.Owner || x.left || !s.Up())
 	}
-	return all, why
+	broke := func(x *move) bool { return x.verdict.Failed() && movable(x) }
+	indirect := slices.ContainsFunc(m.moves, func(x *move) bool { return broke(x) && x.before.OwnerName != m.from })
+	m.moves = slices.DeleteFunc(m.moves, func(x *move) bool {
+		back := wayBack{Return: Return{
+			Service: x.before.Name, Nodes: []string{x.before.OwnerName}, Terms: verify.Since(&x.before),
+		}}
+		switch {
+		case broke(x):
+			back.why = x.verdict
+		case !indirect || x.stops || x.before.OwnerName != m.from || !movable(x):
+			return false
+		}
+		all = append(all, back)
+		return true
+	})
+	return all
+}
+
+// cancel notes that the standby has ended, so that no service has to leave any more.
+func (m *Moves) cancel() {
+	m.moves = slices.DeleteFunc(m.moves, func(x *move) bool { return x.stops })
+	for _, x := range m.moves {
+		x.stays = true
+	}
 }

@@ -11,7 +11,8 @@ import (
 
 // web returns a status with one service, as some words that are joined by "+" describe it.
 func web(words string) *api.Status {
-	s := api.Service{Name: "service:web", State: api.ServiceStarted, Health: api.ServiceHealth{State: api.HealthPassing}}
+	s := api.Service{Name: "service:web", State: api.ServiceStarted}
+	s.Health.State = api.HealthPassing
 	for word := range strings.SplitSeq(words, "+") {
 		switch word {
 		case "n1", "n2":
@@ -41,8 +42,9 @@ func web(words string) *api.Status {
 func follow(m *Moves, looks string) string {
 	var got []string
 	for i, words := range strings.Fields(looks) {
-		pending, failed := m.Look(time.Unix(int64(10*i), 0), web(words))
-		returns, _ := m.returns(web(words))
+		m.Look(time.Unix(int64(10*i), 0), web(words))
+		pending, failed := m.Verdicts()
+		returns := m.takeReturns(web(words))
 		word := "done"
 		switch {
 		case returns != nil:
@@ -81,6 +83,23 @@ func TestMoves_OfAStandby(t *testing.T) {
 		if got := follow(m, c.looks); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+// web on n2 has lost its database, which the standby of n1 has moved.
+func TestMoves_BackendGoesBack(t *testing.T) {
+	t.Parallel()
+	both := func(db, front string) *api.Status {
+		st := web(db)
+		st.Services[0].Name = "service:db"
+		st.Services = append(st.Services, web(front).Services...)
+		return st
+	}
+	m := planned("n1", api.Plan{Before: both("n1", "n2").Services, After: both("n2", "n2").Services})
+	m.Look(time.Unix(0, 0), both("n2", "n2+failing"))
+	got := m.takeReturns(both("n2", "n2+failing"))
+	if len(got) != 2 || got[0].Service != "service:db" || got[0].Nodes[0] != "n1" || got[0].why.Failed() {
+		t.Errorf("the ways back are %+v", got)
 	}
 }
 

@@ -103,7 +103,8 @@ func (jr *jobRunner) endOutage(l *localService) {
 	jr.services.inOutage = slices.DeleteFunc(jr.services.inOutage, func(x *localService) bool { return x == l })
 }
 
-// lastingOutages returns state.Readiness.Outages: the faults that this node has waited for longer than for a silent node.
+// lastingOutages returns state.Readiness.Outages: the faults that this node has waited for longer than for a silent
+// node.
 func (rt *readinessTracker) lastingOutages() (all []api.Shortfall) {
 	for _, l := range rt.services.inOutage {
 		lasts := rt.now.Sub(l.outage.since) > rt.conf.current.Config.Totem.Token

@@ -49,7 +49,8 @@ type Blame struct {
 	FailedOn []cluster.NodeID `cbor:"1,keyasint,omitempty"`
 	// Suspects are those of FailureHistory.Suspects that this outage has added.
 	Suspects []cluster.NodeID `cbor:"2,keyasint,omitempty"`
-	// EndedAt is when the service worked again, in Unix seconds, or 0. A failure within relapseTime continues the outage.
+	// EndedAt is when the service worked again, in Unix seconds, or 0. A failure within relapseTime continues the
+	// outage.
 	EndedAt int64 `cbor:"3,keyasint,omitempty"`
 }
 

@@ -66,7 +66,8 @@ func TestRequests(t *testing.T) {
 
 		{"a second unlock starts nothing", send(Unlock{}, stopped), "web stopped; = Success"},
 		{"nor does the end of a standby that never began", send(EndStandby{2}, stopped), "web stopped; = Success"},
-		{"standby", send(Standby{Node: 2}, stopped), "web starting on 3; = Success | node lnx2 is on standby: best node"},
+		{"standby", send(Standby{Node: 2}, stopped),
+			"web starting on 3; = Success | node lnx2 is on standby: best node"},
 		{"of an unknown node", send(Standby{Node: 7}), runs + noNode},
 		{"arm", send(Arm{}, stopped, (*world).disarm),
 			"web stopped, asks [1 2 3]; = Success"},

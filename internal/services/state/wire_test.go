@@ -442,7 +442,8 @@ func allRequests() []Request {
 		Enable{"a", 1, true, false}, Start{"b", 2, true, true}, Disable{"c", true}, Stop{"d"},
 		Restart{"e", 3, true, false, false}, Relocate{"f", 4, false, true}, Migrate{"g", 5, false},
 		Failback{"h", 6}, Freeze{"i"}, Unfreeze{"j"}, Convalesce{"k"},
-		Lock{}, Unlock{}, QueryLock{}, AssumeIdle{7, "anna"}, Standby{Node: 8}, EndStandby{9}, Disarm{"bert", 10}, Arm{},
+		Lock{}, Unlock{}, QueryLock{}, AssumeIdle{7, "anna"}, Standby{Node: 8}, EndStandby{9},
+		Disarm{"bert", 10}, Arm{},
 	}
 }
 

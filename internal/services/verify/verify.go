@@ -40,7 +40,8 @@ type Terms struct {
 	Steady bool
 	// DownLimit is how long it may be down while the cluster works on none of the subjects.
 	DownLimit time.Duration
-	// Patience is how long its health may fail once the subjects without patience have started. They may be its backends.
+	// Patience is how long its health may fail once the subjects without patience have started. They may be its
+	// backends.
 	Patience time.Duration
 	// Grace is how long a recovery for its health may take. With 0, that is left to rgmanager.
 	Grace time.Duration

@@ -74,9 +74,13 @@ func TestJudge(t *testing.T) {
 		"it is recovered":       {looks: "recovering+counted passing+counted", want: "unproven passed"},
 		"it must not fail":      {verify.Terms{Strict: true}, "passing passing+counted", "passed faulted"},
 		"it stays down":         {verify.Terms{DownLimit: limit}, "stopped stopped stopped", "idle idle down"},
-		"it is tried again":     {verify.Terms{DownLimit: limit}, "stopped starting stopped stopped", "idle busy idle idle"},
-		"its stop has failed":   {verify.Terms{DownLimit: limit}, "failed", "down"},
-		"patience":              {verify.Terms{Patience: limit}, "failing failing failing", "unproven unproven unhealthy"},
+		"it is tried again": {
+			verify.Terms{DownLimit: limit}, "stopped starting stopped stopped", "idle busy idle idle",
+		},
+		"its stop has failed": {verify.Terms{DownLimit: limit}, "failed", "down"},
+		"patience": {
+			verify.Terms{Patience: limit}, "failing failing failing", "unproven unproven unhealthy",
+		},
 		"a long recovery": {
 			verify.Terms{Grace: limit}, "recovering recovering recovering+n2", "unproven unproven unhealthy",
 		},
