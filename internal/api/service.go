@@ -81,7 +81,7 @@ func (g *Service) FailedOn(node cluster.NodeID) bool {
 // DescribeSuspects says that a service cannot count on some of its Suspects, and how to end that. It needs at least
 // one.
 func DescribeSuspects(service string, nodes ...string) (text, remedy string) {
-	return service + " cannot fail over to " + strings.Join(nodes, " or ") + ", because it failed there last time",
+	return service + " has failed on " + strings.Join(nodes, " and ") + ", so it cannot fail over there",
 		fmt.Sprintf(`"haobox why %s" shows the error; once that is fixed, prove it with `+
 			`"haobox service move %[1]s %s"`, service, nodes[0])
 }

@@ -94,7 +94,7 @@ func TestPromises_Oracle(t *testing.T) {
 			}},
 		{"the link is cut with a quorum device", "AB", deviceOutside, "hmc", oneService, "across the split",
 			func(s *siteStory) { s.suffer("link cut", s.place("s1", 1)) }},
-		{"the service has crashed on the other node", "AB", noArbiter, "", oneService, "cannot fail over to n1",
+		{"the service has crashed on the other node", "AB", noArbiter, "", oneService, "has failed on n1",
 			func(s *siteStory) {
 				owner := s.place("s1", 1)
 				crashService(s, s.hosts[0])

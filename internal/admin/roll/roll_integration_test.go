@@ -360,7 +360,7 @@ func TestRoll_Retries(t *testing.T) {
 	n1.Must("clusvcadm", "-e", "web", "-m", "n1")
 	n2.Write("broken", "")
 	n1.roll(nil, 1, "has stopped at n1", "--yes", "--settle", "0s", "--nodes", "n2,n1", "--", "patch-me")
-	n1.Await("web cannot fail over to n2", "haobox", "status", "--json")
+	n1.Await("web has failed on n2", "haobox", "status", "--json")
 	n1.roll(nil, 1, "Trying web on n2 again", "--yes", "--resume")
 	n1.story("n2 runs")
 	n2.remove("broken")

@@ -240,7 +240,7 @@ func (o Operator) refusal(ctx context.Context, r api.Request, a api.Answer) erro
 		return fmt.Errorf(`%s is still running on %s: no other node can take it; see "haobox why %[1]s"`,
 			shortName(s.Name), s.OwnerName)
 	case s.State == api.ServiceStarted && a.Code == api.ResultRestored:
-		return fmt.Errorf(`%s could not move: %s; it was stopped for the attempt, and is running on %s again; `+
+		return fmt.Errorf(`%s could not move: %s; it was stopped for the attempt, and moved back to %s; `+
 			`see "haobox why %[1]s"`, shortName(s.Name), why, s.OwnerName)
 	case s.State == api.ServiceStarted:
 		return fmt.Errorf("%s is still running on %s: %s", shortName(s.Name), s.OwnerName, why)
