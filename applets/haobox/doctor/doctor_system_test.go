@@ -136,7 +136,7 @@ ln -s "$2" "$1/bin/fence_zvmip"
 				return nil
 			})
 		}, []string{"^unknown fencing skipped, so as not to delay a fencing",
-			"^warning cluster n2 is offline"}, 0},
+			"^problem cluster n2 is offline"}, 1},
 		{"corosync is gone, and another program has its port", func() {
 			must(exec.Command(bin, "smapid", "ctl", "--control", zvm+"/ctl", "member", "ZVM1", "up"))
 			n1.Kill()

@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -27,7 +28,10 @@ func (e examiner) daemons(ctx context.Context, _ *Facts) (answer, error) {
 	facts, err := status.Facts(ctx, e.env, daemonLimit)
 	page := new(health.Page)
 	// A node that has yet to start is no fault, and other checks report a configuration that cannot be read.
-	if err == nil && (facts.Status != nil || !api.IsNotRunning(facts.RGManager) || !api.IsNotRunning(facts.Fenced)) {
+	// corosync alone may be Pacemaker's, or an administrator's.
+	_, neverStarted := e.env.FS.Stat(config.RunningPath)
+	member := facts.Status != nil && neverStarted == nil
+	if err == nil && (member || !api.IsNotRunning(facts.RGManager) || !api.IsNotRunning(facts.Fenced)) {
 		status.Deepen(ctx, e.env, &facts)
 		page = health.Judge(facts)
 	}
