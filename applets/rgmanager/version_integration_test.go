@@ -108,7 +108,7 @@ func TestAnotherVersion(t *testing.T) {
 		t.Errorf("rgmanager ended with %v, want exit status 1", err)
 	}
 	want = append(want,
-		"the state of the group: incompatible version of rgmanager: it has version 9, and this one supports 8 to 8; "+
+		"the state of the group: incompatible version of rgmanager: it has version 10, and this one supports 8 to 9; "+
 			"rgmanager is exiting: install the same haobox release as on the other nodes, "+
 			"or stop rgmanager there first")
 	if diff := cmp.Diff(want, lines(n1, "version")); diff != "" {
