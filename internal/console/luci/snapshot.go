@@ -326,7 +326,9 @@ func (s *snapshot) serviceState(name string) cell {
 	case primaries != nil && c.Note == "":
 		c.Note = "Primary on " + list(primaries)
 	}
-	v.Remedy = "" // Its incident has that advice, with buttons.
+	if strings.Contains(v.Remedy, `"haobox `) {
+		v.Remedy = "" // Its incident has that advice, with buttons.
+	}
 	if why := v.Why(); why != "" {
 		c.Note = s.conf.Redactor().Text(why)
 	}

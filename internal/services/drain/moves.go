@@ -170,7 +170,7 @@ func (m *Moves) takeReturns(st *api.Status) (all []wayBack) {
 	return all
 }
 
-// cancel notes that the standby has ended, so that no service has to leave any more.
+// cancel notes that the standby has ended, so that the services no longer have to leave.
 func (m *Moves) cancel() {
 	m.moves = slices.DeleteFunc(m.moves, func(x *move) bool { return x.stops })
 	for _, x := range m.moves {
