@@ -4,6 +4,7 @@ package daemon
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -82,6 +83,16 @@ func (w *linkWatch) faults(ctx context.Context, now time.Time, conf *config.Conf
 	}
 	w.links, w.readAt, w.found = next, now, found
 	return found
+}
+
+// forgetLosses starts the meters of the links to some nodes over, because they have joined or left. The heartbeats
+// that a node misses while its corosync restarts say nothing about the network.
+func (w *linkWatch) forgetLosses(nodes []cluster.Change) {
+	for id, l := range w.links {
+		if slices.ContainsFunc(nodes, func(c cluster.Change) bool { return int(c.Node) == id.node }) {
+			l.loss = selfcheck.LossMeter{}
+		}
+	}
 }
 
 // droppedMTU returns the last result of probe.DroppedMTU, and begins the next test if that is due. index is the place

@@ -112,6 +112,9 @@ func (r *reporter) step(ev cluster.Event) {
 	}
 	news := r.board.Reports(now)
 	r.mu.Unlock() // A disk that hangs must not hold up the questions.
+	if v, is := ev.(cluster.View); is {
+		r.loop.Post(func() { r.inspector.links.forgetLosses(slices.Concat(v.Joined, v.Left)) })
+	}
 	if m, is := ev.(cluster.Message); is {
 		news = slices.DeleteFunc(news, func(x api.NodeReport) bool { return x.ID != m.From.Node })
 	}

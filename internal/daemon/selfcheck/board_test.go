@@ -77,10 +77,12 @@ func TestLossMeter(t *testing.T) {
 		"an answer is on its way":    {[]uint64{14, 16, 14, 16, 14, 16, 14, 16, 14, 16, 14}, 0},
 		"an outage":                  {[]uint64{15, 7, 0, 0, 0, 0, 0, 0, 7, 15}, 0},
 		"a pause, with late answers": {[]uint64{7, 0, 0, 53, 7, 0, 0, 53, 15}, 0},
-		"a fifth is lost":            {[]uint64{11, 12, 12, 12, 12}, 20},
-		"after an outage too":        {[]uint64{0, 0, 15, 12, 12, 12, 12, 12}, 20},
-		"now and then one is lost":   {[]uint64{13, 15, 15, 14, 15, 15, 14, 15, 15, 14, 15, 15, 14, 15}, 2},
-		"it is repaired":             {[]uint64{11, 12, 12, 12, 12, 15, 15, 15, 15, 15, 15, 15}, 0},
+		"a busy node answers late":   {[]uint64{12, 18, 12, 18, 12, 18, 12, 18, 12, 18, 12, 18}, 0},
+		"two outages, and a delay":   {[]uint64{9, 9, 14, 16, 9, 9, 14, 16, 14}, 0},
+		"a fifth is lost":            {[]uint64{12, 12, 12, 12, 12, 12}, 20},
+		"after an outage too":        {[]uint64{0, 0, 15, 12, 12, 12, 12, 12, 12}, 20},
+		"now and then one is lost":   {[]uint64{14, 15, 15, 14, 15, 15, 14, 15, 15, 14, 15, 15, 14, 15}, 2},
+		"it is repaired":             {[]uint64{11, 12, 12, 12, 12, 15, 15, 15, 15, 15, 15, 15, 15}, 0},
 	} {
 		var m LossMeter
 		sent, answered := uint64(1000), uint64(10)

@@ -18,49 +18,63 @@ type LossMeter struct {
 	// sent and answered are the last reading. known is false before the first.
 	sent, answered uint64
 	known          bool
-	// written is how many unanswered heartbeats were counted already. One more may always be on its way.
-	written int64
 	// window has the last readings, oldest first.
 	window []lossReading
-	clean  int
 	lossy  bool
 }
 
 // lossReading is what has happened between two readings.
-type lossReading struct{ sent, lost int64 }
+type lossReading struct {
+	// sent counts the heartbeats, and missing those of them whose answer has not come since.
+	sent, missing int64
+	// silent says that no answer came at all: the other node paused or was away.
+	silent bool
+}
+
+func (r lossReading) showsLoss() bool { return r.missing > 0 && !r.silent }
 
 // Observe takes a reading. It returns the share of heartbeats without an answer, in percent, or 0 if the link is fine.
 func (m *LossMeter) Observe(sent, answered uint64) (percent int) {
-	missing := int64(sent) - int64(answered)
-	if !m.known || sent < m.sent || answered < m.answered { // Somebody may clear the counters.
-		*m = LossMeter{sent: sent, answered: answered, known: true, written: missing + 1}
+	cleared := sent < m.sent || answered < m.answered
+	if !m.known || cleared {
+		*m = LossMeter{sent: sent, answered: answered, known: true}
 		return 0
 	}
-	r := lossReading{sent: int64(sent - m.sent), lost: max(missing-m.written, 0)}
-	if answered == m.answered { // The other node pauses or is away.
-		r = lossReading{}
-	}
-	m.sent, m.answered, m.written = sent, answered, min(max(m.written, missing), missing+1)
-	m.window = append(m.window[max(len(m.window)-lossWindow+1, 0):], r)
-	m.clean++
-	if r.lost > 0 {
-		m.clean = 0
-	}
-	if m.lossy && m.clean >= cleanReadings {
-		m.lossy, m.window = false, nil
-	}
-	first := slices.IndexFunc(m.window, func(r lossReading) bool { return r.lost > 0 })
-	if first < 0 {
+	m.add(int64(sent-m.sent), int64(answered-m.answered))
+	m.sent, m.answered = sent, answered
+
+	settled := m.window[:len(m.window)-1] // Answers that the newest reading lacks may be on their way.
+	if !slices.ContainsFunc(settled[max(len(settled)-cleanReadings, 0):], lossReading.showsLoss) {
+		if m.lossy {
+			m.lossy, m.window = false, nil
+		}
 		return 0
 	}
 	var sum lossReading
 	count := 0
-	for _, r := range m.window[first:] {
-		sum.sent, sum.lost, count = sum.sent+r.sent, sum.lost+r.lost, count+int(min(r.lost, 1))
+	for _, r := range settled[slices.IndexFunc(settled, lossReading.showsLoss):] {
+		if !r.silent {
+			sum.sent, sum.missing = sum.sent+r.sent, sum.missing+r.missing
+		}
+		if r.showsLoss() {
+			count++
+		}
 	}
-	m.lossy = m.lossy || count >= lossyReadings && m.clean == 0
+	m.lossy = m.lossy || count >= lossyReadings
 	if !m.lossy {
 		return 0
 	}
-	return int(max(100*sum.lost/max(sum.sent, 1), 1))
+	return int(max(100*sum.missing/sum.sent, 1))
+}
+
+// add appends a reading. Answers beyond its own heartbeats belong to earlier ones, which were only late.
+func (m *LossMeter) add(sent, answered int64) {
+	late := answered - sent
+	for i := len(m.window) - 1; i >= 0 && late > 0; i-- {
+		arrived := min(m.window[i].missing, late)
+		m.window[i].missing -= arrived
+		late -= arrived
+	}
+	r := lossReading{sent: sent, missing: max(sent-answered, 0), silent: answered == 0}
+	m.window = append(m.window[max(len(m.window)-lossWindow, 0):], r)
 }
