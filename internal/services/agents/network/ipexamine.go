@@ -48,7 +48,7 @@ func ExamineAddress(ctx context.Context, n agents.PreflightResource, c *agents.C
 	}
 	l, p, err := chooseLink(state, a, false)
 	if err != nil {
-		return fmt.Errorf("%w; choose an address in %s", err, networksOf(state, a))
+		return fmt.Errorf("%w; %s", err, placementAdvice(state, a))
 	}
 	if isReserved(p) {
 		return fmt.Errorf("%v is the first or last address of its network, which no host can use; choose another", p)
@@ -92,4 +92,16 @@ func isReserved(p netip.Prefix) bool {
 	hosts := ^uint32(0) >> p.Bits()
 	host := binary.BigEndian.Uint32(p.Addr().AsSlice()) & hosts
 	return host == 0 || host == hosts
+}
+
+// placementAdvice says what to type instead of an address that fits no interface.
+func placementAdvice(state *platform.Network, a address) string {
+	a.bits = -1
+	if _, p, err := chooseLink(state, a, false); err == nil {
+		return "write it as " + p.String()
+	}
+	if len(a.candidateLinks(state)) > 0 {
+		return "bring that interface up"
+	}
+	return "choose an address in " + networksOf(state, a)
 }

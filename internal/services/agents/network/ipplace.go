@@ -32,7 +32,11 @@ func (a address) candidateLinks(n *platform.Network) (out []candidateLink) {
 			continue
 		}
 		l := n.Link(have.Link)
-		if l == nil || n.Slave(l) || a.bits >= 0 && a.bits != bits || a.prefer != "" && a.prefer != l.Name {
+		if l == nil || n.Slave(l) {
+			continue
+		}
+		preferred := a.prefer == "" || a.prefer == l.Name
+		if !preferred || !a.fitsPrefix(bits) {
 			continue
 		}
 		rank := 2 * bits
@@ -43,7 +47,7 @@ func (a address) candidateLinks(n *platform.Network) (out []candidateLink) {
 			best, out = rank, nil
 		}
 		if rank == best {
-			out = append(out, candidateLink{l, bits})
+			out = append(out, candidateLink{l, max(bits, a.bits)})
 		}
 	}
 	// Differs from rgmanager: an interface that is named needs no address of
@@ -54,6 +58,13 @@ func (a address) candidateLinks(n *platform.Network) (out []candidateLink) {
 		}
 	}
 	return out
+}
+
+// fitsPrefix reports whether the address may go into a network with that prefix length. A host prefix, /32 or /128,
+// names no network, so it fits any.
+func (a address) fitsPrefix(bits int) bool {
+	namesNetwork := a.bits >= 0 && a.bits < a.Addr.BitLen()
+	return !namesNetwork || a.bits == bits
 }
 
 // inNetworkOf reports whether the address is in the network of another one.
@@ -83,7 +94,7 @@ func chooseLink(n *platform.Network, a address, monitor bool) (*platform.Link, n
 		switch {
 		case a.prefer != "" && l.Name != a.prefer:
 			near = append(near, l.Name+": prefer_interface is "+a.prefer)
-		case a.bits >= 0 && a.bits != have.Prefix.Bits():
+		case !a.fitsPrefix(have.Prefix.Bits()):
 			near = append(near, fmt.Sprintf("%s: its address %v has a different prefix length", l.Name, have.Prefix))
 		}
 	}
