@@ -186,7 +186,7 @@ func (o *specOptions) input(c *cli.Context) service.Edit {
 		o.add("", word)
 	}
 	return service.Edit{
-		Name: serviceName(c), Settings: o.settings, NoFirewall: c.Bool("no-firewall"),
+		Name: serviceName(c), Settings: o.settings, NoFirewall: c.Bool("no-firewall"), NoTrial: c.Bool("no-trial"),
 		ChangeOptions: changeOptions(c), Waiting: waiting(c),
 	}
 }
@@ -217,7 +217,7 @@ func (sc serviceCommands) edit(
 	}
 	result, err := sc.take(c, in, first.Offer)
 	if !first.Offer.Repeat {
-		result.Change = first.Change
+		result.Change, result.Trials = first.Change, first.Trials
 	}
 	return result, err
 }
@@ -267,12 +267,14 @@ func (sc serviceCommands) serviceAdd() *cli.Command {
 		Description: "Example: haobox service add shop --ip 10.0.0.5/24 --fs LABEL=shop:/srv/www --unit " +
 			"nginx\n\nNothing changes unless all nodes can run the service. Its units are stopped and disabled at " +
 			"boot on all nodes, because the cluster starts them from now on. If the service fails to start, " +
-			"they are restored.\n\nYou can repeat each resource option. Without --health, the command suggests a " +
+			"they are restored. The service then moves to each other node that may run it, and back, to prove that " +
+			"it works there.\n\nYou can repeat each resource option. Without --health, the command suggests a " +
 			"health check. KEY=VALUE sets a service attribute, such as max_restarts=3, " +
 			"prefer=service:db or uses=memory=8.\n\nA health check URL without a host, such as " +
 			"http://:8080/ready, means the first IP address of the service.",
 		Flags: slices.Concat([]cli.Flag{&cli.StringFlag{Name: "postgres",
-			Usage: "replicate the PostgreSQL server with this data `DIR` to all nodes"}},
+			Usage: "replicate the PostgreSQL server with this data `DIR` to all nodes"},
+			&cli.BoolFlag{Name: "no-trial", Usage: "do not try the service on the other nodes"}},
 			options.flags(), serviceFlags("add the service even if a node reports a problem")),
 		Action: action(1, -1, func(c *cli.Context) error {
 			if c.IsSet("postgres") {

@@ -38,6 +38,8 @@ type Observations struct {
 	Now int64 `json:"now,omitempty"`
 	// AddedAt is when the service was added, in Unix milliseconds. It is 0 if the node has not seen that.
 	AddedAt int64 `json:"added_at,omitempty"`
+	// NeverRan says that the service has never worked on this node.
+	NeverRan bool `json:"never_ran,omitempty"`
 	// Spans leave out the time in which the node was not watching.
 	Spans []Span `json:"spans"`
 }

@@ -33,6 +33,9 @@ type Service struct {
 	// Suspects names the other nodes of its failover domain on which it has failed for a reason of their own, and has
 	// not run since. No forecast counts on them.
 	Suspects []string `json:"suspects,omitempty"`
+	// NeverRanOn names the other members of its failover domain on which it has never been seen to work. It leaves out
+	// Suspects, and nodes whose records of the service were begun by release 0.3.0.
+	NeverRanOn []string `json:"never_ran_on,omitempty"`
 	// Health says whether the service serves.
 	Health ServiceHealth `json:"health,omitzero"`
 	// Application says that the service has a resource that only a health check can prove to serve, such as a unit.

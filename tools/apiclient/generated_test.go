@@ -996,7 +996,10 @@ type HealthServiceRow struct {
 	Health *HealthServing `json:"health,omitempty"`
 	Level  string         `json:"level"`
 	Name   string         `json:"name"`
-	Node   *string        `json:"node,omitempty"`
+
+	// NeverRanOn NeverRanOn is that of api.Service while the service is started.
+	NeverRanOn *[]string `json:"never_ran_on,omitempty"`
+	Node       *string   `json:"node,omitempty"`
 
 	// Promotes Promotes names the services whose copies it promotes. Failover is set while it is known to run.
 	Promotes *[]string `json:"promotes,omitempty"`
@@ -2406,6 +2409,9 @@ type Service struct {
 	// Name Name is the full name, with the type: "service:web".
 	Name string `json:"name"`
 
+	// NeverRanOn NeverRanOn names the other members of its failover domain on which it has never been seen to work. It leaves out Suspects, and nodes whose records of the service were begun by release 0.3.0.
+	NeverRanOn *[]string `json:"never_ran_on,omitempty"`
+
 	// Owner Owner is the node that is responsible for the service, or 0.
 	Owner int64 `json:"owner"`
 
@@ -2456,6 +2462,9 @@ type ServiceEdit struct {
 
 	// NoFirewall NoFirewall says not to offer to open ports in firewalld.
 	NoFirewall *bool `json:"no_firewall,omitempty"`
+
+	// NoTrial NoTrial says not to try a new service on the other nodes.
+	NoTrial *bool `json:"no_trial,omitempty"`
 
 	// Reason Reason describes the change in the history. The command line sends its own words.
 	Reason *string `json:"reason,omitempty"`
@@ -2721,6 +2730,9 @@ type ServiceResult struct {
 	// State State is that of clustat, or "removed".
 	State string `json:"state"`
 
+	// Trials Trials say how a new service has done on each node that may run it. There are none if it has only one.
+	Trials *[]ServiceTrial `json:"trials,omitempty"`
+
 	// Unhealthy Unhealthy says why a started service does not serve, such as "cannot be reached on n1: ...". Only a change of the configuration that is not to blame for it succeeds with that.
 	Unhealthy *string `json:"unhealthy,omitempty"`
 }
@@ -2810,6 +2822,14 @@ type ServiceSharedResult struct {
 
 	// Name Name is that of the service with the copies.
 	Name string `json:"name"`
+}
+
+// ServiceTrial Trial says how a new service has done on one node.
+type ServiceTrial struct {
+	// Detail Detail says what has proven the service, why it has failed, or why the node was left out.
+	Detail  string `json:"detail"`
+	Node    string `json:"node"`
+	Outcome string `json:"outcome"`
 }
 
 // SetupInitRequest InitRequest is the input of Init.
@@ -5692,14 +5712,14 @@ type ClientInterface interface {
 	// Corresponds with POST /clusters/{cluster}/secret.set (the `SecretSet` operationId).
 	SecretSet(ctx context.Context, cluster string, params *SecretSetParams, body SecretSetJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServiceAddWithBody Check a new service on all nodes, add it, and wait until it is running.
+	// ServiceAddWithBody Check a new service on all nodes, add it, and try it on each node that may run it.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /clusters/{cluster}/service.add (the `ServiceAdd` operationId).
 	ServiceAddWithBody(ctx context.Context, cluster string, params *ServiceAddParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ServiceAdd Check a new service on all nodes, add it, and wait until it is running.
+	// ServiceAdd Check a new service on all nodes, add it, and try it on each node that may run it.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -8992,7 +9012,7 @@ func (c *Client) SecretSet(ctx context.Context, cluster string, params *SecretSe
 	return c.Client.Do(req)
 }
 
-// ServiceAddWithBody Check a new service on all nodes, add it, and wait until it is running.
+// ServiceAddWithBody Check a new service on all nodes, add it, and try it on each node that may run it.
 //
 // Takes any type of body and a specified content type.
 //
@@ -9009,7 +9029,7 @@ func (c *Client) ServiceAddWithBody(ctx context.Context, cluster string, params 
 	return c.Client.Do(req)
 }
 
-// ServiceAdd Check a new service on all nodes, add it, and wait until it is running.
+// ServiceAdd Check a new service on all nodes, add it, and try it on each node that may run it.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -23695,14 +23715,14 @@ type ClientWithResponsesInterface interface {
 	// Corresponds with POST /clusters/{cluster}/secret.set (the `SecretSet` operationId).
 	SecretSetWithResponse(ctx context.Context, cluster string, params *SecretSetParams, body SecretSetJSONRequestBody, reqEditors ...RequestEditorFn) (*SecretSetReply, error)
 
-	// ServiceAddWithBodyWithResponse Check a new service on all nodes, add it, and wait until it is running.
+	// ServiceAddWithBodyWithResponse Check a new service on all nodes, add it, and try it on each node that may run it.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /clusters/{cluster}/service.add (the `ServiceAdd` operationId).
 	ServiceAddWithBodyWithResponse(ctx context.Context, cluster string, params *ServiceAddParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ServiceAddReply, error)
 
-	// ServiceAddWithResponse Check a new service on all nodes, add it, and wait until it is running.
+	// ServiceAddWithResponse Check a new service on all nodes, add it, and try it on each node that may run it.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -33851,7 +33871,7 @@ func (c *ClientWithResponses) SecretSetWithResponse(ctx context.Context, cluster
 	return ParseSecretSetReply(rsp)
 }
 
-// ServiceAddWithBodyWithResponse Check a new service on all nodes, add it, and wait until it is running.
+// ServiceAddWithBodyWithResponse Check a new service on all nodes, add it, and try it on each node that may run it.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -33864,7 +33884,7 @@ func (c *ClientWithResponses) ServiceAddWithBodyWithResponse(ctx context.Context
 	return ParseServiceAddReply(rsp)
 }
 
-// ServiceAddWithResponse Check a new service on all nodes, add it, and wait until it is running.
+// ServiceAddWithResponse Check a new service on all nodes, add it, and try it on each node that may run it.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //

@@ -40,7 +40,8 @@ func (o Operator) change(
 	return change, spec.explainTypes(err)
 }
 
-// Add defines a service, and waits until it runs. A service that is as the input says stays as it is.
+// Add defines a service, waits until it runs, and tries it on the other nodes. A service that is as the input says
+// stays as it is.
 func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 	spec, err := in.newSpec()
 	if err != nil {
@@ -89,6 +90,16 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 		err = o.offerPorts(ctx, added, spec, nil, &result)
 	}
 	result.Change = &change
+	if err != nil && result.Offer == nil {
+		return result, err
+	}
+	if !change.Changed || in.NoTrial { // A repeated command must not interrupt a service that has clients by now.
+		return result, err
+	}
+	if failure := o.tryOnEachNode(ctx, added, &result); failure != nil {
+		result.Offer = nil // A client would take its success for that of the command.
+		return result, errors.Join(failure, err)
+	}
 	return result, err
 }
 

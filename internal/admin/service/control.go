@@ -78,6 +78,8 @@ type Result struct {
 	Unhealthy string `json:"unhealthy,omitempty"`
 	// ProposedCheck is the command that gives a new service a health check which it passes.
 	ProposedCheck string `json:"proposed_check,omitempty"`
+	// Trials say how a new service has done on each node that may run it. There are none if it has only one.
+	Trials []Trial `json:"trials,omitempty"`
 	// Change is what has changed in the configuration, or would.
 	Change *api.Change `json:"change,omitempty"`
 	// Offer is a further change that would help. It can also come with an error.

@@ -58,7 +58,7 @@ var (
 	}
 	Add = rpc.Operation[Edit, Result]{
 		Name: "service.add", Permission: access.Configure, Limit: rpc.WaitLimit,
-		Summary: "Check a new service on all nodes, add it, and wait until it is running.",
+		Summary: "Check a new service on all nodes, add it, and try it on each node that may run it.",
 	}
 	AddPostgres = rpc.Operation[PostgresAddition, Result]{
 		Name: "service.add-postgres", Permission: access.Root, Limit: rpc.WaitLimit,
@@ -122,6 +122,8 @@ type Edit struct {
 	Settings []Setting `json:"settings"`
 	// NoFirewall says not to offer to open ports in firewalld.
 	NoFirewall bool `json:"no_firewall,omitempty"`
+	// NoTrial says not to try a new service on the other nodes.
+	NoTrial bool `json:"no_trial,omitempty"`
 	operate.ChangeOptions
 	operate.Waiting
 }

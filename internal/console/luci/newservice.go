@@ -29,6 +29,8 @@ func (r servicePages) newServiceForm() *serviceForm {
 				{Name: "firewall", Label: "Open the Ports It Listens On", Kind: checkbox,
 					Help: "If firewalld blocks them, they are opened on every node that may run the service."},
 				{Name: "open-port", Label: "Ports to Open", Help: "For example, 80,443,53/udp.", Advanced: true},
+				{Name: "no-trial", Label: "Do Not Try It on the Other Nodes", Kind: checkbox, Advanced: true,
+					Help: "By default, the new service moves to each node that may run it, and back."},
 				{Name: "force", Label: "Force the Change", Kind: checkbox, Help: forceWarning, Advanced: true},
 			}},
 		},
@@ -119,7 +121,7 @@ func (f *serviceForm) get(name string) *field {
 func (f *serviceForm) settingsOf(x *field) (all []service.Setting) {
 	name, values := x.Name, []string{x.Value}
 	switch name {
-	case "name", "type", "firewall", "force":
+	case "name", "type", "firewall", "no-trial", "force":
 		return nil
 	case "resource":
 		values[0] = strings.TrimSuffix(f.get("type").Value+","+x.Value, ",")
@@ -159,6 +161,7 @@ func (f *serviceForm) input(dryRun bool) service.Edit {
 	in := service.Edit{Name: service.Name{Service: name}, ChangeOptions: operate.ChangeOptions{
 		Check: dryRun, Force: f.get("force").on(), Reason: "luci: Add service " + name,
 	}}
+	in.NoTrial = f.get("no-trial").on()
 	for _, x := range f.fields() {
 		in.Settings = append(in.Settings, f.settingsOf(x)...)
 	}
@@ -235,7 +238,7 @@ func (r servicePages) newServicePage() error {
 // noteLeftover leads to a service that was added although it then failed. The form cannot add it a second time.
 func (r servicePages) noteLeftover(p *page, name string) {
 	if findService(r.scope.state.conf.Doc, name) == nil && findService(r.scope.c.snapshot().conf.Doc, name) != nil {
-		p.Notices = []notice{{busy, "Service " + name + " was added, but is not working. " +
+		p.Notices = []notice{{busy, "Service " + name + " was added, but is not working on all its nodes. " +
 			"Its page shows its log, and lets you edit or remove it."}}
 		p.Buttons = []button{{Label: "Open " + name, Style: "primary", Href: r.scope.link("services", name).Href}}
 	}
@@ -253,6 +256,9 @@ func (r servicePages) additionNotices(out service.Result, dryRun bool) (all []no
 		add(idle, "Service "+out.Name+" was added, and is "+out.State+".")
 	default:
 		add(good, "Service "+out.Name+" is running on "+out.Node+".")
+	}
+	for _, t := range out.Trials {
+		add(idle, "Service "+t.Describe(out.Name)+".")
 	}
 	if out.Change != nil {
 		for _, text := range out.Change.Notes {

@@ -118,7 +118,7 @@ func (s *snapshot) tiles() []tile {
 		quorum.Note += ", " + voter + " offline"
 	}
 	nodes := tile{"Nodes joined", fraction(s.Joined, len(s.Nodes)), "", goodIf(s.Joined == len(s.Nodes), bad)}
-	nodes.Note = strings.Join(append(s.status.Losses(), s.status.SystemLosses()...), " ")
+	nodes.Note = strings.Join(slices.Concat(s.status.Losses(), s.status.SystemLosses(), s.status.NeverRanLines()), " ")
 	if nodes.Level == good && s.status.AnyCannotBeLost() { // A problem has the level, unless somebody has chosen that.
 		nodes.Level = idle
 		i := slices.IndexFunc(s.Problems, func(p problem) bool { return p.kind == health.KindNoRedundancy })

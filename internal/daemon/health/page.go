@@ -100,6 +100,8 @@ type ServiceRow struct {
 	Since time.Time `json:"since"`
 	// Health says whether it serves.
 	Health Serving `json:"health,omitzero"`
+	// NeverRanOn is that of api.Service while the service is started.
+	NeverRanOn []string `json:"never_ran_on,omitempty"`
 	// Reason is why it failed last.
 	Reason string `json:"reason,omitempty"`
 	// Failures is api.Failures.Count if the service has failed more than once, and otherwise 0.

@@ -90,6 +90,9 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 		}
 	}
 	row.State = g.State.String()
+	if g.State == api.ServiceStarted {
+		row.NeverRanOn = g.NeverRanOn
+	}
 	switch g.State {
 	case api.ServiceStarted, api.ServiceStarting, api.ServiceStopping, api.ServiceMigrating, api.ServiceDisabled:
 		row.Reason = "" // it is over

@@ -184,3 +184,29 @@ func TestReport_NamesRequestsAsTheCommandsDo(t *testing.T) {
 		t.Errorf("the cause is %q", got)
 	}
 }
+
+func TestRecorder_NeverRan(t *testing.T) {
+	t.Parallel()
+	r := NewRecorder(epoch)
+	expect := func(when string, want ...string) {
+		t.Helper()
+		if diff := cmp.Diff(want, r.NeverRan()); diff != "" {
+			t.Errorf("%s: %s", when, diff)
+		}
+	}
+	elsewhere := []Observation{{Service: "web"}, {Service: "db"}, {Service: "old"}}
+	r.ObserveAll(elsewhere, true)
+	r.Load(Saved{"old": {}})
+	expect("with a record of release 0.3.0", "db", "web")
+
+	r.Observe(Observation{Service: "web", WorksHere: true})
+	saved := r.Save()
+	r = NewRecorder(epoch)
+	r.Load(saved)
+	r.ObserveAll(elsewhere, true)
+	expect("after web has run, and a restart", "db")
+
+	r.ObserveAll(elsewhere[1:], true)
+	r.ObserveAll(elsewhere, true)
+	expect("after web was removed and added again", "db", "web")
+}

@@ -46,6 +46,8 @@ type Observation struct {
 	Cause     string
 	// Nodes are the nodes on which it serves.
 	Nodes []cluster.NodeID
+	// WorksHere says that it is running on the observing node, and passes the checks that this node makes.
+	WorksHere bool
 	// Awaits is the missing node for whose fencing the service waits, or 0.
 	Awaits cluster.NodeID
 	// Blocked says that it is running elsewhere, but has been unable to serve since that node fell silent.
@@ -78,6 +80,8 @@ type timeline struct {
 	own api.Observations
 	// last is the latest observation.
 	last Observation
+	// ranHere says that the service has worked on this node, or that an older release has not recorded that.
+	ranHere bool
 	// heirUntil is the age up to which other nodes may not know yet that this one has taken the service over.
 	heirUntil int64
 	// failedAt is the age at which this node's health check was last declared failed, and failingSince the age at its
@@ -167,6 +171,10 @@ func (r *Recorder) Observe(o Observation) {
 		if r.sweptAt >= 0 && r.age-r.sweptAt <= MaxGap.Milliseconds() {
 			t.own.AddedAt = r.now
 		}
+	}
+	if o.WorksHere && !t.ranHere {
+		t.ranHere = true
+		r.changes++
 	}
 	if t.own.AddedAt != 0 && t.own.Spans == nil {
 		t.own.AddedAt = r.now
@@ -308,6 +316,17 @@ func (t *timeline) all() api.Observations {
 	}
 }
 
+// NeverRan returns the full names of the services that have never worked on this node, sorted.
+func (r *Recorder) NeverRan() (names []string) {
+	for name, t := range r.services {
+		if !t.ranHere {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // Saved is what a node keeps on its disk, by service.
 type Saved map[string]api.Observations
 
@@ -321,6 +340,7 @@ func (r *Recorder) Save() Saved {
 				return s.To < r.now-window.Milliseconds() || s.From > r.now
 			})
 		}
+		o.NeverRan = !t.ranHere
 		saved[name] = o
 	}
 	return saved
@@ -332,6 +352,7 @@ func (r *Recorder) Load(saved Saved) {
 		if r.services[name] == nil {
 			r.services[name] = new(timeline)
 		}
-		r.services[name].earlier = o
+		t := r.services[name]
+		t.earlier, t.ranHere = o, t.ranHere || !o.NeverRan
 	}
 }

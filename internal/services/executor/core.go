@@ -166,6 +166,8 @@ func (c *Core) take(ev Event) {
 		c.validator.takeRequest(ev)
 	case ConfirmInactive:
 		c.inspector.confirmInactive(ev)
+	case NeverRan:
+		c.readiness.neverRan = ev
 	case ResetDue:
 		c.readiness.setResetDue(bool(ev))
 	case ReadinessChecked:

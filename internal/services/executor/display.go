@@ -33,7 +33,7 @@ func (rr *reporter) Report() Status {
 			g.State = api.ServiceStarting
 		}
 		g.StateName, g.Replication = g.State.String(), s.Replication(r)
-		g.Suspects = rr.suspectsOf(r)
+		g.Suspects, g.NeverRanOn = rr.suspectsOf(r), rr.neverRanOn(r)
 		g.Application = rr.conf.tree[g.Name].HasApplication()
 		if g.State == api.ServiceStopped && g.Owner != 0 {
 			g.LastOwner, g.LastOwnerName, g.Owner, g.OwnerName = g.Owner, g.OwnerName, 0, ""
@@ -65,6 +65,23 @@ func (rr *reporter) outageOf(r *state.Record) *api.Shortfall {
 func (rr *reporter) suspectsOf(r *state.Record) (names []string) {
 	for _, id := range r.Suspects {
 		if n := rr.st.Node(id); n != nil && id != r.Owner && rr.st.Policy.Domain(rr.st.PolicyOf(r).Domain).Allows(id) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// neverRanOn returns api.Service.NeverRanOn.
+func (rr *reporter) neverRanOn(r *state.Record) (names []string) {
+	domain := rr.st.Policy.Domain(rr.st.PolicyOf(r).Domain)
+	for _, n := range rr.st.Nodes {
+		if n.ID == r.Owner || slices.Contains(r.Suspects, n.ID) {
+			continue
+		}
+		if !n.Alive() || !domain.Allows(n.ID) {
+			continue
+		}
+		if _, never := slices.BinarySearch(n.Readiness.NeverRan, r.Name); never {
 			names = append(names, n.Name)
 		}
 	}

@@ -140,6 +140,8 @@ func (rr *reporter) stoppedOnPurpose(r *state.Record) bool {
 func (rr *reporter) observeRunning(r *state.Record) availability.Observation {
 	s, o := rr.st, availability.Observation{Service: r.Name, Condition: api.SeenDown}
 	g := api.Service{State: api.ServiceStarted, OwnerName: s.NodeName(r.Owner), Health: s.HealthChecks.Of(r)}
+	passes := g.Health.State == api.HealthPassing || g.Health.State == api.HealthUnknown
+	o.WorksHere = r.Owner == rr.self.Node && passes
 	switch standby, step := s.Pairs.BlockingStandby(r), rr.updateStep(r); {
 	case g.Health.State == api.HealthFailing && r.HealthCheck.Report.Inconclusive:
 		o.Condition, o.Cause = api.SeenUnchecked, "its health check could not be run"

@@ -19,6 +19,8 @@ type readinessTracker struct {
 
 	// own is what this node lacks, as of the last check.
 	own state.Readiness
+	// neverRan is the last such event.
+	neverRan NeverRan
 }
 
 // ReadinessChecked is the result of the daemon's check whether this node could start the services that it may have to
@@ -26,6 +28,11 @@ type readinessTracker struct {
 type ReadinessChecked state.Readiness
 
 func (ReadinessChecked) isEvent() {}
+
+// NeverRan has the full names of the services that have never worked on this node, sorted.
+type NeverRan []string
+
+func (NeverRan) isEvent() {}
 
 // ResetDue says whether this node's watchdog is about to reset it.
 type ResetDue bool
@@ -100,6 +107,7 @@ func (rt *readinessTracker) send() {
 		rt.replace(next)
 	}
 	rt.own.Outages = rt.lastingOutages()
+	rt.own.SetNeverRan(rt.neverRan, rt.st.Version)
 	me := rt.me()
 	if me != nil && me.Member && !me.Readiness.Equal(rt.own) {
 		rt.broadcast(rt.own)

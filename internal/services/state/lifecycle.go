@@ -124,7 +124,9 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 	case r.HealthCheck.Recovery.Active || lc.PolicyOf(r).Health.Check != "":
 		break // It has to pass first.
 	case len(r.HealthCheck.Report.Ports) > 0 && !lc.PolicyOf(r).Health.IgnoreSockets:
-		r.Trust(r.Owner) // Its sockets will show whether the outage is over.
+		if lc.Version < 9 { // Since then it has to listen first, because a server may exit before it does.
+			r.Trust(r.Owner)
+		}
 	default:
 		r.EndOutage(lc.event(), false)
 	}

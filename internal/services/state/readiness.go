@@ -25,6 +25,8 @@ type Readiness struct {
 	ResetDue bool `cbor:"55,keyasint,omitempty"`
 	// Outages are the resources that services on this node are waiting for, such as a link. They decide nothing.
 	Outages []api.Shortfall `cbor:"4,keyasint,omitempty" since:"9"`
+	// NeverRan has the full names of the services that have never worked on this node, sorted. It decides nothing.
+	NeverRan []string `cbor:"5,keyasint,omitempty" since:"9"`
 }
 
 // describedShortfalls is how many shortfalls of a node keep their texts. Our choice: more than fit on a screen. A
@@ -54,10 +56,21 @@ func (x *Readiness) SetFirewall(f api.Firewall) {
 	x.Firewall = f
 }
 
+// maxNeverRan is how many services a node lists in Readiness.NeverRan. Our choice: they take less than 128 KiB.
+const maxNeverRan = 2000
+
+// SetNeverRan sets NeverRan, in the form in which it arrives at the other nodes in a version of the protocol.
+func (x *Readiness) SetNeverRan(services []string, version uint8) {
+	x.NeverRan = nil
+	if version >= 9 {
+		x.NeverRan = services[:min(len(services), maxNeverRan)]
+	}
+}
+
 // Equal reports whether two results say the same.
 func (x Readiness) Equal(y Readiness) bool {
 	return x.Checking == y.Checking && x.ResetDue == y.ResetDue && slices.Equal(x.Shortfalls, y.Shortfalls) &&
-		x.Firewall.Equal(y.Firewall) && slices.Equal(x.Outages, y.Outages)
+		x.Firewall.Equal(y.Firewall) && slices.Equal(x.Outages, y.Outages) && slices.Equal(x.NeverRan, y.NeverRan)
 }
 
 // Of returns the shortfalls that name a service. With "" it returns those that affect all services.

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"slices"
 	"sync"
 	"time"
 
@@ -36,7 +37,8 @@ const (
 	maxObservedBytes = 128 << 20
 )
 
-// observer feeds an availability.Recorder from the loop, and saves it beside the loop. Nothing goes back to the core.
+// observer feeds an availability.Recorder from the loop, and saves it beside the loop.
+// The core only hears which services have never run here, and decides nothing on that.
 type observer struct {
 	d         *daemon.Daemon
 	file      string
@@ -48,9 +50,11 @@ type observer struct {
 	mu       sync.Mutex
 	recorder *availability.Recorder
 
-	// changed has the services whose records have changed in this step. It and nextSweep belong to the loop.
+	// changed has the services whose records have changed in this step. From here on, the fields are the loop's.
 	changed   map[string]bool
 	nextSweep time.Time
+	// neverRan is the recorder's list as of the last sweep.
+	neverRan []string
 }
 
 func startObserver(d *daemon.Daemon) *observer {
@@ -83,15 +87,17 @@ func (o *observer) use(f func(*availability.Recorder)) {
 	}
 }
 
-// stepped records what the core sees after a step.
-func (o *observer) stepped(core *executor.Core) {
+// stepped records what the core sees after a step. It reports whether neverRan has changed.
+func (o *observer) stepped(core *executor.Core) (news bool) {
 	now := o.d.Env.Clock.Now()
 	if !core.CanObserve() {
-		return
+		return false
 	}
 	o.use(func(r *availability.Recorder) {
 		if !now.Before(o.nextSweep) {
 			r.ObserveAll(core.ObserveAll(), core.Ready())
+			names := r.NeverRan()
+			news, o.neverRan = !slices.Equal(names, o.neverRan), names
 			o.nextSweep = now.Add(min(time.Duration(core.RecordCount()/10)*sweepPause, availability.MaxGap/2))
 			return
 		}
@@ -104,6 +110,7 @@ func (o *observer) stepped(core *executor.Core) {
 	if len(o.changed) > 0 {
 		o.changed = map[string]bool{} // A cleared map would stay as slow as it was large.
 	}
+	return news
 }
 
 // noteEngine takes an event before the core does. corosync does not say when it last heard a node, but it has waited

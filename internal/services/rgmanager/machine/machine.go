@@ -324,7 +324,9 @@ func (m *machine) evict(reason string) {
 func (m *machine) Stepped() {
 	m.checks.Tick()
 	m.publishDecisions()
-	m.observer.stepped(m.Core())
+	if m.observer.stepped(m.Core()) {
+		m.d.Loop.Post(func() { m.Step(executor.NeverRan(m.observer.neverRan)) })
+	}
 	m.checkNewReadiness()
 	if now := m.Now(); now.Sub(m.refreshedAt) >= refreshEvery { // The ticks spare it a timer of its own.
 		m.refreshedAt = now
