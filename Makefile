@@ -38,7 +38,7 @@ PACKAGES              ?= ./...
 # Arguments of tools/lab/bench: make bench BENCH='-n 1 -w haobox,patroni postgres'.
 BENCH                 ?= commands
 # make lab: the cases that CI runs, the longest first; tools/lab/cases has them all.
-LAB                   ?= change-a-running-cluster fencing-is-proven tutorial update-by-node event-panic \
+LAB                   ?= recipe-mariadb change-a-running-cluster fencing-is-proven tutorial recipe-redis update-by-node event-panic \
 	change-loses-its-leader relocate-during-failover orderly-shutdown restart-fenced first-start-2s \
 	boot-after-new-configuration restart-during-change frozen-node-is-silent
 # make lab-postgres: the layouts of tools/lab/postgres.sh. lab-cases has that of Debian.
@@ -194,7 +194,7 @@ clean: ## remove bin and dist
 
 # The targets below need root and Debian packages. They run in tools/cleanroom, which has them.
 IN_CLEANROOM := nightly test-system test-long test-tools test-host test-race test-kernel test-guest test-browser test-gfs2 test-ocf \
-	test-postgres check lab lab-cases lab-suite lab-postgres lab-all nemesis nemesis-planted endurance oracle vmlab mainframe mainframe-packages bench
+	test-postgres check lab lab-recipes lab-cases lab-suite lab-postgres lab-all nemesis nemesis-planted endurance oracle vmlab mainframe mainframe-packages bench
 .PHONY: $(IN_CLEANROOM)
 
 ifndef HAOBOX_CLEANROOM
@@ -218,7 +218,7 @@ nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual mach
 	@rm -rf bin/test
 	@tools/stages 'make test-race' 'make test-kernel' '$(GATE) report bin/test/*.json' 'make test-guest' \
 		'make test-browser' 'make vmlab VMLAB="lvm-owner-freezes nfs-server-starts"' \
-		'make lab LAB="update-from-0.2.0 update-refused"' 'make check CHECKS=nightly'
+		'make lab LAB="update-from-0.2.0 update-refused"' 'make lab-recipes' 'make check CHECKS=nightly'
 
 test-long: tools ## as root: what takes too long for CI; run it before you finish a change of a daemon
 	RAPID_SEED=0 go test -count=1 -timeout 0 \
@@ -299,10 +299,15 @@ lab: ## as root: boot clusters of real machines and let some things happen to th
 	@go build -C tools -o $(CURDIR)/bin/tools/ ./labtool ./vm
 	SMAPID_INSTANT=1 tools/lab/run -2 -j 2 $(LAB)
 
+lab-recipes: ## as root: the recipes of docs/applications.md, with Debian's packages and their clients
+	LAB_SUITE=trixie tools/lab/lab base
+	$(MAKE) lab LAB='$(notdir $(wildcard tools/lab/cases/recipe-*))'
+
 lab-cases: tools ## as root: all cases of docs/faults.md once; takes hours
 	@# Making an image would use up the time limit of a case.
 	for image in agents adopt firewalld ocf qdevice; do bash -c ". tools/lab/$$image.sh && tools/lab/lab base" || exit 1; done
 	LAB_PACKAGES=firewalld,netbase,prometheus tools/lab/lab base
+	LAB_SUITE=trixie tools/lab/lab base
 	LAB_SUITE=trixie LAB_PACKAGES=podman,catatonit,busybox-static tools/lab/lab base
 	tools/lab/run -2 -j 2 -o bin/lab $(notdir $(wildcard tools/lab/cases/*))
 

@@ -3,6 +3,7 @@ package docs_test
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -136,5 +137,20 @@ func TestLinks_Sections(t *testing.T) {
 				t.Errorf("%s: there is no section %s", name, target)
 			}
 		}
+	}
+}
+
+// TestGuides_RecipesHaveCases checks that the lab types every recipe.
+func TestGuides_RecipesHaveCases(t *testing.T) {
+	atTop(t)
+	const page = "docs/applications.md"
+	_, recipes, _ := strings.Cut(readPages(t, page)[page], "\n## Recipes\n")
+	var want []string
+	for _, heading := range regexp.MustCompile(`(?m)^### (\w+)`).FindAllStringSubmatch(recipes, -1) {
+		want = append(want, "tools/lab/cases/recipe-"+strings.ToLower(heading[1]))
+	}
+	slices.Sort(want)
+	if got := slices.Sorted(maps.Keys(readPages(t, "tools/lab/cases/recipe-*"))); !slices.Equal(got, want) {
+		t.Errorf("the lab has %q, but %s needs %q", got, page, want)
 	}
 }

@@ -25,6 +25,7 @@ offer_packages() {
 	for n in $NODES; do
 		on "$n" sh -c 'rm -f /etc/apt/sources.list.d/*; echo "deb [trusted=yes] file:/lab/packages ./" >/etc/apt/sources.list
 			echo "Dpkg::Options { --force-unsafe-io; --force-confold; };" >/etc/apt/apt.conf.d/lab
+			mkdir -p /usr/share/man/man1 # The machines have no manual pages, but Java puts links there.
 			echo debconf debconf/frontend select Noninteractive | debconf-set-selections; apt-get -qq update' ||
 			wrong "$n does not take the packages"
 	done
