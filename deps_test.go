@@ -77,7 +77,7 @@ var deciders = []string{
 	"internal/ksys",
 	"internal/quorumdisk", "internal/quorumdisk/qdiskd", "internal/services/scheduler", "internal/services/state",
 	"internal/services/record", "internal/services/executor/...", "internal/services/rgmanager",
-	"internal/services/healthcheck", "internal/services/availability",
+	"internal/services/healthcheck", "internal/services/availability", "internal/services/compare",
 }
 
 // simulators stand in for a cluster or a part of it.

@@ -21,6 +21,8 @@ type Unit struct {
 	OneShot bool
 	// Programs are those of ExecStart.
 	Programs []string
+	// Setup is what the unit is made of.
+	Setup UnitSetup
 	// Listen has the addresses of ListenStream in a socket unit, such as "[::]:80" or a path.
 	Listen []string
 	// NoKill says that the unit has SendSIGKILL=no.

@@ -170,6 +170,8 @@ func (o *specOptions) flags() []cli.Flag {
 		seconds("grace", "how long the service may take to become healthy", resource.DefaultHealthGrace),
 		check("peer", "on|off", "also check the service's address from other nodes (default: on)"),
 		check("sockets", "on|off", "without a health check, watch the service's listening ports (default: on)"),
+		o.flag("compare-exclude", "PATTERN,...", "what not to compare between the nodes, such as /etc/shop/keys"),
+		&cli.BoolFlag{Name: "accept-differences", Usage: "accept the present differences between the nodes"},
 		o.flag("open-port", "PORT,...", "ports to open in firewalld on the service's nodes, such as 80,53/udp"),
 		noFirewallFlag(), dryRunFlag(),
 	}
@@ -177,7 +179,7 @@ func (o *specOptions) flags() []cli.Flag {
 
 // input adds the switches and the attributes among the operands, and returns all that the command line says.
 func (o *specOptions) input(c *cli.Context) service.Edit {
-	for _, name := range []string{"only", "stay"} {
+	for _, name := range []string{"only", "stay", "accept-differences"} {
 		if c.IsSet(name) {
 			o.add(name, strconv.FormatBool(c.Bool(name)))
 		}

@@ -105,6 +105,16 @@
       <shortdesc lang="en">stay or stop, if it cannot leave a node on standby</shortdesc>
       <content type="string"/>
     </parameter>
+    <parameter name="compare_exclude" reconfig="1">
+      <longdesc lang="en">Patterns for the files, accounts and packages that are not compared between the nodes, such as /etc/shop/keys,*.pem,user:shop.</longdesc>
+      <shortdesc lang="en">What is not compared between the nodes</shortdesc>
+      <content type="string"/>
+    </parameter>
+    <parameter name="compare_accepted" reconfig="1">
+      <longdesc lang="en">Fingerprints of the differences between the nodes that an administrator has accepted. haobox service set writes them.</longdesc>
+      <shortdesc lang="en">Accepted differences between the nodes</shortdesc>
+      <content type="string"/>
+    </parameter>
     <parameter name="open_ports" reconfig="1">
       <longdesc lang="en">Ports to open in firewalld on every node that may run the service, such as 80,443,53/udp.</longdesc>
       <shortdesc lang="en">Ports to open in firewalld</shortdesc>

@@ -130,6 +130,8 @@ type Finding struct {
 	Fix string `json:"fix,omitempty" cbor:"3,keyasint,omitempty"`
 	// Node is the name of the node that has found it. The node that has asked fills it in.
 	Node string `json:"node,omitempty" cbor:"-"`
+	// Inventory is set only if Verdict is VerdictInventory. It never leaves rgmanager.
+	Inventory *Inventory `json:"-" cbor:"50,keyasint,omitempty" since:"9"`
 	// UUID is set only if Verdict is VerdictFileSystem. It never leaves rgmanager, so it is not in the JSON.
 	UUID string `json:"-" cbor:"4,keyasint,omitempty"`
 }

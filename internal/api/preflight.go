@@ -11,6 +11,9 @@ import (
 type PreflightRequest struct {
 	// Config is the text of a cluster.conf that is not in force yet.
 	Config string `json:"config"`
+	// Compare is "", or the full name of a service. It asks for nothing but the differences between its nodes. Those
+	// that are not accepted yet become the warnings.
+	Compare string `json:"compare,omitempty"`
 	// TakeOver stops the units of those resources and disables them at boot, if no node has found a problem.
 	TakeOver bool `json:"take_over,omitempty"`
 	// GiveBack is 0, or a config_version that is not active. It asks for nothing but to start and enable again
@@ -24,6 +27,8 @@ type PreflightRequest struct {
 type PreflightResult struct {
 	// Problems say why a resource cannot run or is not safe, and what to do.
 	Problems []string `json:"problems,omitempty"`
+	// Fingerprints answer Compare. They are the value of compare_accepted that accepts all differences.
+	Fingerprints []string `json:"fingerprints,omitempty"`
 	// Warnings are no reason to refuse the file.
 	Warnings []string `json:"warnings,omitempty"`
 	// Steps say what TakeOver has done, or would do, or what GiveBack has done.

@@ -38,6 +38,9 @@ type Service struct {
 	// Application says that the service has a resource that only a health check can prove to serve, such as a unit.
 	// Addresses, storage and replicated PostgreSQL are proven by their agents.
 	Application bool `json:"application,omitempty"`
+	// Differences has a clause for each file, account and package of its application that differs between its nodes,
+	// unless that is accepted.
+	Differences []string `json:"differences,omitempty"`
 	// Missing names the subtrees that a service with FlagPartial runs without.
 	Missing string `json:"missing,omitempty"`
 	// RetryAt is when the service, or what it runs without, is next tried. It is zero if that waits for an event.

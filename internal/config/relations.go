@@ -104,6 +104,9 @@ func (k *relationChecker) syntax(n *resource.Node) {
 	if _, err := resource.ParsePorts(n.Get(resource.AttrOpenPorts)); err != nil {
 		k.err(n.Elem, resource.AttrOpenPorts, "%v", err)
 	}
+	if _, err := resource.ParseExclusions(n.Get(resource.AttrCompareExclude)); err != nil {
+		k.err(n.Elem, resource.AttrCompareExclude, "%v", err)
+	}
 	k.set.Constraints(n, func(a resource.ConstraintAttr, err error) {
 		if a.Allowed != "" {
 			k.add(severity.Problem, n.Elem, a.Name, clip(err.Error()), a.Allowed)

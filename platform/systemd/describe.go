@@ -114,6 +114,7 @@ func (c *conn) describe(ctx context.Context, name string) (platform.Unit, error)
 	if u.Name == "" || u.Active == "" {
 		return u, errors.New("systemd's answer has no Id or no ActiveState")
 	}
+	u.Setup = p.setup()
 	commands, _ := p["ExecStart"].([][]any)
 	for _, command := range commands {
 		program, _ := command[0].(string)

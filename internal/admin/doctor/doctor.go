@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/services/agents/qeth"
@@ -94,6 +95,8 @@ type Facts struct {
 	Reports []api.NodeReport
 	// Problems are those of "haobox status". There are none while the daemons of this node are stopped.
 	Problems []api.Problem
+	// Remarks are also those of "haobox status".
+	Remarks []health.Remark
 	// Promises are those of "haobox status", or nil.
 	Promises []whatif.Answer
 	// SBD is nil unless a fence method of this node relies on sbd.
@@ -227,6 +230,7 @@ var checks = slices.Concat([]check{
 	{"agents", checkAgents},
 	{"lvm", checkVolumes},
 	{"resources", checkResources},
+	{"differences", checkDifferences},
 	{"quorum-disk", checkQuorumDisk},
 	{"disk-links", checkDiskLinks},
 	{"watchdog", checkWatchdog},

@@ -38,7 +38,7 @@ func (e examiner) daemons(ctx context.Context, _ *Facts) (answer, error) {
 	unreachable := <-silent
 	return func(f *Facts) {
 		f.Replaced, f.Reports, f.Problems, f.Unreachable = replaced, facts.Reports, page.Problems, unreachable
-		f.Promises = page.Promises
+		f.Promises, f.Remarks = page.Promises, page.Remarks
 	}, nil
 }
 

@@ -1,6 +1,9 @@
 package doctor
 
-import "github.com/haobox/haobox/internal/services/rivals"
+import (
+	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/util/severity"
+)
 
 // claims returns what only the cluster may start on a node.
 func (f *Facts) claims(node string) []rivals.Claim { return rivals.Claims(f.resourceSet(), node) }
@@ -14,4 +17,18 @@ func checkResources(f *Facts, r *report) string {
 		return ""
 	}
 	return "no unit and no line in fstab starts them outside the cluster"
+}
+
+// checkDifferences lists all that differs between the nodes of each service.
+func checkDifferences(f *Facts, r *report) string {
+	for _, remark := range f.Remarks {
+		for i, difference := range remark.Differences {
+			remedy := ""
+			if i == len(remark.Differences)-1 {
+				_, remedy = remark.Describe()
+			}
+			r.add(severity.Warning, remark.Service+": "+difference, remedy)
+		}
+	}
+	return ""
 }

@@ -30,6 +30,9 @@ func (o Operator) change(
 		if err := edit(doc); err != nil {
 			return err
 		}
+		if err := o.acceptDifferences(ctx, spec); err != nil {
+			return err
+		}
 		return spec.checkEdit(old, doc)
 	})
 	if !check {

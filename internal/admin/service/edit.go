@@ -181,6 +181,8 @@ func (s *Spec) edit(d definition) error {
 	setAttrs(d.elem, s.attrs)
 	s.editPorts(d)
 	s.editHealth(d)
+	s.editExclusions(d)
+	s.edited = d
 	if err := s.editDependencies(d); err != nil {
 		return err
 	}

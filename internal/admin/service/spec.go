@@ -33,6 +33,10 @@ type Spec struct {
 	ports []resource.PortRange
 	// health has attributes of the health check.
 	health []xmldoc.Attr
+	// intended says which differences between the nodes are intended.
+	intended intended
+	// edited is the service that the last edit has changed.
+	edited definition
 
 	// depend is nil if the dependencies stay as they are, and empty to end them.
 	depend []string
@@ -47,7 +51,7 @@ type Setting struct {
 	// Option is an option of "haobox service set" without its hyphens, such as "ip", "unit" or "health-interval".
 	// With "", the value is KEY=VALUE for the service itself.
 	Option string `json:"option,omitempty"`
-	// Value is written as on the command line. "only" and "stay" take "true" or "false".
+	// Value is written as on the command line. A switch, such as "only" or "stay", takes "true" or "false".
 	Value string `json:"value,omitempty"`
 }
 
@@ -84,6 +88,7 @@ func (s *Spec) take(x Setting) error {
 		"": s.Attribute, "ip": s.Address, "fs": s.FileSystem, "lvm": s.Volume, "unit": s.Unit, "script": s.Script,
 		"resource": s.Resource, "drop": s.Drop, "prefer": s.Prefer, "depend": s.Depend, "open-port": s.OpenPort,
 		"only": parseSwitch(s.Only), "stay": parseSwitch(s.Stay),
+		"compare-exclude": s.CompareExclude, "accept-differences": parseSwitch(s.AcceptDifferences),
 	}[x.Option]
 	if parse == nil {
 		return errors.New(`there is no such option; see "haobox service set --help"`)
@@ -106,6 +111,9 @@ var systemFolders = []string{"/", "/boot", "/dev", "/etc", "/proc", "/run", "/sy
 
 // IsEmpty reports whether nothing has been said.
 func (s *Spec) IsEmpty() bool {
+	if s.intended.accept || s.intended.exclude != nil {
+		return false
+	}
 	return len(s.attrs)+len(s.lists)+len(s.resources)+len(s.dropped)+len(s.domainAttrs) == 0 && s.prefer == nil &&
 		s.depend == nil && s.health == nil && s.ports == nil
 }

@@ -53,7 +53,7 @@ func compare(old, now *Resource) difference {
 // and when it runs, and how it is checked, recovered, migrated and stopped. "copies" is not among them: a service
 // that gets or loses that attribute changes its name.
 var steering = append(ConstraintNames(),
-	AttrDomain, AttrAutostart, AttrExclusive, "priority", AttrOpenPorts,
+	AttrDomain, AttrAutostart, AttrExclusive, "priority", AttrOpenPorts, AttrCompareExclude, AttrCompareAccepted,
 	AttrOnStandby, AttrDepend, AttrDependMode, AttrRecovery, "hardrecovery", "max_restarts", "restart_expire_time",
 	"migrate", "migration_mapping", "migration_uri", "migrate_options", "tunnelled", "status_program", "no_kill",
 )

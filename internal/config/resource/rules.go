@@ -608,6 +608,8 @@ var builtinRules = [...]Rule{
 		{Name: "after", Reconfig: true, ContentType: "string", Short: "Services that start first", Long: "Wait while these services are starting or about to start, without depending on them."},
 		{Name: "uses", Reconfig: true, ContentType: "string", Short: "Node capacity that the service uses", Long: "How much of a node's capacity it uses, such as memory=8 cpu=2."},
 		{Name: "on_standby", Reconfig: true, ContentType: "string", Short: "stay or stop, if it cannot leave a node on standby", Long: "What to do on a standby node if no other node may run the service: stay (the default) or stop."},
+		{Name: "compare_exclude", Reconfig: true, ContentType: "string", Short: "What is not compared between the nodes", Long: "Patterns for the files, accounts and packages that are not compared between the nodes, such as /etc/shop/keys,*.pem,user:shop."},
+		{Name: "compare_accepted", Reconfig: true, ContentType: "string", Short: "Accepted differences between the nodes", Long: "Fingerprints of the differences between the nodes that an administrator has accepted. haobox service set writes them."},
 		{Name: "open_ports", Reconfig: true, ContentType: "string", Short: "Ports to open in firewalld", Long: "Ports to open in firewalld on every node that may run the service, such as 80,443,53/udp."},
 	}, Actions: []Action{
 		{Name: "start", Timeout: 5},

@@ -98,6 +98,7 @@ var accessTable = []struct{ request, who, form string }{
 	{"POST c/edit/domain", editors, "name=new"},
 	{"POST c/move" + atShare, editors, "way=up"},
 	{"POST c/delete" + atShare, editors, ""},
+	{"POST c/accept-differences", editors, "-"},   // see the lab case nodes-are-compared
 	{"POST c/add-service", editors, "-"},          // see TestNewService
 	{"POST c/remove-quorum-device", editors, "-"}, // It needs corosync.
 	{"POST c/secret", editors, "name=new&value=new-hush"},

@@ -164,6 +164,7 @@ func (r overviewPages) overviewPage() error {
 		p.Cards = []*card{{Title: "Why It Would Move", Head: plan.Head, Rows: plan.Rows}}
 		plan.Head, plan.Rows = nil, nil
 	}
+	p.Cards = append(p.Cards, r.remarksCards()...)
 	p.Data = map[string]any{"Tiles": r.scope.state.tiles(), "Plan": plan,
 		"Incidents": r.scope.addHistory(r.buttons.incidents(8)),
 		"Matrix":    r.matrixView(p, moves), "Timeline": r.scope.url("timeline")}

@@ -77,6 +77,7 @@ func routes() []route {
 		{"POST " + c + "apply", access.Configure, servedBy(configPages.apply)},
 		{"POST " + c + "sync", access.Configure, servedBy(configPages.syncNodes)},
 		{"POST " + c + "service-action", access.RunSomeService, servedBy(servicePages.serviceAction)},
+		{"POST " + c + "accept-differences", access.Configure, servedBy(servicePages.acceptDifferences)},
 		{"POST " + c + "promote", access.RunSomeService, servedBy(servicePages.promoteAction)},
 		{"POST " + c + "node-action", access.RunNodes, servedBy(nodePages.nodeAction)},
 		{"POST " + c + "fence-check", access.RunNodes, servedBy(nodePages.checkFencing)},

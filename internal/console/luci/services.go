@@ -168,7 +168,7 @@ func (r servicePages) servicePage() error {
 		p.Notices = append(p.Notices, notice{good, r.scope.redact("Its health check passes (" + h.Check + ").")})
 	}
 	if e.Name == "service" {
-		p.Cards = append(p.Cards, r.treeCard(doc, e))
+		p.Cards = append(r.differencesCards(name), r.treeCard(doc, e))
 	}
 	if _, known := r.scope.state.services[name]; known {
 		uptime, log := r.observedCards(name)

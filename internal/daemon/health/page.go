@@ -139,6 +139,8 @@ type Page struct {
 	Hosts []System `json:"hosts,omitempty"`
 	// Drills has the last result of each step of each service that has had a drill.
 	Drills []api.DrillResult `json:"drills,omitempty"`
+	// Remarks say how the nodes of the services differ.
+	Remarks []Remark `json:"remarks,omitempty"`
 	// NoCluster says that the machine has neither a cluster.conf nor daemons.
 	NoCluster bool `json:"no_cluster,omitempty"`
 	// LastErrors has the applications' own errors for the services that have a problem. No text of a problem has them.
@@ -229,6 +231,7 @@ func (p *Page) finish(f Facts) *Page {
 		p.judgeLosses(f)
 		p.keepStale(f)
 		p.addLastErrors(f.Status)
+		p.addRemarks(f.Status)
 	}
 	f.Memory.date(p.Problems)
 	slices.SortStableFunc(p.Problems, func(a, b api.Problem) int { return cmp.Compare(b.Level, a.Level) })

@@ -223,7 +223,7 @@ func (p *Page) Text(v View) string {
 			return p.Services[i].Level
 		})
 	}
-	return b.String()
+	return b.String() + p.remarksText()
 }
 
 // states are those that a service can be waited for in.

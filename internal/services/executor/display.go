@@ -19,6 +19,7 @@ import (
 func (rr *reporter) Report() Status {
 	s, st := rr.st, rr.Status()
 	st.OldestMember = rr.isOldestMember()
+	rr.addDifferences(st.Services)
 	for i := range st.Services {
 		g := &st.Services[i]
 		r := s.Records[g.Name]

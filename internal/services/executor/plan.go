@@ -57,4 +57,4 @@ func (rr *reporter) Depart(d whatif.Departure, now time.Time) whatif.Forecast {
 }
 
 // StateSnapshot returns the replicated state for a state.Forecaster.
-func (rr *reporter) StateSnapshot() []byte { return rr.st.Snapshot() }
+func (rr *reporter) StateSnapshot() []byte { return rr.st.ForecastSnapshot() }

@@ -74,6 +74,7 @@ func (rt *readinessTracker) take(ev ReadinessChecked) {
 	next := state.NewReadiness(all)
 	next.Checking, next.ResetDue = ev.Checking, rt.own.ResetDue
 	next.SetFirewall(ev.Firewall)
+	next.Inventories = ev.Inventories
 	for _, x := range next.Shortfalls {
 		if x.Text != "" && !slices.Contains(rt.own.Of(x.Service), x) {
 			rt.log(platform.LevelWarning, x.Service, "%s", x.On(rt.opt.Name))
@@ -93,6 +94,9 @@ func (rt *readinessTracker) replace(next state.Readiness) {
 // send tells the others what this node lacks, unless the state has that. A start that has worked disproves what the
 // last check has found for that service.
 func (rt *readinessTracker) send() {
+	if rt.st.Version < 9 { // They would never arrive, and so be sent again and again.
+		rt.own.Inventories = api.Inventories{}
+	}
 	disproved := func(x api.Shortfall) bool { return rt.runsHere(rt.st.Records[x.Service]) }
 	if slices.ContainsFunc(rt.own.Shortfalls, disproved) {
 		next := rt.own

@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/catalog"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/inventory"
 	"github.com/haobox/haobox/internal/services/rivals"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/severity"
@@ -61,6 +62,9 @@ type Node struct {
 	Validate func(ctx context.Context, call executor.RunAgent) string
 	// Room returns how many bytes can still be written into a folder.
 	Room func(folder string) (uint64, error)
+	// Packages and Secret are for a comparison. Secret is that of the cluster, or nil.
+	Packages *inventory.Packages
+	Secret   []byte
 	// Authentic says that the question can be neither a forgery nor a replay.
 	Authentic bool
 	// Mask returns an application's answer without the known secrets.
@@ -97,6 +101,9 @@ func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
 	}
 	if q.HealthChecks != nil {
 		return n.answerHealthChecks(ctx, q.HealthChecks)
+	}
+	if q.Comparison != nil {
+		return n.answerComparison(ctx, q.Comparison)
 	}
 	var candidates []candidate
 	var claims []rivals.Claim

@@ -32,6 +32,8 @@ const step severity.Level = "step"
 // Question is what the members are asked.
 type Question struct {
 	Services []Service `json:"services"`
+	// Comparison asks for inventories, and for nothing else.
+	Comparison *Comparison `json:"comparison,omitempty"`
 	// Replaced are the full names of the services in force that the new file changes or removes.
 	Replaced []string `json:"replaced,omitempty"`
 	// TakeOver asks for the steps to be done, and for no check.
@@ -59,6 +61,8 @@ type Ask func(ctx context.Context, q Question) (map[string][]api.Finding, error)
 
 // Change is a new configuration beside the one in force.
 type Change struct {
+	// Local is the name of the node on which the change is made.
+	Local    string
 	Old, New *config.Config
 	Rules    resource.Rules
 }
@@ -98,6 +102,9 @@ func (c Change) Run(ctx context.Context, t api.PreflightRequest, ask Ask) (api.P
 	}
 	if !t.TakeOver { // A takeover follows a preflight that has tried them.
 		r.findings = append(r.findings, c.checksOfOneNode(old, now)...)
+		if err := c.compareNodes(ctx, old, now, ask, &r); err != nil {
+			return api.PreflightResult{}, err
+		}
 		if err := c.tryHealthChecks(ctx, c.trials(old, now), ask, &r); err != nil {
 			return api.PreflightResult{}, err
 		}

@@ -94,6 +94,9 @@ func (n Node) MissingUnits(ctx context.Context, claims []Claim) map[string]api.F
 	return missing
 }
 
+// HasUnits reports whether the node runs systemd.
+func (n Node) HasUnits() bool { return n.Units.Running() && n.ownsUnits() }
+
 // ownsUnits reports whether the machine's units are those of the node. They are not if it has a root of its own.
 func (n Node) ownsUnits() bool {
 	_, err := n.Env.FS.Stat("/run/systemd/system")

@@ -21,6 +21,8 @@ type Readiness struct {
 	Shortfalls []api.Shortfall `cbor:"2,keyasint,omitempty"`
 	// Firewall is what the other nodes compare their own firewalls with. It decides nothing by itself.
 	Firewall api.Firewall `cbor:"3,keyasint,omitempty"`
+	// Inventories are what the nodes compare their applications by. They decide nothing either.
+	Inventories api.Inventories `cbor:"50,keyasint,omitempty" since:"9"`
 	// ResetDue says that the node's watchdog is about to reset it. Unlike a shortfall, that rules the node out.
 	ResetDue bool `cbor:"55,keyasint,omitempty"`
 	// Outages are the resources that services on this node are waiting for, such as a link. They decide nothing.
@@ -56,6 +58,9 @@ func (x *Readiness) SetFirewall(f api.Firewall) {
 
 // Equal reports whether two results say the same.
 func (x Readiness) Equal(y Readiness) bool {
+	if x.Inventories.Digest != y.Inventories.Digest {
+		return false
+	}
 	return x.Checking == y.Checking && x.ResetDue == y.ResetDue && slices.Equal(x.Shortfalls, y.Shortfalls) &&
 		x.Firewall.Equal(y.Firewall) && slices.Equal(x.Outages, y.Outages)
 }

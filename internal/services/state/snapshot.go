@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"hash/fnv"
 	"slices"
+
+	"github.com/haobox/haobox/internal/api"
 )
 
 // snapshot gathers the replicated fields of State and its parts.
@@ -40,9 +42,24 @@ func (s *State) encode(x *snapshot) []byte {
 	return snapshotCodec().Append([]byte{'R', 'S', s.Version}, s.Version, x)
 }
 
+// ForecastSnapshot is Snapshot for a Forecaster.
+func (s *State) ForecastSnapshot() []byte { return s.encode(s.snapshot().withoutInventories()) }
+
+// withoutInventories leaves out the nodes' inventories, which may be large and decide nothing.
+func (x *snapshot) withoutInventories() *snapshot {
+	var nodes []*Node
+	for _, n := range x.Nodes {
+		bare := *n
+		bare.Readiness.Inventories = api.Inventories{}
+		nodes = append(nodes, &bare)
+	}
+	x.Nodes = nodes
+	return x
+}
+
 // clone returns a copy of the replicated state. It shares the policy, which is only ever replaced.
 func (s *State) clone() (*State, error) {
-	x := s.snapshot()
+	x := s.snapshot().withoutInventories()
 	x.Policy = &Policy{}
 	c, err := Restore(s.encode(x), s.newest)
 	if err == nil {

@@ -89,6 +89,9 @@ func unitNames(units []*platform.Unit) (names []string) {
 	return names
 }
 
+// Needs reports whether a unit of the group must work.
+func (f *UnitGroup) Needs(u *platform.Unit) bool { return slices.Contains(f.needed(), u) }
+
 // needed returns the units that must work: the unit, and the parts that umbrellas start.
 func (f *UnitGroup) needed() []*platform.Unit {
 	out := []*platform.Unit{&f.Unit}

@@ -148,8 +148,12 @@ func healthMetrics(page *unixhttp.Metrics, p *health.Page) {
 	page.Family("haobox_node_lacks",
 		"1 for each resource that a node could not start. Without a service, it has no space for the cluster's state.")
 	for _, n := range p.Nodes {
+		listed := map[[2]string]bool{} // A unit may lack several things.
 		for _, x := range n.Lacks {
-			page.Sample(1, "node", n.Name, "service", x.Service, "resource", x.Resource)
+			if id := [2]string{x.Service, x.Resource}; !listed[id] {
+				listed[id] = true
+				page.Sample(1, "node", n.Name, "service", x.Service, "resource", x.Resource)
+			}
 		}
 	}
 	page.Family("haobox_can_lose_zvm",

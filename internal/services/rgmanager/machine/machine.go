@@ -207,6 +207,7 @@ func (m *machine) refresh() {
 	m.d.Refresh()
 	m.keepMetricsPort()
 	m.checkNewPorts()
+	m.checkNewInventories()
 	m.checkReset()
 	if m.unsaved != nil {
 		m.saveServices(m.unsaved)

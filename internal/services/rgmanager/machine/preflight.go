@@ -37,6 +37,12 @@ func (m *machine) servePreflight(ctx context.Context, in *api.PreflightRequest) 
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
 	change := preflight.Change{Old: m.d.Conf(), New: config.Decode(doc), Rules: m.rules}
+	if err := m.whenManaging(ctx, func() error { change.Local = m.Name(); return nil }); err != nil {
+		return nil, err
+	}
+	if in.Compare != "" {
+		return change.Differences(ctx, in.Compare, m.askPreflight)
+	}
 	return change.Run(ctx, *in, m.askPreflight)
 }
 
@@ -86,6 +92,9 @@ func (m *machine) answerQuestion(
 	node := m.preflightNode(conf, name, &m.runs.runner)
 	if q.HealthChecks != nil {
 		node.Authentic, node.Started, node.Mask = authentic, m.startedHere(), m.maskAnswer
+	}
+	if q.Comparison != nil {
+		node.Packages, node.Secret = &m.readiness.inventory.packages, localnode.Secret(m.d.Env, conf)
 	}
 	if q.GiveBack { // A unit cannot start a server that is still guarded.
 		return append(m.releaseGuards(ctx), node.Answer(ctx, q)...)

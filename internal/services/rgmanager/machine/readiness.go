@@ -35,6 +35,8 @@ type readinessWatch struct {
 	// ports are those of the last check, and firewall is what it has found.
 	ports    []executor.ServicePort
 	firewall api.Firewall
+	// inventory outlasts a change of the configuration.
+	inventory inventoryWatch
 	// checking says that a check is under way. Only one is at a time.
 	checking bool
 	// stopTimer cancels the next periodic check.
@@ -68,6 +70,7 @@ func (m *machine) checkReadiness() {
 	}
 	ports := m.Core().PortsToCheck()
 	r.conf, r.ports, r.checking = conf, ports, true
+	takeInventories := m.prepareInventories(conf)
 	go func() {
 		if watch == nil {
 			watch = preflight.NewWatch(m.preflightNode(conf, name, m.quietRunner()))
@@ -89,6 +92,12 @@ func (m *machine) checkReadiness() {
 		if !slices.ContainsFunc(found, func(x api.Shortfall) bool { return x.Service == "" }) { // A full disk is both.
 			found = append(found, unwritable...)
 		}
+		inventories := takeInventories()
+		for _, x := range inventories.Lacks {
+			if slices.Contains(services, x.Service) {
+				found = append(found, x)
+			}
+		}
 		m.d.Loop.Post(func() {
 			if firewall.Fault != "" && firewall.Fault != r.firewall.Fault {
 				m.d.Warnf("Cannot check or open the ports of the services: %s", firewall.Fault)
@@ -99,7 +108,7 @@ func (m *machine) checkReadiness() {
 				pause = readinessAfterFinding
 			}
 			r.watch, r.checking, r.stopTimer = watch, false, m.d.Loop.After(pause, m.checkReadiness)
-			m.Step(executor.ReadinessChecked{Shortfalls: found, Firewall: firewall})
+			m.Step(executor.ReadinessChecked{Shortfalls: found, Firewall: firewall, Inventories: inventories.Report})
 		})
 	}()
 }

@@ -1,0 +1,253 @@
+package inventory
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io/fs"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/compare"
+	"github.com/haobox/haobox/internal/util/shell"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// lookupLimit bounds a question to the name service. Our choice, as for the names of hosts.
+	lookupLimit = 5 * time.Second
+	// keepAnswer is how long an answer of the name service counts. keepShortfall replaces it while the answer keeps a
+	// service from starting. Both are our choice.
+	keepAnswer    = 10 * time.Minute
+	keepShortfall = 15 * time.Second
+	// notFound is the exit status of getent(1) for an account that it does not know.
+	notFound = 2
+	// firstPersonalID is the default of UID_MIN, login.defs(5). The accounts of packages have lower IDs.
+	firstPersonalID = 1000
+)
+
+// databases names the file in /etc, and the database of getent, for each kind of account.
+var databases = map[string]string{compare.User: "passwd", compare.Group: "group"}
+
+// kindOf returns the prefix of a name such as "user:shop", and the rest.
+func kindOf(name string) (kind, rest string) {
+	end := strings.Index(name, ":") + 1
+	return name[:end], name[end:]
+}
+
+// account is a user or a group. Its name and its ID are "" if it does not exist.
+type account struct {
+	// name has the prefix of its kind.
+	name, id string
+	// asked is when the name service has described it. It is zero for an account in the files of this node.
+	asked time.Time
+}
+
+// parseAccount reads a line of passwd(5) or group(5).
+func parseAccount(kind, line string) account {
+	fields := strings.Split(line, ":")
+	if len(fields) < 4 {
+		return account{}
+	}
+	return account{name: kind + fields[0], id: fields[2]}
+}
+
+// accounts finds users and groups. Go cannot use the C library's name service, so it asks getent about those that are
+// not in the files.
+type accounts struct {
+	env   platform.Env
+	stamp string
+	// known is indexed both by "user:NAME" and by "user:ID".
+	known map[string]account
+}
+
+func (a *accounts) begin() {
+	stamp := stampOf(a.env.FS, "/etc/passwd", "/etc/group", "/etc/nsswitch.conf")
+	if a.known != nil && stamp == a.stamp {
+		return
+	}
+	a.stamp, a.known = stamp, map[string]account{}
+	for kind, database := range databases {
+		text, _ := a.env.FS.ReadFile("/etc/" + database) // Without it, getent answers.
+		for line := range strings.Lines(string(text)) {
+			x := parseAccount(kind, line)
+			for _, key := range []string{x.name, kind + x.id} {
+				if _, known := a.known[key]; !known && x.id != "" {
+					a.known[key] = x
+				}
+			}
+		}
+	}
+}
+
+// lookUp finds an account by "user:NAME", "group:ID" and so on. keepMissing is how long its absence counts.
+func (s *survey) lookUp(ctx context.Context, key string, keepMissing time.Duration) account {
+	x, known := s.accounts.known[key]
+	now, keep := s.node.Env.Clock.Now(), keepAnswer
+	if x.id == "" {
+		keep = keepMissing
+	}
+	if current := x.asked.IsZero() || now.Sub(x.asked) < keep; known && current {
+		return x
+	}
+	if s.err != nil { // A name service that hangs costs only one wait.
+		return x
+	}
+	kind, name := kindOf(key)
+	var out bytes.Buffer
+	result, err := s.node.Env.Runner.Run(ctx, platform.Cmd{
+		Path: "getent", Args: []string{"getent", databases[kind], "--", name}, Stdout: &out, Limit: lookupLimit,
+	})
+	if answered := result.OK() || result.ExitCode == notFound; err != nil || !answered {
+		s.fail(fmt.Errorf("getent cannot tell whether %s exists", compare.Noun(key)))
+		return x
+	}
+	x = parseAccount(kind, out.String())
+	x.asked = now
+	s.accounts.known[key] = x
+	return x
+}
+
+// owner has the IDs of a user and a group.
+type owner struct{ uid, gid uint32 }
+
+func ownerOf(info fs.FileInfo) owner {
+	if st, ok := info.Sys().(*syscall.Stat_t); ok {
+		return owner{st.Uid, st.Gid}
+	}
+	return owner{}
+}
+
+// systemd gives the IDs in this range to its dynamic users, systemd.exec(5). It ends with that of nobody.
+const firstDynamicID, lastDynamicID = 61184, 65534
+
+// nameOf returns the account with an ID. It is "" for root, for a dynamic user, and for an ID without a name.
+func (s *survey) nameOf(ctx context.Context, kind string, id uint32) string {
+	if dynamic := id >= firstDynamicID && id <= lastDynamicID; dynamic || id == 0 {
+		return ""
+	}
+	return s.lookUp(ctx, fmt.Sprint(kind, id), keepAnswer).name
+}
+
+// namesOf returns nameOf the user, and of the group.
+func (s *survey) namesOf(ctx context.Context, o owner) [2]string {
+	return [2]string{s.nameOf(ctx, compare.User, o.uid), s.nameOf(ctx, compare.Group, o.gid)}
+}
+
+// addSystemOwners notes the owners of one of the application's own files, unless they are people.
+func (s *survey) addSystemOwners(ctx context.Context, o owner) {
+	names := s.namesOf(ctx, o)
+	for i, id := range []uint32{o.uid, o.gid} {
+		if id < firstPersonalID && names[i] != "" {
+			s.uses[names[i]] = true
+		}
+	}
+}
+
+// addAccounts makes items of those of some names that are accounts on this node.
+func (s *survey) addAccounts(ctx context.Context, names []string) {
+	for _, name := range names {
+		if kind, _ := kindOf(name); databases[kind] == "" {
+			continue
+		}
+		if id := s.lookUp(ctx, name, keepAnswer).id; id != "" {
+			s.items[name] = api.InventoryItem{Value: id}
+		}
+	}
+}
+
+// checkIDs notes the accounts with which the application could not use its data on this node.
+func (s *survey) checkIDs(ctx context.Context) {
+	for _, want := range s.Reference.Owners {
+		have := s.lookUp(ctx, want.Name, keepShortfall)
+		if have.id == want.Value {
+			continue
+		}
+		fact := "is missing"
+		if have.id != "" {
+			fact = "has ID " + have.id
+		}
+		s.lack(s.Units[0].Resource, want.Name, fmt.Sprintf("%s there, but the shared data need ID %s, which %s uses; %s",
+			fact, want.Value, s.Reference.Node, s.adviseID(ctx, want.Name, want.Value)))
+	}
+}
+
+// adviseAccount says how to create an account that is missing.
+func (s *survey) adviseAccount(ctx context.Context, name string) string {
+	for _, want := range s.Reference.Owners {
+		if want.Name == name {
+			return s.adviseID(ctx, name, want.Value)
+		}
+	}
+	return fmt.Sprintf(`run "%s" on %s`, s.createCommand(ctx, name, ""), s.node.Name)
+}
+
+// adviseID says how to give an account an ID on this node. Packages take the next free ID, so another account often
+// has it, and must give it up first.
+func (s *survey) adviseID(ctx context.Context, name, id string) string {
+	kind, _ := kindOf(name)
+	have, holder := s.lookUp(ctx, name, keepShortfall), s.lookUp(ctx, kind+id, keepAnswer)
+	for _, x := range []account{have, holder} {
+		if x.id != "" && !x.asked.IsZero() {
+			return fmt.Sprintf("change the ID of %s in the directory service that %s uses", compare.Noun(x.name), s.node.Name)
+		}
+	}
+	var first string
+	var commands []string
+	if s.running != nil {
+		commands = append(commands, "systemctl stop "+shell.Join(s.running))
+	}
+	if holder.id != "" {
+		first = compare.Noun(holder.name) + " has that ID, so stop its processes, and "
+		commands = append(commands, renumberCommand(holder, s.freeID()))
+	}
+	if have.id != "" {
+		commands = append(commands, renumberCommand(have, id))
+	} else {
+		commands = append(commands, s.createCommand(ctx, name, id))
+	}
+	return fmt.Sprintf(`%srun "%s" on %s`, first, strings.Join(commands, " && "), s.node.Name)
+}
+
+// firstSpareID is where the search for a free ID begins. Our choice: adduser counts up from 100, and useradd counts
+// down from 999, so the other nodes are unlikely to use it.
+const firstSpareID = 600
+
+// freeID returns an ID that neither an account of this node nor an earlier piece of advice has.
+func (s *survey) freeID() string {
+	for s.spareID = max(s.spareID+1, firstSpareID); ; s.spareID++ {
+		id := strconv.Itoa(s.spareID)
+		if s.accounts.known[compare.User+id].id == "" && s.accounts.known[compare.Group+id].id == "" {
+			return id
+		}
+	}
+}
+
+// createCommand returns the command that creates an account. id may be "".
+func (s *survey) createCommand(ctx context.Context, name, id string) string {
+	kind, bare := kindOf(name)
+	words, option := []string{"useradd", "-r"}, "-u"
+	if kind == compare.Group {
+		words, option = []string{"groupadd", "-f", "-r"}, "-g" // useradd may have created it by then.
+	} else if s.lookUp(ctx, compare.Group+bare, keepAnswer).id != "" {
+		words = append(words, "-g", bare)
+	}
+	if id != "" {
+		words = append(words, option, id)
+	}
+	return shell.Join(append(words, bare))
+}
+
+// renumberCommand returns the commands that change the ID of an account, and of its files on the node's own disks.
+func renumberCommand(x account, id string) string {
+	kind, name := kindOf(x.name)
+	format := "usermod -u %[1]s %[2]s && find / /var /run -xdev -uid %[3]s -exec chown -h %[1]s {} +"
+	if kind == compare.Group { // chgrp clears the set-group-ID bit of a program.
+		format = `groupmod -g %[1]s %[2]s && find / /var /run -xdev -gid %[3]s -exec chgrp -h %[1]s {} \; ` +
+			`-perm -2000 -exec chmod g+s {} +`
+	}
+	return fmt.Sprintf(format, id, shell.Word(name), x.id)
+}

@@ -1,0 +1,162 @@
+package inventory
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/compare"
+	"github.com/haobox/haobox/platform"
+)
+
+// DataState says what the mount points of a service have on a node.
+type DataState int
+
+const (
+	// DataElsewhere means that the service is not running here.
+	DataElsewhere DataState = iota
+	// DataMounted means that it is.
+	DataMounted
+	// DataUnknown is for a preflight. The mount points may have the data, the files that become them, or nothing.
+	DataUnknown
+)
+
+// These limits bound the search for the owners of the data. All are our choice: a server owns the top of its tree.
+const (
+	scanDepth   = "3"
+	scanEntries = 5000
+	scanLimit   = 5 * time.Second
+	// keepScan is how long its result counts while the service keeps running.
+	keepScan = 10 * time.Minute
+	// maxOwners is how many owners of files, and how many of processes, count.
+	maxOwners = 16
+	// maxProcesses is how many processes are examined in a round.
+	maxProcesses = 32
+)
+
+// usage is what a node has seen while it ran a service. It stays when the service leaves.
+type usage struct {
+	// runsAs has the accounts of its processes.
+	runsAs map[string]bool
+	// owners has the pairs of a user and a group that own its data.
+	owners [][2]string
+	// empty says that the mount points had no files.
+	empty bool
+	// scanned is when owners were found. It is zero while the service is elsewhere.
+	scanned time.Time
+}
+
+// dataOwners notes the accounts of the processes and of the data. It returns those that must have the same ID on all
+// nodes, because the application runs with them and they own data.
+func (s *survey) dataOwners(ctx context.Context) []string {
+	u := s.observe(ctx)
+	maps.Copy(s.uses, u.runsAs)
+	owners := map[string]bool{}
+	for _, pair := range u.owners {
+		user, group := pair[0], pair[1]
+		if s.uses[user] {
+			owners[user] = true
+		} else if s.uses[group] { // A group matters only for files that the application does not own itself.
+			owners[group] = true
+		}
+		for _, name := range pair {
+			if name != "" && !s.uses[name] {
+				s.uses[name] = false
+			}
+		}
+	}
+	if s.Data == DataUnknown && u.empty { // The disk is not mounted yet, and presumably has those users' data.
+		for name, runsWith := range s.uses {
+			if runsWith && strings.HasPrefix(name, compare.User) {
+				owners[name] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(owners))
+}
+
+// observe brings the usage of the service up to date.
+func (s *survey) observe(ctx context.Context) *usage {
+	u := s.usage[s.Service]
+	if u == nil {
+		u = &usage{runsAs: map[string]bool{}}
+		s.usage[s.Service] = u
+	}
+	for _, pid := range s.processes[:min(len(s.processes), maxProcesses)] {
+		for _, name := range s.namesOf(ctx, s.ownerOfProcess(pid)) {
+			if name != "" && len(u.runsAs) < maxOwners {
+				u.runsAs[name] = true
+			}
+		}
+	}
+	if s.Data == DataElsewhere || s.Points == nil {
+		u.scanned = time.Time{}
+	} else if s.node.Env.Clock.Now().Sub(u.scanned) >= keepScan {
+		s.scanData(ctx, u)
+	}
+	return u
+}
+
+// ownerOfProcess returns the saved IDs of a process, which stay 0 if it acts for a user only for a while. It returns
+// zeros for a process that has ended, and for one in a container, whose IDs are not those of this node's accounts.
+func (s *survey) ownerOfProcess(pid int) (o owner) {
+	files, folder := s.node.Env.FS, fmt.Sprint("/proc/", pid)
+	ours, _ := files.Stat("/etc/passwd")
+	theirs, _ := files.Stat(folder + "/root/etc/passwd")
+	if !os.SameFile(ours, theirs) {
+		return o
+	}
+	status, _ := files.ReadFile(folder + "/status")
+	var other uint32
+	for line := range strings.Lines(string(status)) { // Other lines do not match, and change nothing.
+		_, _ = fmt.Sscanf(line, "Uid: %d %d %d", &other, &other, &o.uid)
+		_, _ = fmt.Sscanf(line, "Gid: %d %d %d", &other, &other, &o.gid)
+	}
+	return o
+}
+
+// scanData finds out who owns the files at the mount points.
+func (s *survey) scanData(ctx context.Context, u *usage) {
+	found, entries := s.listOwners(ctx)
+	var owners [][2]string
+	for _, o := range found {
+		owners = append(owners, s.namesOf(ctx, o))
+	}
+	if s.err == nil {
+		u.owners, u.empty, u.scanned = owners, entries <= len(s.Points), s.node.Env.Clock.Now()
+	}
+}
+
+// listOwners runs find(1), because a disk may hang, and a stop of the service must be able to end all who use it.
+func (s *survey) listOwners(ctx context.Context) (found []owner, entries int) {
+	ctx, enough := context.WithCancel(ctx)
+	defer enough()
+	out := &lineWriter{take: func(line string) {
+		var o owner
+		_, _ = fmt.Sscan(line, &o.uid, &o.gid) // find prints only numbers.
+		if len(found) < maxOwners && !slices.Contains(found, o) {
+			found = append(found, o)
+		}
+		entries++
+		if entries == scanEntries {
+			enough()
+		}
+	}}
+	args := []string{"find", "-H"}
+	for _, point := range s.Points {
+		args = append(args, s.node.Env.FS.Path(path.Join("/", point)))
+	}
+	args = append(args, "-xdev", "-maxdepth", scanDepth, "-printf", `%U %G\n`)
+	// Its exit status says nothing, because a mount point need not exist yet.
+	result, err := s.node.Env.Runner.Run(ctx, platform.Cmd{Path: "find", Args: args, Stdout: out, Limit: scanLimit})
+	s.fail(err)
+	if result.TimedOut && entries == 0 {
+		s.fail(fmt.Errorf("the files in %s cannot be listed in time", strings.Join(s.Points, ", ")))
+	}
+	return found, entries
+}

@@ -1,0 +1,37 @@
+//go:build linux
+
+package systemd
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// setup returns platform.Unit.Setup. org.freedesktop.systemd1(5) has the types of the properties.
+func (p properties) setup() platform.UnitSetup {
+	list := func(name string) []string { all, _ := p[name].([]string); return all }
+	rows := func(name string) [][]any { all, _ := p[name].([][]any); return all }
+	binds := slices.Concat(rows("BindPaths"), rows("BindReadOnlyPaths"), rows("MountImages"), rows("ExtensionImages"))
+	s := platform.UnitSetup{
+		Fragment: p.text("FragmentPath"), DropIns: list("DropInPaths"), Words: list("Environment"),
+		ConfigDirs: list("ConfigurationDirectory"), Groups: list("SupplementaryGroups"),
+		OwnRoot: p.text("RootDirectory")+p.text("RootImage") != "" || len(binds) > 0,
+	}
+	for _, row := range rows("EnvironmentFiles") {
+		file, _ := row[0].(string)
+		s.EnvironmentFiles = append(s.EnvironmentFiles, platform.UnitFile{Path: file, Optional: row[1] == true})
+	}
+	for _, row := range slices.Concat(rows("ExecStartPre"), rows("ExecStart"), rows("ExecStartPost")) {
+		program, _ := row[0].(string)
+		arguments, _ := row[1].([]string)
+		s.Commands = append(s.Commands, platform.UnitFile{Path: program, Optional: row[2] == true})
+		s.Words = append(s.Words, arguments...)
+	}
+	if p["DynamicUser"] != true {
+		s.Users = strings.Fields(p.text("User"))
+		s.Groups = append(s.Groups, strings.Fields(p.text("Group"))...)
+	}
+	return s
+}
