@@ -33,7 +33,9 @@ func (r servicePages) differencesCards(name string) []*card {
 		if x.Service != name {
 			continue
 		}
-		accept := button{Label: "Accept", Of: "these differences", Post: r.scope.url("accept-differences", "name", name)}
+		accept := button{
+			Label: "Accept", Of: "these differences", Post: r.scope.url("accept-differences", "name", name),
+		}
 		c := &card{
 			Title: differencesTitle, Help: differencesHelp, Head: []string{"Difference"},
 			Buttons: r.ifPermitted(access.Configure, accept),

@@ -40,7 +40,7 @@ func (p *Page) remarksText() (out string) {
 		out += fmt.Sprintf("Remark: %s; %s.\n", text, remedy)
 	}
 	if more := len(p.Remarks) - shownRemarks; more > 0 {
-		out += fmt.Sprintf("\"haobox doctor\" also lists the differences of %s.\n", phrase.Count(more, "other service"))
+		out += fmt.Sprintf("\"haobox doctor\" lists the differences of %s.\n", phrase.Count(more, "other service"))
 	}
 	return "\n" + out
 }

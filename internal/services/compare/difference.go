@@ -92,8 +92,9 @@ func filesLast(a, b string) int {
 }
 
 func (n Nodes) ownsData(account string) bool {
+	isAccount := func(o api.InventoryItem) bool { return o.Name == account }
 	for _, x := range n {
-		if x.Running && slices.ContainsFunc(x.DataOwners, func(o api.InventoryItem) bool { return o.Name == account }) {
+		if x.Running && slices.ContainsFunc(x.DataOwners, isAccount) {
 			return true
 		}
 	}

@@ -170,7 +170,8 @@ func (s *survey) checkIDs(ctx context.Context) {
 		if have.id != "" {
 			fact = "has ID " + have.id
 		}
-		s.lack(s.Units[0].Resource, want.Name, fmt.Sprintf("%s there, but the shared data need ID %s, which %s uses; %s",
+		s.lack(s.Units[0].Resource, want.Name, fmt.Sprintf(
+			"%s there, but the shared data need ID %s, which %s uses; %s",
 			fact, want.Value, s.Reference.Node, s.adviseID(ctx, want.Name, want.Value)))
 	}
 }
@@ -192,7 +193,8 @@ func (s *survey) adviseID(ctx context.Context, name, id string) string {
 	have, holder := s.lookUp(ctx, name, keepShortfall), s.lookUp(ctx, kind+id, keepAnswer)
 	for _, x := range []account{have, holder} {
 		if x.id != "" && !x.asked.IsZero() {
-			return fmt.Sprintf("change the ID of %s in the directory service that %s uses", compare.Noun(x.name), s.node.Name)
+			return fmt.Sprintf("change the ID of %s in the directory service that %s uses",
+				compare.Noun(x.name), s.node.Name)
 		}
 	}
 	var first string
@@ -242,6 +244,7 @@ func (s *survey) createCommand(ctx context.Context, name, id string) string {
 }
 
 // renumberCommand returns the commands that change the ID of an account, and of its files on the node's own disks.
+// They do nothing if other advice has changed the ID meanwhile, because they would take another account's files.
 func renumberCommand(x account, id string) string {
 	kind, name := kindOf(x.name)
 	format := "usermod -u %[1]s %[2]s && find / /var /run -xdev -uid %[3]s -exec chown -h %[1]s {} +"
@@ -249,5 +252,6 @@ func renumberCommand(x account, id string) string {
 		format = `groupmod -g %[1]s %[2]s && find / /var /run -xdev -gid %[3]s -exec chgrp -h %[1]s {} \; ` +
 			`-perm -2000 -exec chmod g+s {} +`
 	}
-	return fmt.Sprintf(format, id, shell.Word(name), x.id)
+	guard := fmt.Sprintf("getent %s %s | grep -q ^%s: && ", databases[kind], x.id, shell.Word(name))
+	return guard + fmt.Sprintf(format, id, shell.Word(name), x.id)
 }

@@ -33,7 +33,8 @@ var packageManagers = []packageManager{
 	},
 	{
 		[]string{"/var/lib/rpm/rpmdb.sqlite", "/var/lib/rpm/Packages", "/var/lib/rpm/Packages.db"},
-		[]string{"rpm", "-qa", "--nosignature", "--nodigest", "--qf", `%{NAME} %{EVR} %{SOURCERPM}\n[ %{FILENAMES}\n]`},
+		[]string{"rpm", "-qa", "--nosignature", "--nodigest",
+			"--qf", `%{NAME} %{EVR} %{SOURCERPM}\n[ %{FILENAMES}\n]`},
 	},
 }
 
