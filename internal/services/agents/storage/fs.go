@@ -274,7 +274,12 @@ func (m mounter) mount(ctx context.Context, c *agents.Call) error {
 		}
 	}
 	m.recordMount(c, device, place)
-	return m.runMount(ctx, c, device, point)
+	if err := m.runMount(ctx, c, device, point, c.Param("options")); err != nil {
+		return err
+	}
+	m.correctRecord(c, device)
+	m.enableQuotas(ctx, c, point, c.Param("options"))
+	return nil
 }
 
 // makeMountPoint makes sure that the mount point is a directory.
@@ -295,9 +300,9 @@ func makeMountPoint(c *agents.Call, device, point string) error {
 	return nil
 }
 
-// runMount runs mount(8), and then sets up quotas.
-func (m mounter) runMount(ctx context.Context, c *agents.Call, device, point string) error {
-	fstype, options := c.Param("fstype"), c.Param("options")
+// runMount runs mount(8).
+func (m mounter) runMount(ctx context.Context, c *agents.Call, device, point, options string) error {
+	fstype := c.Param("fstype")
 	if m.kind == "netfs" && fstype == "cifs" {
 		options = cmp.Or(options, "guest")
 	} else if m.kind == "netfs" {
@@ -329,8 +334,6 @@ func (m mounter) runMount(ctx context.Context, c *agents.Call, device, point str
 		return agents.Fail(agents.Generic, "'mount %s' failed, error=%d: %s", strings.Join(args, " "), o.ExitCode,
 			o.LastLine())
 	}
-	m.correctRecord(c, device)
-	m.enableQuotas(ctx, c, point, options)
 	return nil
 }
 

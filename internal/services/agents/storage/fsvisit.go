@@ -1,0 +1,177 @@
+// This file mounts a file system for a short time, before the cluster manages it (docs/adr/0189).
+
+package storage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+)
+
+// FileSystem is a resource of the type fs, clusterfs or netfs.
+type FileSystem struct {
+	Type   string            `json:"type"`
+	Params map[string]string `json:"params"`
+	// Groups are the volume groups of its service.
+	Groups []string `json:"groups,omitempty"`
+}
+
+// noRecovery has the options that keep a read-only mount from replaying the journal: ext4(5), xfs(5), btrfs(5).
+var noRecovery = map[string]string{
+	"ext3": "noload", "ext4": "noload", "xfs": "norecovery", "btrfs": "rescue=nologreplay",
+}
+
+func (f FileSystem) call(env platform.Env) *agents.Call {
+	c := &agents.Call{Env: env, Dialect: agents.InProcess, Type: f.Type, Name: f.Params["name"]}
+	c.Log = func(slog.Level, string) {}
+	for name, value := range f.Params {
+		c.Params = append(c.Params, agents.Param{Name: name, Value: value})
+	}
+	return c
+}
+
+// Source returns the device or the export, as the configuration names it.
+func (f FileSystem) Source() string { return mounter{kind: f.Type}.source(f.call(platform.Env{})) }
+
+// IsGroupActive reports whether a volume group has active volumes on this node.
+func IsGroupActive(env platform.Env, group string) bool {
+	return lvmAgent{}.mappedVolumes(groupCall(env, group)) != nil
+}
+
+func groupCall(env platform.Env, group string) *agents.Call {
+	return FileSystem{Type: "lvm", Params: map[string]string{"vg_name": group}}.call(env)
+}
+
+// device returns what mount(8) is given.
+func (m mounter) device(ctx context.Context, c *agents.Call) (string, error) {
+	found, err := m.findDisks(ctx, c, agents.NotInstalled)
+	if err != nil {
+		return "", err
+	}
+	return m.chooseDisk(c, found)
+}
+
+// InUse reports whether this node holds the device, in any mount namespace. An export is never in use.
+func (f FileSystem) InUse(ctx context.Context, env platform.Env, machine agents.Machine) (busy bool, err error) {
+	m, c := mounter{Machine: machine, kind: f.Type}, f.call(env)
+	if !m.onDisk(c) {
+		return false, nil
+	}
+	device, err := m.device(ctx, c)
+	if agents.Code(err) == agents.NotInstalled {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	// Another check may claim the device for a moment.
+	c.Poll(ctx, 50*time.Millisecond, releasePause, func() bool {
+		busy, err = checkInUse(machine, c, device)
+		return !busy
+	})
+	return busy, err
+}
+
+// Visit mounts the file system, calls do with its root, and proves that the device is free again. Unless writable is
+// set, it writes nothing. The caller must know that no node is using the device.
+//
+// The mount is detached before do runs. So no other program can keep it busy, and it cannot outlive a crash.
+func (f FileSystem) Visit(
+	ctx context.Context, env platform.Env, machine agents.Machine, writable bool, do func(root string) error,
+) (err error) {
+	cleanup := context.WithoutCancel(ctx)
+	for _, group := range f.Groups {
+		if IsGroupActive(env, group) {
+			continue
+		}
+		defer func() { err = cmp.Or(err, setActivation(cleanup, env, group, "n")) }()
+		if err := setActivation(cleanup, env, group, "y"); err != nil {
+			return err
+		}
+	}
+	root, err := mounter{Machine: machine, kind: f.Type}.mountDetached(cleanup, f.call(env), writable)
+	if err != nil {
+		return err
+	}
+	name := fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), root.Fd())
+	err = do(name)
+	root.Close()
+	if err != nil {
+		return errors.New(strings.ReplaceAll(err.Error(), name, f.Source()+":"))
+	}
+	busy, err := f.InUse(cleanup, env, machine)
+	if busy {
+		return fmt.Errorf("%s is still in use after it was unmounted", f.Source())
+	}
+	return err
+}
+
+// setActivation activates or deactivates a group without changing its owner: lvmsystemid(7), "Overriding system ID".
+func setActivation(ctx context.Context, env platform.Env, group, active string) error {
+	c := groupCall(env, group)
+	g, err := lvmAgent{}.readGroup(ctx, c)
+	if err != nil {
+		return err
+	}
+	access := fmt.Sprintf("activation/volume_list=[%q]", group)
+	if g.systemID != "" {
+		access += fmt.Sprintf(" local/extra_system_ids=[%q]", g.systemID)
+	}
+	return c.ExecChecked(ctx, agents.ActionLimit, "vgchange", "--config", access, "--activate", active, group)
+}
+
+// writeProtect makes a device read-only on this node; see findings/ext4-writes-despite-ro-noload.sh.
+func writeProtect(ctx context.Context, c *agents.Call, device string) (undo func(), err error) {
+	was, err := c.Query(ctx, agents.QueryLimit, "blockdev", "--getro", device)
+	if err != nil || strings.TrimSpace(was) == "1" {
+		return func() {}, err
+	}
+	undo = func() {
+		// After a failure, the copy or the first check of the service reports a read-only file system.
+		_ = c.ExecChecked(ctx, agents.QueryLimit, "blockdev", "--setrw", device)
+	}
+	return undo, c.ExecChecked(ctx, agents.QueryLimit, "blockdev", "--setro", device)
+}
+
+// mountDetached returns the root of a new mount that has no mount point. Closing it unmounts the file system.
+func (m mounter) mountDetached(ctx context.Context, c *agents.Call, writable bool) (*os.File, error) {
+	device, err := m.device(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	options := c.Param("options")
+	if !writable && m.onDisk(c) {
+		fstype, err := c.Query(ctx, scanLimit, "blkid", "-p", "-o", "value", "-s", "TYPE", device)
+		if err != nil {
+			return nil, err
+		}
+		options = strings.Trim(options+",ro,"+noRecovery[strings.TrimSpace(fstype)], ",")
+		unprotect, err := writeProtect(ctx, c, device)
+		if err != nil {
+			return nil, err
+		}
+		defer unprotect()
+	}
+	point, err := os.MkdirTemp(c.Env.FS.Path("/run"), "haobox-mount-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.Remove(point)
+	if err := m.runMount(ctx, c, device, point, options); err != nil {
+		return nil, err
+	}
+	root, err := os.Open(point)
+	if failure := c.ExecChecked(ctx, umountLimit, "umount", "--lazy", point); failure != nil {
+		root.Close()
+		return nil, failure
+	}
+	return root, err
+}
