@@ -13,6 +13,8 @@ type PreflightRequest struct {
 	Config string `json:"config"`
 	// TakeOver stops the units of those resources and disables them at boot, if no node has found a problem.
 	TakeOver bool `json:"take_over,omitempty"`
+	// KeepEnabled makes TakeOver only stop the units.
+	KeepEnabled bool `json:"keep_enabled,omitempty"`
 	// GiveBack is 0, or a config_version that is not active. It asks for nothing but to start and enable again
 	// the units that TakeOver has stopped and disabled for that version.
 	GiveBack int `json:"give_back,omitempty"`
@@ -38,6 +40,10 @@ func (r PreflightResult) Err() error {
 	}
 	return errors.Join(all...)
 }
+
+// FirstStartAttribute names the transient attribute of the node on which the application of a new service was running.
+// The service starts there, unless its configuration prefers another node. id is its full name.
+func FirstStartAttribute(id string) string { return "first-start:" + id }
 
 // preflightLimit bounds Preflight. Our choice: rgmanager has shorter limits for each of its questions to the nodes.
 const preflightLimit = 15 * time.Minute

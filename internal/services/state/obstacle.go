@@ -58,6 +58,9 @@ func (pl *Placer) awaitsConfig(r *Record) bool {
 		return false
 	}
 	behind := func(n *Node) bool { return n.Alive() && n.ConfigVersion < pl.Policy.Version }
+	if first := pl.firstNode(r); first != 0 && behind(pl.Node(first)) {
+		return true
+	}
 	p := pl.PolicyOf(r)
 	if p.related() && p.Copies >= 0 { // any node may be the best one
 		return slices.ContainsFunc(pl.Nodes, behind)

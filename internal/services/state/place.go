@@ -145,13 +145,29 @@ func (pl *Placer) words(r *Record, c scheduler.Candidate) scheduler.Words {
 }
 
 // placeAgain places a stopped service. An ordered one goes back to its last node, unless its conditions or the
-// promotion scores speak for another.
+// promotion scores speak for another. A new one starts where its application was running, if that node is as good.
 func (pl *Placer) placeAgain(r *Record) scheduler.Placement {
 	placement := pl.Place(r, 0)
 	if pl.PolicyOf(r).Ordered && placement.Candidate(r.LastOwner).Verdict.Row().Minor {
 		return pl.Place(r, r.LastOwner)
 	}
+	if first := pl.firstNode(r); first != 0 && placement.Candidate(first).Verdict == scheduler.BusierNode {
+		return pl.Place(r, first)
+	}
 	return placement
+}
+
+// firstNode returns the node on which the application of a new service was running, or 0 (docs/adr/0189).
+func (pl *Placer) firstNode(r *Record) cluster.NodeID {
+	if pl.Version < 9 || !r.IsNew() {
+		return 0
+	}
+	for _, n := range pl.Nodes {
+		if pl.constraints.attributes.isSetUntilReboot(n.Name, api.FirstStartAttribute(r.Name)) {
+			return n.ID
+		}
+	}
+	return 0
 }
 
 // betterNode returns the node that a running service should move to, or 0. That is one that its conditions prefer, or

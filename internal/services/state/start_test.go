@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
@@ -30,6 +31,25 @@ func TestStart_Why(t *testing.T) {
 			after := resource.Constraints{After: []string{"service:web"}}
 			w.web = w.add("app", 0, ServicePolicy{Relations: Relations{Constraints: after}})
 		}), "stopped: waiting for service:web"},
+	})
+}
+
+func TestStart_WhereTheApplicationRan(t *testing.T) {
+	checkAnswers(t, func(w *world) any {
+		w.st.Attributes.set(SetAttribute{Attribute: api.Attribute{
+			Node: "lnx1", Name: api.FirstStartAttribute(w.web.Name), Value: "1", Lifetime: api.UntilReboot,
+		}})
+		w.stopped()
+		w.recount()
+		w.st.lifecycle.startIfPossible(w.web)
+		return fmt.Sprint("node ", w.web.Owner)
+	}, []rule{
+		{"a new service", isNew, "node 1"},
+		{"one that has run", story(), "node 3"},
+		{"another node is preferred", story(isNew, inDomain(2, 1)), "node 2"},
+		{"the node is on standby", story(isNew, onStandby(1)), "node 3"},
+		{"it lacks the configuration", story(isNew, func(w *world) { w.st.Node(1).ConfigVersion = 0 }), "node 0"},
+		{"beside an older release", story(isNew, func(w *world) { w.st.Version = 8 }), "node 3"},
 	})
 }
 
