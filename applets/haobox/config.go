@@ -34,6 +34,11 @@ func forceFlag() cli.Flag {
 	}
 }
 
+func dataFromFlag() cli.Flag {
+	return &cli.StringFlag{Name: "data-from",
+		Usage: "if a new mount would hide files, whose data counts: `NODE|disk`; a node's files are copied"}
+}
+
 // apply is "haobox config apply FILE".
 func (cc configCommands) apply() *cli.Command {
 	return &cli.Command{
@@ -42,7 +47,7 @@ func (cc configCommands) apply() *cli.Command {
 			"Applying an identical configuration changes nothing. Use - as FILE to read standard input. Do not edit " +
 			"config_version: it is used to detect changes that others have made in the meantime. " +
 			"You may also omit it.",
-		Flags: []cli.Flag{dryRunFlag(), forceFlag(), jsonFlag(), &cli.BoolFlag{
+		Flags: []cli.Flag{dataFromFlag(), dryRunFlag(), forceFlag(), jsonFlag(), &cli.BoolFlag{
 			Name: "overwrite", Usage: "discard changes that others have made since the file's config_version",
 		}, &cli.BoolFlag{
 			Name: "stopped", Usage: `after "haobox cluster stop": copy the file to all nodes for their next start`,
@@ -65,7 +70,7 @@ func (cc configCommands) config() *cli.Command {
 			sub("show", "[VERSION]", "print the configuration", action(0, 1, cc.showConfig),
 				&cli.BoolFlag{Name: "secrets", Usage: "also print passwords and comments"}),
 			sub("edit", " ", "edit the configuration in $VISUAL or $EDITOR", action(0, 0, cc.editConfig),
-				forceFlag(), yesFlag()),
+				dataFromFlag(), forceFlag(), yesFlag()),
 			cc.apply(),
 			sub("diff", "[VERSION [VERSION] | FILE]",
 				"show the last change, the changes since a version, or what a file would change",
@@ -73,7 +78,7 @@ func (cc configCommands) config() *cli.Command {
 			sub("history", " ", "list who has changed the configuration, when and how",
 				action(0, 0, cc.configHistory)),
 			sub("undo", "[VERSION]", "roll back the last change, or return to a version",
-				action(0, 1, cc.undoConfig), dryRunFlag(), forceFlag(), yesFlag()),
+				action(0, 1, cc.undoConfig), dataFromFlag(), dryRunFlag(), forceFlag(), yesFlag()),
 		},
 	}
 }
@@ -124,6 +129,7 @@ func (cc configCommands) applyFile(c *cli.Context) error {
 func application(c *cli.Context, doc *xmldoc.Document) operate.Application {
 	return operate.Application{
 		XML: operate.XMLOf(doc), File: doc.Name, Overwrite: c.Bool("overwrite"), ChangeOptions: changeOptions(c),
+		DataFrom: c.String("data-from"),
 	}
 }
 

@@ -171,7 +171,7 @@ func (o *specOptions) flags() []cli.Flag {
 		check("peer", "on|off", "also check the service's address from other nodes (default: on)"),
 		check("sockets", "on|off", "without a health check, watch the service's listening ports (default: on)"),
 		o.flag("open-port", "PORT,...", "ports to open in firewalld on the service's nodes, such as 80,53/udp"),
-		noFirewallFlag(), dryRunFlag(),
+		dataFromFlag(), noFirewallFlag(), dryRunFlag(),
 	}
 }
 
@@ -187,6 +187,7 @@ func (o *specOptions) input(c *cli.Context) service.Edit {
 	}
 	return service.Edit{
 		Name: serviceName(c), Settings: o.settings, NoFirewall: c.Bool("no-firewall"),
+		DataFrom:      c.String("data-from"),
 		ChangeOptions: changeOptions(c), Waiting: waiting(c),
 	}
 }
@@ -267,7 +268,9 @@ func (sc serviceCommands) serviceAdd() *cli.Command {
 		Description: "Example: haobox service add shop --ip 10.0.0.5/24 --fs LABEL=shop:/srv/www --unit " +
 			"nginx\n\nNothing changes unless all nodes can run the service. Its units are stopped and disabled at " +
 			"boot on all nodes, because the cluster starts them from now on. If the service fails to start, " +
-			"they are restored.\n\nYou can repeat each resource option. Without --health, the command suggests a " +
+			"they are restored.\n\nIf a mount point has files and its disk is empty, " +
+			"the command offers to copy them. Run it on the node that has the data." +
+			"\n\nYou can repeat each resource option. Without --health, the command suggests a " +
 			"health check. KEY=VALUE sets a service attribute, such as max_restarts=3, " +
 			"prefer=service:db or uses=memory=8.\n\nA health check URL without a host, such as " +
 			"http://:8080/ready, means the first IP address of the service.",

@@ -20,6 +20,8 @@ type ApplyOptions struct {
 	Force bool `json:"force,omitempty"`
 	// Wait bounds the wait for the services, in nanoseconds. With 0 it is 5 minutes.
 	Wait time.Duration `json:"wait,omitempty"`
+	// Data says which files count where the change adds a mount.
+	Data confchange.DataChoice `json:"data,omitzero"`
 	// SkipNew does not wait for the services that the change adds. The caller does that.
 	SkipNew bool `json:"skip_new,omitempty"`
 	// By is the user who asks, and Reason the command, for the history.
@@ -40,6 +42,8 @@ type Change struct {
 	Interruptions []string `json:"interruptions,omitempty"`
 	// Problems are the reasons for which the preflight refuses the file. ApplyOptions.Force overrides them.
 	Problems []string `json:"problems,omitempty"`
+	// Offers are those of confchange.Outcome. Clients get them as a question.
+	Offers []string `json:"-"`
 	// RolledBack says that a service did not run with the file, so that the old one is in force again.
 	RolledBack bool `json:"rolled_back,omitempty"`
 	// NotStarted are the new services that have failed to start. They stay in the configuration. Notes has the

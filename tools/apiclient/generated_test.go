@@ -1681,6 +1681,9 @@ type OperateApplication struct {
 	// Check Check changes nothing, and only finds out what would change.
 	Check *bool `json:"check,omitempty"`
 
+	// DataFrom DataFrom says which data counts where a new mount would hide files: that of a node, which is copied, or "disk".
+	DataFrom *string `json:"data_from,omitempty"`
+
 	// File File is the name that messages give to the text.
 	File *string `json:"file,omitempty"`
 
@@ -2451,11 +2454,17 @@ type ServiceEdit struct {
 	// Check Check changes nothing, and only finds out what would change.
 	Check *bool `json:"check,omitempty"`
 
+	// DataFrom DataFrom says which data counts where a new mount would hide files: that of a node, which is copied, or "disk".
+	DataFrom *string `json:"data_from,omitempty"`
+
 	// Force Force goes on although the preflight finds a problem, and does not roll back.
 	Force *bool `json:"force,omitempty"`
 
 	// NoFirewall NoFirewall says not to offer to open ports in firewalld.
 	NoFirewall *bool `json:"no_firewall,omitempty"`
+
+	// OpenFirewall OpenFirewall accepts the offer to open ports in advance, and answers no other question.
+	OpenFirewall *bool `json:"open_firewall,omitempty"`
 
 	// Reason Reason describes the change in the history. The command line sends its own words.
 	Reason *string `json:"reason,omitempty"`

@@ -1,6 +1,7 @@
 package nodeapi
 
 import (
+	"github.com/haobox/haobox/internal/admin/appdata"
 	"github.com/haobox/haobox/internal/admin/clustertrust"
 	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/admin/fencedevice"
@@ -37,7 +38,7 @@ func Table(node operate.Local) rpc.Table {
 	nodes, key := lifecycle.Handlers{Node: node}, rekey.Handlers{Node: node}
 	drills := drill.Handlers{Runner: Runner(node)}
 	disk, monitor := qdisk.Handlers{Node: node}, monitoring.Handlers{Node: node}
-	observer := observe.NewHandlers(node.Env)
+	observer, data := observe.NewHandlers(node.Env), appdata.Node{Env: node.Env}
 	return rpc.Table{
 		// The state of the cluster
 		operate.GetHealth.Handle(general.GetHealth),
@@ -211,6 +212,10 @@ func Table(node operate.Local) rpc.Table {
 		rollout.DoStep.Handle(node.Step),
 		rollout.PlanFile.Handle(node.PlanFile),
 		rollout.StoreFile.Handle(node.StoreFile),
+		appdata.Survey.Handle(data.Survey),
+		appdata.Inspect.Handle(data.Inspect),
+		appdata.Copy.Handle(data.Copy),
+		appdata.Record.Handle(data.Record),
 
 		// Other questions between members
 		peer.GetCredentials.Handle(peer.Host{Env: node.Env}.Credentials),

@@ -127,6 +127,8 @@ type Application struct {
 	Base int `json:"base,omitempty"`
 	// Overwrite drops such changes instead.
 	Overwrite bool `json:"overwrite,omitempty"`
+	// DataFrom says which data counts where a new mount would hide files: that of a node, which is copied, or "disk".
+	DataFrom string `json:"data_from,omitempty"`
 	ChangeOptions
 	Waiting
 }
@@ -141,6 +143,7 @@ func (h Handlers) ApplyConfig(ctx context.Context, in Application) (change api.C
 		return change, rpc.Errorf(rpc.Invalid, "%v", err)
 	}
 	o := in.Options(ctx)
+	o.Data.From = in.DataFrom
 	if in.WaitSeconds != nil { // The transaction has a default of its own.
 		o.Wait = in.Limit(ctx, h.Node, 0)
 	}

@@ -72,7 +72,7 @@ func (l Local) Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptio
 		return api.Change{}, fmt.Errorf(`%s has "***" in place of a secret: write the secret there, `+
 			`or start from "haobox config show --secrets"`, where)
 	}
-	r := confchange.Request{Base: o.Base, Check: o.Check, Wait: o.Wait, Origin: confchange.Origin{
+	r := confchange.Request{Base: o.Base, Check: o.Check, Wait: o.Wait, Data: o.Data, Origin: confchange.Origin{
 		By: fold.Short(o.By, maxReason), Command: fold.Short(config.RedactorOf(doc).Text(o.Reason), maxReason),
 		Forced: o.Force,
 	}}
@@ -102,7 +102,7 @@ func (l Local) describe(o confchange.Outcome) (change api.Change, added []string
 	next := config.Decode(doc)
 	change = api.Change{
 		Changed: true, Version: next.Version, Differences: o.Plan.Differences, Diff: Diff(oldDoc, doc),
-		Notes: o.Plan.Notes(), Problems: o.Problems, RolledBack: o.RolledBack,
+		Notes: o.Plan.Notes(), Problems: o.Problems, Offers: o.Offers, RolledBack: o.RolledBack,
 	}
 	if o.RolledBack {
 		change.Version++

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/appdata"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
@@ -28,8 +29,11 @@ func (Checks) Preflight(ctx context.Context, env platform.Env, c rollout.Candida
 	if touchesServices(c.Old, c.New) {
 		f = tryResources(ctx, env, c)
 		f.Problems = append(f.Problems, stranded(c.Old, c.New)...)
-		if f.Steps != nil {
-			f.Added = addedWithUnits(c.Old, c.New)
+		f.Added = addedWithUnits(c.Old, c.New)
+		if f.Problems == nil || c.Force {
+			h := appdata.Plan(ctx, env, c)
+			f.Problems, f.Warnings = append(f.Problems, h.Problems...), append(f.Warnings, h.Warnings...)
+			f.Handover = h
 		}
 	}
 	if err := api.CheckKeys(env.FS, c.New.Name); err != nil {
@@ -149,7 +153,9 @@ func isJoining(n api.Node) bool { return n.Joining || n.Local && !n.RGManager }
 
 // TakeOver implements rollout.Safeguards.
 func (Checks) TakeOver(ctx context.Context, env platform.Env, c rollout.Candidate) ([]string, error) {
-	request := api.PreflightRequest{Config: string(c.New.Doc.Bytes()), TakeOver: true, Force: c.Force}
+	request := api.PreflightRequest{
+		Config: string(c.New.Doc.Bytes()), TakeOver: true, KeepEnabled: c.KeepEnabled, Force: c.Force,
+	}
 	result, err := api.NewClient(env.FS).Preflight(ctx, request)
 	if err != nil {
 		return nil, fmt.Errorf("take over the units of the new resources: %w", err)

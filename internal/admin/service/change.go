@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -32,12 +33,29 @@ func (o Operator) change(
 		}
 		return spec.checkEdit(old, doc)
 	})
+	if change.Offers != nil {
+		if err := o.confirmCopy(change.Offers); err != nil {
+			return change, err
+		}
+		o.Options.Data.Consent = confchange.Agreed
+		return o.change(ctx, spec, check, edit)
+	}
 	if !check {
 		for _, note := range change.Notes {
 			o.Progress(note)
 		}
 	}
 	return change, spec.explainTypes(err)
+}
+
+// confirmCopy asks whether to copy the files that an empty disk would hide.
+func (o Operator) confirmCopy(offers []string) error {
+	var plan []string
+	for _, line := range offers {
+		plan = append(plan, "this will "+line)
+	}
+	return o.Confirm("Copy the files? (--data-from NODE names the source; --data-from disk starts without them.)",
+		plan...)
 }
 
 // Add defines a service, and waits until it runs. A service that is as the input says stays as it is.
@@ -86,6 +104,7 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 		}
 	}
 	if err == nil {
+		o.warnOfLocalState(ctx, added, result.Node, change.Notes)
 		err = o.offerPorts(ctx, added, spec, nil, &result)
 	}
 	result.Change = &change
@@ -268,11 +287,13 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 		return Result{}, err
 	}
 	stopped := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return st.Summary(id) == nil })
+	unclean := false
 	for _, id := range stopped {
 		_, err = o.stop(ctx, id)
 		if err != nil && (!o.Options.Force || errors.Is(err, errStillBusy)) {
 			return Result{}, err
 		}
+		unclean = unclean || err != nil
 	}
 	change, err = o.change(ctx, new(Spec), false, edit)
 	for _, id := range slices.Backward(stopped) {
@@ -282,6 +303,10 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 			err = errors.Join(err, failure)
 		}
 	}
+	if unclean {
+		left = []string{"warning: " + result.Name + " could not be stopped, so its servers may still be running, " +
+			"and its disks may still be mounted; its units stay disabled"}
+	}
 	if err == nil {
 		o.awaitRelease(ctx, st.Service(name), change.Version)
 		for _, line := range left {
@@ -290,24 +315,6 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 	}
 	result.State = "removed"
 	return result, err
-}
-
-// leftBehind says what the removal of a service does not put back as it was before the cluster ran it.
-func (d definition) leftBehind() (lines []string) {
-	for _, use := range d.uses("systemd", "fs") {
-		switch e := d.resolve(use); {
-		case d.otherUser(use) != "":
-			continue
-		case use.Name == "systemd":
-			lines = append(lines, fmt.Sprintf(`%s stays stopped, and does not start at boot; to run it without the `+
-				`cluster, use "systemctl enable --now %[1]s" on one node`, e.Get("unit")))
-		default:
-			lines = append(lines, fmt.Sprintf("the data stays on %s, which is no longer mounted; "+
-				"any files that you now see in %s are older ones from the node's own disk",
-				e.Get("device"), e.Get("mountpoint")))
-		}
-	}
-	return lines
 }
 
 // awaitRelease returns when the members have given back the data of a replicated database that a version of the

@@ -43,8 +43,8 @@ type Operator struct {
 	Progress func(line string)
 	// Confirm is rpc.Confirm. plan says what will happen.
 	Confirm func(question string, plan ...string) error
-	// NoFirewall says not to offer to open ports.
-	NoFirewall bool
+	// NoFirewall says not to offer to open ports, and OpenFirewall accepts that offer.
+	NoFirewall, OpenFirewall bool
 	// NoMigration has Move stop and start a virtual machine.
 	NoMigration bool
 	// dryRun ends Start, Stop, Restart and Move with errWouldAct, before they change anything.

@@ -168,6 +168,11 @@ func portOffer(question, id, ports string) *Offer {
 	return &Offer{Question: question, Service: id, Settings: []Setting{{"open-port", ports}}}
 }
 
+// accepts reports whether the user has agreed in advance to open ports.
+func (o Operator) accepts(offer *Offer) bool {
+	return o.OpenFirewall || o.Confirm(offer.Question) == nil
+}
+
 // carryOutWithPorts is carryOut for a change that may move the service to ports that firewalld blocks. Nobody knows
 // them beforehand, so the cluster rolls such a change back, and clients are served while the person decides. If they
 // have agreed in advance, the change is made again with the ports. before are the ports that the service had.
@@ -205,7 +210,7 @@ func (r *revision) carryOutWithPorts(
 	name := shortName(r.service.Name)
 	r.Progress(fmt.Sprintf("with this change, %s listens on port %s, which firewalld blocks", name, ports))
 	offer := portOffer("Open it on all its nodes, and make the change again?", r.service.Name, ports)
-	if r.Confirm(offer.Question) != nil {
+	if !r.accepts(offer) {
 		offer.Repeat, result.Offer = true, offer
 		return result, change, err
 	}
@@ -222,7 +227,7 @@ func (o Operator) offerPorts(ctx context.Context, d definition, spec *Spec, befo
 	opened, ports := spec.choosesPorts(), strings.Join(all.offered(before), ",")
 	offer := portOffer(fmt.Sprintf("firewalld blocks port %s of %s. Open it on all its nodes?", ports, d.name()),
 		d.id(), ports)
-	if err == nil && ports != "" && !opened && !o.NoFirewall && o.Confirm(offer.Question) == nil {
+	if err == nil && ports != "" && !opened && !o.NoFirewall && o.accepts(offer) {
 		o.Progress(fmt.Sprintf("opening port %s in the firewall of each node that may run %s", ports, d.name()))
 		var more Spec
 		_ = more.OpenPort(ports) // They are numbers.

@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
@@ -120,6 +121,10 @@ type Promotion struct {
 type Edit struct {
 	Name
 	Settings []Setting `json:"settings"`
+	// DataFrom says which data counts where a new mount would hide files: that of a node, which is copied, or "disk".
+	DataFrom string `json:"data_from,omitempty"`
+	// OpenFirewall accepts the offer to open ports in advance, and answers no other question.
+	OpenFirewall bool `json:"open_firewall,omitempty"`
 	// NoFirewall says not to offer to open ports in firewalld.
 	NoFirewall bool `json:"no_firewall,omitempty"`
 	operate.ChangeOptions
@@ -149,7 +154,8 @@ func (h Handlers) operator(ctx context.Context, in Request) Operator {
 
 func (h Handlers) editor(ctx context.Context, in Edit) Operator {
 	o := NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting)
-	o.NoFirewall = in.NoFirewall
+	o.NoFirewall, o.OpenFirewall = in.NoFirewall, in.OpenFirewall
+	o.Options.Data = confchange.DataChoice{From: in.DataFrom, Consent: confchange.WillAsk}
 	return o
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/platform"
 )
@@ -32,6 +33,10 @@ type Candidate struct {
 	Old, New *config.Config
 	// Secret is zero unless a secret changes.
 	Secret secrets.Change
+	// Data says which files count where the change adds a mount.
+	Data confchange.DataChoice
+	// KeepEnabled makes TakeOver only stop the units.
+	KeepEnabled bool
 	// Force makes a warning of each problem.
 	Force bool
 	// Progress, unless it is nil, gets a line for each thing that the preflight waits for.
@@ -46,8 +51,24 @@ type Findings struct {
 	Warnings []string
 	// Steps say which units have to be stopped or disabled first.
 	Steps []string
-	// Added are the new services that get units. If there are Steps, they have to run, or the change is rolled back.
+	// Added are the new services that get units. After Steps or a copy, the change is rolled back unless they run.
 	Added []Expectation
+	// Handover may be nil.
+	Handover Handover
+}
+
+// Handover brings the data of applications to their new disks, and has them start where they were running.
+type Handover interface {
+	// Copies reports whether there is anything to copy.
+	Copies() bool
+	// Offers describes the copies that need the user's consent.
+	Offers() []string
+	// Copy makes and verifies the copies, and says what it has done. The applications must be stopped.
+	Copy(ctx context.Context, progress func(line string)) ([]string, error)
+	// Place tells rgmanager where the new services should start.
+	Place(ctx context.Context)
+	// End is called when the change is over, whatever has become of it.
+	End(ctx context.Context, outcome confchange.Outcome)
 }
 
 // Expectation is a service, or a copy of one, that ran before a change and has to run after it.

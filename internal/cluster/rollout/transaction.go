@@ -29,6 +29,8 @@ type transaction struct {
 	steps []string
 	// added are the new services that get such units.
 	added []Expectation
+	// handover may be nil.
+	handover Handover
 }
 
 func (op *operation) transact(ctx context.Context, r confchange.Request) (confchange.Outcome, error) {
@@ -78,14 +80,18 @@ func (t *transaction) preflight(ctx context.Context, old, next *config.Config) e
 		return err
 	}
 	f := t.Safeguards.Preflight(ctx, t.Env, Candidate{
-		Old: old, New: next, Force: t.request.Origin.Forced, Progress: func(line string) { t.notify(Stage, line) },
+		Old: old, New: next, Force: t.request.Origin.Forced, Data: t.request.Data,
+		Progress: func(line string) { t.notify(Stage, line) },
 	})
-	t.outcome.Problems, t.steps, t.added = f.Problems, f.Steps, f.Added
+	t.outcome.Problems, t.steps, t.added, t.handover = f.Problems, f.Steps, f.Added, f.Handover
 	t.note("warning: ", f.Warnings...)
 	if t.request.Check {
 		t.note("this will ", f.Steps...)
 	}
-	return cmp.Or(ctx.Err(), f.err())
+	if err := cmp.Or(ctx.Err(), f.err()); err != nil {
+		return err
+	}
+	return t.checkConsent()
 }
 
 func (f Findings) err() error {
@@ -101,10 +107,14 @@ func (t *transaction) note(prefix string, lines ...string) {
 	}
 }
 
-// carryOut activates a file that has passed the preflight, and verifies the result. Nothing interrupts it.
-func (t *transaction) carryOut(ctx context.Context, a *activation, old *config.Config) error {
-	ctx = context.WithoutCancel(ctx)
-	a.prepare = func() error { return t.prepare(ctx, a, old) }
+// carryOut activates a file that has passed the preflight, and verifies the result. The end of caller interrupts
+// nothing but a copy of data.
+func (t *transaction) carryOut(caller context.Context, a *activation, old *config.Config) error {
+	ctx := context.WithoutCancel(caller)
+	if t.handover != nil {
+		defer func() { t.handover.End(ctx, t.outcome) }()
+	}
+	a.prepare = func() error { return t.prepare(caller, a, old) }
 	err := a.lead(ctx)
 	_, incomplete := errors.AsType[*IncompleteError](err)
 	if err != nil && !incomplete {
@@ -118,7 +128,8 @@ func (t *transaction) carryOut(ctx context.Context, a *activation, old *config.C
 }
 
 // prepare is the last thing before a file that all members have agreed to comes into force.
-func (t *transaction) prepare(ctx context.Context, a *activation, old *config.Config) error {
+func (t *transaction) prepare(caller context.Context, a *activation, old *config.Config) error {
+	ctx := context.WithoutCancel(caller)
 	p, found := ReadPending(t.Env)
 	if found && p.Version == a.conf.Version {
 		t.pending = p
@@ -127,8 +138,21 @@ func (t *transaction) prepare(ctx context.Context, a *activation, old *config.Co
 			return err
 		}
 	}
+	if t.handover != nil {
+		err := t.copyData(caller, a, old)
+		if err != nil {
+			return err
+		}
+		t.handover.Place(ctx)
+	}
+	return t.stopApplications(ctx, a, Candidate{Old: old})
+}
+
+// stopApplications takes the units over, and stops the services whose storage changes. It completes c itself.
+func (t *transaction) stopApplications(ctx context.Context, a *activation, c Candidate) error {
 	if t.steps != nil {
-		err := t.takeOver(ctx, a, old)
+		c.New, c.Force = a.conf, t.request.Origin.Forced
+		err := t.takeOver(ctx, a, c)
 		if err != nil {
 			return err
 		}

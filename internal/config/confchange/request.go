@@ -17,6 +17,8 @@ type Request struct {
 	Check bool `json:"check,omitempty"`
 	// Unchecked lets an invalid file pass (cman_tool -D).
 	Unchecked bool `json:"unchecked,omitempty"`
+	// Data says which files count where the change adds a mount.
+	Data DataChoice `json:"data,omitzero"`
 	// Announced says that the person has been told what the change interrupts.
 	Announced bool `json:"announced,omitempty"`
 	// Wait bounds the wait for the services. With 0 it is the default of the node.
@@ -34,6 +36,8 @@ type Outcome struct {
 	Plan Plan `json:"plan"`
 	// Problems are the reasons for which the preflight has refused the file.
 	Problems []string `json:"problems,omitempty"`
+	// Offers describe the copies of data for which the change lacks the user's consent.
+	Offers []string `json:"offers,omitempty"`
 	// Notes are the warnings, and what was done to units.
 	Notes []string `json:"notes,omitempty"`
 	// Activated says that the new file has come into force. RolledBack says that the old one then did so again.

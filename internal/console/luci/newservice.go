@@ -29,6 +29,8 @@ func (r servicePages) newServiceForm() *serviceForm {
 				{Name: "firewall", Label: "Open the Ports It Listens On", Kind: checkbox,
 					Help: "If firewalld blocks them, they are opened on every node that may run the service."},
 				{Name: "open-port", Label: "Ports to Open", Help: "For example, 80,443,53/udp.", Advanced: true},
+				{Name: "data-from", Label: "Take the Data From", Advanced: true,
+					Help: "As --data-from: a node whose files are copied to the disk, or disk to use that as it is."},
 				{Name: "force", Label: "Force the Change", Kind: checkbox, Help: forceWarning, Advanced: true},
 			}},
 		},
@@ -119,7 +121,7 @@ func (f *serviceForm) get(name string) *field {
 func (f *serviceForm) settingsOf(x *field) (all []service.Setting) {
 	name, values := x.Name, []string{x.Value}
 	switch name {
-	case "name", "type", "firewall", "force":
+	case "name", "type", "firewall", "force", "data-from":
 		return nil
 	case "resource":
 		values[0] = strings.TrimSuffix(f.get("type").Value+","+x.Value, ",")
@@ -159,6 +161,7 @@ func (f *serviceForm) input(dryRun bool) service.Edit {
 	in := service.Edit{Name: service.Name{Service: name}, ChangeOptions: operate.ChangeOptions{
 		Check: dryRun, Force: f.get("force").on(), Reason: "luci: Add service " + name,
 	}}
+	in.DataFrom, in.OpenFirewall = f.get("data-from").Value, f.get("firewall").on()
 	for _, x := range f.fields() {
 		in.Settings = append(in.Settings, f.settingsOf(x)...)
 	}
@@ -207,9 +210,6 @@ func (r servicePages) newServicePage() error {
 	if !slices.ContainsFunc(f.Sections[1].Fields, func(x field) bool { return x.on() }) && !f.get("promote").on() {
 		r.reject(p.Form, errors.New("enter at least one resource, such as a systemd unit or an IP address"))
 		return r.show(p)
-	}
-	if f.get("firewall").on() {
-		r.PostForm.Set("confirmed", "1") // It answers the operation's only question.
 	}
 	in := f.input(r.PostForm.Has("more"))
 	return press(r.scope, service.Add, order[service.Result]{

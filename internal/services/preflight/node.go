@@ -40,6 +40,11 @@ func (q Question) Limit() time.Duration {
 	return checkLimit
 }
 
+// wanted returns those remedies that the question asks for.
+func (q Question) wanted(all []rivals.Remedy) []rivals.Remedy {
+	return slices.DeleteFunc(all, func(r rivals.Remedy) bool { return q.KeepEnabled && r.Verb != "stop" })
+}
+
 // vitalUnits are patterns for the units that a node needs to work, or to be reached.
 var vitalUnits = []string{
 	"haobox-*", "corosync.service", "dbus*", "ssh.s*", "sshd.s*", "networking.service", "NetworkManager.service",
@@ -302,6 +307,7 @@ func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Quest
 	if err != nil {
 		return n.unknown(err)
 	}
+	remedies = q.wanted(remedies)
 	if q.TakeOver {
 		found = nil // The check has reported them.
 	}
@@ -323,7 +329,7 @@ func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Quest
 			err = n.applyRemedies(ctx, remedies)
 		}
 		if err == nil {
-			err = n.proveCured(ctx, claims, current)
+			err = n.proveCured(ctx, q, claims, current)
 		}
 		if err != nil {
 			return []api.Finding{{
@@ -375,8 +381,9 @@ func (n Node) systemctl(ctx context.Context, verb string, units []string) error 
 }
 
 // proveCured fails if a unit of the claims still runs, or would start at boot.
-func (n Node) proveCured(ctx context.Context, claims, current []rivals.Claim) error {
+func (n Node) proveCured(ctx context.Context, q Question, claims, current []rivals.Claim) error {
 	left, _, err := n.InspectNew(ctx, claims, current)
+	left = q.wanted(left)
 	if err == nil && len(left) > 0 {
 		err = fmt.Errorf("systemctl %s %s had no effect", left[0].Verb, left[0].Unit)
 	}

@@ -36,6 +36,8 @@ type Question struct {
 	Replaced []string `json:"replaced,omitempty"`
 	// TakeOver asks for the steps to be done, and for no check.
 	TakeOver bool `json:"take_over,omitempty"`
+	// KeepEnabled leaves out the steps that disable a unit.
+	KeepEnabled bool `json:"keep_enabled,omitempty"`
 	// GiveBack asks for those steps to be undone. The question then has no services.
 	GiveBack bool `json:"give_back,omitempty"`
 	// Version is the config_version that the steps are for.
@@ -86,7 +88,7 @@ func (c Change) Run(ctx context.Context, t api.PreflightRequest, ask Ask) (api.P
 		if r.hasProblem() && !t.Force {
 			break
 		}
-		q := Question{Services: batch, Replaced: replaced, Version: c.New.Version}
+		q := Question{Services: batch, Replaced: replaced, Version: c.New.Version, KeepEnabled: t.KeepEnabled}
 		answers, err := ask(ctx, q)
 		if err != nil {
 			return api.PreflightResult{}, err

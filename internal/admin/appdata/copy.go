@@ -1,0 +1,230 @@
+//go:build linux
+
+// This file copies a folder to a shared disk. The copy goes into a staging folder there, and moves to the root only
+// after it has been read back. So a partial copy is never taken for data.
+
+package appdata
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/filetree"
+)
+
+// These names in the root of a disk are not the application's data.
+const (
+	stagingName  = ".haobox-partial-copy"
+	asidePrefix  = ".haobox-replaced-"
+	lostAndFound = "lost+found"
+)
+
+const (
+	// progressPause is the time between two lines about a long copy. Our choice.
+	progressPause = 15 * time.Second
+	// maxComplaint is how many bytes of cp's errors are kept. Only the first line is shown.
+	maxComplaint = 4096
+)
+
+func treeAt(dir string) filetree.Tree {
+	return filetree.Tree{Dir: dir, Skip: []string{stagingName, asidePrefix, lostAndFound}}
+}
+
+// CopyRequest is the input of Copy. The disk has to be empty, unless Discard or SetAside says otherwise.
+type CopyRequest struct {
+	Mount
+	// Units must be stopped.
+	Units []string `json:"units,omitempty"`
+	// Discard is the digest of an abandoned copy. If the disk has exactly that, it is deleted.
+	Discard string `json:"discard,omitempty"`
+	// SetAside moves the files of the disk into a folder there.
+	SetAside bool `json:"set_aside,omitempty"`
+}
+
+// copier is one call of Copy.
+type copier struct {
+	Node
+	CopyRequest
+	original filetree.Tree
+	// content is that of the original, with the server stopped.
+	content filetree.Summary
+	notes   []string
+}
+
+// Copy is the handler of the operation Copy. It returns lines that say what it has done.
+func (n Node) Copy(ctx context.Context, in CopyRequest) ([]string, error) {
+	c, err := n.newCopier(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	steps := []func(context.Context, string) error{c.stage, c.publish}
+	if c.content.Entries == 0 {
+		steps = []func(context.Context, string) error{c.prepareRoot}
+	}
+	// Each step has its own mount, so that the verification reads the disk and not the cache.
+	for _, step := range steps {
+		err := in.Visit(ctx, n.Env, machine(), true, func(root string) error { return step(ctx, root) })
+		if err != nil {
+			return c.notes, err
+		}
+	}
+	return c.notes, nil
+}
+
+func (n Node) newCopier(ctx context.Context, in CopyRequest) (c *copier, err error) {
+	c = &copier{Node: n, CopyRequest: in, original: treeAt(n.Env.FS.Path(in.Dir))}
+	// XFS also shows root its ACLs under these names. The other two attributes belong to the old file system.
+	ignored := []string{"trusted.SGI_ACL_FILE", "trusted.SGI_ACL_DEFAULT", "security.evm", "btrfs.compression"}
+	if in.Type == "netfs" || strings.Contains(in.Params["options"], "context=") {
+		ignored = append(ignored, "security.selinux") // All files of such a mount have the same label.
+	}
+	c.original.IgnoreXattrs = ignored
+	if err := c.checkStopped(ctx); err != nil {
+		return nil, err
+	}
+	c.content, err = c.original.Summarize(ctx)
+	return c, err
+}
+
+// checkStopped fails if the original may be changing.
+func (c *copier) checkStopped(ctx context.Context) error {
+	unit, _, err := c.runningUnit(ctx, c.Units)
+	if unit != "" {
+		return fmt.Errorf("%s is running", unit)
+	}
+	real, _ := c.resolve(c.Dir)
+	if writer := c.writerIn(real); writer != "" {
+		return fmt.Errorf("%s is writing there, and has to be stopped first", writer)
+	}
+	return err
+}
+
+// prepareRoot copies an empty folder. It leaves a disk alone whose owner or mode the administrator has set.
+func (c *copier) prepareRoot(_ context.Context, root string) error {
+	if treeAt(root).Customized() || !c.original.Customized() {
+		return nil
+	}
+	if err := c.finishRoot(root); err != nil {
+		return err
+	}
+	c.notes = append(c.notes, fmt.Sprintf("gave %s the owner and the permissions of %s", c.Source(), c.Dir))
+	return nil
+}
+
+// finishRoot makes the root of the disk look like the original.
+func (c *copier) finishRoot(root string) error {
+	// Some servers take an empty lost+found for a database, or fail because they cannot read it. fsck makes a new one.
+	_ = os.Remove(root + "/" + lostAndFound)
+	if err := c.original.CopyAttributes(root); err != nil {
+		return fmt.Errorf("set the owner and the permissions of the disk: %w", err)
+	}
+	return treeAt(root).Sync()
+}
+
+// makeRoom deletes our earlier copies. It looks at the disk again, because Inspect ignores the journal.
+func (c *copier) makeRoom(ctx context.Context, root string) error {
+	disk, staging := treeAt(root), root+"/"+stagingName
+	if err := os.RemoveAll(staging); err != nil {
+		return err
+	}
+	found, err := disk.Summarize(ctx)
+	switch {
+	case err != nil:
+		return err
+	case found.Entries == 0 || c.SetAside:
+		return nil
+	case found.Digest != c.Discard:
+		return errors.New("the disk has data; say which counts with --data-from")
+	}
+	if err := moveEntries(disk, staging); err != nil { // Half of a deleted copy must not count as data either.
+		return err
+	}
+	return os.RemoveAll(staging)
+}
+
+// moveEntries moves a tree into another folder, which it creates if need be.
+func moveEntries(from filetree.Tree, to string) error {
+	names, err := from.Names()
+	if err := cmp.Or(err, os.MkdirAll(to, 0o700)); err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := os.Rename(from.Dir+"/"+name, to+"/"+name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stage copies the original into the staging folder.
+func (c *copier) stage(ctx context.Context, root string) error {
+	if err := c.makeRoom(ctx, root); err != nil {
+		return err
+	}
+	rpc.Progress(ctx, fmt.Sprintf("copying %s to %s (%s); interrupting this cancels the change",
+		c.Dir, c.Source(), size(c.content.Bytes)))
+	defer c.reportProgress(ctx, root)()
+	complaint := platform.Head{Limit: maxComplaint}
+	result, err := c.Env.Runner.Run(ctx, platform.Cmd{
+		Path: "cp", Args: []string{"cp", "-a", "--", c.original.Dir + "/.", stagingName},
+		Dir: root, Stderr: &complaint,
+	})
+	if err == nil && !result.OK() {
+		first, _, _ := strings.Cut(complaint.String(), "\n")
+		err = cmp.Or(ctx.Err(), errors.New(cmp.Or(first, "cp was killed")))
+	}
+	if err != nil {
+		_ = os.RemoveAll(root + "/" + stagingName) // The next copy tries again.
+		return err
+	}
+	return treeAt(root).Sync()
+}
+
+// reportProgress says how far the disk has filled, until stop is called.
+func (c *copier) reportProgress(ctx context.Context, root string) (stop func()) {
+	ctx, stop = context.WithCancel(ctx)
+	_, before, _ := treeAt(root).Space() // A failure only spoils the figure.
+	go func() {
+		for c.Env.Clock.Sleep(ctx, progressPause) == nil {
+			_, free, _ := treeAt(root).Space()
+			rpc.Progress(ctx, fmt.Sprintf("copied %s of %s", size(before-min(free, before)), size(c.content.Bytes)))
+		}
+	}()
+	return stop
+}
+
+// publish verifies the staged copy, and moves it to the root.
+func (c *copier) publish(ctx context.Context, root string) error {
+	staged := treeAt(root + "/" + stagingName)
+	defer os.RemoveAll(staged.Dir)
+	rpc.Progress(ctx, "verifying the copy")
+	err := c.original.Verify(ctx, staged.Dir)
+	if err := cmp.Or(c.checkStopped(ctx), err); err != nil {
+		return fmt.Errorf("verify the copy: %w", err)
+	}
+	if _, err := c.Record(ctx, RecordRequest{Dir: c.Dir, Digest: c.content.Digest}); err != nil {
+		return err
+	}
+	if c.SetAside {
+		aside := asidePrefix + c.Env.Clock.Now().UTC().Format("20060102-150405")
+		c.notes = append(c.notes,
+			fmt.Sprintf("the files that were on %s are now in its directory %s", c.Source(), aside))
+		if err := moveEntries(treeAt(root), root+"/"+aside); err != nil {
+			return err
+		}
+	}
+	if err := cmp.Or(moveEntries(staged, root), os.RemoveAll(staged.Dir), c.finishRoot(root)); err != nil {
+		return err
+	}
+	c.notes = append(c.notes, fmt.Sprintf("copied %s to %s, and verified the copy; the originals stay in %s, "+
+		"hidden while the disk is mounted", phrase.Count(c.content.Files, "file"), c.Source(), c.Dir))
+	return nil
+}

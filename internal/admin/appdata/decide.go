@@ -1,0 +1,367 @@
+//go:build linux
+
+package appdata
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/platform/filetree"
+)
+
+// sizeNoise is a difference in size, in bytes, that says nothing about which node has the real data. Our choice.
+const sizeNoise = 1 << 20
+
+// facts are what the nodes have said about a service.
+type facts struct {
+	service
+	choice confchange.DataChoice
+	// local is the node that leads the change.
+	local   string
+	reports []Report
+	// absent are the nodes that are not members.
+	absent []string
+	// doubt says why some node may be using the disks unseen. It is nil if none can.
+	doubt error
+}
+
+// plan is what a change does about the data of a service.
+type plan struct {
+	// node is where the application was running, and where its files are copied from. It may be "".
+	node   string
+	copies []CopyRequest
+	// offers describe the copies that need the user's consent.
+	offers             []string
+	problems, warnings []string
+}
+
+// inspector has a node look into a disk.
+type inspector func(node string, m Mount) (Disk, error)
+
+// planner makes a plan.
+type planner struct {
+	facts
+	plan
+	inspect inspector
+	// source is the node whose files count. If unsure is set, it is only a guess.
+	source Report
+	unsure error
+}
+
+// decide returns the plan for a service. It calls inspect only for a disk that no node can be using.
+func (f facts) decide(inspect inspector) plan {
+	p := planner{facts: f, inspect: inspect}
+	p.source, p.unsure = f.chooseSource()
+	for _, m := range f.Mounts {
+		if err := p.decideMount(m); err != nil {
+			p.problems = append(p.problems, err.Error())
+		}
+	}
+	if p.source.Running || p.copies != nil {
+		p.node = p.source.Node
+	}
+	p.warnings = append(p.warnings, f.localStateWarnings(p.source)...)
+	return p.plan
+}
+
+// named reports whether the user has named the node whose files count.
+func (f facts) named() bool { return f.choice.From != "" && f.choice.From != confchange.FromDisk }
+
+func (f facts) where(test func(Report) bool) []Report {
+	return slices.DeleteFunc(slices.Clone(f.reports), func(r Report) bool { return !test(r) })
+}
+
+func names(reports []Report) string {
+	var all []string
+	for _, r := range reports {
+		all = append(all, r.Node)
+	}
+	return phrase.Names(all)
+}
+
+// total sums up all folders of a node.
+func (f facts) total(r Report) (sum filetree.Summary) {
+	for _, m := range f.Mounts {
+		s := r.Folders[m.Dir]
+		sum.Files, sum.Bytes, sum.Digest = sum.Files+s.Files, sum.Bytes+s.Bytes, sum.Digest+s.Digest
+		if s.Changed.After(sum.Changed) {
+			sum.Changed = s.Changed
+		}
+	}
+	return sum
+}
+
+// guessSource prefers a node that runs the application, then one with files, and among those the local one. The result
+// is arbitrary if it had to choose between other nodes.
+func (f facts) guessSource() (source Report, arbitrary bool) {
+	for _, fits := range []func(Report) bool{
+		func(r Report) bool { return r.Node == f.choice.From },
+		func(r Report) bool { return r.Running },
+		func(r Report) bool { return f.total(r).Files > 0 },
+		func(Report) bool { return true },
+	} {
+		found := f.where(func(r Report) bool { return fits(r) && slices.Contains(f.nodes, r.Node) })
+		if i := slices.IndexFunc(found, func(r Report) bool { return r.Node == f.local }); i >= 0 {
+			return found[i], false
+		}
+		if len(found) > 0 {
+			return found[0], len(found) > 1
+		}
+	}
+	return Report{}, true
+}
+
+// chooseSource returns the node whose files count. With an error, it is not safe to copy from there.
+func (f facts) chooseSource() (Report, error) {
+	source, arbitrary := f.guessSource()
+	if f.named() && source.Node != f.choice.From {
+		return source, fmt.Errorf("%s does not answer, or may not run %s", f.choice.From, f.name)
+	}
+	if f.named() {
+		return source, nil
+	}
+	for _, other := range f.reports {
+		theirs := f.total(other)
+		if theirs.Files == 0 || theirs.Digest == f.total(source).Digest {
+			continue
+		}
+		if arbitrary || f.mayHaveRealData(other, source) {
+			return source, fmt.Errorf("%s has %s, and %s has %s",
+				source.Node, describe(f.total(source)), other.Node, describe(theirs))
+		}
+	}
+	return source, nil
+}
+
+// mayHaveRealData reports whether the files of another node speak against the source. Debian starts a server on every
+// node that installs it, so the command may have been typed on a node that has only an empty database.
+func (f facts) mayHaveRealData(other, source Report) bool {
+	ours, theirs := f.total(source), f.total(other)
+	exceeds := func(a, b filetree.Summary) bool { return a.Files > b.Files && a.Bytes > b.Bytes }
+	stopped := source.Running && !other.Running
+	switch {
+	case theirs.Bytes > 2*ours.Bytes+sizeNoise:
+		return true
+	case stopped && source.Node == f.local:
+		return false // Some servers write their first file when they stop.
+	case stopped && theirs.Changed.After(ours.Changed):
+		return !exceeds(ours, theirs) // The user may have stopped the real server for this command.
+	}
+	return exceeds(theirs, ours)
+}
+
+func describe(s filetree.Summary) string {
+	if s.Files == 0 {
+		return "no files"
+	}
+	return fmt.Sprintf("%s (%s, last changed %s)", phrase.Count(s.Files, "file"), size(s.Bytes),
+		s.Changed.UTC().Format("2006-01-02 15:04:05 MST"))
+}
+
+func size(bytes uint64) string {
+	if bytes < 10<<20 {
+		return fmt.Sprint(bytes>>10, " KiB")
+	}
+	return fmt.Sprint(bytes>>20, " MiB")
+}
+
+// holders returns the nodes that have files in the folder of a mount.
+func (f facts) holders(m Mount) []Report {
+	return f.where(func(r Report) bool { return r.Folders[m.Dir].Files > 0 })
+}
+
+// hasData reports whether a folder has files that count as data. Those that are identical on all nodes do not, unless
+// the user says so: they come from a package or from configuration management.
+func (f facts) hasData(m Mount) bool {
+	holders := f.holders(m)
+	if len(holders) == 0 {
+		return false
+	}
+	if f.named() || len(f.reports) == 1 {
+		return true
+	}
+	return slices.ContainsFunc(f.reports, func(r Report) bool {
+		return r.Folders[m.Dir].Digest != holders[0].Folders[m.Dir].Digest
+	})
+}
+
+// obstacle returns why a node must not mount a disk now, or nil.
+func (f facts) obstacle(m Mount, node string) error {
+	users := f.where(func(r Report) bool {
+		activeElsewhere := r.Folders[m.Dir].GroupActive && r.Node != node
+		return r.Folders[m.Dir].DiskInUse || activeElsewhere
+	})
+	switch {
+	case m.Managed:
+		return errors.New("the cluster already manages it")
+	case m.Type == "clusterfs", m.Params["fstype"] == "tmpfs":
+		return errors.New("that is not supported for this type of file system")
+	case len(users) > 0:
+		return fmt.Errorf("it is in use on %s", names(users))
+	case f.absent != nil && !f.named():
+		return fmt.Errorf("%s is offline, and may have it mounted or have newer files; "+
+			"if you know that it does not, add --data-from %s", phrase.Names(f.absent), node)
+	}
+	return f.doubt
+}
+
+func (p *planner) look(m Mount) (Disk, error) {
+	if err := p.obstacle(m, p.source.Node); err != nil {
+		return Disk{}, err
+	}
+	return p.inspect(p.source.Node, m)
+}
+
+func (p *planner) warnf(format string, args ...any) {
+	p.warnings = append(p.warnings, fmt.Sprintf(format, args...))
+}
+
+// hide says which files stay below a mount.
+func (p *planner) hide(m Mount, why string) {
+	if holders := p.holders(m); len(holders) > 0 {
+		p.warnf("%s hides the files in %s on %s while it is mounted; they are not copied, because %s",
+			m.Source(), m.Dir, names(holders), why)
+	} else if p.source.Running {
+		p.warnf("%s hides anything that the server on %s writes to %s when it stops", m.Source(), p.source.Node, m.Dir)
+	}
+}
+
+const identical = "they are identical on all nodes, like a package's default files"
+
+// decideMount adds a mount to the plan. Its error refuses the change.
+func (p *planner) decideMount(m Mount) error {
+	folder := p.source.Folders[m.Dir]
+	switch {
+	case m.Replaces != "":
+		return p.decideReplacement(m)
+	case p.choice.From == confchange.FromDisk:
+		p.hide(m, "you chose the data on the disk")
+		return nil
+	case p.named() && p.unsure != nil:
+		return fmt.Errorf("cannot copy %s: %w; name another node with --data-from", m.Dir, p.unsure)
+	case !p.hasData(m) && !folder.worthCopying(p.source.Running):
+		return nil
+	}
+	disk, err := p.look(m)
+	switch {
+	case err != nil:
+		return p.decideUnknownDisk(m, err)
+	case disk.Entries == 0:
+		return p.addCopy(CopyRequest{Mount: m}, disk.Room)
+	case folder.Files > 0 && p.isAbandonedCopy(m, disk):
+		return p.addCopy(CopyRequest{Mount: m, Discard: disk.Digest}, disk.Room+disk.Bytes)
+	}
+	return p.decideUsedDisk(m, disk)
+}
+
+// decideUnknownDisk is decideMount for a disk that cannot be examined.
+func (p *planner) decideUnknownDisk(m Mount, why error) error {
+	maySaveLater := p.source.Running && len(p.holders(m)) == 0
+	if p.hasData(m) || maySaveLater {
+		return fmt.Errorf("%s would hide the data in %s, and cannot be examined: %w; "+
+			"to use the disk as it is, add --data-from disk", m.Source(), m.Dir, why)
+	}
+	p.hide(m, identical)
+	return nil
+}
+
+// isAbandonedCopy reports whether a disk is exactly as a failed change has left it.
+func (f facts) isAbandonedCopy(m Mount, disk Disk) bool {
+	return slices.ContainsFunc(f.reports, func(r Report) bool { return r.Folders[m.Dir].Abandoned == disk.Digest })
+}
+
+// decideUsedDisk is decideMount for a disk that has data.
+func (p *planner) decideUsedDisk(m Mount, disk Disk) error {
+	folder := p.source.Folders[m.Dir]
+	switch {
+	case p.named() && folder.Files > 0:
+		return p.addCopy(CopyRequest{Mount: m, SetAside: true}, disk.Room)
+	case p.named():
+		p.hide(m, p.source.Node+" has none")
+	case !p.hasData(m):
+		p.hide(m, identical)
+	case folder.Digest == disk.Digest && p.unsure == nil:
+		p.hide(m, "the disk already has those of "+p.source.Node)
+	default:
+		var found []string
+		for _, r := range p.holders(m) {
+			found = append(found, r.Node+" has "+describe(r.Folders[m.Dir].Summary))
+		}
+		return fmt.Errorf("both %s and %s have data: the disk has %s, %s; add --data-from disk to use the disk "+
+			"as it is, or --data-from NODE to copy that node's files to it; neither deletes anything",
+			m.Source(), m.Dir, describe(disk.Summary), strings.Join(found, ", "))
+	}
+	return nil
+}
+
+// decideReplacement is decideMount for a disk that takes the place of another one.
+func (p *planner) decideReplacement(m Mount) error {
+	if p.choice.From != confchange.FromDisk {
+		if disk, err := p.look(m); err == nil && disk.Entries == 0 {
+			return fmt.Errorf("%s is empty, and the data in %s would stay on %s; stop the service and copy the data, "+
+				"or add --data-from disk to start without it", m.Source(), m.Dir, m.Replaces)
+		}
+	}
+	p.warnf("%s replaces %s at %s; no files are copied", m.Source(), m.Replaces, m.Dir)
+	return nil
+}
+
+// addCopy adds a copy to the plan, unless it is bound to fail. room is how many bytes the disk can take.
+func (p *planner) addCopy(r CopyRequest, room uint64) error {
+	folder, from := p.source.Folders[r.Dir], r.Dir+" on "+p.source.Node
+	cannotAsk := p.choice.Consent == confchange.CannotAsk && !p.named()
+	unstoppable := p.isNew && !p.source.Running
+	switch {
+	case p.unsure != nil:
+		return fmt.Errorf("cannot tell which node has the real data in %s: %w; name it with --data-from NODE",
+			r.Dir, p.unsure)
+	case cannotAsk && p.hasData(r.Mount):
+		return fmt.Errorf("%s is empty, and would hide the files in %s; make the change with "+
+			`"haobox config apply --data-from %s FILE" to copy them, or with --data-from disk to start without them`,
+			r.Source(), from, p.source.Node)
+	case cannotAsk && folder.Files > 0:
+		p.hide(r.Mount, identical)
+		return nil
+	case !folder.Exists:
+		p.hide(r.Mount, p.source.Node+" has none")
+		return nil
+	case folder.Bytes > room:
+		return fmt.Errorf("%s needs %s, but %s has room for only %s; use a larger disk",
+			from, size(folder.Bytes), r.Source(), size(room))
+	case folder.Writer != "" && unstoppable:
+		return fmt.Errorf("cannot copy %s while %s is writing there; stop it, or name its unit with --unit",
+			from, folder.Writer)
+	}
+	r.Units = p.Units
+	p.copies = append(p.copies, r)
+	others := p.where(func(x Report) bool {
+		mayHaveData := x.Running || x.Folders[r.Dir].Files > 0
+		return mayHaveData && x.Node != p.source.Node
+	})
+	if len(others) > 0 && folder.Files == 0 {
+		p.warnf("the data of %s counts; whatever %s has in %s stays there, and is not used",
+			p.source.Node, names(others), r.Dir)
+	}
+	if folder.Files > 0 {
+		// It has no figures: a running server changes them, and the user would then be asked again.
+		offer := fmt.Sprintf("stop the server, and copy %s to %s", from, r.Source())
+		if len(others) > 0 {
+			offer += "; the files on " + names(others) + " are not used"
+		}
+		p.offers = append(p.offers, offer)
+	}
+	return nil
+}
+
+// localStateWarnings names the folders outside the shared disks in which the server on a node keeps its state.
+func (s service) localStateWarnings(r Report) (lines []string) {
+	for _, dir := range r.LocalState {
+		lines = append(lines, fmt.Sprintf("%s writes to %s, which is not on a shared disk, so another node will not "+
+			"have that data after a failover; if it matters, add another --fs for it", s.name, dir))
+	}
+	return lines
+}

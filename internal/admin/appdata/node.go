@@ -1,0 +1,211 @@
+//go:build linux
+
+package appdata
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/storage"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/blockdev"
+	"github.com/haobox/haobox/platform/filetree"
+)
+
+const (
+	// listLimit bounds the listing of a folder or a disk. Our choice: enough for many millions of files.
+	listLimit = 15 * time.Minute
+	// recordFolder has the digest of each copy whose change has not succeeded. It has to outlive a boot.
+	recordFolder = "/var/lib/haobox/copies"
+)
+
+// These operations are a member's part in a Handover.
+var (
+	Survey = rpc.Operation[SurveyRequest, Report]{
+		Name: "data.survey", Permission: access.Root, ReadOnly: true, Limit: listLimit,
+		Summary: "Report whether an application is running on this node, and which files it has.",
+	}
+	Inspect = rpc.Operation[Mount, Disk]{
+		Name: "data.inspect", Permission: access.Root, Limit: listLimit,
+		Summary: "Report what is on a shared disk that no node is using.",
+	}
+	Copy = rpc.Operation[CopyRequest, []string]{
+		Name: "data.copy", Permission: access.Root, Limit: rpc.WaitLimit,
+		Summary: "Copy a directory to a shared disk that no node is using, and verify the copy.",
+	}
+	Record = rpc.Operation[RecordRequest, rpc.None]{
+		Name: "data.record", Permission: access.Root,
+		Summary: "Record that a copy on a shared disk may be replaced, or remove that record.",
+	}
+)
+
+// SurveyRequest is the input of Survey.
+type SurveyRequest struct {
+	Units []string `json:"units,omitempty"`
+	// Mounts are those that the change adds.
+	Mounts []Mount `json:"mounts,omitempty"`
+	// Shared are all mount points of the new configuration.
+	Shared []string `json:"shared,omitempty"`
+	// OnlyDisks asks only whether the disks are in use.
+	OnlyDisks bool `json:"only_disks,omitempty"`
+}
+
+// Report is what a node knows about an application.
+type Report struct {
+	Node    string `json:"-"`
+	Running bool   `json:"running,omitempty"`
+	// Folders are the mount points, by Mount.Dir.
+	Folders map[string]Folder `json:"folders,omitempty"`
+	// LocalState are the folders outside SurveyRequest.Shared that the application writes to.
+	LocalState []string `json:"local_state,omitempty"`
+}
+
+// Folder is a future mount point on one node.
+type Folder struct {
+	filetree.Summary
+	// Exists is false if the folder is missing, or if something is mounted there, because no agent mounts over that.
+	Exists bool `json:"exists,omitempty"`
+	// Customized says that its owner or mode differ from those of a new file system.
+	Customized bool `json:"customized,omitempty"`
+	// Writer names a process that has one of its files open for writing, or is "".
+	Writer string `json:"writer,omitempty"`
+	// Abandoned is the digest of a copy that this node has made for a change that has failed, or "".
+	Abandoned string `json:"abandoned,omitempty"`
+	// DiskInUse and GroupActive say that this node holds the device, or one of the service's volume groups.
+	DiskInUse   bool `json:"disk_in_use,omitempty"`
+	GroupActive bool `json:"group_active,omitempty"`
+}
+
+// worthCopying reports whether the folder differs from an empty disk, or may do so once its server has stopped.
+func (f Folder) worthCopying(running bool) bool {
+	if running {
+		return f.Exists
+	}
+	return f.Entries > 0 || f.Customized
+}
+
+// Disk is the content of a shared file system.
+type Disk struct {
+	filetree.Summary
+	// Room is how many bytes a copy can have at most.
+	Room uint64 `json:"room"`
+}
+
+// RecordRequest is the input of Record.
+type RecordRequest struct {
+	Dir string `json:"dir"`
+	// Digest becomes Folder.Abandoned.
+	Digest string `json:"digest,omitempty"`
+}
+
+// Target implements rpc.Targeted.
+func (r RecordRequest) Target() string { return r.Dir }
+
+// Target implements rpc.Targeted.
+func (m Mount) Target() string { return m.Dir }
+
+// Node carries out the operations on this machine.
+type Node struct{ Env platform.Env }
+
+func machine() agents.Machine { return agents.Machine{DeviceInUse: blockdev.Held} }
+
+// Survey is the handler of the operation Survey. It returns in time even if a folder is on a disk that hangs.
+func (n Node) Survey(ctx context.Context, in SurveyRequest) (Report, error) {
+	var r Report
+	done := make(chan error, 1)
+	go func() { done <- n.survey(ctx, in, &r) }()
+	select {
+	case err := <-done:
+		return r, err
+	case <-ctx.Done():
+		return Report{}, ctx.Err()
+	}
+}
+
+func (n Node) survey(ctx context.Context, in SurveyRequest, r *Report) error {
+	running, pids, err := n.runningUnit(ctx, in.Units)
+	if err != nil {
+		return err
+	}
+	*r = Report{Running: running != "", Folders: map[string]Folder{}, LocalState: n.localState(pids, in.Shared)}
+	for _, m := range in.Mounts {
+		var f Folder
+		if m.Replaces == "" && !in.OnlyDisks {
+			f, err = n.examineFolder(ctx, m.Dir)
+		}
+		if err == nil && !m.Managed {
+			f.DiskInUse, err = m.InUse(ctx, n.Env, machine())
+		}
+		if err != nil {
+			return err
+		}
+		f.GroupActive = slices.ContainsFunc(m.Groups, func(g string) bool { return storage.IsGroupActive(n.Env, g) })
+		r.Folders[m.Dir] = f
+	}
+	return nil
+}
+
+// resolve returns a folder as the kernel names it, and whether something is mounted there.
+func (n Node) resolve(dir string) (real string, mounted bool) {
+	c := &agents.Call{Env: n.Env}
+	mounts, _ := agents.Mounts(c) // Without the table, the folder is examined like any other.
+	real = c.ResolveMountPoint(dir, mounts)
+	return real, agents.MountAt(mounts, real) != nil
+}
+
+func (n Node) examineFolder(ctx context.Context, dir string) (f Folder, err error) {
+	real, mounted := n.resolve(dir)
+	if mounted {
+		return f, nil
+	}
+	tree := treeAt(n.Env.FS.Path(real))
+	f.Summary, err = tree.Summarize(ctx)
+	if errors.Is(err, fs.ErrNotExist) {
+		return f, nil
+	}
+	if f.Files > 0 {
+		f.Writer = n.writerIn(real)
+	}
+	record, _ := n.Env.FS.ReadFile(recordFile(dir)) // Without a record, whatever the disk has counts as data.
+	f.Exists, f.Customized, f.Abandoned = true, tree.Customized(), string(record)
+	return f, err
+}
+
+// Inspect is the handler of the operation Inspect.
+func (n Node) Inspect(ctx context.Context, m Mount) (d Disk, err error) {
+	err = m.Visit(ctx, n.Env, machine(), false, func(root string) (err error) {
+		size, free, spaceErr := treeAt(root).Space()
+		d.Summary, err = treeAt(root).Summarize(ctx)
+		d.Room = free
+		if _, err := os.Lstat(root + "/" + stagingName); err == nil { // The next copy deletes that first.
+			d.Room = size
+		}
+		return cmp.Or(err, spaceErr)
+	})
+	return d, err
+}
+
+func recordFile(dir string) string {
+	return fmt.Sprintf("%s/%x", recordFolder, sha256.Sum256([]byte(dir)))
+}
+
+// Record is the handler of the operation Record.
+func (n Node) Record(_ context.Context, in RecordRequest) (rpc.None, error) {
+	if in.Digest == "" {
+		return rpc.None{}, os.RemoveAll(n.Env.FS.Path(recordFile(in.Dir)))
+	}
+	if err := n.Env.FS.MkdirAll(recordFolder, 0o700); err != nil {
+		return rpc.None{}, err
+	}
+	return rpc.None{}, n.Env.FS.WriteFile(recordFile(in.Dir), []byte(in.Digest), 0o600)
+}

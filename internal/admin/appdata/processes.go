@@ -1,0 +1,138 @@
+//go:build linux
+
+// This file finds out which files the processes of this node are writing.
+
+package appdata
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/initsys"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+var (
+	// volatileFolders and volatileSuffixes mark the files that no other node needs, file-hierarchy(7).
+	volatileFolders  = []string{"/dev", "/proc", "/sys", "/run", "/tmp", "/var/tmp", "/var/log", "/var/cache"}
+	volatileSuffixes = []string{".log", ".out", ".pid", ".lock"}
+	// stateFolders have a folder for the state of each application.
+	stateFolders = []string{"/var/lib/private", "/var/lib", "/var/spool"}
+)
+
+// isIn reports whether a file is one of some folders, or is below one.
+func isIn(file string, folders ...string) bool {
+	return slices.ContainsFunc(folders, func(dir string) bool {
+		return strings.HasPrefix(file+"/", strings.TrimSuffix(dir, "/")+"/")
+	})
+}
+
+// runningUnit returns a running one of some units and their parts, or "". It also returns all their processes.
+func (n Node) runningUnit(ctx context.Context, units []string) (name string, pids []int, err error) {
+	if !systemd.Running() {
+		return "", nil, nil
+	}
+	for _, unit := range units {
+		group, err := initsys.UnitGroupOf(ctx, systemd.Manager{}.Describe, unit)
+		if err != nil {
+			return "", nil, err
+		}
+		for _, u := range group.Members() {
+			if u.Alive() && !initsys.IsUmbrella(u) {
+				name, pids = u.Name, append(pids, u.Processes...)
+			}
+		}
+	}
+	return name, pids, nil
+}
+
+// linkedFile returns the name behind a link in /proc if wanted accepts it. It returns "" for a file that is deleted,
+// or that has this name only in a container.
+func (n Node) linkedFile(link string, wanted func(name string) bool) string {
+	name, _ := n.Env.FS.Readlink(link) // The process may have exited.
+	if !path.IsAbs(name) || !wanted(name) {
+		return ""
+	}
+	held, _ := n.Env.FS.Stat(link)
+	named, _ := n.Env.FS.Stat(name)
+	if !os.SameFile(held, named) {
+		return ""
+	}
+	return name
+}
+
+// writtenFiles returns the files that a process has open for writing, and that wanted accepts.
+func (n Node) writtenFiles(pid int, wanted func(name string) bool) (files []string) {
+	dir := fmt.Sprintf("/proc/%d/fd/", pid)
+	links, _ := n.Env.FS.ReadDir(dir) // The process may have exited.
+	for _, link := range links {
+		// The mode of the link says how the file was opened, proc_pid_fd(5).
+		if info, err := link.Info(); err != nil || info.Mode()&0o200 == 0 {
+			continue
+		}
+		if name := n.linkedFile(dir+link.Name(), wanted); name != "" {
+			files = append(files, name)
+		}
+	}
+	return files
+}
+
+// writerIn names a process that is writing to a file in a folder, or returns "".
+func (n Node) writerIn(dir string) string {
+	c := &agents.Call{Env: n.Env}
+	for _, entry := range c.ListFolder("/proc") {
+		pid, err := strconv.Atoi(entry)
+		if err == nil && n.writtenFiles(pid, func(name string) bool { return isIn(name, dir) }) != nil {
+			return fmt.Sprintf("process %d (%q)", pid, c.ProcStatus(pid, "Name"))
+		}
+	}
+	return ""
+}
+
+// localState returns the folders outside the shared ones in which some processes keep their state.
+func (n Node) localState(pids []int, shared []string) []string {
+	var real, dirs []string
+	for _, dir := range shared {
+		dir, _ = n.resolve(dir)
+		real = append(real, dir)
+	}
+	for _, pid := range pids {
+		for _, file := range n.writtenFiles(pid, func(name string) bool { return isLocalState(name, real) }) {
+			dirs = append(dirs, stateFolder(path.Dir(file), real))
+		}
+		// A server that opens its files only to save them often works in their folder.
+		home := n.linkedFile(fmt.Sprintf("/proc/%d/cwd", pid), func(name string) bool {
+			return isIn(path.Dir(name), stateFolders...) && !overlaps(name, real)
+		})
+		if home != "" {
+			dirs = append(dirs, stateFolder(home, real))
+		}
+	}
+	slices.Sort(dirs)
+	return slices.Compact(dirs)
+}
+
+func isLocalState(file string, shared []string) bool {
+	volatile := isIn(file, volatileFolders...) || slices.Contains(volatileSuffixes, path.Ext(file))
+	return !volatile && !isIn(file, shared...)
+}
+
+func overlaps(dir string, shared []string) bool {
+	return slices.ContainsFunc(shared, func(s string) bool { return isIn(dir, s) || isIn(s, dir) })
+}
+
+// stateFolder shortens /var/lib/app/db to /var/lib/app, unless a part of that is shared.
+func stateFolder(dir string, shared []string) string {
+	for top := dir; top != "/" && !overlaps(top, shared); top = path.Dir(top) {
+		if slices.Contains(stateFolders, path.Dir(top)) {
+			return top
+		}
+	}
+	return dir
+}

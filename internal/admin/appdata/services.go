@@ -1,0 +1,129 @@
+//go:build linux
+
+// This file reads from two configurations what a change hands over.
+
+package appdata
+
+import (
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents/storage"
+	"github.com/haobox/haobox/internal/services/rivals"
+)
+
+// Mount is a file system with its mount point.
+type Mount struct {
+	storage.FileSystem
+	Dir string `json:"dir"`
+	// Replaces is what the running configuration mounts there, or "".
+	Replaces string `json:"replaces,omitempty"`
+	// Managed says that the running configuration has the device, so that the cluster may mount it at any time.
+	Managed bool `json:"managed,omitempty"`
+}
+
+// service is a service of the new configuration.
+type service struct {
+	SurveyRequest
+	id, name string
+	isNew    bool
+	// nodes may run it.
+	nodes []string
+}
+
+// mountsOf returns the file systems of some services.
+func mountsOf(services ...*resource.Node) (all []Mount) {
+	for _, top := range services {
+		var groups []string
+		top.All(func(x *resource.Node) {
+			if x.Resource.Rule.Type == "lvm" {
+				groups = append(groups, x.Get("vg_name"))
+			}
+		})
+		top.All(func(x *resource.Node) {
+			f := storage.FileSystem{Type: x.Resource.Rule.Type, Params: map[string]string{}, Groups: groups}
+			if !slices.Contains([]string{"fs", "clusterfs", "netfs"}, f.Type) {
+				return
+			}
+			for _, v := range x.Values() {
+				f.Params[v.Name] = v.Value
+			}
+			all = append(all, Mount{FileSystem: f, Dir: path.Clean(x.Get("mountpoint"))})
+		})
+	}
+	return all
+}
+
+// describeService returns a service without its Mounts. claims are those of the whole set.
+func describeService(set *resource.Set, claims []rivals.Claim, top *resource.Node) service {
+	s := service{id: top.ID(), name: top.Resource.Name()}
+	for _, c := range claims {
+		if slices.Contains(c.Services, s.id) {
+			s.Units = append(s.Units, c.Units...)
+		}
+	}
+	for _, m := range mountsOf(set.Tree...) {
+		s.Shared = append(s.Shared, m.Dir)
+	}
+	if top.Copies() != 0 { // Each instance of a clone has state of its own.
+		s.Shared = []string{"/"}
+	}
+	return s
+}
+
+// handedOver returns the services that get new mounts, and the new ones with units. The warnings name the mounts that
+// a service loses.
+func handedOver(old, next *config.Config) (all []service, warnings []string) {
+	before, after := old.Set(resource.Builtin()), next.Set(resource.Builtin())
+	known, remaining, claims := mountsOf(before.Tree...), mountsOf(after.Tree...), rivals.Claims(after, "")
+	for _, top := range after.Tree {
+		was, mounts := before.ByID(top.ID()), newMounts(top, known)
+		known = append(known, mounts...) // Services can share a mount.
+		if was != nil {
+			warnings = append(warnings, droppedMounts(was, remaining)...)
+		}
+		if was != nil && mounts == nil {
+			continue
+		}
+		s := describeService(after, claims, top)
+		s.isNew, s.Mounts = was == nil, mounts
+		for _, n := range next.Nodes {
+			if after.Allows(top, n.Name) {
+				s.nodes = append(s.nodes, n.Name)
+			}
+		}
+		needsPlace := s.Units != nil && top.Copies() == 0
+		if mounts != nil || needsPlace {
+			all = append(all, s)
+		}
+	}
+	return all, warnings
+}
+
+func newMounts(top *resource.Node, known []Mount) (added []Mount) {
+	for _, m := range mountsOf(top) {
+		sameSource := func(k Mount) bool { return k.Source() == m.Source() }
+		if slices.ContainsFunc(known, func(k Mount) bool { return k.Dir == m.Dir && sameSource(k) }) {
+			continue
+		}
+		if i := slices.IndexFunc(known, func(k Mount) bool { return k.Dir == m.Dir }); i >= 0 {
+			m.Replaces = known[i].Source()
+		}
+		m.Managed = m.Type != "netfs" && slices.ContainsFunc(known, sameSource)
+		added = append(added, m)
+	}
+	return added
+}
+
+func droppedMounts(was *resource.Node, remaining []Mount) (warnings []string) {
+	for _, m := range mountsOf(was) {
+		if !slices.ContainsFunc(remaining, func(k Mount) bool { return k.Dir == m.Dir }) {
+			warnings = append(warnings, fmt.Sprintf("the data stays on %s; in %s, %s now sees each node's own files",
+				m.Source(), m.Dir, was.Resource.Name()))
+		}
+	}
+	return warnings
+}

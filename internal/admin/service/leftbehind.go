@@ -1,0 +1,54 @@
+package service
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// leftBehind says what the removal of a service does not put back as it was before the cluster ran it.
+func (d definition) leftBehind() (lines []string) {
+	first := ""
+	for _, use := range d.uses("lvm", "fs", "clusterfs", "netfs") {
+		if e := d.resolve(use); d.otherUser(use) == "" && e.Get("fstype") != "tmpfs" {
+			lines, first = append(lines, storageLeftBehind(e)), "first mount the data or copy it back, then "
+		}
+	}
+	for _, c := range rivals.Claims(config.Decode(d.doc).Set(resource.Builtin()), "") {
+		switch {
+		case c.Units == nil || !slices.Equal(c.Services, []string{d.id()}):
+			continue
+		case c.Own:
+			lines = append(lines, fmt.Sprintf("%s stays stopped and disabled on all nodes, with any socket or timer "+
+				`that starts it; to run it without the cluster, %suse "systemctl enable --now %[1]s" on one node`,
+				c.Units[0], first))
+		default:
+			lines = append(lines, "the server's own unit ("+strings.Join(c.Units, " or ")+") stays disabled")
+		}
+	}
+	return lines
+}
+
+// storageLeftBehind says where the data of a volume group or a file system is after its service has stopped.
+func storageLeftBehind(e *xmldoc.Element) string {
+	source, unmounted := e.Get("device"), true
+	switch e.Name {
+	case "lvm":
+		return "the volume group " + e.Get("vg_name") + " stays inactive; lvm.sh(8) says how to take it back"
+	case "netfs":
+		source, unmounted = e.Get("host")+":"+e.Get("export"), !resource.IsYes(e.Get("no_unmount"))
+	case "clusterfs":
+		unmounted = resource.IsYes(e.Get("force_unmount"))
+	}
+	if !unmounted {
+		return fmt.Sprintf("the data stays on %s, which the cluster does not unmount from %s",
+			source, e.Get("mountpoint"))
+	}
+	return fmt.Sprintf("the data stays on %s, which is no longer mounted; "+
+		"any files that you now see in %s are older ones from the node's own disk", source, e.Get("mountpoint"))
+}

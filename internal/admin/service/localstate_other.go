@@ -1,0 +1,7 @@
+//go:build !linux
+
+package service
+
+import "context"
+
+func (Operator) warnOfLocalState(context.Context, definition, string, []string) {}

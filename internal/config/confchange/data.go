@@ -1,0 +1,24 @@
+package confchange
+
+// DataChoice is what the user has said about the files that a new mount would hide; see docs/adr/0189.
+type DataChoice struct {
+	// From is the node whose files are copied to the disk, or FromDisk. With "", the cluster chooses if it can.
+	From string `json:"from,omitempty"`
+	// Consent matters only without From.
+	Consent Consent `json:"consent,omitempty"`
+}
+
+// FromDisk is the DataChoice.From that uses a disk as it is.
+const FromDisk = "disk"
+
+// Consent says whether files may be copied to an empty disk.
+type Consent string
+
+const (
+	// CannotAsk refuses a change that needs a copy.
+	CannotAsk Consent = ""
+	// WillAsk also refuses it, but returns Outcome.Offers, so that the caller can ask the user and try again.
+	WillAsk Consent = "ask"
+	// Agreed allows the copy.
+	Agreed Consent = "agreed"
+)
