@@ -173,7 +173,7 @@ func (o *specOptions) flags() []cli.Flag {
 		o.flag("compare-exclude", "PATTERN,...", "what not to compare between the nodes, such as /etc/shop/keys"),
 		&cli.BoolFlag{Name: "accept-differences", Usage: "accept the present differences between the nodes"},
 		o.flag("open-port", "PORT,...", "ports to open in firewalld on the service's nodes, such as 80,53/udp"),
-		noFirewallFlag(), dryRunFlag(),
+		dataFromFlag(), noFirewallFlag(), dryRunFlag(),
 	}
 }
 
@@ -189,6 +189,7 @@ func (o *specOptions) input(c *cli.Context) service.Edit {
 	}
 	return service.Edit{
 		Name: serviceName(c), Settings: o.settings, NoFirewall: c.Bool("no-firewall"), NoTrial: c.Bool("no-trial"),
+		DataFrom:      c.String("data-from"),
 		ChangeOptions: changeOptions(c), Waiting: waiting(c),
 	}
 }
@@ -270,7 +271,9 @@ func (sc serviceCommands) serviceAdd() *cli.Command {
 			"nginx\n\nNothing changes unless all nodes can run the service. Its units are stopped and disabled at " +
 			"boot on all nodes, because the cluster starts them from now on. If the service fails to start, " +
 			"they are restored. The service then moves to each other node that may run it, and back, to prove that " +
-			"it works there.\n\nYou can repeat each resource option. Without --health, the command suggests a " +
+			"it works there.\n\nIf a mount point has files and its disk is empty, " +
+			"the command offers to copy them. Run it on the node that has the data." +
+			"\n\nYou can repeat each resource option. Without --health, the command suggests a " +
 			"health check. KEY=VALUE sets a service attribute, such as max_restarts=3, " +
 			"prefer=service:db or uses=memory=8.\n\nA health check URL without a host, such as " +
 			"http://:8080/ready, means the first IP address of the service.",
