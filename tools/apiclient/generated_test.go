@@ -972,12 +972,22 @@ type HealthPage struct {
 	Problems  []Problem    `json:"problems"`
 
 	// Promises Promises say what would follow from the loss of each member, site, host and link. They have only the first gaps, and only the effects on the services of other nodes.
-	Promises *[]WhatifAnswer    `json:"promises,omitempty"`
-	Quorate  bool               `json:"quorate"`
+	Promises *[]WhatifAnswer `json:"promises,omitempty"`
+	Quorate  bool            `json:"quorate"`
+
+	// Remarks Remarks say how the nodes of the services differ.
+	Remarks  *[]HealthRemark    `json:"remarks,omitempty"`
 	Services []HealthServiceRow `json:"services"`
 
 	// ZvmSystems Systems says for each z/VM system with a member whether the cluster survives its loss.
 	ZvmSystems *[]HealthSystem `json:"zvm_systems,omitempty"`
+}
+
+// HealthRemark Remark says how the nodes of a service differ. It is not a problem, and does not affect the level of a page.
+type HealthRemark struct {
+	// Differences Differences has a clause for each file, account and package that differs.
+	Differences []string `json:"differences"`
+	Service     string   `json:"service"`
 }
 
 // HealthServiceRow ServiceRow is how a page shows an api.Service: judged, and in words.
@@ -2384,6 +2394,9 @@ type Service struct {
 	CopyOf *string `json:"copy_of,omitempty"`
 	CopyOn *string `json:"copy_on,omitempty"`
 
+	// Differences Differences has a clause for each file, account and package of its application that differs between its nodes, unless that is accepted.
+	Differences *[]string `json:"differences,omitempty"`
+
 	// Failures Failures counts the checks, starts, stops, repairs, promotions and demotions of a service that have failed.
 	Failures *Failures `json:"failures,omitempty"`
 	Flags    int64     `json:"flags"`
@@ -2754,7 +2767,7 @@ type ServiceSetting struct {
 	// Option Option is an option of "haobox service set" without its hyphens, such as "ip", "unit" or "health-interval". With "", the value is KEY=VALUE for the service itself.
 	Option *string `json:"option,omitempty"`
 
-	// Value Value is written as on the command line. "only" and "stay" take "true" or "false".
+	// Value Value is written as on the command line. A switch, such as "only" or "stay", takes "true" or "false".
 	Value *string `json:"value,omitempty"`
 }
 
@@ -3011,6 +3024,9 @@ type StatusOfNode struct {
 
 	// Release Release is the version of its haobox, or "" if that is unknown.
 	Release string `json:"release"`
+
+	// Remarks Remarks say how the nodes of the services differ.
+	Remarks *[]HealthRemark `json:"remarks,omitempty"`
 
 	// Ring Ring grows with each change of the membership.
 	Ring int64 `json:"ring"`
