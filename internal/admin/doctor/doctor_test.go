@@ -92,8 +92,8 @@ func TestJudge_Healthy(t *testing.T) {
 	t.Parallel()
 	all := Judge(healthy(t))
 	text := Text(all)
-	// The check qdevice has no row beside a quorum disk.
-	if Worst(all) != severity.OK || len(all) != len(checks)-1 || !strings.HasSuffix(text, "\n\nNothing is wrong.\n") {
+	// The check qdevice has no row beside a quorum disk, and neither has differences without any.
+	if Worst(all) != severity.OK || len(all) != len(checks)-2 || !strings.HasSuffix(text, "\n\nNothing is wrong.\n") {
 		t.Errorf("%d checks of a healthy node gave:\n%s", len(checks), text)
 	}
 	if want := "quorum-disk  /dev/dasde1 with the label QDISK\n"; !strings.Contains(text, want) {

@@ -115,7 +115,7 @@ func withoutUsr(file string) string { return strings.TrimPrefix(file, "/usr") }
 
 // isBaseSystem reports whether a package has the shell or the standard tools, which are nobody's application.
 func (x *packageIndex) isBaseSystem(p *installedPackage) bool {
-	return slices.ContainsFunc([]string{"/bin/sh", "/bin/bash", "/bin/env", "/bin/flock", "/bin/systemctl"},
+	return slices.ContainsFunc([]string{"/bin/sh", "/bin/bash", "/bin/env", "/bin/flock", "/bin/systemd-run"},
 		func(program string) bool { return x.owners[program] == p })
 }
 
