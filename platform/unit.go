@@ -15,6 +15,13 @@ type Unit struct {
 	Failure string
 	// Job says that a start, stop or reload is queued or running.
 	Job bool
+	// Invocation identifies the present or the last run of the unit. It is "" if systemd knows of none.
+	Invocation string
+	// Restarts is how often Restart= has started the unit since it was last started on request.
+	Restarts uint32
+	// Marker changes with each job that restarts the unit. It is "" after a job that stops it, and if the unit has
+	// not been marked.
+	Marker string
 	// Skipped says that the last start did nothing, because a condition was not met.
 	Skipped bool
 	// OneShot says that the unit is a service that runs its commands and ends.

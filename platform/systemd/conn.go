@@ -21,6 +21,8 @@ const busName = "org.freedesktop.systemd1"
 type conn struct {
 	*dbus.Conn
 	manager godbus.BusObject
+	// closed is closed with the connection.
+	closed <-chan struct{}
 }
 
 // connect opens a connection that ends with ctx.
@@ -35,7 +37,7 @@ func connectWith(ctx context.Context, dial dialer) (*conn, error) {
 	c.Conn, err = dbus.NewConnection(func() (*godbus.Conn, error) {
 		bus, err := dial(ctx)
 		if err == nil && c.manager == nil {
-			c.manager = bus.Object(busName, "/org/freedesktop/systemd1")
+			c.manager, c.closed = bus.Object(busName, "/org/freedesktop/systemd1"), bus.Context().Done()
 		}
 		return bus, err
 	})

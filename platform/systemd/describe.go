@@ -114,6 +114,15 @@ func (c *conn) describe(ctx context.Context, name string) (platform.Unit, error)
 	if u.Name == "" || u.Active == "" {
 		return u, errors.New("systemd's answer has no Id or no ActiveState")
 	}
+	u.Invocation = p.invocation()
+	u.Restarts, _ = p["NRestarts"].(uint32)
+	if i := slices.Index(u.Parts, markerName(u.Name)); i >= 0 {
+		u.Parts = slices.Delete(u.Parts, i, i+1)
+		u.Marker, err = c.markerOf(ctx, u.Name)
+		if err != nil {
+			return u, err
+		}
+	}
 	commands, _ := p["ExecStart"].([][]any)
 	for _, command := range commands {
 		program, _ := command[0].(string)

@@ -22,12 +22,14 @@ var managers = []string{"haobox-rgmanager.service", "pacemaker.service"}
 // unordered is the mode of a job that waits for no other job, systemctl(1), --job-mode.
 const unordered = "ignore-dependencies"
 
-// holdName is the name of the empty slice that holds a unit. The unit's own name may be
-// too long to be a part of it.
-func holdName(unit string) string {
+// holdName is the name of the empty slice that holds a unit.
+func holdName(unit string) string { return sliceName("hold", unit) }
+
+// sliceName names one of our slices for a unit. The unit's own name may be too long to be a part of it.
+func sliceName(purpose, unit string) string {
 	h := fnv.New64a()
 	h.Write([]byte(unit))
-	return fmt.Sprintf("haobox-hold%016x.slice", h.Sum64())
+	return fmt.Sprintf("haobox-%s%016x.slice", purpose, h.Sum64())
 }
 
 // Hold keeps a shutdown from stopping a unit and its parts until Release is called, or

@@ -3,9 +3,11 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/coreos/go-systemd/v22/dbus"
 )
@@ -18,6 +20,39 @@ const watchQueue = 1024
 // aliases and the units that it is a part of. It calls it with "" when changes may
 // have been missed, also at the beginning. It returns when ctx is done or the bus is gone.
 func Watch(ctx context.Context, changed func(unit string)) error {
+	return subscribe(ctx, func() { changed("") }, func(c *conn, u *dbus.PropertiesUpdate) {
+		state, _ := u.Changed["ActiveState"].Value().(string)
+		if state != "" && state != "active" {
+			changed(u.UnitName)
+		}
+		// An inactive unit may be unloaded, and a question would load it again.
+		if state == "deactivating" || state == "failed" {
+			p, _ := c.GetUnitPropertiesContext(ctx, u.UnitName) // else the next check finds it
+			for _, name := range properties(p).units("Names", "PartOf", "BindsTo") {
+				if name != u.UnitName {
+					changed(name)
+				}
+			}
+		}
+	})
+}
+
+// recentStart is how long ago a unit may have begun to start for a change to count as that start. Our choice: signals
+// may be late, but systemd also repeats the state of units that have been running for long.
+const recentStart = 5 * time.Second
+
+// WatchStarts calls changed for each change of a unit, and says whether it has just been started. It may miss some.
+// It returns when ctx is done or the bus is gone.
+func WatchStarts(ctx context.Context, changed func(unit string, started bool)) error {
+	return subscribe(ctx, func() {}, func(_ *conn, u *dbus.PropertiesUpdate) {
+		if began, known := u.Changed["InactiveExitTimestamp"].Value().(uint64); known {
+			changed(u.UnitName, time.Since(time.UnixMicro(int64(began))) < recentStart)
+		}
+	})
+}
+
+// subscribe passes on the changes of units. It calls missed at the beginning, and when some have been lost.
+func subscribe(ctx context.Context, missed func(), changed func(*conn, *dbus.PropertiesUpdate)) error {
 	c, err := connect(ctx)
 	if err != nil {
 		return fmt.Errorf("watch units: %w", err)
@@ -29,30 +64,17 @@ func Watch(ctx context.Context, changed func(unit string)) error {
 	if err := c.Subscribe(); err != nil {
 		return fmt.Errorf("watch units: %w", err)
 	}
-	changed("")
+	missed()
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-lost:
-			changed("")
-		case u, ok := <-updates:
-			if !ok || u == nil {
-				return errors.New("watch units: the connection to systemd is gone")
-			}
-			state, _ := u.Changed["ActiveState"].Value().(string)
-			if state != "" && state != "active" {
-				changed(u.UnitName)
-			}
-			// An inactive unit may be unloaded, and a question would load it again.
-			if state == "deactivating" || state == "failed" {
-				p, _ := c.GetUnitPropertiesContext(ctx, u.UnitName) // else the next check finds it
-				for _, name := range properties(p).units("Names", "PartOf", "BindsTo") {
-					if name != u.UnitName {
-						changed(name)
-					}
-				}
-			}
+			missed()
+		case <-c.closed:
+			return cmp.Or(ctx.Err(), errors.New("watch units: the connection to systemd is gone"))
+		case u := <-updates:
+			changed(c, u)
 		}
 	}
 }
