@@ -49,6 +49,7 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 	if !spec.HasResources() {
 		return Result{}, rpc.Errorf(rpc.Invalid, "specify its resources, such as --ip 10.0.0.5/24 --unit nginx")
 	}
+	spec.resolveAliases(h.Node.Env.FS)
 	o, name := h.editor(ctx, in), in.Service
 	st, err := o.status(ctx)
 	if err == nil && !o.Options.Check {
@@ -152,6 +153,7 @@ func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
 		return Result{}, rpc.Errorf(rpc.Invalid,
 			"specify what to change, such as --ip 10.0.0.6/24; see 'haobox service set --help'")
 	}
+	spec.resolveAliases(h.Node.Env.FS)
 	o := h.editor(ctx, in)
 	st, s, err := o.look(ctx, in.Service)
 	if err == nil {
