@@ -25,6 +25,11 @@
       <shortdesc lang="en">Seconds to wait until the unit is inactive</shortdesc>
       <content type="integer"/>
     </parameter>
+    <parameter name="restart_delay">
+      <longdesc lang="en">Seconds after which rgmanager starts a unit again that was stopped through systemd. The default is 30.</longdesc>
+      <shortdesc lang="en">Seconds until a unit that was stopped by hand is started again</shortdesc>
+      <content type="integer"/>
+    </parameter>
     <parameter name="service_name" inherit="service%name">
       <longdesc lang="en">Name of the service that the resource belongs to.</longdesc>
       <shortdesc lang="en">Name of the service that the resource belongs to</shortdesc>

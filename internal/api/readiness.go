@@ -13,6 +13,8 @@ type Shortfall struct {
 	Resource string `json:"resource,omitempty" cbor:"2,keyasint,omitempty"`
 	// Text says what is wrong. It is "" if the node has too many shortfalls to describe them all.
 	Text string `json:"text,omitempty" cbor:"3,keyasint,omitempty"`
+	// Requested says that a resource of a running service was stopped on purpose.
+	Requested bool `json:"-" cbor:"40,keyasint,omitempty" since:"9"`
 }
 
 // Cause names the resource, and says what is wrong with it.

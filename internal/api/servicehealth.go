@@ -48,6 +48,8 @@ type ServiceHealth struct {
 	PageOK bool `json:"page_ok,omitempty"`
 	// Outage says that State is failing because a resource, such as a link, is down, and the owner is waiting for it.
 	Outage bool `json:"outage,omitempty"`
+	// Requested says that the cause of that outage is a stop or a restart that somebody has asked systemd for.
+	Requested bool `json:"requested,omitempty"`
 	// Peer says whether other nodes reach the service's address. It is unknown unless State is passing, and if no node
 	// can try.
 	Peer HealthState `json:"peer,omitempty"`

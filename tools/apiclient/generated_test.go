@@ -2503,6 +2503,9 @@ type ServiceHealth struct {
 	// Rejected Rejected says that the application does answer, but with an error.
 	Rejected *bool `json:"rejected,omitempty"`
 
+	// Requested Requested says that the cause of that outage is a stop or a restart that somebody has asked systemd for.
+	Requested *bool `json:"requested,omitempty"`
+
 	// Since Since is when State or Rejected last changed, in whole seconds.
 	Since *time.Time `json:"since,omitempty"`
 

@@ -55,3 +55,16 @@ service_fails() {
 	cat "$TMP/said"
 	grep -q "$1" "$TMP/said" || wrong "${*:2} does not say \"$1\""
 }
+# failures prints how many failures the cluster has counted.
+failures() { on n1 clustat --json | perl -0ne '$n += $1 while /"failures":\s*\{[^}]*?"count":\s*(\d+)/g; print $n + 0'; }
+has_failed() { [ "$(failures)" = "$1" ]; }
+# undisturbed WHAT: status becomes good, and no failure has been counted.
+undisturbed() {
+	within 40 is_good || wrong "status is not good after $1: $(on n1 haobox status)"
+	has_failed 0 || wrong "$1 has counted as a failure"
+}
+# status_says TEXT: the output of "haobox status" has it.
+status_says() {
+	on n1 haobox status >"$TMP/status"
+	tr -s ' \n' ' ' <"$TMP/status" | grep -q "$1"
+}

@@ -33,7 +33,13 @@ const (
 	Lasting    FaultClass = iota // Nothing is known that would.
 	Transient                    // Its cause lies outside the resource, and may pass by itself.
 	Repairable                   // The action recover puts it right, and disturbs no other resource.
+	Requested                    // Somebody has stopped the resource on purpose, or is restarting it. Its agent limits the wait.
+	Updating                     // It is like Requested, but a package manager is at work, which may disturb later resources too.
+	Resumable                    // It was Requested or Updating, and the time for a start has come.
 )
+
+// OnPurpose reports whether the resource is down because somebody has asked for that, which is no failure.
+func (f FaultClass) OnPurpose() bool { return f >= Requested }
 
 // RepairPermit is the answer of Shell.MayRepair.
 type RepairPermit uint8
@@ -50,6 +56,8 @@ type Findings struct {
 	// Unfinished says that a resource has neither passed nor failed. It stays due, and so do those after it, because
 	// they may depend on it.
 	Unfinished bool
+	// Interrupted says that a resource is down on purpose. It stays due, and those below it are not checked.
+	Interrupted bool
 	// Out says that a resource is still in an outage, even if Node.MaxFailures has let its check pass.
 	Out bool
 	// Repaired is the last resource that was repaired without an outage before, or nil.
@@ -57,6 +65,9 @@ type Findings struct {
 	// Restored says that a resource was repaired after an outage.
 	Restored bool
 }
+
+// Undecided reports whether a resource has to be checked again soon.
+func (f Findings) Undecided() bool { return f.Unfinished || f.Interrupted }
 
 // outage measures the transient faults of a resource.
 type outage struct {
@@ -81,8 +92,8 @@ func (o *outage) tolerated(tolerance time.Duration) bool {
 	return o.active && o.length < tolerance && o.excess < flappingFactor*tolerance
 }
 
-// InOutage reports whether the last check of n has found a transient fault.
-func (n *Node) InOutage() bool { return n.outage.active }
+// InOutage reports whether the last check of n has found a transient fault, or a stop on purpose.
+func (n *Node) InOutage() bool { return n.outage.active || n.interrupted }
 
 // RepeatFailed makes the status checks at and below n due that have failed.
 func (n *Node) RepeatFailed() {
@@ -116,7 +127,10 @@ func (w *walk) check(n *Node) int {
 		n.checkedAt[best] = now.Add(pause - interval)
 		return n.lastExit
 	}
-	n.unknownChecks = 0
+	n.unknownChecks, n.interrupted = 0, false
+	if res.Fault.OnPurpose() {
+		return w.awaitOrResume(n, best, res.Fault)
+	}
 	// A resource that comes before it may be the cause, if that has changed during the check.
 	n.doubted = res.Exit != 0 && res.Fault == Lasting && !n.doubted && w.sh.Tolerance > 0 &&
 		slices.ContainsFunc(earlier, func(x *Node) bool { return x.changed })
@@ -137,6 +151,25 @@ func (w *walk) check(n *Node) int {
 	}
 	n.lastExit, n.lastCheck = res.Exit, best
 	return res.Exit
+}
+
+// awaitOrResume takes a check that has found a resource down on purpose, and returns the result that counts. One that
+// comes after a resource that has just been started does not wait, because it may have stopped with that.
+func (w *walk) awaitOrResume(n *Node, check int, fault FaultClass) int {
+	stoppedAlong := w.resumed && fault == Requested
+	due := fault == Resumable || stoppedAlong
+	if due && w.mayResume(n) {
+		w.resumed = true
+		n.lastExit, n.lastCheck = w.run(n, "start", 0), check
+		return n.lastExit
+	}
+	n.checkedAt[check], n.interrupted = time.Time{}, true
+	w.findings.Unfinished = fault == Updating
+	return n.lastExit
+}
+
+func (w *walk) mayResume(n *Node) bool {
+	return w.sh.MayRepair == nil || w.sh.MayRepair(n, true) == RepairNow
 }
 
 // remedy takes a failed check, and returns the result that counts. undecided is true if the check must be repeated.

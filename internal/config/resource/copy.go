@@ -177,6 +177,10 @@ const RebuildDeletingOld = "delete-old"
 type Report struct {
 	// Fault says what may end a failure without a restart.
 	Fault FaultClass `json:"-"`
+	// Restarted says that the resource works, but has been restarted on request since its last check.
+	Restarted bool `json:"-"`
+	// Crash describes a failure since the last check that somebody else has repaired already, or is "".
+	Crash string `json:"-"`
 	// Position is nil if it is not known.
 	Position *Position `json:"position,omitempty"`
 	// Followers are the standbys that receive the data and keep up, sorted by name.

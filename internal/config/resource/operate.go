@@ -88,6 +88,8 @@ type Shell struct {
 	Database string
 	// LeaveOut lets a start go on without the independent subtrees that fail; see Node.Lack.
 	LeaveOut bool
+	// StopStrays lets a start first stop the units of a service that mounts a file system.
+	StopStrays bool
 	// Tolerance is how long a Transient fault may last before it is a failure.
 	Tolerance time.Duration
 	// Stranded says that no other node could do better with a resource, so its Transient fault uses up no tolerance.
@@ -119,7 +121,41 @@ func (w *walk) group(n *Node, op Op) Result {
 	if op == Migrate {
 		return w.migrate([]*Node{n})
 	}
+	if op == Start && w.sh.StopStrays {
+		if res := w.stopStrays(n); res != 0 {
+			return res
+		}
+	}
 	return w.node(n, op)
+}
+
+// recentStop is how long a resource is taken to stay stopped. Our choice: a restart in place must not stop it twice.
+const recentStop = 2 * time.Second
+
+// stopStrays stops the units of a service before its file systems are mounted. A server that is already running has
+// the node's own data. It would serve those, and might save them over the shared ones.
+func (w *walk) stopStrays(top *Node) Result {
+	var units []*Node
+	mounts := false
+	top.All(func(n *Node) {
+		switch n.Resource.Rule.Type {
+		case "fs", "netfs", "clusterfs":
+			mounts = true
+		case "systemd":
+			if n.Others() == 0 && w.now().Sub(n.stoppedAt) > recentStop {
+				units = append(units, n)
+			}
+		}
+	})
+	if !mounts {
+		return 0
+	}
+	for _, n := range slices.Backward(units) {
+		if exit := w.run(n, "stop", 0); exit != 0 {
+			return Failure
+		}
+	}
+	return 0
 }
 
 // Step is an agent call that waits for its exit status.
@@ -203,6 +239,8 @@ type walk struct {
 	findings Findings
 	// afterOutage says that one of those was in an outage, which has kept the later ones from being checked.
 	afterOutage bool
+	// resumed says that one of those was started after a stop on purpose.
+	resumed bool
 }
 
 func (w *walk) note(kind Kind, text string) {
@@ -377,7 +415,7 @@ func (w *walk) startAll(n *Node, op Op, action string) Result {
 	for i := range n.checkedAt {
 		n.checkedAt[i] = now
 	}
-	n.failures, n.lastExit, n.outage, n.doubted = nil, 0, outage{}, false
+	n.failures, n.lastExit, n.outage, n.doubted, n.interrupted = nil, 0, outage{}, false, false
 	return w.children(n, op)
 }
 
@@ -416,7 +454,7 @@ func (w *walk) stop(n *Node) Result {
 	n.NeedStop = false
 	if exit == 0 {
 		n.setUser(false)
-		n.State = Stopped
+		n.State, n.stoppedAt = Stopped, w.now()
 	}
 	if exit != 0 || res&Failure != 0 {
 		n.State = Failed
@@ -443,6 +481,10 @@ func (w *walk) status(n *Node) Result {
 		return w.failed(n, true)
 	}
 	n.State, n.NeedStop = Started, false
+	if n.interrupted {
+		w.findings.Interrupted = true
+		return 0
+	}
 	res := w.children(n, Status)
 	if res&Failure != 0 && w.recovery == "" {
 		res = res&^Failure | w.failed(n, false)

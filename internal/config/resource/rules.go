@@ -647,6 +647,7 @@ var builtinRules = [...]Rule{
 		{Name: "unit", Unique: true, Required: true, ContentType: "string", Short: "Unit", Long: "The unit; .service is added to a name without a type."},
 		{Name: "start_timeout", ContentType: "integer", Short: "Seconds to wait until the unit is active", Long: "Seconds within which the unit must become active. By default the limits of the unit apply."},
 		{Name: "stop_timeout", ContentType: "integer", Short: "Seconds to wait until the unit is inactive", Long: "Seconds until its processes are killed. By default the limits of the unit apply."},
+		{Name: "restart_delay", ContentType: "integer", Short: "Seconds until a unit that was stopped by hand is started again", Long: "Seconds after which rgmanager starts a unit again that was stopped through systemd. The default is 30."},
 		{Name: "service_name", Inherit: "service%name", ContentType: "string", Short: "Name of the service that the resource belongs to", Long: "Name of the service that the resource belongs to."},
 	}, Actions: []Action{
 		{Name: "start", Timeout: 100},

@@ -83,6 +83,8 @@ type Node struct {
 	changed       bool        // Recheck was called after its last check began
 	doubted       bool        // its last check has failed, and is repeated because another resource has changed
 	outage        outage
+	interrupted   bool      // its last check has found it down on purpose
+	stoppedAt     time.Time // when a stop of it has last succeeded
 }
 
 // ID returns "type:name" of its resource.

@@ -90,6 +90,9 @@ func (j *serviceJudge) judgeServing(g *api.Service, row *ServiceRow) {
 		x.Kind = KindUnreachable
 		x.Remedy = "check the firewall of each node, and the network; " +
 			`if the nodes are not meant to reach it, set peer="0" in the <healthcheck> of ` + name
+	case h.Requested:
+		x.Remedy = `to end the wait, start the unit with systemctl on ` + row.Node + `; to keep it stopped, run ` +
+			`"haobox service stop ` + name + `", or "haobox service freeze ` + name + `" to keep its disks mounted`
 	case h.Outage:
 		x.Remedy = "it waits for that on " + row.Node + ", because no other node could do better; repair it there"
 	case h.Everywhere:

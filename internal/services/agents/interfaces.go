@@ -98,6 +98,8 @@ type Units interface {
 	// It returns those that it cannot hold.
 	Hold(ctx context.Context, unit string, parts []string) (loose []string, err error)
 	Release(ctx context.Context, unit string) error
+	// Mark makes platform.Unit.Marker show the jobs that stop or restart a unit from now on.
+	Mark(ctx context.Context, unit string) error
 	// ShuttingDown reports whether the machine is shutting down.
 	ShuttingDown(ctx context.Context) (bool, error)
 }

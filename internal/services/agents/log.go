@@ -68,7 +68,8 @@ func (c *Call) logFailure(err error) {
 	switch {
 	case hasCode && e.Err == nil:
 		return // Quiet says that it was logged already
-	case hasCode && e.Fault == resource.Transient && c.Dialect == InProcess && c.Action != "start":
+	case hasCode && e.Fault.OnPurpose(),
+		hasCode && e.Fault == resource.Transient && c.Dialect == InProcess && c.Action != "start":
 		c.Debugf("%v", err) // rgmanager asks again and again, and logs it once
 	case hasCode && c.IsProbe() && (e.Code == NotRunning || e.Code == NotInstalled):
 		c.Debugf("%v", err)

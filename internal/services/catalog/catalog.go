@@ -57,7 +57,7 @@ var kinds = []agents.Kind{
 	{Type: "samba", Summary: "a Samba file server",
 		New: func(m agents.Machine) *agents.Agent { return servers.Samba(m.Kill, m.Client) }},
 	{Type: "script", Summary: "run an init script",
-		New: func(m agents.Machine) *agents.Agent { return initsys.Script(m.Kill) }},
+		New: func(m agents.Machine) *agents.Agent { return initsys.ScriptWithUnit(m.Units, m.Kill) }},
 	{Type: "service", Summary: "a group of resources",
 		New: func(agents.Machine) *agents.Agent { return agents.Service() }},
 	{Type: "systemd", Summary: "a systemd unit",

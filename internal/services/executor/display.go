@@ -23,12 +23,12 @@ func (rr *reporter) Report() Status {
 		g := &st.Services[i]
 		r := s.Records[g.Name]
 		g.Wait, g.State = rr.wait(r), rr.shownState(r)
-		switch outage := rr.outageOf(r); {
+		switch outage := outageOf(s, r); {
 		case g.State != api.ServiceStarted:
 			g.Health.State, g.Health.Peer, g.Role = api.HealthUnknown, api.HealthUnknown, ""
 		case outage != nil:
 			g.Health.State, g.Health.Peer, g.Health.Outage = api.HealthFailing, api.HealthUnknown, true
-			g.Health.Text = cmp.Or(outage.Text, "one of its resources is down")
+			g.Health.Text, g.Health.Requested = cmp.Or(outage.Text, "one of its resources is down"), outage.Requested
 		case r.HealthCheck.Start.Waiting:
 			g.State = api.ServiceStarting
 		}
@@ -49,9 +49,9 @@ func (rr *reporter) Report() Status {
 }
 
 // outageOf returns the resource that a service is waiting for on its owner, or nil.
-func (rr *reporter) outageOf(r *state.Record) *api.Shortfall {
-	owner := rr.st.Node(r.Owner)
-	if !owner.Alive() || !rr.st.Watched(r) {
+func outageOf(st *state.State, r *state.Record) *api.Shortfall {
+	owner := st.Node(r.Owner)
+	if !owner.Alive() || !st.Watched(r) {
 		return nil
 	}
 	all := owner.Readiness.Outages

@@ -171,8 +171,15 @@ func (hc *healthChecker) review(name string, r *state.Record) {
 // excused reports whether a failing health check is held back, because a resource of the service is in an outage. The
 // end of that begins a new series, or the recovery of the service.
 func (hc *healthChecker) excused(name string, w *healthWatch) bool {
+	if w.report.State != api.HealthFailing {
+		return false
+	}
+	if w.peerPorts != nil {
+		outage := outageOf(hc.st, hc.st.Records[name])
+		return outage != nil && outage.Requested
+	}
 	l := hc.services.locals[name]
-	return w.peerPorts == nil && w.report.State == api.HealthFailing && l != nil && l.outage.resource != ""
+	return l != nil && l.outage.resource != ""
 }
 
 // watch begins a watch, unless the service has yet to change over to the configuration of the cluster.

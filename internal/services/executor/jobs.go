@@ -44,14 +44,15 @@ type job struct {
 	spentRetries retries
 	exit         int // of the last agent
 	// culprit is the resource of the last agent that failed, and reason is what that agent had to say.
-	culprit   string
-	reason    string
-	abandoned bool   // the job was abandoned, and its agents were told to end
-	held      bool   // it is in jobRunner.held
-	recovered bool   // it is the check of a copy, and has had it demoted
-	demoted   bool   // it is a stop of a copy, and has had it demoted
-	epoch     uint64 // the epoch of the service when the job began
-	beganAt   time.Time
+	culprit     string
+	reason      string
+	abandoned   bool   // the job was abandoned, and its agents were told to end
+	held        bool   // it is in jobRunner.held
+	recovered   bool   // it is a check that has had a copy demoted, or has heard of a crash that is over
+	demoted     bool   // it is a stop of a copy, and has had it demoted
+	interrupted bool   // it is a check that has found a resource down on purpose
+	epoch       uint64 // the epoch of the service when the job began
+	beganAt     time.Time
 }
 
 // running reports whether an agent of the job is running. j may be nil.
@@ -140,7 +141,7 @@ func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t recor
 		jr.endOutage(l)
 	}
 	sh := resource.Shell{Now: func() time.Time { return jr.now }, Target: target,
-		LeaveOut: true, Tolerance: jr.tolerance(j), Database: jr.database(j),
+		LeaveOut: true, Tolerance: jr.tolerance(j), Database: jr.database(j), StopStrays: !jr.opt.SkipInit,
 		Stranded: func(n *resource.Node) bool { return jr.stranded(j, n) },
 		MayRepair: func(n *resource.Node, afterOutage bool) resource.RepairPermit {
 			return jr.mayRepair(j, n, afterOutage)
@@ -263,7 +264,9 @@ func (jr *jobRunner) runEnded(ev AgentEnded) {
 	if r.step.Action == "stop" && ev.Exit == 0 {
 		jr.noteProgress()
 	}
-	if ev.Exit != 0 && !ev.Unknown && !optional {
+	failed := ev.Exit != 0 && !ev.Unknown
+	counts := !optional && !ev.Report.Fault.OnPurpose()
+	if failed && counts {
 		j.culprit, j.reason = r.step.Node.ID(), state.OneLine(ev.Reason)
 	}
 	if j.abandoned {
@@ -271,10 +274,11 @@ func (jr *jobRunner) runEnded(ev AgentEnded) {
 		return
 	}
 	r.step.Exit = ev.Exit
-	if j.op == resource.Status && ev.Exit != 0 && !ev.Unknown {
+	if j.op == resource.Status && failed {
 		r.step.Fault = ev.Report.Fault
 		jr.noteOutage(j, r.step)
 	}
+	jr.noteIntervention(j, r.step, ev)
 	if !optional && !ev.Unknown {
 		j.spentRetries = retries{}
 		jr.checked(j.service, r.step.Node.ID())
@@ -327,7 +331,7 @@ func (jr *jobRunner) jobDone(j *job, res resource.Result) {
 	l.EndJob()
 	if j.op == resource.Status && l.Tree() != nil {
 		jr.services.scheduleCheck(l)
-		if j.operation != nil && j.operation.Findings().Unfinished {
+		if j.operation != nil && j.operation.Findings().Undecided() {
 			l.ScheduleCheck(jr.now.Add(recheckAfter))
 		}
 	}

@@ -3,6 +3,7 @@ package executor
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -29,6 +30,8 @@ const (
 type outage struct {
 	resource, reason string
 	since            time.Time
+	// requested says that a resource has been stopped or restarted on purpose.
+	requested bool
 }
 
 // report describes an outage that has just ended.
@@ -97,6 +100,34 @@ func (jr *jobRunner) noteOutage(j *job, failed *resource.Step) {
 		l.Name(), phrase.Duration(jr.tolerance(j)), j.reason)
 }
 
+// noteIntervention takes what a check says about stops and starts that were not the cluster's (docs/adr/0188).
+func (jr *jobRunner) noteIntervention(j *job, step *resource.Step, ev AgentEnded) {
+	l := j.service
+	if jr.tolerance(j) == 0 || step.Action != "status" {
+		return
+	}
+	if ev.Report.Crash != "" {
+		j.recovered, j.culprit, j.reason = true, step.Node.ID(), state.OneLine(ev.Report.Crash)
+	}
+	down := ev.Report.Fault.OnPurpose()
+	if !down && !ev.Report.Restarted {
+		return
+	}
+	if l.outage.resource == "" {
+		l.outage.since = jr.now
+		jr.services.inOutage = append(jr.services.inOutage, l)
+	}
+	l.outage.requested = true
+	if j.interrupted { // The first resource that is down speaks for the service.
+		return
+	}
+	reason := state.OneLine(strings.TrimPrefix(ev.Reason, "["+step.Node.Resource.Rule.Type+"] "))
+	if down && reason != l.outage.reason {
+		jr.log(platform.LevelNotice, l.Name(), "Service %s stays on this node: %s", l.Name(), reason)
+	}
+	j.interrupted, l.outage.resource, l.outage.reason = down, step.Node.ID(), reason
+}
+
 // endOutage forgets an outage that the cluster has been told of, or that a stop makes meaningless.
 func (jr *jobRunner) endOutage(l *localService) {
 	l.outage = outage{}
@@ -104,12 +135,17 @@ func (jr *jobRunner) endOutage(l *localService) {
 }
 
 // lastingOutages returns state.Readiness.Outages: the faults that this node has waited for longer than for a silent
-// node.
+// node, and the resources that are down on purpose.
 func (rt *readinessTracker) lastingOutages() (all []api.Shortfall) {
 	for _, l := range rt.services.inOutage {
 		lasts := rt.now.Sub(l.outage.since) > rt.conf.current.Config.Totem.Token
+		if l.outage.requested {
+			lasts = l.outage.reason != ""
+		}
 		if lasts && rt.st.Version >= 9 && rt.runsHere(rt.st.Records[l.Name()]) {
-			all = append(all, api.Shortfall{Service: l.Name(), Resource: l.outage.resource, Text: l.outage.reason})
+			all = append(all, api.Shortfall{
+				Service: l.Name(), Resource: l.outage.resource, Text: l.outage.reason, Requested: l.outage.requested,
+			})
 		}
 	}
 	return state.NewReadiness(all).Shortfalls
@@ -145,4 +181,22 @@ func (wk *worker) reviewDone(j *job, res resource.Result) {
 		l.BeginTask(r.Epoch)
 		l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch, Code: state.CodeStays})
 	}
+}
+
+// Manages reports whether this node may act on a service: it is neither frozen nor in maintenance mode.
+func (rr *reporter) Manages(service string) bool {
+	if !rr.MayAct() || !rr.Ready() {
+		return false
+	}
+	r := rr.st.Records[service]
+	return r != nil && !rr.st.Unmanaged(r)
+}
+
+// RunsElsewhere reports whether a managed service is started on another node, so that nothing of it belongs here.
+func (rr *reporter) RunsElsewhere(service string) bool {
+	if !rr.Manages(service) || rr.services.locals[service].active() {
+		return false
+	}
+	r := rr.st.Records[service]
+	return r.State == api.ServiceStarted && r.Owner != rr.self.Node
 }

@@ -35,8 +35,11 @@ func (wk *worker) statusDone(j *job, res resource.Result) {
 		m.Code = state.CodeRecovered
 		l.FailCheck(wk.now, m)
 		l.repairedIn = l.Epoch() + 1
-	case found.Unfinished || found.Out:
+	case found.Undecided() || found.Out:
 		return
+	case l.outage.requested: // Its server is a new one, and so gets the whole grace period.
+		m = state.ReportMsg{Code: state.CodeOutlasted, Resource: state.OneLine(l.outage.resource), Requested: true}
+		l.FailCheck(wk.now, m)
 	case l.outage.resource != "":
 		l.FailCheck(wk.now, l.outage.report(wk.now, found))
 		l.outlastedIn = l.Epoch() + 1

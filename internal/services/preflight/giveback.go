@@ -63,6 +63,9 @@ func (n Node) recordTakeover(ctx context.Context, version int, claims, current [
 	if err != nil {
 		return err
 	}
+	if err := n.rememberTriggers(ctx, claims); err != nil {
+		return err
+	}
 	for _, c := range claims {
 		r := takenResource{Resource: c.Resource, Units: c.Units, Own: c.Own}
 		r.Stopped, r.Disabled, err = n.unitsInUse(ctx, r, current)

@@ -48,6 +48,13 @@ var vitalUnits = []string{
 	"cman.service", "rgmanager.service", "ricci.service", "luci.service", "modclusterd.service",
 }
 
+func isVital(unit string) bool {
+	return slices.ContainsFunc(vitalUnits, func(pattern string) bool {
+		matches, _ := path.Match(pattern, unit) // The patterns are valid.
+		return matches
+	})
+}
+
 // Node is a member that answers a question.
 type Node struct {
 	rivals.Node
@@ -306,11 +313,7 @@ func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Quest
 		found = nil // The check has reported them.
 	}
 	for _, remedy := range remedies {
-		vital := slices.ContainsFunc(vitalUnits, func(pattern string) bool {
-			matches, _ := path.Match(pattern, remedy.Unit) // The patterns are valid.
-			return matches
-		})
-		if vital {
+		if isVital(remedy.Unit) {
 			return []api.Finding{{
 				Verdict: severity.Problem, Fix: "choose another unit",
 				Text: fmt.Sprintf("%s is needed on %s at all times, so no service can manage it", remedy.Unit, n.Name),

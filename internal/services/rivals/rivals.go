@@ -11,7 +11,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -106,9 +105,8 @@ func claim(n *resource.Node) Claim {
 		c.Units, c.Own, c.Required = []string{initsys.UnitName(value("unit"))}, true, true
 	case "script":
 		// systemd makes a unit of each init script, and most scripts hand their work to it.
-		dir, name := path.Split(value("file"))
-		if name != "" && (dir == "/etc/init.d/" || dir == "/etc/rc.d/init.d/") {
-			c.Units, c.Own = []string{strings.TrimSuffix(name, ".sh") + ".service"}, true
+		if unit := initsys.ScriptUnit(value("file")); unit != "" {
+			c.Units, c.Own = []string{unit}, true
 		}
 	case "postgres-8":
 		if unit := UsualPostgresUnit(value("config_file")); unit != "" {

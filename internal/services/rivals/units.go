@@ -52,6 +52,7 @@ func (s *inspection) checkUnits(ctx context.Context, claims []Claim) error {
 	}
 	for _, x := range all {
 		s.checkInstalled(x.Claim, &x.Unit)
+		s.checkAlias(x.Claim, &x.Unit)
 		s.checkRunning(x.Claim, x.UnitGroup, owners)
 		if err := s.checkEnabled(ctx, describe, x.Claim, x.UnitGroup); err != nil {
 			return err
@@ -141,6 +142,17 @@ func (s *inspection) checkInstalled(c *Claim, u *platform.Unit) {
 		fix = "systemctl unmask " + shell.Word(u.Name)
 	}
 	s.add(severity.Problem, nil, fix, "%s %s on %s: %s cannot start there", u.Name, why, s.Name, c.Resource)
+}
+
+// checkAlias reports a unit that the cluster would no longer find once it is disabled.
+func (s *inspection) checkAlias(c *Claim, u *platform.Unit) {
+	if !c.Required || u.Name == c.Units[0] {
+		return
+	}
+	if s.beforeStart && u.File == "enabled" {
+		s.add(severity.Problem, nil, "", `%s is only an alias on %s, which is lost when the unit is disabled; `+
+			`write unit="%s" instead`, c.Units[0], s.Name, u.Name)
+	}
 }
 
 // checkRunning reports second copies, and the triggers that wait to start one.

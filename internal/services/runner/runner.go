@@ -314,6 +314,8 @@ func (r *Runner) Run(ctx context.Context, j Job) Result {
 	case res.Unknown:
 		// Exit is Generic, or Unknown; neither is the resource's.
 		r.log(j, slog.LevelWarn, `%s on %s "%s" gave no result`, j.Action, j.Type, j.Name)
+	case res.Report.Fault.OnPurpose():
+		return res // It is no failure.
 	case res.Exit != agents.OK && !j.ExpectFailure:
 		r.log(j, platform.LevelNotice, "%s", j.exitText(res.Exit))
 	}

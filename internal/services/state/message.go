@@ -119,6 +119,8 @@ type ReportMsg struct {
 	Recovery string `cbor:"9,keyasint,omitempty"`
 	// Outage says that the fault of that resource may still pass by itself, although it has lasted too long.
 	Outage bool `cbor:"10,keyasint,omitempty"`
+	// Requested comes with CodeOutlasted, and says that the resource was restarted on purpose. It only chooses a text.
+	Requested bool `cbor:"40,keyasint,omitempty" since:"9"`
 }
 
 // RequestMsg carries a request.

@@ -15,6 +15,9 @@ import (
 func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 	lc.cause = "status check of " + r.Name + " failed" + lc.agentReason
 	switch p := lc.PolicyOf(r); {
+	case m.Code == CodeOutlasted && m.Requested:
+		lc.cause = m.Resource + " was stopped or restarted on request"
+		lc.keepRunning(r, "it is running again after a requested stop")
 	case m.Code == CodeOutlasted:
 		lc.keepRunning(r, "the fault has cleared, so it keeps running")
 	case m.Outage && lc.viewPending:

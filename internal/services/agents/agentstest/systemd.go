@@ -83,6 +83,12 @@ func (u *Systemd) Release(context.Context, string) error {
 	return nil
 }
 
+// Mark implements agents.Units.
+func (u *Systemd) Mark(_ context.Context, name string) error {
+	u.find(name).Marker = "marked"
+	return nil
+}
+
 // ShuttingDown implements agents.Units.
 func (u *Systemd) ShuttingDown(context.Context) (bool, error) { return u.Stopping, nil }
 

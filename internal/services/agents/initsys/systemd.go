@@ -72,7 +72,7 @@ func (s systemdAgent) validate(_ context.Context, c *agents.Call) error {
 	if _, err := s.unit(c); err != nil {
 		return err
 	}
-	for _, p := range [...]string{"start_timeout", "stop_timeout"} {
+	for _, p := range [...]string{"start_timeout", "stop_timeout", "restart_delay"} {
 		if _, err := c.Seconds(p, 0); err != nil {
 			return err
 		}
@@ -112,19 +112,24 @@ func (s systemdAgent) group(ctx context.Context, c *agents.Call) (*UnitGroup, er
 // existingGroup is like group, but fails if the unit does not exist.
 func (s systemdAgent) existingGroup(ctx context.Context, c *agents.Call) (*UnitGroup, error) {
 	f, err := s.group(ctx, c)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+	return f, checkExists(c, f)
+}
+
+func checkExists(c *agents.Call, f *UnitGroup) error {
+	switch {
 	case f.Unit.Up():
-		return f, nil
+		return nil
 	case f.Unit.Load == "not-found":
-		return nil, agents.Fail(agents.NotInstalled, "%s: systemd unit %s not found; install it, "+
+		return agents.Fail(agents.NotInstalled, "%s: systemd unit %s not found; install it, "+
 			"or use the unit's own name if this is an alias", c.Instance(), f.Unit.Name)
 	case f.Unit.Load != "loaded" && c.Action == "start":
-		return nil, agents.Fail(agents.NotConfigured, "%s: unit %s is %s; see systemctl status %[2]s",
+		return agents.Fail(agents.NotConfigured, "%s: unit %s is %s; see systemctl status %[2]s",
 			c.Instance(), f.Unit.Name, f.Unit.Load)
 	}
-	return f, nil
+	return nil
 }
 
 // await polls the units until done returns true or the limit expires. It returns their last state.
@@ -147,13 +152,18 @@ func (s systemdAgent) start(ctx context.Context, c *agents.Call) error {
 	unit := f.Unit.Name
 	if f.firstFaulty() == nil {
 		c.Debugf("%s is already active", unit)
+		s.noteWorking(ctx, c, f)
 		return nil
+	}
+	triggers, err := s.triggersToStart(ctx, c, f)
+	if err != nil {
+		return err
 	}
 	c.Infof("Starting %s", unit)
 	limit, _ := unitLimit(c, "start_timeout")
 	watch := platform.StartStopwatch(c.Env.Clock, limit)
 	defer watch.Stop()
-	err = s.runJobs(ctx, limit, s.units.Start, append(f.enabledTriggers(), unit))
+	err = s.runJobs(ctx, limit, s.units.Start, append(triggers, unit))
 	if errors.Is(err, errUnitLate) {
 		return agents.Fail(agents.Generic, "%s: %s did not start within %v; raise start_timeout, or leave it out",
 			c.Instance(), unit, phrase.Duration(limit))
@@ -172,6 +182,7 @@ func (s systemdAgent) start(ctx context.Context, c *agents.Call) error {
 		return agents.Fail(agents.Generic, "%s: %s was started, but %s; see systemctl status %s",
 			c.Instance(), unit, unitState(u), u.Name)
 	}
+	s.noteWorking(ctx, c, f)
 	return nil
 }
 
@@ -224,6 +235,10 @@ func (s systemdAgent) stop(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	unit := f.Unit.Name
+	for _, u := range f.Members() {
+		removeRecord(c, u.Name)
+	}
+	c.Warn(f.RememberTriggers(c.Env.FS)) // A node that has joined later has had no takeover.
 	if err := s.runJobs(ctx, agents.UnitQueryLimit, s.units.Release, []string{unit}); err != nil {
 		c.Warnf("%v", err) // the stop gets past a hold too, only later
 	}
@@ -319,7 +334,7 @@ func (s systemdAgent) signal(f *UnitGroup, signal int) {
 }
 
 func (s systemdAgent) status(ctx context.Context, c *agents.Call) error {
-	f, err := s.existingGroup(ctx, c)
+	f, err := s.group(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -329,6 +344,7 @@ func (s systemdAgent) status(ctx context.Context, c *agents.Call) error {
 		if c.Bool(resource.MetaPrefix + "probe") { // Somebody else has started it, so no start has held it.
 			agents.HoldUnit(ctx, c, s.units, f.Unit.Name, unitNames(f.Parts))
 		}
+		s.noteWorking(ctx, c, f)
 		return checkUnitsNotSuspended(ctx, c, f)
 	}
 	ctx, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)
@@ -336,6 +352,12 @@ func (s systemdAgent) status(ctx context.Context, c *agents.Call) error {
 	// A unit that could not be held has not failed when a shutdown stops it.
 	if down, _ := s.units.ShuttingDown(ctx); down && c.Dialect != agents.OCF {
 		return platform.NoAnswer(fmt.Errorf("%s: %s, and this machine is shutting down", c.Instance(), unitState(u)))
+	}
+	if err := requestedStop(c, f); err != nil { // During an update, even the unit's file may be missing.
+		return err
+	}
+	if err := checkExists(c, f); err != nil {
+		return err
 	}
 	if f.Unit.Down() && !slices.ContainsFunc(f.Members(), (*platform.Unit).Alive) {
 		return agents.Fail(agents.NotRunning, "%s", unitState(u))

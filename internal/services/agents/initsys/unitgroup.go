@@ -102,26 +102,23 @@ func (f *UnitGroup) needed() []*platform.Unit {
 	return out
 }
 
-// firstFaulty returns the first unit that must work and does not, or nil.
-func (f *UnitGroup) firstFaulty() *platform.Unit {
+// faulty returns the units that must work and do not.
+func (f *UnitGroup) faulty() (units []*platform.Unit) {
 	for i, u := range f.needed() {
 		done := i > 0 && u.Active != "failed" && (u.OneShot || u.Skipped) // such a part need not stay active
 		if !u.Up() && !done {
-			return u
+			units = append(units, u)
 		}
 	}
-	return nil
+	return units
 }
 
-// enabledTriggers returns the triggers that a start brings back, because a stop ends them
-// although the administrator wants them. A socket cannot start after its service.
-func (f *UnitGroup) enabledTriggers() (names []string) {
-	for _, t := range f.Triggers {
-		if t.File == "enabled" && t.Down() && f.Unit.Down() {
-			names = append(names, t.Name)
-		}
+// firstFaulty returns the first of those, or nil.
+func (f *UnitGroup) firstFaulty() *platform.Unit {
+	if units := f.faulty(); len(units) > 0 {
+		return units[0]
 	}
-	return names
+	return nil
 }
 
 // stopped reports whether nothing of the group runs or is about to start.

@@ -122,7 +122,7 @@ func (m *metrics) observeAgent(typ, action string, r runner.Result) {
 	switch {
 	case r.Unknown:
 		m.unknown[key]++
-	case r.Exit != 0:
+	case r.Exit != 0 && !r.Report.Fault.OnPurpose():
 		m.failures[key]++
 	}
 }

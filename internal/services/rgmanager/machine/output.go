@@ -113,6 +113,9 @@ func (m *machine) explainAgent(a executor.RunAgent, j runner.Job, res runner.Res
 	if res.Reason == "" || res.Unknown || res.Canceled || j.ExpectFailure {
 		return
 	}
+	if res.Report.Fault.OnPurpose() {
+		return
+	}
 	f := m.newFailure(a.Service, res.Reason)
 	if res.Report.Output != nil {
 		f.Output = res.Report.Output

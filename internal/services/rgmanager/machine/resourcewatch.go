@@ -262,6 +262,9 @@ func (x *resourceWatch) watchProcesses(all map[string][]int) {
 			for _, pid := range all[n.ID()] {
 				t = append(t, watch.Target{Kind: watch.Process, PID: pid})
 			}
+			if unit := initsys.ScriptUnit(n.Get("file")); unit != "" && systemd.Running() {
+				t = append(t, watch.Target{Kind: watch.Unit, Name: unit})
+			}
 			if len(t) > 0 && !slices.Equal(t, x.processes[key]) {
 				x.processes[key] = t
 				x.setTargets(key, t)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -48,6 +49,9 @@ type queries struct {
 	inspecting bool
 	// stopTimer cancels the next periodic inspection. It is nil before the first.
 	stopTimer func()
+	// units are the claims of systemd resources, and watchUnits begins to watch them; see accidents.go.
+	units      []rivals.Claim
+	watchUnits sync.Once
 }
 
 // An inspection is what this machine was found to have at some time, for the resources of one configuration.
@@ -182,6 +186,7 @@ func (m *machine) inspect() {
 	if resources != nil {
 		claims = rivals.Claims(resources, m.Name())
 	}
+	m.watchClaimedUnits(claims)
 	node := rivals.ThisNode(m.d.Env, m.Name())
 	go func() {
 		ctx, cancel := context.WithTimeout(m.ctx, inspectLimit)

@@ -1,0 +1,286 @@
+package initsys
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/pkglock"
+)
+
+// This file tells a stop or a restart that somebody has asked systemd for from a crash (docs/adr/0188).
+
+const (
+	// defaultRestartDelay is the default of restart_delay. Our choice: a hook that stops a server to renew its
+	// certificate needs less.
+	defaultRestartDelay = 30 * time.Second
+	// transactionGap is how long the package manager must have been idle before a start. Our choice: a script may run
+	// it several times in a row.
+	transactionGap = 2 * time.Second
+	// startLimitInterval is how long systemd refuses to start a unit that it has given up on. It is the default of
+	// DefaultStartLimitIntervalSec, systemd-system.conf(5).
+	startLimitInterval = 10 * time.Second
+)
+
+// recordDir has a unitRecord for each unit that rgmanager runs here. They outlast its restart.
+const recordDir = api.SocketDir + "/units"
+
+// unitRecord is how a unit was when it was last seen to work, and what has been found out since. It is zero for a
+// unit that the cluster does not run.
+type unitRecord struct {
+	// Invocation, Marker and Restarts are those of platform.Unit.
+	Invocation string `json:"invocation"`
+	Marker     string `json:"marker"`
+	Restarts   uint32 `json:"restarts"`
+	// Transaction is the last package transaction during which the unit was stopped or restarted, or "".
+	Transaction string `json:"transaction,omitempty"`
+	// StartAt is when a unit that was stopped on request is due to be started. Otherwise it is zero.
+	StartAt time.Time `json:"start_at,omitzero"`
+}
+
+// circumstances are what a verdict depends on besides the unit.
+type circumstances struct {
+	now time.Time
+	// delay is restart_delay.
+	delay time.Duration
+	// transaction is the result of pkglock.Transaction.
+	transaction string
+}
+
+// judge says why a unit is not working, and notes what it has found out. The text is "" for a failure.
+func (r *unitRecord) judge(u *platform.Unit, x circumstances) (resource.FaultClass, string) {
+	switch {
+	case r.Marker == "":
+		return resource.Lasting, ""
+	case r.affectedBy(x.transaction, u):
+		r.awaitTransaction(u, x)
+		return resource.Updating, "was stopped during a package transaction (" + x.transaction +
+			"), and is started again after it"
+	case r.hasFailed(u) && !r.owedStart():
+		return resource.Lasting, ""
+	case u.Job && u.Marker == "" && u.Active == "deactivating":
+		return resource.Requested, "is being stopped on request"
+	case u.Job:
+		return resource.Requested, "is being restarted on request"
+	}
+	if r.StartAt.IsZero() {
+		r.StartAt, r.Transaction = x.now.Add(x.delay), ""
+	}
+	left := r.StartAt.Sub(x.now)
+	clockWentBack := left > max(x.delay, startLimitInterval)
+	switch {
+	case left <= 0 || clockWentBack:
+		return resource.Resumable, "was stopped on request, and is being started again"
+	case r.owedStart():
+		return resource.Updating, "was stopped during a package transaction, and is about to be started again"
+	}
+	return resource.Requested, "was stopped on request, and is started again after " + phrase.Duration(x.delay)
+}
+
+// hadJob reports whether systemd has had a job to stop or restart the unit since it last worked.
+func (r *unitRecord) hadJob(u *platform.Unit) bool { return u.Marker != r.Marker }
+
+// affectedBy reports whether a package transaction may be the reason why the unit does not work.
+func (r *unitRecord) affectedBy(transaction string, u *platform.Unit) bool {
+	if transaction == "" {
+		return false
+	}
+	return r.hadJob(u) || r.Transaction == transaction
+}
+
+// awaitTransaction puts the start off until the package manager has finished.
+func (r *unitRecord) awaitTransaction(u *platform.Unit, x circumstances) {
+	r.Transaction = x.transaction
+	earliest := x.now.Add(transactionGap)
+	if u.Restarts > 0 {
+		earliest = x.now.Add(startLimitInterval)
+	}
+	if earliest.After(r.StartAt) {
+		r.StartAt = earliest
+	}
+}
+
+// owedStart reports whether a transaction has left the unit down. It then gets a start, however it has ended.
+func (r *unitRecord) owedStart() bool { return r.Transaction != "" && !r.StartAt.IsZero() }
+
+// hasFailed reports whether a unit that is not working has ended by itself, or has failed to start.
+func (r *unitRecord) hasFailed(u *platform.Unit) bool {
+	switch {
+	case r.crashed(u):
+		return true
+	case u.Job:
+		return false
+	case u.Marker != "" && r.Marker != missedMarker: // It was restarted, so it should be running.
+		return true
+	}
+	// The result of the run that was stopped says nothing: many servers exit with an error after SIGTERM.
+	return u.Invocation != r.Invocation && u.Failure != ""
+}
+
+// crashed reports whether a run has ended without a request. Restart= uses a job too, which systemd counts.
+func (r *unitRecord) crashed(u *platform.Unit) bool {
+	if !r.hadJob(u) || strings.HasPrefix(u.Sub, "auto-restart") {
+		return true
+	}
+	changed := u.Invocation != r.Invocation || u.Restarts != r.Restarts
+	return u.Restarts > 0 && changed
+}
+
+// readRecord returns the zero value for a record that is missing or damaged, so that every stop is a failure.
+func readRecord(c *agents.Call, unit string) (r unitRecord) {
+	text, err := c.Env.FS.ReadFile(path.Join(recordDir, unit))
+	if err != nil || json.Unmarshal(text, &r) != nil {
+		return unitRecord{}
+	}
+	return r
+}
+
+// saveRecord removes a record that it cannot update.
+func saveRecord(c *agents.Call, unit string, r unitRecord) {
+	text, _ := json.Marshal(r) // It has only texts, numbers and a time.
+	if err := writeFile(c.Env.FS, path.Join(recordDir, unit), text); err != nil {
+		dropRecord(c, unit, err)
+	}
+}
+
+func dropRecord(c *agents.Call, unit string, cause error) {
+	c.Warnf("%s; a restart of %s will count as a failure", cause.Error(), unit)
+	removeRecord(c, unit)
+}
+
+func removeRecord(c *agents.Call, unit string) {
+	if err := c.Env.FS.Remove(path.Join(recordDir, unit)); !errors.Is(err, fs.ErrNotExist) {
+		c.Warn(err)
+	}
+}
+
+func writeFile(files platform.FS, name string, text []byte) error {
+	if err := files.MkdirAll(path.Dir(name), 0o755); err != nil {
+		return err
+	}
+	return files.WriteFile(name, text, 0o644)
+}
+
+// isSteady reports whether a unit works, and is not about to stop.
+func isSteady(u *platform.Unit) bool { return u.Up() && !u.Job }
+
+// noteWorking updates the records of the units that work, and reports a new run to rgmanager.
+func (s systemdAgent) noteWorking(ctx context.Context, c *agents.Call, f *UnitGroup) {
+	if c.Dialect != agents.InProcess {
+		return
+	}
+	for _, u := range f.needed() {
+		if !isSteady(u) {
+			continue
+		}
+		old := readRecord(c, u.Name)
+		r := unitRecord{Invocation: u.Invocation, Marker: u.Marker, Restarts: u.Restarts, Transaction: old.Transaction}
+		if old.Marker != "" && old.Invocation != u.Invocation {
+			r.Transaction = reportNewRun(c, &old, u)
+		}
+		if r == old && r.Marker != "" {
+			continue
+		}
+		if err := s.confirm(ctx, c, u.Name, &r); err != nil {
+			dropRecord(c, u.Name, err)
+			continue
+		}
+		saveRecord(c, u.Name, r)
+	}
+}
+
+// reportNewRun tells rgmanager that a unit has been restarted. It returns the transaction that has done that, or "".
+func reportNewRun(c *agents.Call, old *unitRecord, u *platform.Unit) (transaction string) {
+	transaction = pkglock.Transaction(c.Env.FS)
+	byPackage := old.affectedBy(transaction, u) || old.owedStart()
+	if old.crashed(u) && !byPackage {
+		c.Report.Crash = u.Name + " has ended, and systemd has started it again"
+		return ""
+	}
+	c.Report.Restarted = true
+	return transaction
+}
+
+// missedMarker stands for a marker that has been started or read too late to show a job. It equals no real one.
+const missedMarker = "missed"
+
+// confirm completes a new record. It marks the unit if needed, and makes sure that no job has come in between:
+// systemd cannot be asked about a unit and its marker at once.
+func (s systemdAgent) confirm(ctx context.Context, c *agents.Call, unit string, r *unitRecord) error {
+	ctx, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)
+	defer cancel()
+	var unmarked error // A stop of the unit cancels the start of its marker.
+	if r.Marker == "" {
+		unmarked = s.units.Mark(ctx, unit)
+	}
+	looks, err := s.units.Describe(ctx, unit, unit)
+	if err != nil {
+		return err
+	}
+	r.Marker = looks[0].Marker
+	last := &looks[1]
+	if c.Action == "start" && !last.Job { // A server that exits right after each of our starts must count as failed.
+		return unmarked
+	}
+	restarted := last.Job || last.Invocation != r.Invocation
+	stopped := last.Down() && last.Failure == ""
+	if restarted || stopped {
+		r.Marker = missedMarker
+		return nil
+	}
+	return unmarked
+}
+
+func restartDelay(c *agents.Call) time.Duration {
+	delay, _ := c.Seconds("restart_delay", defaultRestartDelay) // The start has validated it.
+	return delay
+}
+
+// requestedStop returns the result of a check if requests explain all units that do not work, and otherwise nil.
+func requestedStop(c *agents.Call, f *UnitGroup) error {
+	if c.OnlyLooks() {
+		return nil
+	}
+	if c.Dialect != agents.InProcess {
+		return jobUnderWay(f)
+	}
+	x := circumstances{c.Env.Clock.Now(), restartDelay(c), pkglock.Transaction(c.Env.FS)}
+	var result error
+	for _, u := range f.faulty() {
+		old := readRecord(c, u.Name)
+		r := old
+		fault, text := r.judge(u, x)
+		if old.Marker == "" && u.Job && u != &f.Unit { // The restart of an umbrella has brought a new part.
+			fault, text = resource.Requested, "is being started on request"
+		}
+		if fault == resource.Lasting {
+			return nil
+		}
+		if r != old {
+			saveRecord(c, u.Name, r)
+		}
+		if result == nil || fault != resource.Resumable { // A start waits until all units are due.
+			result = &agents.Error{Code: agents.Generic, Fault: fault, Err: fmt.Errorf("%s %s", u.Name, text)}
+		}
+	}
+	return result
+}
+
+// jobUnderWay is requestedStop for other managers. They can only be kept waiting for a job.
+func jobUnderWay(f *UnitGroup) error {
+	u := f.firstFaulty()
+	if !u.Job || u.Restarts > 0 {
+		return nil
+	}
+	return agents.Transient(agents.Generic, "%s", unitState(u))
+}

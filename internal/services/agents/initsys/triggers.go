@@ -1,0 +1,66 @@
+package initsys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+)
+
+// triggerDir has a file for each unit, which lists its triggers that have been enabled on this node. systemd forgets a
+// trigger that is disabled and stopped.
+const triggerDir = "/var/lib/haobox/triggers"
+
+// RememberTriggers notes the enabled triggers of a group, so that they still start with it once they are disabled.
+func (f *UnitGroup) RememberTriggers(files platform.FS) error {
+	known, all, err := f.wantedTriggers(files)
+	if err == nil && len(all) > len(known) {
+		err = writeFile(files, path.Join(triggerDir, f.Unit.Name), []byte(strings.Join(all, "\n")+"\n"))
+	}
+	if err != nil {
+		return fmt.Errorf("record the triggers of %s: %w", f.Unit.Name, err)
+	}
+	return nil
+}
+
+// wantedTriggers returns the triggers that are on record, and those together with the ones that are enabled now.
+func (f *UnitGroup) wantedTriggers(files platform.FS) (known, all []string, err error) {
+	text, err := files.ReadFile(path.Join(triggerDir, f.Unit.Name))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, nil, err
+	}
+	known = strings.Fields(string(text))
+	all = slices.Clone(known)
+	for _, t := range f.Triggers {
+		if t.File == "enabled" && !slices.Contains(all, t.Name) {
+			all = append(all, t.Name)
+		}
+	}
+	return known, all, nil
+}
+
+// triggersToStart returns the wanted triggers that are installed and stopped.
+func (s systemdAgent) triggersToStart(ctx context.Context, c *agents.Call, f *UnitGroup) (names []string, err error) {
+	if !f.Unit.Down() { // A socket cannot start after its service.
+		return nil, nil
+	}
+	_, wanted, err := f.wantedTriggers(c.Env.FS)
+	if len(wanted) == 0 {
+		return nil, err
+	}
+	ctx, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)
+	defer cancel()
+	triggers, err := s.units.Describe(ctx, wanted...)
+	for _, t := range triggers {
+		if t.Load == "loaded" && t.Down() {
+			names = append(names, t.Name)
+		}
+	}
+	return names, err
+}

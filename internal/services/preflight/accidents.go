@@ -1,0 +1,57 @@
+package preflight
+
+import (
+	"context"
+
+	"github.com/haobox/haobox/internal/services/agents/initsys"
+	"github.com/haobox/haobox/internal/services/rivals"
+)
+
+// TakeOverAgain repeats the steps of a takeover that a package or a trigger has undone (docs/adr/0188), and describes
+// them. mayStop is asked right before the stop.
+func (n Node) TakeOverAgain(
+	ctx context.Context, c rivals.Claim, a rivals.Activity, mayStop func() bool,
+) (steps []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, takeOverLimit)
+	defer cancel()
+	remedies, err := n.Accidents(ctx, c, a)
+	if len(remedies) == 0 {
+		return nil, err
+	}
+	if err := n.rememberTriggers(ctx, []rivals.Claim{c}); err != nil {
+		return nil, err
+	}
+	for _, verb := range []string{"disable", "stop"} {
+		if verb == "stop" && !mayStop() {
+			break
+		}
+		var units, texts []string
+		for _, r := range remedies {
+			if r.Verb == verb && !isVital(r.Unit) {
+				units, texts = append(units, r.Unit), append(texts, n.stepText(r, true))
+			}
+		}
+		if err := n.systemctl(ctx, verb, units); err != nil {
+			return steps, err
+		}
+		steps = append(steps, texts...)
+	}
+	return steps, nil
+}
+
+// rememberTriggers notes the enabled sockets, timers and paths of the claims, before they are disabled.
+func (n Node) rememberTriggers(ctx context.Context, claims []rivals.Claim) error {
+	for _, c := range claims {
+		if !c.Required {
+			continue
+		}
+		group, err := initsys.UnitGroupOf(ctx, n.Units.Describe, c.Units[0])
+		if err != nil {
+			return err
+		}
+		if err := group.RememberTriggers(n.Env.FS); err != nil {
+			return err
+		}
+	}
+	return nil
+}

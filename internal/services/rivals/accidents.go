@@ -1,0 +1,37 @@
+package rivals
+
+import (
+	"context"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/agents/initsys"
+	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/platform"
+)
+
+// Activity is what has just happened to the units of a node.
+type Activity struct {
+	// Started are the units that have been started.
+	Started []string
+	// Transaction names the package transaction during which that was, or is "".
+	Transaction string
+}
+
+// Accidents returns the remedies for what a package or a trigger has done to the unit of a required claim. They have
+// no stop for what a person has started. The caller must leave out the stops if the cluster runs the unit here.
+func (n Node) Accidents(ctx context.Context, c Claim, a Activity) ([]Remedy, error) {
+	remedies, found, err := n.InspectNew(ctx, []Claim{c}, nil)
+	needsPerson := slices.ContainsFunc(found, func(f api.Finding) bool { return f.Verdict == severity.Problem })
+	if len(remedies) == 0 || needsPerson {
+		return nil, err
+	}
+	group, err := initsys.UnitGroupOf(ctx, n.Units.Describe, c.Units[0])
+	if err != nil {
+		return nil, err
+	}
+	byPackage := a.Transaction != ""
+	unintended := byPackage || slices.ContainsFunc(group.Triggers, (*platform.Unit).Up)
+	wanted := map[string]bool{"disable": byPackage, "stop": unintended && slices.ContainsFunc(a.Started, group.Has)}
+	return slices.DeleteFunc(remedies, func(r Remedy) bool { return !wanted[r.Verb] }), nil
+}
