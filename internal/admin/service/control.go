@@ -43,8 +43,8 @@ type Operator struct {
 	Progress func(line string)
 	// Confirm is rpc.Confirm. plan says what will happen.
 	Confirm func(question string, plan ...string) error
-	// NoFirewall says not to offer to open ports.
-	NoFirewall bool
+	// NoFirewall says not to offer to open ports, and OpenFirewall accepts that offer.
+	NoFirewall, OpenFirewall bool
 	// NoMigration has Move stop and start a virtual machine.
 	NoMigration bool
 	// dryRun ends Start, Stop, Restart and Move with errWouldAct, before they change anything.
@@ -78,6 +78,8 @@ type Result struct {
 	Unhealthy string `json:"unhealthy,omitempty"`
 	// ProposedCheck is the command that gives a new service a health check which it passes.
 	ProposedCheck string `json:"proposed_check,omitempty"`
+	// Trials say how a new service has done on each node that may run it. There are none if it has only one.
+	Trials []Trial `json:"trials,omitempty"`
 	// Change is what has changed in the configuration, or would.
 	Change *api.Change `json:"change,omitempty"`
 	// Offer is a further change that would help. It can also come with an error.
