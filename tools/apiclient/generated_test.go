@@ -1694,6 +1694,9 @@ type OperateApplication struct {
 	// Check Check changes nothing, and only finds out what would change.
 	Check *bool `json:"check,omitempty"`
 
+	// DataFrom DataFrom says which data counts where a new mount would hide files: that of a node, which is copied, or "disk".
+	DataFrom *string `json:"data_from,omitempty"`
+
 	// File File is the name that messages give to the text.
 	File *string `json:"file,omitempty"`
 
@@ -2470,6 +2473,9 @@ type ServiceEdit struct {
 	// Check Check changes nothing, and only finds out what would change.
 	Check *bool `json:"check,omitempty"`
 
+	// DataFrom DataFrom says which data counts where a new mount would hide files: that of a node, which is copied, or "disk".
+	DataFrom *string `json:"data_from,omitempty"`
+
 	// Force Force goes on although the preflight finds a problem, and does not roll back.
 	Force *bool `json:"force,omitempty"`
 
@@ -2478,6 +2484,9 @@ type ServiceEdit struct {
 
 	// NoTrial NoTrial says not to try a new service on the other nodes.
 	NoTrial *bool `json:"no_trial,omitempty"`
+
+	// OpenFirewall OpenFirewall accepts the offer to open ports in advance, and answers no other question.
+	OpenFirewall *bool `json:"open_firewall,omitempty"`
 
 	// Reason Reason describes the change in the history. The command line sends its own words.
 	Reason *string `json:"reason,omitempty"`
