@@ -30,6 +30,7 @@ func write(t *testing.T, files platform.FS, name, text string) {
 var unitEvents = map[string]func(u *platform.Unit){
 	"stop":    func(u *platform.Unit) { u.Active, u.Job, u.Marker = "deactivating", true, "" },
 	"queued":  func(u *platform.Unit) { u.Job, u.Marker = true, "" },
+	"reload":  func(u *platform.Unit) { u.Job = true },
 	"restart": func(u *platform.Unit) { u.Active, u.Job, u.Marker = "deactivating", true, u.Marker+"+" },
 	"start":   func(u *platform.Unit) { u.Active, u.Job, u.Invocation = "activating", true, u.Invocation+"+" },
 	"up":      func(u *platform.Unit) { u.Active, u.Job = "active", false },
@@ -64,6 +65,7 @@ func TestSystemd_Requests(t *testing.T) {
 	for name, story := range map[string]string{
 		"a restart":                         "restart WAIT start 5m WAIT up NEW OK",
 		"one between two checks":            "restart start up NEW exit0 FAILED",
+		"one with a reload after it":        "restart start up reload OK up NEW exit0 FAILED",
 		"one that fails":                    "restart WAIT start exit1 FAILED",
 		"one that exits at once":            "restart start exit0 FAILED",
 		"a stop":                            "stop WAIT exit0 WAIT 29s WAIT 1s DUE",
@@ -73,7 +75,7 @@ func TestSystemd_Requests(t *testing.T) {
 		"a stop and a start that fails":     "stop exit0 WAIT start exit1 FAILED",
 		"or that systemd repeats":           "stop exit0 WAIT start holdoff FAILED",
 		"a probe only looks":                "stop exit0 probe FAILED",
-		"the cluster's own stop":            "stop exit0 released lock FAILED",
+		"the cluster's own stop":            "exit0 released lock FAILED",
 		"SIGTERM":                           "exit0 FAILED",
 		"a kill with Restart=":              "holdoff FAILED",
 		"one that is seen late":             "auto start FAILED",
