@@ -44,9 +44,12 @@ func mountsOf(services ...*resource.Node) (all []Mount) {
 			}
 		})
 		top.All(func(x *resource.Node) {
-			f := storage.FileSystem{Type: x.Resource.Rule.Type, Params: map[string]string{}, Groups: groups}
+			f := storage.FileSystem{Type: x.Resource.Rule.Type, Params: map[string]string{}}
 			if !slices.Contains([]string{"fs", "clusterfs", "netfs"}, f.Type) {
 				return
+			}
+			if f.Type != "netfs" {
+				f.Groups = groups
 			}
 			for _, v := range x.Values() {
 				f.Params[v.Name] = v.Value

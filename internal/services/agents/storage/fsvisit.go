@@ -114,7 +114,8 @@ func (f FileSystem) Visit(
 	return err
 }
 
-// setActivation activates or deactivates a group without changing its owner: lvmsystemid(7), "Overriding system ID".
+// setActivation activates or deactivates a group without changing its owner. LVM runs with the owner's system
+// ID for that; see findings/lvm-extra-system-ids-do-not-activate.sh.
 func setActivation(ctx context.Context, env platform.Env, group, active string) error {
 	c := groupCall(env, group)
 	g, err := lvmAgent{}.readGroup(ctx, c)
@@ -123,7 +124,7 @@ func setActivation(ctx context.Context, env platform.Env, group, active string) 
 	}
 	access := fmt.Sprintf("activation/volume_list=[%q]", group)
 	if g.systemID != "" {
-		access += fmt.Sprintf(" local/extra_system_ids=[%q]", g.systemID)
+		access += fmt.Sprintf(` global/system_id_source="lvmlocal" local/system_id=%q`, g.systemID)
 	}
 	return c.ExecChecked(ctx, agents.ActionLimit, "vgchange", "--config", access, "--activate", active, group)
 }
