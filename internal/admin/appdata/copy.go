@@ -153,7 +153,10 @@ func (c *copier) makeRoom(ctx context.Context, root string) error {
 // moveEntries moves a tree into another folder, which it creates if need be.
 func moveEntries(from filetree.Tree, to string) error {
 	names, err := from.Names()
-	if err := cmp.Or(err, os.MkdirAll(to, 0o700)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(to, 0o700); err != nil {
 		return err
 	}
 	for _, name := range names {
@@ -221,7 +224,13 @@ func (c *copier) publish(ctx context.Context, root string) error {
 			return err
 		}
 	}
-	if err := cmp.Or(moveEntries(staged, root), os.RemoveAll(staged.Dir), c.finishRoot(root)); err != nil {
+	if err := moveEntries(staged, root); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(staged.Dir); err != nil {
+		return err
+	}
+	if err := c.finishRoot(root); err != nil {
 		return err
 	}
 	c.notes = append(c.notes, fmt.Sprintf("copied %s to %s, and verified the copy; the originals stay in %s, "+

@@ -80,6 +80,8 @@ func TestLocalState(t *testing.T) {
 	for file, want := range map[string]string{
 		"/var/lib/files/private/users.db": "/var/lib/files", "/var/lib/app/keys/a": "/var/lib/app/keys",
 		"/srv/share2/a": "/srv/share2", "/srv/share/a": "", "/var/log/a": "", "/run/a": "", "/opt/app/a.log": "",
+		"/tmp/app/version-2/log.1": "/tmp/app", "/tmp/hsperfdata_app/7": "",
+		"/var/lib/containers/storage/overlay-containers/1/userdata/ctl": "",
 	} {
 		got := ""
 		if isLocalState(file, shared) {

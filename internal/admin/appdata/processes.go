@@ -19,12 +19,18 @@ import (
 )
 
 var (
-	// volatileFolders and volatileSuffixes mark the files that no other node needs, file-hierarchy(7).
-	volatileFolders  = []string{"/dev", "/proc", "/sys", "/run", "/tmp", "/var/tmp", "/var/log", "/var/cache"}
+	// volatileFolders and volatileSuffixes mark the files that no other node needs: file-hierarchy(7), and
+	// containers-storage.conf(5). /tmp is not among them, because sample configurations keep real data there.
+	volatileFolders = []string{
+		"/dev", "/proc", "/sys", "/run", "/var/log", "/var/cache", "/var/lib/containers/storage/overlay-containers",
+	}
 	volatileSuffixes = []string{".log", ".out", ".pid", ".lock"}
 	// stateFolders have a folder for the state of each application.
-	stateFolders = []string{"/var/lib/private", "/var/lib", "/var/spool"}
+	stateFolders = []string{"/var/lib/private", "/var/lib", "/var/spool", "/tmp", "/var/tmp"}
 )
+
+// jvmCounters begins the name of the file in which every Java process publishes its counters, jstat(1).
+const jvmCounters = "/tmp/hsperfdata_"
 
 // isIn reports whether a file is one of some folders, or is below one.
 func isIn(file string, folders ...string) bool {
@@ -119,6 +125,9 @@ func (n Node) localState(pids []int, shared []string) []string {
 }
 
 func isLocalState(file string, shared []string) bool {
+	if strings.HasPrefix(file, jvmCounters) {
+		return false
+	}
 	volatile := isIn(file, volatileFolders...) || slices.Contains(volatileSuffixes, path.Ext(file))
 	return !volatile && !isIn(file, shared...)
 }
