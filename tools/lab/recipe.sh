@@ -75,13 +75,14 @@ set_up_recipe() {
 	unit=$(on n1 systemctl show --value -p Id "${unit%% *}")
 }
 
-# recipe HEADING
+# recipe HEADING [FOLDER]: the page explains why the command warns of that folder.
 recipe() {
 	local reinstall
 	set_up_recipe "$1"
 	type_line "$addition"
 	cat "$TMP/out.n1"
 	grep -q "^$service works on n2" "$TMP/out.n1" || fails "the service was not tried on n2"
+	if grep "writes to" "$TMP/out.n1" | grep -v "writes to ${2:-},"; then fails "the command warns of state outside the disk"; fi
 	settled=$(record)
 	[[ $settled == 'started n1 '*' no failures' ]] || fails "expected the service on n1 without failures, seen $settled"
 	undisturbed addition
