@@ -16,13 +16,14 @@ import (
 // units at once; what is lost is told.
 const watchQueue = 1024
 
-// Watch calls changed with the name of each unit that is no longer "active", with its
+// Watch calls changed with the name of each unit that is no longer "active" or has no process left, with its
 // aliases and the units that it is a part of. It calls it with "" when changes may
 // have been missed, also at the beginning. It returns when ctx is done or the bus is gone.
 func Watch(ctx context.Context, changed func(unit string)) error {
 	return subscribe(ctx, func() { changed("") }, func(c *conn, u *dbus.PropertiesUpdate) {
 		state, _ := u.Changed["ActiveState"].Value().(string)
-		if state != "" && state != "active" {
+		isDown := state != "" && state != "active"
+		if isDown || u.Changed["SubState"].Value() == "exited" {
 			changed(u.UnitName)
 		}
 		// An inactive unit may be unloaded, and a question would load it again.

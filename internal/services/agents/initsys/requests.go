@@ -42,6 +42,8 @@ type unitRecord struct {
 	Invocation string `json:"invocation"`
 	Marker     string `json:"marker"`
 	Restarts   uint32 `json:"restarts"`
+	// HadServer says that hasServer has been true since the cluster started the unit.
+	HadServer bool `json:"had_server,omitempty"`
 	// Transaction is the last package transaction during which the unit was stopped or restarted, or "".
 	Transaction string `json:"transaction,omitempty"`
 	// StartAt is when a unit that was stopped on request is due to be started. Otherwise it is zero.
@@ -185,6 +187,7 @@ func (s systemdAgent) noteWorking(ctx context.Context, c *agents.Call, f *UnitGr
 		}
 		old := readRecord(c, u.Name)
 		r := unitRecord{Invocation: u.Invocation, Marker: u.Marker, Restarts: u.Restarts, Transaction: old.Transaction}
+		r.HadServer = old.HadServer || hasServer(u)
 		if old.Marker != "" && old.Invocation != u.Invocation {
 			r.Transaction = reportNewRun(c, &old, u)
 		}

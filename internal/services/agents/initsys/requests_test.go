@@ -3,6 +3,7 @@ package initsys_test
 import (
 	"context"
 	"errors"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -38,6 +39,9 @@ var unitEvents = map[string]func(u *platform.Unit){
 	"exit1":   func(u *platform.Unit) { u.Active, u.Job, u.Failure = "failed", false, "it exited with status 1" },
 	"holdoff": func(u *platform.Unit) { u.Active, u.Job, u.Sub = "activating", false, "auto-restart" },
 	"auto":    func(u *platform.Unit) { u.Restarts, u.Marker = u.Restarts+1, u.Marker+"+" },
+	"sysv":    func(u *platform.Unit) { u.Source = "/etc/init.d/a" },
+	"running": func(u *platform.Unit) { u.Sub = "running" },
+	"exited":  func(u *platform.Unit) { u.Sub = "exited" },
 	"removed": func(u *platform.Unit) { u.Load = "not-found" },
 }
 
@@ -63,31 +67,36 @@ func verdict(t *testing.T, env platform.Env, a *agents.Agent, params ...agents.P
 func TestSystemd_Requests(t *testing.T) {
 	t.Parallel()
 	for name, story := range map[string]string{
-		"a restart":                         "restart WAIT start 5m WAIT up NEW OK",
-		"one between two checks":            "restart start up NEW exit0 FAILED",
-		"one with a reload after it":        "restart start up reload OK up NEW exit0 FAILED",
-		"one that fails":                    "restart WAIT start exit1 FAILED",
-		"one that exits at once":            "restart start exit0 FAILED",
-		"a stop":                            "stop WAIT exit0 WAIT 29s WAIT 1s DUE",
-		"one that waits for other jobs":     "queued OK exit0 WAIT",
-		"one with an error status":          "stop exit1 WAIT",
-		"a stop and a start":                "stop exit0 WAIT start WAIT up NEW exit0 FAILED",
-		"a stop and a start that fails":     "stop exit0 WAIT start exit1 FAILED",
-		"or that systemd repeats":           "stop exit0 WAIT start holdoff FAILED",
-		"a probe only looks":                "stop exit0 probe FAILED",
-		"the cluster's own stop":            "exit0 released lock FAILED",
-		"SIGTERM":                           "exit0 FAILED",
-		"a kill with Restart=":              "holdoff FAILED",
-		"one that is seen late":             "auto start FAILED",
-		"one that is over":                  "auto start up CRASHED OK restart WAIT",
-		"a kill and a start by a socket":    "exit0 start FAILED",
-		"a kill during a transaction":       "lock exit1 FAILED",
-		"an update":                         "lock stop UPDATING exit0 removed 1h UPDATING unlock UPDATING 2s DUE",
-		"one whose restart fails":           "lock restart start exit1 UPDATING unlock 2s DUE",
-		"or does not hold":                  "lock restart start up NEW exit1 UPDATING",
-		"or reaches systemd's limit":        "lock restart auto start exit1 UPDATING unlock 9s UPDATING 1s DUE",
-		"a kill after an update":            "lock restart start up NEW unlock exit1 FAILED",
-		"a transaction after a manual stop": "stop exit0 WAIT lock UPDATING unlock 29s UPDATING 1s DUE",
+		"a restart":                          "restart WAIT start 5m WAIT up NEW OK",
+		"one between two checks":             "restart start up NEW exit0 FAILED",
+		"one with a reload after it":         "restart start up reload OK up NEW exit0 FAILED",
+		"one that fails":                     "restart WAIT start exit1 FAILED",
+		"one that exits at once":             "restart start exit0 FAILED",
+		"a stop":                             "stop WAIT exit0 WAIT 29s WAIT 1s DUE",
+		"one that waits for other jobs":      "queued OK exit0 WAIT",
+		"one with an error status":           "stop exit1 WAIT",
+		"a stop and a start":                 "stop exit0 WAIT start WAIT up NEW exit0 FAILED",
+		"a stop and a start that fails":      "stop exit0 WAIT start exit1 FAILED",
+		"or that systemd repeats":            "stop exit0 WAIT start holdoff FAILED",
+		"a probe only looks":                 "stop exit0 probe FAILED",
+		"the cluster's own stop":             "exit0 released lock FAILED",
+		"SIGTERM":                            "exit0 FAILED",
+		"a kill with Restart=":               "holdoff FAILED",
+		"one that is seen late":              "auto start FAILED",
+		"one that is over":                   "auto start up CRASHED OK restart WAIT",
+		"a kill and a start by a socket":     "exit0 start FAILED",
+		"a kill during a transaction":        "lock exit1 FAILED",
+		"the server of an init script dies":  "sysv running OK exited FAILED",
+		"or does not start in an update":     "sysv running OK lock restart start up exited UPDATING unlock FAILED",
+		"or has left its unit":               "sysv running OK exited alive OK",
+		"an init script without a server":    "sysv exited OK",
+		"a task that remains after its exit": "running OK exited OK",
+		"an update":                          "lock stop UPDATING exit0 removed 1h UPDATING unlock UPDATING 2s DUE",
+		"one whose restart fails":            "lock restart start exit1 UPDATING unlock 2s DUE",
+		"or does not hold":                   "lock restart start up NEW exit1 UPDATING",
+		"or reaches systemd's limit":         "lock restart auto start exit1 UPDATING unlock 9s UPDATING 1s DUE",
+		"a kill after an update":             "lock restart start up NEW unlock exit1 FAILED",
+		"a transaction after a manual stop":  "stop exit0 WAIT lock UPDATING unlock 29s UPDATING 1s DUE",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -105,6 +114,12 @@ func play(t *testing.T, story string) {
 	a := initsys.Systemd(units, units.Kill)
 	agentstest.Do(t, env, a, agents.InProcess, "start", 0, "unit=a")
 	write(t, env.Env.FS, "/proc/7/comm", "zypper")
+	programs := map[string]platformtest.Program{"env": {Result: platform.Result{ExitCode: 3}}}
+	env.Runner.Programs = programs
+	write(t, env.Env.FS, "/usr/bin/env", "")
+	if err := os.Chmod(env.Env.FS.Path("/usr/bin/env"), 0o755); err != nil {
+		t.Fatal(err)
+	}
 	var params []agents.Param
 	for i, word := range strings.Fields(story) {
 		switch d, err := time.ParseDuration(word); {
@@ -112,6 +127,8 @@ func play(t *testing.T, story string) {
 			time.Sleep(d)
 		case unitEvents[word] != nil:
 			unitEvents[word](&units.Units[0])
+		case word == "alive":
+			programs["env"] = platformtest.Program{}
 		case word == "lock":
 			write(t, env.Env.FS, "/run/zypp.pid", "7")
 		case word == "unlock":

@@ -345,6 +345,9 @@ func (s systemdAgent) status(ctx context.Context, c *agents.Call) error {
 			agents.HoldUnit(ctx, c, s.units, f.Unit.Name, unitNames(f.Parts))
 		}
 		s.noteWorking(ctx, c, f)
+		if err := checkServers(ctx, c, f); err != nil {
+			return err
+		}
 		return checkUnitsNotSuspended(ctx, c, f)
 	}
 	ctx, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)

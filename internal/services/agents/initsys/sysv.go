@@ -1,0 +1,48 @@
+package initsys
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/pkglock"
+)
+
+// systemd makes a unit with RemainAfterExit= of an init script. It stays "active (exited)" when its server dies, just
+// like the unit of a script that never had a server.
+
+// hasServer reports whether a unit comes from an init script, and has processes.
+func hasServer(u *platform.Unit) bool { return ScriptUnit(u.Source) != "" && u.Sub == "running" }
+
+// checkServers fails if the unit of an init script has lost all its processes, and the script agrees that its server
+// is gone. The server may also have left the unit, as it does through su(1).
+func checkServers(ctx context.Context, c *agents.Call, f *UnitGroup) error {
+	for _, u := range f.needed() {
+		if u.Sub != "exited" || !isSteady(u) {
+			continue
+		}
+		r := readRecord(c, u.Name)
+		if !r.HadServer {
+			continue
+		}
+		if transaction := pkglock.Transaction(c.Env.FS); r.affectedBy(transaction, u) {
+			return &agents.Error{Code: agents.Generic, Fault: resource.Updating,
+				Err: fmt.Errorf("%s has lost its server during a package transaction (%s)", u.Name, transaction)}
+		}
+		// The variables keep the scripts of Debian, Red Hat and SUSE from passing the question on to systemd.
+		out, err := c.Exec(ctx, agents.QueryLimit, "env", "SYSTEMCTL_SKIP_REDIRECT=true", "SYSTEMD_NO_WRAP=1",
+			u.Source, "status")
+		if err != nil || out.TimedOut {
+			return platform.NoAnswer(fmt.Errorf("%s has no processes left, and %s gives no status", u.Name, u.Source))
+		}
+		if !out.OK() {
+			return agents.Fail(agents.Generic, "the server of %s has ended, although systemd calls the unit active",
+				u.Name)
+		}
+		r.HadServer = false
+		saveRecord(c, u.Name, r)
+	}
+	return nil
+}
