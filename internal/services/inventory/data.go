@@ -45,6 +45,8 @@ type usage struct {
 	runsAs map[string]bool
 	// owners has the pairs of a user and a group that own its data.
 	owners [][2]string
+	// private has the people who own a directory there which is closed to all others.
+	private []string
 	// empty says that the mount points had no files.
 	empty bool
 	// scanned is when owners were found. It is zero while the service is elsewhere.
@@ -52,11 +54,14 @@ type usage struct {
 }
 
 // dataOwners notes the accounts of the processes and of the data. It returns those that must have the same ID on all
-// nodes, because the application runs with them and they own data.
+// nodes, because they own data, and the application runs with them or has to become them to read it.
 func (s *survey) dataOwners(ctx context.Context) []string {
 	u := s.observe(ctx)
 	maps.Copy(s.uses, u.runsAs)
 	owners := map[string]bool{}
+	for _, user := range u.private {
+		owners[user] = true
+	}
 	for _, pair := range u.owners {
 		user, group := pair[0], pair[1]
 		if s.uses[user] {
@@ -124,21 +129,37 @@ func (s *survey) ownerOfProcess(pid int) (o owner) {
 func (s *survey) scanData(ctx context.Context, u *usage) {
 	found, entries := s.listOwners(ctx)
 	var owners [][2]string
+	var private []string
 	for _, o := range found {
-		owners = append(owners, s.namesOf(ctx, o))
+		names := s.namesOf(ctx, o.owner)
+		owners = append(owners, names)
+		isPerson := names[0] != "" && o.uid >= firstPersonalID
+		if o.private && isPerson {
+			private = append(private, names[0])
+		}
 	}
 	if s.err == nil {
-		u.owners, u.empty, u.scanned = owners, entries <= len(s.Points), s.node.Env.Clock.Now()
+		u.owners, u.private = owners, private
+		u.empty, u.scanned = entries <= len(s.Points), s.node.Env.Clock.Now()
 	}
 }
 
+// dataOwner is the owner of a file on a shared disk.
+type dataOwner struct {
+	owner
+	// private says that the file is a directory that only its user may enter, such as a mailbox.
+	private bool
+}
+
 // listOwners runs find(1), because a disk may hang, and a stop of the service must be able to end all who use it.
-func (s *survey) listOwners(ctx context.Context) (found []owner, entries int) {
+func (s *survey) listOwners(ctx context.Context) (found []dataOwner, entries int) {
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()
 	out := &lineWriter{take: func(line string) {
-		var o owner
-		_, _ = fmt.Sscan(line, &o.uid, &o.gid) // find prints only numbers.
+		var o dataOwner
+		var mode string
+		_, _ = fmt.Sscan(line, &o.uid, &o.gid, &mode) // The format is ours.
+		o.private = mode == "drwx------"
 		if len(found) < maxOwners && !slices.Contains(found, o) {
 			found = append(found, o)
 		}
@@ -151,7 +172,7 @@ func (s *survey) listOwners(ctx context.Context) (found []owner, entries int) {
 	for _, point := range s.Points {
 		args = append(args, s.node.Env.FS.Path(path.Join("/", point)))
 	}
-	args = append(args, "-xdev", "-maxdepth", scanDepth, "-printf", `%U %G\n`)
+	args = append(args, "-xdev", "-maxdepth", scanDepth, "-printf", `%U %G %M\n`)
 	// Its exit status says nothing, because a mount point need not exist yet.
 	result, err := s.node.Env.Runner.Run(ctx, platform.Cmd{Path: "find", Args: args, Stdout: out, Limit: scanLimit})
 	s.fail(err)

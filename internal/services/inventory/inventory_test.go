@@ -191,6 +191,10 @@ func TestWatch_Lacks(t *testing.T) {
 	otherID, noUser := writes("/etc/passwd", "shop:x:302:301\n"), writes("/etc/passwd", "")
 	dataOf := func(ids string) change { return func(m, _ *machine) { m.prints["find"] = ids + "\n" } }
 	directory := func(line string) change { return func(_, m *machine) { m.prints["getent passwd -- shop"] = line } }
+	person := func(n1, n2 *machine) {
+		n1.write("/etc/passwd", "shop:x:301:301\nclerk:x:1000:1000\n")
+		n2.write("/etc/passwd", "shop:x:301:301\nclerk:x:1001:1001\n")
+	}
 	dropsRoot := func(passwd string) change {
 		return func(n1, n2 *machine) {
 			n1.setup.Users, n2.setup.Users = nil, nil
@@ -210,6 +214,8 @@ func TestWatch_Lacks(t *testing.T) {
 		"a group":                  {writes("/etc/group", ""), "group shop is missing"},
 		"another ID":               {otherID, `has ID 302 there, but the shared data need ID 301`},
 		"an ID that is taken":      {writes("/etc/passwd", "shop:x:302:1\nb:x:301:1\n"), "^b: && usermod -u 600 b"},
+		"a person's mailbox":       {and(person, dataOf("1000 0 drwx------")), "usermod -u 1000 clerk"},
+		"a person's web page":      {and(person, dataOf("1000 0 drwxr-xr-x")), ""},
 		"data of root":             {and(otherID, dataOf("0 0")), ""},
 		"data of the group":        {and(writes("/etc/group", "shop:x:9:\n"), dataOf("0 301")), "groupmod -g 301"},
 		"a server that drops root": {and(otherID, dropsRoot("/etc/passwd")), "usermod -u 301 shop"},

@@ -3,6 +3,7 @@ package inventory
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"path"
 	"regexp"
 	"slices"
@@ -23,6 +24,10 @@ func (s *survey) addUnits(ctx context.Context) {
 		group, err := initsys.UnitGroupOf(ctx, s.describe, unit.Name)
 		if err != nil {
 			s.fail(err)
+			return
+		}
+		if unit.Required && group.Unit.Load == "masked" { // It names no files, so they would all seem to be missing.
+			s.fail(fmt.Errorf("%s is masked", unit.Name))
 			return
 		}
 		for _, u := range slices.DeleteFunc(group.All(), isTransient) {
