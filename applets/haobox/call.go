@@ -38,7 +38,7 @@ func call[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, Out],
 		}
 	}
 	if errors.Is(err, context.Canceled) && !op.ReadOnly {
-		err = errors.New(`interrupted; the cluster will finish what it has started: see "haobox status"`)
+		err = errors.New(`interrupted; the cluster will finish or undo what it has started: see "haobox status"`)
 	}
 	return out, operationFailed(c, err)
 }

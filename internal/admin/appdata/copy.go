@@ -76,6 +76,11 @@ func (n Node) Copy(ctx context.Context, in CopyRequest) ([]string, error) {
 			return c.notes, err
 		}
 	}
+	dir, _ := n.resolve(in.Dir)
+	if process := n.residentIn(dir); process != "" {
+		c.notes = append(c.notes, fmt.Sprintf("warning: %s has its working directory in %s, so it keeps seeing the "+
+			"originals; change the directory before you write there", process, in.Dir))
+	}
 	return c.notes, nil
 }
 

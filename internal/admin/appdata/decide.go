@@ -5,6 +5,7 @@ package appdata
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -57,6 +58,7 @@ func (f facts) decide(inspect inspector) plan {
 	p := planner{facts: f, inspect: inspect}
 	p.source, p.unsure = f.chooseSource()
 	for _, m := range f.Mounts {
+		p.warnOfLink(m)
 		if err := p.decideMount(m); err != nil {
 			p.problems = append(p.problems, err.Error())
 		}
@@ -64,7 +66,7 @@ func (f facts) decide(inspect inspector) plan {
 	if p.source.Running || p.copies != nil {
 		p.node = p.source.Node
 	}
-	p.warnings = append(p.warnings, f.localStateWarnings(p.source)...)
+	p.warnings = append(p.warnings, f.serverWarnings(p.source)...)
 	return p.plan
 }
 
@@ -119,7 +121,7 @@ func (f facts) guessSource() (source Report, arbitrary bool) {
 func (f facts) chooseSource() (Report, error) {
 	source, arbitrary := f.guessSource()
 	if f.named() && source.Node != f.choice.From {
-		return source, fmt.Errorf("%s does not answer, or may not run %s", f.choice.From, f.name)
+		return source, fmt.Errorf("%s is not an online node that may run %s", f.choice.From, f.name)
 	}
 	if f.named() {
 		return source, nil
@@ -197,7 +199,7 @@ func (f facts) obstacle(m Mount, node string) error {
 	})
 	switch {
 	case m.Managed:
-		return errors.New("the cluster already manages it")
+		return errors.New("the cluster already manages it; to copy files to it, remove its service and add that again")
 	case m.Type == "clusterfs", m.Params["fstype"] == "tmpfs":
 		return errors.New("that is not supported for this type of file system")
 	case len(users) > 0:
@@ -218,6 +220,17 @@ func (p *planner) look(m Mount) (Disk, error) {
 
 func (p *planner) warnf(format string, args ...any) {
 	p.warnings = append(p.warnings, fmt.Sprintf(format, args...))
+}
+
+// warnOfLink warns if a mount point is a symbolic link that other nodes lack. systemd creates such a link for a unit
+// with DynamicUser= at its first start, and fails if it finds a mount there.
+func (p *planner) warnOfLink(m Mount) {
+	target := p.source.Folders[m.Dir].Target
+	others := p.where(func(r Report) bool { return r.Folders[m.Dir].Target != target })
+	if target != "" && len(others) > 0 {
+		p.warnf("%s leads to %s on %s, but not on %s; if the service fails there, mount the disk on %[2]s instead",
+			m.Dir, target, p.source.Node, names(others))
+	}
 }
 
 // hide says which files stay below a mount.
@@ -244,6 +257,10 @@ func (p *planner) decideMount(m Mount) error {
 	case p.named() && p.unsure != nil:
 		return fmt.Errorf("cannot copy %s: %w; name another node with --data-from", m.Dir, p.unsure)
 	case !p.hasData(m) && !folder.worthCopying(p.source.Running):
+		if p.source.Running {
+			p.warnf("%s does not exist on %s, so the server that is running there keeps its data elsewhere; "+
+				"check the mount point", m.Dir, p.source.Node)
+		}
 		return nil
 	}
 	disk, err := p.look(m)
@@ -252,8 +269,10 @@ func (p *planner) decideMount(m Mount) error {
 		return p.decideUnknownDisk(m, err)
 	case disk.Entries == 0:
 		return p.addCopy(CopyRequest{Mount: m}, disk.Room)
-	case folder.Files > 0 && p.isAbandonedCopy(m, disk):
+	case folder.Files > 0 && p.hasAbandoned(m, disk.Digest):
 		return p.addCopy(CopyRequest{Mount: m, Discard: disk.Digest}, disk.Room+disk.Bytes)
+	case folder.Files > 0 && p.hasAbandoned(m, usedMark+disk.Digest):
+		return p.addCopy(CopyRequest{Mount: m, SetAside: true}, disk.Room)
 	}
 	return p.decideUsedDisk(m, disk)
 }
@@ -269,9 +288,9 @@ func (p *planner) decideUnknownDisk(m Mount, why error) error {
 	return nil
 }
 
-// isAbandonedCopy reports whether a disk is exactly as a failed change has left it.
-func (f facts) isAbandonedCopy(m Mount, disk Disk) bool {
-	return slices.ContainsFunc(f.reports, func(r Report) bool { return r.Folders[m.Dir].Abandoned == disk.Digest })
+// hasAbandoned reports whether a failed change has left that record of a disk on some node.
+func (f facts) hasAbandoned(m Mount, record string) bool {
+	return slices.ContainsFunc(f.reports, func(r Report) bool { return r.Folders[m.Dir].Abandoned == record })
 }
 
 // decideUsedDisk is decideMount for a disk that has data.
@@ -357,8 +376,25 @@ func (p *planner) addCopy(r CopyRequest, room uint64) error {
 	return nil
 }
 
-// localStateWarnings names the folders outside the shared disks in which the server on a node keeps its state.
-func (s service) localStateWarnings(r Report) (lines []string) {
+// missesAddress reports whether a server listens, but only on loopback addresses. One that is bound to the address of
+// its node may bind that of the service as soon as that exists.
+func (s service) missesAddress(r Report) bool {
+	if len(s.addresses) == 0 || len(r.Listeners) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(r.Listeners, func(listener string) bool {
+		at, _ := netip.ParseAddrPort(listener) // The node has formatted it.
+		return !at.Addr().IsLoopback()
+	})
+}
+
+// serverWarnings says which of the sockets and folders of the server on a node do not move with its service.
+func (s service) serverWarnings(r Report) (lines []string) {
+	if s.missesAddress(r) {
+		lines = append(lines, fmt.Sprintf("%s listens only on %s, so TCP clients cannot reach it at %v; "+
+			"configure the server on every node to listen on all addresses, and restart it",
+			s.name, phrase.Names(r.Listeners), s.addresses[0]))
+	}
 	for _, dir := range r.LocalState {
 		lines = append(lines, fmt.Sprintf("%s writes to %s, which is not on a shared disk, so another node will not "+
 			"have that data after a failover; if it matters, add another --fs for it", s.name, dir))

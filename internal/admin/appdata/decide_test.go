@@ -110,9 +110,14 @@ func TestDecide(t *testing.T) {
 		"defaults, nobody to ask": {steps{defaults, mute}, "look, " + hides},
 		"data, nobody to ask":     {steps{mute}, "look, refuse: /dev/a is empty"},
 		"an abandoned copy":       {steps{used, abandoned}, "look, discard, offer, copy n1"},
-		"that was changed since":  {steps{used, func(s *scene) { s.n1.Abandoned = "older" }}, both},
-		"whose original is gone":  {steps{used, abandoned, empty}, "look, accept: "},
-		"a small disk":            {steps{func(s *scene) { s.disk.Room = 1 }}, "look, refuse: /srv on n1 needs"},
+		"that the service has used": {
+			steps{used, func(s *scene) { s.n1.Abandoned = usedMark + "disk" }}, "look, set aside, offer, copy n1",
+		},
+		"a link on one node":     {steps{from("disk"), func(s *scene) { s.n1.Target = "/a" }}, "accept: /srv leads to /a"},
+		"a mistyped mount point": {steps{empty, func(s *scene) { s.n1.Exists = false }}, "accept: /srv does not exist"},
+		"that was changed since": {steps{used, func(s *scene) { s.n1.Abandoned = "older" }}, both},
+		"whose original is gone": {steps{used, abandoned, empty}, "look, accept: "},
+		"a small disk":           {steps{func(s *scene) { s.disk.Room = 1 }}, "look, refuse: /srv on n1 needs"},
 		"a foreign writer": {
 			steps{stopped(1), stopped(2), func(s *scene) { s.n1.Writer = "x" }},
 			"look, refuse: cannot copy /srv on n1 while",
@@ -162,6 +167,19 @@ func TestHandedOver(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%s: got %q, want %q", next, got, want)
+		}
+	}
+}
+
+func TestMissesAddress(t *testing.T) {
+	t.Parallel()
+	services, _ := handedOver(confWith(t, ""), confWith(t, fsAt("/dev/a", "/srv")+`<ip address="192.0.2.5/24"/>`))
+	for listeners, want := range map[string]bool{
+		"127.0.0.1:1 [::1]:1": true, "192.0.2.1:1": false,
+		"": false, "127.0.0.1:1 0.0.0.0:2": false, "[::]:1": false, "192.0.2.5:1": false,
+	} {
+		if got := services[0].missesAddress(Report{Listeners: strings.Fields(listeners)}); got != want {
+			t.Errorf("%q: got %v, want %v", listeners, got, want)
 		}
 	}
 }

@@ -157,27 +157,33 @@ func (h *Handover) markFirstNodes(ctx context.Context, on bool) {
 }
 
 // End implements rollout.Handover. Its failures are safe: a disk that differs from its record counts as one with data.
-func (h *Handover) End(ctx context.Context, o confchange.Outcome) {
+func (h *Handover) End(ctx context.Context, o confchange.Outcome) (warnings []string) {
 	h.markFirstNodes(ctx, false)
 	for _, s := range h.services {
 		if o.RolledBack {
-			h.abandon(ctx, s)
+			warnings = append(warnings, h.abandon(ctx, s)...)
 		} else if o.Activated {
 			h.keep(ctx, s)
 		}
 	}
+	return warnings
 }
 
 // abandon records the copies as the failed service has left them.
-func (h *Handover) abandon(ctx context.Context, s plannedService) {
+func (h *Handover) abandon(ctx context.Context, s plannedService) (warnings []string) {
 	for _, r := range s.copies {
+		warnings = append(warnings, fmt.Sprintf("%s has its original files again; anything that clients have written "+
+			"since the copy is only on %s; to go on from there, repeat the command with --data-from disk",
+			r.Dir, r.Source()))
 		if h.checkFree(ctx, s, r.Mount) != nil {
 			continue
 		}
 		if disk, err := Inspect.Call(ctx, h.peers.Node(s.node), r.Mount); err == nil {
-			_, _ = Record.Call(ctx, h.peers.Node(s.node), RecordRequest{Dir: r.Dir, Digest: disk.Digest})
+			record := RecordRequest{Dir: r.Dir, Digest: disk.Digest, Used: true}
+			_, _ = Record.Call(ctx, h.peers.Node(s.node), record)
 		}
 	}
+	return warnings
 }
 
 // keep removes the records of copies, because the disks have the real data from now on.
@@ -190,7 +196,8 @@ func (h *Handover) keep(ctx context.Context, s plannedService) {
 	}
 }
 
-// LocalState returns a warning for each folder outside the shared disks that a service is writing to on a node.
+// LocalState returns a warning for each folder outside the shared disks that a service is writing to on a node, and
+// one if it does not listen on its address.
 func LocalState(ctx context.Context, env platform.Env, conf *config.Config, id, node string) []string {
 	set := conf.Set(resource.Builtin())
 	top := set.ByID(id)
@@ -202,5 +209,5 @@ func LocalState(ctx context.Context, env platform.Env, conf *config.Config, id, 
 		return nil
 	}
 	report, _ := Survey.Call(ctx, peersOf(env, conf).Node(node), s.SurveyRequest) // It is only advice.
-	return s.localStateWarnings(report)
+	return s.serverWarnings(report)
 }

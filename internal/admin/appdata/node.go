@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"os"
 	"slices"
 	"time"
@@ -27,6 +28,8 @@ const (
 	listLimit = 15 * time.Minute
 	// recordFolder has the digest of each copy whose change has not succeeded. It has to outlive a boot.
 	recordFolder = "/var/lib/haobox/copies"
+	// usedMark begins the record of a copy that may have data which its original lacks.
+	usedMark = "used:"
 )
 
 // These operations are a member's part in a Handover.
@@ -68,6 +71,8 @@ type Report struct {
 	Folders map[string]Folder `json:"folders,omitempty"`
 	// LocalState are the folders outside SurveyRequest.Shared that the application writes to.
 	LocalState []string `json:"local_state,omitempty"`
+	// Listeners are the addresses on which it accepts TCP connections, such as "127.0.0.1:3306".
+	Listeners []string `json:"listeners,omitempty"`
 }
 
 // Folder is a future mount point on one node.
@@ -75,11 +80,14 @@ type Folder struct {
 	filetree.Summary
 	// Exists is false if the folder is missing, or if something is mounted there, because no agent mounts over that.
 	Exists bool `json:"exists,omitempty"`
+	// Target is where the folder is if a symbolic link leads to it, and otherwise "".
+	Target string `json:"target,omitempty"`
 	// Customized says that its owner or mode differ from those of a new file system.
 	Customized bool `json:"customized,omitempty"`
 	// Writer names a process that has one of its files open for writing, or is "".
 	Writer string `json:"writer,omitempty"`
-	// Abandoned is the digest of a copy that this node has made for a change that has failed, or "".
+	// Abandoned is the digest of a copy that this node has made for a change that has failed, or "". It begins with
+	// usedMark if the service has changed that copy.
 	Abandoned string `json:"abandoned,omitempty"`
 	// DiskInUse and GroupActive say that this node holds the device, or one of the service's volume groups.
 	DiskInUse   bool `json:"disk_in_use,omitempty"`
@@ -106,6 +114,8 @@ type RecordRequest struct {
 	Dir string `json:"dir"`
 	// Digest becomes Folder.Abandoned.
 	Digest string `json:"digest,omitempty"`
+	// Used says that the service has run on the copy.
+	Used bool `json:"used,omitempty"`
 }
 
 // Target implements rpc.Targeted.
@@ -138,6 +148,9 @@ func (n Node) survey(ctx context.Context, in SurveyRequest, r *Report) error {
 		return err
 	}
 	*r = Report{Running: running != "", Folders: map[string]Folder{}, LocalState: n.localState(pids, in.Shared)}
+	for _, at := range n.listeners(pids) {
+		r.Listeners = append(r.Listeners, netip.AddrPortFrom(at.Addr().Unmap(), at.Port()).String())
+	}
 	for _, m := range in.Mounts {
 		var f Folder
 		if m.Replaces == "" && !in.OnlyDisks {
@@ -167,6 +180,9 @@ func (n Node) examineFolder(ctx context.Context, dir string) (f Folder, err erro
 	real, mounted := n.resolve(dir)
 	if mounted {
 		return f, nil
+	}
+	if real != dir {
+		f.Target = real
 	}
 	tree := treeAt(n.Env.FS.Path(real))
 	f.Summary, err = tree.Summarize(ctx)
@@ -203,6 +219,10 @@ func recordFile(dir string) string {
 func (n Node) Record(_ context.Context, in RecordRequest) (rpc.None, error) {
 	if in.Digest == "" {
 		return rpc.None{}, os.RemoveAll(n.Env.FS.Path(recordFile(in.Dir)))
+	}
+	copied, _ := n.Env.FS.ReadFile(recordFile(in.Dir)) // Without it, the copy counts as changed.
+	if in.Used && in.Digest != string(copied) {
+		in.Digest = usedMark + in.Digest
 	}
 	if err := n.Env.FS.MkdirAll(recordFolder, 0o700); err != nil {
 		return rpc.None{}, err

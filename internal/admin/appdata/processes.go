@@ -1,12 +1,13 @@
 //go:build linux
 
-// This file finds out which files the processes of this node are writing.
+// This file finds out which files and sockets the processes of this node are using.
 
 package appdata
 
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"os"
 	"path"
 	"slices"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/initsys"
+	"github.com/haobox/haobox/internal/services/healthcheck/prober"
 	"github.com/haobox/haobox/platform/systemd"
 )
 
@@ -91,11 +93,42 @@ func (n Node) writtenFiles(pid int, wanted func(name string) bool) (files []stri
 
 // writerIn names a process that is writing to a file in a folder, or returns "".
 func (n Node) writerIn(dir string) string {
+	return n.findProcess(func(pid int) bool {
+		return n.writtenFiles(pid, func(name string) bool { return isIn(name, dir) }) != nil
+	})
+}
+
+// residentIn names a process whose working directory is in a folder, or returns "".
+func (n Node) residentIn(dir string) string {
+	return n.findProcess(func(pid int) bool {
+		return n.linkedFile(fmt.Sprintf("/proc/%d/cwd", pid), func(name string) bool { return isIn(name, dir) }) != ""
+	})
+}
+
+// listeners returns the addresses on which some processes accept TCP connections, sorted.
+func (n Node) listeners(pids []int) []netip.AddrPort {
+	inodes, c := map[uint32]bool{}, &agents.Call{Env: n.Env}
+	for _, pid := range pids {
+		dir := fmt.Sprintf("/proc/%d/fd/", pid)
+		for _, fd := range c.ListFolder(dir) {
+			var inode uint32
+			name, _ := n.Env.FS.Readlink(dir + fd) // The process may have exited.
+			if _, err := fmt.Sscanf(name, "socket:[%d]", &inode); err == nil {
+				inodes[inode] = true
+			}
+		}
+	}
+	all, _ := prober.ListeningOf(inodes) // It is only for advice.
+	slices.SortFunc(all, netip.AddrPort.Compare)
+	return slices.Compact(all)
+}
+
+func (n Node) findProcess(matches func(pid int) bool) string {
 	c := &agents.Call{Env: n.Env}
 	for _, entry := range c.ListFolder("/proc") {
 		pid, err := strconv.Atoi(entry)
-		if err == nil && n.writtenFiles(pid, func(name string) bool { return isIn(name, dir) }) != nil {
-			return fmt.Sprintf("process %d (%q)", pid, c.ProcStatus(pid, "Name"))
+		if err == nil && matches(pid) {
+			return fmt.Sprintf("process %d (%q)", pid, strings.TrimSpace(c.ReadText(agents.ProcFile(pid, "comm"))))
 		}
 	}
 	return ""

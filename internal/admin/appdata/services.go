@@ -6,6 +6,7 @@ package appdata
 
 import (
 	"fmt"
+	"net/netip"
 	"path"
 	"slices"
 
@@ -30,6 +31,8 @@ type service struct {
 	SurveyRequest
 	id, name string
 	isNew    bool
+	// addresses are those that move with it.
+	addresses []netip.Addr
 	// nodes may run it.
 	nodes []string
 }
@@ -62,7 +65,7 @@ func mountsOf(services ...*resource.Node) (all []Mount) {
 
 // describeService returns a service without its Mounts. claims are those of the whole set.
 func describeService(set *resource.Set, claims []rivals.Claim, top *resource.Node) service {
-	s := service{id: top.ID(), name: top.Resource.Name()}
+	s := service{id: top.ID(), name: top.Resource.Name(), addresses: top.Addresses()}
 	for _, c := range claims {
 		if slices.Contains(c.Services, s.id) {
 			s.Units = append(s.Units, c.Units...)

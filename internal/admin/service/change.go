@@ -87,6 +87,7 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 		return err
 	})
 	if err != nil || o.Options.Check {
+		change.Interruptions = append(change.Interruptions, in.plannedTrial(change, added)...)
 		return Result{Name: name, Changed: change.Changed, Change: &change}, err
 	}
 	s, err := o.settle(ctx, added.id())

@@ -95,6 +95,18 @@ func (o Operator) tryOnEachNode(ctx context.Context, d definition, result *Resul
 	return errors.Join(append(failures, r.goBack(ctx))...)
 }
 
+// plannedTrial returns the line of a dry run about the trial of a new service, if it will have one.
+func (in Edit) plannedTrial(change api.Change, d definition) []string {
+	if in.NoTrial || !change.Changed {
+		return nil
+	}
+	hasInstances := d.info().Attributes["copies"] != "" || d.uses("promote") != nil
+	if hasInstances || !d.settings().Autostart {
+		return nil
+	}
+	return []string{"this will move " + in.Service + " to each other node that may run it, and back, as a trial"}
+}
+
 // nodesToTry returns the other nodes that may run a service. A clone has been started on its nodes already, and the
 // move of a promoted role would be a switchover of a database that is in use.
 func nodesToTry(st *api.Status, s *api.Service, d definition) (names []string) {

@@ -67,8 +67,8 @@ type Handover interface {
 	Copy(ctx context.Context, progress func(line string)) ([]string, error)
 	// Place tells rgmanager where the new services should start.
 	Place(ctx context.Context)
-	// End is called when the change is over, whatever has become of it.
-	End(ctx context.Context, outcome confchange.Outcome)
+	// End is called when the change is over, whatever has become of it. It returns warnings about the copies.
+	End(ctx context.Context, outcome confchange.Outcome) []string
 }
 
 // Expectation is a service, or a copy of one, that ran before a change and has to run after it.

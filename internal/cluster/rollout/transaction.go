@@ -112,7 +112,7 @@ func (t *transaction) note(prefix string, lines ...string) {
 func (t *transaction) carryOut(caller context.Context, a *activation, old *config.Config) error {
 	ctx := context.WithoutCancel(caller)
 	if t.handover != nil {
-		defer func() { t.handover.End(ctx, t.outcome) }()
+		defer func() { t.note("warning: ", t.handover.End(ctx, t.outcome)...) }()
 	}
 	a.prepare = func() error { return t.prepare(caller, a, old) }
 	err := a.lead(ctx)

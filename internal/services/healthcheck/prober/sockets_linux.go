@@ -54,6 +54,17 @@ func Listening() (all []netip.AddrPort, err error) {
 	return all, err
 }
 
+// ListeningOf is Listening for the sockets with some inodes.
+func ListeningOf(inodes map[uint32]bool) (all []netip.AddrPort, err error) {
+	sockets, err := listSockets(listening)
+	for _, s := range sockets {
+		if inodes[s.inode] {
+			all = append(all, s.local)
+		}
+	}
+	return all, err
+}
+
 // diagSockets makes its own request, because netlink.SocketDiagTCP always asks for all states.
 func diagSockets(states uint32) (all []socket, err error) {
 	const requestSize, messageSize = 56, 72 // struct inet_diag_req_v2 and struct inet_diag_msg
