@@ -47,6 +47,15 @@ func (o OperationSummary) Requester() Requester {
 	return Requester(o.Title + " (started by " + o.By + ")")
 }
 
+// trialPrefix begins the Requester of the moves with which a new service is tried. Its form is protocol.
+const trialPrefix = "the trial of the new service (added by "
+
+// ForTrial returns the Requester of the trial of a service that r has added.
+func (r Requester) ForTrial() Requester { return trialPrefix + r + ")" }
+
+// IsTrial reports whether r is a result of ForTrial.
+func (r Requester) IsTrial() bool { return strings.HasPrefix(string(r), trialPrefix) }
+
 // On returns the Requester as one short line, given the name of the local node.
 func (r Requester) On(node string) string {
 	words := strings.FieldsFunc(strings.ReplaceAll(string(r), thisNode, node), unicode.IsControl)

@@ -68,6 +68,7 @@ func (o Operator) tryOnEachNode(ctx context.Context, d definition, result *Resul
 	if len(nodes) == 0 {
 		return nil
 	}
+	ctx = api.WithRequester(ctx, api.RequesterOf(ctx).ForTrial())
 	// The person has yet to answer an offer to open ports.
 	r := trialRun{Operator: o, first: s, unreached: verify.Since(s).Unreached || result.Offer != nil}
 	report := func(t Trial) {
@@ -159,8 +160,8 @@ func (r trialRun) try(ctx context.Context, node string) Trial {
 	return Trial{Node: node, Outcome: TrialPassed, Detail: evidence(s)}
 }
 
-// awaitRecovery waits up to limit while the cluster restarts the service on a node where it has failed. Without a check
-// or a port, only repeated failures make the cluster stop counting on that node.
+// awaitRecovery waits up to limit while the cluster restarts the service on a node where it has failed. Without a
+// check or a port, only repeated failures make the cluster stop counting on that node.
 func (r trialRun) awaitRecovery(ctx context.Context, node string, limit time.Duration) {
 	for range platform.Poll(ctx, r.Clock, lookPause, limit) {
 		_, s, err := r.look(ctx, r.first.Name)

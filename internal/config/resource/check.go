@@ -33,8 +33,8 @@ const (
 	Lasting    FaultClass = iota // Nothing is known that would.
 	Transient                    // Its cause lies outside the resource, and may pass by itself.
 	Repairable                   // The action recover puts it right, and disturbs no other resource.
-	Requested                    // Somebody has stopped the resource on purpose, or is restarting it. Its agent limits the wait.
-	Updating                     // It is like Requested, but a package manager is at work, which may disturb later resources too.
+	Requested                    // Somebody has stopped it on purpose, or is restarting it. The agent limits that.
+	Updating                     // A package manager has done so, and may disturb later resources too.
 	Resumable                    // It was Requested or Updating, and the time for a start has come.
 )
 

@@ -37,10 +37,9 @@ func TestNewService(t *testing.T) {
 	b.click("Add and Start").sees("shop is running on n2", "shop works on n1")
 
 	nodes[1].Write(agents.OutputFile("script", "db"), "order 4711 with fence-hush\n")
-	b.open("/cluster/c/services/shop").awaits( // The trial has moved it twice.
-		"Since it was added", "in 2 outages", "order 4711", "!hush", "!incomplete")
+	b.open("/cluster/c/services/shop").awaits("Since it was added", "100%", "order 4711", "!hush", "!incomplete")
 	nodes[0].Run("haobox", "service", "restart", "shop")
-	c.as("viewer", access.View).open("/cluster/c/services/shop").sees("in 3 outages", "!100%", "!order 4711")
+	c.as("viewer", access.View).open("/cluster/c/services/shop").sees("in 1 outage", "!100%", "!order 4711")
 	c.tokenOf("viewer", "", access.View).gets(200, "GET c/service.output?service=shop", "", "withheld", "!order 4711")
 }
 

@@ -48,6 +48,8 @@ type Observation struct {
 	Nodes []cluster.NodeID
 	// WorksHere says that it is running on the observing node, and passes the checks that this node makes.
 	WorksHere bool
+	// OnTrial says that it is being moved because it is new. Its availability counts from the end of that.
+	OnTrial bool
 	// Awaits is the missing node for whose fencing the service waits, or 0.
 	Awaits cluster.NodeID
 	// Blocked says that it is running elsewhere, but has been unable to serve since that node fell silent.
@@ -175,6 +177,10 @@ func (r *Recorder) Observe(o Observation) {
 	if o.WorksHere && !t.ranHere {
 		t.ranHere = true
 		r.changes++
+	}
+	if o.OnTrial {
+		*t = timeline{own: api.Observations{AddedAt: r.now}, ranHere: t.ranHere}
+		return
 	}
 	if t.own.AddedAt != 0 && t.own.Spans == nil {
 		t.own.AddedAt = r.now

@@ -46,7 +46,9 @@ func (rr *reporter) Observe(name string) (o availability.Observation, exists boo
 func (rr *reporter) observeService(r *state.Record) availability.Observation {
 	clone := rr.st.PolicyOf(r).CopyOf
 	if clone == "" {
-		return rr.observeRecord(r)
+		o := rr.observeRecord(r)
+		o.OnTrial = api.Requester(r.Serving.From.By).IsTrial()
+		return o
 	}
 	o := rr.observeBest(rr.st.RecordsOf(clone))
 	if roles := rr.st.Promoters(clone); roles != nil && o.Condition == api.SeenUp {
