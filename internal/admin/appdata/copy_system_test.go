@@ -69,7 +69,8 @@ func TestCopy_KeepsAttributes(t *testing.T) {
 						t.Errorf("%s of the root is %q: %v", name, got, err)
 					}
 				}
-				if unix.Removexattr(root+"/sub", "user.note") == nil && treeAt(m.Dir).Verify(t.Context(), root) == nil {
+				removed := unix.Removexattr(root+"/sub", "user.note") == nil
+				if removed && treeAt(m.Dir).Verify(t.Context(), root) == nil {
 					t.Error("the verification misses a lost attribute")
 				}
 				return nil

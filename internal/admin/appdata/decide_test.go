@@ -113,8 +113,8 @@ func TestDecide(t *testing.T) {
 		"that the service has used": {
 			steps{used, func(s *scene) { s.n1.Abandoned = usedMark + "disk" }}, "look, set aside, offer, copy n1",
 		},
-		"a link on one node":     {steps{from("disk"), func(s *scene) { s.n1.Target = "/a" }}, "accept: /srv leads to /a"},
-		"a mistyped mount point": {steps{empty, func(s *scene) { s.n1.Exists = false }}, "accept: /srv does not exist"},
+		"a link on n1":           {steps{from("disk"), func(s *scene) { s.n1.Target = "/a" }}, "accept: /srv leads"},
+		"a wrong folder":         {steps{empty, func(s *scene) { s.n1.Exists = false }}, "accept: /srv does not"},
 		"that was changed since": {steps{used, func(s *scene) { s.n1.Abandoned = "older" }}, both},
 		"whose original is gone": {steps{used, abandoned, empty}, "look, accept: "},
 		"a small disk":           {steps{func(s *scene) { s.disk.Room = 1 }}, "look, refuse: /srv on n1 needs"},

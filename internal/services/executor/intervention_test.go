@@ -13,7 +13,8 @@ const webWithUnits = `<service name="web" domain="d"><fs name="disk" device="/de
 
 func TestIntervention_WaitsAndStartsInPlace(t *testing.T) {
 	t.Parallel()
-	for fault, checksSibling := range map[resource.FaultClass]bool{resource.Requested: true, resource.Updating: false} {
+	faults := map[resource.FaultClass]bool{resource.Requested: true, resource.Updating: false}
+	for fault, checksSibling := range faults {
 		r := newRig(t, 2, webWithUnits)
 		clear(r.calls)
 		r.fault, r.fails["1: status a"] = fault, true

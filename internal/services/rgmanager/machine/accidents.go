@@ -98,7 +98,8 @@ func (m *machine) followActivity(x *unitActivity) {
 func (m *machine) undoAccidents(a rivals.Activity) {
 	var claims []rivals.Claim
 	var name string
-	if err := m.whenManaging(m.ctx, func() error { claims, name = m.queries.units, m.Name(); return nil }); err != nil {
+	err := m.whenManaging(m.ctx, func() error { claims, name = m.queries.units, m.Name(); return nil })
+	if err != nil {
 		return
 	}
 	cause := "a start by its socket, timer or path"
