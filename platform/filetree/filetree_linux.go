@@ -289,15 +289,24 @@ func (t Tree) CopyAttributes(dir string) error {
 	if err != nil {
 		return err
 	}
-	err = unix.Chown(to, int(a.Uid), int(a.Gid))
+	if err := unix.Chown(to, int(a.Uid), int(a.Gid)); err != nil {
+		return err
+	}
 	for _, name := range acls {
 		_ = unix.Removexattr(to, name) // Mostly there is none, and the comparison finds one that has stayed.
 	}
 	for name, value := range a.xattrs {
-		err = cmp.Or(err, unix.Setxattr(to, name, []byte(value), 0))
+		if err := unix.Setxattr(to, name, []byte(value), 0); err != nil {
+			return fmt.Errorf("set the extended attribute %s: %w", name, err)
+		}
 	}
-	return cmp.Or(err, unix.Chmod(to, a.Mode), os.Chtimes(to, time.Time{}, time.Unix(a.Mtim.Unix())),
-		t.compareAttributes(from, to))
+	if err := unix.Chmod(to, a.Mode); err != nil {
+		return err
+	}
+	if err := os.Chtimes(to, time.Time{}, time.Unix(a.Mtim.Unix())); err != nil {
+		return err
+	}
+	return t.compareAttributes(from, to)
 }
 
 // Customized reports whether Dir has another owner or mode than mkfs gives to a root directory, or has an ACL.
