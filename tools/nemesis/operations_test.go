@@ -11,6 +11,8 @@ import (
 
 // notDrawn has the reasons why some operations that change a cluster have no recipe, with patterns of their names.
 var notDrawn = map[string][]string{
+	"it is a step of a change that adds a disk; the case copy-of-data-fails has its faults": {"data.*"},
+
 	"only another node calls it, as a part of an operation that is drawn": {
 		"change.*", "drill.kill", "drill.restrict",
 		"key.await", "key.discard", "key.install", "key.stage", "machine.*", "member.*",

@@ -173,7 +173,7 @@ func (h *Handover) End(ctx context.Context, o confchange.Outcome) (warnings []st
 func (h *Handover) abandon(ctx context.Context, s plannedService) (warnings []string) {
 	for _, r := range s.copies {
 		warnings = append(warnings, fmt.Sprintf("%s has its original files again; anything that clients have written "+
-			"since the copy is only on %s; to go on from there, repeat the command with --data-from disk",
+			"since the copy is only on %s; to keep using that, repeat the command with --data-from disk",
 			r.Dir, r.Source()))
 		if h.checkFree(ctx, s, r.Mount) != nil {
 			continue
