@@ -82,6 +82,21 @@ func TestDisk_Stacked(t *testing.T) {
 	}
 }
 
+// sparingOtherTests returns a real machine that signals only processes of this mount namespace. force_unmount kills
+// whoever has a loop device open, and the tests of the quorum disk, which run at the same time, look at all devices.
+func sparingOtherTests() agents.Machine {
+	m := agentstest.RealMachine()
+	kill := m.Kill
+	m.Kill = func(pid, signal int) error {
+		ours, _ := os.Readlink("/proc/self/ns/mnt")
+		if theirs, _ := os.Readlink(agents.ProcFile(pid, "ns/mnt")); theirs != ours {
+			return os.ErrPermission
+		}
+		return kill(pid, signal)
+	}
+	return m
+}
+
 // TestFS_Blockers: without force_unmount a stop names what keeps the file system. With it, the
 // stop frees that, and nothing else.
 func TestFS_Blockers(t *testing.T) {
@@ -123,7 +138,7 @@ func TestFS_Blockers(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			device, outside := loopDevice(t, 16*mib, "mkfs.ext4", "-q"), t.TempDir()
-			f := newFS(t, FS(agentstest.RealMachine()), device, "fstype=ext4")
+			f := newFS(t, FS(sparingOtherTests()), device, "fstype=ext4")
 			t.Cleanup(func() {
 				_ = exec.Command("sh", "-c", `swapoff $2/s; umount -lR $1/* $1`, "sh", outside, f.point).Run()
 			})
