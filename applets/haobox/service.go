@@ -159,6 +159,8 @@ func (o *specOptions) flags() []cli.Flag {
 		o.flag("require", "CONDITIONS", "run only where all these conditions hold, such as 'service:db site=east'"),
 		o.flag("health", "URL|none", "the health check, such as http://:8080/ready, https://:443/ or tcp://:5432"),
 		check("command", "COMMAND", "use a command as the health check; exit status 0 means healthy"),
+		check("type", "readiness|liveness",
+			"liveness also restarts a server that answers with an error (default: readiness)"),
 		check("status", "LIST", "the healthy HTTP status codes, such as 200,401 (default: 200-399)"),
 		check("text", "TEXT", "text that the response must contain"),
 		check("host", "NAME", "the Host header, and the name that the certificate must have"),

@@ -31,13 +31,18 @@ type ServiceHealth struct {
 	Text string `json:"text,omitempty"`
 	// Output is the beginning of the page, or the last line of the command. The application has written it.
 	Output string `json:"output,omitempty"`
-	// Rejected says that the application does answer, but with an error.
+	// Rejected says that the application does answer, but with an error, or only on another page.
 	Rejected bool `json:"rejected,omitempty"`
 	// Recovering says that the check has failed, and has not passed since, although State may be pending again.
 	Recovering bool `json:"recovering,omitempty"`
 	// Everywhere says that the check fails, and that no node is left to try. The service keeps running where it is.
 	Everywhere bool `json:"everywhere,omitempty"`
-	// StartSeconds is how long the service took to pass after the last start that it did pass.
+	// ReportOnly says that the check fails, and that the service is not restarted for that because it answers.
+	ReportOnly bool `json:"report_only,omitempty"`
+	// BackingOff says that the check fails, and that the next recovery waits for Service.RetryAt.
+	BackingOff bool `json:"backing_off,omitempty"`
+	// StartSeconds is how long the service took to pass after the last start that it did pass. If a later start was
+	// given up after a longer time, it is that time.
 	StartSeconds uint32 `json:"start_seconds,omitempty"`
 	// Ports are the TCP ports on which the service was last seen to listen for clients, sorted. They outlast a stop.
 	Ports []uint16 `json:"ports,omitempty"`

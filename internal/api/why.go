@@ -254,7 +254,10 @@ func (h ServiceHealth) write(b *strings.Builder) {
 	if h.Output != "" {
 		fmt.Fprintf(b, "Its response was: %s\n", h.Output)
 	}
-	if h.Everywhere {
+	switch {
+	case h.ReportOnly:
+		b.WriteString("It still answers, so it is not restarted. Check what it depends on.\n")
+	case h.Everywhere:
 		b.WriteString("No other node is left to try, so it keeps running. Check what it depends on.\n")
 	}
 }

@@ -316,7 +316,8 @@ func (g *grammar) addResources() {
 	g.add("action", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("depth", "timeout", "interval"))})
 	g.add(resource.HealthCheckElement, &elemDef{attrs: slices.Concat(
 		text("url", "command", "status", "text", "host", "ca", "interval", "timeout", "grace", "peer", "sockets"),
-		[]attrDef{{name: "threshold", typ: positive}})})
+		[]attrDef{{name: "threshold", typ: positive}},
+		[]attrDef{choice("type", resource.ReadinessCheck, resource.LivenessCheck)})})
 
 	var shared, defaults, inner []childDef
 	for _, r := range g.rules {

@@ -2501,6 +2501,9 @@ type ServiceEdit struct {
 
 // ServiceHealth ServiceHealth is the result of a service's health check. For a service without one, it is what its listening sockets show. Every command, page and alert that asks whether a service serves reads it (docs/adr/0146).
 type ServiceHealth struct {
+	// BackingOff BackingOff says that the check fails, and that the next recovery waits for Service.RetryAt.
+	BackingOff *bool `json:"backing_off,omitempty"`
+
 	// Check Check describes the configured check without secrets, such as "http://:8080/ready". It is "" if there is none.
 	Check *string `json:"check,omitempty"`
 
@@ -2531,8 +2534,11 @@ type ServiceHealth struct {
 	// Recovering Recovering says that the check has failed, and has not passed since, although State may be pending again.
 	Recovering *bool `json:"recovering,omitempty"`
 
-	// Rejected Rejected says that the application does answer, but with an error.
+	// Rejected Rejected says that the application does answer, but with an error, or only on another page.
 	Rejected *bool `json:"rejected,omitempty"`
+
+	// ReportOnly ReportOnly says that the check fails, and that the service is not restarted for that because it answers.
+	ReportOnly *bool `json:"report_only,omitempty"`
 
 	// Requested Requested says that the cause of that outage is a stop or a restart that somebody has asked systemd for.
 	Requested *bool `json:"requested,omitempty"`
@@ -2540,7 +2546,7 @@ type ServiceHealth struct {
 	// Since Since is when State or Rejected last changed, in whole seconds.
 	Since *time.Time `json:"since,omitempty"`
 
-	// StartSeconds StartSeconds is how long the service took to pass after the last start that it did pass.
+	// StartSeconds StartSeconds is how long the service took to pass after the last start that it did pass. If a later start was given up after a longer time, it is that time.
 	StartSeconds *int64 `json:"start_seconds,omitempty"`
 
 	// State State is what the owner sees.

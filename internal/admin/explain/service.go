@@ -188,7 +188,12 @@ func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service
 	add := func(when, then string) { out = append(out, Outcome{when, then}) }
 	add("a resource fails its check", resourceFailure(n, s))
 	if h := n.HealthCheck(); h.Configured() {
-		add("its health check fails "+phrase.Count(h.Threshold, "time")+" in a row",
+		fails, inARow := "its health check fails ", phrase.Count(h.Threshold, "time")+" in a row"
+		if !h.Liveness {
+			add(fails+inARow+" with a wrong answer", "that is reported, and the service keeps running")
+			fails = "its health check gets no answer "
+		}
+		add(fails+inARow,
 			"its recovery policy applies; if the check fails on every node, the service keeps running where it is")
 		add("its health check does not pass within "+durationText(h.Grace)+" of a start",
 			"the start has failed; if no other node is left to try, the service keeps running where it is")

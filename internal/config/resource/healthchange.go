@@ -18,7 +18,7 @@ func ObsoleteHealthAttrs(attr, value string) []string {
 	case attr != "url":
 		return nil
 	case value == "":
-		return append(ofHTTP, "command", "interval", "timeout", "threshold", "grace")
+		return append(ofHTTP, "command", "interval", "timeout", "threshold", "grace", "type")
 	case scheme == "https":
 		return []string{"command"}
 	case scheme == "http":

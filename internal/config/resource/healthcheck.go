@@ -21,6 +21,14 @@ func IsSetting(element string) bool { return element == "action" || element == H
 // NoCA is the value of HealthCheck.CA that accepts any certificate.
 const NoCA = "none"
 
+// These are the types of a health check, as Kubernetes names them. Both recover a server that does not answer.
+const (
+	// ReadinessCheck only reports a server that answers with an error. It is the default.
+	ReadinessCheck = "readiness"
+	// LivenessCheck recovers that too.
+	LivenessCheck = "liveness"
+)
+
 // These are the defaults of a health check. docs/adr/0146 compares them with those of Kubernetes and Nomad.
 const (
 	DefaultHealthInterval  = 3 * time.Second
@@ -52,6 +60,8 @@ type HealthCheck struct {
 	Grace time.Duration `json:"grace"`
 	// GraceSet says that Grace is not just the default.
 	GraceSet bool `json:"grace_set"`
+	// Liveness says that the type is LivenessCheck.
+	Liveness bool `json:"liveness,omitempty"`
 	// Peer says that other nodes try the address of the service too.
 	Peer bool `json:"peer"`
 	// Sockets says that the listening sockets are watched if there is neither a URL nor a command.
@@ -73,7 +83,7 @@ func (n *Node) HealthCheck() HealthCheck {
 		Timeout:   cmp.Or(seconds("timeout"), DefaultHealthTimeout),
 		Threshold: cmp.Or(max(Atoi(e.Get("threshold")), 0), DefaultHealthThreshold),
 		Grace:     cmp.Or(seconds("grace"), DefaultHealthGrace), GraceSet: seconds("grace") > 0,
-		Peer: on("peer"), Sockets: on("sockets"),
+		Peer: on("peer"), Sockets: on("sockets"), Liveness: e.Get("type") == LivenessCheck,
 	}
 	if all := n.Addresses(); len(all) > 0 {
 		h.Address = all[0]
@@ -93,6 +103,16 @@ func (h HealthCheck) Port() uint16 {
 	}
 	port, _ := strconv.ParseUint(cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]), 10, 16)
 	return uint16(port)
+}
+
+// FrontPage returns a check of the page / on the same server. ok is false unless h asks for another page over HTTP.
+func (h HealthCheck) FrontPage() (front HealthCheck, ok bool) {
+	u, err := ParseHealthURL(h.URL)
+	if err != nil || u.RequestURI() == "/" {
+		return HealthCheck{}, false
+	}
+	h.URL, h.Status, h.Text = (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: "/"}).String(), "", ""
+	return h, true
 }
 
 // String describes the check for status and logs. It leaves out the query of a URL and the words of a command, which

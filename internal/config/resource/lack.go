@@ -53,9 +53,11 @@ func (n *Node) lack(marked bool) (l Lack) {
 }
 
 // isStorageOrAddress reports whether a resource is of no use to clients without a server.
-func (n *Node) isStorageOrAddress() bool {
-	return slices.Contains([]string{"lvm", "drbd", "fs", "clusterfs", "netfs", "bind-mount", "ip"},
-		n.Resource.Rule.Type)
+func (n *Node) isStorageOrAddress() bool { return n.IsStorage() || n.Resource.Rule.Type == "ip" }
+
+// IsStorage reports whether a resource is a disk or a file system.
+func (n *Node) IsStorage() bool {
+	return slices.Contains([]string{"lvm", "drbd", "fs", "clusterfs", "netfs", "bind-mount"}, n.Resource.Rule.Type)
 }
 
 // mayBeLeftOut reports whether the start of a service may go on when that of the subtree n has failed. A role is

@@ -67,6 +67,8 @@ func newHealthSection() *section {
 		Fields: []field{
 			{Name: "health", Label: "URL", Help: "For example, http://:8080/ready or tcp://:5432."},
 			{Name: "health-command", Label: "Command", Help: "Use this instead of a URL. Exit status 0 passes."},
+			{Name: "health-type", Label: "Type of Check", Options: choices("readiness liveness"),
+				Help: "Liveness also restarts a server that answers with an error."},
 			{Name: "health-status", Label: "HTTP Statuses That Pass", Default: "200-399"},
 			{Name: "health-text", Label: "Text the Page Must Contain"},
 			{Name: "health-host", Label: "Host Header"},

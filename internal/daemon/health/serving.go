@@ -95,9 +95,15 @@ func (j *serviceJudge) judgeServing(g *api.Service, row *ServiceRow) {
 			`"haobox service stop ` + name + `", or "haobox service freeze ` + name + `" to keep its disks mounted`
 	case h.Outage:
 		x.Remedy = "it waits for that on " + row.Node + ", because no other node could do better; repair it there"
+	case h.ReportOnly:
+		x.Remedy = `it still answers, so it is not restarted; check what it depends on, or run "haobox service ` +
+			`restart ` + row.Name + `"; ` + x.Remedy
 	case h.Everywhere:
 		x.Remedy = "no other node is left to try, so it keeps running on " + row.Node + "; check what it depends " +
 			"on; " + x.Remedy
+	case h.BackingOff:
+		x.Remedy = `it has failed recently, so its recovery waits; "haobox why ` + row.Name + `" says until when, ` +
+			`and "haobox service restart ` + row.Name + `" restarts it now`
 	case h.Check == "":
 		x.Remedy += `; without a health check it is not recovered, but "haobox service restart ` + row.Name +
 			`" restarts it`

@@ -12,8 +12,12 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// longestLearnedGrace bounds the grace period that a service without a check gets from its last start. Our choice.
-const longestLearnedGrace = 30 * time.Minute
+// These bound the grace period that a service gets from its last start. Our choice: with a check, it also delays the
+// next remedy for a server that hangs, and an outage of a database looks like a slow start.
+const (
+	longestLearnedGrace = 30 * time.Minute
+	longestCheckedGrace = 5 * time.Minute
+)
 
 // WatchHealth asks for HealthChecked events about a service, as healthcheck.Monitor.Watch delivers them.
 type WatchHealth struct {
@@ -198,9 +202,7 @@ func (hc *healthChecker) watch(r *state.Record, w *healthWatch) {
 		t.Ports, t.Page, t.Relearn = h.Report.Ports, h.Report.Page, h.Relearn
 		t.PageOK = h.Report.PageOK && (h.StartedAt != 0 || h.Changed)
 	}
-	if !t.Check.Configured() && !t.Check.GraceSet {
-		t.Check.Grace = min(max(t.Check.Grace, 2*time.Duration(h.StartSeconds)*time.Second), longestLearnedGrace)
-	}
+	t.Check.Grace = learnedGrace(t.Check, time.Duration(h.LongestStart())*time.Second)
 	if w.served { // Otherwise a link that keeps blinking would hide a server that hangs.
 		t.Check.Grace = min(t.Check.Grace, time.Duration(t.Check.Threshold)*t.Check.Interval)
 	}
@@ -212,6 +214,19 @@ func (hc *healthChecker) watch(r *state.Record, w *healthWatch) {
 	hc.lastID++
 	w.id, hc.watches[r.Name] = hc.lastID, w
 	hc.do(WatchHealth{w.id, t})
+}
+
+// learnedGrace returns the grace period of a service whose last start has needed some time: twice that, within bounds.
+// One that somebody has chosen grows only if it has cut a start short.
+func learnedGrace(c resource.HealthCheck, needed time.Duration) time.Duration {
+	limit := longestLearnedGrace
+	if c.Configured() {
+		limit = max(longestCheckedGrace, 2*c.Grace)
+	}
+	if c.GraceSet && (!c.Configured() || needed < c.Grace) {
+		return c.Grace
+	}
+	return max(c.Grace, min(2*needed, limit))
 }
 
 // Ports returns the TCP ports that clients of a service need, sorted: that of its check, and those that it was last

@@ -31,7 +31,7 @@ func (x *application) start(now time.Time) {
 //	serving                               what status says
 //
 // The modes are serves, hangs (until its next start), deadlocks, errs, closes, expired (its certificate), unknown (the
-// node cannot ask), and unreachable (as that node sees it from outside).
+// node cannot ask), unreachable (as that node sees it from outside), and stalls (only the front page of web answers).
 func (p *play) doHealth(w []string) bool {
 	switch w[0] {
 	case "app":
@@ -43,8 +43,12 @@ func (p *play) doHealth(w []string) bool {
 		for _, s := range p.any().Core().Report().Services {
 			h := s.Health
 			verdict, why := h.Verdict()
+			left := s.RetryAt.Sub(p.now()).Round(time.Second)
 			words := []string{string(cmp.Or(verdict, "unknown")), why, h.Page, s.Wait.Text,
-				map[bool]string{true: "recovering"}[h.Recovering], map[bool]string{true: "everywhere"}[h.Everywhere]}
+				map[bool]string{true: "recovering"}[h.Recovering], map[bool]string{true: "everywhere"}[h.Everywhere],
+				map[bool]string{true: "only reported"}[h.ReportOnly],
+				map[bool]string{true: "backing off for " + left.String()}[h.BackingOff],
+				map[bool]string{true: "keeps failing"}[s.Failures.Repeating]}
 			fmt.Fprintf(&p.out, "    %s %s on %s %v: %s\n", s.Name, s.StateName, p.name(s.Owner), h.Ports,
 				strings.Join(slices.DeleteFunc(words, func(s string) bool { return s == "" }), "; "))
 		}
@@ -65,7 +69,12 @@ func (a *actor) modeOf(name string) string {
 
 func (a *actor) Check(h resource.HealthCheck, done func(healthcheck.Result)) {
 	res, took := healthcheck.Result{Outcome: healthcheck.Passed}, time.Millisecond
-	switch a.modeOf(cmp.Or(h.URL[strings.LastIndex(h.URL, "/")+1:], "web")) {
+	page := h.URL[strings.LastIndex(h.URL, "/")+1:]
+	mode := a.modeOf(cmp.Or(page, "web"))
+	if mode == "stalls" && page != "" {
+		mode = "deadlocks"
+	}
+	switch mode {
 	case "hangs", "deadlocks":
 		res, took = healthcheck.Result{Outcome: healthcheck.Silent, Text: "no answer"}, h.Timeout
 	case "closes":

@@ -139,12 +139,15 @@ func TestHealthWatch_Steps(t *testing.T) {
 	}
 }
 
-// Only a service whose grace period nobody has chosen gets it from its last start.
+// A service gets its grace period from its last start, unless somebody has chosen one that has been enough.
 func TestHealthWatch_LearnedGrace(t *testing.T) {
 	t.Parallel()
-	for check, want := range map[string]string{"": " 3m20s", `grace="5"`: " 5s", `url="tcp://:80"`: " 1m0s"} {
+	for check, want := range map[string]string{
+		"": " 6m40s", `grace="5"`: " 5s", `url="tcp://:80"`: " 5m0s", `url="tcp://:80" grace="201"`: " 3m21s",
+		`url="tcp://:80" grace="200"`: " 6m40s", `url="tcp://:80" grace="5"`: " 5m0s",
+	} {
 		w := newWatcher(t, 1, check)
-		w.r.HealthCheck.StartSeconds = 100
+		w.r.HealthCheck.StartSeconds = 200
 		w.nextSeries()
 		if got := w.did(); !strings.HasSuffix(got, want) {
 			t.Errorf("%q: got %q, want%s", check, got, want)

@@ -17,6 +17,7 @@ func (wk *worker) statusDone(j *job, res resource.Result) {
 	switch {
 	case res&resource.Failure != 0:
 		m.Recovery, m.Outage = j.operation.Recovery(), found.Out && j.culprit == l.outage.resource
+		l.Tree().All(func(n *resource.Node) { m.Storage = m.Storage || n.ID() == j.culprit && n.IsStorage() })
 		wk.reports.reportFailure(l, m)
 		l.verdict = verdict{epoch: l.Epoch(), staleAt: wk.now.Add(max(freshFor, wk.now.Sub(j.beganAt)))}
 		if m.Outage { // The cluster may decide that it goes on waiting.

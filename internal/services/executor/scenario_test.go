@@ -27,6 +27,7 @@ import (
 //
 //	nodes a b c:CAPACITY [two_node] the cluster; the first line
 //	rm ATTRIBUTES                   begins <rm>, up to a line "end"
+//	protocol 8                      processes that start from now on know no newer version
 //	boot a                          a machine with its engine alone
 //	start a b | crash a | die a     machines and processes of rgmanager
 //	freeze a | thaw a | split a | heal | lose a (its engine) | resume a
@@ -90,6 +91,7 @@ type play struct {
 	unplugged, dropped map[string]bool
 	apps               map[string]*application // by service and node
 	found              *found                  // nil unless the scenario has an adoption
+	newest             uint8                   // executor.Options.Newest
 	bare               bool                    // processes get no configuration: they wait for the fence domain
 }
 
@@ -184,6 +186,10 @@ func (p *play) do(w []string) {
 		for _, n := range w[1:] {
 			p.start(n)
 		}
+	case "protocol":
+		n, _ := strconv.Atoi(w[1])
+		p.newest = uint8(n)
+		return
 	case "boot":
 		sim.Start(p.id(w[1]))
 	case "crash":
@@ -429,7 +435,7 @@ func (p *play) start(name string) {
 		p.t.Fatal(err)
 	}
 	a.checks = healthcheck.NewMonitor(a)
-	a.Daemon = rgmanager.New(a, executor.Options{})
+	a.Daemon = rgmanager.New(a, executor.Options{Newest: p.newest})
 	a.RestoreSettings(slices.DeleteFunc(slices.Clone(p.copies.settings[name]), func(s state.Setting) bool {
 		// the scenarios about other settings have the rig
 		return s.Value == "" && s.What != state.SettingPair && s.What != state.SettingReceipt && p.found == nil

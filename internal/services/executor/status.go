@@ -77,6 +77,9 @@ func serviceStatuses(s *state.State, now time.Time) (all []api.Service) {
 		if r.RetryAt != 0 && r.RetryAt == r.DueAt() && g.Failures.Count > 0 {
 			g.RetryAt = time.Unix(r.RetryAt, 0).UTC()
 		}
+		if g.Health.BackingOff {
+			g.RetryAt = time.Unix(r.HealthCheck.Recovery.BackOffUntil, 0).UTC()
+		}
 		if r.StateChangedAt != 0 {
 			g.Transition = time.Unix(r.StateChangedAt, 0).UTC()
 		}

@@ -54,7 +54,7 @@ type Target struct {
 
 // Monitor watches the health of services. It is for one goroutine at a time.
 //
-//   - A service has one attempt under way at a time, so a slow server never gets more requests than a fast one.
+//   - A service has one attempt under way at a time, so requests never pile up on a slow server.
 //   - Time in which this process did not run counts for nothing: it uses up no grace period, and the attempts that
 //     failed before or during it are forgotten.
 //   - A report goes out only if it is news. Attempts that pass cost the cluster no message.
@@ -121,6 +121,11 @@ type watch struct {
 	report, delivered Report
 	// failures counts the attempts in a row that have not passed, and faults those that have shown a fault.
 	failures, faults int
+	// answered says for how many more attempts the last wrong answer counts. A server that has answered within the
+	// threshold is not taken for one that hangs.
+	answered int
+	// unanswered says that the last attempt has got no answer.
+	unanswered bool
 	// firstFaultAt is when the first of those faults began.
 	firstFaultAt time.Time
 	// paused is Monitor.paused as of those attempts.
@@ -171,7 +176,7 @@ func (w *watch) count(a attempt, res Result) {
 	r := &w.report
 	w.m.Tick()
 	if res.Outcome == Passed || w.paused != w.m.paused {
-		w.failures, w.faults, w.paused = 0, 0, w.m.paused
+		w.failures, w.faults, w.answered, w.paused = 0, 0, 0, w.m.paused
 	}
 	if res.Outcome == Passed {
 		*r = Report{State: api.HealthPassing, Ports: r.Ports, Page: r.Page, PageOK: r.PageOK}
@@ -188,6 +193,10 @@ func (w *watch) count(a attempt, res Result) {
 	if res.Outcome == Unknown || res.Outcome == Invalid {
 		w.faults = 0
 	}
+	w.answered = max(w.answered-1, 0)
+	if res.Outcome == Rejected {
+		w.answered = w.Check.Threshold
+	}
 	age := a.at.Sub(w.beganAt)
 	switch {
 	case w.failures >= w.Check.Threshold && (w.decided() || age >= w.Check.Grace):
@@ -198,7 +207,7 @@ func (w *watch) count(a attempt, res Result) {
 	default:
 		r.State = api.HealthPending
 	}
-	r.Text, r.Output, r.Rejected = res.Text, res.Output, res.Outcome == Rejected
+	r.Text, r.Output, r.Rejected = res.Text, res.Output, w.answered > 0
 }
 
 // publish delivers the report if it is news.
@@ -212,12 +221,40 @@ func (w *watch) publish() {
 // check makes an attempt of the configured check. The kernel completes connections for a hung server too, so a TCP
 // check passes only while the server also accepts them.
 func (w *watch) check(done func(Result)) {
+	withFrontPage := w.askFrontPage()
 	w.m.world.Check(w.Check, func(res Result) {
 		if res.Outcome == Passed && w.sockets.stuck && strings.HasPrefix(w.Check.URL, "tcp:") {
 			res = notAccepting(w.Check.Port())
 		}
-		done(res)
+		w.unanswered = res.Outcome == Silent
+		withFrontPage(res, done)
 	})
+}
+
+// askFrontPage asks for the front page if the page of the check has stopped answering, because that may only be
+// waiting for a database. It returns a function that turns Silent into Rejected if the front page answers.
+func (w *watch) askFrontPage() func(Result, func(Result)) {
+	front, isOther := w.Check.FrontPage()
+	waiting, answers, then := w.unanswered && isOther && !w.Check.Liveness, false, func() {}
+	if waiting {
+		w.m.world.Check(front, func(res Result) {
+			waiting, answers = false, res.Outcome == Passed || res.Outcome == Rejected
+			then()
+		})
+	}
+	return func(res Result, done func(Result)) {
+		finish := func() {
+			if res.Outcome == Silent && answers {
+				res.Outcome, res.Text = Rejected, res.Text+", but the front page answers"
+			}
+			done(res)
+		}
+		if waiting && res.Outcome == Silent {
+			then = finish
+			return
+		}
+		finish()
+	}
 }
 
 // reach tries the ports at the addresses of a service on another node. One that answers is enough, because the others

@@ -1,6 +1,7 @@
 package healthcheck
 
 import (
+	"cmp"
 	"errors"
 	"net/netip"
 	"slices"
@@ -20,7 +21,8 @@ type rig struct {
 	timers []timer
 
 	outcome Outcome
-	status  int // that of a page which is Rejected
+	status  int                // that of a page which is Rejected
+	pages   map[string]Outcome // those that differ from outcome, by URL
 	sockets []string
 	waiting bool
 	scanErr error
@@ -54,8 +56,10 @@ func (r *rig) After(d time.Duration, do func()) { r.timers = append(r.timers, ti
 
 func (r *rig) Check(h resource.HealthCheck, done func(Result)) {
 	r.asked = append(r.asked, h.Address.String()+" "+h.URL)
-	took := map[Outcome]time.Duration{Silent: h.Timeout}[r.outcome]
-	r.After(took, func() { done(Result{Outcome: r.outcome, Status: r.status, Output: r.at.String()}) })
+	took := map[Outcome]time.Duration{Silent: h.Timeout}[cmp.Or(r.pages[h.URL], r.outcome)]
+	r.After(took, func() {
+		done(Result{Outcome: cmp.Or(r.pages[h.URL], r.outcome), Status: r.status, Output: r.at.String()})
+	})
 }
 
 func (r *rig) Reach(at netip.AddrPort, _ time.Duration, done func(Result)) {
@@ -103,6 +107,46 @@ func TestThreshold(t *testing.T) {
 	r.run(60, Rejected, api.HealthFailing)
 	if r.reports != 2 || r.last.Inconclusive || !r.last.Rejected {
 		t.Errorf("got %d reports, the last one %+v; want one for each state", r.reports, r.last)
+	}
+}
+
+// Timeouts between errors do not show a hang, but a whole threshold of them does.
+func TestAnswerCountsForTheThreshold(t *testing.T) {
+	r := newRig(t, `url="http://:80/"`, Target{})
+	r.run(4, Passed, api.HealthPassing)
+	r.run(3, Rejected, api.HealthPassing)
+	r.run(9, Silent, api.HealthFailing)
+	if !r.last.Rejected {
+		t.Errorf("got %+v after an error and two timeouts, want a server that answers", r.last)
+	}
+	r.run(3, Silent, api.HealthFailing)
+	if r.last.Rejected {
+		t.Errorf("got %+v after three timeouts, want a server that does not answer", r.last)
+	}
+}
+
+func TestFrontPage(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		attrs   string
+		front   Outcome
+		answers bool
+	}{
+		"passes":          {`url="http://:80/ready?key=x" text="ok"`, Passed, true},
+		"is an error":     {`url="http://:80/ready"`, Rejected, true},
+		"hangs too":       {`url="http://:80/ready"`, Silent, false},
+		"is not asked":    {`url="http://:80/ready" type="liveness"`, Passed, false},
+		"of a TCP server": {`url="tcp://:80"`, Passed, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, tc.attrs, Target{})
+			r.run(4, Passed, api.HealthPassing)
+			r.pages = map[string]Outcome{"http://:80/": tc.front, "tcp://:80/": tc.front}
+			r.run(12, Silent, api.HealthFailing)
+			if r.last.Rejected != tc.answers {
+				t.Errorf("got %+v, want Rejected = %v", r.last, tc.answers)
+			}
+		})
 	}
 }
 

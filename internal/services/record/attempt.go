@@ -43,6 +43,9 @@ type Attempt struct {
 	Forced cluster.NodeID `cbor:"8,keyasint,omitempty"`
 	// Rescored says that the promotion score of a node has risen since this attempt tried it; see noteRise.
 	Rescored bool `cbor:"9,keyasint,omitempty"`
+	// Revertible says that the present stop is the work of a health check, so that the owner keeps the service if it
+	// fails. Every stop sets it.
+	Revertible bool `cbor:"10,keyasint,omitempty" since:"9"`
 }
 
 // EndAttempt forgets the present attempt, if there is one.

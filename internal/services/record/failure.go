@@ -251,8 +251,9 @@ func (r *Record) MarkHeld() {
 	if !r.Lack.Retried {
 		r.ClearFailures()
 		r.forgetFencing(r.Owner)
-		if !r.HealthCheck.Recovery.Active && !r.HealthCheck.yetToServe() {
+		if !r.HealthCheck.unproven() {
 			r.Trust(r.Owner)
+			r.HealthCheck.Disrupted = false
 		}
 	} else if x := r.On(r.Owner); x != nil {
 		x.Resources, x.Streak = nil, 0
@@ -284,7 +285,8 @@ func (r *Record) AwaitsProof() bool {
 	if r.Lack.Retried {
 		return r.StreakOn(r.Owner) > 0
 	}
-	return len(r.FailedOn) > 0 || r.Rounds > 0 || r.wasFenced(r.Owner)
+	return len(r.FailedOn) > 0 || r.Rounds > 0 || r.wasFenced(r.Owner) ||
+		r.HealthCheck.Disrupted && !r.HealthCheck.unproven()
 }
 
 // unlikelyToHold reports whether a recovery on a node has not held, or whether the service is back on a node where a

@@ -33,7 +33,18 @@ type HealthCheck struct {
 	Relearn  bool           `cbor:"8,keyasint,omitempty"`
 	Start    UnprovenStart  `cbor:"9,keyasint,omitempty"`
 	Recovery HealthRecovery `cbor:"10,keyasint,omitempty"`
+	// SlowStart is after how many seconds the last start was given up without a pass. It is 0 once a start has passed.
+	SlowStart uint32 `cbor:"12,keyasint,omitempty" since:"9"`
+	// Disrupted says that the service was stopped for a health check, its own or that of a service that it needs, and
+	// has not worked since. What fails meanwhile may be a consequence of that stop (docs/adr/0192).
+	Disrupted bool `cbor:"13,keyasint,omitempty" since:"9"`
+	// StopRetryAt is set if such a stop has failed, so that the owner has kept the service. Until that time, in Unix
+	// seconds, neither a failed resource nor a missing dependency stops it again. Any stop clears it.
+	StopRetryAt int64 `cbor:"14,keyasint,omitempty" since:"9"`
 }
+
+// LongestStart returns how many seconds a start is known to need at least.
+func (h *HealthCheck) LongestStart() uint32 { return max(h.StartSeconds, h.SlowStart) }
 
 // PeerReport says whether a node reaches a service that runs on another one.
 type PeerReport struct {
@@ -55,23 +66,38 @@ type UnprovenStart struct {
 	Reason string     `cbor:"4,keyasint,omitempty"`
 }
 
-// HealthRecovery is what has been tried since a health check began to fail. Each remedy is tried once in a round, so a
-// cause outside of the cluster cannot keep a service moving.
+// HealthRecovery is what has been tried since a health check began to fail. A recovery tries each remedy once, and the
+// next one follows after a back-off. So a cause outside of the cluster cannot keep a service moving.
 type HealthRecovery struct {
 	// Active says that the check has not passed since its last failure.
 	Active bool `cbor:"1,keyasint,omitempty"`
 	// Tried has the nodes on which the service has been restarted or has failed, or to which it has been sent.
 	Tried []cluster.NodeID `cbor:"2,keyasint,omitempty"`
-	// Helped says that the check has passed after a start of this round, if only for a moment.
-	Helped bool `cbor:"3,keyasint,omitempty"`
 	// ExhaustedAt is when no remedy was left, in Unix seconds, or 0.
 	ExhaustedAt int64 `cbor:"4,keyasint,omitempty"`
-	// Rounds counts the rounds before this one.
-	Rounds uint8 `cbor:"5,keyasint,omitempty"`
 	// ReviewAt is when a remedy is looked for again, or when the last one has held, in Unix seconds, or 0.
 	ReviewAt int64 `cbor:"6,keyasint,omitempty"`
-	// Passed says that the check has passed in this round. The nodes may then have been tried for an earlier fault.
-	Passed bool `cbor:"7,keyasint,omitempty"`
+	// Count says how many recoveries have begun. It returns to 0 after api.FailureMemory without a failure.
+	Count uint8 `cbor:"8,keyasint,omitempty" since:"9"`
+	// BackOffUntil is when the next recovery may begin, in Unix seconds. It is 0 before the first, and during one.
+	BackOffUntil int64 `cbor:"9,keyasint,omitempty" since:"9"`
+
+	// Only version 8 of the protocol uses these; see rounds.go.
+	Helped bool  `cbor:"3,keyasint,omitempty"`
+	Rounds uint8 `cbor:"5,keyasint,omitempty"`
+	Passed bool  `cbor:"7,keyasint,omitempty"`
+}
+
+// backOffs says for how many seconds a service must have been serving after its first, second and any further recovery,
+// before the next one. Our choice: a second hang is recovered soon, and a stall that returns every few minutes costs
+// three restarts.
+var backOffs = []int64{30, 2 * 60, 8 * 60}
+
+// backOff begins the back-off at a time in Unix seconds, unless there has been no recovery.
+func (x *HealthRecovery) backOff(now int64) {
+	if x.Count > 0 {
+		x.BackOffUntil = now + backOffs[min(int(x.Count), len(backOffs))-1]
+	}
 }
 
 // nextSeries makes all results void.
@@ -141,11 +167,16 @@ func (r *Record) NoteHealthReport(ev Event, report healthcheck.Report) {
 		return
 	}
 	r.EndOutage(ev, h.startHasStalled(ev.Now))
-	if h.StartedAt != 0 {
-		h.StartSeconds, h.Recovery.Helped = uint32(max(ev.Now-h.StartedAt, 0)), h.Recovery.Active
+	if ev.Version < 9 {
+		h.notePassInRound()
 	}
-	h.Recovery.Passed = len(h.Recovery.Tried) > 0
-	h.StartedAt, h.Changed, h.Relearn, h.Recovery.Active = 0, false, false, false
+	if h.Recovery.Active { // A failure that ends by itself begins it again, so a stall that returns restarts nothing.
+		h.Recovery.backOff(ev.Now)
+	}
+	if h.StartedAt != 0 {
+		h.StartSeconds, h.SlowStart = uint32(max(ev.Now-h.StartedAt, 0)), 0
+	}
+	h.StartedAt, h.Changed, h.Relearn, h.Recovery.Active, h.Disrupted = 0, false, false, false, false
 }
 
 // startHasStalled reports whether the first pass, at a time in Unix seconds, has taken much longer than the last time.
@@ -158,6 +189,9 @@ func (h *HealthCheck) startHasStalled(now int64) bool {
 func (h *HealthCheck) yetToServe() bool {
 	return h.Start.Waiting || h.StartedAt != 0 && len(h.Report.Ports) > 0
 }
+
+// unproven reports whether only a pass can show that the service works.
+func (h *HealthCheck) unproven() bool { return h.Recovery.Active || h.yetToServe() }
 
 // PeerReport returns the last report of another node, or the zero value.
 func (h *HealthCheck) PeerReport(id cluster.NodeID) healthcheck.Report {
@@ -179,19 +213,34 @@ func (r *Record) NotePeerReport(id cluster.NodeID, report healthcheck.Report) {
 func (r *Record) CountFailedHealthCheck(ev Event) {
 	r.CountFailure(ev)
 	r.blame(ev)
-	r.HealthCheck.Recovery.Active, r.HealthCheck.StartedAt = true, 0
+	h := &r.HealthCheck
+	if ev.Version >= 9 && h.StartedAt != 0 && !h.Report.Inconclusive {
+		h.SlowStart = uint32(max(ev.Now-h.StartedAt, 0))
+	}
+	h.Recovery.Active, h.StartedAt = true, 0
 }
 
-// ForgetRemedies makes every remedy available again.
+// BeginHealthRecovery counts a recovery, and ends the back-off.
+func (r *Record) BeginHealthRecovery() {
+	x := &r.HealthCheck.Recovery
+	x.Count, x.BackOffUntil = min(x.Count, math.MaxUint8-1)+1, 0
+}
+
+// ForgetRemedies makes every remedy available again. The back-off stays.
 func (r *Record) ForgetRemedies() {
 	x := &r.HealthCheck.Recovery
-	*x = HealthRecovery{Active: x.Active, ReviewAt: x.ReviewAt}
+	*x = HealthRecovery{Active: x.Active, ReviewAt: x.ReviewAt, Count: x.Count, BackOffUntil: x.BackOffUntil}
+}
+
+// EndBackOff lets the next recovery begin at once, because a person has seen to the service.
+func (r *Record) EndBackOff() {
+	r.HealthCheck.Recovery.Count, r.HealthCheck.Recovery.BackOffUntil = 0, 0
 }
 
 // expireRemedies keeps a new failure from bringing back the suspects of an old one. now is in Unix seconds.
 func (r *Record) expireRemedies(now int64) {
 	if !r.HealthCheck.Recovery.Active && now-r.FailedAt >= int64(api.FailureMemory.Seconds()) {
-		r.ForgetRemedies()
+		r.HealthCheck.Recovery = HealthRecovery{ReviewAt: r.HealthCheck.Recovery.ReviewAt}
 	}
 }
 
@@ -201,14 +250,7 @@ func (r *Record) ForgetRemedyOn(id cluster.NodeID) {
 	x.Tried = slices.DeleteFunc(x.Tried, func(other cluster.NodeID) bool { return other == id })
 }
 
-// NextRoundOfRemedies is ForgetRemedies that lengthens the next pause.
-func (r *Record) NextRoundOfRemedies() {
-	rounds := min(r.HealthCheck.Recovery.Rounds, math.MaxUint8-1)
-	r.ForgetRemedies()
-	r.HealthCheck.Recovery.Rounds = rounds + 1
-}
-
-// TryRemedyOn uses up a node for this round, and reports whether it had not been used.
+// TryRemedyOn uses up a node for this recovery, and reports whether it had not been used.
 func (r *Record) TryRemedyOn(id cluster.NodeID) bool {
 	x := &r.HealthCheck.Recovery
 	unused := !slices.Contains(x.Tried, id)
@@ -218,8 +260,41 @@ func (r *Record) TryRemedyOn(id cluster.NodeID) bool {
 	return unused
 }
 
-// ExhaustRemedies notes that no remedy is left at a time in Unix seconds.
-func (r *Record) ExhaustRemedies(now int64) { r.HealthCheck.Recovery.ExhaustedAt = now }
+// ExhaustRemedies notes that no remedy is left. Nothing has helped, so the longest back-off follows.
+func (r *Record) ExhaustRemedies(ev Event) {
+	x := &r.HealthCheck.Recovery
+	x.ExhaustedAt = ev.Now
+	if ev.Version >= 9 {
+		x.BackOffUntil = ev.Now + slices.Max(backOffs)
+	}
+}
+
+// Disrupt notes that the stop which has just begun is the work of a health check. If it fails, it is reverted.
+func (r *Record) Disrupt(ev Event) {
+	if ev.Version >= 9 {
+		r.HealthCheck.Disrupted, r.Revertible = true, true
+	}
+}
+
+// EndDisruption notes that the service has a fault for which no health check is to blame.
+func (r *Record) EndDisruption() { r.HealthCheck.Disrupted, r.HealthCheck.StopRetryAt = false, 0 }
+
+// RevertStop has the owner start again what a stop has ended before it failed. retryAt is the new StopRetryAt.
+func (r *Record) RevertStop(ev Event, retryAt int64) {
+	r.EndAttempt()
+	r.BeginStart(ev, r.owner())
+	r.HealthCheck.StopRetryAt = retryAt
+}
+
+// KeepAfterFailedRevert leaves a service with its owner that can be neither stopped nor started there.
+func (r *Record) KeepAfterFailedRevert(ev Event) {
+	r.CountFailedStart(ev, WholeService)
+	r.On(r.Owner).Lapsed = true
+	r.MarkStarted(ev)
+}
+
+// AllowStop ends the wait for HealthCheck.StopRetryAt.
+func (r *Record) AllowStop() { r.HealthCheck.StopRetryAt = 0 }
 
 // ReviewHealthLater has a remedy looked for again at a time in Unix seconds.
 func (r *Record) ReviewHealthLater(at int64) { r.HealthCheck.Recovery.ReviewAt = at }

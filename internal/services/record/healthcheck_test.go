@@ -2,6 +2,7 @@ package record
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 
@@ -86,16 +87,22 @@ func TestHealth_Suspects(t *testing.T) {
 func TestHealth_Remedies(t *testing.T) {
 	expect := asking(t, func(_ *Record, h *HealthCheck) string { return fmt.Sprintf("%+v", h.Recovery) })
 	is := func(x HealthRecovery) string { return fmt.Sprintf("%+v", x) }
-	both, next := []cluster.NodeID{1, 2}, (*Record).NextRoundOfRemedies
-	exhausted := func(r *Record) { r.ExhaustRemedies(7); r.ReviewHealthLater(8) }
+	both, begun := []cluster.NodeID{1, 2}, (*Record).BeginHealthRecovery
+	exhausted := func(r *Record) { r.ExhaustRemedies(eventAt(7)); r.ReviewHealthLater(8) }
+	next := func(r *Record) { exhausted(r); r.BeginRoundIfDue(math.MaxInt32) }
 	crash := func(early int64) healthStep {
 		return func(r *Record) { r.CountFailure(eventAt(30 + int64(api.FailureMemory.Seconds()) - early)) }
 	}
 	expect(is(HealthRecovery{Tried: both, ExhaustedAt: 7, ReviewAt: 8}), tried, tried, exhausted, fails)
 	expect(is(HealthRecovery{}), counted, exhausted, passes)
 	expect(is(HealthRecovery{Tried: both, Helped: true, Passed: true}), counted, tried, awaited, passes)
-	expect(is(HealthRecovery{Active: true, Rounds: 2}), counted, tried, next, next)
-	expect(is(HealthRecovery{Rounds: 255}), slices.Repeat([]healthStep{next}, 256)...)
+	expect(is(HealthRecovery{Active: true, ReviewAt: 8, Rounds: 2}), counted, tried, next, next)
+	expect(is(HealthRecovery{ReviewAt: 8, Rounds: 255}), slices.Repeat([]healthStep{next}, 256)...)
+	expect(is(HealthRecovery{Count: 255}), slices.Repeat([]healthStep{begun}, 256)...)
+	expect(is(HealthRecovery{Count: 1, BackOffUntil: 20 + 30}), counted, begun, passes, (*Record).ForgetRemedies)
+	expect(is(HealthRecovery{Count: 4, BackOffUntil: 20 + 480}), counted, begun, begun, begun, begun, passes)
+	expect(is(HealthRecovery{Count: 1}), begun, passes)
+	expect(is(HealthRecovery{}), counted, begun, passes, crash(0))
 	expect(is(HealthRecovery{Active: true, Tried: both}), counted, tried, crash(0))
 	expect(is(HealthRecovery{Tried: both}), counted, passes, tried, crash(1))
 	expect(is(HealthRecovery{}), counted, passes, tried, crash(0))

@@ -173,8 +173,12 @@ func (r *Record) StopsForGood() bool {
 
 // DueAt returns when a RetryMsg is due for the service, in Unix seconds, or 0.
 func (r *Record) DueAt() int64 {
-	retry, review := r.retryDueAt(), r.HealthCheck.Recovery.ReviewAt
-	return min(cmp.Or(retry, review), cmp.Or(review, retry))
+	earlier := func(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+	due := earlier(r.retryDueAt(), r.HealthCheck.Recovery.ReviewAt)
+	if r.Task == NoTask {
+		return earlier(due, r.HealthCheck.StopRetryAt)
+	}
+	return due
 }
 
 func (r *Record) retryDueAt() int64 {

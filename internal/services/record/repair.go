@@ -27,6 +27,9 @@ func (r *Record) MarkRepaired() {
 	r.FailureReason = ""
 }
 
+// AcknowledgeFailure answers the report of a failed check about which nothing is done now. The owner goes on checking.
+func (r *Record) AcknowledgeFailure() { r.Epoch++ }
+
 // NoteLack notes what a started service runs without, which may be nothing, and when that is tried again.
 func (r *Record) NoteLack(ev Event, lack resource.Lack) {
 	defer r.publish(ev, r.Service, r.Host())

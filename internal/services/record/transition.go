@@ -36,6 +36,9 @@ func (r *Record) become(state api.ServiceState, owner cluster.Member) {
 	}
 	r.nextSeries()
 	r.EndUnprovenStart()
+	if owner.Node != r.Owner || !state.Running() {
+		r.AllowStop()
+	}
 	r.State, r.Owner, r.OwnerInstance = state, owner.Node, owner.Instance
 	r.StopOverridden = r.StopOverridden && state == api.ServiceStopped
 }
@@ -157,7 +160,7 @@ func (r *Record) BeginStop(ev Event, next AfterStop) {
 	defer r.publish(ev, r.Service, r.Host())
 	r.become(api.ServiceStopping, r.owner())
 	r.setFlag(api.FlagFrozen, r.Frozen() && next != AfterStopRemove)
-	r.AfterStop = next
+	r.AfterStop, r.Revertible = next, false
 	r.assign(ev, TaskStop)
 }
 
@@ -165,7 +168,7 @@ func (r *Record) BeginStop(ev Event, next AfterStop) {
 func (r *Record) BeginRecovery(ev Event, next AfterStop, policy string) {
 	defer r.publish(ev, r.Service, r.Host())
 	r.become(api.ServiceRecoverable, r.owner())
-	r.AfterStop, r.OwnRecovery = next, policy
+	r.AfterStop, r.OwnRecovery, r.Revertible = next, policy, false
 	r.assign(ev, TaskStop)
 }
 
@@ -186,7 +189,7 @@ func (r *Record) MarkStopped(ev Event) {
 		end = api.ServiceRecovering
 	}
 	if r.AfterStop == AfterStopDisable || r.AfterStop == AfterStopStay {
-		r.HealthCheck.Recovery = HealthRecovery{}
+		r.HealthCheck.Recovery, r.HealthCheck.Disrupted = HealthRecovery{}, false
 	}
 	if r.LentTo == r.Owner { // It has sent its pair before its report.
 		r.LentTo = 0

@@ -176,6 +176,9 @@ func (s *State) applyRetry() {
 		if r.MoveAt != 0 && r.MoveAt <= s.now && r.State == api.ServiceStarted && r.Task == record.NoTask {
 			s.evaluator.moveIfSteady(r)
 		}
+		if r.HealthCheck.StopRetryAt <= s.now && r.Task == record.NoTask {
+			r.AllowStop()
+		}
 		if at := r.HealthCheck.Recovery.ReviewAt; at != 0 && at <= s.now {
 			s.HealthChecks.review(r)
 			s.cause = "a retry was due"
@@ -207,6 +210,9 @@ func (s *State) applyReport(m ReportMsg) {
 	if text := OneLine(m.Reason); (!m.OK || m.Lack.Retried) && text != "" {
 		s.agentReason = ": " + text
 		r.NoteReason(s.NodeName(r.Owner) + s.agentReason)
+	}
+	if m.Storage {
+		r.EndDisruption()
 	}
 	switch {
 	case m.Code == CodeFence && s.Placer.fencingHelps(r, m):

@@ -171,7 +171,7 @@ func (cs *Constraints) unmet(r *Record) string {
 
 // Blocker returns a service that must stop before the owner begins the task of r, or nil. It is always one that comes
 // later in the order of the services, so no two wait for each other. Nobody waits for one that is left to a person;
-// see stuckBeside.
+// see stuckBeside. Nor does a stop wait for one that was reverted.
 func (cs *Constraints) Blocker(r *Record) *Record {
 	if r.Task != record.TaskStart && r.Task != record.TaskStop {
 		return nil
@@ -179,7 +179,7 @@ func (cs *Constraints) Blocker(r *Record) *Record {
 	base := cs.PolicyOf(r).BaseName()
 	for _, f := range cs.dependents(base) {
 		if f.Owner == 0 || cs.OwnerLost(f) || cs.Unmanaged(f) && f.Task == record.NoTask ||
-			cs.index[f.Name] <= cs.index[r.Name] {
+			cs.index[f.Name] <= cs.index[r.Name] || r.Task == record.TaskStop && f.HealthCheck.StopRetryAt != 0 {
 			continue
 		}
 		p := cs.PolicyOf(f)

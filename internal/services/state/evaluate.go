@@ -94,16 +94,19 @@ func (ev *evaluator) stopIfUnwanted(r *Record) bool {
 		ev.cause = "node " + owner.Name + " is leaving"
 		ev.lifecycle.stop(r, record.AfterStopEvaluate)
 		return true
-	case !ev.Unmanaged(r) && ev.constraints.dependency(r).ForcesStop(p.DependSoft):
+	case ev.Unmanaged(r) || r.HealthCheck.StopRetryAt != 0:
+		return false
+	case ev.constraints.dependency(r).ForcesStop(p.DependSoft):
 		ev.log(r.Owner, platform.LevelWarning, r, "Stopping service %s: Dependency missing", r.Name)
 		ev.cause = ev.constraints.MissingDependency(r)
-		ev.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopping, Why: ev.cause})
-		ev.lifecycle.stop(r, record.AfterStopEvaluate)
+		ev.stopForPrerequisite(r)
 		return true
-	case !p.related() || ev.Unmanaged(r):
+	case !p.related():
 		return false
 	case ev.constraints.unmet(r) != "":
 		ev.cause = ev.constraints.unmet(r)
+		ev.stopForPrerequisite(r)
+		return true
 	case ev.clones.idlesOnStandbyNode(r), p.StopsOnStandby && p.CopyOf == "" && ev.onStandbyNode(r) &&
 		ev.placer.Place(r, 0).Node == 0:
 		ev.cause = "node " + owner.Name + " is on standby"

@@ -17,8 +17,9 @@ import (
 // fencingHelps reports whether the offer of an owner should be accepted. Only one is at a time, because the next node
 // has counted on the vote of this one.
 func (pl *Placer) fencingHelps(r *Record, m ReportMsg) bool {
-	failedStop := m.Kind == ReportDone && r.Task == record.TaskStop
-	failedCheck := m.Kind == ReportCheckFailed && r.Task == record.NoTask && pl.PolicyOf(r).FencesOnFailure(m.Recovery)
+	failedStop := m.Kind == ReportDone && r.Task == record.TaskStop && !pl.mayRevertStop(r)
+	failedCheck := m.Kind == ReportCheckFailed && r.Task == record.NoTask &&
+		pl.recoveryFor(r, m.Recovery) == recoverFence
 	if !failedStop && !failedCheck || r.RetriesFailedStop || pl.Unmanaged(r) || r.Finishing || pl.Locked ||
 		slices.ContainsFunc(pl.Nodes, func(n *Node) bool { return n.Member && !n.Joined }) {
 		return false

@@ -12,25 +12,11 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/healthcheck"
-	"github.com/haobox/haobox/internal/services/record"
-	"github.com/haobox/haobox/internal/services/scheduler"
 	"github.com/haobox/haobox/platform"
 )
 
-// These limits are our choice. The times are in seconds.
-const (
-	// maxPeers is how many nodes try a service from outside. With two, a fault of one of them is not the service's.
-	maxPeers = 2
-	// reviewEvery is how often a remedy is looked for while a check fails, because a node may have become usable.
-	reviewEvery = 10
-	// A server that does not answer at all gets another round of remedies after a pause: shortPause if a start has
-	// made it pass for a moment, and else longPause. Each round doubles that, up to maxDoublings times.
-	shortPause   = 10
-	longPause    = 300
-	maxDoublings = 8
-	// relapsePause is the pause for any server that has passed in between, because its fault may be a new one.
-	relapsePause = 60
-)
+// maxPeers is how many nodes try a service from outside. Ours: with two, a fault of one of them is not the service's.
+const maxPeers = 2
 
 // HealthPolicy is what decisions need to know of a service's health check.
 type HealthPolicy struct {
@@ -46,10 +32,12 @@ type HealthPolicy struct {
 	Sum uint32 `cbor:"5,keyasint,omitempty"`
 	// TuningSum is one of the tuningAttributes, which Sum leaves out.
 	TuningSum uint32 `cbor:"6,keyasint,omitempty"`
+	// Liveness is resource.HealthCheck.Liveness.
+	Liveness bool `cbor:"7,keyasint,omitempty" since:"9"`
 }
 
 // tuningAttributes are those of a check that change neither its question nor the right answer.
-var tuningAttributes = []string{"interval", "timeout", "threshold", "grace", "peer", "sockets"}
+var tuningAttributes = []string{"interval", "timeout", "threshold", "grace", "peer", "sockets", "type"}
 
 func newHealthPolicy(top *resource.Node) HealthPolicy {
 	h, sum, tuning := top.HealthCheck(), crc32.NewIEEE(), crc32.NewIEEE()
@@ -69,7 +57,10 @@ func newHealthPolicy(top *resource.Node) HealthPolicy {
 			}
 		})
 	}
-	return HealthPolicy{h.String(), h.Port(), h.Peer && h.Address.IsValid(), !h.Sockets, sum.Sum32(), tuning.Sum32()}
+	return HealthPolicy{
+		Check: h.String(), Port: h.Port(), Peer: h.Peer && h.Address.IsValid(), IgnoreSockets: !h.Sockets,
+		Sum: sum.Sum32(), TuningSum: tuning.Sum32(), Liveness: h.Liveness,
+	}
 }
 
 // HealthCheckMsg is the report of the owner of a service, or of another node that has tried its address.
@@ -82,9 +73,10 @@ type HealthCheckMsg struct {
 
 // HealthChecks takes the results of health checks, and decides what follows from them (docs/adr/0146).
 //
-//   - Only a configured check that the owner has seen fail leads to a recovery.
-//   - A service is stopped for its check only if it is known where it starts next. So a check never leaves a service
-//     stopped or disabled, and never has a node fenced.
+//   - Only a configured check that the owner has seen fail leads to a recovery. Unless it is a liveness check, a server
+//     that answers is only reported.
+//   - A service is stopped for its check only if it is known where it starts next. disruption.go keeps that stop from
+//     leaving it disabled or failed, and from having a node fenced.
 type HealthChecks struct {
 	*Journal
 	placer    *Placer
@@ -100,8 +92,8 @@ func (s *Store) Watched(r *Record) bool {
 // Of returns what people and commands are told.
 func (hc *HealthChecks) Of(r *Record) api.ServiceHealth {
 	p, h := hc.PolicyOf(r).Health, &r.HealthCheck
-	out := api.ServiceHealth{Check: p.Check, Ports: h.Report.Ports, Page: h.Report.Page, StartSeconds: h.StartSeconds}
-	out.PageOK = h.Report.PageOK
+	out := api.ServiceHealth{Check: p.Check, Ports: h.Report.Ports, Page: h.Report.Page, PageOK: h.Report.PageOK}
+	out.StartSeconds = h.LongestStart()
 	out.Recovering = h.Recovery.Active && r.Owner != 0 && !hc.Unmanaged(r)
 	if !hc.Watched(r) || p.Check == "" && (p.IgnoreSockets || len(out.Ports) == 0) {
 		return out
@@ -110,6 +102,10 @@ func (hc *HealthChecks) Of(r *Record) api.ServiceHealth {
 	out.Since = time.Unix(cmp.Or(h.Since, r.StateChangedAt), 0).UTC()
 	out.Text, out.Output, out.Rejected = h.Report.Text, h.Report.Output, h.Report.Rejected
 	out.Everywhere = h.Recovery.ExhaustedAt != 0
+	if out.State == api.HealthFailing && p.Check != "" {
+		out.ReportOnly = hc.onlyReports(r)
+		out.BackingOff = hc.mayRecover(r) && h.Recovery.BackOffUntil != 0
+	}
 	for _, id := range hc.Peers(r) {
 		switch seen := h.PeerReport(id); {
 		case seen.State == api.HealthPassing:
@@ -194,7 +190,7 @@ func (hc *HealthChecks) apply(r *Record, report healthcheck.Report) {
 		hc.explain(r, platform.LevelWarning, "it has no health check, so it is not restarted")
 	case report.State == api.HealthFailing:
 		hc.cause = hc.failure(r)
-		hc.explain(r, platform.LevelWarning, "its health check fails on "+owner)
+		hc.explain(r, platform.LevelWarning, "its health check fails on "+owner+hc.whyNoRecovery(r))
 		r.CountFailedHealthCheck(hc.event())
 		hc.review(r)
 	}
@@ -224,150 +220,6 @@ func (hc *HealthChecks) failure(r *Record) string {
 	return fmt.Sprintf("%s failed its health check on %s: %s", r.Name, hc.NodeName(r.Owner), r.HealthCheck.Report.Text)
 }
 
-// review tries the next remedy for a check that is failing: the node that a move has left, a restart in place, and
-// then each other node. If the check has been passing instead, its node is no longer a suspect.
-func (hc *HealthChecks) review(r *Record) {
-	h, p := &r.HealthCheck, hc.PolicyOf(r)
-	if r.HealthState == api.HealthPassing {
-		r.ForgetRemedyOn(r.Owner)
-		r.ReviewHealthLater(0)
-		return
-	}
-	r.ReviewHealthLater(hc.now + reviewEvery)
-	reason := fmt.Sprintf("%s: the health check (%s) failed: %s", hc.NodeName(r.Owner), p.Health.Check, h.Report.Text)
-	awaited := cmp.Or(hc.failingBackend(r), hc.restartingCopy(r))
-	if awaited != nil {
-		reason += "; its recovery is waiting for " + awaited.Name
-	}
-	r.NoteReason(reason)
-	if r.Task != record.NoTask || !hc.Watched(r) || h.Changed || !hc.lifecycle.mayStartAgain(r) {
-		return
-	}
-	hc.cause = hc.failure(r)
-	returning := hc.migrateBack(r) || hc.lifecycle.returnToOrigin(r)
-	if returning || h.Report.Inconclusive || p.Recovery == recoverDisable || awaited != nil {
-		return
-	}
-	if hc.nextRoundIsDue(h) {
-		r.NextRoundOfRemedies()
-	}
-	firstHere := r.TryRemedyOn(r.Owner)
-	next := hc.placer.placeAfterStop(r, slices.Concat(h.Recovery.Tried, hc.placer.unreadyNodes(r)), 0, assumptions{})
-	if p.Recovery == recoverRestartDisable || p.CopyOf != "" {
-		next = 0
-	}
-	switch {
-	case firstHere && !h.Start.Waiting && (p.Recovery != recoverRelocate || next == 0) && hc.mayRestart(r):
-		hc.lifecycle.stopToRecover(r, record.AfterStopRecover, recoverRestart.String())
-	case next != 0:
-		r.ForgetRestarts()
-		r.PlanRelocation(r.Owner, next)
-		r.Exclude(h.Recovery.Tried...)
-		r.TryRemedyOn(next)
-		hc.lifecycle.stopToRecover(r, record.AfterStopRelocate, "")
-	case h.Recovery.ExhaustedAt == 0:
-		r.ExhaustRemedies(hc.now)
-		hc.log(r.Owner, platform.LevelErr, r, "Service %s keeps running here: no other node is left to try", r.Name)
-		hc.addDecision(Decision{
-			Service: r.Name, From: r.State, To: r.State,
-			Why: "it keeps running on " + hc.NodeName(r.Owner) + ", because no other node is left to try",
-		})
-	default:
-		hc.movePrimaries(r)
-	}
-}
-
-// failingBackend returns a service that r needs and whose own check fails, or nil. No start would help r then. A
-// backend that serves again still counts for a moment, in which r can notice that.
-func (hc *HealthChecks) failingBackend(r *Record) *Record {
-	p := hc.PolicyOf(r)
-	together, _ := p.Required()
-	for _, x := range hc.records(slices.Concat(p.Depend, together)) {
-		h := &x.HealthCheck
-		justBack := x.HealthState == api.HealthPassing && h.Since >= r.HealthCheck.Since &&
-			hc.now-h.Since < reviewEvery
-		if hc.Watched(x) && (justBack || h.Recovery.Active && !h.Changed && !h.Report.Inconclusive) {
-			return x
-		}
-	}
-	return nil
-}
-
-// restartingCopy returns another copy that is being restarted for its check, or nil. Copies that still answer take
-// turns, so that a common cause does not stop them all at once.
-func (hc *HealthChecks) restartingCopy(r *Record) *Record {
-	base, h := hc.PolicyOf(r).CopyOf, &r.HealthCheck
-	if base == "" || !h.Report.Rejected || h.Start.Waiting || slices.Contains(h.Recovery.Tried, r.Owner) {
-		return nil
-	}
-	for _, x := range hc.RecordsOf(base) {
-		busy := x.Task != record.NoTask || x.HealthCheck.Start.Waiting
-		if x != r && busy && x.HealthCheck.Recovery.Active && !hc.OwnerLost(x) {
-			return x
-		}
-	}
-	return nil
-}
-
-// movePrimaries switches over from a promoted copy for which no remedy is left to one that passes its check. Each node
-// is tried once in a round. Where agents choose the copy to promote, that is left to them.
-func (hc *HealthChecks) movePrimaries(failing *Record) {
-	base := hc.PolicyOf(failing).CopyOf
-	for _, r := range hc.Promoters(base) {
-		if r.Owner != failing.Owner || r.Task != record.NoTask || !hc.Watched(r) ||
-			hc.PolicyOf(r).Synchronous() == "" || !hc.lifecycle.mayStartAgain(r) {
-			continue
-		}
-		unfit := slices.Concat(failing.HealthCheck.Recovery.Tried, hc.placer.unreadyNodes(r))
-		next := hc.placer.placeAfterStop(r, unfit, 0, assumptions{switchover: true})
-		if x := hc.RecordOn(base, next); x != nil && x.HealthState == api.HealthPassing {
-			failing.TryRemedyOn(next)
-			hc.addDecision(Decision{
-				Service: r.Name, From: r.State, To: api.ServiceStopping, Node: next,
-				Why: x.Name + " passes its health check",
-			})
-			hc.lifecycle.relocate(r, next)
-		}
-	}
-}
-
-// migrateBack takes back a migration after which the check has not passed, and reports whether it did. The new host
-// may lack the guest's network, which is no reason to lose the guest's memory.
-func (hc *HealthChecks) migrateBack(r *Record) bool {
-	h := &r.HealthCheck
-	origin := h.Start.MigratedFrom
-	if h.Report.Inconclusive || !hc.lifecycle.mayReturnTo(r, origin) {
-		return false
-	}
-	r.TryRemedyOn(r.Owner)
-	hc.replyToRequester(r, api.ResultFail)
-	hc.addDecision(Decision{
-		Service: r.Name, From: r.State, To: api.ServiceMigrating, Node: origin, Why: "the migration is rolled back",
-	})
-	hc.lifecycle.migrate(r, origin)
-	return true
-}
-
-// nextRoundIsDue reports whether the pause after a round of remedies is over.
-func (hc *HealthChecks) nextRoundIsDue(h *record.HealthCheck) bool {
-	x, pause := h.Recovery, int64(longPause)
-	switch {
-	case x.Helped && !h.Report.Rejected:
-		pause = shortPause
-	case x.Passed:
-		pause = relapsePause
-	case h.Report.Rejected:
-		return false
-	}
-	return x.ExhaustedAt != 0 && hc.now >= x.ExhaustedAt+pause<<min(x.Rounds, maxDoublings)
-}
-
-// mayRestart reports whether lifecycle.recover would restart a service in place.
-func (hc *HealthChecks) mayRestart(r *Record) bool {
-	return !hc.lifecycle.restartLimitReached(r) && !hc.failures.exhausted(r, r.Owner) &&
-		hc.placer.mayRestartOn(r, r.Owner)
-}
-
 // endStart ends the wait for the first pass of a service that has no task, if there is nothing left to wait for. It
 // reports whether it did.
 func (hc *HealthChecks) endStart(r *Record) bool {
@@ -387,43 +239,6 @@ func (hc *HealthChecks) endStart(r *Record) bool {
 	hc.lifecycle.startDependents(r)
 	hc.markDirty(changed, hc.dependentsOf(r)...)
 	return true
-}
-
-// mayStartAgain reports whether nothing but the choice of a node would keep a running service from starting again.
-func (lc *lifecycle) mayStartAgain(r *Record) bool {
-	return !lc.Locked && lc.DisarmedUntil == 0 && lc.constraints.DependencyMet(r)
-}
-
-// returnToOrigin takes back a move that has failed before its health check has passed, and reports whether it did.
-func (lc *lifecycle) returnToOrigin(r *Record) bool {
-	origin := r.HealthCheck.Start.Origin
-	if !lc.mayReturnTo(r, origin) {
-		return false
-	}
-	r.TryRemedyOn(r.Owner)
-	r.PlanRelocation(origin, 0)
-	r.Exclude(lc.nodesExcept(origin)...)
-	lc.stopToRecover(r, record.AfterStopRelocate, "")
-	return true
-}
-
-// mayReturnTo reports whether a service may go back to the node that it has left, even on standby. origin may be 0.
-func (lc *lifecycle) mayReturnTo(r *Record, origin cluster.NodeID) bool {
-	if origin == 0 || slices.Contains(r.HealthCheck.Recovery.Tried, origin) {
-		return false
-	}
-	service := lc.placer.configured(r, assumptions{})
-	service.Tried = lc.nodesExcept(origin)
-	return scheduler.MayRestartOn(lc.placer.schedulerNodes(), service, lc.running(), origin)
-}
-
-func (s *Store) nodesExcept(id cluster.NodeID) (others []cluster.NodeID) {
-	for _, n := range s.Nodes {
-		if n.ID != id {
-			others = append(others, n.ID)
-		}
-	}
-	return others
 }
 
 // unlikelyToServe reports whether a service has left a node for its health check, or would promote a copy there that

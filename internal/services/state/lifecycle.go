@@ -68,6 +68,9 @@ func (lc *lifecycle) stop(r *Record, next record.AfterStop) {
 func (lc *lifecycle) stopToRecover(r *Record, next record.AfterStop, policy string) {
 	lc.log(r.Owner, platform.LevelNotice, r, "Stopping service %s", r.Name)
 	r.BeginRecovery(lc.event(), next, policy)
+	if r.HealthCheck.Disrupted {
+		r.Disrupt(lc.event())
+	}
 	lc.announceTask(r)
 }
 
@@ -112,6 +115,10 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 	case !ok:
 		lc.log(r.Owner, platform.LevelWarning, r, "#68: Failed to start %s; return value: 1", r.Name)
 		lc.cause = "start of " + r.Name + " on " + lc.NodeName(r.Owner) + " failed" + lc.agentReason
+		if r.HealthCheck.StopRetryAt != 0 {
+			lc.revertFailed(r)
+			return
+		}
 		r.CountFailedStart(lc.event(), record.WholeService)
 		lc.leaveOwner(r)
 		return

@@ -121,6 +121,8 @@ type ReportMsg struct {
 	Outage bool `cbor:"10,keyasint,omitempty"`
 	// Requested comes with CodeOutlasted, and says that the resource was restarted on purpose. It only chooses a text.
 	Requested bool `cbor:"40,keyasint,omitempty" since:"9"`
+	// Storage says that the resource whose check has failed is a disk or a file system.
+	Storage bool `cbor:"41,keyasint,omitempty" since:"9"`
 }
 
 // RequestMsg carries a request.

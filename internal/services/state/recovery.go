@@ -20,6 +20,8 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 		lc.keepRunning(r, "it is running again after a requested stop")
 	case m.Code == CodeOutlasted:
 		lc.keepRunning(r, "the fault has cleared, so it keeps running")
+	case r.HealthCheck.StopRetryAt != 0:
+		r.AcknowledgeFailure()
 	case m.Outage && lc.viewPending:
 		return // The owner sends it again, and then the state knows which nodes are left.
 	case m.Outage && lc.placer.Stranded(r, m.Resource):
@@ -73,7 +75,7 @@ func (lc *lifecycle) cancelRecovery(r *Record) {
 
 // recoverStopped runs the events for a failed service, and then its recovery policy.
 func (lc *lifecycle) recoverStopped(r *Record, owner cluster.NodeID) {
-	if lc.Policy.Central && !r.Removed {
+	if lc.Policy.Central && !r.Removed && !r.HealthCheck.Disrupted {
 		// The table of events comes first.
 		r.EndAttempt()
 		final := lc.scripts.runTriggers(trigger{Class: classService, Service: r.Name,
@@ -101,7 +103,7 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		lc.dropRecord(r)
 		return
 	}
-	policy, exhausted := p.recovery(r.OwnRecovery), lc.failures.exhausted(r, owner)
+	policy, exhausted := lc.recoveryFor(r, r.OwnRecovery), lc.failures.exhausted(r, owner)
 	why := "recovery policy " + policy.String() + ordinal(r)
 	r.EndAttempt()
 	if policy == recoverFence { // fencing would not have helped
@@ -148,7 +150,7 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		}
 		lc.startOnNextNode(r)
 	default:
-		if p.MaxRestarts > 0 {
+		if p.MaxRestarts > 0 && !(r.HealthCheck.Disrupted && p.Recovery == recoverRestartDisable) {
 			r.CountRestart(lc.now)
 		}
 		if !lc.placer.mayRestartOn(r, owner) {
@@ -200,7 +202,7 @@ func (lc *lifecycle) relocateStopped(r *Record, owner cluster.NodeID, recovering
 // disablesAfterStart reports whether the recovery policy disables a service whose start has
 // failed. With restart-disable, a restart after a failed check moves on to another node.
 func (lc *lifecycle) disablesAfterStart(r *Record) bool {
-	policy := lc.PolicyOf(r).Recovery
+	policy := lc.recoveryFor(r, "")
 	return policy == recoverDisable || policy == recoverRestartDisable && (r.Restarts == 0 || r.BackAtOrigin)
 }
 
@@ -260,6 +262,10 @@ func (lc *lifecycle) giveUpStart(r *Record, res api.Result, why string, all []sc
 // stopFailed leaves a service that could not be stopped to an administrator.
 func (lc *lifecycle) stopFailed(r *Record) {
 	owner := r.Owner
+	if lc.placer.mayRevertStop(r) {
+		lc.revertStop(r)
+		return
+	}
 	if r.RetriesFailedStop {
 		lc.log(owner, platform.LevelAlert, r, "Marking %s as 'disabled', but some resources may still be allocated!",
 			r.Name)

@@ -202,6 +202,7 @@ func (rq *requests) begin(r *Record, q record.Pending) (res api.Result, done boo
 	if _, moves := q.Request.(Relocate); q.From.Node != 0 && (r.Owner == 0 || moves) {
 		r.AssumeRepaired()
 		r.ForgetRemedies()
+		r.EndBackOff()
 	}
 	switch req := q.Request.(type) {
 	case Enable:

@@ -1,0 +1,251 @@
+// This file decides what is done for a service whose health check fails (docs/adr/0146, docs/adr/0192).
+
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
+	"github.com/haobox/haobox/internal/services/scheduler"
+	"github.com/haobox/haobox/platform"
+)
+
+// reviewEvery is after how many seconds a remedy is looked for again while a check fails, because a node may have
+// become usable. Our choice.
+const reviewEvery = 10
+
+// review tries the next remedy for a check that is failing: the node that a move has left, a restart in place, and
+// then each other node. If the check has been passing instead, its node is no longer a suspect.
+func (hc *HealthChecks) review(r *Record) {
+	h, p := &r.HealthCheck, hc.PolicyOf(r)
+	if r.HealthState == api.HealthPassing {
+		r.ForgetRemedyOn(r.Owner)
+		r.ReviewHealthLater(0)
+		return
+	}
+	r.ReviewHealthLater(hc.now + reviewEvery)
+	reason := fmt.Sprintf("%s: the health check (%s) failed: %s", hc.NodeName(r.Owner), p.Health.Check, h.Report.Text)
+	awaited := cmp.Or(hc.failingBackend(r), hc.restartingCopy(r))
+	if awaited != nil {
+		reason += "; its recovery is waiting for " + awaited.Name
+	}
+	r.NoteReason(reason)
+	if r.Task != record.NoTask || !hc.Watched(r) || h.Changed || !hc.lifecycle.mayStartAgain(r) {
+		return
+	}
+	hc.cause = hc.failure(r)
+	returning := hc.migrateBack(r) || hc.returnToOrigin(r)
+	if !returning && awaited == nil && hc.mayRecover(r) {
+		hc.recover(r)
+	}
+}
+
+// onlyReports reports whether a failing check is no reason for a restart, because the server answers.
+func (hc *HealthChecks) onlyReports(r *Record) bool {
+	return hc.Version >= 9 && r.HealthCheck.Report.Rejected && !hc.PolicyOf(r).Health.Liveness
+}
+
+// mayRecover reports whether the way in which a check fails calls for a recovery, and whether the policy allows one.
+func (hc *HealthChecks) mayRecover(r *Record) bool {
+	return !r.HealthCheck.Report.Inconclusive && !hc.onlyReports(r) && hc.PolicyOf(r).Recovery != recoverDisable
+}
+
+// whyNoRecovery returns a clause for a check that has just failed, and that is not acted on at once, or "".
+func (hc *HealthChecks) whyNoRecovery(r *Record) string {
+	h := &r.HealthCheck
+	switch wait := h.Recovery.BackOffUntil - hc.now; {
+	case cmp.Or(h.Start.Origin, h.Start.MigratedFrom) != 0:
+		return ""
+	case hc.onlyReports(r):
+		return ", but it answers, so it is not restarted"
+	case hc.mayRecover(r) && wait > 0:
+		return fmt.Sprintf("; it has failed recently, so it gets %d s to pass by itself", wait)
+	}
+	return ""
+}
+
+// recover tries the next remedy, unless the back-off lasts. If none is left, the service keeps running.
+func (hc *HealthChecks) recover(r *Record) {
+	x, again := &r.HealthCheck.Recovery, false
+	switch {
+	case hc.Version < 9:
+		r.BeginRoundIfDue(hc.now)
+	case hc.now < x.BackOffUntil:
+		r.ReviewHealthLater(min(x.ReviewAt, x.BackOffUntil))
+		if x.ExhaustedAt == 0 { // Otherwise a node that has become usable is still tried.
+			return
+		}
+	case x.Count == 0 || x.BackOffUntil != 0:
+		again = x.Count > 0
+		r.BeginHealthRecovery()
+	}
+	tried := hc.tryRemedy(r)
+	if !tried && again {
+		r.ForgetRemedies()
+		tried = hc.tryRemedy(r)
+	}
+	switch {
+	case tried:
+		r.Disrupt(hc.event())
+	case x.ExhaustedAt == 0:
+		r.ExhaustRemedies(hc.event())
+		hc.log(r.Owner, platform.LevelErr, r, "Service %s keeps running here: no other node is left to try", r.Name)
+		hc.addDecision(Decision{
+			Service: r.Name, From: r.State, To: r.State,
+			Why: "it keeps running on " + hc.NodeName(r.Owner) + ", because no other node is left to try",
+		})
+	default:
+		hc.movePrimaries(r)
+	}
+}
+
+// tryRemedy begins a restart in place, or a move to a node that has not been tried. It reports whether it did.
+func (hc *HealthChecks) tryRemedy(r *Record) bool {
+	h, p := &r.HealthCheck, hc.PolicyOf(r)
+	firstHere := r.TryRemedyOn(r.Owner)
+	next := hc.placer.placeAfterStop(r, slices.Concat(h.Recovery.Tried, hc.placer.unreadyNodes(r)), 0, assumptions{})
+	if p.Recovery == recoverRestartDisable || p.CopyOf != "" {
+		next = 0
+	}
+	switch {
+	case firstHere && !h.Start.Waiting && (p.Recovery != recoverRelocate || next == 0) && hc.mayRestart(r):
+		hc.lifecycle.stopToRecover(r, record.AfterStopRecover, recoverRestart.String())
+	case next != 0:
+		r.ForgetRestarts()
+		r.PlanRelocation(r.Owner, next)
+		r.Exclude(h.Recovery.Tried...)
+		r.TryRemedyOn(next)
+		hc.lifecycle.stopToRecover(r, record.AfterStopRelocate, "")
+	default:
+		return false
+	}
+	return true
+}
+
+// returnToOrigin is lifecycle.returnToOrigin for a move after which the check has not passed.
+func (hc *HealthChecks) returnToOrigin(r *Record) bool {
+	returning := hc.lifecycle.returnToOrigin(r)
+	if returning {
+		r.Disrupt(hc.event())
+	}
+	return returning
+}
+
+// failingBackend returns a service that r needs and whose own check fails, or nil. No start would help r then. A
+// backend that serves again still counts for a moment, in which r can notice that.
+func (hc *HealthChecks) failingBackend(r *Record) *Record {
+	p := hc.PolicyOf(r)
+	together, _ := p.Required()
+	for _, x := range hc.records(slices.Concat(p.Depend, together)) {
+		h := &x.HealthCheck
+		justBack := x.HealthState == api.HealthPassing && h.Since >= r.HealthCheck.Since &&
+			hc.now-h.Since < reviewEvery
+		if hc.Watched(x) && (justBack || h.Recovery.Active && !h.Changed && !h.Report.Inconclusive) {
+			return x
+		}
+	}
+	return nil
+}
+
+// restartingCopy returns another copy that is being restarted for its check, or nil. Copies that still answer take
+// turns, so that a common cause does not stop them all at once.
+func (hc *HealthChecks) restartingCopy(r *Record) *Record {
+	base, h := hc.PolicyOf(r).CopyOf, &r.HealthCheck
+	if base == "" || !h.Report.Rejected || h.Start.Waiting || slices.Contains(h.Recovery.Tried, r.Owner) {
+		return nil
+	}
+	for _, x := range hc.RecordsOf(base) {
+		busy := x.Task != record.NoTask || x.HealthCheck.Start.Waiting
+		if x != r && busy && x.HealthCheck.Recovery.Active && !hc.OwnerLost(x) {
+			return x
+		}
+	}
+	return nil
+}
+
+// movePrimaries switches over from a promoted copy for which no remedy is left to one that passes its check. Each node
+// is tried once in a recovery. Where agents choose the copy to promote, that is left to them.
+func (hc *HealthChecks) movePrimaries(failing *Record) {
+	base := hc.PolicyOf(failing).CopyOf
+	for _, r := range hc.Promoters(base) {
+		if r.Owner != failing.Owner || r.Task != record.NoTask || !hc.Watched(r) ||
+			hc.PolicyOf(r).Synchronous() == "" || !hc.lifecycle.mayStartAgain(r) {
+			continue
+		}
+		unfit := slices.Concat(failing.HealthCheck.Recovery.Tried, hc.placer.unreadyNodes(r))
+		next := hc.placer.placeAfterStop(r, unfit, 0, assumptions{switchover: true})
+		if x := hc.RecordOn(base, next); x != nil && x.HealthState == api.HealthPassing {
+			failing.TryRemedyOn(next)
+			hc.addDecision(Decision{
+				Service: r.Name, From: r.State, To: api.ServiceStopping, Node: next,
+				Why: x.Name + " passes its health check",
+			})
+			hc.lifecycle.relocate(r, next)
+			r.Disrupt(hc.event())
+		}
+	}
+}
+
+// migrateBack takes back a migration after which the check has not passed, and reports whether it did. The new host
+// may lack the guest's network, which is no reason to lose the guest's memory.
+func (hc *HealthChecks) migrateBack(r *Record) bool {
+	h := &r.HealthCheck
+	origin := h.Start.MigratedFrom
+	if h.Report.Inconclusive || !hc.lifecycle.mayReturnTo(r, origin) {
+		return false
+	}
+	r.TryRemedyOn(r.Owner)
+	hc.replyToRequester(r, api.ResultFail)
+	hc.addDecision(Decision{
+		Service: r.Name, From: r.State, To: api.ServiceMigrating, Node: origin, Why: "the migration is rolled back",
+	})
+	hc.lifecycle.migrate(r, origin)
+	return true
+}
+
+// mayRestart reports whether lifecycle.recover would restart a service in place.
+func (hc *HealthChecks) mayRestart(r *Record) bool {
+	return !hc.lifecycle.restartLimitReached(r) && !hc.failures.exhausted(r, r.Owner) &&
+		hc.placer.mayRestartOn(r, r.Owner)
+}
+
+// mayStartAgain reports whether nothing but the choice of a node would keep a running service from starting again.
+func (lc *lifecycle) mayStartAgain(r *Record) bool {
+	return !lc.Locked && lc.DisarmedUntil == 0 && lc.constraints.DependencyMet(r)
+}
+
+// returnToOrigin takes back a move that has failed before its health check has passed, and reports whether it did.
+func (lc *lifecycle) returnToOrigin(r *Record) bool {
+	origin := r.HealthCheck.Start.Origin
+	if !lc.mayReturnTo(r, origin) {
+		return false
+	}
+	r.TryRemedyOn(r.Owner)
+	r.PlanRelocation(origin, 0)
+	r.Exclude(lc.nodesExcept(origin)...)
+	lc.stopToRecover(r, record.AfterStopRelocate, "")
+	return true
+}
+
+// mayReturnTo reports whether a service may go back to the node that it has left, even on standby. origin may be 0.
+func (lc *lifecycle) mayReturnTo(r *Record, origin cluster.NodeID) bool {
+	if origin == 0 || slices.Contains(r.HealthCheck.Recovery.Tried, origin) {
+		return false
+	}
+	service := lc.placer.configured(r, assumptions{})
+	service.Tried = lc.nodesExcept(origin)
+	return scheduler.MayRestartOn(lc.placer.schedulerNodes(), service, lc.running(), origin)
+}
+
+func (s *Store) nodesExcept(id cluster.NodeID) (others []cluster.NodeID) {
+	for _, n := range s.Nodes {
+		if n.ID != id {
+			others = append(others, n.ID)
+		}
+	}
+	return others
+}
