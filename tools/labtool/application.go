@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -25,27 +26,33 @@ const (
 	warmUp, lifetime = 4 * time.Second, 3 * time.Second
 )
 
-// serveHTTP adds its name to the file "starts", and names its machine in each good answer. It obeys the order in
-// the file NAME.MACHINE, or else NAME:
+// serveHTTP adds its name to the file "starts", unless LAB_ALONE says that no cluster manages it. It names its machine
+// in each good answer, and obeys the order in the file NAME.MACHINE, or else NAME:
 //
 //	hang [UNIXMILLI]   accept connections, and answer none; with a time, only if this process was started before it
 //	error              answer 503
 //	warm-up            answer 503 for the first seconds
 //	crash              exit, except in the first seconds
+//	db-down            answer 503 for the page /ready; a new process exits
+//	db-stall           do not answer for the page /ready; a new process answers nothing
 func serveHTTP(l net.Listener, name, host string) error {
 	began := time.Now()
 	starts, err := os.OpenFile(applications+"/starts", os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(starts, name)
+	if os.Getenv("LAB_ALONE") == "" {
+		fmt.Fprintln(starts, name)
+	}
 	starts.Close()
-	var hangs, fails atomic.Bool
+	var hangs, fails, dbDown, dbStalls atomic.Bool
 	obey := func() {
 		order, arg, _ := strings.Cut(cmp.Or(read(applications, name+"."+host), read(applications, name)), " ")
 		before, _ := strconv.ParseInt(arg, 10, 64)
 		hangs.Store(order == "hang" && (arg == "" || began.UnixMilli() < before))
 		fails.Store(order == "error" || order == "warm-up" && time.Since(began) < warmUp)
+		dbDown.Store(order == "db-down")
+		dbStalls.Store(order == "db-stall")
 		if order == "crash" && time.Since(began) > lifetime {
 			os.Exit(1)
 		}
@@ -56,11 +63,18 @@ func serveHTTP(l net.Listener, name, host string) error {
 			obey()
 		}
 	}()
+	for dbStalls.Load() {
+		time.Sleep(orderInterval)
+	}
+	if dbDown.Load() {
+		return errors.New("cannot connect to the database")
+	}
 	return http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		for hangs.Load() && r.Context().Err() == nil {
+		needsDB := r.URL.Path == "/ready"
+		for (hangs.Load() || needsDB && dbStalls.Load()) && r.Context().Err() == nil {
 			time.Sleep(orderInterval)
 		}
-		if fails.Load() {
+		if fails.Load() || needsDB && dbDown.Load() {
 			http.Error(w, "the backend is down", http.StatusServiceUnavailable)
 			return
 		}

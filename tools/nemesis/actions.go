@@ -23,6 +23,10 @@ const (
 	spoils
 	// kills: its process ends, so it is recovered even without a health check.
 	kills
+	// answers: it still answers, so only a liveness check has it recovered.
+	answers
+	// solitary: it needs a cluster that is well, so it is the only action of its round.
+	solitary
 	// everywhere: no restart and no other node helps.
 	everywhere
 	// blocks: only another machine can see it.
@@ -89,8 +93,8 @@ func find(name string) *action {
 }
 
 var actions = slices.Concat(machineActions, daemonActions, operatorActions, serviceActions, configActions,
-	applicationActions, databaseActions, dbaActions, storageActions, grayActions, operationActions, callFaults,
-	identityActions, siteActions)
+	applicationActions, ordinaryActions, databaseActions, dbaActions, storageActions, grayActions, operationActions,
+	callFaults, identityActions, siteActions)
 
 // groups has the words that stand for all actions with a trait. Operations are only in their own group.
 var groups = map[string]trait{"gray": gray, "operations": calls, "identity": identity, "database": needsDatabase}
@@ -121,7 +125,7 @@ func (a *action) suits(cluster shape) bool {
 		return !a.is(needsDatabase)
 	}
 	return !a.is(gray|needsScripts|identity) &&
-		!slices.Contains(slices.Concat(serviceActions, configActions, applicationActions), a)
+		!slices.Contains(slices.Concat(serviceActions, configActions, applicationActions, ordinaryActions), a)
 }
 
 // mayHitAnyNode reports whether an action may harm a node that it does not name, such as the loser of a fence race.

@@ -26,6 +26,8 @@ var (
 const (
 	// uncheckedService has no health check, and restartedService is recovered on its own node first.
 	uncheckedService, restartedService = "s3", "s1"
+	// livenessService is the only one that is recovered for an error, too.
+	livenessService = "s2"
 	// overloadTime is longer than one attempt of the configured check, and shorter than its threshold allows.
 	overloadTime = 3 * time.Second
 	// calm is how long a service must go without a start to count as left alone. It is longer than the grace period
@@ -42,14 +44,19 @@ func (c check) detection() time.Duration {
 
 // withChecks gives the services their health checks.
 func (c conf) withChecks() conf {
-	element := fmt.Sprintf(`<healthcheck url="http://:80/" interval="%g" timeout="%g" threshold="%d" grace="%g"/>`,
-		configured.interval.Seconds(), configured.timeout.Seconds(), configured.threshold, configured.grace.Seconds())
 	for _, s := range c.services() {
 		if s != uncheckedService {
-			c = c.replace(`<script name="`+s+`".*`, "$0"+element)
+			c = c.replace(`<script name="`+s+`".*`, "$0"+configured.element())
 		}
 	}
-	return c.replace(`(<service name="`+restartedService+`".*) recovery="relocate"`, "$1")
+	return c.replace(`(<service name="`+restartedService+`".*) recovery="relocate"`, "$1").
+		replace(`<script name="`+livenessService+`".*<healthcheck`, `$0 type="liveness"`)
+}
+
+// element returns the check as cluster.conf has it.
+func (c check) element() string {
+	return fmt.Sprintf(`<healthcheck url="http://:80/ready" interval="%g" timeout="%g" threshold="%d" grace="%g"/>`,
+		c.interval.Seconds(), c.timeout.Seconds(), c.threshold, c.grace.Seconds())
 }
 
 var applicationActions = []*action{
@@ -57,8 +64,10 @@ var applicationActions = []*action{
 		r.spoil(s, "", fmt.Sprint("hang ", time.Now().UnixMilli()))
 	}},
 	{"app-hang-here", "S", 3, hidden | spoils, func(r *round, s step) { r.spoil(s, r.owner(s), "hang") }},
-	{"app-error-here", "S", 3, hidden | spoils, func(r *round, s step) { r.spoil(s, r.owner(s), "error") }},
-	{"backend-down", "S", 3, hidden | spoils | everywhere, func(r *round, s step) { r.spoil(s, "", "error") }},
+	{"app-error-here", "S", 3, hidden | spoils | answers, func(r *round, s step) { r.spoil(s, r.owner(s), "error") }},
+	{"backend-down", "S", 3, hidden | spoils | answers | everywhere, func(r *round, s step) {
+		r.spoil(s, "", "error")
+	}},
 	{"app-dies", "ST", 3, hidden | spoils | kills, func(r *round, s step) {
 		r.spoil(s, s.arg(aTarget), "crash")
 		r.operator("clusvcadm -r " + s.service() + " -m " + s.arg(aTarget))
@@ -115,7 +124,8 @@ func occurrences(all []string, one string) int {
 
 // restartsNothing says whether the step is no reason for a recovery.
 func (s step) restartsNothing() bool {
-	return s.is(harmless) || s.is(spoils) && !s.is(kills) && s.service() == uncheckedService
+	return s.is(harmless) || s.is(answers) && s.service() != livenessService ||
+		s.is(spoils) && !s.is(kills) && s.service() == uncheckedService
 }
 
 // needlessStarts judges the starts of a round.

@@ -215,8 +215,10 @@ func TestJudge_NeedlessStarts(t *testing.T) {
 		{"block-port s1 +0", "s1", "harmless"},
 		{"warm-up s1 +0", "s1", ""},
 		{"warm-up s1 +0", "s1 s1", "harmless"},
-		{"backend-down s1 +0", "s1 s1 s1 s1", ""},
-		{"backend-down s1 +0", "s1 s1 s1 s1 s1", "5 times"},
+		{"backend-down s1 +0", "s1", "harmless"},
+		{"db-stall s1 +0", "s1", "harmless"},
+		{"backend-down s2 +0", "s2 s2 s2 s2", ""},
+		{"backend-down s2 +0", "s2 s2 s2 s2 s2", "5 times"},
 	} {
 		wantError(t, c.steps, mustParse(t, c.steps).needlessStarts(strings.Fields(c.starts)), c.want)
 	}

@@ -373,6 +373,9 @@ func (p planner) step(a *action, random *rand.Rand) step {
 
 // senseless says whether two steps could not be judged together.
 func senseless(a, b step) bool {
+	if a.is(solitary) {
+		return true
+	}
 	if change := a.arg(aChange); change == "member" || change == "address" {
 		// it is right to remove a node that has gone, and it does not come back
 		return b.node() != "" || b.name == "bad-stop" || b.name == "bad-unmount"

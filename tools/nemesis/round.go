@@ -93,6 +93,8 @@ type round struct {
 	repaired time.Time
 	// spoiled has the faults of applications that still last.
 	spoiled []*applicationFault
+	// harm says what an action of ordinary.go has cost beyond what it costs without a cluster, or is nil.
+	harm error
 	databaseState
 	// moved is the length of the watcher's log before the last move.
 	moved int
@@ -209,7 +211,7 @@ func (r *round) playApplications() error {
 	err := r.injectFaults()
 	if err == nil {
 		r.repair()
-		err = cmp.Or(r.recover(), r.needlessStarts(r.starts()),
+		err = cmp.Or(r.harm, r.recover(), r.needlessStarts(r.starts()),
 			r.harmless(r.lab.read("client.log")[client:], r.lab.read("power.log")[power:]))
 	}
 	if err == nil {
@@ -394,17 +396,26 @@ func (r *round) toolsWell(node string) error {
 	return toolsAgree(text, r.shape.count, r.lab.clients())
 }
 
-// moveOne moves a service, which the round's line chooses.
+// moveOne moves a service, which the round's line chooses. It also moves each one that was recovered for its
+// application, because the back-off would otherwise last into the next rounds.
 func (r *round) moveOne() error {
 	r.moved = len(r.lab.read("watch.log"))
-	sum := r.checksum()
-	s := r.shape.services()[sum%r.shape.count]
-	owner := r.lab.clients()[s]
-	others := slices.DeleteFunc(r.shape.nodes(), func(n string) bool { return n == owner })
-	if err := r.move(s, others[sum/r.shape.count%len(others)]); err != nil {
-		return fmt.Errorf("afterwards %w", err)
+	sum, starts := r.checksum(), r.starts()
+	for i, s := range r.shape.services() {
+		recovered := r.has(spoils) && slices.Contains(starts, s)
+		if i != sum%r.shape.count && !recovered {
+			continue
+		}
+		others := r.nodesExcept(r.lab.clients()[s])
+		if err := r.move(s, others[sum/r.shape.count%len(others)]); err != nil {
+			return fmt.Errorf("afterwards %w", err)
+		}
 	}
 	return nil
+}
+
+func (p plan) nodesExcept(node string) []string {
+	return slices.DeleteFunc(p.shape.nodes(), func(n string) bool { return n == node })
 }
 
 // move also waits for the watcher and for the new heir, so that each round begins alike.

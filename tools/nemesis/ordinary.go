@@ -1,0 +1,155 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// This file has the events of an ordinary day: a database outside of the cluster fails, an administrator restarts a
+// unit, or changes something else in cluster.conf. The same application runs beside the cluster meanwhile, and meets the
+// same event. The cluster's clients may lose no more than its clients.
+
+const (
+	// databaseFault is how long the database fails. It is longer than the configured check needs to fail.
+	databaseFault = 12 * time.Second
+	// unitRestarts is how often a unit is restarted. So many crashes would move its service.
+	unitRestarts = 3
+	// unitStart is how long a unit takes to start.
+	unitStart = time.Second
+	// changeTime is how long the clients are watched after a change. A move for a preference follows after 6 s.
+	changeTime = 12 * time.Second
+	// aftermath is how long they are watched after the other events.
+	aftermath = 3 * time.Second
+	// countPace is the time between two requests of "labtool count".
+	countPace = 10 * time.Millisecond
+	// noise is what a busy computer may cost the cluster's clients more than the others, before LAB_SLACK.
+	noise = 300 * time.Millisecond
+)
+
+var ordinaryActions = []*action{
+	{"db-down", "S", 4, hidden | spoils | answers | everywhere, failDatabase},
+	{"db-stall", "S", 4, hidden | spoils | answers | everywhere, failDatabase},
+	{"restart-unit", "", 5, hidden | solitary, restartUnit},
+	{"unrelated-change", "S", 5, hidden | solitary, changeSomethingElse},
+}
+
+func failDatabase(r *round, s step) {
+	fail := func(string) {
+		r.lab.write(orders+s.service(), s.name)
+		r.sleep(databaseFault)
+		r.lab.remove(orders + s.service())
+	}
+	if len(r.steps) > 1 || !s.restartsNothing() { // Then the clients lose more, and the other oracles judge that.
+		fail("")
+		return
+	}
+	r.harm = r.compare(s.service(), databaseFault+aftermath, fail)
+}
+
+// restartUnit adds a service with a unit, and restarts that with systemctl.
+func restartUnit(r *round, _ step) {
+	k := r.shape.count + 1
+	service := fmt.Sprint("s", k)
+	for _, n := range r.shape.nodes() {
+		r.installUnit(n, "extra", fmt.Sprintf("/lab/labtool serve %s.%d:80 %s", r.lab.network, 99+k, service))
+	}
+	r.configure(r.conf.with(k, r.lab.network).
+		replace(`<script name="`+service+`".*`, `<systemd name="extra" unit="extra"/>`+configured.element()))
+	if r.harm = r.until(r.limit, r.settled); r.harm != nil {
+		return
+	}
+	r.harm = r.compare(service, unitRestarts*(unitStart+aftermath)+aftermath, func(node string) {
+		for range unitRestarts {
+			r.start(node, "systemctl restart alone")
+			r.on(node, "systemctl restart extra")
+			r.sleep(aftermath)
+		}
+	})
+}
+
+// changeSomethingElse moves a service away from the node that it would fail back to, and then changes the log level.
+func changeSomethingElse(r *round, s step) {
+	preferred := "n" + s.service()[1:]
+	r.configure(r.conf.replace(`(<failoverdomain name="d`+s.service()[1:]+`".*) nofailback="1"`, "$1"))
+	if r.harm = r.until(r.limit, r.settled); r.harm != nil {
+		return
+	}
+	if r.harm = r.move(s.service(), r.nodesExcept(preferred)[0]); r.harm != nil {
+		return
+	}
+	r.harm = r.compare(s.service(), changeTime, func(string) {
+		r.configure(r.conf.replace(`<logging`, `$0 logfile_priority="notice"`))
+	})
+}
+
+// settled is quiet for a cluster that the operator has just changed.
+func (r *round) settled() error {
+	if r.busy.Load() > 0 {
+		return fmt.Errorf("%q does not end", activate)
+	}
+	return r.quiet()
+}
+
+// installUnit writes a unit that runs a web application of the lab.
+func (r *round) installUnit(node, name, command string) {
+	r.on(node, fmt.Sprintf(`printf '[Service]\nEnvironment=LAB_HTTP=1\nExecStartPre=sleep %g\nExecStart=%s\n' `+
+		`>/etc/systemd/system/%s.service && systemctl daemon-reload`, unitStart.Seconds(), command, name))
+}
+
+// compare runs the application of a service a second time, as the unit "alone" on its owner. It lets an event happen
+// there, watches both for some time, and says whether the cluster has made the event worse.
+func (r *round) compare(service string, length time.Duration, event func(node string)) error {
+	node := r.lab.clients()[service]
+	alone := r.lab.address(node) + ":81"
+	// Under another name, the lab's watcher does not take it for a second server.
+	r.installUnit(node, "alone", "env LAB_ALONE=1 /run/alone/server serve "+alone+" "+service)
+	if err := r.on(node, "mkdir -p /run/alone && ln -sf /lab/labtool /run/alone/server && systemctl start alone && "+
+		"until bash -c '</dev/tcp/"+strings.Replace(alone, ":", "/", 1)+"'; do sleep 0.1; done"); err != nil {
+		return fmt.Errorf("%s does not run without the cluster: %w", service, err)
+	}
+	defer r.on(node, "systemctl stop alone")
+
+	var counting sync.WaitGroup
+	var lost [2]time.Duration
+	var errs [2]error
+	for i, address := range []string{r.conf.addresses()[service][0] + ":80", alone} {
+		counting.Go(func() { lost[i], errs[i] = r.lostBy(address, length) })
+	}
+	r.sleep(again)
+	event(node)
+	counting.Wait()
+	r.notes = append(r.notes, fmt.Sprintf("clients lost %s, and %s without a cluster", lost[0], lost[1]))
+	return cmp.Or(errs[0], errs[1], worseThanAlone(service, lost[0], lost[1], noise*r.lab.slack),
+		movedAway(service, node, r.lab.clients()))
+}
+
+// lostBy asks an address for its front page for some time, and returns for how long it did not get it.
+func (r *round) lostBy(address string, length time.Duration) (time.Duration, error) {
+	text, err := r.lab.run(r.lab.ctx, length+toolLimit, []string{"LAB_HTTP=1"}, r.lab.script, "client",
+		r.lab.dir+"/shared/labtool", "count", fmt.Sprint(int((again + length).Seconds())), address)
+	var asked, lost int
+	if _, unreadable := fmt.Sscanf(text, "%d requests, %d lost", &asked, &lost); cmp.Or(err, unreadable) != nil {
+		return 0, fmt.Errorf("count the requests to %s: %w", address, cmp.Or(err, unreadable))
+	}
+	return time.Duration(lost) * countPace, nil
+}
+
+// worseThanAlone allows the cluster's clients to lose a tenth more than the others, and the margin.
+func worseThanAlone(service string, lost, alone, margin time.Duration) error {
+	if lost > alone+alone/10+margin {
+		return fmt.Errorf("the clients of %s have lost %s, but only %s without a cluster", service, lost, alone)
+	}
+	return nil
+}
+
+// movedAway catches a move that was too quick for the clients to lose more than the margin.
+func movedAway(service, node string, owners map[string]string) error {
+	if !slices.Contains([]string{node, ""}, owners[service]) {
+		return fmt.Errorf("%s has moved from %s to %s for no reason", service, node, owners[service])
+	}
+	return nil
+}
