@@ -22,7 +22,7 @@ type HealthCheck struct {
 	Peers []PeerReport `cbor:"4,keyasint,omitempty"`
 	// StartedAt is when the resources were started, in Unix seconds. It is 0 once the service has passed.
 	StartedAt int64 `cbor:"5,keyasint,omitempty"`
-	// StartSeconds is api.ServiceHealth.StartSeconds.
+	// StartSeconds is how long the last start took to pass, of those that SlowStart does not describe.
 	StartSeconds uint32 `cbor:"6,keyasint,omitempty"`
 	// Changed says that the check or the resources were changed while the service ran, and that it has not passed
 	// since. A failure then calls for a rollback, not for a recovery.
@@ -33,7 +33,8 @@ type HealthCheck struct {
 	Relearn  bool           `cbor:"8,keyasint,omitempty"`
 	Start    UnprovenStart  `cbor:"9,keyasint,omitempty"`
 	Recovery HealthRecovery `cbor:"10,keyasint,omitempty"`
-	// SlowStart is after how many seconds the last start was given up without a pass. It is 0 once a start has passed.
+	// SlowStart is how many seconds the last start took, if it was given up, or has stalled in a recovery. Otherwise it
+	// is 0.
 	SlowStart uint32 `cbor:"12,keyasint,omitempty" since:"9"`
 	// Disrupted says that the service was stopped for a health check, its own or that of a service that it needs, and
 	// has not worked since. What fails meanwhile may be a consequence of that stop (docs/adr/0192).
@@ -173,8 +174,11 @@ func (r *Record) NoteHealthReport(ev Event, report healthcheck.Report) {
 	if h.Recovery.Active { // A failure that ends by itself begins it again, so a stall that returns restarts nothing.
 		h.Recovery.backOff(ev.Now)
 	}
-	if h.StartedAt != 0 {
-		h.StartSeconds, h.SlowStart = uint32(max(ev.Now-h.StartedAt, 0)), 0
+	switch took := uint32(max(ev.Now-h.StartedAt, 0)); {
+	case ev.Version >= 9 && h.Recovery.Active && h.startHasStalled(ev.Now): // The next stall must stand out too.
+		h.SlowStart = took
+	case h.StartedAt != 0:
+		h.StartSeconds, h.SlowStart = took, 0
 	}
 	h.StartedAt, h.Changed, h.Relearn, h.Recovery.Active, h.Disrupted = 0, false, false, false, false
 }
