@@ -63,7 +63,7 @@ func TestPlan_Actions(t *testing.T) {
 			return !a.is(needsDisk|needsDatabase|optional) && a.name != "lose" && a.name != "advice"
 		}},
 		{"a database", shape{count: 3, qdisk: true, database: true}, options{oracle: true}, func(a *action) bool {
-			return !a.is(spoils|gray|needsScripts|identity) &&
+			return !a.is(spoils|solitary|gray|needsScripts|identity) &&
 				!slices.Contains(serviceActions, a) && !slices.Contains(configActions, a)
 		}},
 		{"identity", shape{count: 2, qdisk: true}, options{only: expandGroups([]string{"identity"})},
