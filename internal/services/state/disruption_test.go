@@ -60,6 +60,8 @@ func TestDisruption(t *testing.T) {
 			story(hasCheck, asks("relocate", 2), ends(true, true), rejects, ends(false)), "web starting on 2"},
 		{"not if the node leaves", story(stopping, func(w *world) { w.st.Node(1).Leaving = true }, ends(false)), failed},
 		{"or the service was removed", story(stopping, isRemoved, ends(false)), failed},
+		{"or is a role that cannot be promoted there",
+			story(stopping, relates(Relations{Roles: []Role{{Of: dns}}}), ends(false)), failed},
 		{"nor the next stop by a person", story(reverted, asks("stop", 0), ends(false)), failed},
 		{"nor any after a pass", story(reverted, serves, later(stopRetryPause), checkFails, ends(false)), failed},
 		{"a failed start is followed by no stop", story(stopping, ends(false, false)), webRuns + " | neither stopped"},
