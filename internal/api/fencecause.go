@@ -32,6 +32,8 @@ const (
 	CauseLogonRefused FenceCause = "the logon was refused"
 	// CauseUntrusted means that neither an authority nor a fingerprint vouches for the certificate of z/VM or the HMC.
 	CauseUntrusted FenceCause = "is signed by an unknown authority"
+	// CauseExpired means that the certificate of z/VM or the HMC has expired, or that a clock is wrong.
+	CauseExpired FenceCause = "certificate is not valid at this time"
 	// CauseTimeout means that SMAPI has not answered in time.
 	CauseTimeout FenceCause = "time limit passed"
 )
@@ -61,6 +63,12 @@ func TrustRemedy(device string) string {
 	return `if the server has a new certificate, run "haobox fence trust ` + device + `"`
 }
 
+// ExpiredRemedy says what to do about a fence device whose certificate has expired.
+func ExpiredRemedy(device string) string {
+	return `check the clock, or have it renewed and run "haobox fence trust ` + device + `"; to fence until then ` +
+		`without verifying the server, run "haobox fence set ` + device + ` ssl_insecure=1"`
+}
+
 // Diagnose returns the remedy for the message of an agent if one of haobox's commands is made for it, and otherwise
 // "". why is the message without the advice that the remedy replaces.
 func Diagnose(device, message string) (why, remedy string) {
@@ -68,6 +76,8 @@ func Diagnose(device, message string) (why, remedy string) {
 	case CauseUntrusted.In(message):
 		const forTheAgentAlone = ": give the CA certificate (ssl_ca=FILE)"
 		return strings.ReplaceAll(message, forTheAgentAlone, ""), TrustRemedy(device)
+	case CauseExpired.In(message):
+		return strings.ReplaceAll(message, ": renew it, or correct the clock", ""), ExpiredRemedy(device)
 	case PasswordRefused(message):
 		return strings.TrimSuffix(message, "; "+PasswordRemedy), PasswordRemedy
 	}

@@ -111,6 +111,7 @@ var remedies = []struct {
 	{api.CauseSystemsUndeclared,
 		`give the fence device all_systems="1" if it names every z/VM system that can run the guest`},
 	{api.CauseNoGuest, correctPort + ": it is the name of the guest"},
+	{api.CauseExpired, api.ExpiredRemedy("DEVICE")},
 	{api.CauseCertificate, api.TrustRemedy("DEVICE")},
 	{api.CauseConnectionRefused,
 		"start SMAPI on z/VM (XAUTOLOG VSMGUARD), or correct ipaddr and ipport of the fence device"},

@@ -354,6 +354,7 @@ const (
 	FaultPassword    = "password"
 	FaultAuthority   = "authority"
 	FaultCertificate = "certificate"
+	FaultExpired     = "expired"
 	FaultRefused     = "refused"
 	FaultUnreachable = "unreachable"
 )
@@ -376,6 +377,8 @@ func (f Facts) fenceFault(node string) *FenceFault {
 		fault.Reason = FaultPassword
 	case api.CauseUntrusted.In(a.Detail):
 		fault.Reason = FaultCertificate
+	case api.CauseExpired.In(a.Detail):
+		fault.Reason = FaultExpired
 	case api.CauseConnectionRefused.In(a.Detail):
 		fault.Reason = FaultRefused
 	case api.Unreachable(a.Detail):
@@ -398,6 +401,8 @@ func (f FenceFault) problem(node string, since time.Time) api.Problem {
 		what, remedy = " does not let its user switch nodes off", "give that user the right to do so"
 	case FaultCertificate:
 		what, remedy = " has a certificate that is not trusted", api.TrustRemedy(f.Device)
+	case FaultExpired:
+		what, remedy = " has a certificate that has expired", api.ExpiredRemedy(f.Device)
 	}
 	return api.Problem{Level: api.LevelBad, Kind: KindFencingBroken, Object: node, Since: since,
 		Text: "fence device " + f.Device + what, Remedy: remedy}

@@ -56,6 +56,8 @@ func (c Certificate) problem(now time.Time, hasSuccessor bool) []api.Problem {
 	end := c.Expires.UTC().Format("2006-01-02 15:04 UTC")
 	remedy := "have it renewed; the nodes read libvirt's files for each connection"
 	switch {
+	case c.CanPin && now.After(c.Expires):
+		remedy = api.ExpiredRemedy(c.Device)
 	case hasSuccessor:
 		remedy = fmt.Sprintf("its replacement (%.11s...) is already trusted: have it installed on the server",
 			c.LastPinned)
