@@ -26,7 +26,8 @@ var (
 	quotedCommand = regexp.MustCompile(
 		`"((?:haobox|systemctl|cman_tool|fence_ack_manual|cp|rm) [^"]+)"(?: on (n\d|a member|a node|another))?`)
 	// takeover matches the commands that go on without another node. Its group is the node that is said to be off.
-	takeover = regexp.MustCompile(`start --alone|cman_tool expected|(?:fence confirm|fence_ack_manual) (\S+)`)
+	takeover = regexp.MustCompile(
+		`(?:start --alone --confirm-off|fence confirm|fence_ack_manual) (\S+)|start --alone|cman_tool expected`)
 	// untypable matches the commands that only show something, or that need more than the advice says.
 	untypable = regexp.MustCompile(`^\S+ (status|why|logs|init|cluster restore|config check)\b|` +
 		` (list|show|edit|diff|history|status)\b|` +

@@ -214,10 +214,7 @@ func (j job) ensureOff(ctx context.Context, name string, in AloneRequest) (evide
 	}
 	if err == nil && answer.Result.OK && answer.Off {
 		if answer.PoweredOff() {
-			err = j.refuteOff(ctx, name)
-		}
-		if err != nil {
-			return 0, fmt.Errorf("the fence device says that %s is off, but %w", name, err)
+			return j.believeOff(ctx, name, in)
 		}
 		rpc.Progress(ctx, name+" is off.")
 		return foundOff, nil
@@ -238,6 +235,26 @@ func (j job) ensureOff(ctx context.Context, name string, in AloneRequest) (evide
 	return confirmed, nil
 }
 
+// believeOff checks the word of a fence device that a node is off. If only its address answers, another machine may
+// have taken that, as after a new installation. Then a person has to agree with the device.
+func (j job) believeOff(ctx context.Context, name string, in AloneRequest) (evidence, error) {
+	switch sign := status.SignsOf(ctx, j.Env, name).Strongest(name); {
+	case sign.Node == "" || sign.Liveness < health.Answering:
+		rpc.Progress(ctx, name+" is off.")
+		return foundOff, nil
+	case sign.Liveness > health.Answering:
+		return 0, fmt.Errorf("the fence device says that %s is off, but %s", name, sign.Advice(name))
+	default:
+		doubt := fmt.Errorf("the fence device says that %s is off, but %s", name, sign.Text)
+		rpc.Progress(ctx, "Warning: "+doubt.Error())
+		if err := confirmOff(ctx, name, in, doubt); err != nil {
+			return 0, err
+		}
+		j.Env.Log.Warn("an administrator confirms that " + name + " is off, and that another machine has its address")
+		return confirmed, nil
+	}
+}
+
 // refuteOff fails if a node answers that is said to be off.
 func (j job) refuteOff(ctx context.Context, name string) error {
 	if sign := status.SignsOf(ctx, j.Env, name).Strongest(name); sign.Liveness >= health.Answering && sign.Node != "" {
@@ -246,7 +263,7 @@ func (j job) refuteOff(ctx context.Context, name string) error {
 	return nil
 }
 
-// confirmOff returns nil if a person says that a node is off whose fencing has failed. After the answer, the operation
+// confirmOff returns nil if a person says that a node is off, which is not proven. After the answer, the operation
 // starts over, so the evidence about the other nodes is gathered again.
 func confirmOff(ctx context.Context, name string, in AloneRequest, failure error) error {
 	switch {

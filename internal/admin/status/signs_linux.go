@@ -53,6 +53,8 @@ func AddSigns(ctx context.Context, env platform.Env, f *health.Facts) {
 		case power[i] == api.PowerOn:
 			f.Signs.Found = append(f.Signs.Found, health.Sign{Node: node, Liveness: health.Indirect,
 				Text: "the fence device says that " + node + " is on"})
+		case power[i] == api.PowerOff:
+			f.Signs.Off = append(f.Signs.Off, node)
 		case power[i] == api.PowerPending:
 			f.Signs.Gap = "the fence device is being asked whether " + node + " is on, so try again in a few seconds"
 		}

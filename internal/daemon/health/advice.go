@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -37,6 +38,8 @@ type Signs struct {
 	Found []Sign
 	// Searched names the nodes about which every source has answered, or has failed to.
 	Searched []string
+	// Off names the nodes that their fence devices call off.
+	Off []string
 	// Gap says why the search is not complete, or is "".
 	Gap string
 }
@@ -55,6 +58,17 @@ func (s Signs) Strongest(nodes ...string) (best Sign) {
 func (s Signs) silent(nodes ...string) bool {
 	return s.Strongest(nodes...).Liveness == 0 &&
 		!slices.ContainsFunc(nodes, func(n string) bool { return !slices.Contains(s.Searched, n) })
+}
+
+// onlyAddress returns the sign of a node that its fence device calls off, and whose address answers, if nothing else
+// speaks against going on without the nodes. Otherwise it returns the zero value.
+func (s Signs) onlyAddress(nodes []string) Sign {
+	sign, rest := s.Strongest(nodes...), s
+	rest.Found = slices.DeleteFunc(slices.Clone(s.Found), func(o Sign) bool { return o.Node == sign.Node })
+	if sign.Liveness != Answering || !slices.Contains(s.Off, sign.Node) || !rest.silent(nodes...) {
+		return Sign{}
+	}
+	return sign
 }
 
 // advise returns the advice to go on without some nodes if they are silent, and otherwise advice that is safe.
@@ -124,6 +138,10 @@ func (f Facts) confirmOff(node string) string {
 // startAlone is the remedy for the wait for nodes that have not started. The command would fence all of them.
 func (f Facts) startAlone() string {
 	nodes := f.Awaited()
+	if sign := f.Signs.onlyAddress(nodes); sign.Node != "" {
+		return fmt.Sprintf(`%s, although its fence device says that it is off; only if another machine has taken `+
+			`that address, run "haobox cluster start --alone --confirm-off %s"`, sign.Text, sign.Node)
+	}
 	return f.Signs.advise("to continue without "+strings.Join(nodes, ", ")+`, run "haobox cluster start --alone"`,
 		nodes...)
 }

@@ -45,6 +45,25 @@ func TestAdvice(t *testing.T) {
 	}
 }
 
+// TestAdvice_AddressIsTaken: only the word of the fence device outweighs an address that answers.
+func TestAdvice_AddressIsTaken(t *testing.T) {
+	t.Parallel()
+	node, ping := []string{"CNODE2"}, Sign{"CNODE2", Answering, "it answers"}
+	for name, signs := range map[string]Signs{
+		"":                      {Searched: node, Off: node, Found: []Sign{ping}},
+		"no word of the device": {Searched: node, Found: []Sign{ping}},
+		"its daemons answer":    {Searched: node, Off: node, Found: []Sign{ping, {"CNODE2", Active, "daemons"}}},
+		"another sign":          {Searched: node, Off: node, Found: []Sign{ping, {"", Indirect, "a vote"}}},
+		"an incomplete search":  {Off: node, Found: []Sign{ping}},
+	} {
+		f := well()
+		f.Status.Quorate, f.Status.Nodes[1].Online, f.Signs = false, false, signs
+		if text := fmt.Sprint(Judge(f).Problems); strings.Contains(text, "--confirm-off CNODE2") != (name == "") {
+			t.Errorf("safety rule: %q: %s", name, text)
+		}
+	}
+}
+
 // Neither a healthy cluster nor a failover that is under way pays for a search.
 func TestAwaited_Nobody(t *testing.T) {
 	t.Parallel()
