@@ -85,6 +85,8 @@ func (t *tool) run(c *cli.Context) error {
 		return t.join()
 	case "prepare":
 		return t.prepare()
+	case "retry":
+		return t.retry()
 	case "leave":
 		return t.leave()
 	case "status", "nodes":
@@ -107,7 +109,7 @@ func (t *tool) run(c *cli.Context) error {
 // of the daemons is.
 func (t *tool) onCorosync() bool {
 	switch t.command {
-	case "join", "prepare", "leave", "debug":
+	case "join", "prepare", "retry", "leave", "debug":
 		return true
 	}
 	return t.command == "version" && t.has("r")

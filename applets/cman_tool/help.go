@@ -18,8 +18,8 @@ const (
 	commandHelp = helpHead + helpParagraph + helpFoot
 )
 
-// commands returns the commands of cman_tool(8); prepare is ours, for the boot. All of them
-// accept all options, and each describes those that mean something to it.
+// commands returns the commands of cman_tool(8); prepare and retry are ours, for the boot. All of
+// them accept all options, and each describes those that mean something to it.
 func commands(action cli.ActionFunc) []*cli.Command {
 	command := func(name, usage, options string) *cli.Command {
 		return &cli.Command{
@@ -51,6 +51,7 @@ func commands(action cli.ActionFunc) []*cli.Command {
     -X               not supported: corosync 3 needs a list of nodes
 `),
 		command("prepare", "generate corosync.conf as join does; used at boot", ""),
+		command("retry", "repeat a start that has failed, and send an alert; used at boot", ""),
 		command("leave", "leave the cluster, and stop corosync cleanly", `
     remove           lower the quorum of the remaining nodes
     force            leave even if a client refuses

@@ -39,6 +39,12 @@ func (t *tool) prepare() error {
 	return t.fail(assemble.Rollout(t.env).PrepareBoot(t.ctx, t.rolloutOptions()))
 }
 
+// retry follows a start until this node has quorum.
+func (t *tool) retry() error {
+	lifecycle.FollowStart(t.ctx, t.env, func(text string) { t.warn(text) })
+	return nil
+}
+
 // wait waits for membership, and with -q for quorum.
 func (t *tool) wait() error { return t.fail(membership.Wait(t.ctx, t.env, t.waitOptions())) }
 

@@ -73,7 +73,7 @@ func (l lifecycleCommands) ofNode() []*cli.Command {
 			`as it is after "haobox node stop".`,
 		Flags: l.flags(&cli.StringFlag{
 			Name:  "config-from",
-			Usage: "if this node refuses to join because of its configuration, use the cluster.conf of `NODE`",
+			Usage: "start this node, and all others that stay out, with the cluster.conf of `NODE`",
 		}),
 		Action: onOneNode(0, func(c *cli.Context, in lifecycle.NodeRequest) error {
 			return carryOut(c, l, lifecycle.StartNode,

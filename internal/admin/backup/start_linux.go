@@ -230,7 +230,8 @@ func (r *Restore) placeFiles(ctx context.Context) error {
 	if err != nil || r.Mode == Rejoin {
 		return err
 	}
-	return r.local.Choose(r.node) // The quorum disk may know of a later version than the backup.
+	// The quorum disk may know of a later version than the backup.
+	return r.local.Choose(rollout.Choice{From: r.node, Overrule: true})
 }
 
 // notStarted says what has not started yet, or returns "".

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/haobox/haobox/internal/admin/lifecycle"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -46,7 +48,7 @@ func (c *change) runAnywhere(ctx context.Context) (DeviceResult, error) {
 	}
 	r := recovery{c, c.Cluster.Node, old, local}
 	if verdict.Moved && c.Options.Force && !confchange.Differs(old.Doc, doc) {
-		return r.confirmMove(verdict.Machine)
+		return r.confirmMove(ctx)
 	}
 	if _, err := localnode.Status(ctx, env); err == nil {
 		return c.runAndProve(ctx)
@@ -55,21 +57,15 @@ func (c *change) runAnywhere(ctx context.Context) (DeviceResult, error) {
 	return r.editFile(ctx, config.Decode(doc), passwords)
 }
 
-// confirmMove takes the person's word that the device, as it is, controls this machine.
-func (r recovery) confirmMove(m config.Machine) (DeviceResult, error) {
+// confirmMove takes the person's word that the devices, as they are, still control the machines that have moved.
+func (r recovery) confirmMove(ctx context.Context) (DeviceResult, error) {
 	out := DeviceResult{Change: api.Change{Version: r.old.Version}}
 	if r.Options.Check {
 		return out, nil
 	}
-	if err := machineid.ConfirmMove(r.node.Env.FS); err != nil {
-		return out, err
-	}
-	r.node.Env.Log.Warn(fmt.Sprintf("%s confirms that %s has moved to %v", r.Options.By, r.local,
-		machineid.LocationOf(m)))
-	out.Note = fmt.Sprintf("%s now belongs in %v. Repeat this on each node that has moved, "+
-		`and run "haobox cluster start".`,
-		r.local, machineid.LocationOf(m))
-	return out, nil
+	result, err := lifecycle.Handlers{Node: r.Cluster}.ConfirmMove(ctx, r.Options.By)
+	out.Note = strings.Join(append([]string{result.Text}, result.Notes...), "\n")
+	return out, err
 }
 
 // editFile makes next this machine's cluster.conf. The other nodes fetch it when this one has started.

@@ -50,6 +50,8 @@ type job struct {
 	conf *config.Config
 	// limit bounds each wait for nodes and services.
 	limit time.Duration
+	// keepLock says that the person has not asked for the end of a lock on the services.
+	keepLock bool
 }
 
 func (h Handlers) newJob(ctx context.Context, w operate.Waiting) (j job, err error) {
@@ -123,7 +125,9 @@ func (j job) machine(ctx context.Context, name string) rpc.Endpoint {
 		return j.peers().Node(name)
 	}
 	h := Handlers{j.Local}
-	return rpc.Table{Launch.Handle(h.Launch), Leave.Handle(h.Leave), Reboot.Handle(h.Reboot)}
+	return rpc.Table{
+		Launch.Handle(h.Launch), Readmit.Handle(h.Readmit), Leave.Handle(h.Leave), Reboot.Handle(h.Reboot),
+	}
 }
 
 // isHere reports whether a name means this node.

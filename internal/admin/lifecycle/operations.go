@@ -73,7 +73,8 @@ type NodeStart struct {
 	// NoWait does not wait until the node is a member with quorum. Use it if more nodes have to start for that.
 	NoWait bool `json:"no_wait,omitempty"`
 	// ConfigFrom names the node whose cluster.conf counts, for a node that stays out because of its own. Only that
-	// node takes it. Its own name declares that the nodes with a newer file or key are gone for good.
+	// node takes it, and passes it on to all others that stay out. Its own name declares that the nodes with a newer
+	// file or key are gone for good.
 	ConfigFrom string `json:"config_from,omitempty"`
 	operate.Waiting
 }
@@ -124,7 +125,8 @@ func (ClusterRequest) Target() string { return "the cluster" }
 
 // AloneRequest is the input of StartAlone.
 type AloneRequest struct {
-	// Off has the nodes that a person has seen to be off. That counts only where fencing fails.
+	// Off has the nodes that a person has seen to be off. That counts only where fencing fails, or where another
+	// machine answers at the address of a node that its fence device calls off.
 	Off []string `json:"off,omitempty"`
 	// AskOff asks for that confirmation if another node cannot be fenced. Otherwise the operation fails.
 	AskOff bool `json:"ask_off,omitempty"`

@@ -15,7 +15,6 @@ import (
 	"github.com/haobox/haobox/internal/admin/runner"
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/parallel"
@@ -31,17 +30,14 @@ func (h Handlers) StartNode(ctx context.Context, in NodeStart) (r Result, err er
 	if err != nil {
 		return r, err
 	}
+	if in.ConfigFrom != "" {
+		return j.startWithChoice(ctx, in)
+	}
 	name, look := in.Node, j.localPage
 	if j.isHere(ctx, name) {
 		name = here
 	} else if _, member := membership(ctx, j.Env); !member {
 		look = func(ctx context.Context) (*health.Page, error) { return j.pageOf(ctx, name) }
-	}
-	if in.ConfigFrom != "" {
-		err = j.confirmChoice(ctx, in, &r)
-		if err != nil {
-			return r, err
-		}
 	}
 	r.Text = "The cluster is running on " + nameOf(name) + "."
 	if page, _ := look(ctx); j.lack(page, name) == "" { // lack takes nil.
@@ -55,9 +51,6 @@ func (h Handlers) StartNode(ctx context.Context, in NodeStart) (r Result, err er
 			r.Changed = true
 			j.note(ctx, run, api.ActionStart, in.Node)
 			sayf(ctx, "Starting the cluster on %s, now and at every boot.", nameOf(name))
-			if in.ConfigFrom != "" {
-				return j.launchWith(ctx, in.ConfigFrom)
-			}
 			return j.launch(ctx, name)
 		}}}
 	})
@@ -67,33 +60,6 @@ func (h Handlers) StartNode(ctx context.Context, in NodeStart) (r Result, err er
 	}
 	// The wait must not hold the lock, because it may end only when another node is started or fenced.
 	return r, j.awaitNode(ctx, look, name)
-}
-
-// confirmChoice checks NodeStart.ConfigFrom, and asks the person.
-func (j job) confirmChoice(ctx context.Context, in NodeStart, r *Result) error {
-	switch {
-	case !j.isHere(ctx, in.Node):
-		return fmt.Errorf("only %s itself can choose its configuration: run this command there", in.Node)
-	case stayout.Current(j.Env.FS) == nil:
-		return errors.New("nothing prevents this node from joining, so there is nothing to choose: " +
-			`run "haobox node start"`)
-	case in.ConfigFrom == in.Node:
-		return r.confirm(ctx, "This node continues with its own cluster.conf and key, although they are out of date.",
-			"If the other nodes are running or start later, services can run twice and destroy their data.")
-	}
-	return nil // Nothing is lost, and the node may be one that this node's file lacks.
-}
-
-// launchWith starts this node with the configuration of a node. The choice ends if that fails.
-func (j job) launchWith(ctx context.Context, source string) error {
-	err := j.Choose(source)
-	if err == nil {
-		err = j.launch(ctx, here)
-	}
-	if err != nil {
-		return errors.Join(err, j.Choose(""))
-	}
-	return nil
 }
 
 // awaitNode waits briefly until a node that was started has quorum, and then until it fences and takes services.
@@ -290,8 +256,8 @@ func (j job) awaitNodes(
 	})
 }
 
-// awaitServices waits until all services are running that nobody has stopped on purpose. It ends a lock, which an
-// interrupted "haobox cluster stop" leaves behind.
+// awaitServices waits until all services are running that nobody has stopped on purpose. Unless keepLock is set, it
+// ends a lock, which an interrupted "haobox cluster stop" leaves behind.
 func (j job) awaitServices(ctx context.Context, r *Result) error {
 	if j.conf.RM.Disabled {
 		return nil
@@ -302,6 +268,8 @@ func (j job) awaitServices(ctx context.Context, r *Result) error {
 		switch {
 		case err != nil || st.Error != "" || !st.Quorate:
 			return `rgmanager is not ready; see "haobox status"`, nil //nolint:nilerr // It may be starting.
+		case st.Locked && j.keepLock:
+			return "", errors.New(`the nodes are running, but the services are locked: run "haobox cluster start"`)
 		case st.Locked:
 			r.Changed = true
 			return "the services are locked", j.unlockServices(ctx)

@@ -150,6 +150,7 @@ func Table(node operate.Local) rpc.Table {
 		lifecycle.DestroyLocal.Handle(nodes.DestroyLocal),
 		lifecycle.ApplyStopped.Handle(nodes.ApplyStopped),
 		lifecycle.Launch.Handle(nodes.Launch),
+		lifecycle.Readmit.Handle(nodes.Readmit),
 		lifecycle.CheckLeave.Handle(nodes.CheckLeave),
 		lifecycle.Leave.Handle(nodes.Leave),
 		lifecycle.Reboot.Handle(nodes.Reboot),

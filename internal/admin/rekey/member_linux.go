@@ -114,7 +114,7 @@ func (h Handlers) Install(ctx context.Context, in Staged) (none rpc.None, err er
 	if err != nil {
 		return none, err
 	}
-	return none, h.Node.RewriteCorosync(ctx)
+	return none, h.Node.UseKey(ctx)
 }
 
 // Await waits after the reload until the token passes through all nodes. A corosync that has missed the reload could

@@ -91,12 +91,12 @@ func TestRecord(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	f.Add(mark("1a 2b > 3c").Encode())
-	f.Add(Mark{Retired: make([]KeyID, maxRetired), History: make([]File, maxHistory)}.Encode())
+	f.Add(Mark{Retired: make([]KeyID, maxRetired), History: make([]File, maxHistory), Nodes: 1}.Encode())
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		Parse(b, "c")
 		m, err := Decode(b)
-		if err == nil && (!bytes.HasPrefix(b, m.Encode()) || len(m.Encode()) > 462) {
+		if err == nil && (!bytes.HasPrefix(b, m.Encode()) || len(m.Encode()) > 466) {
 			t.Errorf("%x is read as %+v", b, m)
 		}
 	})

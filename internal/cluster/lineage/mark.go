@@ -36,6 +36,8 @@ type Mark struct {
 	Retired []KeyID
 	// History has the last files that were active with quorum, the oldest first.
 	History []File
+	// Nodes is NodesOf the file. Only the mark on the quorum disk has it, and otherwise it is 0.
+	Nodes uint32
 }
 
 // Relation says how the file of one node is related to that of another.
@@ -111,18 +113,21 @@ func (m Mark) Concerns(node Mark, public KeyID) bool {
 // ErrMalformed means that some bytes are not a Mark.
 var ErrMalformed = errors.New("malformed configuration history")
 
-// markHead begins an encoded Mark. The retired keys and the history follow. All integers are big-endian.
+// markHead begins an encoded Mark. The retired keys, the history and any Nodes follow. All integers are big-endian.
 type markHead struct {
 	File             File
 	Key              KeyID
 	Retired, History uint8
 }
 
-// Encode returns at most 462 bytes.
+// Encode returns at most 466 bytes.
 func (m Mark) Encode() (b []byte) {
 	head := markHead{m.File, m.Key, uint8(len(m.Retired)), uint8(len(m.History))}
 	for _, part := range []any{head, m.Retired, m.History} {
 		b, _ = binary.Append(b, binary.BigEndian, part) // All parts have a fixed size.
+	}
+	if m.Nodes != 0 {
+		b = binary.BigEndian.AppendUint32(b, m.Nodes)
 	}
 	return b
 }
@@ -134,7 +139,7 @@ func Decode(b []byte) (Mark, error) {
 	if err != nil || head.Retired > maxRetired || head.History > maxHistory {
 		return Mark{}, ErrMalformed
 	}
-	m := Mark{head.File, head.Key, make([]KeyID, head.Retired), make([]File, head.History)}
+	m := Mark{File: head.File, Key: head.Key, Retired: make([]KeyID, head.Retired), History: make([]File, head.History)}
 	for _, part := range []any{m.Retired, m.History} {
 		b = b[n:]
 		n, err = binary.Decode(b, binary.BigEndian, part)
@@ -142,6 +147,7 @@ func Decode(b []byte) (Mark, error) {
 			return Mark{}, ErrMalformed
 		}
 	}
+	_, _ = binary.Decode(b[n:], binary.BigEndian, &m.Nodes) // Without it, the nodes are unknown.
 	return m, nil
 }
 

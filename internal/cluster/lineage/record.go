@@ -68,6 +68,16 @@ func FileOf(conf *config.Config) File {
 	return File{uint32(conf.Version), crc32.ChecksumIEEE([]byte(confchange.Sum(conf))) | 1}
 }
 
+// NodesOf returns a checksum of the ids, names and addresses of the nodes. It is never 0.
+func NodesOf(conf *config.Config) uint32 {
+	var nodes []string
+	for _, n := range conf.Nodes {
+		nodes = append(nodes, fmt.Sprintf("%d %q %q", n.ID, n.Name, n.Host()))
+	}
+	slices.Sort(nodes)
+	return crc32.ChecksumIEEE(fmt.Append(nil, nodes)) | 1
+}
+
 // Mark returns the mark of a node that has this record, and uses a file and a key.
 func (r *Record) Mark(file File, key Key) Mark {
 	m := Mark{File: file, Key: key.ID(), History: r.History}

@@ -170,7 +170,8 @@ func (f Facts) judgeLocation(v *Verdict, conf *config.Config, n *config.Node, ta
 	v.differ(fmt.Sprintf("this machine runs in %v, but the %s that fence device %s switches off was in %v",
 		here, t.Options.Plug(), t.device, known[len(known)-1]),
 		fmt.Sprintf(`give a cloned guest its own hypervisor with "haobox fence set %s %s=ADDRESS"; if this is the `+
-			`original, and the device still controls it, run "haobox fence set %[1]s %[2]s=%s --force" here`,
+			`original, and the device still controls it, run "haobox fence set %[1]s %[2]s=%s --force", `+
+			"which confirms the move for all nodes and starts them",
 			t.device, t.option, t.addresses))
 }
 

@@ -113,8 +113,8 @@ func (p *preparation) howToGetKey(ctx context.Context, conf *config.Config) stri
 	if others == nil {
 		return lastResort
 	}
-	return fmt.Sprintf(`copy it from a member, as with "scp -p %s:%s %[2]s"; if no node has it, %s`,
-		conf.Node(others[0]).Host(), secrets.KeyPath, lastResort)
+	return fmt.Sprintf("copy it from a member, as with %s; if no node has it, %s",
+		copyKeyCommand(conf.Node(others[0]).Host()), lastResort)
 }
 
 // settleKey lets the other nodes decide between the recorded key and the other one in the file.

@@ -7,6 +7,7 @@ package rollout
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"sync/atomic"
@@ -31,19 +32,21 @@ const (
 	choicePath = "/run/haobox/config-from"
 )
 
-// Choose records that a person has chosen the configuration of a node, until this one has quorum or boots. For another
-// node, that settles diverged histories. For this one, it overrules the quorum disk and what this node has seen
-// earlier, but no node of the cluster that answers. An empty name withdraws the choice.
-func (n *Node) Choose(node string) error {
-	if node == choice(n.Env) {
+// Choose records a choice, until this node has quorum or boots. The zero value withdraws it.
+func (n *Node) Choose(c Choice) error {
+	if c == choice(n.Env) {
 		return nil
 	}
-	return n.write(choicePath, []byte(node), 0o600)
+	text, _ := json.Marshal(c) // It has only a text and a flag.
+	return n.write(choicePath, text, 0o600)
 }
 
-func choice(env platform.Env) string {
-	name, _ := env.FS.ReadFile(choicePath) // Mostly there is none.
-	return string(name)
+func choice(env platform.Env) (c Choice) {
+	text, _ := env.FS.ReadFile(choicePath) // Mostly there is none.
+	if json.Unmarshal(text, &c) != nil {
+		return Choice{}
+	}
+	return c
 }
 
 // catchUp is one look for the cluster.
@@ -109,7 +112,9 @@ func (c *catchUp) isNew() bool {
 
 func (c *catchUp) situation() situation {
 	state := c.current()
-	return situation{state.Own, c.others, c.survey.all(), state.record.Evidence, choice(c.Env)}
+	s := state.situation(choice(c.Env))
+	s.replies, s.evidence = c.survey.all(), state.record.Evidence
+	return s
 }
 
 func (c *catchUp) agreesWith(r reply) bool {
@@ -119,7 +124,7 @@ func (c *catchUp) agreesWith(r reply) bool {
 // decide asks the network, and then the quorum disk if no cluster answers. It returns nil if the node may join.
 func (c *catchUp) decide(ctx context.Context, listen, patience time.Duration) error {
 	v, err := c.survey.agree(ctx, listen, patience, func() verdict { return c.situation().judge() }, c.adopt)
-	s, conf := c.situation(), c.current().conf
+	s := c.situation()
 	switch {
 	case v.take != nil && ctx.Err() == nil:
 		v.refusal = s.superseded(v.take.name, v.take.Mark)
@@ -129,15 +134,31 @@ func (c *catchUp) decide(ctx context.Context, listen, patience time.Duration) er
 	case err != nil:
 		return err
 	case v.refusal == nil && !v.final:
-		s.evidence = s.superseded("the quorum disk", c.diskMark(conf))
-		if DiskSupersedes(conf, s.evidence.Mark, s.own.Mark) && !s.overruled() {
-			v.refusal = s.evidence
-		}
+		v.refusal = c.askDisk(ctx, s)
 	}
 	if v.refusal == nil {
 		return nil
 	}
 	return c.refuse(c.current(), v.refusal)
+}
+
+// askDisk returns the evidence that the quorum disk has against this node, or nil.
+func (c *catchUp) askDisk(ctx context.Context, s situation) *lineage.Evidence {
+	conf := c.current().conf
+	mark := c.diskMark(conf)
+	switch {
+	case !DiskSupersedes(conf, mark, s.own.Mark):
+		return nil
+	case s.overruled():
+		c.infof("warning: overruling the quorum disk, which knows version %d of cluster.conf", mark.File.Version)
+	case s.rolledBack(mark) && s.accountsFor(c.QuorumDisk.Writers(ctx, c.Env.Clock, conf.Quorumd)) && ctx.Err() == nil:
+		c.infof("warning: the quorum disk knows version %d of cluster.conf, but all nodes have gone back to "+
+			"version %d; continuing with that", mark.File.Version, conf.Version)
+	default:
+		return s.superseded("the quorum disk", mark)
+	}
+	c.diskOverruled = true
+	return nil
 }
 
 // DiskSupersedes reports whether the mark on the quorum disk shows that a node of conf is out of date.
@@ -222,7 +243,7 @@ func (c *catchUp) adopt(file []byte, from reply) error {
 func (c *catchUp) store(file []byte, from reply) error {
 	state := c.current()
 	own, version := state.Own.Mark, state.Own.Version
-	chosen, ancestor := choice(c.Env) == from.name, from.Mark.Had(own.File)
+	chosen, ancestor := choice(c.Env).From == from.name, from.Mark.Had(own.File)
 	if !ancestor && (chosen || own.Had(own.File)) {
 		kept := fmt.Sprintf("%s.%d-%08x", c.file(), version, own.File.Sum)
 		err := c.write(kept, state.File, 0o600)
@@ -254,7 +275,9 @@ func MarkOf(env platform.Env, conf *config.Config, quorate bool) lineage.Mark {
 	if quorate {
 		noteQuorum(&record, conf, key, keyIsVerified(env, conf))
 	}
-	return record.Mark(lineage.FileOf(conf), key)
+	mark := record.Mark(lineage.FileOf(conf), key)
+	mark.Nodes = lineage.NodesOf(conf)
+	return mark
 }
 
 // replaceOwn writes cluster.conf and keeps the old one, as ccs_tool does.

@@ -50,11 +50,16 @@ func describe(name string, conf *config.Config, keys Keys, record lineage.Record
 		Node: name, Version: conf.Version, Mark: record.Mark(lineage.FileOf(conf), keys.recorded()),
 		BigEndian: binary.NativeEndian.Uint16([]byte{0, 1}) == 1,
 	}
-	own.Outdated = situation{own: own, evidence: record.Evidence}.outdated()
+	own.Outdated = record.Evidence != nil && record.Evidence.Mark.Supersedes(own.Mark)
 	if node := conf.Node(name); node != nil {
 		own.NodeID = node.ID
 	}
 	return PeerState{Keys: keys, Own: own, File: conf.Doc.Bytes(), conf: conf, record: record}
+}
+
+// situation returns what this node knows before it has any answer or evidence.
+func (s PeerState) situation(c Choice) situation {
+	return situation{own: s.Own, peers: max(len(s.conf.Nodes)-1, 0), nodes: lineage.NodesOf(s.conf), choice: c}
 }
 
 // publicKey is made from the cluster's name, so every node that the cluster has ever had knows it.

@@ -42,6 +42,8 @@ type preparation struct {
 	reloading bool
 	// keepsCorosync is true if somebody else has written corosync.conf.
 	keepsCorosync bool
+	// diskOverruled is true if the node goes on although the quorum disk knows a newer configuration.
+	diskOverruled bool
 }
 
 // PrepareBoot fetches the cluster's configuration from the other nodes, and makes corosync.conf of it. It runs
@@ -132,10 +134,34 @@ func (p *preparation) replaceSample(ctx context.Context) error {
 // run configures the node, and keeps it out of the cluster if a check returns a *stayout.Reason.
 func (p *preparation) run(ctx context.Context) error {
 	err := p.configure(ctx)
-	if err == nil {
+	switch {
+	case err == nil:
 		return stayout.End(p.Env.FS)
+	case errors.As(err, new(*stayout.Reason)):
+		return p.stayOut(ctx, err)
+	case p.unattended && !p.reloading && ctx.Err() == nil:
+		p.recordFailure(err)
 	}
-	return p.stayOut(ctx, err)
+	return err
+}
+
+// recordFailure makes any other failure at a boot a reason to stay out, so that it is shown, sent and tried again like
+// the rest. corosync.conf stays, because nothing shows that it is wrong.
+func (p *preparation) recordFailure(failure error) {
+	if _, err := p.Env.FS.Lstat(p.file()); err != nil {
+		return // This machine has no cluster.
+	}
+	redactor := config.NewRedactor()
+	if conf, err := p.loadOwn(); err == nil {
+		redactor = conf.Redactor()
+	}
+	err := stayout.Record(p.Env.FS, &stayout.Reason{
+		Text:   redactor.Text(failure.Error()),
+		Remedy: `fix that and run "haobox cluster start"; see "haobox doctor" and "journalctl -u haobox-config"`,
+	})
+	if err != nil {
+		p.infof("warning: record why this node cannot start: %v", err)
+	}
 }
 
 // stayOut acts on the *stayout.Reason in err, if it has one. It returns err.
@@ -201,7 +227,10 @@ func (p *preparation) configure(ctx context.Context) error {
 			return fmt.Errorf("create corosync's log directory: %w", err)
 		}
 	}
-	return p.saveRunning(nil, conf)
+	if p.diskOverruled { // qdiskd reads the disk again, and the other nodes may be silent at that moment.
+		err = p.Choose(Choice{From: local, Overrule: true})
+	}
+	return cmp.Or(err, p.saveRunning(nil, conf))
 }
 
 // findAgain returns the name of this machine in the file of the others. was is its node in its own file, or nil.

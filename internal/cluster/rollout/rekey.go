@@ -7,6 +7,7 @@ package rollout
 import (
 	"context"
 
+	"github.com/haobox/haobox/internal/cluster/lineage"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 )
 
@@ -16,8 +17,9 @@ func (n *Node) TakeTurn(ctx context.Context) (release func(), err error) {
 	return n.begin(Options{}).takeTurn(ctx, true)
 }
 
-// RewriteCorosync writes a corosync.conf that matches the running configuration and the key file.
-func (n *Node) RewriteCorosync(ctx context.Context) error {
+// UseKey writes a corosync.conf that matches the running configuration and the key file. It also adds the key to the
+// node's history at once: after a power failure, only that tells a node with the old key which one is newer.
+func (n *Node) UseKey(ctx context.Context) error {
 	status, err := localnode.Status(ctx, n.Env)
 	if err != nil {
 		return err
@@ -26,6 +28,12 @@ func (n *Node) RewriteCorosync(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	op := n.begin(Options{})
+	if status.Quorate {
+		op.updateLineage(running, func(r *lineage.Record) {
+			noteQuorum(r, running, KeysOf(n.Env, running).recorded(), keyIsVerified(n.Env, running))
+		})
+	}
 	local, _ := status.Node(status.Local)
-	return n.begin(Options{}).rewriteCorosync(ctx, running, local.Name)
+	return op.rewriteCorosync(ctx, running, local.Name)
 }

@@ -207,7 +207,7 @@ func (r *Responder) state() PeerState {
 		})
 		if inputs.quorate {
 			progress = Quorate
-			_ = r.node.Choose("") // It ends with the next boot anyway.
+			_ = r.node.Choose(Choice{}) // It ends with the next boot anyway.
 		}
 		r.cache.inputs, r.cache.state = inputs, describe(r.local, conf, keys, record)
 		r.cache.state.Own.State, r.cache.state.Own.Crypto = progress, localnode.Crypto(env)
@@ -291,7 +291,7 @@ func (s PeerState) hasMember(name string) bool {
 func (r *Responder) react(ctx context.Context, replies []reply) {
 	env, state := r.node.Env, r.state()
 	staged, _ := env.FS.ReadFile(localnode.StagedKeyPath) // It exists only during a change of the key.
-	s := situation{own: state.Own, peers: len(state.conf.Nodes) - 1, choice: choice(env)}
+	s := state.situation(choice(env))
 	r.mu.Lock()
 	s.replies = slices.DeleteFunc(replies, func(from reply) bool {
 		return !state.heeds(from, r.met, lineage.Key{Packet: localnode.DeriveKey(staged)}.ID())

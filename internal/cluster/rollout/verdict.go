@@ -8,9 +8,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/internal/cluster/lineage"
 	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/config/secrets"
 )
 
 // situation is what a node knows when it decides whether to join. Its methods are pure.
@@ -18,12 +20,22 @@ type situation struct {
 	// own describes this node, and peers is how many other nodes its file has.
 	own   Packet
 	peers int
+	// nodes is lineage.NodesOf that file.
+	nodes uint32
 	// replies has the last answer of each node.
 	replies []reply
 	// evidence is what this node has seen earlier, or on the quorum disk. It may be nil.
 	evidence *lineage.Evidence
-	// choice is the node whose configuration a person has chosen, or "".
-	choice string
+	choice   Choice
+}
+
+// Choice is a person's decision about which configuration counts. The zero value decides nothing.
+type Choice struct {
+	// From is the node that has it. That settles diverged histories.
+	From string `json:"from,omitempty"`
+	// Overrule says that no node with a newer configuration will ever run again. For each node that agrees with From,
+	// that overrules the quorum disk and what the node has seen earlier, but no node of the cluster that answers.
+	Overrule bool `json:"overrule,omitempty"`
 }
 
 // verdict says what a node does next. With neither take nor refusal, it goes on with its own file.
@@ -54,7 +66,7 @@ func (s situation) judge() verdict {
 		return verdict{final: true}
 	case r.Unlisted:
 		return verdict{refusal: s.removed(r), final: true}
-	case s.relation(r) == lineage.Diverged && s.choice != r.name:
+	case s.relation(r) == lineage.Diverged && s.choice.From != r.name:
 		return verdict{refusal: s.diverged(r), final: true}
 	default:
 		return verdict{take: &r}
@@ -70,7 +82,32 @@ func compareReplies(a, b reply) int {
 func (s situation) relation(r reply) lineage.Relation { return s.own.Mark.Compare(r.Mark) }
 
 // overruled reports whether a person has said that this node's configuration is the cluster's.
-func (s situation) overruled() bool { return s.choice != "" && s.choice == s.own.Node }
+func (s situation) overruled() bool {
+	chosen := func(r reply) bool { return r.name == s.choice.From && s.agrees(r) }
+	return s.choice.Overrule && (s.choice.From == s.own.Node || slices.ContainsFunc(s.replies, chosen))
+}
+
+// agrees reports whether an answer comes from a node of this node's file that has the same file and key.
+func (s situation) agrees(r reply) bool {
+	return r.listed && !r.foreign && s.relation(r) == lineage.Same
+}
+
+// rolledBack reports whether all nodes have gone back from a newer configuration together, so that no machine is left
+// that could run it. That configuration must have the same nodes, and also the same key: a machine that has replaced
+// one of them got a new key.
+func (s situation) rolledBack(newer lineage.Mark) bool {
+	agree := len(slices.DeleteFunc(slices.Clone(s.replies), func(r reply) bool { return !s.agrees(r) }))
+	return agree > 0 && agree >= s.peers && newer.Nodes == s.nodes && newer.Key == s.own.Mark.Key
+}
+
+// accountsFor reports whether the nodes that write to the quorum disk are all known to use this node's file. Otherwise
+// these machines may be copies, whose originals are running.
+func (s situation) accountsFor(writers []int) bool {
+	return !slices.ContainsFunc(writers, func(id int) bool {
+		isWriter := func(r reply) bool { return r.NodeID == id && r.State != Starting && s.agrees(r) }
+		return !slices.ContainsFunc(s.replies, isWriter)
+	})
+}
 
 // follows reports whether the file of another node decides for this one.
 func (s situation) follows(r reply) bool {
@@ -79,7 +116,7 @@ func (s situation) follows(r reply) bool {
 		return false
 	case r.State == Quorate: // An older cluster that has other nodes is a restored or a removed one.
 		return relation != lineage.Ahead || r.listed && !r.Unlisted
-	case s.choice == r.name:
+	case s.choice.From == r.name:
 		return relation != lineage.Same
 	default:
 		return relation == lineage.Behind && !r.Outdated && (r.listed || r.Mark.Had(s.own.Mark.File))
@@ -91,7 +128,7 @@ func (s situation) follows(r reply) bool {
 func (s situation) withoutLeader() verdict {
 	agree, doubted := 0, false
 	for _, r := range s.replies {
-		if r.listed && !r.foreign && s.relation(r) == lineage.Same {
+		if s.agrees(r) {
 			agree++
 			doubted = doubted || r.Outdated // What it has seen on the quorum disk applies to this node too.
 		}
@@ -116,7 +153,8 @@ func (s situation) withoutLeader() verdict {
 
 // outdated reports whether the evidence applies.
 func (s situation) outdated() bool {
-	return s.evidence != nil && s.evidence.Mark.Supersedes(s.own.Mark) && !s.overruled()
+	return s.evidence != nil && s.evidence.Mark.Supersedes(s.own.Mark) && !s.overruled() &&
+		!s.rolledBack(s.evidence.Mark)
 }
 
 // yields reports whether a node with quorum has to give it up. That is so only if the other node descends from it,
@@ -139,16 +177,24 @@ func (s situation) removed(r reply) *lineage.Evidence {
 	return refusal(r.Mark, text, wipeRemedy)
 }
 
-func (s situation) keyRemedy() string {
-	return `copy corosync's key (/etc/corosync/authkey) from a running member, or run "haobox node replace ` +
-		s.own.Node + `" on a member`
+// copyKeyCommand fetches the key of another machine. The nodes cannot do that: an old key must open nothing.
+func copyKeyCommand(host string) string {
+	if strings.Contains(host, ":") {
+		host = "[" + host + "]"
+	}
+	return fmt.Sprintf(`"scp -p %s:%s %[2]s"`, host, secrets.KeyPath)
+}
+
+func (s situation) keyRemedy(r reply) string {
+	return "copy the cluster's key with " + copyKeyCommand(r.from.Addr().String()) +
+		`, or run "haobox node replace ` + s.own.Node + `" on a member`
 }
 
 func (s situation) oldKey(r reply) *lineage.Evidence {
 	if r.Unlisted {
 		return s.removed(r)
 	}
-	return refusal(r.Mark, "the cluster has replaced the key that this node has, according to "+r.name, s.keyRemedy())
+	return refusal(r.Mark, "the cluster has replaced the key that this node has, according to "+r.name, s.keyRemedy(r))
 }
 
 func (s situation) diverged(r reply) *lineage.Evidence {
@@ -168,8 +214,9 @@ func (s situation) superseded(source string, mark lineage.Mark) *lineage.Evidenc
 	if mark.ReplacedKeyOf(s.own.Mark) {
 		text = "the cluster has replaced the key that this node has"
 	}
-	return refusal(mark, text+", according to "+source, "start the other nodes and check the network, or copy "+
-		"the file from one of them; only if they are gone for good, run "+chooseCommand(s.own.Node))
+	return refusal(mark, text+", according to "+source, "start all other nodes, and check the network; only if "+
+		"no machine with the newer configuration will ever run again, as after a restore of all nodes, run "+
+		chooseCommand(s.own.Node)+", which starts all nodes that stay out")
 }
 
 // rival is for a cluster of this name that has quorum, and that this node can neither join nor believe. It counts only
@@ -177,7 +224,7 @@ func (s situation) superseded(source string, mark lineage.Mark) *lineage.Evidenc
 func (s situation) rival(r reply) *lineage.Evidence {
 	what, remedy := "a different cluster.conf", "copy its cluster.conf to this node"
 	if r.foreign {
-		what, remedy = "a different key", s.keyRemedy()
+		what, remedy = "a different key", s.keyRemedy(r)
 	}
 	remedy = "if that is the real cluster, " + remedy + "; otherwise stop the cluster there"
 	if !r.listed {

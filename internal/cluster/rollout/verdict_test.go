@@ -56,7 +56,9 @@ func hear(own PeerState, others ...PeerState) situation {
 			}
 		}
 	}
-	return situation{own: own.Own, peers: len(own.conf.Nodes) - 1, replies: s.all()}
+	heard := own.situation(Choice{})
+	heard.replies = s.all()
+	return heard
 }
 
 // TestJudge: node a starts. A refusal is lasting if it still holds when the others have gone.
@@ -97,20 +99,73 @@ func TestJudge(t *testing.T) {
 			append(b(Waiting, "abc/k abc/k/y"), machine(t, "c", Starting, "abc/k abc/k/x")), "", "joins", false},
 	} {
 		s := hear(machine(t, "a", Starting, tc.own), tc.others...)
-		s.choice = tc.choice
+		s.choice = Choice{From: tc.choice, Overrule: tc.choice == "a"}
 		v, got := s.judge(), "joins"
 		if v.take != nil {
 			got = "takes " + v.take.name
 		} else if v.refusal != nil {
 			got = v.refusal.Reason.Text
 		}
-		s.replies, s.evidence, s.choice = nil, v.refusal, ""
+		s.replies, s.evidence, s.choice = nil, v.refusal, Choice{}
 		if lasting := s.judge().refusal != nil; !strings.Contains(got, tc.want) || lasting != tc.lasting {
 			t.Errorf("%s: %s; lasting: %v", tc.name, got, lasting)
 		}
-		s.choice = "a"
+		s.choice = Choice{From: "a", Overrule: true}
 		if s.judge().refusal != nil {
 			t.Errorf("%s: a person cannot let the node in", tc.name)
+		}
+	}
+}
+
+// TestJudge_RolledBack: node a starts, and remembers that the quorum disk has known a newer configuration.
+func TestJudge_RolledBack(t *testing.T) {
+	t.Parallel()
+	fromB := Choice{From: "b", Overrule: true}
+	for _, tc := range []struct {
+		name, own, disk string
+		// others has the past of each node that answers.
+		others map[string]string
+		choice Choice
+		joins  bool
+	}{
+		{"both are back", "ab/k", "ab/k ab/k", map[string]string{"b": "ab/k"}, Choice{}, true},
+		{"b is silent", "ab/k", "ab/k ab/k", nil, Choice{}, false},
+		{"c is silent", "abc/k", "abc/k abc/k", map[string]string{"b": "abc/k"}, Choice{}, false},
+		{"b has another file", "ab/k", "ab/k ab/k", map[string]string{"b": "ab/k/x"}, Choice{}, false},
+		{"c has joined since", "ab/k", "ab/k abc/k", map[string]string{"b": "ab/k"}, Choice{}, false},
+		{"b was replaced since", "ab/k", "ab/k ab/l", map[string]string{"b": "ab/k"}, Choice{}, false},
+		{"the only node", "a/k", "a/k a/k", nil, Choice{}, false},
+		{"a person at b overrules", "ab/k", "ab/k abc/l", map[string]string{"b": "ab/k"}, fromB, true},
+		{"but b is silent", "abc/k", "abc/k abc/l", map[string]string{"c": "abc/k"}, fromB, false},
+		{"a person only chooses b", "ab/k", "ab/k abc/l", map[string]string{"b": "ab/k"}, Choice{From: "b"}, false},
+		{"a person elsewhere chooses a", "ab/k", "ab/k abc/l", nil, Choice{From: "a"}, false},
+	} {
+		var others []PeerState
+		for name, past := range tc.others {
+			others = append(others, machine(t, name, Starting, past))
+		}
+		s, newer := hear(machine(t, "a", Starting, tc.own), others...), machine(t, "b", Quorate, tc.disk)
+		mark := newer.Own.Mark
+		mark.Nodes = lineage.NodesOf(newer.conf)
+		mark, _ = lineage.Decode(mark.Encode())
+		s.evidence, s.choice = s.superseded("the quorum disk", mark), tc.choice
+		if v := s.judge(); (v.refusal == nil) != tc.joins || s.rolledBack(mark) != (tc.joins && !tc.choice.Overrule) {
+			t.Errorf("%s: %+v; rolled back: %v", tc.name, v, s.rolledBack(mark))
+		}
+	}
+}
+
+// TestAccountsFor: a heartbeat on the quorum disk must come from a node that answers, and that has started.
+func TestAccountsFor(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		b       JoinState
+		writers []int
+		want    bool
+	}{{Starting, nil, true}, {Starting, []int{2}, false}, {Waiting, []int{2}, true}, {Waiting, []int{1, 2}, false}} {
+		s := hear(machine(t, "a", Starting, "ab/k"), machine(t, "b", tc.b, "ab/k"))
+		if got := s.accountsFor(tc.writers); got != tc.want {
+			t.Errorf("%+v: %v", tc, got)
 		}
 	}
 }

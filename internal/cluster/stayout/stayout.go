@@ -1,8 +1,8 @@
 // Package stayout keeps a node out of its cluster, for a reason that has a remedy; see docs/adr/0162.
 //
 // A check in the preparation of corosync returns a *Reason, and the preparation calls Begin. From then on corosync has
-// no configuration and the daemons refuse to work, also after a reboot. haobox-retry.service repeats the preparation,
-// and the first one that passes calls End.
+// no configuration and the daemons refuse to work, also after a reboot. haobox-retry.service sends an alert and repeats
+// the preparation, and the first one that passes calls End.
 package stayout
 
 import (
@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// reasonPath holds the Reason. haobox-retry.service knows this name.
+	// reasonPath holds the Reason.
 	reasonPath = "/var/lib/haobox/stays-out.json"
 	// CorosyncPath holds corosync.conf meanwhile, because only that file says which ciphers the cluster uses.
 	CorosyncPath = "/var/lib/haobox/corosync.conf"
@@ -50,14 +50,19 @@ func Current(files platform.FS) *Reason {
 	return &r
 }
 
+// Record makes r the current reason.
+func Record(files platform.FS, r *Reason) error {
+	if old := Current(files); old != nil && *old == *r {
+		return nil
+	}
+	text, _ := json.Marshal(r) // It has only strings.
+	return errors.Join(files.MkdirAll(path.Dir(reasonPath), 0o755), files.WriteFile(reasonPath, text, 0o644))
+}
+
 // Begin records the reason, and sets corosync.conf aside unless a person maintains it: systemd may start corosync
 // although the preparation has failed. On a full disk, corosync still loses its file.
 func Begin(files platform.FS, r *Reason) error {
-	err := files.MkdirAll(path.Dir(reasonPath), 0o755)
-	if old := Current(files); old == nil || *old != *r {
-		text, _ := json.Marshal(r) // It has only strings.
-		err = errors.Join(err, files.WriteFile(reasonPath, text, 0o644))
-	}
+	err := Record(files, r)
 	conf, _ := files.ReadFile(corosyncconf.Path) // It is gone after the first call.
 	if !corosyncconf.Ours(conf) {
 		return err

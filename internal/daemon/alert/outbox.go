@@ -29,6 +29,17 @@ const (
 	maxPause = time.Minute
 )
 
+// Attempts returns the most attempts that are made to deliver an event to a receiver.
+func Attempts(to config.Alert) int {
+	if to.Program != "" {
+		return programAttempts
+	}
+	return webhookAttempts
+}
+
+// Pause returns the time until the next attempt, after one or more have failed.
+func Pause(failures int) time.Duration { return min(time.Second<<min(uint(failures-1), 10), maxPause) }
+
 // Delivery is an event on its way to one receiver.
 type Delivery struct {
 	// To is the name of an alert in the reporter's cluster.conf. With Event.ID, it identifies the delivery.
@@ -105,12 +116,8 @@ func (o *Outbox) Add(e Notification, to config.Alert) ([]byte, error) {
 	if waiting >= MaxWaiting {
 		return nil, fmt.Errorf("%d events are already queued", waiting)
 	}
-	d := Delivery{To: to.Name, Event: e, Attempts: webhookAttempts}
-	if to.Program != "" {
-		d.Attempts = programAttempts
-	}
 	o.unconfirmed++
-	return encode(stepNew, d), nil
+	return encode(stepNew, Delivery{To: to.Name, Event: e, Attempts: Attempts(to)}), nil
 }
 
 // Step takes a view or a message of the group.
@@ -143,7 +150,7 @@ func (o *Outbox) apply(now time.Time, from cluster.Member, m message) {
 		o.entries = slices.Delete(o.entries, i, i+1)
 	case m.Step == stepFailed && o.entries[i].turnOf(from):
 		x := o.entries[i]
-		x.notBefore = now.Add(min(time.Second<<min(uint(x.Failures), 10), maxPause))
+		x.notBefore = now.Add(Pause(x.Failures + 1))
 		x.holders, x.attempting = append(x.holders[1:], from), false
 		x.Failures++
 	}

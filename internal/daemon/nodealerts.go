@@ -1,0 +1,137 @@
+//go:build linux
+
+package daemon
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"path"
+	"sync"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/alert"
+	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/platform"
+)
+
+// startAlertsDir has a file for each alert that a receiver has got, and whose end it has not been told yet.
+const startAlertsDir = RunDir + "/start-alerts"
+
+// NodeAlerts tells the receivers of alerts why this node does not start. It needs neither corosync nor a daemon. Each
+// receiver gets each cause once in a boot, also if the process is replaced. It belongs to one goroutine.
+type NodeAlerts struct {
+	env  platform.Env
+	warn func(text string)
+	ctx  context.Context
+	// raising ends the deliveries of Raise.
+	raising context.Context
+	cancel  context.CancelFunc
+	sending sync.WaitGroup
+	// begun has the files of the deliveries that this process has begun.
+	begun map[string]bool
+}
+
+// sentAlert is the content of a file in startAlertsDir.
+type sentAlert struct {
+	To string `json:"to"`
+	// End is what the receiver gets when the node has started. It lacks its id and its time.
+	End alert.Notification `json:"end"`
+}
+
+// NewNodeAlerts returns NodeAlerts that deliver until ctx ends. Any goroutine may call warn.
+func NewNodeAlerts(ctx context.Context, env platform.Env, warn func(text string)) *NodeAlerts {
+	a := &NodeAlerts{env: env, warn: warn, ctx: ctx, begun: map[string]bool{}}
+	a.raising, a.cancel = context.WithCancel(ctx)
+	return a
+}
+
+// Close gives up the deliveries that are under way.
+func (a *NodeAlerts) Close() {
+	a.cancel()
+	a.sending.Wait()
+}
+
+// Raise sends a problem of a node to the receivers that have not got that cause yet, and does not wait. It calls
+// describe only if there is one. A problem without a text is not sent.
+func (a *NodeAlerts) Raise(conf *config.Config, node, cause string, describe func() api.Problem) {
+	problem := sync.OnceValue(describe)
+	for _, to := range conf.Alerts() {
+		file := fmt.Sprintf("%s/%.8x", startAlertsDir, sha256.Sum256([]byte(to.Name+"\n"+cause)))
+		if _, err := a.env.FS.Stat(file); err == nil || a.begun[file] || problem().Text == "" {
+			continue
+		}
+		a.begun[file] = true
+		began, ended := startNotifications(node, problem())
+		if !to.Wants(began.Kind) && !to.Wants(ended.Kind) {
+			continue
+		}
+		a.sending.Go(func() {
+			if a.deliver(a.raising, conf, to, began) {
+				text, _ := json.Marshal(sentAlert{to.Name, ended}) // It has only texts.
+				_ = a.env.FS.MkdirAll(startAlertsDir, 0o700)       // The write says what is wrong.
+				if err := a.env.FS.WriteFile(file, text, 0o600); err != nil {
+					a.warn(fmt.Sprintf("alert %s: remember that it was sent: %v", to.Name, err))
+				}
+			}
+		})
+	}
+}
+
+// startNotifications returns those for the beginning and the end of a problem.
+func startNotifications(node string, p api.Problem) (began, ended alert.Notification) {
+	p.Object, p.Text = node, node+" cannot start: "+p.Text
+	began = alert.Describe(api.Event{Kind: api.EventProblemBegan, Node: node, Problem: &p})
+	ended = alert.Describe(api.Event{Kind: api.EventProblemEnded, Node: node, Problem: &p})
+	if p.Kind == health.KindNoQuorum { // That has its own events.
+		began.Kind, ended.Kind = config.QuorumLost, config.QuorumRegained
+	}
+	return began, ended
+}
+
+// Resolve tells each receiver that the problems which it has got are over, and waits for that.
+func (a *NodeAlerts) Resolve(conf *config.Config) {
+	a.Close()
+	files, _ := a.env.FS.ReadDir(startAlertsDir) // Mostly there is none.
+	for _, f := range files {
+		var sent sentAlert
+		file := path.Join(startAlertsDir, f.Name())
+		text, _ := a.env.FS.ReadFile(file) // One that cannot be read names no receiver.
+		_ = json.Unmarshal(text, &sent)
+		a.sending.Go(func() {
+			for _, to := range conf.Alerts() {
+				if to.Name == sent.To {
+					a.deliver(a.ctx, conf, to, sent.End)
+				}
+			}
+			if a.ctx.Err() == nil {
+				_ = a.env.FS.Remove(file) // It ends with the boot anyway.
+			}
+		})
+	}
+	a.sending.Wait()
+}
+
+// deliver makes as many attempts as a daemon would. It reports whether the receiver has all that it wants.
+func (a *NodeAlerts) deliver(ctx context.Context, conf *config.Config, to config.Alert, n alert.Notification) bool {
+	if !to.Wants(n.Kind) {
+		return true
+	}
+	n = StampAlert(a.env, conf, n)
+	for failures := 1; ; failures++ {
+		err := SendAlert(ctx, a.env, to, n)
+		switch {
+		case err == nil || ctx.Err() != nil:
+			return err == nil
+		case failures >= alert.Attempts(to):
+			a.warn(fmt.Sprintf("alert %s: giving up on %q after %d attempts: %v", to.Name, n.Text, failures, err))
+			return false
+		}
+		a.warn(fmt.Sprintf("alert %s: %v; trying again", to.Name, err))
+		if a.env.Clock.Sleep(ctx, alert.Pause(failures)) != nil {
+			return false
+		}
+	}
+}
