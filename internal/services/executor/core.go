@@ -102,7 +102,10 @@ func (c *Core) addParts() {
 	c.readiness = &readinessTracker{node: n, services: c.services}
 	c.inspector = &inspector{node: n, services: c.services, inspections: map[uint64]inspection{}}
 	c.validator = &validator{node: n, services: c.services, readiness: c.readiness, inspector: c.inspector}
-	c.reporter = &reporter{node: n, services: c.services, adopter: c.adopter, leaver: c.leaver, readiness: c.readiness}
+	c.reporter = &reporter{
+		node: n, services: c.services, adopter: c.adopter, leaver: c.leaver, readiness: c.readiness,
+		validator: c.validator,
+	}
 }
 
 // Step takes an event and returns what is to be done.

@@ -202,10 +202,8 @@ func (rr *reporter) waitToStart(r *state.Record) api.Wait {
 		return s.Placer.WaitForPlace(r, placement.Candidates)
 	case r.RetryAt == 0: // a person has stopped it
 		return api.Wait{}
-	case r.StateChangedAt == 0:
-		return api.Wait{
-			For: api.WaitForConfig, On: "", Text: "waiting for its failover domain to load the new configuration",
-		}
+	case r.StateChangedAt == 0, r.Reevaluate.Changed:
+		return api.Wait{For: api.WaitForConfig, On: "", Text: "waiting for the nodes to load the new configuration"}
 	}
 	if s.PolicyOf(r).Sensor {
 		return api.Wait{For: api.WaitForRetry, Text: "no host answers; retrying every few seconds"}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/services/state"
 )
@@ -58,3 +59,32 @@ func (rr *reporter) Depart(d whatif.Departure, now time.Time) whatif.Forecast {
 
 // StateSnapshot returns the replicated state for a state.Forecaster.
 func (rr *reporter) StateSnapshot() []byte { return rr.st.ForecastSnapshot() }
+
+// ForecastChange says what a change from old to next would do to the services in the state of a snapshot. stopped are
+// the services of cluster.conf that are stopped first. No core may be using the sets of old and next.
+func ForecastChange(snapshot []byte, old, next Config, stopped []string, now time.Time) (api.ChangeForecast, error) {
+	var f api.ChangeForecast
+	st, err := state.Restore(snapshot, state.Version)
+	if err != nil {
+		return f, err
+	}
+	change := state.Change{Policy: state.NewPolicy(next.Config, next.Set), Stopped: stopped}
+	resource.Inherit(old.Set, next.Set)
+	trees, abandoned := make(map[string]*resource.Node, len(next.Set.Tree)), map[string]bool{}
+	for _, n := range next.Set.Tree {
+		trees[n.ID()] = n
+	}
+	for _, was := range old.Set.Tree {
+		n := trees[was.ID()]
+		abandoned[was.ID()] = n == nil && was.KeepOnDelete() // as in refreshTree
+		if n != nil && !n.Continues(was) {                   // as in beginUpdate
+			change.Restarted = append(change.Restarted, was.ID())
+		}
+		if slices.ContainsFunc(st.RecordsOf(was.ID()), func(r *state.Record) bool { return r.Owner != 0 }) {
+			f.Running = append(f.Running, was.ID())
+		}
+	}
+	f.Effects, err = st.ForecastChange(change, now.Unix())
+	f.Effects = slices.DeleteFunc(f.Effects, func(x api.ChangeEffect) bool { return abandoned[x.Service] })
+	return f, err
+}

@@ -21,6 +21,7 @@ type reporter struct {
 	adopter   *adopter
 	leaver    *leaver
 	readiness *readinessTracker
+	validator *validator
 }
 
 // Status returns the state as of the last step.
@@ -74,7 +75,7 @@ func serviceStatuses(s *state.State, now time.Time) (all []api.Service) {
 			Failures: s.Failures.FailuresOf(r, now.Unix()), Missing: r.Lack.Subtrees, StopFailedOn: r.StopFailedOn,
 			Health: s.HealthChecks.Of(r),
 		}
-		if r.RetryAt != 0 && r.RetryAt == r.DueAt() && g.Failures.Count > 0 {
+		if r.RetryAt != 0 && r.RetryAt == r.DueAt() && (g.Failures.Count > 0 || len(r.Fencings) > 0) {
 			g.RetryAt = time.Unix(r.RetryAt, 0).UTC()
 		}
 		if r.StateChangedAt != 0 {
@@ -311,7 +312,9 @@ func (rr *reporter) ConfigProgress() (version int, services []string) {
 		updating := l.job != nil && (l.job.purpose == forUpdate || l.job.purpose == forInit)
 		outdated := l.PossiblyRunning() && rr.owns(r) && r.State != api.ServiceFailed && !rr.st.Unmanaged(r) &&
 			!sameTree(l.Tree(), rr.conf.tree[l.Name()])
-		if updating || outdated {
+		// The verification of the change has to see the result of a failback.
+		moving := rr.owns(r) && (r.Reevaluate.Failback || rr.validator.holdsFailback(r.Name))
+		if updating || outdated || moving {
 			services = append(services, l.Name())
 		}
 	}

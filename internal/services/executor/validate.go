@@ -392,6 +392,14 @@ func (vd *validator) receive(from cluster.Member, m state.Message) {
 	vd.inbox = append(vd.inbox, received{from, m})
 }
 
+// holdsFailback reports whether the failback of a service waits for its validation.
+func (vd *validator) holdsFailback(service string) bool {
+	return slices.ContainsFunc(vd.held, func(q *heldRequest) bool {
+		_, is := q.request.(state.Failback)
+		return is && q.service == service
+	})
+}
+
 // wantMoves queues the moves that the state wants the owners to request.
 func (vd *validator) wantMoves(moves []state.ServiceRequest) {
 	vd.moves = append(vd.moves, moves...)

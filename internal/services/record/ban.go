@@ -2,6 +2,7 @@ package record
 
 import (
 	"slices"
+	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -11,29 +12,74 @@ import (
 // If the service gets the node fenced again before it has run stably there, the reboot did not help, and the service
 // is banned from that node. Without the ban, a copy or a failback would get the node fenced each time that it joins,
 // and take down everything else that runs there.
+//
+// The service is tried there again when the ban ends. If that gets the node fenced once more, the next ban is twice as
+// long, so a node that stays broken is fenced less and less often (docs/adr/0193).
 
-// Fencing notes that a node was fenced for a service, which has not held there since.
+const (
+	// firstBan is the length of the first ban, in seconds.
+	firstBan = int64(api.FailureMemory / time.Second)
+	// maxDoublings limits a ban to 128 hours. Ours: a repaired node is used again within a week.
+	maxDoublings = 7
+)
+
+// Fencing notes that a node was fenced for a service, which has not proven itself there since.
 type Fencing struct {
 	Node cluster.NodeID `cbor:"1,keyasint,omitempty"`
-	// At is when that last happened, in Unix seconds. It counts for api.FailureMemory.
+	// At is when that last happened, in Unix seconds.
 	At int64 `cbor:"2,keyasint,omitempty"`
-	// Again says that it has happened before.
+	// Again says that it has happened before, so that the service was banned then.
 	Again bool `cbor:"3,keyasint,omitempty"`
+	// Doublings is how many bans came before that one, up to maxDoublings.
+	Doublings uint8 `cbor:"4,keyasint,omitempty" since:"9"`
+	// Held says that the service has held there after the ban.
+	Held bool `cbor:"5,keyasint,omitempty" since:"9"`
 }
 
-func (f Fencing) counts(now int64) bool { return now-f.At < int64(api.FailureMemory.Seconds()) }
+// length returns for how many seconds the fencing counts, which is also the length of its ban.
+func (f Fencing) length() int64 { return firstBan << min(f.Doublings, maxDoublings) }
 
-// NoteFencing notes that the owner is fenced for the service, and reports whether that bans it from the node.
-func (r *Record) NoteFencing(now int64) bool {
-	again := slices.ContainsFunc(r.Fencings, func(f Fencing) bool { return f.Node == r.Owner && f.counts(now) })
+func (f Fencing) counts(now int64) bool { return now-f.At < f.length() }
+
+// onProbation reports whether another fencing would double the ban. That is so until the service has held on the
+// node, and the ban has been over for as long as it lasted.
+func (f Fencing) onProbation(now int64) bool { return f.Again && (!f.Held || now-f.At < 2*f.length()) }
+
+// NoteFencing notes that the owner is fenced for the service. It returns for how long that bans the service from the
+// node, or 0.
+func (r *Record) NoteFencing(ev Event) time.Duration {
+	next := Fencing{Node: r.Owner, At: ev.Now}
+	for _, f := range r.Fencings {
+		switch {
+		case f.Node != r.Owner:
+			continue
+		case ev.Version >= 9 && f.onProbation(ev.Now):
+			next.Again, next.Doublings = true, min(f.Doublings, maxDoublings-1)+1
+		case f.counts(ev.Now):
+			next.Again = true
+		}
+	}
 	r.forgetFencing(r.Owner)
-	r.Fencings = append(r.Fencings, Fencing{r.Owner, now, again})
-	return again
+	r.Fencings = append(r.Fencings, next)
+	if !next.Again {
+		return 0
+	}
+	return time.Duration(next.length()) * time.Second
+}
+
+// heldAfterFencing notes that the service has held on its owner. A ban there is still remembered.
+func (r *Record) heldAfterFencing(ev Event) {
+	i := slices.IndexFunc(r.Fencings, func(f Fencing) bool { return f.Node == r.Owner && f.Again })
+	if i < 0 || ev.Version < 9 {
+		r.forgetFencing(r.Owner)
+		return
+	}
+	r.Fencings[i].Held = true
 }
 
 // wasFenced reports whether a node was fenced for a service, which has not held there since.
 func (r *Record) wasFenced(id cluster.NodeID) bool {
-	return slices.ContainsFunc(r.Fencings, func(f Fencing) bool { return f.Node == id })
+	return slices.ContainsFunc(r.Fencings, func(f Fencing) bool { return f.Node == id && !f.Held })
 }
 
 func (r *Record) forgetFencing(id cluster.NodeID) {
@@ -49,3 +95,17 @@ func (r *Record) BarredNodes(now int64) (all []cluster.NodeID) {
 	}
 	return all
 }
+
+// BanEnd returns when the ban from a node ends, or with the ID 0 the first of all bans. It returns 0 if there is none.
+// Both times are in Unix seconds.
+func (r *Record) BanEnd(id cluster.NodeID, now int64) (end int64) {
+	for _, f := range r.Fencings {
+		if f.Again && f.counts(now) && (id == 0 || f.Node == id) && (end == 0 || f.At+f.length() < end) {
+			end = f.At + f.length()
+		}
+	}
+	return end
+}
+
+// Pausing reports whether a stopped service waits for its next attempt, and not just for the end of a ban.
+func (r *Record) Pausing(now int64) bool { return r.RetryAt > now && r.RetryAt != r.BanEnd(0, now) }

@@ -247,10 +247,10 @@ func (r *Record) CountFailedCheck(ev Event, culprit string, size uint16) {
 }
 
 // MarkHeld takes the owner's word that what runs of a service has held.
-func (r *Record) MarkHeld() {
+func (r *Record) MarkHeld(ev Event) {
 	if !r.Lack.Retried {
 		r.ClearFailures()
-		r.forgetFencing(r.Owner)
+		r.heldAfterFencing(ev)
 		if !r.HealthCheck.Recovery.Active && !r.HealthCheck.yetToServe() {
 			r.Trust(r.Owner)
 		}

@@ -11,7 +11,7 @@ import (
 
 func startFails(r *Record)   { r.CountFailedStart(unseen, WholeService) }
 func roundEnds(r *Record)    { r.EndRound() }
-func held(r *Record)         { r.MarkHeld() }
+func held(r *Record)         { r.MarkHeld(Event{}) }
 func moved(r *Record)        { r.Adopt(unseen, n2) }
 func lacksSubtree(r *Record) { r.NoteLack(unseen, resource.Lack{Subtrees: "ip", Retried: true}) }
 
@@ -19,7 +19,7 @@ func crashes(culprit string) healthStep {
 	return func(r *Record) { r.CountFailedCheck(unseen, culprit, WholeService) }
 }
 
-func fencedAt(now int64) healthStep { return func(r *Record) { r.NoteFencing(now) } }
+func fencedAt(now int64) healthStep { return func(r *Record) { r.NoteFencing(Event{Now: now}) } }
 
 func TestFailures_Count(t *testing.T) {
 	expect := asking(t, func(r *Record, _ *HealthCheck) string {

@@ -124,6 +124,11 @@ type Record struct {
 	// PendingFailback is a node that the failover domain prefers, and whose conditions or data were not ready when it
 	// came. A start clears it.
 	PendingFailback cluster.NodeID `cbor:"21,keyasint,omitempty"`
+	// PassedOver are the nodes that its conditions preferred when a person or a failure put it elsewhere. It does not
+	// move there until those conditions change. A start clears it.
+	PassedOver []Preference `cbor:"45,keyasint,omitempty" since:"9"`
+	// Reevaluate is zero once all members have the configuration and the service has no task. A start clears it.
+	Reevaluate Reevaluation `cbor:"46,keyasint,omitempty" since:"9"`
 	// StoppedByHand says that a person has stopped the service. News of other services do not start it.
 	StoppedByHand bool `cbor:"22,keyasint,omitempty"`
 	// Displacing says that a weaker exclusive service was told to stop for this one, which has not started since.

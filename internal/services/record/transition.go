@@ -101,6 +101,7 @@ func (r *Record) start(ev Event, on cluster.Member) bool {
 	}
 	r.become(api.ServiceStarting, on)
 	r.StopFailedOn, r.StoppedByHand, r.RetryAt, r.MoveAt, r.PendingFailback, r.Followers = 0, false, 0, 0, 0, nil
+	r.Reevaluate, r.PassedOver = Reevaluation{}, nil
 	r.assign(ev, TaskStart)
 	return true
 }
@@ -141,7 +142,7 @@ func (r *Record) Rejoin(ev Event, on cluster.Member, partial bool) {
 func (r *Record) BeginMigration(ev Event, target cluster.NodeID) {
 	defer r.publish(ev, r.Service, r.Host())
 	r.become(api.ServiceMigrating, r.owner())
-	r.Attempt = Attempt{Target: target}
+	r.Attempt, r.Reevaluate = Attempt{Target: target}, Reevaluation{}
 	r.assign(ev, TaskMigrate)
 }
 
@@ -290,12 +291,4 @@ func (r *Record) UndoDisable(ev Event) {
 func (r *Record) Freeze(ev Event, on bool) {
 	defer r.publish(ev, r.Service, r.Host())
 	r.setFlag(api.FlagFrozen, on)
-}
-
-// Reconfigure notes whether a new configuration has the service. The change may have repaired a stopped one.
-func (r *Record) Reconfigure(listed bool) {
-	r.Removed = !listed
-	if listed && r.State == api.ServiceStopped {
-		r.ClearFailures()
-	}
 }

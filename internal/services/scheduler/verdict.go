@@ -136,7 +136,7 @@ var verdicts = [verdictCount]Row{
 		Obstacle: api.WaitForDomain, On: "{node}", Remedy: seeWhy,
 	},
 	FencedTwice: {
-		Text:    "was fenced for it twice within an hour",
+		Text:    "was fenced for it repeatedly",
 		applies: func(s *Service) bool { return len(s.Barred) > 0 },
 		refuses: func(s *Service, n *Node) bool { return slices.Contains(s.Barred, n.ID) },
 		Results: Results{api.ResultDepend, elsewhere, elsewhere, elsewhere}, Reason: chooseAnother,

@@ -90,7 +90,7 @@ func (s *State) applyConfig(p *Policy) {
 	if p.Version < s.Policy.Version || p.Version == s.Policy.Version && len(s.Policy.Nodes) > 0 {
 		return
 	}
-	before := s.Policy
+	before, markConcerned := s.Policy, s.evaluator.observeConfig()
 	s.setPolicy(p)
 	s.cause = fmt.Sprintf(api.ConfigCause, p.Version)
 	s.Pairs.forgetData()
@@ -117,8 +117,9 @@ func (s *State) applyConfig(p *Policy) {
 	}
 	for _, r := range s.OrderedRecords() {
 		_, listed := s.index[r.Name]
-		r.Reconfigure(listed)
+		r.NoteListed(listed)
 	}
+	markConcerned()
 	for i := range before.Services {
 		was := &before.Services[i]
 		if r := s.Records[was.Name]; r != nil && s.PolicyOf(r).Health != was.Health {
@@ -135,15 +136,20 @@ func (s *State) applyConfig(p *Policy) {
 	}
 }
 
-// applyConfigLoaded notes which configuration a member uses now, and gives it services if it is the right one.
+// applyConfigLoaded notes which configuration a member uses now, and gives it the services that wait for that.
 func (s *State) applyConfigLoaded(m ConfigLoadedMsg) {
 	n := s.Node(s.from.Node)
 	if !n.Alive() || n.Instance != s.from.Instance {
 		return
 	}
 	n.ConfigVersion, n.ConfigSum = m.Version, m.Sum
-	if s.usable(n) {
-		s.cause = fmt.Sprintf(api.ConfigCause+" on %s", m.Version, n.Name)
+	if !s.usable(n) {
+		return
+	}
+	s.cause = fmt.Sprintf(api.ConfigCause+" on %s", m.Version, n.Name)
+	if s.Version >= 9 {
+		s.evaluator.configLoaded()
+	} else {
 		s.evaluator.placeServices(n.ID, mayTakeServices)
 	}
 }
@@ -234,7 +240,7 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 			s.lifecycle.lackChanged(r, m.Lack)
 		}
 	case ReportHeld:
-		r.MarkHeld()
+		r.MarkHeld(s.event())
 	case ReportChanged:
 		if r.Task == record.NoTask && !s.Unmanaged(r) {
 			s.cause = "its configuration changed"
@@ -304,12 +310,8 @@ func (s *State) settleService(r *Record) bool {
 	if r.Serving.Request != nil && !s.awaitsRoom(r) && !r.HealthCheck.Start.Waiting {
 		s.replyToRequester(r, api.ResultAgain) // No work is left that would end with the reply.
 	}
-	disabled := s.lifecycle.keepDisabled(r)
-	if disabled {
-		return true
-	}
-	stopping := s.evaluator.stopIfUnwanted(r)
-	if stopping {
+	acted := s.lifecycle.keepDisabled(r) || s.evaluator.stopIfUnwanted(r) || s.evaluator.reevaluate(r)
+	if acted {
 		return true
 	}
 	if r.Removed && r.State != api.ServiceStarted && r.State != api.ServiceFailed && !s.outlivesRemoval(r) {

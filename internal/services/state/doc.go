@@ -43,7 +43,7 @@
 //	HealthChecks  healthcheck.go whether a service serves, and the remedies if it does not
 //	Heirs         heir.go        who may take a service over before corosync notices a failure
 //	refresher     refresh.go     probes on all nodes after maintenance; verdict.go decides on the answers
-//	evaluator     evaluate.go    starts, moves and stops services when their surroundings change
+//	evaluator     evaluate.go    starts, moves and stops services when their surroundings change; see reconfigure.go
 //	overrides     override.go    standby, freeze and maintenance mode; settings.go makes them last
 //	membership    membership.go  a node joins, fails, leaves or is off
 //	requests      serve.go       an administrator or an event script asks for something

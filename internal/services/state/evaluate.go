@@ -37,7 +37,7 @@ const (
 func (ev *evaluator) placeServices(id cluster.NodeID, change availability) {
 	up := change == mayTakeServices
 	ev.refresher.retryRefreshes(true)
-	if ev.Locked || !slices.ContainsFunc(ev.Nodes, ev.usable) {
+	if ev.Locked || !slices.ContainsFunc(ev.Nodes, ev.usable) && !ev.loading() {
 		return
 	}
 	if ev.Policy.Central {
@@ -132,7 +132,7 @@ func (ev *evaluator) reconsider(r *Record) bool {
 		return true
 	}
 	switch {
-	case r.State == api.ServiceStopped && !r.StoppedByHand && (what == changed || r.RetryAt <= ev.now):
+	case r.State == api.ServiceStopped && !r.StoppedByHand && (what == changed || !r.Pausing(ev.now)):
 		ev.lifecycle.startIfPossible(r)
 		if p := ev.PolicyOf(r); p.Ordered && p.CopyOf != "" { // others may wait for a restart below it
 			ev.markDirty(freed, ev.dependents(p.CopyOf)...)
@@ -141,17 +141,32 @@ func (ev *evaluator) reconsider(r *Record) bool {
 		return true
 	case ev.onStandbyNode(r):
 		ev.lifecycle.moveAway(r)
-	case ev.placer.betterNode(r) != 0:
-		r.MoveLater(ev.now + steadyFor + 1) // now is cut to a second
 	default:
-		r.CancelMove()
+		ev.followPreferences(r)
 	}
 	return true
+}
+
+// followPreferences begins or ends the wait of a running service for its move to a better node.
+func (ev *evaluator) followPreferences(r *Record) {
+	r.PassOver(ev.placer.stillPassedOver(r))
+	ev.noteMissed(r)
+	switch {
+	case ev.placer.betterNode(r) != 0:
+		r.MoveLater(ev.now + steadyFor + 1) // now is cut to a second
+	case !r.Reevaluate.Failback:
+		r.CancelMove()
+	}
 }
 
 // moveIfSteady moves a running service whose Record.MoveAt has come.
 func (ev *evaluator) moveIfSteady(r *Record) {
 	r.CancelMove()
+	if r.Reevaluate.Failback { // A member is late with the configuration.
+		ev.failBackToBest(r)
+		return
+	}
+	ev.noteMissed(r)
 	if id := ev.placer.betterNode(r); id != 0 && !ev.Unmanaged(r) && !ev.Locked {
 		ev.lifecycle.failBack(r, id, false)
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/record"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -59,9 +60,9 @@ func (lc *lifecycle) cancelStartsBeside(r *Record, id cluster.NodeID) {
 func (lc *lifecycle) fenceOwner(r *Record) {
 	n := lc.Node(r.Owner)
 	r.CountFailure(lc.event())
-	if r.NoteFencing(lc.now) {
-		lc.log(0, platform.LevelErr, r,
-			"Service %s has caused %s to be fenced twice, and will not start there for an hour", r.Name, n.Name)
+	if ban := r.NoteFencing(lc.event()); ban > 0 {
+		lc.log(0, platform.LevelErr, r, "Service %s has caused %s to be fenced again, and will not start there for %v",
+			r.Name, n.Name, phrase.Duration(ban))
 	}
 	n.Joined, lc.out.SoleAffected, lc.out.ToFence = false, nil, r
 	if r.Task == record.NoTask {
@@ -79,4 +80,12 @@ func (lc *lifecycle) fenceOwner(r *Record) {
 	lc.addDecision(
 		Decision{Service: r.Name, From: r.State, To: r.State, Why: "hardrecovery is set: " + n.Name + " is fenced"})
 	lc.replyToRequester(r, api.ResultFail)
+}
+
+// retryAfterBan has a service that has found no node tried again when its first ban ends, unless it is tried earlier.
+func (lc *lifecycle) retryAfterBan(r *Record) {
+	end := r.BanEnd(0, lc.now)
+	if lc.Version >= 9 && end != 0 && (r.RetryAt <= lc.now || r.RetryAt > end) {
+		r.RetryLater(end)
+	}
 }

@@ -50,11 +50,11 @@ func TestHardRecovery_Fencing(t *testing.T) {
 	fails := story(recovers(recoverFence), offersFencing(ReportCheckFailed))
 	checkAnswers(t, func(w *world) any {
 		return fmt.Sprintf("%v, lost %t, failures %d, barred %v %t", w, w.st.OwnerLost(w.web), w.web.Failures,
-			w.web.BarredNodes(w.now), strings.Contains(w.said(), "fenced twice"))
+			w.web.BarredNodes(w.now), strings.Contains(w.said(), "fenced again"))
 	}, []rule{
 		{"a stop", stopFails, stopping + "stop of service:web failed: hardrecovery is set: lnx1 is fenced"},
 		{"a check", fails, failing + "[] false | check of service:web failed: recovery policy fence: lnx1 is fenced"},
-		{"the second time", story(func(w *world) { w.web.NoteFencing(w.now) }, fails), failing + "[1] true"},
+		{"the second time", story(func(w *world) { w.web.NoteFencing(record.Event{Now: w.now}) }, fails), failing + "[1] true"},
 	})
 }
 

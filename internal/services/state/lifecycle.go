@@ -140,7 +140,7 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 	if len(lc.PolicyOf(r).Prefer) > 0 && r.Serving.Request == nil && !home {
 		lc.markDirty(changed, r) // its conditions may have changed during the start
 	}
-	res := api.ResultOK
+	res, notByChoice := api.ResultOK, r.Serving.Request != nil || home || len(r.BrokenNodes()) > 0
 	switch {
 	case lack.Critical > 0:
 		res = api.ResultFail
@@ -150,6 +150,9 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 	lc.awaitHealth(r, res)
 	lc.noteLack(r, lack)
 	r.EndAttempt()
+	if notByChoice {
+		r.PassOver(lc.placer.preferredNodes(r))
+	}
 	lc.startDependents(r)
 	if !home && lc.onStandbyNode(r) && !lc.Unmanaged(r) { // since it began to start
 		lc.moveAway(r)
@@ -280,6 +283,7 @@ func (lc *lifecycle) migrateDone(r *Record, ok bool, code int) {
 		r.AwaitHealth(0, record.UnprovenStart{Waiting: true, MigratedFrom: owner})
 	}
 	r.EndAttempt()
+	r.PassOver(lc.placer.preferredNodes(r))
 }
 
 // endTask forgets what the owner had to do, and what should have followed.

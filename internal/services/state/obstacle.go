@@ -18,7 +18,7 @@ const (
 	autostartOff                    // it is new, and waits to be enabled
 	locationUnknown                 // it may be running on a node that is missing
 	dependencyMissing               // the service that it needs is not started
-	configPending                   // it is new, and its failover domain lacks the configuration
+	configPending                   // it is new or changed, and some members lack the configuration
 	predecessorBusy                 // another service must start or stop first
 	enoughCopies                    // it is a copy, and enough others run
 	backingOff                      // it has failed again and again on all nodes that may run it
@@ -47,17 +47,22 @@ func (pl *Placer) startObstacle(r *Record) startObstacle {
 	return noObstacle
 }
 
-// configWait is how long a new service waits for the nodes of its failover domain to load
-// the configuration, in seconds. Ours: they do within one.
+// configWait is how long a new or changed service waits for the members to load the configuration, in seconds. Ours:
+// they do within one.
 const configWait = 5
 
-// awaitsConfig reports whether a new service waits for that. Otherwise it would start on
+// awaitsConfig reports whether a service waits for that. Otherwise it would start on
 // the first node that has the configuration, and with nofailback stay there.
 func (pl *Placer) awaitsConfig(r *Record) bool {
-	if !r.IsNew() || r.RetryAt != 0 && r.RetryAt <= pl.now {
+	switch {
+	case r.RetryAt != 0 && r.RetryAt <= pl.now:
+		return false
+	case r.Reevaluate.Changed:
+		return pl.loading()
+	case !r.IsNew():
 		return false
 	}
-	behind := func(n *Node) bool { return n.Alive() && n.ConfigVersion < pl.Policy.Version }
+	behind := pl.lacksConfig
 	if first := pl.firstNode(r); first != 0 && behind(pl.Node(first)) {
 		return true
 	}

@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -123,8 +124,11 @@ func (pl *Placer) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
 	return api.Wait{For: row.Obstacle, On: row.On.Fill(words), Text: text, Remedy: row.Remedy.Fill(words)}
 }
 
-// verdictText returns a verdict with the condition that it is about.
+// verdictText returns a verdict with the condition that it is about, or with the end of the ban.
 func (pl *Placer) verdictText(r *Record, c scheduler.Candidate) string {
+	if end := r.BanEnd(c.Node, pl.now); c.Verdict == scheduler.FencedTwice && end != 0 {
+		return c.Verdict.String() + ", and is banned until " + time.Unix(end, 0).UTC().Format(time.DateTime) + " UTC"
+	}
 	return strings.TrimSpace(c.Verdict.String() + " " + pl.conditionOf(r.Name, c))
 }
 
@@ -173,16 +177,13 @@ func (pl *Placer) firstNode(r *Record) cluster.NodeID {
 // betterNode returns the node that a running service should move to, or 0. That is one that its conditions prefer, or
 // one that its failover domain prefers and that was not fit when it came.
 func (pl *Placer) betterNode(r *Record) cluster.NodeID {
-	p := pl.PolicyOf(r)
-	for _, c := range p.Prefer {
-		if x := pl.Records[c.Service]; x != nil && (x.Task != record.NoTask || pl.OwnerLost(x)) {
-			return 0 // nobody knows where it will be
-		}
+	if pl.awaitsPreferred(r) {
+		return 0
 	}
-	if len(p.Prefer) > 0 {
+	if len(pl.PolicyOf(r).Prefer) > 0 {
 		service := pl.schedulerService(r)
 		best := scheduler.Place(pl.schedulerNodes(), service, pl.running()).Node
-		if best != 0 && !slices.Contains(r.BrokenNodes(), best) &&
+		if best != 0 && !slices.Contains(r.BrokenNodes(), best) && !r.IsPassedOver(best) &&
 			service.Rate(best, nil).Prefer > service.Rate(r.Owner, nil).Prefer {
 			return best
 		}
@@ -191,6 +192,14 @@ func (pl *Placer) betterNode(r *Record) cluster.NodeID {
 		return r.PendingFailback
 	}
 	return 0
+}
+
+// awaitsPreferred reports whether nobody knows yet where a service will be that the conditions of prefer name.
+func (pl *Placer) awaitsPreferred(r *Record) bool {
+	return slices.ContainsFunc(pl.PolicyOf(r).Prefer, func(c resource.Condition) bool {
+		x := pl.Records[c.Service]
+		return x != nil && (x.Task != record.NoTask || pl.OwnerLost(x))
+	})
 }
 
 // runsElsewhere reports whether a service would go on without its owner: on another node, or as another copy.
@@ -233,10 +242,10 @@ func (pl *Placer) PlanSyncStandby(r *Record, followers []resource.Follower) clus
 	return best[0]
 }
 
-// placeAmong returns the one of some standbys that would get a service, or 0.
-func (pl *Placer) placeAmong(service scheduler.Service, standbys []cluster.NodeID) cluster.NodeID {
+// placeAmong returns the one of some nodes that would get a service, or 0.
+func (pl *Placer) placeAmong(service scheduler.Service, ids []cluster.NodeID) cluster.NodeID {
 	nodes := slices.DeleteFunc(pl.schedulerNodes(), func(n scheduler.Node) bool {
-		return !slices.Contains(standbys, n.ID)
+		return !slices.Contains(ids, n.ID)
 	})
 	for i := range nodes {
 		nodes[i].UpToDate = true // a new configuration is no reason to be without a standby

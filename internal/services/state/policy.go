@@ -61,6 +61,8 @@ type ServicePolicy struct {
 	Domain    string `cbor:"12,keyasint,omitempty"`
 	Relations `cbor:"13,keyasint,omitempty"`
 	Health    HealthPolicy `cbor:"20,keyasint,omitempty"`
+	// AttributeSum is a checksum of all attributes of the service itself. Health.Sum covers its resources.
+	AttributeSum uint32 `cbor:"21,keyasint,omitempty" since:"9"`
 }
 
 // FencesOnFailure reports whether a failed check is a reason to fence the node. own is ReportMsg.Recovery.
@@ -163,6 +165,7 @@ func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 			DependSoft: own.DependMode == resource.DependSoft, Priority: own.Priority, Exclusive: own.Exclusive,
 			MaxRestarts: own.MaxRestarts, RestartExpire: own.RestartExpire,
 			Migratory: !n.HasChildren() && n.Resource.Rule.HasAction("migrate"), Health: newHealthPolicy(n),
+			AttributeSum: attributeSum(n),
 		}
 		s.Ordered, s.StopsOnStandby = own.DependMode == resource.DependOrdered, own.StopsOnStandby
 		n.All(func(x *resource.Node) { s.OwnRestarts = max(s.OwnRestarts, x.MaxRestarts) })

@@ -249,6 +249,7 @@ func (lc *lifecycle) giveUpStart(r *Record, res api.Result, why string, all []sc
 		r.EndRound()
 	}
 	r.RetryLater(lc.now + lc.failures.retryDelay(r))
+	lc.noteMissed(r)
 	if lc.PolicyOf(r).CopyOf != "" && len(r.Tried) > 0 {
 		why, all = "an instance of a clone cannot move, so it will be retried later", nil
 	}

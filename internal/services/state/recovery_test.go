@@ -89,8 +89,10 @@ func TestRecovery_NewChance(t *testing.T) {
 		{"nor is an event script", past(func(w *world) {
 			w.st.requests.request(record.Requester{}, Relocate{Service: w.web.Name})
 		}), "[2] [3]"},
-		{"a new configuration", past(isStopped, reconfigured), "[] [3]"},
-		{"not while it runs", past(reconfigured), "[2] [3]"},
+		{"a change of the service", past(isStopped, changes(newResources)), "[] [3]"},
+		{"not while it runs", past(changes(newResources)), "[2] [3]"},
+		{"nor any other change", past(isStopped, reconfigured), "[2] [3]"},
+		{"except in version 8", past(oldRelease, isStopped, reconfigured), "[] [3]"},
 		{"the node boots", past(boot(7), boot(8)), "[] [3]"},
 		{"it only joins again", past(boot(7), boot(7)), "[2] [3]"},
 		{"what is stopping has not held", past(asks("restart", 0), reports(ReportHeld, ReportMsg{})), "[2] [3]"},

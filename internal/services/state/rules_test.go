@@ -160,9 +160,12 @@ func (w *world) goes(id cluster.NodeID, why cluster.Reason) {
 	see(w.planner, w.view.Ring.Seq+4, why, others...)
 }
 
-// has makes the state look at all services, because a node has the configuration.
+// has makes the state look at all services, because a node may take them again.
 func (w *world) has(id cluster.NodeID) {
-	w.from(id, ConfigLoadedMsg{Version: w.st.Policy.Version}.Encode)
+	n := w.st.Node(id)
+	ready := n.Readiness
+	n.ConfigVersion, n.Readiness.ResetDue = w.st.Policy.Version, true
+	w.from(id, ready.Encode)
 }
 
 // configure sends a configuration with the same nodes, and all members have it.
@@ -633,8 +636,7 @@ func TestRules_StoppedServices(t *testing.T) {
 		{"and again, if there is no room",
 			retry(0, func(w *world) { w.standby(1, 3); w.add("db", 2, ServicePolicy{Exclusive: 1}) }), noRoom},
 
-		{"a node has the configuration", func(w *world) { w.stopped(); w.has(2) },
-			"web starting on 3 | configuration 1 was applied on lnx2"},
+		{"a node may take services", func(w *world) { w.stopped(); w.has(2) }, "web starting on 3"},
 		{"one that is on standby", func(w *world) { w.stopped(); w.standby(2); w.has(2) }, "web stopped"},
 	})
 }
@@ -769,7 +771,7 @@ func TestRules_IgnoredCommands(t *testing.T) {
 			w.standby(1, 3)
 			change(n)
 			n.ConfigVersion = 0
-			w.has(2)
+			loads(2)(w)
 			n.Joined, n.Instance, w.st.viewPending = true, 2, false
 			w.st.lifecycle.startIfPossible(w.web)
 		}

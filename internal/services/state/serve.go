@@ -199,6 +199,9 @@ func (rq *requests) begin(r *Record, q record.Pending) (res api.Result, done boo
 	if _, migrates := q.Request.(Migrate); migrates {
 		r.ForgetRemedies()
 	}
+	if rq.onStandbyNode(r) { // The move that the standby has asked for may find no node now.
+		rq.noteMissed(r)
+	}
 	if _, moves := q.Request.(Relocate); q.From.Node != 0 && (r.Owner == 0 || moves) {
 		r.AssumeRepaired()
 		r.ForgetRemedies()

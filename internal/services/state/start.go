@@ -16,10 +16,15 @@ func (lc *lifecycle) startIfPossible(r *Record) {
 	switch {
 	case obstacle != noObstacle:
 		lc.deferStart(r, obstacle)
+		return
 	case lc.PolicyOf(r).Copies > 0:
 		lc.startBestCopies(r)
 	default:
 		lc.startAsPlaced(r, lc.placer.placeAgain(r))
+	}
+	if r.State == api.ServiceStopped && r.Task == record.NoTask {
+		lc.noteMissed(r)
+		lc.retryAfterBan(r)
 	}
 }
 
@@ -61,6 +66,9 @@ func (lc *lifecycle) startAsPlaced(r *Record, placement scheduler.Placement) {
 			why = "best node"
 		}
 		lc.start(r, placement.Node, why, placement.Candidates)
+		if lc.loading() && lc.PolicyOf(r).CopyOf == "" { // A better node may be among those that are late.
+			r.ReconsiderFailback()
+		}
 		return
 	}
 	makingRoom := lc.displace(r)
@@ -85,6 +93,7 @@ func (lc *lifecycle) moveAway(r *Record) {
 	if lc.PolicyOf(r).CopyOf != "" {
 		return // stopIfUnwanted stops it
 	}
+	lc.noteMissed(r)
 	best := lc.placer.Place(r, 0).Node
 	unhealthy := slices.IndexFunc(lc.Nodes, func(n *Node) bool {
 		return n.ID != r.Owner && r.UnhealthyOn(n.ID, lc.now)
@@ -123,10 +132,7 @@ func (lc *lifecycle) moveAway(r *Record) {
 // be stopped for that moves only once the node has validated it.
 func (lc *lifecycle) failBack(r *Record, id cluster.NodeID, validated bool) {
 	if !lc.placer.shouldFailBack(r, id) {
-		mayBecomeFit := lc.PolicyOf(r).related() || lc.placer.unready(r, id)
-		if mayBecomeFit && scheduler.DomainPrefers(lc.placer.schedulerNodes(), lc.placer.schedulerService(r), id) {
-			r.DeferFailback(id)
-		}
+		lc.deferFailback(r, id)
 		return
 	}
 	word := "Relocating"
@@ -154,6 +160,22 @@ func (lc *lifecycle) failBack(r *Record, id cluster.NodeID, validated bool) {
 		return
 	}
 	lc.relocate(r, id)
+}
+
+// deferFailback remembers a preferred node that cannot have a service yet.
+func (lc *lifecycle) deferFailback(r *Record, id cluster.NodeID) {
+	mayBecomeFit := lc.PolicyOf(r).related() || lc.placer.unready(r, id)
+	late := lc.loading() && lc.lacksConfig(lc.Node(id)) && r.State == api.ServiceStarted
+	if !mayBecomeFit && !late {
+		return
+	}
+	preferred := scheduler.DomainPrefers(lc.placer.schedulerNodes(), lc.placer.schedulerService(r), id)
+	if preferred && mayBecomeFit {
+		r.DeferFailback(id)
+	}
+	if late && (preferred || len(lc.PolicyOf(r).Prefer) > 0) {
+		r.ReconsiderFailback()
+	}
 }
 
 // startDependents considers what depends on a service that came up.

@@ -35,6 +35,7 @@ func wireRules() []codec.Rule {
 		codec.MaxLen[[]policyNode](maxNodes), codec.MaxLen[[]scheduler.DomainNode](maxNodes),
 		codec.MaxLen[[]scheduler.Candidate](maxNodes), codec.MaxLen[[]resource.Follower](maxNodes),
 		codec.MaxLen[[]record.NodeFailures](maxNodes), codec.MaxLen[[]record.Fencing](maxNodes),
+		codec.MaxLen[[]record.Preference](maxNodes),
 		codec.MaxLen[[]record.NodeResult](maxNodes), codec.MaxLen[[]record.PeerReport](maxNodes),
 		codec.MaxLen[[]uint16](healthcheck.MaxPorts), codec.MaxLen[[]record.Receipt](maxNodes),
 

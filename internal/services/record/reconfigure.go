@@ -1,0 +1,60 @@
+package record
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// Reevaluation says why a service has to be looked at again when the members have loaded a configuration. It is zero
+// for a service that the change does not concern, and such a service is left alone (docs/adr/0193).
+type Reevaluation struct {
+	// Changed says that the configuration has changed the service, or has given it a node. Its next start waits for
+	// the members, so that its node does not depend on which of them is the first.
+	Changed bool `cbor:"1,keyasint,omitempty"`
+	// Failback says that another node may have become better: its placement rules have changed, or a node was passed
+	// over only because it lacked the configuration.
+	Failback bool `cbor:"2,keyasint,omitempty"`
+	// Missed says that a start or a move was considered while a member lacked the configuration.
+	Missed bool `cbor:"3,keyasint,omitempty"`
+}
+
+// Preference is how well a node meets the conditions of prefer, as in scheduler.Rating.
+type Preference struct {
+	Node   cluster.NodeID `cbor:"1,keyasint,omitempty"`
+	Rating uint32         `cbor:"2,keyasint,omitempty"`
+}
+
+// NoteListed notes whether a new configuration has the service.
+func (r *Record) NoteListed(listed bool) { r.Removed = !listed }
+
+// Reconfigure notes that a new configuration concerns the service. That may have repaired a stopped one, so its pause
+// ends at the latest at a time in Unix seconds.
+func (r *Record) Reconfigure(retryAt int64) {
+	r.Reevaluate.Changed = true
+	if r.State == api.ServiceStopped {
+		r.ClearFailures()
+		r.RetryAt = min(r.RetryAt, retryAt)
+	}
+}
+
+// ReconsiderFailback has the service move to a better node, if there is one when the members have the configuration.
+func (r *Record) ReconsiderFailback() { r.Reevaluate.Failback, r.PassedOver = true, nil }
+
+// NoteMissed has a start or a move considered again when a member has loaded the configuration.
+func (r *Record) NoteMissed() { r.Reevaluate.Missed = true }
+
+// EndReevaluation returns what was due, and forgets it.
+func (r *Record) EndReevaluation() (due Reevaluation) {
+	due, r.Reevaluate = r.Reevaluate, Reevaluation{}
+	return due
+}
+
+// PassOver notes the preferred nodes that the service does not use although it could.
+func (r *Record) PassOver(all []Preference) { r.PassedOver = all }
+
+// IsPassedOver reports whether PassedOver has a node.
+func (r *Record) IsPassedOver(id cluster.NodeID) bool {
+	return slices.ContainsFunc(r.PassedOver, func(x Preference) bool { return x.Node == id })
+}

@@ -1,0 +1,376 @@
+package state
+
+import (
+	"fmt"
+	"hash/crc32"
+	"reflect"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
+	"github.com/haobox/haobox/internal/services/scheduler"
+)
+
+// A new configuration touches only the services that it concerns (docs/adr/0193). Each of them gets a
+// record.Reevaluation, and is looked at once all members have loaded the file. So the result does not depend on the
+// order in which they do, and ForecastChange can tell it beforehand.
+
+// attributeSum returns a checksum of the attributes of a service itself. It is never 0.
+func attributeSum(top *resource.Node) uint32 {
+	sum := crc32.NewIEEE()
+	for _, a := range top.Resource.Attrs {
+		sum.Write([]byte(a.Name + "=" + a.Value + "\n"))
+	}
+	return max(sum.Sum32(), 1)
+}
+
+// lacksConfig reports whether a working member has yet to load the policy. n may be nil.
+func (s *Store) lacksConfig(n *Node) bool { return n.Alive() && n.ConfigVersion < s.Policy.Version }
+
+// loading reports whether any member lacks the configuration. It is false in version 8, which looks at all services
+// whenever a member has loaded one.
+func (s *Store) loading() bool { return s.Version >= 9 && slices.ContainsFunc(s.Nodes, s.lacksConfig) }
+
+// noteMissed is called when a start or a move has found no node, which may be for lack of the configuration.
+func (s *Store) noteMissed(r *Record) {
+	if s.loading() {
+		r.NoteMissed()
+	}
+}
+
+// configView is what one policy means for a service, in the present state.
+type configView struct {
+	policy *ServicePolicy
+	rules  placementRules
+	// hasNode says that the service is stopped, and some node could start it.
+	hasNode bool
+	// awaited says why the node of Record.PendingFailback is refused, if it is.
+	awaited scheduler.Verdict
+}
+
+// placementRules decide which of the working members is better for a running service. They leave out the name of the
+// domain and all other nodes, so that neither a new name nor a node that is added or removed changes them.
+type placementRules struct {
+	domain  scheduler.Domain
+	prefer  []resource.Condition
+	ratings []uint32
+}
+
+// configView describes a service as if all members had loaded the policy.
+func (pl *Placer) configView(r *Record) configView {
+	service, nodes := pl.schedulerService(r), pl.schedulerNodes()
+	v := configView{policy: pl.PolicyOf(r)}
+	if service.Domain != nil {
+		v.rules.domain = *service.Domain
+		v.rules.domain.Name, v.rules.domain.Nodes = "", nil
+	}
+	for i, n := range pl.Nodes {
+		nodes[i].UpToDate = true
+		if n.Alive() && service.Domain != nil {
+			k := slices.IndexFunc(service.Domain.Nodes, func(x scheduler.DomainNode) bool { return x.ID == n.ID })
+			if k >= 0 {
+				v.rules.domain.Nodes = append(v.rules.domain.Nodes, service.Domain.Nodes[k])
+			}
+		}
+		if n.Alive() && len(v.policy.Prefer) > 0 {
+			v.rules.prefer, v.rules.ratings = v.policy.Prefer, append(v.rules.ratings, service.Rate(n.ID, nil).Prefer)
+		}
+	}
+	if r.State == api.ServiceStopped || r.PendingFailback != 0 {
+		placement := scheduler.Place(nodes, service, pl.running())
+		v.hasNode = r.State == api.ServiceStopped && placement.Node != 0
+		if r.PendingFailback != 0 {
+			v.awaited = placement.Refusal(r.PendingFailback)
+		}
+	}
+	return v
+}
+
+// observeConfig notes what the present policy means for each service. The function that it returns compares that with
+// the next policy, and marks the services that the change concerns.
+func (ev *evaluator) observeConfig() func() {
+	if ev.Version < 9 {
+		return ev.clearAllFailures
+	}
+	if len(ev.Policy.Nodes) == 0 {
+		return func() {} // The first policy changes nothing: the members have yet to join.
+	}
+	before := make(map[*Record]configView, len(ev.Records))
+	for _, r := range ev.OrderedRecords() {
+		if !r.Removed {
+			before[r] = ev.placer.configView(r)
+		}
+	}
+	return func() {
+		for _, r := range ev.OrderedRecords() {
+			was, known := before[r]
+			switch {
+			case r.Removed:
+				continue
+			case known:
+				ev.compareConfig(r, was, ev.placer.configView(r))
+			default:
+				r.Reconfigure(ev.now + configWait)
+			}
+		}
+	}
+}
+
+// clearAllFailures is what version 8 does with each new policy.
+func (ev *evaluator) clearAllFailures() {
+	for _, r := range ev.OrderedRecords() {
+		if !r.Removed && r.State == api.ServiceStopped {
+			r.ClearFailures()
+		}
+	}
+}
+
+// compareConfig marks a service if two policies differ for it.
+func (ev *evaluator) compareConfig(r *Record, was, is configView) {
+	newRules := !reflect.DeepEqual(was.rules, is.rules)
+	newResources := was.policy.Health.Sum != is.policy.Health.Sum
+	// A policy that version 8 has passed on has no AttributeSum.
+	newAttributes := was.policy.AttributeSum != is.policy.AttributeSum && was.policy.AttributeSum != 0
+	if newResources { // The transaction stops a service before it changes its storage.
+		r.EndStopByHand()
+	}
+	if newRules || newResources || newAttributes || is.hasNode && !was.hasNode {
+		r.Reconfigure(ev.now + configWait)
+	}
+	if r.Owner == 0 || is.policy.CopyOf != "" || ev.LeftAlone(r) {
+		return
+	}
+	if newRules || was.awaited != scheduler.Fits && is.awaited == scheduler.Fits {
+		r.ReconsiderFailback()
+		r.MoveLater(ev.now + configWait + 1) // in case that a member does not load the file
+	}
+}
+
+// configLoaded starts and moves the services that have waited for a member to load the configuration.
+func (ev *evaluator) configLoaded() {
+	ev.refresher.retryRefreshes(true)
+	for _, r := range ev.OrderedRecords() {
+		ev.resume(r, r.Reevaluate)
+	}
+}
+
+// resume has a start or a move considered that has waited for the configuration.
+func (ev *evaluator) resume(r *Record, due record.Reevaluation) {
+	if !ev.Locked && (due.Missed || due.Changed && r.State == api.ServiceStopped) {
+		ev.markDirty(changed, r)
+	}
+}
+
+// reevaluate does what is due for a service without a task once all members have the configuration, and reports
+// whether anything was.
+func (ev *evaluator) reevaluate(r *Record) bool {
+	if r.Reevaluate == (record.Reevaluation{}) || ev.loading() {
+		return false
+	}
+	due := r.EndReevaluation()
+	ev.resume(r, due)
+	if due.Failback {
+		r.CancelMove()
+		ev.failBackToBest(r)
+	}
+	return true
+}
+
+// failBackToBest moves a running service to the best node that its rules prefer to the owner, if there is one.
+func (ev *evaluator) failBackToBest(r *Record) {
+	if r.State != api.ServiceStarted || ev.Unmanaged(r) || ev.Locked {
+		return
+	}
+	ev.cause = fmt.Sprintf(api.ConfigCause, ev.Policy.Version)
+	if ev.onStandbyNode(r) {
+		ev.lifecycle.moveAway(r)
+		return
+	}
+	var better []cluster.NodeID
+	for _, n := range ev.Nodes {
+		if ev.placer.shouldFailBack(r, n.ID) {
+			better = append(better, n.ID)
+		} else {
+			ev.lifecycle.deferFailback(r, n.ID)
+		}
+	}
+	if best := ev.placer.placeAmong(ev.placer.schedulerService(r), better); best != 0 {
+		ev.lifecycle.failBack(r, best, false)
+	}
+}
+
+// preferredNodes returns the nodes that could run a started service, and that its conditions prefer to the owner.
+func (pl *Placer) preferredNodes(r *Record) (all []record.Preference) {
+	if pl.Version < 9 || len(pl.PolicyOf(r).Prefer) == 0 {
+		return nil
+	}
+	rate, placement := pl.schedulerService(r).Rate, pl.Place(r, 0)
+	for _, n := range pl.Nodes {
+		rating := rate(n.ID, nil).Prefer
+		if rating > rate(r.Owner, nil).Prefer && placement.Refusal(n.ID) == scheduler.Fits {
+			all = append(all, record.Preference{Node: n.ID, Rating: rating})
+		}
+	}
+	return all
+}
+
+// stillPassedOver returns those of Record.PassedOver whose conditions are as they were.
+func (pl *Placer) stillPassedOver(r *Record) []record.Preference {
+	if len(r.PassedOver) == 0 || pl.awaitsPreferred(r) {
+		return r.PassedOver
+	}
+	rate := pl.schedulerService(r).Rate
+	return slices.DeleteFunc(slices.Clone(r.PassedOver), func(x record.Preference) bool {
+		return rate == nil || rate(x.Node, nil).Prefer != x.Rating || x.Rating <= rate(r.Owner, nil).Prefer
+	})
+}
+
+// Change is a new configuration, with what the nodes do about it by themselves.
+type Change struct {
+	Policy *Policy
+	// Stopped are the services of cluster.conf that are stopped first.
+	Stopped []string
+	// Restarted are those whose owners answer the new file with ReportChanged.
+	Restarted []string
+}
+
+// maxRacing is for how many services a forecast tries each as the slowest one. Ours: each try copies the state twice.
+const maxRacing = 6
+
+// ForecastChange plays a change on a copy of the state, with the code that would decide, at the Unix time now. It
+// returns the services that would stop, restart, move or start, except for new ones. What would also happen without the
+// change is left out. The assumptions are those of Forecast.
+func (s *State) ForecastChange(c Change, now int64) (all []api.ChangeEffect, err error) {
+	idle, err := s.newPlanner(now)
+	if err != nil {
+		return nil, err
+	}
+	idle.finishWithRetries()
+	runs, err := s.playChange(c, now)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range s.OrderedRecords() {
+		x := runs[0].effectOn(s, r)
+		switch {
+		case slices.ContainsFunc(runs, func(p *planner) bool { return p.effectOn(s, r) != x }):
+			all = append(all, api.ChangeEffect{Service: r.Name, From: s.ownerName(r), Uncertain: true})
+		case x.Service != "" && x != idle.effectOn(s, r):
+			all = append(all, x)
+		}
+	}
+	return all, nil
+}
+
+// playChange plays a change once. If several services stop or start, they race for the nodes, and it plays the change
+// in other orders too.
+func (s *State) playChange(c Change, now int64) (runs []*planner, err error) {
+	for orders := []playOrder{{}}; len(runs) < len(orders); {
+		run, err := s.newPlanner(now)
+		if err != nil {
+			return nil, err
+		}
+		run.order = orders[len(runs)]
+		run.change(c)
+		if run.err != nil {
+			return nil, run.err
+		}
+		if runs == nil {
+			orders = append(orders, run.otherOrders(s)...)
+		}
+		runs = append(runs, run)
+	}
+	return runs, nil
+}
+
+// otherOrders returns the orders in which the tasks of a finished plan for s could also have ended.
+func (p *planner) otherOrders(s *State) (orders []playOrder) {
+	var busy []string
+	for _, r := range s.OrderedRecords() {
+		if after := p.st.Records[r.Name]; after == nil || after.Epoch != r.Epoch {
+			busy = append(busy, r.Name)
+		}
+	}
+	for _, r := range p.st.OrderedRecords() {
+		if s.Records[r.Name] == nil {
+			busy = append(busy, r.Name)
+		}
+	}
+	if len(busy) < 2 {
+		return nil
+	}
+	for _, name := range busy[:min(len(busy), maxRacing)] {
+		orders = append(orders, playOrder{slowest: name}, playOrder{slowest: name, reversed: true})
+	}
+	return append(orders, playOrder{reversed: true})
+}
+
+// change plays the activation of a configuration.
+func (p *planner) change(c Change) {
+	st := p.st
+	leader := st.Node(st.LowestMember())
+	if leader == nil {
+		p.err = fmt.Errorf("rgmanager is not active on any node: %w", ErrPlan)
+		return
+	}
+	for _, base := range c.Stopped {
+		for _, r := range st.RecordsOf(base) {
+			if r.Owner != 0 {
+				stop := NewServiceRequest("stop", r.Name, Options{})
+				p.send(leader, RequestMsg{ID: 1, Request: stop}.Encode(p.stamp()))
+			}
+		}
+	}
+	p.finish()
+	var restarts []ReportMsg
+	for _, base := range c.Restarted {
+		for _, r := range st.RecordsOf(base) {
+			restarts = append(restarts, ReportMsg{Kind: ReportChanged, Service: r.Name, Epoch: r.Epoch, OK: true})
+		}
+	}
+	policy := *c.Policy
+	policy.Version = st.Policy.Version + 1
+	p.send(leader, ConfigMsg{&policy}.Encode(p.stamp()))
+	for _, n := range st.Nodes {
+		if n.Alive() {
+			p.send(n, ConfigLoadedMsg{Version: policy.Version, Sum: policy.Sum}.Encode(p.stamp()))
+		}
+	}
+	for _, m := range restarts {
+		if r := st.Records[m.Service]; r != nil && r.Owner != 0 {
+			p.sendUnsettled(st.Node(r.Owner), m)
+		}
+	}
+	p.settle()
+	p.finishWithRetries()
+}
+
+// finishWithRetries is finish, and then lets the services that have found no room try again.
+func (p *planner) finishWithRetries() {
+	p.finish()
+	if by := p.st.Node(p.st.LowestMember()); by != nil {
+		p.now += int64(record.RetryAfter.Seconds())
+		p.send(by, RetryMsg{}.Encode(p.stamp()))
+		p.finish()
+	}
+}
+
+// effectOn says what a finished plan has done to a service of s. It is zero if that is nothing.
+func (p *planner) effectOn(s *State, r *Record) api.ChangeEffect {
+	after := p.st.Records[r.Name]
+	x := api.ChangeEffect{Service: r.Name, From: s.ownerName(r), To: p.st.ownerName(after)}
+	if x.From == x.To && (x.From == "" || !p.stopped[after]) {
+		return api.ChangeEffect{}
+	}
+	return x
+}
+
+// ownerName returns the name of the owner of a service, or "". r may be nil.
+func (s *Store) ownerName(r *Record) string {
+	if r == nil || r.Owner == 0 {
+		return ""
+	}
+	return s.NodeName(r.Owner)
+}
