@@ -80,7 +80,8 @@ func TestIdentity(t *testing.T) {
 	l.write(n, 2, 1000)
 	must(swap+reload, difference)
 	must(swap+`sed -i '/<cman /d; s|</clusternodes>|<clusternode name="n3" nodeid="3"/>&|' cluster.conf; `+reload,
-		"{}")
+		"a reload reaches only this node")
+	must("cp cluster.conf /run/haobox/next && mv /run/haobox/next /run/haobox/cluster.conf && echo done", "done")
 	soon("cat fenced.log", "new configuration, version 2") // The log is written in the background.
 	stopFenced()
 	fenced()

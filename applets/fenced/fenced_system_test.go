@@ -382,14 +382,21 @@ func partitionAndTwoAtOnce(t *testing.T, l *lab) {
 }
 
 // wrongPasswordIsCorrected: the agent fails, twice at least, with the
-// password of cluster.conf, until somebody corrects it and reloads.
+// password of cluster.conf, until somebody corrects it.
 func wrongPasswordIsCorrected(t *testing.T, l *lab) {
 	l.pass = "WRONG"
+	activate := func(n *corotest.Node, version int) { // This is the last step of an activation.
+		t.Helper()
+		l.conf(n, version)
+		if err := os.Rename(n.Dir+"/root/etc/cluster/cluster.conf", n.Dir+"/run/haobox/cluster.conf"); err != nil {
+			t.Fatal(err)
+		}
+		l.conf(n, version)
+	}
 	reload := func(version int) {
 		t.Helper()
-		for i, n := range l.Nodes {
-			l.conf(n, version)
-			syscall.Kill(l.fencedPID(i+1), syscall.SIGHUP)
+		for _, n := range l.Nodes {
+			activate(n, version)
 		}
 		for i := range l.Nodes {
 			l.wait(i+1, "has the new configuration", func(s string) bool {
@@ -406,10 +413,8 @@ func wrongPasswordIsCorrected(t *testing.T, l *lab) {
 	}
 	l.pass = "SECRET"
 	for _, n := range l.Nodes[:2] {
-		l.conf(n, 3)
+		activate(n, 3)
 	}
-	syscall.Kill(l.fencedPID(1), syscall.SIGHUP)
-	syscall.Kill(l.fencedPID(2), syscall.SIGHUP)
 	l.fenced(2, "n3", 1)
 	l.dead(3)
 }

@@ -250,12 +250,16 @@ func (cc configCommands) diffConfig(c *cli.Context) error {
 		From string   `json:"from"`
 		To   string   `json:"to"`
 		Diff []string `json:"diff"`
+		confchange.Forecast
 	}
 	from, to := now, now
 	_, noNumber := strconv.Atoi(c.Args().First())
 	if c.NArg() == 1 && noNumber != nil {
 		result.To = c.Args().First()
 		to, err = cc.readFile(result.To)
+		if err == nil && confchange.Differs(now, to) {
+			result.Forecast = cc.forecast(c, to)
+		}
 	} else {
 		from, err = cc.configAt(c, 0, operate.ConfigQuery{Previous: true})
 	}
@@ -270,8 +274,19 @@ func (cc configCommands) diffConfig(c *cli.Context) error {
 	text := fmt.Sprintf("--- %s\n+++ %s\n%s\n", result.From, result.To, strings.Join(result.Diff, "\n"))
 	if len(result.Diff) == 0 {
 		text = fmt.Sprintf("%s and %s are identical\n", result.From, result.To)
+	} else if lines := result.Lines(); len(lines) > 0 {
+		text += "\n" + strings.Join(lines, "\n") + "\n"
 	}
 	return cc.result(c, result, text)
+}
+
+// forecast says what a file would do to the services. A failure is only a warning, because a viewer may compare files.
+func (cc configCommands) forecast(c *cli.Context, doc *xmldoc.Document) confchange.Forecast {
+	plan, err := call(c, cc.connection, operate.PlanConfig, operate.Proposal{XML: operate.XMLOf(doc), Forecast: true})
+	if err != nil {
+		cc.progress("warning: could not find out which services the file would interrupt: " + err.Error())
+	}
+	return plan.Forecast
 }
 
 func (cc configCommands) configHistory(c *cli.Context) error {

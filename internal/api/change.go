@@ -38,7 +38,7 @@ type Change struct {
 	// Version is the config_version that is active afterwards, or would be.
 	Version     int                     `json:"version"`
 	Differences []confchange.Difference `json:"differences,omitempty"`
-	// Interruptions say which services stop or restart.
+	// Interruptions say which services move, restart or stop.
 	Interruptions []string `json:"interruptions,omitempty"`
 	// Problems are the reasons for which the preflight refuses the file. ApplyOptions.Force overrides them.
 	Problems []string `json:"problems,omitempty"`

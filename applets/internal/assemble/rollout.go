@@ -14,6 +14,6 @@ import (
 func Rollout(env platform.Env) *rollout.Node {
 	node := daemon.NewRollout(env)
 	node.QuorumDisk = device.Checker{FS: env.FS}
-	node.Safeguards, node.Interruptions = safeguard.Checks{}, safeguard.Interruptions
+	node.Safeguards = safeguard.Checks{}
 	return node
 }

@@ -2,6 +2,7 @@ package explain
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -26,7 +27,7 @@ func Change(old, now *xmldoc.Document, rules resource.Rules) (out []string) {
 	if before, after := spareNodes(was), spareNodes(is); after < before {
 		say("this lowers how many nodes may fail at the same time from %d to %d", before, after)
 	}
-	return append(out, Interrupted(was.Set(rules.Clone()), is.Set(rules.Clone()))...)
+	return append(out, MayInterrupt(was.Set(rules.Clone()), is.Set(rules.Clone()))...)
 }
 
 // fenced reports whether a node has a fence device that exists.
@@ -46,44 +47,79 @@ func spareNodes(c *config.Config) (most int) {
 	return most
 }
 
-// IfRunning ends each line of Interrupted that holds only for a service that is running. A caller that knows the state
-// of the service may cut it off.
-const IfRunning = " if it is running"
-
-// Interrupted says which running services are stopped, or parts of them restarted. It
-// leaves its marks on both sets.
-func Interrupted(old, now *resource.Set) (out []string) {
+// MayInterrupt says what a change would interrupt, for a caller that cannot ask a running cluster. Only that knows
+// where a service would move. MayInterrupt leaves its marks on both sets.
+func MayInterrupt(old, now *resource.Set) (out []string) {
+	const ifRunning = " if it is running"
 	resource.Delta(old, now)
 	for _, n := range old.Tree {
-		stops := calls(resource.CondStop, "stop", n)
-		after := now.TopLevel(n.Resource.Rule.Type, n.Resource.Name())
+		after := byID(now, n.ID())
 		switch {
-		case after == nil && n.KeepOnDelete():
-			out = append(out, fmt.Sprintf("%s keeps running, but is no longer monitored", n.ID()))
-		case after == nil:
-			out = append(out, fmt.Sprintf("this stops %s"+IfRunning, n.ID()))
-		case (n.Copies() == 0) != (after.Copies() == 0):
+		case after == nil && !n.KeepOnDelete():
+			out = append(out, "this stops "+n.ID()+ifRunning)
+		case after != nil && (n.Copies() == 0) != (after.Copies() == 0):
 			form := "a clone"
 			if after.Copies() == 0 {
 				form = "a single service"
 			}
-			out = append(out, fmt.Sprintf("this stops %s if it is running, and starts it again as %s",
-				n.ID(), form))
-		case len(stops) > 0:
-			starts := calls(resource.CondStart, "start", after)
-			again := slices.DeleteFunc(slices.Clone(stops), func(id string) bool {
-				return !slices.Contains(starts, id)
-			})
-			gone := slices.DeleteFunc(stops, func(id string) bool { return slices.Contains(starts, id) })
-			if len(gone) > 0 {
-				out = append(out, fmt.Sprintf("this stops %s in %s"+IfRunning, strings.Join(gone, ", "), n.ID()))
-			}
-			if len(again) > 0 {
-				out = append(out, fmt.Sprintf("this restarts %s in %s"+IfRunning, strings.Join(again, ", "), n.ID()))
+			out = append(out, fmt.Sprintf("this stops %s%s, and starts it again as %s", n.ID(), ifRunning, form))
+		case after != nil && !reflect.DeepEqual(rulesOf(old, n), rulesOf(now, after)):
+			out = append(out, fmt.Sprintf(`this changes the placement rules of %s: "haobox config diff FILE" on a `+
+				"running node says whether it moves or stops", n.ID()))
+		}
+		out = append(out, resourceChanges(old, n, after, ifRunning)...)
+	}
+	return out
+}
+
+// rulesOf returns what cluster.conf says about the nodes of a service, in a form that can be compared.
+func rulesOf(set *resource.Set, n *resource.Node) []any {
+	r := set.Relations(n)
+	all := []any{r.Copies, r.Require, r.Prefer, r.Depend}
+	for _, d := range set.Domains {
+		if strings.EqualFold(d.Name, n.Service().Domain) {
+			all = append(all, d.Ordered, d.Restricted, d.NoFailback)
+			for _, x := range d.Nodes {
+				all = append(all, x.ID, x.Priority)
 			}
 		}
-		if after != nil {
-			out = append(out, displaced(old, now, n, after, len(stops) > 0)...)
+	}
+	return all
+}
+
+// ResourceChanges says which resources a change stops or restarts in the services that are running. It leaves its marks
+// on both sets.
+func ResourceChanges(old, now *resource.Set, running []string) (out []string) {
+	resource.Delta(old, now)
+	for _, n := range old.Tree {
+		if slices.Contains(running, n.ID()) {
+			out = append(out, resourceChanges(old, n, byID(now, n.ID()), "")...)
+		}
+	}
+	return out
+}
+
+// resourceChanges describes the marks of resource.Delta on one service. after is nil if it is removed.
+func resourceChanges(old *resource.Set, n, after *resource.Node, suffix string) (out []string) {
+	if after == nil && n.KeepOnDelete() {
+		return []string{n.ID() + " keeps running, but is no longer monitored"}
+	}
+	stops := calls(resource.CondStop, "stop", n)
+	if after == nil || len(stops) == 0 || (n.Copies() == 0) != (after.Copies() == 0) {
+		return nil
+	}
+	starts := calls(resource.CondStart, "start", after)
+	again := slices.DeleteFunc(slices.Clone(stops), func(id string) bool { return !slices.Contains(starts, id) })
+	gone := slices.DeleteFunc(stops, func(id string) bool { return slices.Contains(starts, id) })
+	if len(gone) > 0 {
+		out = append(out, fmt.Sprintf("this stops %s in %s%s", strings.Join(gone, ", "), n.ID(), suffix))
+	}
+	if len(again) > 0 {
+		out = append(out, fmt.Sprintf("this restarts %s in %s%s", strings.Join(again, ", "), n.ID(), suffix))
+	}
+	for _, role := range old.Tree {
+		if n.Copies() != 0 && slices.Contains(old.Relations(role).Promotes, n.ID()) {
+			out = append(out, fmt.Sprintf("this interrupts %s, which promotes %s", role.ID(), n.ID()))
 		}
 	}
 	return out

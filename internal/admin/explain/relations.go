@@ -149,30 +149,3 @@ func relationOutcomes(set *resource.Set, n *resource.Node) (out []Outcome) {
 	}
 	return out
 }
-
-// displaced says what a change of copies and conditions does to a service that stays in the file. restarts says that
-// the change stops some of its resources.
-func displaced(old, now *resource.Set, n, after *resource.Node, restarts bool) (out []string) {
-	was, is := old.Relations(n), now.Relations(after)
-	if was.Copies != 0 && is.Copies > 0 && (was.Copies == resource.AllCopies || is.Copies < was.Copies) {
-		out = append(out, fmt.Sprintf("this stops all instances of %s but %d", n.ID(), is.Copies))
-	}
-	added := slices.DeleteFunc(slices.Clone(is.Require), func(c resource.Condition) bool {
-		return slices.Contains(was.Require, c)
-	})
-	if len(added) > 0 {
-		out = append(out, fmt.Sprintf("this stops %s on its node, unless %s there",
-			n.ID(), conditionsText(added, " and ")))
-	}
-	if len(is.Prefer) > 0 && !slices.Equal(was.Prefer, is.Prefer) && is.Copies == 0 {
-		out = append(out, fmt.Sprintf("this moves %s if another node meets more of its preferences", n.ID()))
-	}
-	if restarts && was.Copies != 0 {
-		for _, role := range old.Tree {
-			if slices.Contains(old.Relations(role).Promotes, n.ID()) {
-				out = append(out, fmt.Sprintf("this interrupts %s, which promotes %s", role.ID(), n.ID()))
-			}
-		}
-	}
-	return out
-}

@@ -99,6 +99,8 @@ type Proposal struct {
 	XML XML `json:"xml"`
 	// Preflight also tries the resources and the fence devices that change.
 	Preflight bool `json:"preflight,omitempty"`
+	// Forecast also finds out what the file would do to the services.
+	Forecast bool `json:"forecast,omitempty"`
 }
 
 // Target implements rpc.Targeted.
@@ -113,6 +115,9 @@ func (h Handlers) PlanConfig(ctx context.Context, in Proposal) (plan confchange.
 	plan, err = h.Node.Plan(ctx, doc)
 	if err == nil && in.Preflight && len(plan.Differences) > 0 {
 		plan.Problems = h.Node.Preflight(ctx, config.Decode(doc)).Problems
+	}
+	if err == nil && in.Forecast {
+		plan.Forecast = h.Node.Forecast(ctx, config.Decode(doc))
 	}
 	return plan, err
 }

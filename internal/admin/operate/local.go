@@ -114,9 +114,7 @@ func (l Local) describe(o confchange.Outcome) (change api.Change, added []string
 	if hint := trust.RemovalHint(oldDoc, doc); hint != "" && !o.RolledBack {
 		change.Notes = append(change.Notes, hint)
 	}
-	if l.Interruptions != nil {
-		change.Interruptions = l.Interruptions(old, next)
-	}
+	change.Interruptions, change.Notes = o.Forecast.Interruptions, append(change.Notes, o.Forecast.Starts...)
 	before := old.Set(resource.Builtin())
 	for _, top := range next.Set(resource.Builtin()).Tree {
 		if before.TopLevel(top.Resource.Rule.Type, top.Resource.Name()) == nil {

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
@@ -114,23 +113,6 @@ func effects(old, next *config.Config) map[string]effect {
 		all[was.ID()] = e
 	}
 	return all
-}
-
-// Interruptions describes, a line each, the services that a change restarts or stops.
-func Interruptions(old, next *config.Config) []string {
-	set := old.Set(resource.Builtin())
-	lines := explain.Interrupted(set, next.Set(resource.Builtin()))
-	if !touchesServices(old, next) {
-		return lines
-	}
-	all := effects(old, next)
-	for _, top := range set.Tree {
-		if all[top.ID()].needsStop {
-			lines = append(lines, fmt.Sprintf(
-				"this restarts all of %s, perhaps on another node, because its storage changes", short(top.ID())))
-		}
-	}
-	return lines
 }
 
 func short(id string) string { return strings.TrimPrefix(id, "service:") }

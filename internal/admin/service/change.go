@@ -8,9 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
-	"github.com/haobox/haobox/internal/admin/explain"
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
@@ -161,8 +159,7 @@ type revision struct {
 	spec *Spec
 	// service is its state at the beginning.
 	service *api.Service
-	// after and edited are the service as the last edit has left it.
-	after  Info
+	// edited is the service as the last edit has left it.
 	edited definition
 }
 
@@ -172,7 +169,7 @@ func (r *revision) edit(doc *xmldoc.Document) error {
 		return err
 	}
 	err = r.spec.edit(d)
-	r.after, r.edited = d.info(), d
+	r.edited = d
 	return err
 }
 
@@ -201,7 +198,6 @@ func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	plan.Interruptions = r.interruptions(plan)
 	if !plan.Changed || o.Options.Check {
 		result := resultOf(s, plan.Changed)
 		result.Change = &plan
@@ -223,24 +219,6 @@ func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
 	change.Interruptions = plan.Interruptions
 	result.Change = &change
 	return result, err
-}
-
-// interruptions returns what the clients of the service will notice.
-func (r *revision) interruptions(plan api.Change) (lines []string) {
-	s, name := r.service, shortName(r.service.Name)
-	if !s.Up() || !plan.Changed {
-		return nil
-	}
-	for _, line := range plan.Interruptions {
-		lines = append(lines, strings.TrimSuffix(line, explain.IfRunning))
-	}
-	// With each new configuration, rgmanager looks for better nodes.
-	mayMove := r.spec.prefer != nil || r.spec.domainAttrs != nil || !r.after.Stays
-	mayMove = mayMove && r.after.Attributes["copies"] == ""
-	if best := r.after.Prefers; mayMove && len(best) > 0 && best[0] != s.OwnerName {
-		lines = append(lines, fmt.Sprintf("this may move %s away from %s", name, s.OwnerName))
-	}
-	return lines
 }
 
 // carryOut makes the change. The cluster takes it back if the service served, and does not with the change. If it did

@@ -90,7 +90,7 @@ func (t *transaction) activateStored(ctx context.Context) error {
 		return a.refuse(err)
 	}
 	if !t.request.Announced {
-		a.announce()
+		a.announce(t.outcome.Forecast)
 	}
 	switch {
 	case t.sendWith != nil:
@@ -178,13 +178,8 @@ func (a *activation) checkJoined(ctx context.Context, local string) error {
 }
 
 // announce says what the new configuration interrupts, before any node has it.
-func (a *activation) announce() {
-	lines := a.plan.Notes()
-	running, err := a.loadRunning()
-	if err == nil && a.Interruptions != nil {
-		lines = append(lines, a.Interruptions(running, a.conf)...)
-	}
-	for _, line := range lines {
+func (a *activation) announce(f confchange.Forecast) {
+	for _, line := range append(a.plan.Notes(), f.Lines()...) {
 		a.notify(Info, line)
 	}
 }

@@ -92,8 +92,8 @@ func (n *Node) PlanAlone(ctx context.Context, old, next *config.Config) (confcha
 	if plan.Err() != nil {
 		return plan, nil
 	}
-	if err := n.checkServicesAlone(ctx, old, next); err != nil {
-		plan.Refuse("the services cannot be changed right now", err.Error())
+	if err := n.checkAlone(ctx, old, next, len(live.Members) > 0); err != nil {
+		plan.Refuse("the change cannot be made by a reload", err.Error())
 	}
 	return plan, nil
 }

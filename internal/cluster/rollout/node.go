@@ -26,8 +26,6 @@ type Node struct {
 	QuorumDisk QuorumDisk
 	// Safeguards may be nil. A change is then neither tried nor verified.
 	Safeguards Safeguards
-	// Interruptions describes, a line each, the services that a change restarts or stops. It may be nil.
-	Interruptions func(old, next *config.Config) []string
 	// OnStored is called when Store has written conf. previous is the time of the replaced file. It may be nil.
 	OnStored func(conf *config.Config, previous time.Time)
 

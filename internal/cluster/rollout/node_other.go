@@ -24,5 +24,10 @@ func (*Node) Apply(context.Context, *xmldoc.Document, confchange.Request, func(N
 // Preflight finds nothing: a cluster runs only on Linux.
 func (*Node) Preflight(context.Context, *config.Config) Findings { return Findings{} }
 
+// Forecast finds nothing: a cluster runs only on Linux.
+func (*Node) Forecast(context.Context, *config.Config) confchange.Forecast {
+	return confchange.Forecast{}
+}
+
 // Activate fails: a cluster runs only on Linux.
 func (*Node) Activate(context.Context, ActivateOptions) error { return errors.ErrUnsupported }

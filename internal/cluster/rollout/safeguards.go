@@ -14,6 +14,8 @@ import (
 type Safeguards interface {
 	// Preflight tries on the nodes what a change adds or alters. It changes nothing.
 	Preflight(ctx context.Context, env platform.Env, c Candidate) Findings
+	// Forecast says what a change would do to the services now. It changes nothing.
+	Forecast(ctx context.Context, env platform.Env, old, next *config.Config) confchange.Forecast
 	// TakeOver does the steps that Preflight has found, and returns those that are done.
 	TakeOver(ctx context.Context, env platform.Env, c Candidate) ([]string, error)
 	// GiveBack undoes on all members what TakeOver has done for a version, and returns the steps that are done.

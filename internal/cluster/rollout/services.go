@@ -30,15 +30,34 @@ func (n *Node) checkServices(ctx context.Context, old, next *config.Config, forc
 	return n.compareServices(ctx, old, next).Check(active, forced)
 }
 
-// checkServicesAlone is checkServices for a daemon that takes a file by itself.
-func (n *Node) checkServicesAlone(ctx context.Context, old, next *config.Config) error {
-	if confchange.SameElement(old, next, "rm") {
+// Forecast says what next would do to the services. It is empty if no cluster has run on this node.
+func (n *Node) Forecast(ctx context.Context, next *config.Config) confchange.Forecast {
+	old, err := n.loadRunning()
+	if err != nil || n.Safeguards == nil || old.Name != next.Name {
+		return confchange.Forecast{}
+	}
+	return n.Safeguards.Forecast(ctx, n.Env, old, next)
+}
+
+// errReload refuses a reload on corosync. One node cannot verify a change or roll it back, and as long as it alone had
+// the file, no service could fail over to the others.
+var errReload = errors.New(`a reload reaches only this node, and could not roll back the change: use ` +
+	`"haobox config apply" or "cman_tool version -r"`)
+
+// checkAlone returns why a daemon must not take a file by itself, or nil. member says that this node is in a running
+// cluster. On the embedded engine, a reload stands in for "cman_tool version -r".
+func (n *Node) checkAlone(ctx context.Context, old, next *config.Config, member bool) error {
+	var refusal error
+	if member && localnode.OnCorosync(n.Env) {
+		refusal = errReload
+	}
+	if refusal == nil && confchange.SameElement(old, next, "rm") {
 		return nil
 	}
 	version, active, err := n.Daemons.ActiveServices(ctx)
 	switch {
 	case err != nil && !errors.Is(err, ErrDaemonNotRunning):
-		return fmt.Errorf("find out which services are running: %w", err)
+		return cmp.Or(refusal, fmt.Errorf("find out which services are running: %w", err))
 	case version >= next.Version:
 		return nil // Another node has made the change, and this one has to follow.
 	case version == 0:
@@ -46,11 +65,7 @@ func (n *Node) checkServicesAlone(ctx context.Context, old, next *config.Config)
 			active = append(active, confchange.Service{ID: top.ID()})
 		}
 	}
-	change := n.compareServices(ctx, old, next)
-	if !localnode.OnCorosync(n.Env) { // There, a reload stands in for "cman_tool version -r".
-		return change.CheckAlone(active)
-	}
-	return cmp.Or(change.CheckAlone(active), change.CheckUnverified(active))
+	return cmp.Or(n.compareServices(ctx, old, next).CheckAlone(active), refusal)
 }
 
 func (n *Node) compareServices(ctx context.Context, old, next *config.Config) confchange.ServiceChange {

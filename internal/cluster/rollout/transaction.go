@@ -83,6 +83,7 @@ func (t *transaction) preflight(ctx context.Context, old, next *config.Config) e
 		Old: old, New: next, Force: t.request.Origin.Forced, Data: t.request.Data,
 		Progress: func(line string) { t.notify(Stage, line) },
 	})
+	t.outcome.Forecast = t.Safeguards.Forecast(ctx, t.Env, old, next) // The preflight has waited for rgmanager.
 	t.outcome.Problems, t.steps, t.added, t.handover = f.Problems, f.Steps, f.Added, f.Handover
 	t.note("warning: ", f.Warnings...)
 	if t.request.Check {

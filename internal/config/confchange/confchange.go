@@ -108,6 +108,8 @@ type Plan struct {
 	Steps []Step `json:"steps,omitempty"`
 	// Problems are those of the preflight. They are filled in only for a client of ricci that asks for them.
 	Problems []string `json:"problems,omitempty"`
+	// Forecast is likewise filled in only for a client that asks for it.
+	Forecast Forecast `json:"forecast,omitzero"`
 	// Absent is Cluster.Absent.
 	Absent []string `json:"absent,omitempty"`
 }

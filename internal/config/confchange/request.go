@@ -1,6 +1,9 @@
 package confchange
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Request asks a node to carry out a change of the configuration; see docs/adr/0115.
 type Request struct {
@@ -34,6 +37,8 @@ type Outcome struct {
 	New []byte `json:"new,omitempty"`
 	// Plan is what the members make of the file.
 	Plan Plan `json:"plan"`
+	// Forecast is from before the change.
+	Forecast Forecast `json:"forecast,omitzero"`
 	// Problems are the reasons for which the preflight has refused the file.
 	Problems []string `json:"problems,omitempty"`
 	// Offers describe the copies of data for which the change lacks the user's consent.
@@ -47,6 +52,17 @@ type Outcome struct {
 	Error string `json:"error,omitempty"`
 	Code  string `json:"code,omitempty"`
 }
+
+// Forecast says what a change does to the services that exist, with a line for each effect.
+type Forecast struct {
+	// Interruptions say which running services move, restart or stop, as a whole or in part.
+	Interruptions []string `json:"interruptions,omitempty"`
+	// Starts say which stopped services start.
+	Starts []string `json:"starts,omitempty"`
+}
+
+// Lines returns all of it.
+func (f Forecast) Lines() []string { return slices.Concat(f.Interruptions, f.Starts) }
 
 // Terms make a member keep what it needs to finish a change without its leader.
 type Terms struct {

@@ -110,18 +110,6 @@ func (c ServiceChange) CheckAlone(active []Service) error {
 	return c.Check(active, false)
 }
 
-// CheckUnverified returns why the change must not be made without a rollback, or nil.
-func (c ServiceChange) CheckUnverified(active []Service) error {
-	before, after := treesByID(c.old), treesByID(c.next)
-	for _, s := range active {
-		if was := before[s.ID]; was != nil && alters(was, after[s.ID]) {
-			return fmt.Errorf(`a reload could not roll back the change to %s: use "haobox config apply" or `+
-				`"cman_tool version -r"`, strings.TrimPrefix(s.ID, "service:"))
-		}
-	}
-	return nil
-}
-
 // alters reports whether a running service could fail or stop because of its new tree, which is nil if it is removed.
 func alters(was, now *resource.Node) (altered bool) {
 	if now == nil {

@@ -55,19 +55,3 @@ func TestServiceChange(t *testing.T) {
 		}
 	}
 }
-
-func TestServiceChange_Unverified(t *testing.T) {
-	t.Parallel()
-	const before = `<rm><service name="a"><script name="s" file="/s"/></service>` +
-		`<service name="stopped"><script name="t" file="/t"/></service></rm>`
-	for edit, refused := range map[[2]string]bool{
-		{`"/s"`, `"/u"`}: true, {`"a"`, `"c"`}: true,
-		{`"/t"`, `"/u"`}: false, {`"a"`, `"a" recovery="relocate"`}: false,
-	} {
-		after := strings.Replace(before, edit[0], edit[1], 1)
-		c := CompareServices(file(t, 1, before, "n 1"), file(t, 2, after, "n 1"), resource.Builtin())
-		if err := c.CheckUnverified([]Service{{ID: "service:a", Running: true}}); (err != nil) != refused {
-			t.Errorf("%s: got %v", edit, err)
-		}
-	}
-}

@@ -43,6 +43,7 @@ func (m *machine) registerRoutes() {
 	m.d.HandleFunc("POST /v1/disarm", unixhttp.Take(m.disarm))
 	m.d.HandleFunc("POST /v1/plan", unixhttp.Take(m.plan))
 	m.d.HandleFunc("POST /v1/forecast", unixhttp.Take(m.forecast))
+	m.d.HandleFunc("POST /v1/forecast/change", unixhttp.Take(m.forecastChange))
 	m.d.HandleFunc("POST /v1/strike", unixhttp.Take(m.serveKill))
 	m.d.HandleFunc("POST /v1/shutdown", unixhttp.Take(m.shutdown))
 	m.d.HandleFunc("GET /v1/why", unixhttp.Answer(m.why))
