@@ -51,7 +51,8 @@ func (l *layout) drawService(t *rapid.T, i int) {
 	}
 	l.services[i] = fmt.Sprintf(`<service name="s%d" %s %s %s recovery="relocate">`+
 		`<script name="s%[1]d" file="/s%[1]d%[5]s"/></service>`,
-		i, oneOf(t, `domain="d0"`, `domain="d1"`, ""), oneOf(t, rules...), oneOf(t, "", `nfslock="1"`), oneOf(t, "", "x"))
+		i, oneOf(t, `domain="d0"`, `domain="d1"`, ""), oneOf(t, rules...), oneOf(t, "", `nfslock="1"`),
+		oneOf(t, "", "x"))
 }
 
 func (l *layout) String() string {

@@ -54,7 +54,8 @@ func TestHardRecovery_Fencing(t *testing.T) {
 	}, []rule{
 		{"a stop", stopFails, stopping + "stop of service:web failed: hardrecovery is set: lnx1 is fenced"},
 		{"a check", fails, failing + "[] false | check of service:web failed: recovery policy fence: lnx1 is fenced"},
-		{"the second time", story(func(w *world) { w.web.NoteFencing(record.Event{Now: w.now}) }, fails), failing + "[1] true"},
+		{"the second time", story(func(w *world) { w.web.NoteFencing(record.Event{Now: w.now}) }, fails),
+			failing + "[1] true"},
 	})
 }
 
