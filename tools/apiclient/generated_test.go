@@ -227,7 +227,7 @@ type Change struct {
 	Diff        *[]string               `json:"diff,omitempty"`
 	Differences *[]ConfchangeDifference `json:"differences,omitempty"`
 
-	// Interruptions Interruptions say which services stop or restart.
+	// Interruptions Interruptions say which services move, restart or stop.
 	Interruptions *[]string `json:"interruptions,omitempty"`
 
 	// NotStarted NotStarted are the new services that have failed to start. They stay in the configuration. Notes has the reasons.
@@ -287,6 +287,15 @@ type ConfchangeDifference struct {
 	What string  `json:"what"`
 }
 
+// ConfchangeForecast Forecast says what a change does to the services that exist, with a line for each effect.
+type ConfchangeForecast struct {
+	// Interruptions Interruptions say which running services move, restart or stop, as a whole or in part.
+	Interruptions *[]string `json:"interruptions,omitempty"`
+
+	// Starts Starts say which stopped services start.
+	Starts *[]string `json:"starts,omitempty"`
+}
+
 // ConfchangeOrigin Origin says who has activated a configuration. What is not known is empty.
 type ConfchangeOrigin struct {
 	// By By is the person, and Node the node that has led the activation.
@@ -306,6 +315,9 @@ type ConfchangePlan struct {
 	// Absent Absent is Cluster.Absent.
 	Absent      *[]string               `json:"absent,omitempty"`
 	Differences *[]ConfchangeDifference `json:"differences,omitempty"`
+
+	// Forecast Forecast says what a change does to the services that exist, with a line for each effect.
+	Forecast *ConfchangeForecast `json:"forecast,omitempty"`
 
 	// Problems Problems are those of the preflight. They are filled in only for a client of ricci that asks for them.
 	Problems *[]string `json:"problems,omitempty"`
@@ -1867,6 +1879,9 @@ type OperateNodeRow struct {
 
 // OperateProposal Proposal is the input of PlanConfig.
 type OperateProposal struct {
+	// Forecast Forecast also finds out what the file would do to the services.
+	Forecast *bool `json:"forecast,omitempty"`
+
 	// Preflight Preflight also tries the resources and the fence devices that change.
 	Preflight *bool  `json:"preflight,omitempty"`
 	Xml       string `json:"xml"`
