@@ -31,6 +31,8 @@ type State struct {
 	Found []secrets.Entry `json:"found,omitempty"`
 	// Damaged are the entries whose files do not match.
 	Damaged []secrets.ID `json:"damaged,omitempty"`
+	// Edited are the files that a person has changed, with their new values.
+	Edited []secrets.Entry `json:"edited,omitempty"`
 }
 
 // Entries returns all that the node has or should have, recorded or not.
@@ -42,9 +44,12 @@ func (s Store) State(conf *config.Config) (state State, err error) {
 	state.Found = slices.DeleteFunc(secrets.Unrecorded(s.Env.FS, state.Record), func(e secrets.Entry) bool {
 		return e.Kind == secrets.Key && s.key(conf) == nil
 	})
-	for _, e := range state.Record.Of() {
-		if e.Damage(s.Env.FS) != "" {
+	for _, e := range state.Record.Entries {
+		if e.Exists() && e.Damage(s.Env.FS) != "" {
 			state.Damaged = append(state.Damaged, e.ID)
+		}
+		if value := e.Edit(s.Env.FS); value != nil {
+			state.Edited = append(state.Edited, secrets.Entry{ID: e.ID, Value: value})
 		}
 	}
 	return state, err
@@ -77,14 +82,18 @@ func (s Store) merge(ctx context.Context, conf *config.Config, others []State, a
 		r.Cluster = conf.Name
 		own, err := s.State(conf)
 		found, used, key := [][]secrets.Entry{own.Found}, conf.NamedSecrets(), s.key(conf)
+		edits := [][]secrets.Entry{own.Edited}
 		for _, o := range others {
 			r.Merge(o.Record, used, key)
-			found = append(found, o.Found)
+			found, edits = append(found, o.Found), append(edits, o.Edited)
 		}
 		// A fault in ricci's folder must not hold up a password. "haobox security trust" reports it.
 		_ = (&truststore.Clients{FS: s.Env.FS}).Sync(r, conf, by)
 		if adopt {
 			r.Adopt(found, len(conf.Nodes), s.Env.Clock.Now())
+			for _, id := range r.AdoptEdits(edits, len(conf.Nodes), s.Env.Clock.Now()) {
+				s.Note(r, by, fmt.Sprintf("adopted %v, which was changed on all members", id))
+			}
 		}
 		return err
 	})
@@ -141,6 +150,17 @@ func (s Survey) answers() (states []State) {
 		}
 	}
 	return states
+}
+
+// Lacking returns the nodes that have answered, and whose file does not have the value of an edit.
+func (s Survey) Lacking(edit secrets.Entry) (nodes []string) {
+	same := func(e secrets.Entry) bool { return e.ID == edit.ID && bytes.Equal(e.Value, edit.Value) }
+	for _, r := range s {
+		if r.Err == nil && !slices.ContainsFunc(r.Out.Edited, same) {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	return nodes
 }
 
 // Inventory returns the survey without values. conf may be nil.

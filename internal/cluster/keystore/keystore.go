@@ -1,5 +1,5 @@
 // Package keystore writes the record of a node's keys and secrets, repairs their files, and exchanges the record with
-// the other members. Package secrets has the rules, and docs/adr/0163 the reasons.
+// the other members. Package secrets has the rules, and docs/adr/0163 and 0196 the reasons.
 package keystore
 
 import (
@@ -36,8 +36,11 @@ type Store struct {
 	KeyConfirmed bool
 }
 
-// Update changes the record of this node, and makes the files match it. The record is written first, so the next call
-// finishes one that was interrupted. It fails for a file only if that belongs to the change; Faults has the others.
+// Update changes the record of this node, and makes the files match it, except those that a person has edited. It
+// fails for a file only if that belongs to the change; Faults has the others.
+//
+// The key is written after the record, so the next call finishes one that was interrupted. The other files come first,
+// or an interruption would leave their old values behind as edits.
 func (s Store) Update(ctx context.Context, change func(*secrets.Record) error) error {
 	unlock, err := s.lock(ctx)
 	if err != nil {
@@ -52,10 +55,12 @@ func (s Store) Update(ctx context.Context, change func(*secrets.Record) error) e
 	if err := change(&r); err != nil {
 		return err
 	}
+	repairs, unwritten := s.writeFiles(before, r, secrets.Secret, secrets.File)
 	if err := s.save(r); err != nil {
 		return err
 	}
-	repairs, err := s.writeFiles(before, r)
+	ofKey, err := s.writeFiles(before, r, secrets.Key)
+	repairs, err = append(repairs, ofKey...), cmp.Or(unwritten, err)
 	for _, file := range stale {
 		if !slices.Contains(s.staleCopies(r), file) {
 			repairs = append(repairs, "repaired the record "+file+", which was missing, damaged or old")
@@ -137,7 +142,7 @@ func (s Store) Log(ctx context.Context, by, text string) {
 	})
 }
 
-// Fault is a file of this node that does not match the record.
+// Fault is a file of this node that does not match the record, and is not an edit.
 type Fault struct{ Text, Remedy string }
 
 // Faults compares the files of this node with r.
@@ -153,7 +158,7 @@ func (s Store) Faults(r secrets.Record) (faults []Fault) {
 		} else if s.OtherKey(e) != nil {
 			remedy = `run "haobox node stop" and "haobox node start" there, which asks the other nodes about the key`
 		}
-		if damage != "" {
+		if damage != "" && e.Edit(s.Env.FS) == nil {
 			faults = append(faults, Fault{fmt.Sprintf("%v is %s", e.ID, damage), remedy})
 		}
 	}
@@ -230,33 +235,71 @@ func (s Store) write(file string, text []byte, mode fs.FileMode) error {
 	return nil
 }
 
-// writeFiles makes the files match r, and returns a line for each repair. What a repair replaces is kept until the
-// next change, because a person may have put it there.
-func (s Store) writeFiles(before, r secrets.Record) (repairs []string, failure error) {
+// writeFiles makes the files of some kinds match r, and returns lines for the history.
+func (s Store) writeFiles(before, r secrets.Record, kinds ...secrets.Kind) (lines []string, failure error) {
 	for _, e := range r.Entries {
-		damage := e.Damage(s.Env.FS)
-		if damage == "" || e.Lost() {
+		if !slices.Contains(kinds, e.Kind) || e.Path() == "" || e.Lost() {
 			continue
 		}
-		old, aside := before.Get(e.ID), fmt.Sprintf("%s/.rejected.%s.%s", secrets.Dir, e.Kind, path.Base(e.Name))
+		var line string
+		var err error
+		old := before.Get(e.ID)
 		found, _ := e.OnDisk(s.Env.FS) // There may be nothing to keep.
-		unrecorded := old.Generation == 0 && found != nil && e.Exists() && e.Kind != secrets.Key
-		if old.Sum != e.Sum && !unrecorded { // This is a change, and no repair.
-			failure = cmp.Or(failure, s.write(e.Path(), e.Value, e.Mode()), s.write(aside, nil, 0))
-			continue
+		switch {
+		case old.Generation == 0 && found != nil && e.Exists() && e.Kind != secrets.Key:
+			line = s.repair(e, found, false) // It is older than this node's record, as after a restore.
+		case old.Sum != e.Sum:
+			line, err = s.replace(old, e, found)
+		case e.Edit(s.Env.FS) == nil && (s.KeyConfirmed || s.OtherKey(e) == nil):
+			line = s.repair(e, found, !bytes.HasPrefix(e.Value, found))
 		}
-		if !s.KeyConfirmed && s.OtherKey(e) != nil {
-			continue
+		if line != "" {
+			lines = append(lines, line)
 		}
-		text := fmt.Sprintf("repaired %v, which was %s", e.ID, damage)
-		if len(found) > 0 && !bytes.Equal(found, e.Value) && s.write(aside, found, 0o600) == nil {
-			text += "; that content is kept in " + aside
+		failure = cmp.Or(failure, err)
+	}
+	return lines, failure
+}
+
+// replace writes the file of a new generation. found is what it has now. An edit gives way only to a command, and is
+// then kept as a copy.
+func (s Store) replace(old, e secrets.Entry, found []byte) (line string, err error) {
+	err = s.dropCopies(e.Path())
+	edited := old.Generation > 0 && len(found) > 0 && !bytes.Equal(found, old.Value) && !bytes.Equal(found, e.Value)
+	if e.Damage(s.Env.FS) == "" || edited && e.Adopted && old.Edit(s.Env.FS) != nil {
+		return "", err
+	}
+	if edited {
+		kept := Copy{Of: e.Path()}
+		if err := s.keep(kept, found); err != nil {
+			return "", err
 		}
-		if s.write(e.Path(), e.Value, e.Mode()) == nil {
-			repairs = append(repairs, text)
+		line = fmt.Sprintf("replaced %v, which was altered; that content is kept in %s", e.ID, kept.Path())
+	}
+	return line, cmp.Or(s.write(e.Path(), e.Value, e.Mode()), err)
+}
+
+// repair puts the recorded value back if the file needs that, and keeps what it has found there. written says that
+// somebody has written that, so it is not just what is left of the value. Faults reports a repair that fails.
+func (s Store) repair(e secrets.Entry, found []byte, written bool) (line string) {
+	damage := e.Damage(s.Env.FS)
+	if damage == "" {
+		return ""
+	}
+	kept := Copy{Of: e.Path(), Undone: written}
+	line = fmt.Sprintf("repaired %v, which was %s", e.ID, damage)
+	if len(found) > 0 && !bytes.Equal(found, e.Value) {
+		if err := s.keep(kept, found); err == nil {
+			line += "; that content is kept in " + kept.Path()
+		} else if written {
+			return ""
 		}
 	}
-	return repairs, failure
+	if s.write(e.Path(), e.Value, e.Mode()) != nil {
+		return ""
+	}
+	_ = s.keep(kept, nil) // Status also reports a repair that had nothing to keep.
+	return line
 }
 
 // Place writes named secrets as a person would, without recording them. The record of the cluster wins over them.

@@ -62,6 +62,10 @@ func TestRepair_AnyOneFile(t *testing.T) {
 		for how, text := range map[string][]byte{
 			"deleted": nil, "emptied": {}, "cut": good[:len(good)/2], "altered": altered, "old": old[file],
 		} {
+			usable := how == "altered" || how == "old"
+			if file == zvm.Path() && usable || file == sshKey.Path() && len(text) > 0 {
+				continue // That is an edit.
+			}
 			must(0, s.Update(t.Context(), func(r *secrets.Record) error { r.History = nil; return nil }))
 			must(0, files.Remove(file))
 			if text != nil {

@@ -62,6 +62,21 @@ func Crypto(env platform.Env) corosyncconf.Crypto {
 	return corosyncconf.CryptoOf(conf)
 }
 
+// CorosyncEdit returns corosync.conf and what haobox has written there, if a person has changed it since. Otherwise,
+// and if that is not known, both are nil.
+func CorosyncEdit(env platform.Env) (edited, generated []byte) {
+	generated, _ = env.FS.ReadFile(corosyncconf.GeneratedPath) // Release 0.3.0 has left none.
+	edited, err := env.FS.ReadFile(corosyncconf.Path)
+	if err != nil {
+		edited, _ = env.FS.ReadFile(stayout.CorosyncPath)
+	}
+	if len(generated) == 0 || len(edited) == 0 || bytes.Equal(edited, generated) || KeepsCorosyncConf(env) ||
+		corosyncconf.IdentityOf(edited).Sample() {
+		return nil, nil
+	}
+	return edited, generated
+}
+
 // KeepsCorosyncConf reports whether the administrator maintains corosync.conf, as after an adoption.
 func KeepsCorosyncConf(env platform.Env) bool {
 	_, err := env.FS.Stat(corosyncconf.KeepPath)

@@ -3,6 +3,8 @@
 package qnetd
 
 import (
+	"archive/tar"
+	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -29,6 +31,24 @@ const (
 	toolLimit = 30 * time.Second
 )
 
+// databaseFiles are the files of a database of NSS, from certutil(1).
+var databaseFiles = []string{"cert9.db", "key4.db", "pkcs11.txt"}
+
+// Archive returns the files of this node's database in tar format. complete says that none is missing or empty.
+func Archive(files platform.FS) (archive []byte, complete bool) {
+	var b bytes.Buffer
+	w := tar.NewWriter(&b) // It writes to memory.
+	complete = true
+	for _, file := range databaseFiles {
+		text, _ := files.ReadFile(Database + "/" + file) // One that cannot be read counts as empty.
+		complete = complete && len(text) > 0
+		_ = w.WriteHeader(&tar.Header{Name: file, Mode: 0o600, Size: int64(len(text))})
+		_, _ = w.Write(text)
+	}
+	_ = w.Close()
+	return b.Bytes(), complete
+}
+
 // Installed returns the name of the certificate in this node's database, or "" if Install has not made that.
 func Installed(files platform.FS) string {
 	text, _ := files.ReadFile(Database + marker)
@@ -50,7 +70,7 @@ func Matches(files platform.FS, conf *config.Config) bool {
 // describe returns the marker for the files in dir. corosync-qdevice only reads them.
 func describe(files platform.FS, dir, name string) string {
 	lines := []string{name}
-	for _, file := range []string{"cert9.db", "key4.db", "pkcs11.txt"} {
+	for _, file := range databaseFiles {
 		text, _ := files.ReadFile(dir + "/" + file) // One that cannot be read has another checksum.
 		lines = append(lines, fmt.Sprintf("%x  %s", sha256.Sum256(text), file))
 	}

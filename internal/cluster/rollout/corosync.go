@@ -5,6 +5,7 @@
 package rollout
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"io/fs"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -44,7 +46,7 @@ func (op *operation) writeCorosync(
 	if err != nil {
 		return err
 	}
-	return op.installCorosync(text)
+	return op.installCorosync(ctx, text)
 }
 
 // rewriteCorosync is writeCorosync for a running node, which keeps its ciphers.
@@ -138,27 +140,54 @@ func (op *operation) applyOverrides(conf *config.Config, o *corosyncconf.Options
 	return nil
 }
 
+// keepCorosyncEdit keeps a copy of corosync.conf if a person has changed it. The change counts as undone unless text,
+// which replaces the file, has all the lines that were added.
+func (op *operation) keepCorosyncEdit(ctx context.Context, text []byte) error {
+	edited, generated := localnode.CorosyncEdit(op.Env)
+	if edited == nil || bytes.Equal(edited, text) {
+		return nil
+	}
+	lines := func(conf []byte) (all []string) {
+		for line := range strings.Lines(string(conf)) {
+			all = append(all, strings.Join(strings.Fields(line), ""))
+		}
+		return all
+	}
+	known := slices.Concat(lines(generated), lines(text))
+	kept := keystore.Copy{Of: corosyncconf.Path, Undone: slices.ContainsFunc(lines(edited), func(line string) bool {
+		return line != "" && line[0] != '#' && !slices.Contains(known, line)
+	})}
+	op.infof("warning: %s was changed by hand, and is generated again; a copy is kept in %s", kept.Of, kept.Path())
+	return keystore.Store{Env: op.Env}.Keep(ctx, kept, edited, "generated "+kept.Of+" again, which was altered")
+}
+
 // installCorosync writes corosync.conf. The first file that haobox has not made is kept beside it.
-func (n *Node) installCorosync(text []byte) error {
+func (op *operation) installCorosync(ctx context.Context, text []byte) error {
+	if err := op.keepCorosyncEdit(ctx, text); err != nil {
+		return err
+	}
 	const backup = corosyncconf.Path + ".before-haobox"
-	old, err := n.Env.FS.ReadFile(corosyncconf.Path)
+	old, err := op.Env.FS.ReadFile(corosyncconf.Path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("read %s: %w", corosyncconf.Path, err)
 	}
-	_, noBackup := n.Env.FS.Stat(backup)
+	_, noBackup := op.Env.FS.Stat(backup)
 	if err == nil && !corosyncconf.Ours(old) && errors.Is(noBackup, fs.ErrNotExist) {
 		mode := fs.FileMode(0o600)
-		if info, err := n.Env.FS.Stat(corosyncconf.Path); err == nil {
+		if info, err := op.Env.FS.Stat(corosyncconf.Path); err == nil {
 			mode = info.Mode().Perm() // It may have the key in it.
 		}
-		err = n.Env.FS.WriteFile(backup, old, mode)
+		err = op.Env.FS.WriteFile(backup, old, mode)
 		if err != nil {
 			return fmt.Errorf("back up %s: %w", corosyncconf.Path, err)
 		}
 	}
-	err = n.write(corosyncconf.Path, text, 0o644)
+	// Neither an interruption nor a full /var may leave an old copy, beside which the new file would look edited.
+	_ = op.Env.FS.Remove(corosyncconf.GeneratedPath)
+	err = op.write(corosyncconf.Path, text, 0o644)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", corosyncconf.Path, err)
 	}
+	_ = op.write(corosyncconf.GeneratedPath, text, 0o600)
 	return nil
 }

@@ -225,7 +225,7 @@ func (p *preparation) findAgain(ctx context.Context, was *config.Node, conf *con
 func (n *Node) Forget(o Options) {
 	op := n.begin(o)
 	_ = stayout.End(op.Env.FS) // The next preparation does that too.
-	files := []string{config.RunningPath, LastPath, lineage.Path}
+	files := []string{config.RunningPath, LastPath, lineage.Path, corosyncconf.GeneratedPath}
 	old, err := op.Env.FS.ReadFile(corosyncconf.Path)
 	if err == nil && corosyncconf.Ours(old) {
 		files = append(files, corosyncconf.Path)

@@ -146,9 +146,12 @@ func (n *Node) CatchUpOnCertificate(ctx context.Context) error {
 		return nil
 	}
 	had := qnetd.Installed(n.Env.FS)
+	archive, complete := qnetd.Archive(n.Env.FS)
 	err = qnetd.Install(ctx, n.Env, conf)
-	if err == nil && had == qnetd.CertificateOf(conf) {
-		keystore.Store{Env: n.Env}.Log(ctx, "haobox", "repaired the certificate store "+qnetd.Database)
+	if ours := had == qnetd.CertificateOf(conf); err == nil && (ours || had == "" && complete) {
+		// The quorum device needs the store, whether or not there is room for a copy.
+		_ = keystore.Store{Env: n.Env}.Keep(ctx, keystore.Copy{Of: qnetd.Database, Undone: ours && complete}, archive,
+			"repaired the certificate store "+qnetd.Database)
 	}
 	if err != nil || conf.Qdevice == nil || !systemd.Running() {
 		return err

@@ -27,6 +27,8 @@ import (
 const (
 	// Path is corosync's configuration.
 	Path = "/etc/corosync/corosync.conf"
+	// GeneratedPath has what haobox has last written to Path, so that an edit shows.
+	GeneratedPath = "/var/lib/haobox/corosync.conf.generated"
 	// KeyPath is corosync's default key (corosync.conf(5), "keyfile").
 	KeyPath = secrets.KeyPath
 	// KeepPath is a file that says that the administrator maintains corosync.conf. haobox then never writes that.

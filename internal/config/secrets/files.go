@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -144,6 +145,33 @@ func (e Entry) Damage(files platform.FS) string {
 		return "open to other users"
 	}
 	return ""
+}
+
+// Edit returns the content of a secret's file or a fence file if a person has given it another usable value, and
+// otherwise nil. No repair replaces such a file. The key has other rules, because corosync reads it at each reload.
+func (e Entry) Edit(files platform.FS) []byte {
+	if e.Kind != Secret && e.Kind != File || e.Generation == 0 || e.Lost() {
+		return nil
+	}
+	text, err := e.OnDisk(files)
+	if err != nil || e.check(text) != nil || bytes.Equal(text, e.Value) || isPEM(e.Value) && !isPEM(text) {
+		return nil
+	}
+	if e.Kind == Secret && bytes.HasPrefix(e.Value, text) {
+		if info, err := files.Stat(e.Path()); err != nil || info.Size() == int64(len(text)) {
+			return nil // It is cut short. A shorter password from an editor would end with a newline.
+		}
+	}
+	return text
+}
+
+// isPEM reports whether a text has PEM blocks, and all of them are complete.
+func isPEM(text []byte) bool {
+	blocks := 0
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		blocks++
+	}
+	return blocks > 0 && blocks == bytes.Count(text, []byte("-----BEGIN "))
 }
 
 // sealed is the content of RecordPath and IndexPath.

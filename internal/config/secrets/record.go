@@ -250,3 +250,23 @@ func (r *Record) Adopt(found [][]Entry, nodes int, now time.Time) {
 		}
 	}
 }
+
+// AdoptEdits records the fence files that all nodes have been given. edits has the result of Entry.Edit of each node
+// that has answered, and nodes is the size of the cluster. Most nodes must have answered, and all of those must agree.
+// It returns what it has recorded.
+//
+// It never records a secret. Only a command tries a new password before all nodes send it, and gives it to a database.
+func (r *Record) AdoptEdits(edits [][]Entry, nodes int, now time.Time) (adopted []ID) {
+	if 2*len(edits) <= nodes {
+		return nil
+	}
+	for _, e := range edits[0] {
+		same := func(o Entry) bool { return o.ID == e.ID && bytes.Equal(o.Value, e.Value) }
+		lacks := func(of []Entry) bool { return !slices.ContainsFunc(of, same) }
+		if e.Kind == File && !same(r.Get(e.ID)) && !slices.ContainsFunc(edits, lacks) {
+			r.Set(e.ID, e.Value, Origin{Time: now, Adopted: true})
+			adopted = append(adopted, e.ID)
+		}
+	}
+	return adopted
+}

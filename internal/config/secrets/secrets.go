@@ -1,8 +1,8 @@
 // Package secrets has the record of what all nodes share and cluster.conf must not hold: corosync's key, the files of
 // the fence devices, and the passwords that cluster.conf only names, as passwd="secret:NAME". See docs/adr/0163.
 //
-// The Record decides, and the files are copies of it. A file counts by itself only until it is recorded. This package
-// reads and decides, and package keystore writes.
+// The Record decides, and the files are copies of it. A file counts by itself until it is recorded, and an edit of it
+// is adopted or reported (docs/adr/0196). This package reads and decides, and package keystore writes.
 package secrets
 
 import (

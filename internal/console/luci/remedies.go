@@ -129,6 +129,8 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindProgramReplaced:  onNode("restart-daemons"),
 		health.KindSecretMissing:    page("Set the Secret", "secret"),
 		health.KindSecretDamaged:    f.openNode,
+		health.KindFileChanged:      f.openNode,
+		health.KindFileRestored:     f.openNode,
 		health.KindSecretConflict:   page("Set the Secret", "secret"),
 		health.KindAlertMissing:     alerts,
 		health.KindAlertUndelivered: all(f.testAlerts, alerts),

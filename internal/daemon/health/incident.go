@@ -230,7 +230,7 @@ func (g *grouping) causes(x api.Problem) []int {
 	case KindFencingUnproven, KindFencingChanged, KindFencingOld: // No proof runs while a node is to be fenced.
 		return g.first(KindNoQuorum, KindNodeUnfenced, x.Kind)
 	case KindSecretMissing, KindAlertMissing, KindAlertUndelivered, KindProgramReplaced, KindQdeviceNotVoting,
-		KindConfigActivating, KindSecretConflict, KindDiskErased:
+		KindConfigActivating, KindSecretConflict, KindDiskErased, KindFileChanged, KindFileRestored:
 		return g.first(x.Kind) // These have one cause on all nodes that have them.
 	}
 	return g.serviceCauses(x)

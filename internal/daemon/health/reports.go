@@ -22,6 +22,8 @@ const (
 	KindSecretMissing    api.ProblemKind = "secret-missing"
 	KindSecretDamaged    api.ProblemKind = "secret-damaged"
 	KindSecretConflict   api.ProblemKind = "secret-conflict"
+	KindFileChanged      api.ProblemKind = "file-changed"
+	KindFileRestored     api.ProblemKind = "file-restored"
 	KindProgramReplaced  api.ProblemKind = "program-replaced"
 	KindLinkDown         api.ProblemKind = "link-down"
 	KindLinkLossy        api.ProblemKind = "link-loses-frames"

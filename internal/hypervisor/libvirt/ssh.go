@@ -166,7 +166,7 @@ func (h Host) hostKeys(fs platform.FS, folder string, remote net.Addr) (ssh.Host
 	refusal, is := errors.AsType[*knownhosts.KeyError](check(h.address, remote, nobodys))
 	if !is || len(refusal.Want) == 0 {
 		remedy := "log in once with ssh, or add it with ssh-keyscan"
-		if files[0] == config.FenceHostsFile { // The cluster undoes an edit of that file.
+		if files[0] == config.FenceHostsFile { // All nodes need the same file.
 			remedy = `add it to a copy with ssh-keyscan, and run "haobox security secret set ` + files[0] + ` <COPY"`
 		}
 		return nil, nil, fmt.Errorf("%s has no key for the host; %s", files[0], remedy)

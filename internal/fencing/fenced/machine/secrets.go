@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file keeps the keys and secrets intact, and the same on all members: docs/adr/0163.
+// This file keeps the keys and secrets intact, and the same on all members: docs/adr/0163 and 0196.
 
 package machine
 
@@ -25,6 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/fencing"
@@ -55,6 +56,8 @@ type secretSync struct {
 	// seen is the result of secretsDigest after the last exchange, and problems is what that could not repair.
 	seen     string
 	problems []api.Problem
+	// edits are the files that a person has changed on this node, and that the last exchange has not adopted.
+	edits []selfcheck.Edit
 	// values has a hash of each value that this daemon has last seen. It is nil at first.
 	values map[secrets.ID][sha256.Size]byte
 	// logged is the time of this node's last line in the history that is also in the log.
@@ -167,14 +170,29 @@ func (m *machine) shareOnce(exchanged func()) error {
 		err = errors.New(strings.Join(faults, "; "))
 	}
 	problems, damage := m.secretProblems(inventory)
+	edits, unsettled := m.pendingEdits(conf, survey)
 	m.secrets.mu.Lock()
-	m.secrets.seen, m.secrets.problems = seen, problems
+	m.secrets.seen, m.secrets.problems, m.secrets.edits = seen, problems, edits
 	m.secrets.mu.Unlock()
 	noCertificate := (&rollout.Node{Env: m.d.Env}).CatchUpOnCertificate(m.ctx)
 	if noCertificate != nil && m.ctx.Err() == nil {
 		m.d.Warnf("give corosync-qdevice its certificate: %v", noCertificate)
 	}
-	return cmp.Or(err, unrepaired, damage, noCertificate)
+	return cmp.Or(err, unrepaired, damage, unsettled, noCertificate)
+}
+
+// pendingEdits returns the edits that are left on this node after an exchange. unsettled is set if there are any: no
+// event tells this node when another one gets the same edit.
+func (m *machine) pendingEdits(conf *config.Config, survey keystore.Survey) (edits []selfcheck.Edit, unsettled error) {
+	own, _ := m.keystore().State(conf) // The exchange reports that error.
+	if len(survey) > 0 {
+		survey = survey[1:]
+	}
+	for _, e := range own.Edited {
+		edits = append(edits, selfcheck.Edit{ID: e.ID, Lacking: survey.Lacking(e)})
+		unsettled = fmt.Errorf("%v was changed on this node", e.ID)
+	}
+	return edits, unsettled
 }
 
 // secretProblems returns what is wrong after an exchange. damage is set if another attempt may help.
@@ -197,18 +215,28 @@ func (m *machine) secretsDigest() string {
 	return fmt.Sprint(secrets.Digest(m.d.Env.FS), qnetd.Matches(m.d.Env.FS, m.d.Conf()))
 }
 
-// checkSecrets is part of each look at this node. It orders an exchange if something has changed since the last one,
-// and otherwise returns what that could not repair.
+// checkSecrets is part of each look at this node. It orders an exchange if something has changed since the last one.
+// It returns what that could neither repair nor adopt, and what has been overwritten.
 func (m *machine) checkSecrets() []api.Problem {
 	m.expireStagedKey()
-	now := m.secretsDigest()
+	node, now := m.engine.Local().Name, m.secretsDigest()
+	var restored []selfcheck.Restored
+	for _, c := range m.keystore().Copies() {
+		restored = append(restored, selfcheck.Restored{File: c.Of, Copy: c.Path(), Undone: c.Undone})
+	}
+	var generated []selfcheck.Edit
+	if edited, _ := localnode.CorosyncEdit(m.d.Env); edited != nil {
+		generated = []selfcheck.Edit{{ID: secrets.ID{Kind: secrets.File, Name: corosyncconf.Path}}}
+	}
 	m.secrets.mu.Lock()
 	defer m.secrets.mu.Unlock()
+	problems := slices.Concat(selfcheck.FilesChanged(node, slices.Concat(m.secrets.edits, generated)),
+		selfcheck.FilesRestored(node, restored))
 	if now != m.secrets.seen {
 		m.secrets.request()
-		return nil
+		return problems
 	}
-	return m.secrets.problems
+	return append(problems, m.secrets.problems...)
 }
 
 // expireStagedKey stops accepting the key of a change whose end this node has missed.
@@ -245,7 +273,11 @@ func (m *machine) noticeSecrets() {
 	s.values = map[secrets.ID][sha256.Size]byte{}
 	for _, e := range own.Entries() {
 		// Setting the same password again also counts: the hypervisor may accept it now.
-		s.values[e.ID] = sha256.Sum256(fmt.Append(nil, max(e.Generation, 1), e.Value))
+		value := fmt.Append(nil, max(e.Generation, 1), e.Value)
+		if e.Kind == secrets.File { // Agents read the file itself.
+			value = append(value, e.Edit(m.d.Env.FS)...)
+		}
+		s.values[e.ID] = sha256.Sum256(value)
 		if before != nil && before[e.ID] != s.values[e.ID] && (e.Kind == secrets.Secret || e.Kind == secrets.File) {
 			m.d.Infof("%v has changed", e.ID)
 			used = used || conf.UsersOf(e.ID) != nil

@@ -1,0 +1,91 @@
+// This file keeps what haobox has overwritten, so that status can report it; see docs/adr/0196.
+
+package keystore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/qnetd"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
+)
+
+// mentionFor is how long Copies returns one whose loss needs no decision. Our choice: it outlasts a weekend.
+const mentionFor = 72 * time.Hour
+
+// Copy is what a file had before haobox overwrote it. It is empty if the file was missing or had the wrong mode.
+type Copy struct {
+	// Of is the path of the file.
+	Of string
+	// Undone says that a person's change was put back. Otherwise the file was damaged, or a command has replaced it.
+	Undone bool
+}
+
+// Path returns where the copy is. Only root can read it, and it goes with the secrets when the node is wiped.
+func (c Copy) Path() string {
+	reason, kind := ".rejected.", secrets.File
+	if c.Undone {
+		reason = ".undone."
+	}
+	if c.Of == secrets.KeyPath {
+		kind = secrets.Key
+	} else if path.Dir(c.Of) == secrets.Dir {
+		kind = secrets.Secret
+	}
+	return fmt.Sprintf("%s/%s%s.%s", secrets.Dir, reason, kind, path.Base(c.Of))
+}
+
+// Copies returns the copies that status reports. One of a person's change counts until it is removed.
+func (s Store) Copies() (copies []Copy) {
+	list, _ := s.Env.FS.ReadDir(secrets.Dir) // Many clusters have none.
+	for _, file := range list {
+		name, secret := secrets.Dir+"/"+file.Name(), secrets.Dir+"/"+strings.TrimPrefix(path.Ext(file.Name()), ".")
+		if !strings.HasPrefix(file.Name(), ".") {
+			continue
+		}
+		for _, of := range append(config.FenceFiles(), secrets.KeyPath, corosyncconf.Path, qnetd.Database, secret) {
+			if c := (Copy{Of: of, Undone: true}); c.Path() == name {
+				copies = slices.Insert(copies, 0, c)
+			} else if c := (Copy{Of: of}); c.Path() == name && s.isRecent(name) {
+				copies = append(copies, c)
+			}
+		}
+	}
+	return copies
+}
+
+func (s Store) isRecent(file string) bool {
+	info, err := s.Env.FS.Stat(file)
+	return err == nil && s.Env.Clock.Now().Sub(info.ModTime()) < mentionFor
+}
+
+// Keep saves the content of a file that is not in the record before the caller overwrites it, and adds a line to the
+// history. what says what happens to the file.
+func (s Store) Keep(ctx context.Context, c Copy, content []byte, what string) error {
+	err := s.Env.FS.MkdirAll(path.Dir(secrets.Dir), 0o750)
+	if err = cmp.Or(err, s.Env.FS.MkdirAll(secrets.Dir, 0o700), s.keep(c, content)); err != nil {
+		return fmt.Errorf("keep a copy of %s: %w", c.Of, err)
+	}
+	s.Log(ctx, "haobox", what+"; what it had is kept in "+c.Path())
+	return nil
+}
+
+// keep writes a copy. An empty one takes nothing away from an earlier one.
+func (s Store) keep(c Copy, content []byte) error {
+	if len(content) == 0 {
+		content, _ = s.Env.FS.ReadFile(c.Path()) // There is usually none.
+	}
+	return s.Env.FS.WriteFile(c.Path(), content, 0o600)
+}
+
+// dropCopies removes the copies of a file that gets a new value. That settles the matter, and they may hold a secret.
+func (s Store) dropCopies(of string) error {
+	return cmp.Or(s.write(Copy{Of: of}.Path(), nil, 0), s.write(Copy{Of: of, Undone: true}.Path(), nil, 0))
+}

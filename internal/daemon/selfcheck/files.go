@@ -1,0 +1,95 @@
+// This file reports the files that a person has changed, and those that haobox has overwritten: docs/adr/0196.
+
+package selfcheck
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/daemon/health"
+)
+
+// Edit is a file that a person has changed on a node, and that the cluster has not adopted.
+type Edit struct {
+	// ID is that of a secret or a fence file, or else has the kind secrets.File and the path of corosync.conf.
+	secrets.ID
+	// Lacking are the members whose file is different.
+	Lacking []string
+}
+
+// FilesChanged takes the edits on a node. The remedy is that of the first.
+func FilesChanged(node string, edits []Edit) []api.Problem {
+	texts, first := []string(nil), ""
+	for _, e := range edits {
+		text, remedy := e.describe(node)
+		texts, first = append(texts, text), cmp.Or(first, remedy)
+	}
+	return oneProblem(health.KindFileChanged, node, texts, first)
+}
+
+func (e Edit) describe(node string) (text, remedy string) {
+	text = fmt.Sprintf("%s was changed on %s", cmp.Or(e.Path(), e.Name), node)
+	if e.Lacking != nil {
+		text += " and differs from the file on " + strings.Join(e.Lacking, ", ")
+	}
+	set := fmt.Sprintf(`run "haobox security secret set %s <%s" on %s`, e.Name, e.Path(), node)
+	switch {
+	case e.Name == corosyncconf.Path:
+		return text + ", but the next start or change generates it again from cluster.conf",
+			fmt.Sprintf(`make the change in cluster.conf instead, and run "cp %s %s" on %s`,
+				corosyncconf.GeneratedPath, e.Name, node)
+	case e.Kind == secrets.Secret:
+		return text + ", but the cluster still uses the old value",
+			set + " to test and use the new value, or remove the file to get the old one back"
+	case e.Lacking == nil:
+		return text + ", but too few nodes have answered to adopt it", set
+	}
+	return text, set + " to give its file to all nodes, or on " + e.Lacking[0] + " to keep that one"
+}
+
+// Restored is a file that haobox has overwritten on a node.
+type Restored struct {
+	// Copy is the path of what File had.
+	File, Copy string
+	// Undone says that a person's change was put back.
+	Undone bool
+}
+
+// FilesRestored takes the overwritten files of a node, the undone changes first. Without one of those, the result is
+// only a remark: nothing is wrong, and nobody's intention is lost. The remedy is that of the first.
+func FilesRestored(node string, all []Restored) []api.Problem {
+	var texts []string
+	for _, r := range all {
+		switch {
+		case r.Undone:
+			texts = append(texts,
+				fmt.Sprintf("a change of %s on %s was undone, and is kept in %s", r.File, node, r.Copy))
+		case !all[0].Undone:
+			texts = append(texts, fmt.Sprintf("%s on %s was replaced with the cluster's version", r.File, node))
+		}
+	}
+	if texts == nil {
+		return nil
+	}
+	remove := fmt.Sprintf(`run "rm %s" on %s`, all[0].Copy, node)
+	remedy := remove + " to accept that"
+	switch file := all[0].File; {
+	case !all[0].Undone:
+		x := oneProblem(health.KindFileRestored, node, texts,
+			`"haobox config history" says why; to dismiss this, `+remove)
+		x[0].Level = api.LevelGood
+		return x
+	case file == secrets.KeyPath:
+		remedy = `run "haobox security key" to change the key on all nodes at once, or ` + remedy
+	case file == corosyncconf.Path:
+		remedy += ", and make the change in cluster.conf instead"
+	case secrets.Change{Name: file}.ID().Kind == secrets.File:
+		remedy += fmt.Sprintf("; a new file must be complete, in the same format, and no larger than %d KiB",
+			secrets.MaxFile>>10)
+	}
+	return oneProblem(health.KindFileRestored, node, texts, remedy)
+}
