@@ -50,11 +50,15 @@ type job struct {
 	conf *config.Config
 	// limit bounds each wait for nodes and services.
 	limit time.Duration
+	// hung says that this node's engine did not answer when the job began.
+	hung bool
 }
 
 func (h Handlers) newJob(ctx context.Context, w operate.Waiting) (j job, err error) {
 	j = job{Local: h.Node, limit: w.Limit(ctx, h.Node, service.DefaultWait)}
-	_, member := membership(ctx, j.Env)
+	engine, err := localnode.Status(ctx, j.Env)
+	member := err == nil && isMember(j.Env, engine)
+	j.hung = errors.Is(err, cluster.ErrSilent)
 	j.conf, err = localnode.ReadConfig(j.Env, localnode.File(j.Env), localnode.Running)
 	if member || err != nil {
 		j.conf, err = localnode.RunningConfig(j.Env)
@@ -152,11 +156,13 @@ func (j job) idOf(name string) cluster.NodeID { return cluster.NodeID(j.conf.Nod
 // membership returns the cluster as this node's engine sees it, and whether this node is a member.
 func membership(ctx context.Context, env platform.Env) (s cluster.Status, member bool) {
 	s, err := localnode.Status(ctx, env)
-	if err != nil || !slices.Contains(s.Members(), s.Local) {
-		return s, false
-	}
+	return s, err == nil && isMember(env, s)
+}
+
+// isMember reports whether an answer of this node's engine makes it a member of the cluster that it is running.
+func isMember(env platform.Env, s cluster.Status) bool {
 	conf, err := localnode.RunningConfig(env)
-	return s, err == nil && (s.Cluster == "" || s.Cluster == conf.Name)
+	return err == nil && slices.Contains(s.Members(), s.Local) && (s.Cluster == "" || s.Cluster == conf.Name)
 }
 
 // status returns what rgmanager knows.

@@ -120,10 +120,12 @@ func (h Handlers) CheckLeave(_ context.Context, in Departure) (Presence, error) 
 // wait for a node that runs only corosync. It removes nothing while a daemon is running.
 func (h Handlers) Leave(ctx context.Context, in Departure) (r Result, err error) {
 	ctx, env := context.WithoutCancel(ctx), h.Node.Env
-	_, err = h.CheckLeave(ctx, in)
-	if err == nil {
-		err = stopDaemons(ctx, env)
+	if _, err := h.CheckLeave(ctx, in); err != nil {
+		return r, err
 	}
+	endWatch := watchCorosync(ctx, env)
+	defer func() { r.Notes = append(r.Notes, endWatch()...) }()
+	err = stopDaemons(ctx, env)
 	if err != nil || in.Extent == daemonsOnly {
 		return r, err
 	}

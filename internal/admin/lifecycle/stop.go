@@ -26,7 +26,6 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/systemd"
 )
 
 // StopNode has a node hand over its services, leave in order, and stay out after a boot.
@@ -37,6 +36,9 @@ func (h Handlers) StopNode(ctx context.Context, in NodeRequest) (r Result, err e
 	}
 	if err != nil {
 		return r, err
+	}
+	if j.hung {
+		return j.stopHung(ctx, in.Node, untilStart)
 	}
 	engine, member := membership(ctx, j.Env)
 	switch {
@@ -63,8 +65,13 @@ func (h Handlers) RebootNode(ctx context.Context, in NodeRequest) (r Result, err
 	if err != nil {
 		return r, err
 	}
-	engine, member := membership(ctx, j.Env)
+	engine, member := cluster.Status{}, false
+	if !j.hung {
+		engine, member = membership(ctx, j.Env)
+	}
 	switch {
+	case j.hung && j.isHere(ctx, in.Node): // Otherwise the shutdown would wait for the daemons, and they for corosync.
+		r, err = j.stopHung(ctx, in.Node, untilBoot)
 	case member && j.conf.Node(in.Node) != nil && slices.Contains(engine.Members(), j.idOf(in.Node)):
 		r, err = j.stopMember(ctx, in, untilBoot, "the reboot of "+in.Node, in.Node+" leaves the cluster and reboots.")
 	case j.isHere(ctx, in.Node) && runningDaemon(j.Env) != "": // A reboot may be the only cure for that.
@@ -338,9 +345,15 @@ func (h Handlers) Stop(ctx context.Context, in ClusterRequest) (r Result, err er
 	if err != nil {
 		return r, err
 	}
+	if j.hung { // corosync gives neither the lock nor the members, and holds the ports that the search needs.
+		if r, err = j.stopHung(ctx, here, untilStart); err != nil {
+			return r, err
+		}
+		return j.stopFromOutside(ctx, r)
+	}
 	engine, member := membership(ctx, j.Env)
 	if !member {
-		return j.stopFromOutside(ctx)
+		return j.stopFromOutside(ctx, r)
 	}
 	var others attendance
 	prepare := func(ctx context.Context) (err error) {
@@ -359,7 +372,7 @@ func (h Handlers) Stop(ctx context.Context, in ClusterRequest) (r Result, err er
 				if err := cmp.Or(j.leave(ctx, daemonsOnly, &r.Notes, others.reached...)...); err != nil {
 					return err
 				}
-				return stopDaemons(ctx, j.Env)
+				return j.leave(ctx, daemonsOnly, &r.Notes, here)[0]
 			}},
 			{Name: "the stop of corosync", Do: func(ctx context.Context) error {
 				// This node must not stay behind, even if another one does.
@@ -381,22 +394,8 @@ func (h Handlers) Stop(ctx context.Context, in ClusterRequest) (r Result, err er
 	return r, nil
 }
 
-// stopFromOutside is Stop on a node that is not a member.
-func (j job) stopFromOutside(ctx context.Context) (r Result, err error) {
-	if _, err := localnode.Status(ctx, j.Env); err != nil && !errors.Is(err, cluster.ErrNotRunning) {
-		// Such a corosync gives neither the lock nor the members, and it holds the ports that the search needs.
-		err = cmp.Or(Handlers{j.Local}.CheckStop(ctx), r.confirm(ctx, "Warning: corosync does not answer, "+
-			"so it is killed, and only this node stops. Other nodes may fence it and take over its services."))
-		if err == nil && runningDaemon(j.Env) != "" { // rgmanager would wait for it before it stops a service.
-			err = systemd.Ctl{Runner: j.Env.Runner, Limit: callLimit}.Run(ctx, "kill", "-s", "KILL", "corosync")
-		}
-		if err == nil {
-			r, err = j.stopOutsider(ctx)
-		}
-		if err != nil {
-			return r, err
-		}
-	}
+// stopFromOutside is Stop on a node that is not a member. r is what has been done so far.
+func (j job) stopFromOutside(ctx context.Context, r Result) (Result, error) {
 	sayf(ctx, "The cluster is not running on this node. Looking for nodes where it is running.")
 	found, err := j.Search(ctx, []rollout.KnownConfig{{Conf: j.conf, Key: localnode.SecretKey(j.Env, j.conf)}})
 	if err == nil && found.Nodes != nil {
