@@ -291,6 +291,10 @@ func (sc setupCommands) join() *cli.Command {
 			"it is read from standard input. The new node is fenced in the same way as HOST; " +
 			"use KEY=VALUE for fence agent options that differ. If the command fails, you can safely run it again.",
 		Flags: append(machineFlags(),
+			&cli.StringFlag{Name: "ca",
+				Usage: "verify this machine's z/VM or other fence device with the CA certificates in `FILE`"},
+			&cli.StringSliceFlag{Name: "fingerprint",
+				Usage: "trust the certificate of this machine's fence device if it has this `SHA256` fingerprint"},
 			&cli.StringSliceFlag{Name: "altname",
 				Usage: "this machine's `NAME` on an additional ring; repeat for each ring"},
 			&cli.IntFlag{Name: "port", Usage: "the TCP `PORT` on HOST", DefaultText: "11111, then 11112"}),
@@ -329,6 +333,8 @@ func (sc setupCommands) runJoin(c *cli.Context) (err error) {
 		return failed(c, err)
 	}
 	j.AltNames = c.StringSlice("altname")
+	j.Trust = setup.Trust{CAFile: c.String("ca"),
+		Confirm: func(x driver.Credential) error { return sc.trustCredential(c, x) }}
 	j.FenceArgs, err = setup.AskPasswords(j.FenceArgs, sc.askSecret(c))
 	if err != nil {
 		return failed(c, err)

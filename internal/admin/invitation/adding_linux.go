@@ -3,6 +3,7 @@
 package invitation
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,8 @@ type addition struct {
 	Added *setup.Entry `json:"added,omitempty"`
 	// Votes are what setup.Withdraw needs.
 	Votes *edit.Votes `json:"votes,omitempty"`
+	// CA is what was appended to [config.FenceCAFile] for the node.
+	CA []byte `json:"ca,omitempty"`
 	// By and Force are those of the invitation.
 	By    string `json:"by"`
 	Force bool   `json:"force,omitempty"`
@@ -63,7 +66,7 @@ func (v *visit) add(ctx context.Context, e setup.Entry, arrive func(context.Cont
 		a.add = func(step context.Context) error {
 			return a.change(step, "haobox join "+name, func(doc *xmldoc.Document) error {
 				a.Added, a.Votes = nil, setup.OwnVotes(config.Decode(doc))
-				if err := v.addTo(ctx, doc, e); err != nil {
+				if err := v.addTo(ctx, doc, e, a); err != nil {
 					return err
 				}
 				a.Added = &setup.Entry{Name: e.Name, Address: e.Address}
@@ -75,8 +78,8 @@ func (v *visit) add(ctx context.Context, e setup.Entry, arrive func(context.Cont
 	return err
 }
 
-// addTo puts an entry into a document, tries its fencing, and stores its passwords.
-func (v *visit) addTo(ctx context.Context, doc *xmldoc.Document, e setup.Entry) error {
+// addTo puts an entry into a document, tries its fencing, and stores its passwords and certificates.
+func (v *visit) addTo(ctx context.Context, doc *xmldoc.Document, e setup.Entry, a *addition) error {
 	passwords, err := setup.AddNode(doc, e, v.inviter)
 	if err != nil {
 		return err
@@ -86,13 +89,22 @@ func (v *visit) addTo(ctx context.Context, doc *xmldoc.Document, e setup.Entry) 
 		return err
 	}
 	f.Keep(passwords)
+	newCA, err := f.AddCA(e)
+	if err != nil {
+		return fmt.Errorf("read the certificates of %s: %w", trust.Clean(e.Name), err)
+	}
 	err = setup.Try(ctx, v.Env, f, e.Name)
 	for name, value := range passwords {
 		if err == nil {
 			_, _, err = daemon.ChangeSecret(ctx, v.Node, secrets.Change{Name: name, Value: value})
 		}
 	}
-	return err
+	if err != nil || newCA == nil {
+		return err
+	}
+	a.CA = newCA
+	return daemon.DistributeSecret(ctx, v.Node,
+		secrets.Change{Name: config.FenceCAFile, Value: string(f.Certificates[config.FenceCAFile]), By: a.By})
 }
 
 // settle waits for the node, and then gives the watchdogs the timeout for the new number of nodes. The node has joined
@@ -113,7 +125,11 @@ func (a *addition) settle(ctx context.Context) error {
 
 // withdraw takes the entry out again. A later leader first gives the node time, because it may be starting.
 func (a *addition) withdraw(ctx context.Context) error {
-	if a.Added == nil || a.arrive == nil && awaitMember(ctx, a.run.Node.Env, a.Added.Name) == nil {
+	if a.Added != nil && a.arrive == nil && awaitMember(ctx, a.run.Node.Env, a.Added.Name) == nil {
+		return nil
+	}
+	if a.Added == nil {
+		a.distrust(ctx)
 		return nil
 	}
 	name := a.Added.Name
@@ -123,7 +139,22 @@ func (a *addition) withdraw(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf(`%s %w: %w; join again, or run "haobox node remove %[1]s"`, name, errStays, err)
 	}
+	a.distrust(ctx)
 	return nil
+}
+
+// distrust removes the certificates that were added for a node that has not come.
+func (a *addition) distrust(ctx context.Context) {
+	has, _ := secrets.ReadFile(a.run.Node.Env.FS, config.FenceCAFile) // Without it, nothing is trusted.
+	if len(a.CA) == 0 || !bytes.Contains(has, a.CA) {
+		return
+	}
+	rest := bytes.Replace(has, a.CA, nil, 1)
+	err := daemon.DistributeSecret(context.WithoutCancel(ctx), a.run.Node.Node,
+		secrets.Change{Name: config.FenceCAFile, Value: string(rest), Remove: len(rest) == 0, By: a.By, Force: true})
+	if err != nil {
+		a.run.Sayf("warning: %s may still have the certificates of the new node: %v", config.FenceCAFile, err)
+	}
 }
 
 func (a *addition) change(ctx context.Context, reason string, amend func(*xmldoc.Document) error) error {

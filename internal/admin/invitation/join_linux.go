@@ -21,6 +21,8 @@ import (
 type Joiner struct {
 	setup.Machine
 	setup.Options
+	// Trust is for a fence device whose certificate the cluster does not know.
+	Trust setup.Trust
 	// Host has made the invitation, and listens on Port. 0 means ricci's port, or else SparePort.
 	Host       string
 	Port       int
@@ -290,7 +292,7 @@ func (j Joiner) check(ctx context.Context, way route, r Visit, offer Offered, ow
 	case r.Known && j.Site != "" && j.Site != conf.SiteOf(name):
 		return r, fmt.Errorf("node %s is already in cluster.conf, and not in site %s: omit --site, "+
 			`or change its attribute "site" with "haobox config edit" on a member`, name, j.Site)
-	case r.Known && (j.Guest+j.Address != "" || len(j.FenceArgs)+len(j.AltNames) > 0):
+	case r.Known && (j.Guest+j.Address+j.Trust.CAFile != "" || len(j.FenceArgs)+len(j.AltNames) > 0):
 		j.Sayf("node %s is already in cluster.conf, and keeps its address and its fencing", name)
 	case !r.Known && j.NoStart:
 		return r, errors.New("the cluster would miss the vote of a new node that does not start: omit --no-start")
@@ -314,7 +316,8 @@ func (j Joiner) check(ctx context.Context, way route, r Visit, offer Offered, ow
 	return r, err
 }
 
-// addTo adds the new node to f, whose configuration is conf. It finds the guest of e, if nobody has named it.
+// addTo adds the new node to f, whose configuration is conf. It finds the guest of e, if nobody has named it, and
+// settles how the nodes know its fence devices.
 func (j Joiner) addTo(ctx context.Context, f *setup.Files, conf *config.Config, e *setup.Entry, inviter string) error {
 	like := e.FencedLike(conf, inviter)
 	if len(conf.Node(like).Methods) == 0 && (j.NamesGuest() || len(j.FenceArgs) > 0) {
@@ -325,13 +328,23 @@ func (j Joiner) addTo(ctx context.Context, f *setup.Files, conf *config.Config, 
 			return err
 		}
 	}
-	passwords, err := setup.AddNode(conf.Doc, *e, inviter)
-	if err != nil {
+	add := func() error {
+		doc := conf.Doc.Clone()
+		passwords, err := setup.AddNode(doc, *e, inviter)
+		if err == nil {
+			f.Conf = doc.Bytes()
+			f.Keep(passwords)
+			_, err = f.AddCA(*e)
+		}
 		return err
 	}
-	f.Conf = conf.Doc.Bytes()
-	f.Keep(passwords)
-	return nil
+	if err := add(); err != nil {
+		return err
+	}
+	if err := j.SettleTrust(ctx, *f, j.Trust, e); err != nil {
+		return err
+	}
+	return add()
 }
 
 // knownAs returns the name under which conf has this machine, or "" if it is a new node. It finds the node as

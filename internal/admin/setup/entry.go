@@ -38,6 +38,11 @@ type Entry struct {
 	// FenceArgs are the options in which its fence device differs from that of the other nodes. They may have a
 	// password.
 	FenceArgs []config.Arg `json:"fence_args,omitempty"`
+	// Trust has the options by which its fence devices know their servers, where those differ from the options of the
+	// other nodes. The key is the name of their device.
+	Trust map[string][]config.Arg `json:"trust,omitempty"`
+	// CA has certificates in PEM form, which all nodes must add to [config.FenceCAFile].
+	CA []byte `json:"ca,omitempty"`
 }
 
 // canonical returns the present name of an option of a fence agent.
@@ -212,20 +217,21 @@ func (e Entry) adapt(conf *config.Config, use *xmldoc.Element, passwords Passwor
 		args = append(slices.Clone(args), config.Arg{Name: "port", Value: spell(e.Guest, shared.Agent)})
 	}
 	own := shared.Name + "-" + e.Name
-	for _, a := range args {
-		if valueOf(shared.Args, a.Name) == "" {
+	for i, a := range slices.Concat(args, e.Trust[shared.Name]) {
+		// Trust goes into a device, because that is where "haobox fence trust" adds to it.
+		if valueOf(shared.Args, a.Name) == "" && i < len(args) {
 			passwords.set(use, a, secretName(own))
 			continue
 		}
 		// What a fence device says wins over its use, so the node gets a device of its own.
 		devices := shared.Elem.Parent.ChildrenNamed("fencedevice")
-		i := slices.IndexFunc(devices, func(d *xmldoc.Element) bool { return d.Get("name") == own })
-		if i < 0 {
-			i, devices = len(devices), append(devices, shared.Elem.Parent.Append(shared.Elem.Clone()))
-			devices[i].SetAttr("name", own)
+		k := slices.IndexFunc(devices, func(d *xmldoc.Element) bool { return d.Get("name") == own })
+		if k < 0 {
+			k, devices = len(devices), append(devices, shared.Elem.Parent.Append(shared.Elem.Clone()))
+			devices[k].SetAttr("name", own)
 		}
 		use.SetAttr("name", own)
-		passwords.set(devices[i], a, secretName(own))
+		passwords.set(devices[k], a, secretName(own))
 	}
 }
 
