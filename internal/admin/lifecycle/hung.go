@@ -57,7 +57,7 @@ func (j job) stopHung(ctx context.Context, node string, how extent) (r Result, e
 	}
 	if daemon.AnyServiceSaved(j.Env.FS) {
 		return r, fmt.Errorf(`the cluster is stopped on %s, but services may still be running there: `+
-			`end them with "haobox node reboot"`, local)
+			`end them with "systemctl reboot"`, local)
 	}
 	r.Text = "The cluster and its services are stopped on " + local + "."
 	if len(j.conf.Nodes) > 1 {
