@@ -62,7 +62,7 @@ func (j job) stopHung(ctx context.Context, node string, how extent) (r Result, e
 	r.Text = "The cluster and its services are stopped on " + local + "."
 	if len(j.conf.Nodes) > 1 {
 		r.Notes = append(r.Notes, fmt.Sprintf("Other members count %s as failed, and start its services only after "+
-			`they have fenced it. If they cannot, switch it off; "haobox status" on them then says how to go on.`,
+			`they have fenced it. If they cannot, switch it off; "haobox status" on them then says what to do.`,
 			local))
 	}
 	return r, nil
