@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/uptime"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
 )
@@ -92,7 +93,7 @@ func newMonitor(env platform.Env) *monitor {
 // start starts goroutines that end with the process. The worker exits when nobody has asked for a while.
 func (m *monitor) start() {
 	ctx := context.Background()
-	if up, err := status.Uptime(m.env.FS); err == nil {
+	if up, err := uptime.Read(m.env.FS); err == nil {
 		m.bootedAt = m.env.Clock.Now().Add(-up).Round(time.Second)
 	}
 	daemons := api.NewClient(m.env.FS).WithLimit(questionLimit)

@@ -101,13 +101,3 @@ func Conf(env platform.Env) *config.Config {
 	conf, _ := config.Load(env.FS, config.File(env.Getenv))
 	return conf
 }
-
-// Uptime returns for how long the machine has been running, according to proc(5).
-func Uptime(files platform.FS) (time.Duration, error) {
-	text, err := files.ReadFile("/proc/uptime")
-	if err != nil {
-		return 0, err
-	}
-	seconds, _, _ := strings.Cut(string(text), " ")
-	return time.ParseDuration(seconds + "s")
-}

@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/uptime"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -46,10 +47,13 @@ type Announcement struct {
 	confchange.Revision
 	// Proposed is true if the file is not this node's cluster.conf yet, and becomes that when it is activated.
 	Proposed bool `json:"proposed,omitempty"`
+	// Made is set by Announce.
+	Made uptime.Stamp `json:"made,omitzero"`
 }
 
 // Announce leaves an announcement for the process that will call Record.
 func Announce(files platform.FS, a Announcement) error {
+	a.Made = uptime.Now(files)
 	text, err := json.Marshal(a)
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/revision"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/uptime"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -42,16 +43,19 @@ type Pending struct {
 	Incomplete bool `json:"incomplete,omitempty"`
 	// TakesOver says that units are stopped or disabled for it.
 	TakesOver bool `json:"takes_over,omitempty"`
+	// Written is when this record was last written.
+	Written uptime.Stamp `json:"written,omitzero"`
 }
 
 // ReadPending returns the change that is under way on this node, if there is one.
 func ReadPending(env platform.Env) (p Pending, found bool) {
 	info, err := env.FS.Stat(pendingPath)
-	if err != nil || env.Clock.Now().Sub(info.ModTime()).Abs() > pendingLimit+DefaultWait {
+	if err != nil {
 		return p, false
 	}
 	text, err := env.FS.ReadFile(pendingPath)
-	if err != nil || json.Unmarshal(text, &p) != nil {
+	if err != nil || json.Unmarshal(text, &p) != nil ||
+		p.Written.Age(env.FS, info.ModTime(), env.Clock.Now()) > pendingLimit+DefaultWait {
 		return Pending{}, false
 	}
 	return p, true
@@ -109,6 +113,7 @@ func (p *Pending) expect(services []Expectation) {
 }
 
 func (n *Node) savePending(p Pending) error {
+	p.Written = uptime.Now(n.Env.FS)
 	text, _ := json.Marshal(p) // It has only texts and numbers.
 	return n.write(pendingPath, text, 0o600)
 }

@@ -74,7 +74,7 @@ func (n *Node) Store(ctx context.Context, doc *xmldoc.Document, o StoreOptions) 
 // checkNoProposal fails while Apply is about to replace cluster.conf.
 func (n *Node) checkNoProposal() error {
 	announced, at := revision.Announced(n.Env.FS)
-	if announced.Proposed && n.Env.Clock.Now().Sub(at).Abs() < proposalLimit {
+	if announced.Proposed && announced.Made.Age(n.Env.FS, at, n.Env.Clock.Now()) < proposalLimit {
 		return fmt.Errorf("somebody else is changing the configuration on %s; try again", announced.Node)
 	}
 	return nil

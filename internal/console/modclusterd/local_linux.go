@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/util/uptime"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -16,7 +17,7 @@ func LocalView(ctx context.Context, env platform.Env, limit time.Duration) (*Clu
 		return View(f), nil
 	}
 	f.Local, _ = localnode.LocalName(ctx, env, f.Conf)
-	f.Uptime, _ = status.Uptime(env.FS) // 0 stands for unknown.
+	f.Uptime, _ = uptime.Read(env.FS) // 0 stands for unknown.
 	a, err := status.Ask(ctx, env, limit)
 	if err != nil {
 		return nil, err

@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/uptime"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 )
@@ -59,6 +60,8 @@ type invitation struct {
 	Guest
 	Since time.Time `json:"since"`
 	Until time.Time `json:"until"`
+	// Made is the moment of Since. In that boot, setting the clock neither ends the invitation nor prolongs it.
+	Made uptime.Stamp `json:"made,omitzero"`
 	// Version is the last version of the cluster.conf of Cluster that is known to have the node.
 	Cluster string `json:"cluster"`
 	Version int    `json:"version"`
@@ -83,7 +86,12 @@ func confWritten(files platform.FS) time.Time {
 	return time.Time{}
 }
 
-func (i invitation) trust(id string) trust.Trust {
+// trust returns the invitation with its end by the present time of day.
+func (i invitation) trust(files platform.FS, id string, now time.Time) trust.Trust {
+	left := i.Until.Sub(i.Since) - i.Made.Age(files, i.Since, now)
+	if now.Add(left).Sub(i.Until).Abs() >= time.Second { // The uptime has only hundredths.
+		i.Until = now.Add(left)
+	}
 	name := "node " + i.Node
 	if i.Node == "" {
 		name = "a new node"
@@ -158,7 +166,7 @@ func Invite(env platform.Env, conf *config.Config, guest Guest, valid time.Durat
 	i := NewToken(pair.Certificate[0], rand.Text())
 	now := env.Clock.Now()
 	return i, save(env.FS, inviteFile(i.Secret), invitation{Guest: guest, Since: now, Until: now.Add(valid),
-		Cluster: conf.Name, Version: conf.Version, Written: confWritten(env.FS)}, 0o600)
+		Made: uptime.Now(env.FS), Cluster: conf.Name, Version: conf.Version, Written: confWritten(env.FS)}, 0o600)
 }
 
 // OpenInvitations returns the invitations that are still good, by their ID. It removes those whose time is over.
@@ -166,7 +174,8 @@ func OpenInvitations(env platform.Env, conf *config.Config) (map[string]Guest, e
 	all, err := readInvitations(env.FS)
 	open := map[string]Guest{}
 	for id, i := range all {
-		_, valid := (&Clients{FS: env.FS}).applyRevocation(i.trust(id), env.Clock.Now())
+		now := env.Clock.Now()
+		_, valid := (&Clients{FS: env.FS}).applyRevocation(i.trust(env.FS, id, now), now)
 		if !valid {
 			_ = env.FS.Remove(inviteDir + "/" + id) // If it stays, it is judged again.
 		} else if i.fits(conf, confWritten(env.FS)) {

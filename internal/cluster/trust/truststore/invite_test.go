@@ -12,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -213,3 +214,37 @@ func TestInvitation_IsForAnAddressAndATime(t *testing.T) {
 		}
 	})
 }
+
+func TestInvitation_LastsByTheUptime(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		for _, tc := range []struct {
+			name, boot, uptime string
+			jump               time.Duration
+			open               bool
+		}{
+			{"the clock is set ahead", "a", "160.00", 2 * time.Hour, true},
+			{"the clock is set back, and an hour passes", "a", "3700.00", -time.Minute, false},
+			{"a reboot", "b", "9000.00", time.Minute, true},
+			{"a reboot with a clock that is behind", "b", "10.00", -2 * time.Hour, false},
+		} {
+			n.write("/proc/sys/kernel/random/boot_id", "a\n")
+			n.write("/proc/uptime", "100.00 1.00\n")
+			token := must(Invite(n.env.Env, n.conf(), Guest{New: true}, time.Hour)).Secret
+			n.write("/proc/sys/kernel/random/boot_id", tc.boot+"\n")
+			n.write("/proc/uptime", tc.uptime+" 1.00\n")
+			env := n.env.Env
+			env.Clock = jumped{env.Clock, tc.jump}
+			if _, open := must(OpenInvitations(env, n.conf()))[trust.ID([]byte(token))]; open != tc.open {
+				t.Errorf("%s: open is %v", tc.name, open)
+			}
+		}
+	})
+}
+
+// jumped is a clock that has been set.
+type jumped struct {
+	platform.Clock
+	by time.Duration
+}
+
+func (c jumped) Now() time.Time { return c.Clock.Now().Add(c.by) }

@@ -58,7 +58,7 @@ func (c *Clients) List(conf *config.Config, now time.Time) (all []trust.Trust, e
 	invited, err3 := readInvitations(c.FS)
 	for _, id := range slices.Sorted(maps.Keys(invited)) {
 		if i := invited[id]; i.fits(conf, confWritten(c.FS)) {
-			add(c.applyRevocation(i.trust(id), now))
+			add(c.applyRevocation(i.trust(c.FS, id, now), now))
 		}
 	}
 	return append(all, c.key(conf)), cmp.Or(err, err2, err3)
@@ -137,7 +137,7 @@ func (c *Clients) revoke(conf *config.Config, now time.Time, e trust.Revocation)
 	}
 	invited, _ := readInvitations(c.FS) // List has read them
 	for id, i := range invited {
-		if e.Node != "" && e.Concerns(i.trust(id)) { // also one that is not listed, as its node is out
+		if e.Node != "" && e.Concerns(i.trust(c.FS, id, now)) { // also one that is not listed, as its node is out
 			follow = append(follow, id)
 		}
 	}

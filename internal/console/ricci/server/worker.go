@@ -25,7 +25,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/rollout"
@@ -33,6 +32,7 @@ import (
 	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/internal/util/idle"
 	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/uptime"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -148,7 +148,7 @@ func (w *Worker) read(name string) (*ricci.Batch, error) {
 	if err != nil {
 		return nil, err
 	}
-	if up, err := status.Uptime(w.Env.FS); err == nil && info.ModTime().Before(w.Env.Clock.Now().Add(-up-staleAfter)) {
+	if up, err := uptime.Read(w.Env.FS); err == nil && info.ModTime().Before(w.Env.Clock.Now().Add(-up-staleAfter)) {
 		return nil, fmt.Errorf("it is from %v, long before the boot", info.ModTime().Format(time.DateTime))
 	}
 	f, err := w.Env.FS.Open(name)
