@@ -63,8 +63,8 @@ type progress struct {
 	Node string `json:"node"`
 	// AtBoot says that a boot has started Pacemaker. Some clusters must not take a fenced node back by themselves.
 	AtBoot bool `json:"at_boot"`
-	// ReadyAt is before any arming, so a node that comes late cannot disarm the cluster again.
-	ReadyAt time.Time `json:"ready_at"`
+	// Earlier is the setting of maintenance mode that was on this node's disk before the adoption, if any.
+	Earlier state.Setting `json:"earlier,omitzero"`
 }
 
 // run is one command on this node.
@@ -147,10 +147,15 @@ func (r *run) wasArmed() (bool, error) {
 	if r.progress.Step != stepTaking && r.progress.Step != stepTaken {
 		return false, nil
 	}
+	last, err := r.savedMaintenance()
+	return last.MadeAt != 0 && last != r.progress.Earlier && last.Until != api.AdoptionEnd, err
+}
+
+// savedMaintenance returns the setting of maintenance mode on this node's disk, or the zero value.
+func (r *run) savedMaintenance() (state.Setting, error) {
 	var saved state.SavedSettings
 	err := r.load(api.SettingsFile, &saved)
-	last := state.Settings(saved.Settings).Get(state.SettingDisarmed, "")
-	return last.MadeAt >= r.progress.ReadyAt.Unix() && last.Until != api.AdoptionEnd, err
+	return state.Settings(saved.Settings).Get(state.SettingDisarmed, ""), err
 }
 
 // output runs a command, and returns its standard output.

@@ -130,7 +130,8 @@ func (r *run) getReady(ctx context.Context, c *cib.CIB, importer Importer) error
 	if err != nil {
 		return fmt.Errorf("ask systemd for %s: %w", pacemakerUnit, err)
 	}
-	r.progress = progress{Plan: plan, AtBoot: units[0].File == "enabled", ReadyAt: r.Env.Clock.Now()}
+	earlier, _ := r.savedMaintenance() // A file that cannot be read is replaced too.
+	r.progress = progress{Plan: plan, AtBoot: units[0].File == "enabled", Earlier: earlier}
 	err = r.askName(ctx)
 	if err == nil {
 		err = r.checkPlan(ctx)
@@ -318,7 +319,8 @@ func (r *run) replacePacemaker(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	at := r.progress.ReadyAt
+	// Every other decision is later, so a node that comes late cannot disarm the cluster again, whatever its clock says.
+	at := time.Unix(1, 0).UTC()
 	disarmed := fencing.DisarmDecision{Until: time.Unix(api.AdoptionEnd, 0), By: disarmedBy, At: at}
 	const keep = "While this file exists, haobox leaves " + corosyncconf.Path + " alone.\n"
 	err = r.save(api.SettingsFile, r.progress.Plan.settings(conf, at), 0o644)
