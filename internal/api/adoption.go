@@ -1,10 +1,22 @@
 package api
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // AdoptionEnd is until when a cluster is disarmed during an adoption, in Unix seconds: the year 2200. No Disarm
 // reaches that far, so this time tells the daemons that an adoption is open. Only arming ends it (docs/adr/0105).
 const AdoptionEnd int64 = 7258118400
+
+// ShiftEnd converts the end of maintenance mode to a clock that is ahead by some seconds. AdoptionEnd and the zero time
+// are the same on all clocks.
+func ShiftEnd(until time.Time, seconds int64) time.Time {
+	if until.IsZero() || until.Unix() == AdoptionEnd {
+		return until
+	}
+	return until.Add(time.Duration(seconds) * time.Second)
+}
 
 // These files have the node attributes that an adoption begins with, as a JSON array of Attribute.
 const (

@@ -50,6 +50,9 @@ type Service struct {
 	RetryAt time.Time `json:"retry_at,omitzero"`
 	// Transition is when the state last changed, in whole seconds. It is zero if it never has.
 	Transition time.Time `json:"transition"`
+	// ClockOffset is by how many seconds the clock of the answering node is ahead of the cluster time. The times of the
+	// service are by that clock. Subtract it to compare them with those of another answer.
+	ClockOffset int64 `json:"clock_offset,omitempty"`
 	// OwnerName is the name of Owner.
 	OwnerName string `json:"owner_name,omitempty"`
 	// LastOwnerName is the name of LastOwner.
@@ -69,6 +72,17 @@ type Service struct {
 	Role string `json:"role,omitempty"`
 	// Replication is set for a service with <promote>.
 	Replication *Replication `json:"replication,omitempty"`
+}
+
+// ChangedAt returns Transition as a cluster time. All nodes give the same, also after their clocks were set.
+func (g *Service) ChangedAt() time.Time { return ClusterTime(g.Transition, g.ClockOffset) }
+
+// ClusterTime converts a time of a node whose clock is ahead by some seconds. The zero time stays zero.
+func ClusterTime(t time.Time, offset int64) time.Time {
+	if t.IsZero() {
+		return t
+	}
+	return t.Add(-time.Duration(offset) * time.Second)
 }
 
 // DownAfterFailure reports whether the service has failed and has not been started successfully since. A Plan assumes
@@ -101,6 +115,8 @@ type Failures struct {
 	// Since is the time of the first of them, and Last that of the last, in whole seconds.
 	Since time.Time `json:"since"`
 	Last  time.Time `json:"last"`
+	// ClockOffset is that of the service.
+	ClockOffset int64 `json:"clock_offset,omitempty"`
 	// Began is when the service last stopped working, after it had run well. It is zero if the history does not tell.
 	Began time.Time `json:"began,omitzero"`
 	// Repeating says that recoveries have failed or have not held, and that none has held since.
@@ -108,6 +124,9 @@ type Failures struct {
 	// Disabled says that the recovery policy has disabled the service, and that no person has answered that yet.
 	Disabled bool `json:"disabled,omitempty"`
 }
+
+// FailedAt returns Last as a cluster time, like Service.ChangedAt.
+func (f Failures) FailedAt() time.Time { return ClusterTime(f.Last, f.ClockOffset) }
 
 // String returns "once", "twice", "3 times" and so on.
 func (f Failures) String() string {

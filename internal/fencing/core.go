@@ -108,6 +108,7 @@ func New(cfg Config, self cluster.Member) *Core {
 func (c *Core) Step(now time.Time, ev Event) []Action {
 	c.fencer.detectPause(now)
 	c.setTime(now)
+	c.advanceClock()
 	c.rollCall.detectStall()
 	before := c.visibleStatus()
 	if !c.exited {
@@ -116,6 +117,7 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 		c.decide()
 		c.early.advance()
 		c.logins.advance()
+		c.disarmer.watchClock()
 	}
 	if c.visibleStatus() != before {
 		c.revision++
@@ -172,7 +174,7 @@ func (c *Core) handleEvent(ev Event) {
 	case Disarm:
 		c.disarmer.sendDisarm(ev)
 	case DisarmDecision:
-		c.disarmer.savedDecision = ev
+		c.disarmer.load(ev)
 	case WantLogin:
 		c.logins.wantLogin(ev)
 	case LoginEnded:
@@ -238,5 +240,6 @@ func (c *Core) decide() {
 	c.shareIdle()
 	c.prover.shareProofs()
 	c.compareStates()
+	c.shareClock()
 	c.fencer.setOverride(c.fencer.awaitsRetry())
 }

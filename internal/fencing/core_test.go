@@ -177,7 +177,7 @@ func TestCore_LogOfAFailure(t *testing.T) {
 		"check_ringid done cluster 8 cpg 1:8",
 		"check_quorum done",
 		"send_start 1:3 flags 2 started 2 m 1 j 0 r 1 f 1",
-		"receive_start 1:3 len 32",
+		"receive_start 1:3 len 43",
 		"match_change 1:3 matches cg 3",
 		"wait_messages cg 3 got all 1",
 		"set_master from 1 to complete node 1",
@@ -188,9 +188,9 @@ func TestCore_LogOfAFailure(t *testing.T) {
 		"fence CNODE1 success",
 		"send_victim_done cg 3 flags 2 victim nodeid 2",
 		"send_complete 1:3 flags 2 started 2 m 1 j 0 r 1 f 1",
-		"receive_victim_done 1:3 flags 2 len 115",
+		"receive_victim_done 1:3 flags 2 len 126",
 		"receive_victim_done 1:3 remove victim 2 time 1388500764 how 1",
-		"receive_complete 1:3 len 32",
+		"receive_complete 1:3 len 43",
 	}
 	if diff := cmp.Diff(want, s.log); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
@@ -649,12 +649,12 @@ func TestCore_Versions(t *testing.T) {
 	}
 	// A replica's command: 18 bytes before its version, 16 of history, then ours.
 	const begin = 18 + 1 + 16
-	if len(sent) <= begin || sent[begin] != 4 {
-		t.Fatalf("%x is not a command of version 4", sent)
+	if len(sent) <= begin || sent[begin] != 5 {
+		t.Fatalf("%x is not a command of version 5", sent)
 	}
 	sent[begin] = 9
 	s.engine(cluster.Message{From: cluster.Member{Node: 2, Instance: 2}, Payload: sent})
-	if len(s.log) != 1 || !strings.Contains(s.log[0], "uses version 9, and this one supports 4 to 4") {
+	if len(s.log) != 1 || !strings.Contains(s.log[0], "uses version 9, and this one supports 4 to 5") {
 		t.Errorf("%q", s.log)
 	}
 	var errs []error
@@ -690,8 +690,8 @@ func TestCore_Versions(t *testing.T) {
 	}
 	// Behind the history and the members of the replica.
 	at := 1 + 8 + 4 + 16*int(snapshot[12]) + 4 + 16*2
-	if snapshot[at] != 4 {
-		t.Fatalf("%x at %d is not a state of version 4", snapshot, at)
+	if snapshot[at] != 5 {
+		t.Fatalf("%x at %d is not a state of version 5", snapshot, at)
 	}
 	snapshot[at] = 9
 	for _, a := range j.core.Step(j.now, fencing.Cluster{Event: cluster.Message{From: s.self, Payload: snapshot}}) {

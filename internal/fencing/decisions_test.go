@@ -69,10 +69,10 @@ func TestDecisions(t *testing.T) {
 			l := newLab(t, 3)
 			story(l)
 			l.note()
-			if err := os.MkdirAll("testdata/decisions/4", 0o755); err != nil {
+			if err := os.MkdirAll("testdata/decisions/5", 0o755); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.WriteFile("testdata/decisions/4/"+name, []byte(l.record.String()), 0o644); err != nil {
+			if err := os.WriteFile("testdata/decisions/5/"+name, []byte(l.record.String()), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}

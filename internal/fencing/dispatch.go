@@ -35,6 +35,12 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 		c.log(slog.LevelError, "message of node %d ignored: %v", from.Node, err)
 		return
 	}
+	if cmd.Stamp != 0 {
+		c.clock.Follow(cmd.stamp())
+	}
+	if cmd.Kind == kindClock {
+		return
+	}
 	if from == c.self && cmd.isEcho() {
 		c.early.echoReturned()
 	}
@@ -70,7 +76,11 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 	}
 }
 
-func (m *stateMachine) Snapshot() []byte { return (*Core)(m).state.encode() }
+func (m *stateMachine) Snapshot() []byte {
+	stamped := *m.state
+	stamped.Stamp = m.clock.Now().UnixNano()
+	return stamped.encode()
+}
 
 // Restore replaces the state with another member's. A daemon that others have relied on must rejoin then.
 func (m *stateMachine) Restore(b []byte, replaced bool) {
@@ -85,6 +95,7 @@ func (m *stateMachine) Restore(b []byte, replaced bool) {
 		c.exit(err)
 		return
 	}
+	c.adoptTime(st)
 	lost := c.state
 	c.replaceState(st)
 	c.rejoiner.begin(lost, (replaced || c.group.rejoining) && c.group.reliedOn)

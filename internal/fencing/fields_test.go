@@ -29,6 +29,7 @@ func TestState_AllFields(t *testing.T) {
 	fieldtest.Check(t, fieldtest.Codec[*state]{
 		RoundTrip: func(s *state) (*state, error) { return decodeState(s.encode()) },
 		Adjust:    func(s *state) { s.version = version },
-		Local:     []string{"state.transitions"}, // They are only for the log.
+		// The first are only for the log, and the second is only for the disk.
+		Local: []string{"state.transitions", "DisarmDecision.Clock"},
 	})
 }

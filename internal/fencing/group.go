@@ -19,6 +19,7 @@ type link struct {
 	outbox
 	replica *cluster.Replica
 	state   *state
+	clock   cluster.Clock
 	engine  engineView
 	group   groupState
 	sent    inFlight
@@ -96,7 +97,7 @@ type inFlight struct {
 
 // send sends a command to the group, with the time and the agreed version.
 func (lk *link) send(cmd command) {
-	cmd.SentAt, cmd.version = lk.now, lk.state.version
+	cmd.SentAt, cmd.Stamp, cmd.version = lk.now, lk.clock.Stamp().UnixNano(), lk.state.version
 	lk.do(Send{lk.replica.Command(cmd.encode())})
 }
 

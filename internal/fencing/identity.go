@@ -150,5 +150,5 @@ func (id *identifier) advance() {
 		return
 	}
 	id.sent.identity = true
-	id.send(command{Kind: kindIdentity, Identities: Identities{{old.Node, id.now, id.machine, calledOff}}})
+	id.send(command{Kind: kindIdentity, Identities: Identities{{old.Node, id.clock.Now(), id.machine, calledOff}}})
 }

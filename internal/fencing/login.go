@@ -86,7 +86,7 @@ func (r Refusal) allows(w WantLogin) bool {
 
 // after returns the record after a command of kindLoginVerdict.
 func (r Refusal) after(c command) Refusal {
-	r.At = later(c.SentAt, r.At.Add(1))
+	r.At = later(c.stamp(), r.At.Add(1))
 	if c.Accepted {
 		r.Count, r.ConfigVersion = 0, 0
 	} else {

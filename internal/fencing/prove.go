@@ -34,6 +34,7 @@ const (
 const WithheldDetail = "not asked again after a failure, because wrong passwords may lock the account"
 
 // Proofs outlive the daemons. As an action, the daemon saves them on disk; as an event, they are what was saved.
+// Their times are cluster times.
 type Proofs []api.Proof
 
 // Proved is the event of a proof that this node has made. The core fills in By, Time and Since.
@@ -214,6 +215,9 @@ func (pv *prover) proveAgain(id cluster.NodeID) { delete(pv.attempts, id) }
 // loadProofs takes the proofs that an earlier daemon has saved. shareProofs offers them to the group.
 func (pv *prover) loadProofs(saved Proofs) {
 	pv.saved, pv.sent.savedProofs = slices.Clone(saved), false
+	for _, p := range saved {
+		pv.resumeAfter(p.Time)
+	}
 }
 
 // beginProof counts an attempt as failed until its result comes, so that one without a result is repeated too.
@@ -237,7 +241,8 @@ func (pv *prover) sendProof(p api.Proof) {
 	if pv.CheckProof() != nil || len(p.Answers) == 0 {
 		return
 	}
-	p.By, p.Time, p.Since, p.Answers = pv.self.Node, pv.now, pv.now, p.Answers[:min(len(p.Answers), maxAnswers)]
+	p.By, p.Time, p.Since = pv.self.Node, pv.clock.Now(), pv.clock.Now()
+	p.Answers = p.Answers[:min(len(p.Answers), maxAnswers)]
 	old := pv.state.Proofs.find(p.Node)
 	if pv.isSelfProof(p) && p.Failure() == nil && old != nil && old.Sum == p.Sum && old.Failure() == nil {
 		return // It must not replace another node's proof.

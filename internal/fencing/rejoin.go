@@ -81,7 +81,7 @@ func (rj *rejoiner) advance() {
 	switch v := rj.state.victim(rj.self.Node); {
 	case v == nil || v.daemon() != rj.self:
 		rj.giveUp("the others may have taken over from it")
-	case !rj.state.mayRejoin(v, rj.now):
+	case !rj.state.mayRejoin(v, rj.clock.Now()):
 		rj.giveUp("a request to fence it may be in progress")
 	case len(rj.state.Members) == 0:
 		rj.giveUp("no member is left to readmit it")
@@ -143,7 +143,7 @@ func (lk *link) orderedVictims() (out []cluster.Member) {
 func (x *victim) daemon() cluster.Member { return cluster.Member{Node: x.Node, Instance: x.Instance} }
 
 // mayRejoin reports whether the state knows of nothing against a victim's return. A master that was lost has begun no
-// attempt while the cluster was disarmed.
+// attempt while the cluster was disarmed. now is the cluster time.
 func (s *state) mayRejoin(x *victim, now time.Time) bool {
 	return !x.FenceIssued && !x.Barred && (!x.MasterLost || now.Before(s.Disarm.Until))
 }
@@ -190,9 +190,9 @@ func (s *state) withdrawAnswer(daemon cluster.Member) {
 }
 
 // readmit makes a victim that has offered to rejoin a member again. What relied on its daemon is still running.
-func (s *state) readmit(x victim, by cluster.NodeID, v cluster.View, at time.Time) {
-	if x.Answered && s.mayRejoin(&x, at) {
-		s.endVictim(x.Node, api.HowMember, by, at, 0)
+func (s *state) readmit(x victim, by cluster.NodeID, v cluster.View, c command) {
+	if x.Answered && s.mayRejoin(&x, c.stamp()) {
+		s.endVictim(x.Node, api.HowMember, by, c.SentAt, 0)
 		s.addMember(x.daemon(), v, command{})
 		s.member(x.Node).Established = true // Only such a daemon offers, even if this side has missed that.
 	}
@@ -202,7 +202,7 @@ func (s *state) readmit(x victim, by cluster.NodeID, v cluster.View, at time.Tim
 // have answered, because any of them may know of something against it. Only the master does that: its own orders are
 // then in the state before its consent.
 func (fc *fencer) readmitVictim(j *job, v *victim) bool {
-	if !v.Answered || !fc.state.mayRejoin(v, fc.now) || slices.Contains(fc.ordered, v.daemon()) {
+	if !v.Answered || !fc.state.mayRejoin(v, fc.clock.Now()) || slices.Contains(fc.ordered, v.daemon()) {
 		j.sentReadmit = false
 		return false
 	}
@@ -225,7 +225,7 @@ func (lk *link) hasReturned(v *victim) bool {
 // awaitsReturn reports whether a victim that is back in the cluster still has time to rejoin, or to show with a new
 // daemon that it has booted.
 func (fc *fencer) awaitsReturn(v *victim) bool {
-	if !fc.hasReturned(v) || fc.replica.View().Has(v.daemon()) && !fc.state.mayRejoin(v, fc.now) {
+	if !fc.hasReturned(v) || fc.replica.View().Has(v.daemon()) && !fc.state.mayRejoin(v, fc.clock.Now()) {
 		return false
 	}
 	return fc.awaitRunTime(fc.engine.joinedAt[v.Node].Add(max(returnGrace, fc.cfg.Tolerance)))

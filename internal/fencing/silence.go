@@ -104,7 +104,7 @@ func (b *probeBudget) spend(now time.Time) bool {
 // configuration. Without that, their "off" may be about another machine.
 func (lk *link) statusIsProven(id cluster.NodeID) bool {
 	n, p := lk.configuredNode(id), lk.state.Proofs.find(id)
-	if !n.HasPowerStatus || p == nil || p.Sum != n.Fingerprint || lk.now.Sub(p.Time) > api.ProofMaxAge {
+	if !n.HasPowerStatus || p == nil || p.Sum != n.Fingerprint || lk.clock.Now().Sub(p.Time) > api.ProofMaxAge {
 		return false
 	}
 	// Of a node that was no member, "off" is an answer that works.

@@ -51,6 +51,8 @@ type state struct {
 	Proofs Proofs `cbor:"11,keyasint,omitempty"`
 	// Identities hold the newest identity of each node, for at most maxProofs nodes. The time of each only rises.
 	Identities Identities `cbor:"70,keyasint,omitempty"`
+	// Stamp is the cluster time of the sender of a snapshot, in Unix nanoseconds. It is 0 in a state that is in use.
+	Stamp int64 `cbor:"95,keyasint,omitempty" since:"5"`
 
 	// transitions are what has happened to the state since the core last logged it. They are not replicated.
 	transitions []transition `cbor:"-"`
@@ -347,7 +349,7 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 		s.applyIdentities(c)
 	case c.Kind == kindSavedDisarm:
 		if c.DecidedAt.After(s.Disarm.At) {
-			s.Disarm = DisarmDecision{c.DisarmUntil, c.DisarmedBy, c.DecidedAt}
+			s.Disarm = DisarmDecision{Until: c.DisarmUntil, By: c.DisarmedBy, At: c.DecidedAt}
 		}
 	case self != nil && self.Instance == from.Instance:
 		s.applyMember(self, from, v, c)
@@ -407,7 +409,7 @@ func (s *state) applyMember(self *member, from cluster.Member, v cluster.View, c
 		}
 	case kindDisarm:
 		s.Disarm.Until, s.Disarm.By = c.DisarmUntil, c.DisarmedBy
-		s.Disarm.At = later(c.SentAt, s.Disarm.At.Add(1))
+		s.Disarm.At = later(c.stamp(), s.Disarm.At.Add(1))
 	case kindRaceAck:
 		if c.RaceVersion <= s.RaceVersion {
 			self.AckedRaceVersion = max(self.AckedRaceVersion, c.RaceVersion)
@@ -443,7 +445,7 @@ func (s *state) applyVictim(from cluster.Member, v cluster.View, c command) {
 	case kindFenceIssued:
 		x.FenceIssued = c.Issued
 	case kindReadmit:
-		s.readmit(*x, from.Node, v, c.SentAt)
+		s.readmit(*x, from.Node, v, c)
 	case kindOverride:
 		s.addToHistory(api.FenceOp{
 			Node: c.Node, Name: x.Name, Master: from.Node, How: api.HowOverride, OK: true,

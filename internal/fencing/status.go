@@ -36,7 +36,8 @@ func (rr *reporter) Info() api.FenceDomain {
 		in.Wait = api.PhaseQuorum
 	}
 	if rr.disarmed() {
-		in.DisarmedUntil, in.DisarmedBy = rr.state.Disarm.Until, rr.state.Disarm.By
+		in.ClockOffset = rr.clock.Offset()
+		in.DisarmedUntil, in.DisarmedBy = rr.shownEnd(rr.state.Disarm.Until), rr.state.Disarm.By
 	}
 	in.Members = memberIDs(rr.state.Members)
 	for _, v := range rr.state.Victims {
@@ -247,9 +248,10 @@ func (rr *reporter) ProofStatuses(now time.Time) (all []api.ProofStatus) {
 		}
 		if p := rr.state.Proofs.find(n.ID); p != nil {
 			s.Proof = new(*p)
+			s.Proof.Time, s.Proof.Since = rr.clock.TimeOfDay(p.Time), rr.clock.TimeOfDay(p.Since)
 			s.By = rr.nodeName(p.By)
 			s.ConfigChanged = p.Sum != n.Fingerprint
-			s.Expired = now.Sub(p.Time) > api.ProofMaxAge
+			s.Expired = rr.clock.At(now).Sub(p.Time) > api.ProofMaxAge
 			s.SelfChecked = rr.prover.isSelfProof(*p)
 		}
 		all = append(all, s)

@@ -24,8 +24,8 @@ var (
 // group use the newest one that all of them know: what is decided must be the same
 // everywhere. CONTRIBUTING.md says when there is a new one.
 const (
-	// version is the newest, and that of this release.
-	version = 4
+	// version is the newest, and that of this release. Version 5 has the cluster time; 4 is that of 0.3.0.
+	version = 5
 	// oldest is the oldest that this release works with. Version 3 was that of 0.1.0 and 0.2.0.
 	oldest = 4
 )
@@ -58,6 +58,7 @@ const (
 	kindPresent                       // The sender's daemon is working, and perhaps another member's is not.
 	kindIdle                          // The sender's rgmanager has ended, and has stopped all services.
 	kindIdentity                      // The sender says what its machine is, or offers the identities on its disk.
+	kindClock                         // Nothing but the stamp, which keeps the clocks together. It is new in version 5.
 )
 
 // command is a message: uint8 version @0, then CBOR. The sender sets only the fields of its kind.
@@ -65,8 +66,10 @@ type command struct {
 	// version is the protocol version of the message. The encoder takes 0 for the newest.
 	version uint8 `cbor:"-"`
 	Kind    kind  `cbor:"1,keyasint,omitempty"`
-	// SentAt is the sender's wall clock.
+	// SentAt is the sender's time of day. It is for the history.
 	SentAt time.Time `cbor:"2,keyasint,omitzero"`
+	// Stamp is the sender's cluster time, in Unix nanoseconds. Decisions use stamp.
+	Stamp int64 `cbor:"95,keyasint,omitempty" since:"5"`
 
 	// StartupVictims are the nodes that kindJoin makes victims if the domain is new.
 	StartupVictims []namedNode `cbor:"3,keyasint,omitempty"`
@@ -129,6 +132,14 @@ type command struct {
 	IdleRing uint64 `cbor:"65,keyasint,omitempty"`
 }
 
+// stamp returns the time of a command for decisions. Version 4 has only the sender's time of day.
+func (c command) stamp() time.Time {
+	if c.Stamp == 0 {
+		return c.SentAt
+	}
+	return time.Unix(0, c.Stamp).UTC()
+}
+
 type namedNode struct {
 	ID   cluster.NodeID `cbor:"1,keyasint,omitempty"`
 	Name string         `cbor:"2,keyasint,omitempty"`
@@ -142,7 +153,7 @@ const (
 
 var wireCodec = sync.OnceValue(func() *codec.Codec {
 	return codec.New(codec.Options{MaxText: maxText, MaxList: maxOps, Rules: []codec.Rule{
-		codec.Range(kindNewDaemon, kindIdentity), codec.MaxLen[Identities](maxProofs),
+		codec.Range(kindNewDaemon, kindClock), codec.MaxLen[Identities](maxProofs),
 		codec.MaxLen[[]namedNode](maxNodes), codec.MaxLen[[]member](maxNodes), codec.MaxLen[[]victim](maxNodes),
 		codec.MaxLen[[]nodeRecord](maxNodes), codec.MaxLen[Refusals](maxPasswords), codec.MaxLen[Proofs](maxProofs),
 		codec.MaxLen[[]api.DeviceAnswer](maxAnswers), codec.MaxLen[[]cluster.Member](maxNodes),

@@ -169,7 +169,7 @@ func drawState(t *rapid.T) *state {
 	for range few.Draw(t, "proofs") {
 		s.Proofs = append(s.Proofs, drawProof(t))
 	}
-	s.Disarm = DisarmDecision{drawTime(t, "disarmed"), drawText(t, "by"), drawTime(t, "at")}
+	s.Disarm = DisarmDecision{Until: drawTime(t, "disarmed"), By: drawText(t, "by"), At: drawTime(t, "at")}
 	return s
 }
 
@@ -222,7 +222,7 @@ func TestWire_Refusals(t *testing.T) {
 		{[]byte{version + 1, 1}, ErrVersion},
 		{[]byte{oldest - 1, 1}, ErrVersion},
 		{nil, ErrBadMessage},
-		{command{Kind: kindIdentity + 1, Node: 2}.encode(), ErrBadMessage},
+		{command{Kind: kindClock + 1, Node: 2}.encode(), ErrBadMessage},
 	} {
 		if _, err := decodeCommand(tc.message); !errors.Is(err, tc.want) {
 			t.Errorf("the command %x gives %v", tc.message, err)
@@ -473,7 +473,7 @@ func wireOf(version uint8) string {
 		StartupVictims: []namedNode{{12, "a"}, {13, ""}}, Weight: 14, DiskMaster: 15,
 		RaceVersion: 1<<40 + 8, ConfigVersion: 1<<40 + 8, Issued: true, WantsTurn: true, Accepted: true,
 		FromDisk: true, DisarmUntil: at(36), DecidedAt: at(39), PasswordID: "U/1", Proof: proof,
-		DisarmedBy: "root: why", SentAt: at(16)}
+		DisarmedBy: "root: why", SentAt: at(16), Stamp: 55}
 	fmt.Fprintf(&out, "command: %x\n", c.encode())
 	s := &state{version: version, ChangeSeq: 17, JoinPending: true, RaceVersion: 18,
 		Members: []member{
@@ -490,7 +490,8 @@ func wireOf(version uint8) string {
 			{Node: 32, Departure: departureOff, OffRing: 33, FencedBy: 34, How: api.HowAgent, EndedAt: at(35)},
 		},
 		Proofs:  Proofs{proof},
-		History: []api.FenceOp{op, {}}, Disarm: DisarmDecision{at(37), "root: why", at(38)},
+		History: []api.FenceOp{op, {}}, Disarm: DisarmDecision{Until: at(37), By: "root: why", At: at(38)},
+		Stamp:     56,
 		LoginTurn: cluster.Member{Node: 40, Instance: 41}, Refusals: Refusals{{"U/1", 2, 42, at(43)}},
 	}
 	fmt.Fprintf(&out, "snapshot: %x\n", s.encode())

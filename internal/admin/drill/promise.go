@@ -42,7 +42,7 @@ func newSiteLoss(
 	s = &siteLoss{Promise: a, Only: map[string]string{}}
 	for _, g := range st.Services {
 		if g.State == api.ServiceStarted {
-			s.Before = append(s.Before, placement{g.Name, g.OwnerName, g.CopyOf != "", g.Transition.Unix()})
+			s.Before = append(s.Before, placement{g.Name, g.OwnerName, g.CopyOf != "", g.ChangedAt().Unix()})
 		}
 	}
 	for _, f := range a.Fencings {
@@ -105,7 +105,7 @@ func (s *siteLoss) broken(st *api.Status) error {
 }
 
 func (p placement) unchanged(g *api.Service) bool {
-	return g.OwnerName == p.Node && g.Transition.Unix() == p.Since
+	return g.OwnerName == p.Node && g.ChangedAt().Unix() == p.Since
 }
 
 // serves returns nil if a service serves, with or without its optional parts, and otherwise says why not.

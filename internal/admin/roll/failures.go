@@ -204,7 +204,7 @@ func (s snapshot) lastFailures() map[string]time.Time {
 	all := map[string]time.Time{}
 	for _, g := range s.st.Services {
 		if !g.Failures.Last.IsZero() {
-			all[g.Name] = g.Failures.Last
+			all[g.Name] = g.Failures.FailedAt()
 		}
 	}
 	return all

@@ -198,7 +198,7 @@ func (r *restoration) noteStop(ctx context.Context, files *postgres.Restore) err
 	if err != nil {
 		return err
 	}
-	r.Primary, r.Stopped = role.Replication.Primary, role.Transition
+	r.Primary, r.Stopped = role.Replication.Primary, role.ChangedAt()
 	return files.CheckInstall()
 }
 
@@ -209,7 +209,7 @@ func (r *restoration) askAgain(ctx context.Context, node operate.Local) error {
 		return err
 	}
 	_, role, err := Operator{Cluster: node}.look(ctx, r.Role)
-	if err != nil || role.State == api.ServiceDisabled && role.Transition.Equal(r.Stopped) {
+	if err != nil || role.State == api.ServiceDisabled && role.ChangedAt().Equal(r.Stopped) {
 		return err
 	}
 	return rpc.Confirm(ctx, rpc.Question{Word: r.name(), Text: fmt.Sprintf("Warning: %s may have run since the "+

@@ -143,7 +143,7 @@ func (u *upgrading) convert(ctx context.Context, files *postgres.Upgrade) error 
 		return err
 	}
 	after, err := u.lookStopped(ctx)
-	if err == nil && !after.Transition.Equal(before.Transition) {
+	if err == nil && !after.ChangedAt().Equal(before.ChangedAt()) {
 		err = fmt.Errorf("%s was started in the meantime", shortName(after.Name))
 	}
 	return err

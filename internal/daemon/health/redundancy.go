@@ -63,7 +63,7 @@ func (p *Page) judgeUnexplained(f Facts, c whatif.Cluster, losses map[string]wha
 		if x.Remedy == "" {
 			x.Remedy = `if this persists, "haobox fence check" and "haobox doctor" show the cause`
 		}
-		if since := f.Memory.since(x); !since.IsZero() && f.Now.Sub(since) >= provingTime {
+		if since := f.Memory.since(x); !since.IsZero() && f.Now.Sub(since).Abs() >= provingTime {
 			x.Level = api.LevelBad
 		}
 		p.add(x)
@@ -84,5 +84,5 @@ func (f Facts) excusesProof(node string) bool {
 		return false
 	}
 	since := f.Memory.since(unproven(s))
-	return since.IsZero() || f.Now.Sub(since) < provingTime
+	return since.IsZero() || f.Now.Sub(since).Abs() < provingTime
 }

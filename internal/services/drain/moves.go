@@ -117,7 +117,7 @@ func (m *Moves) place(now time.Time, x *move, subject verify.Subject, v verify.V
 	s := subject.Service
 	here := s.OwnerName == m.from
 	x.left = x.left || s.Owner != 0 && !here
-	restarted := s.Up() && (x.left || !s.Transition.Equal(x.before.Transition))
+	restarted := s.Up() && (x.left || !s.ChangedAt().Equal(x.before.ChangedAt()))
 	switch {
 	case x.stops && !here:
 		return verify.Verdict{}

@@ -63,7 +63,7 @@ func New(opt Options) *Core {
 // addParts makes the parts. Each one uses only parts that come before it.
 func (c *Core) addParts() {
 	n := c.node
-	c.disk = &settingsStore{node: n}
+	c.disk = &settingsStore{node: n, savedOffset: c.opt.Clock.Offset}
 	c.services = &serviceTable{node: n, locals: map[string]*localService{}, saved: slices.Clone(c.opt.Saved)}
 	c.reports = &reportQueue{node: n, disk: c.disk}
 	c.health = &healthMonitor{node: n, disk: c.disk}
@@ -110,7 +110,7 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 	if c.exited {
 		return nil
 	}
-	c.now = now
+	c.setTime(now)
 	c.leases.noteStep()
 	c.detectPause(now)
 	if several, ok := ev.(AgentsEnded); ok {
@@ -120,6 +120,7 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 	} else {
 		c.step(ev)
 	}
+	c.disk.saveClock()
 	c.services.insertSave()
 	out := c.out
 	c.out = nil
@@ -236,6 +237,7 @@ func (c *Core) react() {
 		c.readiness.send()
 		c.joiner.advance()
 		c.housekeeper.advance()
+		c.shareClock()
 	}
 	if c.group.agreed.Outside && !c.engine.lost && !c.emergency.active() {
 		c.worker.monitorWithoutCluster()

@@ -84,7 +84,7 @@ func (rp *replicator) rollBack(l *localService, r *state.Record) {
 			"The promotion of %s has failed, and has changed no data; %s goes back to %s",
 			l.Name(), r.Name, node)
 		old.Counter, l.rollback = pair.Counter, nil
-		rp.disk.savePair(old.Next(rp.now.Unix(), node, ""))
+		rp.disk.savePair(old.Next(rp.clusterNow(), node, ""))
 	}
 }
 

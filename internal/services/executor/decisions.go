@@ -23,13 +23,13 @@ func (h *receiptTimes) upTo(serial uint64, now time.Time) {
 	}
 }
 
-// of returns the value for Decision.ReceivedAt.
-func (h *receiptTimes) of(d state.Decision) int64 {
+// of returns the value for Decision.ReceivedAt. offset is link.clockOffset.
+func (h *receiptTimes) of(d state.Decision, offset int64) int64 {
 	if d.Serial < h.first || d.Serial-h.first >= uint64(len(h.at)) {
 		return 0
 	}
 	ms := h.at[d.Serial-h.first]
-	if off := ms - 1000*d.At; off < -1000 || off >= 2000 { // At was cut to a second
+	if off := ms - 1000*(d.At+offset); off < -1000 || off >= 2000 { // At was cut to a second
 		return 0
 	}
 	return ms
@@ -55,7 +55,7 @@ func (rr *reporter) Since(m Cursor) ([]state.Decision, Cursor) {
 func (rr *reporter) withReceiptTimes(all []state.Decision) []state.Decision {
 	out := slices.Clone(all)
 	for i, d := range out {
-		out[i].ReceivedAt = rr.receipts.of(d)
+		out[i].ReceivedAt = rr.receipts.of(d, rr.clockOffset())
 	}
 	return out
 }
@@ -65,7 +65,7 @@ func (rr *reporter) Why(service string) []state.Decision {
 	var out []state.Decision
 	for _, d := range rr.st.RecentDecisions() {
 		if d.Service == service {
-			d.Candidates, d.ReceivedAt = slices.Clone(d.Candidates), rr.receipts.of(d)
+			d.Candidates, d.ReceivedAt = slices.Clone(d.Candidates), rr.receipts.of(d, rr.clockOffset())
 			out = append(out, d)
 		}
 	}

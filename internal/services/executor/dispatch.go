@@ -21,12 +21,17 @@ type replicaAdapter struct{ c *Core }
 
 func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 	c := m.c
+	c.st.ClockOffset = c.clockOffset()
 	msg, err := c.st.Apply(from, c.engine.view, b)
 	if err != nil {
 		c.logBadMessage(from, err)
 		return
 	}
+	c.followStamp()
 	effects := c.st.TakeEffects()
+	if msg == (state.ClockMsg{}) && effects.NoneAffected {
+		return
+	}
 	if beat, ok := msg.(state.HeartbeatMsg); ok {
 		c.leases.takeHeartbeat(from, beat)
 		if effects.NoneAffected {
@@ -51,7 +56,7 @@ func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 	}
 }
 
-func (m replicaAdapter) Snapshot() []byte { return m.c.st.Snapshot() }
+func (m replicaAdapter) Snapshot() []byte { return m.c.st.SnapshotAt(m.c.clusterNow()) }
 
 func (m replicaAdapter) Restore(b []byte, replaced bool) {
 	c := m.c
@@ -65,6 +70,7 @@ func (m replicaAdapter) Restore(b []byte, replaced bool) {
 		c.log(platform.LevelErr, "", "%v; rgmanager is exiting%s", c.group.refused, what)
 		return
 	}
+	c.adoptTime(st)
 	c.replaceState(st.WithVersion(c.group.agreed.Version), replaced)
 }
 

@@ -22,6 +22,8 @@ type Options struct {
 	Saved []api.SavedService
 	// Settings are those of the last SaveSettings on this node.
 	Settings []state.Setting
+	// Clock is that of the same SaveSettings.
+	Clock cluster.SavedClock
 	// Boot is a number that changes with each boot of this node, and only then. It is 0 if there is none.
 	Boot uint64
 	// Attributes are the node attributes that an adoption begins with. They are ignored once it has ended.
@@ -231,6 +233,8 @@ const Group = "haobox:rgmanager"
 // It should be done before the actions that follow. What must not go on without it waits for SettingsSaved.
 type SaveSettings struct {
 	Settings []state.Setting
+	// Clock is for Options.Clock.
+	Clock cluster.SavedClock
 	// Background says that no action depends on it, so that none should wait for the disk.
 	Background bool
 }

@@ -25,6 +25,7 @@ type link struct {
 	outbox
 	st     *state.State
 	rep    *cluster.Replica
+	clock  cluster.Clock
 	engine engineView
 	group  groupState
 	// inFlight holds the subjects of the messages that have not come back yet.
@@ -172,7 +173,9 @@ func (lk *link) me() *state.Node {
 }
 
 // stamp returns the protocol version and the time that each message carries.
-func (lk *link) stamp() state.Stamp { return state.Stamp{Version: lk.st.Version, At: lk.now.Unix()} }
+func (lk *link) stamp() state.Stamp {
+	return state.Stamp{Version: lk.st.Version, At: lk.clock.Stamp().Unix()}
+}
 
 // compareStates makes the members compare the checksums of their states every CompareEvery.
 func (lk *link) compareStates() {

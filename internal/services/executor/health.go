@@ -95,7 +95,7 @@ func (hm *healthMonitor) savesWork(u *healthState) bool {
 		return !hm.expired(u.probedAt.Add(hm.saveLimit()))
 	case hm.expired(u.probedAt.Add(probeEvery)):
 		u.probedAt, u.saves = hm.runTime(), hm.disk.saves
-		hm.disk.rewrite(true)
+		hm.disk.write(true)
 	}
 	return true
 }

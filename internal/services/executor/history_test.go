@@ -36,7 +36,7 @@ func TestReceiptTimes(t *testing.T) {
 		if tc.want != 0 {
 			want = second*1000 + tc.want
 		}
-		if got := h.of(state.Decision{Serial: tc.serial, At: second}); got != want {
+		if got := h.of(state.Decision{Serial: tc.serial, At: second}, 0); got != want {
 			t.Errorf("%s: %d, want %d", tc.name, got, want)
 		}
 	}
@@ -45,11 +45,11 @@ func TestReceiptTimes(t *testing.T) {
 		t.Errorf("%d times are kept", len(h.at))
 	}
 	for _, serial := range []uint64{10*state.MaxHistory - state.MaxHistory + 1, 10 * state.MaxHistory} {
-		if got := h.of(state.Decision{Serial: serial, At: second}); got != second*1000+7 {
+		if got := h.of(state.Decision{Serial: serial, At: second}, 0); got != second*1000+7 {
 			t.Errorf("decision %d of %d: %d", serial, 10*state.MaxHistory, got)
 		}
 	}
-	if got := h.of(state.Decision{Serial: 6, At: second}); got != 0 {
+	if got := h.of(state.Decision{Serial: 6, At: second}, 0); got != 0 {
 		t.Errorf("one that is long forgotten: %d", got)
 	}
 }

@@ -32,15 +32,15 @@ func (hk *housekeeper) advance() {
 	}
 	hk.nextAt = hk.now.Add(time.Second)
 	hk.compareStates()
-	if t := hk.st.DisarmedUntil; t != 0 && t <= hk.now.Unix() {
+	if t := hk.st.DisarmedUntil; t != 0 && t <= hk.clusterNow() {
 		hk.broadcast(state.RequestMsg{Request: state.Arm{}})
 	}
 	hk.logUnknownNodes()
-	if at := hk.st.Attributes.DueAt(); at != 0 && at <= hk.now.Unix() {
+	if at := hk.st.Attributes.DueAt(); at != 0 && at <= hk.clusterNow() {
 		hk.broadcast(state.RetryMsg{})
 	}
 	for _, r := range hk.st.OrderedRecords() {
-		if at := r.DueAt(); at != 0 && at <= hk.now.Unix() {
+		if at := r.DueAt(); at != 0 && at <= hk.clusterNow() {
 			hk.broadcast(state.RetryMsg{})
 			break
 		}
@@ -82,14 +82,14 @@ func (hk *housekeeper) nextDue(next *earliest) {
 	if hk.join.phase == phaseReady && hk.st.LowestMember() == hk.self.Node {
 		for _, r := range hk.st.OrderedRecords() {
 			if at := r.DueAt(); at != 0 {
-				next.add(time.Unix(at+1, 0))
+				next.add(hk.deadline(at + 1))
 			}
 		}
 		if at := hk.st.Attributes.DueAt(); at != 0 {
-			next.add(time.Unix(max(at, hk.now.Unix()+1), 0))
+			next.add(hk.deadline(max(at, hk.clusterNow()+1)))
 		}
 	}
 	if t := hk.st.DisarmedUntil; t != 0 {
-		next.add(time.Unix(max(t, hk.now.Unix()+1), 0))
+		next.add(hk.deadline(max(t, hk.clusterNow()+1)))
 	}
 }

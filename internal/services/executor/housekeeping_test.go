@@ -31,6 +31,8 @@ func TestHousekeeping(t *testing.T) {
 		{"not before it has joined", []change{over, func(c *Core, _ *state.Record) { c.join.phase = phaseJoining }},
 			""},
 		{"a retry", []change{retry}, "retry"},
+		{"neither by a time of day that is ahead",
+			[]change{over, retry, func(c *Core, _ *state.Record) { c.clock.Adopt(c.now.Add(-time.Hour)) }}, ""},
 		{"not of a disabled service",
 			[]change{retry, func(_ *Core, r *state.Record) { r.State = api.ServiceDisabled }}, ""},
 		{"not during a look", []change{retry, func(_ *Core, r *state.Record) { r.Task = record.TaskProbe }}, ""},
@@ -96,7 +98,7 @@ func TestHousekeeping_DampenedAttribute(t *testing.T) {
 		r.request(1, state.Dampen{Name: "x", Seconds: 5})
 		r.request(1, state.SetAttribute{Dampened: true,
 			Attribute: api.Attribute{Node: "n1", Name: "x", Value: "1", Lifetime: api.UntilReboot}})
-		p.now = time.Unix(p.st.Attributes.DueAt()+late, 0)
+		p.setTime(time.Unix(p.st.Attributes.DueAt()+late, 0))
 		p.housekeeper.advance()
 		var next earliest
 		p.housekeeper.nextDue(&next)

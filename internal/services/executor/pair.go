@@ -165,7 +165,7 @@ func (rp *replicator) updatePair(l *localService, r *state.Record, want *state.N
 		// It was found running, or a person has promoted it against what an absent node knew.
 		rp.disk.savePair(rp.disk.nextPair(l, ""))
 	case pair.SyncStandby != "" && (off || agreed && rp.st.Pairs.SyncStandbyReleased(r)):
-		rp.disk.savePair(pair.WithoutStandby(rp.now.Unix()))
+		rp.disk.savePair(pair.WithoutStandby(rp.clusterNow()))
 	case !agreed:
 		return
 	case standby != nil && sync == record.Unsynced, want != standby && l.observed && sync == record.Synced:

@@ -29,7 +29,7 @@ type Plan struct {
 
 // Plan works out what would happen after an event, without doing it.
 func (rr *reporter) Plan(event string, now time.Time) (*Plan, error) {
-	f, err := rr.st.Forecast(event, rr.self.Node, now.Unix())
+	f, err := rr.st.Forecast(event, rr.self.Node, rr.ClusterTime(now))
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func (rr *reporter) Plan(event string, now time.Time) (*Plan, error) {
 		Event: f.Event, Decisions: f.Decisions, Assumed: f.Assumed, Result: f.Result, Reason: f.Reason,
 		Others: f.Others,
 	}
-	p.compare(serviceStatuses(rr.st, rr.now), serviceStatuses(f.After, time.Time{}))
+	p.compare(rr.serviceStatuses(rr.st, rr.clock.Now()), rr.serviceStatuses(f.After, time.Time{}))
 	return p, nil
 }
 
@@ -53,7 +53,7 @@ func (p *Plan) compare(before, after []api.Service) {
 
 // Depart says what would become of the services if some nodes went now.
 func (rr *reporter) Depart(d whatif.Departure, now time.Time) whatif.Forecast {
-	return rr.st.Depart(d, now.Unix())
+	return rr.st.Depart(d, rr.ClusterTime(now))
 }
 
 // StateSnapshot returns the replicated state for a state.Forecaster.

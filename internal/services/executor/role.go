@@ -177,7 +177,7 @@ func (rm *roleManager) becomePrimary(seq *sequence, r *state.Record) AgentEnded 
 	}
 	saves := rm.disk.saves
 	if switchover { // With a new pair that is not on the disk, it could not go back. So the disk is tried first.
-		rm.disk.rewrite(false)
+		rm.disk.write(false)
 	}
 	reached := seq.call(l.synchronous(), resource.ActionReach, func(x *resource.Copy) { x.Position = position })
 	if reached.Exit != 0 {

@@ -22,6 +22,8 @@ type settingsStore struct {
 	// onDisk are those of the last SettingsSaved, and saves counts these events.
 	onDisk state.Settings
 	saves  int
+	// savedOffset is Clock.Offset of the last SaveSettings.
+	savedOffset int64
 }
 
 // adopting reports whether an adoption is open, as far as this node knows.
@@ -50,8 +52,9 @@ func (ss *settingsStore) save() {
 		}
 	}
 	if !slices.Equal(all, ss.settings) {
-		ss.do(SaveSettings{Settings: all, Background: slices.EqualFunc(all, ss.settings, sameButForPosition)})
+		background := slices.EqualFunc(all, ss.settings, sameButForPosition)
 		ss.settings = all
+		ss.write(background)
 	}
 }
 
@@ -77,9 +80,17 @@ func (ss *settingsStore) noteSaved(ev SettingsSaved) {
 	ss.saves++
 }
 
-// rewrite saves the settings although they have not changed, to find out whether the disk can be written.
-func (ss *settingsStore) rewrite(background bool) {
-	ss.do(SaveSettings{Settings: ss.settings, Background: background})
+// write saves the settings. If they have not changed, that shows whether the disk can be written.
+func (ss *settingsStore) write(background bool) {
+	ss.savedOffset = ss.clockOffset()
+	ss.do(SaveSettings{Settings: ss.settings, Clock: ss.clock.Save(), Background: background})
+}
+
+// saveClock keeps the saved times meaningful when the time of day was set, or the cluster time has been replaced.
+func (ss *settingsStore) saveClock() {
+	if ss.savedOffset != ss.clockOffset() && !ss.exited {
+		ss.write(true)
+	}
 }
 
 // pair returns the newest pair that this node knows of.
@@ -95,14 +106,14 @@ func (ss *settingsStore) pair(clone string) state.Pair {
 
 // nextPair returns the next pair, with this node as its primary.
 func (ss *settingsStore) nextPair(l *localService, syncStandby string) state.Pair {
-	return ss.pair(l.clone).Next(ss.now.Unix(), ss.st.NodeName(ss.self.Node), syncStandby)
+	return ss.pair(l.clone).Next(ss.clusterNow(), ss.st.NodeName(ss.self.Node), syncStandby)
 }
 
 // savePair asks for a new pair to be saved, and returns it. pairOnDisk tells when that is done.
 func (ss *settingsStore) savePair(next state.Pair) state.Pair {
 	ss.settings = slices.Clone(ss.settings)
 	ss.settings.Merge(next.Setting())
-	ss.do(SaveSettings{Settings: ss.settings})
+	ss.write(false)
 	return next
 }
 

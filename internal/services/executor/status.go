@@ -28,7 +28,10 @@ func (rr *reporter) Status() Status {
 	s := rr.st
 	st := Status{Self: rr.self.Node, Current: rr.current(), Quorate: rr.quorate(), Locked: s.Locked,
 		Ring: rr.engine.view.Ring.Seq, ConfigVersion: int(s.Policy.Version),
-		DisarmedUntil: s.DisarmedUntil, Disarmed: s.DisarmedBy}
+		Disarmed: s.DisarmedBy}
+	if s.DisarmedUntil != 0 {
+		st.DisarmedUntil = api.ShiftEnd(time.Unix(s.DisarmedUntil, 0), rr.clockOffset()).Unix()
+	}
 	for _, n := range s.Nodes {
 		waiting := false
 		if !n.Member && !n.Safe {
@@ -43,7 +46,7 @@ func (rr *reporter) Status() Status {
 				ConfigVersion: int(n.ConfigVersion),
 			})
 	}
-	st.Services = serviceStatuses(s, rr.now)
+	st.Services = rr.serviceStatuses(s, rr.clock.Now())
 	return st
 }
 
@@ -57,8 +60,8 @@ func (rr *reporter) RecoveringFrom(service string) string {
 	return r.FailureReason
 }
 
-// serviceStatuses returns all services of a state, sorted by name.
-func serviceStatuses(s *state.State, now time.Time) (all []api.Service) {
+// serviceStatuses returns all services of a state, sorted by name. now is a cluster time.
+func (rr *reporter) serviceStatuses(s *state.State, now time.Time) (all []api.Service) {
 	name := func(id cluster.NodeID) string {
 		if id == 0 {
 			return ""
@@ -80,6 +83,7 @@ func serviceStatuses(s *state.State, now time.Time) (all []api.Service) {
 		if r.StateChangedAt != 0 {
 			g.Transition = time.Unix(r.StateChangedAt, 0).UTC()
 		}
+		rr.toTimeOfDay(&g)
 		all = append(all, g)
 	}
 	slices.SortFunc(all, byName)

@@ -362,7 +362,7 @@ func (vd *validator) takeRequest(ev Client) {
 		q.by = ev.By
 		vd.validateAndSend(q)
 	} else {
-		vd.broadcast(state.RequestMsg{ID: ev.ID, Request: ev.Request, By: ev.By})
+		vd.broadcast(state.RequestMsg{ID: ev.ID, Request: vd.inClusterTime(ev.Request), By: ev.By})
 	}
 }
 

@@ -54,7 +54,7 @@ func (rp *replicator) sendReceipt(r *state.Record) {
 
 // updateWitnesses takes the next step toward the witnesses that a primary should have. The state must know its pair.
 func (rp *replicator) updateWitnesses(l *localService, r *state.Record) {
-	pair, now := rp.disk.pair(l.clone), rp.now.Unix()
+	pair, now := rp.disk.pair(l.clone), rp.clusterNow()
 	free := pair.Witnesses.None() || rp.st.Pairs.WithdrawalSaved(r)
 	if free && pair.SyncStandby != pair.Claimant() {
 		rp.disk.savePair(rp.disk.nextPair(l, ""))
@@ -137,7 +137,7 @@ func (rp *replicator) yieldToFallback(l *localService, r *state.Record) {
 	if pair.SyncStandby == rp.st.NodeName(rp.self.Node) && rp.st.Pairs.IsSuccessor(r, r.Owner) {
 		rp.log(platform.LevelNotice, r.Name, "%s takes over %s, because it has more data than the synchronous standby",
 			owner, r.Name)
-		rp.disk.savePair(pair.Next(rp.now.Unix(), owner, "").Abandon(rp.st.Settings.LastKnown(l.clone)))
+		rp.disk.savePair(pair.Next(rp.clusterNow(), owner, "").Abandon(rp.st.Settings.LastKnown(l.clone)))
 	}
 }
 

@@ -76,6 +76,9 @@ func New(w World, opt executor.Options) *Daemon {
 // RestoreSettings takes the settings that were last saved on this node. Call it before Start.
 func (d *Daemon) RestoreSettings(saved []state.Setting) { d.opt.Settings = saved }
 
+// RestoreClock takes the clock that was saved with them. Call it before Start.
+func (d *Daemon) RestoreClock(saved cluster.SavedClock) { d.opt.Clock = saved }
+
 // SetAttributes takes executor.Options.Attributes. Call it before Start.
 func (d *Daemon) SetAttributes(all []api.Attribute) { d.opt.Attributes = all }
 

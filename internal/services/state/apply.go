@@ -68,7 +68,7 @@ func (s *State) dispatch(m Message, view cluster.View) {
 		s.membership.applyPing(view)
 	case HeirMsg:
 		s.Heirs.applyHeir(m)
-	case HeartbeatMsg:
+	case HeartbeatMsg, ClockMsg:
 		s.out.NoneAffected = true
 	case ValidatedMsg:
 		s.applyValidated(m)

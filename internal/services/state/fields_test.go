@@ -70,7 +70,7 @@ func TestSnapshot_AllFields(t *testing.T) {
 		},
 		Local: []string{
 			// These belong to the process.
-			"State.newest", "Journal.onUpdate", "Attributes.observe", "eventScripts.serve",
+			"State.newest", "Store.ClockOffset", "Journal.onUpdate", "Attributes.observe", "eventScripts.serve",
 			// Only the node that has made the checks needs it.
 			"Report.FailingFor",
 			// These are derived from the rest, or only save work.

@@ -45,6 +45,9 @@ type JoinMsg struct {
 	Boot uint64 `cbor:"9,keyasint,omitempty"`
 }
 
+// ClockMsg has nothing but its Stamp, which keeps the members' clocks together. It is new in version 9.
+type ClockMsg struct{}
+
 // ConfigMsg offers the policy of a newer cluster.conf.
 type ConfigMsg struct {
 	Policy *Policy `cbor:"1,keyasint,omitempty"`

@@ -99,7 +99,7 @@ func (ov *overrides) markDisarmed(until int64, by string) (armed bool) {
 		}
 		ov.log(0, platform.LevelWarning, nil,
 			"Maintenance mode is on until %s: rgmanager will not react to failures (%s)",
-			time.Unix(until, 0).UTC().Format(time.RFC3339), by)
+			api.ShiftEnd(time.Unix(until, 0), ov.ClockOffset).UTC().Format(time.RFC3339), by)
 	case was != 0:
 		ov.log(0, platform.LevelNotice, nil, "Maintenance mode is off: rgmanager is managing the services again")
 		ov.cause, armed = "maintenance mode ended", true

@@ -127,7 +127,8 @@ type EndStandby struct {
 type Disarm struct {
 	// RequestedBy says who wants that, and why.
 	RequestedBy string `cbor:"1,keyasint,omitempty"`
-	// Until is when the cluster arms itself again, in Unix seconds.
+	// Until is when the cluster arms itself again, in Unix seconds. A client gives it as its node's time of day, and
+	// the message has it as in Stamp.At.
 	Until int64 `cbor:"2,keyasint,omitempty"`
 }
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sort"
 	"strings"
+
+	"github.com/haobox/haobox/internal/cluster"
 )
 
 // The decisions of administrators must survive a restart of the whole cluster. So the state has a table of settings,
@@ -46,8 +48,8 @@ type Setting struct {
 	What SettingKind `json:"what" cbor:"2,keyasint,omitempty"`
 	// On is false if the decision was taken back.
 	On bool `json:"on" cbor:"3,keyasint,omitempty"`
-	// MadeAt is when the decision was made, in Unix seconds, but at least one more than that of the setting before.
-	// So clocks matter only between parts of a cluster that did not know of each other.
+	// MadeAt is when the decision was made, as in Stamp.At, but at least one more than that of the setting before.
+	// So time matters only between parts of a cluster that did not know of each other.
 	MadeAt int64 `json:"at" cbor:"4,keyasint,omitempty"`
 	// Until is State.DisarmedUntil as of the decision. It is 0 unless What is SettingDisarmed and On is set.
 	Until int64 `json:"until,omitempty" cbor:"5,keyasint,omitempty"`
@@ -70,6 +72,8 @@ type SavedSettings struct {
 	// Cluster keeps a node from taking the settings along to another cluster.
 	Cluster  string    `json:"cluster"`
 	Settings []Setting `json:"choices"`
+	// Clock relates the times of the settings to this node's time of day.
+	Clock cluster.SavedClock `json:"clock,omitzero"`
 }
 
 func (t Settings) find(what SettingKind, name string) (int, bool) {

@@ -23,6 +23,8 @@ type snapshot struct {
 	History       []Decision   `cbor:"10,keyasint,omitempty"`
 	Transient     Settings     `cbor:"11,keyasint,omitempty"`
 	Dampenings    []*dampening `cbor:"12,keyasint,omitempty"`
+	// At is the sender's Stamp.At. It is not a part of the state, and only SnapshotAt sets it.
+	At int64 `cbor:"95,keyasint,omitempty" since:"9"`
 }
 
 func (s *State) snapshot() *snapshot {
@@ -37,6 +39,13 @@ func (s *State) snapshot() *snapshot {
 // Snapshot returns the replicated part of the state: 'R' @0, 'S' @1, uint8 version @2, then CBOR. Equal states
 // give equal bytes.
 func (s *State) Snapshot() []byte { return s.encode(s.snapshot()) }
+
+// SnapshotAt is Snapshot for another member, which takes over the cluster time now, in Unix seconds.
+func (s *State) SnapshotAt(now int64) []byte {
+	x := s.snapshot()
+	x.At = now
+	return s.encode(x)
+}
 
 func (s *State) encode(x *snapshot) []byte {
 	return snapshotCodec().Append([]byte{'R', 'S', s.Version}, s.Version, x)
@@ -79,7 +88,7 @@ func Restore(b []byte, newest uint8) (*State, error) {
 		return nil, fmt.Errorf("%w: %w", err, ErrMessage)
 	}
 	s := New(newest)
-	s.Version, s.Locked, s.Ring = version, x.Locked, x.Ring
+	s.Version, s.Locked, s.Ring, s.now = version, x.Locked, x.Ring, x.At
 	s.DisarmedUntil, s.DisarmedBy, s.Settings = x.DisarmedUntil, x.DisarmedBy, x.Settings
 	s.LastDecision, s.history = x.LastDecision, x.History
 	s.Attributes.transient, s.Attributes.dampenings = x.Transient, x.Dampenings

@@ -43,6 +43,9 @@ type Store struct {
 
 	// The fields below are not replicated.
 
+	// ClockOffset is by how many seconds this node's time of day is ahead of the cluster time. Its owner keeps it up
+	// to date. It is only for log lines.
+	ClockOffset int64
 	// index maps the name of a service to its place in Policy.Services.
 	index map[string]int
 	// relations says which services name each other.
@@ -51,11 +54,14 @@ type Store struct {
 	order []*Record
 	// loads caches running. It is dropped whenever order is.
 	loads scheduler.Running
-	// now is the time of the last message, in Unix seconds, by the clock of its sender. It is the only clock.
+	// now is Stamp.At of the last message or snapshot. It is the only clock.
 	now int64
 	// viewPending says that a member has gone, and no ViewMsg has said so yet. Nothing is started until then.
 	viewPending bool
 }
+
+// LastStamp returns Stamp.At of the last message, or else the time of SnapshotAt. It is 0 if there was neither.
+func (s *Store) LastStamp() int64 { return s.now }
 
 // Node returns a node by its ID, or nil.
 func (s *Store) Node(id cluster.NodeID) *Node {

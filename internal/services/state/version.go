@@ -7,7 +7,7 @@ import "errors"
 // CONTRIBUTING.md says how to make a new one.
 const (
 	// Version is the newest version that this release knows. Version 9 has the temporary standby, the outages in
-	// Readiness, the kind of a page's last answer, and record.Blame.
+	// Readiness, the kind of a page's last answer, and record.Blame. Its stamps have the cluster time.
 	Version = 9
 	// Oldest is the oldest one. The numbers below it belonged to 0.1.0, 0.2.0 and builds that were never released.
 	Oldest = 8

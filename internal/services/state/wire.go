@@ -20,7 +20,7 @@ var (
 		ViewMsg{}, JoinMsg{}, ConfigMsg{}, ConfigLoadedMsg{}, SafeMsg{}, Readiness{}, ReportMsg{}, RequestMsg{},
 		LeavingMsg{}, ReleaseMsg{}, RetryMsg{}, PingMsg{}, HeirMsg{}, HeartbeatMsg{}, ValidateMsg{}, ValidatedMsg{},
 		ConfirmInactiveMsg{}, ConfirmInactiveReplyMsg{}, QueryMsg{}, PairMsg{}, NotifiedMsg{}, PositionMsg{},
-		HealthMsg{}, HealthCheckMsg{},
+		HealthMsg{}, HealthCheckMsg{}, ClockMsg{},
 	}
 	requestTypes = []any{
 		Enable{}, Start{}, Disable{}, Stop{}, Restart{}, Relocate{}, Migrate{}, Failback{}, Freeze{}, Unfreeze{},
@@ -43,7 +43,8 @@ func newCodec(maxText int) *codec.Codec {
 type Stamp struct {
 	// Version is the version of the protocol that the members have agreed on.
 	Version uint8
-	// At is the sender's time in Unix seconds. It is the only time that decisions see.
+	// At is the sender's cluster time (cluster.Clock) in Unix seconds, and in version 8 its time of day. It is the
+	// only time that decisions see, so all times in the state are of this kind.
 	At int64
 }
 
@@ -113,6 +114,7 @@ func (m NotifiedMsg) Encode(s Stamp) []byte             { return s.encode(m) }
 func (m PositionMsg) Encode(s Stamp) []byte             { return s.encode(m) }
 func (m HealthMsg) Encode(s Stamp) []byte               { return s.encode(m) }
 func (m HealthCheckMsg) Encode(s Stamp) []byte          { return s.encode(m) }
+func (m ClockMsg) Encode(s Stamp) []byte                { return s.encode(m) }
 func (x Readiness) Encode(s Stamp) []byte               { return s.encode(x) }
 
 // Encode implements Message. It leaves out the findings beyond the limit.

@@ -70,7 +70,7 @@ func (t Terms) HasFailed(s *api.Service) bool {
 	if t.Failures.Last.IsZero() {
 		return s.Failures.Count > t.Failures.Count
 	}
-	return !s.Failures.Last.IsZero() && !s.Failures.Last.Equal(t.Failures.Last)
+	return !s.Failures.Last.IsZero() && !s.Failures.FailedAt().Equal(t.Failures.FailedAt())
 }
 
 // State is the kind of a verdict.
@@ -140,7 +140,7 @@ type Watch struct{ seen map[string]*history }
 type history struct {
 	owner                                 string
 	down, failing, rejected, healthySince time.Time
-	// series is api.ServiceHealth.Since as of rejected.
+	// series is api.ServiceHealth.Since as of rejected, in cluster time.
 	series time.Time
 	// held says that the service has served for its Terms.Hold on owner.
 	held bool
@@ -295,8 +295,8 @@ func (l look) unhealthy(t Terms, s *api.Service, h *history) string {
 	waits := t.Patience > 0 && (l.working || l.starting)
 	failing := s.Unhealthy() != "" || pending && s.Health.Recovering
 	failingFor := l.lasted(&h.failing, failing && !waits)
-	if !h.series.Equal(s.Health.Since) {
-		h.series, h.rejected = s.Health.Since, time.Time{}
+	if series := api.ClusterTime(s.Health.Since, s.ClockOffset); !h.series.Equal(series) {
+		h.series, h.rejected = series, time.Time{}
 	}
 	rejectedFor := l.lasted(&h.rejected, pending && s.Health.Rejected)
 	switch {

@@ -127,3 +127,18 @@ func TestJudge_WaitsForOthers(t *testing.T) {
 		}
 	}
 }
+
+// TestHasFailed_OtherClock: the same failure is not a new one because another clock dates it.
+func TestHasFailed_OtherClock(t *testing.T) {
+	t.Parallel()
+	at := time.Unix(1_000_000_000, 0)
+	terms, s := verify.Terms{Failures: api.Failures{Count: 1, Last: at}}, service("counted")
+	s.Failures.Last, s.Failures.ClockOffset = at.Add(time.Hour), 3600
+	if terms.HasFailed(s) {
+		t.Error("the old failure counts again")
+	}
+	s.Failures.Last = at
+	if !terms.HasFailed(s) {
+		t.Error("another failure does not count")
+	}
+}

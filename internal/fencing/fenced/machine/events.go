@@ -170,7 +170,7 @@ func (f *eventFinder) domainChanged(domain api.FenceDomain, ops []api.FenceOp) {
 	}
 	toReport := f.opsToReport(domain, ops)
 	if !f.sawDomain { // all of it happened before this daemon started
-		f.sawDomain, f.disarmedUntil, toReport = true, domain.DisarmedUntil, nil
+		f.sawDomain, f.disarmedUntil, toReport = true, maintenanceEnd(domain), nil
 	}
 	f.publishOps(ops, toReport)
 	f.publishArming(domain)
@@ -231,16 +231,22 @@ func (f *eventFinder) opsToReport(domain api.FenceDomain, ops []api.FenceOp) (to
 	return toReport
 }
 
+// maintenanceEnd returns the end of maintenance in cluster time, so that setting the clock does not change it.
+func maintenanceEnd(domain api.FenceDomain) time.Time {
+	return api.ShiftEnd(domain.DisarmedUntil, -domain.ClockOffset)
+}
+
 // publishArming publishes the beginning, the prolongation and the end of maintenance.
 func (f *eventFinder) publishArming(domain api.FenceDomain) {
-	if f.disarmedUntil.Equal(domain.DisarmedUntil) {
+	until := maintenanceEnd(domain)
+	if f.disarmedUntil.Equal(until) {
 		return
 	}
 	e := api.Event{
 		Time: f.now().UTC(), Kind: api.EventArmed, Reporter: domain.Master == f.self,
-		ID: fmt.Sprint(f.disarmedUntil.Unix(), "/", domain.DisarmedUntil.Unix()),
+		ID: fmt.Sprint(f.disarmedUntil.Unix(), "/", until.Unix()),
 	}
-	f.disarmedUntil = domain.DisarmedUntil
+	f.disarmedUntil = until
 	if !domain.DisarmedUntil.IsZero() {
 		e.Kind, e.DisarmedUntil, e.By = api.EventDisarmed, domain.DisarmedUntil, domain.DisarmedBy
 	}

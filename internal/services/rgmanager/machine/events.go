@@ -125,7 +125,7 @@ func (m *machine) publishDecisions() {
 	decisions, m.published = m.Core().Since(m.published)
 	if len(decisions) > 0 || len(m.moves.finished) > 0 {
 		events := m.decisionEvents(decisions)
-		m.d.Events.Publish(append(events, m.moves.take(m.Now(), events, m.Conf())...)...)
+		m.d.Events.Publish(append(events, m.moves.take(m.Now(), m.Core().TimeOfDay, events, m.Conf())...)...)
 	}
 }
 
@@ -133,6 +133,7 @@ func (m *machine) decisionEvents(all []state.Decision) []api.Event {
 	events := make([]api.Event, len(all))
 	for i, d := range m.decisions(all) {
 		events[i] = d.Event(all[i].At)
+		events[i].Time = m.Core().TimeOfDay(all[i].At)
 	}
 	return events
 }
@@ -175,13 +176,15 @@ func (m *moveTracker) step(c executor.Changed, away func(cluster.NodeID) bool) {
 
 // take returns the events of the moves that have finished since the last call. decided holds the decisions since
 // then, which may say how a service was started.
-func (m *moveTracker) take(now time.Time, decided []api.Event, conf *config.Config) (events []api.Event) {
+func (m *moveTracker) take(
+	now time.Time, timeOfDay func(int64) time.Time, decided []api.Event, conf *config.Config,
+) (events []api.Event) {
 	for _, x := range m.finished {
 		if x.Owner == x.from && strings.HasSuffix(x.Name, resource.CopyName("", api.NodeName(conf, x.from))) {
 			continue // A copy has come back with its node.
 		}
 		e := api.Event{
-			Time: time.Unix(x.StateChangedAt, 0).UTC(), Kind: api.EventMoved,
+			Time: timeOfDay(x.StateChangedAt), Kind: api.EventMoved,
 			ID:   fmt.Sprint(x.StateChangedAt, "/", x.Owner),
 			Node: api.NodeName(conf, x.from), Service: x.Name, To: api.NodeName(conf, x.Owner),
 		}

@@ -90,7 +90,8 @@ func TestMoves(t *testing.T) {
 		Detail: "as heir"},
 		{Time: at(9), Kind: api.EventMoved, ID: fmt.Sprint(at(9).Unix(), "/1"), Node: "c",
 			Service: "claimed", To: "a"}}
-	if diff := cmp.Diff(want, m.take(at(100), []api.Event{heir}, conf)); diff != "" || len(m.finished) > 0 {
+	same := func(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
+	if diff := cmp.Diff(want, m.take(at(100), same, []api.Event{heir}, conf)); diff != "" || len(m.finished) > 0 {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 }

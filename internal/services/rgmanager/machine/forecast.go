@@ -22,10 +22,15 @@ func (m *machine) forecast(ctx context.Context, in *api.ForecastRequest) (any, e
 	m.forecasts.mu.Lock()
 	defer m.forecasts.mu.Unlock()
 	var snapshot []byte
-	if err := m.whenManaging(ctx, func() error { snapshot = m.Core().StateSnapshot(); return nil }); err != nil {
+	var now int64
+	err := m.whenManaging(ctx, func() error {
+		snapshot, now = m.Core().StateSnapshot(), m.Core().ClusterTime(m.Now())
+		return nil
+	})
+	if err != nil {
 		return nil, err
 	}
-	all, now := map[string]whatif.Forecast{}, m.d.Env.Clock.Now().Unix()
+	all := map[string]whatif.Forecast{}
 	for _, d := range in.Departures {
 		if ctx.Err() != nil {
 			return nil, unanswered(ctx)

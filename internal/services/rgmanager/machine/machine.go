@@ -165,7 +165,9 @@ func (m *machine) join(e cluster.Engine) error {
 	}
 	m.eventLog.Share(e)
 	m.d.AnswerAboutRestarts(m.ctx, e)
-	m.RestoreSettings(m.loadSettings())
+	settings := m.loadSettings()
+	m.RestoreSettings(settings.Settings)
+	m.RestoreClock(settings.Clock)
 	m.SetAttributes(m.loadAdoptedAttributes())
 	m.SetBoot(m.loadBoot())
 	m.checkReset()

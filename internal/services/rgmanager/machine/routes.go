@@ -365,7 +365,7 @@ func (m *machine) decisions(all []state.Decision) (out []api.Decision) {
 		if d.To == 0 { // nothing was decided yet
 			d.To = d.From
 		}
-		x := api.Decision{Serial: d.Serial, Service: d.Service, Time: time.Unix(d.At, 0).UTC(),
+		x := api.Decision{Serial: d.Serial, Service: d.Service, Time: m.Core().TimeOfDay(d.At),
 			Cause: d.Cause, Why: d.Why, From: d.From.String(), To: d.To.String()}
 		if d.Node != 0 {
 			x.Node = m.nodeName(d.Node)

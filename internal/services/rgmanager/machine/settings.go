@@ -33,7 +33,7 @@ type settingsWriter struct {
 }
 
 // loadSettings reads the settings that were saved on this node.
-func (m *machine) loadSettings() []state.Setting {
+func (m *machine) loadSettings() state.SavedSettings {
 	var saved state.SavedSettings
 	text, err := m.d.Env.FS.ReadFile(api.SettingsFile)
 	if err == nil {
@@ -44,10 +44,10 @@ func (m *machine) loadSettings() []state.Setting {
 			api.SettingsFile, err)
 	}
 	if err != nil || saved.Cluster != m.Conf().Name {
-		return nil
+		return state.SavedSettings{}
 	}
 	m.settings.saved = saved.Settings
-	return saved.Settings
+	return saved
 }
 
 // loadAdoptedAttributes reads the node attributes that "haobox config import --adopt" has saved.
@@ -68,7 +68,7 @@ func (m *machine) loadAdoptedAttributes() (all []api.Attribute) {
 
 // saveSettings saves the settings.
 func (m *machine) saveSettings(a executor.SaveSettings) {
-	m.settings.pending = &state.SavedSettings{Cluster: m.Conf().Name, Settings: a.Settings}
+	m.settings.pending = &state.SavedSettings{Cluster: m.Conf().Name, Settings: a.Settings, Clock: a.Clock}
 	m.settings.urgent = m.settings.urgent || !a.Background
 	m.writeSettings()
 }

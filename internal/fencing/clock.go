@@ -1,0 +1,52 @@
+package fencing
+
+import (
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// A core has three kinds of time (docs/adr/0195). outbox.now is the node's clock, of which only differences decide
+// something. Maintenance mode, the proofs, the refusals and the identities have the cluster time. The history, the
+// events and the status have the time of day.
+
+// hasClusterTime reports whether the commands have the cluster time. Version 4 goes by each node's time of day.
+func (lk *link) hasClusterTime() bool { return lk.state.version == 0 || lk.state.version >= 5 }
+
+// advanceClock follows setTime.
+func (lk *link) advanceClock() {
+	lk.clock.Advance(lk.now)
+	if !lk.hasClusterTime() {
+		lk.clock.UseTimeOfDay()
+	}
+}
+
+// resumeAfter takes a cluster time from this node's disk, which is in the past even if the time of day says otherwise.
+func (lk *link) resumeAfter(saved time.Time) {
+	if !lk.group.usable {
+		lk.clock.Follow(saved)
+	}
+}
+
+// adoptTime takes the time out of a snapshot.
+func (lk *link) adoptTime(st *state) {
+	if st.Stamp == 0 {
+		lk.clock.UseTimeOfDay()
+	} else {
+		lk.clock.Adopt(time.Unix(0, st.Stamp))
+	}
+	st.Stamp = 0
+}
+
+// shareClock keeps the members' clocks together while they have nothing else to say. compareStates causes the steps
+// for that.
+func (lk *link) shareClock() {
+	if lk.hasClusterTime() && lk.clock.ShareDue() && len(lk.replica.View().Members) > 1 {
+		lk.send(command{Kind: kindClock})
+	}
+}
+
+// shownEnd converts the end of maintenance mode to this node's time of day.
+func (lk *link) shownEnd(until time.Time) time.Time {
+	return api.ShiftEnd(until, lk.clock.Offset())
+}

@@ -1,0 +1,86 @@
+package executor
+
+import (
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/state"
+)
+
+// A core has three kinds of time (docs/adr/0195). outbox.now is the node's clock, of which only differences decide
+// something. The state and the settings have the cluster time. Clients and people get the node's time of day.
+
+// hasClusterTime reports whether the stamps of the members have the cluster time. In version 8, each has its time of
+// day.
+func (lk *link) hasClusterTime() bool { return lk.st.Version >= 9 }
+
+// setTime begins a step.
+func (lk *link) setTime(now time.Time) {
+	first := lk.now.IsZero()
+	lk.now = now
+	lk.clock.Advance(now)
+	if first {
+		lk.clock.Resume(lk.opt.Clock)
+	}
+	if !lk.hasClusterTime() {
+		lk.clock.UseTimeOfDay()
+	}
+}
+
+// followStamp takes the time of the message that was just applied.
+func (lk *link) followStamp() {
+	if lk.hasClusterTime() {
+		lk.clock.Follow(time.Unix(lk.st.LastStamp(), 0))
+	}
+}
+
+// adoptTime takes over the time of a snapshot.
+func (lk *link) adoptTime(st *state.State) {
+	if st.LastStamp() == 0 {
+		lk.clock.UseTimeOfDay()
+	} else {
+		lk.clock.Adopt(time.Unix(st.LastStamp(), 0))
+	}
+}
+
+// shareClock keeps the members' clocks together while they have nothing else to say.
+func (lk *link) shareClock() {
+	if lk.hasClusterTime() && lk.clock.ShareDue() && len(lk.engine.view.Members) > 1 {
+		lk.broadcast(state.ClockMsg{})
+	}
+}
+
+// clusterNow returns the cluster time in Unix seconds, for comparisons with the state and the settings.
+func (lk *link) clusterNow() int64 { return lk.clock.Now().Unix() }
+
+// clockOffset returns by how many seconds this node's time of day is ahead of the cluster time.
+func (lk *link) clockOffset() int64 { return lk.clock.Offset() }
+
+// deadline returns the reading of the node's clock at which a time of the state is reached.
+func (lk *link) deadline(at int64) time.Time { return lk.clock.Deadline(time.Unix(at, 0)) }
+
+// TimeOfDay converts a time of the state, in Unix seconds, to this node's time of day, in UTC.
+func (lk *link) TimeOfDay(at int64) time.Time { return lk.clock.TimeOfDay(time.Unix(at, 0)).UTC() }
+
+// ClusterTime returns the time of the state, in Unix seconds, at a reading of the node's clock.
+func (lk *link) ClusterTime(now time.Time) int64 { return lk.clock.At(now).Unix() }
+
+// inClusterTime converts the times in the request of a client.
+func (lk *link) inClusterTime(q state.Request) state.Request {
+	if disarm, is := q.(state.Disarm); is {
+		disarm.Until = api.ShiftEnd(time.Unix(disarm.Until, 0), -lk.clockOffset()).Unix()
+		return disarm
+	}
+	return q
+}
+
+// toTimeOfDay converts the times of a service for a client.
+func (lk *link) toTimeOfDay(g *api.Service) {
+	for _, t := range []*time.Time{&g.RetryAt, &g.Transition, &g.Failures.Since, &g.Failures.Last, &g.Health.Since} {
+		*t = lk.clock.TimeOfDay(*t)
+	}
+	g.ClockOffset = lk.clockOffset()
+	if !g.Failures.Last.IsZero() {
+		g.Failures.ClockOffset = g.ClockOffset
+	}
+}
