@@ -19,7 +19,7 @@ func (w *world) switchByHand(s *service, to *host) {
 	if from == nil || from == to || !w.mayMoveByHand(s, to) {
 		return
 	}
-	leave, resume := w.handOver(s)
+	leave, resume := w.handOver(s, from)
 	w.noFaultsUntil = w.sim.Now() + w.noteFaultDuration(3*handLimit)
 	w.sendAll(from, leave)
 	w.sim.After(w.between(2*time.Second, handLimit/2), func() {
@@ -55,11 +55,11 @@ func (w *world) healthyBut() bool {
 	return !w.partitioned && !slices.ContainsFunc(w.hosts, func(h *host) bool { return !h.ready() })
 }
 
-// handOver returns the requests that take a service from the cluster, and those that give it back.
-func (w *world) handOver(s *service) (leave, resume []state.Request) {
+// handOver returns the requests with which a host takes a service from the cluster, and those that give it back.
+func (w *world) handOver(s *service, h *host) (leave, resume []state.Request) {
 	if w.chance(40) {
 		w.count("moves in maintenance mode")
-		return []state.Request{state.Disarm{Until: w.now().Add(time.Hour).Unix()}}, []state.Request{state.Arm{}}
+		return []state.Request{state.Disarm{Until: h.now().Add(time.Hour).Unix()}}, []state.Request{state.Arm{}}
 	}
 	w.count("moves while frozen")
 	for _, o := range w.services {

@@ -276,7 +276,7 @@ func (h *host) noteReset() {
 // judge returns the page of "haobox status" for what rgmanager reports. It assumes that fencing is in order, so that
 // only the services can spoil the verdict.
 func (h *host) judge(st executor.Status) *health.Page {
-	f := health.Facts{Now: h.w.now(), Domain: api.FenceDomain{Joined: true}, Status: &api.Status{
+	f := health.Facts{Now: h.now(), Domain: api.FenceDomain{Joined: true}, Status: &api.Status{
 		Quorate: st.Quorate, Local: h.id, GroupMember: true, Locked: st.Locked, ConfigVersion: st.ConfigVersion,
 		Services: st.Services,
 	}}

@@ -505,7 +505,7 @@ func (w *world) randomMaintenance(h *host) {
 		w.sendRequest(h, state.EndStandby{Node: node})
 		return
 	case 3:
-		ev.Until = time.Unix(w.now().Add(w.noteFaultDuration(time.Duration(1+w.rng.IntN(300))*time.Second)).Unix(), 0)
+		ev.Until = time.Unix(h.now().Add(w.noteFaultDuration(time.Duration(1+w.rng.IntN(300))*time.Second)).Unix(), 0)
 		w.sendRequest(h, state.Disarm{Until: ev.Until.Unix()})
 	default:
 		w.sendRequest(h, state.Arm{})

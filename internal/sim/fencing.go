@@ -348,8 +348,8 @@ func (d *fencedProcess) end() {
 	}
 }
 
-// Now is the time of day.
-func (d *fencedProcess) Now() time.Time { return d.h.w.now() }
+// Now is what the host's clock shows.
+func (d *fencedProcess) Now() time.Time { return d.h.now() }
 
 // After calls do while the process lives.
 func (d *fencedProcess) After(t time.Duration, do func()) {

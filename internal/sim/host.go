@@ -22,11 +22,14 @@ type host struct {
 	domain          []cluster.NodeID // what the engine keeps for the next fence daemon
 	rgmanager       *rgmanagerProcess
 	savedServices   []api.SavedService
-	idle            bool            // its rgmanager has ended with all services stopped
-	rgmanagerOff    bool            // nobody starts its rgmanager
-	savedSettings   []state.Setting // on its disk
-	diskFailsUntil  time.Duration   // no pair is saved before
-	lacks           []api.Shortfall // what its check of readiness finds
+	idle            bool               // its rgmanager has ended with all services stopped
+	rgmanagerOff    bool               // nobody starts its rgmanager
+	savedSettings   []state.Setting    // on its disk
+	savedClock      cluster.SavedClock // with those
+	clockError      time.Duration      // by how much its time of day is ahead
+	clockGain       time.Duration      // by how much its monotonic clock has run ahead
+	diskFailsUntil  time.Duration      // no pair is saved before
+	lacks           []api.Shortfall    // what its check of readiness finds
 	replicas        []*replica
 	parts           map[string]condition
 	leftovers       map[string]bool          // the parts that run although their stop has returned 0
@@ -84,6 +87,9 @@ func (h *host) powerOn() {
 	h.w.line(h.id, true, platform.LevelInfo, "%s boots", h.name)
 	h.span("off", h.offSince)
 	h.poweredOn, h.offNow, h.offRing = true, false, 0
+	if h.w.story == nil && h.w.clockRNG.IntN(4) == 0 {
+		h.setClock()
+	}
 	h.bootCount++
 	h.parts = map[string]condition{}
 	h.leftovers, h.starts, h.changedAt = map[string]bool{}, map[string]int{}, map[string]time.Duration{}

@@ -36,12 +36,7 @@ func (s *story) maintenance() {
 		if w.fences.lastAttemptAt != 0 {
 			w.violation("fencing who is healthy", "a node was fenced, although none has failed")
 		}
-		for _, h := range w.hosts {
-			if d := h.fenced; d != nil && !d.Core().Info().DisarmedUntil.Equal(until) {
-				w.violation("decision forgotten", "%s is in maintenance mode until %v, and not until %v",
-					h.name, d.Core().Info().DisarmedUntil, until)
-			}
-		}
+		w.check.checkMaintenance(until)
 	}
 }
 
@@ -57,6 +52,9 @@ func (s *story) decide(h *host, until time.Time) {
 		s.advance(500 * time.Millisecond) // the next one starts after a second or more
 	}
 	w.note("somebody on %s disarms until %v", h.name, until)
+	if !until.IsZero() {
+		until = until.Add(h.clockError)
+	}
 	h.fenced.Step(fencing.Disarm{Until: until})
 	s.advance(200 * time.Millisecond)
 	if misses {

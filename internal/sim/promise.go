@@ -70,7 +70,7 @@ type trial struct {
 
 // facts returns what "haobox status" learns from the daemons of a host that is ready.
 func (h *host) facts() health.Facts {
-	now, p, fenced := h.w.now(), h.rgmanager, h.fenced.Core()
+	now, p, fenced := h.now(), h.rgmanager, h.fenced.Core()
 	members, err := p.engine.Status(context.Background())
 	if err != nil {
 		panic(err)

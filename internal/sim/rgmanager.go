@@ -54,6 +54,7 @@ func (h *host) startRgmanager(life int) {
 		}})
 		h.rgmanager, h.paused, h.idle = p, false, false
 		p.RestoreSettings(h.savedSettings)
+		p.RestoreClock(h.savedClock)
 		p.SetBoot(uint64(h.bootCount))
 		if p.Start(h.savedServices) != nil {
 			p.end()
@@ -89,8 +90,8 @@ func (p *rgmanagerProcess) end() {
 	}
 }
 
-// Now is the time of day.
-func (p *rgmanagerProcess) Now() time.Time { return p.h.w.now() }
+// Now is what the host's clock shows.
+func (p *rgmanagerProcess) Now() time.Time { return p.h.now() }
 
 // After calls do while the process lives.
 func (p *rgmanagerProcess) After(d time.Duration, do func()) {
@@ -184,6 +185,7 @@ func (p *rgmanagerProcess) Do(a executor.Action) {
 	case executor.Leave:
 		h.idle = true
 	case executor.SaveSettings:
+		h.savedClock = a.Clock
 		p.saveSettings(a.Settings)
 	case executor.HardDown:
 		w.count("resets")

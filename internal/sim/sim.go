@@ -151,6 +151,7 @@ type world struct {
 	cfg               Config
 	sim               *clustersim.Sim
 	rng               *rand.Rand
+	clockRNG          *rand.Rand // apart from rng, so that the clocks do not change which faults a seed has
 	hosts             []*host
 	services          []*service
 	res               *Result
@@ -217,7 +218,7 @@ func Run(cfg Config) (r *Result) {
 func newWorld(cfg Config, stream uint64) *world {
 	w := &world{cfg: cfg, sim: clustersim.New(clustersim.Config{}), rng: rand.New(rand.NewPCG(cfg.Seed, stream)),
 		res: &Result{Seed: cfg.Seed, Counts: map[string]int{}}, seen: map[string]bool{}}
-	w.check = &checker{w}
+	w.check, w.clockRNG = &checker{w}, rand.New(rand.NewPCG(cfg.Seed, 0x636c6f636b73))
 	return w
 }
 
@@ -261,6 +262,7 @@ func (w *world) build() {
 	w.sim = clustersim.New(sc)
 	w.failureMemory = longestMemory(c.Set(resource.Builtin()))
 	w.loadServices(c)
+	w.startClocks()
 	if w.cfg.Fencing {
 		w.fences = newFences(w)
 	}
@@ -334,7 +336,7 @@ func (w *world) until(limit time.Duration, done func() bool) bool {
 	})
 }
 
-// now is what daemons take for the time of day.
+// now is the true time of day. Daemons see host.now.
 func (w *world) now() time.Time { return epoch().Add(w.sim.Now()) }
 
 // upTo is a random time up to d.

@@ -40,6 +40,8 @@ type Story struct {
 	Services, Disk bool
 	// Upkeep is a story without faults, in which people restart, stop and disarm.
 	Upkeep bool
+	// TimedMaintenance is a story without faults, in which maintenance mode runs out. It needs Services.
+	TimedMaintenance bool
 	// Outages makes it a story of outages of the whole network.
 	Outages Outages
 	// Refusals makes z/VM refuse all orders for a while after a Split. The link may come back meanwhile.
@@ -103,6 +105,8 @@ func (s *story) play() {
 	switch {
 	case s.Upkeep:
 		s.maintenance()
+	case s.TimedMaintenance:
+		s.timedMaintenance()
 	case s.Outages != NoOutages:
 		s.outages()
 	case s.Split:

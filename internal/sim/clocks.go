@@ -1,0 +1,203 @@
+package sim
+
+import (
+	"time"
+	"unsafe"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
+	"github.com/haobox/haobox/platform"
+)
+
+// In every run, the hosts' clocks differ and jump. That counts as no fault, because no rule may depend on it
+// (docs/adr/0195).
+
+const (
+	// maxClockError is how far a clock may be from the true time: as far as a time zone is from UTC.
+	maxClockError = 12 * time.Hour
+	// jumpEvery is the mean time between two jumps of any clock.
+	jumpEvery = time.Minute
+	// clockSlack is by how much the end of maintenance mode may be off: stamps are cut to a second, and a clock's
+	// offset is followed only to within two.
+	clockSlack = 8 * time.Second
+)
+
+// reading returns what time.Now would: a time of day together with a monotonic clock, which Sub and Before prefer.
+// Package time cannot make one whose parts have jumped apart, so this builds it as its source describes. TestReading
+// shows that the layout is still the same.
+func reading(timeOfDay time.Time, monotonic time.Duration) time.Time {
+	const hasMonotonic, nanosecondBits, from1885 = 1 << 63, 30, 2682288000
+	parts := struct {
+		wall uint64
+		ext  int64
+		loc  *time.Location
+	}{
+		wall: hasMonotonic | uint64(timeOfDay.Unix()+from1885)<<nanosecondBits | uint64(timeOfDay.Nanosecond()),
+		ext:  int64(monotonic),
+	}
+	//nolint:gosec // See above.
+	return *(*time.Time)(unsafe.Pointer(&parts))
+}
+
+// now is what the host's clock shows.
+func (h *host) now() time.Time {
+	return reading(h.w.now().Add(h.clockError), h.w.sim.Now()+h.clockGain+time.Duration(h.id)*time.Hour)
+}
+
+// startClocks sets the clocks wrong, and has them jump from now on.
+func (w *world) startClocks() {
+	for _, h := range w.hosts {
+		h.setClock()
+	}
+	var next func()
+	next = func() {
+		if h := w.hosts[w.clockRNG.IntN(len(w.hosts))]; h.watchesClock() {
+			h.jumpClock()
+		}
+		w.sim.After(time.Duration(w.clockRNG.Int64N(int64(2*jumpEvery))), next)
+	}
+	w.sim.After(jumpEvery/4, next)
+}
+
+// setClock gives the host's clock a new error: none, one of seconds, or one of hours.
+func (h *host) setClock() {
+	r := h.w.clockRNG
+	most := []time.Duration{0, time.Minute, maxClockError, maxClockError}[r.IntN(4)]
+	h.clockError = (time.Duration(r.Int64N(int64(2*most)+1)) - most).Round(time.Millisecond)
+	h.w.line(h.id, true, platform.LevelDebug, "the clock of %s is off by %v", h.name, h.clockError)
+}
+
+// watchesClock reports whether the host's daemons would notice a jump. One that they miss before all nodes go down
+// counts as time that has passed.
+func (h *host) watchesClock() bool {
+	w := h.w
+	return h.poweredOn && !w.sim.Frozen(h.id) && (len(w.services) == 0 || h.rgmanager != nil) &&
+		(w.fences == nil || h.fenced.running() && h.fenced.Core().Info().Current)
+}
+
+// jumpClock sets the clock of a running host. Its daemons get their next regular tick at once.
+func (h *host) jumpClock() {
+	h.setClock()
+	h.w.count("jumps of clocks")
+	h.tick()
+}
+
+func (h *host) tick() {
+	if h.rgmanager != nil {
+		h.rgmanager.Step(executor.Tick{})
+	}
+	if h.fenced.running() {
+		h.fenced.Step(fencing.Tick{})
+	}
+}
+
+// shows reports whether a time of day of the host means a true time. The zero time means itself.
+func (h *host) shows(shown, want time.Time) bool {
+	if shown.IsZero() || want.IsZero() {
+		return shown.IsZero() && want.IsZero()
+	}
+	return shown.Add(-h.clockError).Sub(want).Abs() <= clockSlack
+}
+
+// timedMaintenance is the story of a maintenance mode that must last as long as it was asked for, in both daemons of
+// every node.
+func (s *story) timedMaintenance() {
+	w := s.w
+	w.faultsOver = true
+	s.await("well again", 5*time.Minute, s.fencingProblem)
+	s.await("runs again", 5*time.Minute, s.serviceProblem)
+	for step := 0; step < s.Steps && !w.violated(); step++ {
+		w.faults++
+		if w.chance(30) {
+			s.slewClock(w.anyHost())
+		}
+		h, length := w.anyHost(), w.between(6*time.Minute, 12*time.Minute)
+		end, until := w.now().Add(length), h.now().Add(length)
+		w.sendRequest(h, state.Disarm{Until: until.Unix()})
+		h.fenced.Step(fencing.Disarm{Until: until})
+		s.advance(w.between(time.Second, time.Minute))
+		s.rebootInMaintenance()
+		s.advance(end.Sub(w.now()) - clockSlack)
+		w.check.checkMaintenance(end)
+		s.advance(2 * clockSlack)
+		w.check.checkMaintenance(time.Time{})
+		s.await("well again", 5*time.Minute, s.fencingProblem)
+		s.await("runs again", 5*time.Minute, s.serviceProblem)
+		if !w.violated() {
+			w.check.checkDates()
+		}
+	}
+}
+
+// slewClock lets a host's clock run fast for a while, as chrony does at most. The others then get the time to catch up.
+func (s *story) slewClock(fast *host) {
+	const step = 5 * time.Second
+	s.w.count("fast clocks")
+	for t := time.Duration(0); t < 2*cluster.ShareClockEvery+2*step; t += step {
+		if t < cluster.ShareClockEvery {
+			fast.clockError, fast.clockGain = fast.clockError+step/12, fast.clockGain+step/12
+		}
+		fast.tick()
+		s.advance(step)
+	}
+}
+
+// rebootInMaintenance reboots no host, all of them, or one that comes back with another clock.
+func (s *story) rebootInMaintenance() {
+	switch h := s.w.anyHost(); s.w.rng.IntN(3) {
+	case 0:
+		s.powerCycle(h)
+	case 1:
+		s.w.count("boots with another clock")
+		s.w.fences.hv.Do(zvmsim.Die{Guest: h.guest})
+		s.advance(20 * time.Second)
+		h.setClock()
+		s.start(h)
+	}
+}
+
+// checkDates checks that each host of a healthy cluster dates events by its own clock, and so within the story.
+func (ck *checker) checkDates() {
+	const gained = 5 * time.Minute // more than all fast clocks of a story
+	for _, h := range ck.w.hosts {
+		check := func(what string, shown time.Time) {
+			if at := shown.Add(-h.clockError); at.Before(epoch().Add(-gained)) || at.After(ck.w.now().Add(clockSlack)) {
+				ck.w.violation("true dates", "at %v, %s dates %s to %v", h.now(), h.name, what, shown)
+			}
+		}
+		for _, x := range h.rgmanager.Core().Status().Services {
+			check("the last change of "+x.Name, x.Transition)
+		}
+		for _, x := range h.fenced.Core().ProofStatuses(h.now()) {
+			if x.Proof != nil {
+				check("the proof of "+x.Name, x.Proof.Time)
+			}
+		}
+	}
+}
+
+// checkMaintenance checks that all daemons are in maintenance mode until a true time, or are not if that is zero.
+func (ck *checker) checkMaintenance(end time.Time) {
+	for _, h := range ck.w.hosts {
+		check := func(daemon string, shown time.Time) {
+			if !h.shows(shown, end) {
+				ck.w.violation("decision forgotten",
+					"%s of %s, whose clock is off by %v, is in maintenance mode until %v, and not until %v",
+					daemon, h.name, h.clockError, shown, end)
+			}
+		}
+		if h.fenced != nil {
+			check("fenced", h.fenced.Core().Info().DisarmedUntil)
+		}
+		if h.rgmanager != nil {
+			var shown time.Time
+			if until := h.rgmanager.Core().Status().DisarmedUntil; until != 0 {
+				shown = time.Unix(until, 0).UTC()
+			}
+			check("rgmanager", shown)
+		}
+	}
+}
