@@ -319,7 +319,7 @@ func (r *run) replacePacemaker(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Every other decision is later, so a node that comes late cannot disarm the cluster again, whatever its clock says.
+	// Every other decision is later, so a node that comes late cannot disarm the cluster again.
 	at := time.Unix(1, 0).UTC()
 	disarmed := fencing.DisarmDecision{Until: time.Unix(api.AdoptionEnd, 0), By: disarmedBy, At: at}
 	const keep = "While this file exists, haobox leaves " + corosyncconf.Path + " alone.\n"
