@@ -625,7 +625,10 @@ type FailureOutput struct {
 type Failures struct {
 	// Began Began is when the service last stopped working, after it had run well. It is zero if the history does not tell.
 	Began *time.Time `json:"began,omitempty"`
-	Count int64      `json:"count"`
+
+	// ClockOffset ClockOffset is that of the service.
+	ClockOffset *int64 `json:"clock_offset,omitempty"`
+	Count       int64  `json:"count"`
 
 	// Disabled Disabled says that the recovery policy has disabled the service, and that no person has answered that yet.
 	Disabled *bool     `json:"disabled,omitempty"`
@@ -2395,6 +2398,9 @@ type SecretsItem struct {
 type Service struct {
 	// Application Application says that the service has a resource that only a health check can prove to serve, such as a unit. Addresses, storage and replicated PostgreSQL are proven by their agents.
 	Application *bool `json:"application,omitempty"`
+
+	// ClockOffset ClockOffset is by how many seconds the clock of the answering node is ahead of the cluster time. The times of the service are by that clock. Subtract it to compare them with those of another answer.
+	ClockOffset *int64 `json:"clock_offset,omitempty"`
 
 	// CopyOf CopyOf is the full name of the service in cluster.conf if this is one of its copies, and otherwise "". Name is then as resource.CopyName makes it, and CopyOn is the one node that can run it.
 	CopyOf *string `json:"copy_of,omitempty"`
