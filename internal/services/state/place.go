@@ -127,7 +127,8 @@ func (pl *Placer) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
 // verdictText returns a verdict with the condition that it is about, or with the end of the ban.
 func (pl *Placer) verdictText(r *Record, c scheduler.Candidate) string {
 	if end := r.BanEnd(c.Node, pl.now); c.Verdict == scheduler.FencedTwice && end != 0 {
-		return c.Verdict.String() + ", and is banned until " + time.Unix(end, 0).UTC().Format(time.DateTime) + " UTC"
+		until := time.Unix(end+pl.ClockOffset, 0).UTC()
+		return c.Verdict.String() + ", and is banned until " + until.Format(time.DateTime) + " UTC"
 	}
 	return strings.TrimSpace(c.Verdict.String() + " " + pl.conditionOf(r.Name, c))
 }

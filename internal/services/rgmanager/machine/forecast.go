@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
@@ -27,10 +28,15 @@ func (m *machine) forecast(ctx context.Context, in *api.ForecastRequest) (any, e
 	m.forecasts.mu.Lock()
 	defer m.forecasts.mu.Unlock()
 	var snapshot []byte
-	if err := m.whenManaging(ctx, func() error { snapshot = m.Core().StateSnapshot(); return nil }); err != nil {
+	var now int64
+	err := m.whenManaging(ctx, func() error {
+		snapshot, now = m.Core().StateSnapshot(), m.Core().ClusterTime(m.Now())
+		return nil
+	})
+	if err != nil {
 		return nil, err
 	}
-	all, now := map[string]whatif.Forecast{}, m.d.Env.Clock.Now().Unix()
+	all := map[string]whatif.Forecast{}
 	for _, d := range in.Departures {
 		if ctx.Err() != nil {
 			return nil, unanswered(ctx)
@@ -49,11 +55,12 @@ func (m *machine) forecastChange(ctx context.Context, in *api.ChangeForecastRequ
 	m.forecasts.mu.Lock()
 	defer m.forecasts.mu.Unlock()
 	var snapshot []byte
+	var now int64
 	err = m.whenManaging(ctx, func() error {
 		if !m.Core().Ready() {
 			return unixhttp.Starting(errors.New("rgmanager is not a working member on this node"))
 		}
-		snapshot = m.Core().StateSnapshot()
+		snapshot, now = m.Core().StateSnapshot(), m.Core().ClusterTime(m.Now())
 		return nil
 	})
 	if err != nil {
@@ -64,5 +71,5 @@ func (m *machine) forecastChange(ctx context.Context, in *api.ChangeForecastRequ
 		return executor.Config{Config: c, Set: set}
 	}
 	old, next := withServices(m.d.Conf()), withServices(config.Decode(doc))
-	return executor.ForecastChange(snapshot, old, next, in.Stopped, m.d.Env.Clock.Now())
+	return executor.ForecastChange(snapshot, old, next, in.Stopped, time.Unix(now, 0))
 }
