@@ -1229,7 +1229,7 @@ type LifecycleAloneRequest struct {
 	// AskOff AskOff asks for that confirmation if another node cannot be fenced. Otherwise the operation fails.
 	AskOff *bool `json:"ask_off,omitempty"`
 
-	// Off Off has the nodes that a person has seen to be off. That counts only where fencing fails.
+	// Off Off has the nodes that a person has seen to be off. That counts only where fencing fails, or where another machine answers at the address of a node that its fence device calls off.
 	Off *[]string `json:"off,omitempty"`
 
 	// WaitSeconds WaitSeconds bounds each wait for a service. The default is a few minutes plus the grace periods of the health checks.
@@ -1262,7 +1262,7 @@ type LifecycleNodeRequest struct {
 
 // LifecycleNodeStart NodeStart is the input of StartNode.
 type LifecycleNodeStart struct {
-	// ConfigFrom ConfigFrom names the node whose cluster.conf counts, for a node that stays out because of its own. Only that node takes it. Its own name declares that the nodes with a newer file or key are gone for good.
+	// ConfigFrom ConfigFrom names the node whose cluster.conf counts, for a node that stays out because of its own. Only that node takes it, and passes it on to all others that stay out. Its own name declares that the nodes with a newer file or key are gone for good.
 	ConfigFrom *string `json:"config_from,omitempty"`
 
 	// NoWait NoWait does not wait until the node is a member with quorum. Use it if more nodes have to start for that.
