@@ -62,6 +62,14 @@ type ServiceHealth struct {
 	PeerText string `json:"peer_text,omitempty"`
 }
 
+// ReportOnlyReason says in a clause why a failing check with ReportOnly does not restart its service.
+func (h ServiceHealth) ReportOnlyReason() string {
+	if h.Check == "command" {
+		return "its health command has not timed out"
+	}
+	return "it still answers"
+}
+
 // Verdict combines what the owner and the other nodes see. why is set for a service that fails, and may be for one
 // that is pending.
 func (h ServiceHealth) Verdict() (state HealthState, why string) {

@@ -256,7 +256,7 @@ func (h ServiceHealth) write(b *strings.Builder) {
 	}
 	switch {
 	case h.ReportOnly:
-		b.WriteString("It still answers, so it is not restarted. Check what it depends on.\n")
+		fmt.Fprintf(b, "It is not restarted, because %s. Check what it depends on.\n", h.ReportOnlyReason())
 	case h.Everywhere:
 		b.WriteString("No other node is left to try, so it keeps running. Check what it depends on.\n")
 	}

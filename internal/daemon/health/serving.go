@@ -96,8 +96,8 @@ func (j *serviceJudge) judgeServing(g *api.Service, row *ServiceRow) {
 	case h.Outage:
 		x.Remedy = "it waits for that on " + row.Node + ", because no other node could do better; repair it there"
 	case h.ReportOnly:
-		x.Remedy = `it still answers, so it is not restarted; check what it depends on, or run "haobox service ` +
-			`restart ` + row.Name + `"; ` + x.Remedy
+		x.Remedy = h.ReportOnlyReason() + `, so it is not restarted; check what it depends on, or run ` +
+			`"haobox service restart ` + row.Name + `"; ` + x.Remedy
 	case h.Everywhere:
 		x.Remedy = "no other node is left to try, so it keeps running on " + row.Node + "; check what it depends " +
 			"on; " + x.Remedy

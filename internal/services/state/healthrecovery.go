@@ -61,7 +61,7 @@ func (hc *HealthChecks) whyNoRecovery(r *Record) string {
 	case cmp.Or(h.Start.Origin, h.Start.MigratedFrom) != 0:
 		return ""
 	case hc.onlyReports(r):
-		return ", but it answers, so it is not restarted"
+		return ", but " + hc.Of(r).ReportOnlyReason() + ", so it is not restarted"
 	case hc.mayRecover(r) && wait > 0:
 		return fmt.Sprintf("; it has failed recently, so it gets %d s to pass by itself", wait)
 	}
