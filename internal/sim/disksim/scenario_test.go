@@ -77,6 +77,8 @@ func (p *play) printLines(logs bool) {
 			fmt.Fprintf(&p.out, "%s reboots: %s\n%[1]s is down\n", name, reason)
 		case off:
 			fmt.Fprintln(&p.out, name, "is down")
+		case strings.HasPrefix(l.Text, "the clock of "): // Every boot may set it.
+			continue
 		case l.Fault:
 			fmt.Fprintln(&p.out, l.Text)
 		case !strings.Contains(l.Text, "missed an update"):
