@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -14,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
 )
 
 // CheckFencing fails unless all devices work. It then still returns their answers.
@@ -72,8 +74,9 @@ func (l Local) ProveFencing(ctx context.Context, node string, insist bool) ([]ap
 	other := slices.IndexFunc(proofs, func(s api.ProofStatus) bool { return s.Member && s.Name != local })
 	if other >= 0 && slices.Contains(request.Nodes, local) {
 		order := ondemand.ProofOrder{Nodes: []string{local}, Insist: insist}
-		_, err := ProveForMember.Call(ctx, peer.Client{Env: env, Conf: conf}.Node(proofs[other].Name), order)
+		made, err := ProveForMember.Call(ctx, peer.Client{Env: env, Conf: conf}.Node(proofs[other].Name), order)
 		if err == nil { // Otherwise this node asks about itself.
+			awaitAnswers(ctx, env, local, answersAbout(made.Proofs, local))
 			request.Nodes = slices.DeleteFunc(request.Nodes, func(name string) bool { return name == local })
 		}
 	}
@@ -84,16 +87,51 @@ func (l Local) ProveFencing(ctx context.Context, node string, insist bool) ([]ap
 	return askProofs(ctx, env)
 }
 
+// These times are our choice. A message reaches all members within milliseconds, unless one has no processor.
+const (
+	deliveryLimit = 5 * time.Second
+	deliveryPause = 20 * time.Millisecond
+)
+
+// awaitAnswers waits until this node's fenced has the answers about a node that another member has just recorded.
+func awaitAnswers(ctx context.Context, env platform.Env, node string, want []api.DeviceAnswer) {
+	for range platform.Poll(ctx, env.Clock, deliveryPause, deliveryLimit) {
+		proofs, err := askProofs(ctx, env)
+		if err != nil || want == nil || slices.Equal(answersAbout(proofs, node), want) {
+			return // The caller asks again, and reports any error.
+		}
+	}
+}
+
+// answersAbout returns the answers in the proof of a node, or nil.
+func answersAbout(proofs []api.ProofStatus, node string) []api.DeviceAnswer {
+	for _, s := range proofs {
+		if s.Name == node && s.Proof != nil {
+			return s.Proof.Answers
+		}
+	}
+	return nil
+}
+
+// MemberProofs is the output of ProveForMember.
+type MemberProofs struct {
+	// Proofs are all that the member has afterwards. Release 0.3.0 sends none.
+	Proofs []api.ProofStatus `json:"proofs,omitempty"`
+}
+
 // ProveForMember is how a member has its own fencing proven.
-var ProveForMember = rpc.Operation[ondemand.ProofOrder, rpc.None]{
+var ProveForMember = rpc.Operation[ondemand.ProofOrder, MemberProofs]{
 	Name: "member.prove", Summary: "Prove that this node could fence others.", Permission: access.Root,
 }
 
 // ProveForMember is the handler of ProveForMember.
-func (h Handlers) ProveForMember(ctx context.Context, order ondemand.ProofOrder) (none rpc.None, err error) {
+func (h Handlers) ProveForMember(ctx context.Context, order ondemand.ProofOrder) (out MemberProofs, err error) {
 	conf, err := localnode.RunningConfig(h.Node.Env)
-	if err != nil {
-		return none, err
+	if err == nil {
+		err = ondemand.Prove(ctx, h.Node.Env, conf, hypervisor.Drivers(), order)
 	}
-	return none, ondemand.Prove(ctx, h.Node.Env, conf, hypervisor.Drivers(), order)
+	if err == nil {
+		out.Proofs, err = askProofs(ctx, h.Node.Env)
+	}
+	return out, err
 }
