@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"sync"
 	"syscall"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/proc"
 )
 
@@ -231,14 +234,26 @@ func (x *scene) failBack(ctx context.Context) error {
 		return err
 	}
 	for _, m := range x.nodes {
-		if err := m.daemons.Reload(ctx, api.Fenced); err != nil {
-			return fmt.Errorf("reload fenced of %s: %w", m.name, err)
-		}
-		if err := m.daemons.Reload(ctx, api.RGManager); err != nil {
-			return fmt.Errorf("reload rgmanager of %s: %w", m.name, err)
+		if err := m.activate(ctx); err != nil {
+			return fmt.Errorf("activate the new cluster.conf on %s: %w", m.name, err)
 		}
 	}
 	return x.finishAct(ctx, n1, &row)
+}
+
+// activate makes a node's cluster.conf the running one, as the last step of "haobox config apply" does. That command
+// needs ricci, which these nodes lack, and on corosync a reload is refused.
+func (m *member) activate(ctx context.Context) error {
+	text, err := os.ReadFile(m.conf())
+	if err == nil {
+		err = host.NewRunFS("", m.dir+"/r").WriteFile(config.RunningPath, text, 0o600)
+	}
+	for _, d := range []api.Daemon{api.Fenced, api.RGManager} {
+		if err == nil {
+			_, err = m.daemons.Refresh(ctx, d)
+		}
+	}
+	return err
 }
 
 // bootAll boots the nodes one after the other. Their daemons run until lifetime ends.
