@@ -9,8 +9,8 @@ import (
 // reaches that far, so this time tells the daemons that an adoption is open. Only arming ends it (docs/adr/0105).
 const AdoptionEnd int64 = 7258118400
 
-// ShiftEnd converts the end of maintenance mode to a clock that is ahead by some seconds. AdoptionEnd and the zero time
-// are the same on all clocks.
+// ShiftEnd converts the end of maintenance mode to a clock that is ahead by some seconds. AdoptionEnd and the zero
+// time are the same on all clocks.
 func ShiftEnd(until time.Time, seconds int64) time.Time {
 	if until.IsZero() || until.Unix() == AdoptionEnd {
 		return until

@@ -216,8 +216,8 @@ type FenceDomain struct {
 	Racing bool `json:"racing,omitempty"`
 	// DisarmedUntil is when fencing begins again. It is zero while the cluster is armed.
 	DisarmedUntil time.Time `json:"disarmed_until,omitzero"`
-	// ClockOffset is by how many seconds the clock of the answering node, and so DisarmedUntil, is ahead of the cluster
-	// time. It is 0 while the cluster is armed.
+	// ClockOffset is by how many seconds the clock of the answering node, and so DisarmedUntil, is ahead of the
+	// cluster time. It is 0 while the cluster is armed.
 	ClockOffset int64 `json:"clock_offset,omitempty"`
 	// DisarmedBy says who has disarmed the cluster, and why.
 	DisarmedBy string `json:"disarmed,omitempty"`

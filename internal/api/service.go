@@ -50,8 +50,8 @@ type Service struct {
 	RetryAt time.Time `json:"retry_at,omitzero"`
 	// Transition is when the state last changed, in whole seconds. It is zero if it never has.
 	Transition time.Time `json:"transition"`
-	// ClockOffset is by how many seconds the clock of the answering node is ahead of the cluster time. The times of the
-	// service are by that clock. Subtract it to compare them with those of another answer.
+	// ClockOffset is by how many seconds the clock of the answering node is ahead of the cluster time. The times of
+	// the service are by that clock. Subtract it to compare them with those of another answer.
 	ClockOffset int64 `json:"clock_offset,omitempty"`
 	// OwnerName is the name of Owner.
 	OwnerName string `json:"owner_name,omitempty"`

@@ -58,7 +58,7 @@ const (
 	kindPresent                       // The sender's daemon is working, and perhaps another member's is not.
 	kindIdle                          // The sender's rgmanager has ended, and has stopped all services.
 	kindIdentity                      // The sender says what its machine is, or offers the identities on its disk.
-	kindClock                         // Nothing but the stamp, which keeps the clocks together. It is new in version 5.
+	kindClock                         // Only the stamp, which keeps the clocks together. It is new in version 5.
 )
 
 // command is a message: uint8 version @0, then CBOR. The sender sets only the fields of its kind.

@@ -132,7 +132,7 @@ func (s *story) timedMaintenance() {
 	}
 }
 
-// slewClock lets a host's clock run fast for a while, as chrony does at most. The others then get the time to catch up.
+// slewClock lets a host's clock run fast for a while, as chrony does at most. The others then get time to catch up.
 func (s *story) slewClock(fast *host) {
 	const step = 5 * time.Second
 	s.w.count("fast clocks")
@@ -164,7 +164,8 @@ func (ck *checker) checkDates() {
 	const gained = 5 * time.Minute // more than all fast clocks of a story
 	for _, h := range ck.w.hosts {
 		check := func(what string, shown time.Time) {
-			if at := shown.Add(-h.clockError); at.Before(epoch().Add(-gained)) || at.After(ck.w.now().Add(clockSlack)) {
+			at := shown.Add(-h.clockError)
+			if at.Before(epoch().Add(-gained)) || at.After(ck.w.now().Add(clockSlack)) {
 				ck.w.violation("true dates", "at %v, %s dates %s to %v", h.now(), h.name, what, shown)
 			}
 		}

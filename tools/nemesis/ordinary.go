@@ -10,8 +10,8 @@ import (
 )
 
 // This file has the events of an ordinary day: a database outside of the cluster fails, an administrator restarts a
-// unit, or changes something else in cluster.conf. The same application runs beside the cluster meanwhile, and meets the
-// same event. The cluster's clients may lose no more than its clients.
+// unit, or changes something else in cluster.conf. The same application runs beside the cluster meanwhile, and meets
+// the same event. The cluster's clients may lose no more than its clients.
 
 const (
 	// databaseFault is how long the database fails. It is longer than the configured check needs to fail.

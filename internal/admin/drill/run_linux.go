@@ -362,7 +362,8 @@ func (d *drill) fence(ctx context.Context, c *Client) (string, error) {
 	limit := min(d.Limit, d.conf.Totem.Token+d.conf.Totem.Consensus+goneMargin)
 	err = d.await(ctx, limit, func() (bool, error) {
 		_, g, err := d.look(ctx)
-		if err == nil && g.State == before.State && g.Owner == before.Owner && g.ChangedAt().Equal(before.ChangedAt()) {
+		if err == nil && g.State == before.State && g.Owner == before.Owner &&
+			g.ChangedAt().Equal(before.ChangedAt()) {
 			err = failed("%s is still running %s, although its fence agent reported success; "+
 				"check that the fence entry names the right machine", d.Victim, d.Service)
 		}

@@ -87,8 +87,8 @@ func rulesOf(set *resource.Set, n *resource.Node) []any {
 	return all
 }
 
-// ResourceChanges says which resources a change stops or restarts in the services that are running. It leaves its marks
-// on both sets.
+// ResourceChanges says which resources a change stops or restarts in the services that are running. It leaves its
+// marks on both sets.
 func ResourceChanges(old, now *resource.Set, running []string) (out []string) {
 	resource.Delta(old, now)
 	for _, n := range old.Tree {

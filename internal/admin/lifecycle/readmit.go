@@ -70,8 +70,9 @@ func (h Handlers) Readmit(ctx context.Context, in Decision) (out Readmission, er
 		if err := machineid.ConfirmMove(j.Env.FS); err != nil {
 			return out, err
 		}
-		j.Env.Log.Warn(fmt.Sprintf("%s confirms that %s has moved to %v", in.By, name, machineid.LocationOf(v.Machine)))
-		out.Note = fmt.Sprintf("%s now belongs in %v.", name, machineid.LocationOf(v.Machine))
+		location := machineid.LocationOf(v.Machine)
+		j.Env.Log.Warn(fmt.Sprintf("%s confirms that %s has moved to %v", in.By, name, location))
+		out.Note = fmt.Sprintf("%s now belongs in %v.", name, location)
 	}
 	if !moved && stayout.Current(j.Env.FS) == nil || !in.Start && wantedUnit(ctx, j.Env) == "" {
 		return out, nil

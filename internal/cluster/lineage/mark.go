@@ -139,7 +139,8 @@ func Decode(b []byte) (Mark, error) {
 	if err != nil || head.Retired > maxRetired || head.History > maxHistory {
 		return Mark{}, ErrMalformed
 	}
-	m := Mark{File: head.File, Key: head.Key, Retired: make([]KeyID, head.Retired), History: make([]File, head.History)}
+	m := Mark{File: head.File, Key: head.Key}
+	m.Retired, m.History = make([]KeyID, head.Retired), make([]File, head.History)
 	for _, part := range []any{m.Retired, m.History} {
 		b = b[n:]
 		n, err = binary.Decode(b, binary.BigEndian, part)

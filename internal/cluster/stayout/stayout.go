@@ -1,8 +1,8 @@
 // Package stayout keeps a node out of its cluster, for a reason that has a remedy; see docs/adr/0162.
 //
 // A check in the preparation of corosync returns a *Reason, and the preparation calls Begin. From then on corosync has
-// no configuration and the daemons refuse to work, also after a reboot. haobox-retry.service sends an alert and repeats
-// the preparation, and the first one that passes calls End.
+// no configuration and the daemons refuse to work, also after a reboot. haobox-retry.service sends an alert and
+// repeats the preparation, and the first one that passes calls End.
 package stayout
 
 import (

@@ -56,7 +56,8 @@ func (l *layout) drawService(t *rapid.T, i int) {
 }
 
 func (l *layout) String() string {
-	return "<failoverdomains>" + strings.Join(l.domains[:], "") + "</failoverdomains>" + strings.Join(l.services[:], "")
+	return "<failoverdomains>" + strings.Join(l.domains[:], "") + "</failoverdomains>" +
+		strings.Join(l.services[:], "")
 }
 
 // usedCluster starts a random cluster, in which people and crashes have put services where they would not start.
@@ -101,7 +102,8 @@ func (p *play) change(t *rapid.T, l *layout) (forecast, happened []api.ChangeEff
 		if i := slices.IndexFunc(after, func(a api.Service) bool { return a.Name == s.Name }); i >= 0 {
 			x.To = after[i].OwnerName
 		}
-		if x.From != x.To || x.From != "" && strings.Contains(p.out.String()[begin:], "Stopping service "+s.Name+"\n") {
+		if x.From != x.To ||
+			x.From != "" && strings.Contains(p.out.String()[begin:], "Stopping service "+s.Name+"\n") {
 			happened = append(happened, x)
 		}
 	}

@@ -33,8 +33,8 @@ type HealthCheck struct {
 	Relearn  bool           `cbor:"8,keyasint,omitempty"`
 	Start    UnprovenStart  `cbor:"9,keyasint,omitempty"`
 	Recovery HealthRecovery `cbor:"10,keyasint,omitempty"`
-	// SlowStart is how many seconds the last start took, if it was given up, or has stalled in a recovery. Otherwise it
-	// is 0.
+	// SlowStart is how many seconds the last start took, if it was given up, or has stalled in a recovery. Otherwise
+	// it is 0.
 	SlowStart uint32 `cbor:"12,keyasint,omitempty" since:"9"`
 	// Disrupted says that the service was stopped for a health check, its own or that of a service that it needs, and
 	// has not worked since. What fails meanwhile may be a consequence of that stop (docs/adr/0192).
@@ -89,9 +89,9 @@ type HealthRecovery struct {
 	Passed bool  `cbor:"7,keyasint,omitempty"`
 }
 
-// backOffs says for how many seconds a service must have been serving after its first, second and any further recovery,
-// before the next one. Our choice: a second hang is recovered soon, and a stall that returns every few minutes costs
-// three restarts.
+// backOffs says for how many seconds a service must have been serving after its first, second and any further
+// recovery, before the next one. Our choice: a second hang is recovered soon, and a stall that returns every few
+// minutes costs three restarts.
 var backOffs = []int64{30, 2 * 60, 8 * 60}
 
 // backOff begins the back-off at a time in Unix seconds, unless there has been no recovery.

@@ -73,8 +73,8 @@ type HealthCheckMsg struct {
 
 // HealthChecks takes the results of health checks, and decides what follows from them (docs/adr/0146).
 //
-//   - Only a configured check that the owner has seen fail leads to a recovery. Unless it is a liveness check, a server
-//     that answers is only reported.
+//   - Only a configured check that the owner has seen fail leads to a recovery. Unless it is a liveness check, a
+//     server that answers is only reported.
 //   - A service is stopped for its check only if it is known where it starts next. disruption.go keeps that stop from
 //     leaving it disabled or failed, and from having a node fenced.
 type HealthChecks struct {

@@ -240,8 +240,8 @@ type Change struct {
 const maxRacing = 6
 
 // ForecastChange plays a change on a copy of the state, with the code that would decide, at the Unix time now. It
-// returns the services that would stop, restart, move or start, except for new ones. What would also happen without the
-// change is left out. The assumptions are those of Forecast.
+// returns the services that would stop, restart, move or start, except for new ones. What would also happen without
+// the change is left out. The assumptions are those of Forecast.
 func (s *State) ForecastChange(c Change, now int64) (all []api.ChangeEffect, err error) {
 	idle, err := s.newPlanner(now)
 	if err != nil {

@@ -76,7 +76,8 @@ func TestReconfigure_StoppedServices(t *testing.T) {
 	checkAnswers(t, func(w *world) any { return w.web.Summary() }, []rule{
 		{"stopped by hand", story(isStopped, byHand, changes()), "web stopped"},
 		{"with new rules", story(isStopped, byHand, changes(newDomain(2, 1))), "web stopped"},
-		{"stopped for new storage", story(isStopped, byHand, changes(newDomain(2), newResources)), "web starting on 2"},
+		{"stopped for new storage",
+			story(isStopped, byHand, changes(newDomain(2), newResources)), "web starting on 2"},
 		{"in its pause", story(pausing, changes()), "web stopped"},
 		{"a repair ends the pause", story(pausing, changes(newDomain(2), newResources)), "web starting on 2"},
 		{"so does a new attribute", story(pausing, inDomain(2), func(w *world) { w.pol().AttributeSum = 1 },
