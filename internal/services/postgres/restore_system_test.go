@@ -43,10 +43,11 @@ func (n *testNode) forget(row int) {
 	appendTo(n.t, n.dir+"/node.conf", "wal_keep_size = 0\n")
 	n.sql("SELECT pg_reload_conf()")
 	until(n.t, "no standby is left", func() bool { return n.sql("SELECT count(*) FROM pg_stat_replication") == "0" })
-	n.sql("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots " +
-		"WHERE slot_name <> '" + archiveSlot + "'")
 	name := n.fill(row)
 	until(n.t, name+" is gone", func() bool {
+		// A new primary makes the slots of the other nodes in the background, so they may still appear.
+		n.sql("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots " +
+			"WHERE slot_name <> '" + archiveSlot + "'")
 		n.sql(emptyCommit + "; SELECT pg_switch_wal(); CHECKPOINT")
 		n.problems(nil)
 		_, err := os.Stat(n.data + "/pg_wal/" + name)
