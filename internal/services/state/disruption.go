@@ -33,12 +33,29 @@ func (s *Store) recoveryFor(r *Record, own string) recovery {
 
 // mayRevertStop reports whether a service stays with its owner if its present stop fails.
 func (pl *Placer) mayRevertStop(r *Record) bool {
-	return r.Revertible && !r.Removed && !pl.Node(r.Owner).Leaving &&
-		(len(pl.PolicyOf(r).Roles) == 0 || pl.mayRestartOn(r, r.Owner))
+	if !r.Revertible || r.Removed || pl.Node(r.Owner).Leaving {
+		return false
+	}
+	return len(pl.PolicyOf(r).Roles) == 0 || pl.mayRestartOn(r, r.Owner) || len(pl.copiesAwaitingDemotion(r)) > 0
 }
 
-// revertStop takes the failure of a stop for which mayRevertStop is true.
+// copiesAwaitingDemotion returns the copies below a role whose stop for a health check waits for the role's stop.
+func (pl *Placer) copiesAwaitingDemotion(r *Record) (copies []*Record) {
+	for _, role := range pl.PolicyOf(r).Roles {
+		x := pl.RecordOn(role.Of, r.Owner)
+		if x != nil && x.Task == record.TaskStop && x.Revertible {
+			copies = append(copies, x)
+		}
+	}
+	return copies
+}
+
+// revertStop takes the failure of a stop for which mayRevertStop is true. A copy cannot stop while it stays promoted,
+// so the stop of a role is reverted together with those of its copies.
 func (lc *lifecycle) revertStop(r *Record) {
+	for _, x := range lc.placer.copiesAwaitingDemotion(r) {
+		lc.revertStop(x)
+	}
 	owner := lc.NodeName(r.Owner)
 	lc.cause = "stop of " + r.Name + " on " + owner + " failed" + lc.agentReason
 	lc.log(r.Owner, platform.LevelErr, r, "Service %s failed to stop after a health check; starting it again here",
@@ -63,12 +80,11 @@ func (lc *lifecycle) revertFailed(r *Record) {
 	lc.startDependents(r)
 }
 
-// stopForPrerequisite stops a service that lacks another one. If a health check is behind that, it is disrupted too. A
-// role is not, because its copy cannot stop while it stays promoted.
+// stopForPrerequisite stops a service that lacks another one. If a health check is behind that, it is disrupted too.
 func (ev *evaluator) stopForPrerequisite(r *Record) {
 	p := ev.PolicyOf(r)
 	together, _ := p.Required()
-	forCheck := len(p.Roles) == 0 && slices.ContainsFunc(slices.Concat(p.Depend, together), func(base string) bool {
+	forCheck := slices.ContainsFunc(slices.Concat(p.Depend, together), func(base string) bool {
 		return slices.ContainsFunc(ev.RecordsOf(base), func(x *Record) bool {
 			h := &x.HealthCheck
 			return cmp.Or(ev.PolicyOf(x).CopyOn, r.Owner) == r.Owner &&

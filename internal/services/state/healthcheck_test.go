@@ -152,7 +152,7 @@ func TestHealthCheck_Remedies(t *testing.T) {
 		{"it could not start again", fails(needsDisabled, func(w *world) { w.pol().DependSoft = true }), webRuns},
 		{"it was changed", fails(changedTo(7)), webRuns},
 		{"the review is not due", story(held, later(reviewEvery-1)), webRuns},
-		{"now it is", story(held, later(reviewEvery), ends(true)), inPlace + " | on lnx1: x: recovery policy"},
+		{"now it is", story(held, later(reviewEvery), ends(true)), inPlace + " | on lnx1: x: a restart after"},
 		{"its cause is not that of others", story(held, another("db", 0, retryIn(1)), later(reviewEvery)),
 			"web recoverable on 1 | a retry was due: best node"},
 		{"the owner is lost", story(held, notJoined(1), later(reviewEvery)), webRuns},

@@ -105,6 +105,9 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 	}
 	policy, exhausted := lc.recoveryFor(r, r.OwnRecovery), lc.failures.exhausted(r, owner)
 	why := "recovery policy " + policy.String() + ordinal(r)
+	if r.HealthCheck.Disrupted {
+		why = "a restart after a failed health check"
+	}
 	r.EndAttempt()
 	if policy == recoverFence { // fencing would not have helped
 		policy = recoverRestart
