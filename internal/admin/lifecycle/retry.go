@@ -40,6 +40,8 @@ type startFacts struct {
 	// refusal says why the node stays out, or is nil.
 	refusal         *stayout.Reason
 	member, quorate bool
+	// lacksConfig says that cluster.conf is missing, so that systemd skips the daemons.
+	lacksConfig bool
 	// busy says that a unit of the cluster is starting, or that systemd does not answer. failed says that one is down
 	// after a failure.
 	busy, failed bool
@@ -51,6 +53,8 @@ func (f startFacts) judge() (kind api.ProblemKind, over bool) {
 	switch {
 	case f.refusal != nil:
 		return health.KindStaysOut, false
+	case f.lacksConfig:
+		return health.KindConfigNotInForce, false
 	case f.member && !f.quorate:
 		return health.KindNoQuorum, false
 	case !f.member && f.failed:
@@ -115,6 +119,7 @@ func lookAtStart(ctx context.Context, env platform.Env, conf *config.Config, nod
 		return u.Job || u.Active == "activating"
 	})
 	f.failed = slices.ContainsFunc(units, func(u platform.Unit) bool { return u.Active == "failed" })
+	f.lacksConfig = status.SpareConfig(env) != ""
 	engine, member := membership(ctx, env)
 	f.member, f.quorate, f.refusal = member, member && engine.Quorate, stayout.Current(env.FS)
 	if f.refusal == nil && member { // fenced has asked the hypervisor by now.

@@ -27,6 +27,7 @@ func TestStartFacts_Judge(t *testing.T) {
 			startFacts{refusal: refusal, member: true, quorate: true}, health.KindStaysOut, false,
 		},
 		"it waits for other nodes": {startFacts{member: true, busy: true}, health.KindNoQuorum, false},
+		"cluster.conf is missing":  {startFacts{lacksConfig: true}, health.KindConfigNotInForce, false},
 		"corosync has failed":      {startFacts{failed: true}, health.KindEngineDown, false},
 	} {
 		if kind, over := tc.facts.judge(); kind != tc.kind || over != tc.over {

@@ -57,13 +57,20 @@ func Facts(ctx context.Context, env platform.Env, limit time.Duration) (health.F
 		f.Memory = daemon.ReadProblems(env)
 	}
 	if api.IsNotRunning(f.Fenced) { // Otherwise its report has that problem.
-		_, missing := env.FS.Stat(localnode.File(env))
-		_, noSpare := env.FS.Stat(rollout.LastPath)
-		if errors.Is(missing, fs.ErrNotExist) && noSpare == nil {
-			f.SpareConfig = rollout.LastPath
-		}
+		f.SpareConfig = SpareConfig(env)
 	}
 	return f, err
+}
+
+// SpareConfig returns the path of the configuration that this node used last if cluster.conf is missing, or else "".
+func SpareConfig(env platform.Env) string {
+	if _, err := env.FS.Stat(localnode.File(env)); !errors.Is(err, fs.ErrNotExist) {
+		return ""
+	}
+	if _, err := env.FS.Stat(rollout.LastPath); err != nil {
+		return ""
+	}
+	return rollout.LastPath
 }
 
 // pageLimit bounds each question that Page asks a daemon. Our choice.

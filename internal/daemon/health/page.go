@@ -187,7 +187,7 @@ func (f Facts) begin() *Page {
 	if f.SpareConfig != "" {
 		p.addProblem(api.LevelBad, KindConfigNotInForce, f.localName(),
 			config.Path+" is missing, so the cluster cannot start on this node",
-			`run "cp `+f.SpareConfig+" "+config.Path+`", and then "haobox node start"`)
+			`run "cp `+f.SpareConfig+" "+config.Path+` && haobox node start"`)
 	}
 	if f.NoCluster {
 		p.NoCluster = true

@@ -17,7 +17,7 @@ func TestRemedies(t *testing.T) {
 	for want, change := range map[string]func(*Facts){
 		"rgmanager on CNODE1 does not answer; systemd restarts it": func(f *Facts) { f.RGManager = late },
 		"fenced on CNODE1 does not answer; systemd restarts it":    func(f *Facts) { f.Fenced = late },
-		`run "cp /spare /etc/cluster/cluster.conf"`: func(f *Facts) {
+		`run "cp /spare /etc/cluster/cluster.conf && haobox node start"`: func(f *Facts) {
 			f.SpareConfig = "/spare"
 		},
 		`run "haobox fence trust z"`: func(f *Facts) {
