@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/services/agents/storage"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -118,9 +119,9 @@ func ActivateShared(ctx context.Context, env platform.Env, conf *config.Config) 
 			which += fmt.Sprintf(" && lv_full_name!=%q", r.Value("vg_name")+"/"+r.Value("lv_name"))
 		}
 	}
+	args := []string{"lvchange", "--config", storage.NoLVMHints, "--activate", "sy", "--select", which}
 	res, err := env.Runner.Run(ctx,
-		platform.Cmd{Path: "lvchange", Args: []string{"lvchange", "--activate", "sy", "--select", which},
-			Stdout: env.Stdout, Stderr: env.Stderr, Limit: activateLimit})
+		platform.Cmd{Path: "lvchange", Args: args, Stdout: env.Stdout, Stderr: env.Stderr, Limit: activateLimit})
 	if err == nil && !res.OK() {
 		err = errors.New("lvchange did not activate all shared volumes; 'lvs' shows which are active")
 	}

@@ -109,9 +109,7 @@ func (m mounter) findDisks(ctx context.Context, c *agents.Call, missing int) ([]
 			continue
 		}
 		// blkid skips a disk that has lost its paths. Then the one that it has found may be the copy.
-		err := c.ExecChecked(ctx, agents.QueryLimit, "dd", "if="+d, "of=/dev/null", "bs=4096", "count=1",
-			"iflag=direct")
-		if err != nil {
+		if readable, _ := isReadable(ctx, c, d); !readable {
 			found = append(found, disk{name: d + " (unreadable)", path: d})
 		}
 	}
@@ -119,6 +117,15 @@ func (m mounter) findDisks(ctx context.Context, c *agents.Call, missing int) ([]
 		return nil, agents.Fail(missing, "%s: no device with %s=%s", c.Instance(), key, value)
 	}
 	return found, nil
+}
+
+// isReadable reads from the device itself, not from the kernel's cache. A read that does not end is an error.
+func isReadable(ctx context.Context, c *agents.Call, device string) (bool, error) {
+	o, err := c.Exec(ctx, agents.QueryLimit, "dd", "if="+device, "of=/dev/null", "bs=4096", "count=1", "iflag=direct")
+	if err == nil && (o.TimedOut || o.Signal != 0) {
+		err = fmt.Errorf("read %s: %s", device, o.Summary())
+	}
+	return err == nil && o.OK(), err
 }
 
 // checkBlockDevice fails with the status missing unless the file is a block device.

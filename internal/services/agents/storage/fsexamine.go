@@ -80,7 +80,11 @@ func examineVolume(ctx context.Context, c *agents.Call) error {
 	if len(parts) != 4 || parts[1] != "dev" || parts[2] == "mapper" {
 		return nil
 	}
-	o, err := c.Exec(ctx, agents.QueryLimit, "lvs", "--foreign", "--", parts[2]+"/"+parts[3])
+	volume := []string{"--foreign", "--", parts[2] + "/" + parts[3]}
+	o, err := c.Exec(ctx, agents.QueryLimit, "lvs", volume...)
+	if err == nil && !o.OK() && !o.TimedOut {
+		o, err = c.Exec(ctx, agents.QueryLimit, "lvs", append([]string{"--config", NoLVMHints}, volume...)...)
+	}
 	if err == nil && !o.OK() {
 		err = fmt.Errorf(`%s is not a logical volume; "lvs --foreign" lists them`, c.Param("device"))
 	}

@@ -122,11 +122,12 @@ func setActivation(ctx context.Context, env platform.Env, group, active string) 
 	if err != nil {
 		return err
 	}
-	access := fmt.Sprintf("activation/volume_list=[%q]", group)
+	g.settings = append(g.settings, fmt.Sprintf("activation/volume_list=[%q]", group))
 	if g.systemID != "" {
-		access += fmt.Sprintf(` global/system_id_source="lvmlocal" local/system_id=%q`, g.systemID)
+		g.settings = append(g.settings, `global/system_id_source="lvmlocal"`,
+			fmt.Sprintf("local/system_id=%q", g.systemID))
 	}
-	return c.ExecChecked(ctx, agents.ActionLimit, "vgchange", "--config", access, "--activate", active, group)
+	return g.change(ctx, c, "vgchange", "--activate", active, group)
 }
 
 // writeProtect makes a device read-only on this node; see findings/ext4-writes-despite-ro-noload.sh.

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -38,6 +36,14 @@ const (
 	// claimedDir has a file for each resource with lv_name that has a group for itself. Its stop
 	// must also deactivate the volume's pool and snapshots, even if LVM no longer finds them.
 	claimedDir = "/run/cluster/lvm/"
+	// NoLVMHints is the setting that makes LVM read all disks. Otherwise it skips those that it has once seen blank,
+	// although another node may have labelled them since. Unlike --nohints, a setting that an old LVM does not know
+	// is only a warning.
+	NoLVMHints = `devices/hints="none"`
+	// plainReport overrides the settings of lvm.conf(5) that change the layout of vgs and lvs.
+	plainReport = `report/output_format="basic" report/compact_output=0 report/compact_output_cols="" ` +
+		`report/prefixes=0 report/columns_as_rows=0 report/list_item_separator="," report/mark_hidden_devices=1 ` +
+		`log/report_command_log=0 log/command_names=0 log/prefix=""`
 )
 
 // volumeGroup is what vgs, and perhaps lvs, say of a resource.
@@ -59,6 +65,21 @@ type volumeGroup struct {
 	others []volume
 	// listed says that volumes and others are known.
 	listed bool
+	// settings override lvm.conf for every program that works on the group.
+	settings []string
+}
+
+// arguments puts the group's settings before the arguments of an LVM program, which takes --config only once.
+func (g *volumeGroup) arguments(args ...string) []string {
+	if len(g.settings) == 0 {
+		return args
+	}
+	return append([]string{"--config", strings.Join(g.settings, " ")}, args...)
+}
+
+// change runs an LVM program that changes the group. It sees the same disks as the report that g is from.
+func (g *volumeGroup) change(ctx context.Context, c *agents.Call, program string, args ...string) error {
+	return c.ExecChecked(ctx, agents.ActionLimit, program, g.arguments(args...)...)
 }
 
 // volume is a logical volume. lvs(8), "Notes", explains attr.
@@ -122,18 +143,25 @@ func (l lvmAgent) changeProgram(c *agents.Call) string {
 	return "vgchange"
 }
 
+// errNoReport says that vgs or lvs did not end in time.
+var errNoReport = errors.New("LVM did not answer in time; a disk may have lost its paths")
+
 // report runs vgs or lvs, and returns the fields of each line. Fields that a line lacks are empty.
-func (l lvmAgent) report(
+func (g *volumeGroup) report(
 	ctx context.Context, c *agents.Call, program string, fields []string, options ...string,
 ) ([][]string, error) {
+	const notFound = "HA LVM:  Unable to find volume group %q: "
 	vg := c.Param("vg_name")
-	args := append(options, "--foreign", "--noheadings", "--separator", "|", "-o", strings.Join(fields, ","), vg)
+	args := append(options, "--config", strings.Join(append([]string{plainReport}, g.settings...), " "),
+		"--foreign", "--noheadings", "--separator", "|", "-o", strings.Join(fields, ","), vg)
 	o, err := c.Exec(ctx, agents.QueryLimit, program, args...)
-	if err != nil {
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	if !o.OK() {
-		return nil, agents.Fail(agents.NotInstalled, "HA LVM:  Unable to find volume group %q: %s", vg, o.LastLine())
+	case o.TimedOut:
+		return nil, agents.Fail(agents.NotInstalled, notFound+"%w", vg, errNoReport)
+	case !o.OK():
+		return nil, agents.Fail(agents.NotInstalled, notFound+"%s", vg, o.LastLine())
 	}
 	var rows [][]string
 	for line := range strings.Lines(o.Stdout) {
@@ -145,8 +173,20 @@ func (l lvmAgent) report(
 }
 
 // readGroup asks LVM about the group. A group or volume that is not there is NotInstalled.
+//
+// The first look uses LVM's hints, so that a hanging disk of another group does not hold up this one. That a disk or
+// the group is missing counts only after a second look without them.
 func (l lvmAgent) readGroup(ctx context.Context, c *agents.Call) (*volumeGroup, error) {
-	rows, err := l.report(ctx, c, "vgs", []string{"vg_attr", "vg_tags", "lock_type", "systemid"})
+	g, err := l.readGroupWith(ctx, c)
+	if err == nil && g.partial || agents.Code(err) == agents.NotInstalled && !errors.Is(err, errNoReport) {
+		return l.readGroupWith(ctx, c, NoLVMHints)
+	}
+	return g, err
+}
+
+func (l lvmAgent) readGroupWith(ctx context.Context, c *agents.Call, settings ...string) (*volumeGroup, error) {
+	g := &volumeGroup{settings: settings}
+	rows, err := g.report(ctx, c, "vgs", []string{"vg_attr", "vg_tags", "lock_type", "systemid"})
 	if err != nil {
 		return nil, err
 	}
@@ -155,11 +195,8 @@ func (l lvmAgent) readGroup(ctx context.Context, c *agents.Call) (*volumeGroup, 
 			c.Param("vg_name"), len(rows))
 	}
 	attr, tags, lock := rows[0][0], rows[0][1], rows[0][2]
-	g := &volumeGroup{
-		clustered: attr[5] == 'c', shared: attr[5] == 's' || lock == "dlm" || lock == "sanlock",
-		partial:  attr[3] == 'p',
-		systemID: rows[0][3],
-	}
+	g.clustered, g.shared = attr[5] == 'c', attr[5] == 's' || lock == "dlm" || lock == "sanlock"
+	g.partial, g.systemID = attr[3] == 'p', rows[0][3]
 	for _, t := range splitList(tags) {
 		if strings.HasPrefix(t, pairPrefix) {
 			g.pairs = append(g.pairs, t)
@@ -178,7 +215,7 @@ func (l lvmAgent) readVolumes(ctx context.Context, c *agents.Call, g *volumeGrou
 	if g.listed {
 		return nil
 	}
-	rows, err := l.report(ctx, c, "lvs", []string{"lv_name", "lv_attr", "lv_tags", "lv_layout", "origin"})
+	rows, err := g.report(ctx, c, "lvs", []string{"lv_name", "lv_attr", "lv_tags", "lv_layout", "origin"})
 	if err != nil {
 		return err
 	}
@@ -252,94 +289,38 @@ func (l lvmAgent) checkServes(ctx context.Context, c *agents.Call, g *volumeGrou
 	return nil
 }
 
-// Names of hidden volumes: lvm(8), "Valid names".
-var (
-	// redundantName matches those that a group can do without, if enough others are left.
-	redundantName = regexp.MustCompile(`_(rimage|rmeta|mimage|mlog|pmspare)`)
-	// legName has the name of a mirror or RAID volume, and the number of one of its legs.
-	legName = regexp.MustCompile(`^\[(.+)_(?:rimage|rmeta|mimage)_(\d+)\]$`)
-)
-
-// keepsData reports whether a volume with a missing disk still has all its data, lvmraid(7).
-// missing says for each of its legs whether that lacks a disk.
-func keepsData(segtype string, missing map[int]bool) bool {
-	lost, pair := 0, false
-	for leg := range missing {
-		if missing[leg] {
-			lost++
-			pair = pair || missing[leg^1] // raid10 mirrors leg 0 on leg 1, leg 2 on leg 3, and so on
-		}
-	}
-	switch kind, _, _ := strings.Cut(segtype, "_"); kind {
-	case "linear", "striped", "raid0":
-		return false
-	case "mirror", "raid1":
-		return lost < len(missing)
-	case "raid4", "raid5":
-		return lost <= 1
-	case "raid6":
-		return lost <= 2
-	case "raid10":
-		return !pair
-	}
-	return true // pools and caches: their hidden volumes tell
-}
-
-// checkDisks fails if this node lacks a disk with data of which there is no other copy.
-func (l lvmAgent) checkDisks(ctx context.Context, c *agents.Call, g *volumeGroup) error {
-	if !g.partial {
-		return nil
-	}
-	rows, err := l.report(ctx, c, "lvs", []string{"lv_name", "segtype", "lv_health_status"}, "-a")
-	for _, f := range rows {
-		if f[2] != "partial" || redundantName.MatchString(f[0]) {
-			continue
-		}
-		name, missing := strings.Trim(f[0], "[]"), map[int]bool{}
-		for _, hidden := range rows {
-			if m := legName.FindStringSubmatch(hidden[0]); m != nil && m[1] == name {
-				leg, _ := strconv.Atoi(m[2]) // digits
-				missing[leg] = missing[leg] || hidden[2] == "partial"
-			}
-		}
-		if !keepsData(f[1], missing) {
-			return agents.Fail(agents.Generic, "HA LVM:  A disk of %s/%s is missing on this node", c.Param("vg_name"),
-				name)
-		}
-	}
-	return err
-}
-
 func (l lvmAgent) start(ctx context.Context, c *agents.Call) error {
 	var g *volumeGroup
 	err := c.Await(ctx, deviceWait, func() (err error) {
-		// LVM records missing disks in the metadata. If this node claimed the group, other nodes would treat those
-		// disks as missing too.
 		g, err = l.readGroup(ctx, c)
 		if err == nil && !g.shared && !g.clustered {
-			err = l.checkDisks(ctx, c, g)
+			err = g.checkClaimable(ctx, c)
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
+	if !g.partial && slices.Contains(g.settings, NoLVMHints) {
+		// The hints are stale. The administrator's commands and dmeventd would take a disk for lost.
+		c.Warn(c.ExecChecked(ctx, agents.QueryLimit, "pvscan", "--cache"))
+	}
 	what, vg := l.name(c), c.Param("vg_name")
 	c.Infof("Starting volume group, %s", what)
 	switch {
 	case g.shared:
 		// lvmlockd(8): start the lock space, then activate exclusively.
-		if err := c.ExecChecked(ctx, agents.ActionLimit, "vgchange", "--lockstart", vg); err != nil {
+		if err := g.change(ctx, c, "vgchange", "--lockstart", vg); err != nil {
 			return err
 		}
-		return c.ExecChecked(ctx, agents.ActionLimit, l.changeProgram(c), "-aey", what)
+		return g.change(ctx, c, l.changeProgram(c), "-aey", what)
 	case g.clustered:
 		if o, err := c.Exec(ctx, agents.QueryLimit, "clvmd", "-V"); err != nil || !o.OK() {
 			return agents.Fail(agents.Generic,
 				"HA LVM:  Improper setup detected: %s is clustered and clvmd is not installed; convert it: "+
 					"vgchange --lock-type dlm %s", vg, vg)
 		}
-		return c.ExecChecked(ctx, agents.ActionLimit, l.changeProgram(c), "-aey", what)
+		return g.change(ctx, c, l.changeProgram(c), "-aey", what)
 	}
 	if err := l.claim(ctx, c, g); err != nil {
 		return err
@@ -347,7 +328,7 @@ func (l lvmAgent) start(ctx context.Context, c *agents.Call) error {
 	if err := l.recordClaim(c, g); err != nil {
 		return err
 	}
-	if err := l.runOrRepair(ctx, c, g, nil, l.changeProgram(c), "-ay", what); err != nil {
+	if err := g.changeOrRepair(ctx, c, l.changeProgram(c), "-ay", what); err != nil {
 		return agents.Fail(agents.Generic, "HA LVM:  Failed to activate %s: %w", what, err)
 	}
 	if len(l.mappedVolumes(c)) > 0 {
@@ -362,22 +343,6 @@ func (l lvmAgent) start(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	return l.checkAllActive(c, g)
-}
-
-// runOrRepair runs a program that may refuse a group with a missing disk. If it does, the mirrors
-// give up their legs on that disk, and it runs again. checkDisks has made sure that no data is lost.
-func (l lvmAgent) runOrRepair(
-	ctx context.Context, c *agents.Call, g *volumeGroup, options []string, program string, args ...string,
-) error {
-	args = slices.Concat(options, args)
-	err := c.ExecChecked(ctx, agents.ActionLimit, program, args...)
-	if err == nil || !g.partial {
-		return err
-	}
-	c.Warnf("%v; removing the missing disks from the mirrors of %s", err, c.Param("vg_name"))
-	reduce := slices.Concat(options, []string{"--removemissing", "--mirrorsonly", "--force", c.Param("vg_name")})
-	c.Warn(c.ExecChecked(ctx, agents.ActionLimit, "vgreduce", reduce...))
-	return c.ExecChecked(ctx, agents.ActionLimit, program, args...)
 }
 
 func claimedFile(c *agents.Call) string {
@@ -486,7 +451,7 @@ func (l lvmAgent) deactivate(ctx context.Context, c *agents.Call, g *volumeGroup
 	c.Noticef("Deactivating %s", what)
 	var last agents.Output
 	c.Poll(ctx, lvmPause, lvmRetries*lvmPause, func() bool {
-		last, err = c.Exec(ctx, agents.ActionLimit, program, off, what)
+		last, err = c.Exec(ctx, agents.ActionLimit, program, g.arguments(off, what)...)
 		return err != nil || last.OK()
 	})
 	if err != nil || seen && last.OK() {
@@ -574,7 +539,7 @@ func (l lvmAgent) status(ctx context.Context, c *agents.Call) error {
 		if err := l.checkOwnership(ctx, c, g, active); err != nil {
 			return err
 		}
-		if err := l.checkDisks(ctx, c, g); err != nil {
+		if err := g.checkData(ctx, c); err != nil {
 			return agents.Fail(agents.Generic, "%w", err)
 		}
 	}

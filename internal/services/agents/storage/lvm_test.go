@@ -36,6 +36,10 @@ type lvmMachine struct {
 	lists map[string]string
 	// active is the state of "lv". If it is stuck, it stays active; if it is filtered, inactive.
 	active, stuck, filtered bool
+	// returned is LVM's device for the missing disk of a partial group, and labelled what blkid prints for it.
+	returned, labelled string
+	// noScan makes blkid fail, and dead each read of a disk.
+	noScan, dead bool
 	// old is an LVM without --setautoactivation.
 	old bool
 	// members is what crm_node -p prints, and word the attribute of cnode3.
@@ -68,6 +72,9 @@ func (m *lvmMachine) answer(args []string) (out string, ok bool) {
 	line := strings.Join(args, " ")
 	switch args[0] {
 	case "vgs":
+		if strings.Contains(line, "pv_uuid") {
+			return "  id-a|/dev/a|a--\n  id-b|" + cmp.Or(m.returned, "[unknown]") + "|a-m\n", true
+		}
 		return "  " + cmp.Or(m.attr, "wz--n-") + "|" + m.tags + "|" + m.lockType + "|" + m.id + "\n", !m.lost
 	case "lvs":
 		if args[1] == "-a" {
@@ -83,7 +90,11 @@ func (m *lvmMachine) answer(args []string) (out string, ok bool) {
 	case "dmsetup":
 		m.setActive(m.stuck || line != "dmsetup remove vg-lv")
 		return "", !m.active
-	case "vgreduce":
+	case "blkid":
+		return m.labelled, !m.noScan
+	case "dd":
+		return "", !m.dead
+	case "vgreduce", "vgextend":
 		m.attr = ""
 	case "vgchange", "lvchange":
 		if strings.Contains(line, "--setautoactivation") && strings.Contains(m.tags, pairPrefix) {
@@ -102,7 +113,7 @@ func (m *lvmMachine) answer(args []string) (out string, ok bool) {
 // change is vgchange and lvchange.
 func (m *lvmMachine) change(args []string, line string) bool {
 	foreign := m.id != "" && m.id != m.local && !strings.Contains(line, `extra_system_ids=["`+m.id+`"]`)
-	if foreign && args[1] != "-an" || m.old && strings.Contains(line, "--setautoactivation") {
+	if foreign && !slices.Contains(args, "-an") || m.old && strings.Contains(line, "--setautoactivation") {
 		return false
 	}
 	partial, tags := strings.Contains(m.attr, "p"), &m.tags
@@ -140,7 +151,7 @@ func (m *lvmMachine) String() string {
 // install returns a machine with the fake programs. Its rgmanager is that of asks, or none.
 func (m *lvmMachine) install(t *testing.T, asks *cmdtest.Node) agents.Machine {
 	programs := []string{"vgs", "lvs", "lvm", "vgchange", "lvchange", "vgreduce", "lvmconfig", "dmsetup", "crm_node",
-		"attrd_updater", "sync"}
+		"attrd_updater", "sync", "blkid", "dd", "vgextend"}
 	m.t, m.env = t, agentstest.EnvWithMounts(t, "", programs...)
 	for _, p := range programs {
 		m.env.Runner.Programs[p] = platformtest.Program{Do: m.run}
@@ -197,6 +208,65 @@ func TestLVM_MissingLegs(t *testing.T) {
 	}
 }
 
+// A leg is removed only if its disk is known to be gone. lvmdisks_system_test.go has the cases that loop devices show.
+func TestLVM_RemovesOnlyWhatIsGone(t *testing.T) {
+	t.Parallel()
+	const legs = "|partial\n  [lv_rimage_0]|linear|\n  [lv_rimage_1]|linear|partial\n"
+	for _, tc := range []struct {
+		name, segtype string
+		m             lvmMachine
+		// repair is the program that repairs the group, or "" if the start must fail.
+		repair string
+	}{
+		{"gone", "raid1", lvmMachine{}, "vgreduce"},
+		{"excluded", "raid1", lvmMachine{labelled: "DEVNAME=/dev/b\n"}, ""},
+		{"only its cached label is left", "raid1", lvmMachine{labelled: "DEVNAME=/dev/b\n", dead: true}, "vgreduce"},
+		{"the search fails", "raid1", lvmMachine{noScan: true}, ""},
+		{"returned", "raid1", lvmMachine{returned: "/dev/b"}, "vgextend"},
+		{"returned to an old mirror", "mirror", lvmMachine{returned: "/dev/b"}, ""},
+	} {
+		m := tc.m
+		m.attr, m.id, m.local, m.hidden = "wz-pn-", stoppedSystemID, "two", "  lv|"+tc.segtype+legs
+		a := LVM(m.install(t, nil))
+		got, repair := agentstest.Do(t, m.env, a, agents.RGManager, "start", 0, "vg_name=vg"), ""
+		for _, call := range m.env.Runner.Calls {
+			if call[0] == "vgreduce" || call[0] == "vgextend" {
+				repair += call[0]
+			}
+		}
+		if repair != tc.repair || (got == agents.OK) != (tc.repair != "") {
+			t.Errorf("%s: status %d after the repair %q, want %q\n%s", tc.name, got, repair, tc.repair, m.env.Stdout)
+		}
+	}
+}
+
+// What a node sees may change while its start waits for a disk.
+func TestLVM_LooksAgainBeforeARemoval(t *testing.T) {
+	t.Parallel()
+	const leg = "  lv|raid1|partial\n  [lv_rimage_1]|linear|partial\n  [lv_rimage_0]|linear|"
+	for name, change := range map[string]func(*lvmMachine){
+		"the disk appears, and is excluded": func(m *lvmMachine) { m.labelled = "DEVNAME=/dev/b\n" },
+		"the other leg goes too":            func(m *lvmMachine) { m.hidden = leg + "partial\n" },
+	} {
+		m := lvmMachine{attr: "wz-pn-", id: stoppedSystemID, local: "two", hidden: leg + "\n"}
+		a, searches := LVM(m.install(t, nil)), 0
+		m.env.Runner.Programs["blkid"] = platformtest.Program{
+			Do: func(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
+				searches++
+				if searches == 3 { // The first precedes the claim, and the second the wait.
+					change(&m)
+				}
+				return m.run(ctx, cmd)
+			},
+		}
+		got := agentstest.Do(t, m.env, a, agents.RGManager, "start", 0, "vg_name=vg")
+		if calls := agentstest.CommandLines(m.env.Runner.Calls); got != agents.Generic ||
+			strings.Contains(calls, "vgreduce") {
+			t.Errorf("%s: status %d after:\n%s", name, got, calls)
+		}
+	}
+}
+
 // A second resource in the same group is refused. Its stop must not take the group from the first.
 func TestLVM_StopOfASecondResource(t *testing.T) {
 	t.Parallel()
@@ -216,6 +286,7 @@ func TestExamineLVM(t *testing.T) {
 	for want, m := range map[string]lvmMachine{
 		"its system ID <nil>":          {id: stoppedSystemID, local: "two"},
 		"nothing yet: its first start": {local: "two"},
+		"lacks the disk id-b of vg;":   {attr: "wz-pns"},
 		"a lock manager <nil>":         {lockType: "dlm"},
 		"change to a system ID) <nil>": {tags: "cnode3", lists: volumeList(`["@cnode2"]`)},
 		"Unable to find":               {lost: true},

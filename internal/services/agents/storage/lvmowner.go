@@ -160,7 +160,7 @@ func (l lvmAgent) claim(ctx context.Context, c *agents.Call, g *volumeGroup) err
 		changes = append(changes, "--addtag", node)
 	}
 	if g.systemID == "" && len(changes) > 0 {
-		if err := c.ExecChecked(ctx, agents.ActionLimit, l.changeProgram(c), append(changes, what)...); err != nil {
+		if err := g.change(ctx, c, l.changeProgram(c), append(changes, what)...); err != nil {
 			return err
 		}
 	}
@@ -173,10 +173,9 @@ func (l lvmAgent) claim(ctx context.Context, c *agents.Call, g *volumeGroup) err
 // claimByID gives the group the system ID of this machine.
 func (l lvmAgent) claimByID(ctx context.Context, c *agents.Call, g *volumeGroup, node, id string) error {
 	vg := c.Param("vg_name")
-	var access []string
 	if g.systemID != "" && g.systemID != id {
 		// lvmsystemid(7), "Overriding system ID"
-		access = []string{"--config", `local/extra_system_ids=["` + g.systemID + `"]`}
+		g.settings = append(g.settings, `local/extra_system_ids=["`+g.systemID+`"]`)
 	}
 	// The pair tag is set first. Without it, other nodes could not tell which node has this system ID.
 	pair := pairPrefix + id + "=" + node
@@ -188,36 +187,36 @@ func (l lvmAgent) claimByID(ctx context.Context, c *agents.Call, g *volumeGroup,
 		}
 	}
 	if !slices.Contains(g.pairs, pair) || len(changes) > 2 {
-		if err := l.tagGroup(ctx, c, g, access, append(changes, vg)); err != nil {
+		if err := l.tagGroup(ctx, c, g, append(changes, vg)); err != nil {
 			return err
 		}
 	}
 	if g.systemID == id {
 		return nil
 	}
-	return l.runOrRepair(ctx, c, g, access, "vgchange", "--yes", "--systemid", id, vg)
+	return g.changeOrRepair(ctx, c, "vgchange", "--yes", "--systemid", id, vg)
 }
 
 // tagGroup runs vgchange with args, and also keeps LVM from activating the group by itself. A node
 // that was fenced would do that when it boots, as long as the group has its system ID.
-func (l lvmAgent) tagGroup(ctx context.Context, c *agents.Call, g *volumeGroup, access, args []string) error {
-	noAutoActivation := []string{"--setautoactivation", "n"}
-	err := c.ExecChecked(ctx, agents.ActionLimit, "vgchange", slices.Concat(access, noAutoActivation, args)...)
-	if err == nil {
-		return nil
+func (l lvmAgent) tagGroup(ctx context.Context, c *agents.Call, g *volumeGroup, args []string) error {
+	both := g.arguments(append([]string{"--setautoactivation", "n"}, args...)...)
+	o, err := c.Exec(ctx, agents.ActionLimit, "vgchange", both...)
+	if err != nil || o.OK() {
+		return err
 	}
 	// See findings/lvm-drops-the-tag-if-autoactivation-is-off.sh. For a partial group LVM refuses
 	// the option, but a pair tells that another node has used it.
-	alreadyOff := strings.Contains(err.Error(), "already no") || g.partial && len(g.pairs) > 0
+	alreadyOff := strings.Contains(o.Text, "already no") || g.partial && len(g.pairs) > 0
 	if !alreadyOff { // LVM has the option since 2.03.12
 		entries, set, _ := l.lvmList(ctx, c, "auto_activation_volume_list")
 		if !set || l.isListed(c, entries) {
-			return agents.Fail(agents.Generic,
-				"HA LVM:  %w; list only this node's own groups in activation/auto_activation_volume_list in lvm.conf",
-				err)
+			return agents.Fail(agents.Generic, "HA LVM:  vgchange %s: %s; "+
+				"list only this node's own groups in activation/auto_activation_volume_list in lvm.conf",
+				strings.Join(both, " "), o.Summary())
 		}
 	}
-	return c.ExecChecked(ctx, agents.ActionLimit, "vgchange", slices.Concat(access, args)...)
+	return g.change(ctx, c, "vgchange", args...)
 }
 
 // nodeAndHolders returns the name of this node and the holders of the group.
@@ -246,11 +245,10 @@ func (l lvmAgent) release(ctx context.Context, c *agents.Call, g *volumeGroup) e
 		return nil // the group is more than this resource
 	case g.systemID != "":
 		c.Noticef("Setting the system ID of %s to %s", c.Param("vg_name"), stoppedSystemID)
-		return c.ExecChecked(ctx, agents.ActionLimit, "vgchange", "--yes", "--systemid", stoppedSystemID,
-			c.Param("vg_name"))
+		return g.change(ctx, c, "vgchange", "--yes", "--systemid", stoppedSystemID, c.Param("vg_name"))
 	}
 	c.Noticef("Removing ownership tag (%s) from %s", node, l.name(c))
-	return c.ExecChecked(ctx, agents.ActionLimit, l.changeProgram(c), "--deltag", node, l.name(c))
+	return g.change(ctx, c, l.changeProgram(c), "--deltag", node, l.name(c))
 }
 
 // checkOwnership fails unless the group bears this node's mark alone. It deactivates the volumes then.
@@ -265,7 +263,7 @@ func (l lvmAgent) checkOwnership(ctx context.Context, c *agents.Call, g *volumeG
 	c.Errorf("HA LVM:  %s is active, but belongs to [%s] and not %s: deactivating it",
 		l.name(c), strings.Join(holders, " "), node)
 	program, what := l.stopTarget(c)
-	if err := c.ExecChecked(ctx, agents.ActionLimit, program, "-an", what); err != nil {
+	if err := g.change(ctx, c, program, "-an", what); err != nil {
 		c.Errorf("%v", err)
 	}
 	return agents.Quiet(agents.Generic)
@@ -287,14 +285,14 @@ func ExamineLVM(
 		return "", err
 	}
 	g, err := l.readGroup(ctx, c)
+	if err == nil {
+		err = g.checkComplete(ctx, c)
+	}
 	switch {
 	case err != nil:
 		return "", err
 	case g.shared || g.clustered:
 		return "a lock manager", nil
-	}
-	if err := l.checkDisks(ctx, c, g); err != nil {
-		return "", err
 	}
 	node, err := l.LocalNodeName(ctx, c)
 	if err != nil {
