@@ -51,8 +51,7 @@ var (
 	noAnswerPatterns = map[string]*regexp.Regexp{
 		systemd.Program: noSystemd,
 		"vgs":           noLock, "lvs": noLock, "vgchange": noLock, "lvchange": noLock,
-		"rpc.statd": noRPCBind, "rpcinfo": noRPCBind, "rpc.nfsd": noRPCBind, "rpc.mountd": noRPCBind,
-		"exportfs": noRPCBind,
+		"rpc.statd": noRPCBind, "rpc.nfsd": noRPCBind, "rpc.mountd": noRPCBind, "exportfs": noRPCBind,
 	}
 )
 

@@ -165,5 +165,16 @@ func EnvWithMounts(t *testing.T, mountinfo string, programs ...string) *platform
 		env.Runner.Programs[p] = platformtest.Program{}
 		Write(t, env, "sbin/"+p, "x")
 	}
+	env.Runner.Programs["mount"] = platformtest.Program{Do: func(
+		_ context.Context, cmd platform.Cmd,
+	) (platform.Result, error) {
+		const table = "/proc/self/mountinfo"
+		text, err := env.FS.ReadFile(table)
+		if n := len(cmd.Args); err == nil && cmd.Args[1] != "--bind" {
+			line := "99 1 0:99 / " + cmd.Args[n-1] + " rw - auto " + cmd.Args[n-2] + " rw\n"
+			err = env.FS.WriteFile(table, append(text, line...), 0o644)
+		}
+		return platform.Result{}, err
+	}}
 	return env
 }

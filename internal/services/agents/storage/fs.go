@@ -278,8 +278,27 @@ func (m mounter) mount(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	m.correctRecord(c, device)
+	if err := m.checkMounted(c, device); err != nil {
+		return err
+	}
 	m.enableQuotas(ctx, c, point, c.Param("options"))
 	return nil
+}
+
+// checkMounted reads the effect of mount(8) back. That also ends with 0 if it has fallen back to read-only, or has
+// mounted nothing because of the option nofail. The application would then write to the node's own disk.
+func (m mounter) checkMounted(c *agents.Call, device string) error {
+	mounts, err := agents.Mounts(c)
+	if err != nil {
+		return err
+	}
+	point := m.mountPoint(c, mounts)
+	here := agents.MountAt(mounts, point)
+	if here == nil {
+		return agents.Fail(agents.Generic, "%s: mount reported success, but %s is not mounted on %s; check its options",
+			c.Instance(), device, point)
+	}
+	return m.checkWritable(c, here)
 }
 
 // makeMountPoint makes sure that the mount point is a directory.
@@ -307,6 +326,9 @@ func (m mounter) runMount(ctx context.Context, c *agents.Call, device, point, op
 		options = cmp.Or(options, "guest")
 	} else if m.kind == "netfs" {
 		fstype, options = cmp.Or(fstype, "nfs"), cmp.Or(options, "sync,soft,noac")
+		// With bg, mount.nfs reports success and goes on trying, so it could mount after the stop; nfs(5).
+		list := slices.DeleteFunc(strings.Split(options, ","), func(o string) bool { return o == "bg" })
+		options = strings.Join(list, ",")
 	}
 	var args []string
 	if fstype != "" {
@@ -686,10 +708,11 @@ func (m mounter) prepareUnmount(ctx context.Context, c *agents.Call, here *agent
 		if !c.Bool("self_fence") || here.Type == "cifs" {
 			return
 		}
-		o, err := c.Exec(ctx, agents.QueryLimit, "rpcinfo", "-t", c.Param("host"), "nfs")
+		// statfs(2) always goes to the server. rpcinfo would also fail for a healthy one that has only version 4.
+		o, err := c.Exec(ctx, agents.QueryLimit, "stat", "--file-system", "--", here.Point)
 		if err != nil {
 			c.Warnf("could not check the NFS server: %v", err)
-		} else if !o.OK() {
+		} else if o.TimedOut && ctx.Err() == nil {
 			selfFence(ctx, m.Machine, c, "NFS server not responding - REBOOTING")
 		}
 	}

@@ -89,6 +89,19 @@ func (f *fsCase) want(code int, action string, depth int, more ...string) {
 
 const mib = 1 << 20
 
+// mount(8) falls back to read-only on a write-protected disk, and ends with 0.
+func TestFS_WriteProtectedDisk(t *testing.T) {
+	testskip.IfForeign(t, "mkfs, losetup and mount")
+	device := loopDevice(t, 16*mib, "mkfs.ext4", "-q")
+	runTool(t, "blockdev", "--setro", device)
+	t.Cleanup(func() { runTool(t, "blockdev", "--setrw", device) }) // The flag outlives the loop device.
+	f := newFS(t, FS(agentstest.RealMachine()), device, "fstype=ext4")
+	f.want(agents.Generic, "start", 0)
+	f.want(agents.OK, "stop", 0)
+	f.want(agents.OK, "start", 0, "options=ro")
+	f.want(agents.OK, "stop", 0)
+}
+
 func TestFS_Cycle(t *testing.T) {
 	testskip.IfForeign(t, "mkfs, losetup and mount")
 	label, uuid := newNames()

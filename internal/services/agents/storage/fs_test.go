@@ -40,6 +40,9 @@ func TestMounters_WhatIsRun(t *testing.T) {
 		{name: "NFS version 4 over IPv6", agent: NetFS(machine), action: "start",
 			params: []string{"mountpoint=/mnt/nfs", "host=2001:db8::1", "export=/", "fstype=nfs4", "options=ro"},
 			calls:  "mount -t nfs4 -o ro [2001:db8::1]:/ /mnt/nfs"},
+		{name: "NFS never mounts in the background", agent: NetFS(machine), action: "start",
+			params: []string{"mountpoint=/mnt/nfs", "host=srv", "export=/export", "options=hard,bg,vers=4"},
+			calls:  "mount -t nfs -o hard,vers=4 srv:/export /mnt/nfs"},
 		{name: "CIFS", agent: NetFS(machine), action: "start",
 			params: []string{"mountpoint=/mnt/c", "host=srv", "export=data", "fstype=cifs"},
 			calls:  "mount -t cifs -o guest //srv/data /mnt/c"},
@@ -91,6 +94,41 @@ func TestMounters_WhatIsRun(t *testing.T) {
 				t.Errorf("programs (-want +got):\n%s", diff)
 			}
 		})
+	}
+}
+
+func TestMounters_SuccessWithoutAMount(t *testing.T) {
+	t.Parallel()
+	env := agentstest.EnvWithMounts(t, "")
+	env.Runner.Programs["mount"] = platformtest.Program{}
+	status := agentstest.Do(t, env, NetFS(agents.Machine{}), agents.RGManager, "start", 0, "mountpoint=/m", "host=h",
+		"export=/x", "options=nofail")
+	if status != agents.Generic || !strings.Contains(env.Stdout.String(), "h:/x is not mounted on /m") {
+		t.Errorf("status %d\n%s", status, env.Stdout)
+	}
+}
+
+// With self_fence, a stop reboots the node only if the mount itself hangs.
+func TestNetFS_SelfFence(t *testing.T) {
+	t.Parallel()
+	for name, look := range map[string]platform.Result{
+		"it answers": {}, "its file handle is stale": {ExitCode: 1}, "it hangs": {ExitCode: -1, TimedOut: true},
+	} {
+		env := agentstest.EnvWithMounts(t, "50 1 0:44 / /m rw - nfs4 h:/x rw\n", "stat", "sync")
+		env.Runner.Programs["stat"] = platformtest.Program{
+			Do: func(context.Context, platform.Cmd) (platform.Result, error) { return look, nil },
+		}
+		env.Runner.Programs["umount"] = platformtest.Program{
+			Do: func(context.Context, platform.Cmd) (platform.Result, error) {
+				return platform.Result{}, env.FS.WriteFile("/proc/self/mountinfo", nil, 0o644)
+			},
+		}
+		rebooted := false
+		a := NetFS(agents.Machine{Reboot: func() error { rebooted = true; return nil }})
+		agentstest.Do(t, env, a, agents.RGManager, "stop", 0, "mountpoint=/m", "host=h", "export=/x", "self_fence=1")
+		if rebooted != look.TimedOut {
+			t.Errorf("%s: rebooted is %v\n%s", name, rebooted, env.Stdout)
+		}
 	}
 }
 

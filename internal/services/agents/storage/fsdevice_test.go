@@ -82,6 +82,7 @@ func TestFS_OneDiskOrTwo(t *testing.T) {
 			}
 			for _, name := range []string{"LABEL=my data", `/dev/disk/by-label/my\x20data`} {
 				for _, a := range []*agents.Agent{FS(agents.Machine{}), ClusterFS(agents.Machine{})} {
+					agentstest.Write(t, env, "proc/self/mountinfo", "")
 					before := len(env.Stdout.String())
 					start := agentstest.Do(t, env, a, agents.RGManager, "start", 0, "device="+name, "mountpoint=/m")
 					log := env.Stdout.String()[before:]
