@@ -447,10 +447,15 @@ func (v vm) migrate(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
-	if o.OK() {
-		return nil
+	if !o.OK() {
+		return g.migrateError(ctx, target, o.Summary())
 	}
-	return g.migrateError(ctx, target, o)
+	// The target would boot a second instance of a guest that has stayed, as it does with --offline.
+	left := func() bool { s, _ := g.state(ctx); return s == vmOff || s == vmGone || s == vmUnknown }
+	if !c.Poll(ctx, vmPoll, agents.ExitWait, left) {
+		return g.migrateError(ctx, target, "virsh reported success, but it is still here; check migrate_options")
+	}
+	return nil
 }
 
 // migrateArgs returns the arguments of virsh for a migration to a node.
@@ -488,7 +493,7 @@ func (g *guest) migrateArgs(target string) ([]string, error) {
 }
 
 // migrateError turns a failed migration into a status that says where the guest is.
-func (g *guest) migrateError(ctx context.Context, target string, o agents.Output) error {
+func (g *guest) migrateError(ctx context.Context, target, why string) error {
 	c := g.c
 	code := agents.Generic
 	switch s, text := g.state(ctx); {
@@ -497,7 +502,7 @@ func (g *guest) migrateError(ctx context.Context, target string, o agents.Output
 	case c.Dialect != agents.OCF && (s == vmRunning || s == vmPaused):
 		code = migrateUncertain
 	}
-	return agents.Fail(code, "migrate virtual machine %s to %s: %s", c.Name, target, o.Summary())
+	return agents.Fail(code, "migrate virtual machine %s to %s: %s", c.Name, target, why)
 }
 
 // migrationHost is the host to migrate to for a node: "node:host,node:host".

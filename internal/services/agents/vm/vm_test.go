@@ -25,6 +25,8 @@ type vmHost struct {
 	managedSave bool
 	// obeyed are the signals that end QEMU.
 	obeyed []int
+	// migration is the effect of a migration that reports success. Without it, a migration fails.
+	migration func()
 }
 
 func newVMHost(t *testing.T, state string) *vmHost {
@@ -45,7 +47,7 @@ func (h *vmHost) startQEMU(state string) {
 
 func (h *vmHost) virsh(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
 	verb := cmd.Args[5]
-	if h.state == "error" || h.state == "undefined" && verb != "list" || verb == "migrate" {
+	if h.state == "error" || h.state == "undefined" && verb != "list" || verb == "migrate" && h.migration == nil {
 		io.WriteString(cmd.Stderr, "error: failed to get domain 'db'\n")
 		return platform.Result{ExitCode: 1}, nil
 	}
@@ -56,6 +58,8 @@ func (h *vmHost) virsh(_ context.Context, cmd platform.Cmd) (platform.Result, er
 		io.WriteString(cmd.Stdout, "<domain><devices>"+h.disk+"</devices></domain>")
 	case "dominfo":
 		io.WriteString(cmd.Stdout, "Managed save:   "+map[bool]string{true: "yes", false: "no"}[h.managedSave])
+	case "migrate":
+		h.migration()
 	case "managedsave-remove":
 		h.managedSave = false
 	case "save", "shutdown", "destroy":
@@ -141,6 +145,19 @@ func TestVM_FailedMigration(t *testing.T) {
 	h.want(migrateUncertain, "migrate")
 	h.state = "undefined"
 	h.want(agents.NotConfigured, "migrate")
+}
+
+func TestVM_MigrationIsReadBack(t *testing.T) {
+	t.Parallel()
+	h := newVMHost(t, "running (booted)")
+	h.startQEMU("S")
+	h.Env.Vars["OCF_RESKEY_CRM_meta_migrate_target"] = "n2"
+	h.migration = func() {}
+	h.want(migrateUncertain, "migrate")
+	h.migration = func() { h.state = "shut off (migrated)" }
+	h.want(agents.Generic, "migrate")
+	h.migration = func() { h.EndProcess(qemuProcess) }
+	h.want(agents.OK, "migrate")
 }
 
 func TestVM_FindsQEMU(t *testing.T) {
