@@ -20,6 +20,8 @@ const (
 	// return codes").
 	ocfDegraded         = 190
 	ocfDegradedPromoted = 191
+	// metaProbe is the parameter that says whether a monitor is a probe.
+	metaProbe = resource.MetaPrefix + "probe"
 )
 
 // ocf has what the runs of OCF agents share.
@@ -83,7 +85,7 @@ func (o *ocf) notify(ctx context.Context, c *agents.Call) error {
 // isCloneInstance reports whether the resource belongs to a clone. It goes by a parameter that Pacemaker does not
 // have, so it cannot be misled by an administrator who sets Pacemaker's parameters for an agent that insists on being
 // a clone.
-func isCloneInstance(c *agents.Call) bool { return c.Param(resource.MetaPrefix+"probe") != "" }
+func isCloneInstance(c *agents.Call) bool { return c.Param(metaProbe) != "" }
 
 // ocfAgent is the agent that the resource names.
 func ocfAgent(c *agents.Call) (resource.OCFAgent, error) {
@@ -150,7 +152,7 @@ func (o *ocf) environ(c *agents.Call, a resource.OCFAgent, word string) []string
 		level = strconv.Itoa(c.Depth)
 	}
 	interval := "0"
-	if word == "monitor" && !c.IsProbe() && !c.Bool(resource.MetaPrefix+"probe") {
+	if word == "monitor" && !c.IsProbe() && !c.Bool(metaProbe) {
 		interval = "1000" // anything but 0: this is not a probe
 	}
 	env := slices.Concat(o.commands.environ(c), a.Environ(), []string{

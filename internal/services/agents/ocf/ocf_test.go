@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -162,6 +163,51 @@ func TestOCF_StopNeedsAProof(t *testing.T) {
 		if got := agentstest.Do(t, env, a, agents.InProcess, "stop", 0, "agent=test:a"); got != tc.want || err != nil {
 			t.Errorf("%s: status %d, want %d (%v)\n%s", tc.name, got, tc.want, err, env.Log)
 		}
+	}
+}
+
+func TestOCF_StopIsReadBack(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		// probe is the monitor's status before the start, and after is the monitor after a stop that reports success.
+		name, probe, after string
+		want               int
+	}{
+		{"it has stopped", "7", "exit 7", agents.OK},
+		{"it is still running", "7", "exit 0", agents.Generic},
+		{"it is still promoted", "7", "exit 8", agents.Generic},
+		{"it takes a moment", "7", `[ ! -e "$0.asked" ] || exit 7; : >"$0.asked"`, agents.OK},
+		{"only a probe tells", "7", `[ "$OCF_RESKEY_CRM_meta_interval" != 0 ] || exit 7`, agents.OK},
+		{"the monitor fails", "7", "exit 1", agents.OK},
+		{"the monitor always succeeds", "0", "exit 0", agents.OK},
+	} {
+		env := platformtest.NewEnv(t)
+		env.Env.Runner, env.Clock.Auto = proc.Runner{}, true
+		got := 0
+		for _, step := range [][2]string{{"status", "exit " + tc.probe}, {"start", ""}, {"stop", tc.after}} {
+			agentstest.Write(t, env, "usr/lib/ocf/resource.d/test/a", "#!/bin/sh\n[ $1 = monitor ] || exit 0\n"+step[1])
+			got = agentstest.Do(t, env, ocf.Agent(nil), agents.InProcess, step[0], 0, "agent=test:a")
+		}
+		if got != tc.want {
+			t.Errorf("%s: status %d, want %d\n%s", tc.name, got, tc.want, env.Log)
+		}
+	}
+}
+
+// The check of a stop gives up before rgmanager would end the stop.
+func TestOCF_SlowMonitorAfterAStop(t *testing.T) {
+	t.Parallel()
+	env, _ := ocfRig(t, "")
+	a := ocf.Agent(nil)
+	agentstest.Do(t, env, a, agents.InProcess, "status", 0, "agent=test:a", "exit=7")
+	agentstest.Write(t, env, "usr/lib/ocf/resource.d/test/a", "#!/bin/sh\n[ $1 = stop ] || exec sleep 15\n")
+	c, err := a.NewCallFor(env.Env, "stop", 0, "x", []agents.Param{{Name: "agent", Value: "test:a"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Enforced = time.Second
+	if got := a.Do(t.Context(), c); got != agents.OK {
+		t.Errorf("status %d\n%s", got, env.Log)
 	}
 }
 

@@ -1,15 +1,19 @@
-// This file proves the stop of an OCF resource whose agent cannot do it. Ending its processes stops a server, but not
-// a mount, an address or a volume group.
+// This file proves the stop of an OCF resource. Its agent may be unable to stop it, or report a success that is not
+// true. Ending its processes stops a server, but not a mount, an address or a volume group.
 
 package ocf
 
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net/url"
+	"slices"
+	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
 )
 
 // One of these folders has an empty file for each resource that was seen running here, and not stopped since.
@@ -17,6 +21,13 @@ const (
 	ocfWithProcesses    = agents.RunRoot + "/ocf/with-processes/"
 	ocfWithoutProcesses = agents.RunRoot + "/ocf/without-processes/"
 )
+
+// ocfSeenStopped has a file for each resource whose monitor has reported "not running" on this node. The file names
+// the agent. Some home-made monitors always report success, and so say nothing about a stop.
+const ocfSeenStopped = agents.RunRoot + "/ocf/seen-stopped/"
+
+// recheckPause is the longest pause between two monitors after a stop. Our choice.
+const recheckPause = 2 * time.Second
 
 func ocfRecord(c *agents.Call, folder string) string { return folder + url.PathEscape(c.Name) }
 
@@ -57,6 +68,9 @@ func (o *ocf) monitor(ctx context.Context, c *agents.Call) error {
 	switch agents.Code(err) {
 	case agents.NotRunning:
 		forgetRunning(c)
+		if err := c.WriteText(ocfRecord(c, ocfSeenStopped), c.Param("agent"), 0o644); err != nil {
+			c.Debugf("%v", err)
+		}
 	case agents.OK, resource.ExitPromoted:
 		recordRunning(c)
 		if suspended := c.CheckNotSuspended(ctx, c.CgroupMembers()...); suspended != nil {
@@ -67,7 +81,7 @@ func (o *ocf) monitor(ctx context.Context, c *agents.Call) error {
 }
 
 func (o *ocf) stop(ctx context.Context, c *agents.Call, kill agents.Kill) error {
-	cannotRun := o.validate(ctx, c)
+	began, cannotRun := c.Env.Clock.Now(), o.validate(ctx, c)
 	err := c.StopProgram(ctx, kill, cannotRun, func(ctx context.Context, c *agents.Call, word string) error {
 		err := o.run(ctx, c, word)
 		switch agents.Code(err) {
@@ -85,8 +99,40 @@ func (o *ocf) stop(ctx context.Context, c *agents.Call, kill agents.Kill) error 
 		return agents.Fail(agents.Generic,
 			"%v; it was active here, and nothing shows that it has stopped: fix the agent", cannotRun)
 	}
+	if cannotRun == nil && o.isStillRunning(ctx, c, began) {
+		return agents.Fail(agents.Generic, "%s: the stop of %s reported success, but its monitor says that it is "+
+			"still running; stop it by hand, and fix the agent or its parameters", c.Instance(), c.Param("agent"))
+	}
 	forgetRunning(c)
 	return nil
+}
+
+// isStillRunning reports whether the monitor contradicts a stop for longer than processes may take to exit. It asks
+// as a probe does, which must cope with a stopped resource. A monitor that fails or is slow contradicts nothing: it
+// may need what the stop has removed. began is when the stop began.
+func (o *ocf) isStillRunning(ctx context.Context, c *agents.Call, began time.Time) bool {
+	if c.ReadText(ocfRecord(c, ocfSeenStopped)) != c.Param("agent") {
+		return false
+	}
+	limit := 2 * agents.ExitWait // Half of it is for the last monitor.
+	if c.Enforced > 0 {          // The check must not make a good stop time out.
+		limit = min(limit, (c.Enforced-c.Env.Clock.Now().Sub(began))/2)
+	}
+	ctx, cancel := platform.WithLimit(ctx, limit)
+	defer cancel()
+	probe := *c
+	probe.Action, probe.Log = "status", func(slog.Level, string) {} // Monitors call a stopped resource an error.
+	probe.Params = slices.DeleteFunc(slices.Clone(c.Params), func(p agents.Param) bool { return p.Name == metaProbe })
+	probe.Params = append(probe.Params, agents.Param{Name: metaProbe, Value: "true"})
+	running := false
+	c.Poll(ctx, recheckPause, limit/2, func() bool {
+		code := agents.Code(o.run(ctx, &probe, "monitor"))
+		if ctx.Err() == nil { // Otherwise the last answer stands.
+			running = code == agents.OK || code == resource.ExitPromoted
+		}
+		return !running
+	})
+	return running
 }
 
 // confirmStopped succeeds if monitor says that the resource is not running. stopErr is the result of its stop.
