@@ -3,6 +3,7 @@ package volume
 import (
 	"errors"
 	"fmt"
+	"os"
 
 	"golang.org/x/sys/unix"
 )
@@ -26,6 +27,23 @@ func Room(dir string) (uint64, error) {
 		return 0, nil
 	}
 	return st.Bavail * uint64(st.Frsize), nil
+}
+
+// Uncache writes a file to its disk and drops it from the kernel's cache, so that the next read shows what the disk
+// has.
+func Uncache(file string) error {
+	f, err := os.OpenFile(file, os.O_RDONLY|unix.O_NONBLOCK, 0) // A named pipe must not block the call.
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := f.Sync(); err != nil {
+		return err
+	}
+	if err := unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
+		return fmt.Errorf("drop %s from the cache: %w", file, err)
+	}
+	return nil
 }
 
 // IsShutDown reports whether the file system of a folder has given up after an error. ext4 still answers stat(2) from

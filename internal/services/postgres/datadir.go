@@ -94,15 +94,22 @@ func (d dataDir) command(version, program string, args ...string) (platform.Cmd,
 	return cmd, err
 }
 
-// control returns the lines of pg_controldata by their labels.
+// control returns the lines of pg_controldata by their labels. After an error, they are only hints.
 func (d dataDir) control(ctx context.Context) (map[string]string, error) {
 	cmd, err := d.command(d.version(), "pg_controldata", d.call.Env.FS.Path(d.data))
 	if err != nil {
 		return nil, err
 	}
+	// A wrong checksum is only a warning. Old versions also give it if a server is writing the file.
+	const damaged = "CRC checksum does not match"
 	o, err := d.call.Run(ctx, cmd)
+	if strings.Contains(o.Text, damaged) {
+		o, err = d.call.Run(ctx, cmd)
+	}
 	if err == nil && !o.OK() {
 		err = fmt.Errorf("read the control file of %s: %s", d.data, o.Summary())
+	} else if strings.Contains(o.Text, damaged) {
+		err = fmt.Errorf("read the control file of %s: its checksum is wrong; rebuild or restore the data", d.data)
 	}
 	lines := map[string]string{}
 	for line := range strings.Lines(o.Stdout) {

@@ -157,8 +157,9 @@ func (sv server) lastArchiver(ctx context.Context, main int) (archiver int) {
 		return 0
 	}
 	a := sv.watch.control.start(func(state *string) {
-		control, _ := sv.dir.control(ctx)
-		*state = control["Database cluster state"]
+		if control, err := sv.dir.control(ctx); err == nil {
+			*state = control["Database cluster state"]
+		}
 	})
 	if !a.wait(ctx) || !strings.HasPrefix(a.state, "shut down") {
 		return 0

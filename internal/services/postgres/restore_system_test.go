@@ -257,3 +257,45 @@ func TestReal_PostgresContinuesACopyToAnotherDisk(t *testing.T) {
 	}
 	sh(t, "sh", "-ec", "grep -qx whole /tmp/room/disk/status/a; test ! -e /tmp/room/new/status")
 }
+
+// A thin disk runs out of space behind its file system. The kernel tells only the first caller of syncfs(2).
+func TestReal_PostgresKeepsTheOriginalOfALostCopy(t *testing.T) {
+	if !inside(t) {
+		return
+	}
+	private(t, "/tmp/room")
+	sh(t, "sh", "-ec", `cd /tmp/room; mkdir new disk pool; head -c 24M /dev/urandom >new/table
+		mount -t tmpfs -o size=12M pool pool; truncate -s 2G pool/image; mkfs.ext4 -q -O ^has_journal pool/image
+		mount -o loop pool/image disk
+		cp /bin/sync .; printf '#!/bin/sh\n/tmp/room/sync "$@"; exec /tmp/room/sync "$@"' >twice; chmod +x twice
+		mount --bind twice /bin/sync`)
+	r, err := NewRestore(host.Env(), agents.Machine{AsUser: func(_, _ int, f func() error) error { return f() }}, "db",
+		[]agents.Param{{Name: "data", Value: "/tmp/room/data"}}, RestoreRecord{State: new(RestoreState)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = r.live.swap.moveAll(t.Context(), "/tmp/room/new", "/tmp/room/disk")
+	if err == nil || !strings.Contains(err.Error(), "verify the copy") {
+		t.Errorf("the move ended with %v", err)
+	}
+	sh(t, "test", "-s", "/tmp/room/new/table")
+}
+
+// pg_controldata ends with 0 for a damaged file.
+func TestReal_PostgresDamagedControlFile(t *testing.T) {
+	if !inside(t) {
+		return
+	}
+	room(t)
+	private(t, "/run/postgresql")
+	n := newNode(t, 1)
+	n.initdb()
+	dir := dataDir{n.action()}
+	if control, err := dir.control(t.Context()); err != nil || control["Database cluster state"] != "shut down" {
+		t.Fatalf("before the damage: %v, %v", control, err)
+	}
+	sh(t, "sh", "-ec", `printf damage | dd of="$0" bs=1 seek=40 conv=notrunc`, n.data+"/global/pg_control")
+	if _, err := dir.control(t.Context()); err == nil || !strings.Contains(err.Error(), "checksum is wrong") {
+		t.Errorf("after the damage: %v", err)
+	}
+}

@@ -3,6 +3,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -311,6 +312,32 @@ func (sw dataSwap) copyEntries(ctx context.Context, from, to string, names ...st
 		}
 		if err != nil {
 			return err
+		}
+	}
+	return sw.asOwner(func() error {
+		return verifyCopies(ctx, sw.call.Env.FS.Path(from), sw.call.Env.FS.Path(to), names)
+	})
+}
+
+// verifyCopies reads the copies back from their disk, because the originals are deleted next. cp does not see a write
+// that fails later, and sync(1) misses it if any other program was told of it first.
+func verifyCopies(ctx context.Context, from, to string, names []string) error {
+	verify := func(file string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.Type().IsRegular() {
+			return cmp.Or(err, ctx.Err())
+		}
+		copied := filepath.Join(to, strings.TrimPrefix(file, filepath.Clean(from)))
+		if err := volume.Uncache(copied); err != nil {
+			return err
+		}
+		if !samePrefix(file, copied, -1) {
+			return fmt.Errorf("%s differs from the original", copied)
+		}
+		return ctx.Err()
+	}
+	for _, name := range names {
+		if err := filepath.WalkDir(filepath.Join(from, name), verify); err != nil {
+			return fmt.Errorf("verify the copy of %s: %w; check that disk", from, err)
 		}
 	}
 	return nil
