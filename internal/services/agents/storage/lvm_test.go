@@ -38,6 +38,8 @@ type lvmMachine struct {
 	active, stuck, filtered bool
 	// returned is LVM's device for the missing disk of a partial group, and labelled what blkid prints for it.
 	returned, labelled string
+	// third is the line of vgs for a disk id-c, which blkid never finds.
+	third string
 	// noScan makes blkid fail, and dead each read of a disk.
 	noScan, dead bool
 	// old is an LVM without --setautoactivation.
@@ -73,7 +75,7 @@ func (m *lvmMachine) answer(args []string) (out string, ok bool) {
 	switch args[0] {
 	case "vgs":
 		if strings.Contains(line, "pv_uuid") {
-			return "  id-a|/dev/a|a--\n  id-b|" + cmp.Or(m.returned, "[unknown]") + "|a-m\n", true
+			return "  id-a|/dev/a|a--\n  id-b|" + cmp.Or(m.returned, "[unknown]") + "|a-m\n" + m.third, true
 		}
 		return "  " + cmp.Or(m.attr, "wz--n-") + "|" + m.tags + "|" + m.lockType + "|" + m.id + "\n", !m.lost
 	case "lvs":
@@ -91,6 +93,9 @@ func (m *lvmMachine) answer(args []string) (out string, ok bool) {
 		m.setActive(m.stuck || line != "dmsetup remove vg-lv")
 		return "", !m.active
 	case "blkid":
+		if strings.HasSuffix(line, "=id-c") {
+			return "", true
+		}
 		return m.labelled, !m.noScan
 	case "dd":
 		return "", !m.dead
@@ -208,6 +213,9 @@ func TestLVM_MissingLegs(t *testing.T) {
 	}
 }
 
+// goneDisk is a value for lvmMachine.third.
+const goneDisk = "  id-c|[unknown]|a-m\n"
+
 // A leg is removed only if its disk is known to be gone. lvmdisks_system_test.go has the cases that loop devices show.
 func TestLVM_RemovesOnlyWhatIsGone(t *testing.T) {
 	t.Parallel()
@@ -222,6 +230,7 @@ func TestLVM_RemovesOnlyWhatIsGone(t *testing.T) {
 		{"excluded", "raid1", lvmMachine{labelled: "DEVNAME=/dev/b\n"}, ""},
 		{"only its cached label is left", "raid1", lvmMachine{labelled: "DEVNAME=/dev/b\n", dead: true}, "vgreduce"},
 		{"the search fails", "raid1", lvmMachine{noScan: true}, ""},
+		{"it fails for one of two", "raid1", lvmMachine{noScan: true, third: goneDisk}, ""},
 		{"returned", "raid1", lvmMachine{returned: "/dev/b"}, "vgextend"},
 		{"returned to an old mirror", "mirror", lvmMachine{returned: "/dev/b"}, ""},
 	} {
@@ -248,12 +257,12 @@ func TestLVM_LooksAgainBeforeARemoval(t *testing.T) {
 		"the disk appears, and is excluded": func(m *lvmMachine) { m.labelled = "DEVNAME=/dev/b\n" },
 		"the other leg goes too":            func(m *lvmMachine) { m.hidden = leg + "partial\n" },
 	} {
-		m := lvmMachine{attr: "wz-pn-", id: stoppedSystemID, local: "two", hidden: leg + "\n"}
+		m := lvmMachine{attr: "wz-pn-", id: stoppedSystemID, local: "two", hidden: leg + "\n", third: goneDisk}
 		a, searches := LVM(m.install(t, nil)), 0
 		m.env.Runner.Programs["blkid"] = platformtest.Program{
 			Do: func(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
 				searches++
-				if searches == 3 { // The first precedes the claim, and the second the wait.
+				if searches == 5 { // Two precede the claim, and two the wait.
 					change(&m)
 				}
 				return m.run(ctx, cmd)
