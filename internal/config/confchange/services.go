@@ -5,6 +5,7 @@ package confchange
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -26,11 +27,20 @@ type Service struct {
 }
 
 // ServiceChange is the resources before and after a change.
-type ServiceChange struct{ old, next *resource.Set }
+type ServiceChange struct {
+	old, next *resource.Set
+	// lasting are the names of the nodes that both files have.
+	lasting []string
+}
 
 // CompareServices returns what a change does to the services.
 func CompareServices(old, next *config.Config, rules resource.Rules) ServiceChange {
-	c := ServiceChange{old.Set(rules.Clone()), next.Set(rules.Clone())}
+	c := ServiceChange{old: old.Set(rules.Clone()), next: next.Set(rules.Clone())}
+	for _, n := range old.Nodes {
+		if next.Node(n.Name) != nil {
+			c.lasting = append(c.lasting, n.Name)
+		}
+	}
 	resource.Delta(c.old, c.next)
 	return c
 }
@@ -91,7 +101,7 @@ func (c ServiceChange) Check(active []Service, forced bool) error {
 			continue
 		case config.LosesDisk(was, now):
 			return fmt.Errorf("%s may still be using a disk that the change takes from it: %s", name, s.Hold)
-		case !forced && (mayBeRenamed || s.Running && alters(was, now)):
+		case !forced && (mayBeRenamed || s.Running && c.alters(was, now)):
 			unverifiable = fmt.Errorf("the change to %s cannot take effect and be verified now: %s, "+
 				"or force the change", name, s.Hold)
 		}
@@ -111,13 +121,34 @@ func (c ServiceChange) CheckAlone(active []Service) error {
 }
 
 // alters reports whether a running service could fail or stop because of its new tree, which is nil if it is removed.
-func alters(was, now *resource.Node) (altered bool) {
+func (c ServiceChange) alters(was, now *resource.Node) (altered bool) {
 	if now == nil {
 		return true
 	}
 	was.All(func(x *resource.Node) { altered = altered || x.NeedStop })
 	now.All(func(x *resource.Node) { altered = altered || x.NeedStart && x != now })
-	placement := append(resource.ConstraintNames(), resource.AttrDomain, resource.AttrDepend, resource.AttrDependMode)
+	placement := append(resource.ConstraintNames(), resource.AttrDepend, resource.AttrDependMode)
 	return altered || now.HealthCheck().Configured() && now.HealthCheck() != was.HealthCheck() ||
+		!reflect.DeepEqual(c.ranking(c.old.DomainOf(was)), c.ranking(c.next.DomainOf(now))) ||
 		slices.ContainsFunc(placement, func(attr string) bool { return was.Get(attr) != now.Get(attr) })
+}
+
+// ranking returns what a failover domain says about the nodes that both files have, with ranks for priorities. So a
+// node can come or go while a service is held. d may be nil.
+func (c ServiceChange) ranking(d *resource.Domain) (out resource.Domain) {
+	if d == nil {
+		return out
+	}
+	out.Restricted, out.NoFailback = d.Restricted, d.NoFailback
+	members := slices.DeleteFunc(d.Ranked(), func(n resource.DomainNode) bool {
+		return !slices.Contains(c.lasting, n.Name)
+	})
+	for _, n := range members {
+		rank := slices.IndexFunc(members, func(x resource.DomainNode) bool {
+			return !d.Ordered || x.Priority == n.Priority
+		})
+		out.Nodes = append(out.Nodes, resource.DomainNode{Name: n.Name, Priority: rank})
+	}
+	slices.SortFunc(out.Nodes, func(a, b resource.DomainNode) int { return cmp.Compare(a.Name, b.Name) })
+	return out
 }

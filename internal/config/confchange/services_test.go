@@ -55,3 +55,37 @@ func TestServiceChange(t *testing.T) {
 		}
 	}
 }
+
+// TestServiceChange_Domain: a held service would not follow its new domain, not even later.
+func TestServiceChange_Domain(t *testing.T) {
+	t.Parallel()
+	const (
+		last   = `<failoverdomainnode name="o" priority="3"/>`
+		before = `<rm><failoverdomains><failoverdomain name="d" ordered="1">` +
+			`<failoverdomainnode name="m" priority="1"/><failoverdomainnode name="n" priority="2"/>` + last +
+			`</failoverdomain></failoverdomains>` +
+			`<service name="a" domain="d"><script name="s" file="/s"/></service></rm>`
+		three = "m 1,n 2,o 3"
+	)
+	frozen := []Service{{ID: "service:a", Running: true, Hold: "it is frozen"}}
+	for name, tc := range map[string]struct {
+		edit    []string
+		nodes   string
+		refused bool
+	}{
+		"another order":     {[]string{`priority="1"`, `priority="9"`}, three, true},
+		"no order":          {[]string{`ordered="1"`, ""}, three, true},
+		"a restriction":     {[]string{`ordered="1"`, `ordered="1" restricted="1"`}, three, true},
+		"a member less":     {[]string{last, ""}, three, true},
+		"no domain":         {[]string{`domain="d"`, ""}, three, true},
+		"a node is removed": {[]string{last, ""}, "m 1,n 2", false},
+		"other numbers":     {[]string{`priority="3"`, `priority="30"`}, three, false},
+		"another name":      {[]string{`"d"`, `"e"`}, three, false},
+	} {
+		after := strings.NewReplacer(tc.edit...).Replace(before)
+		c := CompareServices(file(t, 1, before, three), file(t, 2, after, tc.nodes), resource.Builtin())
+		if err := c.Check(frozen, false); (err != nil) != tc.refused {
+			t.Errorf("%s: %v, want a refusal: %v", name, err, tc.refused)
+		}
+	}
+}
