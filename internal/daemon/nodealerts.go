@@ -9,16 +9,26 @@ import (
 	"fmt"
 	"path"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/util/uptime"
 	"github.com/haobox/haobox/platform"
 )
 
-// startAlertsDir has a file for each alert that a receiver has got, and whose end it has not been told yet.
-const startAlertsDir = RunDir + "/start-alerts"
+const (
+	// startAlertsDir has a file for each alert that a receiver has got, and whose end it has not been told yet. It
+	// outlasts a boot, because that is often what ends the problem.
+	startAlertsDir = "/var/lib/haobox/start-alerts"
+	// The pause after a delivery that was given up doubles from resendFirst up to resendMax. Our choice: after a
+	// disaster, the mail server comes up some time after the nodes, and no other node sends this alert.
+	resendFirst = time.Minute
+	resendMax   = time.Hour
+)
 
 // NodeAlerts tells the receivers of alerts why this node does not start. It needs neither corosync nor a daemon. Each
 // receiver gets each cause once in a boot, also if the process is replaced. It belongs to one goroutine.
@@ -31,19 +41,28 @@ type NodeAlerts struct {
 	cancel  context.CancelFunc
 	sending sync.WaitGroup
 	// begun has the files of the deliveries that this process has begun.
-	begun map[string]bool
+	begun map[string]*resend
+}
+
+// resend says when a delivery may begin again.
+type resend struct {
+	// due is nil unless the last one was given up.
+	due   atomic.Pointer[time.Time]
+	pause time.Duration
 }
 
 // sentAlert is the content of a file in startAlertsDir.
 type sentAlert struct {
 	To string `json:"to"`
+	// Boot is the kernel's boot ID at that time.
+	Boot string `json:"boot"`
 	// End is what the receiver gets when the node has started. It lacks its id and its time.
 	End alert.Notification `json:"end"`
 }
 
 // NewNodeAlerts returns NodeAlerts that deliver until ctx ends. Any goroutine may call warn.
 func NewNodeAlerts(ctx context.Context, env platform.Env, warn func(text string)) *NodeAlerts {
-	a := &NodeAlerts{env: env, warn: warn, ctx: ctx, begun: map[string]bool{}}
+	a := &NodeAlerts{env: env, warn: warn, ctx: ctx, begun: map[string]*resend{}}
 	a.raising, a.cancel = context.WithCancel(ctx)
 	return a
 }
@@ -55,29 +74,53 @@ func (a *NodeAlerts) Close() {
 }
 
 // Raise sends a problem of a node to the receivers that have not got that cause yet, and does not wait. It calls
-// describe only if there is one. A problem without a text is not sent.
+// describe only if there is one. A problem without a text is not sent. Call it for as long as the problem lasts.
 func (a *NodeAlerts) Raise(conf *config.Config, node, cause string, describe func() api.Problem) {
-	problem := sync.OnceValue(describe)
+	problem, boot := sync.OnceValue(describe), uptime.Now(a.env.FS).Boot
 	for _, to := range conf.Alerts() {
 		file := fmt.Sprintf("%s/%.8x", startAlertsDir, sha256.Sum256([]byte(to.Name+"\n"+cause)))
-		if _, err := a.env.FS.Stat(file); err == nil || a.begun[file] || problem().Text == "" {
+		if !a.isDue(file, boot) || problem().Text == "" {
 			continue
 		}
-		a.begun[file] = true
+		next := &resend{pause: resendFirst}
+		if last := a.begun[file]; last != nil {
+			next.pause = min(2*last.pause, resendMax)
+		}
+		a.begun[file] = next
 		began, ended := startNotifications(node, problem())
 		if !to.Wants(began.Kind) && !to.Wants(ended.Kind) {
 			continue
 		}
 		a.sending.Go(func() {
-			if a.deliver(a.raising, conf, to, began) {
-				text, _ := json.Marshal(sentAlert{to.Name, ended}) // It has only texts.
-				_ = a.env.FS.MkdirAll(startAlertsDir, 0o700)       // The write says what is wrong.
-				if err := a.env.FS.WriteFile(file, text, 0o600); err != nil {
-					a.warn(fmt.Sprintf("alert %s: remember that it was sent: %v", to.Name, err))
-				}
+			if !a.deliver(a.raising, conf, to, began) {
+				next.due.Store(new(a.env.Clock.Now().Add(next.pause)))
+				return
+			}
+			text, _ := json.Marshal(sentAlert{to.Name, boot, ended}) // It has only texts.
+			_ = a.env.FS.MkdirAll(path.Dir(startAlertsDir), 0o755)   // The write says what is wrong.
+			_ = a.env.FS.MkdirAll(startAlertsDir, 0o700)
+			if err := a.env.FS.WriteFile(file, text, 0o600); err != nil {
+				a.warn(fmt.Sprintf("alert %s: remember that it was sent: %v", to.Name, err))
 			}
 		})
 	}
+}
+
+// isDue reports whether the delivery that has this file should begin now.
+func (a *NodeAlerts) isDue(file, boot string) bool {
+	if last := a.begun[file]; last != nil {
+		due := last.due.Load()
+		return due != nil && !a.env.Clock.Now().Before(*due)
+	}
+	sent := a.readSent(file)
+	return sent.To == "" || sent.Boot != boot
+}
+
+// readSent returns the content of a file in startAlertsDir. One that cannot be read names no receiver.
+func (a *NodeAlerts) readSent(file string) (sent sentAlert) {
+	text, _ := a.env.FS.ReadFile(file)
+	_ = json.Unmarshal(text, &sent)
+	return sent
 }
 
 // startNotifications returns those for the beginning and the end of a problem.
@@ -96,10 +139,8 @@ func (a *NodeAlerts) Resolve(conf *config.Config) {
 	a.Close()
 	files, _ := a.env.FS.ReadDir(startAlertsDir) // Mostly there is none.
 	for _, f := range files {
-		var sent sentAlert
 		file := path.Join(startAlertsDir, f.Name())
-		text, _ := a.env.FS.ReadFile(file) // One that cannot be read names no receiver.
-		_ = json.Unmarshal(text, &sent)
+		sent := a.readSent(file)
 		a.sending.Go(func() {
 			for _, to := range conf.Alerts() {
 				if to.Name == sent.To {
@@ -107,7 +148,7 @@ func (a *NodeAlerts) Resolve(conf *config.Config) {
 				}
 			}
 			if a.ctx.Err() == nil {
-				_ = a.env.FS.Remove(file) // It ends with the boot anyway.
+				_ = a.env.FS.Remove(file) // At worst, the next start tells the end again.
 			}
 		})
 	}
