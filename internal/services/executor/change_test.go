@@ -74,7 +74,9 @@ func usedCluster(outer *testing.T, t *rapid.T) (*play, *layout) {
 		name, node := oneOf(t, "s0", "s1", "s2"), anyNode(t)
 		move := "ask a relocate " + name + " on " + node
 		crash := "break script:" + name + " on " + node + "\ncheck service:" + name + " on " + node
-		p.run(oneOf(t, move, move, move, crash, crash, "ask a stop "+name, "ask a standby on "+node))
+		p.run(oneOf(t, move, move, move, crash, crash, "ask a stop "+name, "ask a standby on "+node,
+			oneOf(t, "ask a freeze "+name, "ask a disable "+name, "ask a lock", "ask a disarm root:work for 1h"),
+			"fail start script:"+name+" on "+node+"\n"+move+"\n"+crash+"\nwait 5s\nmend"))
 	}
 	p.run("wait 150s")
 	return p, l

@@ -31,13 +31,16 @@ func (r *Record) NoteListed(listed bool) { r.Removed = !listed }
 
 // Reconfigure notes that a new configuration concerns the service. That may have repaired a stopped one, so its pause
 // ends at the latest at a time in Unix seconds.
-func (r *Record) Reconfigure(retryAt int64) {
-	r.Reevaluate.Changed = true
+func (r *Record) Reconfigure(retryAt int64, newRules bool) {
+	r.Reevaluate.Changed, r.NewRules, r.KeepsNode = true, newRules, r.KeepsNode && !newRules
 	if r.State == api.ServiceStopped {
 		r.ClearFailures()
 		r.RetryAt = min(r.RetryAt, retryAt)
 	}
 }
+
+// NoteStopForChange notes that the service stops, or has stopped, only so that it gets its new configuration.
+func (r *Record) NoteStopForChange(ev Event) { r.KeepsNode = ev.Version >= 9 && !r.NewRules }
 
 // ReconsiderFailback has the service move to a better node, if there is one when the members have the configuration.
 func (r *Record) ReconsiderFailback() { r.Reevaluate.Failback, r.PassedOver = true, nil }

@@ -129,6 +129,11 @@ type Record struct {
 	PassedOver []Preference `cbor:"45,keyasint,omitempty" since:"9"`
 	// Reevaluate is zero once all members have the configuration and the service has no task. A start clears it.
 	Reevaluate Reevaluation `cbor:"46,keyasint,omitempty" since:"9"`
+	// NewRules says that the last configuration that concerned the service has changed its placement rules.
+	NewRules bool `cbor:"47,keyasint,omitempty" since:"9"`
+	// KeepsNode says that a change has stopped the service without changing those rules, so that it starts again on
+	// LastOwner. It ends when the service has started.
+	KeepsNode bool `cbor:"48,keyasint,omitempty" since:"9"`
 	// StoppedByHand says that a person has stopped the service. News of other services do not start it.
 	StoppedByHand bool `cbor:"22,keyasint,omitempty"`
 	// Displacing says that a weaker exclusive service was told to stop for this one, which has not started since.

@@ -122,6 +122,7 @@ func (r *Record) Claim(ev Event, heir cluster.Member) {
 func (r *Record) MarkStarted(ev Event) {
 	defer r.publish(ev, r.Service, r.Host())
 	r.become(api.ServiceStarted, r.owner())
+	r.KeepsNode = false
 }
 
 // Adopt gives the service to a node on which a probe has found it running.

@@ -250,6 +250,7 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 	case ReportChanged:
 		if r.Task == record.NoTask && !s.Unmanaged(r) {
 			s.cause = "its configuration changed"
+			r.NoteStopForChange(s.event())
 			s.lifecycle.stop(r, record.AfterStopEvaluate)
 		}
 	}

@@ -137,7 +137,7 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 	default:
 		r.EndOutage(lc.event(), false)
 	}
-	home := r.BackAtOrigin
+	home, kept := r.BackAtOrigin, r.KeepsNode
 	r.MarkStarted(lc.event())
 	lc.log(r.Owner, platform.LevelNotice, r, "Service %s started", r.Name)
 	if r.Origin != 0 && r.Origin != r.Owner {
@@ -147,7 +147,7 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 	if len(lc.PolicyOf(r).Prefer) > 0 && r.Serving.Request == nil && !home {
 		lc.markDirty(changed, r) // its conditions may have changed during the start
 	}
-	res, notByChoice := api.ResultOK, r.Serving.Request != nil || home || len(r.BrokenNodes()) > 0
+	res, notByChoice := api.ResultOK, r.Serving.Request != nil || home || kept || len(r.BrokenNodes()) > 0
 	switch {
 	case lack.Critical > 0:
 		res = api.ResultFail

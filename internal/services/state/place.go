@@ -149,11 +149,13 @@ func (pl *Placer) words(r *Record, c scheduler.Candidate) scheduler.Words {
 	}
 }
 
-// placeAgain places a stopped service. An ordered one goes back to its last node, unless its conditions or the
-// promotion scores speak for another. A new one starts where its application was running, if that node is as good.
+// placeAgain places a stopped service. One that a change has stopped goes back to its last node if it may. So does an
+// ordered one, unless its conditions or the promotion scores speak for another. A new one starts where its application
+// was running, if that node is as good.
 func (pl *Placer) placeAgain(r *Record) scheduler.Placement {
 	placement := pl.Place(r, 0)
-	if pl.PolicyOf(r).Ordered && placement.Candidate(r.LastOwner).Verdict.Row().Minor {
+	if r.KeepsNode && placement.Refusal(r.LastOwner) == scheduler.Fits ||
+		pl.PolicyOf(r).Ordered && placement.Candidate(r.LastOwner).Verdict.Row().Minor {
 		return pl.Place(r, r.LastOwner)
 	}
 	if first := pl.firstNode(r); first != 0 && placement.Candidate(first).Verdict == scheduler.BusierNode {

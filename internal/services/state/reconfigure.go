@@ -51,7 +51,8 @@ type configView struct {
 }
 
 // placementRules decide which of the working members is better for a running service. They leave out the name of the
-// domain and all other nodes, so that neither a new name nor a node that is added or removed changes them.
+// domain and all other nodes, and have ranks for priorities. So neither a new name, nor new numbers for the same
+// order, nor a node that is added or removed changes them.
 type placementRules struct {
 	domain  scheduler.Domain
 	prefer  []resource.Condition
@@ -78,6 +79,7 @@ func (pl *Placer) configView(r *Record) configView {
 			v.rules.prefer, v.rules.ratings = v.policy.Prefer, append(v.rules.ratings, service.Rate(n.ID, nil).Prefer)
 		}
 	}
+	v.rules.domain.Nodes = ranked(v.rules.domain)
 	if r.State == api.ServiceStopped || r.PendingFailback != 0 {
 		placement := scheduler.Place(nodes, service, pl.running())
 		v.hasNode = r.State == api.ServiceStopped && placement.Node != 0
@@ -86,6 +88,20 @@ func (pl *Placer) configView(r *Record) configView {
 		}
 	}
 	return v
+}
+
+// ranked returns the members of a domain, each with the number of better ones in the place of its priority.
+func ranked(d scheduler.Domain) (all []scheduler.DomainNode) {
+	for _, n := range d.Nodes {
+		rank := 0
+		for _, other := range d.Nodes {
+			if d.Ordered && other.Priority < n.Priority {
+				rank++
+			}
+		}
+		all = append(all, scheduler.DomainNode{ID: n.ID, Priority: rank})
+	}
+	return all
 }
 
 // observeConfig notes what the present policy means for each service. The function that it returns compares that with
@@ -112,7 +128,7 @@ func (ev *evaluator) observeConfig() func() {
 			case known:
 				ev.compareConfig(r, was, ev.placer.configView(r))
 			default:
-				r.Reconfigure(ev.now + configWait)
+				r.Reconfigure(ev.now+configWait, true)
 			}
 		}
 	}
@@ -133,11 +149,12 @@ func (ev *evaluator) compareConfig(r *Record, was, is configView) {
 	newResources := was.policy.Health.Sum != is.policy.Health.Sum
 	// A policy that version 8 has passed on has no AttributeSum.
 	newAttributes := was.policy.AttributeSum != is.policy.AttributeSum && was.policy.AttributeSum != 0
-	if newResources { // The transaction stops a service before it changes its storage.
-		r.EndStopByHand()
-	}
 	if newRules || newResources || newAttributes || is.hasNode && !was.hasNode {
-		r.Reconfigure(ev.now + configWait)
+		r.Reconfigure(ev.now+configWait, newRules)
+	}
+	if newResources && r.StoppedByHand { // The transaction stops a service before it changes its storage.
+		r.EndStopByHand()
+		r.NoteStopForChange(ev.event())
 	}
 	if r.Owner == 0 || is.policy.CopyOf != "" || ev.LeftAlone(r) {
 		return

@@ -266,7 +266,7 @@ func TestRules_Start(t *testing.T) {
 			w.goes(2, cluster.Failed)
 			w.says(1, ReportChanged, ReportMsg{OK: true})
 			w.done(true)
-		}, "web starting on 3 | its configuration changed"},
+		}, "web starting on 1 | its configuration changed"},
 		{"nothing starts before the state knows who has gone", func(w *world) {
 			w.says(1, ReportChanged, ReportMsg{OK: true})
 			w.view.Members = members(1, 3)
