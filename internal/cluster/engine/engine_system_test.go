@@ -321,3 +321,26 @@ func TestCorosync_VoteInTime(t *testing.T) {
 		}
 	}
 }
+
+// TestLinks_BesideAStoppedNode: a link loses no heartbeats because a third node has stopped its corosync.
+func TestLinks_BesideAStoppedNode(t *testing.T) {
+	corotest.Need(t)
+	c := corotest.Start(t, corotest.Options{Nodes: 3})
+	c.Nodes[2].Stop()
+	links := NewLinks(corosync.Config{})
+	read := func() (s LinkState) {
+		err := c.Nodes[0].In(func() (err error) { s, err = links.State(t.Context(), 2, 0); return err })
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	first := read()
+	c.Eventually("30 heartbeats are answered, and none is missing", func() error {
+		now := read()
+		if sent, answered := now.Pings-first.Pings, now.Pongs-first.Pongs; answered < 30 || sent > answered+1 {
+			return fmt.Errorf("%d of %d are answered", answered, sent)
+		}
+		return nil
+	})
+}
