@@ -37,6 +37,29 @@ func (c *Config) smapiAddresses(d Device) []string {
 	return slices.Compact(all)
 }
 
+// DeclaresSystems reports whether a z/VM device says that it names all systems which can run the node.
+func (o FenceOptions) DeclaresSystems() bool {
+	return slices.Contains([]string{"1", "yes", "on", "true"}, o.word("all_systems"))
+}
+
+// SplitZVMDevices returns the z/VM devices of a node that lack some of the addresses which its other devices with the
+// same agent name, and all of those addresses. That is the layout of the HAO manual for an SSI cluster (5.5). A device
+// that declares its systems is another way to the same ones, and is left out.
+func (c *Config) SplitZVMDevices(n Node, agent string) (partial []Device, addresses []string) {
+	devices := c.devicesWith(n, agent)
+	for _, d := range devices {
+		addresses = append(addresses, c.smapiAddresses(d)...)
+	}
+	slices.Sort(addresses)
+	addresses = slices.Compact(addresses)
+	for _, d := range devices {
+		if len(c.smapiAddresses(d)) < len(addresses) && !c.FenceOptions(d).DeclaresSystems() {
+			partial = append(partial, d)
+		}
+	}
+	return partial, addresses
+}
+
 func (p *pitfallFinder) ssiIgnored(warn warnFunc) {
 	warned := map[string]bool{}
 	for _, d := range p.fenceUses {

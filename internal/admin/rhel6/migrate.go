@@ -82,7 +82,7 @@ type migration struct {
 	doc     *xmldoc.Document
 	machine Machine
 	rows    []Row
-	missing map[string]bool // resources and fence devices, by "type:name"
+	missing map[string]bool // resources and fence devices that do not work, by "type:name"
 }
 
 // New examines a document without changing it.

@@ -84,6 +84,43 @@ func TestNew_Corpus(t *testing.T) {
 	}
 }
 
+// TestNew_ZVMSystems: a z/VM device works only if it can fence a node that is logged off.
+func TestNew_ZVMSystems(t *testing.T) {
+	t.Parallel()
+	const a, b, declared = `<device name="A" port="N1"/>`, `<device name="B" port="N1"/>`, ` all_systems="1"`
+	const next = `</method><method name="2">`
+	for _, tc := range []struct{ name, devices, ofA, ofB, want string }{
+		{"one system", a, `ipaddr="a"`, `ipaddr="b"`, "changed A, works A"},
+		{"that is declared", a, `ipaddr="a"` + declared, `ipaddr="b"`, "works A"},
+		{"off has no logon as its proof", a, `ipaddr="a" action="off"`, `ipaddr="b"`, "wrong A"},
+		{"a method for each member", a + next + b, `ipaddr="a"`, `ipaddr="b"`, "wrong A a,b, wrong B a,b"},
+		{"one method for all", a + b, `ipaddr="a"`, `ipaddr="b"`, "wrong A a,b, wrong B a,b"},
+		{"members at two ports", a + next + b, `ipaddr="a"`, `ipaddr="a" ipport="1"`, "wrong A a,a:1, wrong B a,a:1"},
+		{"two ways to one system", a + next + b, `ipaddr="a"` + declared, `ipaddr="b"` + declared, "works A, works B"},
+		{"a leftover", a + next + b, `ipaddr="a,b"` + declared, `ipaddr="b"`, "wrong B a,b, works A"},
+	} {
+		const device = `<fencedevice agent="fence_zvmip" login="HA" passwd="x" ssl="1" `
+		doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><clusternodes>`+
+			`<clusternode name="n1" nodeid="1"><fence><method name="1">`+tc.devices+`</method></fence></clusternode>`+
+			`</clusternodes><fencedevices>`+device+`name="A" `+tc.ofA+`/>`+device+`name="B" `+tc.ofB+`/>`+
+			`</fencedevices></cluster>`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, row := range rhel6.New(doc, machine()).Rows {
+			if name, is := strings.CutPrefix(row.What, "fencedevice "); is {
+				_, addresses, _ := strings.Cut(row.Fix, `ipaddr="`)
+				addresses, _, _ = strings.Cut(addresses, `"`)
+				got = append(got, strings.TrimSpace(string(row.Verdict)+" "+name+" "+addresses))
+			}
+		}
+		if text := strings.Join(got, ", "); text != tc.want {
+			t.Errorf("%s: got %q, want %q", tc.name, text, tc.want)
+		}
+	}
+}
+
 // TestNew_WithoutGFS2: a volume group of one service moves to XFS; a shared one cannot.
 func TestNew_WithoutGFS2(t *testing.T) {
 	t.Parallel()

@@ -21,8 +21,8 @@ import (
 var rules = []func(*migration, *config.Config){
 	(*migration).nodeIDs, (*migration).votes, (*migration).diskLog, (*migration).removeObsolete,
 	(*migration).encryption,
-	(*migration).firstStart, (*migration).fencing, (*migration).locking, (*migration).events, (*migration).resources,
-	(*migration).gfs2,
+	(*migration).firstStart, (*migration).fencing, (*migration).zvmSystems, (*migration).locking, (*migration).events,
+	(*migration).resources, (*migration).gfs2,
 }
 
 // obsolete are attributes, or with none whole elements, that are no longer read. The
@@ -220,6 +220,45 @@ func (g *migration) fencing(c *config.Config) {
 				g.addRow(Changed, m.Elem, "clusternode "+n.Name,
 					fmt.Sprintf("method %s: all of its %d devices switch off before any switches on, "+
 						"whatever their actions", m.Name, len(m.Devices)), "", "")
+			}
+		}
+	}
+}
+
+// zvmSystems is about the z/VM systems that can run a node. The agents of RHEL 6 took "not active" from any one of
+// them for "off". Only a person knows whether an address stands for a single system or for a member of an SSI cluster.
+func (g *migration) zvmSystems(c *config.Config) {
+	const declare = `add all_systems="1", or allow SSI_Query in VSMWORK1 AUTHLIST`
+	told := map[string]bool{}
+	tell := func(v Verdict, d config.Device, text, fix string) {
+		if id := "fencedevice:" + d.Name; !told[id] && !g.missing[id] {
+			told[id], g.missing[id] = true, v == Wrong
+			g.addRow(v, c.FenceDevice(d.Name).Elem, "fencedevice "+d.Name, text, "", fix)
+		}
+	}
+	for _, n := range c.Nodes {
+		for _, agent := range []string{config.AgentZVMIP, config.AgentZVMIUCV} {
+			partial, all := c.SplitZVMDevices(n, agent)
+			for _, d := range partial {
+				tell(Wrong, d, "with one device for each SSI member, none can prove that "+n.Name+" is logged off",
+					fmt.Sprintf("use one device with ipaddr=%q, and %s; only if these addresses all lead to the "+
+						"same system, keep the devices and give each that option", strings.Join(all, ","), declare))
+			}
+		}
+	}
+	for _, n := range c.Nodes {
+		for _, m := range n.Methods {
+			for _, d := range m.Devices {
+				options := c.FenceOptions(d)
+				if !config.IsZVM(c.Agent(d)) || options.DeclaresSystems() {
+					continue
+				}
+				verdict, text := Changed, "status cannot prove that a node is off"
+				if options.Action() == "off" || options.Verify() || len(m.Devices) > 1 { // No logon proves it.
+					verdict, text = Wrong, "a node that is already logged off cannot be fenced"
+				}
+				tell(verdict, d, "without SSI_Query, which the old agent did not need, "+text,
+					"if it names the only z/VM system or all members of its SSI cluster, "+declare)
 			}
 		}
 	}
