@@ -3,7 +3,13 @@ package api
 import (
 	"slices"
 	"strings"
+	"time"
 )
+
+// RequestLifetime is how long a hypervisor may still execute a power request after its agent has stopped waiting for
+// the answer. It is the longest time that a guest of z/VM was seen to need for a logoff. A reboot that waits this
+// long still fits into Pacemaker's default timeout of 60 s.
+const RequestLifetime = 40 * time.Second
 
 // FenceCause is a code for why a fence agent has failed.
 //
@@ -34,6 +40,10 @@ const (
 	CauseUntrusted FenceCause = "is signed by an unknown authority"
 	// CauseExpired means that the certificate of z/VM or the HMC has expired, or that a clock is wrong.
 	CauseExpired FenceCause = "certificate is not valid at this time"
+	// CauseNoTLS means that z/VM's SMAPI server may not speak TLS.
+	CauseNoTLS FenceCause = "disable_ssl=1"
+	// CauseOnDeferred is in the last remark of a reboot that has succeeded. It asks fenced to run the action "on".
+	CauseOnDeferred FenceCause = "the node will be switched on later"
 	// CauseTimeout means that SMAPI has not answered in time.
 	CauseTimeout FenceCause = "time limit passed"
 )

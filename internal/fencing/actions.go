@@ -32,6 +32,8 @@ type (
 		Early bool
 		// SwitchOn, with Early, switches the node on that an early attempt left off.
 		SwitchOn bool
+		// OpenOff is for how long an order of the previous master may still switch the node off.
+		OpenOff time.Duration
 	}
 	// Cancel ends an attempt: its agents are killed and its result does not
 	// count.

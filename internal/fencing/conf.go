@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 )
@@ -151,7 +152,7 @@ func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 }
 
 // lateOffLimit is how long after an attempt that ran out of time the node may still be switched off.
-func (c Config) lateOffLimit() time.Duration { return slowestLogoff + c.Tolerance }
+func (c Config) lateOffLimit() time.Duration { return api.RequestLifetime + c.Tolerance }
 
 func (c Config) withDefaults() Config {
 	if c.OverrideTime <= 0 {

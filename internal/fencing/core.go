@@ -29,8 +29,6 @@ const (
 	// retryLogEvery is how often a victim that cannot be fenced is in the log: 600
 	// retries of the original's 3 s.
 	retryLogEvery = 30 * time.Minute
-	// slowestLogoff is the longest time that a guest of z/VM was seen to need for a logoff.
-	slowestLogoff = 40 * time.Second
 	// externalLimit is how long the report of fence_node waits for its node to
 	// become a victim. Our choice: longer than any token, and short, because nothing
 	// but the ring tells the incarnations of a node apart.

@@ -87,6 +87,9 @@ type job struct {
 	retryAt time.Time
 	// mayHitUntil is the runTime until which an attempt may still switch the node off, although it has failed.
 	mayHitUntil time.Time
+	// foreignUntil is the runTime until which an order of the previous master may still do that. The agents of this
+	// node know only their own orders.
+	foreignUntil time.Time
 	// success is the operation that ends the victim, or nil.
 	success *api.FenceOp
 
@@ -151,6 +154,7 @@ func (fc *fencer) updateJobs() {
 			j := &job{failureID: v.FailureID, node: v.Node, seenAt: fc.now, statusOnly: fc.joiner.neverSeen(v)}
 			if v.FenceIssued { // The previous master has started an agent.
 				j.mayHitUntil = fc.runTime().Add(fc.cfg.lateOffLimit())
+				j.foreignUntil = j.mayHitUntil
 			}
 			fc.jobs = append(fc.jobs, j)
 		}
@@ -263,7 +267,8 @@ func (fc *fencer) beginAttempt(j *job) {
 		fc.log(slog.LevelInfo, "fencing node %s still retrying", name)
 		j.logAgainAt = fc.now.Add(retryLogEvery)
 	}
-	fc.do(Fence{Run: j.run, Node: j.node, Name: name, Attempt: j.attempt})
+	openOff := max(j.foreignUntil.Sub(fc.runTime()), 0)
+	fc.do(Fence{Run: j.run, Node: j.node, Name: name, Attempt: j.attempt, OpenOff: openOff})
 }
 
 // attemptEnded takes the result of an attempt.

@@ -254,7 +254,7 @@ func TestLimits_FollowTheTolerance(t *testing.T) {
 	r.pause(time.Hour)
 	r.wait(tolerance)
 	r.wantNodes(1, "member member victim")
-	r.wait(slowestLogoff)
+	r.wait(api.RequestLifetime)
 	r.wantNodes(1, "member member member")
 
 	r = begin()

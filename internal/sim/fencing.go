@@ -45,6 +45,23 @@ type fenceWorld struct {
 	// lastAttemptAt is when the last attempt to fence began. lastFaultAt is when z/VM or a device last began to
 	// fail.
 	lastAttemptAt, lastFaultAt time.Duration
+	// ledgers are what the agents have in /run, for each boot of a host.
+	ledgers map[boot]*agentproto.Ledger
+}
+
+// boot is a host between two losses of power.
+type boot struct {
+	node  cluster.NodeID
+	count int
+}
+
+// ledgerOf returns the open power requests that the agents of a host know of.
+func (f *fenceWorld) ledgerOf(h *host) *agentproto.Ledger {
+	key := boot{h.id, h.bootCount}
+	if f.ledgers[key] == nil {
+		f.ledgers[key] = &agentproto.Ledger{Now: f.w.now}
+	}
+	return f.ledgers[key]
 }
 
 // attempt is an attempt to fence a host, or to look (Look).
@@ -197,7 +214,7 @@ func newFences(w *world) *fenceWorld {
 	f := &fenceWorld{
 		w: w, bootOf: map[cluster.Member]int{}, newest: map[cluster.NodeID]uint32{},
 		lastMemberAt: map[cluster.NodeID]time.Duration{}, wasMember: map[cluster.Member]bool{},
-		toldToLeave: map[cluster.Member]bool{},
+		toldToLeave: map[cluster.Member]bool{}, ledgers: map[boot]*agentproto.Ledger{},
 	}
 	f.decisions = map[cluster.NodeID]fencing.DisarmDecision{}
 	layout, _ := layoutZVM(w.cfg.Conf, w.story != nil || w.spread) // Assumptions tells of an error
@@ -657,6 +674,7 @@ func (h *host) agent(by *fencedProcess, a method.Start, over func(method.Ended))
 	}
 	caller := by.caller(a, victim)
 	caller.Reaches = h.reachesSystem
+	caller.Ledger = w.fences.ledgerOf(h)
 	if w.disk != nil && path.Base(a.Agent) == config.AgentQdisk {
 		return (&qdiskAgent{h, victim, over}).start(in.Action, caller)
 	}
@@ -668,6 +686,8 @@ func (h *host) agent(by *fencedProcess, a method.Start, over func(method.Ended))
 				e.Exit, e.Detail = 1, o.Err.Error()
 			case in.Action == agentproto.Status && !o.On:
 				e.Exit = 2
+			case o.Deferred:
+				e.Detail = agentproto.ErrOnDeferred.Error()
 			}
 			over(e)
 		})

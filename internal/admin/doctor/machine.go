@@ -108,6 +108,7 @@ var remedies = []struct {
 	{api.CausePasswordCheckFailed, "look at the console of RACF (or another security manager) on z/VM"},
 	{api.CauseNotInAuthList,
 		"add the user of the fence device to VSMWORK1 AUTHLIST on z/VM: fence_zvmip(8), AUTHORISATION"},
+	{api.CauseNoTLS, `give the fence device the TLS port of z/VM as ipport, or disable_ssl="1"`},
 	{api.CauseSystemsUndeclared,
 		`give the fence device all_systems="1" if it names every z/VM system that can run the guest`},
 	{api.CauseNoGuest, correctPort + ": it is the name of the guest"},

@@ -161,6 +161,8 @@ func explain(conf *config.Config, r ondemand.MethodResult) error {
 	case off:
 		return fmt.Errorf("the fence device says that its machine is off, so that is not %s: correct its options",
 			r.Node)
+	case api.CauseSystemsUndeclared.In(r.Reason()) && len(conf.Nodes) == 1:
+		return fmt.Errorf("%s could not be fenced: %s; with --zvm, that option is --all-systems", r.Node, r.Reason())
 	}
 	return fmt.Errorf("%s could not be fenced: %s; correct that, and try again", r.Node,
 		cmp.Or(r.Reason(), "the agent reports no status"))

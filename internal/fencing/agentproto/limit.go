@@ -27,6 +27,7 @@ const SingleLogin = "single_login"
 // CallerOptions are the options that only fenced sets.
 var CallerOptions = []Option{
 	{Name: LimitFactor, Kind: Integer, Internal: true}, {Name: SingleLogin, Kind: Boolean, Internal: true},
+	{Name: DeferOn, Kind: Boolean, Internal: true}, {Name: OpenOff, Kind: Seconds, Internal: true},
 }
 
 // Limit returns the value of an option in Seconds that bounds a wait for the device.

@@ -1,6 +1,7 @@
 package agentproto
 
 import (
+	"errors"
 	"io"
 	"log/slog"
 	"os"
@@ -55,6 +56,16 @@ func (l *Log) Warn(text string) {
 func (l *Log) Notice(text string) {
 	l.line(!l.quiet, "INFO", text)
 	l.syslog.Info(text)
+}
+
+// NotSwitchedOn says why a reboot has left its guest off. fenced reads ErrOnDeferred, so quiet does not hide that.
+func (l *Log) NotSwitchedOn(err error) {
+	if !errors.Is(err, ErrOnDeferred) {
+		l.Warn(WaitingOn.String() + ": " + err.Error())
+		return
+	}
+	l.line(true, "INFO", ErrOnDeferred.Error())
+	l.syslog.Info(ErrOnDeferred.Error())
 }
 
 // WarnOnce warns of something that every connection meets again. It may be

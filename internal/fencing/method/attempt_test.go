@@ -41,6 +41,7 @@ func TestAttempt(t *testing.T) {
 		fence, early, on = fencing.Fence{}, fencing.Fence{Early: true}, fencing.Fence{Early: true, SwitchOn: true}
 		look, earlyLook  = fencing.Fence{StatusOnly: true}, fencing.Fence{Early: true, StatusOnly: true}
 		works, off       = Ended{}, Ended{Exit: 2}
+		deferred         = Ended{Detail: string(api.CauseOnDeferred)}
 	)
 	type texts = []string
 	for _, tc := range []struct {
@@ -52,8 +53,14 @@ func TestAttempt(t *testing.T) {
 		asked string
 		ok    bool
 	}{
-		{"services do not wait for the logon", fence, texts{"fence_zvm"}, works, "skip_wait_on=1 agent=fence_zvm",
-			true},
+		{"services do not wait for the logon", fence, texts{"fence_zvm"}, works,
+			"skip_wait_on=1 defer_on=1 agent=fence_zvm", true},
+		{"a logon that the agent has held back is a step of its own", fence, texts{"fence_zvm"}, deferred,
+			"skip_wait_on=1 defer_on=1 agent=fence_zvm action=on agent=fence_zvm", true},
+		{"only our agents can ask for that", fence, texts{"a"}, deferred, "agent=a", true},
+		{"they learn of the order of another master", fencing.Fence{OpenOff: 1500 * time.Millisecond},
+			texts{"fence_zvm + a"}, works, "open_off=2 action=off agent=fence_zvm action=off agent=a " +
+				"open_off=2 action=on agent=fence_zvm action=on agent=a", true},
 		{"that is only for a reboot", fence, texts{`fence_zvm action="off"`}, works,
 			"action=off agent=fence_zvm", true},
 		{"an agent fails", fence, texts{"a"}, Ended{Exit: 1}, "agent=a", false},

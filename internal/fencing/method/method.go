@@ -45,6 +45,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -109,8 +110,12 @@ type Options struct {
 	TrustAll bool
 	// SwitchOn only runs what Early left out: it switches the node on again.
 	SwitchOn bool
-	// SkipWaitOn asks our own agents not to wait for the logon after a reboot.
+	// SkipWaitOn asks our own agents not to wait for the logon after a reboot. If they have to hold the logon back,
+	// they end when the node is off, and the run switches it on in a step of its own.
 	SkipWaitOn bool
+	// OpenOffUntil is how long an order of another node may still switch the node off. Our own agents do not switch
+	// it on before.
+	OpenOffUntil time.Time
 	// Seen are the node's guests that are known to exist, so that no agent has to look them up.
 	Seen []Guest
 	// Running says of ModeStatus that the node is known to run: the run is a test of its devices.
@@ -313,6 +318,7 @@ func Fence(now time.Time, conf *config.Config, victim string, opt Options) (*Run
 // Attempt is New for what a fence daemon asks for. Done.Answer is its result.
 func Attempt(now time.Time, conf *config.Config, a fencing.Fence, opt Options) (*Run, []Action, error) {
 	opt.Early, opt.Probe, opt.SwitchOn, opt.SkipWaitOn = a.Early, a.Probe, a.SwitchOn, true
+	opt.OpenOffUntil = now.Add(a.OpenOff)
 	if a.StatusOnly {
 		return New(now, ModeStatus, conf, a.Name, opt)
 	}
@@ -643,6 +649,10 @@ func (r *Run) recordResult(now time.Time, o step, code api.FenceCode, detail str
 			return r.proceed(now)
 		}
 		r.addEntry(e)
+		if r.defersOn(o) && api.CauseOnDeferred.In(detail) {
+			o.action, o.expect = "on", maySucceed
+			r.methods[r.current] = append(g, o)
+		}
 	case mustBeOff:
 		if code != api.CodeStatusOff {
 			if e.Detail == "" {
@@ -715,7 +725,7 @@ func (r *Run) proceed(now time.Time) []Action {
 			Urge: r.urge(), SwitchesOff: r.mode == ModeFence && o.expect == mustSucceed && !r.opt.SwitchOn,
 		}
 		if config.FenceAgentNamed(fd.Agent).Builtin {
-			s.Stdin = append(r.builtinDefaults(o), s.Stdin...)
+			s.Stdin = append(r.builtinDefaults(now, o), s.Stdin...)
 		}
 		s.Stdin = append(s.Stdin, r.knownGuestArg(o.dev)...)
 		s.Hide = secretValues(o.dev.Args, fd.Args)
@@ -744,15 +754,26 @@ func (r *Run) urge() api.LoginUrge {
 }
 
 // builtinDefaults are arguments for our own agents. What is configured comes later and wins.
-func (r *Run) builtinDefaults(o step) Secret {
-	switch {
-	case o.expect == reportStatus:
+func (r *Run) builtinDefaults(now time.Time, o step) (args Secret) {
+	if o.expect == reportStatus {
 		// "Off" decides here: a guest that may run elsewhere or have another name is not off.
 		return Secret("verify_plug=1\n")
-	case r.opt.SkipWaitOn && o.action == "" && r.reboots(o.dev):
-		return Secret("skip_wait_on=1\n")
 	}
-	return nil
+	if r.opt.SkipWaitOn && o.action == "" && r.reboots(o.dev) {
+		args = Secret("skip_wait_on=1\n")
+	}
+	if r.defersOn(o) {
+		args = append(args, "defer_on=1\n"...)
+	}
+	if open := r.opt.OpenOffUntil.Sub(now); open > 0 && r.conf.FenceAgent(o.dev).AsksPermit() {
+		args = fmt.Appendf(args, "open_off=%.0f\n", math.Ceil(open.Seconds()))
+	}
+	return args
+}
+
+// defersOn reports whether a step is a reboot whose agent may leave the "on" to the run (docs/adr/0197).
+func (r *Run) defersOn(o step) bool {
+	return r.opt.SkipWaitOn && o.action == "" && r.reboots(o.dev) && r.conf.FenceAgent(o.dev).AsksPermit()
 }
 
 // skipUnusable records a step that cannot be run, and fails its method.

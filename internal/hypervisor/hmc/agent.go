@@ -70,6 +70,9 @@ type request struct {
 	// warn is told what is unusual about a connection. It may be nil.
 	warn func(text string)
 
+	// ledger is set for a power action.
+	ledger *agentproto.Ledger
+
 	consoles       []console
 	plugs          []plug
 	user, password string

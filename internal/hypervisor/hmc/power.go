@@ -26,7 +26,7 @@ var errLate = errors.New("gave up")
 // power does on, off or reboot. Several plugs are parts of one node: a reboot switches all off before it switches
 // any on. already says that there was nothing to do.
 func (r *request) power(ctx context.Context) (already bool, err error) {
-	already = true
+	already, r.ledger = true, agentproto.NewLedger(r.env, r.values)
 	each := func(s *session, do func(*session, context.Context, plug) (bool, error)) error {
 		for _, name := range r.plugs {
 			changed, err := do(s, ctx, name)
@@ -47,7 +47,7 @@ func (r *request) power(ctx context.Context) (already bool, err error) {
 		}
 		err = each(s, (*session).switchOn)
 		if err != nil { // All were off, so the reboot has fenced.
-			r.log.Warn(agentproto.WaitingOn.String() + ": " + err.Error())
+			r.log.NotSwitchedOn(err)
 		}
 		return nil
 	})
@@ -76,6 +76,11 @@ func (s *session) switchOn(ctx context.Context, name plug) (changed bool, err er
 	for left := s.values.Int("retry_on"); ; left-- {
 		p, err := s.find(ctx, name)
 		if err != nil || p.state() == running {
+			return changed, err
+		}
+		deferOn := s.action == agentproto.Reboot && s.values.Bool(agentproto.DeferOn)
+		err = s.ledger.AwaitOn(ctx, s.env.Clock, s.log, p.plug().String(), deferOn)
+		if err != nil {
 			return changed, err
 		}
 		changed, err = true, s.start(ctx, p)
@@ -205,7 +210,12 @@ func (s *session) operate(ctx context.Context, p partition, op operation) error 
 	var answer struct {
 		Job string `json:"job-uri"`
 	}
+	end := func(bool) {}
+	if slices.Contains(op.to, off) { // Once it has accepted the operation, the HMC refuses others until the job ends.
+		end = s.ledger.Begin(agentproto.Off, p.plug().String(), s.limit("read_timeout"))
+	}
 	err := s.call(ctx, "POST", p.URI+"/operations/"+op.name, body, &answer)
+	end(errors.Is(err, errNoAnswer))
 	if err == nil && !op.detach && s.values.Duration("operation_timeout") > 0 {
 		err = s.awaitJob(ctx, answer.Job)
 	}

@@ -83,7 +83,9 @@ func (r request) execute(ctx context.Context, hosts []Host) (int, error) {
 	if !agentproto.NeedsPlug(r.action) {
 		return r.list(ctx, conns)
 	}
-	on, changed, err := r.act(ctx, r.guest(conns, r.values.Text("plug")))
+	g := r.guest(conns, r.values.Text("plug"))
+	g.ledger = agentproto.NewLedger(r.env, r.values)
+	on, changed, err := r.act(ctx, g)
 	if err != nil {
 		return 0, err
 	}
@@ -119,11 +121,15 @@ func (r request) act(ctx context.Context, g *guest) (on, changed bool, err error
 			return false, changed, err
 		}
 	}
-	onCtx, cancel := within(ctx, limit(r.values, "power_timeout"))
-	defer cancel()
-	changed, err = g.switchOn(onCtx, r.action == agentproto.On || !r.values.Bool("skip_wait_on"))
-	if err != nil && r.action == agentproto.Reboot { // It was off, so the reboot has fenced.
-		r.log.Warn(agentproto.WaitingOn.String() + ": " + err.Error())
+	reboot := r.action == agentproto.Reboot
+	err = g.ledger.AwaitOn(ctx, g.clock, r.log, g.plug, reboot && r.values.Bool(agentproto.DeferOn))
+	if err == nil {
+		onCtx, cancel := within(ctx, limit(r.values, "power_timeout"))
+		defer cancel()
+		changed, err = g.switchOn(onCtx, !reboot || !r.values.Bool("skip_wait_on"))
+	}
+	if err != nil && reboot { // It was off, so the reboot has fenced.
+		r.log.NotSwitchedOn(err)
 		err = nil
 	}
 	return false, changed, err

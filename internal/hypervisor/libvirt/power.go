@@ -19,6 +19,9 @@ const (
 	lookPause = 50 * time.Millisecond
 	// maxQueryRounds is how often the hosts are asked until they say the same twice. Ours.
 	maxQueryRounds = 5
+	// destroyTime is how long the request of an agent that was killed counts as under way. Ours: the default timeout
+	// of a fencing under Pacemaker.
+	destroyTime = time.Minute
 )
 
 // hypervisor is one host, as far as fencing needs it. [Conn] is the real one.
@@ -46,6 +49,8 @@ type guest struct {
 	missingAsOff bool
 	clock        platform.Clock
 	log          *agentproto.Log
+	// ledger is set for a power action.
+	ledger *agentproto.Ledger
 	// awaitPermit is agentproto.AwaitPermit.
 	awaitPermit func(context.Context) *agentproto.FaultError
 
@@ -187,9 +192,18 @@ func (g *guest) destroy(ctx context.Context, v hostReports) error {
 			return failure{agentproto.WaitingOff, errMigrating}
 		}
 	}
-	errs, _ := each(hosts, func(i int) (error, error) { return g.hosts[i].destroy(ctx, v[i].domain), nil })
+	errs, _ := each(hosts, func(i int) (error, error) { return g.destroyAt(ctx, v, i), nil })
 	g.destroyed = g.destroyed || slices.Contains(errs, nil)
 	return cmp.Or(errs...)
+}
+
+// destroyAt ends the guest on one host. Without an answer, a libvirtd that is slow may still do that later.
+func (g *guest) destroyAt(ctx context.Context, v hostReports, host int) error {
+	end := g.ledger.Begin(agentproto.Off, g.plug, destroyTime)
+	err := g.hosts[host].destroy(ctx, v[host].domain)
+	_, answered := errors.AsType[rpc.Error](err)
+	end(err != nil && !answered)
+	return err
 }
 
 // startAndDestroy starts the guest paused and destroys it, so that libvirt sees it end. No instruction of the guest
@@ -202,7 +216,7 @@ func (g *guest) startAndDestroy(ctx context.Context, v hostReports) error {
 			return failf(agentproto.StatusUnknown, "libvirt has not seen it stop, "+
 				"and a paused start does not show that it has: %w; look for its QEMU on that host", err)
 		}
-		if err := g.hosts[i].destroy(ctx, v[i].domain); err != nil {
+		if err := g.destroyAt(ctx, v, i); err != nil {
 			return err
 		}
 	}

@@ -54,7 +54,7 @@ func (w *world) Sleep(context.Context, time.Duration) error {
 
 func newGuest(hosts ...string) (*guest, *world) {
 	w := &world{}
-	g := &guest{plug: "g", clock: w, log: &agentproto.Log{}}
+	g := &guest{plug: "g", clock: w, log: &agentproto.Log{}, ledger: &agentproto.Ledger{Now: time.Now}}
 	g.awaitPermit = func(context.Context) *agentproto.FaultError { return nil }
 	for i, text := range hosts {
 		words := strings.Fields(text)

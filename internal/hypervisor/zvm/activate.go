@@ -31,6 +31,10 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 		c.finish(Outcome{On: true, Already: c.plan.Action == agentproto.On && !c.activated})
 		return
 	}
+	held := c.holdOn(now)
+	if c.done != nil {
+		return
+	}
 	if !now.Before(c.deadline) {
 		c.retryOn(now, acts)
 		return
@@ -47,7 +51,7 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 			continue
 		}
 		switch {
-		case i == target && m.power == guestOff && (m.changedAt.IsZero() || now.Sub(m.changedAt) >= resendAfter):
+		case i == target && !held && m.awaitsLogon(now):
 			c.call(now, i, acts, smapi.ImageActivate, "")
 		case target < 0 || i == target || m.power != guestOff:
 			c.call(now, i, acts, smapi.ImageStatusQuery, "")
@@ -56,6 +60,11 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 	if !waiting || target >= 0 && c.givenUp(now, target) && c.members[target].pending.ID == 0 {
 		c.retryOn(now, acts)
 	}
+}
+
+// awaitsLogon reports whether the guest is off there, and no recent Image_Activate is about to change that.
+func (m *member) awaitsLogon(now time.Time) bool {
+	return m.power == guestOff && m.overdue.ID == 0 && (m.changedAt.IsZero() || now.Sub(m.changedAt) >= resendAfter)
 }
 
 // answerActivate takes in an Image_Activate that was accepted, or refused
@@ -92,7 +101,7 @@ func (c *Core) activationTarget(now time.Time) int {
 		case !m.excused && undecided:
 			return -1
 		}
-		if !m.changedAt.IsZero() {
+		if !m.changedAt.IsZero() || m.overdue.ID != 0 {
 			return i
 		}
 	}
@@ -125,6 +134,10 @@ func (c *Core) retryOn(now time.Time, acts *Actions) {
 
 // onFault says why the guest is not on.
 func (c *Core) onFault(now time.Time) *agentproto.FaultError {
+	if c.openLogoff() > 0 {
+		return &agentproto.FaultError{Fault: agentproto.WaitingOn,
+			Detail: "earlier requests may still log guest " + c.plan.Guest + " off; log it on later"}
+	}
 	for i := range c.members {
 		if f := c.members[i].fault; f != nil && (c.members[i].permanentFault || len(c.members) == 1) {
 			return f

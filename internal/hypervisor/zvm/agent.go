@@ -5,6 +5,8 @@
 //	core.go      switches a guest off, and decides when that is proven
 //	verify.go    rules out a misspelt name, and an SSI member that was not asked
 //	activate.go  switches a guest on
+//	open.go      keeps a request with an unknown fate from hitting the next boot
+//	monitor.go   tests whether a device could fence
 //	device.go    makes the SMAPI calls that the core asks for
 //	directory.go keeps a directory manager that sleeps from using up SMAPI's workers
 //	watcher.go   turns z/VM's events into reports for fenced; listen.go keeps the subscription
@@ -28,6 +30,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/util/phrase"
@@ -305,7 +308,8 @@ func (r *request) device(env platform.Env, log *agentproto.Log) *device {
 		self:        cmp.Or(r.user, "ALL"),
 		awaitPermit: func(ctx context.Context) *agentproto.FaultError { return agentproto.AwaitPermit(ctx, env) },
 		unreachable: UnreachableOf(r.values.Text("ssi_unreachable")),
-		allSystems:  r.values.Bool(AllSystems), fs: env.FS}
+		allSystems:  r.values.Bool(AllSystems), fs: env.FS, ledger: agentproto.NewLedger(env, r.values),
+		directoryLink: directoryLink}
 }
 
 // execute does what was asked for and returns the exit status.
@@ -317,7 +321,10 @@ func (r *request) execute(ctx context.Context, env platform.Env, log *agentproto
 	switch r.action {
 	case agentproto.Monitor:
 		d.limitConnect(plan.FirstAnswerLimit)
-		return r.conclude(log, d.monitor(ctx))
+		if r.checkPlugs() == nil {
+			plan.Guest = r.plugs[0]
+		}
+		return r.conclude(log, d.monitor(ctx, plan))
 	case agentproto.List, agentproto.ListStatus:
 		d.limitConnect(plan.FirstAnswerLimit)
 		guests, err := d.list(ctx, r.action == agentproto.ListStatus)
@@ -352,6 +359,7 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 		PowerWait: v.Duration("power_wait"), PollInterval: v.Duration("stonith_status_sleep"),
 		OnAttempts: v.Int("retry_on"), SkipWaitOn: v.Bool("skip_wait_on"),
 		Unreachable: UnreachableOf(v.Text("ssi_unreachable")), AllSystems: v.Bool(AllSystems),
+		DeferOn: r.action == agentproto.Reboot && v.Bool(agentproto.DeferOn),
 	}
 	if r.action == agentproto.On {
 		p.OnAttempts++ // the first one and retry_on more
@@ -395,7 +403,11 @@ func (r *request) power(ctx context.Context, env platform.Env, log *agentproto.L
 			}
 			all.On = all.On || o.On
 			all.Already = all.Already && o.Already
+			all.Deferred = all.Deferred || o.Deferred
 		}
+	}
+	if all.Deferred {
+		log.NotSwitchedOn(agentproto.ErrOnDeferred)
 	}
 	return r.report(env, log, all, env.Clock.Now().Sub(started))
 }
@@ -423,6 +435,9 @@ func (r *request) conclude(log *agentproto.Log, err error) int {
 	detail := fault.Detail
 	if len(r.plugs) > 0 && !strings.Contains(detail, r.plugs[0]) {
 		detail = r.action + " of " + strings.Join(r.plugs, ",") + ": " + detail
+	}
+	if api.CauseNoTLS.In(detail) && !r.values.Bool(AllSystems) { // It would be the next error.
+		detail += "; " + LikelyAdvice
 	}
 	log.Fail(fault.Fault.String(), detail)
 	return agentproto.ExitFailed

@@ -20,8 +20,8 @@ import (
 const (
 	firstPause  = 20 * time.Millisecond
 	pauseGrowth = 8
-	// resendAfter is when a Deactivate or Activate that was accepted, but
-	// shows no effect, is sent once more. Both are idempotent.
+	// resendAfter is when a Deactivate or Activate that was accepted, but shows no effect, is sent once more. One
+	// that has no answer by then is not repeated: the core goes on waiting for it, and watches the guest meanwhile.
 	resendAfter = 5 * time.Second
 	// cyclePause is the longest pause while a Recycle is to be proven: the
 	// guest may be off for a moment only.
@@ -88,6 +88,8 @@ type Plan struct {
 	OnAttempts int
 	// SkipWaitOn ends a reboot when Image_Activate is accepted.
 	SkipWaitOn bool
+	// DeferOn says that the caller switches the guest on if a reboot cannot do that at once.
+	DeferOn bool
 }
 
 // Call is a request for the shell to send. Its result always comes back as an
@@ -101,6 +103,8 @@ type Call struct {
 	Param string
 	// Limit bounds the call; it ends before the core's own deadline does.
 	Limit time.Duration
+	// Repeats says that z/VM has accepted an earlier order, which has shown no effect.
+	Repeats bool
 }
 
 // Answer is the result of a Call.
@@ -136,6 +140,8 @@ type Outcome struct {
 	On bool
 	// Already says that nothing had to be done.
 	Already bool
+	// Deferred says that the guest is off, and that the caller has to switch it on.
+	Deferred bool
 }
 
 // powerState is what a member says of the guest.
@@ -156,6 +162,8 @@ type member struct {
 	askedAt time.Time
 	// pending is the call in flight. Its ID is 0 if there is none.
 	pending Call
+	// overdue is a power request in flight that is older than resendAfter. Its ID is 0 if there is none.
+	overdue Call
 	// sentAt is when the newest call was sent.
 	sentAt time.Time
 	// nextCallAt is when the member may be called again.
@@ -210,9 +218,11 @@ const (
 // Its promise: Done without an error for off and reboot means that every
 // member said "not active" after the last sign of the guest being on, or
 // that the plan excused the member, or that a Recycle is proven. The guest was
-// forced off, or exists and can be logged on nowhere else.
+// forced off, or exists and can be logged on nowhere else. It never logs a
+// guest on while the ledger has an open request to log it off.
 type Core struct {
 	plan    Plan
+	ledger  Ledger
 	members []member
 	stage   stage
 	// lastID is the ID of the newest call.
@@ -247,17 +257,19 @@ type Core struct {
 	ssi smapi.SSI
 	// excusedMayRun says that a member was excused although it may be running.
 	excusedMayRun bool
-	verification  verification
-	warnings      []string
-	notices       []string
+	// held says that the log has mentioned the wait for an open request.
+	held         bool
+	verification verification
+	warnings     []string
+	notices      []string
 	// done is the result, or nil while the operation goes on.
 	done *Outcome
 }
 
 // NewCore returns the core for a plan. Its first Step starts the work.
-func NewCore(p Plan) *Core {
+func NewCore(p Plan, ledger Ledger) *Core {
 	p.PollInterval = max(p.PollInterval, firstPause)
-	c := &Core{plan: p, members: make([]member, len(p.Members)), onAttemptsLeft: max(p.OnAttempts, 1)}
+	c := &Core{plan: p, ledger: ledger, members: make([]member, len(p.Members)), onAttemptsLeft: max(p.OnAttempts, 1)}
 	if p.Action == agentproto.On {
 		c.stage = stageOn
 	}
@@ -340,7 +352,11 @@ func (c *Core) answer(now time.Time, a *Answer) {
 		return
 	}
 	for i := range c.members {
-		if m := &c.members[i]; m.pending.ID == a.ID && a.ID != 0 {
+		m := &c.members[i]
+		if m.overdue.ID == a.ID && a.ID != 0 {
+			m.pending, m.overdue = m.overdue, Call{} // A status that is under way may be older than its effect.
+		}
+		if m.pending.ID == a.ID && a.ID != 0 {
 			call := m.pending
 			m.pending = Call{}
 			c.answerMember(now, i, call, a)
@@ -420,7 +436,7 @@ func (c *Core) answerStatus(now time.Time, i int, res result, names []string) {
 		return
 	case res.is(0, 0):
 		m.power = guestOn
-		if m.changedAt.IsZero() {
+		if m.changedAt.IsZero() && m.overdue.ID == 0 {
 			m.nextCallAt = now // The next call is not a poll, so it need not wait.
 		}
 	case res.is(200, 16):
@@ -507,6 +523,7 @@ func (c *Core) answerActivationTime(now time.Time, i int, res result, names []st
 // advance decides what to send and when to wake, or ends the operation.
 func (c *Core) advance(now time.Time) Actions {
 	var acts Actions
+	c.setAsideOverdue(now)
 	for {
 		before := c.stage
 		switch c.stage {
@@ -537,6 +554,9 @@ func (c *Core) nextWake(now time.Time) time.Time {
 			m.nextCallAt.Before(at) {
 			at = m.nextCallAt
 		}
+		if due := m.sentAt.Add(resendAfter); m.pending.power() != "" && due.Before(at) {
+			at = due
+		}
 		for _, look := range []time.Time{c.begunAt.Add(c.plan.FirstAnswerLimit), m.sentAt.Add(silentAfter)} {
 			if !m.answered && look.After(now) && look.Before(at) {
 				at = look
@@ -553,6 +573,7 @@ func (c *Core) call(now time.Time, i int, acts *Actions, function, param string)
 		m.pause = min(firstPause, c.plan.PollInterval)
 	}
 	m.pending, m.sentAt = c.newCall(now, i, function, c.plan.Guest, param), now
+	m.pending.Repeats = m.forced && m.pending.IsOrder()
 	if !m.answered && c.plan.CallLimit <= c.plan.FirstAnswerLimit {
 		// The last call ends with the limit for the first answer, or soon after.
 		// Where the caller has the limits, one call may take longer than that.
@@ -564,8 +585,11 @@ func (c *Core) call(now time.Time, i int, acts *Actions, function, param string)
 func (c *Core) newCall(now time.Time, i int, function, target, param string) Call {
 	c.lastID++
 	limit := c.plan.CallLimit
-	if function == smapi.ImageConsoleGet {
+	switch function {
+	case smapi.ImageConsoleGet:
 		limit = min(limit, consoleLimit)
+	case smapi.ImageDeactivate, smapi.ImageRecycle, smapi.ImageActivate:
+		limit = max(limit, c.plan.PowerTimeout*3/4) // The last quarter is for a second request.
 	}
 	return Call{
 		ID: c.lastID, Member: i, Function: function, Target: target, Param: param,
@@ -589,7 +613,7 @@ func (c *Core) settled(i int) bool {
 	switch {
 	case m.excused, m.recycleProven:
 		return true
-	case c.stage == stageOn:
+	case c.stage == stageOn, c.openLogon() > 0:
 		return false
 	}
 	return c.reportsOff(i) && (len(c.members) == 1 || !c.allOffAt.IsZero() && !m.askedAt.Before(c.allOffAt))
@@ -635,6 +659,7 @@ func (c *Core) advanceOff(now time.Time, acts *Actions) {
 	if c.ssiAsked && c.query.ID != 0 && !now.Before(c.deadline) {
 		c.answer(now, &Answer{ID: c.query.ID, Err: smapi.ErrTimeout})
 	}
+	c.holdOff(now)
 	c.secondRound(now)
 	open, lost := 0, 0
 	for i := range c.members {
@@ -660,7 +685,7 @@ func (c *Core) advanceOff(now time.Time, acts *Actions) {
 		c.statusOn(now)
 		return
 	}
-	if open > 0 {
+	if open > 0 || c.awaitsAnswer(now) {
 		return
 	}
 	if lost == 0 {
@@ -700,10 +725,11 @@ func (c *Core) callNext(now time.Time, i int, acts *Actions) {
 
 // nextFunction chooses the next call to a member. since is the time since the member last accepted a change.
 func (c *Core) nextFunction(m *member, since time.Duration) (function, param string) {
-	if c.plan.Action == agentproto.Status || m.power != guestOn {
+	if c.plan.Action == agentproto.Status || m.power != guestOn || m.overdue.ID != 0 {
 		return smapi.ImageStatusQuery, ""
 	}
-	cycle := c.plan.Cycle && c.plan.Action == agentproto.Reboot && !m.skipRecycle
+	// The logon of a Recycle cannot be held back.
+	cycle := c.plan.Cycle && c.plan.Action == agentproto.Reboot && !m.skipRecycle && c.openLogoff() == 0
 	switch {
 	case cycle && !m.activationAsked, cycle && m.recycleAccepted && m.activationTime != "" && !m.activationCompared:
 		return smapi.ImageQueryActivateTime, ""

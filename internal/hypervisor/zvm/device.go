@@ -26,6 +26,9 @@ type device struct {
 	// allSystems is the option of that name.
 	allSystems bool
 	fs         platform.FS
+	ledger     *agentproto.Ledger
+	// directoryLink begins the names of the links that stand for its requests to the directory manager.
+	directoryLink string
 	// awaitPermit is agentproto.AwaitPermit.
 	awaitPermit func(context.Context) *agentproto.FaultError
 }
@@ -42,7 +45,7 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 	defer calls.Wait()
 	defer cancel()
 	answers := make(chan Answer)
-	core := NewCore(p)
+	core := NewCore(p, d.ledger)
 	var answer *Answer
 	var waited time.Duration // The time spent waiting for permits does not count toward the core's limits.
 	ordered := false
@@ -99,7 +102,14 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 func (d *device) send(ctx context.Context, call Call) Answer {
 	ctx, cancel := context.WithTimeout(ctx, call.Limit)
 	defer cancel()
-	return d.do(ctx, call.ID, call.Member, call.Request(d.self))
+	client := *d.clients[call.Member]
+	if call.power() != "" { // Only its answer shows that it will not be executed later.
+		client.ExchangeLimit = max(client.ExchangeLimit, min(call.Limit, unlimitedExchange))
+	}
+	ended := call.Record(d.ledger, min(call.Limit, client.ExchangeLimit))
+	a := d.doWith(ctx, &client, call.ID, call.Member, call.Request(d.self))
+	ended(a)
+	return a
 }
 
 // IsOrder reports whether the call switches the guest off, and so needs a permit.
@@ -149,29 +159,26 @@ func AnswerOf(id int, req smapi.Request, resp smapi.Response, err error) Answer 
 
 // do sends a request to a member, and logs the exchange.
 func (d *device) do(ctx context.Context, id, member int, req smapi.Request) Answer {
+	return d.doWith(ctx, d.clients[member], id, member, req)
+}
+
+// doWith is do for a client of that member with other limits.
+func (d *device) doWith(ctx context.Context, client *smapi.Client, id, member int, req smapi.Request) Answer {
 	started := d.clock.Now()
-	resp, err := d.exchange(ctx, member, req)
+	resp, err := d.exchange(ctx, client, member, req)
 	a := AnswerOf(id, req, resp, err)
 	logExchange(d.log, d.names[member], req, a, d.clock.Now().Sub(started))
 	return a
 }
 
-// monitor asks every member whether the credentials are good.
-func (d *device) monitor(ctx context.Context) error {
-	c, err := d.queryTopology(ctx, d.login)
-	if err != nil {
-		return err
-	}
-	return d.report(c, true)
-}
-
 // login asks one member whether the credentials are good.
 func (d *device) login(ctx context.Context, i int) (Answer, error) {
 	a := d.do(ctx, 0, i, smapi.Request{Function: smapi.CheckAuthentication})
-	if r := (result{smapi.CheckAuthentication, a.Return, a.Reason}); a.Err == nil &&
-		(r.is(900, 12) || a.Return == 24) {
-		// A server that does not know it, or not without a user id.
+	switch r := (result{smapi.CheckAuthentication, a.Return, a.Reason}); {
+	case r.is(900, 12), a.Return == 24: // A server that does not know it, or not without a user id.
 		a = d.do(ctx, 0, i, smapi.Request{Function: smapi.QueryAPIFunctionalLevel, Target: d.self})
+	case r.is(100, 16): // The manual grants only IMAGE_OPERATIONS (4.4.3).
+		a = d.do(ctx, 0, i, smapi.Request{Function: smapi.ImageStatusQuery, Target: d.self})
 	}
 	switch {
 	case a.Err != nil:

@@ -18,6 +18,8 @@ import (
 const (
 	// directoryLink begins the name of that link. The address follows.
 	directoryLink = "/run/haobox/smapi-directory-"
+	// monitorLink takes its place for the action monitor, which must not use up the turn of a fencing.
+	monitorLink = directoryLink + "monitor-"
 	// directorySleep is how long a request that was given up counts as open. DirMaint sleeps for two minutes by
 	// default (Red Hat's article 1543363).
 	directorySleep = 150 * time.Second
@@ -29,12 +31,13 @@ const (
 var errDirectoryAsleep = errors.New("not sent, because the directory manager has not answered an earlier request")
 
 // exchange sends a request to a member. One for the directory waits for its turn.
-func (d *device) exchange(ctx context.Context, member int, req smapi.Request) (smapi.Response, error) {
-	client := d.clients[member]
+func (d *device) exchange(
+	ctx context.Context, client *smapi.Client, member int, req smapi.Request,
+) (smapi.Response, error) {
 	if f, _ := smapi.LookupFunction(req.Function); !f.Directory {
 		return client.Do(ctx, req)
 	}
-	link := directoryLink + url.PathEscape(d.names[member])
+	link := d.directoryLink + url.PathEscape(d.names[member])
 	err := d.awaitDirectory(ctx, link, client.ExchangeLimit)
 	if err != nil {
 		return smapi.Response{}, &smapi.TransportError{Function: req.Function, Kind: smapi.ErrLost, Err: err}

@@ -23,9 +23,12 @@ const (
 const AllSystems = "all_systems"
 
 // DeclareAdvice says what to do about a device that cannot learn whether its z/VM is a member of an SSI cluster.
-const DeclareAdvice = "set " + string(api.CauseSystemsUndeclared) +
-	" in the fence device if it names every z/VM system that can run " +
-	"the guest, or allow SSI_Query in VSMWORK1 AUTHLIST"
+const DeclareAdvice = "set " + string(api.CauseSystemsUndeclared) + " if this one fence device names the only z/VM " +
+	"system or all members of its SSI cluster, or allow SSI_Query in VSMWORK1 AUTHLIST"
+
+// LikelyAdvice is DeclareAdvice for a device that has not reached z/VM yet.
+const LikelyAdvice = "unless the user may call SSI_Query, also set " + string(api.CauseSystemsUndeclared) +
+	", with all members of an SSI cluster in one device"
 
 // ServerGuest is the SMAPI server for IUCV in z/VM's default configuration.
 const ServerGuest = "VSMREQIU"

@@ -130,8 +130,12 @@ func reachSystem(ctx context.Context, env platform.Env, r driver.Request, host s
 		return nil, fmt.Errorf("%s closed the connection during the TLS handshake: try again, "+
 			"and check that --zvm HOST:PORT names its TLS port", host)
 	case errors.Is(err, transport.ErrPlainServer): // Only an answer that is not TLS justifies this advice.
+		also := "; unless the user may call SSI_Query, also add --all-systems, with all SSI members in --zvm"
+		if r.Options.Get(AllSystems) != "" {
+			also = ""
+		}
 		return nil, fmt.Errorf("%s does not speak TLS: give its TLS port as --zvm HOST:PORT, "+
-			"or use --no-tls to send the password unencrypted", host)
+			"or use --no-tls to send the password unencrypted%s", host, also)
 	case errors.As(err, new(*net.DNSError)):
 		return nil, fmt.Errorf("cannot resolve %s: check --zvm HOST[:PORT] and DNS", host)
 	case err != nil:

@@ -173,15 +173,15 @@ func TestStories_Limits(t *testing.T) {
 
 func TestStories_Cycle(t *testing.T) {
 	quick := func(w *world, p *Plan) { w.logon, p.Cycle = 0, true } // the guest is never seen off
-	const unproven = "10s *cannot be proven*, "
+	const unproven, held = "10s *cannot be proven*, ", "11s waiting up to *, 50s Activate, 50s ok"
 	runStories(t, []story{
 		{"a new activation time is a proof", "reboot", "on", quick, "0s Recycle, 1s ok"},
 		{"an error in its place is not", "reboot", "on; Recycle: lie; Time: - 900/99...", quick,
-			"0s Recycle, " + unproven + "10s Deactivate, 11s Activate, 11s ok"},
+			"0s Recycle, " + unproven + "10s Deactivate, " + held},
 		{"the guest is still watched then", "reboot", "on; Time: - 900/99...", cycle,
 			"0s Recycle, 1s Activate, 2s ok"},
 		{"the warning comes once", "reboot", "on; Recycle: lie; Deactivate: refuse", quick,
-			"0s Recycle, " + unproven + "10s Deactivate, 10s Deactivate, 11s Activate, 11s ok"},
+			"0s Recycle, " + unproven + "10s Deactivate, 10s Deactivate, " + held},
 		{"without authority the guest is forced off", "reboot", "on; Recycle: 100/16", quick,
 			"0s Recycle, 0s *forcing the guest off and on instead, 0s Deactivate, 1s Activate, 1s ok"},
 		{"off is never a cycle", "off", "on", quick, "0s Deactivate, 1s ok"},
@@ -324,7 +324,7 @@ func TestStories_Reboot(t *testing.T) {
 		{"a request that never arrived has started nothing", "reboot", "off; Activate: refuse", elsewhere,
 			checked + "0s Activate, 2s" + runs},
 		{"a guest that left by itself may have moved", "reboot", "off; Status: on; Deactivate: drop", elsewhere,
-			"0s Deactivate, 0s SSI_Query, 0s Activate, 2s" + runs},
+			"0s Deactivate, 0s SSI_Query, 0s waiting up to 40 s *, 40s Activate, 42s" + runs},
 		{"the time to log on counts from the logoff", "reboot", "on; Activate: lie...",
 			func(_ *world, p *Plan) { p.PowerTimeout = 4 * time.Second },
 			"0s Deactivate, 1s Activate, 5s *not logged on after 4 s, 5s ok"},

@@ -146,24 +146,21 @@ func (d *device) queryTopology(
 	return c, nil
 }
 
-// report returns the fault of a silent member that is not excused, and warns of the others.
-// With unnamed, it also warns of members that have no address, or may have none. That is no failure: Pacemaker would
-// give up a device that can still fence a guest that hangs.
-func (d *device) report(c Topology, unnamed bool) error {
-	undeclared := errors.Is(c.Gap, ErrUndeclared)
-	if c.Gap != nil && !errors.Is(c.Gap, ErrMembers) && !undeclared {
+// report returns the fault of a silent member that is not excused, and warns of the others. It also warns of members
+// that are down and have no address. With gaps, it warns of systems that the device may lack.
+func (d *device) report(c Topology, gaps bool) error {
+	advice := gapAdvice(c)
+	if c.Gap != nil && advice == "" {
 		return c.Gap
-	}
-	if unnamed && undeclared {
-		d.log.Warn(ErrUndeclared.Error() + `, so "not active" does not prove that a guest is off: ` + DeclareAdvice)
 	}
 	for _, f := range c.silent {
 		d.log.Warn(f.Detail)
 	}
-	if unnamed && len(c.SSI.Members) > c.Addresses {
-		d.log.Warn("this z/VM system belongs to an SSI cluster (" + smapi.SystemNames(c.SSI.Members) +
-			"): name the addresses of all members in ip, separated by commas; " +
-			"without them a guest that is off cannot be fenced")
+	switch {
+	case gaps && advice != "":
+		d.log.Warn(`"not active" does not prove that a guest is off, because ` + advice)
+	case advice == "" && len(c.SSI.Members) > c.Addresses:
+		d.log.Warn(unnamedMembers(c.SSI) + "; the device works only while the others stay down")
 	}
 	return nil
 }

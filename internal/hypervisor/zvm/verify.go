@@ -95,7 +95,8 @@ func (c *Core) startVerify(now time.Time) {
 	*d = verification{}
 	first := -1
 	for i := range c.members {
-		if m := &c.members[i]; !m.excused {
+		c.members[i].overdue = Call{} // From now on, only the ledger has to know of its answer.
+		if !c.members[i].excused {
 			d.systemQuestions = append(d.systemQuestions, question{smapi.SSIQuery, "ALL", i})
 			if first < 0 {
 				first = i

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
@@ -109,7 +110,7 @@ func TestVerify(t *testing.T) {
 		{"an empty list", 1, nil, answers{alone, forbidden, code(0, 0), code(400, 4)}, entry + missing},
 		{"no entry", 1, nil, answers{alone, forbidden, forbidden, code(200, 4)}, entry + missing},
 	} {
-		c := NewCore(newWorld(make([]power, tc.members)...).plan("off"))
+		c := NewCore(newWorld(make([]power, tc.members)...).plan("off"), &agentproto.Ledger{Now: time.Now})
 		for i := range c.members {
 			c.members[i].power, c.members[i].answered = guestOff, true
 		}
@@ -126,7 +127,7 @@ func TestVerify(t *testing.T) {
 // A reboot goes on without a proof, and leaves it to Image_Activate.
 func TestVerify_Assumed(t *testing.T) {
 	t.Parallel()
-	c := NewCore(newWorld(powerOff).plan("reboot"))
+	c := NewCore(newWorld(powerOff).plan("reboot"), &agentproto.Ledger{Now: time.Now})
 	c.existenceUnproven()
 	if c.verification.assumption == "" || c.done != nil {
 		t.Errorf("%+v, %+v", c.verification, c.done)

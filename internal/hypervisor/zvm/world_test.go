@@ -42,6 +42,8 @@ type world struct {
 	activation int
 	// mode is that of the SSI cluster; "" is Stable.
 	mode string
+	// ledger outlives a run, as on a machine.
+	ledger *agentproto.Ledger
 }
 
 type system struct {
@@ -315,7 +317,10 @@ type fataler interface {
 func (w *world) run(t fataler, p Plan) (Outcome, time.Duration) {
 	w.settle()
 	w.wasOff = !w.active()
-	core := NewCore(p)
+	if w.ledger == nil {
+		w.ledger = &agentproto.Ledger{Now: func() time.Time { return w.now }}
+	}
+	core, recorded := NewCore(p, w.ledger), map[int]func(Answer){}
 	w.begun = w.now
 	var q queue
 	var a *Answer
@@ -327,6 +332,7 @@ func (w *world) run(t fataler, p Plan) (Outcome, time.Duration) {
 		}
 		for _, c := range acts.Calls {
 			w.calls, w.times = append(w.calls, c), append(w.times, w.now)
+			recorded[c.ID] = c.Record(w.ledger, c.Limit)
 			next := w.answer(c)
 			heap.Push(&q, next)
 			looks := c.Function == smapi.ImageStatusQuery || c.Function == smapi.ImageQueryActivateTime
@@ -343,6 +349,7 @@ func (w *world) run(t fataler, p Plan) (Outcome, time.Duration) {
 		if len(q) > 0 && !q[0].at.After(acts.Wake) {
 			next := heap.Pop(&q).(pending)
 			w.advance(next.at)
+			recorded[next.a.ID](next.a)
 			a = &next.a
 			continue
 		}

@@ -24,6 +24,8 @@ type Caller struct {
 	Ordering func()
 	// Reaches reports whether the network carries anything between its machine and the system at an address.
 	Reaches func(address string) bool
+	// Ledger is that of its machine. Without one, the agent knows only its own requests.
+	Ledger *agentproto.Ledger
 }
 
 // Order stands in for an agent of another hypervisor. It calls next when its order may go out.
@@ -59,6 +61,13 @@ type agentProcess struct {
 // is called when it has ended, on the machine, if that still runs. The function
 // that is returned kills it.
 func (h *Hypervisor) StartAgent(m Machine, in Input, caller Caller, done func(zvm.Outcome)) (kill func()) {
+	if caller.Ledger == nil {
+		caller.Ledger = &agentproto.Ledger{Now: h.now}
+	}
+	if in.OpenOff > 0 {
+		end := caller.Ledger.Begin(agentproto.Off, in.Port, in.OpenOff)
+		m.After(in.OpenOff, func() { end(false) })
+	}
 	a := &agentProcess{m: m, hv: h, caller: caller, members: in.Members, open: map[int]func(){}, done: done,
 		core: zvm.NewCore(zvm.Plan{
 			// What fence_zvmip has for defaults.
@@ -67,8 +76,8 @@ func (h *Hypervisor) StartAgent(m Machine, in Input, caller Caller, done func(zv
 			MissingAsOff:     true,
 			FirstAnswerLimit: 10 * time.Second, CallLimit: 10 * time.Second, PowerTimeout: 20 * time.Second,
 			PollInterval: time.Second, OnAttempts: 1,
-			Unreachable: in.Unreachable,
-		})}
+			Unreachable: in.Unreachable, DeferOn: in.DeferOn,
+		}, caller.Ledger)}
 	// The start of a process takes a moment.
 	m.After(5*time.Millisecond, func() { a.step(nil) })
 	return a.end
@@ -140,7 +149,7 @@ func (a *agentProcess) callIfPermitted(c zvm.Call) {
 
 func (a *agentProcess) call(c zvm.Call) {
 	req := c.Request(smapiUser)
-	answered := false
+	answered, recorded := false, c.Record(a.caller.Ledger, c.Limit)
 	answer := func(resp smapi.Response, err error) {
 		if answered || a.over {
 			return
@@ -148,6 +157,7 @@ func (a *agentProcess) call(c zvm.Call) {
 		answered = true
 		delete(a.open, c.ID)
 		ans := zvm.AnswerOf(c.ID, req, resp, err)
+		recorded(ans)
 		a.step(&ans)
 	}
 	hangup := a.hv.Call(a.members[c.Member], a.caller.Reaches, req, func(r smapi.Response, err error) {
@@ -170,6 +180,8 @@ type Input struct {
 	Port, Action string
 	Members      []string
 	SkipWaitOn   bool
+	DeferOn      bool
+	OpenOff      time.Duration
 	Unreachable  zvm.Unreachable
 }
 
@@ -186,6 +198,10 @@ func ReadInput(stdin string) Input {
 			in.Port = value
 		case "skip_wait_on":
 			in.SkipWaitOn = value == "1"
+		case agentproto.DeferOn:
+			in.DeferOn = value == "1"
+		case agentproto.OpenOff:
+			in.OpenOff, _ = agentproto.ParseSeconds(value)
 		case "ssi_unreachable":
 			in.Unreachable = zvm.UnreachableOf(value)
 		case "action", "option":

@@ -1,0 +1,110 @@
+package zvm
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// monitorDirectoryLimit is how long monitor waits for the directory manager. Ours: the default of shell_timeout,
+	// which leaves room in Pacemaker's default of 20 s for a monitor.
+	monitorDirectoryLimit = 5 * time.Second
+	// nobody is the guest on which monitor tries the authority for Image_Recycle, after it has seen that no such
+	// guest is logged on.
+	nobody = "NO$GUEST"
+)
+
+// monitor succeeds only if the device has what an "off" needs for a guest that is already off (docs/adr/0198). That
+// is the harder case: it takes an answer of every system that can run the guest, and a sign that the guest exists.
+// One error names all that is missing. The plan need not name a guest.
+func (d *device) monitor(ctx context.Context, p Plan) error {
+	member := 0 // It is one that answers.
+	c, err := d.queryTopology(ctx, func(ctx context.Context, i int) (Answer, error) {
+		a, err := d.login(ctx, i)
+		if err == nil {
+			member = i
+		}
+		return a, err
+	})
+	if err == nil {
+		err = d.report(c, false)
+	}
+	if err != nil {
+		return err
+	}
+	lacks := []string{gapAdvice(c), d.statusAdvice(ctx, member, p.Guest)}
+	if !p.MissingAsOff && p.Verify != VerifyNever && p.Verify != VerifyDevice && !d.findsGuests(ctx, member) {
+		lacks = append(lacks, "z/VM does not say whether a guest exists: check the directory manager, and allow "+
+			"Image_Name_Query_DM or Image_Recycle in VSMWORK1 AUTHLIST, or check the names and set verify_plug=0")
+	}
+	switch missing := strings.Join(slices.DeleteFunc(lacks, func(s string) bool { return s == "" }), "; also, "); {
+	case ctx.Err() != nil:
+		return &agentproto.FaultError{Fault: agentproto.GenericError, Detail: interrupted}
+	case missing != "":
+		return &agentproto.FaultError{Fault: agentproto.StatusUnknown,
+			Detail: "the device could not fence a guest that is already off, because " + missing}
+	}
+	return nil
+}
+
+// statusAdvice says what to do if the user may not ask for the status of a guest, or returns "". Pacemaker names no
+// guest. A refusal then only gives a warning, because the AUTHLIST may be limited to the guests of the cluster.
+func (d *device) statusAdvice(ctx context.Context, member int, guest string) string {
+	a := d.do(ctx, 0, member, smapi.Request{Function: smapi.ImageStatusQuery, Target: cmp.Or(guest, d.self)})
+	switch {
+	case smapi.Classify(smapi.ImageStatusQuery, a.Return, a.Reason) != smapi.Privilege:
+		return ""
+	case guest == "":
+		d.log.Warn("the user may not call Image_Status_Query for all guests; test each node with the action status")
+		return ""
+	}
+	return "the user may not call Image_Status_Query for " + guest + ": allow it in VSMWORK1 AUTHLIST"
+}
+
+// findsGuests reports whether a member tells a guest that is off from a misspelt name. A directory manager that is
+// only slow counts: Pacemaker gives up a device whose monitor fails.
+func (d *device) findsGuests(ctx context.Context, member int) bool {
+	d.directoryLink = monitorLink
+	brief, cancel := platform.WithLimit(ctx, monitorDirectoryLimit)
+	defer cancel()
+	a := d.do(brief, 0, member, smapi.Request{Function: smapi.ImageNameQueryDM, Target: d.self})
+	switch {
+	case a.Err != nil, smapi.Classify(smapi.ImageNameQueryDM, a.Return, a.Reason) == smapi.Started:
+		d.log.Warn("z/VM's directory manager does not answer in time, and the fencing of a guest that is already " +
+			"off may have to wait for it; verify_plug=0 avoids that")
+		return true
+	case a.Return == 0:
+		return true
+	}
+	a = d.do(ctx, 0, member, smapi.Request{Function: smapi.ImageStatusQuery, Target: nobody})
+	if r := (result{smapi.ImageStatusQuery, a.Return, a.Reason}); !r.is(0, 12) && !r.is(200, 12) && !r.is(200, 4) {
+		return false
+	}
+	a = d.do(ctx, 0, member, smapi.Request{Function: smapi.ImageRecycle, Target: nobody})
+	return result{smapi.ImageRecycle, a.Return, a.Reason}.is(200, 4)
+}
+
+// gapAdvice says which systems a device may lack and what to do about that, or returns "".
+func gapAdvice(c Topology) string {
+	switch {
+	case errors.Is(c.Gap, ErrUndeclared):
+		return "it is not known whether other z/VM systems can run its guests: " + DeclareAdvice
+	case errors.Is(c.Gap, ErrMembers):
+		return unnamedMembers(c.SSI)
+	}
+	return ""
+}
+
+// unnamedMembers says what to do about a device that lacks members of its SSI cluster.
+func unnamedMembers(ssi smapi.SSI) string {
+	return "this z/VM system belongs to an SSI cluster (" + smapi.SystemNames(ssi.Members) +
+		"): name the addresses of all members in ip, separated by commas"
+}

@@ -1,0 +1,126 @@
+package zvm
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
+	"github.com/haobox/haobox/internal/sim/zvmsim/zvmtest"
+)
+
+// TestAgent_SlowZVM: z/VM executes power requests late, also those that an agent has given up. A caller repeats each
+// action in a new process until it succeeds. What the last one has achieved must last.
+func TestAgent_SlowZVM(t *testing.T) {
+	t.Parallel()
+	const pacemaker = "disable_timeout=1\n"
+	faults := []string{"do=stall-id", "do=stall-id,count=1", "do=stall-response", "do=late", "do=late,count=1",
+		"do=async", "do=one-write,execute=late"}
+	for _, tc := range []struct {
+		name, function, options, actions string
+		want                             zvmsim.State
+	}{
+		{"reboot", smapi.ImageDeactivate, "", "reboot", zvmsim.On},
+		{"under Pacemaker", smapi.ImageDeactivate, pacemaker, "reboot", zvmsim.On},
+		{"off and on", smapi.ImageDeactivate, "", "off on", zvmsim.On},
+		{"two guests", smapi.ImageDeactivate, "plug=CNODE2,CNODE1\n", "reboot", zvmsim.On},
+		{"under fenced", smapi.ImageDeactivate, "defer_on=1\nskip_wait_on=1\n", "reboot on", zvmsim.On},
+		{"cycle", smapi.ImageRecycle, "method=cycle\n", "reboot", zvmsim.On},
+		{"on and off", smapi.ImageActivate, "", "off on off", zvmsim.Off},
+	} {
+		for _, fault := range faults {
+			for _, delay := range []time.Duration{19, 38} {
+				fault := fmt.Sprintf("function=%s,%s,delay=%ds", tc.function, fault, delay)
+				if tc.want == zvmsim.Off && strings.Contains(fault, "execute=late") {
+					continue // z/VM accepts a logon in the same way if the guest then fails to start.
+				}
+				synctest.Test(t, func(t *testing.T) {
+					b := newBench(t, zvmtest.Config("CNODE1", "CNODE2"))
+					b.fault(t, fault)
+					for action := range strings.FieldsSeq(tc.actions) {
+						b.repeat(t, manualStdin+tc.options+"action="+action+"\n")
+					}
+					b.staysAt(t, tc.want, tc.name+" with "+fault)
+				})
+			}
+		}
+	}
+}
+
+// repeat runs the agent until it succeeds. A caller that takes the limits over ends each run after a minute.
+func (b *bench) repeat(t *testing.T, stdin string) {
+	limit := time.Hour
+	if strings.Contains(stdin, "disable_timeout") {
+		limit = time.Minute
+	}
+	for range 10 {
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		status := b.agent.Run(ctx, b.env.WithStdin(stdin), nil)
+		cancel()
+		if status == 0 {
+			return
+		}
+	}
+	t.Fatalf("no success with %q: %s", stdin, b.env.Stderr)
+}
+
+// staysAt checks that CNODE1 is in a state, and that nothing changes that.
+func (b *bench) staysAt(t *testing.T, want zvmsim.State, name string) {
+	time.Sleep(time.Second) // With skip_wait_on, the logon is still under way.
+	before := len(b.sim.Actions())
+	time.Sleep(2 * api.RequestLifetime)
+	for _, a := range b.sim.Actions()[before:] {
+		if c, is := a.(zvmsim.Changed); is && c.Guest == "CNODE1" {
+			t.Errorf("safety rule: %s: CNODE1 goes to %v afterwards", name, c.To)
+		}
+	}
+	if got := b.sim.State("CNODE1"); got != want {
+		t.Errorf("%s: CNODE1 is %v, want %v", name, got, want)
+	}
+}
+
+// TestAgent_OpenRequests: the logon waits only for a request whose fate is unknown, and services never wait for it.
+func TestAgent_OpenRequests(t *testing.T) {
+	const (
+		order    = "function=Image_Deactivate,count=1,do="
+		rebooted = " [CNODE1 off CNODE1 on]"
+		deferred = string(api.CauseOnDeferred)
+	)
+	runCalls(t, []call{
+		{"", order + "stall-id,delay=13s", "exit 0 after 13s" + rebooted + "; !waiting up to"},
+		{"", order + "code,rc=900,rs=99", rebooted + "; !waiting up to"},
+		{"", order + "lost-answer", "exit 0 after 40; " + rebooted + "; waiting up to 40 s"},
+		{"action=off", order + "stall-response,delay=13s", "exit 0 after 13s [CNODE1 off]"},
+		{"defer_on=1", order + "stall-response,delay=13s", "exit 0 after 5s [CNODE1 off]; " + deferred},
+		{"defer_on=1; quiet=1", order + "lost-answer", "[CNODE1 off]; INFO: " + deferred},
+		{"defer_on=1", "", "exit 0 after 0s" + rebooted + "; !" + deferred},
+		{"defer_on=1; plug=CNODE1,CNODE2", order + "lost-answer", "[CNODE1 off CNODE2 off CNODE2 on]; " + deferred},
+		{"action=on; plug=LONGNAME; open_off=30", "", "exit 0 after 30; [LONGNAME on]"},
+		{"action=on; plug=LONGNAME; open_off=999", "", "exit 1; []; earlier requests may still log guest LONGNAME off"},
+		// Only the logon can prove that this guest is off.
+		{"defer_on=1; plug=LONGNAME; open_off=30", "function=SSI_Query,do=code,rc=100,rs=16",
+			"exit 0 after 30; [LONGNAME on]; !" + deferred},
+	})
+}
+
+func TestStories_Overdue(t *testing.T) {
+	foreign := func(w *world, p *Plan) {
+		w.ledger, p.Cycle = &agentproto.Ledger{Now: func() time.Time { return w.now }}, true
+		w.ledger.Begin(agentproto.Off, p.Guest, 0)(true)
+	}
+	runStories(t, []story{
+		{"an order is repeated only when its answer is given up", "off", "on; Deactivate: drop@15s", nil,
+			"0s Deactivate, 16s Deactivate, 17s ok"},
+		{"so is a logon", "on", "off; Activate: drop@15s", nil, "0s Activate, 17s Activate, 17s ok"},
+		{"a late answer still proves the force", "off", "on; Deactivate: -@13s; SSI: 100/16...", nil,
+			"0s Deactivate, 13s ok"},
+		{"the logon of a cycle could not be held back", "reboot", "on", foreign,
+			"0s Deactivate, 1s waiting up to *, 40s Activate, 40s ok"},
+	})
+}
