@@ -46,6 +46,8 @@ type Story struct {
 	Outages Outages
 	// Refusals makes z/VM refuse all orders for a while after a Split. The link may come back meanwhile.
 	Refusals bool
+	// SlowZVM is a story of single failures, in which z/VM executes orders late, also those that were given up.
+	SlowZVM bool
 }
 
 // StoryOf returns the story of a seed.
@@ -109,6 +111,8 @@ func (s *story) play() {
 		s.timedMaintenance()
 	case s.Outages != NoOutages:
 		s.outages()
+	case s.SlowZVM:
+		s.slowZVM()
 	case s.Split:
 		s.split()
 	default:
@@ -148,7 +152,7 @@ const falseSuccessAgent = "fence_old"
 // badAgent says how an agent fails before it has done anything; nil if it hangs.
 func (s *story) badAgent(agent, action string) (how *method.Ended, bad bool) {
 	r := s.w.rng
-	if !s.w.faultsOver && !s.Split && s.Outages != CleanOutages {
+	if !s.w.faultsOver && !s.Split && s.Outages != CleanOutages && !s.SlowZVM {
 		switch r.IntN(20) {
 		case 0:
 			return &method.Ended{Failure: method.CannotExec, Detail: "no such file"}, true
@@ -190,7 +194,7 @@ func (s *story) clusterConf() string {
 	}
 	fmt.Fprintf(&b, "<fence_daemon post_join_delay=\"6\" post_fail_delay=\"%d\" fence_race=\"%s\"/>\n<clusternodes>\n",
 		failDelay, s.Race)
-	backup := r.IntN(4) == 0 && !s.Split && s.Outages != CleanOutages
+	backup := r.IntN(4) == 0 && !s.Split && s.Outages != CleanOutages && !s.SlowZVM
 	for id := 1; id <= s.Nodes; id++ {
 		delay, old := "", ""
 		if r.IntN(8) == 0 {
@@ -497,14 +501,8 @@ func (s *story) fault() {
 		texts := []string{"do=lost-answer,count=3", "do=not-executed,count=2", "do=drop,count=3", "do=silence,count=2",
 			"do=garbage,count=2",
 			"do=code,rc=396,rs=1,count=4", "do=truncate,at=7,count=2", "do=late,delay=2s,count=1", "do=refuse,count=4",
-			"do=reset,count=2", "do=one-byte,count=9"}
-		text := texts[w.rng.IntN(len(texts))]
-		rule, err := zvmsim.ParseFault(text)
-		if err != nil {
-			panic(err)
-		}
-		w.note("z/VM: fault %s", text)
-		hv.Do(zvmsim.AddFault{Fault: rule})
+			"do=reset,count=2", "do=one-byte,count=9", "function=Image_Deactivate,do=stall-id,delay=18s,count=2"}
+		s.addFault(texts[w.rng.IntN(len(texts))])
 	case k < 20:
 		s.start(h)
 	case k == 20:
@@ -536,6 +534,16 @@ func (s *story) fault() {
 			w.sim.After(w.upTo(5*time.Second), func() { h.startRgmanager(life) })
 		}
 	}
+}
+
+// addFault gives z/VM a rule that makes requests go wrong.
+func (s *story) addFault(text string) {
+	rule, err := zvmsim.ParseFault(text)
+	if err != nil {
+		panic(err)
+	}
+	s.w.note("z/VM: fault %s", text)
+	s.w.fences.hv.Do(zvmsim.AddFault{Fault: rule})
 }
 
 // start is an operator who finds a guest logged off.

@@ -71,6 +71,14 @@ func TestStories_Services(t *testing.T) {
 	}, "fenced")
 }
 
+// TestStories_SlowZVM: no order outlives its fencing, also if the next attempt or the next master ends that.
+func TestStories_SlowZVM(t *testing.T) {
+	t.Parallel()
+	storiesWith(t, 2000, 40, func(seed uint64) Story {
+		return Story{Seed: seed, Nodes: 3 + int(seed%3), Steps: 3, Services: seed%2 == 0, SlowZVM: true}
+	}, "slow fencings", "lost masters")
+}
+
 // TestStories_Upkeep: no restart or stop of fenced gets a node fenced, and no power failure arms a cluster or disarms
 // it.
 func TestStories_Upkeep(t *testing.T) {

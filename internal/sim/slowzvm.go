@@ -1,0 +1,58 @@
+package sim
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/sim/zvmsim"
+)
+
+// slowOrders are the ways in which z/VM executes an order late: the connection waits, the connection is closed, or
+// the answer is that the work has begun.
+var slowOrders = []string{"stall-id", "stall-id,count=1", "late", "late,count=1", "async"}
+
+// slowZVM is the story of docs/adr/0197. Nodes fail one at a time, and nobody helps. Each must come back by itself,
+// and no order for its old boot may hit the new one.
+func (s *story) slowZVM() {
+	w := s.w
+	s.awaitCalm()
+	for range s.Steps {
+		if w.violated() {
+			return
+		}
+		w.faults++
+		s.addFault(fmt.Sprintf("function=Image_Deactivate,do=%s,delay=%v",
+			slowOrders[w.rng.IntN(len(slowOrders))], w.between(3*time.Second, api.RequestLifetime-time.Second)))
+		victim := w.anyHost()
+		boots, orders := victim.bootCount, len(w.fences.orders)
+		victim.off("it halts") // Its guest stays logged on.
+		if s.Nodes > 4 && w.chance(50) {
+			s.loseMaster(victim, orders)
+		}
+		s.advance(time.Minute)
+		s.await("back by itself", 5*time.Minute, s.fencingProblem)
+		s.advance(2 * api.RequestLifetime)
+		if victim.bootCount != boots+2 { // The end of a boot counts, and so does the start of the next.
+			w.violation("next boot", "an order for an earlier boot has switched %s off again", victim.name)
+		}
+		w.count("slow fencings")
+		w.fences.hv.Do(zvmsim.RemoveFault{})
+		s.awaitCalm()
+	}
+}
+
+// loseMaster halts the node that sends the next order, unless z/VM executes one at once. earlier is the number of
+// orders so far.
+func (s *story) loseMaster(victim *host, earlier int) {
+	w := s.w
+	if !w.until(time.Minute, func() bool { return len(w.fences.orders) > earlier }) {
+		return
+	}
+	s.advance(time.Second)
+	if w.fences.hv.State(victim.guest) != zvmsim.On {
+		return // A master that fails while it holds the logon back leaves the victim off.
+	}
+	w.host(w.fences.orders[earlier].by.Node).off("it halts")
+	w.count("lost masters")
+}
