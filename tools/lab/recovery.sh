@@ -63,7 +63,7 @@ new_zvm() {
 	within 10 test ! -e "/proc/$pid/exe" || wrong "z/VM does not end"
 	ip -n "$LAB_NAME" address replace "$NET.$1/24" dev br0
 	nsenter --net="/run/netns/$LAB_NAME" "$LAB_BUILD/usr/sbin/smapid" --listen "tcp:$NET.$1:44444" --guests "$2" \
-		"${users[@]/#/--authorize=}" --hook-limit 2m --control "$LAB_DIR/zvm.sock" \
+		"${users[@]/#/--authorize-fencing=}" --hook-limit 2m --control "$LAB_DIR/zvm.sock" \
 		--on-log{off,on}="$LAB hook \"\$1\" \"\$2\"" >>"$LAB_DIR/zvm.log" 2>&1 &
 	echo "$! $(cut -d ' ' -f 22 "/proc/$!/stat")" >"$LAB_DIR/zvm.pid"
 	within 10 "$LAB" client bash -c ": </dev/tcp/$NET.$1/44444" 2>/dev/null || wrong "z/VM does not start"

@@ -17,8 +17,8 @@ two_sites() {
 	export LAB_ZVM=$TMP/zvm.yaml
 	cat >"$LAB_ZVM" <<END
 systems:
-  - {name: ZVM1, listen: "tcp:$NET.1:44444", authorize: "CMANAGER:SECRET", guests: [${a// /, }]}
-  - {name: ZVM2, listen: "tcp:$NET.1:44445", authorize: "CMANAGER:SECRET", guests: [${b// /, }]}
+  - {name: ZVM1, listen: "tcp:$NET.1:44444", ${FENCE_USER[0]}, ${FENCE_USER[1]}, guests: [${a// /, }]}
+  - {name: ZVM2, listen: "tcp:$NET.1:44445", ${FENCE_USER[0]}, ${FENCE_USER[1]}, guests: [${b// /, }]}
 tls: {names: [zvm], ca_out: $LAB_DIR/shared/hmc.pem}
 hmc:
   listen: "tls:$NET.1:6794"

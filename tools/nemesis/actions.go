@@ -41,6 +41,8 @@ const (
 	needsFencing
 	// delaysFencing: until the repair, z/VM switches a node off late, or not at all.
 	delaysFencing
+	// outlives: z/VM executes the orders that it has got during the fault, also after the repair.
+	outlives
 	needsDisk
 	needsDatabase
 	needsThree
@@ -198,6 +200,9 @@ var machineActions = []*action{
 		r.zvm("fault", "function=Image_Deactivate,do=not-executed")
 	}},
 	{"smapi-slow", "", 1, harmless | delaysFencing, func(r *round, _ step) { r.lab.write("slow-logoff", "5") }},
+	{"smapi-late", "Y", 4, hidden | delaysFencing | outlives, func(r *round, s step) {
+		r.zvm("fault", "function=Image_Deactivate,do=stall-id,delay="+s.arg(aDelay))
+	}},
 	{"refused", "", 2, delaysFencing, func(r *round, _ step) {
 		r.zvm("fault", "do=auth")
 		r.busy.Go(func() { // or nobody would log in for half a minute

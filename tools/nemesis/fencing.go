@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/haobox/haobox/internal/api"
 )
 
 // In a round of fencing, a node fails but keeps its power, and z/VM may not switch it off when asked. Only such a
@@ -18,6 +20,14 @@ const fencingEvery = 4
 // A fault that lasts for a fencing goes on for a time between these two after corosync has made a new ring. The longer
 // one gives both sides of a fence race their turn.
 const shortestFencing, longestFencing = 5 * time.Second, 20 * time.Second
+
+// orderDelays are the times after which a slow z/VM executes an order. The first is from the HAO manual's figure 21.
+// With the others, the agent gives its order up and repeats it.
+var orderDelays = []string{"13s", "18s", "24s"}
+
+// logonLimit is how long after the repair the cluster may hold a logon back: an agent waits 15 s for an answer, its
+// request then stays open for api.RequestLifetime, and the rest is for the next attempt.
+const logonLimit = api.RequestLifetime + 35*time.Second
 
 // withTrait returns the actions of the bag that have a trait.
 func (p planner) withTrait(t trait) []*action {
@@ -71,9 +81,48 @@ func (r *round) awaitEmergencyStop() error {
 	})
 }
 
-// oneWinner checks z/VM's log of a round: the failure of one node must not get all of them logged off.
+// orderDelay returns how long z/VM takes to execute an order in this round, or 0.
+func (p plan) orderDelay() (longest time.Duration) {
+	for _, s := range p.steps {
+		delay, _ := time.ParseDuration(s.arg(aDelay)) // Other steps have none.
+		longest = max(longest, delay)
+	}
+	return longest
+}
+
+// nextBoot checks z/VM's log for a node that must return. A logoff that follows its logon sooner than an order takes
+// was ordered for the boot before.
+func (p plan) nextBoot(power string) error {
+	const day = 24 * time.Hour // The log has only the time of day.
+	logons := map[string]time.Time{}
+	for line := range strings.Lines(power) {
+		f := strings.Fields(strings.ToLower(line))
+		if len(f) != 3 {
+			continue
+		}
+		at, _ := time.Parse(time.TimeOnly, f[0])
+		if logon, booted := logons[f[1]]; f[2] == "logon" {
+			logons[f[1]] = at
+		} else if booted && p.mustReturn(f[1], power) && (at.Sub(logon)+day)%day < p.orderDelay() {
+			return fmt.Errorf("an order for an earlier boot has logged %s off again", f[1])
+		}
+	}
+	return nil
+}
+
+// mustReturn reports whether the cluster itself has to log a node on again: it has fenced only that one, with slow
+// orders.
+func (p plan) mustReturn(node, power string) bool {
+	_, found := p.onlyFailure()
+	logoffs := logoffsOf(node, power)
+	return found && p.has(outlives) && logoffs > 0 && logoffs == strings.Count(power, " logoff")
+}
+
+// oneWinner checks z/VM's log of a round: the failure of one node must not get all of them logged off. A pair cannot
+// prevent that if an order takes longer than a turn of its fence race (docs/fence-races.md).
 func (p plan) oneWinner(power string) error {
 	_, found := p.onlyFailure()
+	found = found && (p.shape.count > 2 || p.shape.qdisk || !p.has(outlives))
 	spared := func(node string) bool { return logoffsOf(node, power) == 0 }
 	if !found || slices.ContainsFunc(p.shape.nodes(), spared) {
 		return nil

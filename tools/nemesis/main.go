@@ -23,6 +23,9 @@ import (
 
 const cgroups = "/sys/fs/cgroup"
 
+// allFunctions is the variable of the lab that lets the fence user call every function of SMAPI.
+const allFunctions = "LAB_ALL_FUNCTIONS=1"
+
 type options struct {
 	seed, rounds, jobs int
 	minutes            float64
@@ -32,8 +35,8 @@ type options struct {
 	oracle             bool
 	// quota is the number of faults after which a lab ends.
 	quota int
-	// noEvents gives the fence user only the five functions that existing sites grant.
-	noEvents bool
+	// events gives the fence user all functions, instead of the five that existing sites grant.
+	events bool
 	// identity says that the rounds are those of identity.go.
 	identity bool
 	// limit is the time for a cluster to become well, with LAB_SLACK.
@@ -69,8 +72,7 @@ func parseOptions(args []string) (o options, err error) {
 		actionList(&o.only))
 	f.Func("with", "also draw these optional `actions`", actionList(&o.with))
 	f.BoolVar(&o.oracle, "oracle", true, "hold haobox status to its promises; a cluster with sites always does")
-	f.BoolVar(&o.noEvents, "no-events", false,
-		"z/VM grants only the five functions of a fence agent, and is declared as the only system")
+	f.BoolVar(&o.events, "events", false, "z/VM grants all functions instead of IBM's five, and so sends events")
 	f.DurationVar(&o.limit, "limit", 2*time.Minute,
 		"the `time` in which a cluster must be well again, before LAB_SLACK")
 	f.Usage = func() {
@@ -189,8 +191,8 @@ func run(o options) (stops int, err error) {
 		ctx: ctx, name: "nemesis", network: cmp.Or(os.Getenv("LAB_NET"), "10.77.0"), slack: slack(),
 		build: os.Getenv("LAB_BUILD"),
 	}
-	if o.noEvents {
-		model.env = []string{"LAB_FIVE_FUNCTIONS=1"}
+	if o.events {
+		model.env = []string{allFunctions}
 	}
 	if model.script, err = filepath.Abs("tools/lab/lab"); err != nil {
 		return 0, err

@@ -31,9 +31,13 @@ func (o *operator) attend() error {
 		}
 		o.away = nil
 	}
-	if time.Since(o.helped) > patience*o.lab.slack || idle && o.atRest() {
+	mayHoldLogon := o.has(outlives) && time.Since(o.repaired) < logonLimit
+	if !mayHoldLogon && (time.Since(o.helped) > patience*o.lab.slack || idle && o.atRest()) {
 		o.helped = time.Now()
 		for _, n := range o.shape.nodes() {
+			if o.lab.is(n, "off") && o.mustReturn(n, o.power()) {
+				return final{fmt.Errorf("%s was fenced, and stays off", n)}
+			}
 			if o.revive(n) {
 				o.notes = append(o.notes, "the operator revives "+n)
 			}
@@ -69,6 +73,9 @@ func (o *operator) attend() error {
 	// A token that was lost on the network is missed only later, and a fencing may follow.
 	if o.mustHeal && time.Since(o.repaired) < o.ringLimit() {
 		return errors.New("the token may still time out")
+	}
+	if time.Since(o.repaired) < o.orderDelay() {
+		return errors.New("z/VM may still execute an order")
 	}
 	return o.well()
 }

@@ -207,6 +207,7 @@ const (
 	aBarrier   = 'B' // one of barriers
 	aStarter   = 'W' // one of starters
 	aTable     = 'K' // one of tables
+	aDelay     = 'Y' // one of orderDelays
 	aSite      = 'X'
 	aPart      = 'I' // one of parts
 	aCut       = 'U' // one of cuts
@@ -219,7 +220,7 @@ const (
 var fixedChoices = map[byte][]string{
 	aChange: badChanges, aLength: lengths, aFile: names("", 120), aDamage: damages,
 	anOutage: outages, aStarter: starters, aTable: tables,
-	aSite: siteNames, aPart: parts, aCut: cuts, aPathState: pathStates,
+	aSite: siteNames, aPart: parts, aCut: cuts, aPathState: pathStates, aDelay: orderDelays,
 	aMoment:  {"0", "1", "2", "3", "5", "8", "13", "21", "34", "55"},
 	aSequel:  {"reboot", "restart"},
 	aPlace:   {"other-guest", "other-zvm"},

@@ -76,6 +76,8 @@ type round struct {
 	mustHeal, typo   bool
 	// ownLogoffs counts the logoffs that the nemesis has ordered, and fencings those that the cluster has.
 	ownLogoffs, fencings int
+	// powerBefore is the length of z/VM's log when the round began.
+	powerBefore int
 	// edited says that an operation may have changed cluster.conf.
 	edited bool
 	// undoAgain is typed once more when all operations have ended, because one may outlive its command.
@@ -170,9 +172,10 @@ func (r *round) twice(condition func() error) error {
 
 // play gives the reason of a stop, or nil.
 func (r *round) play() error {
-	power := len(r.lab.read("power.log"))
+	r.powerBefore = len(r.lab.read("power.log"))
 	err := r.playSteps()
-	r.fencings = max(strings.Count(r.lab.read("power.log")[power:], " logoff")-r.ownLogoffs, 0)
+	err = cmp.Or(r.nextBoot(r.power()), err)
+	r.fencings = max(strings.Count(r.power(), " logoff")-r.ownLogoffs, 0)
 	if err == nil && r.owesPromise() {
 		err = r.loseAfterwards()
 	}
@@ -181,6 +184,9 @@ func (r *round) play() error {
 	}
 	return r.agree("after the round")
 }
+
+// power returns what z/VM has logged in this round.
+func (r *round) power() string { return r.lab.read("power.log")[r.powerBefore:] }
 
 func (r *round) playSteps() error {
 	switch {
@@ -330,7 +336,7 @@ func (r *round) recover() error {
 	}
 	op := operator{round: r, helped: time.Now()}
 	limit := r.limit
-	if r.spoiled != nil || r.has(calls) { // these have not ended yet
+	if r.spoiled != nil || r.has(calls|outlives) { // these have not ended yet
 		limit *= 2
 	}
 	if err := r.until(limit, op.attend); err != nil || r.conf.set("config_version", 1) == r.first {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -68,10 +69,14 @@ func (c conf) withSites(cluster shape) conf {
 
 // prepareSites describes the two z/VM systems, and returns the variables for "lab up".
 func (l *lab) prepareSites(cluster shape) []string {
-	text := "systems:"
+	text, user := "systems:", "users: [{name: CMANAGER, password: "+password+"}], authlist_file: "+
+		filepath.Dir(l.script)+"/fence.authlist"
+	if slices.Contains(l.env, allFunctions) {
+		user = `authorize: "CMANAGER:` + password + `"`
+	}
 	for i, site := range siteNames {
-		text += fmt.Sprintf("\n"+`- {name: ZVM%d, listen: "tcp:%s.1:%d", authorize: "CMANAGER:%s", guests: [%s]}`,
-			i+1, l.network, smapiPort[site], password, guest(strings.Join(cluster.nodesOf(site), ", ")))
+		text += fmt.Sprintf("\n"+`- {name: ZVM%d, listen: "tcp:%s.1:%d", %s, guests: [%s]}`,
+			i+1, l.network, smapiPort[site], user, guest(strings.Join(cluster.nodesOf(site), ", ")))
 	}
 	l.write("zvm.yaml", text)
 	return []string{"LAB_ZVM=" + l.dir + "/zvm.yaml", "LAB_WATCHDOG=1", "LAB_PATHS=1", "LAB_HTTP=", "SERVICES="}

@@ -470,7 +470,7 @@ disk() {
 }
 
 up() {
-	local k n=${1:-3} conf=${2:-} names folder
+	local k n=${1:-3} conf=${2:-} names folder site=
 	read -r -a names <<<"${LAB_NAMES:-}"
 	[ "$(id -u)" = 0 ] || die "needs root"
 	[ -x "$LAB_BUILD/usr/sbin/haobox" ] || die "nothing to install: run lab build CHECKOUT first"
@@ -484,7 +484,11 @@ up() {
 		echo "$LAB_NET.1 zvm"
 		echo "$LAB_NET.200 client"
 	} >"$LAB_DIR/hosts"
-	if [ -n "${LAB_BARE:-}" ]; then echo "$base"; else echo "$LAB_BUILD:$base"; fi >"$LAB_DIR/lower"
+	if declares_systems; then # In a layer of its own, it is also on a disk that a case erases.
+		site=$LAB_DIR/site:
+		(umask 022 && mkdir -p "$LAB_DIR/site/etc/haobox" && echo all_systems=1 >"$LAB_DIR/site/etc/haobox/smapi.conf")
+	fi
+	if [ -n "${LAB_BARE:-}" ]; then echo "$site$base"; else echo "$LAB_BUILD:$site$base"; fi >"$LAB_DIR/lower"
 	echo "$LAB_BUILD" >"$LAB_DIR/build"
 	bridge
 	plug_in client 200 || die "the client has no network"
@@ -496,7 +500,7 @@ up() {
 		for k in $(seq "$n"); do own_disk "n$k" "$folder"; done
 	done
 	mke2fs -q -F -t ext4 "$(cat "$LAB_DIR/dev/data")" || die "no file system on the shared disk"
-	local systems=(--listen "tcp:$LAB_NET.1:44444" --guests "$(guests "$n")" "--authorize${LAB_FIVE_FUNCTIONS:+-fencing}" CMANAGER:SECRET)
+	local systems=(--listen "tcp:$LAB_NET.1:44444" --guests "$(guests "$n")" "$(authority)" CMANAGER:SECRET)
 	if [ -n "${LAB_ZVM:-}" ]; then systems=(--config "$LAB_ZVM"); fi
 	daemon zvm nsenter --net="/run/netns/$LAB_NAME" "$LAB_BUILD/usr/sbin/smapid" "${systems[@]}" \
 		--hook-limit 2m --control "$LAB_DIR/zvm.sock" \

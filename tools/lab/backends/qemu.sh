@@ -163,6 +163,7 @@ up() {
 	)
 	for guest in "${guests[@]}"; do logon "$guest"; done
 	each install_haobox "${guests[@]}"
+	if declares_systems; then each declare_systems "${guests[@]}"; fi
 	if [ -n "$n" ]; then
 		each equip "${guests[@]}"
 		start_observers "$n" "$conf" nsenter --net="$(namespace switch)" "$labtool" watch "$dir" -
@@ -183,6 +184,7 @@ preflight() {
 }
 
 install_haobox() { inside settle "$1"; }
+declare_systems() { shell "$1" 'mkdir -p /etc/haobox; echo all_systems=1 >/etc/haobox/smapi.conf; sync'; }
 
 # equip GUEST: what a container has from the start. The watcher asks "labtool report" what runs there.
 equip() {
@@ -239,7 +241,7 @@ network() {
 hold() {
 	local hook="'$self' hook \"\$1\" \"\$2\""
 	local systems=(--listen "tcp:$LAB_NET.1:44444" --guests "$(nodes | sed 's/.*/\U&\E=off/' | paste -sd ,)"
-		"--authorize${LAB_FIVE_FUNCTIONS:+-fencing}" CMANAGER:SECRET)
+		"$(authority)" CMANAGER:SECRET)
 	if [ -n "${VMLAB_ZVM:-}" ]; then systems=(--config "$VMLAB_ZVM"); fi
 	network
 	timeout "${VMLAB_LIMIT:-3600}" "$dir/haobox" smapid "${systems[@]}" --control "$dir/zvm.sock" \

@@ -35,7 +35,7 @@ start_haobox() {
 	machines "$1" "$TMP/cluster.conf"
 	within 90 all_up && within 60 together || wrong "the cluster has not started"
 	for s in $(services); do is_on "$s" "n${s#s}" || must n1 clusvcadm -r "$s" -m "n${s#s}"; done
-	await_events
+	if [ -n "${LAB_ALL_FUNCTIONS:-}" ]; then await_events; fi
 }
 
 start_pacemaker() {

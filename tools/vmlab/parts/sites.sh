@@ -22,7 +22,7 @@ site_machines() {
 # zvm_system NAME PORT GUESTS
 zvm_system() {
 	local guest
-	printf '  - name: %s\n    listen: "%s"\n    authorize: "CMANAGER:SECRET"\n    guests:\n' "$1" "${SMAPI_BY:-tcp}:$NET.1:$2"
+	printf '  - name: %s\n    listen: "%s"\n    %s\n    %s\n    guests:\n' "$1" "${SMAPI_BY:-tcp}:$NET.1:$2" "${FENCE_USER[@]}"
 	for guest in $3; do echo "      - {name: ${guest^^}, on: false}"; done
 }
 
