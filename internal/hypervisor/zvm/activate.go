@@ -27,6 +27,10 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 				"another member of the SSI cluster; name the addresses of all members in ip, separated by commas",
 			c.plan.Guest)})
 		return
+	case seen && d.assumption != "" && !c.activated: // It may have moved here while the logon was held back.
+		c.fail(&agentproto.FaultError{Fault: agentproto.WaitingOff,
+			Detail: "guest " + c.plan.Guest + " has appeared before it was proven off; fence it again"})
+		return
 	case seen, elsewhere && c.plan.Action == agentproto.On:
 		c.finish(Outcome{On: true, Already: c.plan.Action == agentproto.On && !c.activated})
 		return

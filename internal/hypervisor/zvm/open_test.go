@@ -120,6 +120,9 @@ func TestStories_Overdue(t *testing.T) {
 		{"so is a logon", "on", "off; Activate: drop@15s", nil, "0s Activate, 17s Activate, 17s ok"},
 		{"a late answer still proves the force", "off", "on; Deactivate: -@13s; SSI: 100/16...", nil,
 			"0s Deactivate, 13s ok"},
+		{"a guest that appears during the wait may never have been off", "reboot",
+			"off; SSI: 100/16; Status: - on", foreign,
+			"0s SSI_Query, 0s Recycle, 0s waiting up to *, 0s *has appeared before it was proven off*"},
 		{"the logon of a cycle could not be held back", "reboot", "on", foreign,
 			"0s Deactivate, 1s waiting up to *, 40s Activate, 40s ok"},
 	})
