@@ -54,6 +54,18 @@ func PasswordRefused(message string) bool {
 	return CauseBadPassword.In(message) || CausePasswordExpired.In(message) || CauseLogonRefused.In(message)
 }
 
+// lastingCauses are those that do not pass by themselves.
+var lastingCauses = []FenceCause{
+	CauseSecurityManagerDenies, CauseNotInAuthList, CauseNoGuest, CauseSystemsUndeclared, CauseUntrusted, CauseExpired,
+	CausePrivileges, CauseNoSuchFile,
+}
+
+// Lasting reports whether the message of an agent names a fault that only an administrator can end.
+func Lasting(message string) bool {
+	isIn := func(c FenceCause) bool { return c.In(message) }
+	return PasswordRefused(message) || slices.ContainsFunc(lastingCauses, isIn)
+}
+
 // PasswordRemedy says what to do about a password that a fence device refuses.
 const PasswordRemedy = `correct the password with "haobox fence set"; if it is already correct, ` +
 	`run "haobox fence check --retry-password"`

@@ -83,7 +83,7 @@ type NodeReport struct {
 	LPAR string `json:"lpar,omitempty"`
 	// Links holds the faulty links to peers that are reachable. It is empty on the embedded engine.
 	Links []LinkFault `json:"links,omitempty"`
-	// Unreachable names the fence devices to which the node's subscriptions get no connection.
+	// Unreachable names the fence devices to which the node gets no connection.
 	Unreachable []string `json:"unreachable_devices,omitempty"`
 }
 

@@ -3,7 +3,7 @@ package api
 // LoginUrge says how much a login is wanted.
 type LoginUrge uint8
 
-// The urges. The first three wait for the cluster's turn.
+// The urges. UrgeProbe, UrgeReport and UrgeFence do not wait for the cluster's turn.
 const (
 	// UrgeRoutine sends a password that was refused once only with a newer configuration.
 	UrgeRoutine LoginUrge = iota
@@ -16,8 +16,10 @@ const (
 	UrgeProbe
 	// UrgeReport is UrgeProbe for a node that was reported as failed. It waits for nothing.
 	UrgeReport
-	// UrgeFence is a login that services wait for. It sends a refused password again, after a pause.
+	// UrgeFence is a login that services wait for. It has tries of its own at each list of servers.
 	UrgeFence
+	// UrgeGuess is UrgeRoutine for an agent whose refusals are only guessed. It gets the second try after a pause.
+	UrgeGuess
 )
 
 // LoginVerdict is what a fence device has said of a password.
@@ -36,7 +38,7 @@ type LoginRequest struct {
 	// Password is a fingerprint of a user and a password. It does not reveal the password.
 	Password string    `json:"password"`
 	Urge     LoginUrge `json:"urge"`
-	// Servers are the addresses that get the password, with UrgeFence.
+	// Servers are the addresses that get the password, in a fencing or a question about a failed node.
 	Servers string `json:"servers,omitempty"`
 }
 
@@ -56,4 +58,6 @@ type LoginResult struct {
 	Password string       `json:"password"`
 	Servers  string       `json:"servers,omitempty"`
 	Verdict  LoginVerdict `json:"verdict"`
+	// Probe says that the login at Servers was no fencing, but a question about a silent or reported node.
+	Probe bool `json:"probe,omitempty"`
 }

@@ -59,6 +59,16 @@ type Proof struct {
 	CalledOff []TargetID `json:"called_off,omitempty" cbor:"8,keyasint,omitempty"`
 	// CalledOn are the targets that were called on then.
 	CalledOn []TargetID `json:"called_on,omitempty" cbor:"9,keyasint,omitempty"`
+	// Routine marks a proof that a fence daemon has made by itself, and therefore repeats.
+	Routine bool `json:"routine,omitempty" cbor:"10,keyasint,omitempty" since:"5"`
+}
+
+// MaxAge returns how long status counts on the proof.
+func (p Proof) MaxAge() time.Duration {
+	if p.Routine {
+		return RoutineProofMaxAge
+	}
+	return ProofMaxAge
 }
 
 // TargetID is a checksum of the options that say which machine a fence device controls.
@@ -107,7 +117,7 @@ type ProofStatus struct {
 	By string `json:"by,omitempty"`
 	// ConfigChanged says that cluster.conf has changed since then.
 	ConfigChanged bool `json:"changed,omitempty"`
-	// Expired says that the proof is older than ProofMaxAge.
+	// Expired says that the proof is older than its MaxAge.
 	Expired bool `json:"old,omitempty"`
 	// SelfChecked says that the node has only asked about itself.
 	SelfChecked bool `json:"own,omitempty"`
@@ -129,8 +139,13 @@ type ProofRequest struct {
 	Wait bool `json:"wait"`
 }
 
-// ProofMaxAge is how long a proof that worked counts. Our choice: proofs are repeated daily, and one may be missed.
-const ProofMaxAge = 48 * time.Hour
+const (
+	// RoutineProofMaxAge is how long a routine proof counts. Ours: it is renewed every five minutes, and two renewals
+	// may be missed.
+	RoutineProofMaxAge = 15 * time.Minute
+	// ProofMaxAge is how long any other proof counts. Ours: release 0.3.0 repeats them daily, and one may be missed.
+	ProofMaxAge = 48 * time.Hour
+)
 
 // Power is what the fence devices have lately said about a node. It is never evidence that the node is off.
 type Power string

@@ -68,6 +68,8 @@ type Node struct {
 	Delay time.Duration
 	// HasMethods says that there is a method to fence it.
 	HasMethods bool
+	// Devices are the names of its fence devices.
+	Devices []string
 	// HasPowerStatus says that one of those methods is trusted to tell whether it has power. [ConfigOf] leaves it
 	// false.
 	HasPowerStatus bool
@@ -141,6 +143,9 @@ func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 		node.NeedsPassword = slices.ContainsFunc(n.Devices(), func(d config.Device) bool {
 			return c.FenceOptions(d).SendsPassword(c.Agent(d))
 		})
+		for _, d := range n.Devices() {
+			node.Devices = append(node.Devices, d.Name)
+		}
 		node.Hypervisor, node.Hosts = c.Hosts(n)
 		out.Nodes = append(out.Nodes, node)
 		if n.ID == int(self) {

@@ -3,6 +3,7 @@ package fencing
 import (
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -77,7 +78,7 @@ func New(cfg Config, self cluster.Member) *Core {
 	// Each part uses only parts that come before it.
 	c.disarmer = &disarmer{link: lk}
 	c.logins = &loginGate{link: lk}
-	c.prover = &prover{link: lk, attempts: map[cluster.NodeID]proofAttempt{}}
+	c.prover = &prover{link: lk, attempts: map[cluster.NodeID]proofAttempt{}, doubts: map[cluster.NodeID]api.Proof{}}
 	c.identifier = &identifier{link: lk, prover: c.prover}
 	c.relocations = &relocationTracker{link: lk, prover: c.prover}
 	c.early = &earlyFencer{link: lk, prover: c.prover, relocations: c.relocations}
@@ -114,6 +115,9 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 	if !c.exited {
 		c.handleEvent(ev)
 		c.relocations.expireRelocations()
+		if c.logins.endPauses() {
+			c.fencer.retryNow()
+		}
 		c.decide()
 		c.early.advance()
 		c.logins.advance()

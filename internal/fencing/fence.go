@@ -85,6 +85,8 @@ type job struct {
 	mergedBy time.Time
 	// retryAt is the earliest time for the next attempt.
 	retryAt time.Time
+	// outdated says that the password or the configuration has changed while that attempt ran, so no pause follows.
+	outdated bool
 	// mayHitUntil is the runTime until which an attempt may still switch the node off, although it has failed.
 	mayHitUntil time.Time
 	// success is the operation that ends the victim, or nil.
@@ -320,7 +322,7 @@ func (fc *fencer) attemptEnded(ev FenceEnded) {
 		// A refusal comes at once, so this request may be pending.
 		j.mayHitUntil = fc.runTime().Add(fc.cfg.lateOffLimit())
 	}
-	pause := fc.retryPause(j.attempt)
+	pause := fc.retryPause(j)
 	j.retryAt = fc.now.Add(pause)
 	fc.log(slog.LevelDebug, "fence %s attempt %d failed, next in %s", name, j.attempt, phrase.Duration(pause))
 	if fc.ready() {
@@ -328,10 +330,14 @@ func (fc *fencer) attemptEnded(ev FenceEnded) {
 	}
 }
 
-// retryPause returns the time between a failed attempt and the next one.
-func (fc *fencer) retryPause(attempt int) time.Duration {
+// retryPause returns the time between a failed attempt and the next one. It is called once for each.
+func (fc *fencer) retryPause(j *job) time.Duration {
+	if j.outdated {
+		j.outdated = false
+		return 0
+	}
 	p := fc.cfg.OverrideTime
-	for ; attempt > 1 && p < fc.cfg.RetryMax; attempt-- {
+	for attempt := j.attempt; attempt > 1 && p < fc.cfg.RetryMax; attempt-- {
 		p *= 2
 	}
 	return min(p, fc.cfg.RetryMax)

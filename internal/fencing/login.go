@@ -1,20 +1,26 @@
 package fencing
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// RACF commonly revokes a user after three wrong passwords in a row, and then nobody can be fenced. So all logins of
+// RACF commonly revokes a user at the third wrong password in a row, and then nobody can be fenced. So all logins of
 // the cluster share one budget. Those that can wait take turns, and all nodes hear of a refusal before the next turn.
-// Those that cannot wait are counted too. See docs/adr/0059 and 0151.
+// Those that cannot wait are counted too. See docs/adr/0059, 0151 and 0199.
 
 const (
-	// maxRefusals is how often one password is sent in vain, unless a person insists or a node has to be fenced.
+	// maxRefusals is how often one password is sent in vain, unless a person insists, or a node has to be fenced
+	// after other logins have used all of them. Source: PASSWORD(REVOKE(2)) in DISA's STIG for RACF, V-223695.
 	maxRefusals = 2
+	// refusedPause comes before the last try of a fencing. Ours: time to take back a mistake at the device.
+	refusedPause = 40 * time.Second
 	// maxPasswords is how many refused passwords are remembered. Ours.
 	maxPasswords = 16
 	// TurnLimit is how long a login may keep the others waiting. Ours: an agent's default
@@ -30,8 +36,26 @@ type Login struct {
 	PasswordID string
 	// ConfigVersion is the config_version of this node.
 	ConfigVersion uint64
-	// Servers are the addresses that a fencing sends the password to. It is "" for other logins.
+	// Servers are the addresses that a fencing or a probe sends the password to. It is "" for other logins.
 	Servers string
+	// Probe says that a login at Servers was no fencing, but a question about a silent or reported node.
+	Probe bool
+}
+
+// fencingSuffix follows the PasswordID in a fencingID.
+const fencingSuffix = " fencing at "
+
+// fencingID names the Refusal that counts the tries of fencings at the login's servers. Two z/VM systems may have a
+// user of the same name, and one that refuses its password must not stop the fencing at the other.
+func (l Login) fencingID() string {
+	sum := sha256.Sum256([]byte(l.Servers))
+	return fmt.Sprintf("%s%s%x", l.PasswordID, fencingSuffix, sum[:4])
+}
+
+// vouchesFor reports whether the success of a login ends the Refusal of an ID.
+func (l Login) vouchesFor(id string) bool {
+	return id == l.PasswordID || id == l.fencingID() ||
+		l.Servers == "" && strings.HasPrefix(id, l.PasswordID+fencingSuffix)
 }
 
 type (
@@ -61,7 +85,7 @@ func (MayLogin) action()       {}
 
 // Refusal is the replicated record of a password that was refused.
 type Refusal struct {
-	// PasswordID is Login.PasswordID. It is unique among the refusals.
+	// PasswordID is Login.PasswordID or Login.fencingID. It is unique among the refusals.
 	PasswordID string `json:"password" cbor:"1,keyasint,omitempty"`
 	// Count is the number of refusals in a row, up to maxRefusals. It is 0 if the password was accepted since. That
 	// record stays, so that a node which was down does not bring the refusal back.
@@ -73,15 +97,19 @@ type Refusal struct {
 	At time.Time `json:"at" cbor:"40,keyasint,omitzero"`
 }
 
-// allows reports whether a login other than that of a fencing may send the password.
-func (r Refusal) allows(w WantLogin) bool {
+// allows reports whether a login other than that of a fencing may send the password, at a cluster time.
+func (r Refusal) allows(w WantLogin, now time.Time) bool {
 	switch {
 	case r.Count == 0, w.Urge == api.UrgeInsist:
 		return true
-	case w.Urge == api.UrgeRoutine:
-		return r.Count < maxRefusals && w.ConfigVersion > r.ConfigVersion
+	case r.Count >= maxRefusals:
+		return false
+	case w.Urge == api.UrgeGuess && now.Sub(r.At) >= reproveFirst:
+		return true
+	case w.Urge == api.UrgeRoutine, w.Urge == api.UrgeGuess:
+		return w.ConfigVersion > r.ConfigVersion
 	}
-	return r.Count < maxRefusals && w.Urge == api.UrgeCheck
+	return w.Urge == api.UrgeCheck
 }
 
 // after returns the record after a command of kindLoginVerdict.
@@ -165,21 +193,21 @@ func (lk *link) mayProbe(id cluster.NodeID) bool {
 //     way, and no node logs in out of turn. So it knows of all earlier refusals.
 //   - A probe or the check of a report cannot wait for the ring. It runs out of turn, unless this node knows of a
 //     refusal. Only one probe runs at a time.
-//   - A fencing never waits for another login. It is held back only for refusedPause after the same servers have
-//     refused the same password to a fencing of this node.
+//   - A fencing with a password that is not known as refused waits for nothing. With a refused one, it has at most
+//     maxRefusals tries at its servers, one at a time: see countFencing. A login that succeeds gives them back.
 //   - No login keeps another one waiting for more than TurnLimit.
 type loginGate struct {
 	*link
 
 	// waiting are the logins that have no answer yet, oldest first.
 	waiting []WantLogin
-	// running are those that may send their password now, apart from fencings.
+	// running are those that may send their password now. A fencing is among them only with a refused one.
 	running []runningLogin
 	// verdicts are the commands of this node that the state does not have yet. sent.verdicts of them are on their way.
 	verdicts []command
 	// saved is what this node has on its disk.
 	saved Refusals
-	// pauses say when fencings may send refused passwords again.
+	// pauses has an entry for each fencingID whose servers have refused a fencing or a probe of this node.
 	pauses []fencingPause
 }
 
@@ -191,15 +219,12 @@ type runningLogin struct {
 
 func (l runningLogin) outOfTurn() bool { return l.Urge == api.UrgeProbe || l.Urge == api.UrgeReport }
 
-// fencingPause follows a refusal in a fencing.
+// fencingPause holds fencings back after a refusal.
 type fencingPause struct {
-	passwordID, servers string
-	until               time.Time
+	Login
+	// until is the end of the pause, or zero once that has passed.
+	until time.Time
 }
-
-// refusedPause is how long a fencing does not repeat a refused password. It cannot give up, because the repair may be
-// at the device. Ours: less than the longest pause between two attempts, so that this one is not doubled.
-func (c Config) refusedPause() time.Duration { return c.RetryMax * 2 / 3 }
 
 // AnyRefused reports whether this node knows of a password that is refused.
 func (c *Core) AnyRefused() bool {
@@ -227,15 +252,74 @@ func (lg *loginGate) wantLogin(ev WantLogin) { lg.waiting = append(lg.waiting, e
 func (lg *loginGate) loginEnded(ev LoginEnded) {
 	lg.waiting = slices.DeleteFunc(lg.waiting, func(w WantLogin) bool { return w.ID == ev.ID })
 	lg.running = slices.DeleteFunc(lg.running, func(l runningLogin) bool { return l.ID == ev.ID })
-	accepted := ev.Verdict == api.VerdictAccepted
-	if ev.Verdict == api.VerdictRefused || accepted && lg.known(ev.PasswordID).Count > 0 {
-		lg.verdicts = append(lg.verdicts, command{
-			Kind: kindLoginVerdict, PasswordID: ev.PasswordID, ConfigVersion: ev.ConfigVersion, Accepted: accepted,
-		})
+	switch ev.Verdict {
+	case api.VerdictAccepted:
+		for _, id := range lg.knownIDs() {
+			if ev.vouchesFor(id) && lg.known(id).Count > 0 {
+				lg.queueVerdict(id, ev)
+			}
+		}
+	case api.VerdictRefused:
+		if ev.Servers != "" {
+			lg.countFencing(ev)
+		}
+		lg.queueVerdict(ev.PasswordID, ev)
 	}
-	if ev.Verdict == api.VerdictRefused && ev.Servers != "" {
-		lg.pauses = append(lg.pauses, fencingPause{ev.PasswordID, ev.Servers, lg.now.Add(lg.cfg.refusedPause())})
+}
+
+func (lg *loginGate) queueVerdict(id string, ev LoginEnded) {
+	lg.verdicts = append(lg.verdicts, command{
+		Kind: kindLoginVerdict, PasswordID: id, ConfigVersion: ev.ConfigVersion,
+		Accepted: ev.Verdict == api.VerdictAccepted,
+	})
+}
+
+// knownIDs returns the IDs of all refusals that this node knows of. Some come more than once.
+func (lg *loginGate) knownIDs() (ids []string) {
+	for _, r := range slices.Concat(lg.state.Refusals, lg.saved) {
+		ids = append(ids, r.PasswordID)
 	}
+	for _, c := range lg.verdicts {
+		ids = append(ids, c.PasswordID)
+	}
+	return ids
+}
+
+// countFencing takes the refusal of a fencing or a probe, and begins a pause. The try of a fencing is its last one if
+// it has come after such a pause, or if the next refusal would be the first that RACF does not forgive.
+func (lg *loginGate) countFencing(ev LoginEnded) {
+	id, i := ev.fencingID(), lg.pauseOf(ev.Login)
+	if !ev.Probe {
+		lg.queueVerdict(id, ev)
+		isLast := i >= 0 || lg.known(ev.PasswordID).Count == maxRefusals-1
+		for isLast && lg.known(id).Count < maxRefusals {
+			lg.queueVerdict(id, ev)
+		}
+	}
+	if i >= 0 {
+		lg.pauses = slices.Delete(lg.pauses, i, i+1)
+	}
+	lg.pauses = append(lg.pauses, fencingPause{ev.Login, lg.now.Add(refusedPause)})
+}
+
+// pauseOf returns the index of a login's entry in pauses, or -1.
+func (lg *loginGate) pauseOf(l Login) int {
+	return slices.IndexFunc(lg.pauses, func(p fencingPause) bool { return p.fencingID() == l.fencingID() })
+}
+
+// endPauses ends those that are over, and reports whether a fencing has a try now.
+func (lg *loginGate) endPauses() (mayRetry bool) {
+	lg.pauses = slices.DeleteFunc(lg.pauses, func(p fencingPause) bool { return lg.known(p.PasswordID).Count == 0 })
+	for i, p := range lg.pauses {
+		switch {
+		case lg.now.Before(p.until):
+			lg.wakeAt(p.until)
+		case !p.until.IsZero():
+			lg.pauses[i].until = time.Time{}
+			mayRetry = mayRetry || lg.known(p.fencingID()).Count < maxRefusals
+		}
+	}
+	return mayRetry
 }
 
 // loadRefusals takes what an earlier daemon has saved. advance offers it to the group.
@@ -254,9 +338,6 @@ func (lg *loginGate) commandReturned(c command) {
 // advance answers logins and passes verdicts on. A daemon keeps the turn of the cluster while it has logins.
 func (lg *loginGate) advance() {
 	lg.running = slices.DeleteFunc(lg.running, func(l runningLogin) bool { return !lg.now.Before(l.until) })
-	lg.pauses = slices.DeleteFunc(lg.pauses, func(p fencingPause) bool {
-		return !lg.now.Before(p.until) || lg.known(p.passwordID).Count == 0
-	})
 	lg.waiting = slices.DeleteFunc(lg.waiting, lg.answerWithoutTurn)
 	if lg.ready() {
 		lg.shareRefusals()
@@ -275,14 +356,30 @@ func (lg *loginGate) answerWithoutTurn(w WantLogin) bool {
 	isProbe := func(l runningLogin) bool { return l.Urge == api.UrgeProbe }
 	switch {
 	case w.Urge == api.UrgeFence:
-		paused := func(p fencingPause) bool { return p.passwordID == w.PasswordID && p.servers == w.Servers }
-		lg.do(MayLogin{w.ID, !slices.ContainsFunc(lg.pauses, paused)})
-	case !lg.known(w.PasswordID).allows(w):
+		return lg.answerFencing(w)
+	case !lg.known(w.PasswordID).allows(w, lg.clock.Now()):
 		lg.do(MayLogin{w.ID, false})
 	case w.Urge == api.UrgeReport, w.Urge == api.UrgeProbe && !slices.ContainsFunc(lg.running, isProbe):
 		lg.begin(w)
 	default:
 		return false
+	}
+	return true
+}
+
+// answerFencing is answerWithoutTurn for a fencing. One without Servers has a third-party agent, which does not say
+// when its password is refused.
+func (lg *loginGate) answerFencing(w WantLogin) bool {
+	id, i := w.fencingID(), lg.pauseOf(w.Login)
+	switch {
+	case lg.known(id).Count >= maxRefusals, i >= 0 && !lg.pauses[i].until.IsZero():
+		lg.do(MayLogin{w.ID, false})
+	case w.Servers == "", lg.known(w.PasswordID).Count == 0:
+		lg.do(MayLogin{w.ID, true})
+	case slices.ContainsFunc(lg.running, func(l runningLogin) bool { return l.fencingID() == id }):
+		return false // That verdict comes first.
+	default:
+		lg.begin(w)
 	}
 	return true
 }
@@ -346,7 +443,7 @@ func (lg *loginGate) sendLogin(c command) {
 func (fc *fencer) retryNow() {
 	for _, j := range fc.jobs {
 		if !fc.engine.has(j.node) {
-			j.retryAt = time.Time{}
+			j.retryAt, j.outdated = time.Time{}, j.running
 		}
 	}
 }

@@ -2,6 +2,7 @@ package fencing
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -150,37 +151,96 @@ func TestLogin_OutOfTurnEnds(t *testing.T) {
 	}
 }
 
-// TestLogin_Fencing: a fencing is counted, and pauses only at the servers that have just refused it.
+func fencingAt(id int, password, servers string) WantLogin {
+	return WantLogin{Login{ID: id, PasswordID: password, Servers: servers}, api.UrgeFence}
+}
+
+// TestLogin_Fencing: a fencing is counted, and is held back only at the servers that have refused it.
 func TestLogin_Fencing(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 2)
-	at := func(id int, password, servers string) WantLogin {
-		return WantLogin{Login{ID: id, PasswordID: password, Servers: servers}, api.UrgeFence}
-	}
-	r.tell(2, LoginEnded{typo(0, 1), api.VerdictRefused})
-	r.tell(1, at(1, "typo", "a"))
-	r.tell(1, LoginEnded{at(1, "typo", "a").Login, api.VerdictRefused})
-	r.tell(2, WantLogin{typo(1, 1), api.UrgeCheck})
-	r.want("1: login 1", "2: no login 1")
-	r.tell(1, at(2, "typo", "a"))
-	r.tell(1, at(3, "typo", "b"))
-	r.tell(1, at(4, "right", "a"))
-	r.want("1: no login 2", "1: login 3", "1: login 4")
-	r.wait(defaultRetryMax / 2)
-	r.tell(1, at(2, "typo", "a"))
-	r.want("1: no login 2")
-	r.wait(defaultRetryMax/2 - time.Second)
-	r.tell(1, at(5, "typo", "a"))
-	r.want("1: login 5")
+	r.tell(1, LoginEnded{fencingAt(0, "typo", "a").Login, api.VerdictRefused})
+	r.tell(1, fencingAt(1, "typo", "a"))
+	r.tell(1, fencingAt(2, "right", "a"))
+	r.tell(1, fencingAt(3, "typo", "b"))
+	r.tell(1, LoginEnded{Login: fencingAt(3, "typo", "b").Login})
+	r.want("1: no login 1", "1: login 2", "1: login 3")
+	r.wait(refusedPause - 1)
+	r.tell(1, fencingAt(4, "typo", "a"))
+	r.wait(1)
+	r.tell(1, fencingAt(5, "typo", "a"))
+	r.tell(1, fencingAt(6, "typo", "a")) // It is for another victim.
+	r.want("1: no login 4", "1: login 5")
+	r.tell(1, LoginEnded{Login: fencingAt(5, "typo", "a").Login}) // Silence is no refusal.
+	r.tell(1, LoginEnded{fencingAt(6, "typo", "a").Login, api.VerdictRefused})
+	r.want("1: login 6")
 
-	r.tell(1, LoginEnded{Login: at(5, "typo", "a").Login}) // Silence is no refusal.
-	r.tell(1, at(6, "typo", "a"))
-	r.tell(1, LoginEnded{at(6, "typo", "a").Login, api.VerdictRefused})
-	r.tell(2, LoginEnded{typo(0, 1), api.VerdictRefused})
-	r.tell(2, at(2, "typo", "")) // Only a routine login of this node was refused.
-	r.tell(2, LoginEnded{typo(2, 1), api.VerdictAccepted})
-	r.tell(1, at(7, "typo", "a"))
-	r.want("1: login 6", "2: login 2", "1: login 7")
+	r.wait(time.Hour)
+	r.tell(1, LoginEnded{fencingAt(0, "typo", "b").Login, api.VerdictAccepted})
+	r.tellAll(fencingAt(7, "typo", "a"))
+	r.want("1: no login 7", "2: no login 7")
+	r.tell(2, LoginEnded{typo(0, 1), api.VerdictAccepted})
+	r.tell(1, fencingAt(8, "typo", "a"))
+	r.want("1: login 8")
+}
+
+// TestLogin_FencingTries: how often does a fencing that never gives up send a password that stays wrong?
+func TestLogin_FencingTries(t *testing.T) {
+	t.Parallel()
+	routine, probe := typo(0, 1), Login{PasswordID: "typo", Servers: "a", Probe: true}
+	for name, tc := range map[string]struct {
+		before []Login
+		want   int
+	}{
+		"it is the first":             {nil, 2},
+		"after a proof":               {[]Login{routine}, 1},
+		"after a probe":               {[]Login{probe}, 1},
+		"after the probes of two":     {[]Login{probe, routine}, 1},
+		"after a proof and one check": {[]Login{routine, routine}, 2},
+	} {
+		r, tries := newRig(t, 2), 0
+		for _, l := range tc.before {
+			r.tell(1, LoginEnded{l, api.VerdictRefused})
+		}
+		for range 10 {
+			r.did = nil
+			r.tell(1, fencingAt(1, "typo", "a"))
+			if slices.Contains(r.did, "1: login 1") {
+				tries++
+				r.tell(1, LoginEnded{fencingAt(1, "typo", "a").Login, api.VerdictRefused})
+			}
+			r.wait(refusedPause)
+		}
+		if tries != tc.want {
+			t.Errorf("%s: %d tries, want %d", name, tries, tc.want)
+		}
+	}
+}
+
+// TestLogin_LastTryIsPunctual: it comes at the end of the pause, whenever the next attempt would be.
+func TestLogin_LastTryIsPunctual(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, func(c *Config) { c.OverrideTime = time.Hour })
+	r.fail(3)
+	r.tell(1, LoginEnded{fencingAt(0, "typo", "a").Login, api.VerdictRefused})
+	r.end("1: fence 3", false)
+	r.want("1: fence 3")
+	r.after(refusedPause, "1: fence 3")
+}
+
+// TestLogin_Guess: one failure of a third-party agent may have had another cause, so it is tried once more.
+func TestLogin_Guess(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2)
+	r.tell(1, LoginEnded{typo(0, 1), api.VerdictRefused})
+	r.tell(2, WantLogin{typo(1, 1), api.UrgeGuess})
+	r.wait(reproveFirst + time.Second)
+	r.tell(2, WantLogin{Login: typo(2, 1)})
+	r.tell(2, WantLogin{typo(3, 1), api.UrgeGuess})
+	r.tell(2, LoginEnded{typo(3, 1), api.VerdictRefused})
+	r.wait(time.Hour)
+	r.tell(2, WantLogin{typo(4, 2), api.UrgeGuess})
+	r.want("2: no login 1", "2: no login 2", "2: login 3", "2: no login 4")
 }
 
 // TestLogin_RepairEndsThePause: the next attempt comes as soon as the password may be right.
@@ -199,6 +259,18 @@ func TestLogin_RepairEndsThePause(t *testing.T) {
 		repair(r)
 		r.want("1: fence 3")
 	}
+}
+
+// TestLogin_RepairDuringAnAttempt: that attempt has the old password, so the next one follows at once, but no third.
+func TestLogin_RepairDuringAnAttempt(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3)
+	r.fail(3)
+	r.tell(1, PasswordChanged{})
+	r.end("1: fence 3", false)
+	r.want("1: fence 3", "1: fence 3")
+	r.end("1: fence 3", false)
+	r.after(2*defaultOverrideTime, "1: fence 3")
 }
 
 // TestLogin_Saved: a refusal outlives all daemons. A node that has missed its end does not bring it back.

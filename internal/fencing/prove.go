@@ -15,14 +15,28 @@ import (
 )
 
 // Fencing is proven before it is needed. The node that would fence a member asks that
-// member's devices for its status, and all nodes keep the result. See docs/adr/0065.
+// member's devices for its status, and all nodes keep the result. See docs/adr/0065 and 0199.
 
 const (
-	// proveEvery is how often a proof that worked is repeated. Ours: daily, and one may be missed.
-	proveEvery = api.ProofMaxAge / 2
-	// The pause after a proof that failed doubles from reproveFirst to reproveMax. Ours.
+	// proveEvery is how often the proof of each node is repeated. Ours.
+	proveEvery = api.RoutineProofMaxAge / 3
+	// monitorEvery takes its place for one node of each fence device. Source: the monitor interval that pcs sets.
+	monitorEvery = time.Minute
+	// restFactor times the duration of a proof takes the place of monitorEvery if that is longer, so that a slow
+	// device is left alone most of the time. Ours.
+	restFactor = 10
+	// fullProofEvery is how often a proof that works asks all its questions. Ours: one that the user may not ask is a
+	// line in z/VM's security log.
+	fullProofEvery = time.Hour
+	// renewEvery is the age from which a proof is sent to the group although it says nothing new, and saveEvery the
+	// age from which it is also written to the disks. Ours.
+	renewEvery = proveEvery - monitorEvery
+	saveEvery  = time.Hour
+	// The pause after a proof that failed doubles from reproveFirst to proveEvery. Ours.
 	reproveFirst = 10 * time.Second
-	reproveMax   = 10 * time.Minute
+	// failureGrace is how long a device that has worked may fail before the group is told, and alerts go out. Ours:
+	// a restart of SMAPI passes unseen, and an outage shows within two minutes.
+	failureGrace = 20 * time.Second
 	// maxProofs is how many nodes have a proof, and maxAnswers how long one is: 8 methods of 8 devices.
 	maxProofs  = 256
 	maxAnswers = 64
@@ -138,6 +152,8 @@ type prover struct {
 
 	saved    Proofs                          // These are on this node's disk.
 	attempts map[cluster.NodeID]proofAttempt // The key is the node that was asked about.
+	// doubts are the failures that failureGrace holds back. Since is when the first of them began.
+	doubts map[cluster.NodeID]api.Proof
 }
 
 // proofAttempt is the last time that this node asked about another.
@@ -146,6 +162,12 @@ type proofAttempt struct {
 	at     time.Time
 	// failures counts the attempts in a row that have failed. One that has no result yet counts too.
 	failures int
+	// repeats says that the attempt before had the same inputs. brief says that it has worked too, and that fullAt,
+	// the start of the last attempt that was not brief, is recent.
+	repeats, brief bool
+	fullAt         time.Time
+	// took is how long the attempt has run. It is 0 until that has ended.
+	took time.Duration
 }
 
 // proofInputs holds everything that calls for a new proof when it changes.
@@ -174,22 +196,38 @@ func (pv *prover) proverOf(id cluster.NodeID) cluster.NodeID {
 	return 0
 }
 
+// isProvable reports whether some node has to prove a node.
+func (pv *prover) isProvable(n Node) bool { return n.HasMethods && pv.state.member(n.ID) != nil }
+
+// standsForDevice reports whether a node is the first one of some fence device, so that its proof monitors that. The
+// master comes last. So it makes all those logins itself, except at a device that no other member has.
+func (pv *prover) standsForDevice(n Node) bool {
+	master := pv.proverOf(0)
+	return slices.ContainsFunc(n.Devices, func(device string) bool {
+		return !slices.ContainsFunc(pv.cfg.Nodes, func(o Node) bool {
+			return o.ID != master && (o.ID < n.ID || n.ID == master) &&
+				slices.Contains(o.Devices, device) && pv.isProvable(o)
+		})
+	})
+}
+
 // nextProof implements NextProof. A proof is due at once when its inputs have changed, soon after a failure, and
-// otherwise every proveEvery.
+// otherwise every monitorEvery or proveEvery.
 func (pv *prover) nextProof() (next cluster.NodeID, due time.Time) {
 	for _, n := range pv.cfg.Nodes {
-		if !n.HasMethods || pv.state.member(n.ID) == nil || pv.proverOf(n.ID) != pv.self.Node {
+		if !pv.isProvable(n) || pv.proverOf(n.ID) != pv.self.Node {
 			continue
 		}
-		t := pv.attempts[n.ID]
-		at := t.at.Add(proveEvery)
+		t, pause := pv.attempts[n.ID], proveEvery
 		switch {
 		case t.inputs != pv.proofInputsOf(n) || t.at.After(pv.now):
 			return n.ID, time.Time{}
 		case t.failures > 0:
-			at = t.at.Add(min(reproveFirst<<min(t.failures-1, 16), reproveMax))
+			pause = reproveFirst << min(t.failures-1, 16)
+		case pv.standsForDevice(n):
+			pause = max(monitorEvery, restFactor*t.took)
 		}
-		if next == 0 || at.Before(due) {
+		if at := t.at.Add(min(pause, proveEvery)); next == 0 || at.Before(due) {
 			next, due = n.ID, at
 		}
 	}
@@ -222,9 +260,13 @@ func (pv *prover) loadProofs(saved Proofs) {
 
 // beginProof counts an attempt as failed until its result comes, so that one without a result is repeated too.
 func (pv *prover) beginProof(id cluster.NodeID) {
-	t := proofAttempt{pv.proofInputsOf(pv.configuredNode(id)), pv.now, 1}
+	t := proofAttempt{inputs: pv.proofInputsOf(pv.configuredNode(id)), at: pv.now, failures: 1, fullAt: pv.now}
 	if old := pv.attempts[id]; old.inputs == t.inputs {
 		t.failures += old.failures
+		t.repeats, t.brief = true, old.failures == 0 && pv.now.Sub(old.fullAt) < fullProofEvery
+		if t.brief {
+			t.fullAt = old.fullAt
+		}
 	}
 	pv.attempts[id] = t
 }
@@ -247,8 +289,83 @@ func (pv *prover) sendProof(p api.Proof) {
 	if pv.isSelfProof(p) && p.Failure() == nil && old != nil && old.Sum == p.Sum && old.Failure() == nil {
 		return // It must not replace another node's proof.
 	}
+	if t, begun := pv.attempts[p.Node]; begun && p.Routine {
+		t.took = pv.now.Sub(t.at)
+		pv.attempts[p.Node] = t
+	}
+	if p.Routine && old != nil && old.Sum == p.Sum && (pv.holdFailure(&p, *old) || pv.isOldNews(p, *old)) {
+		pv.endAttempt(p)
+		return
+	}
 	pv.sent.proofs++
 	pv.send(command{Kind: kindProof, Proof: p})
+}
+
+// holdFailure reports whether a failure is kept from the group for now, because the device has worked before and may
+// be back in a moment. It adds to p what the attempts that were held back have found.
+func (pv *prover) holdFailure(p *api.Proof, old api.Proof) bool {
+	first, doubted := pv.doubts[p.Node]
+	delete(pv.doubts, p.Node)
+	failure := p.Failure()
+	// Another node's proof has taken another path. One from before the node's identity may be about another machine.
+	hasWorked := old.By == p.By && old.Works() && old.Failure() == nil &&
+		!pv.IdentityOf(pv.nodeName(p.Node)).Time.After(old.Time)
+	if failure == nil || !hasWorked || p.CalledOff != nil || api.Lasting(failure.Detail) {
+		return false
+	}
+	if doubted {
+		inheritFailures(p, first)
+	} else {
+		p.Since = p.Time.Add(-pv.attempts[p.Node].took)
+		pv.log(slog.LevelInfo, "fence device %s has failed for %s; trying again: %s",
+			failure.Device, pv.nodeName(p.Node), failure.Detail)
+	}
+	if doubted && p.Time.Sub(p.Since) >= failureGrace {
+		return false
+	}
+	pv.doubts[p.Node] = *p
+	return true
+}
+
+// isOldNews reports whether a proof repeats one that the group has got from this node less than renewEvery ago.
+func (pv *prover) isOldNews(p, old api.Proof) bool {
+	if !pv.attempts[p.Node].repeats {
+		return false
+	}
+	inheritFailures(&p, old)
+	hasNoAnswer := !p.Works() && p.Failure() == nil // The state would ignore it.
+	return hasNoAnswer || sameResult(p, old) && p.Time.Sub(old.Time) < renewEvery
+}
+
+// sameResult reports whether two proofs of a node say the same, at whatever times.
+func sameResult(a, b api.Proof) bool {
+	return a.Sum == b.Sum && a.By == b.By && a.Authoritative == b.Authoritative && slices.Equal(a.Answers, b.Answers)
+}
+
+// endAttempt takes the result of this node's attempt.
+func (pv *prover) endAttempt(p api.Proof) {
+	n, t := pv.configuredNode(p.Node), pv.attempts[p.Node]
+	t.at, t.failures = pv.now, max(t.failures, 1)
+	if p.Sum == n.Fingerprint && pv.state.victim(p.Node) == nil {
+		t.inputs = pv.proofInputsOf(n)
+		if p.Failure() == nil {
+			t.failures = 0
+		}
+	}
+	pv.attempts[p.Node] = t
+}
+
+// proveSharers makes the proofs due at once that a changed one contradicts, because their nodes share a device.
+func (pv *prover) proveSharers(p api.Proof) {
+	for _, o := range pv.state.Proofs {
+		devices := pv.configuredNode(o.Node).Devices
+		shares := slices.ContainsFunc(p.Answers, func(a api.DeviceAnswer) bool {
+			return slices.Contains(devices, a.Device)
+		})
+		if shares && o.Node != p.Node && (o.Failure() == nil) != (p.Failure() == nil) {
+			pv.proveAgain(o.Node)
+		}
+	}
 }
 
 // isSelfProof reports whether a node has asked about itself, although another one would fence it.
@@ -259,23 +376,21 @@ func (pv *prover) proofReceived(from cluster.Member, p api.Proof) {
 	if from == pv.self {
 		pv.sent.proofs = max(pv.sent.proofs-1, 0)
 	}
+	delete(pv.doubts, p.Node)
+	old, failure := pv.state.Proofs.find(p.Node), p.Failure()
+	sameConfig := old != nil && old.Sum == p.Sum
+	unchanged := sameConfig && (old.Failure() == nil) == (failure == nil)
+	if sameConfig && !unchanged && p.Routine && (p.Works() || failure != nil) {
+		pv.proveSharers(p)
+	}
 	if from != pv.self || p.Authoritative {
 		// The proof is repeated by the node that would fence. Another node's route to the devices may differ, and
 		// fence_node may have switched off another machine.
 		delete(pv.attempts, p.Node)
 		return
 	}
-	n, failure, t := pv.configuredNode(p.Node), p.Failure(), pv.attempts[p.Node]
-	t.at, t.failures = pv.now, max(t.failures, 1)
-	if p.Sum == n.Fingerprint && pv.state.victim(p.Node) == nil {
-		t.inputs = pv.proofInputsOf(n)
-		if failure == nil {
-			t.failures = 0
-		}
-	}
-	pv.attempts[p.Node] = t
-	old := pv.state.Proofs.find(p.Node)
-	if old != nil && old.Sum == p.Sum && (old.Failure() == nil) == (failure == nil) {
+	pv.endAttempt(p)
+	if unchanged {
 		return // The log says so already.
 	}
 	switch {
@@ -287,11 +402,12 @@ func (pv *prover) proofReceived(from cluster.Member, p api.Proof) {
 	}
 }
 
-// shareProofs saves the proofs that are newer than this node's, and offers those that are newer than the others'.
+// shareProofs saves the proofs that say more than this node's, and offers those that are newer than the others'.
 func (pv *prover) shareProofs() {
 	changed := false
 	for _, p := range pv.state.Proofs {
-		if pv.saved.lacks(p) {
+		old := pv.saved.find(p.Node)
+		if pv.saved.lacks(p) && (old == nil || !sameResult(p, *old) || p.Time.Sub(old.Time) >= saveEvery) {
 			pv.saved.put(p)
 			changed = true
 		}

@@ -226,6 +226,10 @@ func (rr *reporter) MayProve() bool {
 // NextProof returns the node that this one is to prove next, and when. The node is 0 if there is none.
 func (rr *reporter) NextProof() (next cluster.NodeID, due time.Time) { return rr.prover.nextProof() }
 
+// ProofIsBrief reports whether the proof of a node that has just begun only repeats one that has worked. It need not
+// ask what seldom changes.
+func (rr *reporter) ProofIsBrief(id cluster.NodeID) bool { return rr.prover.attempts[id].brief }
+
 // ProofInFlight reports whether a Proof of this node is on its way to all nodes.
 func (rr *reporter) ProofInFlight() bool { return rr.sent.proofs > 0 }
 
@@ -251,7 +255,7 @@ func (rr *reporter) ProofStatuses(now time.Time) (all []api.ProofStatus) {
 			s.Proof.Time, s.Proof.Since = rr.clock.TimeOfDay(p.Time), rr.clock.TimeOfDay(p.Since)
 			s.By = rr.nodeName(p.By)
 			s.ConfigChanged = p.Sum != n.Fingerprint
-			s.Expired = rr.clock.At(now).Sub(p.Time) > api.ProofMaxAge
+			s.Expired = rr.clock.At(now).Sub(p.Time) > p.MaxAge()
 			s.SelfChecked = rr.prover.isSelfProof(*p)
 		}
 		all = append(all, s)

@@ -102,6 +102,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		health.KindFencingUnproven:    all(f.prove, f.openNode),
 		health.KindFencingChanged:     f.prove,
 		health.KindFencingOld:         f.prove,
+		health.KindFencePathLost:      all(page("Check Now", "fence-check"), fences),
 		health.KindEventsOff:          all(onNode("restart-fenced"), fences),
 		health.KindCertificateExpires: all(page("Check Now", "fence-check"), fences),
 		health.KindCertificateInvalid: all(page("Check Now", "fence-check"), fences),

@@ -87,7 +87,7 @@ func (f Facts) stateOf(n api.Node, node whatif.Node, arbiter whatif.Arbiter) wha
 	s := whatif.State{Offline: !n.Online, Unfenceable: f.unfenceable(n.Name), NoArbiter: !f.hasArbiter(n, arbiter)}
 	s.Standby = n.Standby
 	proof, _ := f.reachableProof(n.Name)
-	noWatchdog := f.Disk != nil && slices.Contains(f.Disk.Unfenceable, int(n.ID)) // The proof may be a day old.
+	noWatchdog := f.Disk != nil && slices.Contains(f.Disk.Unfenceable, int(n.ID)) // The proof may be minutes old.
 	for _, m := range node.Methods {
 		if !proof.MethodWorks(m.Name) || noWatchdog && slices.Contains(m.Needs, whatif.NeedsQuorumDisk) {
 			s.Unproven = append(s.Unproven, m.Name)

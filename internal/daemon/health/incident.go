@@ -210,6 +210,8 @@ func (g *grouping) causes(x api.Problem) []int {
 		return g.deviceCauses(g.faultOf(x))
 	case KindEventsOff:
 		return slices.Concat(g.devicesUsedBy(x.Object), g.find(x.Object, KindSecretMissing), g.first(x.Kind))
+	case KindFencePathLost:
+		return slices.Concat(g.devicesUsedBy(x.Object), g.first(x.Kind))
 	case KindFencingMissing:
 		return slices.Concat(g.stuck(x.Object), g.first(x.Kind))
 	case KindRGManagerDown:
@@ -396,7 +398,7 @@ func (f FenceFault) problem(node string, since time.Time) api.Problem {
 	case FaultUnreachable:
 		what, remedy = " does not respond", "check the device, its address and the network"
 	case FaultPassword:
-		what, remedy = " refuses the user name or the password", "correct them"
+		what, remedy = " refuses the user name or the password", api.PasswordRemedy
 	case FaultAuthority:
 		what, remedy = " does not let its user switch nodes off", "give that user the right to do so"
 	case FaultCertificate:

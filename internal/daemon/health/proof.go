@@ -17,6 +17,9 @@ const (
 	KindFencingOld      api.ProblemKind = "fencing-proof-old"
 )
 
+// KindFencePathLost is the problem of a node that gets no connection to a fence device of another (docs/adr/0199).
+const KindFencePathLost api.ProblemKind = "fence-device-unreachable"
+
 // The kinds of problems with the certificate of a fence device (docs/adr/0151). Their object is the device.
 const (
 	KindCertificateExpires api.ProblemKind = "fence-certificate-expires"
@@ -141,7 +144,7 @@ func unproven(s api.ProofStatus) api.Problem {
 			s.Name)
 		return x
 	default:
-		x.Kind, x.Since = KindFencingOld, s.Proof.Time.Add(api.ProofMaxAge)
+		x.Kind, x.Since = KindFencingOld, s.Proof.Time.Add(s.Proof.MaxAge())
 		x.Text += " was last proven at " + formatTime(s.Proof.Time.Local())
 		why, byHand = cmp.Or(s.WaitReason, "no automatic check has succeeded since"), true
 	}

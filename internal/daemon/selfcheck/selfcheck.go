@@ -9,6 +9,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
@@ -228,8 +229,10 @@ type Device struct {
 	Broken []Failure
 	// Limited are the subscriptions that the hypervisor gives to another node. Nobody has to act on them.
 	Limited []Failure
-	// Unreachable says that the subscriptions get no connection, so that a fence agent would get none either.
+	// Unreachable says that the node gets no connection, so that a fence agent would get none either.
 	Unreachable bool
+	// PathFault is the error of a connection that only tries the path, if that has failed for a while.
+	PathFault string
 	// Summary describes the cluster of hypervisors behind the device.
 	Summary string
 	// Away is how many members of that cluster are not joined. It is 0 if the system stands alone, or has not said.
@@ -238,10 +241,11 @@ type Device struct {
 	Down int
 }
 
-// Devices returns the problems of events and of SSI members; it may return several.
+// Devices returns the problems of paths, of events and of SSI members; it may return several.
 func Devices(node string, all []Device) (out []api.Problem) {
 	var texts []string
 	advice := ""
+	out = pathProblems(node, all)
 	for _, d := range all {
 		out = append(out, d.memberAway()...)
 		if len(d.Limited) > 0 && len(d.Broken) == 0 {
@@ -268,10 +272,23 @@ func Devices(node string, all []Device) (out []api.Problem) {
 	return append(out, problem(health.KindEventsOff, node, text, remedy)...)
 }
 
+// pathProblems returns the problem of a node that has lost its path to fence devices.
+func pathProblems(node string, all []Device) []api.Problem {
+	var texts []string
+	for _, d := range all {
+		if d.PathFault != "" {
+			texts = append(texts, node+" cannot connect to fence device "+d.Name+
+				", so it could not fence another node with it: "+d.PathFault)
+		}
+	}
+	return oneProblem(health.KindFencePathLost, node, texts,
+		"check that the device is running, and the routes and firewalls between it and "+node)
+}
+
 // Unreachable returns the value of [api.NodeReport.Unreachable].
 func Unreachable(all []Device) (names []string) {
 	for _, d := range all {
-		if d.Unreachable {
+		if d.Unreachable && !slices.Contains(names, d.Name) {
 			names = append(names, d.Name)
 		}
 	}

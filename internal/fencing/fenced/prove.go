@@ -87,15 +87,19 @@ func (d *Daemon) beginProof(world Prover, id cluster.NodeID) {
 	}
 	identity := d.core.IdentityOf(n.Name)
 	// Only fencing can be refused.
-	run, actions, _ := method.New(d.world.Now(), method.ModeStatus, conf, n.Name,
-		method.Options{AgentLimit: proofLimit, Running: true, Patience: d.patience, Identity: identity})
+	run, actions, _ := method.New(d.world.Now(), method.ModeStatus, conf, n.Name, method.Options{
+		AgentLimit: proofLimit, Running: true, Brief: d.core.ProofIsBrief(id), Patience: d.patience,
+		Identity: identity,
+	})
 	kill = run.Go(d.world.Now, actions, d.patience.Watch(d.world.Now, world.AskStatus), func(done method.Done) {
 		d.proving.kill = nil
 		if d.core.IdentityOf(n.Name).Machine != identity.Machine {
 			d.Step(fencing.Tick{}) // The next proof is due already.
 			return
 		}
-		d.Step(fencing.Proved{Proof: method.ProofOfStatus(conf, n, done.Result.Entries, true)})
+		proof := method.ProofOfStatus(conf, n, done.Result.Entries, true)
+		proof.Routine = true
+		d.Step(fencing.Proved{Proof: proof})
 	})
 }
 

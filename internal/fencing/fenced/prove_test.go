@@ -119,10 +119,7 @@ func TestProve_When(t *testing.T) {
 	t.Parallel()
 	a, b := provers(t)
 	a.knows(t, 0, bothProven)
-	b.knows(t, 23*time.Hour, bothProven)
-	a.hasAsked(t, 1)
-	a.knows(t, time.Hour, bothProven)
-	a.hasAsked(t, 2)
+	a.asked, b.asked = 0, 0
 
 	for _, p := range []*prover{a, b} {
 		p.conf = configure(t, oneDevice, strings.Replace(oneDevice, `"d"`, `"d" passwd="new"`, 1))
@@ -130,16 +127,17 @@ func TestProve_When(t *testing.T) {
 	}
 	b.knows(t, 0, "proven by n2, changed by n1")
 	b.knows(t, 2*time.Second, bothProven)
-	a.hasAsked(t, 3)
-	b.hasAsked(t, 2) // the change does not touch n1
+	a.hasAsked(t, 1)
+	b.hasAsked(t, 0) // the change does not touch n1
 
 	a.Step(fencing.LoginEnded{Login: fencing.Login{PasswordID: "p"}, Verdict: api.VerdictRefused})
 	b.knows(t, 2*time.Second, bothProven)
-	b.hasAsked(t, 3) // it may be this device's password
+	b.hasAsked(t, 1) // it may be this device's password
 
 	b.status = method.Ended{Exit: 1}
 	b.Step(fencing.ProveAgain{})
-	a.knows(t, 2*time.Second, "failed by n2, proven by n1")
+	a.knows(t, 20*time.Second, bothProven) // It may pass.
+	a.knows(t, 15*time.Second, "failed by n2, proven by n1")
 }
 
 func TestProve_Failures(t *testing.T) {
@@ -151,7 +149,7 @@ func TestProve_Failures(t *testing.T) {
 			b.knows(t, 0, "failed by n2, failed by n1")
 			since := b.Core().ProofStatuses(b.Now())[1].Proof.Since
 			b.knows(t, time.Hour, "failed by n2, failed by n1")
-			a.hasAsked(t, 12) // after 10, 20, 40, 80, 160 and 320 s, then every 10 minutes
+			a.hasAsked(t, 17) // after 10, 20, 40, 80 and 160 s, then every 5 minutes
 			if got := b.Core().ProofStatuses(b.Now())[1].Proof.Since; !got.Equal(since) {
 				t.Errorf("it fails since %v, and then since %v", since, got)
 			}
@@ -211,7 +209,7 @@ func TestProve_Fencing(t *testing.T) {
 	a.Ack("n2")
 	bootProver(t, a.sim, 2, nil)
 	a.knows(t, 2*time.Minute, "proven by n2, failed by n1")
-	a.hasAsked(t, 2)
+	a.hasAsked(t, 3)
 	a.check(2, api.CodeStatusOn, true)
 	a.knows(t, time.Second, bothProven)
 
@@ -273,11 +271,12 @@ func TestReplacedAgent(t *testing.T) {
 func TestProve_HoldOff(t *testing.T) {
 	t.Parallel()
 	a, _ := provers(t)
+	a.asked = 0
 	a.conf.FenceDevices[0].Agent = config.AgentZVMIP // It starts without a permit.
 	a.carryOut(fencing.Fence{Node: 2, Name: "n2"})
 	a.Step(fencing.ProveAgain{})
 	a.sim.Run(proofHoldOff - time.Second)
-	a.hasAsked(t, 1)
+	a.hasAsked(t, 0)
 	a.sim.Run(2 * time.Second)
-	a.hasAsked(t, 2)
+	a.hasAsked(t, 1)
 }

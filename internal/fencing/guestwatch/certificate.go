@@ -49,23 +49,33 @@ func InspectServer(
 	return []Certificate{c}
 }
 
-// Inspect inspects the fence devices that the nodes of conf use, side by side. With a name, it inspects only that one.
-func (s Set) Inspect(ctx context.Context, env platform.Env, conf *config.Config, only string) []Certificate {
-	type use struct {
-		device *config.FenceDevice
-		input  []byte
-	}
-	var uses []use
+// deviceUse is a fence device with the options of one node.
+type deviceUse struct {
+	device *config.FenceDevice
+	input  []byte
+}
+
+// usesOf returns the fence devices of some nodes. Those that differ only in their plug come once.
+func usesOf(conf *config.Config, nodes []config.Node) (uses []deviceUse) {
 	var seen []config.FenceOptions
-	for _, n := range conf.Nodes {
+	for _, n := range nodes {
 		for _, d := range n.Devices() {
 			device, options := conf.FenceDevice(d.Name), conf.FenceOptions(d).With("plug", d.Name)
 			same := func(o config.FenceOptions) bool { return slices.Equal(o, options) }
-			if device != nil && (only == "" || only == d.Name) && !slices.ContainsFunc(seen, same) {
-				uses, seen = append(uses, use{device, config.FenceArgs(d, *device, n.Name)}), append(seen, options)
+			if device != nil && !slices.ContainsFunc(seen, same) {
+				uses = append(uses, deviceUse{device, config.FenceArgs(d, *device, n.Name)})
+				seen = append(seen, options)
 			}
 		}
 	}
+	return uses
+}
+
+// Inspect inspects the fence devices that the nodes of conf use, side by side. With a name, it inspects only that one.
+func (s Set) Inspect(ctx context.Context, env platform.Env, conf *config.Config, only string) []Certificate {
+	uses := slices.DeleteFunc(usesOf(conf, conf.Nodes), func(u deviceUse) bool {
+		return only != "" && only != u.device.Name
+	})
 	found := make([][]Certificate, len(uses))
 	parallel.Run(len(uses), func(i int) error {
 		for _, d := range s {

@@ -115,6 +115,8 @@ type Options struct {
 	Seen []Guest
 	// Running says of ModeStatus that the node is known to run: the run is a test of its devices.
 	Running bool
+	// Brief says that such a test has lately worked, so that it only asks for the status, with one request.
+	Brief bool
 	// Identity is what the node has said about itself. A method that contradicts it fails without being run.
 	Identity fencing.Identity
 	// Patience gives slow devices longer limits. It may be nil.

@@ -45,6 +45,8 @@ func (r *Run) knownGuestArg(d config.Device) string {
 	switch {
 	case !r.conf.FenceAgent(d).UnknownIsOff:
 		return ""
+	case r.opt.Brief:
+		return "verify_plug=auto\n"
 	case r.opt.Running:
 		return "verify_plug=device\n"
 	case slices.Contains(r.opt.Seen, GuestOf(r.conf, d)):

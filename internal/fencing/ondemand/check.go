@@ -59,7 +59,7 @@ func NewChecker(env platform.Env, conf *config.Config, opt CheckOptions) *Checke
 }
 
 // CheckAll checks all nodes from within a process that fenced must not end. So it does not take [CheckLock].
-// It stops by itself as soon as fenced has a victim, as fenced's own proofs do.
+// It stops by itself as soon as fenced has a victim, as fenced's own proofs do, unless it insists.
 //
 // The results are valid also with an error, which is [ErrCheckRunning], [context.DeadlineExceeded], or
 // [context.Canceled] if ctx or a victim has stopped the check.
@@ -77,6 +77,9 @@ func (c *Checker) checkNodes(ctx context.Context, nodes []config.Node) (results 
 	defer watching.Wait()
 	defer cancel()
 	watching.Go(func() {
+		if c.opt.Insist {
+			return // A fencing may be waiting for this very check.
+		}
 		// Without fenced, nobody fences from this node.
 		_ = followNodes(ctx, c.env, func(n api.FenceNode) error {
 			if n.State == api.NodeVictim {

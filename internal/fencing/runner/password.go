@@ -6,6 +6,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -26,8 +27,8 @@ const (
 	reportLimit = 2 * time.Second
 )
 
-// Passwords tries the passwords of a check with one login each, before its agents
-// send them for every node to every address.
+// Passwords runs the agents of a check or a proof, each in a turn of the cluster. A password that is refused is not
+// sent again for the other nodes and addresses.
 type Passwords struct {
 	// Fenced reaches the fence daemon of this node, which need not run.
 	Fenced api.Client
@@ -40,56 +41,70 @@ type Passwords struct {
 
 	refusals map[string]error // The key is the password ID.
 	tried    map[string]bool  // The key is the password ID with the addresses.
+	// noTurns says that fenced has failed to give this check a turn, so that it waits only briefly for the next ones.
+	noTurns bool
 }
 
-// runOwn runs one of our agents, unless its password is refused.
+// runOwn runs one of our agents, unless its password is refused. The turn lasts until the agent has ended: a device
+// that did not answer a moment ago may be back, with another password.
 func (p *Passwords) runOwn(ctx context.Context, r Runner, s method.Start) method.Ended {
 	account := p.Drivers.Account(ctx, r.Env, s.Agent, s.Stdin)
 	if account == nil {
 		return r.start(ctx, s)
 	}
-	err := p.check(ctx, account)
-	if err != nil {
-		return notRun(s, err.Error())
-	}
-	ev := r.start(ctx, s)
-	if r.verdictOf(ctx, s, ev) == api.VerdictRefused { // The device did not answer the try, or has a new password.
-		p.refusals[account.PasswordID] = account.Withheld
-		p.endTurn(ctx, api.LoginResult{Password: account.PasswordID, Verdict: api.VerdictRefused})
-	}
-	return ev
-}
-
-// check returns why an agent must not run, or nil.
-func (p *Passwords) check(ctx context.Context, account *guestwatch.Account) error {
 	if p.tried == nil {
 		p.refusals, p.tried = map[string]error{}, map[string]bool{}
 	}
 	id := account.PasswordID
-	where := id + " " + strings.Join(account.Addresses, ",")
-	if p.refusals[id] == nil && !p.tried[where] {
-		p.tried[where] = true
-		p.refusals[id] = p.try(ctx, account)
+	if p.refusals[id] != nil {
+		return notRun(s, p.refusals[id].Error())
 	}
-	return p.refusals[id]
+	turn, err := p.awaitTurn(ctx, id, api.UrgeRoutine)
+	switch {
+	case err != nil:
+		return notRun(s, err.Error())
+	case !turn.OK:
+		return notRun(s, account.Withheld.Error())
+	}
+	end := api.LoginResult{ID: turn.ID, Password: id}
+	defer func() { p.endTurn(ctx, end) }()
+	where := id + " " + strings.Join(account.Addresses, ",")
+	if p.Routine { // A proof gives way to anything else, but a password that has gone out must be counted.
+		ctx = context.WithoutCancel(ctx)
+	} else if !p.tried[where] { // A person learns that the password is right even if the agent fails.
+		p.tried[where] = true
+		end.Verdict, p.refusals[id] = account.Try(ctx)
+	}
+	if p.refusals[id] != nil {
+		return notRun(s, p.refusals[id].Error())
+	}
+	ev := r.start(ctx, r.withSingleLogin(s))
+	end.Verdict = cmp.Or(r.verdictOf(ctx, s, ev), end.Verdict)
+	if end.Verdict == api.VerdictRefused {
+		p.refusals[id] = account.Withheld
+	}
+	return ev
 }
 
-// awaitTurn waits for the turn to send a password.
-func (p *Passwords) awaitTurn(ctx context.Context, password string) (api.LoginTurn, error) {
+// awaitTurn waits for the turn to send a password. routine is the urge of a login that no person has ordered.
+func (p *Passwords) awaitTurn(ctx context.Context, password string, routine api.LoginUrge) (api.LoginTurn, error) {
 	want := api.LoginRequest{Password: password, Urge: api.UrgeCheck}
 	limit := turnWait
 	switch {
 	case p.Insist:
 		want.Urge = api.UrgeInsist
 	case p.Routine:
-		want.Urge, limit = api.UrgeRoutine, routineWait
+		want.Urge, limit = routine, routineWait
+	}
+	if p.noTurns {
+		limit = reportLimit // That is enough to hear of a refusal.
 	}
 	turn, err := p.Fenced.WithLimit(limit).BeginLogin(ctx, want)
 	switch {
 	case err != nil && p.Routine:
 		return turn, fmt.Errorf("wait for other logins to finish: %w", err)
 	case err != nil:
-		turn.OK = true
+		turn.OK, p.noTurns = true, true
 	}
 	return turn, nil
 }
@@ -98,21 +113,4 @@ func (p *Passwords) awaitTurn(ctx context.Context, password string) (api.LoginTu
 func (p *Passwords) endTurn(ctx context.Context, end api.LoginResult) {
 	// Without fenced there is nobody to tell.
 	_ = p.Fenced.WithLimit(reportLimit).EndLogin(context.WithoutCancel(ctx), end)
-}
-
-// try logs in once in this node's turn. It returns an error if the password must not be sent again.
-func (p *Passwords) try(ctx context.Context, account *guestwatch.Account) error {
-	turn, err := p.awaitTurn(ctx, account.PasswordID)
-	switch {
-	case err != nil:
-		return err
-	case !turn.OK:
-		return account.Withheld
-	}
-	if p.Routine { // A proof gives way to anything else, but a password that has gone out must be counted.
-		ctx = context.WithoutCancel(ctx)
-	}
-	verdict, refusal := account.Try(ctx)
-	p.endTurn(ctx, api.LoginResult{ID: turn.ID, Password: account.PasswordID, Verdict: verdict})
-	return refusal
 }

@@ -58,10 +58,7 @@ func (u *Urgent) identify(ctx context.Context, r Runner, s method.Start) login {
 		return l
 	}
 	l.Password, l.withheld = account.PasswordID, account.Withheld.Error()
-	if s.Urge == api.UrgeFence {
-		l.Servers = strings.Join(account.Addresses, ",")
-		l.withheld = "the refused password will be retried shortly, or as soon as it is changed: " + l.withheld
-	}
+	l.Servers = strings.Join(account.Addresses, ",")
 	return l
 }
 
@@ -82,9 +79,9 @@ func (u *Urgent) run(ctx context.Context, r Runner, s method.Start) method.Ended
 	if !turn.OK {
 		return notRun(s, l.withheld)
 	}
-	// After a report, speed counts, and the subscription has used the password within the last minute.
-	if s.Urge != api.UrgeReport && IsBuiltin(r.Env, s.Agent) {
-		s.Stdin = fmt.Appendf(slices.Clone(s.Stdin), "%s=1\n", agentproto.SingleLogin)
+	// After a report, speed counts, and a proof has used the password within the last minute.
+	if s.Urge != api.UrgeReport {
+		s = r.withSingleLogin(s)
 	}
 	ev := r.start(ctx, s)
 	verdict := api.VerdictUnknown
@@ -98,12 +95,20 @@ func (u *Urgent) run(ctx context.Context, r Runner, s method.Start) method.Ended
 	}
 	end := api.LoginResult{ID: turn.ID}
 	if l.Password != "" {
-		end.Password, end.Servers, end.Verdict = l.Password, l.Servers, verdict
+		end.Password, end.Servers, end.Verdict, end.Probe = l.Password, l.Servers, verdict, s.Urge != api.UrgeFence
 	}
 	if end != (api.LoginResult{}) {
 		_ = u.Budget.EndLogin(ctx, end) // Without fenced there is nobody to tell.
 	}
 	return ev
+}
+
+// withSingleLogin has one of our agents send no second request before its password was accepted.
+func (r Runner) withSingleLogin(s method.Start) method.Start {
+	if IsBuiltin(r.Env, s.Agent) {
+		s.Stdin = fmt.Appendf(slices.Clone(s.Stdin), "%s=1\n", agentproto.SingleLogin)
+	}
+	return s
 }
 
 // notRun is the end of an agent that was not started.

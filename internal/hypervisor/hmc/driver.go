@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/transport"
 )
 
 // Driver is the [guestwatch.Driver] of the HMC. It tries passwords, and receives no events.
@@ -44,6 +45,19 @@ func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, optio
 		all = append(all, guestwatch.InspectServer(ctx, env, c.name, c.dialer, agentproto.LookupLimit(r.values))...)
 	}
 	return all
+}
+
+// Reach implements [guestwatch.Driver].
+func (Driver) Reach(ctx context.Context, env platform.Env, agent string, options []byte) error {
+	r := requestOf(env, agent, options)
+	if r == nil || r.checkAddresses() != nil {
+		return nil //nolint:nilerr // The proofs of fencing say what is wrong.
+	}
+	var servers []*transport.Dialer
+	for _, c := range r.consoles {
+		servers = append(servers, c.dialer)
+	}
+	return guestwatch.ReachServers(ctx, env, servers, agentproto.LookupLimit(r.values))
 }
 
 // Account returns the HMC user of a run of fence_ibmz or fence_ibmz_host.

@@ -27,6 +27,9 @@ func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, input
 	return all
 }
 
+// Reach tries nothing. Each node's subscription shows its path, and a connection over ssh would be a login.
+func (Driver) Reach(context.Context, platform.Env, string, []byte) error { return nil }
+
 // inspect connects to the host. With TLS, it returns the certificate that expires first: the host's, the authority's,
 // or this node's.
 func (h Host) inspect(ctx context.Context, env platform.Env) []guestwatch.Certificate {

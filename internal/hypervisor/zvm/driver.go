@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/transport"
 )
 
 // Driver is the [guestwatch.Driver] of z/VM.
@@ -56,6 +57,25 @@ func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, optio
 		return nil
 	})
 	return slices.Concat(found...)
+}
+
+// Reach implements [guestwatch.Driver].
+func (Driver) Reach(ctx context.Context, env platform.Env, agent string, options []byte) error {
+	name := path.Base(agent)
+	if name != IP && name != IUCV {
+		return nil
+	}
+	var servers []*transport.Dialer
+	r, err := (&Agent{Name: name, Dial: Dial}).request(env, options)
+	if err != nil || r.checkAddress() != nil {
+		return nil //nolint:nilerr // The proofs of fencing say what is wrong.
+	}
+	for _, d := range r.dialers {
+		if d, is := d.(machineDialer); is {
+			servers = append(servers, d.transport)
+		}
+	}
+	return guestwatch.ReachServers(ctx, env, servers, agentproto.LookupLimit(r.values))
 }
 
 // tryPassword logs in at the first address that answers.

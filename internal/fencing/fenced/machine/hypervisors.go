@@ -30,12 +30,12 @@ func (m *machine) watchHypervisors(conf *config.Config) {
 	m.hypervisors.Store(&all)
 }
 
-// watchedDevices returns what the watchers know of their fence devices, for the node's report.
+// watchedDevices returns what the watchers and watchPaths know of the fence devices, for the node's report.
 func (m *machine) watchedDevices() (all []selfcheck.Device) {
 	for _, w := range *m.hypervisors.Load() {
 		all = append(all, w.Devices()...)
 	}
-	return all
+	return append(all, m.paths.devices()...)
 }
 
 // watcherHost is the daemon as a [guestwatch.Host].

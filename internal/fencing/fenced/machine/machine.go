@@ -93,6 +93,7 @@ type machine struct {
 	stopWatchers context.CancelFunc
 
 	certificates certificateWatch
+	paths        pathWatch
 	identity     *identityWatch
 
 	// heartbeats says whose heartbeats are watched. Any goroutine may read it. It is nil before the first change.
@@ -170,6 +171,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	m.watchHeartbeats()
 	m.watchIdentity()
 	go m.inspectDevices()
+	go m.watchPaths()
 	d.ReportOnNode(m.engine, m.watchedDevices, func() []api.Problem {
 		return slices.Concat(m.joinProblems(), m.checkSecrets())
 	})
