@@ -92,7 +92,7 @@ func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*
 	tell := func(checks []string) {
 		fmt.Fprintf(e.env.Stderr, "waiting for an answer about %s\n", strings.Join(checks, ", "))
 	}
-	login := firstLogin{done: make(chan struct{})}
+	login := firstLogin{fenced: api.NewClient(e.env.FS).WithLimit(corosyncLimit), done: make(chan struct{})}
 	f := gather(ctx, base, questions, tell, append([]question{
 		{"cluster", corosyncLimit, e.cluster}, {"members", nameLimit + memberLimit, e.members},
 		{"corosync", machineLimit, e.corosync},

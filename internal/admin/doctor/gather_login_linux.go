@@ -15,6 +15,7 @@ type asker = func(context.Context, *Facts) (answer, error)
 // firstLogin has the check of the fence devices try the SMAPI password before other questions send it: z/VM
 // may revoke the user after three wrong ones.
 type firstLogin struct {
+	fenced  api.Client
 	done    chan struct{}
 	refused bool
 }
@@ -24,15 +25,28 @@ func (l *firstLogin) first(ask asker) asker {
 	return func(ctx context.Context, f *Facts) (answer, error) {
 		defer close(l.done)
 		set, err := ask(ctx, f)
+		var found Facts
 		if set != nil {
-			var found Facts
 			set(&found)
-			l.refused = slices.ContainsFunc(found.Fencing, func(m ondemand.MethodResult) bool {
-				return api.PasswordRefused(m.Reason())
-			})
+		}
+		l.refused = slices.ContainsFunc(found.Fencing, func(m ondemand.MethodResult) bool {
+			return api.PasswordRefused(m.Reason())
+		})
+		if !l.refused && (found.Fencing == nil || found.FencingStopped != "") { // It may have given way to a fencing.
+			l.refused = l.knownAsRefused(ctx)
 		}
 		return set, err
 	}
+}
+
+// knownAsRefused reports whether a proof says that a password is refused.
+func (l *firstLogin) knownAsRefused(ctx context.Context) bool {
+	proofs, _ := l.fenced.Proofs(context.WithoutCancel(ctx)) // Without fenced, nothing is known.
+	return slices.ContainsFunc(proofs, func(s api.ProofStatus) bool {
+		return s.Proof != nil && slices.ContainsFunc(s.Proof.Answers, func(a api.DeviceAnswer) bool {
+			return api.PasswordRefused(a.Detail)
+		})
+	})
 }
 
 // after wraps a question so that it waits for the first one, and then has limit for itself.
