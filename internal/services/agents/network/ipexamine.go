@@ -100,7 +100,7 @@ func placementAdvice(state *platform.Network, a address) string {
 	if _, p, err := chooseLink(state, a, false); err == nil {
 		return "write it as " + p.String()
 	}
-	if len(a.candidateLinks(state)) > 0 {
+	if len(a.place().Candidates(state)) > 0 {
 		return "bring that interface up"
 	}
 	return "choose an address in " + networksOf(state, a)

@@ -15,86 +15,34 @@ import (
 
 // This file decides which interface an address belongs on (docs/adr/0054).
 
-// candidateLink is an interface that an address belongs on, with the prefix length that it has there.
-type candidateLink struct {
-	link *platform.Link
-	bits int
-}
-
-// candidateLinks lists the interfaces whose network is the narrowest one that contains the address, in the kernel's
-// order. It includes those that are down, because the clients cannot be reached through a wider network.
-func (a address) candidateLinks(n *platform.Network) (out []candidateLink) {
-	best := 0
-	for _, have := range n.Addrs {
-		bits := have.Prefix.Bits()
-		repeated := len(out) > 0 && out[len(out)-1].link.Index == have.Link && out[len(out)-1].bits == bits
-		if repeated || !a.inNetworkOf(have) {
-			continue
-		}
-		l := n.Link(have.Link)
-		if l == nil || n.Slave(l) {
-			continue
-		}
-		preferred := a.prefer == "" || a.prefer == l.Name
-		if !preferred || !a.fitsPrefix(bits) {
-			continue
-		}
-		rank := 2 * bits
-		if !l.Loopback { // lo loses a tie
-			rank++
-		}
-		if rank > best {
-			best, out = rank, nil
-		}
-		if rank == best {
-			out = append(out, candidateLink{l, max(bits, a.bits)})
-		}
-	}
-	// Differs from rgmanager: an interface that is named needs no address of
-	// the network if the prefix length is stated.
-	for i := range n.Links {
-		if len(out) == 0 && n.Links[i].Name == a.prefer && a.bits >= 0 {
-			out = append(out, candidateLink{&n.Links[i], a.bits})
-		}
-	}
-	return out
-}
-
-// fitsPrefix reports whether the address may go into a network with that prefix length. A host prefix, /32 or /128,
-// names no network, so it fits any.
-func (a address) fitsPrefix(bits int) bool {
-	namesNetwork := a.bits >= 0 && a.bits < a.Addr.BitLen()
-	return !namesNetwork || a.bits == bits
-}
-
-// inNetworkOf reports whether the address is in the network of another one.
-func (a address) inNetworkOf(other platform.LinkAddr) bool {
-	return other.Prefix.Addr() != a.Addr && other.Prefix.Contains(a.Addr)
+// place returns what decides the interface of the address.
+func (a address) place() platform.ServiceAddr {
+	return platform.ServiceAddr{Addr: a.Addr, Bits: a.bits, Prefer: a.prefer}
 }
 
 // chooseLink finds the interface for an address: the first of its candidates that works. The error
 // says what was wrong with each that came close.
 func chooseLink(n *platform.Network, a address, monitor bool) (*platform.Link, netip.Prefix, error) {
 	var near []string
-	for _, h := range a.candidateLinks(n) {
+	for _, h := range a.place().Candidates(n) {
 		switch {
-		case !h.link.Up:
-			near = append(near, h.link.Name+": it is down")
-		case monitor && !n.HasLink(h.link.Index):
-			near = append(near, h.link.Name+": it has no link")
+		case !h.Link.Up:
+			near = append(near, h.Link.Name+": it is down")
+		case monitor && !n.HasLink(h.Link.Index):
+			near = append(near, h.Link.Name+": it has no link")
 		default:
-			return h.link, netip.PrefixFrom(a.Addr, h.bits), nil
+			return h.Link, netip.PrefixFrom(a.Addr, h.Bits), nil
 		}
 	}
 	for _, have := range n.Addrs {
 		l := n.Link(have.Link)
-		if l == nil || !a.inNetworkOf(have) {
+		if l == nil || !a.place().InNetworkOf(have) {
 			continue
 		}
 		switch {
 		case a.prefer != "" && l.Name != a.prefer:
 			near = append(near, l.Name+": prefer_interface is "+a.prefer)
-		case !a.fitsPrefix(have.Prefix.Bits()):
+		case !a.place().FitsPrefix(have.Prefix.Bits()):
 			near = append(near, fmt.Sprintf("%s: its address %v has a different prefix length", l.Name, have.Prefix))
 		}
 	}
@@ -112,9 +60,9 @@ func chooseLink(n *platform.Network, a address, monitor bool) (*platform.Link, n
 // up again, another interface may seem to fit. The error is transient.
 func (a address) formerLink(c *agents.Call, n *platform.Network) (*platform.Link, netip.Prefix, error) {
 	name, _ := c.Env.FS.Readlink(a.recordFile()) // another cluster manager has left no record
-	for _, h := range a.candidateLinks(n) {
-		if (name == "" || name == h.link.Name) && h.link.Up && (!monitorLink(c) || n.HasLink(h.link.Index)) {
-			return h.link, netip.PrefixFrom(a.Addr, h.bits), nil
+	for _, h := range a.place().Candidates(n) {
+		if (name == "" || name == h.Link.Name) && h.Link.Up && (!monitorLink(c) || n.HasLink(h.Link.Index)) {
+			return h.Link, netip.PrefixFrom(a.Addr, h.Bits), nil
 		}
 	}
 	return nil, netip.Prefix{}, agents.Transient(agents.NotRunning,
@@ -137,11 +85,11 @@ func (a address) owns(c *agents.Call, n *platform.Network, have platform.LinkAdd
 	if have.Prefix.Addr() != a.Addr {
 		return false
 	}
-	l, candidates := n.Link(have.Link), a.candidateLinks(n)
+	l, candidates := n.Link(have.Link), a.place().Candidates(n)
 	switch {
 	case l == nil: // it went away between two listings
 		return false
-	case slices.ContainsFunc(candidates, func(h candidateLink) bool { return h.link == l }):
+	case slices.ContainsFunc(candidates, func(h platform.CandidateLink) bool { return h.Link == l }):
 		return true
 	}
 	if name, _ := c.Env.FS.Readlink(a.recordFile()); name == l.Name { // the networks have changed since the start
@@ -166,7 +114,7 @@ func (a address) find(c *agents.Call, n *platform.Network) *platform.LinkAddr {
 func (a address) isMisplaced(n *platform.Network, have platform.LinkAddr) bool {
 	return a.prefer == "" && a.bits < 0 && !n.Link(have.Link).Loopback &&
 		slices.ContainsFunc(n.Addrs, func(x platform.LinkAddr) bool {
-			return x.Link == have.Link && a.inNetworkOf(x) && x.Prefix.Bits() == have.Prefix.Bits()
+			return x.Link == have.Link && a.place().InNetworkOf(x) && x.Prefix.Bits() == have.Prefix.Bits()
 		})
 }
 
@@ -196,8 +144,8 @@ func Cards(files platform.FS, n *platform.Network, text, prefer string) (out []q
 	if err != nil {
 		return nil, nil
 	}
-	for _, h := range a.candidateLinks(n) {
-		card, err := qeth.Find(files, n, h.link, a.Addr)
+	for _, h := range a.place().Candidates(n) {
+		card, err := qeth.Find(files, n, h.Link, a.Addr)
 		if err != nil {
 			return nil, err
 		}

@@ -57,7 +57,7 @@ func releaseSource(c *agents.Call, net agents.Net, state *platform.Network, a ad
 	c.Warn(net.ReleaseSource(a.Addr))
 	ranks := sourceRanks(c)
 	for _, other := range state.Addrs {
-		if _, ranked := ranks[other.Prefix.Addr()]; ranked && a.inNetworkOf(other) {
+		if _, ranked := ranks[other.Prefix.Addr()]; ranked && a.place().InNetworkOf(other) {
 			chooseSource(c, net, ranks, other)
 		}
 	}
