@@ -241,6 +241,12 @@ func bindTo(vrf string) func(_, _ string, c syscall.RawConn) error {
 	}
 }
 
+// PingRouter sends echo requests to a router of Routers until it answers, or until ctx ends. vrf names the routing
+// domain of its interface, or is "".
+func PingRouter(ctx context.Context, router netip.Addr, vrf string) error {
+	return probe.Pinger{Dialer: net.Dialer{Control: bindTo(vrf)}, Resend: pingInterval}.Ping(ctx, router)
+}
+
 // Ping sends echo requests from the address to itself and waits for an answer:
 // the address works on this node. vrf names its routing domain, or is "".
 func (n *Net) Ping(ctx context.Context, a netip.Addr, vrf string, limit time.Duration) error {

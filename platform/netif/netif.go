@@ -311,6 +311,36 @@ func (n *Net) routes(index int, p netip.Prefix) ([]netlink.Route, error) {
 	return list, nil
 }
 
+// Routers returns the next hops of all routes through an interface, sorted. A link-local one has its zone.
+func (n *Net) Routers(l *platform.Link) ([]netip.Addr, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.closed {
+		return nil, net.ErrClosed
+	}
+	var all []netip.Addr
+	for _, unspecified := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
+		routes, err := n.listRoutes(netip.PrefixFrom(unspecified, 0), &netlink.Route{}, 0)
+		if err != nil {
+			return nil, fmt.Errorf("list the routers of %s: %w", l.Name, err)
+		}
+		for _, r := range routes {
+			for _, hop := range append(r.MultiPath, &netlink.NexthopInfo{LinkIndex: r.LinkIndex, Gw: r.Gw}) {
+				a, ok := netip.AddrFromSlice(hop.Gw)
+				a = a.Unmap()
+				if a.IsLinkLocalUnicast() {
+					a = a.WithZone(l.Name) // IPv4 has none.
+				}
+				if ok && hop.LinkIndex == l.Index {
+					all = append(all, a)
+				}
+			}
+		}
+	}
+	slices.SortFunc(all, netip.Addr.Compare)
+	return slices.Compact(all), nil
+}
+
 // listRoutes lists the unicast routes of all tables that pass a filter, in a form that the kernel accepts.
 func (n *Net) listRoutes(p netip.Prefix, filter *netlink.Route, mask uint64) ([]netlink.Route, error) {
 	filter.Type, filter.Table = unix.RTN_UNICAST, unix.RT_TABLE_UNSPEC
