@@ -32,6 +32,12 @@ type DiskStatus struct {
 	Visible []int `json:"visible"`
 	// Unfenceable are the ids of the members that fence_qdisk could not fence now, mostly for lack of a watchdog.
 	Unfenceable []int `json:"unfenceable,omitempty"`
+	// Unwatched are the ids of the members that do not report whether clients can reach them, as with release 0.3.0.
+	Unwatched []int `json:"unwatched,omitempty"`
+	// LinkOnly are the ids of the members that can tell that only by their links.
+	LinkOnly []int `json:"link_only,omitempty"`
+	// Routed are the ids of the members that also tell it by the answers of a router.
+	Routed []int `json:"routed,omitempty"`
 	// Quorate are the ids of the nodes in the master's part of the cluster.
 	Quorate []int `json:"quorate"`
 	// Device is the path of the disk.

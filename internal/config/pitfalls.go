@@ -369,8 +369,8 @@ func (p *pitfallFinder) heuristicMissing(warn warnFunc) {
 	// A disk with a site is there to decide between the sites, and no RHEL 6 node reads such a file.
 	if q := p.Quorumd; q != nil && len(p.Nodes) > 2 && len(q.Heuristics) == 0 && q.Votes > 0 && q.Site == "" {
 		warn(q.Elem, "",
-			"a quorum disk without a heuristic in a cluster of %d nodes: after a split the side with the disk's "+
-				"master survives, even if clients cannot reach it; the qdiskd of late RHEL 6 refuses to start",
+			"a quorum disk without a heuristic in a cluster of %d nodes: only the links and the routers show "+
+				"which side of a split clients can reach; the qdiskd of late RHEL 6 refuses to start",
 			len(p.Nodes))
 	}
 }

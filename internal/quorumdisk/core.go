@@ -67,6 +67,7 @@ type Core struct {
 	io         diskIO
 	election   election
 	handover   handover
+	reach      reachState
 	ballot     ballot
 	withdrawal withdrawal
 	faults     faults
@@ -157,7 +158,7 @@ func (c *Core) Step(now Time, ev Event) []Action {
 		} else {
 			c.stop()
 		}
-	case PeerHung, RollCall, Answered, Quorum, Weight:
+	case PeerHung, RollCall, Answered, Quorum, Weight, Network:
 		c.handleElectionEvent(ev)
 	case Echo:
 		c.handleEcho(ev)
@@ -184,6 +185,8 @@ func (c *Core) handleElectionEvent(ev Event) {
 		c.election.quorate = ev.Quorate
 	case Weight:
 		c.election.weight = ev.Weight
+	case Network:
+		c.handleNetwork(ev)
 	}
 }
 
@@ -512,7 +515,7 @@ func (c *Core) reload(n Config) {
 	c.cfg.StopCman, c.cfg.IOTimeout, c.cfg.Paranoid, c.cfg.AllowKill = n.StopCman, n.IOTimeout, n.Paranoid, n.AllowKill
 	c.cfg.MaxErrorCycles, c.cfg.RebootDelay = n.MaxErrorCycles, n.RebootDelay
 	c.cfg.MaxPause, c.cfg.NodeVotes, c.cfg.Quorum = n.MaxPause, n.NodeVotes, n.Quorum
-	c.cfg.Remote, c.cfg.Site = n.Remote, n.Site
+	c.cfg.Remote, c.cfg.Site, c.cfg.Votes = n.Remote, n.Site, n.Votes
 	c.cfg.Reboot = was.Reboot && n.Reboot // it can only be switched off
 	c.cfg.VoteTimeout = max(was.VoteTimeout, n.VoteTimeout)
 	if was.MasterWins && !n.MasterWins {

@@ -34,6 +34,7 @@ var (
 	errNoBlock     = errors.New("its block is not on the quorum disk")
 	errMember      = errors.New("it is still a member of the cluster")
 	errUnsteady    = errors.New("this node did not keep its quorum, its ring and the quorum disk for long enough")
+	errCutOff      = errors.New("it is running, and clients cannot reach this node: repair this node's network")
 	errAbsent      = errors.New("it is not a member, and a watchdog cannot tell whether it is off")
 )
 
@@ -141,6 +142,8 @@ func (c *Core) beginFencing(id int) {
 		c.emit(Fenced{id, errors.New("a node does not fence itself")})
 	case v.guarantee.Time == 0:
 		c.emit(Fenced{id, errNoGuarantee})
+	case c.mustSpare(id):
+		c.emit(Fenced{id, errCutOff})
 	default:
 		v.job = &fenceJob{guarantee: v.guarantee, startedAt: c.now.Mono}
 		c.nextProbeAt = 0

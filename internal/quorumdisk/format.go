@@ -96,7 +96,7 @@ const (
 //	72     8    nodes of the master's part of the cluster
 //
 // The payload has no room for the Rank, so that is in the view of the envelope, which older releases ignore:
-// standing (1), nodes of the site (1), weight of the site (2), weight (2), 0 (2).
+// standing (1), nodes of the site (1), weight of the site (2), weight (2). The Reach (1) and 0 (1) follow.
 const (
 	statusMagic    = 0x47BACEF8
 	statusMagicOld = 0xF1840DCE
@@ -283,6 +283,8 @@ type Status struct {
 	Lease Lease
 	// Rank is zero unless the node has written the block itself, with a release that knows ranks.
 	Rank Rank
+	// Reach is ReachUnknown unless the node has written the block itself, with a release after 0.3.0.
+	Reach Reach
 }
 
 // Lease says that a node may keep the disk's votes without further heartbeats. The original left its bytes zero.
@@ -351,6 +353,7 @@ func EncodeStatus(s Status, sector int) ([]byte, error) {
 	b[16], b[17] = byte(s.Rank.Standing), s.Rank.SiteNodes
 	binary.LittleEndian.PutUint16(b[18:], s.Rank.SiteWeight)
 	binary.LittleEndian.PutUint16(b[20:], s.Rank.Weight)
+	b[22] = byte(s.Reach)
 	return b, seal(b, statusSize, s.Timestamp)
 }
 
@@ -472,5 +475,6 @@ func DecodeStatus(b []byte) (Status, error) {
 		Lease: Lease{binary.BigEndian.Uint16(p[20:]), Mask(binary.LittleEndian.Uint16(p[22:]))},
 		Rank: Rank{Standing: Standing(b[16]), SiteNodes: b[17], SiteWeight: binary.LittleEndian.Uint16(b[18:]),
 			Weight: binary.LittleEndian.Uint16(b[20:])},
+		Reach: Reach(b[22]),
 	}, nil
 }

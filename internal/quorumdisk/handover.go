@@ -9,6 +9,8 @@ import "time"
 //   - All must just have answered a roll call. So corosync reports no failure for a token timeout, which is longer
 //     than an election.
 //   - A daemon that has heard that call does not stop before the new master is known.
+//
+// Only a master that clients cannot reach steps down without all that: see reach.go.
 
 // handoverAfter is for how many cycles another node must outrank the master. Our choice: a weight takes up to three to
 // reach the ranks of its whole site.
@@ -46,6 +48,10 @@ func (c *Core) advanceHandover() {
 	if c.election.master == 0 && c.now.Mono < h.busyUntil {
 		c.expectHandover()
 	}
+	if c.own.State == StateMaster && !c.cycle.failed && c.mustYield() {
+		c.stepDown("Giving the master role up to node %d, because clients cannot reach this node",
+			c.best(c.candidates()))
+	}
 	if c.own.State != StateMaster || c.cycle.failed || h.stopBy != 0 || c.Successor() == 0 {
 		h.dueCycles = 0
 		return
@@ -53,13 +59,18 @@ func (c *Core) advanceHandover() {
 	h.dueCycles++
 	switch {
 	case h.dueCycles > handoverAfter && h.answers&c.members == c.members && c.membersArePunctual():
-		c.logf(Notice, "Handing the master role over to node %d, whose side should win a split", c.Successor())
-		c.own.State, c.election.master, c.election.masterCount = StateRunning, 0, 0
-		c.expectHandover()
+		c.stepDown("Handing the master role over to node %d, whose side should win a split", c.Successor())
 	case h.dueCycles >= handoverAfter:
 		h.answers = 0
 		c.emit(RollCall{})
 	}
+}
+
+// stepDown ends this node's time as the master. The line for the log has %d for the successor.
+func (c *Core) stepDown(line string, successor int) {
+	c.logf(Notice, line, successor)
+	c.own.State, c.election.master, c.election.masterCount = StateRunning, 0, 0
+	c.expectHandover()
 }
 
 // membersArePunctual reports whether this cycle has found a new heartbeat of each member.

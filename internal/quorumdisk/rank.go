@@ -75,6 +75,7 @@ func (c *Core) updateRank() {
 	case excluded:
 		c.own.Rank = Rank{Standing: StandingOutside}
 	}
+	c.rankByReach()
 }
 
 // rankInside returns the rank of this node as a member of the master's ring.

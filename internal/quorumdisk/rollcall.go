@@ -27,8 +27,15 @@ func (Answer) qdiskAction()   {}
 func (RollCall) qdiskEvent()  {}
 func (Answered) qdiskEvent()  {}
 
-// callRoll sends a call if a member has missed heartbeats, and has not answered since.
+// callRoll sends a call if a member has missed heartbeats, and has not answered since. A master that clients cannot
+// reach calls in each cycle, to learn whether the ring stands still.
 func (c *Core) callRoll() {
+	if c.own.State == StateMaster && c.own.Reach.lost() {
+		c.reach.unheardCalls++
+		c.emit(RollCall{})
+		return
+	}
+	c.reach.unheardCalls = 0
 	for _, id := range c.members.IDs() {
 		if p := &c.peers[id]; p.isUp() && p.misses >= min(callAfter, c.cfg.TKO) && !p.answered {
 			c.emit(RollCall{})
@@ -39,6 +46,7 @@ func (c *Core) callRoll() {
 
 // handleRollCall answers a call, which may be the one before a handover.
 func (c *Core) handleRollCall() {
+	c.reach.unheardCalls = 0
 	if c.Successor() != 0 {
 		c.expectHandover()
 	}

@@ -17,7 +17,6 @@ const minToken = 10 * time.Second
 // Setup holds the settings of qdiskd.
 type Setup struct {
 	Config
-	Votes         int
 	Device, Label string
 	// Name is what the cluster calls the device.
 	Name       string
@@ -68,9 +67,9 @@ func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 			MasterWins: q.MasterWins, Reboot: q.Reboot, StopCman: q.StopCman, IOTimeout: q.IOTimeout,
 			Paranoid: q.Paranoid, AllowKill: q.AllowKill,
 			MaxErrorCycles: q.MaxErrorCycles, VoteTimeout: conf.Cman.QuorumDevPoll, SyncTimeout: q.SyncTimeout(),
-			Fencing: q.Fencing,
+			Fencing: q.Fencing, Votes: q.Votes,
 		},
-		Votes: q.Votes, Device: q.Device, Label: q.Label, Name: q.CmanLabel, StatusFile: q.StatusFile,
+		Device: q.Device, Label: q.Label, Name: q.CmanLabel, StatusFile: q.StatusFile,
 		Scheduler: q.Scheduler, Priority: q.Priority,
 	}
 	s.takePause(conf)
@@ -98,8 +97,8 @@ func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 		return s, logs, fmt.Errorf("the name of the quorum device has %d bytes: at most %d", len(s.Name), maxName)
 	}
 	if len(conf.Nodes) > 2 && len(q.Heuristics) == 0 {
-		logf(Warning, "There are %d nodes and no heuristic: after a split the side with the master survives, "+
-			"even if clients cannot reach it; see qdisk(5)", len(conf.Nodes))
+		logf(Warning, "There are %d nodes and no heuristic: only the links and the routers show "+
+			"which side of a split clients can reach; see qdisk(5)", len(conf.Nodes))
 	}
 	if q.VotesAuto {
 		if err := checkAutoVotes(conf, logf); err != nil {

@@ -33,7 +33,7 @@ type Config struct {
 	MasterWins bool
 	// Reboot reboots the node when its score has been too low for RebootDelay, while another node was fit.
 	Reboot bool
-	// RebootDelay is the token timeout.
+	// RebootDelay is the token timeout. A master that clients cannot reach goes by it too.
 	RebootDelay time.Duration
 	// StopCman leaves the cluster when the daemon cannot work.
 	StopCman bool
@@ -58,6 +58,8 @@ type Config struct {
 	// NodeVotes has the votes of the nodes by id, and Quorum is how many are needed. Both are those of cluster.conf.
 	NodeVotes [MaxNodes + 1]int
 	Quorum    int
+	// Votes are those of the disk.
+	Votes int
 	// Remote is config.Config.RemoteDisk.
 	Remote bool
 	// Site holds the nodes of this node's site, if it has one.

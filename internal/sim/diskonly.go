@@ -26,6 +26,10 @@ type DiskOnly struct {
 	Votes int
 	// Consensus is that of clustersim.Config.
 	Consensus time.Duration
+	// Cables says that in a random story the daemons watch their networks, and most faults are pulled cables.
+	Cables bool
+	// FullTimeout is that of clustersim.Config.
+	FullTimeout bool
 }
 
 // DiskCluster is a DiskOnly cluster that a test controls step by step.
@@ -57,9 +61,10 @@ func (x DiskOnly) build(trace bool) *DiskCluster {
 	votes := cmp.Or(x.Votes, max(x.Nodes-1, 1))
 	engine := clustersim.Config{
 		Seed: x.Seed, DeviceVotes: votes, DeviceTimeout: x.Quorumdisk.VoteTimeout, Consensus: x.Consensus,
+		FullTimeout: x.FullTimeout,
 	}
 	setup := quorumdisk.Setup{Config: x.Quorumdisk}
-	setup.Quorum = (x.Nodes+votes)/2 + 1
+	setup.Quorum, setup.Votes = (x.Nodes+votes)/2+1, votes
 	for id := 1; id <= x.Nodes; id++ {
 		h := &host{w: w, id: cluster.NodeID(id), name: fmt.Sprint("n", id)}
 		w.hosts = append(w.hosts, h)
@@ -111,6 +116,9 @@ func (x DiskOnly) Run(trace bool) *Result {
 		length := 90 * time.Second
 		for _, n := range c.Nodes {
 			n.NoSystemd = (x.Seed+uint64(n.ID))%4 == 0
+			if x.Cables && w.chance(90) {
+				n.Watch(x.Seed%2 == 0)
+			}
 			w.sim.After(w.upTo(3*time.Second), n.Boot)
 		}
 		if x.Quorumdisk.Fencing {
@@ -121,7 +129,11 @@ func (x DiskOnly) Run(trace bool) *Result {
 		if x.Quorumdisk.Remote {
 			c.atRandom(length, c.disturbRanks)
 		}
-		c.atRandom(length, c.fault)
+		fault := c.fault
+		if x.Cables {
+			length, fault = 4*time.Minute, c.cableOrFault
+		}
+		c.atRandom(length, fault)
 		c.Run(length)
 		c.recover()
 		for _, f := range c.Fenced {
@@ -165,6 +177,32 @@ func (c *DiskCluster) fault() {
 		w.sim.After(2*span, w.sim.Heal)
 	default:
 		c.Fault(n.Member)
+	}
+}
+
+// cableOrFault takes the clients' network from some nodes, mostly together with their ring. It leaves many moments
+// without a new fault, so that the rule about reach has time to apply.
+func (c *DiskCluster) cableOrFault() {
+	w := c.w
+	switch k := w.rng.IntN(10); {
+	case k < 2:
+		c.fault()
+	case k < 5:
+		w.faults++
+		var parts [][]cluster.NodeID
+		span, keepsLink := w.upTo(3*c.Span), w.chance(30)
+		for _, n := range c.Nodes {
+			if w.chance(40) {
+				n.Disconnect(keepsLink)
+				c.Sim.After(span+w.upTo(3*time.Second), n.Reconnect)
+				parts = append(parts, []cluster.NodeID{n.ID})
+			}
+		}
+		if k < 4 {
+			w.note("%v lose the others", parts)
+			w.sim.Partition(parts...)
+			w.sim.After(span, w.sim.Heal)
+		}
 	}
 }
 

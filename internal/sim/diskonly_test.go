@@ -88,6 +88,24 @@ func TestDiskOnly_Fence(t *testing.T) {
 	}
 }
 
+// TestDiskOnly_Cables is TestDiskOnly for nodes that lose the clients' network. None of them keeps the disk from a
+// side that clients can reach. The seeds mix that with ranks, remote disks, leases, fencing and older releases.
+func TestDiskOnly_Cables(t *testing.T) {
+	t.Parallel()
+	play(t, 10_000, 100, func(seed uint64, trace bool) *Result {
+		c := randomDisk(seed)
+		q := &c.Quorumdisk
+		c.Cables, q.RebootDelay, q.Remote = true, 10*time.Second, seed%3 == 0
+		if seed%5 == 0 {
+			q.Fencing, q.Watchdog = true, time.Duration(8+seed%20)*time.Second
+		}
+		if seed%7 == 0 {
+			q.MaxPause = time.Duration(5+seed%40) * time.Second
+		}
+		return c.Run(trace)
+	})
+}
+
 // timeline returns the lines of a result, for the message of a test.
 func (r *Result) timeline() string {
 	var b strings.Builder

@@ -3,6 +3,7 @@ package qdiskd
 import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/quorumdisk"
 )
 
 // Status returns what the daemon says of itself. conf is the newest configuration.
@@ -16,5 +17,8 @@ func (d *Daemon) Status(conf *config.Config) api.DiskStatus {
 		Watchdog: setup.Watchdog.Seconds(), Successor: core.Successor(), ByID: core.ElectsByID(),
 		Unreachable: core.Unreachable(), Erased: p.Erased, Unfenceable: core.Unfenceable(),
 		NextInLine: core.NextInLine(), Pending: setup.Pending(conf),
+		Unwatched: core.MembersWith(quorumdisk.ReachUnknown).IDs(),
+		LinkOnly:  core.MembersWith(quorumdisk.ReachLink, quorumdisk.ReachSomeLinks).IDs(),
+		Routed:    core.MembersWith(quorumdisk.ReachRouter, quorumdisk.ReachNoRouter).IDs(),
 	}
 }

@@ -45,6 +45,9 @@ type Member struct {
 	Softdog bool
 	// Unranked is true if its daemon neither reads nor writes ranks, like that of an older release.
 	Unranked bool
+	// Network is what its daemon finds in each second. If it is nil at the daemon's start, the daemon does not look,
+	// like that of release 0.3.0.
+	Network *quorumdisk.Network
 	// NoSystemd is true if nothing keeps the watchdog open when its daemon ends.
 	NoSystemd bool
 
@@ -58,6 +61,10 @@ type Member struct {
 	engineHangsUntil, watchdogExpiresAt time.Duration
 	// quorateBoot is the last boot of the machine that had quorum.
 	quorateBoot uint64
+	// hasRouter is true if a router answers while the node is connected.
+	hasRouter bool
+	// withholdsSince is since when the node has kept the disk from a node that clients can reach, or 0.
+	withholdsSince time.Duration
 	// watchdogs are those that daemons have armed.
 	watchdogs []*watchdog
 }
@@ -133,6 +140,7 @@ func (c *Cluster) Member(id cluster.NodeID) *Member {
 func (c *Cluster) Check() {
 	c.voters = c.voters[:0]
 	for _, m := range c.Members {
+		m.checkReach()
 		if quorate, votes := m.votes(); quorate || votes {
 			if quorate {
 				m.quorateAt, m.quorateBoot = c.Sim.Now(), m.Host.Boot()
@@ -299,6 +307,7 @@ func (c *Cluster) Repair() {
 	c.SetAllPaths(PathGood)
 	for _, m := range c.Members {
 		m.Clock.Stuck = false
+		m.Reconnect()
 		clear(m.fails)
 		clear(m.hangs)
 	}

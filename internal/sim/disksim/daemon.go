@@ -29,13 +29,15 @@ type Process interface {
 // Daemon is one run of qdiskd on a simulated machine, and implements its World.
 type Daemon struct {
 	*qdiskd.Daemon
-	m        *Member
-	process  Process
-	engine   cluster.Engine
-	master   int
-	stopped  bool // by SIGSTOP, the daemon alone
-	backlog  []func()
-	watchdog watchdog
+	m       *Member
+	process Process
+	engine  cluster.Engine
+	master  int
+	stopped bool // by SIGSTOP, the daemon alone
+	backlog []func()
+	// looks is true if it looks at Member.Network, and sawRouter once it has found a router there.
+	looks, sawRouter bool
+	watchdog         watchdog
 	// fencing has, for each node that it is asked to fence, the boot that must end.
 	fencing map[int]uint64
 }
@@ -57,6 +59,10 @@ func (m *Member) Start(process Process, engine cluster.Engine) (*Daemon, error) 
 	d.arm()
 	if len(s.Heuristics) > 0 {
 		process.After(time.Second, d.tick)
+	}
+	if m.Network != nil && !m.Unranked {
+		d.looks = true
+		process.After(time.Duration(m.c.Rand.Int64N(int64(time.Second))), d.look)
 	}
 	err := d.Daemon.Start()
 	d.watchdog.armed = d.watchdog.armed && err == nil
@@ -137,6 +143,9 @@ func (d *Daemon) Read(done func(*quorumdisk.Blocks)) {
 			for i := range b {
 				b[i].Status.Rank = quorumdisk.Rank{}
 			}
+		}
+		for i := 0; i < len(b) && !d.looks; i++ {
+			b[i].Status.Reach = quorumdisk.ReachUnknown
 		}
 		d.run(func() { done(b) })
 	})

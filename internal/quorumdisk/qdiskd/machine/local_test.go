@@ -90,7 +90,7 @@ func TestLocal_FileAsDisk(t *testing.T) {
 		t.Cleanup(func() { l.watch.Close() })
 		setup := quorumdisk.Setup{Config: quorumdisk.Config{Node: id, Interval: 100 * time.Millisecond, TKO: 20,
 			TKOUp: 2, UpgradeWait: 1, MasterWait: 3,
-			Reboot: true, VoteTimeout: time.Minute, Incarnation: uint64(id)}, Votes: 1, Name: "file",
+			Reboot: true, VoteTimeout: time.Minute, Incarnation: uint64(id), Votes: 1}, Name: "file",
 			StatusFile: "/run/status"}
 		up := make(chan error, 1)
 		ctx, cancel := context.WithCancel(context.Background())

@@ -161,7 +161,8 @@ func (m *member) start() {
 		AllowKill:   !m.w.wins,
 		Watchdog:    6 * time.Second,
 		VoteTimeout: 3 * time.Second, Incarnation: quorumdisk.Incarnation(time.Now().UnixMilli()),
-	}, Votes: m.w.votes, Device: m.w.dev, Name: "QDISK", StatusFile: "/run/qdisk.status",
+		Votes: m.w.votes,
+	}, Device: m.w.dev, Name: "QDISK", StatusFile: "/run/qdisk.status",
 		Heuristics: []quorumdisk.Heuristic{{Program: "fit", Score: 1, Interval: time.Second, TKO: 1}}}
 	m.down.Store(false)
 	m.dog = &dog{}

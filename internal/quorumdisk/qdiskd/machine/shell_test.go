@@ -39,8 +39,8 @@ func (d *dog) Abandon()               { d.abandoned.Store(true) }
 
 // oneNode has a node evicted after 4 s. It is master after 10 cycles.
 func oneNode() quorumdisk.Setup {
-	return quorumdisk.Setup{Name: "disk", Votes: 1,
-		Config: quorumdisk.Config{Node: 1, Interval: time.Second, TKO: 4, TKOUp: 2,
+	return quorumdisk.Setup{Name: "disk",
+		Config: quorumdisk.Config{Votes: 1, Node: 1, Interval: time.Second, TKO: 4, TKOUp: 2,
 			UpgradeWait: 1, MasterWait: 3, VoteTimeout: 10 * time.Second, Incarnation: 1}}
 }
 

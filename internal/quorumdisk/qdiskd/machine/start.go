@@ -161,6 +161,7 @@ func (b *boot) begin(ctx context.Context) error {
 		}
 		b.routesAdded()
 		go s.followWeight(ctx)
+		go s.followNetwork(ctx, !local && len(setup.Heuristics) == 0)
 		s.debug = b.Debug
 		if now := b.d.Conf(); now != conf {
 			s.Reload(now)
