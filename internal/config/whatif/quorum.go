@@ -131,6 +131,13 @@ func (q question) favours(side, other group) bool {
 	return len(side) > len(other) || len(side) == len(other) && side.has(q.Arbiter.TieBreaker)
 }
 
+// DiskDecides reports whether the others would need the quorum disk's votes if one of the members were cut off.
+func (c Cluster) DiskDecides() bool {
+	members := c.members()
+	needed := func(n Node) bool { return members.votes()-n.Votes < c.Quorum }
+	return c.Arbiter.Disk && len(members) > 1 && slices.ContainsFunc(members, needed)
+}
+
 // StandbyCaution warns if the members on standby, with some more that are about to be, cannot all shut down without a
 // loss of quorum. It returns a sentence without its full stop, or "".
 func (c Cluster) StandbyCaution(more ...string) string {

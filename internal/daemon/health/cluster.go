@@ -33,7 +33,8 @@ func (f Facts) Cluster() whatif.Cluster {
 		}
 		node := f.layoutOf(n)
 		c.Nodes, c.States[n.Name] = append(c.Nodes, node), f.stateOf(n, node, c.Arbiter)
-		if f.Disk != nil && f.Disk.Master == node.ID && f.Disk.Successor == 0 && !f.Disk.Unreachable {
+		// A master that a cut separates from its router gives the disk up to a node that still hears one.
+		if d := f.Disk; d != nil && d.Master == node.ID && d.Successor == 0 && !d.Unreachable && len(d.Routed) < 2 {
 			c.Master = n.Name
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/whatif"
@@ -65,8 +66,36 @@ func (p *Page) judgeLosses(f Facts) {
 		row := &p.Nodes[i]
 		row.Proven, row.CannotLose = !f.sketch && f.unfenceable(row.Name) == "", cannotLose[row.Name]
 	}
+	p.DiskCaution = diskCaution(c, f.Disk)
 	p.judgeSuspects(f, losses)
 	p.judgeUnexplained(f, c, losses)
+}
+
+// diskCaution returns Page.DiskCaution. It is "" if qdiskd notices by itself when clients cannot reach a member.
+func diskCaution(c whatif.Cluster, d *api.DiskStatus) string {
+	if d == nil || !c.DiskDecides() {
+		return ""
+	}
+	names := func(ids []int) string {
+		var all []string
+		for _, n := range c.Nodes {
+			if slices.Contains(ids, n.ID) {
+				all = append(all, n.Name)
+			}
+		}
+		return strings.Join(all, " or ")
+	}
+	fault, why := "loses its network but keeps its link", "qdiskd hears no router on "+names(d.LinkOnly)
+	if len(d.Unwatched) > 0 {
+		fault, why = "loses its network", "qdiskd reports no link on "+names(d.Unwatched)
+	}
+	switch {
+	case len(d.Unwatched)+len(d.LinkOnly) == 0:
+		return ""
+	case c.Arbiter.Heuristics:
+		return "If a node " + fault + ", the failover depends on the heuristics of the quorum disk."
+	}
+	return "If a node " + fault + ", the failover needs a heuristic for the quorum disk: " + why + "; see qdisk(5)."
 }
 
 func (p *Page) addSystem(a whatif.Answer, hypervisor string) {

@@ -103,3 +103,48 @@ func strands(f *Facts, why string) {
 		"node CNODE1": {Gaps: []whatif.Gap{{Topic: whatif.OfService, Text: why}}}, "node CNODE2": {},
 	})
 }
+
+func TestDiskCaution(t *testing.T) {
+	t.Parallel()
+	const keepsLink = "If a node loses its network but keeps its link, the failover "
+	for _, tc := range []struct {
+		name       string
+		disk       api.DiskStatus
+		heuristics bool
+		quorum     int
+		want       string
+	}{
+		{"routers answer", api.DiskStatus{Routed: []int{1, 2}}, false, 2, ""},
+		{"the disk does not decide", api.DiskStatus{LinkOnly: []int{1, 2}}, false, 1, ""},
+		{"no router", api.DiskStatus{LinkOnly: []int{1, 2}}, false, 2,
+			keepsLink + "needs a heuristic for the quorum disk: qdiskd hears no router on n1 or n2; see qdisk(5)."},
+		{"heuristics", api.DiskStatus{LinkOnly: []int{1, 2}}, true, 2,
+			keepsLink + "depends on the heuristics of the quorum disk."},
+		{"an older release", api.DiskStatus{LinkOnly: []int{1}, Unwatched: []int{2}}, false, 2,
+			"If a node loses its network, the failover needs a heuristic for the quorum disk: " +
+				"qdiskd reports no link on n2; see qdisk(5)."},
+	} {
+		c := whatif.Cluster{Layout: whatif.Layout{
+			Nodes:  []whatif.Node{{Name: "n1", ID: 1, Votes: 1}, {Name: "n2", ID: 2, Votes: 1}},
+			Quorum: tc.quorum, Arbiter: whatif.Arbiter{Disk: true, Votes: 1, Heuristics: tc.heuristics},
+		}}
+		p := Page{CanLose: []string{"n1", "n2"}, DiskCaution: diskCaution(c, &tc.disk)}
+		if got := strings.Join(p.Losses()[1:], "\n"); got != tc.want {
+			t.Errorf("%s: got %q, want %q", tc.name, got, tc.want)
+		}
+	}
+}
+
+// TestCluster_MasterOfACut: which side wins a cut is open if the master may lose its router by it.
+func TestCluster_MasterOfACut(t *testing.T) {
+	t.Parallel()
+	for want, routed := range map[string][]int{"n1": {1}, "": {1, 2}} {
+		f := Facts{
+			Status: &api.Status{Nodes: []api.Node{{Name: "n1", ID: 1}, {Name: "n2", ID: 2}}},
+			Disk:   &api.DiskStatus{Master: 1, Routed: routed},
+		}
+		if got := f.Cluster().Master; got != want {
+			t.Errorf("with routers on %v, the master is %q", routed, got)
+		}
+	}
+}

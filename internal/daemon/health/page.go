@@ -129,9 +129,11 @@ type Page struct {
 	Complete bool          `json:"complete"`
 	Problems []api.Problem `json:"problems"`
 	// CanLose are the members whose sudden loss the cluster survives now, one at a time.
-	CanLose  []string     `json:"can_lose"`
-	Nodes    []Node       `json:"nodes"`
-	Services []ServiceRow `json:"services"`
+	CanLose []string `json:"can_lose"`
+	// DiskCaution says in a sentence which loss of a node's network only a heuristic of the quorum disk would notice.
+	DiskCaution string       `json:"disk_caution,omitempty"`
+	Nodes       []Node       `json:"nodes"`
+	Services    []ServiceRow `json:"services"`
 	// Promises say what would follow from the loss of each member, site, host and link. They have only the first gaps,
 	// and only the effects on the services of other nodes.
 	Promises []whatif.Answer `json:"promises,omitempty"`

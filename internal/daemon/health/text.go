@@ -111,6 +111,9 @@ func (p *Page) Losses() (lines []string) {
 			"Quorum and fencing allow the loss of "+p.anyOf(p.CanLose)+", but "+name+" is not serving.")
 	} else if len(p.CanLose) > 0 {
 		lines = append(lines, "Can lose "+p.anyOf(p.CanLose)+p.lossCondition()+".")
+		if p.DiskCaution != "" {
+			lines = append(lines, p.DiskCaution)
+		}
 	}
 	var reasons []string
 	nodes := map[string][]string{}
