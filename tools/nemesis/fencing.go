@@ -84,13 +84,19 @@ func (p plan) oneWinner(power string) error {
 // logoffsOf counts the logoffs of a node in z/VM's log.
 func logoffsOf(node, power string) int { return strings.Count(power, guest(node)+" logoff") }
 
-// doomForSplit accepts the loss of a node that is cut off. If it keeps quorum, it may also win against the others:
-// as one of a pair, or as the master of a quorum disk without heuristics.
+// doomForSplit accepts the loss of a node that only the other nodes cannot reach. Clients still can, so it may also
+// win against the others: as one of a pair, or as the master of a quorum disk.
 func (r *round) doomForSplit(node string) {
 	r.doom(node)
 	if r.shape.count == 2 || r.isDiskMaster(node) {
 		r.doom(r.shape.nodes()...)
 	}
+}
+
+func (r *round) isDiskMaster(node string) bool {
+	return r.shape.qdisk && node != "" &&
+		r.on(node, "haobox quorum disk show /dev/quorum | grep -q '^ *"+
+			strings.TrimPrefix(node, "n")+" Master'") == nil
 }
 
 // isolate separates a node from the others. It still reaches z/VM, the disks and the clients.

@@ -76,9 +76,6 @@ func lasting(begin func(*round, step) (end func())) func(*round, step) {
 		if s.is(severs) {
 			r.mustHeal = true
 			r.doom(r.mayBeFenced(s)...)
-			if !r.tolerable() && r.isDiskMaster(s.node()) { // Without heuristics, its side wins even if it is alone.
-				r.doom(r.shape.nodes()...)
-			}
 		}
 		began, end := time.Now(), begin(r, s)
 		r.sleep(r.length(s))
@@ -88,12 +85,6 @@ func lasting(begin func(*round, step) (end func())) func(*round, step) {
 			r.grayCost += r.grayEnd.Sub(began)
 		}
 	}
-}
-
-func (r *round) isDiskMaster(node string) bool {
-	return r.shape.qdisk && node != "" &&
-		r.on(node, "haobox quorum disk show /dev/quorum | grep -q '^ *"+
-			strings.TrimPrefix(node, "n")+" Master'") == nil
 }
 
 func (r *round) setPorts(how string, nodes ...string) {
