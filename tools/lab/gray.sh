@@ -31,6 +31,21 @@ default_cluster() {
 	within 30 arrived s1 n1 || wrong "s1 did not start on n1"
 }
 
+# disk_master prints the master of the quorum disk, and fails if there is none.
+disk_master() { on n2 haobox quorum disk show /dev/quorum | awk '$2 == "Master" {print "n" $1}' | grep .; }
+
+# settle_disk puts each service sK on node nK, and waits until the disk's master has followed.
+settle_disk() {
+	local s
+	for s in $(services); do
+		is_on "$s" "n${s#s}" || must n1 clusvcadm -r "$s" -m "n${s#s}"
+		within 30 arrived "$s" "n${s#s}" || wrong "$s did not start on n${s#s}"
+	done
+	sleep 15
+	within 30 disk_master || wrong "the disk has no master"
+	ready
+}
+
 # refused_logins: how often the fault "do=auth" of z/VM has applied.
 refused_logins() { echo $(($("$LAB" zvm --json faults | grep -o '"hits": *[0-9]*' | head -n 1 | tr -dc 0-9) + 0)); }
 
