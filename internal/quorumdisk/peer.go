@@ -83,6 +83,8 @@ func (p *peer) miss() bool {
 
 // observe takes the node's block, and reports whether it has a new heartbeat or needs none.
 func (p *peer) observe(now time.Duration, id int, b Status) bool {
+	// A snapshot of the disk can bring back the block of a former master, whose successor is in another ring.
+	revived := b.State == StateMaster && p.block.State != StateMaster && b.Timestamp < p.lastHeartbeat
 	p.block = b
 	switch {
 	case !p.everRead:
@@ -108,6 +110,9 @@ func (p *peer) observe(now time.Duration, id int, b Status) bool {
 		if b.State >= StateRunning {
 			p.lastActiveAt = now
 		}
+	}
+	if revived {
+		p.heartbeatsOwed = max(p.heartbeatsOwed, 1)
 	}
 	return true
 }

@@ -51,6 +51,23 @@ func TestRemote_LateWrite(t *testing.T) {
 	}
 }
 
+// TestRemote_RevivedMaster: the block of a former master gives no vote when a snapshot brings it back.
+func TestRemote_RevivedMaster(t *testing.T) {
+	t.Parallel()
+	c := voter()
+	p := &c.peers[1]
+	block := func(s State, at uint64) Status {
+		return Status{Updater: 1, State: s, Timestamp: at, MasterMask: MaskOf(1, 2)}
+	}
+	p.observe(c.now.Mono, 1, block(StateRunning, 50))
+	for i, want := range []bool{false, true} {
+		p.observe(c.now.Mono, 1, block(StateMaster, uint64(20+i)))
+		if cast, _ := c.voteValue(); cast != want {
+			t.Errorf("vote %v after %d blocks of the master", cast, i+1)
+		}
+	}
+}
+
 // TestRemote_Notice: a node obeys an eviction notice on a remote disk only if another one follows soon.
 func TestRemote_Notice(t *testing.T) {
 	t.Parallel()
