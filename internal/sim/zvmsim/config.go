@@ -270,15 +270,14 @@ func (c *Config) Validate() error {
 	}
 	var systems, members []string
 	unique := func(seen *[]string, what, name string) {
-		if !smapi.ValidUserID(smapi.Upper(name)) {
+		upper := smapi.Upper(name)
+		if !smapi.ValidUserID(upper) {
 			bad("%s %q: a name has 1 to %d characters without spaces", what, name, smapi.MaxNameLength)
 		}
-		for _, s := range *seen {
-			if s == smapi.Upper(name) {
-				bad("%s %s is there twice", what, smapi.Upper(name))
-			}
+		if slices.Contains(*seen, upper) {
+			bad("%s %s is there twice", what, upper)
 		}
-		*seen = append(*seen, smapi.Upper(name))
+		*seen = append(*seen, upper)
 	}
 	for i := range c.Systems {
 		s := &c.Systems[i]
