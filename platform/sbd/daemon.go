@@ -69,8 +69,8 @@ func (c Client) Guards(ctx context.Context, devices []string, slot string) error
 		}
 	}
 	for _, d := range disks {
-		number, err := d.Slot(slot)
-		reads := func(w watcher) bool { return w.slot == number && sameDevice(files, w.device, d.Path) }
+		own, err := d.Slot(slot)
+		reads := func(w watcher) bool { return w.slot == own.Number && sameDevice(files, w.device, d.Path) }
 		switch {
 		case err != nil:
 			return err

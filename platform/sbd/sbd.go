@@ -7,6 +7,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -21,6 +23,8 @@ const (
 	commandLimit = 30 * time.Second
 	// maxOutput is how many bytes of its output are read. A list of all 255 slots has less.
 	maxOutput = 64 << 10
+	// maxName is the most bytes of a name on a disk. sbd cuts the name of a slot to that, and refuses a longer sender.
+	maxName = 63
 )
 
 // settingsFiles are those of SUSE and Red Hat, and of Debian.
@@ -38,8 +42,15 @@ type Disk struct {
 	Path string
 	// Watchdog and MsgWait are the timeouts of its header.
 	Watchdog, MsgWait time.Duration
-	// Slots has the number of each slot by its name.
-	Slots map[string]int
+	// Slots has each slot by its name in lower case.
+	Slots map[string]Slot
+}
+
+// Slot is the place on a disk where a node gets its messages.
+type Slot struct {
+	Number int
+	// Message is the last one, or "clear". Sender is the name that it was sent with.
+	Message, Sender string
 }
 
 // Delivery returns how long after a message its receiver is certainly gone. "sbd create" takes a msgwait that is
@@ -83,7 +94,7 @@ func (c Client) Read(ctx context.Context, devices []string) ([]Disk, error) {
 }
 
 func (c Client) read(ctx context.Context, device string) (Disk, error) {
-	d := Disk{Path: device, Slots: map[string]int{}}
+	d := Disk{Path: device}
 	header, err := c.run(ctx, commandLimit, []string{device}, "dump")
 	if err != nil {
 		return d, err
@@ -96,21 +107,50 @@ func (c Client) read(ctx context.Context, device string) (Disk, error) {
 		seconds, _ := strconv.Atoi(m[1]) // These are a few digits.
 		*to = time.Duration(seconds) * time.Second
 	}
-	list, err := c.run(ctx, commandLimit, []string{device}, "list")
-	for _, m := range regexp.MustCompile(`(?m)^(\d{1,3})\t([^\t]+)\t`).FindAllStringSubmatch(list, -1) {
-		d.Slots[strings.ToLower(m[2])], _ = strconv.Atoi(m[1])
-	}
+	d.Slots, err = c.list(ctx, device)
 	return d, err
 }
 
-// Slot returns the number of a slot. sbd ignores the case of its name.
-func (d Disk) Slot(name string) (int, error) {
-	number, has := d.Slots[strings.ToLower(name)]
-	if !has {
-		return 0, fmt.Errorf("%s has no slot %s: sbd uses the host name, so give the device that as its port",
+// slotLine matches a line of "sbd list": the number and the name of a slot, its message, and the sender.
+var slotLine = regexp.MustCompile(`(?m)^(\d{1,3})\t([^\t\n]+)\t([^\t\n]*)\t?(.*)$`)
+
+// list reads the slots of a device.
+func (c Client) list(ctx context.Context, device string) (map[string]Slot, error) {
+	text, err := c.run(ctx, commandLimit, []string{device}, "list")
+	slots := map[string]Slot{}
+	for _, m := range slotLine.FindAllStringSubmatch(text, -1) {
+		number, _ := strconv.Atoi(m[1]) // These are a few digits.
+		slots[strings.ToLower(m[2])] = Slot{number, m[3], m[4]}
+	}
+	return slots, err
+}
+
+// Slot finds a slot. sbd ignores the case of its name.
+func (d Disk) Slot(name string) (Slot, error) {
+	slot, has := d.Slots[strings.ToLower(name)]
+	switch {
+	case len(name) > maxName: // A message would go to whoever has the slot of its beginning.
+		return Slot{}, fmt.Errorf("the slot %s has more than %d characters, so another node could share it: "+
+			`give sbd a shorter name with -n in SBD_OPTS, and the device that as its port`, name, maxName)
+	case !has:
+		return Slot{}, fmt.Errorf("%s has no slot %s: sbd uses the host name, so give the device that as its port",
 			d.Path, name)
 	}
-	return number, nil
+	return slot, nil
+}
+
+// writable returns an error if the kernel has made a device read-only. It cannot know whether the storage refuses
+// writes, and a message as a test could replace another node's poison pill.
+func (c Client) writable(device string) error {
+	target, err := filepath.EvalSymlinks(c.Env.FS.Path(device))
+	if err != nil {
+		target = device
+	}
+	flag, _ := c.Env.FS.ReadFile(path.Join("/sys/class/block", path.Base(target), "ro")) // Send reads its pill back.
+	if strings.TrimSpace(string(flag)) == "1" {
+		return fmt.Errorf("%s is read-only on this node: attach it for writing, or run blockdev --setrw", device)
+	}
+	return nil
 }
 
 // Reach returns the disks that can be read, or why a message to a slot would fail.
@@ -119,34 +159,16 @@ func (c Client) Reach(ctx context.Context, devices []string, slot string) ([]Dis
 	found := 0
 	for _, d := range disks {
 		_, missing := d.Slot(slot)
-		if missing == nil {
+		fault := cmp.Or(missing, c.writable(d.Path))
+		if fault == nil {
 			found++
 		}
-		err = cmp.Or(err, missing)
+		err = cmp.Or(err, fault)
 	}
 	if 2*found > len(devices) {
 		return disks, nil
 	}
 	return nil, err
-}
-
-// Send writes a message such as "reset" to a slot. It returns nil when the receiver is gone, if it has run sbd with a
-// watchdog.
-func (c Client) Send(ctx context.Context, devices []string, slot, message string) error {
-	disks, err := c.Reach(ctx, devices, slot)
-	if err != nil {
-		return err
-	}
-	var needed time.Duration
-	waited := disks[0].MsgWait
-	for _, d := range disks {
-		needed, waited = max(needed, d.Delivery()), min(waited, d.MsgWait)
-	}
-	_, err = c.run(ctx, needed+commandLimit, devices, "message", slot, message)
-	if err != nil {
-		return err
-	}
-	return c.Env.Clock.Sleep(ctx, needed-waited)
 }
 
 func (c Client) run(ctx context.Context, limit time.Duration, devices []string, words ...string) (string, error) {

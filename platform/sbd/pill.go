@@ -1,0 +1,114 @@
+package sbd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// writeLimit bounds the wait for a poison pill to appear on a disk. Ours: sbd gives up on a write after 3 s, and
+	// does not tell.
+	writeLimit = 30 * time.Second
+	// readBackInterval is the pause between two looks at a disk. Ours: far less than a node needs to boot, after which
+	// it clears its slot.
+	readBackInterval = 100 * time.Millisecond
+)
+
+// pills are the messages that end a node.
+var pills = []string{"reset", "off", "crashdump"}
+
+// Send writes a poison pill, "reset" or "off", to a slot. It returns nil when the receiver is gone, if it has run sbd
+// with a watchdog.
+//
+// The exit status of "sbd message" proves nothing, because it is 0 after a failed write. So Send reads the pill back
+// from a majority of the devices while sbd is still waiting, and its own wait begins only then (docs/adr/0200).
+func (c Client) Send(ctx context.Context, devices []string, slot, message string) error {
+	disks, err := c.Reach(ctx, devices, slot)
+	if err != nil {
+		return err
+	}
+	var delivery time.Duration
+	for _, d := range disks {
+		delivery = max(delivery, d.Delivery())
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	w := &write{ended: make(chan struct{})}
+	running.Go(func() {
+		defer close(w.ended)
+		_, w.err = c.run(ctx, delivery+commandLimit, devices, "-n", c.sender(), "message", slot, message)
+	})
+	results := make(chan error, len(disks))
+	for _, d := range disks {
+		running.Go(func() { results <- c.readBack(ctx, d, slot, w) })
+	}
+	// A disk that hangs must not hold up a majority of others.
+	var fault error
+	written := 0
+	for range disks {
+		switch err := <-results; {
+		case err == nil:
+			written++
+		case fault == nil:
+			fault = err
+		}
+		if 2*written > len(devices) {
+			return c.Env.Clock.Sleep(ctx, delivery)
+		}
+	}
+	return fmt.Errorf("the poison pill for %s is on %d of %d disks, which is no majority: %w",
+		slot, written, len(devices), fault)
+}
+
+// write is a run of "sbd message".
+type write struct {
+	// ended is closed at its end. err is valid from then on.
+	ended chan struct{}
+	err   error
+}
+
+// sender returns the name to send a pill with: the host's, and the time. That tells it from an old pill of this host.
+func (c Client) sender() string {
+	host, _ := c.Env.Hostname() // The time is enough.
+	stamp := c.Env.Clock.Now().UTC().Format("@20060102T150405.000Z")
+	return host[:min(len(host), maxName-len(stamp))] + stamp
+}
+
+// readBack returns nil as soon as a slot has a pill that it did not have before. That may be another node's, which
+// has replaced ours.
+func (c Client) readBack(ctx context.Context, before Disk, slot string, w *write) error {
+	old, err := before.Slot(slot)
+	if err != nil {
+		return err
+	}
+	for end := c.Env.Clock.Now().Add(writeLimit); ; {
+		last, failed := !c.Env.Clock.Now().Before(end), error(nil)
+		select {
+		case <-w.ended:
+			last, failed = true, w.err
+		default:
+		}
+		slots, err := c.list(ctx, before.Path)
+		switch now := slots[strings.ToLower(slot)]; {
+		case now != old && slices.Contains(pills, now.Message):
+			return nil
+		case last && failed != nil:
+			return failed
+		case last && err != nil:
+			return err
+		case last:
+			return fmt.Errorf("sbd has not written it to %s: check that this node may write to that disk, "+
+				"and that no other has reserved it", before.Path)
+		}
+		if err := c.Env.Clock.Sleep(ctx, readBackInterval); err != nil {
+			return err
+		}
+	}
+}
