@@ -75,6 +75,8 @@ type FenceAgent struct {
 	AwaitsDump bool
 	// SharesPower says that the device has its power from the node itself.
 	SharesPower bool
+	// KeepsLimits says that it lacks the option disable_timeout, so its own limits also hold under Pacemaker.
+	KeepsLimits bool
 	// Manual says that it waits for an administrator.
 	Manual bool
 	// Dummy says that it succeeds without switching anything off.
@@ -99,12 +101,15 @@ var fenceAgentTable = []struct {
 		UnknownIsOff: true, Module: "af_iucv", OwnHostOnly: true}},
 	{AgentLPAR, FenceAgent{Hypervisor: HMC, Builtin: true, NeedsPassword: true, ForGuests: AgentHostLPAR}},
 	{AgentHostLPAR, FenceAgent{Hypervisor: HMC, Builtin: true, AsksHost: true, NeedsPassword: true}},
-	{AgentLibvirt, FenceAgent{Hypervisor: Libvirt, Builtin: true, HostOption: "uri"}},
-	{AgentQdisk + " " + AgentSBD, FenceAgent{Builtin: true, CutsOff: true}}, // They cannot switch on.
+	{AgentLibvirt, FenceAgent{Hypervisor: Libvirt, Builtin: true, HostOption: "uri", KeepsLimits: true}},
+	// These two cannot switch on.
+	{AgentQdisk + " " + AgentSBD, FenceAgent{Builtin: true, CutsOff: true, KeepsLimits: true}},
 	{"fence_brocade fence_cisco_mds fence_ifmib fence_mcdata fence_sanbox2 fence_vixel", FenceAgent{CutsOff: true}},
-	{"fence_compute fence_legacy", FenceAgent{CutsOff: true}},
+	{"fence_compute", FenceAgent{CutsOff: true}},
+	{"fence_legacy", FenceAgent{CutsOff: true, KeepsLimits: true}},
+	{"fence_virt fence_xvm", FenceAgent{KeepsLimits: true}},
 	{"fence_scsi fence_mpath", FenceAgent{CutsOff: true, Reserves: true}},
-	{"fence_kdump", FenceAgent{CutsOff: true, AwaitsDump: true}},
+	{"fence_kdump", FenceAgent{CutsOff: true, AwaitsDump: true, KeepsLimits: true}},
 	{"fence_ipmilan fence_ilo fence_ilo2 fence_ilo3 fence_ilo4 fence_ilo5 fence_ilo_ssh fence_ilo_mp fence_ilo3_ssh " +
 		"fence_ilo4_ssh fence_drac fence_drac5 fence_idrac fence_imm fence_rsa fence_rsb fence_amt fence_amt_ws " +
 		"fence_redfish", FenceAgent{SharesPower: true}},

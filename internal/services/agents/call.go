@@ -420,12 +420,13 @@ const awaitInterval = time.Second
 
 // Budget returns the time for the whole action. Pacemaker ends an action at its
 // timeout, so there it is that timeout minus a margin for a clean exit. rgmanager's
-// timeout is only a hint: it can give more time than def, but never less.
+// timeout, whether a hint or enforced, can give more time than def, but never less.
 func (c *Call) Budget(def time.Duration) time.Duration {
+	before := func(end time.Duration) time.Duration { return end - min(end/10, 2*time.Second) }
 	if c.Dialect != OCF || c.Timeout <= 0 {
-		return max(def, c.Timeout)
+		return max(def, c.Timeout, before(c.Enforced))
 	}
-	return c.Timeout - min(c.Timeout/10, 2*time.Second)
+	return before(c.Timeout)
 }
 
 // Environ is the environment for programs that are agents themselves: what

@@ -156,12 +156,13 @@ func formatSeconds(d time.Duration) string {
 	return strconv.FormatInt(int64(min((d+time.Second-1)/time.Second, 1<<31-1)), 10)
 }
 
-// timeout returns the longest timeout of the operations of a name, in seconds.
+// timeout returns the longest timeout of the operations of a name, in seconds. For "monitor" that includes a probe's,
+// because haobox probes with its check.
 func (m *importer) timeout(r *cib.Resource, name string) string {
-	longest, ops := time.Duration(0), r.Monitors()
-	if name != "monitor" {
-		ops = slices.DeleteFunc(slices.Clone(r.Ops), func(o cib.Op) bool { return o.Name != name })
-	}
+	longest := time.Duration(0)
+	ops := slices.DeleteFunc(slices.Clone(r.Ops), func(o cib.Op) bool {
+		return o.Name != name || o.Interval > 0 && !o.Settings.Bool("enabled", true)
+	})
 	if len(ops) == 0 {
 		ops = []cib.Op{{Settings: m.OpDefaults}}
 	}

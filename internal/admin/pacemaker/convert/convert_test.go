@@ -297,6 +297,33 @@ func TestImport(t *testing.T) {
 				`(pcmk_reboot_timeout=30 pcmk_off_timeout=90 provides=unfencing)</primitive>`},
 			`<unfence> <device name="f".*agent_limit="90".*Differs.*pcmk_reboot_timeout of f [^:]*: a device has one`,
 		},
+		"the limits that an agent had without a word in the CIB": {
+			cluster{resources: `<primitive id="f" class="stonith" type="fence_x">(pcmk_off_timeout=20)</primitive>`},
+			`<fencedevice name="f" agent="fence_x" agent_limit="60" disable_timeout="1"/>`,
+		},
+		"agents that had limits of their own": {
+			cluster{
+				properties: "stonith-timeout=2min",
+				resources: `<primitive id="f" class="stonith" type="fence_x">(disable_timeout=false)</primitive>` +
+					`<primitive id="k" class="stonith" type="fence_kdump"/>` +
+					`<primitive id="g" class="stonith" type="external/ipmi"/>`,
+			},
+			`name="f" agent="fence_x" disable_timeout="false" agent_limit="120"/>
+			agent="fence_kdump" agent_limit="120"/>.*plugin="external/ipmi" agent_limit="120"/>`,
+		},
+		"a slow unfencing, and a limit above ours": {
+			cluster{resources: `<primitive id="f" class="stonith" type="fence_x">(pcmk_on_timeout=300)</primitive>` +
+				`<primitive id="g" class="stonith" type="fence_x">(pcmk_reboot_timeout=2h)</primitive>`},
+			`name="f" agent="fence_x" agent_limit="300".*name="g" agent="fence_x" agent_limit="3600"
+			Differs.*fenced ends an agent after 3600 s`,
+		},
+		"a probe that may take longer than the monitor": {
+			cluster{resources: `<primitive id="a" class="ocf" provider="heartbeat" type="Dummy"><operations>` +
+				`<op id="a-1" name="monitor" interval="10" timeout="30"/>` +
+				`<op id="a-2" name="monitor" interval="0" timeout="200"/>` +
+				`<op id="a-3" name="monitor" interval="20" timeout="900" enabled="false"/></operations></primitive>`},
+			`<action name="status" interval="10" timeout="200"/>`,
+		},
 		"sbd with disks": {
 			cluster{
 				properties: "have-watchdog=true stonith-timeout=5", resources: `<primitive id="s" class="stonith" ` +

@@ -13,6 +13,12 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
+// defaultFenceTimeout is the default of stonith-timeout (Pacemaker Explained, "Cluster Options").
+const defaultFenceTimeout = 60 * time.Second
+
+// actionTimeouts are Pacemaker's timeouts for the actions that fenced runs too.
+var actionTimeouts = []string{"pcmk_reboot_timeout", "pcmk_off_timeout", "pcmk_on_timeout", "pcmk_status_timeout"}
+
 // fenceOptions are the parameters of a fence device that Pacemaker reads itself.
 var fenceOptions = func() map[string]fixedOption {
 	all := map[string]fixedOption{
@@ -24,8 +30,11 @@ var fenceOptions = func() map[string]fixedOption {
 		"pcmk_reboot_action": {"false poweroff reboot", "the device really fences, with its default action"},
 	}
 	all["action"] = all["pcmk_reboot_action"]
-	for _, name := range strings.Fields(`host_list host_map host_argument delay_base reboot_timeout off_timeout`) {
+	for _, name := range strings.Fields(`host_list host_map host_argument delay_base`) {
 		all["pcmk_"+name] = fixedOption{same: "*"}
+	}
+	for _, name := range actionTimeouts {
+		all[name] = fixedOption{same: "*"}
 	}
 	return all
 }()
@@ -101,7 +110,7 @@ func (m *importer) fenceDevice(list *xmldoc.Element, r *cib.Resource) bool {
 		m.differs(r.Elem, `"not active" is no proof if its user may not call SSI_Query: allow that, or add `+
 			`all_systems="1" if it names every z/VM system that can run the nodes`)
 	}
-	m.agentLimit(t, r)
+	m.limits(t, r)
 	return true
 }
 
@@ -121,19 +130,29 @@ func (m *importer) pacemakersOption(v cib.Value) bool {
 	return own
 }
 
-// agentLimit writes the one limit of a device. Of Pacemaker's two it takes the longer, so no fencing is cut short.
-func (m *importer) agentLimit(t *xmldoc.Element, r *cib.Resource) {
-	names := []string{"pcmk_reboot_timeout", "pcmk_off_timeout"}
-	var longest time.Duration
-	for _, name := range names {
-		limit := cmp.Or(r.Params.Get(name), m.Property("stonith-timeout").Value)
-		longest = max(longest, duration(limit))
+// limits writes how long the agent of a device may take. Pacemaker has a timeout for each action, and fenced one for
+// all. That is the longest, so that no action is cut short.
+func (m *importer) limits(t *xmldoc.Element, r *cib.Resource) {
+	usual := cmp.Or(duration(m.Property("stonith-timeout").Value), defaultFenceTimeout)
+	longest := max(cmp.Or(duration(r.Params.Get("pcmk_reboot_timeout")), usual),
+		cmp.Or(duration(r.Params.Get("pcmk_off_timeout")), usual))
+	for _, name := range actionTimeouts {
+		longest = max(longest, duration(r.Params.Get(name)))
+	}
+	if longest > config.MaxAgentLimit {
+		longest = config.MaxAgentLimit
+		m.differs(r.Elem, "fenced ends an agent after %s s at the latest", formatSeconds(longest))
 	}
 	t.Set("agent_limit", formatSeconds(longest))
 	for _, v := range r.Params.Effective() {
-		if slices.Contains(names, v.Name) && duration(v.Value) != longest {
+		if slices.Contains(actionTimeouts, v.Name) && duration(v.Value) != longest {
 			m.differs(v.Elem, "a device has one timeout for all actions: %s s", formatSeconds(longest))
 		}
+	}
+	// An agent that sees Pacemaker as its caller switches off its own limits for the login, an answer and the power.
+	given := r.Params.Get("disable_timeout", "disable-timeout") != ""
+	if !given && !config.FenceAgentNamed(t.Get("agent")).KeepsLimits {
+		t.Set("disable_timeout", "1")
 	}
 }
 

@@ -16,7 +16,7 @@ var sbdOptions = func() map[string]fixedOption {
 		"crashdump": {"false", "the node is reset without a crash dump"},
 		"method":    {"cycle", "the node is reset; for a power-off, give the device action=\"off\""},
 	}
-	for _, name := range strings.Fields(`timeout_bypass power_timeout pcmk_reboot_timeout pcmk_off_timeout`) {
+	for _, name := range append([]string{"timeout_bypass", "power_timeout"}, actionTimeouts...) {
 		all[name] = fixedOption{differs: waits}
 	}
 	return all

@@ -758,7 +758,7 @@ func (m mounter) status(ctx context.Context, c *agents.Call) error {
 		depth = min(depth, 19) // as it is configured
 	}
 	limit := accessLimit
-	if c.Dialect == agents.OCF {
+	if c.Dialect == agents.OCF || c.Enforced > 0 {
 		limit = c.Budget(accessLimit)
 	}
 	o, err := c.Run(ctx, platform.Cmd{Path: agents.SelfProgram, Args: []string{m.kind + ".sh", accessAction},

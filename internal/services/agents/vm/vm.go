@@ -370,7 +370,7 @@ func (v vm) stop(ctx context.Context, c *agents.Call) error {
 func (g *guest) shutdownWait() time.Duration {
 	switch {
 	case g.c.Timeout <= 0:
-		return vmWait
+		return max(vmWait, g.c.Enforced/2)
 	case g.c.Dialect == agents.OCF:
 		return g.c.Timeout / 2 // Pacemaker insists: half is for destroy
 	}

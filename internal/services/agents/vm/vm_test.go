@@ -237,3 +237,14 @@ func TestVM_ProcessOfAUser(t *testing.T) {
 		}
 	}
 }
+
+// TestShutdownWait_Enforced: after an import, a guest has as long to shut down as it had under Pacemaker.
+func TestShutdownWait_Enforced(t *testing.T) {
+	t.Parallel()
+	for enforced, want := range map[time.Duration]time.Duration{0: vmWait, 20 * time.Minute: 10 * time.Minute} {
+		g := guest{c: &agents.Call{Enforced: enforced}}
+		if got := g.shutdownWait(); got != want {
+			t.Errorf("with a timeout of %v: got %v, want %v", enforced, got, want)
+		}
+	}
+}
