@@ -5,7 +5,7 @@
 // the s390-tools.
 //
 // It exists in a Linux kernel for IBM Z and works in a guest of z/VM only.
-// Elsewhere the errors say so.
+// Elsewhere the errors say so. Package iucvtest stands in for z/VM in tests.
 package iucv
 
 import (

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/mdlayher/socket"
@@ -167,6 +169,28 @@ func explain(call string, err error) error {
 type Conn struct {
 	*socket.Conn
 	local, remote Addr
+	// writing keeps the messages of one Write together.
+	writing sync.Mutex
+}
+
+// maxMessage is the most bytes that one system call writes. af_iucv makes one message of each write, although the
+// socket is a stream. It refuses one above about 70 KiB with EMSGSIZE, and over HiperSockets it drops what exceeds
+// the device's frame without an error (findings/af-iucv-drops-the-end-of-a-write.sh). Ours: half of such a frame.
+const maxMessage = 32 << 10
+
+// Write writes all of b, in as many messages as that takes. It sends no empty one, which the peer would take for the
+// end of the stream (findings/af-iucv-empty-write-ends-the-stream.sh).
+func (c *Conn) Write(b []byte) (written int, err error) {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	for message := range slices.Chunk(b, maxMessage) {
+		n, err := c.Conn.Write(message)
+		written += n
+		if err != nil {
+			return written, err
+		}
+	}
+	return written, nil
 }
 
 // LocalAddr returns this end.

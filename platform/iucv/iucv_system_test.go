@@ -3,14 +3,21 @@
 package iucv
 
 import (
+	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
+	"io"
 	"net"
+	"os"
+	"os/exec"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/haobox/haobox/platform/iucv/iucvtest"
+	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/testskip"
 )
 
@@ -56,49 +63,117 @@ func TestKernel_Border(t *testing.T) {
 	}
 }
 
-// TestKernel_Loopback connects to a listener of the same guest. It needs z/VM
-// and the authority to connect to oneself.
+// relayedVariable has the guest's name in the environment of a test that a relay has started.
+const relayedVariable = "HAOBOX_IUCV_GUEST"
+
+// TestKernel_Loopback connects to a listener of the same guest. Under z/VM it needs the authority for that. On other
+// machines it starts itself again below a relay.
 func TestKernel_Loopback(t *testing.T) {
 	supported(t)
 	l, err := Listen("HAOBOXL")
-	if errors.Is(err, ErrNotZVM) {
-		testskip.Kernel(t, "iucv", err.Error())
+	if errors.Is(err, ErrNotZVM) && os.Getenv(relayedVariable) == "" {
+		runRelayed(t)
+		return
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	self := l.Addr().(Addr)
-	accepted := make(chan net.Conn, 1)
-	go func() {
-		defer close(accepted)
-		if c, err := l.Accept(); err == nil {
-			accepted <- c
+	guest := os.Getenv(relayedVariable)
+	if guest == "" {
+		guest = l.Addr().(Addr).Guest
+	}
+	pair := func(t *testing.T) (client, server net.Conn) { return connected(t, l, guest) }
+
+	t.Run("names", func(t *testing.T) {
+		c, s := pair(t)
+		if got, want := s.RemoteAddr(), (Addr{guest, c.LocalAddr().(Addr).Program}); got != want {
+			t.Errorf("the peer is %v, want %v", got, want)
 		}
-	}()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		if _, err := Listen("HAOBOXL"); !errors.Is(err, unix.EADDRINUSE) {
+			t.Errorf("a second listener: %v, want EADDRINUSE", err)
+		}
+	})
+	// The last size is more than the kernel lets a sender be ahead.
+	t.Run("empty and large writes arrive whole", func(t *testing.T) {
+		for _, size := range []int{1, 4096, 66_000, 200_000, 6 << 20} {
+			c, s := pair(t)
+			sent := make([]byte, size)
+			rand.Read(sent)
+			written := make(chan error)
+			go func() {
+				_, empty := c.Write(nil)
+				_, err := c.Write(sent)
+				written <- errors.Join(empty, err, c.Close())
+			}()
+			got, err := io.ReadAll(s)
+			if err := errors.Join(err, <-written); err != nil || !bytes.Equal(got, sent) {
+				t.Errorf("%d of %d bytes have arrived: %v", len(got), size, err)
+			}
+		}
+	})
+	t.Run("a deadline ends a read and a write", func(t *testing.T) {
+		c, _ := pair(t)
+		c.SetDeadline(time.Now().Add(2 * time.Second))
+		if _, err := c.Write(make([]byte, 32<<20)); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("write: %v", err)
+		}
+		c.SetDeadline(time.Now().Add(100 * time.Millisecond))
+		if _, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("read: %v", err)
+		}
+	})
+	t.Run("the peer's close ends a write", func(t *testing.T) {
+		c, s := pair(t)
+		time.AfterFunc(time.Second, func() { s.Close() })
+		_, err := c.Write(make([]byte, 32<<20))
+		if !errors.Is(err, unix.ENOTCONN) && !errors.Is(err, unix.ECONNRESET) {
+			t.Errorf("write: %v", err)
+		}
+	})
+	t.Run("nobody listens", func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), platformtest.Patience)
+		defer cancel()
+		to := unix.SockaddrIUCV{UserID: guest, Name: "NOBODY"}
+		if _, err := connectOnce(ctx, to, platformtest.Patience); !errors.Is(err, ErrRefused) {
+			t.Errorf("got %v, want ErrRefused", err)
+		}
+	})
+	time.AfterFunc(100*time.Millisecond, func() { l.Close() })
+	if _, err := l.Accept(); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("Accept during Close: %v", err)
+	}
+}
+
+// runRelayed runs the test in a process of its own, whose sockets a relay connects.
+func runRelayed(t *testing.T) {
+	var out bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), relayedVariable+"=CNODE1"), &out, &out
+	if err := iucvtest.New(t).Start(cmd, "CNODE1"); err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Wait(); err != nil || !bytes.Contains(out.Bytes(), []byte("--- PASS: "+t.Name()+" ")) {
+		t.Errorf("below the relay: %v\n%s", err, out.Bytes())
+	}
+}
+
+// connected returns both ends of a new connection.
+func connected(t *testing.T, l net.Listener, guest string) (client, server net.Conn) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), platformtest.Patience)
 	defer cancel()
-	c, err := (&Dialer{Guest: self.Guest, Program: self.Program}).Dial(ctx)
+	client, err := (&Dialer{Guest: guest, Program: l.Addr().(Addr).Program}).Dial(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Close()
-	s, ok := <-accepted
-	if !ok {
-		t.Fatal("nothing was accepted")
-	}
-	defer s.Close()
-	if got := s.RemoteAddr().(Addr).Guest; got != self.Guest {
-		t.Errorf("peer is %q, want %q", got, self.Guest)
-	}
-	deadline := time.Now().Add(20 * time.Second)
-	c.SetDeadline(deadline)
-	s.SetDeadline(deadline)
-	if _, err := c.Write([]byte("ping")); err != nil {
+	t.Cleanup(func() { client.Close() })
+	server, err = l.Accept()
+	if err != nil {
 		t.Fatal(err)
 	}
-	buf := make([]byte, 8)
-	if n, err := s.Read(buf); err != nil || string(buf[:n]) != "ping" {
-		t.Errorf("read %q, %v", buf[:n], err)
-	}
+	t.Cleanup(func() { server.Close() })
+	client.SetDeadline(time.Now().Add(platformtest.Patience))
+	server.SetDeadline(time.Now().Add(platformtest.Patience))
+	return client, server
 }

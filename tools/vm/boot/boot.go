@@ -6,7 +6,7 @@
 //
 // It is the thorough way beside user-mode emulation: the kernel's own system
 // calls, modules (af_iucv, vsock_loopback, softdog, sch_netem, gfs2, dlm) and
-// byte order. There is no z/VM below it, so IUCV has nobody to talk to.
+// byte order. There is no z/VM below it, so IUCV needs platform/iucv/iucvtest.
 package boot
 
 import (
