@@ -268,39 +268,40 @@ func (c *Config) Validate() error {
 	if len(c.Systems) == 0 {
 		bad("there is no system")
 	}
-	var systems, members []string
-	unique := func(seen *[]string, what, name string) {
+	systems, members := map[string]bool{}, map[string]bool{}
+	unique := func(seen map[string]bool, what, name string) {
 		upper := smapi.Upper(name)
 		if !smapi.ValidUserID(upper) {
 			bad("%s %q: a name has 1 to %d characters without spaces", what, name, smapi.MaxNameLength)
 		}
-		if slices.Contains(*seen, upper) {
+		if seen[upper] {
 			bad("%s %s is there twice", what, upper)
 		}
-		*seen = append(*seen, upper)
+		seen[upper] = true
 	}
 	for i := range c.Systems {
 		s := &c.Systems[i]
-		unique(&systems, "system", s.Name)
+		unique(systems, "system", s.Name)
 		if n := len(s.Members); n == 0 || n > maxMembers {
 			bad("system %s has %d members, not 1 to %d", s.Name, n, maxMembers)
 		}
-		first := len(members)
+		var own []string
 		for _, m := range s.Members {
-			unique(&members, "member", m.Name)
+			unique(members, "member", m.Name)
+			own = append(own, m.Name)
 			if m.Workers < 0 {
 				bad("member %s has %d workers", m.Name, m.Workers)
 			}
 		}
-		var guests, users []string
+		guests, users := map[string]bool{}, map[string]bool{}
 		for _, g := range s.Guests {
-			unique(&guests, "guest", g.Name)
-			if g.Member != "" && !containsFold(members[first:], g.Member) {
+			unique(guests, "guest", g.Name)
+			if g.Member != "" && !containsFold(own, g.Member) {
 				bad("guest %s is on %q, which is not a member of system %s", g.Name, g.Member, s.Name)
 			}
 		}
 		for _, u := range s.Users {
-			unique(&users, "user", u.Name)
+			unique(users, "user", u.Name)
 			if len(u.Password) > smapi.MaxPasswordLength {
 				bad("the password of user %s is longer than %d bytes", u.Name, smapi.MaxPasswordLength)
 			}
