@@ -1,12 +1,15 @@
 package sbd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/haobox/haobox/platform"
 )
 
 const (
@@ -74,6 +77,16 @@ type write struct {
 	err   error
 }
 
+// result reports whether sbd has ended, and its error if so.
+func (w *write) result() (ended bool, err error) {
+	select {
+	case <-w.ended:
+		return true, w.err
+	default:
+		return false, nil
+	}
+}
+
 // sender returns the name to send a pill with: the host's, and the time. That tells it from an old pill of this host.
 func (c Client) sender() string {
 	host, _ := c.Env.Hostname() // The time is enough.
@@ -88,27 +101,18 @@ func (c Client) readBack(ctx context.Context, before Disk, slot string, w *write
 	if err != nil {
 		return err
 	}
-	for end := c.Env.Clock.Now().Add(writeLimit); ; {
-		last, failed := !c.Env.Clock.Now().Before(end), error(nil)
-		select {
-		case <-w.ended:
-			last, failed = true, w.err
-		default:
-		}
-		slots, err := c.list(ctx, before.Path)
-		switch now := slots[strings.ToLower(slot)]; {
-		case now != old && slices.Contains(pills, now.Message):
+	for range platform.Poll(ctx, c.Env.Clock, readBackInterval, writeLimit) {
+		ended, failed := w.result()
+		var slots map[string]Slot
+		slots, err = c.list(ctx, before.Path)
+		if now := slots[strings.ToLower(slot)]; now != old && slices.Contains(pills, now.Message) {
 			return nil
-		case last && failed != nil:
-			return failed
-		case last && err != nil:
-			return err
-		case last:
-			return fmt.Errorf("sbd has not written it to %s: check that this node may write to that disk, "+
-				"and that no other has reserved it", before.Path)
 		}
-		if err := c.Env.Clock.Sleep(ctx, readBackInterval); err != nil {
-			return err
+		if ended {
+			err = cmp.Or(failed, err)
+			break
 		}
 	}
+	return cmp.Or(ctx.Err(), err, fmt.Errorf("sbd has not written it to %s: check that this node may write to that "+
+		"disk, and that no other has reserved it", before.Path))
 }
