@@ -37,7 +37,7 @@ func TestIUCV(t *testing.T) {
 			"\x00\x00\x00\x00" + "\x00\x00\x00\x06CNODE2" + "\x00\x00\x00\x05IMMED"
 		paths := z.exchanges(t)
 		if !slices.ContainsFunc(paths, func(p iucvtest.Path) bool { return string(p.Sent) == request }) {
-			t.Errorf("no request was %q; they were %q", request, paths)
+			t.Errorf("no request was %q", request)
 		}
 	})
 	z.run("reboot", func(t *testing.T) {
@@ -77,11 +77,8 @@ func TestIUCV(t *testing.T) {
 	} {
 		z.run(tc.fault, func(t *testing.T) {
 			z.ctl(t, "fault", tc.fault)
-			limit := patience
-			if strings.Contains(tc.fault, "silence") {
-				limit = "2"
-			}
-			z.expect(t, 1, tc.want, "-o", "status", "--shell-timeout", limit)
+			// The agent tries again for the sum of these limits.
+			z.expect(t, 1, tc.want, "-o", "status", "--login-timeout", "10", "--shell-timeout", "10")
 		})
 	}
 	z.run("the answer to the logoff is lost", func(t *testing.T) {
@@ -91,7 +88,7 @@ func TestIUCV(t *testing.T) {
 	})
 	z.run("a connect without an answer", func(t *testing.T) {
 		z.relay.Drop.Store(true)
-		z.expect(t, 1, "time limit passed", "-o", "status", "--login-timeout", "2")
+		z.expect(t, 1, "time limit passed", "-o", "status", "--login-timeout", "2", "--shell-timeout", "2")
 	})
 	for _, during := range []string{"connect", "request"} {
 		z.run("Ctrl-C during a "+during, func(t *testing.T) {
@@ -219,7 +216,8 @@ func (z *iucvSystem) exchanges(t *testing.T) []iucvtest.Path {
 	counts := func(b []byte) bool {
 		return len(b) >= 4 && int(b[0])<<24|int(b[1])<<16|int(b[2])<<8|int(b[3]) == len(b)-4
 	}
-	paths := z.relay.Paths()
+	// A connect that a signal has interrupted is given up, and made again.
+	paths := slices.DeleteFunc(z.relay.Paths(), func(p iucvtest.Path) bool { return len(p.Sent) == 0 })
 	if len(paths) == 0 {
 		t.Error("nothing has crossed AF_IUCV")
 	}

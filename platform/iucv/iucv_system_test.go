@@ -4,6 +4,7 @@ package iucv
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"testing"
 	"time"
 
@@ -94,28 +96,31 @@ func TestKernel_Loopback(t *testing.T) {
 			t.Errorf("a second listener: %v, want EADDRINUSE", err)
 		}
 	})
-	// The last size is more than the kernel lets a sender be ahead.
-	t.Run("empty and large writes arrive whole", func(t *testing.T) {
-		for _, size := range []int{1, 4096, 66_000, 200_000, 6 << 20} {
-			c, s := pair(t)
-			sent := make([]byte, size)
-			rand.Read(sent)
-			written := make(chan error)
-			go func() {
-				_, empty := c.Write(nil)
-				_, err := c.Write(sent)
-				written <- errors.Join(empty, err, c.Close())
-			}()
-			got, err := io.ReadAll(s)
-			if err := errors.Join(err, <-written); err != nil || !bytes.Equal(got, sent) {
-				t.Errorf("%d of %d bytes have arrived: %v", len(got), size, err)
+	t.Run("writes of any size arrive whole", func(t *testing.T) {
+		c, s := pair(t)
+		// The small ones are more messages than the kernel lets a sender be ahead.
+		sizes := append([]int{0, 4096, 66_000, 200_000}, slices.Repeat([]int{3}, 300)...)
+		var sent []byte
+		written := make(chan error)
+		go func() {
+			var faults []error
+			for _, size := range sizes {
+				b := make([]byte, size)
+				rand.Read(b)
+				_, err := c.Write(b)
+				sent, faults = append(sent, b...), append(faults, err)
 			}
+			written <- errors.Join(cmp.Or(faults...), c.Close())
+		}()
+		got, err := io.ReadAll(s)
+		if err := errors.Join(err, <-written); err != nil || !bytes.Equal(got, sent) {
+			t.Errorf("%d of %d bytes have arrived: %v", len(got), len(sent), err)
 		}
 	})
 	t.Run("a deadline ends a read and a write", func(t *testing.T) {
 		c, _ := pair(t)
 		c.SetDeadline(time.Now().Add(2 * time.Second))
-		if _, err := c.Write(make([]byte, 32<<20)); !errors.Is(err, os.ErrDeadlineExceeded) {
+		if err := flood(c); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("write: %v", err)
 		}
 		c.SetDeadline(time.Now().Add(100 * time.Millisecond))
@@ -126,8 +131,7 @@ func TestKernel_Loopback(t *testing.T) {
 	t.Run("the peer's close ends a write", func(t *testing.T) {
 		c, s := pair(t)
 		time.AfterFunc(time.Second, func() { s.Close() })
-		_, err := c.Write(make([]byte, 32<<20))
-		if !errors.Is(err, unix.ENOTCONN) && !errors.Is(err, unix.ECONNRESET) {
+		if err := flood(c); !errors.Is(err, unix.ENOTCONN) && !errors.Is(err, unix.ECONNRESET) {
 			t.Errorf("write: %v", err)
 		}
 	})
@@ -135,7 +139,11 @@ func TestKernel_Loopback(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), platformtest.Patience)
 		defer cancel()
 		to := unix.SockaddrIUCV{UserID: guest, Name: "NOBODY"}
-		if _, err := connectOnce(ctx, to, platformtest.Patience); !errors.Is(err, ErrRefused) {
+		var err error = unix.EINTR
+		for errors.Is(err, unix.EINTR) {
+			_, err = connectOnce(ctx, to, platformtest.Patience)
+		}
+		if !errors.Is(err, ErrRefused) {
 			t.Errorf("got %v, want ErrRefused", err)
 		}
 	})
@@ -143,6 +151,14 @@ func TestKernel_Loopback(t *testing.T) {
 	if _, err := l.Accept(); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("Accept during Close: %v", err)
 	}
+}
+
+// flood writes until that fails. The kernel makes it wait for a peer that does not read.
+func flood(c net.Conn) (err error) {
+	for err == nil {
+		_, err = c.Write([]byte("x"))
+	}
+	return err
 }
 
 // runRelayed runs the test in a process of its own, whose sockets a relay connects.
@@ -168,11 +184,15 @@ func connected(t *testing.T, l net.Listener, guest string) (client, server net.C
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { client.Close() })
-	server, err = l.Accept()
-	if err != nil {
-		t.Fatal(err)
+	// An attempt that a signal has interrupted leaves a connection of its own.
+	for server == nil || server.RemoteAddr().(Addr).Program != client.LocalAddr().(Addr).Program {
+		accepted, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { accepted.Close() })
+		server = accepted
 	}
-	t.Cleanup(func() { server.Close() })
 	client.SetDeadline(time.Now().Add(platformtest.Patience))
 	server.SetDeadline(time.Now().Add(platformtest.Patience))
 	return client, server
