@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/agentstest"
@@ -251,6 +252,17 @@ func TestVM_ProcessOfAUser(t *testing.T) {
 		g := &guest{c: &agents.Call{Env: m.Env.Env, Params: []agents.Param{{Name: "name", Value: "db"}}}}
 		if got := g.qemuPID(); got != want {
 			t.Errorf("user %s: process %d, want %d", user, got, want)
+		}
+	}
+}
+
+// TestShutdownWait_Enforced: after an import, a guest has as long to shut down as it had under Pacemaker.
+func TestShutdownWait_Enforced(t *testing.T) {
+	t.Parallel()
+	for enforced, want := range map[time.Duration]time.Duration{0: vmWait, 20 * time.Minute: 10 * time.Minute} {
+		g := guest{c: &agents.Call{Enforced: enforced}}
+		if got := g.shutdownWait(); got != want {
+			t.Errorf("with a timeout of %v: got %v, want %v", enforced, got, want)
 		}
 	}
 }
