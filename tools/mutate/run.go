@@ -26,7 +26,7 @@ var switches string
 
 const (
 	// splitAbove is the processor time from which the subtests of a test run one by one.
-	splitAbove = 150 * time.Millisecond
+	splitAbove = 40 * time.Millisecond
 	// largestBatch limits the tests in one process, which runs them in its own order.
 	largestBatch = 40
 	// A mutant hangs if its tests take patience times as long as without it, and then
