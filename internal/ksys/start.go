@@ -162,8 +162,9 @@ func (s *Script) standBy(ctx context.Context, e exitError) error {
 		case d.State == DaemonDown, d.State == DaemonStopping && s.now().Sub(began) >= standbyWait:
 			if err := s.Commands.StartDaemon(ctx, s.limit(RequestLimit)); err != nil {
 				s.fault(err.Error())
+			} else {
+				e.text = "vmr=started"
 			}
-			e.text = "vmr=started"
 			return s.end(e)
 		case d.State != DaemonStopping:
 			return s.end(e)
