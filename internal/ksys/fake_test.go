@@ -176,7 +176,7 @@ func newMemory(clock *platformtest.Clock) *memory {
 
 type kindError struct{ unsafe, locked bool }
 
-func (e kindError) Error() string { return fmt.Sprintf("unsafe %v locked %v", e.unsafe, e.locked) }
+func (e kindError) Error() string { return "refused" }
 func (e kindError) Unsafe() bool  { return e.unsafe }
 func (e kindError) Locked() bool  { return e.locked }
 

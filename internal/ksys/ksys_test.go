@@ -28,6 +28,8 @@ func TestSameHost(t *testing.T) {
 		{"ksys7001", "ksys7002", false},
 		{"", "", false},
 		{"ksys7001", "", false},
+		{".com", "", false},
+		{"", ".com", false},
 	} {
 		if got := SameHost(tc.a, tc.b); got != tc.want {
 			t.Errorf("SameHost(%q, %q) = %v", tc.a, tc.b, got)
@@ -55,7 +57,7 @@ func TestIdentity_Is(t *testing.T) {
 			t.Errorf("Is(%q, %#x) = %v", tc.name, tc.id, got)
 		}
 	}
-	if (Identity{Names: []string{"a"}}).Is("b", 7) {
+	if a := (Identity{Names: []string{"a"}}); a.Is("b", 7) || !a.Is("a", 7) {
 		t.Error("without a local id the name decides")
 	}
 	if ParseNodeID("7903784ce20081d5\nx") != 0x7903784ce20081d5 || ParseNodeID("0xA1") != 0xa1 ||

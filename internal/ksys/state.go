@@ -111,7 +111,7 @@ func (s *Script) bootID(ctx context.Context) string {
 			s.Boot = id
 		}
 	} else if o, err := s.Commands.Run(ctx, BootLimit, "who", "-b"); err == nil {
-		if _, when, ok := strings.Cut(o.Stdout, "system boot"); ok && strings.TrimSpace(when) != "" {
+		if _, when, _ := strings.Cut(o.Stdout, "system boot"); strings.TrimSpace(when) != "" {
 			s.Boot = strings.Join(strings.Fields(when), "-")
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/ksys"
 	"github.com/haobox/haobox/internal/sim/phasim"
+	"github.com/haobox/haobox/platform"
 )
 
 // The PVIDs of hdisk4 and hdisk5 in the paper and in phasim.
@@ -59,6 +60,9 @@ func TestNotOurs(t *testing.T) {
 	two := func(change func(r *rig)) func(*rig) {
 		return func(r *rig) { r.w.Nodes = r.w.Nodes[:2]; change(r) }
 	}
+	ends := func(command string, end platform.Result) func(*rig) {
+		return two(defined(func(r *rig) { r.ends = map[string]platform.Result{command: end} }))
+	}
 	for _, tc := range []struct {
 		name    string
 		prepare func(r *rig)
@@ -86,6 +90,23 @@ func TestNotOurs(t *testing.T) {
 		{"remove, another group", defined(addGroup), remove, ExitExisting, "(erp_rg)"},
 		{"remove, unknown groups", fails("query resource_group"), remove, ExitUndecided, "the resource groups"},
 		{"fix-type, a KSYS without PowerHA", standAlone, fixType, ExitExisting, "this KSYS was not changed"},
+		{"fix-type, unknown groups", fails("query resource_group"), fixType, ExitUndecided, "the resource groups"},
+		{"fix-type, a query of the cluster that fails at its end",
+			ends("clmgr query cluster", platform.Result{ExitCode: 1}), fixType, ExitUndecided, "whether a cluster"},
+		{"fix-type, no PowerHA", func(r *rig) { r.missing = []string{"clmgr"} }, fixType, ExitNoPowerHA,
+			"clmgr was not found"},
+		{"fix-type, a cluster without groups", defined(func(r *rig) {
+			r.w.Objects, r.w.Groups = nil, nil
+			r.ends = map[string]platform.Result{"clmgr query resource_group": {ExitCode: notFound}}
+		}), fixType, ExitExisting, "no PHA cluster has"},
+		{"a query of the groups that ends too late",
+			ends("clmgr query resource_group", platform.Result{ExitCode: notFound, TimedOut: true}), create,
+			ExitUndecided, "the resource groups"},
+		{"another group that both commands know", two(defined(func(r *rig) {
+			addGroup(r)
+			r.w.Objects = append(r.w.Objects, phasim.Object{Class: "resource_group", Name: "web_rg"})
+			r.w.Groups[0].Name = "erp_rg"
+		})), create, ExitExisting, "(erp_rg, web_rg)"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -157,6 +178,15 @@ func TestCreate_Disks(t *testing.T) {
 			r.expect(r.create(*o), ExitStep, "add site")
 			r.w.Faults = nil
 		}, ExitOK, "clmgr add site site2 NODES=ksys804p REPOSITORIES=" + far},
+		{"a list of disks that is cut off", func(r *rig, _ *Options, _ *phasim.Node) {
+			r.ends = map[string]platform.Result{"cl_rsh ksys804p lspv": {TimedOut: true}}
+		}, ExitInvalid, "disks of ksys804p cannot be listed"},
+		{"the second site is missing, and the first has its repository", func(r *rig, o *Options, _ *phasim.Node) {
+			*o = r.dr()
+			r.expect(r.create(*o), ExitOK, "")
+			r.w.Objects = slices.DeleteFunc(r.w.Objects, func(x phasim.Object) bool { return x.Name == "site2" })
+			o.Existing, r.w.Nodes[0].Disks[4].VG = "update", repositoryGroup
+		}, ExitOK, "clmgr add site site2 "},
 		{"the second site cannot be asked", func(r *rig, o *Options, _ *phasim.Node) {
 			*o = r.dr()
 			o.HaveRemote = false
@@ -194,5 +224,26 @@ func TestRemoval_KeepsThePackage(t *testing.T) {
 	r.expect(r.remove(o), ExitOK, "")
 	if _, err := r.files.Read(r.node, scriptPath("startksys")); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestIsPVID(t *testing.T) {
+	t.Parallel()
+	for disk, want := range map[string]bool{pvid4: true, "00f8309c": false, "hdiskpower123456": false} {
+		if isPVID(disk) != want {
+			t.Errorf("%s: want %t", disk, want)
+		}
+	}
+}
+
+// Nodes that share a repository need one look at it.
+func TestCreate_DryRunLooksUpADiskOnce(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, "ha", "ksys810", "ksys811")
+	o := r.ha()
+	o.DryRun, o.HaveLspv, o.HaveRemote = true, false, false
+	r.expect(r.create(o), ExitOK, "")
+	if strings.Count(r.out.String(), "look up the PVID") != 1 {
+		t.Error(r.out.String())
 	}
 }

@@ -67,7 +67,9 @@ type rig struct {
 	node  string
 	input []string
 	// missing commands are not installed.
-	missing   []string
+	missing []string
+	// ends replaces the way in which a command line ends, after it has printed its answer.
+	ends      map[string]platform.Result
 	out, errs platformtest.Buffer
 	// changes are the commands of the last run that changed something, saves
 	// the files that it wrote.
@@ -102,6 +104,9 @@ func (r *rig) Run(_ context.Context, cmd platform.Cmd) (platform.Result, error) 
 	r.w.AdvanceTo(r.w.Now + ans.Took.Milliseconds())
 	_, _ = io.WriteString(cmd.Stdout, ans.Stdout)
 	_, _ = io.WriteString(cmd.Stderr, ans.Stderr)
+	if end, found := r.ends[strings.Join(argv, " ")]; found {
+		return end, nil
+	}
 	return platform.Result{ExitCode: ans.Code, TimedOut: ans.Hang}, nil
 }
 
