@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -76,21 +77,24 @@ func (sb standby) endRewind() error {
 // cannot be told.
 func (d dataDir) fingerprint() string {
 	sum := sha256.New()
-	add := func(file string, _ fs.DirEntry, err error) error {
-		if errors.Is(err, os.ErrPermission) { // pg_rewind cannot enter a lost+found either.
-			return nil
-		}
-		info, unknown := os.Lstat(file)
-		if unknown == nil && !info.IsDir() { // The check of the disks changes the time of folders.
-			fmt.Fprintln(sum, info.Size(), info.ModTime().UnixNano())
-		}
-		fmt.Fprintln(sum, file)
-		return cmp.Or(err, unknown)
-	}
+	add := func(file string, _ fs.DirEntry, err error) error { return describeFile(sum, file, err) }
 	for _, dir := range append(d.tablespaceLinks(), walFolder, ".") {
 		if d.asOwner(func() error { return filepath.WalkDir(d.call.Env.FS.Path(d.data+"/"+dir)+"/", add) }) != nil {
 			return ""
 		}
 	}
 	return string(sum.Sum(nil))
+}
+
+// describeFile writes what a fingerprint has of one file. err is that of the walk which has found the file.
+func describeFile(w io.Writer, file string, err error) error {
+	if errors.Is(err, os.ErrPermission) { // pg_rewind cannot enter a lost+found either.
+		return nil
+	}
+	info, unknown := os.Lstat(file)
+	if unknown == nil && !info.IsDir() { // The check of the disks changes the time of folders.
+		fmt.Fprintln(w, info.Size(), info.ModTime().UnixNano())
+	}
+	fmt.Fprintln(w, file)
+	return cmp.Or(err, unknown)
 }

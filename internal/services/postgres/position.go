@@ -239,28 +239,33 @@ func (rp replay) extent(ctx context.Context) (walExtent, error) {
 	var replayed, received lsn
 	if rp.procs.postmaster() != 0 {
 		asking, cancel := platform.WithLimit(ctx, optionalLimit)
+		defer cancel()
 		row, _ := rp.sql.row(asking, 2,
 			"SELECT pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn() WHERE pg_is_in_recovery()")
-		cancel()
 		replayed, received = parseLSN(row[0]), parseLSN(row[1])
 	}
 	return rp.wal.readExtent(ctx, replayed, received)
 }
 
 func (wd walDir) readExtent(ctx context.Context, replayed, received lsn) (walExtent, error) {
-	own, err := inData(ctx, wd.action, readLimit, func(data fs.FS) (own walExtent, err error) {
-		for range readTries {
-			own, err = readExtent(data, replayed, received)
-			if !errors.Is(err, errControl) && !errors.As(err, &missingWAL{}) {
-				break // a second fsync would hide the failure of the first
-			}
-		}
-		return own, err
+	own, err := inData(ctx, wd.action, readLimit, func(data fs.FS) (walExtent, error) {
+		return retryExtent(func() (walExtent, error) { return readExtent(data, replayed, received) })
 	})
 	if err != nil {
 		return own, fmt.Errorf("find the end of the WAL in %s: %w", wd.data, err)
 	}
 	return own, nil
+}
+
+// retryExtent calls read again after an error that a running server may have caused.
+func retryExtent(read func() (walExtent, error)) (own walExtent, err error) {
+	for range readTries {
+		own, err = read()
+		if !errors.Is(err, errControl) && !errors.As(err, &missingWAL{}) {
+			break // a second fsync would hide the failure of the first
+		}
+	}
+	return own, err
 }
 
 // reportPosition sets Report.Position, if that can be known. It returns an error unless the data are usable.

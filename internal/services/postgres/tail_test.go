@@ -10,7 +10,7 @@ func TestReadTail(t *testing.T) {
 		"oc|cc": tailOfCluster, "oc|cocwcs": tailOfCluster, "s|cc": tailOfCluster, "|sc": tailOfCluster,
 		"oc|csos": tailOfCluster, "ow|c": tailOfCluster, "oscc|c": tailOfCluster,
 		"oc|csc": tailForeign, "ocs|c": tailForeign, "oc|sowoc": tailForeign, "|ocsc": tailForeign,
-		"oc!cc": tailUnknown, "oc|wswxc": tailUnknown, "owc|swxc": tailUnknown,
+		"oc!cc": tailUnknown, "oc!": tailUnknown, "oc|wswxc": tailUnknown, "owc|swxc": tailUnknown,
 	} {
 		w, fork := newTestWAL().promote(), lsn(0)
 		for _, letter := range records {

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -62,5 +63,54 @@ func TestPostgres_Names(t *testing.T) {
 			t.Errorf("%s gets the name %s", node, name)
 		}
 		seen[name] = true
+	}
+}
+
+func TestLSN(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]lsn{"1/2A": 1<<32 + 0x2A, "x/2A": 0, "1/x": 0} {
+		if got := parseLSN(text); got != want {
+			t.Errorf("%s: got %v", text, got)
+		}
+	}
+	if ahead, behind := lsn(5).since(3), lsn(3).since(5); ahead != 2 || behind != 0 {
+		t.Errorf("got %d and %d", ahead, behind)
+	}
+}
+
+func TestParseHistory_SkipsOddLines(t *testing.T) {
+	t.Parallel()
+	if got := parseHistory(2, "7\n8 x\n# 0/10\n1 0/20\n"); !slices.Equal(got, history{{1, 0}, {2, 0x20}}) {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestHistory_Edges(t *testing.T) {
+	t.Parallel()
+	const size = 0x1000
+	h := history{{2, 0x1000}, {3, 0x2FFF}, {4, 0x3000}}
+	if at, ambiguous := h.fork(history{{1, 0}}); at != 0 || !ambiguous {
+		t.Errorf("histories with nothing in common: %v, %t", at, ambiguous)
+	}
+	for at, want := range map[lsn]string{0: "00000002", 0x2000: "00000003", 0x3000: "00000004"} {
+		if got := h.walFile(at, size); !strings.HasPrefix(got, want) {
+			t.Errorf("%v is in %s", at, got)
+		}
+	}
+	for at, want := range map[lsn]int{0: 1, 0x3000: 2, 0x3001: 3} {
+		if got := h.until(at); len(got) != want {
+			t.Errorf("until %v: %v", at, got)
+		}
+	}
+}
+
+func TestIsSpareSegment(t *testing.T) {
+	t.Parallel()
+	const name = "000000010000000000000002"
+	old := string(newTestWAL().from(smallSegment))
+	for file, want := range map[[2]string]bool{{name, old}: true, {name + ".partial", old}: false, {name, ""}: false} {
+		if isSpareSegment(strings.NewReader(file[1]), file[0], smallSegment) != want {
+			t.Errorf("%s with %d bytes: want %t", file[0], len(file[1]), want)
+		}
 	}
 }

@@ -3,6 +3,7 @@ package postgres
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"io/fs"
 	"maps"
@@ -88,11 +89,14 @@ func (w *testWAL) addOf(manager byte, length int, kind byte) *testWAL {
 	return w
 }
 
-// promote begins timeline 2, without a record.
+// promote begins the next timeline, without a record.
 func (w *testWAL) promote() *testWAL {
-	file, start := "1\t"+w.end().String()+"\n", w.end()-w.end()%smallSegment
+	file, start, next := "", w.end()-w.end()%smallSegment, w.history[len(w.history)-1].id+1
+	for i, t := range w.history {
+		file += fmt.Sprintf("%d\t%v\n", t.id, min(w.history.end(i), w.end()))
+	}
 	old := w.from(start)[:w.end()-start]
-	w.files["pg_wal/00000002.history"], w.history = &fstest.MapFile{Data: []byte(file)}, parseHistory(2, file)
+	w.files["pg_wal/"+historyName(next)], w.history = &fstest.MapFile{Data: []byte(file)}, parseHistory(next, file)
 	copy(w.from(start), old)
 	return w
 }
@@ -247,4 +251,155 @@ func FuzzReadHolding(f *testing.F) {
 			t.Errorf("%v is beyond %v", got.end, lsn(at))
 		}
 	})
+}
+
+func TestParseFormat(t *testing.T) {
+	t.Parallel()
+	for sizes, want := range map[[2]uint32]bool{
+		{minPage, minPage}: true, {maxPage, maxSegment}: true, {minPage / 2, maxPage}: false,
+		{minPage, 3 * minPage}: false, {minPage, 2 * maxSegment}: false, {2 * maxPage, maxSegment}: false,
+	} {
+		var header [longPageHeader]byte
+		native.PutUint32(header[pagePageSize:], sizes[0])
+		native.PutUint32(header[pageSegmentSize:], sizes[1])
+		if _, ok := parseFormat(header); ok != want {
+			t.Errorf("pages of %d and segments of %d bytes: want %t", sizes[0], sizes[1], want)
+		}
+	}
+}
+
+func (w *testWAL) reader(data fs.FS) *walReader {
+	return &walReader{walFormat: smallFormat, history: w.history, data: data}
+}
+
+// Each case spoils a record that goes on in the second page, although its checksum stays right.
+func TestWALReader_Refuses(t *testing.T) {
+	t.Parallel()
+	const page = smallSegment + smallPage
+	for name, spoil := range map[string]func(header []byte){
+		"another version":            func(b []byte) { b[pageMagic]++ },
+		"another address":            func(b []byte) { b[pageAddress+1]++ },
+		"another timeline":           func(b []byte) { b[pageTimeline]++ },
+		"no continuation":            func(b []byte) { native.PutUint16(b[pageFlags:], 0) },
+		"the rest of another record": func(b []byte) { b[pageRest]++ },
+	} {
+		w := newTestWAL().add(smallPage, 0)
+		spoil(w.from(page))
+		if _, ok := w.reader(w.files).read(w.ends[1], anyLink); ok {
+			t.Errorf("%s is taken", name)
+		}
+	}
+	// A record that follows a torn one counts only if the server has marked its page.
+	w := newTestWAL().add(smallPage, 0)
+	w.ends = append(w.ends, page)
+	if _, ok := w.add(50, 0).reader(w.files).read(w.ends[1], anyLink); ok {
+		t.Error("a page without the mark overwrites a record")
+	}
+	native.PutUint16(w.from(page)[pageFlags:], pageContinues)
+	native.PutUint32(w.from(page)[pageRest:], 50)
+	if _, ok := w.reader(w.files).read(page, anyLink); ok {
+		t.Error("the rest of a record is taken for a record")
+	}
+	w = newTestWAL()
+	w.ends = append(w.ends, w.end()+4)
+	if _, ok := w.add(50, 0).reader(w.files).read(w.ends[2], anyLink); ok {
+		t.Error("a record that is not aligned is taken")
+	}
+}
+
+func TestWALReader_Reads(t *testing.T) {
+	t.Parallel()
+	w := newTestWAL().add(smallPage, 0).addOf(transactionManager, 48, walSwitch)
+	native.PutUint16(w.from(smallSegment + smallPage)[pageFlags:], pageContinues|pageOverwrites)
+	if rec, ok := w.reader(w.files).scan(smallSegment, noLimit, anyLink); !ok || rec.end != w.ends[2]+48 {
+		t.Errorf("a page that continues overwrites nothing, and a commit ends no segment: %+v", rec)
+	}
+}
+
+// A record links to an earlier one. That is asked once, as soon as the header is whole.
+func TestWALReader_Links(t *testing.T) {
+	t.Parallel()
+	w := newTestWAL().add(smallPage, 0)
+	for _, ahead := range []lsn{0, 8} {
+		end := w.end()
+		w.previous = end + ahead
+		r := w.add(recordHeader, 0).reader(w.files)
+		if _, ok := r.read(end, anyLink); ok {
+			t.Errorf("a link %d bytes ahead is taken", ahead)
+		}
+		if last, _ := r.last(smallSegment, end, noLimit); last.end != end {
+			t.Errorf("with a link %d bytes ahead, the WAL ends at %v", ahead, last.end)
+		}
+		w.ends = w.ends[:len(w.ends)-1]
+	}
+	asked := 0
+	w.reader(w.files).read(w.ends[1], func(_, _ lsn) bool { asked++; return true })
+	if asked != 1 {
+		t.Errorf("asked %d times", asked)
+	}
+}
+
+// The search for the last record stays between its floor and the first missing segment.
+func TestWALReader_Last(t *testing.T) {
+	t.Parallel()
+	// The third record links to one that begins exactly a segment earlier. No record begins at noRecord.
+	const noRecord = smallSegment + longPageHeader + 8
+	w := newTestWAL().add(smallSegment-3*pageHeader-longPageHeader, 0).add(50, 0)
+	for name, tc := range map[string]struct{ floor, near, want lsn }{
+		"in the last segment":           {w.ends[2] - smallPage, w.end(), w.end()},
+		"in the segment after the last": {noRecord, 3 * smallSegment, w.end()},
+		"two segments after it":         {noRecord, 4 * smallSegment, 0},
+	} {
+		if last, _ := w.reader(w.files).last(tc.floor, tc.near, noLimit); last.end != tc.want {
+			t.Errorf("%s: %v, want %v", name, last.end, tc.want)
+		}
+	}
+}
+
+// The data in a long record may look like a record, where a search that overlooks the page headers would begin.
+func TestWALReader_LastSkipsLongRecords(t *testing.T) {
+	t.Parallel()
+	const second = smallSegment + smallPage
+	w := newTestWAL().add(3*smallPage, 0)
+	w.ends = append(w.ends, w.end()-2*pageHeader)
+	w.add(recordHeader, 0)
+	if last, _ := w.reader(w.files).last(smallSegment, second, noLimit); last.end != w.ends[1] {
+		t.Errorf("the WAL ends at %v, want %v", last.end, w.ends[1])
+	}
+}
+
+// An error is kept, nothing is read after it, and a page is read only once.
+func TestWALReader_Files(t *testing.T) {
+	t.Parallel()
+	const second = "pg_wal/000000010000000000000002"
+	w := newTestWAL().add(50, 0).add(smallSegment, 0)
+	data := &spyFS{MapFS: w.files, errs: map[string]error{}}
+	r := w.reader(data)
+	r.load(smallSegment)
+	buffer := &r.buffer[0]
+	data.errs["read "+firstSegment] = fs.ErrInvalid
+	if !r.load(smallSegment) || r.load(smallSegment+smallPage) || r.load(2*smallSegment) || &r.buffer[:1][0] != buffer {
+		t.Error("a page is read again, or after an error, or into another buffer")
+	}
+	if r.flush(record{stop: smallSegment + 1}); !errors.Is(r.err, fs.ErrInvalid) {
+		t.Errorf("after a flush, the error is %v", r.err)
+	}
+	data.errs = map[string]error{"sync " + second: fs.ErrInvalid}
+	r = w.reader(data)
+	if r.flush(record{stop: 2 * smallSegment}); r.err != nil {
+		t.Error("a record that ends with its segment is flushed in the next")
+	}
+	if err := readAt(struct{ fs.File }{}, nil, 0); !errors.Is(err, errors.ErrUnsupported) {
+		t.Errorf("a file without ReadAt: %v", err)
+	}
+}
+
+// Positions come from files, and may be near the largest number.
+func TestWALReader_LastSegmentDoesNotWrap(t *testing.T) {
+	t.Parallel()
+	w := newTestWAL()
+	w.beginPage(0, 0)
+	if got := w.reader(w.files).lastSegment(noLimit); got != noLimit {
+		t.Errorf("got %v", got)
+	}
 }
