@@ -91,22 +91,24 @@ type mounter struct {
 	kind string
 	// types are the values of fstype that it accepts, beside an empty one.
 	types []string
+	// isShutDown reports whether the file system of a folder has given up. It is nil if the kind cannot tell.
+	isShutDown func(dir string) bool
 }
 
 // FS mounts a file system that one node uses at a time.
 func FS(m agents.Machine) *agents.Agent {
-	return mounter{m, "fs",
-		[]string{"ext2", "ext3", "ext4", "btrfs", "jfs", "xfs", "reiserfs", "vfat", "tmpfs", "vxfs"}}.agent()
+	types := []string{"ext2", "ext3", "ext4", "btrfs", "jfs", "xfs", "reiserfs", "vfat", "tmpfs", "vxfs"}
+	return mounter{m, "fs", types, disks.IsShutDown}.agent()
 }
 
 // ClusterFS mounts a file system that all nodes may have mounted.
 func ClusterFS(m agents.Machine) *agents.Agent {
-	return mounter{m, "clusterfs", []string{"gfs", "gfs2"}}.agent()
+	return mounter{m, "clusterfs", []string{"gfs", "gfs2"}, nil}.agent()
 }
 
 // NetFS mounts a file system of another machine.
 func NetFS(m agents.Machine) *agents.Agent {
-	return mounter{m, "netfs", []string{"nfs", "nfs4", "cifs"}}.agent()
+	return mounter{m, "netfs", []string{"nfs", "nfs4", "cifs"}, nil}.agent()
 }
 
 func (m mounter) agent() *agents.Agent {
@@ -825,7 +827,7 @@ func (m mounter) checkAccess(_ context.Context, c *agents.Call) error {
 	if !info.IsDir() {
 		return agents.Fail(noDirectory, "%v", info.Mode().Type())
 	}
-	if m.kind == "fs" && disks.IsShutDown(c.Env.FS.Path(point)) {
+	if m.isShutDown != nil && m.isShutDown(c.Env.FS.Path(point)) {
 		return agents.Fail(readFailed, "the file system is shut down; see the kernel log")
 	}
 	if c.Depth < 10 {

@@ -371,3 +371,12 @@ func TestFS_StatesAfterAnError(t *testing.T) {
 		}
 	}
 }
+
+func TestFS_ShutDown(t *testing.T) {
+	t.Parallel()
+	c := &agents.Call{Env: platformtest.NewEnv(t).Env, Params: []agents.Param{{Name: "mountpoint", Value: "/"}}}
+	m := mounter{isShutDown: func(string) bool { return true }}
+	if err := m.checkAccess(t.Context(), c); agents.Code(err) != readFailed {
+		t.Errorf("got %v", err)
+	}
+}
