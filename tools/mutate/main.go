@@ -1,7 +1,7 @@
 // Mutate breaks the code that decides safety and access, in one place at a time, and
 // fails if no test notices. Run it at the root of the module. See docs/dev/mutation.md.
 //
-//	mutate [-j N] [-resume] [-budget DURATION] [FILE | PACKAGE-FOLDER]...
+//	mutate [-j N] [-resume] [-plain] [-budget DURATION] [FILE | PACKAGE-FOLDER]...
 package main
 
 import (
@@ -32,6 +32,7 @@ type options struct {
 	cache   string // the folder that remembers which test killed which mutant
 	workers int
 	resume  bool
+	plain   bool          // leaves out the integration tests
 	budget  time.Duration // 0 means no limit
 }
 
@@ -39,6 +40,7 @@ func main() {
 	var o options
 	flag.IntVar(&o.workers, "j", runtime.NumCPU(), "how many mutants to try at a time")
 	flag.BoolVar(&o.resume, "resume", false, "skip the mutants that an earlier run has killed, and the harmless ones")
+	flag.BoolVar(&o.plain, "plain", false, "leave out the integration tests, which build haobox first")
 	flag.DurationVar(&o.budget, "budget", 0, "report a mutant as undecided after tests with this much processor time")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

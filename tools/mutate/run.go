@@ -175,7 +175,11 @@ func goCommand(ctx context.Context, dir string, args ...string) error {
 // addTests builds the tests of a folder, and finds out which mutants each one reaches.
 func (t *campaign) addTests(ctx context.Context, overlay, dir string) error {
 	binary := filepath.Join(t.tmp, strings.ReplaceAll(dir, "/", "_")+".test")
-	build := []string{"test", "-c", "-tags=integration", "-vet=off", "-overlay", overlay, "-o", binary, "./" + dir}
+	tags := "-tags=integration"
+	if t.plain {
+		tags = "-tags="
+	}
+	build := []string{"test", "-c", tags, "-vet=off", "-overlay", overlay, "-o", binary, "./" + dir}
 	if err := goCommand(ctx, ".", build...); err != nil {
 		return err
 	}
