@@ -335,3 +335,24 @@ func TestLVM_ActiveButUnusable(t *testing.T) {
 		}
 	}
 }
+
+func TestKeepsData(t *testing.T) {
+	t.Parallel()
+	// The layout is followed by a letter for each leg: x lacks its disk.
+	for volume, want := range map[string]bool{
+		"linear ": false, "raid0_meta x.": false, "raid1 x.": true, "raid1 xx": false, "mirror .x": true,
+		"raid5_ls x..": true, "raid4 xx.": false, "raid6_zr xx...": true, "raid6 xxx..": false,
+		"raid10 x..x": true, "raid10 ..xx": false, "raid10 xx.x.x.x.x.x.x.x": false, "thin-pool ": true,
+	} {
+		segtype, legs, _ := strings.Cut(volume, " ")
+		missing := map[int]bool{}
+		for i, leg := range legs {
+			missing[i] = leg == 'x'
+		}
+		for range 100 { // The order of a map changes.
+			if keepsData(segtype, missing) != want {
+				t.Fatalf("%s: want %t", volume, want)
+			}
+		}
+	}
+}
