@@ -68,13 +68,15 @@ func (v userFinder) allUsers(c *agents.Call) []User {
 			if space != here {
 				file = agents.ProcFile(p.PID, "mountinfo")
 			}
-			all, _ := agents.ReadMounts(c, file) // of one that has ended there is none
+			all, err := agents.ReadMounts(c, file)
 			for i := range all {
 				if v.matches(&all[i], space != here) {
 					mounts = append(mounts, all[i])
 				}
 			}
-			tables[space] = mounts
+			if err == nil { // A process that has just ended has no table, but others may share its namespace.
+				tables[space] = mounts
+			}
 		}
 		if what, where, ok := findUse(c, p.PID, mounts, sockets); ok {
 			out = append(out, User{p, what, where})
