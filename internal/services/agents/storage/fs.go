@@ -621,7 +621,7 @@ func (m mounter) awaitUnmount(
 // mounted here: the mount may live on in the namespace of a container, or because
 // it was unmounted while in use. Such a holder could write while another node does.
 func (m mounter) ensureUnused(ctx context.Context, c *agents.Call, device, point string) error {
-	if m.kind == "fs" && c.Param("fstype") == "tmpfs" {
+	if c.Param("fstype") == "tmpfs" {
 		return nil
 	}
 	here, elsewhere, _, err := m.findMount(c, device)
@@ -650,7 +650,7 @@ func (m mounter) ensureUnused(ctx context.Context, c *agents.Call, device, point
 		}
 		var busy bool
 		busy, failure = checkInUse(m.Machine, c, device)
-		return !busy || failure != nil
+		return !busy
 	}
 	// The kernel may need a moment to release what was just unmounted, and signalled processes need longer to exit.
 	wait := releasePause

@@ -410,11 +410,25 @@ func TestFS_StatesAfterAnError(t *testing.T) {
 	}
 }
 
-func TestFS_ShutDown(t *testing.T) {
+func TestFS_AccessAfterAShutdown(t *testing.T) {
 	t.Parallel()
 	c := &agents.Call{Env: platformtest.NewEnv(t).Env, Params: []agents.Param{{Name: "mountpoint", Value: "/"}}}
 	m := mounter{isShutDown: func(string) bool { return true }}
 	if err := m.checkAccess(t.Context(), c); agents.Code(err) != readFailed {
 		t.Errorf("got %v", err)
+	}
+}
+
+// A machine that cannot tell the device of a file finds no user by it.
+func TestUserFinder_WithoutDeviceOfFile(t *testing.T) {
+	t.Parallel()
+	env := platformtest.NewEnv(t)
+	agentstest.Write(t, env, "proc/7/comm", "sh\n")
+	if err := os.Symlink("/d", filepath.Join(env.Root, "proc/7/cwd")); err != nil {
+		t.Fatal(err)
+	}
+	v := userFinder{deviceNumber: "8:0", deviceFile: "/dev/sda"}
+	if what, _, ok := v.findDetachedUse(&agents.Call{Env: env.Env}, 7); ok {
+		t.Errorf("found %s", what)
 	}
 }

@@ -228,7 +228,6 @@ func (v userFinder) leftoverBlockers(c *agents.Call, point string) []blocker {
 
 // withBlockers returns a finder that also finds the processes that keep the blockers.
 func (v userFinder) withBlockers(list []blocker) userFinder {
-	v.stacked = nil
 	for _, b := range list {
 		if b.users != nil {
 			v.stacked = append(v.stacked, *b.users)

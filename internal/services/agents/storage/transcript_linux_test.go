@@ -36,7 +36,7 @@ import (
 //
 //	< agent netfs                   chooses the agent; it is fs at first, for /dev/sda with ext4 on /m
 //	< set fstype=xfs                changes parameters; "_" is a blank in a value
-//	< dialect ocf, < depth 20       change the call, and so does "< others 1"
+//	< dialect ocf, < depth 20       change the call, and so do "< others 1" and "< timeout 2m"
 //	< file PATH TEXT                writes a file; "< link PATH TARGET" and "< remove PATH" work likewise
 //	< old PATH, < env NAME VALUE    makes a file older than the others, or sets a variable
 //	< process 77 cwd=/m fd/3=/m/x   makes a process with links in its folder of /proc
@@ -81,6 +81,7 @@ func playSituation(t *testing.T, section string) string {
 	k := &kernel{FS: env.FS, t: t, env: env, kind: "fs", nextID: 10, params: map[string]string{
 		"device": "/dev/sda", "mountpoint": "/m", "fstype": "ext4", "host": "srv", "export": "/a", "vg_name": "vg",
 	}}
+	k.call.Dialect = agents.InProcess
 	k.table = []agents.Mount{{ID: 1, Parent: 1, Device: "1:1", Source: "/dev/root", Point: "/", Type: "ext4"}}
 	env.FS, env.Env.Clock, env.Env.Runner = k, platform.SystemClock{}, k
 	env.Hostname = func() (string, error) { return "n1", k.fault("hostname") }
@@ -164,6 +165,8 @@ func (k *kernel) obey(order string) {
 		}
 	case "dialect":
 		k.call.Dialect, k.call.Timeout = agents.OCF, 20*time.Second
+	case "timeout":
+		k.call.Timeout, _ = time.ParseDuration(rest)
 	case "depth":
 		k.call.Depth, _ = strconv.Atoi(rest)
 	case "others":
@@ -191,7 +194,7 @@ func (k *kernel) obey(order string) {
 // change carries out the orders that change the machine.
 func (k *kernel) change(word, rest string) {
 	name, text, _ := strings.Cut(rest, " ")
-	f := append(strings.Fields(rest), "", "", "")
+	f := append(strings.Fields(strings.ReplaceAll(rest, "ROOT", k.env.Root)), "", "", "")
 	switch file := k.Path(name); word {
 	case "file":
 		text = strings.NewReplacer(`\n`, "\n", `\t`, "\t").Replace(text)
@@ -265,7 +268,10 @@ func (k *kernel) machine() agents.Machine {
 	return agents.Machine{PID: 50, Parent: 49,
 		Reboot: func() error { k.say("reboot"); return k.fault("reboot") },
 		Manager: func(platform.Env) api.Client { // No rgmanager is running.
-			return api.Client{Dial: func(context.Context, api.Daemon) (net.Conn, error) { return nil, syscall.ECONNREFUSED }}
+			return api.Client{Dial: func(context.Context, api.Daemon) (net.Conn, error) {
+				return nil,
+					syscall.ECONNREFUSED
+			}}
 		},
 		Kill: func(pid, signal int) error {
 			step := fmt.Sprint("kill ", pid, " ", signal)
@@ -307,7 +313,8 @@ func (k *kernel) run(action string) {
 			if k.say("visit"); k.fault("visit") != nil {
 				return fmt.Errorf("cannot read %s/x", root)
 			}
-			return nil
+			_, err := os.Stat(root)
+			return err
 		}))
 	case "in use":
 		result = fmt.Sprint(system.InUse(ctx, k.env.Env, k.machine()))
@@ -316,10 +323,24 @@ func (k *kernel) run(action string) {
 	default:
 		result = fmt.Sprint(k.runAgent(ctx, action, params))
 	}
+	k.checkLeftovers()
 	if took := time.Since(began); took >= time.Second/2 {
 		result += fmt.Sprint(" after ", took.Round(time.Second))
 	}
 	k.say("= " + result)
+}
+
+// checkLeftovers fails if a folder is still open, which would keep its mount, or if a line has gone to the node's log.
+func (k *kernel) checkLeftovers() {
+	open, _ := filepath.Glob("/proc/self/fd/*")
+	for _, fd := range open {
+		if file, _ := os.Readlink(fd); strings.HasPrefix(file, k.env.Root) {
+			k.t.Errorf("%s is still open", file)
+		}
+	}
+	if log := k.env.Log.String(); log != "" {
+		k.t.Errorf("the log has %s", log)
+	}
 }
 
 func (k *kernel) runAgent(ctx context.Context, action string, params []agents.Param) int {
@@ -329,9 +350,7 @@ func (k *kernel) runAgent(ctx context.Context, action string, params []agents.Pa
 	if err != nil {
 		k.t.Fatal(err)
 	}
-	if c.Others = k.call.Others; k.call.Timeout > 0 {
-		c.Dialect, c.Timeout = k.call.Dialect, k.call.Timeout
-	}
+	c.Dialect, c.Timeout, c.Others = k.call.Dialect, k.call.Timeout, k.call.Others
 	c.Log = func(level slog.Level, text string) {
 		if level > slog.LevelDebug {
 			k.say(platform.LevelName(level) + ": " + text)
@@ -360,6 +379,8 @@ func (k *kernel) Run(ctx context.Context, cmd platform.Cmd) (result platform.Res
 		result.ExitCode, _ = strconv.Atoi(word)
 	case "hangs":
 		<-ctx.Done()
+	case "broken", "unknown":
+		result.ExitCode = -1
 	case "killed":
 		result = platform.Result{ExitCode: -1, Signal: agents.SIGKILL}
 	}
@@ -469,6 +490,7 @@ func (k *kernel) ReadDir(name string) ([]fs.DirEntry, error) {
 	if err := k.fault("list " + name); err != nil {
 		return nil, err
 	}
+	defer k.answer("listed " + name)
 	return k.FS.ReadDir(name)
 }
 
