@@ -173,7 +173,7 @@ func commonWAL() *testWAL { return newTestWAL().add(50, 0x10).add(60, 0x10) }
 // withFakeCopy runs a test on a copy that has data and is stopped. Time passes only while the agent sleeps.
 func withFakeCopy(t *testing.T, test func(f *fakeCopy)) {
 	t.Helper()
-	sockets, err := os.MkdirTemp("", "pg") //nolint:usetesting // The name of a socket must be short.
+	sockets, err := os.MkdirTemp("", "pg") // The name of a socket must be short.
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -189,7 +189,8 @@ func withFakeCopy(t *testing.T, test func(f *fakeCopy)) {
 		{Name: "password", Value: "x"}, {Name: "rebuild", Value: "1"}}
 	f.env.Env.Clock, f.env.FS = platform.SystemClock{}, fakeFS{f.env.FS, f}
 	f.env.Runner.Programs = map[string]platformtest.Program{}
-	for _, name := range []string{"pg_ctl", "pg_controldata", "psql", "pg_rewind", "pg_basebackup", "pg_receivewal", "sh"} {
+	for _, name := range []string{"pg_ctl", "pg_controldata", "psql", "pg_rewind", "pg_basebackup", "pg_receivewal",
+		"sh"} {
 		f.put("/bin/"+name, "")
 		f.env.Runner.Programs[name] = platformtest.Program{Do: f.program}
 	}

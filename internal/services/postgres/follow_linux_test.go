@@ -190,7 +190,8 @@ func TestFollow_Aligns(t *testing.T) {
 			`set rebuild="1"`},
 		{"asked for, without rebuild", func(f *fakeCopy) { f.info.Rebuild = true; f.set("rebuild", "0") },
 			"slot, copy, start, connect", ""},
-		{"unreadable", func(f *fakeCopy) { f.on("list " + fakeData + ";").fail(broken).only(1) }, "failed", "it broke"},
+		{"unreadable", func(f *fakeCopy) { f.on("list " + fakeData + ";").fail(broken).only(1) }, "failed",
+			"it broke"},
 		{"half rewound", func(f *fakeCopy) { f.put(fakeData+".rewind/begun", "") }, "slot, copy, start, connect",
 			"pg_rewind was interrupted"},
 		{"another database", func(f *fakeCopy) { f.on(identifySQL).say("8|15|0/2000|4096|1||") }, "failed",
@@ -199,16 +200,19 @@ func TestFollow_Aligns(t *testing.T) {
 			"is damaged; to set this data aside"},
 		{"no WAL", func(f *fakeCopy) { f.remove(fakeData + "/pg_wal/000000010000000000000001") }, "failed",
 			"lacks the checkpoint at 0/1028; to set this data aside"},
-		{"no folder of WAL", func(f *fakeCopy) { f.remove(fakeData + "/pg_wal") }, "failed", "no such file or directory\n"},
+		{"no folder of WAL", func(f *fakeCopy) { f.remove(fakeData + "/pg_wal") }, "failed",
+			"no such file or directory\n"},
 		{"a backup without WAL", backup("00000001"), follows, ""},
 		{"a backup from another timeline", backup("00000002"), "failed", "lacks the checkpoint"},
-		{"a backup from just after a failover", func(f *fakeCopy) { backup("00000002")(f); failedOver(f) }, follows, ""},
+		{"a backup from just after a failover", func(f *fakeCopy) { backup("00000002")(f); failedOver(f) }, follows,
+			""},
 		{"past a failover", func(f *fakeCopy) { failedOver(f); ahead(f) }, "slot, failed", mayHold},
 		{"ahead of the primary", ahead, "slot, failed", mayHold},
 		{"ahead, and abandoned", func(f *fakeCopy) { ahead(f); abandoned(f) }, rebuilt, "promoted independently"},
 		{"other WAL", twins, "slot, failed", mayHold},
 		{"other WAL, and abandoned", func(f *fakeCopy) { twins(f); abandoned(f) }, rebuilt, "its WAL differs"},
-		{"other WAL in front of a failover", func(f *fakeCopy) { twins(f); failedOver(f); abandoned(f) }, "slot, failed",
+		{"other WAL in front of a failover", func(f *fakeCopy) { twins(f); failedOver(f); abandoned(f) },
+			"slot, failed",
 			"cannot be traced back"},
 		{"the same number for another timeline", func(f *fakeCopy) {
 			failedOver(f)
@@ -237,7 +241,8 @@ func TestFollow_Aligns(t *testing.T) {
 		}, "slot, failed", "the cluster did not start"},
 		{"heads for a foreign timeline", astray, rebuilt, "has begun to follow a timeline"},
 		{"too far behind", pruned, rebuilt, "no longer has"},
-		{"too far behind, with an archive", func(f *fakeCopy) { pruned(f); archived(f) }, "slot, failed", "control file"},
+		{"too far behind, with an archive", func(f *fakeCopy) { pruned(f); archived(f) }, "slot, failed",
+			"control file"},
 		{"too far behind on a foreign timeline", func(f *fakeCopy) { pruned(f); archived(f); astray(f) }, rebuilt,
 			"no longer has"},
 		{"too far behind for a rewind", func(f *fakeCopy) { diverged(f); pruned(f); archived(f) }, rebuilt,
@@ -271,7 +276,8 @@ func TestFollow_Rewinds(t *testing.T) {
 		return func(f *fakeCopy) { fails(f, "1").do(func() { f.note("try"); f.put(fakeData+file, "other") }) }
 	}
 	check := func(f *fakeCopy, s story) {
-		if marked := strings.HasPrefix(s.name, "marked:"); f.has(mark) != marked || marked && !f.has(fakeData+".settings") {
+		if marked := strings.HasPrefix(s.name, "marked:"); f.has(mark) != marked || marked &&
+			!f.has(fakeData+".settings") {
 			f.t.Errorf("the mark exists: %t; the saved settings: %t", f.has(mark), f.has(fakeData+".settings"))
 		}
 		if !f.has(fakeData + "/log/a") {
@@ -315,16 +321,20 @@ func TestFollow_Rewinds(t *testing.T) {
 			f.on(unblockSQL).say("t|")
 			f.on("recovery_target_xid").say("t")
 		}, "slot, stop, rewind, start, connect", ""},
-		{"delayed", func(f *fakeCopy) { f.start(); delayed(f); f.rules[0].only(1) }, "slot, stop", "restarting the server"},
-		{"at a target", func(f *fakeCopy) { f.start(); atTarget(f); f.rules[0].only(1) }, "slot, stop", "restarting the"},
+		{"delayed", func(f *fakeCopy) { f.start(); delayed(f); f.rules[0].only(1) }, "slot, stop",
+			"restarting the server"},
+		{"at a target", func(f *fakeCopy) { f.start(); atTarget(f); f.rules[0].only(1) }, "slot, stop",
+			"restarting the"},
 		{"needs more WAL to take connections", func(f *fakeCopy) { crashed(f); f.on("login").fail(notReady) },
 			"slot, start, stop, rewind, start, connect", ""},
 		{"in its crash recovery", func(f *fakeCopy) { f.control = "in crash recovery"; f.on("login").fail(notReady) },
 			"slot, start", "is still replaying"},
 		{"does not start", func(f *fakeCopy) { crashed(f); f.on("pg_ctl start").fail("1") }, "slot, failed",
 			"failed to start"},
-		{"no control file", func(f *fakeCopy) { f.on("pg_controldata").fail("1") }, "slot, failed", "read the control"},
-		{"the primary has no checkpoint", func(f *fakeCopy) { f.on("timeline_id").say("1") }, "slot", "first checkpoint"},
+		{"no control file", func(f *fakeCopy) { f.on("pg_controldata").fail("1") }, "slot, failed",
+			"read the control"},
+		{"the primary has no checkpoint", func(f *fakeCopy) { f.on("timeline_id").say("1") }, "slot",
+			"first checkpoint"},
 		{"does not stop", func(f *fakeCopy) { f.on(writeState).fail(broken).only(1) }, "slot, failed", "it broke"},
 		{"no room for its WAL", func(f *fakeCopy) { f.put(fakeData+".rewind", "") }, "slot, failed", "save the WAL"},
 		{"no room for the mark", func(f *fakeCopy) { f.on("write " + mark).fail(broken) }, "slot, failed", "it broke"},
@@ -333,7 +343,8 @@ func TestFollow_Rewinds(t *testing.T) {
 		{"pg_rewind does nothing", func(f *fakeCopy) { noRebuild(f); f.on("pg_rewind --").say("") }, "slot, failed",
 			"does not detect"},
 		{"pg_rewind fails once", func(f *fakeCopy) { fails(f, "1").only(1) }, "slot, try, rewind, start, connect", ""},
-		{"pg_rewind always fails", func(f *fakeCopy) { fails(f, "1") }, "slot, try, try, try, failed", "rewind failed"},
+		{"pg_rewind always fails", func(f *fakeCopy) { fails(f, "1") }, "slot, try, try, try, failed",
+			"rewind failed"},
 		{"the primary goes away", func(f *fakeCopy) { fails(f, "1"); f.on("SELECT 1").fail("1") }, "slot, try", waits},
 		{"marked: pg_rewind cannot run", func(f *fakeCopy) { fails(f, broken) }, "slot, try, failed", broken},
 		{"marked: pg_rewind is killed", func(f *fakeCopy) { fails(f, "-1") }, "slot, try, failed", "rewind failed"},
@@ -377,17 +388,24 @@ func TestFollow_Rebuilds(t *testing.T) {
 		}
 	}
 	breaks := func(step string) func(*fakeCopy) { return func(f *fakeCopy) { f.on(step).fail(broken).only(1) } }
-	tablespaces := func(answer string) func(*fakeCopy) { return func(f *fakeCopy) { f.on(tablespacesSQL).say(answer) } }
+	tablespaces := func(answer string) func(*fakeCopy) {
+		return func(f *fakeCopy) { f.on(tablespacesSQL).say(answer) }
+	}
 	halfRewound := func(f *fakeCopy) { f.put(fakeData+".rewind/begun", "") }
 	play(t, "follow", before, check, []story{
-		{"stopped", func(f *fakeCopy) { f.on("--waldir").fail("1") }, "slot, copy, start, connect", "Copying the data of n2"},
-		{"running", func(f *fakeCopy) { f.info.Rebuild = false; f.start(); f.info.Rebuild = true }, "stop, slot, copy, start, connect", ""},
+		{"stopped", func(f *fakeCopy) { f.on("--waldir").fail("1") }, "slot, copy, start, connect",
+			"Copying the data of n2"},
+		{"running", func(f *fakeCopy) { f.info.Rebuild = false; f.start(); f.info.Rebuild = true },
+			"stop, slot, copy, start, connect", ""},
 		{"does not stop", breaks(writeState), "failed", "it broke"},
 		{"no list of tablespaces", func(f *fakeCopy) { f.on(tablespacesSQL).fail("1") }, "", waits},
 		{"a tablespace with a bad folder", tablespaces("1:x"), "failed", "unexpected response"},
 		{"a tablespace with a bad number", tablespaces("../1:2f74"), "failed", "unexpected response"},
 		{"a tablespace inside", tablespaces("1:2f64622f646174612f74"), "failed", "pg_tblspc/1 points to"},
-		{"a mount inside", func(f *fakeCopy) { f.put("/proc/self/mountinfo", "2 1 8:1 / /db/data/x rw - ext4 /dev/a rw\n") },
+		{"a mount inside", func(f *fakeCopy) {
+			f.put("/proc/self/mountinfo",
+				"2 1 8:1 / /db/data/x rw - ext4 /dev/a rw\n")
+		},
 			"failed", "is mounted inside"},
 		{"no slot", func(f *fakeCopy) { f.on(slotSQL).fail("1") }, "", waits},
 		{"no room", func(f *fakeCopy) { f.on("E'base'").say("9000000000000000000") }, "slot, failed", "MB free"},
@@ -396,10 +414,14 @@ func TestFollow_Rebuilds(t *testing.T) {
 		{"the copy cannot be marked", breaks("write " + fresh + "/standby.signal"), "slot, copy, failed", "it broke"},
 		{"the copy cannot get the settings", breaks("write " + fresh + "/postgresql.conf"), "slot, copy, failed",
 			"this node's postgresql.conf"},
-		{"the old data cannot move", func(f *fakeCopy) { f.on("pg_basebackup").do(func() { breaks("list " + fakeData + ";")(f) }) }, "slot, copy, failed", "it broke"},
-		{"late: the saved WAL cannot move", func(f *fakeCopy) { halfRewound(f); breaks("rename " + fakeData + ".rewind")(f) },
+		{"the old data cannot move", func(f *fakeCopy) {
+			f.on("pg_basebackup").do(func() { breaks("list " + fakeData + ";")(f) })
+		}, "slot, copy, failed", "it broke"},
+		{"late: the saved WAL cannot move",
+			func(f *fakeCopy) { halfRewound(f); breaks("rename " + fakeData + ".rewind")(f) },
 			"slot, copy, failed", "it broke"},
-		{"late: the settings cannot be restored", breaks("write " + fakeData + "/postgresql.conf"), "slot, copy, failed",
+		{"late: the settings cannot be restored", breaks("write " + fakeData + "/postgresql.conf"),
+			"slot, copy, failed",
 			"this node's postgresql.conf"},
 		{"a clone needs no copy", func(f *fakeCopy) {
 			f.set("clone_command", "restore")
@@ -425,7 +447,8 @@ func TestFollow_Rebuilds(t *testing.T) {
 		{"late: the new data are not fit", func(f *fakeCopy) {
 			f.on(fresh + "/standby.signal").do(func() { f.put(fresh+"/PG_VERSION", "12") })
 		}, "slot, copy, failed", "replication needs 13"},
-		{"late: the new data cannot move", breaks("remove " + fresh + ";"), "slot, copy, failed", "put the new data into"},
+		{"late: the new data cannot move", breaks("remove " + fresh + ";"), "slot, copy, failed",
+			"put the new data into"},
 	})
 }
 

@@ -68,7 +68,8 @@ func TestReadAll_UnreadableIsNotDamaged(t *testing.T) {
 		wal := f.parts("promote").wal
 		own, _ := wal.readExtent(f.ctx, 0, 0)
 		f.remove(fakeData + "/global")
-		if err := wal.readAll(f.ctx, own); !errors.Is(err, os.ErrNotExist) || strings.Contains(err.Error(), "damaged") {
+		if err := wal.readAll(f.ctx, own); !errors.Is(err, os.ErrNotExist) ||
+			strings.Contains(err.Error(), "damaged") {
 			t.Error(err)
 		}
 	})

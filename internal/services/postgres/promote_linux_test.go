@@ -322,7 +322,8 @@ func TestReach(t *testing.T) {
 		{"no data", func(f *fakeCopy) { f.remove(fakeData) }, "failed", "has no data yet"},
 		{"no WAL for a moment", func(f *fakeCopy) { f.start(); f.remove(fakeData + "/pg_wal"); arrives(f) }, "failed",
 			"find the end of the WAL"},
-		{"no position", func(f *fakeCopy) { f.set(resource.MetaPrefix+"position", "?") }, "failed", "is not a position"},
+		{"no position", func(f *fakeCopy) { f.set(resource.MetaPrefix+"position", "?") }, "failed",
+			"is not a position"},
 	})
 }
 
@@ -347,7 +348,8 @@ func TestPromotable(t *testing.T) {
 		{"f|0/3|0/2|7|BufferPin|BufferPin|1", nothing, "", true},
 		{"f|0/3|0/2|7|IPC|RecoveryConflictSnapshot|1", nothing, "", true},
 		{"f|0/3|0/2|7|Lock|relation|1", stopped, stuck, true},
-		{"f|0/2|0/2|7|||1", func(f *fakeCopy) { f.on("/probe").fail(broken) }, fakeRun + " cannot be written: it broke",
+		{"f|0/2|0/2|7|||1", func(f *fakeCopy) { f.on("/probe").fail(broken) },
+			fakeRun + " cannot be written: it broke",
 			false},
 		{"f|0/2|0/2|7|||1", func(f *fakeCopy) { f.on("/probe").fail(noMemory) }, "", false},
 		{"f|0/2|0/2|7|||1048576", func(f *fakeCopy) {

@@ -378,7 +378,8 @@ func TestWALReader_Files(t *testing.T) {
 	r.load(smallSegment)
 	buffer := &r.buffer[0]
 	data.errs["read "+firstSegment] = fs.ErrInvalid
-	if !r.load(smallSegment) || r.load(smallSegment+smallPage) || r.load(2*smallSegment) || &r.buffer[:1][0] != buffer {
+	if !r.load(smallSegment) || r.load(smallSegment+smallPage) || r.load(2*smallSegment) ||
+		&r.buffer[:1][0] != buffer {
 		t.Error("a page is read again, or after an error, or into another buffer")
 	}
 	if r.flush(record{stop: smallSegment + 1}); !errors.Is(r.err, fs.ErrInvalid) {
