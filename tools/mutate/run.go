@@ -26,7 +26,7 @@ var switches string
 
 const (
 	// splitAbove is the processor time from which the subtests of a test run one by one.
-	splitAbove = 150 * time.Millisecond
+	splitAbove = 40 * time.Millisecond
 	// largestBatch limits the tests in one process, which runs them in its own order.
 	largestBatch = 40
 	// A mutant hangs if its tests take patience times as long as without it, and then
@@ -175,7 +175,11 @@ func goCommand(ctx context.Context, dir string, args ...string) error {
 // addTests builds the tests of a folder, and finds out which mutants each one reaches.
 func (t *campaign) addTests(ctx context.Context, overlay, dir string) error {
 	binary := filepath.Join(t.tmp, strings.ReplaceAll(dir, "/", "_")+".test")
-	build := []string{"test", "-c", "-tags=integration", "-vet=off", "-overlay", overlay, "-o", binary, "./" + dir}
+	tags := "-tags=integration"
+	if t.plain {
+		tags = "-tags="
+	}
+	build := []string{"test", "-c", tags, "-vet=off", "-overlay", overlay, "-o", binary, "./" + dir}
 	if err := goCommand(ctx, ".", build...); err != nil {
 		return err
 	}

@@ -91,22 +91,24 @@ type mounter struct {
 	kind string
 	// types are the values of fstype that it accepts, beside an empty one.
 	types []string
+	// isShutDown reports whether the file system of a folder has given up. It is nil if the kind cannot tell.
+	isShutDown func(dir string) bool
 }
 
 // FS mounts a file system that one node uses at a time.
 func FS(m agents.Machine) *agents.Agent {
-	return mounter{m, "fs",
-		[]string{"ext2", "ext3", "ext4", "btrfs", "jfs", "xfs", "reiserfs", "vfat", "tmpfs", "vxfs"}}.agent()
+	types := []string{"ext2", "ext3", "ext4", "btrfs", "jfs", "xfs", "reiserfs", "vfat", "tmpfs", "vxfs"}
+	return mounter{m, "fs", types, disks.IsShutDown}.agent()
 }
 
 // ClusterFS mounts a file system that all nodes may have mounted.
 func ClusterFS(m agents.Machine) *agents.Agent {
-	return mounter{m, "clusterfs", []string{"gfs", "gfs2"}}.agent()
+	return mounter{m, "clusterfs", []string{"gfs", "gfs2"}, nil}.agent()
 }
 
 // NetFS mounts a file system of another machine.
 func NetFS(m agents.Machine) *agents.Agent {
-	return mounter{m, "netfs", []string{"nfs", "nfs4", "cifs"}}.agent()
+	return mounter{m, "netfs", []string{"nfs", "nfs4", "cifs"}, nil}.agent()
 }
 
 func (m mounter) agent() *agents.Agent {
@@ -619,7 +621,7 @@ func (m mounter) awaitUnmount(
 // mounted here: the mount may live on in the namespace of a container, or because
 // it was unmounted while in use. Such a holder could write while another node does.
 func (m mounter) ensureUnused(ctx context.Context, c *agents.Call, device, point string) error {
-	if m.kind == "fs" && c.Param("fstype") == "tmpfs" {
+	if c.Param("fstype") == "tmpfs" {
 		return nil
 	}
 	here, elsewhere, _, err := m.findMount(c, device)
@@ -648,7 +650,7 @@ func (m mounter) ensureUnused(ctx context.Context, c *agents.Call, device, point
 		}
 		var busy bool
 		busy, failure = checkInUse(m.Machine, c, device)
-		return !busy || failure != nil
+		return !busy
 	}
 	// The kernel may need a moment to release what was just unmounted, and signalled processes need longer to exit.
 	wait := releasePause
@@ -848,7 +850,7 @@ func (m mounter) checkAccess(_ context.Context, c *agents.Call) error {
 	if !info.IsDir() {
 		return agents.Fail(noDirectory, "%v", info.Mode().Type())
 	}
-	if m.kind == "fs" && disks.IsShutDown(c.Env.FS.Path(point)) {
+	if m.isShutDown != nil && m.isShutDown(c.Env.FS.Path(point)) {
 		return agents.Fail(readFailed, "the file system is shut down; see the kernel log")
 	}
 	if c.Depth < 10 {
