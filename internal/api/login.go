@@ -16,7 +16,7 @@ const (
 	UrgeProbe
 	// UrgeReport is UrgeProbe for a node that was reported as failed. It waits for nothing.
 	UrgeReport
-	// UrgeFence is a login that services wait for. It has tries of its own at each list of servers.
+	// UrgeFence is a login that services wait for. Only the refusals of its own servers hold it back.
 	UrgeFence
 	// UrgeGuess is UrgeRoutine for an agent whose refusals are only guessed. It gets the second try after a pause.
 	UrgeGuess
@@ -38,7 +38,7 @@ type LoginRequest struct {
 	// Password is a fingerprint of a user and a password. It does not reveal the password.
 	Password string    `json:"password"`
 	Urge     LoginUrge `json:"urge"`
-	// Servers are the addresses that get the password, in a fencing or a question about a failed node.
+	// Servers are the addresses that get the password, or "" if they are not known.
 	Servers string `json:"servers,omitempty"`
 }
 
@@ -58,6 +58,4 @@ type LoginResult struct {
 	Password string       `json:"password"`
 	Servers  string       `json:"servers,omitempty"`
 	Verdict  LoginVerdict `json:"verdict"`
-	// Probe says that the login at Servers was no fencing, but a question about a silent or reported node.
-	Probe bool `json:"probe,omitempty"`
 }

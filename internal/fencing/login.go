@@ -16,8 +16,8 @@ import (
 // Those that cannot wait are counted too. See docs/adr/0059, 0151 and 0199.
 
 const (
-	// maxRefusals is how often one password is sent in vain, unless a person insists, or a node has to be fenced
-	// after other logins have used all of them. Source: PASSWORD(REVOKE(2)) in DISA's STIG for RACF, V-223695.
+	// maxRefusals is how often one password is sent to a server in vain, unless a person insists. Source:
+	// PASSWORD(REVOKE(2)) in DISA's STIG for RACF, V-223695.
 	maxRefusals = 2
 	// refusedPause comes before the last try of a fencing. Ours: time to take back a mistake at the device.
 	refusedPause = 40 * time.Second
@@ -36,26 +36,27 @@ type Login struct {
 	PasswordID string
 	// ConfigVersion is the config_version of this node.
 	ConfigVersion uint64
-	// Servers are the addresses that a fencing or a probe sends the password to. It is "" for other logins.
+	// Servers are the addresses that get the password. It is "" for a watcher's login, which may go to any of them,
+	// and for a third-party agent.
 	Servers string
-	// Probe says that a login at Servers was no fencing, but a question about a silent or reported node.
-	Probe bool
 }
 
-// fencingSuffix follows the PasswordID in a fencingID.
-const fencingSuffix = " fencing at "
+// serversSuffix follows the PasswordID in a serversID.
+const serversSuffix = " at "
 
-// fencingID names the Refusal that counts the tries of fencings at the login's servers. Two z/VM systems may have a
-// user of the same name, and one that refuses its password must not stop the fencing at the other.
-func (l Login) fencingID() string {
+// serversID names the Refusal that counts what the login's servers have refused. Two z/VM systems may have a user of
+// the same name, and one that refuses its password must not stop the fencing at the other.
+func (l Login) serversID() string {
 	sum := sha256.Sum256([]byte(l.Servers))
-	return fmt.Sprintf("%s%s%x", l.PasswordID, fencingSuffix, sum[:4])
+	return fmt.Sprintf("%s%s%x", l.PasswordID, serversSuffix, sum[:4])
 }
+
+// anyServersID is the serversID of the logins with the same password that name no servers.
+func (l Login) anyServersID() string { return Login{PasswordID: l.PasswordID}.serversID() }
 
 // vouchesFor reports whether the success of a login ends the Refusal of an ID.
 func (l Login) vouchesFor(id string) bool {
-	return id == l.PasswordID || id == l.fencingID() ||
-		l.Servers == "" && strings.HasPrefix(id, l.PasswordID+fencingSuffix)
+	return id == l.PasswordID || id == l.serversID() || id == l.anyServersID()
 }
 
 type (
@@ -85,7 +86,7 @@ func (MayLogin) action()       {}
 
 // Refusal is the replicated record of a password that was refused.
 type Refusal struct {
-	// PasswordID is Login.PasswordID or Login.fencingID. It is unique among the refusals.
+	// PasswordID is Login.PasswordID or Login.serversID. It is unique among the refusals.
 	PasswordID string `json:"password" cbor:"1,keyasint,omitempty"`
 	// Count is the number of refusals in a row, up to maxRefusals. It is 0 if the password was accepted since. That
 	// record stays, so that a node which was down does not bring the refusal back.
@@ -150,7 +151,7 @@ func (all *Refusals) put(r Refusal) {
 // refused counts the passwords whose last login was refused.
 func (all Refusals) refused() (n int) {
 	for _, r := range all {
-		if r.Count > 0 {
+		if r.Count > 0 && !strings.Contains(r.PasswordID, serversSuffix) {
 			n++
 		}
 	}
@@ -193,8 +194,8 @@ func (lk *link) mayProbe(id cluster.NodeID) bool {
 //     way, and no node logs in out of turn. So it knows of all earlier refusals.
 //   - A probe or the check of a report cannot wait for the ring. It runs out of turn, unless this node knows of a
 //     refusal. Only one probe runs at a time.
-//   - A fencing with a password that is not known as refused waits for nothing. With a refused one, it has at most
-//     maxRefusals tries at its servers, one at a time: see countFencing. A login that succeeds gives them back.
+//   - A fencing with a password that is not known as refused waits for nothing. With a refused one, it gets what its
+//     servers have left of maxRefusals, one try at a time. A login that succeeds there gives them back.
 //   - No login keeps another one waiting for more than TurnLimit.
 type loginGate struct {
 	*link
@@ -207,7 +208,7 @@ type loginGate struct {
 	verdicts []command
 	// saved is what this node has on its disk.
 	saved Refusals
-	// pauses has an entry for each fencingID whose servers have refused a fencing or a probe of this node.
+	// pauses has an entry for each serversID whose servers have just refused a login of this node.
 	pauses []fencingPause
 }
 
@@ -222,13 +223,12 @@ func (l runningLogin) outOfTurn() bool { return l.Urge == api.UrgeProbe || l.Urg
 // fencingPause holds fencings back after a refusal.
 type fencingPause struct {
 	Login
-	// until is the end of the pause, or zero once that has passed.
 	until time.Time
 }
 
 // AnyRefused reports whether this node knows of a password that is refused.
 func (c *Core) AnyRefused() bool {
-	return c.state.Refusals.refused()+c.logins.saved.refused()+len(c.logins.verdicts) > 0
+	return slices.ContainsFunc(c.logins.knownIDs(), func(id string) bool { return c.logins.known(id).Count > 0 })
 }
 
 // known returns all that this node knows of a password, also what the others have not heard yet.
@@ -260,10 +260,11 @@ func (lg *loginGate) loginEnded(ev LoginEnded) {
 			}
 		}
 	case api.VerdictRefused:
-		if ev.Servers != "" {
-			lg.countFencing(ev)
-		}
 		lg.queueVerdict(ev.PasswordID, ev)
+		lg.queueVerdict(ev.serversID(), ev)
+		if ev.Servers != "" {
+			lg.pauses = append(lg.pauses, fencingPause{ev.Login, lg.now.Add(refusedPause)})
+		}
 	}
 }
 
@@ -285,40 +286,29 @@ func (lg *loginGate) knownIDs() (ids []string) {
 	return ids
 }
 
-// countFencing takes the refusal of a fencing or a probe, and begins a pause. The try of a fencing is its last one if
-// it has come after such a pause, or if the next refusal would be the first that RACF does not forgive.
-func (lg *loginGate) countFencing(ev LoginEnded) {
-	id, i := ev.fencingID(), lg.pauseOf(ev.Login)
-	if !ev.Probe {
-		lg.queueVerdict(id, ev)
-		isLast := i >= 0 || lg.known(ev.PasswordID).Count == maxRefusals-1
-		for isLast && lg.known(id).Count < maxRefusals {
-			lg.queueVerdict(id, ev)
-		}
-	}
-	if i >= 0 {
-		lg.pauses = slices.Delete(lg.pauses, i, i+1)
-	}
-	lg.pauses = append(lg.pauses, fencingPause{ev.Login, lg.now.Add(refusedPause)})
+// refusalsAt returns how often the servers of a login may have refused its password in a row.
+func (lg *loginGate) refusalsAt(l Login) uint8 {
+	return lg.known(l.serversID()).Count + lg.known(l.anyServersID()).Count
 }
 
-// pauseOf returns the index of a login's entry in pauses, or -1.
-func (lg *loginGate) pauseOf(l Login) int {
-	return slices.IndexFunc(lg.pauses, func(p fencingPause) bool { return p.fencingID() == l.fencingID() })
+// isPaused reports whether the servers of a login have just refused its password.
+func (lg *loginGate) isPaused(l Login) bool {
+	return slices.ContainsFunc(lg.pauses, func(p fencingPause) bool { return p.serversID() == l.serversID() })
 }
 
 // endPauses ends those that are over, and reports whether a fencing has a try now.
 func (lg *loginGate) endPauses() (mayRetry bool) {
-	lg.pauses = slices.DeleteFunc(lg.pauses, func(p fencingPause) bool { return lg.known(p.PasswordID).Count == 0 })
-	for i, p := range lg.pauses {
-		switch {
-		case lg.now.Before(p.until):
+	var lasting []fencingPause
+	for _, p := range lg.pauses {
+		switch refusals := lg.refusalsAt(p.Login); {
+		case refusals > 0 && lg.now.Before(p.until):
 			lg.wakeAt(p.until)
-		case !p.until.IsZero():
-			lg.pauses[i].until = time.Time{}
-			mayRetry = mayRetry || lg.known(p.fencingID()).Count < maxRefusals
+			lasting = append(lasting, p)
+		case refusals < maxRefusals:
+			mayRetry = true
 		}
 	}
+	lg.pauses = lasting
 	return mayRetry
 }
 
@@ -370,13 +360,12 @@ func (lg *loginGate) answerWithoutTurn(w WantLogin) bool {
 // answerFencing is answerWithoutTurn for a fencing. One without Servers has a third-party agent, which does not say
 // when its password is refused.
 func (lg *loginGate) answerFencing(w WantLogin) bool {
-	id, i := w.fencingID(), lg.pauseOf(w.Login)
 	switch {
-	case lg.known(id).Count >= maxRefusals, i >= 0 && !lg.pauses[i].until.IsZero():
-		lg.do(MayLogin{w.ID, false})
-	case w.Servers == "", lg.known(w.PasswordID).Count == 0:
+	case w.Servers == "", lg.refusalsAt(w.Login) == 0:
 		lg.do(MayLogin{w.ID, true})
-	case slices.ContainsFunc(lg.running, func(l runningLogin) bool { return l.fencingID() == id }):
+	case lg.refusalsAt(w.Login) >= maxRefusals, lg.isPaused(w.Login):
+		lg.do(MayLogin{w.ID, false})
+	case slices.ContainsFunc(lg.running, func(l runningLogin) bool { return l.serversID() == w.serversID() }):
 		return false // That verdict comes first.
 	default:
 		lg.begin(w)

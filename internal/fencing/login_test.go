@@ -179,7 +179,7 @@ func TestLogin_Fencing(t *testing.T) {
 	r.tell(1, LoginEnded{fencingAt(0, "typo", "b").Login, api.VerdictAccepted})
 	r.tellAll(fencingAt(7, "typo", "a"))
 	r.want("1: no login 7", "2: no login 7")
-	r.tell(2, LoginEnded{typo(0, 1), api.VerdictAccepted})
+	r.tell(2, LoginEnded{fencingAt(0, "typo", "a").Login, api.VerdictAccepted})
 	r.tell(1, fencingAt(8, "typo", "a"))
 	r.want("1: login 8")
 }
@@ -187,16 +187,18 @@ func TestLogin_Fencing(t *testing.T) {
 // TestLogin_FencingTries: how often does a fencing that never gives up send a password that stays wrong?
 func TestLogin_FencingTries(t *testing.T) {
 	t.Parallel()
-	routine, probe := typo(0, 1), Login{PasswordID: "typo", Servers: "a", Probe: true}
+	watcher := typo(0, 1)
+	here, elsewhere := Login{PasswordID: "typo", Servers: "a"}, Login{PasswordID: "typo", Servers: "b"}
 	for name, tc := range map[string]struct {
 		before []Login
 		want   int
 	}{
-		"it is the first":             {nil, 2},
-		"after a proof":               {[]Login{routine}, 1},
-		"after a probe":               {[]Login{probe}, 1},
-		"after the probes of two":     {[]Login{probe, routine}, 1},
-		"after a proof and one check": {[]Login{routine, routine}, 2},
+		"it is the first":                  {nil, 2},
+		"after a proof":                    {[]Login{here}, 1},
+		"after a subscription":             {[]Login{watcher}, 1},
+		"after a proof and a check":        {[]Login{here, here}, 0},
+		"after a subscription and a check": {[]Login{watcher, here}, 0},
+		"after two at another z/VM":        {[]Login{elsewhere, elsewhere}, 2},
 	} {
 		r, tries := newRig(t, 2), 0
 		for _, l := range tc.before {
@@ -325,6 +327,7 @@ func TestLogin_StalledRing(t *testing.T) {
 			r.tell(2, LoginEnded{other, api.VerdictRefused})
 			r.tell(1, saved)
 			r.deliver()
+			r.deliver()
 			r.wantSent(1, kindLoginVerdict)
 			r.tell(1, WantLogin{typo(1, 1), api.UrgeProbe})
 			r.deliver()
@@ -355,7 +358,7 @@ func TestLogin_StalledRing(t *testing.T) {
 			r.tell(1, refused)
 			r.tell(1, LoginEnded{Login: typo(0, 1)})
 			r.tell(1, LoginEnded{other, api.VerdictAccepted})
-			r.wantSent(1, kindLoginVerdict)
+			r.wantSent(2, kindLoginVerdict) // The refusal counts for the password, and for its servers.
 		},
 		"it asks for the turn once": func(r *rig) {
 			r.tell(1, Weight{Weight: 1})
@@ -387,7 +390,7 @@ func TestLogin_StalledRing(t *testing.T) {
 		"a verdict may come back twice": func(r *rig) {
 			r.tell(1, refused)
 			(*stateMachine)(r.core(1)).Dropped(command{Kind: kindPresent}.encode())
-			r.wantSent(2, kindLoginVerdict)
+			r.wantSent(4, kindLoginVerdict)
 			r.resume()
 			r.tell(1, WantLogin{Login: other})
 			r.want("1: login 9")

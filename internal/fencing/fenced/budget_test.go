@@ -87,10 +87,7 @@ func (s *site) startDaemon(id cluster.NodeID, domain []cluster.NodeID, refusals 
 // login sends the configured password if the daemon allows it.
 func (g *guest) login(urge api.LoginUrge, ended func(method.Ended)) (kill func()) {
 	s, killed := g.site, false
-	l := fencing.Login{ID: len(g.turns) + 1, PasswordID: s.configured, ConfigVersion: 1}
-	if urge == api.UrgeFence {
-		l.Servers = "vm"
-	}
+	l := fencing.Login{ID: len(g.turns) + 1, PasswordID: s.configured, ConfigVersion: 1, Servers: "vm"}
 	g.busy++
 	g.turns[l.ID] = func(ok bool) {
 		verdict, end := api.VerdictUnknown, method.Ended{Exit: 1, Detail: string(api.CauseBadPassword)}
@@ -153,7 +150,7 @@ func (g *guest) proven() (n int) {
 // disturb does one of the things that make nodes log in.
 func (s *site) disturb(rng *rand.Rand) {
 	i := rng.IntN(len(s.nodes))
-	switch g := s.nodes[i]; rng.IntN(4) {
+	switch g := s.nodes[i]; rng.IntN(5) {
 	case 0: // SMAPI has restarted.
 		for _, g := range s.nodes {
 			g.Step(fencing.ProveAgain{})
@@ -171,6 +168,8 @@ func (s *site) disturb(rng *rand.Rand) {
 			s.nodes[i] = s.startDaemon(g.Self().Node, g.saved, g.refusals)
 			s.sim.Run(5 * time.Second)
 		}
+	case 3: // A person runs a check.
+		g.login(api.UrgeCheck, func(method.Ended) {})
 	}
 	s.sim.Run(time.Duration(rng.IntN(40_000)) * time.Millisecond)
 }

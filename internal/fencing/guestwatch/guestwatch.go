@@ -8,6 +8,7 @@ package guestwatch
 
 import (
 	"context"
+	"strings"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -50,6 +51,9 @@ type Account struct {
 	// Try logs in once, at the first address that answers. The error describes a refusal, and is nil otherwise.
 	Try func(ctx context.Context) (api.LoginVerdict, error)
 }
+
+// Servers returns the Addresses as [fencing.Login] has them.
+func (a *Account) Servers() string { return strings.Join(a.Addresses, ",") }
 
 // Watcher watches the fence devices of one kind in one configuration. It reports the end of a guest with
 // [Host.Vote]. Any goroutine may call its methods.

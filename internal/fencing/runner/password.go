@@ -9,7 +9,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -66,9 +65,9 @@ func (p *Passwords) runOwn(ctx context.Context, r Runner, s method.Start) method
 	case !turn.OK:
 		return notRun(s, account.Withheld.Error())
 	}
-	end := api.LoginResult{ID: turn.ID, Password: id}
+	end := api.LoginResult{ID: turn.ID, Password: id, Servers: account.Servers()}
 	defer func() { p.endTurn(ctx, end) }()
-	where := id + " " + strings.Join(account.Addresses, ",")
+	where := id + " " + account.Servers()
 	if p.Routine { // A proof gives way to anything else, but a password that has gone out must be counted.
 		ctx = context.WithoutCancel(ctx)
 	} else if !p.tried[where] { // A person learns that the password is right even if the agent fails.

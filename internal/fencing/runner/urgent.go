@@ -8,7 +8,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing"
@@ -58,7 +57,7 @@ func (u *Urgent) identify(ctx context.Context, r Runner, s method.Start) login {
 		return l
 	}
 	l.Password, l.withheld = account.PasswordID, account.Withheld.Error()
-	l.Servers = strings.Join(account.Addresses, ",")
+	l.Servers = account.Servers()
 	return l
 }
 
@@ -95,7 +94,7 @@ func (u *Urgent) run(ctx context.Context, r Runner, s method.Start) method.Ended
 	}
 	end := api.LoginResult{ID: turn.ID}
 	if l.Password != "" {
-		end.Password, end.Servers, end.Verdict, end.Probe = l.Password, l.Servers, verdict, s.Urge != api.UrgeFence
+		end.Password, end.Servers, end.Verdict = l.Password, l.Servers, verdict
 	}
 	if end != (api.LoginResult{}) {
 		_ = u.Budget.EndLogin(ctx, end) // Without fenced there is nobody to tell.

@@ -66,7 +66,7 @@ func (b loginBudget) BeginLogin(ctx context.Context, in api.LoginRequest) (api.L
 }
 
 func (b loginBudget) EndLogin(_ context.Context, in api.LoginResult) error {
-	login := fencing.Login{ID: in.ID, PasswordID: in.Password, Servers: in.Servers, Probe: in.Probe}
+	login := fencing.Login{ID: in.ID, PasswordID: in.Password, Servers: in.Servers}
 	b.m.endTurn(fencing.LoginEnded{Login: login, Verdict: in.Verdict})
 	return nil
 }
