@@ -129,8 +129,8 @@ func (c *Core) listExistenceQuestions(first int) {
 		// moment goes off and on, and the next attempt finds it.
 		d.existenceQuestions = append(d.existenceQuestions, question{smapi.ImageRecycle, c.plan.Guest, first})
 	}
-	if c.plan.Action == agentproto.Reboot {
-		return // Image_Activate will tell, and it does not wait for the directory manager.
+	if c.plan.Action == agentproto.Reboot && c.openLogoff() == 0 {
+		return // Image_Activate will tell at once, and it does not wait for the directory manager.
 	}
 	// The list comes before the entry, which holds the guest's password.
 	d.existenceQuestions = append(d.existenceQuestions, question{smapi.ImageNameQueryDM, "", first},
