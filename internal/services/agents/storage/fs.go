@@ -324,7 +324,7 @@ func makeMountPoint(c *agents.Call, device, point string) error {
 // runMount runs mount(8).
 func (m mounter) runMount(ctx context.Context, c *agents.Call, device, point, options string) error {
 	fstype := c.Param("fstype")
-	if m.kind == "netfs" && fstype == "cifs" {
+	if fstype == "cifs" {
 		options = cmp.Or(options, "guest")
 	} else if m.kind == "netfs" {
 		fstype, options = cmp.Or(fstype, "nfs"), cmp.Or(options, "sync,soft,noac")
