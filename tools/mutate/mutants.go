@@ -21,7 +21,7 @@ import (
 const gremlins = "github.com/go-gremlins/gremlins/cmd/gremlins@v0.6.0"
 
 // logs matches the functions that only write to a log. Their calls are not mutated.
-var logs = regexp.MustCompile(`(?i)(^|\.)(log|logf|logNode|debugf)$|(^c|\.call)\.(Infof|Noticef|Warnf)$`)
+var logs = regexp.MustCompile(`(?i:(^|\.)(log|logf|logNode|debugf))$|(^c|\.call)\.(Infof|Noticef|Warnf)$`)
 
 // mutant is one change of a file.
 type mutant struct {

@@ -197,25 +197,30 @@ func (t *campaign) addTests(ctx context.Context, overlay, dir string) error {
 		if err != nil {
 			return err
 		}
-		subtests := regexp.MustCompile(`(?m)^=== RUN +(`+name+`/[^/\n]+)`).FindAllStringSubmatch(out, -1)
-		if whole.cpu < splitAbove || len(subtests) < 2 || len(whole.reaches) == 0 {
-			t.tests = append(t.tests, whole)
+		t.tests = append(t.tests, t.split(ctx, whole, out)...)
+	}
+	return ctx.Err()
+}
+
+// split returns the subtests of a slow test that has printed out. A test stays whole if one of them cannot pass alone.
+func (t *campaign) split(ctx context.Context, whole *test, out string) (parts []*test) {
+	subtests := regexp.MustCompile(`(?m)^=== RUN +(`+whole.name+`/[^/\n]+)`).FindAllStringSubmatch(out, -1)
+	if whole.cpu < splitAbove || len(subtests) < 2 || len(whole.reaches) == 0 {
+		return []*test{whole}
+	}
+	done := map[string]bool{}
+	for _, sub := range subtests {
+		if done[sub[1]] {
 			continue
 		}
-		done := map[string]bool{}
-		for _, sub := range subtests {
-			if done[sub[1]] {
-				continue
-			}
-			done[sub[1]] = true
-			part, _, err := t.measure(ctx, test{dir: dir, binary: binary, name: sub[1]})
-			if err != nil {
-				return err
-			}
-			t.tests = append(t.tests, part)
+		done[sub[1]] = true
+		part, _, err := t.measure(ctx, test{dir: whole.dir, binary: whole.binary, name: sub[1]})
+		if err != nil {
+			return []*test{whole}
 		}
+		parts = append(parts, part)
 	}
-	return nil
+	return parts
 }
 
 // measure runs a test without a mutant.
