@@ -263,6 +263,8 @@ func (f *fakeCopy) must(action string) {
 	if got := f.do(action); strings.HasSuffix(got, "failed") {
 		f.t.Fatalf("%s: %s\n%s", action, got, f.log)
 	}
+	synctest.Wait() // The test may now change the fake without its lock.
+	f.happened()
 }
 
 func (f *fakeCopy) start() { f.must("start") }

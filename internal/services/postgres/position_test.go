@@ -139,11 +139,13 @@ func TestReadExtent_Errors(t *testing.T) {
 
 func TestReadExtent_History(t *testing.T) {
 	t.Parallel()
+	old := newTestWAL().promote().add(smallSegment, 0).checkpointAt().add(50, 0)
+	delete(old.files, "pg_wal/000000020000000000000001")
 	for name, tc := range map[string]struct {
 		w         *testWAL
 		timelines int
 	}{
-		"a checkpoint on the last timeline":   {newTestWAL().promote().add(40, 0).checkpointAt().add(50, 0), 2},
+		"a checkpoint long after a promotion": {old, 2},
 		"a timeline that no promotion begins": {newTestWAL().promote().addOf(transactionManager, 40, 0), 1},
 	} {
 		if got, err := readExtent(tc.w.files, 0, 0); err != nil || len(got.history) != tc.timelines {

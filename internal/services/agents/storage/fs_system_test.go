@@ -132,7 +132,7 @@ func TestFS_Cycle(t *testing.T) {
 			agent := FS(agentstest.RealMachine())
 			if strings.Contains(tc.name, "cluster") {
 				// The kernel here has no gfs2; all but the type is the same.
-				agent = mounter{agentstest.RealMachine(), "clusterfs", []string{"ext4"}}.agent()
+				agent = mounter{agentstest.RealMachine(), "clusterfs", []string{"ext4"}, nil}.agent()
 			}
 			f := newFS(t, agent, device, tc.params...)
 			f.want(agents.NotRunning, "status", 0)

@@ -100,7 +100,7 @@ func playSituation(t *testing.T, section string) string {
 func foldRepeats(lines []string) (out []string) {
 	for len(lines) > 0 {
 		size, times := 1, 1
-		for n := 1; n <= 4 && times < 3 && n <= len(lines); n++ {
+		for n := 1; n <= 5 && times < 3 && n <= len(lines); n++ {
 			for size, times = n, 1; len(lines) >= (times+1)*n && slices.Equal(lines[:n], lines[times*n:][:n]); {
 				times++
 			}
