@@ -49,6 +49,8 @@ type fakeCopy struct {
 	log    *platformtest.Buffer
 	ctx    context.Context
 	cancel func()
+	// agent remembers its session from one action to the next. If it is nil, each action gets a new one.
+	agent *agents.Agent
 	// rewindTakes is how long pg_rewind runs.
 	rewindTakes time.Duration
 
@@ -242,7 +244,7 @@ func (f *fakeCopy) parts(action string) instance {
 // do runs an action, and returns what has happened to the server. That ends with "failed" if the action has.
 func (f *fakeCopy) do(action string) string {
 	c := f.call(action)
-	if Agent(f.machine()).Do(f.ctx, c) != agents.OK {
+	if cmp.Or(f.agent, Agent(f.machine())).Do(f.ctx, c) != agents.OK {
 		f.step("", func() (_, _ string) { f.note("failed"); return })
 	}
 	f.report = c.Report

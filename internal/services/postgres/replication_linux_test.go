@@ -1,0 +1,197 @@
+package postgres
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// These match steps of the agent.
+const (
+	waitingCommit = "synchronous_commit = on; "
+	localCommit   = "synchronous_commit = local; "
+	chosenSQL     = "sync_priority > 0) AND"
+	caughtUpSQL   = "w.flush_lsn >= "
+	sendersMatch  = "SELECT pg_conf_load_time(), own"
+)
+
+// newPrimaryOfN2 is a primary whose commits wait as soon as it is told so, and whose standby n2 has all WAL.
+func newPrimaryOfN2(f *fakeCopy) {
+	f.start()
+	f.promoted, f.agent, f.info.SyncStandby = true, Agent(f.machine()), "n2"
+}
+
+// usualAnswers must come after the rules of a test, which take precedence.
+func usualAnswers(f *fakeCopy) {
+	commits := 0
+	f.on(waitingCommit).say("").do(func() { commits++ })
+	seen := f.on("'SyncRep'")
+	seen.do(func() { seen.say(truth(commits > 1)) })
+	f.watch(localCommit, "commit").say("")
+	f.on(chosenSQL).say("t")
+	f.on(caughtUpSQL).say("t")
+	f.on(sendersMatch).say("1|0/1108|5|t|t|0/1108|0/1108")
+	f.on("a.application_name").say("haobox_n2|haobox_n2|10.0.0.2")
+	f.on("n.reset_val").say("1|x|f|on|on")
+}
+
+// sync succeeds only when the standby has every acknowledged commit, and every later one waits for it.
+func TestSync(t *testing.T) {
+	t.Parallel()
+	const named, proven = "wait for no standby, wait for haobox_n2", "wait for no standby, wait for haobox_n2, commit"
+	synced := func(f *fakeCopy) { usualAnswers(f); f.must("sync"); f.rules = nil }
+	alone := func(f *fakeCopy) { synced(f); f.info.SyncStandby = "" }
+	then := func(first func(*fakeCopy), action string) func(*fakeCopy) {
+		return func(f *fakeCopy) { first(f); usualAnswers(f); f.must(action); f.rules, f.info.SyncStandby = nil, "n2" }
+	}
+	shows := func(settings string) func(*fakeCopy) {
+		return then(func(f *fakeCopy) {
+			synced(f)
+			f.on(sendersMatch).say("2|0/1108|||||")
+			f.on("n.reset_val").say(settings)
+		}, "followers")
+	}
+	lockedOut := func(f *fakeCopy) { f.on(isStandbySQL).fail(locked) }
+	promoted := func(f *fakeCopy) { f.put(fakeRun+"/state", statePromoted) }
+	stories := []story{
+		{"the first time", nothing, proven, ""},
+		{"again", synced, "commit", ""},
+		{"a standby", func(f *fakeCopy) { f.promoted = false }, "failed", "is not a primary"},
+		{"no answer", func(f *fakeCopy) { promoted(f); lockedOut(f) }, "failed", "is not a primary"},
+		{"no second login", func(f *fakeCopy) { f.on("login").after(1).fail(notReady) }, "wait for haobox_n2, failed",
+			""},
+		{"no reload", func(f *fakeCopy) { f.on("signal 1").fail(broken).only(1) }, "wait for haobox_n2, failed",
+			"reload"},
+		{"commits do not wait", func(f *fakeCopy) { f.on("'SyncRep'").fail(broken) }, named + ", failed",
+			"not synchronous"},
+		{"the test commit fails", func(f *fakeCopy) { f.watch(waitingCommit, "try").fail(broken) },
+			"wait for no standby, try, wait for haobox_n2, failed", "not synchronous"},
+		{"another sender confirms", func(f *fakeCopy) { f.on(chosenSQL).fail(broken) }, named + ", failed",
+			"not streaming"},
+		{"no commit", func(f *fakeCopy) { f.on(localCommit).fail(broken) }, named + ", failed", "it broke"},
+		{"no survey", func(f *fakeCopy) { f.on(sendersMatch).fail(broken) }, proven + ", failed", "it broke"},
+		{"asynchronous commits", func(f *fakeCopy) { f.on("n.reset_val").say("1|x|f|off|on") }, proven + ", failed",
+			"synchronous_commit = off"},
+		{"the standby lags", func(f *fakeCopy) { f.on(caughtUpSQL).fail(broken) }, proven + ", failed",
+			"not caught up"},
+		{"release", func(f *fakeCopy) { alone(f); f.watch(waitingCommit, "try") }, "wait for nobody, try", ""},
+		{"release, with two copies", func(f *fakeCopy) {
+			alone(f)
+			f.set("min_copies", "2")
+			f.watch(waitingCommit,
+				"try")
+		},
+			"wait for no standby", ""},
+		{"release without a reload", func(f *fakeCopy) { alone(f); f.on("signal 1").fail(broken) }, "failed",
+			"reload"},
+		{"release without effect", func(f *fakeCopy) { alone(f); f.on(waitingCommit).fail(broken) },
+			"wait for nobody, failed", "still waiting"},
+		{"release behind a lock", func(f *fakeCopy) { alone(f); promoted(f); lockedOut(f) }, "wait for nobody", ""},
+		{"a lock on any other server", func(f *fakeCopy) { alone(f); lockedOut(f) }, "failed", "is not a primary"},
+		{"release on a standby", func(f *fakeCopy) { alone(f); promoted(f); f.promoted = false }, "failed",
+			"not a primary"},
+		{"after a release", then(alone, "sync"), proven, ""},
+		{"after a release with two copies", then(func(f *fakeCopy) { alone(f); f.set("min_copies", "2") }, "sync"),
+			"wait for haobox_n2, commit", ""},
+		{"two copies prove nothing", func(f *fakeCopy) {
+			f.info.SyncStandby = ""
+			f.set("min_copies", "2")
+			then(nothing, "sync")(f)
+			f.watch("'SyncRep'", "proof").only(1)
+		}, "proof, wait for haobox_n2, commit", ""},
+		{"a look proves nothing", then(nothing, "followers"), proven, ""},
+		{"the setting has stayed", shows("2|x|f|on|on"), "commit", ""},
+		{"the setting was empty", shows("2||f|on|on"), proven, ""},
+		{"the setting was altered", shows("2|x|t|on|on"), proven, ""},
+	}
+	for i, s := range stories {
+		stories[i].prepare = func(f *fakeCopy) {
+			s.prepare(f)
+			usualAnswers(f)
+		}
+	}
+	play(t, "sync", newPrimaryOfN2, nil, stories)
+}
+
+// Each step is the result of the survey, a pause, and what the primary then reports.
+func TestFollowers(t *testing.T) {
+	t.Parallel()
+	const all, behind, further = "t|t|0/1108|0/1108", "t|t|0/10C8|0/1090", "t|t|0/10D0|0/1090"
+	type step struct {
+		sender string
+		pause  time.Duration
+		want   string
+	}
+	for name, tc := range map[string]struct {
+		chosen  string
+		prepare func(*fakeCopy)
+		steps   []step
+	}{
+		"has all": {"n2", nothing, []step{{all, 0, "n2 0 0, 0/1108"}, {all, time.Second, "n2 0 0, 0/1108"}}},
+		"stalls": {"n2", nothing, []step{{behind, 0, "n2 64 56, 0/10C8"},
+			{behind, stallLimit - 1, "n2 64 56, 0/10C8"}, {behind, 1, "0/10C8"}, {further, 0, "n2 56 64, 0/10C8"}}},
+		"a failed look begins the count again": {"n2", nothing, []step{{behind, 0, "n2 64 56, 0/10C8"},
+			{"", time.Second, "failed"}, {behind, 0, "n2 64 56, 0/10C8"}}},
+		"none is chosen":       {"", nothing, []step{{behind, 0, "n2 64 56, 0/1108"}}},
+		"the chosen is absent": {"n3", nothing, []step{{all, 0, "n2 0 0, bypassed"}}},
+		"it stops streaming":   {"n2", nothing, []step{{"t|f|0/1108|0/1108", 0, ""}}},
+		"no record is flushed": {"n2", nothing, []step{{"t|t|0/1030|0/1030", 0, "n2 216 0"}}},
+		"commits do not wait": {"n2", func(f *fakeCopy) { f.on("n.reset_val").say("1|x|f|off|on") },
+			[]step{{all, 0, "0/1108, bypassed"}}},
+		"the WAL is read once": {"n2", func(f *fakeCopy) {
+			f.on(sendersMatch).after(1).do(func() { f.remove(fakeData + "/pg_wal") })
+		}, []step{{all, 0, "n2 0 0, 0/1108"}, {all, 0, "n2 0 0, 0/1108"}}},
+		"but again after an error": {"n2", func(f *fakeCopy) {
+			f.remove(fakeData + "/pg_wal")
+			f.on(sendersMatch).after(1).do(func() { f.holds(f.wal) })
+		}, []step{{all, 0, "n2 0 0"}, {all, 0, "n2 0 0, 0/1108"}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			withFakeCopy(t, func(f *fakeCopy) {
+				newPrimaryOfN2(f)
+				f.info.SyncStandby, f.info.Sources = tc.chosen, []string{"n2=10.0.0.2"}
+				tc.prepare(f)
+				survey := f.on(sendersMatch)
+				usualAnswers(f)
+				for i, s := range tc.steps {
+					time.Sleep(s.pause)
+					f.step("", func() (_, _ string) {
+						survey.say("1|0/1108|5|" + s.sender).fail(map[string]string{"": broken}[s.sender])
+						return
+					})
+					if got := f.followers(); got != s.want {
+						t.Errorf("step %d: got %q, want %q", i, got, s.want)
+					}
+				}
+			})
+		})
+	}
+}
+
+// followers runs that action, and returns its report in a line.
+func (f *fakeCopy) followers() string {
+	words := strings.Fields(f.do("followers"))
+	for _, x := range f.report.Followers {
+		words = append(words, fmt.Sprint(x.Node, " ", x.Lag, x.Backlog))
+	}
+	if at := f.report.Position; at != nil {
+		words = append(words, lsn(at.End).String())
+	}
+	if f.report.Bypassed {
+		words = append(words, "bypassed")
+	}
+	return strings.Join(words, ", ")
+}
+
+// A new node must not wait for the next check.
+func TestFollowers_AdmitsNodes(t *testing.T) {
+	t.Parallel()
+	withFakeCopy(t, func(f *fakeCopy) {
+		p := f.parts("followers")
+		if _ = p.replication.reportFollowers(f.ctx); p.sql.cache.accessState.admission == nil {
+			t.Error("no node is admitted")
+		}
+	})
+}
