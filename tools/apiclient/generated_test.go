@@ -971,6 +971,9 @@ type HealthPage struct {
 	// Complete Complete is true if rgmanager said which nodes and services there are. One that has just started does not know yet.
 	Complete bool `json:"complete"`
 
+	// DiskCaution DiskCaution says in a sentence which loss of a node's network only a heuristic of the quorum disk would notice.
+	DiskCaution *string `json:"disk_caution,omitempty"`
+
 	// Drills Drills has the last result of each step of each service that has had a drill.
 	Drills *[]DrillResult `json:"drills,omitempty"`
 
@@ -2073,6 +2076,9 @@ type Proof struct {
 	// Node Node is the node that the devices were asked about.
 	Node int64 `json:"node"`
 
+	// Routine Routine marks a proof that a fence daemon has made by itself, and therefore repeats.
+	Routine *bool `json:"routine,omitempty"`
+
 	// Since Since is when the proofs of the node began to fail, or to work.
 	Since time.Time `json:"since"`
 
@@ -2106,7 +2112,7 @@ type ProofStatus struct {
 	// Name Name is the name of the node.
 	Name string `json:"name"`
 
-	// Old Expired says that the proof is older than ProofMaxAge.
+	// Old Expired says that the proof is older than its MaxAge.
 	Old *bool `json:"old,omitempty"`
 
 	// Own SelfChecked says that the node has only asked about itself.
@@ -3046,6 +3052,9 @@ type StatusOfNode struct {
 
 	// Disk Disk is the quorum disk. Online means that it votes for the node that answered.
 	Disk *StatusDisk `json:"disk,omitempty"`
+
+	// DiskCaution DiskCaution says in a sentence which loss of a node's network only a heuristic of the quorum disk would notice.
+	DiskCaution *string `json:"disk_caution,omitempty"`
 
 	// Drills Drills has the last result of each step of each service that has had a drill.
 	Drills *[]DrillResult `json:"drills,omitempty"`
