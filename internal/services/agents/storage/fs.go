@@ -297,7 +297,8 @@ func (m mounter) checkMounted(c *agents.Call, device string) error {
 	point := m.mountPoint(c, mounts)
 	here := agents.MountAt(mounts, point)
 	if here == nil {
-		return agents.Fail(agents.Generic, "%s: mount reported success, but %s is not mounted on %s; check its options",
+		return agents.Fail(agents.Generic,
+			"%s: mount reported success, but %s is not mounted on %s; check its options",
 			c.Instance(), device, point)
 	}
 	return m.checkWritable(c, here)
