@@ -102,7 +102,8 @@ func TestAgent_OpenRequests(t *testing.T) {
 		{"defer_on=1", "", "exit 0 after 0s" + rebooted + "; !" + deferred},
 		{"defer_on=1; plug=CNODE1,CNODE2", order + "lost-answer", "[CNODE1 off CNODE2 off CNODE2 on]; " + deferred},
 		{"action=on; plug=LONGNAME; open_off=30", "", "exit 0 after 30; [LONGNAME on]"},
-		{"action=on; plug=LONGNAME; open_off=999", "", "exit 1; []; earlier requests may still log guest LONGNAME off"},
+		{"action=on; plug=LONGNAME; open_off=999", "",
+			"exit 1; []; earlier requests may still log guest LONGNAME off"},
 		// With five functions, the directory shows that this guest exists, because its logon has to wait.
 		{"defer_on=1; plug=LONGNAME; open_off=30", "function=Image_Recycle,do=code,rc=100,rs=16",
 			"exit 0 after 0s []; " + deferred},

@@ -185,7 +185,8 @@ func TestOCF_StopIsReadBack(t *testing.T) {
 		env.Env.Runner, env.Clock.Auto = proc.Runner{}, true
 		got := 0
 		for _, step := range [][2]string{{"status", "exit " + tc.probe}, {"start", ""}, {"stop", tc.after}} {
-			agentstest.Write(t, env, "usr/lib/ocf/resource.d/test/a", "#!/bin/sh\n[ $1 = monitor ] || exit 0\n"+step[1])
+			agentstest.Write(t, env, "usr/lib/ocf/resource.d/test/a",
+				"#!/bin/sh\n[ $1 = monitor ] || exit 0\n"+step[1])
 			got = agentstest.Do(t, env, ocf.Agent(nil), agents.InProcess, step[0], 0, "agent=test:a")
 		}
 		if got != tc.want {
