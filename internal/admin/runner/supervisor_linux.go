@@ -62,6 +62,11 @@ func (m Member) watch(ctx context.Context, o api.Operation, absent time.Duration
 			return true
 		}
 	}
+	if o.Leader == here.local { // The others may have taken over. To learn that under the lock would refuse a person.
+		if known, err := here.refresh(ctx); err == nil && compare(known.of(o.Kind), o) != 0 {
+			return true
+		}
+	}
 	a := absence{here.local, here.quorate, here.member(o.Leader), unfenced(ctx, here, o.Leader), absent}
 	if kind, err := m.kind(o); err == nil && a.quorate && a.unfenced {
 		kind.unblock(ctx, m.Node, o.Leader)
