@@ -208,6 +208,8 @@ func withFakeCopy(t *testing.T, test func(f *fakeCopy)) {
 		f.ctx, f.cancel = context.WithCancel(t.Context())
 		defer f.step("", func() (_, _ string) { f.exit(); return })
 		defer time.Sleep(time.Second) // for the work in the background
+		// The changes that are still to come take the lock, and so follow all that the test has read.
+		defer f.step("", func() (_, _ string) { return })
 		test(f)
 	})
 }
