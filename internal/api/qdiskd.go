@@ -34,9 +34,9 @@ type DiskStatus struct {
 	Unfenceable []int `json:"unfenceable,omitempty"`
 	// Unwatched are the ids of the members that do not report whether clients can reach them, as with release 0.3.0.
 	Unwatched []int `json:"unwatched,omitempty"`
-	// LinkOnly are the ids of the members that can tell that only by their links.
+	// LinkOnly are the ids of the members that can tell that only by their links, because no router answers now.
 	LinkOnly []int `json:"link_only,omitempty"`
-	// Routed are the ids of the members that also tell it by the answers of a router.
+	// Routed are the ids of the members that have ever heard a router, and so also go by its silence.
 	Routed []int `json:"routed,omitempty"`
 	// Quorate are the ids of the nodes in the master's part of the cluster.
 	Quorate []int `json:"quorate"`

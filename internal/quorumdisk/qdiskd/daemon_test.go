@@ -44,6 +44,18 @@ func TestCycle(t *testing.T) {
 	}
 }
 
+// TestStatus_RouterFallsSilent: a router that no longer answers pings shows no cut, so status has to say so.
+func TestStatus_RouterFallsSilent(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, func(s *quorumdisk.Setup) { s.Heuristics = nil }).master()
+	for i, look := range []struct{ router, linkOnly bool }{{true, false}, {false, false}, {false, true}} {
+		w.d.Step(quorumdisk.Network{Link: true, Router: look.router})
+		if got := w.d.Status(&config.Config{}).LinkOnly; (len(got) > 0) != look.linkOnly {
+			t.Errorf("after look %d, the nodes %v can tell only by their links", i+1, got)
+		}
+	}
+}
+
 // TestVote_BeforeTheHeartbeat: a node says that it gives up only when the engine knows that
 // the vote is gone. If the engine does not answer, it never says so.
 func TestVote_BeforeTheHeartbeat(t *testing.T) {

@@ -18,7 +18,7 @@ func (d *Daemon) Status(conf *config.Config) api.DiskStatus {
 		Unreachable: core.Unreachable(), Erased: p.Erased, Unfenceable: core.Unfenceable(),
 		NextInLine: core.NextInLine(), Pending: setup.Pending(conf),
 		Unwatched: core.MembersWith(quorumdisk.ReachUnknown).IDs(),
-		LinkOnly:  core.MembersWith(quorumdisk.ReachLink, quorumdisk.ReachSomeLinks).IDs(),
+		LinkOnly:  core.MembersWith(quorumdisk.ReachLink, quorumdisk.ReachSomeLinks, quorumdisk.ReachNoRouter).IDs(),
 		Routed:    core.MembersWith(quorumdisk.ReachRouter, quorumdisk.ReachNoRouter).IDs(),
 	}
 }
