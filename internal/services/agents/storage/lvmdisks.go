@@ -113,7 +113,7 @@ func (d missingDisk) fault(c *agents.Call) error {
 			`"blkid -t UUID=%[1]s" shows whether this node has it`, d.uuid, vg, d.cause)
 	case diskGone:
 		text = fmt.Sprintf(`This node lacks the disk %s of %s; attach it, or if it is lost for good, `+
-			`run "vgreduce --removemissing %[2]s" where the service is running`, d.uuid, vg)
+			`run "vgreduce --removemissing --mirrorsonly --force %[2]s" where the service is running`, d.uuid, vg)
 	case diskExcluded:
 		text = fmt.Sprintf(`%s is a disk of %s, but LVM on this node does not use it; `+
 			`run "lvmdevices --adddev %[1]s" if there is a devices file, or else "pvs %[1]s" to see why`, d.device, vg)
@@ -178,10 +178,15 @@ func firstFault(c *agents.Call, disks []missingDisk, states ...diskState) error 
 // checkComplete fails if any disk is missing, even one that the mirrors can do without: a start would cost them a leg.
 func (g *volumeGroup) checkComplete(ctx context.Context, c *agents.Call) error {
 	missing, err := g.missingDisks(ctx, c)
-	if len(missing) > 0 {
-		return missing[0].fault(c)
+	if len(missing) == 0 {
+		return err
 	}
-	return err
+	if missing[0].state == diskGone { // The advice to remove it is safe only if the mirrors have all the data.
+		if err := g.checkData(ctx, c); err != nil {
+			return err
+		}
+	}
+	return missing[0].fault(c)
 }
 
 // checkClaimable fails if this node must not write to the group. LVM would record its missing disks in the metadata,

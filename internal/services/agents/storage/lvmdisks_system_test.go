@@ -194,6 +194,24 @@ func TestLVM_MirrorOnANewDisk(t *testing.T) {
 	}
 }
 
+// A mirror loses a disk for good. The command that the readiness check names makes the other node ready again.
+func TestLVM_AdviceForALostDisk(t *testing.T) {
+	t.Parallel()
+	n1, n2, disks := newLVMNodes(t)
+	n1.run("vgcreate", "--setautoactivation", "n", "--addtag", pairPrefix+"n1=n1", "vg", disks[0], disks[1])
+	n1.makeMirror()
+	n1.run("wipefs", "--all", disks[1])
+	notReady, _, _ := n2.try() // The start fails, because n1 has the group.
+	advice := regexp.MustCompile(`run "(vgreduce .*)"`).FindStringSubmatch(notReady)
+	if advice == nil {
+		t.Fatalf("readiness %q", notReady)
+	}
+	n1.run(strings.Fields(advice[1])...)
+	if notReady, _, _ = n2.try(); notReady != "" {
+		t.Errorf("readiness after the advice: %q", notReady)
+	}
+}
+
 // n1 makes a group, or extends one, on a disk that n2 has seen blank. Then the group moves to n2.
 func TestLVM_VolumeOnANewDisk(t *testing.T) {
 	t.Parallel()
