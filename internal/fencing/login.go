@@ -347,7 +347,7 @@ func (lg *loginGate) answerWithoutTurn(w WantLogin) bool {
 	switch {
 	case w.Urge == api.UrgeFence:
 		return lg.answerFencing(w)
-	case !lg.known(w.PasswordID).allows(w, lg.clock.Now()):
+	case !lg.hasTry(w):
 		lg.do(MayLogin{w.ID, false})
 	case w.Urge == api.UrgeReport, w.Urge == api.UrgeProbe && !slices.ContainsFunc(lg.running, isProbe):
 		lg.begin(w)
@@ -355,6 +355,13 @@ func (lg *loginGate) answerWithoutTurn(w WantLogin) bool {
 		return false
 	}
 	return true
+}
+
+// hasTry reports whether a login other than that of a fencing may send its password. What its own servers have refused
+// counts too, because another z/VM may have accepted the same password since.
+func (lg *loginGate) hasTry(w WantLogin) bool {
+	allows := func(id string) bool { return lg.known(id).allows(w, lg.clock.Now()) }
+	return allows(w.PasswordID) && (w.Servers == "" || allows(w.serversID()))
 }
 
 // answerFencing is answerWithoutTurn for a fencing. One without Servers has a third-party agent, which does not say

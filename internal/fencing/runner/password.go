@@ -58,7 +58,7 @@ func (p *Passwords) runOwn(ctx context.Context, r Runner, s method.Start) method
 	if p.refusals[id] != nil {
 		return notRun(s, p.refusals[id].Error())
 	}
-	turn, err := p.awaitTurn(ctx, id, api.UrgeRoutine)
+	turn, err := p.awaitTurn(ctx, api.LoginRequest{Password: id, Servers: account.Servers(), Urge: api.UrgeRoutine})
 	switch {
 	case err != nil:
 		return notRun(s, err.Error())
@@ -85,15 +85,16 @@ func (p *Passwords) runOwn(ctx context.Context, r Runner, s method.Start) method
 	return ev
 }
 
-// awaitTurn waits for the turn to send a password. routine is the urge of a login that no person has ordered.
-func (p *Passwords) awaitTurn(ctx context.Context, password string, routine api.LoginUrge) (api.LoginTurn, error) {
-	want := api.LoginRequest{Password: password, Urge: api.UrgeCheck}
+// awaitTurn waits for the turn to send a password. want has the urge for a login that no person has ordered.
+func (p *Passwords) awaitTurn(ctx context.Context, want api.LoginRequest) (api.LoginTurn, error) {
 	limit := turnWait
 	switch {
 	case p.Insist:
 		want.Urge = api.UrgeInsist
 	case p.Routine:
-		want.Urge, limit = routine, routineWait
+		limit = routineWait
+	default:
+		want.Urge = api.UrgeCheck
 	}
 	if p.noTurns {
 		limit = reportLimit // That is enough to hear of a refusal.

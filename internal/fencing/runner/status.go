@@ -76,7 +76,7 @@ func PasswordID(s method.Start) string {
 func (p *Passwords) runThirdParty(ctx context.Context, r Runner, s method.Start) method.Ended {
 	end := api.LoginResult{Password: PasswordID(s)}
 	if p.Routine {
-		turn, err := p.awaitTurn(ctx, end.Password, api.UrgeGuess)
+		turn, err := p.awaitTurn(ctx, api.LoginRequest{Password: end.Password, Urge: api.UrgeGuess})
 		if err != nil {
 			return notRun(s, err.Error())
 		}
