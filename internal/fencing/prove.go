@@ -283,6 +283,9 @@ func (pv *prover) sendProof(p api.Proof) {
 	if pv.CheckProof() != nil || len(p.Answers) == 0 {
 		return
 	}
+	if p.Routine && pv.state.member(p.Node) == nil {
+		return // The node has left since its devices were asked, so "off" is not a wrong answer.
+	}
 	p.By, p.Time, p.Since = pv.self.Node, pv.clock.Now(), pv.clock.Now()
 	p.Answers = p.Answers[:min(len(p.Answers), maxAnswers)]
 	old := pv.state.Proofs.find(p.Node)

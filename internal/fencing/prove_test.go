@@ -137,6 +137,35 @@ func TestProve_Status(t *testing.T) {
 	}
 }
 
+// TestProve_NodeIsAlone: nobody can renew its proof while the other node is down, and its own check must still pass.
+func TestProve_NodeIsAlone(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2)
+	r.tell(2, Proved{api.Proof{Node: 1, Routine: true, Answers: []api.DeviceAnswer{{Outcome: api.OutcomeWorks}}}})
+	provenAfter := func(d time.Duration) bool { return r.core(1).ProofStatuses(r.now.Add(d))[0].Proven() }
+	if provenAfter(time.Hour) {
+		t.Error("a proof that node 2 should have renewed still counts")
+	}
+	r.quit(2, cluster.Left)
+	if !provenAfter(time.Hour) || provenAfter(api.ProofMaxAge+time.Hour) {
+		t.Errorf("want a proof for two days, got %+v", r.core(1).ProofStatuses(r.now.Add(time.Hour))[0])
+	}
+}
+
+// TestProve_NodeShutsDown: a slow device is right to say "off" of a node that has left since it was asked.
+func TestProve_NodeShutsDown(t *testing.T) {
+	t.Parallel()
+	r := provenRig(t, 2)
+	r.tell(1, ProofStarted{2})
+	r.quit(2, cluster.Left)
+	r.prove(2, func(p *api.Proof) {
+		p.Routine, p.Answers[0].Outcome, p.CalledOff = true, api.OutcomeFailed, []api.TargetID{"t"}
+	})
+	if failure := r.core(1).ProofStatuses(r.now)[1].Proof.Failure(); failure != nil {
+		t.Errorf("the proof has failed: %+v", failure)
+	}
+}
+
 // Which node does node 1 prove next?
 func TestProve_WhoIsNext(t *testing.T) {
 	t.Parallel()

@@ -255,7 +255,8 @@ func (rr *reporter) ProofStatuses(now time.Time) (all []api.ProofStatus) {
 			s.Proof.Time, s.Proof.Since = rr.clock.TimeOfDay(p.Time), rr.clock.TimeOfDay(p.Since)
 			s.By = rr.nodeName(p.By)
 			s.ConfigChanged = p.Sum != n.Fingerprint
-			s.Expired = rr.clock.At(now).Sub(p.Time) > p.MaxAge()
+			s.Proof.Routine = p.Routine && rr.prover.proverOf(n.ID) != 0 // Otherwise nobody can repeat it.
+			s.Expired = rr.clock.At(now).Sub(p.Time) > s.Proof.MaxAge()
 			s.SelfChecked = rr.prover.isSelfProof(*p)
 		}
 		all = append(all, s)
