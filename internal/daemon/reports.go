@@ -41,9 +41,16 @@ type reporter struct {
 	ages      selfcheck.Ages
 	stopTimer func()
 
+	// repeats is the loop of the repetitions. They cannot wait for a look, or they would miss their round.
+	repeats *Loop
+	// stopRepeat stops its timer, and belongs to it.
+	stopRepeat func()
+
 	mu    sync.Mutex
 	group cluster.Group
 	board selfcheck.Board
+	// repeatAt is when the timer of repeats is due, or zero.
+	repeatAt time.Time
 }
 
 // ReportOnNode starts the reports of this node, and serves those of all nodes. devices returns
@@ -51,6 +58,7 @@ type reporter struct {
 func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Device, own func() []api.Problem) {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &reporter{d: d, engine: e, ctx: ctx, loop: StartLoop(ctx, d.Env.Clock), stopTimer: func() {}}
+	r.repeats, r.stopRepeat = StartLoop(ctx, d.Env.Clock), func() {}
 	r.board.Node = e.Local().ID
 	r.inspector = inspector{
 		env: d.Env, node: e.Local(), devices: devices, own: own, loop: d.Loop,
@@ -66,10 +74,13 @@ func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Devic
 	}))
 }
 
-// report makes a report, and sends it if it is new or due to be repeated.
+// report makes a report, and sends it if it is new.
 func (r *reporter) report() {
 	r.stopTimer()
 	r.join()
+	r.mu.Lock()
+	r.board.BeginLook(r.d.Env.Clock.Now())
+	r.mu.Unlock()
 	report := r.inspector.inspect(r.ctx, r.d.Conf())
 	report.Problems = append(report.Problems, r.d.outsiders()...)
 	r.ages.Date(r.d.Env.Clock.Now(), &report)
@@ -124,11 +135,27 @@ func (r *reporter) step(ev cluster.Event) {
 	}
 }
 
-// send sends a message, unless it is nil. It needs the lock.
+// send sends a message, unless it is nil, and plans the next repetition. It needs the lock.
 func (r *reporter) send(message []byte) {
 	if message != nil && (r.group == nil || r.group.Send(message) != nil) {
 		r.board.NotSent() // the next look tries again
 	}
+	at, planned := r.board.NextRepeat(r.d.Env.Clock.Now())
+	if !planned || at.Equal(r.repeatAt) {
+		return
+	}
+	r.repeatAt = at
+	r.repeats.Post(func() {
+		r.stopRepeat()
+		r.stopRepeat = r.repeats.After(at.Sub(r.d.Env.Clock.Now()), r.repeat)
+	})
+}
+
+func (r *reporter) repeat() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.repeatAt = time.Time{}
+	r.send(r.board.Repeat(r.d.Env.Clock.Now()))
 }
 
 // AskReports returns the reports that fenced of this node has. It returns nil if fenced is not

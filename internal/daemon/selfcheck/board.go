@@ -15,15 +15,17 @@ import (
 const (
 	// maxReport bounds a report, in bytes. Our choice: one with every problem has a tenth of that.
 	maxReport = 64 << 10
-	// RepeatPause is the longest pause before a node repeats a report that has not changed.
-	RepeatPause = cluster.Beat
-	// A report is old after oldAfter, if this node's own have gone round the ring missedRounds times meanwhile. So a
-	// ring that stands still, or a pause of this node, is not held against the others. Both are our choice.
-	oldAfter     = 10 * time.Second
-	missedRounds = 3
-	// lastingAfter is when an old report needs a person. Our choice: by then, systemd has restarted a daemon that
-	// hangs, and corosync has formed a new ring.
-	lastingAfter = 30 * time.Second
+	// RepeatPause is the pause before the nodes repeat the reports that have not changed. A repetition only shows that
+	// its sender and the ring work, and no failover needs it. Our choice.
+	RepeatPause = 3 * cluster.RoundEvery
+	// answerLimit is how long a repetition may take. A report is old when its repetition is that late, and this node's
+	// own has been back for that long. So a ring that stands still, or a pause of this node, is not held against the
+	// others. A look that takes longer ends the repetitions. Our choice.
+	answerLimit = 4 * time.Second
+	oldAfter    = RepeatPause + answerLimit
+	// lastingAfter is when an old report needs a person. Our choice: 27 s after a fault, systemd has restarted a daemon
+	// that hangs, and corosync has formed a new ring.
+	lastingAfter = RepeatPause + 27*time.Second
 )
 
 // Board holds the newest report of each member of the group, and says when this node has to send its own.
@@ -33,44 +35,91 @@ type Board struct {
 
 	reports map[cluster.Member]*posting
 	// own is this node's newest report, and sent its encoding.
-	own    api.NodeReport
-	sent   []byte
-	sentAt time.Time
+	own   api.NodeReport
+	sent  []byte
+	round cluster.Round
 	// inFlight says that it has not come back yet.
 	inFlight bool
+	// lookingSince is when the look began whose report is awaited, or zero.
+	lookingSince time.Time
+}
+
+// message is a report on the wire.
+type message struct {
+	api.NodeReport
+	// Rounds says that the sender expects a repetition only every RepeatPause. Release 0.3.0 does not send it.
+	Rounds bool `json:"rounds"`
 }
 
 // posting is a report that has arrived.
 type posting struct {
-	report api.NodeReport
-	at     time.Time
-	// missed counts this node's reports that have come back since.
-	missed int
+	message
+	at time.Time
+	// calledAt is when a report of this node came back that the sender should have followed, or zero.
+	calledAt time.Time
 }
 
-// Offer takes a new report of this node. It returns the message to send, or nil if that is not necessary yet.
+// BeginLook says that this node begins to make the report for the next Offer.
+func (b *Board) BeginLook(now time.Time) { b.lookingSince = now }
+
+// Offer takes a new report of this node. It returns the message to send, or nil if nothing has changed and no
+// repetition is due.
 func (b *Board) Offer(now time.Time, r api.NodeReport) []byte {
-	text, _ := json.Marshal(r) // strings, numbers and times of day
-	if bytes.Equal(text, b.sent) && (b.inFlight || now.Sub(b.sentAt) < cluster.UntilBeat(b.sentAt)) {
+	b.lookingSince = time.Time{}
+	text, _ := json.Marshal(message{r, true}) // strings, numbers and times of day
+	if bytes.Equal(text, b.sent) {
+		return b.Repeat(now)
+	}
+	b.own, b.sent = r, text
+	return b.send(now)
+}
+
+// Repeat returns this node's last message if its repetition is due, and otherwise nil.
+func (b *Board) Repeat(now time.Time) []byte {
+	at, planned := b.NextRepeat(now)
+	if !planned || now.Before(at) {
 		return nil
 	}
-	b.own, b.sent, b.sentAt, b.inFlight = r, text, now, true
-	return text
+	return b.send(now)
+}
+
+// NextRepeat returns when to call Repeat. None is planned while the Board waits for an Offer or for a message.
+func (b *Board) NextRepeat(now time.Time) (at time.Time, planned bool) {
+	lookHangs := !b.lookingSince.IsZero() && now.Sub(b.lookingSince) >= answerLimit
+	return b.round.Next(b.period()), b.sent != nil && !b.inFlight && !lookHangs
+}
+
+func (b *Board) send(now time.Time) []byte {
+	b.inFlight = true
+	b.round.Sent(now)
+	return b.sent
+}
+
+// period returns the time between two repetitions. A member of release 0.3.0 calls a report old after 10 s.
+func (b *Board) period() time.Duration {
+	for _, p := range b.reports {
+		if !p.Rounds {
+			return cluster.Beat
+		}
+	}
+	return RepeatPause
 }
 
 // NotSent says that the last message was lost, so that the next Offer returns one.
 func (b *Board) NotSent() { b.sent = nil }
 
-// Step takes an event of the group. If a member has come that needs this node's report, it returns that message.
+// Step takes an event of the group. It returns this node's message if a member has come that needs it, or if another
+// one has begun a round of repetitions.
 func (b *Board) Step(now time.Time, ev cluster.Event) (send []byte) {
 	switch ev := ev.(type) {
 	case cluster.View:
 		maps.DeleteFunc(b.reports, func(m cluster.Member, _ *posting) bool { return !ev.Has(m) })
-		if len(ev.Joined) > 0 {
-			return b.sent
+		if len(ev.Joined) > 0 && b.sent != nil {
+			return b.send(now)
 		}
 	case cluster.Message:
 		b.post(now, ev)
+		return b.Repeat(now)
 	case cluster.Lost:
 		b.reports, b.sent = nil, nil
 	}
@@ -78,22 +127,26 @@ func (b *Board) Step(now time.Time, ev cluster.Event) (send []byte) {
 }
 
 func (b *Board) post(now time.Time, m cluster.Message) {
-	delete(b.reports, m.From) // the old one is no longer true, even if the new one cannot be read
 	if m.From.Node == b.Node {
 		b.inFlight = false
 		for _, p := range b.reports {
-			p.missed++
+			if p.calledAt.IsZero() && now.Sub(p.at) >= RepeatPause/2 {
+				p.calledAt = now
+			}
 		}
+	} else {
+		b.round.Hear(now, b.period())
 	}
-	var r api.NodeReport
-	if len(m.Payload) > maxReport || json.Unmarshal(m.Payload, &r) != nil {
+	delete(b.reports, m.From) // the old one is no longer true, even if the new one cannot be read
+	p := &posting{at: now}
+	if len(m.Payload) > maxReport || json.Unmarshal(m.Payload, &p.message) != nil {
 		return
 	}
 	if b.reports == nil {
 		b.reports = map[cluster.Member]*posting{}
 	}
-	r.ID = m.From.Node
-	b.reports[m.From] = &posting{report: r, at: now}
+	p.ID = m.From.Node
+	b.reports[m.From] = p
 }
 
 // Reports returns the reports by node id. One that is old has a problem that says so. The result is never nil.
@@ -101,8 +154,9 @@ func (b *Board) Reports(now time.Time) []api.NodeReport {
 	out := []api.NodeReport{}
 	for _, m := range slices.SortedFunc(maps.Keys(b.reports), cluster.Member.Compare) {
 		p, own := b.reports[m], m.Node == b.Node
-		r, age := p.report, now.Sub(p.at)
-		if age >= oldAfter && (own || p.missed >= missedRounds) {
+		r, age := p.NodeReport, now.Sub(p.at)
+		ignoresCall := !p.calledAt.IsZero() && now.Sub(p.calledAt) >= answerLimit
+		if age >= oldAfter && (own || ignoresCall) {
 			x := health.OldReport(r.Node, api.Age{Lasting: age >= lastingAfter})
 			if own && b.inFlight { // The newest report may say what is wrong with the ring.
 				r, x = b.own, health.RingStalled(r.Node, api.Age{Lasting: age >= lastingAfter})

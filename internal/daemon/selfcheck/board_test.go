@@ -10,18 +10,24 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// TestBoard_OldReports: node a looks at the board after some rounds. In each, the named nodes' reports arrive.
+// TestBoard_OldReports: node a looks at the board some time after some rounds. In each, the named nodes'
+// reports arrive.
 func TestBoard_OldReports(t *testing.T) {
 	t.Parallel()
-	for name, tc := range map[string]struct{ rounds, want string }{
-		"all repeat their reports":        {"ab ab ab ab ab ab", ""},
-		"a late report is not old":        {"ab a a", ""},
-		"another node falls silent":       {"ab a a a a", "1 daemon-hangs b"},
-		"that lasts":                      {"ab a a a a a a a a a a", "2 daemon-hangs b"},
-		"it comes back":                   {"ab a a a a ab", ""},
-		"the ring stands still":           {"ab - - - -", "1 ring-stalled a"},
-		"after that, this node is first":  {"ab - - - - a", ""},
-		"many own reports come at a time": {"ab aaaaaa", ""},
+	for name, tc := range map[string]struct {
+		rounds string
+		after  time.Duration
+		want   string
+	}{
+		"all repeat their reports":        {"ab ab ab ab ab ab", RepeatPause, ""},
+		"a late report is not old":        {"ab a", answerLimit - 1, ""},
+		"another node falls silent":       {"ab a", answerLimit, "1 daemon-hangs b"},
+		"that lasts":                      {"ab a a", lastingAfter - 2*RepeatPause, "2 daemon-hangs b"},
+		"it comes back":                   {"ab a a a a ab", answerLimit, ""},
+		"the ring stands still":           {"ab -", answerLimit, "1 ring-stalled a"},
+		"also if this node was the last":  {"ba -", answerLimit, "1 ring-stalled a"},
+		"after that, this node is first":  {"ab - - - - a", answerLimit - 1, ""},
+		"many own reports come at a time": {"ab - aaaaaa", 0, ""},
 	} {
 		b, now := Board{Node: 1}, time.Unix(1000, 0)
 		for round := range strings.FieldsSeq(tc.rounds) {
@@ -33,7 +39,7 @@ func TestBoard_OldReports(t *testing.T) {
 			}
 		}
 		got := ""
-		for _, r := range b.Reports(now) {
+		for _, r := range b.Reports(now.Add(tc.after)) {
 			for _, x := range r.Problems {
 				got += fmt.Sprintf("%d %s %s", x.Level, x.Kind, x.Object)
 			}
@@ -53,7 +59,7 @@ func TestBoard_Offer(t *testing.T) {
 			t.Errorf("%s: sending is %v", when, got)
 		}
 	}
-	returns := func() { b.Step(now, cluster.Message{From: cluster.Member{Node: 1}, Payload: []byte("{}")}) }
+	returns := func() { b.Step(now, cluster.Message{From: cluster.Member{Node: 1}, Payload: b.sent}) }
 	offer("at first", 1, true)
 	returns()
 	offer("at once again", 1, false)
@@ -64,6 +70,34 @@ func TestBoard_Offer(t *testing.T) {
 	offer("after a change", 2, true)
 	b.NotSent()
 	offer("after a loss", 2, true)
+}
+
+// TestBoard_Repeat: node 1 has sent its report. Some time later, that of node 2 arrives.
+func TestBoard_Repeat(t *testing.T) {
+	t.Parallel()
+	const current, old = `{"node":"b","rounds":true}`, `{"node":"b"}`
+	for name, tc := range map[string]struct {
+		report        string
+		after, looks  time.Duration
+		repeats, more bool
+	}{
+		"it follows the other node":  {current, RepeatPause / 2, 0, true, false},
+		"also during a look":         {current, RepeatPause / 2, answerLimit - 1, true, false},
+		"not if the look hangs":      {current, RepeatPause, answerLimit, false, false},
+		"not soon after its own":     {current, cluster.Beat, 0, false, true},
+		"release 0.3.0 expects more": {old, cluster.Beat, 0, true, false},
+	} {
+		b, now := Board{Node: 1}, time.Unix(1000, 0)
+		b.Step(now, cluster.Message{From: cluster.Member{Node: 1}, Payload: b.Offer(now, api.NodeReport{})})
+		now = now.Add(tc.after)
+		if tc.looks > 0 {
+			b.BeginLook(now.Add(-tc.looks))
+		}
+		repeats := b.Step(now, cluster.Message{From: cluster.Member{Node: 2}, Payload: []byte(tc.report)}) != nil
+		if _, more := b.NextRepeat(now); repeats != tc.repeats || more != tc.more {
+			t.Errorf("%s: it repeats its report: %t; it plans a repetition: %t", name, repeats, more)
+		}
+	}
 }
 
 // TestLossMeter: 15 heartbeats go out between two readings. A story says how many answers come.
