@@ -78,6 +78,14 @@ func (c *Clock) Stamp() time.Time {
 // ShareDue reports whether this member should send a message, so that the others get its Stamp.
 func (c *Clock) ShareDue() bool { return c.now.Sub(c.sharedAt) >= ShareClockEvery }
 
+// ShareToo takes the news that another member has shared its clock. If this member's turn is near, it becomes due, so
+// that both messages cost the ring little more than one.
+func (c *Clock) ShareToo() {
+	if c.now.Sub(c.sharedAt) >= ShareClockEvery/2 {
+		c.sharedAt = time.Time{}
+	}
+}
+
 // Follow takes the stamp of a message that is applied.
 func (c *Clock) Follow(stamp time.Time) {
 	if stamp.After(c.now) {

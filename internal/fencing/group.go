@@ -108,7 +108,7 @@ func (lk *link) compareStates() {
 		return
 	}
 	if !lk.now.Before(lk.group.compareAt) {
-		lk.group.compareAt = lk.now.Add(compareEvery)
+		lk.group.compareAt = lk.now.Add(cluster.UntilRound(lk.now, compareEvery))
 		if b := lk.replica.Compare(); b != nil {
 			lk.do(Send{b})
 		}

@@ -196,7 +196,6 @@ func (c *Core) Wake(checks bool) (time.Time, bool) {
 	}
 	c.leaver.nextDue(&next)
 	c.heirs.nextDue(&next)
-	c.leases.nextDue(&next)
 	c.housekeeper.nextDue(&next)
 	c.validator.nextDue(&next)
 	for _, l := range c.services.locals {

@@ -20,8 +20,6 @@ func TestCore_Wake(t *testing.T) {
 		doubt    change = func(c *Core, _ *localService, _ time.Time) { c.pause.active = true }
 		stale    change = func(c *Core, _ *localService, _ time.Time) { c.heirs.needsReview = true }
 		until    change = func(c *Core, _ *localService, at time.Time) { c.pause.until, c.heirs.reviewAt = at, at }
-		sending  change = func(c *Core, _ *localService, _ time.Time) { c.leases.sending = true }
-		beat     change = func(c *Core, _ *localService, at time.Time) { c.leases.nextAt = at }
 		repeat   change = func(_ *Core, l *localService, at time.Time) {
 			l.job = &job{runs: []*run{{}, {retries: retries{retryAt: at}}}}
 		}
@@ -53,9 +51,6 @@ func TestCore_Wake(t *testing.T) {
 			[]change{shutdown, func(c *Core, _ *localService, _ time.Time) { c.leaver.alone = true }}, never},
 		{"the votes of the disk after a pause", false, []change{doubt, until}, soon},
 		{"a review of the heirs", false, []change{stale, until}, soon},
-		{"a heartbeat", false, []change{sending, beat}, soon},
-		{"not without an appointment", false, []change{beat}, never},
-		{"not one that is overdue", false, []change{sending}, never},
 		{"both wait for something else", false, []change{doubt, stale}, never},
 		{"the end of disarming", false,
 			[]change{func(c *Core, _ *localService, at time.Time) { c.st.DisarmedUntil = at.Unix() }},

@@ -30,6 +30,7 @@ func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 	c.followStamp()
 	effects := c.st.TakeEffects()
 	if msg == (state.ClockMsg{}) && effects.NoneAffected {
+		c.clock.ShareToo()
 		return
 	}
 	if beat, ok := msg.(state.HeartbeatMsg); ok {
@@ -38,6 +39,7 @@ func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 			return // a cluster at rest must not look at every service
 		}
 	}
+	c.compareSoon()
 	c.inspector.noteHandover(from, msg, effects.Changes)
 	c.takeEffects(effects)
 	switch msg := msg.(type) {
@@ -121,6 +123,7 @@ func (c *Core) replaceState(st *state.State, replaced bool) {
 func (m replicaAdapter) Changed(v cluster.View, current bool) {
 	m.c.engine.view, m.c.agenda.all = v, true
 	delete(m.c.inFlight, "view")
+	m.c.compareSoon()
 	if !v.Has(m.c.self) && m.c.shutdown.left {
 		m.c.finish(0)
 	}

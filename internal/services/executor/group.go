@@ -177,12 +177,19 @@ func (lk *link) stamp() state.Stamp {
 	return state.Stamp{Version: lk.st.Version, At: lk.clock.Stamp().Unix()}
 }
 
-// compareStates makes the members compare the checksums of their states every CompareEvery.
+// compareSoon is called when the state may have changed, because only then can a fault make the copies differ.
+func (lk *link) compareSoon() {
+	if at := lk.now.Add(CompareAfter); at.Before(lk.group.compareAt) {
+		lk.group.compareAt = at
+	}
+}
+
+// compareStates makes the members compare the checksums of their states if that is due.
 func (lk *link) compareStates() {
 	if lk.now.Before(lk.group.compareAt) {
 		return
 	}
-	lk.group.compareAt = lk.now.Add(CompareEvery)
+	lk.group.compareAt = lk.now.Add(compareEvery)
 	if b := lk.rep.Compare(); b != nil {
 		lk.do(Send{Payload: b})
 	}
@@ -204,6 +211,9 @@ func (lk *link) IsOwnerOrHeir() bool {
 	return lk.current() && lk.st.IsOwnerOrHeir(lk.self.Node)
 }
 
-// CompareEvery is how often the members compare their states. Our choice: a difference
-// is a fault of the program, and seldom; comparing costs a message per member.
-const CompareEvery = 10 * time.Second
+// The members compare their states CompareAfter after a change, and otherwise every compareEvery. Our choice: a
+// difference is a fault of the program, and seldom; comparing costs a message per member.
+const (
+	CompareAfter = 10 * time.Second
+	compareEvery = 5 * time.Minute
+)

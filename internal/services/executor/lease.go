@@ -15,25 +15,30 @@ import (
 // a lease from the appointer, which the two renew by heartbeats. Once the lease has run out, the appointer may dismiss
 // the heir without its consent. docs/adr/0045 says why that is safe.
 
-const (
-	// heartbeatEvery is how often heirs and appointers send a heartbeat. Ours: a lease is renewed
-	// after two heartbeats at the latest, which leaves 9 s to prove that a node is off.
-	heartbeatEvery = cluster.Beat
-)
+// heartbeatEvery is how often an heir asks for a renewal. Ours: it is answered at once, which leaves 9 s of the lease
+// to prove that a node is off. docs/adr/0203 says what a longer pause would cost.
+const heartbeatEvery = cluster.RoundEvery
 
 // leases are those that this process holds as an heir, and those that it has granted as an appointer.
 //
 // An heir counts its lease from when it sent the heartbeat that the appointer has echoed. The appointer counts from
 // when it received that node's last heartbeat, which is later, and waits longer. So the lease has ended for the heir
 // before the appointer dismisses it, although no node compares its clock with that of another.
+//
+// A heartbeat with a new mark asks for a renewal. One that repeats its sender's last mark only answers.
 type leases struct {
 	*node
 
 	// beganAt is the first step of this process. An earlier process may have granted leases until then.
-	beganAt  time.Time
-	sending  bool                                 // An appointment names this node, so it sends heartbeats.
-	nextAt   time.Time                            // It is when the next heartbeat is due.
+	beganAt time.Time
+	// heirs are the nodes that this one has appointed, and appointers those that have appointed it.
+	heirs, appointers []cluster.NodeID
+	// greet says that one of them may lack this node's mark, so that it does not wait for the next round.
+	greet    bool
+	round    cluster.Round
+	timerAt  time.Time                            // It is when the last Timer of this part is due.
 	sentAt   []time.Time                          // These heartbeats could still give this node a lease.
+	mark     int64                                // It is that of the last one.
 	received map[cluster.NodeID]receivedHeartbeat // It holds the last heartbeat from each node.
 	until    map[cluster.NodeID]time.Time         // It says when the lease from each node ends.
 	provenAt map[cluster.NodeID]time.Time         // It says when each node was last proven off.
@@ -50,42 +55,116 @@ type receivedHeartbeat struct {
 	instance uint32
 	mark     int64
 	at       time.Time
+	askedAt  time.Time // It is when the mark first arrived, or zero once this node has echoed it.
+}
+
+// period returns the time between two rounds. An appointer of release 0.3.0 echoes only with its next heartbeat, which
+// comes up to a Beat later.
+func (ls *leases) period() time.Duration {
+	if ls.st.Version < 9 {
+		return cluster.Beat
+	}
+	return heartbeatEvery
 }
 
 // sendHeartbeat sends a heartbeat if one is due and the last one has come back. So a node that receives messages late
 // stops sending, and its leases run out.
 func (ls *leases) sendHeartbeat() {
-	if ls.now.Before(ls.nextAt) || ls.inFlight["heartbeat"] || !ls.sending && !ls.agenda.all {
-		return
+	if ls.agenda.all || ls.heartbeatDue() { // A resignation does not put all services on the agenda.
+		ls.findPartners()
 	}
-	ls.sending = slices.ContainsFunc(ls.st.OrderedRecords(), func(r *state.Record) bool {
-		return r.Heir == ls.self.Node || r.AppointedBy == ls.self.Node
-	})
-	if !ls.sending {
-		return
+	if ls.heartbeatDue() {
+		ls.broadcast(ls.nextHeartbeat())
 	}
-	ls.nextAt = ls.now.Add(cluster.UntilBeat(ls.now))
-	ls.sentAt = append(slices.DeleteFunc(ls.sentAt, func(t time.Time) bool {
-		return ls.now.Sub(t) >= state.HeirLease
-	}),
-		ls.now)
-	m := state.HeartbeatMsg{Mark: ls.now.UnixNano()}
-	for _, id := range slices.Sorted(maps.Keys(ls.received)) {
-		m.Echoes = append(m.Echoes, state.Echo{Node: id, Mark: ls.received[id].mark})
+	next := ls.nextHeartbeatAt()
+	// The regular Ticks are too coarse for a round that other daemons share.
+	if next.at.After(ls.now) && !next.at.Equal(ls.timerAt) && !ls.inFlight["heartbeat"] {
+		ls.timerAt = next.at
+		ls.do(Timer{After: next.at.Sub(ls.now)})
 	}
-	ls.broadcast(m)
 }
 
-// takeHeartbeat takes a heartbeat. A newcomer is answered at once, so that a new heir has its lease.
+// findPartners sets heirs and appointers from the state.
+func (ls *leases) findPartners() {
+	var heirs, appointers []cluster.NodeID
+	add := func(all, known []cluster.NodeID, id cluster.NodeID) []cluster.NodeID {
+		if slices.Contains(all, id) {
+			return all
+		}
+		ls.greet = ls.greet || !slices.Contains(known, id)
+		return append(all, id)
+	}
+	for _, r := range ls.st.OrderedRecords() {
+		if r.Heir == ls.self.Node {
+			appointers = add(appointers, ls.appointers, r.AppointedBy)
+		} else if r.AppointedBy == ls.self.Node {
+			heirs = add(heirs, ls.heirs, r.Heir)
+		}
+	}
+	ls.heirs, ls.appointers = heirs, appointers
+	ls.greet = ls.greet && len(heirs)+len(appointers) > 0
+}
+
+func (ls *leases) heartbeatDue() bool {
+	next := ls.nextHeartbeatAt()
+	return next.found && !ls.now.Before(next.at) && !ls.inFlight["heartbeat"]
+}
+
+// nextHeartbeatAt returns when this node has to ask or to answer. It answers all its heirs with one heartbeat, so it
+// waits a moment for those that have not asked yet.
+func (ls *leases) nextHeartbeatAt() (next earliest) {
+	if ls.greet {
+		next.add(ls.now)
+	}
+	if len(ls.appointers) > 0 {
+		next.add(ls.round.Next(ls.period()))
+	}
+	var patience time.Duration
+	awaited := func(id cluster.NodeID) bool { return ls.now.Sub(ls.received[id].at) > cluster.RoundGrace }
+	if slices.ContainsFunc(ls.heirs, awaited) {
+		patience = cluster.RoundGrace
+	}
+	for _, id := range ls.heirs {
+		if at := ls.received[id].askedAt; !at.IsZero() {
+			next.add(at.Add(patience))
+		}
+	}
+	return next
+}
+
+// nextHeartbeat returns the heartbeat to send now. It has a new mark if this node has to ask.
+func (ls *leases) nextHeartbeat() state.HeartbeatMsg {
+	renewalDue := len(ls.appointers) > 0 && !ls.now.Before(ls.round.Next(ls.period()))
+	if ls.greet || renewalDue {
+		ls.greet, ls.mark = false, ls.now.UnixNano()
+		ls.round.Sent(ls.now)
+		expired := func(t time.Time) bool { return ls.now.Sub(t) >= state.HeirLease }
+		ls.sentAt = append(slices.DeleteFunc(ls.sentAt, expired), ls.now)
+	}
+	m := state.HeartbeatMsg{Mark: ls.mark}
+	for _, id := range slices.Sorted(maps.Keys(ls.received)) {
+		last := ls.received[id]
+		m.Echoes = append(m.Echoes, state.Echo{Node: id, Mark: last.mark})
+		last.askedAt = time.Time{}
+		ls.received[id] = last
+	}
+	return m
+}
+
+// takeHeartbeat takes a heartbeat. A newcomer is greeted at once, because it has not seen this node's last mark.
 func (ls *leases) takeHeartbeat(from cluster.Member, m state.HeartbeatMsg) {
 	if from == ls.self {
 		delete(ls.inFlight, "heartbeat")
 		return
 	}
-	if last := ls.received[from.Node]; last.instance != from.Instance || ls.now.Sub(last.at) > 2*heartbeatEvery {
-		ls.nextAt = time.Time{}
+	last := ls.received[from.Node]
+	newcomer := last.instance != from.Instance || ls.now.Sub(last.at) > 2*heartbeatEvery
+	ls.greet = ls.greet || newcomer
+	if newcomer || m.Mark != last.mark {
+		last.askedAt = ls.now
+		ls.round.Hear(ls.now, ls.period())
 	}
-	ls.received[from.Node] = receivedHeartbeat{from.Instance, m.Mark, ls.now}
+	ls.received[from.Node] = receivedHeartbeat{from.Instance, m.Mark, ls.now, last.askedAt}
 	for _, t := range ls.sentAt {
 		if slices.Contains(m.Echoes, state.Echo{Node: ls.self.Node, Mark: t.UnixNano()}) {
 			ls.until[from.Node] = t.Add(state.HeirLease)
@@ -119,13 +198,6 @@ func (ls *leases) dismissibleAt(r *state.Record) time.Time {
 		last = b.at
 	}
 	return last.Add(state.HeirLimit)
-}
-
-// nextDue adds the time of the next heartbeat.
-func (ls *leases) nextDue(next *earliest) {
-	if ls.sending && ls.nextAt.After(ls.now) {
-		next.add(ls.nextAt)
-	}
 }
 
 // noteStep records when this process took its first step.

@@ -18,13 +18,79 @@ func TestLease_IsRenewed(t *testing.T) {
 	r.want("2: start web")
 }
 
+// proofTime is how long the proof may take, whenever the owner goes off (docs/adr/0045).
+const proofTime = 9 * time.Second
+
+// leaseLeft returns the shortest time that is left of the lease of a node from node 1, during the next minute.
+func (r *rig) leaseLeft(heir cluster.NodeID) time.Duration {
+	const step = cluster.RoundGrace / 3
+	least := state.HeirLease
+	for range time.Minute / step {
+		least = min(least, r.proc(heir).leases.until[1].Sub(r.now.Add(step)))
+		r.wait(step)
+	}
+	return least
+}
+
+func TestLease_LeavesTimeForTheProof(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	if left := r.leaseLeft(2); left < proofTime-cluster.RoundGrace {
+		t.Errorf("after the appointment, the lease once had %v left", left)
+	}
+	if left := r.leaseLeft(2); left < proofTime {
+		t.Errorf("at rest, the lease once had %v left", left)
+	}
+}
+
+// The owner answers all its heirs at once, but does not wait for one that hangs. That one may have led the rounds.
+func TestLease_BesideAnHeirThatHangs(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ hangs, works cluster.NodeID }{{2, 3}, {3, 2}} {
+		r := newRig(t, 3, web+`<service name="db" domain="d" require="!#uname=n2"/>`)
+		r.watch()
+		r.wait(time.Minute)
+		r.proc(c.hangs).deaf = true
+		if left := r.leaseLeft(c.works); left < proofTime-2*cluster.RoundGrace {
+			t.Errorf("while node %d hangs, the other lease once had %v left", c.hangs, left)
+		}
+	}
+}
+
+// An owner of release 0.3.0 echoes a heartbeat only with its own next one, up to a Beat later.
+func TestLease_OldReleaseGetsTheOldRate(t *testing.T) {
+	t.Parallel()
+	r := emptyRig(t, 3, web)
+	r.opt.Newest = state.Oldest
+	r.boot(1, 2, 3)
+	r.watch()
+	r.wait(time.Minute)
+	if left := r.leaseLeft(2); left < proofTime+cluster.Beat {
+		t.Errorf("the lease once had %v left", left)
+	}
+}
+
+func TestLease_NewHeirNeedNotWaitForARound(t *testing.T) {
+	t.Parallel()
+	r := withHeir(t, 3)
+	for _, pause := range []time.Duration{time.Minute, time.Second} {
+		r.send(1, HypervisorWatching(false))
+		r.wait(pause)
+		r.wantState(1, "web started on 1")
+		r.watch()
+		if left := r.proc(2).leases.until[1].Sub(r.now); left < state.HeirLease-appointEvery {
+			t.Errorf("after %v without an appointment, the new lease has %v left", pause, left)
+		}
+	}
+}
+
 func TestLease_NoHeartbeatsWithoutHeirs(t *testing.T) {
 	t.Parallel()
 	r := withHeir(t, 3)
 	r.send(1, HypervisorWatching(false))
 	r.wait(2 * state.HeirLease)
 	for _, p := range r.procs {
-		if p.leases.sending || r.now.Sub(p.leases.received[1].at) < state.HeirLease {
+		if p.leases.nextHeartbeatAt().found || r.now.Sub(p.leases.received[1].at) < state.HeirLease {
 			t.Errorf("node %d still sends or hears beats", p.self.Node)
 		}
 	}
@@ -144,7 +210,7 @@ func TestLease_NewcomerIsAnsweredAtOnce(t *testing.T) {
 		heir.Instance += c.restart
 		owner.now = owner.leases.received[2].at.Add(c.silence)
 		owner.leases.takeHeartbeat(heir, state.HeartbeatMsg{})
-		if got := owner.leases.nextAt.IsZero(); got != c.want {
+		if got := owner.leases.greet; got != c.want {
 			t.Errorf("%s: an answer is due at once: %t", c.name, got)
 		}
 	}
@@ -162,7 +228,7 @@ func TestLease_TwoDismissals(t *testing.T) {
 	t.Parallel()
 	for _, order := range [][]cluster.NodeID{{2, 3}, {3, 2}} {
 		r, p, _, _ := owner(t, web+`<service name="db" domain="d"/>`)
-		p.leases.nextAt, p.agenda.all = r.now.Add(time.Hour), true
+		p.inFlight["heartbeat"], p.agenda.all = true, true
 		for i, w := range p.st.OrderedRecords() {
 			w.Owner, w.AppointedBy, w.Heir = 0, 1, cluster.NodeID(2+i)
 			p.leases.received[order[i]] = receivedHeartbeat{at: r.now.Add(time.Duration(i) * time.Second)}

@@ -13,11 +13,33 @@ func TestUpdate_StatesDiffer(t *testing.T) {
 	t.Parallel()
 	r, p, _, _ := owner(t, web)
 	r.proc(3).st.Locked = true
-	r.wait(CompareEvery + time.Second)
+	r.wait(CompareAfter + time.Second)
 	if p.StateRepairs() != 1 || r.proc(3).st.Locked {
 		t.Errorf("%d differences; node 3 keeps its own state: %v", p.StateRepairs(), r.proc(3).st.Locked)
 	}
 	r.wantLog(1, "1: The service state on n3 differs")
+}
+
+// States are compared soon after each change, and seldom at rest.
+func TestUpdate_StatesDifferLater(t *testing.T) {
+	t.Parallel()
+	r, p, _, _ := owner(t, web)
+	r.wait(time.Minute)
+	r.proc(3).st.Locked = true
+	r.wait(time.Minute)
+	if p.StateRepairs() != 0 {
+		t.Error("the states are compared although nothing has changed")
+	}
+	r.wait(compareEvery)
+	if p.StateRepairs() != 1 {
+		t.Errorf("%d differences were found at rest", p.StateRepairs())
+	}
+	r.ask(1, "freeze", "web", 0)
+	r.proc(3).st.Locked = true
+	r.wait(CompareAfter + time.Second)
+	if p.StateRepairs() != 2 {
+		t.Errorf("%d differences were found after a change", p.StateRepairs())
+	}
 }
 
 // Without a common version, a process still checks what is started here.
