@@ -49,6 +49,9 @@ func (h *host) now() time.Time {
 
 // startClocks sets the clocks wrong, and has them jump from now on.
 func (w *world) startClocks() {
+	if w.sameClocks {
+		return
+	}
 	for _, h := range w.hosts {
 		h.setClock()
 	}

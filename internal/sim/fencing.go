@@ -372,6 +372,7 @@ func (d *fencedProcess) Now() time.Time { return d.h.now() }
 func (d *fencedProcess) After(t time.Duration, do func()) {
 	d.h.After(t, func() {
 		if !d.dead {
+			d.h.w.timerFired("fenced")
 			do()
 		}
 	})

@@ -47,11 +47,15 @@ func (h *host) startRgmanager(life int) {
 			return
 		}
 		p := &rgmanagerProcess{h: h, engine: e, announcedOff: map[cluster.NodeID]uint64{}}
-		p.Daemon = rgmanager.New(p, executor.Options{Newest: h.w.randomProtocolVersion(), Awake: func() bool {
-			paused := h.paused
-			h.paused = false
-			return !paused
-		}})
+		opt := executor.Options{Newest: h.w.randomProtocolVersion()}
+		if h.w.meter == nil {
+			opt.Awake = func() bool {
+				paused := h.paused
+				h.paused = false
+				return !paused
+			}
+		}
+		p.Daemon = rgmanager.New(p, opt)
 		h.rgmanager, h.paused, h.idle = p, false, false
 		p.RestoreSettings(h.savedSettings)
 		p.RestoreClock(h.savedClock)
@@ -97,6 +101,7 @@ func (p *rgmanagerProcess) Now() time.Time { return p.h.now() }
 func (p *rgmanagerProcess) After(d time.Duration, do func()) {
 	p.h.After(d, func() {
 		if !p.dead {
+			p.h.w.timerFired("rgmanager")
 			do()
 		}
 	})
@@ -140,6 +145,9 @@ func (p *rgmanagerProcess) Stepped() {
 	}
 	if p.query != nil {
 		p.query.hurry()
+	}
+	if p.h.w.meter != nil {
+		return
 	}
 	p.wake++
 	n := p.wake

@@ -180,9 +180,22 @@ type world struct {
 	diskOnly          bool          // see DiskOnly
 	idleClients       bool          // they commit only right before and after each change
 	manual            bool          // nothing restarts by itself
+	meter             *meter        // nil unless a test counts what the daemons do
+	sameClocks        bool          // all clocks show the true time
 	// skipped is how much of the story's time skipTo has left out. Nothing is skipped before faultEnd, nor until
 	// the cluster has been healthy for failureMemory.
 	skipped, faultEnd, failureMemory time.Duration
+}
+
+// meter is told of each message and of each timer of the daemons. With one, rgmanager has the regular Ticks of a real
+// node, which other runs leave out to save time.
+type meter struct{ sent, fired func(daemon string) }
+
+// timerFired tells the meter, if there is one.
+func (w *world) timerFired(daemon string) {
+	if w.meter != nil {
+		w.meter.fired(daemon)
+	}
 }
 
 // checker checks the safety rules against the simulated machines, whatever the daemons believe, and reports each
@@ -240,6 +253,9 @@ func (w *world) build() {
 	sc := clustersim.Config{
 		TwoNode: c.Cman.TwoNode && len(c.Nodes) == 2, Seed: w.cfg.Seed, Token: c.Totem.Token,
 		Consensus: c.Totem.Consensus, Silenced: w.noticeSilence, Delay: w.delay, FullTimeout: w.fullTimeout,
+	}
+	if w.meter != nil {
+		sc.Sent = w.meter.sent
 	}
 	if w.story != nil {
 		sc.Token, sc.Consensus, sc.LinkUp = w.story.token, 0, w.story.token/2

@@ -56,6 +56,8 @@ type Config struct {
 	Seed        uint64
 	// Silenced, if it is not nil, is called when nodes may have stopped hearing each other: see [Sim.Hears].
 	Silenced func()
+	// Sent, if it is not nil, is called for each message that a process sends to a group.
+	Sent func(group string)
 }
 
 // NodeConfig is a node of the configuration.
@@ -963,6 +965,9 @@ func (g *group) Send(payload []byte) error {
 		return cluster.ErrNotJoined
 	case len(payload) > cluster.MaxMessage:
 		return cluster.ErrTooBig
+	}
+	if sent := g.e.n.sim.cfg.Sent; sent != nil {
+		sent(g.name)
 	}
 	g.e.n.post(entry{group: g.name, from: g.self, payload: payload})
 	return nil
