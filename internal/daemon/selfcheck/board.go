@@ -86,7 +86,13 @@ func (b *Board) Repeat(now time.Time) []byte {
 // NextRepeat returns when to call Repeat. None is planned while the Board waits for an Offer or for a message.
 func (b *Board) NextRepeat(now time.Time) (at time.Time, planned bool) {
 	lookHangs := !b.lookingSince.IsZero() && now.Sub(b.lookingSince) >= answerLimit
-	return b.round.Next(b.period()), b.sent != nil && !b.inFlight && !lookHangs
+	at = b.round.Next(b.period())
+	for _, p := range b.reports { // Only a call can show that a report is old, so an overdue one gets it at once.
+		if overdueAt := p.at.Add(RepeatPause + cluster.RoundGrace); p.calledAt.IsZero() && overdueAt.Before(at) {
+			at = overdueAt
+		}
+	}
+	return at, b.sent != nil && !b.inFlight && !lookHangs
 }
 
 func (b *Board) send(now time.Time) []byte {

@@ -100,6 +100,30 @@ func TestBoard_Repeat(t *testing.T) {
 	}
 }
 
+// TestBoard_SilenceShowsInTime: node 2 falls silent after a report. Whenever node 1 has last changed its own, and
+// whatever its clock shows, it finds that out in the time that the documents name.
+func TestBoard_SilenceShowsInTime(t *testing.T) {
+	t.Parallel()
+	const step = 500 * time.Millisecond
+	for offset := time.Duration(0); offset < RepeatPause; offset += time.Second {
+		for change := step; change < RepeatPause; change += time.Second {
+			b, start, version := Board{Node: 1}, time.Unix(1000, 0).Add(offset), 1
+			b.Step(start, cluster.Message{From: cluster.Member{Node: 2}, Payload: []byte(`{"rounds":true}`)})
+			for at := time.Duration(0); at <= oldAfter; at += step {
+				if at == change {
+					version++
+				}
+				if own := b.Offer(start.Add(at), api.NodeReport{Version: version}); own != nil {
+					b.Step(start.Add(at), cluster.Message{From: cluster.Member{Node: 1}, Payload: own})
+				}
+			}
+			if all := b.Reports(start.Add(oldAfter + step)); len(all[1].Problems) != 1 {
+				t.Fatalf("with the offset %v and a change after %v, the report is not old", offset, change)
+			}
+		}
+	}
+}
+
 // TestLossMeter: 15 heartbeats go out between two readings. A story says how many answers come.
 func TestLossMeter(t *testing.T) {
 	t.Parallel()
