@@ -179,7 +179,7 @@ func (lk *link) stamp() state.Stamp {
 
 // compareSoon is called when the state may have changed, because only then can a fault make the copies differ.
 func (lk *link) compareSoon() {
-	if at := lk.now.Add(CompareAfter); at.Before(lk.group.compareAt) {
+	if at := lk.now.Add(compareAfter); at.Before(lk.group.compareAt) {
 		lk.group.compareAt = at
 	}
 }
@@ -211,9 +211,9 @@ func (lk *link) IsOwnerOrHeir() bool {
 	return lk.current() && lk.st.IsOwnerOrHeir(lk.self.Node)
 }
 
-// The members compare their states CompareAfter after a change, and otherwise every compareEvery. Our choice: a
+// The members compare their states compareAfter after a change, and otherwise every compareEvery. Our choice: a
 // difference is a fault of the program, and seldom; comparing costs a message per member.
 const (
-	CompareAfter = 10 * time.Second
+	compareAfter = 10 * time.Second
 	compareEvery = 5 * time.Minute
 )

@@ -36,7 +36,7 @@ type leases struct {
 	// greet says that one of them may lack this node's mark, so that it does not wait for the next round.
 	greet    bool
 	round    cluster.Round
-	timerAt  time.Time                            // It is when the last Timer of this part is due.
+	wakeAt   time.Time                            // It is when the last Timer of this part is due.
 	sentAt   []time.Time                          // These heartbeats could still give this node a lease.
 	mark     int64                                // It is that of the last one.
 	received map[cluster.NodeID]receivedHeartbeat // It holds the last heartbeat from each node.
@@ -78,8 +78,8 @@ func (ls *leases) sendHeartbeat() {
 	}
 	next := ls.nextHeartbeatAt()
 	// The regular Ticks are too coarse for a round that other daemons share.
-	if next.at.After(ls.now) && !next.at.Equal(ls.timerAt) && !ls.inFlight["heartbeat"] {
-		ls.timerAt = next.at
+	if next.at.After(ls.now) && !next.at.Equal(ls.wakeAt) && !ls.inFlight["heartbeat"] {
+		ls.wakeAt = next.at
 		ls.do(Timer{After: next.at.Sub(ls.now)})
 	}
 }

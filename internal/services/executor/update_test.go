@@ -13,7 +13,7 @@ func TestUpdate_StatesDiffer(t *testing.T) {
 	t.Parallel()
 	r, p, _, _ := owner(t, web)
 	r.proc(3).st.Locked = true
-	r.wait(CompareAfter + time.Second)
+	r.wait(compareAfter + time.Second)
 	if p.StateRepairs() != 1 || r.proc(3).st.Locked {
 		t.Errorf("%d differences; node 3 keeps its own state: %v", p.StateRepairs(), r.proc(3).st.Locked)
 	}
@@ -36,7 +36,7 @@ func TestUpdate_StatesDifferLater(t *testing.T) {
 	}
 	r.ask(1, "freeze", "web", 0)
 	r.proc(3).st.Locked = true
-	r.wait(CompareAfter + time.Second)
+	r.wait(compareAfter + time.Second)
 	if p.StateRepairs() != 2 {
 		t.Errorf("%d differences were found after a change", p.StateRepairs())
 	}
