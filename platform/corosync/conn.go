@@ -98,8 +98,8 @@ func abstractName(name string) string {
 }
 
 // Conn is a connection to one service of the daemon. The services' own types
-// embed it. A goroutine reads events while nobody waits for one; Close waits
-// for its end.
+// embed it. A goroutine reads its events, so that the daemon never has to keep
+// them; Close waits for its end.
 type Conn struct {
 	service string
 	limit   time.Duration
@@ -117,7 +117,6 @@ type Conn struct {
 	done          chan struct{}
 	idle          sync.WaitGroup
 	once          sync.Once
-	turn          turn
 
 	mu     sync.Mutex // guards the fields below
 	err    error
@@ -126,13 +125,14 @@ type Conn struct {
 	ready  chan struct{} // one element: there may be something to read
 }
 
-// channels carry the messages of a connection, through rings or sockets. For events, each implementation is also a
-// stepper or a runner.
+// channels carry the messages of a connection, through rings or sockets.
 type channels interface {
 	// send hands over one request. ErrTryAgain means that there is no room now.
 	send(deadline time.Time, parts [][]byte) error
 	// recv waits for one answer.
 	recv(deadline time.Time, stop func() bool) ([]byte, error)
+	// run hands each event to put until the connection ends, and returns why it has.
+	run(put func([]byte) error) error
 	// flow is the daemon's flow control: 0 open, 1 closed, 2 no multicast.
 	flow() uint32
 	// dropped says that the daemon has let go of the connection.
@@ -150,7 +150,6 @@ func dial(ctx context.Context, service string, maxMsg int, cfg Config) (*Conn, e
 	c := &Conn{
 		service: service, limit: cfg.Limit, queue: cfg.QueueLimit, maxMsg: maxMsg,
 		call: make(chan struct{}, 1), done: make(chan struct{}), ready: make(chan struct{}, 1),
-		turn: turn{taken: make(chan struct{}, 1), left: make(chan struct{}, 1)},
 	}
 	if c.limit <= 0 {
 		c.limit = DefaultLimit
@@ -225,7 +224,7 @@ func (c *Conn) connect(ctx context.Context, addr string) (err error) {
 	if cred.Uid != 0 && int(cred.Uid) != os.Geteuid() {
 		return fmt.Errorf("the listener is process %d of user %d: %w", cred.Pid, cred.Uid, ErrNotDaemon)
 	}
-	keep := context.AfterFunc(ctx, func() { sock.SetDeadline(pastDeadline()) })
+	keep := context.AfterFunc(ctx, func() { sock.SetDeadline(time.Unix(1, 0)) })
 	defer keep()
 	req := newRequest(-1, handshakeRequest, 0)
 	req.u32(16, uint32(c.maxMsg))
@@ -348,7 +347,6 @@ func (c *Conn) Close() error {
 	c.once.Do(func() {
 		c.idle.Wait()
 		c.call <- struct{}{} // the last call has ended; never released
-		c.turn.taken <- struct{}{}
 		c.ch.close()
 	})
 	return nil
@@ -370,16 +368,7 @@ func (c *Conn) fail(err error) {
 
 // read is the goroutine of the connection.
 func (c *Conn) read() {
-	switch ch := c.ch.(type) {
-	case stepper:
-		c.readInBackground(ch)
-	case runner:
-		c.ended(recoverFault(func() error { return ch.run(c.put) }))
-	}
-}
-
-// ended is called by the reader when there is no more to read.
-func (c *Conn) ended(err error) {
+	err := recoverFault(func() error { return c.ch.run(c.put) })
 	closed := c.dead.Load()
 	c.fail(err)
 	if !closed && c.daemonExited() {
@@ -470,10 +459,6 @@ func (c *Conn) next(ctx context.Context) ([]byte, error) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if s, is := c.ch.(stepper); is {
-			c.readAsCaller(ctx, s)
-			continue
-		}
 		select {
 		case <-c.ready:
 		case <-c.done:
@@ -515,8 +500,8 @@ func (c *Conn) exchange(ctx context.Context, parts [][]byte, answer func(time.Ti
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	ctx, cancel := platform.WithLimit(ctx, c.limit)
-	defer cancel()
+	limit := lazyLimit{ctx: ctx, limit: c.limit}
+	defer limit.release()
 	deadline, set := ctx.Deadline()
 	if !set {
 		deadline = time.Now().Add(math.MaxInt64 / 2)
@@ -535,13 +520,35 @@ func (c *Conn) exchange(ctx context.Context, parts [][]byte, answer func(time.Ti
 		case c.call <- struct{}{}:
 		case <-c.done:
 			return c.Err()
-		case <-ctx.Done():
+		case <-limit.start().Done():
 			return c.outcome(ctx, errCallTimedOut)
 		}
 	}
 	defer func() { <-c.call }()
-	stop := func() bool { return c.dead.Load() || ctx.Err() != nil }
+	stop := func() bool { return c.dead.Load() || limit.start().Err() != nil }
 	return c.outcome(ctx, recoverFault(func() error { return c.attempt(deadline, parts, answer, stop) }))
+}
+
+// lazyLimit is the limit of a call, which starts when the call first has to wait. Most calls are answered before that.
+// A timer of Go would wake the process later, even though it was stopped (docs/adr/0204).
+type lazyLimit struct {
+	ctx    context.Context
+	limit  time.Duration
+	cancel context.CancelFunc // nil before start
+}
+
+// start returns a context that ends at the limit, which counts from the first call.
+func (l *lazyLimit) start() context.Context {
+	if l.cancel == nil {
+		l.ctx, l.cancel = platform.WithLimit(l.ctx, l.limit)
+	}
+	return l.ctx
+}
+
+func (l *lazyLimit) release() {
+	if l.cancel != nil {
+		l.cancel()
+	}
 }
 
 // outcome turns the result of an exchange into the caller's error. It ends the connection

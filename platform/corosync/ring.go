@@ -134,6 +134,20 @@ func (r *ring) tryWait() bool {
 	}
 }
 
+// briefWait is how long waitBriefly waits. Our choice: the daemon answers in a tenth of that.
+const briefWait = time.Millisecond
+
+// waitBriefly takes one unit if that comes within briefWait. The call is raw, so it wakes no other thread of this
+// process. In return, other goroutines may have to wait that long.
+func (r *ring) waitBriefly() bool {
+	ts := unix.NsecToTimespec(int64(briefWait))
+	atomic.AddUint64(r.sem(), 1<<32)
+	_, _, _ = unix.RawSyscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(r.futexWord())), 0, /* FUTEX_WAIT */
+		0, uintptr(unsafe.Pointer(&ts)), 0, 0)
+	atomic.AddUint64(r.sem(), ^uint64(1<<32-1)) // minus 1<<32
+	return r.tryWait()
+}
+
 // waitSlice is the longest sleep without a look at the stop condition: a wake
 // that comes just before the sleep would be lost otherwise.
 const waitSlice = 100 * time.Millisecond

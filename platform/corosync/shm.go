@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -23,14 +24,9 @@ type rings struct {
 	files         []string // for removeFiles
 	sock          *net.UnixConn
 	raw           syscall.RawConn
-	// writeWakeByte wakes the daemon without waiting, and wakeErr is its result. Both belong to the sender; the
-	// remaining fields belong to the reader.
+	// writeWakeByte wakes the daemon without waiting, and wakeErr is its result. Both belong to the sender.
 	writeWakeByte func(fd uintptr) bool
 	wakeErr       error
-	look          func(fd uintptr) bool
-	looked        int
-	poll          [1]unix.PollFd
-	got           [512]byte
 }
 
 // ringPath completes a name that is not a path (libqb 1).
@@ -49,15 +45,7 @@ func openRings(h handshake, sock *net.UnixConn) (*rings, error) {
 	}
 	s := &rings{sock: sock, raw: raw}
 	s.writeWakeByte = func(fd uintptr) bool {
-		_, s.wakeErr = unix.Write(int(fd), oneByte)
-		return true
-	}
-	s.look = func(fd uintptr) bool {
-		s.looked = 0
-		s.poll[0] = unix.PollFd{Fd: int32(fd), Events: unix.POLLIN}
-		if n, err := unix.Poll(s.poll[:], shortMS); err == nil && n > 0 {
-			s.looked, _ = unix.Read(int(fd), s.got[:])
-		}
+		_, s.wakeErr = transfer(unix.SYS_WRITE, fd, oneByte)
 		return true
 	}
 	all := []*ring{&s.req, &s.resp, &s.ev}
@@ -127,6 +115,20 @@ func (s *rings) unmap() {
 // oneByte is what wakes the daemon; its value has no meaning.
 var oneByte = []byte{0}
 
+// transfer reads or writes a socket that never blocks. The call is raw, because one that Go's runtime knows of wakes
+// its monitor (docs/adr/0017).
+func transfer(call, fd uintptr, b []byte) (int, error) {
+	for {
+		n, _, errno := unix.RawSyscall(call, fd, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
+		if errno == 0 {
+			return int(n), nil
+		}
+		if errno != unix.EINTR {
+			return 0, errno
+		}
+	}
+}
+
 func (s *rings) send(deadline time.Time, parts [][]byte) error {
 	done, err := s.req.put(parts...)
 	if err != nil {
@@ -141,7 +143,7 @@ func (s *rings) send(deadline time.Time, parts [][]byte) error {
 	if err == nil {
 		err = s.wakeErr
 	}
-	if errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.EINTR) {
+	if errors.Is(err, syscall.EAGAIN) {
 		// The socket is full. A deadline costs more than the byte, so it is
 		// set only here.
 		s.sock.SetWriteDeadline(deadline)
@@ -155,7 +157,8 @@ func (s *rings) send(deadline time.Time, parts [][]byte) error {
 }
 
 func (s *rings) recv(deadline time.Time, stop func() bool) ([]byte, error) {
-	if !spin(s.resp.tryWait) && !s.resp.wait(time.Until(deadline), stop) {
+	prompt := spin(s.resp.tryWait) || s.resp.waitBriefly()
+	if !prompt && !s.resp.wait(time.Until(deadline), stop) {
 		if stop() {
 			return nil, errCallTimedOut // or the end of the connection, which counts more
 		}
@@ -168,43 +171,37 @@ func (s *rings) flow() uint32 { return atomic.LoadUint32(s.req.word(offFlow)) }
 
 func (s *rings) dropped() bool { return atomic.LoadUint32(s.req.word(offRefCount)) != 2 }
 
-// shortMS is how long a caller waits in a system call of its own, in ms: a
-// message's way round the ring is shorter, and the scheduler's way of waiting
-// costs as much as that. Close and a cancelled context wait for its end.
-const shortMS = 1
-
-func (s *rings) step(caller bool, put func([]byte) error) error {
-	n, err := 0, error(nil)
-	if caller {
-		s.looked = 0
-		err = s.raw.Read(s.look)
+func (s *rings) run(put func([]byte) error) error {
+	var bytes [512]byte
+	var n int
+	var readErr error
+	read := func(fd uintptr) bool {
+		n, readErr = transfer(unix.SYS_READ, fd, bytes[:])
+		return !errors.Is(readErr, syscall.EAGAIN)
+	}
+	for {
+		err := s.raw.Read(read)
 		if err == nil {
-			n = s.looked
+			err = readErr
 		}
-	}
-	if n <= 0 && err == nil {
-		n, err = s.sock.Read(s.got[:]) // also tells the end of the connection
-	}
-	if n > 0 {
+		if err != nil {
+			return ended(err)
+		}
+		if n == 0 {
+			return ended(io.EOF)
+		}
 		// One byte for each event, but bytes may come late, when their events
 		// are taken already: so take all there are.
 		for s.ev.tryWait() {
-			ev, terr := s.ev.take()
-			if terr == nil {
-				terr = put(ev)
+			ev, err := s.ev.take()
+			if err == nil {
+				err = put(ev)
 			}
-			if terr != nil {
-				return terr
+			if err != nil {
+				return err
 			}
 		}
 	}
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, os.ErrDeadlineExceeded):
-		return err
-	}
-	return ended(err)
 }
 
 // ended is why the socket of a connection gives no more.

@@ -53,9 +53,8 @@ func TestConn_ReadsWithoutCaller(t *testing.T) {
 	}
 }
 
-// TestConn_TakesTurns: no event is lost, doubled or overlooked, whoever reads
-// it and whenever a caller gives up.
-func TestConn_TakesTurns(t *testing.T) {
+// TestConn_LosesNoEvent: no event is lost, doubled or overlooked, whenever a caller gives up.
+func TestConn_LosesNoEvent(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	c, err := DialCPG(context.Background(), f.config())
@@ -78,7 +77,7 @@ func TestConn_TakesTurns(t *testing.T) {
 				fc.empty() // the ring holds some hundreds
 			}
 			if rng.IntN(20) == 0 {
-				time.Sleep(time.Duration(rng.IntN(int(readerIdleDelay / 4))))
+				time.Sleep(time.Duration(rng.IntN(int(2 * time.Millisecond))))
 			}
 		}
 	}()
@@ -92,7 +91,7 @@ func TestConn_TakesTurns(t *testing.T) {
 		cancel()
 		if errors.Is(err, context.DeadlineExceeded) {
 			if rng.IntN(10) == 0 {
-				time.Sleep(time.Duration(rng.IntN(int(2 * readerIdleDelay))))
+				time.Sleep(time.Duration(rng.IntN(int(20 * time.Millisecond))))
 			}
 			continue
 		}
@@ -106,7 +105,6 @@ func TestConn_TakesTurns(t *testing.T) {
 	}
 }
 
-// TestConn_CloseEndsWaitingCaller: also while the caller itself reads.
 func TestConn_CloseEndsWaitingCaller(t *testing.T) {
 	t.Parallel()
 	for range 100 {
