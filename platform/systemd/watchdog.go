@@ -1,3 +1,5 @@
+//go:build linux
+
 // This file feeds systemd's watchdog; see sd_watchdog_enabled(3).
 
 package systemd
@@ -9,6 +11,9 @@ import (
 	"strconv"
 	"sync"
 	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // feedings is how often the watchdog is fed within its unit's WatchdogSec. Our choice: the process may then pause for
@@ -19,6 +24,8 @@ const feedings = 4
 // process whose loop hangs. No method waits, and all are safe for concurrent use. A nil Watchdog does nothing.
 type Watchdog struct {
 	socket string
+	// fd is connected to socket and never blocks, or it is -1. It lasts as long as the process.
+	fd int
 	// unitLimit is WatchdogSec.
 	unitLimit time.Duration
 
@@ -37,7 +44,21 @@ func OpenWatchdog(getenv func(string) string) *Watchdog {
 	if socket == "" || limit <= 0 || getenv("WATCHDOG_PID") != strconv.Itoa(os.Getpid()) {
 		return nil
 	}
-	return &Watchdog{socket: socket, unitLimit: limit, limit: limit}
+	return &Watchdog{socket: socket, fd: connectDatagram(socket), unitLimit: limit, limit: limit}
+}
+
+// connectDatagram returns a descriptor, or -1. A net.Conn would wake this process whenever systemd reads a message.
+func connectDatagram(socket string) int {
+	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	if err != nil {
+		return -1
+	}
+	err = unix.Connect(fd, &unix.SockaddrUnix{Name: socket})
+	if err != nil {
+		unix.Close(fd)
+		return -1
+	}
+	return fd
 }
 
 // Interval is the longest time that may pass between two calls of Feed. It must not be called on nil.
@@ -79,9 +100,17 @@ func (w *Watchdog) Disable() {
 	w.notify()
 }
 
-// notify needs the lock. It leaves the sending to a goroutine, because systemd reads nothing while it executes itself
-// again. Each message has the limit, so none depends on an earlier one.
+// message needs the lock. Each message has the limit, so none depends on an earlier one.
+func (w *Watchdog) message() []byte {
+	return fmt.Appendf(nil, "WATCHDOG_USEC=%d\nWATCHDOG=1", w.limit.Microseconds())
+}
+
+// notify needs the lock. What cannot be sent at once is left to a goroutine, because systemd reads nothing while it
+// executes itself again.
 func (w *Watchdog) notify() {
+	if !w.sending && w.sendAtOnce(w.message()) {
+		return
+	}
 	w.due = true
 	if w.sending {
 		return
@@ -92,7 +121,7 @@ func (w *Watchdog) notify() {
 		defer w.mu.Unlock()
 		for w.due {
 			w.due = false
-			text := fmt.Sprintf("WATCHDOG_USEC=%d\nWATCHDOG=1", w.limit.Microseconds())
+			text := w.message()
 			w.mu.Unlock()
 			w.send(text)
 			w.mu.Lock()
@@ -101,11 +130,17 @@ func (w *Watchdog) notify() {
 	}()
 }
 
-// send ignores errors, because the next feeding repeats the message.
-func (w *Watchdog) send(text string) {
+// sendAtOnce reports whether it has sent text. The call is raw, so it wakes no other thread (docs/adr/0017).
+func (w *Watchdog) sendAtOnce(text []byte) bool {
+	_, _, errno := unix.RawSyscall(unix.SYS_WRITE, uintptr(w.fd), uintptr(unsafe.Pointer(&text[0])), uintptr(len(text)))
+	return errno == 0
+}
+
+// send connects again, and waits for room. It ignores errors, because the next feeding repeats the message.
+func (w *Watchdog) send(text []byte) {
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: w.socket, Net: "unixgram"})
 	if err == nil {
-		_, _ = conn.Write([]byte(text))
+		_, _ = conn.Write(text)
 		conn.Close()
 	}
 }
