@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
+	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/systemd"
 )
 
@@ -123,14 +124,15 @@ func isLeftOver(fenced, domain platform.Unit) bool {
 // followCluster is for "haobox agents", which runs with and without a cluster. It answers about restarts whenever
 // corosync is running, and fits the watchdog to the running configuration. It returns when ctx ends.
 func followCluster(ctx context.Context, env platform.Env, watchdog *systemd.Watchdog) {
-	var seen fileStamp
+	var seen fileID
 	var e cluster.Engine
 	var lost atomic.Bool
-	for ctx.Err() == nil {
-		if stamp := fileStampOf(env.FS, config.RunningPath); stamp != seen {
+	host.Repeat(ctx, followEvery, func() {
+		size, changed, known := host.Peek(env.FS.Path(config.RunningPath))
+		if !known || size != seen.size || !changed.Equal(seen.at) {
 			conf, _ := localnode.RunningConfig(env) // Without one, the unit's limit applies.
 			watchdog.Allow(hangLimit(conf))
-			seen = stamp
+			seen = fileID{size, changed}
 		}
 		if lost.Swap(false) {
 			e.Close()
@@ -143,6 +145,5 @@ func followCluster(ctx context.Context, env platform.Env, watchdog *systemd.Watc
 				lose()
 			}
 		}
-		_ = env.Clock.Sleep(ctx, followEvery)
-	}
+	})
 }

@@ -12,6 +12,7 @@
 package host
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"syscall"
@@ -19,6 +20,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/haobox/haobox/platform"
 )
 
 // Alarm rings once after each Set. Set and Close are safe for concurrent use;
@@ -82,3 +85,18 @@ func (a *Alarm) Wait() error {
 
 // Close ends it, and a Wait under way.
 func (a *Alarm) Close() error { return a.f.Close() }
+
+// Repeat calls f at once and then after each pause, until ctx ends. It waits with an Alarm if it can.
+func Repeat(ctx context.Context, pause time.Duration, f func()) {
+	a, err := NewAlarm()
+	if err == nil {
+		context.AfterFunc(ctx, func() { a.Close() })
+	}
+	for ctx.Err() == nil {
+		f()
+		rang := err == nil && a.Set(pause) == nil && a.Wait() == nil
+		if !rang {
+			_ = platform.SystemClock{}.Sleep(ctx, pause) // The loop tests the context.
+		}
+	}
+}

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -69,6 +70,23 @@ func TestAlarm_CloseEndsWait(t *testing.T) {
 	}
 	if err := a.Set(0); err == nil {
 		t.Error("a closed timer was set")
+	}
+}
+
+func TestRepeat_EndsWithContext(t *testing.T) {
+	t.Parallel()
+	for pause, want := range map[time.Duration]int{time.Millisecond: 3, time.Hour: 1} {
+		ctx, cancel := context.WithCancel(t.Context())
+		calls := 0
+		Repeat(ctx, pause, func() {
+			if calls++; calls == want {
+				cancel()
+			}
+		})
+		cancel()
+		if calls != want {
+			t.Errorf("with a pause of %v: got %d calls, want %d", pause, calls, want)
+		}
 	}
 }
 

@@ -5,15 +5,19 @@
 package systemd
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"os"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/haobox/haobox/platform/host"
 )
 
 // feedings is how often the watchdog is fed within its unit's WatchdogSec. Our choice: the process may then pause for
@@ -151,29 +155,34 @@ func (w *Watchdog) Listener(l net.Listener) net.Listener {
 	if w == nil {
 		return l
 	}
-	return watchedListener{l, w}
+	ctx, stop := context.WithCancel(context.Background())
+	watched := &watchedListener{Listener: l, watchdog: w, stop: stop}
+	go host.Repeat(ctx, w.Interval(), func() {
+		if watched.accepting.Load() {
+			w.Feed()
+		}
+	})
+	return watched
 }
 
 type watchedListener struct {
 	net.Listener
 	watchdog *Watchdog
+	// accepting says that the main loop is waiting in Accept.
+	accepting atomic.Bool
+	stop      context.CancelFunc
 }
 
-// Accept feeds the watchdog until a connection comes.
-func (l watchedListener) Accept() (conn net.Conn, err error) {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		conn, err = l.Listener.Accept()
-	}()
-	tick := time.NewTicker(l.watchdog.Interval())
-	defer tick.Stop()
-	for {
-		l.watchdog.Feed()
-		select {
-		case <-done:
-			return conn, err
-		case <-tick.C:
-		}
-	}
+// Accept has the watchdog fed until a connection comes.
+func (l *watchedListener) Accept() (net.Conn, error) {
+	l.accepting.Store(true)
+	defer l.accepting.Store(false)
+	l.watchdog.Feed()
+	return l.Listener.Accept()
+}
+
+// Close also ends the feeding.
+func (l *watchedListener) Close() error {
+	l.stop()
+	return l.Listener.Close()
 }
