@@ -28,3 +28,17 @@ func TestSBD_Missing(t *testing.T) {
 		t.Errorf("safety rule: b has joined without sbd:\n%s", out)
 	}
 }
+
+// TestSBD_ConfiguredLater: rgmanager does not look for sbd while none is configured, so a reload must make it begin.
+func TestSBD_ConfiguredLater(t *testing.T) {
+	t.Parallel()
+	const without = `<cluster name="c" config_version="1"><clusternodes><clusternode name="a" nodeid="1"/></clusternodes>
+<fencedevices><fencedevice name="pill" agent="fence_sbd"/></fencedevices><rm/></cluster>`
+	with := strings.NewReplacer(`version="1"`, `version="2"`, `nodeid="1"/>`,
+		`nodeid="1"><fence><method name="1"><device name="pill"/></method></fence></clusternode>`).Replace(without)
+	a := cmdtest.Nodes(t, without, "a")[0]
+	a.Start("rgmanager", "-f")
+	a.AwaitLog("rgmanager", "I am node")
+	a.Write("run/haobox/cluster.conf", with)
+	a.AwaitLog("rgmanager", "fence_sbd cannot fence this node: sbd is not running")
+}
