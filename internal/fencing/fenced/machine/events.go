@@ -277,12 +277,10 @@ func (m *machine) configured(conf *config.Config) {
 	}()
 }
 
-// refreshEvery is how often fenced looks for new alerts in the running configuration.
-// Fencing does not depend on it: each attempt looks for itself. Ours.
-const refreshEvery = 3 * time.Second
-
+// refresh looks for new alerts in the running configuration, at each cluster.Beat. Fencing does not depend on it:
+// each attempt looks for itself.
 func (m *machine) refresh() {
-	m.After(refreshEvery, func() {
+	m.After(cluster.UntilBeat(m.Now()), func() {
 		m.d.Refresh()
 		m.refresh()
 	})

@@ -3,6 +3,7 @@
 package machine
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/platform/corosync"
@@ -20,7 +22,7 @@ import (
 // once the sum exceeds fenced.HeartbeatPoll. Ours.
 const readingCost = 25 * time.Millisecond
 
-// heartbeatPlan says whose heartbeats are counted, and how often. It is never changed once it is stored.
+// heartbeatPlan says whose heartbeats are counted, and how often.
 type heartbeatPlan struct {
 	peers []cluster.NodeID
 	links int
@@ -29,8 +31,11 @@ type heartbeatPlan struct {
 
 // updateHeartbeats follows a change of the domain, of the voters or of the configuration.
 func (m *machine) updateHeartbeats(domain api.FenceDomain) {
+	if m.heartbeats == nil {
+		return
+	}
 	conf := m.d.Conf()
-	plan := &heartbeatPlan{links: len(corosyncconf.Ports(conf)), every: fenced.SlowHeartbeatPoll}
+	plan := heartbeatPlan{links: len(corosyncconf.Ports(conf)), every: fenced.SlowHeartbeatPoll}
 	if conf.FenceDaemon.Events && domain.Joined {
 		isSelf := func(id cluster.NodeID) bool { return id == m.engine.Local().ID }
 		plan.peers = slices.DeleteFunc(slices.Clone(domain.Members), isSelf)
@@ -39,7 +44,7 @@ func (m *machine) updateHeartbeats(domain api.FenceDomain) {
 		plan.every = fenced.HeartbeatPoll
 	}
 	plan.every = max(plan.every, time.Duration(len(plan.peers)*plan.links)*readingCost)
-	m.heartbeats.Store(plan)
+	m.heartbeats.loop.Post(func() { m.heartbeats.follow(plan) })
 }
 
 // watchHeartbeats reports members that miss knet's heartbeats, until the daemon ends. The embedded engine has none.
@@ -47,21 +52,24 @@ func (m *machine) watchHeartbeats() {
 	if !localnode.OnCorosync(m.d.Env) {
 		return
 	}
+	links := engine.NewLinks(corosync.Config{Limit: fenced.AskLimit})
+	context.AfterFunc(m.ctx, links.Close)
+	m.heartbeats = &heartbeatWatcher{m: m, loop: daemon.StartLoop(m.ctx, m.d.Env.Clock), links: links}
 	m.updateHeartbeats(m.Core().Info())
-	w := &heartbeatWatcher{m: m, links: engine.NewLinks(corosync.Config{Limit: fenced.AskLimit})}
-	go func() {
-		defer w.links.Close()
-		for m.d.Env.Clock.Sleep(m.ctx, m.heartbeats.Load().every) == nil {
-			w.poll(m.heartbeats.Load())
-		}
-	}()
 }
 
-// heartbeatWatcher belongs to the goroutine of watchHeartbeats.
+// heartbeatWatcher has a loop of its own, because corosync may be slow to answer. It has to poll: corosync tells its
+// trackers about the counters only every 1.5 s (docs/adr/0204).
 type heartbeatWatcher struct {
 	m     *machine
+	loop  *daemon.Loop
 	links engine.Links
-	peers map[cluster.NodeID]*watchedPeer
+
+	// These belong to the loop.
+	plan heartbeatPlan
+	// scheduled says that the timer for the next poll is set.
+	scheduled bool
+	peers     map[cluster.NodeID]*watchedPeer
 	// visible is what the core was last told by fencing.Heartbeats.
 	visible bool
 }
@@ -73,9 +81,23 @@ type watchedPeer struct {
 	reportedAt time.Time
 }
 
+// follow takes a plan for the next poll. A timer that is set stays, because the readings must come at regular times.
+func (w *heartbeatWatcher) follow(plan heartbeatPlan) {
+	w.plan = plan
+	if w.scheduled || len(plan.peers) == 0 {
+		return
+	}
+	w.scheduled = true
+	w.loop.After(plan.every, func() {
+		w.scheduled = false
+		w.poll()
+		w.follow(w.plan)
+	})
+}
+
 // poll reads the counters of all peers once.
-func (w *heartbeatWatcher) poll(plan *heartbeatPlan) {
-	before := w.peers
+func (w *heartbeatWatcher) poll() {
+	plan, before := w.plan, w.peers
 	w.peers = make(map[cluster.NodeID]*watchedPeer, len(plan.peers))
 	for _, id := range plan.peers {
 		count, known := w.count(id, plan.links)

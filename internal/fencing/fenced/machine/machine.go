@@ -96,8 +96,8 @@ type machine struct {
 	paths        pathWatch
 	identity     *identityWatch
 
-	// heartbeats says whose heartbeats are watched. Any goroutine may read it. It is nil before the first change.
-	heartbeats atomic.Pointer[heartbeatPlan]
+	// heartbeats is nil during the start, and on the embedded engine.
+	heartbeats *heartbeatWatcher
 
 	// obstacles are the problems that keep nodes out of the fence domain. Any goroutine may read it. It is nil before
 	// the first change.
