@@ -24,7 +24,11 @@ const (
 	cmapIterInit = 4
 	cmapIterNext = 5
 	cmapIterEnd  = 6
+	cmapTrack    = 7
 	cmapSetMap   = 9
+
+	// trackAll asks for deleted (1), modified (2) and added (4) keys with a prefix (8).
+	trackAll = 1 | 2 | 4 | 8
 
 	cmapMaxValue = 16384
 	cmapMaxKey   = 255
@@ -243,6 +247,26 @@ func (c *CMap) Keys(ctx context.Context, prefix string) (keys []string, err erro
 		}
 		keys = append(keys, key)
 	}
+}
+
+// Track makes the daemon report each change of a key that begins with prefix; see Changed.
+func (c *CMap) Track(ctx context.Context, prefix string) error {
+	req, err := keyRequest(cmapTrack, prefix, 296, 0)
+	if err != nil {
+		return err
+	}
+	req.i32(280, trackAll)
+	_, err = c.do(ctx, req)
+	return wrap(err, "track cmap keys "+prefix)
+}
+
+// Changed reports whether a change of a tracked key has arrived since the last call. It does not wait.
+func (c *CMap) Changed() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	changed := len(c.events) > 0
+	c.events, c.queued = nil, 0
+	return changed
 }
 
 // wrap says what was attempted.

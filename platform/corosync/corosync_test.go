@@ -81,6 +81,8 @@ func TestRequests_Layout(t *testing.T) {
 			[]field{{0, 4, 2}, {16, 2, 10}, {280, 8, 16384}}, map[int]string{24: key}},
 		{"cmap statistics", func(c conns) error { return c.m.Statistics(ctx) }, 24,
 			[]field{{0, 4, 9}, {16, 4, 1}}, nil},
+		{"cmap track", func(c conns) error { return c.m.Track(ctx, key) }, 296,
+			[]field{{0, 4, 7}, {16, 2, 10}, {280, 4, 15}}, map[int]string{24: key}},
 		{"cfg kill", func(c conns) error { return c.g.Kill(ctx, 2, "gone") }, 288,
 			[]field{{0, 4, 2}, {16, 4, 2}, {24, 2, 4}}, map[int]string{26: "gone"}},
 		{"cfg shutdown", func(c conns) error { return c.g.TryShutdown(ctx, ShutdownImmediate) }, 24,

@@ -6,11 +6,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"reflect"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/enginetest"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -343,4 +347,69 @@ func TestLinks_BesideAStoppedNode(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// TestConfigCache: the cache reads nothing at rest, and follows each kind of change in corosync.
+func TestConfigCache(t *testing.T) {
+	corotest.Need(t)
+	c := corotest.Start(t, corotest.Options{Nodes: 2})
+	n, cache := c.Nodes[0], NewConfigCache(corosync.Config{})
+	defer cache.Close()
+	read := func() (id corosyncconf.Identity, running corosyncconf.Running, err error) {
+		err = n.In(func() (err error) { id, running, err = cache.Read(t.Context()); return err })
+		return id, running, err
+	}
+	await := func(what string, holds func(corosyncconf.Identity, corosyncconf.Running) bool) {
+		t.Helper()
+		c.Eventually(what, func() error {
+			id, running, err := read()
+			if err == nil && !holds(id, running) {
+				return fmt.Errorf("got %v and %v", id, running)
+			}
+			return err
+		})
+	}
+	awaitKey := func(key, want string) {
+		t.Helper()
+		await(key+" is "+want, func(_ corosyncconf.Identity, r corosyncconf.Running) bool { return r[key] == want })
+	}
+	edit := func(old, with string) {
+		t.Helper()
+		file := n.Dir + "/corosync.conf"
+		text, err := os.ReadFile(file)
+		if err == nil {
+			err = os.WriteFile(file, []byte(strings.Replace(string(text), old, with, 1)), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	reload := func() {
+		t.Helper()
+		if out, err := n.Command("corosync-cfgtool", "-R").CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+
+	var last corosyncconf.Running
+	await("the same map comes again", func(id corosyncconf.Identity, r corosyncconf.Running) bool {
+		same := reflect.ValueOf(r).Pointer() == reflect.ValueOf(last).Pointer()
+		last = r
+		return same && id.Nodes[1].Member
+	})
+	c.Nodes[1].Stop()
+	await("n2 has left", func(id corosyncconf.Identity, _ corosyncconf.Running) bool { return !id.Nodes[1].Member })
+	for _, change := range []struct{ old, with, key, want string }{
+		{"token: 1000", "token: 2000", "runtime.config.totem.token", "2000"},
+		{"version: 2", "version: 2\n  config_version: 7", "totem.config_version", "7"},
+		{"config_version: 7", "", "totem.config_version", ""},
+	} {
+		edit(change.old, change.with)
+		reload()
+		awaitKey(change.key, change.want)
+	}
+	n.Kill()
+	edit("token: 2000", "token: 3000")
+	n.Start()
+	awaitKey("runtime.config.totem.token", "3000")
 }

@@ -38,15 +38,20 @@ func Identity(ctx context.Context, cfg corosync.Config) (id corosyncconf.Identit
 	if err != nil {
 		return id, false, translate(err)
 	}
-	// A reload between two questions mixes two lists of nodes, so two readings must agree.
+	id, err = steadyIdentity(ctx, c)
+	return id, err == nil && mark != "", translate(err)
+}
+
+// steadyIdentity reads until two readings agree, because a reload between two questions mixes two lists of nodes.
+func steadyIdentity(ctx context.Context, c *corosync.CMap) (id corosyncconf.Identity, err error) {
 	for i := range statusTries + 1 {
 		before := id
 		id, err = readIdentity(ctx, c)
 		if err != nil || i > 0 && reflect.DeepEqual(id, before) {
-			return id, mark != "", translate(err)
+			return id, err
 		}
 	}
-	return id, false, errors.New("corosync's list of nodes keeps changing")
+	return id, errors.New("corosync's list of nodes keeps changing")
 }
 
 // optional returns the value of a key, or "" if there is none.

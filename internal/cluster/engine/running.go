@@ -20,40 +20,102 @@ func Running(ctx context.Context, cfg corosync.Config) (corosyncconf.Running, er
 		return nil, translate(err)
 	}
 	defer c.Close()
+	running, err := readRunning(ctx, c)
+	return running, translate(err)
+}
+
+func readRunning(ctx context.Context, c *corosync.CMap) (corosyncconf.Running, error) {
 	out := corosyncconf.Running{}
 	for _, prefix := range corosyncconf.RunningKeys {
 		keys, err := c.Keys(ctx, prefix)
 		if err != nil {
-			return nil, translate(err)
+			return nil, err
 		}
 		for _, key := range keys {
 			if out[key], err = optional(ctx, c, key); err != nil {
-				return nil, translate(err)
+				return nil, err
 			}
 		}
 	}
 	return out, nil
 }
 
-// Links asks for the state of corosync's links, on a connection that it keeps.
+// ConfigCache keeps the results of Identity and Running until corosync reports a change, or the connection ends.
+// Only Close is safe for concurrent use.
+type ConfigCache struct {
+	cmap *redialer[*corosync.CMap]
+	// readOn is the connection that has given id and running. It is nil if they must be read again.
+	readOn  *corosync.CMap
+	id      corosyncconf.Identity
+	running corosyncconf.Running
+}
+
+// NewConfigCache does not connect before the first question.
+func NewConfigCache(cfg corosync.Config) *ConfigCache {
+	return &ConfigCache{cmap: newRedialer(cfg, dialTracking)}
+}
+
+// dialTracking returns a connection that tracks all keys in a ConfigCache.
+func dialTracking(ctx context.Context, cfg corosync.Config) (*corosync.CMap, error) {
+	c, err := corosync.DialCMap(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	for _, prefix := range append([]string{"runtime.members."}, corosyncconf.RunningKeys...) {
+		err := c.Track(ctx, prefix)
+		if err != nil {
+			c.Close()
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+// Read returns what corosync runs with. The caller must not change the results.
+func (c *ConfigCache) Read(ctx context.Context) (corosyncconf.Identity, corosyncconf.Running, error) {
+	err := c.cmap.do(ctx, func(m *corosync.CMap) (err error) {
+		current := !m.Changed() && m == c.readOn
+		if current {
+			return nil
+		}
+		c.readOn = nil
+		c.id, err = steadyIdentity(ctx, m)
+		if err != nil {
+			return err
+		}
+		c.running, err = readRunning(ctx, m)
+		if err == nil {
+			c.readOn = m
+		}
+		return err
+	})
+	return c.id, c.running, err
+}
+
+// Close ends the connection.
+func (c *ConfigCache) Close() { c.cmap.close() }
+
+// Links asks for the state of corosync's links, on connections that it keeps.
 type Links struct {
-	cfg   corosync.Config
+	ctl   *redialer[*corosync.Cfg]
 	stats *redialer[*corosync.CMap]
 }
 
 // NewLinks does not connect before the first question.
 func NewLinks(cfg corosync.Config) Links {
-	return Links{cfg, newRedialer(cfg, func(ctx context.Context, cfg corosync.Config) (*corosync.CMap, error) {
-		c, err := corosync.DialCMap(ctx, cfg)
-		if err != nil {
-			return nil, err
-		}
-		if err := c.Statistics(ctx); err != nil {
-			c.Close()
-			return nil, err
-		}
-		return c, nil
-	})}
+	return Links{newRedialer(cfg, corosync.DialCfg), newRedialer(cfg, dialStatistics)}
+}
+
+func dialStatistics(ctx context.Context, cfg corosync.Config) (*corosync.CMap, error) {
+	c, err := corosync.DialCMap(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.Statistics(ctx); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
 }
 
 // LinkState is what knet knows of a link to another node. It is zero for a link that does not exist.
@@ -82,13 +144,12 @@ func (l Links) State(ctx context.Context, node, link int) (LinkState, error) {
 }
 
 // Addresses returns the addresses of a node, one for each link.
-func (l Links) Addresses(ctx context.Context, node int) ([]netip.Addr, error) {
-	c, err := corosync.DialCfg(ctx, l.cfg)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	return c.Addresses(ctx, uint32(node))
+func (l Links) Addresses(ctx context.Context, node int) (all []netip.Addr, err error) {
+	err = l.ctl.do(ctx, func(c *corosync.Cfg) error {
+		all, err = c.Addresses(ctx, uint32(node))
+		return err
+	})
+	return all, err
 }
 
 // Heartbeats returns how many of knet's heartbeats another node has answered on a link. It fails if the link does not
@@ -101,5 +162,8 @@ func (l Links) Heartbeats(ctx context.Context, node cluster.NodeID, link int) (a
 	return answered, err
 }
 
-// Close ends the connection.
-func (l Links) Close() { l.stats.close() }
+// Close ends the connections.
+func (l Links) Close() {
+	l.stats.close()
+	l.ctl.close()
+}
