@@ -30,7 +30,6 @@ import (
 	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/host"
 )
 
@@ -104,6 +103,7 @@ type inspector struct {
 	node    cluster.Node
 	devices func() []selfcheck.Device
 	links   linkWatch
+	cmap    *engine.ConfigCache
 	// loop is the main loop of this daemon.
 	loop *Loop
 	// own returns the problems that this daemon has found itself.
@@ -244,18 +244,13 @@ func noteAttempt(files platform.FS, to config.Alert, err error) {
 }
 
 func (in *inspector) checkCorosync(ctx context.Context) ([]api.Problem, error) {
-	config := corosync.Config{Limit: inspectLimit}
-	m, err := localnode.Match(ctx, in.env, in.conf, config)
-	if err != nil {
-		return nil, err
-	}
-	running, err := engine.Running(ctx, config)
+	id, running, err := in.cmap.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
 	in.links.rings, in.waitForAll = running.Links(), running["quorum.wait_for_all"] == "1"
 	var differences []string
-	for _, d := range m.Differences {
+	for _, d := range localnode.Compare(ctx, in.env, id, in.conf) {
 		differences = append(differences, d.Text)
 	}
 	if key := running.KeyFile(); key != "" && fileStampOf(in.env.FS, key) == (fileStamp{}) {
@@ -291,16 +286,28 @@ func (w *loopWatch) hangs(ctx context.Context, ask func(context.Context) error) 
 	return w.silent.Load()
 }
 
+// daemonHangs is hangs for the daemon behind a control socket. It asks no daemon that has no socket, or that has just
+// shown progress.
+func (w *loopWatch) daemonHangs(ctx context.Context, env platform.Env, d api.Daemon) bool {
+	socket := fileStampOf(env.FS, d.Socket())
+	if socket == (fileStamp{}) || showsProgress(socket, env.Clock.Now()) {
+		w.silent.Store(false)
+		return false
+	}
+	return w.hangs(ctx, func(ctx context.Context) error {
+		return api.NewClient(env.FS).WithLimit(2*answerLimit).Ping(ctx, d)
+	})
+}
+
 // checkLoops returns a problem if fenced, rgmanager or ricci's worker hangs. checkDisk covers qdiskd.
 func (in *inspector) checkLoops(ctx context.Context) (found []api.Problem) {
 	if in.fenced.hangs(ctx, func(ctx context.Context) error { return in.loop.Do(ctx, func() {}) }) {
 		found = append(found, health.Hangs(api.Fenced, in.node.Name))
 	}
-	client := api.NewClient(in.env.FS).WithLimit(2 * answerLimit)
-	if in.rgmanager.hangs(ctx, func(ctx context.Context) error { return client.Ping(ctx, api.RGManager) }) {
+	if in.rgmanager.daemonHangs(ctx, in.env, api.RGManager) {
 		found = append(found, health.Hangs(api.RGManager, in.node.Name))
 	}
-	if in.worker.hangs(ctx, func(ctx context.Context) error { return client.Ping(ctx, api.Worker) }) {
+	if in.worker.daemonHangs(ctx, in.env, api.Worker) {
 		found = append(found, health.WorkerHangs(in.node.Name))
 	}
 	return found

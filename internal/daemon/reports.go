@@ -63,10 +63,11 @@ func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Devic
 	r.inspector = inspector{
 		env: d.Env, node: e.Local(), devices: devices, own: own, loop: d.Loop,
 		links: linkWatch{stats: engine.NewLinks(corosync.Config{Limit: inspectLimit})},
+		cmap:  engine.NewConfigCache(corosync.Config{Limit: inspectLimit}),
 	}
 	r.loop.Post(r.report)
 	d.OnReload(func(*config.Config) { r.loop.Post(r.report) })
-	d.OnStop(func() { cancel(); go r.inspector.links.stats.Close() })
+	d.OnStop(func() { cancel(); go r.inspector.links.stats.Close(); go r.inspector.cmap.Close() })
 	d.HandleFunc("GET /v1/reports", unixhttp.Answer(func(*http.Request) (any, error) {
 		r.mu.Lock()
 		defer r.mu.Unlock()

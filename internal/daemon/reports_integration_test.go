@@ -3,12 +3,17 @@
 package daemon
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 )
 
@@ -52,4 +57,30 @@ func TestReports(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// TestReports_RGManagerHangs: fenced leaves an rgmanager alone that shows progress, but not one that has stopped.
+func TestReports_RGManagerHangs(t *testing.T) {
+	t.Parallel()
+	nodes := cmdtest.Nodes(t, `<cluster name="c" config_version="1"><clusternodes><clusternode name="a" nodeid="1"/>
+<clusternode name="b" nodeid="2"/></clusternodes><rm/></cluster>`, "a", "b")
+	a, b := nodes[0], nodes[1]
+	a.Start("fenced", "-D")
+	b.Start("fenced", "-D")
+	a.Start("rgmanager", "-f")
+	rgmanager := b.Start("rgmanager", "-f")
+	socket, old := b.Socket("rgmanager"), time.Unix(1, 0)
+	if err := os.Chtimes(socket, old, old); err != nil {
+		t.Fatal(err)
+	}
+	cmdtest.Eventually(t, func() error {
+		info, err := os.Stat(socket)
+		if err == nil && info.ModTime().Equal(old) {
+			return errors.New("rgmanager shows no progress")
+		}
+		return err
+	})
+	rgmanager.Signal(syscall.SIGSTOP)
+	defer rgmanager.Signal(syscall.SIGCONT)
+	a.Await(health.Hangs(api.RGManager, "b").Text, "haobox", "status")
 }

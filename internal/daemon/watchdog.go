@@ -7,8 +7,14 @@ package daemon
 import (
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform/host"
 )
+
+// progressLife is how long a call of ShowProgress spares a daemon the question whether it hangs. Our choice: rgmanager
+// calls it at least every 1.5 s.
+const progressLife = 2 * time.Second
 
 // hangLimit is how long the loop of a daemon may stand still at least. It is twice the longest pause of a node that
 // the cluster outlasts, plus that of the storage. conf may be nil.
@@ -31,4 +37,15 @@ func (d *Daemon) feedWatchdog() {
 	var wake func()
 	wake = func() { d.Loop.After(d.Watchdog.Interval(), wake) }
 	wake()
+}
+
+// ShowProgress tells fenced that the loop is running, by the modification time of the control socket. That wakes
+// neither daemon, as a question would (docs/adr/0204). Call it in the loop.
+func (d *Daemon) ShowProgress() { host.Touch(d.Env.FS.Path(api.Daemon(d.cfg.Name).Socket())) }
+
+// showsProgress reports whether the daemon behind a socket has just called ShowProgress. If not, it may be of an older
+// release, or the clock may have been set, so only a question can tell whether it hangs.
+func showsProgress(socket fileStamp, now time.Time) bool {
+	age := now.Sub(time.Unix(0, socket.modified))
+	return age >= 0 && age < progressLife
 }

@@ -24,3 +24,14 @@ func Peek(file string) (size int64, changed time.Time, ok bool) {
 		uintptr(unsafe.Pointer(&st)), 0)
 	return int64(st.Size), time.Unix(st.Mtime.Sec, int64(st.Mtime.Nsec)), errno == 0 && st.Mask&wanted == wanted
 }
+
+// Touch sets the modification time of a file to now. It is as cheap as Peek, and only for the same files. It ignores
+// errors, so an old time proves nothing.
+func Touch(file string) {
+	name, err := unix.BytePtrFromString(file)
+	if err != nil {
+		return
+	}
+	folder := unix.AT_FDCWD
+	_, _, _ = unix.RawSyscall6(unix.SYS_UTIMENSAT, uintptr(folder), uintptr(unsafe.Pointer(name)), 0, 0, 0, 0)
+}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 )
 
 func TestPeek(t *testing.T) {
@@ -21,5 +22,17 @@ func TestPeek(t *testing.T) {
 	size, changed, ok := Peek(file)
 	if err != nil || !ok || size != info.Size() || !changed.Equal(info.ModTime()) {
 		t.Errorf("got %d, %v, %v for %v (%v)", size, changed, ok, info, err)
+	}
+}
+
+func TestTouch(t *testing.T) {
+	t.Parallel()
+	dir, old := t.TempDir(), time.Unix(1, 0)
+	if err := os.Chtimes(dir, old, old); err != nil {
+		t.Fatal(err)
+	}
+	Touch(dir)
+	if _, changed, ok := Peek(dir); !ok || !changed.After(old) {
+		t.Errorf("got %v, %v", changed, ok)
 	}
 }

@@ -206,6 +206,7 @@ func (m *machine) endStartIfWaiting() {
 // refresh looks for a configuration that another daemon took over, and tries again
 // to save.
 func (m *machine) refresh() {
+	m.d.ShowProgress()
 	m.d.Refresh()
 	m.keepMetricsPort()
 	m.checkNewPorts()
