@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -18,16 +17,14 @@ import (
 
 // Config says what the machine's Watcher uses.
 type Config struct {
-	// MountInfo is the mount table; "" means /proc/self/mountinfo.
-	MountInfo string
-	// MountsEvery is how often the mount table is read without being told, as
-	// long as there are mounts to watch; 0 means 10 s.
-	MountsEvery time.Duration
 	// Units calls changed with the name of each unit whose state changed, and
 	// with "" when some changes may have been missed, until ctx is done or it
 	// fails. nil: units are not watched.
 	Units func(ctx context.Context, changed func(unit string)) error
 }
+
+// mountTable signals each mount and unmount to those who poll it, proc_pid_mounts(5).
+const mountTable = "/proc/self/mountinfo"
 
 // unitsPause is the pause before units are watched again after a failure.
 // Our choice: polling covers the time in between.
@@ -46,13 +43,12 @@ type Watcher struct {
 	targets map[string][]Target
 	count   int
 	// byName finds keys by target: addresses, mounts and units.
-	byName       map[Target]map[string]bool
-	procs        map[int32]string // pidfd to its key
-	links        map[int32]bool   // interface index: it has a carrier
-	net          int              // netlink socket, -1 if none
-	mounts       int              // the mount table, -1 if it is not open
-	mountsReadAt time.Time        // when it was read last
-	present      map[string]bool  // mount points that are there
+	byName  map[Target]map[string]bool
+	procs   map[int32]string // pidfd to its key
+	links   map[int32]bool   // interface index: it has a carrier
+	net     int              // netlink socket, -1 if none
+	mounts  int              // the mount table, -1 if it is not open
+	present map[string]bool  // mount points that are there
 
 	cancel context.CancelFunc
 	ctx    context.Context
@@ -63,8 +59,6 @@ type Watcher struct {
 // Open returns the Watcher of this machine. It belongs to the network
 // namespace of the calling thread.
 func Open(cfg Config) (*Watcher, error) {
-	cfg.MountInfo = cmp.Or(cfg.MountInfo, "/proc/self/mountinfo")
-	cfg.MountsEvery = cmp.Or(cfg.MountsEvery, mountsEvery)
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &Watcher{pending: newPending(), cfg: cfg, ep: -1, wake: -1, net: -1, mounts: -1,
 		targets: map[string][]Target{},
@@ -167,16 +161,15 @@ func (w *Watcher) begin(key string, t *Target) error {
 			// The kernel keeps the number of the last change that was told
 			// with the open file, and the first poll of it takes the event. An
 			// os.File would be polled by Go's runtime, too.
-			fd, err := unix.Open(w.cfg.MountInfo, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+			fd, err := unix.Open(mountTable, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 			if err != nil {
-				return &os.PathError{Op: "open", Path: w.cfg.MountInfo, Err: err}
+				return &os.PathError{Op: "open", Path: mountTable, Err: err}
 			}
 			if err := w.wait(fd, unix.EPOLLPRI); err != nil {
 				unix.Close(fd)
-				return fmt.Errorf("%s: %w", w.cfg.MountInfo, err)
+				return fmt.Errorf("%s: %w", mountTable, err)
 			}
 			w.mounts = fd
-			w.wakeUp() // it is read from time to time from now on
 		}
 		// Read each time: what was mounted before this call is in it. What
 		// others lost since the last time is told to them.
@@ -253,32 +246,11 @@ func hasExited(fd int32) bool {
 	return n > 0 || err != nil
 }
 
-// mountsEvery is how often the mount table is read without being told. Our choice:
-// nothing is known to go untold, and a wake-up costs more than the read.
-const mountsEvery = 10 * time.Second
-
-// pollTimeout returns how long run may sleep, in milliseconds for epoll_wait(2). It is unlimited if nothing needs
-// polling.
-func (w *Watcher) pollTimeout() int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.mounts < 0 {
-		return -1
-	}
-	left := min(time.Until(w.mountsReadAt.Add(w.cfg.MountsEvery)), time.Hour)
-	return int(max(left+time.Millisecond-1, 0) / time.Millisecond)
-}
-
-// wakeUp wakes run.
-func (w *Watcher) wakeUp() {
-	_, _ = unix.Write(w.wake, binary.NativeEndian.AppendUint64(nil, 1))
-}
-
 func (w *Watcher) run() {
 	events := make([]unix.EpollEvent, 64)
 	buf := make([]byte, 1<<16)
 	for {
-		n, err := unix.EpollWait(w.ep, events, w.pollTimeout())
+		n, err := unix.EpollWait(w.ep, events, -1)
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
@@ -286,9 +258,6 @@ func (w *Watcher) run() {
 		if w.closed || err != nil {
 			w.mu.Unlock()
 			return
-		}
-		if w.mounts >= 0 && time.Since(w.mountsReadAt) >= w.cfg.MountsEvery {
-			_ = w.readMounts() // told to all if it fails
 		}
 		for _, ev := range events[:max(n, 0)] {
 			key, isProcess := w.procs[ev.Fd]
@@ -303,8 +272,6 @@ func (w *Watcher) run() {
 				w.readNet(buf)
 			case int(ev.Fd) == w.mounts:
 				_ = w.readMounts()
-			case int(ev.Fd) == w.wake:
-				_, _ = unix.Read(w.wake, buf[:8])
 			}
 		}
 		w.mu.Unlock()
@@ -400,8 +367,7 @@ func decodeAddr(b []byte) (a netip.Addr, flags uint32, ok bool) {
 
 // readMounts finds out which mounts have gone.
 func (w *Watcher) readMounts() error {
-	w.mountsReadAt = time.Now()
-	now, err := mountPoints(w.cfg.MountInfo)
+	now, err := mountPoints()
 	if err != nil {
 		w.notifyKind(Mount)
 		return err
@@ -415,9 +381,9 @@ func (w *Watcher) readMounts() error {
 	return nil
 }
 
-// mountPoints returns the places of a mount table.
-func mountPoints(file string) (map[string]bool, error) {
-	text, err := os.ReadFile(file)
+// mountPoints returns the places of the mount table.
+func mountPoints() (map[string]bool, error) {
+	text, err := os.ReadFile(mountTable)
 	if err != nil {
 		return nil, err
 	}
@@ -460,7 +426,7 @@ func (w *Watcher) Close() {
 	w.closed = true
 	w.mu.Unlock()
 	w.cancel()
-	w.wakeUp()
+	_, _ = unix.Write(w.wake, binary.NativeEndian.AppendUint64(nil, 1)) // It ends run.
 	w.wg.Wait()
 	w.release()
 }

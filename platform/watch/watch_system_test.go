@@ -167,13 +167,13 @@ func TestMounts(t *testing.T) {
 }
 
 // TestMounts_EachIsTold: no change goes untold, however fast they come, also
-// while more is asked for. The table is not read without being told here.
+// while more is asked for.
 func TestMounts_EachIsTold(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Fatal("not root; mounting needs it")
 	}
-	w := open(t, watch.Config{MountsEvery: 24 * time.Hour})
+	w := open(t, watch.Config{})
 	a, b := t.TempDir(), t.TempDir()
 	mount := func(dir string) {
 		t.Helper()
@@ -207,26 +207,6 @@ func TestMounts_EachIsTold(t *testing.T) {
 			}
 		}
 	}
-}
-
-// A mount that goes without the kernel's word is noticed when the table is read
-// the next time, whatever else happens meanwhile.
-func TestMount_Untold(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	table, other := filepath.Join(dir, "table"), filepath.Join(dir, "other")
-	if err := os.Symlink("/proc/self/mountinfo", table); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(other, []byte("1 1 0:1 / /else rw - tmpfs tmpfs rw\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	w := open(t, watch.Config{MountInfo: table, MountsEvery: 10 * time.Millisecond})
-	set(t, w, "fs:root", watch.Target{Kind: watch.Mount, Name: "/"})
-	if err := os.Rename(other, table); err != nil {
-		t.Fatal(err)
-	}
-	expect(t, w, "fs:root")
 }
 
 func TestUnits(t *testing.T) {
