@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -40,7 +41,11 @@ var (
 //
 // A program does the writing: a process cannot end while one of its threads waits for a disk, so the daemon could not
 // be restarted. A folder has one write at a time.
-type StateCheck struct{ writes map[string]*testWrite }
+type StateCheck struct {
+	writes map[string]*testWrite
+	// passed counts the checks in a row whose writes have all succeeded.
+	passed int
+}
 
 // testWrite is a write into a folder. fault is its result, and must not be read before done is closed.
 type testWrite struct {
@@ -59,9 +64,10 @@ func (c *StateCheck) Check(
 	if c.writes == nil {
 		c.writes = map[string]*testWrite{}
 	}
-	faults := make([]string, len(diskFolders))
+	folders := c.dueFolders(env.FS)
+	faults := make([]string, len(folders))
 	var all sync.WaitGroup
-	for i, folder := range diskFolders {
+	for i, folder := range folders {
 		w := c.writes[folder]
 		if w == nil {
 			w = &testWrite{startedAt: env.Clock.Now(), done: make(chan struct{})}
@@ -79,7 +85,38 @@ func (c *StateCheck) Check(
 	if fault := cmp.Or(faults...); fault != "" {
 		found = []api.Shortfall{{Text: fault}}
 	}
-	return found, len(c.writes) > 0
+	unfinished = len(c.writes) > 0
+	c.passed++
+	if found != nil || unfinished {
+		c.passed = 0
+	}
+	return found, unfinished
+}
+
+// dueFolders returns the folders to write to. While all is well, those on one file system take turns, because a write
+// to either shows whether the disk answers.
+func (c *StateCheck) dueFolders(files platform.FS) []string {
+	if c.passed == 0 || !shareFileSystem(files, diskFolders) {
+		return diskFolders
+	}
+	return []string{diskFolders[c.passed%len(diskFolders)]}
+}
+
+// shareFileSystem reports whether some folders exist, and are all on the same file system.
+func shareFileSystem(files platform.FS, folders []string) bool {
+	devices := map[uint64]bool{}
+	for _, folder := range folders {
+		info, err := files.Stat(folder)
+		if err != nil {
+			return false
+		}
+		stat, known := info.Sys().(*syscall.Stat_t)
+		if !known {
+			return false
+		}
+		devices[uint64(stat.Dev)] = true
+	}
+	return len(devices) == 1
 }
 
 // await waits for the write for a moment, and returns its fault.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -48,5 +49,44 @@ func TestStateCheck(t *testing.T) {
 	await("the repair", "")
 	if _, err := os.Stat(file); err == nil {
 		t.Error("the file is left")
+	}
+}
+
+// TestStateCheck_Turns: folders on one file system take turns, but a fault in one of them is found, and stays found.
+func TestStateCheck_Turns(t *testing.T) {
+	t.Parallel()
+	env := host.Env()
+	env.FS = host.NewFS(t.TempDir())
+	for _, folder := range diskFolders {
+		if err := env.FS.MkdirAll(folder, 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var c StateCheck
+	faulty := func() bool {
+		for {
+			found, unfinished := c.Check(t.Context(), env, time.Hour)
+			if !unfinished {
+				return found != nil
+			}
+		}
+	}
+	for _, folder := range diskFolders {
+		if faulty() || len(c.dueFolders(env.FS)) != 1 {
+			t.Fatalf("while all is well, the next writes go to %v", c.dueFolders(env.FS))
+		}
+		if err := env.FS.MkdirAll(folder+"/.write-test", 0o755); err != nil {
+			t.Fatal(err)
+		}
+		faulty()
+		if !faulty() || !faulty() {
+			t.Errorf("the fault in %s is not reported by each check from the second on", folder)
+		}
+		if err := env.FS.Remove(folder + "/.write-test"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if shareFileSystem(host.NewFS("/"), []string{"/", "/proc"}) {
+		t.Error("two file systems count as one")
 	}
 }
