@@ -17,7 +17,10 @@ import (
 // busName is systemd's name on the bus, and the prefix of its interfaces and errors.
 const busName = "org.freedesktop.systemd1"
 
-// conn is a connection to systemd. manager is for the calls that dbus.Conn lacks.
+// managerPath is the object of systemd itself.
+const managerPath = "/org/freedesktop/systemd1"
+
+// conn is a connection to systemd for jobs and signals. manager is for the calls that dbus.Conn lacks.
 type conn struct {
 	*dbus.Conn
 	manager godbus.BusObject
@@ -37,7 +40,7 @@ func connectWith(ctx context.Context, dial dialer) (*conn, error) {
 	c.Conn, err = dbus.NewConnection(func() (*godbus.Conn, error) {
 		bus, err := dial(ctx)
 		if err == nil && c.manager == nil {
-			c.manager, c.closed = bus.Object(busName, "/org/freedesktop/systemd1"), bus.Context().Done()
+			c.manager, c.closed = bus.Object(busName, managerPath), bus.Context().Done()
 		}
 		return bus, err
 	})
@@ -75,11 +78,3 @@ func dialPrivate(ctx context.Context) (*godbus.Conn, error) {
 }
 
 func ownUser() godbus.Auth { return godbus.AuthExternal(strconv.Itoa(os.Getuid())) }
-
-// property returns a property of the manager that is a text.
-func (c *conn) property(ctx context.Context, name string) (string, error) {
-	var text string
-	err := c.manager.CallWithContext(ctx, "org.freedesktop.DBus.Properties.Get", 0, busName+".Manager", name).
-		Store(&text)
-	return text, markNoAnswer(err)
-}

@@ -22,18 +22,37 @@ import (
 // Describe returns what systemd and the kernel know of some units, in the same order.
 // A unit that does not exist is no error: its Load is "not-found".
 func (Manager) Describe(ctx context.Context, names ...string) ([]platform.Unit, error) {
-	c, err := connect(ctx)
+	q, err := openQueries(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("state of %s: %w", strings.Join(names, ", "), err)
 	}
-	defer c.Close()
-	var out []platform.Unit
+	defer q.Close()
+	return describeEach(names, func(name string) (description, error) { return q.describe(ctx, name) })
+}
+
+// Check is Describe. Only a Cache can save anything.
+func (m Manager) Check(ctx context.Context, names ...string) ([]platform.Unit, error) {
+	return m.Describe(ctx, names...)
+}
+
+// description is what systemd has said about a unit. It has no processes.
+type description struct {
+	platform.Unit
+	// group is the unit's control group, or "".
+	group string
+}
+
+// describeEach describes some units, and asks the kernel for their processes.
+func describeEach(names []string, describe func(name string) (description, error)) (out []platform.Unit, err error) {
 	for _, name := range names {
-		u, err := c.describe(ctx, name)
+		d, err := describe(name)
+		if err == nil && d.group != "" {
+			d.Processes, err = processes(cgroupTrees, d.group)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("state of %s: %w", name, err)
 		}
-		out = append(out, u)
+		out = append(out, d.Unit)
 	}
 	return out, nil
 }
@@ -94,12 +113,11 @@ var setupFailures = map[int32]string{
 // childExited is CLD_EXITED of waitid(2).
 const childExited int32 = 1
 
-func (c *conn) describe(ctx context.Context, name string) (platform.Unit, error) {
-	all, err := c.GetAllPropertiesContext(ctx, name)
+func (q queries) describe(ctx context.Context, name string) (description, error) {
+	p, err := q.allProperties(ctx, name)
 	if err != nil {
-		return platform.Unit{}, markNoAnswer(err)
+		return description{}, err
 	}
-	p := properties(all)
 	tested, _ := p["ConditionTimestamp"].(uint64)
 	u := platform.Unit{
 		Name: p.text("Id"), Load: p.text("LoadState"), Active: p.text("ActiveState"), Sub: p.text("SubState"),
@@ -112,16 +130,16 @@ func (c *conn) describe(ctx context.Context, name string) (platform.Unit, error)
 		WantedBy:    p.units("WantedBy", "RequiredBy", "BoundBy", "UpheldBy"),
 	}
 	if u.Name == "" || u.Active == "" {
-		return u, errors.New("systemd's answer has no Id or no ActiveState")
+		return description{}, errors.New("systemd's answer has no Id or no ActiveState")
 	}
 	u.Setup = p.setup()
-	u.Invocation = p.invocation()
+	u.Invocation = invocationID(p["InvocationID"])
 	u.Restarts, _ = p["NRestarts"].(uint32)
 	if i := slices.Index(u.Parts, markerName(u.Name)); i >= 0 {
 		u.Parts = slices.Delete(u.Parts, i, i+1)
-		u.Marker, err = c.markerOf(ctx, u.Name)
+		u.Marker, err = q.markerOf(ctx, u.Name)
 		if err != nil {
-			return u, err
+			return description{}, err
 		}
 	}
 	commands, _ := p["ExecStart"].([][]any)
@@ -138,16 +156,13 @@ func (c *conn) describe(ctx context.Context, name string) (platform.Unit, error)
 	group := p.text("ControlGroup")
 	if slice := p.text("Slice"); group == "" && slice != "" {
 		// Older releases forget the group of a stopped unit, even with processes in it.
-		root, err := c.property(ctx, "ControlGroup")
+		root, err := managerProperty[string](ctx, q, "ControlGroup")
 		if err != nil {
-			return u, err
+			return description{}, err
 		}
 		group = path.Join("/", root, slicePath(slice), u.Name)
 	}
-	if group != "" {
-		u.Processes, err = processes(cgroupTrees, group)
-	}
-	return u, err
+	return description{u, group}, nil
 }
 
 // slicePath is the control group of a slice: "a.slice/a-b.slice" for "a-b.slice",

@@ -6,7 +6,6 @@ package systemd
 
 import (
 	"context"
-	"encoding/hex"
 	"fmt"
 
 	"github.com/coreos/go-systemd/v22/dbus"
@@ -32,18 +31,14 @@ func (Manager) Mark(ctx context.Context, unit string) error {
 }
 
 // markerOf returns platform.Unit.Marker.
-func (c *conn) markerOf(ctx context.Context, unit string) (string, error) {
-	p, err := c.GetUnitPropertiesContext(ctx, markerName(unit))
+func (q queries) markerOf(ctx context.Context, unit string) (string, error) {
+	marker := markerName(unit)
+	states, runs, err := q.listWithRuns(ctx, []string{marker}, marker)
 	if err != nil {
-		return "", fmt.Errorf("ask for its marker: %w", markNoAnswer(err))
+		return "", fmt.Errorf("ask for its marker: %w", err)
 	}
-	if p["ActiveState"] != "active" || jobID(p["Job"]) != 0 {
+	if !states[marker].steady() {
 		return "", nil
 	}
-	return properties(p).invocation(), nil
-}
-
-func (p properties) invocation() string {
-	id, _ := p["InvocationID"].([]byte)
-	return hex.EncodeToString(id)
+	return runs[0], nil
 }

@@ -125,12 +125,12 @@ func isSystemdError(err error, name string) bool {
 
 // ShuttingDown reports whether the machine is shutting down.
 func (Manager) ShuttingDown(ctx context.Context) (bool, error) {
-	c, err := connect(ctx)
+	q, err := openQueries(ctx)
 	if err != nil {
 		return false, err
 	}
-	defer c.Close()
-	state, err := c.property(ctx, "SystemState")
+	defer q.Close()
+	state, err := managerProperty[string](ctx, q, "SystemState")
 	return state == "stopping", err
 }
 

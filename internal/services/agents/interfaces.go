@@ -90,6 +90,8 @@ type Units interface {
 	Running() bool
 	// Describe returns the units with these names, in the same order.
 	Describe(ctx context.Context, names ...string) ([]platform.Unit, error)
+	// Check is Describe for a status check. While a unit stays in the same run, its dependencies may be old.
+	Check(ctx context.Context, names ...string) ([]platform.Unit, error)
 	// Start, Stop and Reload wait for the end of the job.
 	Start(ctx context.Context, unit string) error
 	Stop(ctx context.Context, unit string) error

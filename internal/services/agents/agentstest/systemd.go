@@ -37,6 +37,11 @@ func (u *Systemd) Describe(_ context.Context, names ...string) (out []platform.U
 	return out, nil
 }
 
+// Check implements agents.Units.
+func (u *Systemd) Check(ctx context.Context, names ...string) ([]platform.Unit, error) {
+	return u.Describe(ctx, names...)
+}
+
 // Start implements agents.Units.
 func (u *Systemd) Start(ctx context.Context, name string) error {
 	u.Calls = append(u.Calls, "start "+name)

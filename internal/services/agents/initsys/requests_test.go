@@ -208,3 +208,29 @@ type endsWhenMarked struct{ *agentstest.Systemd }
 func (u endsWhenMarked) Mark(ctx context.Context, name string) error {
 	return errors.Join(u.Stop(ctx, name), errors.New("the job was canceled"))
 }
+
+// Only a routine check may use old dependencies. A probe and a stop must see a part that has come since.
+func TestSystemd_NewPart(t *testing.T) {
+	t.Parallel()
+	units := withoutParts{&agentstest.Systemd{Units: []platform.Unit{
+		{Name: "a.service", Load: "loaded", Active: "active", Parts: []string{"b.service"}},
+		{Name: "b.service", Load: "loaded", Active: "active"},
+	}}}
+	env, a := platformtest.NewEnv(t), initsys.Systemd(units, units.Kill)
+	verdict(t, env.Env, a)
+	verdict(t, env.Env, a, agents.Param{Name: resource.MetaPrefix + "probe", Value: "true"})
+	agentstest.Do(t, env, a, agents.InProcess, "stop", 0, "unit=a")
+	want := []string{"check", "hold a.service[b.service]", "release", "stop a.service", "stop b.service"}
+	if !slices.Equal(units.Calls, want) {
+		t.Errorf("%q, want %q", units.Calls, want)
+	}
+}
+
+type withoutParts struct{ *agentstest.Systemd }
+
+func (u withoutParts) Check(ctx context.Context, names ...string) ([]platform.Unit, error) {
+	u.Calls = append(u.Calls, "check")
+	units, err := u.Describe(ctx, names...)
+	units[0].Parts = nil
+	return units, err
+}

@@ -40,7 +40,7 @@ func (s scriptAgent) group(ctx context.Context, c *agents.Call) *UnitGroup {
 	}
 	ctx, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)
 	defer cancel()
-	f, _ := UnitGroupOf(ctx, s.systemd.units.Describe, unit)
+	f, _ := UnitGroupOf(ctx, s.systemd.describeFor(c), unit)
 	return f
 }
 

@@ -106,7 +106,16 @@ func (s systemdAgent) group(ctx context.Context, c *agents.Call) (*UnitGroup, er
 	}
 	ctx, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)
 	defer cancel()
-	return UnitGroupOf(ctx, s.units.Describe, unit)
+	return UnitGroupOf(ctx, s.describeFor(c), unit)
+}
+
+// describeFor returns how an action asks about units. All but a routine check need their present dependencies: a stop
+// must not overlook a part, and a probe holds the parts.
+func (s systemdAgent) describeFor(c *agents.Call) Describe {
+	if c.Action == "status" && !c.Bool(resource.MetaPrefix+"probe") {
+		return s.units.Check
+	}
+	return s.units.Describe
 }
 
 // existingGroup is like group, but fails if the unit does not exist.

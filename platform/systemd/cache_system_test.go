@@ -1,0 +1,167 @@
+//go:build linux && system
+
+package systemd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/systemd/systemdtest"
+)
+
+// TestCache changes a real systemd behind the back of a cache, which must then say what a new question says. It sets
+// the process's bus, so it is not parallel.
+func TestCache(t *testing.T) {
+	systemdtest.Need(t)
+	const service = "[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=basic.target\n"
+	m := systemdtest.Start(t, systemdtest.Options{Files: map[string]string{
+		"/etc/systemd/system/app.service":  service,
+		"/etc/systemd/system/idle.service": service,
+		"/etc/systemd/system/part.service": "[Unit]\nPartOf=app.service\n" + service,
+		"/opt/linked.service":              service,
+	}})
+	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", m.Bus())
+	ctx := t.Context()
+	run := func(script string) {
+		t.Helper()
+		const prelude = `cd /etc/systemd/system; export SYSTEMCTL_SKIP_SYSV=1; unset DBUS_SYSTEM_BUS_ADDRESS
+			await() { until "$@"; do sleep 0.05; done; }; `
+		out, err := m.Command("timeout", "120", "sh", "-ec", prelude+script).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", script, err, out)
+		}
+	}
+	newCache := func() *Cache {
+		c := NewCache()
+		c.files.root = m.Path("/")
+		t.Cleanup(c.Close)
+		return c
+	}
+	// Neither may profit from what the other has noticed.
+	checks, surveys := newCache(), newCache()
+	survey := surveys.NewSurvey()
+	names := []string{"app.service", "idle.service", "new.service", "linked.service", "some.slice"}
+	// ask asks each only once, and returns how their answers differ from the truth.
+	ask := func() string {
+		t.Helper()
+		survey.Renew()
+		checked, err1 := checks.Check(ctx, names...)
+		surveyed, err2 := survey.Describe(ctx, names...)
+		want, err3 := Manager{}.Describe(ctx, names...)
+		if err1 != nil || err2 != nil || err3 != nil {
+			t.Fatal(err1, err2, err3)
+		}
+		checked[0].Parts = want[0].Parts // They may be old in a check.
+		diff := cmp.Diff(want, checked)
+		for i := range want {
+			want[i].Invocation, want[i].Marker, want[i].Failure = "", "", ""
+		}
+		return diff + cmp.Diff(want, surveyed)
+	}
+	// taint changes what is remembered of the first two units, so that an answer from memory differs from the truth.
+	taint := func() {
+		for _, c := range []*Cache{checks, surveys} {
+			for _, name := range names[:2] {
+				r := c.known[name]
+				r.Source = "remembered"
+				c.known[name] = r
+			}
+		}
+	}
+	step := func(what, script string) {
+		t.Helper()
+		run(script)
+		if diff := ask(); diff != "" {
+			t.Fatalf("after %s (-want +got):\n%s", what, diff)
+		}
+	}
+	mark := func() {
+		t.Helper()
+		if err := checks.Mark(ctx, "app.service"); err != nil {
+			t.Fatal(err)
+		}
+		step("a mark", ":")
+	}
+	marker := markerName("app.service")
+
+	step("nothing", "systemctl link /opt/linked.service; mkdir timers.target.wants")
+	step("a start", "systemctl start app")
+	step("a restart without a marker", "systemctl restart app")
+	mark()
+
+	taint()
+	survey.Renew()
+	checked, _ := checks.Check(ctx, names[0])
+	surveyed, _ := survey.Describe(ctx, names[:2]...)
+	for _, u := range slices.Concat(checked, surveyed) {
+		if u.Source != "remembered" {
+			t.Errorf("%s was described again, although nothing has happened", u.Name)
+		}
+	}
+	checks.forgotAt, surveys.forgotAt = time.Now().Add(-keepDescriptions), time.Now().Add(-keepDescriptions)
+	step("a long time", ":")
+
+	step("a restart", "systemctl restart app")
+	step("a restart of the marker", "systemctl restart "+marker)
+	step("a stop of the marker", "systemctl stop "+marker)
+	mark()
+	step("the start of a part", "systemctl start part")
+	step("a crash", "systemctl kill -s KILL app; await systemctl -q is-failed app")
+	step("another start", "systemctl start app")
+	step("a slice, which is not listed", "systemctl start some.slice")
+
+	step("enable", "systemctl enable --no-reload idle")
+	step("disable", "systemctl disable --no-reload idle")
+	step("a link by hand", "ln -s ../idle.service timers.target.wants/")
+	step("an edit", "echo '[Service]\nUser=daemon' >>idle.service")
+	step("a new folder", "mkdir idle.service.d")
+	step("a drop-in", "echo '[Service]\nUser=bin' >idle.service.d/a.conf")
+	step("a mask", "mv idle.service /opt; ln -s /dev/null idle.service")
+	step("a removal", "rm idle.service")
+	step("an installation", "install -D -m 644 app.service /usr/local/lib/systemd/system/new.service")
+	step("an edit of a linked unit", "echo '[Service]\nUser=bin' >>/opt/linked.service")
+	for _, verb := range []string{"daemon-reload", "daemon-reexec"} {
+		step("an edit of a running unit", fmt.Sprintf("echo '[Service]\nEnvironment=A=%s' >>app.service", verb))
+		taint()
+		step(verb, "systemctl "+verb+"; await busctl status "+busName+" >/dev/null")
+	}
+
+	// A systemd that does not answer confirms nothing.
+	if err := syscall.Kill(m.PID, syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	run("await grep -q '^State:.T' /proc/1/status")
+	survey.Renew()
+	type describer func(context.Context, ...string) ([]platform.Unit, error)
+	for _, describe := range []describer{checks.Check, survey.Describe} {
+		brief, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+		_, err := describe(brief, "app.service")
+		cancel()
+		if !platform.Unknown(err) || !strings.Contains(err.Error(), "app.service") {
+			t.Errorf("while systemd hangs: %v", err)
+		}
+	}
+	if err := syscall.Kill(m.PID, syscall.SIGCONT); err != nil {
+		t.Fatal(err)
+	}
+	step("a hang", ":")
+
+	run("systemctl restart dbus; systemctl stop app; await busctl status " + busName + " >/dev/null")
+	platformtest.Eventually(t, "the end of the old connections", func() error {
+		if checks.queries.Connected() || surveys.queries.Connected() {
+			return errors.New("one is still open")
+		}
+		return nil
+	})
+	step("a restart of the bus", ":")
+}
