@@ -36,7 +36,9 @@ func (m *machine) checkNewInventories() {
 func (m *machine) prepareInventories(conf *config.Config) func() inventory.Outcome {
 	w := &m.readiness.inventory
 	if w.watch == nil {
-		w.watch = inventory.NewWatch(inventory.NewCollector(rivals.ThisNode(m.d.Env, m.Name()), &w.packages))
+		node := rivals.ThisNode(m.d.Env, m.Name())
+		node.Units = m.readiness.units
+		w.watch = inventory.NewWatch(inventory.NewCollector(node, &w.packages))
 	}
 	if w.conf != conf {
 		w.conf, w.services = conf, nil

@@ -29,6 +29,7 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/systemd"
 )
 
 const (
@@ -56,6 +57,7 @@ type machine struct {
 	rules     resource.Rules
 	runs      agentRuns
 	change    unverifiedChange
+	units     *systemd.Cache
 	watch     *resourceWatch
 	queries   queries
 	forecasts forecasts
@@ -96,6 +98,8 @@ func newMachine(d *daemon.Daemon, o Options) *machine {
 		queries: queries{asked: map[uint64]chan executor.Query{}}, readiness: readinessWatch{stopTimer: func() {}},
 	}
 	m.output = newOutputReader()
+	m.units = systemd.NewCache()
+	m.readiness.units = m.units.NewSurvey()
 	m.Daemon = rgmanager.New(m, executor.Options{SkipInit: o.SkipInit, Debug: true})
 	return m
 }
@@ -115,6 +119,7 @@ func (m *machine) start(ctx context.Context) error {
 	})
 	var closeAgents func()
 	m.runs.machine, closeAgents = runner.AgentMachine(true)
+	m.runs.machine.Units = m.units
 	m.lvs.keeper.Open = runner.OpenIPVS
 	m.runs.ctx, m.runs.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	m.d.OnStop(m.endAgents)
@@ -125,7 +130,7 @@ func (m *machine) start(ctx context.Context) error {
 	if m.watch, err = newResourceWatch(m); err != nil {
 		return err
 	}
-	m.d.OnStop(func() { m.watch.close(); closeAgents() })
+	m.d.OnStop(func() { m.watch.close(); closeAgents(); m.units.Close() })
 	m.rules = m.loadRules()
 	m.registerRoutes()
 	m.keepMetricsPort()

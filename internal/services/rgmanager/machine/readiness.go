@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/services/healthcheck/prober"
 	"github.com/haobox/haobox/internal/services/preflight"
 	"github.com/haobox/haobox/internal/services/runner"
+	"github.com/haobox/haobox/platform/systemd"
 )
 
 const (
@@ -30,6 +31,8 @@ type readinessWatch struct {
 	// conf is the configuration of the last check, and watch was made for it. Both are nil before the first one.
 	conf  *config.Config
 	watch *preflight.Watch
+	// units serves watch and inventory. Each check renews it.
+	units *systemd.Survey
 	// state belongs to the check that is under way.
 	state preflight.StateCheck
 	// ports are those of the last check, and firewall is what it has found.
@@ -73,8 +76,11 @@ func (m *machine) checkReadiness() {
 	takeInventories := m.prepareInventories(conf)
 	go func() {
 		if watch == nil {
-			watch = preflight.NewWatch(m.preflightNode(conf, name, m.quietRunner()))
+			node := m.preflightNode(conf, name, m.quietRunner())
+			node.Units = r.units
+			watch = preflight.NewWatch(node)
 		}
+		r.units.Renew()
 		var nodes, ownNames []string
 		for _, n := range conf.Nodes {
 			nodes = append(nodes, n.Name)

@@ -28,7 +28,7 @@ const (
 	freshLimit = answersLimit / 2
 	// inspectLimit bounds an inspection of this machine. Our choice: that of an agent's question to systemd.
 	inspectLimit = 10 * time.Second
-	// inspectEvery is the pause after an inspection. Our choice: each asks systemd about every unit.
+	// inspectEvery is the pause after an inspection. Our choice: each has systemd list its units.
 	inspectEvery = time.Minute
 	// inspectAfterFinding is the pause after one that has found something. Our choice: a passing
 	// finding must not cause an alert.
@@ -188,6 +188,7 @@ func (m *machine) inspect() {
 	}
 	m.watchClaimedUnits(claims)
 	node := rivals.ThisNode(m.d.Env, m.Name())
+	node.Units = m.units.NewSurvey()
 	go func() {
 		ctx, cancel := context.WithTimeout(m.ctx, inspectLimit)
 		defer cancel()
