@@ -44,7 +44,7 @@ type Cache struct {
 // remembered is a description in a Cache.
 type remembered struct {
 	description
-	// watched says that a change of the unit's file would be seen.
+	// watched says that a change of the unit's files would be seen.
 	watched bool
 }
 
@@ -96,7 +96,7 @@ func (c *Cache) describe(ctx context.Context, name string, holds func(*remembere
 		delete(c.known, name)
 		d, err = c.queries.describe(ctx, name)
 		if err == nil {
-			c.known[name] = remembered{d, c.files.covers(d.Setup.Fragment)}
+			c.known[name] = remembered{d, c.files.covers(d.Setup)}
 		}
 		return err
 	})

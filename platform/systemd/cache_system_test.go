@@ -25,10 +25,11 @@ func TestCache(t *testing.T) {
 	systemdtest.Need(t)
 	const service = "[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=basic.target\n"
 	m := systemdtest.Start(t, systemdtest.Options{Files: map[string]string{
-		"/etc/systemd/system/app.service":  service,
-		"/etc/systemd/system/idle.service": service,
-		"/etc/systemd/system/part.service": "[Unit]\nPartOf=app.service\n" + service,
-		"/opt/linked.service":              service,
+		"/etc/systemd/system/app.service":           service,
+		"/etc/systemd/system/idle.service":          service,
+		"/etc/systemd/system/part.service":          "[Unit]\nPartOf=app.service\n" + service,
+		"/etc/systemd/system/idle.service.d/z.conf": "[Service]\nNice=1\n",
+		"/opt/linked.service":                       service,
 	}})
 	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", m.Bus())
 	ctx := t.Context()
@@ -124,12 +125,20 @@ func TestCache(t *testing.T) {
 	step("disable", "systemctl disable --no-reload idle")
 	step("a link by hand", "ln -s ../idle.service timers.target.wants/")
 	step("an edit", "echo '[Service]\nUser=daemon' >>idle.service")
+	step("the removal of a folder", "rm -r idle.service.d")
 	step("a new folder", "mkdir idle.service.d")
 	step("a drop-in", "echo '[Service]\nUser=bin' >idle.service.d/a.conf")
+	step("systemctl edit", "echo '[Service]\nUser=sys' >/opt/text; "+
+		"SYSTEMD_EDITOR='cp /opt/text' script -qec 'systemctl edit idle' /dev/null </dev/null")
+	step("an update as by dpkg", "sed s/infinity/1d/ idle.service >/opt/new; mv /opt/new idle.service")
 	step("a mask", "mv idle.service /opt; ln -s /dev/null idle.service")
 	step("a removal", "rm idle.service")
 	step("an installation", "install -D -m 644 app.service /usr/local/lib/systemd/system/new.service")
 	step("an edit of a linked unit", "echo '[Service]\nUser=bin' >>/opt/linked.service")
+	step("a link to a missing file", "ln -sf /opt/late/idle.service idle.service")
+	step("the arrival of that file", "install -D -m 644 app.service /opt/late/idle.service")
+	step("a linked drop-in", "mkdir new.service.d; touch /opt/b.conf; ln -s /opt/b.conf new.service.d/")
+	step("an edit of it", "echo '[Service]\nUser=bin' >/opt/b.conf")
 	for _, verb := range []string{"daemon-reload", "daemon-reexec"} {
 		step("an edit of a running unit", fmt.Sprintf("echo '[Service]\nEnvironment=A=%s' >>app.service", verb))
 		taint()

@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/haobox/haobox/platform"
 )
 
 // unitFiles watches the folders from which systemd loads units. That also shows each reload and re-execution, because
@@ -84,13 +86,17 @@ func (f *unitFiles) add(folder string) error {
 	return err
 }
 
-// covers reports whether a change of a unit's file would be seen. That is not so after "systemctl link".
-func (f *unitFiles) covers(file string) bool {
-	if file == "" {
-		return true
-	}
+// covers reports whether a change of a unit's files would be seen. That is not so for a link, which may lead anywhere,
+// nor for a unit without a file, which may have a link whose target is yet to come.
+func (f *unitFiles) covers(s platform.UnitSetup) bool {
+	unseen := func(dropIn string) bool { return !f.isPlainFile(dropIn, path.Dir(path.Dir(dropIn))) }
+	return f.isPlainFile(s.Fragment, path.Dir(s.Fragment)) && !slices.ContainsFunc(s.DropIns, unseen)
+}
+
+// isPlainFile reports whether a file is a regular one, and the folder that it belongs to is in the search path.
+func (f *unitFiles) isPlainFile(file, folder string) bool {
 	info, err := os.Lstat(path.Join(f.root, file))
-	return err == nil && info.Mode().IsRegular() && slices.Contains(f.folders, path.Dir(file))
+	return err == nil && info.Mode().IsRegular() && slices.Contains(f.folders, folder)
 }
 
 func (f *unitFiles) close() {
