@@ -24,11 +24,15 @@ import (
 func TestCache(t *testing.T) {
 	systemdtest.Need(t)
 	const service = "[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=basic.target\n"
+	marker := markerName("app.service")
 	m := systemdtest.Start(t, systemdtest.Options{Files: map[string]string{
 		"/etc/systemd/system/app.service":           service,
 		"/etc/systemd/system/idle.service":          service,
 		"/etc/systemd/system/part.service":          "[Unit]\nPartOf=app.service\n" + service,
 		"/etc/systemd/system/idle.service.d/z.conf": "[Service]\nNice=1\n",
+		"/etc/systemd/system/late.service":          "[Unit]\nPartOf=app.service\n" + service,
+		"/etc/systemd/system/some.slice":            "[Slice]\n",
+		"/etc/systemd/system/keep.target":           "[Unit]\nAfter=" + marker + "\n",
 		"/opt/linked.service":                       service,
 	}})
 	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", m.Bus())
@@ -62,7 +66,9 @@ func TestCache(t *testing.T) {
 		if err1 != nil || err2 != nil || err3 != nil {
 			t.Fatal(err1, err2, err3)
 		}
-		checked[0].Parts = want[0].Parts // They may be old in a check.
+		if want[0].Up() {
+			checked[0].Parts = want[0].Parts // They may be old in the check of a unit that works.
+		}
 		diff := cmp.Diff(want, checked)
 		for i := range want {
 			want[i].Invocation, want[i].Marker, want[i].Failure = "", "", ""
@@ -93,7 +99,6 @@ func TestCache(t *testing.T) {
 		}
 		step("a mark", ":")
 	}
-	marker := markerName("app.service")
 
 	step("nothing", "systemctl link /opt/linked.service; mkdir timers.target.wants")
 	step("a start", "systemctl start app")
@@ -116,13 +121,24 @@ func TestCache(t *testing.T) {
 	step("a restart of the marker", "systemctl restart "+marker)
 	step("a stop of the marker", "systemctl stop "+marker)
 	mark()
+	step("a reference to the marker", "systemctl start keep.target")
+	step("a stop of a marker that stays loaded", "systemctl stop "+marker)
+	mark()
 	step("the start of a part", "systemctl start part")
 	step("a crash", "systemctl kill -s KILL app; await systemctl -q is-failed app")
+	step("the start of a part of a failed unit", "systemctl start late")
 	step("another start", "systemctl start app")
 	step("a slice, which is not listed", "systemctl start some.slice")
+	run("systemctl start idle")
+	if _, err := surveys.Check(ctx, "idle.service"); err != nil {
+		t.Fatal(err)
+	}
+	step("a run between two surveys", "systemctl stop idle")
 
 	step("enable", "systemctl enable --no-reload idle")
 	step("disable", "systemctl disable --no-reload idle")
+	step("enable with a reload", "systemctl enable idle")
+	step("disable with a reload", "systemctl disable idle")
 	step("a link by hand", "ln -s ../idle.service timers.target.wants/")
 	step("an edit", "echo '[Service]\nUser=daemon' >>idle.service")
 	step("the removal of a folder", "rm -r idle.service.d")
@@ -134,6 +150,8 @@ func TestCache(t *testing.T) {
 	step("a mask", "mv idle.service /opt; ln -s /dev/null idle.service")
 	step("a removal", "rm idle.service")
 	step("an installation", "install -D -m 644 app.service /usr/local/lib/systemd/system/new.service")
+	step("a move of its folder", "mv /usr/local/lib/systemd/system /opt/away")
+	step("the return of the folder", "mv /opt/away /usr/local/lib/systemd/system")
 	step("an edit of a linked unit", "echo '[Service]\nUser=bin' >>/opt/linked.service")
 	step("a link to a missing file", "ln -sf /opt/late/idle.service idle.service")
 	step("the arrival of that file", "install -D -m 644 app.service /opt/late/idle.service")

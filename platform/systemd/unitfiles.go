@@ -95,8 +95,11 @@ func (f *unitFiles) covers(s platform.UnitSetup) bool {
 
 // isPlainFile reports whether a file is a regular one, and the folder that it belongs to is in the search path.
 func (f *unitFiles) isPlainFile(file, folder string) bool {
+	if !slices.Contains(f.folders, folder) { // It may be on a service's disk, which may hang.
+		return false
+	}
 	info, err := os.Lstat(path.Join(f.root, file))
-	return err == nil && info.Mode().IsRegular() && slices.Contains(f.folders, folder)
+	return err == nil && info.Mode().IsRegular()
 }
 
 func (f *unitFiles) close() {
