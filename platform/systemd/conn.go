@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"time"
 
 	"github.com/coreos/go-systemd/v22/dbus"
 	godbus "github.com/godbus/dbus/v5"
@@ -70,11 +71,31 @@ func dialPrivate(ctx context.Context) (*godbus.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := bus.Auth([]godbus.Auth{ownUser()}); err != nil {
+	err = bus.Auth([]godbus.Auth{ownUser()})
+	if err == nil {
+		err = awaitAttention(ctx, bus)
+	}
+	if err != nil {
 		bus.Close()
 		return nil, err
 	}
 	return bus, nil
+}
+
+// firstPingPause is how long awaitAttention waits for its first answer. Our choice: an idle systemd needs less.
+const firstPingPause = 5 * time.Millisecond
+
+// awaitAttention pings systemd until it answers. If systemd reads a message together with the end of the login, it
+// overlooks that message until another one arrives. The pause doubles, so a systemd that hangs gets only a few.
+func awaitAttention(ctx context.Context, bus *godbus.Conn) error {
+	for pause := firstPingPause; ; pause *= 2 {
+		ping := bus.Object(busName, managerPath).GoWithContext(ctx, "org.freedesktop.DBus.Peer.Ping", 0, nil)
+		select {
+		case <-ping.Done: // That includes the end of ctx.
+			return ping.Err
+		case <-time.After(pause):
+		}
+	}
 }
 
 func ownUser() godbus.Auth { return godbus.AuthExternal(strconv.Itoa(os.Getuid())) }
