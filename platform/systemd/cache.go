@@ -16,8 +16,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// keepDescriptions is how long a Cache remembers anything. It bounds the effect of a change that shows nowhere, such as
-// a mount over a folder of units. Our choice, as for the other rare checks of readiness.
+// keepDescriptions is how long a Cache remembers anything. It bounds the effect of a change that shows nowhere, such
+// as a mount over a folder of units. Our choice, as for the other rare checks of readiness.
 const keepDescriptions = 10 * time.Minute
 
 // Cache is a Manager for a process that keeps asking about the same units. It is safe for concurrent use.
