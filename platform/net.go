@@ -9,7 +9,7 @@ import (
 // Network is the state of the network interfaces at one moment.
 type Network struct {
 	Links []Link
-	// Addrs in the kernel's order.
+	// Addrs has the families and interfaces in the kernel's order. The order within an interface may differ.
 	Addrs []LinkAddr
 }
 

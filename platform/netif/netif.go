@@ -18,7 +18,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-	"unsafe"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
@@ -41,7 +40,7 @@ type Net struct {
 	// and would otherwise put back one that another call has just removed.
 	mu sync.Mutex
 	h  *netlink.Handle
-	// events, if open, tells when the last listing is out of date.
+	// events, if open, keeps last up to date. last is nil if the kernel must be asked again.
 	events *nl.NetlinkSocket
 	last   *platform.Network
 	buf    []byte
@@ -50,8 +49,8 @@ type Net struct {
 	closed bool
 }
 
-// Open connects. With watch, State asks the kernel again only after something
-// has changed: for a process that looks often.
+// Open connects. With watch, State follows the kernel's events instead of asking each time. That is for a process
+// that looks often.
 func Open(watch bool) (*Net, error) {
 	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
 	if err != nil {
@@ -61,6 +60,9 @@ func Open(watch bool) (*Net, error) {
 		h.Close()
 		return nil, fmt.Errorf("set the time limit of a netlink socket: %w", err)
 	}
+	// From Linux 4.20 on, this makes the kernel apply the filter of a listing. Each address has a route in the table
+	// "local", which we would otherwise have to read and drop.
+	_ = h.SetStrictCheck(true)
 	n := &Net{h: h}
 	if watch {
 		n.events, err = nl.Subscribe(unix.NETLINK_ROUTE, unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR,
@@ -92,12 +94,14 @@ func (n *Net) State() (*platform.Network, error) {
 	if n.closed {
 		return nil, net.ErrClosed
 	}
-	// The events are taken off before the listing: one that comes during it
-	// makes the next call list again.
-	if !n.changed() && n.last != nil {
+	return n.state()
+}
+
+func (n *Net) state() (*platform.Network, error) {
+	n.readEvents()
+	if n.last != nil {
 		return n.last, nil
 	}
-	n.last = nil
 	links, err := dump(n.h.LinkList)
 	if err != nil {
 		return nil, fmt.Errorf("list network interfaces: %w", err)
@@ -113,42 +117,20 @@ func (n *Net) State() (*platform.Network, error) {
 	for _, a := range addrs {
 		// The kernel also lists addresses that are not IP, such as those of MCTP.
 		if p := prefix(a.IPNet); p.IsValid() {
-			s.Addrs = append(s.Addrs, platform.LinkAddr{
-				Link: a.LinkIndex, Prefix: p,
-				Tentative: a.Flags&unix.IFA_F_TENTATIVE != 0, Failed: a.Flags&unix.IFA_F_DADFAILED != 0,
-				Secondary: a.Flags&unix.IFA_F_SECONDARY != 0 && p.Addr().Is4(),
-			})
+			s.Addrs = append(s.Addrs, linkAddr(a.LinkIndex, p, a.Flags))
 		}
 	}
-	if n.events != nil {
+	// Nobody knows whether the listing already shows an event that has come meanwhile.
+	if n.events != nil && !n.readEvents() {
 		n.last = s
 	}
 	return s, nil
 }
 
-// changed takes all events off the queue and reports whether there was one, or
-// whether some were lost. Without events everything may have changed.
-func (n *Net) changed() bool {
-	if n.events == nil {
-		return true
-	}
-	changed := false
-	for {
-		// Raw: it does not block, and a system call that Go's run time knows of
-		// wakes its monitor, which costs ten times as much as the look (docs/adr/0017).
-		_, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(n.events.GetFd()),
-			uintptr(unsafe.Pointer(&n.buf[0])), uintptr(len(n.buf)), unix.MSG_DONTWAIT, 0, 0)
-		if errno == unix.EINTR {
-			continue
-		}
-		switch errno {
-		case unix.EAGAIN:
-			return changed
-		case 0, unix.ENOBUFS:
-			changed = true
-		default:
-			return true
-		}
+func linkAddr(index int, p netip.Prefix, flags int) platform.LinkAddr {
+	return platform.LinkAddr{
+		Link: index, Prefix: p, Tentative: flags&unix.IFA_F_TENTATIVE != 0, Failed: flags&unix.IFA_F_DADFAILED != 0,
+		Secondary: flags&unix.IFA_F_SECONDARY != 0 && p.Addr().Is4(),
 	}
 }
 
@@ -217,6 +199,9 @@ func (n *Net) Add(index int, p netip.Prefix) error {
 	if err := n.h.AddrAdd(nil, a); err != nil && !errors.Is(err, unix.EEXIST) {
 		return fmt.Errorf("add %v to interface %d: %w", p, index, err)
 	}
+	if p.Addr().Is6() {
+		n.requestEvent(index, p.Addr())
+	}
 	return nil
 }
 
@@ -230,26 +215,40 @@ func (n *Net) Remove(index int, p netip.Prefix) error {
 	if n.closed {
 		return net.ErrClosed
 	}
-	addrsBefore, err := n.addrs(index, p)
+	others, err := n.secondaries(index, p)
 	if err != nil {
 		return err
 	}
-	routesBefore, err := n.routes(index, p)
+	routes, err := n.routes(index, p)
 	if err != nil {
 		return err
 	}
-	if err := n.h.AddrDel(nil,
-		&netlink.Addr{IPNet: ipnet(p), LinkIndex: index}); err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) {
+	err = n.h.AddrDel(nil, &netlink.Addr{IPNet: ipnet(p), LinkIndex: index})
+	if errors.Is(err, unix.EADDRNOTAVAIL) {
+		n.last = nil // The caller may have got the address from there.
+	} else if err != nil {
 		return fmt.Errorf("remove %v from interface %d: %w", p, index, err)
 	}
-	var faults []error
-	addrsAfter, err := n.addrs(index, p)
-	if err != nil {
-		return err
+	return errors.Join(append(n.restoreAddrs(index, others), n.restoreRoutes(index, p, routes)...)...)
+}
+
+// restoreAddrs puts back the addresses of an interface that are missing.
+func (n *Net) restoreAddrs(index int, before []netlink.Addr) []error {
+	if len(before) == 0 {
+		return nil
 	}
-	for _, a := range secondaries(addrsBefore, p) {
+	after, err := n.state()
+	if err != nil {
+		return []error{err}
+	}
+	present := map[netip.Prefix]bool{}
+	for _, a := range after.Addrs {
+		present[a.Prefix] = present[a.Prefix] || a.Link == index
+	}
+	var faults []error
+	for _, a := range before {
 		q := prefix(a.IPNet)
-		if slices.ContainsFunc(addrsAfter, func(o netlink.Addr) bool { return prefix(o.IPNet) == q }) {
+		if present[q] {
 			continue
 		}
 		a.Flags &^= unix.IFA_F_SECONDARY | unix.IFA_F_PERMANENT
@@ -257,30 +256,37 @@ func (n *Net) Remove(index int, p netip.Prefix) error {
 		if a.Broadcast == nil {
 			a.Broadcast = net.IPv4zero
 		}
-		if err := n.h.AddrAdd(nil, a); err != nil && !errors.Is(err, unix.EEXIST) {
+		if err := n.h.AddrAdd(nil, &a); err != nil && !errors.Is(err, unix.EEXIST) {
 			faults = append(faults, fmt.Errorf("put %v back on interface %d: %w", q, index, err))
 		}
 	}
-	return errors.Join(append(faults, n.restore(index, p, routesBefore)...)...)
+	return faults
 }
 
 // secondaries returns the addresses that the kernel may remove along with p: if p is the
 // primary IPv4 address of its network, the others in it. Any other address that
 // disappears meanwhile was removed by another process.
-func secondaries(all []netlink.Addr, p netip.Prefix) (out []*netlink.Addr) {
-	primary := false
-	for i := range all {
-		switch q := prefix(all[i].IPNet); {
-		case q == p:
-			primary = p.Addr().Is4() && all[i].Flags&unix.IFA_F_SECONDARY == 0
-		case q.Masked() == p.Masked():
-			out = append(out, &all[i])
-		}
+func (n *Net) secondaries(index int, p netip.Prefix) ([]netlink.Addr, error) {
+	if p.Addr().Is6() {
+		return nil, nil
 	}
-	if !primary {
-		return nil
+	state, err := n.state()
+	if err != nil {
+		return nil, err
 	}
-	return out
+	isOther := func(q netip.Prefix) bool { return q != p && q.Masked() == p.Masked() }
+	isPrimary := func(a platform.LinkAddr) bool { return a.Link == index && a.Prefix == p && !a.Secondary }
+	isSecondary := func(a platform.LinkAddr) bool { return a.Link == index && isOther(a.Prefix) }
+	if !slices.ContainsFunc(state.Addrs, isPrimary) || !slices.ContainsFunc(state.Addrs, isSecondary) {
+		return nil, nil
+	}
+	// Only a listing has their labels, scopes and broadcast addresses.
+	device := &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}
+	all, err := dump(func() ([]netlink.Addr, error) { return n.h.AddrList(device, netlink.FAMILY_V4) })
+	if err != nil {
+		return nil, fmt.Errorf("list addresses of interface %d: %w", index, err)
+	}
+	return slices.DeleteFunc(all, func(a netlink.Addr) bool { return !isOther(prefix(a.IPNet)) }), nil
 }
 
 // family returns the address family of p.
@@ -289,16 +295,6 @@ func family(p netip.Prefix) int {
 		return netlink.FAMILY_V6
 	}
 	return netlink.FAMILY_V4
-}
-
-// addrs lists the addresses of an interface in the family of p.
-func (n *Net) addrs(index int, p netip.Prefix) ([]netlink.Addr, error) {
-	device := &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}
-	list, err := dump(func() ([]netlink.Addr, error) { return n.h.AddrList(device, family(p)) })
-	if err != nil {
-		return nil, fmt.Errorf("list addresses of interface %d: %w", index, err)
-	}
-	return list, nil
 }
 
 // routes lists the unicast routes through an interface in the family of p, of every
@@ -353,26 +349,32 @@ func (n *Net) listRoutes(p netip.Prefix, filter *netlink.Route, mask uint64) ([]
 	return list, err
 }
 
-// restore puts routes back that went with the address p.
-func (n *Net) restore(index int, p netip.Prefix, before []netlink.Route) []error {
+// restoreRoutes puts routes back that went with the address p.
+func (n *Net) restoreRoutes(index int, p netip.Prefix, before []netlink.Route) []error {
 	after, err := n.routes(index, p)
 	if err != nil {
 		return []error{err}
 	}
-	state, err := n.addrs(index, p)
+	state, err := n.state()
 	if err != nil {
 		return []error{err}
 	}
+	present := map[routeID]bool{}
+	for i := range after {
+		present[idOf(&after[i])] = true
+	}
 	var faults []error
 	for _, r := range before {
-		if isSourceRoute(r) || hasRoute(after, &r) {
+		if isSourceRoute(r) || present[idOf(&r)] {
 			continue
 		}
 		if r.Src != nil && r.Src.Equal(net.IP(p.Addr().AsSlice())) {
 			r.Src = nil
 		}
 		connected := r.Gw == nil && r.Dst != nil && r.Protocol == unix.RTPROT_KERNEL
-		if connected && !slices.ContainsFunc(state, func(a netlink.Addr) bool { return r.Dst.Contains(a.IP) }) {
+		dst := prefix(r.Dst)
+		inNetwork := func(a platform.LinkAddr) bool { return a.Link == index && dst.Contains(a.Prefix.Addr()) }
+		if connected && !slices.ContainsFunc(state.Addrs, inNetwork) {
 			continue // the network of the address alone
 		}
 		if err := n.h.RouteAdd(&r); err != nil && !errors.Is(err, unix.EEXIST) {
@@ -382,14 +384,14 @@ func (n *Net) restore(index int, p netip.Prefix, before []netlink.Route) []error
 	return faults
 }
 
-// hasRoute reports whether the list has a route of the same destination, gateway,
-// table and metric.
-func hasRoute(list []netlink.Route, r *netlink.Route) bool {
-	for i := range list {
-		o := &list[i]
-		if o.Table == r.Table && o.Priority == r.Priority && o.Gw.Equal(r.Gw) && prefix(o.Dst) == prefix(r.Dst) {
-			return true
-		}
-	}
-	return false
+// routeID is what identifies a route of an interface.
+type routeID struct {
+	table, metric int
+	dst           netip.Prefix
+	gateway       netip.Addr
+}
+
+func idOf(r *netlink.Route) routeID {
+	gateway, _ := netip.AddrFromSlice(r.Gw) // A route may have none.
+	return routeID{r.Table, r.Priority, prefix(r.Dst), gateway.Unmap()}
 }

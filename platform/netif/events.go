@@ -1,0 +1,134 @@
+//go:build linux
+
+// This file keeps the last listing up to date. Without it, each of 1,000 changes would list 1,000 addresses.
+
+package netif
+
+import (
+	"bytes"
+	"net/netip"
+	"slices"
+	"syscall"
+	"unsafe"
+
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// readEvents takes all events off the queue, and reports whether there was one. It applies them to the last listing,
+// and forgets that listing if it cannot, or if events were lost. The kernel queues the event of a removal before it
+// confirms the request, so the result proves a stop as well as a new listing does.
+func (n *Net) readEvents() (found bool) {
+	for n.events != nil {
+		// Raw: it does not block, and a system call that Go's run time knows of
+		// wakes its monitor, which costs ten times as much as the look (docs/adr/0017).
+		size, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(n.events.GetFd()),
+			uintptr(unsafe.Pointer(&n.buf[0])), uintptr(len(n.buf)), unix.MSG_DONTWAIT, 0, 0)
+		switch errno {
+		case unix.EINTR:
+			continue
+		case unix.EAGAIN:
+			return found
+		case 0:
+			n.last, found = applyEvent(n.last, n.buf[:size]), true
+		case unix.ENOBUFS:
+			n.last, found = nil, true
+		default:
+			n.last = nil
+			return true
+		}
+	}
+	return false
+}
+
+// requestEvent makes the kernel send an event for an IPv6 address now. It sends that of a new one only in the
+// background, and not while the interface lacks a carrier.
+func (n *Net) requestEvent(index int, a netip.Addr) {
+	if n.events == nil {
+		return
+	}
+	request, header := nl.NewNetlinkRequest(unix.RTM_GETADDR, 0), nl.NewIfAddrmsg(unix.AF_INET6)
+	header.Index = uint32(index)
+	request.AddData(header)
+	request.AddData(nl.NewRtAttr(unix.IFA_ADDRESS, a.AsSlice()))
+	if n.events.Send(request) != nil {
+		n.last = nil
+	}
+}
+
+// applyEvent returns the state after an event, or nil if only a new listing can tell. Callers still use the old state,
+// so that is never changed.
+func applyEvent(old *platform.Network, datagram []byte) *platform.Network {
+	if old == nil {
+		return nil
+	}
+	a, added, ok := decodeAddrEvent(datagram)
+	if !ok {
+		return nil
+	}
+	isSame := func(x platform.LinkAddr) bool { return x.Link == a.Link && x.Prefix == a.Prefix }
+	at, addrs := slices.IndexFunc(old.Addrs, isSame), old.Addrs
+	// An IPv4 address can be there once for each peer, and a listing shows all of those as /32.
+	mayHavePeer := a.Prefix.IsSingleIP() && a.Prefix.Addr().Is4()
+	switch {
+	case at >= 0 && mayHavePeer && (added || slices.ContainsFunc(addrs[at+1:], isSame)):
+		return nil
+	case at >= 0 && added && addrs[at] == a:
+		return old
+	case at >= 0 && added:
+		addrs = slices.Concat(addrs[:at], []platform.LinkAddr{a}, addrs[at+1:])
+	case at >= 0:
+		addrs = slices.Concat(addrs[:at], addrs[at+1:])
+	case added:
+		at = endOfGroup(addrs, a)
+		if at == 0 {
+			return nil
+		}
+		addrs = slices.Concat(addrs[:at], []platform.LinkAddr{a}, addrs[at:])
+	default: // The listing lacked an address that was there.
+		return nil
+	}
+	return &platform.Network{Links: old.Links, Addrs: addrs}
+}
+
+// endOfGroup returns the index behind the addresses with the same interface and family, or 0 if there are none.
+func endOfGroup(all []platform.LinkAddr, a platform.LinkAddr) int {
+	for i, x := range slices.Backward(all) {
+		if x.Link == a.Link && x.Prefix.Addr().Is4() == a.Prefix.Addr().Is4() {
+			return i + 1
+		}
+	}
+	return 0
+}
+
+// decodeAddrEvent reads RTM_NEWADDR or RTM_DELADDR. ok is false for anything else, and for an address with a peer.
+func decodeAddrEvent(datagram []byte) (a platform.LinkAddr, added, ok bool) {
+	messages, err := syscall.ParseNetlinkMessage(datagram)
+	if err != nil || len(messages) != 1 {
+		return a, false, false
+	}
+	m := &messages[0]
+	isAddr := m.Header.Type == unix.RTM_NEWADDR || m.Header.Type == unix.RTM_DELADDR
+	if !isAddr || len(m.Data) < unix.SizeofIfAddrmsg {
+		return a, false, false
+	}
+	attrs, err := syscall.ParseNetlinkRouteAttr(m)
+	var local, remote []byte
+	for _, attr := range attrs {
+		switch attr.Attr.Type {
+		case unix.IFA_LOCAL:
+			local = attr.Value
+		case unix.IFA_ADDRESS:
+			remote = attr.Value
+		}
+	}
+	header := nl.DeserializeIfAddrmsg(m.Data)
+	address, _ := netip.AddrFromSlice(remote) // Without one, the prefix is not valid.
+	p := netip.PrefixFrom(address, int(header.Prefixlen))
+	hasPeer := local != nil && !bytes.Equal(local, remote)
+	// The header has the lowest eight flags, and so all that we need.
+	return linkAddr(int(header.Index), p, int(header.Flags)), m.Header.Type == unix.RTM_NEWADDR,
+		err == nil && p.IsValid() && !address.Is4In6() && !hasPeer
+}

@@ -1,0 +1,155 @@
+//go:build linux && system
+
+package netif
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/vishvananda/netlink"
+
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/platformtest"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// openIn connects in a new namespace, in which the kernel makes no changes of its own, and returns the index of an
+// interface there.
+func openIn(t *testing.T, promote string) (watching, asking *Net, index int) {
+	t.Helper()
+	platformtest.NewNetLab(t, "n1").In("n1", func() {
+		var err error
+		watching, err = Open(true)
+		must(t, err)
+		asking, err = Open(false)
+		must(t, err)
+		must(t, os.WriteFile("/proc/sys/net/ipv4/conf/all/promote_secondaries", []byte(promote), 0))
+		must(t, os.WriteFile("/proc/sys/net/ipv4/conf/lo/promote_secondaries", []byte(promote), 0))
+	})
+	t.Cleanup(watching.Close)
+	t.Cleanup(asking.Close)
+	eth0, err := asking.h.LinkByName("eth0")
+	must(t, err)
+	must(t, asking.h.LinkDel(eth0))
+	return watching, asking, 1
+}
+
+// addresses returns those of a state in a fixed order. The kernel clears Tentative in the background.
+func addresses(t *testing.T, n *Net) (all []string) {
+	t.Helper()
+	state, err := n.State()
+	must(t, err)
+	for _, a := range state.Addrs {
+		all = append(all, fmt.Sprint(a.Link, a.Prefix, a.Secondary))
+	}
+	slices.Sort(all)
+	return all
+}
+
+// TestEvents_AgreeWithListing makes random changes, both through the connection that watches and behind its back.
+func TestEvents_AgreeWithListing(t *testing.T) {
+	t.Parallel()
+	for _, promote := range []string{"0", "1"} {
+		watching, asking, index := openIn(t, promote)
+		random := rand.New(rand.NewPCG(1, 2))
+		for step := range 600 {
+			network, host := 1+random.IntN(2), 1+random.IntN(4)
+			v4 := netip.MustParsePrefix(fmt.Sprintf("10.%d.0.%d/%d", network, host, 24+8*random.IntN(2)))
+			v6 := netip.MustParsePrefix(fmt.Sprintf("2001:db8:%d::%d/64", network, host))
+			p, behind := []netip.Prefix{v4, v6}[random.IntN(2)], &netlink.Addr{IPNet: ipnet(v4), LinkIndex: index}
+			if random.IntN(8) == 0 {
+				behind.Peer = &net.IPNet{IP: net.IPv4(10, 9, 0, byte(host)), Mask: net.CIDRMask(32, 32)}
+			}
+			before, _ := watching.State()
+			kept := slices.Clone(before.Addrs)
+			// Errors say that an address is there already, or is not.
+			switch random.IntN(4) {
+			case 0:
+				_ = watching.Add(index, p)
+			case 1:
+				_ = watching.Remove(index, p)
+			case 2:
+				_ = asking.h.AddrAdd(nil, behind)
+			default:
+				_ = asking.h.AddrDel(nil, behind)
+			}
+			if diff := cmp.Diff(addresses(t, asking), addresses(t, watching)); diff != "" {
+				t.Fatalf("safety rule: after step %d (-listing +events):\n%s", step, diff)
+			}
+			if !slices.Equal(before.Addrs, kept) {
+				t.Fatalf("step %d has changed an earlier result", step)
+			}
+		}
+	}
+}
+
+func nthAddress(i int) netip.Prefix {
+	return netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 1, byte(1 + i/250), byte(1 + i%250)}), 16)
+}
+
+// TestEvents_Lost overflows the queue of events.
+func TestEvents_Lost(t *testing.T) {
+	t.Parallel()
+	watching, asking, index := openIn(t, "0")
+	must(t, watching.events.SetReceiveBufferSize(1, false))
+	addresses(t, watching)
+	for i := range 100 {
+		must(t, asking.Add(index, nthAddress(i)))
+	}
+	if diff := cmp.Diff(addresses(t, asking), addresses(t, watching)); diff != "" {
+		t.Errorf("safety rule: (-listing +events):\n%s", diff)
+	}
+}
+
+// TestEvents_WithoutCarrier adds an IPv6 address of which the kernel sends no event by itself.
+func TestEvents_WithoutCarrier(t *testing.T) {
+	t.Parallel()
+	watching, asking, _ := openIn(t, "0")
+	down := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "down"}, PeerName: "peer"}
+	must(t, asking.h.LinkAdd(down))
+	addresses(t, watching)
+	p := netip.MustParsePrefix("2001:db8::1/64")
+	must(t, watching.Add(down.Index, p))
+	if state, err := watching.State(); err != nil || !state.Has(down.Index, p) {
+		t.Errorf("safety rule: a stop would not find %v: %v", p, err)
+	}
+}
+
+// TestRemove_ListsNothing counts allocations, of which a listing needs several for each address and route.
+func TestRemove_ListsNothing(t *testing.T) {
+	for _, family := range []func(int) netip.Prefix{nthAddress, func(i int) netip.Prefix {
+		return netip.MustParsePrefix(fmt.Sprintf("2001:db8::%x/64", i+1))
+	}} {
+		n, _, index := openIn(t, "0")
+		costAmong := func(count int) float64 {
+			for i := range count {
+				must(t, n.Add(index, family(i)))
+			}
+			var state *platform.Network
+			p := family(count)
+			return testing.AllocsPerRun(50, func() {
+				must(t, n.Add(index, p))
+				must(t, n.Remove(index, p))
+				state, _ = n.State()
+				if state.Has(index, p) {
+					t.Fatalf("%v is still there", p)
+				}
+			})
+		}
+		if few, many := costAmong(10), costAmong(1000); many > 2*few {
+			t.Errorf("%v takes %v allocations among 10 addresses, and %v among 1,000", family(0), few, many)
+		}
+	}
+}
