@@ -6,6 +6,7 @@ package netif
 
 import (
 	"bytes"
+	"encoding/binary"
 	"net/netip"
 	"slices"
 	"syscall"
@@ -43,8 +44,20 @@ func (n *Net) readEvents() (found bool) {
 	return false
 }
 
-// requestEvent makes the kernel send an event for an IPv6 address now. It sends that of a new one only in the
-// background, and not while the interface lacks a carrier.
+// Refresh makes sure that State shows an address that another process has added without an event. See requestEvent.
+func (n *Net) Refresh(a netip.Addr) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.closed || a.Is4() || n.last == nil {
+		return
+	}
+	for _, l := range n.last.Links { // An event about the interfaces ends the listing anyway.
+		n.requestEvent(l.Index, a)
+	}
+}
+
+// requestEvent makes the kernel send an event for an IPv6 address now. If a new one skips duplicate address
+// detection, its event comes only in the background, and not while the interface lacks a carrier.
 func (n *Net) requestEvent(index int, a netip.Addr) {
 	if n.events == nil {
 		return
@@ -64,7 +77,14 @@ func applyEvent(old *platform.Network, datagram []byte) *platform.Network {
 	if old == nil {
 		return nil
 	}
-	a, added, ok := decodeAddrEvent(datagram)
+	messages, err := syscall.ParseNetlinkMessage(datagram)
+	if err != nil || len(messages) != 1 {
+		return nil
+	}
+	if saysAbsent(&messages[0]) {
+		return old
+	}
+	a, added, ok := decodeAddrEvent(&messages[0])
 	if !ok {
 		return nil
 	}
@@ -103,13 +123,14 @@ func endOfGroup(all []platform.LinkAddr, a platform.LinkAddr) int {
 	return 0
 }
 
+// saysAbsent reports whether a message is the answer to requestEvent for an address that is not there.
+func saysAbsent(m *syscall.NetlinkMessage) bool {
+	return m.Header.Type == unix.NLMSG_ERROR && len(m.Data) >= 4 &&
+		-int32(binary.NativeEndian.Uint32(m.Data)) == int32(unix.EADDRNOTAVAIL)
+}
+
 // decodeAddrEvent reads RTM_NEWADDR or RTM_DELADDR. ok is false for anything else, and for an address with a peer.
-func decodeAddrEvent(datagram []byte) (a platform.LinkAddr, added, ok bool) {
-	messages, err := syscall.ParseNetlinkMessage(datagram)
-	if err != nil || len(messages) != 1 {
-		return a, false, false
-	}
-	m := &messages[0]
+func decodeAddrEvent(m *syscall.NetlinkMessage) (a platform.LinkAddr, added, ok bool) {
 	isAddr := m.Header.Type == unix.RTM_NEWADDR || m.Header.Type == unix.RTM_DELADDR
 	if !isAddr || len(m.Data) < unix.SizeofIfAddrmsg {
 		return a, false, false

@@ -142,6 +142,7 @@ func TestRemove_ListsNothing(t *testing.T) {
 			return testing.AllocsPerRun(50, func() {
 				must(t, n.Add(index, p))
 				must(t, n.Remove(index, p))
+				n.Refresh(p.Addr())
 				state, _ = n.State()
 				if state.Has(index, p) {
 					t.Fatalf("%v is still there", p)

@@ -12,6 +12,8 @@ import (
 type Net interface {
 	// State lists interfaces and addresses. The result is not changed.
 	State() (*platform.Network, error)
+	// Refresh makes sure that the next State shows an address if it is there, whoever has added it.
+	Refresh(a netip.Addr)
 	// Add adds an address, and succeeds if it is already there. The address does not become the source of outgoing
 	// packets as long as the interface has another one.
 	Add(link int, p netip.Prefix) error

@@ -25,6 +25,9 @@ func (w *Network) State() (*platform.Network, error) {
 	return &n, nil
 }
 
+// Refresh implements agents.Net.
+func (w *Network) Refresh(netip.Addr) {}
+
 // Add implements agents.Net.
 func (w *Network) Add(link int, p netip.Prefix) error {
 	w.Current.Addrs = append(w.Current.Addrs, platform.LinkAddr{Link: link, Prefix: p})

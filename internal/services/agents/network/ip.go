@@ -403,7 +403,12 @@ func (ip *ipAgent) stop(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		c.Warnf("%v; stopping without a delay", err)
 	}
-	net, _, state, err := ip.locate(c, a)
+	net, err := ip.open()
+	if err != nil {
+		return err
+	}
+	net.Refresh(a.Addr)
+	_, _, state, err := ip.locate(c, a)
 	if err != nil {
 		return err
 	}

@@ -644,6 +644,47 @@ func TestIP_Loopback(t *testing.T) {
 	n.want(agents.NotRunning, "status", "address=127.0.0.5")
 }
 
+// TestIP_StopWithoutEvent stops an address that another process has added. The kernel sends no event for it, because
+// its interface is down.
+func TestIP_StopWithoutEvent(t *testing.T) {
+	t.Parallel()
+	lab := platformtest.NewNetLab(t, "n1")
+	lab.In("n1", func() {
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		down := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "down"}, PeerName: "peer"}
+		check(netlink.LinkAdd(down))
+		eth0, err := netlink.LinkByName("eth0")
+		check(err)
+		check(netlink.LinkDel(eth0)) // Its events would lead to a new listing.
+		watching, err := netif.Open(true)
+		check(err)
+		defer watching.Close()
+		other, err := netif.Open(false)
+		check(err)
+		defer other.Close()
+		_, err = watching.State()
+		check(err)
+		p := netip.MustParsePrefix("2001:db8:7::1/64")
+		check(other.Add(down.Index, p))
+
+		ip := IP(func() (agents.Net, error) { return watching, nil }, nil)
+		c, err := ip.NewCallFor(platformtest.NewEnv(t).Env, "stop", 0, p.String(),
+			[]agents.Param{{Name: "address", Value: p.String()}, {Name: "prefer_interface", Value: "down"}})
+		check(err)
+		code := ip.Do(t.Context(), c)
+		state, err := other.State()
+		check(err)
+		if code != agents.OK || state.Has(down.Index, p) {
+			t.Errorf("safety rule: the stop ends with %d, and leaves %v", code, state.Addrs)
+		}
+	})
+}
+
 // TestIP_RemoveTogether: a removal puts back what the kernel took along. It must not
 // put back an address that was removed on purpose at the same time.
 func TestIP_RemoveTogether(t *testing.T) {
