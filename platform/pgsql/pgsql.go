@@ -37,6 +37,8 @@ type Conn struct {
 
 	socket net.Conn
 	wire   *pgproto3.Frontend
+	// prepared has the name of each statement that the server keeps for this session.
+	prepared map[string]string
 }
 
 // Dial connects to a unix socket from the calling goroutine, and logs in. settings has "user", "database" and any
@@ -61,6 +63,30 @@ func Dial(ctx context.Context, socket string, settings map[string]string) (*Conn
 // error only if Usable says so. The server goes on with a statement when ctx ends.
 func (c *Conn) Query(ctx context.Context, sql string) ([][]string, error) {
 	return c.exchange(ctx, &pgproto3.Query{String: sql})
+}
+
+// QueryPrepared is like Query for a few constant statements that are repeated often. The server keeps the plan of each
+// SELECT until the session ends, because planning takes it longer than running a simple one.
+func (c *Conn) QueryPrepared(ctx context.Context, statements ...string) ([][]string, error) {
+	if c.prepared == nil {
+		c.prepared = map[string]string{}
+	}
+	var all []string
+	for _, sql := range statements {
+		if !strings.HasPrefix(sql, "SELECT ") {
+			all = append(all, sql)
+			continue
+		}
+		if c.prepared[sql] == "" {
+			name := fmt.Sprint("q", len(c.prepared))
+			if _, err := c.Query(ctx, "PREPARE "+name+" AS "+sql); err != nil {
+				return nil, err
+			}
+			c.prepared[sql] = name
+		}
+		all = append(all, "EXECUTE "+c.prepared[sql])
+	}
+	return c.Query(ctx, strings.Join(all, "; "))
 }
 
 // Usable reports whether a session goes on after this result of Query.

@@ -27,3 +27,27 @@ func Authenticates(ctx context.Context, server netip.AddrPort, settings map[stri
 	}
 	return err == nil || errors.Is(err, ErrPassword)
 }
+
+// Ping returns nil if the server has accepted a connection to a unix socket, and has started a process that answers.
+// It only asks for TLS, so that process reads no catalog, takes no connection slot and logs no error.
+func Ping(ctx context.Context, socket string) error {
+	s, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
+	wire := pgproto3.NewFrontend(s, s)
+	wire.Send(&pgproto3.SSLRequest{})
+	if err := wire.Flush(); err != nil {
+		return err
+	}
+	var answer [1]byte
+	if _, err := s.Read(answer[:]); err != nil {
+		return err
+	}
+	if answer[0] != 'N' { // A unix socket never has TLS. A postmaster that cannot fork sends an error.
+		return errors.New("the server has refused the connection")
+	}
+	return nil
+}

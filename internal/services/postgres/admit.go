@@ -3,12 +3,10 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/netip"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -101,7 +99,7 @@ func (na nodeAccess) admitNodes(ctx context.Context, refresh bool) error {
 	if len(hosts) == 0 {
 		return nil
 	}
-	file := cmp.Or(na.dir.configured("hba_file"), path.Dir(na.dir.config())+"/pg_hba.conf")
+	file := na.dir.hbaFile()
 	var text []byte
 	read := func() (err error) { text, err = agents.ReadLimited(na.call, file, maxConf); return err }
 	if err := na.asOwner(read); err != nil {

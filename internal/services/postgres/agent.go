@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -23,6 +24,11 @@ const (
 func Agent(m agents.Machine) *agents.Agent {
 	var idle sync.Map // the *sessionState of each resource on which no action is running
 	var watches sync.Map
+	take := func(key string) *sessionState {
+		kept, _ := idle.LoadAndDelete(key)
+		cache, _ := kept.(*sessionState)
+		return cmp.Or(cache, &sessionState{})
+	}
 	with := func(do func(context.Context, instance) error) agents.Action {
 		return func(ctx context.Context, c *agents.Call) error {
 			if err := agents.CheckName(c); err != nil {
@@ -36,11 +42,12 @@ func Agent(m agents.Machine) *agents.Agent {
 			key := c.Env.FS.Path(sql.run) + "\n" + sql.data
 			watched, _ := watches.LoadOrStore(key, sql.watch)
 			sql.watch, _ = watched.(*livenessState)
-			if kept, ok := idle.LoadAndDelete(key); ok {
-				sql.cache, _ = kept.(*sessionState)
-			}
+			sql.cache = take(key)
 			defer func() {
 				sql.closeSpare()
+				if sql.isOpen() {
+					sql.watchShutdown(func() { session{cache: take(key)}.close() })
+				}
 				if _, other := idle.LoadOrStore(key, sql.cache); other {
 					sql.close()
 				}

@@ -167,10 +167,13 @@ func (ar archive) archiveWatch() *archiveWatch {
 	return w
 }
 
+// archiveUsedSQL asks whether the server archives, or has done so.
+const archiveUsedSQL = `SELECT current_setting('archive_mode') <> 'off'
+	OR EXISTS (SELECT FROM pg_get_replication_slots() WHERE slot_name = '` + archiveSlot + `')`
+
 // inspectArchive reports what the last check of a primary's archive has found, and starts another one.
 func (ar archive) inspectArchive(ctx context.Context, standby bool, found *resource.Health) {
-	if used, _ := ar.sql.isTrue(ctx, "current_setting('archive_mode') <> 'off' OR "+
-		"EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '"+archiveSlot+"')"); !used {
+	if used, _ := ar.sql.routineRow(ctx, 1, archiveUsedSQL); used[0] != "t" {
 		return
 	}
 	ended := ar.startCheck(ctx)

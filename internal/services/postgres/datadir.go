@@ -224,6 +224,11 @@ func (d dataDir) configured(name string) (value string) {
 	return value
 }
 
+// hbaFile returns the pg_hba.conf that the next start would use.
+func (d dataDir) hbaFile() string {
+	return cmp.Or(d.configured("hba_file"), path.Dir(d.config())+"/pg_hba.conf")
+}
+
 // isAtLeast reports whether the data are of a major version, or of a later one.
 func (d dataDir) isAtLeast(major int) bool {
 	version, _ := strconv.Atoi(d.version()) // Without data it is 0.

@@ -72,22 +72,31 @@ func (se session) dialSpare(ctx context.Context) (*pgsql.Conn, error) {
 
 // dialDatabase logs in on the socket that the server names itself.
 func (se session) dialDatabase(ctx context.Context, db database) (*pgsql.Conn, error) {
-	lock, err := se.readLock(ctx)
+	socket, _, err := se.findSocket(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if len(lock) <= lockState || strings.TrimSpace(lock[lockState]) == "starting" {
-		return nil, errNotReady // a question would only fill its log
-	}
-	if lock[lockSockets] == "" {
-		return nil, fmt.Errorf("the server in %s has no socket; set unix_socket_directories", se.data)
-	}
-	socket := lock[lockSockets] + "/.s.PGSQL." + strings.TrimSpace(lock[lockPort])
-	se.watch.socket.Store(&socket)
 	if !se.avoidsLocks {
 		return se.logIn(ctx, socket, db)
 	}
 	return se.logInUnlessBlocked(ctx, socket, db)
+}
+
+// findSocket returns the socket of a server that has finished its start, and whether it is shutting down.
+func (se session) findSocket(ctx context.Context) (socket string, stopping bool, err error) {
+	lock, err := se.readLock(ctx)
+	if err != nil {
+		return "", false, err
+	}
+	if len(lock) <= lockState || strings.TrimSpace(lock[lockState]) == "starting" {
+		return "", false, errNotReady // a question would only fill its log
+	}
+	if lock[lockSockets] == "" {
+		return "", false, fmt.Errorf("the server in %s has no socket; set unix_socket_directories", se.data)
+	}
+	socket = lock[lockSockets] + "/.s.PGSQL." + strings.TrimSpace(lock[lockPort])
+	se.watch.socket.Store(new(socket))
+	return socket, strings.TrimSpace(lock[lockState]) == "stopping", nil
 }
 
 // logInUnlessBlocked is logIn, but returns errBlocked instead of waiting for a lock. lock_timeout does not apply yet

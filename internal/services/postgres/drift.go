@@ -10,8 +10,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
+	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents/servers"
 	"github.com/haobox/haobox/platform/pgsql"
 )
 
@@ -44,10 +47,88 @@ const digestsSQL = `WITH f AS MATERIALIZED (SELECT * FROM pg_file_settings),
 			WHERE node.user_name = '{` + Login + `}' AND (node.address, node.netmask) = (h.address, h.netmask))
 		) clients) runs`
 
-// inspectDigests reports the settings that should be the same on all copies.
-func (cf settings) inspectDigests(ctx context.Context, _ bool, found *resource.Health) {
-	rows, err := cf.sql.query(ctx, digestsSQL)
-	if err != nil {
+// driftInterval is how long driftState is valid while no file changes. Our choice. It covers what a stamp cannot
+// see, such as a list of users to which pg_hba.conf refers.
+const driftInterval = 5 * time.Minute
+
+// driftState has the last results of what depends only on the configuration. They cost more than the rest of a check.
+type driftState struct {
+	// files are those that the server reads, and the folders that it includes.
+	files []string
+	// stamp is their stamp from just before the queries. It is "" if something has failed.
+	stamp string
+	due   time.Time
+	// digests and faults are the rows of digestsSQL and faultsSQL.
+	digests, faults [][]string
+}
+
+// inspectConfiguration reports on the guard and the settings. It looks at them again only if the server has reloaded,
+// or a file has changed.
+func (cf settings) inspectConfiguration(ctx context.Context, standby bool, found *resource.Health) {
+	loadedAt, err := cf.sql.routineRow(ctx, 1, "SELECT pg_conf_load_time()")
+	known := cf.sql.cache.driftState
+	unchanged := err == nil && known.stamp == cf.stampOf(loadedAt[0], known.files)
+	if !unchanged || !cf.call.Env.Clock.Now().Before(known.due) {
+		known = cf.readConfiguration(ctx, loadedAt[0], standby, found)
+		cf.sql.cache.driftState = known
+	}
+	cf.reportDigests(known.digests, found)
+	cf.reportFaults(known.faults, found)
+}
+
+// readConfiguration inspects the guard, and asks the server. It takes the stamp first, so the next check notices a
+// change that happens meanwhile.
+func (cf settings) readConfiguration(
+	ctx context.Context, loadedAt string, standby bool, found *resource.Health,
+) driftState {
+	d := driftState{files: cf.configurationFiles(), due: cf.call.Env.Clock.Now().Add(driftInterval)}
+	stamp, problems := cf.stampOf(loadedAt, d.files), len(found.Problems)
+	newGuard(cf.action).inspect(ctx, standby, found)
+	guarded := len(found.Problems) == problems
+	var digestsErr, faultsErr error
+	d.digests, digestsErr = cf.sql.query(ctx, digestsSQL)
+	shared := pgsql.Literal(cf.call.Env.FS.Path(cf.sharedFile()))
+	d.faults, faultsErr = cf.sql.query(ctx, fmt.Sprintf(faultsSQL, shared))
+	if guarded && cmp.Or(digestsErr, faultsErr, cf.call.Shortage()) == nil {
+		d.stamp = stamp
+	}
+	return d
+}
+
+// configurationFiles returns driftState.files. pg_hba.conf includes files with the same words as postgresql.conf.
+func (cf settings) configurationFiles() []string {
+	all := []string{cf.confFile(), cf.sharedFile(), cf.run + "/" + slotSyncSwitch, cf.run + "/" + slotSyncFile,
+		cf.data + "/postgresql.conf", newGuard(cf.action).recordFile()}
+	roots := []string{cf.dir.config(), cf.data + "/postgresql.auto.conf", cf.dir.hbaFile()}
+	_ = cf.asOwner(func() error {
+		for _, file := range roots {
+			all = append(all, servers.PostgresFiles(cf.call, file)...)
+		}
+		return nil
+	})
+	return all
+}
+
+// stampOf returns a text that changes with a reload and with each of the files. A missing file has a stamp too.
+func (cf settings) stampOf(loadedAt string, files []string) string {
+	stamp := fmt.Appendln(nil, loadedAt)
+	for _, file := range files {
+		stamp = append(stamp, '\n')
+		info, err := cf.call.Env.FS.Stat(file)
+		if err != nil {
+			continue
+		}
+		stamp = fmt.Append(stamp, info.Size(), info.ModTime().UnixNano(), uint32(info.Mode()))
+		if st, ok := info.Sys().(*syscall.Stat_t); ok {
+			stamp = fmt.Append(stamp, " ", st.Ino, st.Uid, st.Gid)
+		}
+	}
+	return string(stamp)
+}
+
+// reportDigests reports the settings that should be the same on all copies.
+func (cf settings) reportDigests(rows [][]string, found *resource.Health) {
+	if rows == nil {
 		return
 	}
 	for _, row := range rows {
@@ -77,8 +158,8 @@ const faultsSQL = `WITH f AS MATERIALIZED (
 	UNION ALL SELECT 'wrong', '', format('%%s, line %%s: %%s', current_setting('hba_file'), line_number, error)
 		FROM pg_hba_file_rules WHERE type IS NULL`
 
-// inspectSettings reports the settings and rules that are not active.
-func (cf settings) inspectSettings(ctx context.Context, _ bool, found *resource.Health) {
+// reportFaults reports the settings and rules that are not active.
+func (cf settings) reportFaults(rows [][]string, found *resource.Health) {
 	report := func(text, remedy string) {
 		found.Problems = append(found.Problems, resource.Problem{Kind: SettingsNotInForce, Text: text, Remedy: remedy})
 	}
@@ -86,7 +167,6 @@ func (cf settings) inspectSettings(ctx context.Context, _ bool, found *resource.
 		report("has not applied settings from cluster.conf: "+why,
 			`correct them with "haobox postgres", or fix the node and restart its instance`)
 	}
-	rows, _ := cf.sql.query(ctx, fmt.Sprintf(faultsSQL, pgsql.Literal(cf.call.Env.FS.Path(cf.sharedFile()))))
 	byKind := map[string][]string{}
 	for _, row := range rows {
 		switch {

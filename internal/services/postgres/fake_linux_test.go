@@ -397,6 +397,7 @@ func (f *fakeCopy) serve(conn net.Conn) {
 		return
 	}
 	reply, code := f.step("login", func() (_, _ string) { f.clients = append(f.clients, conn); return })
+	prepared := map[string]string{}
 	for {
 		if code != "" {
 			wire.Send(&pgproto3.ErrorResponse{SeverityUnlocalized: "ERROR", Code: code, Message: reply})
@@ -416,7 +417,13 @@ func (f *fakeCopy) serve(conn net.Conn) {
 		if !ok {
 			return
 		}
-		reply, code = f.step(query.String+";", func() (_, _ string) { return f.sql(query.String) })
+		if head, sql, _ := strings.Cut(query.String, " AS "); strings.HasPrefix(head, "PREPARE ") {
+			prepared["EXECUTE "+strings.TrimPrefix(head, "PREPARE ")], reply, code = sql, "", ""
+			continue
+		}
+		sql := regexp.MustCompile(`EXECUTE q\d+`).ReplaceAllStringFunc(query.String,
+			func(name string) string { return prepared[name] })
+		reply, code = f.step(sql+";", func() (_, _ string) { return f.sql(sql) })
 	}
 }
 

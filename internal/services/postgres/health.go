@@ -17,10 +17,8 @@ func (ck checker) inspections() []inspection {
 		ck.archive.inspectArchive,
 		ck.inspectPromotable,
 		ck.access.inspectAdmission,
-		newGuard(ck.action).inspect,
 		ck.login.inspectPassword,
-		ck.conf.inspectDigests,
-		ck.conf.inspectSettings,
+		ck.conf.inspectConfiguration,
 		ck.conf.inspectSlots,
 	}
 }

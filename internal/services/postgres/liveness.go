@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strings"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/pgsql"
 	"github.com/haobox/haobox/platform/volume"
 )
 
@@ -33,6 +34,9 @@ const (
 	// tick is the unit of times in /proc/PID/stat (proc_pid_stat(5), USER_HZ).
 	tick = 10 * time.Millisecond
 )
+
+// loginInterval is how long checks go without a login while nothing is unusual. Our choice.
+const loginInterval = 15 * time.Second
 
 // livenessState is what this process knows about the liveness of a resource. Unlike sessionState, it survives the end
 // of a session. Its tasks are the accesses that can hang on a frozen disk.
@@ -52,6 +56,8 @@ type livenessState struct {
 
 	// mu guards the rest, and the counters of a probe.
 	mu sync.Mutex
+	// shutdownTimer belongs to watchShutdown, and is nil if that is not watching.
+	shutdownTimer *time.Timer
 	observations
 }
 
@@ -60,7 +66,9 @@ type observations struct {
 	// silent is how long the postmaster has ignored connections, and idle how long a login has waited in a server
 	// that did nothing. waited is how long it has waited in all.
 	silent, idle, waited time.Duration
-	// seen is the result of the last login probe, and health that of the last inspections.
+	// loginDue is when the next check must log in. It is zero unless the last login has found no fault.
+	loginDue time.Time
+	// seen is the result of the last probe of the server, and health that of the last inspections.
 	seen    loginResult
 	health  resource.Health
 	promise promiseState
@@ -256,7 +264,7 @@ func (mo monitor) whileAlive(ctx context.Context, main int) (context.Context, fu
 	return ctx, func() { cancel(); <-ended }
 }
 
-// loginResult is the result of a login probe, which opens a new connection as a client would.
+// loginResult is the result of a login probe, which opens a new connection as a client would, or of probeWithoutLogin.
 type loginResult struct {
 	err error
 	// known says that standby is set, although there may be an error.
@@ -273,16 +281,26 @@ type loginResult struct {
 	usedUp, locked bool
 }
 
-const loginProbeSQL = `SELECT r, CASE WHEN r THEN pg_is_wal_replay_paused() END,
+// probeColumns is how many columns probeSQL has.
+const probeColumns = 8
+
+const probeSQL = `SELECT r, CASE WHEN r THEN pg_is_wal_replay_paused() END,
 	CASE WHEN r THEN pg_last_wal_receive_lsn() ELSE pg_current_wal_flush_lsn() END, flushing,
 	CASE WHEN names <> '' AND NOT EXISTS (SELECT FROM pg_stat_get_wal_senders() WHERE sync_priority > 0) THEN 0
 		ELSE waiting END, names,
-	clients > current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
-		- coalesce(current_setting('reserved_connections', true)::int, 0)
+	current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
+		- coalesce(current_setting('reserved_connections', true)::int, 0) - clients, pg_conf_load_time()
 	FROM pg_is_in_recovery() r, current_setting('synchronous_standby_names') names, (SELECT
 		bool_or(wait_event_type IN ('LWLock', 'IO') AND wait_event ~* '^wal(write|sync|insert|buf|init)') AS flushing,
 		min(backend_xid::text::int8) FILTER (WHERE wait_event = 'SyncRep') AS waiting,
 		count(*) FILTER (WHERE backend_type = 'client backend') AS clients FROM pg_stat_get_activity(NULL)) a`
+
+// parseProbe reads a row of probeSQL. temporary is how many connections exist only for this query.
+func parseProbe(row []string, temporary int) loginResult {
+	free, err := strconv.Atoi(row[6])
+	return loginResult{known: true, standby: row[0] == "t", paused: row[1] == "t", flushed: parseLSN(row[2]),
+		flushAwaited: row[3] == "t", waitingCommit: row[4], standbys: row[5], usedUp: err == nil && free+temporary <= 0}
+}
 
 // liveness is what a check has found out about the liveness of a server.
 type liveness struct {
@@ -301,22 +319,21 @@ func (mo monitor) startLogin(ctx context.Context, main int) *attempt[loginResult
 		ctx, cancel := platform.WithLimit(context.WithoutCancel(ctx), agents.ActionLimit)
 		defer cancel()
 		defer mo.sql.close()
-		row, err := mo.sql.row(ctx, 7, loginProbeSQL)
+		row, err := mo.sql.row(ctx, probeColumns, probeSQL)
 		// The first try may have failed only because an administrator was terminating all sessions.
 		for again := err != nil; again && agents.Alive(mo.call, main); {
-			row, err = mo.sql.row(ctx, 7, loginProbeSQL)
+			row, err = mo.sql.row(ctx, probeColumns, probeSQL)
 			allBlocked := errors.Is(err, errBlocked) && mo.watch.logins[spareDatabase].running() != nil
 			again = (queueIsFull(err) || allBlocked) && mo.call.Sleep(ctx, pollInterval) == nil
 		}
-		*v = loginResult{err: err, known: err == nil, standby: row[0] == "t", paused: row[1] == "t",
-			flushed: parseLSN(row[2]), flushAwaited: row[3] == "t", waitingCommit: row[4], standbys: row[5],
-			usedUp: row[6] == "t" || isFull(err), locked: mo.sql.cache.spare != nil || errors.Is(err, errBlocked)}
+		*v = parseProbe(row, 1)
+		v.err, v.known, v.usedUp = err, err == nil, v.usedUp || isFull(err)
+		v.locked = mo.sql.cache.spare != nil || errors.Is(err, errBlocked)
 		if errors.Is(err, errBlocked) {
 			p := mo.sql.phase(ctx)
 			v.known, v.standby = p.isPrimary() || p.control == inArchiveRecovery, !p.isPrimary()
 		} else if errors.Is(err, errNotReady) {
-			lock, _ := mo.sql.readLock(ctx)
-			v.stopping = len(lock) > lockState && strings.TrimSpace(lock[lockState]) == "stopping"
+			_, v.stopping, _ = mo.sql.findSocket(ctx) // An error does not say that it is stopping.
 		} else if err != nil { // a promotion removes this file before the first write
 			_, err := mo.call.Env.FS.Stat(mo.data + "/standby.signal")
 			v.known, v.standby = err == nil || errors.Is(err, syscall.ENOENT), err == nil
@@ -361,22 +378,72 @@ func (mo monitor) examine(ctx context.Context, main int) (v liveness) {
 	return v
 }
 
-// runRound waits for a disk probe and a login probe, for one round at most. Both start at the same time, so a disk
-// that has only just stalled is not mistaken for a hung server.
+// runRound waits for a probe of the disk and one of the server, for one round at most. Both start at the same time, so
+// a disk that has only just stalled is not mistaken for a hung server.
 func (mo monitor) runRound(ctx context.Context, main int) (probe *attempt[diskProbe], answered bool) {
-	ctx, cancel := platform.WithLimit(ctx, round)
+	limited, cancel := platform.WithLimit(ctx, round)
 	defer cancel()
 	probe = mo.startDiskProbe()
-	defer probe.wait(ctx)
+	defer probe.wait(limited)
 	if main == 0 {
 		return probe, true
 	}
+	seen, answered := mo.probeWithoutLogin(ctx, limited)
+	if !answered {
+		seen, answered = mo.probeWithLogin(limited, main)
+	}
+	if answered {
+		mo.watch.with(func() { mo.watch.seen, mo.watch.silent, mo.watch.idle, mo.watch.waited = seen, 0, 0, 0 })
+	}
+	return probe, answered
+}
+
+// probeWithLogin waits for a login probe. Only one without any fault lets the next checks do without.
+func (mo monitor) probeWithLogin(ctx context.Context, main int) (v loginResult, answered bool) {
+	mo.watch.with(func() { mo.watch.loginDue = time.Time{} })
 	visit := mo.startLogin(ctx, main)
 	if !visit.wait(ctx) {
-		return probe, false
+		return v, false
 	}
-	mo.watch.with(func() { mo.watch.seen, mo.watch.silent, mo.watch.idle, mo.watch.waited = visit.state, 0, 0, 0 })
-	return probe, true
+	v = visit.state
+	if v.err == nil && !v.locked {
+		mo.watch.with(func() { mo.watch.loginDue = mo.call.Env.Clock.Now().Add(loginInterval) })
+	}
+	return v, true
+}
+
+// loginLocksSQL has to wait if a login would. It takes the weakest lock on the catalogs that a new session reads.
+const loginLocksSQL = `LOCK pg_authid, pg_auth_members, pg_database, pg_db_role_setting, pg_namespace, pg_class,
+	pg_attribute, pg_index, pg_type, pg_proc IN ACCESS SHARE MODE`
+
+// probeWithoutLogin costs the server a fraction of a login (docs/adr/0206). The postmaster must answer a connection
+// before thisRound ends, and the open session says the rest. It never finds a fault: if anything is unusual, ok is
+// false, and a login decides.
+func (mo monitor) probeWithoutLogin(ctx, thisRound context.Context) (v loginResult, ok bool) {
+	var due time.Time
+	mo.watch.with(func() { due = mo.watch.loginDue })
+	if !mo.sql.isOpen() || !mo.call.Env.Clock.Now().Before(due) {
+		return v, false
+	}
+	socket, stopping, err := mo.sql.findSocket(thisRound)
+	if err != nil || stopping {
+		return v, false
+	}
+	if err := mo.asOwner(func() error { return pgsql.Ping(thisRound, socket) }); err != nil {
+		return v, false
+	}
+	// A limit that expires closes the session, so a server that is only slow gets more than a round.
+	ctx, cancel := platform.WithLimit(ctx, slowLimit)
+	defer cancel()
+	rows, err := mo.sql.exchangeOpen(prepared(ctx, loginLocksSQL, probeSQL))
+	row, err := mo.sql.onlyRow(probeColumns, rows, err)
+	if err != nil {
+		return v, false
+	}
+	// A reload may have changed who can log in.
+	before := mo.sql.cache.probedLoad
+	mo.sql.cache.probedLoad = row[probeColumns-1]
+	return parseProbe(row, 0), before == mo.sql.cache.probedLoad
 }
 
 // evaluateLogin ends a round in which a login probe has not ended. It reports whether the postmaster was silent, and

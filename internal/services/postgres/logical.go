@@ -88,12 +88,13 @@ func (sb standby) dropStaleSlots(ctx context.Context, to *upstream) {
 	sb.call.Warn(err)
 }
 
-// slotsSQL returns a row of settings, and then the logical slots with their kinds. Versions before 17 lack the
-// columns, and a standby can have slots of its own from version 16 on.
-const slotsSQL = `SELECT current_setting('server_version_num')::int >= 170000 AND 'logical' IN
+const slotSettingsSQL = `SELECT current_setting('server_version_num')::int >= 170000 AND 'logical' IN
 			(current_setting('wal_level'), current_setting('effective_wal_level', true)),
-		current_setting('synchronous_standby_names'), current_setting('synchronized_standby_slots', true);
-	SELECT slot_name, CASE
+		current_setting('synchronous_standby_names'), current_setting('synchronized_standby_slots', true)`
+
+// slotsSQL returns the logical slots with their kinds. Versions before 17 lack the columns, and a standby can have
+// slots of its own from version 16 on.
+const slotsSQL = `SELECT slot_name, CASE
 		WHEN wal_status = 'lost' OR j->>'conflicting' = 'true' OR j->>'invalidation_reason' IS NOT NULL THEN
 			CASE WHEN j->>'synced' = 'true' AND pg_is_in_recovery() THEN 'copied again soon' ELSE 'invalid' END
 		WHEN NOT pg_is_in_recovery() THEN coalesce('failover ' || (j->>'failover'), 'too old')
@@ -126,7 +127,7 @@ var slotWarnings = []struct{ kind, text, remedy string }{
 // inspectSlots sets Health.Slots, and warns of the logical slots that would not work after a failover. It also turns
 // their synchronization on when the server begins to decode.
 func (cf settings) inspectSlots(ctx context.Context, _ bool, found *resource.Health) {
-	rows, err := cf.sql.query(ctx, slotsSQL)
+	rows, err := cf.sql.routine(ctx, slotSettingsSQL, slotsSQL)
 	if err != nil {
 		return
 	}

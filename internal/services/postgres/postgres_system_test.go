@@ -38,6 +38,8 @@ type testNode struct {
 	report resource.Report
 	// restored is what a restore has saved last.
 	restored RestoreState
+	// passed is how far the agent's clock is ahead.
+	passed time.Duration
 }
 
 func testProgram(t *testing.T, name string) string {
@@ -128,7 +130,9 @@ func (n *testNode) do(ctx context.Context, action string, info resource.Copy) in
 	for _, v := range info.Params(n.name) {
 		params = append(params, agents.Param{Name: v.Name, Value: v.Value})
 	}
-	c, err := n.agent.NewCallFor(host.Env(), action, 0, n.name, params)
+	env := host.Env()
+	env.Clock = steppedClock{by: n.passed}
+	c, err := n.agent.NewCallFor(env, action, 0, n.name, params)
 	if err != nil {
 		n.t.Fatal(err)
 	}

@@ -171,10 +171,11 @@ func exempted(kind string, all []exemption, text string) resource.Problem {
 		Remedy: "run " + list(exemption.remedy), AtRisk: "commits of " + list(exemption.String)}
 }
 
-// exemptionsSQL returns two times, and then each synchronous_commit of the catalogs. All databases share these
-// catalogs. The settings of a role apply only when it logs in itself.
-const exemptionsSQL = `SELECT extract(epoch FROM now()), pg_conf_load_time();
-	SELECT quote_ident(subname), NULL, quote_ident(datname), subsynccommit, NOT subenabled
+const timesSQL = "SELECT extract(epoch FROM now()), pg_conf_load_time()"
+
+// exemptionsSQL returns each synchronous_commit of the catalogs. All databases share these catalogs. The settings of a
+// role apply only when it logs in itself.
+const exemptionsSQL = `SELECT quote_ident(subname), NULL, quote_ident(datname), subsynccommit, NOT subenabled
 		FROM pg_subscription JOIN pg_database d ON d.oid = subdbid
 	UNION ALL SELECT NULL, quote_ident(rolname), quote_ident(datname), split_part(c, '=', 2), false
 		FROM pg_db_role_setting LEFT JOIN pg_authid r ON r.oid = setrole
@@ -184,7 +185,7 @@ const exemptionsSQL = `SELECT extract(epoch FROM now()), pg_conf_load_time();
 
 // inspectPromise is the inspection that renews promiseState. Without a complete answer, the last one expires.
 func (rl replication) inspectPromise(ctx context.Context, standby bool, _ *resource.Health) {
-	rows, err := rl.sql.query(ctx, exemptionsSQL)
+	rows, err := rl.sql.routine(ctx, timesSQL, exemptionsSQL)
 	if err != nil {
 		return
 	}

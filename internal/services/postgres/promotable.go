@@ -25,7 +25,7 @@ func (ck checker) inspectPromotable(ctx context.Context, standby bool, found *re
 	if !standby {
 		return
 	}
-	row, err := ck.sql.row(ctx, 7, replaySQL)
+	row, err := ck.sql.routineRow(ctx, 7, replaySQL)
 	if err != nil {
 		return
 	}

@@ -140,7 +140,7 @@ const (
 
 // survey asks a primary. That takes one query, unless it has a new sender or has reloaded its settings.
 func (rl replication) survey(ctx context.Context) (survey, error) {
-	rows, err := rl.sql.query(ctx, surveySQL)
+	rows, err := rl.sql.routine(ctx, surveySQL)
 	if err != nil {
 		return survey{}, err
 	}

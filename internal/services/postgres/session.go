@@ -22,10 +22,13 @@ type sessionState struct {
 	conn *pgsql.Conn
 	// spare is a connection to spareDatabase that stands in for conn until the end of the action, or nil.
 	spare *pgsql.Conn
-	// Each of these belongs to one part: replication, nodeAccess and passwordKeeper.
+	// probedLoad is the pg_conf_load_time of conn at the last probe.
+	probedLoad string
+	// Each of these belongs to one part: replication, nodeAccess, passwordKeeper and settings.
 	replicationState replicationState
 	accessState      accessState
 	passwordState    passwordState
+	driftState       driftState
 }
 
 // session is the connection to the local server. It is opened by the first query, and kept between actions. Only one
@@ -53,9 +56,25 @@ func (se session) isOpen() bool { return se.cache.conn != nil }
 
 // query runs SQL in the session, and opens one if necessary. It retries once if an old connection has broken or a
 // catalog is locked, so the statements must be safe to repeat.
-func (se session) query(ctx context.Context, sql string) (rows [][]string, err error) {
+func (se session) query(ctx context.Context, sql string) ([][]string, error) {
+	return se.exchange(ctx, func(c *pgsql.Conn) ([][]string, error) { return c.Query(ctx, sql) })
+}
+
+// routine is like query, for the constant statements that an idle cluster repeats. The server plans them only once.
+func (se session) routine(ctx context.Context, statements ...string) ([][]string, error) {
+	return se.exchange(ctx, prepared(ctx, statements...))
+}
+
+// A request sends SQL over a connection.
+type request func(*pgsql.Conn) ([][]string, error)
+
+func prepared(ctx context.Context, statements ...string) request {
+	return func(c *pgsql.Conn) ([][]string, error) { return c.QueryPrepared(ctx, statements...) }
+}
+
+func (se session) exchange(ctx context.Context, send request) (rows [][]string, err error) {
 	if se.cache.spare == nil {
-		rows, err = se.queryMain(ctx, sql)
+		rows, err = se.exchangeMain(ctx, send)
 		if !se.avoidsLocks || !errors.Is(err, errBlocked) && !isLockTimeout(err) {
 			return rows, err
 		}
@@ -63,7 +82,7 @@ func (se session) query(ctx context.Context, sql string) (rows [][]string, err e
 			return nil, err
 		}
 	}
-	rows, err = se.cache.spare.Query(ctx, sql)
+	rows, err = send(se.cache.spare)
 	if !pgsql.Usable(err) {
 		se.closeSpare()
 	}
@@ -73,28 +92,43 @@ func (se session) query(ctx context.Context, sql string) (rows [][]string, err e
 	return rows, err
 }
 
-func (se session) queryMain(ctx context.Context, sql string) (rows [][]string, err error) {
+func (se session) exchangeMain(ctx context.Context, send request) (rows [][]string, err error) {
 	for old := se.cache.conn != nil; ; old = false {
 		if se.cache.conn == nil {
 			if se.cache.conn, err = se.dialDatabase(ctx, mainDatabase); err != nil {
 				return nil, err
 			}
 		}
-		rows, err = se.cache.conn.Query(ctx, sql)
-		if pgsql.Usable(err) {
+		rows, err = se.exchangeOpen(send)
+		if se.isOpen() || !old || ctx.Err() != nil {
 			return rows, err
 		}
-		se.close()
-		if !old || ctx.Err() != nil {
-			return nil, err
-		}
 	}
+}
+
+// exchangeOpen sends a request in a session that is open, and closes it if it has broken.
+func (se session) exchangeOpen(send request) ([][]string, error) {
+	rows, err := send(se.cache.conn)
+	if !pgsql.Usable(err) {
+		se.close()
+	}
+	return rows, err
 }
 
 // row runs a query that returns one row. The result has the given number of columns even after an error, so the caller
 // can always index it.
 func (se session) row(ctx context.Context, columns int, sql string) ([]string, error) {
 	rows, err := se.query(ctx, sql)
+	return se.onlyRow(columns, rows, err)
+}
+
+// routineRow is to row as routine is to query.
+func (se session) routineRow(ctx context.Context, columns int, sql string) ([]string, error) {
+	rows, err := se.routine(ctx, sql)
+	return se.onlyRow(columns, rows, err)
+}
+
+func (se session) onlyRow(columns int, rows [][]string, err error) ([]string, error) {
 	if err == nil && (len(rows) != 1 || len(rows[0]) != columns) {
 		err = fmt.Errorf("the server in %s returned %d rows", se.data, len(rows))
 	}
@@ -130,6 +164,37 @@ func (se session) closeSpare() {
 		se.cache.spare.Close()
 		se.cache.spare = nil
 	}
+}
+
+// shutdownInterval is how often watchShutdown looks while there are no checks. Our choice.
+const shutdownInterval = 10 * time.Second
+
+// watchShutdown calls release while the server is shutting down, because a smart shutdown waits for our session. A
+// status check sees that by itself and postpones the next look, but a frozen service gets no checks.
+func (se session) watchShutdown(release func()) {
+	w, own := se.watch, se.fork(se.detached())
+	look := func() {
+		ctx, cancel := platform.WithLimit(context.Background(), slowLimit)
+		defer cancel()
+		if _, stopping, _ := own.findSocket(ctx); stopping { // After an error, the next look tells.
+			release()
+		}
+		ended := processes{own.action}.postmaster() == 0
+		w.with(func() {
+			if ended {
+				w.shutdownTimer = nil
+			} else if w.shutdownTimer != nil {
+				w.shutdownTimer.Reset(shutdownInterval)
+			}
+		})
+	}
+	w.with(func() {
+		if w.shutdownTimer == nil {
+			w.shutdownTimer = time.AfterFunc(shutdownInterval, look)
+		} else if se.call.Action == "status" {
+			w.shutdownTimer.Reset(shutdownInterval)
+		}
+	})
 }
 
 // lockFile has the lines of postmaster.pid.

@@ -277,7 +277,7 @@ func (cf settings) applyRules(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	file := cmp.Or(cf.dir.configured("hba_file"), path.Dir(cf.dir.config())+"/pg_hba.conf")
+	file := cf.dir.hbaFile()
 	// edit reports whether the file lacks the rules.
 	edit := func(write bool) (differs bool, err error) {
 		hbaLock.Lock()

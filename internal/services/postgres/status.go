@@ -1,4 +1,4 @@
-// This file has the status check. It logs in to the server as a client would (docs/adr/0102).
+// This file has the status check. It finds out what a client of the server would meet (docs/adr/0102, 0206).
 
 package postgres
 
@@ -71,6 +71,9 @@ func (ck checker) status(ctx context.Context) error {
 		return ctx.Err()
 	case ck.procs.postmaster() == 0:
 		return ck.statusWithoutServer(ctx, state)
+	}
+	if v.answered && v.stopping {
+		ck.sql.close() // A smart shutdown would wait for it.
 	}
 	if v.locked {
 		ck.monitor.endAbandonedLogins()
