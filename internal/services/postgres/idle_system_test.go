@@ -214,7 +214,9 @@ func TestReal_PostgresSmartShutdown(t *testing.T) {
 	a.restartCopy()
 	a.want(agents.OK, "promote", resource.Copy{})
 	// See findings/postgres-smart-shutdown-during-promotion.sh.
-	until(t, "the promotion is over", func() bool { return newSession(a.action()).phase(t.Context()).isPrimary() })
+	until(t, "the promotion is over", func() bool {
+		return a.sql("SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'walwriter'") == "1"
+	})
 	main = a.postmaster()
 	a.send(syscall.SIGTERM)
 	until(t, "the server ends without a check", func() bool {

@@ -54,7 +54,7 @@ func BenchmarkIP_1000Stops(b *testing.B) {
 	for _, family := range []struct{ name, format string }{{"IPv4", "10.1.%d.%d/16"}, {"IPv6", "2001:db8::%d:%d/64"}} {
 		b.Run(family.name, func(b *testing.B) {
 			lab := platformtest.NewNetLab(b, "n1")
-			lab.Address("n1", "eth0", fmt.Sprintf(family.format, 0, 1))
+			lab.Address("n1", "eth0", fmt.Sprintf(family.format, 0, 99))
 			var all []netip.Prefix
 			for i := range 1000 {
 				all = append(all, netip.MustParsePrefix(fmt.Sprintf(family.format, 1+i/200, 1+i%200)))
