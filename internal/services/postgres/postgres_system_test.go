@@ -131,7 +131,9 @@ func (n *testNode) do(ctx context.Context, action string, info resource.Copy) in
 		params = append(params, agents.Param{Name: v.Name, Value: v.Value})
 	}
 	env := host.Env()
-	env.Clock = steppedClock{by: n.passed}
+	if n.passed > 0 { // A standstill expires only with the system's own clock.
+		env.Clock = steppedClock{by: n.passed}
+	}
 	c, err := n.agent.NewCallFor(env, action, 0, n.name, params)
 	if err != nil {
 		n.t.Fatal(err)
