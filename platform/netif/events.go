@@ -44,7 +44,7 @@ func (n *Net) readEvents() (found bool) {
 	return false
 }
 
-// Refresh makes sure that State shows an address that another process has added without an event. See requestEvent.
+// Refresh makes sure that State shows an address that another process has only just added. See requestEvent.
 func (n *Net) Refresh(a netip.Addr) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -57,7 +57,7 @@ func (n *Net) Refresh(a netip.Addr) {
 }
 
 // requestEvent makes the kernel send an event for an IPv6 address now. If a new one skips duplicate address
-// detection, its event comes only in the background, and not while the interface lacks a carrier.
+// detection, its event otherwise comes in the background, after the request has been confirmed.
 func (n *Net) requestEvent(index int, a netip.Addr) {
 	if n.events == nil {
 		return

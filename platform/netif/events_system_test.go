@@ -113,20 +113,6 @@ func TestEvents_Lost(t *testing.T) {
 	}
 }
 
-// TestEvents_WithoutCarrier adds an IPv6 address of which the kernel sends no event by itself.
-func TestEvents_WithoutCarrier(t *testing.T) {
-	t.Parallel()
-	watching, asking, _ := openIn(t, "0")
-	down := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "down"}, PeerName: "peer"}
-	must(t, asking.h.LinkAdd(down))
-	addresses(t, watching)
-	p := netip.MustParsePrefix("2001:db8::1/64")
-	must(t, watching.Add(down.Index, p))
-	if state, err := watching.State(); err != nil || !state.Has(down.Index, p) {
-		t.Errorf("safety rule: a stop would not find %v: %v", p, err)
-	}
-}
-
 // TestRemove_ListsNothing counts allocations, of which a listing needs several for each address and route.
 func TestRemove_ListsNothing(t *testing.T) {
 	for _, family := range []func(int) netip.Prefix{nthAddress, func(i int) netip.Prefix {

@@ -644,9 +644,9 @@ func TestIP_Loopback(t *testing.T) {
 	n.want(agents.NotRunning, "status", "address=127.0.0.5")
 }
 
-// TestIP_StopWithoutEvent stops an address that another process has added. The kernel sends no event for it, because
-// its interface is down.
-func TestIP_StopWithoutEvent(t *testing.T) {
+// TestIP_StopBeforeEvent stops an address that another process has only just added. The kernel sends its event in the
+// background, so the stop sometimes comes first.
+func TestIP_StopBeforeEvent(t *testing.T) {
 	t.Parallel()
 	lab := platformtest.NewNetLab(t, "n1")
 	lab.In("n1", func() {
@@ -667,20 +667,20 @@ func TestIP_StopWithoutEvent(t *testing.T) {
 		other, err := netif.Open(false)
 		check(err)
 		defer other.Close()
-		_, err = watching.State()
-		check(err)
-		p := netip.MustParsePrefix("2001:db8:7::1/64")
-		check(other.Add(down.Index, p))
 
+		p, env := netip.MustParsePrefix("2001:db8:7::1/64"), platformtest.NewEnv(t).Env
 		ip := IP(func() (agents.Net, error) { return watching, nil }, nil)
-		c, err := ip.NewCallFor(platformtest.NewEnv(t).Env, "stop", 0, p.String(),
-			[]agents.Param{{Name: "address", Value: p.String()}, {Name: "prefer_interface", Value: "down"}})
-		check(err)
-		code := ip.Do(t.Context(), c)
-		state, err := other.State()
-		check(err)
-		if code != agents.OK || state.Has(down.Index, p) {
-			t.Errorf("safety rule: the stop ends with %d, and leaves %v", code, state.Addrs)
+		for range 2000 {
+			c, err := ip.NewCallFor(env, "stop", 0, p.String(),
+				[]agents.Param{{Name: "address", Value: p.String()}, {Name: "prefer_interface", Value: "down"}})
+			check(err)
+			check(other.Add(down.Index, p))
+			code := ip.Do(t.Context(), c)
+			state, err := other.State()
+			check(err)
+			if code != agents.OK || state.Has(down.Index, p) {
+				t.Fatalf("safety rule: the stop ends with %d, and leaves %v", code, state.Addrs)
+			}
 		}
 	})
 }
