@@ -155,15 +155,15 @@ func quorumEvent(ev corosync.QuorumEvent) cluster.Event {
 
 // watchQuorum is the goroutine of the quorum connection.
 func (e *corosyncEngine) watchQuorum() {
+	reader := quorumReader{next: e.quorumConn.Next}
 	for {
-		ev, err := e.quorumConn.Next(context.Background())
+		ev, err := reader.read()
 		if err != nil {
 			e.watches.end(asLost(err), !e.closed.Load())
 			return
 		}
-		out := quorumEvent(ev)
-		e.watches.publish(out) // first: a quorum disk's vote waits for it
-		if m, is := out.(cluster.Membership); is {
+		e.watches.publish(ev) // first: a quorum disk's vote waits for it
+		if m, is := ev.(cluster.Membership); is {
 			select {
 			case e.seen <- m:
 			default:

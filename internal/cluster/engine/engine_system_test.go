@@ -413,3 +413,65 @@ func TestConfigCache(t *testing.T) {
 	n.Start()
 	awaitKey("runtime.config.totem.token", "3000")
 }
+
+// TestCorosync_OldVotes: a vote that was withdrawn and cast again while the ring stood still costs no quorum.
+func TestCorosync_OldVotes(t *testing.T) {
+	corotest.Need(t)
+	c := corotest.Start(t, corotest.Options{Nodes: 2, TokenMS: 4000, Quorum: []string{
+		"expected_votes: 3", "device {", "model: haobox", "votes: 1", "timeout: 60000", "sync_timeout: 30000", "}"}})
+	e, err := open(t.Context(), c.Nodes[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer e.Close()
+	d := e.(cluster.Device)
+	if err := c.Nodes[0].In(func() error { return d.RegisterDevice(t.Context(), "disk") }); err != nil {
+		t.Fatal(err)
+	}
+	events := make(chan cluster.Event, 64)
+	if _, err := e.Watch(func(ev cluster.Event) { events <- ev }); err != nil {
+		t.Fatal(err)
+	}
+	var ring cluster.Membership
+	vote := func(cast bool) {
+		if err := d.PollDevice(t.Context(), "disk", cast, ring.Ring); err != nil {
+			t.Fatal(err)
+		}
+	}
+	quorate := func() bool {
+		for {
+			select {
+			case ev := <-events:
+				switch ev := ev.(type) {
+				case cluster.Membership:
+					ring = ev
+					vote(true)
+				case cluster.Quorum:
+					return ev.Quorate
+				}
+			case <-time.After(corotest.Patience):
+				platformtest.TimedOut(t, "the quorum was not told")
+			}
+		}
+	}
+	for !quorate() || len(ring.Members) != 2 {
+		t.Log("waiting for both nodes")
+	}
+	c.Nodes[1].Kill()
+	time.Sleep(time.Second) // The token is lost on its next way round.
+	vote(false)
+	vote(true)
+	for len(ring.Members) != 1 {
+		if !quorate() {
+			t.Fatal("the new ring has no quorum")
+		}
+	}
+	time.Sleep(replayWindow)
+	if len(events) > 0 {
+		t.Fatalf("the quorum has changed: %v", <-events)
+	}
+	vote(false)
+	if quorate() {
+		t.Error("the quorum has outlasted the vote")
+	}
+}
