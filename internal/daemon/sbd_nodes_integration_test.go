@@ -32,7 +32,8 @@ func TestSBD_Missing(t *testing.T) {
 // TestSBD_ConfiguredLater: rgmanager does not look for sbd while none is configured, so a reload must make it begin.
 func TestSBD_ConfiguredLater(t *testing.T) {
 	t.Parallel()
-	const without = `<cluster name="c" config_version="1"><clusternodes><clusternode name="a" nodeid="1"/></clusternodes>
+	const without = `<cluster name="c" config_version="1">
+		<clusternodes><clusternode name="a" nodeid="1"/></clusternodes>
 <fencedevices><fencedevice name="pill" agent="fence_sbd"/></fencedevices><rm/></cluster>`
 	with := strings.NewReplacer(`version="1"`, `version="2"`, `nodeid="1"/>`,
 		`nodeid="1"><fence><method name="1"><device name="pill"/></method></fence></clusternode>`).Replace(without)

@@ -136,7 +136,8 @@ func (w *Watchdog) notify() {
 
 // sendAtOnce reports whether it has sent text. The call is raw, so it wakes no other thread (docs/adr/0017).
 func (w *Watchdog) sendAtOnce(text []byte) bool {
-	_, _, errno := unix.RawSyscall(unix.SYS_WRITE, uintptr(w.fd), uintptr(unsafe.Pointer(&text[0])), uintptr(len(text)))
+	_, _, errno := unix.RawSyscall(unix.SYS_WRITE, uintptr(w.fd),
+		uintptr(unsafe.Pointer(&text[0])), uintptr(len(text)))
 	return errno == 0
 }
 

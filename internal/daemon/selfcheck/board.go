@@ -23,8 +23,8 @@ const (
 	// others. A look that takes longer ends the repetitions. Our choice.
 	answerLimit = 4 * time.Second
 	oldAfter    = RepeatPause + answerLimit
-	// lastingAfter is when an old report needs a person. Our choice: 27 s after a fault, systemd has restarted a daemon
-	// that hangs, and corosync has formed a new ring.
+	// lastingAfter is when an old report needs a person. Our choice: 27 s after a fault, systemd has restarted a
+	// daemon that hangs, and corosync has formed a new ring.
 	lastingAfter = RepeatPause + 27*time.Second
 )
 

@@ -298,8 +298,9 @@ const probeSQL = `SELECT r, CASE WHEN r THEN pg_is_wal_replay_paused() END,
 // parseProbe reads a row of probeSQL. temporary is how many connections exist only for this query.
 func parseProbe(row []string, temporary int) loginResult {
 	free, err := strconv.Atoi(row[6])
+	usedUp := err == nil && free+temporary <= 0
 	return loginResult{known: true, standby: row[0] == "t", paused: row[1] == "t", flushed: parseLSN(row[2]),
-		flushAwaited: row[3] == "t", waitingCommit: row[4], standbys: row[5], usedUp: err == nil && free+temporary <= 0}
+		flushAwaited: row[3] == "t", waitingCommit: row[4], standbys: row[5], usedUp: usedUp}
 }
 
 // liveness is what a check has found out about the liveness of a server.

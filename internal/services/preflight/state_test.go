@@ -79,7 +79,7 @@ func TestStateCheck_Turns(t *testing.T) {
 			t.Fatal(err)
 		}
 		faulty()
-		if !faulty() || !faulty() {
+		if second, third := faulty(), faulty(); !second || !third {
 			t.Errorf("the fault in %s is not reported by each check from the second on", folder)
 		}
 		if err := env.FS.Remove(folder + "/.write-test"); err != nil {
