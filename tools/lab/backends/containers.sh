@@ -15,6 +15,7 @@
 # packages for them, with commas. LAB_ZVM is a file for smapid that replaces the one z/VM system; its guests are N1, N2, ...
 # LAB_OWN_DISKS are folders, such as "/srv /var/lib/haobox", for which each machine has a disk of its own. They stay
 # mounted below NODE/disks in the lab's folder, also while the machine is off.
+# With LAB_ON_DISK=1 the machines keep their files on the computer's disk, and the kernel counts their writes.
 # With LAB_WATCHDOG=1 each machine has a /dev/watchdog, which cannot be opened while the file NODE/no-watchdog exists.
 #
 # Processes are ended by recorded number and start time, or as members of the lab's own control groups, never by name.
@@ -23,7 +24,7 @@ token=3000
 export LAB_CACHE=${LAB_CACHE:-$caches/lab}
 # In memory if there is room: a busy disk would be a fault of its own.
 run=$LAB_CACHE/run
-if [ "$(df -k --output=avail /dev/shm 2>/dev/null | tail -n 1)" -gt 1000000 ]; then run=/dev/shm/haobox-lab; fi
+if [ -z "${LAB_ON_DISK:-}" ] && [ "$(df -k --output=avail /dev/shm 2>/dev/null | tail -n 1)" -gt 1000000 ]; then run=/dev/shm/haobox-lab; fi
 export LAB_DIR=${LAB_DIR:-$run/$LAB_NAME}
 export LAB_BUILD=${LAB_BUILD:-$(readlink -f "$LAB_CACHE/builds/current")}
 export LAB_NET=${LAB_NET:-10.77.0}
