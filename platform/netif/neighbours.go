@@ -5,6 +5,7 @@ package netif
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/mdlayher/packet"
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/platform"
@@ -26,17 +28,50 @@ import (
 // at once. Probe asks three times in 60 ms, because a service waits for it.
 const probeFirst = 10 * time.Millisecond
 
+// maxPacket is how many bytes of a packet are read. One that is longer is neither ARP nor a claim.
+const maxPacket = 2048
+
 // isEthernet reports whether ARP and neighbour discovery work on an interface.
 func isEthernet(l *platform.Link) bool { return len(l.HW) == hwSize && !l.NoARP && !l.Loopback }
 
-// listen opens a packet socket on an interface.
-func listen(l *platform.Link, protocol int) (*packet.Conn, error) {
+// listen opens a packet socket on an interface, for ARP or neighbour discovery about one address. The kernel drops all
+// other packets. Otherwise each of 1,000 addresses that start together would read the packets of all, and could lose
+// the answer of a second owner in a full queue.
+func listen(l *platform.Link, a netip.Addr) (*packet.Conn, error) {
+	protocol := unix.ETH_P_ARP
+	if a.Is6() {
+		protocol = unix.ETH_P_IPV6
+	}
+	filter, err := bpf.Assemble(filterFor(a))
+	if err != nil {
+		return nil, fmt.Errorf("assemble the packet filter for %v: %w", a, err)
+	}
 	c, err := packet.Listen(&net.Interface{Index: l.Index, Name: l.Name, HardwareAddr: l.HW}, packet.Datagram,
-		protocol, nil)
+		protocol, &packet.Config{Filter: filter})
 	if err != nil {
 		return nil, fmt.Errorf("open a packet socket on %s: %w", l.Name, err)
 	}
 	return c, nil
+}
+
+// filterFor returns a socket filter for the packets that may be about an address. It compares only the last four bytes
+// of an IPv6 address. The offsets are those of frames.go.
+func filterFor(a netip.Addr) []bpf.Instruction {
+	const arpSender, arpTarget, ndpTargetEnd = 14, 24, ipv6Size + ndpSize - 4
+	b := a.As16()
+	last := binary.BigEndian.Uint32(b[12:])
+	offsets := []uint32{arpSender, arpTarget}
+	if a.Is6() {
+		offsets = []uint32{ndpTargetEnd}
+	}
+	var filter []bpf.Instruction
+	for _, offset := range offsets {
+		filter = append(filter,
+			bpf.LoadAbsolute{Off: offset, Size: 4},
+			bpf.JumpIf{Cond: bpf.JumpEqual, Val: last, SkipFalse: 1},
+			bpf.RetConstant{Val: maxPacket})
+	}
+	return append(filter, bpf.RetConstant{Val: 0})
 }
 
 // Probe checks for 60 ms whether another host has the address. It returns that
@@ -81,16 +116,16 @@ func sendProbes(
 	if !isEthernet(l) {
 		return "", nil
 	}
-	protocol, frame, to := unix.ETH_P_ARP, []byte(nil), net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
+	frame, to := []byte(nil), net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
 	if a.Is4() {
 		// RFC 5227, section 1.1: the sender's protocol address is 0.
 		frame = arp{op: arpRequest, senderHW: [hwSize]byte(l.HW), sender: netip.IPv4Unspecified(), target: a}.encode()
 	} else {
 		group := solicited(a)
-		protocol, to = unix.ETH_P_IPV6, groupHW(group)
+		to = groupHW(group)
 		frame = ndp{typ: solicitation, src: netip.IPv6Unspecified(), dst: group, target: a}.encode()
 	}
-	c, err := listen(l, protocol)
+	c, err := listen(l, a)
 	if err != nil {
 		return "", err
 	}
@@ -103,7 +138,7 @@ func sendProbes(
 	}
 	stop := context.AfterFunc(ctx, func() { _ = c.SetReadDeadline(time.Now()) })
 	defer stop()
-	buf := make([]byte, 2048) // what is longer is neither ARP nor a claim
+	buf := make([]byte, maxPacket)
 	for _, wait := range waits {
 		if _, err := c.WriteTo(frame, &packet.Addr{HardwareAddr: to}); err != nil {
 			return "", fmt.Errorf("probe for %v on %s: %w", a, l.Name, err)
@@ -200,7 +235,7 @@ func (n *Net) Announce(l *platform.Link, a netip.Addr) error {
 		return nil
 	}
 	own := [hwSize]byte(l.HW)
-	protocol, to := unix.ETH_P_ARP, net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
+	to := net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
 	var frames [][]byte
 	if a.Is4() {
 		frames = [][]byte{
@@ -209,10 +244,10 @@ func (n *Net) Announce(l *platform.Link, a netip.Addr) error {
 		}
 	} else {
 		all := netip.IPv6LinkLocalAllNodes()
-		protocol, to = unix.ETH_P_IPV6, groupHW(all)
+		to = groupHW(all)
 		frames = [][]byte{ndp{typ: advertisement, src: a, dst: all, target: a, hw: l.HW}.encode()}
 	}
-	c, err := listen(l, protocol)
+	c, err := listen(l, a)
 	if err != nil {
 		return err
 	}
