@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 )
@@ -65,27 +64,29 @@ func TestBatch_EndsWithAReboot(t *testing.T) {
 	r.want("1: stop db", "1: stop web", "1: reboot")
 }
 
-func TestBatch_WhichReportsConcernAllServices(t *testing.T) {
+func TestBatch_MessageAboutOneService(t *testing.T) {
 	t.Parallel()
-	elsewhere := func(l *localService, r *state.Record) { r.Owner = 2; l.setPossiblyRunning(false) }
+	type looksAt struct{ all, service, heirs bool }
 	for _, tc := range []struct {
-		name      string
-		own, want bool
-		change    func(l *localService, r *state.Record)
+		name   string
+		change func(l *localService, r *state.Record)
+		want   looksAt
 	}{
-		{"it is at rest", true, false, func(*localService, *state.Record) {}},
-		{"it has an heir", true, true, func(_ *localService, r *state.Record) { r.Heir = 2 }},
-		{"it has a task", true, true, func(_ *localService, r *state.Record) { r.Task = record.TaskConvalesce }},
-		{"it is not started", true, true, func(_ *localService, r *state.Record) { r.State = api.ServiceStopping }},
-		{"it has come here", false, true, func(*localService, *state.Record) {}},
-		{"it has left", true, true, elsewhere},
-		{"it was never here", false, false, elsewhere},
+		{"it runs here", func(*localService, *state.Record) {}, looksAt{service: true}},
+		{"it has an heir", func(_ *localService, r *state.Record) { r.Heir = 2 }, looksAt{service: true, heirs: true}},
+		{"it must stop", func(_ *localService, r *state.Record) { r.Task = record.TaskStop }, looksAt{service: true}},
+		{"it has left", func(_ *localService, r *state.Record) { r.Owner = 2 }, looksAt{service: true}},
+		{"it is not here", func(l *localService, r *state.Record) {
+			r.Owner = 2
+			l.setPossiblyRunning(false)
+		}, looksAt{}},
 	} {
 		_, p, l, w := owner(t, web)
 		tc.change(l, w)
-		p.services.noteAffected(state.Effects{SoleAffected: w}, tc.own)
-		if p.agenda.all != tc.want {
-			t.Errorf("%s: all services are looked at: %t", tc.name, p.agenda.all)
+		p.services.noteAffected(state.Effects{SoleAffected: w})
+		got := looksAt{all: p.agenda.all, service: slices.Contains(p.agenda.touched, l), heirs: p.agenda.heirs}
+		if got != tc.want {
+			t.Errorf("%s: the node looks at %+v, want %+v", tc.name, got, tc.want)
 		}
 	}
 }

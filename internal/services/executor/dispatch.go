@@ -52,7 +52,7 @@ func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 	}
 	c.heirs.stateChanged()
 	c.checks.noteAffected(effects)
-	c.services.noteAffected(effects, from == c.self)
+	c.services.noteAffected(effects)
 	if from == c.self {
 		c.returned(msg)
 	}
@@ -295,7 +295,7 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 	case forAdopt:
 		c.joiner.adoptDone(l, ok)
 	case forDisowned:
-		c.heirs.noteStop()
+		c.agenda.heirs = true // A resignation may have been waiting for this stop.
 		if !ok && !c.emergency.active() {
 			c.rebootIfUnstoppable(l)
 		}

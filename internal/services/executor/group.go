@@ -6,9 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/platform"
 )
@@ -193,12 +191,6 @@ func (lk *link) compareStates() {
 	if b := lk.rep.Compare(); b != nil {
 		lk.do(Send{Payload: b})
 	}
-}
-
-// atRest reports whether a service is running here and needs nothing but its checks. A report that leaves it in that
-// condition cannot give another service anything to do, so only this one needs a look. r may be nil.
-func (lk *link) atRest(r *state.Record) bool {
-	return lk.owns(r) && r.State == api.ServiceStarted && r.Task == record.NoTask && r.Heir == 0
 }
 
 // owns reports whether this process owns a service. r may be nil.

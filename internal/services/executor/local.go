@@ -192,7 +192,7 @@ func (tb *serviceTable) check(ev Check) {
 }
 
 // noteAffected puts the services on the agenda that a message may have given this node work for.
-func (tb *serviceTable) noteAffected(effects state.Effects, own bool) {
+func (tb *serviceTable) noteAffected(effects state.Effects) {
 	r := effects.SoleAffected
 	switch {
 	case effects.NoneAffected:
@@ -201,10 +201,11 @@ func (tb *serviceTable) noteAffected(effects state.Effects, own bool) {
 				tb.agenda.touch(tb.get(r.Name))
 			}
 		}
-	case own && tb.atRest(r):
-		tb.agenda.touch(tb.get(r.Name))
-	case own || r == nil || tb.involved(r):
+	case r == nil:
 		tb.agenda.all = true
+	case tb.involved(r): // It has no relations, so no other service waits for it.
+		tb.agenda.touch(tb.get(r.Name))
+		tb.agenda.heirs = tb.agenda.heirs || r.Heir != 0
 	}
 }
 

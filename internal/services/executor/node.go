@@ -81,6 +81,7 @@ type agenda struct {
 	all     bool            // look at every service in this step
 	dueAt   time.Time       // when to look at every service again
 	touched []*localService // look at these in this step
+	heirs   bool            // look for heirs that must resign or be dismissed in this step
 	allowed bool            // this node was allowed to work in the last step
 }
 

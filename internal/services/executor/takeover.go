@@ -44,8 +44,6 @@ type heirs struct {
 	reviewAt    time.Time
 	// resigning are the services whose resignation or dismissal has not come back yet.
 	resigning map[string]bool
-	// stopped says that a service was stopped that may have held up a resignation.
-	stopped bool
 	// dismissAt is when the next lease runs out that holds up a service, or zero.
 	dismissAt time.Time
 }
@@ -81,13 +79,13 @@ func (hs *heirs) advance() {
 		}
 	}
 	hs.leases.sendHeartbeat()
-	mayResign := hs.agenda.all || hs.stopped
+	mayResign := hs.agenda.all || hs.agenda.heirs
 	mayClaim := len(hs.offProofs) > 0
 	mayDismiss := !hs.dismissAt.IsZero() && !hs.now.Before(hs.dismissAt)
 	if !mayResign && !mayClaim && !mayDismiss {
 		return
 	}
-	hs.stopped = false
+	hs.agenda.heirs = false
 	hs.dismissAt = time.Time{} // the loop finds the next one
 	var m state.HeirMsg
 	for _, r := range hs.st.OrderedRecords() {
@@ -331,9 +329,6 @@ func (hs *heirs) setWatching(watching bool) {
 func (hs *heirs) stateChanged() {
 	hs.needsReview = hs.needsReview || hs.hypervisorWatching
 }
-
-// noteStop records that a service has stopped, which a resignation may have been waiting for.
-func (hs *heirs) noteStop() { hs.stopped = true }
 
 // forgetAppointments is called before a join, which revokes every appointment that names this node.
 func (hs *heirs) forgetAppointments() {

@@ -57,6 +57,7 @@ func (s *State) dispatch(m Message, view cluster.View) {
 			s.reply(from, Reply{Result: api.ResultAgain, Reason: why})
 			return
 		}
+		s.isolateStop(m.Request)
 		s.requests.request(from, m.Request)
 	case LeavingMsg:
 		s.membership.applyLeaving()
@@ -256,9 +257,20 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 	}
 }
 
-// isolated reports whether a report about a service cannot affect any other one. Most
-// commands are such reports, and with thousands of services they must not cost a look
-// at each.
+// isolateStop spares the other services a look if a request stops one that is isolated. A stop of the cluster sends one
+// for each service. Members of version 8 look at all, and each member must do the same.
+func (s *State) isolateStop(q Request) {
+	stop, isStop := q.(Stop)
+	if !isStop || s.Version < 9 {
+		return
+	}
+	if r := s.Records[stop.Service]; r != nil && s.isolated(r) {
+		s.out.SoleAffected = r
+	}
+}
+
+// isolated reports whether a message about a service cannot affect any other one. Most
+// messages are such, and with thousands of services they must not cost a look at each.
 func (s *State) isolated(r *Record) bool {
 	return s.settled && !s.Policy.Central && !r.Removed && len(r.Queue) == 0 && r.Refresh.Phase == record.NoRefresh &&
 		!s.PolicyOf(r).related() && len(s.relations.namedBy[r.Name]) == 0

@@ -88,6 +88,7 @@ func TestApply_Validated(t *testing.T) {
 
 func TestApply_WhoIsAffected(t *testing.T) {
 	held, ping := reports(ReportHeld, ReportMsg{}), sends(3, PingMsg{})
+	stop := func(w *world) { w.ask("stop", 0) }
 	checkAnswers(t, func(w *world) any {
 		switch out := w.st.out; {
 		case out.NoneAffected:
@@ -103,6 +104,11 @@ func TestApply_WhoIsAffected(t *testing.T) {
 		{"or names it", story(another("app", 1, requires(beside("web"))), held), "all"},
 		{"it has conditions", story(prefersNode2, held), "all"},
 		{"it is being refreshed", story(isUndecided, held), "all"},
+		{"a stop", stop, "web"},
+		{"of a service that another one needs", story(another("app", 2, needsWeb), stop), "all"},
+		{"beside members of version 8", story(func(w *world) { w.st.Version = 8 }, stop), "all"},
+		{"a stop of no service", func(w *world) { w.request(Stop{Service: "service:none"}) }, "all"},
+		{"a move", func(w *world) { w.ask("relocate", 2) }, "all"},
 		{"a heartbeat", sends(3, HeartbeatMsg{}), "resigned []"},
 		{"an heir resigns", story(heirIs(2), sends(2, heirMsgFor(OpResign, 0))), "resigned [web]"},
 		{"one is appointed", sends(1, heirMsgFor(OpAppoint, 2)), "all"},
