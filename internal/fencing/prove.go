@@ -226,6 +226,8 @@ func (pv *prover) nextProof() (next cluster.NodeID, due time.Time) {
 			pause = reproveFirst << min(t.failures-1, 16)
 		case pv.standsForDevice(n):
 			pause = max(monitorEvery, restFactor*t.took)
+			// The login begins with a message. In the round before the pause ends, that costs no burst of its own.
+			pause += cluster.UntilRound(t.at.Add(pause), cluster.RoundEvery) - cluster.RoundEvery
 		}
 		if at := t.at.Add(min(pause, proveEvery)); next == 0 || at.Before(due) {
 			next, due = n.ID, at
