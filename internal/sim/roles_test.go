@@ -103,6 +103,17 @@ func TestRoles_StartBesideTakeover(t *testing.T) {
 	}
 }
 
+// TestRoles_EnableBesideReservation has seeds in which a service was refused the room that an heir had reserved.
+func TestRoles_EnableBesideReservation(t *testing.T) {
+	t.Parallel()
+	run := roleSeeds(t, ocfServices, relatedServices, numberedServices)
+	for _, seed := range []uint64{758, 1316} {
+		if wrong := run(seed, false).wrong(); len(wrong) > 0 {
+			t.Errorf("seed %d of TestRoles_Relations:\n%s", seed, strings.Join(wrong, "\n"))
+		}
+	}
+}
+
 // TestRoles_PairRules has a seed for each rule of state/pair.go that loses a commit without it. tools/pair-rules
 // shows that. The exception is save-first: none of 5,000 seeds needs it at present, so only the executor's tests do.
 func TestRoles_PairRules(t *testing.T) {

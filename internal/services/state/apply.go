@@ -310,6 +310,12 @@ func (s *State) settle() {
 	}
 }
 
+// startIsAhead reports whether a service without a task is still on its way to a start that counts.
+func (s *State) startIsAhead(r *Record) bool {
+	awaitsHeirs := s.Heirs.needsReservedRoom(r) && s.Heirs.mayGetRoom(r)
+	return s.awaitsRoom(r) || awaitsHeirs || r.HealthCheck.Start.Waiting
+}
+
 // settleService does the next thing that follows from the state for one service, and reports whether there was any.
 func (s *State) settleService(r *Record) bool {
 	if r.HealthState != api.HealthUnknown && s.Unmanaged(r) {
@@ -326,7 +332,7 @@ func (s *State) settleService(r *Record) bool {
 	if proven {
 		return true
 	}
-	if r.Serving.Request != nil && !s.awaitsRoom(r) && !r.HealthCheck.Start.Waiting {
+	if r.Serving.Request != nil && !s.startIsAhead(r) {
 		s.replyToRequester(r, api.ResultAgain) // No work is left that would end with the reply.
 	}
 	acted := s.lifecycle.keepDisabled(r) || s.evaluator.stopIfUnwanted(r) || s.evaluator.reevaluate(r)

@@ -201,8 +201,18 @@ func (hs *Heirs) spareCapacity(records []*Record, heirs map[string]cluster.NodeI
 // needsReservedRoom reports whether a service is stopped, and could start if heirs reserved no capacity. A stopped
 // copy may be a spare one, and does not count.
 func (hs *Heirs) needsReservedRoom(r *Record) bool {
-	if r.State != api.ServiceStopped || !r.MayStart() || hs.PolicyOf(r).CopyOf != "" ||
-		!hs.placer.constraints.DependencyMet(r) {
+	return r.State == api.ServiceStopped && r.MayStart() && hs.fitsUnreserved(r)
+}
+
+// mayGetRoom reports whether a request to start a service waits until the heirs have given up their reservations.
+// Members of version 8 refuse such a request.
+func (hs *Heirs) mayGetRoom(r *Record) bool {
+	return hs.Version >= 9 && !hs.Locked && len(hs.PolicyOf(r).Uses) > 0 && hs.fitsUnreserved(r)
+}
+
+// fitsUnreserved reports whether some node could start a service if heirs reserved no capacity.
+func (hs *Heirs) fitsUnreserved(r *Record) bool {
+	if hs.PolicyOf(r).CopyOf != "" || !hs.placer.constraints.DependencyMet(r) {
 		return false
 	}
 	service := hs.placer.configured(r, assumptions{unreserved: true})

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
@@ -251,4 +252,27 @@ func TestHeir_ReleaseIsNews(t *testing.T) {
 	if w.web.Heir != 0 || w.st.out.NoneAffected {
 		t.Errorf("%s; no service is affected: %v", w, w.st.out.NoneAffected)
 	}
+}
+
+// Each node has one slot. Other services have those of nodes 1 and 3, and the heir of one has reserved that of node 2.
+func TestHeir_EnableWaitsForReservedRoom(t *testing.T) {
+	takesSlot := constrained(resource.Constraints{Uses: slot()})
+	full := story(withSlots, takesSlot, isDisabled, another("db", 3, takesSlot),
+		another("app", 1, takesSlot, heirIs(2)))
+	enable := func(w *world) { w.request(Enable{Service: w.web.Name, ByDomain: true}) }
+	resign := sends(2, HeirMsg{{Op: OpResign, Service: "service:app"}})
+	type outcome struct {
+		state   api.ServiceState
+		waiting bool
+	}
+	checkAnswers(t, func(w *world) any { return outcome{w.web.State, w.web.Serving.Request != nil} }, []rule{
+		{"it waits", story(full, enable), fmt.Sprint(outcome{api.ServiceStopped, true})},
+		{"and starts", story(full, enable, resign), fmt.Sprint(outcome{api.ServiceStarting, true})},
+		{"not in a locked cluster", story(full, enable, func(w *world) { w.request(Lock{}) }),
+			fmt.Sprint(outcome{api.ServiceStopped, false})},
+		{"nor if no node has room", story(full, another("dns", 2, takesSlot), enable),
+			fmt.Sprint(outcome{api.ServiceDisabled, false})},
+		{"version 8 refuses it", story(full, func(w *world) { w.st.Version = 8 }, enable),
+			fmt.Sprint(outcome{api.ServiceDisabled, false})},
+	})
 }

@@ -22,6 +22,7 @@ type requests struct {
 	constraints *Constraints
 	placer      *Placer
 	lifecycle   *lifecycle
+	heirs       *Heirs
 	refresher   *refresher
 	overrides   *overrides
 	membership  *membership
@@ -351,7 +352,7 @@ func (rq *requests) markEnabled(r *Record, q ServiceRequest) {
 
 // enableWithoutNode makes room for a service that no node may run, or refuses the request.
 func (rq *requests) enableWithoutNode(r *Record, q record.Pending, placement scheduler.Placement) (api.Result, bool) {
-	makingRoom := rq.lifecycle.displace(r)
+	makingRoom := rq.heirs.mayGetRoom(r) || rq.lifecycle.displace(r)
 	if makingRoom {
 		rq.markEnabled(r, q.Request)
 		r.AwaitStart(rq.event())

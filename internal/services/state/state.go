@@ -64,8 +64,8 @@ func New(newest uint8) *State {
 		j, s.Attributes, s.Pairs, notifier, s.lifecycle, s.Heirs, s.evaluator, s.overrides,
 	}
 	s.requests = &requests{
-		j, s.Attributes, s.Promotion, s.Clones, s.Constraints, s.Placer, s.lifecycle, s.refresher, s.overrides,
-		s.membership,
+		j, s.Attributes, s.Promotion, s.Clones, s.Constraints, s.Placer, s.lifecycle, s.Heirs, s.refresher,
+		s.overrides, s.membership,
 	}
 
 	// These three calls go the other way.
