@@ -160,7 +160,7 @@ func (c *Cache) forgetOutdated(ctx context.Context) error {
 	if platform.Unknown(err) {
 		return err
 	}
-	c.files.watch(folders) // Without the folders, nothing is remembered.
+	c.files.watch(ctx, folders) // Without the folders, nothing is remembered.
 	c.forgotAt = time.Now()
 	return nil
 }

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -191,4 +193,63 @@ func TestCache(t *testing.T) {
 		return nil
 	})
 	step("a restart of the bus", ":")
+}
+
+// TestCache_FolderHangs puts a file system that never answers into the search path. systemd itself does not see it.
+func TestCache_FolderHangs(t *testing.T) {
+	systemdtest.Need(t)
+	m := systemdtest.Start(t, systemdtest.Options{})
+	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", m.Bus())
+	c := NewCache()
+	c.files.root = t.TempDir()
+	defer c.Close()
+
+	device, err := syscall.Open("/dev/fuse", syscall.O_RDWR|syscall.O_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	repair := sync.OnceFunc(func() {
+		_ = syscall.Unmount(c.files.root, syscall.MNT_DETACH)
+		syscall.Close(device) // That ends all waits.
+	})
+	defer repair()
+	options := fmt.Sprintf("fd=%d,rootmode=40000,user_id=0,group_id=0", device)
+	if err := syscall.Mount("silent", c.files.root, "fuse", 0, options); err != nil {
+		t.Fatal(err)
+	}
+
+	// check reports whether the answer has come from memory.
+	check := func() (remembered bool) {
+		t.Helper()
+		var units []platform.Unit
+		var err error
+		var ended atomic.Bool
+		go func() {
+			defer ended.Store(true)
+			units, err = c.Check(t.Context(), "basic.target")
+		}()
+		platformtest.Eventually(t, "the end of the check", func() error {
+			if !ended.Load() {
+				return errors.New("it waits for the disk")
+			}
+			return nil
+		})
+		if err != nil || !units[0].Up() {
+			t.Fatal(units, err)
+		}
+		r := c.known["basic.target"]
+		r.Source = "remembered"
+		c.known["basic.target"] = r
+		return units[0].Source == r.Source
+	}
+	if check() || check() {
+		t.Error("a description is remembered, although nothing is watched")
+	}
+	repair()
+	platformtest.Eventually(t, "an answer from memory", func() error {
+		if !check() {
+			return errors.New("the unit is described again")
+		}
+		return nil
+	})
 }
