@@ -89,8 +89,9 @@ func clusterConfigs(c *agents.Call) (found []string) {
 }
 
 // postgresSetting matches a line "name = 'value'". The sign is optional, and so are the quotes for one word.
+// pg_hba.conf has double quotes around the files that it includes.
 var postgresSetting = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^\s*(\w+)\s*=?\s*(?:'((?:[^'\\]|''|\\.)*)'|([^\s#']+))`)
+	return regexp.MustCompile(`^\s*(\w+)\s*=?\s*(?:'((?:[^'\\]|''|\\.)*)'|"([^"]*)"|([^\s#']+))`)
 })
 
 func dataDirectory(c *agents.Call, file string, nesting int, files *int) string {
@@ -137,7 +138,7 @@ func (r postgresReader) read(file string, nesting int) {
 		if m == nil {
 			continue
 		}
-		value := postgresUnquoter().Replace(m[2]) + m[3]
+		value := postgresUnquoter().Replace(m[2]) + m[3] + m[4]
 		name := value
 		if !path.IsAbs(name) {
 			name = path.Join(path.Dir(file), name)

@@ -563,6 +563,20 @@ func TestPostgres_Conf(t *testing.T) {
 	}
 }
 
+// From version 16 on, pg_hba.conf can include files. Its quotes are not those of postgresql.conf.
+func TestPostgresFiles_DoubleQuotes(t *testing.T) {
+	t.Parallel()
+	c := &agents.Call{Env: agentstest.NewFakeMachine(t).Env.Env}
+	rules := "include plain.conf\ninclude_if_exists \"/etc/two words.conf\" # clients\ninclude_dir \"hba.d\"\n"
+	if err := c.WriteText("/db/pg_hba.conf", rules, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	want := []string{"/db/pg_hba.conf", "/db/plain.conf", "/etc/two words.conf", "/db/hba.d"}
+	if got := PostgresFiles(c, "/db/pg_hba.conf"); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestProcAddress(t *testing.T) {
 	t.Parallel()
 	if _, ok := ProcAddress("0100007F:0035"); !ok {
