@@ -55,7 +55,7 @@ const driftInterval = 5 * time.Minute
 type driftState struct {
 	// files are those that the server reads, and the folders that it includes.
 	files []string
-	// stamp is their stamp from just before the queries. It is "" if something has failed.
+	// stamp is their stamp from just before the queries. It is "" if something has failed or is wrong.
 	stamp string
 	due   time.Time
 	// digests and faults are the rows of digestsSQL and faultsSQL.
@@ -89,7 +89,9 @@ func (cf settings) readConfiguration(
 	d.digests, digestsErr = cf.sql.query(ctx, digestsSQL)
 	shared := pgsql.Literal(cf.call.Env.FS.Path(cf.sharedFile()))
 	d.faults, faultsErr = cf.sql.query(ctx, fmt.Sprintf(faultsSQL, shared))
-	if guarded && cmp.Or(digestsErr, faultsErr, cf.call.Shortage()) == nil {
+	// The cause may be one that no stamp covers, such as a missing locale, and its repair must show at once.
+	wrong := slices.ContainsFunc(d.faults, func(row []string) bool { return row[0] == "wrong" })
+	if guarded && !wrong && cmp.Or(digestsErr, faultsErr, cf.call.Shortage()) == nil {
 		d.stamp = stamp
 	}
 	return d

@@ -238,7 +238,6 @@ func TestReal_PostgresSettingsAreReadOnChange(t *testing.T) {
 		a.settle()
 		put(t, file, "wrok_mem = 1MB\n")
 		a.finds("wrok_mem")
-		a.settle()
 		a.finds("wrok_mem")
 		put(t, file, "work_mem = 1MB\n")
 		a.complains(SettingsNotInForce, "")
@@ -262,4 +261,8 @@ func TestReal_PostgresSettingsAreReadOnChange(t *testing.T) {
 	sh(t, "rm", a.data+"/users")
 	a.passed += driftInterval
 	a.finds("pg_hba.conf, line")
+
+	// No stamp shows this repair either.
+	put(t, a.data+"/users", "somebody\n")
+	a.complains(SettingsNotInForce, "")
 }
