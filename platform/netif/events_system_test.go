@@ -3,15 +3,18 @@
 package netif
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
+	"os/exec"
 	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/vishvananda/netlink"
 
 	"github.com/haobox/haobox/platform"
@@ -138,5 +141,52 @@ func TestRemove_ListsNothing(t *testing.T) {
 		if few, many := costAmong(10), costAmong(1000); many > 2*few {
 			t.Errorf("%v takes %v allocations among 10 addresses, and %v among 1,000", family(0), few, many)
 		}
+	}
+}
+
+// TestEvents_InterfaceChanges does to an interface what administrators and network managers do.
+func TestEvents_InterfaceChanges(t *testing.T) {
+	t.Parallel()
+	lab := platformtest.NewNetLab(t, "n1")
+	var watching, asking *Net
+	lab.In("n1", func() {
+		var err error
+		watching, err = Open(true)
+		must(t, err)
+		asking, err = Open(false)
+		must(t, err)
+	})
+	defer watching.Close()
+	defer asking.Close()
+	const (
+		create = "ip link add v1 type veth peer name v2; ip link set v1 up; ip link set v2 up; "
+		fill   = "for n in 1 2 3; do ip addr add 10.1.0.$n/24 dev v1; ip addr add 2001:db8::$n/64 dev v1; done; " +
+			"ip addr add 2001:db8::9/64 dev v1 nodad"
+		ipv6 = " >/proc/sys/net/ipv6/conf/v1/"
+	)
+	inOrder := cmpopts.SortSlices(func(a, b platform.LinkAddr) bool { return fmt.Sprint(a) < fmt.Sprint(b) })
+	for _, script := range []string{
+		create + fill, "ip addr flush dev v1", fill, "ip link set v2 down", "ip link set v2 up",
+		"ip addr replace 10.1.0.2/24 dev v1 valid_lft 1 preferred_lft 1", "ip addr del 10.1.0.1/24 dev v1",
+		"echo 1" + ipv6 + "keep_addr_on_down; ip link set v1 down", "ip link set v1 name v3",
+		"ip link set v3 name v1 up", "echo 1" + ipv6 + "disable_ipv6", "echo 0" + ipv6 + "disable_ipv6",
+		"ip link del v1; " + create + fill, "ip addr add 2001:db8::9/64 dev v2",
+		"ip link set v1 address 02:00:00:00:00:09", "ip link set v1 mtu 1000",
+		"ip link add br1 type bridge; ip link set v1 master br1", "ip link del br1", "ip link del v1",
+	} {
+		lab.In("n1", func() {
+			if out, err := exec.CommandContext(t.Context(), "sh", "-ec", script).CombinedOutput(); err != nil {
+				t.Fatalf("%s: %v\n%s", script, err, out)
+			}
+		})
+		platformtest.Eventually(t, script, func() error {
+			got, err1 := watching.State()
+			want, err2 := asking.State()
+			must(t, errors.Join(err1, err2))
+			if diff := cmp.Diff(want, got, inOrder, cmpopts.EquateComparable(netip.Prefix{})); diff != "" {
+				return fmt.Errorf("(-listing +events):\n%s", diff)
+			}
+			return nil
+		})
 	}
 }
