@@ -205,7 +205,9 @@ func (tb *serviceTable) noteAffected(effects state.Effects) {
 		tb.agenda.all = true
 	case tb.involved(r): // It has no relations, so no other service waits for it.
 		tb.agenda.touch(tb.get(r.Name))
-		tb.agenda.heirs = tb.agenda.heirs || r.Heir != 0
+		if r.Heir != 0 {
+			tb.agenda.heirs = true
+		}
 	}
 }
 
