@@ -16,6 +16,7 @@ func main() { os.Exit(run()) }
 
 // run returns the exit status of the applet chosen by os.Args.
 func run() int {
+	host.Settle()
 	env := host.Env()
 	defer host.End(env)
 	return exit.Status(applets.Main(host.Context(), env, os.Args), env.Stderr)

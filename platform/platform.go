@@ -65,7 +65,8 @@ type Cmd struct {
 	Path string
 	// Args is the whole argv, with argv[0]; nil means just Path.
 	Args []string
-	// Env is the whole environment as KEY=value; nil means this process's own.
+	// Env is the whole environment as KEY=value. nil means this process's own with LC_ALL=C, so that the output does
+	// not depend on the caller's language.
 	Env []string
 	// Dir is the working directory; "" means this process's own.
 	Dir string

@@ -90,7 +90,7 @@ func (e *editing) run() (change api.Change, err error) {
 
 func (e *editing) openEditor() error {
 	editor := cmp.Or(e.env.Getenv("VISUAL"), e.env.Getenv("EDITOR"), "$(command -v editor || echo vi)")
-	err := proc.Interact([]string{"/bin/sh", "-c", editor + ` "$1"`, "sh", e.env.FS.Path(e.file)}, e.env.Environ())
+	err := proc.Interact(e.env.Environ(), editor+` "$1"`, e.env.FS.Path(e.file))
 	if err != nil {
 		return fmt.Errorf("run the editor: %w; nothing was changed; set $VISUAL or $EDITOR to use another editor", err)
 	}

@@ -98,8 +98,8 @@ func (q *qdeviceCommands) signOverSSH(_ context.Context, command string) (string
 	defer os.Remove(answer.Name())
 	answer.Close()
 	q.progress("asking " + login + " to sign the cluster's certificate")
-	err = proc.Interact([]string{"/bin/sh", "-c", `exec ssh -n -o ` + connectLimit + ` -- "$1" "$2" >"$3"`,
-		"sh", login, command, answer.Name()}, q.env.Environ())
+	err = proc.Interact(q.env.Environ(), `exec ssh -n -o `+connectLimit+` -- "$1" "$2" >"$3"`,
+		login, command, answer.Name())
 	if err != nil {
 		return "", fmt.Errorf("have the certificate signed by %s over ssh: %w; nothing was changed; "+
 			"use --ssh for a different login, or --manual to avoid ssh", login, err)

@@ -72,7 +72,7 @@ func (t *tool) passwordScript(ctx context.Context, script string) (smapi.Secret,
 	out := platform.Head{Limit: passwordOutputLimit}
 	res, err := t.env.Runner.Run(ctx, platform.Cmd{
 		Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdout: &out, Stderr: t.env.Stderr,
-		Limit: passwordScriptLimit,
+		Env: t.env.Environ(), Limit: passwordScriptLimit,
 	})
 	switch {
 	case err != nil:

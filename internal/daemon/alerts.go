@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -209,9 +210,7 @@ func sendAlert(ctx context.Context, env platform.Env, to config.Alert, e alert.N
 	out := &platform.Tail{Limit: maxAlertAnswer}
 	res, err := env.Runner.Run(ctx,
 		platform.Cmd{Path: to.Program, Stdin: bytes.NewReader(body), Stdout: out, Stderr: out, Limit: to.Timeout,
-			Contained: true,
-			Env: append(e.Environ(), "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
-				"HOME=/root")})
+			Contained: true, Env: append(e.Environ(), "PATH="+proc.SystemPath, "HOME=/root")})
 	switch {
 	case err != nil || res.OK():
 		return err

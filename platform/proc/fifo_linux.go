@@ -43,10 +43,7 @@ func MakeFIFO(path string) (*FIFO, error) {
 			return nil, err
 		}
 	}
-	old := syscall.Umask(0o077)
-	err := syscall.Mkfifo(path, 0o600)
-	syscall.Umask(old)
-	if err != nil {
+	if err := syscall.Mkfifo(path, 0o600); err != nil {
 		return nil, &os.PathError{Op: "mkfifo", Path: path, Err: err}
 	}
 	// Open for writing as well, so that reading does not end when the last writer closes.

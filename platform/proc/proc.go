@@ -105,6 +105,9 @@ func (p *process) exec(ctx context.Context, cmd platform.Cmd) (err error) {
 		c.Args = cmd.Args
 	}
 	c.Env, c.Dir = cmd.Env, cmd.Dir
+	if c.Env == nil {
+		c.Env = append(c.Environ(), "LC_ALL=C")
+	}
 	c.Stdin, c.Stdout, c.Stderr = cmd.Stdin, cmd.Stdout, cmd.Stderr
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if cmd.Private {

@@ -285,9 +285,6 @@ func (e examiner) corosync(ctx context.Context, f *Facts) (answer, error) {
 	var out bytes.Buffer
 	_, err := e.env.Runner.Run(ctx,
 		platform.Cmd{Path: "corosync", Args: []string{"corosync", "-v"}, Stdout: &out, Limit: machineLimit})
-	if errors.Is(err, exec.ErrNotFound) && os.Geteuid() != 0 {
-		return nil, errRoot // sbin is not in everybody's PATH
-	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, exec.ErrNotFound) {
 		return nil, err
 	}

@@ -139,7 +139,7 @@ func Password(ctx context.Context, env platform.Env, v *Values, action string) (
 		out := platform.Head{Limit: 64 << 10}
 		res, err := env.Runner.Run(ctx, platform.Cmd{
 			Path: "/bin/sh", Args: []string{"sh", "-c", "exec 2>/dev/null; " + script}, Stdout: &out,
-			Limit: v.scale(PasswordScriptLimit),
+			Env: env.Environ(), Limit: v.scale(PasswordScriptLimit),
 		})
 		switch {
 		case err != nil:

@@ -99,9 +99,9 @@ func (r Runner) start(ctx context.Context, s method.Start) method.Ended {
 	}
 	ev := method.Ended{ID: s.ID, Exit: -1}
 	out := &output{hide: s.Hide, name: path.Base(s.Agent), debugf: r.Debugf}
-	var environ []string
+	environ := r.Env.Environ()
 	if s.Ticket != "" {
-		environ = append(slices.Clone(r.Env.Environ()), agentproto.TicketVariable+"="+s.Ticket)
+		environ = append(slices.Clone(environ), agentproto.TicketVariable+"="+s.Ticket)
 	}
 	res, err := r.Env.Runner.Run(ctx,
 		platform.Cmd{Path: file, Args: []string{s.Agent}, Env: environ, Stdin: bytes.NewReader(r.input(ctx, s)),

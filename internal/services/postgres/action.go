@@ -132,10 +132,10 @@ func (a *action) sharedFile() string { return a.run + "/private/shared.conf" }
 func (a *action) appliedFile() string { return a.run + "/taken" }
 
 // shell returns the command for a line of the administrator, as the server's user. The line may have a password, so it
-// is not among the arguments.
+// is not among the arguments. It writes data, so it has the umask that the server gives such commands.
 func (a *action) shell(line, dir string, limit time.Duration) platform.Cmd {
 	cmd := a.call.Command("/bin/sh")
-	cmd.Args = []string{"sh", "-c", `cd "$1" && eval "$HAOBOX_COMMAND"`, "sh", a.call.Env.FS.Path(dir)}
+	cmd.Args = []string{"sh", "-c", `umask 077; cd "$1" && eval "$HAOBOX_COMMAND"`, "sh", a.call.Env.FS.Path(dir)}
 	cmd.Env, cmd.Limit = append(cmd.Env, "HAOBOX_COMMAND="+line), limit
 	if a.m.IsRoot {
 		cmd.Path, cmd.Args = "runuser", append([]string{"runuser", "-u", a.call.Param("user"), "--"}, cmd.Args...)

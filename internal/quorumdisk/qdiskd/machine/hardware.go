@@ -142,7 +142,8 @@ func heuristic(ctx context.Context, env platform.Env, program string) error {
 	case "file":
 		return runAbandonable(ctx, func() error { _, err := env.FS.Stat(value); return err })
 	}
-	r, err := env.Runner.Run(ctx, platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", program}})
+	r, err := env.Runner.Run(ctx,
+		platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", program}, Env: env.Environ()})
 	switch {
 	case platform.Unknown(err):
 		return fmt.Errorf("%w: %w", quorumdisk.ErrUnclear, err)

@@ -368,9 +368,6 @@ func stateFolder(c *agents.Call, top, dir string) (*os.Root, error) {
 		if err := root.Mkdir(way, 0o755); err != nil {
 			return nil, fmt.Errorf("create the directory %s, which must not be a link: %w", path.Join(top, way), err)
 		}
-		if err := root.Chmod(way, 0o755); err != nil { // whatever the umask
-			return nil, err
-		}
 	}
 	return root.OpenRoot(way)
 }
