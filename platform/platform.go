@@ -85,7 +85,7 @@ type Cmd struct {
 	// parent. Elsewhere it does nothing. What the program leaves behind when it
 	// ends by itself goes on.
 	Contained bool
-	// Private gives the program mount, network and process namespaces of its
+	// Private gives the program mount, network, process, IPC and UTS namespaces of its
 	// own, in which it is process 1 (namespaces(7)), and ends it with this
 	// process: what it starts, mounts and configures is gone when it ends.
 	// Linux only, and it needs CAP_SYS_ADMIN.
@@ -117,6 +117,13 @@ func GroupName(resource, root string) string {
 		return resource
 	}
 	return fmt.Sprintf("%s@%x", resource, crc32.ChecksumIEEE([]byte(root)))
+}
+
+// Rights are the IDs by which the kernel decides what a process may do.
+type Rights struct {
+	UID, GID int
+	// Groups are the supplementary groups.
+	Groups []int
 }
 
 // Result is how a program ended.

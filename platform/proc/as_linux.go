@@ -6,14 +6,16 @@ import (
 	"runtime"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/haobox/haobox/platform"
 )
 
 // As calls f with the rights of a user, while the rest of the process stays root. They hold for the files that f
 // opens and the sockets that it connects, but not for other goroutines. f must not start a program. A process that
 // is not root just calls f.
-func As(uid, gid int, f func() error) error {
+func As(user platform.Rights, f func() error) error {
 	// Inside another call, the thread has that user's rights already, and must keep them afterwards.
-	if os.Getuid() != 0 || os.Geteuid() != 0 || uid == 0 {
+	if os.Getuid() != 0 || os.Geteuid() != 0 || user.UID == 0 {
 		return f()
 	}
 	// The kernel keeps rights for each thread. Go's own functions would change those of all threads.
@@ -36,13 +38,13 @@ func As(uid, gid int, f func() error) error {
 			runtime.LockOSThread() // once more, so that no other goroutine ever gets this thread
 		}
 	}()
-	if err := unix.Setgroups(nil); err != nil && len(groups) > 0 {
+	if err := unix.Setgroups(user.Groups); err != nil && len(groups) > 0 {
 		return fmt.Errorf("drop root's groups: %w", err)
 	}
-	if err := set(unix.SYS_SETRESGID, gid); err != nil {
+	if err := set(unix.SYS_SETRESGID, user.GID); err != nil {
 		return err
 	}
-	if err := set(unix.SYS_SETRESUID, uid); err != nil {
+	if err := set(unix.SYS_SETRESUID, user.UID); err != nil {
 		return err
 	}
 	return f()

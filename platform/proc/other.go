@@ -8,6 +8,8 @@ import (
 	"errors"
 	"os"
 	"syscall"
+
+	"github.com/haobox/haobox/platform"
 )
 
 // cgroup exists on Linux only.
@@ -48,4 +50,4 @@ func KillTree(leader int) error { return syscall.Kill(-leader, syscall.SIGKILL) 
 func KillMarked(string) {}
 
 // As calls f with the rights of a user. Only Linux keeps rights for each thread.
-func As(int, int, func() error) error { return errors.ErrUnsupported }
+func As(platform.Rights, func() error) error { return errors.ErrUnsupported }

@@ -13,11 +13,11 @@ import (
 	"github.com/haobox/haobox/internal/cluster/firewall"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
-	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/nss"
 	"github.com/haobox/haobox/platform/systemd"
 )
 
@@ -43,7 +43,7 @@ func (s *Inviter) Invite(ctx context.Context, terms Terms) (Ticket, error) {
 		return Ticket{}, err
 	}
 	guest := truststore.Guest{Node: terms.Node, New: conf.Node(terms.Node) == nil, Secret: terms.Secret,
-		Force: terms.Force, By: cmp.Or(rpc.OriginOf(ctx).User, identity.Account())}
+		Force: terms.Force, By: cmp.Or(rpc.OriginOf(ctx).User, nss.Self().Name)}
 	if guest.New {
 		if status, err := localnode.Status(ctx, env); err != nil || !status.Quorate {
 			return Ticket{}, errors.New(`only a node with quorum can add another; "haobox status" says what is wrong`)

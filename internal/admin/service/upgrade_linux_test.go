@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/postgres"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -37,7 +38,7 @@ func TestUpgrade_NoticesAServer(t *testing.T) {
 	}
 	u := new(upgrading)
 	u.run = &runner.Run{Node: operate.Local{Node: daemon.NewRollout(env)}}
-	m := agents.Machine{AsUser: func(_, _ int, f func() error) error { return f() }}
+	m := agents.Machine{AsUser: func(_ platform.Rights, f func() error) error { return f() }}
 	files, err := postgres.NewUpgrade(env, m, "db", []agents.Param{{Name: "data", Value: "/15/main"}}, "17")
 	if err == nil {
 		u.Converted, err = files.Checkpoints(t.Context())

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os/user"
 	"path"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/nss"
 )
 
 // tunnel is a stream inside a connection of ssh. Its other methods, such as Close, are those of the whole connection.
@@ -91,17 +91,18 @@ func runHelper(client *ssh.Client, tcp net.Conn, name string) (net.Conn, error) 
 
 // sshConfig reads the keys. It does not read ~/.ssh/config, and asks no ssh-agent: a daemon has none.
 func (h Host) sshConfig(fs platform.FS, remote net.Addr) (*ssh.ClientConfig, error) {
-	me, err := user.Current()
-	if err != nil {
-		me = &user.User{Username: "root", HomeDir: "/root"}
+	me := nss.Self()
+	if me.Home == "" {
+		me = nss.User{Name: "root", Home: "/root"}
 	}
-	folder := path.Join(me.HomeDir, ".ssh")
-	config := &ssh.ClientConfig{User: cmp.Or(h.user, me.Username)}
+	folder := path.Join(me.Home, ".ssh")
+	config := &ssh.ClientConfig{User: cmp.Or(h.user, me.Name)}
 	if fips140.Enforced() {
 		// The library would prefer X25519 and AES-GCM with its own nonces, and then fail.
 		config.KeyExchanges = []string{ssh.KeyExchangeECDHP256, ssh.KeyExchangeECDHP384, ssh.KeyExchangeECDHP521}
 		config.Ciphers = []string{ssh.CipherAES256CTR, ssh.CipherAES128CTR}
 	}
+	var err error
 	config.HostKeyCallback, config.HostKeyAlgorithms, err = h.hostKeys(fs, folder, remote)
 	if err != nil {
 		return nil, err

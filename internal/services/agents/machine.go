@@ -12,7 +12,7 @@ type Machine struct {
 	// Kill sends signals.
 	Kill Kill
 	// AsUser calls f with the rights of a user, for files and sockets.
-	AsUser func(uid, gid int, f func() error) error
+	AsUser func(user platform.Rights, f func() error) error
 	// Reboot reboots at once, without an orderly shutdown. It returns only if
 	// it cannot.
 	Reboot func() error

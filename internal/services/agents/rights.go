@@ -5,15 +5,15 @@ package agents
 
 import (
 	"context"
+	"errors"
 	"io/fs"
 	"os"
-	accounts "os/user"
 	"path"
-	"strconv"
 	"strings"
 	"syscall"
 
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/nss"
 )
 
 // RootsAlone reports whether only root can change where an absolute name leads: every folder on the way belongs to
@@ -155,17 +155,19 @@ func ConfineTo(m Machine, param string, a *Agent) *Agent {
 	for _, action := range []*Action{&a.Validate, &a.Start, &a.Stop, &a.Status} {
 		do := *action
 		*action = func(ctx context.Context, c *Call) error {
-			u, err := accounts.Lookup(c.Param(param))
-			if platform.Unknown(err) {
-				return err
-			}
-			if err != nil { // No such user controls anything, and a start refuses the name.
+			u, err := c.User(ctx, c.Param(param))
+			if errors.Is(err, nss.ErrNotFound) { // No such user controls anything, and a start refuses the name.
 				return do(ctx, c)
 			}
-			uid, _ := strconv.Atoi(u.Uid) // they are numbers on Linux
-			gid, _ := strconv.Atoi(u.Gid)
+			if err != nil {
+				return err
+			}
+			rights, err := c.RightsOf(ctx, u)
+			if err != nil {
+				return err
+			}
 			own := *c
-			own.Env.FS = Confine(c.Env.FS, func(f func() error) error { return m.AsUser(uid, gid, f) })
+			own.Env.FS = Confine(c.Env.FS, func(f func() error) error { return m.AsUser(rights, f) })
 			return do(ctx, &own)
 		}
 	}

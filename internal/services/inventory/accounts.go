@@ -1,7 +1,6 @@
 package inventory
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io/fs"
@@ -14,23 +13,20 @@ import (
 	"github.com/haobox/haobox/internal/services/compare"
 	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/nss"
 )
 
 const (
-	// lookupLimit bounds a question to the name service. Our choice, as for the names of hosts.
-	lookupLimit = 5 * time.Second
 	// keepAnswer is how long an answer of the name service counts. keepShortfall replaces it while the answer keeps a
 	// service from starting. Both are our choice.
 	keepAnswer    = 10 * time.Minute
 	keepShortfall = 15 * time.Second
-	// notFound is the exit status of getent(1) for an account that it does not know.
-	notFound = 2
 	// firstPersonalID is the default of UID_MIN, login.defs(5). The accounts of packages have lower IDs.
 	firstPersonalID = 1000
 )
 
-// databases names the file in /etc, and the database of getent, for each kind of account.
-var databases = map[string]string{compare.User: "passwd", compare.Group: "group"}
+// databases has the database for each kind of account.
+var databases = map[string]nss.Database{compare.User: nss.Passwd, compare.Group: nss.Group}
 
 // kindOf returns the prefix of a name such as "user:shop", and the rest.
 func kindOf(name string) (kind, rest string) {
@@ -42,21 +38,11 @@ func kindOf(name string) (kind, rest string) {
 type account struct {
 	// name has the prefix of its kind.
 	name, id string
-	// asked is when the name service has described it. It is zero for an account in the files of this node.
-	asked time.Time
+	// inDirectory says that the files of this node do not have it.
+	inDirectory bool
 }
 
-// parseAccount reads a line of passwd(5) or group(5).
-func parseAccount(kind, line string) account {
-	fields := strings.Split(line, ":")
-	if len(fields) < 4 {
-		return account{}
-	}
-	return account{name: kind + fields[0], id: fields[2]}
-}
-
-// accounts finds users and groups. Go cannot use the C library's name service, so it asks getent about those that are
-// not in the files.
+// accounts has the users and groups in the files of this node.
 type accounts struct {
 	env   platform.Env
 	stamp string
@@ -65,15 +51,18 @@ type accounts struct {
 }
 
 func (a *accounts) begin() {
-	stamp := stampOf(a.env.FS, "/etc/passwd", "/etc/group", "/etc/nsswitch.conf")
+	stamp := stampOf(a.env.FS, "/etc/passwd", "/etc/group")
 	if a.known != nil && stamp == a.stamp {
 		return
 	}
 	a.stamp, a.known = stamp, map[string]account{}
 	for kind, database := range databases {
-		text, _ := a.env.FS.ReadFile("/etc/" + database) // Without it, getent answers.
-		for line := range strings.Lines(string(text)) {
-			x := parseAccount(kind, line)
+		all, err := nss.Local(a.env.FS, database)
+		if err != nil { // The next round reads them again.
+			a.stamp = ""
+		}
+		for _, e := range all {
+			x := account{name: kind + e.Name(), id: e.ID()}
 			for _, key := range []string{x.name, kind + x.id} {
 				if _, known := a.known[key]; !known && x.id != "" {
 					a.known[key] = x
@@ -86,29 +75,18 @@ func (a *accounts) begin() {
 // lookUp finds an account by "user:NAME", "group:ID" and so on. keepMissing is how long its absence counts.
 func (s *survey) lookUp(ctx context.Context, key string, keepMissing time.Duration) account {
 	x, known := s.accounts.known[key]
-	now, keep := s.node.Env.Clock.Now(), keepAnswer
-	if x.id == "" {
-		keep = keepMissing
-	}
-	if current := x.asked.IsZero() || now.Sub(x.asked) < keep; known && current {
-		return x
-	}
-	if s.err != nil { // A name service that hangs costs only one wait.
+	if known || s.err != nil { // A name service that hangs costs only one wait.
 		return x
 	}
 	kind, name := kindOf(key)
-	var out bytes.Buffer
-	result, err := s.node.Env.Runner.Run(ctx, platform.Cmd{
-		Path: "getent", Args: []string{"getent", databases[kind], "--", name}, Stdout: &out, Limit: lookupLimit,
-	})
-	if answered := result.OK() || result.ExitCode == notFound; err != nil || !answered {
-		s.fail(fmt.Errorf("getent cannot tell whether %s exists", compare.Noun(key)))
-		return x
+	e, err := nss.Find(ctx, s.node.Env, databases[kind], name, nss.Keep{Answer: keepAnswer, Absence: keepMissing})
+	if platform.Unknown(err) {
+		s.fail(fmt.Errorf("cannot tell whether %s exists: %w", compare.Noun(key), err))
 	}
-	x = parseAccount(kind, out.String())
-	x.asked = now
-	s.accounts.known[key] = x
-	return x
+	if e == nil {
+		return account{}
+	}
+	return account{name: kind + e.Name(), id: e.ID(), inDirectory: true}
 }
 
 // owner has the IDs of a user and a group.
@@ -192,7 +170,7 @@ func (s *survey) adviseID(ctx context.Context, name, id string) string {
 	kind, _ := kindOf(name)
 	have, holder := s.lookUp(ctx, name, keepShortfall), s.lookUp(ctx, kind+id, keepAnswer)
 	for _, x := range []account{have, holder} {
-		if x.id != "" && !x.asked.IsZero() {
+		if x.inDirectory {
 			return fmt.Sprintf("change the ID of %s in the directory service that %s uses",
 				compare.Noun(x.name), s.node.Name)
 		}

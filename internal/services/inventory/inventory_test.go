@@ -53,7 +53,7 @@ func (m *machine) Run(_ context.Context, c platform.Cmd) (platform.Result, error
 	}
 	out := m.prints[c.Path] + m.prints[strings.Join(c.Args, " ")]
 	if out == "" {
-		return platform.Result{ExitCode: notFound}, nil
+		return platform.Result{ExitCode: 2}, nil
 	}
 	io.WriteString(c.Stdout, out)
 	return platform.Result{}, nil

@@ -7,14 +7,13 @@ import (
 	"context"
 	"fmt"
 	"os"
-	accounts "os/user"
 	"path"
-	"strconv"
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/nss"
 )
 
 // action is one action of the agent on one copy of the database. Every part embeds it. It does not change after
@@ -24,11 +23,20 @@ type action struct {
 	m    agents.Machine
 	// data is the data folder, and run is the run-time folder of the resource.
 	data, run string
+	user      serverUser
+}
+
+// serverUser is what the name service has said about the user of the server.
+type serverUser struct {
+	platform.Rights
+	inDirectory bool
+	// err is why the rest is not known.
+	err error
 }
 
 // newAction also confines the file system of the call: root then acts only where the server's user cannot plant links.
-func newAction(m agents.Machine, c *agents.Call) *action {
-	a := &action{call: c, m: m, run: c.RunFolder()}
+func newAction(ctx context.Context, m agents.Machine, c *agents.Call) *action {
+	a := &action{call: c, m: m, run: c.RunFolder(), user: findUser(ctx, m, c)}
 	if path.IsAbs(c.Param("data")) {
 		a.data = path.Clean(c.Param("data"))
 	}
@@ -65,32 +73,43 @@ func (a *action) state() string { return a.call.ReadText(a.run + "/state") }
 
 func (a *action) setState(state string) error { return a.call.WriteText(a.run+"/state", state, 0o644) }
 
-// owner returns the ids of the server's user. A process that is not root runs the server itself.
-func (a *action) owner() (uid, gid int, err error) {
-	if !a.m.IsRoot {
-		return os.Getuid(), os.Getgid(), nil
+// findUser looks the server's user up. A process that is not root runs the server itself.
+func findUser(ctx context.Context, m agents.Machine, c *agents.Call) serverUser {
+	if !m.IsRoot {
+		return serverUser{Rights: platform.Rights{UID: os.Getuid(), GID: os.Getgid()}}
 	}
-	u, err := accounts.Lookup(a.call.Param("user"))
+	u, err := c.User(ctx, c.Param("user"))
 	if platform.Unknown(err) {
-		return 0, 0, err
+		return serverUser{err: err}
 	}
-	if err != nil || u.Uid == "0" {
-		return 0, 0, agents.Fail(agents.NotInstalled,
-			"/etc/passwd has no user %q for %s; install PostgreSQL, or correct the user parameter",
-			a.call.Param("user"), a.call.Instance())
+	if err != nil || u.UID == 0 {
+		return serverUser{err: agents.Fail(agents.NotInstalled,
+			"this node has no user %q for %s; install PostgreSQL, or correct the user parameter",
+			c.Param("user"), c.Instance())}
 	}
-	uid, _ = strconv.Atoi(u.Uid) // they are numbers on Linux
-	gid, _ = strconv.Atoi(u.Gid)
-	return uid, gid, nil
+	rights, err := c.RightsOf(ctx, u)
+	return serverUser{Rights: rights, inDirectory: u.InDirectory, err: err}
 }
+
+// owner returns the ids of the server's user.
+func (a *action) owner() (uid, gid int, err error) { return a.user.UID, a.user.GID, a.user.err }
 
 // asOwner calls f with the rights of the server's user, who can put any link into its folders.
 func (a *action) asOwner(f func() error) error {
-	uid, gid, err := a.owner()
-	if err != nil {
-		return err
+	if a.user.err != nil {
+		return a.user.err
 	}
-	return a.m.AsUser(uid, gid, f)
+	return a.m.AsUser(a.user.Rights, f)
+}
+
+// directoryIsDown reports whether the server's user comes from a directory that does not answer. The server then hangs
+// in our logins, because peer authentication asks for the user's name. Clients with a password do not notice.
+func (a *action) directoryIsDown(ctx context.Context) bool {
+	if !a.user.inDirectory {
+		return false
+	}
+	_, err := nss.FindUser(ctx, a.call.Env, a.call.Param("user"), nss.Keep{Answer: loginLimit, Absence: loginLimit})
+	return err != nil
 }
 
 // poll is like Call.Poll, for a step that clients are waiting for. Its pauses are a tenth of the time that has passed,

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	accounts "os/user"
 	"path"
 	"path/filepath"
 	"strconv"
@@ -16,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/nss"
 	"github.com/haobox/haobox/platform/systemd"
 )
 
@@ -34,6 +34,28 @@ type Server struct {
 	verifier string // of the password of Login
 }
 
+// takeUser makes the user with an ID that of the server.
+func (s *Server) takeUser(ctx context.Context, uid string) error {
+	c := s.own.call
+	if !s.own.m.IsRoot {
+		return nil
+	}
+	u, err := nss.FindUser(ctx, c.Env, uid, nss.Fresh)
+	if err != nil {
+		return fmt.Errorf("ID %s: %w", uid, err)
+	}
+	if u.Name != c.Param("user") {
+		s.Params = []agents.Param{{Name: "user", Value: u.Name}}
+		c.Params = append(c.Params, s.Params...)
+	}
+	// This replaces what an earlier attempt has remembered under the name.
+	if _, err := nss.FindUser(ctx, c.Env, u.Name, nss.Fresh); err != nil {
+		return err
+	}
+	s.own.user = findUser(ctx, s.own.m, c)
+	return s.own.user.err
+}
+
 // FindServer asks the server in a data folder about itself. The caller must call Close.
 func FindServer(ctx context.Context, env platform.Env, m agents.Machine, data string) (*Server, error) {
 	own, err := openInstance(env, m, "new", []agents.Param{{Name: "data", Value: data}})
@@ -48,9 +70,8 @@ func FindServer(ctx context.Context, env platform.Env, m agents.Machine, data st
 	}
 	s.Unit = unitOf(ctx, c, main)
 	uid, _, _ := strings.Cut(c.ProcStatus(main, "Uid"), " ")
-	if u, err := accounts.LookupId(uid); err == nil && m.IsRoot && u.Username != c.Param("user") {
-		s.Params = []agents.Param{{Name: "user", Value: u.Username}}
-		c.Params = append(c.Params, s.Params...)
+	if err := s.takeUser(ctx, uid); err != nil {
+		return nil, fmt.Errorf("find the user of the server in %s: %w", data, err)
 	}
 	ctx, cancel := platform.WithLimit(ctx, answerLimit)
 	defer cancel()
@@ -164,7 +185,7 @@ func openInstance(env platform.Env, m agents.Machine, name string, params []agen
 		return instance{}, err
 	}
 	c.Log = func(slog.Level, string) {}
-	return newInstance(newSession(newAction(m, c))), nil
+	return newInstance(newSession(newAction(context.Background(), m, c))), nil
 }
 
 // Examine returns what would keep a standby or an old primary from following the server of a resource. It

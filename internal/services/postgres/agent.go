@@ -37,7 +37,7 @@ func Agent(m agents.Machine) *agents.Agent {
 				}
 				return err
 			}
-			sql := newSession(newAction(m, c))
+			sql := newSession(newAction(ctx, m, c))
 			sql.avoidsLocks = true
 			key := c.Env.FS.Path(sql.run) + "\n" + sql.data
 			watched, _ := watches.LoadOrStore(key, sql.watch)

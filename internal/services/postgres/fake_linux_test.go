@@ -219,7 +219,7 @@ func (f *fakeCopy) set(name, value string) {
 }
 
 func (f *fakeCopy) machine() agents.Machine {
-	return agents.Machine{Kill: f.kill, AsUser: func(_, _ int, do func() error) error { return do() }}
+	return agents.Machine{Kill: f.kill, AsUser: func(_ platform.Rights, do func() error) error { return do() }}
 }
 
 func (f *fakeCopy) call(action string) *agents.Call {
@@ -238,7 +238,7 @@ func (f *fakeCopy) call(action string) *agents.Call {
 
 // parts returns the parts of the agent, as an action has them.
 func (f *fakeCopy) parts(action string) instance {
-	sql := newSession(newAction(f.machine(), f.call(action)))
+	sql := newSession(newAction(context.Background(), f.machine(), f.call(action)))
 	sql.avoidsLocks = true
 	return newInstance(sql)
 }

@@ -460,7 +460,7 @@ func (mo monitor) evaluateLogin(ctx context.Context, main int, before sample, di
 	mo.watch.with(func() { mo.watch.waited += round })
 	// A standby has its locks from the WAL, so it would have them again after a restart.
 	replayedLock := mo.state() != statePromoted && mo.procs.loginWaitsForLock(mainDatabase)
-	if diskAnswers && !replayedLock && !mo.procs.isBusy() && mo.staysIdle(ctx) {
+	if diskAnswers && !replayedLock && !mo.procs.isBusy() && mo.staysIdle(ctx) && !mo.directoryIsDown(ctx) {
 		return silent, "logins hang, although it is idle"
 	}
 	return silent, ""

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -11,7 +12,8 @@ import (
 
 // withProc returns a monitor, and a function that writes a file of its /proc.
 func withProc(t *testing.T) (monitor, func(file, format string, args ...any)) {
-	p := newMonitor(newSession(newAction(agents.Machine{}, &agents.Call{Env: platformtest.NewEnv(t).WithStdin("")})))
+	c := &agents.Call{Env: platformtest.NewEnv(t).WithStdin("")}
+	p := newMonitor(newSession(newAction(context.Background(), agents.Machine{}, c)))
 	return p, func(file, format string, args ...any) {
 		if err := p.call.WriteText("/proc/"+file, fmt.Sprintf(format, args...), 0o644); err != nil {
 			t.Fatal(err)

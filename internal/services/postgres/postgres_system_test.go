@@ -186,7 +186,7 @@ func (n *testNode) follows(primary *testNode) {
 
 func (n *testNode) action() *action {
 	c, _ := n.agent.NewCallFor(host.Env(), "status", 0, n.name, n.params)
-	return newAction(agents.Machine{AsUser: proc.As, IsRoot: true}, c)
+	return newAction(context.Background(), agents.Machine{AsUser: proc.As, IsRoot: true}, c)
 }
 
 // isRefusedBy calls follow until it fails. A login that is slow does not count as refused.

@@ -141,7 +141,7 @@ func NewRestore(
 				record.Say(text)
 			}
 		}
-		both[i] = newInstance(newSession(newAction(m, c)))
+		both[i] = newInstance(newSession(newAction(context.Background(), m, c)))
 	}
 	r := &Restore{live: both[0], tools: both[1], state: record.State, persist: record.Save}
 	r.use(r.state.Folder)

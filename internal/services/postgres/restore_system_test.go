@@ -247,7 +247,7 @@ func TestReal_PostgresContinuesACopyToAnotherDisk(t *testing.T) {
 	}
 	private(t, "/tmp/room", "/tmp/room/disk")
 	sh(t, "sh", "-ec", "cd /tmp/room; mkdir -p new/status disk/status; echo whole >new/status/a; touch disk/status/a")
-	r, err := NewRestore(host.Env(), agents.Machine{AsUser: func(_, _ int, f func() error) error { return f() }}, "db",
+	r, err := NewRestore(host.Env(), ownUser, "db",
 		[]agents.Param{{Name: "data", Value: "/tmp/room/data"}}, RestoreRecord{State: new(RestoreState)})
 	if err != nil {
 		t.Fatal(err)
@@ -269,7 +269,7 @@ func TestReal_PostgresKeepsTheOriginalOfALostCopy(t *testing.T) {
 		mount -o loop pool/image disk
 		cp /bin/sync .; printf '#!/bin/sh\n/tmp/room/sync "$@"; exec /tmp/room/sync "$@"' >twice; chmod +x twice
 		mount --bind twice /bin/sync`)
-	r, err := NewRestore(host.Env(), agents.Machine{AsUser: func(_, _ int, f func() error) error { return f() }}, "db",
+	r, err := NewRestore(host.Env(), ownUser, "db",
 		[]agents.Param{{Name: "data", Value: "/tmp/room/data"}}, RestoreRecord{State: new(RestoreState)})
 	if err != nil {
 		t.Fatal(err)

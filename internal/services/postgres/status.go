@@ -61,6 +61,9 @@ func newChecker(sql session) checker {
 }
 
 func (ck checker) status(ctx context.Context) error {
+	if ck.user.err != nil && len(ck.procs.list().All()) > 0 { // Without its user, nothing can be said about a server.
+		return platform.NoAnswer(ck.user.err)
+	}
 	state, main := ck.state(), ck.procs.postmaster()
 	if main == 0 {
 		return ck.statusWithoutServer(ctx, state)

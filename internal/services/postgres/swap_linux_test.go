@@ -8,9 +8,13 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/volume"
 )
+
+// ownUser is a machine on which the server is that of this process's user.
+var ownUser = agents.Machine{AsUser: func(_ platform.Rights, f func() error) error { return f() }}
 
 // A leader is lost after it has moved the control file.
 func TestRestore_KeepsTheOldDataTogether(t *testing.T) {
@@ -23,7 +27,7 @@ func TestRestore_KeepsTheOldDataTogether(t *testing.T) {
 		}
 	}
 	state, lost := RestoreState{Phase: phaseRecovered, Kept: dir + "/outdated"}, errors.New("lost")
-	r, err := NewRestore(env, agents.Machine{AsUser: func(_, _ int, f func() error) error { return f() }}, "db",
+	r, err := NewRestore(env, ownUser, "db",
 		[]agents.Param{{Name: "data", Value: dir + "/data"}},
 		RestoreRecord{State: &state, Save: func() error { return lost }, Say: func(string) {}})
 	if err != nil {

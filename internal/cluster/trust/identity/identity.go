@@ -13,26 +13,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/user"
 	"path"
-	"strconv"
 
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/nss"
 	"github.com/haobox/haobox/platform/transport"
 )
-
-// Account returns the name of the user who runs this program.
-func Account() string { return accountOf(os.Geteuid()) }
-
-// accountOf returns the name of a user, or the number if /etc/passwd has no such user.
-func accountOf(uid int) string {
-	id := strconv.Itoa(uid)
-	if u, err := user.LookupId(id); err == nil {
-		return u.Username
-	}
-	return id
-}
 
 // newCertificate makes a certificate that names a program, its user and this machine, and returns it as PEM too.
 func newCertificate(program string) (pair tls.Certificate, text []byte, err error) {
@@ -47,7 +34,7 @@ func newCertificate(program string) (pair tls.Certificate, text []byte, err erro
 	}
 	host, _ := os.Hostname() // the address tells the machine, too
 	cert.RawSubject = nil
-	cert.Subject.CommonName = Account() + "@" + host
+	cert.Subject.CommonName = nss.Self().Name + "@" + host
 	cert.Subject.OrganizationalUnit = []string{program}
 	der, err := x509.CreateCertificate(rand.Reader, cert, cert, pair.PrivateKey.(crypto.Signer).Public(),
 		pair.PrivateKey)

@@ -89,13 +89,6 @@ func TestNodeFingerprint(t *testing.T) {
 	}
 }
 
-func TestAccount_WithoutAnEntry(t *testing.T) {
-	t.Parallel()
-	if got := accountOf(1987654321); got != "1987654321" {
-		t.Errorf("a user who is not in /etc/passwd is called %q", got)
-	}
-}
-
 // TestCertificate_Damage: a key that merely cannot be read is not damaged, so nobody replaces it.
 func TestCertificate_Damage(t *testing.T) {
 	t.Parallel()

@@ -85,7 +85,7 @@ func Restore(env platform.Env, dir, file string) error {
 		defer f.Close()
 		from = f
 	}
-	if err := enterState(env.FS, dir); err != nil {
+	if err := enterState(env, dir); err != nil {
 		return err
 	}
 	all, err := unpack(from)

@@ -6,17 +6,17 @@ package statedir
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
-	"os/user"
-	"strconv"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/nss"
 	"github.com/haobox/haobox/platform/proc"
 )
 
@@ -25,19 +25,19 @@ const Default = truststore.LuciDefaultDir
 
 // enterState makes the state folder. Root then becomes the folder's owner: the service
 // must be able to read what root's commands write.
-func enterState(fsys platform.FS, dir string) error {
-	if err := fsys.MkdirAll(dir, 0o700); err != nil {
+func enterState(env platform.Env, dir string) error {
+	if err := env.FS.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	if os.Geteuid() == 0 {
-		return becomeOwner(fsys.Path(dir))
+		return becomeOwner(env, env.FS.Path(dir))
 	}
 	return nil
 }
 
 // Use enters the state folder, and keeps a restore out of it until release is called.
 func Use(env platform.Env, dir string) (release func(), err error) {
-	err = enterState(env.FS, dir)
+	err = enterState(env, dir)
 	if err == nil {
 		err = syscall.Access(env.FS.Path(dir), unix.W_OK)
 	}
@@ -55,14 +55,22 @@ func Use(env platform.Env, dir string) (release func(), err error) {
 	return release, nil
 }
 
-func becomeOwner(dir string) error {
+// giveToLuci gives a folder to the user luci, if there is one.
+func giveToLuci(env platform.Env, dir string) error {
+	u, err := nss.FindUser(context.Background(), env, "luci", nss.Fresh)
+	if errors.Is(err, nss.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return os.Chown(dir, u.UID, u.GID)
+}
+
+func becomeOwner(env platform.Env, dir string) error {
 	if files, _ := os.ReadDir(dir); dir == Default && len(files) == 0 {
-		if u, err := user.Lookup("luci"); err == nil {
-			uid, _ := strconv.Atoi(u.Uid)
-			gid, _ := strconv.Atoi(u.Gid)
-			if err := os.Chown(dir, uid, gid); err != nil {
-				return err
-			}
+		if err := giveToLuci(env, dir); err != nil {
+			return err
 		}
 	}
 	var owner syscall.Stat_t

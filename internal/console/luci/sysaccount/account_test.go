@@ -21,9 +21,9 @@ func TestAccount(t *testing.T) {
 	env.Runner.Programs["getent"] = platformtest.Program{Do: func(
 		_ context.Context, cmd platform.Cmd,
 	) (res platform.Result, err error) {
-		switch user := cmd.Args[2]; {
+		switch user := cmd.Args[3]; {
 		case user == "gone":
-			res.ExitCode = notFound
+			res.ExitCode = 2
 		case user == "odd":
 			res.ExitCode = 1
 		case user == "killed":

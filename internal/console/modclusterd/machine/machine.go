@@ -12,7 +12,6 @@ import (
 	"net"
 	"os"
 	"os/signal"
-	"os/user"
 	"strconv"
 	"syscall"
 
@@ -22,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/console/modclusterd"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/nss"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/reserve"
 	"github.com/haobox/haobox/platform/transport"
@@ -52,7 +52,7 @@ func Run(ctx context.Context, env platform.Env, args []string, o Options) error 
 		return exit.Errorf(1, "modclusterd: open the socket for clients: %w; start haobox-modclusterd.service", err)
 	}
 	defer local.Close()
-	if err := leaveRoot(); err != nil {
+	if err := leaveRoot(ctx, env); err != nil {
 		return exit.Errorf(1, `modclusterd: become the user %s: %w; "systemd-sysusers haobox.conf" creates that user`,
 			modclusterd.User, err)
 	}
@@ -80,20 +80,18 @@ func localListener(ctx context.Context, env platform.Env) (net.Listener, error) 
 }
 
 // leaveRoot is for a start by hand.
-func leaveRoot() error {
+func leaveRoot(ctx context.Context, env platform.Env) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
-	u, err := user.Lookup(modclusterd.User)
+	u, err := nss.FindUser(ctx, env, modclusterd.User, nss.Fresh)
 	if err != nil {
 		return err
 	}
-	uid, _ := strconv.Atoi(u.Uid)
-	gid, _ := strconv.Atoi(u.Gid)
-	if uid == 0 {
+	if u.UID == 0 {
 		return errors.New("it has root's user ID")
 	}
-	return proc.Become(uid, gid)
+	return proc.Become(u.UID, u.GID)
 }
 
 func (m *monitor) log(level slog.Level, text string) {

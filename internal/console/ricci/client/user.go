@@ -2,9 +2,8 @@ package client
 
 import (
 	"context"
-	"os"
-	"os/user"
-	"strconv"
+
+	"github.com/haobox/haobox/platform/nss"
 )
 
 type userKey struct{}
@@ -29,10 +28,7 @@ func isViewer(ctx context.Context) bool { return ctx.Value(viewerKey{}) != nil }
 
 // localUser names the person who runs this command, for the node's log.
 func (d *Dialer) localUser() string {
-	name := "uid " + strconv.Itoa(os.Getuid())
-	if u, err := user.Current(); err == nil {
-		name = u.Username
-	}
+	name := nss.Self().Name
 	if by := d.Env.Getenv("SUDO_USER"); by != "" {
 		return by + " as " + name
 	}

@@ -3,6 +3,7 @@ package servers
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/nss"
 )
 
 // MySQL runs a MySQL or MariaDB server on listen_address, or on the addresses
@@ -138,15 +140,20 @@ func (m mysql) chownPIDFolder(ctx context.Context, c *agents.Call, words []strin
 
 // chownFolder gives a folder to a user, if there is such a user.
 func chownFolder(ctx context.Context, c *agents.Call, dir, user string) error {
-	if !isUser(c, user) {
+	u, err := c.User(ctx, user)
+	if errors.Is(err, nss.ErrNotFound) {
 		return nil
+	}
+	if err != nil {
+		return err
 	}
 	if !agents.RootsAlone(c.Env.FS, dir) {
 		return agents.Fail(agents.Generic,
 			"change the owner of %s to %s: a parent directory is writable by users other than root", dir,
 			user)
 	}
-	o, err := c.Exec(ctx, agents.QueryLimit, "chown", "--", user, c.Env.FS.Path(dir))
+	// With the plus sign, chown does not ask the name service whether the number is a name.
+	o, err := c.Exec(ctx, agents.QueryLimit, "chown", "--", fmt.Sprintf("+%d", u.UID), c.Env.FS.Path(dir))
 	if err != nil {
 		return err
 	}
@@ -154,12 +161,6 @@ func chownFolder(ctx context.Context, c *agents.Call, dir, user string) error {
 		return agents.Fail(agents.Generic, "change the owner of %s to %s: %s", dir, user, o.LastLine())
 	}
 	return nil
-}
-
-// isUser reports whether /etc/passwd has the user.
-func isUser(c *agents.Call, user string) bool {
-	text, err := agents.ReadLimited(c, "/etc/passwd", agents.MaxConfigSize)
-	return err == nil && user != "" && strings.Contains("\n"+string(text), "\n"+user+":")
 }
 
 // safePID is the process of mysqld_safe in its file, alive or not, or 0.

@@ -2,12 +2,15 @@ package servers
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net/netip"
 	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/nss"
 )
 
 // namedWait is shutdown_wait of named when it is not given: the default of
@@ -93,12 +96,15 @@ func (n named) start(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
-	words, user := n.user(c, set.options)
-	to := generatedFile(c, "named.conf")
-	if err := n.generate(ctx, c, to, ips, user); err != nil {
+	words, user, err := n.user(ctx, c, set.options)
+	if err != nil {
 		return err
 	}
-	if err := chownFolder(ctx, c, agents.RunRoot+"/named", user); err != nil {
+	to := generatedFile(c, "named.conf")
+	if err := n.generate(ctx, c, to, ips, user.GID); err != nil {
+		return err
+	}
+	if err := chownFolder(ctx, c, agents.RunRoot+"/named", user.Name); err != nil {
 		return err
 	}
 	cmd := platform.Cmd{
@@ -129,33 +135,39 @@ func (n named) start(ctx context.Context, c *agents.Call) error {
 
 // generate writes the configuration for root and the group of named's user alone: named
 // reads it as that user, and it may have keys from an included file.
-func (named) generate(ctx context.Context, c *agents.Call, to string, ips []netip.Addr, user string) error {
+func (named) generate(ctx context.Context, c *agents.Call, to string, ips []netip.Addr, gid int) error {
 	from := namedSource(c)
 	text, err := namedConf(c, from, ips, c.Env.FS.Path(pidFile(c)))
-	if err != nil {
-		return err
-	}
-	group, err := c.Query(ctx, agents.QueryLimit, "id", "-g", "--", user)
 	if err != nil {
 		return err
 	}
 	if err := generate(c, to, from, text, 0o640); err != nil {
 		return err
 	}
-	return c.ExecChecked(ctx, agents.QueryLimit, "chgrp", "--", strings.TrimSpace(group), c.Env.FS.Path(to))
+	return c.ExecChecked(ctx, agents.QueryLimit, "chgrp", "--", fmt.Sprintf("+%d", gid), c.Env.FS.Path(to))
 }
 
 // user is the user that named runs as; the options get one if they have none.
-func (n named) user(c *agents.Call, words []string) ([]string, string) {
-	if u, ok := optionValue(words, "-u"); ok {
-		return words, u
+func (n named) user(ctx context.Context, c *agents.Call, words []string) ([]string, nss.User, error) {
+	if name, ok := optionValue(words, "-u"); ok {
+		u, err := c.User(ctx, name)
+		if errors.Is(err, nss.ErrNotFound) {
+			err = agents.Fail(agents.Generic, "the options of %s name the user %q, which this node does not have",
+				c.Instance(), name)
+		}
+		return words, u, err
 	}
-	for _, u := range []string{"named", "bind"} {
-		if isUser(c, u) {
-			return append([]string{"-u", u}, words...), u
+	var unknown error // named must not run as root only because a directory is down.
+	for _, name := range []string{"named", "bind"} {
+		u, err := c.User(ctx, name)
+		if err == nil {
+			return append([]string{"-u", name}, words...), u, nil
+		}
+		if platform.Unknown(err) {
+			unknown = err
 		}
 	}
-	return words, "root"
+	return words, nss.User{Name: "root"}, unknown
 }
 
 func (n named) stop(ctx context.Context, c *agents.Call) error {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/nss"
 )
 
 const (
@@ -135,12 +136,17 @@ func (p postgres) removeStaleLocks(c *agents.Call, data string) error {
 	return nil
 }
 
-func (p postgres) verify(_ context.Context, c *agents.Call) error {
-	if user := c.Param("postmaster_user"); strings.HasPrefix(user, "-") || !isUser(c, user) {
-		return agents.Fail(agents.BadArguments, "parameter postmaster_user of %s is %q; /etc/passwd has no such user",
+func (p postgres) verify(ctx context.Context, c *agents.Call) error {
+	user := c.Param("postmaster_user")
+	_, err := c.User(ctx, user)
+	if errors.Is(err, nss.ErrNotFound) {
+		return agents.Fail(agents.BadArguments, "parameter postmaster_user of %s is %q; this node has no such user",
 			c.Instance(), user)
 	}
-	_, err := p.settings(c, findPostgres(c))
+	if err != nil {
+		return err
+	}
+	_, err = p.settings(c, findPostgres(c))
 	return err
 }
 

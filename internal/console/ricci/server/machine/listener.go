@@ -5,11 +5,11 @@ package machine
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"os"
-	"os/user"
 	"strconv"
 	"sync"
 	"time"
@@ -26,6 +26,7 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/nss"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/systemd"
 	"github.com/haobox/haobox/platform/transport"
@@ -111,7 +112,7 @@ const acceptPause = 100 * time.Millisecond
 
 // open opens the port, gives root's rights up, and reads this node's certificate.
 func open(ctx context.Context, env platform.Env, o Options) (*transport.Listener, *tls.Config, error) {
-	uid, gid, err := account(o.User)
+	uid, gid, err := account(ctx, env, o.User)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -150,21 +151,15 @@ func leaveRoot(env platform.Env, uid, gid int) error {
 	return nil
 }
 
-func account(name string) (uid, gid int, err error) {
-	u, err := user.Lookup(name)
-	if n, bad := strconv.ParseUint(name, 10, 31); err != nil && bad == nil {
-		if u, err = user.LookupId(name); err != nil {
-			return int(n), int(n), nil // it has no line in /etc/passwd
-		}
+// account returns the IDs of a user. A number needs no account.
+func account(ctx context.Context, env platform.Env, name string) (uid, gid int, err error) {
+	u, err := nss.FindUser(ctx, env, name, nss.Recent)
+	if !errors.Is(err, nss.ErrNotFound) {
+		return u.UID, u.GID, err
 	}
-	if err != nil {
-		return 0, 0,
-			fmt.Errorf(`there is no user %s: create it with "useradd --system --home-dir %s --shell `+
-				`/usr/sbin/nologin %s"`, name, truststore.StateDir, name)
+	if n, err := strconv.ParseUint(name, 10, 31); err == nil {
+		return int(n), int(n), nil
 	}
-	uid, err = strconv.Atoi(u.Uid)
-	if err == nil {
-		gid, err = strconv.Atoi(u.Gid)
-	}
-	return uid, gid, err
+	return 0, 0, fmt.Errorf(`there is no user %s: create it with "useradd --system --home-dir %s --shell `+
+		`/usr/sbin/nologin %s"`, name, truststore.StateDir, name)
 }

@@ -33,7 +33,7 @@ func (m *machine) briefModclusterd(ctx context.Context, d *daemon.Daemon) {
 		d.Warnf("open the socket for modclusterd: %v", err)
 		return
 	}
-	if uid, _, err := account(modclusterd.User); err == nil && os.Geteuid() == 0 {
+	if uid, _, err := account(ctx, m.env, modclusterd.User); err == nil && os.Geteuid() == 0 {
 		if err := os.Chown(path, uid, -1); err != nil {
 			d.Warnf("hand the socket to modclusterd: %v", err)
 		}

@@ -123,7 +123,7 @@ func workerListener(
 		return nil, fmt.Errorf("open %s: %w", socket, err)
 	}
 	// The listener reports an account that is missing. Root does not need it.
-	if uid, _, err := account(user); err == nil && os.Geteuid() == 0 {
+	if uid, _, err := account(ctx, env, user); err == nil && os.Geteuid() == 0 {
 		if err := os.Chown(path, uid, -1); err != nil {
 			l.Close()
 			return nil, fmt.Errorf("hand %s to the listener: %w", socket, err)
