@@ -41,7 +41,7 @@ func (ac alertCommands) add() *cli.Command {
 		Description: "Examples:\n  haobox alert add chat --url https://chat.example.com/hooks/abc123\n" +
 			"  haobox alert add mail --program /usr/local/sbin/mail-alert --events 'fence-*,quorum-lost'\n\n" +
 			"Every node sends a test event first, and nothing changes unless all of them are delivered. " +
-			"The URL, the headers and the signing key are stored as secrets, outside cluster.conf.",
+			"The URL, the proxy, the headers and the signing key are stored as secrets, outside cluster.conf.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "url", Destination: &in.URL,
 				Usage: "post each event as JSON to this `URL`; - asks for it, which keeps it off the command line"},
@@ -55,6 +55,9 @@ func (ac alertCommands) add() *cli.Command {
 			&cli.BoolFlag{Name: "sign", Usage: "sign each request as in Standard Webhooks; you are asked for the key"},
 			&cli.StringFlag{Name: "webhook-ca", Destination: &in.CA,
 				Usage: "verify the webhook's server with the certificates in this `FILE`, which every node must have"},
+			&cli.StringFlag{Name: "proxy", Destination: &in.Proxy,
+				DefaultText: "as https_proxy, http_proxy and no_proxy say now",
+				Usage:       "reach the webhook through the proxy at this `URL`, or none; - asks for it"},
 			&cli.DurationFlag{Name: "timeout", Usage: "give each attempt this much `TIME`", DefaultText: "30s"},
 			&cli.BoolFlag{Name: "force", Usage: "add the alert without testing it"},
 			dryRunFlag(), jsonFlag(),
@@ -68,6 +71,9 @@ func (ac alertCommands) add() *cli.Command {
 			if err := ac.askSecrets(c, &in.AlertSpec); err != nil {
 				return err
 			}
+			if ac.server.cluster == nil { // The proxy of another computer is not that of the nodes.
+				in.DefaultProxy = in.ProxyOfEnvironment(ac.env.FS)
+			}
 			out, err := call(c, ac.connection, monitoring.AddAlert, in)
 			if err != nil {
 				return err
@@ -77,7 +83,7 @@ func (ac alertCommands) add() *cli.Command {
 	}
 }
 
-// askSecrets reads the URL, the values of the headers and the key, in this order.
+// askSecrets reads the URL, the proxy, the values of the headers and the key, in this order.
 func (ac alertCommands) askSecrets(c *cli.Context, s *monitoring.AlertSpec) (fault error) {
 	ask := func(what string) string {
 		if fault != nil {
@@ -93,6 +99,11 @@ func (ac alertCommands) askSecrets(c *cli.Context, s *monitoring.AlertSpec) (fau
 		s.URL = ask("webhook URL")
 	} else if s.URL != "" {
 		argv.Hide(s.URL)
+	}
+	if s.Proxy == "-" {
+		s.Proxy = ask("proxy URL")
+	} else if strings.Contains(s.Proxy, "@") {
+		argv.Hide(s.Proxy)
 	}
 	for i, h := range s.Headers {
 		if strings.ContainsAny(h.Name, ":= ") {

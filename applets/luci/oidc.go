@@ -9,13 +9,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/haobox/haobox/internal/console/luci"
+	"github.com/haobox/haobox/internal/util/webproxy"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -44,7 +44,7 @@ func (o options) provider(env platform.Env) (*luci.OIDC, error) {
 	if err != nil {
 		return nil, err
 	}
-	way := http.DefaultTransport.(*http.Transport).Clone()
+	way := webproxy.Transport()
 	if o.has("oidc-ca") {
 		way.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
 		if !way.TLSClientConfig.RootCAs.AppendCertsFromPEM(authorities) {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"net/url"
 	"path"
 	"slices"
@@ -26,6 +27,10 @@ type Alert struct {
 	Headers []Arg
 	// CA is a file of certificates to trust for URL; "" means those of the system.
 	CA string
+	// Proxy is the URL of the proxy for URL, and a secret too. Direct says that there is none. Without both, the
+	// environment of the sender decides.
+	Proxy  string
+	Direct bool
 	// Events are patterns (path.Match) for the kinds of events; none means all.
 	Events  []string
 	Timeout time.Duration
@@ -74,7 +79,7 @@ func AlertOf(e *xmldoc.Element) Alert {
 		headers = append(headers, Arg{h.Get("name"), h.Get("value")})
 	}
 	return Alert{Elem: e, Name: e.Get("name"), Program: e.Get("program"), URL: e.Get("url"), CA: e.Get("ssl_ca"),
-		Key: e.Get("secret"), Headers: headers,
+		Key: e.Get("secret"), Headers: headers, Proxy: e.Get("proxy"), Direct: reader{e}.flag("direct", false),
 		Events:  strings.Fields(strings.ReplaceAll(e.Get("events"), ",", " ")),
 		Timeout: time.Duration(max(reader{e}.num("timeout", defaultAlertTimeout), 1)) * time.Second}
 }
@@ -110,6 +115,24 @@ func (a Alert) Webhook() *url.URL {
 	return u
 }
 
+// ParseProxy reads the URL of a proxy. Its error does not quote the text, which may have a password.
+func ParseProxy(text string) (*url.URL, error) {
+	u, err := url.Parse(text)
+	if err != nil {
+		return nil, errProxy
+	}
+	knownScheme := slices.Contains([]string{"http", "https", "socks5", "socks5h"}, u.Scheme)
+	// After an unescaped / ? or # in a password, a part of it would count as the host.
+	endsAtHost := strings.Trim(u.Path, "/") == "" && !strings.ContainsAny(text, "?#")
+	if !knownScheme || !endsAtHost || u.Hostname() == "" {
+		return nil, errProxy
+	}
+	return u, nil
+}
+
+var errProxy = errors.New("a proxy must look like http://HOST:PORT or http://USER:PASSWORD@HOST:PORT, " +
+	"with %XX for special characters")
+
 func (v *validator) alerts(c *Config) {
 	all := c.Alerts()
 	forDuplicates(all, func(a Alert) string { return a.Name }, func(a, first Alert) {
@@ -128,8 +151,15 @@ func (v *validator) alert(a Alert) {
 		v.err(a.Elem, "program", "the program of an alert must be an absolute path")
 	case a.Program != "" && (a.Key != "" || a.Headers != nil):
 		v.err(a.Elem, "", "only an alert with a url can have a secret and headers")
+	case a.Program != "" && (a.Proxy != "" || a.Direct):
+		v.err(a.Elem, "", "only an alert with a url can choose a proxy")
+	case a.Proxy != "" && a.Direct:
+		v.err(a.Elem, "", "an alert cannot both have a proxy and be direct")
 	case a.URL != "" && a.Webhook() == nil && !isReference(a.URL):
 		v.err(a.Elem, "url", "the url of an alert must begin with http://HOST or https://HOST")
+	}
+	if _, err := ParseProxy(a.Proxy); err != nil && a.Proxy != "" && !isReference(a.Proxy) {
+		v.err(a.Elem, "proxy", "%v", err)
 	}
 	for _, h := range a.Elem.ChildrenNamed("header") {
 		v.header(h)

@@ -221,7 +221,8 @@ func (g *grammar) addCore() {
 		&elemDef{attrs: slices.Concat([]attrDef{{name: "port", typ: ranged, max: 65535}}, text("allow"),
 			flags("firewall"))})
 	g.add("alert",
-		&elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("program", "url", "secret", "ssl_ca", "events"),
+		&elemDef{attrs: slices.Concat([]attrDef{requiredName()},
+			text("program", "url", "secret", "ssl_ca", "proxy", "events"), flags("direct"),
 			[]attrDef{{name: "timeout", typ: ranged, max: 3600}}), children: many("header")})
 	g.add("header", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("value"))})
 	g.add("logging_daemon", &elemDef{attrs: slices.Concat([]attrDef{requiredName()}, text("subsys"), logging)})

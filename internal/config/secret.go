@@ -22,7 +22,8 @@ func Password(element, attr string) bool {
 			return true
 		}
 	}
-	return a == "token" || element == "alert" && a == "url" // whoever knows a webhook can post to it
+	// Whoever knows a webhook can post to it, and the URL of a proxy may have a password.
+	return a == "token" || element == "alert" && (a == "url" || a == "proxy")
 }
 
 // Sensitive reports whether the value of an attribute must not be shown or logged: by its name, or by the metadata

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/webproxy"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/transport"
@@ -261,33 +263,65 @@ func callWebhook(ctx context.Context, env platform.Env, to config.Alert, id stri
 	if err := addHeaders(req.Header, env, to, id, body); err != nil {
 		return err
 	}
-	status, err := roundTrip(req, to.CA)
+	proxy, err := proxyOf(env.FS, to, u)
+	if err != nil {
+		return err
+	}
+	receiver := u.Host
+	if proxy != nil {
+		receiver += " (through the proxy " + proxy.Host + ")"
+	}
+	status, err := roundTrip(req, to.CA, proxy)
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return fmt.Errorf("%s did not answer within %v", u.Host, phrase.Duration(to.Timeout))
+		return fmt.Errorf("%s did not answer within %v", receiver, phrase.Duration(to.Timeout))
 	case err != nil:
-		return fmt.Errorf("call the webhook at %s: %w", u.Host, err)
+		return fmt.Errorf("call the webhook at %s: %w", receiver, err)
 	case status/100 != 2:
-		return fmt.Errorf("%s answered %d %s", u.Host, status, http.StatusText(status))
+		return fmt.Errorf("%s answered %d %s", receiver, status, http.StatusText(status))
 	}
 	return nil
 }
 
-// roundTrip sends one request on a connection of its own. It uses no proxy and follows no redirect.
-func roundTrip(req *http.Request, ca string) (status int, err error) {
-	scheme, port := "tcp:", "80"
-	if req.URL.Scheme == "https" {
-		scheme, port = "tls:", "443"
+// proxyOf returns the proxy for the webhook of an alert, or nil.
+func proxyOf(files platform.FS, to config.Alert, webhook *url.URL) (*url.URL, error) {
+	text, err := secrets.Resolve(files, to.Proxy)
+	if err != nil || to.Direct {
+		return nil, err
 	}
-	dialer, err := transport.NewDialer(scheme+net.JoinHostPort(req.URL.Hostname(), cmp.Or(req.URL.Port(), port)),
-		transport.Defaults{}, transport.ClientTLS{CAFile: ca})
+	text = cmp.Or(text, webproxy.For(webhook))
+	if text == "" {
+		return nil, nil
+	}
+	return config.ParseProxy(text)
+}
+
+// defaultPorts has the port for each scheme of a webhook or a proxy.
+var defaultPorts = map[string]string{"http": "80", "https": "443", "socks5": "1080", "socks5h": "1080"}
+
+// roundTrip sends one request on a connection of its own, and follows no redirect. proxy may be nil. ca is only for
+// the webhook; a proxy with TLS needs a certificate that the system trusts.
+func roundTrip(req *http.Request, ca string, proxy *url.URL) (status int, err error) {
+	way := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxAlertAnswer}
+	next, trust := req.URL, transport.ClientTLS{CAFile: ca}
+	if proxy != nil {
+		if way.TLSClientConfig, err = trust.Config(req.URL.Hostname()); err != nil {
+			return 0, err
+		}
+		webproxy.Use(way, proxy)
+		next, trust = proxy, transport.ClientTLS{}
+	}
+	scheme := "tcp:"
+	if next.Scheme == "https" {
+		scheme = "tls:"
+	}
+	address := net.JoinHostPort(next.Hostname(), cmp.Or(next.Port(), defaultPorts[next.Scheme]))
+	dialer, err := transport.NewDialer(scheme+address, transport.Defaults{}, trust)
 	if err != nil {
 		return 0, err
 	}
 	dial := func(context.Context, string, string) (net.Conn, error) { return dialer.Dial(req.Context()) }
-	way := &http.Transport{
-		DialContext: dial, DialTLSContext: dial, DisableKeepAlives: true, MaxResponseHeaderBytes: maxAlertAnswer,
-	}
+	way.DialContext, way.DialTLSContext = dial, dial
 	resp, err := way.RoundTrip(req)
 	if err != nil {
 		return 0, err

@@ -161,6 +161,22 @@ func (c ClientTLS) config(host string) (*tls.Config, error) {
 	return config, nil
 }
 
+// Config returns the configuration for a server at host, for a connection that no Dialer makes, such as a tunnel.
+func (c ClientTLS) Config(host string) (*tls.Config, error) {
+	config, err := c.config(host)
+	if err != nil || config.VerifyConnection == nil {
+		return config, err
+	}
+	verify := config.VerifyConnection
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		if err := verify(state); err != nil {
+			return explainTLS(err)
+		}
+		return nil
+	}
+	return config, nil
+}
+
 // handshake makes a TLS connection of conn, which it owns.
 func handshake(ctx context.Context, conn net.Conn, config *tls.Config, trust ClientTLS, e Endpoint) (net.Conn, error) {
 	c := tls.Client(conn, config)

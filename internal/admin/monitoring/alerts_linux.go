@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/webproxy"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/host"
 )
@@ -33,6 +34,11 @@ func (s AlertSpec) element() *xmldoc.Element {
 	e := xmldoc.NewElement("alert")
 	e.Set("name", s.Name, "program", s.Program, "url", s.URL, "secret", s.Key, "ssl_ca", s.CA,
 		"events", strings.Join(s.Events, " "))
+	if s.Proxy == webproxy.None {
+		e.Set("direct", "1")
+	} else {
+		e.Set("proxy", s.Proxy)
+	}
 	if s.TimeoutSeconds != 0 {
 		e.Set("timeout", strconv.Itoa(s.TimeoutSeconds))
 	}
@@ -43,9 +49,12 @@ func (s AlertSpec) element() *xmldoc.Element {
 }
 
 // eachSecret calls f for each confidential value of an alert, with a word for what it is.
-func eachSecret(url, key *string, headers []config.Arg, f func(what string, value *string)) {
+func eachSecret(url, key, proxy *string, headers []config.Arg, f func(what string, value *string)) {
 	f("url", url)
 	f("key", key)
+	if *proxy != webproxy.None {
+		f("proxy", proxy)
+	}
 	for i := range headers {
 		f("header", &headers[i].Value)
 	}
@@ -61,7 +70,7 @@ func findAlert(conf *config.Config, name string) (a config.Alert, err error) {
 }
 
 func secretNames(a config.Alert) (names []string) {
-	eachSecret(&a.URL, &a.Key, a.Headers, func(_ string, value *string) {
+	eachSecret(&a.URL, &a.Key, &a.Proxy, a.Headers, func(_ string, value *string) {
 		if name, named := secrets.Named(*value); named {
 			names = append(names, name)
 		}
@@ -88,12 +97,16 @@ func (h Handlers) AddAlert(ctx context.Context, in NewAlert) (out AlertResult, e
 		return out, rpc.Errorf(rpc.Invalid, "the name of an alert has up to %d letters, digits, hyphens and "+
 			"underscores", maxAlertName)
 	}
-	if faults := config.AlertOf(in.element()).Faults(); faults != nil {
-		return out, rpc.Errorf(rpc.Invalid, "%s", faults[0])
+	if err := in.check(); err != nil {
+		return out, err
 	}
 	conf, err := h.Node.ConfigWith(ctx, "")
 	if err != nil {
 		return out, err
+	}
+	in.Proxy = cmp.Or(in.Proxy, h.defaultProxy(conf, in))
+	if err := in.check(); err != nil {
+		return out, fmt.Errorf("the proxy in the environment: %w", err)
 	}
 	a := &addition{Handlers: h, spec: in.AlertSpec, store: operate.MemberSecrets{Node: h.Node.Node}}
 	check := in.Options(ctx)
@@ -109,6 +122,26 @@ func (h Handlers) AddAlert(ctx context.Context, in NewAlert) (out AlertResult, e
 	return a.commit(ctx, conf, in.Options(ctx))
 }
 
+func (s AlertSpec) check() error {
+	if faults := config.AlertOf(s.element()).Faults(); faults != nil {
+		return rpc.Errorf(rpc.Invalid, "%s", faults[0])
+	}
+	return nil
+}
+
+// defaultProxy returns the proxy of an alert whose input has none. A proxy of the environment becomes a part of the
+// alert: the daemons that send the events have other environments than this process, which sends the test.
+func (h Handlers) defaultProxy(conf *config.Config, in NewAlert) string {
+	old, missing := findAlert(conf, in.Name)
+	switch {
+	case missing != nil:
+		return cmp.Or(in.DefaultProxy, in.ProxyOfEnvironment(h.Node.Env.FS))
+	case old.Direct:
+		return webproxy.None
+	}
+	return old.Proxy
+}
+
 // addition is one call of AddAlert.
 type addition struct {
 	Handlers
@@ -119,14 +152,18 @@ type addition struct {
 // commit stores the secrets, tests the alert with them, and adds it.
 func (a *addition) commit(ctx context.Context, conf *config.Config, o api.ApplyOptions) (out AlertResult, err error) {
 	var created operate.NewSecrets
-	eachSecret(&a.spec.URL, &a.spec.Key, a.spec.Headers, func(what string, value *string) {
+	route := ""
+	if proxy, err := config.ParseProxy(a.spec.Proxy); err == nil {
+		route = " through the proxy " + proxy.Host + ` ("--proxy none" goes around it)`
+	}
+	eachSecret(&a.spec.URL, &a.spec.Key, &a.spec.Proxy, a.spec.Headers, func(what string, value *string) {
 		if _, named := secrets.Named(*value); !named && *value != "" && err == nil {
 			c := secrets.Change{Name: "alert-" + a.spec.Name + "-" + what, Value: *value, By: o.By}
 			*value, err = created.Add(ctx, a.store, c, conf.NamedSecrets())
 		}
 	})
 	if err == nil && !o.Force {
-		rpc.Progress(ctx, "Sending a test event from each node.")
+		rpc.Progress(ctx, "Sending a test event from each node"+route+".")
 		out.Deliveries, err = a.try(ctx, conf, AlertTrial{AlertSpec: a.spec})
 	}
 	if err == nil {
@@ -153,7 +190,7 @@ func (a *addition) edit(doc *xmldoc.Document) error {
 // meaning returns an alert with the values of its secrets, and without its place in a file.
 func (a *addition) meaning(x config.Alert) config.Alert {
 	x.Elem = nil
-	eachSecret(&x.URL, &x.Key, x.Headers, func(_ string, value *string) {
+	eachSecret(&x.URL, &x.Key, &x.Proxy, x.Headers, func(_ string, value *string) {
 		if name, named := secrets.Named(*value); named {
 			*value = cmp.Or(a.store.Value(name), *value)
 		}

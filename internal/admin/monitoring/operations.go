@@ -8,8 +8,11 @@ import (
 	"github.com/haobox/haobox/internal/admin/operate"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/webproxy"
+	"github.com/haobox/haobox/platform"
 )
 
 // alertLimit bounds the test of all alerts. Our choice: each delivery has a shorter limit of its own.
@@ -55,8 +58,8 @@ var (
 	}
 )
 
-// AlertSpec describes an alert. It has either a program or a URL. The URL, the key and the values of the headers are
-// stored as named secrets, unless they name one.
+// AlertSpec describes an alert. It has either a program or a URL. The URL, the key, the proxy and the values of the
+// headers are stored as named secrets, unless they name one.
 type AlertSpec struct {
 	Name string `json:"name"`
 	// Program is an absolute path on every node.
@@ -67,6 +70,9 @@ type AlertSpec struct {
 	Headers []config.Arg `json:"headers,omitempty"`
 	// CA is a file of trusted certificates on every node.
 	CA string `json:"ca,omitempty"`
+	// Proxy is the URL of the proxy for the webhook, or "none". A new alert without it gets what the node's environment
+	// names.
+	Proxy string `json:"proxy,omitempty"`
 	// Events are patterns such as "fence-*". None means all events except service-output.
 	Events []string `json:"events,omitempty"`
 	// TimeoutSeconds bounds one attempt to deliver an event. The default is 30.
@@ -76,9 +82,24 @@ type AlertSpec struct {
 // Target implements rpc.Targeted.
 func (s AlertSpec) Target() string { return s.Name }
 
+// ProxyOfEnvironment returns the Proxy that the environment of this process asks for, or "" if it says nothing.
+func (s AlertSpec) ProxyOfEnvironment(files platform.FS) string {
+	text, _ := secrets.Resolve(files, s.URL) // The test reports a secret that is missing.
+	webhook := config.Alert{URL: text}.Webhook()
+	if webhook == nil {
+		return ""
+	}
+	if webproxy.Excludes(webhook) {
+		return webproxy.None
+	}
+	return webproxy.For(webhook)
+}
+
 // NewAlert is the input of AddAlert. With Force, the alert is added without a test.
 type NewAlert struct {
 	AlertSpec
+	// DefaultProxy is the Proxy for a new alert that has none. It is what the caller's environment names.
+	DefaultProxy string `json:"default_proxy,omitempty"`
 	operate.ChangeOptions
 }
 

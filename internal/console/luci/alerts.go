@@ -55,6 +55,7 @@ func alertSection(kind string, e *xmldoc.Element) *section {
 				"secret:NAME keeps it out of cluster.conf."}
 		fields = append(fields,
 			field{Attr: "secret", Label: "Signing Key", Advanced: true, Help: "As in Standard Webhooks."},
+			field{Attr: "proxy", Label: "Proxy", Advanced: true, Help: "For example: http://proxy.example.com:3128"},
 			field{Attr: "ssl_ca", Label: "File of Trusted Certificates", Advanced: true, Default: "those of the node"})
 	}
 	fields = append(fields,

@@ -24,6 +24,7 @@ import (
 
 	"github.com/haobox/haobox/internal/console/webapi"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/webproxy"
 )
 
 // These limits are ours.
@@ -74,13 +75,15 @@ func New(o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	way := &http.Transport{
+		DialContext:     (&net.Dialer{Timeout: connectLimit}).DialContext,
+		TLSClientConfig: config, TLSHandshakeTimeout: connectLimit,
+		// luci closes a connection that is idle for 30 s, and a POST is never sent twice.
+		IdleConnTimeout: connectLimit,
+	}
+	webproxy.FollowEnvironment(way)
 	return &Cluster{Name: o.Cluster, base: base, token: o.Token, web: &http.Client{
-		Transport: &http.Transport{
-			Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: connectLimit}).DialContext,
-			TLSClientConfig: config, TLSHandshakeTimeout: connectLimit,
-			// luci closes a connection that is idle for 30 s, and a POST is never sent twice.
-			IdleConnTimeout: connectLimit,
-		},
+		Transport:     way,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}, nil
 }
