@@ -12,8 +12,8 @@
 //	sandbox.Init(ctx, programs)                                       // the node
 //
 // Nothing of it outlives the processes: the kernel ends the interfaces, mounts
-// and loop devices with the last of them. It is not a jail: user ids, host name and
-// all folders that are not named stay the machine's.
+// and loop devices with the last of them. All folders that are not named stay the
+// machine's, unless the stage calls Enclose first. Confined is for a user who cannot have namespaces.
 package sandbox
 
 import (
@@ -68,17 +68,27 @@ func MAC(of netip.Addr) net.HardwareAddr {
 	return append(net.HardwareAddr{2, 0}, b[max(0, len(b)-4):]...)
 }
 
-// isolate separates this process's mounts from its parent's, shows its own
-// processes in /proc, and has the loopback interface up.
-func isolate() error {
+// separateMounts keeps the mounts of this process from its parent.
+func separateMounts() error {
 	if os.Getpid() != 1 {
 		return errors.New("set up namespaces: this process has none of its own")
 	}
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make the mounts private: %w", err)
 	}
-	if err := unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
-		return fmt.Errorf("mount /proc: %w", err)
+	return nil
+}
+
+// isolate separates this process's mounts from its parent's, shows its own
+// processes in /proc, and has the loopback interface up.
+func isolate() error {
+	if err := separateMounts(); err != nil {
+		return err
+	}
+	var old unix.Statfs_t
+	wasReadOnly := unix.Statfs("/proc", &old) == nil && old.Flags&unix.ST_RDONLY != 0
+	if err := mountProc("/proc", wasReadOnly); err != nil {
+		return err
 	}
 	lo, err := netlink.LinkByName("lo")
 	if err == nil {
@@ -304,7 +314,7 @@ func Loop(path string) (*os.File, error) {
 			return nil, fmt.Errorf("find a free loop device: %w", err)
 		}
 		var dev *os.File
-		if dev, err = os.OpenFile(fmt.Sprintf("/dev/loop%d", n), os.O_RDWR, 0); err != nil {
+		if dev, err = openLoop(fmt.Sprint("loop", n)); err != nil {
 			return nil, err
 		}
 		config := unix.LoopConfig{Fd: uint32(back.Fd())}
@@ -319,4 +329,14 @@ func Loop(path string) (*os.File, error) {
 		}
 	}
 	return nil, fmt.Errorf("make %s a loop device: %w", path, err)
+}
+
+// openLoop opens a loop device. In an enclosure, it first makes the device file.
+func openLoop(name string) (*os.File, error) {
+	var major, minor uint32
+	text, _ := os.ReadFile("/sys/block/" + name + "/dev") // The open says what is missing.
+	if _, err := fmt.Sscanf(string(text), "%d:%d", &major, &minor); err == nil {
+		_ = unix.Mknod("/dev/"+name, unix.S_IFBLK|0o600, int(unix.Mkdev(major, minor))) // It may be there.
+	}
+	return os.OpenFile("/dev/"+name, os.O_RDWR, 0)
 }

@@ -41,6 +41,10 @@ func TestMain(m *testing.M) {
 		err = stagePart(ctx, dir)
 	case "sandbox-node":
 		err = nodePart(ctx, dir, os.Args[3])
+	case "sandbox-enclosed":
+		err = enclosedPart()
+	case "sandbox-confined":
+		err = confinedPart()
 	case "sandbox-web":
 		err = http.ListenAndServe(":80", http.FileServer(http.Dir(dir)))
 	}

@@ -161,7 +161,7 @@ type Open func(net.Conn) (net.Conn, error)
 // up, or needs no look-up: it dials address on network as package net does.
 func (t *Target) Dial(ctx context.Context, network, address string, open Open) (net.Conn, error) {
 	if t == nil {
-		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		conn, err := tcpDialer.DialContext(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
@@ -232,7 +232,7 @@ func dialAny(ctx context.Context, all []netip.Addr, port string) (net.Conn, neti
 	for i, a := range all {
 		go func() {
 			_ = platform.SystemClock{}.Sleep(ctx, time.Duration(i)*nextAddressAfter) // The dial notices the end.
-			conns[i], errs[i] = new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(a.String(), port))
+			conns[i], errs[i] = tcpDialer.DialContext(ctx, "tcp", net.JoinHostPort(a.String(), port))
 			ended <- i
 		}()
 	}

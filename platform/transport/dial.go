@@ -55,6 +55,9 @@ func (d *Dialer) Dial(ctx context.Context) (net.Conn, error) {
 
 func (d *Dialer) connect(ctx context.Context) (net.Conn, error) {
 	e := d.Endpoint
+	if err := CheckReach(""); err != nil && (e.Scheme == IUCV || e.Scheme == VSock) {
+		return nil, fmt.Errorf("connect to %s: %w", e, err)
+	}
 	switch e.Scheme {
 	case TCP:
 		return d.target.Dial(ctx, e.network(), e.address(), func(conn net.Conn) (net.Conn, error) { return conn, nil })

@@ -21,7 +21,7 @@ func (p permanent) Unwrap() error { return p.error }
 var permanentErrors = []error{
 	iucv.ErrNoSupport, iucv.ErrNotZVM, iucv.ErrNoAuthority, ErrNoVSock, ErrVSockNoTransport,
 	ErrPlainServer, ErrUntrusted, ErrWrongHost, ErrExpired, ErrWeakSignature, ErrTLSVersion, ErrCipherSuite,
-	ErrFIPSCipherSuite, ErrCAFile, ErrEndpoint,
+	ErrFIPSCipherSuite, ErrCAFile, ErrEndpoint, ErrOutOfReach,
 }
 
 // markPermanent wraps err in permanent if it is one of permanentErrors.

@@ -22,7 +22,7 @@ func (x *scene) playActs(ctx, lifetime context.Context, all *sync.WaitGroup) err
 	s := x.story
 	s.heading("haobox demo: a web service that moves")
 	err := x.prepare(ctx, lifetime)
-	if err == nil && x.options.luci {
+	if err == nil && x.options.Luci {
 		err = x.prepareConsole()
 	}
 	if err != nil {
@@ -47,7 +47,7 @@ func (x *scene) playActs(ctx, lifetime context.Context, all *sync.WaitGroup) err
 	if err := x.startNodes(ctx, lifetime, all); err != nil {
 		return err
 	}
-	if x.options.luci {
+	if x.options.Luci {
 		if err := errors.Join(x.showCluster(ctx, x.nodes), x.startLuci(ctx, lifetime, all)); err != nil {
 			return err
 		}
@@ -57,7 +57,7 @@ func (x *scene) playActs(ctx, lifetime context.Context, all *sync.WaitGroup) err
 	acts := []func(context.Context) error{
 		x.relocate, x.crashWeb, x.freeze, rejoin, x.failBack, x.hangWeb, x.printSummary,
 	}
-	if x.options.fenceOnly {
+	if x.options.FenceOnly {
 		acts = []func(context.Context) error{x.freeze, rejoin, x.printSummary}
 	}
 	for _, play := range acts {

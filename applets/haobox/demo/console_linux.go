@@ -48,9 +48,9 @@ type console struct {
 	roomAddress string // where the page that crashes nodes is served, or ""
 }
 
-// listenForLuci listens at luci's usual port, or at any if that is taken.
+// listenForLuci listens at port 18084, or at any if that is taken. 8084 belongs to the machine's own luci.
 func listenForLuci() (*os.File, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:8084")
+	l, err := net.Listen("tcp", "127.0.0.1:18084")
 	if err != nil {
 		l, err = net.Listen("tcp", "127.0.0.1:0")
 	}
@@ -87,7 +87,7 @@ func (x *scene) prepareConsole() error {
 			writeFile(m.dir+"/usr/bin/apt-get", "", 0o644),
 			os.MkdirAll(m.dir+"/usr/sbin", 0o755),
 			os.Symlink(x.self, m.dir+"/usr/sbin/fence_zvmip"), os.Symlink(x.self, m.dir+"/usr/sbin/fence_zvm"))
-		if !x.options.playground {
+		if !x.options.Playground {
 			errs = append(errs, writeFile(m.dir+"/scripted", "", 0o644))
 		}
 	}
@@ -125,7 +125,7 @@ func (t tool) ricciPrograms(self string, relocated bool) []sandbox.Program {
 
 func (x *scene) luciCommand(args ...string) platform.Cmd {
 	return platform.Cmd{Path: x.self, Args: append([]string{"luci", "--state", "/state"}, args...),
-		Env: []string{"HAOBOX_ROOT=" + x.dir + "/luci", "TZ=" + x.env.Getenv("TZ"), storyMark(x.dir)}}
+		Env: append(commonEnviron(x.dir, x.enclosed), "HAOBOX_ROOT="+x.dir+"/luci", "TZ="+x.env.Getenv("TZ"))}
 }
 
 // configureLuci runs a command of luci that reads the password.

@@ -25,7 +25,8 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 		Name:  "demo",
 		Usage: "see haobox in action, using only this machine",
 		Description: "Without a command, runs the first demo. Demos install nothing, contact no other machine, " +
-			"and clean up after themselves.",
+			"and touch nothing outside their own directory, which they remove. " +
+			"That also holds for root on a cluster node.",
 		Subcommands: append([]*cli.Command{t.demoFence(), t.demoKsys(), t.demoLuci(), t.demoPostgres(),
 			t.demoService(), t.demoGuard()}, t.demoParts()...),
 		Action: func(c *cli.Context) error {

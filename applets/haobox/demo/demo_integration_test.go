@@ -83,8 +83,10 @@ func left(t *testing.T, binary, room string) (all []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// An enclosure has the program at another path, and the user nobody may need a copy.
+	isOurs := func(exe string) bool { return strings.HasSuffix(exe, binary) || strings.HasPrefix(exe, room+"/") }
 	for _, file := range programs {
-		if exe, _ := os.Readlink(file); exe == binary { // it may have ended meanwhile
+		if exe, _ := os.Readlink(file); isOurs(exe) { // it may have ended meanwhile
 			all = append(all, file)
 		}
 	}
@@ -100,6 +102,9 @@ func left(t *testing.T, binary, room string) (all []string) {
 func shortFolder(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "")
+	if err == nil {
+		err = os.Chmod(dir, 0o777) // A demo gives up root.
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

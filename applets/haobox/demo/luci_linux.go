@@ -86,9 +86,6 @@ func (x *scene) runPlayground(ctx, lifetime context.Context, all *sync.WaitGroup
 	if err := errors.Join(err, p.openRoom(all), x.startLuci(ctx, lifetime, all)); err != nil {
 		return err
 	}
-	if x.inNamespaces {
-		on = "nsenter -t " + x.outerPID + " -m -p " + on
-	}
 	fmt.Fprintf(x.env.Stdout, "\n%s\nCrash a node:       http://%s/%s\nCommands on a node: %s SHOP1 clustat\n",
 		p.hints(), x.console.listener.Addr(), x.console.password, on)
 	x.story.heading("It runs until you press Ctrl-C.")
@@ -129,7 +126,7 @@ func (p *playground) prepare(ctx context.Context, shown []*showcase) error {
 	}
 	// The manual's form has no fields for the port and the certificate.
 	err := p.startVM(p.lifetime, "--listen", "tls:"+p.zvmAddress+":44444", "--tls-write-cert",
-		p.dir+"/zvm.pem", "--on-logon",
+		"/zvm.pem", "--on-logon",
 		`touch "`+p.dir+`/$1.logon"`)
 	errs := []error{err, p.prepareConsole(), p.hostEngine(p.engine())}
 	for _, s := range shown {
@@ -250,6 +247,9 @@ func (p *playground) makeDisks(ctx context.Context) error {
 func (t tool) runPlaygroundNode(ctx context.Context, dir, address string) error {
 	self, err := os.Executable()
 	if err != nil {
+		return err
+	}
+	if err := sandbox.LimitRoot(); err != nil {
 		return err
 	}
 	limited, cancel := context.WithTimeout(ctx, actLimit)

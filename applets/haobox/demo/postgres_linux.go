@@ -98,7 +98,8 @@ func (t tool) runPostgresDemo(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("find the running binary: %w", err)
 	}
-	return t.loopbackStory(ctx, self, serviceOptions{nodes: 2, postgres: programs, logoff: demoLogoff}, "")
+	return t.runConfined(ctx, self,
+		stageOrder{serviceOptions: serviceOptions{Nodes: 2, Postgres: programs, Logoff: demoLogoff}})
 }
 
 // playDatabase sets the scene and plays the acts.
@@ -185,7 +186,7 @@ func (d *database) prepareDatabase(ctx, lifetime context.Context) error {
 				fmt.Sprintf(serverConf, strings.TrimPrefix(m.name, "CNODE"), m.dir), 0o600),
 			writeFile(m.dir+"/etc/pg/pg_hba.conf", "local all all trust\n", 0o600),
 			writeFile(m.dir+"/etc/pg/pg_ident.conf", "", 0o600),
-			os.Symlink("/proc", m.dir+"/proc"), os.Symlink(d.options.postgres, m.dir+"/pgbin"),
+			os.Symlink("/proc", m.dir+"/proc"), os.Symlink(d.options.Postgres, m.dir+"/pgbin"),
 		); err != nil {
 			return err
 		}
@@ -199,7 +200,7 @@ func (d *database) prepareDatabase(ctx, lifetime context.Context) error {
 		{"initdb", "--no-sync", "--no-locale", "--wal-segsize=1", "-A", "trust", "-U", "postgres", "-D", data},
 		{"postgres", "--single", "-D", data, "-c", "exit_on_error=on", "postgres"},
 	} {
-		program := d.options.postgres + "/" + args[0]
+		program := d.options.Postgres + "/" + args[0]
 		if _, err := d.run(ctx, args[0], platform.Cmd{
 			Path: program, Args: append([]string{program}, args[1:]...), Dir: d.dir, Limit: actLimit,
 			Stdin: strings.NewReader(strings.ReplaceAll(login, "\n", " ") + "; CREATE TABLE t (n int)\n"),
@@ -207,7 +208,7 @@ func (d *database) prepareDatabase(ctx, lifetime context.Context) error {
 			return err
 		}
 	}
-	d.story.log("initdb", "has created a database with %s", d.options.postgres)
+	d.story.log("initdb", "has created a database with %s", d.options.Postgres)
 	return nil
 }
 

@@ -80,7 +80,8 @@ type scene struct {
 	// address and, if device is set, a file system.
 	inNamespaces bool
 	corosync     bool          // the nodes run corosync, and not the embedded engine
-	outerPID     string        // the process id of the stage outside its namespace
+	enclosed     bool          // the stage has namespaces and a root folder of its own
+	enter        string        // what must come before a command from outside, or ""
 	host         *sandbox.Host // the client's machine; nil without namespaces
 	zvmAddress   string        // where the simulated z/VM listens
 	address      string        // address and port of the web server
@@ -121,12 +122,13 @@ func (x *scene) noteOmission(format string, args ...any) {
 
 // perform runs the demo and prints its story. lifetime, in all that it calls, ends with the demo;
 // ctx also ends at the limit of the acts.
-func (x *scene) perform(ctx context.Context, o serviceOptions) error {
+func (x *scene) perform(ctx context.Context) error {
+	o := x.options
 	x.story = &story{out: x.env.Stdout, now: x.env.Clock.Now, start: x.env.Clock.Now()}
 	if proc.IsTerminal(x.env.Stdout) && x.env.Getenv("TERM") != "dumb" {
 		x.story.isTerminal, x.story.color = true, x.env.Getenv("NO_COLOR") == "" // no-color.org
 	}
-	x.options, x.nodes = o, x.members(o.nodes)
+	x.nodes = x.members(o.Nodes)
 	acting, cancel := context.WithTimeout(ctx, serviceLimit)
 	defer cancel()
 	// Processes and goroutines outlive the acts if the cluster is kept.
@@ -136,14 +138,14 @@ func (x *scene) perform(ctx context.Context, o serviceOptions) error {
 	defer end()
 	defer x.stop()
 	play := x.playActs
-	if o.playground {
+	if o.Playground {
 		play = x.runPlayground
-	} else if o.postgres != "" {
+	} else if o.Postgres != "" {
 		play = x.playDatabase
 	}
 	err := play(acting, lifetime, &all)
 	switch {
-	case o.playground && err == nil:
+	case o.Playground && err == nil:
 		return nil
 	case ctx.Err() != nil:
 		return errors.New("interrupted")
@@ -151,7 +153,7 @@ func (x *scene) perform(ctx context.Context, o serviceOptions) error {
 		x.dumpLogs(x.env.Stderr)
 		return err
 	}
-	if o.keep {
+	if o.Keep {
 		x.printInstructions()
 		x.rebootFencedNodes(ctx, lifetime)
 		x.story.heading("The end: everything is stopped and removed")
@@ -278,7 +280,7 @@ func (x *scene) startVM(ctx context.Context, options ...string) (err error) {
 		return err
 	}
 	off := fmt.Sprintf(`[ ! -e "%[1]s/$1.pid" ] || "%[1]s/bin/haobox" demo service-off "%[1]s" "$1"`, x.dir)
-	x.simulator, err = x.startZVM(ctx, x.self, x.dir, x.zvmAddress, strings.Join(names, ","), x.options.logoff,
+	x.simulator, err = x.startZVM(ctx, x.self, x.dir, x.zvmAddress, strings.Join(names, ","), x.options.Logoff,
 		append(options, "--on-logoff", off)...)
 	return err
 }
@@ -597,7 +599,6 @@ func (x *scene) printInstructions() {
 		lines = append(lines, "$on CNODE2 cman_tool nodes")
 	}
 	if x.inNamespaces {
-		on = "nsenter -t " + x.outerPID + " -m -p " + on
 		lines = append(lines, "$on CNODE2 tail -f /var/log/cluster/rgmanager.log",
 			"$on CNODE2 sh                      # a shell there; ip addr, ps")
 	} else {
@@ -609,8 +610,8 @@ func (x *scene) printInstructions() {
 	fmt.Fprintln(x.env.Stdout)
 }
 
-// writeOnScript makes the program that runs others as on a node.
-func (x *scene) writeOnScript() (file string, err error) {
+// writeOnScript makes the program that runs others as on a node, and returns the command that calls it.
+func (x *scene) writeOnScript() (command string, err error) {
 	script := "#!/bin/sh\n# usage: on NODE PROGRAM [ARGUMENT...], or on NODE freeze\nn=$1\ncase $n in\n" +
 		"'') echo 'usage: on NODE PROGRAM [ARGUMENT...], or on NODE freeze' >&2; exit 2;;\n"
 	for _, m := range x.nodes {
@@ -629,8 +630,8 @@ func (x *scene) writeOnScript() (file string, err error) {
 	} else {
 		script += "exec \"$@\"\n"
 	}
-	file = x.dir + "/on"
-	return file, os.WriteFile(file, []byte(script), 0o755)
+	file := x.dir + "/on"
+	return x.enter + file, os.WriteFile(file, []byte(script), 0o755)
 }
 
 // freezeToken is how long a frozen node goes unnoticed in the story, in ms;

@@ -15,26 +15,26 @@ import (
 // errNoCluster is returned on systems other than Linux, which lack the daemons of the story.
 var errNoCluster = errors.New("there is no rgmanager for this system")
 
-// serviceOptions are those of "haobox demo service".
+// serviceOptions are those of "haobox demo service". The exported ones reach the stage as JSON.
 type serviceOptions struct {
-	// keep leaves the cluster running until the command is ended.
-	keep bool
-	// loopback is the reduced story.
-	loopback bool
-	// corosync takes real corosync daemons in the place of the embedded engine.
-	corosync bool
-	// nodes is how many there are, 2 or 3.
-	nodes int
-	// fenceOnly plays only the acts in which a node freezes, is fenced and returns.
-	fenceOnly bool
-	// logoff is how long the simulated z/VM takes to log a guest off.
-	logoff time.Duration
-	// luci shows the nodes in a web console.
-	luci bool
-	// playground is "demo luci": it has no acts, and more nodes.
-	playground bool
-	// postgres is the folder of PostgreSQL's programs for "demo postgres", and otherwise "".
-	postgres string
+	// Keep leaves the cluster running until the command is ended.
+	Keep bool
+	// Loopback is the reduced story.
+	Loopback bool
+	// Corosync takes real corosync daemons in the place of the embedded engine.
+	Corosync bool
+	// Nodes is how many there are, 2 or 3.
+	Nodes int
+	// FenceOnly plays only the acts in which a node freezes, is fenced and returns.
+	FenceOnly bool
+	// Logoff is how long the simulated z/VM takes to log a guest off.
+	Logoff time.Duration
+	// Luci shows the nodes in a web console.
+	Luci bool
+	// Playground is "demo luci": it has no acts, and more nodes.
+	Playground bool
+	// Postgres is the folder of PostgreSQL's programs for "demo postgres", and otherwise "".
+	Postgres string
 	// luciSocket is the listening socket through which a browser reaches luci.
 	luciSocket *os.File
 }
@@ -42,9 +42,9 @@ type serviceOptions struct {
 // check refuses options that do not go together.
 func (o serviceOptions) check() error {
 	switch {
-	case o.nodes < 2 || o.nodes > 3:
-		return fmt.Errorf("--nodes %d: it must be 2 or 3", o.nodes)
-	case o.corosync && o.loopback:
+	case o.Nodes < 2 || o.Nodes > 3:
+		return fmt.Errorf("--nodes %d: it must be 2 or 3", o.Nodes)
+	case o.Corosync && o.Loopback:
 		return errors.New("--corosync and --loopback: corosync needs nodes with their own network")
 	}
 	return nil
@@ -61,15 +61,15 @@ func (t tool) demoService() *cli.Command {
 			&cli.BoolFlag{Name: "loopback", Usage: "run the smaller demo that needs no root"},
 			&cli.BoolFlag{Name: "corosync", Usage: "use real corosync daemons for the membership"},
 			&cli.BoolFlag{Name: "luci", Usage: "show the cluster in the web console, and print its address"},
-			&cli.IntFlag{Name: "nodes", Value: 2, Usage: "the `NUMBER` of nodes: 2 or 3"},
+			&cli.IntFlag{Name: "nodes", Value: 2, Usage: "the `NUMBER` of Nodes: 2 or 3"},
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return cmdline.UsageError(c, errNoArguments, true)
 			}
-			o := serviceOptions{keep: c.Bool("keep"), loopback: c.Bool("loopback"), corosync: c.Bool("corosync"),
-				nodes: c.Int("nodes"),
-				luci:  c.Bool("luci"), logoff: demoLogoff}
+			o := serviceOptions{Keep: c.Bool("keep"), Loopback: c.Bool("loopback"), Corosync: c.Bool("corosync"),
+				Nodes: c.Int("nodes"),
+				Luci:  c.Bool("luci"), Logoff: demoLogoff}
 			if err := o.check(); err != nil {
 				return cmdline.UsageError(c, err, true)
 			}
@@ -94,7 +94,7 @@ func (t tool) demoLuci() *cli.Command {
 				return cmdline.UsageError(c, errNoArguments, true)
 			}
 			o := serviceOptions{
-				playground: true, luci: true, keep: true, loopback: c.Bool("loopback"), nodes: 3, logoff: demoLogoff,
+				Playground: true, Luci: true, Keep: true, Loopback: c.Bool("loopback"), Nodes: 3, Logoff: demoLogoff,
 			}
 			if err := t.runServiceDemo(c.Context, o); err != nil {
 				return cmdline.Fail("haobox demo luci: %v", err)
@@ -142,7 +142,7 @@ func (t tool) demoFence() *cli.Command {
 }
 
 func (t tool) runFenceDemo(ctx context.Context, logoff time.Duration) error {
-	if err := t.runServiceDemo(ctx, serviceOptions{nodes: 2, fenceOnly: true, logoff: logoff}); err != nil {
+	if err := t.runServiceDemo(ctx, serviceOptions{Nodes: 2, FenceOnly: true, Logoff: logoff}); err != nil {
 		return cmdline.Fail("haobox demo: %v", err)
 	}
 	return nil

@@ -6,21 +6,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
@@ -58,93 +55,6 @@ const (
 // daemonFolders are where a distribution has corosync.
 var daemonFolders = []string{"/usr/sbin", "/sbin"}
 
-// runServiceDemo tells the whole story in namespaces, or the smaller one where they
-// cannot be had.
-func (t tool) runServiceDemo(ctx context.Context, o serviceOptions) error {
-	if !slices.ContainsFunc(t.all, func(e applet.Entry) bool { return e.Answers("rgmanager") }) {
-		return errNoCluster
-	}
-	self, err := os.Executable()
-	if err != nil {
-		return fmt.Errorf("find the running binary: %w", err)
-	}
-	if o.corosync && !corosyncInstalled() {
-		return fmt.Errorf("--corosync: there is no corosync in %s; install it, or run the demo without --corosync",
-			strings.Join(daemonFolders, " or "))
-	}
-	if o.luci {
-		if o.luciSocket, err = listenForLuci(); err != nil {
-			return err
-		}
-		defer o.luciSocket.Close()
-	}
-	smaller := func(why string) error {
-		if o.corosync {
-			return fmt.Errorf("--corosync: no namespaces for its nodes: %s", why)
-		}
-		return t.loopbackStory(ctx, self, o, why)
-	}
-	switch {
-	case o.fenceOnly:
-		return smaller(`"haobox demo service" uses them`)
-	case o.loopback:
-		return smaller("--loopback was given")
-	case os.Geteuid() != 0:
-		return smaller(`they need root, or "unshare -Ur" before the command`)
-	}
-	return t.runInNamespaces(ctx, self, o, smaller)
-}
-
-// runInNamespaces runs the full demo. It calls smaller if it cannot create namespaces.
-func (t tool) runInNamespaces(
-	ctx context.Context, self string, o serviceOptions, smaller func(why string) error,
-) error {
-	run := ctx
-	if !o.keep {
-		var cancel context.CancelFunc
-		run, cancel = context.WithTimeout(ctx, serviceLimit)
-		defer cancel()
-	}
-	var errs strings.Builder
-	cmd := platform.Cmd{
-		Path: self,
-		Args: []string{"haobox", "demo", "service-stage", stageFolder(self), strconv.FormatBool(o.keep),
-			strconv.FormatBool(o.corosync), strconv.Itoa(o.nodes),
-			strconv.FormatBool(o.luci), strconv.FormatBool(o.playground)},
-		Stdout: t.env.Stdout, Stderr: &errs, Private: true, Grace: stopGrace,
-	}
-	if o.luci {
-		cmd.Stdin = o.luciSocket
-	}
-	res, err := t.env.Runner.Run(run, cmd)
-	switch {
-	case errors.Is(err, syscall.EPERM):
-		return smaller("this process is not allowed to create them (CAP_SYS_ADMIN)")
-	case errors.Is(err, syscall.ENOSYS), errors.Is(err, syscall.EINVAL), errors.Is(err, syscall.ENOSPC):
-		var no syscall.Errno
-		errors.As(err, &no)
-		return smaller("the kernel does not provide them (" + no.Error() + ")")
-	case err != nil:
-		return err
-	case res.ExitCode == exitNoStage:
-		return smaller(strings.TrimSpace(errs.String()))
-	}
-	if ctx.Err() == nil { // else it says the same as this process
-		fmt.Fprint(t.env.Stderr, errs.String())
-	}
-	switch {
-	case ctx.Err() != nil && o.keep:
-		return nil
-	case ctx.Err() != nil:
-		return errors.New("interrupted")
-	case res.TimedOut:
-		return fmt.Errorf("it took longer than %v", phrase.Duration(serviceLimit))
-	case !res.OK():
-		return exit.With(cmdline.ExitFailed) // it said why
-	}
-	return nil
-}
-
 // corosyncInstalled reports whether a node would find corosync.
 func corosyncInstalled() bool {
 	return slices.ContainsFunc(daemonFolders, func(dir string) bool {
@@ -153,38 +63,25 @@ func corosyncInstalled() bool {
 	})
 }
 
-// stageFolder is an empty place for the story's files, which only its own
-// processes see: a folder that every system has, and that does not hide the
-// binary.
-func stageFolder(self string) string {
-	for _, dir := range []string{"/mnt", "/srv", "/media"} {
-		if info, err := os.Lstat(dir); err == nil && info.IsDir() && !strings.HasPrefix(self, dir+"/") {
-			return dir
-		}
-	}
-	return "/opt"
-}
+// errOnlyByDemo is for a process of a demo that somebody has started by hand, outside the limits of a stage.
+var errOnlyByDemo = exit.Errorf(cmdline.ExitUsage, "haobox demo: only a demo may start this process")
 
 // demoParts are the processes of the story.
 func (t tool) demoParts() []*cli.Command {
 	part := func(name string, args int, run func(ctx context.Context, arg func(int) string) error) *cli.Command {
 		return &cli.Command{Name: name, Hidden: true, Usage: "a process of demo service",
 			Action: func(c *cli.Context) error {
-				if c.NArg() < args {
-					return exit.Errorf(cmdline.ExitUsage, "haobox demo %s: only 'haobox demo service' starts it", name)
+				// A resource agent starts the web server, and passes no variables on.
+				inDemo := t.env.Getenv(storyVariable) != "" || name == "service-web"
+				if c.NArg() < args || !inDemo {
+					return errOnlyByDemo
 				}
 				return run(c.Context, c.Args().Get)
 			}}
 	}
 	return []*cli.Command{
-		part("service-stage", 4, func(ctx context.Context, arg func(int) string) error {
-			nodes, _ := strconv.Atoi(arg(3))
-			o := serviceOptions{keep: arg(1) == "true", corosync: arg(2) == "true", nodes: nodes, logoff: demoLogoff,
-				luci: arg(4) == "true", playground: arg(5) == "true", luciSocket: os.Stdin}
-			if err := o.check(); err != nil {
-				return cmdline.Fail("haobox demo service-stage: %v", err)
-			}
-			return t.runStage(ctx, arg(0), o)
+		part("service-stage", 1, func(ctx context.Context, arg func(int) string) error {
+			return t.runStage(ctx, arg(0))
 		}),
 		part("service-node", 2, func(ctx context.Context, arg func(int) string) error {
 			return t.runNode(ctx, arg(0), arg(1), arg(2))
@@ -208,81 +105,15 @@ func (t tool) demoParts() []*cli.Command {
 	}
 }
 
-// runStage is the process that has the bridge, the client, the simulated z/VM and
-// the nodes.
-func (t tool) runStage(ctx context.Context, dir string, o serviceOptions) error {
-	outer, _ := os.Readlink("/proc/self") // its number outside
-	if err := sandbox.Stage(dir, netip.MustParsePrefix(stageAddress)); err != nil {
-		return exit.Errorf(exitNoStage, "%v", err)
-	}
-	if o.playground {
-		if err := makeDevices(dir); err != nil {
-			return exit.Errorf(exitNoStage, "%v", err)
-		}
-		o.corosync = corosyncInstalled()
-	}
-	self, err := os.Executable()
-	if err != nil {
-		return cmdline.Fail("haobox demo service: find the running binary: %v", err)
-	}
-	x := &scene{tool: t, self: self, dir: dir, inNamespaces: true, outerPID: outer, corosync: o.corosync}
-	x.zvmAddress, _, _ = strings.Cut(stageAddress, "/")
-	x.address = serviceAddress + ":80"
-	x.web = x.chooseWeb()
-	host, err := sandbox.NewHost("c1", netip.MustParsePrefix(fmt.Sprintf("172.17.16.%d/24", clientHost)))
-	if err != nil {
-		return cmdline.Fail("haobox demo service: make the client's host: %v", err)
-	}
-	defer host.Close()
-	x.host = host
-	if err := x.perform(ctx, o); err != nil {
-		return cmdline.Fail("haobox demo: %v", err)
-	}
-	return nil
-}
-
-// loopbackStory is the story without root: no namespaces, so one network for
-// both nodes, and nothing that is mounted.
-func (t tool) loopbackStory(ctx context.Context, self string, o serviceOptions, why string) error {
-	dir, err := t.makeStoryDir()
-	if err != nil {
-		return err
-	}
-	tidy, err := t.startGuard(ctx, self, dir)
-	if err != nil {
-		return err
-	}
-	defer tidy()
-	port, err := freePort(loopbackAddress)
-	if err != nil {
-		return err
-	}
-	x := &scene{tool: t, self: self, dir: dir, zvmAddress: "127.0.0.1", address: loopbackAddress + ":" + port}
-	x.web = x.ownWeb()
-	x.noteOmission("namespaces: %s", why)
-	x.noteOmission("so the nodes are processes on the loopback interface;")
-	if o.luci { // ricci's port is fixed, so each demo takes a network of its own
-		x.zvmAddress = fmt.Sprintf("127.%d.%d.254", 32+rand.IntN(200), rand.IntN(256))
-	}
-	if o.playground {
-		x.noteOmission("addresses, file systems, Apache and the quorum disk")
-		return x.perform(ctx, o)
-	}
-	x.noteOmission("the address %s as a resource: %s is everywhere already;", serviceAddress, loopbackAddress)
-	x.noteOmission("the file system: only root can mount one;")
-	x.noteOmission("apache2 and nginx: the web server is the demo's own")
-	return x.perform(ctx, o)
-}
-
-// makeStoryDir makes a folder for the smaller story: where a few files have room, a
+// makeStoryDir makes a folder for the smaller story: where so many bytes have room, a
 // script may be run, and the path of a socket is short enough.
-func (t tool) makeStoryDir() (dir string, err error) {
+func (t tool) makeStoryDir(room uint64) (dir string, err error) {
 	var faults []string
 	for _, parent := range []string{os.TempDir(), t.env.Getenv("XDG_RUNTIME_DIR"), "/dev/shm", "/var/tmp"} {
-		if parent == "" {
+		if !filepath.IsAbs(parent) {
 			continue
 		}
-		err := sandbox.Fits(parent, minFreeBytes)
+		err := sandbox.Fits(parent, room)
 		if err == nil && len(parent) > maxParentLength {
 			err = fmt.Errorf("%s: the name is too long for a socket", parent)
 		}
@@ -355,7 +186,7 @@ func (x *scene) boot(ctx context.Context, m *member) error {
 		}
 	}
 	args := []string{"haobox", "demo", "service-node", x.dir, m.name}
-	if x.options.playground {
+	if x.options.Playground {
 		args[2] = "luci-node"
 	}
 	if x.inNamespaces {
@@ -389,18 +220,17 @@ func (x *scene) boot(ctx context.Context, m *member) error {
 
 // environ is the environment of a node's programs, and of tools that ask it.
 func (x *scene) environ(m *member) []string {
-	out := []string{
-		"PATH=" + x.dir + "/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=" + m.dir, "LC_ALL=C",
-		"TZ=" + x.env.Getenv("TZ"),
-		"TERM=" + x.env.Getenv("TERM"), engineVariable + "=" + cmp.Or(m.engine, x.engine()), "HAOBOX_NODE=" + m.name,
-		// A node that cannot stop something would reboot: not this machine.
-		"HAOBOX_HARD_DOWN=/bin/true", storyMark(x.dir),
-	}
-	if x.options.luci {
+	out := append(commonEnviron(x.dir, x.enclosed),
+		"PATH="+x.dir+"/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME="+m.dir, "TZ="+x.env.Getenv("TZ"),
+		"TERM="+x.env.Getenv("TERM"), engineVariable+"="+cmp.Or(m.engine, x.engine()), "HAOBOX_NODE="+m.name,
+		// A node that cannot stop something would try to reboot.
+		"HAOBOX_HARD_DOWN=/bin/true",
+	)
+	if x.options.Luci {
 		out = append(out, nodeVariable+"="+m.dir, ricciVariable+"="+x.ricciAddress(m),
 			"SSL_CERT_FILE="+x.dir+"/zvm.pem")
 	}
-	if x.inNamespaces && x.options.playground {
+	if x.inNamespaces && x.options.Playground {
 		return out
 	}
 	if x.inNamespaces {
@@ -426,6 +256,9 @@ func (t tool) runNode(ctx context.Context, dir, name, address string) error {
 	if err != nil {
 		return cmdline.Fail("haobox demo service: find the running binary: %v", err)
 	}
+	if err := sandbox.LimitRoot(); err != nil {
+		return cmdline.Fail("haobox demo service: %s: %v", name, err)
+	}
 	own := dir + "/n" + strings.TrimPrefix(name, "CNODE")
 	if address != "" {
 		at, err := netip.ParsePrefix(address)
@@ -435,12 +268,12 @@ func (t tool) runNode(ctx context.Context, dir, name, address string) error {
 		limited, cancel := context.WithTimeout(ctx, actLimit)
 		defer cancel()
 		binds := []sandbox.Bind{{From: own + "/r", At: "/run"}, {From: own + "/var/log", At: "/var/log"},
+			{From: own + "/var/lib", At: "/var/lib"},
 			{From: own + "/etc/cluster", At: "/etc/cluster"}}
 		onCorosync := t.env.Getenv(engineVariable) == corosyncEngine
 		if onCorosync {
 			binds = append(binds, sandbox.Bind{From: own + "/shm", At: "/dev/shm"},
 				sandbox.Bind{From: own + "/etc/corosync", At: "/etc/corosync"},
-				sandbox.Bind{From: own + "/var/lib/corosync", At: "/var/lib/corosync"},
 				sandbox.Bind{From: dir + "/hosts", At: "/etc/hosts"})
 		}
 		if err := sandbox.Node(limited, at, binds); err != nil {
@@ -542,7 +375,7 @@ func (x *scene) command(ctx context.Context, m *member, args ...string) (string,
 	if x.inNamespaces {
 		env = append(env, "HAOBOX_RUN="+m.dir+"/r") // the node has it as /run
 	}
-	if x.inNamespaces && x.options.playground {
+	if x.inNamespaces && x.options.Playground {
 		env = append(env, "HAOBOX_ROOT="+m.dir)
 	}
 	return x.run(ctx, strings.Join(args, " "), platform.Cmd{Path: x.self, Args: args, Env: env, Limit: readyLimit})

@@ -69,7 +69,7 @@ func (s *story) heading(text string) {
 
 // startGuard has a process watch this one, and take away what the story in dir
 // leaves even if this process is killed: processes, frozen or not, and the
-// folder. tidy, called at the end, removes the folder and ends the guard.
+// folder. tidy, called at the end, has the guard do that at once.
 func (t tool) startGuard(ctx context.Context, self, dir string) (tidy func(), err error) {
 	if err := os.WriteFile(filepath.Join(dir, storyFile), nil, 0o600); err != nil {
 		return nil, err
@@ -81,14 +81,14 @@ func (t tool) startGuard(ctx context.Context, self, dir string) (tidy func(), er
 	defer r.Close()
 	// It has a process group of its own, where no Ctrl-C finds it.
 	guard, err := t.env.Runner.Start(context.WithoutCancel(ctx), platform.Cmd{
-		Path: self, Args: []string{"haobox", "demo", "guard", dir}, Stdin: r, Env: t.env.Environ(),
+		Path: self, Args: []string{"haobox", "demo", "guard", dir}, Stdin: r, Dir: "/",
+		Env: t.stageEnviron(dir, false),
 	})
 	if err != nil {
 		w.Close()
 		return nil, fmt.Errorf("start the demo's cleanup process: %w", err)
 	}
 	return func() {
-		_ = os.RemoveAll(dir) // the guard tries it, too
 		w.Close()
 		_, _ = guard.Wait()
 	}, nil

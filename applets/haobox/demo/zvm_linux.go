@@ -5,13 +5,13 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/sim/smapid"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
 )
 
 // Limits of the demonstration: a machine that is busy may be slow, but not
@@ -34,11 +34,10 @@ type zvm struct {
 func (t tool) startZVM(
 	ctx context.Context, self, dir, at, guests string, logoff time.Duration, more ...string,
 ) (*zvm, error) {
-	socket := filepath.Join(dir, "smapid.sock")
-	ready := filepath.Join(dir, "ready")
+	const socket, ready = "/smapid.sock", "/ready" // dir is its root folder
 	var errs bytes.Buffer
 	proc, err := t.env.Runner.Start(ctx, platform.Cmd{
-		Path: self, Grace: stopGrace, Stderr: &errs, Env: append(t.env.Environ(), storyMark(dir)),
+		Path: self, Grace: stopGrace, Stderr: &errs, Env: append(t.env.Environ(), host.RootVariable+"="+dir),
 		Args: append(
 			[]string{"smapid", "--listen", "tcp:" + at + ":0", "--guests", guests, "--authorize", "CMANAGER:SECRET",
 				"--control", socket, "--ready-file", ready, "--logoff-delay", logoff.String()}, more...),
@@ -47,7 +46,7 @@ func (t tool) startZVM(
 		return nil, err
 	}
 	z := &zvm{proc: proc, ended: make(chan platform.Result, 1)}
-	z.client.Socket.Dial = dialUnix(socket)
+	z.client.Socket.Dial = dialUnix(dir + socket)
 	go func() {
 		res, _ := proc.Wait()
 		z.ended <- res
@@ -55,7 +54,7 @@ func (t tool) startZVM(
 	limit, stop := t.env.Clock.After(readyLimit)
 	defer stop()
 	for {
-		text, err := os.ReadFile(ready)
+		text, err := os.ReadFile(dir + ready)
 		if _, addr, ok := strings.Cut(string(text), at+":"); err == nil && ok {
 			z.port, _, _ = strings.Cut(strings.Fields(addr)[0], ",")
 			return z, nil

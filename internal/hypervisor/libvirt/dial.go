@@ -30,6 +30,9 @@ func (h Host) lookUp(ctx context.Context, env platform.Env) *transport.Target {
 // dial returns a stream to the daemon. ctx bounds only the dialing. target is the result of lookUp.
 func (h Host) dial(ctx context.Context, env platform.Env, target *transport.Target) (conn net.Conn, err error) {
 	if h.transport == "unix" {
+		if err := transport.CheckReach(""); err != nil {
+			return nil, err
+		}
 		for _, socket := range h.sockets() {
 			conn, err = new(net.Dialer).DialContext(ctx, "unix", socket)
 			if err == nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/iucv"
+	"github.com/haobox/haobox/platform/transport"
 )
 
 // Checks implements [driver.Driver].
@@ -38,7 +38,8 @@ func examineGuest(ctx context.Context, env platform.Env, n driver.Node) (f drive
 		return f, nil
 	}
 	if n.Conf == nil { // Else the fence devices say more.
-		conn, err := (&iucv.Dialer{Guest: smapi.RequestServer, Program: smapi.Program, Clock: env.Clock}).Dial(ctx)
+		server := transport.Endpoint{Scheme: transport.IUCV, Host: smapi.RequestServer, Program: smapi.Program}
+		conn, err := (&transport.Dialer{Endpoint: server, Clock: env.Clock}).Dial(ctx)
 		if err == nil {
 			conn.Close()
 		} else {
