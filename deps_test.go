@@ -83,6 +83,12 @@ var deciders = []string{
 // simulators stand in for a cluster or a part of it.
 var simulators = []string{"internal/sim/..."}
 
+// proxyUsers are the packages that may use a proxy: for webhooks, for single sign-on, and for a command on an
+// administrator's computer that calls luci.
+var proxyUsers = []string{
+	"internal/daemon", "internal/admin/monitoring", "applets/luci", "internal/console/remote",
+}
+
 // layerRules let a subject import only lower floors, and a layer of services only lower layers.
 func layerRules() (all []rule) {
 	var below []string
@@ -146,6 +152,12 @@ var rules = append(layerRules(), []rule{
 		forbidden: simulators,
 		why: "what runs in production cannot reach a simulator; " +
 			"applets that are simulators can, and haobox config simulate and demo"},
+	{from: []string{"./..."}, except: support, forbidden: []string{"os/user"}, direct: true,
+		why: "without cgo it sees only /etc/passwd and /etc/group: use platform/nss"},
+	{from: []string{"./..."}, except: proxyUsers, forbidden: []string{"internal/util/webproxy"}, direct: true,
+		why: "fencing, health checks and the traffic between nodes never use a proxy"},
+	{from: []string{"./..."}, forbidden: []string{"golang.org/x/net/proxy", "golang.org/x/net/http/httpproxy"},
+		why: "only webproxy chooses a proxy"},
 	{from: []string{"."}, target: "aix", forbidden: []string{
 		"github.com/coreos/go-systemd/v22/daemon", "github.com/coreos/go-systemd/v22/dbus", "github.com/godbus/...",
 		"github.com/vishvananda/...", "github.com/mdlayher/socket"},
@@ -309,6 +321,8 @@ func TestDeps_RulesBite(t *testing.T) {
 		in("fencing/runner"):     {Imports: []string{in("api"), in("services/agents")}},
 		in("services/scheduler"): {Imports: []string{in("services/state")}},
 		in("ksys"):               {Imports: []string{"os/exec"}},
+		in("admin/a"):            {Imports: []string{"os/user"}},
+		in("hypervisor/a"):       {Imports: []string{in("util/webproxy")}},
 		"fmt":                    {Standard: true, Imports: []string{"os/exec"}},
 		module + "/applets/one":  {Imports: []string{module + "/applets/applet", module + "/applets/two"}},
 		module + "/applets/two":  {Imports: []string{module + "/applets/applet"}},
@@ -320,7 +334,8 @@ func TestDeps_RulesBite(t *testing.T) {
 	want := []string{
 		"config -> util/a -> " + module + "/platform/proc", "api imports daemon",
 		"fencing/runner imports services/agents", "services/scheduler imports services/state", "ksys imports os/exec",
-		"applets/one imports " + module + "/applets/two",
+		"applets/one imports " + module + "/applets/two", "admin/a imports os/user",
+		"hypervisor/a imports util/webproxy",
 	}
 	if len(got) != len(want) {
 		t.Errorf("got %d violations, want %d:\n%s", len(got), len(want), strings.Join(got, "\n"))
@@ -471,7 +486,7 @@ func sourceFaults(fset *token.FileSet, name string, source any) (faults []string
 		if namesAgent(n) && !mayNameAgents(name) {
 			fault = "this names a fence agent: ask config.FenceAgentNamed, or the agent's driver"
 		}
-		fault = cmp.Or(fault, proseFault(name, n), reservedCall(name, n))
+		fault = cmp.Or(fault, proseFault(name, n), reservedCall(name, n), environmentFault(name, n))
 		if fault != "" {
 			faults = append(faults, fmt.Sprintf("%s: %s", fset.Position(n.Pos()), fault))
 		}
