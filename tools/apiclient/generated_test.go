@@ -1535,6 +1535,9 @@ type MonitoringNewAlert struct {
 	// Check Check changes nothing, and only finds out what would change.
 	Check *bool `json:"check,omitempty"`
 
+	// DefaultProxy DefaultProxy is the Proxy for a new alert that has none. It is what the caller's environment names.
+	DefaultProxy *string `json:"default_proxy,omitempty"`
+
 	// Events Events are patterns such as "fence-*". None means all events except service-output.
 	Events *[]string `json:"events,omitempty"`
 
@@ -1548,6 +1551,9 @@ type MonitoringNewAlert struct {
 
 	// Program Program is an absolute path on every node.
 	Program *string `json:"program,omitempty"`
+
+	// Proxy Proxy is the URL of the proxy for the webhook, or "none". A new alert without it gets what the node's environment names.
+	Proxy *string `json:"proxy,omitempty"`
 
 	// Reason Reason describes the change in the history. The command line sends its own words.
 	Reason *string `json:"reason,omitempty"`
