@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/applets/rgtools"
 	"github.com/haobox/haobox/applets/smapictl"
 	"github.com/haobox/haobox/applets/smapid"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/ksys"
 	"github.com/haobox/haobox/platform"
@@ -27,13 +28,11 @@ func common() []applet.Entry {
 		{Applet: &ccstools.Dump, Group: applet.Tools, Links: []string{"sbin/ccs_config_dump"}},
 		{Applet: &ccstools.Validate, Group: applet.Tools, Links: []string{"sbin/ccs_config_validate"}},
 		{Applet: &ccstools.Tool, Group: applet.Tools, Links: []string{"sbin/ccs_tool"}},
-		{Applet: &fencetools.IBMZ, Group: applet.FenceAgents, Links: []string{"sbin/fence_ibmz"}},
+		agentWithTwoNames(&fencetools.IBMZ),
 		{Applet: &fencetools.IBMZHost, Group: applet.FenceAgents, Links: []string{"sbin/fence_ibmz_host"}},
 		{Applet: &fencetools.Libvirt, Group: applet.FenceAgents, Links: []string{"sbin/fence_libvirt"}},
-		{Applet: zvmAgent("fence_zvm", "fence z/VM guests through SMAPI over IUCV", zvm.IUCV),
-			Group: applet.FenceAgents, Links: []string{"sbin/fence_zvm"}},
-		{Applet: zvmAgent("fence_zvmip", "fence z/VM guests through SMAPI over TCP/IP", zvm.IP),
-			Group: applet.FenceAgents, Links: []string{"sbin/fence_zvmip"}},
+		agentWithTwoNames(zvmAgent("fence_zvm", "fence z/VM guests through SMAPI over IUCV", zvm.IUCV)),
+		agentWithTwoNames(zvmAgent("fence_zvmip", "fence z/VM guests through SMAPI over TCP/IP", zvm.IP)),
 		{Applet: &applet.Applet{
 			Name: haobox.Name, Section: 8, Class: applet.Tool, Summary: haobox.Summary,
 			Run: func(ctx context.Context, env platform.Env, args []string) error {
@@ -59,6 +58,14 @@ func common() []applet.Entry {
 		ksysApplet("startksys", applet.Agent, "lib/haobox/ksys/startksys"),
 		ksysApplet("startupmonksys", applet.Agent, "lib/haobox/ksys/startupmonksys"),
 		ksysApplet("stopksys", applet.Agent, "lib/haobox/ksys/stopksys"),
+	}
+}
+
+// agentWithTwoNames is the row of a fence agent whose usual name may be taken by the distribution's agent.
+func agentWithTwoNames(a *applet.Applet) applet.Entry {
+	own := config.OwnAgentName(a.Name)
+	return applet.Entry{
+		Applet: a, Group: applet.FenceAgents, Aliases: []string{own}, Links: []string{"sbin/" + own, "sbin/" + a.Name},
 	}
 }
 

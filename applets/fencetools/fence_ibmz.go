@@ -27,6 +27,6 @@ func runIBMZHost(ctx context.Context, env platform.Env, args []string) error {
 
 // runHMC runs one of the agents. Without arguments, it reads its options from standard input.
 func runHMC(ctx context.Context, env platform.Env, name string, args []string) error {
-	a := hmc.Agent{Name: name, Version: version.String()}
+	a := hmc.Agent{Name: name, CalledAs: args[0], Version: version.String()}
 	return runAgent(ctx, env, hmc.Options(name), args, a.Run)
 }

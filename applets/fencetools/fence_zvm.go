@@ -22,7 +22,7 @@ import (
 // RunZVM runs a fence agent for z/VM. kind is zvm.IUCV or zvm.IP. Without arguments, the
 // agent reads its options from standard input.
 func RunZVM(ctx context.Context, env platform.Env, kind string, args []string) error {
-	a := zvm.Agent{Name: kind, Version: version.String(), Dial: zvm.Dial}
+	a := zvm.Agent{Name: kind, CalledAs: args[0], Version: version.String(), Dial: zvm.Dial}
 	return runAgent(ctx, env, zvm.Options(kind), args, a.Run)
 }
 

@@ -37,6 +37,26 @@ const (
 	AgentSBD = "fence_sbd"
 )
 
+// ownAgentNames has our agents whose names the distributions' fence-agents uses too. Each has a second name, which no
+// other package takes (docs/adr/0207). Pacemaker lists only programs whose names begin with "fence_".
+var ownAgentNames = map[string]string{
+	AgentZVMIP: "fence_zvmip_haobox", AgentZVMIUCV: "fence_zvm_haobox", AgentLPAR: "fence_ibmz_haobox",
+}
+
+// OwnAgentName returns the name by which other cluster managers always reach one of our agents. It is "" for an agent
+// that needs no second name.
+func OwnAgentName(agent string) string { return ownAgentNames[agent] }
+
+// UsualAgentName undoes [OwnAgentName]. It returns all other names as they are.
+func UsualAgentName(agent string) string {
+	for usual, own := range ownAgentNames {
+		if agent == own {
+			return usual
+		}
+	}
+	return agent
+}
+
 // FenceAgent is what is known of a fence agent without running it. The zero value describes most agents of others:
 // they reboot the node, and have the action "status".
 type FenceAgent struct {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -21,14 +22,15 @@ var notAgents = [...]string{"fence_ack_manual", "fence_check", "fence_domain", "
 	"fence_tool", "fence_virtd", "fence_kdump_send"}
 
 // InstalledFenceAgents returns the files of the fence agents that fenced would
-// find, by name.
+// find, by their names in cluster.conf.
 func InstalledFenceAgents(env platform.Env) map[string]string {
 	files := map[string]string{}
 	for _, dir := range append(strings.Split(env.Getenv("PATH"), ":"), "/usr/sbin", "/sbin") {
 		list, _ := env.FS.ReadDir(dir) // PATH may name folders that do not exist
 		for _, f := range list {
-			if n := f.Name(); strings.HasPrefix(n, "fence_") && !slices.Contains(notAgents[:], n) && files[n] == "" {
-				files[n] = path.Join(dir, n)
+			n := config.UsualAgentName(f.Name())
+			if strings.HasPrefix(n, "fence_") && !slices.Contains(notAgents[:], n) && files[n] == "" {
+				files[n] = path.Join(dir, f.Name())
 			}
 		}
 	}
@@ -48,5 +50,5 @@ func AskFenceAgent(ctx context.Context, env platform.Env, file string) (Agent, e
 	if err != nil {
 		return Agent{}, fmt.Errorf("ask %s for its metadata: %w", file, err)
 	}
-	return FenceAgent(path.Base(file), text.Bytes())
+	return FenceAgent(config.UsualAgentName(path.Base(file)), text.Bytes())
 }

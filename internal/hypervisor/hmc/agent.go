@@ -33,6 +33,8 @@ const unlimited = time.Hour
 type Agent struct {
 	// Name is [Power] or [Host].
 	Name string
+	// CalledAs is the name in the metadata and the help. The default is Name.
+	CalledAs string
 	// Version is what the action version prints.
 	Version string
 }
@@ -41,6 +43,7 @@ type Agent struct {
 // texts, and returns the exit status.
 func (a Agent) Run(ctx context.Context, env platform.Env, line *agentproto.CommandLine) int {
 	frame := agentproto.Frame{Description: describe(a.Name), Version: a.Version}
+	frame.Name = cmp.Or(a.CalledAs, a.Name)
 	return frame.Run(env, line, func(action string, v *agentproto.Values, log *agentproto.Log) int {
 		r := &request{env: env, log: log, values: v, action: action, readOnly: a.Name == Host, warn: log.WarnOnce}
 		err := r.check(ctx)

@@ -53,6 +53,8 @@ const (
 type Agent struct {
 	// Name is IUCV or IP.
 	Name string
+	// CalledAs is the name in the metadata and the help. The default is Name.
+	CalledAs string
 	// Version is what the version action prints.
 	Version string
 	// Dial returns the way to an endpoint; nothing is connected yet. The
@@ -66,7 +68,8 @@ func (a *Agent) Run(ctx context.Context, env platform.Env, line *agentproto.Comm
 	options := Options(a.Name)
 	frame := agentproto.Frame{
 		Description: agentproto.Description{
-			Name: a.Name, Short: shortText(a.Name), Long: longText(a.Name), URL: agentproto.URL, Options: options,
+			Name: cmp.Or(a.CalledAs, a.Name), Short: shortText(a.Name), Long: longText(a.Name), URL: agentproto.URL,
+			Options: options,
 		},
 		Version:  a.Version,
 		Defaults: func(v *agentproto.Values) error { return defaults(env, options, v) },

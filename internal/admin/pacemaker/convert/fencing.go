@@ -83,7 +83,7 @@ func (m *importer) fenceDevice(list *xmldoc.Element, r *cib.Resource) bool {
 		m.differs(r.Elem, "left out: sbd's watchdog alone proves nothing without Pacemaker; see docs/sbd.md")
 		return false
 	}
-	t := list.Add("fencedevice", "name", r.ID, "agent", r.Type)
+	t := list.Add("fencedevice", "name", r.ID, "agent", config.UsualAgentName(r.Type))
 	m.same(r.Elem, "<fencedevice>")
 	if r.IsSBD() {
 		m.sbdDevice(t, r)
