@@ -36,7 +36,7 @@ func TestCluster(t *testing.T) {
 			t.Fatalf("%s: %v, want %q\n%s", command, err, want, out)
 		}
 	}
-	sh("", "haobox node install --no-copy --force; systemd-sysusers haobox.conf; echo 'ricci:secret-7F' | chpasswd; "+
+	sh("", "haobox node install --no-copy; systemd-sysusers haobox.conf; echo 'ricci:secret-7F' | chpasswd; "+
 		"systemctl daemon-reload; systemctl start haobox-ricci")
 	sh("n1 password: ", "echo secret-7F | ccs -h n1 --createcluster unit")
 	sh("Node n1 added.", "ccs -h n1 --addnode n1; ccs -h n1 --settotem token=1000")

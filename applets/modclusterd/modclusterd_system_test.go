@@ -42,7 +42,7 @@ func TestModclusterd(t *testing.T) {
 		}
 		return strings.TrimSpace(string(out))
 	}
-	run(`haobox node install --no-copy --force; systemd-sysusers haobox.conf; systemctl daemon-reload
+	run(`haobox node install --no-copy; systemd-sysusers haobox.conf; systemctl daemon-reload
 		mkdir -p /etc/corosync /n2/etc/corosync; chmod 755 /n2
 		(umask 077; head -c 256 /dev/urandom | tee /etc/corosync/authkey >/n2/etc/corosync/authkey)
 		systemctl set-environment HAOBOX_NODE=n1; systemctl start haobox-modclusterd`)

@@ -92,7 +92,7 @@ func TestRicci(t *testing.T) {
 		}
 		return strings.TrimSpace(string(out))
 	}
-	run("haobox", "install", "--no-copy", "--force")
+	run("haobox", "install", "--no-copy")
 	run("systemd-sysusers", "haobox.conf")
 	run("sh", "-c", "echo 'ricci:secret-7F' | chpasswd; systemctl daemon-reload")
 	run("systemctl", "start", "haobox-ricci")

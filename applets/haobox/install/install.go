@@ -32,17 +32,14 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 		Usage:     "install the binary, the applets' symlinks and the systemd units on this machine",
 		ArgsUsage: "[APPLET ...]",
 		Description: "Installs the binary as PREFIX/sbin/haobox, and the named applets or all of them. " +
-			"Files of other programs are reported and left alone. With --force, " +
-			"they are renamed with the suffix " + install.SavedSuffix + ", and uninstall restores them.",
+			"Files of other programs are reported and left alone.",
 		Flags: append(placementFlags(),
-			&cli.BoolFlag{Name: "force", Usage: "move conflicting files of other programs out of the way"},
 			&cli.BoolFlag{Name: "no-copy", Usage: "only create the links, because the binary is already installed"}),
 		Action: func(c *cli.Context) error {
 			p, links, err := readTarget(c, env, all)
 			if err != nil {
 				return err
 			}
-			p.Force = c.Bool("force")
 			if !c.Bool("no-copy") {
 				err := p.CopyBinary()
 				if err != nil {
@@ -60,8 +57,8 @@ func Uninstall(env platform.Env, all []applet.Entry) *cli.Command {
 		Name:      "uninstall",
 		Usage:     "remove haobox, or some applets, from this machine",
 		ArgsUsage: "[APPLET ...]",
-		Description: "Removes only links that point to the installed binary, and restores the files that install " +
-			"moved away. The configuration is kept. While the cluster is running on this machine, " +
+		Description: "Removes only links that point to the installed binary. " +
+			"The configuration is kept. While the cluster is running on this machine, " +
 			"you can only remove individual applets.",
 		Flags: placementFlags(),
 		Action: func(c *cli.Context) error {

@@ -14,12 +14,10 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/packaging"
 	"github.com/haobox/haobox/platform"
 )
-
-// SavedSuffix is added to the name of a file that made room for one of our links. Uninstall puts that file back.
-const SavedSuffix = ".before-haobox"
 
 // Target is where and how haobox is installed.
 type Target struct {
@@ -29,8 +27,6 @@ type Target struct {
 	Prefix string
 	// Complete includes the system files. A link whose place is taken is then left out instead of being an error.
 	Complete bool
-	// Force moves files out of the way that are not haobox's.
-	Force bool
 	// DryRun says what would be done, and changes nothing.
 	DryRun bool
 	// Out gets a line for each step.
@@ -219,7 +215,7 @@ func (t *Target) linkText(name string) string {
 	return rel
 }
 
-// link makes one symlink, and deals with what is in its place.
+// link makes one symlink. It never replaces a file.
 func (t *Target) link(name string) error {
 	info, err := t.FS.Lstat(name)
 	switch {
@@ -231,25 +227,21 @@ func (t *Target) link(name string) error {
 		return nil
 	case info.IsDir():
 		return fmt.Errorf("link %s: a directory is in the way; remove it first", name)
-	case !t.Force && t.Complete:
-		_, err := fmt.Fprintf(t.Out,
-			"keep %s, which does not belong to haobox: 'haobox node install --force %s' replaces it\n",
-			name, path.Base(name))
-		return err
-	case !t.Force:
-		return fmt.Errorf("link %s: there is a file that does not belong to haobox; --force keeps it as %s",
-			name, name+SavedSuffix)
 	}
-	err = t.do("move "+name+" to "+name+SavedSuffix, func() error {
-		if _, err := t.FS.Lstat(name + SavedSuffix); err == nil {
-			return errors.New("an older saved file is in the way")
-		}
-		return t.FS.Rename(name, name+SavedSuffix)
-	})
-	if err != nil {
-		return err
+	if !t.Complete {
+		return fmt.Errorf("link %s: there is a file that does not belong to haobox; %s", name, advice(name))
 	}
-	return t.symlink(name)
+	_, err = fmt.Fprintf(t.Out, "keep %s, which does not belong to haobox; %s\n", name, advice(name))
+	return err
+}
+
+// advice says how to run our program if another's file has its place.
+func advice(name string) string {
+	own := config.OwnAgentName(path.Base(name))
+	if own != "" {
+		return "use the name " + own + " for our agent"
+	}
+	return "remove that file first, or run 'haobox " + path.Base(name) + "'"
 }
 
 func (t *Target) symlink(name string) error {
@@ -270,7 +262,7 @@ func (t *Target) linksToUs(name string) bool {
 	return err == nil && path.Clean(target) == t.binary()
 }
 
-// unlink removes one symlink if it is ours and puts back what it replaced.
+// unlink removes one symlink if it is ours.
 func (t *Target) unlink(name string) error {
 	info, err := t.FS.Lstat(name)
 	switch {
@@ -281,11 +273,5 @@ func (t *Target) unlink(name string) error {
 	case info.Mode()&fs.ModeSymlink == 0 || !t.linksToUs(name):
 		return nil
 	}
-	if err := t.do("remove "+name, func() error { return t.FS.Remove(name) }); err != nil {
-		return err
-	}
-	if _, err := t.FS.Lstat(name + SavedSuffix); err != nil {
-		return nil
-	}
-	return t.do("move "+name+SavedSuffix+" to "+name, func() error { return t.FS.Rename(name+SavedSuffix, name) })
+	return t.do("remove "+name, func() error { return t.FS.Remove(name) })
 }
