@@ -22,6 +22,8 @@ demo test test-integration: GOFLAGS += '-gcflags=all=-dwarf=false -c=1 -l' '-gcf
 FAST_GC := GOGC=400
 
 BUILD = $(FAST_GC) go build -buildvcs=false -ldflags "-s -w -X $(MODULE)/internal/util/version.version=$(VERSION)"
+# $(call SIGN,FILES) signs if there is a KEY. Without files, it only checks the key.
+SIGN = $(if $(KEY),tools/sign '$(KEY)' $(1) >/dev/null)
 GATE := bin/tools/testgate
 # Packages that are tested at a time, with the race detector and without. Tests with real daemons wait most of their time.
 AT_A_TIME             ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
@@ -78,21 +80,29 @@ dist: ## static binaries for every target in dist/
 		GOOS=$${target%/*} GOARCH=$${target#*/} CGO_ENABLED=0 $(BUILD) -o dist/haobox-$${target%/*}-$${target#*/} .; \
 	done
 
-packages: build dist ## Debian and RPM packages of the Linux binaries in dist/packages
+packages: ## Debian and RPM packages of the Linux binaries in dist/packages, signed if KEY names a key of gpg
+	@tools/pack --needs
+	$(SIGN)
+	$(MAKE) build dist DIST='$(filter linux/%,$(DIST))'
 	rm -rf dist/packages
 	tools/pack '$(VERSION)' dist/packages $(foreach cpu,$(notdir $(filter linux/%,$(DIST))),$(cpu:amd64=x86_64)=dist/haobox-linux-$(cpu))
+	$(call SIGN,dist/packages)
 
 source: ## the last commit as an archive with its modules, and as a source RPM, in dist/source
 	rm -rf dist/source
 	tools/source dist/source
 
-release: ## all that a release has, with SBOMs and SHA256SUMS, in dist/release
+release: ## all that a release has, with SBOMs, BUILDINFO and SHA256SUMS, in dist/release; KEY signs it
 	@[ -z "$$(git status --porcelain)" ] || { echo 'make release: commit your changes first, because the sources are those of the last commit' >&2; exit 1; }
-	$(MAKE) packages source
+	@tools/pack --needs all
+	$(MAKE) packages aix source
 	rm -rf dist/release && mkdir dist/release
 	cp dist/packages/* dist/source/* $(addprefix dist/haobox-,$(subst /,-,$(DIST))) dist/release/
 	tools/pack-aix '$(VERSION)' dist/release dist/haobox-aix-ppc64
+	$(call SIGN,dist/release/*.src.rpm dist/release/*.aix*.rpm)
+	cd dist/release && go version -m $(addprefix haobox-,$(subst /,-,$(DIST))) >BUILDINFO
 	cd dist/release && export LC_ALL=C && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .
+	$(call SIGN,dist/release/SHA256SUMS)
 
 repo: ## a repository for apt, dnf and zypper in dist/repo, signed with gpg's KEY, to be served at URL
 	@[ -n '$(KEY)' ] || { echo 'usage: make repo KEY=you@example.com [URL=https://example.com/haobox]; see docs/install.md' >&2; exit 2; }
@@ -106,6 +116,8 @@ aix: ## only the binary for AIX, in dist/
 # Only the commands that are installed get completion. The other names of the binary belong to other programs, which
 # keep theirs: those of resource agents (ip, named), of Pacemaker (crm_mon), and of what phasim simulates.
 COMMANDS = $(notdir $(shell bin/haobox --list-full | cut -f 5 | tr , '\n' | grep -E '^(sbin|lib/haobox)/'))
+# NAME=PAGE for the commands that another one's manual page describes. They get copies, because their packages may differ.
+SECOND_NAMES := clurgmgrd=rgmanager haobox-snmptrap=haobox-snmp $(foreach agent,fence_ibmz fence_zvm fence_zvmip,$(agent)_haobox=$(agent))
 SHARE   := $(DESTDIR)$(PREFIX)/share
 COMPDIR := $(SHARE)/bash-completion/completions
 FISHDIR := $(SHARE)/fish/vendor_completions.d
@@ -116,6 +128,9 @@ ZSHDIR  := $(SHARE)/zsh/site-functions
 install: build ## install below DESTDIR and PREFIX (/usr): binary, symlinks, units, manual pages, completion, examples
 	@set -e; for page in man/*.[158]; do \
 		install -D -m 644 $$page '$(SHARE)'/man/man$${page##*.}/$${page##*/}; \
+	done
+	@set -e; for pair in $(SECOND_NAMES); do \
+		install -m 644 man/$${pair#*=}.8 '$(SHARE)'/man/man8/$${pair%=*}.8; \
 	done
 	install -D -m 644 packaging/completion/haobox.bash '$(COMPDIR)/haobox'
 	install -D -m 644 packaging/completion/haobox.zsh '$(ZSHDIR)/_haobox'
@@ -137,6 +152,7 @@ uninstall: build ## remove what install put there, but for configuration
 	@set -e; for page in man/*.[158]; do \
 		rm -f '$(SHARE)'/man/man$${page##*.}/$${page##*/}; \
 	done
+	@for pair in $(SECOND_NAMES); do rm -f '$(SHARE)'/man/man8/$${pair%=*}.8; done
 	[ ! -d '$(COMPDIR)' ] || find '$(COMPDIR)' -maxdepth 1 -lname haobox -delete
 	rm -f '$(COMPDIR)/haobox' '$(ZSHDIR)/_haobox' '$(FISHDIR)/haobox.fish'
 	rm -rf '$(SHARE)/doc/haobox' '$(SHARE)/ansible/roles/haobox'
@@ -214,11 +230,12 @@ test-system: tools ## as root: the tests with real daemons, on this machine's ke
 # The second tier of CI (docs/adr/0137). Here the race detector sees all tests, and the report checks that each test that
 # one kernel skips has passed on the other.
 nightly: export LAB_SLACK ?= 4
-nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual machines, the browser, the packages, release 0.2.0
+nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual machines, the browser, the packages, release 0.2.0, govulncheck
 	@rm -rf bin/test
 	@tools/stages 'make test-race' 'make test-kernel' '$(GATE) report bin/test/*.json' 'make test-guest' \
 		'make test-browser' 'make vmlab VMLAB="lvm-owner-freezes nfs-server-starts"' \
-		'make lab LAB="update-from-0.2.0 update-refused"' 'make lab-recipes' 'make check CHECKS=nightly'
+		'make lab LAB="update-from-0.2.0 update-refused"' 'make lab-recipes' 'make check CHECKS=nightly' \
+		'make lab LAB=pacemaker-with-our-packages' 'tools/check vulnerabilities'
 
 test-long: tools ## as root: what takes too long for CI; run it before you finish a change of a daemon
 	RAPID_SEED=0 go test -count=1 -timeout 0 \

@@ -579,14 +579,16 @@ func TestDeps_AgentNames(t *testing.T) {
 }
 
 // TestDeps_Licences compares packaging/copyright, which packages ship, with the
-// licences of all modules whose code is in the binary; -update rewrites it.
+// licences of all modules whose code is in the binary. It does the same for the
+// lists in packaging/haobox.spec. -update rewrites both.
 func TestDeps_Licences(t *testing.T) {
 	t.Parallel()
 	modules := map[string]string{} // folder of each
+	versions := map[string]string{}
 	for _, target := range targets {
 		for path, p := range list(t, target.os, target.arch, ".") {
 			if !p.Standard && !ours(path) {
-				modules[p.Module.Path] = p.Module.Dir
+				modules[p.Module.Path], versions[p.Module.Path] = p.Module.Dir, p.Module.Version
 			}
 		}
 	}
@@ -596,6 +598,7 @@ func TestDeps_Licences(t *testing.T) {
 	}
 	modules["the Go standard library"] = strings.TrimSpace(string(goroot))
 	users := map[string][]string{} // by text: many have the same
+	kinds := map[string]bool{"Apache-2.0": true}
 	for _, module := range slices.Sorted(maps.Keys(modules)) {
 		found := false
 		for _, name := range []string{"LICENSE", "LICENSE.md", "LICENSE.txt", "LICENSE-BSD", "LICENSE-MIT",
@@ -607,7 +610,9 @@ func TestDeps_Licences(t *testing.T) {
 				t.Fatal(err)
 			}
 			users[string(text)] = append(users[string(text)], module)
-			found = found || strings.HasPrefix(name, "LICENSE")
+			if strings.Contains(name, "LICENSE") {
+				found, kinds[licenceKind(t, module, string(text))] = true, true
+			}
 		}
 		if !found {
 			t.Errorf("%s has no licence in %s", module, modules[module])
@@ -628,6 +633,48 @@ func TestDeps_Licences(t *testing.T) {
 			strings.Repeat("-", 80) + "\n\n" + strings.TrimSpace(text) + "\n"
 	}
 	goldentest.Compare(t, "packaging/copyright", out)
+	compareSpec(t, slices.Sorted(maps.Keys(kinds)), versions)
+}
+
+// licenceKind returns the SPDX name of a licence's text.
+func licenceKind(t *testing.T, module, text string) string {
+	t.Helper()
+	text = strings.Join(strings.Fields(text), " ")
+	for _, kind := range []struct{ name, phrase string }{
+		{"Apache-2.0", "Apache License"},
+		{"MIT", "Permission is hereby granted, free of charge"},
+		{"ISC", "distribute this software for any purpose with or without fee"},
+		{"BSD-3-Clause", "endorse or promote products"},
+		{"BSD-2-Clause", "Redistribution and use in source and binary forms"},
+	} {
+		if strings.Contains(text, kind.phrase) {
+			return kind.name
+		}
+	}
+	t.Errorf("%s has a licence that this test does not know", module)
+	return ""
+}
+
+// compareSpec checks the part of the spec file that names the binary's licences and its modules with their versions.
+func compareSpec(t *testing.T, licences []string, versions map[string]string) {
+	t.Helper()
+	const file, begin, end = "packaging/haobox.spec", "-run TestDeps_Licences -update .\n", "# END\n"
+	spec, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	before, rest, _ := strings.Cut(string(spec), begin)
+	_, after, found := strings.Cut(rest, end)
+	if !found {
+		t.Fatalf("%s has no part between %q and %q", file, begin, end)
+	}
+	lines := []string{"License: " + strings.Join(licences, " AND ")}
+	for _, module := range slices.Sorted(maps.Keys(versions)) {
+		// An RPM's version has no dash, and "~" sorts before the release, as the dash does for Go.
+		version := strings.ReplaceAll(strings.TrimPrefix(versions[module], "v"), "-", "~")
+		lines = append(lines, "Provides: bundled(golang("+module+")) = "+version)
+	}
+	goldentest.Compare(t, file, before+begin+strings.Join(lines, "\n")+"\n"+end+after)
 }
 
 // The packages of the KSYS applets reach nothing that is only for Linux. "make check" builds them for AIX.
