@@ -7,7 +7,7 @@
 #   lab monitor GUEST TEXT       a command for QEMU's monitor
 #   lab update BINARY            replace /usr/sbin/haobox on the nodes that are on; nothing restarts
 #
-# LAB_BUILD is a Debian package. "exec" reads all its input first, and it and "shell" end with 255 if the guest went away.
+# LAB_BUILD is the Debian package haobox, with haobox-bin beside it as NAME-bin.deb. "exec" reads all its input first, and it and "shell" end with 255 if the guest went away.
 # Everything lives in one network and process namespace, which has no way out and ends by itself after VMLAB_LIMIT
 # seconds (3600). Without LAB_SAVE, the consoles and logs stay in the lab's folder after "down". VMLAB_NICE (-8) is the
 # priority of the guests. LAB_SLACK (1) multiplies the limits of a boot, for a slow computer.
@@ -103,7 +103,16 @@ pack() {
 	rm -rf "$out"
 	HAOBOX_PACK_LEVEL=0 tools/pack "$(tools/version)" "$out" "$2" >&2
 	mv "$out"/haobox_*.deb "$out/haobox.deb"
+	mv "$out"/haobox-bin_*.deb "$out/haobox-bin.deb"
 	echo "$out/haobox.deb"
+}
+
+# link_packages: the packages of LAB_BUILD, in the lab's folder. Release 0.3.0 has only one.
+link_packages() {
+	local part
+	for part in '' -bin; do
+		if [ -e "${LAB_BUILD%.deb}$part.deb" ]; then ln -s "$(realpath "${LAB_BUILD%.deb}$part.deb")" "$dir/haobox$part.deb"; fi
+	done
 }
 
 # ---- the lab -------------------------------------------------------------------
@@ -256,7 +265,7 @@ down() {
 		kill -KILL "$pid"
 		for guest in $(nodes); do flock -w 60 "$dir/$guest.lock" true; done
 	fi
-	rm -rf "$dir"/{*.img,*.pid,*.lock,zvm.sock,haobox,haobox.deb,shared,root,cannot}
+	rm -rf "$dir"/{*.img,*.pid,*.lock,zvm.sock,haobox,haobox*.deb,shared,root,cannot}
 	if [ -n "${LAB_SAVE:-}" ] && [ -d "$dir" ]; then
 		mkdir -p "$LAB_SAVE"
 		find "$dir" -maxdepth 1 \( -name '*.log' -o -name '*.console' \) -exec cp -t "$LAB_SAVE" {} +
@@ -363,12 +372,12 @@ answers() {
 
 # settle GUEST: after its first start, it gets the package. The client c needs none.
 settle() {
-	local said
+	local said deb
 	answers "$1"
 	adjust "$1"
 	if [ "$1" = c ] || [ -n "${LAB_BARE:-}" ]; then return; fi
-	(copy "$1" "$dir/haobox.deb" /root/haobox.deb)
-	said=$(remote "$1" 'dpkg -i /root/haobox.deb; sync') || die "$1 cannot install the package: $(tail -n 1 <<<"$said")"
+	for deb in "$dir"/haobox*.deb; do (copy "$1" "$deb" "/root/${deb##*/}"); done
+	said=$(remote "$1" 'dpkg -i /root/haobox*.deb; sync') || die "$1 cannot install the package: $(tail -n 1 <<<"$said")"
 }
 
 # qemu GUEST TEXT [ANSWER] prints nothing. It fails if the monitor does not say ANSWER.

@@ -107,7 +107,7 @@ make_disks() {
 	local guest
 	base >/dev/null
 	ln -s "$base/kernel" "$base/initrd" "$top/bin/haobox" "$dir/"
-	if [ -z "${LAB_BARE:-}" ]; then ln -s "$(realpath "$LAB_BUILD")" "$dir/haobox.deb"; fi
+	if [ -z "${LAB_BARE:-}" ]; then link_packages; fi
 	cp -a "$base/root" "$dir/root"
 	slim "$dir/root"
 	mkfs.ext4 -q -E lazy_itable_init=0 -d "$dir/root" "$dir/$1.img" 2G >/dev/null

@@ -155,15 +155,19 @@ furnish() {
 }
 
 make_disks() {
-	local guest saved
+	local guest saved deb
 	save "$@"
 	saved=$(saved)
 	furnish
-	# An emulated guest would take long to unpack it.
-	dpkg-deb --raw-extract "$LAB_BUILD" "$dir/package"
-	dpkg-deb -Znone --build "$dir/package" "$dir/haobox.deb" >/dev/null
-	mv "$dir/package/usr/sbin/haobox" "$dir/"
-	rm -r "$dir/package"
+	link_packages
+	# An emulated guest would take long to unpack them.
+	for deb in "$dir"/haobox*.deb; do
+		dpkg-deb --raw-extract "$deb" "$dir/package"
+		rm "$deb"
+		dpkg-deb -Znone --build "$dir/package" "$deb" >/dev/null
+		if [ -e "$dir/package/usr/sbin/haobox" ]; then mv "$dir/package/usr/sbin/haobox" "$dir/"; fi
+		rm -r "$dir/package"
+	done
 	for guest in "${!number[@]}"; do
 		[ -e "$saved/$guest.memory" ] || continue
 		cp "$saved/$guest.img" "$dir/"
