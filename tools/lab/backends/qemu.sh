@@ -11,6 +11,7 @@
 # Everything lives in one network and process namespace, which has no way out and ends by itself after VMLAB_LIMIT
 # seconds (3600). Without LAB_SAVE, the consoles and logs stay in the lab's folder after "down". VMLAB_NICE (-8) is the
 # priority of the guests. LAB_SLACK (1) multiplies the limits of a boot, for a slow computer.
+# VMLAB_MEMORY (1024) is the memory of each guest, in megabytes.
 # VMLAB_ZVM is a file for smapid that replaces the one z/VM system. It must list all guests, as logged off.
 set -e
 guests_help=$here/backends/qemu.sh
@@ -36,6 +37,7 @@ dir=$LAB_DIR
 declare -A host_number=() # machines with a remote shell that are no guests
 slack=${LAB_SLACK:-1}
 priority=${VMLAB_NICE:--8}
+megabytes=${VMLAB_MEMORY:-1024}
 # Seconds. A boot takes a minute of processor time under emulation, and the computer may be a busy one.
 boot_limit=$((600 * slack))
 # These spare the emulator: with random addresses it translates each program again at every start.
@@ -141,6 +143,7 @@ empty_folder() {
 	local guest
 	rm -rf "$dir"
 	for guest in $(nodes); do mkdir -p "$dir/$guest"; done
+	echo "$megabytes" >"$dir/megabytes"
 }
 
 # each COMMAND GUEST...: for all at once.
@@ -189,6 +192,7 @@ preflight() {
 	if holder >/dev/null; then die "the lab in $dir is up already; \"lab down\" ends it"; fi
 	for name in "$@"; do [ -n "${number[$name]:-}" ] || cannot "have a machine $name"; done
 	for name in LAB_PACKAGES LAB_SUITE LAB_NAMES LAB_ZVM LAB_OWN_DISKS; do [ -z "${!name:-}" ] || cannot "follow $name"; done
+	[[ " ${LAB_PLAIN:-all} " == *" all "* ]] || cannot "harden its machines"
 	[ -n "${LAB_BARE:-}" ] || [ -f "${LAB_BUILD:-}" ] || die "LAB_BUILD names no package; \"lab build CHECKOUT\" makes one"
 }
 
@@ -316,7 +320,7 @@ power_on() (
 	rm -f "$dir/$1"/{failed,expendable,frozen}
 	# A process group of its own outlives the hook. With a priority, it gets a session instead.
 	if [ "$priority" = 0 ]; then set -m; fi
-	"$self" emulate -name "$1" -m 1024 -nodefaults -display none -kernel "$dir/kernel" -initrd "$dir/initrd" \
+	"$self" emulate -name "$1" -m "$(cat "$dir/megabytes")" -nodefaults -display none -kernel "$dir/kernel" -initrd "$dir/initrd" \
 		-chardev "file,id=console,path=$dir/$1.console,append=on" -serial chardev:console \
 		-monitor "tcp:127.0.0.1:44${number[$1]},server,nowait" -netdev "tap,id=net,ifname=v$1,script=no,downscript=no" \
 		"${hardware[@]}" </dev/null >>"$dir/$1.console" 2>&1 &

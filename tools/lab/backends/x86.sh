@@ -85,7 +85,7 @@ accelerator() {
 }
 
 # saved prints their folder. They have no haobox, so they serve every build.
-saved() { echo "$base/saved-$(accelerator)-$(qemu-system-x86_64 --version | cksum | cut -d ' ' -f 1)"; }
+saved() { echo "$base/saved-$(accelerator)-$megabytes-$(qemu-system-x86_64 --version | cksum | cut -d ' ' -f 1)"; }
 
 # save GUEST...: boots and saves those that are missing, each in a lab of its own. A resume takes seconds.
 save() {
