@@ -39,10 +39,8 @@ FIRST                 ?= 1
 PACKAGES              ?= ./...
 # Arguments of tools/lab/bench: make bench BENCH='-n 1 -w haobox,patroni postgres'.
 BENCH                 ?= commands
-# make lab: the cases that CI runs, the longest first; tools/lab/cases has them all.
-LAB                   ?= recipe-mariadb change-a-running-cluster fencing-is-proven tutorial recipe-redis update-by-node event-panic \
-	change-loses-its-leader relocate-during-failover orderly-shutdown restart-fenced first-start-2s \
-	boot-after-new-configuration restart-during-change frozen-node-is-silent
+# make lab: the cases that CI runs, the longest first; tools/lab/cases has them all. Their machines are hardened.
+LAB                   ?= $(shell cat tools/lab/ci-cases)
 # make lab-postgres: the layouts of tools/lab/postgres.sh. lab-cases has that of Debian.
 LAYOUTS               ?= rhel
 # make lab-suite lab-postgres test-postgres: another Debian. bullseye has PostgreSQL 13, and testing the newest.
@@ -329,6 +327,7 @@ lab-cases: tools ## as root: all cases of docs/faults.md once; takes hours
 	tools/lab/run -2 -j 2 -o bin/lab $(notdir $(wildcard tools/lab/cases/*))
 
 lab-suite: export LAB_SUITE = $(SUITE)
+lab-suite: export LAB_PLAIN ?= all
 lab-suite: tools ## as root: the README's commands and the cases in LAB, on the Debian SUITE
 	tools/lab/run -2 -j 2 -o bin/lab four-commands start-and-stop $(LAB)
 

@@ -17,6 +17,8 @@
 # mounted below NODE/disks in the lab's folder, also while the machine is off.
 # With LAB_ON_DISK=1 the machines keep their files on the computer's disk, and the kernel counts their writes.
 # With LAB_WATCHDOG=1 each machine has a /dev/watchdog, which cannot be opened while the file NODE/no-watchdog exists.
+# LAB_PLAIN (all) names the machines that stay as Debian leaves them. The others are hardened: with "none" all, and with
+# "n3" all but that one. LAB_PORTS are more TCP ports for their firewall, with commas.
 #
 # Processes are ended by recorded number and start time, or as members of the lab's own control groups, never by name.
 own_commands='install fill free path machine container'
@@ -32,6 +34,8 @@ own_suite=$(. /etc/os-release && echo "${VERSION_CODENAME:-}")
 suite=${LAB_SUITE:-$own_suite}
 packages=systemd,systemd-sysv,dbus,mount,iproute2,iputils-ping,iputils-arping,procps,psmisc,kmod,curl,nftables,e2fsprogs,corosync,apache2${LAB_PACKAGES:+,$LAB_PACKAGES}
 base=$LAB_CACHE/base-$(echo "2 $suite $packages" | cksum | cut -d ' ' -f 1) # 2: raise it when the root is made in another way
+LAB_PLAIN=${LAB_PLAIN:-all}
+. "$here/backends/hardened.sh"
 
 # Control groups: of version 2 there is one tree; of version 1 the machines have a
 # group in each of these, and the freezer's is the one that the lab asks.
@@ -250,6 +254,7 @@ boot() {
 	unplug "$1"
 	plug_in "$1" $((10 + ${1#n})) || die "$1 has no network"
 	attach_data "$1"
+	prepare_hardened_boot "$1"
 	mkdir -p "$dir/upper/etc" "$dir/work" "$dir/merged"
 	awk -v n="$1" '$2 == n {print $NF}' "$LAB_DIR/hosts" >"$dir/upper/etc/hostname"
 	cp "$LAB_DIR/hosts" "$dir/upper/etc/hosts"
@@ -273,9 +278,14 @@ machine() {
 
 # container NODE: the rest of it, with mounts that end with the machine.
 container() {
-	local dir=$LAB_DIR/$1 disk disks=() enable
+	local dir=$LAB_DIR/$1 disk disks=() enable lower
+	lower=$(cat "$LAB_DIR/lower")
+	if is_hardened "$1"; then
+		lower=$hardened:$lower
+		mapfile -t disks < <(hardened_mounts "$1")
+	fi
 	mount --bind "/run/netns/$LAB_NAME-$1" "$dir/netns" &&
-		mount -t overlay overlay -o "lowerdir=$(cat "$LAB_DIR/lower"),upperdir=$dir/upper,workdir=$dir/work" "$dir/merged" ||
+		mount -t overlay overlay -o "lowerdir=$lower,upperdir=$dir/upper,workdir=$dir/work" "$dir/merged" ||
 		die "$1 has no root"
 	if [ -e "$dir/enable" ]; then
 		read -r -a enable <"$dir/enable"
@@ -359,6 +369,8 @@ enter() {
 	# A command would hang as well, and not even take a signal.
 	[ "$(state "$node")" != frozen ] || die "$node hangs"
 	join_groups "$node" entered
+	# shellcheck source=/dev/null
+	if is_hardened "$node"; then . "$hardened/etc/profile.d/hardened.sh"; fi
 	exec nsenter -t "$pid" -m -u -i -n -p -C -w -- "$@"
 }
 
@@ -490,6 +502,7 @@ up() {
 		(umask 022 && mkdir -p "$LAB_DIR/site/etc/haobox" && echo all_systems=1 >"$LAB_DIR/site/etc/haobox/smapi.conf")
 	fi
 	if [ -n "${LAB_BARE:-}" ]; then echo "$site$base"; else echo "$LAB_BUILD:$site$base"; fi >"$LAB_DIR/lower"
+	if [[ " $LAB_PLAIN " != *" all "* ]]; then make_hardened_layer; fi
 	echo "$LAB_BUILD" >"$LAB_DIR/build"
 	bridge
 	plug_in client 200 || die "the client has no network"
@@ -544,7 +557,7 @@ set_up() {
 }
 
 down() {
-	local dir disk tree
+	local dir disk tree node
 	stop_daemons watch client zvm watchdog
 	for dir in "$LAB_DIR"/n[1-9]; do
 		[ -d "$dir" ] || continue
@@ -565,6 +578,9 @@ down() {
 	if [ -n "${LAB_SAVE:-}" ] && [ -d "$LAB_DIR" ]; then
 		mkdir -p "$LAB_SAVE"
 		cp "$LAB_DIR"/*.log "$LAB_SAVE/"
+		for node in $(nodes); do
+			if is_hardened "$node"; then all_journals "$node" >"$LAB_SAVE/$node.journal"; fi
+		done
 	fi
 	rm -rf --one-file-system "$LAB_DIR"
 }
