@@ -90,8 +90,10 @@ func (l *lab) ask(node string, limit time.Duration, line string) (string, error)
 	// The shell joins the group itself. If Go began it there, a machine that freezes just then would stop this
 	// program.
 	const enter = `{ [ -d "$1" ] || mkdir -p "$1"; ` +
-		`} && echo $$ >"$1/cgroup.procs" && exec nsenter -t "$2" -m -u -i -n -p -C -w sh -c "$3"`
-	return l.run(l.ctx, limit, nil, "sh", "-c", enter, "sh", l.group(node)+"/entered", leader, line)
+		`} && echo $$ >"$1/cgroup.procs" && { [ ! -e "$4" ] || . "$4"; ` +
+		`} && exec nsenter -t "$2" -m -u -i -n -p -C -w sh -c "$3"`
+	profile := filepath.Join(l.dir, node, "hardened/etc/profile.d/hardened.sh")
+	return l.run(l.ctx, limit, nil, "sh", "-c", enter, "sh", l.group(node)+"/entered", leader, line, profile)
 }
 
 // exec is ask, with a line in the log.
@@ -232,7 +234,7 @@ func (l *lab) clients() map[string]string { return readClients(l.read("client.lo
 
 // up boots a cluster that has a secret key, and gives its configuration. The clients also ask for the service of
 // add-service.
-func (l *lab) up(cluster shape, identity bool) (conf, error) {
+func (l *lab) up(cluster shape, identity, hardened bool) (conf, error) {
 	env := []string{fmt.Sprint("TOKEN=", cluster.token()), "QDISK="}
 	if cluster.qdisk {
 		env[1] = "QDISK=1"
@@ -269,6 +271,11 @@ func (l *lab) up(cluster shape, identity bool) (conf, error) {
 	if !identity {
 		c = c.withPager()
 	}
+	plain := "all"
+	if hardened {
+		plain = "none"
+	}
+	asked = append(asked, "LAB_PLAIN="+plain)
 	l.write("first.conf", string(c))
 	if _, err := l.run(l.ctx, labLimit, asked, l.script, "up", count, l.dir+"/first.conf"); err != nil {
 		return c, err
@@ -325,7 +332,11 @@ func (l *lab) save(folder string, nodes []string, since time.Time) {
 
 // journal returns as much of a machine's log as it can read, even if the machine is off.
 func (l *lab) journal(node string, since time.Time) string {
-	text, _ := l.run(l.ctx, toolLimit, nil, "journalctl", "-D", filepath.Join(l.dir, node, "upper/var/log/journal"),
+	source := "--directory=" + filepath.Join(l.dir, node, "upper/var/log/journal")
+	if _, err := os.Stat(filepath.Join(l.dir, node, "hardened")); err == nil {
+		source = "--file=" + filepath.Join(l.dir, node, "journals/*/*/*.journal")
+	}
+	text, _ := l.run(l.ctx, toolLimit, nil, "journalctl", source,
 		"--no-pager", "-o", "short-precise", fmt.Sprintf("--since=@%.3f", float64(since.UnixMilli())/1000))
 	return text
 }

@@ -138,6 +138,20 @@ func (o options) playsIdentity() (bool, error) {
 	return others < total, nil
 }
 
+// stretch is the number of rounds after which a lab changes between plain and hardened machines. Our choice: the boot
+// takes about as long as a round.
+const stretch = 10
+
+// hardens reports whether a round has hardened machines. Half of the rounds do, and labs with an even seed begin so.
+func (o options) hardens(seed, number int) bool {
+	// A new lab would lose the samples of the kept node, or the snapshots.
+	needsOneLab := o.keep != "" || o.identity
+	if needsOneLab {
+		return seed%2 == 0
+	}
+	return (seed+(number-1)/stretch)%2 == 0
+}
+
 func slack() time.Duration {
 	n, _ := strconv.Atoi(os.Getenv("LAB_SLACK"))
 	return time.Duration(max(n, 1))
@@ -278,12 +292,14 @@ func (c *campaign) work(l *lab, seed int, kind shape) error {
 	var up *cluster
 	var last *round
 	for number, faults := 1, 0; l.ctx.Err() == nil && faults < c.quota; number++ {
-		p, ok := c.next(draw.plan(seed, number))
+		drawn := draw.plan(seed, number)
+		drawn.hardened = c.hardens(seed, number)
+		p, ok := c.next(drawn)
 		if !ok {
 			break
 		}
-		if up == nil || p.shape != last.shape {
-			if up, err = c.boot(l, p.shape, prefix+".boot"); err != nil {
+		if up == nil || p.shape != last.shape || p.hardened != last.hardened {
+			if up, err = c.boot(l, p, prefix+".boot"); err != nil {
 				return err
 			}
 		}
@@ -303,11 +319,13 @@ func (c *campaign) work(l *lab, seed int, kind shape) error {
 	return l.ctx.Err()
 }
 
-func (c *campaign) boot(l *lab, kind shape, folder string) (*cluster, error) {
+// boot boots the cluster that a round needs.
+func (c *campaign) boot(l *lab, p plan, folder string) (*cluster, error) {
+	kind := p.shape
 	c.booting.Lock()
 	l.down()
 	began := time.Now()
-	first, err := l.up(kind, c.identity)
+	first, err := l.up(kind, c.identity, p.hardened)
 	c.booting.Unlock()
 	up := &cluster{options: c.options, lab: l, first: first, conf: first, version: 1, usage: usage{}}
 	up.activated.Store(1, true)

@@ -113,6 +113,8 @@ func (s step) service() string { return cmp.Or(s.arg(aService), s.arg(aDiskServi
 // A plan is a round. Its line has all that is needed to play it again: "3 on n1,n1,n3: logoff n1 +0.7 move s2 n3 +4".
 type plan struct {
 	shape shape
+	// hardened says that the machines are. The line then begins with "3 hardened".
+	hardened bool
 	// owners are the nodes of s1, s2, ... when the round begins. Without them the services stay where they are.
 	owners []string
 	steps  []step
@@ -120,6 +122,9 @@ type plan struct {
 
 func (p plan) String() string {
 	line := p.shape.String()
+	if p.hardened {
+		line += " hardened"
+	}
 	if p.owners != nil {
 		line += " on " + strings.Join(p.owners, ",")
 	}
@@ -132,7 +137,7 @@ func (p plan) String() string {
 }
 
 var (
-	headOfLine = regexp.MustCompile(`^([\w+]+)(?: on (\S+))?: (.*)$`)
+	headOfLine = regexp.MustCompile(`^([\w+]+)( hardened)?(?: on (\S+))?: (.*)$`)
 	stepOfLine = regexp.MustCompile(`^\s*([^+]+) \+([0-9.]+)`)
 )
 
@@ -144,8 +149,9 @@ func parsePlan(line string, cluster shape) (plan, error) {
 		if p.shape, err = parseShape(m[1]); err != nil {
 			return p, err
 		}
-		if rest = m[3]; m[2] != "" {
-			p.owners = strings.Split(m[2], ",")
+		p.hardened, rest = m[2] != "", m[4]
+		if m[3] != "" {
+			p.owners = strings.Split(m[3], ",")
 		}
 	}
 	stranger := func(n string) bool { return !slices.Contains(p.shape.nodes(), n) }

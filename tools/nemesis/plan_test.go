@@ -35,14 +35,40 @@ func TestPlan_LineIsTheRound(t *testing.T) {
 		if p.String() != again[i].String() {
 			t.Fatalf("round %d is %q, and then %q", i, p, again[i])
 		}
-		p.owners = []string{"n2", "n2", "n5", "n1", "n4"}
+		p.owners, p.hardened = []string{"n2", "n2", "n5", "n1", "n4"}, i%2 == 0
 		read := mustParse(t, p.String())
 		same := func(a, b step) bool {
 			return a.action == b.action && a.pause == b.pause && slices.Equal(a.args, b.args)
 		}
-		if read.shape != p.shape || !slices.Equal(read.owners, p.owners) ||
+		if read.shape != p.shape || read.hardened != p.hardened || !slices.Equal(read.owners, p.owners) ||
 			!slices.EqualFunc(read.steps, p.steps, same) {
 			t.Fatalf("%q is read as %q", p, read)
+		}
+	}
+}
+
+func TestPlan_HalfIsHardened(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name    string
+		options options
+		// want is how many of 40 rounds are hardened, for the seeds 1 and 2.
+		want [2]int
+	}{
+		{"each lab takes turns", options{}, [2]int{20, 20}},
+		{"a kept node never boots again", options{keep: "n1"}, [2]int{0, 40}},
+		{"identity keeps its snapshots", options{identity: true}, [2]int{0, 40}},
+	} {
+		var got [2]int
+		for i := range got {
+			for number := 1; number <= 40; number++ {
+				if c.options.hardens(i+1, number) {
+					got[i]++
+				}
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s: %v rounds are hardened, want %v", c.name, got, c.want)
 		}
 	}
 }

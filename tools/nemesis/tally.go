@@ -27,8 +27,8 @@ func (c counts) describe(what string) string {
 
 // A tally counts what was played.
 type tally struct {
-	rounds, stops int
-	took          time.Duration
+	rounds, hardened, stops int
+	took                    time.Duration
 	// fenced counts the rounds whose own steps have made the cluster log a node off, and promised those that have
 	// tested a promise to survive.
 	fenced, promised int
@@ -67,6 +67,9 @@ func (r *round) faults() (names []string) {
 
 func (t *tally) add(r *round, took time.Duration, stop bool) {
 	t.rounds++
+	if r.hardened {
+		t.hardened++
+	}
 	t.took += took
 	t.rows[r.shape.String()] += r.newRows
 	for _, s := range r.steps {
@@ -104,6 +107,7 @@ func (t tally) String() string {
 	return t.actions.describe("actions") + t.missed.describe("missed") + t.faults.describe("faults") +
 		t.clusters.describe("faults by cluster") + t.rows.describe("acknowledged rows") +
 		t.shapes.describe("rounds by cluster") + t.outcomes.describe("outcomes") +
+		fmt.Sprintf("%d rounds had hardened machines\n", t.hardened) +
 		fmt.Sprintf("%d rounds led to a fencing, and %d tested a promise to survive\n", t.fenced, t.promised) +
 		fmt.Sprintf("nemesis: %d rounds, %d stops, %d promises kept, %.0f s a round\n",
 			t.rounds, t.stops, t.outcomes[string(kept)], t.took.Seconds()/float64(max(t.rounds, 1)))
