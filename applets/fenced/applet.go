@@ -76,6 +76,7 @@ func serve(ctx context.Context, env platform.Env, args []string, o options) erro
 			OneProcessor: true, Rollout: node,
 		},
 		func(ctx context.Context, d *daemon.Daemon) error {
+			d.LockMemory()
 			go wakeWorker(ctx, env, d.Conf().Name)
 			return machine.Start(ctx, d, o.Options)
 		})

@@ -54,6 +54,9 @@ const (
 // whose daemon goes away.
 func ServeUnconfined(ctx context.Context, env platform.Env) error {
 	proc.Reserve()
+	if err := lockMemory(env); err != nil {
+		fmt.Fprintln(env.Stderr, err)
+	}
 	if err := env.FS.MkdirAll(RunDir, 0o755); err != nil {
 		return fmt.Errorf("create the directory %s: %w", RunDir, err)
 	}

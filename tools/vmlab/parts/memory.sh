@@ -47,7 +47,7 @@ daemons() { on n1 "systemctl show -P InvocationID $DAEMONS" | xargs; }
 
 # victims prints the names of all processes that the kernel of n1 has killed for lack of memory. The console outlives a fencing.
 victims() { sed -n 's/.*Killed process [0-9]* (\([^)]*\)).*/\1/p' "$LAB_DIR/n1.console"; }
-more_victims() { [ "$(victims | wc -l)" -gt "$1" ]; }
+more_victims() { fenced n1 || [ "$(victims | wc -l)" -gt "$1" ]; }
 is_fed() { T=20 on n1 "! pgrep -f 'hungry.py ea[t]' && [ \$(pgrep -cf 'hungry.py serv[e]') -le 2 ]"; }
 fed_or_fenced() { fenced n1 || is_fed; }
 is_well() { both_serve && on n1 'haobox status' && [ "$(state n1 shop) $(state n1 batch)" = 'n1 started n1 started' ]; }
@@ -65,7 +65,7 @@ starves() {
 	within $((300 * slack)) more_victims "$before" || wrong "expected $what to use up the memory, seen no kill"
 	first=$((SECONDS - began))
 	"${@:3}"
-	if [ "$1" = outsider ]; then T=300 on n1 "systemctl stop outsider-$2"; fi
+	if [ "$1" = outsider ] && nobody_fenced; then T=300 on n1 "systemctl stop outsider-$2"; fi
 	within 300 fed_or_fenced
 	killed=$(victims | tail -n +$((before + 1)) | sort | uniq -c | xargs)
 	say "$what: the first kill came after $first s; killed: $killed"

@@ -57,6 +57,7 @@ func Run(ctx context.Context, env platform.Env, args []string, o Options) error 
 		Rollout: o.Rollout,
 	}
 	return daemon.Run(ctx, env, cfg, func(ctx context.Context, d *daemon.Daemon) error {
+		d.LockMemory()
 		return newMachine(d, o).start(ctx)
 	})
 }
