@@ -93,9 +93,11 @@ type Cmd struct {
 	// Group is Contained, and names the control group below this process's own
 	// that gets what the program leaves behind, so that this can be told later,
 	// whatever it does to its environment. "" means this process's own group.
-	// It does not inherit this process's protection from the kernel's choice of
-	// what to end when memory is short.
+	// It is also Unprotected.
 	Group string
+	// Unprotected takes this process's protection from the OOM killer from the program. Without a Group or a control
+	// group, what the program starts in its first moment may keep it.
+	Unprotected bool
 	// StartInGroup starts the program in the named Group itself: it is a server that
 	// goes on when this process ends.
 	StartInGroup bool

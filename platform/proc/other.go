@@ -23,6 +23,10 @@ func (*cgroup) kill() error { return nil }
 
 func (*cgroup) release(bool) {}
 
+func (*cgroup) unprotect() {}
+
+func unprotect(int) {}
+
 // ErrLocked is for Linux.
 var ErrLocked = errors.New("another process holds the lock")
 

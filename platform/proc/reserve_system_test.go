@@ -5,8 +5,10 @@ package proc
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
-	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -72,31 +74,105 @@ func TestReserve(t *testing.T) {
 	}
 }
 
-// TestProtection: what is started for a resource does not inherit what the kernel
-// was told of this process for a lack of memory, and this process keeps it.
-func TestProtection(t *testing.T) {
-	before, err := os.ReadFile(scoreFile)
+// setScore gives this process an adjustment until the end of the test.
+func setScore(t *testing.T, score string) {
+	t.Helper()
+	before := readScore(scoreFile)
+	t.Cleanup(func() { _ = writeExisting(scoreFile, before) })
+	if err := writeExisting(scoreFile, score); err != nil {
+		testskip.Kernel(t, "oom_score_adj", "change the score of this process: "+err.Error())
+	}
+}
+
+// scoreOfProgram returns the adjustment that a program has once Start has returned.
+func scoreOfProgram(t *testing.T, cmd platform.Cmd) string {
+	t.Helper()
+	cmd.Path, cmd.Args = "/bin/sleep", []string{"sleep", "600"}
+	p, err := Runner{}.Start(t.Context(), cmd)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = writeExisting(scoreFile, strings.TrimSpace(string(before))) }()
+	score := readScore(fmt.Sprintf("/proc/%d/oom_score_adj", p.PID()))
+	_ = p.Signal(os.Kill)
+	_, _ = p.Wait()
+	return score
+}
+
+// TestProtection: what is started for a resource does not keep what the kernel
+// was told of this process for a lack of memory, and this process does.
+func TestProtection(t *testing.T) {
+	roots := cgroupRoots
+	defer func() { cgroupRoots = roots }()
 	for _, own := range []string{"7", "-7"} {
-		if err := writeExisting(scoreFile, own); err != nil {
-			testskip.Kernel(t, "oom_score_adj", "change the score of this process: "+err.Error())
-		}
-		for group, want := range map[string]string{"": own + "\n", "script:s": "0\n"} {
-			var out bytes.Buffer
-			if _, err := (Runner{}).Run(t.Context(),
-				platform.Cmd{Path: "/bin/cat", Args: []string{"cat", scoreFile}, Stdout: &out,
-					Group: group}); err != nil {
-				t.Fatal(err)
+		setScore(t, own)
+		for _, cgroupRoots = range [][2]string{roots, {"/none", "/none"}} {
+			for _, tc := range []struct {
+				name string
+				cmd  platform.Cmd
+				want string
+			}{
+				{"a fence agent", platform.Cmd{Contained: true}, own},
+				{"a start", platform.Cmd{Group: "script:s"}, "0"},
+				{"a check", platform.Cmd{Unprotected: true}, "0"},
+				{"a contained check", platform.Cmd{Contained: true, Unprotected: true}, "0"},
+			} {
+				if got := scoreOfProgram(t, tc.cmd); got != tc.want {
+					t.Errorf("%s below %v: the score is %q, want %q", tc.name, cgroupRoots, got, tc.want)
+				}
 			}
-			if out.String() != want {
-				t.Errorf("group %q: the score is %q, want %q", group, out.String(), want)
+			if now := readScore(scoreFile); now != own {
+				t.Errorf("this process has the score %q afterwards, want %s", now, own)
 			}
 		}
-		if now, err := os.ReadFile(scoreFile); err != nil || string(now) != own+"\n" {
-			t.Errorf("this process has the score %q afterwards (%v), want %s", now, err, own)
+	}
+}
+
+// TestProtection_InCgroup: this process is protected at every moment of a start, and a server that has left its
+// program before anybody looked loses the protection as well.
+func TestProtection_InCgroup(t *testing.T) {
+	probe := newCgroup("", false)
+	if probe == nil {
+		testskip.Kernel(t, "cgroup2", "no control group can be made")
+	}
+	probe.release(false)
+	setScore(t, "7")
+
+	var done, lost atomic.Bool
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		for !done.Load() {
+			if readScore(scoreFile) != "7" {
+				lost.Store(true)
+			}
 		}
+	})
+	for range 50 {
+		scoreOfProgram(t, platform.Cmd{Group: "script:s"})
+	}
+	done.Store(true)
+	watcher.Wait()
+	if lost.Load() {
+		t.Error("this process was without its protection during a start")
+	}
+
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	defer w.Close()
+	p, err := Runner{}.Start(t.Context(), platform.Cmd{Path: "/bin/sh", Contained: true, Stdout: w,
+		Args: []string{"sh", "-c", `(setsid sleep 600 & echo $!); exec sleep 600`}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = p.Signal(os.Kill); _, _ = p.Wait() }()
+	var server int
+	if _, err := fmt.Fscanln(r, &server); err != nil {
+		t.Fatal(err)
+	}
+	p.(*process).group.unprotect()
+	if got := readScore(fmt.Sprintf("/proc/%d/oom_score_adj", server)); got != "0" {
+		t.Errorf("the server has the score %q, want 0", got)
 	}
 }

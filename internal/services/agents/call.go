@@ -306,6 +306,7 @@ const KillWait = time.Second
 func (c *Call) runWithLimit(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
 	limit := cmd.Limit
 	cmd.Limit, cmd.LateOutput = 0, LateOutput(c.Env.FS, c.Type, c.Name)
+	cmd.Unprotected = c.IsStatusCheck()
 	began := c.Env.Clock.Now()
 	expired, stop := platform.AfterLimit(c.Env.Clock, limit)
 	defer stop()

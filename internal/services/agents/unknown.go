@@ -73,12 +73,11 @@ func IsShortage(line string) bool {
 	return shortageText.MatchString(line)
 }
 
-// oomKillsSeen is how many processes the kernel had ended for lack of memory when
-// somebody last asked.
+// oomKillsSeen is how many of the kernel's kills for lack of memory have explained the end of a program.
 var oomKillsSeen atomic.Uint64
 
-// OOMKillOccurred reports whether the kernel has ended processes for lack of memory
-// since the last call: then one that SIGKILL ended says nothing about a resource.
+// OOMKillOccurred reports whether the kernel has ended a process for lack of memory that no earlier call has counted:
+// then one that SIGKILL ended says nothing about a resource. The kernel may end several programs in the same moment.
 func OOMKillOccurred(fs platform.FS) bool {
 	text, err := fs.ReadFile("/proc/vmstat")
 	if err != nil {
@@ -90,7 +89,12 @@ func OOMKillOccurred(fs platform.FS) bool {
 	if err != nil {
 		return false
 	}
-	return oomKillsSeen.Swap(n) != n
+	for seen := oomKillsSeen.Load(); seen < n; seen = oomKillsSeen.Load() {
+		if oomKillsSeen.CompareAndSwap(seen, seen+1) {
+			return true
+		}
+	}
+	return false
 }
 
 // uncertainty records why the result of an action may be wrong. Much of the code takes an error, such as an unreadable

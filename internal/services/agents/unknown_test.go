@@ -104,7 +104,7 @@ func TestOOMKillOccurred(t *testing.T) {
 	for i, tc := range []struct {
 		kills string
 		want  bool
-	}{{"7", true}, {"7", false}, {"8", true}} {
+	}{{"2", true}, {"2", true}, {"2", false}, {"3", true}} {
 		if err := env.FS.WriteFile("/proc/vmstat", []byte("pgfault 1\noom_kill "+tc.kills+"\nswap_ra 0\n"),
 			0o644); err != nil {
 			t.Fatal(err)

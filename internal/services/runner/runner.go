@@ -531,7 +531,7 @@ func (r *Runner) runChild(ctx context.Context, j Job, cmd platform.Cmd, native b
 		short = short || agents.IsShortage(line)
 		r.logLine(j, line, native)
 	}, Dropped: func(line string) { j.recordLine(line, native) }}
-	cmd.Stdout, cmd.Stderr, cmd.Contained = out, out, true
+	cmd.Stdout, cmd.Stderr, cmd.Contained, cmd.Unprotected = out, out, true, true
 	cmd.LateOutput = agents.LateOutput(r.Env.FS, j.Type, j.Name)
 	if !j.isReadOnly() {
 		// What it leaves running is watched, and found by this.

@@ -33,7 +33,7 @@ hungry_cluster() {
 	# The guest's disk is in this computer's memory. Pages that the kernel drops should come back as slowly as from a SAN.
 	"$LAB" monitor n1 'block_set_io_throttle virtio0 100000000 0 0 1000 0 0'
 	within 120 both_serve || skip "the services do not answer"
-	on n1 'free -m; for unit in '"$DAEMONS"' haobox-ricci haobox-ricci-worker shop; do
+	on n1 'free -m; for unit in '"$DAEMONS"' shop; do
 		pid=$(systemctl show -P MainPID $unit); echo $unit $(grep VmRSS /proc/$pid/status) score $(cat /proc/$pid/oom_score_adj); done'
 	SETTLED=$(daemons)
 	mark

@@ -116,7 +116,7 @@ func (p *Prober) run(ctx context.Context, h resource.HealthCheck) healthcheck.Re
 	process, err := p.env.Runner.Start(ctx, platform.Cmd{
 		Path: "/bin/sh", Args: []string{"sh", "-c", h.Command}, Dir: "/", Stdout: out, Stderr: out,
 		Env:   []string{"PATH=" + commandPath, "LC_ALL=C", "HOME=/", "HAOBOX_ADDRESS=" + string(address)},
-		Limit: h.Timeout, Contained: true,
+		Limit: h.Timeout, Contained: true, Unprotected: true,
 	})
 	if err != nil {
 		return unusable(platform.NoAnswer(err))
@@ -133,6 +133,8 @@ func (p *Prober) run(ctx context.Context, h resource.HealthCheck) healthcheck.Re
 		return passed
 	case ctx.Err() == context.Canceled:
 		return interrupted
+	case end.Signal == agents.SIGKILL && !end.TimedOut && agents.OOMKillOccurred(p.env.FS):
+		return healthcheck.Result{Outcome: healthcheck.Unknown, Text: "the command was killed for lack of memory"}
 	}
 	return commandFailure(h, end, strings.TrimSpace(string(out.Bytes())))
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/testskip"
 )
 
@@ -143,12 +144,30 @@ func TestCheck_Command(t *testing.T) {
 	for command, want := range map[string]string{
 		`test "$HAOBOX_ADDRESS$OF_THE_DAEMON" = ::1`: "passed",
 		"echo a; echo password=b >&2; exit 3":        "rejected: the command exited with status 3: password=***",
-		"kill -9 $$":                                 "rejected: the command was killed by signal 9",
 		"no-such-program":                            "invalid: the command was not found",
 		"/dev/null":                                  "invalid: the command is not executable",
 	} {
 		expect(t, newProber(), check{Command: command, Address: netip.IPv6Loopback()}, want)
 	}
+}
+
+// oomKills only grows, like the kernel's number.
+var oomKills int
+
+func TestCheck_CommandIsKilled(t *testing.T) {
+	env := host.Env()
+	env.FS = platformtest.NewEnv(t).FS
+	p, h := New(env, agents.Machine{}), check{Command: "kill -9 $$"}
+	oomKills++
+	if err := env.FS.MkdirAll("/proc", 0o755); err != nil {
+		t.Fatal(err)
+	}
+	vmstat := fmt.Appendf(nil, "pgfault 1\noom_kill %d\n", oomKills)
+	if err := env.FS.WriteFile("/proc/vmstat", vmstat, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, p, h, "unknown: the command was killed for lack of memory")
+	expect(t, p, h, "rejected: the command was killed by signal 9")
 }
 
 func TestCheck_CommandLeavesNothing(t *testing.T) {
