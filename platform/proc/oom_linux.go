@@ -1,16 +1,21 @@
 package proc
 
 import (
+	"context"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 )
 
 // scoreFile is this process's adjustment for the kernel's choice of what to end
 // when memory is short, proc(5). What it starts inherits it.
 const scoreFile = "/proc/self/oom_score_adj"
+
+// firstSearch is how long a program runs before unprotect looks for its children. Our choice: most checks have ended
+// by then, and the search reads all of /proc.
+const firstSearch = 250 * time.Millisecond
 
 // readScore returns the adjustment in a file, or "".
 func readScore(file string) string {
@@ -18,34 +23,29 @@ func readScore(file string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// unprotect takes the adjustment from a child that has just been started.
-func unprotect(pid int) {
-	_ = writeExisting("/proc/"+strconv.Itoa(pid)+"/oom_score_adj", "0") // It may have ended meanwhile.
-}
-
-// unprotect takes this process's adjustment from the processes of the group that have inherited it. Each round meets
-// those that were started during the last one.
-func (g *cgroup) unprotect() {
-	own := oomProtection.score()
-	if own == "" || own == "0" {
+// unprotect takes the adjustment from a program that has just been started, while this process keeps its own. A child
+// that the program is just starting still inherits it, so the search for those repeats until ctx is done.
+func unprotect(ctx context.Context, leader int) {
+	file := func(pid int) string { return "/proc/" + strconv.Itoa(pid) + "/oom_score_adj" }
+	inherited := readScore(file(leader))
+	if inherited == "" || inherited == "0" {
 		return
 	}
-	for range emptyRounds {
-		pids, _ := os.ReadFile(filepath.Join(g.dir, "cgroup.procs"))
-		changed := false
-		for pid := range strings.FieldsSeq(string(pids)) {
-			file := "/proc/" + pid + "/oom_score_adj"
-			score := readScore(file)
-			if score == own {
-				_ = writeExisting(file, "0") // It may have ended meanwhile.
+	_ = writeExisting(file(leader), "0") // It may have ended meanwhile.
+	go func() {
+		for pause := firstSearch; ; pause *= 2 {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(pause):
 			}
-			// One that has ended may have left a child.
-			changed = changed || score == own || score == ""
+			for _, pid := range descendants(leader) {
+				if readScore(file(pid)) == inherited {
+					_ = writeExisting(file(pid), "0")
+				}
+			}
 		}
-		if !changed {
-			return
-		}
-	}
+	}()
 }
 
 // protection is this process's adjustment, if it has one, while some programs are
@@ -58,19 +58,9 @@ type protection struct {
 
 var oomProtection protection
 
-// score returns this process's adjustment, also while it is without it.
-func (p *protection) score() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.users > 0 {
-		return p.own
-	}
-	return readScore(scoreFile)
-}
-
-// without calls start while this process has no adjustment of its own, so that what it starts has none either. The
-// kernel may choose this process meanwhile, so it is only for what starts servers without a control group: nothing
-// else shows what that has started.
+// without calls start while this process has no adjustment of its own, so that
+// what it starts has none either. It cannot be taken from the child in time: that
+// may have started others by then.
 func (p *protection) without(start func() error) error {
 	p.mu.Lock()
 	if p.users == 0 {

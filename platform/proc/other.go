@@ -5,6 +5,7 @@
 package proc
 
 import (
+	"context"
 	"errors"
 	"os"
 	"syscall"
@@ -23,10 +24,6 @@ func (*cgroup) kill() error { return nil }
 
 func (*cgroup) release(bool) {}
 
-func (*cgroup) unprotect() {}
-
-func unprotect(int) {}
-
 // ErrLocked is for Linux.
 var ErrLocked = errors.New("another process holds the lock")
 
@@ -42,6 +39,8 @@ type protection struct{}
 var oomProtection protection
 
 func (protection) without(start func() error) error { return start() }
+
+func unprotect(context.Context, int) {}
 
 func private(*syscall.SysProcAttr) error { return errors.New("this system has no private namespaces") }
 

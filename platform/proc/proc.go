@@ -38,10 +38,20 @@ func (Runner) Start(ctx context.Context, cmd platform.Cmd) (platform.Process, er
 		ctx, cancel = platform.WithLimit(ctx, cmd.Limit)
 	}
 	p := &process{cancel: cancel, grace: cmd.Grace}
-	err := spare.start(func() error { return p.begin(ctx, cmd) })
+	err := spare.start(func() error {
+		if cmd.Group != "" {
+			return oomProtection.without(func() error { return p.begin(ctx, cmd) })
+		}
+		return p.begin(ctx, cmd)
+	})
 	if err != nil {
 		cancel()
 		return nil, fmt.Errorf("start %s: %w", cmd.Path, err)
+	}
+	if cmd.Unprotected {
+		running, ended := context.WithCancel(ctx)
+		p.cancel = func() { ended(); cancel() }
+		unprotect(running, p.PID())
 	}
 	return p, nil
 }
@@ -51,32 +61,15 @@ func (p *process) begin(ctx context.Context, cmd platform.Cmd) error {
 	if cmd.Contained || cmd.Group != "" {
 		p.group = newCgroup(cmd.Group, cmd.StartInGroup)
 	}
-	if p.group == nil {
-		return p.startWithoutCgroup(ctx, cmd)
-	}
 	err := p.start(ctx, cmd)
-	if err == nil {
-		if cmd.Unprotected || cmd.Group != "" {
-			p.group.unprotect()
+	if err != nil && p.group != nil {
+		p.group.release(false)
+		p.group = nil
+		if platform.Unknown(err) {
+			return err
 		}
-		return nil
-	}
-	p.group.release(false)
-	p.group = nil
-	if platform.Unknown(err) {
-		return err
-	}
-	// Kernels before 5.7 and emulators cannot start it there.
-	return p.startWithoutCgroup(ctx, cmd)
-}
-
-func (p *process) startWithoutCgroup(ctx context.Context, cmd platform.Cmd) error {
-	if cmd.Group != "" {
-		return oomProtection.without(func() error { return p.start(ctx, cmd) })
-	}
-	err := p.start(ctx, cmd)
-	if err == nil && cmd.Unprotected {
-		unprotect(p.PID())
+		// Kernels before 5.7 and emulators cannot start it there.
+		err = p.start(ctx, cmd)
 	}
 	return err
 }

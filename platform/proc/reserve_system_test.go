@@ -7,10 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -101,78 +100,36 @@ func scoreOfProgram(t *testing.T, cmd platform.Cmd) string {
 // TestProtection: what is started for a resource does not keep what the kernel
 // was told of this process for a lack of memory, and this process does.
 func TestProtection(t *testing.T) {
-	roots := cgroupRoots
-	defer func() { cgroupRoots = roots }()
 	for _, own := range []string{"7", "-7"} {
 		setScore(t, own)
-		for _, cgroupRoots = range [][2]string{roots, {"/none", "/none"}} {
-			for _, tc := range []struct {
-				name string
-				cmd  platform.Cmd
-				want string
-			}{
-				{"a fence agent", platform.Cmd{Contained: true}, own},
-				{"a start", platform.Cmd{Group: "script:s"}, "0"},
-				{"a check", platform.Cmd{Unprotected: true}, "0"},
-				{"a contained check", platform.Cmd{Contained: true, Unprotected: true}, "0"},
-			} {
-				if got := scoreOfProgram(t, tc.cmd); got != tc.want {
-					t.Errorf("%s below %v: the score is %q, want %q", tc.name, cgroupRoots, got, tc.want)
-				}
+		for _, tc := range []struct {
+			name string
+			cmd  platform.Cmd
+			want string
+		}{
+			{"a fence agent", platform.Cmd{Contained: true}, own},
+			{"a start", platform.Cmd{Group: "script:s"}, "0"},
+			{"a check", platform.Cmd{Unprotected: true}, "0"},
+		} {
+			if got := scoreOfProgram(t, tc.cmd); got != tc.want {
+				t.Errorf("%s has the score %q, want %q", tc.name, got, tc.want)
 			}
-			if now := readScore(scoreFile); now != own {
-				t.Errorf("this process has the score %q afterwards, want %s", now, own)
-			}
+		}
+		if now := readScore(scoreFile); now != own {
+			t.Errorf("this process has the score %q afterwards, want %s", now, own)
 		}
 	}
 }
 
-// TestProtection_InCgroup: this process is protected at every moment of a start, and a server that has left its
-// program before anybody looked loses the protection as well.
-func TestProtection_InCgroup(t *testing.T) {
-	probe := newCgroup("", false)
-	if probe == nil {
-		testskip.Kernel(t, "cgroup2", "no control group can be made")
-	}
-	probe.release(false)
+// TestProtection_EarlyChild: a child loses the score that it has inherited before its parent lost it. This one takes
+// the score by itself, and ends when that is gone.
+func TestProtection_EarlyChild(t *testing.T) {
 	setScore(t, "7")
-
-	var done, lost atomic.Bool
-	var watcher sync.WaitGroup
-	watcher.Go(func() {
-		for !done.Load() {
-			if readScore(scoreFile) != "7" {
-				lost.Store(true)
-			}
-		}
+	const child = `echo 7 >/proc/$$/oom_score_adj; until grep -qx 0 /proc/$$/oom_score_adj; do sleep 0.1; done`
+	result, err := Runner{}.Run(t.Context(), platform.Cmd{
+		Path: "/bin/sh", Args: []string{"sh", "-c", `sh -c "$0"; exit`, child}, Unprotected: true, Limit: time.Minute,
 	})
-	for range 50 {
-		scoreOfProgram(t, platform.Cmd{Group: "script:s"})
-	}
-	done.Store(true)
-	watcher.Wait()
-	if lost.Load() {
-		t.Error("this process was without its protection during a start")
-	}
-
-	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	defer w.Close()
-	p, err := Runner{}.Start(t.Context(), platform.Cmd{Path: "/bin/sh", Contained: true, Stdout: w,
-		Args: []string{"sh", "-c", `(setsid sleep 600 & echo $!); exec sleep 600`}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = p.Signal(os.Kill); _, _ = p.Wait() }()
-	var server int
-	if _, err := fmt.Fscanln(r, &server); err != nil {
-		t.Fatal(err)
-	}
-	p.(*process).group.unprotect()
-	if got := readScore(fmt.Sprintf("/proc/%d/oom_score_adj", server)); got != "0" {
-		t.Errorf("the server has the score %q, want 0", got)
+	if err != nil || !result.OK() {
+		t.Errorf("the child has kept the score: %+v, %v", result, err)
 	}
 }
