@@ -231,7 +231,7 @@ nightly: export LAB_SLACK ?= 4
 nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual machines, the browser, the packages, release 0.2.0, govulncheck
 	@rm -rf bin/test
 	@tools/stages 'make test-race' 'make test-kernel' '$(GATE) report bin/test/*.json' 'make test-guest' \
-		'make test-browser' 'make vmlab VMLAB="lvm-owner-freezes nfs-server-starts memory-runs-out bond-loses-its-ports"' \
+		'make test-browser' 'make vmlab VMLAB="lvm-owner-freezes nfs-server-starts bond-loses-its-ports vlan-loses-its-parent"' \
 		'make lab LAB="update-from-0.2.0 update-refused"' 'make lab-recipes' 'make check CHECKS=nightly' \
 		'make lab LAB=pacemaker-with-our-packages' 'tools/check vulnerabilities'
 

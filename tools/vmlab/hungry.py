@@ -1,42 +1,54 @@
 """hungry.py serve NAME ADDRESS: a web server that uses up the memory when the file /run/eat.NAME appears.
 hungry.py eat HOW SECONDS: only uses up the memory.
 
-The file has HOW and SECONDS. With "one", a single process grows until it is killed. With "many", small workers are started
-for that long, as by a web server or a database without a limit on its clients. All keep using what they have.
+The file has HOW and SECONDS. With "one", a single process grows until it is killed. With "many", small workers are started until the
+kernel kills something, as by a web server or a database without a limit on its clients. They then get SECONDS more.
 """
-import os, socket, sys, time
+import os, signal, socket, sys, time
 
 PAGE = 4096
 STEP = 4 << 20
 
 
-def use(blocks):
-    for block in blocks:
-        block[::PAGE] = b"x" * (len(block) // PAGE)
+def use(block):
+    block[::PAGE] = b"x" * (len(block) // PAGE)
 
 
-def work(end, parent):
-    blocks = [bytearray(STEP)]
-    while time.monotonic() < end and os.getppid() == parent:
-        use(blocks)
+def kills():
+    return next(line for line in open("/proc/vmstat") if line.startswith("oom_kill "))
+
+
+def work(parent):
+    block = bytearray(STEP)
+    while os.getppid() == parent:
+        use(block)
         time.sleep(2)
     os._exit(0)
 
 
+def grow():
+    blocks = []
+    while True:
+        blocks.append(bytearray(STEP))
+        use(blocks[-1])
+        use(blocks[len(blocks) // 2])
+
+
 def eat(how, seconds):
-    end, parent, blocks = time.monotonic() + float(seconds), os.getpid(), []
+    if how == "one":
+        grow()
+    before, end, parent, workers = kills(), float("inf"), os.getpid(), []
     while time.monotonic() < end:
-        if how == "one":
-            blocks.append(bytearray(STEP))
-            use([blocks[-1], blocks[len(blocks) // 2]])
-            continue
+        if kills() != before:
+            end = min(end, time.monotonic() + float(seconds))
         try:
-            if os.fork() == 0:
-                work(end, parent)
-            os.waitpid(-1, os.WNOHANG)
+            workers.append(os.fork() or work(parent))
         except OSError:
             pass
         time.sleep(0.05)
+    for worker in workers:
+        os.kill(worker, signal.SIGKILL)
+        os.waitpid(worker, 0)
 
 
 def serve(name, address):
