@@ -18,23 +18,23 @@ var errNoCluster = errors.New("there is no rgmanager for this system")
 // serviceOptions are those of "haobox demo service". The exported ones reach the stage as JSON.
 type serviceOptions struct {
 	// Keep leaves the cluster running until the command is ended.
-	Keep bool
+	Keep bool `json:"keep"`
 	// Loopback is the reduced story.
-	Loopback bool
+	Loopback bool `json:"loopback"`
 	// Corosync takes real corosync daemons in the place of the embedded engine.
-	Corosync bool
+	Corosync bool `json:"corosync"`
 	// Nodes is how many there are, 2 or 3.
-	Nodes int
+	Nodes int `json:"nodes"`
 	// FenceOnly plays only the acts in which a node freezes, is fenced and returns.
-	FenceOnly bool
+	FenceOnly bool `json:"fence_only"`
 	// Logoff is how long the simulated z/VM takes to log a guest off.
-	Logoff time.Duration
+	Logoff time.Duration `json:"logoff"`
 	// Luci shows the nodes in a web console.
-	Luci bool
+	Luci bool `json:"luci"`
 	// Playground is "demo luci": it has no acts, and more nodes.
-	Playground bool
+	Playground bool `json:"playground"`
 	// Postgres is the folder of PostgreSQL's programs for "demo postgres", and otherwise "".
-	Postgres string
+	Postgres string `json:"postgres"`
 	// luciSocket is the listening socket through which a browser reaches luci.
 	luciSocket *os.File
 }

@@ -43,13 +43,13 @@ const (
 // stageOrder tells the stage what to play, and where.
 type stageOrder struct {
 	serviceOptions
-	Dir string
+	Dir string `json:"dir"`
 	// Enclosed says that the stage has namespaces.
-	Enclosed bool
+	Enclosed bool `json:"enclosed"`
 	// WhySmaller is why the nodes have none of their own, or "" if they do.
-	WhySmaller string
+	WhySmaller string `json:"why_smaller"`
 	// LeftRoot says that root has started the demo, and the stage is another user's.
-	LeftRoot bool
+	LeftRoot bool `json:"left_root"`
 }
 
 // runServiceDemo tells the whole story in namespaces, or the smaller one where they cannot be had.
