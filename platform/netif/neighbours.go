@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/mdlayher/packet"
+	"github.com/vishvananda/netlink"
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
@@ -255,6 +256,30 @@ func (n *Net) Announce(l *platform.Link, a netip.Addr) error {
 	for _, f := range frames {
 		if _, err := c.WriteTo(f, &packet.Addr{HardwareAddr: to}); err != nil {
 			return fmt.Errorf("announce %v on %s: %w", a, l.Name, err)
+		}
+	}
+	return nil
+}
+
+// ForgetNeighbour makes the kernel ask again where an address is, before it sends the next packet there. An entry that
+// an administrator has set stays.
+func ForgetNeighbour(a netip.Addr) error {
+	n, err := Open(false)
+	if err != nil {
+		return err
+	}
+	defer n.Close()
+	all, err := dump(func() ([]netlink.Neigh, error) { return n.h.NeighList(0, family(netip.PrefixFrom(a, 0))) })
+	if err != nil {
+		return fmt.Errorf("list the neighbours: %w", err)
+	}
+	const learned = netlink.NUD_REACHABLE | netlink.NUD_STALE | netlink.NUD_DELAY | netlink.NUD_PROBE
+	for _, entry := range all {
+		if !entry.IP.Equal(a.AsSlice()) || entry.State&learned == 0 {
+			continue
+		}
+		if err := n.h.NeighDel(&entry); err != nil {
+			return fmt.Errorf("forget the neighbour %v: %w", a, err)
 		}
 	}
 	return nil

@@ -3,12 +3,14 @@
 package netif
 
 import (
+	"net"
 	"net/netip"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/mdlayher/packet"
+	"github.com/vishvananda/netlink"
 
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -56,4 +58,36 @@ func TestListen_OnlyItsAddress(t *testing.T) {
 			t.Errorf("the first packet does not claim %v: % x", ours, first[:size])
 		}
 	}
+}
+
+func TestForgetNeighbour(t *testing.T) {
+	t.Parallel()
+	lab := platformtest.NewNetLab(t, "n1")
+	states := map[string]int{
+		"192.0.2.50": netlink.NUD_REACHABLE, "2001:db8::50": netlink.NUD_STALE,
+		"192.0.2.51": netlink.NUD_PERMANENT, "192.0.2.52": netlink.NUD_REACHABLE,
+	}
+	lab.In("n1", func() {
+		n, link := eth0(t)
+		for a, state := range states {
+			must(t, n.h.NeighSet(&netlink.Neigh{
+				LinkIndex: link.Index, IP: net.ParseIP(a), HardwareAddr: []byte{2, 0, 0, 0, 0, 1}, State: state,
+			}))
+		}
+		for _, a := range []string{"192.0.2.50", "2001:db8::50", "192.0.2.51", "192.0.2.99"} {
+			must(t, ForgetNeighbour(netip.MustParseAddr(a)))
+		}
+		all, err := n.h.NeighList(0, netlink.FAMILY_ALL)
+		must(t, err)
+		var left []string
+		for _, entry := range all {
+			if states[entry.IP.String()] != 0 && entry.State != netlink.NUD_FAILED {
+				left = append(left, entry.IP.String())
+			}
+		}
+		slices.Sort(left)
+		if want := []string{"192.0.2.51", "192.0.2.52"}; !slices.Equal(left, want) {
+			t.Errorf("the kernel knows %v, want %v", left, want)
+		}
+	})
 }

@@ -6,7 +6,7 @@
 . "$SOURCE/tools/lab/debian.sh"
 PAGE=${PAGE:-$SOURCE/docs/applications.md}
 export LAB_DISK=512
-LAB_PLAIN+=" n3" # It is the client.
+LAB_PLAIN+=" n3" # A client that ignores gratuitous ARP would follow no failover.
 holder=n1 written=hello
 
 # prepare_machines is for a case to replace. It runs before the first command of the recipe.

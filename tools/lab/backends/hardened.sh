@@ -68,7 +68,7 @@ make_hardened_layer() {
 		cd /proc/sys/net
 		for card in ipv4/conf/*; do
 			for setting in rp_filter=1 log_martians=1 accept_redirects=0 send_redirects=0 accept_source_route=0 \
-				accept_local=0 arp_filter=1 arp_ignore=2 arp_announce=2; do
+				accept_local=0 arp_filter=1 arp_ignore=2 arp_announce=2 drop_gratuitous_arp=1; do
 				echo "${setting#*=}" >"$card/${setting%=*}"
 			done
 		done

@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/netif"
 )
 
 // maxStuck is how many attempts of one check may hang in the kernel before no more begin. Our choice.
@@ -175,8 +176,15 @@ func groupLives(leader platform.Process) (lives bool) {
 	return lives
 }
 
+// neighbourDoubt is how long Reach waits for an answer before it has the kernel look for the address again. Our choice:
+// TCP repeats its first packet after a second.
+const neighbourDoubt = 500 * time.Millisecond
+
 // Reach reports whether this node can connect to a port before the deadline of ctx. The server sees no connection.
 func (p *Prober) Reach(ctx context.Context, at netip.AddrPort) healthcheck.Result {
+	// A node with drop_gratuitous_arp misses the announcement of a move, and would go on asking the old node.
+	doubt := time.AfterFunc(neighbourDoubt, func() { _ = netif.ForgetNeighbour(at.Addr()) }) // The result stands.
+	defer doubt.Stop()
 	conn, err := (&net.Dialer{KeepAlive: -1, Control: halfOpen}).DialContext(ctx, "tcp", at.String())
 	if err != nil {
 		return failure(ctx, err, 0)
