@@ -1,8 +1,8 @@
 """hungry.py serve NAME ADDRESS: a web server that uses up the memory when the file /run/eat.NAME appears.
 hungry.py eat HOW SECONDS: only uses up the memory.
 
-The file has HOW and SECONDS. With "one", a single process grows until it is killed. With "many", small workers are started until the
-kernel kills something, as by a web server or a database without a limit on its clients. They then get SECONDS more.
+The file has HOW and SECONDS. With "one", a single process grows until it is killed. With "many", small workers are started for
+SECONDS, as by a web server or a database without a limit on its clients.
 """
 import os, signal, socket, sys, time
 
@@ -12,10 +12,6 @@ STEP = 4 << 20
 
 def use(block):
     block[::PAGE] = b"x" * (len(block) // PAGE)
-
-
-def kills():
-    return next(line for line in open("/proc/vmstat") if line.startswith("oom_kill "))
 
 
 def work(parent):
@@ -37,10 +33,8 @@ def grow():
 def eat(how, seconds):
     if how == "one":
         grow()
-    before, end, parent, workers = kills(), float("inf"), os.getpid(), []
+    end, parent, workers = time.monotonic() + float(seconds), os.getpid(), []
     while time.monotonic() < end:
-        if kills() != before:
-            end = min(end, time.monotonic() + float(seconds))
         try:
             workers.append(os.fork() or work(parent))
         except OSError:

@@ -4,6 +4,8 @@
 
 BATCH=10.88.0.101
 HUNGRY='/usr/bin/python3 /usr/local/lib/hungry.py'
+HUNGER=${HUNGER:-75} # seconds in which small workers keep coming
+THRASHING=25000      # pages, which is 100 MB
 DAEMONS='corosync haobox-fenced haobox-rgmanager haobox-agents haobox-luci'
 
 hungry_cluster() {
@@ -52,32 +54,40 @@ is_fed() { T=20 on n1 "! pgrep -f 'hungry.py ea[t]' && [ \$(pgrep -cf 'hungry.py
 fed_or_fenced() { fenced n1 || is_fed; }
 is_well() { both_serve && on n1 'haobox status' && [ "$(state n1 shop) $(state n1 batch)" = 'n1 started n1 started' ]; }
 
+# refaults prints how often n1 has had to read a page again that it had dropped or swapped out.
+refaults() { on n1 'grep ^workingset_refault /proc/vmstat' | awk '{n += $2} END {print n}'; }
+
 # starves WHO HOW [COMMAND...]: shop, batch, its check or an outsider uses up the memory, as hungry.py describes. The command
-# runs when the kernel has begun to kill.
+# runs during the shortage. One process is always killed. With many, the kernel may drop pages and read them again for a
+# quarter of an hour instead, so they end by themselves.
 starves() {
-	local before began=$SECONDS what="$1 ($2)" order="$2 600" killed ours first
-	before=$(victims | wc -l)
-	if [ "$2" = many ]; then order="many $((${HUNGER:-60} * slack))"; fi
+	local before began=$SECONDS what="$1 ($2)" order="$2 $HUNGER" killed ours reread
+	before=$(victims | wc -l) reread=$(refaults)
 	case $1 in
 	outsider) must n1 "systemd-run -q -p OOMPolicy=continue -p Restart=on-failure -u outsider-$2 $HUNGRY eat $order" ;;
 	*) must n1 "echo $order >/run/order; mv /run/order /run/eat.$1" ;;
 	esac
-	within $((300 * slack)) more_victims "$before" || wrong "expected $what to use up the memory, seen no kill"
-	first=$((SECONDS - began))
+	if [ "$2" = many ]; then
+		sleep $((HUNGER * 2 / 3))
+	else
+		within 300 more_victims "$before" || wrong "expected $what to use up the memory, seen no kill"
+		say "$what: the first kill came after $((SECONDS - began)) s"
+	fi
 	"${@:3}"
 	if [ "$1" = outsider ] && nobody_fenced; then T=300 on n1 "systemctl stop outsider-$2"; fi
 	within 300 fed_or_fenced
 	killed=$(victims | tail -n +$((before + 1)) | sort | uniq -c | xargs)
-	say "$what: the first kill came after $first s; killed: $killed"
 	ours=$(victims | grep -E 'corosync|haobox|fenced|rgmanager|ricci|luci' | sort -u | xargs)
 	[ -z "$ours" ] || wrong "expected only applications killed by $what, seen $ours, and $(logoffs) fencings"
 	nobody_fenced || wrong "expected no fencing for $what, seen: $(journal n2 . 8)"
 	within 180 is_well || wrong "expected both services on n1 after $what, seen: $(on n1 haobox status; journal n1 . 20)"
 	[ "$(daemons)" = "$SETTLED" ] || wrong "expected no restart of a daemon for $what, seen: $(on n1 'journalctl -b _PID=1 | tail -n 20')"
-	say "$what: all is well after $((SECONDS - began)) s"
+	reread=$(($(refaults) - reread))
+	[ -n "$killed" ] || [ "$reread" -gt "$THRASHING" ] || wrong "expected $what to use up the memory, seen $reread pages read again"
+	say "$what: all is well after $((SECONDS - began)) s; pages read again: $reread; killed: ${killed:-nothing}"
 }
 
-# restarts_batch: rgmanager starts programs while the kernel kills.
+# restarts_batch: rgmanager starts programs during the shortage.
 restarts_batch() { for _ in 1 2 3; do T=200 on n2 clusvcadm -R batch; done; }
 
 all_starve() {
