@@ -4,11 +4,15 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/platform"
 )
+
+// keepID tells setresuid(2) and setresgid(2) to leave an ID as it is.
+const keepID = ^uintptr(0)
 
 // As calls f with the rights of a user, while the rest of the process stays root. They hold for the files that f
 // opens and the sockets that it connects, but not for other goroutines. f must not start a program. A process that
@@ -21,9 +25,8 @@ func As(user platform.Rights, f func() error) error {
 	// The kernel keeps rights for each thread. Go's own functions would change those of all threads.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	const keep = ^uintptr(0)
 	set := func(call uintptr, id int) error {
-		if _, _, errno := unix.RawSyscall(call, keep, uintptr(id), keep); errno != 0 {
+		if _, _, errno := unix.RawSyscall(call, keepID, uintptr(id), keepID); errno != 0 {
 			return fmt.Errorf("switch to ID %d: %w", id, errno)
 		}
 		return nil
@@ -44,8 +47,32 @@ func As(user platform.Rights, f func() error) error {
 	if err := set(unix.SYS_SETRESGID, user.GID); err != nil {
 		return err
 	}
-	if err := set(unix.SYS_SETRESUID, user.UID); err != nil {
+	if err := switchUser(user.UID); err != nil {
 		return err
 	}
 	return f()
+}
+
+// switchUser sets the effective user of this thread, which takes all its capabilities. After LockMemory, it gives
+// CAP_IPC_LOCK back. Without that, RLIMIT_MEMLOCK applies, the kernel refuses this thread any new memory, and the Go
+// run time ends the process as soon as the heap grows here.
+func switchUser(uid int) error {
+	head, caps := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, [2]unix.CapUserData{}
+	mustLock := memoryIsLocked.Load()
+	if mustLock {
+		if err := unix.Capget(&head, &caps[0]); err != nil {
+			return fmt.Errorf("read the capabilities: %w", err)
+		}
+		caps[0].Effective, caps[1].Effective = caps[0].Permitted&(1<<unix.CAP_IPC_LOCK), 0
+	}
+	// Nothing between the two calls may need memory, not even for the stack. Raw calls need none.
+	_, _, errno := unix.RawSyscall(unix.SYS_SETRESUID, keepID, uintptr(uid), keepID)
+	if errno == 0 && mustLock {
+		_, _, errno = unix.RawSyscall(unix.SYS_CAPSET,
+			uintptr(unsafe.Pointer(&head)), uintptr(unsafe.Pointer(&caps)), 0)
+	}
+	if errno != 0 {
+		return fmt.Errorf("switch to ID %d: %w", uid, errno)
+	}
+	return nil
 }

@@ -14,9 +14,13 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 )
+
+// memoryIsLocked says that LockMemory has succeeded.
+var memoryIsLocked atomic.Bool
 
 // LockMemory locks what this process uses in memory, now and later, page by
 // page as it is touched (mlockall(2), MCL_ONFAULT): the Go run time reserves
@@ -25,6 +29,7 @@ func LockMemory() error {
 	if err := unix.Mlockall(unix.MCL_CURRENT | unix.MCL_FUTURE | unix.MCL_ONFAULT); err != nil {
 		return fmt.Errorf("lock the memory: %w", err)
 	}
+	memoryIsLocked.Store(true)
 	return nil
 }
 
