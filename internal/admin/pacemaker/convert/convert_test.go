@@ -247,6 +247,11 @@ func TestImport(t *testing.T) {
 <device name="zvm" port="B"/>
 			<unfence> <device name="disk" port="n2" action="on"/>`,
 		},
+		"our agent for z/VM by its own name": {
+			cluster{resources: `<primitive id="own" class="stonith" type="fence_zvmip_haobox">` +
+				`(ip=192.0.2.2 pcmk_host_map=n1:A)</primitive>`},
+			`<fencedevice name="own" agent="fence_zvmip" .*Differs.*primitive own [^:]*: "not active" is no proof`,
+		},
 		"a port with a blank": {
 			cluster{resources: `<primitive id="f" class="stonith" type="fence_vmware_rest">` +
 				`(pcmk_host_map=n1:web\&#32;1;n2:web)</primitive>`},

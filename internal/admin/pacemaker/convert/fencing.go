@@ -106,7 +106,7 @@ func (m *importer) fenceDevice(list *xmldoc.Element, r *cib.Resource) bool {
 			t.Set(v.Name, v.Value)
 		}
 	}
-	if config.IsZVM(r.Type) && r.Params.Get("all_systems") == "" {
+	if config.IsZVM(t.Get("agent")) && r.Params.Get("all_systems") == "" {
 		m.differs(r.Elem, `"not active" is no proof if its user may not call SSI_Query: allow that, or add `+
 			`all_systems="1" if it names every z/VM system that can run the nodes`)
 	}
