@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
@@ -73,13 +72,22 @@ func IsShortage(line string) bool {
 	return shortageText.MatchString(line)
 }
 
-// oomKillsSeen is how many of the kernel's kills for lack of memory have explained the end of a program.
-var oomKillsSeen atomic.Uint64
+// oomKillLife is how long a kill for lack of memory can explain the end of a program, from when it was first noticed.
+// Our choice. The kernel counts since the boot, and most of its victims are not our programs.
+const oomKillLife = time.Minute
+
+// oomKills is this process's account of the kernel's kills for lack of memory.
+var oomKills struct {
+	mu sync.Mutex
+	// total is the kernel's number, which had grown at noticedAt. spent of those kills can explain nothing more.
+	total, spent uint64
+	noticedAt    time.Time
+}
 
 // OOMKillOccurred reports whether the kernel has ended a process for lack of memory that no earlier call has counted:
 // then one that SIGKILL ended says nothing about a resource. The kernel may end several programs in the same moment.
-func OOMKillOccurred(fs platform.FS) bool {
-	text, err := fs.ReadFile("/proc/vmstat")
+func OOMKillOccurred(env platform.Env) bool {
+	text, err := env.FS.ReadFile("/proc/vmstat")
 	if err != nil {
 		return false
 	}
@@ -89,12 +97,20 @@ func OOMKillOccurred(fs platform.FS) bool {
 	if err != nil {
 		return false
 	}
-	for seen := oomKillsSeen.Load(); seen < n; seen = oomKillsSeen.Load() {
-		if oomKillsSeen.CompareAndSwap(seen, seen+1) {
-			return true
-		}
+	k, now := &oomKills, env.Clock.Now()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if now.Sub(k.noticedAt) > oomKillLife {
+		k.spent = k.total
 	}
-	return false
+	if n > k.total {
+		k.total, k.noticedAt = n, now
+	}
+	if k.spent == k.total {
+		return false
+	}
+	k.spent++
+	return true
 }
 
 // uncertainty records why the result of an action may be wrong. Much of the code takes an error, such as an unreadable
@@ -137,7 +153,7 @@ func (c *Call) recordShortage(cmd platform.Cmd, res platform.Result, short strin
 	if res.Signal != SIGKILL || res.TimedOut {
 		return
 	}
-	if OOMKillOccurred(c.Env.FS) {
+	if OOMKillOccurred(c.Env) {
 		_ = c.uncertainty.record(platform.NoAnswer(fmt.Errorf("%s was killed for lack of memory", cmd.Args[0])))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -95,7 +96,10 @@ func TestIsShortage(t *testing.T) {
 // TestOOMKillOccurred is alone with the number that it changes.
 func TestOOMKillOccurred(t *testing.T) {
 	env := platformtest.NewEnv(t)
-	if OOMKillOccurred(env.FS) {
+	clock := platformtest.NewClock()
+	e := platform.Env{FS: env.FS, Clock: clock}
+	oomKills.total, oomKills.spent = 0, 0
+	if OOMKillOccurred(e) {
 		t.Error("without a number there is no reason for doubt")
 	}
 	if err := env.FS.MkdirAll("/proc", 0o755); err != nil {
@@ -103,13 +107,19 @@ func TestOOMKillOccurred(t *testing.T) {
 	}
 	for i, tc := range []struct {
 		kills string
+		after time.Duration
 		want  bool
-	}{{"2", true}, {"2", true}, {"2", false}, {"3", true}} {
+	}{
+		{"2", 0, true}, {"2", 0, true}, {"2", 0, false}, {"3", 0, true},
+		// The kills of other processes do not excuse a check that is killed again and again.
+		{"900", 0, true}, {"900", 2 * oomKillLife, false}, {"901", 0, true}, {"901", 0, false},
+	} {
+		clock.Advance(tc.after)
 		if err := env.FS.WriteFile("/proc/vmstat", []byte("pgfault 1\noom_kill "+tc.kills+"\nswap_ra 0\n"),
 			0o644); err != nil {
 			t.Fatal(err)
 		}
-		if got := OOMKillOccurred(env.FS); got != tc.want {
+		if got := OOMKillOccurred(e); got != tc.want {
 			t.Errorf("%d: %t", i, got)
 		}
 	}

@@ -571,7 +571,7 @@ func (r *Runner) runChild(ctx context.Context, j Job, cmd platform.Cmd, native b
 		}
 		result.Unknown = short || native && result.Exit == agents.Unknown || platform.Unknown(e.err)
 		if !result.Unknown && e.res.Signal == agents.SIGKILL {
-			result.Unknown = agents.OOMKillOccurred(r.Env.FS)
+			result.Unknown = agents.OOMKillOccurred(r.Env)
 		}
 		return result
 	case <-expired:

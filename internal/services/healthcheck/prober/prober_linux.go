@@ -134,7 +134,7 @@ func (p *Prober) run(ctx context.Context, h resource.HealthCheck) healthcheck.Re
 		return passed
 	case ctx.Err() == context.Canceled:
 		return interrupted
-	case end.Signal == agents.SIGKILL && !end.TimedOut && agents.OOMKillOccurred(p.env.FS):
+	case end.Signal == agents.SIGKILL && !end.TimedOut && agents.OOMKillOccurred(p.env):
 		return healthcheck.Result{Outcome: healthcheck.Unknown, Text: "the command was killed for lack of memory"}
 	}
 	return commandFailure(h, end, strings.TrimSpace(string(out.Bytes())))
