@@ -72,8 +72,11 @@ func newMachine(t *testing.T) *machine {
 
 func (m *machine) sh(script string) {
 	m.t.Helper()
-	if out, status, err := m.run(m.t.Context(), "sh", "-ec", "exec 2>&1; "+script); err != nil || status != 0 {
-		m.t.Fatalf("%s: status %d, %v: %s", script, status, err, out)
+	var out strings.Builder
+	args := []string{"sh", "-ec", "exec 2>&1; " + script}
+	cmd := platform.Cmd{Path: "sh", Args: args, Stdout: &out, Limit: passwordLimit}
+	if res, err := m.Run(m.t.Context(), cmd); err != nil || res.ExitCode != 0 || res.Signal != 0 {
+		m.t.Fatalf("%s: %+v, %v: %s", script, res, err, &out)
 	}
 }
 
