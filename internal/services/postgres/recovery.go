@@ -51,7 +51,7 @@ type recovery struct {
 
 // newRecovery returns the recovery of the backup in dir. Its server counts as a process of the resource of owner.
 func newRecovery(owner session, dir string, live *action) *recovery {
-	a := &action{call: owner.call, m: owner.m, data: dir, run: owner.run + "/recovery"}
+	a := &action{call: owner.call, m: owner.m, user: owner.user, data: dir, run: owner.run + "/recovery"}
 	return &recovery{
 		action: a, dir: dataDir{a}, wal: newWALDir(a), procs: processes{a}, sql: owner.fork(a),
 		live: dataDir{live}, remote: newPrimaryClient(live),
