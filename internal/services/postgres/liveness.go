@@ -451,7 +451,8 @@ func (mo monitor) probeWithoutLogin(ctx, thisRound context.Context) (v loginResu
 // why the server counts as hung.
 func (mo monitor) evaluateLogin(ctx context.Context, main int, before sample, diskAnswers bool) (bool, string) {
 	silent, tooLong := mo.evaluatePostmaster(main, before, diskAnswers)
-	if silent && mo.stillCommits(ctx, main) {
+	suspect := silent || tooLong // A round that counts only in part can also reach the limit.
+	if suspect && mo.stillCommits(ctx, main) {
 		silent, tooLong = false, false
 	}
 	if tooLong {
