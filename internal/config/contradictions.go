@@ -313,7 +313,8 @@ func (v *validator) fencing(c *Config) {
 		}
 		// By its second name, it would run as another program's agent, without our checks of the device.
 		if usual := UsualAgentName(fd.Agent); usual != fd.Agent {
-			v.err(fd.Elem, "agent", "%s is a name for Pacemaker; use %s, which is the same agent here", fd.Agent, usual)
+			v.err(fd.Elem, "agent", "%s is a name for Pacemaker; use %s, which is the same agent here",
+				fd.Agent, usual)
 		}
 		if fd.Agent != "" && v.opt.HasAgent != nil && !v.opt.HasAgent(fd.Agent) {
 			v.warn(fd.Elem, "agent", "the fence agent %s is not installed here", fd.Agent)

@@ -11,8 +11,9 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// lockMemory keeps each page that a daemon of a real node has used in memory (docs/adr/0209). The kernel drops code and
-// swaps for a long time before it kills an application, and a daemon that waits for its pages gets its node fenced.
+// lockMemory keeps each page that a daemon of a real node has used in memory (docs/adr/0209). The kernel drops code
+// and swaps for a long time before it kills an application, and a daemon that waits for its pages gets its node
+// fenced.
 func lockMemory(env platform.Env) error {
 	if !startedBySystemd(env) {
 		return nil

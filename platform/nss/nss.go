@@ -87,7 +87,8 @@ func sources(files platform.FS, db Database) []string {
 	for line := range strings.Lines(string(text)) {
 		line, _, _ = strings.Cut(line, "#")
 		if name, list, _ := strings.Cut(line, ":"); strings.TrimSpace(name) == string(db) {
-			return slices.DeleteFunc(strings.Fields(list), func(s string) bool { return strings.ContainsAny(s, "[=]") })
+			isAction := func(word string) bool { return strings.ContainsAny(word, "[=]") }
+			return slices.DeleteFunc(strings.Fields(list), isAction)
 		}
 	}
 	return nil

@@ -51,7 +51,8 @@ func newMachine(t *testing.T, sources string) *machine {
 }
 
 func (m *machine) write(name, text string) {
-	if err := errors.Join(m.FS.MkdirAll("/etc", 0o755), m.FS.WriteFile("/etc/"+name, []byte(text), 0o644)); err != nil {
+	err := errors.Join(m.FS.MkdirAll("/etc", 0o755), m.FS.WriteFile("/etc/"+name, []byte(text), 0o644))
+	if err != nil {
 		m.t.Fatal(err)
 	}
 }

@@ -242,7 +242,7 @@ func TestCache_FolderHangs(t *testing.T) {
 		c.known["basic.target"] = r
 		return units[0].Source == r.Source
 	}
-	if check() || check() {
+	if first, second := check(), check(); first || second {
 		t.Error("a description is remembered, although nothing is watched")
 	}
 	repair()

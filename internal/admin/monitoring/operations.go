@@ -70,8 +70,8 @@ type AlertSpec struct {
 	Headers []config.Arg `json:"headers,omitempty"`
 	// CA is a file of trusted certificates on every node.
 	CA string `json:"ca,omitempty"`
-	// Proxy is the URL of the proxy for the webhook, or "none". A new alert without it gets what the node's environment
-	// names.
+	// Proxy is the URL of the proxy for the webhook, or "none". A new alert without it gets what the node's
+	// environment names.
 	Proxy string `json:"proxy,omitempty"`
 	// Events are patterns such as "fence-*". None means all events except service-output.
 	Events []string `json:"events,omitempty"`

@@ -257,8 +257,8 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 	}
 }
 
-// isolateStop spares the other services a look if a request stops one that is isolated. A stop of the cluster sends one
-// for each service. Members of version 8 look at all, and each member must do the same.
+// isolateStop spares the other services a look if a request stops one that is isolated. A stop of the cluster sends
+// one for each service. Members of version 8 look at all, and each member must do the same.
 func (s *State) isolateStop(q Request) {
 	stop, isStop := q.(Stop)
 	if !isStop || s.Version < 9 {

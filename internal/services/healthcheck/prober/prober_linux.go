@@ -176,8 +176,8 @@ func groupLives(leader platform.Process) (lives bool) {
 	return lives
 }
 
-// neighbourDoubt is how long Reach waits for an answer before it has the kernel look for the address again. Our choice:
-// TCP repeats its first packet after a second.
+// neighbourDoubt is how long Reach waits for an answer before it has the kernel look for the address again.
+// Our choice: TCP repeats its first packet after a second.
 const neighbourDoubt = 500 * time.Millisecond
 
 // Reach reports whether this node can connect to a port before the deadline of ctx. The server sees no connection.
