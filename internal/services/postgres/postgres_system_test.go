@@ -547,3 +547,28 @@ func TestReal_PostgresRefusals(t *testing.T) {
 	a.want(agents.OK, "start", resource.Copy{})
 	a.want(agents.OK, "promote", resource.Copy{})
 }
+
+// After a promotion, the primary's agent holds a standby's slot while it creates it. Here a superuser holds it longer.
+func TestReal_PostgresSuperuserHoldsTheSlot(t *testing.T) {
+	if !inside(t) {
+		return
+	}
+	a, b := newPair(t)
+	b.want(agents.OK, "stop", resource.Copy{})
+	isHeld := func() bool { return a.sql("SELECT count(*) FROM pg_replication_slots WHERE active") == "1" }
+	until(t, "the slot is free", func() bool { return !isHeld() })
+	holder := exec.CommandContext(t.Context(), "runuser", "-u", "postgres", "--", testProgram(t, "pg_receivewal"),
+		"-n", "-S", slotName(b.name), "-D", a.dir+"/wal", "-h", "/run/postgresql/1")
+	sh(t, "install", "-d", "-o", "postgres", a.dir+"/wal")
+	if err := holder.Start(); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the superuser holds the slot", isHeld)
+
+	b.want(agents.OK, "start", resource.Copy{})
+	b.want(agents.OK, "follow", a.asPrimary())
+
+	a.sql("SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE active")
+	_ = holder.Wait()
+	b.follows(a)
+}

@@ -156,10 +156,15 @@ func (pc primaryClient) identify(ctx context.Context, to *upstream) error {
 
 // ensureSlot makes sure that this node has a usable replication slot on the primary. The WAL sender of an earlier
 // connection may still hold the slot, and a slot that has exceeded max_slot_wal_keep_size must be created again.
+//
+// Only a session of our own login is ended. The primary's agent holds the slot for a moment when it creates it after a
+// promotion. It is a superuser, so the attempt to end it would be an error, which looks like a missing privilege.
 func (pc primaryClient) ensureSlot(ctx context.Context, to *upstream) error {
 	slot := slotName(pc.meta("on_node"))
 	ours := " FROM pg_replication_slots WHERE slot_name = '" + slot + "'"
-	_, err := pc.query(ctx, to, "SELECT pg_terminate_backend(active_pid)"+ours+" AND active;\n"+
+	const ownSessions = "(SELECT pid FROM pg_stat_activity WHERE usename = current_user)"
+	_, err := pc.query(ctx, to, "SELECT pg_terminate_backend(active_pid)"+ours+
+		" AND active_pid IN "+ownSessions+";\n"+
 		"SELECT pg_drop_replication_slot(slot_name)"+ours+" AND NOT active "+
 		"AND coalesce(wal_status, 'lost') = 'lost';\n"+makeSlot(slot))
 	return err
