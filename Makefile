@@ -240,7 +240,7 @@ test-long: tools ## as root: what takes too long for CI; run it before you finis
 		$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/platform\/rapidtest/ {print $$1}')
 	go test -count=1 -timeout 0 ./internal/sim -long
 	go test -count=1 -timeout 0 ./internal/sim/clustersim ./internal/sim/phasim -seeds 400
-	go test -count=1 -timeout 0 -tags system -run TestVendors ./internal/admin/pacemaker/adopt -all
+	go test -count=1 -timeout 0 -tags system -run TestVendors ./internal/admin/config/pacemaker/adopt -all
 	$(MAKE) lab-cases lab-postgres
 	$(MAKE) nemesis-planted nemesis
 	$(MAKE) oracle
@@ -282,7 +282,7 @@ KERNEL_MODULES := af_iucv,vsock_loopback,loop,softdog,veth,bridge,macvlan,bondin
 KERNEL_PACKAGES := busybox-static,lvm2,nfs-kernel-server,mount,iproute2,util-linux,coreutils
 # The packages that need the guest's kernel, or whose formats depend on the byte order.
 # With all tests the guest needs 20 minutes, so test-long runs those.
-KERNEL_TESTS ?= ./ ./platform/... ./applets/mkqdisk ./internal/quorumdisk/qdiskd/machine \
+KERNEL_TESTS ?= ./ ./platform/... ./applets/mkqdisk ./internal/quorumdisk/qdiskd/qdiskdhost \
 	$(addprefix ./internal/,services/agents/... services/catalog services/executor quorumdisk sim/disksim hypervisor/zvm/smapi cluster/codec)
 KERNEL_SKIP  ?= ^Test(Integration)?Scripts$$|^TestFS_
 test-kernel: tools ## a stage of nightly: tests as s390x on Debian's s390x kernel, under emulation

@@ -12,27 +12,27 @@ import (
 
 // hostNameReaders are the files and folders that may ask for the host name, with the reason.
 var hostNameReaders = map[string]string{
-	"platform":                                      "it knows no nodes",
-	"applets/haobox/config.go":                      "the history says on which machine a file is",
-	"applets/haobox-crm":                            "OCF agents call their node by its host name",
-	"applets/ksystools":                             "the nodes are those of PowerHA",
-	"applets/mkqdisk":                               "the disk's header has the host name",
-	"internal/admin/doctor":                         "it checks that the next start will find this node",
-	"internal/admin/invitation":                     "the machine is not a node yet",
-	"internal/admin/lifecycle":                      "a user may call this node by its host name",
-	"internal/admin/qdisk/machine_linux.go":         "the disk's header has the host name",
-	"internal/admin/report":                         "the name of the archive",
-	"internal/admin/setup":                          "a new node is named after its host",
-	"internal/cluster/localnode":                    "LocalName",
-	"internal/cluster/rollout/names.go":             "the search by which a node gets its name when it starts",
-	"internal/console/luci/forward.go":              "luci's machine need not be a node",
-	"internal/console/luci/hostcert":                "the name in a certificate",
-	"internal/console/luci/machine":                 "luci's URL",
-	"internal/cluster/trust/identity":               "the name in a certificate",
-	"internal/console/ricci/server/machine/node.go": "ricci's greeting has the host name",
-	"internal/ksys":                                 "the nodes are those of PowerHA",
-	"internal/services/agents/proof.go":             "an agent that runs without a cluster manager",
-	"internal/services/agents/storage":              "the name of a test file",
+	"platform":                                        "it knows no nodes",
+	"applets/haobox/config.go":                        "the history says on which machine a file is",
+	"applets/haobox-crm":                              "OCF agents call their node by its host name",
+	"applets/ksystools":                               "the nodes are those of PowerHA",
+	"applets/mkqdisk":                                 "the disk's header has the host name",
+	"internal/admin/monitor/doctor":                   "it checks that the next start will find this node",
+	"internal/admin/setup/invitation":                 "the machine is not a node yet",
+	"internal/admin/node/lifecycle":                   "a user may call this node by its host name",
+	"internal/admin/quorum/qdisk/machine_linux.go":    "the disk's header has the host name",
+	"internal/admin/cluster/report":                   "the name of the archive",
+	"internal/admin/setup":                            "a new node is named after its host",
+	"internal/cluster/localnode":                      "LocalName",
+	"internal/cluster/configapply/names.go":           "the search by which a node gets its name when it starts",
+	"internal/console/luci/forward.go":                "luci's machine need not be a node",
+	"internal/console/luci/hostcert":                  "the name in a certificate",
+	"internal/console/luci/lucihost":                  "luci's URL",
+	"internal/cluster/trust/identity":                 "the name in a certificate",
+	"internal/console/ricci/server/riccihost/node.go": "ricci's greeting has the host name",
+	"internal/ksys":                                   "the nodes are those of PowerHA",
+	"internal/services/agents/proof.go":               "an agent that runs without a cluster manager",
+	"internal/services/agents/storage":                "the name of a test file",
 }
 
 var readsHostName = regexp.MustCompile(`\b(os|[eE]nv)\.Hostname$`)
@@ -48,7 +48,7 @@ func reservedCall(file string, n ast.Node) string {
 	case readsHostName.MatchString(callee) && !mayReadHostName(file):
 		return "a node need not be named after its host: ask localnode.LocalName"
 	case strings.HasSuffix(callee, ".Reload") && len(call.Args) == 1 && types.ExprString(call.Args[0]) == "ctx" &&
-		file != "internal/cluster/rollout/reload.go":
+		file != "internal/cluster/configapply/reload.go":
 		return "a reload of corosync can cost quorum: call rollout.Node.ReloadCorosync"
 	}
 	return ""
@@ -62,7 +62,7 @@ func TestDeps_ReservedCalls(t *testing.T) {
 	t.Parallel()
 	const source = `package p; func f() { m.env.Hostname(); os.Hostname(); url.Hostname(); cfg.Reload(ctx) }`
 	for file, want := range map[string]int{
-		"internal/admin/roll/a.go": 3, "internal/cluster/rollout/reload.go": 2, "internal/cluster/localnode/a.go": 1,
+		"internal/admin/roll/a.go": 3, "internal/cluster/configapply/reload.go": 2, "internal/cluster/localnode/a.go": 1,
 	} {
 		faults, err := sourceFaults(token.NewFileSet(), file, source)
 		if err != nil || len(faults) != want {

@@ -61,23 +61,24 @@ var support = []string{"*test", "platform/testskip"}
 
 // floors are the subjects of internal, from the bottom (docs/architecture.md).
 var floors = [][]string{
-	{"util"}, {"config"}, {"cluster"}, {"api"}, {"daemon"}, {"services", "fencing", "quorumdisk", "ksys"},
+	{"util"}, {"config"}, {"cluster"}, {"api"}, {"statuspage"}, {"daemon"},
+	{"services", "fencing", "quorumdisk", "ksys"},
 	{"hypervisor"}, {"admin"}, {"console"}, {"sim"},
 }
 
 // serviceLayers are the packages of services that make rgmanager, from the bottom.
 var serviceLayers = []string{"scheduler", "record", "state", "executor/local", "executor", "rgmanager",
-	"rgmanager/machine"}
+	"rgmanager/rgmanagerhost"}
 
 // deciders are the packages that decide. They get the time, files and connections handed in, so the simulator can run
 // them.
 var deciders = []string{
 	"internal/config/...", "internal/cluster", "internal/cluster/codec", "internal/daemon/alert",
-	"internal/daemon/health", "internal/fencing", "internal/fencing/method", "internal/fencing/fenced",
+	"internal/statuspage", "internal/fencing", "internal/fencing/method", "internal/fencing/fenced",
 	"internal/ksys",
 	"internal/quorumdisk", "internal/quorumdisk/qdiskd", "internal/services/scheduler", "internal/services/state",
 	"internal/services/record", "internal/services/executor/...", "internal/services/rgmanager",
-	"internal/services/healthcheck", "internal/services/availability", "internal/services/compare",
+	"internal/services/healthcheck", "internal/services/availability", "internal/services/inventorydiff",
 }
 
 // simulators stand in for a cluster or a part of it.
@@ -86,7 +87,7 @@ var simulators = []string{"internal/sim/..."}
 // proxyUsers are the packages that may use a proxy: for webhooks, for single sign-on, and for a command on an
 // administrator's computer that calls luci.
 var proxyUsers = []string{
-	"internal/daemon", "internal/admin/monitoring", "applets/luci", "internal/console/remote",
+	"internal/daemon", "internal/admin/monitor/alerting", "applets/luci", "internal/console/remote",
 }
 
 // layerRules let a subject import only lower floors, and a layer of services only lower layers.
@@ -318,7 +319,7 @@ func TestDeps_RulesBite(t *testing.T) {
 		in("config"):             {Imports: []string{"fmt", in("util/a")}},
 		in("util/a"):             {Imports: []string{module + "/platform/proc"}},
 		in("api"):                {Imports: []string{in("config"), in("daemon")}},
-		in("fencing/runner"):     {Imports: []string{in("api"), in("services/agents")}},
+		in("fencing/fenceexec"):  {Imports: []string{in("api"), in("services/agents")}},
 		in("services/scheduler"): {Imports: []string{in("services/state")}},
 		in("ksys"):               {Imports: []string{"os/exec"}},
 		in("admin/a"):            {Imports: []string{"os/user"}},
@@ -333,7 +334,7 @@ func TestDeps_RulesBite(t *testing.T) {
 	}
 	want := []string{
 		"config -> util/a -> " + module + "/platform/proc", "api imports daemon",
-		"fencing/runner imports services/agents", "services/scheduler imports services/state", "ksys imports os/exec",
+		"fencing/fenceexec imports services/agents", "services/scheduler imports services/state", "ksys imports os/exec",
 		"applets/one imports " + module + "/applets/two", "admin/a imports os/user",
 		"hypervisor/a imports util/webproxy",
 	}
@@ -403,28 +404,28 @@ var impure = []string{
 
 // routeTables are the packages that may spell out a route of our control sockets.
 var routeTables = []string{
-	"internal/api", "internal/daemon", "internal/fencing/fenced/machine", "internal/quorumdisk/qdiskd/machine",
-	"internal/services/rgmanager/machine", "internal/sim/smapid", "internal/util/rpc",
+	"internal/api", "internal/daemon", "internal/fencing/fenced/fencedhost", "internal/quorumdisk/qdiskd/qdiskdhost",
+	"internal/services/rgmanager/rgmanagerhost", "internal/sim/smapid", "internal/util/rpc",
 }
 
 // selfStarters are the packages that may start our own binary, with what they start. All others call the function.
 var selfStarters = map[string]string{
-	"applets/haobox/demo":                 "the daemons and commands that it shows",
-	"applets/ksystools":                   "nothing: it links the scripts to the binary",
-	"applets/phasim":                      "nothing: it links the simulated commands to the binary",
-	"applets/rgtools":                     "resource agents",
-	"internal/admin/install":              "nothing: it copies the binary",
-	"internal/admin/report":               "the commands whose output a support case wants",
-	"internal/admin/roll":                 "the unit of the command, which must outlive an update of the daemons",
-	"internal/admin/storage":              "nothing: it names the binary in a file",
-	"internal/admin/invitation":           "ricci, where no systemd starts it",
-	"internal/daemon":                     "nothing: it notices that the binary was replaced",
-	"internal/fencing/runner":             "fence agents",
-	"internal/services/agents":            "a part of an agent that may hang",
-	"internal/services/agents/ocf":        "nothing: it links crm_attribute and the like to the binary",
-	"internal/services/rgmanager/machine": "the guard that outlives a hung rgmanager",
-	"internal/services/runner":            "resource agents",
-	"platform/proc":                       "the process that keeps reading an agent's output",
+	"applets/haobox/demo":                       "the daemons and commands that it shows",
+	"applets/ksystools":                         "nothing: it links the scripts to the binary",
+	"applets/phasim":                            "nothing: it links the simulated commands to the binary",
+	"applets/rgtools":                           "resource agents",
+	"internal/admin/node/install":               "nothing: it copies the binary",
+	"internal/admin/cluster/report":             "the commands whose output a support case wants",
+	"internal/admin/roll":                       "the unit of the command, which must outlive an update of the daemons",
+	"internal/admin/node/sharedstorage":         "nothing: it names the binary in a file",
+	"internal/admin/setup/invitation":           "ricci, where no systemd starts it",
+	"internal/daemon":                           "nothing: it notices that the binary was replaced",
+	"internal/fencing/fenceexec":                "fence agents",
+	"internal/services/agents":                  "a part of an agent that may hang",
+	"internal/services/agents/ocf":              "nothing: it links crm_attribute and the like to the binary",
+	"internal/services/rgmanager/rgmanagerhost": "the guard that outlives a hung rgmanager",
+	"internal/services/resourceexec":            "resource agents",
+	"platform/proc":                             "the process that keeps reading an agent's output",
 }
 
 // sourceFault says which rule a piece of source in a package breaks, or returns "".
@@ -541,7 +542,7 @@ var agentNamers = map[string]string{
 	"internal/hypervisor":           "the drivers",
 	"internal/config/fenceibmz.go":  "the rules for devices of the HMC in cluster.conf",
 	"internal/config/zvmaddress.go": "the rules for devices of z/VM in cluster.conf",
-	"internal/admin/rhel6":          "what has changed for each agent since RHEL 6",
+	"internal/admin/config/rhel6":   "what has changed for each agent since RHEL 6",
 	"internal/sim":                  "the simulators",
 	"applets/table.go":              "the names of the commands",
 	"applets/fencetools":            "their command lines",
@@ -570,7 +571,7 @@ func mayNameAgents(file string) bool {
 func TestDeps_AgentNames(t *testing.T) {
 	t.Parallel()
 	const source = `package p; var _ = []any{"fence_libvirt", config.AgentLPAR, zvm.IP, "see fence_zvmip(8)"}`
-	for file, want := range map[string]int{"internal/admin/doctor/a.go": 3, "internal/hypervisor/zvm/a.go": 0} {
+	for file, want := range map[string]int{"internal/admin/monitor/doctor/a.go": 3, "internal/hypervisor/zvm/a.go": 0} {
 		faults, err := sourceFaults(token.NewFileSet(), file, source)
 		if err != nil || len(faults) != want {
 			t.Errorf("%s: %q, %v; want %d faults", file, faults, err, want)

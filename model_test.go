@@ -18,8 +18,8 @@ var modelled = append(resource.ConstraintNames(),
 
 // xmlReaders are the packages that may read such a name: config, and those that read other XML with the same words.
 var xmlReaders = []string{
-	"internal/config/...", "internal/admin/pacemaker/cib", "internal/admin/pacemaker/convert",
-	"internal/admin/pacemaker/compare", "internal/console/ricci/...", "internal/sim/smapid",
+	"internal/config/...", "internal/admin/config/pacemaker/cib", "internal/admin/config/pacemaker/convert",
+	"internal/admin/config/pacemaker/compare", "internal/console/ricci/...", "internal/sim/smapid",
 }
 
 // rawAccess finds a call such as e.Get("recovery") or n.Value(resource.AttrRecovery).
@@ -51,7 +51,7 @@ func rawAccess(pkg string, n ast.Node) string {
 
 // notClusterConf are single words that a package reads elsewhere, or only quotes.
 var notClusterConf = map[string][]string{
-	"internal/admin/explain":          {"uses"},      // quoted as it is
-	"internal/console/modclusterd":    {"autostart"}, // its own protocol
-	"internal/fencing/fenced/machine": {"domain"},    // an option of fence_xvm
+	"internal/admin/config/explain":      {"uses"},      // quoted as it is
+	"internal/console/modclusterd":       {"autostart"}, // its own protocol
+	"internal/fencing/fenced/fencedhost": {"domain"},    // an option of fence_xvm
 }

@@ -16,24 +16,24 @@ import (
 
 // textReaders are the files and folders that may search a text for words, and whose text that is.
 var textReaders = map[string]string{
-	"applets/haobox/call.go":                 "a failure, only to wait a moment for the application's error",
-	"internal/services/applog":               "the applications' own",
-	"applets/phasim":                         "the faults that a user injects",
-	"internal/admin/qdisk/machine_linux.go":  "iscsiadm's",
-	"internal/admin/service/relevance.go":    "the refusals of the nodes, only to place them in a form",
-	"internal/api/whysummary.go":             "the causes in the history files of release 0.2.0",
-	"internal/cluster/localnode/corosync.go": "corosync's",
-	"internal/cluster/rollout/check.go":      "corosync's",
-	"internal/config/redact.go":              "any that may hold a secret",
-	"internal/console/luci/audit.go":         "stored lines of the audit log, only to lay them out",
-	"internal/console/luci/snapshot.go":      "a remedy, only to show a command once",
-	"internal/fencing/runner":                "that of third-party fence agents",
-	"internal/hypervisor/libvirt":            "that of libvirt and of the library for SSH",
-	"internal/ksys":                          "that of PowerHA, RSCT and AIX",
-	"internal/services/agents":               "that of the kernel and of the programs that the agents run",
-	"internal/services/postgres":             "PostgreSQL's",
-	"internal/sim":                           "the commands that are simulated, and log lines for statistics",
-	"platform":                               "that of the kernel, of other daemons and of Go's library",
+	"applets/haobox/call.go":                       "a failure, only to wait a moment for the application's error",
+	"internal/services/applog":                     "the applications' own",
+	"applets/phasim":                               "the faults that a user injects",
+	"internal/admin/quorum/qdisk/machine_linux.go": "iscsiadm's",
+	"internal/admin/service/relevance.go":          "the refusals of the nodes, only to place them in a form",
+	"internal/api/whysummary.go":                   "the causes in the history files of release 0.2.0",
+	"internal/cluster/localnode/corosync.go":       "corosync's",
+	"internal/cluster/configapply/check.go":        "corosync's",
+	"internal/config/redact.go":                    "any that may hold a secret",
+	"internal/console/luci/audit.go":               "stored lines of the audit log, only to lay them out",
+	"internal/console/luci/snapshot.go":            "a remedy, only to show a command once",
+	"internal/fencing/fenceexec":                   "that of third-party fence agents",
+	"internal/hypervisor/libvirt":                  "that of libvirt and of the library for SSH",
+	"internal/ksys":                                "that of PowerHA, RSCT and AIX",
+	"internal/services/agents":                     "that of the kernel and of the programs that the agents run",
+	"internal/services/postgres":                   "PostgreSQL's",
+	"internal/sim":                                 "the commands that are simulated, and log lines for statistics",
+	"platform":                                     "that of the kernel, of other daemons and of Go's library",
 }
 
 // A helper does a small job for everybody. Its mark is a literal that a second copy could hardly do without.
@@ -51,8 +51,8 @@ var helpers = []helper{
 	{regexp.MustCompile(`^ip[46]:(ipv6-)?icmp$`), []string{"platform/probe"}, "probe.Pinger"},
 	// Only the first of these homes speaks of a running cluster. The others describe options and files.
 	{regexp.MustCompile(`haobox (cluster start --alone|fence confirm)`), []string{
-		"internal/daemon/health/advice.go", "applets/haobox/idle.go", "applets/haobox/setup_linux.go",
-		"internal/admin/explain", "internal/admin/rhel6",
+		"internal/statuspage/advice.go", "applets/haobox/idle.go", "applets/haobox/setup_linux.go",
+		"internal/admin/config/explain", "internal/admin/config/rhel6",
 	}, `the advice of "haobox status", which looks for signs of life`},
 }
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/admin/explain"
-	"github.com/haobox/haobox/internal/admin/pacemaker"
+	"github.com/haobox/haobox/internal/admin/config/explain"
+	"github.com/haobox/haobox/internal/admin/config/pacemaker"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/resource"

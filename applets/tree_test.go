@@ -138,7 +138,7 @@ func TestTree_TextsUseListedSpellings(t *testing.T) {
 		"applets/applets.go",
 		// These have texts that are hashed, or that mark a record.
 		"internal/cluster/localnode/secret.go", "internal/cluster/trust/truststore/records.go",
-		"internal/admin/storage/relay.go", "internal/admin/pacemaker/adopt/adopt.go",
+		"internal/admin/node/sharedstorage/relay.go", "internal/admin/config/pacemaker/adopt/adopt.go",
 	}
 	check := func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "/testdata/") ||

@@ -8,7 +8,7 @@ package conf
 
 //go:generate go test ../internal/config/resource -run TestBuiltin_Table -update
 //go:generate go test ../internal/config/resource ../internal/config -update
-//go:generate go test -tags integration ../internal/admin/explain ../applets/rgtools -update
+//go:generate go test -tags integration ../internal/admin/config/explain ../applets/rgtools -update
 //go:generate go test ../internal/console/luci -run TestOpenAPI -update
 //go:generate go test ../man -update
 //go:generate go -C ../tools generate ./apiclient

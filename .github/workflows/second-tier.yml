@@ -13,7 +13,7 @@ on:
       - applets/mkqdisk/**
       - internal/**/machine/**
       - internal/**/*wire.go
-      - internal/admin/install/**
+      - internal/admin/node/install/**
       - internal/cluster/codec/**
       - internal/console/**
       - internal/daemon/**

@@ -19,8 +19,8 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/explain"
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/admin/config/explain"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
@@ -286,7 +286,7 @@ func (t *tool) open(c *edit.Command) (*store, error) {
 	}
 	p := &store{name: file, close: func() {}}
 	if c != nil && (c.Edits() || c.Name == "createcluster") {
-		release, err := rollout.Lock(t.ctx, t.env, file)
+		release, err := configapply.Lock(t.ctx, t.env, file)
 		if err != nil {
 			return nil, fail("ccs: %v", err)
 		}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -122,12 +122,12 @@ func (t *tool) setConfig(s *client.Session, doc *xmldoc.Document, more []ricci.V
 
 func (t *tool) warnOf(problems []string) {
 	for _, problem := range problems {
-		t.warn("%s%s", rollout.Unactivatable, problem)
+		t.warn("%s%s", configapply.Unactivatable, problem)
 	}
 }
 
 // preflight has a member try a file on all nodes. A problem is a refusal with --activate, and otherwise a warning.
-func (t *tool) preflight(doc *xmldoc.Document, v rollout.CheckResults) error {
+func (t *tool) preflight(doc *xmldoc.Document, v configapply.CheckResults) error {
 	members := v.RunningAnotherFile()
 	if members == nil {
 		return nil
@@ -150,7 +150,7 @@ func (t *tool) preflight(doc *xmldoc.Document, v rollout.CheckResults) error {
 	return nil
 }
 
-func nodes(doc *xmldoc.Document) []string { return rollout.NodeNames(config.Decode(doc)) }
+func nodes(doc *xmldoc.Document) []string { return configapply.NodeNames(config.Decode(doc)) }
 
 // report prints why something failed on hosts, and returns the number of those.
 func (t *tool) report(errs []error) (failed int) {
@@ -166,7 +166,7 @@ func (t *tool) report(errs []error) (failed int) {
 // approve asks all nodes about a configuration before any of them gets it. It returns those that answer.
 func (t *tool) approve(doc *xmldoc.Document) (hosts []string, err error) {
 	all := nodes(doc)
-	v := rollout.CheckOn(t.ctx, t.ricci(doc), all, doc)
+	v := configapply.CheckOn(t.ctx, t.ricci(doc), all, doc)
 	silent := t.report(v.Errors)
 	switch {
 	case v.Refusal() != nil:
@@ -188,7 +188,7 @@ func (t *tool) approve(doc *xmldoc.Document) (hosts []string, err error) {
 // sync sends a configuration to hosts, and with --activate has the running cluster use it.
 func (t *tool) sync(doc *xmldoc.Document, hosts []string) error {
 	conf := config.Decode(doc)
-	stored, errs := rollout.StoreOn(t.ctx, t.ricci(doc), hosts, doc)
+	stored, errs := configapply.StoreOn(t.ctx, t.ricci(doc), hosts, doc)
 	failed := t.report(errs) + len(conf.Nodes) - len(hosts)
 	if !t.has("activate") {
 		return exit.With(min(failed, exitFailed))
@@ -197,7 +197,7 @@ func (t *tool) sync(doc *xmldoc.Document, hosts []string) error {
 		return fail("ccs: version %d was not activated, because %d of %d nodes do not have it: -i activates it anyway",
 			conf.Version, failed, len(conf.Nodes))
 	}
-	stopped, err := rollout.ActivateOn(t.ctx, t.ricci(doc), stored, conf.Version)
+	stopped, err := configapply.ActivateOn(t.ctx, t.ricci(doc), stored, conf.Version)
 	if err != nil {
 		return fail("ccs: %v", err)
 	}
@@ -227,7 +227,7 @@ func (t *tool) check(doc *xmldoc.Document) error {
 	if t.report(errs) > 0 {
 		return exit.With(exitFailed)
 	}
-	v := rollout.CheckOn(t.ctx, t.ricci(doc), nodes(doc), doc)
+	v := configapply.CheckOn(t.ctx, t.ricci(doc), nodes(doc), doc)
 	if v.Refusal() != nil {
 		return fail("ccs: all nodes have the same file, but %v", v.Refusal())
 	}

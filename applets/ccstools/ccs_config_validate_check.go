@@ -6,12 +6,12 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/whatif"
-	"github.com/haobox/haobox/internal/fencing/runner"
+	"github.com/haobox/haobox/internal/fencing/fenceexec"
 	"github.com/haobox/haobox/internal/services/state"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/severity"
@@ -27,7 +27,7 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 		})
 	}
 	report := config.Validate(doc, config.Options{
-		Rules: rules, HasAgent: func(agent string) bool { return runner.Installed(t.env, agent) },
+		Rules: rules, HasAgent: func(agent string) bool { return fenceexec.Installed(t.env, agent) },
 		HasResource: t.hasResource, OCF: localnode.OCF(c.Context, t.env),
 		Resolve: localnode.Resolver(c.Context, t.env, doc),
 	})
@@ -59,7 +59,7 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 
 // hasResource looks for the agent of a resource type as rgmanager does.
 func (t *validateCmd) hasResource(agent string) bool {
-	return rollout.HasResource(t.env, resource.AgentDir, agent)
+	return configapply.HasResource(t.env, resource.AgentDir, agent)
 }
 
 // warnIfWorldReadable warns of a file with passwords that everybody may read.

@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -39,7 +39,7 @@ neither ricci nor a password. The cluster uses it after "cman_tool version -r".
 
 // syncCmd is one call.
 type syncCmd struct {
-	rollout.SendOptions
+	configapply.SendOptions
 	env                platform.Env
 	certs              string
 	port               int // 0 without -p
@@ -80,7 +80,7 @@ func runSync(ctx context.Context, env platform.Env, args []string) error {
 
 func (t *syncCmd) send(ctx context.Context) error {
 	if t.increment {
-		err := rollout.RaiseVersion(ctx, t.env, cmp.Or(t.File, config.File(t.env.Getenv)))
+		err := configapply.RaiseVersion(ctx, t.env, cmp.Or(t.File, config.File(t.env.Getenv)))
 		if err != nil {
 			return err
 		}

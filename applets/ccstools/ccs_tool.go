@@ -15,7 +15,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
@@ -117,7 +117,7 @@ func load(env platform.Env, file, prefix string) (*xmldoc.Document, error) {
 
 // edit reads the file, changes it, increments its version and writes it.
 func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) error {
-	release, err := rollout.Lock(c.Context, t.env, t.file(c))
+	release, err := configapply.Lock(c.Context, t.env, t.file(c))
 	if err != nil {
 		return exit.Errorf(toolExitFailed, "ccs_tool: %w", err)
 	}

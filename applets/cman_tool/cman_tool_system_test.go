@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/engine"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/internal/util/goldentest"
@@ -285,7 +285,7 @@ func (l *lab) listen(id int) (stop func()) {
 		if err != nil {
 			return err
 		}
-		over, err := rollout.ServeOrders(e, func(o rollout.Order) (a rollout.Answer) {
+		over, err := configapply.ServeOrders(e, func(o configapply.Order) (a configapply.Answer) {
 			n := l.Nodes[id-1]
 			cmd := n.Command(l.bin, "cman_tool", "version", "step")
 			in, _ := json.Marshal(o)

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/internal/assemble"
-	"github.com/haobox/haobox/internal/admin/lifecycle"
+	"github.com/haobox/haobox/internal/admin/node/lifecycle"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/membership"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -83,7 +83,7 @@ func (t *tool) version() error {
 	if t.set["r"] != "" {
 		fmt.Fprintln(t.env.Stderr, "Warning: specifying a version for the -r flag is deprecated and no longer used")
 	}
-	o := rollout.ActivateOptions{
+	o := configapply.ActivateOptions{
 		Options: t.rolloutOptions(),
 		Origin:  confchange.Origin{By: localnode.Person(t.env), Command: "cman_tool version -r"},
 	}
@@ -95,7 +95,7 @@ func (t *tool) version() error {
 
 // step is "version step": it carries out one order of an activation, which it reads as JSON.
 func (t *tool) step() error {
-	var order rollout.StepRequest
+	var order configapply.StepRequest
 	err := json.NewDecoder(t.env.Stdin).Decode(&order)
 	if err != nil {
 		return t.die("read the request: %v", err)
@@ -110,18 +110,18 @@ func (t *tool) waitOptions() membership.WaitOptions {
 	return membership.WaitOptions{Quorum: t.has("q"), Timeout: t.timeout(), Hint: t.warn}
 }
 
-func (t *tool) rolloutOptions() rollout.Options {
-	return rollout.Options{
+func (t *tool) rolloutOptions() configapply.Options {
+	return configapply.Options{
 		Validation: t.validation(),
-		Overrides: rollout.Overrides{
+		Overrides: configapply.Overrides{
 			NodeName: t.set["n"], ClusterName: t.set["c"], KeyFile: t.set["k"], Multicast: t.set["m"],
 			Votes: t.set["v"], Expected: t.set["e"], Port: t.set["p"], NodeID: t.set["N"], TwoNode: t.has("2"),
 		},
-		Progress: func(n rollout.Notice) {
+		Progress: func(n configapply.Notice) {
 			switch n.Kind {
-			case rollout.Finding:
+			case configapply.Finding:
 				fmt.Fprintln(t.env.Stderr, n.Text)
-			case rollout.Info:
+			case configapply.Info:
 				t.warn(n.Text)
 			}
 		},
@@ -129,15 +129,15 @@ func (t *tool) rolloutOptions() rollout.Options {
 }
 
 // validation reads -D, of whose value only the first letter counts: fail, warn or none.
-func (t *tool) validation() rollout.Validation {
+func (t *tool) validation() configapply.Validation {
 	mode := t.set["D"]
 	switch {
 	case !t.has("D") || strings.HasPrefix(mode, "f"):
-		return rollout.RefuseFaults
+		return configapply.RefuseFaults
 	case mode == "" || strings.HasPrefix(mode, "n"):
-		return rollout.IgnoreFaults
+		return configapply.IgnoreFaults
 	}
-	return rollout.ReportFaults
+	return configapply.ReportFaults
 }
 
 // warn prints a line with the command's name on standard error.

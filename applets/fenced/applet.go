@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package fenced is the command line of fenced(8). The daemon is in internal/fencing/fenced/machine.
+// Package fenced is the command line of fenced(8). The daemon is in internal/fencing/fenced/fencedhost.
 package fenced
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/fencing/fenced/machine"
+	"github.com/haobox/haobox/internal/fencing/fenced/fencedhost"
 	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/platform"
@@ -47,7 +47,7 @@ These options override cluster.conf.
 
 // options are the command line.
 type options struct {
-	machine.Options
+	fencedhost.Options
 	foreground, debug bool
 }
 
@@ -65,20 +65,20 @@ func serve(ctx context.Context, env platform.Env, args []string, o options) erro
 	o.debug = o.debug || env.Getenv("FENCED_DEBUG") != ""
 	o.foreground = o.foreground || o.AfterStop
 	o.Version, o.Drivers = cmdline.SuiteVersion, hypervisor.Drivers()
-	if o.AfterStop && !machine.StopUnfinished(ctx) {
+	if o.AfterStop && !fencedhost.StopUnfinished(ctx) {
 		return nil
 	}
 	node := daemon.NewRollout(env) // The safeguards of a change are the worker's job.
 	node.QuorumDisk = device.Checker{FS: env.FS}
 	return daemon.Run(ctx, env,
 		daemon.Config{
-			Name: machine.Name, Args: args, Foreground: o.foreground, Debug: o.debug, DumpMax: dumpMax,
+			Name: fencedhost.Name, Args: args, Foreground: o.foreground, Debug: o.debug, DumpMax: dumpMax,
 			OneProcessor: true, Rollout: node,
 		},
 		func(ctx context.Context, d *daemon.Daemon) error {
 			d.LockMemory()
 			go wakeWorker(ctx, env, d.Conf().Name)
-			return machine.Start(ctx, d, o.Options)
+			return fencedhost.Start(ctx, d, o.Options)
 		})
 }
 

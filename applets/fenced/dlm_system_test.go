@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/admin/storage"
+	"github.com/haobox/haobox/internal/admin/node/sharedstorage"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -94,7 +94,7 @@ func dlmFences(t *testing.T, l *lab, agent string) {
 		})
 	}
 	for _, n := range l.Nodes {
-		relay := storage.DLMRelayScript(n.Dir + "/agents/fence_domain")
+		relay := sharedstorage.DLMRelayScript(n.Dir + "/agents/fence_domain")
 		if err := platformtest.WriteFile(n.Dir+"/agents/dlm_stonith", string(relay), 0o755); err != nil {
 			t.Fatal(err)
 		}

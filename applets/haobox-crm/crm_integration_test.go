@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 )
 

@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package haoboxsnmp is haobox-snmp(8): the cluster's status and alerts for snmpd. internal/admin/snmp does the work.
+// Package haoboxsnmp is haobox-snmp(8): the cluster's status and alerts for snmpd. internal/admin/monitor/snmp does the work.
 package haoboxsnmp
 
 import (
@@ -12,7 +12,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/snmp"
+	"github.com/haobox/haobox/internal/admin/monitor/snmp"
 	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/platform"
 )

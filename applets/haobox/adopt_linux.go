@@ -8,9 +8,9 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/pacemaker/adopt"
-	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
-	"github.com/haobox/haobox/internal/admin/pacemaker/compare"
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/adopt"
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/compare"
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config/corosyncconf"

@@ -11,7 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/monitoring"
+	"github.com/haobox/haobox/internal/admin/monitor/alerting"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/argv"
@@ -34,7 +34,7 @@ func (ac alertCommands) alert() *cli.Command {
 }
 
 func (ac alertCommands) add() *cli.Command {
-	var in monitoring.NewAlert
+	var in alerting.NewAlert
 	addHeader := func(name string) { in.Headers = append(in.Headers, config.Arg{Name: name}) }
 	return &cli.Command{
 		Name: "add", Usage: "send events to a webhook or a program", ArgsUsage: "NAME",
@@ -74,7 +74,7 @@ func (ac alertCommands) add() *cli.Command {
 			if ac.server.cluster == nil { // The proxy of another computer is not that of the nodes.
 				in.DefaultProxy = in.ProxyOfEnvironment(ac.env.FS)
 			}
-			out, err := call(c, ac.connection, monitoring.AddAlert, in)
+			out, err := call(c, ac.connection, alerting.AddAlert, in)
 			if err != nil {
 				return err
 			}
@@ -84,7 +84,7 @@ func (ac alertCommands) add() *cli.Command {
 }
 
 // askSecrets reads the URL, the proxy, the values of the headers and the key, in this order.
-func (ac alertCommands) askSecrets(c *cli.Context, s *monitoring.AlertSpec) (fault error) {
+func (ac alertCommands) askSecrets(c *cli.Context, s *alerting.AlertSpec) (fault error) {
 	ask := func(what string) string {
 		if fault != nil {
 			return ""
@@ -117,7 +117,7 @@ func (ac alertCommands) askSecrets(c *cli.Context, s *monitoring.AlertSpec) (fau
 	return fault
 }
 
-func deliveredText(all []monitoring.Delivery) (text string) {
+func deliveredText(all []alerting.Delivery) (text string) {
 	for _, d := range all {
 		if d.Error == "" {
 			text += fmt.Sprintf("%s: delivered from %s\n", d.Alert, d.Node)
@@ -127,7 +127,7 @@ func deliveredText(all []monitoring.Delivery) (text string) {
 }
 
 func (ac alertCommands) list(c *cli.Context) error {
-	all, err := call(c, ac.connection, monitoring.ListAlerts, rpc.None{})
+	all, err := call(c, ac.connection, alerting.ListAlerts, rpc.None{})
 	if err != nil {
 		return err
 	}
@@ -146,8 +146,8 @@ func (ac alertCommands) list(c *cli.Context) error {
 }
 
 func (ac alertCommands) remove(c *cli.Context) error {
-	in := monitoring.AlertRemoval{Name: c.Args().First(), ChangeOptions: changeOptions(c)}
-	change, err := call(c, ac.connection, monitoring.RemoveAlert, in)
+	in := alerting.AlertRemoval{Name: c.Args().First(), ChangeOptions: changeOptions(c)}
+	change, err := call(c, ac.connection, alerting.RemoveAlert, in)
 	if err != nil {
 		return err
 	}
@@ -160,8 +160,8 @@ func (ac alertCommands) remove(c *cli.Context) error {
 }
 
 func (ac alertCommands) test(c *cli.Context) error {
-	in := monitoring.AlertTest{Name: c.Args().First(), AllNodes: true}
-	all, err := call(c, ac.connection, monitoring.TestAlerts, in)
+	in := alerting.AlertTest{Name: c.Args().First(), AllNodes: true}
+	all, err := call(c, ac.connection, alerting.TestAlerts, in)
 	if all == nil {
 		return err
 	}

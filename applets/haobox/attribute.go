@@ -8,7 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
@@ -50,7 +50,7 @@ func (ac attributeCommands) attribute() *cli.Command {
 }
 
 func (ac attributeCommands) listAttributes(c *cli.Context) error {
-	list, err := call(c, ac.connection, operate.ListAttributes, rpc.None{})
+	list, err := call(c, ac.connection, clusterops.ListAttributes, rpc.None{})
 	if err != nil {
 		return err
 	}
@@ -84,12 +84,12 @@ func (ac attributeCommands) waitingAttributes(all []api.Dampening) string {
 	return text.String()
 }
 
-func attributeName(c *cli.Context) operate.AttributeName {
-	return operate.AttributeName{Name: c.Args().First(), Node: c.String("node"), ClusterWide: c.Bool("cluster-wide")}
+func attributeName(c *cli.Context) clusterops.AttributeName {
+	return clusterops.AttributeName{Name: c.Args().First(), Node: c.String("node"), ClusterWide: c.Bool("cluster-wide")}
 }
 
 func (ac attributeCommands) getAttribute(c *cli.Context) error {
-	a, err := call(c, ac.connection, operate.GetAttribute, attributeName(c))
+	a, err := call(c, ac.connection, clusterops.GetAttribute, attributeName(c))
 	if err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ func (ac attributeCommands) getAttribute(c *cli.Context) error {
 }
 
 func (ac attributeCommands) setAttribute(c *cli.Context) error {
-	out, err := call(c, ac.connection, operate.SetAttribute, operate.AttributeValue{
+	out, err := call(c, ac.connection, clusterops.SetAttribute, clusterops.AttributeValue{
 		AttributeName: attributeName(c), Value: c.Args().Get(1), UntilReboot: c.Bool("until-reboot"),
 	})
 	if err != nil {
@@ -107,7 +107,7 @@ func (ac attributeCommands) setAttribute(c *cli.Context) error {
 }
 
 func (ac attributeCommands) deleteAttribute(c *cli.Context) error {
-	out, err := call(c, ac.connection, operate.DeleteAttribute, attributeName(c))
+	out, err := call(c, ac.connection, clusterops.DeleteAttribute, attributeName(c))
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/backup"
+	"github.com/haobox/haobox/internal/admin/cluster/backup"
 )
 
 // backupCommands are "haobox cluster backup" and "haobox cluster restore".

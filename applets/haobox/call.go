@@ -13,7 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/internal/admin/nodeapi"
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -62,7 +62,7 @@ func (cn connection) lastErrors(ctx context.Context, to rpc.Endpoint, since time
 	}
 	late := strings.Contains(failure, "[systemd] ") || strings.Contains(failure, "health check")
 	for {
-		st, err := operate.GetStatus.Run(ctx, to, rpc.None{}, rpc.Dialog{User: cn.requester()})
+		st, err := clusterops.GetStatus.Run(ctx, to, rpc.None{}, rpc.Dialog{User: cn.requester()})
 		if err != nil || st == nil {
 			return nil // The failure is reported without them.
 		}
@@ -142,15 +142,15 @@ func action(least, most int, run cli.ActionFunc) cli.ActionFunc {
 }
 
 // changeOptions returns --dry-run and --force, and the words by which the history names the command.
-func changeOptions(c *cli.Context) operate.ChangeOptions {
-	return operate.ChangeOptions{
+func changeOptions(c *cli.Context) clusterops.ChangeOptions {
+	return clusterops.ChangeOptions{
 		Check: c.Bool("dry-run"), Force: c.Bool("force"),
 		Reason: strings.TrimSpace(c.Command.HelpName + " " + c.Args().First()),
 	}
 }
 
 // waiting returns --wait. Without that option, the node chooses the time.
-func waiting(c *cli.Context) (w operate.Waiting) {
+func waiting(c *cli.Context) (w clusterops.Waiting) {
 	if c.IsSet("wait") {
 		w.WaitSeconds = new(c.Duration("wait").Seconds())
 	}

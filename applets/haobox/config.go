@@ -17,7 +17,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
@@ -114,8 +114,8 @@ func (cc configCommands) applyFile(c *cli.Context) error {
 	if err == nil && noHost == nil && name != "-" {
 		in.Reason = c.Command.HelpName + " " + host + ":" + whole
 	}
-	change, err := call(c, cc.connection, operate.ApplyConfig, in)
-	if errors.Is(err, operate.ErrOutdated) {
+	change, err := call(c, cc.connection, clusterops.ApplyConfig, in)
+	if errors.Is(err, clusterops.ErrOutdated) {
 		return cmdline.Fail(`%w; "haobox config diff %d" shows their changes: merge them into the file and set its `+
 			"version to %d, or discard them with --overwrite", err, config.VersionOf(doc), change.Version)
 	}
@@ -126,9 +126,9 @@ func (cc configCommands) applyFile(c *cli.Context) error {
 	return cc.changeResult(c, change, changeText(change)+outcomeText(change, in.Check), err)
 }
 
-func application(c *cli.Context, doc *xmldoc.Document) operate.Application {
-	return operate.Application{
-		XML: operate.XMLOf(doc), File: doc.Name, Overwrite: c.Bool("overwrite"), ChangeOptions: changeOptions(c),
+func application(c *cli.Context, doc *xmldoc.Document) clusterops.Application {
+	return clusterops.Application{
+		XML: clusterops.XMLOf(doc), File: doc.Name, Overwrite: c.Bool("overwrite"), ChangeOptions: changeOptions(c),
 		DataFrom: c.String("data-from"),
 	}
 }
@@ -180,9 +180,9 @@ func outcomeText(change api.Change, check bool) string {
 }
 
 // reviewAndApply has the members check a file, shows what it does, asks, and applies it.
-func (cc configCommands) reviewAndApply(c *cli.Context, in operate.Application, question string) (api.Change, error) {
+func (cc configCommands) reviewAndApply(c *cli.Context, in clusterops.Application, question string) (api.Change, error) {
 	in.Check = true
-	change, err := call(c, cc.connection, operate.ApplyConfig, in)
+	change, err := call(c, cc.connection, clusterops.ApplyConfig, in)
 	if err != nil || !change.Changed || c.Bool("dry-run") {
 		return change, err
 	}
@@ -192,7 +192,7 @@ func (cc configCommands) reviewAndApply(c *cli.Context, in operate.Application, 
 		return change, err
 	}
 	in.Check = false
-	return call(c, cc.connection, operate.ApplyConfig, in)
+	return call(c, cc.connection, clusterops.ApplyConfig, in)
 }
 
 // reviewedText is the result of reviewAndApply for people.
@@ -204,8 +204,8 @@ func reviewedText(c *cli.Context, change api.Change) string {
 }
 
 // fetchConfig returns a configuration of the cluster. Through luci, its secrets are masked.
-func (cn connection) fetchConfig(c *cli.Context, q operate.ConfigQuery) (*xmldoc.Document, error) {
-	out, err := call(c, cn, operate.GetConfig, q)
+func (cn connection) fetchConfig(c *cli.Context, q clusterops.ConfigQuery) (*xmldoc.Document, error) {
+	out, err := call(c, cn, clusterops.GetConfig, q)
 	if err != nil {
 		return nil, err
 	}
@@ -213,19 +213,19 @@ func (cn connection) fetchConfig(c *cli.Context, q operate.ConfigQuery) (*xmldoc
 }
 
 // configAt returns the configuration whose version is an operand. Without that operand, q says which is meant.
-func (cc configCommands) configAt(c *cli.Context, operand int, q operate.ConfigQuery) (*xmldoc.Document, error) {
+func (cc configCommands) configAt(c *cli.Context, operand int, q clusterops.ConfigQuery) (*xmldoc.Document, error) {
 	if operand < c.NArg() {
 		version, err := strconv.Atoi(c.Args().Get(operand))
 		if err != nil || version < 1 {
 			return nil, usage(c, "'%s' is not a version; 'haobox config history' lists them", c.Args().Get(operand))
 		}
-		q = operate.ConfigQuery{Version: version}
+		q = clusterops.ConfigQuery{Version: version}
 	}
 	return cc.fetchConfig(c, q)
 }
 
 func (cc configCommands) showConfig(c *cli.Context) error {
-	doc, err := cc.configAt(c, 0, operate.ConfigQuery{})
+	doc, err := cc.configAt(c, 0, clusterops.ConfigQuery{})
 	if err != nil {
 		return err
 	}
@@ -241,7 +241,7 @@ func (cc configCommands) showConfig(c *cli.Context) error {
 }
 
 func (cc configCommands) diffConfig(c *cli.Context) error {
-	now, err := cc.fetchConfig(c, operate.ConfigQuery{})
+	now, err := cc.fetchConfig(c, clusterops.ConfigQuery{})
 	if err != nil {
 		return err
 	}
@@ -261,16 +261,16 @@ func (cc configCommands) diffConfig(c *cli.Context) error {
 			result.Forecast = cc.forecast(c, to)
 		}
 	} else {
-		from, err = cc.configAt(c, 0, operate.ConfigQuery{Previous: true})
+		from, err = cc.configAt(c, 0, clusterops.ConfigQuery{Previous: true})
 	}
 	if err == nil && c.NArg() == 2 {
-		to, err = cc.configAt(c, 1, operate.ConfigQuery{})
+		to, err = cc.configAt(c, 1, clusterops.ConfigQuery{})
 	}
 	if err != nil {
 		return err
 	}
 	result.From, result.To = name(from), cmp.Or(result.To, name(to))
-	result.Diff = append([]string{}, operate.Diff(from, to)...)
+	result.Diff = append([]string{}, clusterops.Diff(from, to)...)
 	text := fmt.Sprintf("--- %s\n+++ %s\n%s\n", result.From, result.To, strings.Join(result.Diff, "\n"))
 	if len(result.Diff) == 0 {
 		text = fmt.Sprintf("%s and %s are identical\n", result.From, result.To)
@@ -282,7 +282,7 @@ func (cc configCommands) diffConfig(c *cli.Context) error {
 
 // forecast says what a file would do to the services. A failure is only a warning, because a viewer may compare files.
 func (cc configCommands) forecast(c *cli.Context, doc *xmldoc.Document) confchange.Forecast {
-	plan, err := call(c, cc.connection, operate.PlanConfig, operate.Proposal{XML: operate.XMLOf(doc), Forecast: true})
+	plan, err := call(c, cc.connection, clusterops.PlanConfig, clusterops.Proposal{XML: clusterops.XMLOf(doc), Forecast: true})
 	if err != nil {
 		cc.progress("warning: could not find out which services the file would interrupt: " + err.Error())
 	}
@@ -290,7 +290,7 @@ func (cc configCommands) forecast(c *cli.Context, doc *xmldoc.Document) confchan
 }
 
 func (cc configCommands) configHistory(c *cli.Context) error {
-	all, err := call(c, cc.connection, operate.GetHistory, rpc.None{})
+	all, err := call(c, cc.connection, clusterops.GetHistory, rpc.None{})
 	if err != nil {
 		return err
 	}
@@ -320,18 +320,18 @@ func (cc configCommands) configHistory(c *cli.Context) error {
 }
 
 func (cc configCommands) undoConfig(c *cli.Context) error {
-	now, err := cc.fetchConfig(c, operate.ConfigQuery{})
+	now, err := cc.fetchConfig(c, clusterops.ConfigQuery{})
 	if err != nil {
 		return err
 	}
-	doc, err := cc.configAt(c, 0, operate.ConfigQuery{Previous: true})
+	doc, err := cc.configAt(c, 0, clusterops.ConfigQuery{Previous: true})
 	if err != nil {
 		return err
 	}
 	in, version := application(c, doc), strconv.Itoa(config.VersionOf(doc))
 	in.Base, in.Reason = config.Decode(now).Version, c.Command.HelpName+" "+version
 	change, err := cc.reviewAndApply(c, in, "Roll back to version "+version+"?")
-	if errors.Is(err, operate.ErrOutdated) {
+	if errors.Is(err, clusterops.ErrOutdated) {
 		return cmdline.Fail(`%w, so nothing was undone: see "haobox config history"`, err)
 	}
 	return cc.changeResult(c, change, reviewedText(c, change), err)

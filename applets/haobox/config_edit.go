@@ -13,7 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
@@ -33,7 +33,7 @@ type editing struct {
 var errCannotMerge = errors.New("someone else has changed the same lines in the meantime")
 
 func (cc configCommands) editConfig(c *cli.Context) error {
-	base, err := cc.fetchConfig(c, operate.ConfigQuery{})
+	base, err := cc.fetchConfig(c, clusterops.ConfigQuery{})
 	if err != nil {
 		return err
 	}
@@ -110,10 +110,10 @@ func (e *editing) apply() (api.Change, error) {
 			return api.Change{Version: in.Base}, nil
 		}
 		change, err := e.reviewAndApply(e.c, in, "Apply this?")
-		if !errors.Is(err, operate.ErrOutdated) {
+		if !errors.Is(err, clusterops.ErrOutdated) {
 			return change, err
 		}
-		theirs, err := e.fetchConfig(e.c, operate.ConfigQuery{})
+		theirs, err := e.fetchConfig(e.c, clusterops.ConfigQuery{})
 		if err != nil {
 			return change, err
 		}

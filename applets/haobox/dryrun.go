@@ -12,10 +12,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/lifecycle"
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/node/lifecycle"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/admin/service"
-	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config/whatif"
@@ -63,7 +63,7 @@ func (cn connection) printForecast(c *cli.Context, event ...string) error {
 			return usage(c, "--dry-run cannot predict the effect of --%s", option)
 		}
 	}
-	plan, err := call(c, cn, operate.GetPlan, api.PlanRequest{Event: strings.Join(event, " ")})
+	plan, err := call(c, cn, clusterops.GetPlan, api.PlanRequest{Event: strings.Join(event, " ")})
 	if err == nil {
 		err = cn.result(c, plan, plan.Text())
 	}
@@ -85,7 +85,7 @@ func (cn connection) forecastNodeStop(c *cli.Context) error {
 		}
 		node = localnode.DisplayName(c.Context, cn.env, status.Conf(cn.env))
 	}
-	st, err := call(c, cn, operate.GetStatus, rpc.None{})
+	st, err := call(c, cn, clusterops.GetStatus, rpc.None{})
 	if err != nil {
 		return err
 	}
@@ -97,11 +97,11 @@ func (cn connection) forecastNodeStop(c *cli.Context) error {
 
 // forecastClusterStop is the dry run of "haobox cluster stop".
 func (cn connection) forecastClusterStop(c *cli.Context) error {
-	list, err := call(c, cn, operate.GetNodes, rpc.None{})
+	list, err := call(c, cn, clusterops.GetNodes, rpc.None{})
 	if err != nil {
 		return err
 	}
-	if st, err := call(c, cn, operate.GetStatus, rpc.None{}); err == nil { // A cluster may stop without rgmanager.
+	if st, err := call(c, cn, clusterops.GetStatus, rpc.None{}); err == nil { // A cluster may stop without rgmanager.
 		if _, err := lifecycle.ServicesToStop(st); err != nil {
 			return err
 		}

@@ -8,10 +8,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/pacemaker"
+	"github.com/haobox/haobox/internal/admin/config/pacemaker"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/fencing/runner"
+	"github.com/haobox/haobox/internal/fencing/fenceexec"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -42,7 +42,7 @@ func (fc fileCommands) export() *cli.Command {
 			text, err := pacemaker.Export(conf, c.String("to"), pacemaker.Options{
 				Secrets: c.Bool("secrets"), OnlyFencing: c.Bool("only-fencing"), OCF: localnode.OCF(c.Context, fc.env),
 				Switches: func(agent string) config.FenceSwitches {
-					return runner.Switches(c.Context, fc.env, agent, runner.MetadataLimit)
+					return fenceexec.Switches(c.Context, fc.env, agent, fenceexec.MetadataLimit)
 				},
 			})
 			switch {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
@@ -43,7 +43,7 @@ func (fc fenceCommands) fence() *cli.Command {
 }
 
 func (fc fenceCommands) listFences(c *cli.Context) error {
-	list, err := call(c, fc.connection, operate.GetFences, rpc.None{})
+	list, err := call(c, fc.connection, clusterops.GetFences, rpc.None{})
 	if err != nil {
 		return err
 	}
@@ -54,15 +54,15 @@ func (fc fenceCommands) checkFences(c *cli.Context) error {
 	if c.Args().Present() && c.Args().First() == "" {
 		return usage(c, "the node name is empty")
 	}
-	in := operate.FenceCheck{Node: c.Args().First(), Insist: c.Bool("retry-password")}
-	list, err := call(c, fc.connection, operate.CheckFencing, in)
+	in := clusterops.FenceCheck{Node: c.Args().First(), Insist: c.Bool("retry-password")}
+	list, err := call(c, fc.connection, clusterops.CheckFencing, in)
 	if len(list.Devices) == 0 {
 		return err
 	}
 	return cmp.Or(fc.printFences(c, list), err)
 }
 
-func (fc fenceCommands) printFences(c *cli.Context, list operate.FenceList) error {
+func (fc fenceCommands) printFences(c *cli.Context, list clusterops.FenceList) error {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NODE\tMETHOD\tDEVICE\tAGENT\tPORT\tCHECKED\tRESULT")
@@ -83,7 +83,7 @@ func (fc fenceCommands) printFences(c *cli.Context, list operate.FenceList) erro
 }
 
 func (fc fenceCommands) confirmFence(c *cli.Context) error {
-	out, err := call(c, fc.connection, operate.ConfirmOff, operate.NodeName{Node: c.Args().First()})
+	out, err := call(c, fc.connection, clusterops.ConfirmOff, clusterops.NodeName{Node: c.Args().First()})
 	switch {
 	case err != nil:
 		return err

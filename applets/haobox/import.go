@@ -9,9 +9,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/pacemaker/cib"
-	"github.com/haobox/haobox/internal/admin/pacemaker/compare"
-	"github.com/haobox/haobox/internal/admin/pacemaker/convert"
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/compare"
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/convert"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"

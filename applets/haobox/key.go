@@ -6,7 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/rekey"
+	"github.com/haobox/haobox/internal/admin/security/rekey"
 )
 
 // securityCommands manage the key of the cluster, its secrets, and the clients that it trusts.

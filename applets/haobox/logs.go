@@ -14,8 +14,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/logs"
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/monitor/logs"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/fold"
 )
@@ -108,7 +108,7 @@ func parseLogTime(word string, now time.Time) (time.Time, error) {
 }
 
 func (l logsCommand) show(c *cli.Context, q logs.Query) error {
-	doc, err := l.fetchConfig(c, operate.ConfigQuery{})
+	doc, err := l.fetchConfig(c, clusterops.ConfigQuery{})
 	if err != nil {
 		return err
 	}
@@ -156,7 +156,7 @@ func (l logsCommand) show(c *cli.Context, q logs.Query) error {
 // chosenNodes returns the nodes that are named, or all.
 func chosenNodes(conf *config.Config, names []string) (nodes []string, err error) {
 	for _, name := range names {
-		if _, err := operate.FindNode(conf, name); err != nil {
+		if _, err := clusterops.FindNode(conf, name); err != nil {
 			return nil, err
 		}
 	}

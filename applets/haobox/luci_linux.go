@@ -6,7 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/console/luci/machine"
+	"github.com/haobox/haobox/internal/console/luci/lucihost"
 )
 
 // luciCommands is "haobox cluster luci enable" and "haobox cluster luci disable".
@@ -27,8 +27,8 @@ func (l luciCommands) command() *cli.Command {
 	}
 }
 
-func (l luciCommands) onNode() machine.OnNode {
-	return machine.OnNode{Cluster: clusterTrust(l.env), Progress: l.progress}
+func (l luciCommands) onNode() lucihost.OnNode {
+	return lucihost.OnNode{Cluster: clusterTrust(l.env), Progress: l.progress}
 }
 
 func (l luciCommands) enable(c *cli.Context) error {

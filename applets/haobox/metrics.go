@@ -7,7 +7,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/monitoring"
+	"github.com/haobox/haobox/internal/admin/monitor/alerting"
 	"github.com/haobox/haobox/internal/config"
 )
 
@@ -24,7 +24,7 @@ func (mc metricsCommands) command() *cli.Command {
 }
 
 func (mc metricsCommands) enable() *cli.Command {
-	var in monitoring.MetricsSetup
+	var in alerting.MetricsSetup
 	return &cli.Command{
 		Name: "enable", Usage: "serve /metrics on every node, and open the port in firewalld",
 		Description: "Example: haobox cluster metrics enable --allow 192.0.2.50\n\n" +
@@ -45,7 +45,7 @@ func (mc metricsCommands) enable() *cli.Command {
 			if c.IsSet("no-firewall") {
 				in.Firewall = new(!c.Bool("no-firewall"))
 			}
-			out, err := call(c, mc.connection, monitoring.EnableMetrics, in)
+			out, err := call(c, mc.connection, alerting.EnableMetrics, in)
 			if err != nil {
 				return err
 			}
@@ -60,8 +60,8 @@ func (mc metricsCommands) enable() *cli.Command {
 }
 
 func (mc metricsCommands) disable(c *cli.Context) error {
-	in := monitoring.MetricsRemoval{ChangeOptions: changeOptions(c)}
-	change, err := call(c, mc.connection, monitoring.DisableMetrics, in)
+	in := alerting.MetricsRemoval{ChangeOptions: changeOptions(c)}
+	change, err := call(c, mc.connection, alerting.DisableMetrics, in)
 	if err != nil {
 		return err
 	}

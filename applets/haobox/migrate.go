@@ -10,9 +10,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/rhel6"
+	"github.com/haobox/haobox/internal/admin/config/rhel6"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/fencing/runner"
+	"github.com/haobox/haobox/internal/fencing/fenceexec"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -49,7 +49,7 @@ func (fc fileCommands) migrate() *cli.Command {
 			}
 			r := rhel6.New(doc, rhel6.Machine{
 				Rules:       localnode.Rules(c.Context, fc.env, doc, nil),
-				HasAgent:    func(agent string) bool { return runner.Installed(fc.env, agent) },
+				HasAgent:    func(agent string) bool { return fenceexec.Installed(fc.env, agent) },
 				WithoutGFS2: c.Bool("without-gfs2"),
 				HasFile:     fc.exists,
 				HasUnit: func(unit string) bool {

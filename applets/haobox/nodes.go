@@ -10,8 +10,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/maintenance"
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/node/maintenance"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -56,7 +56,7 @@ func (nc nodeCommands) node() *cli.Command {
 
 // nodeSet is "haobox node set".
 func (nc nodeCommands) nodeSet() *cli.Command {
-	var to operate.NodeChange
+	var to clusterops.NodeChange
 	return &cli.Command{
 		Name: "set", Usage: "change the name or address of a node", ArgsUsage: "NODE",
 		Description: "Stop the cluster on NODE first, then run this on a member. NODE picks up the change when it " +
@@ -71,7 +71,7 @@ func (nc nodeCommands) nodeSet() *cli.Command {
 		},
 		Action: action(1, 1, func(c *cli.Context) error {
 			to.Node, to.ChangeOptions = c.Args().First(), changeOptions(c)
-			change, err := call(c, nc.connection, operate.ChangeNode, to)
+			change, err := call(c, nc.connection, clusterops.ChangeNode, to)
 			if err != nil {
 				return err
 			}
@@ -81,7 +81,7 @@ func (nc nodeCommands) nodeSet() *cli.Command {
 }
 
 func (nc nodeCommands) listNodes(c *cli.Context) error {
-	list, err := call(c, nc.connection, operate.GetNodes, rpc.None{})
+	list, err := call(c, nc.connection, clusterops.GetNodes, rpc.None{})
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
@@ -25,7 +25,7 @@ import (
 type operationCommands struct{ connection }
 
 func (x operationCommands) command() *cli.Command {
-	type action func(*cli.Context, runner.Selection) (api.OperationSummary, error)
+	type action func(*cli.Context, longop.Selection) (api.OperationSummary, error)
 	sub := func(name, summary string, act action, flags ...cli.Flag) *cli.Command {
 		return &cli.Command{
 			Name: name, ArgsUsage: "[ID|KIND]", Usage: summary, Flags: append(flags, jsonFlag()),
@@ -33,7 +33,7 @@ func (x operationCommands) command() *cli.Command {
 				if c.NArg() > 1 {
 					return usage(c, "specify at most one operation")
 				}
-				o, err := act(c, runner.Selection{ID: c.Args().First()})
+				o, err := act(c, longop.Selection{ID: c.Args().First()})
 				if err != nil {
 					return err
 				}
@@ -61,7 +61,7 @@ func (x operationCommands) list(c *cli.Context) error {
 	if c.NArg() > 0 {
 		return usage(c, "unexpected argument %q", c.Args().First())
 	}
-	all, err := call(c, x.connection, runner.List, rpc.None{})
+	all, err := call(c, x.connection, longop.List, rpc.None{})
 	if err != nil {
 		return err
 	}
@@ -79,16 +79,16 @@ func (x operationCommands) list(c *cli.Context) error {
 	return x.result(c, all, b.String())
 }
 
-func (x operationCommands) follow(c *cli.Context, in runner.Selection) (api.OperationSummary, error) {
-	return call(c, x.connection, runner.Follow, in)
+func (x operationCommands) follow(c *cli.Context, in longop.Selection) (api.OperationSummary, error) {
+	return call(c, x.connection, longop.Follow, in)
 }
 
-func (x operationCommands) resume(c *cli.Context, in runner.Selection) (api.OperationSummary, error) {
-	return callLong(c, x.connection, runner.Resume, in)
+func (x operationCommands) resume(c *cli.Context, in longop.Selection) (api.OperationSummary, error) {
+	return callLong(c, x.connection, longop.Resume, in)
 }
 
-func (x operationCommands) cancel(c *cli.Context, in runner.Selection) (api.OperationSummary, error) {
-	return call(c, x.connection, runner.Cancel, runner.CancelRequest{Selection: in, Force: c.Bool("force")})
+func (x operationCommands) cancel(c *cli.Context, in longop.Selection) (api.OperationSummary, error) {
+	return call(c, x.connection, longop.Cancel, longop.CancelRequest{Selection: in, Force: c.Bool("force")})
 }
 
 // callLong is call for a handler that starts a long operation. The first Ctrl-C is passed on to the operation, and the
@@ -142,7 +142,7 @@ func attend[Out any](
 func (cn connection) interrupt(ctx context.Context, to rpc.Endpoint, call string) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	got, err := runner.Interrupt.Call(ctx, to, runner.InterruptRequest{Call: call})
+	got, err := longop.Interrupt.Call(ctx, to, longop.InterruptRequest{Call: call})
 	if err == nil && got.Found {
 		cn.progress("Interrupted. The operation will stop at the next safe point.")
 		<-ctx.Done()

@@ -12,7 +12,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
@@ -114,8 +114,8 @@ func (t terminal) confirm(c *cli.Context, question string) error {
 }
 
 // local returns the cluster of which this machine is a member.
-func (t terminal) local() operate.Local {
-	return operate.Local{Node: assemble.Rollout(t.env)}
+func (t terminal) local() clusterops.Local {
+	return clusterops.Local{Node: assemble.Rollout(t.env)}
 }
 
 // readConf parses a cluster.conf. who begins the message if the file cannot be read.

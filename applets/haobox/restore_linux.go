@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/backup"
+	"github.com/haobox/haobox/internal/admin/cluster/backup"
 	"github.com/haobox/haobox/internal/admin/setup"
 )
 

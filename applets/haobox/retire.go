@@ -9,8 +9,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/lifecycle"
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/node/lifecycle"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -54,8 +54,8 @@ func (rc retireCommands) printRetirement(c *cli.Context, r lifecycle.Retirement,
 }
 
 // moveWait returns the value of moveLimitFlag, which may be its default.
-func moveWait(c *cli.Context) operate.Waiting {
-	return operate.Waiting{WaitSeconds: new(c.Duration("wait").Seconds())}
+func moveWait(c *cli.Context) clusterops.Waiting {
+	return clusterops.Waiting{WaitSeconds: new(c.Duration("wait").Seconds())}
 }
 
 func removalRequest(c *cli.Context) lifecycle.RemovalRequest {

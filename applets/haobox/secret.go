@@ -8,7 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
@@ -39,21 +39,21 @@ func (sc securityCommands) changeSecret(c *cli.Context) (err error) {
 	if c.NArg() != 1 { // a value here would be in the list of processes
 		return cmdline.UsageError(c, errors.New(verb+" takes one name, and never a value"), true)
 	}
-	name, done := operate.SecretName{Name: c.Args().First()}, "removed"
+	name, done := clusterops.SecretName{Name: c.Args().First()}, "removed"
 	id := secrets.Change{Name: name.Name}.ID()
 	if !id.Valid() { // Nobody should type a value in vain.
 		return cmdline.UsageError(c, secrets.ErrName, true)
 	}
-	var s operate.Secrets
+	var s clusterops.Secrets
 	if verb == "remove" {
-		s, err = call(c, sc.connection, operate.RemoveSecret, name)
+		s, err = call(c, sc.connection, clusterops.RemoveSecret, name)
 	} else {
-		in := operate.SecretValue{SecretName: name, Force: c.Bool("force")}
+		in := clusterops.SecretValue{SecretName: name, Force: c.Bool("force")}
 		if in.Value, err = sc.readValue(c, id); err != nil {
 			return cmdline.Fail("haobox security secret set: read the value: %v", err)
 		}
 		done = "set"
-		s, err = call(c, sc.connection, operate.SetSecret, in)
+		s, err = call(c, sc.connection, clusterops.SetSecret, in)
 	}
 	if s.Holders == nil {
 		return err
@@ -94,7 +94,7 @@ func (sc securityCommands) listSecrets(c *cli.Context) error {
 	if c.Args().Present() {
 		return cmdline.UsageError(c, errors.New("list takes no arguments"), true)
 	}
-	s, err := call(c, sc.connection, operate.ListSecrets, rpc.None{})
+	s, err := call(c, sc.connection, clusterops.ListSecrets, rpc.None{})
 	if s.Holders == nil {
 		return err
 	}

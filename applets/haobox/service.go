@@ -16,8 +16,8 @@ import (
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/availability"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/proc"
@@ -335,7 +335,7 @@ func (sc serviceCommands) listServices(c *cli.Context) error {
 		if s.Note != "" {
 			fmt.Fprintf(&notes, "%s: %s\n", s.Name, s.Note)
 		}
-		if more := (health.ServiceRow{Copies: s.Copies, Failover: s.Failover}).Notes(); more != "" {
+		if more := (statuspage.ServiceRow{Copies: s.Copies, Failover: s.Failover}).Notes(); more != "" {
 			fmt.Fprintf(&notes, "%s: %s\n", s.Name, more)
 		}
 	}

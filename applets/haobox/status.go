@@ -8,10 +8,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/proc"
 )
@@ -66,9 +66,9 @@ func (sc statusCommands) showStatus(c *cli.Context) error {
 // printStatus prints the page once, or keeps it up to date with --watch.
 func (sc statusCommands) printStatus(c *cli.Context) error {
 	columns, _ := proc.ScreenSize(sc.env.Stdout)
-	view := health.View{Colour: columns > 0 && sc.env.Getenv("NO_COLOR") == ""}
-	page := func() (*health.Page, error) {
-		p, err := call(c, sc.connection, operate.GetHealth, operate.HealthQuery{})
+	view := statuspage.View{Colour: columns > 0 && sc.env.Getenv("NO_COLOR") == ""}
+	page := func() (*statuspage.Page, error) {
+		p, err := call(c, sc.connection, clusterops.GetHealth, clusterops.HealthQuery{})
 		if c.Bool("no-output") || c.Bool("json") { // Monitoring systems store the JSON, and show it to their users.
 			p.Withhold(api.Stranger)
 		}
@@ -108,8 +108,8 @@ func (sc statusCommands) printStatus(c *cli.Context) error {
 // waitFor is --wait-for.
 func (sc statusCommands) waitFor(c *cli.Context) error {
 	want := c.String("wait-for")
-	look := func(context.Context) (*health.Page, error) {
-		p, err := call(c, sc.connection, operate.GetHealth, operate.HealthQuery{Quick: want != "good"})
+	look := func(context.Context) (*statuspage.Page, error) {
+		p, err := call(c, sc.connection, clusterops.GetHealth, clusterops.HealthQuery{Quick: want != "good"})
 		return &p, err
 	}
 	err := status.WaitFor(c.Context, sc.env.Clock, look, want, c.Duration("timeout"))

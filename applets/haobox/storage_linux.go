@@ -6,7 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/storage"
+	"github.com/haobox/haobox/internal/admin/node/sharedstorage"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -37,13 +37,13 @@ func (hc hostCommands) storage() *cli.Command {
 		Usage:           "prepare DLM and shared LVM; haobox-dlm.service and haobox-clvmd.service call this",
 		HideHelpCommand: true,
 		Subcommands: []*cli.Command{
-			step("dlm-conf", "write "+storage.DLMConf+", so that dlm_controld leaves fencing to fenced",
-				storage.WriteDLMConf),
+			step("dlm-conf", "write "+sharedstorage.DLMConf+", so that dlm_controld leaves fencing to fenced",
+				sharedstorage.WriteDLMConf),
 			step("wait", "wait until this node is in the fence domain and no node is left to fence",
-				storage.WaitForDomain),
-			step("lvm-conf", "make LVM use lvmlockd, in "+storage.LVMConf, storage.WriteLVMConf),
+				sharedstorage.WaitForDomain),
+			step("lvm-conf", "make LVM use lvmlockd, in "+sharedstorage.LVMConf, sharedstorage.WriteLVMConf),
 			step("activate", "activate the shared logical volumes that no lvm resource manages",
-				storage.ActivateShared),
+				sharedstorage.ActivateShared),
 		},
 		Action: func(*cli.Context) error {
 			return exit.Errorf(cmdline.ExitUsage,

@@ -6,7 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 )
 
@@ -28,7 +28,7 @@ func (sc statusCommands) why() *cli.Command {
 			if c.NArg() != 1 {
 				return usage(c, "specify one service or node")
 			}
-			explanation, err := call(c, sc.connection, operate.GetWhy, operate.WhyQuery{Subject: c.Args().First()})
+			explanation, err := call(c, sc.connection, clusterops.GetWhy, clusterops.WhyQuery{Subject: c.Args().First()})
 			if explanation.Hint != "" {
 				sc.progress(explanation.Hint)
 			}
@@ -61,7 +61,7 @@ func (sc statusCommands) plan() *cli.Command {
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "json", Usage: "print JSON"}},
 		Action: func(c *cli.Context) error {
 			in := api.PlanRequest{Event: strings.Join(c.Args().Slice(), " ")}
-			out, err := call(c, sc.connection, operate.GetPlan, in)
+			out, err := call(c, sc.connection, clusterops.GetPlan, in)
 			if err != nil {
 				return err
 			}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/hypervisor/zvm/setup"
+	"github.com/haobox/haobox/internal/hypervisor/zvm/zvmsetup"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
@@ -30,8 +30,8 @@ func (fc fileCommands) zvmSetup() *cli.Command {
 			&cli.StringFlag{Name: "guests", Usage: "for a new cluster: the comma-separated `NAMES` of its guests"},
 			&cli.StringFlag{Name: "user", Usage: "with --guests: the `USER` that will fence them (default: HAO)"},
 			&cli.StringFlag{
-				Name: "for", Value: setup.DirMaint,
-				Usage: "the directory `MANAGER`: " + strings.Join(setup.Managers(), " or "),
+				Name: "for", Value: zvmsetup.DirMaint,
+				Usage: "the directory `MANAGER`: " + strings.Join(zvmsetup.Managers(), " or "),
 			},
 			&cli.StringFlag{Name: "o", Usage: "write the files to this new `DIR` instead of printing them"},
 		},
@@ -41,7 +41,7 @@ func (fc fileCommands) zvmSetup() *cli.Command {
 			}
 			files, err := fc.setupFiles(c)
 			switch {
-			case errors.Is(err, setup.ErrManager):
+			case errors.Is(err, zvmsetup.ErrManager):
 				return exit.Errorf(cmdline.ExitUsage, "haobox fence zvm-setup: --for %w", err)
 			case err != nil:
 				return err
@@ -58,13 +58,13 @@ func (fc fileCommands) zvmSetup() *cli.Command {
 }
 
 // setupFiles returns the files for the guests of the command line, or else for a configuration.
-func (fc fileCommands) setupFiles(c *cli.Context) ([]setup.File, error) {
+func (fc fileCommands) setupFiles(c *cli.Context) ([]zvmsetup.File, error) {
 	switch {
 	case c.IsSet("guests") && c.IsSet("conf"):
 		return nil, cmdline.UsageError(c, errors.New("use --guests or --conf, not both"), true)
 	case c.IsSet("guests"):
-		files, err := setup.FilesForGuests(strings.Split(c.String("guests"), ","), c.String("user"), c.String("for"))
-		if err != nil && !errors.Is(err, setup.ErrManager) {
+		files, err := zvmsetup.FilesForGuests(strings.Split(c.String("guests"), ","), c.String("user"), c.String("for"))
+		if err != nil && !errors.Is(err, zvmsetup.ErrManager) {
 			return nil, exit.Errorf(cmdline.ExitUsage, "haobox fence zvm-setup: %v", err)
 		}
 		return files, err
@@ -81,15 +81,15 @@ func (fc fileCommands) setupFiles(c *cli.Context) ([]setup.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	files, err := setup.Files(config.Decode(doc), c.String("for"))
-	if err != nil && !errors.Is(err, setup.ErrManager) {
+	files, err := zvmsetup.Files(config.Decode(doc), c.String("for"))
+	if err != nil && !errors.Is(err, zvmsetup.ErrManager) {
 		return nil, cmdline.Fail("haobox fence zvm-setup: %s: %v", file, err)
 	}
 	return files, err
 }
 
 // writeSetup makes a folder for root alone: somebody writes passwords into the files.
-func (fc fileCommands) writeSetup(dir string, files []setup.File) error {
+func (fc fileCommands) writeSetup(dir string, files []zvmsetup.File) error {
 	if dir == "" {
 		return exit.Errorf(cmdline.ExitUsage, "haobox fence zvm-setup: -o needs the name of a directory")
 	}

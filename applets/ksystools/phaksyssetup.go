@@ -17,7 +17,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/ksys"
-	"github.com/haobox/haobox/internal/ksys/setup"
+	"github.com/haobox/haobox/internal/ksys/ksyssetup"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/platform"
@@ -33,7 +33,7 @@ const (
 
 // RunSetup runs the command on a machine.
 func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error {
-	d := setup.DefaultOptions()
+	d := ksyssetup.DefaultOptions()
 	do := func(kind string) cli.ActionFunc {
 		return func(c *cli.Context) error {
 			if c.NArg() > 0 {
@@ -122,8 +122,8 @@ func contextOf(c *cli.Context, flag string) *cli.Context {
 
 func wantsJSON(c *cli.Context) bool { return contextOf(c, "json").Bool("json") }
 
-func setupOptions(c *cli.Context) (setup.Options, error) {
-	o := setup.DefaultOptions()
+func setupOptions(c *cli.Context) (ksyssetup.Options, error) {
+	o := ksyssetup.DefaultOptions()
 	text := func(flag string) string { return contextOf(c, flag).String(flag) }
 	number := func(flag string) int { return contextOf(c, flag).Int(flag) }
 	yes := func(flag string) bool { return contextOf(c, flag).Bool(flag) }
@@ -137,12 +137,12 @@ func setupOptions(c *cli.Context) (setup.Options, error) {
 	default:
 		return o, fmt.Errorf("--type %q must be ha, standard, dr or linked", t)
 	}
-	o.Nodes, o.Disk = setup.SplitNodes(text("nodes")), text("disk")
-	o.Site1 = setup.Site{
-		Name: text("site1-name"), Nodes: setup.SplitNodes(text("site1-nodes")), Disk: text("site1-disk"),
+	o.Nodes, o.Disk = ksyssetup.SplitNodes(text("nodes")), text("disk")
+	o.Site1 = ksyssetup.Site{
+		Name: text("site1-name"), Nodes: ksyssetup.SplitNodes(text("site1-nodes")), Disk: text("site1-disk"),
 	}
-	o.Site2 = setup.Site{
-		Name: text("site2-name"), Nodes: setup.SplitNodes(text("site2-nodes")), Disk: text("site2-disk"),
+	o.Site2 = ksyssetup.Site{
+		Name: text("site2-name"), Nodes: ksyssetup.SplitNodes(text("site2-nodes")), Disk: text("site2-disk"),
 	}
 	o.ClusterName, o.Startup, o.StartMode = text("cluster-name"), text("startup"), text("start-mode")
 	o.Interval, o.Stabilize, o.Restarts = number("monitor-interval"), number("stabilization"), number("restart-count")
@@ -160,11 +160,11 @@ func setupOptions(c *cli.Context) (setup.Options, error) {
 func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) error {
 	o, err := setupOptions(c)
 	if err != nil {
-		return exit.Errorf(setup.ExitUsage, "%s: %v", setupName, err)
+		return exit.Errorf(ksyssetup.ExitUsage, "%s: %v", setupName, err)
 	}
 	cfg, err := ksys.ReadConfig(env, m)
 	if err != nil {
-		return exit.Errorf(setup.ExitUsage, "%s: %v", setupName, err)
+		return exit.Errorf(ksyssetup.ExitUsage, "%s: %v", setupName, err)
 	}
 	commands := ksys.Commands{Runner: env.Runner, Dirs: cfg.Path}
 	have := func(cmd string) bool {
@@ -180,7 +180,7 @@ func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) erro
 	if err := requireNode(env, setupName, ksys.ExitNoCluster); err != nil && !o.DryRun {
 		return err
 	}
-	h := &setup.Host{
+	h := &ksyssetup.Host{
 		Env: env, Progress: contextOf(c, "progress").String("progress"),
 		Commands: commands, Resolve: m.Resolve,
 		Link: func(to string) error {
@@ -208,15 +208,15 @@ func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) erro
 		}
 		release, err := store.Lock(lockFile, fmt.Sprintf("pid=%d\n", m.PID))
 		if err != nil {
-			return exit.Errorf(setup.ExitLocked, "%s: another run is in progress: %v", setupName, err)
+			return exit.Errorf(ksyssetup.ExitLocked, "%s: another run is in progress: %v", setupName, err)
 		}
 		defer release()
 	}
 	return sequence(c, env, h, o, kind)
 }
 
-func sequence(c *cli.Context, env platform.Env, h *setup.Host, o setup.Options, kind string) error {
-	var plan []setup.PlanStep
+func sequence(c *cli.Context, env platform.Env, h *ksyssetup.Host, o ksyssetup.Options, kind string) error {
+	var plan []ksyssetup.PlanStep
 	var code int
 	asJSON := kind == "plan" || o.DryRun && wantsJSON(c)
 	switch kind {
@@ -233,7 +233,7 @@ func sequence(c *cli.Context, env platform.Env, h *setup.Host, o setup.Options, 
 		}
 		plan, code = h.Create(c.Context, o)
 	}
-	if code == setup.ExitOK && asJSON && plan != nil {
+	if code == ksyssetup.ExitOK && asJSON && plan != nil {
 		e := json.NewEncoder(env.Stdout)
 		e.SetIndent("", "  ")
 		if err := e.Encode(plan); err != nil {

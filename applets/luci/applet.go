@@ -20,8 +20,8 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/console/luci"
-	"github.com/haobox/haobox/internal/console/luci/machine"
-	"github.com/haobox/haobox/internal/console/luci/statedir"
+	"github.com/haobox/haobox/internal/console/luci/lucihost"
+	"github.com/haobox/haobox/internal/console/luci/lucistate"
 	"github.com/haobox/haobox/internal/console/luci/sysaccount"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -58,7 +58,7 @@ type options map[string]string
 func (o options) has(name string) bool { _, ok := o[name]; return ok }
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	o := options{"listen": machine.DefaultListen, "state": statedir.Default, "idle": luci.DefaultIdle.String()}
+	o := options{"listen": lucihost.DefaultListen, "state": lucistate.Default, "idle": luci.DefaultIdle.String()}
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: help,
 		Flags: append(o.flags(), cmdline.HelpFlag("-h, --help", "show help"),
@@ -155,7 +155,7 @@ func work(ctx context.Context, env platform.Env, o options, words []string) erro
 	if err != nil {
 		return fmt.Errorf("--trusted-proxy: %w", err)
 	}
-	server, release, err := machine.Open(luci.Options{Env: env, Dir: o["state"], Idle: idle, Proxies: proxies})
+	server, release, err := lucihost.Open(luci.Options{Env: env, Dir: o["state"], Idle: idle, Proxies: proxies})
 	if err != nil {
 		return err
 	}
@@ -179,7 +179,7 @@ func work(ctx context.Context, env platform.Env, o options, words []string) erro
 	case o.has("add-cluster"):
 		return addCluster(ctx, env, server, o, words)
 	}
-	return machine.Serve(ctx, server, o["listen"], o["cert-names"])
+	return lucihost.Serve(ctx, server, o["listen"], o["cert-names"])
 }
 
 func unlock(env platform.Env, server *luci.Server, user string) error {
@@ -213,7 +213,7 @@ func addCluster(ctx context.Context, env platform.Env, server *luci.Server, o op
 			return fmt.Errorf("add the cluster: %w", err)
 		}
 	}
-	if err := machine.Pin(ctx, server, given, questions, nodes); err != nil {
+	if err := lucihost.Pin(ctx, server, given, questions, nodes); err != nil {
 		return fmt.Errorf("add the cluster: %w", err)
 	}
 	password, err := questions.Secret(ctx, env, "Password of the user ricci")
@@ -233,9 +233,9 @@ func addCluster(ctx context.Context, env platform.Env, server *luci.Server, o op
 
 // moveState is --backup and --restore.
 func moveState(env platform.Env, o options, given, words []string) error {
-	name, do, attempt := "backup", statedir.Backup, "back up %s to %s: %w"
+	name, do, attempt := "backup", lucistate.Backup, "back up %s to %s: %w"
 	if !o.has(name) {
-		name, do, attempt = "restore", statedir.Restore, "restore %s from %s: %w"
+		name, do, attempt = "restore", lucistate.Restore, "restore %s from %s: %w"
 	}
 	others := slices.ContainsFunc(given, func(option string) bool { return option != name && option != "state" })
 	if o[name] == "" || len(words) > 0 || others {

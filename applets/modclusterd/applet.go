@@ -13,7 +13,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/console/modclusterd/machine"
+	"github.com/haobox/haobox/internal/console/modclusterd/modclusterdhost"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -31,7 +31,7 @@ modclusterd [options]
 {{options .Flags 2 10}}`
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	var o machine.Options
+	var o modclusterdhost.Options
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: help,
 		Flags: []cli.Flag{
@@ -44,6 +44,6 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 			cmdline.HelpFlag("-h", "show help"),
 			cmdline.SuiteVersionFlag(args[0]),
 		},
-		Action: cmdline.RefuseOperands(func(*cli.Context) error { return machine.Run(ctx, env, args, o) }),
+		Action: cmdline.RefuseOperands(func(*cli.Context) error { return modclusterdhost.Run(ctx, env, args, o) }),
 	}, args)
 }

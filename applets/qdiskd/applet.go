@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package qdiskd is the command line of qdiskd, the daemon of the quorum disk. The daemon is in
-// internal/quorumdisk/qdiskd/machine.
+// internal/quorumdisk/qdiskd/qdiskdhost.
 package qdiskd
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/quorumdisk/device"
-	"github.com/haobox/haobox/internal/quorumdisk/qdiskd/machine"
+	"github.com/haobox/haobox/internal/quorumdisk/qdiskd/qdiskdhost"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
@@ -50,18 +50,18 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return exit.Errorf(machine.ExitFailed,
+				return exit.Errorf(qdiskdhost.ExitFailed,
 					"%s: unexpected argument '%s'; this is the daemon; 'haobox quorum disk show' prints a disk",
 					name, c.Args().First())
 			}
-			o := machine.Options{
+			o := qdiskdhost.Options{
 				Foreground: c.Bool("foreground"), Debug: c.Bool("debug"), NoReboot: c.Bool("no-reboot"),
 				Watchdog: c.String("watchdog"), Rollout: node,
 			}
-			return machine.Serve(ctx, env, args, o)
+			return qdiskdhost.Serve(ctx, env, args, o)
 		},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
-			return exit.Errorf(machine.ExitFailed, "%s: %w", name, err)
+			return exit.Errorf(qdiskdhost.ExitFailed, "%s: %w", name, err)
 		},
 	}
 	return cmdline.Run(ctx, env, app, args)

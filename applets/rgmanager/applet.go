@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package rgmanager is the command line of the daemon that runs the services of cluster.conf.
-// The daemon is in internal/services/rgmanager/machine.
+// The daemon is in internal/services/rgmanager/rgmanagerhost.
 package rgmanager
 
 import (
@@ -12,14 +12,14 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/services/rgmanager/machine"
+	"github.com/haobox/haobox/internal/services/rgmanager/rgmanagerhost"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
 
 // Applet is the table's row.
 var Applet = applet.Applet{
-	Name: machine.Name, Section: 8, Class: applet.Daemon,
+	Name: rgmanagerhost.Name, Section: 8, Class: applet.Daemon,
 	Summary: "run the services of the cluster",
 	Run:     Run,
 }
@@ -34,7 +34,7 @@ const help = "usage: rgmanager [options]\n{{options .Flags 4 15}}"
 
 // Run runs the command line args.
 func Run(ctx context.Context, env platform.Env, args []string) error {
-	var o machine.Options
+	var o rgmanagerhost.Options
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: help,
 		Flags:                 flags(&o),
@@ -48,12 +48,12 @@ func Run(ctx context.Context, env platform.Env, args []string) error {
 			}
 			o.Debug = o.Debug || env.Getenv("RGMANAGER_DEBUG") != ""
 			o.Rollout = assemble.Rollout(env)
-			return machine.Run(ctx, env, args, o)
+			return rgmanagerhost.Run(ctx, env, args, o)
 		},
 	}, args)
 }
 
-func flags(o *machine.Options) []cli.Flag {
+func flags(o *rgmanagerhost.Options) []cli.Flag {
 	return []cli.Flag{
 		&cli.BoolFlag{
 			Name: "f", Usage: "stay in the foreground, and log to standard error, too", Destination: &o.Foreground,

@@ -17,7 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/services/rgmanager/machine"
+	"github.com/haobox/haobox/internal/services/rgmanager/rgmanagerhost"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 	"github.com/haobox/haobox/platform/host"
@@ -350,7 +350,7 @@ func TestCorosync(t *testing.T) {
 	sub("quorum is lost and a stop fails: the node reboots at once", func(t *testing.T) {
 		l.write(filepath.Join(l.shared, "fail.stop"), "", 0o644)
 		c.Nodes[0].Cut()
-		if err := n1.end(); err == nil || n1exit(err) != machine.ExitHardDown {
+		if err := n1.end(); err == nil || n1exit(err) != rgmanagerhost.ExitHardDown {
 			t.Errorf("rgmanager ended with %v", err)
 		}
 		text, err := os.ReadFile(filepath.Join(l.shared, "down"))

@@ -21,8 +21,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/services/rgmanager/machine"
-	"github.com/haobox/haobox/internal/services/runner"
+	"github.com/haobox/haobox/internal/services/resourceexec"
+	"github.com/haobox/haobox/internal/services/rgmanager/rgmanagerhost"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -34,8 +34,8 @@ const daemonVariable = "RGMANAGER_TEST_DAEMON"
 func TestMain(m *testing.M) {
 	// Started by rgmanager: one of our agents as a child.
 	if typ, ok := strings.CutSuffix(filepath.Base(os.Args[0]), ".sh"); ok {
-		access, _ := runner.AgentMachine(true)
-		native := machine.NativeAgents(access)
+		access, _ := resourceexec.AgentMachine(true)
+		native := rgmanagerhost.NativeAgents(access)
 		os.Exit(native[typ].Main(context.Background(), host.Env(), os.Args))
 	}
 	if os.Getenv(daemonVariable) == "1" {
@@ -136,7 +136,7 @@ func newLab(t testing.TB, nodes int, extra, rm string, services ...string) *lab 
 		m.env = []string{daemonVariable + "=1", "HAOBOX_ROOT=" + m.root, "HAOBOX_NODE=" + m.name,
 			"PATH=" + os.Getenv("PATH"),
 			"GORACE=" + os.Getenv("GORACE"), // where "make test-race" collects reports
-			machine.HardDownVariable + "=" + filepath.Join(m.root, "down")}
+			rgmanagerhost.HardDownVariable + "=" + filepath.Join(m.root, "down")}
 		l.write(filepath.Join(m.root, "down"), fmt.Sprintf("#!/bin/sh\necho \"%s $1\" >>%s/down\n", m.name, l.shared),
 			0o755)
 		l.nodes = append(l.nodes, m)
@@ -371,7 +371,7 @@ func (m *labNode) file(name string) []string {
 	text, _ := os.ReadFile(name) // none: no lines
 	var out []string
 	for line := range strings.Lines(string(text)) {
-		if _, s, ok := strings.Cut(strings.TrimSuffix(line, "\n"), " "+machine.Name+" "); ok {
+		if _, s, ok := strings.Cut(strings.TrimSuffix(line, "\n"), " "+rgmanagerhost.Name+" "); ok {
 			out = append(out, s)
 		}
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/rgmanager/machine"
+	"github.com/haobox/haobox/internal/services/rgmanager/rgmanagerhost"
 	"github.com/haobox/haobox/internal/util/metricstest"
 	"github.com/haobox/haobox/platform/testskip"
 )
@@ -454,7 +454,7 @@ func TestNonsense(t *testing.T) {
 	}
 	for line := range strings.Lines(string(text)) {
 		if i := strings.IndexFunc(strings.TrimSuffix(line, "\n"),
-			unicode.IsControl); i >= 0 || len(line) > 5000 || !strings.Contains(line, " "+machine.Name+" ") {
+			unicode.IsControl); i >= 0 || len(line) > 5000 || !strings.Contains(line, " "+rgmanagerhost.Name+" ") {
 			t.Fatalf("in the log: %.300q", line)
 		}
 	}
@@ -487,7 +487,7 @@ func TestStrictExit(t *testing.T) {
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	if err := m.end(); n1exit(err) != machine.ExitHardDown {
+	if err := m.end(); n1exit(err) != rgmanagerhost.ExitHardDown {
 		t.Errorf("the watchdog ended with %v", err)
 	}
 	down, err := os.ReadFile(filepath.Join(l.shared, "down"))

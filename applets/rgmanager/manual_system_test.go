@@ -18,7 +18,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/services/rgmanager/machine"
+	"github.com/haobox/haobox/internal/services/rgmanager/rgmanagerhost"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 )
@@ -121,7 +121,7 @@ func TestManual(t *testing.T) {
 			CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
-		n.Daemon(fmt.Sprintf("%s=1 %s=/bin/true exec %s -f -d\n", daemonVariable, machine.HardDownVariable, self))
+		n.Daemon(fmt.Sprintf("%s=1 %s=/bin/true exec %s -f -d\n", daemonVariable, rgmanagerhost.HardDownVariable, self))
 	}
 	t.Cleanup(func() {
 		for i := range logs {

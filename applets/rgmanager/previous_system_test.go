@@ -14,7 +14,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/services/rgmanager/machine"
+	"github.com/haobox/haobox/internal/services/rgmanager/rgmanagerhost"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/testskip"
 )
@@ -70,7 +70,7 @@ func updateOneByOne(t *testing.T, old string, first int) {
 	current := l.nodes[0].start
 	for _, m := range l.nodes {
 		m.start = func(args ...string) *exec.Cmd {
-			return exec.Command(old, append([]string{machine.Name}, args...)...)
+			return exec.Command(old, append([]string{rgmanagerhost.Name}, args...)...)
 		}
 		m.run()
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/services/agents"
-	"github.com/haobox/haobox/internal/services/runner"
+	"github.com/haobox/haobox/internal/services/resourceexec"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
@@ -21,7 +21,7 @@ import (
 // RunAgent runs a resource agent. Its only option is help. The agent judges all other
 // words, because the exit status for a wrong one is part of the OCF protocol.
 func RunAgent(ctx context.Context, env platform.Env, kind agents.Kind, args []string) error {
-	machine, release := runner.AgentMachine(false)
+	machine, release := resourceexec.AgentMachine(false)
 	defer release()
 	agent := kind.New(machine)
 	return cmdline.Dialect{FaultsAreOperands: true}.Run(ctx, env, &cli.App{

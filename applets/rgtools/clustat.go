@@ -20,13 +20,13 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -230,7 +230,7 @@ func (t *clustatCmd) problems(st *api.Status) string {
 		return ""
 	}
 	f, _ := status.Facts(t.ctx, t.env, problemsLimit) // the page has what is missing
-	if text := health.Judge(f).ProblemsText(health.View{Now: f.Now}); text != "" {
+	if text := statuspage.Judge(f).ProblemsText(statuspage.View{Now: f.Now}); text != "" {
 		return "\n" + text
 	}
 	return ""

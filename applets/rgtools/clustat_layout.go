@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
@@ -171,12 +171,12 @@ func writeServiceDetails(s *api.Status, b *strings.Builder, v clustatView) {
 		fmt.Fprintf(b, "  Owner           : %s\n", s.NodeName(g.Owner))
 		fmt.Fprintf(b, "  Last Owner      : %s\n", s.NodeName(g.LastOwner))
 		fmt.Fprintf(b, "  Last Transition : %s\n", v.time(transition(g.Transition)))
-		for _, c := range health.CopiesOf(s, g.CopyOf) {
+		for _, c := range statuspage.CopiesOf(s, g.CopyOf) {
 			if c.Node == g.CopyOn && c.Role != "" {
 				fmt.Fprintf(b, "  Role            : %s\n", strings.TrimSuffix(c.Word()+", "+c.Lag(), ", "))
 			}
 		}
-		if f := health.FailoverOf(s, &g); f != nil {
+		if f := statuspage.FailoverOf(s, &g); f != nil {
 			fmt.Fprintf(b, "  Failover        : %s\n", f.Text)
 		}
 		if g.Reason != "" {

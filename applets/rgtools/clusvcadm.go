@@ -21,12 +21,12 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/version"
@@ -181,7 +181,7 @@ func (t *clusvcadmCmd) request() error {
 		fmt.Fprintln(t.out, "Migration requires a target cluster member")
 		return exit.With(clusvcadmExitError)
 	}
-	r := operate.ServiceRequest{Action: t.verb.action, Service: t.service, Node: t.member}
+	r := clusterops.ServiceRequest{Action: t.verb.action, Service: t.service, Node: t.member}
 	st, err := t.client(statusLimit).Status(t.ctx)
 	if err != nil {
 		r.Service = new(api.Status).FullName(r.Service)
@@ -245,7 +245,7 @@ func (t *clusvcadmCmd) explainWait(service string) (stop func()) {
 }
 
 // waitOf says what a service is waiting for, and what ends that. It returns "" if the wait is an ordinary one.
-func waitOf(page *health.Page, service string) string {
+func waitOf(page *statuspage.Page, service string) string {
 	for _, row := range page.Services {
 		if row.Name == status.Short(service) && row.Waits != "" && row.Remedy != "" {
 			return row.Name + ": " + row.Waits + "; " + row.Remedy
@@ -293,7 +293,7 @@ func (t *clusvcadmCmd) report(st *api.Status, in api.Request, a api.Answer) erro
 }
 
 // attempt says what is being tried. The result can follow on the same line.
-func attempt(r operate.ServiceRequest) string {
+func attempt(r clusterops.ServiceRequest) string {
 	moves := r.Action == "relocate" || r.Action == "migrate"
 	doing := map[string]string{
 		"enable": "trying to enable", "disable": "disabling", "stop": "stopping", "restart": "trying to restart",

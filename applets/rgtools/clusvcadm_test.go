@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -62,7 +62,7 @@ func TestReport_PointsToStatus(t *testing.T) {
 
 func TestWaitOf(t *testing.T) {
 	t.Parallel()
-	page := &health.Page{Services: []health.ServiceRow{
+	page := &statuspage.Page{Services: []statuspage.ServiceRow{
 		{Name: "busy", Waits: "waiting for its agents"},
 		{Name: "stuck", Waits: "waiting for n2", Remedy: "start it"},
 	}}

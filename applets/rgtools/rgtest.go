@@ -18,7 +18,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -205,7 +205,7 @@ func (t *rgTestCmd) test(args []string, noop bool) error {
 	}
 	set := resource.Load(rules, doc.Root)
 	t.printMessages(set.Messages)
-	has := func(agent string) bool { return rollout.HasResource(t.env, t.agents(), agent) }
+	has := func(agent string) bool { return configapply.HasResource(t.env, t.agents(), agent) }
 	for _, text := range config.MissingAgents(set, has) {
 		t.progress("rg_test: warning: " + text)
 	}

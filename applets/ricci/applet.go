@@ -21,7 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/console/ricci/server"
-	"github.com/haobox/haobox/internal/console/ricci/server/machine"
+	"github.com/haobox/haobox/internal/console/ricci/server/riccihost"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
@@ -44,7 +44,7 @@ ricci --list-clients | --revoke FINGERPRINT
 {{options .Flags 2 10}}`
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	var o machine.Options
+	var o riccihost.Options
 	action := func(c *cli.Context) error {
 		o.Foreground = c.Bool("f") || c.Bool("d")
 		switch {
@@ -59,9 +59,9 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		case c.Bool("worker"):
 			o.Rollout = assemble.Rollout(env)
 			o.Rollout.Worker = nil // That is this process.
-			return machine.RunWorker(ctx, env, args, o)
+			return riccihost.RunWorker(ctx, env, args, o)
 		}
-		return machine.RunListener(ctx, env, args, o)
+		return riccihost.RunListener(ctx, env, args, o)
 	}
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: help,
@@ -71,7 +71,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	}, args)
 }
 
-func flags(o *machine.Options) []cli.Flag {
+func flags(o *riccihost.Options) []cli.Flag {
 	return []cli.Flag{
 		cmdline.PortFlag("listen on this port (default: 11111)", func(port uint16) { o.Port = uint32(port) }),
 		&cli.StringFlag{Name: "listen", Usage: "`ADDRESS` listen on this address only", Destination: &o.Address},

@@ -13,7 +13,7 @@ import (
 )
 
 // OperationsFile is this node's copy of the record of long operations: the latest Operation of each kind, as a list
-// in JSON. Package admin/runner writes it. It can contain command lines, so only root may read it.
+// in JSON. Package admin/nodeapi/longop writes it. It can contain command lines, so only root may read it.
 const OperationsFile = "/var/lib/haobox/operations.json"
 
 // OperationState says how far a long operation has come.

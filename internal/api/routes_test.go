@@ -22,10 +22,10 @@ import (
 
 // routeFolders says which daemons serve the routes that a folder registers.
 var routeFolders = map[string][]api.Daemon{
-	"daemon":                     {api.RGManager, api.Fenced, api.Qdiskd, api.Agents},
-	"services/rgmanager/machine": {api.RGManager},
-	"fencing/fenced/machine":     {api.Fenced},
-	"quorumdisk/qdiskd/machine":  {api.Qdiskd},
+	"daemon":                           {api.RGManager, api.Fenced, api.Qdiskd, api.Agents},
+	"services/rgmanager/rgmanagerhost": {api.RGManager},
+	"fencing/fenced/fencedhost":        {api.Fenced},
+	"quorumdisk/qdiskd/qdiskdhost":     {api.Qdiskd},
 }
 
 // anyDaemon is the argument of the methods that take a Daemon.

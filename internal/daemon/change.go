@@ -15,8 +15,8 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
@@ -27,13 +27,13 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 )
 
-// RolloutClient asks the daemons of this node what package rollout needs to know.
+// RolloutClient asks the daemons of this node what package configapply needs to know.
 type RolloutClient struct{ client api.Client }
 
 // NewRollout returns this machine's part in a change, without what that needs from higher subjects.
-func NewRollout(env platform.Env) *rollout.Node {
-	client := api.NewClient(env.FS).WithLimit(rollout.AskLimit)
-	return &rollout.Node{
+func NewRollout(env platform.Env) *configapply.Node {
+	client := api.NewClient(env.FS).WithLimit(configapply.AskLimit)
+	return &configapply.Node{
 		Env: env, Daemons: RolloutClient{client},
 		Worker: rpc.Dialer(func(ctx context.Context) (net.Conn, error) {
 			conn, err := client.Dial(ctx, api.NodeAPI)
@@ -185,22 +185,22 @@ func (c RolloutClient) Disarm(ctx context.Context, length time.Duration, reason 
 }
 
 // Disk returns what qdiskd sees.
-func (c RolloutClient) Disk(ctx context.Context) (rollout.DiskStatus, error) {
+func (c RolloutClient) Disk(ctx context.Context) (configapply.DiskStatus, error) {
 	disk, err := c.client.DiskStatus(ctx)
 	if disk.Unreachable { // What it saw last says nothing about the present.
 		disk.Master, disk.Visible = 0, nil
 	}
-	return rollout.DiskStatus{Master: disk.Master, Voting: disk.Vote, Visible: disk.Visible}, rolloutError(err)
+	return configapply.DiskStatus{Master: disk.Master, Voting: disk.Vote, Visible: disk.Visible}, rolloutError(err)
 }
 
-// CheckFenceByDisk implements rollout.Daemons.
+// CheckFenceByDisk implements configapply.Daemons.
 func (c RolloutClient) CheckFenceByDisk(ctx context.Context, node string) error {
 	return rolloutError(c.client.CheckFenceByDisk(ctx, node))
 }
 
 func rolloutError(err error) error {
 	if api.IsNotRunning(err) {
-		return rollout.ErrDaemonNotRunning
+		return configapply.ErrDaemonNotRunning
 	}
 	return err
 }
@@ -209,7 +209,7 @@ func rolloutError(err error) error {
 // the leader names this node, and nothing else is lost.
 func (d *Daemon) serveOrders(e cluster.Engine) {
 	ctx, cancel := context.WithCancel(context.Background())
-	stop, err := rollout.ServeOrders(e, func(order rollout.Order) rollout.Answer {
+	stop, err := configapply.ServeOrders(e, func(order configapply.Order) configapply.Answer {
 		defer d.superviseChange()
 		return d.cfg.Rollout.Obey(ctx, e.Local().Name, order, func() {
 			if d.Env.Getenv(confinedVariable) != "" {
@@ -254,7 +254,7 @@ func (d *Daemon) serveRefresh(r *http.Request) (any, error) {
 
 // TakeNext gives this daemon the file of an activation that is under way, before the others get it.
 func (d *Daemon) TakeNext() {
-	next, err := localnode.ReadConfig(d.Env, rollout.NextPath, localnode.Running)
+	next, err := localnode.ReadConfig(d.Env, configapply.NextPath, localnode.Running)
 	if err == nil && next.Version > d.Conf().Version {
 		_ = d.take(next, false) // It writes nothing, so it cannot fail.
 	}

@@ -49,7 +49,7 @@ import (
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/phrase"
@@ -92,7 +92,7 @@ type Config struct {
 	OneProcessor bool
 	// Rollout is the node's part in a change of the configuration. Tests may leave it out, unless they reload a
 	// file that has a quorum disk.
-	Rollout *rollout.Node
+	Rollout *configapply.Node
 	// EndLimit replaces the constant, for tests.
 	EndLimit time.Duration
 	// Signals replaces the signals of the process, for tests.
@@ -118,7 +118,7 @@ type Daemon struct {
 	systemdQueue   syslog.Queue[string]
 	status         atomic.Value // the newest, a string
 	stop           context.CancelFunc
-	responder      atomic.Pointer[rollout.Responder] // nil unless this daemon has the port
+	responder      atomic.Pointer[configapply.Responder] // nil unless this daemon has the port
 	changeDue      chan struct{}
 	busy           int // see Busy; it belongs to the loop
 

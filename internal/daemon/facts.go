@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/config/whatif"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -37,11 +37,11 @@ func askDisk(ctx context.Context, env platform.Env, limit time.Duration, st *api
 	return &disk
 }
 
-// GatherFacts asks the daemons of this node for what health.Judge needs. ask returns the members and services, which
+// GatherFacts asks the daemons of this node for what statuspage.Judge needs. ask returns the members and services, which
 // rgmanager has without a question. limit bounds each other question. The error is that of ask.
 func GatherFacts(
 	ctx context.Context, env platform.Env, limit time.Duration, ask func() (NodeStatus, error),
-) (f health.Facts, err error) {
+) (f statuspage.Facts, err error) {
 	// The members come first. If one has just left, fenced must not be older than they are:
 	// a member of its domain that is offline looks like a failed node.
 	a, err := ask()
@@ -66,7 +66,7 @@ func GatherFacts(
 		f.Operations, _ = api.ReadOperations(env.FS, f.Status.Cluster) // Only root can.
 	}
 	if c := f.Cluster(); c.Obstacle == "" { // Otherwise nothing is promised, and a failover may need the processor.
-		f.Schedule = askSchedule(ctx, client, f.Status, whatif.Departures(c, health.PromisedEvents(c)...))
+		f.Schedule = askSchedule(ctx, client, f.Status, whatif.Departures(c, statuspage.PromisedEvents(c)...))
 	}
 	return f, err
 }
@@ -75,7 +75,7 @@ func GatherFacts(
 const forecastLimit = 30 * time.Second
 
 // WhatIf says what would follow from any event in the running cluster. f is a result of GatherFacts.
-func WhatIf(ctx context.Context, env platform.Env, f health.Facts, e whatif.Event) whatif.Answer {
+func WhatIf(ctx context.Context, env platform.Env, f statuspage.Facts, e whatif.Event) whatif.Answer {
 	c := f.Cluster()
 	c.Schedule = askSchedule(ctx, api.NewClient(env.FS).WithLimit(forecastLimit), f.Status, whatif.Departures(c, e))
 	return whatif.Ask(c, e)
@@ -94,7 +94,7 @@ func askSchedule(
 			forecast.Gaps[i].Text = fullName.ReplaceAllString(gap.Text, "$1$2")
 		}
 	}
-	return health.Recorded(st, known)
+	return statuspage.Recorded(st, known)
 }
 
 // fullName matches the prefix with which rgmanager names a service in a sentence. Commands leave it out.

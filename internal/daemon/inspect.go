@@ -19,16 +19,16 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/machineid"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 )
@@ -42,7 +42,7 @@ const (
 	// found something. Our choice: at rest they cost less than the daemon's other timers.
 	costlyEvery = time.Minute
 	costlyAgain = 10 * time.Second
-	// activationLimit is how long rollout.NextPath shows an activation: a command that is killed leaves
+	// activationLimit is how long configapply.NextPath shows an activation: a command that is killed leaves
 	// that file behind. Our choice: twice what a step may take.
 	activationLimit = 5 * time.Minute
 )
@@ -170,7 +170,7 @@ func (in *inspector) watchFile(now time.Time, changed bool) []api.Problem {
 		in.file = in.checkFile()
 	}
 	if len(in.file) > 0 &&
-		now.Sub(time.Unix(0, fileStampOf(in.env.FS, rollout.NextPath).modified)).Abs() < activationLimit {
+		now.Sub(time.Unix(0, fileStampOf(in.env.FS, configapply.NextPath).modified)).Abs() < activationLimit {
 		return selfcheck.Activating(in.node.Name)
 	}
 	return in.file
@@ -302,13 +302,13 @@ func (w *loopWatch) daemonHangs(ctx context.Context, env platform.Env, d api.Dae
 // checkLoops returns a problem if fenced, rgmanager or ricci's worker hangs. checkDisk covers qdiskd.
 func (in *inspector) checkLoops(ctx context.Context) (found []api.Problem) {
 	if in.fenced.hangs(ctx, func(ctx context.Context) error { return in.loop.Do(ctx, func() {}) }) {
-		found = append(found, health.Hangs(api.Fenced, in.node.Name))
+		found = append(found, statuspage.Hangs(api.Fenced, in.node.Name))
 	}
 	if in.rgmanager.daemonHangs(ctx, in.env, api.RGManager) {
-		found = append(found, health.Hangs(api.RGManager, in.node.Name))
+		found = append(found, statuspage.Hangs(api.RGManager, in.node.Name))
 	}
 	if in.worker.daemonHangs(ctx, in.env, api.Worker) {
-		found = append(found, health.WorkerHangs(in.node.Name))
+		found = append(found, statuspage.WorkerHangs(in.node.Name))
 	}
 	return found
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/alert"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/uptime"
 	"github.com/haobox/haobox/platform"
 )
@@ -128,7 +128,7 @@ func startNotifications(node string, p api.Problem) (began, ended alert.Notifica
 	p.Object, p.Text = node, node+" cannot start: "+p.Text
 	began = alert.Describe(api.Event{Kind: api.EventProblemBegan, Node: node, Problem: &p})
 	ended = alert.Describe(api.Event{Kind: api.EventProblemEnded, Node: node, Problem: &p})
-	if p.Kind == health.KindNoQuorum { // That has its own events.
+	if p.Kind == statuspage.KindNoQuorum { // That has its own events.
 		began.Kind, ended.Kind = config.QuorumLost, config.QuorumRegained
 	}
 	return began, ended

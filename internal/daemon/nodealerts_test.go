@@ -18,7 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/alert"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -46,14 +46,14 @@ func TestNodeAlerts(t *testing.T) {
 		kind api.ProblemKind
 		want []string
 	}{
-		{health.KindStaysOut, []string{"/a problem-began n1 c: n1 cannot start: why; how"}},
-		{health.KindStaysOut, nil},
+		{statuspage.KindStaysOut, []string{"/a problem-began n1 c: n1 cannot start: why; how"}},
+		{statuspage.KindStaysOut, nil},
 		{reboot, nil},
-		{health.KindStaysOut, []string{"/a problem-began n1 c: n1 cannot start: why; how"}},
+		{statuspage.KindStaysOut, []string{"/a problem-began n1 c: n1 cannot start: why; how"}},
 		{reboot, nil},
 		{"", []string{"/a problem-ended n1 c: resolved: n1 cannot start: why"}},
 		{"", nil},
-		{health.KindNoQuorum, []string{"/a quorum-lost n1 c: n1 cannot start: why; how"}},
+		{statuspage.KindNoQuorum, []string{"/a quorum-lost n1 c: n1 cannot start: why; how"}},
 		{"", []string{"/a quorum-regained n1 c: resolved: n1 cannot start: why"}},
 	} {
 		if step.kind == reboot {
@@ -120,7 +120,7 @@ func TestNodeAlerts_LateReceiver(t *testing.T) {
 		{resendMax, true, 0}} {
 		env.Clock.Advance(step.after)
 		up.Store(step.up)
-		a.Raise(conf, "n1", "cause", func() api.Problem { return api.Problem{Kind: health.KindStaysOut, Text: "why"} })
+		a.Raise(conf, "n1", "cause", func() api.Problem { return api.Problem{Kind: statuspage.KindStaysOut, Text: "why"} })
 		a.sending.Wait()
 		if got := attempts.Swap(0); got != step.want {
 			t.Errorf("step %d: %d attempts, want %d", i, got, step.want)

@@ -7,20 +7,20 @@ package daemon
 import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 )
 
-// serveStartingNodes starts this node's rollout.Responder. One daemon of a node does that: the port is free for the
+// serveStartingNodes starts this node's configapply.Responder. One daemon of a node does that: the port is free for the
 // first, which is fenced.
 func (d *Daemon) serveStartingNodes(e cluster.Engine) {
 	if d.Conf() == nil {
 		return
 	}
 	conf := func() *config.Config { d.Refresh(); return d.Conf() }
-	warn := func(n rollout.Notice) { d.Log.Warnf("%s", n.Text) }
-	responder, err := d.cfg.Rollout.Respond(e, conf, rollout.Options{Progress: warn})
+	warn := func(n configapply.Notice) { d.Log.Warnf("%s", n.Text) }
+	responder, err := d.cfg.Rollout.Respond(e, conf, configapply.Options{Progress: warn})
 	if err != nil {
 		return // Another daemon has the port, or the engine is gone, which the daemon notices elsewhere.
 	}
@@ -29,7 +29,7 @@ func (d *Daemon) serveStartingNodes(e cluster.Engine) {
 	d.OnStop(responder.Close)
 }
 
-// OnWrongMachine is that method of rollout.Responder, and calls f in the loop. It does nothing unless this daemon has
+// OnWrongMachine is that method of configapply.Responder, and calls f in the loop. It does nothing unless this daemon has
 // connected to corosync, and has the port.
 func (d *Daemon) OnWrongMachine(f func(node string, m config.Machine)) {
 	if responder := d.responder.Load(); responder != nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -19,7 +19,7 @@ func (in *inspector) checkQdevice(ctx context.Context) []api.Problem {
 	if q == nil || q.Algorithm != config.QdeviceLMS || !in.waitForAll || QdeviceConnected(ctx, in.env) {
 		return nil
 	}
-	return []api.Problem{health.QdeviceNotVoting(q.Host, in.node.Name)}
+	return []api.Problem{statuspage.QdeviceNotVoting(q.Host, in.node.Name)}
 }
 
 // QdeviceConnected reports whether corosync-qdevice of this node has a connection to corosync-qnetd.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 )
 
@@ -82,5 +82,5 @@ func TestReports_RGManagerHangs(t *testing.T) {
 	})
 	rgmanager.Signal(syscall.SIGSTOP)
 	defer rgmanager.Signal(syscall.SIGCONT)
-	a.Await(health.Hangs(api.RGManager, "b").Text, "haobox", "status")
+	a.Await(statuspage.Hangs(api.RGManager, "b").Text, "haobox", "status")
 }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/cluster/rollout"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/platform/host"
 )
 
@@ -40,12 +40,12 @@ func TestWatchFile(t *testing.T) {
 	write(t, env, 1, "<!-- a comment -->")
 	finds(0, "")
 	write(t, env, 2, "")
-	finds(0, health.KindConfigNotInForce)
-	if err := store(env.FS, rollout.NextPath, []byte("staged"), true); err != nil {
+	finds(0, statuspage.KindConfigNotInForce)
+	if err := store(env.FS, configapply.NextPath, []byte("staged"), true); err != nil {
 		t.Fatal(err)
 	}
-	finds(0, health.KindConfigActivating)
-	finds(2*activationLimit, health.KindConfigNotInForce)
+	finds(0, statuspage.KindConfigActivating)
+	finds(2*activationLimit, statuspage.KindConfigNotInForce)
 }
 
 // TestReplaced has a /proc of files; the lab case update-leaves-old-daemons has the kernel's.

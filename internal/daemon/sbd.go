@@ -16,7 +16,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/sbd"
 )
@@ -101,7 +101,7 @@ func sbdProblems(files platform.FS, conf *config.Config, node string) []api.Prob
 		return nil
 	}
 	if fault := notedSBDFault(files); fault != "" {
-		return []api.Problem{health.Unguarded(node, fault)}
+		return []api.Problem{statuspage.Unguarded(node, fault)}
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func Unguarded(files platform.FS, node string) bool {
 // noteUnguarded keeps what the reports say about sbd. What it knows of nodes without a report stays.
 func noteUnguarded(files platform.FS, reports []api.NodeReport) (err error) {
 	for _, r := range reports {
-		says := slices.ContainsFunc(r.Problems, func(x api.Problem) bool { return x.Kind == health.KindUnguarded })
+		says := slices.ContainsFunc(r.Problems, func(x api.Problem) bool { return x.Kind == statuspage.KindUnguarded })
 		switch noted := Unguarded(files, r.Node); {
 		case says && !noted:
 			err = errors.Join(err, files.MkdirAll(unguardedDir, 0o755),

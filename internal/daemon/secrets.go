@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/platform"
 )
@@ -36,7 +36,7 @@ func ShareSecrets(env platform.Env) func(context.Context, secrets.Record) (keyst
 // ChangeSecret makes a change on all members, and returns who has what; the zero change only asks. On a node that is
 // not a member, it acts only there, and alone is true.
 func ChangeSecret(
-	ctx context.Context, node *rollout.Node, c secrets.Change,
+	ctx context.Context, node *configapply.Node, c secrets.Change,
 ) (s secrets.Inventory, alone bool, err error) {
 	defer tellFenced(ctx, node.Env)
 	var survey keystore.Survey
@@ -57,7 +57,7 @@ func ChangeSecret(
 }
 
 // DistributeSecret is ChangeSecret for a step that cannot go on unless all members have the change.
-func DistributeSecret(ctx context.Context, node *rollout.Node, c secrets.Change) error {
+func DistributeSecret(ctx context.Context, node *configapply.Node, c secrets.Change) error {
 	inventory, alone, err := ChangeSecret(ctx, node, c)
 	if err == nil && alone {
 		err = errors.New(`the cluster is not running on this node; run "haobox node start", and try again`)
@@ -72,7 +72,7 @@ func DistributeSecret(ctx context.Context, node *rollout.Node, c secrets.Change)
 }
 
 // surveyMembers returns nil on a node that is not a member.
-func surveyMembers(ctx context.Context, node *rollout.Node) (keystore.Survey, error) {
+func surveyMembers(ctx context.Context, node *configapply.Node) (keystore.Survey, error) {
 	running, err := node.MemberConfig(ctx)
 	if running == nil {
 		return nil, err

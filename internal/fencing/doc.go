@@ -52,7 +52,7 @@
 //
 // The folders below hold the rest of fencing:
 //
-//	fenced/          the daemon around the core; fenced/machine runs it on a real machine
+//	fenced/          the daemon around the core; fenced/fencedhost runs it on a real machine
 //	method/          which agents run for a node, and what their exit statuses mean
 //	runner/          finds fence agents and runs them as processes
 //	agentproto/      the Fence Agent API, for our own agents

@@ -8,8 +8,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/statuspage"
 )
 
 // This file has what the clients of a service see, and the rules about loops and the status. All limits are ours.
@@ -236,7 +236,7 @@ func (ck *checker) repeated(s *service) *repeat {
 
 // checkShown checks that the status has a count of failures for a service whose action is repeated. The count may be
 // that of a service that it goes up and down with.
-func (ck *checker) checkShown(h *host, page *health.Page, s *service, r *repeat) {
+func (ck *checker) checkShown(h *host, page *statuspage.Page, s *service, r *repeat) {
 	for _, row := range page.Services {
 		counted := func(o *service) bool {
 			return strings.TrimPrefix(o.confName, "service:") == row.Name && ck.linked(s, o)
@@ -275,8 +275,8 @@ func (h *host) noteReset() {
 
 // judge returns the page of "haobox status" for what rgmanager reports. It assumes that fencing is in order, so that
 // only the services can spoil the verdict.
-func (h *host) judge(st executor.Status) *health.Page {
-	f := health.Facts{Now: h.now(), Domain: api.FenceDomain{Joined: true}, Status: &api.Status{
+func (h *host) judge(st executor.Status) *statuspage.Page {
+	f := statuspage.Facts{Now: h.now(), Domain: api.FenceDomain{Joined: true}, Status: &api.Status{
 		Quorate: st.Quorate, Local: h.id, GroupMember: true, Locked: st.Locked, ConfigVersion: st.ConfigVersion,
 		Services: st.Services,
 	}}
@@ -290,7 +290,7 @@ func (h *host) judge(st executor.Status) *health.Page {
 		})
 		f.Nodes = append(f.Nodes, api.FenceNode{ID: n.ID, Name: n.Name, State: api.NodeMember})
 	}
-	return health.Judge(f)
+	return statuspage.Judge(f)
 }
 
 // countGreen counts a run that ends with status 0. If none did, the rule about the status would say nothing.

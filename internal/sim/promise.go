@@ -9,7 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/whatif"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 )
 
 // This file is the oracle: it records what status promises, and compares the outcome with it (docs/adr/0179).
@@ -69,13 +69,13 @@ type trial struct {
 }
 
 // facts returns what "haobox status" learns from the daemons of a host that is ready.
-func (h *host) facts() health.Facts {
+func (h *host) facts() statuspage.Facts {
 	now, p, fenced := h.now(), h.rgmanager, h.fenced.Core()
 	members, err := p.engine.Status(context.Background())
 	if err != nil {
 		panic(err)
 	}
-	f := health.Facts{
+	f := statuspage.Facts{
 		Now: now, Status: p.Core().Report().Merge(members, h.w.conf()),
 		Domain: fenced.Info(), Nodes: fenced.Nodes(), Proofs: fenced.ProofStatuses(now),
 		Schedule: func(d whatif.Departure) whatif.Forecast { return p.Core().Depart(d, now) },
@@ -95,15 +95,15 @@ func (w *world) members() []*host {
 
 // promiseOf returns what the page of status says about an event. For one that is not on the page, such as a drain, it
 // asks as "haobox plan" does.
-func promiseOf(f health.Facts, e whatif.Event) whatif.Answer {
+func promiseOf(f statuspage.Facts, e whatif.Event) whatif.Answer {
 	forecasts, schedule := map[string]whatif.Forecast{}, f.Schedule
 	f.Schedule = func(d whatif.Departure) whatif.Forecast {
 		forecasts[d.String()] = schedule(d)
 		return forecasts[d.String()]
 	}
 	planned := whatif.Ask(f.Cluster(), e)
-	f.Schedule = health.Recorded(f.Status, forecasts) // The other promises of the page need not be played.
-	for _, a := range health.Judge(f).Promises {
+	f.Schedule = statuspage.Recorded(f.Status, forecasts) // The other promises of the page need not be played.
+	for _, a := range statuspage.Judge(f).Promises {
 		if a.Event.Kind == e.Kind && a.Event.Name == e.Name && (e.Name != "" || slices.Equal(a.Event.Nodes, e.Nodes)) {
 			return a
 		}

@@ -7,8 +7,8 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/whatif"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/statuspage"
 )
 
 // siteStory is a story of a cluster in two sites, in which each fault is a trial of what status has promised.
@@ -16,7 +16,7 @@ type siteStory struct {
 	*world
 	layout siteLayout
 	// ask is promiseOf. Tests plant defects in it.
-	ask func(health.Facts, whatif.Event) whatif.Answer
+	ask func(statuspage.Facts, whatif.Event) whatif.Answer
 	// unseen says that something is wrong that status cannot know of, so that no promise is binding.
 	unseen bool
 	// repairs end the weaknesses.
@@ -149,7 +149,7 @@ func (s *siteStory) strike(f siteFault, h *host, extras []trouble) {
 
 // bindingAnswer asks with the facts of one member. For the millisecond in which a message has reached only some
 // members, the most cautious one counts, because that message can be lost together with them.
-func (s *siteStory) bindingAnswer(facts health.Facts, e whatif.Event) whatif.Answer {
+func (s *siteStory) bindingAnswer(facts statuspage.Facts, e whatif.Event) whatif.Answer {
 	a := s.ask(facts, e)
 	if s.sim.Delivered() {
 		return a

@@ -8,8 +8,8 @@ import (
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/whatif"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/statuspage"
 )
 
 // TestPromises runs the stories of two sites. No outcome is worse than status has promised, and promises of each kind
@@ -130,8 +130,8 @@ func TestPromises_Oracle(t *testing.T) {
 }
 
 // overlooking returns a promiseOf that leaves out the gaps with a text.
-func overlooking(text string) func(health.Facts, whatif.Event) whatif.Answer {
-	return func(f health.Facts, e whatif.Event) whatif.Answer {
+func overlooking(text string) func(statuspage.Facts, whatif.Event) whatif.Answer {
+	return func(f statuspage.Facts, e whatif.Event) whatif.Answer {
 		a := promiseOf(f, e)
 		a.Gaps = slices.DeleteFunc(a.Gaps, func(g whatif.Gap) bool { return strings.Contains(g.Text, text) })
 		a.Survives = len(a.Gaps) == 0

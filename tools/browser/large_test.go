@@ -13,12 +13,12 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/haobox/haobox/internal/admin/observe"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -34,13 +34,13 @@ type large struct {
 
 func newLarge(name string, nodes, services int) *large {
 	l := &large{healthy: status.Status{
-		Page: health.Page{Cluster: name, Quorate: true, Complete: true}, Member: true, ConfigVersion: 1,
+		Page: statuspage.Page{Cluster: name, Quorate: true, Complete: true}, Member: true, ConfigVersion: 1,
 		RunningVersion: 1, Votes: nodes, Quorum: nodes/2 + 1,
 	}}
 	for i := range nodes {
 		l.nodes = append(l.nodes, fmt.Sprintf("lnx%02d.example.org", i+1))
 		l.healthy.Nodes = append(l.healthy.Nodes,
-			health.Node{Name: l.nodes[i], State: "online", Fencing: "member", Proven: true})
+			statuspage.Node{Name: l.nodes[i], State: "online", Fencing: "member", Proven: true})
 	}
 	l.healthy.CanLose = l.nodes
 	l.conf = client.NewConfig(name, l.nodes).Root
@@ -64,7 +64,7 @@ func newLarge(name string, nodes, services int) *large {
 	}
 	for i := range services {
 		kind := []string{"shop", "billing-db", "mail", "queue", "search"}[i%5]
-		s := health.ServiceRow{Name: fmt.Sprint(kind, i/5+1), State: "started", Node: l.nodes[i*7%nodes]}
+		s := statuspage.ServiceRow{Name: fmt.Sprint(kind, i/5+1), State: "started", Node: l.nodes[i*7%nodes]}
 		l.healthy.Services = append(l.healthy.Services, s)
 		e := add(l.conf.Child("rm"), "service", "name", s.Name)
 		if kind == "billing-db" {
@@ -120,7 +120,7 @@ func (l *large) say(change func(*status.Status)) {
 func (l *large) loseNode(s *status.Status) {
 	lost := l.nodes[3]
 	s.Votes, s.Level, s.CanLose = s.Votes-1, api.LevelBad, nil
-	s.Nodes[3] = health.Node{Name: lost, State: "offline", Fencing: "victim", Level: api.LevelBad}
+	s.Nodes[3] = statuspage.Node{Name: lost, State: "offline", Fencing: "victim", Level: api.LevelBad}
 	s.Problems = []api.Problem{{Level: api.LevelBad, Text: lost + " has failed and could not be fenced"}}
 	for i, v := range s.Services {
 		if v.Node == lost {
@@ -133,20 +133,20 @@ func (l *large) loseQuorum(s *status.Status) {
 	s.Votes, s.Level, s.CanLose, s.Quorate = s.Quorum-2, api.LevelBad, nil, false
 	s.Problems = []api.Problem{{Level: api.LevelBad, Text: "the cluster has no quorum, so no service runs"}}
 	for i := s.Votes; i < len(s.Nodes); i++ {
-		s.Nodes[i] = health.Node{Name: l.nodes[i], State: "offline", Level: api.LevelBad}
+		s.Nodes[i] = statuspage.Node{Name: l.nodes[i], State: "offline", Level: api.LevelBad}
 	}
 	for i, v := range s.Services {
-		s.Services[i] = health.ServiceRow{Name: v.Name, State: "stopped", Level: api.LevelBad}
+		s.Services[i] = statuspage.ServiceRow{Name: v.Name, State: "stopped", Level: api.LevelBad}
 	}
 }
 
-func (l *large) watch(_ context.Context, q observe.WatchQuery) (observe.News, error) {
-	for end := time.Now().Add(observe.WatchWait); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+func (l *large) watch(_ context.Context, q nodeview.WatchQuery) (nodeview.News, error) {
+	for end := time.Now().Add(nodeview.WatchWait); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		if s := l.now.Load(); fmt.Sprint(s.Events) != q.Known {
-			return observe.News{Tag: fmt.Sprint(s.Events), Status: s}, nil
+			return nodeview.News{Tag: fmt.Sprint(s.Events), Status: s}, nil
 		}
 	}
-	return observe.News{}, nil
+	return nodeview.News{}, nil
 }
 
 func (l *large) timeline(context.Context, rpc.None) ([]status.Mark, error) { return l.marks, nil }
@@ -170,7 +170,7 @@ func BenchmarkLarge(b *testing.B) {
 	clusters := map[string]*large{"MEDIUM": newLarge("MEDIUM", 16, 200), "LARGE": newLarge("LARGE", 32, 1000)}
 	records := map[string][]byte{}
 	for name, l := range clusters {
-		table := rpc.Table{observe.Watch.Handle(l.watch), observe.Timeline.Handle(l.timeline)}
+		table := rpc.Table{nodeview.Watch.Handle(l.watch), nodeview.Timeline.Handle(l.timeline)}
 		records[name] = playNodes(b, name, l.nodes, table, l.answer)
 	}
 	luci, _ := startLuci(b, records)

@@ -23,12 +23,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/observe"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/transport"
@@ -180,27 +180,27 @@ func playCluster(b *testing.B, name string) []byte {
 	names := []string{name + "a", name + "b", name + "c"}
 	conf := client.NewConfig(name, names).Root
 	state := status.Status{
-		Page: health.Page{Cluster: name, Quorate: true, Complete: true}, Member: true, ConfigVersion: 1,
+		Page: statuspage.Page{Cluster: name, Quorate: true, Complete: true}, Member: true, ConfigVersion: 1,
 		RunningVersion: 1,
 	}
 	for _, n := range names {
-		state.Nodes = append(state.Nodes, health.Node{Name: n, State: "online", Fencing: "member"})
+		state.Nodes = append(state.Nodes, statuspage.Node{Name: n, State: "online", Fencing: "member"})
 	}
 	for i := range 10 {
-		s := health.ServiceRow{Name: fmt.Sprint("service", i), State: "started", Node: names[i%3], Since: time.Now()}
+		s := statuspage.ServiceRow{Name: fmt.Sprint("service", i), State: "started", Node: names[i%3], Since: time.Now()}
 		state.Services = append(state.Services, s)
 		e := conf.Child("rm").Append(xmldoc.NewElement("service", "name", s.Name, "recovery", "relocate"))
 		e.Append(xmldoc.NewElement("ip", "address", fmt.Sprint("192.0.2.", i+1)))
 		e.Append(xmldoc.NewElement("script", "name", s.Name, "file", "/etc/init.d/"+s.Name))
 	}
-	watch := observe.Watch.Handle(func(_ context.Context, q observe.WatchQuery) (observe.News, error) {
+	watch := nodeview.Watch.Handle(func(_ context.Context, q nodeview.WatchQuery) (nodeview.News, error) {
 		if q.Known != "" {
-			time.Sleep(observe.WatchWait)
+			time.Sleep(nodeview.WatchWait)
 			if rand.IntN(10) > 0 {
-				return observe.News{}, nil
+				return nodeview.News{}, nil
 			}
 		}
-		return observe.News{Tag: "t", Status: &state}, nil
+		return nodeview.News{Tag: "t", Status: &state}, nil
 	})
 	return playNodes(b, name, names, rpc.Table{watch}, func(ricci.Call) ricci.Vars {
 		return ricci.Vars{ricci.XML("cluster.conf", conf)}

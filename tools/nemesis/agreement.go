@@ -13,14 +13,14 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 )
 
 const (
 	// consoleNode runs luci.
 	consoleNode = "n1"
-	// alertTime is how long an alert may take: rgmanager waits health.AlertDelay, and at rest looks only that often.
-	alertTime = 3 * health.AlertDelay
+	// alertTime is how long an alert may take: rgmanager waits statuspage.AlertDelay, and at rest looks only that often.
+	alertTime = 3 * statuspage.AlertDelay
 	// rgmanagerRun prints what tells one run of rgmanager from the next.
 	rgmanagerRun = "systemctl show --value -p InvocationID haobox-rgmanager"
 	// pager is the program that gets the alerts.
@@ -100,7 +100,7 @@ func sameProblem(a, b api.Problem) bool { return a.Kind == b.Kind && a.Object ==
 
 // verdicts are what each part says at one time.
 type verdicts struct {
-	page                     health.Page
+	page                     statuspage.Page
 	statusFails, doctorFails bool
 	// badge is "" if luci's node is away.
 	badge  string
@@ -126,7 +126,7 @@ func (v verdicts) disagreement() error {
 		}
 	}
 	for _, x := range v.page.Problems {
-		due := x.Level == api.LevelBad && !health.HasOwnAlert(x.Kind) && v.page.Quorate
+		due := x.Level == api.LevelBad && !statuspage.HasOwnAlert(x.Kind) && v.page.Quorate
 		if due && !slices.ContainsFunc(v.alerts, func(a alert) bool { return sameProblem(x, a.Problem) }) {
 			return fmt.Errorf("no alert is open for this problem: %s", x.Text)
 		}
@@ -196,7 +196,7 @@ func (o *operator) proveSuspects() {
 	p, _ := o.page(node) // Without a page there is no advice.
 	for _, x := range p.Problems {
 		for _, t := range readTips(node, x.Remedy) {
-			if p.Level == "bad" && x.Kind == string(health.KindNoRedundancy) && strings.Contains(t.command, " move ") {
+			if p.Level == "bad" && x.Kind == string(statuspage.KindNoRedundancy) && strings.Contains(t.command, " move ") {
 				o.follow(t)
 			}
 		}

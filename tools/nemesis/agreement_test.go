@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 )
 
 func TestVerdicts_Disagreement(t *testing.T) {
@@ -13,7 +13,7 @@ func TestVerdicts_Disagreement(t *testing.T) {
 	const began = `n1 7 {"kind":"problem-began","problem":{"kind":"node-not-ready","object":"n2"}}` + "\n"
 	red := func(v *verdicts) {
 		v.page.Level, v.statusFails, v.doctorFails, v.badge = api.LevelBad, true, true, "bad"
-		v.page.Problems = []api.Problem{{Level: api.LevelBad, Kind: health.KindNotReady, Object: "n2"}}
+		v.page.Problems = []api.Problem{{Level: api.LevelBad, Kind: statuspage.KindNotReady, Object: "n2"}}
 		v.alerts = openAlerts(began)
 	}
 	for i, c := range []struct {
@@ -31,7 +31,7 @@ func TestVerdicts_Disagreement(t *testing.T) {
 		{func(v *verdicts) { v.served["s1"] = false }, "s1 serves its clients: false"},
 	} {
 		v := verdicts{badge: "good", served: map[string]bool{"s1": true}}
-		v.page.Quorate, v.page.Services = true, []health.ServiceRow{{Name: "s1", State: "started"}}
+		v.page.Quorate, v.page.Services = true, []statuspage.ServiceRow{{Name: "s1", State: "started"}}
 		c.change(&v)
 		err := v.disagreement()
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {

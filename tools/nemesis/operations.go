@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/nodeapi"
-	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
 )
 
 // A round of operations calls two rows of the node API's table at once, from different nodes, and has a fault in the
@@ -94,7 +94,7 @@ func (p page) advice() (commands []string) {
 
 // noneUnfinished judges the output of "haobox cluster operation list --json".
 func noneUnfinished(text string) error {
-	var list runner.Listing
+	var list longop.Listing
 	if json.Unmarshal([]byte(text), &list) != nil {
 		return fmt.Errorf(`"haobox cluster operation list --json" printed %.100q`, text)
 	}

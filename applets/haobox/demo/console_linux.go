@@ -17,7 +17,7 @@ import (
 	"sync"
 
 	"github.com/haobox/haobox/internal/config"
-	lucimachine "github.com/haobox/haobox/internal/console/luci/machine"
+	"github.com/haobox/haobox/internal/console/luci/lucihost"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/sandbox"
@@ -180,7 +180,7 @@ func (x *scene) startLuci(ctx, lifetime context.Context, all *sync.WaitGroup) er
 	var output []byte
 	if err := x.eventually(ctx, "luci listens", func() (found bool) {
 		output, _ = os.ReadFile(out.Name())
-		_, rest, _ := strings.Cut(string(output), lucimachine.URLPrefix)
+		_, rest, _ := strings.Cut(string(output), lucihost.URLPrefix)
 		c.luciAddress, _, found = strings.Cut(rest, "/")
 		return found
 	}); err != nil {

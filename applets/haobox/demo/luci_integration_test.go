@@ -18,19 +18,19 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/clustertrust"
-	"github.com/haobox/haobox/internal/admin/invitation"
-	"github.com/haobox/haobox/internal/admin/maintenance"
-	"github.com/haobox/haobox/internal/admin/observe"
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/node/maintenance"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
+	"github.com/haobox/haobox/internal/admin/security/clustertrust"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/admin/setup"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/setup/invitation"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
@@ -118,7 +118,7 @@ func (v visit) node(host int) *watched {
 	v.check(err)
 	_, err = n.Authenticate(v.ctx, v.password)
 	v.check(err)
-	first, err := observe.Watch.Call(v.ctx, n, observe.WatchQuery{})
+	first, err := nodeview.Watch.Call(v.ctx, n, nodeview.WatchQuery{})
 	v.check(err)
 	n.status.Store(first.Status)
 	go n.Watch(v.Context(), n.status.Store)
@@ -127,7 +127,7 @@ func (v visit) node(host int) *watched {
 
 func (n *watched) runs(service, on string) func() bool {
 	return func() bool {
-		return slices.ContainsFunc(n.status.Load().Services, func(s health.ServiceRow) bool {
+		return slices.ContainsFunc(n.status.Load().Services, func(s statuspage.ServiceRow) bool {
 			return s.Name == service && s.State == "started" && s.Node == on
 		})
 	}
@@ -138,10 +138,10 @@ func (n *watched) good() bool { return n.status.Load().Level == api.LevelGood }
 func (v visit) crash() {
 	n := v.node(11)
 	v.until("SHOP3 is back", func() bool {
-		ops, _ := observe.FenceHistory.Call(v.ctx, n, rpc.None{})
+		ops, _ := nodeview.FenceHistory.Call(v.ctx, n, rpc.None{})
 		return len(ops) > 0 && n.good() && n.runs("payments", "SHOP3")()
 	})
-	plan, err := operate.GetPlan.Call(v.ctx, n, api.PlanRequest{Event: "kill SHOP2"})
+	plan, err := clusterops.GetPlan.Call(v.ctx, n, api.PlanRequest{Event: "kill SHOP2"})
 	v.check(err)
 	if m := plan.After; len(m) != 2 || m[0].Name != "service:database" || plan.Before[0].OwnerName != "SHOP2" ||
 		m[0].OwnerName != "SHOP3" || len(plan.Decisions) == 0 {
@@ -155,7 +155,7 @@ func (v visit) crash() {
 	var story strings.Builder
 	defer func() { v.Log(story.String()) }()
 	v.until("the timeline has the crash", func() bool {
-		events, err := observe.Timeline.Call(v.ctx, n, rpc.None{})
+		events, err := nodeview.Timeline.Call(v.ctx, n, rpc.None{})
 		v.check(err)
 		story.Reset()
 		for _, e := range events {
@@ -163,7 +163,7 @@ func (v visit) crash() {
 		}
 		return want.MatchString(story.String())
 	})
-	why, err := operate.GetWhy.Call(v.ctx, n, operate.WhyQuery{Subject: "database"})
+	why, err := clusterops.GetWhy.Call(v.ctx, n, clusterops.WhyQuery{Subject: "database"})
 	if err != nil || len(why.Service.Decisions) == 0 {
 		v.Errorf("why: %+v, %v", why, err)
 	}
@@ -190,23 +190,23 @@ func (v visit) maintenance() {
 	call(v, n, service.Stop, reports)
 	call(v, n, service.Start, service.Placement{Request: reports, Node: "BILLING2"})
 	v.until("the service has moved", n.runs("reports", "BILLING2"))
-	call(v, n, operate.CheckFencing, operate.FenceCheck{})
-	fences, err := operate.GetFences.Call(v.ctx, n, rpc.None{})
-	if proofs := fences.Devices; len(proofs) != 2 || proofs[1].State != operate.FenceProven ||
+	call(v, n, clusterops.CheckFencing, clusterops.FenceCheck{})
+	fences, err := clusterops.GetFences.Call(v.ctx, n, rpc.None{})
+	if proofs := fences.Devices; len(proofs) != 2 || proofs[1].State != clusterops.FenceProven ||
 		proofs[1].Node != "BILLING2" || proofs[1].Device != "ZVMPOWER" {
 		v.Errorf("the proofs: %+v, %v", proofs, err)
 	}
-	agent, err := observe.FenceAgent.Call(v.ctx, n, observe.AgentName{Agent: "fence_zvmip"})
+	agent, err := nodeview.FenceAgent.Call(v.ctx, n, nodeview.AgentName{Agent: "fence_zvmip"})
 	v.check(err)
 	if !slices.ContainsFunc(agent.Params, func(p edit.Param) bool {
 		return p.Name == "ipport" && p.Default == "44444"
 	}) {
 		v.Errorf("the agent: %+v", agent)
 	}
-	if _, err := observe.FenceAgent.Call(v.ctx, n, observe.AgentName{Agent: "/usr/sbin/fence_zvmip"}); err == nil {
+	if _, err := nodeview.FenceAgent.Call(v.ctx, n, nodeview.AgentName{Agent: "/usr/sbin/fence_zvmip"}); err == nil {
 		v.Error("ricci ran a program that the client named by its path")
 	}
-	if findings, err := observe.Doctor.Call(v.ctx, n, rpc.None{}); len(findings) == 0 {
+	if findings, err := nodeview.Doctor.Call(v.ctx, n, rpc.None{}); len(findings) == 0 {
 		v.Errorf("doctor found nothing: %v", err)
 	}
 }
@@ -220,13 +220,13 @@ func (v visit) repair() {
 	v.check(err)
 	doc.Root.SetAttr("config_version", "2")
 	doc.Root.Child("fencedevices").Child("fencedevice").SetAttr("login", "CMANAGER")
-	apply := operate.Application{XML: operate.XMLOf(doc)}
-	call(v, n, operate.ApplyConfig, apply)
+	apply := clusterops.Application{XML: clusterops.XMLOf(doc)}
+	call(v, n, clusterops.ApplyConfig, apply)
 	// ARCHIVE2 comes back with the old z/VM user, so it could not fence ARCHIVE1. luci offers "Activate Version 2".
 	v.until("ARCHIVE2 is back", func() bool {
 		conn, err := net.Dial("tcp", fmt.Sprintf("%s32:%d", v.network, ricci.Port))
 		return err == nil && conn.Close() == nil &&
-			slices.ContainsFunc(n.status.Load().Nodes, func(x health.Node) bool {
+			slices.ContainsFunc(n.status.Load().Nodes, func(x statuspage.Node) bool {
 				return x.Name == "ARCHIVE2" && x.Fencing == "member"
 			})
 	})
@@ -234,10 +234,10 @@ func (v visit) repair() {
 	v.until("the worker of ARCHIVE2 answers", func() bool {
 		trial := apply
 		trial.Check = true
-		_, err := operate.ApplyConfig.Call(v.ctx, n.Client, trial)
+		_, err := clusterops.ApplyConfig.Call(v.ctx, n.Client, trial)
 		return err == nil
 	})
-	call(v, n, operate.ApplyConfig, apply)
+	call(v, n, clusterops.ApplyConfig, apply)
 	v.until("ARCHIVE has recovered", func() bool { return n.good() && n.status.Load().RunningVersion == 2 })
 }
 
@@ -262,17 +262,17 @@ func (v visit) create() {
 	v.until("both nodes are members of the fence domain", func() bool {
 		s := one.status.Load()
 		other := slices.ContainsFunc(s.Problems, func(p api.Problem) bool {
-			return p.Kind != health.KindFencingMissing
+			return p.Kind != statuspage.KindFencingMissing
 		})
 		return !other && len(s.Nodes) == 2 &&
-			!slices.ContainsFunc(s.Nodes, func(n health.Node) bool { return n.Fencing != "member" })
+			!slices.ContainsFunc(s.Nodes, func(n statuspage.Node) bool { return n.Fencing != "member" })
 	})
 	v.check(two.Run(v.ctx, client.StopNode()))
 	_, err = clustertrust.Wipe.Call(v.ctx, two,
 		clustertrust.WipeRequest{Cluster: "ZCLUSTER", Node: "CNODE2", Keep: two.ID()})
 	v.check(err)
 	v.until("CNODE2 has left cleanly", func() bool {
-		events, _ := observe.Timeline.Call(v.ctx, one, rpc.None{})
+		events, _ := nodeview.Timeline.Call(v.ctx, one, rpc.None{})
 		return slices.ContainsFunc(events, func(e status.Mark) bool {
 			return e.Kind == status.Left && e.Node == "CNODE2"
 		})

@@ -1,4 +1,4 @@
-// Package doctor is the command line of "haobox doctor". internal/admin/doctor collects the facts and judges them.
+// Package doctor is the command line of "haobox doctor". internal/admin/monitor/doctor collects the facts and judges them.
 package doctor
 
 import (
@@ -8,7 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/doctor"
+	"github.com/haobox/haobox/internal/admin/monitor/doctor"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/severity"

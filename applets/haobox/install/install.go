@@ -1,4 +1,4 @@
-// Package install is the command line of "haobox node install" and "haobox node uninstall". internal/admin/install
+// Package install is the command line of "haobox node install" and "haobox node uninstall". internal/admin/node/install
 // does the work.
 package install
 
@@ -11,7 +11,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/install"
+	"github.com/haobox/haobox/internal/admin/node/install"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )

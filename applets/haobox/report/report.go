@@ -1,4 +1,4 @@
-// Package report is the command line of "haobox cluster report". internal/admin/report writes the archive.
+// Package report is the command line of "haobox cluster report". internal/admin/cluster/report writes the archive.
 package report
 
 import (
@@ -7,7 +7,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/report"
+	"github.com/haobox/haobox/internal/admin/cluster/report"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )

@@ -3,15 +3,15 @@
 package assemble
 
 import (
-	"github.com/haobox/haobox/internal/admin/safeguard"
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/admin/config/safeguard"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/platform"
 )
 
 // Rollout returns this machine's part in bringing a cluster.conf to all nodes.
-func Rollout(env platform.Env) *rollout.Node {
+func Rollout(env platform.Env) *configapply.Node {
 	node := daemon.NewRollout(env)
 	node.QuorumDisk = device.Checker{FS: env.FS}
 	node.Safeguards = safeguard.Checks{}

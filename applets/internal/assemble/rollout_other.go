@@ -3,9 +3,9 @@
 package assemble
 
 import (
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/platform"
 )
 
 // Rollout returns a node without daemons: a cluster runs only on Linux.
-func Rollout(env platform.Env) *rollout.Node { return &rollout.Node{Env: env} }
+func Rollout(env platform.Env) *configapply.Node { return &configapply.Node{Env: env} }

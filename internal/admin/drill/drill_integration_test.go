@@ -21,7 +21,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 )
 
@@ -99,7 +99,7 @@ func (m *machine) powerOff() {
 func (m *machine) proofs(t *testing.T, want string) {
 	t.Helper()
 	cmdtest.Eventually(t, func() error {
-		var page health.Page
+		var page statuspage.Page
 		out, _ := m.Command("haobox", "status", "--json").Output() // It fails if there is a problem.
 		if err := json.Unmarshal(out, &page); err != nil {
 			return err

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"os"
 
-	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // Handlers carries out the operations of this package on a node.
-type Handlers struct{ Runner runner.Member }
+type Handlers struct{ Runner longop.Member }
 
 // Plan returns what Run would do now, or why it would refuse.
 func (h Handlers) Plan(ctx context.Context, in Request) (api.Drill, error) {
@@ -62,7 +62,7 @@ func (h Handlers) Last(context.Context, rpc.None) (api.Drill, error) {
 // Stop cancels the drill, and returns when its service is back.
 func (h Handlers) Stop(ctx context.Context, _ rpc.None) (out rpc.None, err error) {
 	o, _, err := Kind.Last(h.Runner.Node.Env)
-	if errors.Is(err, runner.ErrNone) || err == nil && !o.Unfinished() {
+	if errors.Is(err, longop.ErrNone) || err == nil && !o.Unfinished() {
 		return out, errors.New("no drill is in progress")
 	}
 	if err == nil {

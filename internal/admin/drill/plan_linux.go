@@ -10,14 +10,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/runner"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/verify"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/suggest"
@@ -50,7 +50,7 @@ type drill struct {
 	env     platform.Env
 	daemons api.Client
 	// run is nil while the drill is only planned.
-	run *runner.Run
+	run *longop.Run
 	// returned says that this leader has tried to put the service back.
 	returned bool
 
@@ -142,8 +142,8 @@ func chooseService(st *api.Status, name string) (string, error) {
 
 // obstacle returns the worst problem that forbids a step, or nil. A drill that has failed is none: only another one
 // ends that. Nor is a certificate that still works, or a node on which a service has failed: each step checks its own.
-func obstacle(p *health.Page) *api.Problem {
-	harmless := []api.ProblemKind{health.KindDrillFailed, health.KindCertificateExpires, health.KindNoRedundancy}
+func obstacle(p *statuspage.Page) *api.Problem {
+	harmless := []api.ProblemKind{statuspage.KindDrillFailed, statuspage.KindCertificateExpires, statuspage.KindNoRedundancy}
 	for _, x := range p.Problems {
 		if x.Level != api.LevelGood && !slices.Contains(harmless, x.Kind) {
 			return &x
@@ -153,8 +153,8 @@ func obstacle(p *health.Page) *api.Problem {
 }
 
 // healthy returns the page of a cluster that has no problem. It waits only for problems that pass by themselves.
-func (d *drill) healthy(ctx context.Context) (p *health.Page, err error) {
-	wanted := []api.ProblemKind{health.KindNodeStandby, health.KindServiceFrozen, health.KindLocked}
+func (d *drill) healthy(ctx context.Context) (p *statuspage.Page, err error) {
+	wanted := []api.ProblemKind{statuspage.KindNodeStandby, statuspage.KindServiceFrozen, statuspage.KindLocked}
 	err = d.await(ctx, min(settleLimit, d.Limit), func() (bool, error) {
 		if p, err = status.Page(ctx, d.env, true); err != nil {
 			return true, err
@@ -318,7 +318,7 @@ func (d *drill) bystanders(st *api.Status, node string) (names []string) {
 }
 
 // chooseVictim returns the node whose loss disturbs least. It is never this one, which has to watch.
-func (d *drill) chooseVictim(st *api.Status, page *health.Page, places []string) (string, error) {
+func (d *drill) chooseVictim(st *api.Status, page *statuspage.Page, places []string) (string, error) {
 	if name := d.request.Node; name != "" {
 		switch {
 		case d.conf.Node(name) == nil:
@@ -343,7 +343,7 @@ func (d *drill) chooseVictim(st *api.Status, page *health.Page, places []string)
 	return "", refusal
 }
 
-func canLose(page *health.Page, node string) error {
+func canLose(page *statuspage.Page, node string) error {
 	if err := page.CheckLoss(node); err != nil {
 		return fmt.Errorf("%w; the steps move and kill need no fencing", err)
 	}

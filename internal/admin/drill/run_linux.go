@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/maintenance"
-	"github.com/haobox/haobox/internal/admin/runner"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/node/maintenance"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/services/drain"
@@ -44,21 +44,21 @@ const (
 type failure struct{ error }
 
 // Kind is the drill as a long operation. If its leader is lost, another member only puts the service back.
-var Kind = runner.Kind[drill]{
-	Policy: runner.Policy{Name: "drill", Permission: Run.Permission, OnLoss: runner.Fail, Repeatable: true},
-	Plan: func(run *runner.Run, d *drill) runner.Plan {
+var Kind = longop.Kind[drill]{
+	Policy: longop.Policy{Name: "drill", Permission: Run.Permission, OnLoss: longop.Fail, Repeatable: true},
+	Plan: func(run *longop.Run, d *drill) longop.Plan {
 		d.run, d.env, d.daemons = run, run.Node.Env, api.NewClient(run.Node.Env.FS)
 		if d.Site != nil {
-			return runner.Plan{Steps: siteDrill{d}.steps()}
+			return longop.Plan{Steps: siteDrill{d}.steps()}
 		}
-		var steps []runner.Step
+		var steps []longop.Step
 		for _, fault := range d.Faults {
-			steps = append(steps, runner.Step{
+			steps = append(steps, longop.Step{
 				Name: "the step " + string(fault), Undo: d.undo,
 				Do: func(ctx context.Context) error { return d.take(ctx, fault) },
 			})
 		}
-		return runner.Plan{Steps: append(steps, runner.Step{Name: "the return to " + d.Home, Do: d.finish})}
+		return longop.Plan{Steps: append(steps, longop.Step{Name: "the return to " + d.Home, Do: d.finish})}
 	},
 }
 
@@ -70,7 +70,7 @@ func sayf(ctx context.Context, format string, args ...any) {
 func (d *drill) linger(ctx context.Context) (lingering context.Context, release func()) {
 	lingering, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
-		if errors.Is(context.Cause(ctx), runner.ErrCancelled) {
+		if errors.Is(context.Cause(ctx), longop.ErrCancelled) {
 			_ = d.env.Clock.Sleep(lingering, interruptLimit) // It ends early with the work.
 		}
 		cancel()

@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/runner"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
@@ -41,8 +41,8 @@ const (
 // siteDrill is a drill whose Site is set.
 type siteDrill struct{ *drill }
 
-func (d siteDrill) steps() []runner.Step {
-	return []runner.Step{
+func (d siteDrill) steps() []longop.Step {
+	return []longop.Step{
 		{Name: "the loss of the site", Do: d.lose, Undo: d.restore},
 		{Name: "the return of the services", Do: d.finish},
 	}

@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
@@ -19,8 +19,8 @@ import (
 
 // Operator changes the fence devices of a cluster for a person.
 type Operator struct {
-	Cluster operate.Local
-	Secrets operate.SecretStore
+	Cluster clusterops.Local
+	Secrets clusterops.SecretStore
 	// Options go with each change of the configuration.
 	Options api.ApplyOptions
 }
@@ -45,7 +45,7 @@ type change struct {
 	spec *Spec
 	add  bool
 	// created are the secrets that it has made.
-	created operate.NewSecrets
+	created clusterops.NewSecrets
 }
 
 // run has the devices try the change before a secret is stored, so that a refusal leaves nothing behind.
@@ -53,7 +53,7 @@ func (c *change) run(ctx context.Context) (api.Change, error) {
 	var only *secrets.Change
 	check := c.Options
 	check.Check = true
-	result, err := operate.Change(ctx, c.Cluster, check, func(doc *xmldoc.Document) error {
+	result, err := clusterops.Change(ctx, c.Cluster, check, func(doc *xmldoc.Document) error {
 		before := doc.Clone()
 		passwords, err := c.edit(doc)
 		if err == nil {
@@ -70,7 +70,7 @@ func (c *change) run(ctx context.Context) (api.Change, error) {
 		result.Notes = []string{"the secret " + only.Name + " has the new password"}
 		return result, c.Secrets.Change(ctx, *only)
 	}
-	result, err = operate.Change(ctx, c.Cluster, c.Options, func(doc *xmldoc.Document) error {
+	result, err = clusterops.Change(ctx, c.Cluster, c.Options, func(doc *xmldoc.Document) error {
 		passwords, err := c.edit(doc)
 		if err != nil {
 			return err
@@ -171,7 +171,7 @@ func (o Operator) Remove(ctx context.Context, name string, nodes []string) (api.
 	}
 	check := o.Options
 	check.Check = true
-	result, err := operate.Change(ctx, o.Cluster, check, edit)
+	result, err := clusterops.Change(ctx, o.Cluster, check, edit)
 	if err != nil || !result.Changed || o.Options.Check {
 		return result, err
 	}
@@ -182,5 +182,5 @@ func (o Operator) Remove(ctx context.Context, name string, nodes []string) (api.
 	if err := rpc.Confirm(ctx, rpc.Question{Text: question + "?"}); err != nil {
 		return api.Change{}, err
 	}
-	return operate.Change(ctx, o.Cluster, o.Options, edit)
+	return clusterops.Change(ctx, o.Cluster, o.Options, edit)
 }

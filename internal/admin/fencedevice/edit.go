@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/suggest"
@@ -177,7 +177,7 @@ func usesOf(top *xmldoc.Element, device string) (uses []*xmldoc.Element) {
 // editNode gives a node the device, or changes how it has it.
 func (e *editor) editNode(u Use) error {
 	conf := config.Decode(e.doc)
-	node, err := operate.FindNode(conf, u.Node)
+	node, err := clusterops.FindNode(conf, u.Node)
 	if err != nil {
 		return err
 	}
@@ -301,7 +301,7 @@ func remove(doc *xmldoc.Document, name string, nodes []string) (unfenced []strin
 		return nil, err
 	}
 	for _, node := range nodes {
-		if _, err := operate.FindNode(conf, node); err != nil {
+		if _, err := clusterops.FindNode(conf, node); err != nil {
 			return nil, err
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/admin/setup"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
@@ -20,10 +20,10 @@ import (
 )
 
 // Handlers carries out the operations of this package on a node.
-type Handlers struct{ Node operate.Local }
+type Handlers struct{ Node clusterops.Local }
 
-func (h Handlers) operator(ctx context.Context, o operate.ChangeOptions) Operator {
-	return Operator{Cluster: h.Node, Secrets: operate.MemberSecrets{Node: h.Node.Node}, Options: o.Options(ctx)}
+func (h Handlers) operator(ctx context.Context, o clusterops.ChangeOptions) Operator {
+	return Operator{Cluster: h.Node, Secrets: clusterops.MemberSecrets{Node: h.Node.Node}, Options: o.Options(ctx)}
 }
 
 // Show calls Describe.
@@ -156,7 +156,7 @@ func (c *change) runAndProve(ctx context.Context) (out DeviceResult, err error) 
 }
 
 // prove returns the answers of the device for its nodes, and an error for the first that is a failure.
-func (c *change) prove(ctx context.Context) (rows []operate.FenceRow, err error) {
+func (c *change) prove(ctx context.Context) (rows []clusterops.FenceRow, err error) {
 	conf, err := c.Cluster.ConfigWith(ctx, "")
 	if err != nil || !conf.FenceDaemon.Prove {
 		return nil, err
@@ -165,12 +165,12 @@ func (c *change) prove(ctx context.Context) (rows []operate.FenceRow, err error)
 	if err != nil {
 		return nil, fmt.Errorf("it is not proven: %w", err)
 	}
-	for _, row := range operate.FenceRows(conf, proofs, "") {
+	for _, row := range clusterops.FenceRows(conf, proofs, "") {
 		if row.Device != c.spec.Name {
 			continue
 		}
 		rows = append(rows, row)
-		if row.State == operate.FenceFailed {
+		if row.State == clusterops.FenceFailed {
 			err = cmp.Or(err, fmt.Errorf("it cannot fence %s: %s", row.Node, row.Detail))
 		}
 	}

@@ -3,7 +3,7 @@ package fencedevice
 import (
 	"slices"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/access"
@@ -13,7 +13,7 @@ import (
 // These operations are about one fence device.
 var (
 	Show = rpc.Operation[DeviceName, Info]{
-		Name: "fence.show", Permission: access.View, ReadOnly: true, Limit: operate.ReadLimit,
+		Name: "fence.show", Permission: access.View, ReadOnly: true, Limit: clusterops.ReadLimit,
 		Summary: "Get the options and the nodes of a fence device.",
 	}
 	Add = rpc.Operation[DeviceEdit, DeviceResult]{
@@ -54,7 +54,7 @@ type DeviceEdit struct {
 	Spec
 	// Unset are the options that the device is to lose.
 	Unset []string `json:"unset,omitempty"`
-	operate.ChangeOptions
+	clusterops.ChangeOptions
 }
 
 // Target implements rpc.Targeted.
@@ -80,7 +80,7 @@ type DeviceTrust struct {
 	File string `json:"file,omitempty"`
 	// Fingerprints are the SHA-256 sums of the certificates that the person has confirmed.
 	Fingerprints []string `json:"fingerprints,omitempty"`
-	operate.ChangeOptions
+	clusterops.ChangeOptions
 }
 
 // DeviceRemoval is the input of Remove. Only with Force may a node lose its last device.
@@ -88,7 +88,7 @@ type DeviceRemoval struct {
 	DeviceName
 	// Nodes lose the device. Without any, it leaves the configuration.
 	Nodes []string `json:"nodes,omitempty"`
-	operate.ChangeOptions
+	clusterops.ChangeOptions
 }
 
 // DeviceResult is what a change of a fence device has achieved, or what it still needs.
@@ -97,7 +97,7 @@ type DeviceResult struct {
 	// Active says that all members have the changed device. An error beside it says that it is not proven.
 	Active bool `json:"active,omitempty"`
 	// Proofs are the answers that the device has given since.
-	Proofs []operate.FenceRow `json:"proofs,omitempty"`
+	Proofs []clusterops.FenceRow `json:"proofs,omitempty"`
 	// Note says why nothing was changed, or why nothing was proven.
 	Note string `json:"note,omitempty"`
 	// Missing are the passwords with which a refused request has to be repeated.

@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/lifecycle"
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/node/lifecycle"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/machineid"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -23,7 +23,7 @@ import (
 // recovery is a change on a machine that differs from its node. No cluster need be running.
 type recovery struct {
 	*change
-	node *rollout.Node
+	node *configapply.Node
 	// old is this machine's cluster.conf, and local the node that it claims to be.
 	old   *config.Config
 	local string
@@ -74,21 +74,21 @@ func (r recovery) editFile(ctx context.Context, next *config.Config, fresh []pas
 		return DeviceResult{}, err
 	}
 	out := DeviceResult{Change: api.Change{
-		Changed: true, Version: next.Version, Diff: operate.Diff(r.old.Doc, next.Doc),
+		Changed: true, Version: next.Version, Diff: clusterops.Diff(r.old.Doc, next.Doc),
 	}}
 	if r.Options.Check {
 		return out, nil
 	}
-	r.Secrets = operate.MemberSecrets{Node: r.node, MayBeAlone: true}
+	r.Secrets = clusterops.MemberSecrets{Node: r.node, MayBeAlone: true}
 	if err := r.store(ctx, next.Doc, fresh); err != nil {
 		return DeviceResult{}, err
 	}
-	release, err := rollout.Lock(ctx, r.node.Env, config.Path)
+	release, err := configapply.Lock(ctx, r.node.Env, config.Path)
 	if err != nil {
 		return DeviceResult{}, err
 	}
 	defer release()
-	if err := r.node.Store(ctx, next.Doc, rollout.StoreOptions{Replaces: &r.old.Version}); err != nil {
+	if err := r.node.Store(ctx, next.Doc, configapply.StoreOptions{Replaces: &r.old.Version}); err != nil {
 		return DeviceResult{}, err
 	}
 	if v := machineid.Check(r.node.Env.FS, next, r.local); v.Err() != nil {

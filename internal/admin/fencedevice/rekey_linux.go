@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/keystore"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/hypervisor"
@@ -55,7 +55,7 @@ func (h Handlers) Rekey(ctx context.Context, none rpc.None) (rpc.None, error) {
 // shareKey fails unless all nodes have the key. One that is down may have to fence before it meets another.
 func (h Handlers) shareKey(ctx context.Context, key []byte) error {
 	id := secrets.ID{Kind: secrets.File, Name: config.FenceKeyFile}
-	survey, err := h.Node.ChangeRecord(ctx, rollout.RecordChange{
+	survey, err := h.Node.ChangeRecord(ctx, configapply.RecordChange{
 		By: rpc.OriginOf(ctx).User, Command: "haobox fence rekey",
 		Commit: func(r *secrets.Record, by secrets.Origin) error {
 			r.Set(id, key, by)

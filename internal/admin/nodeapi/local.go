@@ -7,10 +7,10 @@ import (
 	"net"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/peer"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
@@ -20,12 +20,12 @@ import (
 const pingLimit = 10 * time.Second
 
 // Operations returns the table for a client that needs only names, types and permissions. Its handlers must not run.
-func Operations() rpc.Table { return Table(operate.Local{Node: new(rollout.Node)}) }
+func Operations() rpc.Table { return Table(clusterops.Local{Node: new(configapply.Node)}) }
 
 // Local is the rpc.Endpoint of the node on which a command runs. Where no worker answers, as on a machine without
 // systemd, the same handlers run in the command's own process. So do those that only read, because the status must
 // be available whatever else is broken.
-type Local struct{ Node operate.Local }
+type Local struct{ Node clusterops.Local }
 
 // Call implements rpc.Endpoint.
 func (l Local) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {

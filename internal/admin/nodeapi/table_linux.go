@@ -1,28 +1,28 @@
 package nodeapi
 
 import (
-	"github.com/haobox/haobox/internal/admin/appdata"
-	"github.com/haobox/haobox/internal/admin/clustertrust"
 	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/admin/fencedevice"
-	"github.com/haobox/haobox/internal/admin/invitation"
-	"github.com/haobox/haobox/internal/admin/lifecycle"
-	"github.com/haobox/haobox/internal/admin/logs"
-	"github.com/haobox/haobox/internal/admin/maintenance"
-	"github.com/haobox/haobox/internal/admin/monitoring"
-	"github.com/haobox/haobox/internal/admin/observe"
-	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/qdevice"
-	"github.com/haobox/haobox/internal/admin/qdisk"
-	"github.com/haobox/haobox/internal/admin/rekey"
+	"github.com/haobox/haobox/internal/admin/monitor/alerting"
+	"github.com/haobox/haobox/internal/admin/monitor/logs"
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
+	"github.com/haobox/haobox/internal/admin/node/lifecycle"
+	"github.com/haobox/haobox/internal/admin/node/maintenance"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
+	"github.com/haobox/haobox/internal/admin/quorum/qdevice"
+	"github.com/haobox/haobox/internal/admin/quorum/qdisk"
 	"github.com/haobox/haobox/internal/admin/roll"
-	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/admin/security/clustertrust"
+	"github.com/haobox/haobox/internal/admin/security/rekey"
 	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/internal/admin/service/appdata"
 	"github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/internal/admin/setup/invitation"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/peer"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/preflight"
@@ -30,36 +30,36 @@ import (
 )
 
 // Table returns all operations with their handlers on a node. It does no I/O and starts nothing.
-func Table(node operate.Local) rpc.Table {
-	general, services := operate.Handlers{Node: node}, service.Handlers{Node: node}
+func Table(node clusterops.Local) rpc.Table {
+	general, services := clusterops.Handlers{Node: node}, service.Handlers{Node: node}
 	upkeep, devices := maintenance.Handlers{Node: node}, fencedevice.Handlers{Node: node}
 	inviter := invitation.NewInviter(node)
 	trusts, records := clustertrust.Cluster{Env: node.Env, Rollout: node.Node}, truststore.Host{Env: node.Env}
 	nodes, key := lifecycle.Handlers{Node: node}, rekey.Handlers{Node: node}
 	drills := drill.Handlers{Runner: Runner(node)}
-	disk, monitor := qdisk.Handlers{Node: node}, monitoring.Handlers{Node: node}
-	observer, data := observe.NewHandlers(node.Env), appdata.Node{Env: node.Env}
+	disk, monitor := qdisk.Handlers{Node: node}, alerting.Handlers{Node: node}
+	observer, data := nodeview.NewHandlers(node.Env), appdata.Node{Env: node.Env}
 	return rpc.Table{
 		// The state of the cluster
-		operate.GetHealth.Handle(general.GetHealth),
-		operate.GetStatus.Handle(general.GetStatus),
-		operate.GetWhy.Handle(general.GetWhy),
+		clusterops.GetHealth.Handle(general.GetHealth),
+		clusterops.GetStatus.Handle(general.GetStatus),
+		clusterops.GetWhy.Handle(general.GetWhy),
 		logs.Get.Handle(logs.Handlers{Env: node.Env}.Get),
-		operate.GetPlan.Handle(general.GetPlan),
-		operate.GetNodes.Handle(general.GetNodes),
+		clusterops.GetPlan.Handle(general.GetPlan),
+		clusterops.GetNodes.Handle(general.GetNodes),
 
 		// What a console reads from one node
-		observe.Watch.Handle(observer.Watch),
-		observe.Timeline.Handle(observer.Timeline),
-		observe.FenceHistory.Handle(observer.FenceHistory),
-		observe.Doctor.Handle(observer.Doctor),
-		observe.FenceAgents.Handle(observer.FenceAgents),
-		observe.FenceAgent.Handle(observer.FenceAgent),
-		observe.ResourceAgents.Handle(observer.ResourceAgents),
-		observe.ResourceTypes.Handle(observer.ResourceTypes),
-		observe.ResourceDefaults.Handle(observer.ResourceDefaults),
-		observe.MakeReport.Handle(observer.MakeReport),
-		observe.ReadReport.Handle(observer.ReadReport),
+		nodeview.Watch.Handle(observer.Watch),
+		nodeview.Timeline.Handle(observer.Timeline),
+		nodeview.FenceHistory.Handle(observer.FenceHistory),
+		nodeview.Doctor.Handle(observer.Doctor),
+		nodeview.FenceAgents.Handle(observer.FenceAgents),
+		nodeview.FenceAgent.Handle(observer.FenceAgent),
+		nodeview.ResourceAgents.Handle(observer.ResourceAgents),
+		nodeview.ResourceTypes.Handle(observer.ResourceTypes),
+		nodeview.ResourceDefaults.Handle(observer.ResourceDefaults),
+		nodeview.MakeReport.Handle(observer.MakeReport),
+		nodeview.ReadReport.Handle(observer.ReadReport),
 
 		// Services
 		service.List.Handle(services.List),
@@ -82,19 +82,19 @@ func Table(node operate.Local) rpc.Table {
 		service.Remove.Handle(services.Remove),
 
 		// The configuration
-		operate.GetConfig.Handle(general.GetConfig),
-		operate.GetHistory.Handle(general.GetHistory),
-		operate.PlanConfig.Handle(general.PlanConfig),
-		operate.ApplyConfig.Handle(general.ApplyConfig),
-		operate.StoreConfig.Handle(general.StoreConfig),
-		operate.ChangeNode.Handle(general.ChangeNode),
-		operate.ListSecrets.Handle(general.ListSecrets),
-		operate.SetSecret.Handle(services.SetSecret),
-		operate.RemoveSecret.Handle(general.RemoveSecret),
-		operate.ListAttributes.Handle(general.ListAttributes),
-		operate.GetAttribute.Handle(general.GetAttribute),
-		operate.SetAttribute.Handle(general.SetAttribute),
-		operate.DeleteAttribute.Handle(general.DeleteAttribute),
+		clusterops.GetConfig.Handle(general.GetConfig),
+		clusterops.GetHistory.Handle(general.GetHistory),
+		clusterops.PlanConfig.Handle(general.PlanConfig),
+		clusterops.ApplyConfig.Handle(general.ApplyConfig),
+		clusterops.StoreConfig.Handle(general.StoreConfig),
+		clusterops.ChangeNode.Handle(general.ChangeNode),
+		clusterops.ListSecrets.Handle(general.ListSecrets),
+		clusterops.SetSecret.Handle(services.SetSecret),
+		clusterops.RemoveSecret.Handle(general.RemoveSecret),
+		clusterops.ListAttributes.Handle(general.ListAttributes),
+		clusterops.GetAttribute.Handle(general.GetAttribute),
+		clusterops.SetAttribute.Handle(general.SetAttribute),
+		clusterops.DeleteAttribute.Handle(general.DeleteAttribute),
 		qdevice.GetStatus.Handle(qdevice.Handlers{Node: node}.GetStatus),
 		qdevice.Remove.Handle(qdevice.Handlers{Node: node}.Remove),
 		qdisk.Add.Handle(disk.Add),
@@ -104,20 +104,20 @@ func Table(node operate.Local) rpc.Table {
 		qdisk.GetNode.Handle(disk.GetNode),
 
 		// Alerts and metrics
-		monitoring.ListAlerts.Handle(monitor.ListAlerts),
-		monitoring.AddAlert.Handle(monitor.AddAlert),
-		monitoring.RemoveAlert.Handle(monitor.RemoveAlert),
-		monitoring.TestAlerts.Handle(monitor.TestAlerts),
-		monitoring.TryAlert.Handle(monitor.TryAlert),
-		monitoring.EnableMetrics.Handle(monitor.EnableMetrics),
-		monitoring.DisableMetrics.Handle(monitor.DisableMetrics),
-		monitoring.InspectMetrics.Handle(monitor.InspectMetrics),
+		alerting.ListAlerts.Handle(monitor.ListAlerts),
+		alerting.AddAlert.Handle(monitor.AddAlert),
+		alerting.RemoveAlert.Handle(monitor.RemoveAlert),
+		alerting.TestAlerts.Handle(monitor.TestAlerts),
+		alerting.TryAlert.Handle(monitor.TryAlert),
+		alerting.EnableMetrics.Handle(monitor.EnableMetrics),
+		alerting.DisableMetrics.Handle(monitor.DisableMetrics),
+		alerting.InspectMetrics.Handle(monitor.InspectMetrics),
 
 		// Fencing and maintenance
-		operate.GetFences.Handle(general.GetFences),
-		operate.GetProofs.Handle(general.GetProofs),
-		operate.CheckFencing.Handle(general.CheckFencing),
-		operate.ConfirmOff.Handle(general.ConfirmOff),
+		clusterops.GetFences.Handle(general.GetFences),
+		clusterops.GetProofs.Handle(general.GetProofs),
+		clusterops.CheckFencing.Handle(general.CheckFencing),
+		clusterops.ConfirmOff.Handle(general.ConfirmOff),
 		fencedevice.Show.Handle(devices.Show),
 		fencedevice.Add.Handle(devices.Add),
 		fencedevice.Set.Handle(devices.Set),
@@ -181,12 +181,12 @@ func Table(node operate.Local) rpc.Table {
 		truststore.GetFingerprint.Handle(records.Fingerprint),
 
 		// Long operations, and the roll
-		runner.List.Handle(Runner(node).List),
-		runner.Follow.Handle(Runner(node).Follow),
-		runner.Resume.Handle(Runner(node).Resume),
-		runner.Cancel.Handle(Runner(node).Cancel),
-		runner.Interrupt.Handle(Runner(node).Interrupt),
-		runner.Exchange.Handle(Runner(node).Exchange),
+		longop.List.Handle(Runner(node).List),
+		longop.Follow.Handle(Runner(node).Follow),
+		longop.Resume.Handle(Runner(node).Resume),
+		longop.Cancel.Handle(Runner(node).Cancel),
+		longop.Interrupt.Handle(Runner(node).Interrupt),
+		longop.Exchange.Handle(Runner(node).Exchange),
 		roll.Preview.Handle(roll.Handlers{Node: node}.Preview),
 		roll.Start.Handle(roll.Handlers{Node: node}.Start),
 		roll.Abort.Handle(roll.Handlers{Node: node}.Abort),
@@ -209,10 +209,10 @@ func Table(node operate.Local) rpc.Table {
 		service.PostgresUpgrade.Handle(services.PostgresUpgrade),
 
 		// A member's part in a change of the configuration
-		rollout.LeadChange.Handle(node.Lead),
-		rollout.DoStep.Handle(node.Step),
-		rollout.PlanFile.Handle(node.PlanFile),
-		rollout.StoreFile.Handle(node.StoreFile),
+		configapply.LeadChange.Handle(node.Lead),
+		configapply.DoStep.Handle(node.Step),
+		configapply.PlanFile.Handle(node.PlanFile),
+		configapply.StoreFile.Handle(node.StoreFile),
 		appdata.Survey.Handle(data.Survey),
 		appdata.Inspect.Handle(data.Inspect),
 		appdata.Copy.Handle(data.Copy),
@@ -224,15 +224,15 @@ func Table(node operate.Local) rpc.Table {
 		logs.GetOwn.Handle(logs.Handlers{Env: node.Env}.GetOwn),
 		service.GetOwnObservations.Handle(services.GetOwnObservations),
 		service.GetOwnOutput.Handle(services.GetOwnOutput),
-		operate.ProveForMember.Handle(general.ProveForMember),
+		clusterops.ProveForMember.Handle(general.ProveForMember),
 		keystore.Share.Handle(daemon.ShareSecrets(node.Env)),
 		preflight.TryHealthChecks.Handle(api.NewClient(node.Env.FS).TryHealthChecks),
 	}
 }
 
 // Runner returns a node's part in the long operations, with all their kinds.
-func Runner(node operate.Local) runner.Member {
-	return runner.Member{Node: node, Kinds: []runner.AnyKind{
+func Runner(node clusterops.Local) longop.Member {
+	return longop.Member{Node: node, Kinds: []longop.AnyKind{
 		// The roll
 		roll.Kind,
 

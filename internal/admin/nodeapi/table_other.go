@@ -3,9 +3,9 @@
 package nodeapi
 
 import (
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
 // Table returns no operations, because a node runs only on Linux.
-func Table(operate.Local) rpc.Table { return nil }
+func Table(clusterops.Local) rpc.Table { return nil }

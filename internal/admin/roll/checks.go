@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/postgres"
 	"github.com/haobox/haobox/internal/services/verify"
+	"github.com/haobox/haobox/internal/statuspage"
 )
 
 // maxLag is how many bytes a standby may lack and still count as having caught up. It is one segment of PostgreSQL's
@@ -20,17 +20,17 @@ const maxLag = 16 << 20
 // snapshot is the cluster at one moment. Each of its checks returns nil, or says what is missing.
 type snapshot struct {
 	st   *api.Status
-	page *health.Page
+	page *statuspage.Page
 }
 
 // harmless reports whether a kind of problem says nothing about how the cluster survives the loss of a node. An
 // update of haobox causes the first one, and a reboot ends it.
 func harmless(kind api.ProblemKind) bool {
 	return slices.Contains([]api.ProblemKind{
-		health.KindProgramReplaced, health.KindRolling, health.KindRollStopped, health.KindNodeStandby,
-		health.KindDrillFailed, health.KindEventsOff, health.KindAlertMissing, health.KindAlertUndelivered,
-		health.KindSettingsDiffer, health.KindCertificateExpires, postgres.PendingRestart,
-		health.KindNoRedundancy, health.KindStandbyQuorum, // The check of each drain says whether they matter there.
+		statuspage.KindProgramReplaced, statuspage.KindRolling, statuspage.KindRollStopped, statuspage.KindNodeStandby,
+		statuspage.KindDrillFailed, statuspage.KindEventsOff, statuspage.KindAlertMissing, statuspage.KindAlertUndelivered,
+		statuspage.KindSettingsDiffer, statuspage.KindCertificateExpires, postgres.PendingRestart,
+		statuspage.KindNoRedundancy, statuspage.KindStandbyQuorum, // The check of each drain says whether they matter there.
 	}, kind)
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/whatif"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 )
 
 // wellCluster has db on n1, which is this node, web on n2, and n3 on standby.
@@ -26,8 +26,8 @@ func wellCluster() (snapshot, *Roll) {
 		{Name: "service:pg@n3", CopyOf: "service:pg", CopyOn: "n3", State: api.ServiceStopped},
 		{Name: "service:pg@n1", CopyOf: "service:pg", CopyOn: "n1", State: api.ServiceStarted, Owner: 1},
 	}}
-	page := &health.Page{Complete: true, CanLose: []string{"n1", "n2", "n3"}, Problems: []api.Problem{
-		{Level: api.LevelBad, Kind: health.KindProgramReplaced}, {Level: api.LevelGood, Kind: health.KindLinkDown},
+	page := &statuspage.Page{Complete: true, CanLose: []string{"n1", "n2", "n3"}, Problems: []api.Problem{
+		{Level: api.LevelBad, Kind: statuspage.KindProgramReplaced}, {Level: api.LevelGood, Kind: statuspage.KindLinkDown},
 	}}
 	return snapshot{st, page}, &Roll{
 		Services: []Service{{Name: "service:db"}, {Name: "service:web"}, {}}, Copies: []string{"service:pg"},
@@ -62,7 +62,7 @@ func TestChecks(t *testing.T) {
 		{behind(maxLag, 1), "on n2 is 16 MiB behind"},
 		{func(s snapshot) {
 			s.page.CanLose = nil
-			s.page.Nodes = []health.Node{{Name: "n3", CannotLose: "its reason"}, {Name: "n2", CannotLose: "another"}}
+			s.page.Nodes = []statuspage.Node{{Name: "n3", CannotLose: "its reason"}, {Name: "n2", CannotLose: "another"}}
 		}, "cannot lose n3: its reason"},
 		{func(s snapshot) { s.st.Nodes = s.st.Nodes[:2] }, "n3 is not on standby; n3 has not joined"},
 		{func(s snapshot) { slices.Reverse(s.st.Services) }, ""},

@@ -9,14 +9,14 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/admin/drill"
-	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/whatif"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/verify"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
@@ -75,7 +75,7 @@ type Plan struct {
 func (p Plan) String() string { return "The rolling update:\n  " + strings.Join(p.Steps, "\n  ") }
 
 // Handlers carries out the operations of a roll on a node.
-type Handlers struct{ Node operate.Local }
+type Handlers struct{ Node clusterops.Local }
 
 // Preview is the handler of the operation Preview.
 func (h Handlers) Preview(ctx context.Context, q StartRequest) (Plan, error) {
@@ -172,7 +172,7 @@ func (h Handlers) Start(ctx context.Context, q StartRequest) (Result, error) {
 	if before == nil || o.ID == before.ID && o.Attempt == before.Attempt {
 		return Result{}, err
 	}
-	return resultOf(o, r), runner.Outcome(o.OperationSummary)
+	return resultOf(o, r), longop.Outcome(o.OperationSummary)
 }
 
 // Abort is the handler of the operation Abort.
@@ -189,7 +189,7 @@ func (h Handlers) Abort(ctx context.Context, _ rpc.None) (Result, error) {
 	}
 	err = rpc.Confirm(ctx, rpc.Question{ID: "abort-" + o.ID, Text: question + " Abort the rolling update?"})
 	if err == nil {
-		_, err = runner.Member{Node: h.Node, Kinds: []runner.AnyKind{Kind}}.Abort(ctx, o, false)
+		_, err = longop.Member{Node: h.Node, Kinds: []longop.AnyKind{Kind}}.Abort(ctx, o, false)
 	}
 	if err == nil {
 		o, r, err = Kind.Last(h.Node.Env)
@@ -199,8 +199,8 @@ func (h Handlers) Abort(ctx context.Context, _ rpc.None) (Result, error) {
 
 // Last returns the last roll that any member knows of, or ErrNoRoll. Only root can ask.
 func Last(ctx context.Context, env platform.Env) (api.Operation, error) {
-	o, err := runner.Find(ctx, env, runner.Selection{ID: Kind.Name})
-	if errors.Is(err, runner.ErrNone) {
+	o, err := longop.Find(ctx, env, longop.Selection{ID: Kind.Name})
+	if errors.Is(err, longop.ErrNone) {
 		err = ErrNoRoll
 	}
 	return o, err
@@ -213,13 +213,13 @@ func unfinished(ctx context.Context, env platform.Env) (api.Operation, *Roll, er
 	return Kind.Last(env)
 }
 
-// Await is runner.Await with the result of Start.
+// Await is longop.Await with the result of Start.
 func Await(ctx context.Context, env platform.Env, from api.Operation, each func(line string)) (Result, error) {
-	if _, err := runner.Await(ctx, env, from, each); err != nil && ctx.Err() == nil {
+	if _, err := longop.Await(ctx, env, from, each); err != nil && ctx.Err() == nil {
 		return Result{}, err
 	}
 	o, r, err := Kind.Last(env)
-	return resultOf(o, r), cmp.Or(err, runner.Outcome(o.OperationSummary))
+	return resultOf(o, r), cmp.Or(err, longop.Outcome(o.OperationSummary))
 }
 
 func resultOf(o api.Operation, r *Roll) Result {
@@ -261,7 +261,7 @@ func prepare(ctx context.Context, env platform.Env, q Request, r *Roll) (Plan, e
 
 // awaitHealthy waits only for problems that pass by themselves.
 func awaitHealthy(ctx context.Context, env platform.Env) (s snapshot, err error) {
-	wanted := []api.ProblemKind{health.KindServiceFrozen, health.KindLocked, health.KindDisarmed}
+	wanted := []api.ProblemKind{statuspage.KindServiceFrozen, statuspage.KindLocked, statuspage.KindDisarmed}
 	err = retry(ctx, env.Clock, briefLimit, func() (err error) {
 		s, err = look(ctx, env)
 		if err != nil {
@@ -328,7 +328,7 @@ func addServices(ctx context.Context, env platform.Env, r *Roll, st *api.Status)
 
 // prepareResume checks the roll that has stopped. The leader checks the rest, because the node whose turn it is may
 // still be on its way back.
-func prepareResume(ctx context.Context, node operate.Local, r *Roll) error {
+func prepareResume(ctx context.Context, node clusterops.Local, r *Roll) error {
 	s, err := look(ctx, node.Env)
 	if err != nil {
 		return err

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/runner"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/drain"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
@@ -42,14 +42,14 @@ type fatal struct{ error }
 func (f fatal) Unwrap() error { return f.error }
 
 // Kind is the roll as a long operation. A leader that takes over from a lost one only brings the roll to a stop.
-var Kind = runner.Kind[Roll]{
-	Policy: runner.Policy{Name: api.RollKind, Permission: access.Root, OnLoss: runner.Fail, Graceful: true},
+var Kind = longop.Kind[Roll]{
+	Policy: longop.Policy{Name: api.RollKind, Permission: access.Root, OnLoss: longop.Fail, Graceful: true},
 	Plan:   newPlan, BeforeResume: prepareResume,
 }
 
 // leader takes the nodes through their turns, until it is its own node's.
 type leader struct {
-	run     *runner.Run
+	run     *longop.Run
 	roll    *Roll
 	env     platform.Env
 	daemons api.Client
@@ -68,7 +68,7 @@ type leader struct {
 	stopping *fallback
 }
 
-func newPlan(run *runner.Run, r *Roll) runner.Plan {
+func newPlan(run *longop.Run, r *Roll) longop.Plan {
 	env := run.Node.Env
 	l := &leader{
 		run: run, roll: r, env: env, daemons: api.NewClient(env.FS).WithLimit(lookLimit),
@@ -78,9 +78,9 @@ func newPlan(run *runner.Run, r *Roll) runner.Plan {
 	if len(r.Command) > 0 {
 		what = r.Command[0] // Viewers read the log. The journal of the command's unit has the arguments.
 	}
-	plan := runner.Plan{Suspend: l.windDown, Audit: "starts a rolling update with " + what}
+	plan := longop.Plan{Suspend: l.windDown, Audit: "starts a rolling update with " + what}
 	for _, n := range r.Nodes {
-		plan.Steps = append(plan.Steps, runner.Step{
+		plan.Steps = append(plan.Steps, longop.Step{
 			Name: n.Name,
 			Do:   func(ctx context.Context) error { return l.turn(ctx, n.Name) },
 			Undo: func(ctx context.Context) error { return l.release(ctx, n.Name) },
@@ -105,7 +105,7 @@ func (l *leader) turn(ctx context.Context, node string) error {
 	case best == "":
 		return errors.New("no other node is online")
 	case best != l.run.Operation().Leader:
-		return runner.HandOver{To: best}
+		return longop.HandOver{To: best}
 	}
 	if !l.begun && l.roll.Node(node).Step == StepPending { // In mid-turn, they may have just moved.
 		l.monitor.watch.Trust(s.st)
@@ -157,7 +157,7 @@ func (l *leader) drainer() drain.Drainer {
 func (l *leader) order(v verb) Order {
 	o := l.run.Operation()
 	return Order{
-		Verb: v, Reboot: l.roll.Reboot, Token: runner.TokenOf(o),
+		Verb: v, Reboot: l.roll.Reboot, Token: longop.TokenOf(o),
 		job: job{ID: o.ID, Attempt: o.Attempt, Command: l.roll.Command, By: o.By},
 	}
 }
@@ -168,7 +168,7 @@ func look(ctx context.Context, env platform.Env) (snapshot, error) {
 	if err != nil || f.Status == nil {
 		return snapshot{}, cmp.Or(err, f.Engine, f.RGManager)
 	}
-	return snapshot{f.Status, health.Judge(f)}, nil
+	return snapshot{f.Status, statuspage.Judge(f)}, nil
 }
 
 // retry calls try until it returns nil or a fatal error, or until limit has passed.

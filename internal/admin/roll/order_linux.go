@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/util/phrase"
@@ -62,7 +62,7 @@ type Order struct {
 	Reboot bool   `json:"reboot,omitempty"`
 	BootID string `json:"boot_id,omitempty"`
 	// Token lets the node refuse a leader that has been replaced.
-	Token runner.Token `json:"token"`
+	Token longop.Token `json:"token"`
 }
 
 // Target implements rpc.Targeted.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/admin/drill"
-	"github.com/haobox/haobox/internal/admin/maintenance"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/node/maintenance"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/util/phrase"

@@ -9,7 +9,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
@@ -24,7 +24,7 @@ func (o Operator) change(
 ) (api.Change, error) {
 	options := o.Options
 	options.Check, options.Wait, options.SkipNew = check, o.Wait, true
-	change, err := operate.Change(ctx, o.Cluster, options, func(doc *xmldoc.Document) error {
+	change, err := clusterops.Change(ctx, o.Cluster, options, func(doc *xmldoc.Document) error {
 		old := doc.Clone()
 		if err := edit(doc); err != nil {
 			return err

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/verify"
@@ -33,7 +33,7 @@ const (
 
 // Operator acts on the services of a cluster for a person.
 type Operator struct {
-	Cluster operate.Local
+	Cluster clusterops.Local
 	Clock   platform.Clock
 	// Wait bounds each wait for a service.
 	Wait time.Duration
@@ -53,7 +53,7 @@ type Operator struct {
 
 // NewOperator returns the Operator for the call of ctx. Outside a call it reports no progress, and refuses whatever
 // needs a confirmation.
-func NewOperator(ctx context.Context, node operate.Local, change operate.ChangeOptions, w operate.Waiting) Operator {
+func NewOperator(ctx context.Context, node clusterops.Local, change clusterops.ChangeOptions, w clusterops.Waiting) Operator {
 	options := change.Options(ctx)
 	return Operator{
 		Cluster: node, Clock: node.Env.Clock, Wait: w.Limit(ctx, node, DefaultWait),

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -139,7 +139,7 @@ func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
 		o.Progress(line)
 	}
 	// The word is given only where it is needed, so that no alert reports a loss that cannot be.
-	request := api.Promote{Service: s.Name, Node: node, By: operate.Requester(ctx)}
+	request := api.Promote{Service: s.Name, Node: node, By: clusterops.Requester(ctx)}
 	a, err := o.promote(ctx, request)
 	if err == nil && a.Code == api.ResultNo && in.AcceptLoss {
 		if err := o.Confirm("Warning: " + LossWarning(name, node) + "\nPromote it?"); err != nil {
@@ -220,7 +220,7 @@ func KnownData(st *api.Status, s *api.Service) (lines []string) {
 	}
 	for _, name := range data.Copies {
 		var states []string
-		for _, c := range health.CopiesOf(st, name) {
+		for _, c := range statuspage.CopiesOf(st, name) {
 			states = append(states, c.String())
 		}
 		lines = append(lines, "Instances of "+shortName(name)+": "+strings.Join(states, "; ")+".")

@@ -6,7 +6,7 @@ import (
 	"context"
 	"path"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
@@ -47,8 +47,8 @@ type SettingsChange struct {
 	Name
 	// Settings have the form NAME=VALUE. NAME= removes one.
 	Settings []string `json:"settings"`
-	operate.ChangeOptions
-	operate.Waiting
+	clusterops.ChangeOptions
+	clusterops.Waiting
 }
 
 // RulesChange is the input of PostgresHBA.
@@ -58,8 +58,8 @@ type RulesChange struct {
 	Add []string `json:"add,omitempty"`
 	// Remove has the lines to remove.
 	Remove []string `json:"remove,omitempty"`
-	operate.ChangeOptions
-	operate.Waiting
+	clusterops.ChangeOptions
+	clusterops.Waiting
 }
 
 // RebuildRequest is the input of PostgresRebuild.
@@ -69,7 +69,7 @@ type RebuildRequest struct {
 	Node string `json:"node"`
 	// DeleteOld deletes its tables and its WAL first, for a disk that has no room for a second copy.
 	DeleteOld bool `json:"delete_old,omitempty"`
-	operate.Waiting
+	clusterops.Waiting
 }
 
 // RestoreRequest is the input of PostgresRestore.
@@ -83,7 +83,7 @@ type RestoreRequest struct {
 	Folder string `json:"folder,omitempty"`
 	// Command restores a backup if there is no Folder. The default is clone_command.
 	Command string `json:"command,omitempty"`
-	operate.Waiting
+	clusterops.Waiting
 }
 
 // Check returns what is wrong with the request, whatever the cluster.
@@ -104,7 +104,7 @@ type UpgradeRequest struct {
 	Name
 	// Version is the new major version.
 	Version string `json:"version"`
-	operate.Waiting
+	clusterops.Waiting
 }
 
 // PostgresSet gives all copies of a database some settings, and waits until the running ones have taken them.

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
@@ -46,8 +46,8 @@ func paramsOf(value func(name string) string, names ...string) (params []agents.
 func (d *downtime) ownCopy() string { return resource.CopyName(d.Copies, d.Node) }
 
 // stopStep stops the role, and then one copy or all.
-func (d *downtime) stopStep(copies string, check func(context.Context) error) runner.Step {
-	return runner.Step{
+func (d *downtime) stopStep(copies string, check func(context.Context) error) longop.Step {
+	return longop.Step{
 		Name: "the stop of the database", Check: check, Undo: d.startAgain,
 		Do: func(ctx context.Context) error {
 			err := d.noteRunning(ctx)

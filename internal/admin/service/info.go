@@ -11,8 +11,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/availability"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -30,8 +30,8 @@ type Info struct {
 	// Note says why the service has failed, or what it waits for.
 	Note string `json:"note,omitempty"`
 	// Copies are set for a service with copies, and Failover for a started one with <promote>.
-	Copies   []health.Copy    `json:"copies,omitempty"`
-	Failover *health.Failover `json:"failover,omitempty"`
+	Copies   []statuspage.Copy    `json:"copies,omitempty"`
+	Failover *statuspage.Failover `json:"failover,omitempty"`
 	// Health says whether it serves, and on which ports.
 	Health api.ServiceHealth `json:"health,omitzero"`
 	// Availability covers the last 30 days. Only Show sets it.
@@ -123,9 +123,9 @@ func (d definition) infoWith(set *resource.Set, st *api.Status) Info {
 	}
 	info.State, info.Node, info.Since, info.Flags = s.State.String(), s.OwnerName, s.Transition, s.Flags.Names()
 	info.Note, info.Health = cmp.Or(s.Reason, s.Wait.Text), s.Health
-	info.Copies = health.CopiesOf(st, d.id())
+	info.Copies = statuspage.CopiesOf(st, d.id())
 	if info.Copies == nil {
-		info.Failover = health.FailoverOf(st, s)
+		info.Failover = statuspage.FailoverOf(st, s)
 	}
 	return info
 }

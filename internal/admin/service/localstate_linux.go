@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/haobox/haobox/internal/admin/appdata"
+	"github.com/haobox/haobox/internal/admin/service/appdata"
 	"github.com/haobox/haobox/internal/config"
 )
 

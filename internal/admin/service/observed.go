@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/config"
@@ -22,7 +22,7 @@ const memberLimit = 5 * time.Second
 
 // GetOutput is the log on a service's page in luci.
 var GetOutput = rpc.Operation[Name, Output]{
-	Name: "service.output", Permission: access.View, ReadOnly: true, Limit: operate.ReadLimit,
+	Name: "service.output", Permission: access.View, ReadOnly: true, Limit: clusterops.ReadLimit,
 	Summary: "Get the last log lines of a service's application.",
 }
 

@@ -5,7 +5,7 @@ package service
 import (
 	"context"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -14,11 +14,11 @@ import (
 // These operations are "haobox service" and "haobox service promote".
 var (
 	List = rpc.Operation[rpc.None, Infos]{
-		Name: "service.list", Permission: access.View, ReadOnly: true, Limit: operate.ReadLimit,
+		Name: "service.list", Permission: access.View, ReadOnly: true, Limit: clusterops.ReadLimit,
 		Summary: "List the services with their states and definitions.",
 	}
 	Show = rpc.Operation[Name, Info]{
-		Name: "service.show", Permission: access.View, ReadOnly: true, Limit: operate.ReadLimit,
+		Name: "service.show", Permission: access.View, ReadOnly: true, Limit: clusterops.ReadLimit,
 		Summary: "Get the state, settings and resources of a service.",
 	}
 	Start = rpc.Operation[Placement, Result]{
@@ -49,7 +49,7 @@ var (
 		Name: "service.refresh", Permission: access.RunSomeService, Limit: rpc.WaitLimit,
 		Summary: "Probe all nodes to find where a service is running.",
 	}
-	RefreshAll = rpc.Operation[operate.Waiting, []Result]{
+	RefreshAll = rpc.Operation[clusterops.Waiting, []Result]{
 		Name: "service.refresh-all", Permission: access.RunServices, Limit: rpc.WaitLimit,
 		Summary: "Probe all nodes to find where each service is running.",
 	}
@@ -95,7 +95,7 @@ type Request struct {
 	// Force skips the checks before a move or a restart. For a start or a stop, it confirms that nothing is left of a
 	// service whose stop fails.
 	Force bool `json:"force,omitempty"`
-	operate.Waiting
+	clusterops.Waiting
 }
 
 // Target implements rpc.Targeted.
@@ -129,8 +129,8 @@ type Edit struct {
 	NoFirewall bool `json:"no_firewall,omitempty"`
 	// NoTrial says not to try a new service on the other nodes.
 	NoTrial bool `json:"no_trial,omitempty"`
-	operate.ChangeOptions
-	operate.Waiting
+	clusterops.ChangeOptions
+	clusterops.Waiting
 }
 
 // PostgresAddition is the input of AddPostgres.
@@ -143,15 +143,15 @@ type PostgresAddition struct {
 // Removal is the input of Remove.
 type Removal struct {
 	Name
-	operate.ChangeOptions
-	operate.Waiting
+	clusterops.ChangeOptions
+	clusterops.Waiting
 }
 
 // Handlers carries out the operations of this package on a node.
-type Handlers struct{ Node operate.Local }
+type Handlers struct{ Node clusterops.Local }
 
 func (h Handlers) operator(ctx context.Context, in Request) Operator {
-	return NewOperator(ctx, h.Node, operate.ChangeOptions{Force: in.Force}, in.Waiting)
+	return NewOperator(ctx, h.Node, clusterops.ChangeOptions{Force: in.Force}, in.Waiting)
 }
 
 func (h Handlers) editor(ctx context.Context, in Edit) Operator {

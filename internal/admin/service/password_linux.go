@@ -12,12 +12,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/qnetd"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
@@ -34,7 +34,7 @@ import (
 const passwordPause, passwordLimit = 250 * time.Millisecond, 45 * time.Second
 
 // ApplyPassword has the servers on a node take the value that a secret has there, and reports whether any is running.
-var ApplyPassword = rpc.Operation[operate.SecretName, bool]{Name: "member.apply_password", Permission: access.Root}
+var ApplyPassword = rpc.Operation[clusterops.SecretName, bool]{Name: "member.apply_password", Permission: access.Root}
 
 // databasesUsing returns the resources whose password is a named secret.
 func databasesUsing(conf *config.Config, secret string) []*resource.Resource {
@@ -44,7 +44,7 @@ func databasesUsing(conf *config.Config, secret string) []*resource.Resource {
 }
 
 // checkUsers refuses a value that a user of the secret could not take.
-func checkUsers(conf *config.Config, in operate.SecretValue) error {
+func checkUsers(conf *config.Config, in clusterops.SecretValue) error {
 	if name := qnetd.CertificateOf(conf); name != "" && slices.Contains(config.CertificateSecrets(name), in.Name) {
 		return fmt.Errorf(`%s is a part of the quorum device's certificate; "haobox quorum device add %s --renew" `+
 			"replaces that", in.Name, conf.Qdevice.Host)
@@ -55,15 +55,15 @@ func checkUsers(conf *config.Config, in operate.SecretValue) error {
 	return nil
 }
 
-// SetSecret is the handler of operate.SetSecret. It succeeds once no running server has the old value.
-func (h Handlers) SetSecret(ctx context.Context, in operate.SecretValue) (operate.Secrets, error) {
-	general := operate.Handlers{Node: h.Node}
+// SetSecret is the handler of clusterops.SetSecret. It succeeds once no running server has the old value.
+func (h Handlers) SetSecret(ctx context.Context, in clusterops.SecretValue) (clusterops.Secrets, error) {
+	general := clusterops.Handlers{Node: h.Node}
 	conf, err := localnode.RunningConfig(h.Node.Env)
 	if err != nil { // A secret may be set before there is a cluster.
 		return general.SetSecret(ctx, in)
 	}
 	if err := checkUsers(conf, in); err != nil {
-		return operate.Secrets{}, rpc.Errorf(rpc.Invalid, "%v", err)
+		return clusterops.Secrets{}, rpc.Errorf(rpc.Invalid, "%v", err)
 	}
 	s, err := general.SetSecret(ctx, in)
 	if err != nil || s.Alone || len(databasesUsing(conf, in.Name)) == 0 {
@@ -72,13 +72,13 @@ func (h Handlers) SetSecret(ctx context.Context, in operate.SecretValue) (operat
 	return s, h.awaitPassword(ctx, conf, in.SecretName)
 }
 
-func (h Handlers) awaitPassword(ctx context.Context, conf *config.Config, secret operate.SecretName) (err error) {
+func (h Handlers) awaitPassword(ctx context.Context, conf *config.Config, secret clusterops.SecretName) (err error) {
 	rpc.Progress(ctx, fmt.Sprintf("Setting the PostgreSQL password on all members (up to %v).",
 		phrase.Duration(passwordLimit)))
 	members := peer.Client{Env: h.Node.Env, Conf: conf, Local: rpc.Table{ApplyPassword.Handle(h.ApplyPassword)}}
 	for range platform.Poll(ctx, h.Node.Env.Clock, passwordPause, passwordLimit) {
 		var running bool
-		running, err = passwordOutcome(peer.CallMembers(ctx, members, rollout.NodeNames(conf), ApplyPassword, secret))
+		running, err = passwordOutcome(peer.CallMembers(ctx, members, configapply.NodeNames(conf), ApplyPassword, secret))
 		if err != nil {
 			continue
 		}
@@ -105,7 +105,7 @@ func passwordOutcome(answers []peer.Result[bool]) (running bool, err error) {
 }
 
 // ApplyPassword is the handler of ApplyPassword.
-func (h Handlers) ApplyPassword(ctx context.Context, in operate.SecretName) (running bool, err error) {
+func (h Handlers) ApplyPassword(ctx context.Context, in clusterops.SecretName) (running bool, err error) {
 	conf, err := localnode.RunningConfig(h.Node.Env)
 	if err != nil {
 		return false, err

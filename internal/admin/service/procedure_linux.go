@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
 	"github.com/haobox/haobox/internal/api"
 )
 
@@ -19,7 +19,7 @@ type procedure struct {
 	Wait  time.Duration `json:"wait"`
 	Force bool          `json:"force,omitempty"`
 
-	run *runner.Run
+	run *longop.Run
 	// result is set by the last step.
 	result Result
 }
@@ -32,8 +32,8 @@ func (p *procedure) name() string { return shortName(p.Role) }
 
 // operator returns the Operator for a step. Its progress goes into the record.
 func (p *procedure) operator(ctx context.Context) Operator {
-	change := operate.ChangeOptions{Force: p.Force, Reason: p.run.Operation().Title}
-	o := NewOperator(ctx, p.run.Node, change, operate.Waiting{WaitSeconds: new(p.Wait.Seconds())})
+	change := clusterops.ChangeOptions{Force: p.Force, Reason: p.run.Operation().Title}
+	o := NewOperator(ctx, p.run.Node, change, clusterops.Waiting{WaitSeconds: new(p.Wait.Seconds())})
 	o.Options.By = p.By
 	return o
 }

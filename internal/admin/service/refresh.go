@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/verify"
 )
@@ -93,7 +93,7 @@ func (o Operator) refresh(ctx context.Context, name string) (Result, error) {
 }
 
 // RefreshAll is Refresh for all services that the cluster looks after.
-func (h Handlers) RefreshAll(ctx context.Context, in operate.Waiting) (results []Result, err error) {
+func (h Handlers) RefreshAll(ctx context.Context, in clusterops.Waiting) (results []Result, err error) {
 	o := h.operator(ctx, Request{Waiting: in})
 	st, err := o.status(ctx)
 	if err != nil {

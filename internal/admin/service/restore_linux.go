@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -38,14 +38,14 @@ type restoration struct {
 }
 
 // RestoreKind is the restore as a long operation. Until the data are exchanged, a failure starts the old ones again.
-var RestoreKind = runner.Kind[restoration]{
-	Policy: runner.Policy{
-		Name: "postgres-restore", Permission: PostgresRestore.Permission, OnLoss: runner.Fail, Pinned: true,
+var RestoreKind = longop.Kind[restoration]{
+	Policy: longop.Policy{
+		Name: "postgres-restore", Permission: PostgresRestore.Permission, OnLoss: longop.Fail, Pinned: true,
 	},
-	BeforeResume: func(ctx context.Context, node operate.Local, r *restoration) error { return r.askAgain(ctx, node) },
-	Plan: func(run *runner.Run, r *restoration) runner.Plan {
+	BeforeResume: func(ctx context.Context, node clusterops.Local, r *restoration) error { return r.askAgain(ctx, node) },
+	Plan: func(run *longop.Run, r *restoration) longop.Plan {
 		r.run = run
-		steps := []runner.Step{
+		steps := []longop.Step{
 			{Name: "the recovery of the backup", Do: r.with(r.recover), Undo: r.with(abandon)},
 			r.stopStep(r.ownCopy(), r.with(r.noteStop)),
 			{Name: "the exchange of the data", NoReturn: true, Do: r.with(r.install)},
@@ -55,7 +55,7 @@ var RestoreKind = runner.Kind[restoration]{
 		if !r.Agreed {
 			steps = steps[:1]
 		}
-		return runner.Plan{Steps: steps}
+		return longop.Plan{Steps: steps}
 	},
 }
 
@@ -122,7 +122,7 @@ func (r *restoration) prepare(ctx context.Context, h Handlers, in RestoreRequest
 
 // findServer returns the one resource of the type postgres in the services that a role promotes, and its service.
 func findServer(
-	ctx context.Context, node operate.Local, role string, promoted ...string,
+	ctx context.Context, node clusterops.Local, role string, promoted ...string,
 ) (server *resource.Resource, copies string, err error) {
 	doc, err := node.Config(ctx)
 	if err != nil {
@@ -143,7 +143,7 @@ func findServer(
 	return server, copies, err
 }
 
-func (r *restoration) open(ctx context.Context, node operate.Local) (*postgres.Restore, error) {
+func (r *restoration) open(ctx context.Context, node clusterops.Local) (*postgres.Restore, error) {
 	server, _, err := findServer(ctx, node, r.Role, r.Copies)
 	if err != nil {
 		return nil, err
@@ -203,7 +203,7 @@ func (r *restoration) noteStop(ctx context.Context, files *postgres.Restore) err
 }
 
 // askAgain asks before a resume would drop commits that were made after the person had agreed.
-func (r *restoration) askAgain(ctx context.Context, node operate.Local) error {
+func (r *restoration) askAgain(ctx context.Context, node clusterops.Local) error {
 	files, err := r.open(ctx, node)
 	if err != nil || !r.Agreed || files.Promoted() {
 		return err

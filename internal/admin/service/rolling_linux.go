@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/postgres"
@@ -23,18 +23,18 @@ type rollingRestart struct {
 // RestartKind is the rolling restart as a long operation. A standby cannot have a lower limit than its primary, so it
 // holds on to the old one, and restarts once more after the primary. Nothing has to be undone: each restart is one
 // request, which rgmanager completes by itself.
-var RestartKind = runner.Kind[procedure]{
-	Policy: runner.Policy{
-		Name: "rolling-restart", Permission: Restart.Permission, OnLoss: runner.Fail, Repeatable: true,
+var RestartKind = longop.Kind[procedure]{
+	Policy: longop.Policy{
+		Name: "rolling-restart", Permission: Restart.Permission, OnLoss: longop.Fail, Repeatable: true,
 	},
-	Plan: func(run *runner.Run, p *procedure) runner.Plan {
+	Plan: func(run *longop.Run, p *procedure) longop.Plan {
 		p.run = run
 		with := func(step func(rollingRestart, context.Context) error) func(context.Context) error {
 			return func(ctx context.Context) error {
 				return step(rollingRestart{p.operator(ctx), p.Copies, p.Role}, ctx)
 			}
 		}
-		return runner.Plan{Steps: []runner.Step{
+		return longop.Plan{Steps: []longop.Step{
 			{Name: "the restart of the standbys", Do: with(rollingRestart.restartAll)},
 			{Name: "the restart of the primary", Do: with(rollingRestart.restartPrimary)},
 			{

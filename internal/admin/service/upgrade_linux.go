@@ -7,7 +7,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/postgres"
@@ -33,13 +33,13 @@ type upgrading struct {
 var upgradeParams = []string{"data", "user", "port", "bindir", "config_file"}
 
 // UpgradeKind is the upgrade as a long operation. Until the promotion, a failure starts the old version again.
-var UpgradeKind = runner.Kind[upgrading]{
-	Policy: runner.Policy{
-		Name: "postgres-upgrade", Permission: PostgresUpgrade.Permission, OnLoss: runner.Fail, Pinned: true,
+var UpgradeKind = longop.Kind[upgrading]{
+	Policy: longop.Policy{
+		Name: "postgres-upgrade", Permission: PostgresUpgrade.Permission, OnLoss: longop.Fail, Pinned: true,
 	},
-	Plan: func(run *runner.Run, u *upgrading) runner.Plan {
+	Plan: func(run *longop.Run, u *upgrading) longop.Plan {
 		u.run = run
-		return runner.Plan{Steps: []runner.Step{
+		return longop.Plan{Steps: []longop.Step{
 			u.stopStep(u.Copies, nil),
 			{Name: "the conversion of the data", Do: u.with(u.convert), Undo: u.with(u.discard)},
 			{

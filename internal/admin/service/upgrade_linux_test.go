@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/runner"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/postgres"
@@ -37,7 +37,7 @@ func TestUpgrade_NoticesAServer(t *testing.T) {
 		write("/"+version+"/main/control", control)
 	}
 	u := new(upgrading)
-	u.run = &runner.Run{Node: operate.Local{Node: daemon.NewRollout(env)}}
+	u.run = &longop.Run{Node: clusterops.Local{Node: daemon.NewRollout(env)}}
 	m := agents.Machine{AsUser: func(_ platform.Rights, f func() error) error { return f() }}
 	files, err := postgres.NewUpgrade(env, m, "db", []agents.Param{{Name: "data", Value: "/15/main"}}, "17")
 	if err == nil {

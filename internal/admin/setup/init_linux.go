@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/rekey"
+	"github.com/haobox/haobox/internal/admin/security/rekey"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
@@ -35,7 +35,7 @@ type Plan struct {
 }
 
 // InitOn returns the handler of Init.
-func InitOn(node *rollout.Node) func(context.Context, InitRequest) (Result, error) {
+func InitOn(node *configapply.Node) func(context.Context, InitRequest) (Result, error) {
 	return func(ctx context.Context, in InitRequest) (Result, error) {
 		return in.Make(ctx, node, func(m Machine) (Result, error) {
 			return m.Init(ctx, Plan{Options: Options{NodeName: in.Node}, Name: in.Cluster})

@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/firewall"
 	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/machineid"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -44,7 +44,7 @@ const (
 
 // Machine is the machine that becomes a node.
 type Machine struct {
-	*rollout.Node
+	*configapply.Node
 	// Progress gets a line for each step.
 	Progress func(line string)
 	// MayOpen reports whether the person wants the ports opened that firewalld blocks. It may be called twice. If it
@@ -56,7 +56,7 @@ type Machine struct {
 var making sync.Mutex
 
 // Make runs the work of an operation that makes this machine a node.
-func (n NewNode) Make(ctx context.Context, node *rollout.Node, work func(Machine) (Result, error)) (Result, error) {
+func (n NewNode) Make(ctx context.Context, node *configapply.Node, work func(Machine) (Result, error)) (Result, error) {
 	if !making.TryLock() {
 		return Result{}, errors.New("an earlier setup of this machine is still running; try again in a minute")
 	}
@@ -81,7 +81,7 @@ type Options struct {
 func ResultOf(conf *config.Config, name string, started bool) Result {
 	n := conf.Node(name)
 	return Result{Cluster: conf.Name, Node: name, Address: n.Host(), Guest: GuestOf(conf, n),
-		Nodes: rollout.NodeNames(conf), Started: started, Proven: started && len(n.Methods) > 0}
+		Nodes: configapply.NodeNames(conf), Started: started, Proven: started && len(n.Methods) > 0}
 }
 
 // Sayf reports a step.
@@ -284,14 +284,14 @@ func (m Machine) prepareCorosync(ctx context.Context) error {
 		return nil
 	}
 	var findings []string
-	err := m.PrepareJoin(ctx, rollout.Options{Progress: func(n rollout.Notice) {
-		if n.Kind == rollout.Finding {
+	err := m.PrepareJoin(ctx, configapply.Options{Progress: func(n configapply.Notice) {
+		if n.Kind == configapply.Finding {
 			findings = append(findings, n.Text)
 		} else {
 			m.Progress(n.Text)
 		}
 	}})
-	if err == nil || errors.Is(err, rollout.ErrAlreadyActive) {
+	if err == nil || errors.Is(err, configapply.ErrAlreadyActive) {
 		return nil
 	}
 	return errors.New(strings.Join(append([]string{err.Error()}, findings...), "; "))
@@ -312,7 +312,7 @@ func (m Machine) missing(ctx context.Context) string {
 			return "corosync"
 		case !s.Quorate:
 			return fmt.Sprintf("the other nodes (all firewalls must let UDP ports %d and %d through)",
-				rollout.PeerPort(conf), conf.Cman.Port)
+				configapply.PeerPort(conf), conf.Cman.Port)
 		}
 		return "fenced"
 	}
@@ -399,6 +399,6 @@ func (m Machine) Retreat(ctx context.Context, f Files) (done bool, err error) {
 			err = cmp.Or(err, fault)
 		}
 	}
-	m.Forget(rollout.Options{Progress: func(n rollout.Notice) { m.Progress(n.Text) }})
+	m.Forget(configapply.Options{Progress: func(n configapply.Notice) { m.Progress(n.Text) }})
 	return err == nil, errors.Join(err, firewall.Close(ctx, m.Env))
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/hypervisor/driver"
@@ -31,7 +31,7 @@ func TestSettleTrust(t *testing.T) {
 	if err := os.WriteFile(file, append(key, certificate...), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	m := Machine{Node: &rollout.Node{Env: host.Env()}, Progress: func(string) {}}
+	m := Machine{Node: &configapply.Node{Env: host.Env()}, Progress: func(string) {}}
 	for name, tt := range map[string]struct {
 		trust    Trust
 		want, ca string

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -30,8 +30,8 @@ const (
 )
 
 // Join fetches the cluster's configuration, makes corosync.conf and starts corosync. Unless wait is nil, it then
-// does what Wait does. The error is rollout.ErrAlreadyActive if the node has joined before.
-func Join(ctx context.Context, node *rollout.Node, o rollout.Options, wait *WaitOptions) error {
+// does what Wait does. The error is configapply.ErrAlreadyActive if the node has joined before.
+func Join(ctx context.Context, node *configapply.Node, o configapply.Options, wait *WaitOptions) error {
 	err := node.PrepareJoin(ctx, o)
 	if err != nil {
 		return err

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/haobox/haobox/internal/admin/monitoring"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/admin/monitor/alerting"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -35,7 +35,7 @@ func (r configPages) alertsPage() error {
 		p.Cards = nil
 	}
 	for _, x := range r.scope.state.Problems {
-		if x.kind == health.KindAlertMissing || x.kind == health.KindAlertUndelivered {
+		if x.kind == statuspage.KindAlertMissing || x.kind == statuspage.KindAlertUndelivered {
 			p.Notices = append(p.Notices, notice{x.Level, x.What})
 		}
 	}
@@ -98,7 +98,7 @@ func (r configPages) testAlerts() error {
 		return err
 	}
 	errs := r.scope.state.onEach(nodes, func(_ int, p *peer) error {
-		_, err := monitoring.TestAlerts.Call(r.Context(), p.client, monitoring.AlertTest{Name: name})
+		_, err := alerting.TestAlerts.Call(r.Context(), p.client, alerting.AlertTest{Name: name})
 		return err
 	})
 	var delivered []string

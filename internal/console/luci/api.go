@@ -19,7 +19,7 @@ import (
 
 	"github.com/haobox/haobox/conf"
 	"github.com/haobox/haobox/internal/admin/nodeapi"
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -353,7 +353,7 @@ func kindOf(err error) rpc.Code {
 		return webapi.Forbidden
 	case is(errNotFound):
 		return webapi.NotFound
-	case is(operate.ErrOutdated):
+	case is(clusterops.ErrOutdated):
 		return webapi.Outdated
 	case is(errTokenGuessing, errGuessing, errRelaying):
 		return webapi.TooMany

@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/webapi"
@@ -68,7 +68,7 @@ func (r *nodeCall) serve(to route) error {
 	if !r.scope.permits(r.row.Spec, r.in) {
 		return errForbidden
 	}
-	if r.row.Name == operate.ConfirmOff.Name { // luci may still reach a node that the members have lost.
+	if r.row.Name == clusterops.ConfirmOff.Name { // luci may still reach a node that the members have lost.
 		if _, err := as[nodePages](r.request).signsOfLife([]string{targetOf(r.in)}); err != nil {
 			return err
 		}
@@ -126,11 +126,11 @@ func (r *nodeCall) decode() (err error) {
 }
 
 // fileIn returns the cluster.conf in the input or output that v points to, or nil if there is none.
-func fileIn(v any) *operate.XML {
+func fileIn(v any) *clusterops.XML {
 	if s := reflect.Indirect(reflect.ValueOf(v).Elem()); s.Kind() == reflect.Struct {
 		for f, value := range s.Fields() {
-			if f.Type == reflect.TypeFor[operate.XML]() && !value.IsZero() {
-				return value.Addr().Interface().(*operate.XML)
+			if f.Type == reflect.TypeFor[clusterops.XML]() && !value.IsZero() {
+				return value.Addr().Interface().(*clusterops.XML)
 			}
 		}
 	}
@@ -155,7 +155,7 @@ func (r *nodeCall) unmaskInput() (diff []string, err error) {
 	if !slices.Equal(nodeNames(b.doc), nodeNames(doc)) && !r.may(access.ChangeNodes) {
 		return nil, fmt.Errorf("change the list of nodes: %w", errForbidden)
 	}
-	*file, r.secrets = operate.XMLOf(doc), config.RedactorOf(b.doc, doc)
+	*file, r.secrets = clusterops.XMLOf(doc), config.RedactorOf(b.doc, doc)
 	return diffLines(b.doc, doc), nil
 }
 
@@ -288,7 +288,7 @@ func (r *nodeCall) masked(reply rpc.Reply) (rpc.Reply, error) {
 		if err != nil {
 			return rpc.Reply{}, err
 		}
-		*file = operate.XML(as[masker](r.request).maskedText(doc))
+		*file = clusterops.XML(as[masker](r.request).maskedText(doc))
 	}
 	output, err := json.Marshal(out.Interface())
 	return rpc.Reply{Output: output, Error: reply.Error}, err

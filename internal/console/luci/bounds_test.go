@@ -19,9 +19,9 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/haobox/haobox/internal/admin/observe"
-	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/nodetest"
@@ -90,7 +90,7 @@ func (c *console) hostile(nodes int, conf *atomic.Pointer[xmldoc.Document], resu
 	}
 	address := nodetest.Attacker(c.t, config, "c", batch, func(r rpc.Request) *rpc.Reply {
 		switch version := conf.Load().Root.Get("config_version"); {
-		case r.Operation != observe.Watch.Name:
+		case r.Operation != nodeview.Watch.Name:
 			return nodetest.Output(results[r.Operation])
 		case string(r.Input) == `{"known":"`+version+`"}`:
 			return nodetest.Output("{}")
@@ -119,20 +119,20 @@ func multiplying() (*xmldoc.Document, map[string]string) {
 		times(2, `</script>`) + `</service>` + times(100, `<service name="#`+name+`"/>`)
 	parameters := times(1500, `<parameter name='p#'><content default='x'/></parameter>`)
 	return confOf(1, maxNodes, rm), map[string]string{
-		observe.Watch.Name: `,"services":[{"name":"web","reason":"` + long + `"}],"problems":[` + times(2000, "{},") +
+		nodeview.Watch.Name: `,"services":[{"name":"web","reason":"` + long + `"}],"problems":[` + times(2000, "{},") +
 			`{}],"nodes":[` +
 			times(maxNodes-1, `{"name":"n#","state":"online"},`) + `{}]`,
-		observe.Timeline.Name: "[" + times(500, `{"node":"x#","kind":"#"},`) + `{"text":"` + long + `"}]`,
-		operate.GetWhy.Name: `{"service":{"decisions":[{"candidates":[` + times(5000, "{},") +
+		nodeview.Timeline.Name: "[" + times(500, `{"node":"x#","kind":"#"},`) + `{"text":"` + long + `"}]`,
+		clusterops.GetWhy.Name: `{"service":{"decisions":[{"candidates":[` + times(5000, "{},") +
 			`{"node":"` + long + `"}]}]}}`,
-		operate.GetPlan.Name:      `{"decisions":[` + strings.Repeat("null,", 100_000) + `{}]}`,
-		operate.GetHistory.Name:   `[` + times(3000, `{"version":#},`) + `{"command":"` + long + `"}]`,
-		observe.Doctor.Name:       "[" + times(3000, `{"text":"#"},`) + "{}]",
-		observe.FenceHistory.Name: "[" + times(3000, "{},") + "{}]",
-		operate.GetFences.Name: `{"devices":[` + times(maxNodes, `{"node":"n#"},`) +
+		clusterops.GetPlan.Name:    `{"decisions":[` + strings.Repeat("null,", 100_000) + `{}]}`,
+		clusterops.GetHistory.Name: `[` + times(3000, `{"version":#},`) + `{"command":"` + long + `"}]`,
+		nodeview.Doctor.Name:       "[" + times(3000, `{"text":"#"},`) + "{}]",
+		nodeview.FenceHistory.Name: "[" + times(3000, "{},") + "{}]",
+		clusterops.GetFences.Name: `{"devices":[` + times(maxNodes, `{"node":"n#"},`) +
 			`{"node":"n0","device":"d","state":"failed","detail":"` + long + `"}]}`,
-		observe.FenceAgent.Name: `{"params":[` + times(5000, "{},") + "{}]}",
-		observe.ResourceAgents.Name: `{"x":"<resource-agent name='x'><parameters>` + parameters +
+		nodeview.FenceAgent.Name: `{"params":[` + times(5000, "{},") + "{}]}",
+		nodeview.ResourceAgents.Name: `{"x":"<resource-agent name='x'><parameters>` + parameters +
 			`</parameters></resource-agent>"}`,
 	}
 }

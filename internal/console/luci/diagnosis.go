@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/doctor"
-	"github.com/haobox/haobox/internal/admin/observe"
+	"github.com/haobox/haobox/internal/admin/monitor/doctor"
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/severity"
@@ -24,7 +24,7 @@ func (r overviewPages) doctorPage() error {
 	errs := parallel.Run(len(peers), func(i int) (err error) {
 		err = peers[i].reachable()
 		if err == nil {
-			found[i], err = client.Ask(ctx, peers[i].client, observe.Doctor, none{})
+			found[i], err = client.Ask(ctx, peers[i].client, nodeview.Doctor, none{})
 		}
 		return err
 	})

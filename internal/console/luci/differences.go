@@ -3,7 +3,7 @@
 package luci
 
 import (
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/phrase"
@@ -56,6 +56,6 @@ func (r servicePages) acceptDifferences() error {
 		done: func(service.Result) { r.notify(good, "The differences of %s are accepted.", name) },
 	}, service.Edit{
 		Name: service.Name{Service: name}, Settings: []service.Setting{{Option: "accept-differences", Value: "true"}},
-		ChangeOptions: operate.ChangeOptions{Reason: "luci: " + title},
+		ChangeOptions: clusterops.ChangeOptions{Reason: "luci: " + title},
 	})
 }

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/admin/nodeapi"
-	"github.com/haobox/haobox/internal/admin/runner"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
 	"github.com/haobox/haobox/internal/api"
 	member "github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust"
@@ -168,7 +168,7 @@ func TestDoors(t *testing.T) {
 			}
 		}
 	}
-	_, release, err := runner.Lock(t.Context(), d.env, "a test")
+	_, release, err := longop.Lock(t.Context(), d.env, "a test")
 	check(t, err)
 	for _, x := range whileBusy {
 		d.try("busy", x)

@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/observe"
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/admin/service"
-	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/util/access"
@@ -133,7 +133,7 @@ func TestForward_LosesItsNode(t *testing.T) {
 	nodes := c.manage(sample("c", "n1", "n2"), "n1", "n2")
 	c.settle("c", func(s *status.Status) bool { return s.Votes == 2 })
 	k, web := c.cluster("c"), service.Request{Service: "web"}
-	to := k.endpoint(rpc.Spec(service.Stop), nil, operate.NodeName{Node: "n1"}) // n2 comes first.
+	to := k.endpoint(rpc.Spec(service.Stop), nil, clusterops.NodeName{Node: "n1"}) // n2 comes first.
 	release := nodes[0].hold(t, "web")
 	once := sync.OnceFunc(func() { nodes[1].StopListener(); release() })
 	_, err := service.Stop.Run(t.Context(), to, web, rpc.Dialog{Progress: func(string) { once() }})
@@ -252,9 +252,9 @@ func (b *browser) crawl() {
 // lie puts markup and a password into the answers of a node.
 func lie(r rpc.Request) *rpc.Reply {
 	switch r.Operation {
-	case observe.Doctor.Name:
+	case nodeview.Doctor.Name:
 		return nodetest.Output(`[{"verdict":"<blink>","check":"<blink>","text":"<blink>","fix":"<blink>"}]`)
-	case observe.Watch.Name:
+	case nodeview.Watch.Name:
 		const why = `"<blink>mount -o password=log-hush"`
 		return nodetest.Output(`{"status":
 			{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"config_version":1,
@@ -262,8 +262,8 @@ func lie(r rpc.Request) *rpc.Reply {
 			"nodes":[{"name":"n1","state":"online"},
 			{"name":"\"'><blink>/?#","state":"online","fencing":"<blink>"}],
 			"services":[{"name":"\"'><blink>/?#","state":"failed","level":"bad","reason":` + why + `}]}}`)
-	case observe.Timeline.Name, operate.GetWhy.Name, operate.GetPlan.Name, operate.GetHistory.Name,
-		observe.FenceHistory.Name:
+	case nodeview.Timeline.Name, clusterops.GetWhy.Name, clusterops.GetPlan.Name, clusterops.GetHistory.Name,
+		nodeview.FenceHistory.Name:
 		return new(rpc.Refuse(errors.New("<blink>no daemon")))
 	}
 	return nil

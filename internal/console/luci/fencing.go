@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/observe"
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/hypervisor"
 	"github.com/haobox/haobox/internal/util/access"
@@ -105,7 +105,7 @@ func (r nodePages) fenceFields(agent string, e *xmldoc.Element) []field {
 		}
 		fields[i].Required = f.Required && e.Parent == nil // an old one may get it from elsewhere
 	}
-	meta, err := askContact(r.scope, observe.FenceAgent, observe.AgentName{Agent: agent})
+	meta, err := askContact(r.scope, nodeview.FenceAgent, nodeview.AgentName{Agent: agent})
 	if err != nil { // offer what nearly all agents have
 		meta = edit.Agent{
 			Params: []edit.Param{{Name: "ipaddr"}, {Name: "ipport"}, {Name: "login"}, {Name: "passwd"},
@@ -137,7 +137,7 @@ func (r nodePages) addDeviceDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	agent := r.dialogs.chosen()
 	if agent == "" {
 		types := fenceTypes
-		if names, err := askContact(r.scope, observe.FenceAgents, none{}); err == nil {
+		if names, err := askContact(r.scope, nodeview.FenceAgents, none{}); err == nil {
 			types = ownFenceTypes()
 			for _, name := range names {
 				if labelOf(types, name) == "" {
@@ -256,21 +256,21 @@ func (r nodePages) methodsCard(node *xmldoc.Element) *card {
 }
 
 // proofs returns those rows of "haobox fence list" that have an answer which counts. All members know the same.
-func (r *clusterScope) proofs() []operate.FenceRow {
-	all, _ := askContact(r, operate.GetFences, none{}) // a node that does not answer proves nothing
-	return slices.DeleteFunc(all.Devices, func(row operate.FenceRow) bool {
-		return row.State != operate.FenceProven && row.State != operate.FenceFailed
+func (r *clusterScope) proofs() []clusterops.FenceRow {
+	all, _ := askContact(r, clusterops.GetFences, none{}) // a node that does not answer proves nothing
+	return slices.DeleteFunc(all.Devices, func(row clusterops.FenceRow) bool {
+		return row.State != clusterops.FenceProven && row.State != clusterops.FenceFailed
 	})
 }
 
 // proofCell is good only if the device has been proven for each of the nodes.
-func (r nodePages) proofCell(proofs []operate.FenceRow, device string, nodes ...string) cell {
+func (r nodePages) proofCell(proofs []clusterops.FenceRow, device string, nodes ...string) cell {
 	c, open := cell{Level: idle, Text: "Not used"}, slices.Clone(nodes)
 	for _, p := range proofs {
 		if p.Device != device || !slices.Contains(nodes, p.Node) {
 			continue
 		}
-		if p.State == operate.FenceFailed {
+		if p.State == clusterops.FenceFailed {
 			return cell{
 				Level: bad, Text: "Failed " + r.ago(p.CheckedAt),
 				Note: r.chargePage(p.Node + ": " + r.scope.redact(p.Detail)),
@@ -303,7 +303,7 @@ func (r nodePages) fencesPage() error {
 }
 
 func (r nodePages) fenceHistory() *card {
-	ops, err := askContact(r.scope, observe.FenceHistory, none{})
+	ops, err := askContact(r.scope, nodeview.FenceHistory, none{})
 	if err != nil {
 		return &card{Title: "Fence History", Notices: []notice{{unknown, sentence(err)}}}
 	}
@@ -353,8 +353,8 @@ func (r nodePages) checkFencing() error {
 				Intro: "Nothing is switched off. The password is sent again, even to a device that rejected it. " +
 					"After a few failed logins, z/VM may lock the account."}}, "")
 	}
-	return press(r.scope, operate.CheckFencing, order[operate.FenceList]{
+	return press(r.scope, clusterops.CheckFencing, order[clusterops.FenceList]{
 		title: "Check the fence devices", doing: "checking", tab: "fences", patient: true,
-		done: func(operate.FenceList) { r.notify(good, "The fence devices work.") },
-	}, operate.FenceCheck{Node: r.FormValue("node"), Insist: insist})
+		done: func(clusterops.FenceList) { r.notify(good, "The fence devices work.") },
+	}, clusterops.FenceCheck{Node: r.FormValue("node"), Insist: insist})
 }

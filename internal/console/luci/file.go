@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 )
@@ -56,7 +56,7 @@ func (r configPages) downloadConfig() error {
 }
 
 func (r configPages) downloadWholeConfig() error {
-	return r.sendConfig("with its passwords", string(operate.XMLOf(r.scope.state.conf.Doc)))
+	return r.sendConfig("with its passwords", string(clusterops.XMLOf(r.scope.state.conf.Doc)))
 }
 
 func (r configPages) uploadPage() error {
@@ -88,7 +88,7 @@ func (r configChanges) queueFile(name, text string) error {
 		return fmt.Errorf("the file is for the cluster %.40q, not for %s", other, r.scope.c.name)
 	}
 	return r.queue(change{
-		Title: "Upload " + quoted(name, maxQuoted), Restore: string(operate.XMLOf(doc)), Uploaded: true,
+		Title: "Upload " + quoted(name, maxQuoted), Restore: string(clusterops.XMLOf(doc)), Uploaded: true,
 	})
 }
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -43,7 +43,7 @@ func TestForward_Permits(t *testing.T) {
 
 func TestForward_Switches(t *testing.T) {
 	t.Parallel()
-	in := &operate.Application{XML: hush, Overwrite: true, ChangeOptions: operate.ChangeOptions{Force: true}}
+	in := &clusterops.Application{XML: hush, Overwrite: true, ChangeOptions: clusterops.ChangeOptions{Force: true}}
 	if got := switchesOf(in); !slices.Equal(got, []string{"overwrite", "force"}) {
 		t.Errorf("the audit log gets %q", got)
 	}

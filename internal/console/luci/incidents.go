@@ -9,9 +9,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 )
 
 // incident is a box in the list of what needs a person. Its problem is the cause, with the level of the worst effect.
@@ -26,7 +26,7 @@ type incident struct {
 	Safe, Others []button
 
 	// group is zero for a problem between luci and the cluster.
-	group health.Incident
+	group statuspage.Incident
 }
 
 // Key identifies the incident across live updates.
@@ -67,15 +67,15 @@ func (s *snapshot) groupProblems(own []problem) {
 func (x incident) explains(p problem) bool {
 	switch p.kind {
 	case kindSilent:
-		return x.group.Has(health.KindNodeOffline, p.object) || x.kind == kindSilent && x.object == ""
+		return x.group.Has(statuspage.KindNodeOffline, p.object) || x.kind == kindSilent && x.object == ""
 	case kindDrifted:
-		return x.group.Has(health.KindConfigNotInForce, p.object) || x.group.Has(health.KindConfigsDiffer, "") ||
-			x.group.Has(health.KindConfigActivating, p.object) || x.kind == kindDrifted
+		return x.group.Has(statuspage.KindConfigNotInForce, p.object) || x.group.Has(statuspage.KindConfigsDiffer, "") ||
+			x.group.Has(statuspage.KindConfigActivating, p.object) || x.kind == kindDrifted
 	}
 	return false
 }
 
-func (s *snapshot) describeIncident(group health.Incident) incident {
+func (s *snapshot) describeIncident(group statuspage.Incident) incident {
 	cause, public := group.Cause, group
 	public.LastError = api.LastError{} // All users share a snapshot.
 	cause.Level, cause.Text = group.Level, public.Title()
@@ -224,8 +224,8 @@ func distinguish(all []button) []button {
 	return all
 }
 
-func (r clusterAnswers) listIncidents(none) ([]health.Incident, error) {
-	page, err := query(r.scope, operate.GetHealth, operate.HealthQuery{})
+func (r clusterAnswers) listIncidents(none) ([]statuspage.Incident, error) {
+	page, err := query(r.scope, clusterops.GetHealth, clusterops.HealthQuery{})
 	if err != nil {
 		return nil, err
 	}

@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/net/html"
 
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/console/nodetest"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/access"
 )
 
@@ -80,9 +80,9 @@ func TestIncident_NoRiskyButton(t *testing.T) {
 	r.SetPathValue("cluster", "c")
 	check(t, r.authorize(access.View))
 	page, state := as[buttonMaker](r), *r.scope.state
-	victim := health.Node{Name: "n2", Fencing: "victim", Silent: true}
-	state.status = &status.Status{Page: health.Page{Nodes: []health.Node{victim}}}
-	state.services = map[string]health.ServiceRow{"web": {State: "failed"}}
+	victim := statuspage.Node{Name: "n2", Fencing: "victim", Silent: true}
+	state.status = &status.Status{Page: statuspage.Page{Nodes: []statuspage.Node{victim}}}
+	state.services = map[string]statuspage.ServiceRow{"web": {State: "failed"}}
 	r.scope.state = &state
 	offered, risky := "", regexp.MustCompile(`do=(confirm|fence|idle)&|do=(start|stop|move)&name=web`)
 	for kind := range remedyTable() {

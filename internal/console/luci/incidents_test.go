@@ -7,13 +7,13 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/admin/nodeapi"
-	"github.com/haobox/haobox/internal/admin/observe"
-	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/whatif"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/access"
 )
 
@@ -21,11 +21,11 @@ import (
 func TestFailover_LossIsNeverGreen(t *testing.T) {
 	t.Parallel()
 	for _, lossless := range []bool{true, false} {
-		role := health.ServiceRow{Name: "web", Level: api.LevelGood, State: "started", Node: "a",
-			Failover: &health.Failover{Lossless: lossless, Text: "word"}}
+		role := statuspage.ServiceRow{Name: "web", Level: api.LevelGood, State: "started", Node: "a",
+			Failover: &statuspage.Failover{Lossless: lossless, Text: "word"}}
 		s := &snapshot{conf: config.Decode(must(config.Parse("", []byte(sample("c", "a", "b"))))), contact: &peer{},
-			status: &status.Status{Page: health.Page{
-				Services: []health.ServiceRow{role}, Nodes: []health.Node{{Name: "a", State: "online"}}}}}
+			status: &status.Status{Page: statuspage.Page{
+				Services: []statuspage.ServiceRow{role}, Nodes: []statuspage.Node{{Name: "a", State: "online"}}}}}
 		s.summarize("c")
 		state := s.serviceState("web")
 		got := []bool{s.failoverNotices(role)[0].Level == good, state.Note != "", state.Warning == "",
@@ -62,7 +62,7 @@ func TestLastErrors_AreWithheld(t *testing.T) {
 	}
 	errs := api.LastErrors{{Service: "service:web", Text: "private"}}
 	st := &api.Status{LastErrors: errs}
-	news := observe.News{Status: &status.Status{Page: health.Page{LastErrors: errs}}}
+	news := nodeview.News{Status: &status.Status{Page: statuspage.Page{LastErrors: errs}}}
 	st.Withhold(api.Stranger)
 	if news.Withhold(api.Stranger); len(st.LastErrors)+len(news.Status.LastErrors) > 0 {
 		t.Errorf("a stranger gets %v and %v", st.LastErrors, news.Status.LastErrors)
@@ -73,10 +73,10 @@ func TestTiles_CannotLoseIsNeverGreen(t *testing.T) {
 	t.Parallel()
 	for want, problems := range map[level][]api.Problem{
 		idle: nil,
-		bad:  {{Level: api.LevelBad, Kind: health.KindNoRedundancy, Object: "web", Text: "web has failed on b"}},
+		bad:  {{Level: api.LevelBad, Kind: statuspage.KindNoRedundancy, Object: "web", Text: "web has failed on b"}},
 	} {
 		s := &snapshot{conf: config.Decode(must(config.Parse("", []byte(sample("c", "a", "b"))))), contact: &peer{},
-			status: &status.Status{Page: health.Page{Problems: problems, Nodes: []health.Node{
+			status: &status.Status{Page: statuspage.Page{Problems: problems, Nodes: []statuspage.Node{
 				{Name: "a", State: "online", CannotLose: "web would stop"}, {Name: "b", State: "online"}}}}}
 		s.summarize("c")
 		if got := s.tiles()[1]; got.Level != want {

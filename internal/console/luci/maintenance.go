@@ -13,15 +13,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/maintenance"
-	"github.com/haobox/haobox/internal/admin/rekey"
+	"github.com/haobox/haobox/internal/admin/node/maintenance"
+	"github.com/haobox/haobox/internal/admin/security/rekey"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-func (s *snapshot) disarmed() bool { return s.countProblems(health.KindDisarmed) > 0 }
+func (s *snapshot) disarmed() bool { return s.countProblems(statuspage.KindDisarmed) > 0 }
 
 // clusterButtons are those at the top of the overview.
 func (r buttonMaker) clusterButtons() []button {

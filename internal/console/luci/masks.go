@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -56,7 +56,7 @@ func (r masker) maskValues(doc *xmldoc.Document, tagged bool) map[string]string 
 func (r masker) maskedText(doc *xmldoc.Document) string {
 	doc, tagged := doc.Clone(), r.may(access.Configure)
 	r.maskValues(doc, tagged)
-	return comment.ReplaceAllStringFunc(string(operate.XMLOf(doc)), func(text string) string {
+	return comment.ReplaceAllStringFunc(string(clusterops.XMLOf(doc)), func(text string) string {
 		if !tagged {
 			return "<!-- " + masked + " -->"
 		}
@@ -97,7 +97,7 @@ func (u unknownMask) Error() string {
 func (r masker) unmaskFrom(text string, sources ...*xmldoc.Document) (*xmldoc.Document, error) {
 	comments, values, plain := map[string]string{}, map[string]string{}, map[string]bool{}
 	for _, source := range sources {
-		for _, c := range comment.FindAllString(string(operate.XMLOf(source)), -1) {
+		for _, c := range comment.FindAllString(string(clusterops.XMLOf(source)), -1) {
 			comments[r.maskOfComment(c)] = c
 		}
 		source.Root.Walk(func(e *xmldoc.Element) {

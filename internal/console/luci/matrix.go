@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/explain"
+	"github.com/haobox/haobox/internal/admin/config/explain"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/phrase"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/lifecycle"
+	"github.com/haobox/haobox/internal/admin/node/lifecycle"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/config/edit"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/config/resource"
 )
@@ -162,7 +162,7 @@ func (f *serviceForm) check(x *field) string {
 
 func (f *serviceForm) input(dryRun bool) service.Edit {
 	name := f.get("name").Value
-	in := service.Edit{Name: service.Name{Service: name}, ChangeOptions: operate.ChangeOptions{
+	in := service.Edit{Name: service.Name{Service: name}, ChangeOptions: clusterops.ChangeOptions{
 		Check: dryRun, Force: f.get("force").on(), Reason: "luci: Add service " + name,
 	}}
 	in.NoTrial = f.get("no-trial").on()

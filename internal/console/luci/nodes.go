@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/lifecycle"
-	"github.com/haobox/haobox/internal/admin/maintenance"
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/node/lifecycle"
+	"github.com/haobox/haobox/internal/admin/node/maintenance"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
@@ -122,8 +122,8 @@ func (r nodePages) nodeAction() error {
 			})
 	case "confirm":
 		r.PostForm.Del(askedField) // The user has typed the answer to the node's question.
-		return pressOnNodes(r.scope, operate.ConfirmOff, v, "confirming", names,
-			func(n string) operate.NodeName { return operate.NodeName{Node: n} })
+		return pressOnNodes(r.scope, clusterops.ConfirmOff, v, "confirming", names,
+			func(n string) clusterops.NodeName { return clusterops.NodeName{Node: n} })
 	case "start-fenced":
 		return pressOnNodes(r.scope, maintenance.JoinFenceDomain, v, "starting fenced on", names, repairOf)
 	case "start-rgmanager":

@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/admin/nodeapi"
-	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/console/webapi"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/internal/util/rpc"

@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/whatif"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
@@ -121,14 +121,14 @@ func (s *snapshot) tiles() []tile {
 	nodes.Note = strings.Join(slices.Concat(s.status.Losses(), s.status.SystemLosses(), s.status.NeverRanLines()), " ")
 	if nodes.Level == good && s.status.AnyCannotBeLost() { // A problem has the level, unless somebody has chosen that.
 		nodes.Level = idle
-		i := slices.IndexFunc(s.Problems, func(p problem) bool { return p.kind == health.KindNoRedundancy })
+		i := slices.IndexFunc(s.Problems, func(p problem) bool { return p.kind == statuspage.KindNoRedundancy })
 		if i >= 0 {
 			nodes.Level = s.Problems[i].Level
 		}
 	}
 	services := tile{"Services running", fraction(s.Running, s.Services),
 		fmt.Sprint("Configuration version ", s.conf.Version), goodIf(s.Running == s.Services, busy)}
-	if slices.ContainsFunc(s.status.Services, func(v health.ServiceRow) bool { return levelOf(v.Level) == bad }) {
+	if slices.ContainsFunc(s.status.Services, func(v statuspage.ServiceRow) bool { return levelOf(v.Level) == bad }) {
 		services.Level = bad
 	}
 	if !s.status.Complete {
@@ -147,11 +147,11 @@ func (s *snapshot) fencingTile() tile {
 			proven++
 		}
 	}
-	if n := s.countProblems(health.KindFencingBroken); n > 0 {
+	if n := s.countProblems(statuspage.KindFencingBroken); n > 0 {
 		return tile{"Fencing", "Failed", "for " + phrase.Count(n, "node"), bad}
 	}
 	level := goodIf(proven == len(s.Nodes), busy)
-	if s.countProblems(health.KindFencingMissing) > 0 {
+	if s.countProblems(statuspage.KindFencingMissing) > 0 {
 		level = bad
 	}
 	return tile{"Fencing", fraction(proven, len(s.Nodes)), "nodes have proven fencing", level}
@@ -269,7 +269,7 @@ func movesOf(p api.Plan) (moves []plannedMove) {
 // planCard asks rgmanager what it would do. The moves are by service.
 func (r buttonMaker) planCard(title, event string) (*card, map[string]plannedMove) {
 	c, moves := &card{Title: title, Help: "Nothing has been changed."}, map[string]plannedMove{}
-	plan, err := askContact(r.scope, operate.GetPlan, api.PlanRequest{Event: event})
+	plan, err := askContact(r.scope, clusterops.GetPlan, api.PlanRequest{Event: event})
 	if err != nil {
 		c.Notices = []notice{{unknown, sentence(err)}}
 		return c, nil

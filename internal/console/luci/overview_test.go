@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 )
 
 // TestOverview_PromisesNoMoreThanItKnows looks at three nodes, with "web" on the third.
@@ -24,21 +24,21 @@ func TestOverview_PromisesNoMoreThanItKnows(t *testing.T) {
 		{"a is not proven", func(s *snapshot) { s.status.Nodes[1].Proven, s.status.Nodes[0].CannotLose = true, "X" },
 			[]string{"Cannot lose a: X.", "Fencing 1 of 3"}},
 		{"it does not serve", func(s *snapshot) {
-			s.status.Services[0].Health = health.Serving{State: "failing", Text: "status 503"}
+			s.status.Services[0].Health = statuspage.Serving{State: "failing", Text: "status 503"}
 		}, []string{"!Running on", "Not serving on c", "status 503", "Services running 0 of 1"}},
 		{"the owner has failed", func(s *snapshot) {
-			s.status.Votes, s.status.Nodes[2] = 2, health.Node{Name: "c", State: "offline", Fencing: "victim"}
-			s.status.Services[0] = health.ServiceRow{
+			s.status.Votes, s.status.Nodes[2] = 2, statuspage.Node{Name: "c", State: "offline", Fencing: "victim"}
+			s.status.Services[0] = statuspage.ServiceRow{
 				Name: "web", State: "recovering", Node: "c", Waits: "waits", Remedy: "do X",
 			}
 		}, []string{"!Can lose", "c is not fenced yet", "Last seen on c", "waits; do X", "Services running 0 of 1"}},
 	} {
 		doc := must(config.Parse("", []byte(sample("c", "a", "b", "c"))))
 		s := &snapshot{conf: config.Decode(doc), contact: &peer{},
-			status: &status.Status{Votes: 3, Quorum: 2, Page: health.Page{
+			status: &status.Status{Votes: 3, Quorum: 2, Page: statuspage.Page{
 				Quorate: true, Complete: true,
-				Services: []health.ServiceRow{{Name: "web", State: "started", Node: "c"}},
-				Nodes: []health.Node{{Name: "a", State: "online"}, {Name: "b", State: "online"},
+				Services: []statuspage.ServiceRow{{Name: "web", State: "started", Node: "c"}},
+				Nodes: []statuspage.Node{{Name: "a", State: "online"}, {Name: "b", State: "online"},
 					{Name: "c", State: "online"}}}}}
 		tt.change(s)
 		s.summarize("c")

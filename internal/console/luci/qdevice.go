@@ -3,8 +3,8 @@ package luci
 import (
 	"fmt"
 
-	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/qdevice"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
+	"github.com/haobox/haobox/internal/admin/quorum/qdevice"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
@@ -60,5 +60,5 @@ func (r configPages) removeQuorumDevice() error {
 	}
 	return press(r.scope, qdevice.Remove,
 		order[api.Change]{title: title, doing: "removing", button: "Remove", tab: "quorum-device", patient: true},
-		operate.ChangeOptions{Reason: "luci: " + title})
+		clusterops.ChangeOptions{Reason: "luci: " + title})
 }

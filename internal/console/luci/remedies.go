@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
@@ -78,100 +78,100 @@ func remedyTable() map[api.ProblemKind]remedy {
 	logs, history, alerts := page("Logs", "logs"), page("History", "versions"), page("Alerts", "alerts")
 	fences, nodes := page("Fence Devices", "fences"), page("Nodes", "nodes")
 	return map[api.ProblemKind]remedy{
-		health.KindStaysOut:      f.doctor,
-		health.KindEngineDown:    all(f.startMissing, f.doctor),
-		health.KindNoQuorum:      all(f.startMissing, nodes),
-		health.KindDiskNotVoting: all(onNode("restart-qdiskd"), form("Edit Quorum Disk", "qdisk"), f.doctor),
-		health.KindDisarmed:      page("End Maintenance", "arm"),
-		health.KindLocked:        page("Unlock", "unlock"),
-		health.KindWaitPerson:    f.endMaintenance,
+		statuspage.KindStaysOut:      f.doctor,
+		statuspage.KindEngineDown:    all(f.startMissing, f.doctor),
+		statuspage.KindNoQuorum:      all(f.startMissing, nodes),
+		statuspage.KindDiskNotVoting: all(onNode("restart-qdiskd"), form("Edit Quorum Disk", "qdisk"), f.doctor),
+		statuspage.KindDisarmed:      page("End Maintenance", "arm"),
+		statuspage.KindLocked:        page("Unlock", "unlock"),
+		statuspage.KindWaitPerson:    f.endMaintenance,
 
-		health.KindNodeOffline:   all(onNode("start"), f.openNode),
-		health.KindNodeEstranged: all(history, logs),
-		health.KindNodeStandby:   onNode("standby-off"),
-		health.KindStandbyQuorum: nodes,
-		health.KindNodeUnfenced:  all(f.arm, f.editDevices, f.addMissingFencing, fences, f.confirmOff),
-		health.KindWaitFencing:   all(fences, f.confirmOff),
-		health.KindRGManagerDown: all(f.startRGManager, logs),
-		health.KindFencedDown:    all(onNode("start-fenced"), logs),
-		health.KindWaitNode:      f.endWait,
-		health.KindWaitHeir:      f.openNode,
+		statuspage.KindNodeOffline:   all(onNode("start"), f.openNode),
+		statuspage.KindNodeEstranged: all(history, logs),
+		statuspage.KindNodeStandby:   onNode("standby-off"),
+		statuspage.KindStandbyQuorum: nodes,
+		statuspage.KindNodeUnfenced:  all(f.arm, f.editDevices, f.addMissingFencing, fences, f.confirmOff),
+		statuspage.KindWaitFencing:   all(fences, f.confirmOff),
+		statuspage.KindRGManagerDown: all(f.startRGManager, logs),
+		statuspage.KindFencedDown:    all(onNode("start-fenced"), logs),
+		statuspage.KindWaitNode:      f.endWait,
+		statuspage.KindWaitHeir:      f.openNode,
 
-		health.KindFencingMissing:     f.addFencing,
-		health.KindFencingBroken:      all(f.editDevices, f.proveAgain, f.openNode),
-		health.KindFencingUnproven:    all(f.prove, f.openNode),
-		health.KindFencingChanged:     f.prove,
-		health.KindFencingOld:         f.prove,
-		health.KindFencePathLost:      all(page("Check Now", "fence-check"), fences),
-		health.KindEventsOff:          all(onNode("restart-fenced"), fences),
-		health.KindCertificateExpires: all(page("Check Now", "fence-check"), fences),
-		health.KindCertificateInvalid: all(page("Check Now", "fence-check"), fences),
-		health.KindSSIMemberAway:      all(page("Check Now", "fence-check"), fences),
+		statuspage.KindFencingMissing:     f.addFencing,
+		statuspage.KindFencingBroken:      all(f.editDevices, f.proveAgain, f.openNode),
+		statuspage.KindFencingUnproven:    all(f.prove, f.openNode),
+		statuspage.KindFencingChanged:     f.prove,
+		statuspage.KindFencingOld:         f.prove,
+		statuspage.KindFencePathLost:      all(page("Check Now", "fence-check"), fences),
+		statuspage.KindEventsOff:          all(onNode("restart-fenced"), fences),
+		statuspage.KindCertificateExpires: all(page("Check Now", "fence-check"), fences),
+		statuspage.KindCertificateInvalid: all(page("Check Now", "fence-check"), fences),
+		statuspage.KindSSIMemberAway:      all(page("Check Now", "fence-check"), fences),
 
-		health.KindConfigNotInForce: all(f.activateNewer, f.restoreFile, history),
-		health.KindConfigActivating: logs,
-		health.KindConfigsDiffer:    all(f.activate, history),
-		health.KindCorosyncDiffers:  all(form("Raise the Version", "general"), f.openNode),
-		health.KindDiskUnreachable:  all(f.doctor),
-		health.KindDiskErased:       all(f.doctor),
-		health.KindQdiskdNotInForce: all(onNode("restart-qdiskd"), f.doctor),
-		health.KindIncompatible:     all(f.doctor, f.openNode),
-		health.KindWrongMachine:     all(f.doctor, f.openNode),
-		health.KindUnfencing:        all(f.doctor, f.openNode),
-		health.KindUnguarded:        all(f.doctor, f.openNode),
-		health.KindQdeviceNotVoting: all(page("Quorum Device", "quorum-device"), f.doctor),
-		health.KindLinkDown:         all(f.doctor, form("Edit Rings", "ring")),
-		health.KindLinkLossy:        f.doctor,
-		health.KindLinkMTU:          f.doctor,
-		health.KindRingStalled:      all(f.doctor, logs),
-		health.KindWorkerHangs:      all(f.openNode, logs),
-		health.KindDaemonHangs:      all(f.openNode, logs),
-		health.KindNoSecretKey:      page("Make a Key", "new-key"),
-		health.KindProgramReplaced:  onNode("restart-daemons"),
-		health.KindSecretMissing:    page("Set the Secret", "secret"),
-		health.KindSecretDamaged:    f.openNode,
-		health.KindFileChanged:      f.openNode,
-		health.KindFileRestored:     f.openNode,
-		health.KindSecretConflict:   page("Set the Secret", "secret"),
-		health.KindAlertMissing:     alerts,
-		health.KindAlertUndelivered: all(f.testAlerts, alerts),
-		health.KindOutsider:         f.doctor,
-		health.KindNoReport:         f.openNode,
-		health.KindRival:            f.doctor,
-		health.KindNotReady:         all(f.openNode, logs),
+		statuspage.KindConfigNotInForce: all(f.activateNewer, f.restoreFile, history),
+		statuspage.KindConfigActivating: logs,
+		statuspage.KindConfigsDiffer:    all(f.activate, history),
+		statuspage.KindCorosyncDiffers:  all(form("Raise the Version", "general"), f.openNode),
+		statuspage.KindDiskUnreachable:  all(f.doctor),
+		statuspage.KindDiskErased:       all(f.doctor),
+		statuspage.KindQdiskdNotInForce: all(onNode("restart-qdiskd"), f.doctor),
+		statuspage.KindIncompatible:     all(f.doctor, f.openNode),
+		statuspage.KindWrongMachine:     all(f.doctor, f.openNode),
+		statuspage.KindUnfencing:        all(f.doctor, f.openNode),
+		statuspage.KindUnguarded:        all(f.doctor, f.openNode),
+		statuspage.KindQdeviceNotVoting: all(page("Quorum Device", "quorum-device"), f.doctor),
+		statuspage.KindLinkDown:         all(f.doctor, form("Edit Rings", "ring")),
+		statuspage.KindLinkLossy:        f.doctor,
+		statuspage.KindLinkMTU:          f.doctor,
+		statuspage.KindRingStalled:      all(f.doctor, logs),
+		statuspage.KindWorkerHangs:      all(f.openNode, logs),
+		statuspage.KindDaemonHangs:      all(f.openNode, logs),
+		statuspage.KindNoSecretKey:      page("Make a Key", "new-key"),
+		statuspage.KindProgramReplaced:  onNode("restart-daemons"),
+		statuspage.KindSecretMissing:    page("Set the Secret", "secret"),
+		statuspage.KindSecretDamaged:    f.openNode,
+		statuspage.KindFileChanged:      f.openNode,
+		statuspage.KindFileRestored:     f.openNode,
+		statuspage.KindSecretConflict:   page("Set the Secret", "secret"),
+		statuspage.KindAlertMissing:     alerts,
+		statuspage.KindAlertUndelivered: all(f.testAlerts, alerts),
+		statuspage.KindOutsider:         f.doctor,
+		statuspage.KindNoReport:         f.openNode,
+		statuspage.KindRival:            f.doctor,
+		statuspage.KindNotReady:         all(f.openNode, logs),
 
-		health.KindServiceFailed:  all(onService("Clear and Start", "start"), onService("Clear", "stop"), f.why),
-		health.KindServiceDown:    all(f.revive, f.why),
-		health.KindServiceFailing: all(f.why, logs),
-		health.KindUnhealthy:      all(f.why, onService("Restart", "restart"), logs),
-		health.KindUnreachable:    all(f.why, f.doctor),
-		health.KindHealthPending:  f.why,
-		health.KindServiceFrozen:  onService("Thaw", "thaw"),
-		health.KindServicePartial: all(onService("Start the Rest", "start"), f.why),
-		health.KindServiceSlow:    all(f.why, logs),
-		health.KindUnchecked:      all(onService("Move", "move"), f.why),
-		health.KindChanging:       page("Service Groups", "services"),
-		health.KindWaitDependency: all(f.startDependency, f.why),
-		health.KindWaitPlace:      all(f.makePlace, f.why),
-		health.KindWaitEligible:   f.why,
-		health.KindWaitDecision:   f.why,
-		health.KindDiskStalled:    logs,
-		health.KindStandbyUnfit:   logs,
-		health.KindStandbyStale:   logs,
-		health.KindSettingsDiffer: logs,
-		health.KindClientsDiffer:  logs,
-		health.KindNoFailover:     all(f.why, logs),
-		health.KindNotStreaming:   all(f.why, logs),
-		health.KindWaitRetry:      all(onService("Try Again Now", "start"), f.why),
+		statuspage.KindServiceFailed:  all(onService("Clear and Start", "start"), onService("Clear", "stop"), f.why),
+		statuspage.KindServiceDown:    all(f.revive, f.why),
+		statuspage.KindServiceFailing: all(f.why, logs),
+		statuspage.KindUnhealthy:      all(f.why, onService("Restart", "restart"), logs),
+		statuspage.KindUnreachable:    all(f.why, f.doctor),
+		statuspage.KindHealthPending:  f.why,
+		statuspage.KindServiceFrozen:  onService("Thaw", "thaw"),
+		statuspage.KindServicePartial: all(onService("Start the Rest", "start"), f.why),
+		statuspage.KindServiceSlow:    all(f.why, logs),
+		statuspage.KindUnchecked:      all(onService("Move", "move"), f.why),
+		statuspage.KindChanging:       page("Service Groups", "services"),
+		statuspage.KindWaitDependency: all(f.startDependency, f.why),
+		statuspage.KindWaitPlace:      all(f.makePlace, f.why),
+		statuspage.KindWaitEligible:   f.why,
+		statuspage.KindWaitDecision:   f.why,
+		statuspage.KindDiskStalled:    logs,
+		statuspage.KindStandbyUnfit:   logs,
+		statuspage.KindStandbyStale:   logs,
+		statuspage.KindSettingsDiffer: logs,
+		statuspage.KindClientsDiffer:  logs,
+		statuspage.KindNoFailover:     all(f.why, logs),
+		statuspage.KindNotStreaming:   all(f.why, logs),
+		statuspage.KindWaitRetry:      all(onService("Try Again Now", "start"), f.why),
 
-		health.KindNoRedundancy: all(f.openObject, f.moveElsewhere, f.doctor),
+		statuspage.KindNoRedundancy: all(f.openObject, f.moveElsewhere, f.doctor),
 
-		health.KindDrillFailed: all(f.drillAgain, page("Drills", "drills")),
-		health.KindRolling:     logs,
-		health.KindRollStopped: logs,
+		statuspage.KindDrillFailed: all(f.drillAgain, page("Drills", "drills")),
+		statuspage.KindRolling:     logs,
+		statuspage.KindRollStopped: logs,
 
-		health.KindOperationRunning:     logs,
-		health.KindOperationInterrupted: logs,
+		statuspage.KindOperationRunning:     logs,
+		statuspage.KindOperationInterrupted: logs,
 
 		kindSilent:       f.openNode,
 		kindNotConnected: func(x f) []button { return x.offer("Connect", "connect", "name", x.object) },
@@ -309,7 +309,7 @@ func (x remedyFinder) arm() []button {
 }
 
 func (x remedyFinder) endMaintenance() []button {
-	if x.scope.state.disarmed() && x.scope.state.countProblems(health.KindLocked) == 0 {
+	if x.scope.state.disarmed() && x.scope.state.countProblems(statuspage.KindLocked) == 0 {
 		return x.arm()
 	}
 	return append(x.arm(), x.offer("Unlock", "unlock")...)
@@ -327,7 +327,7 @@ func (x remedyFinder) confirmOff() []button {
 
 // startRGManager knows that rgmanager waits, at the start of a cluster, until the missing nodes are fenced.
 func (x remedyFinder) startRGManager() []button {
-	if !x.scope.state.status.Complete && x.scope.state.countProblems(health.KindNodeUnfenced) > 0 {
+	if !x.scope.state.status.Complete && x.scope.state.countProblems(statuspage.KindNodeUnfenced) > 0 {
 		return x.offer("See Who Must Be Fenced", "nodes")
 	}
 	return x.nodeRemedy("start-rgmanager")
@@ -354,7 +354,7 @@ func (x remedyFinder) editDevices() (out []button) {
 		}
 		for _, a := range d.Attrs {
 			name, isNamed := secrets.Named(a.Value)
-			if isNamed && fault != nil && fault.Reason == health.FaultPassword {
+			if isNamed && fault != nil && fault.Reason == statuspage.FaultPassword {
 				out = append(out, of(nameOf(d), x.offer("Set the Password", "secret", "name", name))...)
 			}
 		}
@@ -364,7 +364,7 @@ func (x remedyFinder) editDevices() (out []button) {
 }
 
 func (x remedyFinder) addMissingFencing() []button {
-	if !x.scope.state.hasProblem(health.KindFencingMissing, x.object) {
+	if !x.scope.state.hasProblem(statuspage.KindFencingMissing, x.object) {
 		return nil
 	}
 	return x.addFencing()

@@ -20,8 +20,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/haobox/haobox/internal/admin/maintenance"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/node/maintenance"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -39,7 +39,7 @@ func TestRemedies_EachKind(t *testing.T) {
 		needs[to.pattern] = to.needs
 	}
 	var kinds []string
-	for _, file := range must(filepath.Glob("../../daemon/health/*.go")) {
+	for _, file := range must(filepath.Glob("../../statuspage/*.go")) {
 		for _, m := range regexp.MustCompile(`ProblemKind = "(.*)"`).FindAllSubmatch(must(os.ReadFile(file)), -1) {
 			kinds = append(kinds, string(m[1]))
 		}

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/observe"
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/ricci/client"
@@ -231,7 +231,7 @@ func (r servicePages) installedTypes(rules resource.Rules) (menu []option) {
 	types := make([][]string, len(peers))
 	errs := parallel.Run(len(peers), func(i int) (err error) {
 		types[i], err = ask(r, peers[i], func(c *client.Client, ctx context.Context) ([]string, error) {
-			return client.Ask(ctx, c, observe.ResourceTypes, none{})
+			return client.Ask(ctx, c, nodeview.ResourceTypes, none{})
 		})
 		return err
 	})
@@ -292,7 +292,7 @@ func (r servicePages) addResourceDialog(root, parent *xmldoc.Element) (*dialog, 
 // cluster.conf, so the review shows what the agent will use.
 func (r servicePages) fillInDefaults(kind string, s *section) {
 	// A node that does not answer leaves the form as it is.
-	found, _ := askContact(r.scope, observe.ResourceDefaults, none{})
+	found, _ := askContact(r.scope, nodeview.ResourceDefaults, none{})
 	for attr, value := range found.Values[kind] {
 		s.get(attr).Value = value
 	}

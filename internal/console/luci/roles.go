@@ -7,14 +7,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/admin/service"
-	"github.com/haobox/haobox/internal/admin/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -32,25 +32,25 @@ func groupOf(conf *config.Config, name string) string {
 }
 
 // row returns the state of a service group, or of one copy.
-func (s *snapshot) row(name string) health.ServiceRow {
+func (s *snapshot) row(name string) statuspage.ServiceRow {
 	for _, c := range s.services[groupOf(s.conf, name)].Copies {
 		if c.Name == name {
-			return health.ServiceRow{Name: name, State: c.State, Flags: c.Flags, Node: c.Node}
+			return statuspage.ServiceRow{Name: name, State: c.State, Flags: c.Flags, Node: c.Node}
 		}
 	}
 	return s.services[name]
 }
 
 // copyOn returns the copy of a service group on a node.
-func copyOn(v health.ServiceRow, node string) (health.Copy, bool) {
-	i := slices.IndexFunc(v.Copies, func(c health.Copy) bool { return c.Node == node })
+func copyOn(v statuspage.ServiceRow, node string) (statuspage.Copy, bool) {
+	i := slices.IndexFunc(v.Copies, func(c statuspage.Copy) bool { return c.Node == node })
 	if i < 0 {
-		return health.Copy{}, false
+		return statuspage.Copy{}, false
 	}
 	return v.Copies[i], true
 }
 
-func (s *snapshot) copyState(c health.Copy) cell {
+func (s *snapshot) copyState(c statuspage.Copy) cell {
 	out := cell{Level: levelOf(c.Level), Text: capital(c.Word()), Note: s.conf.Redactor().Text(c.Why)}
 	if !c.Started() && out.Level != bad && (c.Unneeded || c.State == api.ServiceDisabled.String()) {
 		out.Level = idle
@@ -65,7 +65,7 @@ func (s *snapshot) copyState(c health.Copy) cell {
 }
 
 // primariesOf returns the nodes of the promoted copies of a service group.
-func primariesOf(v health.ServiceRow) (nodes []string) {
+func primariesOf(v statuspage.ServiceRow) (nodes []string) {
 	for _, c := range v.Copies {
 		if c.Role == api.RolePromoted {
 			nodes = append(nodes, c.Node)
@@ -75,17 +75,17 @@ func primariesOf(v health.ServiceRow) (nodes []string) {
 }
 
 // roleOver returns the running service group that promotes one of the copies of a group, or an empty row.
-func (s *snapshot) roleOver(group string) health.ServiceRow {
+func (s *snapshot) roleOver(group string) statuspage.ServiceRow {
 	for _, v := range s.status.Services {
 		if v.Failover != nil && slices.Contains(v.Promotes, group) {
 			return v
 		}
 	}
-	return health.ServiceRow{}
+	return statuspage.ServiceRow{}
 }
 
 // canSwitchOver reports whether a role could move to the node of a copy now.
-func (s *snapshot) canSwitchOver(role health.ServiceRow, to health.Copy) bool {
+func (s *snapshot) canSwitchOver(role statuspage.ServiceRow, to statuspage.Copy) bool {
 	// With synchronous replication, any standby that is fit can catch up. Otherwise the agent names the nodes.
 	f := role.Failover
 	if f == nil || len(f.To) == 0 || to.Follower == nil && !f.Lossless && !slices.Contains(f.To, to.Node) {
@@ -95,12 +95,12 @@ func (s *snapshot) canSwitchOver(role health.ServiceRow, to health.Copy) bool {
 	return to.Role == api.RoleUnpromoted && !to.Remote && s.active(to.Node) &&
 		!slices.Contains(role.Flags, "frozen") && !slices.Contains(to.Flags, "frozen") &&
 		!slices.ContainsFunc([]api.ProblemKind{
-			health.KindDiskStalled, health.KindStandbyUnfit, health.KindNotStreaming,
+			statuspage.KindDiskStalled, statuspage.KindStandbyUnfit, statuspage.KindNotStreaming,
 		}, unfit)
 }
 
 // switchoverButton is "haobox service move" for the role of a copy.
-func (r servicePages) switchoverButton(role health.ServiceRow, to health.Copy) []button {
+func (r servicePages) switchoverButton(role statuspage.ServiceRow, to statuspage.Copy) []button {
 	if !r.scope.state.canSwitchOver(role, to) {
 		return nil
 	}
@@ -114,12 +114,12 @@ func (r servicePages) switchoverButton(role health.ServiceRow, to health.Copy) [
 const switchoverHelp = "Moving the primary is a switchover: it is demoted first, and its clients must connect again."
 
 // failoverNotices says what a failure of the primary would mean. Only one that loses nothing is green.
-func (s *snapshot) failoverNotices(role health.ServiceRow) []notice {
+func (s *snapshot) failoverNotices(role statuspage.ServiceRow) []notice {
 	if role.Failover == nil {
 		return nil
 	}
 	l := goodIf(role.Failover.Lossless, busy)
-	if s.hasProblem(health.KindNoFailover, role.Name) && levelOf(role.Level) == bad {
+	if s.hasProblem(statuspage.KindNoFailover, role.Name) && levelOf(role.Level) == bad {
 		l = bad
 	}
 	return []notice{{l, capital(role.Failover.Text) + "."}}
@@ -176,7 +176,7 @@ func (s *snapshot) hasProblem(kind api.ProblemKind, object string) bool {
 
 // promoteButton is only for a service group that waits for an eligible copy.
 func (r servicePages) promoteButton(name, node string) []button {
-	if !r.scope.mayRunService(name) || !r.scope.state.hasProblem(health.KindWaitEligible, name) {
+	if !r.scope.mayRunService(name) || !r.scope.state.hasProblem(statuspage.KindWaitEligible, name) {
 		return nil
 	}
 	return []button{{Label: "Promote " + node, Of: name, Style: "danger",
@@ -201,7 +201,7 @@ func (r servicePages) promoteAction() error {
 
 func (r servicePages) knownDataCard(name string) *card {
 	c := &card{Title: "What Is Known"}
-	st, err := query(r.scope, operate.GetStatus, none{})
+	st, err := query(r.scope, clusterops.GetStatus, none{})
 	if err != nil {
 		c.Notices = []notice{{unknown, sentence(err)}}
 	} else if s := cmp.Or(st, new(api.Status)).Service("service:" + name); s != nil && s.Replication != nil {
@@ -289,7 +289,7 @@ func (r nodePages) attributeDialog(_, at *xmldoc.Element) (*dialog, error) {
 }
 
 // fillCopyCell shows the copy of a service group in a cell of the matrix.
-func (r overviewPages) fillCopyCell(c *matrixCell, x health.Copy, moves map[string]plannedMove, href string) {
+func (r overviewPages) fillCopyCell(c *matrixCell, x statuspage.Copy, moves map[string]plannedMove, href string) {
 	state := r.scope.state.copyState(x)
 	switch move, moving := moves[x.Name]; {
 	case moving && move.To == "":

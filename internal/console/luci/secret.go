@@ -1,7 +1,7 @@
 package luci
 
 import (
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
@@ -32,9 +32,9 @@ func (r configPages) secretPage() error {
 		if err := r.record(); err != nil {
 			return "", err
 		}
-		op := operate.SetSecret
-		in := operate.SecretValue{
-			SecretName: operate.SecretName{Name: name}, Value: s.get("value").Value, Force: force,
+		op := clusterops.SetSecret
+		in := clusterops.SecretValue{
+			SecretName: clusterops.SecretName{Name: name}, Value: s.get("value").Value, Force: force,
 		}
 		_, err := op.Run(r.Context(), r.scope.c.endpoint(rpc.Spec(op), nil, in), in, rpc.Dialog{User: r.user.Name})
 		if err != nil {

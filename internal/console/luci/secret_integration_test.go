@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/admin/observe"
-	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/access"
@@ -34,14 +34,14 @@ var planted = strings.NewReplacer(`<logging to_syslog="no"/>`, `<logging to_sysl
 func blab(r rpc.Request) *rpc.Reply {
 	const said = "refused fence-hush and mysql-hush; curl -u a:other-hush"
 	results := map[string]any{
-		observe.Doctor.Name:   []map[string]string{{"verdict": "problem", "text": said, "fix": said}},
-		observe.Timeline.Name: []status.Mark{{Text: said, Why: said}},
-		operate.GetFences.Name: operate.FenceList{Devices: []operate.FenceRow{
-			{Node: "n1", Device: "zvm", State: operate.FenceFailed, Detail: said}}},
-		operate.GetProofs.Name: []api.ProofStatus{{Name: "n1", Proof: &api.Proof{
+		nodeview.Doctor.Name:   []map[string]string{{"verdict": "problem", "text": said, "fix": said}},
+		nodeview.Timeline.Name: []status.Mark{{Text: said, Why: said}},
+		clusterops.GetFences.Name: clusterops.FenceList{Devices: []clusterops.FenceRow{
+			{Node: "n1", Device: "zvm", State: clusterops.FenceFailed, Detail: said}}},
+		clusterops.GetProofs.Name: []api.ProofStatus{{Name: "n1", Proof: &api.Proof{
 			Answers: []api.DeviceAnswer{{Device: "zvm", Outcome: api.OutcomeFailed, Detail: said}}}}},
-		observe.FenceHistory.Name: []map[string]string{{"detail": said}},
-		observe.Watch.Name: json.RawMessage(`{"status":
+		nodeview.FenceHistory.Name: []map[string]string{{"detail": said}},
+		nodeview.Watch.Name: json.RawMessage(`{"status":
 			{"cluster":"c","node":"n1","member":true,"quorate":true,"complete":true,"config_version":1,
 			"problems":[{"level":"bad","text":"` + said + `"}],"nodes":[{"name":"n1","state":"online"}],
 			"services":[{"name":"web","state":"failed","level":"bad","reason":"` + said + `"}]}}`),

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
@@ -221,7 +221,7 @@ func (r servicePages) controlCard(name string) *card {
 
 func (r servicePages) whyCard(name string) *card {
 	c := &card{Title: "Why"}
-	why, err := askContact(r.scope, operate.GetWhy, operate.WhyQuery{Subject: name})
+	why, err := askContact(r.scope, clusterops.GetWhy, clusterops.WhyQuery{Subject: name})
 	if err == nil && why.Service == nil {
 		err = fmt.Errorf("rgmanager knows no service %s", name)
 	}

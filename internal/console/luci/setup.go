@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/invitation"
 	nodesetup "github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/internal/admin/setup/invitation"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/console/ricci/client"

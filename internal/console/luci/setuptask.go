@@ -10,8 +10,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/haobox/haobox/internal/admin/invitation"
 	nodesetup "github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/internal/admin/setup/invitation"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/rpc"
 )

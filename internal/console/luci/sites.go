@@ -3,7 +3,7 @@ package luci
 import (
 	"slices"
 
-	"github.com/haobox/haobox/internal/admin/explain"
+	"github.com/haobox/haobox/internal/admin/config/explain"
 	"github.com/haobox/haobox/internal/config"
 )
 

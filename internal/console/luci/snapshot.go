@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci/client"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
@@ -28,7 +28,7 @@ type snapshot struct {
 	contact *peer
 	// status is the view of that node, or an empty one.
 	status   *status.Status
-	services map[string]health.ServiceRow
+	services map[string]statuspage.ServiceRow
 	tasks    []task
 }
 
@@ -107,7 +107,7 @@ func (s *snapshot) summarize(name string) {
 	for _, t := range s.unfinished() {
 		s.problem(bad, kindUnfinished, t.Node, "The setup of node %s is unfinished. Try again, or give up.", t.Node)
 	}
-	s.services = make(map[string]health.ServiceRow, len(s.status.Services))
+	s.services = make(map[string]statuspage.ServiceRow, len(s.status.Services))
 	for _, v := range s.status.Services {
 		s.services[v.Name] = v
 		if v.Serves() && slices.ContainsFunc(v.Nodes(), s.member) {
@@ -132,8 +132,8 @@ func (s *snapshot) summarize(name string) {
 	}
 	// The status says that only where the daemons run.
 	if len(unfenced) > 0 && s.conf.Version > 0 && !s.settingUp("") &&
-		s.countProblems(health.KindFencingMissing) == 0 {
-		s.problem(busy, health.KindFencingMissing, unfenced[0],
+		s.countProblems(statuspage.KindFencingMissing) == 0 {
+		s.problem(busy, statuspage.KindFencingMissing, unfenced[0],
 			"There is no fencing for %s, so services cannot fail over from there. "+
 				"Add a fence device, then a fence method on each node's page.", list(unfenced))
 	}
@@ -161,7 +161,7 @@ func (s *snapshot) adoptProblems() {
 
 // explainedBySetup reports whether a setup says better than the node itself why it has no cluster.conf.
 func (s *snapshot) explainedBySetup(p api.Problem) bool {
-	return p.Kind == health.KindEngineDown && s.settingUp(s.contact.Name)
+	return p.Kind == statuspage.KindEngineDown && s.settingUp(s.contact.Name)
 }
 
 // countProblems counts the cluster's problems of some kinds.
@@ -256,13 +256,13 @@ func (s *snapshot) source() *peer {
 	return best
 }
 
-func (s *snapshot) node(name string) health.Node {
+func (s *snapshot) node(name string) statuspage.Node {
 	for _, n := range s.status.Nodes {
 		if n.Name == name {
 			return n
 		}
 	}
-	return health.Node{}
+	return statuspage.Node{}
 }
 
 func (s *snapshot) member(name string) bool { return s.node(name).State == "online" }

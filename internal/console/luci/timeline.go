@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/observe"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 )
 
 // marks returns the cluster's events without its secrets, oldest first. They come from the histories of the nodes.
 func (r *clusterScope) marks() ([]status.Mark, error) {
-	marks, err := askContact(r, observe.Timeline, none{})
+	marks, err := askContact(r, nodeview.Timeline, none{})
 	marks = status.Newest(marks)
 	for i, e := range marks {
 		marks[i].Text, marks[i].Why = r.redact(e.Text), r.redact(e.Why)

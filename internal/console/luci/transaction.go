@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/access"
@@ -51,8 +51,8 @@ const checkLimit = 2 * time.Minute
 func (b basis) check(ctx context.Context, doc *xmldoc.Document) (api.Change, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkLimit)
 	defer cancel()
-	return operate.ApplyConfig.Call(ctx, b.node.client, operate.Application{
-		XML: operate.XMLOf(doc), Base: config.VersionOf(b.doc), ChangeOptions: operate.ChangeOptions{Check: true},
+	return clusterops.ApplyConfig.Call(ctx, b.node.client, clusterops.Application{
+		XML: clusterops.XMLOf(doc), Base: config.VersionOf(b.doc), ChangeOptions: clusterops.ChangeOptions{Check: true},
 	})
 }
 
@@ -150,14 +150,14 @@ func (r configChanges) submit(s submission) (api.Change, error) {
 	if s.stopped {
 		return r.storeOnNodes(s)
 	}
-	in := operate.Application{XML: operate.XMLOf(s.next), Base: config.VersionOf(s.doc),
-		ChangeOptions: operate.ChangeOptions{Force: s.options.Force, Reason: quoted(s.options.Reason, maxQuoted)}}
+	in := clusterops.Application{XML: clusterops.XMLOf(s.next), Base: config.VersionOf(s.doc),
+		ChangeOptions: clusterops.ChangeOptions{Force: s.options.Force, Reason: quoted(s.options.Reason, maxQuoted)}}
 	t := task{Title: "Apply: " + strings.TrimPrefix(in.Reason, "luci: "), User: r.user.Name, Node: s.node.Name,
 		Steps: []string{"applying the change"}, Transaction: &transaction{Changes: s.changes, Sum: contentSum(s.next)}}
 	var change api.Change
 	c, hide := r.scope.c, config.RedactorOf(s.doc, s.next)
 	j, err := c.startJob(t, func(ctx context.Context, j *job) (err error) {
-		change, err = operate.ApplyConfig.Run(ctx, c.endpoint(rpc.Spec(operate.ApplyConfig), s.node, in), in,
+		change, err = clusterops.ApplyConfig.Run(ctx, c.endpoint(rpc.Spec(clusterops.ApplyConfig), s.node, in), in,
 			rpc.Dialog{User: t.User, Progress: func(line string) { j.progress(hide.Text(line)) }})
 		c.conclude(t, err)
 		return withoutSecretsOf(err, s.doc, s.next)
@@ -205,9 +205,9 @@ func (r configChanges) storeOnNodes(s submission) (api.Change, error) {
 		config.SetVersion(doc, r.scope.c.nextVersion(s.basis, doc))
 	}
 	change := api.Change{Changed: true, Version: config.VersionOf(doc)}
-	file := operate.XMLOf(doc)
+	file := clusterops.XMLOf(doc)
 	store := func(p *peer, replaces int) error {
-		_, err := operate.StoreConfig.Call(r.Context(), p.client, operate.StoreRequest{XML: file, Replaces: replaces})
+		_, err := clusterops.StoreConfig.Call(r.Context(), p.client, clusterops.StoreRequest{XML: file, Replaces: replaces})
 		return err
 	}
 	if err := store(s.node, config.VersionOf(s.doc)); err != nil {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/clustertrust"
+	"github.com/haobox/haobox/internal/admin/security/clustertrust"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/console/ricci/client"

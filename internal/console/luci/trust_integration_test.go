@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/admin/clustertrust"
+	"github.com/haobox/haobox/internal/admin/security/clustertrust"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/console/nodetest"

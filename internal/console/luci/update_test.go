@@ -18,9 +18,9 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/rapidtest"
@@ -102,13 +102,13 @@ func (c *console) large() func(change func(*status.Status)) {
 	})
 	return func(change func(*status.Status)) {
 		s := &status.Status{Member: true, ConfigVersion: 1, Votes: nodes, Quorum: nodes/2 + 1,
-			Page: health.Page{Quorate: true, Complete: true}}
+			Page: statuspage.Page{Quorate: true, Complete: true}}
 		for i := range nodes {
-			s.Nodes = append(s.Nodes, health.Node{Name: fmt.Sprint("n", i), State: "online", Proven: true})
+			s.Nodes = append(s.Nodes, statuspage.Node{Name: fmt.Sprint("n", i), State: "online", Proven: true})
 		}
 		for i := range services {
 			s.Services = append(s.Services,
-				health.ServiceRow{Name: fmt.Sprint("s", i), State: "started", Node: fmt.Sprint("n", i%nodes)})
+				statuspage.ServiceRow{Name: fmt.Sprint("s", i), State: "started", Node: fmt.Sprint("n", i%nodes)})
 		}
 		change(s)
 		k.update(func() {
@@ -122,7 +122,7 @@ func (c *console) large() func(change func(*status.Status)) {
 
 func loseN3(s *status.Status) {
 	s.Votes, s.Level = s.Votes-1, api.LevelBad
-	s.Nodes[3] = health.Node{Name: "n3", State: "offline", Fencing: "victim", Level: api.LevelBad}
+	s.Nodes[3] = statuspage.Node{Name: "n3", State: "offline", Fencing: "victim", Level: api.LevelBad}
 	s.Problems = []api.Problem{{Level: api.LevelBad, Text: "n3 has failed and is being fenced"}}
 	for i, v := range s.Services {
 		if v.Node == "n3" {
@@ -147,7 +147,7 @@ func TestUpdate_Bytes(t *testing.T) {
 		{"nothing has changed", func(*status.Status) {}, 500},
 		{"one service moves", func(s *status.Status) { s.Services[7].Node = "n9" }, 1500},
 		{"one service fails", func(s *status.Status) {
-			s.Services[7] = health.ServiceRow{Name: "s7", State: "failed", Level: api.LevelBad, Reason: "stop failed"}
+			s.Services[7] = statuspage.ServiceRow{Name: "s7", State: "failed", Level: api.LevelBad, Reason: "stop failed"}
 		}, 3000},
 		{"one node is lost", loseN3, goal / 3},
 		{"quorum is lost", func(s *status.Status) {
@@ -203,7 +203,7 @@ func TestIncident_OfARunningService(t *testing.T) {
 	c := newConsole(t)
 	say, now := c.large(), time.Now()
 	for kind, buttons := range map[api.ProblemKind]string{
-		health.KindNoRedundancy: `Click "Move to n0"`, "newer": "Doctor",
+		statuspage.KindNoRedundancy: `Click "Move to n0"`, "newer": "Doctor",
 	} {
 		say(func(s *status.Status) {
 			s.Level, s.Services[1].Failures = api.LevelBad, 6

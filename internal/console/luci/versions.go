@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
@@ -93,13 +93,13 @@ func (p *peer) config(ctx context.Context, version int) (*xmldoc.Document, error
 	}
 	ctx, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
-	file, err := operate.GetConfig.Call(ctx, p.client, operate.ConfigQuery{Version: version})
+	file, err := clusterops.GetConfig.Call(ctx, p.client, clusterops.ConfigQuery{Version: version})
 	return parseAnswer([]byte(file.XML), err)
 }
 
 // history returns the versions that have been active, the newest first.
 func (r *clusterScope) history() ([]api.Revision, error) {
-	return askContact(r, operate.GetHistory, none{})
+	return askContact(r, clusterops.GetHistory, none{})
 }
 
 // revision returns a version of the history. If the node lacks the one that pages show, it returns that.

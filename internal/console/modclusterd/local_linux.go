@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/util/uptime"
 	"github.com/haobox/haobox/platform"

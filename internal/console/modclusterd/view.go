@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 )
 
 const (
@@ -163,9 +163,9 @@ func (b *Board) Reports(now time.Time) []api.NodeReport {
 		r, age := p.NodeReport, now.Sub(p.at)
 		ignoresCall := !p.calledAt.IsZero() && now.Sub(p.calledAt) >= answerLimit
 		if age >= oldAfter && (own || ignoresCall) {
-			x := health.OldReport(r.Node, api.Age{Lasting: age >= lastingAfter})
+			x := statuspage.OldReport(r.Node, api.Age{Lasting: age >= lastingAfter})
 			if own && b.inFlight { // The newest report may say what is wrong with the ring.
-				r, x = b.own, health.RingStalled(r.Node, api.Age{Lasting: age >= lastingAfter})
+				r, x = b.own, statuspage.RingStalled(r.Node, api.Age{Lasting: age >= lastingAfter})
 				r.ID = m.Node
 			}
 			r.Problems = append(slices.Clip(r.Problems), x)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 )
 
 // CertificateNotice is how long before its end a certificate is announced. Ours: another team usually has to renew it.
@@ -66,7 +66,7 @@ func (c Certificate) problem(now time.Time, hasSuccessor bool) []api.Problem {
 	}
 	switch {
 	case now.After(c.Expires):
-		return problem(health.KindCertificateInvalid, c.Device,
+		return problem(statuspage.KindCertificateInvalid, c.Device,
 			what+" expired on "+end+", so the device fails", remedy)
 	case c.Fault != "" && c.CanPin:
 		remedy = fmt.Sprintf(`if it is the right one, run "haobox fence trust %s"`, c.Device)
@@ -76,9 +76,9 @@ func (c Certificate) problem(now time.Time, hasSuccessor bool) []api.Problem {
 	}
 	if c.Fault != "" {
 		why, _ := api.Diagnose(c.Device, c.Fault)
-		return problem(health.KindCertificateInvalid, c.Device,
+		return problem(statuspage.KindCertificateInvalid, c.Device,
 			fmt.Sprintf("%s is not trusted, so the device fails: %.200s", what, why), remedy)
 	}
-	return problem(health.KindCertificateExpires, c.Device,
+	return problem(statuspage.KindCertificateExpires, c.Device,
 		what+" expires on "+end+"; the device will then stop working", remedy)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 )
 
 // Edit is a file that a person has changed on a node, and that the cluster has not adopted.
@@ -28,7 +28,7 @@ func FilesChanged(node string, edits []Edit) []api.Problem {
 		text, remedy := e.describe(node)
 		texts, first = append(texts, text), cmp.Or(first, remedy)
 	}
-	return oneProblem(health.KindFileChanged, node, texts, first)
+	return oneProblem(statuspage.KindFileChanged, node, texts, first)
 }
 
 func (e Edit) describe(node string) (text, remedy string) {
@@ -79,7 +79,7 @@ func FilesRestored(node string, all []Restored) []api.Problem {
 	remedy := remove + " to accept that"
 	switch file := all[0].File; {
 	case !all[0].Undone:
-		x := oneProblem(health.KindFileRestored, node, texts,
+		x := oneProblem(statuspage.KindFileRestored, node, texts,
 			`"haobox config history" says why; to dismiss this, `+remove)
 		x[0].Level = api.LevelGood
 		return x
@@ -91,5 +91,5 @@ func FilesRestored(node string, all []Restored) []api.Problem {
 		remedy += fmt.Sprintf("; a new file must be complete, in the same format, and no larger than %d KiB",
 			secrets.MaxFile>>10)
 	}
-	return oneProblem(health.KindFileRestored, node, texts, remedy)
+	return oneProblem(statuspage.KindFileRestored, node, texts, remedy)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/secrets"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
@@ -53,7 +53,7 @@ func (f File) Check(node string, running *config.Config) []api.Problem {
 	default:
 		return nil
 	}
-	return problem(health.KindConfigNotInForce, node,
+	return problem(statuspage.KindConfigNotInForce, node,
 		fmt.Sprintf("the cluster uses version %d of cluster.conf, but %s on %s %s",
 			running.Version, f.Name, node, state), remedy)
 }
@@ -61,7 +61,7 @@ func (f File) Check(node string, running *config.Config) []api.Problem {
 // Activating takes the place of File.Check while the node is taken through the steps of a change.
 // A new quorum disk needs up to two token timeouts for those.
 func Activating(node string) []api.Problem {
-	return []api.Problem{{Level: api.LevelBusy, Kind: health.KindConfigActivating, Object: node,
+	return []api.Problem{{Level: api.LevelBusy, Kind: statuspage.KindConfigActivating, Object: node,
 		Text: "a new cluster.conf is being activated on " + node}}
 }
 
@@ -70,7 +70,7 @@ func Corosync(node string, differences []string) []api.Problem {
 	if len(differences) == 0 {
 		return nil
 	}
-	return problem(health.KindCorosyncDiffers, node,
+	return problem(statuspage.KindCorosyncDiffers, node,
 		"corosync on "+node+" does not match cluster.conf: "+phrase.Clauses(differences),
 		`raise config_version in cluster.conf and run "cman_tool version -r"; `+
 			"any remaining difference needs a restart of corosync")
@@ -83,13 +83,13 @@ func NoKey(conf *config.Config, file string) []api.Problem {
 	if !conf.Totem.SecAuth {
 		remedy = "remove secauth from cluster.conf, then " + remedy
 	}
-	return []api.Problem{{Level: api.LevelGood, Kind: health.KindNoSecretKey, Remedy: remedy,
+	return []api.Problem{{Level: api.LevelGood, Kind: statuspage.KindNoSecretKey, Remedy: remedy,
 		Text: "there is no secret key " + file + " in use: others on the network can read and forge cluster traffic"}}
 }
 
 // Outsider describes a machine that takes itself for a node, and cannot join. It is only a note while that stays out.
 func Outsider(node string, removed, quorate bool) api.Problem {
-	x := api.Problem{Level: api.LevelGood, Kind: health.KindOutsider, Object: node,
+	x := api.Problem{Level: api.LevelGood, Kind: statuspage.KindOutsider, Object: node,
 		Text:   node + " is running with an old key or a diverged cluster.conf",
 		Remedy: `"haobox status" on ` + node + " explains how it can join"}
 	if removed {
@@ -123,10 +123,10 @@ func (s Qdiskd) Check(node string, q *config.Quorumd, embedded bool) []api.Probl
 		remedy = `run "systemctl start haobox-qdiskd" there; ` +
 			`if that fails, "haobox doctor" checks the disk and the watchdog`
 	case s.Unreachable:
-		return problem(health.KindDiskUnreachable, node, node+" cannot reach the quorum disk, and lacks its votes",
+		return problem(statuspage.KindDiskUnreachable, node, node+" cannot reach the quorum disk, and lacks its votes",
 			"check the path from "+node+" to "+s.Device+"; do not stop any node until it is back")
 	case s.Erased:
-		return problem(health.KindDiskErased, node,
+		return problem(statuspage.KindDiskErased, node,
 			"the quorum disk has lost its content, so qdiskd cannot start again",
 			fmt.Sprintf(`check that %[1]s on %[2]s is still the right disk, and run "mkqdisk -c %[1]s -l %[3]s" there`,
 				s.Device, node, cmp.Or(s.Label, "QDISK")))
@@ -142,7 +142,7 @@ func (s Qdiskd) Check(node string, q *config.Quorumd, embedded bool) []api.Probl
 	default:
 		return nil
 	}
-	return problem(health.KindQdiskdNotInForce, node, text, remedy)
+	return problem(statuspage.KindQdiskdNotInForce, node, text, remedy)
 }
 
 // AlertFile returns the file without which a node cannot send an alert, or "".
@@ -155,7 +155,7 @@ func AlertsMissing(node string, alerts []config.Alert) []api.Problem {
 		texts = append(texts,
 			fmt.Sprintf("alert %s cannot be sent from %s: %s does not exist", a.Name, node, AlertFile(a)))
 	}
-	return oneProblem(health.KindAlertMissing, node, texts, `install it on every node, then run "haobox alert test"`)
+	return oneProblem(statuspage.KindAlertMissing, node, texts, `install it on every node, then run "haobox alert test"`)
 }
 
 // SecretsMissing takes the secrets that cluster.conf names and the node lacks. The remedy is that of the first.
@@ -163,7 +163,7 @@ func SecretsMissing(node string, names []string) []api.Problem {
 	if len(names) == 0 {
 		return nil
 	}
-	return problem(health.KindSecretMissing, node,
+	return problem(statuspage.KindSecretMissing, node,
 		fmt.Sprintf("the secret %s is missing on %s, so the fence devices and alerts that use it fail there",
 			strings.Join(names, ", "), node),
 		secrets.Remedy(names[0]))
@@ -171,13 +171,13 @@ func SecretsMissing(node string, names []string) []api.Problem {
 
 // SecretDamaged takes what is wrong with a key, a secret or their record after an attempt to repair it.
 func SecretDamaged(node, fault, remedy string) []api.Problem {
-	return problem(health.KindSecretDamaged, node,
+	return problem(statuspage.KindSecretDamaged, node,
 		fmt.Sprintf("%s on %s, and cannot be repaired", fault, node), remedy)
 }
 
 // SecretConflict takes a secret for which nobody knows which of several values is right.
 func SecretConflict(node string, id secrets.ID) []api.Problem {
-	return problem(health.KindSecretConflict, node,
+	return problem(statuspage.KindSecretConflict, node,
 		fmt.Sprintf("%v was given different values on different nodes, so %s may have the wrong one", id, node),
 		id.Remedy())
 }
@@ -191,7 +191,7 @@ func AlertsFailed(node string, all []Failure) []api.Problem {
 	for _, f := range all {
 		texts = append(texts, fmt.Sprintf("the last attempt of %s to send alert %s failed: %s", node, f.Name, f.Error))
 	}
-	return oneProblem(health.KindAlertUndelivered, node, texts,
+	return oneProblem(statuspage.KindAlertUndelivered, node, texts,
 		`fix the receiver, then run "haobox alert test" on `+node)
 }
 
@@ -201,7 +201,7 @@ func Rivals(node string, all []api.Finding) []api.Problem {
 	for _, x := range all {
 		texts, remedy = append(texts, x.Text), cmp.Or(remedy, x.Fix)
 	}
-	return oneProblem(health.KindRival, node, texts, remedy)
+	return oneProblem(statuspage.KindRival, node, texts, remedy)
 }
 
 func oneProblem(kind api.ProblemKind, node string, texts []string, remedy string) []api.Problem {
@@ -216,7 +216,7 @@ func Replaced(node string, daemons []string) []api.Problem {
 	if len(daemons) == 0 {
 		return nil
 	}
-	return problem(health.KindProgramReplaced, node,
+	return problem(statuspage.KindProgramReplaced, node,
 		fmt.Sprintf("haobox was replaced on %s, but the old program is still running as %s",
 			node, strings.Join(daemons, ", ")),
 		`run "systemctl start haobox-restart" there, on one node at a time; the services keep running`)
@@ -250,7 +250,7 @@ func Devices(node string, all []Device) (out []api.Problem) {
 		out = append(out, d.memberAway()...)
 		if len(d.Limited) > 0 && len(d.Broken) == 0 {
 			f := d.Limited[0]
-			out = append(out, api.Problem{Level: api.LevelBusy, Kind: health.KindEventsOff, Object: node,
+			out = append(out, api.Problem{Level: api.LevelBusy, Kind: statuspage.KindEventsOff, Object: node,
 				Text:   node + " leaves the events of fence device " + f.Name + " to another node: " + f.Error,
 				Remedy: f.Advice})
 		}
@@ -269,7 +269,7 @@ func Devices(node string, all []Device) (out []api.Problem) {
 		phrase.Clauses(texts)
 	remedy := cmp.Or(advice, `test the device with "haobox fence check"`) +
 		`; "systemctl restart haobox-fenced" there subscribes again at once`
-	return append(out, problem(health.KindEventsOff, node, text, remedy)...)
+	return append(out, problem(statuspage.KindEventsOff, node, text, remedy)...)
 }
 
 // pathProblems returns the problem of a node that has lost its path to fence devices.
@@ -281,7 +281,7 @@ func pathProblems(node string, all []Device) []api.Problem {
 				", so it could not fence another node with it: "+d.PathFault)
 		}
 	}
-	return oneProblem(health.KindFencePathLost, node, texts,
+	return oneProblem(statuspage.KindFencePathLost, node, texts,
 		"check that the device is running, and the routes and firewalls between it and "+node)
 }
 
@@ -303,14 +303,14 @@ func (d Device) memberAway() []api.Problem {
 	case d.Down > 0:
 		return MemberDown(d.Name, d.Summary)
 	}
-	return problem(health.KindSSIMemberAway, d.Name,
+	return problem(statuspage.KindSSIMemberAway, d.Name,
 		"fence device "+d.Name+" may fail, because a member is neither joined nor down: "+d.Summary,
 		`if the member has failed, reset its LPAR and then enter "SET SSI MEMBER name DOWN" on z/VM`)
 }
 
 // MemberDown is the problem of a fence device that does without a member that is shut down.
 func MemberDown(device, summary string) []api.Problem {
-	return []api.Problem{{Level: api.LevelBusy, Kind: health.KindSSIMemberAway, Object: device,
+	return []api.Problem{{Level: api.LevelBusy, Kind: statuspage.KindSSIMemberAway, Object: device,
 		Text:   "fence device " + device + " works, but a member is down: " + summary,
 		Remedy: "bring the member back when its maintenance is done"}}
 }

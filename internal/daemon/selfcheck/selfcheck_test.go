@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
-	"github.com/haobox/haobox/internal/daemon/health"
+	"github.com/haobox/haobox/internal/statuspage"
 )
 
 const conf = `<cluster name="c" config_version="4"><clusternodes><clusternode name="a" nodeid="1"/></clusternodes>
@@ -177,7 +177,7 @@ func FuzzBoard(f *testing.F) {
 		var b Board
 		b.Step(time.Time{}, cluster.Message{Payload: payload})
 		all := b.Reports(time.Time{})
-		if _, err := json.Marshal(append(health.Reported(all), health.CompareConfigs(all)...)); err != nil {
+		if _, err := json.Marshal(append(statuspage.Reported(all), statuspage.CompareConfigs(all)...)); err != nil {
 			t.Error(err)
 		}
 	})

@@ -1,5 +1,5 @@
 // Package fenced is the fence daemon, written once for two worlds: the machine
-// (fenced/machine) and virtual time (internal/sim). What simulations
+// (fenced/fencedhost) and virtual time (internal/sim). What simulations
 // find is therefore true of the daemon that ships.
 //
 //	d := fenced.New(world, nil)

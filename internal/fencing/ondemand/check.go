@@ -14,9 +14,9 @@ import (
 	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/fencing/fenceexec"
 	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/internal/fencing/method"
-	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -48,13 +48,13 @@ type Checker struct {
 	env       platform.Env
 	conf      *config.Config
 	opt       CheckOptions
-	passwords runner.Passwords
+	passwords fenceexec.Passwords
 	recordErr error // It is why fenced has not taken a proof.
 }
 
 // NewChecker returns a Checker for the nodes of conf.
 func NewChecker(env platform.Env, conf *config.Config, opt CheckOptions) *Checker {
-	passwords := runner.Passwords{Fenced: api.NewClient(env.FS), Drivers: opt.Drivers, Insist: opt.Insist}
+	passwords := fenceexec.Passwords{Fenced: api.NewClient(env.FS), Drivers: opt.Drivers, Insist: opt.Insist}
 	return &Checker{env: env, conf: conf, opt: opt, passwords: passwords}
 }
 
@@ -132,7 +132,7 @@ func (c *Checker) checkMethod(ctx context.Context, n *config.Node, number int) (
 	if !wasMember || slices.Contains(c.opt.Running, n.Name) {
 		identity.Machine = config.Machine{} // It may come back in another guest, and then checks that itself.
 	}
-	agents := runner.Runner{Env: c.env, Passwords: &c.passwords}
+	agents := fenceexec.Runner{Env: c.env, Passwords: &c.passwords}
 	if facts := machineid.Load(c.env.FS); !c.opt.NoRecord && facts.Machine != (config.Machine{}) {
 		local, _ := localnode.LocalName(ctx, c.env, c.conf) // Without a name there is nothing to compare.
 		agents.CheckAgent = facts.Judge(c.conf, local).CheckAgent

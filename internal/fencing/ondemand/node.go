@@ -14,9 +14,9 @@ import (
 	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/fenceexec"
 	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/internal/fencing/method"
-	"github.com/haobox/haobox/internal/fencing/runner"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -116,11 +116,11 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 	if err != nil {
 		return NodeResult{}, err
 	}
-	agents := runner.Runner{Env: env, CheckAgent: own.CheckAgent}
+	agents := fenceexec.Runner{Env: env, CheckAgent: own.CheckAgent}
 	if req.Mode == method.ModeStatus {
-		agents.Passwords = &runner.Passwords{Fenced: api.NewClient(env.FS), Drivers: req.Drivers}
+		agents.Passwords = &fenceexec.Passwords{Fenced: api.NewClient(env.FS), Drivers: req.Drivers}
 	} else {
-		agents.Urgent = runner.ByHand(api.NewClient(env.FS), req.Drivers)
+		agents.Urgent = fenceexec.ByHand(api.NewClient(env.FS), req.Drivers)
 	}
 	victim := conf.Node(run.Victim())
 	fences := victim != nil && !req.SwitchOn && req.Mode == method.ModeFence

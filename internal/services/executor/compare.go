@@ -4,12 +4,12 @@ import (
 	"cmp"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/compare"
+	"github.com/haobox/haobox/internal/services/inventorydiff"
 )
 
 // inventories returns what the working members have reported about their applications (docs/adr/0190).
-func (rr *reporter) inventories() compare.Reports {
-	all := compare.Reports{}
+func (rr *reporter) inventories() inventorydiff.Reports {
+	all := inventorydiff.Reports{}
 	for _, n := range rr.st.Nodes {
 		if n.Alive() && n.Readiness.Inventories.Digest != "" {
 			all[n.Name] = n.Readiness.Inventories
@@ -19,8 +19,8 @@ func (rr *reporter) inventories() compare.Reports {
 }
 
 // InventoryView returns what this node needs to take the inventories of some services.
-func (rr *reporter) InventoryView(services []string) compare.View {
-	v := compare.View{Others: rr.inventories(), Started: map[string]bool{}}
+func (rr *reporter) InventoryView(services []string) inventorydiff.View {
+	v := inventorydiff.View{Others: rr.inventories(), Started: map[string]bool{}}
 	delete(v.Others, rr.st.NodeName(rr.self.Node))
 	for _, name := range services {
 		if rr.readiness.runsHere(rr.st.Records[name]) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/compare"
+	"github.com/haobox/haobox/internal/services/inventorydiff"
 	"github.com/haobox/haobox/internal/services/state"
 )
 
@@ -19,13 +19,13 @@ func inventoryOf(hash string) api.Inventory {
 			Value: "12345678", Access: "12345678", Revision: "12345678",
 		}
 	}
-	return compare.WithItems(api.Inventory{
+	return inventorydiff.WithItems(api.Inventory{
 		Service: "service:web", Scope: "12345678", Uses: []string{"group:web", "unit:web.service", "user:web"},
 	}, items)
 }
 
 func reportOf(all ...api.Inventory) ReadinessChecked {
-	return ReadinessChecked{Inventories: api.Inventories{Digest: compare.Fingerprint(all), Services: all}}
+	return ReadinessChecked{Inventories: api.Inventories{Digest: inventorydiff.Fingerprint(all), Services: all}}
 }
 
 func TestInventories_ReachTheStatus(t *testing.T) {
@@ -66,12 +66,12 @@ func TestInventories_AThousandServicesThatDiffer(t *testing.T) {
 			all[i] = append(all[i], x)
 		}
 	}
-	reports := compare.Reports{"n1": compare.Report(all[0], nil)}
-	reports["n2"] = compare.Report(all[1], reports)
+	reports := inventorydiff.Reports{"n1": inventorydiff.Report(all[0], nil)}
+	reports["n2"] = inventorydiff.Report(all[1], reports)
 	if got := reports.Of("service:web000").Remarks(nil); got != nil {
 		t.Errorf("before both have listed their items: %q", got)
 	}
-	reports["n1"] = compare.Report(all[0], reports)
+	reports["n1"] = inventorydiff.Report(all[0], reports)
 	if size := len(state.Readiness{Inventories: reports["n1"]}.Encode(state.Stamp{Version: 9})); size > 300<<10 {
 		t.Errorf("a report has %d bytes", size)
 	}

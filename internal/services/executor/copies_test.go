@@ -6,9 +6,9 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/executor"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/statuspage"
 )
 
 // copies are the resources of copies in a scenario, by "RESOURCE NODE".
@@ -78,7 +78,7 @@ func (p *play) doCopies(w []string) bool {
 		p.copies.full[w[1]] = true
 	case "remedies":
 		status := api.Status{Quorate: true, Services: p.any().Core().Report().Services}
-		for _, row := range health.Judge(health.Facts{Status: &status}).Services {
+		for _, row := range statuspage.Judge(statuspage.Facts{Status: &status}).Services {
 			if row.Remedy != "" {
 				fmt.Fprintf(&p.out, "    %s (%v): %s\n", row.Name, row.Level, row.Remedy)
 			}

@@ -6,8 +6,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/whatif"
-	"github.com/haobox/haobox/internal/daemon/health"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/statuspage"
 )
 
 // doReadiness plays the lines about readiness, and reports whether w is one:
@@ -42,7 +42,7 @@ func (p *play) doReadiness(w []string) bool {
 		for name := range p.procs {
 			status.Nodes = append(status.Nodes, api.Node{ID: p.id(name), Name: name, Online: true})
 		}
-		for _, x := range health.Judge(health.Facts{Status: &status}).Problems {
+		for _, x := range statuspage.Judge(statuspage.Facts{Status: &status}).Problems {
 			if x.Kind == resource.ProblemCommitsWait {
 				fmt.Fprintf(&p.out, "    %s\n", x.Text)
 			}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/compare"
+	"github.com/haobox/haobox/internal/services/inventorydiff"
 	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/nss"
@@ -26,7 +26,7 @@ const (
 )
 
 // databases has the database for each kind of account.
-var databases = map[string]nss.Database{compare.User: nss.Passwd, compare.Group: nss.Group}
+var databases = map[string]nss.Database{inventorydiff.User: nss.Passwd, inventorydiff.Group: nss.Group}
 
 // kindOf returns the prefix of a name such as "user:shop", and the rest.
 func kindOf(name string) (kind, rest string) {
@@ -81,7 +81,7 @@ func (s *survey) lookUp(ctx context.Context, key string, keepMissing time.Durati
 	kind, name := kindOf(key)
 	e, err := nss.Find(ctx, s.node.Env, databases[kind], name, nss.Keep{Answer: keepAnswer, Absence: keepMissing})
 	if platform.Unknown(err) {
-		s.fail(fmt.Errorf("cannot tell whether %s exists: %w", compare.Noun(key), err))
+		s.fail(fmt.Errorf("cannot tell whether %s exists: %w", inventorydiff.Noun(key), err))
 	}
 	if e == nil {
 		return account{}
@@ -112,7 +112,7 @@ func (s *survey) nameOf(ctx context.Context, kind string, id uint32) string {
 
 // namesOf returns nameOf the user, and of the group.
 func (s *survey) namesOf(ctx context.Context, o owner) [2]string {
-	return [2]string{s.nameOf(ctx, compare.User, o.uid), s.nameOf(ctx, compare.Group, o.gid)}
+	return [2]string{s.nameOf(ctx, inventorydiff.User, o.uid), s.nameOf(ctx, inventorydiff.Group, o.gid)}
 }
 
 // addSystemOwners notes the owners of one of the application's own files, unless they are people.
@@ -172,7 +172,7 @@ func (s *survey) adviseID(ctx context.Context, name, id string) string {
 	for _, x := range []account{have, holder} {
 		if x.inDirectory {
 			return fmt.Sprintf("change the ID of %s in the directory service that %s uses",
-				compare.Noun(x.name), s.node.Name)
+				inventorydiff.Noun(x.name), s.node.Name)
 		}
 	}
 	var first string
@@ -181,7 +181,7 @@ func (s *survey) adviseID(ctx context.Context, name, id string) string {
 		commands = append(commands, "systemctl stop "+shell.Join(s.running))
 	}
 	if holder.id != "" {
-		first = compare.Noun(holder.name) + " has that ID, so stop its processes, and "
+		first = inventorydiff.Noun(holder.name) + " has that ID, so stop its processes, and "
 		commands = append(commands, renumberCommand(holder, s.freeID()))
 	}
 	if have.id != "" {
@@ -200,7 +200,7 @@ const firstSpareID = 600
 func (s *survey) freeID() string {
 	for s.spareID = max(s.spareID+1, firstSpareID); ; s.spareID++ {
 		id := strconv.Itoa(s.spareID)
-		if s.accounts.known[compare.User+id].id == "" && s.accounts.known[compare.Group+id].id == "" {
+		if s.accounts.known[inventorydiff.User+id].id == "" && s.accounts.known[inventorydiff.Group+id].id == "" {
 			return id
 		}
 	}
@@ -210,9 +210,9 @@ func (s *survey) freeID() string {
 func (s *survey) createCommand(ctx context.Context, name, id string) string {
 	kind, bare := kindOf(name)
 	words, option := []string{"useradd", "-r"}, "-u"
-	if kind == compare.Group {
+	if kind == inventorydiff.Group {
 		words, option = []string{"groupadd", "-f", "-r"}, "-g" // useradd may have created it by then.
-	} else if s.lookUp(ctx, compare.Group+bare, keepAnswer).id != "" {
+	} else if s.lookUp(ctx, inventorydiff.Group+bare, keepAnswer).id != "" {
 		words = append(words, "-g", bare)
 	}
 	if id != "" {
@@ -226,7 +226,7 @@ func (s *survey) createCommand(ctx context.Context, name, id string) string {
 func renumberCommand(x account, id string) string {
 	kind, name := kindOf(x.name)
 	format := "usermod -u %[1]s %[2]s && find / /var /run -xdev -uid %[3]s -exec chown -h %[1]s {} +"
-	if kind == compare.Group { // chgrp clears the set-group-ID bit of a program.
+	if kind == inventorydiff.Group { // chgrp clears the set-group-ID bit of a program.
 		format = `groupmod -g %[1]s %[2]s && find / /var /run -xdev -gid %[3]s -exec chgrp -h %[1]s {} \; ` +
 			`-perm -2000 -exec chmod g+s {} +`
 	}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/services/compare"
+	"github.com/haobox/haobox/internal/services/inventorydiff"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -77,7 +77,7 @@ func (s *survey) dataOwners(ctx context.Context) []string {
 	}
 	if s.Data == DataUnknown && u.empty { // The disk is not mounted yet, and presumably has those users' data.
 		for name, runsWith := range s.uses {
-			if runsWith && strings.HasPrefix(name, compare.User) {
+			if runsWith && strings.HasPrefix(name, inventorydiff.User) {
 				owners[name] = true
 			}
 		}

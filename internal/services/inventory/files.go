@@ -20,7 +20,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/compare"
+	"github.com/haobox/haobox/internal/services/inventorydiff"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -85,7 +85,7 @@ func (s *survey) addFiles(ctx context.Context) {
 			s.addSystemOwners(ctx, f.owner)
 			access := fmt.Sprint(f.mode, s.namesOf(ctx, f.owner))
 			s.items[printable(f.name)] = api.InventoryItem{
-				Value: f.hash, Access: s.files.hash(access), Revision: compare.Fingerprint(f.revision, access),
+				Value: f.hash, Access: s.files.hash(access), Revision: inventorydiff.Fingerprint(f.revision, access),
 			}
 		}
 	}
@@ -94,8 +94,8 @@ func (s *survey) addFiles(ctx context.Context) {
 func summarize(root string, all []file) file {
 	sum := file{name: root}
 	for _, f := range all {
-		sum.hash = compare.Fingerprint(sum.hash, f.name, f.hash)
-		sum.revision = compare.Fingerprint(sum.revision, f.name, f.revision)
+		sum.hash = inventorydiff.Fingerprint(sum.hash, f.name, f.hash)
+		sum.revision = inventorydiff.Fingerprint(sum.revision, f.name, f.revision)
 	}
 	return sum
 }
@@ -144,11 +144,11 @@ func (f *files) begin(key []byte, points []string) {
 // hash returns the keyed hash of a text. Without a key, the text must not be secret.
 func (f *files) hash(text string) string {
 	if f.key == nil {
-		return compare.Fingerprint(text)
+		return inventorydiff.Fingerprint(text)
 	}
 	mac := hmac.New(sha256.New, f.key)
 	mac.Write([]byte(text))
-	return compare.Shorten(mac.Sum(nil))
+	return inventorydiff.Shorten(mac.Sum(nil))
 }
 
 // resolve follows the symbolic links in a path, which need not exist. local is false if the path is relative, or leads
@@ -336,7 +336,7 @@ func (f *files) hashContent(name string, info fs.FileInfo) (string, error) {
 	if _, err := io.Copy(mac, io.LimitReader(content, maxContent)); err != nil {
 		return "", err
 	}
-	f.hashes[index] = compare.Shorten(mac.Sum(nil))
+	f.hashes[index] = inventorydiff.Shorten(mac.Sum(nil))
 	return f.hashes[index], nil
 }
 

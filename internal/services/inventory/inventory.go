@@ -1,6 +1,6 @@
 // Package inventory examines what the application of a service consists of on this node: its units, accounts, packages
 // and configuration files. It also finds what this node lacks to start it. It changes nothing, and no content of a
-// file leaves it. Package compare finds the differences between the nodes (docs/adr/0190).
+// file leaves it. Package inventorydiff finds the differences between the nodes (docs/adr/0190).
 //
 //	inventory.go  the Collector, and one survey of one application
 //	units.go      what the units name, and what they cannot start without
@@ -25,7 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/catalog"
-	"github.com/haobox/haobox/internal/services/compare"
+	"github.com/haobox/haobox/internal/services/inventorydiff"
 	"github.com/haobox/haobox/internal/services/rivals"
 )
 
@@ -184,7 +184,7 @@ func (c *Collector) Take(ctx context.Context, r Request) (Result, error) {
 		}
 	}
 	x.Scope = c.files.hash(fmt.Sprint(uses, r.Points, r.Exclude))
-	return Result{Inventory: compare.WithItems(x, s.items), Lacks: s.lacks}, cmp.Or(s.err, ctx.Err())
+	return Result{Inventory: inventorydiff.WithItems(x, s.items), Lacks: s.lacks}, cmp.Or(s.err, ctx.Err())
 }
 
 // fail notes an error, which may be nil.
@@ -192,7 +192,7 @@ func (s *survey) fail(err error) { s.err = cmp.Or(s.err, err) }
 
 // lack notes that a resource cannot start because of an item. Each item is reported once.
 func (s *survey) lack(resource, item, text string) {
-	subject := compare.Noun(item) + " "
+	subject := inventorydiff.Noun(item) + " "
 	reported := slices.ContainsFunc(s.lacks, func(x api.Shortfall) bool { return strings.HasPrefix(x.Text, subject) })
 	if !reported && !s.Exclude.Match(item) {
 		s.lacks = append(s.lacks, api.Shortfall{Service: s.Service, Resource: resource, Text: subject + text})

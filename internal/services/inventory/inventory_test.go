@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/services/compare"
+	"github.com/haobox/haobox/internal/services/inventorydiff"
 	"github.com/haobox/haobox/internal/services/rivals"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -111,18 +111,18 @@ func pair(t *testing.T) (n1, n2 *machine) {
 	return n1, n2
 }
 
-func (m *machine) check(others compare.Reports) {
+func (m *machine) check(others inventorydiff.Reports) {
 	m.round.Others = others
 	m.out = m.watch.Check(m.t.Context(), m.round)
 }
 
 // exchange lets the reports settle.
-func exchange(n1, n2 *machine) compare.Nodes {
+func exchange(n1, n2 *machine) inventorydiff.Nodes {
 	for range 3 {
-		n1.check(compare.Reports{"n2": n2.out.Report})
-		n2.check(compare.Reports{"n1": n1.out.Report})
+		n1.check(inventorydiff.Reports{"n2": n2.out.Report})
+		n2.check(inventorydiff.Reports{"n1": n1.out.Report})
 	}
-	return compare.Reports{"n1": n1.out.Report, "n2": n2.out.Report}.Of(service)
+	return inventorydiff.Reports{"n1": n1.out.Report, "n2": n2.out.Report}.Of(service)
 }
 
 type change func(n1, n2 *machine)

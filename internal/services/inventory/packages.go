@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/compare"
+	"github.com/haobox/haobox/internal/services/inventorydiff"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -132,10 +132,10 @@ func (s *survey) addPackageOf(ctx context.Context, file string) bool {
 	if p == nil {
 		return false
 	}
-	if _, known := s.items[compare.Package+p.name]; known || index.isBaseSystem(p) {
+	if _, known := s.items[inventorydiff.Package+p.name]; known || index.isBaseSystem(p) {
 		return true
 	}
-	s.items[compare.Package+p.name] = api.InventoryItem{Value: p.version}
+	s.items[inventorydiff.Package+p.name] = api.InventoryItem{Value: p.version}
 	for _, file := range index.config[p.source] {
 		// Packages also list the directories that they share, such as /etc/cron.d.
 		if folder := configFolder(file); folder != "" {

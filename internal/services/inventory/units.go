@@ -11,7 +11,7 @@ import (
 
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/initsys"
-	"github.com/haobox/haobox/internal/services/compare"
+	"github.com/haobox/haobox/internal/services/inventorydiff"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -31,7 +31,7 @@ func (s *survey) addUnits(ctx context.Context) {
 			return
 		}
 		for _, u := range slices.DeleteFunc(group.All(), isTransient) {
-			s.uses[compare.Unit+u.Name] = false
+			s.uses[inventorydiff.Unit+u.Name] = false
 			s.addUnit(ctx, u)
 			if unit.Required && group.Needs(u) {
 				s.checkUnit(ctx, unit.Resource, u)
@@ -55,7 +55,7 @@ func (s *survey) describe(ctx context.Context, names ...string) ([]platform.Unit
 // addUnitsOfOthers examines the parts that only other nodes know. systemd forgets a part that is not running.
 func (s *survey) addUnitsOfOthers(ctx context.Context) {
 	for _, use := range s.Uses {
-		name, isUnit := strings.CutPrefix(use, compare.Unit)
+		name, isUnit := strings.CutPrefix(use, inventorydiff.Unit)
 		if _, known := s.uses[use]; known || !isUnit {
 			continue
 		}
@@ -140,8 +140,8 @@ func accountsOf(u *platform.Unit) (all []string) {
 			}
 		}
 	}
-	add(compare.User, u.Setup.Users)
-	add(compare.Group, u.Setup.Groups)
+	add(inventorydiff.User, u.Setup.Users)
+	add(inventorydiff.Group, u.Setup.Groups)
 	return all
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/services/compare"
+	"github.com/haobox/haobox/internal/services/inventorydiff"
 	"github.com/haobox/haobox/platform/pkglock"
 )
 
@@ -46,7 +46,7 @@ type Round struct {
 	Points       []string
 	// Secret is that of the cluster, or nil.
 	Secret []byte
-	compare.View
+	inventorydiff.View
 }
 
 // Outcome is what a round has found.
@@ -98,12 +98,12 @@ func (w *Watch) run(ctx context.Context, r Round) (out Outcome) {
 		}
 	}
 	maps.DeleteFunc(c.usage, func(service string, _ *usage) bool { _, stays := w.services[service]; return !stays })
-	out.Report = compare.Report(all, r.Others)
+	out.Report = inventorydiff.Report(all, r.Others)
 	return out
 }
 
 // take examines one application. With an error, the earlier result stays.
-func (w *Watch) take(ctx context.Context, a Application, view compare.View, s watched) (watched, error) {
+func (w *Watch) take(ctx context.Context, a Application, view inventorydiff.View, s watched) (watched, error) {
 	others := view.Others.Of(a.Service)
 	r := Request{Application: a, Uses: others.Uses()}
 	if view.Started[a.Service] {
@@ -143,7 +143,7 @@ func (w *Watch) updating() bool {
 
 // follow returns the reference after new reports. It outlasts the loss of its node, because that is when it decides
 // where the service goes.
-func (r Reference) follow(others compare.Nodes) Reference {
+func (r Reference) follow(others inventorydiff.Nodes) Reference {
 	for _, node := range slices.Sorted(maps.Keys(others)) {
 		if others[node].Running {
 			r.Node = node

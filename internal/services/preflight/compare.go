@@ -13,8 +13,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/compare"
 	"github.com/haobox/haobox/internal/services/inventory"
+	"github.com/haobox/haobox/internal/services/inventorydiff"
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
@@ -103,7 +103,7 @@ const inventoryRounds = 3
 // takeInventories returns the inventories by service, and what the nodes lack.
 func (c Change) takeInventories(
 	ctx context.Context, all []inventory.Application, points []string, ask Ask,
-) (services map[string]compare.Nodes, found []api.Finding, err error) {
+) (services map[string]inventorydiff.Nodes, found []api.Finding, err error) {
 	var asked []inventory.Request
 	for range inventoryRounds {
 		var next []inventory.Request
@@ -125,8 +125,8 @@ func (c Change) takeInventories(
 }
 
 // splitAnswers separates the inventories from the other findings.
-func splitAnswers(answers map[string][]api.Finding) (services map[string]compare.Nodes, found []api.Finding) {
-	services = map[string]compare.Nodes{}
+func splitAnswers(answers map[string][]api.Finding) (services map[string]inventorydiff.Nodes, found []api.Finding) {
+	services = map[string]inventorydiff.Nodes{}
 	for _, node := range slices.Sorted(maps.Keys(answers)) {
 		for _, f := range answers[node] {
 			f.Node = node
@@ -137,7 +137,7 @@ func splitAnswers(answers map[string][]api.Finding) (services map[string]compare
 				continue
 			}
 			if services[f.Inventory.Service] == nil {
-				services[f.Inventory.Service] = compare.Nodes{}
+				services[f.Inventory.Service] = inventorydiff.Nodes{}
 			}
 			services[f.Inventory.Service][node] = *f.Inventory
 		}
@@ -147,7 +147,7 @@ func splitAnswers(answers map[string][]api.Finding) (services map[string]compare
 
 // reference returns the IDs of the node that has the data. That is one on which the application is running. Among
 // equals it is the node on which the change is made.
-func (c Change) reference(nodes compare.Nodes) inventory.Reference {
+func (c Change) reference(nodes inventorydiff.Nodes) inventory.Reference {
 	var running, idle string
 	for _, node := range append([]string{c.Local}, slices.Sorted(maps.Keys(nodes))...) {
 		if nodes[node].Running {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/compare"
+	"github.com/haobox/haobox/internal/services/inventorydiff"
 )
 
 func TestChange_WhichChangesAreCompared(t *testing.T) {
@@ -38,7 +38,7 @@ func TestChange_Reference(t *testing.T) {
 		n1, n2 api.Inventory
 		want   string
 	}{{idle, idle, "n2"}, {running, running, "n2"}, {running, idle, "n1"}, {idle, api.Inventory{}, "n1"}} {
-		if got := (Change{Local: "n2"}).reference(compare.Nodes{"n1": c.n1, "n2": c.n2}); got.Node != c.want {
+		if got := (Change{Local: "n2"}).reference(inventorydiff.Nodes{"n1": c.n1, "n2": c.n2}); got.Node != c.want {
 			t.Errorf("row %d: got %s, want %s", i, got.Node, c.want)
 		}
 	}

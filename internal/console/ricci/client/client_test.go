@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/observe"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/console/nodetest"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -105,7 +105,7 @@ func TestClient_AbandonedQuestions(t *testing.T) {
 	for range maxCalls {
 		ctx, cancel := context.WithCancel(AsViewer(t.Context()))
 		giveUp <- cancel
-		if _, err := Ask(ctx, c, observe.Doctor, rpc.None{}); !errors.Is(err, context.Canceled) {
+		if _, err := Ask(ctx, c, nodeview.Doctor, rpc.None{}); !errors.Is(err, context.Canceled) {
 			t.Fatal(err)
 		}
 	}
@@ -117,7 +117,7 @@ func TestClient_AbandonedQuestions(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(AsViewer(t.Context()), 100*time.Millisecond)
 	defer cancel()
-	if _, err := Ask(ctx, c, observe.Doctor, rpc.None{}); !strings.Contains(fmt.Sprint(err), "earlier requests") {
+	if _, err := Ask(ctx, c, nodeview.Doctor, rpc.None{}); !strings.Contains(fmt.Sprint(err), "earlier requests") {
 		t.Errorf("one more question: %v", err)
 	}
 }

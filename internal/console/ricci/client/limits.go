@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/haobox/haobox/internal/admin/observe"
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -61,27 +61,27 @@ type budget struct {
 var plainBudget = budget{perNode: 1 << 20}
 
 var budgets = map[string]budget{
-	observe.Watch.Name:          {2 << 20, 48 << 20, true},
-	"logs.get":                  {4 << 20, 0, true},
-	"log":                       {4 << 20, 24 << 20, true},
-	observe.Doctor.Name:         {1 << 20, 8 << 20, true},
-	operate.PlanConfig.Name:     {1 << 20, 4 << 20, true},
-	operate.GetPlan.Name:        {4 << 20, 0, true},
-	"drill.last":                {256 << 10, 0, true},
-	observe.Timeline.Name:       {1 << 20, 0, true},
-	operate.GetWhy.Name:         {1 << 20, 0, true},
-	observe.FenceHistory.Name:   {1 << 20, 0, true},
-	operate.GetFences.Name:      {1 << 20, 0, true},
-	operate.GetProofs.Name:      {1 << 20, 0, true},
-	operate.GetHistory.Name:     {1 << 20, 0, true},
-	observe.FenceAgent.Name:     {256 << 10, 0, true},
-	observe.ResourceAgents.Name: {4 << 20, 0, false},
+	nodeview.Watch.Name:          {2 << 20, 48 << 20, true},
+	"logs.get":                   {4 << 20, 0, true},
+	"log":                        {4 << 20, 24 << 20, true},
+	nodeview.Doctor.Name:         {1 << 20, 8 << 20, true},
+	clusterops.PlanConfig.Name:   {1 << 20, 4 << 20, true},
+	clusterops.GetPlan.Name:      {4 << 20, 0, true},
+	"drill.last":                 {256 << 10, 0, true},
+	nodeview.Timeline.Name:       {1 << 20, 0, true},
+	clusterops.GetWhy.Name:       {1 << 20, 0, true},
+	nodeview.FenceHistory.Name:   {1 << 20, 0, true},
+	clusterops.GetFences.Name:    {1 << 20, 0, true},
+	clusterops.GetProofs.Name:    {1 << 20, 0, true},
+	clusterops.GetHistory.Name:   {1 << 20, 0, true},
+	nodeview.FenceAgent.Name:     {256 << 10, 0, true},
+	nodeview.ResourceAgents.Name: {4 << 20, 0, false},
 
-	operate.GetConfig.Name:   {maxAnswer, 0, false},
-	operate.ApplyConfig.Name: {maxAnswer, 0, false},
-	operate.GetStatus.Name:   {maxAnswer, 0, false},
-	operate.GetHealth.Name:   {maxAnswer, 0, false},
-	"service.list":           {maxAnswer, 0, false},
+	clusterops.GetConfig.Name:   {maxAnswer, 0, false},
+	clusterops.ApplyConfig.Name: {maxAnswer, 0, false},
+	clusterops.GetStatus.Name:   {maxAnswer, 0, false},
+	clusterops.GetHealth.Name:   {maxAnswer, 0, false},
+	"service.list":              {maxAnswer, 0, false},
 }
 
 // budget returns that of a function on this node.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/observe"
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/console/ricci"
@@ -115,7 +115,7 @@ func (c *Client) Daemons(ctx context.Context) (all []Daemon, err error) {
 
 // Rules returns our resource types, and those that are installed on the node.
 func (c *Client) Rules(ctx context.Context) (resource.Rules, error) {
-	metadata, err := Ask(ctx, c, observe.ResourceAgents, rpc.None{})
+	metadata, err := Ask(ctx, c, nodeview.ResourceAgents, rpc.None{})
 	if err != nil && !errors.Is(err, ErrUnsupported) {
 		return nil, err
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/haobox/haobox/internal/admin/observe"
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -15,7 +15,7 @@ const maxReport = 256 << 20
 // Report has the node make the archive of "haobox cluster report". When that is ready, it calls open with the size,
 // and copies the archive to the writer that it gets.
 func (c *Client) Report(ctx context.Context, open func(size int) io.Writer) error {
-	made, err := observe.MakeReport.Call(ctx, c, rpc.None{})
+	made, err := nodeview.MakeReport.Call(ctx, c, rpc.None{})
 	if err != nil {
 		return err
 	}
@@ -24,7 +24,7 @@ func (c *Client) Report(ctx context.Context, open func(size int) io.Writer) erro
 		return c.withAddress(tooLarge(maxReport))
 	}
 	for to, offset := open(size), 0; offset < size; {
-		part, err := Ask(ctx, c, observe.ReadReport, observe.ReportQuery{ID: made.ID, Offset: offset})
+		part, err := Ask(ctx, c, nodeview.ReadReport, nodeview.ReportQuery{ID: made.ID, Offset: offset})
 		if err != nil {
 			return err
 		}

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"path"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/console/ricci"
@@ -22,7 +22,7 @@ const Everywhere = "everywhere"
 // plan returns what the cluster that runs on the node makes of a file. The plan is empty if no cluster runs there, or
 // if the node has the ricci of RHEL 6.
 func (s *Session) plan(doc *xmldoc.Document, preflight bool) (confchange.Plan, error) {
-	p, err := operate.PlanConfig.Call(s.ctx, s.API(), operate.Proposal{XML: operate.XMLOf(doc), Preflight: preflight})
+	p, err := clusterops.PlanConfig.Call(s.ctx, s.API(), clusterops.Proposal{XML: clusterops.XMLOf(doc), Preflight: preflight})
 	if err != nil && !errors.Is(err, ErrUnsupported) {
 		return p, fmt.Errorf("ask ricci on %s to check the file: %w", s.Host, err)
 	}
@@ -37,8 +37,8 @@ func (s *Session) Preflight(doc *xmldoc.Document) (problems []string, err error)
 
 // NodeTransport returns how a node reaches the others through their ricci. certs is the folder of the certificate
 // to show: "" is that of this node, or if it has none, that of the user. Port 0 is ricci's own.
-func NodeTransport(env platform.Env, certs string, port int, fingerprints Fingerprints) rollout.TransportFactory {
-	return func(cluster string) rollout.Transport {
+func NodeTransport(env platform.Env, certs string, port int, fingerprints Fingerprints) configapply.TransportFactory {
+	return func(cluster string) configapply.Transport {
 		d := &Dialer{Env: env, Dir: certs, Port: port, Fingerprints: fingerprints, Cluster: cluster}
 		_, err := env.FS.Stat(path.Join(identity.NodeDir, identity.CertFile))
 		if certs == "" && err == nil {
@@ -48,7 +48,7 @@ func NodeTransport(env platform.Env, certs string, port int, fingerprints Finger
 	}
 }
 
-// Plan returns what the cluster that runs on a host makes of a file. It is a part of rollout.Transport.
+// Plan returns what the cluster that runs on a host makes of a file. It is a part of configapply.Transport.
 func (d *Dialer) Plan(ctx context.Context, host string, doc *xmldoc.Document) (plan confchange.Plan, err error) {
 	err = d.With(ctx, host, func(s *Session) (err error) {
 		plan, err = s.plan(doc, false)
@@ -57,12 +57,12 @@ func (d *Dialer) Plan(ctx context.Context, host string, doc *xmldoc.Document) (p
 	return plan, err
 }
 
-// Store gives a file to a host, unless that has a newer one. It is a part of rollout.Transport.
+// Store gives a file to a host, unless that has a newer one. It is a part of configapply.Transport.
 func (d *Dialer) Store(ctx context.Context, host string, doc *xmldoc.Document) error {
 	return d.With(ctx, host, func(s *Session) error { return s.SetConfig(doc, ricci.Bool(ricci.KeepNewer, true)) })
 }
 
-// Activate has a host activate the version that it has stored. It makes Dialer a rollout.Activator.
+// Activate has a host activate the version that it has stored. It makes Dialer a configapply.Activator.
 func (d *Dialer) Activate(ctx context.Context, host string, version int) (everywhere bool, err error) {
 	err = d.With(ctx, host, func(s *Session) error {
 		in := []ricci.Var{ricci.Int("version", version)}

@@ -4,15 +4,15 @@ import (
 	"context"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/observe"
-	"github.com/haobox/haobox/internal/admin/status"
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/config/sensitive"
 )
 
 // These times of Watch are ours.
 const (
 	// watchLimit is when a node counts as silent.
-	watchLimit = observe.WatchWait + 5*time.Second
+	watchLimit = nodeview.WatchWait + 5*time.Second
 	// watchPause keeps a node that always has news from using up the console.
 	watchPause = 50 * time.Millisecond
 )
@@ -23,7 +23,7 @@ const (
 func (c *Client) Watch(ctx context.Context, each func(*status.Status)) error {
 	for known := ""; ; {
 		limited, cancel := context.WithTimeout(ctx, watchLimit)
-		news, err := observe.Watch.Call(limited, c, observe.WatchQuery{Known: known})
+		news, err := nodeview.Watch.Call(limited, c, nodeview.WatchQuery{Known: known})
 		cancel()
 		if err != nil {
 			return shortenError(err)

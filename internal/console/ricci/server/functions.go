@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/revision"
-	"github.com/haobox/haobox/internal/cluster/rollout"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
@@ -227,7 +227,7 @@ func (w *Worker) setConf(ctx context.Context, in ricci.Vars) (ricci.Vars, error)
 
 // replace writes cluster.conf, unless another one than expected is there.
 func (w *Worker) replace(ctx context.Context, doc *xmldoc.Document, in ricci.Vars) error {
-	var o rollout.StoreOptions
+	var o configapply.StoreOptions
 	o.KeepNewer, _ = in.Bool(ricci.KeepNewer)
 	o.ChangeCluster, _ = in.Bool(ricci.ChangeCluster)
 	version, given := in.Int(ricci.Replaces)
@@ -266,8 +266,8 @@ func (w *Worker) activate(ctx context.Context, doc *xmldoc.Document, in ricci.Va
 	if w.Embedded {
 		return w.activateEmbedded(ctx, doc, origin)
 	}
-	err = w.Rollout.Activate(ctx, rollout.ActivateOptions{Origin: origin})
-	if err == nil || errors.Is(err, rollout.ErrAlreadyInForce) && w.runs(doc) {
+	err = w.Rollout.Activate(ctx, configapply.ActivateOptions{Origin: origin})
+	if err == nil || errors.Is(err, configapply.ErrAlreadyInForce) && w.runs(doc) {
 		return true, nil
 	}
 	return true, asCommand("cman_tool", err)

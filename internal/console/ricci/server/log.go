@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/logs"
+	"github.com/haobox/haobox/internal/admin/monitor/logs"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/xmldoc"

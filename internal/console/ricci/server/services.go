@@ -7,7 +7,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/haobox/haobox/internal/admin/operate"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/console/ricci"
@@ -20,7 +20,7 @@ type serviceVerb func(ctx context.Context, o service.Operator, name, node string
 // answer a question, so they agree to each.
 func onService(verb serviceVerb) handler {
 	return func(w *Worker, ctx context.Context, in ricci.Vars) (_ ricci.Vars, err error) {
-		var r operate.ServiceRequest
+		var r clusterops.ServiceRequest
 		r.Service, err = name(in, "servicename")
 		if err == nil && in.String("nodename") != "" {
 			r.Node, err = name(in, "nodename")
@@ -29,7 +29,7 @@ func onService(verb serviceVerb) handler {
 			return nil, err
 		}
 		given := r.Service
-		o := service.NewOperator(ctx, operate.Local{Node: w.Rollout}, operate.ChangeOptions{}, operate.Waiting{})
+		o := service.NewOperator(ctx, clusterops.Local{Node: w.Rollout}, clusterops.ChangeOptions{}, clusterops.Waiting{})
 		o.Wait, o.Confirm = serviceLimit, func(string, ...string) error { return nil }
 		st, err := o.Cluster.Status(ctx)
 		if err == nil {

@@ -27,7 +27,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/internal/util/idle"
@@ -78,7 +78,7 @@ type Worker struct {
 	// LockConfig keeps others from changing cluster.conf until release.
 	LockConfig func(ctx context.Context) (release func(), err error)
 	// Rollout checks, stores and activates a cluster.conf.
-	Rollout *rollout.Node
+	Rollout *configapply.Node
 	// Embedded says that the node runs on the embedded engine, where each node
 	// activates a configuration for itself.
 	Embedded bool

@@ -16,7 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/ricci"
@@ -46,7 +46,7 @@ func newWorker(t *testing.T, env *platformtest.Env) *Worker {
 		},
 		Hello:      func() ricci.Hello { return ricci.Hello{Hostname: "n1"} },
 		LockConfig: func(context.Context) (func(), error) { return func() {}, nil },
-		Rollout:    &rollout.Node{Env: env.Env},
+		Rollout:    &configapply.Node{Env: env.Env},
 	}
 }
 

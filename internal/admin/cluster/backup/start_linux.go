@@ -1,0 +1,280 @@
+// This file restores a backup on a node on which the cluster is not running.
+//
+// An old backup may have fewer nodes than the cluster, and give this node quorum beside them. Then their services
+// would run twice. So the node starts with the configuration of any other node that runs, and it refuses if it hears
+// one that does not answer. Silence proves nothing: a person must confirm that the others are off.
+
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/keystore"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
+	"github.com/haobox/haobox/internal/cluster/revision"
+	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
+)
+
+const (
+	// startLimit bounds the wait for corosync and rgmanager. Our choice: corosync first waits 10 s for other nodes.
+	startLimit = 2 * time.Minute
+	startEvery = 200 * time.Millisecond
+)
+
+// prepareStart chooses the configuration and the key for a stopped node. own is its cluster.conf, or nil.
+func (r *Restore) prepareStart(ctx context.Context, own *config.Config) error {
+	env, a := r.local.Env, r.archive
+	text, err := env.FS.ReadFile(corosyncconf.Path)
+	if err == nil && corosyncconf.Foreign(text) {
+		return fmt.Errorf("%s belongs to another cluster: move it away first", corosyncconf.Path)
+	}
+	present := r.newestOf(own)
+	var ways []configapply.KnownConfig
+	if present != nil {
+		ways = append(ways, configapply.KnownConfig{Conf: present, Key: localnode.SecretKey(env, present)})
+	}
+	keepsKey := present != nil && ways[0].Key != nil && keyPath(present) == keyPath(a.Conf)
+	ways = append(ways, configapply.KnownConfig{Conf: a.Conf, Key: a.files[keyPath(a.Conf)].data})
+	r.options.Progress("looking for running nodes of cluster " + a.Conf.Name)
+	found, err := r.local.Search(ctx, ways)
+	if err != nil {
+		return fmt.Errorf("nothing was done: %w", err)
+	}
+	r.Mode, r.Changed = Rebuild, true
+	if found.Conf != nil {
+		r.follow(found)
+	} else {
+		r.Notes = r.withPresentNodes(present)
+		r.raiseAbove(present)
+		if !keepsKey {
+			r.key = ways[len(ways)-1].Key
+		}
+	}
+	conf := config.Decode(r.doc)
+	r.Version = conf.Version
+	r.node, err = r.local.NameIn(ctx, conf)
+	if err != nil {
+		return fmt.Errorf("this machine is not one of the nodes %s (%w): correct its name, "+
+			`or add it with "haobox join"`, strings.Join(nodeNames(conf), ", "), err)
+	}
+	o := config.Options{Rules: localnode.Rules(ctx, env, r.doc, nil)}
+	if fault := config.Validate(r.doc, o).FirstFatal(); fault != nil {
+		return errors.New(conf.Redactor().Text(fault.String()))
+	}
+	if present != nil {
+		r.Diff = clusterops.Diff(present.Doc, r.doc)
+	}
+	known := nodeNames(conf)
+	for _, way := range ways {
+		known = append(known, nodeNames(way.Conf)...)
+	}
+	slices.Sort(known)
+	r.Silent = slices.DeleteFunc(slices.Compact(known), func(name string) bool {
+		return name == r.node || slices.Contains(found.Nodes, name)
+	})
+	return nil
+}
+
+// newestOf returns the newer of own and the configuration that this node used last. Both may be missing.
+func (r *Restore) newestOf(own *config.Config) *config.Config {
+	files := r.local.Env.FS
+	all, _ := revision.List(files, r.archive.Conf.Name) // A bare node has none.
+	if len(all) == 0 || own != nil && own.Version > all[0].Version {
+		return own
+	}
+	doc, err := revision.Read(files, all[0].Version)
+	if err != nil {
+		return own
+	}
+	return config.Decode(doc)
+}
+
+// follow takes the configuration of a node that runs.
+func (r *Restore) follow(found configapply.Found) {
+	r.doc, r.key, r.running = found.Conf.Doc, found.Key, found.Nodes
+	if found.Quorate {
+		r.Mode = Rejoin
+	}
+	r.Notes = []string{fmt.Sprintf("the cluster is running on %s, so this node fetches version %d from there",
+		strings.Join(found.Nodes, ", "), found.Conf.Version)}
+	saved, _ := keepNodes(r.archive.Conf, found.Conf)
+	if confchange.SaysMore(saved, r.doc) {
+		r.Next = []string{"The cluster has changed since the backup. To undo that, restore again on a member."}
+	}
+}
+
+// raiseAbove gives the configuration a version that wins over the present one, which stopped nodes may have too.
+func (r *Restore) raiseAbove(present *config.Config) {
+	switch {
+	case present == nil:
+		return
+	case !confchange.Differs(present.Doc, r.doc):
+		r.doc = present.Doc
+	case present.Version >= r.archive.Conf.Version:
+		config.SetVersion(r.doc, present.Version+1)
+	}
+}
+
+func (r *Restore) start(ctx context.Context) error {
+	err := r.placeFiles(ctx)
+	if err != nil {
+		return fmt.Errorf("install the files: %w", err)
+	}
+	r.options.Progress("the files are in place; starting the cluster on " + r.node)
+	err = r.options.Start(ctx)
+	if err != nil {
+		return fmt.Errorf("the files are in place, but the cluster has not started: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	defer cancel()
+	for told := ""; ; {
+		missing := r.notStarted(ctx)
+		if missing == "" {
+			break
+		}
+		if reason := stayout.Current(r.local.Env.FS); reason != nil {
+			return fmt.Errorf("the files are in place, but %w", reason)
+		}
+		if missing != told && ctx.Err() == nil {
+			told = missing
+			r.options.Progress("waiting for " + missing)
+		}
+		if r.local.Env.Clock.Sleep(ctx, startEvery) != nil {
+			return fmt.Errorf(`the files are in place, but this node is still waiting for %s: see "haobox doctor"`,
+				told)
+		}
+	}
+	r.adviseOthers()
+	return nil
+}
+
+// placeSecrets gives this node the secrets of the backup. A newer generation stays, here and on the other nodes.
+func (r *Restore) placeSecrets(ctx context.Context, conf *config.Config) error {
+	env := r.local.Env
+	store := keystore.Store{Env: env}
+	if err := store.Enter(ctx, conf.Name); err != nil {
+		return err
+	}
+	err := store.Update(ctx, func(record *secrets.Record) error {
+		if r.key != nil && !bytes.Equal(r.key, record.Get(secrets.KeyID).Value) {
+			record.Forget(secrets.Key)
+		}
+		if r.Mode == Rebuild {
+			record.Merge(secrets.Decode(r.archive.files[secrets.RecordPath].data), conf.NamedSecrets(), r.key)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	record, err := secrets.Load(env.FS)
+	saved := r.archive.secrets()
+	maps.DeleteFunc(saved, func(name, _ string) bool {
+		id := secrets.ID{Kind: secrets.Secret, Name: name}
+		_, missing := secrets.Read(env.FS, name)
+		return missing == nil || record.Get(id).Removed && conf.UsersOf(id) == nil
+	})
+	return cmp.Or(err, store.Place(ctx, saved))
+}
+
+// placeFiles writes cluster.conf last, because that lets the cluster start.
+func (r *Restore) placeFiles(ctx context.Context) error {
+	env, conf := r.local.Env, config.Decode(r.doc)
+	write := func(name string, f file) error {
+		return errors.Join(env.FS.MkdirAll(path.Dir(name), 0o755), env.FS.WriteFile(name, f.data, f.mode))
+	}
+	err := r.placeSecrets(ctx, conf)
+	if r.key != nil {
+		err = errors.Join(err, write(keyPath(conf), file{data: r.key, mode: 0o400}))
+	}
+	names := append(namedFiles(r.archive.Conf), machineid.RecordPath)
+	if r.Mode == Rebuild { // Otherwise the cluster knows better what is disabled.
+		names = append(names, decisionFiles()...)
+	}
+	for _, name := range names {
+		f, saved := r.archive.files[name]
+		_, missing := env.FS.Stat(name)
+		if saved && errors.Is(missing, fs.ErrNotExist) {
+			err = errors.Join(err, write(name, f))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	origin := confchange.Origin{
+		Time: env.Clock.Now().UTC(), By: r.options.By, Node: r.node, Command: r.options.Reason,
+	}
+	if r.Mode == Rejoin {
+		origin = confchange.Origin{} // Somebody else has made that version.
+	}
+	err = r.local.Install(ctx, r.doc, origin)
+	if err != nil || r.Mode == Rejoin {
+		return err
+	}
+	// The quorum disk may know of a later version than the backup.
+	return r.local.Choose(configapply.Choice{From: r.node, Overrule: true})
+}
+
+// notStarted says what has not started yet, or returns "".
+func (r *Restore) notStarted(ctx context.Context) string {
+	status, err := localnode.Status(ctx, r.local.Env)
+	if err != nil || !slices.Contains(status.Members(), status.Local) || runsSample(ctx, r.local.Env) {
+		return "corosync"
+	}
+	r.Quorate = status.Quorate
+	for _, n := range config.Decode(r.doc).Nodes {
+		if slices.Contains(status.Members(), cluster.NodeID(n.ID)) {
+			r.Silent = slices.DeleteFunc(r.Silent, func(name string) bool { return name == n.Name })
+		} else if slices.Contains(r.running, n.Name) && !status.Quorate {
+			return "the connection to " + n.Name
+		}
+	}
+	if !status.Quorate && r.Mode == Rejoin {
+		return "quorum with the other nodes"
+	}
+	if _, err := r.local.Daemons.Refresh(ctx, string(api.Fenced)); err != nil {
+		return "fenced"
+	}
+	return ""
+}
+
+// adviseOthers says how the other nodes come back.
+func (r *Restore) adviseOthers() {
+	if r.Mode == Rejoin {
+		return
+	}
+	var absent []string
+	for _, name := range nodeNames(config.Decode(r.doc)) {
+		if slices.Contains(r.Silent, name) {
+			absent = append(absent, name)
+		}
+	}
+	if absent != nil {
+		r.Next = append(r.Next, fmt.Sprintf(`On %s, run "haobox cluster restore" with the same file. `+
+			"A node that still has its files only needs to start.", strings.Join(absent, ", ")))
+	}
+	if !r.Quorate {
+		r.Next = append(r.Next, "Services start when enough nodes are back for quorum.")
+	}
+	r.Next = append(r.Next,
+		`A node that is not in this configuration must stay off, or be wiped and added with "haobox join".`)
+}

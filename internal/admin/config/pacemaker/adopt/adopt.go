@@ -1,0 +1,152 @@
+// Package adopt takes a running cluster over from Pacemaker, and gives it back. No resource is started or stopped.
+//
+// Each node runs the same command, and the nodes meet in the CIB. A node that is ready puts the ID of its plan into a
+// transient attribute. When all have the same ID, it becomes a property of the cluster, and from then on each node
+// goes on by itself. On the way back, the attribute says that haobox has left the node. When all say so, maintenance
+// ends and the property goes. docs/adr/0105 has the reasons.
+package adopt
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/state"
+)
+
+const (
+	// mark is the name of the transient attribute, and of the property.
+	mark = "haobox-adoption"
+	// markBack is the attribute's value on a node that Pacemaker has again.
+	markBack = "undone"
+	// maintenance is the property with which Pacemaker leaves all resources alone.
+	maintenance = "maintenance-mode"
+	// disarmedBy is what the daemons show as the reason.
+	disarmedBy = "haobox import --adopt"
+)
+
+// Plan is what haobox begins with.
+type Plan struct {
+	// Conf is the text of cluster.conf.
+	Conf []byte `json:"conf"`
+	// Frozen are the services that Pacemaker does not manage, as "service:name", and Standby the nodes on standby.
+	Frozen  []string `json:"frozen,omitempty"`
+	Standby []string `json:"standby,omitempty"`
+}
+
+// id is the same for equal plans. It is too short to try passwords with.
+func (p Plan) id() string {
+	text, _ := json.Marshal(p) // It cannot fail for strings.
+	sum := sha256.Sum256(text)
+	return fmt.Sprintf("plan-%x", sum[:3])
+}
+
+// settings returns what rgmanager must find at its first start, as decisions that were made at a time.
+func (p Plan) settings(conf *config.Config, at time.Time) state.SavedSettings {
+	var all state.Settings
+	add := func(what state.SettingKind, name string) {
+		all.Merge(state.Setting{What: what, Name: name, On: true, MadeAt: at.Unix()})
+	}
+	all.Merge(state.Setting{
+		What: state.SettingDisarmed, On: true, MadeAt: at.Unix(), Until: api.AdoptionEnd, By: disarmedBy,
+	})
+	for _, node := range p.Standby {
+		add(state.SettingStandby, node)
+	}
+	for _, service := range conf.Outline().Tree {
+		name, what := service.ID(), state.SettingFrozen
+		if !slices.Contains(p.Frozen, name) {
+			if service.Service().Autostart {
+				continue
+			}
+			what = state.SettingDisabled // Otherwise it would wait for the arming, which disables it.
+		}
+		if service.Copies() == 0 {
+			add(what, name)
+			continue
+		}
+		for _, n := range conf.Nodes {
+			add(what, resource.CopyName(name, n.Name))
+		}
+	}
+	return state.SavedSettings{Cluster: conf.Name, Settings: all}
+}
+
+// refusal returns why a cluster cannot be adopted as it is, or nil.
+func refusal(c *cib.CIB) error {
+	if c.Properties.Bool(maintenance, false) {
+		return errors.New("the cluster is in maintenance mode: finish that work, " +
+			`and end it with "crm_attribute --name maintenance-mode --delete"`)
+	}
+	if c.WatchdogOnly() {
+		return errors.New("the cluster uses sbd without a disk, which needs Pacemaker: " + cib.WatchdogOnlySteps)
+	}
+	for _, n := range c.Nodes {
+		if cib.IsTrue(n.Attributes["maintenance"]) || cib.IsTrue(n.Transient["maintenance"]) {
+			return fmt.Errorf("node %s is in maintenance mode: finish that work, and remove its attribute", n.Name)
+		}
+	}
+	return c.Unsettled()
+}
+
+// unmarked returns the nodes that are away, or whose attribute lacks this value.
+func unmarked(c *cib.CIB, value string) (names []string) {
+	for _, n := range c.Nodes {
+		switch has := n.Transient[mark]; {
+		case n.Remote, n.Online && has == value:
+			continue
+		case n.Online && has != "" && has != markBack && value != markBack:
+			names = append(names, n.Name+" (its last run produced a different cluster.conf)")
+		default:
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// lastingAttributes returns what agents and people have saved in the CIB, unless cluster.conf has it.
+func lastingAttributes(c *cib.CIB, conf *config.Config) (all []api.Attribute) {
+	for _, set := range c.Configuration.Child("crm_config").ChildrenNamed("cluster_property_set") {
+		for _, pair := range set.ChildrenNamed("nvpair") {
+			a := api.Attribute{Name: pair.Get("name"), Value: pair.Get("value"), Lifetime: api.Forever}
+			if set.Get("id") != "cib-bootstrap-options" && isOfAgents(a.Name, a.Value) {
+				all = append(all, a)
+			}
+		}
+	}
+	for _, e := range conf.Doc.Root.Child("clusternodes").ChildrenNamed("clusternode") {
+		n := c.Node(e.Get("name"))
+		if n == nil {
+			continue
+		}
+		values := maps.Clone(n.Attributes)
+		delete(values, "standby") // That is in the plan.
+		for _, configured := range e.ChildrenNamed("attribute") {
+			delete(values, configured.Get("name"))
+		}
+		all = append(all, attributes(e.Get("name"), values, api.Forever)...)
+	}
+	return all
+}
+
+// attributes returns the values that agents may need, sorted by name.
+func attributes(node string, values map[string]string, lifetime api.Lifetime) (all []api.Attribute) {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if isOfAgents(name, values[name]) {
+			all = append(all, api.Attribute{Node: node, Name: name, Value: values[name], Lifetime: lifetime})
+		}
+	}
+	return all
+}
+
+func isOfAgents(name, value string) bool {
+	return value != "" && name != mark && name != maintenance && !cib.IsBookkeeping(name)
+}

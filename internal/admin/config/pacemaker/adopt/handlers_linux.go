@@ -1,0 +1,96 @@
+// This file deals with the programs that call Pacemaker by themselves: the fence handlers of DLM and DRBD.
+
+package adopt
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/node/sharedstorage"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/services/agents/ocf"
+	"github.com/haobox/haobox/platform"
+)
+
+// checkHandlers returns why DLM or DRBD would wait forever for Pacemaker after the failure of a node, or nil.
+func checkHandlers(files platform.FS) error {
+	if err := checkDRBD(files); err != nil {
+		return err
+	}
+	return checkDLM(files, ondemand.DLMProcess(files))
+}
+
+// hasSetting reports whether a file has a text outside its comments.
+func hasSetting(files platform.FS, name, text string) bool {
+	content, _ := files.ReadFile(name) // A file that is not there sets nothing.
+	return regexp.MustCompile(`(?m)^[^#\n]*` + regexp.QuoteMeta(text)).Match(content)
+}
+
+func checkDRBD(files platform.FS) error {
+	const folder = "/etc/drbd.d"
+	names := []string{"/etc/drbd.conf"}
+	entries, _ := files.ReadDir(folder) // Without DRBD there are none.
+	for _, e := range entries {
+		if ext := path.Ext(e.Name()); ext == ".res" || ext == ".conf" {
+			names = append(names, path.Join(folder, e.Name()))
+		}
+	}
+	for _, name := range names {
+		if hasSetting(files, name, "crm-fence-peer") || hasSetting(files, name, "stonith_admin-fence-peer") {
+			return fmt.Errorf("the fence-peer handler in %s needs Pacemaker: replace it on all nodes, "+
+				`and run "drbdadm adjust all"; see docs/ocf-roles.md`, name)
+		}
+	}
+	return nil
+}
+
+// checkDLM returns an error unless the dlm_controld with this process ID will find sharedstorage.DLMRelay. 0 means that none
+// runs. The daemon looks for its fence agent each time it needs it.
+func checkDLM(files platform.FS, pid int) error {
+	const steps = `; then restart DLM node by node, with "crm_standby -v on" and "crm_standby -D"`
+	if hasSetting(files, sharedstorage.DLMConf, "/"+ocf.DLMFenceCommand) {
+		return fmt.Errorf("%s names Pacemaker's %s by its path: remove that line on all nodes%s",
+			sharedstorage.DLMConf, ocf.DLMFenceCommand, steps)
+	}
+	if pid == 0 {
+		return nil
+	}
+	if old, err := files.ReadFile(sharedstorage.DLMRelay); err == nil && !sharedstorage.IsDLMRelay(old) {
+		return fmt.Errorf("%s does not belong to haobox, and DLM needs that path: move the file", sharedstorage.DLMRelay)
+	}
+	environ, err := files.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
+	if err != nil {
+		return fmt.Errorf("read the PATH of dlm_controld: %w", err)
+	}
+	_, search, _ := strings.Cut("\x00"+string(environ), "\x00PATH=")
+	search, _, _ = strings.Cut(search, "\x00")
+	folders, ours := strings.Split(search, ":"), path.Dir(sharedstorage.DLMRelay)
+	first := slices.IndexFunc(folders, func(folder string) bool {
+		_, err := files.Stat(path.Join(folder, ocf.DLMFenceCommand))
+		return folder == ours || err == nil
+	})
+	if first < 0 || folders[first] != ours {
+		return fmt.Errorf("dlm_controld would not find %s: begin the PATH of %s with %s, and restart Pacemaker "+
+			"node by node", sharedstorage.DLMRelay, pacemakerUnit, ours)
+	}
+	return nil
+}
+
+// relayDLM lets a dlm_controld that Pacemaker has started ask fenced from now on.
+func (r *run) relayDLM() error {
+	if ondemand.DLMProcess(r.Env.FS) == 0 {
+		return nil
+	}
+	return r.write(sharedstorage.DLMRelay, sharedstorage.DLMRelayScript(sharedstorage.FenceDomain()), 0o755)
+}
+
+// endRelay takes that back.
+func (r *run) endRelay() error {
+	if text, _ := r.Env.FS.ReadFile(sharedstorage.DLMRelay); !sharedstorage.IsDLMRelay(text) {
+		return nil
+	}
+	return r.remove(sharedstorage.DLMRelay)
+}

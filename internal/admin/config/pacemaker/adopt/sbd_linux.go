@@ -1,0 +1,65 @@
+// This file looks after the programs that stay when Pacemaker goes: sbd and corosync-qdevice (docs/adr/0113).
+
+package adopt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/platform/sbd"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+const qdeviceUnit = "corosync-qdevice.service"
+
+// checkSBD returns why this node's sbd would not do without Pacemaker, or nil.
+func (r *run) checkSBD(ctx context.Context, conf *config.Config) error {
+	units, err := systemd.Manager{}.Describe(ctx, sbd.Unit)
+	if err != nil {
+		return fmt.Errorf("ask systemd for %s: %w", sbd.Unit, err)
+	}
+	if units[0].Up() && len(sbd.Configured(r.Env.FS)) == 0 && conf.SBDSlots(conf.Node(r.progress.Node)) == nil {
+		return errors.New("sbd is running here without a disk, which needs Pacemaker: " + cib.WatchdogOnlySteps)
+	}
+	err = daemon.CheckSBD(ctx, r.Env, conf, r.progress.Node)
+	switch {
+	case err != nil:
+		return fmt.Errorf("a poison pill might not reset this node: %w; fix that node by node (docs/sbd.md)", err)
+	case conf.SBDSlots(conf.Node(r.progress.Node)) != nil && units[0].File != "enabled":
+		return errors.New(`sbd would not start after a boot: run "systemctl enable sbd"`)
+	}
+	return nil
+}
+
+// checkSBDDisks returns an error if the stop of Pacemaker could reset this node. While Pacemaker runs, sbd does
+// without its disks.
+func (r *run) checkSBDDisks(ctx context.Context) error {
+	if sbd.Daemon(r.Env.FS) == "" {
+		return nil
+	}
+	conf, err := r.config()
+	if err != nil {
+		return err
+	}
+	err = daemon.CheckSBD(ctx, r.Env, conf, r.progress.Node)
+	if devices := sbd.Configured(r.Env.FS); err == nil && len(devices) > 0 { // Also if no method uses them.
+		_, err = sbd.Client{Env: r.Env}.Read(ctx, devices)
+	}
+	if err != nil {
+		return fmt.Errorf("sbd could reset this node when Pacemaker stops: %w", err)
+	}
+	return nil
+}
+
+// restoreQdevice starts corosync-qdevice, which has ended if corosync has.
+func (r *run) restoreQdevice(ctx context.Context) error {
+	conf, err := r.config()
+	if err != nil || conf.Qdevice == nil {
+		return err
+	}
+	return r.systemctl(ctx, "start "+qdeviceUnit)
+}

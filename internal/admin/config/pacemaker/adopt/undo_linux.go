@@ -1,0 +1,174 @@
+// This file gives a node back to Pacemaker.
+
+package adopt
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
+	"github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/revision"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+// Undo gives this node back to Pacemaker, from any step of an adoption. When all nodes have done so, it ends the
+// maintenance. It does no harm if no adoption is open.
+func Undo(ctx context.Context, m setup.Machine) error {
+	r, end, err := begin(ctx, m)
+	if err != nil {
+		return err
+	}
+	defer end()
+	err = r.undo(ctx)
+	switch {
+	case errors.Is(err, ErrArmed):
+		return fmt.Errorf(`%w: "haobox config export" writes the configuration for Pacemaker`, err)
+	case err != nil && r.progress.Step != "":
+		return fmt.Errorf("%w; run this command again", err)
+	}
+	return err
+}
+
+func (r *run) undo(ctx context.Context) (err error) {
+	if r.progress.Step == stepTaking || r.progress.Step == stepTaken {
+		err = r.stopDaemons(ctx)
+		if err != nil {
+			return err
+		}
+	}
+	if r.progress.Step == stepUndoing {
+		err = r.restorePacemaker(ctx)
+	} else {
+		_, err = r.readCIB(ctx) // Its error says best that Pacemaker does not run.
+		if err == nil {
+			err = r.askName(ctx)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	err = r.await(ctx, func() (string, error) { return r.endMaintenance(ctx) })
+	if err != nil {
+		return err
+	}
+	err = r.dropMark(ctx)
+	if err != nil {
+		return err
+	}
+	err = r.remove(api.AdoptedTransientFile, api.AdoptedAttributesFile, CIBFile, progressFile)
+	_ = r.Env.FS.Remove(path.Dir(progressFile)) // A person may have put files there.
+	return err
+}
+
+// stopDaemons stops haobox on this node. While an adoption is open, that stops no service.
+func (r *run) stopDaemons(ctx context.Context) error {
+	err := r.refuseIfArmed()
+	if err != nil {
+		return err
+	}
+	r.Sayf("stopping haobox on this node; the resources keep running")
+	// Without this rgmanager, nobody can arm the cluster.
+	err = r.systemctl(ctx, "stop "+rgmanagerUnit)
+	if err != nil {
+		return err
+	}
+	err = r.refuseIfArmed()
+	if err != nil {
+		return errors.Join(err, r.systemctl(ctx, "start --no-block "+rgmanagerUnit))
+	}
+	err = r.systemctl(ctx, "disable "+clusterUnit, "stop "+fencedUnit+" haobox-agents.service",
+		"stop haobox-ricci.socket") // Otherwise, corosync's key would keep giving access to the node API.
+	if err != nil {
+		return err
+	}
+	units, err := systemd.Manager{}.Describe(ctx, clusterUnit)
+	if err == nil && units[0].Up() { // The node has booted. corosync stops too, and Pacemaker starts it again.
+		err = r.systemctl(ctx, "stop "+clusterUnit+" corosync.service")
+	}
+	if err != nil {
+		return err
+	}
+	return r.reach(stepUndoing)
+}
+
+func (r *run) refuseIfArmed() error {
+	armed, err := r.wasArmed()
+	if err == nil && armed {
+		return ErrArmed
+	}
+	return err
+}
+
+// restorePacemaker removes the files of haobox, and starts Pacemaker. cluster.conf goes first: it lets the daemons
+// start.
+func (r *run) restorePacemaker(ctx context.Context) error {
+	err := r.remove(config.Path, config.Path+".old")
+	if err != nil {
+		return err
+	}
+	r.Forget(configapply.Options{Progress: func(n configapply.Notice) { r.Progress(n.Text) }})
+	files := []string{api.SettingsFile, api.DisarmFile, daemon.SavedServicesFile, corosyncconf.KeepPath}
+	revisions, _ := r.Env.FS.ReadDir(revision.Dir) // There are none if the daemons have never started.
+	for _, f := range revisions {
+		files = append(files, path.Join(revision.Dir, f.Name()))
+	}
+	err = errors.Join(r.remove(files...), r.endRelay())
+	if err != nil {
+		return err
+	}
+	r.Sayf("starting Pacemaker in maintenance mode")
+	err = r.systemctl(ctx, "unmask "+pacemakerUnit, "start "+pacemakerUnit)
+	if err != nil {
+		return err
+	}
+	return r.restoreQdevice(ctx)
+}
+
+// endMaintenance takes the next step towards the end of the maintenance. It returns what that still waits for.
+func (r *run) endMaintenance(ctx context.Context) (missing string, err error) {
+	const starting = "Pacemaker on this node"
+	c, err := r.readCIB(ctx)
+	if err != nil {
+		return starting, nil
+	}
+	own := c.Node(r.progress.Node)
+	switch {
+	case own == nil || !own.Online:
+		return starting, nil
+	case c.Properties.Get(mark) == "":
+		return "", nil
+	case own.Transient[mark] != markBack:
+		return starting, r.comeBack(ctx, own)
+	case unmarked(c, markBack) != nil:
+		return commandOn("--undo", unmarked(c, markBack)), nil
+	}
+	r.Sayf("turning maintenance mode off")
+	return "", r.commands(ctx, awaitIdle,
+		"crm_attribute --name "+maintenance+" --delete", "crm_attribute --name "+mark+" --delete")
+}
+
+// comeBack restores the transient attributes, which Pacemaker has lost with its stop. Without its promotion score, a
+// copy would be demoted. When the CIB has them all, it tells the other nodes.
+func (r *run) comeBack(ctx context.Context, own *cib.Node) error {
+	var saved []api.Attribute
+	err := r.load(api.AdoptedTransientFile, &saved)
+	complete := true
+	for _, a := range saved {
+		if _, has := own.Transient[a.Name]; !has {
+			complete, err = false, cmp.Or(err, r.setTransient(ctx, a.Name, a.Value))
+		}
+	}
+	if err != nil || !complete {
+		return err
+	}
+	return r.setTransient(ctx, mark, markBack)
+}

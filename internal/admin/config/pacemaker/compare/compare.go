@@ -1,0 +1,377 @@
+// Package compare asks Pacemaker's scheduler and haobox's the same questions about an imported cluster.
+//
+// Both begin where Pacemaker comes to rest with all nodes online and no failures. Each question is one event: a node
+// fails or goes on standby, or a resource fails, and perhaps its repair as well. The answers say what runs where
+// afterwards and in which role, what has restarted, and which node was fenced.
+//
+//	compare.go     the questions, and the verdict on each
+//	world.go       events, and the agents that both sides run
+//	pacemaker.go   crm_simulate, and the CIB that it gets
+//	controller.go  carries out what crm_simulate has scheduled
+//	haobox.go      our answers
+//	simulation.go  the cores of rgmanager in virtual time
+package compare
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"text/tabwriter"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/convert"
+	"github.com/haobox/haobox/platform"
+)
+
+// Outcome says how two answers compare.
+type Outcome string
+
+// The outcomes, from the best to the worst.
+const (
+	// Same means that the answers are equal.
+	Same Outcome = "same"
+	// EqualScores means that Pacemaker gives haobox's answer if each of haobox's nodes gets one point more.
+	EqualScores Outcome = "equal scores"
+	// Listed means that the import has announced each difference in its list "Differs".
+	Listed Outcome = "listed"
+	// Different is anything else.
+	Different Outcome = "different"
+)
+
+// Answer is the comparison for one question.
+type Answer struct {
+	// Question is a sentence such as "node n1 fails".
+	Question string  `json:"question"`
+	Outcome  Outcome `json:"outcome"`
+	// Differences are the resources that end up in other places. It is empty for Same and EqualScores.
+	Differences []Difference `json:"differences,omitempty"`
+}
+
+// Difference says where a primitive runs. The texts are "stopped", or nodes such as "n1 (promoted), n2
+// (restarted)". For a resource "node NAME" they are "fenced" and "stays up".
+type Difference struct {
+	Resource  string `json:"resource"`
+	Pacemaker string `json:"pacemaker"`
+	Haobox    string `json:"haobox"`
+	// Listed is the sentence of the import that announces the difference, or "".
+	Listed string `json:"listed,omitempty"`
+
+	effect convert.Effect
+}
+
+// Report has the answers to all questions. The first is that nothing happens.
+type Report struct {
+	Answers []Answer `json:"answers"`
+	// Pacemaker and Haobox are how long each has taken for its first answer to the questions in which no action fails.
+	Pacemaker time.Duration `json:"pacemaker_ns"`
+	Haobox    time.Duration `json:"haobox_ns"`
+}
+
+// Count returns how many answers have an outcome.
+func (r *Report) Count(o Outcome) (n int) {
+	for _, a := range r.Answers {
+		if a.Outcome == o {
+			n++
+		}
+	}
+	return n
+}
+
+// Clean reports whether no answer is Different.
+func (r *Report) Clean() bool { return r.Count(Different) == 0 }
+
+// Text returns a table of the differences, the sentences of the import that announce them, and a summary.
+func (r *Report) Text() string {
+	var b strings.Builder
+	var notes []string
+	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	if r.Count(Listed)+r.Count(Different) > 0 {
+		fmt.Fprintln(table, "IF\tRESOURCE\tPACEMAKER\tHAOBOX\tLISTED")
+	}
+	for _, a := range r.Answers {
+		for _, d := range a.Differences {
+			mark := "no"
+			if d.Listed != "" && !slices.Contains(notes, d.Listed) {
+				notes = append(notes, d.Listed)
+			}
+			if d.Listed != "" {
+				mark = fmt.Sprintf("[%d]", slices.Index(notes, d.Listed)+1)
+			}
+			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", a.Question, d.Resource, d.Pacemaker, d.Haobox, mark)
+		}
+	}
+	_ = table.Flush() // a builder takes everything
+	for i, note := range notes {
+		fmt.Fprintf(&b, "[%d] %s\n", i+1, note)
+	}
+	fmt.Fprintf(&b, "%d questions: %d with the same answer, %d with another node of equal score, "+
+		"%d with a listed difference, %d different\n",
+		len(r.Answers), r.Count(Same), r.Count(EqualScores), r.Count(Listed), r.Count(Different))
+	return b.String()
+}
+
+// question is an event in words.
+type question struct {
+	text string
+	event
+}
+
+// lasts reports whether an action keeps failing.
+func (q question) lasts() bool {
+	return slices.ContainsFunc(q.faults, func(f fault) bool { return f.Trouble != convert.FailedCheck })
+}
+
+// examiner judges the answers about one cluster.
+type examiner struct {
+	theirs *pacemaker
+	ours   *haobox
+	// rest is Pacemaker's answer if nothing happens. It restarts something only if we have written a wrong digest.
+	rest answer
+	// theirTime and ourTime are those of Report, in nanoseconds.
+	theirTime, ourTime atomic.Int64
+}
+
+// Check asks the questions. It runs crm_simulate, which must be in PATH, and changes no cluster. It fails if that
+// program does, or if the result of the import cannot be read.
+func Check(ctx context.Context, env platform.Env, c *cib.CIB, imported *convert.Result) (*Report, error) {
+	return check(ctx, env, c, imported, func(question) bool { return false })
+}
+
+// check is Check without some questions.
+func check(ctx context.Context, env platform.Env, c *cib.CIB, imported *convert.Result, skip func(question) bool) (
+	*Report, error,
+) {
+	theirs, err := newPacemaker(env, c, imported)
+	if err != nil {
+		return nil, err
+	}
+	defer theirs.close()
+	x, err := newExaminer(ctx, theirs)
+	if err != nil {
+		return nil, err
+	}
+	questions := slices.DeleteFunc(ask(c, imported, x.rest.runs), skip)
+	report := &Report{Answers: make([]Answer, len(questions))}
+	var workers sync.WaitGroup
+	var next atomic.Int64
+	errs := make([]error, runtime.GOMAXPROCS(0))
+	for w := range errs {
+		workers.Add(1)
+		go func() {
+			defer workers.Done()
+			for i := next.Add(1) - 1; int(i) < len(questions) && errs[w] == nil; i = next.Add(1) - 1 {
+				report.Answers[i], errs[w] = x.judge(ctx, questions[i])
+			}
+		}()
+	}
+	workers.Wait()
+	report.Pacemaker, report.Haobox = time.Duration(x.theirTime.Load()), time.Duration(x.ourTime.Load())
+	return report, cmp.Or(errs...)
+}
+
+// newExaminer lets Pacemaker come to rest, and haobox take over from there.
+func newExaminer(ctx context.Context, theirs *pacemaker) (*examiner, error) {
+	x := &examiner{theirs: theirs}
+	start, err := theirs.control(theirs.Running, nil).play(ctx, event{})
+	if err != nil {
+		return nil, err
+	}
+	x.rest, err = theirs.control(start.runs, nil).play(ctx, event{})
+	if err != nil {
+		return nil, err
+	}
+	began := theirs.env.Clock.Now()
+	x.ours, err = newHaobox(theirs.nodes, theirs.imported, x.rest.runs, began.Unix())
+	x.ourTime.Add(int64(theirs.env.Clock.Now().Sub(began)))
+	return x, err
+}
+
+// ask returns the questions about a cluster. Of a clone, the promoted copy fails, or else the first.
+func ask(c *cib.CIB, imported *convert.Result, start cib.Placement) []question {
+	all := []question{{text: "nothing happens"}}
+	for _, n := range c.Nodes {
+		if !n.Remote && len(c.Nodes) > 1 {
+			all = append(all, question{"node " + n.Name + " fails", event{down: n.Name}})
+		}
+		if !n.Remote && !n.Standby {
+			all = append(all, question{"node " + n.Name + " goes on standby", event{standby: n.Name}})
+		}
+	}
+	for _, r := range c.Primitives() {
+		places := start[r.ID]
+		if _, known := imported.Members[r.ID]; !known || len(places) == 0 {
+			continue
+		}
+		at := places[max(slices.IndexFunc(places, func(p cib.Place) bool { return p.Promoted }), 0)]
+		here := instance{r.ID, at.Node}
+		add := func(text string, faults ...fault) { all = append(all, question{text, event{faults: faults}}) }
+		text, fails := r.ID+" fails on "+at.Node, fault{convert.FailedCheck, here}
+		add(text, fails)
+		add(text+" and cannot start there", fails, fault{convert.FailedStart, here})
+		add(text+" and starts nowhere", fails, fault{convert.StartsNowhere, instance{resource: r.ID}})
+		add(text+" and cannot stop", fails, fault{convert.FailedStop, here})
+		if at.Promoted {
+			add("the promotion of "+r.ID+" does not last on "+at.Node, fault{convert.LostRole, here})
+		}
+	}
+	return all
+}
+
+// judge compares Pacemaker's answer with ours.
+func (x *examiner) judge(ctx context.Context, q question) (Answer, error) {
+	a, clock := Answer{Question: q.text, Outcome: Same}, x.theirs.env.Clock
+	began := clock.Now()
+	ours, err := x.ours.answer(q.event)
+	if err != nil {
+		return a, fmt.Errorf("cannot plan what follows if %s: %w", q.text, err)
+	}
+	took := clock.Now().Sub(began)
+	c := x.theirs.control(x.rest.runs, nil)
+	theirs, err := x.play(ctx, c, q.event)
+	if len(q.faults) == 0 {
+		x.theirTime.Add(int64(c.spent))
+		x.ourTime.Add(int64(took))
+	}
+	found := differences(x.theirs.CIB, theirs, ours)
+	if err != nil || len(found) == 0 {
+		return a, err
+	}
+	// One point must not make anything run that did not. And equal scores are no reason to move at rest.
+	atRest := q.down+q.standby == "" && len(q.faults) == 0
+	if !atRest && !equal(theirs.runs, ours.runs) && maps.EqualFunc(theirs.runs, ours.runs, sameRoles) {
+		nudged, err := x.play(ctx, x.theirs.control(x.rest.runs, ours.runs), q.event)
+		if err != nil {
+			return a, err
+		}
+		if equal(nudged.runs, ours.runs) {
+			a.Outcome, found = EqualScores, differences(x.theirs.CIB, nudged, ours)
+		}
+	}
+	if len(found) > 0 {
+		a.Outcome, a.Differences = explain(found, x.theirs.imported, q.faults), found
+	}
+	// After a single failure, all that Pacemaker runs must run in the same place, whatever the import has listed.
+	moved := func(d Difference) bool { return d.effect&(convert.Moves|convert.RunsLess|convert.Fences) != 0 }
+	if !q.lasts() && slices.ContainsFunc(found, moved) {
+		a.Outcome = Different
+	}
+	return a, nil
+}
+
+// play returns what can be compared of Pacemaker's answer.
+func (x *examiner) play(ctx context.Context, c *controller, e event) (answer, error) {
+	a, err := c.play(ctx, e)
+	leftOut := func(id string) bool { return x.ours.members[id].Service == "" }
+	maps.DeleteFunc(a.runs, func(id string, _ []cib.Place) bool { return leftOut(id) })
+	maps.DeleteFunc(a.restarted, func(s instance, _ bool) bool { return x.rest.restarted[s] || len(e.faults) == 0 })
+	return a, err
+}
+
+// explain gives each difference the sentence of the import that announces it, and returns the outcome. A difference
+// with several effects needs one for each.
+func explain(all []Difference, imported *convert.Result, faults []fault) Outcome {
+	outcome := Listed
+	for i, d := range all {
+		for effect := convert.Effect(1); effect <= d.effect; effect <<= 1 {
+			if d.effect&effect == 0 {
+				continue
+			}
+			all[i].Listed = ""
+			for _, f := range faults {
+				all[i].Listed = cmp.Or(all[i].Listed, imported.Announcement(f.resource, f.Trouble, effect))
+			}
+			if all[i].Listed == "" {
+				outcome = Different
+				break
+			}
+		}
+	}
+	return outcome
+}
+
+func equal(a, b cib.Placement) bool { return maps.EqualFunc(a, b, slices.Equal) }
+
+// sameRoles reports whether two lists have as many copies in each role.
+func sameRoles(a, b []cib.Place) bool {
+	unpromoted := func(all []cib.Place) int {
+		return len(slices.DeleteFunc(slices.Clone(all), func(p cib.Place) bool { return p.Promoted }))
+	}
+	return len(a) == len(b) && unpromoted(a) == unpromoted(b)
+}
+
+// differences compares two answers.
+func differences(c *cib.CIB, theirs, ours answer) (all []Difference) {
+	for _, n := range c.Nodes {
+		fate := func(a answer) string {
+			if slices.Contains(a.fenced, n.Name) {
+				return "fenced"
+			}
+			return "stays up"
+		}
+		if fate(theirs) != fate(ours) {
+			all = append(all, Difference{"node " + n.Name, fate(theirs), fate(ours), "", convert.Fences})
+		}
+	}
+	for _, r := range c.Primitives() {
+		if effect := effectOn(r.ID, theirs, ours); effect != 0 {
+			all = append(all, Difference{r.ID, theirs.words(r.ID), ours.words(r.ID), "", effect})
+		}
+	}
+	return all
+}
+
+// effectOn returns how our answer differs from theirs for one primitive.
+func effectOn(id string, theirs, ours answer) (effect convert.Effect) {
+	for _, promoted := range []bool{false, true} {
+		switch a, b := theirs.nodes(id, promoted), ours.nodes(id, promoted); {
+		case len(b) < len(a):
+			effect |= convert.RunsLess
+		case len(b) > len(a):
+			effect |= convert.RunsMore
+		case !slices.Equal(a, b):
+			effect |= convert.Moves
+		}
+	}
+	for _, at := range theirs.runs[id] {
+		if s := (instance{id, at.Node}); slices.Contains(ours.runs[id], at) &&
+			theirs.restarted[s] != ours.restarted[s] {
+			effect |= convert.Restarts
+		}
+	}
+	return effect
+}
+
+// nodes returns where a primitive runs, or where it is promoted.
+func (a answer) nodes(id string, promoted bool) (all []string) {
+	for _, at := range a.runs[id] {
+		if at.Promoted || !promoted {
+			all = append(all, at.Node)
+		}
+	}
+	return all
+}
+
+// words says where a primitive runs.
+func (a answer) words(id string) string {
+	var names []string
+	for _, at := range a.runs[id] {
+		name := at.Node
+		switch restarted := a.restarted[instance{id, at.Node}]; {
+		case at.Promoted && restarted:
+			name += " (promoted again)"
+		case at.Promoted:
+			name += " (promoted)"
+		case restarted:
+			name += " (restarted)"
+		}
+		names = append(names, name)
+	}
+	return cmp.Or(strings.Join(names, ", "), "stopped")
+}

@@ -1,0 +1,180 @@
+package compare
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// maxTransitions is how often Pacemaker is asked for one event, besides twice for each node. Ours: it seldom needs a
+// third time unless an action fails, and a role that is lost takes two each time.
+const maxTransitions = 5 + 2*maxLostRoles
+
+// controller does what Pacemaker's controller does between two runs of the scheduler: it carries out a transition in
+// the world, runs the monitors, and keeps the history and the fail counts. "crm_simulate -S" cannot stand in: there,
+// no monitor looks at a result, and a failed start does not ban the node.
+type controller struct {
+	*pacemaker
+	world     *world
+	histories map[instance]*history
+	calls     int
+	// off and standby have names of nodes.
+	off, standby map[string]bool
+	// favoured has the places that get one point more. It may be nil.
+	favoured cib.Placement
+	// spent is how long the first run of crm_simulate for the last event has taken.
+	spent time.Duration
+}
+
+// history is what Pacemaker remembers of a primitive on a node.
+type history struct {
+	// last is the last action that has succeeded, and failure the last that has not. Its call is 0 if there is none.
+	last, failure operation
+	// counts are the fail counts, by "ACTION_INTERVAL".
+	counts map[string]int
+	// dead says that a check has found the primitive not running, and it has not been started since. Another failure
+	// can abort its recovery after the demotion, and its death must not count again then.
+	dead bool
+}
+
+type operation struct {
+	action              string
+	interval            time.Duration
+	call, got, expected int
+}
+
+// control returns a controller of a cluster without failures.
+func (p *pacemaker) control(runs, favoured cib.Placement) *controller {
+	c := &controller{
+		pacemaker: p, world: newWorld(runs), histories: map[instance]*history{}, calls: 1, favoured: favoured,
+		off: map[string]bool{}, standby: map[string]bool{},
+	}
+	for s, role := range c.world.roles {
+		c.history(s).last = operation{action: "start", call: 1}
+		if role == cib.Promoted {
+			c.history(s).last.action = "promote"
+		}
+	}
+	return c
+}
+
+func (c *controller) history(s instance) *history {
+	if c.histories[s] == nil {
+		c.histories[s] = &history{last: operation{action: "stop", call: 1}, counts: map[string]int{}}
+	}
+	return c.histories[s]
+}
+
+// play lets an event happen, and Pacemaker go on until nothing changes.
+func (c *controller) play(ctx context.Context, e event) (answer, error) {
+	c.world.begin(e)
+	c.off[e.down], c.standby[e.standby], c.standby[e.resumes] = true, true, false
+	c.monitor()
+	for round := range maxTransitions + 2*len(c.nodes) {
+		graph, took, err := c.schedule(ctx, c.scene())
+		if err != nil {
+			return answer{}, err
+		}
+		if round == 0 {
+			c.spent = took
+		}
+		before := maps.Clone(c.world.roles)
+		failed := !c.execute(graph)
+		failed = c.monitor() || failed
+		if !failed && maps.Equal(before, c.world.roles) || c.world.endless() || c.patient() {
+			break
+		}
+	}
+	return c.world.answer(), nil
+}
+
+// patient reports whether Pacemaker has twice promoted a copy in vain that it would try more than maxLostRoles times.
+// The rounds in between would only take time.
+func (c *controller) patient() bool {
+	for s, n := range c.world.lostRoles {
+		threshold := cib.Score(c.Resource(s.resource).Meta.Get("migration-threshold"))
+		if n > 1 && (threshold <= 0 || threshold > maxLostRoles) {
+			return true
+		}
+	}
+	return false
+}
+
+// execute carries out the actions of a transition in their order, and reports whether all have succeeded. After a
+// failure, Pacemaker begins no more of them.
+func (c *controller) execute(graph []action) bool {
+	done, todo := map[string]bool{}, slices.Clone(graph)
+	for {
+		var ready []action
+		todo = slices.DeleteFunc(todo, func(a action) bool {
+			waits := slices.ContainsFunc(a.after, func(id string) bool { return !done[id] })
+			if !waits {
+				ready = append(ready, a)
+			}
+			return !waits
+		})
+		ok := true
+		for _, a := range ready {
+			ok = c.act(a) && ok
+			done[a.id] = true
+		}
+		if !ok || len(ready) == 0 {
+			return ok
+		}
+	}
+}
+
+// act carries out one action of a transition, and reports whether it has succeeded.
+func (c *controller) act(a action) bool {
+	switch a.verb {
+	case "stonith":
+		c.off[a.node] = true
+		c.world.fence(a.node)
+	case "start", "stop", "promote", "demote":
+		exit := c.world.do(a.verb, a.instance)
+		c.record(a.instance, operation{action: a.verb, got: exit})
+		return exit == 0
+	}
+	return true
+}
+
+// monitor records each check that finds something else than the last action has left, and reports whether there was
+// one. Pacemaker hears only of a result that has changed.
+func (c *controller) monitor() (failed bool) {
+	for s, h := range c.histories {
+		r := c.Resource(s.resource)
+		if r == nil || c.off[s.node] || h.dead || h.last.action == "stop" || h.failure.call > h.last.call {
+			continue
+		}
+		promoted := h.last.action == "promote"
+		op := operation{action: "monitor", interval: monitorInterval(r, promoted), got: c.world.do("monitor", s)}
+		if promoted {
+			op.expected = checkResult(cib.Promoted, true)
+		}
+		if op.got != op.expected {
+			c.record(s, op)
+			h.dead, failed = op.got == resource.ExitNotRunning, true
+		}
+	}
+	return failed
+}
+
+// record adds an operation to the history (Pacemaker Explained, "Failure Counts").
+func (c *controller) record(s instance, op operation) {
+	c.calls++
+	op.call = c.calls
+	h := c.history(s)
+	if op.got == op.expected {
+		h.last, h.dead = op, h.dead && op.action != "start"
+		return
+	}
+	h.failure = op
+	h.counts[op.key()]++
+	if op.action == "stop" || op.action == "start" && c.Properties.Bool("start-failure-is-fatal", true) {
+		h.counts[op.key()] = cib.Infinity
+	}
+}

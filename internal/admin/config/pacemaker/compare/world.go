@@ -1,0 +1,165 @@
+package compare
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/convert"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// maxLostRoles is after how many promotions without effect a cluster is taken to go on like that. Ours: the guides of
+// vendors have thresholds of up to 10, or of thousands.
+const maxLostRoles = 10
+
+// instance is a primitive on one node.
+type instance struct{ resource, node string }
+
+// fault is a trouble of a primitive. A failed check happens once, and the others last. convert.StartsNowhere has no
+// node.
+type fault struct {
+	convert.Trouble
+	instance
+}
+
+// event is what happens to a cluster at one time. The strings are names of nodes, or "".
+type event struct {
+	down, standby, resumes string
+	faults                 []fault
+}
+
+// answer is where an event ends.
+type answer struct {
+	runs cib.Placement
+	// restarted has what runs in its old place, but was stopped or demoted in between.
+	restarted map[instance]bool
+	// tried has what was started or promoted, with success or without.
+	tried map[instance]bool
+	// fenced has the names of the nodes that were fenced.
+	fenced []string
+}
+
+// world plays the agents of all primitives, for Pacemaker and for haobox alike. It knows what really runs.
+type world struct {
+	// roles has no entry for what is stopped.
+	roles   map[instance]cib.Role
+	lasting []fault
+	// The rest is about the last event. before has the roles at its beginning.
+	before      map[instance]cib.Role
+	interrupted map[instance]bool
+	tried       map[instance]bool
+	fenced      []string
+	// lostRoles counts the promotions without effect.
+	lostRoles map[instance]int
+}
+
+func newWorld(runs cib.Placement) *world {
+	w := &world{roles: map[instance]cib.Role{}}
+	w.begin(event{})
+	for id, places := range runs {
+		for _, at := range places {
+			role := cib.Started
+			if at.Promoted {
+				role = cib.Promoted
+			}
+			w.roles[instance{id, at.Node}] = role
+		}
+	}
+	return w
+}
+
+// begin lets the faults of an event happen.
+func (w *world) begin(e event) {
+	w.before, w.fenced = maps.Clone(w.roles), nil
+	w.interrupted, w.tried, w.lostRoles = map[instance]bool{}, map[instance]bool{}, map[instance]int{}
+	for _, f := range e.faults {
+		if f.Trouble == convert.FailedCheck {
+			delete(w.roles, f.instance)
+			delete(w.before, f.instance) // that it restarts is no news
+			continue
+		}
+		w.lasting = append(w.lasting, f)
+		if f.Trouble == convert.LostRole && w.roles[f.instance] == cib.Promoted {
+			w.roles[f.instance] = cib.Started
+			delete(w.before, f.instance)
+		}
+	}
+	w.lose(e.down)
+}
+
+// lose takes the power from a node.
+func (w *world) lose(node string) {
+	maps.DeleteFunc(w.roles, func(s instance, _ cib.Role) bool { return s.node == node })
+}
+
+func (w *world) fence(node string) {
+	w.lose(node)
+	w.fenced = append(w.fenced, node)
+}
+
+// endless reports whether a copy has been promoted in vain so often that there is no point in going on.
+func (w *world) endless() bool {
+	for _, n := range w.lostRoles {
+		if n > maxLostRoles {
+			return true
+		}
+	}
+	return false
+}
+
+func (w *world) has(t convert.Trouble, s instance) bool {
+	return slices.Contains(w.lasting, fault{t, s}) || t == convert.FailedStart &&
+		slices.Contains(w.lasting, fault{convert.StartsNowhere, instance{resource: s.resource}})
+}
+
+// do runs an action of an agent, and returns its exit status.
+func (w *world) do(action string, s instance) int {
+	role, runs := w.roles[s]
+	if action == "start" || action == "promote" {
+		w.tried[s] = true
+	}
+	switch {
+	case action == "start" && w.has(convert.FailedStart, s), action == "stop" && w.has(convert.FailedStop, s),
+		action == "promote" && (!runs || w.has(convert.FailedPromotion, s)):
+		return 1
+	case action == "promote" && w.has(convert.LostRole, s):
+		w.lostRoles[s]++
+	case action == "promote":
+		w.roles[s] = cib.Promoted
+	case action == "start" && !runs:
+		w.roles[s] = cib.Started
+	case action == "stop" && runs:
+		delete(w.roles, s)
+		w.interrupted[s] = true
+	case action == "demote" && role == cib.Promoted:
+		w.roles[s], w.interrupted[s] = cib.Started, w.interrupted[s] || w.before[s] == cib.Promoted
+	case action == "monitor":
+		return checkResult(role, runs)
+	}
+	return 0
+}
+
+// checkResult returns the exit status of a check.
+func checkResult(role cib.Role, runs bool) int {
+	switch {
+	case !runs:
+		return resource.ExitNotRunning
+	case role == cib.Promoted:
+		return resource.ExitPromoted
+	}
+	return 0
+}
+
+// answer returns what has become of the last event.
+func (w *world) answer() answer {
+	a := answer{runs: cib.Placement{}, restarted: map[instance]bool{}, tried: maps.Clone(w.tried)}
+	a.fenced = slices.Sorted(slices.Values(w.fenced))
+	for s, role := range w.roles {
+		a.runs.Add(s.resource, cib.Place{Node: s.node, Promoted: role == cib.Promoted})
+		if was, ran := w.before[s]; ran && was == role && w.interrupted[s] {
+			a.restarted[s] = true
+		}
+	}
+	return a
+}

@@ -1,0 +1,287 @@
+package convert
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// defaultTimeout is that of an operation without one (Pacemaker Explained, "Operation Properties").
+const defaultTimeout = 20 * time.Second
+
+// inCibsecret is what the CIB has in place of a value that cibsecret keeps.
+const inCibsecret = "lrm://"
+
+// builtin returns the resource types of haobox.
+var builtin = sync.OnceValue(resource.Builtin)
+
+// supported reports whether a primitive goes into a service. If not, it accounts for it.
+func (m *importer) supported(r *cib.Resource) bool {
+	switch agent := r.Provider + ":" + r.Type; {
+	case agent == "pacemaker:remote" || r.Meta.Get("remote-node") != "":
+		m.refuse(r.Elem, "haobox has no remote or guest nodes: make the node a member of corosync")
+	case !slices.Contains([]string{"ocf", "systemd", "service", "lsb"}, r.Class):
+		m.refuse(r.Elem, "haobox runs no agents of the class %q: use an OCF agent or a systemd unit", r.Class)
+	default:
+		return true
+	}
+	return false
+}
+
+// agent returns the metadata of an OCF agent, or nil. It asks once.
+func (m *importer) agent(a resource.OCFAgent) *resource.Rule {
+	if _, asked := m.agents[a]; !asked && m.opt.OCF != nil {
+		m.agents[a] = m.opt.OCF(a)
+		if m.agents[a] == nil {
+			m.result.Missing = append(m.result.Missing, a.Provider+":"+a.Type)
+		}
+	}
+	return m.agents[a]
+}
+
+// writeItem writes an item and those inside it. whole says that this is all of its service.
+func (m *importer) writeItem(parent *xmldoc.Element, x *item, whole bool) {
+	var t *xmldoc.Element
+	if x.role {
+		t = parent.Add("promote", "service", m.members(x.res)[0].service.name)
+		// Each check of the role runs the agent once more, which Pacemaker does not.
+		t.Add("action", "name", "status", "interval", "3600").Note = "The instance's check notices a lost role."
+	} else {
+		t = m.primitive(parent, x)
+		m.subtree(t, x, whole)
+		m.same(x.res.Elem, "<%s> in service %s", t.Name, x.service.name)
+		if top := x.res.Top(); top != x.res && m.members(top)[0] == x {
+			m.same(top.Elem, "service %s", x.service.name)
+		}
+		m.result.Members[x.res.ID] = Member{x.service.id(), t.Name + ":" + cmp.Or(t.Get("name"), t.Get("address"))}
+	}
+	for _, child := range x.children {
+		m.writeItem(t, child, false)
+	}
+}
+
+// primitive writes the agent of an item with its parameters and operations.
+func (m *importer) primitive(parent *xmldoc.Element, x *item) *xmldoc.Element {
+	r, t := x.res, parent.Add("ocf")
+	params := m.effective(r.Params)
+	for _, v := range params {
+		m.kept(v.Elem)
+		if v.Value == inCibsecret {
+			m.refuse(v.Elem, "cibsecret keeps its value: put the value into the file by hand")
+		}
+	}
+	switch {
+	case r.Class == "lsb":
+		t.Name = "script"
+		t.Set("name", r.ID, "file", path.Join("/etc/init.d", r.Type))
+		if path.IsAbs(r.Type) {
+			t.Set("file", r.Type)
+		}
+	case r.Class != "ocf":
+		t.Name = "systemd"
+		t.Set("name", r.ID, "unit", unitName(r.Type), "start_timeout", m.timeout(r, "start"),
+			"stop_timeout", m.timeout(r, "stop"))
+	case r.Provider == "haobox" && builtin().Find(r.Type) != nil:
+		t.Name = r.Type
+		if builtin().Find(r.Type).Param("name") != nil {
+			t.Set("name", r.ID)
+		}
+		for _, v := range params {
+			t.Set(v.Name, v.Value)
+		}
+	case !m.opt.Native || r.Top().Numbered || !m.native(t, x):
+		m.ocf(t, r, params)
+		writeInstance(t, r)
+		m.calls(r)
+	}
+	if r.Class == "service" {
+		m.differs(r.Elem, "it is assumed to be a systemd unit; use <script> for a file in /etc/init.d")
+	}
+	m.operations(t, x)
+	return t
+}
+
+func unitName(name string) string {
+	if slices.Contains([]string{".service", ".socket", ".mount", ".timer", ".path", ".target"}, path.Ext(name)) {
+		return name
+	}
+	return name + ".service"
+}
+
+// ocf writes an OCF agent. A parameter gets resource.OCFPrefix if <ocf> would take it for its own, or refuse it.
+func (m *importer) ocf(t *xmldoc.Element, r *cib.Resource, params cib.Values) {
+	t.Set("name", r.ID, "agent", r.Provider+":"+r.Type)
+	var agent *resource.Rule
+	if a, ok := resource.ParseOCFAgent(t.Get("agent")); ok {
+		agent = m.agent(a)
+	}
+	for _, v := range params {
+		name := v.Name
+		if builtin().Find("ocf").Param(name) != nil || name == "ref" || strings.HasPrefix(name, "__") ||
+			strings.HasPrefix(name, resource.OCFPrefix) || !isName(name) || agent != nil && agent.Param(name) == nil {
+			name = resource.OCFPrefix + name
+		}
+		switch {
+		case !isName(name):
+			m.refuse(v.Elem, "XML cannot have an attribute of this name: rename or remove the parameter")
+		case v.Value == inCibsecret:
+			continue // it is refused
+		case v.Value == "":
+			m.differs(v.Elem, "left out, because it is empty")
+		default:
+			t.Set(name, v.Value)
+		}
+	}
+}
+
+// seconds converts a duration of Pacemaker. It returns "" for none.
+func seconds(text string) string {
+	d, _ := cib.Interval(text)
+	return formatSeconds(d)
+}
+
+// formatSeconds rounds up to whole seconds. It returns "" for none.
+func formatSeconds(d time.Duration) string {
+	if d <= 0 {
+		return ""
+	}
+	return strconv.FormatInt(int64(min((d+time.Second-1)/time.Second, 1<<31-1)), 10)
+}
+
+// timeout returns the longest timeout of the operations of a name, in seconds. For "monitor" that includes a probe's,
+// because haobox probes with its check.
+func (m *importer) timeout(r *cib.Resource, name string) string {
+	longest := time.Duration(0)
+	ops := slices.DeleteFunc(slices.Clone(r.Ops), func(o cib.Op) bool {
+		return o.Name != name || o.Interval > 0 && !o.Settings.Bool("enabled", true)
+	})
+	if len(ops) == 0 {
+		ops = []cib.Op{{Settings: m.OpDefaults}}
+	}
+	for _, o := range ops {
+		d, _ := cib.Timeout(o.Settings.Get("timeout"))
+		longest = max(longest, cmp.Or(d, defaultTimeout))
+	}
+	return formatSeconds(longest)
+}
+
+// operations writes the timeouts and the interval. A resource has one check, so the most frequent one counts.
+func (m *importer) operations(t *xmldoc.Element, x *item) {
+	r := x.res
+	if t.Name != "systemd" {
+		t.Set("__enforce_timeouts", "1")
+		names := []string{"start", "stop"}
+		if r.Top().Promotable && t.Name == "ocf" {
+			names = append(names, "promote", "demote")
+		}
+		if x.copies != "" && r.Meta.Bool("notify", false) && t.Name == "ocf" {
+			names = append(names, "notify")
+		}
+		for _, name := range names {
+			t.Add("action", "name", name, "timeout", m.timeout(r, name))
+		}
+	}
+	monitors, interval := r.Monitors(), time.Duration(0)
+	if len(monitors) == 0 {
+		m.differs(r.Elem, "it had no monitor, and is now checked")
+	} else {
+		byInterval := func(a, b cib.Op) int { return cmp.Compare(a.Interval, b.Interval) }
+		interval = slices.MinFunc(monitors, byInterval).Interval
+	}
+	t.Add("action", "name", "status", "interval", formatSeconds(interval), "timeout", m.timeout(r, "monitor"))
+	for _, o := range r.Ops {
+		m.operation(t, x, o, interval)
+	}
+}
+
+// operation accounts for one operation. interval is that of the check of the resource.
+func (m *importer) operation(t *xmldoc.Element, x *item, o cib.Op, interval time.Duration) {
+	m.kept(o.Elem)
+	switch checks := slices.ContainsFunc(x.res.Monitors(), func(y cib.Op) bool { return y.Elem == o.Elem }); {
+	case checks && o.Interval != interval:
+		m.differs(o.Elem, "there is one check for all roles and levels, every %s s", formatSeconds(interval))
+	case !checks && o.Interval > 0 && o.Settings.Bool("enabled", true):
+		m.differs(o.Elem, "left out: only a monitor is repeated, and only where the resource runs")
+	}
+	for _, v := range m.effective(o.Settings) {
+		switch {
+		case v.Name == "on-fail":
+			m.accountOnFail(x, o, v)
+		case slices.Contains([]string{"timeout", "role", "enabled", "record-pending"}, v.Name), v.Value == "0":
+			m.kept(v.Elem)
+		default:
+			m.differs(v.Elem, "%s is left out: an <action> has only an interval and a timeout", v.Name)
+		}
+	}
+	for _, v := range m.effective(o.Params) {
+		if v.Name != "OCF_CHECK_LEVEL" || o.Name != "monitor" || t.Name != "ocf" {
+			m.differs(v.Elem, "left out: all actions have the same parameters")
+			continue
+		}
+		m.kept(v.Elem)
+		if cib.Score(v.Value) > cib.Score(t.Get("check_level")) {
+			t.Set("check_level", v.Value)
+		}
+	}
+}
+
+// alternativeAgents do the job of an OCF agent, but need other parameters or another layout of the data.
+var alternativeAgents = map[string]string{
+	"LVM-activate": "lvm", "LVM": "lvm", "pgsql": "postgres", "pgsqlms": "postgres", "ping": "ping",
+	"apache": "apache", "nfsserver": "nfsserver", "exportfs": "nfsexport", "mysql": "mysql", "VirtualDomain": "vm",
+}
+
+// native writes one of haobox's own agents if that can take all parameters of a primitive, and reports whether it did.
+func (m *importer) native(t *xmldoc.Element, x *item) bool {
+	r := x.res
+	get := r.Params.Get
+	only := func(names ...string) bool {
+		return r.Provider == "heartbeat" &&
+			!slices.ContainsFunc(r.Params, func(v cib.Value) bool { return !slices.Contains(names, v.Name) })
+	}
+	length := get("cidr_netmask")
+	switch {
+	case r.Type == "IPaddr2" && x.copies == "" && only("ip", "cidr_netmask", "nic") && !strings.Contains(length, "."):
+		t.Name = "ip"
+		t.Set("address", strings.TrimSuffix(get("ip")+"/"+length, "/"), "prefer_interface", get("nic"))
+		t.Note = describe(r.Elem)
+	case r.Type == "Filesystem" && only("device", "directory", "fstype", "options", "force_unmount"):
+		device := strings.NewReplacer("-U ", "UUID=", "-L ", "LABEL=").Replace(get("device"))
+		host, export, remote := strings.Cut(device, ":/")
+		t.Name = cmp.Or(map[string]string{"gfs2": "clusterfs", "nfs": "netfs", "nfs4": "netfs"}[get("fstype")], "fs")
+		if remote != (t.Name == "netfs") || t.Name == "fs" && (x.copies != "" || strings.HasPrefix(device, "//")) {
+			t.Name = "ocf"
+			return false
+		}
+		t.Set("name", r.ID)
+		if remote {
+			t.Set("host", host, "export", "/"+export)
+		} else {
+			t.Set("device", device)
+		}
+		t.Set("mountpoint", get("directory"), "fstype", get("fstype"), "options", get("options"),
+			"force_unmount", xmldoc.Flag(r.Params.Bool("force_unmount", true)))
+	default:
+		if own := alternativeAgents[r.Type]; own != "" {
+			t.Note = "<" + own + "> does this job, too, but is set up differently: see " + own + ".sh(8)."
+		}
+		return false
+	}
+	m.differs(r.Elem, "haobox's own <%s> runs instead of %s", t.Name, r.Type)
+	return true
+}
+
+// isName reports whether a text can be the name of an attribute.
+func isName(text string) bool {
+	const letters = "abcdefghijklmnopqrstuvwxyz_"
+	text = strings.ToLower(text)
+	return text != "" && strings.Contains(letters, text[:1]) && strings.Trim(text, letters+"0123456789-.") == ""
+}

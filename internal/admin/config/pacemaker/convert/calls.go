@@ -1,0 +1,80 @@
+package convert
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// This file names the calls of Pacemaker's commands that haobox-crm(8) does not serve.
+
+// outsideCalls says, by the beginning of an agent's type, what calls Pacemaker from outside the agent. Such a program
+// does not get our commands in its PATH.
+var outsideCalls = [][2]string{
+	{"drbd", `DRBD's handlers crm-fence-peer and crm-unfence-peer need Pacemaker: if "drbdadm dump" shows them, ` +
+		"replace them; see docs/ocf-roles.md"},
+	{"controld", "DLM asks fenced about a failed node, not Pacemaker: leave dlm.service and haobox-dlm disabled"},
+	{"SAPHanaTopology", ""},
+	{"SAPHanaFilesystem", ""},
+	{"SAPHana", "HANA's hooks call /usr/sbin/crm_attribute themselves: make that a link to haobox, " +
+		"or the agent does not learn that replication has broken; see docs/import.md"},
+	{"db2hadr", "Db2 and db2cm change the CIB themselves, which needs Pacemaker"},
+	{"db2inst", "Db2 and db2cm change the CIB themselves, which needs Pacemaker"},
+	{"rdqm", "MQ's commands for RDQM change the CIB themselves, which needs Pacemaker"},
+}
+
+// The patterns for a line of a script. The groups name the call.
+var (
+	otherCommand = regexp.MustCompile(
+		`\b(crm_(?:standby|failcount|ticket|simulate|shadow|verify|diff|rule)|crmadmin|stonith_admin)\b`)
+	otherOption = []*regexp.Regexp{
+		regexp.MustCompile(`(?i:\b(crm_resource))\b[^|;]*?\s(-[BCFLMPRUdlpqsw]|--(?:ban|move|clear|un-move|cleanup|` +
+			`refresh|restart|fail|wait|force-\w+|list[\w-]*|query-xml[\w-]*|(?:set|delete)-parameter))\b`),
+		regexp.MustCompile(`(?i:\b(cibadmin))\b[^|;]*?\s(-[ACDEMPRU]|` +
+			`--(?:create|modify|replace|delete|patch|xpath))\b`),
+		regexp.MustCompile(
+			`(?i:\b(crm_attribute))\b[^|;]*?\s(-z|--utilization|(?:-n|--name)[ =]"?standby)(?:["\s]|$)`),
+	}
+)
+
+// unservedCalls returns the calls in the text of an agent that would fail. It misses those that are put together
+// from variables.
+func unservedCalls(script string) (all []string) {
+	for line := range strings.Lines(script) {
+		if strings.HasPrefix(strings.TrimSpace(line), "#") || !strings.Contains(line, "_") &&
+			!strings.Contains(strings.ToLower(line), "admin") {
+			continue
+		}
+		if name := otherCommand.FindString(line); name != "" {
+			all = addOnce(all, name)
+		}
+		for _, pattern := range otherOption {
+			if match := pattern.FindStringSubmatch(line); match != nil {
+				all = addOnce(all, strings.ToLower(match[1])+" "+match[2])
+			}
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// calls accounts for what the agent of a primitive, or its product, asks of Pacemaker in vain.
+func (m *importer) calls(r *cib.Resource) {
+	i := slices.IndexFunc(outsideCalls, func(x [2]string) bool { return strings.HasPrefix(r.Type, x[0]) })
+	if i >= 0 && outsideCalls[i][1] != "" {
+		m.differs(r.Elem, "%s", outsideCalls[i][1])
+	}
+	a, ok := resource.ParseOCFAgent(r.Provider + ":" + r.Type)
+	if !ok || m.opt.Script == nil {
+		return
+	}
+	if _, read := m.unserved[a]; !read {
+		m.unserved[a] = unservedCalls(string(m.opt.Script(a)))
+	}
+	if all := m.unserved[a]; all != nil {
+		m.differs(r.Elem, "its agent can call %s, which then fails: see haobox-crm(8)", strings.Join(all, ", "))
+	}
+}

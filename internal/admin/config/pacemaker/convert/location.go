@@ -1,0 +1,300 @@
+package convert
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// locationRule gives a score to the nodes on which a condition holds.
+type locationRule struct {
+	condition resource.Condition
+	score     int
+	// elem is the constraint.
+	elem *xmldoc.Element
+}
+
+// afterScores is how the preference for a node differs in a service with a promoted role.
+const afterScores = "for the promotion it only decides between equal scores of the agent"
+
+// leftOut accounts for a constraint on a resource that is in no service.
+func (m *importer) leftOut(e *xmldoc.Element, resources ...*cib.Resource) bool {
+	for _, r := range resources {
+		all := r.Primitives()
+		if len(all) > 0 && all[0].IsFenceDevice() && len(m.members(r)) == 0 {
+			m.same(e, "not needed: every node can use every fence device, and none fences itself")
+			return true
+		}
+		if len(m.members(r)) == 0 {
+			m.differs(e, "left out, because %s is left out", r.ID)
+			return true
+		}
+	}
+	return false
+}
+
+// locations gives the items their scores and location rules.
+func (m *importer) locations() {
+	for _, e := range m.Configuration.Child("constraints").Elements() {
+		if slices.Contains([]string{"rsc_location", "rsc_colocation", "rsc_order"}, e.Name) {
+			m.overridden(e) // it may name no resource at all
+		}
+	}
+	for _, l := range m.Locations {
+		if m.leftOut(l.Elem, l.Resource) {
+			continue
+		}
+		role := m.roles[l.Resource.Top()]
+		if l.Role == cib.Promoted && role == nil {
+			m.same(l.Elem, "no effect, because %s has no roles", l.Resource.ID)
+			continue
+		}
+		items := m.named(l.Resource, l.Role == cib.Promoted, head)
+		if role != nil && l.Role == cib.Started && l.Score > 0 { // that counts for the promotion, too
+			items = append(items, role)
+		}
+		for _, rule := range alternatives(l) {
+			for _, x := range items {
+				m.locate(x, l, rule)
+			}
+		}
+	}
+	if !m.Properties.Bool("symmetric-cluster", true) {
+		m.optIn()
+	}
+	m.health()
+	m.exclusive()
+}
+
+// exclusive bans the nodes that only vote, and those that resource-discovery="exclusive" does not name. That counts
+// only for a resource at the top.
+func (m *importer) exclusive() {
+	only := map[*cib.Resource][]cib.Location{}
+	for _, l := range m.Locations {
+		word := cmp.Or(l.Elem.Get("resource-discovery"), "always")
+		if word != "always" && len(m.members(l.Resource)) > 0 {
+			m.differs(l.Elem, "its agent may also be called on the nodes that never run %s", l.Resource.ID)
+		}
+		if word == "exclusive" && l.Role != cib.Promoted {
+			only[l.Resource] = append(only[l.Resource], l)
+			if len(subjects(l.Rule)) > 0 {
+				m.differs(l.Elem, "the nodes that may run %s are fixed as they are now", l.Resource.ID)
+			}
+		}
+	}
+	for _, x := range m.items {
+		for i, n := range m.nodes {
+			all, names := only[x.res.Top()], func(l cib.Location) bool { return l.Rule.Holds(n) }
+			if n.Elem.Get("type") == "ping" || all != nil && !slices.ContainsFunc(all, names) {
+				x.scores[i] = -cib.Infinity
+			}
+		}
+	}
+}
+
+// health keeps the items off nodes whose health attributes ban them. It knows only those that nodes have now.
+func (m *importer) health() {
+	strategy, _ := m.Properties.Find("node-health-strategy")
+	colours := map[string][]string{"migrate-on-red": {"red"}, "only-green": {"red", "yellow"}}[strategy.Value]
+	var names []string
+	for _, n := range m.nodes {
+		names = slices.AppendSeq(slices.AppendSeq(names, maps.Keys(n.Attributes)), maps.Keys(n.Transient))
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		for _, x := range m.items {
+			if !strings.HasPrefix(name, "#health") || x.res.Meta.Bool("allow-unhealthy-nodes", false) {
+				continue
+			}
+			for _, colour := range colours {
+				x.rules = append(x.rules,
+					locationRule{resource.Condition{Attribute: name, Value: colour}, -cib.Infinity, strategy.Elem})
+			}
+		}
+	}
+}
+
+// alternatives splits a ban with "or" into one for each attribute.
+func alternatives(l cib.Location) []cib.Rule {
+	if !l.Rule.Any || l.Score > -cib.Infinity {
+		return []cib.Rule{l.Rule}
+	}
+	return byAttribute(l.Rule)
+}
+
+// subjects returns the attributes of a rule that can change while the cluster runs, each once.
+func subjects(r cib.Rule) []string {
+	names := slices.DeleteFunc(r.Attributes(), func(name string) bool {
+		return name == "#uname" || name == "#id" || name == "#kind"
+	})
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// locate applies one rule of a constraint to an item.
+func (m *importer) locate(x *item, l cib.Location, rule cib.Rule) {
+	names := subjects(rule)
+	isScore := func(p *item) bool { return slices.Equal(names, []string{"master-" + p.res.ID}) }
+	if x.role && l.Score == -cib.Infinity && slices.ContainsFunc(m.members(x.res), isScore) &&
+		!rule.Holds(withValue(names[0], "0")) && !rule.Holds(withValue(names[0], "1")) {
+		m.same(l.Elem, "not needed: an instance without a promotion score is never promoted")
+		return
+	}
+	m.weighed(x, l)
+	if l.ScoreAttribute != "" && !slices.Contains(names, l.ScoreAttribute) {
+		names = append(names, l.ScoreAttribute)
+	}
+	if len(names) == 1 && m.convertSimpleRule(x, l, rule, names[0]) {
+		return
+	}
+	// A preference by attributes that only people set is written out, because its score adds up with the others.
+	fixed := l.Score > -cib.Infinity && !slices.ContainsFunc(names, func(n string) bool { return !m.isPermanent(n) })
+	if len(names) > 0 && !fixed && m.convertCombinedRule(x, l, rule) {
+		return
+	}
+	for _, name := range names {
+		if !m.isPermanent(name) {
+			m.refuse(l.Elem, "a condition can only ask whether %s is set, or has one value: simplify the rule", name)
+			return
+		}
+		m.differs(l.Elem, "it is expanded for the values that %s has now", name)
+	}
+	for i, n := range m.nodes {
+		if rule.Holds(n) {
+			x.scores[i] = cib.Add(x.scores[i], l.ScoreOn(n))
+		}
+	}
+	m.same(l.Elem, "a failover domain")
+	if x.role && l.Score > 0 {
+		m.differs(l.Elem, afterScores)
+	}
+}
+
+// weighed accounts for a negative score that Pacemaker weighs against a stickiness or a promotion score.
+func (m *importer) weighed(x *item, l cib.Location) {
+	switch {
+	case l.Score >= 0 || l.Score == -cib.Infinity:
+		return
+	case x.role:
+		m.differs(l.Elem, "a higher promotion score does not outweigh it")
+	case x.stickiness() >= -l.Score:
+		m.differs(l.Elem, "the stickiness of %s does not outweigh it", x)
+	}
+}
+
+// isPermanent reports whether an attribute is set by people: some node has it in the configuration, and none in the
+// status.
+func (m *importer) isPermanent(name string) bool {
+	return slices.ContainsFunc(m.nodes, func(n *cib.Node) bool { return n.Attributes[name] != "" }) &&
+		!slices.ContainsFunc(m.nodes, func(n *cib.Node) bool { return n.Transient[name] != "" })
+}
+
+// withValue returns a node that has one attribute, or none for "".
+func withValue(name, value string) *cib.Node {
+	if value == "" {
+		return &cib.Node{}
+	}
+	return &cib.Node{Attributes: map[string]string{name: value}}
+}
+
+// isTestable reports whether a condition can ask for an attribute.
+func isTestable(name string) bool {
+	own := strings.HasPrefix(name, "#") && !strings.HasPrefix(name, "#health") // Pacemaker computes those
+	return !own && resource.IsAttributeName(name) && !strings.Contains(name, ":")
+}
+
+// convertSimpleRule gives an item the condition that means what a rule on one attribute means. There may be none.
+func (m *importer) convertSimpleRule(x *item, l cib.Location, rule cib.Rule, name string) bool {
+	if !isTestable(name) || slices.ContainsFunc(rule.Attributes(), func(other string) bool { return other != name }) {
+		return false
+	}
+	if l.ScoreAttribute != "" {
+		if m.isPermanent(name) {
+			return false
+		}
+		score := 0
+		for _, n := range m.nodes {
+			score = max(score, l.ScoreOn(n))
+		}
+		x.rules = append(x.rules, locationRule{resource.Condition{Attribute: name}, cmp.Or(score, cib.Infinity),
+			l.Elem})
+		m.differs(l.Elem, "all values of %s but 0 are equally good", name)
+		return true
+	}
+	condition, except, found := m.conditionFor(rule, name)
+	if found {
+		x.rules = append(x.rules, locationRule{condition, l.Score, l.Elem})
+	}
+	if found && except != "" {
+		m.differs(l.Elem, "it gives the opposite answer where %s is %s", name, except)
+	}
+	return found
+}
+
+// conditionFor tries the conditions on an attribute with the values that tell them apart. except names a value for
+// which the condition and the rule disagree, because to us an attribute that is 0 is not set.
+func (m *importer) conditionFor(rule cib.Rule, name string) (c resource.Condition, except string, found bool) {
+	candidates, samples := []string{""}, m.pingValues(name)
+	pinged := samples != nil
+	if !pinged {
+		samples = []string{"1", "2", strconv.Itoa(cib.Infinity)}
+	}
+	for _, n := range m.nodes {
+		value, _ := n.Attribute(name)
+		samples = append(samples, value)
+	}
+	for _, v := range rule.Values() {
+		if !strings.ContainsAny(v, " \t\n") {
+			candidates = append(candidates, v)
+		}
+		if !pinged {
+			samples = append(samples, v)
+		}
+	}
+	for _, skipped := range []string{"none", "", "0"} {
+		for _, value := range candidates {
+			for _, not := range []bool{false, true} {
+				if !slices.ContainsFunc(append([]string{"", "0"}, samples...), func(v string) bool {
+					holds := not != (v != "" && (v == value || value == "" && v != "0"))
+					return v != skipped && holds != rule.Holds(withValue(name, v))
+				}) {
+					except = map[string]string{"": "not set", "0": "0"}[skipped]
+					return resource.Condition{Not: not, Attribute: name, Value: value}, except, true
+				}
+			}
+		}
+	}
+	return c, "", false
+}
+
+// pingValues returns the values but 0 that a ping resource gives an attribute, or nil if none sets it.
+func (m *importer) pingValues(name string) (all []string) {
+	for _, r := range m.Primitives() {
+		if r.PingAttribute() == name {
+			for i := range strings.Fields(r.Params.Get("host_list")) {
+				all = append(all, strconv.Itoa((i+1)*cib.Score(cmp.Or(r.Params.Get("multiplier"), "1"))))
+			}
+		}
+	}
+	return all
+}
+
+// optIn bans the nodes that no constraint gives to a resource.
+func (m *importer) optIn() {
+	for _, x := range m.items {
+		for i, n := range m.nodes {
+			if !x.role && !m.Offered(x.res, n) {
+				x.scores[i] = -cib.Infinity
+			}
+		}
+		for _, w := range x.rules {
+			m.differs(w.elem, "in an opt-in cluster, the nodes that may run a service are fixed as they are now")
+		}
+	}
+}

@@ -1,0 +1,538 @@
+package convert
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// relate converts the colocations and orders. A service comes after those that it names, so they must not form a
+// circle. The strongest relations are added first, and a later one that would close a circle gives way.
+func (m *importer) relate() {
+	for _, x := range m.items {
+		if x.role {
+			m.promotion(x)
+		}
+		for _, w := range x.rules {
+			m.addLocationRule(x, w)
+		}
+	}
+	all := m.orders()
+	for _, t := range m.mandatoryColocations() {
+		m.convertMandatoryColocation(t)
+		from, to := t.from.service, t.to.service
+		orders := func(o sequence) bool { return o.mandatory && o.from.service == from && o.to.service == to }
+		if from != to && !from.promotes(t.to) && !slices.ContainsFunc(all, orders) {
+			m.announce(t.elem, gap{anyFailure, to.reliesOn, Restarts},
+				"%s also starts after %s, and restarts with it", from.name, to.name)
+		}
+	}
+	for _, o := range all {
+		if o.mandatory {
+			m.order(o, all)
+		}
+	}
+	m.spread()
+	colocations := slices.Clone(m.Colocations)
+	slices.SortStableFunc(colocations, func(a, b cib.Colocation) int {
+		return max(b.Score, -b.Score) - max(a.Score, -a.Score)
+	})
+	for _, c := range colocations {
+		m.colocation(c)
+	}
+	for _, o := range all {
+		if !o.mandatory {
+			m.order(o, all)
+		}
+	}
+	for _, o := range m.Orders {
+		if isUpward(o.FirstAction) != isUpward(o.ThenAction) && !m.leftOut(o.Elem, o.First, o.Then) {
+			m.handOver(o)
+		}
+	}
+}
+
+// promotion lets a role follow its copies. A <promote> names one service, so it may miss members of a group.
+func (m *importer) promotion(role *item) {
+	members := m.members(role.res)
+	role.service.follow(members[0].service)
+	for _, x := range members {
+		if x.service != members[0].service {
+			m.differs(x.res.Elem, "it is never promoted, because it is not in service %s", members[0].service.name)
+		}
+	}
+}
+
+// follow lets a service choose its node after another one. It reports false if that would close a circle.
+func (s *service) follow(leader *service) bool {
+	if reachable(leader, s, func(x *service) []*service { return x.leaders }) {
+		return false
+	}
+	s.leaders = addOnce(s.leaders, leader)
+	return true
+}
+
+func addOnce[T comparable](list []T, x T) []T {
+	if slices.Contains(list, x) {
+		return list
+	}
+	return append(list, x)
+}
+
+func (m *importer) refuseCircle(l link) {
+	m.refuse(l.elem, "services %s and %s would wait for each other: remove one of the constraints between them",
+		l.from.service.name, l.to.service.name)
+}
+
+// require makes a condition of an item one of its service.
+func (m *importer) require(x *item, c resource.Condition, e *xmldoc.Element) {
+	s := x.service
+	s.require, x.bound = addOnce(s.require, c), true
+	s.comesFrom(e)
+	m.same(e, "require=%q of service %s", c, s.name)
+}
+
+// addLocationRule converts the score of a condition. What the stickiness outweighs counts only for a start.
+func (m *importer) addLocationRule(x *item, w locationRule) {
+	s := x.service
+	if w.score < 0 {
+		w.condition.Not, w.score = !w.condition.Not, -w.score
+		// A node whose location scores add up to less than 0 is banned.
+		if w.score == cib.Infinity || w.condition.Service == "" && w.score > slices.Max(append(s.scores(), 0)) {
+			m.require(x, w.condition, w.elem)
+			return
+		}
+	}
+	if w.score == 0 || s.copies() == "all" {
+		m.same(w.elem, "no effect on %s", s.name)
+		return
+	}
+	s.comesFrom(w.elem)
+	if w.score > s.stickiness() {
+		s.prefer = append(s.prefer, w)
+		m.same(w.elem, "prefer=%q of service %s", w.condition, s.name)
+	} else {
+		s.preferAtStart = append(s.preferAtStart, w)
+		m.same(w.elem, "prefer_at_start=%q of service %s", w.condition, s.name)
+	}
+	if s.hasRole() {
+		m.differs(w.elem, "it is not added to the promotion scores, but ranks above or below them")
+	}
+	if slices.Max(append(s.scores(), 0)) > w.score {
+		m.differs(w.elem, "it takes precedence over the preferences for nodes, although their scores are higher")
+	}
+}
+
+// convertMandatoryColocation converts a mandatory colocation.
+func (m *importer) convertMandatoryColocation(t link) {
+	from, to := t.from.service, t.to.service
+	switch {
+	case from == to:
+		t.from.follows = true
+		from.comesFrom(t.elem)
+		m.same(t.elem, "service %s", from.name)
+	case from.promotes(t.to):
+		m.same(t.elem, "service %s promotes it", from.name)
+	case from.follow(to):
+		m.require(t.from, resource.Condition{Service: to.id()}, t.elem)
+		m.leavesInPlace(t, cib.Infinity)
+		if influencesPrimary(t) {
+			m.announce(t.elem, gap{anyFailure, to.reliesOn, Moves | RunsLess},
+				"the bans and preferences of %s do not move %s", from.name, to.name)
+		}
+	default:
+		m.refuseCircle(t)
+	}
+}
+
+// influencesPrimary reports whether Pacemaker lets the scores of the dependent item of a colocation choose among the
+// nodes of the other. It does so even if the dependent one is disabled.
+func influencesPrimary(t link) bool {
+	own, seen := t.from.service.scores(), map[int]bool{}
+	for i, score := range t.to.service.scores() {
+		if score >= 0 {
+			seen[own[i]] = true
+		}
+	}
+	return len(seen) > 1 && t.to.copies != "all"
+}
+
+// promotes reports whether a service has the promoted role of the clone that an item is in.
+func (s *service) promotes(copy *item) bool {
+	return !copy.role && slices.ContainsFunc(s.items, func(x *item) bool { return x.role && x.res == copy.res.Top() })
+}
+
+func (s *service) hasRole() bool {
+	return slices.ContainsFunc(s.items, func(x *item) bool { return x.role })
+}
+
+// needs reports whether a service runs only where another one does.
+func (s *service) needs(other *service) bool {
+	return slices.Contains(s.require, resource.Condition{Service: other.id()}) || s.promotes(other.items[0])
+}
+
+// colocation converts a colocation that mandatoryColocations does not return.
+func (m *importer) colocation(c cib.Colocation) {
+	if m.leftOut(c.Elem, c.Dependent, c.Primary) {
+		return
+	}
+	role := m.roles[c.Primary.Top()]
+	unpromoted := c.PrimaryRole == cib.Unpromoted
+	switch {
+	case c.DependentRole == cib.Unpromoted, unpromoted && (role == nil || c.Score < 0):
+		m.refuse(c.Elem, "a condition cannot express this for unpromoted instances: name the promoted role, or none")
+		return
+	case c.Score == cib.Infinity && c.Primary.Numbered:
+		m.refuse(c.Elem, "a condition cannot ask for any one instance of %s: give the constraint a finite score",
+			c.Primary.ID)
+		return
+	case c.Score == cib.Infinity && !unpromoted:
+		return
+	case c.DependentRole == cib.Promoted && !c.Dependent.Top().Promotable,
+		c.PrimaryRole == cib.Promoted && role == nil:
+		m.differs(c.Elem, "it names the promoted role of a resource without roles, and now applies to the resource")
+	}
+	for _, l := range m.colocated(c) {
+		if c.Score == cib.Infinity {
+			m.convertMandatoryColocation(l)
+		} else {
+			m.convertScoredColocation(l, c.Score)
+		}
+		if unpromoted {
+			m.convertScoredColocation(link{l.from, role, l.elem}, -c.Score)
+		}
+	}
+}
+
+// convertScoredColocation makes an item want to be with another one, or with a negative score apart from it.
+func (m *importer) convertScoredColocation(l link, score int) {
+	from, to := l.from.service, l.to.service
+	there, apart := resource.Condition{Service: to.id()}, resource.Condition{Not: true, Service: from.id()}
+	switch {
+	case from == to && score == -cib.Infinity:
+		m.refuse(l.elem, "%s and %s must also run together: remove one of the constraints", l.from, l.to)
+	case from == to || score == 0:
+		m.same(l.elem, "no effect on %s", from.name)
+	case from.follow(to):
+		m.addLocationRule(l.from, locationRule{there, score, l.elem})
+		m.leavesInPlace(l, score)
+		if score == -cib.Infinity && len(m.nodes) > 2 {
+			either := func(x *item) bool { return from.has(x) || to.has(x) }
+			m.announce(l.elem, gap{anyFailure, either, Restarts | Moves},
+				"%s takes its best node, and %s gives way; Pacemaker may choose a free node", to.name, from.name)
+		}
+	case score == -cib.Infinity:
+		if !slices.Contains(to.require, apart) {
+			m.differs(l.elem, "%s gives way, not %s, because of their other constraints", to.name, from.name)
+		}
+		to.follow(from)
+		m.require(l.to, apart, l.elem)
+	default:
+		there.Not = score < 0
+		from.preferAtStart = append(from.preferAtStart, locationRule{there, max(score, -score), l.elem})
+		m.differs(l.elem, "it applies only when %s starts, because %s follows that service", from.name, to.name)
+	}
+}
+
+// sequence says that an item starts after another one, or stops before it, or both.
+type sequence struct {
+	link
+	starts, stops, mandatory bool
+}
+
+func isUpward(action string) bool { return action == "start" || action == "promote" }
+
+func ofRole(action string) bool { return action == "promote" || action == "demote" }
+
+// orders returns the orders between two starts, and between two stops. Those of starts come first.
+func (m *importer) orders() []sequence {
+	var starts, stops []sequence
+	for _, l := range m.groupLinks("ordered") {
+		starts = append(starts, sequence{l, true, true, true})
+	}
+	for _, o := range m.Orders {
+		up, mandatory := isUpward(o.FirstAction), o.Kind == "Mandatory"
+		if up != isUpward(o.ThenAction) || m.leftOut(o.Elem, o.First, o.Then) {
+			continue
+		}
+		if ofRole(o.FirstAction) && !o.First.Top().Promotable || ofRole(o.ThenAction) && !o.Then.Top().Promotable {
+			m.differs(o.Elem, "left out: it names the promotion of a resource without roles, so it orders nothing")
+			continue
+		}
+		if mandatory && up && o.First.Numbered {
+			m.differs(o.Elem, "%s needs all instances of %s, and not only one", o.Then.ID, o.First.ID)
+		}
+		if o.Kind == "Serialize" {
+			m.differs(o.Elem, "it orders starts only, and only in this direction")
+		}
+		for _, first := range m.named(o.First, ofRole(o.FirstAction), end(!up)) {
+			for _, then := range m.named(o.Then, ofRole(o.ThenAction), end(up)) {
+				if up {
+					starts = append(starts, sequence{link{then, first, o.Elem}, true, o.Symmetrical, mandatory})
+				} else {
+					stops = append(stops, sequence{link{first, then, o.Elem}, o.Symmetrical, true, mandatory})
+				}
+			}
+		}
+	}
+	return append(starts, stops...)
+}
+
+// order converts one of all orders.
+func (m *importer) order(o sequence, all []sequence) {
+	from, to := o.from.service, o.to.service
+	switch {
+	case from == to:
+		m.orderWithin(o, all)
+	case from.promotes(o.to):
+		m.same(o.elem, "service %s promotes it", from.name)
+	case from.needs(to) && !(o.mandatory && o.starts && minimum(o.to) > 1):
+		o.to.awaited = o.to.awaited || o.mandatory && o.stops
+		from.comesFrom(o.elem)
+		m.same(o.elem, "require=%q of service %s", to.id(), from.name)
+	case !o.starts && slices.Contains(from.depend, to):
+		from.hard, o.to.awaited = addOnce(from.hard, to), true
+		m.same(o.elem, "depend=%q of service %s", to.name, from.name)
+	case !o.starts:
+		m.differs(o.elem, "left out: services that do not depend on each other stop in any order")
+	case from.follow(to):
+		m.orderBetween(o)
+	case o.mandatory:
+		m.refuseCircle(o.link)
+	default:
+		m.differs(o.elem, "left out, because %s follows %s", to.name, from.name)
+	}
+}
+
+// orderWithin nests two items of one service. What starts last stops first, so of two opposite orders one must go.
+func (m *importer) orderWithin(o sequence, all []sequence) {
+	s := o.from.service
+	s.comesFrom(o.elem)
+	// Standbys replicate through such an address, and the demotion waits for them (docs/ocf-roles.md).
+	outlives := func(x sequence) bool {
+		return !x.starts && x.from == o.to && x.to.res.Top() == o.from.res.Top()
+	}
+	switch {
+	case o.to.role && !o.stops && m.onlyAddresses(o.from.res.Top()) && slices.ContainsFunc(all, outlives):
+		m.announce(o.elem, gap{FailedCheck, o.from.is, Restarts | RunsLess}, "the address starts just before the "+
+			"promotion, so that it can stop after the demotion; the role restarts with it, "+
+			"and does not run without it")
+		m.announce(o.elem, gap{FailedCheck | LostRole, s.reliesOn, Restarts}, "the address restarts with the role")
+	case !o.to.startsAfter(o.from):
+		o.from.after = addOnce(o.from.after, o.to)
+		m.same(o.elem, "service %s", s.name)
+		if o.starts && !(o.mandatory && o.stops) {
+			m.announce(o.elem, gap{anyFailure, s.reliesOn, Restarts},
+				"%s also stops before %s, and restarts with it", o.from, o.to)
+		}
+	case o.starts && o.mandatory:
+		m.refuse(o.elem, "%s and %s would wait for each other: remove one of the order constraints", o.from, o.to)
+	default:
+		m.differs(o.elem, "left out: %s starts after %s, so it stops before it", o.to, o.from)
+	}
+}
+
+func (m *importer) onlyAddresses(r *cib.Resource) bool {
+	return !slices.ContainsFunc(m.members(r), func(x *item) bool {
+		return !slices.Contains([]string{"IPaddr2", "IPaddr", "IPv6addr", "ip"}, x.res.Type)
+	})
+}
+
+// minimum returns how many copies of an item must run before what is ordered after it.
+func minimum(x *item) int {
+	if x.role || x.copies == "" {
+		return 1
+	}
+	return min(max(cib.Score(x.res.Meta.Get("clone-min")), 1), max(len(x.scores), 1))
+}
+
+// orderBetween makes a service wait for another one.
+func (m *importer) orderBetween(o sequence) {
+	from, to := o.from.service, o.to.service
+	from.comesFrom(o.elem)
+	if !o.mandatory {
+		from.after = addOnce(from.after, to)
+		m.same(o.elem, "after=%q of service %s", to.name, from.name)
+		if o.stops {
+			m.differs(o.elem, "it orders the starts, and not the stops")
+		}
+		return
+	}
+	// To depend on copies means the one on the same node. That is wrong where there may be none.
+	everywhere, theirs := to.copies() == "all" && !o.to.role, to.scores()
+	for _, c := range to.require {
+		everywhere = everywhere && (c.Service == "" || slices.Contains(from.require, c))
+	}
+	for i, score := range from.scores() {
+		everywhere = everywhere && (score < 0 || theirs[i] >= 0)
+	}
+	interleaved := from.copies() != "" && o.from.res.Meta.Bool("interleave", false) &&
+		cib.Bool(o.elem.Get("require-all"), true)
+	needed := []*service{to}
+	switch n := minimum(o.to); {
+	case interleaved && o.to.role && to.copies() == "": // only the copy beside the promoted one may start
+		m.require(o.from, resource.Condition{Service: to.id()}, o.elem)
+		if !o.stops {
+			m.differs(o.elem, "%s also stops with %s", from.name, to.name)
+		}
+	case to.copies() == "" || interleaved && n == 1:
+		m.same(o.elem, "depend=%q of service %s", to.name, from.name)
+	case everywhere && n == 1:
+		m.announce(o.elem, gap{anyFailure, to.reliesOn, Restarts | RunsLess | Moves},
+			"%s needs the instance of %s on its own node, and no other", from.name, to.name)
+	default:
+		needed = m.markers(to, n)
+		m.announce(o.elem, gap{anyFailure, to.reliesOn, Restarts},
+			"%s depends on empty services that run with instances of %s, and restarts when one moves",
+			from.name, to.name)
+	}
+	o.from.bound, o.to.awaited = true, o.to.awaited || o.stops
+	for _, x := range needed {
+		from.depend = addOnce(from.depend, x)
+		if o.stops {
+			from.hard = addOnce(from.hard, x)
+		}
+	}
+}
+
+// markers returns n services without resources. They all run as long as n copies of a service do, on any nodes.
+func (m *importer) markers(of *service, n int) []*service {
+	for len(of.markers) < n {
+		x := &service{name: m.uniqueName(of.name + "-up"), require: []resource.Condition{{Service: of.id()}}}
+		for _, other := range of.markers {
+			x.require = append(x.require, resource.Condition{Not: true, Service: other.id()})
+		}
+		of.markers = append(of.markers, x)
+	}
+	return of.markers[:n]
+}
+
+// handOver converts an order between a start and a stop. Conditions bring one: a service leaves a node before one
+// starts that it excludes, and after one has started that it only avoids.
+func (m *importer) handOver(o cib.Order) {
+	for _, first := range m.named(o.First, ofRole(o.FirstAction), head) {
+		for _, then := range m.named(o.Then, ofRole(o.ThenAction), head) {
+			if isUpward(o.FirstAction) {
+				m.startThenStop(first.service, then.service, o)
+			} else {
+				m.stopThenStart(first, then.service, o)
+			}
+		}
+	}
+}
+
+func (m *importer) startThenStop(first, then *service, o cib.Order) {
+	if !slices.ContainsFunc(then.prefer, func(w locationRule) bool { return w.condition == first.absence() }) {
+		m.noHandOver(o)
+		return
+	}
+	then.comesFrom(o.Elem)
+	m.same(o.Elem, "prefer of service %s moves it only then", then.name)
+}
+
+// stopThenStart lets an item leave a node before a service starts there. If it is kept apart only from what goes with
+// that service, such as the address of a promoted database, it is now also kept apart from the service itself.
+func (m *importer) stopThenStart(x *item, then *service, o cib.Order) {
+	first := x.service
+	between := slices.IndexFunc(m.services, func(s *service) bool {
+		return first.excludes(s) && (s.goesWith(then) || then.goesWith(s))
+	})
+	switch {
+	case first.excludes(then):
+		first.comesFrom(o.Elem)
+		m.same(o.Elem, "require of service %s stops it first", first.name)
+	case then.excludes(first):
+		then.comesFrom(o.Elem)
+		m.same(o.Elem, "require of service %s waits for that stop", then.name)
+	case between >= 0 && first.follow(then):
+		m.require(x, then.absence(), o.Elem)
+		m.differs(o.Elem, "%s never runs with %s, as it never does with %s; so it stops first",
+			first.name, then.name, m.services[between].name)
+	default:
+		m.noHandOver(o)
+	}
+}
+
+func (m *importer) noHandOver(o cib.Order) {
+	if o.Kind == "Mandatory" {
+		m.refuse(o.Elem, "haobox has no order between a start and a stop: keep the two apart with a colocation")
+	} else {
+		m.differs(o.Elem, "left out: haobox has no order between a start and a stop")
+	}
+}
+
+// absence returns the condition that holds where a service does not run.
+func (s *service) absence() resource.Condition {
+	return resource.Condition{Not: true, Service: s.id()}
+}
+
+// excludes reports whether a service never runs where another one does.
+func (s *service) excludes(other *service) bool { return slices.Contains(s.require, other.absence()) }
+
+// goesWith reports whether a service needs another one on its node, or moves to it.
+func (s *service) goesWith(other *service) bool {
+	there := resource.Condition{Service: other.id()}
+	return s.needs(other) && other.copies() == "" ||
+		slices.ContainsFunc(s.prefer, func(w locationRule) bool { return w.condition == there })
+}
+
+// writeRelations writes what a service says about nodes and other services.
+func (m *importer) writeRelations(t *xmldoc.Element, s *service) {
+	names := func(all []*service) string {
+		var words []string
+		for _, x := range all {
+			words = append(words, x.name)
+		}
+		return strings.Join(words, " ")
+	}
+	// Each condition is named once, where it is the strongest.
+	seen := map[resource.Condition]bool{}
+	conditions := func(all []locationRule) string {
+		var words []string
+		slices.SortStableFunc(all, func(a, b locationRule) int { return b.score - a.score })
+		for _, w := range all {
+			if !seen[w.condition] {
+				seen[w.condition], words = true, append(words, w.condition.String())
+			}
+		}
+		return strings.Join(words, " ")
+	}
+	var required []locationRule
+	for _, c := range s.require {
+		required = append(required, locationRule{condition: c})
+	}
+	t.Set("require", conditions(required), "prefer", conditions(s.prefer),
+		"prefer_at_start", conditions(s.preferAtStart), "depend", names(s.depend), "after", names(s.after))
+	neededCopies := func(x *service) bool { return x.copies() != "" && s.needs(x) }
+	switch {
+	case len(s.depend) > 0 && len(s.hard) == 0:
+		t.Set("depend_mode", "soft")
+	case len(s.depend) > 0 || slices.ContainsFunc(s.leaders, neededCopies):
+		t.Set("depend_mode", "ordered")
+	}
+	if len(s.hard) > 0 && len(s.hard) < len(s.depend) {
+		m.differs(s.items[0].res.Elem, "it stops with all that it depends on, even where the order is not symmetrical")
+	}
+	m.reportSharedConditions(s)
+}
+
+// reportSharedConditions accounts for conditions of one item that now hold for others, which ran without it.
+func (m *importer) reportSharedConditions(s *service) {
+	if own := slices.DeleteFunc(slices.Clone(s.items), func(x *item) bool { return x.follows }); len(own) > 1 {
+		m.announce(own[0].res.Elem, gap{anyFailure, s.reliesOn, anyPlace},
+			"%s and %s do not need each other, but now restart and move together, in service %s",
+			own[0], own[1], s.name)
+	}
+	if !slices.ContainsFunc(s.items, func(x *item) bool { return x.bound && x.follows }) {
+		return
+	}
+	for _, x := range s.items {
+		if !x.follows {
+			m.announce(x.res.Elem, gap{anyFailure, s.reliesOn, Restarts | Moves | RunsLess},
+				"it runs only while the conditions of all of service %s hold", s.name)
+		}
+	}
+}

@@ -1,0 +1,102 @@
+package convert
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// combination is what a part of a rule has become.
+type combination struct {
+	condition resource.Condition
+	// constant says that the part has the same answer everywhere and always, and holds is that answer.
+	constant, holds bool
+	// exceptions have the values for which the condition gives the other answer, as "NAME is VALUE".
+	exceptions []string
+}
+
+// convertCombinedRule gives an item the condition that means what a rule on several attributes means. There may be
+// none.
+func (m *importer) convertCombinedRule(x *item, l cib.Location, rule cib.Rule) bool {
+	c, found := m.combine(rule)
+	if c.constant && !c.holds && found {
+		m.same(l.Elem, "no effect, because its rule matches no node")
+		return true
+	}
+	_, err := resource.ParseConditions(c.condition.String()) // it may be too long, or have a comma in a value
+	if !found || c.constant || err != nil || l.ScoreAttribute != "" {
+		return false
+	}
+	x.rules = append(x.rules, locationRule{c.condition, l.Score, l.Elem})
+	for _, text := range c.exceptions {
+		m.differs(l.Elem, "it may give the opposite answer where %s", text)
+	}
+	return true
+}
+
+// combine converts a rule. The tests of one attribute are taken together, if one condition can say them all.
+func (m *importer) combine(rule cib.Rule) (c combination, found bool) {
+	names := slices.Compact(slices.Sorted(slices.Values(rule.Attributes())))
+	if len(subjects(rule)) == 0 {
+		return m.ofNodes(rule), true
+	}
+	if len(names) == 1 && isTestable(names[0]) {
+		switch condition, except, found := m.conditionFor(rule, names[0]); {
+		case found && except != "":
+			return combination{condition: condition, exceptions: []string{names[0] + " is " + except}}, true
+		case found:
+			return combination{condition: condition}, true
+		}
+	}
+	parts := byAttribute(rule)
+	if len(parts) == 1 {
+		parts = rule.Rules
+	}
+	var conditions []resource.Condition
+	for _, part := range parts {
+		switch x, found := m.combine(part); {
+		case !found, x.constant && x.holds == rule.Any:
+			return x, found
+		case !x.constant:
+			conditions, c.exceptions = append(conditions, x.condition), append(c.exceptions, x.exceptions...)
+		}
+	}
+	if len(conditions) == 0 {
+		return combination{constant: true, holds: !rule.Any}, len(parts) > 0
+	}
+	c.condition = resource.Combine(!rule.Any, conditions)
+	return c, true
+}
+
+// byAttribute returns the parts of a rule, with those joined that test the same attributes.
+func byAttribute(rule cib.Rule) (all []cib.Rule) {
+	for _, part := range rule.Rules {
+		i := slices.IndexFunc(all, func(r cib.Rule) bool { return slices.Equal(subjects(r), subjects(part)) })
+		if i < 0 {
+			i, all = len(all), append(all, cib.Rule{Any: rule.Any})
+		}
+		all[i].Rules = append(all[i].Rules, part)
+	}
+	return all
+}
+
+// ofNodes converts a rule that only selects nodes. It names those that are selected, or the others if they are fewer.
+func (m *importer) ofNodes(rule cib.Rule) combination {
+	var selected, others []resource.Condition
+	for _, n := range m.nodes {
+		c := resource.Condition{Not: !rule.Holds(n), Attribute: resource.NodeNameAttribute, Value: n.Name}
+		if c.Not {
+			others = append(others, c)
+		} else {
+			selected = append(selected, c)
+		}
+	}
+	switch {
+	case selected == nil || others == nil:
+		return combination{constant: true, holds: selected != nil}
+	case len(selected) <= len(others):
+		return combination{condition: resource.Combine(false, selected)}
+	}
+	return combination{condition: resource.Combine(true, others)}
+}

@@ -1,0 +1,61 @@
+package convert
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// sbdOptions are the parameters of fence_sbd and external/sbd that our agent does not have.
+var sbdOptions = func() map[string]fixedOption {
+	const waits = "left out: the agent waits as long as the header of the disk says"
+	all := map[string]fixedOption{
+		"crashdump": {"false", "the node is reset without a crash dump"},
+		"method":    {"cycle", "the node is reset; for a power-off, give the device action=\"off\""},
+	}
+	for _, name := range append([]string{"timeout_bypass", "power_timeout"}, actionTimeouts...) {
+		all[name] = fixedOption{differs: waits}
+	}
+	return all
+}()
+
+// sbdDevice writes a device that sends poison pills. Both agents of Pacemaker become ours: docs/adr/0113.
+func (m *importer) sbdDevice(t *xmldoc.Element, r *cib.Resource) {
+	t.Set("agent", config.AgentSBD)
+	m.differs(r.Elem, "sbd keeps running, but without Pacemaker it resets a node that loses most of its sbd disks, "+
+		"even one with quorum; see docs/sbd.md")
+	for _, v := range r.Params.Effective() {
+		option, fixed := sbdOptions[v.Name]
+		switch {
+		case v.Name == "devices" || v.Name == "sbd_device":
+			t.Set("devices", strings.Join(config.SBDDevices(v.Value), ","))
+		case fixed:
+			m.reportFixed(option, v)
+		case slices.Contains([]string{"delay", "port", "plug", "sbd_path"}, v.Name):
+			t.Set(v.Name, v.Value)
+		case !m.pacemakersOption(v):
+			m.differs(v.Elem, "left out: the agent of haobox has no such parameter")
+		}
+	}
+}
+
+// reportHaveWatchdog notes what becomes of the property that says that sbd is in use.
+func (m *importer) reportHaveWatchdog(v cib.Value) {
+	if m.WatchdogOnly() {
+		m.differs(v.Elem, "sbd without a disk needs Pacemaker, and must be switched off: see docs/sbd.md")
+	} else {
+		m.kept(v.Elem)
+	}
+}
+
+// reportWatchdogTimeout notes what becomes of the time after which Pacemaker takes a lost node to be off.
+func (m *importer) reportWatchdogTimeout(v cib.Value) {
+	if cib.Score(v.Value) == 0 {
+		m.kept(v.Elem)
+	} else {
+		m.differs(v.Elem, "left out: a node is never assumed to be off just because its watchdog timeout has passed")
+	}
+}

@@ -1,0 +1,398 @@
+package convert
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// service is a service of cluster.conf.
+type service struct {
+	name string
+	// items are in the order of the file.
+	items []*item
+	// leaders are the services that choose their nodes before this one.
+	leaders []*service
+	// depend and after are as in cluster.conf. hard has those of depend whose stop stops this service.
+	depend, hard, after []*service
+	require             []resource.Condition
+	// prefer has the conditions of prefer and prefer_at_start, with positive scores.
+	prefer, preferAtStart []locationRule
+	// markers are the services without resources that show that copies of this one run.
+	markers []*service
+	// sources are the IDs of the constraints that it comes from.
+	sources []string
+	// recovery is as in cluster.conf.
+	recovery string
+}
+
+func (s *service) id() string { return "service:" + s.name }
+
+func (s *service) copies() string { return s.items[0].copies }
+
+// scores returns the sum of the scores of the items for each node.
+func (s *service) scores() []int {
+	sum := make([]int, len(s.items[0].scores))
+	for _, x := range s.items {
+		for i, score := range x.scores {
+			sum[i] = cib.Add(sum[i], score)
+		}
+	}
+	return sum
+}
+
+func (s *service) stickiness() (sum int) {
+	for _, x := range s.items {
+		sum = cib.Add(sum, x.stickiness())
+	}
+	return sum
+}
+
+func (s *service) comesFrom(e *xmldoc.Element) {
+	if id := e.Get("id"); strings.HasPrefix(e.Name, "rsc_") && !slices.Contains(s.sources, id) {
+		s.sources = append(s.sources, id)
+	}
+}
+
+// link relates two items. For a colocation, from must run with to. For an order, from starts after to.
+type link struct {
+	from, to *item
+	// elem is the constraint, or the group.
+	elem *xmldoc.Element
+}
+
+// groupLinks returns the links between the members of the groups that have an option, "ordered" or "collocated".
+func (m *importer) groupLinks(option string) (all []link) {
+	last := map[*cib.Resource]*item{}
+	for _, x := range m.items {
+		if group := x.res.Parent; group != nil && group.Kind == cib.Group && groupOption(group, option) {
+			if last[group] != nil {
+				all = append(all, link{x, last[group], group.Elem})
+			}
+			last[group] = x
+		}
+	}
+	return all
+}
+
+// mandatoryColocations returns the mandatory colocations.
+func (m *importer) mandatoryColocations() []link {
+	all := m.groupLinks("collocated")
+	for _, c := range m.Colocations {
+		if c.Score == cib.Infinity && c.DependentRole != cib.Unpromoted && c.PrimaryRole != cib.Unpromoted &&
+			!c.Primary.Numbered {
+			all = append(all, m.colocated(c)...)
+		}
+	}
+	return all
+}
+
+func (m *importer) colocated(c cib.Colocation) (all []link) {
+	which := end(c.Score < cib.Infinity) // only a mandatory colocation needs all of a group
+	for _, from := range m.named(c.Dependent, c.DependentRole == cib.Promoted, head) {
+		for _, to := range m.named(c.Primary, c.PrimaryRole == cib.Promoted, which) {
+			all = append(all, link{from, to, c.Elem})
+		}
+	}
+	return all
+}
+
+// formServices puts the items into services. The primitives of a clone share one. So do items that must run together,
+// unless one of them would often run without the other.
+func (m *importer) formServices() {
+	colocations := m.mandatoryColocations()
+	for _, x := range m.items {
+		x.service = &service{items: []*item{x}}
+		if len(x.scores) > 0 && slices.Max(x.scores) < 0 && !x.stopped {
+			x.stopped = true
+			m.differs(x.res.Elem, `no node may run %s, so its service has autostart="0"`, x)
+		}
+	}
+	for again := true; again; {
+		again = false
+		for _, t := range colocations {
+			if t.to.stopped && !t.from.stopped && (t.from.copies+t.to.copies == "" || t.elem.Name == "group") {
+				t.from.stopped, again = true, true
+			}
+		}
+	}
+	for _, t := range colocations {
+		if a, b := t.from.service, t.to.service; a != b && belongTogether(t) {
+			for _, x := range a.items {
+				x.service = b
+			}
+			b.items = append(b.items, a.items...)
+		}
+	}
+	for _, x := range m.items {
+		if !slices.Contains(m.services, x.service) {
+			m.services, x.service.items = append(m.services, x.service), nil
+		}
+		x.service.items = append(x.service.items, x)
+	}
+	for _, s := range m.services {
+		s.name = m.newName(s)
+	}
+}
+
+func belongTogether(t link) bool {
+	ofOneClone := t.elem.Name == "group" && t.from.copies != ""
+	if t.from.stopped != t.to.stopped || t.from.frozen != t.to.frozen ||
+		t.from.copies+t.to.copies != "" && !ofOneClone {
+		return false
+	}
+	// Without influence, the failures of the dependent one must not move the other.
+	if !ofOneClone && !cib.Bool(t.elem.Get("influence"), t.from.res.Meta.Bool("critical", true)) {
+		return false
+	}
+	if ofOneClone && t.from.res.Top().Promotable { // a <promote> reaches one service
+		return true
+	}
+	// If the dependent one is banned from the last spare node, the other one fails over without it.
+	own, both := 0, 0
+	dependent := t.from.service.scores()
+	for i, score := range t.to.service.scores() {
+		if score >= 0 {
+			own++
+		}
+		if score >= 0 && cib.Add(score, dependent[i]) >= 0 {
+			both++
+		}
+	}
+	return both == own || both > 1 && !ofOneClone
+}
+
+// maxName is the longest name of a service. It leaves room for "service:" and a number in resource.RGNameMax.
+const maxName = resource.RGNameMax - len("service:-999")
+
+// newName names a service after its group or clone, else after its role, else after its last resource.
+func (m *importer) newName(s *service) string {
+	name := s.items[len(s.items)-1].res.ID
+	if i := slices.IndexFunc(s.items, func(x *item) bool { return x.role }); i >= 0 {
+		name = strings.TrimSuffix(s.items[i].res.ID, "-clone") + "-promoted"
+	}
+	for _, x := range s.items {
+		if x.res.Parent != nil && m.members(x.res.Unit())[0] == x {
+			name = x.res.Unit().ID
+			break
+		}
+	}
+	return m.uniqueName(name)
+}
+
+func (m *importer) uniqueName(name string) string {
+	name = strings.NewReplacer(":", "-", "@", "-", " ", "-", "=", "-").Replace(name)
+	name = strings.ToValidUTF8(name[:min(len(name), maxName)], "")
+	unique := name
+	for n := 2; m.names[strings.ToLower(unique)]; n++ {
+		unique = fmt.Sprintf("%s-%d", name, n)
+	}
+	m.names[strings.ToLower(unique)] = true
+	return unique
+}
+
+// reachable reports whether to can be reached from a node of a graph.
+func reachable[T comparable](from, to T, next func(T) []T) bool {
+	seen := map[T]bool{from: true}
+	for todo := []T{from}; len(todo) > 0; todo = todo[1:] {
+		for _, x := range next(todo[0]) {
+			if !seen[x] {
+				seen[x], todo = true, append(todo, x)
+			}
+		}
+	}
+	return seen[to]
+}
+
+// startsAfter reports whether an item is y, or waits for it within their service.
+func (x *item) startsAfter(y *item) bool {
+	return reachable(x, y, func(z *item) []*item { return z.after })
+}
+
+// isIn reports whether an item is y, or nested in it.
+func (x *item) isIn(y *item) bool { return x != nil && (x == y || x.parent.isIn(y)) }
+
+// nest makes a tree of the items of a service, in which each is inside all that start before it. It returns the roots.
+// An item that waits for two branches joins them to one.
+func (m *importer) nest(s *service) (roots []*item) {
+	var sorted []*item
+	var place func(x *item)
+	place = func(x *item) {
+		if slices.Contains(sorted, x) {
+			return
+		}
+		for _, y := range x.after {
+			place(y)
+		}
+		outer := slices.DeleteFunc(slices.Clone(sorted), func(y *item) bool {
+			return !slices.ContainsFunc(x.after, func(z *item) bool { return z.isIn(y) })
+		})
+		var parent *item
+		for _, y := range append(outer, x) {
+			y.parent, parent = parent, y
+		}
+		sorted = append(sorted, x)
+	}
+	for _, x := range s.items {
+		place(x)
+	}
+	for _, x := range sorted {
+		if x.parent == nil {
+			roots = append(roots, x)
+			continue
+		}
+		x.parent.children = append(x.parent.children, x)
+		if !x.startsAfter(x.parent) {
+			m.announce(x.res.Elem,
+				gap{anyFailure, func(y *item) bool { return x.parent.isIn(y) }, Restarts | RunsLess},
+				"%s now comes after %s, and restarts with it", x, x.parent)
+		}
+	}
+	return roots
+}
+
+// writeServices fills the element rm.
+func (m *importer) writeServices(rm *xmldoc.Element) {
+	domains, services := xmldoc.NewElement("failoverdomains"), xmldoc.NewElement("rm")
+	for _, s := range m.services {
+		t := services.Add("service", "name", s.name, "copies", s.copies(), "domain", m.domain(domains, s))
+		if s.items[0].stopped {
+			t.Set("autostart", "0")
+		}
+		if s.items[0].frozen {
+			m.result.Frozen = append(m.result.Frozen, s.id())
+		}
+		m.writeRelations(t, s)
+		m.writeUses(t, s)
+		roots := m.nest(s)
+		m.recovery(t, s, roots)
+		for _, x := range roots {
+			m.writeItem(t, x, len(roots) == 1)
+		}
+		t.Note = sourceComment(s)
+		for _, marker := range s.markers {
+			t := services.Add("service", "name", marker.name)
+			t.Note = "It runs where an instance of " + s.name + " does. " +
+				"Its dependents need no instance on their own node."
+			m.writeRelations(t, marker)
+			t.Set("depend_mode", "ordered")
+		}
+	}
+	if len(domains.Elements()) > 0 {
+		rm.Append(domains)
+	}
+	defaults := rm.Add("resource-defaults")
+	defaults.Note = "As under Pacemaker, standby empties a node, and no agent is asked for validate-all."
+	defaults.Add("service", "on_standby", "stop")
+	defaults.Add("ocf", "validate", "0")
+	for _, s := range services.Elements() {
+		rm.Append(s)
+	}
+}
+
+// sourceComment names the resources and constraints that a service comes from.
+func sourceComment(s *service) string {
+	var words []string
+	for _, x := range s.items {
+		name := describe(x.res.Top().Elem)
+		if x.role {
+			name = "the promoted role of " + x.res.ID
+		}
+		if !slices.Contains(words, name) {
+			words = append(words, name)
+		}
+	}
+	for i, id := range s.sources {
+		if i == 0 {
+			id = "constraints " + id
+		}
+		words = append(words, id)
+	}
+	text, width := words[0], len(words[0])
+	for _, word := range words[1:] {
+		separator := ", "
+		width += len(separator + word)
+		if width > layout.Width-len("    <!--  -->") {
+			separator, width = ",\n     ", len(word)
+		}
+		text += separator + word
+	}
+	return text
+}
+
+// writeUses writes what a service takes of a node. Pacemaker places the higher priority first, and we the lower one.
+func (m *importer) writeUses(t *xmldoc.Element, s *service) {
+	var uses []resource.Amount
+	priority := func(x *item) int { return cib.Score(x.res.Meta.Get("priority")) }
+	for _, x := range s.items {
+		if !x.role {
+			uses = append(uses, m.amounts(x.res.Utilization)...)
+		}
+	}
+	t.Set("uses", formatAmounts(uses))
+	own := priority(slices.MaxFunc(s.items, func(a, b *item) int { return cmp.Compare(priority(a), priority(b)) }))
+	if len(uses) > 0 && own > 0 {
+		higher := map[int]bool{}
+		for _, x := range m.items {
+			if priority(x) > own {
+				higher[priority(x)] = true
+			}
+		}
+		t.Set("priority", strconv.Itoa(len(higher)+1))
+	}
+}
+
+// domain returns the failover domain of a service, or "". Services that need the same one share it.
+func (m *importer) domain(list *xmldoc.Element, s *service) string {
+	scores := s.scores()
+	ranks := slices.DeleteFunc(slices.Clone(scores), func(score int) bool { return score < 0 })
+	restricted := len(ranks) < len(scores)
+	slices.SortFunc(ranks, func(a, b int) int { return b - a })
+	ranks = slices.Compact(ranks)
+	ordered := len(ranks) > 1 && s.copies() != "all"
+	if len(ranks) == 0 || !ordered && !restricted {
+		return ""
+	}
+	for _, l := range m.Locations {
+		if slices.ContainsFunc(m.named(l.Resource, l.Role == cib.Promoted, head), s.has) {
+			s.comesFrom(l.Elem)
+			if s.hasRole() && l.Score > 0 && len(subjects(l.Rule)) == 0 {
+				m.differs(l.Elem, afterScores)
+			}
+		}
+	}
+	d, stickiness := xmldoc.NewElement("failoverdomain"), s.stickiness()
+	stays := stickiness >= ranks[0]-ranks[len(ranks)-1]
+	d.Set("name", s.name, "ordered", xmldoc.Flag(ordered), "restricted", xmldoc.Flag(restricted),
+		"nofailback", xmldoc.Flag(ordered && stays))
+	for i, score := range scores {
+		rank := slices.Index(ranks, score)
+		if rank < 0 {
+			continue
+		}
+		node := d.Add("failoverdomainnode", "name", m.nodes[i].Name)
+		if ordered {
+			node.Set("priority", strconv.Itoa(rank+1))
+		}
+		if ordered && !stays && rank > 0 && stickiness >= ranks[rank-1]-score {
+			m.differs(s.items[0].res.Elem, "it moves to every better node, even where its stickiness kept it in place")
+		}
+	}
+	// All attributes but the first, which is the name, must be the same.
+	sameNode := func(a, b *xmldoc.Element) bool { return slices.Equal(a.Attrs, b.Attrs) }
+	for _, other := range list.Elements() {
+		if slices.Equal(other.Attrs[1:], d.Attrs[1:]) && slices.EqualFunc(other.Elements(), d.Elements(), sameNode) {
+			return other.Get("name")
+		}
+	}
+	list.Append(d)
+	return s.name
+}
+
+func (s *service) has(x *item) bool { return x.service == s }

@@ -1,0 +1,168 @@
+//go:build linux
+
+package safeguard
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/platform"
+)
+
+// storageTypes are the resources that hold the files of a server.
+var storageTypes = []string{"lvm", "fs", "clusterfs", "netfs"}
+
+// effect is what a change does to the resources of a service that both files have.
+type effect struct {
+	// changed says that a resource stops, starts or gets other parameters.
+	changed bool
+	// needsStop says that storage comes or goes while a server would go on running, or goes to another service.
+	needsStop bool
+	// startsProcesses says that a resource starts which may run processes, and startsUnit that it is a unit.
+	startsProcesses, startsUnit bool
+	// checkChanged says that the health check is new or differs.
+	checkChanged bool
+	// checkPort is the port that the health check asks if that is new, or else 0.
+	checkPort uint16
+	// grace is the longer one of its two grace periods: a rollback needs the old one.
+	grace time.Duration
+}
+
+// noteStarts sets startsProcesses and startsUnit for a subtree. starts says that all of it starts.
+func (e *effect) noteStarts(x *resource.Node, starts bool) {
+	starts = starts || x.NeedStart && !x.Reconfig
+	e.startsProcesses = e.startsProcesses || starts && x.IsApplication()
+	e.startsUnit = e.startsUnit || starts && x.Resource.Rule.Type == "systemd"
+	for _, child := range x.Children {
+		e.noteStarts(child, starts)
+	}
+}
+
+// expectation returns what a service that is up has to do after the change.
+func (e effect) expectation(s *api.Service) configapply.Expectation {
+	h := s.Health
+	undecided := h.State == api.HealthPending && !e.changed
+	// The end of a script's process is seen in time only through a check or a port.
+	watched := e.startsUnit || e.checkChanged || h.State != api.HealthUnknown
+	// Other nodes try only the port of the check. A new one may be internal, unless the service has no other.
+	samePort := e.checkPort == 0 || slices.Equal(h.Ports, []uint16{e.checkPort})
+	return configapply.Expectation{
+		Service: s.Name, Failures: s.Failures.Count, Partial: s.Flags&api.FlagPartial != 0,
+		Changed: e.changed, NeedsStop: e.needsStop, CheckChanged: e.checkChanged,
+		Grace:     max(e.grace, 2*time.Duration(h.StartSeconds)*time.Second), // as rgmanager learns it
+		Unhealthy: h.State == api.HealthFailing || h.Recovering || undecided || s.State != api.ServiceStarted,
+		Reached:   h.Peer == api.HealthPassing && samePort,
+		MustHold:  e.changed && e.startsProcesses && watched,
+	}
+}
+
+// addedWithChecks returns the new services that have a health check, and that the cluster starts by itself.
+func addedWithChecks(old, next *config.Config) (added []configapply.Expectation) {
+	before, after := old.Set(resource.Builtin()), next.Set(resource.Builtin())
+	for _, top := range after.Tree {
+		if h := top.HealthCheck(); h.Configured() && startsAsNew(before, after, top) {
+			added = append(added,
+				configapply.Expectation{Service: top.ID(), New: true, MayWait: true, CheckChanged: true, Grace: h.Grace})
+		}
+	}
+	return added
+}
+
+// effects returns the effect on each service, by its full name.
+func effects(old, next *config.Config) map[string]effect {
+	before, after := old.Set(resource.Builtin()), next.Set(resource.Builtin())
+	resource.Delta(before, after)
+	all, donors := map[string]effect{}, confchange.Donors(before, after)
+	for _, was := range before.Tree {
+		now := after.TopLevel(was.Resource.Rule.Type, was.Resource.Name())
+		if now == nil {
+			continue
+		}
+		var changed, storage, server bool
+		isStorage := func(x *resource.Node) bool { return slices.Contains(storageTypes, x.Resource.Rule.Type) }
+		was.All(func(x *resource.Node) {
+			stops := false
+			for above := x; above != nil; above = above.Parent {
+				stops = stops || above.NeedStop
+			}
+			changed, storage = changed || stops, storage || stops && isStorage(x)
+			server = server || !stops && x != was && !isStorage(x) && x.Resource.Rule.Type != "ip"
+		})
+		now.All(func(x *resource.Node) {
+			changed = changed || x.NeedStart && x != now
+			storage = storage || x.NeedStart && !x.Reconfig && isStorage(x)
+		})
+		oldCheck, check := was.HealthCheck(), now.HealthCheck()
+		oldCheck.Address = check.Address
+		e := effect{
+			changed: changed, needsStop: storage && server || slices.Contains(donors, was.ID()),
+			checkChanged: check.Configured() && check != oldCheck, grace: max(check.Grace, oldCheck.Grace),
+		}
+		if check.Port() != oldCheck.Port() {
+			e.checkPort = check.Port()
+		}
+		e.noteStarts(now, e.needsStop)
+		all[was.ID()] = e
+	}
+	return all
+}
+
+func short(id string) string { return strings.TrimPrefix(id, "service:") }
+
+// Expect implements configapply.Safeguards.
+func (Checks) Expect(
+	ctx context.Context, env platform.Env, old, next *config.Config,
+) (all []configapply.Expectation, err error) {
+	if !touchesServices(old, next) {
+		return nil, nil
+	}
+	byService := effects(old, next)
+	st, err := api.NewClient(env.FS).WithLimit(configapply.AskLimit).Status(ctx)
+	switch {
+	case err != nil && !api.IsNotRunning(err) && len(byService) > 0:
+		return nil, fmt.Errorf("find out which services are running: %w", err)
+	case err != nil || !st.Quorate || st.Error != "" || !st.DisarmedUntil.IsZero():
+		return nil, nil
+	}
+	donors := confchange.Donors(old.Set(resource.Builtin()), next.Set(resource.Builtin()))
+	for _, s := range st.Services {
+		e, stays := byService[s.ConfiguredName()]
+		e.needsStop = e.needsStop || slices.Contains(donors, s.ConfiguredName())
+		if s.State == api.ServiceDisabled && !stays { // rgmanager forgets that with the service.
+			all = append(all, configapply.Expectation{Service: s.Name, Disabled: true})
+		}
+		// Nobody can see a service whose owner has no rgmanager. It must not hold up a change that is not about it.
+		owner := st.Node(s.OwnerName)
+		unseen := owner != nil && !owner.RGManager && !isJoining(*owner) && !e.changed && !e.checkChanged
+		if s.Up() && s.Flags&api.FlagFrozen == 0 && !unseen {
+			all = append(all, e.expectation(&s))
+		}
+	}
+	all = append(all, addedWithChecks(old, next)...)
+	if len(byService) == 0 {
+		return all, nil
+	}
+	return all, checkKnown(st)
+}
+
+// checkKnown fails if a service may be running that a status does not show as started, because an rgmanager has yet to
+// report it.
+func checkKnown(st *api.Status) error {
+	unreported := slices.ContainsFunc(st.Services, func(s api.Service) bool {
+		return s.State != api.ServiceStarted && (s.Wait.For == api.WaitForNode || s.Wait.For == api.WaitForOwner)
+	})
+	for _, n := range st.Nodes {
+		if isJoining(n) && (n.Local || unreported) {
+			return fmt.Errorf("find out which services are running: rgmanager is still starting on %s", n.Name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,81 @@
+//go:build linux
+
+package safeguard
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/admin/config/explain"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/platform"
+)
+
+// Forecast implements configapply.Safeguards. rgmanager plays the change with the code that will carry it out, so every
+// dry run has its answer from here (docs/adr/0193).
+func (Checks) Forecast(ctx context.Context, env platform.Env, old, next *config.Config) (f confchange.Forecast) {
+	before, after := old.Set(resource.Builtin()), next.Set(resource.Builtin())
+	stopped := stoppedFirst(old, next)
+	played, err := api.NewClient(env.FS).WithLimit(configapply.AskLimit).
+		ForecastChange(ctx, api.ChangeForecastRequest{Config: string(next.Doc.Bytes()), Stopped: stopped})
+	if err != nil {
+		f.Interruptions = explain.MayInterrupt(before, after)
+		for _, id := range stopped {
+			f.Interruptions = append(f.Interruptions, "this stops "+id+" first, because its storage changes")
+		}
+		if touchesServices(old, next) && !api.IsNotRunning(err) {
+			f.Interruptions = append(f.Interruptions, "could not find out which services this moves: "+err.Error())
+		}
+		return f
+	}
+	f.Interruptions = explain.ResourceChanges(before, after, played.Running)
+	for _, x := range played.Effects {
+		line := describeEffect(x)
+		if slices.Contains(stopped, x.Service) {
+			line += ", because its storage changes"
+		}
+		if x.From == "" {
+			f.Starts = append(f.Starts, line)
+		} else {
+			f.Interruptions = append(f.Interruptions, line)
+		}
+	}
+	return f
+}
+
+// stoppedFirst returns the full names of the services that Stop will be asked to stop.
+func stoppedFirst(old, next *config.Config) []string {
+	if !touchesServices(old, next) {
+		return nil
+	}
+	ids := confchange.Donors(old.Set(resource.Builtin()), next.Set(resource.Builtin()))
+	for id, e := range effects(old, next) {
+		if e.needsStop {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+func describeEffect(x api.ChangeEffect) string {
+	const race = "; that depends on which of several services is first"
+	switch {
+	case x.Uncertain && x.From == "":
+		return "this may start " + x.Service + race
+	case x.Uncertain:
+		return "this may move, restart or stop " + x.Service + race
+	case x.From == "":
+		return fmt.Sprintf("this starts %s on %s", x.Service, x.To)
+	case x.To == "":
+		return fmt.Sprintf("this stops %s on %s", x.Service, x.From)
+	case x.To == x.From:
+		return fmt.Sprintf("this restarts all of %s on %s", x.Service, x.From)
+	}
+	return fmt.Sprintf("this moves %s from %s to %s", x.Service, x.From, x.To)
+}

@@ -1,0 +1,235 @@
+//go:build linux
+
+package safeguard
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/service/appdata"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+)
+
+// Checks are the configapply.Safeguards of a node. They ask its daemons, and run its fence agents.
+type Checks struct{}
+
+// Preflight implements configapply.Safeguards.
+func (Checks) Preflight(ctx context.Context, env platform.Env, c configapply.Candidate) (f configapply.Findings) {
+	if touchesServices(c.Old, c.New) {
+		f = tryResources(ctx, env, c)
+		f.Problems = append(f.Problems, stranded(c.Old, c.New)...)
+		f.Added = addedWithUnits(c.Old, c.New)
+		if f.Problems == nil || c.Force {
+			h := appdata.Plan(ctx, env, c)
+			f.Problems, f.Warnings = append(f.Problems, h.Problems...), append(f.Warnings, h.Warnings...)
+			f.Handover = h
+		}
+	}
+	if err := api.CheckKeys(env.FS, c.New.Name); err != nil {
+		f.Problems = append(f.Problems, err.Error())
+	}
+	if f.Problems == nil || c.Force {
+		problems, warnings := tryFenceDevices(ctx, env, c)
+		f.Problems, f.Warnings = append(f.Problems, problems...), append(f.Warnings, warnings...)
+	}
+	if f.Problems == nil && !c.Force {
+		f.Problems = awaitRace(ctx, env)
+	}
+	if c.Force {
+		f.Problems, f.Warnings = nil, append(f.Problems, f.Warnings...)
+	}
+	return f
+}
+
+const (
+	// raceLimit is how long a change waits for a fence race. Ours: the three turns of a side that waits longest, with
+	// the default token, and some more.
+	raceLimit = time.Minute
+	// racePoll is how often fenced is asked meanwhile.
+	racePoll = 200 * time.Millisecond
+)
+
+// awaitRace waits while this node of a pair may still be fenced by the other one. A change that it made alone would be
+// lost with it. Once it has tried to fence, changes go on: they may be the repair of a fence device.
+func awaitRace(ctx context.Context, env platform.Env) (problems []string) {
+	for range platform.Poll(ctx, env.Clock, racePoll, raceLimit) {
+		domain, err := api.NewClient(env.FS).FenceDomain(ctx)
+		if err != nil || !domain.Racing {
+			return nil // Without fenced there is no race.
+		}
+	}
+	return []string{"the other node is lost and not fenced yet, so it may be running the cluster by itself; " +
+		"wait until it is fenced"}
+}
+
+// touchesServices reports whether two files differ in anything that decides what runs where. Fence methods do not, and
+// their repair must not wait for an rgmanager that is itself waiting for fencing.
+func touchesServices(old, next *config.Config) bool {
+	return !confchange.SameElement(old, next, "rm") || !slices.EqualFunc(old.Nodes, next.Nodes, sameButForFencing)
+}
+
+func sameButForFencing(a, b config.Node) bool {
+	rest := func(n config.Node) *xmldoc.Document {
+		e := n.Elem.Clone()
+		for _, child := range slices.Concat(e.ChildrenNamed("fence"), e.ChildrenNamed("unfence")) {
+			e.Remove(child)
+		}
+		return xmldoc.New("", e)
+	}
+	return confchange.Same(rest(a), rest(b))
+}
+
+// tryResources has all nodes check the resources that are new or changed.
+func tryResources(ctx context.Context, env platform.Env, c configapply.Candidate) configapply.Findings {
+	unchecked := func(why string) configapply.Findings {
+		return configapply.Findings{Warnings: []string{"the resources were not checked, because " + why}}
+	}
+	if len(c.New.Doc.Root.Child("rm").Elements()) == 0 {
+		return configapply.Findings{}
+	}
+	st, err := statusOnceStarted(ctx, env, c.Progress)
+	switch {
+	case api.IsNotRunning(err):
+		return unchecked("rgmanager is not running on this node")
+	case unixhttp.IsStarting(err):
+		problem := fmt.Sprintf("check the new resources: after %v, %v", phrase.Duration(startLimit), err)
+		return configapply.Findings{Problems: []string{problem}}
+	case err == nil && (!st.Quorate || st.Error != ""):
+		return unchecked("rgmanager is not a working member on this node")
+	}
+	request := api.PreflightRequest{Config: string(c.New.Doc.Bytes()), Force: c.Force}
+	result, err := api.NewClient(env.FS).Preflight(ctx, request)
+	if err != nil {
+		return configapply.Findings{Problems: []string{"check the new resources: " + err.Error()}}
+	}
+	problems := append(result.Problems, unmetDependencies(st, c.Old, c.New)...)
+	if result.Steps != nil && st != nil && (st.Locked || !st.DisarmedUntil.IsZero()) {
+		problems = append(problems, "the cluster cannot take over units while it is not starting services; "+
+			`run "haobox cluster maintenance off" or "haobox cluster start" first`)
+	}
+	return configapply.Findings{Problems: problems, Warnings: result.Warnings, Steps: result.Steps}
+}
+
+const (
+	// startLimit is how long a preflight waits for an rgmanager that is starting. Our choice: it normally needs less
+	// than a second, but it waits forever on a node that cannot join the fence domain.
+	startLimit = 15 * time.Second
+	// startPoll is how often rgmanager is asked meanwhile.
+	startPoll = 100 * time.Millisecond
+)
+
+// statusOnceStarted returns rgmanager's status, and waits for up to startLimit while rgmanager is starting on some
+// node. Commands such as "ccs --startall" return before the daemons have joined, and a script may change the
+// configuration right away. progress may be nil.
+func statusOnceStarted(ctx context.Context, env platform.Env, progress func(string)) (st *api.Status, err error) {
+	for range platform.Poll(ctx, env.Clock, startPoll, startLimit) {
+		st, err = api.NewClient(env.FS).Status(ctx)
+		starting := unixhttp.IsStarting(err) || err == nil && st.Quorate && slices.ContainsFunc(st.Nodes, isJoining)
+		if !starting {
+			break
+		}
+		if progress != nil {
+			progress(fmt.Sprintf("waiting up to %v for rgmanager to finish starting", phrase.Duration(startLimit)))
+			progress = nil
+		}
+	}
+	return st, err
+}
+
+// isJoining reports whether a node's rgmanager is running, but has yet to tell the others which services it has. The
+// local one answers before it is in the group at all.
+func isJoining(n api.Node) bool { return n.Joining || n.Local && !n.RGManager }
+
+// TakeOver implements configapply.Safeguards.
+func (Checks) TakeOver(ctx context.Context, env platform.Env, c configapply.Candidate) ([]string, error) {
+	request := api.PreflightRequest{
+		Config: string(c.New.Doc.Bytes()), TakeOver: true, KeepEnabled: c.KeepEnabled, Force: c.Force,
+	}
+	result, err := api.NewClient(env.FS).Preflight(ctx, request)
+	if err != nil {
+		return nil, fmt.Errorf("take over the units of the new resources: %w", err)
+	}
+	return result.Steps, result.Err()
+}
+
+// GiveBack implements configapply.Safeguards.
+func (Checks) GiveBack(ctx context.Context, env platform.Env, version int) ([]string, error) {
+	result, err := api.NewClient(env.FS).Preflight(ctx, api.PreflightRequest{GiveBack: version})
+	if err != nil {
+		return nil, fmt.Errorf("restore the units of the new resources: %w; start and enable them by hand", err)
+	}
+	return result.Steps, result.Err()
+}
+
+// startsAsNew reports whether a service of after is new, and the cluster starts it by itself. A replicated database
+// does not count: its first start may copy all data, and waits for somebody to name the first primary.
+func startsAsNew(before, after *resource.Set, top *resource.Node) bool {
+	replicated := top.Copies() != 0 && top.Promotables() != nil || after.Relations(top).Promotes != nil
+	return !replicated && top.Service().Autostart && before.ByID(top.ID()) == nil
+}
+
+// addedWithUnits returns the new services that have units, and that the cluster starts by itself.
+func addedWithUnits(old, next *config.Config) (added []configapply.Expectation) {
+	before, after := old.Set(resource.Builtin()), next.Set(resource.Builtin())
+	claims := rivals.Claims(after, "")
+	for _, top := range after.Tree {
+		hasUnits := slices.ContainsFunc(claims, func(c rivals.Claim) bool {
+			return c.Units != nil && slices.Contains(c.Services, top.ID())
+		})
+		if hasUnits && startsAsNew(before, after, top) {
+			added = append(added, configapply.Expectation{Service: top.ID(), New: true})
+		}
+	}
+	return added
+}
+
+// unmetDependencies names the running services that would stop, because they get a dependency on one that stays down
+// until somebody starts it. st may be nil.
+func unmetDependencies(st *api.Status, old, next *config.Config) (problems []string) {
+	if st == nil {
+		return nil
+	}
+	before, after := old.Outline(), next.Outline()
+	for _, top := range after.Tree {
+		s, was := st.Summary(top.ID()), before.ByID(top.ID())
+		if s == nil || !s.Up() || top.Service().DependMode == resource.DependSoft {
+			continue
+		}
+		for _, id := range after.Relations(top).Depend {
+			other := st.Summary(id)
+			isDown := other != nil && (other.State == api.ServiceDisabled || other.State == api.ServiceFailed)
+			if isDown && !slices.Contains(before.Relations(was).Depend, id) {
+				problems = append(problems, fmt.Sprintf(`%s would stop, because it depends on %s, which is %v; `+
+					`run "haobox service start %[2]s" first`, short(top.ID()), short(id), other.State))
+			}
+		}
+	}
+	return problems
+}
+
+// stranded names the services that may run on some node now, and on none after the change.
+func stranded(old, next *config.Config) (problems []string) {
+	before, after := old.Set(resource.Builtin()), next.Set(resource.Builtin())
+	hasNode := func(conf *config.Config, set *resource.Set, top *resource.Node) bool {
+		return slices.ContainsFunc(conf.Nodes, func(n config.Node) bool { return set.Allows(top, n.Name) })
+	}
+	for _, top := range after.Tree {
+		was := before.TopLevel(top.Resource.Rule.Type, top.Resource.Name())
+		if was != nil && !hasNode(next, after, top) && hasNode(old, before, was) {
+			problems = append(problems, "no node would be left that may run "+top.ID()+
+				"; add one to its failover domain, or remove the service")
+		}
+	}
+	return problems
+}

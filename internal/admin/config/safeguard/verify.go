@@ -1,0 +1,265 @@
+//go:build linux
+
+package safeguard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/services/verify"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/platform"
+)
+
+// These times are our choice.
+const (
+	// lookPause is the time between two looks at the services.
+	lookPause = 50 * time.Millisecond
+	// downLimit is how long a service may be stopped while nothing else happens. rgmanager acts within milliseconds.
+	downLimit = 2 * time.Second
+	// promotionLimit is downLimit for a service with <promote>: its copies must say where their data end.
+	promotionLimit = 30 * time.Second
+	// restartLimit is how long rgmanager may be away. After that, another member verifies the change.
+	restartLimit = 5 * time.Second
+	// silenceLimit is how long rgmanager may be without an answer or without quorum, as after the loss of a node.
+	silenceLimit = time.Minute
+	// requestLimit is how long the answer to a request is waited for. rgmanager goes on with it, and the next looks
+	// see the result. The answer to a start would come only after the grace period on each node.
+	requestLimit = 10 * time.Second
+	// minHealthyTime is how long a server that a change has restarted must stay healthy. Nomad's min_healthy_time is
+	// 10 s; the rest lets a check with the default settings notice a failure at the end of that time.
+	minHealthyTime = 15 * time.Second
+)
+
+// Stop implements configapply.Safeguards. rgmanager would take the disk from under the server. After "stop", unlike
+// "disable", it starts the service by itself with the next configuration.
+func (Checks) Stop(ctx context.Context, env platform.Env, v configapply.Verification) error {
+	daemons := api.NewClient(env.FS).WithLimit(v.Limit)
+	for _, e := range v.Services {
+		if !e.NeedsStop {
+			continue
+		}
+		if st, err := daemons.Status(ctx); err == nil && isDown(st.Service(e.Service)) {
+			continue
+		}
+		v.Progress("stopping " + short(e.Service) + ", because its storage changes")
+		a, err := daemons.Request(ctx, api.Request{Service: e.Service, Action: "stop"})
+		if err == nil && a.Code != api.ResultOK {
+			err = errors.New(cmp.Or(a.Reason, a.Text))
+		}
+		if err != nil {
+			return fmt.Errorf("stop %s before its storage changes: %w", short(e.Service), err)
+		}
+	}
+	return nil
+}
+
+// isDown reports whether a service is known not to be running, and waits for nothing. s may be nil.
+func isDown(s *api.Service) bool {
+	return s != nil && (s.State == api.ServiceStopped || s.State == api.ServiceDisabled) && !s.StopFailed() &&
+		s.Wait.For == ""
+}
+
+// Verify implements configapply.Safeguards.
+func (Checks) Verify(ctx context.Context, env platform.Env, v configapply.Verification) configapply.Verdict {
+	began, healthLimit := env.Clock.Now(), v.Limit
+	for _, e := range v.Services {
+		healthLimit = max(healthLimit, v.Limit+e.Grace+minHealthyTime)
+	}
+	limited, cancel := context.WithTimeout(ctx, healthLimit)
+	defer cancel()
+	daemons, w := api.NewClient(env.FS), newWatch(v)
+	if slices.ContainsFunc(v.Services, w.altered) {
+		// This question goes through the agreed order, so the status then has the failures that owners have reported.
+		_, _ = daemons.WithLimit(requestLimit).Lock(ctx, api.Lock{}) // The loop below handles a failure.
+	}
+	answered, told := env.Clock.Now(), ""
+	for {
+		st, err := daemons.Status(ctx)
+		now, l := env.Clock.Now(), look{}
+		switch {
+		case api.IsNotRunning(err) && now.Sub(answered) > restartLimit:
+			return configapply.Verdict{Unknown: configapply.ErrDaemonNotRunning}
+		case err != nil:
+			l.waits = "rgmanager does not answer"
+		case !st.Quorate || st.Error != "":
+			l.waits = "this node has no quorum"
+		default:
+			answered, l = now, w.look(now, st)
+		}
+		switch {
+		case l.waits == "":
+			return l.verdict
+		case limited.Err() != nil, now.Sub(began) >= v.Limit && !w.awaitsHealth:
+			return configapply.Verdict{Unknown: fmt.Errorf(
+				`after %v, %s; the cluster is still working on it: see "haobox status"`,
+				phrase.Duration(max(v.Limit, now.Sub(began).Truncate(time.Second))), l.waits)}
+		case now.Sub(answered) > silenceLimit:
+			return configapply.Verdict{Unknown: fmt.Errorf(`%s: see "haobox status"`, l.waits)}
+		case l.waits != told:
+			told = l.waits
+			v.Progress(told)
+		}
+		for _, r := range l.requests {
+			a, err := daemons.WithLimit(requestLimit).Request(limited, r)
+			if err == nil && a.Code == api.ResultAgain { // The owner has yet to say that it has the configuration.
+				delete(w.asked, r.Service)
+			}
+		}
+		_ = env.Clock.Sleep(limited, lookPause) // The next round sees its end.
+	}
+}
+
+// watch has package verify judge one status after the other, and says what to do next. It touches nothing.
+type watch struct {
+	configapply.Verification
+	judge verify.Watch
+	// asked has the services whose start was requested.
+	asked map[string]bool
+	// awaitsHealth says that the health of a service has been waited for. That has its own limit.
+	awaitsHealth bool
+}
+
+func newWatch(v configapply.Verification) *watch {
+	return &watch{Verification: v, asked: map[string]bool{}}
+}
+
+// look is what a watch makes of a status.
+type look struct {
+	// waits says what is not decided yet. If it is "", verdict counts.
+	waits    string
+	verdict  configapply.Verdict
+	requests []api.Request
+}
+
+func (w *watch) look(now time.Time, st *api.Status) (l look) {
+	l.verdict.Nodes = map[string]string{}
+	var expected []configapply.Expectation
+	var subjects []verify.Subject
+	for _, e := range w.Services {
+		s := serviceFor(st, e.Service)
+		switch {
+		case e.Disabled && w.Restore && s != nil && !w.asked[s.Name]:
+			w.asked[s.Name] = true
+			l.requests = append(l.requests, api.Request{Service: s.Name, Action: "disable"})
+			l.waits = "disabling " + short(s.Name) + " again"
+		case s != nil && e.New && s.State == api.ServiceFailed: // A rollback would forget what is left of it.
+			return look{verdict: configapply.Verdict{Unknown: fmt.Errorf(
+				"%s has failed, and parts of it may still be running: %s; fix that, "+
+					`then run "haobox service start %[1]s"`,
+				short(s.Name), verify.Check(s).Cause)}}
+		case s != nil && w.altered(e) && !e.MayWait && !w.Forced && inMaintenance(st, s):
+			return look{verdict: configapply.Verdict{
+				Down: short(s.Name), Held: true, Reason: "it was frozen, or maintenance mode was turned on",
+			}}
+		case s == nil || e.Disabled || leftAlone(st, s), e.New && w.Restore && s.Busy() == "":
+			continue
+		case e.New && w.Restore:
+			l.waits = cmp.Or(l.waits, short(s.Name)+" "+s.Busy())
+		default:
+			expected = append(expected, e)
+			subjects = append(subjects, verify.Subject{Service: s, Terms: w.terms(e, s)})
+		}
+	}
+	verdicts := w.judge.Judge(now, st, subjects...)
+	working := l.waits != "" ||
+		slices.ContainsFunc(verdicts, func(v verify.Verdict) bool { return v.State == verify.Busy })
+	w.awaitsHealth = w.awaitsHealth || slices.ContainsFunc(st.Services, func(s api.Service) bool {
+		return s.Wait.For == api.WaitForHealth
+	})
+	for i, v := range verdicts {
+		e, s, waits := expected[i], subjects[i].Service, ""
+		down, action := v.State == verify.Idle || v.State == verify.Down, w.remedy(s)
+		if s.Up() && !down {
+			l.verdict.Nodes[short(e.Service)] = s.OwnerName
+		}
+		switch {
+		case v.Failed() && !down, down && e.New && s.Reason != "":
+			return look{verdict: configapply.Verdict{Down: v.Name, Reason: v.Cause}}
+		case v.State == verify.Passed, down && (e.MayWait || working):
+			continue
+		case down && action != "" && !w.asked[s.Name]:
+			w.asked[s.Name], waits = true, "starting "+v.Name
+			w.judge.Forget(s.Name)
+			l.requests = append(l.requests, api.Request{Service: s.Name, Action: action, ByDomain: action == "enable"})
+		case v.State == verify.Down && l.verdict.Down == "":
+			l.verdict.Down, l.verdict.Reason = v.Name, v.Cause
+		case v.State == verify.Idle:
+			waits = "waiting for " + v.Name
+		case v.State == verify.Holding:
+			w.awaitsHealth, waits = true, fmt.Sprintf("watching %s for %.0f s: the change is rolled back if it fails",
+				short(s.ConfiguredName()), minHealthyTime.Seconds())
+		case v.Pending():
+			w.awaitsHealth, waits = w.awaitsHealth || v.State == verify.Unproven, v.String()
+		}
+		l.waits = cmp.Or(l.waits, waits)
+	}
+	return l
+}
+
+// terms returns what is expected of a service. s is its present status.
+func (w *watch) terms(e configapply.Expectation, s *api.Service) verify.Terms {
+	t := verify.Terms{
+		Failures: api.Failures{Count: e.Failures}, Unhealthy: e.Unhealthy, Unreached: !e.Reached, Partial: e.Partial,
+		DownLimit: downLimit,
+	}
+	if w.altered(e) { // No other node is tried then.
+		t.Strict = e.Changed && !e.Partial || e.New && e.CheckChanged
+	} else { // It may only have missed its backend.
+		t.Patience, t.Grace = minHealthyTime, max(e.Grace, minHealthyTime)
+	}
+	if s.Replication != nil {
+		t.DownLimit = promotionLimit
+	}
+	if e.MustHold && !e.Unhealthy && !w.Restore && !w.Forced {
+		t.Hold = minHealthyTime
+	}
+	return t
+}
+
+// altered reports whether the change is about the service itself, so that its first failure counts.
+func (w *watch) altered(e configapply.Expectation) bool {
+	return !w.Restore && (e.New || e.Changed || e.CheckChanged)
+}
+
+// remedy returns the request that may make a service run, or "".
+func (w *watch) remedy(s *api.Service) string {
+	switch {
+	case s.StopFailed():
+		return "" // Only a person may say that nothing of it is left.
+	case s.State == api.ServiceStarted && w.Restore:
+		return "convalesce"
+	case w.Restore, s.State == api.ServiceStopped && s.Reason == "" && s.Wait.For == "":
+		return "enable"
+	}
+	return ""
+}
+
+// serviceFor returns the service that stands for one from before the change, or nil if that is removed. It may have
+// got copies, or lost them.
+func serviceFor(st *api.Status, name string) *api.Service {
+	s := st.Summary(name)
+	configured, _, isCopy := strings.Cut(name, "@")
+	if s == nil && isCopy {
+		return st.Summary(configured)
+	}
+	return s
+}
+
+// leftAlone reports whether a person, or the new file, has decided that a service need not run.
+func leftAlone(st *api.Status, s *api.Service) bool {
+	byHand := s.State == api.ServiceDisabled && s.Reason == "" && !s.Failures.Disabled
+	return byHand || inMaintenance(st, s) || st.Unneeded(s)
+}
+
+// inMaintenance reports whether the cluster neither checks a service nor gives it a new configuration.
+func inMaintenance(st *api.Status, s *api.Service) bool {
+	return s.Flags&api.FlagFrozen != 0 || !st.DisarmedUntil.IsZero()
+}

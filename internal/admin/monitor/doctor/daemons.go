@@ -1,0 +1,67 @@
+package doctor
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/severity"
+)
+
+// here is the name of this node in the texts of package selfcheck.
+const here = "this node"
+
+// problems adds what the checks of "haobox status" have found.
+func (r *report) problems(v severity.Level, all []api.Problem) {
+	for _, x := range all {
+		r.add(v, x.Text, x.Remedy)
+	}
+}
+
+// checkDaemons checks the processes of this machine, and the node API of the others.
+func checkDaemons(f *Facts, r *report) string {
+	if !slices.ContainsFunc(f.Problems, func(x api.Problem) bool { return x.Kind == statuspage.KindProgramReplaced }) {
+		r.problems(severity.Warning, selfcheck.Replaced(here, f.Replaced))
+	}
+	for _, fault := range f.Unreachable {
+		r.add(severity.Warning, fault,
+			"fix that before you change the cluster; fencing and failover do not need it")
+	}
+	return ""
+}
+
+// ownChecks names the check that finds a kind of problem by itself, and then says more about it than "haobox status".
+var ownChecks = map[api.ProblemKind]string{
+	statuspage.KindConfigNotInForce: "config", statuspage.KindConfigsDiffer: "members", statuspage.KindNoSecretKey: "corosync",
+	statuspage.KindFencingBroken: "fencing", statuspage.KindUnguarded: "sbd", statuspage.KindRival: "resources",
+	statuspage.KindQdeviceNotVoting: "qdevice", statuspage.KindSSIMemberAway: "ssi",
+}
+
+// withProblems adds the problems of "haobox status" to the findings of the checks, so that both commands agree. A
+// problem that a check has found too keeps that check's line, at the worse of the two verdicts.
+func withProblems(all []Finding, f *Facts) []Finding {
+	r := report{check: "status"}
+	for _, x := range f.Problems {
+		verdict := severity.Warning
+		if statuspage.Fails(x) {
+			verdict = severity.Problem
+		}
+		same := slices.IndexFunc(all, func(o Finding) bool { return o.Text == x.Text })
+		told := slices.ContainsFunc(all, func(o Finding) bool {
+			return o.Check == ownChecks[x.Kind] && o.Verdict == verdict && strings.Contains(o.Text, x.Object)
+		})
+		switch {
+		case same >= 0 && verdict == severity.Problem:
+			all[same].Verdict, all[same].Fix = verdict, cmp.Or(all[same].Fix, x.Remedy)
+		case same < 0 && !told && x.Level != api.LevelGood:
+			r.add(verdict, x.Text, x.Remedy)
+		}
+	}
+	if len(f.Problems) == 0 && len(f.Reports) > 0 {
+		r.add(severity.OK, `"haobox status" shows no problems`, "")
+	}
+	return append(r.all, all...)
+}

@@ -1,0 +1,292 @@
+// Package doctor finds the problems that would make a machine an unreliable node of its cluster. Gather collects the
+// facts, Judge decides on them without any I/O, and Fix runs the remedies that are safe:
+//
+//	facts, err := doctor.Gather(ctx, env)
+//	findings := doctor.Judge(facts)
+//
+// What could not be found out is an answer of its own, neither good nor bad. Each check is a row of the table in
+// this file, and has a question of the same name in gather_linux.go. The drivers of the hypervisors add
+// their own.
+package doctor
+
+import (
+	"io/fs"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/hypervisor/driver"
+	"github.com/haobox/haobox/internal/services/agents/qeth"
+	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/severity"
+)
+
+// Finding is one line of the answer.
+type Finding struct {
+	Verdict severity.Level `json:"verdict"`
+	Check   string         `json:"check"`
+	Text    string         `json:"text"`
+	// Fix says what to do; "" if there is nothing.
+	Fix string `json:"fix,omitempty"`
+	// Safe says that Fix is a command that disturbs nothing that runs.
+	Safe bool `json:"safe,omitempty"`
+	// Open is a zone of the firewall with ports that are to be opened, in the place of
+	// running Fix.
+	Open *Zone `json:"-"`
+}
+
+// Facts describes a machine. Unless a part is listed in Unanswered, its zero value is a
+// real answer, such as a missing file or module.
+type Facts struct {
+	// Unanswered has the checks without an answer, by name, each with the reason.
+	Unanswered map[string]string
+
+	// Host is the kernel's host name.
+	Host string
+	// Arch is Go's name of the processor.
+	Arch string
+
+	// File is the name of cluster.conf.
+	File string
+	// Mode is its mode.
+	Mode fs.FileMode
+	// Conf is nil if there is no file that can be read.
+	Conf *config.Config
+	// Fault says why Conf is nil. It is "" if there is no file.
+	Fault string
+	// Rules holds the resource types of this machine.
+	Rules resource.Rules
+	// OCF has the metadata of the OCF agents that Conf names and this machine has.
+	OCF map[resource.OCFAgent]*resource.Rule
+	// Running is the configuration that the daemons of this node use, if they do.
+	Running *config.Config
+
+	// Members holds the answers of other nodes, by name.
+	Members map[string]configapply.Packet
+	// Sum is the checksum of Conf.
+	Sum []byte
+	// RunningSum is the checksum of Running.
+	RunningSum []byte
+
+	// StaysOut says why this node must not join its cluster, or is nil.
+	StaysOut *stayout.Reason
+	// Status is nil where corosync is not running.
+	Status *cluster.Status
+	// Match compares that corosync with cluster.conf. Where none runs, it compares a
+	// corosync.conf that the next start would leave alone.
+	Match corosyncconf.Match
+	// Corosync is the first line of "corosync -v", or "" if it is not installed.
+	Corosync string
+	// CorosyncFault says why corosync cannot work with Options.
+	CorosyncFault string
+	// Options is what this machine adds to cluster.conf to make corosync.conf.
+	Options corosyncconf.Options
+
+	// Reports holds what the nodes say about themselves.
+	Reports []api.NodeReport
+	// Problems are those of "haobox status". There are none while the daemons of this node are stopped.
+	Problems []api.Problem
+	// Remarks are also those of "haobox status".
+	Remarks []statuspage.Remark
+	// Promises are those of "haobox status", or nil.
+	Promises []whatif.Answer
+	// SBD is nil unless a fence method of this node relies on sbd.
+	SBD *SBD
+	// QnetdFault says why this node cannot get the votes of the quorum device on the network, and what to do.
+	QnetdFault string
+	// Replaced lists the daemons of this machine whose program was replaced.
+	Replaced []string
+	// Unreachable has a sentence for each member whose node API does not answer.
+	Unreachable []string
+
+	// Names holds the addresses of the nodes' names.
+	Names map[string][]netip.Addr
+	// Reverse holds the names of those addresses.
+	Reverse map[netip.Addr][]string
+	// Local lists the addresses of this machine.
+	Local []netip.Addr
+	// Unresolved lists the names for which the name service did not answer.
+	Unresolved []string
+
+	// UDP are the UDP ports in use, with the program that has each, "" if that
+	// cannot be seen.
+	UDP map[int]string
+
+	// Closed lists the zones of firewalld that keep other nodes away.
+	Closed []Zone
+	// Firewall is true if firewalld runs.
+	Firewall bool
+	// Nodes are those that rgmanager describes, if it answers.
+	Nodes []api.Node
+
+	// Cards are the qeth cards in layer 3 mode, once for each address of a service on them.
+	Cards []qeth.Card
+
+	// Synchronised is true if this machine's clock is synchronised.
+	Synchronised bool
+	// Clocks says how far the clocks of other nodes are ahead, where that is known.
+	Clocks map[string]time.Duration
+
+	// Loaded holds the kernel modules that are loaded or built in.
+	Loaded map[string]bool
+	// Installed holds those that are installed. It is nil if there is no list of them.
+	Installed map[string]bool
+
+	// Guest is the name of this z/VM guest, or "" elsewhere.
+	Guest string
+	// FromDrivers has what the checks of the hypervisors' drivers have found, by their names.
+	FromDrivers map[string]driver.Findings
+
+	// Fencing holds the answers of the fence methods that were checked.
+	Fencing []ondemand.MethodResult
+	// FencingStopped says why the check did not get to all methods, or is "".
+	FencingStopped string
+
+	// Agents says what is wrong with each fence agent, or has "" for it.
+	Agents map[string]string
+	// OptInHints name the third-party fence agents with which a failover waits for the token timeout.
+	OptInHints []string
+	// Files says which of the files that cluster.conf needs exist.
+	Files map[string]bool
+
+	// Volumes are the lvm resources.
+	Volumes []Volume
+	// Rivals is what starts resources outside the cluster, here and on the other nodes.
+	Rivals []api.Finding
+
+	// Disks lists the devices with the quorum disk's label, or the one that cluster.conf names.
+	Disks []Disk
+	// DiskFault says why that one cannot be used.
+	DiskFault string
+	// Unlinked are the z/VM guests of the cluster without a link to it; nil if
+	// that was not asked.
+	Unlinked []string
+
+	// DiskTimeouts is empty unless cluster.conf lets the storage pause.
+	DiskTimeouts []DiskTimeout
+
+	// Watchdog is nil if the device is missing.
+	Watchdog *Watchdog
+	// SELinux is "", "permissive" or "enforcing".
+	SELinux string
+	// Label is the SELinux label of Program.
+	Label string
+	// ConfinedDLM says that SELinux gives dlm_controld a domain of its own, and that our module is not installed.
+	ConfinedDLM bool
+	// Program is the path of the installed binary.
+	Program string
+}
+
+// Zone is one of firewalld, with interfaces of the cluster and ports ("5405/udp") that
+// it needs and that are closed.
+type Zone struct {
+	Name  string
+	Ports []string
+}
+
+// Disk is a device with a quorum disk.
+type Disk struct {
+	Path string
+	// Bus is the channel subsystem's name of it or of its adapter, "0.0.0200", "" on
+	// other machines. Type is chzdev's, "dasd" or "zfcp-host".
+	Bus, Type string
+	// AtBoot says that the machine brings it online when it boots.
+	AtBoot bool
+}
+
+// check is a row of the answer. look reports what it finds, and returns what to say if that is
+// nothing; "" leaves the row out.
+type check struct {
+	name string
+	look func(f *Facts, r *report) string
+}
+
+// checks lists all checks.
+var checks = slices.Concat([]check{
+	{"config", checkConfig},
+	{"members", checkMembers},
+	{"cluster", checkCluster},
+	{"corosync", checkCorosync},
+	{"daemons", checkDaemons},
+	{"names", checkNames},
+	{"ports", checkPorts},
+	{"firewall", checkFirewall},
+	{"clients", checkServicePorts},
+	{"qeth", checkQeth},
+	{"clock", checkClock},
+	{"kernel", checkKernel},
+	{"fencing", checkFencing},
+}, driverRows(), []check{
+	{"zvm-loss", checkDisasters},
+	{"agents", checkAgents},
+	{"lvm", checkVolumes},
+	{"resources", checkResources},
+	{"differences", checkDifferences},
+	{"quorum-disk", checkQuorumDisk},
+	{"disk-links", checkDiskLinks},
+	{"watchdog", checkWatchdog},
+	{"disk-pause", checkStoragePause},
+	{"sbd", checkSBD},
+	{"qdevice", checkQdevice},
+	{"selinux", checkSELinux},
+})
+
+// report collects what one check finds.
+type report struct {
+	check string
+	all   []Finding
+}
+
+func (r *report) add(v severity.Level, text, fix string) {
+	r.all = append(r.all, Finding{Verdict: v, Check: r.check, Text: text, Fix: fix})
+}
+
+// addSafe is add with a command that may be run at any time.
+func (r *report) addSafe(v severity.Level, text, command string) {
+	r.all = append(r.all, Finding{Verdict: v, Check: r.check, Text: text, Fix: command, Safe: true})
+}
+
+// Judge runs all checks, and returns the worst findings first.
+func Judge(f *Facts) []Finding {
+	var all []Finding
+	for _, row := range checks {
+		r := &report{check: row.name}
+		why, unanswered := f.Unanswered[row.name]
+		if unanswered {
+			r.add(severity.Unknown, why, "")
+		} else {
+			fine := row.look(f, r)
+			if len(r.all) == 0 && fine != "" {
+				r.add(severity.OK, fine, "")
+			}
+		}
+		all = append(all, r.all...)
+	}
+	all = withProblems(all, f)
+	var out []Finding
+	for _, v := range [...]severity.Level{severity.Problem, severity.Warning, severity.Unknown, severity.OK} {
+		for _, f := range all {
+			if f.Verdict == v {
+				out = append(out, f)
+			}
+		}
+	}
+	return out
+}
+
+// Worst is the verdict on all findings of Judge.
+func Worst(all []Finding) severity.Level {
+	if len(all) == 0 {
+		return severity.OK
+	}
+	return all[0].Verdict
+}

@@ -1,0 +1,61 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// daemonLimit bounds each question to a daemon, as in "haobox status".
+const daemonLimit = 5 * time.Second
+
+// daemons looks at the processes of this machine, and asks its daemons what "haobox status" asks them.
+func (e examiner) daemons(ctx context.Context, _ *Facts) (answer, error) {
+	silent := make(chan []string, 1)
+	go func() { silent <- e.silentMembers(ctx) }()
+	replaced := daemon.Replaced(e.env)
+	facts, err := status.Facts(ctx, e.env, daemonLimit)
+	page := new(statuspage.Page)
+	// A node that has yet to start is no fault, and other checks report a configuration that cannot be read.
+	// corosync alone may be Pacemaker's, or an administrator's.
+	_, neverStarted := e.env.FS.Stat(config.RunningPath)
+	member := facts.Status != nil && neverStarted == nil
+	if err == nil && (member || !api.IsNotRunning(facts.RGManager) || !api.IsNotRunning(facts.Fenced)) {
+		status.Deepen(ctx, e.env, &facts)
+		page = statuspage.Judge(facts)
+	}
+	unreachable := <-silent
+	return func(f *Facts) {
+		f.Replaced, f.Reports, f.Problems, f.Unreachable = replaced, facts.Reports, page.Problems, unreachable
+		f.Promises, f.Remarks = page.Promises, page.Remarks
+	}, nil
+}
+
+// silentMembers returns Facts.Unreachable. Other checks report a node that is down, and a cluster without a key.
+func (e examiner) silentMembers(ctx context.Context) (faults []string) {
+	conf, err := localnode.RunningConfig(e.env)
+	if err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*daemonLimit)
+	defer cancel()
+	members := peer.Client{Env: e.env, Conf: conf}
+	for _, r := range peer.CallMembers(ctx, members, members.Others(ctx), peer.Ping, rpc.None{}) {
+		if r.Err != nil && !errors.Is(r.Err, cluster.ErrNotMember) && !errors.Is(r.Err, localnode.ErrNoSecret) &&
+			!errors.As(r.Err, new(*localnode.ConnectError)) {
+			faults = append(faults, fmt.Sprintf("the node API of %s cannot be used: %v", r.Node, r.Err))
+		}
+	}
+	return faults
+}

@@ -1,0 +1,51 @@
+package doctor
+
+import (
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/severity"
+)
+
+// SBD is what this node's sbd does, if a fence method of the node relies on it.
+type SBD struct {
+	// Fault says why a poison pill might not end this node, or is "".
+	Fault string
+	// Enabled says that the unit starts with corosync.
+	Enabled bool
+}
+
+// checkSBD checks that a poison pill ends this node, and the others as far as they report it.
+func checkSBD(f *Facts, r *report) string {
+	r.problems(severity.Problem, slices.DeleteFunc(statuspage.Reported(f.Reports), func(x api.Problem) bool {
+		return x.Kind != statuspage.KindUnguarded
+	}))
+	switch s := f.SBD; {
+	case s == nil:
+		return ""
+	case !s.Enabled:
+		r.addSafe(severity.Problem, "sbd does not start with corosync, so this node gets no services after a boot",
+			"systemctl enable sbd")
+	case s.Fault != "" && f.Status == nil:
+		r.add(severity.Warning, "sbd cannot be checked while corosync is not running", "")
+	case s.Fault != "":
+		r.problems(severity.Problem, []api.Problem{statuspage.Unguarded(here, s.Fault)})
+	}
+	return "sbd watches the slot of this node, and has a watchdog"
+}
+
+// checkQdevice checks that this node can use the quorum device on the network, and that all members have its votes.
+func checkQdevice(f *Facts, r *report) string {
+	if f.Conf == nil || f.Conf.Qdevice == nil {
+		return ""
+	}
+	if f.QnetdFault != "" {
+		r.add(severity.Problem, "this node cannot use the quorum device: "+f.QnetdFault, "")
+	}
+	if f.Status == nil {
+		return "corosync-qnetd answers on " + f.Conf.Qdevice.Host
+	}
+	r.problems(severity.Problem, statuspage.Qdevice(api.FromCluster(*f.Status, f.Conf)))
+	return "all members have the votes of " + f.Conf.Qdevice.Host
+}

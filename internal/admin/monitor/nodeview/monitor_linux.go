@@ -1,0 +1,233 @@
+package nodeview
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/uptime"
+	"github.com/haobox/haobox/internal/util/version"
+	"github.com/haobox/haobox/platform"
+)
+
+// These times of the monitor are ours. A change has 0.5 s to reach the screen.
+const (
+	// samplePause bounds how often busy daemons are asked.
+	samplePause = 100 * time.Millisecond
+	// redialPause is the time between two attempts to reach a daemon.
+	redialPause = 300 * time.Millisecond
+	// recheckPause finds what no daemon announces, such as an edited cluster.conf.
+	// It applies only while a client waits.
+	recheckPause = 2 * time.Second
+)
+
+// monitor keeps the status of this node for any number of clients. It asks the
+// daemons when one of them announces a change.
+type monitor struct {
+	env     platform.Env
+	started sync.Once
+	// wake has an element if a new sample is wanted.
+	wake chan struct{}
+	// changeCount counts the changes that the daemons have announced.
+	changeCount atomic.Uint64
+
+	mu     sync.Mutex
+	latest *sample
+
+	// These belong to the goroutine that samples.
+	file, running confCache
+	bootedAt      time.Time
+}
+
+// sample is the node at a moment. It is never changed.
+type sample struct {
+	status   *status.Status
+	sum      string         // of status
+	tag      string         // random, because viewers see it and sum depends on the passwords
+	conf     *config.Config // the one in use, or nil
+	events   []status.Mark
+	beganAt  time.Time
+	replaced chan struct{}
+}
+
+// confCache parses a configuration only when it has changed.
+type confCache struct {
+	sum  string
+	conf *config.Config // nil if there is none that can be read
+}
+
+func checksum(text []byte) string {
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:12])
+}
+
+func (c *confCache) read(fsys platform.FS, name string) {
+	text, err := config.Read(fsys, name)
+	if err != nil {
+		*c = confCache{}
+	} else if sum := checksum(text); sum != c.sum {
+		*c = confCache{sum: sum}
+		if doc, err := config.Parse(name, text); err == nil {
+			c.conf = config.Decode(doc)
+		}
+	}
+}
+
+func newMonitor(env platform.Env) *monitor {
+	return &monitor{env: env, wake: make(chan struct{}, 1), latest: &sample{replaced: make(chan struct{})}}
+}
+
+// start starts goroutines that end with the process. The worker exits when nobody has asked for a while.
+func (m *monitor) start() {
+	ctx := context.Background()
+	if up, err := uptime.Read(m.env.FS); err == nil {
+		m.bootedAt = m.env.Clock.Now().Add(-up).Round(time.Second)
+	}
+	daemons := api.NewClient(m.env.FS).WithLimit(questionLimit)
+	go m.follow(ctx, func(news func()) error { return daemons.WatchStatus(ctx, news) })
+	go m.follow(ctx, func(news func()) error {
+		return daemons.WatchFenceNodes(ctx, func(api.FenceNode) error { news(); return nil })
+	})
+	go m.follow(ctx, func(news func()) error {
+		return daemons.WatchFenceHistory(ctx, func(api.FenceOp) error { news(); return nil })
+	})
+	go func() {
+		for range m.wake {
+			m.takeSample(ctx)
+			_ = m.env.Clock.Sleep(ctx, samplePause)
+		}
+	}()
+}
+
+// resample asks for a new sample, and does not wait.
+func (m *monitor) resample() {
+	select {
+	case m.wake <- struct{}{}:
+	default:
+	}
+}
+
+// follow takes each line of a daemon's stream, and its end, as news.
+func (m *monitor) follow(ctx context.Context, watch func(news func()) error) {
+	for ctx.Err() == nil {
+		announced := false
+		_ = watch(func() { // the sample reports what is wrong
+			announced = true
+			m.changeCount.Add(1)
+			m.resample()
+		})
+		if announced {
+			m.resample()
+		}
+		_ = m.env.Clock.Sleep(ctx, redialPause)
+	}
+}
+
+func (m *monitor) current() *sample {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.latest
+}
+
+func (m *monitor) takeSample(ctx context.Context) {
+	old := m.current()
+	s := &sample{beganAt: m.env.Clock.Now(), replaced: make(chan struct{})}
+	s.status, s.conf = m.readStatus(ctx)
+	s.events = status.Observe(slices.Clip(old.events), m.env.Clock.Now(), old.status, s.status, s.conf)
+	text, _ := json.Marshal(s.status) // it has nothing that cannot be encoded
+	s.sum, s.tag = checksum(text), old.tag
+	if s.sum != old.sum {
+		s.tag = rand.Text()
+	}
+	m.mu.Lock()
+	m.latest = s
+	m.mu.Unlock()
+	close(old.replaced)
+}
+
+// readStatus asks the daemons. It also returns the configuration that they use.
+func (m *monitor) readStatus(ctx context.Context) (*status.Status, *config.Config) {
+	m.file.read(m.env.FS, config.Path)
+	m.running.read(m.env.FS, config.RunningPath)
+	s := &status.Status{
+		Release: version.String(), Booted: m.bootedAt, ConfigSum: m.file.sum, Events: m.changeCount.Load(),
+	}
+	conf := m.file.conf
+	facts, err := status.Facts(ctx, m.env, questionLimit)
+	facts.Engine = cmp.Or(err, facts.Engine)
+	if conf != nil {
+		s.ConfigVersion = conf.Version
+	}
+	// The embedded engine also answers a node that has left.
+	if st := facts.Status; !localnode.OnCorosync(m.env) && st != nil &&
+		!slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.ID == st.Local && n.Online }) {
+		facts.Status, facts.Engine = nil, errors.New("this node is not a member of the cluster")
+	}
+	if facts.Status != nil && m.running.conf != nil {
+		conf, s.RunningVersion = m.running.conf, m.running.conf.Version
+	}
+	if conf == nil {
+		s.Page = *statuspage.Judge(statuspage.Facts{Engine: errNoConfig})
+		return s, nil
+	}
+	status.AddSigns(ctx, m.env, &facts)
+	s.Page = *statuspage.Judge(facts)
+	s.Cluster, s.Votes = conf.Name, status.Votes(conf, facts.Status)
+	s.Quorum, s.Expected = conf.Quorum(s.Votes), conf.NodeVotes()+conf.DeviceVotes()
+	if facts.Status == nil {
+		s.Node, _ = localnode.LocalName(ctx, m.env, conf) // It stays "" if conf lacks this node.
+		return s, conf
+	}
+	s.Member, s.Ring, s.Node = true, facts.Status.Generation, facts.Status.NodeName(facts.Status.Local)
+	for _, n := range facts.Status.Nodes {
+		if n.QDisk {
+			s.Disk = &status.Disk{Name: n.Name, Online: n.Online}
+		} else if n.Standby {
+			s.Standby = append(s.Standby, n.Name)
+		}
+	}
+	return s, conf
+}
+
+// next returns a sample whose tag is not known, or nil after WatchWait without one.
+func (m *monitor) next(ctx context.Context, known string) (*sample, error) {
+	asked := m.env.Clock.Now()
+	m.started.Do(m.start)
+	over, stop := m.env.Clock.After(WatchWait)
+	defer stop()
+	if known == "" || m.current().status == nil { // nobody may have watched for a long time
+		m.resample()
+	}
+	for {
+		s := m.current()
+		if s.status != nil && s.tag != known && (known != "" || !s.beganAt.Before(asked)) {
+			return s, nil
+		}
+		recheck, stop := m.env.Clock.After(recheckPause)
+		select {
+		case <-s.replaced:
+			stop()
+		case <-recheck:
+			m.resample()
+		case <-over:
+			stop()
+			return nil, nil
+		case <-ctx.Done():
+			stop()
+			return nil, ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,242 @@
+// Package snmp gives the cluster's status and alerts to snmpd, as the objects of packaging/HAOBOX-MIB.txt
+// (docs/adr/0097).
+package snmp
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/alert"
+	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/platform/agentx"
+)
+
+var (
+	// redHatCluster is the subtree of RHEL's cluster-snmp.
+	redHatCluster = agentx.OID{1, 3, 6, 1, 4, 1, 2312, 8}
+	// haobox has what that lacks. It is in net-snmp's area for local use, because we have no enterprise number.
+	haobox = agentx.OID{1, 3, 6, 1, 4, 1, 8072, 9999, 9999, 4626}
+)
+
+// The bits of rhcClusterStatusCode. All but the last are those of the original.
+const (
+	allFunctional = 1 << iota
+	servicesFailed
+	servicesNotRunning
+	nodesUnavailable
+	notQuorate
+	clusterStopped
+	needsAttention
+)
+
+// The values of rhcServiceStatusCode.
+const (
+	running = iota
+	stopped
+	failed
+)
+
+// maxText bounds a string, in bytes. Ours: with more, an answer no longer fits into one Ethernet frame.
+const maxText = 1024
+
+// tree collects variables.
+type tree []agentx.Variable
+
+func number(n int) agentx.Value { return agentx.Integer(n) }
+
+// text cuts a long string, and says so with three dots.
+func text(s string) agentx.Value {
+	if len(s) <= maxText {
+		return agentx.String(s)
+	}
+	end := maxText - len("...")
+	for end > 0 && !utf8.RuneStart(s[end]) {
+		end--
+	}
+	return agentx.String(s[:end] + "...")
+}
+
+// list returns the two objects of a list: how many, and the names.
+func list(names []string) []agentx.Value {
+	return []agentx.Value{number(len(names)), text(strings.Join(slices.Sorted(slices.Values(names)), ", "))}
+}
+
+// scalars adds objects of a group that follow each other.
+func (t *tree) scalars(group agentx.OID, first uint32, values ...agentx.Value) {
+	for i, v := range values {
+		*t = append(*t, agentx.Variable{Name: group.Sub(first+uint32(i), 0), Value: v})
+	}
+}
+
+// row adds a row to a table whose index and first column are the name. A name that is too long for an OID gets none.
+func (t *tree) row(table agentx.OID, name string, values ...agentx.Value) {
+	index := agentx.OID{uint32(len(name))}
+	for _, b := range []byte(name) {
+		index = append(index, uint32(b))
+	}
+	if len(table)+2+len(index) > agentx.MaxOID {
+		return
+	}
+	for i, v := range append([]agentx.Value{text(name)}, values...) {
+		*t = append(*t, agentx.Variable{Name: table.Sub(1, uint32(i)+1).Sub(index...), Value: v})
+	}
+}
+
+// Objects returns the variables for a page and the status that it was made of, sorted by name. st is nil if the
+// cluster does not answer, and conf if it cannot be read. What is unknown is left out, and never counts as functional.
+func Objects(p *statuspage.Page, st *api.Status, conf *config.Config) []agentx.Variable {
+	var t tree
+	name, code := p.Cluster, clusterStopped
+	if conf != nil {
+		name = cmp.Or(name, conf.Name)
+	}
+	if st != nil {
+		var hosted map[string][]string
+		code = t.quorum(st)
+		if p.Complete {
+			var bits int
+			hosted, bits = t.services(p, st, conf)
+			code |= bits
+		}
+		code |= t.nodes(p, hosted)
+	}
+	if code == 0 && !p.OK() {
+		code = needsAttention
+	}
+	code = cmp.Or(code, allFunctional)
+	t.scalars(redHatCluster.Sub(1), 1, number(1))
+	t.scalars(redHatCluster.Sub(2), 1, text(name), number(code), text(describe(code)))
+	t.health(p)
+	slices.SortFunc(t, func(a, b agentx.Variable) int { return slices.Compare(a.Name, b.Name) })
+	return t
+}
+
+func describe(code int) string {
+	var all []string
+	for bit, words := range []string{
+		"All services and nodes functional", "Some services failed", "Some services not running",
+		"Some nodes unavailable", "Not quorate", "Cluster stopped", "Needs attention",
+	} {
+		if code&(1<<bit) != 0 {
+			all = append(all, words)
+		}
+	}
+	return strings.Join(all, ", ")
+}
+
+func (t *tree) health(p *statuspage.Page) {
+	var lines []string
+	for _, x := range p.Problems {
+		lines = append(lines, x.Line())
+	}
+	t.scalars(haobox.Sub(1), 1, number(int(p.Level)+1), number(len(lines)), text(strings.Join(lines, "\n")))
+	t.scalars(haobox.Sub(1), 4, list(p.CanLose)...)
+}
+
+func (t *tree) quorum(st *api.Status) (bits int) {
+	votes, quorate := 0, 1
+	for _, n := range st.Nodes {
+		if n.Online {
+			votes += n.Votes
+		}
+	}
+	if !st.Quorate {
+		quorate, bits = 0, notQuorate
+	}
+	if st.Quorum != 0 {
+		t.scalars(redHatCluster.Sub(2), 4, number(st.Quorum))
+	}
+	t.scalars(redHatCluster.Sub(2), 5, number(votes), number(quorate))
+	return bits
+}
+
+// nodes adds the nodes. hosted has the services that each runs, and is nil if that is unknown.
+func (t *tree) nodes(p *statuspage.Page, hosted map[string][]string) (bits int) {
+	var in, out []string
+	for _, n := range p.Nodes {
+		row := []agentx.Value{number(0), text("Participating in cluster")}
+		offline := func(x api.Problem) bool { return x.Kind == statuspage.KindNodeOffline && x.Object == n.Name }
+		if slices.ContainsFunc(p.Problems, offline) { // also if it is off, and corosync has yet to notice
+			row, out, bits = []agentx.Value{number(2), text("Not running")}, append(out, n.Name), nodesUnavailable
+		} else {
+			in = append(in, n.Name)
+		}
+		if hosted != nil {
+			row = append(row, list(hosted[n.Name])...)
+		}
+		t.row(redHatCluster.Sub(3, 1), n.Name, row...)
+	}
+	t.scalars(redHatCluster.Sub(2), 7, slices.Concat(list(slices.Concat(in, out)), list(in), list(out))...)
+	return bits
+}
+
+// services adds the services, and returns which of them each node runs.
+func (t *tree) services(p *statuspage.Page, st *api.Status, conf *config.Config) (hosted map[string][]string, bits int) {
+	hosted = map[string][]string{}
+	modes, waits := startModes(conf), map[string]api.Obstacle{}
+	for _, s := range st.Services {
+		// Of copies, a started one that waits for nothing decides.
+		name := strings.TrimPrefix(s.ConfiguredName(), "service:")
+		if wait, seen := waits[name]; s.CopyOf == "" || s.State == api.ServiceStarted && (!seen || wait != "") {
+			waits[name] = s.Wait.For
+		}
+	}
+	var names [failed + 1][]string
+	for _, s := range p.Services {
+		code, node := serviceCode(s, waits[s.Name]), ""
+		if code == running {
+			node = strings.Join(s.Nodes(), ", ")
+			for _, n := range s.Nodes() {
+				hosted[n] = append(hosted[n], s.Name)
+			}
+		}
+		names[code] = append(names[code], s.Name)
+		bits |= [...]int{stopped: servicesNotRunning, failed: servicesFailed}[code]
+		t.row(redHatCluster.Sub(3, 2), s.Name, number(code), text([...]string{"running", "stopped", "failed"}[code]),
+			text(cmp.Or(modes[s.Name], "unknown")), text(node))
+	}
+	t.scalars(redHatCluster.Sub(2), 13, slices.Concat(list(slices.Concat(names[:]...)),
+		list(names[running]), list(names[stopped]), list(names[failed]))...)
+	return hosted, bits
+}
+
+// serviceCode calls a service running only if it has started, and its owner can still tell.
+func serviceCode(s statuspage.ServiceRow, wait api.Obstacle) int {
+	started := s.State == api.ServiceStarted.String() || s.State == api.ServiceMigrating.String()
+	switch {
+	case s.State == api.ServiceFailed.String():
+		return failed
+	case started && !slices.Contains(
+		[]api.Obstacle{api.WaitForQuorum, api.WaitForOwner, api.WaitForCheck, api.WaitForRefresh}, wait):
+		return running
+	}
+	return stopped
+}
+
+// startModes returns rhcServiceStartMode of each service, by its name on the page.
+func startModes(conf *config.Config) map[string]string {
+	modes := map[string]string{}
+	if conf == nil {
+		return modes
+	}
+	for _, n := range conf.Outline().Tree {
+		mode := "manual"
+		if n.Service().Autostart {
+			mode = "automatic"
+		}
+		modes[strings.TrimPrefix(n.ID(), "service:")] = mode
+	}
+	return modes
+}
+
+// trap returns the notification haoboxAlert.
+func trap(n alert.Notification) (kind agentx.OID, variables []agentx.Variable) {
+	var t tree
+	t.scalars(haobox.Sub(2), 1, text(n.ID), text(n.Cluster), text(string(n.Kind)), text(n.Node), text(n.Service),
+		text(n.Problem), text(n.Object), text(n.Text))
+	return haobox.Sub(0, 1), t
+}

@@ -1,0 +1,102 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+// Ask asks; limit bounds each question. The error is a configuration that cannot be
+// read.
+func Ask(ctx context.Context, env platform.Env, limit time.Duration) (a daemon.NodeStatus, err error) {
+	a.Status, a.RGManager = api.NewClient(env.FS).WithLimit(limit).Status(ctx)
+	if a.RGManager == nil {
+		a.Status.DisarmedUntil = a.Status.DisarmedUntil.Local()
+		return a, nil
+	}
+	conf, err := localnode.RunningConfig(env)
+	if err != nil && !localnode.OnCorosync(env) {
+		return a, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	e, err := localnode.Observe(ctx, env, conf, corosync.Config{Limit: limit})
+	if err != nil {
+		a.Engine = cluster.NewUnavailable(err)
+		return a, nil
+	}
+	defer e.Close()
+	if _, m, err := localnode.Fit(ctx, env, conf, corosync.Config{Limit: limit}); err == nil && m.Connect() != nil {
+		a.Engine = m.Connect() // its members and quorum are not those of this cluster
+		return a, nil
+	}
+	s, err := e.Status(ctx)
+	if err != nil {
+		a.Engine = cluster.NewUnavailable(err)
+		return a, nil
+	}
+	a.Status = api.FromCluster(s, conf)
+	return a, nil
+}
+
+// Facts asks the daemons of this node, and where rgmanager does not answer, the
+// cluster engine. limit bounds each question.
+func Facts(ctx context.Context, env platform.Env, limit time.Duration) (statuspage.Facts, error) {
+	f, err := daemon.GatherFacts(ctx, env, limit, func() (daemon.NodeStatus, error) { return Ask(ctx, env, limit) })
+	if f.RGManager == nil { // otherwise nobody keeps the file up to date
+		f.Memory = daemon.ReadProblems(env)
+	}
+	if api.IsNotRunning(f.Fenced) { // Otherwise its report has that problem.
+		f.SpareConfig = SpareConfig(env)
+	}
+	return f, err
+}
+
+// SpareConfig returns the path of the configuration that this node used last if cluster.conf is missing, or else "".
+func SpareConfig(env platform.Env) string {
+	if _, err := env.FS.Stat(localnode.File(env)); !errors.Is(err, fs.ErrNotExist) {
+		return ""
+	}
+	if _, err := env.FS.Stat(configapply.LastPath); err != nil {
+		return ""
+	}
+	return configapply.LastPath
+}
+
+// pageLimit bounds each question that Page asks a daemon. Our choice.
+const pageLimit = 5 * time.Second
+
+// Page asks the daemons of this node and judges their answers. A thorough page takes longer: rgmanager asks all nodes
+// what starts resources outside the cluster, and missing nodes are searched for signs of life.
+func Page(ctx context.Context, env platform.Env, thorough bool) (*statuspage.Page, error) {
+	f, err := Facts(ctx, env, pageLimit)
+	if api.IsNotRunning(f.RGManager) && api.IsNotRunning(f.Fenced) {
+		_, noConf := localnode.RunningConfig(env)
+		f.NoCluster = errors.Is(noConf, fs.ErrNotExist)
+	}
+	if err != nil && !f.NoCluster {
+		return nil, err
+	}
+	if thorough {
+		Deepen(ctx, env, &f)
+	}
+	return statuspage.Judge(f), nil
+}
+
+// Deepen adds the facts of a thorough Page.
+func Deepen(ctx context.Context, env platform.Env, f *statuspage.Facts) {
+	AddSigns(ctx, env, f)
+	if f.RGManager == nil {
+		f.Rivals, f.RivalsFresh = daemon.AskRivals(ctx, env, true), true
+	}
+}

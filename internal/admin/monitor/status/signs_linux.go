@@ -1,0 +1,244 @@
+package status
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/parallel"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/probe"
+)
+
+// This file searches for signs that missing nodes are alive (docs/adr/0165).
+
+// These limits are ours.
+const (
+	// echoLimit is how long an address gets to answer. Mostly its node is off, so status waits that long.
+	echoLimit = 500 * time.Millisecond
+	// pingLead is the head start of a ping over a TCP connection, which would wake ricci up.
+	pingLead = 100 * time.Millisecond
+	// maxServiceAddresses is how many addresses of services are tried.
+	maxServiceAddresses = 64
+)
+
+// AddSigns searches for signs of the nodes that the cluster waits for. It asks nothing if there are none, and
+// otherwise takes up to two seconds.
+func AddSigns(ctx context.Context, env platform.Env, f *statuspage.Facts) {
+	nodes := f.Awaited()
+	if nodes == nil || f.StaysOut != nil {
+		return
+	}
+	direct := make(chan statuspage.Signs, 1)
+	go func() { direct <- search(ctx, env, f.Status, nodes) }()
+	power := make([]api.Power, len(nodes))
+	errs := parallel.Run(len(nodes), func(i int) (err error) {
+		power[i], err = api.NewClient(env.FS).WithLimit(pageLimit).Power(ctx, nodes[i])
+		return err
+	})
+	f.Signs = <-direct
+	for i, node := range nodes {
+		switch {
+		case errs[i] != nil:
+			f.Signs.Gap = "the power state of " + node + " is unknown until fenced responds on this node"
+		case power[i] == api.PowerOn:
+			f.Signs.Found = append(f.Signs.Found, statuspage.Sign{Node: node, Liveness: statuspage.Indirect,
+				Text: "the fence device says that " + node + " is on"})
+		case power[i] == api.PowerOff:
+			f.Signs.Off = append(f.Signs.Off, node)
+		case power[i] == api.PowerPending:
+			f.Signs.Gap = "the fence device is being asked whether " + node + " is on, so try again in a few seconds"
+		}
+		if errs[i] != nil || power[i] == api.PowerPending {
+			f.Signs.Searched = slices.DeleteFunc(f.Signs.Searched, func(n string) bool { return n == node })
+		}
+	}
+}
+
+// SignsOf is for a command that is about to go on without some nodes. It does not ask the fence devices.
+func SignsOf(ctx context.Context, env platform.Env, nodes ...string) statuspage.Signs {
+	a, _ := Ask(ctx, env, pageLimit) // There is no status after an error.
+	if a.Status == nil || len(nodes) == 0 {
+		return statuspage.Signs{}
+	}
+	return search(ctx, env, a.Status, nodes)
+}
+
+// search asks all sources but the fence devices, at the same time.
+func search(ctx context.Context, env platform.Env, st *api.Status, nodes []string) statuspage.Signs {
+	conf, err := localnode.RunningConfig(env)
+	if err != nil {
+		return statuspage.Signs{}
+	}
+	s := searcher{env, conf, st, nodes}
+	sources := []func(context.Context) []statuspage.Sign{s.inRing, s.fromDaemons}
+	if localnode.OnCorosync(env) { // The nodes of the embedded engine have no addresses.
+		sources = append(sources, s.atQuorumDevice, s.atAddresses)
+	}
+	found := make([][]statuspage.Sign, len(sources))
+	parallel.Run(len(sources), func(i int) error {
+		found[i] = sources[i](ctx)
+		return nil
+	})
+	signs := statuspage.Signs{Found: slices.Concat(found...)}
+	if ctx.Err() == nil {
+		signs.Searched = slices.Clone(nodes)
+	}
+	return signs
+}
+
+// searcher has a method for each source of signs.
+type searcher struct {
+	env    platform.Env
+	conf   *config.Config
+	status *api.Status
+	nodes  []string
+}
+
+// inRing finds a victim that has only lost its fenced.
+func (s searcher) inRing(context.Context) (signs []statuspage.Sign) {
+	for _, name := range s.nodes {
+		if n := s.status.Node(name); n != nil && n.Online {
+			signs = append(signs,
+				statuspage.Sign{Node: name, Liveness: statuspage.Active, Text: name + " is a member of corosync's ring"})
+		}
+	}
+	return signs
+}
+
+// fromDaemons finds the daemons of other nodes, on the network and on the quorum disk.
+func (s searcher) fromDaemons(ctx context.Context) (signs []statuspage.Sign) {
+	for _, found := range daemon.NewRollout(s.env).SignsOfLife(ctx, s.conf) {
+		if s.conf.Node(found.Node) == nil && !s.status.Quorate { // This node's cluster.conf may be old.
+			found.Node = ""
+		}
+		signs = append(signs, statuspage.Sign{Node: found.Node, Liveness: statuspage.Active, Text: found.Text})
+	}
+	return signs
+}
+
+func (s searcher) atQuorumDevice(ctx context.Context) []statuspage.Sign {
+	liveness := withheldVote(s.conf, s.status)
+	if liveness == 0 || !daemon.QdeviceConnected(ctx, s.env) {
+		return nil
+	}
+	return []statuspage.Sign{{Liveness: liveness, Text: "the quorum device votes for another part of the cluster"}}
+}
+
+// withheldVote returns what it shows that a corosync-qnetd that can be reached gives this node no vote, or 0.
+func withheldVote(conf *config.Config, st *api.Status) statuspage.Liveness {
+	switch {
+	case conf.Qdevice == nil || slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.DeviceVote }):
+		return 0
+	case conf.Qdevice.Algorithm == config.QdeviceLMS:
+		return statuspage.Indirect // The reason may lie in the past.
+	case 2*countMembers(st) == len(conf.Nodes):
+		return statuspage.Active
+	}
+	return 0 // ffsplit never votes for less than a half.
+}
+
+func countMembers(st *api.Status) (count int) {
+	for _, n := range st.Nodes {
+		if n.Online && !n.QDisk {
+			count++
+		}
+	}
+	return count
+}
+
+// A target is a host name or an address, with the sign that its answer is.
+type target struct {
+	host string
+	sign statuspage.Sign
+}
+
+// targets returns the addresses of the services that may be running on the nodes, and all links of those.
+func (s searcher) targets() (all []target) {
+	owners := map[string]string{}
+	for _, g := range s.status.Services {
+		owners[g.Name] = s.status.NodeName(g.Owner)
+		if g.Wait.For == api.WaitForOwner {
+			owners[g.Name] = g.Wait.On
+		}
+	}
+	// Any service is elsewhere if no other member can have it. The last known owner may have changed since.
+	anywhere := !s.status.Quorate || len(owners) == 0 && countMembers(s.status) == 1
+	for _, a := range s.conf.ServiceAddresses() {
+		sign := statuspage.Sign{
+			Liveness: statuspage.Active, Text: "the address " + a.Addr.String() + " of " + Short(a.Service) + " answers",
+		}
+		if !anywhere {
+			sign.Node = owners[a.Service]
+		}
+		if (anywhere || slices.Contains(s.nodes, sign.Node)) && len(all) < maxServiceAddresses {
+			all = append(all, target{a.Addr.String(), sign})
+		}
+	}
+	for _, n := range s.conf.Nodes {
+		if !slices.Contains(s.nodes, n.Name) {
+			continue
+		}
+		for _, link := range n.Names() {
+			all = append(all, target{link,
+				statuspage.Sign{Node: n.Name, Liveness: statuspage.Answering, Text: n.Name + " answers on the network"}})
+		}
+	}
+	return all
+}
+
+func (s searcher) atAddresses(ctx context.Context) (signs []statuspage.Sign) {
+	targets := s.targets()
+	own, _ := net.InterfaceAddrs() // Without them, an address of this node counts as a sign, which is the safe side.
+	isOwn := func(a netip.Addr) bool {
+		return a.IsLoopback() || slices.ContainsFunc(own, func(o net.Addr) bool {
+			network, isIP := o.(*net.IPNet)
+			return isIP && network.IP.Equal(a.AsSlice())
+		})
+	}
+	answered := make([]bool, len(targets))
+	parallel.Run(len(targets), func(i int) error {
+		lookup, cancel := platform.WithLimit(ctx, echoLimit)
+		defer cancel()
+		addresses, err := host.Addresses(lookup, s.env.Runner, targets[i].host)
+		answered[i] = s.anyAnswers(ctx, slices.DeleteFunc(addresses, isOwn))
+		return err
+	})
+	for i, t := range targets {
+		if answered[i] {
+			signs = append(signs, t.sign)
+		}
+	}
+	return signs
+}
+
+// anyAnswers tries a ping, which needs root, and ricci's port. A refusal is no answer: a firewall may have sent it.
+func (s searcher) anyAnswers(ctx context.Context, addresses []netip.Addr) bool {
+	ctx, cancel := platform.WithLimit(ctx, echoLimit)
+	defer cancel()
+	ways := []func(context.Context, netip.Addr) error{probe.Pinger{Resend: pingLead}.Ping, s.connect}
+	errs := parallel.Run(len(addresses)*len(ways), func(i int) error {
+		err := ways[i%len(ways)](ctx, addresses[i/len(ways)].Unmap())
+		if err == nil {
+			cancel()
+		}
+		return err
+	})
+	return slices.Contains(errs, nil)
+}
+
+func (s searcher) connect(ctx context.Context, a netip.Addr) error {
+	if err := s.env.Clock.Sleep(ctx, pingLead); err != nil {
+		return err
+	}
+	return probe.Client{}.Connect(ctx, netip.AddrPortFrom(a, peer.Port).String())
+}

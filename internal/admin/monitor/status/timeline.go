@@ -1,0 +1,481 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/history"
+	"github.com/haobox/haobox/internal/statuspage"
+)
+
+// MaxMarks is the length of a timeline.
+const MaxMarks = 500
+
+// maxServiceMarks is how many of them may be about services.
+const maxServiceMarks = MaxMarks * 4 / 5
+
+// lag is how much later than a daemon ricci may notice something. Ours: a busy
+// node, and clocks that differ.
+const lag = 2 * time.Second
+
+// MarkKind is one of the constants below, or the new state of a service: "started".
+type MarkKind string
+
+// These are the kinds of marks.
+const (
+	Lost        MarkKind = "lost"
+	Left        MarkKind = "left"
+	Joined      MarkKind = "joined"
+	Quorum      MarkKind = "quorum"
+	QuorumLost  MarkKind = "quorum-lost"
+	Disarmed    MarkKind = "disarmed"
+	Armed       MarkKind = "armed"
+	Configured  MarkKind = "configured"
+	Fencing     MarkKind = "fencing"
+	Fenced      MarkKind = "fenced"
+	FenceFailed MarkKind = "fence-failed"
+	// Unhealthy begins a time in which a service runs and does not serve, and Healthy ends it.
+	Unhealthy MarkKind = "unhealthy"
+	Healthy   MarkKind = "healthy"
+	// Waiting is a decision that left a service in its state.
+	Waiting MarkKind = "waiting"
+	// Requested is a request of a person, such as to disable a service.
+	Requested MarkKind = "requested"
+)
+
+// Mark is how the timeline shows an event to people. Node and Service are "" if it concerns none.
+type Mark struct {
+	Time    time.Time `json:"time"`
+	Node    string    `json:"node,omitempty"`
+	Service string    `json:"service,omitempty"`
+	Kind    MarkKind  `json:"kind"`
+	Level   api.Level `json:"level"`
+	Text    string    `json:"text"`
+	Why     string    `json:"why"`
+	// Version is that of the configuration, if the mark is a change of it.
+	Version int `json:"version,omitempty"`
+}
+
+// Newest returns the last MaxMarks marks. A fifth of them is reserved for nodes: the moves of many services must not
+// push out the crash that caused them.
+func Newest(marks []Mark) (newest []Mark) {
+	services := 0
+	for _, e := range slices.Backward(marks) {
+		if e.Service != "" {
+			services++
+		}
+		if len(newest) < MaxMarks && (e.Service == "" || services <= maxServiceMarks) {
+			newest = append(newest, e)
+		}
+	}
+	slices.Reverse(newest)
+	return newest
+}
+
+// IsFull reports whether Newest may have left out marks.
+func IsFull(marks []Mark) bool {
+	services := 0
+	for _, e := range marks {
+		if e.Service != "" {
+			services++
+		}
+	}
+	return len(marks) >= MaxMarks || services >= maxServiceMarks
+}
+
+// endOfSecond is for times from before this node joined, which come in whole
+// seconds. Rounding down would show a start before the fencing that allowed it.
+func endOfSecond(t time.Time) time.Time { return t.Add(time.Second - time.Millisecond) }
+
+// Observe appends the marks for what changed between two statuses of one node: membership, quorum, and starts and
+// stops that have finished. Most of this is in no daemon's history, and it also happens while the daemons are down.
+// was is nil at first.
+func Observe(marks []Mark, at time.Time, was, is *Status, conf *config.Config) []Mark {
+	if was == nil {
+		was = &Status{}
+	} else if is.Member {
+		marks = append(marks, membershipMarks(at, was, is, conf)...)
+	}
+	before := make(map[string]statuspage.ServiceRow, len(was.Services))
+	for _, s := range was.Services {
+		before[s.Name] = s
+	}
+	for _, s := range is.Services {
+		old := before[s.Name]
+		if s.Health.State != old.Health.State {
+			marks = withHealth(marks, at, s)
+		}
+		if s.State != api.ServiceStarted.String() && s.State != api.ServiceDisabled.String() || s.Since.IsZero() ||
+			s.State == old.State && s.Node == old.Node && s.Since.Equal(old.Since) {
+			continue
+		}
+		e := serviceMark(api.Decision{Time: at, Service: s.Name, Node: s.Node, To: s.State})
+		if s.Health.State == api.HealthFailing {
+			e.Level = api.LevelBad
+		}
+		if old.Name == "" && endOfSecond(s.Since).Before(at) {
+			e.Time = endOfSecond(s.Since)
+		}
+		marks = append(marks, e)
+	}
+	return Newest(marks)
+}
+
+// withHealth appends the mark for the beginning or the end of an outage, which may span several starts.
+func withHealth(marks []Mark, at time.Time, s statuspage.ServiceRow) []Mark {
+	var last Mark
+	for _, e := range marks {
+		if e.Service == s.Name && (e.Kind == Unhealthy || e.Kind == Healthy) {
+			last = e
+		}
+	}
+	e := Mark{Time: at, Node: s.Node, Service: s.Name}
+	switch {
+	case s.Health.State == api.HealthFailing && last.Kind != Unhealthy:
+		e.Kind, e.Level, e.Text, e.Why = Unhealthy, api.LevelBad, s.Name+" is unhealthy", s.Health.Text
+	case s.Health.State == api.HealthPassing && last.Kind == Unhealthy:
+		e.Kind, e.Text = Healthy, s.Name+" is serving again"
+		e.Why = fmt.Sprintf("it was unhealthy for %.0f s", at.Sub(last.Time).Seconds())
+	default:
+		return marks
+	}
+	return append(marks, e)
+}
+
+func membershipMarks(at time.Time, was, is *Status, conf *config.Config) (marks []Mark) {
+	votes := fmt.Sprintf("votes present: %d, needed for quorum: %d", is.Votes, is.Quorum)
+	for _, n := range is.Nodes {
+		before := slices.ContainsFunc(was.Nodes, func(o statuspage.Node) bool {
+			return o.Name == n.Name && o.State == "online"
+		})
+		online := n.State == "online"
+		if online == before || !was.Member && !n.Local { // the others were there first
+			continue
+		}
+		if online {
+			marks = append(marks, joinMark(at, n.Name, votes))
+		} else {
+			marks = append(marks, departureMark(at, n, conf))
+		}
+	}
+	switch {
+	case was.Quorate && !is.Quorate:
+		marks = append(marks, quorumMark(at, is.Node, false, votes))
+	case was.Member && !was.Quorate && is.Quorate:
+		marks = append(marks, quorumMark(at, is.Node, true, votes))
+	}
+	return marks
+}
+
+func quorumMark(at time.Time, node string, quorate bool, why string) Mark {
+	if quorate {
+		return Mark{Time: at, Node: node, Kind: Quorum, Text: "Quorum gained on " + node, Why: why}
+	}
+	return Mark{Time: at, Node: node, Kind: QuorumLost, Level: api.LevelBad, Text: "Quorum lost on " + node, Why: why}
+}
+
+func joinMark(at time.Time, node, why string) Mark {
+	return Mark{Time: at, Node: node, Kind: Joined, Text: node + " joined the cluster", Why: why}
+}
+
+func departureMark(at time.Time, n statuspage.Node, conf *config.Config) Mark {
+	e := Mark{Time: at, Node: n.Name, Kind: Left, Level: api.LevelBusy, Text: n.Name + " left the cluster"}
+	switch api.FenceState(n.Fencing) {
+	case api.NodeLeft:
+		e.Why = "it shut down cleanly, so it is not fenced"
+	case api.NodeUnknown:
+		e.Why = "fenced does not say whether it shut down cleanly"
+	default:
+		return lossMark(at, n.Name, conf)
+	}
+	return e
+}
+
+func configMark(p api.Event) Mark {
+	e := Mark{Time: p.Time, Kind: Configured, Version: p.Version, Why: p.Detail,
+		Text: fmt.Sprintf("%s changed the configuration to version %d", cmp.Or(p.By, "Somebody"), p.Version)}
+	if p.Node != "" {
+		e.Why = strings.TrimSpace(p.Detail + " on " + p.Node)
+	}
+	return e
+}
+
+func lossMark(at time.Time, node string, conf *config.Config) Mark {
+	return Mark{Time: at, Node: node, Kind: Lost, Level: api.LevelBad,
+		Text: "Token lost: " + node + " stopped answering",
+		Why:  fmt.Sprintf("it crashed, hung or was cut off; the token timeout is %g s", conf.Totem.Token.Seconds())}
+}
+
+// withUnobserved adds those of fenced's events that this node did not observe, because it was away, ricci was
+// restarted, or no status shows them.
+func withUnobserved(observed []Mark, past []api.Event, conf *config.Config) []Mark {
+	const near = time.Minute // ours: fenced joins and leaves some time apart from corosync
+	var marks []Mark
+	for i, p := range past {
+		var e Mark
+		switch p.Kind {
+		case api.EventJoined:
+			if history.JoinsAgain(p, past[i+1:]) {
+				continue
+			}
+			e = joinMark(p.Time, p.Node, "it entered the fence domain")
+		case api.EventLeft:
+			e = departureMark(p.Time, statuspage.Node{Name: p.Node, Fencing: string(api.NodeLeft)}, conf)
+		case api.EventLost:
+			e = lossMark(p.Time, p.Node, conf)
+		case api.EventQuorumLost:
+			e = quorumMark(p.Time, p.Node, false, "its partition had only "+p.Detail)
+		case api.EventQuorumRegained:
+			e = quorumMark(p.Time, p.Node, true, "enough votes were present again")
+		case api.EventConfigured:
+			e = configMark(p)
+		case api.EventDisarmed:
+			who, reason, _ := strings.Cut(p.By, ": ")
+			e = Mark{Time: p.Time, Kind: Disarmed, Level: api.LevelBusy,
+				Text: "Maintenance mode was turned on by " + who,
+				Why:  cmp.Or(reason, "the cluster ignores failures until it is turned off")}
+		case api.EventArmed:
+			e = Mark{Time: p.Time, Kind: Armed, Text: "Maintenance mode was turned off",
+				Why: "the cluster responds to failures again"}
+		default:
+			continue
+		}
+		same := func(o Mark) bool { return o.Kind == e.Kind && o.Node == e.Node && o.Time.Sub(e.Time).Abs() < near }
+		if !slices.ContainsFunc(observed, same) {
+			marks = append(marks, e)
+		}
+	}
+	return append(marks, observed...)
+}
+
+// Timeline returns the marks for the events of fenced (past) and the decisions of rgmanager, merged with what Observe
+// has found. The oldest comes first.
+func Timeline(observed []Mark, past []api.Event, decisions []api.Decision, conf *config.Config) []Mark {
+	observed = withUnobserved(observed, past, conf)
+	marks := slices.DeleteFunc(slices.Clone(observed), func(e Mark) bool { return e.Service != "" })
+	fenced := map[string]time.Time{} // when each node was last dealt with
+	for _, op := range history.Ops(past) {
+		if op.Reason != api.ReasonStartup {
+			marks = withLoss(marks, op, fenced[op.Name], conf)
+		}
+		if op.OK {
+			fenced[op.Name] = op.End
+		}
+		marks = append(marks, fenceMarks(op, conf)...)
+	}
+	marks = append(marks, decisionMarks(decisions, marks, observed)...)
+	marks = append(marks,
+		slices.DeleteFunc(slices.Clone(observed), func(e Mark) bool { return e.Service == "" })...)
+	slices.SortStableFunc(marks, func(a, b Mark) int { return cmp.Compare(a.Time.UnixMilli(), b.Time.UnixMilli()) })
+	return Newest(withReasons(marks))
+}
+
+// decisionMarks turns decisions into marks, in the lane of the node that has the service. nodes holds the marks of the
+// nodes.
+func decisionMarks(decisions []api.Decision, nodes, observed []Mark) (marks []Mark) {
+	var last time.Time
+	owner, previous := map[string]string{}, map[string]api.Decision{}
+	for i, d := range decisions {
+		if isTransient(d, decisions[i+1:]) {
+			continue
+		}
+		d = d.InCommandVerbs()
+		before, target := previous[d.Service], d.Node
+		previous[d.Service] = d
+		switch d.To {
+		case api.ServiceStopping.String(): // its node is where the service goes
+			d.Node = owner[d.Service]
+		case api.ServiceStarting.String(), api.ServiceStarted.String():
+			d.Node = cmp.Or(d.Node, owner[d.Service])
+			owner[d.Service] = d.Node
+			if before.To == api.ServiceStopping.String() && before.Node == d.Node { // the second half of a move
+				d.Cause, d.Why, d.Candidates = before.Cause, before.Why, nil
+			}
+		default:
+			if d.From != d.To {
+				d.Node = cmp.Or(d.Node, owner[d.Service])
+				delete(owner, d.Service)
+			}
+		}
+		e := serviceMark(d)
+		if e.Kind == Waiting && d.Requested() {
+			e.Kind, e.Text, d.Why = Requested, e.Service+": "+d.Why, d.Cause
+		}
+		if d.Node != "" && cmp.Or(target, d.Node) != d.Node {
+			e.Text += " to move to " + target
+		}
+		e.Why, e.Time = Reason(d), plausibleTime(e, d.Cause, last, nodes)
+		marks, last = append(marks, e), e.Time
+		if end := unobservedEnd(d, decisions[i+1:], observed); end != "" {
+			marks = append(marks, serviceMark(api.Decision{Time: e.Time, Service: d.Service, Node: d.Node, To: end}))
+		}
+	}
+	return marks
+}
+
+// unobservedEnd returns the state in which a start or a stop has ended, if only the next decision tells that.
+// Otherwise it returns "". So a start does not look unfinished after a restart of ricci.
+func unobservedEnd(d api.Decision, later []api.Decision, observed []Mark) string {
+	end := map[string]api.ServiceState{
+		api.ServiceStarting.String(): api.ServiceStarted, api.ServiceStopping.String(): api.ServiceDisabled,
+	}[d.To]
+	next := slices.IndexFunc(later, func(l api.Decision) bool { return l.Service == d.Service })
+	if end == 0 || d.From == d.To || next < 0 || later[next].From != end.String() {
+		return ""
+	}
+	if slices.ContainsFunc(observed, func(o Mark) bool {
+		return o.Service == Short(d.Service) && o.Kind == MarkKind(end.String()) && !o.Time.Before(d.Time) &&
+			o.Time.Before(later[next].Time.Add(lag))
+	}) {
+		return ""
+	}
+	return end.String()
+}
+
+// isTransient reports whether a service was stopped only for a moment: between the
+// fencing and the next start, or while the nodes of a cluster start.
+func isTransient(d api.Decision, later []api.Decision) bool {
+	return d.To == api.ServiceStopped.String() && (d.From == d.To || d.Cause == d.Why) &&
+		slices.ContainsFunc(later, func(l api.Decision) bool {
+			return l.Service == d.Service && l.Time.Sub(d.Time) < lag
+		})
+}
+
+// plausibleTime keeps a decision after the one before it, after the loss that it waits
+// on, and after the join that caused it. ricci notices those a little later than rgmanager.
+func plausibleTime(e Mark, cause string, last time.Time, nodes []Mark) time.Time {
+	at := e.Time
+	if at.Nanosecond() == 0 {
+		at = endOfSecond(at)
+	}
+	for _, n := range nodes {
+		awaited := e.Kind == Waiting && n.Kind == Lost && n.Node == e.Node
+		caused := n.Kind == Joined && (cause == api.ValidatedCause(n.Node) || cause == "node "+n.Node+" joined")
+		if (awaited || caused) && n.Time.After(at) && n.Time.Sub(at) < lag {
+			at = n.Time
+		}
+	}
+	if at.Before(last) {
+		return last
+	}
+	return at
+}
+
+// withReasons gives each observed start or stop the reason of the decision that led
+// to it, and drops it if it says nothing new. A quick start is one event.
+func withReasons(marks []Mark) []Mark {
+	last := map[string]*Mark{}
+	for i := range marks {
+		e := &marks[i]
+		before := cmp.Or(last[e.Service],
+			&Mark{Why: "the reason is no longer in rgmanager's history"})
+		if e.Service != "" && e.Why == "" {
+			if e.Kind == before.Kind && (e.Node == before.Node || e.Node == "") {
+				e.Kind = ""
+				continue
+			}
+			e.Why, e.Node = before.Why, cmp.Or(e.Node, before.Node)
+			if before.Kind == MarkKind(api.ServiceStarting.String()) && e.Time.Sub(before.Time) < lag {
+				before.Kind = ""
+			}
+		}
+		if !slices.Contains([]MarkKind{Waiting, Requested, Unhealthy, Healthy}, e.Kind) {
+			last[e.Service] = e
+		}
+	}
+	return slices.DeleteFunc(marks, func(e Mark) bool { return e.Kind == "" })
+}
+
+// withLoss makes sure that a loss precedes the fencing of a failed node. ricci
+// may have noticed it after fenced did, or may not have been running.
+func withLoss(marks []Mark, op api.FenceOp, after time.Time, conf *config.Config) []Mark {
+	for i, e := range marks {
+		if e.Kind == Lost && e.Node == op.Name && e.Time.After(after) && e.Time.Before(op.End.Add(lag)) {
+			if e.Time.After(op.Start) {
+				marks[i].Time = op.Start
+			}
+			return marks
+		}
+	}
+	if op.Reason != api.ReasonNode {
+		return marks
+	}
+	return append(marks, lossMark(op.Start, op.Name, conf))
+}
+
+func fenceMarks(op api.FenceOp, conf *config.Config) []Mark {
+	master := fmt.Sprint("node ", op.Master)
+	if n := conf.NodeByID(int(op.Master)); n != nil {
+		master = n.Name
+	}
+	end := Mark{Time: op.End, Node: op.Name, Kind: Fenced, Text: op.Name + " was fenced"}
+	switch {
+	case !op.OK:
+		end.Kind, end.Level, end.Text = FenceFailed, api.LevelBad, op.Name+" could not be fenced"
+		end.Why = fmt.Sprintf("%s (attempts: %d)", cmp.Or(op.Detail, op.Code.String()), max(op.Attempts, 1))
+	case op.How == api.HowAgent:
+		end.Why = fmt.Sprintf("%s confirmed it after %.1f s, so its services can start elsewhere",
+			op.Agent, op.End.Sub(op.Start).Seconds())
+	case op.How == api.HowMember:
+		end.Kind, end.Text, end.Why = Joined, op.Name+" needs no fencing", "it came back with a clean start"
+		return []Mark{end}
+	case op.How == api.HowOverride:
+		end.Why = "an administrator confirmed that it is off"
+		return []Mark{end}
+	case op.How == api.HowExternal:
+		end.Why = "fence_node ran on " + master
+		return []Mark{end}
+	default:
+		end.Why = cmp.Or(op.Detail, op.How.String())
+		return []Mark{end}
+	}
+	return []Mark{{Time: op.Start, Node: op.Name, Kind: Fencing, Level: api.LevelBusy,
+		Text: master + " began to fence " + op.Name,
+		Why:  op.Reason.String() + "; its services must not start elsewhere until it is known to be off"}, end}
+}
+
+func serviceMark(d api.Decision) Mark {
+	name := Short(d.Service)
+	e := Mark{
+		Time: d.Time, Node: d.Node, Service: name, Kind: MarkKind(d.To), Level: api.LevelBusy, Text: name + " " + d.To,
+	}
+	switch d.To {
+	case d.From:
+		e.Kind, e.Text = Waiting, name+" stays where it is"
+		if d.Node == "" {
+			e.Text = name + " stays " + d.To
+		}
+		return e
+	case api.ServiceStarted.String():
+		e.Level = api.LevelGood
+	case api.ServiceFailed.String(), api.ServiceRecoverable.String(), api.ServiceRecovering.String():
+		e.Level = api.LevelBad
+	}
+	if d.Node != "" {
+		e.Text += " on " + d.Node
+	}
+	return e
+}
+
+// Reason returns a decision in one line: its cause, the rule, and the first candidates.
+func Reason(d api.Decision) string {
+	const most = 4
+	d = d.InCommandVerbs()
+	text := strings.Join(slices.Compact([]string{d.Cause, d.Why}), ": ")
+	var verdicts []string
+	for _, c := range d.Candidates[:min(len(d.Candidates), most)] {
+		verdicts = append(verdicts, c.Node+": "+c.Verdict)
+	}
+	if more := len(d.Candidates) - most; more > 0 {
+		verdicts = append(verdicts, fmt.Sprint(more, " more"))
+	}
+	if len(verdicts) > 1 {
+		text += " (" + strings.Join(verdicts, "; ") + ")"
+	}
+	return text
+}

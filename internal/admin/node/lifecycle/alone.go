@@ -1,0 +1,329 @@
+//go:build linux
+
+// This file lets a part of the cluster go on without the missing nodes. It gets quorum only after each of them is
+// known to be off: by its fence device, or else by a person's word.
+
+package lifecycle
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/hypervisor"
+	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/parallel"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// signLimit bounds the question to a missing node whether it is running. Our choice: mostly it is off.
+const signLimit = 3 * time.Second
+
+// evidence says how a missing node is known to be off.
+type evidence int
+
+const (
+	foundOff evidence = iota
+	fenced
+	confirmed
+)
+
+// StartAlone starts this node, makes sure that the missing nodes are off, and goes on without them.
+func (h Handlers) StartAlone(ctx context.Context, in AloneRequest) (r Result, err error) {
+	j, err := h.newJob(ctx, in.Waiting)
+	if err != nil {
+		return r, err
+	}
+	// This comes first, because all other advice is meant for the node, and not for a copy of it.
+	if err := machineid.Check(j.Env.FS, j.conf, j.ownName(ctx)).Err(); err != nil {
+		return r, err
+	}
+	var missing []string
+	prepare := func(ctx context.Context) (err error) {
+		missing, err = j.confirmAlone(ctx, in, &r)
+		return err
+	}
+	err = j.lead(ctx, Starting, "the start without the missing nodes", prepare, func(*longop.Run) []longop.Step {
+		r.Changed = missing != nil
+		return j.aloneSteps(in, missing, &r)
+	})
+	r.Text = "The cluster and its services are running."
+	return r, err
+}
+
+// aloneSteps may fence only the nodes that the question has named as missing.
+func (j job) aloneSteps(in AloneRequest, missing []string, r *Result) []longop.Step {
+	var engine cluster.Status
+	off := map[string]evidence{}
+	return []longop.Step{{Name: "the start of this node", Do: func(ctx context.Context) (err error) {
+		engine, err = j.joinWhoever(ctx)
+		return err
+	}}, {Name: "the fencing of the missing nodes", Do: func(ctx context.Context) (err error) {
+		awaited := j.awaited(ctx, engine)
+		if slices.ContainsFunc(awaited, func(name string) bool { return !slices.Contains(missing, name) }) {
+			return errChanged
+		}
+		if err := j.refuseActive(ctx, awaited, status.SignsOf(ctx, j.Env, awaited...)); err != nil {
+			return err
+		}
+		for _, name := range awaited {
+			if off[name], err = j.ensureOff(ctx, name, in); err != nil {
+				return err
+			}
+		}
+		return nil
+	}}, {Name: "the change of the expected votes", Do: func(ctx context.Context) error {
+		// A node that was fenced may have booted meanwhile.
+		if err := status.RefuseDiskMaster(ctx, j.Env, j.awaited(ctx, engine)...); err != nil {
+			return fmt.Errorf("nothing was started: %w", err)
+		}
+		lowered, err := j.claimQuorum(ctx, engine)
+		if lowered {
+			r.Notes = append(r.Notes, "A missing node joins as usual when it starts. If this node boots before "+
+				`that, repeat this command. "haobox node remove" removes a node permanently.`)
+		}
+		return err
+	}, Check: func(ctx context.Context) error {
+		return j.await(ctx, j.limit, func() (string, error) { return j.passOn(ctx, engine.Ring.Seq, off) })
+	}}, {
+		Name: "the start of the services", Do: func(ctx context.Context) error { return j.awaitServices(ctx, r) },
+	}}
+}
+
+var errChanged = errors.New(`the members have changed in the meantime: see "haobox status", and repeat this command`)
+
+// confirmAlone returns the nodes that may have to be fenced, after the person has agreed to that.
+func (j job) confirmAlone(ctx context.Context, in AloneRequest, r *Result) (missing []string, err error) {
+	for _, name := range in.Off {
+		_, err = clusterops.FindNode(j.conf, name)
+		if err != nil {
+			return nil, err
+		}
+	}
+	engine, member := membership(ctx, j.Env)
+	if !member {
+		engine = cluster.Status{}
+	}
+	missing = j.awaited(ctx, engine)
+	if missing == nil {
+		return nil, nil
+	}
+	// The other signs count only after the start, because a node may just be waiting for this one.
+	if err := j.refuseActive(ctx, missing, statuspage.Signs{}); err != nil {
+		return nil, err
+	}
+	names := strings.Join(missing, ", ")
+	return missing, r.confirm(ctx,
+		"The cluster continues without "+names+", and starts all services here.",
+		"Each of those nodes is fenced first, unless it is off. If only the network has failed, "+
+			"that kills the services that are running there.")
+}
+
+// refuseActive fails if the cluster may be at work on one of the missing nodes. A node that says itself that it has no
+// quorum may be fenced, and so may one that only has power, unless it says that its fence devices control another
+// machine. Silence proves nothing.
+func (j job) refuseActive(ctx context.Context, missing []string, signs statuspage.Signs) error {
+	if err := status.RefuseDiskMaster(ctx, j.Env, missing...); err != nil {
+		return fmt.Errorf("no node was fenced: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, signLimit)
+	defer cancel()
+	return cmp.Or(parallel.Run(len(missing), func(i int) error {
+		name := missing[i]
+		page, err := j.pageOf(ctx, name)
+		sign := signs.Strongest(name)
+		if errors.Is(err, peer.ErrOtherSecret) && sign.Liveness == statuspage.Answering {
+			sign = statuspage.Sign{Node: name, Liveness: statuspage.Active, Text: name + " uses a different key"}
+		}
+		switch {
+		case err == nil && page.Quorate:
+			return fmt.Errorf(`%s is running the cluster, with quorum: run "haobox node start" to join it, `+
+				"and check the network if that fails", name)
+		case err == nil && problemOf(page, statuspage.KindWrongMachine) != "":
+			return fmt.Errorf("no node was fenced, because %s reports: %s", name,
+				problemOf(page, statuspage.KindStaysOut, statuspage.KindWrongMachine))
+		case err != nil && sign.Liveness == statuspage.Active:
+			return errors.New("no node was fenced: " + sign.Advice(strings.Join(missing, ", ")))
+		}
+		return nil
+	})...)
+}
+
+// awaited returns the other nodes that must be off. Without quorum these are all that are missing: one that has left
+// in order may have started since.
+func (j job) awaited(ctx context.Context, engine cluster.Status) (names []string) {
+	domain, _ := j.daemons().FenceDomain(ctx) // Without fenced, it is not established.
+	for _, n := range j.conf.Nodes {
+		id := cluster.NodeID(n.ID)
+		known := engine.Quorate && domain.Established && !slices.Contains(domain.Victims, id)
+		if !known && !slices.Contains(engine.Members(), id) && !j.isHere(ctx, n.Name) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// joinWhoever starts the cluster on this node. A node that was stopped gives the others some time to join it.
+func (j job) joinWhoever(ctx context.Context) (engine cluster.Status, err error) {
+	_, member := membership(ctx, j.Env)
+	err = j.launch(ctx, here)
+	if err == nil && !member {
+		rpc.Progress(ctx, fmt.Sprintf("The cluster is starting on this node. The others have %v to join.",
+			phrase.Duration(joinLimit)))
+		err = j.await(ctx, joinLimit, func() (string, error) {
+			engine, _ = membership(ctx, j.Env)
+			if len(engine.Members()) < len(j.conf.Nodes) {
+				return "not all nodes are members", nil
+			}
+			return "", nil
+		})
+	}
+	if err != nil && !errors.Is(err, errLate) {
+		return engine, err
+	}
+	engine, member = membership(ctx, j.Env)
+	if !member {
+		return engine, errors.New(`corosync has not started: "haobox doctor" shows why`)
+	}
+	return engine, nil
+}
+
+// ensureOff makes sure that a node is off. One that is off already is not fenced, which might switch it on.
+func (j job) ensureOff(ctx context.Context, name string, in AloneRequest) (evidence, error) {
+	rpc.Progress(ctx, "Asking the fence devices whether "+name+" is off.")
+	ask := ondemand.NodeRequest{Node: name, Mode: method.ModeStatus, Drivers: hypervisor.Drivers()}
+	answer, err := ondemand.RunNode(ctx, j.Env, ask)
+	if errors.As(err, new(*stayout.Reason)) {
+		return 0, err // No confirmation makes this machine the node.
+	}
+	if err == nil && answer.Result.OK && answer.Off {
+		if answer.PoweredOff() {
+			return j.believeOff(ctx, name, in)
+		}
+		rpc.Progress(ctx, name+" is off.")
+		return foundOff, nil
+	}
+	rpc.Progress(ctx, "Fencing "+name+".")
+	err = runFence(ctx, j.Env, name)
+	if err == nil || ctx.Err() != nil {
+		return fenced, err
+	}
+	rpc.Progress(ctx, "Warning: "+err.Error())
+	if err := j.refuteOff(ctx, name); err != nil {
+		return 0, fmt.Errorf("nothing was started: %w", err)
+	}
+	if err := confirmOff(ctx, name, in, err); err != nil {
+		return 0, err
+	}
+	j.Env.Log.Warn("an administrator confirms that " + name + " is off")
+	return confirmed, nil
+}
+
+// believeOff checks the word of a fence device that a node is off. If only its address answers, another machine may
+// have taken that, as after a new installation. Then a person has to agree with the device.
+func (j job) believeOff(ctx context.Context, name string, in AloneRequest) (evidence, error) {
+	switch sign := status.SignsOf(ctx, j.Env, name).Strongest(name); {
+	case sign.Node == "" || sign.Liveness < statuspage.Answering:
+		rpc.Progress(ctx, name+" is off.")
+		return foundOff, nil
+	case sign.Liveness > statuspage.Answering:
+		return 0, fmt.Errorf("the fence device says that %s is off, but %s", name, sign.Advice(name))
+	default:
+		doubt := fmt.Errorf("the fence device says that %s is off, but %s", name, sign.Text)
+		rpc.Progress(ctx, "Warning: "+doubt.Error())
+		if err := confirmOff(ctx, name, in, doubt); err != nil {
+			return 0, err
+		}
+		j.Env.Log.Warn("an administrator confirms that " + name + " is off, and that another machine has its address")
+		return confirmed, nil
+	}
+}
+
+// refuteOff fails if a node answers that is said to be off.
+func (j job) refuteOff(ctx context.Context, name string) error {
+	if sign := status.SignsOf(ctx, j.Env, name).Strongest(name); sign.Liveness >= statuspage.Answering && sign.Node != "" {
+		return errors.New(sign.Advice(name))
+	}
+	return nil
+}
+
+// confirmOff returns nil if a person says that a node is off, which is not proven. After the answer, the operation
+// starts over, so the evidence about the other nodes is gathered again.
+func confirmOff(ctx context.Context, name string, in AloneRequest, failure error) error {
+	switch {
+	case slices.Contains(in.Off, name):
+		return nil
+	case !in.AskOff:
+		return fmt.Errorf("%w, so it may still be running, and nothing was started; "+
+			"switch it off yourself, and only then repeat this with --confirm-off %s", failure, name)
+	}
+	return rpc.Confirm(ctx, rpc.Question{Plan: []string{
+		"If " + name + " is still running, its services will run twice and destroy their data.",
+		"A node that does not answer may still be running.",
+	}, Text: "If you have seen that " + name + " is off, type its name:", Word: name})
+}
+
+// claimQuorum lowers the expected votes to those of the members, unless they have quorum. before is the cluster at
+// the time when the missing nodes were chosen.
+func (j job) claimQuorum(ctx context.Context, before cluster.Status) (lowered bool, err error) {
+	e, err := localnode.Connect(ctx, j.Env)
+	if err != nil {
+		return false, err
+	}
+	defer e.Close()
+	now, err := e.Status(ctx)
+	switch {
+	case err != nil || now.Quorate:
+		return false, err
+	case now.Ring.Seq != before.Ring.Seq:
+		return false, errChanged
+	}
+	votes := max(now.Total, 1)
+	err = e.(cluster.Admin).SetExpected(ctx, votes)
+	if err != nil {
+		return false, fmt.Errorf("set the expected votes to %d: %w", votes, err)
+	}
+	j.Env.Log.Warn(fmt.Sprintf("expected votes set to %d by hand, to continue without the missing nodes", votes))
+	return true, nil
+}
+
+// passOn tells fenced about its victims what was known of them in a ring. It returns what this node still lacks.
+// fenced sees for itself that a node was found to be off.
+func (j job) passOn(ctx context.Context, ring uint64, off map[string]evidence) (what string, err error) {
+	domain, _ := j.daemons().FenceDomain(ctx) // Without fenced, this node lacks something.
+	engine, _ := membership(ctx, j.Env)
+	for name, how := range off {
+		// A node that has been a member since then may have started services.
+		if !slices.Contains(domain.Victims, j.idOf(name)) || engine.Ring.Seq != ring {
+			continue
+		}
+		what = "fenced waits for " + name
+		switch how { // If fenced does not take it, the next look repeats it.
+		case fenced:
+			_ = j.daemons().ReportFenced(ctx, api.ExternalFence{Node: j.idOf(name), Ring: ring})
+		case confirmed:
+			_ = j.daemons().AckFenced(ctx, name)
+		}
+	}
+	if what != "" {
+		return what, nil
+	}
+	page, _ := j.localPage(ctx) // lack takes nil.
+	return j.lack(page, here), nil
+}

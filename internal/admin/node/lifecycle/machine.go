@@ -1,0 +1,272 @@
+//go:build linux
+
+// This file is what a machine does to itself when the leader of an operation asks for it.
+
+package lifecycle
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/security/clustertrust"
+	"github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+const (
+	// stopLimit bounds the stop of the daemons. Our choice: the services have moved or stopped before.
+	stopLimit = 5 * time.Minute
+	// leaveLimit bounds all of a machine's departure. Our choice.
+	leaveLimit = stopLimit + time.Minute
+	// callLimit bounds a call of systemd that stops nothing. Our choice.
+	callLimit = 20 * time.Second
+)
+
+// daemonUnits are the units that work in the cluster, but not corosync. systemd orders their stops.
+var daemonUnits = []string{
+	"haobox-rgmanager.service", "haobox-gfs2.service", "haobox-clvmd.service", "haobox-dlm.service",
+	"haobox-fenced.service", "haobox-qdiskd.service",
+}
+
+// These are the operations that a leader calls on the nodes.
+var (
+	Launch = rpc.Operation[rpc.None, rpc.None]{
+		Name: "machine.launch", Permission: access.Root, Limit: leaveLimit,
+		Summary: "Start the cluster on this machine, now and at every boot.",
+	}
+	CheckLeave = rpc.Operation[Departure, Presence]{
+		Name: "machine.check_leave", Permission: access.Root, ReadOnly: true,
+		Summary: "Check whether this machine can leave the cluster.",
+	}
+	Leave = rpc.Operation[Departure, Result]{
+		Name: "machine.leave", Permission: access.Root, Limit: leaveLimit,
+		Summary: "Stop the cluster on this machine cleanly.",
+	}
+	Reboot = rpc.Operation[rpc.None, rpc.None]{
+		Name: "machine.reboot", Permission: access.Root, Summary: "Reboot this machine.",
+	}
+)
+
+// extent says how far a machine leaves the cluster.
+type extent string
+
+const (
+	// daemonsOnly leaves corosync running, so the node keeps its vote.
+	daemonsOnly extent = "daemons only"
+	// untilBoot also stops corosync.
+	untilBoot extent = "until the next boot"
+	// untilStart also keeps a boot from starting the cluster.
+	untilStart extent = "until it is started"
+	// forGood also removes the configuration, the key, the secrets and the state.
+	forGood extent = "for good"
+)
+
+// Departure is the input of Leave and CheckLeave.
+type Departure struct {
+	Extent extent `json:"extent"`
+}
+
+// Target implements rpc.Targeted.
+func (in Departure) Target() string { return string(in.Extent) }
+
+// Presence is the output of CheckLeave.
+type Presence struct {
+	// Daemons says that rgmanager, fenced or qdiskd is running.
+	Daemons bool `json:"daemons"`
+}
+
+// Launch has systemd start the cluster, now and at each boot. It does not wait for the other nodes.
+func (h Handlers) Launch(ctx context.Context, none rpc.None) (rpc.None, error) {
+	fenced := api.NewClient(h.Node.Env.FS)
+	domain, noDomain := fenced.FenceDomain(ctx)
+	err := setup.Machine{Node: h.Node.Node}.Launch(ctx)
+	if errors.As(err, new(*stayout.Reason)) {
+		return none, err
+	}
+	if err != nil {
+		return none, fmt.Errorf(`%w; "haobox doctor" and "journalctl -u haobox-config -u corosync" show why`, err)
+	}
+	if noDomain == nil && !domain.Joined { // fenced was running already, and may have been told to leave.
+		_ = fenced.JoinFenceDomain(ctx) // The wait for this node decides.
+	}
+	return none, nil
+}
+
+// CheckLeave returns the error with which Leave would refuse.
+func (h Handlers) CheckLeave(_ context.Context, in Departure) (Presence, error) {
+	p := Presence{Daemons: runningDaemon(h.Node.Env) != ""}
+	if in.Extent == forGood {
+		return p, checkOwnCorosync(h.Node.Env)
+	}
+	return p, nil
+}
+
+// Leave stops the cluster on this machine. It finishes even if the leader is lost, because the other members would
+// wait for a node that runs only corosync. It removes nothing while a daemon is running.
+func (h Handlers) Leave(ctx context.Context, in Departure) (r Result, err error) {
+	ctx, env := context.WithoutCancel(ctx), h.Node.Env
+	if _, err := h.CheckLeave(ctx, in); err != nil {
+		return r, err
+	}
+	endWatch := watchCorosync(ctx, env)
+	defer func() { r.Notes = append(r.Notes, endWatch()...) }()
+	err = stopDaemons(ctx, env)
+	if err != nil || in.Extent == daemonsOnly {
+		return r, err
+	}
+	if in.Extent == forGood {
+		r.Notes, err = wipe(ctx, env)
+		return r, err
+	}
+	if in.Extent == untilStart {
+		r.Notes, err = stayOut(ctx, env)
+	}
+	return r, cmp.Or(stopCorosync(ctx, env), err)
+}
+
+// Reboot returns when systemd has begun to reboot this machine.
+func (h Handlers) Reboot(ctx context.Context, none rpc.None) (rpc.None, error) {
+	// Units stop in reverse order, so this one gives the reply two seconds to get out. Without it, the client may
+	// only learn that the outcome is unknown.
+	_, _ = h.Node.Env.Runner.Run(ctx, platform.Cmd{Path: "systemd-run", Limit: callLimit, Args: []string{
+		"systemd-run", "--collect", "--description=Reply to a request for a reboot (haobox)",
+		"--property=After=haobox-ricci-worker.service haobox-ricci.service haobox-luci.service",
+		"--property=ExecStop=/bin/sleep 2", "/bin/sleep", fmt.Sprint(callLimit.Seconds()),
+	}})
+	return none, systemd.Ctl{Runner: h.Node.Env.Runner, Limit: callLimit}.Run(ctx, "reboot")
+}
+
+// hasCluster reports whether this machine has a configuration, even one that cannot be read.
+func hasCluster(env platform.Env) bool {
+	return slices.ContainsFunc(configurations, func(file string) bool {
+		_, err := env.FS.Lstat(file)
+		return !errors.Is(err, fs.ErrNotExist)
+	})
+}
+
+// configurations are the files that say which cluster this machine belongs to. A node boots with the last one if
+// cluster.conf is broken.
+var configurations = []string{config.Path, config.RunningPath, "/var/lib/haobox/cluster.conf"}
+
+// clusterName returns the name in the first of the configurations that can be read, or "".
+func clusterName(env platform.Env) string {
+	for _, file := range configurations {
+		if conf, err := localnode.ReadConfig(env, file, localnode.Running); err == nil {
+			return conf.Name
+		}
+	}
+	return ""
+}
+
+// checkOwnCorosync refuses a machine whose corosync and key belong to other software.
+func checkOwnCorosync(env platform.Env) error {
+	text, err := env.FS.ReadFile(corosyncconf.Path)
+	if err == nil && corosyncconf.Foreign(text) {
+		return fmt.Errorf("%s was not created by haobox, so another cluster may use corosync and its key; "+
+			"move that file away if none does", corosyncconf.Path)
+	}
+	return nil
+}
+
+// wipe disables the cluster, stops corosync and removes the cluster's files. left is what a person still has to do.
+func wipe(ctx context.Context, env platform.Env) (left []string, err error) {
+	name := clusterName(env)
+	atBoot := slices.Concat(daemonUnits, []string{"haobox-cluster.target", "haobox-cman.service"})
+	err = errors.Join(systemctl(ctx, env, callLimit, "disable", atBoot...), stopCorosync(ctx, env),
+		systemctl(ctx, env, callLimit, "stop", "haobox-agents.service"))
+	if err != nil {
+		return nil, err
+	}
+	notes := clustertrust.ReleaseDatabases(env)
+	left, err = truststore.WipeOwn(env, name)
+	return append(notes, left...), err
+}
+
+// runningDaemon returns the name of a daemon that is running on this machine, or "".
+func runningDaemon(env platform.Env) string {
+	for _, name := range []string{"rgmanager", "fenced", "qdiskd"} {
+		if daemon.LockHolder(env, name) != 0 {
+			return name
+		}
+	}
+	return ""
+}
+
+// stopDaemons ends all that works in the cluster, but not corosync.
+func stopDaemons(ctx context.Context, env platform.Env) error {
+	err := systemctl(ctx, env, stopLimit, "stop", daemonUnits...)
+	if name := runningDaemon(env); name != "" {
+		why := cmp.Or(err, errors.New("systemd has not started it"))
+		return fmt.Errorf(`%s has not exited (%w); see "haobox status" there`, name, why)
+	}
+	return err
+}
+
+// stayOut keeps a boot from starting the cluster. ricci listens after a boot all the same, so that another node can
+// start this one. notes say what a person should know.
+func stayOut(ctx context.Context, env platform.Env) (notes []string, err error) {
+	// The target starts all of these again. corosync alone would be a member for which the services wait.
+	err = systemctl(ctx, env, callLimit, "disable", "haobox-cluster.target", "haobox-cman.service",
+		"haobox-rgmanager.service", "haobox-fenced.service", "haobox-qdiskd.service", "corosync.service")
+	if err != nil {
+		return nil, err
+	}
+	conf, err := localnode.RunningConfig(env)
+	if err == nil && !localnode.HasSecret(env, conf) {
+		err = localnode.ErrNoSecret
+	}
+	if err == nil {
+		err = systemctl(ctx, env, callLimit, "enable", "haobox-ricci.socket")
+	}
+	if err == nil {
+		err = systemctl(ctx, env, callLimit, "start", "haobox-ricci.socket")
+	}
+	if err != nil {
+		notes = []string{`only "haobox node start" on the node itself can start it again: ` + err.Error()}
+	}
+	return notes, nil
+}
+
+// stopCorosync ends corosync, whether or not systemd has started it.
+func stopCorosync(ctx context.Context, env platform.Env) error {
+	err := systemctl(ctx, env, stopLimit, "stop", "haobox-cluster.target")
+	if err != nil {
+		return err
+	}
+	if localnode.OnCorosync(env) {
+		err = localnode.EndCorosync(ctx, env, false)
+		if err != nil {
+			return fmt.Errorf(`stop corosync: %w; run "systemctl stop corosync"`, err)
+		}
+	}
+	return nil
+}
+
+// systemctl acts on those of the units that are installed. Without systemd there are none.
+func systemctl(ctx context.Context, env platform.Env, limit time.Duration, verb string, units ...string) error {
+	_, notBooted := env.FS.Stat("/run/systemd/system") // This is the test of sd_booted(3).
+	units = slices.DeleteFunc(slices.Clone(units), func(name string) bool {
+		unit, _ := systemd.Ctl{Runner: env.Runner, Limit: callLimit}.Show(ctx, name, "LoadState")
+		// If systemd is running and does not answer, the unit counts as installed.
+		return unit["LoadState"] == "not-found" || unit["LoadState"] == "" && notBooted != nil
+	})
+	if len(units) == 0 {
+		return nil
+	}
+	return systemd.Ctl{Runner: env.Runner, Limit: limit}.Run(ctx, append([]string{verb}, units...)...)
+}

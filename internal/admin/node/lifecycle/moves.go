@@ -1,0 +1,166 @@
+//go:build linux
+
+// This file predicts what happens to the services when a node goes, and waits until it has happened.
+
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/node/maintenance"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
+	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/services/drain"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// moves are the services that must run again after a node has gone.
+type moves struct {
+	From     string
+	Services []string
+	// drains says that they move before the node goes.
+	drains bool
+	// before is the status from which they were predicted.
+	before *api.Status
+	// lines describe all that happens to services, for a person.
+	lines []string
+}
+
+// predict says what follows from an event of "haobox plan" on a node.
+func (j job) predict(ctx context.Context, st *api.Status, event, node string) (m moves, err error) {
+	m.From = node
+	if n := st.Node(node); n == nil || !n.RGManager || !st.Quorate {
+		return m, nil
+	}
+	a, _, err := status.WhatIf(ctx, j.Env, event+" "+node)
+	if err != nil {
+		return m, err
+	}
+	return movesOf(st, a, node), nil
+}
+
+// movesOf returns the moves of the answer about a node. A service that is down after a failure is not among those
+// that must run, although the answer may start it.
+func movesOf(st *api.Status, a whatif.Answer, node string) moves {
+	m := moves{From: node, before: st}
+	var moving, stranded []string
+	for _, e := range a.Effects {
+		before, name := st.Service(e.Service), status.Short(e.Service)
+		for _, gap := range a.Gaps {
+			if gap.Service == e.Service && e.To == "" {
+				e.To = gap.Suspect // No promise counts on that node, but rgmanager will try it.
+			}
+		}
+		if e.To != "" && (before == nil || !before.DownAfterFailure()) {
+			m.Services = append(m.Services, e.Service)
+		}
+		switch {
+		case e.Indirect || e.Copy:
+			continue // A copy stops with its node, and the warning has the services of other nodes.
+		case e.To != "":
+			moving = append(moving, name+" to "+e.To)
+		default:
+			stranded = append(stranded, name)
+		}
+	}
+	for _, g := range st.Services {
+		if a.Gap(whatif.OfSpread) != nil && g.Owner != 0 && g.OwnerName == node && g.CopyOf == "" {
+			stranded = append(stranded, status.Short(g.Name)) // It is the last member, so the answer has no effects.
+		}
+	}
+	if moving != nil {
+		m.lines = append(m.lines, "These services stop and move: "+strings.Join(moving, ", ")+".")
+	}
+	if stranded != nil {
+		m.lines = append(m.lines, "Warning: these services stop, and no other node can run them: "+
+			strings.Join(stranded, ", ")+".")
+	}
+	a.Gaps = slices.DeleteFunc(slices.Clone(a.Gaps), func(g whatif.Gap) bool {
+		return slices.Contains(stranded, status.Short(g.Service))
+	})
+	if gap := a.Gap(whatif.OfState); gap != nil {
+		m.lines = append(m.lines, "Warning: the services may not start elsewhere: "+gap.Text+".")
+	}
+	if warning := a.Warning(); warning != "" {
+		m.lines = append(m.lines, "Warning: "+warning+".")
+	}
+	return m
+}
+
+// statusOf returns what rgmanager knows on the first of some other nodes that answers, or without any on this one.
+func (j job) statusOf(ctx context.Context, nodes []string) (st *api.Status, err error) {
+	if nodes == nil {
+		return j.Status(ctx)
+	}
+	for _, name := range nodes {
+		st, err = clusterops.GetStatus.Call(ctx, j.peers().Node(name), rpc.None{})
+		if err == nil {
+			break
+		}
+	}
+	return st, err
+}
+
+// awaitMoves waits until each service has come through on another node. A node that has stopped itself names the
+// members to ask. The caller must not hold the cluster's lock, because the remedy may be to start the node again.
+func (j job) awaitMoves(ctx context.Context, m moves, ask ...string) error {
+	if len(m.Services) == 0 {
+		return nil
+	}
+	look := func(ctx context.Context) (*api.Status, error) { return j.statusOf(ctx, ask) }
+	err := maintenance.Drainer(ctx, j.Env, j.limit).Await(ctx, drain.After(m.From, m.before, m.Services), look)
+	if err != nil {
+		return fmt.Errorf("%s has left the cluster, but %w", m.From, err)
+	}
+	return nil
+}
+
+// moveAway drains a node that is about to leave, so that a service can still come back to it. A service that no other
+// node can run stays; the person has been warned of that. If the node does not leave after all, call undo.
+func (j job) moveAway(ctx context.Context, m moves) (undo func(), err error) {
+	undo = func() {}
+	if !m.drains {
+		return undo, nil
+	}
+	n, err := maintenance.FindNode(ctx, j.Env, m.From)
+	if err != nil {
+		return undo, err
+	}
+	lasting := context.WithoutCancel(ctx) // A move that has begun needs its verdict, and its way back.
+	d := maintenance.Drainer(lasting, j.Env, max(j.limit, service.DefaultWait))
+	_, err = d.Drain(lasting, n, true)
+	switch {
+	case errors.Is(err, drain.ErrOldRelease):
+		sayf(ctx, "The services move as %s leaves, and cannot come back to it: %v.", m.From, err)
+		return undo, nil
+	case err != nil:
+		return undo, fmt.Errorf(
+			"%s stays in the cluster, because %w; fix that, stop the service first, or use --force", m.From, err)
+	case !n.Standby:
+		undo = func() { _, _ = d.SetStandby(lasting, n, api.Standby{}) } // Without rgmanager, it has ended already.
+	}
+	return undo, j.mayStillLeave(ctx, m.From)
+}
+
+// mayStillLeave checks again what may have changed while the services were moving.
+func (j job) mayStillLeave(ctx context.Context, node string) (err error) {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	d := departure{conf: j.conf, node: api.Node{ID: j.idOf(node), Name: node}}
+	if d.engine, err = localnode.Status(ctx, j.Env); err != nil {
+		return err
+	}
+	if loss := d.quorumLoss(ctx, j.Env); loss != "" {
+		return fmt.Errorf("%s stays in the cluster, because %s: start another node first, or use --force", node, loss)
+	}
+	return nil
+}

@@ -1,0 +1,47 @@
+// This file has the checks that a stop shares with its dry run.
+
+package lifecycle
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/api"
+)
+
+// CheckMovable fails if a node would leave services running that nobody looks after.
+func CheckMovable(st *api.Status, node string) error {
+	if !st.DisarmedUntil.IsZero() {
+		return errors.New("the cluster is in maintenance mode, so it neither stops nor moves services: " +
+			`run "haobox cluster maintenance off" first`)
+	}
+	for _, s := range st.Services {
+		if s.Owner != 0 && s.OwnerName == node && s.Flags&api.FlagFrozen != 0 {
+			return fmt.Errorf(`%s is frozen on %s: run "haobox service thaw %[1]s" first`, status.Short(s.Name), node)
+		}
+	}
+	return nil
+}
+
+// ServicesToStop returns the services that are running. It fails if the cluster cannot stop all of them.
+func ServicesToStop(st *api.Status) (running []string, err error) {
+	if !st.DisarmedUntil.IsZero() {
+		return nil, errors.New("the cluster is in maintenance mode, so it cannot stop services: " +
+			`run "haobox cluster maintenance off" first`)
+	}
+	for _, s := range st.Services {
+		name := status.Short(s.Name)
+		switch {
+		case s.Owner != 0 && s.Flags&api.FlagFrozen != 0:
+			return nil, fmt.Errorf(`%s is frozen, and would keep running: run "haobox service thaw %[1]s" first`,
+				name)
+		case s.StopFailed():
+			return nil, fmt.Errorf("%s has failed, and part of it may still be running: clean up, "+
+				`then run "haobox service stop %[1]s"`, name)
+		case s.Owner != 0:
+			running = append(running, name)
+		}
+	}
+	return running, nil
+}

@@ -1,0 +1,180 @@
+//go:build linux
+
+// This file follows each start of a node until it has quorum. No daemon may be running meanwhile, so this is what
+// repeats the start and sends the alerts; see docs/adr/0194.
+
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
+	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+const (
+	// retryPause is shorter than a node waits for answers at a boot, so two nodes that stay out hear each other.
+	retryPause = 8 * time.Second
+	// followPause is the time between two looks at a start. Our choice.
+	followPause = 2 * time.Second
+
+	configUnit = "haobox-config.service"
+)
+
+// startFacts is what one look at a start finds.
+type startFacts struct {
+	// refusal says why the node stays out, or is nil.
+	refusal         *stayout.Reason
+	member, quorate bool
+	// lacksConfig says that cluster.conf is missing, so that systemd skips the daemons.
+	lacksConfig bool
+	// busy says that a unit of the cluster is starting, or that systemd does not answer. failed says that one is down
+	// after a failure.
+	busy, failed bool
+}
+
+// judge returns the problem that keeps the node from working, if it has one. over says that the start has succeeded,
+// or that somebody has stopped the node.
+func (f startFacts) judge() (kind api.ProblemKind, over bool) {
+	switch {
+	case f.refusal != nil:
+		return statuspage.KindStaysOut, false
+	case f.lacksConfig:
+		return statuspage.KindConfigNotInForce, false
+	case f.member && !f.quorate:
+		return statuspage.KindNoQuorum, false
+	case !f.member && f.failed:
+		return statuspage.KindEngineDown, false
+	}
+	return "", !f.busy // fenced may still find out that this machine is not the node.
+}
+
+// FollowStart returns when this node has quorum or was stopped, or when ctx ends. Until then, it repeats the checks
+// that keep the node out, and alerts whatever has held the start up for statuspage.AlertDelay.
+func FollowStart(ctx context.Context, env platform.Env, warn func(text string)) {
+	var retries sync.WaitGroup
+	defer retries.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var turns atomic.Int64
+	retries.Go(func() { retryStart(ctx, env, &turns) })
+	alerts := daemon.NewNodeAlerts(ctx, env, warn)
+	defer alerts.Close()
+	var last api.ProblemKind
+	var since time.Duration
+	for now := range platform.Poll(ctx, env.Clock, followPause, platform.NoLimit) {
+		conf := anyConfig(env)
+		if conf == nil { // It has no alerts either, but somebody may be repairing the file.
+			if !hasCluster(env) {
+				return
+			}
+			continue
+		}
+		node, turn := localnode.DisplayName(ctx, env, conf), turns.Load()
+		f := lookAtStart(ctx, env, conf, node)
+		f.busy = f.busy || turn%2 == 1 || turn != turns.Load() // Between its two steps, an attempt looks like a stop.
+		kind, over := f.judge()
+		switch {
+		case over && f.quorate:
+			alerts.Resolve(conf)
+			return
+		case over:
+			return
+		case kind != last:
+			last, since = kind, now
+		case kind != "" && now-since >= statuspage.AlertDelay:
+			alerts.Raise(conf, node, f.cause(kind), func() api.Problem { return f.describe(ctx, env, kind) })
+		}
+	}
+}
+
+// anyConfig returns the first configuration that can be read, or nil.
+func anyConfig(env platform.Env) *config.Config {
+	for _, file := range []string{config.RunningPath, localnode.File(env), configapply.LastPath} {
+		if conf, err := localnode.ReadConfig(env, file, localnode.Running); err == nil {
+			return conf
+		}
+	}
+	return nil
+}
+
+func lookAtStart(ctx context.Context, env platform.Env, conf *config.Config, node string) (f startFacts) {
+	// The units come first: one that has finished has left its result for the other questions.
+	units, err := systemd.Manager{}.Describe(ctx, configUnit, "corosync.service", "haobox-fenced.service")
+	f.busy = err != nil || slices.ContainsFunc(units, func(u platform.Unit) bool {
+		return u.Job || u.Active == "activating"
+	})
+	f.failed = slices.ContainsFunc(units, func(u platform.Unit) bool { return u.Active == "failed" })
+	f.lacksConfig = status.SpareConfig(env) != ""
+	engine, member := membership(ctx, env)
+	f.member, f.quorate, f.refusal = member, member && engine.Quorate, stayout.Current(env.FS)
+	if f.refusal == nil && member { // fenced has asked the hypervisor by now.
+		errors.As(machineid.Check(env.FS, conf, node).Err(), &f.refusal)
+	}
+	return f
+}
+
+// cause identifies a problem. A refusal that needs another command is news.
+func (f startFacts) cause(kind api.ProblemKind) string {
+	if f.refusal != nil {
+		return f.refusal.Remedy
+	}
+	return string(kind)
+}
+
+// describe words a problem as "haobox status" does. It may ask the fence devices.
+func (f startFacts) describe(ctx context.Context, env platform.Env, kind api.ProblemKind) api.Problem {
+	if f.refusal != nil {
+		return api.Problem{Kind: kind, Text: f.refusal.Problem(), Remedy: f.refusal.Remedy}
+	}
+	if page, err := status.Page(ctx, env, true); err == nil {
+		for _, p := range page.Problems {
+			if p.Kind == kind {
+				return p
+			}
+		}
+	}
+	return api.Problem{} // It has just changed, and the next look decides.
+}
+
+// retryStart repeats the preparation while the node stays out, and starts the cluster when that passes. It
+// raises turns before and after each attempt.
+func retryStart(ctx context.Context, env platform.Env, turns *atomic.Int64) {
+	ctl := systemd.Ctl{Runner: env.Runner, Limit: leaveLimit}
+	for env.Clock.Sleep(ctx, retryPause) == nil {
+		if stayout.Current(env.FS) == nil {
+			continue
+		}
+		turns.Add(1)
+		if unit := wantedUnit(ctx, env); unit != "" && ctl.Run(ctx, "start", configUnit) == nil {
+			_ = ctl.Run(ctx, "start", "--no-block", unit, configUnit) // The next look shows the result.
+		}
+		turns.Add(1)
+	}
+}
+
+// wantedUnit returns the unit through which this node is meant to be running, or "" if somebody has stopped it.
+func wantedUnit(ctx context.Context, env platform.Env) string {
+	ctl := systemd.Ctl{Runner: env.Runner, Limit: callLimit}
+	switch {
+	case ctl.Run(ctx, "--quiet", "is-active", "haobox-cluster.target") == nil:
+		return "haobox-cluster.target"
+	case ctl.Run(ctx, "--quiet", "is-enabled", "haobox-cman.service") == nil:
+		return "haobox-cman.service"
+	}
+	return ""
+}

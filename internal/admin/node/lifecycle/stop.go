@@ -1,0 +1,471 @@
+//go:build linux
+
+// This file stops the cluster on one node or on all, until somebody starts it again. See docs/adr/0127.
+
+package lifecycle
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/util/parallel"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
+)
+
+// StopNode has a node hand over its services, leave in order, and stay out after a boot.
+func (h Handlers) StopNode(ctx context.Context, in NodeRequest) (r Result, err error) {
+	j, err := h.newJob(ctx, in.Waiting)
+	if err == nil {
+		in.Node, err = j.resolve(ctx, in.Node)
+	}
+	if err != nil {
+		return r, err
+	}
+	if j.hung {
+		return j.stopHung(ctx, in.Node, untilStart)
+	}
+	engine, member := membership(ctx, j.Env)
+	switch {
+	case !member && j.isHere(ctx, in.Node):
+		return j.stopOutsider(ctx)
+	case !member || j.conf.Node(in.Node) == nil:
+		return r, fmt.Errorf("the cluster is not running on this node: run this on %s, or on another member", in.Node)
+	case !slices.Contains(engine.Members(), j.idOf(in.Node)):
+		return j.stopAbsent(ctx, engine, j.conf.Node(in.Node))
+	}
+	return j.stopMember(ctx, in, untilStart, "the stop of "+in.Node,
+		fmt.Sprintf(`%s leaves the cluster, and stays out after a boot, until "haobox node start %[1]s".`, in.Node))
+}
+
+// RebootNode is StopNode until the next boot, followed by a reboot. It does not wait for the node to come back.
+func (h Handlers) RebootNode(ctx context.Context, in NodeRequest) (r Result, err error) {
+	j, err := h.newJob(ctx, in.Waiting)
+	if err == nil {
+		in.Node, err = j.resolve(ctx, in.Node)
+	}
+	if err == nil {
+		err = api.CheckKeys(j.Env.FS, j.conf.Name)
+	}
+	if err != nil {
+		return r, err
+	}
+	engine, member := cluster.Status{}, false
+	if !j.hung {
+		engine, member = membership(ctx, j.Env)
+	}
+	switch {
+	case j.hung && j.isHere(ctx, in.Node): // Otherwise the shutdown would wait for the daemons, and they for corosync.
+		r, err = j.stopHung(ctx, in.Node, untilBoot)
+	case member && j.conf.Node(in.Node) != nil && slices.Contains(engine.Members(), j.idOf(in.Node)):
+		r, err = j.stopMember(ctx, in, untilBoot, "the reboot of "+in.Node, in.Node+" leaves the cluster and reboots.")
+	case j.isHere(ctx, in.Node) && runningDaemon(j.Env) != "": // A reboot may be the only cure for that.
+		err = cmp.Or(h.CheckStop(ctx), r.confirm(ctx, in.Node+" reboots. Warning: its daemons are running, but "+
+			"corosync does not say that it is a member, so the effect on services and quorum is unknown."))
+	case j.isHere(ctx, in.Node):
+		err = r.confirm(ctx, in.Node+" reboots. The cluster is not running there.")
+	default: // Only that node knows what is running there.
+		r, err = RebootNode.Run(ctx, j.peers().Node(in.Node), in, rpc.Relay(ctx))
+		if errors.Is(err, rpc.ErrUnreachable) {
+			err = fmt.Errorf("%s is not a member, and cannot be reached: %w", in.Node, err)
+		}
+		return r, err
+	}
+	if err != nil && r.Changed {
+		err = fmt.Errorf("%w; %s was not rebooted", err, in.Node)
+	}
+	if err != nil {
+		return r, err
+	}
+	ctx = context.WithoutCancel(ctx)
+	_, err = Reboot.Call(ctx, j.machine(ctx, in.Node), rpc.None{})
+	if err != nil {
+		return r, fmt.Errorf("the cluster is stopped on %s, but its reboot is not confirmed: %w", in.Node, err)
+	}
+	r.Changed, r.Text = true, in.Node+" is rebooting."
+	return r, nil
+}
+
+// action names a departure in the history.
+func (how extent) action() api.NodeAction {
+	if how == untilBoot {
+		return api.ActionReboot
+	}
+	return api.ActionStop
+}
+
+// stopMember takes a member out of the cluster. outcome is the last sentence of the question.
+func (j job) stopMember(ctx context.Context, in NodeRequest, how extent, title, outcome string) (r Result, err error) {
+	var m moves
+	var ask []string
+	self := j.isHere(ctx, in.Node)
+	prepare := func(ctx context.Context) (err error) {
+		d := departure{conf: j.conf, node: api.Node{ID: j.idOf(in.Node), Name: in.Node}}
+		if d.engine, err = localnode.Status(ctx, j.Env); err != nil {
+			return err
+		}
+		if m, err = j.planStop(ctx, d, in.Force); err != nil {
+			return err
+		}
+		m.drains = m.Services != nil && !in.Force
+		if self {
+			ask = j.answering(ctx)
+		} else {
+			_, err = j.rollCall(ctx, how, in.Node)
+		}
+		if self && ask == nil && m.Services != nil {
+			m.Services, r.Notes = nil, []string{"This node cannot reach another member, " +
+				`so it could not watch the services after it had left: see "haobox status" on a member.`}
+		}
+		if err != nil {
+			return err
+		}
+		return r.confirm(ctx, append(m.lines, outcome)...)
+	}
+	err = j.lead(ctx, Stopping, title, prepare, func(run *longop.Run) []longop.Step {
+		return []longop.Step{{Name: "the departure of " + in.Node, Do: func(ctx context.Context) (err error) {
+			j.note(ctx, run, how.action(), in.Node)
+			undo, err := j.moveAway(ctx, m)
+			defer func() {
+				if err != nil {
+					undo()
+				}
+			}()
+			if err != nil {
+				return err
+			}
+			sayf(ctx, "Stopping the cluster on %s (up to %v).", in.Node, phrase.Duration(leaveLimit))
+			r.Changed = true
+			if self {
+				return j.leaveSelf(ctx, run, how, &r.Notes)
+			}
+			return j.leaveAndAwait(ctx, how, &r.Notes, in.Node)
+		}}}
+	})
+	if err != nil {
+		return r, err
+	}
+	r.Text = "The cluster is stopped on " + in.Node + "."
+	return r, j.awaitMoves(ctx, m, ask...)
+}
+
+// leave has nodes leave at the same time, and adds their notes. It returns an error or nil for each. A cancel does not
+// end the wait, because the nodes go on, and the lock must be held until they have finished.
+func (j job) leave(ctx context.Context, how extent, notes *[]string, nodes ...string) []error {
+	ctx = context.WithoutCancel(ctx)
+	results := make([]Result, len(nodes))
+	errs := parallel.Run(len(nodes), func(i int) (err error) {
+		results[i], err = Leave.Call(ctx, j.machine(ctx, nodes[i]), Departure{how})
+		if err != nil {
+			return fmt.Errorf("%s has not stopped: %w", nameOf(nodes[i]), err)
+		}
+		return nil
+	})
+	for i, r := range results {
+		for _, note := range r.Notes {
+			*notes = append(*notes, "on "+nameOf(nodes[i])+": "+note)
+		}
+	}
+	return errs
+}
+
+// leaveSelf has the leader's own node leave. It keeps the cluster's lock until only corosync is left to stop.
+func (j job) leaveSelf(ctx context.Context, run *longop.Run, how extent, notes *[]string) error {
+	ctx = context.WithoutCancel(ctx)
+	if err := j.leave(ctx, daemonsOnly, notes, here)[0]; err != nil {
+		return err
+	}
+	run.LeaveCluster(ctx)
+	return j.leave(ctx, how, notes, here)[0]
+}
+
+// stopOutsider stops what is left of the cluster on a node that is not a member.
+func (j job) stopOutsider(ctx context.Context) (r Result, err error) {
+	r = Result{Changed: runningDaemon(j.Env) != "", Text: "The cluster is stopped on this node."}
+	if r.Changed || checkOwnCorosync(j.Env) == nil { // Otherwise other software may use this corosync.
+		err = j.leave(ctx, untilStart, &r.Notes, here)[0]
+	}
+	return r, err
+}
+
+// stopAbsent succeeds if another node that is not a member is known to run no services.
+func (j job) stopAbsent(
+	ctx context.Context, engine cluster.Status, node *config.Node,
+) (r Result, err error) {
+	domain, err := j.daemons().FenceDomain(ctx)
+	switch {
+	case err != nil || !engine.Quorate:
+		return r, fmt.Errorf("%s cannot be reached, and may still be running: run this on %[1]s", node.Name)
+	case slices.Contains(domain.Victims, cluster.NodeID(node.ID)):
+		return r, notFenced(node.Name)
+	}
+	r.Text = node.Name + " is not a member, so there is nothing to stop."
+	return r, nil
+}
+
+// planStop returns what the stop of a member does to the services. It fails if the node must not stop now.
+func (j job) planStop(ctx context.Context, d departure, force bool) (m moves, err error) {
+	st, noStatus := j.Status(ctx)
+	switch {
+	case noStatus == nil:
+		err = CheckMovable(st, d.node.Name)
+	case j.mayRunServices(ctx, d.engine) && d.node.ID != d.engine.Local:
+		err = fmt.Errorf("ask rgmanager what is running on %s: %w; or run this there", d.node.Name, noStatus)
+	}
+	switch loss := d.quorumLoss(ctx, j.Env); {
+	case err != nil:
+		return m, err
+	case loss != "" && !force:
+		return m, fmt.Errorf(`%s: start another node first, stop the whole cluster with "haobox cluster stop", `+
+			"or use --force", loss)
+	case loss != "":
+		m.lines = []string{"Warning: " + loss + "."}
+	case noStatus == nil:
+		return j.predict(ctx, st, "leave", d.node.Name)
+	}
+	return m, nil
+}
+
+// CheckStop fails if this node would leave services running when its cluster stops. It is the part of StopNode that
+// protects data. The tools of RHEL 6 may cost quorum, because they stop a whole cluster node by node.
+func (h Handlers) CheckStop(ctx context.Context) error {
+	st, err := h.Node.Status(ctx)
+	if err != nil {
+		return nil //nolint:nilerr // A node whose rgmanager is broken must be able to stop, as in planStop.
+	}
+	for _, n := range st.Nodes {
+		if n.Local {
+			return CheckMovable(st, n.Name)
+		}
+	}
+	return nil
+}
+
+// mayRunServices reports whether the cluster is past its start, in which it waits for quorum and missing nodes.
+func (j job) mayRunServices(ctx context.Context, engine cluster.Status) bool {
+	domain, _ := j.daemons().FenceDomain(ctx) // Without fenced, no victim is known.
+	return engine.Quorate && len(domain.Victims) == 0 && !j.conf.RM.Disabled
+}
+
+// quorumLoss says how the departure costs other members their quorum, or returns "". It asks with the facts of
+// corosync, which are there while the daemons are broken, and with those of the daemons, which know who has the disk.
+func (d departure) quorumLoss(ctx context.Context, env platform.Env) string {
+	c := whatif.Cluster{Layout: d.conf.Layout(), States: map[string]whatif.State{}}
+	c.Quorum, c.Arbiter.Votes = d.engine.Needed, d.deviceVotes()
+	if d.conf.Quorumd != nil && d.conf.Quorumd.MasterWins && len(d.remaining()) == 1 {
+		c.Arbiter.Votes = d.conf.DeviceVotes() // The last node becomes the disk's master.
+	}
+	for _, n := range c.Nodes {
+		c.States[n.Name] = whatif.State{Offline: !slices.Contains(d.engine.Members(), cluster.NodeID(n.ID))}
+	}
+	gap := whatif.Ask(c, whatif.Event{Kind: whatif.Leave, Nodes: []string{d.node.Name}}).Gap(whatif.OfQuorum)
+	if a, _, err := status.WhatIf(ctx, env, "leave "+d.node.Name); gap == nil && err == nil {
+		gap = a.Gap(whatif.OfQuorum)
+	}
+	if gap == nil || !d.engine.Quorate {
+		return ""
+	}
+	return fmt.Sprintf("without %s %s, and all services would stop", d.node.Name, gap.Text)
+}
+
+// leaveAndAwait has other nodes leave, and waits until they are no longer members.
+func (j job) leaveAndAwait(ctx context.Context, how extent, notes *[]string, nodes ...string) error {
+	if err := cmp.Or(j.leave(ctx, how, notes, nodes...)...); err != nil {
+		return err
+	}
+	return j.await(ctx, goneLimit, func() (string, error) {
+		engine, member := membership(ctx, j.Env)
+		if !member {
+			return "corosync does not answer", nil
+		}
+		for _, name := range nodes {
+			if slices.Contains(engine.Members(), j.idOf(name)) {
+				return name + ` is still a member: run "systemctl stop corosync" there`, nil
+			}
+		}
+		return "", nil
+	})
+}
+
+// answering returns the other members that this node can call.
+func (j job) answering(ctx context.Context) (nodes []string) {
+	for _, r := range peer.CallMembers(ctx, j.peers(), j.peers().Others(ctx), CheckLeave, Departure{}) {
+		if r.Err == nil {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	return nodes
+}
+
+// attendance says which of some other nodes would leave, and which are not members.
+type attendance struct {
+	reached, absent []string
+	// daemons says that a daemon is running on one of those that were reached.
+	daemons bool
+}
+
+// rollCall fails if one of the nodes is a member that would not leave, and so would go on with the services.
+func (j job) rollCall(ctx context.Context, how extent, nodes ...string) (a attendance, err error) {
+	for _, r := range peer.CallMembers(ctx, j.peers(), nodes, CheckLeave, Departure{how}) {
+		switch {
+		case r.Err == nil:
+			a.reached, a.daemons = append(a.reached, r.Node), a.daemons || r.Out.Daemons
+		case errors.Is(r.Err, cluster.ErrNotMember):
+			a.absent = append(a.absent, r.Node)
+		case how == forGood:
+			return a, fmt.Errorf(`%s cannot be told to leave: %w; or run "haobox cluster destroy --local" there first`,
+				r.Node, r.Err)
+		default:
+			return a, fmt.Errorf(`%s cannot be told to stop: %w; run "haobox node stop" on it, `+
+				`or "haobox node fence %[1]s" if it hangs`, r.Node, r.Err)
+		}
+	}
+	return a, nil
+}
+
+// Stop stops the whole cluster. Each service stops where it is, and all votes stay until the last daemon has ended.
+// So nothing moves, and nobody is fenced.
+func (h Handlers) Stop(ctx context.Context, in ClusterRequest) (r Result, err error) {
+	j, err := h.newJob(ctx, in.Waiting)
+	if err != nil {
+		return r, err
+	}
+	if j.hung { // corosync gives neither the lock nor the members, and holds the ports that the search needs.
+		if r, err = j.stopHung(ctx, here, untilStart); err != nil {
+			return r, err
+		}
+		return j.stopFromOutside(ctx, r)
+	}
+	engine, member := membership(ctx, j.Env)
+	if !member {
+		return j.stopFromOutside(ctx, r)
+	}
+	var others attendance
+	prepare := func(ctx context.Context) (err error) {
+		if others, err = j.rollCall(ctx, untilStart, j.peers().Others(ctx)...); err != nil {
+			return err
+		}
+		return j.confirmStop(ctx, engine, others, &r)
+	}
+	err = j.lead(ctx, Stopping, "the stop of the cluster", prepare, func(run *longop.Run) []longop.Step {
+		r.Changed = true
+		return []longop.Step{
+			{Name: "the stop of the services", Do: j.lockAndStopServices},
+			{Name: "the stop of the daemons", NoReturn: true, Do: func(ctx context.Context) error {
+				j.note(ctx, run, api.ActionStop, append([]string{j.ownName(ctx)}, others.reached...)...)
+				sayf(ctx, "Stopping the daemons on all members (up to %v).", phrase.Duration(stopLimit))
+				if err := cmp.Or(j.leave(ctx, daemonsOnly, &r.Notes, others.reached...)...); err != nil {
+					return err
+				}
+				return j.leave(ctx, daemonsOnly, &r.Notes, here)[0]
+			}},
+			{Name: "the stop of corosync", Do: func(ctx context.Context) error {
+				// This node must not stay behind, even if another one does.
+				return cmp.Or(j.leaveAndAwait(ctx, untilStart, &r.Notes, others.reached...),
+					j.leaveSelf(ctx, run, untilStart, &r.Notes))
+			}},
+		}
+	})
+	switch {
+	case err != nil && r.Changed:
+		return r, fmt.Errorf(`%w; then repeat this command, or go back with "haobox cluster start"`, err)
+	case err != nil:
+		return r, err
+	case others.absent != nil && !engine.Quorate:
+		return r, fmt.Errorf("this partition is stopped, but it had no quorum, so %s may still be running services: "+
+			`run "haobox cluster stop" there`, strings.Join(others.absent, ", "))
+	}
+	r.Text = `The cluster is stopped. "haobox cluster start" starts it again.`
+	return r, nil
+}
+
+// stopFromOutside is Stop on a node that is not a member. r is what has been done so far.
+func (j job) stopFromOutside(ctx context.Context, r Result) (Result, error) {
+	sayf(ctx, "The cluster is not running on this node. Looking for nodes where it is running.")
+	found, err := j.Search(ctx, []configapply.KnownConfig{{Conf: j.conf, Key: localnode.SecretKey(j.Env, j.conf)}})
+	if err == nil && found.Nodes != nil {
+		err = errors.New("the cluster is running on " + strings.Join(found.Nodes, ", "))
+	}
+	if err != nil {
+		return r, fmt.Errorf("%w; run this on a member", err)
+	}
+	if !r.Changed {
+		r, err = j.stopOutsider(ctx)
+	}
+	r.Text = "The cluster is stopped on this node, and no other node answers."
+	return r, err
+}
+
+// confirmStop checks that the whole cluster can stop, and asks.
+func (j job) confirmStop(ctx context.Context, engine cluster.Status, others attendance, r *Result) (err error) {
+	var running, plan []string
+	_, noStatus := j.Status(ctx)
+	onlyCorosync := !others.daemons && runningDaemon(j.Env) == "" // An earlier stop has lost its leader.
+	if noStatus == nil || j.mayRunServices(ctx, engine) && !onlyCorosync {
+		running, err = j.checkStoppable(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if running != nil {
+		plan = append(plan, "These services stop: "+strings.Join(running, ", ")+".")
+	}
+	members := slices.Sorted(slices.Values(append([]string{j.ownName(ctx)}, others.reached...)))
+	plan = append(plan, "The cluster stops on "+strings.Join(members, ", ")+
+		`, and stays stopped after a boot, until "haobox cluster start".`)
+	if others.absent != nil {
+		plan = append(plan, "Not in the cluster now, and left unchanged: "+strings.Join(others.absent, ", ")+".")
+	}
+	return r.confirm(ctx, plan...)
+}
+
+// lockAndStopServices stops all services without disabling them. The lock keeps each from starting elsewhere, and
+// ends with the last rgmanager.
+func (j job) lockAndStopServices(ctx context.Context) error {
+	st, err := j.Status(ctx)
+	if err != nil || !st.Quorate || st.Error != "" {
+		return nil //nolint:nilerr // confirmStop has seen that the cluster starts no service.
+	}
+	_, err = j.daemons().Lock(ctx, api.Lock{Lock: new(true)})
+	if err != nil {
+		return fmt.Errorf("lock the services: %w", err)
+	}
+	return j.stopServices(ctx, "stop")
+}
+
+// requestForEach sends a request for each service that runs, or is on its way. Copies come last, because other
+// services use them.
+func (j job) requestForEach(ctx context.Context, st *api.Status, action string) {
+	client := j.daemons().WithLimit(j.limit)
+	const atOnce = 16 // Our choice: rgmanager limits its clients.
+	turns := make(chan struct{}, atOnce)
+	for _, copies := range []bool{false, true} {
+		var all sync.WaitGroup
+		for _, s := range st.Services {
+			if s.State == api.ServiceDisabled || (s.CopyOf != "") != copies {
+				continue
+			}
+			turns <- struct{}{}
+			all.Go(func() {
+				_, _ = client.Request(ctx, api.Request{Service: s.Name, Action: action}) // The caller looks.
+				<-turns
+			})
+		}
+		all.Wait()
+	}
+}

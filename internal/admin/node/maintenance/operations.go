@@ -1,0 +1,216 @@
+package maintenance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
+	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// These operations begin and end maintenance.
+var (
+	Standby = rpc.Operation[StandbyRequest, StandbyResult]{
+		Name: "node.standby", Permission: access.RunNodes, Limit: rpc.WaitLimit,
+		Summary: "Put a node on standby, which moves its services away, or take it off standby.",
+	}
+	Idle = rpc.Operation[IdleRequest, clusterops.Confirmation]{
+		Name: "node.idle", Permission: access.RunNodes, Limit: clusterops.ReadLimit,
+		Summary: "Confirm that a member without rgmanager runs no services.",
+	}
+	Disarm = rpc.Operation[DisarmRequest, Arming]{
+		Name: "cluster.disarm", Permission: access.RunNodes, Limit: rpc.WaitLimit,
+		Summary: "Turn maintenance mode on, which suspends fencing and recovery in the whole cluster.",
+	}
+	Arm = rpc.Operation[rpc.None, Arming]{
+		Name: "cluster.arm", Permission: access.RunNodes, Limit: rpc.WaitLimit,
+		Summary: "Turn maintenance mode off.",
+	}
+	Unlock = rpc.Operation[rpc.None, rpc.None]{
+		Name: "cluster.unlock", Permission: access.RunServices, Limit: clusterops.ReadLimit,
+		Summary: "Let services start again after clusvcadm -l.",
+	}
+)
+
+// Handlers carries out the operations of this package on a node.
+type Handlers struct{ Node clusterops.Local }
+
+func (h Handlers) daemons() api.Client { return api.NewClient(h.Node.Env.FS) }
+
+// operator returns the service.Operator of a call that waits for moves.
+func (h Handlers) operator(ctx context.Context, w clusterops.Waiting) service.Operator {
+	o := service.NewOperator(ctx, h.Node, clusterops.ChangeOptions{}, w)
+	o.Wait = w.Limit(ctx, h.Node, DefaultMoveLimit)
+	return o
+}
+
+// withUnsaved adds to err that a daemon has taken a decision, but could not save it.
+func withUnsaved(err error, unsaved ...string) error {
+	for _, text := range unsaved {
+		if text != "" {
+			err = errors.Join(err, errors.New(text))
+		}
+	}
+	return err
+}
+
+// StandbyRequest is the input of Standby.
+type StandbyRequest struct {
+	Node string `json:"node"`
+	// Off lets the node run services again.
+	Off bool `json:"off,omitempty"`
+	clusterops.Waiting
+}
+
+// Target implements rpc.Targeted.
+func (in StandbyRequest) Target() string { return in.Node }
+
+// StandbyResult is the output of Standby. It is also set beside the error that the decision could not be saved.
+type StandbyResult struct {
+	Node    string `json:"node"`
+	Standby bool   `json:"standby"`
+}
+
+// Standby asks if it does more than move the services of the node, and waits for the moves.
+func (h Handlers) Standby(ctx context.Context, in StandbyRequest) (out StandbyResult, err error) {
+	if _, err := h.Node.ConfigWith(ctx, in.Node); err != nil {
+		return out, err
+	}
+	st, err := askStatus(ctx, h.Node.Env)
+	if err != nil {
+		return out, err
+	}
+	o := h.operator(ctx, in.Waiting)
+	if n := st.Node(in.Node); !in.Off && st.Quorate && n != nil && n.RGManager { // Otherwise nothing moves.
+		if err := h.confirmDrain(ctx, o, n.Name); err != nil {
+			return out, err
+		}
+	}
+	// A move that has begun needs its verdict and its way back, even if the person leaves.
+	unsaved, err := SetStandby(context.WithoutCancel(ctx), h.Node.Env, in.Node, !in.Off, o.Wait)
+	if err == nil {
+		out = StandbyResult{Node: in.Node, Standby: !in.Off}
+	}
+	return out, withUnsaved(err, unsaved)
+}
+
+// confirmDrain asks the person if the standby of a node does harm, or if the cluster cannot tell.
+func (h Handlers) confirmDrain(ctx context.Context, o service.Operator, node string) error {
+	drain, _, err := status.WhatIf(ctx, h.Node.Env, "standby "+node)
+	if drain.Caution != "" { // The standby itself is safe, so this is no reason to ask.
+		rpc.Progress(ctx, "warning: "+drain.Caution)
+	}
+	switch {
+	case err == nil && drain.Warning() != "":
+		return o.Confirm("Continue?", "warning: "+drain.Warning())
+	case err == nil && drain.Survives:
+		return nil
+	}
+	return o.ConfirmOthers(ctx, "standby", node) // Nothing is promised now, but rgmanager may know more.
+}
+
+// IdleRequest is the input of Idle.
+type IdleRequest struct {
+	Node string `json:"node"`
+	// Checked says that the person has looked on the node. Otherwise they are asked to type its name.
+	Checked bool `json:"checked,omitempty"`
+}
+
+// Target implements rpc.Targeted.
+func (in IdleRequest) Target() string { return in.Node }
+
+// Idle passes the person's word on to rgmanager.
+func (h Handlers) Idle(ctx context.Context, in IdleRequest) (out clusterops.Confirmation, err error) {
+	n, err := FindNode(ctx, h.Node.Env, in.Node)
+	switch {
+	case err != nil:
+		return out, err
+	case n.RGManager:
+		err = fmt.Errorf("rgmanager is running on %s, so no confirmation is needed; to move its services away, "+
+			`use "haobox node standby"`, n.Name)
+	case !n.Online:
+		err = fmt.Errorf(`%s is not a member of the cluster; "haobox status" shows how to continue without it`, n.Name)
+	case !in.Checked:
+		err = rpc.Confirm(ctx, rpc.Question{
+			Plan: []string{"If part of a service is running on " + n.Name + ", it will run twice and may destroy " +
+				"its data."},
+			Text: "If you have checked that no service is running on " + n.Name + ", type its name:", Word: n.Name,
+		})
+	}
+	if err != nil {
+		return out, err
+	}
+	a, err := h.daemons().AssumeIdle(ctx, api.Idle{Node: n.ID, By: clusterops.Requester(ctx)})
+	if err != nil {
+		return out, fmt.Errorf("tell rgmanager: %w", err)
+	}
+	if a.Code != api.ResultOK && a.Code != api.ResultInvalid {
+		return out, fmt.Errorf("%s: %s", n.Name, a.Code)
+	}
+	return clusterops.Confirmation{Node: n.Name, Changed: a.Code == api.ResultOK}, nil
+}
+
+// DisarmRequest is the input of Disarm.
+type DisarmRequest struct {
+	// Seconds is how long the cluster stays disarmed, at most a week.
+	Seconds int `json:"seconds"`
+	// Reason is shown in the logs and in the status.
+	Reason string `json:"reason,omitempty"`
+	clusterops.Waiting
+}
+
+// Target implements rpc.Targeted.
+func (in DisarmRequest) Target() string {
+	return "for " + phrase.Duration(time.Duration(in.Seconds)*time.Second)
+}
+
+// Arming is the output of Arm and Disarm.
+type Arming struct {
+	// Done says that both daemons have taken the decision. An error beside it says what still needs attention.
+	Done bool `json:"done"`
+	// Until is when a disarmed cluster arms itself.
+	Until time.Time `json:"until,omitzero"`
+}
+
+// Disarm waits for the moves that are under way.
+func (h Handlers) Disarm(ctx context.Context, in DisarmRequest) (Arming, error) {
+	d := api.Disarm{Seconds: in.Seconds, By: strings.TrimSuffix(clusterops.Requester(ctx)+": "+in.Reason, ": ")}
+	if err := d.Check(); err != nil {
+		return Arming{}, rpc.Errorf(rpc.Invalid, "%v", err)
+	}
+	if d.Seconds < 1 { // That would arm the cluster.
+		return Arming{}, rpc.Errorf(rpc.Invalid, "--for must be at least 1s")
+	}
+	until := h.Node.Env.Clock.Now().Add(time.Duration(d.Seconds) * time.Second)
+	unsaved, err := h.daemons().Disarm(ctx, d)
+	if err != nil {
+		return Arming{}, err
+	}
+	return Arming{Done: true, Until: until}, withUnsaved(h.operator(ctx, in.Waiting).AwaitMoves(ctx), unsaved...)
+}
+
+// Arm fails for each service that the cluster could not take over.
+func (h Handlers) Arm(ctx context.Context, _ rpc.None) (Arming, error) {
+	unsaved, err := h.daemons().Disarm(ctx, api.Disarm{By: clusterops.Requester(ctx)})
+	if err != nil {
+		return Arming{}, err
+	}
+	return Arming{Done: true}, withUnsaved(h.operator(ctx, clusterops.Waiting{}).Undecided(ctx), unsaved...)
+}
+
+// Unlock tells rgmanager.
+func (h Handlers) Unlock(ctx context.Context, _ rpc.None) (rpc.None, error) {
+	locked, err := h.daemons().Lock(ctx, api.Lock{Lock: new(false)})
+	if err == nil && locked {
+		err = errors.New("the services are still locked")
+	}
+	return rpc.None{}, err
+}

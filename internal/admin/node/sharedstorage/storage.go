@@ -1,0 +1,129 @@
+//go:build linux
+
+// Package sharedstorage prepares a node for shared storage: DLM, lvmlockd and shared volumes. Its functions are the steps
+// of haobox-dlm.service and haobox-clvmd.service (docs/adr/0042). Each takes the running cluster.conf.
+package sharedstorage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/config/pacemaker"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/services/agents/storage"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// DLMConf is the configuration of dlm_controld.
+	DLMConf = "/etc/dlm/dlm.conf"
+	// LVMConf overrides lvm.conf(5).
+	LVMConf = "/etc/lvm/lvmlocal.conf"
+	// domainEvery is how often fenced is asked whether it is done. Ours.
+	domainEvery = 500 * time.Millisecond
+	// activateLimit bounds the activation of all shared volumes. Ours.
+	activateLimit = 10 * time.Minute
+)
+
+// rewrite changes a file that need not exist yet.
+func rewrite(env platform.Env, file string, change func(old string) (string, error)) error {
+	old, err := env.FS.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	text, err := change(string(old))
+	if err != nil || text == string(old) {
+		return err
+	}
+	if err := env.FS.MkdirAll(path.Dir(file), 0o755); err != nil {
+		return err
+	}
+	return env.FS.WriteFile(file, []byte(text), 0o644)
+}
+
+// WriteDLMConf makes dlm_controld leave fencing to fenced. It fails if a file of the administrator, or a
+// dlm_controld that runs already, does otherwise.
+func WriteDLMConf(_ context.Context, env platform.Env, conf *config.Config) error {
+	agent := FenceDomain()
+	return rewrite(env, DLMConf, func(old string) (string, error) {
+		foreign := !strings.HasPrefix(old, pacemaker.DLMHeader) &&
+			regexp.MustCompile(`(?m)^\s*[^#\s]`).MatchString(old)
+		uses := pacemaker.DLMUsesFenced(old)
+		switch {
+		case foreign && uses:
+			return old, nil
+		case foreign:
+			return "", fmt.Errorf("%s does not leave fencing to fenced: "+
+				"remove the file, or add 'enable_startup_fencing=0' and 'fence_all %s'", DLMConf, agent)
+		case ondemand.DLMProcess(env.FS) != 0 && !uses: // Debian starts it when it is installed
+			return "", errors.New("dlm_controld is already running, and does not use fenced: " +
+				"run 'systemctl stop dlm', then try again")
+		}
+		return pacemaker.DLMWithFenced(conf, agent), nil
+	})
+}
+
+// WaitForDomain waits until this node is in the fence domain and nobody is left to fence.
+// That takes the place of dlm_controld's own startup fencing: a node that nobody
+// has heard from may still be writing. Only a stop of the unit limits the wait.
+func WaitForDomain(ctx context.Context, env platform.Env, _ *config.Config) error {
+	for announced := false; ; announced = true {
+		in, err := api.NewClient(env.FS).FenceDomain(ctx)
+		if err != nil {
+			return err
+		}
+		if in.Established && len(in.Victims) == 0 {
+			return nil
+		}
+		if !announced {
+			fmt.Fprintln(env.Stdout,
+				"waiting for quorum, and for absent nodes to be fenced; 'haobox status' shows the state")
+		}
+		if err := env.Clock.Sleep(ctx, domainEvery); err != nil {
+			return err
+		}
+	}
+}
+
+// WriteLVMConf makes LVM use lvmlockd.
+func WriteLVMConf(_ context.Context, env platform.Env, _ *config.Config) error {
+	return rewrite(env, LVMConf, func(old string) (string, error) {
+		if setting := regexp.MustCompile(`(?m)^([^#\n]*\buse_lvmlockd\s*=\s*)\d+`); setting.MatchString(old) {
+			return setting.ReplaceAllString(old, "${1}1"), nil
+		}
+		return strings.TrimPrefix(strings.TrimSuffix(old, "\n")+"\nglobal/use_lvmlockd=1\n", "\n"), nil
+	})
+}
+
+// ActivateShared activates the shared logical volumes.
+// It leaves out the volumes of lvm resources: a shared lock on this node would
+// keep their service from getting its exclusive one elsewhere.
+func ActivateShared(ctx context.Context, env platform.Env, conf *config.Config) error {
+	which := "vg_lock_type=dlm"
+	for _, r := range conf.Set(localnode.Rules(ctx, env, conf.Doc, nil)).Resources {
+		if r.Rule.Type != "lvm" {
+			continue
+		}
+		if r.Value("lv_name") == "" {
+			which += fmt.Sprintf(" && vg_name!=%q", r.Value("vg_name"))
+		} else {
+			which += fmt.Sprintf(" && lv_full_name!=%q", r.Value("vg_name")+"/"+r.Value("lv_name"))
+		}
+	}
+	args := []string{"lvchange", "--config", storage.NoLVMHints, "--activate", "sy", "--select", which}
+	res, err := env.Runner.Run(ctx,
+		platform.Cmd{Path: "lvchange", Args: args, Stdout: env.Stdout, Stderr: env.Stderr, Limit: activateLimit})
+	if err == nil && !res.OK() {
+		err = errors.New("lvchange did not activate all shared volumes; 'lvs' shows which are active")
+	}
+	return err
+}

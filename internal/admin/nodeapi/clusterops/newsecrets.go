@@ -1,0 +1,50 @@
+package clusterops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/haobox/haobox/internal/config/secrets"
+)
+
+// SecretStore has the named secrets of a cluster.
+type SecretStore interface {
+	// Value returns that of a secret, or "" if there is none.
+	Value(name string) string
+	// Change sets or removes one on all members. The fence devices that use it try a new value first.
+	Change(ctx context.Context, c secrets.Change) error
+}
+
+// NewSecrets are the named secrets that one change of cluster.conf has created. No existing secret gets another value:
+// its user must keep the old one until the change is active, and "haobox config undo" must bring it back.
+type NewSecrets struct{ names []string }
+
+// Add gives a secret to all members, and returns how cluster.conf refers to it. If the name has another value or is
+// among those in use, it gets a number.
+func (n *NewSecrets) Add(ctx context.Context, store SecretStore, c secrets.Change, used []string) (string, error) {
+	taken := func(name string) bool {
+		value := store.Value(name)
+		return slices.Contains(used, name) || value != "" && value != c.Value
+	}
+	for base, i := c.Name, 2; taken(c.Name); i++ {
+		c.Name = base + "-" + strconv.Itoa(i)
+	}
+	if store.Value(c.Name) == "" {
+		n.names = append(n.names, c.Name)
+	}
+	if err := store.Change(ctx, c); err != nil {
+		return "", fmt.Errorf("give all nodes the secret %s: %w", c.Name, err)
+	}
+	return secrets.Prefix + c.Name, nil
+}
+
+// Discard removes the secrets of a change that has failed. An interrupted change may still finish, and keeps them.
+func (n *NewSecrets) Discard(ctx context.Context, store SecretStore, by string) {
+	for _, name := range n.names {
+		if ctx.Err() == nil { // The cluster refuses this if it uses the secret after all.
+			_ = store.Change(ctx, secrets.Change{Name: name, Remove: true, By: by})
+		}
+	}
+}

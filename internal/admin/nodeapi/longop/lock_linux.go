@@ -1,0 +1,225 @@
+package longop
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unicode"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/util/idle"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+const (
+	// lockFile is the lock among the processes and calls of one node. It contains the title of its holder.
+	lockFile = "/run/haobox/operation.lock"
+	// lockGroup is the lock among the nodes. It belongs to the process that has been in the group the longest.
+	lockGroup = "haobox:exclusive"
+	// entryLimit bounds the wait for the first view, which the loss of a node holds up. Our choice.
+	entryLimit = time.Minute
+	// holderLimit is how long those ahead in the group get to leave, or to say what they are doing. Our choice.
+	holderLimit = 3 * time.Second
+	// leaveLimit bounds the wait for the engine to confirm that the group is left. Our choice.
+	leaveLimit = 10 * time.Second
+)
+
+// lock is the hold of this process on the lock. Both parts end with the process, so it is never left behind.
+type lock struct {
+	unlockNode, leaveGroup, allowExit func()
+	// clustered says that it holds the group, too.
+	clustered atomic.Bool
+}
+
+func (l *lock) release() {
+	l.leaveGroup()
+	l.unlockNode()
+	l.allowExit()
+}
+
+// acquire takes the lock without waiting for its holder. title is for those who are refused.
+func acquire(ctx context.Context, env platform.Env, title string) (*lock, nodeView, error) {
+	here := locate(ctx, env)
+	f, unlock, err := lockPath(env, lockFile, unix.F_OFD_SETLK)
+	if errors.Is(err, unix.EAGAIN) {
+		holder, _ := env.FS.ReadFile(lockFile) // The refusal also works without it.
+		return nil, here, busy(string(holder), cmp.Or(here.local, "this node"))
+	}
+	if err != nil {
+		return nil, here, err
+	}
+	if here.unknown != nil {
+		unlock()
+		return nil, here, fmt.Errorf(`take the cluster's lock: %w; run this on another node, `+
+			`or see "systemctl status corosync"`, here.unknown)
+	}
+	_ = f.Truncate(0)
+	_, _ = f.WriteString(title) // A full disk must not keep the holder from its work.
+	l := &lock{unlockNode: unlock, leaveGroup: func() {}, allowExit: idle.Hold()}
+	if here.member(here.local) {
+		if err := l.enter(ctx, here, title); err != nil {
+			l.release()
+			return nil, here, err
+		}
+	}
+	return l, here, nil
+}
+
+// lockPath takes an open file description lock, which also keeps out the other goroutines of this process.
+func lockPath(env platform.Env, name string, command int) (f *os.File, unlock func(), err error) {
+	_ = env.FS.MkdirAll(path.Dir(name), 0o755) // The next call says what is wrong.
+	f, err = os.OpenFile(env.FS.Path(name), os.O_CREATE|os.O_RDWR|unix.O_NOFOLLOW, 0o600)
+	if err != nil {
+		return nil, nil, fmt.Errorf("take the lock for operations, which only root can: %w", err)
+	}
+	if err := unix.FcntlFlock(f.Fd(), command, &unix.Flock_t{Type: unix.F_WRLCK}); err != nil {
+		f.Close()
+		return nil, nil, fmt.Errorf("lock %s: %w", name, err)
+	}
+	return f, sync.OnceFunc(func() {
+		// Closing is not enough: a child that is being started has a copy of the descriptor.
+		_ = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_UNLCK})
+		f.Close()
+	}), nil
+}
+
+// lockedHere reports whether a process of this node holds the lock, without getting in the way of one that wants it.
+func lockedHere(env platform.Env) bool {
+	f, err := os.Open(env.FS.Path(lockFile))
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	probe := unix.Flock_t{Type: unix.F_WRLCK}
+	return unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &probe) == nil && probe.Type != unix.F_UNLCK
+}
+
+// enter joins the group, and returns nil once this process holds it. The caller calls leaveGroup in any case.
+func (l *lock) enter(ctx context.Context, here nodeView, title string) error {
+	e, err := localnode.OpenEngine(context.WithoutCancel(ctx), here.env, here.conf, corosync.Config{})
+	if err != nil {
+		return err
+	}
+	events, ended := make(chan cluster.Event, 64), make(chan struct{})
+	open, stop := context.WithCancel(context.WithoutCancel(ctx))
+	g, err := e.Join(lockGroup, func(ev cluster.Event) {
+		select {
+		case events <- ev:
+		case <-open.Done():
+		}
+	})
+	if err != nil {
+		stop()
+		return errors.Join(err, e.Close())
+	}
+	l.leaveGroup = sync.OnceFunc(func() {
+		l.clustered.Store(false)
+		late, cancel := here.env.Clock.After(leaveLimit)
+		defer cancel()
+		if g.Leave() == nil {
+			select {
+			case <-ended: // Only now can this process join again.
+			case <-late:
+			}
+		}
+		stop()
+		e.Close()
+	})
+	err = awaitTurn(ctx, here, g.Self(), events)
+	l.clustered.Store(err == nil)
+	go func() {
+		defer close(ended)
+		l.hold(open, g, events, title)
+	}()
+	return err
+}
+
+// hold tells each process that joins who has the lock, until this one is no longer in the group.
+func (l *lock) hold(ctx context.Context, g cluster.Group, events <-chan cluster.Event, title string) {
+	defer l.clustered.Store(false)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case ev := <-events:
+			view, isView := ev.(cluster.View)
+			if _, lost := ev.(cluster.Lost); lost || isView && !view.Transitional && !view.Has(g.Self()) {
+				return
+			}
+			if len(view.Joined) > 0 && l.clustered.Load() {
+				_ = g.Send([]byte(title)) // The other one is refused without it, too.
+			}
+		}
+	}
+}
+
+// awaitTurn returns nil once all who were in the group before this process have left. Those who have joined later wait
+// for this one, so one of several that come at once gets the lock.
+func awaitTurn(ctx context.Context, here nodeView, self cluster.Member, events <-chan cluster.Event) error {
+	late, stop := here.env.Clock.After(entryLimit)
+	defer func() { stop() }()
+	var q queue
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-late:
+			if len(q.ahead) > 0 {
+				return busy("", here.name(q.ahead[0].Node))
+			}
+			return fmt.Errorf(`the cluster has not answered in %v: "haobox status" has details`,
+				phrase.Duration(entryLimit))
+		case ev := <-events:
+			switch ev := ev.(type) {
+			case cluster.Lost:
+				return ev.Err
+			case cluster.Message:
+				return busy(string(ev.Payload), here.name(ev.From.Node))
+			case cluster.View:
+				if q.first(self, ev) {
+					return nil
+				}
+				stop()
+				late, stop = here.env.Clock.After(holderLimit)
+			}
+		}
+	}
+}
+
+// queue is the place of a process in the group.
+type queue struct {
+	entered bool
+	ring    cluster.RingID
+	ahead   []cluster.Member
+}
+
+// first takes a view, and reports whether nobody is ahead. A new ring may bring the holder of another partition, so
+// everybody counts as ahead then.
+func (q *queue) first(self cluster.Member, v cluster.View) bool {
+	if v.Transitional {
+		return false
+	}
+	if !q.entered || v.Ring != q.ring {
+		*q = queue{true, v.Ring, slices.Clone(v.Members)}
+	}
+	q.ahead = slices.DeleteFunc(q.ahead, func(m cluster.Member) bool { return m == self || !v.Has(m) })
+	return len(q.ahead) == 0
+}
+
+func busy(title, node string) error {
+	title = strings.Join(strings.FieldsFunc(title, unicode.IsControl), " ")
+	return fmt.Errorf("%.200s is in progress on %s: %w", cmp.Or(title, "another operation"), node, ErrBusy)
+}

@@ -1,0 +1,147 @@
+package longop
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/idle"
+	"github.com/haobox/haobox/platform"
+)
+
+// remindEvery is how often an interrupted operation is offered to the members, for those that have joined. Our choice.
+const remindEvery = 10 * time.Second
+
+// Supervise watches the leaders of running operations until ctx ends, and takes over from those that are lost. It
+// calls log for each start, step and end. It keeps the worker from exiting while an operation is unfinished.
+func (m Member) Supervise(ctx context.Context, log func(line string)) {
+	env := m.Node.Env
+	var logger sync.WaitGroup
+	defer logger.Wait()
+	logger.Go(func() { audit(ctx, env, log) })
+	var due, confirmed time.Duration
+	var watched api.Operation
+	awake := func() {}
+	file := reader{env: env}
+	for now := range platform.Poll(ctx, env.Clock, readEvery, platform.NoLimit) {
+		known, _ := file.read() // The next round tries again.
+		o := known.current()
+		awake()
+		if o.Unfinished() {
+			awake = idle.Hold()
+		}
+		if o.ID != watched.ID || o.Term != watched.Term || o.Serial != watched.Serial {
+			watched, confirmed, due = o, now, min(due, now+shareEvery)
+		}
+		switch {
+		case !o.Unfinished() || lockedHere(env):
+			confirmed = now
+		case o.State == api.OperationInterrupted && now >= due:
+			due = now + remindEvery
+			_, _ = locate(ctx, env).refresh(ctx)
+		case now >= due || o.Offered:
+			due = now + shareEvery
+			if m.watch(ctx, o, now-confirmed) {
+				confirmed = now
+			}
+		}
+	}
+}
+
+// watch reports whether the leader of a running operation is at work. If not, it may take over.
+func (m Member) watch(ctx context.Context, o api.Operation, absent time.Duration) (alive bool) {
+	here := locate(ctx, m.Node.Env)
+	if o.Leader != here.local && (here.member(o.Leader) || o.Unlocked) {
+		known, answers, _ := here.share(ctx, []string{o.Leader}, Offer{record{o}, o.Kind}) // It has read the answer.
+		if answers[o.Leader].Busy || compare(known.of(o.Kind), o) != 0 {
+			return true
+		}
+	}
+	if o.Leader == here.local { // The others may have taken over. To learn that under the lock would refuse a person.
+		if known, err := here.refresh(ctx); err == nil && compare(known.of(o.Kind), o) != 0 {
+			return true
+		}
+	}
+	a := absence{here.local, here.quorate, here.member(o.Leader), unfenced(ctx, here, o.Leader), absent}
+	if kind, err := m.kind(o); err == nil && a.quorate && a.unfenced {
+		kind.unblock(ctx, m.Node, o.Leader)
+	}
+	if !a.mayTakeOver(o) {
+		return false
+	}
+	t, err := take(ctx, here.env, o.Title)
+	if err != nil {
+		return false // A leader that hangs keeps the lock until systemd's watchdog ends it.
+	}
+	latest := t.known.of(o.Kind)
+	if compare(latest, o) != 0 || !t.quorate && !o.Unlocked {
+		t.release()
+		return false
+	}
+	go func() {
+		defer t.release()
+		_, _ = m.lead(ctx, t, takeOver(latest, m.policy(o), t.local)) // The outcome is in the record.
+	}()
+	return true
+}
+
+// lead carries out a term with the recorded state. If the operation is not running, it only records that.
+func (m Member) lead(ctx context.Context, t lockedView, o api.Operation) (api.Operation, error) {
+	if o.State != api.OperationRunning {
+		return o, t.announce(ctx, o)
+	}
+	r := newRun(m.Node, t, m.policy(o), o)
+	kind, err := m.kind(o)
+	if err == nil {
+		err = kind.load(r)
+	}
+	if err != nil {
+		o.State, o.Fault = r.policy.stuck(), err.Error()
+		return o, cmp.Or(err, t.announce(ctx, o))
+	}
+	return r.lead(ctx)
+}
+
+// unfenced reports whether a node that has left may still be at work. In a cluster of two, it even has quorum.
+func unfenced(ctx context.Context, here nodeView, node string) bool {
+	if here.member(node) {
+		return false
+	}
+	domain, err := api.NewClient(here.env.FS).FenceDomain(ctx)
+	if err != nil {
+		return !api.IsNotRunning(err)
+	}
+	return slices.ContainsFunc(slices.Concat(domain.Victims, domain.Members), func(id cluster.NodeID) bool {
+		return here.name(id) == node
+	})
+}
+
+// audit logs the changes of this node's record. Viewers of luci read the log, so it has only what they may see.
+func audit(ctx context.Context, env platform.Env, log func(string)) {
+	file := reader{env: env}
+	before, _ := file.read()
+	before = slices.DeleteFunc(slices.Clone(before), api.Operation.Unfinished) // One may have woken this process.
+	for range platform.Poll(ctx, env.Clock, readEvery, platform.NoLimit) {
+		known, _ := file.read() // The next round tries again.
+		for _, o := range known {
+			old := before.of(o.Kind)
+			fresh := o.ID != old.ID || o.Attempt != old.Attempt
+			switch {
+			case fresh && o.Halt == api.HaltCancel:
+				log(fmt.Sprintf("%s cancels %s (operation %s)", o.By, o.Title, o.ID))
+			case fresh:
+				log(fmt.Sprintf("%s %s (operation %s, attempt %d)",
+					o.By, cmp.Or(o.Audit, "starts "+o.Title), o.ID, o.Attempt))
+			case o.Describe() == old.Describe():
+				continue
+			}
+			log(fmt.Sprintf("operation %s: %s", o.ID, api.WithoutAnswers(o.Describe())))
+		}
+		before, _ = before.merge(known...)
+	}
+}

@@ -1,0 +1,136 @@
+// This file asks the nodes what the quorum disk does for them.
+
+package qdisk
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/node/maintenance"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// workLimit bounds the wait for votes and guarantees, beyond two token timeouts for an election. Our choice.
+	workLimit = 30 * time.Second
+	// workPoll is how often the nodes are asked meanwhile.
+	workPoll = 500 * time.Millisecond
+)
+
+var errNoDisk = errors.New(`the cluster has no quorum disk; "haobox quorum disk add DEVICE" adds one`)
+
+// Handlers carries out the operations of this package on a node.
+type Handlers struct{ Node clusterops.Local }
+
+func (h Handlers) peers(conf *config.Config) peer.Client {
+	local := rpc.Table{Inspect.Handle(h.Inspect), GetNode.Handle(h.GetNode)}
+	return peer.Client{Env: h.Node.Env, Conf: conf, Local: local}
+}
+
+// GetStatus asks all members. It needs no quorum.
+func (h Handlers) GetStatus(ctx context.Context, none rpc.None) (Status, error) {
+	conf, err := h.Node.ConfigWith(ctx, "")
+	if err != nil || conf.Quorumd == nil {
+		return Status{}, cmp.Or(err, errNoDisk)
+	}
+	q := conf.Quorumd
+	s := Status{Label: q.Label, Site: q.Site, Votes: q.Votes, MasterWins: q.MasterWins, Fencing: q.Fencing}
+	for _, r := range peer.CallMembers(ctx, h.peers(conf), configapply.NodeNames(conf), GetNode, none) {
+		r.Out.Name = r.Node
+		if r.Err != nil {
+			r.Out.Fault = "qdiskd cannot be reached: " + r.Err.Error()
+		}
+		s.Nodes = append(s.Nodes, r.Out)
+	}
+	return s, nil
+}
+
+// GetNode asks qdiskd and corosync.
+func (h Handlers) GetNode(ctx context.Context, _ rpc.None) (Node, error) {
+	conf, err := h.Node.ConfigWith(ctx, "")
+	if err != nil {
+		return Node{}, err
+	}
+	disk, err := api.NewClient(h.Node.Env.FS).DiskStatus(ctx)
+	if err != nil {
+		return Node{}, err
+	}
+	members, err := localnode.Status(ctx, h.Node.Env)
+	if err != nil {
+		return Node{}, err
+	}
+	local, _ := members.Node(members.Local)
+	return Node{
+		Device: disk.Device, State: disk.State, Voting: local.DeviceVote, NextInLine: disk.NextInLine,
+		WatchdogSeconds: disk.Watchdog, Outdated: len(disk.Pending) > 0,
+		Fault: cmp.Or(h.Node.DiskMissing(ctx, conf, members), h.Node.GuaranteeMissing(ctx, conf, members)),
+	}, nil
+}
+
+// awaitWorking waits until the disk votes, and each node could fence each other one if it has that method.
+func (h Handlers) awaitWorking(ctx context.Context) (s Status, err error) {
+	conf, err := h.Node.ConfigWith(ctx, "")
+	if err != nil {
+		return s, err
+	}
+	for range platform.Poll(ctx, h.Node.Env.Clock, workPoll, workLimit+2*conf.Totem.Token) {
+		s, err = h.GetStatus(ctx, rpc.None{})
+		err = cmp.Or(err, s.Err())
+		if err == nil {
+			break
+		}
+	}
+	return s, cmp.Or(context.Cause(ctx), err)
+}
+
+// checkAllMembers refuses a cluster that lacks a node, which could neither be checked nor told of the new votes.
+func (h Handlers) checkAllMembers(ctx context.Context, conf *config.Config) error {
+	s, err := localnode.Status(ctx, h.Node.Env)
+	if err != nil {
+		return err
+	}
+	for _, n := range conf.Nodes {
+		if !slices.Contains(s.Members(), cluster.NodeID(n.ID)) {
+			return fmt.Errorf("%s is not a member, and the quorum disk can only be changed while all nodes are "+
+				`online; start it, or run "haobox node remove %[1]s"`, n.Name)
+		}
+	}
+	return nil
+}
+
+// RestartOutdated restarts each qdiskd that runs with old settings, one at a time. It is for the end of a join, when
+// the nodes have quorum without the disk again.
+func (h Handlers) RestartOutdated(ctx context.Context) error {
+	conf, err := h.Node.ConfigWith(ctx, "")
+	if err != nil || conf.Quorumd == nil || conf.Quorumd.Watchdog == "" || conf.NodeVotes() < conf.Quorum(0) {
+		return err
+	}
+	if err := h.checkAllMembers(ctx, conf); err != nil {
+		return err
+	}
+	s, err := h.awaitWorking(ctx)
+	for _, n := range s.Nodes {
+		if err != nil || !n.Outdated {
+			continue
+		}
+		rpc.Progress(ctx, "Restarting qdiskd on "+n.Name+", for the new timeout of its watchdog.")
+		to := peer.Client{Env: h.Node.Env, Conf: conf}.Node(n.Name)
+		_, err = maintenance.RestartQdiskd.Call(ctx, to, maintenance.Repair{Node: n.Name})
+		if err == nil {
+			_, err = h.awaitWorking(ctx)
+		}
+	}
+	return err
+}

@@ -1,0 +1,123 @@
+//go:build linux
+
+package clustertrust
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
+)
+
+// Cluster is the cluster of this node. Its methods keep no state, and are safe for concurrent use.
+type Cluster struct {
+	Env platform.Env
+	// Rollout gives all members a new key for corosync.
+	Rollout *configapply.Node
+}
+
+// List returns what the nodes trust, and which of them did not answer.
+func (c Cluster) List(ctx context.Context, _ rpc.None) (trust.Report, error) {
+	s, err := c.inventory(ctx)
+	if err != nil {
+		return trust.Report{}, err
+	}
+	return trust.Report{Records: trust.Records{Trusts: s.Trusts}, Missed: s.Missed}, nil
+}
+
+// Sync exchanges revocations with the other members, and records which clients they hold.
+func (c Cluster) Sync(ctx context.Context, _ rpc.None) (trust.Report, error) {
+	s, err := c.inventory(ctx)
+	if err != nil {
+		return trust.Report{}, err
+	}
+	missed, err := c.revoke(ctx, s, nil, nil)
+	return trust.Report{Missed: missed}, cmp.Or(err, c.RecordClients(ctx))
+}
+
+// Revoke ends trusts on all members. The report says what is left for a person to do. An error means that the
+// trust has not ended.
+func (c Cluster) Revoke(ctx context.Context, what trust.RevocationRequest) (r trust.Report, err error) {
+	switch {
+	case len(what.Nodes) == 0 && len(what.IDs) == 0:
+		return r, rpc.Errorf(rpc.Invalid, `give an ID from "haobox security trust list", or --node`)
+	case slices.ContainsFunc(what.Nodes, func(name string) bool { return name == "" || name[0] == '-' }):
+		return r, rpc.Errorf(rpc.Invalid, "--node needs the name of a node")
+	case what.After < 0, what.After > 0 && len(what.Nodes) > 0:
+		return r, rpc.Errorf(rpc.Invalid, "--after must not be negative, and cannot be combined with --node")
+	case len(what.Nodes) > 0:
+		return c.revokeNodes(ctx, what)
+	}
+	s, err := c.inventory(ctx)
+	if err != nil {
+		return r, err
+	}
+	var ends []trust.Revocation
+	var newKey bool
+	for _, start := range what.IDs {
+		id, err := s.find(start)
+		switch {
+		case err != nil:
+			return r, err
+		case !slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id && x.Kind == trust.Key }):
+			ends = append(ends, trust.Revocation{ID: id})
+		case what.After > 0:
+			return r, rpc.Errorf(rpc.Invalid, "the key cannot expire: revoke it without --after to change it now")
+		default:
+			newKey = true
+		}
+	}
+	if len(ends) > 0 {
+		if r, err = c.end(ctx, s, ends, what); err != nil {
+			return r, err
+		}
+	}
+	if newKey {
+		c.changeKey(ctx, &r)
+	}
+	return r, nil
+}
+
+// end carries out ends on this node and on the other members, at once or after a time.
+func (c Cluster) end(
+	ctx context.Context, s *inventory, ends []trust.Revocation, what trust.RevocationRequest,
+) (r trust.Report, err error) {
+	now := c.Env.Clock.Now()
+	for _, e := range ends {
+		e.At = trust.After(now, s.Trusts, s.Revocations)
+		if what.After > 0 {
+			e.Until = now.Add(what.After)
+		}
+		if s.conf != nil {
+			e.Cluster = s.conf.Name
+		}
+		r.Revocations = append(r.Revocations, e)
+	}
+	for _, x := range s.Trusts {
+		if i := slices.IndexFunc(r.Revocations, func(e trust.Revocation) bool { return e.Concerns(x) }); i >= 0 {
+			x.Until, x.Renews = r.Revocations[i].Until, false
+			r.Trusts = append(r.Trusts, x)
+		}
+	}
+	r.Missed, err = c.revoke(ctx, s, r.Revocations, what.Nodes)
+	return r, err
+}
+
+// runningConfig returns the configuration of the cluster that runs on this node.
+func (c Cluster) runningConfig() (*config.Config, error) {
+	if !c.isRunning("fenced") {
+		return nil, errors.New("the cluster is not running on this node")
+	}
+	return localnode.RunningConfig(c.Env)
+}
+
+// isRunning reports whether a process holds the lock of a daemon. That daemon must not ask: it would lose its lock.
+func (c Cluster) isRunning(name string) bool { return daemon.LockHolder(c.Env, name) != 0 }

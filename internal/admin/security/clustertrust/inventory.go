@@ -1,0 +1,141 @@
+//go:build linux
+
+package clustertrust
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// inventory is what this node and the members that answer know.
+type inventory struct {
+	trust.Report
+	clients *truststore.Clients
+	// conf is this node's cluster.conf. It is nil on a machine without one.
+	conf *config.Config
+	// holdings are those of the record, and unrecorded those that only their nodes know.
+	holdings, unrecorded []truststore.Holding
+	// behind are the members that still have a trust that this node has revoked.
+	behind []trust.Missed
+}
+
+// inventory asks all members whom they trust, and which clients they hold. It changes nothing.
+func (c Cluster) inventory(ctx context.Context) (*inventory, error) {
+	env := c.Env
+	conf, err := config.Load(env.FS, config.File(env.Getenv))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	s := &inventory{clients: &truststore.Clients{FS: env.FS}, conf: conf}
+	local := localnode.DisplayName(ctx, env, conf)
+	own, err := s.clients.Records(conf, env.Clock.Now())
+	if err != nil {
+		return nil, fmt.Errorf("read this node's trusted clients: %w", err)
+	}
+	s.Trusts, s.Revocations = trust.Merge(nil, local, own.Trusts), own.Revocations
+	if conf == nil {
+		return s, nil
+	}
+	others := slices.DeleteFunc(configapply.NodeNames(conf), func(name string) bool { return name == local })
+	held := map[string][]string{local: own.Held}
+	for _, r := range c.ask(ctx, others) {
+		if r.Err != nil {
+			s.Missed = append(s.Missed, trust.Missed{Node: r.Node, Why: r.Err.Error()})
+			continue
+		}
+		if lacksOneOf(r.Out, own.Revocations) {
+			s.behind = append(s.behind, trust.Missed{Node: r.Node, Why: "it has not stored the revocation"})
+		}
+		s.Trusts, held[r.Node] = trust.Merge(s.Trusts, r.Node, r.Out.Trusts), r.Out.Held
+		s.Revocations = append(s.Revocations, r.Out.Revocations...)
+	}
+	record, _ := secrets.Load(env.FS) // Without it, no holder is known.
+	s.holdings = truststore.Holdings(record, conf.Name)
+	s.noteHolders(held, env.Clock.Now())
+	return s, nil
+}
+
+// ask returns the records of other nodes.
+func (c Cluster) ask(ctx context.Context, nodes []string) (all []peer.Result[trust.Records]) {
+	running, err := c.runningConfig()
+	if err == nil {
+		return peer.CallMembers(ctx, peer.Client{Env: c.Env, Conf: running}, nodes, truststore.GetRecords, rpc.None{})
+	}
+	for _, name := range nodes {
+		all = append(all, peer.Result[trust.Records]{Node: name, Err: err})
+	}
+	return all
+}
+
+// lacksOneOf reports whether a node has a trust that one of the revocations would end, and does not have that.
+func lacksOneOf(theirs trust.Records, revocations []trust.Revocation) bool {
+	return slices.ContainsFunc(revocations, func(e trust.Revocation) bool {
+		return slices.ContainsFunc(theirs.Trusts, e.Concerns) && !slices.ContainsFunc(theirs.Revocations, e.CoveredBy)
+	})
+}
+
+// noteHolders sets HeldBy of the trusts, from the record and from the certificates that the members have.
+func (s *inventory) noteHolders(held map[string][]string, now time.Time) {
+	for i := range s.Trusts {
+		t := &s.Trusts[i]
+		for _, h := range s.holdings {
+			if h.ID == t.ID {
+				t.HeldBy = append(t.HeldBy, h.Node)
+			}
+		}
+		for _, n := range s.conf.Nodes {
+			if t.Kind == trust.Client && slices.Contains(held[n.Name], t.ID) && !slices.Contains(t.HeldBy, n.Name) {
+				t.HeldBy = append(t.HeldBy, n.Name)
+				s.unrecorded = append(s.unrecorded, truststore.Holding{
+					ID: t.ID, Cluster: s.conf.Name, Node: n.Name, NodeID: n.ID, Version: s.conf.Version, Since: now,
+				})
+			}
+		}
+	}
+}
+
+// heldBy returns the IDs of the clients that the record has for some nodes.
+func (s *inventory) heldBy(nodes []string) (ids []string) {
+	for _, h := range s.holdings {
+		if slices.Contains(nodes, h.Node) {
+			ids = append(ids, h.ID)
+		}
+	}
+	return ids
+}
+
+// find returns the whole ID that begins with start. A whole one need not be known
+// if not all nodes have answered.
+func (s *inventory) find(start string) (string, error) {
+	var all []string
+	for _, x := range s.Trusts {
+		all = append(all, x.ID)
+	}
+	for _, e := range s.Revocations {
+		if e.Node == "" {
+			all = append(all, e.ID)
+		}
+	}
+	if trust.IsID(start) && len(s.Missed) > 0 {
+		all = append(all, start)
+	}
+	id, err := truststore.Select(all, start)
+	if err == nil && id == "" {
+		err = fmt.Errorf(`no reachable node has a trust entry with the ID %s: "haobox security trust list" shows them`,
+			start)
+	}
+	return id, err
+}

@@ -1,0 +1,116 @@
+//go:build linux
+
+// This file writes to the cluster's record of keys and secrets, and reads from it what a node has had.
+
+package clustertrust
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/qnetd"
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/rpc"
+)
+
+// record runs the transaction for a change of trust. change gets the running configuration.
+func (c Cluster) record(
+	ctx context.Context, change func(*secrets.Record, *config.Config, secrets.Origin) error,
+) error {
+	conf, err := localnode.RunningConfig(c.Env)
+	if err != nil {
+		return err
+	}
+	_, err = (&configapply.Node{Env: c.Env}).ChangeRecord(ctx, configapply.RecordChange{
+		By: cmp.Or(rpc.OriginOf(ctx).User, "haobox"), Urgent: true,
+		Commit: func(r *secrets.Record, by secrets.Origin) error { return change(r, conf, by) },
+	})
+	return err
+}
+
+// RecordClients asks the members which clients they trust and which they hold, and records that. Call it when a client
+// has become trusted: a node may be off by the time that it is removed.
+func (c Cluster) RecordClients(ctx context.Context) error {
+	s, err := c.inventory(ctx)
+	if err != nil || s.conf == nil {
+		return err
+	}
+	trial, _ := secrets.Load(c.Env.FS) // The transaction reports that.
+	if !truststore.RecordClients(&trial, s.conf, s.Report, secrets.Origin{}) && len(s.unrecorded) == 0 {
+		return nil
+	}
+	return c.record(ctx, func(r *secrets.Record, conf *config.Config, by secrets.Origin) error {
+		truststore.RecordClients(r, conf, s.Report, by)
+		for _, h := range s.unrecorded {
+			h.Record(r, by)
+		}
+		return nil
+	})
+}
+
+// Deliver is the handler of truststore.Exchange.
+func (c Cluster) Deliver(ctx context.Context, in truststore.Delivery) (trust.Records, error) {
+	own, err := truststore.Host{Env: c.Env}.Exchange(ctx, in)
+	if err != nil || len(in.Revocations) == 0 {
+		return own, err
+	}
+	return own, c.record(ctx, (&truststore.Clients{FS: c.Env.FS}).Sync)
+}
+
+// revoke carries out revocations on all members, and returns the nodes that lack one afterwards. The nodes gone no
+// longer count as holders.
+func (c Cluster) revoke(
+	ctx context.Context, s *inventory, ends []trust.Revocation, gone []string,
+) ([]trust.Missed, error) {
+	lockOut := func() error { return s.clients.Revoke(s.conf, c.Env.Clock.Now(), ends...) }
+	if s.conf == nil {
+		return nil, lockOut()
+	}
+	err := c.record(ctx, func(r *secrets.Record, conf *config.Config, by secrets.Origin) error {
+		for _, h := range truststore.Holdings(*r, conf.Name) {
+			if slices.Contains(gone, h.Node) {
+				r.Remove(h.Entry(), by)
+			}
+		}
+		return cmp.Or(lockOut(), s.clients.Sync(r, conf, by))
+	})
+	if err != nil { // A record that cannot be written must not keep a client trusted here.
+		return nil, cmp.Or(lockOut(), err)
+	}
+	s, err = c.inventory(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return append(s.Missed, s.behind...), nil
+}
+
+// exposed names the passwords and keys that every node of the cluster has known, and how each is replaced. entries
+// are those of the record. corosync's key is not among them, because a removal changes that.
+func exposed(conf *config.Config, entries []secrets.Entry) []string {
+	all, certificate := trust.Passwords(conf.Doc), qnetd.CertificateOf(conf)
+	for _, e := range entries {
+		name := e.Name
+		if users := conf.UsersOf(e.ID); users != nil {
+			name += ", used by " + strings.Join(users, ", ")
+		}
+		switch {
+		case e.Kind == secrets.Secret && !slices.Contains(config.CertificateSecrets(certificate), e.Name):
+			all = append(all, fmt.Sprintf("secret %s: %s", name, secrets.Remedy(e.Name)))
+		case e.Name == config.FenceKeyFile:
+			all = append(all, fmt.Sprintf(`ssh key %s: run "haobox fence rekey"`, name))
+		}
+	}
+	if certificate != "" {
+		all = append(all, fmt.Sprintf(`certificate for the quorum device: run "haobox quorum device add %s --renew"`,
+			conf.Qdevice.Host))
+	}
+	return append(all, "user ricci on the nodes, if that password was typed or used there")
+}

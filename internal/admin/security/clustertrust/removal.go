@@ -1,0 +1,246 @@
+//go:build linux
+
+package clustertrust
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
+	"github.com/haobox/haobox/internal/admin/security/rekey"
+	"github.com/haobox/haobox/internal/cluster/keystore"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/cluster/revision"
+	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+// revokeNodes wipes removed nodes, changes the key and revokes them on all members. It goes
+// on after a step that fails, and may be repeated. An error means that the trust has not ended.
+func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) (r trust.Report, err error) {
+	s, err := c.inventory(ctx)
+	if err != nil {
+		return r, err
+	}
+	if s.conf == nil {
+		return r, errors.New("this machine has no cluster.conf: run this on a node that stays in the cluster")
+	}
+	if what.Keep != "" && !trust.IsID(what.Keep) {
+		if what.Keep, err = s.find(what.Keep); err != nil {
+			return r, err
+		}
+	}
+	if i := slices.IndexFunc(what.IDs, func(id string) bool { return !trust.IsID(id) }); i >= 0 {
+		return r, rpc.Errorf(rpc.Invalid, "%q is not a full ID: revoke it without --node", what.IDs[i])
+	}
+	var ends []trust.Revocation
+	for _, node := range what.Nodes {
+		addresses := truststore.Addresses(ctx, c.Env.Runner, node)
+		if !what.Replaced {
+			if err := c.checkRemoved(ctx, s.conf, node, addresses); err != nil {
+				return r, err
+			}
+		}
+		ends = append(ends, trust.OfNode(node, append(addresses, c.formerAddresses(ctx, s.conf, node)...), what.Keep))
+	}
+	what.IDs = append(what.IDs, s.heldBy(what.Nodes)...)
+	var steps trust.Report
+	if what.Wipe { // first: the old key may be how that machine knows this one
+		for _, node := range what.Nodes {
+			what.IDs = append(what.IDs, c.wipeNode(ctx, c.lastConfigWith(s.conf, node), node, what.Keep, &steps)...)
+		}
+	}
+	for _, id := range what.IDs {
+		// A removed machine names its own certificates, so it must not get to name an authority.
+		if id != what.Keep &&
+			!slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id && x.Kind != trust.Client }) {
+			ends = append(ends, trust.Revocation{ID: id})
+		}
+	}
+	c.changeKey(ctx, &steps, what.Nodes...)
+	if s, err = c.inventory(ctx); err != nil { // In a cluster that had no secret, the members answer now.
+		return r, err
+	}
+	if r, err = c.end(ctx, s, ends, what); err != nil {
+		return r, err
+	}
+	r.Done, r.Left = steps.Done, steps.Left
+	noteRemainingClients(&r, s.Trusts, what.Keep)
+	state, _ := keystore.Store{Env: c.Env}.State(s.conf) // Without a record, it has the files.
+	r.Change = exposed(s.conf, state.Entries())
+	return r, nil
+}
+
+// noteRemainingClients adds those clients to the report that may run on a removed node, and are still trusted.
+func noteRemainingClients(r *trust.Report, all []trust.Trust, keep string) {
+	for _, x := range all {
+		ended := slices.ContainsFunc(r.Trusts, func(other trust.Trust) bool { return other.ID == x.ID })
+		if ended || x.Kind != trust.Client {
+			continue
+		}
+		wouldEnd := func(e trust.Revocation) bool {
+			e.Keep = ""
+			return e.Concerns(x)
+		}
+		if x.ID == keep && slices.ContainsFunc(r.Revocations, wouldEnd) {
+			r.Left = append(r.Left, fmt.Sprintf("%q runs on a removed node and is still trusted; "+
+				`move it, then run "haobox security trust revoke %s"`, x.Who(), trust.Short(x.ID)))
+		} else if x.Machine == "" && len(x.From) == 0 {
+			r.Done = append(r.Done, fmt.Sprintf(
+				"kept client %s, whose machine is unknown: revoke it unless you know it", trust.Short(x.ID)))
+		}
+	}
+}
+
+// lastConfigWith returns the latest configuration that has a node, or conf if the history has none.
+func (c Cluster) lastConfigWith(conf *config.Config, node string) *config.Config {
+	history, _ := revision.List(c.Env.FS, conf.Name) // Without one, the node's name is all that is known.
+	for _, r := range history {
+		if doc, err := revision.Read(c.Env.FS, r.Version); err == nil && config.Decode(doc).Node(node) != nil {
+			return config.Decode(doc)
+		}
+	}
+	return conf
+}
+
+// formerAddresses returns the addresses that a node has had in cluster.conf, unless another node has them now. They
+// find the clients whose holder is not recorded.
+func (c Cluster) formerAddresses(ctx context.Context, conf *config.Config, node string) []string {
+	former := c.lastConfigWith(conf, node).Node(node)
+	if former == nil {
+		return nil
+	}
+	var taken []string
+	for _, n := range conf.Nodes {
+		if n.Name != node {
+			taken = append(taken, truststore.Addresses(ctx, c.Env.Runner, n.Names()...)...)
+		}
+	}
+	return slices.DeleteFunc(truststore.Addresses(ctx, c.Env.Runner, former.Names()...),
+		func(a string) bool { return slices.Contains(taken, a) })
+}
+
+// checkRemoved refuses a machine that is still a node, also under another of its names.
+func (c Cluster) checkRemoved(ctx context.Context, file *config.Config, node string, addresses []string) error {
+	nodes := file.Nodes
+	if running, err := c.runningConfig(); err == nil {
+		nodes = slices.Concat(nodes, running.Nodes)
+	}
+	hasOneOfTheAddresses := func(name string) bool {
+		isRemoved := func(a string) bool { return slices.Contains(addresses, a) }
+		return len(addresses) > 0 && slices.ContainsFunc(truststore.Addresses(ctx, c.Env.Runner, name), isRemoved)
+	}
+	for _, n := range nodes {
+		for _, name := range n.Names() {
+			if n.Name == node || trust.SameMachine(name, node) || hasOneOfTheAddresses(name) {
+				return fmt.Errorf(
+					"%s is still a node of cluster %s: run \"haobox node remove %s\" instead",
+					node, file.Name, n.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// wipeNode has ricci on a removed node delete its copies, and returns the IDs of that machine's certificates.
+func (c Cluster) wipeNode(ctx context.Context, conf *config.Config, node, keep string, r *trust.Report) []string {
+	removed := peer.Client{Env: c.Env, Conf: conf}.Node(node)
+	theirs, err := Wipe.Run(ctx, removed, WipeRequest{Cluster: conf.Name, Node: node, Keep: keep}, rpc.Relay(ctx))
+	if err != nil {
+		r.Left = append(r.Left,
+			fmt.Sprintf("node %s was not wiped; do not start the cluster there, "+
+				`but run "haobox security trust wipe %s": %v`,
+				node, conf.Name, err))
+		return nil
+	}
+	for _, line := range theirs.Left {
+		r.Left = append(r.Left, fmt.Sprintf("on %s: %q", node, line))
+	}
+	if len(theirs.Left) == 0 {
+		r.Done = append(r.Done, "node "+node+" no longer has a copy of the cluster's secrets")
+	}
+	var ids []string
+	for _, x := range theirs.Trusts[:min(len(theirs.Trusts), truststore.MaxHeld)] {
+		if trust.IsID(x.ID) {
+			ids = append(ids, x.ID)
+		}
+	}
+	return ids
+}
+
+// changeKey gives the cluster a new key if that is safe. Otherwise it notes in the report why not. The nodes
+// gone are meant to be left without it.
+func (c Cluster) changeKey(ctx context.Context, r *trust.Report, gone ...string) {
+	var change rekey.KeyChange
+	conf, err := c.runningConfig()
+	if err == nil && localnode.OnCorosync(c.Env) {
+		change, err = rekey.Handlers{Node: clusterops.Local{Node: c.Rollout}}.Change(ctx, rekey.Request{Gone: gone})
+	} else if err == nil {
+		file, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+		if _, err := c.Env.FS.Stat(file); err != nil {
+			return // The embedded engine needs no key.
+		}
+		err = errors.New("it can only be changed while corosync is running")
+	}
+	if err != nil {
+		r.Left = append(r.Left, fmt.Sprintf("the cluster keeps its key (%v), and anyone who has it is root on all "+
+			`nodes; fix that, then run "haobox security key"`, err))
+		return
+	}
+	r.Done = append(r.Done, strings.TrimSpace(change.Report()))
+}
+
+// Wipe deletes what this machine has of a cluster from which it was removed. It refuses if the cluster is running
+// here, or if the machine has another name in it: a slip must not cost a member. The report has the certificates with
+// which this machine was a client.
+func (c Cluster) Wipe(ctx context.Context, in WipeRequest) (trust.Report, error) {
+	if rpc.OriginOf(ctx).Console != "" {
+		in.Home = ""
+		if in.Node == "" {
+			return trust.Report{}, rpc.Errorf(rpc.Invalid, "name the node to wipe")
+		}
+	}
+	if conf, err := config.Load(c.Env.FS, config.Path); err == nil && in.Node != "" {
+		if own, err := localnode.LocalName(ctx, c.Env, conf); err == nil && own != in.Node {
+			return trust.Report{}, fmt.Errorf("this machine is node %s, not %s", own, in.Node)
+		}
+	}
+	if c.isRunning("fenced") || c.isRunning("rgmanager") {
+		return trust.Report{}, truststore.ErrRunning
+	}
+	done := "this machine has no cluster.conf for " + in.Cluster
+	var databases []string
+	r, err := truststore.Wipe(c.Env, in.Cluster, in.Keep, in.Home, func() error {
+		done = "removed this machine's copies of the configuration, the key and the secrets, and its clients"
+		// Without cluster.conf nothing starts at boot, so a failure does no harm.
+		_ = systemd.Ctl{Runner: c.Env.Runner}.Run(ctx, "disable", "--now", "haobox-cluster.target")
+		databases = ReleaseDatabases(c.Env)
+		return nil
+	})
+	if err != nil {
+		return r, err
+	}
+	inLuci, err := truststore.WipeLuci(ctx, c.Env, in.Cluster, in.Keep)
+	if err != nil {
+		r.Left = append(r.Left, err.Error())
+	}
+	r.Done = slices.Concat([]string{done}, databases, inLuci)
+	return r, nil
+}
+
+// WipeLuci is the handler of WipeLuci.
+func (c Cluster) WipeLuci(ctx context.Context, _ rpc.None) ([]string, error) {
+	conf, err := localnode.RunningConfig(c.Env)
+	if err != nil {
+		return nil, err
+	}
+	return truststore.WipeLuci(ctx, c.Env, conf.Name, "")
+}

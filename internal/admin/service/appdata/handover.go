@@ -1,0 +1,213 @@
+//go:build linux
+
+package appdata
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
+)
+
+// Handover is what one change does about the applications that it takes over. It implements configapply.Handover.
+type Handover struct {
+	// Problems and Warnings are those of configapply.Findings.
+	Problems, Warnings []string
+
+	peers    peer.Client
+	choice   confchange.DataChoice
+	services []plannedService
+}
+
+type plannedService struct {
+	facts
+	plan
+}
+
+func peersOf(env platform.Env, conf *config.Config) peer.Client {
+	n := Node{Env: env}
+	return peer.Client{Env: env, Conf: conf, Local: rpc.Table{
+		Survey.Handle(n.Survey), Inspect.Handle(n.Inspect), Copy.Handle(n.Copy), Record.Handle(n.Record),
+	}}
+}
+
+// Plan looks at the nodes and the disks. It changes nothing.
+func Plan(ctx context.Context, env platform.Env, c configapply.Candidate) *Handover {
+	services, warnings := handedOver(c.Old, c.New)
+	h := &Handover{Warnings: warnings, peers: peersOf(env, c.Old), choice: c.Data}
+	for _, s := range services {
+		f, err := h.survey(ctx, s)
+		if err != nil && c.Data.From != confchange.FromDisk {
+			h.Problems = append(h.Problems, err.Error()+"; fix that, or add --data-from disk to use the disk as it is")
+			continue
+		}
+		if f.doubt != nil && s.Mounts != nil {
+			h.Warnings = append(h.Warnings, fmt.Sprintf("cannot tell which files %s hides: %v", s.name, f.doubt))
+		}
+		p := f.decide(func(node string, m Mount) (Disk, error) { return Inspect.Call(ctx, h.peers.Node(node), m) })
+		h.Problems, h.Warnings = append(h.Problems, p.problems...), append(h.Warnings, p.warnings...)
+		if p.problems == nil {
+			h.services = append(h.services, plannedService{f, p})
+		}
+	}
+	return h
+}
+
+// survey asks all nodes about a service. It fails if one has tried in vain to look at a mount point.
+func (h *Handover) survey(ctx context.Context, s service) (f facts, err error) {
+	f = facts{service: s, choice: h.choice}
+	f.local, f.doubt = localnode.LocalName(ctx, h.peers.Env, h.peers.Conf)
+	var nodes []string
+	for _, n := range h.peers.Conf.Nodes {
+		nodes = append(nodes, n.Name)
+	}
+	for _, r := range peer.CallMembers(ctx, h.peers, nodes, Survey, s.SurveyRequest) {
+		switch {
+		case r.Err == nil:
+			r.Out.Node = r.Node
+			f.reports = append(f.reports, r.Out)
+		case errors.Is(r.Err, cluster.ErrNotMember):
+			f.absent = append(f.absent, r.Node)
+		default:
+			f.doubt = fmt.Errorf("ask %s about the data of %s: %w", r.Node, s.name, r.Err)
+		}
+		if rpc.CodeOf(r.Err) == rpc.Failed && s.Mounts != nil {
+			err = f.doubt
+		}
+	}
+	if f.absent != nil {
+		f.doubt = cmp.Or(f.doubt, h.checkFenced(ctx))
+	}
+	return f, err
+}
+
+// checkFenced fails while a lost node may still be writing.
+func (h *Handover) checkFenced(ctx context.Context) error {
+	domain, err := api.NewClient(h.peers.Env.FS).FenceDomain(ctx)
+	if err == nil && len(domain.Victims) > 0 {
+		return errors.New("a lost node has not been fenced yet")
+	}
+	return err
+}
+
+// Offers implements configapply.Handover.
+func (h *Handover) Offers() (lines []string) {
+	for _, s := range h.services {
+		lines = append(lines, s.offers...)
+	}
+	return lines
+}
+
+// Copies implements configapply.Handover.
+func (h *Handover) Copies() bool {
+	return slices.ContainsFunc(h.services, func(s plannedService) bool { return s.copies != nil })
+}
+
+// Copy implements configapply.Handover.
+func (h *Handover) Copy(ctx context.Context, progress func(string)) (notes []string, err error) {
+	for _, s := range h.services {
+		for _, r := range s.copies {
+			var done []string
+			err := h.checkFree(ctx, s, r.Mount)
+			if err == nil {
+				done, err = Copy.Run(ctx, h.peers.Node(s.node), r, rpc.Dialog{Progress: progress})
+			}
+			notes = append(notes, done...)
+			if err != nil {
+				return notes, fmt.Errorf("copy %s on %s to %s: %w; the original files are unchanged, "+
+					"and you can repeat the command", r.Dir, s.node, r.Source(), err)
+			}
+		}
+	}
+	return notes, nil
+}
+
+// checkFree asks the nodes again whether a disk may be mounted.
+func (h *Handover) checkFree(ctx context.Context, s plannedService, m Mount) error {
+	s.SurveyRequest = SurveyRequest{Mounts: []Mount{m}, OnlyDisks: true}
+	f, err := h.survey(ctx, s.service)
+	return cmp.Or(err, f.obstacle(m, s.node))
+}
+
+// Place implements configapply.Handover.
+func (h *Handover) Place(ctx context.Context) { h.markFirstNodes(ctx, true) }
+
+func (h *Handover) markFirstNodes(ctx context.Context, on bool) {
+	for _, s := range h.services {
+		if s.node == "" || !s.isNew {
+			continue
+		}
+		a := api.Attribute{Node: s.node, Name: api.FirstStartAttribute(s.id), Value: "1", Lifetime: api.UntilReboot}
+		// After a failure, the service merely starts on another node.
+		_, _ = api.NewClient(h.peers.Env.FS).SetAttribute(ctx, api.SetAttribute{Attribute: a, Delete: !on})
+	}
+}
+
+// End implements configapply.Handover. Its failures are safe: a disk that differs from its record counts as one with data.
+func (h *Handover) End(ctx context.Context, o confchange.Outcome) (warnings []string) {
+	h.markFirstNodes(ctx, false)
+	for _, s := range h.services {
+		if o.RolledBack {
+			warnings = append(warnings, h.abandon(ctx, s)...)
+		} else if o.Activated {
+			h.keep(ctx, s)
+		}
+	}
+	return warnings
+}
+
+// abandon records the copies as the failed service has left them.
+func (h *Handover) abandon(ctx context.Context, s plannedService) (warnings []string) {
+	for _, r := range s.copies {
+		warnings = append(warnings, fmt.Sprintf("%s has its original files again; anything that clients have written "+
+			"since the copy is only on %s; to keep using that, repeat the command with --data-from disk",
+			r.Dir, r.Source()))
+		if h.checkFree(ctx, s, r.Mount) != nil {
+			continue
+		}
+		if disk, err := Inspect.Call(ctx, h.peers.Node(s.node), r.Mount); err == nil {
+			record := RecordRequest{Dir: r.Dir, Digest: disk.Digest, Used: true}
+			_, _ = Record.Call(ctx, h.peers.Node(s.node), record)
+		}
+	}
+	return warnings
+}
+
+// keep removes the records of copies, because the disks have the real data from now on.
+func (h *Handover) keep(ctx context.Context, s plannedService) {
+	for _, m := range s.Mounts {
+		recorded := func(r Report) bool { return r.Node == s.node || r.Folders[m.Dir].Abandoned != "" }
+		for _, r := range s.where(recorded) {
+			_, _ = Record.Call(ctx, h.peers.Node(r.Node), RecordRequest{Dir: m.Dir})
+		}
+	}
+}
+
+// LocalState returns a warning for each folder outside the shared disks that a service is writing to on a node, and
+// one if it does not listen on its address.
+func LocalState(ctx context.Context, env platform.Env, conf *config.Config, id, node string) []string {
+	set := conf.Set(resource.Builtin())
+	top := set.ByID(id)
+	if top == nil || conf.Node(node) == nil {
+		return nil
+	}
+	s := describeService(set, rivals.Claims(set, ""), top)
+	if s.Units == nil {
+		return nil
+	}
+	report, _ := Survey.Call(ctx, peersOf(env, conf).Node(node), s.SurveyRequest) // It is only advice.
+	return s.serverWarnings(report)
+}

@@ -1,0 +1,389 @@
+package invitation
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform/host"
+)
+
+// Joiner is a machine that has an invitation.
+type Joiner struct {
+	setup.Machine
+	setup.Options
+	// Trust is for a fence device whose certificate the cluster does not know.
+	Trust setup.Trust
+	// Host has made the invitation, and listens on Port. 0 means ricci's port, or else SparePort.
+	Host       string
+	Port       int
+	Invitation truststore.Token
+}
+
+// JoinOn returns the handler of Join.
+func JoinOn(node *configapply.Node) func(context.Context, JoinRequest) (setup.Result, error) {
+	return func(ctx context.Context, in JoinRequest) (none setup.Result, err error) {
+		j := Joiner{Host: in.Host,
+			Options: setup.Options{NodeName: in.Node, Guest: in.Guest, AltNames: in.AltNames}}
+		if j.Invitation, err = truststore.ParseToken(in.Token); err != nil {
+			return none, rpc.Errorf(rpc.Invalid, "%v", err)
+		}
+		if j.FenceArgs, err = setup.ParseFenceArgs(in.FenceOptions); err != nil {
+			return none, err
+		}
+		if in.RicciHost != "" && setup.Resolve(ctx, node.Env, in.Host) == nil {
+			j.Host = in.RicciHost
+		}
+		return in.Make(ctx, node, func(m setup.Machine) (setup.Result, error) {
+			j.Machine = m
+			return j.Join(ctx)
+		})
+	}
+}
+
+// Join makes the machine a member of the cluster, and proves that it can fence the others and be fenced. Nothing
+// changes on any node before the fence devices have answered. If the node does not get quorum, both sides take
+// back what they have done, and the token stays good. On a node of that cluster, Join does what is left to do.
+func (j Joiner) Join(ctx context.Context) (setup.Result, error) {
+	var none setup.Result
+	own, err := setup.OwnConfig(j.Env)
+	if err == nil && !j.NoStart {
+		err = j.CheckInstalled(ctx)
+	}
+	if err == nil && own == nil && !j.NoStart {
+		err = j.CheckVacant(ctx)
+	}
+	if err != nil {
+		return none, err
+	}
+	if j.hasJoined(ctx, own) {
+		return j.resume(ctx, own)
+	}
+	if !j.NoStart {
+		j.AskFirewall(ctx, j.Host)
+	}
+	j.Sayf("asking %s for the cluster configuration", j.Host)
+	way, v, err := j.greet(ctx)
+	if err != nil {
+		return none, err
+	}
+	offer, err := ask(ctx, way, Offer, v, nil)
+	if err == nil {
+		v, err = j.check(ctx, way, v, offer, own)
+	}
+	if err != nil {
+		return none, err
+	}
+	if j.NoStart {
+		return j.copyFiles(ctx, way, v)
+	}
+	if own != nil { // It may be waiting for quorum with the files of an earlier attempt.
+		if err := j.Stop(ctx); err != nil {
+			return none, err
+		}
+	}
+	e := j.enter(ctx, way, v)
+	defer e.leave()
+	return j.start(ctx, e, offer.Inviter, own != nil && v.Known)
+}
+
+// copyFiles gets and writes the files of a node that is in cluster.conf.
+func (j Joiner) copyFiles(ctx context.Context, way route, v Visit) (setup.Result, error) {
+	f, err := ask(ctx, way, Enter, v, j.Progress)
+	if err != nil {
+		return setup.Result{}, err
+	}
+	conf, err := j.configWith(f, v.Entry.Name)
+	if err != nil {
+		return setup.Result{}, err
+	}
+	j.warnOfLayout(conf)
+	return setup.ResultOf(conf, v.Entry.Name, false), f.Write(ctx, j.Env)
+}
+
+// configWith returns the configuration of f, which must have a node.
+func (j Joiner) configWith(f setup.Files, node string) (*config.Config, error) {
+	conf, err := f.Config()
+	if err != nil || conf.Node(node) == nil {
+		return nil, fmt.Errorf("%s has sent a cluster.conf without node %s", j.Host, node)
+	}
+	return conf, nil
+}
+
+// entering is a call of Enter in the background.
+type entering struct {
+	way   route
+	visit Visit
+	// ended is done when the call has returned err.
+	ended context.Context
+	err   error
+	// leave ends the call.
+	leave func()
+}
+
+// enter calls Enter. The call outlasts ctx, so that an interrupted node can still have its entry withdrawn.
+func (j Joiner) enter(ctx context.Context, way route, v Visit) *entering {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	ended, end := context.WithCancel(context.Background())
+	e := &entering{way: way, visit: v, ended: ended, leave: func() { cancel(); <-ended.Done() }}
+	go func() {
+		defer end()
+		_, e.err = ask(ctx, way, Enter, v, j.Progress)
+	}()
+	return e
+}
+
+// fetch waits for the node's files, or for the refusal of its entry.
+func (e *entering) fetch(ctx context.Context) (setup.Files, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(e.ended, cancel)()
+	f, err := ask(ctx, e.way, Fetch, e.visit, nil)
+	if e.ended.Err() != nil {
+		err = cmp.Or(e.err, err)
+	}
+	return f, err
+}
+
+// report says what has become of the start, and returns the result of Enter.
+func (e *entering) report(ctx context.Context, gaveUp bool) error {
+	e.visit.GaveUp = gaveUp
+	if _, err := ask(ctx, e.way, Report, e.visit, nil); err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, e.leave)()
+	<-e.ended.Done()
+	return e.err
+}
+
+// hasJoined reports whether this machine has quorum in the cluster of own, and so does not use the token.
+func (j Joiner) hasJoined(ctx context.Context, own *config.Config) bool {
+	if own == nil || j.NoStart {
+		return false
+	}
+	s, err := localnode.Status(ctx, j.Env)
+	return err == nil && s.Quorate && s.Cluster == own.Name
+}
+
+// start writes the files, starts the node, and tells the inviting node what has become of that. A machine that
+// was a node before keeps its files after a failure.
+func (j Joiner) start(ctx context.Context, e *entering, inviter string, wasNode bool) (none setup.Result, err error) {
+	name := e.visit.Entry.Name
+	f, err := e.fetch(ctx)
+	if err != nil {
+		return none, err
+	}
+	conf, err := j.configWith(f, name)
+	if err != nil {
+		return none, err
+	}
+	err = f.Write(ctx, j.Env)
+	if err == nil {
+		err = j.Start(ctx)
+	}
+	if err != nil && wasNode {
+		return none, err
+	}
+	if err != nil {
+		done, fault := j.Retreat(ctx, f)
+		if done {
+			fault = cmp.Or(e.report(context.WithoutCancel(ctx), true), fault)
+		}
+		if fault != nil {
+			j.Sayf("could not roll everything back: %v", fault)
+		}
+		return none, fmt.Errorf("%w; you can run the command again", err)
+	}
+	if len(conf.Node(name).Methods) > 0 {
+		j.Sayf("proving that %s and %s can fence each other", name, inviter)
+	}
+	return j.prove(ctx, conf, name, e.report(ctx, false))
+}
+
+// prove proves the fencing of all nodes from this one, unless there is an earlier fault.
+func (j Joiner) prove(ctx context.Context, conf *config.Config, name string, err error) (setup.Result, error) {
+	if err == nil {
+		err = setup.Prove(ctx, j.Env, conf, configapply.NodeNames(conf)...)
+	}
+	if err != nil {
+		return setup.Result{}, fmt.Errorf(`%s is a member, but fencing is not proven: %w; see "haobox fence check"`,
+			name, err)
+	}
+	j.warnOfLayout(conf)
+	return setup.ResultOf(conf, name, true), nil
+}
+
+// warnOfLayout says what the cluster still lacks to survive the loss of a site, a host or a link.
+func (j Joiner) warnOfLayout(conf *config.Config) {
+	for _, text := range conf.LayoutWarnings() {
+		j.Sayf("warning: %s", text)
+	}
+}
+
+// resume completes the join of a node that has quorum already.
+func (j Joiner) resume(ctx context.Context, own *config.Config) (setup.Result, error) {
+	local, err := localNode(ctx, j.Env, own)
+	if err != nil {
+		return setup.Result{}, err
+	}
+	addresses := setup.Resolve(ctx, j.Env, j.Host)
+	i := slices.IndexFunc(own.Nodes, func(n config.Node) bool {
+		return own.LocalNode(j.Host) == n.Name || slices.ContainsFunc(setup.Resolve(ctx, j.Env, n.Host()),
+			func(a netip.Addr) bool { return slices.Contains(addresses, a) })
+	})
+	switch {
+	case i < 0:
+		return setup.Result{}, setup.Taken(j.Env, own)
+	case own.Nodes[i].Name == local.Name:
+		return setup.Result{}, fmt.Errorf("this is %s itself: run the command on the new node", local.Name)
+	}
+	j.Sayf("%s is already a member of cluster %s; the token is not used", local.Name, own.Name)
+	err = j.Start(ctx)
+	if err != nil {
+		return setup.Result{}, err
+	}
+	return j.prove(ctx, own, local.Name, nil)
+}
+
+// check finds all that would keep this machine out of the offered cluster, and adds its entry to r.
+func (j Joiner) check(ctx context.Context, way route, r Visit, offer Offered, own *config.Config) (Visit, error) {
+	f := offer.Files
+	conf, err := j.configWith(f, offer.Inviter)
+	if err != nil {
+		return r, err
+	}
+	if own != nil && own.Name != conf.Name {
+		return r, setup.Taken(j.Env, own)
+	}
+	if conf.Quorumd != nil && !j.NoStart {
+		err = j.QuorumDisk.Find(conf.Quorumd)
+		if err != nil {
+			return r, fmt.Errorf("cluster %s has a quorum disk, and on this machine %w: attach the disk, and "+
+				"run the command again", conf.Name, err)
+		}
+		err = j.QuorumDisk.CheckWatchdog(conf.Quorumd)
+		if err != nil {
+			return r, fmt.Errorf("cluster %s needs a watchdog, and on this machine %w", conf.Name, err)
+		}
+	}
+	name, err := j.knownAs(ctx, conf)
+	if err != nil {
+		return r, err
+	}
+	r.Entry.Name, r.Known, r.NoStart = name, name != "", j.NoStart
+	if !r.Known {
+		r.Entry, err = j.newEntry(ctx, way, conf.Node(offer.Inviter))
+	}
+	switch {
+	case offer.Node != "" && (r.Known || err == nil) && !sameHost(offer.Node, r.Entry.Name):
+		return r, fmt.Errorf("node %s was invited, and this machine, %s, is not that node: go to the right "+
+			"machine, or correct the host name; then invite again", offer.Node, r.Entry.Name)
+	case err != nil:
+		return r, err
+	case r.Known && j.Site != "" && j.Site != conf.SiteOf(name):
+		return r, fmt.Errorf("node %s is already in cluster.conf, and not in site %s: omit --site, "+
+			`or change its attribute "site" with "haobox config edit" on a member`, name, j.Site)
+	case r.Known && (j.Guest+j.Address+j.Trust.CAFile != "" || len(j.FenceArgs)+len(j.AltNames) > 0):
+		j.Sayf("node %s is already in cluster.conf, and keeps its address and its fencing", name)
+	case !r.Known && j.NoStart:
+		return r, errors.New("the cluster would miss the vote of a new node that does not start: omit --no-start")
+	case !r.Known:
+		err = j.addTo(ctx, &f, conf, &r.Entry, offer.Inviter)
+		if err != nil {
+			return r, err
+		}
+	}
+	if j.NoStart {
+		return r, nil
+	}
+	err = j.TryOwn(ctx, f, r.Entry.Name)
+	if err == nil {
+		err = setup.Try(ctx, j.Env, f, offer.Inviter)
+	}
+	if err == nil && !r.Known {
+		j.Sayf("adding node %s with the address %s to cluster %s",
+			r.Entry.Name, cmp.Or(r.Entry.Address, r.Entry.Name), conf.Name)
+	}
+	return r, err
+}
+
+// addTo adds the new node to f, whose configuration is conf. It finds the guest of e, if nobody has named it, and
+// settles how the nodes know its fence devices.
+func (j Joiner) addTo(ctx context.Context, f *setup.Files, conf *config.Config, e *setup.Entry, inviter string) error {
+	like := e.FencedLike(conf, inviter)
+	if len(conf.Node(like).Methods) == 0 && (j.NamesGuest() || len(j.FenceArgs) > 0) {
+		return fmt.Errorf("%s has no fence device, so the new node gets none: omit --guest and KEY=VALUE", like)
+	}
+	if !j.NamesGuest() {
+		if err := j.FindGuest(ctx, *f, like, e); err != nil {
+			return err
+		}
+	}
+	add := func() error {
+		doc := conf.Doc.Clone()
+		passwords, err := setup.AddNode(doc, *e, inviter)
+		if err == nil {
+			f.Conf = doc.Bytes()
+			f.Keep(passwords)
+			_, err = f.AddCA(*e)
+		}
+		return err
+	}
+	if err := add(); err != nil {
+		return err
+	}
+	if err := j.SettleTrust(ctx, *f, j.Trust, e); err != nil {
+		return err
+	}
+	return add()
+}
+
+// knownAs returns the name under which conf has this machine, or "" if it is a new node. It finds the node as
+// "cman_tool join" does.
+func (j Joiner) knownAs(ctx context.Context, conf *config.Config) (string, error) {
+	hostname, err := j.Env.Hostname()
+	if err != nil {
+		return "", fmt.Errorf("ask for the host name: %w", err)
+	}
+	machine := localnode.Names{Host: cmp.Or(j.NodeName, hostname), Local: host.Local(),
+		Reverse: func(a netip.Addr) []string { return host.Names(ctx, a) },
+		Lookup:  func(name string) []netip.Addr { return setup.Resolve(ctx, j.Env, conf.Node(name).Host()) }}
+	name, found := localnode.FindLocal(configapply.NodeNames(conf), machine)
+	if !found {
+		return "", nil
+	}
+	n := conf.Node(name)
+	if !j.NoStart && localnode.OnCorosync(j.Env) && !localnode.Resolves(name, machine) {
+		return "", fmt.Errorf("cluster %s already has a node %s, at %s, which is not an address of this machine: "+
+			`give this machine another host name, or run "haobox node remove %[2]s" on a member`,
+			conf.Name, name, n.Host())
+	}
+	return name, nil
+}
+
+// newEntry returns the entry of a new node, whose address reaches that of the inviting node.
+func (j Joiner) newEntry(ctx context.Context, way route, inviter *config.Node) (setup.Entry, error) {
+	peer := way.reached
+	if all := setup.Resolve(ctx, j.Env, inviter.Host()); len(all) > 0 && !slices.Contains(all, peer) {
+		peer = all[0]
+	}
+	e, err := j.Entry(ctx, j.Options, peer)
+	if err != nil || e.Address == "" {
+		return e, err
+	}
+	conn, err := dialer(netip.MustParseAddr(e.Address)).DialContext(ctx, "tcp", way.at(peer.String()))
+	if err != nil {
+		return e, fmt.Errorf("the address %s does not reach node %s at %v: specify another with --address",
+			e.Address, inviter.Name, peer)
+	}
+	return e, conn.Close()
+}

@@ -1,0 +1,119 @@
+//go:build linux
+
+// This file gives a running corosync other addresses for nodes that are off; see docs/adr/0119.
+
+package configapply
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+// findMoves compares the addresses that corosync uses with those of next. It returns Moves and Absent of
+// confchange.Cluster. A name without an address is no move: other checks refuse it.
+func (op *operation) findMoves(
+	ctx context.Context, old, next *config.Config, members []int,
+) (moves []confchange.Move, absent []string, err error) {
+	if !op.managesCorosync() {
+		return nil, nil, nil
+	}
+	c, err := localnode.DialCorosync(ctx)
+	if err != nil {
+		return nil, nil, localnode.CannotConnect(op.Env, err)
+	}
+	defer c.Close()
+	var names []string
+	for _, n := range next.Nodes {
+		names = append(names, corosyncconf.RingNames(&n)...)
+	}
+	op.resolveEach(ctx, names) // That asks for all at the same time.
+	for _, n := range next.Nodes {
+		// A new node has no rings, and cannot move. It is absent like any other: to a member that has taken the file
+		// already, it is not new, and the two must agree.
+		rings := len(corosyncconf.RingNames(old.NodeByID(n.ID)))
+		used, err := c.Addresses(ctx, uint32(n.ID))
+		if err != nil && !errors.Is(err, corosync.ErrNotExist) { // It lacks a node that is new or was left detached.
+			return nil, nil, err
+		}
+		used = used[:min(rings, len(used))]
+		var wanted []string
+		for ring, name := range corosyncconf.RingNames(&n) {
+			r := op.resolve(ctx, name)
+			if len(r.addresses) == 0 {
+				continue
+			}
+			move := confchange.Move{ID: n.ID, Ring: ring, To: r.preferred().String()}
+			if ring < len(used) {
+				move.From = used[ring].String()
+			}
+			if rings > 0 && len(used) == 0 || ring < len(used) && !r.has(used[ring], ring) {
+				moves = append(moves, move)
+			}
+			wanted = append(wanted, move.To)
+		}
+		if !slices.Contains(members, n.ID) {
+			absent = append(absent, n.Name+" at "+strings.Join(wanted, " and "))
+		}
+	}
+	return moves, absent, nil
+}
+
+// has reports whether the name stands for the address that corosync reports for a ring. corosync reports all rings
+// in the address family of the first, so of another family only the first four bytes can be compared.
+func (r resolution) has(used netip.Addr, ring int) bool {
+	return slices.ContainsFunc(r.addresses, func(a netip.Addr) bool {
+		a = a.Unmap().WithZone("")
+		return a == used || ring > 0 && a.Is4() != used.Is4() && bytes.Equal(a.AsSlice()[:4], used.AsSlice()[:4])
+	})
+}
+
+// addressStep does confchange.Detach or confchange.AwaitAddresses.
+func (op *operation) addressStep(ctx context.Context, step confchange.Step, conf *config.Config) error {
+	if step == confchange.AwaitAddresses {
+		ctx, cancel := context.WithTimeout(ctx, loadLimit)
+		defer cancel()
+		return await(ctx, op.Env.Clock, func() string { return op.oldAddress(ctx, conf) })
+	}
+	moves, _, err := op.findMoves(ctx, conf, conf, nil)
+	if err != nil {
+		return err
+	}
+	s, err := op.status(ctx)
+	if err != nil {
+		return err
+	}
+	for _, m := range moves {
+		if slices.Contains(s.Members(), cluster.NodeID(m.ID)) {
+			return fmt.Errorf("node %s has joined in the meantime: stop the cluster there, and try again",
+				conf.NodeByID(m.ID).Name)
+		}
+		op.detached = append(op.detached, m.ID)
+	}
+	local, _ := s.Node(s.Local)
+	return op.rewriteCorosync(ctx, conf, local.Name)
+}
+
+// oldAddress says which address of conf corosync does not use, or returns "".
+func (op *operation) oldAddress(ctx context.Context, conf *config.Config) string {
+	moves, _, err := op.findMoves(ctx, conf, conf, nil)
+	switch {
+	case err != nil:
+		return err.Error()
+	case moves != nil:
+		return fmt.Sprintf("corosync does not use the address %s of node %s; see its log",
+			moves[0].To, conf.NodeByID(moves[0].ID).Name)
+	}
+	return ""
+}

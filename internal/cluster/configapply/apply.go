@@ -1,0 +1,352 @@
+//go:build linux
+
+// This file brings a configuration into force that is no node's cluster.conf yet; see docs/adr/0089.
+
+package configapply
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/cluster/revision"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Apply gives doc the next version, and has the cluster change to it. No cluster.conf is written before all members
+// have agreed, so a refusal leaves nothing behind. A doc that says what is in force changes nothing, but completes an
+// activation that was cut off. See ErrOutdated, ErrPendingEdit and ErrInterrupted.
+func (n *Node) Apply(
+	ctx context.Context, doc *xmldoc.Document, r confchange.Request, progress func(Notice),
+) (confchange.Outcome, error) {
+	r.File, r.Name = doc.Bytes(), doc.Name
+	return n.submit(ctx, r, Options{Progress: progress})
+}
+
+// apply is the transaction for a file that no node has.
+func (t *transaction) apply(ctx context.Context) error {
+	doc, err := config.Parse(t.request.Name, t.request.File)
+	if err != nil {
+		return err
+	}
+	a, err := t.newActivation(ctx)
+	if err != nil {
+		return err
+	}
+	old, err := t.loadRunning()
+	if err != nil {
+		return fmt.Errorf("%w; start haobox-cluster.target on this node", err)
+	}
+	t.outcome.Old, a.from = old.Doc.Bytes(), config.Decode(doc).Version
+	if t.request.Base != 0 && t.request.Base != old.Version {
+		return ErrOutdated
+	}
+	if a.from <= old.Version && !confchange.Differs(old.Doc, doc) {
+		return inPlainWords(t.confirm(ctx, a, old))
+	}
+	a.conf, a.terms = withVersion(doc, max(old.Version+1, a.from)), t.terms()
+	t.outcome.New = a.conf.Doc.Bytes()
+	err = a.firstFault(ctx, a.conf.Doc)
+	if err == nil {
+		err = a.checkJoined(ctx, a.origin.Node)
+	}
+	switch {
+	case err != nil:
+		return err
+	case t.request.Check:
+		t.outcome.Plan, err = a.propose(ctx, confchange.Try)
+		if err != nil {
+			return err
+		}
+		return t.preflight(ctx, old, a.conf)
+	}
+	err = a.keepAndThen(ctx, func() error {
+		_, _, err := t.Daemons.Changeover(ctx)
+		if errors.Is(err, ErrDaemonNotRunning) && a.verified() && !a.origin.Forced {
+			return fmt.Errorf("rgmanager is not running on %s, so it cannot verify that the services work after the "+
+				`change: use another node, or run "haobox node start" there`, a.origin.Node)
+		}
+		err = t.preflight(ctx, old, a.conf)
+		if err != nil {
+			return err
+		}
+		a.notify(Stage, fmt.Sprintf("all members accept version %d; activating it, and waiting for the services",
+			a.conf.Version))
+		return t.carryOut(ctx, a, old)
+	})
+	t.outcome.Plan = a.plan
+	return inPlainWords(err)
+}
+
+func (t *transaction) terms() *confchange.Terms {
+	return &confchange.Terms{Wait: cmp.Or(t.request.Wait, DefaultWait)}
+}
+
+// confirm makes sure that all members use the running configuration.
+func (t *transaction) confirm(ctx context.Context, a *activation, running *config.Config) (err error) {
+	a.conf = running
+	a.plan, err = a.propose(ctx, confchange.Try)
+	t.outcome.Plan = a.plan
+	switch {
+	case err != nil || t.request.Check:
+		return err
+	case len(a.plan.Differences) == 0 && a.behind(ctx, a.before) == nil:
+		return a.settle(ctx) // An earlier activation may have given up waiting.
+	}
+	a.infof("version %d is not active on all members yet; finishing its activation", running.Version)
+	return a.complete(context.WithoutCancel(ctx), running, nil)
+}
+
+// complete takes all members through the steps for this node's running configuration. steps are those of the
+// activation that was cut off, or nil.
+func (a *activation) complete(ctx context.Context, running *config.Config, steps []confchange.Step) error {
+	r := revision.Get(a.Env.FS, running.Version)
+	a.conf, a.origin, a.from = running, r.Origin, r.From
+	return a.keepAndThen(ctx, func() error {
+		if steps != nil {
+			a.plan.Steps = steps
+		}
+		return a.lead(ctx)
+	})
+}
+
+func withVersion(doc *xmldoc.Document, version int) *config.Config {
+	config.SetVersion(doc, version)
+	return config.Decode(doc)
+}
+
+// inPlainWords replaces the errors that have the words of cman.
+func inPlainWords(err error) error {
+	refusal, refused := errors.AsType[*RefusedError](err)
+	incomplete, begun := errors.AsType[*IncompleteError](err)
+	switch {
+	case refused && error(refusal) == err:
+		return refusal.Reason // No node has a file to correct.
+	case begun && error(incomplete) == err:
+		return fmt.Errorf(`version %d is activated, but not in use everywhere: %w; see "haobox status"`,
+			incomplete.Version, incomplete.Reason)
+	}
+	return err
+}
+
+// keepAndThen has all members check and keep the file, and then calls next. They drop the file after a failure.
+func (a *activation) keepAndThen(ctx context.Context, next func() error) (err error) {
+	a.proposed = true
+	a.plan, err = a.propose(ctx, confchange.Keep)
+	if err == nil {
+		err = next()
+	}
+	if err != nil {
+		a.tell(ctx, a.order(confchange.Drop))
+	}
+	return err
+}
+
+// verified reports whether a member that has kept the file has services that must run with it, or may have.
+func (a *activation) verified() bool {
+	for _, answer := range a.agreed {
+		if answer.Expects > 0 || answer.Incomplete {
+			return true
+		}
+	}
+	return false
+}
+
+// settle waits until all members use the file, after an activation that may have given up waiting for that.
+func (a *activation) settle(ctx context.Context) error {
+	err := a.callMembers(ctx)
+	if err == nil {
+		order := a.order(confchange.Settle)
+		order.Limit = callLimit
+		err = a.failures(order.Step, a.ask(ctx, order, a.nodes...))
+	}
+	if err != nil {
+		return &IncompleteError{Version: a.conf.Version, Reason: err}
+	}
+	return nil
+}
+
+// firstFault returns the first fault of a file, or nil.
+func (n *Node) firstFault(ctx context.Context, doc *xmldoc.Document) error {
+	o := config.Options{OCF: localnode.OCF(ctx, n.Env), Rules: localnode.Rules(ctx, n.Env, doc, nil)}
+	faults := slices.DeleteFunc(config.Validate(doc, o).Issues, func(i config.Issue) bool {
+		return i.Severity == severity.Warning
+	})
+	if len(faults) == 0 {
+		return nil
+	}
+	text := config.RedactorOf(doc).Text(faults[0].String())
+	if len(faults) > 1 {
+		text += fmt.Sprintf(" (and %d more)", len(faults)-1)
+	}
+	return fmt.Errorf("%w: %s", ErrInvalid, text)
+}
+
+// propose has all members try or keep the file, this one included. It returns this node's plan, or one that has more
+// steps, or differences where this one has none.
+func (a *activation) propose(ctx context.Context, step confchange.Step) (plan confchange.Plan, err error) {
+	order := a.order(step)
+	order.Limit = callLimit
+	a.agreed = map[cluster.NodeID]Answer{}
+	// A rollback or a completion must not depend on the node API: the change may have replaced the passwords from
+	// which its key is derived. Most members still have that file.
+	if a.terms == nil && a.callMembers(ctx) == nil {
+		order.Sum = a.sum(a.conf)
+		a.agreed = a.ask(ctx, order, a.nodes...)
+		maps.DeleteFunc(a.agreed, func(_ cluster.NodeID, x Answer) bool { return x.Code == codeOf(errUnknownFile) })
+	}
+	ids := append([]cluster.NodeID{a.before.Local}, a.withoutLocal(a.before.Members())...)
+	a.handOver(ctx, order, ids)
+	var checked CheckResults
+	for _, id := range ids {
+		node, _ := a.before.Node(id)
+		answer := a.agreed[id]
+		checked.Hosts, checked.Plans = append(checked.Hosts, node.Name), append(checked.Plans, answer.Plan)
+		err = cmp.Or(err, answer.refusal(node.Name))
+		if len(answer.Plan.Steps) > len(plan.Steps) || len(plan.Differences) == 0 && len(answer.Plan.Differences) > 0 {
+			plan = answer.Plan
+		}
+	}
+	return plan, cmp.Or(checked.Refusal(), err)
+}
+
+// handOver gives the order together with the file to those members that have not answered it yet.
+func (a *activation) handOver(ctx context.Context, order Order, members []cluster.NodeID) {
+	ctx, cancel := context.WithTimeout(ctx, order.Limit+answerMargin)
+	defer cancel()
+	var ids []cluster.NodeID
+	var names []string
+	for _, id := range members {
+		if _, answered := a.agreed[id]; !answered {
+			node, _ := a.before.Node(id)
+			ids, names = append(ids, id), append(names, node.Name)
+		}
+	}
+	request := StepRequest{Order: order, File: a.conf.Doc.Bytes()}
+	for i, r := range peer.CallAll(ctx, a.peerClient(cmp.Or(a.old, a.conf), a.before), names, DoStep, request) {
+		if r.Err != nil {
+			r.Out.Error = r.Err.Error()
+		}
+		a.agreed[ids[i]] = r.Out
+	}
+}
+
+// refusal returns the error in a node's answer to a proposal, or nil.
+func (a Answer) refusal(node string) error {
+	switch {
+	case a.Code == codeOf(ErrPendingEdit):
+		return fmt.Errorf(`node %s %w: there, run "haobox config apply %s" to activate it, `+
+			`or "cp %s %[3]s" to discard it`,
+			node, ErrPendingEdit, config.Path, config.RunningPath)
+	case a.Error != "":
+		return fmt.Errorf("node %s: %s", node, a.Error)
+	}
+	return nil
+}
+
+// proposedFile returns the file that has come with an order, or else the one of this node that has its checksum.
+func (n *Node) proposedFile(r StepRequest) (*xmldoc.Document, error) {
+	if r.File != nil {
+		return config.Parse("cluster.conf", r.File)
+	}
+	var known []*config.Config
+	pending, _ := ReadPending(n.Env)
+	if old, err := config.Parse("cluster.conf", pending.Old); err == nil && r.Rollback {
+		known = append(known, withVersion(old, r.Version))
+	}
+	for _, name := range []string{config.RunningPath, NextPath, n.file()} {
+		if conf, err := n.load(name, "configuration"); err == nil {
+			known = append(known, conf)
+		}
+	}
+	for _, conf := range known {
+		if conf.Version == r.Version && bytes.Equal(n.sum(conf), r.Sum) {
+			return conf.Doc, nil
+		}
+	}
+	return nil, errUnknownFile
+}
+
+// checkProposal returns what the running cluster makes of a file, and keeps the file if that is wanted.
+func (n *Node) checkProposal(ctx context.Context, p StepRequest) (plan confchange.Plan, err error) {
+	doc, err := n.proposedFile(p)
+	if err != nil {
+		return plan, err
+	}
+	running, err := n.loadRunning()
+	if err != nil {
+		return plan, err
+	}
+	if p.Step == confchange.Try && confchange.Same(running.Doc, doc) {
+		return plan, nil
+	}
+	if !p.Rollback { // The cluster has run with the faults of that file.
+		err = n.firstFault(ctx, doc)
+	}
+	if err != nil {
+		return plan, err
+	}
+	plan, err = n.Plan(ctx, doc)
+	if err == nil && plan.Steps == nil {
+		err = errors.New(`its corosync is not running this cluster: see "haobox doctor" there`)
+	}
+	// A check that has run out of time may have missed something.
+	err = cmp.Or(err, ctx.Err())
+	if err != nil || plan.Err() != nil {
+		return plan, err
+	}
+	release, err := Lock(ctx, n.Env, config.Path)
+	if err != nil {
+		return plan, err
+	}
+	defer release()
+	if !p.Rollback && n.hasPendingEdit(running, doc) {
+		return plan, ErrPendingEdit
+	}
+	if p.Step == confchange.Try {
+		return plan, nil
+	}
+	next := config.Decode(doc)
+	r := confchange.Revision{Version: p.Version, From: p.From, Origin: p.Origin}
+	err = n.saveNext(next, revision.Announcement{Revision: r, Proposed: true})
+	if err != nil {
+		return plan, err
+	}
+	return plan, n.agree(ctx, next, plan.Steps, p.Origin, p.Terms)
+}
+
+// hasPendingEdit reports whether next would replace something in cluster.conf that was never in force.
+func (n *Node) hasPendingEdit(running *config.Config, next *xmldoc.Document) bool {
+	stored, err := n.stored()
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	// Some tools keep no comments, so those are no edit.
+	return stored.Version >= running.Version && confchange.SaysMore(running.Doc, stored.Doc) &&
+		confchange.SaysMore(next, stored.Doc)
+}
+
+// storeProposed makes next this node's cluster.conf, if Apply has brought it.
+func (n *Node) storeProposed(ctx context.Context, next *config.Config) error {
+	announced, _ := revision.Announced(n.Env.FS)
+	if !announced.Proposed || announced.Version != next.Version {
+		return nil
+	}
+	release, err := Lock(ctx, n.Env, config.Path)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return n.replace(next)
+}

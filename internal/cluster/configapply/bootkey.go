@@ -1,0 +1,185 @@
+//go:build linux
+
+// This file makes sure that a node starts with its cluster's key, or not at all; see docs/adr/0163.
+
+package configapply
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/keystore"
+	"github.com/haobox/haobox/internal/cluster/lineage"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/platform"
+)
+
+// keyRound is how long one question about a key waits for the nodes that are off. Our choice: many round trips.
+const keyRound = 200 * time.Millisecond
+
+// backing is the best that the other nodes say for a key.
+type backing int
+
+const (
+	unanswered backing = iota
+	answered
+	answeredWithQuorum
+)
+
+// keyChoice is what becomes of a key file that has another key than the record.
+type keyChoice int
+
+const (
+	undecided keyChoice = iota
+	useFile
+	useRecord
+)
+
+// keyFacts is what is known about the two keys.
+type keyFacts struct {
+	file, record backing
+	// retired says that the file has an earlier key of this cluster, which a removed node may still answer to.
+	retired bool
+	// single says that the cluster has no other node.
+	single bool
+}
+
+func (f keyFacts) choose() keyChoice {
+	switch {
+	case f.file > f.record && (!f.retired || f.file == answeredWithQuorum):
+		return useFile
+	case f.record > unanswered, f.retired, f.single:
+		return useRecord
+	}
+	return undecided
+}
+
+// checkKey repairs the keys and secrets of this node from its record. It keeps the node out if the key is lost.
+func (p *preparation) checkKey(ctx context.Context, conf *config.Config) error {
+	store := keystore.Store{Env: p.Env, KeyConfirmed: true}
+	if p.reloading || p.Overrides.KeyFile != "" || p.Env.Getenv("CMAN_KEYFILE") != "" {
+		return nil
+	}
+	if err := cmp.Or(store.ReleaseKey(ctx, conf), p.recallKey(ctx, conf)); err != nil {
+		p.infof("%v", err)
+	}
+	record, _ := secrets.Load(p.Env.FS) // That error has just been reported.
+	key := record.Get(secrets.KeyID)
+	if other := store.OtherKey(key); other != nil {
+		if err := p.settleKey(ctx, conf, key, other); err != nil {
+			return err
+		}
+	}
+	if err := store.Repair(ctx); err != nil {
+		p.infof("%v", err)
+	}
+	record, _ = secrets.Load(p.Env.FS)
+	damage := record.Get(secrets.KeyID).Damage(p.Env.FS)
+	if damage == "" {
+		return nil
+	}
+	return &stayout.Reason{
+		Text:   fmt.Sprintf("the cluster has a key, but %s is %s and cannot be repaired", secrets.KeyPath, damage),
+		Remedy: p.howToGetKey(ctx, conf),
+	}
+}
+
+// recallKey records that the key is lost if only the corosync.conf of the last start still shows that there was one.
+func (p *preparation) recallKey(ctx context.Context, conf *config.Config) error {
+	_, err := secrets.ReadFile(p.Env.FS, secrets.KeyPath)
+	last, _ := p.Env.FS.ReadFile(corosyncconf.Path) // A new node has none.
+	if !errors.Is(err, fs.ErrNotExist) || !localnode.ManagesKey(p.Env, conf) ||
+		!corosyncconf.NeedsKey(last, conf.Name) {
+		return nil
+	}
+	return keystore.Store{Env: p.Env}.Update(ctx, func(r *secrets.Record) error {
+		r.Set(secrets.KeyID, nil, secrets.Origin{Adopted: true})
+		return nil
+	})
+}
+
+func (p *preparation) howToGetKey(ctx context.Context, conf *config.Config) string {
+	const lastResort = `restore a backup, or create a new key with "haobox security key --force"`
+	others := peer.Client{Env: p.Env, Conf: conf}.Others(ctx)
+	if others == nil {
+		return lastResort
+	}
+	return fmt.Sprintf("copy it from a member, as with %s; if no node has it, %s",
+		copyKeyCommand(conf.Node(others[0]).Host()), lastResort)
+}
+
+// settleKey lets the other nodes decide between the recorded key and the other one in the file.
+func (p *preparation) settleKey(ctx context.Context, conf *config.Config, key secrets.Entry, other []byte) error {
+	facts, err := p.askAboutKeys(ctx, conf, key, other)
+	if err != nil {
+		return err
+	}
+	choice, store := facts.choose(), keystore.Store{Env: p.Env}
+	switch {
+	case choice == useFile, facts.single && key.Lost():
+		store.Log(ctx, "haobox", "accepted the key that was copied to "+secrets.KeyPath)
+		return store.SetKey(ctx, other, secrets.Origin{Time: p.Env.Clock.Now(), Adopted: true})
+	case choice == useRecord:
+		return nil
+	}
+	otherwise := fmt.Sprintf(`go back to the recorded key with "rm %s"`, secrets.KeyPath)
+	if key.Lost() {
+		otherwise = p.howToGetKey(ctx, conf)
+	}
+	return &stayout.Reason{
+		Text:   secrets.KeyPath + " is not the key that this node has recorded, and no other node confirms it",
+		Remedy: "start another node, or " + otherwise,
+	}
+}
+
+// askAboutKeys asks with both keys until a node answers. Meanwhile it answers to the key in the file, so that nodes
+// that have all been given a new key find each other.
+func (p *preparation) askAboutKeys(
+	ctx context.Context, conf *config.Config, key secrets.Entry, other []byte,
+) (keyFacts, error) {
+	facts := keyFacts{retired: key.Replaces(other), single: len(conf.Nodes) == 1}
+	local, _ := p.localName(ctx, conf) // The steps that follow deal with a machine that has another name.
+	recorded := NewPeerState(p.Env, local, conf)
+	copied := describe(local, conf, NewKeys(other, true, conf), lineage.Record{})
+	copied.File = nil // It is not known yet who has that key.
+	if e := recorded.record.Evidence; e != nil && e.Mark.Key == copied.Own.Mark.Key {
+		facts.file = answered // The cluster has named that key, and this node's file may lack all who have it.
+		return facts, nil
+	}
+	withRecord, err := OpenPeers(0, func() PeerState { return recorded }, nil)
+	if err != nil {
+		return facts, err
+	}
+	defer withRecord.Close()
+	withFile, err := OpenPeers(PeerPort(conf), func() PeerState { return copied }, nil)
+	if err != nil {
+		return facts, err
+	}
+	defer withFile.Close()
+	nodes := p.peerAddresses(ctx, conf, local)
+	ask := func(peers *Peers) (best backing) {
+		for _, answer := range peers.QueryVersions(ctx, p.Env.Clock, keyRound, nodes) {
+			if answer.State == Quorate {
+				return answeredWithQuorum
+			}
+			best = answered
+		}
+		return best
+	}
+	for range platform.Poll(ctx, p.Env.Clock, keyRound, p.patience) {
+		facts.file, facts.record = ask(withFile), ask(withRecord)
+		if facts.choose() != undecided {
+			break
+		}
+	}
+	return facts, ctx.Err()
+}

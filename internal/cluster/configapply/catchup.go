@@ -1,0 +1,299 @@
+//go:build linux
+
+// This file is the part of the preparation in which a node catches up with its cluster, or learns that it cannot.
+
+package configapply
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"sync/atomic"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/lineage"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// listenTogether is how long a node listens for a cluster that calls it, although all nodes of its file agree.
+	// listenAlone is that for the only node of a file. It allows for ARP, which asks for a machine once a second.
+	listenTogether = callEvery + askEvery
+	listenAlone    = 2 * time.Second
+	// inheritLimit bounds the transfer of a lineage.Record, which has a few packets. Our choice.
+	inheritLimit = time.Second
+	// choicePath holds the argument of Choose.
+	choicePath = "/run/haobox/config-from"
+)
+
+// Choose records a choice, until this node has quorum or boots. The zero value withdraws it.
+func (n *Node) Choose(c Choice) error {
+	if c == choice(n.Env) {
+		return nil
+	}
+	text, _ := json.Marshal(c) // It has only a text and a flag.
+	return n.write(choicePath, text, 0o600)
+}
+
+func choice(env platform.Env) (c Choice) {
+	text, _ := env.FS.ReadFile(choicePath) // Mostly there is none.
+	if json.Unmarshal(text, &c) != nil {
+		return Choice{}
+	}
+	return c
+}
+
+// catchUp is one look for the cluster.
+type catchUp struct {
+	*preparation
+	// fromFile is true if the node began with cluster.conf, and false if with the configuration that it used last.
+	fromFile bool
+	// others is how many other nodes that has.
+	others int
+	state  atomic.Pointer[PeerState]
+	survey *survey
+}
+
+// agree finds out which configuration and which ciphers the cluster uses. Both win over this node's.
+func (p *preparation) agree(
+	ctx context.Context, conf *config.Config, local string, fromFile bool,
+) (*config.Config, corosyncconf.Crypto, error) {
+	c := &catchUp{preparation: p, fromFile: fromFile, others: max(len(conf.Nodes)-1, 0)}
+	c.state.Store(new(NewPeerState(p.Env, local, conf)))
+	crypto := c.current().Own.Crypto
+	if c.others == 0 && c.isNew() {
+		return conf, crypto, nil
+	}
+	port, listen, patience := PeerPort(conf), listenTogether, p.patience
+	if p.reloading { // The port is for the daemons.
+		port, listen, patience = 0, 0, joinPatience
+	} else if c.others == 0 {
+		listen = listenAlone
+	}
+	peers, err := OpenPeers(port, c.current, nil)
+	if err != nil { // Another process answers on that port already.
+		peers, err = OpenPeers(0, c.current, nil)
+	}
+	if err != nil {
+		return nil, crypto, err
+	}
+	defer peers.Close()
+	c.survey = peers.survey(p.Env.Clock, p.peerAddresses(ctx, conf, local))
+	err = c.decide(ctx, listen, patience)
+	if err != nil {
+		return nil, crypto, err
+	}
+	for _, r := range c.survey.all() {
+		if r.State != Starting && c.agreesWith(r) {
+			crypto = r.Crypto
+			break
+		}
+	}
+	c.inherit(ctx)
+	return c.current().conf, crypto, nil
+}
+
+func (c *catchUp) current() PeerState { return *c.state.Load() }
+
+// isNew reports whether a person is starting this node for the first time, so that it cannot come from a snapshot.
+func (c *catchUp) isNew() bool {
+	_, notPrepared := c.Env.FS.Stat(config.RunningPath)
+	_, neverPrepared := c.Env.FS.Stat(LastPath)
+	record := c.current().record
+	return len(record.History) == 0 && record.Evidence == nil && stayout.Current(c.Env.FS) == nil &&
+		(notPrepared == nil || neverPrepared != nil && !c.unattended)
+}
+
+func (c *catchUp) situation() situation {
+	state := c.current()
+	s := state.situation(choice(c.Env))
+	s.replies, s.evidence = c.survey.all(), state.record.Evidence
+	return s
+}
+
+func (c *catchUp) agreesWith(r reply) bool {
+	return r.trusted && !r.foreign && c.current().Own.Mark.Compare(r.Mark) == lineage.Same
+}
+
+// decide asks the network, and then the quorum disk if no cluster answers. It returns nil if the node may join.
+func (c *catchUp) decide(ctx context.Context, listen, patience time.Duration) error {
+	v, err := c.survey.agree(ctx, listen, patience, func() verdict { return c.situation().judge() }, c.adopt)
+	s := c.situation()
+	switch {
+	case v.take != nil && ctx.Err() == nil:
+		v.refusal = s.superseded(v.take.name, v.take.Mark)
+		if err != nil {
+			v.refusal.Reason.Text = err.Error()
+		}
+	case err != nil:
+		return err
+	case v.refusal == nil && !v.final:
+		v.refusal = c.askDisk(ctx, s)
+	}
+	if v.refusal == nil {
+		return nil
+	}
+	return c.refuse(c.current(), v.refusal)
+}
+
+// askDisk returns the evidence that the quorum disk has against this node, or nil.
+func (c *catchUp) askDisk(ctx context.Context, s situation) *lineage.Evidence {
+	conf := c.current().conf
+	mark := c.diskMark(conf)
+	switch {
+	case !DiskSupersedes(conf, mark, s.own.Mark):
+		return nil
+	case s.overruled():
+		c.infof("warning: overruling the quorum disk, which knows version %d of cluster.conf", mark.File.Version)
+	case s.rolledBack(mark) && s.accountsFor(c.QuorumDisk.Writers(ctx, c.Env.Clock, conf.Quorumd)) && ctx.Err() == nil:
+		c.infof("warning: the quorum disk knows version %d of cluster.conf, but all nodes have gone back to "+
+			"version %d; continuing with that", mark.File.Version, conf.Version)
+	default:
+		return s.superseded("the quorum disk", mark)
+	}
+	c.diskOverruled = true
+	return nil
+}
+
+// DiskSupersedes reports whether the mark on the quorum disk shows that a node of conf is out of date.
+func DiskSupersedes(conf *config.Config, disk, own lineage.Mark) bool {
+	public := lineage.Key{Packet: PeerState{conf: conf}.publicKey()}
+	return disk.Concerns(own, public.ID()) && disk.Supersedes(own)
+}
+
+// diskMark returns what the last node with quorum has written to the quorum disk, or the zero value.
+func (n *Node) diskMark(conf *config.Config) lineage.Mark {
+	if conf.Quorumd == nil || n.QuorumDisk == nil {
+		return lineage.Mark{}
+	}
+	mark, _ := lineage.Decode(n.QuorumDisk.ReadMark(conf.Quorumd)) // qdiskd looks again when it has the disk.
+	return mark
+}
+
+// refuse returns the reason of a refusal, and remembers it if it is evidence against this node.
+func (op *operation) refuse(state PeerState, e *lineage.Evidence) error {
+	if e.Mark.Supersedes(state.Own.Mark) {
+		op.updateLineage(state.conf, func(r *lineage.Record) { r.Evidence = e })
+	}
+	return &e.Reason
+}
+
+// updateLineage only warns if it fails: a full disk must not keep a healthy node out.
+func (op *operation) updateLineage(conf *config.Config, change func(*lineage.Record)) lineage.Record {
+	record, err := lineage.Update(op.Env.FS, conf.Name, change)
+	if err != nil {
+		op.infof("warning: %v", err)
+	}
+	return record
+}
+
+// inherit learns the cluster's past from the nodes that agree, and forgets the evidence against this one.
+func (c *catchUp) inherit(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, inheritLimit)
+	defer cancel()
+	state := c.current()
+	var records []lineage.Record
+	for _, r := range c.survey.all() {
+		if !c.agreesWith(r) || len(r.Mark.History) == 0 {
+			continue
+		}
+		if r.State != Starting && records == nil {
+			text, _ := c.survey.peers.fetch(ctx, c.Env.Clock, r.from, true) // The next start tries again.
+			records = append(records, lineage.Parse(text, state.conf.Name))
+		}
+		records = append(records, lineage.Record{History: r.Mark.History})
+	}
+	c.updateLineage(state.conf, func(own *lineage.Record) {
+		own.Evidence = nil
+		for _, other := range records {
+			own.Inherit(state.Own.Mark.File, other)
+		}
+	})
+}
+
+// adopt takes the file of another node, with its history.
+func (c *catchUp) adopt(file []byte, from reply) error {
+	doc, err := config.Parse("cluster.conf of "+from.Node, file)
+	if err != nil {
+		return err
+	}
+	state, next := c.current(), config.Decode(doc)
+	if next.Name != state.conf.Name || next.Version != from.Version {
+		return fmt.Errorf("it belongs to cluster %s, version %d", next.Name, next.Version)
+	}
+	err = c.store(file, from)
+	if err != nil {
+		return err
+	}
+	state = NewPeerState(c.Env, state.Own.Node, next)
+	state.record.Inherit(state.Own.Mark.File, lineage.Record{History: from.Mark.History})
+	state.Own.Mark.History = state.record.History
+	c.state.Store(&state)
+	return nil
+}
+
+// store makes the file of another node this one's cluster.conf, unless that has an edit which a person may still want
+// to activate. It keeps a copy of a configuration that the cluster has never had.
+func (c *catchUp) store(file []byte, from reply) error {
+	state := c.current()
+	own, version := state.Own.Mark, state.Own.Version
+	chosen, ancestor := choice(c.Env).From == from.name, from.Mark.Had(own.File)
+	if !ancestor && (chosen || own.Had(own.File)) {
+		kept := fmt.Sprintf("%s.%d-%08x", c.file(), version, own.File.Sum)
+		err := c.write(kept, state.File, 0o600)
+		if err != nil {
+			return err
+		}
+		c.infof("node %s does not know this node's version %d, which is kept as %s", from.Node, version, kept)
+	}
+	switch {
+	case !c.fromFile, from.Version == version && !chosen && !ancestor:
+		c.infof("using cluster.conf of node %s, version %d; %s stays as it is", from.Node, from.Version, c.file())
+	case from.Version < version && !chosen:
+		c.infof("the cluster uses version %d of cluster.conf, and so does this node; "+
+			`to activate version %d of %s, run "cman_tool version -r"`, from.Version, version, c.file())
+	default:
+		err := c.replaceOwn(file)
+		if err != nil {
+			return err
+		}
+		c.infof("%s had version %d; fetched version %d from node %s", c.file(), version, from.Version, from.Node)
+	}
+	return nil
+}
+
+// MarkOf returns this node's mark for the quorum disk. With quorate, conf and the key count as the cluster's.
+func MarkOf(env platform.Env, conf *config.Config, quorate bool) lineage.Mark {
+	corosyncKey, _ := corosyncKeyOf(env, conf)
+	record, key := lineage.Load(env.FS, conf.Name), lineage.Key{Packet: localnode.DeriveKey(corosyncKey)}
+	if quorate {
+		noteQuorum(&record, conf, key, keyIsVerified(env, conf))
+	}
+	mark := record.Mark(lineage.FileOf(conf), key)
+	mark.Nodes = lineage.NodesOf(conf)
+	return mark
+}
+
+// replaceOwn writes cluster.conf and keeps the old one, as ccs_tool does.
+func (n *Node) replaceOwn(text []byte) error {
+	old, err := n.Env.FS.ReadFile(n.file())
+	if err != nil || bytes.Equal(old, text) {
+		return err
+	}
+	mode := fs.FileMode(0o640)
+	info, err := n.Env.FS.Stat(n.file())
+	if err == nil {
+		mode = info.Mode().Perm()
+	}
+	err = n.Env.FS.WriteFile(n.file()+".old", old, mode)
+	if err != nil {
+		return err
+	}
+	return n.Env.FS.WriteFile(n.file(), text, mode)
+}

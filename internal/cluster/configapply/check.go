@@ -1,0 +1,293 @@
+//go:build linux
+
+// This file collects the facts with which package confchange judges a file; see docs/adr/0062.
+
+package configapply
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/corosync"
+	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+const (
+	// AskLimit bounds each question about the live cluster. Our choice: luci waits 10 s for all of them.
+	AskLimit = 8 * time.Second
+	// testLimit bounds "corosync -t", which looks up the names of all nodes. Our choice.
+	testLimit = 20 * time.Second
+	// dlmPath exists while dlm_controld runs.
+	dlmPath = "/run/dlm_controld/dlm_controld.pid"
+)
+
+// Plan returns what the cluster that runs on this node makes of a file. The plan is empty if none runs.
+// Plan changes nothing.
+func (n *Node) Plan(ctx context.Context, doc *xmldoc.Document) (plan confchange.Plan, err error) {
+	old, err := localnode.ReadConfig(n.Env, config.RunningPath, localnode.Running)
+	if errors.Is(err, fs.ErrNotExist) {
+		return plan, nil
+	}
+	if err != nil {
+		return plan, err
+	}
+	match, err := localnode.Match(ctx, n.Env, old, corosync.Config{})
+	if err != nil || match.Connect() != nil {
+		return plan, err // corosync runs the sample or somebody else's cluster, and a new file may be the remedy.
+	}
+	next := config.Decode(doc)
+	live, err := n.liveCluster(ctx, old, next)
+	if err != nil || len(live.Members) == 0 {
+		return plan, err
+	}
+	live.Moves, live.Absent, err = n.begin(Options{}).findMoves(ctx, old, next, live.Members)
+	if err != nil {
+		return plan, err
+	}
+	plan = confchange.Compare(old, next, live)
+	n.checkMachine(ctx, &plan, old, next)
+	if plan.Err() == nil && len(plan.Differences) > 0 && localnode.OnCorosync(n.Env) {
+		n.checkAddresses(ctx, &plan, old, next)
+		n.checkDisk(&plan, old, next)
+		n.checkWatchdog(&plan, old.Quorumd, next.Quorumd)
+		n.checkQdevice(ctx, &plan, old, next)
+		if localnode.KeepsCorosyncConf(n.Env) {
+			checkKept(&plan, old, next, live)
+		} else {
+			n.checkCorosync(ctx, &plan, old, next)
+		}
+	}
+	return plan, nil
+}
+
+// PlanAlone is Plan for a daemon that takes next by itself, without the other members and without corosync.
+// It needs no rights beyond those of a daemon.
+func (n *Node) PlanAlone(ctx context.Context, old, next *config.Config) (confchange.Plan, error) {
+	live, err := n.liveCluster(ctx, old, next)
+	if err != nil {
+		return confchange.Plan{}, err
+	}
+	live.Alone = true
+	plan := confchange.Compare(old, next, live)
+	n.checkMachine(ctx, &plan, old, next)
+	if plan.Err() != nil {
+		return plan, nil
+	}
+	if err := n.checkAlone(ctx, old, next, len(live.Members) > 0); err != nil {
+		plan.Refuse("the change cannot be made by a reload", err.Error())
+	}
+	return plan, nil
+}
+
+// liveCluster returns what confchange.Compare needs to know. The result has no members if no cluster runs here.
+func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live confchange.Cluster, err error) {
+	status, err := n.observe(ctx, old)
+	live = votesOf(status, old)
+	live.Kept = localnode.KeepsCorosyncConf(n.Env)
+	if next.Quorumd != nil {
+		live.DiskFault = errors.New("this program cannot check <quorumd>")
+		if n.QuorumDisk != nil {
+			live.DiskFault = n.QuorumDisk.CheckSettings(next)
+		}
+	}
+	if errors.Is(err, cluster.ErrNotRunning) {
+		return live, nil
+	}
+	if err != nil {
+		return live, fmt.Errorf("list the cluster members: %w", err)
+	}
+	match, err := localnode.Match(ctx, n.Env, next, corosync.Config{Limit: AskLimit})
+	if err != nil {
+		return live, err
+	}
+	_, noDLM := n.Env.FS.Stat(dlmPath)
+	named := next.NamedSecrets()
+	live.Corosync, live.KeyChanges, live.DLM = match.Differences, n.keyChanges(old, next), noDLM == nil
+	live.MissingSecrets = secrets.Missing(n.Env.FS, named)
+	live.NoKey = named != nil && localnode.SecretKey(n.Env, next) == nil
+	live.Alone, live.Systemd = !localnode.OnCorosync(n.Env), systemd.Running()
+	if slices.ContainsFunc(old.Nodes, func(node config.Node) bool { return next.Node(node.Name) == nil }) {
+		live.Unfenced, err = n.unfenced(ctx, live.Members)
+	}
+	live.CutOff = !status.Quorate && n.hasLostMembers(ctx)
+	return live, err
+}
+
+// observe is status within AskLimit, for a node whose running configuration is conf.
+func (n *Node) observe(ctx context.Context, conf *config.Config) (cluster.Status, error) {
+	if n.engine != nil {
+		ctx, cancel := context.WithTimeout(ctx, AskLimit)
+		defer cancel()
+		return n.status(ctx)
+	}
+	return engine.Ask(ctx, AskLimit, func(ctx context.Context) (cluster.Engine, error) {
+		return localnode.Observe(ctx, n.Env, conf, corosync.Config{Limit: AskLimit})
+	})
+}
+
+// keyChanges reports whether corosync would encrypt in another way with next.
+func (n *Node) keyChanges(old, next *config.Config) bool {
+	key := func(conf *config.Config) []byte {
+		name, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+		text, _ := n.Env.FS.ReadFile(name) // Without a file, the cluster's name is the key.
+		return text
+	}
+	if localnode.Crypto(n.Env).Plain() {
+		return next.Totem.SecAuth && key(next) != nil
+	}
+	return !next.Totem.SecAuth || !bytes.Equal(key(old), key(next))
+}
+
+// hasLostMembers reports whether this node has worked in the fence domain, and nodes have failed since.
+// A node that waits for its first quorum has victims too, or its fenced does not answer.
+func (n *Node) hasLostMembers(ctx context.Context) bool {
+	victims, joined, err := n.Daemons.Victims(ctx)
+	return err == nil && joined && len(victims) > 0
+}
+
+// unfenced returns the victims of fenced, and the absent nodes that still own a service.
+func (n *Node) unfenced(ctx context.Context, members []int) (ids []int, err error) {
+	victims, _, fencedErr := n.Daemons.Victims(ctx)
+	owners, rgmanagerErr := n.Daemons.ServiceOwners(ctx)
+	failures := slices.DeleteFunc([]error{fencedErr, rgmanagerErr}, func(err error) bool {
+		return errors.Is(err, ErrDaemonNotRunning)
+	})
+	err = errors.Join(failures...)
+	if err != nil {
+		return nil, fmt.Errorf("check whether all failed nodes are fenced: %w", err)
+	}
+	for _, id := range victims {
+		ids = append(ids, int(id))
+	}
+	for _, id := range owners {
+		if !slices.Contains(members, int(id)) {
+			ids = append(ids, int(id))
+		}
+	}
+	return ids, nil
+}
+
+// checkAddresses refuses new names that have no address, or a wrong one.
+func (n *Node) checkAddresses(ctx context.Context, plan *confchange.Plan, old, next *config.Config) {
+	local, _ := localnode.LocalName(ctx, n.Env, old) // Without a name, corosync reports a missing address.
+	isLocal := func(a netip.Addr) bool { return slices.Contains(host.Local(), a.Unmap()) }
+	for _, node := range next.Nodes {
+		for _, name := range corosyncconf.RingNames(&node) {
+			if slices.Contains(corosyncconf.RingNames(old.Node(node.Name)), name) {
+				continue
+			}
+			found, _ := host.Addresses(ctx, n.Env.Runner, name) // No answer is the same as no address.
+			switch {
+			case len(found) == 0:
+				plan.Refuse("cannot resolve the new name "+name,
+					"add it to /etc/hosts or to DNS")
+			case node.Name == local && !slices.ContainsFunc(found, isLocal):
+				plan.Refuse(fmt.Sprintf("%s is not an address of node %s", name, local), "set up that interface first")
+			}
+		}
+	}
+}
+
+// checkDisk refuses a new quorum disk that this machine does not have.
+func (n *Node) checkDisk(plan *confchange.Plan, old, next *config.Config) {
+	if next.Quorumd == nil || old.Quorumd != nil {
+		return
+	}
+	err := n.QuorumDisk.Find(next.Quorumd)
+	if err != nil {
+		plan.Refuse(err.Error(), `attach it to all nodes, and label it with "mkqdisk -c DEVICE -l LABEL"`)
+	}
+}
+
+// checkWatchdog refuses a new use of a watchdog that this machine cannot provide. was and now may be nil.
+func (n *Node) checkWatchdog(plan *confchange.Plan, was, now *config.Quorumd) {
+	if now == nil || was != nil && was.Watchdog == now.Watchdog && (was.Fencing || !now.Fencing) {
+		return
+	}
+	err := n.QuorumDisk.CheckWatchdog(now)
+	if err != nil {
+		plan.Refuse("qdiskd cannot use the watchdog", err.Error())
+	}
+}
+
+// keptRemedy is the way to a change that needs another corosync.conf than the one that the administrator maintains.
+const keptRemedy = "you maintain " + corosyncconf.Path + ": change it on all nodes first, or remove " +
+	corosyncconf.KeepPath + " on all nodes to leave it to haobox"
+
+// checkKept refuses a file that needs another corosync.conf than the one that the administrator maintains.
+func checkKept(plan *confchange.Plan, old, next *config.Config, live confchange.Cluster) {
+	switch {
+	case len(live.Corosync) > 0:
+		plan.Refuse(live.Corosync[0].Text, keptRemedy)
+	case old.Quorumd == nil && next.Quorumd != nil:
+		plan.Refuse("a quorum disk needs a corosync.conf that is generated from cluster.conf",
+			"remove "+corosyncconf.KeepPath+" on all nodes first")
+	}
+}
+
+// checkCorosync asks corosync whether it would start with the file.
+func (n *Node) checkCorosync(ctx context.Context, plan *confchange.Plan, old, next *config.Config) {
+	const what = "corosync cannot run with this file"
+	o := corosyncconf.Options{Crypto: localnode.Crypto(n.Env)}
+	err := n.forCorosync(ctx, next, &o)
+	if err != nil {
+		plan.Refuse(what, err.Error())
+	}
+	text, notes := corosyncconf.Translate(next, o)
+	fatal := slices.IndexFunc(notes, func(note corosyncconf.Note) bool { return note.Fatal })
+	if fatal >= 0 {
+		plan.Refuse(what, notes[fatal].Text)
+	}
+	renumbered := *old
+	renumbered.Version = next.Version
+	before, _ := corosyncconf.Translate(&renumbered, o)
+	if plan.Err() != nil || bytes.Equal(before, text) {
+		return
+	}
+	file := fmt.Sprintf("%s/corosync.conf.%d-%d", path.Dir(NextPath), os.Getpid(), n.Env.Clock.Now().UnixNano())
+	// In corosync's own log, the end of the test would look like the end of corosync.
+	logToStderr := strings.NewReplacer("to_stderr: no", "to_stderr: yes", "to_syslog: yes", "to_syslog: no",
+		"to_logfile: yes", "to_logfile: no")
+	err = n.Env.FS.WriteFile(file, []byte(logToStderr.Replace(string(text))), 0o600)
+	if err != nil {
+		plan.Refuse("corosync cannot test this file", err.Error())
+		return
+	}
+	defer n.Env.FS.Remove(file)
+	var out strings.Builder
+	res, err := n.Env.Runner.Run(ctx, platform.Cmd{
+		Path: "corosync", Args: []string{"corosync", "-t", "-c", n.Env.FS.Path(file)},
+		Stdout: &out, Stderr: &out, Limit: testLimit,
+	})
+	if err == nil && !res.OK() { // If corosync cannot be run, the reload has the last word.
+		plan.Refuse(what, parseError(out.String()))
+	}
+}
+
+// parseError picks the reason out of what "corosync -t" has printed.
+func parseError(out string) string {
+	_, reason, found := strings.Cut(out, "parse error in config: ")
+	if found {
+		out, _, _ = strings.Cut(reason, "\n")
+	}
+	return strings.Join(strings.Fields(out), " ")
+}

@@ -1,0 +1,178 @@
+//go:build linux
+
+// This file has requests and answers in a group of the engine.
+
+package configapply
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+)
+
+// leaveLimit bounds the wait for the engine to confirm that a groupCaller has left its group. Our choice.
+const leaveLimit = 10 * time.Second
+
+// errUnanswered means that an exchange ended, by its limit or its context, while answers were missing.
+var errUnanswered = errors.New("not all members answered in time")
+
+// groupJob carries out one request, and sends the answer to the group.
+type groupJob func(cluster.Group)
+
+// serveGroup joins a group and passes each message to accept, which returns a groupJob or nil. It runs the jobs
+// of other nodes one at a time, until stop is called or the engine is gone. stop waits for a running job.
+func serveGroup(e cluster.Engine, group string, accept func(cluster.Message) groupJob) (stop func(), err error) {
+	jobs, ended := make(chan groupJob, 16), make(chan struct{})
+	end := sync.OnceFunc(func() { close(ended) })
+	g, err := e.Join(group, func(ev cluster.Event) {
+		switch ev := ev.(type) {
+		case cluster.Lost:
+			end()
+		case cluster.Message:
+			job := accept(ev)
+			if job == nil || ev.From.Node == e.Local().ID {
+				return
+			}
+			select {
+			case jobs <- job:
+			default: // There are too many requests, and this one gets no answer.
+			}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	var worker sync.WaitGroup
+	worker.Go(func() {
+		for {
+			select {
+			case job := <-jobs:
+				job(g)
+			case <-ended:
+				return
+			}
+		}
+	})
+	return func() {
+		end()
+		worker.Wait()
+		_ = g.Leave()
+	}, nil
+}
+
+// groupCaller is a process that has joined a group in order to send requests. It is not safe for concurrent use.
+type groupCaller struct {
+	cluster.Group
+	// Members are the processes in the group that have got the last request and have not left since.
+	Members []cluster.Member
+
+	// view is the group as of the last event that was read.
+	view   cluster.View
+	events <-chan cluster.Event
+	// done is closed when events are no longer delivered, which cancel causes.
+	done   <-chan struct{}
+	cancel func()
+}
+
+// joinGroup joins a group. The groupCaller works until ctx ends or Close is called.
+func joinGroup(ctx context.Context, e cluster.Engine, group string) (*groupCaller, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	events := make(chan cluster.Event, 64)
+	g, err := e.Join(group, func(ev cluster.Event) {
+		select {
+		case events <- ev:
+		case <-ctx.Done():
+		}
+	})
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	return &groupCaller{Group: g, events: events, done: ctx.Done(), cancel: cancel}, nil
+}
+
+// Exchange sends a request, and passes all messages of the group to receive, which reports whether a message is
+// the request itself. Exchange returns when the request has come back and done returns true. The error is
+// errUnanswered after limit, or that of the engine.
+func (c *groupCaller) Exchange(
+	ctx context.Context, limit time.Duration, request []byte,
+	receive func(cluster.Message) (isRequest bool), done func() bool,
+) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err := c.Send(request)
+	if err != nil {
+		return err
+	}
+	// Once the request has come back, all who are in the view have it. Who joins later has not got it.
+	delivered := false
+	for !delivered || !done() {
+		select {
+		case <-ctx.Done():
+			return errUnanswered
+		case ev := <-c.events:
+			switch ev := ev.(type) {
+			case cluster.Lost:
+				return ev.Err
+			case cluster.View:
+				c.view = ev
+				c.Members = slices.DeleteFunc(c.Members, func(m cluster.Member) bool { return !ev.Has(m) })
+			case cluster.Message:
+				if receive(ev) {
+					delivered, c.Members = true, slices.Clone(c.view.Members)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// Stay drops all events until leave is called, which then does Close.
+func (c *groupCaller) Stay() (leave func()) {
+	stop := make(chan struct{})
+	var dropping sync.WaitGroup
+	dropping.Go(func() {
+		for {
+			select {
+			case <-c.events:
+			case <-stop:
+				return
+			}
+		}
+	})
+	return func() {
+		close(stop)
+		dropping.Wait()
+		c.Close()
+	}
+}
+
+// Abandon leaves the group, and does not wait until that is done.
+func (c *groupCaller) Abandon() {
+	c.cancel()
+	_ = c.Leave() // It fails only with the engine.
+}
+
+// Close leaves the group and waits until that is done, so that this process can join it again.
+func (c *groupCaller) Close() {
+	defer c.cancel()
+	limit := time.NewTimer(leaveLimit)
+	defer limit.Stop()
+	err := c.Leave()
+	for left := err != nil; !left; {
+		select {
+		case <-c.done:
+			return
+		case <-limit.C:
+			return
+		case ev := <-c.events:
+			view, isView := ev.(cluster.View)
+			_, lost := ev.(cluster.Lost)
+			left = lost || isView && !view.Has(c.Self()) && !view.Transitional
+		}
+	}
+}

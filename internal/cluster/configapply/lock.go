@@ -1,0 +1,60 @@
+// This file lets one command at a time edit a cluster.conf, so that two
+// people lose nothing.
+
+package configapply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/proc"
+)
+
+const (
+	// editLimit bounds the wait for one other command, ours: an edit takes milliseconds,
+	// on a busy machine a second.
+	editLimit = 10 * time.Second
+	// queueLimit bounds the wait for many commands that edit one after the other, ours.
+	queueLimit = 5 * time.Minute
+	lockEvery  = 50 * time.Millisecond
+)
+
+// Lock waits for exclusive access to the file and keeps it until release is called.
+// A missing file needs no lock. It keeps waiting as long as others replace the file.
+func Lock(ctx context.Context, env platform.Env, name string) (release func(), err error) {
+	name = config.Target(env.FS, name)
+	path := env.FS.Path(name)
+	began := env.Clock.Now()
+	changed := began
+	var written time.Time
+	for {
+		release, err = proc.Hold(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			return func() {}, nil
+		}
+		if !errors.Is(err, proc.ErrLocked) {
+			return release, err
+		}
+		now := env.Clock.Now()
+		if info, err := env.FS.Stat(name); err == nil && !info.ModTime().Equal(written) {
+			written, changed = info.ModTime(), now
+		}
+		if now.Sub(changed) > editLimit {
+			return nil, fmt.Errorf("another command has been editing %s for %v: try again when it has finished",
+				path, phrase.Duration(editLimit))
+		}
+		if now.Sub(began) > queueLimit {
+			return nil, fmt.Errorf("other commands have been editing %s for %v: try again when they have finished",
+				path, phrase.Duration(queueLimit))
+		}
+		if err := env.Clock.Sleep(ctx, lockEvery); err != nil {
+			return nil, err
+		}
+	}
+}

@@ -1,0 +1,39 @@
+//go:build linux
+
+package configapply
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+)
+
+// checkMachine refuses a file whose fence devices would switch another machine off for this node. A fault that the
+// running file has too is no reason, so that several nodes can be corrected one by one.
+func (n *Node) checkMachine(ctx context.Context, plan *confchange.Plan, old, next *config.Config) {
+	facts := machineid.Load(n.Env.FS)
+	if facts.Machine == (config.Machine{}) {
+		return
+	}
+	local, _ := localnode.LocalName(ctx, n.Env, old) // Without a name there is nothing to compare.
+	before := facts.Judge(old, local)
+	facts.Machine = before.Machine // libvirt's name for it stays true.
+	if v := facts.Judge(next, local); v.Err() != nil && v.Fault != before.Fault {
+		plan.Refuse(v.Fault, `correct the device; to move the node to another machine, run "haobox node stop `+
+			local+`" first`)
+	}
+}
+
+// explainMisfit returns misfit, which may be nil, or else the reason to stay out that lies behind it. A clone with its
+// original's host name lacks that node's address, and must not be told to take it.
+func (n *Node) explainMisfit(ctx context.Context, conf *config.Config, misfit error) error {
+	if misfit == nil {
+		return nil
+	}
+	claimed, _ := localnode.LocalName(ctx, n.Env, conf) // Without a name there is nothing to compare.
+	return cmp.Or(machineid.Check(n.Env.FS, conf, claimed).Err(), misfit)
+}

@@ -1,0 +1,33 @@
+//go:build !linux
+
+package configapply
+
+import (
+	"context"
+	"errors"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// Plan returns an empty plan: a cluster runs only on Linux.
+func (*Node) Plan(context.Context, *xmldoc.Document) (confchange.Plan, error) {
+	return confchange.Plan{}, nil
+}
+
+// Apply fails: a cluster runs only on Linux.
+func (*Node) Apply(context.Context, *xmldoc.Document, confchange.Request, func(Notice)) (confchange.Outcome, error) {
+	return confchange.Outcome{}, errors.ErrUnsupported
+}
+
+// Preflight finds nothing: a cluster runs only on Linux.
+func (*Node) Preflight(context.Context, *config.Config) Findings { return Findings{} }
+
+// Forecast finds nothing: a cluster runs only on Linux.
+func (*Node) Forecast(context.Context, *config.Config) confchange.Forecast {
+	return confchange.Forecast{}
+}
+
+// Activate fails: a cluster runs only on Linux.
+func (*Node) Activate(context.Context, ActivateOptions) error { return errors.ErrUnsupported }

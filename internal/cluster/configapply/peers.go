@@ -1,0 +1,195 @@
+//go:build linux
+
+// This file asks and answers nodes whose corosync is not running yet, over UDP; see docs/adr/0020.
+
+package configapply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// askEvery is the pause between questions to a node that does not answer.
+	askEvery = 200 * time.Millisecond
+	// fetchLimit bounds the transfer of one file.
+	fetchLimit = 10 * time.Second
+	// strangerPause bounds how often packets of strangers make a daemon look for a new key. It is below askEvery.
+	strangerPause = 100 * time.Millisecond
+	// corosyncPort is the one of cman(5) and corosync.conf(5).
+	corosyncPort = 5405
+)
+
+// PeerPort is the UDP port for configurations: the one below corosync's, which cman
+// used as well, so that firewalls for clusters have it open.
+func PeerPort(cfg *config.Config) int {
+	if cfg.Cman.Port > 1 {
+		return cfg.Cman.Port - 1
+	}
+	return corosyncPort - 1
+}
+
+// KeysOf makes the keys of this node for a configuration.
+func KeysOf(env platform.Env, cfg *config.Config) Keys {
+	key, secret := corosyncKeyOf(env, cfg)
+	return NewKeys(key, secret, cfg)
+}
+
+func corosyncKeyOf(env platform.Env, cfg *config.Config) (key []byte, secret bool) {
+	name, _ := corosyncconf.KeyFile(cfg, corosyncconf.Options{})
+	key, err := secrets.ReadFile(env.FS, name)
+	if errors.Is(err, secrets.ErrLost) {
+		return unknownKey(), true
+	}
+	if err == nil {
+		return key, true
+	}
+	return []byte(corosyncconf.PublicKey(cfg.Name)), false
+}
+
+// Peers talks with the other nodes about configurations.
+type Peers struct {
+	conn       *net.UDPConn
+	state      func() PeerState
+	onQuestion func(Packet)
+	answers    chan Packet
+	// callers has the senders of questions with Packet.Call.
+	callers  chan netip.AddrPort
+	receiver sync.WaitGroup
+}
+
+// OpenPeers answers questions on port until Close. state is called for each
+// packet of a node; onQuestion, which may be nil, gets the questions.
+func OpenPeers(port int, state func() PeerState, onQuestion func(Packet)) (*Peers, error) {
+	conn, err := net.ListenUDP("udp", &net.UDPAddr{Port: port})
+	if err != nil {
+		return nil, fmt.Errorf("serve configuration requests: %w", err)
+	}
+	p := &Peers{conn: conn, state: state, onQuestion: onQuestion, answers: make(chan Packet, 64)}
+	p.callers = make(chan netip.AddrPort, maxCallers)
+	p.receiver.Go(p.receive)
+	return p, nil
+}
+
+// Close closes the port, and waits until no callback runs.
+func (p *Peers) Close() {
+	p.conn.Close()
+	p.receiver.Wait()
+}
+
+func (p *Peers) receive() {
+	b := make([]byte, PacketSize+1)
+	k := p.state()
+	var refreshedAt time.Time
+	for {
+		n, from, err := p.conn.ReadFromUDPAddrPort(b)
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		if err != nil {
+			continue // an ICMP error of an earlier packet
+		}
+		m, key, ok := k.open(b[:n])
+		if ok && !m.otherKey || time.Since(refreshedAt) >= strangerPause {
+			k, refreshedAt = p.state(), time.Now()
+			m, key, ok = k.open(b[:n])
+		}
+		if !ok {
+			continue
+		}
+		if m.Answer {
+			select {
+			case p.answers <- m:
+			default: // The node will be asked again.
+			}
+			continue
+		}
+		if answer := k.answer(m, key); answer != nil {
+			_, _ = p.conn.WriteToUDPAddrPort(answer, from)
+		}
+		if m.Call && len(p.callers) < cap(p.callers) {
+			p.callers <- netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
+		}
+		if p.onQuestion != nil {
+			p.onQuestion(m)
+		}
+	}
+}
+
+// round passes answers to done until it returns true or it is time to ask again.
+// The error is that of ctx, or errTimeUp when over delivers.
+func (p *Peers) round(
+	ctx context.Context, clock platform.Clock, deadline <-chan time.Time, done func(Packet) bool,
+) error {
+	again, stop := clock.After(askEvery)
+	defer stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-deadline:
+			return errTimeUp
+		case <-again:
+			return nil
+		case m := <-p.answers:
+			if done(m) {
+				return nil
+			}
+		}
+	}
+}
+
+// The reasons why fetch gets no file.
+var (
+	errTimeUp     = fmt.Errorf("it did not arrive within %v: copy it by hand", phrase.Duration(fetchLimit))
+	errUnreadable = errors.New("that node will not send it, because the two nodes share neither a secret key nor a " +
+		"fence device password: copy it by hand")
+)
+
+// fetch gets the cluster.conf of a node, or its lineage.Record, part by part.
+func (p *Peers) fetch(ctx context.Context, clock platform.Clock, from netip.AddrPort, record bool) ([]byte, error) {
+	k := p.state()
+	deadline, stop := clock.After(fetchLimit)
+	defer stop()
+	var file []byte
+	for i := 0; i < len(k.Keys.Files); {
+		q := k.Own
+		q.ID, q.Lineage = rand.Uint64(), record
+		q = k.Keys.Ask(q, i, len(file))
+		_, _ = p.conn.WriteToUDPAddrPort(k.Keys.Seal(q), from) // One that is lost is repeated.
+		var m Packet
+		answered := false
+		err := p.round(ctx, clock, deadline, func(a Packet) bool {
+			m, answered = a, a.ID == q.ID
+			return answered
+		})
+		if err != nil {
+			return nil, err
+		}
+		if !answered {
+			continue
+		}
+		switch part, ok := k.Keys.Part(m, i); {
+		case !ok:
+			i, file = i+1, nil
+		case m.Offset == len(file):
+			file = append(file, part...)
+			if len(file) == m.Size {
+				return file, nil
+			}
+		}
+	}
+	return nil, errUnreadable
+}

@@ -1,0 +1,153 @@
+//go:build linux
+
+// This file decides what a node tells whom. A machine with another key only learns that this node is running, whether
+// it has quorum, and whether that machine is still one of the nodes. With a former key, it also learns the version.
+
+package configapply
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/lineage"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/platform"
+)
+
+// PeerState is what a node shares with its peers.
+type PeerState struct {
+	Keys Keys
+	// Own describes the node. It is the beginning of each of its packets.
+	Own Packet
+	// File is the text of the configuration that Own describes.
+	File []byte
+
+	// conf is that configuration. If it is nil, the node talks only with those who have its key.
+	conf    *config.Config
+	record  lineage.Record
+	members []cluster.NodeID
+	// wrongMachine is Packet.Machine.
+	wrongMachine config.Machine
+}
+
+// NewPeerState describes the node of that name before its corosync is running.
+func NewPeerState(env platform.Env, name string, conf *config.Config) PeerState {
+	state := describe(name, conf, KeysOf(env, conf), lineage.Load(env.FS, conf.Name))
+	state.Own.Crypto = localnode.Crypto(env)
+	if v := machineid.Check(env.FS, conf, name); v.Err() != nil {
+		state.wrongMachine = v.Machine
+	}
+	return state
+}
+
+func describe(name string, conf *config.Config, keys Keys, record lineage.Record) PeerState {
+	own := Packet{
+		Node: name, Version: conf.Version, Mark: record.Mark(lineage.FileOf(conf), keys.recorded()),
+		BigEndian: binary.NativeEndian.Uint16([]byte{0, 1}) == 1,
+	}
+	own.Outdated = record.Evidence != nil && record.Evidence.Mark.Supersedes(own.Mark)
+	if node := conf.Node(name); node != nil {
+		own.NodeID = node.ID
+	}
+	return PeerState{Keys: keys, Own: own, File: conf.Doc.Bytes(), conf: conf, record: record}
+}
+
+// situation returns what this node knows before it has any answer or evidence.
+func (s PeerState) situation(c Choice) situation {
+	return situation{own: s.Own, peers: max(len(s.conf.Nodes)-1, 0), nodes: lineage.NodesOf(s.conf), choice: c}
+}
+
+// publicKey is made from the cluster's name, so every node that the cluster has ever had knows it.
+func (s PeerState) publicKey() Key {
+	if s.conf == nil {
+		return s.Keys.Packet
+	}
+	return localnode.DeriveKey([]byte(corosyncconf.PublicKey(s.conf.Name)))
+}
+
+// questions returns the packets that ask one machine: one with this node's key, and one for a machine that lacks it.
+func (s PeerState) questions(id uint64, call bool) [][]byte {
+	q, public := s.Own, Keys{Packet: s.publicKey()}
+	call = call && q.Version > 0 // Nobody needs to ask an observer.
+	q.ID, q.Machine = id, s.wrongMachine
+	if public.Packet == s.Keys.Packet {
+		q.Call = call
+		return [][]byte{s.Keys.Seal(q)}
+	}
+	open := Packet{ID: id, Call: call, Mark: lineage.Mark{Key: s.Keys.recorded().ID()}}
+	return [][]byte{s.Keys.Seal(q), public.Seal(open)}
+}
+
+// open decrypts a packet with this node's key, a retired one or the public one, and returns that key too.
+func (s PeerState) open(packet []byte) (m Packet, key lineage.Key, ok bool) {
+	if len(packet) != PacketSize {
+		return m, key, false
+	}
+	own, public := s.Keys.recorded(), lineage.Key{Packet: s.publicKey()}
+	for _, key = range slices.Concat([]lineage.Key{own}, s.record.Retired(own), []lineage.Key{public}) {
+		m, ok = Keys{Packet: key.Packet}.Open(packet)
+		if ok {
+			m.otherKey = key != own
+			m.retiredKey = slices.Contains(s.Own.Mark.Retired, key.ID())
+			break
+		}
+	}
+	return m, key, ok
+}
+
+// answer returns the packet that answers a question, or nil. key has opened the question.
+func (s PeerState) answer(q Packet, key lineage.Key) []byte {
+	if !q.otherKey {
+		own, file := s.Own, s.File
+		own.Unlisted = s.lacks(q)
+		if own.Unlisted {
+			q.Proof = nil // The file may have passwords that were changed because of that machine.
+		} else if q.Lineage {
+			file = s.record.Encode()
+		}
+		return s.Keys.Seal(s.Keys.Reply(q, own, file))
+	}
+	mark := lineage.Mark{Key: s.Keys.recorded().ID()}
+	if q.Mark.Key == mark.Key || s.Keys.Packet.isLost() && !q.retiredKey {
+		return nil // It has asked with this node's key too, or may have the one that this node has lost.
+	}
+	if q.retiredKey {
+		mark.Retired = []lineage.KeyID{key.ID()}
+	}
+	if file := s.Own.Mark.File; q.retiredKey && s.Own.Mark.Had(file) { // The new key alone may not be enough.
+		mark.File, mark.History = file, []lineage.File{file}
+	}
+	return Keys{Packet: key.Packet}.Seal(Packet{
+		ID: q.ID, Answer: true, State: s.Own.State, Mark: mark, Unlisted: s.lacks(q), Outdated: s.Own.Outdated,
+		Version: int(mark.File.Version), Voucher: Key(key.Proof).vouch(q.ID),
+	})
+}
+
+// lacks reports whether the sender of a question is no node of this configuration. One that was renamed while it was
+// off still has its id.
+func (s PeerState) lacks(q Packet) bool {
+	return s.conf != nil && q.NodeID != 0 && s.conf.Node(q.Node) == nil &&
+		(s.conf.NodeByID(q.NodeID) == nil || slices.Contains(s.members, cluster.NodeID(q.NodeID)))
+}
+
+// noteQuorum adds to a record what this node has quorum with. verified says that the key comes from the record of keys
+// and secrets. Any other may have been damaged since corosync read it, so it never retires that of the healthy nodes.
+func noteQuorum(record *lineage.Record, conf *config.Config, key lineage.Key, verified bool) {
+	known := record.Keys
+	retires := len(known) > 0 && known[len(known)-1].Packet != key.Packet
+	record.Add(conf, key, PeerPort(conf))
+	if Key(key.Packet).isLost() || retires && !verified {
+		record.Keys = known
+	}
+}
+
+// keyIsVerified reports whether KeysOf takes corosync's key from the record of keys and secrets.
+func keyIsVerified(env platform.Env, conf *config.Config) bool {
+	record, _ := secrets.Load(env.FS) // One that cannot be read verifies nothing.
+	return record.Get(secrets.KeyID).Exists() && localnode.ManagesKey(env, conf)
+}

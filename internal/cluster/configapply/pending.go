@@ -1,0 +1,182 @@
+//go:build linux
+
+// This file has the record with which each member can finish a change whose leader is gone; see docs/adr/0115.
+
+package configapply
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/revision"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/uptime"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// pendingPath holds the Pending change. It is in /run: after a boot, nobody knows what has happened meanwhile.
+	pendingPath = "/run/haobox/change.json"
+	// pendingLimit is the age at which a change is no longer finished. Our choice: a person has stepped in by then.
+	pendingLimit = 30 * time.Minute
+	// resumePause is the shortest time between two looks for the leader of a change. Our choice: most changes end
+	// within it.
+	resumePause = 2 * time.Second
+)
+
+// Pending is a change that this node has agreed to, and that has no result yet.
+type Pending struct {
+	Version int               `json:"version"`
+	Origin  confchange.Origin `json:"origin"`
+	confchange.Terms
+	// Old is the file that a rollback brings back.
+	Old []byte `json:"old"`
+	// Steps are those of the activation. They are nil once this node has done them all.
+	Steps    []confchange.Step `json:"steps,omitempty"`
+	Services []Expectation     `json:"services,omitempty"`
+	// Incomplete says that this node could not find out all the services that were running.
+	Incomplete bool `json:"incomplete,omitempty"`
+	// TakesOver says that units are stopped or disabled for it.
+	TakesOver bool `json:"takes_over,omitempty"`
+	// Written is when this record was last written.
+	Written uptime.Stamp `json:"written,omitzero"`
+}
+
+// ReadPending returns the change that is under way on this node, if there is one.
+func ReadPending(env platform.Env) (p Pending, found bool) {
+	info, err := env.FS.Stat(pendingPath)
+	if err != nil {
+		return p, false
+	}
+	text, err := env.FS.ReadFile(pendingPath)
+	if err != nil || json.Unmarshal(text, &p) != nil ||
+		p.Written.Age(env.FS, info.ModTime(), env.Clock.Now()) > pendingLimit+DefaultWait {
+		return Pending{}, false
+	}
+	return p, true
+}
+
+// agree records a change that this node has checked. terms is nil if the change is pending already.
+func (n *Node) agree(
+	ctx context.Context, next *config.Config, steps []confchange.Step, by confchange.Origin, terms *confchange.Terms,
+) error {
+	old, _ := n.loadRunning() // It is nil if no daemon has run yet.
+	if terms == nil || old == nil || old.Version >= next.Version {
+		return nil
+	}
+	last, found := ReadPending(n.Env)
+	if found && last.Version == old.Version && last.Services != nil && !by.Forced {
+		return fmt.Errorf("it is still verifying the services with version %d: try again in a moment", old.Version)
+	}
+	p := Pending{Version: next.Version, Origin: by, Terms: *terms, Old: old.Doc.Bytes(), Steps: steps}
+	if n.Safeguards != nil {
+		services, err := n.Safeguards.Expect(ctx, n.Env, old, next)
+		p.Services, p.Incomplete = services, err != nil // The leader names the others: see expectServices.
+	}
+	// This comes second, so a service that is frozen in between is either refused here or expected above.
+	err := n.checkServices(ctx, old, next, by.Forced)
+	if err == nil {
+		err = n.savePending(p)
+	}
+	if err != nil {
+		return err
+	}
+	// The daemons supervise the change from now on. One that misses this begins with the first order.
+	for _, name := range []string{"fenced", "rgmanager"} {
+		go func() { _, _ = n.Daemons.Refresh(context.WithoutCancel(ctx), name) }()
+	}
+	return nil
+}
+
+// amendPending changes the record of the change that leads to a version, if this node has one.
+func (n *Node) amendPending(version int, amend func(*Pending)) error {
+	p, found := ReadPending(n.Env)
+	if !found || p.Version != version {
+		return nil
+	}
+	amend(&p)
+	return n.savePending(p)
+}
+
+// expect adds the services that the record lacks.
+func (p *Pending) expect(services []Expectation) {
+	for _, e := range services {
+		if !slices.ContainsFunc(p.Services, func(known Expectation) bool { return known.Service == e.Service }) {
+			p.Services = append(p.Services, e)
+		}
+	}
+}
+
+func (n *Node) savePending(p Pending) error {
+	p.Written = uptime.Now(n.Env.FS)
+	text, _ := json.Marshal(p) // It has only texts and numbers.
+	return n.write(pendingPath, text, 0o600)
+}
+
+// settled notes that this node has done all steps of a version. That ends the change unless services are to be
+// verified.
+func (n *Node) settled(version int) {
+	p, found := ReadPending(n.Env)
+	switch {
+	case !found || p.Version != version:
+		return
+	case p.Services == nil:
+		n.endPending(version)
+	default:
+		p.Steps = nil
+		_ = n.savePending(p) // The steps are then repeated, which does no harm.
+	}
+}
+
+// endPending forgets the change that leads to a version.
+func (n *Node) endPending(version int) {
+	p, found := ReadPending(n.Env)
+	if found && p.Version == version {
+		_ = n.Env.FS.Remove(pendingPath) // What stays is verified once more.
+	}
+}
+
+// record ends a change, and puts its result into the history unless that is a plain success.
+func (n *Node) record(end Order) {
+	n.endPending(end.Version)
+	if end.Result != "" {
+		_ = revision.Amend(n.Env.FS, end.Version, func(r *confchange.Revision) { // It is only for people.
+			r.Result, r.RolledBack = end.Result, end.Rollback
+		})
+	}
+}
+
+// withdraw takes back what this node has kept for a version that has not come into force here.
+func (n *Node) withdraw(version int) {
+	n.dropNext()
+	running, _ := n.loadRunning()
+	if running == nil || running.Version < version {
+		n.endPending(version)
+	}
+}
+
+// Supervise returns when no change is pending on this node, or ctx ends. If the leader of the change has gone, it has
+// the change finished. report gets the result of that, if there is something to say.
+func (n *Node) Supervise(ctx context.Context, report func(line string)) {
+	last := ""
+	for {
+		_, found := ReadPending(n.Env)
+		if !found || n.Env.Clock.Sleep(ctx, resumePause+rand.N(resumePause/2)) != nil {
+			return
+		}
+		_, found = ReadPending(n.Env)
+		if !found {
+			return
+		}
+		_, err := n.submit(ctx, confchange.Request{Resume: true}, Options{Progress: func(n Notice) { report(n.Text) }})
+		if err != nil && err.Error() != last && ctx.Err() == nil {
+			last = err.Error()
+			report("finish the last change: " + last)
+		}
+	}
+}

@@ -1,0 +1,322 @@
+//go:build linux
+
+// This file gives a node the cluster's configuration before its corosync joins; see docs/adr/0020.
+
+package configapply
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/lineage"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/machineid"
+	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+// joinPatience and bootPatience bound the wait for the other nodes when no quorate member answers. Machines
+// that get power at the same moment differ by some seconds.
+const (
+	joinPatience = 2 * time.Second
+	bootPatience = 10 * time.Second
+)
+
+// preparation is one call of PrepareBoot or PrepareJoin.
+type preparation struct {
+	*operation
+	// unattended is true for PrepareBoot: nobody is there to mend a file, so the node goes on with its last one.
+	unattended bool
+	patience   time.Duration
+	// reloading is true if corosync is running, and will load the new corosync.conf.
+	reloading bool
+	// keepsCorosync is true if somebody else has written corosync.conf.
+	keepsCorosync bool
+	// diskOverruled is true if the node goes on although the quorum disk knows a newer configuration.
+	diskOverruled bool
+}
+
+// PrepareBoot fetches the cluster's configuration from the other nodes, and makes corosync.conf of it. It runs
+// before systemd starts corosync, and again if a node that waits for quorum hears of a newer file: corosync then
+// reloads. It changes nothing in a cluster that has quorum.
+func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
+	p := &preparation{operation: n.begin(o), unattended: true, patience: bootPatience}
+	if localnode.Prepared(n.Env) {
+		return nil
+	}
+	old, err := n.Env.FS.ReadFile(corosyncconf.Path)
+	if err == nil && corosyncconf.Foreign(old) && !localnode.KeepsCorosyncConf(n.Env) {
+		p.infof(`%s was not generated from cluster.conf and is left alone; "cman_tool join" replaces it`,
+			corosyncconf.Path)
+		p.keepsCorosync = true
+		if stayout.Current(n.Env.FS) == nil {
+			return nil
+		}
+	}
+	c, err := localnode.DialCorosync(ctx)
+	if errors.Is(err, corosync.ErrNotRunning) {
+		return p.run(ctx)
+	}
+	if err != nil {
+		return localnode.CannotConnect(n.Env, err)
+	}
+	c.Close()
+	if n.runsSample(ctx) {
+		return p.replaceSample(ctx)
+	}
+	status, err := localnode.Status(ctx, n.Env)
+	if err != nil || status.Quorate && stayout.Current(n.Env.FS) == nil {
+		return err
+	}
+	p.reloading = true
+	before, _ := n.loadRunning() // It is nil if no daemon has run yet.
+	err = p.run(ctx)
+	if err != nil {
+		return err
+	}
+	err = n.ReloadCorosync(ctx)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errLoading, err)
+	}
+	return n.followQdevice(ctx, before)
+}
+
+// PrepareJoin is PrepareBoot for a person who waits, and starts corosync afterwards. It refuses a broken
+// cluster.conf. The error is ErrAlreadyActive if corosync runs any cluster but the sample of its package.
+func (n *Node) PrepareJoin(ctx context.Context, o Options) error {
+	p := &preparation{operation: n.begin(o), patience: joinPatience}
+	c, err := localnode.DialCorosync(ctx)
+	if errors.Is(err, corosync.ErrNotRunning) {
+		return p.run(ctx)
+	}
+	if err != nil {
+		return localnode.CannotConnect(n.Env, err)
+	}
+	c.Close()
+	if !n.runsSample(ctx) {
+		return ErrAlreadyActive
+	}
+	return p.replaceSample(ctx)
+}
+
+// runsSample reports whether corosync runs the sample cluster of its package.
+func (n *Node) runsSample(ctx context.Context) bool {
+	conf, _ := localnode.RunningConfig(n.Env) // configure says what is wrong with the file.
+	m, err := localnode.Match(ctx, n.Env, conf, corosync.Config{Limit: localnode.CallLimit})
+	return err == nil && m.Sample
+}
+
+// replaceSample writes corosync.conf and then ends the sample cluster. At a boot, systemd starts corosync again,
+// together with the units that need it.
+func (p *preparation) replaceSample(ctx context.Context) error {
+	err := p.run(ctx)
+	if err != nil {
+		return err
+	}
+	p.infof("corosync is running its package's sample cluster; replacing it")
+	err = localnode.EndCorosync(ctx, p.Env, p.unattended)
+	if err != nil {
+		return fmt.Errorf("stop the sample cluster: %v; stop corosync and try again", err)
+	}
+	return nil
+}
+
+// run configures the node, and keeps it out of the cluster if a check returns a *stayout.Reason.
+func (p *preparation) run(ctx context.Context) error {
+	err := p.configure(ctx)
+	switch {
+	case err == nil:
+		return stayout.End(p.Env.FS)
+	case errors.As(err, new(*stayout.Reason)):
+		return p.stayOut(ctx, err)
+	case p.unattended && !p.reloading && ctx.Err() == nil:
+		p.recordFailure(err)
+	}
+	return err
+}
+
+// recordFailure makes any other failure at a boot a reason to stay out, so that it is shown, sent and tried again like
+// the rest. corosync.conf stays, because nothing shows that it is wrong.
+func (p *preparation) recordFailure(failure error) {
+	if _, err := p.Env.FS.Lstat(p.file()); err != nil {
+		return // This machine has no cluster.
+	}
+	redactor := config.NewRedactor()
+	if conf, err := p.loadOwn(); err == nil {
+		redactor = conf.Redactor()
+	}
+	err := stayout.Record(p.Env.FS, &stayout.Reason{
+		Text:   redactor.Text(failure.Error()),
+		Remedy: `fix that and run "haobox cluster start"; see "haobox doctor" and "journalctl -u haobox-config"`,
+	})
+	if err != nil {
+		p.infof("warning: record why this node cannot start: %v", err)
+	}
+}
+
+// stayOut acts on the *stayout.Reason in err, if it has one. It returns err.
+func (p *preparation) stayOut(ctx context.Context, err error) error {
+	var reason *stayout.Reason
+	if !errors.As(err, &reason) {
+		return err
+	}
+	wasIn := stayout.Current(p.Env.FS) == nil
+	failed := stayout.Begin(p.Env.FS, reason)
+	if p.reloading && wasIn { // The restart stops the daemons in order, and gets no further than the preparation.
+		failed = errors.Join(failed, localnode.EndCorosync(ctx, p.Env, true))
+	}
+	if failed != nil {
+		p.infof("warning: keep this node out of the cluster: %v", failed)
+	}
+	return err
+}
+
+// configure finds the cluster's configuration, and makes corosync.conf and the running configuration of it.
+func (p *preparation) configure(ctx context.Context) error {
+	own, fromFile, err := p.initialConfig(ctx)
+	if err == nil {
+		err = p.checkKey(ctx, own)
+	}
+	if err != nil {
+		return err
+	}
+	// A machine that has got another name or address is only in the file of the others.
+	local, misfit := p.localName(ctx, own)
+	conf, crypto, err := p.agree(ctx, own, local, fromFile)
+	if err != nil || conf == own && misfit != nil {
+		return cmp.Or(p.explainMisfit(ctx, own, misfit), err)
+	}
+	if conf != own {
+		local, err = p.findAgain(ctx, own.Node(local), conf)
+	}
+	if err != nil {
+		return &stayout.Reason{Text: err.Error(), Remedy: wipeRemedy}
+	}
+	err = machineid.Check(p.Env.FS, conf, local).Err()
+	if err != nil {
+		// A copy that gets new addresses must not call the original's nodes as its own former ones.
+		p.updateLineage(conf, func(r *lineage.Record) { r.Endpoints = nil })
+		return err
+	}
+	if p.reloading {
+		err = localnode.CheckIdentity(ctx, p.Env, conf, corosync.Config{Limit: localnode.CallLimit})
+		if err != nil {
+			return notReloading(err)
+		}
+	}
+	if !p.keepsCorosync {
+		err = p.writeCorosync(ctx, conf, local, crypto)
+	}
+	if err != nil {
+		return err
+	}
+	logging := conf.Logging("corosync")
+	if logging.ToLogfile {
+		err = p.Env.FS.MkdirAll(path.Dir(logging.Logfile), 0o755)
+		if err != nil {
+			return fmt.Errorf("create corosync's log directory: %w", err)
+		}
+	}
+	if p.diskOverruled { // qdiskd reads the disk again, and the other nodes may be silent at that moment.
+		err = p.Choose(Choice{From: local, Overrule: true})
+	}
+	return cmp.Or(err, p.saveRunning(nil, conf))
+}
+
+// findAgain returns the name of this machine in the file of the others. was is its node in its own file, or nil.
+func (p *preparation) findAgain(ctx context.Context, was *config.Node, conf *config.Config) (string, error) {
+	local, err := p.localName(ctx, conf)
+	if was == nil || conf.Node(was.Name) != nil {
+		return local, err
+	}
+	switch now := conf.NodeByID(was.ID); {
+	case now == nil:
+		return "", fmt.Errorf("node %s is no longer in the cluster's configuration, which has version %d",
+			was.Name, conf.Version)
+	case now.Name != local:
+		return "", fmt.Errorf("node %s is no longer in the cluster's configuration, which has %s in its place; "+
+			"if that is this machine, give it that host name and the address %s", was.Name, now.Name, now.Host())
+	}
+	return local, nil
+}
+
+// Forget removes what this node has made of its cluster.conf, so that nothing starts that cluster again.
+func (n *Node) Forget(o Options) {
+	op := n.begin(o)
+	_ = stayout.End(op.Env.FS) // The next preparation does that too.
+	files := []string{config.RunningPath, LastPath, lineage.Path, corosyncconf.GeneratedPath}
+	old, err := op.Env.FS.ReadFile(corosyncconf.Path)
+	if err == nil && corosyncconf.Ours(old) {
+		files = append(files, corosyncconf.Path)
+	}
+	for _, file := range files {
+		err := op.Env.FS.Remove(file)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			op.infof("%v; remove that file by hand", err)
+		}
+	}
+}
+
+// initialConfig returns the configuration with which this node asks the others. fromFile is true if that is
+// cluster.conf, and false if it is the one that the node used last.
+func (p *preparation) initialConfig(ctx context.Context) (conf *config.Config, fromFile bool, err error) {
+	conf, err = p.loadOwn()
+	if err == nil && !p.validate(ctx, conf, config.Options{}, (*config.Report).Joinable) {
+		err = fmt.Errorf("%w, %w", errNotJoining, ErrInvalid)
+	}
+	last, noLast := p.loadLast()
+	switch {
+	case err != nil && (!p.unattended || noLast != nil):
+		return nil, false, err
+	case err != nil:
+		p.infof("%v; continuing with version %d, which this node used last", err, last.Version)
+		return last, false, nil
+	case noLast == nil && p.neverActivated(ctx, conf, last):
+		p.infof("%s, version %d, was never activated; joining the cluster with its active configuration",
+			p.file(), conf.Version)
+		return last, false, nil
+	}
+	return conf, true, nil
+}
+
+// neverActivated reports whether file was edited since this node used last, and the cluster runs without that
+// edit. With another port, key or name, the file would not find the cluster.
+func (p *preparation) neverActivated(ctx context.Context, file, last *config.Config) bool {
+	if file.Version < last.Version || confchange.Same(file.Doc, last.Doc) {
+		return false
+	}
+	local, err := p.localName(ctx, last)
+	if err != nil {
+		return false
+	}
+	return slices.ContainsFunc(p.quoratePeers(ctx, last, local), func(peer Packet) bool {
+		return peer.Version < file.Version || peer.Version == last.Version
+	})
+}
+
+// quoratePeers returns the answers of the other nodes of conf that have quorum, sorted by name. It needs no corosync.
+func (op *operation) quoratePeers(ctx context.Context, conf *config.Config, local string) (quorate []Packet) {
+	state := PeerState{Keys: KeysOf(op.Env, conf), Own: Packet{Node: local}}
+	peers, err := OpenPeers(0, func() PeerState { return state }, nil)
+	if err != nil {
+		return nil // That is as if no node answered.
+	}
+	defer peers.Close()
+	answers := peers.QueryVersions(ctx, op.Env.Clock, joinPatience, op.peerAddresses(ctx, conf, local))
+	for _, name := range slices.Sorted(maps.Keys(answers)) {
+		if answers[name].State == Quorate {
+			quorate = append(quorate, answers[name])
+		}
+	}
+	return quorate
+}

@@ -1,0 +1,75 @@
+//go:build linux
+
+// This file has the only reload of corosync, and its check of quorum; see docs/adr/0159.
+
+package configapply
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+)
+
+// CheckReload returns the error with which ReloadCorosync would refuse now. Call it before a step that cannot be
+// undone without a reload.
+func (n *Node) CheckReload(ctx context.Context) error {
+	running, err := localnode.RunningConfig(n.Env)
+	if err != nil {
+		return err
+	}
+	return n.checkReload(ctx, running, running, nil)
+}
+
+// ReloadCorosync makes corosync on all members read its files again, while cluster.conf stays the same. It refuses if
+// the members would lose quorum.
+func (n *Node) ReloadCorosync(ctx context.Context) error {
+	running, err := localnode.RunningConfig(n.Env)
+	if err != nil {
+		return err
+	}
+	return n.reload(ctx, running, running, nil)
+}
+
+// reload is ReloadCorosync as one of the steps from old to next. It counts the members again, because one may have
+// left since the plan.
+func (n *Node) reload(ctx context.Context, old, next *config.Config, steps []confchange.Step) error {
+	err := n.checkReload(ctx, old, next, steps)
+	if err != nil {
+		return err
+	}
+	c, err := localnode.DialCorosync(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	err = c.Reload(ctx)
+	if err != nil {
+		return fmt.Errorf("reload corosync: %w; see its log", err)
+	}
+	return nil
+}
+
+func (n *Node) checkReload(ctx context.Context, old, next *config.Config, steps []confchange.Step) error {
+	status, err := n.status(ctx)
+	if err != nil {
+		return err
+	}
+	return confchange.CheckReload(old, next, steps, votesOf(status, old))
+}
+
+// votesOf returns the members and the quorum of a cluster that is running with conf.
+func votesOf(status cluster.Status, conf *config.Config) confchange.Cluster {
+	live := confchange.Cluster{Quorate: status.Quorate, Needed: status.Needed, DiskAlive: status.DeviceVotes > 0}
+	if conf.Qdevice != nil { // corosync-qdevice is also alive without corosync-qnetd.
+		local, _ := status.Node(status.Local)
+		live.DiskAlive = local.DeviceVote
+	}
+	for _, id := range status.Members() {
+		live.Members = append(live.Members, int(id))
+	}
+	return live
+}

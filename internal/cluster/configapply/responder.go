@@ -1,0 +1,339 @@
+//go:build linux
+
+// This file is the part of a running node: it answers nodes that start, and calls those that are missing.
+
+package configapply
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/lineage"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
+)
+
+const (
+	// callEvery is the pause between two calls of a missing node.
+	callEvery = 2 * askEvery
+	// restPause is the longest pause between two looks for a new key. Our choice.
+	restPause = 10 * time.Second
+	// memoryLimit is how long an address is cached, and an Outsider is reported. Our choice: that asks every 20 s.
+	memoryLimit = time.Minute
+	// reactLimit bounds taking the file of another node, and reactPause is the pause after an attempt. Our choice.
+	reactLimit = 30 * time.Second
+	reactPause = 2 * time.Second
+)
+
+// Outsider is a machine that takes itself for a node of this cluster, and cannot join it.
+type Outsider struct {
+	Node string
+	// Removed says that cluster.conf lacks it. Otherwise its key or its configuration is not the cluster's.
+	Removed bool
+	// Quorate says that it has a quorum of its own.
+	Quorate bool
+}
+
+// Responder speaks for a node whose corosync is running. While the node has quorum, it keeps its lineage.Record. If
+// it hears that the cluster has gone on without the node, it has the node catch up or stay out.
+type Responder struct {
+	node    *Node
+	options Options
+	local   string
+	conf    func() *config.Config
+	peers   *Peers
+	// recordDue and callDue wake the two goroutines.
+	recordDue, callDue chan struct{}
+	stop               func()
+
+	// mu is never held during I/O, because the engine waits for it.
+	mu      sync.Mutex
+	quorate bool
+	members []cluster.NodeID
+	// met has all nodes that have been members since this daemon started.
+	met       map[cluster.NodeID]bool
+	outsiders map[Outsider]time.Time
+	// wrongMachine may be nil.
+	wrongMachine func(node string, m config.Machine)
+
+	cache struct {
+		sync.Mutex
+		inputs responderInputs
+		state  PeerState
+	}
+}
+
+// responderInputs is what a PeerState is made from. Making one costs time on purpose.
+type responderInputs struct {
+	conf                 *config.Config
+	keySize, keyModified int64
+	secretsModified      int64
+	quorate              bool
+}
+
+// Respond starts a Responder. conf returns the running configuration. It fails if another daemon has the port.
+func (n *Node) Respond(e cluster.Engine, conf func() *config.Config, o Options) (*Responder, error) {
+	r := &Responder{
+		node: n, options: o, local: e.Local().Name, conf: conf, met: map[cluster.NodeID]bool{},
+		outsiders: map[Outsider]time.Time{}, recordDue: make(chan struct{}, 1), callDue: make(chan struct{}, 1),
+	}
+	stopWatching, err := e.Watch(r.onEvent)
+	if err != nil {
+		return nil, err
+	}
+	r.peers, err = OpenPeers(PeerPort(conf()), r.state, r.onQuestion)
+	if err != nil {
+		stopWatching()
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	r.stop = func() { cancel(); stopWatching() }
+	go r.keepRecord(ctx)
+	go r.keepCalling(ctx)
+	return r, nil
+}
+
+// Close ends the Responder.
+func (r *Responder) Close() {
+	r.state() // The key may have changed a moment ago.
+	r.stop()
+	r.peers.Close()
+}
+
+// Refresh says that the configuration may have changed. It does not wait.
+func (r *Responder) Refresh() {
+	wake(r.recordDue)
+	wake(r.callDue)
+}
+
+// OnWrongMachine has f called whenever a node says that it stays out because of the machine that it runs on. f must
+// not block.
+func (r *Responder) OnWrongMachine(f func(node string, m config.Machine)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.wrongMachine = f
+}
+
+func wake(due chan<- struct{}) {
+	select {
+	case due <- struct{}{}:
+	default: // One look is due already.
+	}
+}
+
+func (r *Responder) onEvent(ev cluster.Event) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch ev := ev.(type) {
+	case cluster.Quorum:
+		r.quorate = ev.Quorate
+	case cluster.Membership:
+		r.members = ev.Members
+		for _, id := range ev.Members {
+			r.met[id] = true
+		}
+		clear(r.outsiders) // One of them may have joined. The others ask again.
+	}
+	r.Refresh()
+}
+
+func (r *Responder) onQuestion(q Packet) {
+	if q.Call {
+		wake(r.callDue)
+	}
+	state := r.state()
+	outsider, is := state.outsider(q)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.wrongMachine != nil && !q.otherKey && q.Machine != (config.Machine{}) && state.conf.Node(q.Node) != nil {
+		r.wrongMachine(q.Node, q.Machine)
+	}
+	maps.DeleteFunc(r.outsiders, func(o Outsider, _ time.Time) bool { return is && o.Node == q.Node })
+	if is && len(r.outsiders) < maxCallers {
+		r.outsiders[outsider] = r.node.Env.Clock.Now()
+	}
+}
+
+// outsider reports whether a question comes from an Outsider. Only who has had the cluster's key can be one.
+func (s PeerState) outsider(q Packet) (o Outsider, is bool) {
+	o = Outsider{Node: q.Node, Removed: s.lacks(q), Quorate: q.State == Quorate}
+	member := !o.Removed && slices.Contains(s.members, cluster.NodeID(q.NodeID))
+	if q.NodeID == 0 || member || q.otherKey && !q.retiredKey || strconv.Quote(q.Node) != `"`+q.Node+`"` {
+		return o, false
+	}
+	return o, o.Removed || q.retiredKey || s.Own.Mark.Compare(q.Mark) == lineage.Diverged
+}
+
+// Outsiders returns those that were heard lately, sorted by name.
+func (r *Responder) Outsiders() []Outsider {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := r.node.Env.Clock.Now()
+	maps.DeleteFunc(r.outsiders, func(_ Outsider, at time.Time) bool { return now.Sub(at) > memoryLimit })
+	return slices.SortedFunc(maps.Keys(r.outsiders), func(a, b Outsider) int { return cmp.Compare(a.Node, b.Node) })
+}
+
+// state says what this node is running with. With quorum, it adds that to the record.
+func (r *Responder) state() PeerState {
+	r.cache.Lock()
+	defer r.cache.Unlock()
+	env, conf := r.node.Env, r.conf()
+	r.mu.Lock()
+	inputs, members := responderInputs{conf: conf, quorate: r.quorate}, r.members
+	r.mu.Unlock()
+	keyFile, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+	if info, err := env.FS.Stat(keyFile); err == nil {
+		inputs.keySize, inputs.keyModified = info.Size(), info.ModTime().UnixNano()
+	}
+	if info, err := env.FS.Stat(secrets.RecordPath); err == nil { // A key that was placed by hand is recorded later.
+		inputs.secretsModified = info.ModTime().UnixNano()
+	}
+	if inputs != r.cache.inputs {
+		keys, progress := KeysOf(env, conf), Waiting
+		record := r.node.begin(r.options).updateLineage(conf, func(record *lineage.Record) {
+			if inputs.quorate {
+				noteQuorum(record, conf, keys.recorded(), keyIsVerified(env, conf))
+			}
+		})
+		if inputs.quorate {
+			progress = Quorate
+			_ = r.node.Choose(Choice{}) // It ends with the next boot anyway.
+		}
+		r.cache.inputs, r.cache.state = inputs, describe(r.local, conf, keys, record)
+		r.cache.state.Own.State, r.cache.state.Own.Crypto = progress, localnode.Crypto(env)
+	}
+	r.cache.state.members = members
+	return r.cache.state
+}
+
+func (r *Responder) keepRecord(ctx context.Context) {
+	for ctx.Err() == nil {
+		r.state()
+		later, stop := r.node.Env.Clock.After(restPause)
+		select {
+		case <-ctx.Done():
+		case <-later:
+		case <-r.recordDue:
+		}
+		stop()
+	}
+}
+
+// keepCalling calls the missing nodes, because one that boots from an old snapshot does not know whom to ask. It rests
+// while none is missing.
+func (r *Responder) keepCalling(ctx context.Context) {
+	clock := r.node.Env.Clock
+	op, resolvedAt := r.node.begin(r.options), clock.Now()
+	for ctx.Err() == nil {
+		if clock.Now().Sub(resolvedAt) > memoryLimit {
+			op, resolvedAt = r.node.begin(r.options), clock.Now()
+		}
+		nodes, stranded, complete := op.missingPeers(ctx, r.state())
+		if complete && len(r.peers.callers) == 0 {
+			select {
+			case <-ctx.Done():
+			case <-r.callDue:
+			}
+			continue
+		}
+		s := r.peers.survey(clock, nodes)
+		s.ask(stranded...)
+		for range callEvery / askEvery {
+			_ = s.collect(ctx, nil, func() bool { return false }) // It fails only when ctx ends.
+		}
+		if len(s.replies) > 0 && ctx.Err() == nil {
+			r.react(ctx, s.all())
+		}
+	}
+}
+
+// missingPeers returns the addresses of the nodes that are no members, and those where an old one may be listening.
+// complete says that there is nobody to call.
+func (op *operation) missingPeers(
+	ctx context.Context, state PeerState,
+) (nodes map[string]netip.AddrPort, stranded []netip.AddrPort, complete bool) {
+	conf := state.conf
+	former := slices.DeleteFunc(state.record.Stranded(conf, PeerPort(conf)), func(e lineage.Endpoint) bool {
+		return slices.ContainsFunc(conf.Nodes, func(n config.Node) bool {
+			return n.Host() == e.Host && state.hasMember(n.Name)
+		})
+	})
+	if len(former) == 0 && len(state.members) >= len(conf.Nodes) {
+		return nil, nil, true
+	}
+	nodes = op.peerAddresses(ctx, conf, state.Own.Node)
+	maps.DeleteFunc(nodes, func(name string, _ netip.AddrPort) bool { return state.hasMember(name) })
+	for _, e := range former {
+		if found := op.resolve(ctx, e.Host).addresses; len(found) > 0 {
+			stranded = append(stranded, netip.AddrPortFrom(found[0].Unmap(), uint16(e.Port)))
+		}
+	}
+	return nodes, stranded, false
+}
+
+func (s PeerState) hasMember(name string) bool {
+	node := s.conf.Node(name)
+	return node != nil && slices.Contains(s.members, cluster.NodeID(node.ID))
+}
+
+// react has this node catch up or stay out, if the answers call for that. corosync can only reload a newer file of a
+// node that it knows. For any other, it is restarted, and the preparation takes the file.
+func (r *Responder) react(ctx context.Context, replies []reply) {
+	env, state := r.node.Env, r.state()
+	staged, _ := env.FS.ReadFile(localnode.StagedKeyPath) // It exists only during a change of the key.
+	s := state.situation(choice(env))
+	r.mu.Lock()
+	s.replies = slices.DeleteFunc(replies, func(from reply) bool {
+		return !state.heeds(from, r.met, lineage.Key{Packet: localnode.DeriveKey(staged)}.ID())
+	})
+	r.mu.Unlock()
+	v := s.judge()
+	if v.take == nil && v.refusal == nil || stayout.Current(env.FS) != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, reactLimit)
+	defer cancel()
+	p := &preparation{operation: r.node.begin(r.options), unattended: true, reloading: true}
+	reloads := v.take != nil && v.take.listed && v.take.Version > s.own.Version &&
+		int(v.take.from.Port()) == PeerPort(state.conf)
+	var err error
+	if reloads {
+		err = r.node.PrepareBoot(ctx, Options{})
+	} else if _, changing := ReadPending(env); !changing {
+		if v.take != nil {
+			v.refusal = s.superseded(v.take.name, v.take.Mark)
+		}
+		err = p.stayOut(ctx, p.refuse(state, v.refusal))
+	}
+	if err != nil {
+		p.infof("catch up with the cluster: %v", err)
+	}
+	_ = env.Clock.Sleep(ctx, reactPause) // The caller looks at ctx.
+}
+
+// heeds reports whether an answer can make a running node change its mind. met are the nodes that have been members,
+// and staged is the key that this node is about to install.
+//
+// A partition with quorum heeds nobody if all its peers are there, and never a former member: that is left to fencing.
+func (s PeerState) heeds(r reply, met map[cluster.NodeID]bool, staged lineage.KeyID) bool {
+	hadKey := slices.ContainsFunc(s.record.Keys, func(k lineage.Key) bool { return k.ID() == r.Mark.Key })
+	if !r.trusted && !r.listed || s.hasMember(r.name) || r.foreign && (r.Mark.Key == staged || hadKey) {
+		return false
+	}
+	if s.Own.State != Quorate {
+		return true
+	}
+	node := s.conf.Node(r.name)
+	whole := len(s.members) > 1 && len(s.members) >= len(s.conf.Nodes)
+	return !whole && (node == nil || !met[cluster.NodeID(node.ID)]) && situation{own: s.Own}.yields(r)
+}

@@ -1,0 +1,90 @@
+//go:build linux
+
+// This file keeps a change from escaping its verification; see docs/adr/0159.
+
+package configapply
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// checkServices refuses a change whose effect on a service would have to wait. Each member does that, so one whose
+// rgmanager cannot say leaves it to the others.
+func (n *Node) checkServices(ctx context.Context, old, next *config.Config, forced bool) error {
+	if confchange.SameElement(old, next, "rm") {
+		return nil
+	}
+	_, active, _ := n.Daemons.ActiveServices(ctx) // The leader refuses what it cannot verify: see expectServices.
+	if !slices.ContainsFunc(active, func(s confchange.Service) bool { return s.Hold != "" || s.StaleDisk }) {
+		return nil
+	}
+	return n.compareServices(ctx, old, next).Check(active, forced)
+}
+
+// Forecast says what next would do to the services. It is empty if no cluster has run on this node.
+func (n *Node) Forecast(ctx context.Context, next *config.Config) confchange.Forecast {
+	old, err := n.loadRunning()
+	if err != nil || n.Safeguards == nil || old.Name != next.Name {
+		return confchange.Forecast{}
+	}
+	return n.Safeguards.Forecast(ctx, n.Env, old, next)
+}
+
+// errReload refuses a reload on corosync. One node cannot verify a change or roll it back, and as long as it alone had
+// the file, no service could fail over to the others.
+var errReload = errors.New(`a reload reaches only this node, and could not roll back the change: use ` +
+	`"haobox config apply" or "cman_tool version -r"`)
+
+// checkAlone returns why a daemon must not take a file by itself, or nil. member says that this node is in a running
+// cluster. On the embedded engine, a reload stands in for "cman_tool version -r".
+func (n *Node) checkAlone(ctx context.Context, old, next *config.Config, member bool) error {
+	var refusal error
+	if member && localnode.OnCorosync(n.Env) {
+		refusal = errReload
+	}
+	if refusal == nil && confchange.SameElement(old, next, "rm") {
+		return nil
+	}
+	version, active, err := n.Daemons.ActiveServices(ctx)
+	switch {
+	case err != nil && !errors.Is(err, ErrDaemonNotRunning):
+		return cmp.Or(refusal, fmt.Errorf("find out which services are running: %w", err))
+	case version >= next.Version:
+		return nil // Another node has made the change, and this one has to follow.
+	case version == 0:
+		for _, top := range old.Outline().Tree { // Services outlive rgmanager.
+			active = append(active, confchange.Service{ID: top.ID()})
+		}
+	}
+	return cmp.Or(n.compareServices(ctx, old, next).CheckAlone(active), refusal)
+}
+
+func (n *Node) compareServices(ctx context.Context, old, next *config.Config) confchange.ServiceChange {
+	rules := localnode.Rules(ctx, n.Env, next.Doc, nil)
+	if len(config.UnknownTypes(old.Doc, rules)) > 0 { // The change removes the last resource of a type.
+		rules = localnode.Rules(ctx, n.Env, old.Doc, nil)
+	}
+	return confchange.CompareServices(old, next, rules)
+}
+
+// stopDonors stops the services whose disk the activation may give to another service. Force does not skip that.
+func (t *transaction) stopDonors(ctx context.Context, a *activation) error {
+	if a.old == nil || t.Safeguards == nil || confchange.SameElement(a.old, a.conf, "rm") {
+		return nil
+	}
+	v := t.verification(false)
+	v.Services, v.Limit = nil, cmp.Or(v.Limit, DefaultWait)
+	for _, id := range confchange.Donors(a.old.Set(resource.Builtin()), a.conf.Set(resource.Builtin())) {
+		v.Services = append(v.Services, Expectation{Service: id, NeedsStop: true})
+	}
+	return t.Safeguards.Stop(ctx, t.Env, v)
+}

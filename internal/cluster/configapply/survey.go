@@ -1,0 +1,199 @@
+//go:build linux
+
+// This file is the one way to look for a living cluster on the network. A boot, a restore, the daemons and
+// "haobox status" all use it.
+
+package configapply
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/platform"
+)
+
+// reply is an answer, and what the asking node knows about its sender.
+type reply struct {
+	Packet
+	from netip.AddrPort
+	// name is the sender's name, or else its address.
+	name string
+	// listed says that this node's file has the sender. trusted says that it is listed, or has proved a secret.
+	listed, trusted bool
+	// foreign says that it has another key. Its packet then has neither a name nor a file.
+	foreign bool
+}
+
+// survey asks the nodes of a file, and everybody who calls this node. It belongs to one goroutine.
+type survey struct {
+	peers *Peers
+	clock platform.Clock
+	// nodes has the addresses of the listed nodes that are to be asked, by name.
+	nodes map[string]netip.AddrPort
+	// ids has the id of the question to each address, so that an answer shows where it comes from.
+	ids     map[netip.AddrPort]uint64
+	replies map[string]reply
+}
+
+func (p *Peers) survey(clock platform.Clock, nodes map[string]netip.AddrPort) *survey {
+	return &survey{p, clock, nodes, map[netip.AddrPort]uint64{}, map[string]reply{}}
+}
+
+// all returns the last answer of each node, the best first.
+func (s *survey) all() []reply { return slices.SortedFunc(maps.Values(s.replies), compareReplies) }
+
+// ask sends one question to each node, to more addresses, and to those who have called since the last time.
+func (s *survey) ask(more ...netip.AddrPort) {
+	state := s.peers.state()
+	targets := slices.AppendSeq(slices.Clone(more), maps.Values(s.nodes))
+	called := len(targets) // A call is not returned by a call, or two machines would never stop.
+	for range len(s.peers.callers) {
+		if from := <-s.peers.callers; !slices.Contains(targets, from) {
+			targets = append(targets, from)
+		}
+	}
+	for i, to := range targets {
+		s.ids[to] = cmp.Or(s.ids[to], rand.Uint64())
+		for _, packet := range state.questions(s.ids[to], i < called) {
+			_, _ = s.peers.conn.WriteToUDPAddrPort(packet, to) // One that is lost is repeated.
+		}
+	}
+}
+
+// collect takes answers until enough returns true or it is time to ask again. The error is that of Peers.round.
+func (s *survey) collect(ctx context.Context, deadline <-chan time.Time, enough func() bool) error {
+	return s.peers.round(ctx, s.clock, deadline, func(m Packet) bool {
+		for from, id := range s.ids {
+			if id == m.ID {
+				s.add(from, m)
+			}
+		}
+		return enough()
+	})
+}
+
+func (s *survey) add(from netip.AddrPort, m Packet) {
+	keys := s.peers.state().Keys
+	r := reply{Packet: m, from: from, name: from.Addr().String(), trusted: keys.vouchFor(m)}
+	r.foreign = m.otherKey || m.Mark.Key != 0 && m.Mark.Key != keys.recorded().ID()
+	if r.trusted && !r.foreign {
+		r.name = m.Node
+		_, r.listed = s.nodes[m.Node]
+	}
+	for name, address := range s.nodes {
+		if address == from {
+			r.name, r.listed, r.trusted = name, true, !m.otherKey
+		}
+	}
+	// A node may answer with two keys, and from a second process.
+	if old := s.replies[r.name]; !old.trusted || r.trusted && (from == old.from || old.from != s.nodes[r.name]) {
+		s.replies[r.name] = r
+	}
+}
+
+// run asks until enough returns true, patience is over or ctx ends. more returns further addresses, and may be nil.
+func (s *survey) run(ctx context.Context, patience time.Duration, more func() []netip.AddrPort, enough func() bool) {
+	deadline, stop := s.clock.After(patience)
+	defer stop()
+	for err := error(nil); err == nil && !enough(); {
+		var addresses []netip.AddrPort
+		if more != nil {
+			addresses = more()
+		}
+		s.ask(addresses...)
+		err = s.collect(ctx, deadline, enough)
+	}
+}
+
+// agree asks until the verdict is final, or is unanimous after the time listen, or patience is over. It calls onFile
+// with each better configuration, which must change this node's state. If a file cannot be had, the verdict says whose
+// it is. A node of another byte order is an error: corosync would not join it.
+func (s *survey) agree(
+	ctx context.Context, listen, patience time.Duration, judge func() verdict, onFile func([]byte, reply) error,
+) (verdict, error) {
+	deadline, stop := s.clock.After(patience)
+	defer stop()
+	began := s.clock.Now()
+	settled := func(v verdict) bool { return v.final || v.unanimous && s.clock.Now().Sub(began) >= listen }
+	for {
+		s.ask()
+		err := s.collect(ctx, deadline, func() bool {
+			v := judge()
+			return v.take != nil || settled(v)
+		})
+		late := errors.Is(err, errTimeUp)
+		err = cmp.Or(ctx.Err(), s.checkByteOrder())
+		if err != nil {
+			return verdict{}, err
+		}
+		v := judge()
+		if v.take != nil {
+			err = s.take(ctx, *v.take, onFile)
+			if err != nil {
+				return v, err
+			}
+			v = judge()
+		}
+		if late || settled(v) {
+			return v, nil
+		}
+	}
+}
+
+// take hands the file of a node to onFile. A node that starts as well may go away meanwhile, and is back soon.
+func (s *survey) take(ctx context.Context, r reply, onFile func([]byte, reply) error) error {
+	version := s.peers.state().Own.Version
+	file, err := s.peers.fetch(ctx, s.clock, r.from, false)
+	if err == nil {
+		err = onFile(file, r)
+	}
+	if errors.Is(err, errTimeUp) && r.State != Quorate && !r.Mark.Had(r.Mark.File) {
+		delete(s.replies, r.name)
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("node %s has version %d of cluster.conf, this node %d: %w", r.name, r.Version, version, err)
+	}
+	r.Mark.File = s.peers.state().Own.Mark.File // Another release may have another checksum for the same file.
+	s.replies[r.name] = r
+	return nil
+}
+
+func (s *survey) checkByteOrder() error {
+	own := s.peers.state().Own
+	for _, r := range s.all() {
+		if r.listed && !r.foreign && r.BigEndian != own.BigEndian && (r.State != Starting || r.Node < own.Node) {
+			return fmt.Errorf("node %s has a different byte order from this one, "+
+				"and corosync cannot mix them in one cluster; see docs/mixed.md for what works", r.Node)
+		}
+	}
+	return nil
+}
+
+// QueryVersions asks the nodes which configuration they use, until all have answered or patience has passed. It leaves
+// out those that have another key, and changes nothing.
+func (p *Peers) QueryVersions(
+	ctx context.Context, clock platform.Clock, patience time.Duration, nodes map[string]netip.AddrPort,
+) map[string]Packet {
+	s := p.survey(clock, nodes)
+	s.run(ctx, patience, nil, s.complete)
+	answers := map[string]Packet{}
+	for name, r := range s.replies {
+		if r.listed && !r.foreign && r.Node == name {
+			answers[name] = r.Packet
+		}
+	}
+	return answers
+}
+
+// complete reports whether all listed nodes have answered.
+func (s *survey) complete() bool {
+	return len(slices.DeleteFunc(s.all(), func(r reply) bool { return !r.listed })) == len(s.nodes)
+}

@@ -1,0 +1,113 @@
+//go:build linux
+
+// This file takes the units of new resources over, and gives them back if the change does not stay; see docs/adr/0128.
+
+package configapply
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+)
+
+// takeOver stops and disables the units that the preflight has found.
+func (t *transaction) takeOver(ctx context.Context, a *activation, c Candidate) error {
+	if !c.KeepEnabled {
+		t.infof("handing the systemd units over to the cluster")
+	}
+	t.announceTakeover(ctx, a)
+	done, err := t.Safeguards.TakeOver(ctx, t.Env, c)
+	t.note("", done...)
+	return err
+}
+
+// announceTakeover tells the members of a takeover before it begins, so that each of them can undo it.
+func (t *transaction) announceTakeover(ctx context.Context, a *activation) {
+	order := a.order(confchange.TakeOver)
+	order.Services = t.added
+	a.tell(ctx, order) // A member that misses this only cannot finish that part in place of this node.
+	t.pending.Version = a.conf.Version
+	t.pending.addTakeover(t.added)
+}
+
+// checkConsent refuses a change that would copy files before the user has been asked.
+func (t *transaction) checkConsent() error {
+	if t.handover == nil || t.handover.Offers() == nil {
+		return nil
+	}
+	if t.request.Check {
+		t.note("this will ", t.handover.Offers()...)
+		return nil
+	}
+	if t.request.Data.From != "" || t.request.Data.Consent == confchange.Agreed {
+		return nil
+	}
+	t.outcome.Offers = t.handover.Offers()
+	return errors.New("the change has to copy data, and that was not confirmed")
+}
+
+// copyData stops the applications, and copies their files to the new disks, until caller ends. The units stay enabled
+// meanwhile, so a node that reboots runs its application as before (docs/adr/0189).
+func (t *transaction) copyData(caller context.Context, a *activation, old *config.Config) error {
+	if !t.handover.Copies() {
+		return nil
+	}
+	ctx := context.WithoutCancel(caller)
+	t.announceTakeover(ctx, a)
+	if err := t.stopApplications(ctx, a, Candidate{Old: old, KeepEnabled: true}); err != nil {
+		return err
+	}
+	copying, stop := context.WithCancel(ctx)
+	var renewal sync.WaitGroup
+	renewal.Go(func() {
+		for t.Env.Clock.Sleep(copying, pendingLimit/3) == nil { // The members forget a change that gets too old.
+			t.announceTakeover(ctx, a)
+		}
+	})
+	done, err := t.handover.Copy(caller, func(line string) { t.notify(Stage, line) })
+	stop()
+	renewal.Wait()
+	t.note("", done...)
+	return cmp.Or(err, caller.Err())
+}
+
+// addTakeover notes that units are taken over, so that the new services that replace them have to run.
+func (p *Pending) addTakeover(added []Expectation) {
+	p.TakesOver = true
+	if p.Old != nil { // Without the old file there is no rollback.
+		p.expect(added)
+	}
+	for i, e := range p.Services {
+		replacesUnits := slices.ContainsFunc(added, func(a Expectation) bool { return a.Service == e.Service })
+		p.Services[i].MayWait = e.MayWait && !replacesUnits
+	}
+}
+
+// giveBack undoes takeOver, once the old configuration is in force on all members.
+func (t *transaction) giveBack(ctx context.Context) error {
+	if !t.pending.TakesOver || t.Safeguards == nil {
+		return nil
+	}
+	t.infof("restoring the units to their previous state")
+	done, err := t.Safeguards.GiveBack(ctx, t.Env, t.pending.Version)
+	t.note("", done...)
+	return err
+}
+
+// verifyRollback waits until the services run with the old configuration again, and then gives the units back. They
+// stay stopped while a service that has replaced them may still be running. incomplete is the error of the rollback's
+// activation, or nil.
+func (t *transaction) verifyRollback(ctx context.Context, incomplete error) (Verdict, error) {
+	v := t.verify(ctx, true)
+	err := cmp.Or(v.err(), incomplete)
+	if t.pending.TakesOver && (v.Unknown != nil || incomplete != nil) {
+		return v, fmt.Errorf("%w; the units of the new resources stay stopped and disabled", err)
+	}
+	return v, errors.Join(err, t.giveBack(ctx))
+}

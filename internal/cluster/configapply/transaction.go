@@ -1,0 +1,389 @@
+//go:build linux
+
+// This file has the one way in which the configuration of a running cluster changes: plan, preflight, activate,
+// verify, and roll back if that fails. See docs/adr/0115.
+
+package configapply
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+)
+
+// transaction is one change. Its process has the turn from its beginning to its end.
+type transaction struct {
+	*operation
+	request confchange.Request
+	outcome confchange.Outcome
+	// pending is this node's record of the change, from the moment at which all members have agreed.
+	pending Pending
+	// steps are the units to take over.
+	steps []string
+	// added are the new services that get such units.
+	added []Expectation
+	// handover may be nil.
+	handover Handover
+}
+
+func (op *operation) transact(ctx context.Context, r confchange.Request) (confchange.Outcome, error) {
+	if p, _ := ReadPending(op.Env); r.Resume && op.Safeguards == nil && (p.Services != nil || p.TakesOver) {
+		return confchange.Outcome{}, nil // Where no worker runs, rgmanager verifies the services.
+	}
+	endTurn, err := op.takeTurn(ctx, !r.Resume)
+	if errors.Is(err, errTurnTaken) {
+		return confchange.Outcome{}, nil // The change has a leader.
+	}
+	if err != nil {
+		return confchange.Outcome{}, err
+	}
+	defer endTurn()
+	if !r.Check {
+		op.resume(context.WithoutCancel(ctx))
+	}
+	t := &transaction{operation: op, request: r}
+	switch {
+	case r.Stored:
+		err = t.activateStored(ctx)
+	case !r.Resume:
+		err = t.apply(ctx)
+	}
+	return t.outcome, err
+}
+
+// newActivation begins an activation in the cluster as it is now.
+func (t *transaction) newActivation(ctx context.Context) (a *activation, err error) {
+	a = &activation{operation: t.operation}
+	a.old, _ = t.loadRunning()
+	a.before, err = t.status(ctx)
+	local, _ := a.before.Node(a.before.Local)
+	a.origin = t.request.Origin
+	a.origin.Time, a.origin.Node = t.Env.Clock.Now().UTC(), local.Name
+	return a, err
+}
+
+// preflight returns why next must not come into force, or nil. old may be nil.
+func (t *transaction) preflight(ctx context.Context, old, next *config.Config) error {
+	if t.Safeguards == nil || old == nil {
+		return nil
+	}
+	err := t.checkServices(ctx, old, next, t.request.Origin.Forced)
+	if err != nil {
+		t.outcome.Problems = []string{err.Error()}
+		return err
+	}
+	f := t.Safeguards.Preflight(ctx, t.Env, Candidate{
+		Old: old, New: next, Force: t.request.Origin.Forced, Data: t.request.Data,
+		Progress: func(line string) { t.notify(Stage, line) },
+	})
+	t.outcome.Forecast = t.Safeguards.Forecast(ctx, t.Env, old, next) // The preflight has waited for rgmanager.
+	t.outcome.Problems, t.steps, t.added, t.handover = f.Problems, f.Steps, f.Added, f.Handover
+	t.note("warning: ", f.Warnings...)
+	if t.request.Check {
+		t.note("this will ", f.Steps...)
+	}
+	if err := cmp.Or(ctx.Err(), f.err()); err != nil {
+		return err
+	}
+	return t.checkConsent()
+}
+
+func (f Findings) err() error {
+	if f.Problems == nil {
+		return nil
+	}
+	return errors.New(strings.Join(f.Problems, "\n"))
+}
+
+func (t *transaction) note(prefix string, lines ...string) {
+	for _, line := range lines {
+		t.outcome.Notes = append(t.outcome.Notes, prefix+line)
+	}
+}
+
+// carryOut activates a file that has passed the preflight, and verifies the result. The end of caller interrupts
+// nothing but a copy of data.
+func (t *transaction) carryOut(caller context.Context, a *activation, old *config.Config) error {
+	ctx := context.WithoutCancel(caller)
+	if t.handover != nil {
+		defer func() { t.note("warning: ", t.handover.End(ctx, t.outcome)...) }()
+	}
+	a.prepare = func() error { return t.prepare(caller, a, old) }
+	err := a.lead(ctx)
+	_, incomplete := errors.AsType[*IncompleteError](err)
+	if err != nil && !incomplete {
+		if left := errors.Join(t.restore(ctx), t.giveBack(ctx)); left != nil {
+			return errors.Join(err, left)
+		}
+		return err // inPlainWords does not look into a joined error.
+	}
+	t.outcome.Activated = true
+	return t.conclude(ctx, a, err)
+}
+
+// prepare is the last thing before a file that all members have agreed to comes into force.
+func (t *transaction) prepare(caller context.Context, a *activation, old *config.Config) error {
+	ctx := context.WithoutCancel(caller)
+	p, found := ReadPending(t.Env)
+	if found && p.Version == a.conf.Version {
+		t.pending = p
+		err := t.expectServices(ctx, a, old)
+		if err != nil {
+			return err
+		}
+	}
+	if t.handover != nil {
+		err := t.copyData(caller, a, old)
+		if err != nil {
+			return err
+		}
+		t.handover.Place(ctx)
+	}
+	return t.stopApplications(ctx, a, Candidate{Old: old})
+}
+
+// stopApplications takes the units over, and stops the services whose storage changes. It completes c itself.
+func (t *transaction) stopApplications(ctx context.Context, a *activation, c Candidate) error {
+	if t.steps != nil {
+		c.New, c.Force = a.conf, t.request.Origin.Forced
+		err := t.takeOver(ctx, a, c)
+		if err != nil {
+			return err
+		}
+	}
+	if t.pending.Services != nil {
+		err := t.Safeguards.Stop(ctx, t.Env, t.verification(false))
+		if err != nil {
+			return err
+		}
+	}
+	return t.stopDonors(ctx, a)
+}
+
+// expectServices completes the records of the services that have to run after the change. The members agree to a
+// proposed file before the preflight has waited for the rgmanagers that are starting, so any record may be incomplete.
+// If this node still cannot find out, the change could not be verified, and only a forced one goes on.
+func (t *transaction) expectServices(ctx context.Context, a *activation, old *config.Config) error {
+	if t.pending.Incomplete && old != nil {
+		services, err := t.Safeguards.Expect(ctx, t.Env, old, a.conf)
+		if err != nil && !t.request.Origin.Forced {
+			return fmt.Errorf("%w; try again later, or force the change", err)
+		}
+		if err != nil {
+			t.note("warning: ", err.Error())
+		}
+		t.pending.expect(services)
+	}
+	knowsFewer := func(x Answer) bool { return x.Expects < len(t.pending.Services) }
+	if t.pending.Incomplete || slices.ContainsFunc(slices.Collect(maps.Values(a.agreed)), knowsFewer) {
+		order := a.order(confchange.Expect)
+		order.Services = t.pending.Services
+		a.tell(ctx, order) // A member that misses this has only what it knew itself.
+	}
+	return nil
+}
+
+func (t *transaction) verification(restore bool) Verification {
+	return Verification{
+		Services: t.pending.Services, Limit: t.pending.Wait, Restore: restore, Forced: t.pending.Origin.Forced,
+		Progress: func(line string) { t.notify(Stage, line) },
+	}
+}
+
+func (t *transaction) verify(ctx context.Context, restore bool) Verdict {
+	if t.pending.Services == nil || t.Safeguards == nil {
+		return Verdict{}
+	}
+	return t.Safeguards.Verify(ctx, t.Env, t.verification(restore))
+}
+
+// restore starts again what was stopped for a change that has not come into force.
+func (t *transaction) restore(ctx context.Context) error {
+	t.pending.Services = slices.DeleteFunc(t.pending.Services, func(e Expectation) bool { return !e.NeedsStop })
+	if len(t.pending.Services) == 0 {
+		return nil
+	}
+	return t.verify(ctx, true).err()
+}
+
+func (v Verdict) err() error {
+	if v.Down == "" {
+		return v.Unknown
+	}
+	return fmt.Errorf(`%s is not running: %s; fix that, then run "haobox service start %[1]s"`, v.Down, v.Reason)
+}
+
+// conclude verifies a change that is in force, rolls it back if need be, and tells all members the result. incomplete
+// is the error of the activation, or nil.
+func (t *transaction) conclude(ctx context.Context, a *activation, incomplete error) (err error) {
+	if incomplete != nil && !a.slow && a.plan.ChangesQdevice() && t.pending.Old != nil && !t.pending.Origin.Forced {
+		return t.rollBackQdevice(ctx, incomplete)
+	}
+	if t.pending.Services == nil { // A member that knows of services still verifies them.
+		t.endPending(t.pending.Version)
+		return incomplete
+	}
+	v, result := t.verify(ctx, false), ""
+	switch {
+	case errors.Is(v.Unknown, ErrDaemonNotRunning):
+		t.endPending(t.pending.Version)
+		return fmt.Errorf("version %d is active, but rgmanager has exited on this node; %s", t.pending.Version, goesOn)
+	case v.Unknown != nil:
+		err = fmt.Errorf("version %d is active, but %w", t.pending.Version, v.Unknown)
+		result = "not verified: " + v.Unknown.Error()
+	case v.Down != "" && t.pending.Origin.Forced:
+		t.note("warning: ", v.Down+" is not running after the change, which was kept because it was forced: "+v.Reason)
+		err, result = incomplete, v.Down+" is not running: "+v.Reason
+	case v.Down != "":
+		result, err = t.rollBack(ctx, v)
+	case !a.slow || a.settle(ctx) != nil: // The services may take longer than a step.
+		err = incomplete
+	}
+	t.end(ctx, result)
+	return err
+}
+
+// rollBack brings the old file into force as the next version, and waits until the services run with it.
+func (t *transaction) rollBack(ctx context.Context, v Verdict) (result string, err error) {
+	what := v.Down + " failed to start"
+	if v.Held {
+		what = v.Down + " cannot be verified"
+	}
+	t.infof("%s; rolling back the change", what)
+	cause := fmt.Sprintf("%s after the change: %s", what, v.Reason)
+	err = t.activateOld(ctx, v.Down)
+	_, incomplete := errors.AsType[*IncompleteError](err)
+	if err != nil && !incomplete {
+		return "not rolled back: " + cause, fmt.Errorf(`%s; roll the change back: %w; then run "haobox config undo"`,
+			cause, err)
+	}
+	t.outcome.RolledBack = true
+	back, err := t.verifyRollback(ctx, err)
+	if err != nil {
+		return "rolled back: " + cause, fmt.Errorf("%s; the change was rolled back, but %w", cause, err)
+	}
+	if v.Held {
+		return "rolled back: " + cause, errors.New(cause + "; the change was rolled back, so try again afterwards")
+	}
+	isNew := func(e Expectation) bool { return e.New && strings.TrimPrefix(e.Service, "service:") == v.Down }
+	if slices.ContainsFunc(t.pending.Services, isNew) {
+		removed := "; the new service " + v.Down + " has been removed again"
+		if t.pending.TakesOver {
+			removed += ", and its units have been restored to how they were before"
+		}
+		return "rolled back: " + cause, errors.New(cause + removed)
+	}
+	return "rolled back: " + cause,
+		fmt.Errorf("%s; it is running on %s again, with its old settings",
+			cause, cmp.Or(back.Nodes[v.Down], "its node"))
+}
+
+// activateOld activates the file from before the change. The service down is being stopped already.
+func (t *transaction) activateOld(ctx context.Context, down string) error {
+	doc, err := config.Parse("the last configuration", t.pending.Old)
+	if err != nil {
+		return err
+	}
+	a, err := t.newActivation(ctx)
+	if err != nil {
+		return err
+	}
+	a.conf, a.rollback = withVersion(doc, t.pending.Version+1), true
+	a.origin.By, a.origin.Command = t.pending.Origin.By, strings.TrimSpace(t.pending.Origin.Command+" (rolled back)")
+	a.prepare = func() error {
+		for _, e := range t.pending.Services {
+			v := t.verification(true)
+			v.Services = []Expectation{e}
+			if strings.TrimPrefix(e.Service, "service:") != down {
+				_ = t.Safeguards.Stop(ctx, t.Env, v) // The others need the rollback all the same.
+			}
+		}
+		return t.stopDonors(ctx, a) // This comes last, because one may have started again meanwhile.
+	}
+	return a.keepAndThen(ctx, func() error { return a.lead(ctx) })
+}
+
+// end tells all members that the change is over. One that misses this verifies the change once more.
+func (t *transaction) end(ctx context.Context, result string) {
+	a, _ := t.newActivation(ctx) // Without the engine, only this node is told.
+	a.tell(ctx, Order{
+		Step: confchange.End, Version: t.pending.Version, Result: result, Rollback: t.outcome.RolledBack,
+	})
+}
+
+// resume finishes a change that has no result although nobody leads it. The caller has the turn.
+func (op *operation) resume(ctx context.Context) {
+	p, found := ReadPending(op.Env)
+	running, _ := op.loadRunning()
+	if !found || running == nil {
+		return
+	}
+	t := &transaction{operation: op, pending: p}
+	a, err := t.newActivation(ctx)
+	if err != nil || !a.before.Quorate && running.Version >= p.Version {
+		return // The part of the cluster that has quorum does it.
+	}
+	old, err := config.Parse("the last configuration", p.Old)
+	switch {
+	case running.Version < p.Version:
+		// A member that has taken the file after all proposes it again.
+		op.infof("version %d from %s was never activated here; discarding it", p.Version, p.Origin.Node)
+		next, _ := op.load(NextPath, "checked configuration")
+		err = op.undo(ctx, a.origin.Node, running, cmp.Or(next, running))
+		op.withdraw(p.Version)
+		err = errors.Join(err, t.restore(ctx), t.giveBack(ctx))
+	case running.Version == p.Version:
+		op.infof("finishing the change to version %d, which %s began", p.Version, p.Origin.Node)
+		err = nil
+		if p.Steps != nil {
+			err = a.complete(ctx, running, p.Steps)
+		}
+		if p.Steps == nil || err != nil && !a.slow {
+			// Only its owner sees that a service is still changing over. Until then it looks healthy from here.
+			waiting := &activation{operation: op, conf: running, before: a.before, origin: a.origin}
+			waiting.plan.Steps = []confchange.Step{confchange.Settle}
+			if slow := waiting.lead(ctx); slow != nil {
+				op.notify(Info, reasonOf(slow).Error())
+			}
+		}
+		err = t.conclude(ctx, a, err)
+	case running.Version == p.Version+1 && err == nil && !confchange.SaysMore(old, running.Doc):
+		op.infof("finishing the rollback of version %d", p.Version)
+		_, err = t.verifyRollback(ctx, a.complete(ctx, running, nil))
+		t.outcome.RolledBack = true
+		t.end(ctx, "rolled back")
+	default:
+		op.endPending(p.Version)
+	}
+	if err != nil {
+		op.notify(Info, err.Error())
+	}
+}
+
+// Preflight returns what speaks against a file, for a command that stores it without activating it. The result is
+// empty if no cluster runs on this node.
+func (n *Node) Preflight(ctx context.Context, next *config.Config) Findings {
+	old, err := n.loadRunning()
+	if err != nil || n.Safeguards == nil || old.Name != next.Name {
+		return Findings{}
+	}
+	_, _, err = n.Daemons.Victims(ctx)
+	if errors.Is(err, ErrDaemonNotRunning) {
+		_, _, err = n.Daemons.Changeover(ctx)
+	}
+	if errors.Is(err, ErrDaemonNotRunning) {
+		return Findings{} // The running copy outlives a cluster.
+	}
+	err = n.checkServices(ctx, old, next, false)
+	if err != nil {
+		return Findings{Problems: []string{err.Error()}}
+	}
+	return n.Safeguards.Preflight(ctx, n.Env, Candidate{Old: old, New: next})
+}

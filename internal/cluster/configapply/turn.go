@@ -1,0 +1,148 @@
+//go:build linux
+
+// This file lets one activation at a time run in the whole cluster; see docs/adr/0089.
+
+package configapply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+// turnGroup is the group of the engine in which a process is alone while it has the turn.
+const turnGroup = "haobox:turn"
+
+// errTurnTaken is the answer to somebody who does not wait for the turn.
+var errTurnTaken = errors.New("another change is in progress")
+
+// leading holds a value while this process has the turn, or asks for it.
+var leading = make(chan struct{}, 1)
+
+// AwaitActivation waits until this process leads no change, or ctx ends. The worker calls it before it ends, so that
+// the other members need not finish the change.
+func AwaitActivation(ctx context.Context) error {
+	select {
+	case leading <- struct{}{}:
+		<-leading
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("a change is in progress on this node: %w", ctx.Err())
+	}
+}
+
+// takeTurn keeps all others in the cluster from changing the configuration until release is called or this process
+// ends. If it is somebody else's turn, it waits, or without wait returns errTurnTaken.
+func (op *operation) takeTurn(ctx context.Context, wait bool) (release func(), err error) {
+	select {
+	case leading <- struct{}{}:
+	default:
+		if !wait {
+			return nil, errTurnTaken
+		}
+		op.infof("waiting for a change that is in progress on this node")
+		limited, cancel := context.WithTimeout(ctx, queueLimit)
+		defer cancel()
+		select {
+		case leading <- struct{}{}:
+		case <-limited.Done():
+			return nil, fmt.Errorf("wait for the change that is in progress on this node: %w", limited.Err())
+		}
+	}
+	leave, err := op.joinAlone(ctx, wait)
+	if err != nil {
+		<-leading
+		return nil, err
+	}
+	return func() { leave(); <-leading }, nil
+}
+
+// joinAlone makes this process the only member of turnGroup. All members see the joins of a group in the same order,
+// so of two that join, at least one finds the other there. That one leaves, and tries again.
+func (op *operation) joinAlone(ctx context.Context, wait bool) (leave func(), err error) {
+	e, err := op.openEngine(context.WithoutCancel(ctx))
+	if err != nil {
+		return nil, err
+	}
+	began, told := op.Env.Clock.Now(), false
+	for {
+		// The turn lasts until release, also if ctx ends while the last steps run.
+		caller, err := joinGroup(context.WithoutCancel(ctx), e, turnGroup)
+		if err != nil {
+			e.Close()
+			return nil, fmt.Errorf("check whether another configuration change is in progress: %w", err)
+		}
+		err = caller.Exchange(ctx, callLimit, []byte("turn"),
+			func(m cluster.Message) bool { return m.From == caller.Self() }, func() bool { return true })
+		other := slices.IndexFunc(caller.Members, func(m cluster.Member) bool { return m != caller.Self() })
+		if err == nil && other < 0 {
+			leave := caller.Stay()
+			connected := *op.Node
+			connected.engine, op.Node = e, &connected
+			return func() {
+				if op.orders != nil {
+					op.orders.Abandon()
+				}
+				leave()
+				e.Close()
+			}, nil
+		}
+		if err == nil && !wait {
+			err = errTurnTaken
+		}
+		if err == nil {
+			where := nodeName(ctx, e, caller.Members[other].Node)
+			if op.Env.Clock.Now().Sub(began) > queueLimit {
+				err = fmt.Errorf("a change on %s is still in progress after %v: try again later", where,
+					phrase.Duration(queueLimit))
+			} else if !told {
+				told = true
+				op.infof("waiting for a change that is in progress on %s", where)
+			}
+		}
+		caller.Close()
+		if err == nil {
+			err = op.Env.Clock.Sleep(ctx, pollEvery+rand.N(2*pollEvery))
+		}
+		if err != nil {
+			e.Close()
+			return nil, fmt.Errorf("wait for other configuration changes: %w", err)
+		}
+	}
+}
+
+// openEngine opens an engine that can join groups. The error is a *localnode.ConnectError if no cluster runs here.
+func (n *Node) openEngine(ctx context.Context) (cluster.Engine, error) {
+	if localnode.OnCorosync(n.Env) {
+		return localnode.Connect(ctx, n.Env)
+	}
+	// On the embedded engine, joining would make a member of a node that is stopped.
+	s, err := localnode.Status(ctx, n.Env)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Contains(s.Members(), s.Local) {
+		return nil, localnode.CannotConnect(n.Env, cluster.ErrNotRunning)
+	}
+	conf, err := localnode.RunningConfig(n.Env)
+	if err != nil {
+		return nil, err
+	}
+	return localnode.OpenEngine(ctx, n.Env, conf, corosync.Config{})
+}
+
+func nodeName(ctx context.Context, e cluster.Engine, id cluster.NodeID) string {
+	s, _ := e.Status(ctx) // The id will do.
+	node, known := s.Node(id)
+	if !known {
+		return fmt.Sprint("node ", id)
+	}
+	return node.Name
+}

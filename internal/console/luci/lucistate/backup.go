@@ -1,0 +1,264 @@
+//go:build linux
+
+package lucistate
+
+import (
+	"archive/tar"
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/google/renameio/v2"
+	"golang.org/x/sys/unix"
+
+	"github.com/haobox/haobox/internal/console/luci"
+	"github.com/haobox/haobox/platform"
+)
+
+// A backup is a tar file with gzip. It has formatFile, and then the files of the state folder.
+const (
+	formatFile = ".luci-backup"
+	formatText = "haobox luci backup, format 1\n"
+	// keyFile is in every state folder that luci has used.
+	keyFile = "certs/privkey.pem"
+)
+
+// These limits of a backup are ours. 1,000 clusters with all their versions have 51,000 files.
+const (
+	maxFiles      = 200_000
+	maxFileSize   = 128 << 20
+	maxBackupSize = 1 << 30
+	maxName       = 1024
+	// maxPasses is how often a backup reads the files that have changed meanwhile.
+	maxPasses = 100
+)
+
+// files are the contents of a state folder, by their names in it.
+type files map[string][]byte
+
+// isState reports whether a name in the folder belongs to the state. Names that begin with a dot do not:
+// they are the lock, files that are being written, and states from before a restore.
+func isState(name string) bool {
+	return fs.ValidPath(name) && len(name) <= maxName && name != "lost+found" && !strings.Contains("/"+name, "/.")
+}
+
+// isLog reports whether a file belongs to the audit log, which only grows.
+func isLog(name string) bool { return strings.HasPrefix(name, "audit.jsonl") }
+
+// budget counts files against the limits, so that luci writes no backup that it would refuse.
+type budget struct{ files, bytes int64 }
+
+func (b *budget) add(name string, size int64) error {
+	b.files, b.bytes = b.files+1, b.bytes+size
+	switch {
+	case size > maxFileSize:
+		return fmt.Errorf("%q has more than %d MiB", name, maxFileSize>>20)
+	case b.files > maxFiles || b.bytes > maxBackupSize:
+		return fmt.Errorf("there are more than %d files or %d MiB", maxFiles, maxBackupSize>>20)
+	}
+	return nil
+}
+
+func unchanged(old, now fs.FileInfo) bool {
+	return os.SameFile(old, now) && old.ModTime().Equal(now.ModTime()) && old.Size() == now.Size()
+}
+
+// snapshot reads the folder as it was at one moment. luci replaces files as a whole, so it is enough
+// to read until a pass finds that nothing has changed but the audit log.
+func snapshot(dir fs.FS) (files, error) {
+	all, seen := files{}, map[string]fs.FileInfo{}
+	for range maxPasses {
+		now, changed, size := map[string]fs.FileInfo{}, false, budget{}
+		err := fs.WalkDir(dir, ".", func(name string, e fs.DirEntry, err error) error {
+			if name != "." && !isState(name) && e.IsDir() {
+				return fs.SkipDir
+			}
+			if err != nil || e.IsDir() || !isState(name) {
+				return err
+			}
+			info, err := fs.Stat(dir, name) // host.pem may be a link
+			if err == nil && !info.Mode().IsRegular() {
+				err = fmt.Errorf("%s is not a plain file; move it out of the directory", name)
+			}
+			if err == nil {
+				err = size.add(name, info.Size())
+			}
+			if old := seen[name]; err == nil && !unchanged(old, info) {
+				changed = changed || !isLog(name) || !os.SameFile(old, info)
+				all[name], err = fs.ReadFile(dir, name)
+			}
+			if err == nil {
+				now[name] = info
+			} else if errors.Is(err, fs.ErrNotExist) {
+				err = nil // It has just been removed.
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		maps.DeleteFunc(all, func(name string, _ []byte) bool { return now[name] == nil })
+		if !changed && len(now) == len(seen) {
+			return all, nil
+		}
+		seen = now
+	}
+	return nil, fmt.Errorf("the files have changed %d times in a row; try again", maxPasses)
+}
+
+// pack returns the backup. All its files have the time now.
+func (all files) pack(now time.Time) ([]byte, error) {
+	var out bytes.Buffer
+	z := gzip.NewWriter(&out)
+	w := tar.NewWriter(z)
+	add := func(name string, text []byte) error {
+		err := w.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(text)), ModTime: now})
+		if err == nil {
+			_, err = w.Write(text)
+		}
+		return err
+	}
+	err := add(formatFile, []byte(formatText))
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if err == nil {
+			err = add(name, all[name])
+		}
+	}
+	err = errors.Join(err, w.Close(), z.Close())
+	return out.Bytes(), err
+}
+
+var errNoBackup = errors.New("this is not a backup that this release of luci can read")
+
+// unpack reads a backup to its end, and checks all of it.
+func unpack(from io.Reader) (files, error) {
+	z, err := gzip.NewReader(from)
+	if err != nil {
+		return nil, fmt.Errorf("%w (%w)", errNoBackup, err)
+	}
+	// tar reads some headers by itself, so they need a limit too.
+	plain := io.LimitReader(z, maxBackupSize+maxFiles*4*maxName)
+	all, size, r := files{}, budget{}, tar.NewReader(plain)
+	for {
+		h, err := r.Next()
+		if err == io.EOF {
+			break
+		} else if err != nil {
+			return nil, fmt.Errorf("it is damaged: %w", err)
+		}
+		if err := size.add(h.Name, h.Size); err != nil {
+			return nil, err
+		}
+		name := strings.TrimPrefix(h.Name, "./")
+		switch _, twice := all[name]; {
+		case h.Typeflag == tar.TypeDir && (name == "" || isState(path.Clean(name))):
+			// somebody has packed it again with tar
+			continue
+		case name != formatFile && !isState(name):
+			return nil, fmt.Errorf("%.100q is not a name in luci's directory", h.Name)
+		case h.Typeflag != tar.TypeReg:
+			return nil, fmt.Errorf("%q is not a plain file", name)
+		case twice:
+			return nil, fmt.Errorf("it has %q twice", name)
+		}
+		if all[name], err = io.ReadAll(r); err != nil {
+			return nil, fmt.Errorf("it is damaged: %w", err)
+		}
+	}
+	// gzip checks its sum at the end, after tar's padding.
+	if _, err := io.CopyN(io.Discard, z, 1<<20); err != io.EOF {
+		return nil, fmt.Errorf("it is damaged: %w", cmp.Or(err, errors.New("it has trailing data")))
+	}
+	if string(all[formatFile]) != formatText || len(all[keyFile]) == 0 {
+		return nil, errNoBackup
+	}
+	delete(all, formatFile)
+	return all, nil
+}
+
+// checkTarget refuses places where a backup would do harm.
+func checkTarget(env platform.Env, dir, file string) error {
+	if file == "-" {
+		if out, ok := env.Stdout.(*os.File); ok {
+			if _, err := unix.IoctlGetTermios(int(out.Fd()), unix.TCGETS); err == nil {
+				return errors.New("standard output is a terminal; send it to a file or a pipe")
+			}
+		}
+	} else if info, err := env.FS.Lstat(file); err == nil && !info.Mode().IsRegular() {
+		return errors.New(`that is not a plain file; name one, or "-" for standard output`)
+	} else if strings.HasPrefix(file, dir+"/") {
+		return errors.New("that is in the state directory; choose a place outside of it")
+	}
+	return nil
+}
+
+// writeSecret replaces a file as a whole. Unlike FS.WriteFile, it does not keep the mode of the old one.
+func writeSecret(file string, text []byte) error {
+	f, err := renameio.NewPendingFile(file, renameio.WithStaticPermissions(0o600),
+		renameio.WithTempDir(path.Dir(file)))
+	if err != nil {
+		return err
+	}
+	defer f.Cleanup()
+	if _, err := f.Write(text); err != nil {
+		return err
+	}
+	if err := f.CloseAtomicallyReplace(); err != nil {
+		return err
+	}
+	return syncFolders(path.Dir(file))
+}
+
+// Backup writes the state in dir to file, or to standard output for "-". Root writes the file with its own rights.
+// It reads the folder with those of its owner, who can put links there.
+func Backup(env platform.Env, dir, file string) error {
+	var owner syscall.Stat_t
+	err := syscall.Stat(env.FS.Path(dir), &owner)
+	if err == nil {
+		err = syscall.Access(env.FS.Path(dir), unix.W_OK)
+	}
+	if err != nil {
+		return fmt.Errorf("%w; run as root, and name the directory that luci uses with --state", err)
+	}
+	if !exists(env.FS.Path(dir + "/" + keyFile)) {
+		return errors.New("luci has never used that directory; name the right one with --state")
+	}
+	if err := checkTarget(env, dir, file); err != nil {
+		return err
+	}
+	uid, gid := os.Geteuid(), os.Getegid()
+	write := func() error {
+		all, err := snapshot(os.DirFS(env.FS.Path(dir)))
+		if err != nil {
+			return err
+		}
+		packed, err := all.pack(env.Clock.Now())
+		if err != nil {
+			return err
+		}
+		if file == "-" {
+			_, err = env.Stdout.Write(packed)
+			return err
+		}
+		return asUser(uid, gid, func() error { return writeSecret(env.FS.Path(file), packed) })
+	}
+	return asUser(int(owner.Uid), int(owner.Gid), func() error {
+		release, err := lockState(env, dir, syscall.LOCK_SH)
+		if err != nil {
+			return err
+		}
+		defer release()
+		return luci.New(luci.Options{Env: env, Dir: dir}).Record("Back up the state to "+file, write)
+	})
+}

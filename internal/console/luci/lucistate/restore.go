@@ -1,0 +1,236 @@
+//go:build linux
+
+package lucistate
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/haobox/haobox/internal/console/luci"
+	"github.com/haobox/haobox/platform"
+)
+
+// A restore works inside the state folder, which may be a mount point, and whose parent luci cannot write to.
+// The name of the new state says how far it is, so whoever comes next can finish it.
+const (
+	lockFile = "/.lock"
+	workDir  = "/.restore"
+	// unpacked is being written, and counts for nothing.
+	unpacked = workDir + "/unpacked"
+	// decided is complete. The present state is moving to displaced.
+	decided   = workDir + "/decided"
+	displaced = workDir + "/displaced"
+	// arriving is moving into the folder.
+	arriving = workDir + "/arriving"
+	// previous, with the time, is what displaced becomes.
+	previous = "/.before-restore-"
+)
+
+func exists(name string) bool { _, err := os.Lstat(name); return err == nil }
+
+// lockState takes the lock of the folder: LOCK_EX for a restore, and LOCK_SH for all else. It finishes a
+// restore that was interrupted.
+func lockState(env platform.Env, dir string, how int) (release func(), err error) {
+	dir = env.FS.Path(dir)
+	f, err := os.OpenFile(dir+lockFile, os.O_CREATE|os.O_RDWR|syscall.O_NOFOLLOW, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	take := func(kind int) error {
+		switch err := syscall.Flock(int(f.Fd()), kind|syscall.LOCK_NB); {
+		case err != syscall.EWOULDBLOCK:
+			return err
+		case how == syscall.LOCK_EX:
+			return errors.New(`luci is using the directory; stop it first with "systemctl stop haobox-luci"`)
+		}
+		return errors.New("a restore is running; try again when it has ended")
+	}
+	err = take(how)
+	if err == nil && (exists(dir+decided) || exists(dir+arriving)) {
+		err = take(syscall.LOCK_EX)
+		if err == nil {
+			env.Log.Warn("finishing a restore that was interrupted")
+			_, err = finishRestore(env, dir)
+			lockErr := take(how)
+			err = cmp.Or(err, lockErr)
+		}
+	}
+	if err != nil {
+		f.Close()
+		return nil, err
+	}
+	return func() {
+		_ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) // A child that is being started has a copy of the descriptor.
+		f.Close()
+	}, nil
+}
+
+// Restore replaces the state in dir by the backup in file, or on standard input for "-".
+// Root opens the file, and does all else as the folder's owner.
+func Restore(env platform.Env, dir, file string) error {
+	from := env.Stdin
+	if file != "-" {
+		f, err := env.FS.Open(file)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		from = f
+	}
+	if err := enterState(env, dir); err != nil {
+		return err
+	}
+	all, err := unpack(from)
+	if err == nil {
+		var release func()
+		release, err = lockState(env, dir, syscall.LOCK_EX)
+		if err == nil {
+			defer release()
+		}
+	}
+	return luci.New(luci.Options{Env: env, Dir: dir}).Record("Restore the state from "+file, func() error {
+		if err == nil {
+			err = prepareRestore(env, dir, all)
+		}
+		if err != nil {
+			return fmt.Errorf("nothing was changed: %w", err)
+		}
+		kept, err := finishRestore(env, env.FS.Path(dir))
+		if err == nil {
+			fmt.Fprintf(env.Stdout,
+				"Users, passwords and permissions are now those of the backup.\nThe previous state is in %s\n", kept)
+		}
+		return err
+	})
+}
+
+// prepareRestore writes the new state beside the present one, and then decides for it in one step.
+func prepareRestore(env platform.Env, folder string, all files) error {
+	dir := env.FS.Path(folder)
+	entries, err := os.ReadDir(dir)
+	logs := files{}
+	for _, e := range entries {
+		name := dir + "/" + e.Name()
+		if err == nil && isLog(e.Name()) {
+			logs[e.Name()], err = os.ReadFile(name)
+		} else if e.IsDir() && isState(e.Name()) && unix.Access(name, unix.W_OK) != nil {
+			return fmt.Errorf("cannot move %s away; give it to the owner of the state directory", name)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if err := os.RemoveAll(dir + workDir); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir+displaced, 0o700); err != nil {
+		return err
+	}
+	all.mergeLogs(logs)
+	for name, text := range all {
+		name = folder + unpacked + "/" + name
+		if err == nil {
+			err = env.FS.MkdirAll(path.Dir(name), 0o700)
+			if err == nil {
+				err = env.FS.WriteFile(name, text, 0o600)
+			}
+		}
+	}
+	if err == nil {
+		err = advance(dir, unpacked, decided)
+	}
+	if err != nil {
+		_ = os.RemoveAll(dir + workDir) // The next restore does it.
+	}
+	return err
+}
+
+// mergeLogs adds the present audit log, after those lines of the backup's log that it does not have.
+func (all files) mergeLogs(logs files) {
+	has := map[string]bool{}
+	for _, text := range logs {
+		for line := range bytes.Lines(text) {
+			has[string(line)] = true
+		}
+	}
+	for name, text := range all {
+		if !isLog(name) {
+			continue
+		}
+		if lines := slices.DeleteFunc(slices.Collect(bytes.Lines(text)), func(line []byte) bool {
+			return has[string(line)] || !bytes.HasSuffix(line, []byte("\n")) // luci was just writing it
+		}); len(lines) > 0 {
+			all[name] = slices.Concat(lines...)
+		} else {
+			delete(all, name)
+		}
+	}
+	for name, text := range logs {
+		all[name] = append(all[name], text...)
+	}
+}
+
+// advance renames a folder of the restore. What was done before reaches the disk first, and then the new name.
+func advance(dir, from, to string) error {
+	if err := syncFolders(dir, dir+displaced, dir+from); err != nil {
+		return err
+	}
+	if err := os.Rename(dir+from, dir+to); err != nil {
+		return err
+	}
+	return syncFolders(dir+workDir, dir)
+}
+
+func syncFolders(names ...string) error {
+	for _, name := range names {
+		f, err := os.Open(name)
+		if err == nil {
+			err = errors.Join(f.Sync(), f.Close())
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// finishRestore carries out a restore that is decided, from wherever it has got to. It returns the folder
+// with the previous state.
+func finishRestore(env platform.Env, dir string) (kept string, err error) {
+	if exists(dir + decided) {
+		err = moveAll(dir, dir+displaced)
+		if err == nil {
+			err = advance(dir, decided, arriving)
+		}
+	}
+	if err == nil {
+		err = moveAll(dir+arriving, dir)
+	}
+	kept = previous + env.Clock.Now().Format("20060102-150405.000")
+	if err == nil && exists(dir+displaced) {
+		err = advance(dir, displaced, kept)
+	}
+	if err != nil {
+		return "", fmt.Errorf("%w; when that is fixed, the next run of luci finishes the restore", err)
+	}
+	return dir + kept, os.RemoveAll(dir + workDir)
+}
+
+// moveAll moves the state from one folder into another.
+func moveAll(from, to string) error {
+	entries, err := os.ReadDir(from)
+	for _, e := range entries {
+		if err == nil && isState(e.Name()) {
+			err = os.Rename(from+"/"+e.Name(), to+"/"+e.Name())
+		}
+	}
+	return err
+}

@@ -1,0 +1,219 @@
+//go:build linux
+
+package modclusterdhost
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/haobox/haobox/internal/console/modclusterd"
+	"github.com/haobox/haobox/internal/console/ricci"
+	"github.com/haobox/haobox/internal/util/gate"
+	"github.com/haobox/haobox/platform/transport"
+)
+
+// peerGroup has the connections to the other nodes. It ends when the key or the list of nodes changes.
+type peerGroup struct {
+	m *monitor
+	// identity is made of the key and the names of the nodes. When it changes, the group is made again.
+	identity string
+	tls      *tls.Config
+	room     gate.Room
+	// own are the addresses at which this node listens.
+	own []netip.Addr
+	// outbox has the next message for each other node.
+	outbox map[string]chan []byte
+	stop   context.CancelFunc
+	all    sync.WaitGroup
+
+	mu        sync.Mutex
+	addresses map[string][]netip.Addr
+}
+
+// broadcast tells the other nodes what this one sees. It returns the group for the next time, which may be nil.
+func (m *monitor) broadcast(ctx context.Context, c *peerGroup, b *modclusterd.NodeInfo) *peerGroup {
+	var others []string
+	for _, n := range b.View.Nodes[:min(len(b.View.Nodes), modclusterd.MaxNodes)] {
+		if n.Name != b.Local {
+			others = append(others, n.Name)
+		}
+	}
+	if of := fmt.Sprintf("%x %q %q", b.Seed, b.Local, others); c == nil || c.identity != of {
+		c.close()
+		c = &peerGroup{m: m, identity: of, outbox: map[string]chan []byte{}, addresses: map[string][]netip.Addr{}}
+		if err := c.open(ctx, b, others); err != nil {
+			m.reportStatus(slog.LevelWarn, "not listening on the network: "+err.Error())
+			return nil
+		}
+		m.reportStatus(slog.LevelInfo, fmt.Sprintf("listening for the other nodes at %v, port %d", c.own, m.port))
+	}
+	text := b.View.Message(b.Local)
+	for _, box := range c.outbox {
+		select {
+		case box <- text:
+		default: // none waits for a node that is slow
+		}
+	}
+	return c
+}
+
+// open listens at the addresses of this node's name, and nowhere else.
+func (c *peerGroup) open(ctx context.Context, b *modclusterd.NodeInfo, others []string) (err error) {
+	switch {
+	case b.Local == "" || len(others) == 0:
+		return errors.New("this machine is not one of several nodes in cluster.conf")
+	case b.Seed == nil:
+		return errors.New("the cluster has no secret key, so nodes cannot prove who they are; " +
+			`create one with "haobox security key"`)
+	}
+	if c.tls, err = b.Seed.TLS(b.Local); err != nil {
+		return err
+	}
+	const places = 4 * modclusterd.MaxNodes
+	c.room.Places = gate.Places{Silent: places, Talking: places, Known: places}
+	ctx, c.stop = context.WithCancel(ctx)
+	err = fmt.Errorf("cannot resolve %s", b.Local)
+	for _, a := range c.m.resolve(ctx, b.Local) {
+		var l net.Listener
+		at := transport.Endpoint{Scheme: transport.TCP, Host: a.String(), Port: uint32(c.m.port)}
+		l, err = transport.Listen(ctx, at, nil)
+		if err == nil {
+			c.own = append(c.own, a)
+			c.all.Go(func() { c.m.accept(ctx, c.room.Listener(l), c.receiveFrom) })
+		}
+	}
+	if c.own == nil {
+		c.stop()
+		return err
+	}
+	for _, name := range others {
+		c.outbox[name] = make(chan []byte, 1)
+	}
+	for _, name := range others {
+		c.all.Go(func() { c.sendTo(ctx, name) })
+	}
+	return nil
+}
+
+// close ends all connections. c may be nil.
+func (c *peerGroup) close() {
+	if c != nil {
+		c.stop()
+		c.all.Wait()
+	}
+}
+
+// nodesAt returns the other nodes that have an address.
+func (c *peerGroup) nodesAt(a netip.Addr) (names []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name, all := range c.addresses {
+		if slices.Contains(all, a) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// receiveFrom listens to another node. Other addresses get not even a handshake.
+func (c *peerGroup) receiveFrom(_ context.Context, raw net.Conn) {
+	m, names := c.m, c.nodesAt(gate.Address(raw.RemoteAddr().String()))
+	if names == nil {
+		m.logFailure(raw.RemoteAddr(), errors.New("it is not a node of this cluster"))
+		return
+	}
+	place := c.room.Admit(raw)
+	conn := tls.Server(place, c.tls)
+	_ = conn.SetDeadline(m.env.Clock.Now().Add(sendLimit))
+	err := conn.Handshake()
+	for in := ricci.NewConn(conn); err == nil; {
+		place.Known(names[0])
+		_ = conn.SetDeadline(m.env.Clock.Now().Add(2 * modclusterd.SilenceLimit))
+		err = m.receive(in, names)
+	}
+	m.logFailure(names[0], err)
+}
+
+// receive takes one message from a node with one of the names.
+func (m *monitor) receive(in *ricci.Conn, names []string) error {
+	e, err := in.Receive(modclusterd.MaxMessage)
+	if err != nil {
+		return err
+	}
+	from, view, err := modclusterd.ParseMessage(e)
+	if err != nil {
+		return err
+	}
+	// A user of a node can pass on the connection of another one without reading it.
+	if !slices.Contains(names, from) {
+		return fmt.Errorf("it is relaying a message from %.64q", from)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.received[from] = receivedView{view, m.env.Clock.Now()}
+	return nil
+}
+
+// sendTo sends a node its messages until ctx ends.
+func (c *peerGroup) sendTo(ctx context.Context, node string) {
+	var conn net.Conn
+	for {
+		select {
+		case text := <-c.outbox[node]:
+			var err error
+			if conn, err = c.send(ctx, node, conn, text); err != nil {
+				c.m.logFailure(node, err)
+			}
+		case <-ctx.Done():
+			if conn != nil {
+				conn.Close()
+			}
+			return
+		}
+	}
+}
+
+// send sends text over conn, or over a new connection if that is nil. It returns the one for the next time.
+func (c *peerGroup) send(ctx context.Context, node string, conn net.Conn, text []byte) (_ net.Conn, err error) {
+	if conn == nil {
+		if conn, err = c.dial(ctx, node); err != nil {
+			return nil, err
+		}
+	}
+	_ = conn.SetDeadline(c.m.env.Clock.Now().Add(sendLimit))
+	if _, err := conn.Write(text); err != nil { // the handshake comes first
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+// dial connects from an address of this node's name, because the other one accepts no other.
+func (c *peerGroup) dial(ctx context.Context, node string) (conn net.Conn, err error) {
+	ctx, cancel := context.WithTimeout(ctx, sendLimit)
+	defer cancel()
+	all := c.m.resolve(ctx, node)
+	if len(all) > 0 { // otherwise it keeps those that it had
+		c.mu.Lock()
+		c.addresses[node] = all
+		c.mu.Unlock()
+	}
+	err = errors.New("it has no address that this node can reach")
+	for _, to := range all {
+		if i := slices.IndexFunc(c.own, func(a netip.Addr) bool { return a.Is4() == to.Is4() }); i >= 0 {
+			d := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.own[i], 0))}
+			conn, err = d.DialContext(ctx, "tcp", netip.AddrPortFrom(to, c.m.port).String())
+			if err == nil {
+				return tls.Client(conn, c.tls), nil
+			}
+		}
+	}
+	return nil, err
+}

@@ -1,0 +1,95 @@
+//go:build linux
+
+// This file is the worker's part of the node API.
+
+package riccihost
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"os"
+	"path"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/console/ricci/server"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform/transport"
+)
+
+// nodeAPI is the table of operations as the worker serves it.
+type nodeAPI struct {
+	table   rpc.Table
+	rollout *configapply.Node
+	log     server.Log
+}
+
+// Call implements rpc.Endpoint. It refuses a request for another cluster, and logs who changes something. A step that
+// a member asks for without a user belongs to an operation that was logged on that member.
+func (n nodeAPI) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
+	if r.Cluster != "" {
+		if own := n.rollout.OwnCluster(ctx); own != nil && own.Name != r.Cluster {
+			n.log.Warnf("refusing a request for cluster %.40q: this node belongs to %q", r.Cluster, own.Name)
+			return rpc.Refuse(peer.ErrOtherCluster), nil
+		}
+	}
+	row, err := n.table.Find(r.Operation)
+	if err != nil || row.ReadOnly || r.Node != "" && r.User == "" {
+		return n.table.Call(ctx, r, progress)
+	}
+	if r.Guest.IsValid() { // A stranger could fill the log. The handlers log what an invited machine does.
+		return n.table.Call(ctx, r, progress)
+	}
+	what := server.Describe(n.table, r)
+	who := fmt.Sprintf("user %.255q from %.255q", r.User, cmp.Or(r.Console, r.Node, "this node"))
+	n.log.Infof("%s: begins; %s", what, who)
+	reply, err := n.table.Call(ctx, r, progress)
+	switch {
+	case reply.Error == nil:
+		n.log.Infof("%s: done; %s", what, who)
+	case row.RootOnly() || row.Permission == access.Administer: // Viewers read this log.
+		n.log.Infof("%s: not done: %s; %s", what, reply.Error.Code, who)
+	default:
+		n.log.Infof("%s: not done: %.1000q; %s", what, api.WithoutAnswers(reply.Error.Text), who)
+	}
+	return reply, err
+}
+
+// serveEmbedded answers the other nodes of the embedded engine, which have no network and need no listener.
+func (m *machine) serveEmbedded(ctx context.Context, d *daemon.Daemon, operations rpc.Endpoint) error {
+	own, _ := peer.Host{Env: m.env}.Credentials(ctx, rpc.None{}) // It never fails.
+	name := cmp.Or(own.Node, m.env.Getenv(localnode.NodeVariable))
+	socket := peer.EmbeddedSocket(m.env.Getenv, name)
+	if name == "" || socket == "" {
+		return nil
+	}
+	settings, err := peer.DeriveKey([]byte(rand.Text()), "strangers").TLS("") // No client has this key.
+	if err != nil {
+		return err
+	}
+	keyring := peer.NewKeyring(operations)
+	settings.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		return keyring.Lookup(ctx, hello.ServerName, hello.Conn.RemoteAddr())
+	}
+	if err := os.MkdirAll(path.Dir(socket), 0o700); err != nil {
+		return err
+	}
+	l, err := transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: socket}, nil)
+	if err != nil {
+		return err
+	}
+	serve(ctx, d, l, func(raw net.Conn) {
+		if conn := tls.Server(raw, settings); conn.HandshakeContext(ctx) == nil {
+			peer.ServeMember(ctx, conn, operations)
+		}
+	})
+	return nil
+}

@@ -1,0 +1,20 @@
+//go:build linux
+
+package riccihost
+
+import (
+	"context"
+	"errors"
+
+	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/hypervisor"
+)
+
+// fence fences another node with the methods of cluster.conf, and tells fenced.
+func (m *machine) fence(ctx context.Context, node string) error {
+	r, err := ondemand.RunNode(ctx, m.env, ondemand.NodeRequest{Node: node, Drivers: hypervisor.Drivers()})
+	if err == nil && (r.Undefined || !r.Result.OK) {
+		return errors.New(r.Summary())
+	}
+	return err
+}

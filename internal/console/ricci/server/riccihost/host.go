@@ -1,0 +1,26 @@
+//go:build linux
+
+// Package riccihost runs the two processes of ricci on a real machine. It opens their sockets, gives up
+// root's rights in the listener, and connects the worker to the daemons of this node.
+package riccihost
+
+import "github.com/haobox/haobox/internal/cluster/configapply"
+
+// name is that of the daemon in logs, messages and certificates.
+const name = "ricci"
+
+// Options are the settings of both processes.
+type Options struct {
+	// User is the name or number of the account that runs the listener.
+	User string
+	// Address is the only one at which the listener accepts clients. "" means all.
+	Address string
+	// Port is 0 for that of haobox-ricci.socket, or else ricci.Port.
+	Port uint32
+	// Announce tells everybody the names of the node and its cluster.
+	Announce bool
+	// Foreground keeps the process in the foreground, and copies its log to standard error.
+	Foreground bool
+	// Rollout is the node's part in a change of the configuration.
+	Rollout *configapply.Node
+}

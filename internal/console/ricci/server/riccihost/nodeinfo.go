@@ -1,0 +1,68 @@
+//go:build linux
+
+package riccihost
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+	"os"
+	"time"
+
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/console/modclusterd"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/idle"
+)
+
+const (
+	// nodeInfoLimit bounds each question to a daemon, and the writing. Our choice: together
+	// they stay below modclusterd.SilenceLimit.
+	nodeInfoLimit = 2 * time.Second
+	// nodeInfoPause bounds how often modclusterd can make the daemons work. Our choice.
+	nodeInfoPause = 50 * time.Millisecond
+)
+
+// briefModclusterd opens the socket for modclusterd's user alone. Without it ricci still works.
+func (m *machine) briefModclusterd(ctx context.Context, d *daemon.Daemon) {
+	path := m.env.FS.Path(modclusterd.NodeInfoSocket)
+	l, err := daemon.Listen(ctx, m.env, modclusterd.NodeInfoSocket)
+	if err != nil {
+		d.Warnf("open the socket for modclusterd: %v", err)
+		return
+	}
+	if uid, _, err := account(ctx, m.env, modclusterd.User); err == nil && os.Geteuid() == 0 {
+		if err := os.Chown(path, uid, -1); err != nil {
+			d.Warnf("hand the socket to modclusterd: %v", err)
+		}
+	}
+	d.OnStop(func() { l.Close() })
+	go func() {
+		for m.env.Clock.Sleep(ctx, nodeInfoPause) == nil {
+			if conn, err := l.Accept(); err == nil {
+				m.writeNodeInfo(ctx, conn)
+			}
+		}
+	}()
+}
+
+// writeNodeInfo writes a NodeInfo, or nothing if it cannot find out. It never reads.
+func (m *machine) writeNodeInfo(ctx context.Context, conn net.Conn) {
+	defer conn.Close()
+	defer idle.Hold()()
+	view, err := modclusterd.LocalView(ctx, m.env, nodeInfoLimit)
+	if err != nil {
+		return
+	}
+	b := modclusterd.NodeInfo{View: *view}
+	if conf := status.Conf(m.env); conf != nil {
+		b.Local, _ = localnode.LocalName(ctx, m.env, conf) // It stays "" if conf lacks this node.
+		if key := localnode.SecretKey(m.env, conf); key != nil {
+			b.Seed = peer.DeriveKey(key, "modclusterd "+conf.Name)
+		}
+	}
+	_ = conn.SetDeadline(m.env.Clock.Now().Add(nodeInfoLimit))
+	_ = json.NewEncoder(conn).Encode(b) // modclusterd asks again
+}

@@ -1,0 +1,34 @@
+//go:build linux
+
+package fencedhost
+
+import (
+	"context"
+
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/fencing/fenced"
+	"github.com/haobox/haobox/platform/corosync"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+// StopUnfinished reports whether systemd is stopping the unit, or has stopped it, although no daemon has left the
+// fence domain: the stop came between two daemons. Without an answer it is not a stop, and the node stays in it.
+//
+// A restart can become a stop right after any answer. So the question is asked once more when the unit is at rest, by
+// haobox-fence-domain.service.
+func StopUnfinished(ctx context.Context) bool {
+	ask, cancel := context.WithTimeout(ctx, daemon.JobLimit)
+	defer cancel()
+	if stopping, _ := systemd.Stopping(ask, daemon.FencedUnit, "corosync.service"); !stopping && !stopped(ask) {
+		return false
+	}
+	member, _ := engine.InDomain(ctx, corosync.Config{Limit: fenced.AskLimit})
+	return member
+}
+
+// stopped reports whether the unit is inactive, and not about to start. A unit that has failed was not stopped.
+func stopped(ctx context.Context) bool {
+	units, err := systemd.Manager{}.Describe(ctx, daemon.FencedUnit)
+	return err == nil && units[0].Active == "inactive" && !units[0].Job
+}

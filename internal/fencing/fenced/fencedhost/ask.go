@@ -1,0 +1,96 @@
+//go:build linux
+
+package fencedhost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/engine"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/fencing/fenced"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+// Ask asks another daemon, or this machine.
+func (m *machine) Ask(q fenced.Question, answer func(uint32, error)) (cancel func()) {
+	if _, is := q.(fenced.Restarting); is {
+		m.d.Restarting(daemon.FencedUnit, func(restart bool) { answer(bit(restart), nil) })
+		return func() {}
+	}
+	ctx, end := context.WithCancel(m.ctx)
+	canceled := false
+	go func() {
+		defer end()
+		n, err := m.ask(ctx, q)
+		m.d.Loop.Post(func() {
+			if !canceled {
+				answer(n, err)
+			}
+		})
+	}()
+	return func() { canceled = true; end() }
+}
+
+// ask answers a question of the daemon. It waits for the answer, so it must not run in the loop.
+func (m *machine) ask(ctx context.Context, q fenced.Question) (uint32, error) {
+	client := api.NewClient(m.d.Env.FS).WithLimit(fenced.AskLimit)
+	switch q := q.(type) {
+	case fenced.Weight:
+		weight, err := client.WithLimit(fenced.AskLimit+q.Wait).Weight(ctx, int(q.Known), q.Wait)
+		return uint32(weight), askError(err)
+	case fenced.DiskMaster:
+		disk, err := client.DiskStatus(ctx)
+		return uint32(disk.Master), askError(err)
+	case fenced.DiskNext:
+		disk, err := client.DiskStatus(ctx)
+		return bit(disk.NextInLine), askError(err)
+	case fenced.HandOver:
+		return 0, askError(client.Shutdown(ctx, api.Shutdown{}))
+	case fenced.SpareVotes:
+		ctx, cancel := context.WithTimeout(ctx, fenced.AskLimit)
+		defer cancel()
+		st, err := m.engine.Status(ctx)
+		return uint32(max(st.Total-st.Needed, 0)), err
+	case fenced.Busy:
+		return bit(daemon.AnyServiceSaved(m.d.Env.FS)), nil
+	case fenced.Idle:
+		return bit(daemon.IsIdle(m.d.Env.FS)), nil
+	case fenced.InUse:
+		return 0, m.opts.findUncontrolled(m.d.Env.FS)
+	case fenced.UsesDLM:
+		return bit(m.opts.findUncontrolled(m.d.Env.FS) != nil || ondemand.DLMProcess(m.d.Env.FS) != 0), nil
+	case fenced.Linked:
+		if !localnode.OnCorosync(m.d.Env) {
+			return 0, nil
+		}
+		ids, err := engine.Linked(ctx, corosync.Config{Limit: fenced.AskLimit})
+		return bit(slices.Contains(ids, q.Node)), err
+	}
+	return 0, nil
+}
+
+// askError translates the error of a call to another daemon into those of package fenced.
+func askError(err error) error {
+	var refused *unixhttp.Error
+	switch {
+	case err == nil, errors.As(err, &refused):
+		return err
+	case api.IsNotRunning(err):
+		return fenced.ErrNotRunning
+	}
+	return fmt.Errorf("%w: %w", fenced.ErrNoAnswer, err)
+}
+
+func bit(b bool) uint32 {
+	if b {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,108 @@
+//go:build linux
+
+package fencedhost
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"path"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/fencing"
+)
+
+const (
+	decisionFile = api.DisarmFile
+	// saveLimit is how long the end of the daemon waits for that file.
+	// Our choice: a disk that hangs must not use up the time that a restart may take.
+	saveLimit = 2 * time.Second
+)
+
+// writeQueue orders the writes of a file, which happen outside of the loop.
+type writeQueue struct {
+	last *fileWrite // It is the newest write that has begun, or nil.
+	next *fileWrite // It is the write after that one. A request can wait for it before it has begun.
+}
+
+// fileWrite is one write of such a file. err is its result once done is closed.
+type fileWrite struct {
+	done chan struct{}
+	err  error
+}
+
+func newWrite() *fileWrite { return &fileWrite{done: make(chan struct{})} }
+
+// loadDecision tells the core what an earlier daemon has saved.
+func (m *machine) loadDecision() {
+	var saved fencing.SavedDecision
+	text, err := m.d.Env.FS.ReadFile(decisionFile)
+	if err == nil {
+		err = json.Unmarshal(text, &saved)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	switch {
+	case err != nil:
+		m.d.Warnf("read %s: %v; assuming that maintenance mode is off, unless another node reports otherwise",
+			decisionFile, err)
+	case saved.Cluster == m.d.Conf().Name:
+		m.Step(saved.DisarmDecision)
+	}
+}
+
+// saveDecision saves a decision.
+func (m *machine) saveDecision(x fencing.DisarmDecision) {
+	saved := fencing.SavedDecision{Cluster: m.d.Conf().Name, DisarmDecision: x}
+	m.saveJSON(&m.decisionWrites, decisionFile, 0o644, saved, "whether maintenance mode is on")
+}
+
+// saveJSON saves a value in a file, after the writes that have begun. what names its content in a warning.
+func (m *machine) saveJSON(order *writeQueue, file string, mode fs.FileMode, saved any, what string) {
+	w := *order
+	*order = writeQueue{last: w.next, next: newWrite()}
+	go func() {
+		defer close(w.next.done)
+		if w.last != nil {
+			<-w.last.done
+		}
+		text, err := json.Marshal(saved)
+		if err == nil {
+			_ = m.d.Env.FS.MkdirAll(path.Dir(file), 0o755) // The write says what is wrong.
+			err = m.d.Env.FS.WriteFile(file, text, mode)
+		}
+		w.next.err = err
+		if err != nil {
+			m.d.Warnf("after a restart, this node will not know %s: %v", what, err)
+		}
+	}()
+}
+
+// loadJSON reads what saveJSON has written. A missing file leaves saved as it is.
+func (m *machine) loadJSON(file string, saved any) error {
+	text, err := m.d.Env.FS.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, saved)
+}
+
+// awaitSaved waits for a write, but not in the loop, and returns its result. w may be nil.
+func (m *machine) awaitSaved(w *fileWrite, limit time.Duration) error {
+	if w == nil {
+		return nil
+	}
+	late, stop := m.d.Env.Clock.After(limit)
+	defer stop()
+	select {
+	case <-w.done:
+		return w.err
+	case <-late:
+		return api.ErrSlowDisk
+	}
+}

@@ -1,0 +1,287 @@
+//go:build linux
+
+package fencedhost
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/revision"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/fenced"
+)
+
+// eventFinder makes the events of fenced out of what the engine and the core say, and publishes each of them once.
+// It also decides which node is the reporter of an event, so that a cluster sends one alert:
+//
+//   - A lost node and lost quorum are reported by the lowest remaining node that runs fenced.
+//   - A node reports its own admission and leave, and the fencing that it did.
+//   - The master of the fence domain reports the rest.
+//
+// It belongs to the daemon's loop. Nothing goes back to the core.
+type eventFinder struct {
+	self    cluster.NodeID
+	conf    func() *config.Config
+	now     func() time.Time
+	publish func(...api.Event)
+	// onCorosync is false on the embedded engine, which has no token timeout.
+	onCorosync bool
+
+	// group holds the members of fenced's group in the last view.
+	group []cluster.Member
+	// members holds the nodes of the last membership.
+	members []cluster.NodeID
+	// unreported names the nodes that the present view has lost, while this node still has to report them.
+	unreported []string
+	quorate    bool
+	// lostQuorum is true from a loss of quorum until it is back.
+	lostQuorum bool
+	// reportedQuorumLoss is true from a loss of quorum that this node reported until quorum is back.
+	reportedQuorumLoss bool
+
+	// sawDomain is true once the state of the domain was known. What that first state holds is not reported.
+	sawDomain bool
+	// joined is true while this node is in the domain.
+	joined bool
+	// admitted is true while this node counts as a full member. A restarted fenced begins with true.
+	admitted      bool
+	disarmedUntil time.Time
+	// published holds the operations of the domain that were published.
+	published map[api.FenceOp]bool
+	// newest holds the last operation on each node.
+	newest map[cluster.NodeID]api.FenceOp
+	// failing lists the victims whose failed fencing was reported.
+	failing []cluster.NodeID
+}
+
+func (f *eventFinder) name(id cluster.NodeID) string { return api.NodeName(f.conf(), id) }
+
+// engineEvent looks at an event of the engine, and passes it to the core with deliver. If the core reports the loss
+// of a node meanwhile, the history and the alert share that event.
+func (f *eventFinder) engineEvent(ev cluster.Event, deliver func(cluster.Event)) {
+	switch ev := ev.(type) {
+	case cluster.Membership:
+		f.members = ev.Members
+	case cluster.Quorum:
+		f.quorumChanged(ev.Quorate)
+	case cluster.View:
+		f.viewChanged(ev)
+	}
+	deliver(ev)
+	for _, node := range f.unreported {
+		f.publish(api.Event{Time: f.now(), Kind: api.EventUnreachable, Node: node, By: f.name(f.self), Reporter: true})
+	}
+	f.unreported = nil
+}
+
+// isLowest reports whether this node is the first member of the group that remains.
+func (f *eventFinder) isLowest(remains func(cluster.Member) bool) bool {
+	i := slices.IndexFunc(f.group, remains)
+	return i >= 0 && f.group[i].Node == f.self
+}
+
+func (f *eventFinder) viewChanged(v cluster.View) {
+	// A node that was paused finds all others gone for a moment. They were not lost.
+	paused := v.Transitional && len(v.Members) == 1
+	for _, gone := range v.Left {
+		if gone.Reason == cluster.Failed && !paused && f.isLowest(v.Has) {
+			f.unreported = append(f.unreported, f.name(gone.Node))
+		}
+	}
+	f.group = v.Members
+}
+
+// quorumChanged publishes the loss of quorum, and its return. The node that reported the one reports the other.
+func (f *eventFinder) quorumChanged(quorate bool) {
+	lost := f.quorate && !quorate
+	f.quorate = quorate
+	e := api.Event{Time: f.now().UTC(), Node: f.name(f.self)}
+	e.ID = fmt.Sprint(e.Time.UnixNano()) // each node has its own
+	switch {
+	case quorate && f.lostQuorum:
+		e.Kind, e.Reporter = api.EventQuorumRegained, f.reportedQuorumLoss
+		f.lostQuorum, f.reportedQuorumLoss = false, false
+		f.publish(e)
+	case lost:
+		var names []string
+		for _, id := range f.members {
+			names = append(names, f.name(id))
+		}
+		f.reportedQuorumLoss = f.isLowest(func(m cluster.Member) bool { return slices.Contains(f.members, m.Node) })
+		f.lostQuorum = true
+		e.Kind, e.Detail, e.Reporter = api.EventQuorumLost, strings.Join(names, ", "), f.reportedQuorumLoss
+		f.publish(e)
+	}
+}
+
+// nodeEvent publishes what the core has seen happen to a node.
+func (f *eventFinder) nodeEvent(w fencing.NodeEvent) {
+	e := api.Event{
+		Time: f.now().UTC(), Kind: w.Kind, ID: w.ID, Node: w.Name, By: w.By, Detail: w.Detail, Instance: w.Instance,
+	}
+	switch {
+	case e.Kind == api.EventLost:
+		e.Reporter = slices.Contains(f.unreported, e.Node)
+		f.unreported = slices.DeleteFunc(f.unreported, func(node string) bool { return node == e.Node })
+		if f.onCorosync {
+			totem := f.conf().Totem
+			e.LastHeardAt = e.Time.Add(-totem.Token - totem.Consensus)
+		}
+	case e.Kind == api.EventLeft && e.Node == f.name(f.self) && f.joined:
+		e.Reporter, f.admitted = f.admitted, false
+	}
+	f.publish(e)
+}
+
+// requested publishes what an administrator has asked for on this node.
+func (f *eventFinder) requested(by api.Requester, n api.RequestNote) {
+	now := f.now().UTC()
+	f.publish(api.Event{
+		Time: now, Kind: api.EventRequested, ID: fmt.Sprint(now.UnixNano(), "/", f.self),
+		Node: n.Node, Service: n.Service, By: by.On(f.name(f.self)), Detail: string(n.Action),
+	})
+}
+
+// attempted publishes an attempt to switch a node off that ran to its end.
+func (f *eventFinder) attempted(a fenced.Attempted) {
+	if a.StatusOnly || a.SwitchOn || a.Canceled {
+		return
+	}
+	attempt := &api.FenceAttempt{Node: a.Node, OK: a.Result.OK}
+	for _, e := range a.Result.Entries {
+		attempt.AgentTime += max(e.End.Sub(e.Start), 0)
+	}
+	f.publish(api.Event{Time: f.now(), Kind: api.EventFenceAttempted, Node: a.Name, Attempt: attempt})
+}
+
+// domainChanged takes the state of the domain and its operations after each change.
+func (f *eventFinder) domainChanged(domain api.FenceDomain, ops []api.FenceOp) {
+	if !domain.Current {
+		f.publishOps(ops, nil)
+		return
+	}
+	toReport := f.opsToReport(domain, ops)
+	if !f.sawDomain { // all of it happened before this daemon started
+		f.sawDomain, f.disarmedUntil, toReport = true, maintenanceEnd(domain), nil
+	}
+	f.publishOps(ops, toReport)
+	f.publishArming(domain)
+	if f.joined && f.admitted && !domain.Joined && !domain.Stale {
+		f.admitted = false
+		f.publish(api.Event{Time: f.now(), Kind: api.EventDropped, Node: f.name(f.self), Reporter: true})
+	}
+	f.joined = domain.Joined
+	if domain.Established && !f.admitted {
+		f.admitted = true
+		f.publish(api.Event{Time: f.now(), Kind: api.EventAdmitted, Node: f.name(f.self), Reporter: true})
+	}
+}
+
+// publishOps publishes the operations that are new.
+func (f *eventFinder) publishOps(ops, toReport []api.FenceOp) {
+	published := make(map[api.FenceOp]bool, len(ops))
+	var events []api.Event
+	for _, op := range ops {
+		published[op] = true
+		reporter := slices.Contains(toReport, op)
+		if reporter || !f.published[op] {
+			e := op.Event(f.conf())
+			e.Reporter = reporter
+			events = append(events, e)
+		}
+	}
+	f.published = published
+	f.publish(events...)
+}
+
+// opsToReport looks at the newest operation on each node, and returns those that this node reports. fenced tries
+// forever, so only the first failure in a row is reported.
+func (f *eventFinder) opsToReport(domain api.FenceDomain, ops []api.FenceOp) (toReport []api.FenceOp) {
+	before := f.newest
+	f.newest = map[cluster.NodeID]api.FenceOp{}
+	for _, op := range slices.Backward(ops) {
+		_, superseded := f.newest[op.Node]
+		if superseded {
+			continue
+		}
+		f.newest[op.Node] = op
+		old := before[op.Node]
+		unchanged := old.OK == op.OK && old.End.Equal(op.End)
+		if unchanged || !op.OK && slices.Contains(f.failing, op.Node) {
+			continue
+		}
+		if !op.OK {
+			f.failing = append(f.failing, op.Node)
+		}
+		if cmp.Or(op.Master, domain.Master) == f.self && op.How != api.HowMember {
+			toReport = append(toReport, op)
+		}
+	}
+	f.failing = slices.DeleteFunc(f.failing, func(id cluster.NodeID) bool {
+		return !slices.Contains(domain.Victims, id)
+	})
+	return toReport
+}
+
+// maintenanceEnd returns the end of maintenance in cluster time, so that setting the clock does not change it.
+func maintenanceEnd(domain api.FenceDomain) time.Time {
+	return api.ShiftEnd(domain.DisarmedUntil, -domain.ClockOffset)
+}
+
+// publishArming publishes the beginning, the prolongation and the end of maintenance.
+func (f *eventFinder) publishArming(domain api.FenceDomain) {
+	until := maintenanceEnd(domain)
+	if f.disarmedUntil.Equal(until) {
+		return
+	}
+	e := api.Event{
+		Time: f.now().UTC(), Kind: api.EventArmed, Reporter: domain.Master == f.self,
+		ID: fmt.Sprint(f.disarmedUntil.Unix(), "/", until.Unix()),
+	}
+	f.disarmedUntil = until
+	if !domain.DisarmedUntil.IsZero() {
+		e.Kind, e.DisarmedUntil, e.By = api.EventDisarmed, domain.DisarmedUntil, domain.DisarmedBy
+	}
+	f.publish(e)
+}
+
+// startEvents connects the finder, the alerts and the counters to the daemon's event stream. restarted says that
+// this node is in the fence domain already.
+func (m *machine) startEvents(restarted bool) {
+	m.finder = &eventFinder{
+		self: m.engine.Local().ID, conf: m.d.Conf, now: m.Now, publish: m.d.Events.Publish,
+		onCorosync: localnode.OnCorosync(m.d.Env), admitted: restarted,
+	}
+	m.d.StartAlerts(m.engine, m.agentEnv)
+	m.d.Events.Subscribe(m.d.Loop, daemon.OfKind(api.EventFenceAttempted), m.attempts.count)
+	m.d.OnReload(m.configured)
+}
+
+// configured publishes that a configuration has come into force. The disk is read outside the loop.
+func (m *machine) configured(conf *config.Config) {
+	now := m.Now().UTC()
+	go func() {
+		r := revision.Get(m.d.Env.FS, conf.Version)
+		m.d.Events.Publish(api.Event{
+			Time: cmp.Or(r.Time, now), Kind: api.EventConfigured, ID: fmt.Sprint("version/", r.Version),
+			Version: r.Version, Node: r.Node, By: r.By, Detail: r.Command,
+		})
+	}()
+}
+
+// refresh looks for new alerts in the running configuration, at each cluster.Beat. Fencing does not depend on it:
+// each attempt looks for itself.
+func (m *machine) refresh() {
+	m.After(cluster.UntilBeat(m.Now()), func() {
+		m.d.Refresh()
+		m.refresh()
+	})
+}

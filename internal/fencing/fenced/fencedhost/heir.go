@@ -1,0 +1,46 @@
+//go:build linux
+
+package fencedhost
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/fencing"
+)
+
+// heirHeadStart is how much later a node acts on a report if it has nothing to take over. It is also the limit for
+// finding that out. Our choice: an agent needs about 20 ms to reach its device.
+const heirHeadStart = 100 * time.Millisecond
+
+// voteAfterHeirs hands a hypervisor's report to the daemon. Each node checks an "off" at the fence device, and SMAPI
+// may answer one request at a time. So the nodes that clients are waiting for go first. It must run in the loop.
+func (m *machine) voteAfterHeirs(v fencing.Vote) {
+	conf := m.d.Conf()
+	self := conf.NodeByID(int(m.engine.Local().ID))
+	if v.Verb != api.VoteOff || len(conf.Nodes) <= 2 || self == nil {
+		m.Vote(v)
+		return
+	}
+	go func() {
+		st, err := api.NewClient(m.d.Env.FS).WithLimit(heirHeadStart).Status(m.ctx)
+		if err == nil && onlyOthersInherit(st.Services, v.Node, self.Name) {
+			m.d.Loop.Post(func() { m.d.Loop.After(heirHeadStart, func() { m.Vote(v) }) })
+		} else {
+			m.d.Loop.Post(func() { m.Vote(v) })
+		}
+	}()
+}
+
+// onlyOthersInherit reports whether the services of an owner have heirs, and self is not among them.
+func onlyOthersInherit(services []api.Service, owner cluster.NodeID, self string) bool {
+	var heirs []string
+	for _, s := range services {
+		if s.Owner == owner && s.Heir != "" {
+			heirs = append(heirs, s.Heir)
+		}
+	}
+	return heirs != nil && !slices.Contains(heirs, self)
+}

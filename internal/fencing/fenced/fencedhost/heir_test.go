@@ -1,0 +1,25 @@
+//go:build linux
+
+package fencedhost
+
+import (
+	"testing"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+func TestOnlyOthersInherit(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		services []api.Service
+		want     bool
+	}{
+		"no heir":               {[]api.Service{{Owner: 1}}, false},
+		"one of two heirs":      {[]api.Service{{Owner: 1, Heir: "n3"}, {Owner: 1, Heir: "n2"}}, false},
+		"heir of another owner": {[]api.Service{{Owner: 1, Heir: "n3"}, {Owner: 3, Heir: "n2"}}, true},
+	} {
+		if got := onlyOthersInherit(tc.services, 1, "n2"); got != tc.want {
+			t.Errorf("%s: got %v, want %v", name, got, tc.want)
+		}
+	}
+}

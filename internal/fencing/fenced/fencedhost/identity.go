@@ -1,0 +1,201 @@
+//go:build linux
+
+package fencedhost
+
+import (
+	"cmp"
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/machineid"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
+	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/phrase"
+)
+
+const (
+	// identifyEvery is how often fenced looks at what the machine is, so that it records a live relocation. Our
+	// choice: each read of /proc/sysinfo asks the hypervisor.
+	identifyEvery = 10 * time.Second
+	// identifyLimit bounds a question to a hypervisor, with the wait for the turn to log in. Ours: two turns.
+	identifyLimit = 2 * fencing.TurnLimit
+	// identifyRetryMax is the longest pause after a hypervisor has not replied. Ours: as for a proof.
+	identifyRetryMax = 10 * time.Minute
+	// firstJoinWait is how long the join waits for replies if the node has no record. Ours: a boot may take one
+	// second more.
+	firstJoinWait = 700 * time.Millisecond
+	// movedJoinWait is that time if the node has booted at a new location. Ours: 8 members that take 0.5 s each.
+	movedJoinWait = 5 * time.Second
+)
+
+// identityWatch keeps checking that this machine is the node that fenced runs as, and records its location
+// (docs/adr/0161). Any goroutine may call checkAgent, request and problems.
+type identityWatch struct {
+	host    guestwatch.Host
+	drivers guestwatch.Set
+	conf    func() *config.Config
+	nodeID  int
+	// due holds a request to look now.
+	due     chan struct{}
+	verdict atomic.Pointer[machineid.Verdict]
+	// unsaved says that the last write of the record has failed. Only run uses it.
+	unsaved bool
+}
+
+// watchIdentity tells the core what this machine is, now and after each change.
+func (m *machine) watchIdentity() {
+	w := m.identity
+	first := w.check()
+	w.verdict.Store(&first)
+	waiting := !first.Recorded && canAsk(first)
+	tell := func() {
+		v := w.verdict.Load()
+		waiting = waiting && canAsk(*v)
+		m.Step(fencing.Identified{Machine: v.Machine, HoldJoin: waiting || v.Err() != nil})
+		if v.Err() != nil {
+			m.d.Errorf("%s, so it will not join the cluster or fence other nodes; %s", v.Fault, v.Remedy)
+			m.d.Status(v.Fault)
+		}
+	}
+	tell()
+	if waiting {
+		limit := firstJoinWait
+		if first.Pending {
+			limit = movedJoinWait
+		}
+		m.d.Infof("waiting up to %v for the hypervisor to confirm that this machine is the node",
+			phrase.Duration(limit))
+		m.After(limit, func() { waiting = false; tell() })
+	}
+	m.d.OnWrongMachine(func(node string, is config.Machine) { m.Step(fencing.StaysOut{Node: node, Machine: is}) })
+	go w.run(m.ctx, func() { m.d.Loop.Post(tell) })
+}
+
+// canAsk reports whether there are questions to a hypervisor whose replies could be recorded.
+func canAsk(v machineid.Verdict) bool {
+	return v.Ask != nil && machineid.LocationOf(v.Machine) != machineid.Location{}
+}
+
+// node returns the running configuration, and this node's name in it.
+func (w *identityWatch) node() (*config.Config, string) {
+	conf := w.conf()
+	return conf, cmp.Or(conf.NodeByID(w.nodeID), &config.Node{}).Name
+}
+
+// check returns a fresh verdict. It needs no network.
+func (w *identityWatch) check() machineid.Verdict {
+	conf, node := w.node()
+	return machineid.Check(w.host.Env().FS, conf, node)
+}
+
+// checkAgent returns why this machine must not run a fence agent, or nil.
+func (w *identityWatch) checkAgent(agent string) error {
+	v := w.check()
+	if v.Pending || !sameVerdict(v, *cmp.Or(w.verdict.Load(), &v)) {
+		w.request()
+	}
+	return v.CheckAgent(agent)
+}
+
+func sameVerdict(a, b machineid.Verdict) bool {
+	return a.Comparison == b.Comparison && a.Machine == b.Machine && canAsk(a) == canAsk(b)
+}
+
+// request orders a look, and does not wait.
+func (w *identityWatch) request() {
+	select {
+	case w.due <- struct{}{}:
+	default:
+	}
+}
+
+// problems returns those of this node's report.
+func (w *identityWatch) problems() []api.Problem {
+	_, node := w.node()
+	v := w.verdict.Load()
+	return statuspage.WrongMachine(node, v.Fault, v.Remedy)
+}
+
+// run looks until ctx ends. It calls changed after each new verdict.
+func (w *identityWatch) run(ctx context.Context, changed func()) {
+	env := w.host.Env()
+	var askAt time.Time
+	for pause := identifyEvery; ctx.Err() == nil; {
+		v := w.update(machineid.Load(env.FS), changed)
+		if canAsk(v) && (v.Pending || !env.Clock.Now().Before(askAt)) {
+			w.askAll(ctx, v, changed)
+			askAt, pause = env.Clock.Now().Add(pause), min(2*pause, identifyRetryMax)
+		}
+		again, stop := env.Clock.After(identifyEvery)
+		select {
+		case <-w.due:
+			askAt, pause = time.Time{}, identifyEvery
+		case <-again:
+		case <-ctx.Done():
+		}
+		stop()
+	}
+}
+
+// update records what the facts show, and publishes their verdict.
+func (w *identityWatch) update(facts machineid.Facts, changed func()) machineid.Verdict {
+	conf, node := w.node()
+	facts.Learn(conf, node)
+	err := facts.Save(w.host.Env().FS)
+	if err != nil && !w.unsaved {
+		w.host.Warnf("record where this node is running: %v", err)
+	}
+	w.unsaved = err != nil
+	v := facts.Judge(conf, node)
+	old := w.verdict.Swap(&v)
+	if !sameVerdict(v, *old) {
+		changed()
+	}
+	if v.Fault != old.Fault || v.Pending != old.Pending {
+		w.host.ProveAgain()
+	}
+	return v
+}
+
+// askAll asks the targets of a verdict one after the other, until no question is left.
+func (w *identityWatch) askAll(ctx context.Context, v machineid.Verdict, changed func()) {
+	for _, t := range v.Ask {
+		reply, err := w.ask(ctx, t.Options)
+		facts := machineid.Load(w.host.Env().FS)
+		if err != nil || machineid.LocationOf(facts.Machine) != machineid.LocationOf(v.Machine) {
+			continue // The proofs of fencing say what is wrong with a device.
+		}
+		facts.Note(t, reply)
+		if !canAsk(w.update(facts, changed)) {
+			return
+		}
+	}
+}
+
+// ask asks one hypervisor, within the cluster's budget for wrong passwords.
+func (w *identityWatch) ask(ctx context.Context, device config.FenceOptions) (reply machineid.Reply, fault error) {
+	ctx, cancel := context.WithTimeout(ctx, identifyLimit)
+	defer cancel()
+	env := w.host.Env()
+	w.host.AwaitSecrets(ctx)
+	account := w.drivers.Account(ctx, env, device.Get("agent"), device.Input())
+	if account == nil {
+		return w.drivers.Identify(ctx, env, device)
+	}
+	fault = account.Withheld
+	_, err := w.host.Login(ctx, account.PasswordID, api.UrgeRoutine, func() api.LoginVerdict {
+		reply, fault = w.drivers.Identify(ctx, env, device)
+		switch {
+		case fault == nil:
+			return api.VerdictAccepted
+		case api.PasswordRefused(fault.Error()):
+			return api.VerdictRefused
+		}
+		return api.VerdictUnknown
+	})
+	return reply, cmp.Or(err, fault)
+}

@@ -1,0 +1,85 @@
+//go:build linux
+
+// This file tries this node's path to the fence devices of the other members, without a login: docs/adr/0199.
+
+package fencedhost
+
+import (
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/fencing"
+)
+
+// These times are ours.
+const (
+	// reachEvery is the pause between two tries of the paths. reachAgain takes its place while one fails.
+	reachEvery = time.Minute
+	reachAgain = 10 * time.Second
+	// reachGrace is how long a path must fail before the node reports it. A restart of the server is shorter.
+	reachGrace = 20 * time.Second
+)
+
+// pathWatch is what this node knows of its paths to the fence devices.
+type pathWatch struct {
+	// failingSince is when the first of the failed tries began, by the name of the device. Only take uses it.
+	failingSince map[string]time.Time
+	// lost are the devices that this node reports. Any goroutine may read it. It is nil before the first try.
+	lost atomic.Pointer[[]selfcheck.Device]
+}
+
+func (w *pathWatch) devices() []selfcheck.Device {
+	if lost := w.lost.Load(); lost != nil {
+		return *lost
+	}
+	return nil
+}
+
+// take keeps the result of a try between two times, and reports whether a path has begun to fail or is back.
+func (w *pathWatch) take(began, ended time.Time, faults map[string]error) (changed bool) {
+	since := map[string]time.Time{}
+	var lost []selfcheck.Device
+	for _, name := range slices.Sorted(maps.Keys(faults)) {
+		first, known := w.failingSince[name]
+		if !known {
+			first, changed = began, true
+		}
+		since[name] = first
+		if known && ended.Sub(first) >= reachGrace {
+			lost = append(lost, selfcheck.Device{Name: name, Unreachable: true, PathFault: faults[name].Error()})
+		}
+	}
+	changed = changed || len(since) != len(w.failingSince)
+	w.failingSince = since
+	w.lost.Store(&lost)
+	return changed
+}
+
+// watchPaths tries the paths until the daemon ends. A path that changes calls for new proofs.
+func (m *machine) watchPaths() {
+	for pause := reachEvery; m.d.Env.Clock.Sleep(m.ctx, pause) == nil; {
+		var members []cluster.NodeID
+		err := m.inLoop(m.ctx, func() { members = m.Core().Info().Members })
+		if err != nil {
+			continue
+		}
+		conf, began := m.d.Conf(), m.Now()
+		others := slices.DeleteFunc(slices.Clone(conf.Nodes), func(n config.Node) bool {
+			id := cluster.NodeID(n.ID)
+			return !conf.FenceDaemon.Prove || id == m.engine.Local().ID || !slices.Contains(members, id)
+		})
+		faults := m.opts.Drivers.Reach(m.ctx, m.agentEnv, conf, others)
+		if m.paths.take(began, m.Now(), faults) {
+			m.d.Loop.Post(func() { m.Step(fencing.ProveAgain{}) })
+		}
+		pause = reachEvery
+		if len(faults) > 0 {
+			pause = reachAgain
+		}
+	}
+}

@@ -1,0 +1,131 @@
+//go:build linux
+
+// This file asks the fence devices whether a missing node has power. The answer only goes into the advice of "haobox
+// status" (docs/adr/0165), and decides nothing in the daemon.
+
+package fencedhost
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform"
+)
+
+// These times are ours.
+const (
+	// powerPatience is how long after its start requests wait for a question. It then goes on in the background.
+	powerPatience = 1500 * time.Millisecond
+	// powerLimit bounds a question.
+	powerLimit = fencing.TurnLimit
+	// powerPause is the least time between an answer and the next question.
+	powerPause = 3 * time.Second
+	// powerMemory is how long an answer stands in for one that is late. It is also the pause after a failure.
+	powerMemory = time.Minute
+)
+
+// powerCache shares the questions about power among all requests. At most one runs for each node. Any goroutine may
+// use it.
+type powerCache struct {
+	mu    sync.Mutex
+	nodes map[string]powerEntry
+}
+
+type powerEntry struct {
+	answer              api.Power
+	askedAt, answeredAt time.Time
+	// done is closed when the running question ends. It is nil if there is none.
+	done chan struct{}
+}
+
+// due reports whether a request starts a new question.
+func (e powerEntry) due(now time.Time) bool {
+	pause := powerPause
+	if e.answer == api.PowerUnknown {
+		pause = powerMemory
+	}
+	return e.done == nil && now.Sub(e.answeredAt) >= pause
+}
+
+// result is the answer to a request that waits no longer.
+func (e powerEntry) result() api.Power {
+	if e.askedAt.Sub(e.answeredAt) >= powerMemory && e.answer != api.PowerUnknown {
+		return api.PowerPending
+	}
+	return e.answer
+}
+
+// get returns the power of a node within powerPatience.
+func (c *powerCache) get(clock platform.Clock, node string, ask func(node string) api.Power) api.Power {
+	c.mu.Lock()
+	e := c.nodes[node]
+	if e.due(clock.Now()) {
+		e.askedAt, e.done = clock.Now(), make(chan struct{})
+		c.nodes[node] = e
+		go func() {
+			answer := ask(node)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.nodes[node] = powerEntry{answer: answer, askedAt: e.askedAt, answeredAt: clock.Now()}
+			close(e.done)
+		}()
+	}
+	c.mu.Unlock()
+	if e.done == nil {
+		return e.answer
+	}
+	late, stop := clock.After(e.askedAt.Add(powerPatience).Sub(clock.Now()))
+	defer stop()
+	select {
+	case <-e.done:
+	case <-late:
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.nodes[node].result()
+}
+
+// servePower refuses a member of the fence domain, because every user may ask.
+func (m *machine) servePower(r *http.Request) (any, error) {
+	name := r.URL.Query().Get("node")
+	var nodes []api.FenceNode
+	if err := m.inLoop(r.Context(), func() { nodes = m.Core().Nodes() }); err != nil {
+		return nil, err
+	}
+	isMember := func(n api.FenceNode) bool { return n.Name == name && n.State == api.NodeMember }
+	if m.d.Conf().Node(name) == nil || slices.ContainsFunc(nodes, isMember) {
+		return nil, unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is not a missing node", name))
+	}
+	return m.power.get(m.d.Env.Clock, name, m.askPower), nil
+}
+
+// askPower runs the fence agents of a node with the action "status".
+func (m *machine) askPower(node string) api.Power {
+	ctx, cancel := platform.WithLimit(m.ctx, powerLimit)
+	defer cancel()
+	m.awaitSecrets(ctx)
+	conf := m.d.Conf()
+	options := method.Options{Identity: ondemand.LoadIdentities(m.d.Env.FS, conf.Name).Of(node)}
+	if local := conf.NodeByID(int(m.engine.Local().ID)); local != nil {
+		options.Local = local.Name
+	}
+	run, actions, err := method.New(m.d.Env.Clock.Now(), method.ModeStatus, conf, node, options)
+	if err != nil {
+		return api.PowerUnknown
+	}
+	switch done := m.routineAgents().AskAll(ctx, run, actions); {
+	case !done.Result.OK:
+		return api.PowerUnknown
+	case done.Off:
+		return api.PowerOff
+	}
+	return api.PowerOn
+}

@@ -1,0 +1,292 @@
+//go:build linux
+
+// This file keeps the keys and secrets intact, and the same on all members: docs/adr/0163 and 0196.
+
+package fencedhost
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/keystore"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/qnetd"
+	"github.com/haobox/haobox/internal/cluster/trust/truststore"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+)
+
+const (
+	// firstSyncLimit is how long agents wait after a start for the members' secrets. Ours: an exchange takes
+	// milliseconds.
+	firstSyncLimit = 5 * time.Second
+	// The pause after an exchange that has failed doubles from shareFirst up to shareMax. Ours.
+	shareFirst = time.Second
+	shareMax   = 2 * time.Minute
+	// stagedGrace is how long a staged key counts without an operation. Ours: the record of that may come late.
+	stagedGrace = 30 * time.Second
+)
+
+// secretSync is the state of the exchange of secrets. Any goroutine may use it.
+type secretSync struct {
+	// due holds the request for the next exchange.
+	due chan struct{}
+	// firstDone is closed when the first exchange is over.
+	firstDone chan struct{}
+	// quorate says that this node has quorum, so the key that it runs with is that of the cluster.
+	quorate atomic.Bool
+
+	mu sync.Mutex
+	// seen is the result of secretsDigest after the last exchange, and problems is what that could not repair.
+	seen     string
+	problems []api.Problem
+	// edits are the files that a person has changed on this node, and that the last exchange has not adopted.
+	edits []selfcheck.Edit
+	// values has a hash of each value that this daemon has last seen. It is nil at first.
+	values map[secrets.ID][sha256.Size]byte
+	// logged is the time of this node's last line in the history that is also in the log.
+	logged time.Time
+}
+
+func newSecretSync() *secretSync {
+	return &secretSync{due: make(chan struct{}, 1), firstDone: make(chan struct{})}
+}
+
+// request orders an exchange, and does not wait.
+func (s *secretSync) request() {
+	select {
+	case s.due <- struct{}{}:
+	default:
+	}
+}
+
+// observe orders an exchange when a fenced has come, from a start or from the other side of a split.
+func (s *secretSync) observe(ev cluster.Event) {
+	if q, is := ev.(cluster.Quorum); is {
+		s.quorate.Store(q.Quorate)
+	}
+	if v, is := ev.(cluster.View); is && len(v.Joined) > 0 {
+		s.request()
+	}
+}
+
+func (m *machine) keystore() keystore.Store { return keystore.Store{Env: m.d.Env} }
+
+// awaitSecrets comes before each use of a fence device. It keeps a node that was down from sending an old password,
+// and repairs the files that agents read themselves.
+func (m *machine) awaitSecrets(ctx context.Context) {
+	select {
+	case <-m.secrets.firstDone:
+	case <-ctx.Done():
+	}
+	r, _ := secrets.Load(m.d.Env.FS) // Fencing is tried with whatever there is.
+	if slices.ContainsFunc(r.Of(secrets.File), func(e secrets.Entry) bool { return e.Damage(m.d.Env.FS) != "" }) {
+		ctx, cancel := context.WithTimeout(ctx, firstSyncLimit)
+		defer cancel()
+		_ = m.keystore().Repair(ctx)
+	}
+}
+
+// shareSecrets starts the exchanges. Without secrets there are none, and at rest there is no timer.
+func (m *machine) shareSecrets() {
+	fresh := sync.OnceFunc(func() { close(m.secrets.firstDone) })
+	if len(m.d.Conf().NamedSecrets()) == 0 {
+		fresh()
+	} else {
+		m.After(firstSyncLimit, fresh)
+	}
+	m.secrets.logged = m.Now()
+	m.noticeSecrets()
+	m.d.HandleFunc("POST /v2/secrets/refresh", unixhttp.Answer(func(*http.Request) (any, error) {
+		m.noticeSecrets()
+		m.checkSecrets()
+		return struct{}{}, nil
+	}))
+	m.d.OnReload(func(*config.Config) { m.secrets.request() })
+	m.secrets.request()
+	go func() {
+		for m.awaitDue(nil) {
+			for pause := shareFirst; m.ctx.Err() == nil; pause = min(2*pause, shareMax) {
+				err := m.shareOnce(fresh)
+				if err == nil {
+					break
+				}
+				if pause < shareMax && 2*pause >= shareMax {
+					m.d.Warnf(`the nodes may have different secrets, which "haobox security secret list" shows: %v`,
+						err)
+				}
+				again, stop := m.d.Env.Clock.After(pause)
+				m.awaitDue(again)
+				stop()
+			}
+		}
+	}()
+}
+
+// awaitDue returns false when the daemon ends.
+func (m *machine) awaitDue(again <-chan time.Time) bool {
+	select {
+	case <-m.secrets.due:
+	case <-again:
+	case <-m.ctx.Done():
+	}
+	return m.ctx.Err() == nil
+}
+
+// shareOnce repairs this node's files, exchanges the record, calls exchanged, and then repairs what is made from the
+// secrets. An error means that it should be tried again.
+func (m *machine) shareOnce(exchanged func()) error {
+	store, conf := m.keystore(), m.Conf()
+	store.KeyConfirmed = m.secrets.quorate.Load()
+	unrepaired := cmp.Or(store.ReleaseKey(m.ctx, conf), store.Repair(m.ctx))
+	seen := m.secretsDigest() // What changes from here on leads to another exchange.
+	own, err := store.State(conf)
+	survey := keystore.Survey{{Out: own}}
+	revoked, _ := (&truststore.Clients{FS: m.d.Env.FS}).Revocations(conf.Name) // Most nodes have no such folder.
+	needed := revoked != nil || own.Record.Entries != nil || len(own.Found) > 0 || conf.NamedSecrets() != nil
+	if err == nil && needed && localnode.HasSecret(m.d.Env, conf) {
+		survey, err = store.Exchange(m.ctx, conf)
+	}
+	m.noticeSecrets()
+	exchanged()
+	inventory := survey.Inventory(conf)
+	if faults := inventory.Faults(); faults != nil {
+		err = errors.New(strings.Join(faults, "; "))
+	}
+	problems, damage := m.secretProblems(inventory)
+	edits, unsettled := m.pendingEdits(conf, survey)
+	m.secrets.mu.Lock()
+	m.secrets.seen, m.secrets.problems, m.secrets.edits = seen, problems, edits
+	m.secrets.mu.Unlock()
+	noCertificate := (&configapply.Node{Env: m.d.Env}).CatchUpOnCertificate(m.ctx)
+	if noCertificate != nil && m.ctx.Err() == nil {
+		m.d.Warnf("give corosync-qdevice its certificate: %v", noCertificate)
+	}
+	return cmp.Or(err, unrepaired, damage, unsettled, noCertificate)
+}
+
+// pendingEdits returns the edits that are left on this node after an exchange. unsettled is set if there are any: no
+// event tells this node when another one gets the same edit.
+func (m *machine) pendingEdits(conf *config.Config, survey keystore.Survey) (edits []selfcheck.Edit, unsettled error) {
+	own, _ := m.keystore().State(conf) // The exchange reports that error.
+	if len(survey) > 0 {
+		survey = survey[1:]
+	}
+	for _, e := range own.Edited {
+		edits = append(edits, selfcheck.Edit{ID: e.ID, Lacking: survey.Lacking(e)})
+		unsettled = fmt.Errorf("%v was changed on this node", e.ID)
+	}
+	return edits, unsettled
+}
+
+// secretProblems returns what is wrong after an exchange. damage is set if another attempt may help.
+func (m *machine) secretProblems(inventory secrets.Inventory) (problems []api.Problem, damage error) {
+	node := m.engine.Local().Name
+	if faults := m.keystore().LastingFaults(m.ctx); faults != nil {
+		problems, damage = selfcheck.SecretDamaged(node, faults[0].Text, faults[0].Remedy), errors.New(faults[0].Text)
+	}
+	for _, x := range inventory.Record {
+		if x.Conflict && x.UsedBy != nil {
+			id := secrets.ID{Kind: secrets.Kind(x.Kind), Name: x.Name}
+			return append(problems, selfcheck.SecretConflict(node, id)...), damage
+		}
+	}
+	return problems, damage
+}
+
+// secretsDigest changes whenever the record, a file or the certificate store does.
+func (m *machine) secretsDigest() string {
+	return fmt.Sprint(secrets.Digest(m.d.Env.FS), qnetd.Matches(m.d.Env.FS, m.d.Conf()))
+}
+
+// checkSecrets is part of each look at this node. It orders an exchange if something has changed since the last one.
+// It returns what that could neither repair nor adopt, and what has been overwritten.
+func (m *machine) checkSecrets() []api.Problem {
+	m.expireStagedKey()
+	node, now := m.engine.Local().Name, m.secretsDigest()
+	var restored []selfcheck.Restored
+	for _, c := range m.keystore().Copies() {
+		restored = append(restored, selfcheck.Restored{File: c.Of, Copy: c.Path(), Undone: c.Undone})
+	}
+	var generated []selfcheck.Edit
+	if edited, _ := localnode.CorosyncEdit(m.d.Env); edited != nil {
+		generated = []selfcheck.Edit{{ID: secrets.ID{Kind: secrets.File, Name: corosyncconf.Path}}}
+	}
+	m.secrets.mu.Lock()
+	defer m.secrets.mu.Unlock()
+	problems := slices.Concat(selfcheck.FilesChanged(node, slices.Concat(m.secrets.edits, generated)),
+		selfcheck.FilesRestored(node, restored))
+	if now != m.secrets.seen {
+		m.secrets.request()
+		return problems
+	}
+	return append(problems, m.secrets.problems...)
+}
+
+// expireStagedKey stops accepting the key of a change whose end this node has missed.
+func (m *machine) expireStagedKey() {
+	files := m.d.Env.FS
+	info, err := files.Stat(localnode.StagedIDPath)
+	if err != nil || m.Now().Sub(info.ModTime()).Abs() < stagedGrace {
+		return
+	}
+	operations, err := api.ReadOperations(files, m.d.Conf().Name)
+	if err == nil && !slices.ContainsFunc(operations, api.Operation.Unfinished) {
+		_ = files.Remove(localnode.StagedIDPath) // The next look tries again.
+	}
+}
+
+// noticeSecrets logs changes and repairs. After a change, it has the fence devices tried again, because their proofs
+// were of the old value.
+func (m *machine) noticeSecrets() {
+	s, conf := m.secrets, m.d.Conf()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own, err := m.keystore().State(conf)
+	if err != nil {
+		return // The exchange reports that.
+	}
+	since := s.logged
+	for _, n := range own.Record.History {
+		if n.Node == m.engine.Local().Name && n.Time.After(since) {
+			m.d.Infof("keys and secrets: %s", n.Text)
+			s.logged = n.Time
+		}
+	}
+	before, used := s.values, false
+	s.values = map[secrets.ID][sha256.Size]byte{}
+	for _, e := range own.Entries() {
+		// Setting the same password again also counts: the hypervisor may accept it now.
+		value := fmt.Append(nil, max(e.Generation, 1), e.Value)
+		if e.Kind == secrets.File { // Agents read the file itself.
+			value = append(value, e.Edit(m.d.Env.FS)...)
+		}
+		s.values[e.ID] = sha256.Sum256(value)
+		if before != nil && before[e.ID] != s.values[e.ID] && (e.Kind == secrets.Secret || e.Kind == secrets.File) {
+			m.d.Infof("%v has changed", e.ID)
+			used = used || conf.UsersOf(e.ID) != nil
+		}
+	}
+	if used {
+		m.d.Loop.Post(func() {
+			m.watchHypervisors(m.d.Conf())
+			m.Step(fencing.PasswordChanged{})
+		})
+	}
+}

@@ -1,0 +1,68 @@
+//go:build linux
+
+package fencedhost
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+)
+
+// vote serves an external voter, such as "haobox vote".
+func (m *machine) vote(ctx context.Context, in *api.VoteRequest) (any, error) {
+	if err := in.Check(); err != nil {
+		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
+	}
+	conf := m.d.Conf()
+	if !conf.FenceDaemon.Events {
+		return nil, unixhttp.Refuse(http.StatusConflict,
+			errors.New(`cluster.conf has fence_events="0": remove it to use voters`))
+	}
+	v := fencing.Vote{Verb: in.Verb, Node: m.engine.Local().ID, Voter: in.Voter}
+	if in.Name != "" {
+		v.Node = nodeOf(conf, in.Name)
+		if v.Node == 0 {
+			return nil, unixhttp.Refuse(http.StatusNotFound,
+				fmt.Errorf("%.64q is neither a node nor the port of a node's fence device", in.Name))
+		}
+	}
+	agent := method.UntrustedAgent(conf, conf.NodeByID(int(v.Node)), m.IsBuiltin)
+	if agent != "" && v.Verb != api.VoteMoving && v.Verb != api.VoteArrived {
+		return nil, unixhttp.Refuse(http.StatusConflict, errors.New(method.OptInHint(agent)))
+	}
+	for _, w := range *m.hypervisors.Load() {
+		if v.Verb == api.VoteFailed && !w.CanProveOff(ctx, v.Node, v.Voter) {
+			return nil, nil
+		}
+	}
+	return nil, m.inLoop(ctx, func() { m.Vote(v) })
+}
+
+// nodeOf finds a node by its name or by what its fence device calls it. It returns 0 if there is none.
+func nodeOf(conf *config.Config, name string) cluster.NodeID {
+	if n := method.FindNode(conf, name); n != nil {
+		return cluster.NodeID(n.ID)
+	}
+	names := func(d config.Device) bool {
+		options := conf.FenceOptions(d)
+		plug := cmp.Or(options.Plug(), options.Get("domain")) // fence_xvm and fence_virt have the latter.
+		return plug != "" && strings.EqualFold(plug, name)
+	}
+	for _, n := range conf.Nodes {
+		if slices.ContainsFunc(n.Devices(), names) {
+			return cluster.NodeID(n.ID)
+		}
+	}
+	return 0
+}

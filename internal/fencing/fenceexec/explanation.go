@@ -1,0 +1,76 @@
+package fenceexec
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+)
+
+// maxReason bounds a reason or a remark, in bytes. Ours: the error of an HTTP library fits.
+const maxReason = 400
+
+var (
+	// logLine matches the two forms in which the library of fence-agents logs: "DATE TIME LEVEL: TEXT", and
+	// "LEVEL:root:TEXT" before it has read its options.
+	logLine = regexp.MustCompile(`^(?:\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} ([A-Z]+): |([A-Z]+):root:)`)
+	// usageHint matches the line with which that library, and many a script, end each complaint about an option.
+	usageHint = regexp.MustCompile(`(?i)^(please use|try) .*(-h|--help)\b`)
+)
+
+// explanation is what an agent's output means for people. This is the only place that decides it, so that all
+// commands, the history and the alerts give the same reason.
+type explanation struct {
+	// reason says why the agent has failed, if it has: the last of the lines with the greatest weight.
+	reason   string
+	priority priority
+	// remark is the last thing that the agent has warned of or wanted to be known.
+	remark string
+}
+
+// priority is how likely a line is the reason for a failure.
+type priority int
+
+const (
+	hint       priority = iota // It only says where to find help.
+	lowLevel                   // It is logged below the level of an error.
+	plainText                  // It has no level.
+	errorLevel                 // It is logged as an error.
+)
+
+// traceback begins the report of an exception that has ended a Python program. Its last line is the reason.
+const traceback = "Traceback (most recent call last):"
+
+// add takes the next line that is not empty.
+func (s *explanation) add(line string) {
+	level := ""
+	if m := logLine.FindStringSubmatch(line); m != nil {
+		level, line = cmp.Or(m[1], m[2]), line[len(m[0]):]
+	}
+	line = shorten(line)
+	w := lowLevel
+	switch {
+	case line == "":
+		return
+	case usageHint.MatchString(line):
+		w = hint
+	case level == "ERROR", level == "CRITICAL":
+		w = errorLevel
+	case level == "":
+		w = plainText
+	case level != "DEBUG" && !strings.Contains(line, "Success: "):
+		s.remark = line
+	}
+	if w >= s.priority || line == traceback {
+		s.reason, s.priority = line, w
+	}
+}
+
+// shorten cuts the middle out of a long line: the beginning says what has failed, and the end why.
+func shorten(line string) string {
+	if len(line) <= maxReason {
+		return line
+	}
+	const gap = " ... "
+	keep := (maxReason - len(gap)) / 2
+	return strings.ToValidUTF8(line[:keep]+gap+line[len(line)-keep:], "")
+}

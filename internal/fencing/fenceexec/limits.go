@@ -1,0 +1,50 @@
+//go:build linux
+
+package fenceexec
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/fencing/method"
+)
+
+// standardLimits are the options of the Fence Agent API that bound a wait for the device.
+var standardLimits = []string{"login_timeout", "shell_timeout", "power_timeout"}
+
+// withLongerLimits puts the LimitFactor of a run into the agent's input. Our own agents take the factor. Others get
+// multiples of the standard limits that their metadata declares.
+func (r Runner) withLongerLimits(ctx context.Context, s method.Start) method.Start {
+	if s.LimitFactor <= 1 {
+		return s
+	}
+	s.Stdin = slices.Clone(s.Stdin)
+	if IsBuiltin(r.Env, s.Agent) {
+		s.Stdin = fmt.Appendf(s.Stdin, "%s=%d\n", agentproto.LimitFactor, s.LimitFactor)
+		return s
+	}
+	metadata, options := metadataOf(ctx, r.Env, s.Agent, switchesLimit), optionsOf(s)
+	for _, name := range standardLimits {
+		usual, declared := declaredDefault(metadata, name)
+		limit, valid := agentproto.ParseSeconds(cmp.Or(options.Get(name), usual))
+		if declared && valid {
+			s.Stdin = fmt.Appendf(s.Stdin, "%s=%.0f\n", name, math.Ceil(limit.Seconds()*float64(s.LimitFactor)))
+		}
+	}
+	return s
+}
+
+// optionsOf returns the lines of an agent's input.
+func optionsOf(s method.Start) (options config.FenceOptions) {
+	for line := range strings.Lines(string(s.Stdin)) {
+		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
+		options = append(options, config.Arg{Name: name, Value: value})
+	}
+	return options
+}

@@ -1,0 +1,112 @@
+package fenceexec
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// MetadataLimit bounds an agent that is asked for its metadata while no fencing waits. Ours: Python needs seconds
+	// on a busy machine.
+	MetadataLimit = 30 * time.Second
+	// metadataGrace is the time from SIGTERM to SIGKILL after the limit. Ours: the agent has not logged in anywhere.
+	metadataGrace = 100 * time.Millisecond
+	// metadataRetry is how long Switches does not ask again after a failure. Ours: an attempt should wait only once.
+	metadataRetry = time.Minute
+	// maxProgram is how many bytes of an agent's file are read, and maxMetadata how many of its metadata. Ours.
+	maxProgram  = 16 << 20
+	maxMetadata = 1 << 20
+)
+
+// metadataCache has a cachedMetadata for each agent's file. The proofs fill it, so that fencing rarely has to ask.
+var metadataCache sync.Map
+
+// cachedMetadata is what one version of an agent's file has printed.
+type cachedMetadata struct {
+	file os.FileInfo
+	text string
+	// retryAt is zero unless the agent has failed.
+	retryAt time.Time
+}
+
+// cached returns the metadata of a file that has not changed since it was asked.
+func cached(file string, now time.Time) (text string, found bool) {
+	entry, _ := metadataCache.Load(file)
+	c, found := entry.(cachedMetadata)
+	info, err := os.Stat(file)
+	if !found || err != nil || !os.SameFile(info, c.file) || !info.ModTime().Equal(c.file.ModTime()) {
+		return "", false
+	}
+	return c.text, c.retryAt.IsZero() || now.Before(c.retryAt)
+}
+
+// Switches returns the options that an agent must not get with a false value. It waits for the agent's metadata for
+// at most limit. Our own agents have none: they understand false, and a file can change their defaults.
+func Switches(ctx context.Context, env platform.Env, agent string, limit time.Duration) config.FenceSwitches {
+	if IsBuiltin(env, agent) {
+		return nil
+	}
+	return config.ParseFenceSwitches(agent, metadataOf(ctx, env, agent, limit))
+}
+
+// metadataOf returns the metadata of a third-party agent, or "". It waits for at most limit.
+func metadataOf(ctx context.Context, env platform.Env, agent string, limit time.Duration) string {
+	file, err := Find(env, agent)
+	text, found := cached(file, env.Clock.Now())
+	if err == nil && !found {
+		text, _ = askMetadata(ctx, env, file, agent, limit) // Fencing goes on without it, and the proofs report it.
+	}
+	return text
+}
+
+// declaredDefault returns the default of an option in an agent's metadata, and whether that declares the option.
+func declaredDefault(metadata, option string) (value string, declared bool) {
+	// Not a parser: in a sandbox, the agent's warnings are mixed in.
+	element := regexp.MustCompile(`(?s)<parameter\s[^>]*\bname=["']` + option + `["'].*?</parameter>`)
+	text := element.FindString(metadata)
+	if m := regexp.MustCompile(`<content\s[^>]*\bdefault=["']([^"']*)`).FindStringSubmatch(text); m != nil {
+		value = m[1]
+	}
+	return value, text != ""
+}
+
+// askMetadata returns an agent's metadata, or "" if it has none. A script may do its one job however it is called, so
+// the agent runs only if its file holds metadata, or uses the library of fence-agents, which prints them.
+func askMetadata(ctx context.Context, env platform.Env, file, agent string, limit time.Duration) (string, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return "", nil // The sandbox may hide what haobox-agents.service can run.
+	}
+	defer f.Close()
+	info, _ := f.Stat()                                  // Without it, the entry in the cache matches no file.
+	text, _ := io.ReadAll(io.LimitReader(f, maxProgram)) // A part can only lack the marks.
+	if !bytes.Contains(text, []byte("<resource-agent")) && !bytes.Contains(text, []byte("\nfrom fencing import ")) {
+		return "", nil
+	}
+	out := platform.Head{Limit: maxMetadata}
+	res, err := env.Runner.Run(ctx, platform.Cmd{Path: file, Args: []string{agent, "-o", "metadata"},
+		Stdin: strings.NewReader("action=metadata\n"), Stdout: &out, Limit: limit, Grace: metadataGrace,
+		Contained: true})
+	if err != nil {
+		return "", fmt.Errorf("ask %s for its metadata: %w", agent, err)
+	}
+	if !res.OK() {
+		now := env.Clock.Now()
+		if _, found := cached(file, now); !found && ctx.Err() == nil {
+			metadataCache.Store(file, cachedMetadata{file: info, retryAt: now.Add(metadataRetry)})
+		}
+		return "", fmt.Errorf(`%s does not print its metadata: run "%[1]s -o metadata" to see why`, agent)
+	}
+	metadataCache.Store(file, cachedMetadata{file: info, text: out.String()})
+	return out.String(), nil
+}

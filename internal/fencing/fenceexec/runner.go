@@ -1,0 +1,238 @@
+//go:build linux
+
+package fenceexec
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/platform"
+)
+
+const (
+	// killGrace is the time from SIGTERM to SIGKILL of an agent beyond its limit:
+	// ours, enough to log out of a device.
+	killGrace = 2 * time.Second
+	// switchesLimit is how long the run of an agent waits for its metadata. Ours: less than the 5 s that the winner
+	// of a fence race has beyond the token timeout.
+	switchesLimit = 3 * time.Second
+	// maxLines and maxLine bound what is shown of an agent's output; the rest is
+	// read and thrown away, so that no agent ever waits for a reader.
+	maxLines = 100
+	maxLine  = 1000
+)
+
+// Runner runs agents.
+type Runner struct {
+	Env platform.Env
+	// Debugf gets the lines that agents print, without secrets; nil throws them
+	// away.
+	Debugf func(format string, args ...any)
+	// Passwords is set for a check, and Urgent for a fencing or a probe.
+	Passwords *Passwords
+	Urgent    *Urgent
+	// CheckAgent, unless it is nil, returns why this machine must not run an agent now.
+	CheckAgent func(agent string) error
+}
+
+// ResolveSecrets puts the values of named secrets into the input of an agent, so that any agent can have them.
+func ResolveSecrets(files platform.FS, s method.Start) (method.Start, error) {
+	var in []byte
+	hide := slices.Clone(s.Hide)
+	for line := range strings.Lines(string(s.Stdin)) {
+		attr, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
+		if name, named := secrets.Named(value); named && config.Secret("fencedevice", attr) {
+			value, err := secrets.Read(files, name)
+			if err != nil {
+				return s, err
+			}
+			line, hide = attr+"="+value+"\n", append(hide, value)
+		}
+		in = append(in, line...)
+	}
+	s.Stdin, s.Hide = in, hide
+	return s, nil
+}
+
+// Run runs an agent to its end: argv holds only its name, standard input its
+// arguments, and its output is read to the end whatever it prints. The end of
+// ctx ends it.
+func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
+	s, err := ResolveSecrets(r.Env.FS, s)
+	if err == nil && r.CheckAgent != nil {
+		err = r.CheckAgent(s.Agent)
+	}
+	if err != nil {
+		return notRun(s, err.Error())
+	}
+	s = r.withLongerLimits(ctx, s)
+	switch {
+	case !SendsPassword(s):
+		return r.start(ctx, s)
+	case r.Urgent != nil:
+		return r.Urgent.run(ctx, r, s)
+	case r.Passwords != nil && PasswordID(s) != "":
+		return r.Passwords.runThirdParty(ctx, r, s)
+	case r.Passwords != nil:
+		return r.Passwords.runOwn(ctx, r, s)
+	}
+	return r.start(ctx, s)
+}
+
+// start is Run for an input that is complete, once the agent may log in.
+func (r Runner) start(ctx context.Context, s method.Start) method.Ended {
+	file, err := Find(r.Env, s.Agent)
+	if err != nil {
+		return notRun(s, fmt.Sprintf("%s: %v", s.Agent, err))
+	}
+	ev := method.Ended{ID: s.ID, Exit: -1}
+	out := &output{hide: s.Hide, name: path.Base(s.Agent), debugf: r.Debugf}
+	environ := r.Env.Environ()
+	if s.Ticket != "" {
+		environ = append(slices.Clone(environ), agentproto.TicketVariable+"="+s.Ticket)
+	}
+	res, err := r.Env.Runner.Run(ctx,
+		platform.Cmd{Path: file, Args: []string{s.Agent}, Env: environ, Stdin: bytes.NewReader(r.input(ctx, s)),
+			Stdout: out, Stderr: out, Limit: s.Limit, Grace: killGrace, Contained: true})
+	out.end()
+	switch {
+	case errors.Is(err, syscall.EAGAIN), errors.Is(err, syscall.ENOMEM), errors.Is(err, syscall.EMFILE),
+		errors.Is(err, syscall.ENFILE):
+		ev.Failure, ev.Detail = method.CannotFork, err.Error()
+	case err != nil:
+		ev.Failure, ev.Detail = method.CannotExec, err.Error()
+	case res.TimedOut:
+		ev.Failure, ev.Detail = method.TimedOut, fmt.Sprintf("killed after %v", phrase.Duration(s.Limit))
+		if out.said.reason != "" {
+			ev.Detail += "; its last output was: " + out.said.reason
+		}
+		if ctx.Err() != nil {
+			ev.Failure, ev.Detail = method.Killed, "killed because this program is exiting"
+		}
+	case res.Signal != 0:
+		ev.Failure, ev.Detail = method.Killed, fmt.Sprintf("killed by signal %d", res.Signal)
+	default:
+		ev.Exit = res.ExitCode
+		switch {
+		case ev.Exit == 0:
+			ev.Detail = out.said.remark
+		case out.said.reason != "":
+			ev.Detail = fmt.Sprintf("exit status %d: %s", res.ExitCode, out.said.reason)
+		}
+	}
+	if res.Confined && ev.Detail != "" && ev.Exit != 0 {
+		ev.Detail += " (maybe for lack of privileges: haobox-agents.service is not running)"
+	}
+	return ev
+}
+
+// input returns what an agent reads: Stdin without the false values that it might take as true.
+func (r Runner) input(ctx context.Context, s method.Start) []byte {
+	lookUp := func() config.FenceSwitches { return Switches(ctx, r.Env, s.Agent, switchesLimit) }
+	return optionsOf(s).WithoutFalseSwitches(lookUp).Input()
+}
+
+// RunAll runs the agents of a run, one after the other, until it is done.
+func (r Runner) RunAll(ctx context.Context, run *method.Run, actions []method.Action) method.Done {
+	return r.runEach(ctx, run, actions, r.Run)
+}
+
+// AskAll is RunAll for a question about the status that no person has ordered. It runs each agent with AskStatus.
+func (r Runner) AskAll(ctx context.Context, run *method.Run, actions []method.Action) method.Done {
+	return r.runEach(ctx, run, actions, r.AskStatus)
+}
+
+func (r Runner) runEach(
+	ctx context.Context, run *method.Run, actions []method.Action,
+	start func(context.Context, method.Start) method.Ended,
+) method.Done {
+	for {
+		for _, a := range actions {
+			switch a := a.(type) {
+			case method.Done:
+				return a
+			case method.Start:
+				ev := start(ctx, a)
+				actions = run.Step(r.Env.Clock.Now(), ev)
+			}
+		}
+	}
+}
+
+// output takes what an agent prints. Only one goroutine writes to it.
+type output struct {
+	// hide are the secrets that must not be shown.
+	hide   []string
+	name   string
+	debugf func(string, ...any)
+	// line is the line that has not ended yet.
+	line []byte
+	// truncated says that the rest of that line is dropped.
+	truncated bool
+	// lines counts the lines that are not empty.
+	lines int
+	// dropped counts the bytes that are not shown.
+	dropped int
+	said    explanation
+}
+
+func (o *output) Write(p []byte) (int, error) {
+	for rest := p; len(rest) > 0; {
+		part, after, ended := bytes.Cut(rest, []byte("\n"))
+		if room := maxLine - len(o.line); len(part) > room {
+			o.dropped += len(part) - room
+			part, o.truncated = part[:room], true
+		}
+		o.line = append(o.line, part...)
+		rest = after
+		if ended {
+			o.flush()
+		}
+	}
+	return len(p), nil
+}
+
+func (o *output) flush() {
+	text := string(o.line)
+	var redactor config.Redactor
+	longest := 0
+	for _, h := range o.hide {
+		redactor.Learn(h)
+		longest = max(longest, len(h))
+	}
+	text = redactor.Text(text)
+	if o.truncated { // A secret may have been cut in two.
+		text = text[:max(0, len(text)-longest)]
+	}
+	o.line, o.truncated = o.line[:0], false
+	text = strings.TrimSpace(text)
+	if text == "" {
+		return
+	}
+	o.said.add(text)
+	o.lines++
+	if o.lines > maxLines {
+		o.dropped += len(text)
+	} else if o.debugf != nil {
+		o.debugf("%s: %s", o.name, text)
+	}
+}
+
+func (o *output) end() {
+	o.flush()
+	if o.dropped > 0 && o.debugf != nil {
+		o.debugf("%s: %d bytes of output not shown", o.name, o.dropped)
+	}
+}

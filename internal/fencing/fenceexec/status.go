@@ -1,0 +1,92 @@
+//go:build linux
+
+// This file asks fence agents for the status where no person has ordered it: docs/adr/0065.
+
+package fenceexec
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"path"
+	"regexp"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/method"
+)
+
+// AskStatus is Run for the action status, but only if the agent is known to understand it: one that
+// ignores the action would switch a healthy node off. With monitor alone, it can fail but not prove.
+func (r Runner) AskStatus(ctx context.Context, s method.Start) method.Ended {
+	file, err := Find(r.Env, s.Agent)
+	if err != nil || config.FenceAgentNamed(s.Agent).Builtin {
+		return r.Run(ctx, s)
+	}
+	metadata, err := askMetadata(ctx, r.Env, file, s.Agent, MetadataLimit)
+	declared := declaredActions(metadata)
+	why := " does not declare a status action in its metadata, so it is not run"
+	switch {
+	case err != nil:
+		return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: err.Error()}
+	case slices.Contains(declared, "status"):
+		return r.Run(ctx, s)
+	case slices.Contains(declared, "monitor"):
+		s.Stdin = bytes.Replace(s.Stdin, []byte("\naction=status\n"), []byte("\naction=monitor\n"), 1)
+		if ev := r.Run(ctx, s); ev.Exit != 0 {
+			ev.Exit = 1 // 2 does not mean "off" here
+			return ev
+		}
+		why = " reaches the device, but has no status action that would show whether it knows the node"
+	}
+	return method.Ended{ID: s.ID, Exit: -1, Failure: method.NotAsked, Detail: path.Base(s.Agent) + why}
+}
+
+// declaredActions returns the actions in an agent's metadata.
+func declaredActions(metadata string) (names []string) {
+	// Not a parser: in a sandbox, the agent's warnings are mixed in.
+	for _, m := range regexp.MustCompile(`<action\s[^>]*\bname=["']([a-z]+)["']`).FindAllStringSubmatch(metadata, -1) {
+		names = append(names, m[1])
+	}
+	return names
+}
+
+// PasswordID returns the password ID of [fencing.Login] for a third-party agent, or "" if the agent gets no password.
+// The ID goes over the network, so it has only 16 bits of a checksum.
+func PasswordID(s method.Start) string {
+	if !SendsPassword(s) || config.FenceAgentNamed(s.Agent).Builtin {
+		return ""
+	}
+	sum := sha256.New()
+	for _, a := range optionsOf(s) {
+		secret := config.FenceOptions{a}.SendsPassword(s.Agent)
+		if secret || slices.Contains([]string{"ip", "ipaddr", "login", "username"}, a.Name) {
+			io.WriteString(sum, a.Name+"="+a.Value+"\n")
+		}
+	}
+	return fmt.Sprintf("%s/%x", path.Base(s.Agent), sum.Sum(nil)[:2])
+}
+
+// runThirdParty runs a third-party agent that gets a password. A refusal may be a guess, so it holds back only the
+// routine: a person's check always runs.
+func (p *Passwords) runThirdParty(ctx context.Context, r Runner, s method.Start) method.Ended {
+	end := api.LoginResult{Password: PasswordID(s)}
+	if p.Routine {
+		turn, err := p.awaitTurn(ctx, api.LoginRequest{Password: end.Password, Urge: api.UrgeGuess})
+		if err != nil {
+			return notRun(s, err.Error())
+		}
+		end.ID = turn.ID
+		if !turn.OK {
+			return notRun(s, fencing.WithheldDetail)
+		}
+	}
+	ev := r.start(ctx, s)
+	end.Verdict = r.verdictOf(ctx, s, ev)
+	p.endTurn(ctx, end)
+	return ev
+}

@@ -1,0 +1,116 @@
+//go:build linux
+
+// This file has the logins that cannot wait for a turn: docs/adr/0151.
+
+package fenceexec
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
+	"github.com/haobox/haobox/internal/fencing/method"
+)
+
+// Budget is the cluster's budget for wrong passwords. [api.Client] is one.
+type Budget interface {
+	BeginLogin(ctx context.Context, want api.LoginRequest) (api.LoginTurn, error)
+	EndLogin(ctx context.Context, end api.LoginResult) error
+}
+
+// Urgent counts the logins of fencings and probes against the budget.
+type Urgent struct {
+	Budget  Budget
+	Drivers guestwatch.Set
+	// AnyRefused says that some password may be known as refused. Without it, nobody has to find out first which
+	// password an agent sends, which may take a run of its password script.
+	AnyRefused bool
+	// insist sends a password however often it was refused.
+	insist bool
+}
+
+// ByHand returns the Urgent of a fencing that a person has ordered. It always sends the password, and tells fenced
+// of a refusal.
+func ByHand(fenced api.Client, drivers guestwatch.Set) *Urgent {
+	return &Urgent{Budget: fenced.WithLimit(reportLimit), Drivers: drivers, insist: true}
+}
+
+// SendsPassword reports whether an agent logs in with a password.
+func SendsPassword(s method.Start) bool { return optionsOf(s).SendsPassword(s.Agent) }
+
+// login is the password of a run, as the budget knows it.
+type login struct {
+	api.LoginRequest
+	// withheld says why the password is not sent.
+	withheld string
+}
+
+// identify returns the login of a run. Its Password is "" if the agent will fail before it sends one.
+func (u *Urgent) identify(ctx context.Context, r Runner, s method.Start) login {
+	l := login{api.LoginRequest{Password: PasswordID(s), Urge: s.Urge}, fencing.WithheldDetail}
+	account := u.Drivers.Account(ctx, r.Env, s.Agent, s.Stdin)
+	if account == nil {
+		return l
+	}
+	l.Password, l.withheld = account.PasswordID, account.Withheld.Error()
+	l.Servers = account.Servers()
+	return l
+}
+
+// run runs an agent unless the budget withholds its password, and reports what the device has said of that.
+func (u *Urgent) run(ctx context.Context, r Runner, s method.Start) method.Ended {
+	l := login{LoginRequest: api.LoginRequest{Urge: s.Urge}}
+	if u.AnyRefused {
+		l = u.identify(ctx, r, s)
+	}
+	turn := api.LoginTurn{OK: true}
+	if !u.insist && (u.AnyRefused || s.Urge != api.UrgeFence) {
+		var err error
+		turn, err = u.Budget.BeginLogin(ctx, l.LoginRequest)
+		if err != nil {
+			return notRun(s, "wait for other logins to finish: "+err.Error())
+		}
+	}
+	if !turn.OK {
+		return notRun(s, l.withheld)
+	}
+	// After a report, speed counts, and a proof has used the password within the last minute.
+	if s.Urge != api.UrgeReport {
+		s = r.withSingleLogin(s)
+	}
+	ev := r.start(ctx, s)
+	verdict := api.VerdictUnknown
+	// A third-party agent that fails to fence has too many other reasons.
+	if s.Urge != api.UrgeFence || PasswordID(s) == "" || s.Answered(ev) {
+		verdict = r.verdictOf(ctx, s, ev)
+	}
+	ctx = context.WithoutCancel(ctx)
+	if verdict == api.VerdictRefused && !u.AnyRefused {
+		l = u.identify(ctx, r, s)
+	}
+	end := api.LoginResult{ID: turn.ID}
+	if l.Password != "" {
+		end.Password, end.Servers, end.Verdict = l.Password, l.Servers, verdict
+	}
+	if end != (api.LoginResult{}) {
+		_ = u.Budget.EndLogin(ctx, end) // Without fenced there is nobody to tell.
+	}
+	return ev
+}
+
+// withSingleLogin has one of our agents send no second request before its password was accepted.
+func (r Runner) withSingleLogin(s method.Start) method.Start {
+	if IsBuiltin(r.Env, s.Agent) {
+		s.Stdin = fmt.Appendf(slices.Clone(s.Stdin), "%s=1\n", agentproto.SingleLogin)
+	}
+	return s
+}
+
+// notRun is the end of an agent that was not started.
+func notRun(s method.Start, why string) method.Ended {
+	return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: why}
+}

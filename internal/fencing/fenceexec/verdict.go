@@ -1,0 +1,86 @@
+//go:build linux
+
+// This file tells a refused password from a device that was not reached: docs/adr/0151.
+
+package fenceexec
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/fencing/agentproto"
+	"github.com/haobox/haobox/internal/fencing/method"
+)
+
+// reachLimit bounds the connection that shows whether a device is there. Ours: ARP gives up after 3 s.
+const reachLimit = 4 * time.Second
+
+// datagramPorts are those of SNMP and IPMI, which do not use TCP.
+var datagramPorts = []string{"161", "623"}
+
+// verdictOf says what the end of an agent means for its password. Our own agents say when it was refused. Most others
+// have one text for a device that is away and for one that refuses the login, so their failure counts as a refusal
+// unless the device is seen to be away.
+func (r Runner) verdictOf(ctx context.Context, s method.Start, ev method.Ended) api.LoginVerdict {
+	switch {
+	case ev.Failure != method.ExitedItself:
+		return api.VerdictUnknown
+	case s.Answered(ev):
+		return api.VerdictAccepted
+	case api.PasswordRefused(ev.Detail):
+		return api.VerdictRefused
+	case PasswordID(s) == "", api.Unreachable(ev.Detail), r.isAway(ctx, s):
+		return api.VerdictUnknown
+	}
+	return api.VerdictRefused
+}
+
+// isAway reports whether the device of a third-party agent cannot be reached. It sends nothing. If it has to guess the
+// port, only a missing address or route counts.
+func (r Runner) isAway(ctx context.Context, s method.Start) bool {
+	port, sure := r.portOf(ctx, s)
+	host, port, err := agentproto.HostPort(optionsOf(s).Get("ip"), port)
+	if err != nil {
+		return false
+	}
+	limited, cancel := context.WithTimeout(ctx, reachLimit)
+	defer cancel()
+	conn, err := new(net.Dialer).DialContext(limited, "tcp", host+":"+port)
+	if err == nil {
+		conn.Close()
+		return false
+	}
+	unknown, _ := errors.AsType[*net.DNSError](err)
+	if unknown != nil {
+		return !unknown.IsNotFound // The agent may have a source of names that Go lacks.
+	}
+	return ctx.Err() == nil && (sure || errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EHOSTUNREACH))
+}
+
+// portOf returns the port of a third-party agent's device. sure says that the agent connects to it with TCP.
+func (r Runner) portOf(ctx context.Context, s method.Start) (port string, sure bool) {
+	options := optionsOf(s)
+	usual, _ := declaredDefault(metadataOf(ctx, r.Env, s.Agent, switchesLimit), "ipport")
+	if slices.Contains(datagramPorts, usual) || slices.Contains(datagramPorts, options.Get("ipport")) {
+		return "443", false
+	}
+	isSet := func(name string) bool {
+		on, _ := agentproto.ParseBool(options.Get(name))
+		return on
+	}
+	switch {
+	case options.Get("ipport") != "":
+		return options.Get("ipport"), true
+	case isSet("ssh"), isSet("secure"):
+		return "22", true
+	case usual == "80" && (isSet("ssl") || isSet("ssl_secure") || isSet("ssl_insecure")):
+		return "443", true
+	}
+	return cmp.Or(usual, "443"), usual != ""
+}

@@ -1,0 +1,85 @@
+// This file finds the repository disks. AIX numbers disks on each node, so hdisk5
+// may be another disk on the next one. Only the physical volume id (PVID) is
+// the same everywhere, and only that is given to clmgr.
+
+package ksyssetup
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/ksys"
+)
+
+// repositoryGroup is the volume group of a disk that is the repository of a cluster.
+const repositoryGroup = "caavg_private"
+
+// isPVID reports whether a disk is named by its PVID: 16 hexadecimal digits.
+func isPVID(disk string) bool { return len(disk) == 16 && strings.Trim(disk, "0123456789abcdef") == "" }
+
+// diskOf returns the place that holds the repository disk of a node.
+func (o *Options) diskOf(node string) *string {
+	switch {
+	case o.Type != "dr":
+		return &o.Disk
+	case slices.ContainsFunc(o.Site2.Nodes, func(n string) bool { return ksys.SameHost(n, node) }):
+		return &o.Site2.Disk
+	}
+	return &o.Site1.Disk
+}
+
+// checkDisk looks for a node's repository disk with the given lspv command, and
+// returns what is wrong with it. The first node that is asked gives a name its
+// meaning: the PVID replaces the name in the options.
+func (r *creator) checkDisk(node string, argv ...string) string {
+	disk := r.o.diskOf(node)
+	ran := r.exec(queryLimit, argv...)
+	if !ran.OK() {
+		return fmt.Sprintf("disks of %s cannot be listed", node)
+	}
+	for _, v := range ksys.ParseVolumes(ran.Stdout) {
+		switch {
+		case v.Name != *disk && v.PVID != *disk:
+			continue
+		case !isPVID(v.PVID):
+			return fmt.Sprintf("disk %s of %s has no physical volume id; chdev -l %[1]s -a pv=yes gives it one",
+				v.Name, node)
+		case v.Group == repositoryGroup:
+			r.diskTaken = fmt.Sprintf("disk %s of %s is the repository of another cluster; choose a free one",
+				v.Name, node)
+		case v.Group != "None":
+			return fmt.Sprintf("disk %s of %s is not free: it is in volume group %s", v.Name, node, v.Group)
+		}
+		*disk = v.PVID
+		return ""
+	}
+	return fmt.Sprintf("%s has no disk %s", node, *disk)
+}
+
+// checkRepositories is the last look at the disks before clmgr gets them. Only
+// the cluster that exists may have a repository on them already.
+func (r *creator) checkRepositories() int {
+	if r.diskTaken != "" && !r.exists {
+		r.printStderr(r.diskTaken)
+		return ExitExisting
+	}
+	var seen []*string
+	for _, node := range r.o.allNodes() {
+		disk := r.o.diskOf(node)
+		if isPVID(*disk) || slices.Contains(seen, disk) {
+			continue
+		}
+		seen = append(seen, disk)
+		if disk == r.o.diskOf(r.o.LocalNode) {
+			node = "this node"
+		}
+		if !r.o.DryRun {
+			r.printStderr(fmt.Sprintf("cannot find out which disk %s is on %s; "+
+				"give its PVID instead, which lspv prints there", *disk, node))
+			return ExitInvalid
+		}
+		r.print("+ look up the PVID of " + *disk + " on " + node + ", and use it in place of the name\n")
+	}
+	return ExitOK
+}

@@ -1,0 +1,348 @@
+// Package ksyssetup builds the PowerHA cluster for the KSYS nodes and takes it
+// down again, as the paper's phaksyssetup does: the same questions, the same
+// PowerHA resources in the same order. It differs where the paper's script
+// stops at the first fault: everything is checked first, every finished step
+// is recognised and not done twice, and a run that failed can go on.
+package ksyssetup
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/ksys"
+	"github.com/haobox/haobox/internal/util/shell"
+	"github.com/haobox/haobox/platform"
+)
+
+// Exit statuses of phaksyssetup.
+const (
+	ExitOK        = 0
+	ExitInvalid   = 2  // answers or flags are wrong; nothing was changed
+	ExitFilesets  = 3  // a fileset is missing
+	ExitUndecided = 4  // cannot determine whether a cluster exists, or whose it is
+	ExitExisting  = 5  // a cluster or peer domain exists that is not ours
+	ExitStep      = 6  // a step failed
+	ExitUsage     = 64 // command line
+	ExitNoPowerHA = 69 // PowerHA SystemMirror is not installed
+	ExitLocked    = 75 // another run is at work
+)
+
+// Journal is where every command of a run is recorded.
+const Journal = "/var/ksys/log/phaksyssetup.journal"
+
+// progressInterval is how often a long command is said to be running. Our choice.
+const progressInterval = 15 * time.Second
+
+// Host gives access to the machine being set up and to its administrator.
+type Host struct {
+	Env      platform.Env
+	Commands ksys.Commands
+	// Resolve returns a host's addresses.
+	Resolve func(ctx context.Context, name string) ([]string, error)
+	// Link makes a hard link to this program, Self reads it.
+	Link func(to string) error
+	Self func() ([]byte, error)
+	// Progress is plain, json or none.
+	Progress string
+
+	in    *bufio.Reader
+	out   sync.Mutex
+	began time.Time
+}
+
+// sequence is one run on a Host. It is numbered: step is the current one.
+type sequence struct {
+	*Host
+	ctx      context.Context // ends the run at the next command, file or wait
+	o        Options
+	step, of int
+	plan     []PlanStep
+	// why explains a command that failed.
+	why func(CommandResult) string
+}
+
+// PlanStep is one command of a dry run.
+type PlanStep struct {
+	Step int      `json:"step"`
+	Argv []string `json:"argv"`
+}
+
+// sequence begins a run with that many steps.
+func (h *Host) sequence(ctx context.Context, o Options, of int) *sequence {
+	h.in = bufio.NewReader(h.Env.Stdin)
+	return &sequence{Host: h, ctx: ctx, o: o, of: of}
+}
+
+// done returns the exit status of a run that ends with code.
+func (s *sequence) done(code int) int {
+	if s.ctx.Err() != nil {
+		s.printStderr("interrupted: " + context.Cause(s.ctx).Error() + "; run it again with --resume")
+		return ExitStep
+	}
+	return code
+}
+
+// print writes to standard output.
+func (h *Host) print(text string) { _, _ = h.Write([]byte(text)) }
+
+func (h *Host) printStderr(lines ...string) {
+	h.out.Lock()
+	defer h.out.Unlock()
+	for _, line := range lines {
+		fmt.Fprintln(h.Env.Stderr, line)
+	}
+}
+
+// Write writes to standard output. It ignores errors, which must not stop a command.
+func (h *Host) Write(p []byte) (int, error) {
+	h.out.Lock()
+	defer h.out.Unlock()
+	_, _ = h.Env.Stdout.Write(p)
+	return len(p), nil
+}
+
+// question prints a prompt and reads a line. end says that the input is over.
+func (h *Host) question(prompt string) (answer string, end bool) {
+	h.print(prompt)
+	line, err := h.in.ReadString('\n')
+	return strings.TrimSpace(line), err != nil
+}
+
+// CommandResult is the result of a command.
+type CommandResult struct {
+	ksys.Output
+	// Missing is true if the command is not installed. Err is set if it timed out or a signal ended it.
+	Missing bool
+	Err     error
+}
+
+// OK reports an exit status of 0.
+func (r CommandResult) OK() bool { return r.Err == nil && !r.Missing && r.Code == 0 }
+
+// exec runs a command.
+func (s *sequence) exec(limit time.Duration, argv ...string) CommandResult {
+	return s.run(limit, io.Discard, argv)
+}
+
+// change runs a command that changes something: its output is shown as it comes,
+// and it is recorded. A dry run shows the command instead.
+func (s *sequence) change(limit time.Duration, argv ...string) CommandResult {
+	if s.o.DryRun {
+		s.plan = append(s.plan, PlanStep{s.step, argv})
+		s.print("+ " + shell.Join(argv) + "\n")
+		return CommandResult{}
+	}
+	began := s.Env.Clock.Now()
+	stop := s.reportWhileRunning(limit, argv)
+	ran := s.run(limit, s.Host, argv)
+	stop()
+	s.journal(argv, began, ran)
+	return ran
+}
+
+// apply is like change, for a command that the step cannot do without.
+func (s *sequence) apply(limit time.Duration, argv ...string) error {
+	if ran := s.change(limit, argv...); !ran.OK() {
+		return s.failure(ran, argv...)
+	}
+	return nil
+}
+
+func (s *sequence) failure(ran CommandResult, argv ...string) error {
+	return fmt.Errorf("%s: %s", shell.Join(argv), s.why(ran))
+}
+
+func (s *sequence) run(limit time.Duration, see io.Writer, argv []string) CommandResult {
+	if err := s.ctx.Err(); err != nil {
+		return CommandResult{Err: err}
+	}
+	out, err := s.Commands.Stream(s.ctx, limit, see, argv...)
+	if errors.Is(err, fs.ErrNotExist) {
+		return CommandResult{Output: ksys.Output{Code: ksys.ExitMissing}, Missing: true}
+	}
+	return CommandResult{Output: out, Err: err}
+}
+
+// until polls cond until it is true or the time is over. A dry run waits for
+// nothing.
+func (s *sequence) until(limit, pause time.Duration, cond func() bool) bool {
+	if s.o.DryRun {
+		return true
+	}
+	for range platform.Poll(s.ctx, s.Env.Clock, pause, limit) {
+		if cond() {
+			return true
+		}
+	}
+	return false
+}
+
+// reportWhileRunning prints a line every progressInterval while a long command runs.
+func (s *sequence) reportWhileRunning(limit time.Duration, argv []string) (stop func()) {
+	if s.Progress != "plain" || limit <= queryLimit {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(s.ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for began := s.Env.Clock.Now(); ; {
+			due, release := s.Env.Clock.After(progressInterval)
+			select {
+			case <-due:
+			case <-ctx.Done():
+				release()
+				return
+			}
+			s.printStderr(fmt.Sprintf("        %s: still running (%.0fs)",
+				strings.Join(argv[:min(3, len(argv))], " "), s.Env.Clock.Now().Sub(began).Seconds()))
+		}
+	})
+	return func() { cancel(); wg.Wait() }
+}
+
+// journal records a command that changed something.
+func (h *Host) journal(argv []string, began time.Time, ran CommandResult) {
+	entry := struct {
+		Argv  []string  `json:"argv"`
+		Start time.Time `json:"start"`
+		End   time.Time `json:"end"`
+		Code  int       `json:"rc"`
+		Error string    `json:"error,omitempty"`
+	}{Argv: argv, Start: began.UTC(), End: h.Env.Clock.Now().UTC(), Code: ran.Code}
+	if ran.Err != nil {
+		entry.Error = ran.Err.Error()
+	}
+	line, jerr := json.Marshal(entry)
+	if jerr == nil {
+		jerr = h.Env.FS.MkdirAll(path.Dir(Journal), 0o755)
+	}
+	var f platform.File
+	if jerr == nil {
+		f, jerr = h.Env.FS.OpenFile(Journal, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o640)
+	}
+	if jerr == nil {
+		_, werr := f.Write(append(line, '\n'))
+		jerr = errors.Join(werr, f.Close())
+	}
+	if jerr != nil {
+		h.printStderr("warning: cannot write the journal: " + jerr.Error())
+	}
+}
+
+// read reads a file; exists is false if there is none.
+func (h *Host) read(name string) (text string, exists bool, err error) {
+	data, err := h.Env.FS.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", false, nil
+	}
+	return string(data), err == nil, err
+}
+
+// save replaces a file, keeping its mode and a copy if it exists.
+func (s *sequence) save(name, text string, mode fs.FileMode) error {
+	if err := s.ctx.Err(); err != nil {
+		return err
+	}
+	files := s.Env.FS
+	if st, err := files.Stat(name); err == nil {
+		mode = st.Mode().Perm()
+		old, err := files.ReadFile(name)
+		if err == nil {
+			err = files.WriteFile(name+"."+s.Env.Clock.Now().UTC().Format("20060102T150405Z")+".bak", old, mode)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := files.MkdirAll(path.Dir(name), 0o755); err != nil {
+		return err
+	}
+	return files.WriteFile(name, []byte(text), mode)
+}
+
+// remove removes a file if it is there. That it cannot is a warning.
+func (s *sequence) remove(name string) {
+	if _, err := s.Env.FS.Lstat(name); errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	if s.o.DryRun {
+		s.print("+ remove " + name + "\n")
+	} else if err := s.Env.FS.Remove(name); err != nil {
+		s.printStderr("warning: " + err.Error())
+	}
+}
+
+// installScript installs one of the programs that PowerHA calls. One that is there
+// is kept.
+func (h *Host) installScript(name, layout string) error {
+	p := scriptPath(name)
+	if st, err := h.Env.FS.Stat(p); err == nil && st.Mode().IsRegular() && st.Mode()&0o111 != 0 {
+		return nil
+	}
+	if err := h.Env.FS.MkdirAll(path.Dir(p), 0o755); err != nil {
+		return err
+	}
+	switch layout {
+	case "hardlink":
+		return h.Link(h.Env.FS.Path(p))
+	case "copy":
+		data, err := h.Self()
+		if err != nil {
+			return err
+		}
+		return h.Env.FS.WriteFile(p, data, 0o755)
+	}
+	return h.Env.FS.WriteFile(p, WrapperText(name), 0o755)
+}
+
+// do runs a step, shows its progress, and reports whether it succeeded. work returns
+// the result to show, which is ignored after an error.
+func (s *sequence) do(number int, title string, work func() (result string, err error)) bool {
+	s.step, s.began = number, s.Env.Clock.Now()
+	s.report(title, "")
+	result, err := work()
+	if err != nil {
+		s.failed(title, err)
+		return false
+	}
+	s.report(title, result)
+	return true
+}
+
+func (s *sequence) failed(title string, err error) {
+	s.report(title, "failed")
+	s.printStderr(fmt.Sprintf("step %d, %s, failed: %v", s.step, title, err))
+}
+
+func (s *sequence) report(name, result string) {
+	took := s.Env.Clock.Now().Sub(s.began)
+	if s.o.DryRun {
+		return
+	}
+	switch {
+	case s.Progress == "json":
+		line, err := json.Marshal(struct {
+			Step    int     `json:"step"`
+			Of      int     `json:"of"`
+			Name    string  `json:"name"`
+			State   string  `json:"state"`
+			Seconds float64 `json:"seconds"`
+		}{s.step, s.of, name, cmp.Or(result, "running"), took.Seconds()})
+		if err == nil {
+			s.printStderr(string(line))
+		}
+	case s.Progress == "plain" && result != "":
+		s.printStderr(fmt.Sprintf("[%2d/%d] %s ... %s (%.0fs)", s.step, s.of, name, result, took.Seconds()))
+	}
+}

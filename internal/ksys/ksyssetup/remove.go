@@ -1,0 +1,265 @@
+package ksyssetup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/ksys"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/shell"
+)
+
+const domainWait = 120 * time.Second
+
+// removeSteps is the number of steps of the removal.
+const removeSteps = 6
+
+// Remove is the paper's "Deleting a KSYS and PowerHA cluster". A host group
+// that cannot be deleted stops it before the cluster goes, because without the
+// cluster nobody could delete it later.
+func (h *Host) Remove(ctx context.Context, o Options) int {
+	r := &remover{sequence: h.sequence(ctx, o, removeSteps)}
+	r.why = explainBriefly
+	return r.done(r.removal())
+}
+
+type remover struct {
+	*sequence
+	// exists and name describe the PowerHA cluster.
+	exists bool
+	name   string
+}
+
+func explainBriefly(ran CommandResult) string {
+	if ran.Err != nil {
+		return ran.Err.Error()
+	}
+	return fmt.Sprintf("exit status %d: %s", ran.Code, ksys.FirstLine(ran.Text()))
+}
+
+func (r *remover) query(argv ...string) CommandResult { return r.exec(queryLimit, argv...) }
+
+func (r *remover) removal() int {
+	name, _, code := r.findCluster()
+	r.name, r.exists = name, name != ""
+	if code == ExitOK && r.exists {
+		code = r.checkDomains(r.o.LocalNode, name)
+	}
+	if code == ExitOK && r.exists {
+		code = r.checkGroups(name, "take "+ksys.ResourceGroup+" out of it with clmgr")
+	}
+	if code != ExitOK {
+		return code
+	}
+	if code, sure := r.confirm(); !sure {
+		return code
+	}
+	ok := r.do(1, "take the cluster offline", r.takeOffline) &&
+		r.do(2, "start the peer domain", r.startDomain) &&
+		r.do(3, "delete the host groups", r.deleteHostGroups) &&
+		r.do(4, "stop the peer domain", r.stopDomain) &&
+		r.do(5, "delete the cluster", r.deleteCluster) &&
+		r.do(6, "remove the state files and unchanged scripts", r.deleteFiles)
+	if !ok {
+		return ExitStep
+	}
+	return ExitOK
+}
+
+// confirm wants the cluster's name typed, or given with --yes.
+func (r *remover) confirm() (code int, sure bool) {
+	switch {
+	case !r.exists || r.o.DryRun:
+		return ExitOK, true
+	case r.o.Yes && r.o.ClusterName == r.name:
+		return ExitOK, true
+	case r.o.Yes:
+		r.printStderr(fmt.Sprintf("--cluster-name %q is not the name of the cluster, %s", r.o.ClusterName, r.name))
+		return ExitInvalid, false
+	}
+	r.print("This removes the PHA cluster " + r.name + " and all KSYS host groups.\n")
+	answer, end := r.question("Enter the cluster name to continue: ")
+	if answer == r.name {
+		return ExitOK, true
+	}
+	if end && answer == "" {
+		r.printStderr("no answer, so nothing was changed; in a script, use --yes --cluster-name " + r.name)
+	} else {
+		r.printStderr("that is not the cluster's name; nothing was changed")
+	}
+	return ExitInvalid, false
+}
+
+func (r *remover) takeOffline() (string, error) {
+	idle := func() bool {
+		for _, g := range r.groupStates() {
+			if g.State == "ONLINE" || g.State == "ACQUIRING" || g.State == "RELEASING" {
+				return false
+			}
+		}
+		return true
+	}
+	q := r.query(clmgr, "query", "cluster")
+	state, _ := ksys.Attr(ksys.ParseAttributes(q.Stdout), "STATE")
+	if !r.exists || strings.EqualFold(state, "OFFLINE") && idle() {
+		return "is offline", nil
+	}
+	argv := []string{clmgr, "offline", "cluster", "WHEN=now", "MANAGE=offline"}
+	if err := r.apply(longLimit, argv...); err != nil {
+		return "", err
+	}
+	if !r.until(r.o.Wait, statePause, idle) {
+		return "", r.failure(CommandResult{Err: errors.New("a resource group is still online")}, argv...)
+	}
+	return "ok", nil
+}
+
+// domainState is the state of the peer domain, "" if there is none.
+func (r *remover) domainState() string {
+	for _, d := range ksys.ParseDomains(r.query("lsrpdomain").Stdout) {
+		if d.Name == r.name {
+			return d.OpState
+		}
+	}
+	return ""
+}
+
+// startDomain is step 2: host groups can be deleted only in an online domain.
+func (r *remover) startDomain() (string, error) {
+	state := r.domainState()
+	if !r.exists || state == "" || state == "Online" {
+		return "not needed", nil
+	}
+	argv := []string{"startrpdomain", r.name}
+	if err := r.apply(addLimit, argv...); err != nil {
+		return "", err
+	}
+	if !r.until(domainWait, statePause, func() bool { return r.domainState() == "Online" }) {
+		return "", r.failure(CommandResult{Err: fmt.Errorf("the domain is not online within %v",
+			phrase.Duration(domainWait))}, argv...)
+	}
+	return "ok", nil
+}
+
+// deleteHostGroups is step 3. Without our cluster, host groups belong to a KSYS
+// that runs by itself.
+func (r *remover) deleteHostGroups() (string, error) {
+	if !r.exists {
+		return "none", nil
+	}
+	argv := []string{"ksysmgr", "query", "host_group"}
+	q := r.query(argv...)
+	if q.Code == notFound || q.Missing {
+		return "none", nil
+	}
+	if !q.OK() {
+		return "", r.failure(q, argv...)
+	}
+	for _, name := range ksys.KsysNames(q.Stdout) {
+		if err := r.apply(addLimit, "ksysmgr", "-f", "delete", "host_group", name); err != nil {
+			return "", err
+		}
+	}
+	return "ok", nil
+}
+
+// stopDomain is step 4. On a domain that CAA made the command does nothing;
+// that it exits with 0 is enough.
+func (r *remover) stopDomain() (string, error) {
+	if !r.exists || r.domainState() != "Online" {
+		return "not needed", nil
+	}
+	return "ok", r.apply(addLimit, "stoprpdomain", r.name)
+}
+
+func (r *remover) deleteCluster() (string, error) {
+	if !r.exists {
+		return "none", nil
+	}
+	return "ok", r.apply(longLimit, clmgr, "delete", "cluster", "NODES=ALL")
+}
+
+// deleteFiles is step 6: our own files. ksysmgr.xml and the logs stay, and so does
+// a wrapper that somebody changed or that came with the package.
+func (r *remover) deleteFiles() (string, error) {
+	for _, f := range []string{ksys.FlagFile, ksys.LockFile, ksys.CounterFile, ksys.CancelFile} {
+		r.remove(r.o.StateDir + "/" + f)
+	}
+	if _, err := r.Env.FS.Stat(scriptPath("phaksyssetup")); err == nil {
+		return "ok", nil
+	}
+	for _, s := range scripts {
+		if text, exists, _ := r.read(scriptPath(s)); exists && text == string(WrapperText(s)) {
+			r.remove(scriptPath(s))
+		}
+	}
+	return "ok", nil
+}
+
+// environmentFile is where AIX keeps every process's environment.
+const environmentFile = "/etc/environment"
+
+// FixType is for the paper's two limitations: the management scope of the peer
+// domain in the environment, and HA as the cluster type, which is DR by default.
+// The second is accepted on the group leader only.
+func (h *Host) FixType(ctx context.Context, o Options) int {
+	s := h.sequence(ctx, o, 0)
+	return s.done(s.fixType())
+}
+
+func (s *sequence) fixType() int {
+	argv := []string{"chrsrc", "-c", "IBM.VMR_SITE", "ClusterType=HA"}
+	const line = "CT_MANAGEMENT_SCOPE=2"
+	if s.o.DryRun {
+		s.print("+ add " + line + " to " + environmentFile + "\n+ CT_MANAGEMENT_SCOPE=2 " + shell.Join(argv) + "\n")
+		return ExitOK
+	}
+	if code := s.checkOurs(); code != ExitOK {
+		return code
+	}
+	text, _, err := s.read(environmentFile)
+	if err == nil && !slices.Contains(strings.Split(text, "\n"), line) {
+		if text != "" && !strings.HasSuffix(text, "\n") {
+			text += "\n"
+		}
+		err = s.save(environmentFile, text+line+"\n", 0o644)
+		if err == nil {
+			s.print(line + " added to " + environmentFile + "; processes started from now on have it.\n")
+		}
+	}
+	if err != nil {
+		s.printStderr(err.Error())
+		return ExitStep
+	}
+	ran := s.change(queryLimit, argv...)
+	switch {
+	case ran.Missing:
+		s.printStderr("RSCT is not installed: chrsrc was not found")
+		return ExitNoPowerHA
+	case !ran.OK():
+		s.printStderr("only the group leader accepts this change: " +
+			shell.Join(argv) + ": " + ksys.FirstLine(ran.Text()))
+		return ExitStep
+	}
+	s.print("Cluster type is HA.\n")
+	return ExitOK
+}
+
+// Verify is clmgr's own verification, for the administrator.
+func (h *Host) Verify(ctx context.Context, o Options) int {
+	s := h.sequence(ctx, o, 0)
+	ran := s.change(longLimit, clmgr, "verify", "cluster")
+	switch {
+	case ran.Missing:
+		s.printStderr("PowerHA SystemMirror is not installed: clmgr was not found")
+		return ExitNoPowerHA
+	case !ran.OK():
+		s.printStderr("the verification failed: " + ksys.FirstLine(ran.Stderr))
+		return ExitStep
+	}
+	return s.done(ExitOK)
+}

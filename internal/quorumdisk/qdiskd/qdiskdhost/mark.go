@@ -1,0 +1,121 @@
+//go:build linux
+
+// This file keeps the mark of the cluster's configuration on the disk; see docs/adr/0162.
+
+package qdiskdhost
+
+import (
+	"bytes"
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/lineage"
+	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/platform/blockdev"
+)
+
+// markPause is the pause between two looks. It is shorter than any election of a master.
+const markPause = time.Second
+
+// marker writes the mark while this node has quorum, and reads it while the node waits for its first quorum. It has
+// its own goroutine and its own descriptor, so the heartbeat never waits for it.
+type marker struct {
+	d    *daemon.Daemon
+	node *configapply.Node
+	disk quorumdisk.Disk
+	// quorate says that the node has quorum now.
+	quorate atomic.Bool
+	// conf and recordedAt are what the last mark was made from. conf is nil before the first one.
+	conf       *config.Config
+	recordedAt time.Time
+	// last is the mark that was last read or written.
+	last []byte
+}
+
+// keepMark runs a marker until the daemon ends.
+func (b *boot) keepMark(ctx context.Context, e cluster.Engine) {
+	m := &marker{d: b.d, node: b.Rollout}
+	_, err := e.Watch(func(ev cluster.Event) { // The watch ends with the engine.
+		if q, is := ev.(cluster.Quorum); is {
+			m.quorate.Store(q.Quorate)
+		}
+	})
+	if err != nil {
+		return // The daemon notices elsewhere that the engine is gone.
+	}
+	disk, err := blockdev.Open(b.diskPath, blockdev.Options{Write: true})
+	if err != nil {
+		b.d.Warnf("the quorum disk cannot tell an old node to stay out: %v", err)
+		return
+	}
+	defer disk.Close()
+	m.disk = disk
+	done := make(chan struct{})
+	defer close(done)
+	b.d.OnStop(func() {
+		select {
+		case <-done:
+		case <-time.After(endLimit):
+		}
+	})
+	for err == nil {
+		if m.quorate.Load() {
+			m.update()
+		} else if m.conf == nil {
+			m.check(ctx)
+		}
+		err = b.d.Env.Clock.Sleep(ctx, markPause)
+	}
+	if m.conf != nil { // The last change may be the one that has removed the disk.
+		m.write(b.d.Conf())
+	}
+}
+
+// update writes the mark if the configuration or the node's record has changed.
+func (m *marker) update() {
+	var recordedAt time.Time
+	if info, err := m.d.Env.FS.Stat(lineage.Path); err == nil {
+		recordedAt = info.ModTime()
+	}
+	conf := m.d.Conf()
+	if (conf != m.conf || !recordedAt.Equal(m.recordedAt)) && m.write(conf) {
+		m.conf, m.recordedAt = conf, recordedAt
+	}
+}
+
+// write reports whether the mark of conf has been written. The heartbeat reports the faults of the disk.
+func (m *marker) write(conf *config.Config) bool {
+	mark := configapply.MarkOf(m.d.Env, conf, true).Encode()
+	if bytes.Equal(mark, m.last) {
+		return true
+	}
+	if stayout.Current(m.d.Env.FS) != nil || quorumdisk.WriteMark(m.disk, mark) != nil {
+		return false
+	}
+	m.last = mark
+	return true
+}
+
+// check repeats the preparation of the node if the disk has a new mark that supersedes it.
+func (m *marker) check(ctx context.Context) {
+	text := quorumdisk.ReadMark(m.disk)
+	mark, err := lineage.Decode(text)
+	if err != nil || bytes.Equal(text, m.last) {
+		return
+	}
+	m.last = text
+	own := configapply.MarkOf(m.d.Env, m.d.Conf(), false)
+	if !configapply.DiskSupersedes(m.d.Conf(), mark, own) {
+		return
+	}
+	err = m.node.PrepareBoot(ctx, configapply.Options{})
+	if err != nil {
+		m.d.Warnf("catch up with the cluster: %v", err)
+	}
+}

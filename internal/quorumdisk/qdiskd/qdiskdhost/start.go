@@ -1,0 +1,286 @@
+//go:build linux
+
+// Package qdiskdhost runs qdiskd, the daemon of the quorum disk, on a real machine. qdiskd writes this node's heartbeat
+// on a disk that all nodes share, finds out who is there, and gives the disk's votes to the part of the cluster that
+// has the master.
+//
+// The order of its end: the votes are taken back, the slot on the disk is
+// released, then the watchdog is disarmed, the engine closed, and the log
+// written. A disk that hangs is left behind.
+package qdiskdhost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/quorumdisk"
+	"github.com/haobox/haobox/internal/quorumdisk/device"
+	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/blockdev"
+	"github.com/haobox/haobox/platform/corosync"
+)
+
+const (
+	name = "qdiskd"
+	// ExitFailed is the status after any failure to start or to go on.
+	ExitFailed = 255
+)
+
+// Options are what the command line says.
+type Options struct {
+	// Foreground keeps the daemon in the foreground, with its log on standard error as well.
+	Foreground bool
+	// Debug logs debug lines from the start.
+	Debug bool
+	// NoReboot makes the daemon exit where it would reboot the node.
+	NoReboot bool
+	// Watchdog is the device to use instead of that of cluster.conf, or "".
+	Watchdog string
+	// Rollout is the node's part in a change of the configuration.
+	Rollout *configapply.Node
+}
+
+// Serve runs the daemon until it ends. args is the whole command line. An error carries the exit status.
+func Serve(ctx context.Context, env platform.Env, args []string, o Options) error {
+	if daemon.LockHolder(env, name) != 0 {
+		fmt.Fprintln(env.Stdout, "QDisk services already running")
+		return nil
+	}
+	toggle := make(chan os.Signal, 1)
+	signal.Notify(toggle, syscall.SIGUSR1)
+	defer signal.Stop(toggle)
+	cfg := daemon.Config{
+		Name: name, LogName: "QDISKD", Args: args, Foreground: o.Foreground, Debug: o.Debug, Rollout: o.Rollout,
+	}
+	err := daemon.Run(ctx, env, cfg, func(ctx context.Context, d *daemon.Daemon) error {
+		if d.Conf().Quorumd == nil {
+			d.TakeNext() // a disk that is being added
+		}
+		if d.Conf().Quorumd == nil {
+			return exit.Errorf(ExitFailed, "%s: there is no quorumd in cluster.conf", name)
+		}
+		d.Started()
+		b := &boot{d: d, Options: o, toggle: toggle, routesAdded: d.DeferRoutes()}
+		go b.run(ctx)
+		return nil
+	})
+	var ended *exit.Error
+	if err != nil && (!errors.As(err, &ended) || ended.Code == 1) {
+		return exit.Errorf(ExitFailed, "%w", err)
+	}
+	return err
+}
+
+// boot starts the daemon in a goroutine of its own: it waits for the cluster manager, opens the disk, and then makes
+// the shell.
+type boot struct {
+	Options
+	d      *daemon.Daemon
+	toggle <-chan os.Signal
+	// routesAdded is called when the shell answers requests.
+	routesAdded func()
+	// corosyncPID is the process id of corosync, or 0 if that is not known.
+	corosyncPID int
+	// diskPath is the device that openDisk has found.
+	diskPath string
+}
+
+func (b *boot) run(ctx context.Context) {
+	if err := b.begin(ctx); err != nil && ctx.Err() == nil {
+		b.d.Errorf("%v", err)
+		b.d.Stop(exit.Errorf(ExitFailed, "%s: %w", name, err))
+	}
+}
+
+func (b *boot) begin(ctx context.Context) error {
+	if err := awaitReset(ctx, b.d); err != nil {
+		return err
+	}
+	e, err := b.d.Admit(ctx, b.d.AwaitEngine)
+	if err != nil {
+		return err
+	}
+	closing := true
+	defer func() {
+		if closing {
+			e.Close()
+		}
+	}()
+	conf := b.d.Conf()
+	setup, logs, err := quorumdisk.Prepare(conf, int(e.Local().ID))
+	for _, l := range logs {
+		b.d.Line(l.Level, l.Text)
+	}
+	if err != nil {
+		return originalErrorf("Configuration failed: %v", err)
+	}
+	b.d.Debugf("Run Flags: %08x", setup.RunFlags)
+	setup.Incarnation = quorumdisk.Incarnation(b.d.Env.Clock.Now().Unix())
+	setup.Run, setup.Boot = rand.Uint64()|1, bootID(b.d.Env.FS, b.d.Env.Getenv("QDISKD_BOOT_ID"))
+	local := !localnode.OnCorosync(b.d.Env)
+	if !local {
+		b.checkCorosync(ctx, &setup)
+	}
+	m := b.hardware(local, e)
+	disk, err := b.openDisk(&setup, local)
+	if err != nil {
+		if setup.StopCman {
+			err = errors.Join(err, b.leave(ctx, m))
+		}
+		return err
+	}
+	closing = false
+	if !local {
+		go b.keepMark(ctx, e)
+	}
+	b.d.Loop.Post(func() {
+		if path := b.watchdogPath(&setup, local); path != "" {
+			// Not before: a daemon that was stopped meanwhile never comes here, and
+			// nobody would disarm it.
+			if m.watchdog, err = arm(b.d, path, &setup, openWatchdog); err != nil {
+				e.Close()
+				b.d.Errorf("%v", err)
+				b.d.Stop(exit.Errorf(ExitFailed, "%s: %w", name, err))
+				return
+			}
+		}
+		s, err := newShell(ctx, b.d, e, setup, disk, m)
+		if err != nil {
+			b.d.Stop(exit.Errorf(ExitFailed, "%s: %w", name, err))
+			return
+		}
+		b.routesAdded()
+		go s.followWeight(ctx)
+		go s.followNetwork(ctx, !local && len(setup.Heuristics) == 0)
+		s.debug = b.Debug
+		if now := b.d.Conf(); now != conf {
+			s.Reload(now)
+		}
+		go func() {
+			for {
+				select {
+				case <-ctx.Done():
+					return
+				case <-b.toggle:
+					b.d.Loop.Post(func() { s.debug = !s.debug })
+				}
+			}
+		}()
+	})
+	return nil
+}
+
+// checkCorosync fits setup to what corosync runs with, which need not come from cluster.conf. It warns of differences
+// that matter.
+func (b *boot) checkCorosync(ctx context.Context, setup *quorumdisk.Setup) {
+	c, err := corosync.DialCMap(ctx, corosync.Config{})
+	if err != nil {
+		b.d.Warnf("read corosync's configuration: %v", err)
+		return
+	}
+	defer c.Close()
+	b.corosyncPID = c.DaemonPID()
+	for _, key := range []string{"quorum.device.timeout", "quorum.device.sync_timeout"} {
+		if ms, err := c.Uint(ctx, key); err == nil {
+			setup.VoteTimeout = max(setup.VoteTimeout, time.Duration(ms)*time.Millisecond)
+			setup.SyncTimeout = min(setup.SyncTimeout, time.Duration(ms)*time.Millisecond)
+		}
+	}
+	if v, err := c.Uint(ctx, "quorum.device.votes"); err == nil && int(v) != setup.Votes {
+		b.d.Warnf("corosync counts %d votes for the disk, cluster.conf has %d: "+
+			"run cman_tool join, or change quorum.device.votes", v, setup.Votes)
+	}
+	recovery := setup.Interval * time.Duration(setup.TKO+setup.MasterWait+setup.UpgradeWait)
+	if ms, err := c.Uint(ctx,
+		"runtime.config.totem.token"); err == nil && time.Duration(ms)*time.Millisecond <= recovery {
+		b.d.Warnf("corosync's token timeout is %d ms, and a new master takes up to %d ms: "+
+			"one side of a split may lose quorum during that time", ms, recovery.Milliseconds())
+	}
+}
+
+// openDisk finds and opens the disk.
+func (b *boot) openDisk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, error) {
+	env := b.d.Env
+	o := blockdev.Options{Write: true}
+	path := env.FS.Path(setup.Device)
+	if setup.Label != "" {
+		var unread []string
+		found, err := device.LabelledDisk(blockdev.SystemRoots(env.FS.Path), setup.Label,
+			func(path string, err error) {
+				if !device.NotQuorumDisk(err) {
+					unread = append(unread, fmt.Sprintf("%s: %v", path, err))
+				}
+			})
+		switch {
+		case err != nil:
+			return nil, err
+		case len(found) == 0:
+			for _, line := range unread { // it may be one of these
+				b.d.Warnf("%s", line)
+			}
+			return nil, originalErrorf("Unable to match label '%s' to any device", setup.Label)
+		case len(found) > 1:
+			b.d.Warnf("%d matches found for label '%s'; please use 'device=' instead!", len(found), setup.Label)
+		}
+		path, setup.Device = found[0].Path(), found[0].Path()
+		b.d.Infof("Quorum Partition: %s Label: %s", setup.Device, setup.Label)
+	} else if local {
+		// All nodes are on this machine, so a file is as good as a disk.
+		o.File = 512
+	}
+	b.diskPath = path
+	d, err := blockdev.Open(path, o)
+	if err != nil {
+		return nil, err
+	}
+	err = checkDisk(d, setup.Device)
+	if need := quorumdisk.MinFenceSize(d.SectorSize()); err == nil && setup.Fencing && d.Size() < need {
+		err = fmt.Errorf("%s is too small for fence_qdisk: use a disk of at least %d KiB", setup.Device, need>>10)
+	}
+	if err != nil {
+		go d.Close()
+		return nil, err
+	}
+	last, _ := quorumdisk.ReadStatus(blockdev.Limit(d, device.ProbeLimit), setup.Node) // Without it, the node is new.
+	setup.LastStanding = last.Rank.Standing
+	if setup.Name == "" {
+		setup.Name = setup.Device
+	}
+	return d, nil
+}
+
+// checkDisk returns why an open device cannot be used as the quorum disk, or nil.
+func checkDisk(d *blockdev.Device, name string) error {
+	h, err := quorumdisk.Probe(blockdev.Limit(d, device.ProbeLimit))
+	switch {
+	case device.NotQuorumDisk(err):
+		return originalErrorf("Specified partition %s does not have a qdisk label", name)
+	case err != nil:
+		return err
+	case h.Check(d.SectorSize()) != nil:
+		return originalErrorf("Specified device %s does not match kernel's reported sector size (%d != %d)",
+			name, h.SectorSize, d.SectorSize())
+	case d.Size() < quorumdisk.MinSize(d.SectorSize()):
+		return fmt.Errorf("%s is too small for a quorum disk", name)
+	}
+	return nil
+}
+
+// originalError is an error in the words of the original.
+type originalError string
+
+func (t originalError) Error() string { return string(t) }
+
+func originalErrorf(format string, args ...any) error {
+	return originalError(fmt.Sprintf(format, args...))
+}

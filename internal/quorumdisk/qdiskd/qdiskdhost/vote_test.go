@@ -1,0 +1,134 @@
+//go:build linux
+
+package qdiskdhost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/quorumdisk"
+)
+
+var errBroken = errors.New("broken")
+
+// engineStub is an engine with a quorum device. It answers each call after delay, with err.
+type engineStub struct {
+	cluster.Engine
+	delay time.Duration
+
+	mu    sync.Mutex
+	err   error
+	calls []string // those that it answered
+	watch func(cluster.Event)
+}
+
+func (e *engineStub) fail(err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.err = err
+}
+
+func (e *engineStub) answered() string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return strings.Join(e.calls, ", ")
+}
+
+func (e *engineStub) call(ctx context.Context, what string) error {
+	if e.delay > 0 {
+		select {
+		case <-time.After(e.delay):
+		case <-ctx.Done():
+			return cluster.ErrSilent
+		}
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.calls = append(e.calls, what)
+	return e.err
+}
+
+func (e *engineStub) RegisterDevice(ctx context.Context, name string) error {
+	return e.call(ctx, "register "+name)
+}
+
+func (e *engineStub) UnregisterDevice(ctx context.Context, name string) error {
+	return e.call(ctx, "unregister "+name)
+}
+
+func (e *engineStub) PollDevice(ctx context.Context, _ string, cast bool, _ cluster.RingID) error {
+	return e.call(ctx, fmt.Sprint(cast))
+}
+
+func (e *engineStub) Close() error { return e.call(context.Background(), "close") }
+
+func (e *engineStub) Watch(deliver func(cluster.Event)) (func(), error) {
+	e.watch = deliver
+	deliver(cluster.Membership{Ring: cluster.RingID{Seq: 4}, Members: []cluster.NodeID{1}})
+	return func() {}, nil
+}
+
+func (e *engineStub) Join(string, func(cluster.Event)) (cluster.Group, error) {
+	return nil, e.call(context.Background(), "join")
+}
+
+// TestVoter: a slow engine holds up nothing, and hears the newest vote. Only what it has taken is confirmed, and
+// only a refusal is an error.
+func TestVoter(t *testing.T) {
+	t.Parallel()
+	const slow, silent = time.Second, time.Hour
+	for _, tc := range []struct {
+		name                  string
+		delay                 time.Duration
+		err                   error
+		steps, heard, answers string
+	}{
+		{"taken", slow, nil, "yes no", "true, false", "yes:true no:true"},
+		{"taken in an old ring", slow, cluster.ErrWrongRing, "yes no", "true, false", "yes:true no:true"},
+		{"no answer", silent, nil, "yes no yes no", "", ""},
+		{"only the newest counts", slow, nil, "no no no yes", "false, true", "no:true yes:true"},
+		{"the engine dies", slow, cluster.ErrLost, "yes no", "true, false", "yes:false no:false"},
+		{"the device was taken away", slow, cluster.ErrRefused, "yes end no", "true, false", ""},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			e, answered := &engineStub{delay: tc.delay, err: tc.err}, make(chan string, 4)
+			v := newVoter(e, "disk", 2*time.Second)
+			go v.run(t.Context())
+			for step := range strings.FieldsSeq(tc.steps) {
+				if step == "end" {
+					v.end()
+					continue
+				}
+				v.vote(ballot{quorumdisk.Poll{Cast: step == "yes"}, func(err error) {
+					answered <- fmt.Sprint(step, ":", err == nil)
+				}})
+				synctest.Wait()
+			}
+			time.Sleep(time.Minute)
+			var answers []string
+			for len(answered) > 0 {
+				answers = append(answers, <-answered)
+			}
+			if e.answered() != tc.heard || strings.Join(answers, " ") != tc.answers {
+				t.Errorf("%s: the engine heard %q, want %q; the answers are %q", tc.name, e.answered(), tc.heard,
+					answers)
+			}
+		})
+	}
+}
+
+// TestVoter_AtTheEnd: a call that fails because the daemon ends is not a failure of the engine.
+func TestVoter_AtTheEnd(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	v := newVoter(&engineStub{err: context.Canceled}, "disk", time.Second)
+	v.send(ctx, ballot{done: func(err error) { t.Error(err) }})
+}

@@ -1,0 +1,40 @@
+//go:build linux
+
+package qdiskdhost
+
+import (
+	"context"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/quorumdisk"
+)
+
+const (
+	// weightWait is how long rgmanager may wait with its answer for a new weight, and weightPause is the pause between
+	// two questions. Both are as in fenced.
+	weightWait  = 10 * time.Second
+	weightPause = time.Second
+	// weightLife is how long the last weight counts while rgmanager does not answer. Our choice: services outlast its
+	// restart, but the last answer of one that was stopped may not have been 0.
+	weightLife = 2 * time.Minute
+)
+
+// followWeight tells the core what this node's services count, until ctx ends.
+func (s *shell) followWeight(ctx context.Context) {
+	client, known := api.NewClient(s.d.Env.FS).WithLimit(2*weightWait), 0
+	clock := s.d.Env.Clock
+	var answeredAt time.Time
+	for clock.Sleep(ctx, weightPause) == nil {
+		weight, err := client.Weight(ctx, known, weightWait)
+		if err == nil {
+			answeredAt = clock.Now()
+		} else if clock.Now().Sub(answeredAt) < weightLife {
+			continue
+		}
+		if weight != known {
+			known = weight
+			s.d.Loop.Post(func() { s.Step(quorumdisk.Weight{Weight: weight}) })
+		}
+	}
+}

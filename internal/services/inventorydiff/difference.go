@@ -1,0 +1,166 @@
+package inventorydiff
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// Difference is an item that is not the same on all nodes.
+type Difference struct {
+	// Text is a clause that names the item and the nodes.
+	Text string
+	// Fingerprints has one for the item on each node. The difference is accepted as long as all of them are.
+	Fingerprints []string
+}
+
+// Remarks returns the texts of the differences that are not accepted.
+func (n Nodes) Remarks(accepted []string) (texts []string) {
+	isNew := func(fingerprint string) bool { return !slices.Contains(accepted, fingerprint) }
+	for _, d := range n.Differences() {
+		if d.Fingerprints == nil || slices.ContainsFunc(d.Fingerprints, isNew) {
+			texts = append(texts, d.Text)
+		}
+	}
+	return texts
+}
+
+// Differences compares the inventories. It leaves out the owners of the data, for which a difference is a problem.
+// Nodes that use different keys or configurations, as they do briefly after a change, are not compared.
+func (n Nodes) Differences() (all []Difference) {
+	scopes := map[string]bool{}
+	for _, x := range n {
+		scopes[x.Scope] = true
+	}
+	for _, scope := range slices.Sorted(maps.Keys(scopes)) {
+		all = append(all, n.inScope(scope).differences()...)
+	}
+	return all
+}
+
+// differences compares inventories that have the same scope.
+func (n Nodes) differences() (all []Difference) {
+	nodes := slices.Sorted(maps.Keys(n))
+	if len(nodes) < 2 {
+		return nil
+	}
+	set := n.differingFrom(n[nodes[0]])
+	if set == 0 {
+		return nil
+	}
+	if slices.ContainsFunc(nodes, func(node string) bool { return n[node].Truncated }) {
+		return []Difference{{Text: "there are too many differences between " + strings.Join(nodes, ", ") + " to list"}}
+	}
+	for _, x := range n {
+		set &= x.Listed // A node that has just learned of a difference lists its bucket in a moment.
+	}
+	rows := n.rows(set)
+	for _, name := range slices.SortedFunc(maps.Keys(rows), filesLast) {
+		r := row{name: name, nodes: nodes, items: rows[name]}
+		if text := r.describe(); text != "" && !n.ownsData(name) {
+			all = append(all, Difference{Text: text, Fingerprints: r.fingerprints()})
+		}
+	}
+	return all
+}
+
+// rows returns the items in a set of buckets, by their names and then by their nodes.
+func (n Nodes) rows(set uint16) map[string]map[string]api.InventoryItem {
+	rows := map[string]map[string]api.InventoryItem{}
+	for node, x := range n {
+		for _, item := range inBuckets(x.Items, set) {
+			if rows[item.Name] == nil {
+				rows[item.Name] = map[string]api.InventoryItem{}
+			}
+			rows[item.Name][node] = item
+		}
+	}
+	return rows
+}
+
+// filesLast sorts names. Another version of a package often explains why its files differ.
+func filesLast(a, b string) int {
+	if path.IsAbs(a) != path.IsAbs(b) {
+		return cmp.Compare(b, a) // A slash comes before all letters.
+	}
+	return cmp.Compare(a, b)
+}
+
+func (n Nodes) ownsData(account string) bool {
+	isAccount := func(o api.InventoryItem) bool { return o.Name == account }
+	for _, x := range n {
+		if x.Running && slices.ContainsFunc(x.DataOwners, isAccount) {
+			return true
+		}
+	}
+	return false
+}
+
+// row is one item on all nodes.
+type row struct {
+	name  string
+	nodes []string
+	// items lacks the nodes on which it does not exist.
+	items map[string]api.InventoryItem
+}
+
+// groupBy returns the different values of a field, and for each the nodes that have it.
+func (r row) groupBy(field func(api.InventoryItem) string) (values, nodes []string) {
+	for _, node := range r.nodes {
+		value := field(r.items[node])
+		if i := slices.Index(values, value); i >= 0 {
+			nodes[i] += ", " + node
+		} else {
+			values, nodes = append(values, value), append(nodes, node)
+		}
+	}
+	return values, nodes
+}
+
+// describe says how the item differs, or returns "" if it does not.
+func (r row) describe() string {
+	if names, nodes := r.groupBy(func(x api.InventoryItem) string { return x.Name }); len(names) > 1 {
+		absent := slices.Index(names, "")
+		return fmt.Sprintf("%s exists on %s but not on %s", Noun(r.name), nodes[1-absent], nodes[absent])
+	}
+	if values, nodes := r.groupBy(func(x api.InventoryItem) string { return x.Value }); len(values) > 1 {
+		return r.describeValues(values, nodes)
+	}
+	if _, nodes := r.groupBy(func(x api.InventoryItem) string { return x.Access }); len(nodes) > 1 {
+		return "the owner or mode of " + r.name + " differs between " + strings.Join(nodes, " and ")
+	}
+	return ""
+}
+
+func (r row) describeValues(values, nodes []string) string {
+	if path.IsAbs(r.name) {
+		return r.name + " differs between " + strings.Join(nodes, " and ")
+	}
+	for i := range values {
+		values[i] += " on " + nodes[i]
+	}
+	if strings.HasPrefix(r.name, Package) {
+		return Noun(r.name) + " has version " + strings.Join(values, " and ")
+	}
+	return Noun(r.name) + " has ID " + strings.Join(values, " and ")
+}
+
+func (r row) fingerprints() (all []string) {
+	for _, node := range r.nodes {
+		all = append(all, Fingerprint(node, r.name, cmp.Or(r.items[node].Revision, r.items[node].Value)))
+	}
+	return all
+}
+
+// Noun returns the name of an item as a sentence has it, such as "user shop".
+func Noun(name string) string {
+	if path.IsAbs(name) {
+		return name
+	}
+	return strings.Replace(name, ":", " ", 1)
+}

@@ -1,0 +1,68 @@
+// This file lets resources outlast a pause of a server, its disk or its network (docs/adr/0130, 0155).
+
+package resourceexec
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/platform"
+)
+
+// slowFailure is how long a failed check must have taken for a pause to be a possible cause. Our choice: it is the
+// shortest limit that our agents put on an answer.
+const slowFailure = time.Second
+
+// ToleratePauses sets Tolerance and MaxPause for a cluster.
+func (j *Job) ToleratePauses(conf *config.Config) {
+	j.Tolerance, j.MaxPause = conf.PauseTolerance(), conf.Storage.MaxPause
+	if j.Type == "ping" { // It uses no disk.
+		j.Tolerance = conf.Totem.Token
+	}
+}
+
+// dispatchPatiently repeats a check that has run into some timeout, until the tolerance is used up. Nobody can tell a
+// server that hangs from one that is paused, and each agent has its own timeouts. A check that fails at once, as for a
+// process that has ended, counts at once.
+func (r *Runner) dispatchPatiently(ctx context.Context, j Job) Result {
+	if j.Action != "status" || j.ExpectFailure && !j.Adopting {
+		return r.dispatch(ctx, j)
+	}
+	watch := platform.StartStopwatch(r.Env.Clock, j.Tolerance)
+	defer watch.Stop()
+	for first := true; ; first = false {
+		began := r.Env.Clock.Now()
+		res := r.dispatch(ctx, j)
+		left := j.Tolerance - watch.Elapsed()
+		if !j.mayBePaused(res) || r.Env.Clock.Now().Sub(began) < slowFailure || left <= 0 {
+			return res
+		}
+		if first {
+			r.log(j, slog.LevelWarn, "%s on %s:%s failed slowly, so it may only be paused; checking again for %v",
+				j.Action, j.Type, j.Name, phrase.Duration(left.Round(time.Second)))
+		}
+		j.failure.clear()
+	}
+}
+
+// mayBePaused reports whether a check has failed in a way that a pause could explain. If the agent knows the cause,
+// the core deals with that. Only a paused disk explains "not running", and only max_pause extends a timeout.
+func (j Job) mayBePaused(res Result) bool {
+	promoted := j.OfCopy && res.Exit == resource.ExitPromoted
+	failed := res.Exit != agents.OK && !promoted && !res.Unknown && !res.Canceled
+	definite := res.Exit == agents.NotRunning || res.TimedOut
+	return failed && res.Report.Fault == resource.Lasting && (!definite || j.MaxPause > 0)
+}
+
+// enforcedLimit is the timeout of the job. What changes a resource cannot be repeated, so it gets the pause on top.
+func (j Job) enforcedLimit() time.Duration {
+	if j.Timeout <= 0 || j.isReadOnly() {
+		return j.Timeout
+	}
+	return j.Timeout + j.MaxPause
+}

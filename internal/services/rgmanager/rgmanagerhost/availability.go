@@ -1,0 +1,199 @@
+//go:build linux
+
+package rgmanagerhost
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/services/availability"
+	"github.com/haobox/haobox/internal/services/executor"
+)
+
+// These limits of the observer are all ours.
+const (
+	// sweepPause is the least time between two looks at all services, for every ten of them. A service whose record
+	// changes is looked at at once.
+	sweepPause = 5 * time.Millisecond
+	// saveDelay collects changes for one write, and saveAtRest is the time between two writes without a change. Both
+	// are taken once more for each bytesPerDelay of the file. A power loss makes that much time unknown.
+	saveDelay, saveAtRest = time.Second, time.Minute
+	bytesPerDelay         = 128 << 10
+	// lastSaveLimit is how long the end of the daemon waits for the disk.
+	lastSaveLimit = time.Second
+	// maxObservedBytes bounds the file when it is read.
+	maxObservedBytes = 128 << 20
+)
+
+// observer feeds an availability.Recorder from the loop, and saves it beside the loop.
+// The core only hears which services have never run here, and decides nothing on that.
+type observer struct {
+	d         *daemon.Daemon
+	file      string
+	startedAt time.Time
+	// unsaved has an element after a change.
+	unsaved chan struct{}
+
+	// mu guards recorder. It is never held during I/O.
+	mu       sync.Mutex
+	recorder *availability.Recorder
+
+	// changed has the services whose records have changed in this step. From here on, the fields are the loop's.
+	changed   map[string]bool
+	nextSweep time.Time
+	// neverRan is the recorder's list as of the last sweep.
+	neverRan []string
+}
+
+func startObserver(d *daemon.Daemon) *observer {
+	now := d.Env.Clock.Now()
+	o := &observer{
+		d: d, file: "/var/lib/haobox/rgmanager-" + url.PathEscape(d.Conf().Name) + ".availability", startedAt: now,
+		unsaved: make(chan struct{}, 1), recorder: availability.NewRecorder(now), changed: map[string]bool{},
+	}
+	ending, ended := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(ended)
+		if err := o.load(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			d.Warnf("read %s: %v; this node's availability records start over", o.file, err)
+		}
+		o.keepSaving(ending)
+	}()
+	d.OnStop(func() { close(ending); o.wait(lastSaveLimit, ended, nil) })
+	return o
+}
+
+// use calls f with the recorder at the present time.
+func (o *observer) use(f func(*availability.Recorder)) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	now, before := o.d.Env.Clock.Now(), o.recorder.Changes()
+	o.recorder.Advance(now, now.Sub(o.startedAt))
+	f(o.recorder)
+	if o.recorder.Changes() != before && len(o.unsaved) == 0 {
+		o.unsaved <- struct{}{}
+	}
+}
+
+// stepped records what the core sees after a step. It reports whether neverRan has changed.
+func (o *observer) stepped(core *executor.Core) (news bool) {
+	now := o.d.Env.Clock.Now()
+	if !core.CanObserve() {
+		return false
+	}
+	o.use(func(r *availability.Recorder) {
+		if !now.Before(o.nextSweep) {
+			r.ObserveAll(core.ObserveAll(), core.Ready())
+			names := r.NeverRan()
+			news, o.neverRan = !slices.Equal(names, o.neverRan), names
+			o.nextSweep = now.Add(min(time.Duration(core.RecordCount()/10)*sweepPause, availability.MaxGap/2))
+			return
+		}
+		for name := range o.changed {
+			if seen, exists := core.Observe(name); exists {
+				r.Observe(seen)
+			}
+		}
+	})
+	if len(o.changed) > 0 {
+		o.changed = map[string]bool{} // A cleared map would stay as slow as it was large.
+	}
+	return news
+}
+
+// noteEngine takes an event before the core does. corosync does not say when it last heard a node, but it has waited
+// for the token and for consensus since.
+func (o *observer) noteEngine(ev cluster.Event) {
+	m, is := ev.(cluster.Membership)
+	if !is {
+		return
+	}
+	conf, silence := o.d.Conf(), time.Duration(0)
+	if localnode.OnCorosync(o.d.Env) {
+		silence = conf.Totem.Token + conf.Totem.Consensus
+	}
+	o.use(func(r *availability.Recorder) {
+		for _, id := range m.Left {
+			r.NodeLost(id, api.NodeName(conf, id), silence)
+		}
+		for _, id := range m.Joined {
+			r.NodeJoined(id)
+		}
+	})
+}
+
+// noteFenced takes the time at which a hypervisor has seen a node go off.
+func (o *observer) noteFenced(n api.FenceNode) {
+	if n.ProvenOffAt != 0 {
+		ago := o.d.Env.Clock.Now().Sub(time.UnixMilli(n.ProvenOffAt))
+		o.use(func(r *availability.Recorder) { r.NodeLost(n.ID, n.Name, ago) })
+	}
+}
+
+// noteCheck takes how long a service has been failing its health check. An instance of a clone does not count, because
+// another one may have served meanwhile.
+func (o *observer) noteCheck(service string, ago time.Duration) {
+	o.use(func(r *availability.Recorder) { r.CheckFailed(service, ago) })
+}
+
+// answer also works before the daemon has joined the cluster.
+func (o *observer) answer(req *http.Request) (out any, _ error) {
+	o.use(func(r *availability.Recorder) { out = r.Of(req.URL.Query().Get("service")) })
+	return out, nil
+}
+
+func (o *observer) load() error {
+	f, err := o.d.Env.FS.Open(o.file)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	var saved availability.Saved
+	if err := json.NewDecoder(io.LimitReader(f, maxObservedBytes)).Decode(&saved); err != nil {
+		return err
+	}
+	o.use(func(r *availability.Recorder) { r.Load(saved) })
+	return nil
+}
+
+// keepSaving returns after the write that follows the closing of ending.
+func (o *observer) keepSaving(ending <-chan struct{}) {
+	for times, failing, last := time.Duration(1), false, false; !last; {
+		o.wait(times*saveAtRest, ending, o.unsaved)
+		last = o.wait(times*saveDelay, ending, nil)
+		var saved availability.Saved
+		o.use(func(r *availability.Recorder) { saved = r.Save() })
+		text, _ := json.Marshal(saved)                   // It has only strings and integers.
+		_ = o.d.Env.FS.MkdirAll(path.Dir(o.file), 0o755) // The write says what is wrong.
+		err := o.d.Env.FS.WriteFile(o.file, text, 0o600)
+		if err != nil && !failing {
+			o.d.Warnf("save the availability records: %v; retrying in the background", err)
+		}
+		times, failing = time.Duration(1+len(text)/bytesPerDelay), err != nil
+	}
+}
+
+// wait returns after the limit, or when one of the channels is ready. It reports whether that was done.
+func (o *observer) wait(limit time.Duration, done, wake <-chan struct{}) bool {
+	over, stop := o.d.Env.Clock.After(limit)
+	defer stop()
+	select {
+	case <-done:
+		return true
+	case <-wake:
+	case <-over:
+	}
+	return false
+}

@@ -1,0 +1,75 @@
+//go:build linux
+
+package rgmanagerhost
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+)
+
+// forecasts makes one forecast at a time, so that many clients cannot take the processors from a failover.
+type forecasts struct {
+	mu         sync.Mutex
+	forecaster state.Forecaster
+}
+
+// forecast answers what would become of the services after each of some departures. The loop only takes a snapshot.
+func (m *machine) forecast(ctx context.Context, in *api.ForecastRequest) (any, error) {
+	m.forecasts.mu.Lock()
+	defer m.forecasts.mu.Unlock()
+	var snapshot []byte
+	var now int64
+	err := m.whenManaging(ctx, func() error {
+		snapshot, now = m.Core().StateSnapshot(), m.Core().ClusterTime(m.Now())
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	all := map[string]whatif.Forecast{}
+	for _, d := range in.Departures {
+		if ctx.Err() != nil {
+			return nil, unanswered(ctx)
+		}
+		all[d.String()] = m.forecasts.forecaster.Depart(snapshot, d, now)
+	}
+	return all, nil
+}
+
+// forecastChange answers what a new configuration would do to the services. The loop only takes a snapshot.
+func (m *machine) forecastChange(ctx context.Context, in *api.ChangeForecastRequest) (any, error) {
+	doc, err := config.Parse("the new configuration", []byte(in.Config))
+	if err != nil {
+		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
+	}
+	m.forecasts.mu.Lock()
+	defer m.forecasts.mu.Unlock()
+	var snapshot []byte
+	var now int64
+	err = m.whenManaging(ctx, func() error {
+		if !m.Core().Ready() {
+			return unixhttp.Starting(errors.New("rgmanager is not a working member on this node"))
+		}
+		snapshot, now = m.Core().StateSnapshot(), m.Core().ClusterTime(m.Now())
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	withServices := func(c *config.Config) executor.Config {
+		set, _ := c.Services(m.rules.Clone()) // The activation logs what is left out.
+		return executor.Config{Config: c, Set: set}
+	}
+	old, next := withServices(m.d.Conf()), withServices(config.Decode(doc))
+	return executor.ForecastChange(snapshot, old, next, in.Stopped, time.Unix(now, 0))
+}

@@ -1,0 +1,192 @@
+//go:build linux
+
+package rgmanagerhost
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+)
+
+// These say how often the cluster is judged. All are our choice.
+const (
+	// settlePause comes after a change. It keeps the judge out of a failover, and takes many changes at once.
+	settlePause = time.Second
+	// At rest, the pause is statuspage.AlertDelay. Both are taken once more for each servicesPerPause
+	// services: 10,000 of them hold up the loop for about 30 ms.
+	servicesPerPause = 2500
+)
+
+// healthWatch runs the judge of package statuspage beside the loop (docs/adr/0063).
+type healthWatch struct {
+	changed  chan struct{}      // has an element if something has happened since the last page
+	requests chan chan struct{} // takes a channel to close after the next page, while the judge rests
+	page     atomic.Pointer[statuspage.Page]
+}
+
+func newHealthWatch() *healthWatch {
+	return &healthWatch{changed: make(chan struct{}, 1), requests: make(chan chan struct{})}
+}
+
+// invalidate asks for a new page, and does not wait.
+func (h *healthWatch) invalidate() {
+	select {
+	case h.changed <- struct{}{}:
+	default:
+	}
+}
+
+// latest returns a new page if there is one within daemonLimit, or else the last one. It is nil before the first.
+func (h *healthWatch) latest(ctx context.Context) *statuspage.Page {
+	ctx, cancel := context.WithTimeout(ctx, daemonLimit)
+	defer cancel()
+	done := make(chan struct{})
+	select {
+	case h.requests <- done:
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
+	default: // the judge is at work
+	}
+	return h.page.Load()
+}
+
+// watchHealth judges the cluster until the daemon ends.
+func (m *machine) watchHealth() {
+	h, clock, memory := m.health, m.d.Env.Clock, daemon.ReadProblems(m.d.Env)
+	for done := make(chan struct{}); m.ctx.Err() == nil; {
+		var services int
+		memory, services = m.judgeHealth(memory)
+		close(done)
+		done = make(chan struct{})
+		times := time.Duration(1 + services/servicesPerPause)
+		beat, stop := clock.After(times * statuspage.AlertDelay)
+		select {
+		case <-h.changed:
+			_ = clock.Sleep(m.ctx, times*settlePause)
+		case done = <-h.requests:
+		case <-beat:
+		case <-m.ctx.Done():
+		}
+		stop()
+	}
+}
+
+// judgeHealth makes a page, publishes the problems that began or ended, and saves what must be remembered.
+func (m *machine) judgeHealth(memory statuspage.Memory) (next statuspage.Memory, services int) {
+	select {
+	case <-m.health.changed: // this page will have it
+	default:
+	}
+	f, _ := daemon.GatherFacts(m.ctx, m.d.Env, engineStatusLimit, m.ownStatus)
+	if m.ctx.Err() != nil {
+		return memory, 0
+	}
+	p := statuspage.Judge(f)
+	next, events := memory.Step(f, p)
+	services, p.Services = len(p.Services), nil // the metrics do not need them
+	m.health.page.Store(p)
+	m.d.Events.Publish(events...)
+	if !slices.Equal(next, memory) {
+		text, _ := json.Marshal(next) // strings and times of day
+		if err := m.d.Env.FS.WriteFile(daemon.ProblemsFile, text, 0o600); err != nil {
+			m.d.Debugf("save the start times of problems: %v", err)
+		}
+	}
+	return next, services
+}
+
+// ownStatus is status.Ask without the socket. Thousands of services would cost more to encode than to judge.
+func (m *machine) ownStatus() (a daemon.NodeStatus, _ error) {
+	a.Status, a.RGManager = m.clusterStatus(m.ctx)
+	if a.RGManager == nil {
+		return a, nil
+	}
+	ctx, cancel := context.WithTimeout(m.ctx, engineStatusLimit)
+	defer cancel()
+	members, err := m.engine.Status(ctx)
+	a.Engine = err
+	if err == nil {
+		a.Status = api.FromCluster(members, m.d.Conf())
+	}
+	return a, nil
+}
+
+// healthMetrics adds what the judge says. p may be nil.
+func healthMetrics(page *unixhttp.Metrics, p *statuspage.Page) {
+	if p == nil {
+		return
+	}
+	page.Family("haobox_health",
+		"Severity of the worst problem: 0 none, 1 temporary or intended, 2 needs an administrator.").
+		Sample(int(p.Level))
+	page.Family("haobox_problem_since_seconds", "When a problem began, in Unix seconds. haobox status has its remedy.")
+	seen := map[[2]string]bool{}
+	for _, x := range p.Problems {
+		if id := [2]string{string(x.Kind), x.Object}; !seen[id] {
+			seen[id] = true
+			level, _ := x.Level.MarshalText()
+			page.Sample(x.Since.Unix(), "kind", id[0], "object", id[1], "level", string(level))
+		}
+	}
+	page.Family("haobox_can_lose",
+		"Whether the cluster would survive the sudden loss of a member now. haobox status says why not.")
+	for _, n := range p.Nodes {
+		if n.State == "online" {
+			page.Sample(n.CannotLose == "", "node", n.Name)
+		}
+	}
+	page.Family("haobox_node_lacks",
+		"1 for each resource that a node could not start. Without a service, it has no space for the cluster's state.")
+	for _, n := range p.Nodes {
+		listed := map[[2]string]bool{} // A unit may lack several things.
+		for _, x := range n.Lacks {
+			if id := [2]string{x.Service, x.Resource}; !listed[id] {
+				listed[id] = true
+				page.Sample(1, "node", n.Name, "service", x.Service, "resource", x.Resource)
+			}
+		}
+	}
+	page.Family("haobox_can_lose_zvm",
+		"Whether the cluster would survive the loss of a z/VM system now. haobox status says why not.")
+	for _, s := range p.Systems {
+		page.Sample(s.CannotLose == "", "system", s.Name)
+	}
+	page.Family("haobox_survives",
+		"Whether the cluster would survive the loss of a site, or of the link to it, now. haobox status says why not.")
+	for _, a := range p.Promises {
+		if kind := a.Event.Kind; kind == whatif.SiteLoss || kind == whatif.LinkLoss {
+			page.Sample(a.Survives, "loss", string(kind), "site", a.Event.Name)
+		}
+	}
+}
+
+// servingMetrics adds whether the services serve.
+func servingMetrics(p *unixhttp.Metrics, services []api.Service) {
+	p.Family("haobox_service_has_health_check", "Whether a service has a health check.")
+	for _, g := range services {
+		p.Sample(g.Health.Check != "", "service", g.Name)
+	}
+	p.Family("haobox_service_healthy", "Whether a service is known to serve, by its health check or its sockets. "+
+		"A service that has neither is left out.")
+	for _, g := range services {
+		if s := statuspage.ServingOf(&g); s.State != api.HealthUnknown || s.Check != "" || len(g.Health.Ports) > 0 {
+			p.Sample(s.State == api.HealthPassing && g.State == api.ServiceStarted, "service", g.Name)
+		}
+	}
+	p.Family("haobox_service_reachable", "Whether other nodes reach the port of a service, if they have tried.")
+	for _, g := range services {
+		if g.Health.Peer == api.HealthPassing || g.Health.Peer == api.HealthFailing {
+			p.Sample(g.Health.Peer == api.HealthPassing, "service", g.Name)
+		}
+	}
+}

@@ -1,0 +1,64 @@
+//go:build linux
+
+package rgmanagerhost
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/healthcheck"
+	"github.com/haobox/haobox/internal/services/healthcheck/prober"
+	"github.com/haobox/haobox/internal/services/resourceexec"
+)
+
+// scanLimit bounds a scan of the listening sockets. Our choice: systemd may be slow to name the processes of a unit.
+const scanLimit = 10 * time.Second
+
+// checkWorld is the healthcheck.World of a real machine. Each attempt runs in a goroutine, and ends in the loop.
+type checkWorld struct {
+	*machine
+	prober *prober.Prober
+}
+
+// Check implements healthcheck.World. The metrics count an attempt like the status check of an agent.
+func (w checkWorld) Check(h resource.HealthCheck, done func(healthcheck.Result)) {
+	began := w.Now()
+	w.runs.running.Go(func() {
+		res := w.prober.Check(w.runs.ctx, h)
+		res.Output = w.maskAnswer(res.Output)
+		w.d.Loop.Post(func() {
+			run := resourceexec.Result{Elapsed: w.Now().Sub(began), Unknown: res.Outcome == healthcheck.Unknown}
+			if res.Outcome != healthcheck.Passed {
+				run.Exit = 1
+			}
+			w.metrics.observeAgent(resource.HealthCheckElement, "status", run)
+			done(res)
+		})
+	})
+}
+
+// Reach implements healthcheck.World.
+func (w checkWorld) Reach(at netip.AddrPort, limit time.Duration, done func(healthcheck.Result)) {
+	go func() {
+		ctx, cancel := context.WithTimeout(w.ctx, limit)
+		defer cancel()
+		res := w.prober.Reach(ctx, at)
+		w.d.Loop.Post(func() { done(res) })
+	}()
+}
+
+// Scan implements healthcheck.World.
+func (w checkWorld) Scan(services map[string][]*resource.Node, done func(map[string][]healthcheck.Listener, error)) {
+	resources := make(map[string][]prober.Resource, len(services))
+	for name, trees := range services {
+		resources[name] = prober.Resources(trees...)
+	}
+	go func() {
+		ctx, cancel := context.WithTimeout(w.ctx, scanLimit)
+		defer cancel()
+		found, err := w.prober.Listeners(ctx, resources)
+		w.d.Loop.Post(func() { done(found, err) })
+	}()
+}

@@ -1,0 +1,73 @@
+//go:build linux
+
+package rgmanagerhost
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon/history"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+)
+
+// shownDecisions keeps the history of a cluster of 32 nodes within the size of an
+// answer. Our choice.
+const shownDecisions = 500
+
+// withSavedDecisions adds the decisions that only the history has to those of the core. service is ""
+// for all.
+func (m *machine) withSavedDecisions(ctx context.Context, service string, live []api.Event) ([]api.Decision, error) {
+	saved, err := m.eventLog.Events(ctx, api.EventQuery{Kind: api.EventDecided, Service: service})
+	return history.Decisions(saved, live), err
+}
+
+// history answers with the latest decisions about all services, oldest
+// first.
+func (m *machine) history(r *http.Request) (any, error) {
+	var live []api.Event
+	err := m.whenManaging(r.Context(), func() error {
+		live = m.decisionEvents(m.Core().History())
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	all, err := m.withSavedDecisions(r.Context(), "", live)
+	return all[max(0, len(all)-shownDecisions):], err
+}
+
+// changes streams an empty object at once, and another whenever the
+// status may have changed. A slow reader gets one for many changes.
+func (m *machine) changes(w http.ResponseWriter, r *http.Request) {
+	write := unixhttp.Stream(w)
+	for {
+		var next chan struct{}
+		err := m.d.Loop.Do(r.Context(), func() {
+			if m.nextChange == nil {
+				m.nextChange = make(chan struct{})
+			}
+			next = m.nextChange
+		})
+		if err == nil {
+			err = write(struct{}{})
+		}
+		if err != nil {
+			return
+		}
+		select {
+		case <-next:
+		case <-r.Context().Done():
+			return
+		}
+	}
+}
+
+// announceChange runs in the loop after each event of the engine: nothing else
+// changes the replicated state.
+func (m *machine) announceChange() {
+	if m.nextChange != nil {
+		close(m.nextChange)
+		m.nextChange = nil
+	}
+}

@@ -1,0 +1,65 @@
+//go:build linux
+
+package rgmanagerhost
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/catalog"
+	"github.com/haobox/haobox/internal/services/resourceexec"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+)
+
+// serveKill serves a drill. It tells the core nothing, which has to find the damage as it finds that of a crash.
+func (m *machine) serveKill(ctx context.Context, in *api.KillRequest) (any, error) {
+	var resources []*agents.Call
+	err := m.whenManaging(ctx, func() error {
+		for _, g := range m.Core().Status().Services {
+			if g.Name == in.Service && g.State == api.ServiceStarted && g.Owner == m.Self().Node && g.Flags == 0 {
+				resources = m.ownResources(g.Name)
+				return nil
+			}
+		}
+		return fmt.Errorf("%.80s is not running on %s", in.Service, m.Name())
+	})
+	if err != nil {
+		return nil, unixhttp.Refuse(http.StatusConflict, err)
+	}
+	node, done := resourceexec.AgentMachine(false)
+	defer done()
+	targets, err := catalog.FindTargets(ctx, node, resources)
+	if err == nil && in.Kill {
+		m.d.Warnf("a drill is killing %s", in.Service)
+		err = catalog.KillTargets(node, targets)
+	}
+	return targets, err
+}
+
+// ownResources leaves out the resources that other services share, and those that a service goes on without.
+func (m *machine) ownResources(service string) (all []*agents.Call) {
+	var visit func(n *resource.Node)
+	visit = func(n *resource.Node) {
+		if n.NonCritical {
+			return
+		}
+		if n.Resource.Refs <= 1 {
+			j := resourceexec.FromCall(resource.Call{Node: n}, resource.AgentDir)
+			all = append(all,
+				&agents.Call{Env: m.d.Env, Dialect: agents.InProcess, Type: j.Type, Name: j.Name, Params: j.Params})
+		}
+		for _, child := range n.Children {
+			visit(child)
+		}
+	}
+	for _, top := range m.Resources().Tree {
+		if top.ID() == service {
+			visit(top)
+		}
+	}
+	return all
+}

@@ -1,0 +1,86 @@
+//go:build linux
+
+package rgmanagerhost
+
+import (
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/network"
+)
+
+// lvsBackupEvery is the pause until the connection sync is looked at again. Our choice: an interface may come late,
+// and somebody may stop the kernel's daemons.
+const lvsBackupEvery = 10 * time.Second
+
+// lvsBackup keeps this node ready for the load balancers of the cluster, wherever they run. It belongs to the loop.
+type lvsBackup struct {
+	// keeper belongs to the goroutine of a round while busy is set.
+	keeper network.LVSBackup
+	// resources are the services as they were last loaded.
+	resources *resource.Set
+	// busy says that a round is under way, and again that the configuration has changed since it began.
+	busy, again bool
+	// stopTimer cancels the next round. It is nil if none is planned.
+	stopTimer func()
+	// fault is what the last round has logged, or "".
+	fault string
+}
+
+// balancers returns a call for each lvs resource in a service.
+func (m *machine) balancers() (calls []*agents.Call) {
+	agent := m.runs.runner.Native["lvs"]
+	for _, top := range m.lvs.resources.Tree {
+		top.All(func(n *resource.Node) {
+			if n.Resource.Rule.Type != agent.Type {
+				return
+			}
+			var params []agents.Param
+			for _, v := range n.Values() {
+				params = append(params, agents.Param{Name: v.Name, Value: v.Value})
+			}
+			// It is a check in that modprobe gets no control group of the resource.
+			if c, err := agent.NewCallFor(m.d.Env, "status", 0, n.Resource.Name(), params); err == nil {
+				c.Log = func(level slog.Level, text string) { m.d.Line(level, text) }
+				calls = append(calls, c)
+			}
+		})
+	}
+	return calls
+}
+
+// keepLVSBackup runs a round of network.LVSBackup, and plans the next one if there is anything to keep.
+func (m *machine) keepLVSBackup() {
+	s := &m.lvs
+	s.again = s.busy
+	if s.busy {
+		return
+	}
+	if s.stopTimer != nil {
+		s.stopTimer()
+	}
+	s.busy, s.stopTimer = true, nil
+	calls := m.balancers()
+	go func() {
+		fault := ""
+		if err := s.keeper.Keep(m.ctx, calls); err != nil {
+			fault = strings.ReplaceAll(err.Error(), "\n", "; ")
+		}
+		m.d.Loop.Post(func() {
+			if fault != "" && fault != s.fault {
+				m.d.Errorf("prepare this node for the load balancer: %s", fault)
+			} else if fault == "" && s.fault != "" {
+				m.d.Infof("This node is ready for the load balancer again")
+			}
+			s.busy, s.fault = false, fault
+			if s.again {
+				m.keepLVSBackup()
+			} else if len(calls) > 0 || fault != "" {
+				s.stopTimer = m.d.Loop.After(lvsBackupEvery, m.keepLVSBackup)
+			}
+		})
+	}()
+}

@@ -1,0 +1,333 @@
+//go:build linux
+
+package rgmanagerhost
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/daemon/history"
+	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/initsys"
+	"github.com/haobox/haobox/internal/services/applog"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/healthcheck"
+	"github.com/haobox/haobox/internal/services/resourceexec"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+// This file publishes what an application has written before it failed on this node. Nothing waits for that, and
+// nothing goes back to the core (docs/adr/0147).
+
+// maxUnreadOutputs is how many failures may wait for their output to be read. Further ones get none. Our choice.
+const maxUnreadOutputs = 64
+
+// maxUnmeasuredStarts is how many starts may wait for their log files to be measured. After further ones, the output
+// may have lines of an earlier run. Our choice.
+const maxUnmeasuredStarts = 1024
+
+// recentErrors is how long the status has an error that explains nothing, such as that of a service that a rollback
+// has removed. Our choice: the command that has failed asks for it at its end.
+const recentErrors = 10 * time.Minute
+
+// historyLimit is how long a status waits for the history, which is in memory. Our choice.
+const historyLimit = 500 * time.Millisecond
+
+// maxOutputReaders is how many clients may have the present output read at a time. Our choice: each costs a process.
+const maxOutputReaders = 4
+
+// outputReader reads the output of one failure at a time, so that a journal that hangs costs one process.
+type outputReader struct {
+	// starts has this node's last start of each service. It belongs to the loop.
+	starts map[string]*serviceStart
+	unread chan failure
+	// unmeasured has the starts whose log files have yet to be measured.
+	unmeasured chan *serviceStart
+}
+
+func newOutputReader() outputReader {
+	return outputReader{
+		starts: map[string]*serviceStart{},
+		unread: make(chan failure, maxUnreadOutputs), unmeasured: make(chan *serviceStart, maxUnmeasuredStarts),
+	}
+}
+
+// serviceStart is where the output of one run of a service begins.
+type serviceStart struct {
+	at    time.Time
+	units []string
+	// logs is nil until the log files are measured.
+	logs atomic.Pointer[applog.Sizes]
+}
+
+// failure is an event of the kind EventOutput, with the places where its lines are.
+type failure struct {
+	api.Event
+	start *serviceStart
+	outputSources
+}
+
+// outputSources are the places where applications write their lines.
+type outputSources struct{ units, files []string }
+
+// add adds the output of a resource.
+func (f *outputSources) add(n *resource.Node) {
+	if kind := n.Resource.Rule.Type; kind == "systemd" {
+		f.units = append(f.units, initsys.UnitName(n.Get("unit")))
+	} else {
+		f.files = append(f.files, agents.OutputFile(kind, n.Resource.Name()))
+	}
+}
+
+func (m *machine) newFailure(service, reason string) failure {
+	now := m.Now()
+	return failure{start: cmp.Or(m.output.starts[service], &serviceStart{}), Event: api.Event{
+		Time: now.UTC(), Kind: api.EventOutput, ID: fmt.Sprint(now.UnixNano(), "/", m.Self().Node),
+		Node: m.Name(), Service: service, Detail: reason, Reporter: true,
+	}}
+}
+
+// queue does not wait.
+func (r *outputReader) queue(f failure) {
+	select {
+	case r.unread <- f:
+	default:
+	}
+}
+
+// explainAgent takes the result of an agent. If an application has failed, it has its output read.
+func (m *machine) explainAgent(a executor.RunAgent, j resourceexec.Job, res resourceexec.Result) {
+	if res.Reason == "" || res.Unknown || res.Canceled || j.ExpectFailure {
+		return
+	}
+	if res.Report.Fault.OnPurpose() {
+		return
+	}
+	f := m.newFailure(a.Service, res.Reason)
+	if res.Report.Output != nil {
+		f.Output = res.Report.Output
+		m.output.queue(f)
+		return
+	}
+	if !a.Call.Node.IsApplication() || j.Action != "start" && j.Action != "status" {
+		return
+	}
+	f.add(a.Call.Node)
+	if f.units == nil { // The agent of a unit only repeats the reason.
+		f.Output = res.Lines
+	}
+	m.output.queue(f)
+}
+
+// explainChecks passes the reports of a watch on to next. When the service begins to fail, it tells the observer
+// and has the output read.
+func (m *machine) explainChecks(t healthcheck.Target, next func(healthcheck.Report)) func(healthcheck.Report) {
+	var was api.HealthState
+	return func(r healthcheck.Report) {
+		if r.State == api.HealthFailing && was != r.State && !t.Peer {
+			m.observer.noteCheck(t.Service, r.FailingFor)
+			f := m.newFailure(t.Service, "it is not serving: "+r.Text)
+			for _, top := range t.Trees {
+				top.All(f.add)
+			}
+			if r.Output != "" {
+				f.Output = []string{"Response: " + r.Output}
+			}
+			m.output.queue(f)
+		}
+		was = r.State
+		next(r)
+	}
+}
+
+// maskAnswer returns an answer to a health check without the known secrets, or "". It must not be called in the loop.
+func (m *machine) maskAnswer(answer string) string {
+	if answer == "" {
+		return ""
+	}
+	named, err := secrets.Values(m.d.Env.FS)
+	if err != nil {
+		return ""
+	}
+	known := config.NewRedactor()
+	for _, value := range named {
+		known.Learn(value)
+	}
+	return known.Text(m.Conf().Redactor().Text(answer))
+}
+
+// noteStart takes a change of a service.
+func (m *machine) noteStart(c executor.Changed) {
+	name, r := c.New.Name, &m.output
+	if c.New.Owner != m.Self().Node {
+		delete(r.starts, c.Old.Name)
+		return
+	}
+	if c.New.State != api.ServiceStarting || c.Old.State == c.New.State && c.Old.Owner == c.New.Owner {
+		return
+	}
+	var sources outputSources
+	configured, _, _ := strings.Cut(name, "@")
+	if top := m.Resources().ByID(configured); top != nil {
+		top.All(sources.add)
+	}
+	r.starts[name] = &serviceStart{at: m.Now(), units: sources.units}
+	if sources.units != nil {
+		select {
+		case r.unmeasured <- r.starts[name]:
+		default:
+		}
+	}
+}
+
+// announceRecovery says in the journal of a unit that the cluster stops or starts it because of a failure. Otherwise
+// "systemctl status" would only show that somebody has.
+func (m *machine) announceRecovery(a executor.RunAgent, j resourceexec.Job) {
+	if j.Type != "systemd" || j.Action != "start" && j.Action != "stop" {
+		return
+	}
+	reason := m.Core().RecoveringFrom(a.Service)
+	if reason == "" {
+		return
+	}
+	verb := map[string]string{"stop": "stopping", "start": "starting"}[j.Action]
+	unit, name := initsys.UnitName(a.Call.Node.Get("unit")), strings.TrimPrefix(a.Service, "service:")
+	m.d.Line(platform.LevelNotice,
+		fmt.Sprintf(`haobox is %s %s because the service %s has failed on %s`,
+			verb, unit, name, reason),
+		slog.String("node", m.Name()), slog.String("service", a.Service), slog.String(applog.UnitField, unit))
+}
+
+// measureLogs runs beside the loop until the daemon ends. No start waits for it, because their disk may hang.
+func (m *machine) measureLogs() {
+	for {
+		select {
+		case s := <-m.output.unmeasured:
+			s.logs.Store(new(applog.Measure(m.d.Env.FS, s.units)))
+		case <-m.ctx.Done():
+			return
+		}
+	}
+}
+
+// readOutputs runs beside the loop until the daemon ends.
+func (m *machine) readOutputs() {
+	for {
+		select {
+		case f := <-m.output.unread:
+			m.readOutput(f)
+		case <-m.ctx.Done():
+			return
+		}
+	}
+}
+
+func (m *machine) readOutput(f failure) {
+	out := f.read(m.ctx, m.d.Env, f.start, f.Time)
+	out.Add(applog.Of(f.Output))
+	known, err := config.LoadRedactor(m.d.Env.FS)
+	if err != nil {
+		m.d.Warnf("the output of %s is not kept, because its secrets could not be masked: %v", f.Service, err)
+		return
+	}
+	f.Detail, f.Output = applog.Line(f.Detail, known), applog.Clean(out.Lines, known)
+	f.LastError = applog.Line(out.LastError(), known)
+	if f.Output != nil {
+		m.d.Events.Publish(f.Event)
+	}
+}
+
+// read returns what was written between a start and a time.
+func (f *outputSources) read(
+	ctx context.Context, env platform.Env, from *serviceStart, to time.Time,
+) (out applog.Output) {
+	for _, file := range f.files {
+		out.Add(applog.Of(applog.File(env.FS, file, from.at)))
+	}
+	if f.units != nil {
+		// The files come first, before a restart adds its lines to them.
+		out.Add(applog.Logs(env.FS, f.units, *cmp.Or(from.logs.Load(), &applog.Sizes{}), from.at, to))
+		_ = env.Clock.Sleep(ctx, applog.JournalDelay-max(0, env.Clock.Now().Sub(to)))
+		out.Add(applog.Journal(ctx, env.Runner, withParts(ctx, f.units), from.at, to))
+	}
+	return out
+}
+
+// addHistory adds to a status what the history knows about the failures of its services. The status is useful without
+// that, so it waits only for historyLimit.
+func (m *machine) addHistory(ctx context.Context, st *api.Status) {
+	failed := map[string]*api.Service{}
+	for _, g := range st.Services {
+		if g.Failures.Count > 0 || g.Reason != "" || g.Health.State == api.HealthFailing {
+			failed[g.Name] = new(g) // The history's loop may outlast this call.
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, historyLimit)
+	defer cancel()
+	var all api.LastErrors
+	err := m.eventLog.Read(ctx, func(l *history.Log) {
+		all = l.LastErrors()
+		for _, g := range failed {
+			g.Failures.Began = l.FailuresBegan(g.Name, g.Failures, state.HoldTime)
+		}
+	})
+	if err != nil {
+		return
+	}
+	for i := range st.Services {
+		if g := failed[st.Services[i].Name]; g != nil {
+			st.Services[i].Failures = g.Failures
+		}
+	}
+	now := m.d.Env.Clock.Now()
+	st.LastErrors = slices.DeleteFunc(all, func(e api.LastError) bool {
+		return now.Sub(e.Time) > recentErrors && (failed[e.Service] == nil || !e.Explains(failed[e.Service]))
+	})
+}
+
+// lastOutput answers with the last lines of a service on this node, whether it has failed or not.
+func (m *machine) lastOutput(r *http.Request) (any, error) {
+	var sources outputSources
+	err := m.whenManaging(r.Context(), func() error {
+		if top := m.Resources().ByID(r.URL.Query().Get("service")); top != nil {
+			top.All(sources.add)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	known, err := config.LoadRedactor(m.d.Env.FS)
+	if err != nil {
+		return nil, fmt.Errorf("mask the secrets in the output: %w", err)
+	}
+	out := sources.read(r.Context(), m.d.Env, &serviceStart{}, m.Now().Add(-applog.JournalDelay))
+	return applog.Clean(out.Lines, known), nil
+}
+
+// withParts adds the units that belong to some units, as far as systemd answers.
+func withParts(ctx context.Context, units []string) []string {
+	ctx, cancel := context.WithTimeout(ctx, agents.UnitQueryLimit)
+	defer cancel()
+	for _, name := range units {
+		if group, err := initsys.UnitGroupOf(ctx, systemd.Manager{}.Describe, name); err == nil {
+			for _, u := range group.Members() {
+				units = append(units, u.Name)
+			}
+		}
+	}
+	return slices.Compact(units)
+}

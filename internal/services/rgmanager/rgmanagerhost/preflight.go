@@ -1,0 +1,193 @@
+//go:build linux
+
+package rgmanagerhost
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/preflight"
+	"github.com/haobox/haobox/internal/services/resourceexec"
+	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/volume"
+)
+
+// servePreflight has all members check the services that a new configuration adds or changes.
+func (m *machine) servePreflight(ctx context.Context, in *api.PreflightRequest) (any, error) {
+	if in.GiveBack != 0 {
+		return preflight.GiveBack(ctx, in.GiveBack, m.askPreflight)
+	}
+	doc, err := config.Parse("the new configuration", []byte(in.Config))
+	if err != nil {
+		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
+	}
+	change := preflight.Change{Old: m.d.Conf(), New: config.Decode(doc), Rules: m.rules}
+	if err := m.whenManaging(ctx, func() error { change.Local = m.Name(); return nil }); err != nil {
+		return nil, err
+	}
+	if in.Compare != "" {
+		return change.Differences(ctx, in.Compare, m.askPreflight)
+	}
+	return change.Run(ctx, *in, m.askPreflight)
+}
+
+// askHealthChecks is askPreflight over the node API.
+func (m *machine) askHealthChecks(ctx context.Context, q preflight.Question) (map[string][]api.Finding, error) {
+	var nodes []string
+	err := m.whenManaging(ctx, func() error {
+		for _, id := range m.Core().QueryTargets() {
+			nodes = append(nodes, m.nodeName(id))
+		}
+		return nil
+	})
+	op, out := preflight.TryHealthChecks, map[string][]api.Finding{}
+	members := peer.Client{
+		Env: m.d.Env, Conf: m.d.Conf(), Local: rpc.Table{op.Handle(api.NewClient(m.d.Env.FS).TryHealthChecks)},
+	}
+	for _, r := range peer.CallAll(ctx, members, nodes, op, api.HealthTrials{Checks: q.HealthChecks}) {
+		out[r.Node] = r.Out
+		if r.Err != nil {
+			out[r.Node] = []api.Finding{{
+				Verdict: severity.Unknown, Text: fmt.Sprintf("cannot test the health checks on %s: %v", r.Node, r.Err),
+			}}
+		}
+	}
+	return out, err
+}
+
+// serveHealthChecks is the other side of askHealthChecks.
+func (m *machine) serveHealthChecks(ctx context.Context, in *api.HealthTrials) (any, error) {
+	var name string
+	if err := m.whenManaging(ctx, func() error { name = m.Name(); return nil }); err != nil {
+		return nil, err
+	}
+	return m.answerQuestion(ctx, m.d.Conf(), name, preflight.Question{HealthChecks: in.Checks}, true), nil
+}
+
+// trustInGroup says what health checks are worth that come through the engine. Only a cluster without a secret sends
+// them that way. The embedded engine has no network on which to forge anything.
+func trustInGroup(env platform.Env, conf *config.Config) (accepted, authentic bool) {
+	return !localnode.HasSecret(env, conf), !localnode.OnCorosync(env)
+}
+
+// answerQuestion answers a question on this node, outside the loop.
+func (m *machine) answerQuestion(
+	ctx context.Context, conf *config.Config, name string, q preflight.Question, authentic bool,
+) []api.Finding {
+	node := m.preflightNode(conf, name, &m.runs.runner)
+	if q.HealthChecks != nil {
+		node.Authentic, node.Started, node.Mask = authentic, m.startedHere(), m.maskAnswer
+	}
+	if q.Comparison != nil {
+		node.Packages, node.Secret = &m.readiness.inventory.packages, localnode.Secret(m.d.Env, conf)
+	}
+	if q.GiveBack { // A unit cannot start a server that is still guarded.
+		return append(m.releaseGuards(ctx), node.Answer(ctx, q)...)
+	}
+	return node.Answer(ctx, q)
+}
+
+// askPreflight implements preflight.Ask.
+func (m *machine) askPreflight(ctx context.Context, q preflight.Question) (map[string][]api.Finding, error) {
+	if q.HealthChecks != nil && localnode.HasSecret(m.d.Env, m.d.Conf()) {
+		return m.askHealthChecks(ctx, q)
+	}
+	text, _ := json.Marshal(q) // It has only strings and booleans.
+	if len(text) > state.MaxPreflight {
+		return nil, fmt.Errorf("the change is too large to check (%d bytes); change fewer services at a time",
+			len(text))
+	}
+	limit := q.Limit() + answersLimit
+	nodes, answers, err := m.queryMembers(ctx, string(text), limit)
+	out := map[string][]api.Finding{}
+	for _, id := range nodes {
+		found, answered := answers[id]
+		if !answered {
+			found = []api.Finding{{
+				Verdict: severity.Unknown, Fix: `see "haobox status", and repeat the command`,
+				Text: fmt.Sprintf("rgmanager on %s did not answer within %v", m.nodeName(id), phrase.Duration(limit)),
+			}}
+		}
+		out[m.nodeName(id)] = found
+	}
+	return out, err
+}
+
+// answerPreflight answers the question of a preflight, outside the loop.
+func (m *machine) answerPreflight(s executor.Query) {
+	conf, name := m.d.Conf(), m.Name()
+	go func() {
+		var q preflight.Question
+		if err := json.Unmarshal(s.Preflight, &q); err != nil {
+			s.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " cannot read the request"}}
+		} else if q.HealthChecks == nil {
+			s.Findings = m.answerQuestion(m.ctx, conf, name, q, false)
+		} else if accepted, authentic := trustInGroup(m.d.Env, conf); accepted {
+			s.Findings = m.answerQuestion(m.ctx, conf, name, q, authentic)
+		} else {
+			s.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " has a key that this node lacks"}}
+		}
+		m.d.Loop.Post(func() {
+			if q.TakeOver || q.GiveBack {
+				for _, f := range s.Findings {
+					m.d.Infof("For a configuration change from %s: %s", m.nodeName(s.Asker.Node), f.Text)
+				}
+			}
+			s.From, s.Preflight = m.Self().Node, nil
+			m.Step(s)
+		})
+	}()
+}
+
+// startedHere returns preflight.Node.Started, from outside the loop. It is nil if this node manages no services.
+func (m *machine) startedHere() map[string]bool {
+	started := map[string]bool{}
+	err := m.whenManaging(m.ctx, func() error {
+		for _, s := range m.Core().Status().Services {
+			if s.State == api.ServiceStarted && s.Owner == m.Self().Node {
+				started[s.ConfiguredName()] = true
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil
+	}
+	return started
+}
+
+// preflightNode returns this node for the checks of package preflight. Any goroutine.
+func (m *machine) preflightNode(conf *config.Config, name string, r *resourceexec.Runner) preflight.Node {
+	return preflight.Node{
+		Node: rivals.ThisNode(m.d.Env, name), Machine: m.runs.machine, Rules: m.rules,
+		Current: conf.Set(m.rules.Clone()), Validate: validateWith(r), Room: volume.Room, Metrics: conf.Metrics(),
+	}
+}
+
+// validateWith returns a preflight.Node.Validate that uses a runner.
+func validateWith(r *resourceexec.Runner) func(context.Context, executor.RunAgent) string {
+	return func(ctx context.Context, call executor.RunAgent) string {
+		j := resourceexec.FromCall(call.Call, resource.AgentDir)
+		j.ExpectFailure, j.Unmounted = true, call.UnmountedDirs
+		res := r.Run(ctx, j)
+		if !executor.ValidationFailed(res.Exit, res.Unknown || res.Canceled) {
+			return ""
+		}
+		return cmp.Or(state.OneLine(res.Reason), fmt.Sprintf("validate-all exited with status %d", res.Exit))
+	}
+}

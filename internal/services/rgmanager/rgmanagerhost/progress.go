@@ -1,0 +1,32 @@
+//go:build linux
+
+// This file tells the core that a slow stop is still making progress (docs/adr/0155).
+
+package rgmanagerhost
+
+import (
+	"context"
+
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/healthcheck/prober"
+)
+
+// progressEvery is the time between two looks at the processes of a resource that is being stopped. Our choice: most
+// stops have ended before the first look.
+const progressEvery = executor.StopLimit / 8
+
+// reportProgress sends an executor.StopProgressed whenever the processes of a resource have worked, until ctx ends.
+func (m *machine) reportProgress(ctx context.Context, r prober.Resource) {
+	if m.d.Env.Clock.Sleep(ctx, progressEvery) != nil {
+		return
+	}
+	p := prober.New(m.d.Env, m.runs.machine)
+	before := p.Work(ctx, r)
+	for m.d.Env.Clock.Sleep(ctx, progressEvery) == nil {
+		now := p.Work(ctx, r)
+		if now.BusySince(before, progressEvery) {
+			m.d.Loop.Post(func() { m.Step(executor.StopProgressed{}) })
+		}
+		before = now
+	}
+}

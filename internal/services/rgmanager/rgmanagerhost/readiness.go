@@ -1,0 +1,126 @@
+//go:build linux
+
+package rgmanagerhost
+
+import (
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/healthcheck/prober"
+	"github.com/haobox/haobox/internal/services/preflight"
+	"github.com/haobox/haobox/internal/services/resourceexec"
+	"github.com/haobox/haobox/platform/systemd"
+)
+
+const (
+	// readinessEvery is the pause between two checks of what this node could start. Our choice: two of them fit into
+	// the minute within which a node reports what is wrong with it.
+	readinessEvery = 25 * time.Second
+	// readinessAfterFinding is the pause while something is missing. Our choice: a person waits to see the repair.
+	readinessAfterFinding = 3 * time.Second
+)
+
+// readinessWatch keeps checking whether this node could start the services that it may have to take (docs/adr/0118).
+// It belongs to the loop.
+type readinessWatch struct {
+	// conf is the configuration of the last check, and watch was made for it. Both are nil before the first one.
+	conf  *config.Config
+	watch *preflight.Watch
+	// units serves watch and inventory. Each check renews it.
+	units *systemd.Survey
+	// state belongs to the check that is under way.
+	state preflight.StateCheck
+	// ports are those of the last check, and firewall is what it has found.
+	ports    []executor.ServicePort
+	firewall api.Firewall
+	// inventory outlasts a change of the configuration.
+	inventory inventoryWatch
+	// checking says that a check is under way. Only one is at a time.
+	checking bool
+	// stopTimer cancels the next periodic check.
+	stopTimer func()
+}
+
+// checkNewReadiness checks at once when this node has joined, or has another configuration.
+func (m *machine) checkNewReadiness() {
+	if m.Core().Config() != m.readiness.conf && m.Core().Ready() {
+		m.checkReadiness()
+	}
+}
+
+// checkNewPorts checks at once when firewalld has to be asked about other ports, or compared with another owner's.
+func (m *machine) checkNewPorts() {
+	if r := &m.readiness; r.firewall.Running && !r.checking && !slices.Equal(r.ports, m.Core().PortsToCheck()) {
+		m.checkReadiness()
+	}
+}
+
+// checkReadiness runs one check outside the loop, and schedules the next.
+func (m *machine) checkReadiness() {
+	r := &m.readiness
+	if r.checking {
+		return
+	}
+	r.stopTimer()
+	conf, services, name, watch := m.Core().Config(), m.Core().ServicesToCheck(), m.Name(), r.watch
+	if conf != r.conf {
+		watch = nil
+	}
+	ports := m.Core().PortsToCheck()
+	r.conf, r.ports, r.checking = conf, ports, true
+	takeInventories := m.prepareInventories(conf)
+	go func() {
+		if watch == nil {
+			node := m.preflightNode(conf, name, m.quietRunner())
+			node.Units = r.units
+			watch = preflight.NewWatch(node)
+		}
+		r.units.Renew()
+		var nodes, ownNames []string
+		for _, n := range conf.Nodes {
+			nodes = append(nodes, n.Name)
+			if n.Name == name {
+				ownNames = n.Names()
+			}
+		}
+		firewall := watch.KeepFirewall(m.ctx, ports, ownNames, m.d.Infof)
+		found := append(watch.Check(m.ctx, services, nodes), watch.Blocked(ports, firewall)...)
+		if len(ports) > 0 && m.d.Env.FS.Path("/") == "/" { // Nodes that live in folders may share their ports.
+			sockets, _ := prober.Listening() // Unknown is not in use.
+			found = append(found, watch.Occupied(ports, sockets)...)
+		}
+		unwritable, writing := r.state.Check(m.ctx, m.d.Env, conf.Storage.MaxPause)
+		if !slices.ContainsFunc(found, func(x api.Shortfall) bool { return x.Service == "" }) { // A full disk is both.
+			found = append(found, unwritable...)
+		}
+		inventories := takeInventories()
+		for _, x := range inventories.Lacks {
+			if slices.Contains(services, x.Service) {
+				found = append(found, x)
+			}
+		}
+		m.d.Loop.Post(func() {
+			if firewall.Fault != "" && firewall.Fault != r.firewall.Fault {
+				m.d.Warnf("Cannot check or open the ports of the services: %s", firewall.Fault)
+			}
+			r.firewall = firewall
+			pause := readinessEvery
+			if len(found) > 0 || m.Core().Lacks() || writing || firewall.Fault != "" {
+				pause = readinessAfterFinding
+			}
+			r.watch, r.checking, r.stopTimer = watch, false, m.d.Loop.After(pause, m.checkReadiness)
+			m.Step(executor.ReadinessChecked{Shortfalls: found, Firewall: firewall, Inventories: inventories.Report})
+		})
+	}()
+}
+
+// quietRunner returns a runner that logs nothing. The core logs each shortfall once.
+func (m *machine) quietRunner() *resourceexec.Runner {
+	return &resourceexec.Runner{Env: m.d.Env, Dir: resource.AgentDir, Native: m.runs.runner.Native,
+		LookupTTL: agentLookupTTL, Log: func(resourceexec.Job, slog.Level, string) {}}
+}

@@ -1,0 +1,105 @@
+//go:build linux
+
+// This file ends the guards of PostgreSQL data that have left cluster.conf (docs/adr/0167).
+
+package rgmanagerhost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/postgres"
+	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/platform"
+)
+
+// These limits are our choice.
+const (
+	// releaseLimit is how long a release waits for the new configuration, and for the stop of the copy. It is below
+	// the limit of a preflight's question.
+	releaseLimit = 10 * time.Second
+	// releasePause is the time between two attempts within that limit.
+	releasePause = 100 * time.Millisecond
+)
+
+var errUnsettled = errors.New("the cluster has not agreed on the configuration yet")
+
+// startGuardWatch starts watchGuards, and returns the function that tells it of a change.
+func (m *machine) startGuardWatch() (notify func()) {
+	changed := make(chan struct{}, 1)
+	go m.watchGuards(changed)
+	return func() {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// watchGuards releases data after each change of the configuration, whoever has made it, and also one that this node
+// has missed.
+func (m *machine) watchGuards(changed <-chan struct{}) {
+	logged := map[string]bool{}
+	for m.ctx.Err() == nil {
+		pause := inspectEvery
+		for _, f := range m.releaseGuards(m.ctx) {
+			if !logged[f.Text] {
+				m.d.Warnf("Cannot yet %s", f.Text)
+			}
+			logged[f.Text], pause = true, time.Second
+		}
+		due, stop := m.d.Env.Clock.After(pause)
+		select {
+		case <-changed:
+		case <-due:
+		case <-m.ctx.Done():
+		}
+		stop()
+	}
+}
+
+// releaseGuards releases the data that no service uses, outside the loop. It returns why some are still guarded.
+func (m *machine) releaseGuards(ctx context.Context) (found []api.Finding) {
+	for _, x := range postgres.ListGuarded(m.d.Env.FS) {
+		var err error
+		for range platform.Poll(ctx, m.d.Env.Clock, releasePause, releaseLimit) {
+			err = m.releaseGuard(ctx, x)
+			if !errors.Is(err, errUnsettled) && !errors.Is(err, postgres.ErrInUse) {
+				break
+			}
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			found = append(found, api.Finding{Verdict: severity.Problem, Text: err.Error()})
+		}
+	}
+	return found
+}
+
+// releaseGuard leaves a standby if the service continues with other data, as after an upgrade.
+func (m *machine) releaseGuard(ctx context.Context, x postgres.Guarded) error {
+	conf := m.d.Conf()
+	used, continues := x.Configured(conf.Doc)
+	if used {
+		return nil
+	}
+	var primary string
+	err := m.whenManaging(ctx, func() error {
+		if version, _ := m.Core().ConfigProgress(); version != conf.Version {
+			return errUnsettled
+		}
+		primary = m.Core().LastPrimary("service:" + x.Service)
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("release the server in %s on %s: %w", x.Data, x.Node, errUnsettled)
+	}
+	line, err := x.Release(m.d.Env, m.runs.machine, !continues && x.HasAllCommits(primary))
+	if line != "" {
+		m.d.Line(platform.LevelNotice, "No service uses its data, so "+line)
+	}
+	return err
+}

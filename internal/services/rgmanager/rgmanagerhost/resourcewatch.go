@@ -1,0 +1,308 @@
+//go:build linux
+
+package rgmanagerhost
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/agents/initsys"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/systemd"
+	"github.com/haobox/haobox/platform/watch"
+)
+
+// minCheckInterval is the least time between two checks that events ask for, for one
+// resource. Our choice: a link that flaps must not keep a core busy.
+const minCheckInterval = 100 * time.Millisecond
+
+// recheckDelays say when a resource is checked once more after an event. Our choice: a process
+// that has ended exists for scripts until init has taken notice of it, and an
+// interface that is set up again gets its own address back after DHCP has answered.
+var recheckDelays = []time.Duration{500 * time.Millisecond, 5 * time.Second}
+
+// scanDelays say how long after a start the processes of services are looked for:
+// servers go into the background in their own time.
+var scanDelays = []time.Duration{0, time.Second, 5 * time.Second}
+
+// After a scan, the next one waits scanRest times as long as it took, and at most
+// maxScanRest. Our choice: in a wave of starts, scans must leave the processor to those.
+const (
+	scanRest    = 9
+	maxScanRest = time.Second
+)
+
+// resourceWatch turns what happens on the machine into checks of resources. It belongs to the loop.
+// The key of a resource is the name of its service, a line end, and its ID.
+type resourceWatch struct {
+	m       *machine
+	watcher *watch.Watcher
+	// services has the resources of each service that runs here, by their keys.
+	services map[string]map[string]*resource.Node
+	// serviceOf has the service of each key that is watched.
+	serviceOf map[string]string
+	// checkedAt says when an event last caused a check of a key.
+	checkedAt map[string]time.Time
+	// delayed has the keys whose next check waits for minCheckInterval.
+	delayed map[string]bool
+	// plannedScans has those of scanDelays whose timer runs.
+	plannedScans map[time.Duration]bool
+	// processes has the processes that are watched for each key.
+	processes map[string][]watch.Target
+	// scanning says that a scan, or the rest after it, is under way.
+	scanning bool
+	// rescan says that another scan is wanted after it.
+	rescan bool
+	// roots has the trees of indexed, by their IDs.
+	roots   map[string]*resource.Node
+	indexed *resource.Set
+}
+
+func newResourceWatch(m *machine) (*resourceWatch, error) {
+	cfg := watch.Config{}
+	if systemd.Running() {
+		cfg.Units = systemd.Watch
+	}
+	w, err := watch.Open(cfg)
+	if err != nil {
+		return nil, err
+	}
+	x := &resourceWatch{m: m, watcher: w, services: map[string]map[string]*resource.Node{},
+		serviceOf: map[string]string{},
+		checkedAt: map[string]time.Time{}, delayed: map[string]bool{}, plannedScans: map[time.Duration]bool{},
+		processes: map[string][]watch.Target{}}
+	go func() {
+		for {
+			select {
+			case <-w.Changed():
+				m.d.Loop.Post(func() {
+					for _, key := range w.Take() {
+						x.onEvent(key)
+					}
+				})
+			case <-m.ctx.Done():
+				return
+			}
+		}
+	}()
+	return x, nil
+}
+
+func (x *resourceWatch) close() { x.watcher.Close() }
+
+// onServiceChange watches a service while it is started on this node.
+func (x *resourceWatch) onServiceChange(a executor.Changed) {
+	name := cmp.Or(a.New.Name, a.Old.Name)
+	switch {
+	case a.New.State != api.ServiceStarted || a.New.Owner != x.m.Self().Node:
+		x.forgetService(name)
+	case len(x.services[name]) == 0:
+		x.watchService(name)
+	}
+}
+
+// onResourceStart watches what was started in a service that keeps running: a resource that a new
+// configuration has, or that was repaired.
+func (x *resourceWatch) onResourceStart(service string) {
+	if len(x.services[service]) > 0 {
+		x.watchService(service)
+	}
+}
+
+func (x *resourceWatch) forgetService(service string) {
+	for key := range x.services[service] {
+		x.forgetKey(key)
+	}
+	delete(x.services, service)
+}
+
+func (x *resourceWatch) forgetKey(key string) {
+	_ = x.watcher.Set(key, nil)
+	delete(x.serviceOf, key)
+	delete(x.checkedAt, key)
+	delete(x.processes, key)
+}
+
+// watchService watches the resources of a service, as the configuration has it now.
+func (x *resourceWatch) watchService(service string) {
+	if x.m.Resources() == nil {
+		return
+	}
+	if x.indexed != x.m.Resources() {
+		x.indexed, x.roots = x.m.Resources(), map[string]*resource.Node{}
+		for _, top := range x.indexed.Tree {
+			x.roots[top.ID()] = top
+			if top.Copies() != 0 {
+				x.roots[resource.CopyName(top.ID(), x.m.Name())] = top
+			}
+		}
+	}
+	nodes := map[string]*resource.Node{}
+	if top := x.roots[service]; top != nil {
+		top.All(func(n *resource.Node) { nodes[service+"\n"+n.ID()] = n })
+	}
+	old := x.services[service]
+	for key := range old {
+		if nodes[key] == nil {
+			x.forgetKey(key)
+		}
+	}
+	x.services[service] = nodes
+	for key, n := range nodes {
+		x.serviceOf[key] = service
+		t, ok := targetOf(n)
+		if !ok {
+			continue
+		}
+		if n := old[key]; n != nil {
+			if was, _ := targetOf(n); was == t {
+				continue // it is watched
+			}
+		}
+		x.setTargets(key, []watch.Target{t})
+		if t.Kind == watch.Address {
+			// ip's late probe of the network may have given up the address before it was watched.
+			x.m.d.Loop.Post(func() { x.check(key) })
+		}
+	}
+	for _, after := range scanDelays {
+		x.scanAfter(after)
+	}
+}
+
+// check asks for a check of a resource, if it is still watched.
+func (x *resourceWatch) check(key string) {
+	if service, resource, _ := strings.Cut(key, "\n"); x.serviceOf[key] == service {
+		x.m.Step(executor.Check{Service: service, Resource: resource})
+	}
+}
+
+func (x *resourceWatch) setTargets(key string, t []watch.Target) {
+	if err := x.watcher.Set(key, t); err != nil {
+		_, resource, _ := strings.Cut(key, "\n")
+		x.m.logResource(slog.LevelDebug, x.serviceOf[key], resource, err.Error())
+	}
+}
+
+// targetOf returns what there is to watch for a resource besides its processes.
+func targetOf(n *resource.Node) (watch.Target, bool) {
+	value := n.Get
+	switch n.Resource.Rule.Type {
+	case "ip":
+		a, _, _ := strings.Cut(value("address"), "/")
+		if _, err := netip.ParseAddr(a); err == nil {
+			return watch.Target{Kind: watch.Address, Name: a}, true
+		}
+	case "fs", "clusterfs", "netfs":
+		if p := value("mountpoint"); p != "" {
+			if len(p) > 1 {
+				p = strings.TrimRight(p, "/")
+			}
+			return watch.Target{Kind: watch.Mount, Name: p}, true
+		}
+	case "systemd":
+		return watch.Target{Kind: watch.Unit, Name: initsys.UnitName(value("unit"))}, true
+	}
+	return watch.Target{}, false
+}
+
+// scanAfter looks for processes after a time, once for all that ask meanwhile.
+func (x *resourceWatch) scanAfter(d time.Duration) {
+	if x.plannedScans[d] {
+		return
+	}
+	x.plannedScans[d] = true
+	x.m.d.Loop.After(d, func() {
+		delete(x.plannedScans, d)
+		x.scan()
+	})
+}
+
+func (x *resourceWatch) scan() {
+	x.rescan = x.scanning
+	if x.scanning || len(x.services) == 0 {
+		return
+	}
+	x.scanning = true
+	root, began := x.m.d.Env.Getenv(host.RootVariable), x.m.Now()
+	go func() {
+		all, err := watch.Processes("/proc", root)
+		x.m.d.Loop.Post(func() {
+			x.m.After(min(scanRest*x.m.Now().Sub(began), maxScanRest), func() {
+				x.scanning = false
+				if x.rescan {
+					x.scan()
+				}
+			})
+			if err != nil {
+				x.m.d.Debugf("look for the processes of services: %v", err)
+				return
+			}
+			x.watchProcesses(all)
+		})
+	}()
+}
+
+// watchProcesses watches the processes of each resource that has no other target.
+func (x *resourceWatch) watchProcesses(all map[string][]int) {
+	for _, nodes := range x.services {
+		for key, n := range nodes {
+			if _, other := targetOf(n); other {
+				continue
+			}
+			var t []watch.Target
+			for _, pid := range all[n.ID()] {
+				t = append(t, watch.Target{Kind: watch.Process, PID: pid})
+			}
+			if unit := initsys.ScriptUnit(n.Get("file")); unit != "" && systemd.Running() {
+				t = append(t, watch.Target{Kind: watch.Unit, Name: unit})
+			}
+			if len(t) > 0 && !slices.Equal(t, x.processes[key]) {
+				x.processes[key] = t
+				x.setTargets(key, t)
+				x.m.logResource(slog.LevelDebug, x.serviceOf[key], n.ID(),
+					fmt.Sprintf("watching the processes of %s: %v", n.ID(), all[n.ID()]))
+			}
+		}
+	}
+}
+
+// onEvent asks for a check of a resource at once, and for more after recheckDelays.
+func (x *resourceWatch) onEvent(key string) {
+	service, ok := x.serviceOf[key]
+	if !ok {
+		return
+	}
+	now := x.m.d.Env.Clock.Now()
+	if wait := x.checkedAt[key].Add(minCheckInterval).Sub(now); wait > 0 {
+		if !x.delayed[key] {
+			x.delayed[key] = true
+			x.m.d.Loop.After(wait, func() {
+				delete(x.delayed, key)
+				x.onEvent(key)
+			})
+		}
+		return
+	}
+	x.checkedAt[key] = now
+	delete(x.processes, key)
+	_, resource, _ := strings.Cut(key, "\n")
+	x.m.metrics.observeEvent(now, service)
+	x.m.logResource(slog.LevelDebug, service, resource,
+		fmt.Sprintf("Detected a change in %s of %s; checking it", resource, service))
+	x.m.Step(executor.Check{Service: service, Resource: resource})
+	for _, after := range recheckDelays {
+		x.m.d.Loop.After(after, func() { x.check(key) })
+	}
+	for _, after := range scanDelays {
+		x.scanAfter(after)
+	}
+}

@@ -1,0 +1,215 @@
+//go:build linux
+
+package rgmanagerhost
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/severity"
+)
+
+const (
+	// answersLimit is how long the answers of the nodes are waited for. Our choice: a person waits for them.
+	answersLimit = 4 * time.Second
+	// freshLimit is how long a question waits for a new inspection. Then the previous one answers it, because an
+	// inspection may take longer than answersLimit. Our choice: it leaves time to send the answer.
+	freshLimit = answersLimit / 2
+	// inspectLimit bounds an inspection of this machine. Our choice: that of an agent's question to systemd.
+	inspectLimit = 10 * time.Second
+	// inspectEvery is the pause after an inspection. Our choice: each has systemd list its units.
+	inspectEvery = time.Minute
+	// inspectAfterFinding is the pause after one that has found something. Our choice: a passing
+	// finding must not cause an alert.
+	inspectAfterFinding = 10 * time.Second
+)
+
+// queries are the questions for rivals (package rivals) that are under way. They belong to the loop.
+type queries struct {
+	lastID uint64                         // the ID of this node's last question
+	asked  map[uint64]chan executor.Query // this node's questions
+	// waiting are the replies that the next inspection sends. Each one takes effect only once.
+	waiting []func([]api.Finding)
+	// last is the last inspection that has finished.
+	last inspection
+	// due asks for an inspection although no question waits.
+	due bool
+	// inspecting says that an inspection is under way. Only one is at a time.
+	inspecting bool
+	// stopTimer cancels the next periodic inspection. It is nil before the first.
+	stopTimer func()
+	// units are the claims of systemd resources, and watchUnits begins to watch them; see accidents.go.
+	units      []rivals.Claim
+	watchUnits sync.Once
+}
+
+// An inspection is what this machine was found to have at some time, for the resources of one configuration.
+type inspection struct {
+	resources *resource.Set
+	ended     time.Time
+	found     []api.Finding
+}
+
+// validFor reports whether the inspection is of these resources, and the next one is not overdue.
+func (i inspection) validFor(resources *resource.Set, now time.Time) bool {
+	return i.resources == resources && now.Sub(i.ended) <= inspectEvery+inspectLimit
+}
+
+// rivals asks all nodes, and returns what each one has found.
+func (m *machine) rivals(r *http.Request) (any, error) {
+	out := []api.Rivals{}
+	var self cluster.NodeID
+	claimed := false
+	err := m.whenManaging(r.Context(), func() error {
+		self, claimed = m.Self().Node, m.Resources() != nil && len(rivals.Claims(m.Resources(), "")) > 0
+		return nil
+	})
+	if err != nil || !claimed {
+		return out, err
+	}
+	nodes, answers, err := m.queryMembers(r.Context(), "", answersLimit)
+	for _, n := range nodes {
+		found, answered := answers[n]
+		if !answered {
+			text := fmt.Sprintf("%s did not report within %v whether anything starts resources outside the cluster",
+				m.nodeName(n), phrase.Duration(answersLimit))
+			found = []api.Finding{{Verdict: severity.Unknown, Text: text}}
+		}
+		for i := range found {
+			found[i].Node = m.nodeName(n)
+		}
+		out = append(out, api.Rivals{Local: n == self, Findings: found})
+	}
+	return out, err
+}
+
+// queryMembers asks all members for their rivals, or the question of a preflight. It returns the nodes that were
+// asked, and the answers that have come within limit.
+func (m *machine) queryMembers(
+	ctx context.Context, question string, limit time.Duration,
+) (nodes []cluster.NodeID, found map[cluster.NodeID][]api.Finding, err error) {
+	var asked []cluster.NodeID
+	var answers chan executor.Query
+	var id uint64
+	err = m.whenManaging(ctx, func() error {
+		asked = m.Core().QueryTargets()
+		m.queries.lastID++
+		id, answers = m.queries.lastID, make(chan executor.Query, len(m.d.Conf().Nodes)+len(asked))
+		m.queries.asked[id] = answers
+		m.Step(executor.Query{Asker: m.Self(), ID: id, Preflight: []byte(question)})
+		return nil
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	defer m.d.Loop.Post(func() { delete(m.queries.asked, id) })
+	timeout, stop := m.d.Env.Clock.After(limit)
+	defer stop()
+	found = map[cluster.NodeID][]api.Finding{}
+	for len(found) < len(asked) {
+		select {
+		case a := <-answers:
+			if slices.Contains(asked, a.From) {
+				found[a.From] = slices.Clone(a.Findings)
+			}
+		case <-timeout:
+			return asked, found, nil
+		case <-ctx.Done():
+			return nil, nil, ctx.Err()
+		}
+	}
+	return asked, found, nil
+}
+
+// onQuery takes a question to this node, or an answer to one of its own.
+func (m *machine) onQuery(s executor.Query) {
+	if s.From == 0 && len(s.Preflight) > 0 {
+		m.answerPreflight(s)
+		return
+	}
+	if s.From == 0 {
+		m.answerRivals(s)
+		return
+	}
+	select {
+	case m.queries.asked[s.ID] <- s:
+	default: // it comes too late
+	}
+}
+
+// answerRivals answers a question with a new inspection, or after freshLimit with the previous one.
+func (m *machine) answerRivals(q executor.Query) {
+	reply := func(found []api.Finding) {
+		if q.From == 0 {
+			q.From, q.Findings = m.Self().Node, found
+			m.Step(q)
+		}
+	}
+	m.queries.waiting = append(m.queries.waiting, reply)
+	m.d.Loop.After(freshLimit, func() {
+		if last := m.queries.last; last.validFor(m.Resources(), m.d.Env.Clock.Now()) {
+			reply(last.found)
+		}
+	})
+	m.inspect()
+}
+
+// scheduleInspection examines this machine without a question, so that luci, the metrics and the alerts know of
+// rivals.
+func (m *machine) scheduleInspection() {
+	m.queries.due = true
+	m.inspect()
+}
+
+// inspect examines this machine for the questions that wait, and for the node's report.
+func (m *machine) inspect() {
+	if m.queries.inspecting || len(m.queries.waiting) == 0 && !m.queries.due {
+		return
+	}
+	replies, resources := m.queries.waiting, m.Resources()
+	m.queries.waiting, m.queries.due, m.queries.inspecting = nil, false, true
+	if m.queries.stopTimer != nil {
+		m.queries.stopTimer()
+	}
+	var claims []rivals.Claim
+	if resources != nil {
+		claims = rivals.Claims(resources, m.Name())
+	}
+	m.watchClaimedUnits(claims)
+	node := rivals.ThisNode(m.d.Env, m.Name())
+	node.Units = m.units.NewSurvey()
+	go func() {
+		ctx, cancel := context.WithTimeout(m.ctx, inspectLimit)
+		defer cancel()
+		var found []api.Finding
+		if len(claims) > 0 {
+			found = node.Inspect(ctx, claims)
+		}
+		if err := daemon.NoteRivals(m.d.Env.FS, found); err != nil {
+			m.d.Debugf("record what starts resources outside the cluster: %v", err)
+		}
+		m.d.Loop.Post(func() {
+			m.queries.last = inspection{resources, m.d.Env.Clock.Now(), found}
+			for _, reply := range replies {
+				reply(found)
+			}
+			pause := inspectEvery
+			if len(found) > 0 {
+				pause = inspectAfterFinding
+			}
+			m.queries.inspecting, m.queries.stopTimer = false, m.d.Loop.After(pause, m.scheduleInspection)
+			m.inspect()
+		})
+	}()
+}

@@ -1,0 +1,192 @@
+//go:build linux
+
+package rgmanagerhost
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform"
+)
+
+// bootFile has a random number that rgmanager makes once after each boot. The kernel's own is the same for all
+// containers of a machine.
+const bootFile = "/run/haobox/rgmanager.boot"
+
+// loadBoot returns the number of this boot. If it cannot be kept, the next process counts as one after a boot.
+func (m *machine) loadBoot() uint64 {
+	text, _ := m.d.Env.FS.ReadFile(bootFile) // a file that is missing has no number
+	boot, err := strconv.ParseUint(string(text), 10, 64)
+	if err == nil {
+		return boot
+	}
+	boot = rand.Uint64() | 1
+	if err := m.d.Env.FS.WriteFile(bootFile, strconv.AppendUint(nil, boot, 10), 0o600); err != nil {
+		m.d.Errorf("write %s: %v; node attributes will not survive a restart of rgmanager", bootFile, err)
+	}
+	return boot
+}
+
+// requestCopies carries out a request for all copies of a service, or for that of the node which it names. A restart
+// takes one copy after the other, and ends at the first failure. The answer is the first one that is no success.
+func (m *machine) requestCopies(
+	ctx context.Context, in *api.Request, name string, copies []string,
+) (api.Answer, error) {
+	if in.Action == "relocate" || in.Action == "migrate" {
+		return api.Answer{Code: api.ResultInvalid, Text: api.ResultInvalid.String(),
+			Reason: "the instances of a clone cannot be moved; move the service that promotes one"}, nil
+	}
+	if in.Target != 0 {
+		return m.requestOne(ctx, in, resource.CopyName(name, m.nodeName(in.Target)))
+	}
+	// A copy that is spare, or whose node is away, is enabled without a start.
+	idle := func(a api.Answer) bool {
+		return slices.Contains([]api.Result{api.ResultNoNode, api.ResultNotRunnable, api.ResultAlreadyRunning}, a.Code)
+	}
+	answers, errs := make([]api.Answer, len(copies)), make([]error, len(copies))
+	var all sync.WaitGroup
+	for i, name := range copies {
+		all.Go(func() { answers[i], errs[i] = m.requestOne(ctx, in, name) })
+		if in.Action != "restart" {
+			continue
+		}
+		all.Wait()
+		if errs[i] != nil || answers[i].Code != api.ResultOK && !idle(answers[i]) {
+			return answers[i], errs[i]
+		}
+	}
+	all.Wait()
+	rank := func(a api.Answer) int {
+		switch {
+		case a.Code != api.ResultOK && !idle(a):
+			return 0
+		case a.Unsaved != "":
+			return 1
+		case a.Code == api.ResultOK:
+			return 2
+		case a.Code == api.ResultAlreadyRunning:
+			return 3
+		}
+		return 4
+	}
+	return slices.MinFunc(answers, func(a, b api.Answer) int { return rank(a) - rank(b) }), cmp.Or(errs...)
+}
+
+// promote takes a person's word that a node may be promoted.
+func (m *machine) promote(ctx context.Context, in *api.Promote) (any, error) {
+	if len(in.By) > maxName || len(in.Service) > maxName || strings.ContainsFunc(in.By, unicode.IsControl) {
+		return api.Answer{}, unixhttp.Refuse(http.StatusBadRequest,
+			fmt.Errorf("the names must be at most %d printable characters", maxName))
+	}
+	n := m.d.Conf().Node(in.Node)
+	if n == nil {
+		return api.Answer{Code: api.ResultNoNode, Text: api.ResultNoNode.String()}, nil
+	}
+	m.awaitPositions(ctx, in.Service)
+	var name string
+	a, err := m.await(ctx, func(answer func(executor.Reply)) func() {
+		name = m.Core().FullName(in.Service)
+		if m.Core().Copies(name) != nil {
+			name = resource.CopyName(name, n.Name)
+		}
+		return m.SubmitFor(api.RequesterOf(ctx), state.Promote{
+			Service: name, Node: cluster.NodeID(n.ID), AcceptLoss: in.AcceptLoss, RequestedBy: in.By,
+		}, answer)
+	})
+	// After these answers, the word was not used. After all others, and without one, the node may be promoted.
+	unused := []api.Result{api.ResultInvalid, api.ResultAlreadyRunning, api.ResultAgain, api.ResultFencePending,
+		api.ResultNoNode, api.ResultDepend, api.ResultNoService, api.ResultNoQuorum, api.ResultFrozen}
+	if in.AcceptLoss && !slices.Contains(unused, a.Result) {
+		m.d.Events.Publish(api.Event{Time: m.Now(), Kind: api.EventPromotionForced, Node: n.Name, By: in.By,
+			Service: new(api.Status).FullName(in.Service), Reporter: true})
+	}
+	out := api.Answer{Code: a.Result, Text: a.Result.String(), Owner: a.Owner, Reason: a.Reason}
+	if err == nil && a.Result == api.ResultOK {
+		out.Unsaved = m.awaitSaved(ctx, name) // it has enabled the service
+	}
+	return out, err
+}
+
+// awaitPositions waits until the copies below a service have said where their data end. Each does so within
+// executor.ReadLimit of its start, and the decision about a promotion needs these answers.
+func (m *machine) awaitPositions(ctx context.Context, service string) {
+	const pollInterval = 50 * time.Millisecond // our choice
+	for range platform.Poll(ctx, m.d.Env.Clock, pollInterval, executor.ReadLimit) {
+		unread := make(chan bool, 1)
+		ask := func() error { unread <- m.Core().AwaitsPosition(m.Core().FullName(service)); return nil }
+		if m.whenManaging(ctx, ask) != nil || !<-unread {
+			return
+		}
+	}
+}
+
+// attributes answers with all node attributes.
+func (m *machine) attributes(r *http.Request) (any, error) {
+	all := make(chan []api.Attribute, 1)
+	if err := m.whenManaging(r.Context(), func() error { all <- m.Core().Attributes(); return nil }); err != nil {
+		return nil, err
+	}
+	return <-all, nil
+}
+
+// dampenings answers with the delays of the node attributes.
+func (m *machine) dampenings(r *http.Request) (any, error) {
+	all := make(chan []api.Dampening, 1)
+	if err := m.whenManaging(r.Context(), func() error { all <- m.Core().Dampenings(); return nil }); err != nil {
+		return nil, err
+	}
+	return <-all, nil
+}
+
+// dampen sets the delay of a node attribute.
+func (m *machine) dampen(ctx context.Context, in *api.Dampen) (any, error) {
+	if in.Name != "" && !resource.IsAttributeName(in.Name) || in.Seconds < 0 || in.Seconds > api.MaxDampening {
+		return nil, unixhttp.Refuse(http.StatusBadRequest,
+			fmt.Errorf("a delay needs the name of an attribute, and must be 0 to %d seconds", api.MaxDampening))
+	}
+	return m.submitForAnswer(ctx, state.Dampen(*in))
+}
+
+// setAttribute changes a node attribute.
+func (m *machine) setAttribute(ctx context.Context, in *api.SetAttribute) (any, error) {
+	var err error
+	switch {
+	case !resource.IsAttributeName(in.Name):
+		err = fmt.Errorf("an attribute name must have 1 to %d letters, digits and the characters -_.:#",
+			resource.MaxAttributeName)
+	case len(in.Value) > resource.MaxAttributeValue || strings.ContainsFunc(in.Value, unicode.IsControl):
+		err = fmt.Errorf("an attribute value must have at most %d printable characters", resource.MaxAttributeValue)
+	case in.Lifetime != api.Forever && (in.Lifetime != api.UntilReboot || in.Node == ""):
+		err = fmt.Errorf("the lifetime of an attribute must be %s, or %s for a node attribute",
+			api.Forever, api.UntilReboot)
+	case len(in.Node) > maxName:
+		err = fmt.Errorf("a node name must have at most %d bytes", maxName)
+	}
+	if err != nil {
+		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
+	}
+	q := state.SetAttribute(*in)
+	a, err := m.submitForAnswer(ctx, q)
+	if err == nil && in.AwaitSaved && in.Lifetime == api.Forever {
+		a.Unsaved = m.awaitSaved(ctx, q.SettingName())
+	}
+	if a.Code == api.ResultFail {
+		a.Reason = "the cluster has no room for more attributes; delete some"
+	}
+	return a, err
+}

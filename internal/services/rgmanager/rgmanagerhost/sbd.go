@@ -1,0 +1,70 @@
+//go:build linux
+
+package rgmanagerhost
+
+import (
+	"context"
+	"time"
+
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/platform"
+)
+
+// sbdPause is between two looks at sbd. It is how long the other nodes may trust one that has ended. Our choice.
+const sbdPause = 2 * time.Second
+
+// awaitSBD returns when this node may begin to run services, or the daemon ends. The other nodes take it for off after
+// a poison pill, so sbd must be there first. Services that run already are better off with rgmanager than without.
+// From then on, it keeps the node's report up to date.
+func (m *machine) awaitSBD(ctx context.Context, node string) error {
+	reloaded := make(chan struct{}, 1)
+	m.d.OnReload(func(*config.Config) {
+		select {
+		case reloaded <- struct{}{}:
+		default:
+		}
+	})
+	var watch daemon.SBDWatch
+	told := ""
+	look := func() (good bool) {
+		fault := watch.Look(ctx, m.d.Env, m.d.Conf(), node)
+		if fault == nil {
+			told = ""
+		} else if ctx.Err() == nil && fault.Error() != told {
+			told = fault.Error()
+			m.d.Errorf("fence_sbd cannot fence this node: %s; rgmanager will not join the cluster without sbd", told)
+		}
+		return fault == nil
+	}
+	for !look() && !daemon.AnyServiceSaved(m.d.Env.FS) {
+		m.d.Loop.Post(m.d.Refresh) // The fix may be a new configuration.
+		err := m.d.Env.Clock.Sleep(ctx, sbdPause)
+		if err != nil {
+			return err
+		}
+	}
+	configured := func() bool {
+		conf := m.d.Conf()
+		return conf.SBDSlots(conf.Node(node)) != nil
+	}
+	go func() {
+		for awaitSBDLook(ctx, m.d.Env.Clock, configured(), reloaded) == nil {
+			look()
+		}
+	}()
+	return nil
+}
+
+// awaitSBDLook returns when the next look at sbd is due. Unless sbd is configured, that is after the next reload.
+func awaitSBDLook(ctx context.Context, clock platform.Clock, configured bool, reloaded <-chan struct{}) error {
+	if configured {
+		return clock.Sleep(ctx, sbdPause)
+	}
+	select {
+	case <-reloaded:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

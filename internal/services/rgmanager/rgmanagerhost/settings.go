@@ -1,0 +1,174 @@
+//go:build linux
+
+package rgmanagerhost
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/rgmanager"
+	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/platform"
+)
+
+// settingsWriteLimit is how long the daemon waits for the disk; then the write goes on by
+// itself. Our choice: a disk that hangs must not hold up a failover.
+const settingsWriteLimit = time.Second
+
+// settingsWriter is the state of writing api.SettingsFile.
+type settingsWriter struct {
+	pending *state.SavedSettings // what the file should have; nil if it has that
+	writing *state.SavedSettings // what is being written; nil unless a write is under way
+	written chan error           // gets the result of that write
+	lastErr error                // the error of the last write, which the log has reported
+	urgent  bool                 // pending has a change that the daemon should wait for
+	saved   []state.Setting      // what the file has
+}
+
+// loadSettings reads the settings that were saved on this node.
+func (m *machine) loadSettings() state.SavedSettings {
+	var saved state.SavedSettings
+	text, err := m.d.Env.FS.ReadFile(api.SettingsFile)
+	if err == nil {
+		err = json.Unmarshal(text, &saved)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		m.d.Errorf("read %s: %v; only the other nodes know what is disabled, frozen or on standby",
+			api.SettingsFile, err)
+	}
+	if err != nil || saved.Cluster != m.Conf().Name {
+		return state.SavedSettings{}
+	}
+	m.settings.saved = saved.Settings
+	return saved
+}
+
+// loadAdoptedAttributes reads the node attributes that "haobox config import --adopt" has saved.
+func (m *machine) loadAdoptedAttributes() (all []api.Attribute) {
+	for _, file := range []string{api.AdoptedAttributesFile, api.AdoptedTransientFile} {
+		var some []api.Attribute
+		text, err := m.d.Env.FS.ReadFile(file)
+		if err == nil {
+			err = json.Unmarshal(text, &some)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			m.d.Errorf("read %s: %v; adopting the services without these node attributes", file, err)
+		}
+		all = append(all, some...)
+	}
+	return all
+}
+
+// saveSettings saves the settings.
+func (m *machine) saveSettings(a executor.SaveSettings) {
+	m.settings.pending = &state.SavedSettings{Cluster: m.Conf().Name, Settings: a.Settings, Clock: a.Clock}
+	m.settings.urgent = m.settings.urgent || !a.Background
+	m.writeSettings()
+}
+
+// writeSettings writes what the file unsaved, unless an earlier write still hangs.
+func (m *machine) writeSettings() {
+	x, files := &m.settings, m.d.Env.FS
+	m.collectWrite()
+	if x.pending == nil || x.writing != nil {
+		return
+	}
+	saved, written, urgent := x.pending, make(chan error, 1), x.urgent
+	x.writing, x.written, x.urgent = saved, written, false
+	go func() {
+		text, _ := json.MarshalIndent(saved, "", "\t")        // texts and numbers cannot fail
+		_ = files.MkdirAll(path.Dir(api.SettingsFile), 0o755) // the write reports it
+		err := files.WriteFile(api.SettingsFile, append(text, '\n'), 0o644)
+		written <- err
+		if err == nil { // after a failure, the next refresh tries again
+			m.d.Loop.Post(m.writeSettings)
+		}
+	}()
+	if x.lastErr != nil || !urgent {
+		return
+	}
+	late, stop := m.d.Env.Clock.After(settingsWriteLimit)
+	defer stop()
+	select {
+	case err := <-written:
+		m.settingsWritten(err)
+	case <-late:
+	}
+}
+
+// collectWrite takes the result of a write that nobody has waited for.
+func (m *machine) collectWrite() {
+	select {
+	case err := <-m.settings.written:
+		m.settingsWritten(err)
+	default:
+	}
+}
+
+// settingsWritten takes the result of a write.
+func (m *machine) settingsWritten(err error) {
+	x := &m.settings
+	if err == nil && x.pending == x.writing {
+		x.pending = nil
+	}
+	if err == nil {
+		x.saved = x.writing.Settings
+		defer m.Step(executor.SettingsSaved{Settings: x.saved})
+	}
+	if err != nil && x.lastErr == nil {
+		m.d.Errorf("save what is disabled, frozen or on standby: %v; trying again", err)
+	}
+	x.writing, x.lastErr = nil, err
+}
+
+// isUnsaved reports whether the file would bring back other settings about a service, a node or,
+// for "", the cluster.
+func (x *settingsWriter) isUnsaved(name string) bool {
+	inForce := func(all []state.Setting) (on []state.Setting) {
+		for _, c := range all {
+			c.MadeAt = 0
+			if c.Name == name && c.On {
+				on = append(on, c)
+			}
+		}
+		return on
+	}
+	return x.pending != nil && !slices.Equal(inForce(x.pending.Settings), inForce(x.saved))
+}
+
+// awaitSaved waits, outside of the loop, until the settings about a subject are on disk. It returns
+// what api.Answer says if they are not.
+func (m *machine) awaitSaved(ctx context.Context, name string) string {
+	const pollInterval = 100 * time.Millisecond // our choice
+	x := &m.settings
+	for waited := range platform.Poll(ctx, m.d.Env.Clock, pollInterval, api.SaveLimit) {
+		var unsaved, failed bool
+		err := m.inLoop(ctx, func() error {
+			m.collectWrite()
+			if waited == 0 && x.lastErr != nil {
+				m.writeSettings() // the disk may have been repaired
+			}
+			unsaved, failed = x.isUnsaved(name), x.lastErr != nil && x.writing == nil
+			return x.lastErr
+		})
+		switch {
+		case ctx.Err() != nil, errors.Is(err, context.Canceled):
+			return api.Unsaved(api.SettingsFile, rgmanager.ErrEnded)
+		case !unsaved:
+			return ""
+		case failed:
+			return api.Unsaved(api.SettingsFile, err)
+		}
+	}
+	if ctx.Err() != nil {
+		return api.Unsaved(api.SettingsFile, rgmanager.ErrEnded)
+	}
+	return api.Unsaved(api.SettingsFile, api.ErrSlowDisk)
+}

@@ -1,0 +1,94 @@
+//go:build linux
+
+// This file is rgmanager's part in a change of the configuration that is not verified yet; see docs/adr/0115.
+
+package rgmanagerhost
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/services/resourceexec"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/platform"
+)
+
+// These times are our choice.
+const (
+	// rollbackLimit is how long the recovery of a service waits for the rollback of the change that has broken it. A
+	// rollback takes less than a second, and about four more if another member has to step in.
+	rollbackLimit = 10 * time.Second
+	// statusLimit is how long after its start a changed script may still say that it is not running.
+	statusLimit = 3 * time.Second
+	// verifyPause is the time between two looks during either wait.
+	verifyPause = 50 * time.Millisecond
+)
+
+// unverifiedChange runs the agents of the services that a pending change alters. It is safe for concurrent use.
+type unverifiedChange struct {
+	// failed has, for each service whose start has failed, the version of that change.
+	failed sync.Map
+}
+
+// runAgent runs a job. If it is the start of a service that a pending change alters, it is looked at more closely.
+// After a failure, the next job of that service waits for the rollback: the clients would otherwise wait for the same
+// start on each node.
+func (m *machine) runAgent(ctx context.Context, service string, j resourceexec.Job, status *resourceexec.Job) resourceexec.Result {
+	version, failed := m.change.failed.Load(service)
+	if failed && j.Action == "stop" {
+		m.change.failed.Delete(service)
+		m.awaitRollback(ctx, service, version.(int))
+	}
+	res := m.runs.runner.Run(ctx, j)
+	if j.Action != "start" || res.Unknown || res.Canceled || res.Exit == 0 && status == nil {
+		return res
+	}
+	p, found := configapply.ReadPending(m.d.Env)
+	alters := func(e configapply.Expectation) bool { return e.Service == service && e.Changed && !e.Partial }
+	if !found || p.Origin.Forced || p.Version != m.d.Conf().Version || !slices.ContainsFunc(p.Services, alters) {
+		return res
+	}
+	if res.Exit == 0 {
+		res = m.confirmStart(ctx, res, *status)
+	}
+	if res.Exit != 0 {
+		m.change.failed.Store(service, p.Version)
+	}
+	return res
+}
+
+// confirmStart makes a failure of the start of a script that then says that it is not running. Our own agents and
+// those of OCF prove their starts.
+func (m *machine) confirmStart(ctx context.Context, start resourceexec.Result, status resourceexec.Job) resourceexec.Result {
+	status.ExpectFailure = true
+	for began := m.d.Env.Clock.Now(); ; {
+		res := m.runs.runner.Run(ctx, status)
+		if res.Exit == 0 || res.Unknown || res.Canceled || res.TimedOut ||
+			m.d.Env.Clock.Sleep(ctx, 5*verifyPause) != nil {
+			return start
+		}
+		if m.d.Env.Clock.Now().Sub(began) > statusLimit {
+			start.Exit, start.Reason = res.Exit, "it has started, but its status check fails: "+res.Reason
+			return start
+		}
+	}
+}
+
+// awaitRollback returns when this node uses a later version, when the change has ended, or after rollbackLimit.
+func (m *machine) awaitRollback(ctx context.Context, service string, version int) {
+	m.d.Infof("Service %s has failed with version %d: waiting up to %v for the rollback",
+		service, version, phrase.Duration(rollbackLimit))
+	ctx, cancel := context.WithTimeout(ctx, rollbackLimit)
+	defer cancel()
+	for range platform.Poll(ctx, m.d.Env.Clock, verifyPause, platform.NoLimit) {
+		var inUse int
+		err := m.d.Loop.Do(ctx, func() { inUse, _ = m.Core().ConfigProgress() })
+		_, pending := configapply.ReadPending(m.d.Env)
+		if err != nil || inUse != version || !pending {
+			return
+		}
+	}
+}

@@ -1,0 +1,81 @@
+//go:build linux
+
+package rgmanagerhost
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+)
+
+// maxWeightWait bounds "wait" of a question for the weight. Our choice: whoever asks
+// wants to know some day that this daemon hangs.
+const maxWeightWait = time.Minute
+
+// weight answers with the weight of this node's services. With ?not=N&wait=SECONDS it first waits
+// that long for the weight to differ from N.
+func (m *machine) weight(w http.ResponseWriter, r *http.Request) {
+	not, wait, err := weightWait(r.URL.Query())
+	if err != nil {
+		unixhttp.Fail(w, http.StatusBadRequest, err)
+		return
+	}
+	if wait == 0 {
+		not = -1 // whatever it is
+	}
+	type answer struct {
+		n   int
+		err error
+	}
+	c, cancel := make(chan answer, 1), func() {}
+	err = m.inLoop(r.Context(), func() error {
+		cancel = m.AwaitWeight(not, func(n int, err error) { c <- answer{n, err} })
+		return nil
+	})
+	if unixhttp.IsStarting(err) {
+		unixhttp.Reply(w, api.Weight{})
+		return
+	}
+	if err != nil {
+		unixhttp.Fail(w, http.StatusServiceUnavailable, err)
+		return
+	}
+	timeout, stop := m.d.Env.Clock.After(wait)
+	defer stop()
+	if wait == 0 {
+		timeout = nil
+	}
+	select {
+	case a := <-c:
+		if a.err != nil {
+			unixhttp.Fail(w, http.StatusServiceUnavailable, a.err)
+			return
+		}
+		unixhttp.Reply(w, api.Weight{Weight: a.n})
+	case <-timeout:
+		m.d.Loop.Post(cancel)
+		unixhttp.Reply(w, api.Weight{Weight: not})
+	case <-r.Context().Done():
+		m.d.Loop.Post(cancel)
+	}
+}
+
+// weightWait reads the parameters of a question for the weight.
+func weightWait(q url.Values) (not int, wait time.Duration, err error) {
+	if q.Get("not") == "" && q.Get("wait") == "" {
+		return 0, 0, nil
+	}
+	if not, err = strconv.Atoi(q.Get("not")); err != nil {
+		return 0, 0, fmt.Errorf("not=%.20q: it must be a weight", q.Get("not"))
+	}
+	seconds, err := strconv.Atoi(q.Get("wait"))
+	if most := int(maxWeightWait / time.Second); err != nil || seconds < 0 || seconds > most {
+		return 0, 0, fmt.Errorf("wait=%.20q: it must be a number of seconds, at most %d", q.Get("wait"), most)
+	}
+	return not, time.Duration(seconds) * time.Second, nil
+}

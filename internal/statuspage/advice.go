@@ -1,0 +1,154 @@
+package statuspage
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// This file decides whether a person is advised to go on without a node (docs/adr/0165). No other message names the
+// commands that do so.
+
+// Liveness is how much a Sign shows.
+type Liveness int
+
+const (
+	// Indirect is the word of a device, which may be the very thing that is broken.
+	Indirect Liveness = iota + 1
+	// Answering means that the machine itself answers. It may hang, or have stopped the cluster.
+	Answering
+	// Active means that the cluster, or a service, is running there.
+	Active
+)
+
+// Sign is a sign that a missing node is alive.
+type Sign struct {
+	// Node is "" if the sign may come from any of the missing nodes.
+	Node     string
+	Liveness Liveness
+	// Text is a clause, such as "n2 writes to the quorum disk".
+	Text string
+}
+
+// Signs is the result of a search for signs of life. The zero value says that nobody has searched.
+type Signs struct {
+	Found []Sign
+	// Searched names the nodes about which every source has answered, or has failed to.
+	Searched []string
+	// Off names the nodes that their fence devices call off.
+	Off []string
+	// Gap says why the search is not complete, or is "".
+	Gap string
+}
+
+// Strongest returns the first of the strongest signs of any of the nodes, or the zero value.
+func (s Signs) Strongest(nodes ...string) (best Sign) {
+	for _, sign := range s.Found {
+		if sign.Liveness > best.Liveness && (sign.Node == "" || slices.Contains(nodes, sign.Node)) {
+			best = sign
+		}
+	}
+	return best
+}
+
+// silent reports whether all of the nodes were searched for, and none has shown a sign of life.
+func (s Signs) silent(nodes ...string) bool {
+	return s.Strongest(nodes...).Liveness == 0 &&
+		!slices.ContainsFunc(nodes, func(n string) bool { return !slices.Contains(s.Searched, n) })
+}
+
+// onlyAddress returns the sign of a node that its fence device calls off, and whose address answers, if nothing else
+// speaks against going on without the nodes. Otherwise it returns the zero value.
+func (s Signs) onlyAddress(nodes []string) Sign {
+	sign, rest := s.Strongest(nodes...), s
+	rest.Found = slices.DeleteFunc(slices.Clone(s.Found), func(o Sign) bool { return o.Node == sign.Node })
+	if sign.Liveness != Answering || !slices.Contains(s.Off, sign.Node) || !rest.silent(nodes...) {
+		return Sign{}
+	}
+	return sign
+}
+
+// advise returns the advice to go on without some nodes if they are silent, and otherwise advice that is safe.
+func (s Signs) advise(goOn string, nodes ...string) string {
+	sign, names := s.Strongest(nodes...), strings.Join(nodes, ", ")
+	switch {
+	case s.silent(nodes...):
+		return goOn
+	case sign.Liveness != 0:
+		return sign.Advice(names)
+	case s.Gap != "":
+		return s.Gap
+	}
+	return `"haobox status" shows whether the cluster can continue without ` + names
+}
+
+// Advice names the sign, and says how to get on safely. missing names the nodes from which it may come.
+func (s Sign) Advice(missing string) string {
+	node := cmp.Or(s.Node, missing)
+	text := s.Text + `, so services may be running there: see "haobox status" on ` + node + ", and check the " +
+		"network, the firewall and the key between the nodes; if " + node + " cannot return, " +
+		"switch it off and check again"
+	if s.Liveness == Indirect || s.Node == "" {
+		text += " (if it is already off, see SIGNS OF LIFE in haobox(8))"
+	}
+	return text
+}
+
+// Awaited returns the nodes for whose signs of life the advice needs a search. There are none while a first attempt
+// to fence is under way, so that the search does not compete with it.
+func (f Facts) Awaited() (nodes []string) {
+	if f.Status == nil {
+		return nil
+	}
+	for _, n := range f.Status.Nodes {
+		if !f.Status.Quorate && !n.Online && !n.QDisk || f.Status.Quorate && f.fencingIsStuck(n.Name) {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes
+}
+
+// starting reports whether the cluster is starting. It then fences no node that it has never seen.
+func (f Facts) starting() bool {
+	return f.RGManager != nil || f.Status == nil || f.Status.ConfigVersion == 0
+}
+
+// fencingIsStuck reports whether a node is a victim that may stay one until a person acts.
+func (f Facts) fencingIsStuck(node string) bool {
+	return f.Fenced == nil && slices.ContainsFunc(f.Nodes, func(n api.FenceNode) bool {
+		if n.Name != node || n.State != api.NodeVictim {
+			return false
+		}
+		last, tried := f.lastAttempt(n)
+		return tried && !last.OK || f.lacksFenceMethod(node) || f.starting() || !f.Domain.DisarmedUntil.IsZero()
+	})
+}
+
+// confirmOff is the remedy for the wait for a victim.
+func (f Facts) confirmOff(node string) string {
+	if !f.Status.Quorate || !f.fencingIsStuck(node) {
+		return `"haobox why ` + node + `" shows how its fencing is going`
+	}
+	return f.Signs.advise(`if it is off, confirm that with "haobox fence confirm `+node+`"`, node)
+}
+
+// startAlone is the remedy for the wait for nodes that have not started. The command would fence all of them.
+func (f Facts) startAlone() string {
+	nodes := f.Awaited()
+	if sign := f.Signs.onlyAddress(nodes); sign.Node != "" {
+		return fmt.Sprintf(`%s, although its fence device says that it is off; only if another machine has taken `+
+			`that address, run "haobox cluster start --alone --confirm-off %s"`, sign.Text, sign.Node)
+	}
+	return f.Signs.advise("to continue without "+strings.Join(nodes, ", ")+`, run "haobox cluster start --alone"`,
+		nodes...)
+}
+
+func (f Facts) quorumRemedy() string {
+	if f.Awaited() == nil {
+		return `check the votes with "haobox node list", and correct them with "haobox config edit"`
+	}
+	return `check the network, or run "haobox cluster start"; ` + f.startAlone()
+}

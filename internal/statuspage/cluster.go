@@ -1,0 +1,195 @@
+package statuspage
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
+)
+
+// noForecast is the reason why nothing is promised without rgmanager's answer.
+const noForecast = "rgmanager cannot predict what would happen"
+
+// diskWorks reports whether this node can count on the quorum disk. d may be nil.
+func diskWorks(d *api.DiskStatus) bool { return d != nil && (d.Vote || d.NextInLine) }
+
+// Cluster returns the facts as whatif.Ask needs them. Votes are those of the engine, not those of cluster.conf.
+func (f Facts) Cluster() whatif.Cluster {
+	if f.Status == nil {
+		return whatif.Cluster{Obstacle: noForecast}
+	}
+	c := whatif.Cluster{Obstacle: f.obstacle(), States: map[string]whatif.State{}, Schedule: f.Schedule}
+	if f.Status.Layout != nil {
+		c.Arbiter = f.Status.Layout.Arbiter
+	}
+	c.Quorum = f.Status.Quorum
+	if device := f.votingDevice(); device != nil {
+		c.Arbiter.Disk, c.Arbiter.Votes = device.Qnetd == "", device.Votes
+	}
+	for _, n := range f.Status.Nodes {
+		if n.QDisk {
+			continue
+		}
+		node := f.layoutOf(n)
+		c.Nodes, c.States[n.Name] = append(c.Nodes, node), f.stateOf(n, node, c.Arbiter)
+		// A master that a cut separates from its router gives the disk up to a node that still hears one.
+		if d := f.Disk; d != nil && d.Master == node.ID && d.Successor == 0 && !d.Unreachable && len(d.Routed) < 2 {
+			c.Master = n.Name
+		}
+	}
+	return c
+}
+
+// Recorded returns a Facts.Schedule that looks forecasts up by the String of their departure. One that is missing has
+// a gap. The rgmanager of an older release makes none, but its status tells about the loss of single nodes.
+func Recorded(st *api.Status, known map[string]whatif.Forecast) func(whatif.Departure) whatif.Forecast {
+	return func(d whatif.Departure) whatif.Forecast {
+		forecast, found := known[d.String()]
+		switch n := st.Node(d.Nodes[0]); {
+		case found:
+			return forecast
+		case st.Layout != nil || !st.GroupMember || len(d.Nodes) > 1:
+			forecast.Gaps = []whatif.Gap{{Topic: whatif.OfState, Text: noForecast}}
+		case strandedBy(st, n) != "":
+			forecast.Gaps = []whatif.Gap{{Topic: whatif.OfService, Text: strandedBy(st, n)}}
+		}
+		return forecast
+	}
+}
+
+// strandedBy returns what the status of an older release has against the loss of a node, or "".
+func strandedBy(st *api.Status, n *api.Node) string {
+	for _, g := range st.Services {
+		if f := FailoverOf(st, &g); f != nil && g.Owner == n.ID && len(f.To) == 0 {
+			return "for " + shortName(g.Name) + ", " + f.Text
+		}
+	}
+	return n.StrandedOnLoss
+}
+
+// layoutOf returns a node of the layout. Without one, it is in no site, and has the methods that its proof names.
+func (f Facts) layoutOf(n api.Node) whatif.Node {
+	node := whatif.Node{Name: n.Name, ID: int(n.ID)}
+	if l := f.Status.Layout; l != nil {
+		if i := slices.IndexFunc(l.Nodes, func(x whatif.Node) bool { return x.Name == n.Name }); i >= 0 {
+			node = l.Nodes[i]
+		}
+	} else if proof := f.proofOf(n.Name).Proof; proof != nil {
+		for _, a := range proof.Answers {
+			node.Methods = append(node.Methods, whatif.Method{Name: a.Method, Needs: []whatif.Need{whatif.NeedsHost}})
+		}
+	}
+	node.Votes = n.Votes
+	return node
+}
+
+func (f Facts) stateOf(n api.Node, node whatif.Node, arbiter whatif.Arbiter) whatif.State {
+	s := whatif.State{Offline: !n.Online, Unfenceable: f.unfenceable(n.Name), NoArbiter: !f.hasArbiter(n, arbiter)}
+	s.Standby = n.Standby
+	proof, _ := f.reachableProof(n.Name)
+	noWatchdog := f.Disk != nil && slices.Contains(f.Disk.Unfenceable, int(n.ID)) // The proof may be minutes old.
+	for _, m := range node.Methods {
+		if !proof.MethodWorks(m.Name) || noWatchdog && slices.Contains(m.Needs, whatif.NeedsQuorumDisk) {
+			s.Unproven = append(s.Unproven, m.Name)
+		}
+	}
+	if node.Hypervisor == whatif.ZVM && len(node.Hosts) > 1 {
+		if i := slices.IndexFunc(f.Reports, func(r api.NodeReport) bool { return r.Node == n.Name }); i >= 0 {
+			s.Host = f.Reports[i].LPAR
+		}
+		s.HostUnknown = s.Host == ""
+	}
+	return s
+}
+
+// votingDevice returns the quorum disk or the quorum device if the engine knows it and its votes, or else nil.
+func (f Facts) votingDevice() *api.Node {
+	if i := slices.IndexFunc(f.Status.Nodes, func(n api.Node) bool { return n.QDisk && n.Votes > 0 }); i >= 0 {
+		return &f.Status.Nodes[i]
+	}
+	return nil
+}
+
+// hasArbiter reports whether a member could get the votes of the quorum disk or the quorum device.
+func (f Facts) hasArbiter(n api.Node, arbiter whatif.Arbiter) bool {
+	if arbiter.Votes > 0 && f.votingDevice() == nil {
+		return false
+	}
+	if !arbiter.Disk {
+		return n.DeviceVote && !f.reported(KindQdeviceNotVoting, n.Name)
+	}
+	if !diskWorks(f.Disk) || f.Disk.Unreachable || f.reported(KindDiskUnreachable, n.Name) {
+		return false
+	}
+	// With an older release, a node outside of the cluster becomes the next master if it has the lower id.
+	outranked := f.Disk.ByID && f.Disk.Master != int(n.ID) &&
+		slices.ContainsFunc(f.Status.Nodes, func(o api.Node) bool {
+			return !o.Online && o.ID < n.ID && slices.Contains(f.Disk.Visible, int(o.ID))
+		})
+	return !outranked && (n.Local || slices.Contains(f.Disk.Visible, int(n.ID)))
+}
+
+// unfenceable says why no fence method of a node counts, or returns "".
+func (f Facts) unfenceable(node string) string {
+	switch {
+	case f.reported(KindUnguarded, node):
+		return "sbd is not protecting it"
+	case f.outOfReach(node) != "":
+		return f.outOfReach(node)
+	case !f.proven(node):
+		return "fencing is not proven"
+	}
+	return ""
+}
+
+// obstacle says why the cluster would recover from no failure now, or returns "".
+func (f Facts) obstacle() string {
+	st := f.Status
+	switch {
+	case !st.Quorate:
+		return "there is no quorum"
+	case f.RGManager != nil || st.ConfigVersion == 0 || st.Quorum == 0:
+		return noForecast
+	case f.Fenced != nil || f.Domain.Stale || !f.Domain.Joined:
+		return "fenced is not working on this node"
+	case !st.DisarmedUntil.IsZero() || !f.Domain.DisarmedUntil.IsZero():
+		return "the cluster is in maintenance mode"
+	case st.Locked:
+		return "services are locked"
+	}
+	var reported Page
+	reported.judgeReports(f)
+	for _, x := range reported.Problems {
+		if x.Kind == KindSSIMemberAway && x.Level == api.LevelBad { // the last proof does not know of that yet
+			return "fence device " + x.Object + " may fail without a member of its SSI cluster"
+		}
+	}
+	return cmp.Or(f.unsettledNode(), reported.silence())
+}
+
+// unsettledNode describes a node that is neither a full member nor known to be off, or returns "".
+func (f Facts) unsettledNode() string {
+	for _, n := range f.Nodes {
+		if n.State == api.NodeVictim {
+			return n.Name + " is not fenced yet"
+		}
+		if n.ProvenOffAt != 0 {
+			return n.Name + " has just failed"
+		}
+		if n.Silent {
+			return n.Name + " is not responding"
+		}
+	}
+	for _, n := range f.Status.Nodes {
+		switch {
+		case n.QDisk || !n.Online:
+			continue
+		case !n.RGManager:
+			return "rgmanager is not working on " + n.Name
+		case f.fenceState(n.Name) != api.NodeMember:
+			return n.Name + " is not in the fence domain"
+		}
+	}
+	return ""
+}

@@ -1,0 +1,330 @@
+package statuspage
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// The kinds of problems with replicated data.
+const (
+	KindNoFailover   api.ProblemKind = "no-failover"
+	KindNotStreaming api.ProblemKind = "not-streaming"
+	KindWaitEligible api.ProblemKind = "wait-eligible"
+)
+
+// Copy is one copy in the row of its service.
+type Copy struct {
+	// Name is the name that commands take for it, such as "pg@n1".
+	Name  string    `json:"name"`
+	Node  string    `json:"node"`
+	Level api.Level `json:"level"`
+	State string    `json:"state"`
+	Flags []string  `json:"flags,omitempty"`
+	// Health says whether it serves.
+	Health Serving `json:"health,omitzero"`
+	// Role is as in api.Service.
+	Role string `json:"role,omitempty"`
+	// Synchronous says that it is the standby that has every acknowledged commit.
+	Synchronous bool `json:"synchronous,omitempty"`
+	// Follower is set for a standby that receives the data, if rgmanager knows that.
+	Follower *resource.Follower `json:"follower,omitempty"`
+	// Remote is as in api.CopyData.
+	Remote bool `json:"remote,omitempty"`
+	// Unneeded says that it is stopped for no fault of its own.
+	Unneeded bool `json:"unneeded,omitempty"`
+	// Why is what ServiceRow.Why is for a service.
+	Why string `json:"why,omitempty"`
+}
+
+// Failover says what would become of a started service with <promote> if its node failed now.
+type Failover struct {
+	// To are the nodes that could be promoted.
+	To []string `json:"to"`
+	// Lossless says that they have every acknowledged commit. Otherwise Text says what is known.
+	Lossless bool `json:"lossless"`
+	// Text is the same in words.
+	Text string `json:"text"`
+}
+
+// Started reports whether the copy is started.
+func (c Copy) Started() bool { return c.State == api.ServiceStarted.String() }
+
+// Word returns the role of a started copy, and otherwise its state.
+func (c Copy) Word() string {
+	switch {
+	case c.Synchronous:
+		return "synchronous standby"
+	case c.Follower != nil && c.Remote:
+		return "remote standby"
+	case c.Follower != nil:
+		return "standby"
+	}
+	return cmp.Or(c.Role, c.State)
+}
+
+// Lag says how far a standby is behind, or returns "".
+func (c Copy) Lag() string {
+	if c.Follower == nil {
+		return ""
+	}
+	text := "lag " + size(c.Follower.Lag)
+	if c.Follower.Backlog > 0 {
+		text += ", " + size(c.Follower.Backlog) + " to replay"
+	}
+	return text
+}
+
+func size(bytes uint64) string {
+	unit := 0
+	for ; bytes >= 10<<10 && unit < 4; unit++ {
+		bytes >>= 10
+	}
+	return fmt.Sprint(bytes, " ", [...]string{"B", "KiB", "MiB", "GiB", "TiB"}[unit])
+}
+
+// String returns "n2 synchronous standby (lag 0 B)" and the like.
+func (c Copy) String() string {
+	text := strings.Join(append([]string{c.Node + " " + c.Word()}, c.Flags...), ", ")
+	if c.Follower != nil {
+		text += " (" + c.Lag() + ")"
+	}
+	return text
+}
+
+// Nodes returns the node of a service, or the nodes of its started copies.
+func (g ServiceRow) Nodes() (names []string) {
+	for _, c := range g.Copies {
+		if c.Started() {
+			names = append(names, c.Node)
+		}
+	}
+	if g.Node != "" {
+		return []string{g.Node}
+	}
+	return names
+}
+
+// Notes says what is known of the copies, or of a failover. It is "" for other services, and for copies that are all
+// started and have no roles.
+func (g ServiceRow) Notes() string {
+	var notes []string
+	for _, c := range g.Copies {
+		if !c.Started() || c.Role != "" || c.Flags != nil {
+			notes = append(notes, c.String())
+		}
+	}
+	if g.Failover != nil {
+		notes = append(notes, g.Failover.Text)
+	}
+	return strings.Join(notes, "; ")
+}
+
+// CopiesOf describes the copies of a service without judging them.
+func CopiesOf(st *api.Status, name string) (out []Copy) {
+	all := st.Copies(name)
+	if all == nil {
+		return nil
+	}
+	var data api.Replication
+	if role := promoter(st, name); role != nil {
+		data = *role.Replication
+	}
+	for _, g := range all {
+		c := Copy{Name: shortName(g.Name), Node: g.CopyOn, State: g.State.String(), Flags: g.Flags.Names(),
+			Role: g.Role, Remote: data.On(g.CopyOn).Remote, Unneeded: st.Unneeded(&g),
+			Health: ServingOf(&g), Why: cmp.Or(g.Reason, g.Wait.Text)}
+		i := slices.IndexFunc(data.Followers, func(f resource.Follower) bool { return f.Node == g.CopyOn })
+		if i >= 0 && g.Role == api.RoleUnpromoted {
+			c.Follower, c.Synchronous = &data.Followers[i], data.SyncStandby == g.CopyOn
+		}
+		out = append(out, c)
+	}
+	return out
+}
+
+// promoter returns the started service that promotes the copies of a service, or nil.
+func promoter(st *api.Status, name string) *api.Service {
+	for i := range st.Services {
+		g := &st.Services[i]
+		if g.Replication != nil && g.State == api.ServiceStarted && slices.Contains(g.Replication.Copies, name) {
+			return g
+		}
+	}
+	return nil
+}
+
+// FailoverOf returns nil unless g has <promote>, has no copies itself, and is known to run.
+func FailoverOf(st *api.Status, g *api.Service) *Failover {
+	data := g.Replication
+	if data == nil || g.CopyOf != "" || g.State != api.ServiceStarted || g.Wait.For != "" {
+		return nil
+	}
+	standby := st.Node(data.SyncStandby)
+	unready := standby != nil && slices.ContainsFunc(standby.Lacks, func(x api.Shortfall) bool {
+		return x.Service == "" || x.Service == g.Name
+	})
+	switch {
+	case data.Synchronous && data.SyncStandby != "" && (unready || unfit(data.On(data.SyncStandby)) != ""):
+		return &Failover{[]string{}, false, "a failover to " + data.SyncStandby + " would fail now"}
+	case data.Synchronous && data.SyncStandby != "":
+		return promise(data, g.OwnerName)
+	case data.Synchronous:
+		return &Failover{[]string{}, false, "a failover is not possible now"}
+	case len(data.Eligible) == 0: // Some agents give scores only once the promoted copy is gone.
+		return &Failover{[]string{}, false, "the agent reports no other instance that can be promoted"}
+	}
+	return &Failover{data.Eligible, false,
+		"the agent allows a failover to " + strings.Join(data.Eligible, " or ") + ", which may lose data"}
+}
+
+// copiesRow judges the copies of a service, and returns their one row.
+func (j *serviceJudge) copiesRow(name string) ServiceRow {
+	st := j.f.Status
+	all := st.Copies(name)
+	row := ServiceRow{Name: shortName(name), Copies: CopiesOf(st, name)}
+	// If none is needed, nothing runs the service. That is its problem, which the first copy tells.
+	none := !slices.ContainsFunc(row.Copies, func(c Copy) bool { return !c.Unneeded })
+	for i, g := range all {
+		c := &row.Copies[i]
+		if c.Unneeded && (!none || i > 0) {
+			continue
+		}
+		if g.Reason != "" && (g.State == api.ServiceStarting || g.State == api.ServiceStopping) {
+			g.State = api.ServiceStopped // so that the problem does not end with each attempt
+			g.Wait = api.Wait{For: api.WaitForRetry, Text: "it failed, and will be retried"}
+		}
+		own := j.row(g)
+		c.State, c.Why = own.State, own.Why()
+		c.Level = max(own.Level, j.judgeStream(g, c), j.judgeData(g, c))
+		row.Level = max(row.Level, c.Level)
+		if own.Health.InDoubt() {
+			own.Health.Text = c.Name + " " + own.Health.Text
+		}
+		row.Health = row.Health.worse(own.Health)
+		if own.Since.After(row.Since) {
+			row.Since = own.Since
+		}
+		row.Promotes, row.Failures = own.Promotes, row.Failures+own.Failures
+		if own.Waits != "" && row.Waits == "" {
+			row.Waits, row.Reason, row.Remedy = c.Node+": "+own.Waits, own.Reason, own.Remedy
+		}
+	}
+	sum := st.Summary(name)
+	row.State, row.Flags = sum.State.String(), sum.Flags.Names()
+	if sum.State != api.ServiceFailed && row.Nodes() != nil {
+		row.State = api.ServiceStarted.String()
+	}
+	return row
+}
+
+// settling returns LevelBusy while replication may still be starting after the last of some transitions.
+func (j *serviceJudge) settling(times ...time.Time) api.Level {
+	if j.f.Now.Sub(slices.MaxFunc(times, time.Time.Compare)) < slowAfter {
+		return api.LevelBusy
+	}
+	return api.LevelBad
+}
+
+// judgeStream adds the problem of a standby that the primary does not list, and returns its level.
+func (j *serviceJudge) judgeStream(g api.Service, c *Copy) api.Level {
+	if g.Role != api.RoleUnpromoted || c.Follower != nil || g.Wait.For != "" {
+		return api.LevelGood
+	}
+	role := promoter(j.f.Status, g.CopyOf)
+	if role == nil || !role.Replication.Synchronous || role.Wait.For != "" {
+		return api.LevelGood
+	}
+	if reports(role.Replication.On(role.OwnerName), resource.ProblemBypassed) {
+		c.Why = "it cannot become the synchronous standby"
+		return api.LevelBusy // The primary's problem has the cause.
+	}
+	x := api.Problem{Level: j.settling(g.Transition, role.Transition), Kind: KindNotStreaming, Object: c.Name,
+		Text: c.Name + " is not replicating from " + role.OwnerName + ", or is falling behind"}
+	if x.Level == api.LevelBad {
+		x.Remedy = "check the network between them; rgmanager.log on " + c.Node + " shows what the instance is doing"
+	}
+	j.add(x)
+	c.Why = "it is not replicating, or is falling behind"
+	return x.Level
+}
+
+// judgeFailover adds the problem of a role without a synchronous standby.
+func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
+	if g.Replication == nil {
+		return
+	}
+	for _, name := range g.Replication.Copies {
+		row.Promotes = append(row.Promotes, shortName(name))
+	}
+	row.Failover = FailoverOf(j.f.Status, &g)
+	if node := g.Replication.AwaitsFencing; node != "" && row.Failover != nil {
+		j.addProblem(api.LevelBad, resource.ProblemCommitsWait, row.Name,
+			"the commits of "+row.Name+" wait until its synchronous standby "+node+" is fenced",
+			`"haobox why `+node+`" shows the progress`)
+		row.Level = api.LevelBad
+	}
+	if row.Failover == nil || !g.Replication.Synchronous || g.Replication.SyncStandby != "" {
+		return // judgeData tells of a standby that is unfit
+	}
+	x := api.Problem{Level: api.LevelBad, Kind: KindNoFailover, Object: row.Name,
+		Text: row.Name + " has no synchronous standby: a failover is not possible now"}
+	for _, name := range g.Replication.Copies {
+		x.Remedy = "bring another instance of " + shortName(name) + " back; " +
+			`"haobox service show ` + shortName(name) + `" shows what each one is waiting for`
+		for _, other := range j.f.Status.Copies(name) {
+			if other.State.Running() && other.Owner != g.Owner && other.Reason == "" {
+				x.Level = min(x.Level, j.settling(g.Transition, other.Transition))
+			}
+		}
+	}
+	if x.Level != api.LevelBad || reports(g.Replication.On(g.OwnerName), resource.ProblemBypassed) {
+		x.Remedy = ""
+	}
+	row.Level = max(row.Level, x.Level)
+	j.add(x)
+}
+
+// ofRelation is ofWait for the obstacles that come from copies, roles and the order of services.
+func (j *serviceJudge) ofRelation(g api.Service) api.Problem {
+	name, on := shortName(g.ConfiguredName()), g.Wait.On
+	x := api.Problem{Level: api.LevelBad}
+	switch g.Wait.For {
+	case api.WaitForCopy:
+		x.Kind, x.Level = KindWaitDependency, api.LevelBusy
+		x.Remedy = `"haobox why ` + name + `" shows which instance`
+		for _, c := range j.f.Status.Services {
+			needed := g.Replication == nil || slices.Contains(g.Replication.Copies, c.CopyOf)
+			if c.CopyOn == on && needed && c.State == api.ServiceDisabled &&
+				strings.Contains(g.Wait.Text, shortName(c.CopyOf)) {
+				x.Level, x.Remedy = api.LevelBad, `start both with "haobox service start `+shortName(c.CopyOf)+`"`
+			}
+		}
+	case api.WaitForService:
+		x.Kind, x.Level, x.Remedy = KindWaitDependency, api.LevelBusy, `see "haobox why `+shortName(on)+`"`
+	case api.WaitForPromotable:
+		x.Kind, x.Remedy = KindWaitEligible, eligibleRemedy(g)
+	case api.WaitForDecision:
+		x.Kind, x.Remedy = KindWaitDecision, decisionRemedy(g)
+	default:
+		x.Level, x.Kind = api.LevelBusy, KindChanging
+	}
+	return x
+}
+
+func eligibleRemedy(g api.Service) string {
+	promote := `"haobox service promote ` + shortName(g.Name) + ` NODE`
+	switch {
+	case g.Wait.On != "":
+		return "bring " + g.Wait.On + " and its instance back; if its data is gone for good, " +
+			promote + ` --accept-loss" continues without it`
+	case g.Replication != nil && g.Replication.Synchronous:
+		return "choose the node that has the data with " + promote + `"`
+	}
+	return "the agent's log may say why; " + promote + ` --accept-loss" overrides the agent`
+}

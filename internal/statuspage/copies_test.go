@@ -1,0 +1,129 @@
+package statuspage
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// TestCopies: a role is green only with a synchronous standby, and a copy that nobody needs is no problem.
+func TestCopies(t *testing.T) {
+	t.Parallel()
+	type parts struct {
+		*Facts
+		db, primary, standby *api.Service
+	}
+	alone := func(p parts) { p.db.Replication.SyncStandby, p.db.Replication.Followers = "", nil }
+	stop := func(g *api.Service, wait api.Obstacle, on string) {
+		g.State, g.Owner, g.Role, g.Wait = api.ServiceStopped, 0, "", api.Wait{For: wait, On: on, Text: "waits"}
+	}
+	ocf := func(p parts) { *p.db.Replication = api.Replication{Copies: []string{"service:pg"}} }
+	seen := func(primary, standby api.CopyData) func(parts) {
+		primary.Node, standby.Node = "CNODE1", "CNODE2"
+		return func(p parts) { p.db.Replication.Data = []api.CopyData{primary, standby} }
+	}
+	sick := func(h resource.Health) api.CopyData { return api.CopyData{Health: h} }
+	settings := func(all ...resource.Digest) api.CopyData { return sick(resource.Health{Digests: all}) }
+	finds := func(kind, atRisk string) api.CopyData {
+		return sick(resource.Health{Problems: []resource.Problem{{Kind: kind, AtRisk: atRisk, Minor: true}}})
+	}
+	same, none := resource.Digest{Name: "fsync", Sum: 1}, api.CopyData{}
+	for _, tc := range []struct {
+		name           string
+		change         func(parts)
+		problems, text string
+	}{
+		{"all is well", func(parts) {}, "", "CNODE1 promoted; CNODE2 synchronous standby (lag 20 KiB)"},
+		{"it does not stream", alone, "2 no-failover db, 2 not-streaming pg@CNODE2", "Cannot lose CNODE1: for db, a"},
+		{"it has just started", func(p parts) { alone(p); p.standby.Transition = now },
+			"1 no-failover db, 1 not-streaming pg@CNODE2", "a failover is not possible now"},
+		{"its node is on standby", func(p parts) {
+			alone(p)
+			stop(p.standby, api.WaitForStandby, "CNODE2")
+			p.Status.Nodes[1].Standby = true
+		}, "2 no-failover db, 1 node-standby CNODE2", "CNODE2 stopped"},
+		{"a spare copy", func(p parts) { ocf(p); stop(p.standby, api.WaitForVacancy, "") }, "", "no other instance"},
+		{"an attempt does not end the problem", func(p parts) {
+			ocf(p)
+			p.standby.State, p.standby.Role, p.standby.Reason = api.ServiceStarting, "", "no host answers"
+		}, "2 wait-retry pg@CNODE2", "no host answers"},
+		{"no copy may run", func(p parts) {
+			stop(p.db, api.WaitForCopy, "CNODE1")
+			stop(p.primary, api.WaitForCondition, "site=east")
+			stop(p.standby, api.WaitForCondition, "site=east")
+			p.primary.Wait.Remedy = "make site=east true for a node"
+		}, "2 wait-place pg@CNODE1, 1 wait-dependency db", "make site=east true"},
+		{"none is eligible", func(p parts) { stop(p.db, api.WaitForPromotable, "CNODE1") },
+			"2 wait-eligible db", "haobox service promote db NODE --accept-loss"},
+		{"data and record disagree", func(p parts) { stop(p.db, api.WaitForDecision, "CNODE1") },
+			"2 wait-decision db", "haobox service promote db NODE --accept-loss"},
+		{"one copy holds everything", func(p parts) {
+			stop(p.db, api.WaitForDecision, "CNODE1")
+			seen(none, api.CopyData{Complete: true})(p)
+		}, "2 wait-decision db", `"haobox service promote db CNODE2"`},
+		{"the standby is unfit", seen(none, sick(resource.Health{Unfit: "full"})), "2 standby-unfit pg@CNODE2",
+			"a failover to CNODE2 would fail now"},
+		{"its node is ready for nothing", func(p parts) { p.Status.Nodes[1].Lacks = []api.Shortfall{{Text: "full"}} },
+			"2 node-not-ready CNODE2", "a failover to CNODE2 would fail now"},
+		{"its node cannot start the role", func(p parts) {
+			p.Status.Nodes[1].Lacks = []api.Shortfall{{Service: p.db.Name}}
+		}, "2 node-not-ready CNODE2", "a failover to CNODE2 would fail now"},
+		{"its node cannot start another service", func(p parts) {
+			p.Status.Nodes[1].Lacks = []api.Shortfall{{Service: "service:other"}}
+		}, "2 node-not-ready CNODE2", "lose no commit"},
+		{"the standby is stalled", seen(none, sick(resource.Health{Stalled: "frozen"})), "2 disk-stalled pg@CNODE2",
+			"Cannot lose CNODE1: for db, a failover to CNODE2 would fail now"},
+		{"the standby is stale", seen(none, api.CopyData{Stale: true}), "1 standby-stale pg@CNODE2", "lose no commit"},
+		{"the agent has problems", seen(sick(resource.Health{Problems: []resource.Problem{
+			{Kind: "archive", Text: "it fails", Remedy: "repair"}, {Kind: "slot", Text: "one", Minor: true},
+		}}), none), "2 archive pg@CNODE1, 1 slot pg@CNODE1", "pg@CNODE1: it fails"},
+		{"some commits do not wait", seen(finds("async", "commits of role a"), none), "1 async pg@CNODE1",
+			"a failover to CNODE2 may lose commits of role a"},
+		{"the standby does not flush", seen(none, finds("fsync", "some")), "1 fsync pg@CNODE2", "may lose some"},
+		{"the primary could not be asked", seen(finds(resource.ProblemUnchecked, ""), none),
+			"1 failover-unchecked pg@CNODE1", "it is unknown whether"},
+		{"the standby is bypassed", func(p parts) { alone(p); seen(finds(resource.ProblemBypassed, ""), none)(p) },
+			"2 no-failover db, 1 standby-bypassed pg@CNODE1", "a failover is not possible now"},
+		{"the standby lacks a slot", seen(sick(resource.Health{Slots: []string{"a", "b"}}),
+			sick(resource.Health{Slots: []string{"a", "c"}})), "1 logical-slot pg@CNODE2", "may lose them: b;"},
+		{"the settings differ", seen(settings(same, resource.Digest{Name: "b", Sum: 1}),
+			settings(resource.Digest{Name: "a"}, same, resource.Digest{Name: "b", Sum: 2})),
+			"1 settings-differ pg@CNODE2", "differs from the primary in a, b;"},
+		{"they admit other clients", seen(settings(resource.Digest{Name: resource.ClientsDigest}),
+			settings(resource.Digest{Name: resource.ClientsDigest, Sum: 1})),
+			"2 client-rules-differ pg@CNODE2", "may refuse clients"},
+		{"an older release does not say whom it admits",
+			seen(settings(same), settings(same, resource.Digest{Name: resource.ClientsDigest})), "", "lose no commit"},
+		{"the agent names the kind of a stall", seen(sick(resource.Health{Stalled: "full",
+			Problems: []resource.Problem{{Kind: "disk-full", Text: "full", Remedy: "free"}}}), none),
+			"2 disk-full pg@CNODE1", "pg@CNODE1: full"},
+		{"one has not reported its settings", seen(settings(same), none), "", "lose no commit"},
+	} {
+		f, old := well(), now.Add(-time.Hour)
+		f.Status.Services = []api.Service{
+			{Name: "service:db", State: api.ServiceStarted, Owner: 1, OwnerName: "CNODE1", Transition: old,
+				Replication: &api.Replication{Copies: []string{"service:pg"}, Synchronous: true, SyncStandby: "CNODE2",
+					Followers: []resource.Follower{{Node: "CNODE2", Lag: 20 << 10}}}},
+			{Name: "service:pg@CNODE1", State: api.ServiceStarted, Owner: 1, Transition: old,
+				CopyOf: "service:pg", CopyOn: "CNODE1", Role: api.RolePromoted},
+			{Name: "service:pg@CNODE2", State: api.ServiceStarted, Owner: 2, Transition: old,
+				CopyOf: "service:pg", CopyOn: "CNODE2", Role: api.RoleUnpromoted},
+		}
+		all := f.Status.Services
+		tc.change(parts{&f, &all[0], &all[1], &all[2]})
+		f.Schedule = Recorded(f.Status, nil)
+		p := Judge(f)
+		var got []string
+		for _, x := range p.Problems {
+			got = append(got, fmt.Sprint(int(x.Level), " ", x.Kind, " ", x.Object))
+		}
+		text := p.Text(View{Now: now})
+		if strings.Join(got, ", ") != tc.problems || len(p.Services) != 2 || !strings.Contains(text, tc.text) {
+			t.Errorf("%s: got %q, want %q and %q in\n%s", tc.name, got, tc.problems, tc.text, text)
+		}
+	}
+}

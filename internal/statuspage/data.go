@@ -1,0 +1,142 @@
+package statuspage
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// The kinds of problems that the data of a copy show. Its agent names further ones.
+const (
+	KindWaitDecision   api.ProblemKind = "wait-decision"
+	KindDiskStalled    api.ProblemKind = "disk-stalled"
+	KindStandbyUnfit   api.ProblemKind = "standby-unfit"
+	KindStandbyStale   api.ProblemKind = "standby-stale"
+	KindSettingsDiffer api.ProblemKind = "settings-differ"
+	KindClientsDiffer  api.ProblemKind = "client-rules-differ"
+)
+
+// unfit returns why the promotion of a copy would fail now, or "".
+func unfit(d api.CopyData) string { return cmp.Or(d.Health.Stalled, d.Health.Unfit) }
+
+// reports says whether the last check of a copy has found a problem of a kind.
+func reports(d api.CopyData, kind string) bool {
+	return slices.ContainsFunc(d.Health.Problems, func(p resource.Problem) bool { return p.Kind == kind })
+}
+
+// promise says what a failover to the synchronous standby would lose, by the last checks of both servers.
+func promise(data *api.Replication, primary string) *Failover {
+	var risks []string
+	for _, p := range slices.Concat(data.On(primary).Health.Problems, data.On(data.SyncStandby).Health.Problems) {
+		if p.AtRisk != "" && !slices.Contains(risks, p.AtRisk) {
+			risks = append(risks, p.AtRisk)
+		}
+	}
+	f := &Failover{To: []string{data.SyncStandby}, Text: "a failover to " + data.SyncStandby}
+	switch {
+	case risks != nil:
+		f.Text += " may lose " + strings.Join(risks, " and ")
+	case reports(data.On(primary), resource.ProblemUnchecked):
+		f.Text += " is possible, but it is unknown whether all commits wait for that node"
+	default:
+		f.Lossless, f.Text = true, f.Text+" would lose no commit"
+	}
+	return f
+}
+
+// missingSlots returns the logical slots of a primary that a standby lacks.
+func missingSlots(standby, primary resource.Health) []string {
+	return slices.DeleteFunc(slices.Clone(primary.Slots), func(name string) bool {
+		return slices.Contains(standby.Slots, name)
+	})
+}
+
+// judgeData adds the problems that the checks of a synchronous copy have seen, and returns the worst level.
+func (j *serviceJudge) judgeData(g api.Service, c *Copy) (worst api.Level) {
+	i := slices.IndexFunc(j.f.Status.Services, func(role api.Service) bool {
+		return role.Replication != nil && slices.Contains(role.Replication.Copies, g.CopyOf)
+	})
+	if i < 0 || g.State != api.ServiceStarted {
+		return api.LevelGood
+	}
+	role := j.f.Status.Services[i]
+	add := func(level api.Level, kind api.ProblemKind, text, remedy string) {
+		j.add(api.Problem{Level: level, Kind: kind, Object: c.Name, Text: c.Name + text, Remedy: remedy})
+		worst = max(worst, level)
+	}
+	d := role.Replication.On(g.CopyOn)
+	named := slices.ContainsFunc(d.Health.Problems, func(p resource.Problem) bool {
+		return p.Text == d.Health.Stalled
+	})
+	switch {
+	case d.Health.Stalled != "" && !named:
+		add(api.LevelBad, KindDiskStalled, " is stalled: "+d.Health.Stalled, "check the storage on "+d.Node)
+	case d.Health.Unfit != "":
+		add(api.LevelBad, KindStandbyUnfit, " could not be promoted: "+d.Health.Unfit, "fix that on "+d.Node)
+	case d.Stale && c.Follower != nil:
+		add(api.LevelBusy, KindStandbyStale, " is lagging in replay, so it does not get the read-only address", "")
+	}
+	for _, p := range d.Health.Problems {
+		if p.Kind == resource.ProblemCommitsWait && role.Replication.AwaitsFencing != "" {
+			continue // judgeFailover knows more.
+		}
+		level := api.LevelBad
+		if p.Minor {
+			level = api.LevelBusy
+		}
+		add(level, api.ProblemKind(p.Kind), ": "+p.Text, p.Remedy)
+	}
+	primary := role.Replication.On(role.OwnerName).Health.Digests
+	if clientsDiffer(d.Health.Digests, primary) && !d.Remote {
+		add(api.LevelBad, KindClientsDiffer,
+			" and the primary have different client rules in pg_hba.conf, so one of them may refuse clients",
+			`make those rules the same; "haobox postgres hba" changes all instances`)
+	}
+	if names := missingSlots(d.Health, role.Replication.On(role.OwnerName).Health); len(names) > 0 {
+		add(api.LevelBusy, resource.ProblemSlot, " has no current copy of these logical slots, so a failover to it "+
+			"may lose them: "+strings.Join(names, ", "),
+			"wait until their subscribers have caught up; if this persists, the server's log has the reason")
+	}
+	if names := drift(d.Health.Digests, primary); names != nil {
+		add(api.LevelBusy, KindSettingsDiffer, " differs from the primary in "+strings.Join(names, ", "),
+			`"haobox postgres set" and "haobox postgres hba" change all instances`)
+	}
+	return worst
+}
+
+func isForClients(d resource.Digest) bool { return d.Name == resource.ClientsDigest }
+
+// clientsDiffer reports whether two copies are known to admit different clients.
+func clientsDiffer(a, b []resource.Digest) bool {
+	i, k := slices.IndexFunc(a, isForClients), slices.IndexFunc(b, isForClients)
+	return i >= 0 && k >= 0 && a[i] != b[k]
+}
+
+// drift returns the sorted names of the settings in which two copies differ. It is nil if either has reported none.
+func drift(a, b []resource.Digest) (names []string) {
+	if len(a) == 0 || len(b) == 0 {
+		return nil
+	}
+	for _, d := range slices.Concat(a, b) {
+		if !isForClients(d) && (!slices.Contains(a, d) || !slices.Contains(b, d)) {
+			names = append(names, d.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// decisionRemedy names the commands that lead on when data and record disagree.
+func decisionRemedy(g api.Service) string {
+	data, name := *cmp.Or(g.Replication, &api.Replication{}), shortName(g.Name)
+	repair := "if a node has the wrong data, mount its disk and restart its instance; "
+	if i := slices.IndexFunc(data.Data, func(d api.CopyData) bool { return d.Complete && !d.Remote }); i >= 0 {
+		node := data.Data[i].Node
+		return repair + `or run "haobox service promote ` + name + " " + node + `", ` +
+			"because " + node + " has all known data"
+	}
+	return repair + `if the newest data is gone for good, run "haobox service promote ` + name + ` NODE --accept-loss"`
+}

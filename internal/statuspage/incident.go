@@ -1,0 +1,411 @@
+// This file groups the problems of a page by their causes (docs/adr/0131). It looks at kinds and names, and never at
+// the text of a problem.
+
+package statuspage
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// Incident is one cause with all problems that follow from it.
+type Incident struct {
+	// Level is that of its worst problem.
+	Level api.Level `json:"level"`
+	// Headline says in one line which services are down, if any, and what the cause is.
+	Headline string `json:"headline"`
+	// Down names the services that do not serve their clients because of it.
+	Down []string `json:"down,omitempty"`
+	// Cause is what has to be fixed. For a fence device it is of the kind fencing-broken, and speaks of the device.
+	Cause api.Problem `json:"cause"`
+	// Fault is set if the cause is a fence device.
+	Fault *FenceFault `json:"fence_fault,omitempty"`
+	// Effects are what follows from the cause, without the output of fence agents, and without remedies.
+	Effects []api.Problem `json:"effects"`
+	// Problems are those of the page that belong to the incident, unchanged.
+	Problems []api.Problem `json:"problems"`
+	// LastError is the application's own error, if the cause is a service that has written one.
+	LastError api.LastError `json:"last_error,omitzero"`
+
+	// outage is "web is down" or the like, or "" without Down.
+	outage string
+}
+
+// Has reports whether a problem belongs to the incident.
+func (x Incident) Has(kind api.ProblemKind, object string) bool {
+	return slices.ContainsFunc(x.Problems, func(p api.Problem) bool { return p.Kind == kind && p.Object == object })
+}
+
+// Incidents returns the page's problems grouped by cause. The incident that keeps most services down comes first, and
+// then the worst. Each problem is in exactly one. A problem whose cause is not known, such as one of a newer release,
+// is an incident of its own.
+func (p *Page) Incidents() []Incident {
+	g := newGrouping(p)
+	for i := range p.Problems {
+		g.link(i)
+	}
+	all, place := []Incident{}, map[int]int{}
+	for i, x := range p.Problems {
+		root := g.root(i)
+		if _, known := place[root]; !known {
+			place[root], all = len(all), append(all, g.begin(p.Problems[root]))
+		}
+		in := &all[place[root]]
+		in.Level, in.Problems = max(in.Level, x.Level), append(in.Problems, x)
+		if i != root || in.Fault != nil {
+			in.Effects = append(in.Effects, g.effect(x))
+		}
+	}
+	for _, row := range p.Services {
+		for _, problem := range g.whyDown(row) {
+			if in := &all[place[g.root(problem)]]; in.Level == api.LevelBad { // Otherwise it is intended.
+				in.Down = append(in.Down, row.Name)
+				break
+			}
+		}
+	}
+	for i := range all {
+		x := &all[i]
+		x.Headline, x.LastError = g.headline(*x), g.lastError(*x)
+		if x.Down != nil {
+			x.outage = g.downText(x.Down)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Incident) int {
+		return cmp.Or(cmp.Compare(len(b.Down), len(a.Down)), cmp.Compare(b.Level, a.Level))
+	})
+	return all
+}
+
+// grouping is a forest of problems, in which each points to its cause. A problem is known by its index in the page.
+type grouping struct {
+	*Page
+	// parent has the cause of each problem. One without a cause points to itself.
+	parent []int
+	// index has the first problem of each identity, and ofKind the first of each kind.
+	index  map[identity]int
+	ofKind map[api.ProblemKind]int
+	// ofDevice has the first problem that shows the failure of a fence device.
+	ofDevice map[string]int
+	faults   map[string]*FenceFault
+	services map[string]*ServiceRow
+	// copyNodes has the node of each copy.
+	copyNodes map[string]string
+	// lostCopy has for each service with copies the first problem that keeps one of them from being a standby.
+	lostCopy map[string]int
+}
+
+func newGrouping(p *Page) *grouping {
+	g := &grouping{Page: p, index: map[identity]int{}, ofKind: map[api.ProblemKind]int{}, ofDevice: map[string]int{},
+		faults: map[string]*FenceFault{}, services: map[string]*ServiceRow{}, copyNodes: map[string]string{},
+		lostCopy: map[string]int{}}
+	for _, n := range p.Nodes {
+		g.faults[n.Name] = n.FenceFault
+	}
+	for i, row := range p.Services {
+		g.services[row.Name] = &p.Services[i]
+		for _, c := range row.Copies {
+			g.copyNodes[c.Name] = c.Node
+		}
+	}
+	g.parent = make([]int, len(p.Problems))
+	for i, x := range slices.Backward(p.Problems) {
+		g.parent[i] = i
+		if !x.Stale { // It is the cause of nothing.
+			g.index[identity{x.Kind, x.Object}], g.ofKind[x.Kind] = i, i
+		}
+	}
+	for i, x := range slices.Backward(p.Problems) {
+		if fault := g.faultOf(x); fault != nil {
+			g.ofDevice[fault.Device] = i
+		}
+	}
+	g.findLostCopies()
+	return g
+}
+
+func (g *grouping) findLostCopies() {
+	for _, row := range g.Services {
+		for _, c := range slices.Backward(row.Copies) {
+			found := slices.Concat(g.absence(c.Node), g.outage(c.Name), g.find(c.Name, KindNotStreaming))
+			if len(found) > 0 {
+				g.lostCopy[row.Name] = found[0]
+			}
+		}
+	}
+}
+
+// faultOf returns the failure of a fence device that a problem shows, or nil. A node that only waits for its fencing
+// shows none.
+func (g *grouping) faultOf(x api.Problem) *FenceFault {
+	_, disarmed := g.ofKind[KindDisarmed]
+	if x.Kind == KindFencingBroken && !x.Stale || x.Kind == KindNodeUnfenced && x.Level == api.LevelBad && !disarmed {
+		return g.faults[x.Object]
+	}
+	return nil
+}
+
+func (g *grouping) root(i int) int {
+	for g.parent[i] != i {
+		g.parent[i] = g.parent[g.parent[i]] // so that long chains of dependencies stay cheap
+		i = g.parent[i]
+	}
+	return i
+}
+
+// link gives a problem the first of its possible causes that does not follow from the problem itself.
+func (g *grouping) link(i int) {
+	x := g.Problems[i]
+	if same := g.index[identity{x.Kind, x.Object}]; same != i && x.Kind != "" && !x.Stale {
+		g.parent[i] = same
+		return
+	}
+	for _, cause := range g.causes(x) {
+		if g.root(cause) != i {
+			g.parent[i] = cause
+			return
+		}
+	}
+}
+
+// find returns those problems of an object that exist, in the order of the kinds.
+func (g *grouping) find(object string, kinds ...api.ProblemKind) (found []int) {
+	for _, kind := range kinds {
+		if i, exists := g.index[identity{kind, object}]; exists {
+			found = append(found, i)
+		}
+	}
+	return found
+}
+
+// first is find for any object.
+func (g *grouping) first(kinds ...api.ProblemKind) (found []int) {
+	for _, kind := range kinds {
+		if i, exists := g.ofKind[kind]; exists {
+			found = append(found, i)
+		}
+	}
+	return found
+}
+
+// causes returns the problems from which one may follow, the likeliest first.
+func (g *grouping) causes(x api.Problem) []int {
+	if x.Stale {
+		return slices.Concat(g.absence(x.Object), g.outage(x.Object), g.find(x.Object, KindServiceFrozen))
+	}
+	noQuorum := g.first(KindNoQuorum)
+	switch x.Kind {
+	case KindNodeOffline:
+		return slices.Concat(noQuorum, g.stuck(x.Object))
+	case KindNodeUnfenced:
+		if x.Level != api.LevelBad {
+			return slices.Concat(noQuorum, g.find(x.Object, KindNodeOffline))
+		}
+		return slices.Concat(noQuorum, g.first(KindDisarmed), g.deviceCauses(g.faultOf(x)))
+	case KindFencingBroken:
+		return g.deviceCauses(g.faultOf(x))
+	case KindEventsOff:
+		return slices.Concat(g.devicesUsedBy(x.Object), g.find(x.Object, KindSecretMissing), g.first(x.Kind))
+	case KindFencePathLost:
+		return slices.Concat(g.devicesUsedBy(x.Object), g.first(x.Kind))
+	case KindFencingMissing:
+		return slices.Concat(g.stuck(x.Object), g.first(x.Kind))
+	case KindRGManagerDown:
+		if !g.Complete { // At the start of a cluster, rgmanager waits until the missing nodes are fenced.
+			return slices.Concat(noQuorum, g.find(x.Object, KindFencedDown), g.first(KindNodeUnfenced))
+		}
+		return slices.Concat(noQuorum, g.find(x.Object, KindFencedDown))
+	case KindFencedDown:
+		return slices.Concat(g.first(KindEngineDown), noQuorum)
+	case KindWaitFencing, KindWaitNode, KindWaitHeir:
+		return slices.Concat(noQuorum, g.absence(x.Object))
+	case KindWaitPerson:
+		return g.first(KindDisarmed, KindLocked)
+	case KindDiskNotVoting:
+		return slices.Concat(g.find(x.Object, KindQdiskdNotInForce), g.first(x.Kind))
+	case KindConfigsDiffer:
+		return g.first(KindConfigActivating)
+	case KindFencingUnproven, KindFencingChanged, KindFencingOld: // No proof runs while a node is to be fenced.
+		return g.first(KindNoQuorum, KindNodeUnfenced, x.Kind)
+	case KindSecretMissing, KindAlertMissing, KindAlertUndelivered, KindProgramReplaced, KindQdeviceNotVoting,
+		KindConfigActivating, KindSecretConflict, KindDiskErased, KindFileChanged, KindFileRestored:
+		return g.first(x.Kind) // These have one cause on all nodes that have them.
+	}
+	return g.serviceCauses(x)
+}
+
+// stuck returns the problem of a node whose fencing needs a person.
+func (g *grouping) stuck(node string) []int {
+	return slices.DeleteFunc(g.find(node, KindNodeUnfenced), func(i int) bool {
+		return g.Problems[i].Level != api.LevelBad
+	})
+}
+
+// absence returns the problems for which a node does not run services.
+func (g *grouping) absence(node string) []int {
+	return g.find(node, KindNodeUnfenced, KindNodeOffline, KindRGManagerDown)
+}
+
+// deviceCauses returns what a failure of a fence device goes back to. fault may be nil.
+func (g *grouping) deviceCauses(fault *FenceFault) []int {
+	if fault == nil {
+		return nil
+	}
+	found := g.find(fault.AskedBy, KindSecretMissing)
+	if i, exists := g.ofDevice[fault.Device]; exists {
+		found = append(found, i)
+	}
+	return found
+}
+
+// devicesUsedBy returns the problems of the fence devices that have failed for a node, or when it asked them.
+func (g *grouping) devicesUsedBy(node string) (found []int) {
+	for _, n := range g.Nodes {
+		if n.FenceFault != nil && (n.Name == node || n.FenceFault.AskedBy == node) {
+			found = append(found, g.deviceCauses(n.FenceFault)...)
+		}
+	}
+	return found
+}
+
+// serviceCauses is causes for the problems of services and their copies.
+func (g *grouping) serviceCauses(x api.Problem) []int {
+	row := cmp.Or(g.services[x.Object], &ServiceRow{})
+	var away []int
+	if node, isCopy := g.copyNodes[x.Object]; isCopy {
+		away = g.absence(node)
+	}
+	switch x.Kind {
+	case KindServiceDown, KindServicePartial, KindServiceSlow, KindWaitRetry, KindHealthPending:
+		return slices.Concat(g.first(KindNoQuorum), away,
+			g.find(x.Object, KindUnhealthy, KindServiceFailing, KindServiceFrozen))
+	case KindServiceFailing:
+		return g.find(x.Object, KindUnhealthy)
+	case KindWaitPlace, KindWaitEligible:
+		return slices.Concat(away, g.absence(row.WaitsOn), g.find(row.WaitsOn, KindNodeStandby))
+	case KindWaitDependency:
+		return slices.Concat(g.outage(row.WaitsOn), g.absence(row.WaitsOn))
+	case KindNoFailover, resource.ProblemCommitsWait:
+		return g.lostStandbys(row)
+	case KindNotStreaming, KindStandbyStale:
+		return slices.Concat(away, g.find(x.Object, KindDiskStalled))
+	}
+	return nil
+}
+
+// outage returns the problems for which a service or a copy is not running.
+func (g *grouping) outage(name string) []int {
+	found := g.find(name, KindServiceFailed, KindServiceDown, KindServiceSlow, KindWaitRetry, KindWaitPlace,
+		KindWaitEligible, KindWaitDecision, KindWaitDependency, KindUnhealthy, KindHealthPending)
+	if row := g.services[name]; row != nil { // Those that wait for the same node share one problem.
+		found = append(found, g.find(row.WaitsOn, KindWaitFencing, KindWaitNode, KindWaitHeir)...)
+	}
+	return found
+}
+
+// lostStandbys returns the problems for which the copies of a role cannot be its synchronous standby.
+func (g *grouping) lostStandbys(role *ServiceRow) (found []int) {
+	for _, name := range role.Promotes {
+		if i, exists := g.lostCopy[name]; exists {
+			found = append(found, i)
+		}
+	}
+	return found
+}
+
+// begin returns an incident that has only its cause.
+func (g *grouping) begin(cause api.Problem) Incident {
+	fault := g.faultOf(cause)
+	if fault != nil {
+		cause = fault.problem(cause.Object, cause.Since)
+	}
+	return Incident{Cause: cause, Fault: fault, Effects: []api.Problem{}}
+}
+
+// effect returns a problem as its incident lists it.
+func (g *grouping) effect(x api.Problem) api.Problem {
+	x.Remedy = ""
+	switch fault := g.faultOf(x); {
+	case fault != nil && x.Kind == KindNodeUnfenced:
+		x.Text = x.Object + " could not be fenced, so it may still be running"
+	case fault != nil:
+		x.Text = "the device could not fence " + x.Object + " if that node failed"
+	case x.Kind == KindEventsOff:
+		x.Text = x.Object + " gets no events from the hypervisor, so it notices a crash later"
+	}
+	return x
+}
+
+// FenceFault says which fence device has failed for a node, in a proof or in a real fencing.
+type FenceFault struct {
+	Device string `json:"device"`
+	// AskedBy is the node that has asked the device.
+	AskedBy string `json:"asked_by"`
+	// Reason is "password" if the device refuses the login, "authority" if it does not let its user switch the node
+	// off, "certificate" if the node does not trust it, "refused" if it refuses the connection, "unreachable" if it
+	// does not answer, and empty for any other failure.
+	Reason string `json:"reason,omitempty"`
+}
+
+// The reasons of a FenceFault.
+const (
+	FaultPassword    = "password"
+	FaultAuthority   = "authority"
+	FaultCertificate = "certificate"
+	FaultExpired     = "expired"
+	FaultRefused     = "refused"
+	FaultUnreachable = "unreachable"
+)
+
+// fenceFault returns nil unless a device has failed for a node with its present settings.
+func (f Facts) fenceFault(node string) *FenceFault {
+	s := f.proofOf(node)
+	if s.Proof == nil || s.ConfigChanged {
+		return nil
+	}
+	a := s.Proof.Failure()
+	if a == nil || a.Device == "" {
+		return nil
+	}
+	fault := &FenceFault{Device: a.Device, AskedBy: s.By}
+	switch {
+	case a.Outcome == api.OutcomeDenied:
+		fault.Reason = FaultAuthority
+	case api.PasswordRefused(a.Detail):
+		fault.Reason = FaultPassword
+	case api.CauseUntrusted.In(a.Detail):
+		fault.Reason = FaultCertificate
+	case api.CauseExpired.In(a.Detail):
+		fault.Reason = FaultExpired
+	case api.CauseConnectionRefused.In(a.Detail):
+		fault.Reason = FaultRefused
+	case api.Unreachable(a.Detail):
+		fault.Reason = FaultUnreachable
+	}
+	return fault
+}
+
+// problem returns the fault as the cause of an incident. node is one for which the device has failed.
+func (f FenceFault) problem(node string, since time.Time) api.Problem {
+	what, remedy := " has failed", "fix the device or its settings"
+	switch f.Reason {
+	case FaultRefused:
+		what, remedy = " refuses the connection", "start its server, or correct its address"
+	case FaultUnreachable:
+		what, remedy = " does not respond", "check the device, its address and the network"
+	case FaultPassword:
+		what, remedy = " refuses the user name or the password", api.PasswordRemedy
+	case FaultAuthority:
+		what, remedy = " does not let its user switch nodes off", "give that user the right to do so"
+	case FaultCertificate:
+		what, remedy = " has a certificate that is not trusted", api.TrustRemedy(f.Device)
+	case FaultExpired:
+		what, remedy = " has a certificate that has expired", api.ExpiredRemedy(f.Device)
+	}
+	return api.Problem{Level: api.LevelBad, Kind: KindFencingBroken, Object: node, Since: since,
+		Text: "fence device " + f.Device + what, Remedy: remedy}
+}

@@ -1,0 +1,138 @@
+package statuspage
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// problemsOf reads "KIND:OBJECT ...". A "-" in front makes one busy. All have the same text, so that cannot matter.
+func problemsOf(words string) (all []api.Problem) {
+	for word := range strings.FieldsSeq(words) {
+		word, busy := strings.CutPrefix(word, "-")
+		kind, object, _ := strings.Cut(word, ":")
+		x := api.Problem{Level: api.LevelBad, Kind: api.ProblemKind(kind), Object: object, Text: "RAW", Remedy: "DO"}
+		if busy {
+			x.Level = api.LevelBusy
+		}
+		all = append(all, x)
+	}
+	return all
+}
+
+func TestIncidents(t *testing.T) {
+	t.Parallel()
+	faults := func(one, two string) []Node {
+		return []Node{{Name: "n1", FenceFault: &FenceFault{Device: one, AskedBy: "n2"}},
+			{Name: "n2", FenceFault: &FenceFault{Device: two, AskedBy: "n1"}}}
+	}
+	services := []ServiceRow{
+		{Name: "web", WaitsOn: "n2"}, {Name: "app", WaitsOn: "web"},
+		{Name: "a", WaitsOn: "b"}, {Name: "b", WaitsOn: "a"},
+		{Name: "db", Promotes: []string{"pg"}}, {Name: "pg", Copies: []Copy{{Name: "pg@n2", Node: "n2"}}},
+	}
+	for _, tc := range []struct {
+		name, problems string
+		nodes          []Node
+		// want has the cause of each incident, and how many problems belong to it.
+		want []string
+	}{
+		{"a wrong password and a crash",
+			"node-offline:n2 node-unfenced:n2 fencing-broken:n1 events-off:n1 wait-fencing:n2 -wait-dependency:app",
+			faults("zvm", "zvm"), []string{"device zvm 6"}},
+		{"two devices", "fencing-broken:n1 fencing-broken:n2", faults("pdu1", "pdu2"),
+			[]string{"device pdu1 1", "device pdu2 1"}},
+		{"a node that was fenced by its second method", "node-offline:n2 fencing-broken:n2", faults("a", "a"),
+			[]string{"node-offline:n2 1", "device a 1"}},
+		{"a missing secret", "fencing-broken:n1 secret-missing:n2 events-off:n2", faults("zvm", "zvm"),
+			[]string{"secret-missing:n2 3"}},
+		{"no device is named", "node-offline:n2 node-unfenced:n2 fencing-broken:n1 wait-fencing:n2", nil,
+			[]string{"node-unfenced:n2 3", "fencing-broken:n1 1"}},
+		{"fencing is under way", "node-offline:n2 wait-fencing:n2 -node-unfenced:n2", faults("zvm", "zvm"),
+			[]string{"node-offline:n2 3"}},
+		{"disarmed", "node-offline:n2 disarmed: disarmed: node-unfenced:n2 wait-maintenance:", faults("zvm", "zvm"),
+			[]string{"disarmed: 5"}},
+		{"no quorum", "no-quorum: node-offline:n2 node-offline:n3 service-down:web -node-unfenced:n2", nil,
+			[]string{"no-quorum: 5"}},
+		{"two nodes fail", "node-offline:n2 node-offline:n3 wait-place:web", nil,
+			[]string{"node-offline:n2 2", "node-offline:n3 1"}},
+		{"the worst effect counts", "service-failed:x wait-place:web -service-frozen:y -node-standby:n2", nil,
+			[]string{"node-standby:n2 2", "service-failed:x 1", "service-frozen:y 1"}},
+		{"the standby's node is gone", "no-failover:db node-offline:n2", nil, []string{"node-offline:n2 2"}},
+		{"commits wait for it", "commits-wait:db node-unfenced:n2", nil, []string{"node-unfenced:n2 2"}},
+		{"services wait for each other", "wait-dependency:a wait-dependency:b", nil, []string{"wait-dependency:b 2"}},
+		{"kinds of a newer release", "new:n1 new:n2 node-offline:n1", nil,
+			[]string{"new:n1 1", "new:n2 1", "node-offline:n1 1"}},
+	} {
+		p := Page{Complete: true, Problems: problemsOf(tc.problems), Nodes: tc.nodes, Services: services}
+		var got []string
+		for _, x := range p.Incidents() {
+			cause := string(x.Cause.Kind) + ":" + x.Cause.Object
+			if x.Fault != nil {
+				cause = "device " + x.Fault.Device
+			}
+			got = append(got, fmt.Sprint(cause, " ", len(x.Problems)))
+		}
+		if diff := cmp.Diff(tc.want, got); diff != "" {
+			t.Errorf("%s:\n%s", tc.name, diff)
+		}
+	}
+}
+
+// TestIncidents_OwnWords: the incident of a fence device repeats neither the agent's output nor a risky remedy.
+func TestIncidents_OwnWords(t *testing.T) {
+	t.Parallel()
+	f := Facts{Proofs: []api.ProofStatus{{Name: "n2", By: "n1", Proof: &api.Proof{Answers: []api.DeviceAnswer{
+		{Device: "zvm", Outcome: api.OutcomeFailed, Detail: "120/0 (BAD_USER_PW)"}}}}}}
+	p := Page{Problems: problemsOf("node-unfenced:n2 events-off:n1"),
+		Nodes: []Node{{Name: "n2", FenceFault: f.fenceFault("n2")}}}
+	x := p.Incidents()[0]
+	got := fmt.Sprint(x.Cause, x.Effects)
+	if !strings.Contains(got, "zvm refuses") || strings.Contains(got, "RAW") || strings.Contains(got, "DO") {
+		t.Errorf("the incident says %s", got)
+	}
+	f.Proofs[0].ConfigChanged = true
+	if fault := f.fenceFault("n2"); fault != nil {
+		t.Errorf("a device with new settings is still blamed: %+v", fault)
+	}
+}
+
+// TestIncidents_Outages: what clients lack comes first, and nothing else is called down.
+func TestIncidents_Outages(t *testing.T) {
+	t.Parallel()
+	web := func(state string) ServiceRow { return ServiceRow{Name: "web", State: state, WaitsOn: "n2"} }
+	clone := func(other string) ServiceRow {
+		return ServiceRow{Name: "pg", State: "failed",
+			Copies: []Copy{{Name: "pg@n1", State: other}, {Name: "pg@n2", State: "failed"}}}
+	}
+	for _, tc := range []struct {
+		name, problems string
+		services       []ServiceRow
+		// want has the beginnings of the first two lines.
+		want [2]string
+	}{
+		{"fencing fails", "rival:n1 node-offline:n2 node-unfenced:n2 wait-fencing:n2 -wait-dependency:app",
+			[]ServiceRow{web("recovering"), {Name: "app", State: "stopped", WaitsOn: "web"}},
+			[2]string{"c: 2 services are down; ",
+				"! 2 services are down (web, app): n2 cannot be fenced (fence device zvm refuses the connection)"}},
+		{"it is not monitored", "wait-node:n2", []ServiceRow{web("started")}, [2]string{"c: 0 of", "! RAW"}},
+		{"it is unhealthy", "service-unhealthy:web", []ServiceRow{web("started")}, [2]string{"c: web is", "! RAW"}},
+		{"its commits wait", "commits-wait:web", []ServiceRow{web("started")}, [2]string{"c: web is", "! RAW"}},
+		{"it gives way", "-wait-place:web", []ServiceRow{web("stopped")}, [2]string{"c: 0 of", "- RAW"}},
+		{"an instance is left", "service-failed:pg@n2", []ServiceRow{clone("started")}, [2]string{"c: 0 of", "! RAW"}},
+		{"none is left", "service-failed:pg@n2", []ServiceRow{clone("stopped")}, [2]string{"c: pg is down", "! RAW"}},
+	} {
+		p := Page{Cluster: "c", Quorate: true, Complete: true, Problems: problemsOf(tc.problems),
+			Nodes:    []Node{{Name: "n2", FenceFault: &FenceFault{Device: "zvm", Reason: FaultRefused}}},
+			Services: tc.services}
+		text := p.Text(View{})
+		first, rest, _ := strings.Cut(text, "\n")
+		if !strings.HasPrefix(first, tc.want[0]) || !strings.HasPrefix(rest, tc.want[1]) {
+			t.Errorf("%s: want %q, got\n%s", tc.name, tc.want, text)
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package statuspage
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
+)
+
+// System says whether the cluster would survive the loss of a z/VM system or another host now, with all its guests.
+type System struct {
+	// Hypervisor is its kind. It is empty for z/VM.
+	Hypervisor string `json:"hypervisor,omitempty"`
+	// Name is the address of its server. A member of an SSI cluster has the name of its LPAR, or all
+	// addresses of the cluster if a node does not say where it runs.
+	Name string `json:"name"`
+	// Nodes are the members of our cluster that run on it.
+	Nodes []string `json:"nodes"`
+	// CannotLose says why the cluster would not survive. It is empty if it would.
+	CannotLose string `json:"cannot_lose,omitempty"`
+	// Condition completes "it survives if". It is empty if the way in which the system fails does not matter.
+	Condition string `json:"condition,omitempty"`
+}
+
+// maxGaps bounds the gaps of a promise on a page. Ours: thousands of services may have the same one.
+const maxGaps = 10
+
+// PromisedEvents returns the events that a page has promises about: the loss of each member, and the disasters.
+func PromisedEvents(c whatif.Cluster) (all []whatif.Event) {
+	for _, name := range slices.Sorted(maps.Keys(c.States)) {
+		if !c.States[name].Offline {
+			all = append(all, whatif.Event{Kind: whatif.NodeLoss, Nodes: []string{name}})
+		}
+	}
+	return append(all, c.Disasters()...)
+}
+
+// judgeLosses adds the promises, and the fields that sum them up.
+func (p *Page) judgeLosses(f Facts) {
+	c, cannotLose, losses := f.Cluster(), map[string]string{}, map[string]whatif.Answer{}
+	if caution := c.StandbyCaution(); caution != "" && p.Quorate {
+		p.addProblem(api.LevelBusy, KindStandbyQuorum, "", caution, "")
+	}
+	for _, e := range PromisedEvents(c) {
+		a := whatif.Ask(c, e)
+		if e.Kind == whatif.NodeLoss {
+			losses[e.Nodes[0]] = a
+		}
+		a.Gaps = a.Gaps[:min(len(a.Gaps), maxGaps)]
+		a.Effects = slices.DeleteFunc(slices.Clone(a.Effects), func(x whatif.Effect) bool { return !x.Indirect })
+		p.Promises = append(p.Promises, a)
+		switch {
+		case e.Kind == whatif.HostLoss:
+			p.addSystem(a, f.layoutOf(*f.Status.Node(e.Nodes[0])).Hypervisor)
+		case e.Kind == whatif.NodeLoss && a.Survives:
+			p.CanLose = append(p.CanLose, e.Nodes[0])
+		case e.Kind == whatif.NodeLoss:
+			cannotLose[e.Nodes[0]] = a.Why()
+		}
+	}
+	for i := range p.Nodes {
+		row := &p.Nodes[i]
+		row.Proven, row.CannotLose = !f.sketch && f.unfenceable(row.Name) == "", cannotLose[row.Name]
+	}
+	p.DiskCaution = diskCaution(c, f.Disk)
+	p.judgeSuspects(f, losses)
+	p.judgeUnexplained(f, c, losses)
+}
+
+// diskCaution returns Page.DiskCaution. It is "" if qdiskd notices by itself when clients cannot reach a member.
+func diskCaution(c whatif.Cluster, d *api.DiskStatus) string {
+	if d == nil || !c.DiskDecides() {
+		return ""
+	}
+	names := func(ids []int) string {
+		var all []string
+		for _, n := range c.Nodes {
+			if slices.Contains(ids, n.ID) {
+				all = append(all, n.Name)
+			}
+		}
+		return strings.Join(all, " or ")
+	}
+	fault, why := "loses its network but keeps its link", "qdiskd hears no router on "+names(d.LinkOnly)
+	if len(d.Unwatched) > 0 {
+		fault, why = "loses its network", "qdiskd reports no link on "+names(d.Unwatched)
+	}
+	switch {
+	case len(d.Unwatched)+len(d.LinkOnly) == 0:
+		return ""
+	case c.Arbiter.Heuristics:
+		return "If a node " + fault + ", the failover depends on the heuristics of the quorum disk."
+	}
+	return "If a node " + fault + ", the failover needs a heuristic for the quorum disk: " + why + "; see qdisk(5)."
+}
+
+func (p *Page) addSystem(a whatif.Answer, hypervisor string) {
+	s := System{Name: a.Event.Name, Nodes: a.Event.Nodes, CannotLose: a.Why(), Condition: a.Condition()}
+	if hypervisor == whatif.ZVM {
+		p.Systems = append(p.Systems, s)
+		return
+	}
+	s.Hypervisor = hypervisor
+	p.Hosts = append(p.Hosts, s)
+}
+
+// SystemLosses says in sentences whether the cluster survives the loss of each site, host and link. While it cannot
+// even lose a node, that is said only if a person has named sites.
+func (p *Page) SystemLosses() (lines []string) {
+	named := slices.ContainsFunc(p.Promises, func(a whatif.Answer) bool { return a.Event.Kind == whatif.SiteLoss })
+	if len(p.CanLose) == 0 && !named {
+		return nil
+	}
+	ofNode := func(a whatif.Answer) bool { return a.Event.Kind == whatif.NodeLoss }
+	for _, a := range whatif.Merge(slices.DeleteFunc(slices.Clone(p.Promises), ofNode)) {
+		if name := p.notServing(); name != "" && a.Survives {
+			a.Conditions = append([]string{name + " is serving again"}, a.Conditions...)
+		}
+		lines = append(lines, a.Sentence())
+	}
+	return lines
+}
+
+// lossCondition returns ", if ..." if the promise about any node has a condition, and otherwise "".
+func (p *Page) lossCondition() string {
+	for _, a := range p.Promises {
+		if a.Event.Kind == whatif.NodeLoss && a.Condition() != "" {
+			return ", if " + a.Condition()
+		}
+	}
+	return ""
+}
+
+// lossRemedy returns what to do about a service that is the reason why a node cannot be lost, or "".
+func (p *Page) lossRemedy(why string) string {
+	for _, a := range p.Promises {
+		if gap := a.Gap(whatif.OfService); gap != nil && gap.Text == why {
+			return gap.Remedy
+		}
+	}
+	return ""
+}
+
+// CheckLoss checks that the cluster would survive the sudden loss of a node.
+func (p *Page) CheckLoss(node string) error {
+	if slices.Contains(p.CanLose, node) {
+		return nil
+	}
+	why := "it is not online"
+	for _, n := range p.Nodes {
+		if n.Name == node {
+			why = cmp.Or(n.CannotLose, why)
+		}
+	}
+	return fmt.Errorf("the cluster cannot lose %s: %s", node, why)
+}

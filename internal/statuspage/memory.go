@@ -1,0 +1,192 @@
+package statuspage
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// AlertDelay is how long a problem must need a person before an alert says so, and how long
+// it must be over before another says that. Ours: longer than the restart of a daemon takes.
+const AlertDelay = 15 * time.Second
+
+// Remembered is what rgmanager keeps of a problem. Kind and Object identify it.
+type Remembered struct {
+	Kind   api.ProblemKind `json:"kind"`
+	Object string          `json:"object,omitempty"`
+	// Since is when this node first saw the problem. It is zero once the problem is over.
+	Since time.Time `json:"since,omitzero"`
+	// AlertedText is the problem's text at the time of the alert that it began. It is "" before that alert, and after
+	// the alert that it ended.
+	AlertedText string `json:"alerted_text,omitempty"`
+	// OutdatedSince is since when an alert is owed: AlertedText no longer fits the problem. It is zero while it fits.
+	OutdatedSince time.Time `json:"outdated_since,omitzero"`
+}
+
+type identity struct {
+	kind   api.ProblemKind
+	object string
+}
+
+// Memory is what a node remembers between two pages. It is a core: it has no clock and does no I/O.
+type Memory []Remembered
+
+// since returns when a problem was first seen, or the zero time.
+func (m Memory) since(x api.Problem) time.Time {
+	if i := slices.IndexFunc(m, func(r Remembered) bool { return r.Kind == x.Kind && r.Object == x.Object }); i >= 0 {
+		return m[i].Since
+	}
+	return time.Time{}
+}
+
+// date gives the problems that do not know their beginning the time at which they were first seen.
+func (m Memory) date(all []api.Problem) {
+	since := make(map[identity]time.Time, len(m))
+	for _, r := range m {
+		since[identity{r.Kind, r.Object}] = r.Since
+	}
+	for i, x := range all {
+		if x.Since.IsZero() {
+			all[i].Since = since[identity{x.Kind, x.Object}]
+		}
+	}
+}
+
+// Step takes the page that Judge made of f, and dates its problems. It returns the new memory, and the events for
+// problems that began or ended. All nodes remember the same, and the eldest is the reporter. So the next eldest can
+// report the end of a problem without repeating its beginning.
+func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
+	present := map[identity]api.Problem{}
+	known := map[identity]bool{}
+	next = slices.Clone(m)
+	for _, r := range m {
+		known[identity{r.Kind, r.Object}] = true
+	}
+	for _, x := range slices.Backward(p.Problems) { // of two with one identity, the worse counts
+		id := identity{x.Kind, x.Object}
+		present[id] = x
+		if !known[id] {
+			known[id], next = true, append(next, Remembered{Kind: x.Kind, Object: x.Object})
+		}
+	}
+	// Without quorum another part may speak. Without an answer of a daemon, a problem may only be out of sight.
+	speaks, sees := p.Quorate && p.Complete, f.Fenced == nil
+	hidden := p.outOfSight(f)
+	for i := range next {
+		r := &next[i]
+		x, there := present[identity{r.Kind, r.Object}]
+		if there && r.Since.IsZero() {
+			r.Since = f.Now
+		}
+		// The failures in the steps of a recovery get no second alert.
+		if !there && hidden(*r) ||
+			there && r.Kind == KindServiceFailing && r.AlertedText == "" && known[identity{KindUnhealthy, r.Object}] {
+			r.OutdatedSince = time.Time{}
+			continue
+		}
+		if !there && p.Complete {
+			r.Since = time.Time{}
+		}
+		// A problem that becomes less urgent, as on a node that is put on standby, has not ended.
+		urgent := x.Level == api.LevelBad || x.Level == api.LevelBusy && r.AlertedText != ""
+		switch due := there && urgent && !HasOwnAlert(x.Kind); {
+		case due == (r.AlertedText != "") || !speaks || !due && !sees:
+			r.OutdatedSince = time.Time{}
+		case r.OutdatedSince.IsZero():
+			r.OutdatedSince = f.Now
+		case f.Now.Sub(r.OutdatedSince).Abs() >= AlertDelay:
+			e := r.flip(due, x)
+			e.Time, e.Reporter = f.Now, f.Status.SendsAlerts || visibleOnlyLocally(r.Kind)
+			events = append(events, e)
+		}
+	}
+	next = slices.DeleteFunc(next, func(r Remembered) bool { return r.Since.IsZero() && r.AlertedText == "" })
+	next.date(p.Problems)
+	return next, events
+}
+
+// flip notes that x has begun, or that the remembered problem has ended, and returns the event for that.
+func (r *Remembered) flip(began bool, x api.Problem) api.Event {
+	r.OutdatedSince = time.Time{}
+	if began {
+		r.AlertedText = x.Text
+		return api.Event{Kind: api.EventProblemBegan, Problem: &x}
+	}
+	ended := api.Problem{Kind: r.Kind, Object: r.Object, Text: r.AlertedText}
+	r.AlertedText = ""
+	return api.Event{Kind: api.EventProblemEnded, Problem: &ended}
+}
+
+// keepStale adds the problems that an alert has told of, and that are missing only because they are out of sight.
+func (p *Page) keepStale(f Facts) {
+	if !slices.ContainsFunc(f.Memory, func(r Remembered) bool { return r.AlertedText != "" }) {
+		return
+	}
+	hidden, listed := p.outOfSight(f), map[identity]bool{}
+	for _, x := range p.Problems {
+		listed[identity{x.Kind, x.Object}] = true
+	}
+	for _, r := range f.Memory {
+		if r.AlertedText != "" && !r.Since.IsZero() && !listed[identity{r.Kind, r.Object}] && hidden(r) {
+			p.add(api.Problem{
+				Level: api.LevelBad, Kind: r.Kind, Object: r.Object, Stale: true,
+				Text: "not known to have ended: " + r.AlertedText,
+			})
+		}
+	}
+}
+
+// outOfSight returns a function that reports whether a problem would be missing from the page even if its cause
+// lasted.
+func (p *Page) outOfSight(f Facts) func(Remembered) bool {
+	unproven, unfenced, silent := p.unproven(f), map[string]bool{}, map[string]bool{}
+	anyOffline, anyBad := false, false
+	for _, x := range p.Problems {
+		if x.Stale {
+			continue
+		}
+		unfenced[x.Object] = unfenced[x.Object] || x.Kind == KindNodeUnfenced
+		anyOffline, anyBad = anyOffline || x.Kind == KindNodeOffline, anyBad || x.Level == api.LevelBad
+		silent[x.Object] = silent[x.Object] || slices.Contains(silencing, x.Kind)
+	}
+	return func(r Remembered) bool {
+		switch i := slices.IndexFunc(p.Nodes, func(n Node) bool { return n.Name == r.Object }); {
+		case r.Kind == KindDrillFailed: // Its result is recorded.
+			return false
+		case r.Kind == KindFencingBroken || r.Kind == KindFencingMissing: // Other nodes see these.
+			return unfenced[r.Object]
+		case r.Kind == KindLinkDown || r.Kind == KindLinkLossy || r.Kind == KindLinkMTU:
+			return anyOffline
+		case r.Kind == KindNoRedundancy && i >= 0: // judgeUnexplained gives way to these.
+			return !slices.Contains(p.CanLose, r.Object) && (anyBad || f.obstacle() != "")
+		case i >= 0 && slices.Contains(silencing, r.Kind):
+			return p.Nodes[i].State != "online"
+		}
+		return silent[r.Object] || unproven[r.Object]
+	}
+}
+
+// silencing are the kinds of problems that keep a node from reporting its other ones.
+var silencing = []api.ProblemKind{KindNodeOffline, KindRGManagerDown, KindFencedDown, KindDaemonHangs, KindNoReport}
+
+// unproven returns the names of the services and copies that should serve, and are not known to.
+func (p *Page) unproven(f Facts) map[string]bool {
+	names, disarmed := map[string]bool{}, f.Status != nil && !f.Status.DisarmedUntil.IsZero()
+	note := func(name, state string, flags []string, s Serving) {
+		unchecked := disarmed || slices.Contains(flags, "frozen")
+		serves := state == api.ServiceStarted.String() && !s.InDoubt() && !unchecked
+		if !serves && state != api.ServiceDisabled.String() {
+			names[name] = true
+		}
+	}
+	for _, g := range p.Services {
+		note(g.Name, g.State, g.Flags, g.Health)
+		for _, c := range g.Copies {
+			if !c.Unneeded {
+				note(c.Name, c.State, c.Flags, c.Health)
+			}
+		}
+	}
+	return names
+}

@@ -1,0 +1,123 @@
+// This file says which services the clients lack because of an incident (docs/adr/0183).
+
+package statuspage
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/phrase"
+)
+
+// whyDown returns the problems for which the clients of a service get no answer, the likeliest first. A service that
+// is started and merely not monitored has none, because unknown is not down.
+func (g *grouping) whyDown(row ServiceRow) (found []int) {
+	serves := func(c Copy) bool { return c.Started() && c.Health.State != api.HealthFailing }
+	if slices.ContainsFunc(row.Copies, serves) || row.State == api.ServiceMigrating.String() {
+		return nil
+	}
+	names := []string{row.Name}
+	for _, c := range row.Copies {
+		names = append(names, c.Name)
+	}
+	started := row.State == api.ServiceStarted.String()
+	for _, name := range names {
+		if started {
+			found = append(found, g.find(name, KindUnhealthy, resource.ProblemCommitsWait)...)
+		} else {
+			found = append(found, g.outage(name)...)
+		}
+	}
+	if !started && row.Level == api.LevelBad { // These problems name no service.
+		found = append(found, g.first(KindNoQuorum, KindWaitPerson)...)
+	}
+	return found
+}
+
+// downText returns "web is down" or "3 services are down". Without quorum, they may be running in another part of the
+// cluster.
+func (p *Page) downText(services []string) string {
+	text := fmt.Sprintf("%d services are down", len(services))
+	if len(services) == 1 {
+		text = services[0] + " is down"
+	}
+	if !p.Quorate {
+		return text + " here"
+	}
+	return text
+}
+
+// headline returns the Headline of an incident that is complete otherwise.
+func (g *grouping) headline(x Incident) string {
+	var unfenced []string
+	for _, p := range x.Problems {
+		if x.Fault != nil && p.Kind == KindNodeUnfenced && g.faultOf(p) != nil {
+			unfenced = append(unfenced, p.Object)
+		}
+	}
+	cause := x.Cause.Text
+	if unfenced != nil {
+		cause = phrase.Names(unfenced) + " cannot be fenced (" + cause + ")"
+	}
+	subject, _, _ := strings.Cut(x.Cause.Object, "@")
+	switch {
+	case len(x.Down) > 1:
+		return g.downText(x.Down) + " (" + phrase.Names(x.Down) + "): " + cause
+	case len(x.Down) == 1 && x.Down[0] != subject: // Otherwise the cause begins with it.
+		return g.downText(x.Down) + ": " + cause
+	}
+	return cause
+}
+
+// addLastErrors adds the errors that explain the problems of the page.
+func (p *Page) addLastErrors(st *api.Status) {
+	if len(st.LastErrors) == 0 {
+		return
+	}
+	troubled := map[string]bool{}
+	for _, x := range p.Problems {
+		troubled[x.Object] = troubled[x.Object] || x.Level == api.LevelBad
+	}
+	for _, e := range st.LastErrors {
+		if !troubled[e.Name()] || e.Text == "" {
+			continue
+		}
+		if g := st.Service(e.Service); g != nil && e.Explains(g) {
+			p.LastErrors = append(p.LastErrors, e)
+		}
+	}
+}
+
+// lastError returns the error of the service that is the cause of an incident. What a service has written says nothing
+// about a node that is gone, or about a lack of quorum.
+func (g *grouping) lastError(x Incident) api.LastError {
+	for _, e := range g.LastErrors {
+		if e.Name() == x.Cause.Object && x.Level == api.LevelBad {
+			return e
+		}
+	}
+	return api.LastError{}
+}
+
+// Title says in one line which services are down, and why. Unlike Headline, it always says "down" if any is, and it
+// has the application's own error, so it is only for those who may see LastError.
+func (x Incident) Title() string {
+	e := x.LastError
+	switch {
+	case e.Text != "" && slices.Equal(x.Down, []string{e.Name()}):
+		return x.outage + " after an error on " + e.Node + `: "` + e.Text + `"`
+	case e.Text != "" && x.outage != "":
+		return x.outage + ": " + e.String()
+	case e.Text != "":
+		return e.String()
+	case strings.HasPrefix(x.Headline, x.outage):
+		return x.Headline
+	}
+	if rest, is := strings.CutPrefix(x.Headline, x.Down[0]+" "); is {
+		return x.outage + ": it " + rest
+	}
+	return x.outage + ": " + strings.TrimPrefix(x.Headline, x.Down[0]+": ")
+}

@@ -1,0 +1,461 @@
+// Package statuspage decides whether a cluster is healthy. No other package does, so that all tools agree (docs/adr/0063).
+// From the answers of one node's daemons it builds the page that "haobox status", clustat, luci, the metrics and the
+// alerts show. A missing answer is unknown and never counts as healthy.
+package statuspage
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/severity"
+)
+
+// Facts are what the daemons of this node answered.
+type Facts struct {
+	// Now is when they were asked.
+	Now time.Time
+	// Memory is what rgmanager remembers of problems.
+	Memory Memory
+	// Disk is qdiskd's answer, nil without one.
+	Disk *api.DiskStatus
+	// sketch says that there is nothing but Status: see Sketch.
+	sketch bool
+	// NoCluster says that this machine has neither a cluster.conf nor daemons.
+	NoCluster bool
+	// SpareConfig names a copy of the configuration that this node used last, if fenced is down and cluster.conf is
+	// missing. Otherwise it is "".
+	SpareConfig string
+	// StaysOut says why this node must not join its cluster. It is nil if nothing is known against that.
+	StaysOut *stayout.Reason
+	// Status is rgmanager's answer, or else the engine's. It is nil if neither answers.
+	Status *api.Status
+	// RGManager says why rgmanager did not answer, and is nil if it did.
+	RGManager error
+	// Engine says why the engine did not answer in its place.
+	Engine error
+	// Domain is the fence domain. It is valid if Fenced is nil, as are Nodes and History.
+	Domain api.FenceDomain
+	// Nodes is fenced's word on each node.
+	Nodes []api.FenceNode
+	// History holds the operations of the fence domain. It may be left out while no node is a victim.
+	History []api.FenceOp
+	// Fenced says why fenced did not answer, and is nil if it did.
+	Fenced error
+	// Proofs is fenced's word on the fencing of each node. It is empty if fenced does not say.
+	Proofs []api.ProofStatus
+	// Drills are the last results of drills. It is empty if fenced does not say.
+	Drills []api.DrillResult
+	// Operations are the latest long operation of each kind. Only root gets them.
+	Operations []api.Operation
+	// Rivals is what the nodes found that starts resources outside the cluster.
+	Rivals []api.Finding
+	// RivalsFresh is true if they were asked for that just now, so that their older reports on it do not count.
+	RivalsFresh bool
+	// Reports is what the nodes say about themselves. It is nil if fenced could not be asked.
+	Reports []api.NodeReport
+	// Signs are those of the nodes that Awaited returns. Only a search lets the page advise going on without them.
+	Signs Signs
+	// Schedule has rgmanager's forecasts for PromisedEvents. If it is nil, the promises leave the services out.
+	Schedule func(whatif.Departure) whatif.Forecast
+}
+
+// Node is a row of the nodes.
+type Node struct {
+	Name  string    `json:"name"`
+	Local bool      `json:"local,omitempty"`
+	Level api.Level `json:"level"`
+	// State is "online" or "offline".
+	State string `json:"state"`
+	// Fencing is the fence domain's word on the node, or "unknown" if fenced does not say.
+	Fencing string `json:"fencing"`
+	// Services is how many services the node runs. It is nil if rgmanager does not say.
+	Services *int `json:"services"`
+	// Proven says that its fencing was seen to work.
+	Proven bool `json:"fencing_proven"`
+	// FenceFault is set if a fence device has failed for it.
+	FenceFault *FenceFault `json:"fence_fault,omitempty"`
+	// CannotLose says why the cluster would not survive the loss of this member.
+	CannotLose string `json:"cannot_lose,omitempty"`
+	// Silent says that the cluster waits for the node, and that a search has found no sign of its life.
+	Silent bool `json:"silent,omitempty"`
+	// Lacks is what the node lacks for the services that it may have to take.
+	Lacks []api.Shortfall `json:"lacks,omitempty"`
+}
+
+// ServiceRow is how a page shows an api.Service: judged, and in words.
+type ServiceRow struct {
+	Name  string    `json:"name"`
+	Level api.Level `json:"level"`
+	State string    `json:"state"`
+	Flags []string  `json:"flags,omitempty"`
+	Node  string    `json:"node,omitempty"`
+	Since time.Time `json:"since"`
+	// Health says whether it serves.
+	Health Serving `json:"health,omitzero"`
+	// NeverRanOn is that of api.Service while the service is started.
+	NeverRanOn []string `json:"never_ran_on,omitempty"`
+	// Reason is why it failed last.
+	Reason string `json:"reason,omitempty"`
+	// Failures is api.Failures.Count if the service has failed more than once, and otherwise 0.
+	Failures uint32 `json:"failures,omitempty"`
+	// Waits says what it waits for, and Remedy what ends that.
+	Waits  string `json:"waits,omitempty"`
+	Remedy string `json:"remedy,omitempty"`
+	// WaitsOn names the node or service that it waits for, if there is one.
+	WaitsOn string `json:"waits_on,omitempty"`
+	// Copies is set for a service with copies. Node is "" then, and State is "started" if any copy is and none has
+	// failed.
+	Copies []Copy `json:"copies,omitempty"`
+	// Promotes names the services whose copies it promotes. Failover is set while it is known to run.
+	Promotes []string  `json:"promotes,omitempty"`
+	Failover *Failover `json:"failover,omitempty"`
+}
+
+// Page is the judgement of a cluster, as "haobox status" shows it. Its Level is that of its worst problem.
+type Page struct {
+	Cluster string    `json:"cluster"`
+	Level   api.Level `json:"level"`
+	Quorate bool      `json:"quorate"`
+	// Complete is true if rgmanager said which nodes and services there are. One that has just started does not know
+	// yet.
+	Complete bool          `json:"complete"`
+	Problems []api.Problem `json:"problems"`
+	// CanLose are the members whose sudden loss the cluster survives now, one at a time.
+	CanLose []string `json:"can_lose"`
+	// DiskCaution says in a sentence which loss of a node's network only a heuristic of the quorum disk would notice.
+	DiskCaution string       `json:"disk_caution,omitempty"`
+	Nodes       []Node       `json:"nodes"`
+	Services    []ServiceRow `json:"services"`
+	// Promises say what would follow from the loss of each member, site, host and link. They have only the first gaps,
+	// and only the effects on the services of other nodes.
+	Promises []whatif.Answer `json:"promises,omitempty"`
+	// Systems says for each z/VM system with a member whether the cluster survives its loss.
+	Systems []System `json:"zvm_systems,omitempty"`
+	// Hosts says the same for the hosts of other hypervisors.
+	Hosts []System `json:"hosts,omitempty"`
+	// Drills has the last result of each step of each service that has had a drill.
+	Drills []api.DrillResult `json:"drills,omitempty"`
+	// Remarks say how the nodes of the services differ.
+	Remarks []Remark `json:"remarks,omitempty"`
+	// NoCluster says that the machine has neither a cluster.conf nor daemons.
+	NoCluster bool `json:"no_cluster,omitempty"`
+	// LastErrors has the applications' own errors for the services that have a problem. No text of a problem has them.
+	LastErrors api.LastErrors `json:"last_errors,omitempty"`
+}
+
+// Withhold implements api.OutputHolder.
+func (p *Page) Withhold(may api.Reader) { p.LastErrors.Withhold(may) }
+
+// Judge returns the page for the facts.
+func Judge(f Facts) *Page {
+	if f.NoCluster || f.StaysOut != nil {
+		f.Status = nil // It would not be that of the cluster.
+		return f.begin().finish(f)
+	}
+	p := f.begin()
+	p.judgeFencing(f)
+	p.judgeProofs(f)
+	p.judgeRivals(f.Rivals)
+	p.judgeReports(f)
+	p.explainJoining()
+	p.judgeDrills(f)
+	p.judgeOperations(f.Operations)
+	if !p.Complete && p.OK() {
+		p.addProblem(api.LevelBad, KindRGManagerDown, f.localName(),
+			"the state of the services is unknown: rgmanager has not joined yet", joinHint("this node"))
+	}
+	return p.finish(f)
+}
+
+// Sketch judges a status that does not come from our daemons, such as corosync's members or the document of RHEL 6's
+// ricci. It says nothing about daemons and fencing.
+func Sketch(st *api.Status) *Page {
+	f := Facts{Status: st, sketch: true}
+	return f.begin().finish(f)
+}
+
+// begin makes a page with the quorum and the nodes.
+func (f Facts) begin() *Page {
+	p := &Page{Problems: []api.Problem{}, CanLose: []string{}, Nodes: []Node{}, Services: []ServiceRow{}}
+	st := f.Status
+	if f.SpareConfig != "" {
+		p.addProblem(api.LevelBad, KindConfigNotInForce, f.localName(),
+			config.Path+" is missing, so the cluster cannot start on this node",
+			`run "cp `+f.SpareConfig+" "+config.Path+` && haobox node start"`)
+	}
+	if f.NoCluster {
+		p.NoCluster = true
+		p.addProblem(api.LevelBad, KindEngineDown, "", "it has no cluster.conf",
+			`"haobox init" creates a cluster, "haobox join" joins one, and "haobox cluster restore" restores a backup`)
+		return p
+	}
+	if f.StaysOut != nil {
+		p.addProblem(api.LevelBad, KindStaysOut, "", f.StaysOut.Problem(), f.StaysOut.Remedy)
+		if f.StaysOut.WrongMachine {
+			p.addProblem(api.LevelBad, KindWrongMachine, "", "fencing this node would switch off a different machine",
+				"")
+		}
+		return p
+	}
+	if st == nil {
+		p.addProblem(api.LevelBad, KindEngineDown, "", fmt.Sprint(f.Engine), `run "haobox doctor" for details`)
+		return p
+	}
+	p.Cluster, p.Quorate, p.Complete = st.Cluster, st.Quorate, f.RGManager == nil && st.ConfigVersion != 0
+	if !st.Quorate {
+		p.addProblem(api.LevelBad, KindNoQuorum, "",
+			"this part of the cluster has no quorum: it cannot start services or fence nodes",
+			f.quorumRemedy())
+	}
+	if f.RGManager != nil {
+		why, remedy := f.noAnswer("rgmanager", f.RGManager)
+		p.addProblem(api.LevelBad, KindRGManagerDown, f.localName(), "the state of the services is unknown: "+why,
+			remedy)
+	}
+	if st.Locked {
+		p.addProblem(api.LevelBusy, KindLocked, "", "services are locked, so none can start",
+			`unlock them with "haobox cluster start"`)
+	}
+	p.judgeNodes(f)
+	return p
+}
+
+// finish adds the services, which come after what holds them up. It dates and sorts the problems.
+func (p *Page) finish(f Facts) *Page {
+	if f.Status != nil {
+		p.judgeServices(f)
+		p.judgeLosses(f)
+		p.keepStale(f)
+		p.addLastErrors(f.Status)
+		p.addRemarks(f.Status)
+	}
+	f.Memory.date(p.Problems)
+	slices.SortStableFunc(p.Problems, func(a, b api.Problem) int { return cmp.Compare(b.Level, a.Level) })
+	for _, x := range p.Problems {
+		p.Level = max(p.Level, x.Level)
+	}
+	return p
+}
+
+func (p *Page) add(x api.Problem) { p.Problems = append(p.Problems, x) }
+
+func (p *Page) addProblem(level api.Level, kind api.ProblemKind, object, text, remedy string) {
+	p.add(api.Problem{Level: level, Kind: kind, Object: object, Text: text, Remedy: remedy})
+}
+
+// Remedies that several problems have.
+func startCluster(node string) string { return `run "haobox node start ` + node + `"` }
+
+// startDaemons is for a member, which may not take orders from other nodes.
+func startDaemons(node string) string { return `run "haobox node start" on ` + node }
+
+func joinHint(node string) string { return "rgmanager.log on " + node + " shows what it is doing" }
+
+// localName is the name of this node, or "".
+func (f Facts) localName() string {
+	if f.Status == nil || f.Status.Local == 0 {
+		return ""
+	}
+	return f.Status.NodeName(f.Status.Local)
+}
+
+// fenceState is the fence domain's word on a node.
+func (f Facts) fenceState(node string) api.FenceState {
+	if i := slices.IndexFunc(f.Nodes,
+		func(v api.FenceNode) bool { return v.Name == node }); i >= 0 && f.Fenced == nil {
+		return f.Nodes[i].State
+	}
+	return api.NodeUnknown
+}
+
+func (p *Page) judgeFencing(f Facts) {
+	switch in, self := f.Domain, f.localName(); {
+	case f.Fenced != nil && cluster.AbsenceOf(f.Engine) == cluster.NotRunning:
+		return // The whole node is stopped, which is one problem.
+	case f.Fenced != nil:
+		why, remedy := f.noAnswer("fenced", f.Fenced)
+		p.addProblem(api.LevelBad, KindFencedDown, self, "this node cannot fence others: "+why, remedy)
+	case in.Stale:
+		p.addProblem(api.LevelBad, KindFencedDown, self, "this node was cut off from the cluster", "restart the node")
+	case !in.Joined && p.Quorate: // a join waits for quorum
+		p.addProblem(api.LevelBad, KindFencedDown, self, "this node is not in the fence domain",
+			`join it with "haobox node start"`)
+	}
+	disarmed := f.Fenced == nil && !f.Domain.DisarmedUntil.IsZero()
+	if disarmed {
+		p.disarmed(f.Domain.DisarmedUntil, "no node is fenced", f.Domain.DisarmedBy)
+	}
+	if st := f.Status; st != nil && !st.DisarmedUntil.IsZero() {
+		p.disarmed(st.DisarmedUntil, "no service is monitored", st.DisarmedBy)
+	}
+	for _, n := range f.Nodes {
+		if n.State != api.NodeVictim || f.Fenced != nil {
+			continue
+		}
+		switch last, tried := f.lastAttempt(n); {
+		case !p.Quorate:
+			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name,
+				n.Name+" is not known to be off, and fencing is waiting for quorum", "")
+		case disarmed:
+			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name,
+				n.Name+" will not be fenced while the cluster is in maintenance mode",
+				`end it with "haobox cluster maintenance off"`)
+		case n.Moving && !tried:
+			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name,
+				n.Name+" is moving to another host, and fencing waits up to a minute for its arrival", "")
+		case tried && last.Code == api.CodeNoMethod, !f.starting() && f.lacksFenceMethod(n.Name):
+			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name,
+				n.Name+" is missing and has no fencing, so its services cannot start elsewhere", f.confirmOff(n.Name))
+		case tried && !last.OK:
+			why, _ := api.Diagnose("", last.Detail) // The problems of the device have the remedy.
+			text := fmt.Sprintf("%s could not be fenced: %s (attempts: %d)",
+				n.Name, cmp.Or(why, last.Code.String()), max(last.Attempts, 1))
+			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name, text, f.confirmOff(n.Name))
+		case f.starting():
+			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name, n.Name+" is not known to be off",
+				"if it does not come back, "+startCluster(n.Name)+"; "+f.startAlone())
+		default:
+			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name, n.Name+" is being fenced", "")
+		}
+	}
+}
+
+func (p *Page) disarmed(until time.Time, effect, by string) {
+	if until.Unix() == api.AdoptionEnd {
+		p.addProblem(api.LevelBad, KindDisarmed, "", "an adoption is in progress: "+effect,
+			`finish it with "haobox cluster maintenance off", or cancel it with "haobox config import --undo"`)
+		return
+	}
+	p.addProblem(api.LevelBad, KindDisarmed, "",
+		fmt.Sprintf("in maintenance mode until %s: %s (requested by %s)", formatTime(until), effect, by),
+		`end it with "haobox cluster maintenance off"`)
+}
+
+// lastAttempt returns the newest attempt to fence a node.
+func (f Facts) lastAttempt(n api.FenceNode) (last api.FenceOp, tried bool) {
+	for _, o := range f.History {
+		if o.Node == n.ID && (!tried || o.End.After(last.End)) {
+			last, tried = o, true
+		}
+	}
+	return last, tried
+}
+
+func (p *Page) judgeRivals(all []api.Finding) {
+	for _, x := range all {
+		level := api.LevelBad
+		if x.Verdict == severity.Unknown {
+			level = api.LevelBusy // a node that really hangs is soon reported as offline
+		}
+		if !p.namesAlready(x.Text) {
+			p.addProblem(level, KindRival, x.Node, x.Text, x.Fix)
+		}
+	}
+}
+
+// formatTime is a time as people read it.
+func formatTime(t time.Time) string { return t.Format("15:04:05 MST on 2 January") }
+
+func (p *Page) judgeNodes(f Facts) {
+	st, running := f.Status, map[cluster.NodeID]int{}
+	for _, g := range st.Services {
+		if g.State.Running() || g.State == api.ServiceStopping {
+			running[g.Owner]++
+		}
+	}
+	p.Problems = append(p.Problems, Qdevice(st)...)
+	for _, n := range st.Nodes {
+		if n.Qnetd != "" || n.QDisk && f.reported(KindDiskUnreachable, f.localName()) {
+			continue
+		}
+		if n.QDisk {
+			// A disk that is being added gets its votes in the last step.
+			if (!n.Online || f.Disk != nil && !diskWorks(f.Disk)) && (n.Votes > 0 || !f.activating()) {
+				p.addProblem(api.LevelBad, KindDiskNotVoting, f.localName(),
+					"the quorum device "+n.Name+" is not voting on "+f.localName(),
+					`run "haobox quorum disk show `+n.Name+`" for details`)
+			}
+			continue
+		}
+		row := Node{
+			Name: n.Name, Local: n.Local, State: "offline", Fencing: string(f.fenceState(n.Name)),
+			Level: p.judgeNode(f, n), Lacks: n.Lacks, FenceFault: f.fenceFault(n.Name), Silent: f.Signs.silent(n.Name),
+		}
+		if n.Online {
+			row.State = "online"
+		}
+		if f.RGManager == nil {
+			row.Services = new(running[n.ID])
+		}
+		p.Nodes = append(p.Nodes, row)
+	}
+	slices.SortStableFunc(p.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
+}
+
+// stillOn returns a clause about the services that are waiting to leave a node on standby, or "".
+func (f Facts) stillOn(n api.Node) string {
+	var names []string
+	for _, g := range f.Status.Services {
+		if g.Owner == n.ID && g.State == api.ServiceStarted && g.Wait.For == "" && g.Flags&api.FlagFrozen == 0 {
+			names = append(names, shortName(g.Name))
+		}
+	}
+	if names == nil {
+		return ""
+	}
+	return ", but it keeps " + phrase.Names(names) + " until another node can take over"
+}
+
+// judgeNode adds the problems of a node, and returns the level of its row.
+func (p *Page) judgeNode(f Facts, n api.Node) (worst api.Level) {
+	report := func(level api.Level, kind api.ProblemKind, text, remedy string) {
+		worst = max(worst, level)
+		p.addProblem(level, kind, n.Name, text, remedy)
+	}
+	noRGManager := f.RGManager == nil && !f.sketch && !n.RGManager
+	switch {
+	case !n.Online:
+		report(api.LevelBad, KindNodeOffline, n.Name+" is offline", "once it is up, "+startCluster(n.Name))
+		return worst
+	case slices.ContainsFunc(f.Nodes, func(v api.FenceNode) bool { return v.Name == n.Name && v.ProvenOffAt != 0 }):
+		report(api.LevelBad, KindNodeOffline, n.Name+" is off, but corosync has not noticed yet",
+			"once it is up, "+startCluster(n.Name))
+		return worst
+	case n.Estranged:
+		report(api.LevelBad, KindNodeEstranged, n.Name+" is a member, but is not in cluster.conf",
+			`run "haobox node stop" there, or add it to cluster.conf`)
+		return worst
+	case !p.Quorate: // its daemons wait for quorum
+		return api.LevelBad
+	case noRGManager && n.Joining:
+		report(api.LevelBad, KindRGManagerDown, n.Name+" gets no services: its rgmanager has not joined yet",
+			joinHint(n.Name))
+	case noRGManager:
+		report(api.LevelBad, KindRGManagerDown, n.Name+" gets no services: rgmanager is not running there",
+			startDaemons(n.Name))
+	}
+	// Only a member of the domain knows who else is one. A victim has a problem of its own.
+	state := f.fenceState(n.Name)
+	if f.fenceState(f.localName()) == api.NodeMember && state != api.NodeMember &&
+		state != api.NodeVictim {
+		report(api.LevelBad, KindFencedDown, n.Name+" is not in the fence domain",
+			startDaemons(n.Name))
+	}
+	if len(n.Lacks) > 0 {
+		level, text, remedy := notReady(n)
+		report(level, KindNotReady, text, remedy)
+	}
+	if n.Standby {
+		report(api.LevelBusy, KindNodeStandby, n.Name+" is on standby and gets no services"+f.stillOn(n),
+			`bring it back with "haobox node standby --off `+n.Name+`"`)
+	}
+	return worst
+}

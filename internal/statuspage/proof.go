@@ -1,0 +1,156 @@
+package statuspage
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// The kinds of problems with the proof of fencing (docs/adr/0065). Their object is a node.
+const (
+	KindFencingMissing  api.ProblemKind = "fencing-missing"
+	KindFencingUnproven api.ProblemKind = "fencing-unproven"
+	KindFencingBroken   api.ProblemKind = "fencing-broken"
+	KindFencingChanged  api.ProblemKind = "fencing-changed"
+	KindFencingOld      api.ProblemKind = "fencing-proof-old"
+)
+
+// KindFencePathLost is the problem of a node that gets no connection to a fence device of another (docs/adr/0199).
+const KindFencePathLost api.ProblemKind = "fence-device-unreachable"
+
+// The kinds of problems with the certificate of a fence device (docs/adr/0151). Their object is the device.
+const (
+	KindCertificateExpires api.ProblemKind = "fence-certificate-expires"
+	KindCertificateInvalid api.ProblemKind = "fence-certificate-invalid"
+)
+
+// proven reports whether the others could fence a node, as far as a proof shows it.
+func (f Facts) proven(node string) bool {
+	wrong := slices.ContainsFunc(f.Reports, func(r api.NodeReport) bool {
+		return r.Node == node &&
+			slices.ContainsFunc(r.Problems, func(x api.Problem) bool { return x.Kind == KindWrongMachine })
+	})
+	return f.proofOf(node).Proven() && f.outOfReach(node) == "" && !wrong
+}
+
+// outOfReach says why a proof that has worked no longer counts, or returns "": the node that has made it now gets no
+// connection to a device of each method that worked. A new proof has to wait for the limits of such a device.
+func (f Facts) outOfReach(node string) string {
+	if left, why := f.reachableProof(node); !left.Works() {
+		return why
+	}
+	return ""
+}
+
+// reachableProof returns the valid proof of a node, in which such devices have failed. why names one of them.
+func (f Facts) reachableProof(node string) (left api.Proof, why string) {
+	s := f.proofOf(node)
+	if !s.Proven() {
+		return left, ""
+	}
+	i := slices.IndexFunc(f.Reports, func(r api.NodeReport) bool { return r.Node == s.By })
+	left.Answers = slices.Clone(s.Proof.Answers)
+	for k, a := range left.Answers {
+		if i >= 0 && slices.Contains(f.Reports[i].Unreachable, a.Device) {
+			left.Answers[k].Outcome, why = api.OutcomeFailed, s.By+" cannot connect to fence device "+a.Device
+		}
+	}
+	return left, why
+}
+
+// proofOf returns fenced's word on the fencing of a node, or the zero value.
+func (f Facts) proofOf(node string) api.ProofStatus {
+	if i := slices.IndexFunc(f.Proofs, func(s api.ProofStatus) bool { return s.Name == node }); i >= 0 {
+		return f.Proofs[i]
+	}
+	return api.ProofStatus{}
+}
+
+// lacksFenceMethod reports whether fenced says that a node has no fence method.
+func (f Facts) lacksFenceMethod(node string) bool {
+	s := f.proofOf(node)
+	return s.Name == node && !s.HasMethods
+}
+
+// judgeProofs adds at most one problem for each node. Only a missing method and a failure concern a node that is away.
+func (p *Page) judgeProofs(f Facts) {
+	for _, s := range f.Proofs {
+		x := api.Problem{Level: api.LevelBad, Object: s.Name}
+		switch {
+		case !s.HasMethods && (len(f.Proofs) > 1 || s.Postponed): // nobody would fence the only node
+			x.Kind = KindFencingMissing
+			x.Text = "there is no fencing for " + s.Name + ": if it fails, its services wait for an administrator"
+			x.Remedy = `add a fence device with "haobox fence add"`
+		case !s.HasMethods:
+			continue
+		case s.Proof != nil && !s.ConfigChanged && s.Proof.Failure() != nil:
+			if slices.Contains(f.Domain.Victims, s.Proof.Node) {
+				continue // that it cannot be fenced is a problem already
+			}
+			x = broken(s)
+		case s.Member && !s.Proven():
+			x = unproven(s)
+		default:
+			continue
+		}
+		p.add(x)
+	}
+}
+
+func broken(s api.ProofStatus) api.Problem {
+	a, what := s.Proof.Failure(), s.Name+" cannot be fenced"
+	if s.Proof.Works() {
+		what += " by method " + a.Method
+	}
+	why, remedy := api.Diagnose(a.Device, a.Detail)
+	remedy = cmp.Or(remedy, `fix the device, or change it with "haobox fence set"; then run "haobox fence check"`)
+	switch {
+	case a.Outcome == api.OutcomeDenied:
+		remedy = `let the device's user switch the node off, then run "haobox fence check --retry-password"`
+	case api.PasswordRefused(why):
+		refuses := "z/VM refuses the password (BAD_USER_PW or PW_EXPIRED)"
+		if api.CauseLogonRefused.In(why) {
+			refuses = "the HMC refuses the password"
+		}
+		why = refuses + ", so it is no longer sent"
+	}
+	return api.Problem{Level: api.LevelBad, Kind: KindFencingBroken, Object: s.Name, Since: s.Proof.Since,
+		Remedy: remedy,
+		Text:   fmt.Sprintf("%s: device %s, checked by %s: %s", what, cmp.Or(a.Device, "none"), s.By, why)}
+}
+
+// unproven is Busy while a proof is under way, or if somebody chose an agent or a setting that gives none.
+func unproven(s api.ProofStatus) api.Problem {
+	x := api.Problem{Level: api.LevelBusy, Kind: KindFencingUnproven, Object: s.Name, Text: "the fencing of " + s.Name}
+	why, byHand := cmp.Or(s.WaitReason, "a check is in progress"), s.WaitReason != ""
+	switch {
+	case s.Proof == nil, s.SelfChecked:
+		x.Text += " was never proven by another node"
+	case s.ConfigChanged:
+		x.Kind, x.Text = KindFencingChanged, x.Text+" has changed since it was last checked"
+		why = cmp.Or(s.WaitReason, "it will be checked again as soon as the nodes use the same cluster.conf")
+	case !s.Proof.Works():
+		i := slices.IndexFunc(s.Proof.Answers, func(a api.DeviceAnswer) bool {
+			return a.Outcome == api.OutcomeUnknown
+		})
+		x.Text += " cannot be proven without switching the node off"
+		if i >= 0 {
+			x.Text += ": " + s.Proof.Answers[i].Detail
+		}
+		x.Remedy = fmt.Sprintf(
+			`use an agent that has a status action, or try "haobox node fence %s", which switches the node off`,
+			s.Name)
+		return x
+	default:
+		x.Kind, x.Since = KindFencingOld, s.Proof.Time.Add(s.Proof.MaxAge())
+		x.Text += " was last proven at " + formatTime(s.Proof.Time.Local())
+		why, byHand = cmp.Or(s.WaitReason, "no automatic check has succeeded since"), true
+	}
+	x.Text += ": " + why
+	if byHand {
+		x.Remedy = `run "haobox fence check" on another node`
+	}
+	return x
+}

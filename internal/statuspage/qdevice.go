@@ -1,0 +1,39 @@
+package statuspage
+
+import (
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// KindQdeviceNotVoting is the problem of a quorum device on the network.
+const KindQdeviceNotVoting api.ProblemKind = "qdevice-not-voting"
+
+// Qdevice returns the problem of the members that lack the votes of a quorum device on the network, or nothing.
+func Qdevice(st *api.Status) []api.Problem {
+	var host string
+	var without []string
+	for _, n := range st.Nodes {
+		if n.Qnetd != "" {
+			host = n.Qnetd
+		} else if n.Online && !n.QDisk && !n.DeviceVote {
+			without = append(without, n.Name)
+		}
+	}
+	if host == "" || without == nil {
+		return nil
+	}
+	x := QdeviceNotVoting(host, strings.Join(without, ", "))
+	x.Object = "" // Mostly all nodes share it.
+	return []api.Problem{x}
+}
+
+// QdeviceNotVoting returns the problem of a node that cannot count on the votes of corosync-qnetd on host.
+func QdeviceNotVoting(host, node string) api.Problem {
+	return api.Problem{
+		Level: api.LevelBad, Kind: KindQdeviceNotVoting, Object: node,
+		Text: "the quorum device at " + host + " is not voting on " + node,
+		Remedy: "check corosync-qnetd on " + host + `; on the node, "haobox quorum device status" tests the ` +
+			`connection, and "systemctl restart corosync-qdevice" asks for the vote again`,
+	}
+}

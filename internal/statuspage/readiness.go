@@ -1,0 +1,33 @@
+package statuspage
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/phrase"
+)
+
+// KindNotReady is the problem of a node that could not start a service that it may have to take (docs/adr/0118).
+const KindNotReady api.ProblemKind = "node-not-ready"
+
+// notReady returns the level, the text and the remedy for the shortfalls of a node, which must have some.
+func notReady(n api.Node) (level api.Level, text, remedy string) {
+	var texts []string
+	for _, x := range n.Lacks {
+		texts = append(texts, x.On(n.Name))
+	}
+	level = api.LevelBad
+	if n.Standby { // Somebody may be working on it.
+		level = api.LevelBusy
+	}
+	return level, phrase.Clauses(texts), "fix that on " + n.Name + ", which checks again every few seconds"
+}
+
+// namesAlready reports whether the problem of a node that is not ready contains a text. The look for rivals also
+// finds a unit that is missing.
+func (p *Page) namesAlready(text string) bool {
+	return slices.ContainsFunc(p.Problems, func(x api.Problem) bool {
+		return x.Kind == KindNotReady && strings.Contains(x.Text, text)
+	})
+}

@@ -1,0 +1,88 @@
+// This file makes a problem of a node that cannot be lost, unless somebody has chosen that (docs/adr/0187).
+
+package statuspage
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/whatif"
+)
+
+// KindNoRedundancy is the problem of a service that has failed on the nodes that would take it over, or of a node that
+// cannot be lost for a reason that no other problem names.
+const KindNoRedundancy api.ProblemKind = "no-redundancy"
+
+// provingTime is how long the first proofs of fencing and the votes of a quorum device may take after a start or a
+// change. Ours: they take seconds.
+const provingTime = time.Minute
+
+// judgeSuspects adds a problem for each serving service that has failed on another node. It is only a note if a
+// further node would take the service. losses has the complete answer about the loss of each member.
+func (p *Page) judgeSuspects(f Facts, losses map[string]whatif.Answer) {
+	for _, g := range f.Status.Services {
+		if len(g.Suspects) == 0 || g.State != api.ServiceStarted || ServingOf(&g).InDoubt() {
+			continue
+		}
+		x := api.Problem{Kind: KindNoRedundancy, Object: shortName(g.Name)}
+		x.Text, x.Remedy = api.DescribeSuspects(x.Object, g.Suspects...)
+		for _, gap := range losses[f.Status.NodeName(g.Owner)].Gaps {
+			switch {
+			case gap.Service == g.Name && gap.Suspect != "":
+				x.Level = api.LevelBad
+			case gap.Service == g.Name || gap.Service == "": // It is not known whether a further node would take it.
+				x.Level = max(x.Level, api.LevelBusy)
+			}
+		}
+		p.add(x)
+		if i := slices.IndexFunc(p.Services, func(row ServiceRow) bool { return row.Name == x.Object }); i >= 0 {
+			p.Services[i].Level = max(p.Services[i].Level, x.Level)
+		}
+	}
+}
+
+// judgeUnexplained adds a problem for each member that cannot be lost for its fencing or its votes, although
+// cluster.conf provides for that, and although no problem asks for a person yet.
+func (p *Page) judgeUnexplained(f Facts, c whatif.Cluster, losses map[string]whatif.Answer) {
+	isBad := func(x api.Problem) bool { return x.Level == api.LevelBad }
+	if c.Obstacle != "" || slices.ContainsFunc(p.Problems, isBad) {
+		return
+	}
+	c.States, c.Schedule = nil, nil // All is as cluster.conf describes it.
+	for _, n := range p.Nodes {
+		gap := losses[n.Name].Gap(whatif.OfFencing, whatif.OfQuorum)
+		if gap == nil || gap.Topic == whatif.OfFencing && f.excusesProof(n.Name) ||
+			whatif.Ask(c, losses[n.Name].Event).Gap(gap.Topic) != nil {
+			continue
+		}
+		x := api.Problem{
+			Level: api.LevelBusy, Kind: KindNoRedundancy, Object: n.Name,
+			Text: "the cluster cannot lose " + n.Name + ": " + gap.Text, Remedy: gap.Remedy,
+		}
+		if x.Remedy == "" {
+			x.Remedy = `if this persists, "haobox fence check" and "haobox doctor" show the cause`
+		}
+		if since := f.Memory.since(x); !since.IsZero() && f.Now.Sub(since).Abs() >= provingTime {
+			x.Level = api.LevelBad
+		}
+		p.add(x)
+	}
+}
+
+// excusesProof reports whether a node's fencing is not proven because of a setting or an agent that somebody has
+// chosen, or because its first check is still to come.
+func (f Facts) excusesProof(node string) bool {
+	s := f.proofOf(node)
+	unprovable := s.Proof != nil && slices.ContainsFunc(s.Proof.Answers, func(a api.DeviceAnswer) bool {
+		return a.Outcome == api.OutcomeUnknown
+	})
+	if s.WaitReason != "" || unprovable || !s.HasMethods {
+		return true
+	}
+	if s.Proven() {
+		return false
+	}
+	since := f.Memory.since(unproven(s))
+	return since.IsZero() || f.Now.Sub(since).Abs() < provingTime
+}

@@ -1,0 +1,117 @@
+package statuspage
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// The kinds of problems that come from the nodes' reports (docs/adr/0064).
+const (
+	KindConfigNotInForce api.ProblemKind = "config-not-in-force"
+	KindConfigActivating api.ProblemKind = "config-activating"
+	KindConfigsDiffer    api.ProblemKind = "configs-differ"
+	KindCorosyncDiffers  api.ProblemKind = "corosync-differs"
+	KindDiskUnreachable  api.ProblemKind = "disk-unreachable"
+	KindDiskErased       api.ProblemKind = "disk-erased"
+	KindQdiskdNotInForce api.ProblemKind = "qdiskd-not-in-force"
+	KindAlertMissing     api.ProblemKind = "alert-not-installed"
+	KindAlertUndelivered api.ProblemKind = "alert-not-delivered"
+	KindSecretMissing    api.ProblemKind = "secret-missing"
+	KindSecretDamaged    api.ProblemKind = "secret-damaged"
+	KindSecretConflict   api.ProblemKind = "secret-conflict"
+	KindFileChanged      api.ProblemKind = "file-changed"
+	KindFileRestored     api.ProblemKind = "file-restored"
+	KindProgramReplaced  api.ProblemKind = "program-replaced"
+	KindLinkDown         api.ProblemKind = "link-down"
+	KindLinkLossy        api.ProblemKind = "link-loses-frames"
+	KindLinkMTU          api.ProblemKind = "link-mtu"
+	KindEventsOff        api.ProblemKind = "events-off"
+	KindNoSecretKey      api.ProblemKind = "no-secret-key"
+	KindSSIMemberAway    api.ProblemKind = "ssi-member-away"
+	KindOutsider         api.ProblemKind = "outsider"
+	KindNoReport         api.ProblemKind = "no-report"
+)
+
+// judgeReports adds what the nodes say about themselves, and names those that say nothing.
+func (p *Page) judgeReports(f Facts) {
+	if f.Reports == nil || f.Status == nil {
+		return
+	}
+	for _, x := range slices.Concat(CompareConfigs(f.Reports), Reported(f.Reports)) {
+		known := x.Kind == KindRival && (f.RivalsFresh || p.namesAlready(x.Text)) ||
+			x.Kind == KindDaemonHangs && x.Object == f.localName() && f.RGManager != nil
+		if !known {
+			p.add(x)
+		}
+	}
+	for _, n := range f.Status.Nodes {
+		reported := slices.ContainsFunc(f.Reports, func(r api.NodeReport) bool { return r.ID == n.ID })
+		explained := slices.ContainsFunc(p.Problems, func(x api.Problem) bool {
+			return x.Kind == KindFencedDown && x.Object == n.Name
+		})
+		if n.Online && !n.QDisk && !reported && !explained {
+			p.add(api.Problem{Level: api.LevelBusy, Kind: KindNoReport, Object: n.Name,
+				Text: n.Name + " has not reported its state: its fenced is starting, is not running, " +
+					"or is from an older release",
+				Remedy: fmt.Sprintf(`if this persists, update %s and run "systemctl restart haobox-fenced" there`,
+					n.Name)})
+		}
+	}
+}
+
+// activating reports whether this node is in the middle of a change of the configuration.
+func (f Facts) activating() bool {
+	own := func(x api.Problem) bool { return x.Kind == KindConfigActivating && x.Object == f.localName() }
+	return slices.ContainsFunc(f.Reports, func(r api.NodeReport) bool { return slices.ContainsFunc(r.Problems, own) })
+}
+
+// Reported returns the problems that the nodes have found. One that several nodes share comes once.
+func Reported(all []api.NodeReport) (out []api.Problem) {
+	for _, r := range all {
+		for _, x := range r.Problems {
+			switch i := slices.IndexFunc(out,
+				func(o api.Problem) bool { return o.Kind == x.Kind && o.Object == x.Object }); {
+			case i < 0:
+				out = append(out, x)
+			case x.Level > out[i].Level || x.Level == out[i].Level && x.Since.Before(out[i].Since):
+				out[i] = x
+			}
+		}
+	}
+	return append(out, linkProblems(all)...)
+}
+
+// CompareConfigs returns a problem if some nodes have another configuration than the first one.
+func CompareConfigs(all []api.NodeReport) []api.Problem {
+	if len(all) == 0 {
+		return nil
+	}
+	first, newest, age := all[0], 0, api.Age{Lasting: true}
+	var versions, contents []string
+	for _, r := range all {
+		newest, age.Lasting = max(newest, r.Version), age.Lasting && r.Config.Lasting
+		if r.Config.Since.After(age.Since) {
+			age.Since = r.Config.Since
+		}
+		versions = append(versions, fmt.Sprintf("%s has version %d", r.Node, r.Version))
+		if r.Sum != "" && first.Sum != "" && r.Sum != first.Sum {
+			contents = append(contents, r.Node)
+		}
+	}
+	x := api.Problem{Level: age.Level(), Kind: KindConfigsDiffer, Since: age.Since,
+		Remedy: fmt.Sprintf("set config_version to %d in the right one, then run \"cman_tool version -r\" there",
+			newest+1)}
+	switch {
+	case slices.ContainsFunc(all, func(r api.NodeReport) bool { return r.Version != newest }):
+		x.Text = "not all nodes have the same cluster.conf: " + strings.Join(versions, ", ")
+	case len(contents) > 0:
+		x.Text = fmt.Sprintf("cluster.conf on %s differs from that on %s, although all have version %d",
+			strings.Join(contents, ", "), first.Node, newest)
+	default:
+		return nil
+	}
+	return []api.Problem{x}
+}

@@ -1,0 +1,116 @@
+package statuspage
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// TestReports: what three nodes say about themselves becomes one line for each fault.
+func TestReports(t *testing.T) {
+	t.Parallel()
+	dead := func(lasting bool, peers ...string) (all []api.LinkFault) {
+		for _, peer := range peers {
+			all = append(all, api.LinkFault{Link: 1, Peer: peer, Age: api.Age{Lasting: lasting}})
+		}
+		return all
+	}
+	for _, tc := range []struct {
+		name   string
+		change func(f *Facts, r []api.NodeReport)
+		want   string
+	}{
+		{"all is well", func(*Facts, []api.NodeReport) {}, ``},
+		{"an older release", func(f *Facts, r []api.NodeReport) { f.Reports = r[:2] }, `1 no-report c: .*`},
+		{"an offline node", func(f *Facts, r []api.NodeReport) { f.Reports, f.Status.Nodes[2].Online = r[:2], false },
+			``},
+		{"no fenced", func(f *Facts, _ []api.NodeReport) { f.Reports = nil }, ``},
+		{"another version", func(_ *Facts, r []api.NodeReport) { r[1].Version = 5 },
+			`2 configs-differ : .*a has version 4, b has version 5.*`},
+		{"a change under way", func(_ *Facts, r []api.NodeReport) { r[1].Version, r[1].Config.Lasting = 5, false },
+			`1 configs-differ .*`},
+		{"another content", func(_ *Facts, r []api.NodeReport) { r[2].Sum = "other" },
+			`2 configs-differ : cluster.conf on c differs from that on a.*`},
+		{"a problem of two", func(_ *Facts, r []api.NodeReport) {
+			r[0].Problems = []api.Problem{{Level: api.LevelBusy, Kind: "new"}}
+			r[1].Problems = []api.Problem{{Level: api.LevelBad, Kind: "new", Text: "worse"}}
+		}, `2 new : worse`},
+		{"a rival", func(_ *Facts, r []api.NodeReport) {
+			r[1].Problems = []api.Problem{{Level: api.LevelBad, Kind: KindRival, Object: "b"}}
+		}, `2 rival b: `},
+		{"a rival that a fresh search no longer finds", func(f *Facts, r []api.NodeReport) {
+			f.RivalsFresh, r[1].Problems = true, []api.Problem{{Level: api.LevelBad, Kind: KindRival, Object: "b"}}
+		}, ``},
+		{"the link of one node", func(_ *Facts, r []api.NodeReport) {
+			r[0].Links, r[1].Links, r[2].Links = dead(true, "c"), dead(false, "c"), dead(false, "a", "b")
+		}, `2 link-down link 1: corosync link 1 is down on c,.*`},
+		{"the link of a pair", func(_ *Facts, r []api.NodeReport) {
+			r[0].Links, r[1].Links = dead(false, "b"), dead(false, "a")
+		},
+			`1 link-down .* down between a and b,.*`},
+		{"a link that loses frames", func(_ *Facts, r []api.NodeReport) {
+			r[0].Links = []api.LinkFault{{Peer: "c", LossPercent: 9}}
+			r[1].Links = []api.LinkFault{{Peer: "c", LossPercent: 4}}
+		}, `1 link-loses-frames link 0: .* on c: 9% .*`},
+		{"a small MTU", func(_ *Facts, r []api.NodeReport) { r[0].Links = []api.LinkFault{{Peer: "b", MTU: 9000}} },
+			`1 link-mtu link 0: .* between a and b: .* 9000 bytes .*`},
+		{"the whole network", func(_ *Facts, r []api.NodeReport) {
+			r[0].Links, r[1].Links = dead(true, "b", "c"), dead(true, "c")
+		},
+			`2 link-down .* between a and b, a and c, b and c,.*`},
+	} {
+		f := Facts{
+			Status:  &api.Status{},
+			Reports: []api.NodeReport{{ID: 1, Node: "a"}, {ID: 2, Node: "b"}, {ID: 3, Node: "c"}},
+		}
+		for i := range f.Reports {
+			r := &f.Reports[i]
+			r.Version, r.Sum, r.Config.Lasting = 4, "same", true
+			f.Status.Nodes = append(f.Status.Nodes, api.Node{ID: r.ID, Name: r.Node, Online: true})
+		}
+		tc.change(&f, f.Reports)
+		var p Page
+		p.judgeReports(f)
+		var lines []string
+		for _, x := range p.Problems {
+			lines = append(lines, fmt.Sprintf("%d %s %s: %s", x.Level, x.Kind, x.Object, x.Text))
+		}
+		if got := strings.Join(lines, "\n"); !regexp.MustCompile("^" + tc.want + "$").MatchString(got) {
+			t.Errorf("%s:\n got %s\nwant %s", tc.name, got, tc.want)
+		}
+	}
+}
+
+func TestReports_StoppedFencedIsOneProblem(t *testing.T) {
+	t.Parallel()
+	p := Page{Problems: []api.Problem{{Kind: KindFencedDown, Object: "a"}}}
+	p.judgeReports(
+		Facts{Status: &api.Status{Nodes: []api.Node{{ID: 1, Name: "a", Online: true}}}, Reports: []api.NodeReport{}})
+	if len(p.Problems) != 1 {
+		t.Errorf("got %v", p.Problems)
+	}
+}
+
+// TestReports_SilencePromisesNothing: the cluster can lose no node while the word of one is missing or old.
+func TestReports_SilencePromisesNothing(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		other   api.NodeReport
+		canLose int
+	}{
+		"a good report":   {api.NodeReport{ID: 2}, 2},
+		"none":            {api.NodeReport{ID: 3}, 0},
+		"an old one":      {api.NodeReport{ID: 2, Problems: []api.Problem{OldReport("CNODE2", api.Age{})}}, 0},
+		"a stalled ring":  {api.NodeReport{ID: 2, Problems: []api.Problem{RingStalled("CNODE2", api.Age{})}}, 0},
+		"rgmanager hangs": {api.NodeReport{ID: 2, Problems: []api.Problem{Hangs(api.RGManager, "CNODE2")}}, 0},
+	} {
+		f := well()
+		f.Reports = []api.NodeReport{{ID: 1}, tc.other}
+		if p := Judge(f); len(p.CanLose) != tc.canLose {
+			t.Errorf("%s: it can lose %v", name, p.CanLose)
+		}
+	}
+}

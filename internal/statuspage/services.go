@@ -1,0 +1,299 @@
+package statuspage
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+// A start or stop is worth a line of its own after slowAfter, and needs a person after
+// stuckAfter. Ours: databases and file system checks take minutes.
+const (
+	slowAfter  = 30 * time.Second
+	stuckAfter = 10 * time.Minute
+)
+
+func shortName(service string) string { return strings.TrimPrefix(service, "service:") }
+
+// Why joins why a service does not serve, what it waits for, how often and why it has failed, and the remedy.
+func (g ServiceRow) Why() string {
+	count := ""
+	if g.Failures > 0 {
+		count = "has failed " + api.Failures{Count: g.Failures}.String()
+	}
+	return joinPhrases(g.Health.Text, g.Waits, count, g.Reason, g.Remedy)
+}
+
+// joinPhrases joins those that are not empty.
+func joinPhrases(all ...string) string {
+	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), "; ")
+}
+
+// serviceJudge judges the services. Thousands of them may wait for one thing, which is then one problem.
+type serviceJudge struct {
+	*Page
+	f        Facts
+	disabled map[string]bool
+	shared   []sharedWait
+}
+
+type sharedWait struct {
+	api.Problem
+	services int
+}
+
+func (p *Page) judgeServices(f Facts) {
+	j := serviceJudge{Page: p, f: f, disabled: map[string]bool{}}
+	for _, g := range f.Status.Services {
+		if all, seen := j.disabled[g.ConfiguredName()]; all || !seen {
+			j.disabled[g.ConfiguredName()] = g.State == api.ServiceDisabled
+		}
+	}
+	p.Services = slices.Grow(p.Services, len(f.Status.Services))
+	judged := map[string]bool{}
+	for _, g := range f.Status.Services {
+		switch {
+		case g.CopyOf == "":
+			p.Services = append(p.Services, j.row(g))
+		case !judged[g.CopyOf]:
+			judged[g.CopyOf] = true
+			p.Services = append(p.Services, j.copiesRow(g.CopyOf))
+		}
+	}
+	for _, w := range j.shared {
+		if w.services > 1 {
+			w.Text += fmt.Sprintf(" (and %d more)", w.services-1)
+		}
+		p.add(w.Problem)
+	}
+	slices.SortFunc(p.Services, func(a, b ServiceRow) int {
+		return cmp.Or(cmp.Compare(b.Level, a.Level), cmp.Compare(a.Name, b.Name))
+	})
+}
+
+func (j *serviceJudge) row(g api.Service) ServiceRow {
+	st, name := j.f.Status, shortName(g.Name)
+	row := ServiceRow{Name: name, Flags: g.Flags.Names(), Since: g.Transition, Waits: g.Wait.Text, Reason: g.Reason}
+	report := func(level api.Level, kind api.ProblemKind, since time.Time, text, remedy string) {
+		row.Level = max(row.Level, level)
+		j.add(
+			api.Problem{Level: level, Kind: kind, Object: name, Since: since, Text: name + " " + text, Remedy: remedy})
+	}
+	if g.Owner != 0 {
+		row.Node = st.NodeName(g.Owner)
+		if n := st.Node(row.Node); g.Wait.For == "" && (!st.Quorate || n == nil || !n.Online) {
+			g.State = api.ServiceRecovering // the ricci of RHEL 6 still calls it started
+		}
+	}
+	row.State = g.State.String()
+	if g.State == api.ServiceStarted {
+		row.NeverRanOn = g.NeverRanOn
+	}
+	switch g.State {
+	case api.ServiceStarted, api.ServiceStarting, api.ServiceStopping, api.ServiceMigrating, api.ServiceDisabled:
+		row.Reason = "" // it is over
+	}
+	if g.State == api.ServiceRecovering && g.Owner != 0 ||
+		g.Wait.For == api.WaitForQuorum && g.State != api.ServiceStarted {
+		row.Since = time.Time{} // the last transition was that into the state before
+	}
+	switch {
+	case g.Wait.For == api.WaitForHealth:
+		row.Waits = "" // judgeServing says it
+	case g.Wait.For != "":
+		j.waits(g, &row)
+	case g.StopFailed():
+		row.Reason = g.Reason
+		text := "failed, and may still be running on " + st.NodeName(cmp.Or(g.StopFailedOn, g.LastOwner))
+		report(api.LevelBad, KindServiceFailed, g.Transition, strings.TrimSuffix(text, " on none"),
+			`once all of it has stopped: "haobox service start `+name+`"`)
+	case g.State == api.ServiceStopped && j.f.sketch:
+		report(api.LevelBusy, KindServiceDown, g.Transition, "is stopped", "")
+	case g.State == api.ServiceStopped:
+		report(api.LevelBad, KindServiceDown, g.Transition, "is stopped",
+			fmt.Sprintf(`see "haobox why %s", or start it with "haobox service start %[1]s"`, name))
+	case g.State == api.ServiceRecovering || g.State == api.ServiceRecoverable || g.State == api.ServiceChecking:
+		report(api.LevelBad, KindServiceDown, row.Since, "is "+row.State, `see "haobox why `+name+`"`)
+	case g.Failures.Disabled:
+		row.Reason = g.Reason
+		report(api.LevelBad, KindServiceDown, g.Transition, "has failed, and its recovery policy has disabled it",
+			fmt.Sprintf(`start it with "haobox service start %s", or keep it stopped with "haobox service stop %[1]s"`,
+				name))
+	case g.State != api.ServiceStarted: // disabled, as somebody wanted it
+		row.Level = api.LevelBusy
+	}
+	if g.Flags&api.FlagFrozen != 0 {
+		report(api.LevelBusy, KindServiceFrozen, time.Time{},
+			"is frozen: the cluster does not check, start or stop it",
+			`unfreeze it with "haobox service thaw `+name+`"`)
+	}
+	if g.Flags&api.FlagPartial != 0 {
+		row.Reason = g.Reason
+		text, remedy := lackOf(g)
+		report(api.LevelBad, KindServicePartial, time.Time{}, text, remedy)
+	}
+	if g.Failures.Count > 1 && g.State != api.ServiceDisabled {
+		row.Failures = g.Failures.Count
+	}
+	if g.Failures.Repeating {
+		report(api.LevelBad, KindServiceFailing, cmp.Or(g.Failures.Began, g.Failures.Since),
+			"has failed "+g.Failures.String()+", despite recovery", `see "haobox why `+name+`"`)
+	}
+	j.judgeServing(&g, &row)
+	j.judgeFailover(g, &row)
+	return row
+}
+
+// lackOf returns the text and the remedy for a service that runs without some subtrees.
+func lackOf(g api.Service) (text, remedy string) {
+	name := shortName(g.Name)
+	text = "is running without " + cmp.Or(g.Missing, "some of its resources")
+	if g.RetryAt.IsZero() && g.Wait.For != api.WaitForRepair {
+		return text, `start them again with "haobox service start ` + name + `"`
+	}
+	return text, `fix the cause, then run "haobox service start ` + name + `" to retry at once`
+}
+
+// waits adds the problem of a service that waits.
+func (j *serviceJudge) waits(g api.Service, row *ServiceRow) {
+	x := j.ofWait(g)
+	row.Level, row.Remedy = x.Level, x.Remedy
+	if g.Wait.For != api.WaitForCondition { // Its On is a condition.
+		row.WaitsOn = shortName(g.Wait.On)
+	}
+	x.Text = row.Name + ": " + g.Wait.Text
+	if x.Kind == KindNoQuorum {
+		return // the page has it already
+	}
+	switch x.Kind {
+	case KindWaitFencing, KindWaitNode, KindWaitHeir, KindWaitPerson, KindChanging:
+		i := slices.IndexFunc(j.shared, func(w sharedWait) bool { return w.Kind == x.Kind && w.Object == x.Object })
+		if i < 0 {
+			i, j.shared = len(j.shared), append(j.shared, sharedWait{Problem: x})
+		}
+		j.shared[i].services++
+	default:
+		x.Object = row.Name
+		j.add(x)
+	}
+}
+
+// ofWait returns the problem without its text.
+func (j *serviceJudge) ofWait(g api.Service) api.Problem {
+	if g.Wait.Remedy != "" {
+		return ofPlacement(g.Wait)
+	}
+	name, on := shortName(g.Name), shortName(g.Wait.On)
+	bad := func(kind api.ProblemKind, remedy string) api.Problem {
+		return api.Problem{Level: api.LevelBad, Kind: kind, Remedy: remedy}
+	}
+	switch g.Wait.For {
+	case api.WaitForQuorum:
+		return bad(KindNoQuorum, "")
+	case api.WaitForOwner, api.WaitForNode:
+		return j.ofAbsent(g.Wait)
+	case api.WaitForLease:
+		return api.Problem{Level: api.LevelBusy, Kind: KindWaitHeir, Object: on}
+	case api.WaitForArming:
+		return bad(KindWaitPerson, `run "haobox cluster maintenance off"`)
+	case api.WaitForCleanup:
+		return bad(KindWaitPerson, `clean up by hand, or give it back with "haobox config import --undo"`)
+	case api.WaitForRefresh:
+		return bad(KindServiceDown, `check again with "haobox service refresh `+name+`"`)
+	case api.WaitForUnlock:
+		return bad(KindWaitPerson, `run "haobox cluster start"`)
+	case api.WaitForThaw:
+		return bad(KindServiceDown, `run "haobox service thaw `+name+`"`)
+	case api.WaitForDependency:
+		if !j.disabled[g.Wait.On] { // that one has a problem of its own, or is on its way
+			return api.Problem{
+				Level: api.LevelBusy, Kind: KindWaitDependency, Remedy: `see "haobox why ` + on + `"`,
+			}
+		}
+		return bad(KindWaitDependency, `start both with "haobox service start `+on+`"`)
+	case api.WaitForConfig:
+		return api.Problem{Level: api.LevelBusy, Kind: KindChanging}
+	case api.WaitForRetry:
+		return bad(KindWaitRetry, retryRemedy(g))
+	case api.WaitForRepair:
+		return bad(KindServiceDown, `"haobox why `+name+`" shows what failed`)
+	case api.WaitForCheck:
+		return bad(KindUnchecked, "check whether "+on+" is out of processes, file descriptors or memory")
+	case api.WaitForCopy, api.WaitForService, api.WaitForPromotable, api.WaitForDecision, api.WaitForVacancy:
+		return j.ofRelation(g)
+	}
+	return j.ofWork(g)
+}
+
+// retryRemedy also names the way out for a standby that keeps its right to be promoted, although no promotion can
+// succeed. It leaves out --accept-loss, so that the command first shows what is known of each instance.
+func retryRemedy(g api.Service) string {
+	name := shortName(g.Name)
+	remedy := `fix the cause, then run "haobox service start ` + name + `" to retry at once`
+	if g.Replication != nil && g.Replication.Synchronous {
+		remedy += `; if the standby's data is damaged, bring the old primary back, and choose it with ` +
+			`"haobox service promote ` + name + ` NODE"`
+	}
+	return remedy
+}
+
+// ofPlacement judges a service that no node may run. The remedy comes from the scheduler's table of verdicts.
+func ofPlacement(w api.Wait) api.Problem {
+	x := api.Problem{Level: api.LevelBad, Kind: KindWaitPlace, Remedy: w.Remedy}
+	switch {
+	case w.For == api.WaitForRetry:
+		x.Kind = KindWaitRetry
+	case w.For == api.WaitForCondition && strings.HasPrefix(w.On, "!") && strings.Contains(w.On, ":"):
+		x.Level = api.LevelBusy // It gives way to another service, as somebody wanted it.
+	}
+	return x
+}
+
+// ofAbsent judges the wait for a node whose rgmanager is not a working member.
+func (j *serviceJudge) ofAbsent(w api.Wait) api.Problem {
+	x := api.Problem{Level: api.LevelBad, Kind: KindWaitNode, Object: w.On}
+	switch n := j.f.Status.Node(w.On); {
+	case j.f.fenceState(w.On) == api.NodeVictim:
+		x.Kind, x.Remedy = KindWaitFencing, j.f.confirmOff(w.On)
+	case n == nil || !n.Online:
+		x.Remedy = startCluster(w.On) + `; if it cannot return, fence it with "haobox node fence ` + w.On + `"`
+	case n.RGManager: // it was proven off a moment ago
+		x.Kind = KindWaitFencing
+	case n.Joining:
+		x.Remedy = joinHint(w.On)
+	case w.For == api.WaitForNode:
+		x.Remedy = startDaemons(w.On) + "; if no service is running there, " +
+			`confirm that with "haobox node idle ` + w.On + `"`
+	default:
+		x.Remedy = startDaemons(w.On) + `, or fence it with "haobox node fence ` + w.On + `"`
+	}
+	return x
+}
+
+// ofWork judges a service whose agents are at work.
+func (j *serviceJudge) ofWork(g api.Service) api.Problem {
+	x := api.Problem{Level: api.LevelBusy, Kind: KindChanging}
+	if g.State == api.ServiceRecoverable {
+		x.Level, x.Kind, x.Since = api.LevelBad, KindServiceDown, g.Transition
+		x.Remedy = `"haobox why ` + shortName(g.Name) + `" shows what failed`
+	}
+	// In these states, the last transition was not the beginning of the work.
+	untimed := g.State == api.ServiceStarted || g.State == api.ServiceStopped || g.State == api.ServiceDisabled ||
+		g.Transition.IsZero()
+	if took := j.f.Now.Sub(g.Transition); took >= slowAfter && !untimed {
+		x.Kind, x.Since = KindServiceSlow, g.Transition
+		x.Remedy = "rgmanager.log on " + g.Wait.On + " shows which agent; if it is hung, kill its process"
+		if took >= stuckAfter {
+			x.Level = api.LevelBad
+		}
+	}
+	if giver := shortName(g.Wait.On); g.Wait.For == api.WaitForResource {
+		x.Remedy = fmt.Sprintf(`if %s is frozen or failed: "haobox service thaw %[1]s" or "haobox service stop %[1]s"`,
+			giver)
+	}
+	return x
+}

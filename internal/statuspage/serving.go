@@ -1,0 +1,157 @@
+// This file judges whether a service serves its clients, from api.ServiceHealth (docs/adr/0147).
+
+package statuspage
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+)
+
+// These are the kinds of problems of a service that is not known to serve.
+const (
+	KindUnhealthy     api.ProblemKind = "service-unhealthy"
+	KindUnreachable   api.ProblemKind = "service-unreachable"
+	KindHealthPending api.ProblemKind = "service-pending"
+)
+
+// Serving says whether a service or a copy serves its clients.
+type Serving struct {
+	// State is the verdict of the owner and its peers. It is "failing" throughout a recovery. For a service with
+	// copies, it is that of the worst copy.
+	State api.HealthState `json:"state,omitempty"`
+	// Check describes the health check. It is empty if there is none.
+	Check string `json:"check,omitempty"`
+	// NoCheck says that the service runs an application without a health check.
+	NoCheck bool `json:"no_check,omitempty"`
+	// Text says why it fails or is pending. It never has the application's own words.
+	Text string `json:"text,omitempty"`
+}
+
+// InDoubt reports whether the service fails, or has yet to pass.
+func (s Serving) InDoubt() bool { return s.State == api.HealthFailing || s.State == api.HealthPending }
+
+// worse returns the one that says more against the service.
+func (s Serving) worse(other Serving) Serving {
+	order := []api.HealthState{api.HealthUnknown, api.HealthPassing, api.HealthPending, api.HealthFailing}
+	if s == (Serving{}) || slices.Index(order, other.State) > slices.Index(order, s.State) {
+		return other
+	}
+	return s
+}
+
+// ServingOf judges a service or a copy.
+func ServingOf(g *api.Service) Serving {
+	h := g.Health
+	s := Serving{Check: h.Check, NoCheck: g.Application && h.Check == "" && g.State == api.ServiceStarted}
+	switch {
+	case g.Owner == 0 || g.Wait.For == api.WaitForQuorum || g.Wait.For == api.WaitForOwner:
+		return s // Nobody is checking it, and another problem says so.
+	case h.State == api.HealthFailing && (h.Check == "" || h.Outage):
+		s.State, s.Text = api.HealthFailing, withDetail("is not serving", h.Text)
+	case h.State == api.HealthFailing:
+		s.State, s.Text = api.HealthFailing, withDetail("is failing its health check", h.Text)
+	case h.Recovering:
+		s.State, s.Text = api.HealthFailing, withDetail("failed its health check, and has not passed it since", h.Text)
+	case h.State == api.HealthPending && h.Check == "":
+		s.State, s.Text = api.HealthPending, withDetail("is not serving yet", h.Text)
+	case h.State == api.HealthPending || g.Wait.For == api.WaitForHealth:
+		s.State, s.Text = api.HealthPending, withDetail("has not passed its health check yet", h.Text)
+	case h.Peer == api.HealthFailing:
+		s.State, s.Text = api.HealthFailing, withDetail("answers only on its own node", h.PeerText)
+	default:
+		s.State = h.State
+	}
+	return s
+}
+
+func withDetail(text, detail string) string {
+	if detail == "" {
+		return text
+	}
+	return text + ": " + detail
+}
+
+// judgeServing adds the problem of a service that is not known to serve.
+func (j *serviceJudge) judgeServing(g *api.Service, row *ServiceRow) {
+	row.Health = ServingOf(g)
+	if !row.Health.InDoubt() {
+		return
+	}
+	h, name := g.Health, shortName(g.ConfiguredName())
+	x := api.Problem{Level: api.LevelBad, Kind: KindUnhealthy, Object: row.Name,
+		Text: row.Name + " " + row.Health.Text, Remedy: `"haobox why ` + row.Name + `" shows its last output`}
+	switch {
+	case row.Health.State == api.HealthPending:
+		x.Level, x.Kind, x.Remedy = api.LevelBusy, KindHealthPending, ""
+	case h.State == api.HealthPassing:
+		x.Kind = KindUnreachable
+		x.Remedy = "check the firewall of each node, and the network; " +
+			`if the nodes are not meant to reach it, set peer="0" in the <healthcheck> of ` + name
+	case h.Requested:
+		x.Remedy = `to end the wait, start the unit with systemctl on ` + row.Node + `; to keep it stopped, run ` +
+			`"haobox service stop ` + name + `", or "haobox service freeze ` + name + `" to keep its disks mounted`
+	case h.Outage:
+		x.Remedy = "it waits for that on " + row.Node + ", because no other node could do better; repair it there"
+	case h.ReportOnly:
+		x.Remedy = h.ReportOnlyReason() + `, so it is not restarted; check what it depends on, or run ` +
+			`"haobox service restart ` + row.Name + `"; ` + x.Remedy
+	case h.Everywhere:
+		x.Remedy = "no other node is left to try, so it keeps running on " + row.Node + "; check what it depends " +
+			"on; " + x.Remedy
+	case h.BackingOff:
+		x.Remedy = `it has failed recently, so its recovery waits; "haobox why ` + row.Name + `" says until when, ` +
+			`and "haobox service restart ` + row.Name + `" restarts it now`
+	case h.Check == "":
+		x.Remedy += `; without a health check it is not recovered, but "haobox service restart ` + row.Name +
+			`" restarts it`
+		if h.PageOK && h.Rejected {
+			x.Remedy += "; if that answer is intended, stop the service and start it again"
+		}
+	}
+	row.Level = max(row.Level, x.Level)
+	j.add(x)
+}
+
+// Serves reports whether the service, or one of its copies, is started and not in doubt.
+func (g ServiceRow) Serves() bool {
+	return g.State == api.ServiceStarted.String() && (!g.Health.InDoubt() ||
+		slices.ContainsFunc(g.Copies, func(c Copy) bool { return c.Started() && !c.Health.InDoubt() }))
+}
+
+// Fails reports whether a problem gives "haobox status" and "haobox doctor" the exit status 1: it needs a person, or a
+// service has yet to pass its check.
+func Fails(x api.Problem) bool { return x.Level == api.LevelBad || x.Kind == KindHealthPending }
+
+// OK reports whether no problem Fails.
+func (p *Page) OK() bool { return !slices.ContainsFunc(p.Problems, Fails) }
+
+// notServing names the first service that is not known to serve, or returns "". One that a person has disabled, or
+// that is just moving, does not count.
+func (p *Page) notServing() string {
+	for _, x := range p.Problems {
+		if x.Kind == KindUnhealthy || x.Kind == KindUnreachable || x.Kind == KindHealthPending {
+			return x.Object
+		}
+		if x.Kind == resource.ProblemCommitsWait && x.Level == api.LevelBad {
+			return x.Object
+		}
+	}
+	for _, g := range p.Services {
+		if g.Level == api.LevelBad && g.State != api.ServiceStarted.String() {
+			return g.Name
+		}
+	}
+	return ""
+}
+
+// remarks is the column WHY of a service.
+func (g ServiceRow) remarks() string {
+	text := joinPhrases(g.Notes(), g.Why())
+	if g.Health.NoCheck {
+		return cmp.Or(text, "no health check")
+	}
+	return text
+}

@@ -1,0 +1,130 @@
+package statuspage
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+)
+
+func TestServing(t *testing.T) {
+	t.Parallel()
+	type h = api.ServiceHealth
+	const url, pending, passing, failing = "http://:80/", api.HealthPending, api.HealthPassing, api.HealthFailing
+	for _, tc := range []struct {
+		health h
+		level  api.Level
+		want   string
+	}{
+		{h{}, api.LevelGood, "no health check"},
+		{h{Check: url, State: passing, Peer: pending}, api.LevelGood, "Can lose"},
+		{h{Check: url, State: pending}, api.LevelBusy, "has not passed its health check yet"},
+		{h{State: pending}, api.LevelBusy, "is not serving yet"},
+		{h{Check: url, State: pending, Recovering: true}, api.LevelBad, "has not passed it since"},
+		{h{Check: url, State: failing, Text: "status 503"}, api.LevelBad, "is failing its health check: status 503"},
+		{h{Check: url, State: failing, Everywhere: true}, api.LevelBad, "keeps running on CNODE1; check what it"},
+		{h{State: failing}, api.LevelBad, "haobox service restart"},
+		{h{State: passing, Peer: failing, PeerText: "port 80"}, api.LevelBad, "port 80; check the firewall of each"},
+	} {
+		for _, clone := range []bool{false, true} {
+			f := well()
+			web, db := &f.Status.Services[0], &f.Status.Services[1]
+			web.Health, web.Application = tc.health, true
+			web.Health.Output = "private"
+			if clone {
+				web.Name, web.CopyOf, web.CopyOn = "service:web@CNODE1", "service:web", "CNODE1"
+				db.Name, db.CopyOf, db.CopyOn = "service:web@CNODE2", "service:web", "CNODE2"
+			}
+			p, good := Judge(f), tc.level == api.LevelGood
+			text := p.Text(View{Now: now})
+			started, _ := p.Reached("web=started")
+			row := p.Services[slices.IndexFunc(p.Services, func(g ServiceRow) bool { return g.Name == "web" })]
+			if p.Level != tc.level || row.Level != tc.level || p.OK() != good || started != good ||
+				row.Serves() != (good || clone) || strings.Contains(text, "Can lose") != good ||
+				!strings.Contains(text, tc.want) || strings.Contains(fmt.Sprint(*p), "private") {
+				t.Errorf("%+v: level %d, OK %v, started %v\n%s", tc.health, p.Level, p.OK(), started, text)
+			}
+		}
+	}
+}
+
+// A promise covers only the services that run, so it names one that should run and does not.
+func TestServing_PromiseWhileDown(t *testing.T) {
+	t.Parallel()
+	for state, plain := range map[api.ServiceState]bool{api.ServiceStopped: false, api.ServiceDisabled: true} {
+		f := well()
+		f.Status.Services[1] = api.Service{Name: "service:db", State: state}
+		text := strings.Join(Judge(f).Losses(), "\n")
+		if strings.Contains(text, "Can lose") != plain || strings.Contains(text, "db") == plain {
+			t.Errorf("db is %v: %s", state, text)
+		}
+	}
+}
+
+// One outage is one alert, however long the steps of its recovery take.
+func TestServing_OneAlert(t *testing.T) {
+	t.Parallel()
+	var memory Memory
+	var got []string
+	f, failing := well(), api.ServiceHealth{State: api.HealthFailing}
+	for i, g := range []api.Service{
+		{State: api.ServiceStarted, Owner: 1, Health: failing},
+		{State: api.ServiceRecoverable, Owner: 1},
+		{State: api.ServiceStopped},
+		{State: api.ServiceStarting, Owner: 2, Wait: api.Wait{For: api.WaitForHealth}},
+		{State: api.ServiceStarted, Owner: 2, Health: failing, Failures: api.Failures{Count: 3, Repeating: true}},
+		{State: api.ServiceStarted, Owner: 2, Health: api.ServiceHealth{State: api.HealthPassing}},
+	} {
+		g.Name = "service:web"
+		f.Status.Services[0] = g
+		for range 3 {
+			var events []api.Event
+			f.Now = f.Now.Add(time.Minute)
+			memory, events = memory.Step(f, Judge(f))
+			for _, e := range events {
+				got = append(got, fmt.Sprint(i, " ", e.Kind, " ", e.Problem.Kind))
+			}
+		}
+	}
+	if !slices.Equal(got, []string{"0 problem-began service-unhealthy", "5 problem-ended service-unhealthy"}) {
+		t.Errorf("alerts: %q", got)
+	}
+}
+
+func TestText_BeginsWithTheCause(t *testing.T) {
+	t.Parallel()
+	failing := api.Failures{Count: 6, Since: now.Add(-time.Hour), Began: now.Add(-time.Minute), Last: now,
+		Repeating: true}
+	for _, tc := range []struct {
+		state       api.ServiceState
+		failures    api.Failures
+		age         time.Duration
+		first, head string
+	}{
+		{api.ServiceStopped, failing, 0, `: web is down after an error on n1: "denied"; `, "web is down: it has"},
+		{api.ServiceStarted, failing, 0, `: web failed on n1: "denied"; `, "web has failed 6 times"},
+		{api.ServiceStopped, failing, time.Minute, ": web is down; ", "web is down: it has failed"},
+		{api.ServiceStarted, api.Failures{Count: 1, Last: now}, 0, " nodes online", ""},
+	} {
+		f := well()
+		web := &f.Status.Services[0]
+		web.State, web.Failures = tc.state, tc.failures
+		f.Status.LastErrors = api.LastErrors{{Service: web.Name, Node: "n1", Time: now.Add(-tc.age), Text: "denied"}}
+		p := Judge(f)
+		text := p.Text(View{Now: now})
+		first, _, _ := strings.Cut(text, "\n")
+		if !strings.Contains(first, tc.first) || strings.Count(text, "denied") != strings.Count(tc.first, "denied") ||
+			strings.Contains(p.ProblemsText(View{})+fmt.Sprint(p.Problems, p.Services), "denied") {
+			t.Errorf("want %q:\n%s", tc.first, text)
+		}
+		p.Withhold(api.Stranger)
+		for _, x := range p.Incidents() {
+			if !strings.HasPrefix(x.Title(), tc.head) || !x.Cause.Since.Equal(failing.Began) {
+				t.Errorf("for a stranger: %s, since %v", x.Title(), x.Cause.Since)
+			}
+		}
+	}
+}
