@@ -141,7 +141,7 @@ groups:
         expr: sum by (cluster, node) (increase(haobox_fence_attempts_total{result="failure"}[15m])) > 0
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.cluster }}: an attempt to fence {{ $labels.node }} failed; fence_history says why"}
-      - alert: ClusterDisarmed
+      - alert: ClusterMaintenanceOn
         expr: max by (cluster) (haobox_fence_disarmed) == 1
         for: 1h
         labels: {severity: warning}

@@ -52,7 +52,7 @@ func (t command) fence(ctx context.Context, node string) error {
 		return err
 	case !s.Quorate:
 		return t.fail(ctx, "%s is not fenced, because this node has no quorum", node)
-	case !s.DisarmedUntil.IsZero():
+	case !s.MaintenanceUntil.IsZero():
 		return t.fail(ctx,
 			`%s is not fenced, because the cluster is in maintenance mode; "fence_node %[1]s" does it anyway`,
 			node)
@@ -78,7 +78,7 @@ func (t command) fail(ctx context.Context, format string, args ...any) error {
 
 // ofStatus returns the attributes with which Pacemaker would show a status.
 func ofStatus(s *api.Status) (all []api.Attribute) {
-	if !s.DisarmedUntil.IsZero() {
+	if !s.MaintenanceUntil.IsZero() {
 		all = append(all, api.Attribute{Name: maintenanceMode, Value: "true", Lifetime: api.Forever})
 	}
 	for _, n := range s.Nodes {

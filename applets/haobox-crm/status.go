@@ -112,13 +112,13 @@ func (t command) primitives(ctx context.Context) (*api.Status, []primitive, erro
 	var all []primitive
 	for _, service := range set.Tree {
 		records := slices.DeleteFunc(slices.Clone(s.Services), func(r api.Service) bool {
-			return cmp.Or(r.CopyOf, r.Name) != service.ID()
+			return cmp.Or(r.InstanceOf, r.Name) != service.ID()
 		})
 		service.All(func(n *resource.Node) {
 			if a, ok := resource.ParseOCFAgent(n.Resource.Value("agent")); ok && n.Resource.Rule.Type == "ocf" {
 				all = append(all, primitive{
 					name: n.Resource.Name(), agent: a, params: agentParams(n.Resource), records: records,
-					copies:     service.Copies() != 0,
+					copies:     service.Instances() != 0,
 					promotable: slices.Contains(promoted, service.ID()) && slices.Contains(service.Promotables(), n),
 				})
 			}
@@ -299,7 +299,7 @@ func writeSummary(b *strings.Builder, s *api.Status, chosen sections) {
 	}
 	if chosen["options"] {
 		fmt.Fprintf(b, `    <cluster_options stonith-enabled="true" symmetric-cluster="true" no-quorum-policy="stop" `+
-			`maintenance-mode="%t"/>`+"\n", !s.DisarmedUntil.IsZero())
+			`maintenance-mode="%t"/>`+"\n", !s.MaintenanceUntil.IsZero())
 	}
 }
 

@@ -75,7 +75,7 @@ func (mc maintenanceCommands) disarm() *cli.Command {
 				return usage(c, "'%s' is an unexpected argument; put the reason after --reason, in quotes",
 					c.Args().First())
 			}
-			out, err := call(c, mc.connection, maintenance.Disarm, maintenance.DisarmRequest{
+			out, err := call(c, mc.connection, maintenance.TurnOn, maintenance.TurnOnRequest{
 				Seconds: int(c.Duration("for") / time.Second), Reason: c.String("reason"), Waiting: waiting(c),
 			})
 			if out.Done {
@@ -101,7 +101,7 @@ func (mc maintenanceCommands) arm() *cli.Command {
 				return exit.Errorf(cmdline.ExitUsage, "haobox cluster maintenance off: '%s' is an unexpected argument",
 					c.Args().First())
 			}
-			out, err := call(c, mc.connection, maintenance.Arm, rpc.None{})
+			out, err := call(c, mc.connection, maintenance.TurnOff, rpc.None{})
 			err = eachLineFailed(c, err)
 			if !out.Done {
 				return err

@@ -89,7 +89,7 @@ func (pc postgresCommands) sharedResult(c *cli.Context) func(service.SharedResul
 			return pc.result(c, r, r.Name+" is already configured that way; nothing would change.\n")
 		}
 		text, advice := "", ""
-		for _, on := range r.Copies {
+		for _, on := range r.Instances {
 			state := "has applied it"
 			if !on.Running {
 				state = "will apply it when its server starts"

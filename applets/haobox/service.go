@@ -335,7 +335,7 @@ func (sc serviceCommands) listServices(c *cli.Context) error {
 		if s.Note != "" {
 			fmt.Fprintf(&notes, "%s: %s\n", s.Name, s.Note)
 		}
-		if more := (statuspage.ServiceRow{Copies: s.Copies, Failover: s.Failover}).Notes(); more != "" {
+		if more := (statuspage.ServiceRow{Instances: s.Instances, Failover: s.Failover}).Notes(); more != "" {
 			fmt.Fprintf(&notes, "%s: %s\n", s.Name, more)
 		}
 	}
@@ -398,7 +398,7 @@ func (sc serviceCommands) showService(c *cli.Context) error {
 	row("answer", s.Health.Output)
 	row("ports", strings.Trim(fmt.Sprint(s.Health.Ports), "[]"))
 	label := "instances"
-	for _, c := range s.Copies {
+	for _, c := range s.Instances {
 		row(label, strings.TrimSuffix(c.String()+": "+c.Why, ": "))
 		label = ""
 	}

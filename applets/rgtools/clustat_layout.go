@@ -64,8 +64,8 @@ func clustatText(s *api.Status, v clustatView) string {
 			quorate = "Quorate"
 		}
 		fmt.Fprintf(&b, "Member Status: %s\n", quorate)
-		if !s.DisarmedUntil.IsZero() {
-			fmt.Fprintf(&b, "Maintenance mode until %s (%s)\n", v.time(s.DisarmedUntil), s.DisarmedBy)
+		if !s.MaintenanceUntil.IsZero() {
+			fmt.Fprintf(&b, "Maintenance mode until %s (%s)\n", v.time(s.MaintenanceUntil), s.MaintenanceBy)
 		}
 		b.WriteByte('\n')
 		writeMembers(s, &b, v)
@@ -153,7 +153,7 @@ func stateField(g api.Service) string {
 func sortedServices(s *api.Status, only string) []api.Service {
 	var out []api.Service
 	for _, g := range s.Services {
-		if only == "" || g.Name == only || g.CopyOf == only {
+		if only == "" || g.Name == only || g.InstanceOf == only {
 			out = append(out, g)
 		}
 	}
@@ -171,8 +171,8 @@ func writeServiceDetails(s *api.Status, b *strings.Builder, v clustatView) {
 		fmt.Fprintf(b, "  Owner           : %s\n", s.NodeName(g.Owner))
 		fmt.Fprintf(b, "  Last Owner      : %s\n", s.NodeName(g.LastOwner))
 		fmt.Fprintf(b, "  Last Transition : %s\n", v.time(transition(g.Transition)))
-		for _, c := range statuspage.CopiesOf(s, g.CopyOf) {
-			if c.Node == g.CopyOn && c.Role != "" {
+		for _, c := range statuspage.InstancesOf(s, g.InstanceOf) {
+			if c.Node == g.InstanceOn && c.Role != "" {
 				fmt.Fprintf(b, "  Role            : %s\n", strings.TrimSuffix(c.Word()+", "+c.Lag(), ", "))
 			}
 		}
@@ -252,12 +252,12 @@ func clustatXML(s *api.Status, v clustatView) string {
 
 // copyAttrs returns the attributes that only copies and roles have.
 func copyAttrs(g *api.Service) (text string) {
-	if g.CopyOf != "" {
-		text = fmt.Sprintf(` copy_of="%s" copy_on="%s" role="%s"`, attr(g.CopyOf), attr(g.CopyOn), attr(g.Role))
+	if g.InstanceOf != "" {
+		text = fmt.Sprintf(` copy_of="%s" copy_on="%s" role="%s"`, attr(g.InstanceOf), attr(g.InstanceOn), attr(g.Role))
 	}
 	if data := g.Replication; data != nil {
 		text += fmt.Sprintf(` promotes="%s" eligible="%s" synchronous_standby="%s"`,
-			attr(strings.Join(data.Copies, " ")), attr(strings.Join(data.Eligible, " ")), attr(data.SyncStandby))
+			attr(strings.Join(data.Instances, " ")), attr(strings.Join(data.Eligible, " ")), attr(data.SyncStandby))
 	}
 	return text
 }

@@ -282,7 +282,7 @@ func (t *clusvcadmCmd) report(st *api.Status, in api.Request, a api.Answer) erro
 	case a.Code != api.ResultOK:
 		return exit.With(a.Code.ExitCode())
 	}
-	if (t.verb.action == "enable" || t.verb.action == "relocate") && st.Copies(in.Service) == nil {
+	if (t.verb.action == "enable" || t.verb.action == "relocate") && st.Instances(in.Service) == nil {
 		warning := ""
 		if in.Target != 0 && a.Owner != in.Target {
 			warning = "Warning: "

@@ -30,8 +30,8 @@ const (
 func (c Client) adopting(ctx context.Context) bool {
 	domain, err := c.FenceDomain(ctx)
 	if err == nil {
-		return domain.DisarmedUntil.Unix() == AdoptionEnd
+		return domain.MaintenanceUntil.Unix() == AdoptionEnd
 	}
 	s, err := c.Status(ctx)
-	return err == nil && s.DisarmedUntil.Unix() == AdoptionEnd
+	return err == nil && s.MaintenanceUntil.Unix() == AdoptionEnd
 }

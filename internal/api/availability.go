@@ -18,9 +18,9 @@ const (
 	// SeenStopped means that an administrator wants the service to be stopped.
 	SeenStopped Condition = "stopped"
 	SeenDown    Condition = "down"
-	// UncheckedOnHeir and UpOnHeir are the view of an heir that has started the service before the others know it.
-	UncheckedOnHeir Condition = "unchecked-on-heir"
-	UpOnHeir        Condition = "up-on-heir"
+	// UncheckedOnSuccessor and UpOnSuccessor are the view of a successor that has started the service before the others know it.
+	UncheckedOnSuccessor Condition = "unchecked-on-heir"
+	UpOnSuccessor        Condition = "up-on-heir"
 )
 
 // Span is a time during which a node has seen a service in one condition.

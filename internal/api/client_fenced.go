@@ -58,8 +58,8 @@ func (c Client) AckFenced(ctx context.Context, node string) error {
 	return send(ctx, c, Fenced, "/v1/ack", Ack{Name: node})
 }
 
-// DisarmFencing is fenced's half of Disarm. Only Unsaved is set in the Answer.
-func (c Client) DisarmFencing(ctx context.Context, d Disarm) (Answer, error) {
+// SetFencingMaintenance is fenced's half of Disarm. Only Unsaved is set in the Answer.
+func (c Client) SetFencingMaintenance(ctx context.Context, d Maintenance) (Answer, error) {
 	return post[Answer](ctx, c, Fenced, "/v1/disarm", d)
 }
 

@@ -43,8 +43,8 @@ func (c Client) Standby(ctx context.Context, s Standby) (Answer, error) {
 	return post[Answer](ctx, c, RGManager, requested(ctx, "/v1/standby"), s)
 }
 
-// DisarmServices is rgmanager's half of Disarm.
-func (c Client) DisarmServices(ctx context.Context, d Disarm) (Answer, error) {
+// SetServicesMaintenance is rgmanager's half of Disarm.
+func (c Client) SetServicesMaintenance(ctx context.Context, d Maintenance) (Answer, error) {
 	return post[Answer](ctx, c, RGManager, "/v1/disarm", d)
 }
 

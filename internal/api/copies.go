@@ -7,12 +7,12 @@ import (
 )
 
 // ConfiguredName returns the full name that cluster.conf has for the service, which may be a copy.
-func (g *Service) ConfiguredName() string { return cmp.Or(g.CopyOf, g.Name) }
+func (g *Service) ConfiguredName() string { return cmp.Or(g.InstanceOf, g.Name) }
 
-// Copies returns the copies of the service with a full name, or nil if it has none.
-func (s *Status) Copies(name string) (all []Service) {
+// Instances returns the copies of the service with a full name, or nil if it has none.
+func (s *Status) Instances(name string) (all []Service) {
 	for i := range s.Services {
-		if name != "" && s.Services[i].CopyOf == name {
+		if name != "" && s.Services[i].InstanceOf == name {
 			all = append(all, s.Services[i])
 		}
 	}
@@ -22,10 +22,10 @@ func (s *Status) Copies(name string) (all []Service) {
 // Unneeded reports whether g is a copy that is stopped for no fault of its own: enough others run, its node takes no
 // services, or a condition rules that node out.
 func (s *Status) Unneeded(g *Service) bool {
-	if g.CopyOf == "" || g.State != ServiceStopped || g.Owner != 0 || g.Wait.For == WaitForQuorum {
+	if g.InstanceOf == "" || g.State != ServiceStopped || g.Owner != 0 || g.Wait.For == WaitForQuorum {
 		return false
 	}
-	n := s.Node(g.CopyOn)
+	n := s.Node(g.InstanceOn)
 	return g.Wait.For == WaitForVacancy || g.Wait.For == WaitForCondition ||
 		n == nil || !n.Online || !n.RGManager || n.Standby
 }
@@ -34,7 +34,7 @@ func (s *Status) Unneeded(g *Service) bool {
 // the state of one that is changing, or else of one that is failed, started, stopped or disabled, in this order. Its
 // OwnerName lists the nodes of all copies that have an owner, and its Health is the worst of theirs.
 func (s *Status) Summary(name string) *Service {
-	all := s.Copies(name)
+	all := s.Instances(name)
 	if all == nil {
 		return s.Service(name)
 	}
@@ -53,9 +53,9 @@ func (s *Status) Summary(name string) *Service {
 	for _, g := range all {
 		sum.Flags |= g.Flags
 		if g.Owner != 0 {
-			owners = append(owners, g.CopyOn)
+			owners = append(owners, g.InstanceOn)
 		}
 	}
-	sum.Name, sum.OwnerName, sum.CopyOf, sum.CopyOn, sum.Role = name, strings.Join(owners, ", "), "", "", ""
+	sum.Name, sum.OwnerName, sum.InstanceOf, sum.InstanceOn, sum.Role = name, strings.Join(owners, ", "), "", "", ""
 	return &sum
 }

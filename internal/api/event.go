@@ -44,10 +44,10 @@ const (
 	EventQuorumLost EventKind = "quorum-lost"
 	// EventQuorumRegained says that this node has quorum again.
 	EventQuorumRegained EventKind = "quorum-regained"
-	// EventDisarmed says that maintenance of the cluster began or was prolonged. It has DisarmedUntil and By.
-	EventDisarmed EventKind = "disarmed"
-	// EventArmed says that the maintenance ended.
-	EventArmed EventKind = "armed"
+	// EventMaintenanceOn says that maintenance of the cluster began or was prolonged. It has MaintenanceUntil and By.
+	EventMaintenanceOn EventKind = "disarmed"
+	// EventMaintenanceOff says that the maintenance ended.
+	EventMaintenanceOff EventKind = "armed"
 )
 
 // EventConfigured says that a new configuration came into force. It has a Version. By is the person, Node the node
@@ -133,8 +133,8 @@ type Event struct {
 
 	// Reporter is true on the one node that speaks for its part of the cluster. Only that node sends an alert.
 	Reporter bool `json:"-"`
-	// DisarmedUntil is when the maintenance of EventDisarmed ends.
-	DisarmedUntil time.Time `json:"-"`
+	// MaintenanceUntil is when the maintenance of EventMaintenanceOn ends.
+	MaintenanceUntil time.Time `json:"-"`
 	// Transition is set for EventServiceChanged.
 	Transition Transition `json:"-"`
 	// Failures is set for EventServiceChanged and EventServiceRepaired.

@@ -214,13 +214,13 @@ type FenceDomain struct {
 	// Racing says that this node has lost the other one of a pair, and has not begun to fence it. The other node may
 	// be running, and fence this one first.
 	Racing bool `json:"racing,omitempty"`
-	// DisarmedUntil is when fencing begins again. It is zero while the cluster is armed.
-	DisarmedUntil time.Time `json:"disarmed_until,omitzero"`
-	// ClockOffset is by how many seconds the clock of the answering node, and so DisarmedUntil, is ahead of the
+	// MaintenanceUntil is when fencing begins again. It is zero while the cluster is armed.
+	MaintenanceUntil time.Time `json:"disarmed_until,omitzero"`
+	// ClockOffset is by how many seconds the clock of the answering node, and so MaintenanceUntil, is ahead of the
 	// cluster time. It is 0 while the cluster is armed.
 	ClockOffset int64 `json:"clock_offset,omitempty"`
-	// DisarmedBy says who has disarmed the cluster, and why.
-	DisarmedBy string `json:"disarmed,omitempty"`
+	// MaintenanceBy says who has disarmed the cluster, and why.
+	MaintenanceBy string `json:"disarmed,omitempty"`
 	// Nodes are all nodes, for "fence_tool ls -n".
 	Nodes []DomainNode `json:"nodes"`
 }

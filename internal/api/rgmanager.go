@@ -136,5 +136,5 @@ type Shutdown struct {
 // SettingsFile is where rgmanager saves what is disabled, frozen or on standby. It outlives a boot.
 const SettingsFile = "/var/lib/haobox/rgmanager.json"
 
-// DisarmFile is where fenced saves the last "haobox cluster maintenance on" or "haobox cluster maintenance off".
-const DisarmFile = "/var/lib/haobox/fenced.json"
+// MaintenanceFile is where fenced saves the last "haobox cluster maintenance on" or "haobox cluster maintenance off".
+const MaintenanceFile = "/var/lib/haobox/fenced.json"

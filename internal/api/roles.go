@@ -8,8 +8,8 @@ import (
 
 // Replication is the state of the data below a service with <promote>.
 type Replication struct {
-	// Copies are the full names of the services whose copies it promotes.
-	Copies []string `json:"copies"`
+	// Instances are the full names of the services whose copies it promotes.
+	Instances []string `json:"copies"`
 	// Eligible are the nodes besides the owner that could be promoted now.
 	Eligible []string `json:"eligible"`
 	// Synchronous says that rgmanager chooses the synchronous standby, so that no eligible node lacks an
@@ -27,11 +27,11 @@ type Replication struct {
 	// seconds old.
 	LastKnown string `json:"last_known,omitempty"`
 	// Data has an entry for each copy.
-	Data []CopyData `json:"data,omitempty"`
+	Data []InstanceData `json:"data,omitempty"`
 }
 
-// CopyData is what is known of one copy of a synchronous resource.
-type CopyData struct {
+// InstanceData is what is known of one copy of a synchronous resource.
+type InstanceData struct {
 	Node string `json:"node"`
 	// Remote says that it is never the synchronous standby, and that only a person promotes it.
 	Remote bool `json:"remote,omitempty"`
@@ -47,13 +47,13 @@ type CopyData struct {
 }
 
 // On returns the entry of Data for a node, or the zero value.
-func (r *Replication) On(node string) CopyData {
+func (r *Replication) On(node string) InstanceData {
 	for _, d := range r.Data {
 		if d.Node == node {
 			return d
 		}
 	}
-	return CopyData{}
+	return InstanceData{}
 }
 
 // The values of Service.Role.

@@ -138,7 +138,7 @@ func TestClient_DisarmInAdoption(t *testing.T) {
 			}
 			got = append(got, r.daemon)
 			return fmt.Sprintf(`{"code": %d}`, code)
-		}).Disarm(t.Context(), api.Disarm{})
+		}).SetMaintenance(t.Context(), api.Maintenance{})
 		if diff := cmp.Diff(want, got); diff != "" || (err == nil) != (code == api.ResultOK) {
 			t.Errorf("%v: %v (-want +got)\n%s", code, err, diff)
 		}
@@ -170,7 +170,7 @@ func TestClient_DisarmOrder(t *testing.T) {
 				return ""
 			}
 			return "{}"
-		}).Disarm(t.Context(), api.Disarm{Seconds: tc.seconds})
+		}).SetMaintenance(t.Context(), api.Maintenance{Seconds: tc.seconds})
 		if diff := cmp.Diff(tc.want, got); diff != "" || (err != nil) != (tc.silent != "") {
 			t.Errorf("%s: %v (-want +got)\n%s", tc.name, err, diff)
 		}

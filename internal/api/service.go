@@ -60,14 +60,14 @@ type Service struct {
 	// Reason is why the service failed last: "CNODE2: [fs] no such device". It is "" once the
 	// service is started again, or stopped by a person.
 	Reason string `json:"reason,omitempty"`
-	// Heir is the node that starts the service as soon as its owner is proven off, or "".
-	Heir string `json:"heir,omitempty"`
+	// Successor is the node that starts the service as soon as its owner is proven off, or "".
+	Successor string `json:"heir,omitempty"`
 	// Wait is what the service waits for.
 	Wait Wait `json:"wait,omitzero"`
-	// CopyOf is the full name of the service in cluster.conf if this is one of its copies, and otherwise "". Name is
-	// then as resource.CopyName makes it, and CopyOn is the one node that can run it.
-	CopyOf string `json:"copy_of,omitempty"`
-	CopyOn string `json:"copy_on,omitempty"`
+	// InstanceOf is the full name of the service in cluster.conf if this is one of its copies, and otherwise "". Name is
+	// then as resource.InstanceName makes it, and InstanceOn is the one node that can run it.
+	InstanceOf string `json:"copy_of,omitempty"`
+	InstanceOn string `json:"copy_on,omitempty"`
 	// Role is RolePromoted or RoleUnpromoted for a started copy that a <promote> names, and otherwise "".
 	Role string `json:"role,omitempty"`
 	// Replication is set for a service with <promote>.
@@ -219,12 +219,12 @@ const (
 	WaitForOwner Obstacle = "owner"
 	// WaitForNode is a node that may run the service without being its owner. "haobox node idle" ends that too.
 	WaitForNode Obstacle = "node"
-	// WaitForLease ends when an heir answers, or after state.HeirLimit.
+	// WaitForLease ends when a successor answers, or after state.SuccessorLimit.
 	WaitForLease Obstacle = "lease"
-	// WaitForUnlock, WaitForThaw and WaitForArming have no On.
-	WaitForUnlock Obstacle = "lock"
-	WaitForThaw   Obstacle = "frozen"
-	WaitForArming Obstacle = "disarmed"
+	// WaitForUnlock, WaitForThaw and WaitForMaintenanceEnd have no On.
+	WaitForUnlock         Obstacle = "lock"
+	WaitForThaw           Obstacle = "frozen"
+	WaitForMaintenanceEnd Obstacle = "disarmed"
 	// WaitForRefresh is a service that the cluster leaves as it is because of what a refresh has found.
 	WaitForRefresh Obstacle = "refresh"
 	// WaitForCleanup is a node on which an adoption has left the service alone. Only that node says so.
@@ -253,8 +253,8 @@ const (
 	WaitForCondition Obstacle = "condition"
 	// WaitForCapacity has no On.
 	WaitForCapacity Obstacle = "capacity"
-	// WaitForCopy has in On a node whose copy is not started.
-	WaitForCopy Obstacle = "copy"
+	// WaitForInstance has in On a node whose copy is not started.
+	WaitForInstance Obstacle = "copy"
 	// WaitForPromotable says that no started copy is known to have all data. On is the node that has it or knows who
 	// does. It is empty before the first promotion, and if an OCF agent has given no score. "haobox service promote"
 	// ends it.

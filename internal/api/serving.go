@@ -62,7 +62,7 @@ func worstHealth(copies []Service) ServiceHealth {
 	}
 	worst := slices.MinFunc(copies, func(a, b Service) int { return rank(a) - rank(b) })
 	if worst.Health.Text != "" {
-		worst.Health.Text += " (on " + worst.CopyOn + ")"
+		worst.Health.Text += " (on " + worst.InstanceOn + ")"
 	}
 	return worst.Health
 }

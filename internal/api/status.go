@@ -29,10 +29,10 @@ type Status struct {
 	GroupMember bool `json:"group_member"`
 	// Locked says that no service is started (clusvcadm -l).
 	Locked bool `json:"locked,omitempty"`
-	// DisarmedUntil is when rgmanager acts on failures again. It is zero while the cluster is armed.
-	DisarmedUntil time.Time `json:"disarmed_until,omitzero"`
-	// DisarmedBy says who has disarmed the cluster, and why.
-	DisarmedBy string `json:"disarmed,omitempty"`
+	// MaintenanceUntil is when rgmanager acts on failures again. It is zero while the cluster is armed.
+	MaintenanceUntil time.Time `json:"disarmed_until,omitzero"`
+	// MaintenanceBy says who has disarmed the cluster, and why.
+	MaintenanceBy string `json:"disarmed,omitempty"`
 	// ConfigVersion is the config_version that the services are managed by, or 0 without rgmanager.
 	ConfigVersion int `json:"config_version,omitempty"`
 	// Nodes include the quorum disk, if there is one.

@@ -165,9 +165,9 @@ func (w *Why) Text(zone *time.Location) string {
 	}
 	w.Service.writeSince(&b, zone)
 	w.Service.Health.write(&b)
-	if w.Service.Heir != "" {
+	if w.Service.Successor != "" {
 		fmt.Fprintf(&b, "If its node fails, the successor %s takes over as soon as that node is confirmed off.\n",
-			w.Service.Heir)
+			w.Service.Successor)
 	}
 	for _, line := range w.Unready {
 		fmt.Fprintf(&b, "Not ready: %s.\n", line)

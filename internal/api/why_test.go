@@ -50,7 +50,7 @@ It was restarted 2 times in a row.
 	if got := w.Text(time.UTC); !strings.HasPrefix(got, "x is running on CNODE2.\nIt was restarted once.\n") {
 		t.Errorf("after one restart: %s", got)
 	}
-	w.Service.Heir = "CNODE1"
+	w.Service.Successor = "CNODE1"
 	if got := w.Text(time.UTC); !strings.Contains(got, ".\nIf its node fails, the successor CNODE1 ") {
 		t.Errorf("with an heir: %s", got)
 	}

@@ -4,7 +4,7 @@ import "time"
 
 const (
 	// RoundEvery is the shortest time between two rounds of routine messages. All other periods of such messages are
-	// multiples of it, so that they fall on a round. Our choice: the longest that the lease of an heir allows.
+	// multiples of it, so that they fall on a round. Our choice: the longest that the lease of a successor allows.
 	RoundEvery = 6 * time.Second
 	// RoundGrace is how long a member waits for the message that another one owes in a round. Our choice: it takes a
 	// few milliseconds, and one that is later only costs another message.

@@ -41,27 +41,27 @@ type EventKind string
 
 // The kinds of events.
 const (
-	NodeJoined        EventKind = "node-joined"
-	NodeLeft          EventKind = "node-left"
-	NodeLost          EventKind = "node-lost"
-	FenceSucceeded    EventKind = "fence-succeeded"
-	FenceFailed       EventKind = "fence-failed"
-	QuorumLost        EventKind = "quorum-lost"
-	QuorumRegained    EventKind = "quorum-regained"
-	ServiceStarted    EventKind = "service-started"
-	ServiceStopped    EventKind = "service-stopped"
-	ServiceRecovering EventKind = "service-recovering"
-	ServiceFailed     EventKind = "service-failed"
-	ServiceOutput     EventKind = "service-output"
-	PromotionForced   EventKind = "promotion-forced"
-	ClusterDisarmed   EventKind = "cluster-disarmed"
-	ClusterArmed      EventKind = "cluster-armed"
-	ProblemBegan      EventKind = "problem-began"
-	ProblemEnded      EventKind = "problem-ended"
+	NodeJoined            EventKind = "node-joined"
+	NodeLeft              EventKind = "node-left"
+	NodeLost              EventKind = "node-lost"
+	FenceSucceeded        EventKind = "fence-succeeded"
+	FenceFailed           EventKind = "fence-failed"
+	QuorumLost            EventKind = "quorum-lost"
+	QuorumRegained        EventKind = "quorum-regained"
+	ServiceStarted        EventKind = "service-started"
+	ServiceStopped        EventKind = "service-stopped"
+	ServiceRecovering     EventKind = "service-recovering"
+	ServiceFailed         EventKind = "service-failed"
+	ServiceOutput         EventKind = "service-output"
+	PromotionForced       EventKind = "promotion-forced"
+	ClusterMaintenanceOn  EventKind = "cluster-disarmed"
+	ClusterMaintenanceOff EventKind = "cluster-armed"
+	ProblemBegan          EventKind = "problem-began"
+	ProblemEnded          EventKind = "problem-ended"
 )
 
 var eventKinds = []EventKind{NodeJoined, NodeLeft, NodeLost, FenceSucceeded, FenceFailed, QuorumLost, QuorumRegained,
-	ServiceStarted, ServiceStopped, ServiceRecovering, ServiceFailed, ClusterDisarmed, ClusterArmed,
+	ServiceStarted, ServiceStopped, ServiceRecovering, ServiceFailed, ClusterMaintenanceOn, ClusterMaintenanceOff,
 	ProblemBegan, ProblemEnded, PromotionForced, ServiceOutput}
 
 // Alerts returns the alerts in the order of the file.

@@ -73,7 +73,7 @@ func (v *validator) relations(c *Config, set *resource.Set) {
 		k.names(n, r)
 		k.opposites(n, r)
 		k.fits(n, r.Uses)
-		if r.Copies != 0 {
+		if r.Instances != 0 {
 			k.copies(n)
 		}
 		n.All(func(x *resource.Node) {
@@ -218,18 +218,18 @@ func (k *relationChecker) copies(n *resource.Node) {
 	if n.Service().Exclusive > 0 {
 		k.err(n.Elem, "exclusive", `a clone cannot be exclusive: remove the attribute "copies" or "exclusive"`)
 	}
-	if nodes := len(k.allowed(n)); n.Copies() > nodes {
+	if nodes := len(k.allowed(n)); n.Instances() > nodes {
 		k.warn(n.Elem, "copies",
 			"each node runs at most one instance, and only %d may run %s: it can never have %d instances",
-			nodes, n.ID(), n.Copies())
+			nodes, n.ID(), n.Instances())
 	}
 	for _, node := range k.conf.Nodes {
-		if other := k.byName[resource.CopyName(n.ID(), node.Name)]; other != nil {
+		if other := k.byName[resource.InstanceName(n.ID(), node.Name)]; other != nil {
 			k.err(other.Elem, "name", "%s is the name of the instance of %s on %s: rename this service",
 				other.ID(), n.ID(), node.Name)
 		}
 	}
-	if n.Copies() == 1 {
+	if n.Instances() == 1 {
 		return
 	}
 	n.All(func(x *resource.Node) {
@@ -267,7 +267,7 @@ func (k *relationChecker) promote(role, p *resource.Node, count int) {
 	case len(all) == 0:
 		k.err(p.Elem, "",
 			"%s has nothing to promote: it needs a postgres resource, or an ocf resource whose agent has roles", name)
-	case synchronous >= 0 && role.Copies() != 0:
+	case synchronous >= 0 && role.Instances() != 0:
 		k.err(role.Elem, "copies", "%s has only one primary, so the service that promotes it cannot be a clone",
 			all[synchronous].ID())
 	case synchronous >= 0 && count > 1:
@@ -313,7 +313,7 @@ func (k *relationChecker) synchronous(n *resource.Node) {
 	case n.Get("copies") == "":
 		k.err(x.Elem, "", `%s is replicated, so its service needs copies="all"; `+
 			"for one server on a shared disk, use postgres-8", x.ID())
-	case n.Copies() > 0:
+	case n.Instances() > 0:
 		k.err(n.Elem, "copies", `%s keeps its data on each node, so it needs copies="all"; `+
 			"choose the nodes with a restricted failover domain", x.ID())
 	case k.promotes[n] == nil:

@@ -113,7 +113,7 @@ func activeServices(st *api.Status, staleDisks []string) (active []confchange.Se
 	unseen := []api.Obstacle{
 		api.WaitForOwner, api.WaitForNode, api.WaitForLease, api.WaitForRefresh, api.WaitForCleanup,
 	}
-	byHand := []api.Obstacle{api.WaitForThaw, api.WaitForArming} // A person may have started it.
+	byHand := []api.Obstacle{api.WaitForThaw, api.WaitForMaintenanceEnd} // A person may have started it.
 	for _, s := range st.Services {
 		if s.Owner == 0 && !s.StopFailed() && !slices.Contains(unseen, s.Wait.For) &&
 			!slices.Contains(byHand, s.Wait.For) {
@@ -124,7 +124,7 @@ func activeServices(st *api.Status, staleDisks []string) (active []confchange.Se
 		}
 		name := strings.TrimPrefix(a.ID, "service:")
 		switch {
-		case !st.DisarmedUntil.IsZero():
+		case !st.MaintenanceUntil.IsZero():
 			a.Hold = `the cluster is in maintenance mode; run "haobox cluster maintenance off" first`
 		case s.Flags&api.FlagFrozen != 0, s.Wait.For == api.WaitForThaw:
 			a.Hold = fmt.Sprintf(`it is frozen; run "haobox service thaw %s" first`, name)
@@ -149,11 +149,11 @@ func (c RolloutClient) Victims(ctx context.Context) (victims []cluster.NodeID, j
 	return domain.Victims, domain.Established, rolloutError(err)
 }
 
-// Disarm suspends fencing and recovery, unless a person has done that. arm ends it, unless a person has taken over.
-func (c RolloutClient) Disarm(ctx context.Context, length time.Duration, reason string) (arm func() error, err error) {
+// SetMaintenance suspends fencing and recovery, unless a person has done that. arm ends it, unless a person has taken over.
+func (c RolloutClient) SetMaintenance(ctx context.Context, length time.Duration, reason string) (arm func() error, err error) {
 	client, by := c.client.WithLimit(rpc.DefaultLimit), "haobox: "+reason
 	domain, err := client.FenceDomain(ctx)
-	foreign := !domain.DisarmedUntil.IsZero() && domain.DisarmedBy != by
+	foreign := !domain.MaintenanceUntil.IsZero() && domain.MaintenanceBy != by
 	if api.IsNotRunning(err) || err == nil && (foreign || !domain.Established) {
 		return func() error { return nil }, nil
 	}
@@ -162,18 +162,18 @@ func (c RolloutClient) Disarm(ctx context.Context, length time.Duration, reason 
 	}
 	st, err := client.Status(ctx)
 	withServices := err == nil && st.Quorate && st.Error == ""
-	set := func(d api.Disarm) (err error) {
+	set := func(d api.Maintenance) (err error) {
 		if withServices {
-			_, err = client.Disarm(ctx, d)
+			_, err = client.SetMaintenance(ctx, d)
 		} else {
-			_, err = client.DisarmFencing(ctx, d)
+			_, err = client.SetFencingMaintenance(ctx, d)
 		}
 		return err
 	}
 	arm = func() error {
 		domain, err := client.FenceDomain(ctx)
-		if err == nil && domain.DisarmedBy == by {
-			err = set(api.Disarm{By: by})
+		if err == nil && domain.MaintenanceBy == by {
+			err = set(api.Maintenance{By: by})
 		}
 		if err != nil {
 			return fmt.Errorf("the cluster stays in maintenance mode for up to %v, "+
@@ -181,7 +181,7 @@ func (c RolloutClient) Disarm(ctx context.Context, length time.Duration, reason 
 		}
 		return nil
 	}
-	return arm, set(api.Disarm{Seconds: int(length / time.Second), By: by})
+	return arm, set(api.Maintenance{Seconds: int(length / time.Second), By: by})
 }
 
 // Disk returns what qdiskd sees.

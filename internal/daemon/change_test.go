@@ -31,7 +31,7 @@ func TestActiveServices(t *testing.T) {
 		service api.Service
 	}{
 		"":                 {api.Status{}, started},
-		"maintenance mode": {api.Status{DisarmedUntil: time.Unix(1, 0)}, started},
+		"maintenance mode": {api.Status{MaintenanceUntil: time.Unix(1, 0)}, started},
 		"locked":           {api.Status{Locked: true}, started},
 		"frozen":           {api.Status{}, api.Service{Owner: 1, Flags: api.FlagFrozen}},
 		"failed to stop":   {api.Status{}, api.Service{State: api.ServiceDisabled, StopFailedOn: 1}},

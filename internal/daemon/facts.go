@@ -50,7 +50,7 @@ func GatherFacts(
 	f.StaysOut = stayout.Current(env.FS)
 	client := api.NewClient(env.FS).WithLimit(limit)
 	f.Domain, f.Fenced = client.FenceDomain(ctx)
-	f.Domain.DisarmedUntil = f.Domain.DisarmedUntil.Local()
+	f.Domain.MaintenanceUntil = f.Domain.MaintenanceUntil.Local()
 	if f.Fenced == nil {
 		f.Nodes, f.Fenced = client.FenceNodes(ctx)
 	}

@@ -173,9 +173,9 @@ func (c *Core) handleEvent(ev Event) {
 		c.race.weight = ev.Weight
 	case QuorumDisk:
 		c.race.diskMaster = ev.Master
-	case Disarm:
+	case SetMaintenance:
 		c.disarmer.sendDisarm(ev)
-	case DisarmDecision:
+	case MaintenanceDecision:
 		c.disarmer.load(ev)
 	case WantLogin:
 		c.logins.wantLogin(ev)

@@ -132,7 +132,7 @@ func (fc *fencer) awaitRelease(j *job) (base time.Time, over bool) {
 		return base, false
 	}
 	if !j.running && fc.disarmed() {
-		fc.wakeAt(fc.clock.Deadline(fc.state.Disarm.Until))
+		fc.wakeAt(fc.clock.Deadline(fc.state.Maintenance.Until))
 		return base, false
 	}
 	return base, true

@@ -164,7 +164,7 @@ func TestEarly_ShotIsCanceled(t *testing.T) {
 	r.want()
 
 	r = shotEarly(t)
-	r.core(1).state.Disarm.Until = r.now.Add(time.Hour)
+	r.core(1).state.Maintenance.Until = r.now.Add(time.Hour)
 	r.tell(1, Tick{})
 	r.want("1: cancel off 3")
 }

@@ -52,9 +52,9 @@ type (
 	// QuorumDisk is the node that this node sees as the master of the quorum
 	// disk; 0 for none.
 	QuorumDisk struct{ Master cluster.NodeID }
-	// Disarm begins no attempt to fence anybody until then; the zero time ends
-	// that. By says who wants it, and why. See Core.CheckDisarm.
-	Disarm struct {
+	// SetMaintenance begins no attempt to fence anybody until then; the zero time ends
+	// that. By says who wants it, and why. See Core.CheckMaintenance.
+	SetMaintenance struct {
 		Until time.Time
 		By    string
 	}
@@ -75,7 +75,7 @@ func (Ack) event()            {}
 func (ExternalFence) event()  {}
 func (Weight) event()         {}
 func (QuorumDisk) event()     {}
-func (Disarm) event()         {}
+func (SetMaintenance) event() {}
 func (CheckRunning) event()   {}
 func (Reconfigured) event()   {}
 

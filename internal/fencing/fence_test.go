@@ -59,7 +59,7 @@ func TestChange_LostMessagesAreSentAgain(t *testing.T) {
 	r.still = true
 	r.after(time.Second, "1: fence 3")
 	r.wantQueue(1) // the others must hear at once that it is being fenced
-	r.core(1).state.Disarm.Until = r.now.Add(time.Hour)
+	r.core(1).state.Maintenance.Until = r.now.Add(time.Hour)
 	r.drop()
 	if !r.core(2).state.victim(3).FenceIssued {
 		t.Error("the others do not know that it is being fenced")
@@ -201,14 +201,14 @@ func TestDelay_Disarmed(t *testing.T) {
 	} {
 		r := newRig(t, 2, byLowest) // a turn lasts 12 s, and attempts begin in its first half
 		until := r.now.Add(d)
-		r.tell(1, Disarm{Until: until, By: "root"})
-		if in := r.core(1).Info(); !in.DisarmedUntil.Equal(until) || in.DisarmedBy != "root" {
+		r.tell(1, SetMaintenance{Until: until, By: "root"})
+		if in := r.core(1).Info(); !in.MaintenanceUntil.Equal(until) || in.MaintenanceBy != "root" {
 			t.Errorf("%+v", in)
 		}
 		r.fail(2)
 		r.after(want, "1: fence 2")
 		r.wantLog(0, "the other side goes first")
-		if in := r.core(1).Info(); in.DisarmedBy != "" {
+		if in := r.core(1).Info(); in.MaintenanceBy != "" {
 			t.Errorf("%+v", in)
 		}
 	}
@@ -504,7 +504,7 @@ func TestManual_OnlyInTheDomain(t *testing.T) {
 		r.still = true
 		r.tell(2, Ack{Name: "n3"})
 		r.wantLog(1, "2: override of n3 ignored: this node is not in the fence domain")
-		if r.core(2).CheckDisarm() == nil || r.core(2).Info().Established || r.core(2).Domain() != nil {
+		if r.core(2).CheckMaintenance() == nil || r.core(2).Info().Established || r.core(2).Domain() != nil {
 			t.Errorf("%s, and counts as a member: %+v", name, r.core(2).Info())
 		}
 	}

@@ -30,6 +30,6 @@ func TestState_AllFields(t *testing.T) {
 		RoundTrip: func(s *state) (*state, error) { return decodeState(s.encode()) },
 		Adjust:    func(s *state) { s.version = version },
 		// The first are only for the log, and the second is only for the disk.
-		Local: []string{"state.transitions", "DisarmDecision.Clock"},
+		Local: []string{"state.transitions", "MaintenanceDecision.Clock"},
 	})
 }

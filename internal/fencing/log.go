@@ -128,7 +128,7 @@ func (dl *domainLog) logApplied(from cluster.Member, cmd command, released bool)
 		dl.log(slog.LevelWarn, "fence %s overridden by administrator intervention", dl.nodeName(cmd.Node))
 	case cmd.Kind == kindDisarm && dl.disarmed():
 		dl.log(slog.LevelWarn, "maintenance mode is on until %s: fencing is suspended (%s)",
-			dl.shownEnd(cmd.DisarmUntil).Format(time.RFC3339), cmd.DisarmedBy)
+			dl.shownEnd(cmd.MaintenanceUntil).Format(time.RFC3339), cmd.MaintenanceBy)
 	case cmd.Kind == kindDisarm:
 		dl.log(slog.LevelInfo, "maintenance mode is off: failed nodes will be fenced")
 	}

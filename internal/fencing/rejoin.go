@@ -145,7 +145,7 @@ func (x *victim) daemon() cluster.Member { return cluster.Member{Node: x.Node, I
 // mayRejoin reports whether the state knows of nothing against a victim's return. A master that was lost has begun no
 // attempt while the cluster was disarmed. now is the cluster time.
 func (s *state) mayRejoin(x *victim, now time.Time) bool {
-	return !x.FenceIssued && !x.Barred && (!x.MasterLost || now.Before(s.Disarm.Until))
+	return !x.FenceIssued && !x.Barred && (!x.MasterLost || now.Before(s.Maintenance.Until))
 }
 
 // bar keeps the daemon of a victim from rejoining.

@@ -97,7 +97,7 @@ func TestPermit(t *testing.T) {
 			r.want("1: permit")
 		},
 		"the cluster was disarmed": func(r *rig) {
-			r.tell(2, Disarm{Until: r.now.Add(time.Hour)})
+			r.tell(2, SetMaintenance{Until: r.now.Add(time.Hour)})
 			r.ask()
 			r.want("1: cancel fence 3")
 		},
@@ -398,7 +398,7 @@ func TestPermit_WinnerOfARace(t *testing.T) {
 			ask(r)
 			r.wait(raceTurn)
 			ask(r)
-			r.tell(1, Disarm{Until: r.now.Add(time.Hour)})
+			r.tell(1, SetMaintenance{Until: r.now.Add(time.Hour)})
 			r.wait(raceTurn)
 			r.want("1: permit", "1: no permit")
 		},

@@ -166,7 +166,7 @@ func (r *rig) act(c *Core, a Action) {
 			return
 		}
 		line += "find DLM"
-	case DisarmDecision:
+	case MaintenanceDecision:
 		return
 	case Refusals:
 		r.refusals = a

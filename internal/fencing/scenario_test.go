@@ -144,9 +144,9 @@ func (p *play) do(w []string) {
 	case "leave":
 		n.Step(fencing.Leave{})
 	case "disarm":
-		n.Step(fencing.Disarm{Until: n.Now().Add(p.time(w[2])), By: "root: maintenance"})
+		n.Step(fencing.SetMaintenance{Until: n.Now().Add(p.time(w[2])), By: "root: maintenance"})
 	case "arm":
-		n.Step(fencing.Disarm{})
+		n.Step(fencing.SetMaintenance{})
 	case "ack":
 		n.Ack(w[2])
 	case "weight":

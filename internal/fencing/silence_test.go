@@ -319,7 +319,7 @@ func TestRace_IsShown(t *testing.T) {
 		"while it waits":      {func(*rig) {}, true},
 		"once it has begun":   {func(r *rig) { r.wait(12 * time.Second) }, false},
 		"if the node is back": {func(r *rig) { r.setRing([]cluster.NodeID{1, 2}) }, false},
-		"if it is disarmed":   {func(r *rig) { r.tell(2, Disarm{Until: r.now.Add(time.Hour)}) }, false},
+		"if it is disarmed":   {func(r *rig) { r.tell(2, SetMaintenance{Until: r.now.Add(time.Hour)}) }, false},
 		"if it was not seen":  {func(r *rig) { r.core(2).fencer.jobs[0].statusOnly = true }, false},
 		"if it is no pair":    {func(r *rig) { r.core(2).cfg.TwoNode = false }, false},
 	} {
@@ -341,7 +341,7 @@ func TestRace_NoProbe(t *testing.T) {
 
 	for _, change := range []func(*rig){
 		func(r *rig) { r.setRing([]cluster.NodeID{1, 2}) },
-		func(r *rig) { r.tell(2, Disarm{Until: r.now.Add(time.Hour)}) },
+		func(r *rig) { r.tell(2, SetMaintenance{Until: r.now.Add(time.Hour)}) },
 	} {
 		r = racers(t, byLowest)
 		r.fail(1)

@@ -36,9 +36,9 @@ type state struct {
 	Records []nodeRecord `cbor:"6,keyasint,omitempty"`
 	// History holds the last HistorySize operations, oldest first. Nothing is decided by it.
 	History []api.FenceOp `cbor:"7,keyasint,omitempty"`
-	// Disarm is the newest "haobox cluster maintenance on" or "haobox cluster maintenance off". It is zero if there
+	// Maintenance is the newest "haobox cluster maintenance on" or "haobox cluster maintenance off". It is zero if there
 	// was none. Its At only rises.
-	Disarm DisarmDecision `cbor:"8,keyasint,omitempty"`
+	Maintenance MaintenanceDecision `cbor:"8,keyasint,omitempty"`
 	// LoginTurn is the one daemon that may try a password at a fence device. It is zero if the turn is free.
 	// It is cleared when that daemon gives the turn back or leaves the group.
 	LoginTurn cluster.Member `cbor:"9,keyasint,omitempty"`
@@ -348,8 +348,8 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 	case c.Kind == kindIdentity:
 		s.applyIdentities(c)
 	case c.Kind == kindSavedDisarm:
-		if c.DecidedAt.After(s.Disarm.At) {
-			s.Disarm = DisarmDecision{Until: c.DisarmUntil, By: c.DisarmedBy, At: c.DecidedAt}
+		if c.DecidedAt.After(s.Maintenance.At) {
+			s.Maintenance = MaintenanceDecision{Until: c.MaintenanceUntil, By: c.MaintenanceBy, At: c.DecidedAt}
 		}
 	case self != nil && self.Instance == from.Instance:
 		s.applyMember(self, from, v, c)
@@ -408,8 +408,8 @@ func (s *state) applyMember(self *member, from cluster.Member, v cluster.View, c
 			s.RaceVersion++
 		}
 	case kindDisarm:
-		s.Disarm.Until, s.Disarm.By = c.DisarmUntil, c.DisarmedBy
-		s.Disarm.At = later(c.stamp(), s.Disarm.At.Add(1))
+		s.Maintenance.Until, s.Maintenance.By = c.MaintenanceUntil, c.MaintenanceBy
+		s.Maintenance.At = later(c.stamp(), s.Maintenance.At.Add(1))
 	case kindRaceAck:
 		if c.RaceVersion <= s.RaceVersion {
 			self.AckedRaceVersion = max(self.AckedRaceVersion, c.RaceVersion)

@@ -151,7 +151,7 @@ func TestState_Readmits(t *testing.T) {
 	} {
 		s, v := newState()
 		three, now := v.Members[2], time.Unix(1000, 0)
-		s.Disarm.Until = now.Add(tc.disarmed)
+		s.Maintenance.Until = now.Add(tc.disarmed)
 		v = gone(v, 8, three, cluster.Failed)
 		s.applyView(v)
 		v = come(v, 12, three)
@@ -317,7 +317,7 @@ func TestState_Commands(t *testing.T) {
 	four := cluster.Member{Node: 4, Instance: 40}
 	fails := func(instance uint32, complete bool) func(*state) {
 		return func(s *state) {
-			s.Disarm.Until = time.Unix(1, 0)
+			s.Maintenance.Until = time.Unix(1, 0)
 			s.addVictim(victim{Node: 4, Instance: instance, WasEstablished: complete, Reason: api.ReasonNode})
 		}
 	}

@@ -37,7 +37,7 @@ func (rr *reporter) Info() api.FenceDomain {
 	}
 	if rr.disarmed() {
 		in.ClockOffset = rr.clock.Offset()
-		in.DisarmedUntil, in.DisarmedBy = rr.shownEnd(rr.state.Disarm.Until), rr.state.Disarm.By
+		in.MaintenanceUntil, in.MaintenanceBy = rr.shownEnd(rr.state.Maintenance.Until), rr.state.Maintenance.By
 	}
 	in.Members = memberIDs(rr.state.Members)
 	for _, v := range rr.state.Victims {

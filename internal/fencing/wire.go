@@ -99,11 +99,11 @@ type command struct {
 	// RaceVersion is what kindRaceAck confirms. With 0 the command changes nothing, and serves as an echo.
 	RaceVersion uint64 `cbor:"13,keyasint,omitempty"`
 
-	// DisarmUntil is DisarmDecision.Until, in kindDisarm and kindSavedDisarm.
-	DisarmUntil time.Time `cbor:"14,keyasint,omitzero"`
-	// DisarmedBy is DisarmDecision.By, in the same two kinds.
-	DisarmedBy string `cbor:"15,keyasint,omitempty"`
-	// DecidedAt is DisarmDecision.At, in kindSavedDisarm.
+	// MaintenanceUntil is MaintenanceDecision.Until, in kindDisarm and kindSavedDisarm.
+	MaintenanceUntil time.Time `cbor:"14,keyasint,omitzero"`
+	// MaintenanceBy is MaintenanceDecision.By, in the same two kinds.
+	MaintenanceBy string `cbor:"15,keyasint,omitempty"`
+	// DecidedAt is MaintenanceDecision.At, in kindSavedDisarm.
 	DecidedAt time.Time `cbor:"16,keyasint,omitzero"`
 
 	// WantsTurn says that kindLoginTurn asks for the turn. Otherwise it gives the turn back.

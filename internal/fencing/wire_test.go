@@ -96,9 +96,9 @@ func TestCommand_RoundTrip(t *testing.T) {
 			c.FailureID = rapid.Uint64().Draw(t, "id")
 			c.Issued = rapid.Bool().Draw(t, "on")
 		case kindDisarm:
-			c.DisarmUntil, c.DisarmedBy = drawTime(t, "until"), drawText(t, "by")
+			c.MaintenanceUntil, c.MaintenanceBy = drawTime(t, "until"), drawText(t, "by")
 		case kindSavedDisarm:
-			c.DisarmUntil, c.DisarmedBy, c.DecidedAt = drawTime(t, "until"), drawText(t, "by"), drawTime(t, "at")
+			c.MaintenanceUntil, c.MaintenanceBy, c.DecidedAt = drawTime(t, "until"), drawText(t, "by"), drawTime(t, "at")
 		case kindLoginTurn:
 			c.WantsTurn = rapid.Bool().Draw(t, "on")
 		case kindLoginVerdict:
@@ -169,7 +169,7 @@ func drawState(t *rapid.T) *state {
 	for range few.Draw(t, "proofs") {
 		s.Proofs = append(s.Proofs, drawProof(t))
 	}
-	s.Disarm = DisarmDecision{Until: drawTime(t, "disarmed"), By: drawText(t, "by"), At: drawTime(t, "at")}
+	s.Maintenance = MaintenanceDecision{Until: drawTime(t, "disarmed"), By: drawText(t, "by"), At: drawTime(t, "at")}
 	return s
 }
 
@@ -472,8 +472,8 @@ func wireOf(version uint8) string {
 		How: api.HowMember, Op: op,
 		StartupVictims: []namedNode{{12, "a"}, {13, ""}}, Weight: 14, DiskMaster: 15,
 		RaceVersion: 1<<40 + 8, ConfigVersion: 1<<40 + 8, Issued: true, WantsTurn: true, Accepted: true,
-		FromDisk: true, DisarmUntil: at(36), DecidedAt: at(39), PasswordID: "U/1", Proof: proof,
-		DisarmedBy: "root: why", SentAt: at(16), Stamp: 55}
+		FromDisk: true, MaintenanceUntil: at(36), DecidedAt: at(39), PasswordID: "U/1", Proof: proof,
+		MaintenanceBy: "root: why", SentAt: at(16), Stamp: 55}
 	fmt.Fprintf(&out, "command: %x\n", c.encode())
 	s := &state{version: version, ChangeSeq: 17, JoinPending: true, RaceVersion: 18,
 		Members: []member{
@@ -490,7 +490,7 @@ func wireOf(version uint8) string {
 			{Node: 32, Departure: departureOff, OffRing: 33, FencedBy: 34, How: api.HowAgent, EndedAt: at(35)},
 		},
 		Proofs:  Proofs{proof},
-		History: []api.FenceOp{op, {}}, Disarm: DisarmDecision{Until: at(37), By: "root: why", At: at(38)},
+		History: []api.FenceOp{op, {}}, Maintenance: MaintenanceDecision{Until: at(37), By: "root: why", At: at(38)},
 		Stamp:     56,
 		LoginTurn: cluster.Member{Node: 40, Instance: 41}, Refusals: Refusals{{"U/1", 2, 42, at(43)}},
 	}

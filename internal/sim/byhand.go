@@ -41,7 +41,7 @@ func (w *world) mayMoveByHand(s *service, to *host) bool {
 	}
 	st := to.rgmanager.Core().Status()
 	unusual := func(x api.Service) bool { return x.Flags != 0 || x.State != api.ServiceStarted }
-	if st.Locked || st.DisarmedUntil != 0 || slices.ContainsFunc(st.Services, unusual) ||
+	if st.Locked || st.MaintenanceUntil != 0 || slices.ContainsFunc(st.Services, unusual) ||
 		!w.check.eligible(&st, s, to) {
 		return false
 	}
@@ -59,7 +59,7 @@ func (w *world) healthyBut() bool {
 func (w *world) handOver(s *service, h *host) (leave, resume []state.Request) {
 	if w.chance(40) {
 		w.count("moves in maintenance mode")
-		return []state.Request{state.Disarm{Until: h.now().Add(time.Hour).Unix()}}, []state.Request{state.Arm{}}
+		return []state.Request{state.BeginMaintenance{Until: h.now().Add(time.Hour).Unix()}}, []state.Request{state.EndMaintenance{}}
 	}
 	w.count("moves while frozen")
 	for _, o := range w.services {

@@ -280,8 +280,8 @@ func (h *host) judge(st executor.Status) *statuspage.Page {
 		Quorate: st.Quorate, Local: h.id, GroupMember: true, Locked: st.Locked, ConfigVersion: st.ConfigVersion,
 		Services: st.Services,
 	}}
-	if st.DisarmedUntil != 0 {
-		f.Status.DisarmedUntil = time.Unix(st.DisarmedUntil, 0)
+	if st.MaintenanceUntil != 0 {
+		f.Status.MaintenanceUntil = time.Unix(st.MaintenanceUntil, 0)
 	}
 	for _, n := range st.Nodes {
 		f.Status.Nodes = append(f.Status.Nodes, api.Node{

@@ -119,8 +119,8 @@ func (s *story) timedMaintenance() {
 		}
 		h, length := w.anyHost(), w.between(6*time.Minute, 12*time.Minute)
 		end, until := w.now().Add(length), h.now().Add(length)
-		w.sendRequest(h, state.Disarm{Until: until.Unix()})
-		h.fenced.Step(fencing.Disarm{Until: until})
+		w.sendRequest(h, state.BeginMaintenance{Until: until.Unix()})
+		h.fenced.Step(fencing.SetMaintenance{Until: until})
 		s.advance(w.between(time.Second, time.Minute))
 		s.rebootInMaintenance()
 		s.advance(end.Sub(w.now()) - clockSlack)
@@ -194,11 +194,11 @@ func (ck *checker) checkMaintenance(end time.Time) {
 			}
 		}
 		if h.fenced != nil {
-			check("fenced", h.fenced.Core().Info().DisarmedUntil)
+			check("fenced", h.fenced.Core().Info().MaintenanceUntil)
 		}
 		if h.rgmanager != nil {
 			var shown time.Time
-			if until := h.rgmanager.Core().Status().DisarmedUntil; until != 0 {
+			if until := h.rgmanager.Core().Status().MaintenanceUntil; until != 0 {
 				shown = time.Unix(until, 0).UTC()
 			}
 			check("rgmanager", shown)

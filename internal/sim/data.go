@@ -102,7 +102,7 @@ func (w *world) addDatabase(clone string, n *resource.Node) {
 		d.score = n.ScoreAttribute()
 	}
 	for _, h := range w.hosts {
-		r := &replica{db: d, h: h, key: resource.CopyName(clone, h.name) + "/" + d.part}
+		r := &replica{db: d, h: h, key: resource.InstanceName(clone, h.name) + "/" + d.part}
 		d.replicas, h.replicas = append(d.replicas, r), append(h.replicas, r)
 	}
 	w.databases = append(w.databases, d)
@@ -125,7 +125,7 @@ func (d *database) on(node string) *replica {
 }
 
 // service returns the name of the copy.
-func (r *replica) service() string { return resource.CopyName(r.db.clone, r.h.name) }
+func (r *replica) service() string { return resource.InstanceName(r.db.clone, r.h.name) }
 
 // runs reports whether the server does anything now.
 func (r *replica) runs() bool {
@@ -242,7 +242,7 @@ func (r *replica) demote() {
 
 // follow makes a standby follow a primary, or nobody. It throws away what that primary does not have if the facts
 // allow that, and otherwise fails.
-func (r *replica) follow(facts *resource.Copy) (report resource.Report, ok bool) {
+func (r *replica) follow(facts *resource.Instance) (report resource.Report, ok bool) {
 	if r.promoted {
 		return report, true
 	}

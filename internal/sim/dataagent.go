@@ -19,10 +19,10 @@ const syncLimit = 2 * time.Second
 // It has its effect at a random moment of its run, so one that fails or is killed may have had it.
 func (p *rgmanagerProcess) dataAgent(a executor.RunAgent) rgmanager.Agent {
 	h, w, action := p.h, p.h.w, a.Call.Action
-	if a.Call.Copy == nil || !slices.Contains(dataActions, action) {
+	if a.Call.Instance == nil || !slices.Contains(dataActions, action) {
 		return nil
 	}
-	r, facts := h.replica(a.Service+"/"+a.Call.Node.ID()), *a.Call.Copy
+	r, facts := h.replica(a.Service+"/"+a.Call.Node.ID()), *a.Call.Instance
 	if r == nil {
 		return nil
 	}
@@ -92,7 +92,7 @@ const queryEvery, queryLimit = 500 * time.Millisecond, 4 * time.Second
 type followersQuery struct {
 	p     *rgmanagerProcess
 	r     *replica
-	facts *resource.Copy
+	facts *resource.Instance
 	// ended is nil once it has been called.
 	ended func(executor.AgentEnded)
 }
@@ -156,7 +156,7 @@ func (r *replica) troubles(service, action string) (d time.Duration, fails bool)
 }
 
 // act is the effect of an action.
-func (r *replica) act(p *rgmanagerProcess, action string, facts *resource.Copy) (end executor.AgentEnded) {
+func (r *replica) act(p *rgmanagerProcess, action string, facts *resource.Instance) (end executor.AgentEnded) {
 	d, ok := r.db, true
 	switch {
 	case !r.runs() && action == "status":

@@ -128,7 +128,7 @@ func (c *decision) missingFrom(st executor.Status) string {
 		switch {
 		case c.kind == state.SettingFrozen:
 			return x.Name + " is frozen"
-		case (x.State == api.ServiceStarted || x.State == api.ServiceStopped) && st.DisarmedUntil == 0:
+		case (x.State == api.ServiceStarted || x.State == api.ServiceStopped) && st.MaintenanceUntil == 0:
 			return x.Name + " is disabled"
 		}
 	}

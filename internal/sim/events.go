@@ -148,7 +148,7 @@ func (h *host) diesWithBrokenSubscription() {
 	h.dies()
 }
 
-// diesAsLeaseEnds breaks the host's own subscription, so that it revokes its heirs. The host dies at about that
+// diesAsLeaseEnds breaks the host's own subscription, so that it revokes its successors. The host dies at about that
 // time, or gets a new subscription.
 func (h *host) diesAsLeaseEnds() {
 	const span = 2 * time.Second
@@ -167,26 +167,26 @@ func (h *host) diesAndReturns() {
 	h.w.soon(time.Second, func() { h.w.fences.hv.Do(zvmsim.SetGuest{Guest: h.guest, State: zvmsim.On}) })
 }
 
-// diesDuringMove moves or stops the host's services while their heirs receive messages late, and kills the host.
+// diesDuringMove moves or stops the host's services while their successors receive messages late, and kills the host.
 // Nothing else happens meanwhile.
 func (h *host) diesDuringMove() {
 	const span = 10 * time.Second // a move, with its validation
 	if h.rgmanager != nil {
-		h.moveWhileHeirsLag(span)
+		h.moveWhileSuccessorsLag(span)
 		h.w.soon(span, h.dies)
 	}
 }
 
-// diesDuringLongLag is diesDuringMove with heirs that stay behind for longer than their lease.
+// diesDuringLongLag is diesDuringMove with successors that stay behind for longer than their lease.
 func (h *host) diesDuringLongLag() {
 	if h.rgmanager != nil {
-		h.moveWhileHeirsLag(2 * state.HeirLimit)
-		h.After(h.w.between(state.HeirLimit/2, 3*state.HeirLimit/2), h.dies)
+		h.moveWhileSuccessorsLag(2 * state.SuccessorLimit)
+		h.After(h.w.between(state.SuccessorLimit/2, 3*state.SuccessorLimit/2), h.dies)
 	}
 }
 
-// moveWhileHeirsLag moves or stops the host's services, while their heirs hear nothing for a time.
-func (h *host) moveWhileHeirsLag(span time.Duration) {
+// moveWhileSuccessorsLag moves or stops the host's services, while their successors hear nothing for a time.
+func (h *host) moveWhileSuccessorsLag(span time.Duration) {
 	w := h.w
 	for _, s := range h.rgmanager.Core().Status().Services {
 		if s.Owner != h.id {
@@ -194,7 +194,7 @@ func (h *host) moveWhileHeirsLag(span time.Duration) {
 		}
 		r := state.Relocate{Service: s.Name, Lenient: true}
 		for _, o := range w.hosts {
-			if o.name == s.Heir && o.rgmanager != nil {
+			if o.name == s.Successor && o.rgmanager != nil {
 				o.rgmanager.lag(span)
 			} else if o != h {
 				r.Node = o.id

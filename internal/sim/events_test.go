@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// TestEvents runs seeds in which z/VM reports failures and heirs take services over.
+// TestEvents runs seeds in which z/VM reports failures and successors take services over.
 // Every kind of fault has to occur.
 func TestEvents(t *testing.T) {
 	t.Parallel()
@@ -61,7 +61,7 @@ func TestEvents_DiskMaster(t *testing.T) {
 	}
 }
 
-// TestSilence: without events, heirs take over because the devices are asked at the first silence. All rules hold.
+// TestSilence: without events, successors take over because the devices are asked at the first silence. All rules hold.
 func TestSilence(t *testing.T) {
 	t.Parallel()
 	var all []*config.Config

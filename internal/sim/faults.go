@@ -496,7 +496,7 @@ func (w *world) randomUserRequest(h *host, s *service) {
 func (w *world) randomMaintenance(h *host) {
 	pick := w.rng.IntN(5)
 	node := w.anyHost().id
-	var ev fencing.Disarm
+	var ev fencing.SetMaintenance
 	switch pick {
 	case 0, 1:
 		w.sendRequest(h, state.Standby{Node: node})
@@ -506,9 +506,9 @@ func (w *world) randomMaintenance(h *host) {
 		return
 	case 3:
 		ev.Until = time.Unix(h.now().Add(w.noteFaultDuration(time.Duration(1+w.rng.IntN(300))*time.Second)).Unix(), 0)
-		w.sendRequest(h, state.Disarm{Until: ev.Until.Unix()})
+		w.sendRequest(h, state.BeginMaintenance{Until: ev.Until.Unix()})
 	default:
-		w.sendRequest(h, state.Arm{})
+		w.sendRequest(h, state.EndMaintenance{})
 	}
 	if d := h.fenced; d.running() {
 		d.Step(ev)
@@ -593,7 +593,7 @@ func (w *world) sendRequest(h *host, r state.Request) {
 				s.leftToPeople = s.leftToPeople || s.name == service
 			case state.Disable:
 				s.userDisable = s.userDisable || s.name == service
-			case state.Disarm:
+			case state.BeginMaintenance:
 				s.leftToPeople = true
 			}
 		}
@@ -648,8 +648,8 @@ func (w *world) repair() {
 					}
 				}
 				st := h.rgmanager.Core().Status()
-				if st.DisarmedUntil != 0 && i == 2 { // the last round repairs what shows then
-					w.sendRequest(h, state.Arm{})
+				if st.MaintenanceUntil != 0 && i == 2 { // the last round repairs what shows then
+					w.sendRequest(h, state.EndMaintenance{})
 				}
 				if st.Locked {
 					w.sendRequest(h, state.Unlock{})

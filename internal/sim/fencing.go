@@ -41,7 +41,7 @@ type fenceWorld struct {
 	// orders are those that went out to a fence device. calledOff are the reports that a node is off.
 	orders, calledOff []deed
 	// decisions are what fenced has on the disk of each host.
-	decisions map[cluster.NodeID]fencing.DisarmDecision
+	decisions map[cluster.NodeID]fencing.MaintenanceDecision
 	// lastAttemptAt is when the last attempt to fence began. lastFaultAt is when z/VM or a device last began to
 	// fail.
 	lastAttemptAt, lastFaultAt time.Duration
@@ -216,7 +216,7 @@ func newFences(w *world) *fenceWorld {
 		lastMemberAt: map[cluster.NodeID]time.Duration{}, wasMember: map[cluster.Member]bool{},
 		toldToLeave: map[cluster.Member]bool{}, ledgers: map[boot]*agentproto.Ledger{},
 	}
-	f.decisions = map[cluster.NodeID]fencing.DisarmDecision{}
+	f.decisions = map[cluster.NodeID]fencing.MaintenanceDecision{}
 	layout, _ := layoutZVM(w.cfg.Conf, w.story != nil || w.spread) // Assumptions tells of an error
 	if len(layout.guests) == 0 {
 		return f
@@ -528,7 +528,7 @@ func (d *fencedProcess) Do(a fencing.Action) {
 		if s := d.h.w.story; s != nil && !a.Withheld {
 			s.permitted(d.h)
 		}
-	case fencing.DisarmDecision:
+	case fencing.MaintenanceDecision:
 		d.h.w.fences.decisions[d.h.id] = a
 	case fencing.Override:
 		d.override = a.Open

@@ -55,7 +55,7 @@ func (s *story) decide(h *host, until time.Time) {
 	if !until.IsZero() {
 		until = until.Add(h.clockError)
 	}
-	h.fenced.Step(fencing.Disarm{Until: until})
+	h.fenced.Step(fencing.SetMaintenance{Until: until})
 	s.advance(200 * time.Millisecond)
 	if misses {
 		s.powerCycle(absent)

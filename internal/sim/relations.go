@@ -34,11 +34,11 @@ func (ck *checker) checkRelations(h *host, s *service) {
 		if (s.avoids(o) || o.avoids(s) && !o.leftToPeople) && o.touches(h) {
 			ck.w.violation("apart", "%s is started on %s beside %s", s.name, h.name, o.name)
 		}
-		if s.Copies > 0 && o.confName == s.confName && o.touches(ck.w.host(o.only)) {
+		if s.Instances > 0 && o.confName == s.confName && o.touches(ck.w.host(o.only)) {
 			copies++
 		}
 	}
-	if s.Copies > 0 && copies > s.Copies {
+	if s.Instances > 0 && copies > s.Instances {
 		ck.w.violation("too many copies", "%s is started as copy %d", s.name, copies)
 	}
 	if !ck.hasRoom(h, s, func(o *service) bool { return o.touches(h) }) {
@@ -109,11 +109,11 @@ func (ck *checker) fits(st *executor.Status, s *service, h *host) bool {
 			copies++
 		}
 	}
-	return (s.Copies <= 0 || copies < s.Copies) &&
+	return (s.Instances <= 0 || copies < s.Instances) &&
 		!slices.ContainsFunc(s.Require, func(c resource.Condition) bool { return !ck.holds(c, h) }) &&
 		ck.hasRoom(h, s, func(o *service) bool {
 			return o.node == h.id || failed(o) || slices.ContainsFunc(st.Services, func(x api.Service) bool {
-				return s.only != 0 && x.Name == o.name && x.Heir == h.name // An heir gives way to all but copies.
+				return s.only != 0 && x.Name == o.name && x.Successor == h.name // A successor gives way to all but copies.
 			})
 		})
 }

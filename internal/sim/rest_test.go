@@ -38,8 +38,8 @@ func TestAtRest(t *testing.T) {
 	fmt.Fprintln(out, "nodes\tservices\theirs\tclocks\tbursts\tmessages: rgmanager\tfenced\treports\t"+
 		"timers of a node: rgmanager\tfenced\t")
 	for _, c := range []struct {
-		nodes, services   int
-		heirs, sameClocks bool
+		nodes, services        int
+		successors, sameClocks bool
 		// every is the least mean time between two bursts. -update does not change it.
 		every time.Duration
 	}{
@@ -51,9 +51,9 @@ func TestAtRest(t *testing.T) {
 		{2, 1, false, true, 9 * time.Second},
 		{5, 1, false, true, 8 * time.Second},
 	} {
-		h := rest(t, c.nodes, c.services, c.heirs, c.sameClocks)
+		h := rest(t, c.nodes, c.services, c.successors, c.sameClocks)
 		fmt.Fprintf(out, "%d\t%d\t%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t\n", c.nodes, c.services,
-			map[bool]string{true: "yes", false: "no"}[c.heirs],
+			map[bool]string{true: "yes", false: "no"}[c.successors],
 			map[bool]string{true: "agree", false: "jump"}[c.sameClocks],
 			h.bursts, h.messages[executor.Group], h.messages[fencing.Group], h.messages[reportGroup],
 			h.timers["rgmanager"]/c.nodes, h.timers["fenced"]/c.nodes)
@@ -68,14 +68,14 @@ func TestAtRest(t *testing.T) {
 }
 
 // rest starts a cluster, lets it settle, and counts for an hour.
-func rest(t *testing.T, nodes, services int, heirs, sameClocks bool) idleHour {
+func rest(t *testing.T, nodes, services int, successors, sameClocks bool) idleHour {
 	t.Helper()
 	var text strings.Builder
 	text.WriteString(`<cluster name="c" config_version="1">`)
 	if nodes == 2 {
 		text.WriteString(`<cman two_node="1" expected_votes="1"/>`)
 	}
-	if !heirs {
+	if !successors {
 		text.WriteString(`<fence_daemon fence_events="0"/>`)
 	}
 	text.WriteString(`<clusternodes>`)
@@ -126,8 +126,8 @@ func rest(t *testing.T, nodes, services int, heirs, sameClocks bool) idleHour {
 		}
 	}
 	for _, s := range w.hosts[0].rgmanager.Core().Status().Services {
-		if s.State != api.ServiceStarted || (s.Heir != "") != heirs {
-			t.Errorf("%s is %v, and has the heir %q", s.Name, s.State, s.Heir)
+		if s.State != api.ServiceStarted || (s.Successor != "") != successors {
+			t.Errorf("%s is %v, and has the heir %q", s.Name, s.State, s.Successor)
 		}
 	}
 	w.finish()

@@ -55,7 +55,7 @@ func roleScene(t testing.TB, nodes int, services string) scene {
 }
 
 // roleSeeds returns the function that runs a seed, on clusters of two and three nodes with each set of services in
-// turn. Two of three seeds have heirs.
+// turn. Two of three seeds have successors.
 func roleSeeds(t testing.TB, sets ...string) func(seed uint64, trace bool) *Result {
 	var all []scene
 	for _, services := range sets {
@@ -91,7 +91,7 @@ func TestRoles_Ordered(t *testing.T) {
 	play(t, 2000, 12, roleSeeds(t, orderedServices))
 }
 
-// TestRoles_StartBesideTakeover has seeds in which a start was due on a node that had just taken over, as an heir, a
+// TestRoles_StartBesideTakeover has seeds in which a start was due on a node that had just taken over, as a successor, a
 // service that must not run beside it.
 func TestRoles_StartBesideTakeover(t *testing.T) {
 	t.Parallel()
@@ -103,7 +103,7 @@ func TestRoles_StartBesideTakeover(t *testing.T) {
 	}
 }
 
-// TestRoles_EnableBesideReservation has seeds in which a service was refused the room that an heir had reserved.
+// TestRoles_EnableBesideReservation has seeds in which a service was refused the room that a successor had reserved.
 func TestRoles_EnableBesideReservation(t *testing.T) {
 	t.Parallel()
 	run := roleSeeds(t, ocfServices, relatedServices, numberedServices)

@@ -71,16 +71,16 @@ func (w *world) loadServices(c *config.Config) {
 	var promoted []string
 	for _, n := range set.Tree {
 		promoted = append(promoted, set.Relations(n).Promotes...)
-		if n.Copies() == 0 {
+		if n.Instances() == 0 {
 			w.loadService(set, n, n.ID())
 			continue
 		}
 		for _, h := range w.hosts {
-			w.loadService(set, n, resource.CopyName(n.ID(), h.name)).only = h.id
+			w.loadService(set, n, resource.InstanceName(n.ID(), h.name)).only = h.id
 		}
 	}
 	for _, n := range set.Tree {
-		if n.Copies() != 0 && slices.Contains(promoted, n.ID()) {
+		if n.Instances() != 0 && slices.Contains(promoted, n.ID()) {
 			for _, x := range n.Promotables() {
 				w.addDatabase(n.ID(), x)
 			}

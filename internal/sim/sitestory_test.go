@@ -31,7 +31,7 @@ func TestPromises(t *testing.T) {
 	}
 }
 
-// TestPromises_Capacity runs stories in which services and their heirs compete for room.
+// TestPromises_Capacity runs stories in which services and their successors compete for room.
 func TestPromises_Capacity(t *testing.T) {
 	t.Parallel()
 	rules := resource.Builtin()

@@ -116,7 +116,7 @@ func (h *host) healthy() bool {
 	}
 	st := h.rgmanager.Core().Status()
 	return !slices.ContainsFunc(st.Services, func(s api.Service) bool {
-		if x := h.w.service(s.Name); x != nil && s.State == api.ServiceStopped && (x.Copies > 0 ||
+		if x := h.w.service(s.Name); x != nil && s.State == api.ServiceStopped && (x.Instances > 0 ||
 			len(x.Require)+len(x.Uses) > 0) && !h.w.check.hasEligibleNode(&st, x) {
 			return false // it is spare, or has no place
 		}

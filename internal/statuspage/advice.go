@@ -123,7 +123,7 @@ func (f Facts) fencingIsStuck(node string) bool {
 			return false
 		}
 		last, tried := f.lastAttempt(n)
-		return tried && !last.OK || f.lacksFenceMethod(node) || f.starting() || !f.Domain.DisarmedUntil.IsZero()
+		return tried && !last.OK || f.lacksFenceMethod(node) || f.starting() || !f.Domain.MaintenanceUntil.IsZero()
 	})
 }
 

@@ -153,7 +153,7 @@ func (f Facts) obstacle() string {
 		return noForecast
 	case f.Fenced != nil || f.Domain.Stale || !f.Domain.Joined:
 		return "fenced is not working on this node"
-	case !st.DisarmedUntil.IsZero() || !f.Domain.DisarmedUntil.IsZero():
+	case !st.MaintenanceUntil.IsZero() || !f.Domain.MaintenanceUntil.IsZero():
 		return "the cluster is in maintenance mode"
 	case st.Locked:
 		return "services are locked"

@@ -18,8 +18,8 @@ const (
 	KindWaitEligible api.ProblemKind = "wait-eligible"
 )
 
-// Copy is one copy in the row of its service.
-type Copy struct {
+// Instance is one copy in the row of its service.
+type Instance struct {
 	// Name is the name that commands take for it, such as "pg@n1".
 	Name  string    `json:"name"`
 	Node  string    `json:"node"`
@@ -53,10 +53,10 @@ type Failover struct {
 }
 
 // Started reports whether the copy is started.
-func (c Copy) Started() bool { return c.State == api.ServiceStarted.String() }
+func (c Instance) Started() bool { return c.State == api.ServiceStarted.String() }
 
 // Word returns the role of a started copy, and otherwise its state.
-func (c Copy) Word() string {
+func (c Instance) Word() string {
 	switch {
 	case c.Synchronous:
 		return "synchronous standby"
@@ -69,7 +69,7 @@ func (c Copy) Word() string {
 }
 
 // Lag says how far a standby is behind, or returns "".
-func (c Copy) Lag() string {
+func (c Instance) Lag() string {
 	if c.Follower == nil {
 		return ""
 	}
@@ -89,7 +89,7 @@ func size(bytes uint64) string {
 }
 
 // String returns "n2 synchronous standby (lag 0 B)" and the like.
-func (c Copy) String() string {
+func (c Instance) String() string {
 	text := strings.Join(append([]string{c.Node + " " + c.Word()}, c.Flags...), ", ")
 	if c.Follower != nil {
 		text += " (" + c.Lag() + ")"
@@ -99,7 +99,7 @@ func (c Copy) String() string {
 
 // Nodes returns the node of a service, or the nodes of its started copies.
 func (g ServiceRow) Nodes() (names []string) {
-	for _, c := range g.Copies {
+	for _, c := range g.Instances {
 		if c.Started() {
 			names = append(names, c.Node)
 		}
@@ -114,7 +114,7 @@ func (g ServiceRow) Nodes() (names []string) {
 // started and have no roles.
 func (g ServiceRow) Notes() string {
 	var notes []string
-	for _, c := range g.Copies {
+	for _, c := range g.Instances {
 		if !c.Started() || c.Role != "" || c.Flags != nil {
 			notes = append(notes, c.String())
 		}
@@ -125,9 +125,9 @@ func (g ServiceRow) Notes() string {
 	return strings.Join(notes, "; ")
 }
 
-// CopiesOf describes the copies of a service without judging them.
-func CopiesOf(st *api.Status, name string) (out []Copy) {
-	all := st.Copies(name)
+// InstancesOf describes the copies of a service without judging them.
+func InstancesOf(st *api.Status, name string) (out []Instance) {
+	all := st.Instances(name)
 	if all == nil {
 		return nil
 	}
@@ -136,12 +136,12 @@ func CopiesOf(st *api.Status, name string) (out []Copy) {
 		data = *role.Replication
 	}
 	for _, g := range all {
-		c := Copy{Name: shortName(g.Name), Node: g.CopyOn, State: g.State.String(), Flags: g.Flags.Names(),
-			Role: g.Role, Remote: data.On(g.CopyOn).Remote, Unneeded: st.Unneeded(&g),
+		c := Instance{Name: shortName(g.Name), Node: g.InstanceOn, State: g.State.String(), Flags: g.Flags.Names(),
+			Role: g.Role, Remote: data.On(g.InstanceOn).Remote, Unneeded: st.Unneeded(&g),
 			Health: ServingOf(&g), Why: cmp.Or(g.Reason, g.Wait.Text)}
-		i := slices.IndexFunc(data.Followers, func(f resource.Follower) bool { return f.Node == g.CopyOn })
+		i := slices.IndexFunc(data.Followers, func(f resource.Follower) bool { return f.Node == g.InstanceOn })
 		if i >= 0 && g.Role == api.RoleUnpromoted {
-			c.Follower, c.Synchronous = &data.Followers[i], data.SyncStandby == g.CopyOn
+			c.Follower, c.Synchronous = &data.Followers[i], data.SyncStandby == g.InstanceOn
 		}
 		out = append(out, c)
 	}
@@ -152,7 +152,7 @@ func CopiesOf(st *api.Status, name string) (out []Copy) {
 func promoter(st *api.Status, name string) *api.Service {
 	for i := range st.Services {
 		g := &st.Services[i]
-		if g.Replication != nil && g.State == api.ServiceStarted && slices.Contains(g.Replication.Copies, name) {
+		if g.Replication != nil && g.State == api.ServiceStarted && slices.Contains(g.Replication.Instances, name) {
 			return g
 		}
 	}
@@ -162,7 +162,7 @@ func promoter(st *api.Status, name string) *api.Service {
 // FailoverOf returns nil unless g has <promote>, has no copies itself, and is known to run.
 func FailoverOf(st *api.Status, g *api.Service) *Failover {
 	data := g.Replication
-	if data == nil || g.CopyOf != "" || g.State != api.ServiceStarted || g.Wait.For != "" {
+	if data == nil || g.InstanceOf != "" || g.State != api.ServiceStarted || g.Wait.For != "" {
 		return nil
 	}
 	standby := st.Node(data.SyncStandby)
@@ -186,12 +186,12 @@ func FailoverOf(st *api.Status, g *api.Service) *Failover {
 // copiesRow judges the copies of a service, and returns their one row.
 func (j *serviceJudge) copiesRow(name string) ServiceRow {
 	st := j.f.Status
-	all := st.Copies(name)
-	row := ServiceRow{Name: shortName(name), Copies: CopiesOf(st, name)}
+	all := st.Instances(name)
+	row := ServiceRow{Name: shortName(name), Instances: InstancesOf(st, name)}
 	// If none is needed, nothing runs the service. That is its problem, which the first copy tells.
-	none := !slices.ContainsFunc(row.Copies, func(c Copy) bool { return !c.Unneeded })
+	none := !slices.ContainsFunc(row.Instances, func(c Instance) bool { return !c.Unneeded })
 	for i, g := range all {
-		c := &row.Copies[i]
+		c := &row.Instances[i]
 		if c.Unneeded && (!none || i > 0) {
 			continue
 		}
@@ -232,11 +232,11 @@ func (j *serviceJudge) settling(times ...time.Time) api.Level {
 }
 
 // judgeStream adds the problem of a standby that the primary does not list, and returns its level.
-func (j *serviceJudge) judgeStream(g api.Service, c *Copy) api.Level {
+func (j *serviceJudge) judgeStream(g api.Service, c *Instance) api.Level {
 	if g.Role != api.RoleUnpromoted || c.Follower != nil || g.Wait.For != "" {
 		return api.LevelGood
 	}
-	role := promoter(j.f.Status, g.CopyOf)
+	role := promoter(j.f.Status, g.InstanceOf)
 	if role == nil || !role.Replication.Synchronous || role.Wait.For != "" {
 		return api.LevelGood
 	}
@@ -259,7 +259,7 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 	if g.Replication == nil {
 		return
 	}
-	for _, name := range g.Replication.Copies {
+	for _, name := range g.Replication.Instances {
 		row.Promotes = append(row.Promotes, shortName(name))
 	}
 	row.Failover = FailoverOf(j.f.Status, &g)
@@ -274,10 +274,10 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 	}
 	x := api.Problem{Level: api.LevelBad, Kind: KindNoFailover, Object: row.Name,
 		Text: row.Name + " has no synchronous standby: a failover is not possible now"}
-	for _, name := range g.Replication.Copies {
+	for _, name := range g.Replication.Instances {
 		x.Remedy = "bring another instance of " + shortName(name) + " back; " +
 			`"haobox service show ` + shortName(name) + `" shows what each one is waiting for`
-		for _, other := range j.f.Status.Copies(name) {
+		for _, other := range j.f.Status.Instances(name) {
 			if other.State.Running() && other.Owner != g.Owner && other.Reason == "" {
 				x.Level = min(x.Level, j.settling(g.Transition, other.Transition))
 			}
@@ -295,14 +295,14 @@ func (j *serviceJudge) ofRelation(g api.Service) api.Problem {
 	name, on := shortName(g.ConfiguredName()), g.Wait.On
 	x := api.Problem{Level: api.LevelBad}
 	switch g.Wait.For {
-	case api.WaitForCopy:
+	case api.WaitForInstance:
 		x.Kind, x.Level = KindWaitDependency, api.LevelBusy
 		x.Remedy = `"haobox why ` + name + `" shows which instance`
 		for _, c := range j.f.Status.Services {
-			needed := g.Replication == nil || slices.Contains(g.Replication.Copies, c.CopyOf)
-			if c.CopyOn == on && needed && c.State == api.ServiceDisabled &&
-				strings.Contains(g.Wait.Text, shortName(c.CopyOf)) {
-				x.Level, x.Remedy = api.LevelBad, `start both with "haobox service start `+shortName(c.CopyOf)+`"`
+			needed := g.Replication == nil || slices.Contains(g.Replication.Instances, c.InstanceOf)
+			if c.InstanceOn == on && needed && c.State == api.ServiceDisabled &&
+				strings.Contains(g.Wait.Text, shortName(c.InstanceOf)) {
+				x.Level, x.Remedy = api.LevelBad, `start both with "haobox service start `+shortName(c.InstanceOf)+`"`
 			}
 		}
 	case api.WaitForService:

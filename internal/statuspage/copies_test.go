@@ -21,17 +21,17 @@ func TestCopies(t *testing.T) {
 	stop := func(g *api.Service, wait api.Obstacle, on string) {
 		g.State, g.Owner, g.Role, g.Wait = api.ServiceStopped, 0, "", api.Wait{For: wait, On: on, Text: "waits"}
 	}
-	ocf := func(p parts) { *p.db.Replication = api.Replication{Copies: []string{"service:pg"}} }
-	seen := func(primary, standby api.CopyData) func(parts) {
+	ocf := func(p parts) { *p.db.Replication = api.Replication{Instances: []string{"service:pg"}} }
+	seen := func(primary, standby api.InstanceData) func(parts) {
 		primary.Node, standby.Node = "CNODE1", "CNODE2"
-		return func(p parts) { p.db.Replication.Data = []api.CopyData{primary, standby} }
+		return func(p parts) { p.db.Replication.Data = []api.InstanceData{primary, standby} }
 	}
-	sick := func(h resource.Health) api.CopyData { return api.CopyData{Health: h} }
-	settings := func(all ...resource.Digest) api.CopyData { return sick(resource.Health{Digests: all}) }
-	finds := func(kind, atRisk string) api.CopyData {
+	sick := func(h resource.Health) api.InstanceData { return api.InstanceData{Health: h} }
+	settings := func(all ...resource.Digest) api.InstanceData { return sick(resource.Health{Digests: all}) }
+	finds := func(kind, atRisk string) api.InstanceData {
 		return sick(resource.Health{Problems: []resource.Problem{{Kind: kind, AtRisk: atRisk, Minor: true}}})
 	}
-	same, none := resource.Digest{Name: "fsync", Sum: 1}, api.CopyData{}
+	same, none := resource.Digest{Name: "fsync", Sum: 1}, api.InstanceData{}
 	for _, tc := range []struct {
 		name           string
 		change         func(parts)
@@ -52,7 +52,7 @@ func TestCopies(t *testing.T) {
 			p.standby.State, p.standby.Role, p.standby.Reason = api.ServiceStarting, "", "no host answers"
 		}, "2 wait-retry pg@CNODE2", "no host answers"},
 		{"no copy may run", func(p parts) {
-			stop(p.db, api.WaitForCopy, "CNODE1")
+			stop(p.db, api.WaitForInstance, "CNODE1")
 			stop(p.primary, api.WaitForCondition, "site=east")
 			stop(p.standby, api.WaitForCondition, "site=east")
 			p.primary.Wait.Remedy = "make site=east true for a node"
@@ -63,7 +63,7 @@ func TestCopies(t *testing.T) {
 			"2 wait-decision db", "haobox service promote db NODE --accept-loss"},
 		{"one copy holds everything", func(p parts) {
 			stop(p.db, api.WaitForDecision, "CNODE1")
-			seen(none, api.CopyData{Complete: true})(p)
+			seen(none, api.InstanceData{Complete: true})(p)
 		}, "2 wait-decision db", `"haobox service promote db CNODE2"`},
 		{"the standby is unfit", seen(none, sick(resource.Health{Unfit: "full"})), "2 standby-unfit pg@CNODE2",
 			"a failover to CNODE2 would fail now"},
@@ -77,7 +77,7 @@ func TestCopies(t *testing.T) {
 		}, "2 node-not-ready CNODE2", "lose no commit"},
 		{"the standby is stalled", seen(none, sick(resource.Health{Stalled: "frozen"})), "2 disk-stalled pg@CNODE2",
 			"Cannot lose CNODE1: for db, a failover to CNODE2 would fail now"},
-		{"the standby is stale", seen(none, api.CopyData{Stale: true}), "1 standby-stale pg@CNODE2", "lose no commit"},
+		{"the standby is stale", seen(none, api.InstanceData{Stale: true}), "1 standby-stale pg@CNODE2", "lose no commit"},
 		{"the agent has problems", seen(sick(resource.Health{Problems: []resource.Problem{
 			{Kind: "archive", Text: "it fails", Remedy: "repair"}, {Kind: "slot", Text: "one", Minor: true},
 		}}), none), "2 archive pg@CNODE1, 1 slot pg@CNODE1", "pg@CNODE1: it fails"},
@@ -106,12 +106,12 @@ func TestCopies(t *testing.T) {
 		f, old := well(), now.Add(-time.Hour)
 		f.Status.Services = []api.Service{
 			{Name: "service:db", State: api.ServiceStarted, Owner: 1, OwnerName: "CNODE1", Transition: old,
-				Replication: &api.Replication{Copies: []string{"service:pg"}, Synchronous: true, SyncStandby: "CNODE2",
+				Replication: &api.Replication{Instances: []string{"service:pg"}, Synchronous: true, SyncStandby: "CNODE2",
 					Followers: []resource.Follower{{Node: "CNODE2", Lag: 20 << 10}}}},
 			{Name: "service:pg@CNODE1", State: api.ServiceStarted, Owner: 1, Transition: old,
-				CopyOf: "service:pg", CopyOn: "CNODE1", Role: api.RolePromoted},
+				InstanceOf: "service:pg", InstanceOn: "CNODE1", Role: api.RolePromoted},
 			{Name: "service:pg@CNODE2", State: api.ServiceStarted, Owner: 2, Transition: old,
-				CopyOf: "service:pg", CopyOn: "CNODE2", Role: api.RoleUnpromoted},
+				InstanceOf: "service:pg", InstanceOn: "CNODE2", Role: api.RoleUnpromoted},
 		}
 		all := f.Status.Services
 		tc.change(parts{&f, &all[0], &all[1], &all[2]})

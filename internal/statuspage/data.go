@@ -20,10 +20,10 @@ const (
 )
 
 // unfit returns why the promotion of a copy would fail now, or "".
-func unfit(d api.CopyData) string { return cmp.Or(d.Health.Stalled, d.Health.Unfit) }
+func unfit(d api.InstanceData) string { return cmp.Or(d.Health.Stalled, d.Health.Unfit) }
 
 // reports says whether the last check of a copy has found a problem of a kind.
-func reports(d api.CopyData, kind string) bool {
+func reports(d api.InstanceData, kind string) bool {
 	return slices.ContainsFunc(d.Health.Problems, func(p resource.Problem) bool { return p.Kind == kind })
 }
 
@@ -55,9 +55,9 @@ func missingSlots(standby, primary resource.Health) []string {
 }
 
 // judgeData adds the problems that the checks of a synchronous copy have seen, and returns the worst level.
-func (j *serviceJudge) judgeData(g api.Service, c *Copy) (worst api.Level) {
+func (j *serviceJudge) judgeData(g api.Service, c *Instance) (worst api.Level) {
 	i := slices.IndexFunc(j.f.Status.Services, func(role api.Service) bool {
-		return role.Replication != nil && slices.Contains(role.Replication.Copies, g.CopyOf)
+		return role.Replication != nil && slices.Contains(role.Replication.Instances, g.InstanceOf)
 	})
 	if i < 0 || g.State != api.ServiceStarted {
 		return api.LevelGood
@@ -67,7 +67,7 @@ func (j *serviceJudge) judgeData(g api.Service, c *Copy) (worst api.Level) {
 		j.add(api.Problem{Level: level, Kind: kind, Object: c.Name, Text: c.Name + text, Remedy: remedy})
 		worst = max(worst, level)
 	}
-	d := role.Replication.On(g.CopyOn)
+	d := role.Replication.On(g.InstanceOn)
 	named := slices.ContainsFunc(d.Health.Problems, func(p resource.Problem) bool {
 		return p.Text == d.Health.Stalled
 	})
@@ -133,7 +133,7 @@ func drift(a, b []resource.Digest) (names []string) {
 func decisionRemedy(g api.Service) string {
 	data, name := *cmp.Or(g.Replication, &api.Replication{}), shortName(g.Name)
 	repair := "if a node has the wrong data, mount its disk and restart its instance; "
-	if i := slices.IndexFunc(data.Data, func(d api.CopyData) bool { return d.Complete && !d.Remote }); i >= 0 {
+	if i := slices.IndexFunc(data.Data, func(d api.InstanceData) bool { return d.Complete && !d.Remote }); i >= 0 {
 		node := data.Data[i].Node
 		return repair + `or run "haobox service promote ` + name + " " + node + `", ` +
 			"because " + node + " has all known data"

@@ -108,7 +108,7 @@ func newGrouping(p *Page) *grouping {
 	}
 	for i, row := range p.Services {
 		g.services[row.Name] = &p.Services[i]
-		for _, c := range row.Copies {
+		for _, c := range row.Instances {
 			g.copyNodes[c.Name] = c.Node
 		}
 	}
@@ -130,7 +130,7 @@ func newGrouping(p *Page) *grouping {
 
 func (g *grouping) findLostCopies() {
 	for _, row := range g.Services {
-		for _, c := range slices.Backward(row.Copies) {
+		for _, c := range slices.Backward(row.Instances) {
 			found := slices.Concat(g.absence(c.Node), g.outage(c.Name), g.find(c.Name, KindNotStreaming))
 			if len(found) > 0 {
 				g.lostCopy[row.Name] = found[0]
@@ -142,7 +142,7 @@ func (g *grouping) findLostCopies() {
 // faultOf returns the failure of a fence device that a problem shows, or nil. A node that only waits for its fencing
 // shows none.
 func (g *grouping) faultOf(x api.Problem) *FenceFault {
-	_, disarmed := g.ofKind[KindDisarmed]
+	_, disarmed := g.ofKind[KindMaintenance]
 	if x.Kind == KindFencingBroken && !x.Stale || x.Kind == KindNodeUnfenced && x.Level == api.LevelBad && !disarmed {
 		return g.faults[x.Object]
 	}
@@ -205,7 +205,7 @@ func (g *grouping) causes(x api.Problem) []int {
 		if x.Level != api.LevelBad {
 			return slices.Concat(noQuorum, g.find(x.Object, KindNodeOffline))
 		}
-		return slices.Concat(noQuorum, g.first(KindDisarmed), g.deviceCauses(g.faultOf(x)))
+		return slices.Concat(noQuorum, g.first(KindMaintenance), g.deviceCauses(g.faultOf(x)))
 	case KindFencingBroken:
 		return g.deviceCauses(g.faultOf(x))
 	case KindEventsOff:
@@ -221,10 +221,10 @@ func (g *grouping) causes(x api.Problem) []int {
 		return slices.Concat(noQuorum, g.find(x.Object, KindFencedDown))
 	case KindFencedDown:
 		return slices.Concat(g.first(KindEngineDown), noQuorum)
-	case KindWaitFencing, KindWaitNode, KindWaitHeir:
+	case KindWaitFencing, KindWaitNode, KindWaitSuccessor:
 		return slices.Concat(noQuorum, g.absence(x.Object))
 	case KindWaitPerson:
-		return g.first(KindDisarmed, KindLocked)
+		return g.first(KindMaintenance, KindLocked)
 	case KindDiskNotVoting:
 		return slices.Concat(g.find(x.Object, KindQdiskdNotInForce), g.first(x.Kind))
 	case KindConfigsDiffer:
@@ -276,7 +276,7 @@ func (g *grouping) devicesUsedBy(node string) (found []int) {
 func (g *grouping) serviceCauses(x api.Problem) []int {
 	row := cmp.Or(g.services[x.Object], &ServiceRow{})
 	var away []int
-	if node, isCopy := g.copyNodes[x.Object]; isCopy {
+	if node, isInstance := g.copyNodes[x.Object]; isInstance {
 		away = g.absence(node)
 	}
 	switch x.Kind {
@@ -302,7 +302,7 @@ func (g *grouping) outage(name string) []int {
 	found := g.find(name, KindServiceFailed, KindServiceDown, KindServiceSlow, KindWaitRetry, KindWaitPlace,
 		KindWaitEligible, KindWaitDecision, KindWaitDependency, KindUnhealthy, KindHealthPending)
 	if row := g.services[name]; row != nil { // Those that wait for the same node share one problem.
-		found = append(found, g.find(row.WaitsOn, KindWaitFencing, KindWaitNode, KindWaitHeir)...)
+		found = append(found, g.find(row.WaitsOn, KindWaitFencing, KindWaitNode, KindWaitSuccessor)...)
 	}
 	return found
 }

@@ -33,7 +33,7 @@ func TestIncidents(t *testing.T) {
 	services := []ServiceRow{
 		{Name: "web", WaitsOn: "n2"}, {Name: "app", WaitsOn: "web"},
 		{Name: "a", WaitsOn: "b"}, {Name: "b", WaitsOn: "a"},
-		{Name: "db", Promotes: []string{"pg"}}, {Name: "pg", Copies: []Copy{{Name: "pg@n2", Node: "n2"}}},
+		{Name: "db", Promotes: []string{"pg"}}, {Name: "pg", Instances: []Instance{{Name: "pg@n2", Node: "n2"}}},
 	}
 	for _, tc := range []struct {
 		name, problems string
@@ -107,7 +107,7 @@ func TestIncidents_Outages(t *testing.T) {
 	web := func(state string) ServiceRow { return ServiceRow{Name: "web", State: state, WaitsOn: "n2"} }
 	clone := func(other string) ServiceRow {
 		return ServiceRow{Name: "pg", State: "failed",
-			Copies: []Copy{{Name: "pg@n1", State: other}, {Name: "pg@n2", State: "failed"}}}
+			Instances: []Instance{{Name: "pg@n1", State: other}, {Name: "pg@n2", State: "failed"}}}
 	}
 	for _, tc := range []struct {
 		name, problems string

@@ -8,7 +8,7 @@ const (
 	KindStaysOut       api.ProblemKind = "stays-out"
 	KindNoQuorum       api.ProblemKind = "no-quorum"
 	KindDiskNotVoting  api.ProblemKind = "disk-not-voting"
-	KindDisarmed       api.ProblemKind = "disarmed"
+	KindMaintenance    api.ProblemKind = "disarmed"
 	KindLocked         api.ProblemKind = "locked"
 	KindNodeOffline    api.ProblemKind = "node-offline"
 	KindNodeEstranged  api.ProblemKind = "node-estranged"
@@ -28,7 +28,7 @@ const (
 	KindChanging       api.ProblemKind = "services-changing"
 	KindWaitFencing    api.ProblemKind = "wait-fencing"
 	KindWaitNode       api.ProblemKind = "wait-node"
-	KindWaitHeir       api.ProblemKind = "wait-heir"
+	KindWaitSuccessor  api.ProblemKind = "wait-heir"
 	KindWaitPerson     api.ProblemKind = "wait-maintenance"
 	KindWaitDependency api.ProblemKind = "wait-dependency"
 	KindWaitPlace      api.ProblemKind = "wait-place"
@@ -38,7 +38,7 @@ const (
 // HasOwnAlert reports whether another event of docs/monitoring.md already tells of such a problem.
 func HasOwnAlert(k api.ProblemKind) bool {
 	switch k {
-	case KindNoQuorum, KindDisarmed, KindNodeOffline, KindNodeUnfenced, KindServiceFailed, KindServiceDown,
+	case KindNoQuorum, KindMaintenance, KindNodeOffline, KindNodeUnfenced, KindServiceFailed, KindServiceDown,
 		KindWaitFencing, KindWaitPerson:
 		return true
 	}

@@ -172,7 +172,7 @@ var silencing = []api.ProblemKind{KindNodeOffline, KindRGManagerDown, KindFenced
 
 // unproven returns the names of the services and copies that should serve, and are not known to.
 func (p *Page) unproven(f Facts) map[string]bool {
-	names, disarmed := map[string]bool{}, f.Status != nil && !f.Status.DisarmedUntil.IsZero()
+	names, disarmed := map[string]bool{}, f.Status != nil && !f.Status.MaintenanceUntil.IsZero()
 	note := func(name, state string, flags []string, s Serving) {
 		unchecked := disarmed || slices.Contains(flags, "frozen")
 		serves := state == api.ServiceStarted.String() && !s.InDoubt() && !unchecked
@@ -182,7 +182,7 @@ func (p *Page) unproven(f Facts) map[string]bool {
 	}
 	for _, g := range p.Services {
 		note(g.Name, g.State, g.Flags, g.Health)
-		for _, c := range g.Copies {
+		for _, c := range g.Instances {
 			if !c.Unneeded {
 				note(c.Name, c.State, c.Flags, c.Health)
 			}

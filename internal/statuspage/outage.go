@@ -15,12 +15,12 @@ import (
 // whyDown returns the problems for which the clients of a service get no answer, the likeliest first. A service that
 // is started and merely not monitored has none, because unknown is not down.
 func (g *grouping) whyDown(row ServiceRow) (found []int) {
-	serves := func(c Copy) bool { return c.Started() && c.Health.State != api.HealthFailing }
-	if slices.ContainsFunc(row.Copies, serves) || row.State == api.ServiceMigrating.String() {
+	serves := func(c Instance) bool { return c.Started() && c.Health.State != api.HealthFailing }
+	if slices.ContainsFunc(row.Instances, serves) || row.State == api.ServiceMigrating.String() {
 		return nil
 	}
 	names := []string{row.Name}
-	for _, c := range row.Copies {
+	for _, c := range row.Instances {
 		names = append(names, c.Name)
 	}
 	started := row.State == api.ServiceStarted.String()

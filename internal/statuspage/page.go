@@ -111,9 +111,9 @@ type ServiceRow struct {
 	Remedy string `json:"remedy,omitempty"`
 	// WaitsOn names the node or service that it waits for, if there is one.
 	WaitsOn string `json:"waits_on,omitempty"`
-	// Copies is set for a service with copies. Node is "" then, and State is "started" if any copy is and none has
+	// Instances is set for a service with copies. Node is "" then, and State is "started" if any copy is and none has
 	// failed.
-	Copies []Copy `json:"copies,omitempty"`
+	Instances []Instance `json:"copies,omitempty"`
 	// Promotes names the services whose copies it promotes. Failover is set while it is known to run.
 	Promotes []string  `json:"promotes,omitempty"`
 	Failover *Failover `json:"failover,omitempty"`
@@ -289,12 +289,12 @@ func (p *Page) judgeFencing(f Facts) {
 		p.addProblem(api.LevelBad, KindFencedDown, self, "this node is not in the fence domain",
 			`join it with "haobox node start"`)
 	}
-	disarmed := f.Fenced == nil && !f.Domain.DisarmedUntil.IsZero()
+	disarmed := f.Fenced == nil && !f.Domain.MaintenanceUntil.IsZero()
 	if disarmed {
-		p.disarmed(f.Domain.DisarmedUntil, "no node is fenced", f.Domain.DisarmedBy)
+		p.disarmed(f.Domain.MaintenanceUntil, "no node is fenced", f.Domain.MaintenanceBy)
 	}
-	if st := f.Status; st != nil && !st.DisarmedUntil.IsZero() {
-		p.disarmed(st.DisarmedUntil, "no service is monitored", st.DisarmedBy)
+	if st := f.Status; st != nil && !st.MaintenanceUntil.IsZero() {
+		p.disarmed(st.MaintenanceUntil, "no service is monitored", st.MaintenanceBy)
 	}
 	for _, n := range f.Nodes {
 		if n.State != api.NodeVictim || f.Fenced != nil {
@@ -330,11 +330,11 @@ func (p *Page) judgeFencing(f Facts) {
 
 func (p *Page) disarmed(until time.Time, effect, by string) {
 	if until.Unix() == api.AdoptionEnd {
-		p.addProblem(api.LevelBad, KindDisarmed, "", "an adoption is in progress: "+effect,
+		p.addProblem(api.LevelBad, KindMaintenance, "", "an adoption is in progress: "+effect,
 			`finish it with "haobox cluster maintenance off", or cancel it with "haobox config import --undo"`)
 		return
 	}
-	p.addProblem(api.LevelBad, KindDisarmed, "",
+	p.addProblem(api.LevelBad, KindMaintenance, "",
 		fmt.Sprintf("in maintenance mode until %s: %s (requested by %s)", formatTime(until), effect, by),
 		`end it with "haobox cluster maintenance off"`)
 }

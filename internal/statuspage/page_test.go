@@ -87,8 +87,8 @@ func TestJudge(t *testing.T) {
 		{"locked", func(f *Facts) { f.Status.Locked = true }, api.LevelBusy},
 		{"on standby", func(f *Facts) { f.Status.Nodes[1].Standby = true }, api.LevelBusy},
 		{"disarmed", func(f *Facts) {
-			f.Status.DisarmedUntil, f.Status.DisarmedBy = now, "fred as root: new switch"
-			f.Domain.DisarmedUntil, f.Domain.DisarmedBy = now, "fred as root: new switch"
+			f.Status.MaintenanceUntil, f.Status.MaintenanceBy = now, "fred as root: new switch"
+			f.Domain.MaintenanceUntil, f.Domain.MaintenanceBy = now, "fred as root: new switch"
 		}, api.LevelBad},
 		{"rgmanager does not answer", func(f *Facts) {
 			f.RGManager, f.Status.Services = errors.New("rgmanager is not running on this node"), nil

@@ -57,11 +57,11 @@ func (p *Page) judgeServices(f Facts) {
 	judged := map[string]bool{}
 	for _, g := range f.Status.Services {
 		switch {
-		case g.CopyOf == "":
+		case g.InstanceOf == "":
 			p.Services = append(p.Services, j.row(g))
-		case !judged[g.CopyOf]:
-			judged[g.CopyOf] = true
-			p.Services = append(p.Services, j.copiesRow(g.CopyOf))
+		case !judged[g.InstanceOf]:
+			judged[g.InstanceOf] = true
+			p.Services = append(p.Services, j.copiesRow(g.InstanceOf))
 		}
 	}
 	for _, w := range j.shared {
@@ -170,7 +170,7 @@ func (j *serviceJudge) waits(g api.Service, row *ServiceRow) {
 		return // the page has it already
 	}
 	switch x.Kind {
-	case KindWaitFencing, KindWaitNode, KindWaitHeir, KindWaitPerson, KindChanging:
+	case KindWaitFencing, KindWaitNode, KindWaitSuccessor, KindWaitPerson, KindChanging:
 		i := slices.IndexFunc(j.shared, func(w sharedWait) bool { return w.Kind == x.Kind && w.Object == x.Object })
 		if i < 0 {
 			i, j.shared = len(j.shared), append(j.shared, sharedWait{Problem: x})
@@ -197,8 +197,8 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 	case api.WaitForOwner, api.WaitForNode:
 		return j.ofAbsent(g.Wait)
 	case api.WaitForLease:
-		return api.Problem{Level: api.LevelBusy, Kind: KindWaitHeir, Object: on}
-	case api.WaitForArming:
+		return api.Problem{Level: api.LevelBusy, Kind: KindWaitSuccessor, Object: on}
+	case api.WaitForMaintenanceEnd:
 		return bad(KindWaitPerson, `run "haobox cluster maintenance off"`)
 	case api.WaitForCleanup:
 		return bad(KindWaitPerson, `clean up by hand, or give it back with "haobox config import --undo"`)
@@ -223,7 +223,7 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 		return bad(KindServiceDown, `"haobox why `+name+`" shows what failed`)
 	case api.WaitForCheck:
 		return bad(KindUnchecked, "check whether "+on+" is out of processes, file descriptors or memory")
-	case api.WaitForCopy, api.WaitForService, api.WaitForPromotable, api.WaitForDecision, api.WaitForVacancy:
+	case api.WaitForInstance, api.WaitForService, api.WaitForPromotable, api.WaitForDecision, api.WaitForVacancy:
 		return j.ofRelation(g)
 	}
 	return j.ofWork(g)

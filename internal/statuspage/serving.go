@@ -118,7 +118,7 @@ func (j *serviceJudge) judgeServing(g *api.Service, row *ServiceRow) {
 // Serves reports whether the service, or one of its copies, is started and not in doubt.
 func (g ServiceRow) Serves() bool {
 	return g.State == api.ServiceStarted.String() && (!g.Health.InDoubt() ||
-		slices.ContainsFunc(g.Copies, func(c Copy) bool { return c.Started() && !c.Health.InDoubt() }))
+		slices.ContainsFunc(g.Instances, func(c Instance) bool { return c.Started() && !c.Health.InDoubt() }))
 }
 
 // Fails reports whether a problem gives "haobox status" and "haobox doctor" the exit status 1: it needs a person, or a

@@ -35,8 +35,8 @@ func TestServing(t *testing.T) {
 			web.Health, web.Application = tc.health, true
 			web.Health.Output = "private"
 			if clone {
-				web.Name, web.CopyOf, web.CopyOn = "service:web@CNODE1", "service:web", "CNODE1"
-				db.Name, db.CopyOf, db.CopyOn = "service:web@CNODE2", "service:web", "CNODE2"
+				web.Name, web.InstanceOf, web.InstanceOn = "service:web@CNODE1", "service:web", "CNODE1"
+				db.Name, db.InstanceOf, db.InstanceOn = "service:web@CNODE2", "service:web", "CNODE2"
 			}
 			p, good := Judge(f), tc.level == api.LevelGood
 			text := p.Text(View{Now: now})

@@ -250,8 +250,8 @@ func (p *Page) Reached(want string) (reached, known bool) {
 		}
 	}
 	for _, g := range p.Services {
-		if i := slices.IndexFunc(g.Copies, func(c Copy) bool { return c.Name == shortName(name) }); i >= 0 {
-			c := g.Copies[i]
+		if i := slices.IndexFunc(g.Instances, func(c Instance) bool { return c.Name == shortName(name) }); i >= 0 {
+			c := g.Instances[i]
 			g = ServiceRow{Name: c.Name, State: c.State, Waits: c.Why}
 		}
 		if g.Name == strings.TrimPrefix(name, "service:") {

@@ -145,11 +145,11 @@ func (l *lab) startWriters(nodes []string, pace string) error {
 	return nil
 }
 
-// pair gives the node of the database and its heir, which is the synchronous standby.
+// pair gives the node of the database and its successor, which is the synchronous standby.
 func (s status) pair() (primary, standby string) {
 	for _, g := range s.Services {
 		if g.Name == "service:"+database {
-			return g.Owner, g.Heir
+			return g.Owner, g.Successor
 		}
 	}
 	return "", ""

@@ -68,11 +68,11 @@ type status struct {
 		Online bool
 	}
 	Services []struct {
-		Name, Heir  string
-		Owner       string `json:"owner_name"`
-		StateName   string `json:"state_name"`
-		Wait        struct{ For string }
-		Replication *replication
+		Name, Successor string
+		Owner           string `json:"owner_name"`
+		StateName       string `json:"state_name"`
+		Wait            struct{ For string }
+		Replication     *replication
 	}
 }
 
@@ -119,8 +119,8 @@ func (s status) sees(node string) bool {
 	return false
 }
 
-// settled wants the configuration in force, and each service started; with heirs, it must have one.
-func (s status) settled(c conf, heirs bool) error {
+// settled wants the configuration in force, and each service started; with successors, it must have one.
+func (s status) settled(c conf, successors bool) error {
 	if want := c.number("config_version"); s.ConfigVersion != want {
 		return fmt.Errorf("rgmanager has the configuration %d, not %d", s.ConfigVersion, want)
 	}
@@ -128,7 +128,7 @@ func (s status) settled(c conf, heirs bool) error {
 		if g.StateName != "started" {
 			return fmt.Errorf("%s is %s", g.Name, g.StateName)
 		}
-		if heirs && g.Heir == "" {
+		if successors && g.Successor == "" {
 			return fmt.Errorf("%s has no heir", g.Name)
 		}
 	}

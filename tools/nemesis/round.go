@@ -424,7 +424,7 @@ func (p plan) nodesExcept(node string) []string {
 	return slices.DeleteFunc(p.shape.nodes(), func(n string) bool { return n == node })
 }
 
-// move also waits for the watcher and for the new heir, so that each round begins alike.
+// move also waits for the watcher and for the new successor, so that each round begins alike.
 func (r *round) move(service, node string) error {
 	_, err := r.lab.exec(node, moveLimit, "clusvcadm -r "+service+" -m "+node)
 	if err == nil {

@@ -115,11 +115,11 @@ func (d *drill) requestKill(ctx context.Context, node string, kill bool) (t api.
 func chooseService(st *api.Status, name string) (string, error) {
 	var names, wanted []string
 	for _, g := range st.Services {
-		if g.CopyOf != "" && (g.Name == st.FullName(name) || g.CopyOf == st.FullName(name)) {
+		if g.InstanceOf != "" && (g.Name == st.FullName(name) || g.InstanceOf == st.FullName(name)) {
 			return "", fmt.Errorf("a clone never moves, so it cannot be drilled: "+
-				"name a service that promotes or needs %s", status.Short(g.CopyOf))
+				"name a service that promotes or needs %s", status.Short(g.InstanceOf))
 		}
-		if g.CopyOf != "" {
+		if g.InstanceOf != "" {
 			continue
 		}
 		names = append(names, status.Short(g.Name))

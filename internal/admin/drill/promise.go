@@ -28,9 +28,9 @@ type siteLoss struct {
 
 // placement is a running service.
 type placement struct {
-	Service string `json:"service"`
-	Node    string `json:"node"`
-	Copy    bool   `json:"copy,omitempty"`
+	Service    string `json:"service"`
+	Node       string `json:"node"`
+	IsInstance bool   `json:"copy,omitempty"`
 	// Since is its last transition in Unix seconds.
 	Since int64 `json:"since"`
 }
@@ -42,7 +42,7 @@ func newSiteLoss(
 	s = &siteLoss{Promise: a, Only: map[string]string{}}
 	for _, g := range st.Services {
 		if g.State == api.ServiceStarted {
-			s.Before = append(s.Before, placement{g.Name, g.OwnerName, g.CopyOf != "", g.ChangedAt().Unix()})
+			s.Before = append(s.Before, placement{g.Name, g.OwnerName, g.InstanceOf != "", g.ChangedAt().Unix()})
 		}
 	}
 	for _, f := range a.Fencings {
@@ -157,7 +157,7 @@ func (s *siteLoss) outcome(st *api.Status) (clauses []string) {
 		}
 	}
 	for _, e := range s.Promise.Effects {
-		if g := st.Service(e.Service); g != nil && !e.Copy && e.From != "" {
+		if g := st.Service(e.Service); g != nil && !e.IsInstance && e.From != "" {
 			text := status.Short(g.Name) + " came back on " + g.OwnerName
 			if g.OwnerName != e.To {
 				text += " instead of " + e.To

@@ -112,7 +112,7 @@ func (d siteDrill) chooseTargets(ctx context.Context, st *api.Status) error {
 	set := d.conf.Set(localnode.Rules(ctx, d.env, d.conf.Doc, nil))
 	for _, affected := range []bool{true, false} {
 		for _, p := range d.Site.Before {
-			if p.Copy || affected != (d.Site.effect(p.Service) != nil) || len(d.targets) == maxClients {
+			if p.IsInstance || affected != (d.Site.effect(p.Service) != nil) || len(d.targets) == maxClients {
 				continue
 			}
 			t, err := ChooseTarget(ctx, Targets(set.ByID(p.Service), st.Service(p.Service).Health))
@@ -337,7 +337,7 @@ func (d siteDrill) restore(ctx context.Context) error {
 // back keeps serving where it is.
 func (d siteDrill) putAllBack(ctx context.Context) error {
 	for i, p := range slices.Concat(d.Site.Before, d.Site.Before) {
-		if p.Copy || d.Site.effect(p.Service) == nil {
+		if p.IsInstance || d.Site.effect(p.Service) == nil {
 			continue
 		}
 		one := *d.drill

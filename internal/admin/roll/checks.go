@@ -76,9 +76,9 @@ func (s snapshot) allRun(r *Roll) error {
 			return verify.Check(g).Err()
 		}
 	}
-	for _, name := range r.Copies {
+	for _, name := range r.Instances {
 		started, wanted := false, false
-		for _, g := range s.st.Copies(name) {
+		for _, g := range s.st.Instances(name) {
 			started, wanted = started || g.State == api.ServiceStarted, wanted || !unwanted(&g)
 		}
 		if wanted && !started && !s.excused(r, name) {
@@ -129,7 +129,7 @@ func (s snapshot) joined(node string) error {
 func (s snapshot) needs(r *Roll, node string) bool {
 	n := s.st.Node(node)
 	return n != nil && n.Standby && n.RGManager && slices.ContainsFunc(s.st.Services, func(g api.Service) bool {
-		return g.CopyOf == "" && g.Wait.For == api.WaitForStandby && !s.excused(r, g.Name)
+		return g.InstanceOf == "" && g.Wait.For == api.WaitForStandby && !s.excused(r, g.Name)
 	})
 }
 

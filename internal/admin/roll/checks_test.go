@@ -23,14 +23,14 @@ func wellCluster() (snapshot, *Roll) {
 	}, Services: []api.Service{
 		{Name: "service:db", State: api.ServiceStarted, Owner: 1, OwnerName: "n1", Replication: &api.Replication{}},
 		{Name: "service:web", State: api.ServiceStarted, Owner: 2, OwnerName: "n2"},
-		{Name: "service:pg@n3", CopyOf: "service:pg", CopyOn: "n3", State: api.ServiceStopped},
-		{Name: "service:pg@n1", CopyOf: "service:pg", CopyOn: "n1", State: api.ServiceStarted, Owner: 1},
+		{Name: "service:pg@n3", InstanceOf: "service:pg", InstanceOn: "n3", State: api.ServiceStopped},
+		{Name: "service:pg@n1", InstanceOf: "service:pg", InstanceOn: "n1", State: api.ServiceStarted, Owner: 1},
 	}}
 	page := &statuspage.Page{Complete: true, CanLose: []string{"n1", "n2", "n3"}, Problems: []api.Problem{
 		{Level: api.LevelBad, Kind: statuspage.KindProgramReplaced}, {Level: api.LevelGood, Kind: statuspage.KindLinkDown},
 	}}
 	return snapshot{st, page}, &Roll{
-		Services: []Service{{Name: "service:db"}, {Name: "service:web"}, {}}, Copies: []string{"service:pg"},
+		Services: []Service{{Name: "service:db"}, {Name: "service:web"}, {}}, Instances: []string{"service:pg"},
 	}
 }
 
@@ -130,7 +130,7 @@ func TestMayDrain(t *testing.T) {
 	gap := func(service string) []whatif.Gap {
 		return []whatif.Gap{{Topic: whatif.OfService, Service: "service:" + service, Text: "its gap"}}
 	}
-	lastCopy := []whatif.Effect{{Service: "service:pg@n1", From: "n1", Copy: true}}
+	lastCopy := []whatif.Effect{{Service: "service:pg@n1", From: "n1", IsInstance: true}}
 	stays := []whatif.Effect{{Service: "service:db", From: "n1", To: "n1", Stays: true}}
 	for name, c := range map[string]struct {
 		effects []whatif.Effect
@@ -241,7 +241,7 @@ func TestStalled_OnlyForWhatTheRollAwaits(t *testing.T) {
 		"not excused":  {web, func(_ *api.Status, r *Roll) { r.Nodes = []Node{{Standby: true}} }, true},
 		"one of two":   {standbyCopy, func(*api.Status, *Roll) {}, false},
 		"last copy":    {lastCopy, func(*api.Status, *Roll) {}, true},
-		"no copy ran":  {lastCopy, func(_ *api.Status, r *Roll) { r.Copies = nil }, false},
+		"no copy ran":  {lastCopy, func(_ *api.Status, r *Roll) { r.Instances = nil }, false},
 	} {
 		s, r := wellCluster()
 		g := &s.st.Services[c.waits]
@@ -302,7 +302,7 @@ func TestStranded(t *testing.T) {
 	t.Parallel()
 	drain := whatif.Answer{Effects: []whatif.Effect{
 		{Service: "hopeless", From: "n1"}, {Service: "stops", From: "n1"}, {Service: "stays", From: "n1", To: "n1"},
-		{Service: "moves", From: "n1", To: "n2"}, {Service: "copy", Copy: true}, {Service: "other", Indirect: true},
+		{Service: "moves", From: "n1", To: "n2"}, {Service: "copy", IsInstance: true}, {Service: "other", Indirect: true},
 	}, Gaps: []whatif.Gap{{Service: "hopeless"}}}
 	for _, e := range drain.Effects[1:] {
 		drain.Gaps = append(drain.Gaps, whatif.Gap{Service: e.Service, Remedy: "try it"})

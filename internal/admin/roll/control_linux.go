@@ -261,7 +261,7 @@ func prepare(ctx context.Context, env platform.Env, q Request, r *Roll) (Plan, e
 
 // awaitHealthy waits only for problems that pass by themselves.
 func awaitHealthy(ctx context.Context, env platform.Env) (s snapshot, err error) {
-	wanted := []api.ProblemKind{statuspage.KindServiceFrozen, statuspage.KindLocked, statuspage.KindDisarmed}
+	wanted := []api.ProblemKind{statuspage.KindServiceFrozen, statuspage.KindLocked, statuspage.KindMaintenance}
 	err = retry(ctx, env.Clock, briefLimit, func() (err error) {
 		s, err = look(ctx, env)
 		if err != nil {
@@ -301,10 +301,10 @@ func addServices(ctx context.Context, env platform.Env, r *Roll, st *api.Status)
 		r.Services = append(r.Services, row)
 	}
 	for _, g := range st.Services {
-		if g.CopyOf != "" && g.State == api.ServiceStarted && !slices.Contains(r.Copies, g.CopyOf) {
-			r.Copies = append(r.Copies, g.CopyOf)
+		if g.InstanceOf != "" && g.State == api.ServiceStarted && !slices.Contains(r.Instances, g.InstanceOf) {
+			r.Instances = append(r.Instances, g.InstanceOf)
 		}
-		if g.CopyOf != "" || g.State != api.ServiceStarted {
+		if g.InstanceOf != "" || g.State != api.ServiceStarted {
 			continue
 		}
 		var t *drill.Target

@@ -165,8 +165,8 @@ func (m *monitor) behind(s snapshot, r *Roll, row Service) (all []*api.Service) 
 	name := cmp.Or(row.Name, m.serviceAt(row.URL))
 	for i := range s.st.Services {
 		g, n := &s.st.Services[i], r.Current()
-		moved := g.CopyOf == "" && (mustLeave(r, g) || g.State != api.ServiceStarted)
-		rejoined := g.CopyOn == n.Name && n.Step == StepRejoin && g.State.Running()
+		moved := g.InstanceOf == "" && (mustLeave(r, g) || g.State != api.ServiceStarted)
+		rejoined := g.InstanceOn == n.Name && n.Step == StepRejoin && g.State.Running()
 		if g.Name == name || name == "" && !unwanted(g) && !s.excused(r, g.Name) && (moved || rejoined) {
 			all = append(all, g)
 		}
@@ -244,7 +244,7 @@ func (m *monitor) fallbacks(s snapshot, r *Roll, g *api.Service) (all []string) 
 
 // attractor returns the updated node on which rgmanager would start a service again by itself, or "".
 func attractor(r *Roll, g *api.Service) string {
-	node := cmp.Or(g.CopyOn, r.Service(g.Name).Prefers)
+	node := cmp.Or(g.InstanceOn, r.Service(g.Name).Prefers)
 	if !updated(r, node) {
 		return ""
 	}

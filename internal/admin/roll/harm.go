@@ -122,7 +122,7 @@ func repairable(drain whatif.Answer, service string) *whatif.Gap {
 // stranded returns the services that a drain would bring to no other node, for a reason that may have been repaired.
 func stranded(drain whatif.Answer) (services []string) {
 	for _, e := range drain.Effects {
-		if !e.Indirect && !e.Copy && (e.To == "" || e.To == e.From) && repairable(drain, e.Service) != nil {
+		if !e.Indirect && !e.IsInstance && (e.To == "" || e.To == e.From) && repairable(drain, e.Service) != nil {
 			services = append(services, e.Service)
 		}
 	}
@@ -160,8 +160,8 @@ func (s snapshot) stalled(r *Roll) error {
 		if g.Owner != 0 && !slices.Contains(atRest, g.State) || !s.st.Quorate {
 			return nil
 		}
-		lastCopy := slices.Contains(r.Copies, g.CopyOf) &&
-			!slices.ContainsFunc(s.st.Copies(g.CopyOf), func(c api.Service) bool { return c.Owner != 0 })
+		lastCopy := slices.Contains(r.Instances, g.InstanceOf) &&
+			!slices.ContainsFunc(s.st.Instances(g.InstanceOf), func(c api.Service) bool { return c.Owner != 0 })
 		awaited := (r.Service(g.Name).Name != "" || lastCopy) && !s.excused(r, g.Name)
 		if awaited && g.Owner == 0 && slices.Contains(nowhere, g.Wait.For) {
 			stuck = verify.Check(&g).Err()

@@ -66,7 +66,7 @@ func machines(st *api.Status) (names []string) {
 // movable returns the services of a node that move when it goes on standby. Its copies only stop.
 func movable(st *api.Status, node string) (all []api.Service) {
 	for _, g := range st.Services {
-		if g.CopyOf == "" && g.Owner != 0 && g.OwnerName == node {
+		if g.InstanceOf == "" && g.Owner != 0 && g.OwnerName == node {
 			all = append(all, g)
 		}
 	}

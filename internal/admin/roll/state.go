@@ -14,8 +14,8 @@ type Roll struct {
 	Nodes []Node `json:"nodes"`
 	// Services are those that ran at the beginning, without copies, and then the URLs of the request.
 	Services []Service `json:"services"`
-	// Copies are the full names of the services with copies that ran at the beginning.
-	Copies []string `json:"copies,omitempty"`
+	// Instances are the full names of the services with copies that ran at the beginning.
+	Instances []string `json:"copies,omitempty"`
 	// Failures has the time of each service's last failure before this attempt, by its full name.
 	Failures map[string]time.Time `json:"failures,omitempty"`
 	// Failed are the full names of the services and copies that have failed in this attempt.

@@ -85,7 +85,7 @@ func (l *leader) sayOutcome(ctx context.Context, err error) {
 	}
 	r := l.roll
 	for _, g := range l.failed(l.seen) {
-		if err != nil && g.CopyOf == "" && mustLeave(r, g) {
+		if err != nil && g.InstanceOf == "" && mustLeave(r, g) {
 			l.run.Sayf("%s stays on %s: no node without the update can take it.", status.Short(g.Name), g.OwnerName)
 		}
 	}
@@ -172,7 +172,7 @@ func (l *leader) moveBack(ctx context.Context, s snapshot, g *api.Service) error
 		}
 		return fmt.Errorf("%s is moving back", name) // Even if the move has ended, s is older than that.
 	}
-	if g.CopyOf != "" || !mustLeave(l.roll, g) {
+	if g.InstanceOf != "" || !mustLeave(l.roll, g) {
 		return nil
 	}
 	nodes := l.monitor.fallbacks(s, l.roll, g)

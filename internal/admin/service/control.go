@@ -137,7 +137,7 @@ func (o Operator) look(ctx context.Context, name string) (*api.Status, *api.Serv
 // action includes a start.
 func hindrance(st *api.Status, s *api.Service, starts bool) error {
 	switch {
-	case !st.DisarmedUntil.IsZero():
+	case !st.MaintenanceUntil.IsZero():
 		return errors.New("the cluster is in maintenance mode, and neither starts nor stops services; " +
 			`run "haobox cluster maintenance off" first`)
 	case s != nil && s.Flags&api.FlagFrozen != 0:
@@ -401,7 +401,7 @@ func (o Operator) Start(ctx context.Context, name, node string) (Result, error) 
 	if err != nil {
 		return Result{}, err
 	}
-	if st.Copies(s.Name) != nil {
+	if st.Instances(s.Name) != nil {
 		return o.startCopies(ctx, st, s.Name, node)
 	}
 	target, err := nodeID(st, node)
@@ -539,7 +539,7 @@ func (o Operator) restartNow(ctx context.Context, name string) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if st.Copies(s.Name) != nil {
+	if st.Instances(s.Name) != nil {
 		return o.restartCopies(ctx, st, s.Name)
 	}
 	return o.restartOne(ctx, s)

@@ -23,7 +23,7 @@ func (o Operator) startCopies(ctx context.Context, st *api.Status, id, node stri
 		if _, err := nodeID(st, node); err != nil {
 			return Result{}, err
 		}
-		return o.Start(ctx, resource.CopyName(id, node), node)
+		return o.Start(ctx, resource.InstanceName(id, node), node)
 	}
 	if former := st.Service(id); former != nil && former.StopFailed() { // It failed before it got copies.
 		if err := o.clear(ctx, former); err != nil {
@@ -31,7 +31,7 @@ func (o Operator) startCopies(ctx context.Context, st *api.Status, id, node stri
 		}
 	}
 	changed := false
-	for _, c := range st.Copies(id) {
+	for _, c := range st.Instances(id) {
 		var err error
 		switch {
 		case c.StopFailed():
@@ -64,7 +64,7 @@ func (o Operator) restartCopies(ctx context.Context, st *api.Status, id string) 
 		return o.proveRunning(ctx, id, 0, true)
 	}
 	for _, promoted := range []bool{false, true} {
-		for _, c := range st.Copies(id) {
+		for _, c := range st.Instances(id) {
 			if !c.Up() || (c.Role == api.RolePromoted) != promoted {
 				continue
 			}
@@ -82,7 +82,7 @@ func (o Operator) missingCopy(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	for _, c := range st.Copies(id) {
+	for _, c := range st.Instances(id) {
 		if (c.State == api.ServiceStopped || c.State == api.ServiceDisabled) && c.Reason != "" && !st.Unneeded(&c) {
 			return notRunning(&c, c.Reason)
 		}
@@ -93,11 +93,11 @@ func (o Operator) missingCopy(ctx context.Context, id string) error {
 // refuseMove returns an error for a service with copies, and for a copy.
 func refuseMove(st *api.Status, s *api.Service) error {
 	id := s.ConfiguredName()
-	if st.Copies(id) == nil {
+	if st.Instances(id) == nil {
 		return nil
 	}
 	for _, role := range st.Services {
-		if role.Replication != nil && role.CopyOf == "" && slices.Contains(role.Replication.Copies, id) {
+		if role.Replication != nil && role.InstanceOf == "" && slices.Contains(role.Replication.Instances, id) {
 			return fmt.Errorf(`an instance of %s cannot be moved; for a switchover, run "haobox service move %s"`,
 				shortName(id), shortName(role.Name))
 		}
@@ -116,8 +116,8 @@ func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if st.Copies(s.Name) != nil { // It promotes on several nodes.
-		if c := st.Service(resource.CopyName(s.Name, node)); c != nil {
+	if st.Instances(s.Name) != nil { // It promotes on several nodes.
+		if c := st.Service(resource.InstanceName(s.Name, node)); c != nil {
 			s = c
 		}
 	}
@@ -199,7 +199,7 @@ func PromoteError(a api.Answer, service, node string) error {
 
 func notARole(st *api.Status, s *api.Service) error {
 	for _, role := range st.Services {
-		if role.Replication != nil && slices.Contains(role.Replication.Copies, s.ConfiguredName()) {
+		if role.Replication != nil && slices.Contains(role.Replication.Instances, s.ConfiguredName()) {
 			return fmt.Errorf("%s is the clone; name the service that promotes it, %s",
 				shortName(s.ConfiguredName()), shortName(role.ConfiguredName()))
 		}
@@ -218,9 +218,9 @@ func KnownData(st *api.Status, s *api.Service) (lines []string) {
 	default:
 		lines = append(lines, data.Primary+" was promoted last.")
 	}
-	for _, name := range data.Copies {
+	for _, name := range data.Instances {
 		var states []string
-		for _, c := range statuspage.CopiesOf(st, name) {
+		for _, c := range statuspage.InstancesOf(st, name) {
 			states = append(states, c.String())
 		}
 		lines = append(lines, "Instances of "+shortName(name)+": "+strings.Join(states, "; ")+".")

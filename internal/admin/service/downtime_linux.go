@@ -43,7 +43,7 @@ func paramsOf(value func(name string) string, names ...string) (params []agents.
 	return params
 }
 
-func (d *downtime) ownCopy() string { return resource.CopyName(d.Copies, d.Node) }
+func (d *downtime) ownCopy() string { return resource.InstanceName(d.Copies, d.Node) }
 
 // stopStep stops the role, and then one copy or all.
 func (d *downtime) stopStep(copies string, check func(context.Context) error) longop.Step {
@@ -68,7 +68,7 @@ func (d *downtime) noteRunning(ctx context.Context) error {
 		return err
 	}
 	d.Owner = role.OwnerName
-	for _, c := range st.Copies(d.Copies) {
+	for _, c := range st.Instances(d.Copies) {
 		if c.Up() {
 			d.Running = append(d.Running, c.Name)
 		}

@@ -54,7 +54,7 @@ func (s *Spec) choosesPorts() bool {
 // learnedPorts returns those on which a service, or one of its copies, was seen to listen.
 func learnedPorts(st *api.Status, id string) (ports []uint16) {
 	for _, s := range st.Services {
-		if s.Name == id || s.CopyOf == id {
+		if s.Name == id || s.InstanceOf == id {
 			ports = append(ports, s.Health.Ports...)
 		}
 	}

@@ -29,9 +29,9 @@ type Info struct {
 	Flags []string `json:"flags,omitempty"`
 	// Note says why the service has failed, or what it waits for.
 	Note string `json:"note,omitempty"`
-	// Copies are set for a service with copies, and Failover for a started one with <promote>.
-	Copies   []statuspage.Copy    `json:"copies,omitempty"`
-	Failover *statuspage.Failover `json:"failover,omitempty"`
+	// Instances are set for a service with copies, and Failover for a started one with <promote>.
+	Instances []statuspage.Instance `json:"copies,omitempty"`
+	Failover  *statuspage.Failover  `json:"failover,omitempty"`
 	// Health says whether it serves, and on which ports.
 	Health api.ServiceHealth `json:"health,omitzero"`
 	// Availability covers the last 30 days. Only Show sets it.
@@ -123,8 +123,8 @@ func (d definition) infoWith(set *resource.Set, st *api.Status) Info {
 	}
 	info.State, info.Node, info.Since, info.Flags = s.State.String(), s.OwnerName, s.Transition, s.Flags.Names()
 	info.Note, info.Health = cmp.Or(s.Reason, s.Wait.Text), s.Health
-	info.Copies = statuspage.CopiesOf(st, d.id())
-	if info.Copies == nil {
+	info.Instances = statuspage.InstancesOf(st, d.id())
+	if info.Instances == nil {
 		info.Failover = statuspage.FailoverOf(st, s)
 	}
 	return info

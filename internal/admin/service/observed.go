@@ -115,7 +115,7 @@ func (h Handlers) GetOutput(ctx context.Context, in Name) (Output, error) {
 	var nodes []string
 	name := st.FullName(in.Service)
 	for _, g := range st.Services {
-		if node := cmp.Or(g.OwnerName, g.LastOwnerName); node != "" && (g.Name == name || g.CopyOf == name) {
+		if node := cmp.Or(g.OwnerName, g.LastOwnerName); node != "" && (g.Name == name || g.InstanceOf == name) {
 			nodes = append(nodes, node)
 		}
 	}

@@ -150,7 +150,7 @@ func (a *adoption) offerServerPort(ctx context.Context) error {
 		return err
 	}
 	st, s, err := a.look(ctx, a.id())
-	if err != nil || len(st.Copies(a.copies())) < 2 || s.Replication == nil || len(s.Replication.Followers) > 0 {
+	if err != nil || len(st.Instances(a.copies())) < 2 || s.Replication == nil || len(s.Replication.Followers) > 0 {
 		return err
 	}
 	if reportsOn(st, a.copies()).allClosedOn(s.OwnerName) {
@@ -252,7 +252,7 @@ func (a *adoption) prepareLogin(ctx context.Context) error {
 
 // startCopy starts the copy of a node, unless it runs.
 func (a *adoption) startCopy(ctx context.Context, node string) error {
-	id := resource.CopyName(a.copies(), node)
+	id := resource.InstanceName(a.copies(), node)
 	s, err := a.settle(ctx, id)
 	if err == nil && s.State != api.ServiceStarted {
 		a.acted = true
@@ -348,20 +348,20 @@ func (a *adoption) missingStandbys(
 ) (missing []string, err error) {
 	for i := range st.Services {
 		c := &st.Services[i]
-		n := st.Node(c.CopyOn)
-		if c.CopyOf != a.copies() || c.CopyOn == role.OwnerName || n == nil || !n.RGManager || n.Standby ||
-			streams(role, c.CopyOn) {
+		n := st.Node(c.InstanceOn)
+		if c.InstanceOf != a.copies() || c.InstanceOn == role.OwnerName || n == nil || !n.RGManager || n.Standby ||
+			streams(role, c.InstanceOn) {
 			continue
 		}
-		missing = append(missing, c.CopyOn)
+		missing = append(missing, c.InstanceOn)
 		if c.State == api.ServiceStarted || c.Busy() != "" {
 			continue
 		}
-		if tried[c.CopyOn] {
+		if tried[c.InstanceOn] {
 			return nil, fmt.Errorf("%s is running on %s, but its instance on %s is not: %s; then repeat this command",
-				a.name, role.OwnerName, c.CopyOn, cmp.Or(c.Reason, c.Wait.Text))
+				a.name, role.OwnerName, c.InstanceOn, cmp.Or(c.Reason, c.Wait.Text))
 		}
-		tried[c.CopyOn], a.acted = true, true
+		tried[c.InstanceOn], a.acted = true, true
 		_ = a.enable(ctx, c.Name, 0) // The next look has the reason.
 	}
 	return missing, nil

@@ -64,7 +64,7 @@ type rebuilding struct {
 	deleteOld bool
 }
 
-func (r rebuilding) id() string { return resource.CopyName(r.copies, r.node) }
+func (r rebuilding) id() string { return resource.InstanceName(r.copies, r.node) }
 
 // PostgresRebuild asks, and has the data of a standby replaced. It returns when that streams from the primary.
 func (h Handlers) PostgresRebuild(ctx context.Context, in RebuildRequest) (Result, error) {

@@ -15,13 +15,13 @@ import (
 
 // withCopies returns a service or its copies, and the copies that it promotes, in the order of their starts.
 func withCopies(st *api.Status, s *api.Service) (all []api.Service) {
-	all = st.Copies(s.Name)
+	all = st.Instances(s.Name)
 	if all == nil {
 		all = []api.Service{*s}
 	}
 	if x := all[0].Replication; x != nil {
-		for _, clone := range x.Copies {
-			all = slices.Concat(st.Copies(clone), all)
+		for _, clone := range x.Instances {
+			all = slices.Concat(st.Instances(clone), all)
 		}
 	}
 	return all

@@ -106,7 +106,7 @@ func (r *restoration) prepare(ctx context.Context, h Handlers, in RestoreRequest
 	if s.Replication == nil {
 		return notARole(st, s)
 	}
-	_, copies, err := findServer(ctx, h.Node, s.Name, s.Replication.Copies...)
+	_, copies, err := findServer(ctx, h.Node, s.Name, s.Replication.Instances...)
 	if err != nil {
 		return err
 	}

@@ -74,16 +74,16 @@ func (r rollingRestart) restartPrimary(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	lowers := slices.ContainsFunc(st.Copies(r.id), func(c api.Service) bool {
+	lowers := slices.ContainsFunc(st.Instances(r.id), func(c api.Service) bool {
 		return c.Role != api.RolePromoted && pending(st, &c)
 	})
 	// The restart of the role restarts its server. That is all of most copies.
 	if !lowers || len(d.uses()) > 1 {
-		if st, err = r.restart(ctx, resource.CopyName(r.id, st.Service(r.role).OwnerName)); err != nil {
+		if st, err = r.restart(ctx, resource.InstanceName(r.id, st.Service(r.role).OwnerName)); err != nil {
 			return err
 		}
 	}
-	if lowers || pending(st, st.Service(resource.CopyName(r.id, st.Service(r.role).OwnerName))) {
+	if lowers || pending(st, st.Service(resource.InstanceName(r.id, st.Service(r.role).OwnerName))) {
 		_, err = r.restart(ctx, r.role)
 	}
 	return err
@@ -100,12 +100,12 @@ func (r rollingRestart) restartStandbys(ctx context.Context, onlyPending bool) e
 		return err
 	}
 	for _, synchronous := range []bool{false, true} {
-		for _, c := range st.Copies(r.id) {
+		for _, c := range st.Instances(r.id) {
 			if !c.Up() || c.Role == api.RolePromoted || onlyPending && !pending(st, &c) ||
-				(c.CopyOn == role.Replication.SyncStandby) != synchronous {
+				(c.InstanceOn == role.Replication.SyncStandby) != synchronous {
 				continue
 			}
-			if err := r.awaitReplay(ctx, c.CopyOn, onlyPending); err != nil {
+			if err := r.awaitReplay(ctx, c.InstanceOn, onlyPending); err != nil {
 				return err
 			}
 			if _, err := r.restart(ctx, c.Name); err != nil {
@@ -172,8 +172,8 @@ func (r rollingRestart) ready(st *api.Status) bool {
 	if node != "" {
 		return streams(role, node)
 	}
-	return !slices.ContainsFunc(st.Copies(r.id), func(c api.Service) bool {
-		return c.State.Running() && c.CopyOn != role.OwnerName && !role.Replication.On(c.CopyOn).Remote
+	return !slices.ContainsFunc(st.Instances(r.id), func(c api.Service) bool {
+		return c.State.Running() && c.InstanceOn != role.OwnerName && !role.Replication.On(c.InstanceOn).Remote
 	})
 }
 
@@ -182,7 +182,7 @@ func (r rollingRestart) proveNothingPending(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, c := range st.Copies(r.id) {
+	for _, c := range st.Instances(r.id) {
 		if p := problemOf(checkOf(st, &c), postgres.PendingRestart); p.Text != "" {
 			return fmt.Errorf("all instances were restarted, but %s %s; run CHECKPOINT on the primary, "+
 				"and repeat this", shortName(c.Name), p.Text)

@@ -36,12 +36,12 @@ type SharedResult struct {
 	// Name is that of the service with the copies.
 	Name   string     `json:"name"`
 	Change api.Change `json:"change"`
-	// Copies is empty if the change was only checked.
-	Copies []SharedOnCopy `json:"copies"`
+	// Instances is empty if the change was only checked.
+	Instances []SharedOnInstance `json:"copies"`
 }
 
-// SharedOnCopy says how far one copy has the shared settings and rules.
-type SharedOnCopy struct {
+// SharedOnInstance says how far one copy has the shared settings and rules.
+type SharedOnInstance struct {
 	Node string `json:"node"`
 	// Running is false for a copy that takes them when its server starts.
 	Running bool `json:"running"`
@@ -164,7 +164,7 @@ func (o Operator) changeShared(
 	if hasSecret && err == nil { // a preflight gets no secrets
 		o.Progress("warning: the resource has a secret, so the nodes cannot test the change before they apply it")
 	}
-	result.Name, result.Copies = shortName(id), []SharedOnCopy{}
+	result.Name, result.Instances = shortName(id), []SharedOnInstance{}
 	if err != nil || o.Options.Check {
 		return result, err
 	}
@@ -176,10 +176,10 @@ func (o Operator) changeShared(
 		return result, err
 	}
 	var faults []string
-	for _, c := range st.Copies(id) {
+	for _, c := range st.Instances(id) {
 		h := checkOf(st, &c)
-		result.Copies = append(result.Copies,
-			SharedOnCopy{Node: c.CopyOn, Running: taken(h), Pending: problemOf(h, postgres.PendingRestart).Text})
+		result.Instances = append(result.Instances,
+			SharedOnInstance{Node: c.InstanceOn, Running: taken(h), Pending: problemOf(h, postgres.PendingRestart).Text})
 		if p := problemOf(h, postgres.SettingsNotInForce); p.Text != "" {
 			faults = append(faults, shortName(c.Name)+" "+p.Text+"; "+p.Remedy)
 		}
@@ -193,7 +193,7 @@ func (o Operator) changeShared(
 // primaryService returns the service that promotes the synchronous copies of a service, or nil.
 func primaryService(st *api.Status, id string) *api.Service {
 	for i, s := range st.Services {
-		if s.Replication != nil && s.Replication.Synchronous && slices.Contains(s.Replication.Copies, id) {
+		if s.Replication != nil && s.Replication.Synchronous && slices.Contains(s.Replication.Instances, id) {
 			return &st.Services[i]
 		}
 	}
@@ -202,8 +202,8 @@ func primaryService(st *api.Status, id string) *api.Service {
 
 // checkOf returns what the last check of a started copy has seen.
 func checkOf(st *api.Status, c *api.Service) resource.Health {
-	if role := primaryService(st, c.CopyOf); role != nil && c.Up() {
-		return role.Replication.On(c.CopyOn).Health
+	if role := primaryService(st, c.InstanceOf); role != nil && c.Up() {
+		return role.Replication.On(c.InstanceOn).Health
 	}
 	return resource.Health{}
 }
@@ -222,7 +222,7 @@ func (o Operator) awaitChecks(
 ) (*api.Status, error) {
 	began := o.Clock.Now()
 	return o.awaitStatus(ctx, id, what, func(st *api.Status) bool {
-		return !slices.ContainsFunc(st.Copies(id), func(c api.Service) bool {
+		return !slices.ContainsFunc(st.Instances(id), func(c api.Service) bool {
 			if h := checkOf(st, &c); h.Digests != nil {
 				return !good(h)
 			}

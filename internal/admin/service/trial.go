@@ -111,7 +111,7 @@ func (in Edit) plannedTrial(change api.Change, d definition) []string {
 // nodesToTry returns the other nodes that may run a service. A clone has been started on its nodes already, and the
 // move of a promoted role would be a switchover of a database that is in use.
 func nodesToTry(st *api.Status, s *api.Service, d definition) (names []string) {
-	hasInstances := st.Copies(s.Name) != nil || s.Replication != nil
+	hasInstances := st.Instances(s.Name) != nil || s.Replication != nil
 	if !s.Up() || hasInstances {
 		return nil
 	}

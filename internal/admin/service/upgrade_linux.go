@@ -76,12 +76,12 @@ func (u *upgrading) prepare(ctx context.Context, o Operator, env platform.Env, i
 	if role.OwnerName != u.Node {
 		return fmt.Errorf("the primary of %s is on %s; run this there", u.name(), role.OwnerName)
 	}
-	for _, c := range st.Copies(db.copies) {
+	for _, c := range st.Instances(db.copies) {
 		if err := hindrance(st, &c, true); err != nil {
 			return err
 		}
-		if c.CopyOn != u.Node && (!st.Unneeded(&c) || !st.Node(c.CopyOn).RGManager) {
-			u.Standbys = append(u.Standbys, c.CopyOn)
+		if c.InstanceOn != u.Node && (!st.Unneeded(&c) || !st.Node(c.InstanceOn).RGManager) {
+			u.Standbys = append(u.Standbys, c.InstanceOn)
 		}
 	}
 	u.Old = map[string]string{"name": db.server.Get("name")}
@@ -247,7 +247,7 @@ func (u *upgrading) rebuildStandbys(ctx context.Context) (first error) {
 		if err != nil {
 			return err
 		}
-		c := st.Service(resource.CopyName(u.Copies, node))
+		c := st.Service(resource.InstanceName(u.Copies, node))
 		if c == nil || c.Up() && (node == role.OwnerName || streams(role, node)) {
 			continue
 		}

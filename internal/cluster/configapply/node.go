@@ -54,9 +54,9 @@ type Daemons interface {
 	ActiveServices(ctx context.Context) (version int, active []confchange.Service, err error)
 	// Victims returns the nodes that fenced has to fence, and whether this node has ever worked in the domain.
 	Victims(ctx context.Context) (victims []cluster.NodeID, joined bool, err error)
-	// Disarm suspends fencing and recovery for at most length, and arm ends that. Both leave a person's decision
+	// SetMaintenance suspends fencing and recovery for at most length, and arm ends that. Both leave a person's decision
 	// alone, and succeed without the daemons.
-	Disarm(ctx context.Context, length time.Duration, reason string) (arm func() error, err error)
+	SetMaintenance(ctx context.Context, length time.Duration, reason string) (arm func() error, err error)
 	// Disk returns what qdiskd sees.
 	Disk(ctx context.Context) (DiskStatus, error)
 	// CheckFenceByDisk returns nil if qdiskd could fence a member now.

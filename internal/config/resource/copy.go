@@ -47,8 +47,8 @@ const (
 	ExitFailedPromoted = 9
 )
 
-// Copy is what an agent learns about the copies of its service. Nodes have their names of cluster.conf.
-type Copy struct {
+// Instance is what an agent learns about the copies of its service. Nodes have their names of cluster.conf.
+type Instance struct {
 	// Service is the service with the copies, as commands name it.
 	Service string
 	// Node is this node, and Nodes are all that may have a copy.
@@ -99,7 +99,7 @@ const MetaPrefix = "CRM_meta_"
 
 // Params returns the copy as further parameters for the agent of a resource. The names are Pacemaker's where it has
 // any, in both its old and its new words. c may be nil.
-func (c *Copy) Params(resourceName string) (all []Resolved) {
+func (c *Instance) Params(resourceName string) (all []Resolved) {
 	if c == nil {
 		return nil
 	}

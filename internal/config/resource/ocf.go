@@ -29,7 +29,7 @@ func (n *Node) checkCopyOften() {
 	for top.Parent != nil {
 		top = top.Parent
 	}
-	if top.Copies() == 0 {
+	if top.Instances() == 0 {
 		return
 	}
 	actions := slices.Clone(n.Actions)

@@ -63,8 +63,8 @@ type Call struct {
 	Enforced bool
 	// Target is the node to migrate to.
 	Target string
-	// Copy is set if the resource belongs to a service with copies.
-	Copy *Copy
+	// Instance is set if the resource belongs to a service with copies.
+	Instance *Instance
 	// Probe says that a status check only asks whether the resource runs here.
 	Probe bool
 }

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// AllCopies is Relations.Copies for copies="all".
-	AllCopies = -1
+	// AllInstances is Relations.Copies for copies="all".
+	AllInstances = -1
 	// MaxConditions is how many conditions one attribute may have. Our choice: each is a bit of a rank.
 	MaxConditions = 32
 )
@@ -107,8 +107,8 @@ func ParseAmounts(list string) (all []Amount, err error) {
 
 // Relations are what a service says about nodes and other services. Names of services are "type:name".
 type Relations struct {
-	// Copies is how many copies run, or AllCopies. It is 0 for a service without copies.
-	Copies int
+	// Instances is how many copies run, or AllInstances. It is 0 for a service without copies.
+	Instances int
 	// Promotes are the services that its <promote> resources name, in the order of the file.
 	Promotes []string
 	// Depend is the list of that attribute.
@@ -119,7 +119,7 @@ type Relations struct {
 // Relations reads them from a service of the set. It leaves out what is malformed; the validator reports that.
 // n may be nil.
 func (s *Set) Relations(n *Node) Relations {
-	r := Relations{Copies: n.Copies(), Depend: s.serviceList(n.Get("depend"))}
+	r := Relations{Instances: n.Instances(), Depend: s.serviceList(n.Get("depend"))}
 	r.Constraints = s.Constraints(n, func(ConstraintAttr, error) {})
 	if n == nil {
 		return r
@@ -173,11 +173,11 @@ func serviceID(name string) string {
 	return "service:" + name
 }
 
-// Copies returns Relations.Copies of a service.
-func (n *Node) Copies() int {
+// Instances returns Relations.Copies of a service.
+func (n *Node) Instances() int {
 	v := n.Get("copies")
 	if v == "all" {
-		return AllCopies
+		return AllInstances
 	}
 	return max(Atoi(v), 0)
 }
@@ -237,5 +237,5 @@ func (n *Node) NeedsStandby() bool {
 // ScoreAttribute returns the node attribute that has the promotion score of a resource. The name is Pacemaker's.
 func (n *Node) ScoreAttribute() string { return "master-" + n.Resource.Name() }
 
-// CopyName returns the name of a service's copy on a node, such as "service:pg@n1".
-func CopyName(service, node string) string { return service + "@" + node }
+// InstanceName returns the name of a service's copy on a node, such as "service:pg@n1".
+func InstanceName(service, node string) string { return service + "@" + node }

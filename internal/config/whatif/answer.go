@@ -91,8 +91,8 @@ type Effect struct {
 	To   string `json:"to,omitempty"`
 	// Stays says that it keeps running on a node that is drained.
 	Stays bool `json:"stays,omitempty"`
-	// Copy says that it is a copy, which is tied to its node.
-	Copy bool `json:"copy,omitempty"`
+	// IsInstance says that it is a copy, which is tied to its node.
+	IsInstance bool `json:"copy,omitempty"`
 	// Indirect says that it does not run on one of the nodes that go.
 	Indirect bool `json:"indirect,omitempty"`
 }

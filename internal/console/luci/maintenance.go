@@ -21,7 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-func (s *snapshot) disarmed() bool { return s.countProblems(statuspage.KindDisarmed) > 0 }
+func (s *snapshot) disarmed() bool { return s.countProblems(statuspage.KindMaintenance) > 0 }
 
 // clusterButtons are those at the top of the overview.
 func (r buttonMaker) clusterButtons() []button {
@@ -33,7 +33,7 @@ func (r buttonMaker) clusterButtons() []button {
 }
 
 func (r maintenancePages) disarmPage() error {
-	longest := int(api.MaxDisarm / time.Minute)
+	longest := int(api.MaxMaintenance / time.Minute)
 	s := &section{Fields: []field{
 		{Name: "minutes", Label: "Minutes", Kind: number, Required: true, Value: "60",
 			Help: fmt.Sprintf("Maintenance mode then ends automatically. The maximum is %d (one week).", longest),
@@ -54,11 +54,11 @@ func (r maintenancePages) disarmPage() error {
 	}
 	minutes, _ := strconv.Atoi(s.get("minutes").Value)
 	length, reason := phrase.Count(minutes, "minute"), r.scope.redact(s.get("reason").Value)
-	return press(r.scope, maintenance.Disarm, order[maintenance.Arming]{
+	return press(r.scope, maintenance.TurnOn, order[maintenance.Mode]{
 		title: strings.TrimSuffix("Maintenance mode for "+length+": "+quoted(reason, maxQuoted),
 			": "), doing: "starting maintenance mode",
-		done: func(maintenance.Arming) { r.notify(good, "The cluster is in maintenance mode for %s.", length) },
-	}, maintenance.DisarmRequest{Seconds: minutes * 60, Reason: reason})
+		done: func(maintenance.Mode) { r.notify(good, "The cluster is in maintenance mode for %s.", length) },
+	}, maintenance.TurnOnRequest{Seconds: minutes * 60, Reason: reason})
 }
 
 // arm asks first if that will get a node fenced.
@@ -71,9 +71,9 @@ func (r maintenancePages) arm() error {
 			Button: "End Maintenance", Back: r.scope.back(""),
 			Intro: "The cluster will fence " + list(missing) + " at once."}}, "")
 	}
-	return press(r.scope, maintenance.Arm, order[maintenance.Arming]{title: "End Maintenance",
+	return press(r.scope, maintenance.TurnOff, order[maintenance.Mode]{title: "End Maintenance",
 		doing: "ending maintenance mode",
-		done: func(maintenance.Arming) {
+		done: func(maintenance.Mode) {
 			r.notify(good, "Maintenance mode has ended. The cluster fences failed nodes and checks services again.")
 		}}, none{})
 }

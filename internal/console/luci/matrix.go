@@ -259,8 +259,8 @@ func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[strin
 		}
 		node := m.Columns[i].Name
 		c, what := matrixCell{Class: "free", Choice: ordinal(place.Choice)}, place.String()
-		switch x, isCopy := copyOn(v, node); {
-		case isCopy:
+		switch x, isInstance := copyOn(v, node); {
+		case isInstance:
 			r.fillCopyCell(&c, x, moves, out.State.Href)
 		case node == move.To:
 			c.Class, c.Text = "arrives", "Would start"

@@ -82,7 +82,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		statuspage.KindEngineDown:    all(f.startMissing, f.doctor),
 		statuspage.KindNoQuorum:      all(f.startMissing, nodes),
 		statuspage.KindDiskNotVoting: all(onNode("restart-qdiskd"), form("Edit Quorum Disk", "qdisk"), f.doctor),
-		statuspage.KindDisarmed:      page("End Maintenance", "arm"),
+		statuspage.KindMaintenance:   page("End Maintenance", "arm"),
 		statuspage.KindLocked:        page("Unlock", "unlock"),
 		statuspage.KindWaitPerson:    f.endMaintenance,
 
@@ -95,7 +95,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		statuspage.KindRGManagerDown: all(f.startRGManager, logs),
 		statuspage.KindFencedDown:    all(onNode("start-fenced"), logs),
 		statuspage.KindWaitNode:      f.endWait,
-		statuspage.KindWaitHeir:      f.openNode,
+		statuspage.KindWaitSuccessor: f.openNode,
 
 		statuspage.KindFencingMissing:     f.addFencing,
 		statuspage.KindFencingBroken:      all(f.editDevices, f.proveAgain, f.openNode),
@@ -251,7 +251,7 @@ func (x remedyFinder) moveElsewhere() (out []button) {
 	state := x.scope.state
 	v := state.services[x.object]
 	for _, n := range state.conf.Nodes {
-		if v.Serves() && v.Copies == nil && n.Name != v.Node && state.active(n.Name) && len(out) < most {
+		if v.Serves() && v.Instances == nil && n.Name != v.Node && state.active(n.Name) && len(out) < most {
 			for _, b := range of(x.object, x.serviceButtons(x.object, n.Name, "move")) {
 				b.Label = "Move to " + n.Name
 				out = append(out, b)

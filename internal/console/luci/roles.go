@@ -25,7 +25,7 @@ func groupOf(conf *config.Config, name string) string {
 	if at < 0 || conf.Node(name[at+1:]) == nil || findService(conf.Doc, name) != nil {
 		return name
 	}
-	if e := findService(conf.Doc, name[:at]); e != nil && conf.Outline().At(e).Copies() != 0 {
+	if e := findService(conf.Doc, name[:at]); e != nil && conf.Outline().At(e).Instances() != 0 {
 		return name[:at]
 	}
 	return name
@@ -33,7 +33,7 @@ func groupOf(conf *config.Config, name string) string {
 
 // row returns the state of a service group, or of one copy.
 func (s *snapshot) row(name string) statuspage.ServiceRow {
-	for _, c := range s.services[groupOf(s.conf, name)].Copies {
+	for _, c := range s.services[groupOf(s.conf, name)].Instances {
 		if c.Name == name {
 			return statuspage.ServiceRow{Name: name, State: c.State, Flags: c.Flags, Node: c.Node}
 		}
@@ -42,15 +42,15 @@ func (s *snapshot) row(name string) statuspage.ServiceRow {
 }
 
 // copyOn returns the copy of a service group on a node.
-func copyOn(v statuspage.ServiceRow, node string) (statuspage.Copy, bool) {
-	i := slices.IndexFunc(v.Copies, func(c statuspage.Copy) bool { return c.Node == node })
+func copyOn(v statuspage.ServiceRow, node string) (statuspage.Instance, bool) {
+	i := slices.IndexFunc(v.Instances, func(c statuspage.Instance) bool { return c.Node == node })
 	if i < 0 {
-		return statuspage.Copy{}, false
+		return statuspage.Instance{}, false
 	}
-	return v.Copies[i], true
+	return v.Instances[i], true
 }
 
-func (s *snapshot) copyState(c statuspage.Copy) cell {
+func (s *snapshot) copyState(c statuspage.Instance) cell {
 	out := cell{Level: levelOf(c.Level), Text: capital(c.Word()), Note: s.conf.Redactor().Text(c.Why)}
 	if !c.Started() && out.Level != bad && (c.Unneeded || c.State == api.ServiceDisabled.String()) {
 		out.Level = idle
@@ -66,7 +66,7 @@ func (s *snapshot) copyState(c statuspage.Copy) cell {
 
 // primariesOf returns the nodes of the promoted copies of a service group.
 func primariesOf(v statuspage.ServiceRow) (nodes []string) {
-	for _, c := range v.Copies {
+	for _, c := range v.Instances {
 		if c.Role == api.RolePromoted {
 			nodes = append(nodes, c.Node)
 		}
@@ -85,7 +85,7 @@ func (s *snapshot) roleOver(group string) statuspage.ServiceRow {
 }
 
 // canSwitchOver reports whether a role could move to the node of a copy now.
-func (s *snapshot) canSwitchOver(role statuspage.ServiceRow, to statuspage.Copy) bool {
+func (s *snapshot) canSwitchOver(role statuspage.ServiceRow, to statuspage.Instance) bool {
 	// With synchronous replication, any standby that is fit can catch up. Otherwise the agent names the nodes.
 	f := role.Failover
 	if f == nil || len(f.To) == 0 || to.Follower == nil && !f.Lossless && !slices.Contains(f.To, to.Node) {
@@ -100,7 +100,7 @@ func (s *snapshot) canSwitchOver(role statuspage.ServiceRow, to statuspage.Copy)
 }
 
 // switchoverButton is "haobox service move" for the role of a copy.
-func (r servicePages) switchoverButton(role statuspage.ServiceRow, to statuspage.Copy) []button {
+func (r servicePages) switchoverButton(role statuspage.ServiceRow, to statuspage.Instance) []button {
 	if !r.scope.state.canSwitchOver(role, to) {
 		return nil
 	}
@@ -135,7 +135,7 @@ func (r servicePages) copiesCard(name string) *card {
 	if role.Failover != nil {
 		c.Help += " " + switchoverHelp
 	}
-	for _, x := range v.Copies {
+	for _, x := range v.Instances {
 		verbs := []string{"start", "stop"}
 		if slices.Contains(x.Flags, "frozen") {
 			verbs = []string{"thaw"}
@@ -159,7 +159,7 @@ func (r servicePages) dataCards(name string) (out []*card) {
 		c := &card{Title: "Instances of " + group, Head: []string{"Node", "Status", "Replication", ""},
 			Help: switchoverHelp, Notices: r.scope.state.failoverNotices(v),
 			Buttons: []button{{Label: "Details", Of: group, Href: r.scope.link("services", group).Href}}}
-		for _, x := range r.scope.state.services[group].Copies {
+		for _, x := range r.scope.state.services[group].Instances {
 			c.add(r.scope.link("nodes", x.Node), r.scope.state.copyState(x), cell{Text: capital(x.Lag())},
 				cell{Buttons: r.switchoverButton(v, x)})
 		}
@@ -289,7 +289,7 @@ func (r nodePages) attributeDialog(_, at *xmldoc.Element) (*dialog, error) {
 }
 
 // fillCopyCell shows the copy of a service group in a cell of the matrix.
-func (r overviewPages) fillCopyCell(c *matrixCell, x statuspage.Copy, moves map[string]plannedMove, href string) {
+func (r overviewPages) fillCopyCell(c *matrixCell, x statuspage.Instance, moves map[string]plannedMove, href string) {
 	state := r.scope.state.copyState(x)
 	switch move, moving := moves[x.Name]; {
 	case moving && move.To == "":

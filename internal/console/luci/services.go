@@ -173,7 +173,7 @@ func (r servicePages) servicePage() error {
 	if _, known := r.scope.state.services[name]; known {
 		uptime, log := r.observedCards(name)
 		p.Cards = slices.Concat(r.dataCards(name), p.Cards, []*card{r.controlCard(name), uptime, log})
-		if asked := r.PathValue("name"); r.scope.state.row(asked).Copies == nil { // each copy has a story of its own
+		if asked := r.PathValue("name"); r.scope.state.row(asked).Instances == nil { // each copy has a story of its own
 			p.Cards = append(p.Cards, r.whyCard(asked))
 		}
 	}
@@ -191,7 +191,7 @@ func (r servicePages) moveVerb(name string) string {
 // controlCard is figure 31 of the manual: start a service group on a chosen node.
 func (r servicePages) controlCard(name string) *card {
 	v, verbs := r.scope.state.services[name], []string{"start", "stop", "freeze"}
-	if v.Copies != nil {
+	if v.Instances != nil {
 		return r.copiesCard(name)
 	}
 	if slices.Contains(v.Flags, "frozen") {

@@ -51,10 +51,10 @@ func KindOf(e api.Event) config.EventKind {
 		return config.QuorumLost
 	case api.EventQuorumRegained:
 		return config.QuorumRegained
-	case api.EventDisarmed:
-		return config.ClusterDisarmed
-	case api.EventArmed:
-		return config.ClusterArmed
+	case api.EventMaintenanceOn:
+		return config.ClusterMaintenanceOn
+	case api.EventMaintenanceOff:
+		return config.ClusterMaintenanceOff
 	case api.EventProblemBegan:
 		return config.ProblemBegan
 	case api.EventProblemEnded:
@@ -117,10 +117,10 @@ func text(kind config.EventKind, e api.Event) string {
 		return e.Detail + " lost quorum and cannot run services"
 	case config.QuorumRegained:
 		return e.Node + " has quorum again"
-	case config.ClusterDisarmed:
+	case config.ClusterMaintenanceOn:
 		return fmt.Sprintf("no fencing and no recovery until %s (%s)",
-			e.DisarmedUntil.UTC().Format(time.RFC3339), e.By)
-	case config.ClusterArmed:
+			e.MaintenanceUntil.UTC().Format(time.RFC3339), e.By)
+	case config.ClusterMaintenanceOff:
 		return "fencing and recovery are on again"
 	case config.PromotionForced:
 		return cmp.Or(e.By, "somebody") + " forced the promotion of " + e.Service + " on " + e.Node +

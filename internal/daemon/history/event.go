@@ -20,7 +20,7 @@ import (
 // Keeps reports whether the history keeps events of a kind.
 func Keeps(kind api.EventKind) bool {
 	switch kind {
-	case api.EventFenced, api.EventFenceFailed, api.EventDecided, api.EventMoved, api.EventDisarmed, api.EventArmed:
+	case api.EventFenced, api.EventFenceFailed, api.EventDecided, api.EventMoved, api.EventMaintenanceOn, api.EventMaintenanceOff:
 		return true
 	}
 	return NeedsSharing(kind)

@@ -250,7 +250,7 @@ func TestProve_Watched(t *testing.T) {
 	}
 }
 
-// TestReplacedAgent: the name of our agent is not enough for heirs, nor for an early proof.
+// TestReplacedAgent: the name of our agent is not enough for successors, nor for an early proof.
 func TestReplacedAgent(t *testing.T) {
 	t.Parallel()
 	for _, replaced := range []bool{false, true} {

@@ -47,7 +47,7 @@ type World interface {
 	Save(domain []cluster.NodeID)
 	Log(level slog.Level, text string)
 	// Do hears of every action of the core, except Send and Log, before the daemon
-	// carries it out, and then of Attempted. Kill, Override, StopCheck, DisarmDecision, Proofs,
+	// carries it out, and then of Attempted. Kill, Override, StopCheck, MaintenanceDecision, Proofs,
 	// Identities, MayLogin and Witnessed are for the world alone to carry out.
 	Do(a fencing.Action)
 	// Changed says that the daemon's Core or Status may say something new.

@@ -84,8 +84,8 @@ type timeline struct {
 	last Observation
 	// ranHere says that the service has worked on this node, or that an older release has not recorded that.
 	ranHere bool
-	// heirUntil is the age up to which other nodes may not know yet that this one has taken the service over.
-	heirUntil int64
+	// successorUntil is the age up to which other nodes may not know yet that this one has taken the service over.
+	successorUntil int64
 	// failedAt is the age at which this node's health check was last declared failed, and failingSince the age at its
 	// first failed attempt.
 	failedAt, failingSince int64
@@ -190,13 +190,13 @@ func (r *Recorder) Observe(o Observation) {
 	}
 	if open := t.open(r.now); open != nil {
 		open.To = r.now
-		if t.last.Nodes == nil && (open.Condition == api.UpOnHeir || open.Condition == api.UncheckedOnHeir) {
-			t.heirUntil = r.age + 2*clockTolerance.Milliseconds()
+		if t.last.Nodes == nil && (open.Condition == api.UpOnSuccessor || open.Condition == api.UncheckedOnSuccessor) {
+			t.successorUntil = r.age + 2*clockTolerance.Milliseconds()
 		}
 	}
 	r.backdate(t, o)
-	if o.Condition == api.SeenUp && r.age < t.heirUntil {
-		o.Condition = api.UpOnHeir
+	if o.Condition == api.SeenUp && r.age < t.successorUntil {
+		o.Condition = api.UpOnSuccessor
 	}
 	if t.record(o, r.now) {
 		r.changes++
@@ -284,7 +284,7 @@ func resolve(before, seen api.Condition) api.Condition {
 	switch {
 	case seen != Starting && seen != Rechecking:
 		return seen
-	case before == api.UpOnHeir, !wasUp && !wasUnknown:
+	case before == api.UpOnSuccessor, !wasUp && !wasUnknown:
 		return before
 	case seen == Rechecking:
 		return api.SeenUnchecked

@@ -25,12 +25,12 @@ const (
 
 // precedence lists the conditions, the weakest first.
 var precedence = []api.Condition{
-	api.PresumedDown, api.SeenUnchecked, api.SeenUp, api.SeenStopped, api.SeenDown, api.UncheckedOnHeir, api.UpOnHeir,
+	api.PresumedDown, api.SeenUnchecked, api.SeenUp, api.SeenStopped, api.SeenDown, api.UncheckedOnSuccessor, api.UpOnSuccessor,
 }
 
 func stateOf(c api.Condition) State {
 	switch c {
-	case api.SeenUp, api.UpOnHeir:
+	case api.SeenUp, api.UpOnSuccessor:
 		return Up
 	case api.SeenDown, api.PresumedDown:
 		return Down

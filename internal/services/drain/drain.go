@@ -320,7 +320,7 @@ func (d Drainer) send(ctx context.Context, st *api.Status, s *api.Service, node 
 	target := st.Node(node)
 	refusal := errors.New(node + " cannot take it")
 	for i, x := range append([]api.Service{*s}, st.Services...) {
-		if target == nil || x.Owner != s.Owner || x.CopyOf != "" || i > 0 && x.Name == s.Name {
+		if target == nil || x.Owner != s.Owner || x.InstanceOf != "" || i > 0 && x.Name == s.Name {
 			continue
 		}
 		r := api.Request{Service: x.Name, Action: "relocate", Target: target.ID}

@@ -58,7 +58,7 @@ func planned(node string, p api.Plan) *Moves {
 	m, before := &Moves{from: node}, byName(p.Before)
 	for _, after := range p.After {
 		was := cmp.Or(before[after.Name], &api.Service{Name: after.Name})
-		stops := was.DownAfterFailure() || after.CopyOn == node || after.State == api.ServiceStopped
+		stops := was.DownAfterFailure() || after.InstanceOn == node || after.State == api.ServiceStopped
 		m.moves = append(m.moves, &move{before: *was, stops: stops, stays: after.OwnerName == node})
 	}
 	return m

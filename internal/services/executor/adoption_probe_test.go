@@ -34,7 +34,7 @@ var (
 func inAdoption(t *testing.T, n int, services string) *rig {
 	r := emptyRig(t, n, services)
 	for id := range cluster.NodeID(n) {
-		r.choices[id+1] = state.Settings{{What: state.SettingDisarmed, On: true, MadeAt: 1, Until: api.AdoptionEnd}}
+		r.choices[id+1] = state.Settings{{What: state.SettingMaintenance, On: true, MadeAt: 1, Until: api.AdoptionEnd}}
 		for _, name := range []string{"a", "b"} {
 			r.slow[string(rune('1'+id))+": status "+name] = true
 		}
@@ -100,7 +100,7 @@ func TestAdoption_ChecksAgainWhenArmed(t *testing.T) {
 	r := inAdoption(t, 1, twoScripts)
 	r.boot(1)
 	r.find(1, foundRunning, foundRunning)
-	r.request(1, state.Arm{})
+	r.request(1, state.EndMaintenance{})
 	r.want("1: status a")
 }
 
@@ -147,7 +147,7 @@ func TestAdoption_Roles(t *testing.T) {
 		{name: "a part is promoted", a: foundPromoted, b: foundRunning, promoted: true},
 		{name: "a person has demoted it", a: foundRunning, b: foundRunning},
 	} {
-		if !r.calls["1: status a"].Call.Copy.Probe {
+		if !r.calls["1: status a"].Call.Instance.Probe {
 			t.Errorf("%s: the agent is not told that this is a probe", c.name)
 		}
 		r.find(1, c.a, c.b)

@@ -25,7 +25,7 @@ func (p *play) doAdoption(w []string) bool {
 		p.found = &found{}
 		for _, name := range p.names {
 			p.copies.settings[name] = []state.Setting{
-				{What: state.SettingDisarmed, On: true, MadeAt: 1, Until: api.AdoptionEnd, By: "adoption"},
+				{What: state.SettingMaintenance, On: true, MadeAt: 1, Until: api.AdoptionEnd, By: "adoption"},
 			}
 		}
 	case "runs", "gone":

@@ -66,14 +66,14 @@ func TestBatch_EndsWithAReboot(t *testing.T) {
 
 func TestBatch_MessageAboutOneService(t *testing.T) {
 	t.Parallel()
-	type looksAt struct{ all, service, heirs bool }
+	type looksAt struct{ all, service, successors bool }
 	for _, tc := range []struct {
 		name   string
 		change func(l *localService, r *state.Record)
 		want   looksAt
 	}{
 		{"it runs here", func(*localService, *state.Record) {}, looksAt{service: true}},
-		{"it has an heir", func(_ *localService, r *state.Record) { r.Heir = 2 }, looksAt{service: true, heirs: true}},
+		{"it has an heir", func(_ *localService, r *state.Record) { r.Successor = 2 }, looksAt{service: true, successors: true}},
 		{"it must stop", func(_ *localService, r *state.Record) { r.Task = record.TaskStop }, looksAt{service: true}},
 		{"it has left", func(_ *localService, r *state.Record) { r.Owner = 2 }, looksAt{service: true}},
 		{"it is not here", func(l *localService, r *state.Record) {
@@ -84,7 +84,7 @@ func TestBatch_MessageAboutOneService(t *testing.T) {
 		_, p, l, w := owner(t, web)
 		tc.change(l, w)
 		p.services.noteAffected(state.Effects{SoleAffected: w})
-		got := looksAt{all: p.agenda.all, service: slices.Contains(p.agenda.touched, l), heirs: p.agenda.heirs}
+		got := looksAt{all: p.agenda.all, service: slices.Contains(p.agenda.touched, l), successors: p.agenda.successors}
 		if got != tc.want {
 			t.Errorf("%s: the node looks at %+v, want %+v", tc.name, got, tc.want)
 		}

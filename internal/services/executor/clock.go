@@ -67,7 +67,7 @@ func (lk *link) ClusterTime(now time.Time) int64 { return lk.clock.At(now).Unix(
 
 // inClusterTime converts the times in the request of a client.
 func (lk *link) inClusterTime(q state.Request) state.Request {
-	if disarm, is := q.(state.Disarm); is {
+	if disarm, is := q.(state.BeginMaintenance); is {
 		disarm.Until = api.ShiftEnd(time.Unix(disarm.Until, 0), -lk.clockOffset()).Unix()
 		return disarm
 	}

@@ -78,7 +78,7 @@ func (rc *reconfigurer) warnDomains(p *state.Policy) {
 func (rc *reconfigurer) setTree(set *resource.Set) {
 	rc.conf.tree = make(map[string]*resource.Node, len(set.Tree))
 	for _, n := range set.Tree {
-		if n.Copies() == 0 || rc.conf.policy.Domain(n.Service().Domain).Allows(rc.self.Node) {
+		if n.Instances() == 0 || rc.conf.policy.Domain(n.Service().Domain).Allows(rc.self.Node) {
 			rc.conf.tree[rc.nameHere(n)] = n
 		}
 	}

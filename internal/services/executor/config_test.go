@@ -251,7 +251,7 @@ func TestConfig_Guests(t *testing.T) {
 	r.want("1: start guest") // without a stop before it
 
 	// While rgmanager is disarmed, the state does not ask for the stop of a removed guest.
-	r.send(1, Client{ID: 1, Request: state.Disarm{Until: r.now.Unix() + 60}})
+	r.send(1, Client{ID: 1, Request: state.BeginMaintenance{Until: r.now.Unix() + 60}})
 	r.configure(3, "", 1)
 	r.wantKept(1)
 	r.want()

@@ -104,7 +104,7 @@ func (p *play) doCopies(w []string) bool {
 
 // runCopy plays an agent of a copy, of which the scenario expects exit. It returns the real result, and what to tell.
 func (a *actor) runCopy(call resource.Call, exit int) (end executor.AgentEnded, detail string) {
-	c, id, facts := a.p.copies, call.Node.ID(), call.Copy
+	c, id, facts := a.p.copies, call.Node.ID(), call.Instance
 	key := id + " " + a.name
 	streams := func(node string) bool { return c.follows[id+" "+node] == a.name && !c.stalled[node] }
 	end.Exit = exit

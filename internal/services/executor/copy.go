@@ -89,30 +89,30 @@ func (tb *serviceTable) indexRelations(set *resource.Set) {
 
 // describeCopy returns the facts about a clone that the agents of its local copy get, or nil for a service that is no
 // copy.
-func (tb *serviceTable) describeCopy(l *localService) *resource.Copy {
+func (tb *serviceTable) describeCopy(l *localService) *resource.Instance {
 	if l.clone == "" {
 		return nil
 	}
-	x := &resource.Copy{Node: l.Name()[len(l.clone)+1:], Probe: !l.PossiblyRunning()}
+	x := &resource.Instance{Node: l.Name()[len(l.clone)+1:], Probe: !l.PossiblyRunning()}
 	x.Service = strings.TrimPrefix(l.clone, "service:")
 	x.Rebuild = tb.st.Pairs.RebuildWanted(l.clone, x.Node)
 	x.DeleteOld = tb.st.Pairs.RebuildDeletesOld(l.clone, x.Node)
-	copies := resource.AllCopies
+	copies := resource.AllInstances
 	for i := range tb.conf.policy.Services {
 		p := &tb.conf.policy.Services[i]
-		if p.CopyOf == l.clone {
+		if p.InstanceOf == l.clone {
 			node := p.Name[len(l.clone)+1:]
 			host := node
 			if n := tb.conf.current.Config.Node(node); n != nil {
 				host = n.Host()
 			}
-			x.Nodes, x.Hosts, copies = append(x.Nodes, node), append(x.Hosts, host), p.Copies
+			x.Nodes, x.Hosts, copies = append(x.Nodes, node), append(x.Hosts, host), p.Instances
 		}
 		promotes := slices.ContainsFunc(p.Roles, func(r state.Role) bool { return r.Of == l.clone })
 		if promotes && p.Synchronous() == l.clone {
 			x.Addresses = append(x.Addresses, clientAddresses(tb.conf.tree[p.Name])...)
 		}
-		if promotes && (p.Copies <= 0 || x.PromotedMax < p.Copies) {
+		if promotes && (p.Instances <= 0 || x.PromotedMax < p.Instances) {
 			x.PromotedMax++
 		}
 	}
@@ -189,7 +189,7 @@ func (tb *serviceTable) hasInterlocks() bool { return len(tb.formerHolders)+len(
 // sources returns resource.Copy.Sources.
 func (tb *serviceTable) sources(clone string, nodes []string) (all []string) {
 	for _, node := range nodes {
-		if r := tb.st.Records[resource.CopyName(clone, node)]; r != nil && r.Health.Source != "" {
+		if r := tb.st.Records[resource.InstanceName(clone, node)]; r != nil && r.Health.Source != "" {
 			all = append(all, node+"="+r.Health.Source)
 		}
 	}

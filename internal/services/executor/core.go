@@ -29,7 +29,7 @@ type Core struct {
 	prober      *prober
 	reconfig    *reconfigurer
 	leases      *leases
-	heirs       *heirs
+	successors  *successors
 	checks      *healthChecker
 	worker      *worker
 	adopter     *adopter
@@ -80,18 +80,18 @@ func (c *Core) addParts() {
 	c.prober = &prober{node: n, services: c.services, reports: c.reports, sequences: c.sequences, jobs: c.jobs}
 	c.reconfig = &reconfigurer{node: n, services: c.services, reports: c.reports, jobs: c.jobs}
 	c.leases = newLeases(n)
-	c.heirs = &heirs{
+	c.successors = &successors{
 		node: n, disk: c.disk, services: c.services, jobs: c.jobs, leases: c.leases,
 		resigning: map[string]bool{},
 	}
 	c.checks = &healthChecker{node: n, services: c.services, watches: map[string]*healthWatch{}}
 	c.worker = &worker{
 		node: n, services: c.services, reports: c.reports, pairs: c.pairs, notifier: c.notifier, jobs: c.jobs,
-		prober: c.prober, reconfig: c.reconfig, heirs: c.heirs, checks: c.checks,
+		prober: c.prober, reconfig: c.reconfig, successors: c.successors, checks: c.checks,
 	}
 	c.adopter = &adopter{node: n, services: c.services, sequences: c.sequences, prober: c.prober}
 	c.joiner = &joiner{
-		node: n, disk: c.disk, services: c.services, sequences: c.sequences, jobs: c.jobs, heirs: c.heirs,
+		node: n, disk: c.disk, services: c.services, sequences: c.sequences, jobs: c.jobs, successors: c.successors,
 		worker: c.worker, adopter: c.adopter,
 	}
 	c.stopper = &emergencyStop{node: n, disk: c.disk, services: c.services, sequences: c.sequences, jobs: c.jobs}
@@ -155,7 +155,7 @@ func (c *Core) take(ev Event) {
 		c.leases.noteProof(ev)
 		c.noteProvenOff(ev)
 	case HypervisorWatching:
-		c.heirs.setWatching(bool(ev))
+		c.successors.setWatching(bool(ev))
 	case AgentEnded:
 		c.agentEnded(ev)
 	case StopProgressed:
@@ -195,7 +195,7 @@ func (c *Core) Wake(checks bool) (time.Time, bool) {
 		next.add(c.pause.until)
 	}
 	c.leaver.nextDue(&next)
-	c.heirs.nextDue(&next)
+	c.successors.nextDue(&next)
 	c.housekeeper.nextDue(&next)
 	c.validator.nextDue(&next)
 	for _, l := range c.services.locals {

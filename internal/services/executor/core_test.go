@@ -18,8 +18,8 @@ func TestCore_Wake(t *testing.T) {
 		due      change = func(_ *Core, l *localService, at time.Time) { l.setCheckDue(at) }
 		shutdown change = func(c *Core, _ *localService, _ time.Time) { c.shutdown.requested = true }
 		doubt    change = func(c *Core, _ *localService, _ time.Time) { c.pause.active = true }
-		stale    change = func(c *Core, _ *localService, _ time.Time) { c.heirs.needsReview = true }
-		until    change = func(c *Core, _ *localService, at time.Time) { c.pause.until, c.heirs.reviewAt = at, at }
+		stale    change = func(c *Core, _ *localService, _ time.Time) { c.successors.needsReview = true }
+		until    change = func(c *Core, _ *localService, at time.Time) { c.pause.until, c.successors.reviewAt = at, at }
 		repeat   change = func(_ *Core, l *localService, at time.Time) {
 			l.job = &job{runs: []*run{{}, {retries: retries{retryAt: at}}}}
 		}
@@ -53,7 +53,7 @@ func TestCore_Wake(t *testing.T) {
 		{"a review of the heirs", false, []change{stale, until}, soon},
 		{"both wait for something else", false, []change{doubt, stale}, never},
 		{"the end of disarming", false,
-			[]change{func(c *Core, _ *localService, at time.Time) { c.st.DisarmedUntil = at.Unix() }},
+			[]change{func(c *Core, _ *localService, at time.Time) { c.st.MaintenanceUntil = at.Unix() }},
 			soon},
 		{"a held request",
 			false, []change{func(c *Core, _ *localService, at time.Time) {
@@ -67,17 +67,17 @@ func TestCore_Wake(t *testing.T) {
 		{"the first of three",
 			true,
 			[]change{shutdown, due, func(c *Core, _ *localService, at time.Time) {
-				c.st.DisarmedUntil = at.Unix() + 60
+				c.st.MaintenanceUntil = at.Unix() + 60
 			}},
 			soon},
 		{"the first of two",
 			false, []change{shutdown, func(c *Core, _ *localService, at time.Time) {
-				c.st.DisarmedUntil = at.Unix() + 60
+				c.st.MaintenanceUntil = at.Unix() + 60
 			}},
 			LeaveLimit},
 	} {
 		_, p, l, _ := owner(t, web)
-		p.heirs.needsReview, p.heirs.reviewAt = false, time.Time{}
+		p.successors.needsReview, p.successors.reviewAt = false, time.Time{}
 		l.EndJob()
 		for _, f := range tc.changes {
 			f(p.Core, l, p.now.Add(soon))

@@ -125,7 +125,7 @@ func (rp *replicator) driveStandby(l *localService, r *state.Record) {
 		l.position = nil
 	}
 	rp.sequences.add(rp.sequences.routine(l), func(seq *sequence) {
-		end := seq.call(l.synchronous(), resource.ActionFollow, func(x *resource.Copy) { *x = *facts })
+		end := seq.call(l.synchronous(), resource.ActionFollow, func(x *resource.Instance) { *x = *facts })
 		l.followsNobody, l.rebuilding, l.rebuilt = false, false, l.rebuilt || end.Report.Rebuilt
 		if seq.canceled {
 			return

@@ -111,7 +111,7 @@ func (p *play) replicate(primary string) {
 
 // runData adds to runCopy what depends on the data, and returns the detail to tell.
 func (a *actor) runData(call resource.Call, end *executor.AgentEnded, detail string) string {
-	c, facts, key := a.p.copies, call.Copy, call.Node.ID()+" "+a.name
+	c, facts, key := a.p.copies, call.Instance, call.Node.ID()+" "+a.name
 	d := c.disk(a.name)
 	told := d.told
 	c.cost[a.name+" "+call.Action]++

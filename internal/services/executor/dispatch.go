@@ -50,7 +50,7 @@ func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 	case state.ValidateMsg, state.ValidatedMsg, state.ConfirmInactiveMsg, state.ConfirmInactiveReplyMsg:
 		c.validator.receive(from, msg)
 	}
-	c.heirs.stateChanged()
+	c.successors.stateChanged()
 	c.checks.noteAffected(effects)
 	c.services.noteAffected(effects)
 	if from == c.self {
@@ -193,8 +193,8 @@ func (c *Core) returned(m state.Message) {
 			// A report that quorum was lost for a moment came first. Join again.
 			c.join.phase = phaseWait
 		}
-	case state.HeirMsg:
-		c.heirs.returned(m)
+	case state.SuccessorMsg:
+		c.successors.returned(m)
 	case state.PingMsg:
 		c.pause.lastAnswered = max(c.pause.lastAnswered, m.Serial)
 	case state.ReportMsg:
@@ -279,7 +279,7 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 	case forTask:
 		c.worker.taskDone(j, ok)
 	case forTakeover:
-		c.heirs.takeoverDone(j, ok)
+		c.successors.takeoverDone(j, ok)
 	case forStatus:
 		c.worker.statusDone(j, res)
 	case forReview:
@@ -295,7 +295,7 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 	case forAdopt:
 		c.joiner.adoptDone(l, ok)
 	case forDisowned:
-		c.agenda.heirs = true // A resignation may have been waiting for this stop.
+		c.agenda.successors = true // A resignation may have been waiting for this stop.
 		if !ok && !c.emergency.active() {
 			c.rebootIfUnstoppable(l)
 		}

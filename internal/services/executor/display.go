@@ -121,8 +121,8 @@ func (rr *reporter) wait(r *state.Record) api.Wait {
 		return rr.waitForOwner(r)
 	case r.Refresh.Doubt != "" && (r.Task == record.NoTask || r.Refresh.Asking()):
 		return api.Wait{For: api.WaitForRefresh, Text: r.Refresh.Doubt}
-	case r.WaitsForHeir():
-		return rr.waitForHeir(r)
+	case r.WaitsForSuccessor():
+		return rr.waitForSuccessor(r)
 	case r.Task == record.NoTask && r.Owner == 0:
 		return rr.waitToStart(r)
 	case s.Constraints.Blocker(r) != nil:
@@ -140,14 +140,14 @@ func (rr *reporter) wait(r *state.Record) api.Wait {
 	return rr.waitForAgent(r)
 }
 
-// waitForOwner also names the heir. Only that node knows of its takeover until the cluster has noticed.
+// waitForOwner also names the successor. Only that node knows of its takeover until the cluster has noticed.
 func (rr *reporter) waitForOwner(r *state.Record) api.Wait {
 	w := rr.waitForNode(api.WaitForOwner, r.Owner)
 	switch _, off := rr.offProofs[r.Owner]; {
 	case rr.services.takingOver(r.Name) && rr.services.locals[r.Name].Started():
 		w.Text += "; its successor " + rr.st.NodeName(rr.self.Node) + " is already running it"
-	case off && r.Heir != 0 && r.Heir != rr.self.Node:
-		w.Text += "; its successor " + rr.st.NodeName(r.Heir) + " may already be running it"
+	case off && r.Successor != 0 && r.Successor != rr.self.Node:
+		w.Text += "; its successor " + rr.st.NodeName(r.Successor) + " may already be running it"
 	}
 	return w
 }
@@ -163,14 +163,14 @@ func (rr *reporter) waitForNode(why api.Obstacle, id cluster.NodeID) api.Wait {
 	return api.Wait{For: why, On: name, Text: "waiting for rgmanager on " + name + " to join"}
 }
 
-func (rr *reporter) waitForHeir(r *state.Record) api.Wait {
+func (rr *reporter) waitForSuccessor(r *state.Record) api.Wait {
 	s := rr.st
-	heir := s.NodeName(r.Heir)
-	if s.Node(r.Heir).Alive() || s.Node(r.AppointedBy).Alive() {
-		return api.Wait{For: api.WaitForLease, On: heir,
-			Text: "waiting for its successor " + heir + " to answer, or for that node's lease to expire"}
+	successor := s.NodeName(r.Successor)
+	if s.Node(r.Successor).Alive() || s.Node(r.AppointedBy).Alive() {
+		return api.Wait{For: api.WaitForLease, On: successor,
+			Text: "waiting for its successor " + successor + " to answer, or for that node's lease to expire"}
 	}
-	w := rr.waitForNode(api.WaitForNode, r.Heir)
+	w := rr.waitForNode(api.WaitForNode, r.Successor)
 	w.Text += ", because that node is its successor"
 	return w
 }
@@ -179,8 +179,8 @@ func (rr *reporter) waitForHeir(r *state.Record) api.Wait {
 func (rr *reporter) waitToStart(r *state.Record) api.Wait {
 	s := rr.st
 	switch unknown := s.UnknownNodes(); {
-	case s.DisarmedUntil != 0:
-		return api.Wait{For: api.WaitForArming, On: "", Text: "waiting for maintenance mode to end"}
+	case s.MaintenanceUntil != 0:
+		return api.Wait{For: api.WaitForMaintenanceEnd, On: "", Text: "waiting for maintenance mode to end"}
 	case s.Unmanaged(r):
 		return api.Wait{For: api.WaitForThaw, On: "", Text: "waiting to be unfrozen"}
 	case s.Locked:

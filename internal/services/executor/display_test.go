@@ -43,7 +43,7 @@ func TestReport_Waits(t *testing.T) {
 		{"and is slow to stop it", web, func(r *rig) { r.slow["1: stop web"] = true; r.fail(2, 3) }, 1,
 			"stopping n1 [quorum ]"},
 		{"or is disarmed", web, func(r *rig) {
-			r.send(1, Client{ID: 99, Request: state.Disarm{Until: r.now.Unix() + 60}})
+			r.send(1, Client{ID: 99, Request: state.BeginMaintenance{Until: r.now.Unix() + 60}})
 			r.fail(2, 3)
 		}, 1, "started n1 [quorum ]"},
 		{"another node loses quorum", web, func(r *rig) { r.fail(1, 3) }, 2, "recovering n1 [quorum ]"},

@@ -37,8 +37,8 @@
 //	jobRunner         jobs.go          runs the agents of a job; unknown.go repeats those that found nothing out
 //	prober            probe.go         finds out what is running here; refresh.go does so after maintenance
 //	reconfigurer      config.go        changes over to a new cluster.conf
-//	leases            lease.go         renews the right of an heir
-//	heirs             takeover.go      appoints heirs, and starts services as an heir
+//	leases            lease.go         renews the right of a successor
+//	successors             takeover.go      appoints successors, and starts services as a successor
 //	healthChecker     healthcheck.go   has the health of services watched, and sends the results
 //	worker            work.go          picks each service's next job; repair.go and outage.go handle failed checks
 //	adopter           adoption.go      finds the services that another cluster manager has started

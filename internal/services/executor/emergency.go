@@ -115,7 +115,7 @@ func (es *emergencyStop) advance() {
 
 // disarmedInEmergency reports whether an emergency stops nothing, because the cluster is disarmed.
 func (es *emergencyStop) disarmedInEmergency() bool {
-	return es.disk.adopting() || es.st.DisarmedUntil > es.clusterNow() && !es.engine.lost && !es.shutdown.requested
+	return es.disk.adopting() || es.st.MaintenanceUntil > es.clusterNow() && !es.engine.lost && !es.shutdown.requested
 }
 
 // stopAll stops everything that runs here, whatever the state says.

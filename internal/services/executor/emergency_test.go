@@ -209,7 +209,7 @@ func TestEmergency_Disarmed(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, 3, web)
-			r.send(1, Client{ID: 1, Request: state.Disarm{Until: r.now.Add(5 * time.Minute).Unix()}})
+			r.send(1, Client{ID: 1, Request: state.BeginMaintenance{Until: r.now.Add(5 * time.Minute).Unix()}})
 			r.slow["1: stop web"] = true
 			r.loseQuorum(1)
 			r.wait(time.Second)

@@ -83,7 +83,7 @@ type MemberProvenOff struct {
 }
 
 // HypervisorWatching says whether a hypervisor would report the failure of this node. Only then
-// do its services get heirs.
+// do its services get successors.
 type HypervisorWatching bool
 
 // AgentEnded is the end of a RunAgent.

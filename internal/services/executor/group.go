@@ -147,13 +147,13 @@ func subject(m state.Message) string {
 	case state.HealthMsg:
 		return fmt.Sprint("health ", m.Stall, " ", m.Service)
 	case state.RequestMsg:
-		if m.ID == 0 && m.Request == (state.Arm{}) {
+		if m.ID == 0 && m.Request == (state.EndMaintenance{}) {
 			return "arm"
 		}
 		if q, ok := m.Request.(state.SetAttribute); ok && m.ID == 0 && q.Delete {
 			return "delete " + q.SettingName()
 		}
-	case state.HeirMsg:
+	case state.SuccessorMsg:
 		if len(m) > 0 && (m[0].Op == state.OpAppoint || m[0].Op == state.OpRevoke) {
 			return "appointments"
 		}
@@ -198,9 +198,9 @@ func (lk *link) owns(r *state.Record) bool {
 	return r != nil && r.Owner == lk.self.Node && r.OwnerInstance == lk.self.Instance
 }
 
-// IsOwnerOrHeir reports whether other nodes must assume that a service runs on this one.
-func (lk *link) IsOwnerOrHeir() bool {
-	return lk.current() && lk.st.IsOwnerOrHeir(lk.self.Node)
+// IsOwnerOrSuccessor reports whether other nodes must assume that a service runs on this one.
+func (lk *link) IsOwnerOrSuccessor() bool {
+	return lk.current() && lk.st.IsOwnerOrSuccessor(lk.self.Node)
 }
 
 // The members compare their states compareAfter after a change, and otherwise every compareEvery. Our choice: a

@@ -213,7 +213,7 @@ func TestReplica_DisarmedTwice(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 2, web)
 	for id := range uint64(2) {
-		r.send(2, Client{ID: id + 1, Request: state.Disarm{Until: r.now.Unix() + 1}})
+		r.send(2, Client{ID: id + 1, Request: state.BeginMaintenance{Until: r.now.Unix() + 1}})
 		r.wait(3 * time.Second)
 	}
 	r.wantLog(2, "1: Maintenance mode is off: ")
@@ -222,8 +222,8 @@ func TestReplica_DisarmedTwice(t *testing.T) {
 // The node is no longer watched right after a review, and a message comes before the next one.
 func TestReplica_ReviewIsNotForgotten(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
-	r.proc(1).heirs.reviewAt = r.now.Add(time.Second)
+	r := withSuccessor(t, 3)
+	r.proc(1).successors.reviewAt = r.now.Add(time.Second)
 	r.send(1, HypervisorWatching(false))
 	r.request(2, state.QueryLock{})
 	r.wait(time.Second)
@@ -275,15 +275,15 @@ func TestReplica_OneMessagePerSubject(t *testing.T) {
 		message state.Message
 		want    int
 	}{
-		"the end of disarming": {state.RequestMsg{Request: state.Arm{}}, 1},
-		"a client arms":        {state.RequestMsg{ID: 1, Request: state.Arm{}}, 2},
+		"the end of disarming": {state.RequestMsg{Request: state.EndMaintenance{}}, 1},
+		"a client arms":        {state.RequestMsg{ID: 1, Request: state.EndMaintenance{}}, 2},
 		"the end of a rebuild": {state.RequestMsg{Request: state.SetAttribute{Delete: true}}, 1},
 		"a client deletes":     {state.RequestMsg{ID: 1, Request: state.SetAttribute{Delete: true}}, 2},
 		"an attribute is set":  {state.RequestMsg{Request: state.SetAttribute{}}, 2},
-		"an appointment":       {state.HeirMsg{{Op: state.OpAppoint}}, 1},
-		"a revocation":         {state.HeirMsg{{Op: state.OpRevoke}}, 1},
-		"a claim":              {state.HeirMsg{{Op: state.OpClaim}}, 2},
-		"nothing about heirs":  {state.HeirMsg{}, 2},
+		"an appointment":       {state.SuccessorMsg{{Op: state.OpAppoint}}, 1},
+		"a revocation":         {state.SuccessorMsg{{Op: state.OpRevoke}}, 1},
+		"a claim":              {state.SuccessorMsg{{Op: state.OpClaim}}, 2},
+		"nothing about heirs":  {state.SuccessorMsg{}, 2},
 	} {
 		p := newRig(t, 1, web).proc(1)
 		p.broadcast(tc.message)
@@ -294,14 +294,14 @@ func TestReplica_OneMessagePerSubject(t *testing.T) {
 	}
 }
 
-func TestReplica_IsOwnerOrHeir(t *testing.T) {
+func TestReplica_IsOwnerOrSuccessor(t *testing.T) {
 	t.Parallel()
-	for i, p := range withHeir(t, 3).procs {
-		if got := p.IsOwnerOrHeir(); got != (i < 2) {
+	for i, p := range withSuccessor(t, 3).procs {
+		if got := p.IsOwnerOrSuccessor(); got != (i < 2) {
 			t.Errorf("node %d: %t", p.self.Node, got)
 		}
 		p.engine.view.Transitional = true
-		if p.IsOwnerOrHeir() {
+		if p.IsOwnerOrSuccessor() {
 			t.Errorf("node %d trusts its state between two rings", p.self.Node)
 		}
 	}

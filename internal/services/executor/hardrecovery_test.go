@@ -53,7 +53,7 @@ func TestHardRecovery_Not(t *testing.T) {
 		}},
 		{"if the others would lose quorum", hardWeb, func(r *rig) { r.fail(3); r.fence(3) }},
 		{"while disarmed", hardWeb, func(r *rig) {
-			r.send(3, Client{ID: 99, Request: state.Disarm{Until: 9999}})
+			r.send(3, Client{ID: 99, Request: state.BeginMaintenance{Until: 9999}})
 		}},
 		{"while locked", hardWeb, func(r *rig) { r.request(3, state.Lock{}) }},
 		{"without a fence method", hardWeb, func(r *rig) { r.proc(1).conf.current.Config.NodeByID(1).Methods = nil }},

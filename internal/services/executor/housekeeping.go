@@ -32,8 +32,8 @@ func (hk *housekeeper) advance() {
 	}
 	hk.nextAt = hk.now.Add(time.Second)
 	hk.compareStates()
-	if t := hk.st.DisarmedUntil; t != 0 && t <= hk.clusterNow() {
-		hk.broadcast(state.RequestMsg{Request: state.Arm{}})
+	if t := hk.st.MaintenanceUntil; t != 0 && t <= hk.clusterNow() {
+		hk.broadcast(state.RequestMsg{Request: state.EndMaintenance{}})
 	}
 	hk.logUnknownNodes()
 	if at := hk.st.Attributes.DueAt(); at != 0 && at <= hk.clusterNow() {
@@ -89,7 +89,7 @@ func (hk *housekeeper) nextDue(next *earliest) {
 			next.add(hk.deadline(max(at, hk.clusterNow()+1)))
 		}
 	}
-	if t := hk.st.DisarmedUntil; t != 0 {
+	if t := hk.st.MaintenanceUntil; t != 0 {
 		next.add(hk.deadline(max(t, hk.clusterNow()+1)))
 	}
 }

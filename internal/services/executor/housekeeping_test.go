@@ -14,7 +14,7 @@ func TestHousekeeping(t *testing.T) {
 	t.Parallel()
 	type change = func(c *Core, r *state.Record)
 	var (
-		over  change = func(c *Core, _ *state.Record) { c.st.DisarmedUntil = c.now.Unix() }
+		over  change = func(c *Core, _ *state.Record) { c.st.MaintenanceUntil = c.now.Unix() }
 		retry change = func(c *Core, r *state.Record) { r.State, r.RetryAt = api.ServiceStopped, c.now.Unix() }
 		// Node 3 is in the cluster without rgmanager.
 		idle change = func(c *Core, _ *state.Record) {
@@ -74,7 +74,7 @@ func TestHousekeeping_Due(t *testing.T) {
 		{"it has not joined", []change{retry, func(c *Core, _ *state.Record) { c.join.phase = phaseJoining }}, 0},
 		{"it is not the lowest node", []change{retry, func(c *Core, _ *state.Record) { c.self.Node = 2 }}, 0},
 		{"an unknown node", []change{unknown}, 0},
-		{"the end of disarming is late", []change{func(c *Core, _ *state.Record) { c.st.DisarmedUntil = 1 }}, 1},
+		{"the end of disarming is late", []change{func(c *Core, _ *state.Record) { c.st.MaintenanceUntil = 1 }}, 1},
 	} {
 		_, p, _, w := owner(t, web)
 		for _, f := range tc.changes {

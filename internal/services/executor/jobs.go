@@ -23,7 +23,7 @@ const (
 	forUpdate                  // It stops or starts the resources that a new configuration changes.
 	forProbe                   // It finds out whether a virtual machine of another node, or of none, is running here.
 	forWatch                   // It is a check while this process has no protocol version in common with the others.
-	forTakeover                // It is a start as the heir.
+	forTakeover                // It is a start as the successor.
 	forRetry                   // It repeats a stop that has failed.
 	forRelease                 // It makes sure that a service is stopped before this process leaves.
 	forStray                   // It stops what a refresh has found here, where it should not be running.
@@ -213,8 +213,8 @@ func (jr *jobRunner) issue(j *job) {
 				jr.runPromote(r)
 				continue
 			}
-			call.Copy = jr.services.describeCopy(j.service)
-			call.Probe = call.Probe || j.purpose == forAdopt && call.Copy == nil && jr.leftAlone(j.service)
+			call.Instance = jr.services.describeCopy(j.service)
+			call.Probe = call.Probe || j.purpose == forAdopt && call.Instance == nil && jr.leftAlone(j.service)
 			silent := j.purpose == forInit || resource.IsOptional(call.Action) ||
 				call.Action == "status" && (call.Node.State != resource.Started || call.Node.InOutage())
 			a := RunAgent{ID: r.id, Service: j.service.Name(), Call: call, FailureExpected: silent}

@@ -158,9 +158,9 @@ func TestJobs_Silent(t *testing.T) {
 	}
 }
 
-func TestJobs_HeirNamesTheNodeThatIsOff(t *testing.T) {
+func TestJobs_SuccessorNamesTheNodeThatIsOff(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.logOff(1)
 	if r.calls["2: start web"].ProvenOffOwner != "n1" {
 		t.Errorf("%+v", r.calls["2: start web"])

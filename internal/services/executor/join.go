@@ -13,13 +13,13 @@ import (
 // been stopped, adopted, or found to be unstoppable, and when no job is under way that could change that.
 type joiner struct {
 	*node
-	disk      *settingsStore
-	services  *serviceTable
-	sequences *sequencer
-	jobs      *jobRunner
-	heirs     *heirs
-	worker    *worker
-	adopter   *adopter
+	disk       *settingsStore
+	services   *serviceTable
+	sequences  *sequencer
+	jobs       *jobRunner
+	successors *successors
+	worker     *worker
+	adopter    *adopter
 }
 
 // phase is how far this node is on its way to being a working member.
@@ -90,7 +90,7 @@ func (jn *joiner) beginInit() {
 		}
 	}
 	jn.sequences.cancel((*sequence).dispensable)
-	jn.heirs.forgetAppointments()
+	jn.successors.forgetAppointments()
 	jn.join.phase = phaseInit
 	jn.join.serial++
 }

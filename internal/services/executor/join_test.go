@@ -55,11 +55,11 @@ func TestJoin_Again(t *testing.T) {
 		r.did, r.slow["1: "+op+" web"] = nil, true
 		r.ask(1, "restart", "web", 0)
 		p := r.proc(1)
-		r.still, p.join.phase, p.heirs.resigning["service:web"] = true, phaseWait, true
+		r.still, p.join.phase, p.successors.resigning["service:web"] = true, phaseWait, true
 		r.send(1, Tick{})
 		r.want(want...)
-		if p.join.serial != 2 || len(p.heirs.resigning) > 0 {
-			t.Errorf("%+v, resigning %v", p.join, p.heirs.resigning)
+		if p.join.serial != 2 || len(p.successors.resigning) > 0 {
+			t.Errorf("%+v, resigning %v", p.join, p.successors.resigning)
 		}
 		r.wantLog(1, "1: Initializing Services")
 		r.wantLog(1, "1: Services Initialized")

@@ -11,18 +11,18 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// An heir that does not answer cannot resign, and would block every move of its service. So its right to take over is
+// A successor that does not answer cannot resign, and would block every move of its service. So its right to take over is
 // a lease from the appointer, which the two renew by heartbeats. Once the lease has run out, the appointer may dismiss
-// the heir without its consent. docs/adr/0045 says why that is safe.
+// the successor without its consent. docs/adr/0045 says why that is safe.
 
-// heartbeatEvery is how often an heir asks for a renewal. Ours: it is answered at once, which leaves 9 s of the lease
+// heartbeatEvery is how often a successor asks for a renewal. Ours: it is answered at once, which leaves 9 s of the lease
 // to prove that a node is off. docs/adr/0203 says what a longer pause would cost.
 const heartbeatEvery = cluster.RoundEvery
 
-// leases are those that this process holds as an heir, and those that it has granted as an appointer.
+// leases are those that this process holds as a successor, and those that it has granted as an appointer.
 //
-// An heir counts its lease from when it sent the heartbeat that the appointer has echoed. The appointer counts from
-// when it received that node's last heartbeat, which is later, and waits longer. So the lease has ended for the heir
+// A successor counts its lease from when it sent the heartbeat that the appointer has echoed. The appointer counts from
+// when it received that node's last heartbeat, which is later, and waits longer. So the lease has ended for the successor
 // before the appointer dismisses it, although no node compares its clock with that of another.
 //
 // A heartbeat with a new mark asks for a renewal. One that repeats its sender's last mark only answers.
@@ -31,8 +31,8 @@ type leases struct {
 
 	// beganAt is the first step of this process. An earlier process may have granted leases until then.
 	beganAt time.Time
-	// heirs are the nodes that this one has appointed, and appointers those that have appointed it.
-	heirs, appointers []cluster.NodeID
+	// successors are the nodes that this one has appointed, and appointers those that have appointed it.
+	successors, appointers []cluster.NodeID
 	// greet says that one of them may lack this node's mark, so that it does not wait for the next round.
 	greet    bool
 	round    cluster.Round
@@ -84,9 +84,9 @@ func (ls *leases) sendHeartbeat() {
 	}
 }
 
-// findPartners sets heirs and appointers from the state.
+// findPartners sets successors and appointers from the state.
 func (ls *leases) findPartners() {
-	var heirs, appointers []cluster.NodeID
+	var successors, appointers []cluster.NodeID
 	add := func(all, known []cluster.NodeID, id cluster.NodeID) []cluster.NodeID {
 		if slices.Contains(all, id) {
 			return all
@@ -95,14 +95,14 @@ func (ls *leases) findPartners() {
 		return append(all, id)
 	}
 	for _, r := range ls.st.OrderedRecords() {
-		if r.Heir == ls.self.Node {
+		if r.Successor == ls.self.Node {
 			appointers = add(appointers, ls.appointers, r.AppointedBy)
 		} else if r.AppointedBy == ls.self.Node {
-			heirs = add(heirs, ls.heirs, r.Heir)
+			successors = add(successors, ls.successors, r.Successor)
 		}
 	}
-	ls.heirs, ls.appointers = heirs, appointers
-	ls.greet = ls.greet && len(heirs)+len(appointers) > 0
+	ls.successors, ls.appointers = successors, appointers
+	ls.greet = ls.greet && len(successors)+len(appointers) > 0
 }
 
 func (ls *leases) heartbeatDue() bool {
@@ -110,7 +110,7 @@ func (ls *leases) heartbeatDue() bool {
 	return next.found && !ls.now.Before(next.at) && !ls.inFlight["heartbeat"]
 }
 
-// nextHeartbeatAt returns when this node has to ask or to answer. It answers all its heirs with one heartbeat, so it
+// nextHeartbeatAt returns when this node has to ask or to answer. It answers all its successors with one heartbeat, so it
 // waits a moment for those that have not asked yet.
 func (ls *leases) nextHeartbeatAt() (next earliest) {
 	if ls.greet {
@@ -121,10 +121,10 @@ func (ls *leases) nextHeartbeatAt() (next earliest) {
 	}
 	var patience time.Duration
 	awaited := func(id cluster.NodeID) bool { return ls.now.Sub(ls.received[id].at) > cluster.RoundGrace }
-	if slices.ContainsFunc(ls.heirs, awaited) {
+	if slices.ContainsFunc(ls.successors, awaited) {
 		patience = cluster.RoundGrace
 	}
-	for _, id := range ls.heirs {
+	for _, id := range ls.successors {
 		if at := ls.received[id].askedAt; !at.IsZero() {
 			next.add(at.Add(patience))
 		}
@@ -138,7 +138,7 @@ func (ls *leases) nextHeartbeat() state.HeartbeatMsg {
 	if ls.greet || renewalDue {
 		ls.greet, ls.mark = false, ls.now.UnixNano()
 		ls.round.Sent(ls.now)
-		expired := func(t time.Time) bool { return ls.now.Sub(t) >= state.HeirLease }
+		expired := func(t time.Time) bool { return ls.now.Sub(t) >= state.SuccessorLease }
 		ls.sentAt = append(slices.DeleteFunc(ls.sentAt, expired), ls.now)
 	}
 	m := state.HeartbeatMsg{Mark: ls.mark}
@@ -167,7 +167,7 @@ func (ls *leases) takeHeartbeat(from cluster.Member, m state.HeartbeatMsg) {
 	ls.received[from.Node] = receivedHeartbeat{from.Instance, m.Mark, ls.now, last.askedAt}
 	for _, t := range ls.sentAt {
 		if slices.Contains(m.Echoes, state.Echo{Node: ls.self.Node, Mark: t.UnixNano()}) {
-			ls.until[from.Node] = t.Add(state.HeirLease)
+			ls.until[from.Node] = t.Add(state.SuccessorLease)
 			break
 		}
 	}
@@ -176,28 +176,28 @@ func (ls *leases) takeHeartbeat(from cluster.Member, m state.HeartbeatMsg) {
 // noteProof remembers when a proof has arrived, and says if that is too late.
 func (ls *leases) noteProof(p MemberProvenOff) {
 	ls.provenAt[p.Node] = ls.now
-	named := func(r *state.Record) bool { return r.Heir == ls.self.Node && r.Owner == p.Node }
+	named := func(r *state.Record) bool { return r.Successor == ls.self.Node && r.Owner == p.Node }
 	if p.Ring != 0 && !ls.leased(p.Node) && slices.ContainsFunc(ls.st.OrderedRecords(), named) {
 		ls.log(platform.LevelWarning, "",
 			"%s is off, but has not renewed this node's takeover lease for %v; "+
 				"its services must wait for the token timeout", ls.st.NodeName(p.Node),
-			phrase.Duration(state.HeirLease))
+			phrase.Duration(state.SuccessorLease))
 	}
 }
 
 // leased reports whether the proof that a node is off arrived while this node had a lease from it. That node cannot
-// have dismissed this heir before it went off.
+// have dismissed this successor before it went off.
 func (ls *leases) leased(owner cluster.NodeID) bool {
 	return ls.provenAt[owner].Before(ls.until[owner])
 }
 
-// dismissibleAt returns when the lease of a service's heir has certainly run out.
+// dismissibleAt returns when the lease of a service's successor has certainly run out.
 func (ls *leases) dismissibleAt(r *state.Record) time.Time {
 	last := ls.beganAt
-	if b, ok := ls.received[r.Heir]; ok {
+	if b, ok := ls.received[r.Successor]; ok {
 		last = b.at
 	}
-	return last.Add(state.HeirLimit)
+	return last.Add(state.SuccessorLimit)
 }
 
 // noteStep records when this process took its first step.

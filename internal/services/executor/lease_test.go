@@ -8,12 +8,12 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// These tests stand for the sentences of docs/adr/0045. Node 1 is the owner, and node 2 its heir.
+// These tests stand for the sentences of docs/adr/0045. Node 1 is the owner, and node 2 its successor.
 
 func TestLease_IsRenewed(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
-	r.wait(4 * state.HeirLease)
+	r := withSuccessor(t, 3)
+	r.wait(4 * state.SuccessorLease)
 	r.logOff(1)
 	r.want("2: start web")
 }
@@ -22,11 +22,11 @@ func TestLease_IsRenewed(t *testing.T) {
 const proofTime = 9 * time.Second
 
 // leaseLeft returns the shortest time that is left of the lease of a node from node 1, during the next minute.
-func (r *rig) leaseLeft(heir cluster.NodeID) time.Duration {
+func (r *rig) leaseLeft(successor cluster.NodeID) time.Duration {
 	const step = cluster.RoundGrace / 3
-	least := state.HeirLease
+	least := state.SuccessorLease
 	for range time.Minute / step {
-		least = min(least, r.proc(heir).leases.until[1].Sub(r.now.Add(step)))
+		least = min(least, r.proc(successor).leases.until[1].Sub(r.now.Add(step)))
 		r.wait(step)
 	}
 	return least
@@ -34,7 +34,7 @@ func (r *rig) leaseLeft(heir cluster.NodeID) time.Duration {
 
 func TestLease_LeavesTimeForTheProof(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	if left := r.leaseLeft(2); left < proofTime-cluster.RoundGrace {
 		t.Errorf("after the appointment, the lease once had %v left", left)
 	}
@@ -43,8 +43,8 @@ func TestLease_LeavesTimeForTheProof(t *testing.T) {
 	}
 }
 
-// The owner answers all its heirs at once, but does not wait for one that hangs. That one may have led the rounds.
-func TestLease_BesideAnHeirThatHangs(t *testing.T) {
+// The owner answers all its successors at once, but does not wait for one that hangs. That one may have led the rounds.
+func TestLease_BesideASuccessorThatHangs(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ hangs, works cluster.NodeID }{{2, 3}, {3, 2}} {
 		r := newRig(t, 3, web+`<service name="db" domain="d" require="!#uname=n2"/>`)
@@ -70,37 +70,37 @@ func TestLease_OldReleaseGetsTheOldRate(t *testing.T) {
 	}
 }
 
-func TestLease_NewHeirNeedNotWaitForARound(t *testing.T) {
+func TestLease_NewSuccessorNeedNotWaitForARound(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	for _, pause := range []time.Duration{time.Minute, time.Second} {
 		r.send(1, HypervisorWatching(false))
 		r.wait(pause)
 		r.wantState(1, "web started on 1")
 		r.watch()
-		if left := r.proc(2).leases.until[1].Sub(r.now); left < state.HeirLease-appointEvery {
+		if left := r.proc(2).leases.until[1].Sub(r.now); left < state.SuccessorLease-appointEvery {
 			t.Errorf("after %v without an appointment, the new lease has %v left", pause, left)
 		}
 	}
 }
 
-func TestLease_NoHeartbeatsWithoutHeirs(t *testing.T) {
+func TestLease_NoHeartbeatsWithoutSuccessors(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.send(1, HypervisorWatching(false))
-	r.wait(2 * state.HeirLease)
+	r.wait(2 * state.SuccessorLease)
 	for _, p := range r.procs {
-		if p.leases.nextHeartbeatAt().found || r.now.Sub(p.leases.received[1].at) < state.HeirLease {
+		if p.leases.nextHeartbeatAt().found || r.now.Sub(p.leases.received[1].at) < state.SuccessorLease {
 			t.Errorf("node %d still sends or hears beats", p.self.Node)
 		}
 	}
 }
 
-// The heir never hears of its dismissal, and gets a proof in its ring.
-func TestProof_HeirWithoutLease(t *testing.T) {
+// The successor never hears of its dismissal, and gets a proof in its ring.
+func TestProof_SuccessorWithoutLease(t *testing.T) {
 	t.Parallel()
 	r := toldToStart(t)
-	r.wait(state.HeirLimit) // the heir has sent one more heartbeat meanwhile
+	r.wait(state.SuccessorLimit) // the successor has sent one more heartbeat meanwhile
 	r.want()
 	r.wait(heartbeatEvery)
 	r.want("3: start web")
@@ -110,12 +110,12 @@ func TestProof_HeirWithoutLease(t *testing.T) {
 	r.wantLog(1, "2: n1 is off, but has not renewed this node's takeover lease for 15 s")
 }
 
-// The lease counts from the heir's heartbeat, however late the answer arrives.
+// The lease counts from the successor's heartbeat, however late the answer arrives.
 func TestProof_LateAnswerGivesNoLease(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.proc(2).deaf = true
-	r.wait(heartbeatEvery + state.HeirLease)
+	r.wait(heartbeatEvery + state.SuccessorLease)
 	r.still = true
 	r.hear(2)
 	r.logOff(1)
@@ -124,26 +124,26 @@ func TestProof_LateAnswerGivesNoLease(t *testing.T) {
 
 func TestProof_OnlyTheAppointerDismisses(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.say(3, aboutWeb(state.OpDismiss, 2))
 	r.say(1, aboutWeb(state.OpDismiss, 3))
 	r.wantState(3, "web started on 1, heir 2")
 }
 
-// The heir may have proven the owner off, and run the service.
+// The successor may have proven the owner off, and run the service.
 func TestProof_OwnerThatBootedDismissesNobody(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 5)
+	r := withSuccessor(t, 5)
 	r.proc(2).deaf = true
 	r.logOff(1)
 	r.want("2: start web")
 	r.fail(1, 2)
 	r.boot(1)
-	r.wait(2 * state.HeirLimit)
+	r.wait(2 * state.SuccessorLimit)
 	r.wantState(3, "web stopped, heir 2 revoked")
 }
 
-func TestLease_HeirThatIsNotFenced(t *testing.T) {
+func TestLease_SuccessorThatIsNotFenced(t *testing.T) {
 	t.Parallel()
 	for name, move := range map[string]func(r *rig){
 		"a relocation": func(r *rig) { r.ask(3, "relocate", "web", 3) },
@@ -159,14 +159,14 @@ func TestLease_HeirThatIsNotFenced(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := withHeir(t, 5)
+			r := withSuccessor(t, 5)
 			r.fail(2)
 			move(r)
-			r.wait(state.HeirLease)
+			r.wait(state.SuccessorLease)
 			if r.runs["3: web"] {
 				t.Error("it has moved while the heir had its lease")
 			}
-			r.wait(state.HeirLimit - state.HeirLease)
+			r.wait(state.SuccessorLimit - state.SuccessorLease)
 			r.wantState(3, "web started on 3")
 		})
 	}
@@ -175,21 +175,21 @@ func TestLease_HeirThatIsNotFenced(t *testing.T) {
 // An appointment that holds nothing up stays, so safety rests on clocks as seldom as possible.
 func TestLease_NoNeedlessDismissal(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.fail(2)
-	r.wait(2 * state.HeirLimit)
+	r.wait(2 * state.SuccessorLimit)
 	r.ask(3, "restart", "web", 0)
 	r.wantState(3, "web started on 1, heir 2 revoked")
 }
 
-// A service that nobody runs could not start anywhere while its heir has a right.
-func TestLease_HeirOfAStoppedServiceIsDismissed(t *testing.T) {
+// A service that nobody runs could not start anywhere while its successor has a right.
+func TestLease_SuccessorOfAStoppedServiceIsDismissed(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 5)
+	r := withSuccessor(t, 5)
 	r.fail(2)
 	r.ask(3, "stop", "web", 0)
 	r.wantState(3, "web stopped, heir 2")
-	r.wait(state.HeirLimit)
+	r.wait(state.SuccessorLimit)
 	r.wantState(3, "web stopped")
 }
 
@@ -205,11 +205,11 @@ func TestLease_NewcomerIsAnsweredAtOnce(t *testing.T) {
 		{"a longer silence", 0, 2*heartbeatEvery + 1, true},
 		{"a new process", 1, 0, true},
 	} {
-		r := withHeir(t, 3)
-		owner, heir := r.proc(1), r.proc(2).self
-		heir.Instance += c.restart
+		r := withSuccessor(t, 3)
+		owner, successor := r.proc(1), r.proc(2).self
+		successor.Instance += c.restart
 		owner.now = owner.leases.received[2].at.Add(c.silence)
-		owner.leases.takeHeartbeat(heir, state.HeartbeatMsg{})
+		owner.leases.takeHeartbeat(successor, state.HeartbeatMsg{})
 		if got := owner.leases.greet; got != c.want {
 			t.Errorf("%s: an answer is due at once: %t", c.name, got)
 		}
@@ -218,27 +218,27 @@ func TestLease_NewcomerIsAnsweredAtOnce(t *testing.T) {
 
 func TestLease_OnlyTheOwnerIsMissed(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.logOff(3)
 	r.wantLog(0, "has not renewed this node's takeover lease")
 }
 
-// Two heirs hold up a service each. Each one is dismissed once, when its own lease has run out.
+// Two successors hold up a service each. Each one is dismissed once, when its own lease has run out.
 func TestLease_TwoDismissals(t *testing.T) {
 	t.Parallel()
 	for _, order := range [][]cluster.NodeID{{2, 3}, {3, 2}} {
 		r, p, _, _ := owner(t, web+`<service name="db" domain="d"/>`)
 		p.inFlight["heartbeat"], p.agenda.all = true, true
 		for i, w := range p.st.OrderedRecords() {
-			w.Owner, w.AppointedBy, w.Heir = 0, 1, cluster.NodeID(2+i)
+			w.Owner, w.AppointedBy, w.Successor = 0, 1, cluster.NodeID(2+i)
 			p.leases.received[order[i]] = receivedHeartbeat{at: r.now.Add(time.Duration(i) * time.Second)}
 		}
-		p.heirs.advance()
+		p.successors.advance()
 		for i, id := range order {
 			p.now, _ = p.Wake(false)
-			p.heirs.advance()
-			p.heirs.advance()
-			if !p.now.Equal(p.leases.received[id].at.Add(state.HeirLimit)) || len(p.out) != i+1 {
+			p.successors.advance()
+			p.successors.advance()
+			if !p.now.Equal(p.leases.received[id].at.Add(state.SuccessorLimit)) || len(p.out) != i+1 {
 				t.Errorf("%v: for node %d it wakes after %v, and has sent %d messages",
 					order, id, p.now.Sub(r.now), len(p.out))
 			}

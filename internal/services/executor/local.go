@@ -59,8 +59,8 @@ type localService struct {
 	repairedIn     uint64      // worker: the epoch that a repair in place has begun, until it has held
 	probeStartedAt time.Time   // prober: when the last probe for a virtual machine began
 	probeRound     *probeRound // prober: the last probes for a refresh, or nil
-	takeover       *takeover   // heirs: the start that this node has made as an heir, or nil
-	heirHint       deadline    // heirs: when to log that a task still waits for an heir; no time once that is done
+	takeover       *takeover   // successors: the start that this node has made as a successor, or nil
+	successorHint  deadline    // successors: when to log that a task still waits for a successor; no time once that is done
 	joinProbe      joinProbe   // joiner
 	handover       handover    // inspector
 }
@@ -159,7 +159,7 @@ func (tb *serviceTable) anyPossiblyRunning() bool {
 
 // involved reports whether this node has, or had until now, anything to do with a service.
 func (tb *serviceTable) involved(r *state.Record) bool {
-	return r.AssignedTo(tb.self.Node) || r.Heir == tb.self.Node || tb.locals[r.Name].active()
+	return r.AssignedTo(tb.self.Node) || r.Successor == tb.self.Node || tb.locals[r.Name].active()
 }
 
 // scheduleCheck sets the time of the next status check when one has ended.
@@ -205,8 +205,8 @@ func (tb *serviceTable) noteAffected(effects state.Effects) {
 		tb.agenda.all = true
 	case tb.involved(r): // It has no relations, so no other service waits for it.
 		tb.agenda.touch(tb.get(r.Name))
-		if r.Heir != 0 {
-			tb.agenda.heirs = true
+		if r.Successor != 0 {
+			tb.agenda.successors = true
 		}
 	}
 }

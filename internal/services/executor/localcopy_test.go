@@ -236,7 +236,7 @@ func TestCopy_OutOfTheConfiguration(t *testing.T) {
 		t.Error("the copy below a role that still runs here does not count as promoted")
 	}
 	p.self.Node = 9
-	if got := p.nameHere(l.Tree()); got != resource.CopyName(l.clone, p.opt.Name) {
+	if got := p.nameHere(l.Tree()); got != resource.InstanceName(l.clone, p.opt.Name) {
 		t.Errorf("a node that was removed calls its copy %s", got)
 	}
 	role.setTree(nil)

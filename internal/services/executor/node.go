@@ -45,14 +45,14 @@ func (nd *node) maySend() bool {
 
 // nameHere returns the name that a service of cluster.conf has on this node.
 func (nd *node) nameHere(n *resource.Node) string {
-	if n.Copies() == 0 {
+	if n.Instances() == 0 {
 		return n.ID()
 	}
 	name := nd.opt.Name
 	if me := nd.conf.current.Config.NodeByID(int(nd.self.Node)); me != nil {
 		name = me.Name
 	}
-	return resource.CopyName(n.ID(), name)
+	return resource.InstanceName(n.ID(), name)
 }
 
 // rebootIfUnstoppable reboots this node if it cannot stop a service of another node.
@@ -61,7 +61,7 @@ func (nd *node) rebootIfUnstoppable(l *localService) {
 	if r == nil || r.Owner == nd.self.Node {
 		return
 	}
-	unreported := r.Heir == nd.self.Node && r.StopFailedOn != nd.self.Node // nobody knows that it is stuck here
+	unreported := r.Successor == nd.self.Node && r.StopFailedOn != nd.self.Node // nobody knows that it is stuck here
 	if !unreported && (r.State == api.ServiceFailed || r.State == api.ServiceDisabled) {
 		return
 	}
@@ -78,11 +78,11 @@ func (nd *node) Config() *config.Config {
 
 // agenda says which services need attention, so that most steps look at few of them.
 type agenda struct {
-	all     bool            // look at every service in this step
-	dueAt   time.Time       // when to look at every service again
-	touched []*localService // look at these in this step
-	heirs   bool            // look for heirs that must resign or be dismissed in this step
-	allowed bool            // this node was allowed to work in the last step
+	all        bool            // look at every service in this step
+	dueAt      time.Time       // when to look at every service again
+	touched    []*localService // look at these in this step
+	successors bool            // look for successors that must resign or be dismissed in this step
+	allowed    bool            // this node was allowed to work in the last step
 }
 
 // note puts every service on the agenda, unless an event is about a single one.

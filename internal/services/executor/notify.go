@@ -59,7 +59,7 @@ func (nt *notifier) takeNotice(n state.Notice) {
 	nt.sequences.add(&sequence{copy: l, may: nt.MayAct}, func(seq *sequence) {
 		if l.Started() {
 			for _, x := range l.Tree().Notified() {
-				seq.call(x, resource.ActionNotify, func(facts *resource.Copy) { facts.Notice = &n.Notice })
+				seq.call(x, resource.ActionNotify, func(facts *resource.Instance) { facts.Notice = &n.Notice })
 			}
 		}
 		if !n.Post && nt.maySend() {

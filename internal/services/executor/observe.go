@@ -26,7 +26,7 @@ func (rr *reporter) RecordCount() int { return len(rr.st.Records) }
 func (rr *reporter) ObserveAll() []availability.Observation {
 	all, clones := make([]availability.Observation, 0, len(rr.st.Records)), map[string]bool{}
 	for _, r := range rr.st.OrderedRecords() {
-		if clone := rr.st.PolicyOf(r).CopyOf; !r.Removed && !clones[clone] {
+		if clone := rr.st.PolicyOf(r).InstanceOf; !r.Removed && !clones[clone] {
 			all, clones[clone] = append(all, rr.observeService(r)), clone != ""
 		}
 	}
@@ -44,7 +44,7 @@ func (rr *reporter) Observe(name string) (o availability.Observation, exists boo
 
 // observeService takes a clone to serve while any instance does. If it is promotable, it also needs its primary.
 func (rr *reporter) observeService(r *state.Record) availability.Observation {
-	clone := rr.st.PolicyOf(r).CopyOf
+	clone := rr.st.PolicyOf(r).InstanceOf
 	if clone == "" {
 		o := rr.observeRecord(r)
 		o.OnTrial = api.Requester(r.Serving.From.By).IsTrial()
@@ -63,7 +63,7 @@ func (rr *reporter) observeService(r *state.Record) availability.Observation {
 
 // bestFirst orders the conditions of the instances of a clone.
 var bestFirst = []api.Condition{
-	api.UpOnHeir, api.SeenUp, api.UncheckedOnHeir, api.SeenUnchecked, availability.Rechecking, api.PresumedDown,
+	api.UpOnSuccessor, api.SeenUp, api.UncheckedOnSuccessor, api.SeenUnchecked, availability.Rechecking, api.PresumedDown,
 	availability.Starting, api.SeenDown, api.SeenStopped,
 }
 
@@ -91,16 +91,16 @@ func (rr *reporter) observeRecord(r *state.Record) availability.Observation {
 		o.Condition, o.Cause = api.SeenUnchecked, "the cluster had no quorum"
 	case rr.stoppedOnPurpose(r):
 		o.Condition, o.Cause = api.SeenStopped, cmp.Or(r.TaskCause, "it was disabled")
-	case s.DisarmedUntil != 0 && s.LeftAlone(r):
+	case s.MaintenanceUntil != 0 && s.LeftAlone(r):
 		o.Condition, o.Cause = api.SeenUnchecked, "the cluster was in maintenance mode"
 	case s.LeftAlone(r):
 		o.Condition, o.Cause = api.SeenUnchecked, "it was frozen"
 	case !rr.hasQuorum():
 		o.Condition, o.Cause = api.PresumedDown, "the cluster had no quorum"
 	case rr.services.takingOver(r.Name) && rr.services.locals[r.Name].Started():
-		o.Condition = api.UpOnHeir
+		o.Condition = api.UpOnSuccessor
 		if s.PolicyOf(r).Health.Check != "" {
-			o.Condition, o.Cause = api.UncheckedOnHeir, "it had failed over, and was waiting for its health check"
+			o.Condition, o.Cause = api.UncheckedOnSuccessor, "it had failed over, and was waiting for its health check"
 		}
 	case r.Owner != 0 && rr.away(r.Owner):
 		o.Condition, o.Awaits = api.PresumedDown, r.Owner

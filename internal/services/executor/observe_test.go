@@ -52,7 +52,7 @@ func suppose(c *Core, w *state.Record, facts string) {
 		"update-stop":  func() { runs(forUpdate, "stop") },
 		"update-start": func() { runs(forUpdate, "start") },
 		"task-stop":    func() { runs(forTask, "stop") },
-		"disarmed":     func() { c.st.DisarmedUntil = 9999 },
+		"disarmed":     func() { c.st.MaintenanceUntil = 9999 },
 		"inquorate":    func() { c.engine.quorum.Quorate = false },
 		"n1-away":      func() { c.engine.members = []cluster.NodeID{2, 3} },
 		"n2-away":      func() { c.engine.members = []cluster.NodeID{1, 3} },

@@ -67,7 +67,7 @@ func (jr *jobRunner) stranded(j *job, n *resource.Node) bool {
 // leftAlone reports whether a service is frozen or in maintenance mode. It needs no current state.
 func (jr *jobRunner) leftAlone(l *localService) bool {
 	return jr.disk.settings.Get(state.SettingFrozen, l.Name()).On ||
-		jr.disk.settings.Get(state.SettingDisarmed, "").Until > jr.clusterNow()
+		jr.disk.settings.Get(state.SettingMaintenance, "").Until > jr.clusterNow()
 }
 
 // mayRepair decides whether a check may repair a resource. A repair is a start, so only the owner may make one. What

@@ -144,7 +144,7 @@ func (rp *replicator) sendPair(l *localService, r *state.Record) {
 
 // resign confirms that this node is no longer the synchronous standby, once the state has revoked that (rule 2). The
 // primary may stop waiting for this node only after the confirmation, because until then this node might still promote
-// itself as an heir.
+// itself as a successor.
 func (rp *replicator) resign(l *localService, r *state.Record) {
 	pair := rp.st.Pairs.PairOf(r)
 	if pair.SyncStandby == rp.st.NodeName(rp.self.Node) && rp.st.Pairs.SyncState(r) == record.Revoked &&
@@ -267,7 +267,7 @@ func (rp *replicator) chooseSyncStandby(l *localService, r *state.Record, standb
 	rp.sequences.add(rp.sequences.routine(l), func(seq *sequence) {
 		was := l.waitsFor
 		l.waitKnown = false
-		end := seq.call(l.synchronous(), resource.ActionSync, func(x *resource.Copy) { x.SyncStandby = n.Name })
+		end := seq.call(l.synchronous(), resource.ActionSync, func(x *resource.Instance) { x.SyncStandby = n.Name })
 		if seq.canceled {
 			return
 		}
@@ -297,7 +297,7 @@ func (rp *replicator) observeFollowers(l *localService, r *state.Record) {
 	rp.sequences.add(rp.sequences.routine(l), func(seq *sequence) {
 		pair := rp.disk.pair(l.clone)
 		standby := pair.SyncStandby
-		end := seq.call(l.synchronous(), resource.ActionFollowers, func(x *resource.Copy) { x.SyncStandby = standby })
+		end := seq.call(l.synchronous(), resource.ActionFollowers, func(x *resource.Instance) { x.SyncStandby = standby })
 		l.observeAt = rp.now.Add(observeEvery)
 		if end.Exit != 0 {
 			// A primary that has just failed must keep its standby: that node is about to be promoted.
@@ -347,7 +347,7 @@ func (rp *replicator) lagging(l *localService, r *state.Record) (nodes []string)
 	before := l.behindSince
 	l.behindSince = map[string]time.Time{}
 	for _, x := range rp.st.RecordsOf(l.clone) {
-		id := rp.st.PolicyOf(x).CopyOn
+		id := rp.st.PolicyOf(x).InstanceOn
 		node := rp.st.NodeName(id)
 		current := func(f resource.Follower) bool { return f.Node == node && f.Lag+f.Backlog <= syncLag }
 		if id == rp.self.Node || slices.ContainsFunc(l.followers, current) {

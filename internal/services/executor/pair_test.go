@@ -97,7 +97,7 @@ func (b *bench) run() string {
 		case SaveSettings:
 			did, b.disk.onDisk, b.disk.saves = append(did, "save"), a.Settings, b.disk.saves+1
 		case RunAgent:
-			x, action := a.Call.Copy, a.Call.Action
+			x, action := a.Call.Instance, a.Call.Action
 			did = append(did, strings.TrimSpace(action+" "+x.SyncStandby))
 			if do := b.during[action]; do != nil {
 				do()
@@ -466,7 +466,7 @@ func TestPair_StandbyWhileDisarmed(t *testing.T) {
 	t.Parallel()
 	follows := func(switchover bool, then func(*bench)) func(*bench) any {
 		return func(b *bench) any {
-			b.st.DisarmedUntil, b.r.Finishing = b.now.Unix()+60, switchover
+			b.st.MaintenanceUntil, b.r.Finishing = b.now.Unix()+60, switchover
 			b.give(2, api.ServiceStarting)
 			b.pairs.advance()
 			b.r.Finishing = false

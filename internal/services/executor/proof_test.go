@@ -9,15 +9,15 @@ import (
 )
 
 // Each test here stands for a sentence of docs/adr/0045, which names it. As a rule node 1
-// is the owner O, node 2 the heir H, and node 3 the other node T.
+// is the owner O, node 2 the successor H, and node 3 the other node T.
 
-func aboutWeb(op state.HeirOp, heir cluster.NodeID) func(state.Stamp) []byte {
-	return state.HeirMsg{{Op: op, Service: "service:web", Heir: heir}}.Encode
+func aboutWeb(op state.SuccessorOp, successor cluster.NodeID) func(state.Stamp) []byte {
+	return state.SuccessorMsg{{Op: op, Service: "service:web", Successor: successor}}.Encode
 }
 
-func TestProof_NoSecondHeir(t *testing.T) {
+func TestProof_NoSecondSuccessor(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.proc(2).deaf = true
 	r.say(1, aboutWeb(state.OpAppoint, 3))
 	r.wantState(3, "web started on 1, heir 2")
@@ -45,7 +45,7 @@ func TestProof_Revoke(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			r := withHeir(t, 3)
+			r := withSuccessor(t, 3)
 			r.send(3, HypervisorWatching(false))
 			r.proc(2).deaf = true
 			tc.do(r)
@@ -56,10 +56,10 @@ func TestProof_Revoke(t *testing.T) {
 	}
 }
 
-func TestProof_OnlyTheHeirResignsOrClaims(t *testing.T) {
+func TestProof_OnlyTheSuccessorResignsOrClaims(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
-	for _, op := range []state.HeirOp{state.OpResign, state.OpClaim} {
+	r := withSuccessor(t, 3)
+	for _, op := range []state.SuccessorOp{state.OpResign, state.OpClaim} {
 		r.say(1, aboutWeb(op, 0))
 		r.say(3, aboutWeb(op, 0))
 		r.wantState(3, "web started on 1, heir 2")
@@ -68,16 +68,16 @@ func TestProof_OnlyTheHeirResignsOrClaims(t *testing.T) {
 
 func TestProof_ResignationCountsWhenSent(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.send(1, HypervisorWatching(false))
 	r.proc(2).deaf = true
 	r.ask(3, "restart", "web", 0)
 	r.want("1: stop web", "1: start web")
-	// The heir resigns when it hears of the stop. Then it hears that the service is started
+	// The successor resigns when it hears of the stop. Then it hears that the service is started
 	// again, with the same appointment.
 	r.still = true
 	r.hear(2)
-	if w := r.proc(2).st.Records["service:web"]; !w.HeirMayStart() {
+	if w := r.proc(2).st.Records["service:web"]; !w.SuccessorMayStart() {
 		t.Fatalf("not the situation to be tested: %s", w.Summary())
 	}
 	r.logOff(1)
@@ -86,7 +86,7 @@ func TestProof_ResignationCountsWhenSent(t *testing.T) {
 
 func TestProof_Claim(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.slow["2: start web"] = true
 	r.logOff(1)
 	r.want("2: start web")
@@ -101,7 +101,7 @@ func TestProof_Claim(t *testing.T) {
 
 func TestProof_NotWithoutAProof(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 5)
+	r := withSuccessor(t, 5)
 	r.logOff(4)
 	r.want()
 	r.fail(1, 4)
@@ -125,7 +125,7 @@ func TestProof_NotFromAnotherRing(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			r := withHeir(t, 3)
+			r := withSuccessor(t, 3)
 			next := r.nextRing(r.in)
 			for _, i := range tc.heard {
 				r.sendAll(next[i])
@@ -141,7 +141,7 @@ func TestProof_NotFromAnotherRing(t *testing.T) {
 
 func TestProof_OwnerThatBootsIsAnotherNode(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.cutPower(1)
 	r.quit(1, cluster.Died)
 	// Node 1 comes back and is told to start the service. It is no longer the appointer.
@@ -155,16 +155,16 @@ func TestProof_OwnerThatBootsIsAnotherNode(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if w := st.Records["service:web"]; w.Summary() != "web starting on 1, heir 2 revoked" || !w.WaitsForHeir() {
-		t.Errorf("%s; waits for the heir: %v", w.Summary(), w.WaitsForHeir())
+	if w := st.Records["service:web"]; w.Summary() != "web starting on 1, heir 2 revoked" || !w.WaitsForSuccessor() {
+		t.Errorf("%s; waits for the heir: %v", w.Summary(), w.WaitsForSuccessor())
 	}
 }
 
 // toldToStart returns a cluster in which node 3 waits to start web, because node 2 hears
-// nothing and is still its heir.
+// nothing and is still its successor.
 func toldToStart(t *testing.T) *rig {
 	t.Helper()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.sendAll(HypervisorWatching(false))
 	r.proc(2).deaf = true
 	r.ask(3, "stop", "web", 0)
@@ -173,21 +173,21 @@ func toldToStart(t *testing.T) *rig {
 	return r
 }
 
-func TestProof_OthersWaitForTheHeir(t *testing.T) {
+func TestProof_OthersWaitForTheSuccessor(t *testing.T) {
 	t.Parallel()
 	r := toldToStart(t)
-	r.wait(state.HeirLease)
+	r.wait(state.SuccessorLease)
 	r.wantState(3, "web starting on 3, heir 2")
 	r.want()
 	r.hear(2)
 	r.want("3: start web")
 }
 
-// refusedClaim returns a cluster in which node 2 has started web as its heir, without knowing
+// refusedClaim returns a cluster in which node 2 has started web as its successor, without knowing
 // that it was disabled. The claim has not arrived.
 func refusedClaim(t *testing.T) *rig {
 	t.Helper()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.proc(2).deaf = true
 	r.ask(3, "disable", "web", 0)
 	r.logOff(1)
@@ -196,7 +196,7 @@ func refusedClaim(t *testing.T) *rig {
 	return r
 }
 
-func TestProof_HeirResignsAfterItsStop(t *testing.T) {
+func TestProof_SuccessorResignsAfterItsStop(t *testing.T) {
 	t.Parallel()
 	r := refusedClaim(t)
 	r.slow["2: stop web"] = true
@@ -210,7 +210,7 @@ func TestProof_HeirResignsAfterItsStop(t *testing.T) {
 	r.want("3: start web")
 }
 
-func TestProof_HeirThatCannotStopReboots(t *testing.T) {
+func TestProof_SuccessorThatCannotStopReboots(t *testing.T) {
 	t.Parallel()
 	r := refusedClaim(t)
 	r.fails["2: stop web"] = true
@@ -219,7 +219,7 @@ func TestProof_HeirThatCannotStopReboots(t *testing.T) {
 	r.wantState(3, "web disabled, heir 2 revoked")
 }
 
-func TestProof_HeirIsFenced(t *testing.T) {
+func TestProof_SuccessorIsFenced(t *testing.T) {
 	t.Parallel()
 	for name, release := range map[string]func(r *rig){
 		"fenced": func(r *rig) { r.fence(2) },
@@ -241,9 +241,9 @@ func TestProof_HeirIsFenced(t *testing.T) {
 	}
 }
 
-func TestProof_HeirLeavesInOrder(t *testing.T) {
+func TestProof_SuccessorLeavesInOrder(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 5)
+	r := withSuccessor(t, 5)
 	r.fail(1) // the owner must not be a witness
 	r.quit(2, cluster.Left)
 	r.wantState(3, "web started on 1")
@@ -255,9 +255,9 @@ func TestProof_HeirLeavesInOrder(t *testing.T) {
 	r.wantState(3, "web disabled, heir 2 revoked")
 }
 
-func TestProof_OwnerOutlivesTheHeirsProcess(t *testing.T) {
+func TestProof_OwnerOutlivesTheSuccessorsProcess(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.proc(1).deaf, r.still = true, true
 	view := r.view(r.remove(cluster.Died, 2)...)
 	r.send(3, view)
@@ -267,13 +267,13 @@ func TestProof_OwnerOutlivesTheHeirsProcess(t *testing.T) {
 	r.hear(1)
 	r.wantState(3, "web started on 1")
 
-	r = withHeir(t, 3)
+	r = withSuccessor(t, 3)
 	r.fail(2)
 	r.wait(time.Second)
-	r.wantState(3, "web started on 1, heir 2 revoked") // a failed heir may be cut off, and alive
+	r.wantState(3, "web started on 1, heir 2 revoked") // a failed successor may be cut off, and alive
 }
 
-// The appointment reaches the owner and the heir, and then these two are cut off.
+// The appointment reaches the owner and the successor, and then these two are cut off.
 func TestProof_MissedAppointment(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 5, web)
@@ -294,10 +294,10 @@ func TestProof_MissedAppointment(t *testing.T) {
 	r.want("3: start web")
 }
 
-func TestProof_PausedHeir(t *testing.T) {
+func TestProof_PausedSuccessor(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
-	r.pause(state.HeirLease / 2)
+	r := withSuccessor(t, 3)
+	r.pause(state.SuccessorLease / 2)
 	r.logOff(1)
 	r.wait(time.Second)
 	r.want()
@@ -305,7 +305,7 @@ func TestProof_PausedHeir(t *testing.T) {
 	r.want("2: start web")
 }
 
-func TestProof_LateHeir(t *testing.T) {
+func TestProof_LateSuccessor(t *testing.T) {
 	t.Parallel()
 	r := toldToStart(t)
 	r.logOff(1)

@@ -53,7 +53,7 @@ func (rt *readinessTracker) mayHaveToTake(r *state.Record) bool {
 		return false
 	}
 	p := rt.st.PolicyOf(r)
-	return !rt.runsHere(r) && p.CopyOf == "" && rt.st.Policy.Domain(p.Domain).Allows(rt.self.Node)
+	return !rt.runsHere(r) && p.InstanceOf == "" && rt.st.Policy.Domain(p.Domain).Allows(rt.self.Node)
 }
 
 func (rt *readinessTracker) runsHere(r *state.Record) bool {
@@ -142,13 +142,13 @@ func (rr *reporter) PortsToCheck() (all []ServicePort) {
 			continue
 		}
 		for _, port := range rr.Ports(r.Name) {
-			x := ServicePort{Service: cmp.Or(p.CopyOf, r.Name), Port: port}
+			x := ServicePort{Service: cmp.Or(p.InstanceOf, r.Name), Port: port}
 			x.Listens = slices.Contains(r.HealthCheck.Report.Ports, port)
-			if n := rr.st.Node(r.Owner); p.CopyOf == "" && n != nil && n.Alive() && !n.Readiness.Checking {
+			if n := rr.st.Node(r.Owner); p.InstanceOf == "" && n != nil && n.Alive() && !n.Readiness.Checking {
 				x.OnOwner = n.Readiness.Firewall.Port(r.Name, port).Access
 			}
 			key := ServicePort{Service: x.Service, Port: port}
-			if i, isCopy := seen[key]; isCopy {
+			if i, isInstance := seen[key]; isInstance {
 				all[i].Listens = all[i].Listens || x.Listens
 			} else {
 				seen[key], all = len(all), append(all, x)

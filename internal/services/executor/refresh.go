@@ -61,9 +61,9 @@ func (seq *sequence) probe(n *resource.Node) AgentEnded {
 	if !has {
 		return failure("its agent has no status check")
 	}
-	call.Probe, call.Copy = true, seq.owner.services.describeCopy(seq.copy)
-	if call.Copy != nil {
-		call.Copy.Probe = true
+	call.Probe, call.Instance = true, seq.owner.services.describeCopy(seq.copy)
+	if call.Instance != nil {
+		call.Instance.Probe = true
 	}
 	return seq.run(call)
 }

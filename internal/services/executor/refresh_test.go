@@ -316,7 +316,7 @@ func TestRefresh_OwnerChecksAfterwards(t *testing.T) {
 	r.request(1, state.Refresh{Service: "service:data@n1"})
 	probe := r.calls["1: status a"].Call
 	r.end("1: status a")
-	if check := r.calls["1: status a"].Call; !probe.Probe || !probe.Copy.Probe || check.Probe {
+	if check := r.calls["1: status a"].Call; !probe.Probe || !probe.Instance.Probe || check.Probe {
 		t.Errorf("the probe is %+v, and the last check %+v", probe, check)
 	}
 }

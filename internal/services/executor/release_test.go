@@ -13,15 +13,15 @@ import (
 
 func TestRelease_WithoutQuorum(t *testing.T) {
 	t.Parallel()
-	for _, leaver := range []cluster.NodeID{1, 2} { // the owner, and the heir
-		r := withHeir(t, 4)
+	for _, leaver := range []cluster.NodeID{1, 2} { // the owner, and the successor
+		r := withSuccessor(t, 4)
 		r.fail(3, 4)
 		r.send(leaver, Shutdown{})
 		r.quit(leaver, cluster.Left)
 		r.boot(3, 4)
 		r.sendAll(NodeSafe{Node: leaver, Ring: r.ring.Seq, Left: true})
 		if w := r.proc(3).st.Records["service:web"]; w.State != api.ServiceStarted || w.Owner == leaver ||
-			w.Heir == leaver {
+			w.Successor == leaver {
 			t.Errorf("node %d has left: %s", leaver, w.Summary())
 		}
 	}
@@ -74,7 +74,7 @@ func TestFailedStop_IsTriedAgain(t *testing.T) {
 	r.want("1: start web")
 }
 
-func TestFailedStop_HeirResignsAnyway(t *testing.T) {
+func TestFailedStop_SuccessorResignsAnyway(t *testing.T) {
 	t.Parallel()
 	r := cleanedByHand(t)
 	r.ask(3, "enable", "web", 3)

@@ -97,8 +97,8 @@ func (r *rig) confText(version int, services string) string {
 		version, nodes, order, only, services)
 }
 
-// withHeir returns a cluster in which node 1 runs web, and node 2 is its heir.
-func withHeir(t *testing.T, n int) *rig {
+// withSuccessor returns a cluster in which node 1 runs web, and node 2 is its successor.
+func withSuccessor(t *testing.T, n int) *rig {
 	t.Helper()
 	r := newRig(t, n, web)
 	r.watch()
@@ -174,7 +174,7 @@ func (r *rig) runAgent(node string, a RunAgent) []Event {
 	_, name, _ := strings.Cut(a.Call.Node.ID(), ":")
 	line := node + a.Call.Action + " " + name
 	r.calls[line] = a
-	if a.Call.Action == "start" && a.Call.Copy == nil {
+	if a.Call.Action == "start" && a.Call.Instance == nil {
 		for other := range r.runs {
 			if other[3:] == name && other != node+name {
 				r.t.Errorf("%q while it runs on node %c; the log:\n%s", line, other[0], strings.Join(r.log, "\n"))
@@ -189,7 +189,7 @@ func (r *rig) runAgent(node string, a RunAgent) []Event {
 		r.running[line] = a.ID
 		return nil
 	}
-	if a.Call.Probe && a.Call.Copy == nil && !r.runs[node+name] && r.proc(cluster.NodeID(node[0]-'0')).Ready() {
+	if a.Call.Probe && a.Call.Instance == nil && !r.runs[node+name] && r.proc(cluster.NodeID(node[0]-'0')).Ready() {
 		return []Event{AgentEnded{ID: a.ID, Exit: 7}} // for a refresh
 	}
 	return []Event{r.ended(line, a.ID)}

@@ -79,7 +79,7 @@ func (rm *roleManager) promote(seq *sequence, role *localService) AgentEnded {
 			continue
 		}
 		rm.log(platform.LevelNotice, role.Name(), "Promoting %s of %s", n.ID(), l.Name())
-		end := seq.call(n, resource.ActionPromote, func(x *resource.Copy) { x.SyncStandby = standby })
+		end := seq.call(n, resource.ActionPromote, func(x *resource.Instance) { x.SyncStandby = standby })
 		if end.Exit != 0 {
 			return end
 		}
@@ -147,7 +147,7 @@ func (rm *roleManager) demoteOrStop(seq *sequence) AgentEnded {
 	rm.log(platform.LevelErr, l.Name(), "Stopping %s because it could not be demoted: %s", l.Name(), end.Reason)
 	why := "it could not be demoted: " + end.Reason
 	stopped := resource.OperateNode(resource.Stop, l.Tree(), resource.Shell{Run: func(call resource.Call) int {
-		call.Copy = rm.services.describeCopy(l)
+		call.Instance = rm.services.describeCopy(l)
 		x := seq.run(call)
 		if x.Exit != 0 {
 			end = x
@@ -179,7 +179,7 @@ func (rm *roleManager) becomePrimary(seq *sequence, r *state.Record) AgentEnded 
 	if switchover { // With a new pair that is not on the disk, it could not go back. So the disk is tried first.
 		rm.disk.write(false)
 	}
-	reached := seq.call(l.synchronous(), resource.ActionReach, func(x *resource.Copy) { x.Position = position })
+	reached := seq.call(l.synchronous(), resource.ActionReach, func(x *resource.Instance) { x.Position = position })
 	if reached.Exit != 0 {
 		return reached
 	}
@@ -207,7 +207,7 @@ func (rm *roleManager) becomePrimary(seq *sequence, r *state.Record) AgentEnded 
 }
 
 // mayBePrimary reports whether the local copy is promotable according to the newest pair that this node knows. If the
-// others do not know that pair yet, this node has made it: either as an heir whose first promotion has failed, or to
+// others do not know that pair yet, this node has made it: either as a successor whose first promotion has failed, or to
 // give the role back. The pair's primary tells the two cases apart.
 func (rm *roleManager) mayBePrimary(r *state.Record) bool {
 	if rm.disk.pairUnsent(r) {

@@ -145,7 +145,7 @@ func BenchmarkScale(b *testing.B) {
 	note := func(unit string) { times[unit] = append(times[unit], f.slowest()) }
 	for i := 0; b.Loop(); i = (i + 1) % 32 {
 		f.now = f.now.Add(time.Second)
-		f.send(HypervisorWatching(true)) // every service gets an heir
+		f.send(HypervisorWatching(true)) // every service gets a successor
 		f.finish(b)
 		lost := f.cores[i].self
 		f.cores = slices.Delete(f.cores, i, i+1)

@@ -373,8 +373,8 @@ func (p *play) show() {
 		if s.Role == api.RolePromoted {
 			flags += ", promoted"
 		}
-		if s.Heir != "" {
-			flags += ", heir " + s.Heir
+		if s.Successor != "" {
+			flags += ", heir " + s.Successor
 		}
 		fmt.Fprintf(&p.out, "    %-16s %-6s %s%s\n", s.Name, owner, s.StateName, flags)
 	}
@@ -414,7 +414,7 @@ func (p *play) ask(w []string) {
 		"lock": state.Lock{}, "unlock": state.Unlock{}, "query": state.QueryLock{},
 		"idle":    state.AssumeIdle{Node: o.Node, RequestedBy: subject},
 		"standby": state.Standby{Node: o.Node}, "active": state.EndStandby{Node: o.Node},
-		"disarm": state.Disarm{RequestedBy: subject, Until: until}, "arm": state.Arm{},
+		"disarm": state.BeginMaintenance{RequestedBy: subject, Until: until}, "arm": state.EndMaintenance{},
 		"preview": state.Preview{}, "drain": state.Standby{Node: o.Node, Temporary: true},
 	}[w[1]]
 	if r == nil {
@@ -548,11 +548,11 @@ func (a *actor) Agent(x executor.RunAgent) rgmanager.Agent {
 			}
 		}
 		end, detail := executor.AgentEnded{Exit: exit}, ""
-		if x.Call.Copy != nil {
+		if x.Call.Instance != nil {
 			end, detail = a.runCopy(x.Call, exit)
 			exit = end.Exit
 		}
-		if x.Call.Copy == nil && exit == 0 {
+		if x.Call.Instance == nil && exit == 0 {
 			exit = a.runFound(x.Call)
 		}
 		told = told && !x.Call.Probe && detail != repeated

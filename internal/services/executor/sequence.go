@@ -133,7 +133,7 @@ func (seq *sequence) run(call resource.Call) AgentEnded {
 	}
 	seq.runID = sq.newRunID()
 	sq.do(RunAgent{ID: seq.runID, Service: seq.copy.Name(), Call: call,
-		FailureExpected: call.Probe || call.Copy.Probe})
+		FailureExpected: call.Probe || call.Instance.Probe})
 	for seq.runID != 0 {
 		if !seq.yield(struct{}{}) {
 			return AgentEnded{Exit: 1}
@@ -144,17 +144,17 @@ func (seq *sequence) run(call resource.Call) AgentEnded {
 
 // call runs an action of a resource, with what change adds to the facts about the copies. change may be nil. An action
 // that the agent lacks succeeds.
-func (seq *sequence) call(n *resource.Node, action string, change func(*resource.Copy)) AgentEnded {
+func (seq *sequence) call(n *resource.Node, action string, change func(*resource.Instance)) AgentEnded {
 	call, has := n.CallFor(action)
 	if !has {
 		return AgentEnded{}
 	}
-	call.Copy = seq.owner.services.describeCopy(seq.copy)
+	call.Instance = seq.owner.services.describeCopy(seq.copy)
 	if action == "status" {
 		call.Enforced = n.EnforceTimeouts
 	}
 	if change != nil {
-		change(call.Copy)
+		change(call.Instance)
 	}
 	end := seq.run(call)
 	if action == "status" {

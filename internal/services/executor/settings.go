@@ -29,8 +29,8 @@ type settingsStore struct {
 // adopting reports whether an adoption is open, as far as this node knows.
 func (ss *settingsStore) adopting() bool {
 	var newest state.Settings
-	newest.Merge(ss.settings.Get(state.SettingDisarmed, ""), ss.st.Settings.Get(state.SettingDisarmed, ""))
-	return newest.Get(state.SettingDisarmed, "").Until == api.AdoptionEnd
+	newest.Merge(ss.settings.Get(state.SettingMaintenance, ""), ss.st.Settings.Get(state.SettingMaintenance, ""))
+	return newest.Get(state.SettingMaintenance, "").Until == api.AdoptionEnd
 }
 
 // save saves the settings of the state if they have changed. Until this node has joined, the state may lack some that
@@ -62,7 +62,7 @@ func (ss *settingsStore) save() {
 // only known from another node's disk gets none: this node may have saved a later one, and lost it.
 func (ss *settingsStore) receipt(r *state.Record) (x state.Setting, due bool) {
 	pair, self := ss.st.Pairs.PairOf(r), ss.st.NodeName(ss.self.Node)
-	x = state.Setting{What: state.SettingReceipt, Name: resource.CopyName(pair.Service, self), On: true,
+	x = state.Setting{What: state.SettingReceipt, Name: resource.InstanceName(pair.Service, self), On: true,
 		MadeAt: pair.Counter, Revision: pair.Revision}
 	return x, pair.Claimant() != "" && pair.Primary != self && ss.Ready() && ss.st.Pairs.FirstHand(r)
 }

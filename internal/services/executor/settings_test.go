@@ -43,16 +43,16 @@ func TestSettings_Disarmed(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	disarm := func() {
-		r.send(1, Client{ID: 1, Request: state.Disarm{RequestedBy: "anna", Until: r.now.Unix() + 30}})
+		r.send(1, Client{ID: 1, Request: state.BeginMaintenance{RequestedBy: "anna", Until: r.now.Unix() + 30}})
 		r.rebootAll(3, 2, 1)
 		r.wantState(3, "web stopped")
-		if st := r.proc(3).Status(); st.DisarmedUntil != r.now.Unix()+30 || st.Disarmed != "anna" {
-			t.Errorf("disarmed until %d by %q", st.DisarmedUntil, st.Disarmed)
+		if st := r.proc(3).Status(); st.MaintenanceUntil != r.now.Unix()+30 || st.MaintenanceBy != "anna" {
+			t.Errorf("disarmed until %d by %q", st.MaintenanceUntil, st.MaintenanceBy)
 		}
 	}
 	disarm()
 	r.fail(3)
-	r.request(1, state.Arm{})
+	r.request(1, state.EndMaintenance{})
 	r.rebootAll(3, 2, 1)
 	r.wantState(3, "web started on 1")
 	disarm()
@@ -121,7 +121,7 @@ func TestSettings_DisarmedIsAdopted(t *testing.T) {
 	for seconds, want := range []string{"", "adopted, due for a check"} {
 		_, p, l, _ := owner(t, webWithScripts)
 		until := p.now.Unix() + int64(seconds)
-		p.disk.settings = state.Settings{{What: state.SettingDisarmed, On: true, MadeAt: 1, Until: until}}
+		p.disk.settings = state.Settings{{What: state.SettingMaintenance, On: true, MadeAt: 1, Until: until}}
 		p.joiner.adoptDone(l, false)
 		due, _ := l.Tree().Due(p.now)
 		if got := words(l.Started(), "adopted", due == 0, "due for a check"); got != want {

@@ -27,7 +27,7 @@ func TestReadiness_WhichResultCounts(t *testing.T) {
 		{func(c *Core) { c.st.Records[name].Owner = 2 }, ""},
 		{func(c *Core) { c.st.Records[name].State = api.ServiceDisabled }, ""},
 		{func(c *Core) { c.st.PolicyOf(c.st.Records[name]).Domain = "only1" }, ""},
-		{func(c *Core) { c.st.PolicyOf(c.st.Records[name]).CopyOf = "service:x" }, ""},
+		{func(c *Core) { c.st.PolicyOf(c.st.Records[name]).InstanceOf = "service:x" }, ""},
 		{func(c *Core) { delete(c.st.Records, name) }, ""},
 		{func(c *Core) { delete(c.conf.tree, name) }, ""},
 	} {

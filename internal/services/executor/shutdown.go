@@ -101,7 +101,7 @@ func (lv *leaver) handOver(me *state.Node) bool {
 			return false
 		}
 		if r.AppointedBy == lv.self.Node && r.Owner != lv.self.Node {
-			return false // only this node can dismiss the heir
+			return false // only this node can dismiss the successor
 		}
 	}
 	return true
@@ -119,14 +119,14 @@ func (lv *leaver) leaveRefusedGroup() {
 // sendRelease sends the last message of this process, a ReleaseMsg, and reports whether the process may leave. It
 // first stops what may have come here unnoticed: a virtual machine, or anything before the first join.
 func (lv *leaver) sendRelease() bool {
-	if lv.shutdown.keepServices || lv.engine.lost || lv.conf.current == nil || !lv.IsOwnerOrHeir() {
+	if lv.shutdown.keepServices || lv.engine.lost || lv.conf.current == nil || !lv.IsOwnerOrSuccessor() {
 		return true
 	}
 	var m state.ReleaseMsg
 	busy := false
 	for _, r := range lv.st.OrderedRecords() {
 		l := lv.services.locals[r.Name]
-		if r.Owner != lv.self.Node && r.Heir != lv.self.Node || l == nil || l.Tree() == nil || l.PossiblyRunning() {
+		if r.Owner != lv.self.Node && r.Successor != lv.self.Node || l == nil || l.Tree() == nil || l.PossiblyRunning() {
 			continue
 		}
 		sure := lv.join.initialized && !l.Tree().KeepOnAdd()

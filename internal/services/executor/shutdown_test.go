@@ -77,7 +77,7 @@ func TestShutdown_Services(t *testing.T) {
 		{"it has asked", []change{leaving}, "waits"},
 		{"a frozen service stays", []change{leaving, frozen}, "leaves"},
 		{"also one with an heir",
-			[]change{leaving, frozen, func(_ *Core, r *state.Record) { r.Heir, r.AppointedBy = 2, 1 }}, "leaves"},
+			[]change{leaving, frozen, func(_ *Core, r *state.Record) { r.Successor, r.AppointedBy = 2, 1 }}, "leaves"},
 		{"alone, it waits for its stops", []change{alone}, "waits"},
 		{"unless it has no configuration",
 			[]change{alone, func(c *Core, _ *state.Record) { c.conf.current = nil }}, "leaves"},

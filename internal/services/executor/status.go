@@ -29,9 +29,9 @@ func (rr *reporter) Status() Status {
 	s := rr.st
 	st := Status{Self: rr.self.Node, Current: rr.current(), Quorate: rr.quorate(), Locked: s.Locked,
 		Ring: rr.engine.view.Ring.Seq, ConfigVersion: int(s.Policy.Version),
-		Disarmed: s.DisarmedBy}
-	if s.DisarmedUntil != 0 {
-		st.DisarmedUntil = api.ShiftEnd(time.Unix(s.DisarmedUntil, 0), rr.clockOffset()).Unix()
+		MaintenanceBy: s.MaintenanceBy}
+	if s.MaintenanceUntil != 0 {
+		st.MaintenanceUntil = api.ShiftEnd(time.Unix(s.MaintenanceUntil, 0), rr.clockOffset()).Unix()
 	}
 	for _, n := range s.Nodes {
 		waiting := false
@@ -73,8 +73,8 @@ func (rr *reporter) serviceStatuses(s *state.State, now time.Time) (all []api.Se
 		g := api.Service{
 			Name: r.Name, State: r.State, StateName: r.State.String(), Flags: r.Flags,
 			Owner: r.Owner, OwnerName: name(r.Owner), LastOwner: r.LastOwner, LastOwnerName: name(r.LastOwner),
-			Restarts: r.Restarts, Reason: r.FailureReason, Heir: name(r.Heir),
-			CopyOf: s.PolicyOf(r).CopyOf, CopyOn: name(s.PolicyOf(r).CopyOn), Role: s.Promotion.Role(r),
+			Restarts: r.Restarts, Reason: r.FailureReason, Successor: name(r.Successor),
+			InstanceOf: s.PolicyOf(r).InstanceOf, InstanceOn: name(s.PolicyOf(r).InstanceOn), Role: s.Promotion.Role(r),
 			Failures: s.Failures.FailuresOf(r, now.Unix()), Missing: r.Lack.Subtrees, StopFailedOn: r.StopFailedOn,
 			Health: s.HealthChecks.Of(r),
 		}
@@ -166,10 +166,10 @@ type Status struct {
 	Locked  bool
 	// OldestMember says that this node has been a working member for longer than all others. Only Report sets it.
 	OldestMember bool
-	// DisarmedUntil is in Unix seconds, 0 for armed; Disarmed says who wanted
+	// MaintenanceUntil is in Unix seconds, 0 for armed; Disarmed says who wanted
 	// it, and why.
-	DisarmedUntil int64
-	Disarmed      string
+	MaintenanceUntil int64
+	MaintenanceBy    string
 	// Ring is the sequence of the ring of the last view.
 	Ring          uint64
 	ConfigVersion int
@@ -182,8 +182,8 @@ func (st Status) Merge(es cluster.Status, conf *config.Config) *api.Status {
 	out := api.FromCluster(es, conf)
 	out.GroupMember, out.Locked, out.ConfigVersion, out.SendsAlerts = true, st.Locked, st.ConfigVersion,
 		st.OldestMember
-	if st.DisarmedUntil != 0 {
-		out.DisarmedUntil, out.DisarmedBy = time.Unix(st.DisarmedUntil, 0).UTC(), st.Disarmed
+	if st.MaintenanceUntil != 0 {
+		out.MaintenanceUntil, out.MaintenanceBy = time.Unix(st.MaintenanceUntil, 0).UTC(), st.MaintenanceBy
 	}
 	for _, n := range st.Nodes {
 		for i := range out.Nodes {
@@ -240,8 +240,8 @@ func (rr *reporter) Version() uint8 { return rr.st.Version }
 // FullName returns the name of a service or virtual machine with its type.
 func (rr *reporter) FullName(name string) string { return rr.st.FullName(name) }
 
-// Copies returns the names of the copies of a service, or nil if it has none.
-func (rr *reporter) Copies(service string) (names []string) {
+// Instances returns the names of the copies of a service, or nil if it has none.
+func (rr *reporter) Instances(service string) (names []string) {
 	for _, r := range rr.st.RecordsOf(service) {
 		if r.Name != service {
 			names = append(names, r.Name)

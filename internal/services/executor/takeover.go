@@ -15,22 +15,22 @@ import (
 )
 
 const (
-	// appointEvery is the shortest time between two reviews of this node's heirs. Ours.
+	// appointEvery is the shortest time between two reviews of this node's successors. Ours.
 	appointEvery = 250 * time.Millisecond
-	// heirPatience is how long a task waits for an heir before the log says so. Ours:
-	// an heir that works resigns within milliseconds.
-	heirPatience = 2 * time.Second
+	// successorPatience is how long a task waits for a successor before the log says so. Ours:
+	// a successor that works resigns within milliseconds.
+	successorPatience = 2 * time.Second
 )
 
-// heirs is this node's part in the appointments (record.Appointment). As an owner it appoints and dismisses heirs. As
-// an heir it starts a service before corosync has noticed that the owner is gone.
+// successors is this node's part in the appointments (record.Appointment). As an owner it appoints and dismisses successors. As
+// a successor it starts a service before corosync has noticed that the owner is gone.
 //
-//   - An heir starts a service only if the owner is proven off in the present ring, and the proof arrived during its
+//   - A successor starts a service only if the owner is proven off in the present ring, and the proof arrived during its
 //     lease.
-//   - An heir does not resign while the service may be running here unknown to the state, because the appointment is
+//   - A successor does not resign while the service may be running here unknown to the state, because the appointment is
 //     all that keeps the others from starting it.
 //   - Once it has sent its resignation, it does not use the appointment.
-type heirs struct {
+type successors struct {
 	*node
 	disk     *settingsStore
 	services *serviceTable
@@ -39,7 +39,7 @@ type heirs struct {
 
 	// hypervisorWatching is the last HypervisorWatching event.
 	hypervisorWatching bool
-	// needsReview says that the heirs of this node's services need a review, and reviewAt is the earliest time for it.
+	// needsReview says that the successors of this node's services need a review, and reviewAt is the earliest time for it.
 	needsReview bool
 	reviewAt    time.Time
 	// resigning are the services whose resignation or dismissal has not come back yet.
@@ -48,7 +48,7 @@ type heirs struct {
 	dismissAt time.Time
 }
 
-// takeover is a start that this node has made as an heir, until the cluster has its result.
+// takeover is a start that this node has made as a successor, until the cluster has its result.
 type takeover struct {
 	owner     cluster.NodeID // the node that was proven off
 	ring      uint64         // the ring in which that was proven
@@ -67,8 +67,8 @@ func (t *takeover) String() string {
 		t.endedAt.Sub(t.offAt).Seconds(), lead.Seconds(), word)
 }
 
-// advance appoints heirs for this node's services, and claims or resigns those that it is heir to.
-func (hs *heirs) advance() {
+// advance appoints successors for this node's services, and claims or resigns those that it is successor to.
+func (hs *successors) advance() {
 	if hs.shutdown.left {
 		return
 	}
@@ -79,30 +79,30 @@ func (hs *heirs) advance() {
 		}
 	}
 	hs.leases.sendHeartbeat()
-	mayResign := hs.agenda.all || hs.agenda.heirs
+	mayResign := hs.agenda.all || hs.agenda.successors
 	mayClaim := len(hs.offProofs) > 0
 	mayDismiss := !hs.dismissAt.IsZero() && !hs.now.Before(hs.dismissAt)
 	if !mayResign && !mayClaim && !mayDismiss {
 		return
 	}
-	hs.agenda.heirs = false
+	hs.agenda.successors = false
 	hs.dismissAt = time.Time{} // the loop finds the next one
-	var m state.HeirMsg
+	var m state.SuccessorMsg
 	for _, r := range hs.st.OrderedRecords() {
 		if hs.resigning[r.Name] {
 			continue
 		}
 		switch {
-		case r.Heir == hs.self.Node:
-			op, due := hs.actAsHeir(hs.services.get(r.Name), r)
+		case r.Successor == hs.self.Node:
+			op, due := hs.actAsSuccessor(hs.services.get(r.Name), r)
 			if due {
-				m = append(m, state.HeirItem{Op: op, Service: r.Name})
+				m = append(m, state.SuccessorItem{Op: op, Service: r.Name})
 			}
-		case hs.heldUpByHeir(r):
+		case hs.heldUpBySuccessor(r):
 			at := hs.leases.dismissibleAt(r)
 			if !hs.now.Before(at) {
 				hs.resigning[r.Name] = true
-				m = append(m, state.HeirItem{Op: state.OpDismiss, Service: r.Name, Heir: r.Heir})
+				m = append(m, state.SuccessorItem{Op: state.OpDismiss, Service: r.Name, Successor: r.Successor})
 			} else if hs.dismissAt.IsZero() || at.Before(hs.dismissAt) {
 				hs.dismissAt = at
 			}
@@ -114,40 +114,40 @@ func (hs *heirs) advance() {
 }
 
 // review returns what has to change in the appointments of this node's services.
-func (hs *heirs) review() (m state.HeirMsg) {
+func (hs *successors) review() (m state.SuccessorMsg) {
 	var owned, inheritable []*state.Record
 	for _, r := range hs.st.OrderedRecords() {
 		if !hs.owns(r) || r.State != api.ServiceStarted {
 			continue
 		}
 		owned = append(owned, r)
-		if hs.hypervisorWatching && hs.st.Heirs.MayHaveHeir(r) {
+		if hs.hypervisorWatching && hs.st.Successors.MayHaveSuccessor(r) {
 			inheritable = append(inheritable, r)
 		}
 	}
-	heirs := hs.st.Heirs.PlanHeirs(hs.self.Node, inheritable)
+	successors := hs.st.Successors.PlanSuccessors(hs.self.Node, inheritable)
 	for _, r := range owned {
-		want := heirs[r.Name]
-		if want == r.Heir {
+		want := successors[r.Name]
+		if want == r.Successor {
 			continue
 		}
 		switch {
-		case r.Heir == 0:
-			m = append(m, state.HeirItem{Op: state.OpAppoint, Service: r.Name, Heir: want})
-		case r.HeirMayStart():
-			m = append(m, state.HeirItem{Op: state.OpRevoke, Service: r.Name})
+		case r.Successor == 0:
+			m = append(m, state.SuccessorItem{Op: state.OpAppoint, Service: r.Name, Successor: want})
+		case r.SuccessorMayStart():
+			m = append(m, state.SuccessorItem{Op: state.OpRevoke, Service: r.Name})
 		}
 	}
 	return m
 }
 
-// actAsHeir resigns or takes a service over, and returns what to tell the others.
-func (hs *heirs) actAsHeir(l *localService, r *state.Record) (op state.HeirOp, due bool) {
+// actAsSuccessor resigns or takes a service over, and returns what to tell the others.
+func (hs *successors) actAsSuccessor(l *localService, r *state.Record) (op state.SuccessorOp, due bool) {
 	if l.takeover != nil {
 		return 0, false
 	}
 	switch {
-	case !r.HeirMayStart():
+	case !r.SuccessorMayStart():
 		// The appointment is what tells the others that the service may be running here. It must last until that
 		// is over, or the record says so in another way.
 		failedStopKnown := l.LeftToAdmin() || r.StopFailedOn == hs.self.Node
@@ -168,17 +168,17 @@ func (hs *heirs) actAsHeir(l *localService, r *state.Record) (op state.HeirOp, d
 }
 
 // mayInherit reports whether the rules of placement let this node start a service now.
-func (hs *heirs) mayInherit(l *localService, r *state.Record) bool {
+func (hs *successors) mayInherit(l *localService, r *state.Record) bool {
 	if l.PossiblyRunning() || l.job != nil || hs.shutdown.requested || hs.conf.next != nil {
 		return false
 	}
-	return hs.st.Heirs.MayHaveHeir(r) && hs.st.Heirs.MayTakeOver(r, hs.me(), hs.services.takingOver) &&
+	return hs.st.Successors.MayHaveSuccessor(r) && hs.st.Successors.MayTakeOver(r, hs.me(), hs.services.takingOver) &&
 		hs.dependencyRuns(r)
 }
 
 // awaitsTakeover reports whether a start must wait, because this node has taken over a service that must not run
 // beside it. The state can put the two in order only when it has heard of that.
-func (hs *heirs) awaitsTakeover(r *state.Record) bool {
+func (hs *successors) awaitsTakeover(r *state.Record) bool {
 	_, apart := hs.st.PolicyOf(r).Required()
 	return r.Task == record.TaskStart &&
 		slices.ContainsFunc(slices.Concat(apart, hs.st.Constraints.Excluding(r)), hs.services.takingOver)
@@ -186,7 +186,7 @@ func (hs *heirs) awaitsTakeover(r *state.Record) bool {
 
 // dependencyRuns reports whether the services that r needs are known to be running, and those that it excludes are not
 // running here.
-func (hs *heirs) dependencyRuns(r *state.Record) bool {
+func (hs *successors) dependencyRuns(r *state.Record) bool {
 	p := hs.st.PolicyOf(r)
 	for _, name := range p.Depend {
 		d := hs.st.Records[name]
@@ -218,8 +218,8 @@ func (hs *heirs) dependencyRuns(r *state.Record) bool {
 		})
 }
 
-// returned notes that a HeirMsg of this node has come back, or never will.
-func (hs *heirs) returned(m state.HeirMsg) {
+// returned notes that a SuccessorMsg of this node has come back, or never will.
+func (hs *successors) returned(m state.SuccessorMsg) {
 	for _, x := range m {
 		switch x.Op {
 		case state.OpAppoint, state.OpRevoke:
@@ -236,7 +236,7 @@ func (hs *heirs) returned(m state.HeirMsg) {
 }
 
 // takeoverDone keeps the result of a start until the cluster can hear it.
-func (hs *heirs) takeoverDone(j *job, ok bool) {
+func (hs *successors) takeoverDone(j *job, ok bool) {
 	l := j.service
 	l.EndStart(ok)
 	l.takeover.endedAt = hs.now
@@ -252,7 +252,7 @@ func (hs *heirs) takeoverDone(j *job, ok bool) {
 // finishTakeover reports a takeover as the result of the start that the state now asks for. A failed takeover is not
 // reported as a failure, because its agent may only have lacked the new membership. The service is stopped instead,
 // and then started in the usual way.
-func (hs *heirs) finishTakeover(l *localService, r *state.Record) {
+func (hs *successors) finishTakeover(l *localService, r *state.Record) {
 	t := l.takeover
 	if t.noticedAt.IsZero() {
 		return // the claim has not come back yet
@@ -286,14 +286,14 @@ func (hs *heirs) finishTakeover(l *localService, r *state.Record) {
 }
 
 // endTakeover returns a service to the usual work.
-func (hs *heirs) endTakeover(l *localService) {
+func (hs *successors) endTakeover(l *localService) {
 	l.takeover = nil
 	hs.agenda.touch(l)
 }
 
 // dependencyStarts reports whether the cluster has yet to hear that what r depends on
 // is running here. It would stop r if it heard of r first.
-func (hs *heirs) dependencyStarts(r *state.Record) bool {
+func (hs *successors) dependencyStarts(r *state.Record) bool {
 	together, _ := hs.st.PolicyOf(r).Required()
 	return slices.ContainsFunc(slices.Concat(hs.st.PolicyOf(r).Depend, together), func(name string) bool {
 		d := hs.st.Records[name]
@@ -301,37 +301,37 @@ func (hs *heirs) dependencyStarts(r *state.Record) bool {
 	})
 }
 
-// awaitHeir explains a long wait for an heir, once.
-func (hs *heirs) awaitHeir(l *localService, r *state.Record) {
-	switch at := l.heirHint.setOnce(r.Epoch, hs.now.Add(heirPatience)); {
+// awaitSuccessor explains a long wait for a successor, once.
+func (hs *successors) awaitSuccessor(l *localService, r *state.Record) {
+	switch at := l.successorHint.setOnce(r.Epoch, hs.now.Add(successorPatience)); {
 	case hs.now.Before(at):
 		hs.agenda.dueBy(at)
 	case !at.IsZero():
-		l.heirHint.at = time.Time{}
-		if heir := hs.st.NodeName(r.Heir); hs.st.Node(r.AppointedBy).Alive() {
+		l.successorHint.at = time.Time{}
+		if successor := hs.st.NodeName(r.Successor); hs.st.Node(r.AppointedBy).Alive() {
 			hs.log(platform.LevelWarning, l.Name(),
-				"Service %s is waiting for its successor %s to answer, for up to %v", l.Name(), heir,
-				phrase.Duration(state.HeirLimit))
+				"Service %s is waiting for its successor %s to answer, for up to %v", l.Name(), successor,
+				phrase.Duration(state.SuccessorLimit))
 		} else {
 			hs.log(platform.LevelWarning, l.Name(),
 				"Service %s cannot move until its successor %s answers or is fenced; check rgmanager on that node",
-				l.Name(), heir)
+				l.Name(), successor)
 		}
 	}
 }
 
-// setWatching records whether a hypervisor would report the failure of this node. Only then do its services get heirs.
-func (hs *heirs) setWatching(watching bool) {
+// setWatching records whether a hypervisor would report the failure of this node. Only then do its services get successors.
+func (hs *successors) setWatching(watching bool) {
 	hs.hypervisorWatching, hs.needsReview = watching, true
 }
 
-// stateChanged asks for a review of the appointments, because a message may have changed which heir is best.
-func (hs *heirs) stateChanged() {
+// stateChanged asks for a review of the appointments, because a message may have changed which successor is best.
+func (hs *successors) stateChanged() {
 	hs.needsReview = hs.needsReview || hs.hypervisorWatching
 }
 
 // forgetAppointments is called before a join, which revokes every appointment that names this node.
-func (hs *heirs) forgetAppointments() {
+func (hs *successors) forgetAppointments() {
 	clear(hs.resigning)
 	for _, l := range hs.services.all() {
 		l.takeover = nil
@@ -339,7 +339,7 @@ func (hs *heirs) forgetAppointments() {
 }
 
 // nextDue adds the times of the next review and of the next dismissal.
-func (hs *heirs) nextDue(next *earliest) {
+func (hs *successors) nextDue(next *earliest) {
 	if hs.needsReview && hs.reviewAt.After(hs.now) {
 		next.add(hs.reviewAt)
 	}
@@ -348,8 +348,8 @@ func (hs *heirs) nextDue(next *earliest) {
 	}
 }
 
-// heldUpByHeir reports whether this node is the appointer of a service that its heir holds up. Only such an heir is
+// heldUpBySuccessor reports whether this node is the appointer of a service that its successor holds up. Only such a successor is
 // dismissed. Other appointments stay: they cost nothing.
-func (hs *heirs) heldUpByHeir(r *state.Record) bool {
-	return r.AppointedBy == hs.self.Node && (r.Owner != hs.self.Node || r.WaitsForHeir())
+func (hs *successors) heldUpBySuccessor(r *state.Record) bool {
+	return r.AppointedBy == hs.self.Node && (r.Owner != hs.self.Node || r.WaitsForSuccessor())
 }

@@ -154,7 +154,7 @@ func (vd *validator) beginValidation(from cluster.Member, m state.ValidateMsg) {
 		l := vd.services.locals[m.Service]
 		t.calls = Validations(n, l != nil && l.Started())
 		for i := range t.calls {
-			t.calls[i].Call.Copy = vd.services.describeCopy(vd.services.get(m.Service))
+			t.calls[i].Call.Instance = vd.services.describeCopy(vd.services.get(m.Service))
 		}
 	}
 	vd.runs = append(vd.runs, t)

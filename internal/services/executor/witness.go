@@ -107,7 +107,7 @@ func (rp *replicator) useFallback(l *localService, service string) {
 	w := rp.disk.pair(l.clone).Witnesses
 	rp.sequences.add(rp.sequences.routine(l), func(seq *sequence) {
 		l.waitKnown = false
-		end := seq.call(l.synchronous(), resource.ActionSync, func(x *resource.Copy) { x.SyncStandby = w.Fallback })
+		end := seq.call(l.synchronous(), resource.ActionSync, func(x *resource.Instance) { x.SyncStandby = w.Fallback })
 		if seq.canceled || end.Exit != 0 {
 			l.releaseAt = rp.now.Add(observeEvery)
 			return

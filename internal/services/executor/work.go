@@ -20,15 +20,15 @@ import (
 //   - It decides nothing about recovery. It reports a failure, and the state answers with the next task.
 type worker struct {
 	*node
-	services *serviceTable
-	reports  *reportQueue
-	pairs    *replicator
-	notifier *notifier
-	jobs     *jobRunner
-	prober   *prober
-	reconfig *reconfigurer
-	heirs    *heirs
-	checks   *healthChecker
+	services   *serviceTable
+	reports    *reportQueue
+	pairs      *replicator
+	notifier   *notifier
+	jobs       *jobRunner
+	prober     *prober
+	reconfig   *reconfigurer
+	successors *successors
+	checks     *healthChecker
 }
 
 // advance lets the parts that begin jobs take their next steps, and then works on the services of the agenda.
@@ -45,7 +45,7 @@ func (wk *worker) advance() {
 	wk.prober.expireProbes()
 	wk.prober.dropOldRounds()
 	wk.pairs.advance()
-	wk.heirs.advance()
+	wk.successors.advance()
 	if wk.agenda.all || !wk.now.Before(wk.agenda.dueAt) {
 		wk.agenda.all, wk.agenda.dueAt, wk.agenda.touched = false, wk.now.Add(24*time.Hour), nil
 		for _, name := range wk.workList() {
@@ -97,7 +97,7 @@ func (wk *worker) workOn(l *localService) {
 	}
 	switch {
 	case l.takeover != nil:
-		wk.heirs.finishTakeover(l, r)
+		wk.successors.finishTakeover(l, r)
 	case l.job != nil:
 		if wk.outdated(l.job, r) {
 			wk.jobs.abandon(l.job)
@@ -108,10 +108,10 @@ func (wk *worker) workOn(l *localService) {
 		wk.disown(l, r)
 	case wk.shutdown.keepServices:
 		return // no new job may begin
-	case r.WaitsForHeir():
-		wk.heirs.awaitHeir(l, r)
+	case r.WaitsForSuccessor():
+		wk.successors.awaitSuccessor(l, r)
 	case r.Task != record.NoTask:
-		if l.Epoch() != r.Epoch && wk.st.Constraints.Blocker(r) == nil && !wk.heirs.awaitsTakeover(r) &&
+		if l.Epoch() != r.Epoch && wk.st.Constraints.Blocker(r) == nil && !wk.successors.awaitsTakeover(r) &&
 			!wk.pairs.awaitsSyncStandby(l, r) &&
 			!wk.notifier.awaitsNotified(l, r) {
 			wk.beginTask(l, r)

@@ -27,13 +27,13 @@ func newArchivingPair(t *testing.T, settings string) (a, b *testNode) {
 	sh(t, "install", "-d", "-o", "postgres", testArchive)
 	for _, n := range []*testNode{b, a} {
 		appendTo(t, n.dir+"/node.conf", "archive_mode = on\n"+settings)
-		n.want(agents.OK, "stop", resource.Copy{})
-		n.want(agents.OK, "start", resource.Copy{})
+		n.want(agents.OK, "stop", resource.Instance{})
+		n.want(agents.OK, "start", resource.Instance{})
 	}
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Instance{})
 	a.problems(nil)
 	b.follows(a)
-	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
+	a.want(agents.OK, "sync", resource.Instance{SyncStandby: b.name})
 	b.problems(a)
 	return a, b
 }
@@ -42,7 +42,7 @@ func newArchivingPair(t *testing.T, settings string) (a, b *testNode) {
 // primary is nil for the primary.
 func (n *testNode) problems(primary *testNode) (kinds string) {
 	n.t.Helper()
-	code, info := resource.ExitPromoted, resource.Copy{}
+	code, info := resource.ExitPromoted, resource.Instance{}
 	if primary != nil {
 		code, info = agents.OK, primary.asPrimary()
 	}
@@ -118,12 +118,12 @@ func TestReal_PostgresArchiveAfterFailover(t *testing.T) {
 	late := []string{a.fill(3), a.fill(4), a.fill(5)}
 	a.reports("archive-failing")
 	b.recycle(a)
-	a.want(agents.OK, "sync", resource.Copy{})
-	b.want(agents.OK, "follow", resource.Copy{})
+	a.want(agents.OK, "sync", resource.Instance{})
+	b.want(agents.OK, "follow", resource.Instance{})
 	until(t, "the standby is cut off", func() bool { return !a.lists(b) })
 	beyond := []string{a.fill(-1), a.fill(-2)}
 	a.crash()
-	b.want(agents.OK, "promote", resource.Copy{})
+	b.want(agents.OK, "promote", resource.Instance{})
 	b.archives(append(late, b.fill(6))...)
 	if failures := b.sql("SELECT failed_count FROM pg_stat_archiver"); failures != "0" {
 		t.Errorf("the new primary's archiver has failed %s times", failures)
@@ -131,13 +131,13 @@ func TestReal_PostgresArchiveAfterFailover(t *testing.T) {
 
 	// The old primary has files that are ready, and is promoted again.
 	sh(t, "rm", a.dir+"/away")
-	a.want(agents.OK, "start", resource.Copy{})
+	a.want(agents.OK, "start", resource.Instance{})
 	abandoned, _ := resource.ParseTimelines(timelinesOf(t, a))
 	until(t, "the old primary streams", func() bool {
-		a.want(agents.OK, "follow", resource.Copy{Primary: b.name, PrimaryHost: b.host, Abandoned: abandoned})
+		a.want(agents.OK, "follow", resource.Instance{Primary: b.name, PrimaryHost: b.host, Abandoned: abandoned})
 		return b.lists(a)
 	})
-	b.want(agents.OK, "sync", resource.Copy{SyncStandby: a.name})
+	b.want(agents.OK, "sync", resource.Instance{SyncStandby: a.name})
 	b.switchTo(a)
 	a.archives(a.fill(7))
 	if isArchived(beyond[0]) || isArchived(beyond[1]) {
@@ -149,10 +149,10 @@ func TestReal_PostgresArchiveAfterFailover(t *testing.T) {
 	lost := a.fill(8)
 	c := newNode(t, 3)
 	appendTo(t, c.dir+"/node.conf", "archive_mode = on\n"+manualArchiving)
-	c.want(agents.OK, "start", resource.Copy{})
+	c.want(agents.OK, "start", resource.Instance{})
 	c.follows(a)
 	a.crash()
-	c.want(agents.OK, "promote", resource.Copy{})
+	c.want(agents.OK, "promote", resource.Instance{})
 	c.reports("archive-gap")
 	gap, _ := os.ReadFile(c.data + "/" + gapFile)
 	if !strings.HasPrefix(string(gap), lost) {
@@ -179,7 +179,7 @@ func TestReal_PostgresArchiveLibrary(t *testing.T) {
 	a.reports("archive-failing")
 	a.crash()
 	sh(t, "chmod", "700", testArchive)
-	b.want(agents.OK, "promote", resource.Copy{})
+	b.want(agents.OK, "promote", resource.Instance{})
 	b.archives(late)
 }
 
@@ -209,12 +209,12 @@ func TestReal_PostgresArchiveHasForeignTimelines(t *testing.T) {
 	a.archives(a.fill(1))
 
 	// A test restore has left a timeline that begins ahead of the standby.
-	b.want(agents.OK, "stop", resource.Copy{})
+	b.want(agents.OK, "stop", resource.Instance{})
 	history, _ := os.ReadFile(a.data + "/pg_wal/00000003.history")
 	put(t, testArchive+"/00000004.history", fmt.Sprintf("%s\n3\t%s\tno recovery target specified\n", history,
 		a.sql("SELECT pg_current_wal_flush_lsn()")))
 	sh(t, "chmod", "644", testArchive+"/00000004.history")
-	b.want(agents.OK, "start", resource.Copy{})
+	b.want(agents.OK, "start", resource.Instance{})
 	b.follows(a)
 	a.sql("INSERT INTO t VALUES (2)")
 	a.switchTo(b)
@@ -226,16 +226,16 @@ func TestReal_PostgresArchiveHasForeignTimelines(t *testing.T) {
 	// The archive hangs, and a promotion is broken off after it has reserved a timeline.
 	put(t, a.data+"/pg_wal/00000006.history", placeholder)
 	sh(t, "chown", "postgres", a.data+"/pg_wal/00000006.history")
-	a.want(agents.OK, "stop", resource.Copy{})
-	a.want(agents.OK, "start", resource.Copy{})
+	a.want(agents.OK, "stop", resource.Instance{})
+	a.want(agents.OK, "start", resource.Instance{})
 	a.follows(b)
 	put(t, a.dir+"/hang", "")
-	b.want(agents.OK, "demote", resource.Copy{})
-	a.want(agents.OK, "promote", resource.Copy{})
+	b.want(agents.OK, "demote", resource.Instance{})
+	a.want(agents.OK, "promote", resource.Instance{})
 	a.says("whether timeline 6 is free")
 	a.has("1 2 3")
-	a.want(resource.ExitPromoted, "status", resource.Copy{})
-	a.want(agents.OK, "stop", resource.Copy{})
+	a.want(resource.ExitPromoted, "status", resource.Instance{})
+	a.want(agents.OK, "stop", resource.Instance{})
 }
 
 func TestReal_PostgresArchiverProblems(t *testing.T) {
@@ -253,7 +253,7 @@ func TestReal_PostgresArchiverProblems(t *testing.T) {
 
 	// The new primary cannot know that the archive has the file which it refuses. That must not hold up later ones.
 	a.crash()
-	b.want(agents.OK, "promote", resource.Copy{})
+	b.want(agents.OK, "promote", resource.Instance{})
 	second := b.fill(2)
 	until(t, "later WAL is archived", func() bool { return b.problems(nil) == "archive-gap" && isArchived(second) })
 	appendTo(t, b.dir+"/node.conf", "restore_command = 'cp "+testArchive+"/%f %p'\n")

@@ -43,7 +43,7 @@ type fakeCopy struct {
 	t   *testing.T
 	env *platformtest.Env
 	// info and params go to the next action. report and log are from the last one.
-	info   resource.Copy
+	info   resource.Instance
 	params []agents.Param
 	report resource.Report
 	log    *platformtest.Buffer
@@ -186,7 +186,7 @@ func withFakeCopy(t *testing.T, test func(f *fakeCopy)) {
 	}
 	defer listener.Close()
 	f := &fakeCopy{env: platformtest.NewEnv(t), t: t, sockets: sockets, control: "in archive recovery",
-		upstream: commonWAL(), info: resource.Copy{Node: "n1", Nodes: []string{"n1", "n2", "n3"}, PromotedMax: 1}}
+		upstream: commonWAL(), info: resource.Instance{Node: "n1", Nodes: []string{"n1", "n2", "n3"}, PromotedMax: 1}}
 	f.params = []agents.Param{{Name: "data", Value: fakeData}, {Name: "bindir", Value: "/bin"},
 		{Name: "password", Value: "x"}, {Name: "rebuild", Value: "1"}}
 	f.env.Env.Clock, f.env.FS = platform.SystemClock{}, fakeFS{f.env.FS, f}

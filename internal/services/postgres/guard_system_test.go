@@ -67,7 +67,7 @@ func TestReal_PostgresGuard(t *testing.T) {
 	for _, mode := range []string{"400", "600"} {
 		sh(t, "chmod", mode, a.data+"/postgresql.conf")
 		until(t, "a check has seen the mode "+mode, func() bool {
-			a.want(resource.ExitPromoted, "status", resource.Copy{})
+			a.want(resource.ExitPromoted, "status", resource.Instance{})
 			return strings.Contains(fmt.Sprint(a.report.Health.Problems), problemUnguarded) == (mode == "400")
 		})
 	}
@@ -83,22 +83,22 @@ func TestReal_PostgresGuard(t *testing.T) {
 	if a.byHand("restart") != nil || a.sql("SELECT pg_is_in_recovery()") != "t" {
 		t.Fatal("with the cluster's options, a primary that has crashed does not start as a standby")
 	}
-	a.want(agents.OK, "stop", resource.Copy{})
+	a.want(agents.OK, "stop", resource.Instance{})
 	a.isGuarded()
 	b.takeOver(a, b.position("follow"))
 	sh(t, "rm", a.data+"/"+guardName)
 	a.startsByHand("INSERT INTO t VALUES (1)", "INSERT 0 1")
-	a.want(agents.OK, "start", resource.Copy{})
+	a.want(agents.OK, "start", resource.Instance{})
 	a.want(agents.Generic, "follow", b.asPrimary())
 	a.says("a server that the cluster did not start")
 	a.has("1")
 
-	b.want(agents.OK, "demote", resource.Copy{})
+	b.want(agents.OK, "demote", resource.Instance{})
 	for n, want := range map[*testNode]string{a: "read-only", b: "INSERT 0 1"} {
 		if err := n.release(true); !errors.Is(err, ErrInUse) {
 			t.Fatalf("the release of a started copy: %v", err)
 		}
-		n.want(agents.OK, "stop", resource.Copy{})
+		n.want(agents.OK, "stop", resource.Instance{})
 		if n == a {
 			n.isGuarded()
 		}
@@ -125,7 +125,7 @@ func TestReal_PostgresKeepsLogAndMakesRoom(t *testing.T) {
 	a.crash()
 	b.takeOver(a, b.position("follow"))
 	b.sql("INSERT INTO t VALUES (1)")
-	a.want(agents.OK, "start", resource.Copy{})
+	a.want(agents.OK, "start", resource.Instance{})
 	a.follows(b)
 	a.says("Rewound")
 	sh(t, "grep", a.name, a.data+"/log/today")
@@ -143,6 +143,6 @@ func TestReal_PostgresKeepsLogAndMakesRoom(t *testing.T) {
 	a.follows(b)
 	a.has("1")
 	sh(t, "grep", a.name, strings.Join(a.kept("old"), " ")+"/log/today")
-	a.want(agents.OK, "stop", resource.Copy{})
+	a.want(agents.OK, "stop", resource.Instance{})
 	a.isGuarded()
 }

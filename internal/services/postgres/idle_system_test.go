@@ -114,7 +114,7 @@ func TestReal_PostgresCheckWithoutLogin(t *testing.T) {
 	// An old session still answers when the postmaster does not.
 	a.settle()
 	a.send(syscall.SIGSTOP)
-	a.want(resource.ExitFailedPromoted, "status", resource.Copy{})
+	a.want(resource.ExitFailedPromoted, "status", resource.Instance{})
 	a.says("is hung")
 	a.send(syscall.SIGCONT)
 }
@@ -146,7 +146,7 @@ func TestReal_PostgresSessionMayEnd(t *testing.T) {
 
 	a.settle()
 	a.sql("SELECT pg_terminate_backend(pid)" + others)
-	a.want(agents.OK, "followers", resource.Copy{})
+	a.want(agents.OK, "followers", resource.Instance{})
 
 	// The session's own process hangs, and clients are served.
 	a.settle()
@@ -161,7 +161,7 @@ func TestReal_PostgresSessionMayEnd(t *testing.T) {
 	}
 	a.sql("ALTER SYSTEM SET idle_session_timeout = '2s'")
 	a.restartCopy()
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Instance{})
 	a.settle()
 	until(t, "the server ends the session", func() bool { return a.sql("SELECT count(*)"+others) == "0" })
 	isWell("idle_session_timeout")
@@ -176,8 +176,8 @@ func TestReal_PostgresConnectionsUsedUp(t *testing.T) {
 	})
 	mo := newMonitor(newSession(a.action()))
 	defer mo.sql.close()
-	a.want(agents.OK, "stop", resource.Copy{}) // That ends the agent's own session.
-	a.want(agents.OK, "start", resource.Copy{})
+	a.want(agents.OK, "stop", resource.Instance{}) // That ends the agent's own session.
+	a.want(agents.OK, "start", resource.Instance{})
 	defer a.connect().Close()
 	for _, want := range []bool{false, true} { // The agent, the test and mo have one connection each in the end.
 		if want {
@@ -206,13 +206,13 @@ func TestReal_PostgresSmartShutdown(t *testing.T) {
 		_, stopping, _ := newSession(a.action()).findSocket(t.Context())
 		return stopping
 	})
-	a.want(resource.ExitFailedPromoted, "status", resource.Copy{})
+	a.want(resource.ExitFailedPromoted, "status", resource.Instance{})
 	a.says("being shut down")
 	until(t, "the server ends", func() bool { return !alive(main) })
 
 	// A frozen service gets no checks, but its primary is still asked for its standbys.
 	a.restartCopy()
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Instance{})
 	// See findings/postgres-smart-shutdown-during-promotion.sh.
 	until(t, "the promotion is over", func() bool {
 		return a.sql("SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'walwriter'") == "1"
@@ -220,7 +220,7 @@ func TestReal_PostgresSmartShutdown(t *testing.T) {
 	main = a.postmaster()
 	a.send(syscall.SIGTERM)
 	until(t, "the server ends without a check", func() bool {
-		a.do(t.Context(), "followers", resource.Copy{})
+		a.do(t.Context(), "followers", resource.Instance{})
 		return !alive(main)
 	})
 }

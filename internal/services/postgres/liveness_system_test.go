@@ -24,8 +24,8 @@ func startPrimary(t *testing.T, prepare func(*testNode)) *testNode {
 	n := newNode(t, 1)
 	n.initdb()
 	prepare(n)
-	n.want(agents.OK, "start", resource.Copy{})
-	n.want(agents.OK, "promote", resource.Copy{})
+	n.want(agents.OK, "start", resource.Instance{})
+	n.want(agents.OK, "promote", resource.Instance{})
 	n.sql("CREATE TABLE t (n int)")
 	return n
 }
@@ -41,7 +41,7 @@ func (n *testNode) send(signal syscall.Signal) {
 // health runs a check that must end with a status.
 func (n *testNode) health(code int) resource.Health {
 	n.t.Helper()
-	n.want(code, "status", resource.Copy{})
+	n.want(code, "status", resource.Instance{})
 	return *n.report.Health
 }
 
@@ -78,21 +78,21 @@ func TestReal_PostgresServesNoClients(t *testing.T) {
 
 	a.sql("INSERT INTO t VALUES (1)")
 	a.send(syscall.SIGSTOP)
-	a.want(resource.ExitFailedPromoted, "status", resource.Copy{})
+	a.want(resource.ExitFailedPromoted, "status", resource.Instance{})
 	a.says("is hung")
 	a.switchTo(b)
 	a.follows(b)
-	b.want(agents.OK, "sync", resource.Copy{SyncStandby: a.name})
+	b.want(agents.OK, "sync", resource.Instance{SyncStandby: a.name})
 
 	// A smart shutdown waits for the open sessions.
 	for _, n := range []*testNode{b, a} {
 		defer n.connect().Close()
 		n.send(syscall.SIGTERM)
 		until(t, "the check fails", func() bool {
-			n.do(t.Context(), "status", resource.Copy{})
+			n.do(t.Context(), "status", resource.Instance{})
 			return strings.Contains(n.log.String(), "being shut down")
 		})
-		n.want(agents.OK, "demote", resource.Copy{})
+		n.want(agents.OK, "demote", resource.Instance{})
 	}
 }
 
@@ -147,12 +147,12 @@ func TestReal_PostgresDiskHangs(t *testing.T) {
 		return
 	}
 	a, b := newPair(t)
-	a.want(agents.OK, "stop", resource.Copy{})
+	a.want(agents.OK, "stop", resource.Instance{})
 	freeze := a.moveToDisk(a.data)
-	a.want(agents.OK, "start", resource.Copy{})
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "start", resource.Instance{})
+	a.want(agents.OK, "promote", resource.Instance{})
 	b.follows(a)
-	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
+	a.want(agents.OK, "sync", resource.Instance{SyncStandby: b.name})
 	a.sql("INSERT INTO t VALUES (1)")
 	conn, commit := a.connect(), make(chan error, 1)
 	thaw := freeze()
@@ -170,17 +170,17 @@ func TestReal_PostgresDiskHangs(t *testing.T) {
 		t.Errorf("the standby is stalled: %s", stalled)
 	}
 
-	a.want(agents.OK, "demote", resource.Copy{})
+	a.want(agents.OK, "demote", resource.Instance{})
 	if !alive(conn.PID) || a.report.Position != nil {
 		t.Errorf("the writer does not wait for the disk, or the position is told: %v", a.report.Position)
 	}
 	if a.health(agents.OK).Unfit == "" {
 		t.Error("the frozen copy is fit")
 	}
-	b.want(agents.OK, "promote", resource.Copy{})
+	b.want(agents.OK, "promote", resource.Instance{})
 	b.sql("INSERT INTO t VALUES (2)")
 	a.want(agents.Unknown, "follow", b.asPrimary())
-	a.want(agents.Unknown, "stop", resource.Copy{})
+	a.want(agents.Unknown, "stop", resource.Instance{})
 
 	thaw()
 	if <-commit == nil {
@@ -210,7 +210,7 @@ func TestReal_PostgresOtherDisksHang(t *testing.T) {
 
 	// No check has seen this disk hang, so the demotion must find that out.
 	freezeWAL()
-	a.want(agents.OK, "demote", resource.Copy{})
+	a.want(agents.OK, "demote", resource.Instance{})
 	if stalled := a.health(agents.OK).Stalled; !strings.Contains(stalled, "pg_wal") {
 		t.Errorf("with a frozen pg_wal: %q", stalled)
 	}
@@ -238,7 +238,7 @@ func TestReal_PostgresCommitsDoNotEnd(t *testing.T) {
 	until(t, "the primary is stalled", func() bool {
 		return strings.Contains(a.health(resource.ExitPromoted).Stalled, "stopped writing its WAL")
 	})
-	a.want(agents.OK, "demote", resource.Copy{})
+	a.want(agents.OK, "demote", resource.Instance{})
 	a.health(agents.OK)
 
 	// The file system gives up after an error of its disk.
@@ -253,16 +253,16 @@ func TestReal_PostgresArchiverHangs(t *testing.T) {
 		return
 	}
 	a, b := newPair(t)
-	a.want(agents.OK, "stop", resource.Copy{})
+	a.want(agents.OK, "stop", resource.Instance{})
 	appendTo(t, a.dir+"/node.conf", "archive_mode = on\narchive_command = 'trap \"\" QUIT TERM INT; sleep 600'\n")
-	a.want(agents.OK, "start", resource.Copy{})
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "start", resource.Instance{})
+	a.want(agents.OK, "promote", resource.Instance{})
 	b.follows(a)
-	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
+	a.want(agents.OK, "sync", resource.Instance{SyncStandby: b.name})
 	a.sql("INSERT INTO t VALUES (1); SELECT pg_switch_wal()")
-	a.want(agents.OK, "demote", resource.Copy{})
+	a.want(agents.OK, "demote", resource.Instance{})
 	a.says("archive_command")
-	b.want(agents.OK, "reach", resource.Copy{Position: *a.report.Position})
+	b.want(agents.OK, "reach", resource.Instance{Position: *a.report.Position})
 	ready, _ := filepath.Glob(a.data + "/pg_wal/archive_status/????????????????????????.ready")
 	if len(ready) == 0 || running("sleep") != nil {
 		t.Errorf("the files to archive are %q, and the commands %v are left", ready, running("sleep"))

@@ -17,7 +17,7 @@ func (n *testNode) divergeFrom(standby *testNode) {
 	n.t.Helper()
 	position := standby.position("follow")
 	n.sql("SET synchronous_commit = local; INSERT INTO t VALUES (-1)")
-	n.want(agents.OK, "demote", resource.Copy{})
+	n.want(agents.OK, "demote", resource.Instance{})
 	standby.takeOver(n, position)
 }
 
@@ -80,7 +80,7 @@ func TestReal_PostgresLoggingCollector(t *testing.T) {
 		appendTo(t, n.dir+"/node.conf", "logging_collector = on\nlog_destination = "+format+"\n")
 		n.restartCopy()
 		n.signal("checkpointer", syscall.SIGKILL)
-		until(t, "it ends", func() bool { return n.do(t.Context(), "status", resource.Copy{}) == agents.NotRunning })
+		until(t, "it ends", func() bool { return n.do(t.Context(), "status", resource.Instance{}) == agents.NotRunning })
 		n.says("terminated by signal 9: Killed; see " + n.data + "/log/")
 		if !strings.Contains(fmt.Sprint(n.report.Output), "signal 9") {
 			t.Errorf("with %s, the output is %q", format, n.report.Output)
@@ -95,11 +95,11 @@ func TestReal_PostgresLoggingCollector(t *testing.T) {
 	n.restartCopy()
 	stranger := newNode(t, 2)
 	stranger.set("password", "wrong")
-	stranger.want(agents.OK, "start", resource.Copy{})
+	stranger.want(agents.OK, "start", resource.Instance{})
 	stranger.isRefusedBy(n)
 
-	n.want(agents.OK, "stop", resource.Copy{})
+	n.want(agents.OK, "stop", resource.Instance{})
 	appendTo(t, n.dir+"/node.conf", "lc_messages = C\nnonsense = 1\n")
-	n.want(agents.Generic, "start", resource.Copy{})
+	n.want(agents.Generic, "start", resource.Instance{})
 	n.says("nonsense")
 }

@@ -23,9 +23,9 @@ func TestReal_PostgresLogicalSlots(t *testing.T) {
 		}
 		n.restartCopy()
 	}
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Instance{})
 	b.follows(a)
-	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
+	a.want(agents.OK, "sync", resource.Instance{SyncStandby: b.name})
 	a.sql("SELECT pg_create_logical_replication_slot('plain', 'pgoutput')")
 	a.complains(resource.ProblemSlot, "loses: plain")
 	if a.sql("SELECT current_setting('server_version_num')::int < 170000") == "t" {
@@ -77,7 +77,7 @@ func TestReal_PostgresLogicalSlots(t *testing.T) {
 
 	// The old primary has a slot of that name. Then the new one hangs, and the worker that asks it with it.
 	a.follows(b)
-	b.want(agents.OK, "sync", resource.Copy{SyncStandby: a.name})
+	b.want(agents.OK, "sync", resource.Instance{SyncStandby: a.name})
 	copies(a, b)
 	b.sql("INSERT INTO t VALUES (2)")
 	sh(t, "kill", "-STOP", b.sql("SELECT pid FROM pg_stat_activity WHERE usename = 'haobox' AND datid > 0"))
@@ -85,7 +85,7 @@ func TestReal_PostgresLogicalSlots(t *testing.T) {
 		return a.sql("SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'slotsync worker'") ==
 			"LibpqwalreceiverReceive"
 	})
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Instance{})
 	b.crash()
 	reads(a, "2")
 }

@@ -22,7 +22,7 @@ const testSegment = 1 << 20
 // position returns what an action without arguments reports.
 func (n *testNode) position(action string) resource.Position {
 	n.t.Helper()
-	n.want(agents.OK, action, resource.Copy{})
+	n.want(agents.OK, action, resource.Instance{})
 	if n.report.Position == nil {
 		n.t.Fatalf("%s on %s reports no position:\n%s", action, n.name, n.log)
 	}
@@ -34,7 +34,7 @@ func (n *testNode) confirmed(standby *testNode) resource.Position {
 	n.t.Helper()
 	flushed := parseLSN(n.sql("SELECT pg_current_wal_flush_lsn()"))
 	until(n.t, fmt.Sprint("the primary reports ", flushed), func() bool {
-		n.want(agents.OK, "followers", resource.Copy{SyncStandby: standby.name})
+		n.want(agents.OK, "followers", resource.Instance{SyncStandby: standby.name})
 		return n.report.Position != nil && lsn(n.report.Position.End) >= flushed
 	})
 	return *n.report.Position
@@ -88,7 +88,7 @@ func TestReal_PositionsAreExact(t *testing.T) {
 	} {
 		prepare()
 		stopped := a.position("demote")
-		b.want(agents.OK, "reach", resource.Copy{Position: stopped})
+		b.want(agents.OK, "reach", resource.Instance{Position: stopped})
 		end, _ := a.dumped(stopped.Timeline())
 		if got := b.position("follow"); !got.Equal(stopped) || lsn(got.End) != end {
 			t.Fatalf("the primary ends at %v, the standby at %v, and pg_waldump at %v", stopped, got, end)
@@ -129,20 +129,20 @@ func TestReal_PositionsAreExact(t *testing.T) {
 	}
 
 	// The primary has flushed a part of a record. It reports no more than a crash leaves.
-	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
+	a.want(agents.OK, "sync", resource.Instance{SyncStandby: b.name})
 	b.signal("walreceiver", syscall.SIGSTOP)
 	a.signal("walwriter", syscall.SIGSTOP)
 	before := a.position("followers")
 	until(t, "the primary reports a position", func() bool { // On a busy machine, the read may exceed optionalLimit.
 		a.sql("SET synchronous_commit = local; INSERT INTO t VALUES (2)")
 		a.sql("SELECT pg_logical_emit_message(false, 'x', repeat('x', 3000000))")
-		a.want(agents.OK, "followers", resource.Copy{})
+		a.want(agents.OK, "followers", resource.Instance{})
 		return a.report.Position != nil
 	})
 	alone := *a.report.Position
-	a.want(agents.OK, "followers", resource.Copy{SyncStandby: b.name})
+	a.want(agents.OK, "followers", resource.Instance{SyncStandby: b.name})
 	both := *a.report.Position
-	a.want(agents.OK, "followers", resource.Copy{SyncStandby: "3-n.example"})
+	a.want(agents.OK, "followers", resource.Instance{SyncStandby: "3-n.example"})
 	if both.End > before.End || alone.End <= before.End || a.report.Position != nil ||
 		parseLSN(a.sql("SELECT pg_current_wal_flush_lsn()")) < lsn(alone.End)+testSegment {
 		t.Errorf("after %v, the primary reports %v, with a stalled standby %v, and with a missing one %v",
@@ -154,19 +154,19 @@ func TestReal_PositionsAreExact(t *testing.T) {
 		t.Errorf("the crash leaves %v, and for pg_waldump %v; want %v", a.report.Position, end, alone)
 	}
 	appendTo(t, a.dir+"/node.conf", "nonsense = 1\n")
-	a.want(agents.Generic, "follow", resource.Copy{})
+	a.want(agents.Generic, "follow", resource.Instance{})
 	if a.report.Position == nil || !a.report.Position.Equal(alone) {
 		t.Errorf("a server that does not start reports %v, want %v", a.report.Position, alone)
 	}
 	sh(t, "chmod", "0", a.data+"/pg_wal")
-	if a.want(agents.OK, "demote", resource.Copy{}); a.report.Position != nil {
+	if a.want(agents.OK, "demote", resource.Instance{}); a.report.Position != nil {
 		t.Errorf("data that cannot be read report %v", a.report.Position)
 	}
 	ahead, foreign := alone, alone
 	ahead.End, foreign.System = alone.End+10*testSegment, "1"
-	b.want(agents.Generic, "reach", resource.Copy{Position: ahead})
+	b.want(agents.Generic, "reach", resource.Instance{Position: ahead})
 	b.says("lacks commits up to " + ahead.String())
-	b.want(agents.Generic, "reach", resource.Copy{Position: foreign})
+	b.want(agents.Generic, "reach", resource.Instance{Position: foreign})
 	b.says("holds a different database")
 }
 
@@ -227,9 +227,9 @@ func TestReal_PromotionReplaysEverything(t *testing.T) {
 	}
 
 	// The administrator has left two targets. Then the server runs with one, as after a start by an older release.
-	b.want(agents.OK, "stop", resource.Copy{})
+	b.want(agents.OK, "stop", resource.Instance{})
 	appendTo(t, b.dir+"/node.conf", "recovery_target_time = '2020-01-01'\nrecovery_target_name = 'stop'\n")
-	b.want(agents.OK, "start", resource.Copy{})
+	b.want(agents.OK, "start", resource.Instance{})
 	b.follows(a)
 	a.sql("INSERT INTO t VALUES (100)")
 	b.has(rows[1:] + " 100")
@@ -303,16 +303,16 @@ func TestReal_PromotionFails(t *testing.T) {
 		if got := b.position("demote"); !stopped.Contains(got) {
 			t.Fatalf("a standby that never left its recovery reports %v, beyond %v", got, stopped)
 		}
-		b.want(agents.OK, "stop", resource.Copy{})
+		b.want(agents.OK, "stop", resource.Instance{})
 		a.takeOver(b, stopped)
 		b.abandoned = nil
 	}
 	rebuild := func() {
 		t.Helper()
-		b.want(agents.OK, "start", resource.Copy{Rebuild: true})
-		b.want(agents.OK, "follow", resource.Copy{Primary: a.name, PrimaryHost: a.host, Rebuild: true})
+		b.want(agents.OK, "start", resource.Instance{Rebuild: true})
+		b.want(agents.OK, "follow", resource.Instance{Primary: a.name, PrimaryHost: a.host, Rebuild: true})
 		b.follows(a)
-		a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
+		a.want(agents.OK, "sync", resource.Instance{SyncStandby: b.name})
 	}
 
 	for then, why := range map[string]string{"SELECT": "damaged at", "SELECT pg_switch_wal()": "cannot replay it"} {
@@ -320,7 +320,7 @@ func TestReal_PromotionFails(t *testing.T) {
 		at := write(then)
 		stopped := a.position("demote")
 		b.overwrite(stopped.Timeline().ID, at)
-		b.want(agents.Generic, "promote", resource.Copy{})
+		b.want(agents.Generic, "promote", resource.Instance{})
 		b.says(why)
 		goesBack(stopped)
 		rebuild()
@@ -328,23 +328,23 @@ func TestReal_PromotionFails(t *testing.T) {
 
 	stopped := a.position("demote")
 	_ = exec.Command("sh", "-c", `mount -o remount,size=200m "$0" && cat /dev/zero >"$0/fill"`, b.dir).Run()
-	b.want(agents.Generic, "promote", resource.Copy{})
+	b.want(agents.Generic, "promote", resource.Instance{})
 	b.says("No space left on device")
 	goesBack(stopped)
 	sh(t, "rm", b.dir+"/fill")
 	b.set("rebuild", "0")
-	b.want(agents.OK, "start", resource.Copy{})
+	b.want(agents.OK, "start", resource.Instance{})
 	b.follows(a)
-	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
+	a.want(agents.OK, "sync", resource.Instance{SyncStandby: b.name})
 
 	// A server that takes no connections cannot show how far it has replayed. So its WAL is read first.
 	a.sql("SELECT pg_switch_wal()")
 	at := write("SELECT pg_switch_wal()")
 	stopped = a.position("demote")
-	b.want(agents.OK, "stop", resource.Copy{})
+	b.want(agents.OK, "stop", resource.Instance{})
 	b.overwrite(stopped.Timeline().ID, at)
 	sh(t, "sh", "-c", `echo 'hot_standby = off' >>"$0"`, b.data+"/postgresql.auto.conf")
-	b.want(agents.Generic, "promote", resource.Copy{})
+	b.want(agents.Generic, "promote", resource.Instance{})
 	b.says("damaged at")
 	goesBack(stopped)
 	rebuild()
@@ -355,7 +355,7 @@ func TestReal_PromotionFails(t *testing.T) {
 	a.sql("SELECT pg_create_restore_point('stop')")
 	a.sql("INSERT INTO t VALUES (2)")
 	stopped = a.position("demote")
-	b.want(agents.Generic, "promote", resource.Copy{})
+	b.want(agents.Generic, "promote", resource.Instance{})
 	b.says("but it had WAL up to " + stopped.String())
 	conf, _ := os.ReadFile(b.confFile())
 	if !strings.HasSuffix(string(conf), standbysLine(`"`+noStandby+`"`)) {
@@ -372,11 +372,11 @@ func TestReal_RewindNeedsPermission(t *testing.T) {
 		return
 	}
 	a, b := newPair(t)
-	b.want(agents.OK, "promote", resource.Copy{})
-	a.want(agents.OK, "sync", resource.Copy{})
+	b.want(agents.OK, "promote", resource.Instance{})
+	a.want(agents.OK, "sync", resource.Instance{})
 	a.sql("INSERT INTO t VALUES (1)")
 	a.crash()
-	a.want(agents.OK, "start", resource.Copy{})
+	a.want(agents.OK, "start", resource.Instance{})
 	own := a.position("follow")
 	a.abandoned = []resource.Timeline{{ID: 1}, {ID: own.Timeline().ID, Begin: own.Timeline().Begin + 8}}
 	a.want(agents.Generic, "follow", b.asPrimary())
@@ -400,8 +400,8 @@ func TestReal_RewindNeedsPermission(t *testing.T) {
 	a.has("2")
 	a.abandoned = nil
 	a.set("rebuild", "0")
-	a.want(agents.OK, "stop", resource.Copy{})
-	a.want(agents.OK, "start", resource.Copy{})
+	a.want(agents.OK, "stop", resource.Instance{})
+	a.want(agents.OK, "start", resource.Instance{})
 	a.follows(b)
 
 	// A person's word replaces any data: those that stream, and those of another database.
@@ -412,10 +412,10 @@ func TestReal_RewindNeedsPermission(t *testing.T) {
 			t.Fatalf("the report is %+v, and the old data are %q", a.report, a.kept("old"))
 		}
 		a.has("2")
-		a.want(agents.OK, "stop", resource.Copy{})
+		a.want(agents.OK, "stop", resource.Instance{})
 		sh(t, "rm", "-r", a.data)
 		a.initdb()
-		a.want(agents.OK, "start", resource.Copy{})
+		a.want(agents.OK, "start", resource.Instance{})
 		a.abandoned = []resource.Timeline{{ID: 1}}
 		a.want(agents.Generic, "follow", b.asPrimary())
 		a.says("haobox postgres rebuild")
@@ -428,14 +428,14 @@ func TestReal_UnusualStandbys(t *testing.T) {
 		return
 	}
 	a, b := newPair(t)
-	b.want(agents.OK, "stop", resource.Copy{})
-	a.want(agents.OK, "sync", resource.Copy{})
+	b.want(agents.OK, "stop", resource.Instance{})
+	a.want(agents.OK, "sync", resource.Instance{})
 	sh(t, "find", b.data, "-mindepth", "1", "-delete")
 	sh(t, "runuser", "-u", "postgres", "--", testProgram(t, "pg_basebackup"), "-h", "/run/postgresql/1", "-X", "none",
 		"-c", "fast", "-N", "-D", b.data)
 	a.sql("INSERT INTO t VALUES (1)")
 	b.set("rebuild", "0")
-	b.want(agents.Generic, "reach", resource.Copy{})
+	b.want(agents.Generic, "reach", resource.Instance{})
 	b.says("lacks the checkpoint")
 	b.follows(a)
 	b.has("1")
@@ -449,7 +449,7 @@ func TestReal_UnusualStandbys(t *testing.T) {
 	last := a.confirmed(b)
 	a.crash()
 	b.crash()
-	b.want(agents.OK, "start", resource.Copy{})
+	b.want(agents.OK, "start", resource.Instance{})
 	b.says("is not accepting connections yet")
 	b.takeOver(a, last)
 	b.sql("INSERT INTO t VALUES (3)")

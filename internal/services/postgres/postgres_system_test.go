@@ -69,20 +69,20 @@ func newPair(t *testing.T) (a, b *testNode) {
 	put(t, "/etc/cluster/secrets/pg", `pass:w\ord`)
 	a, b = newNode(t, 1), newNode(t, 2)
 	a.initdb()
-	a.want(agents.OK, "start", resource.Copy{})
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "start", resource.Instance{})
+	a.want(agents.OK, "promote", resource.Instance{})
 	login, err := LoginSQL(`pass:w\ord`)
 	if err != nil {
 		t.Fatal(err)
 	}
 	a.sql(login + "; CREATE TABLE t (n int)")
-	b.want(agents.NotRunning, "status", resource.Copy{})
-	b.want(agents.OK, "start", resource.Copy{})
-	b.want(agents.OK, "status", resource.Copy{})
-	b.want(agents.Generic, "promote", resource.Copy{})
+	b.want(agents.NotRunning, "status", resource.Instance{})
+	b.want(agents.OK, "start", resource.Instance{})
+	b.want(agents.OK, "status", resource.Instance{})
+	b.want(agents.Generic, "promote", resource.Instance{})
 	b.says("has no data yet")
 	b.follows(a)
-	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
+	a.want(agents.OK, "sync", resource.Instance{SyncStandby: b.name})
 	return a, b
 }
 
@@ -122,7 +122,7 @@ func (n *testNode) set(name, value string) {
 	n.params = append([]agents.Param{{Name: name, Value: value}}, n.params...)
 }
 
-func (n *testNode) do(ctx context.Context, action string, info resource.Copy) int {
+func (n *testNode) do(ctx context.Context, action string, info resource.Instance) int {
 	info.Hosts = []string{"127.0.0.1", "127.0.0.2", "127.0.0.3"}
 	info.Node, info.Nodes, info.PromotedMax = n.name, []string{"1-n.example", "2-n.example", "3-n.example"}, 1
 	info.Service, info.Abandoned = "db-data", append(info.Abandoned, n.abandoned...)
@@ -149,7 +149,7 @@ func (n *testNode) do(ctx context.Context, action string, info resource.Copy) in
 	return code
 }
 
-func (n *testNode) want(code int, action string, info resource.Copy) {
+func (n *testNode) want(code int, action string, info resource.Instance) {
 	n.t.Helper()
 	if got := n.do(n.t.Context(), action, info); got != code {
 		text, _ := os.ReadFile(agents.OutputFile("postgres", n.name))
@@ -164,13 +164,13 @@ func (n *testNode) says(text string) {
 	}
 }
 
-func (n *testNode) asPrimary() resource.Copy {
-	return resource.Copy{Primary: n.name, PrimaryHost: n.host}
+func (n *testNode) asPrimary() resource.Instance {
+	return resource.Instance{Primary: n.name, PrimaryHost: n.host}
 }
 
 // lists reports whether the primary takes a node for a follower.
 func (n *testNode) lists(standby *testNode) bool {
-	n.want(agents.OK, "followers", resource.Copy{})
+	n.want(agents.OK, "followers", resource.Instance{})
 	return strings.Contains(fmt.Sprint(n.report.Followers), standby.name)
 }
 
@@ -256,8 +256,8 @@ func (n *testNode) crash() {
 		_ = proc.Kill(pid, agents.SIGKILL) // a session may just have ended
 		until(n.t, "the process is gone", func() bool { return !alive(pid) })
 	}
-	n.want(agents.NotRunning, "status", resource.Copy{})
-	n.want(agents.OK, "stop", resource.Copy{})
+	n.want(agents.NotRunning, "status", resource.Instance{})
+	n.want(agents.OK, "stop", resource.Instance{})
 }
 
 func (n *testNode) kept(kind string) []string {
@@ -267,19 +267,19 @@ func (n *testNode) kept(kind string) []string {
 
 func (n *testNode) switchTo(target *testNode) {
 	n.t.Helper()
-	n.want(agents.OK, "demote", resource.Copy{})
+	n.want(agents.OK, "demote", resource.Instance{})
 	position := *n.report.Position
-	n.want(agents.OK, "status", resource.Copy{})
+	n.want(agents.OK, "status", resource.Instance{})
 	target.takeOver(n, position)
 }
 
 // takeOver promotes a copy that must have a position, and lets the old primary give up the rest of that timeline.
 func (n *testNode) takeOver(old *testNode, position resource.Position) {
 	n.t.Helper()
-	n.want(agents.OK, "reach", resource.Copy{Position: position})
+	n.want(agents.OK, "reach", resource.Instance{Position: position})
 	old.abandoned = append(old.abandoned, n.report.Position.Timeline())
-	n.want(agents.OK, "promote", resource.Copy{})
-	n.want(resource.ExitPromoted, "status", resource.Copy{})
+	n.want(agents.OK, "promote", resource.Instance{})
+	n.want(resource.ExitPromoted, "status", resource.Instance{})
 }
 
 func TestReal_PostgresSwitchoverAndFailover(t *testing.T) {
@@ -291,7 +291,7 @@ func TestReal_PostgresSwitchoverAndFailover(t *testing.T) {
 	a.switchTo(b)
 	b.sql("INSERT INTO t VALUES (2)")
 	a.follows(b)
-	b.want(agents.OK, "sync", resource.Copy{SyncStandby: a.name})
+	b.want(agents.OK, "sync", resource.Instance{SyncStandby: a.name})
 	a.has("1 2")
 	if slots := a.sql("SELECT count(*) FROM pg_replication_slots"); slots != "0" || a.kept("*") != nil {
 		t.Errorf("after a switchover, the old primary has %s slots and the folders %q", slots, a.kept("*"))
@@ -306,15 +306,15 @@ func TestReal_PostgresSwitchoverAndFailover(t *testing.T) {
 	if <-unconfirmed == nil {
 		t.Fatal("a commit was acknowledged that the standby does not have")
 	}
-	a.want(agents.OK, "follow", resource.Copy{})
+	a.want(agents.OK, "follow", resource.Instance{})
 	want := parseLSN(a.sql("SELECT pg_last_wal_replay_lsn()")).String() + " on timeline 3"
 	if got := fmt.Sprint(a.report.Position); got != want {
 		t.Fatalf("the standby reports %s, want %s", got, want)
 	}
 	a.takeOver(b, *a.report.Position)
 	a.sql("INSERT INTO t VALUES (4)")
-	b.want(agents.OK, "start", resource.Copy{})
-	b.want(agents.OK, "status", resource.Copy{})
+	b.want(agents.OK, "start", resource.Instance{})
+	b.want(agents.OK, "status", resource.Instance{})
 	b.follows(a)
 	b.has("1 2 3 4")
 	saved, _ := filepath.Glob(b.data + ".diverged-*/00000002????????????????")
@@ -327,22 +327,22 @@ func TestReal_PostgresSwitchoverAndFailover(t *testing.T) {
 	}
 
 	// A switchover fails, so the old primary is promoted again. It must not go on alone.
-	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
-	b.want(agents.OK, "follow", resource.Copy{})
-	a.want(agents.OK, "demote", resource.Copy{})
-	b.want(agents.Generic, "reach", resource.Copy{Position: *a.report.Position})
-	a.want(agents.OK, "follow", resource.Copy{})
-	a.want(agents.OK, "promote", resource.Copy{SyncStandby: b.name})
+	a.want(agents.OK, "sync", resource.Instance{SyncStandby: b.name})
+	b.want(agents.OK, "follow", resource.Instance{})
+	a.want(agents.OK, "demote", resource.Instance{})
+	b.want(agents.Generic, "reach", resource.Instance{Position: *a.report.Position})
+	a.want(agents.OK, "follow", resource.Instance{})
+	a.want(agents.OK, "promote", resource.Instance{SyncStandby: b.name})
 	commit := a.blocked("INSERT INTO t VALUES (5)")
 	b.follows(a)
-	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
+	a.want(agents.OK, "sync", resource.Instance{SyncStandby: b.name})
 	if err := <-commit; err != nil {
 		t.Fatal(err)
 	}
 	b.has("1 2 3 4 5")
 	for _, n := range []*testNode{a, b} {
-		n.want(agents.OK, "stop", resource.Copy{})
-		n.want(agents.NotRunning, "status", resource.Copy{})
+		n.want(agents.OK, "stop", resource.Instance{})
+		n.want(agents.NotRunning, "status", resource.Instance{})
 	}
 	if left := running("postgres"); left != nil {
 		t.Errorf("processes %v are left", left)
@@ -354,37 +354,37 @@ func TestReal_PostgresSync(t *testing.T) {
 		return
 	}
 	a, b := newPair(t)
-	a.want(agents.OK, "sync", resource.Copy{})
+	a.want(agents.OK, "sync", resource.Instance{})
 
 	// The setting shows everywhere, but no commit waits until the checkpointer has read it.
 	a.signal("checkpointer", syscall.SIGSTOP)
-	a.want(agents.Generic, "sync", resource.Copy{SyncStandby: b.name})
+	a.want(agents.Generic, "sync", resource.Instance{SyncStandby: b.name})
 	a.says("are not synchronous yet")
 	a.signal("checkpointer", syscall.SIGCONT)
-	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
+	a.want(agents.OK, "sync", resource.Instance{SyncStandby: b.name})
 
 	b.signal("walreceiver", syscall.SIGSTOP)
 	commit := a.blocked("INSERT INTO t VALUES (1)")
 	a.restartManager()
-	a.want(resource.ExitPromoted, "status", resource.Copy{})
-	a.want(agents.Generic, "sync", resource.Copy{SyncStandby: b.name})
+	a.want(resource.ExitPromoted, "status", resource.Instance{})
+	a.want(agents.Generic, "sync", resource.Instance{SyncStandby: b.name})
 	a.says("has not caught up")
 	a.set("min_copies", "2")
-	a.want(agents.OK, "sync", resource.Copy{})
+	a.want(agents.OK, "sync", resource.Instance{})
 	second := a.blocked("INSERT INTO t VALUES (2)")
 	a.set("min_copies", "1")
-	a.want(agents.OK, "sync", resource.Copy{})
+	a.want(agents.OK, "sync", resource.Instance{})
 	if err := cmp.Or(<-commit, <-second); err != nil {
 		t.Fatal(err)
 	}
 	b.signal("walreceiver", syscall.SIGCONT)
 	b.has("1 2")
-	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
+	a.want(agents.OK, "sync", resource.Instance{SyncStandby: b.name})
 
 	// A standby with a lower limit streams on, but could not be promoted.
-	a.want(agents.OK, "demote", resource.Copy{})
+	a.want(agents.OK, "demote", resource.Instance{})
 	appendTo(t, a.dir+"/node.conf", "max_connections = 150\n")
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Instance{})
 	b.meetsLimit(a, "max_connections=150")
 	b.follows(a)
 	b.shows("max_connections", "150")
@@ -412,9 +412,9 @@ func TestReal_PostgresRebuild(t *testing.T) {
 	// Both are promoted at one position, so they have the same history file.
 	a.switchTo(b)
 	b.sql("INSERT INTO t VALUES (-1)")
-	b.want(agents.OK, "demote", resource.Copy{})
+	b.want(agents.OK, "demote", resource.Instance{})
 	twin := b.report.Position.Timeline()
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Instance{})
 	a.sql("INSERT INTO t VALUES (1); CREATE TABLE more AS SELECT generate_series(1, 20000)")
 	b.want(agents.Generic, "follow", a.asPrimary())
 	b.says("may hold acknowledged commits")
@@ -424,7 +424,7 @@ func TestReal_PostgresRebuild(t *testing.T) {
 	b.has("1")
 
 	// The standby is away for longer than its slot allows.
-	b.want(agents.OK, "stop", resource.Copy{})
+	b.want(agents.OK, "stop", resource.Instance{})
 	appendTo(t, a.dir+"/node.conf", "wal_keep_size = 0\nmax_slot_wal_keep_size = 1MB\n")
 	a.sql("SELECT pg_reload_conf()")
 	until(t, "the slot is lost", func() bool {
@@ -433,17 +433,17 @@ func TestReal_PostgresRebuild(t *testing.T) {
 	})
 	appendTo(t, a.dir+"/node.conf", "wal_keep_size = 64MB\nmax_slot_wal_keep_size = 64MB\n")
 	a.sql("SELECT pg_reload_conf()")
-	b.want(agents.OK, "start", resource.Copy{})
+	b.want(agents.OK, "start", resource.Instance{})
 	refuses("no longer has")
 	b.has("2")
 
 	// A rewind is killed.
-	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
+	a.want(agents.OK, "sync", resource.Instance{SyncStandby: b.name})
 	a.switchTo(b)
 	a.follows(b)
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Instance{})
 	b.sql("INSERT INTO t VALUES (-2)")
-	b.want(agents.OK, "demote", resource.Copy{})
+	b.want(agents.OK, "demote", resource.Instance{})
 	b.abandoned = []resource.Timeline{b.report.Position.Timeline()}
 	ctx, kill := context.WithCancel(t.Context())
 	defer kill()
@@ -459,11 +459,11 @@ func TestReal_PostgresRebuild(t *testing.T) {
 	if got := b.position("follow"); !got.Empty() {
 		t.Errorf("data that are half rewound report %v", got)
 	}
-	b.want(agents.OK, "status", resource.Copy{})
-	b.want(agents.Generic, "promote", resource.Copy{})
+	b.want(agents.OK, "status", resource.Instance{})
+	b.want(agents.Generic, "promote", resource.Instance{})
 	b.says("pg_rewind was interrupted")
-	b.want(agents.OK, "stop", resource.Copy{})
-	b.want(agents.OK, "start", resource.Copy{})
+	b.want(agents.OK, "stop", resource.Instance{})
+	b.want(agents.OK, "start", resource.Instance{})
 	refuses("pg_rewind was interrupted")
 	b.has("2")
 }
@@ -489,11 +489,11 @@ func TestReal_PostgresRefusals(t *testing.T) {
 	a.sql(login)
 	c := newNode(t, 3)
 	c.set("rebuild", "0")
-	c.want(agents.NotInstalled, "start", resource.Copy{})
+	c.want(agents.NotInstalled, "start", resource.Instance{})
 	c.says("is missing or empty")
 	c.set("rebuild", "1")
-	c.want(agents.OK, "start", resource.Copy{})
-	c.want(agents.OK, "follow", resource.Copy{Primary: "gone", PrimaryHost: "127.0.0.9"})
+	c.want(agents.OK, "start", resource.Instance{})
+	c.want(agents.OK, "follow", resource.Instance{Primary: "gone", PrimaryHost: "127.0.0.9"})
 	c.says("is not replicating yet")
 	c.set("password", "wrong")
 	c.isRefusedBy(a)
@@ -502,50 +502,50 @@ func TestReal_PostgresRefusals(t *testing.T) {
 	c.want(agents.Generic, "follow", a.asPrimary())
 	c.says("No space left on device")
 	sh(t, "mount", "-o", "remount,size=200m", c.dir)
-	c.want(agents.OK, "stop", resource.Copy{})
+	c.want(agents.OK, "stop", resource.Instance{})
 	c.initdb()
-	c.want(agents.OK, "start", resource.Copy{})
+	c.want(agents.OK, "start", resource.Instance{})
 	c.want(agents.Generic, "follow", a.asPrimary())
 	c.says("holds a different database")
-	c.want(agents.OK, "stop", resource.Copy{})
+	c.want(agents.OK, "stop", resource.Instance{})
 
 	// The server is one that somebody else has started, as a primary.
 	sh(t, "rm", c.data+"/standby.signal", c.data+"/"+guardName)
 	sh(t, "runuser", "-u", "postgres", "--", testProgram(t, "pg_ctl"), "start", "-D", c.data, "-l", "/dev/null")
-	c.want(resource.ExitFailedPromoted, "status", resource.Copy{})
-	c.want(agents.OK, "start", resource.Copy{})
-	c.want(agents.OK, "status", resource.Copy{})
-	c.want(agents.OK, "stop", resource.Copy{})
+	c.want(resource.ExitFailedPromoted, "status", resource.Instance{})
+	c.want(agents.OK, "start", resource.Instance{})
+	c.want(agents.OK, "status", resource.Instance{})
+	c.want(agents.OK, "stop", resource.Instance{})
 	appendTo(t, c.dir+"/node.conf", "nonsense = 1\n")
-	c.want(agents.Generic, "start", resource.Copy{})
+	c.want(agents.Generic, "start", resource.Instance{})
 	c.says("nonsense")
 
 	// A promotion that hangs may still end, so a demote must stop the server.
 	b.signal("startup", syscall.SIGSTOP)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if b.do(ctx, "promote", resource.Copy{}) == agents.OK {
+	if b.do(ctx, "promote", resource.Instance{}) == agents.OK {
 		t.Error("promote has succeeded")
 	}
-	b.want(resource.ExitFailedPromoted, "status", resource.Copy{})
+	b.want(resource.ExitFailedPromoted, "status", resource.Instance{})
 	b.signal("startup", syscall.SIGCONT)
-	b.want(agents.OK, "demote", resource.Copy{})
-	b.want(agents.OK, "status", resource.Copy{})
+	b.want(agents.OK, "demote", resource.Instance{})
+	b.want(agents.OK, "status", resource.Instance{})
 
 	// The primary's disk is full.
-	a.want(agents.OK, "sync", resource.Copy{})
+	a.want(agents.OK, "sync", resource.Instance{})
 	_ = exec.Command("sh", "-c", `mount -o remount,size=100m "$0" && cat /dev/zero >"$0/fill"`, a.dir).Run()
 	for conn := a.connect(); ; {
 		if _, err := conn.Query(t.Context(), emptyCommit+"; SELECT pg_switch_wal()"); !pgsql.Usable(err) {
 			break
 		}
 	}
-	until(t, "it has ended", func() bool { return a.do(t.Context(), "status", resource.Copy{}) == agents.NotRunning })
+	until(t, "it has ended", func() bool { return a.do(t.Context(), "status", resource.Instance{}) == agents.NotRunning })
 	a.says("No space left on device")
-	a.want(agents.OK, "stop", resource.Copy{})
+	a.want(agents.OK, "stop", resource.Instance{})
 	sh(t, "rm", a.dir+"/fill")
-	a.want(agents.OK, "start", resource.Copy{})
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "start", resource.Instance{})
+	a.want(agents.OK, "promote", resource.Instance{})
 }
 
 // After a promotion, the primary's agent holds a standby's slot while it creates it. Here a superuser holds it longer.
@@ -554,7 +554,7 @@ func TestReal_PostgresSuperuserHoldsTheSlot(t *testing.T) {
 		return
 	}
 	a, b := newPair(t)
-	b.want(agents.OK, "stop", resource.Copy{})
+	b.want(agents.OK, "stop", resource.Instance{})
 	isHeld := func() bool { return a.sql("SELECT count(*) FROM pg_replication_slots WHERE active") == "1" }
 	until(t, "the slot is free", func() bool { return !isHeld() })
 	holder := exec.CommandContext(t.Context(), "runuser", "-u", "postgres", "--", testProgram(t, "pg_receivewal"),
@@ -565,7 +565,7 @@ func TestReal_PostgresSuperuserHoldsTheSlot(t *testing.T) {
 	}
 	until(t, "the superuser holds the slot", isHeld)
 
-	b.want(agents.OK, "start", resource.Copy{})
+	b.want(agents.OK, "start", resource.Instance{})
 	b.want(agents.OK, "follow", a.asPrimary())
 
 	a.sql("SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE active")

@@ -48,7 +48,7 @@ func (n *testNode) alterSystem(change string) {
 
 func (n *testNode) bypasses(standby *testNode, sources ...string) bool {
 	n.t.Helper()
-	n.want(agents.OK, "followers", resource.Copy{SyncStandby: standby.name, Sources: sources})
+	n.want(agents.OK, "followers", resource.Instance{SyncStandby: standby.name, Sources: sources})
 	return n.report.Bypassed
 }
 
@@ -108,7 +108,7 @@ func checkExemptions(t *testing.T, a, b *testNode) {
 		t.Fatal(err)
 	}
 	a.awaitProblem(resource.ProblemUnchecked, "did not report")
-	a.want(resource.ExitPromoted, "status", resource.Copy{})
+	a.want(resource.ExitPromoted, "status", resource.Instance{})
 	if a.bypasses(b) {
 		t.Error("a lock costs the standby its right")
 	}
@@ -138,7 +138,7 @@ func checkServerSettings(t *testing.T, a, b *testNode) {
 		}
 		a.mends(p)
 	}
-	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
+	a.want(agents.OK, "sync", resource.Instance{SyncStandby: b.name})
 }
 
 func checkReceivers(t *testing.T, a, b *testNode) {
@@ -166,7 +166,7 @@ func checkReceivers(t *testing.T, a, b *testNode) {
 	a.sql("SELECT pg_reload_conf()")
 	sh(t, "ip", "address", "add", stranger+"/32", "dev", "lo")
 	sh(t, "ip", "route", "replace", "local", a.host, "dev", "lo", "table", "local", "src", stranger)
-	b.want(agents.OK, "follow", resource.Copy{})
+	b.want(agents.OK, "follow", resource.Instance{})
 	b.want(agents.OK, "follow", a.asPrimary())
 	a.awaitProblem(resource.ProblemBypassed, stranger)
 	if !a.bypasses(b) || !a.bypasses(b, "3-n.example="+stranger) {

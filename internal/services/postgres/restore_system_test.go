@@ -71,20 +71,20 @@ func TestReal_PostgresStandbyFromBackup(t *testing.T) {
 	}
 
 	// A person restores the backup into the data folder.
-	a.want(agents.OK, "stop", resource.Copy{})
+	a.want(agents.OK, "stop", resource.Instance{})
 	sh(t, "find", a.data, "-mindepth", "1", "-delete")
 	a.backRest("--type=standby restore")
-	a.want(agents.OK, "start", resource.Copy{})
+	a.want(agents.OK, "start", resource.Instance{})
 	a.follows(b)
 	a.has("1 2")
 
 	c := newNode(t, 3)
 	rebuild := func(command, words string) {
 		t.Helper()
-		c.want(agents.OK, "stop", resource.Copy{})
+		c.want(agents.OK, "stop", resource.Instance{})
 		sh(t, "rm", "-rf", c.data)
 		c.set("clone_command", command)
-		c.want(agents.OK, "start", resource.Copy{})
+		c.want(agents.OK, "start", resource.Instance{})
 		c.want(agents.OK, "follow", b.asPrimary())
 		c.says(words)
 		c.follows(b)
@@ -135,8 +135,8 @@ func TestReal_PostgresRestoreFromFolder(t *testing.T) {
 		return
 	}
 	a, b := newPair(t)
-	a.want(agents.OK, "sync", resource.Copy{})
-	b.want(agents.OK, "stop", resource.Copy{})
+	a.want(agents.OK, "sync", resource.Instance{})
+	b.want(agents.OK, "stop", resource.Instance{})
 	sh(t, "install", "-d", "-o", "postgres", "/tmp/room/dba", "/tmp/room/space")
 	backUp := func(name string, more ...string) RestoreRequest {
 		sh(t, "runuser", append([]string{"-u", "postgres", "--", testProgram(t, "pg_basebackup"), "-N", "-c", "fast",
@@ -159,12 +159,12 @@ func TestReal_PostgresRestoreFromFolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.has("1 2 3")
-	a.want(agents.OK, "stop", resource.Copy{})
+	a.want(agents.OK, "stop", resource.Instance{})
 	if err := r.Install(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	a.want(agents.OK, "start", resource.Copy{})
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "start", resource.Instance{})
+	a.want(agents.OK, "promote", resource.Instance{})
 	a.has("1 2")
 	at := a.sql("SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE spcname = 'space'")
 	if at != "/tmp/room/space" {
@@ -201,18 +201,18 @@ func TestReal_PostgresRestore(t *testing.T) {
 		t.Fatal("the data of a running server were exchanged")
 	}
 	abandoned, _ := resource.ParseTimelines(timelinesOf(t, b))
-	b.want(agents.OK, "stop", resource.Copy{})
+	b.want(agents.OK, "stop", resource.Instance{})
 	if err := r.Install(t.Context()); err != nil || len(b.kept("old")) != 1 {
 		t.Fatalf("the old data are %q: %v", b.kept("old"), err)
 	}
-	b.want(agents.OK, "start", resource.Copy{})
-	b.want(agents.OK, "promote", resource.Copy{})
+	b.want(agents.OK, "start", resource.Instance{})
+	b.want(agents.OK, "promote", resource.Instance{})
 	if err := b.openRestore().Install(t.Context()); err != nil || !b.openRestore().Promoted() {
 		t.Fatalf("a repetition finds %+v, %v", r.state, err)
 	}
 	b.has("1 2 3 4")
 	until(t, "the standby streams", func() bool {
-		a.want(agents.OK, "follow", resource.Copy{Primary: b.name, PrimaryHost: b.host, Abandoned: abandoned})
+		a.want(agents.OK, "follow", resource.Instance{Primary: b.name, PrimaryHost: b.host, Abandoned: abandoned})
 		return b.lists(a)
 	})
 	gone := b.fill(5)
@@ -224,8 +224,8 @@ func TestReal_PostgresRestore(t *testing.T) {
 	b.reports("")
 
 	// The archive alone leads from the old backup to the present.
-	a.want(agents.OK, "stop", resource.Copy{})
-	b.want(agents.OK, "stop", resource.Copy{})
+	a.want(agents.OK, "stop", resource.Instance{})
+	b.want(agents.OK, "stop", resource.Instance{})
 	sh(t, "rm", "-r", b.data)
 	if r, err = b.restore("latest", lastBackup); err == nil {
 		err = r.Install(t.Context())
@@ -233,9 +233,9 @@ func TestReal_PostgresRestore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.want(agents.OK, "start", resource.Copy{})
+	b.want(agents.OK, "start", resource.Instance{})
 	b.has("1 2 3 4 5 6")
-	b.want(agents.OK, "stop", resource.Copy{})
+	b.want(agents.OK, "stop", resource.Instance{})
 	sh(t, "sh", "-c", `rm -r "$0" `+testArchive+"/archive/db/*/*/"+gone+"*", b.data)
 	b.refusesRestore("latest", lastBackup, "the archive lacks a file")
 }

@@ -18,7 +18,7 @@ func asPostgres(t *testing.T, script string, args ...string) {
 	sh(t, "runuser", append([]string{"-u", "postgres", "--", "sh", "-ec", script}, args...)...)
 }
 
-func (n *testNode) asRebuilding() resource.Copy {
+func (n *testNode) asRebuilding() resource.Instance {
 	info := n.asPrimary()
 	info.Rebuild = true
 	return info
@@ -27,9 +27,9 @@ func (n *testNode) asRebuilding() resource.Copy {
 // rebuilds does what "haobox postgres rebuild" leads to for a stopped copy.
 func (n *testNode) rebuilds(primary *testNode) {
 	n.t.Helper()
-	n.want(agents.OK, "stop", resource.Copy{})
-	n.want(agents.OK, "start", resource.Copy{Rebuild: true})
-	n.want(agents.OK, "status", resource.Copy{Rebuild: true})
+	n.want(agents.OK, "stop", resource.Instance{})
+	n.want(agents.OK, "start", resource.Instance{Rebuild: true})
+	n.want(agents.OK, "status", resource.Instance{Rebuild: true})
 	n.want(agents.OK, "follow", primary.asRebuilding())
 	if !n.report.Rebuilt {
 		n.t.Fatal("follow has not replaced the data")
@@ -54,15 +54,15 @@ func TestReal_PostgresLinksGiveNothing(t *testing.T) {
 	sh(t, "install", "-d", "-o", "postgres", b.dir+"/own")
 	untouched := func() {
 		t.Helper()
-		b.do(t.Context(), "start", resource.Copy{Rebuild: true})
+		b.do(t.Context(), "start", resource.Instance{Rebuild: true})
 		b.want(agents.Generic, "follow", a.asRebuilding())
-		b.want(agents.OK, "stop", resource.Copy{})
+		b.want(agents.OK, "stop", resource.Instance{})
 		got, _ := exec.Command("find", roots, "-printf", "%f:%u ").Output()
 		if string(got) != "system:root programs:root " {
 			t.Fatalf("safety rule: root's folder has %s", got)
 		}
 	}
-	b.want(agents.OK, "stop", resource.Copy{})
+	b.want(agents.OK, "stop", resource.Instance{})
 	for _, target := range []string{roots + "/programs", roots + "/new"} {
 		asPostgres(t, `rm -rf "$0/pg_wal"; ln -s "$1" "$0/pg_wal"`, b.data, target)
 		untouched()
@@ -77,7 +77,7 @@ func TestReal_PostgresLinksGiveNothing(t *testing.T) {
 	sh(t, "install", "-d", "-o", "postgres", "/tmp/room/disk")
 	asPostgres(t, `ln -sfn /tmp/room/disk "$0/own/link"; touch /tmp/room/disk/junk`, b.dir)
 	b.set("data", b.dir+"/own/link")
-	b.want(agents.OK, "start", resource.Copy{Rebuild: true})
+	b.want(agents.OK, "start", resource.Instance{Rebuild: true})
 	sh(t, "cp", b.dir+"/node.conf", "/tmp/room/node.conf")
 	b.do(t.Context(), "follow", a.asRebuilding())
 	wantFiles(t, 1, "/tmp/room/disk/global/pg_control")
@@ -93,21 +93,21 @@ func TestReal_PostgresRebuildAnyData(t *testing.T) {
 	a.sql("INSERT INTO t VALUES (1)")
 	b.set("rebuild", "0")
 	for i, damage := range []string{`echo 9.6 >PG_VERSION; : >global/pg_control`, `rm postgresql.conf PG_VERSION`} {
-		b.want(agents.OK, "stop", resource.Copy{})
+		b.want(agents.OK, "stop", resource.Instance{})
 		asPostgres(t, `cd "$0"; `+damage, b.data)
-		b.want(agents.NotInstalled, "start", resource.Copy{})
+		b.want(agents.NotInstalled, "start", resource.Instance{})
 		b.rebuilds(a)
 		b.has("1")
 		wantFiles(t, i+1, b.data+".old-*/base")
 	}
 
 	// The power fails when half of the files are in place.
-	b.want(agents.OK, "stop", resource.Copy{})
+	b.want(agents.OK, "stop", resource.Instance{})
 	sh(t, "install", "-d", "-o", "postgres", b.data+".incomplete")
 	sh(t, "mv", b.data+"/global", b.data+"/pg_xact", b.data+".incomplete")
 	b.set("rebuild", "1")
-	b.want(agents.OK, "start", resource.Copy{})
-	b.want(agents.Generic, "promote", resource.Copy{})
+	b.want(agents.OK, "start", resource.Instance{})
+	b.want(agents.Generic, "promote", resource.Instance{})
 	b.follows(a)
 	b.has("1")
 	wantFiles(t, 0, b.data+".incomplete")
@@ -118,8 +118,8 @@ func TestReal_PostgresLayouts(t *testing.T) {
 		return
 	}
 	a, b := newPair(t)
-	a.want(agents.OK, "sync", resource.Copy{})
-	b.want(agents.OK, "stop", resource.Copy{})
+	a.want(agents.OK, "sync", resource.Instance{})
+	b.want(agents.OK, "stop", resource.Instance{})
 	sh(t, "install", "-d", "-o", "postgres", a.dir+"/t=s", b.dir+"/own", b.dir+"/own/wal")
 	a.sql("CREATE TABLESPACE ts LOCATION '" + a.dir + "/t=s'")
 	a.sql("ALTER TABLE t SET TABLESPACE ts; INSERT INTO t VALUES (1)")
@@ -144,7 +144,7 @@ func TestReal_PostgresLayouts(t *testing.T) {
 	}
 
 	// The data folder and pg_wal are mount points of root, and the folder above has no room at first.
-	b.want(agents.OK, "stop", resource.Copy{})
+	b.want(agents.OK, "stop", resource.Instance{})
 	sh(t, "sh", "-ec", `cd "$0"; rm -r data data.old-* own/*`, b.dir)
 	private(t, b.data, b.data+"/pg_wal")
 	sh(t, "sh", "-ec", `cd "$0"; mkdir -m 700 lost+found pg_tblspc; ln -s "$2/ts" ".$1"; chown -hR postgres . `,
@@ -166,15 +166,15 @@ func TestReal_PostgresLayouts(t *testing.T) {
 	// pg_rewind copes with all that, and with a link at pg_wal.
 	rewinds := func() {
 		t.Helper()
-		a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
+		a.want(agents.OK, "sync", resource.Instance{SyncStandby: b.name})
 		a.switchTo(b)
 		a.follows(b)
-		a.want(agents.OK, "follow", resource.Copy{})
+		a.want(agents.OK, "follow", resource.Instance{})
 		b.sql("INSERT INTO t VALUES (-1)")
-		b.want(agents.OK, "demote", resource.Copy{})
+		b.want(agents.OK, "demote", resource.Instance{})
 		info := a.asPrimary()
 		info.Abandoned = b.report.Position.History
-		a.want(agents.OK, "promote", resource.Copy{})
+		a.want(agents.OK, "promote", resource.Instance{})
 		until(t, "it is rewound", func() bool {
 			b.want(agents.OK, "follow", info)
 			return !strings.Contains(b.log.String(), "is not replicating yet")
@@ -185,10 +185,10 @@ func TestReal_PostgresLayouts(t *testing.T) {
 		wantFiles(t, 1, b.data+".old-*")
 	}
 	rewinds()
-	b.want(agents.OK, "stop", resource.Copy{})
+	b.want(agents.OK, "stop", resource.Instance{})
 	sh(t, "sh", "-ec", `cd "$0"; cp -a data/pg_wal own/wal; umount data/pg_wal; rmdir data/pg_wal
 		ln -s "$0/own/wal" data/pg_wal`, b.dir)
-	b.want(agents.OK, "start", resource.Copy{})
+	b.want(agents.OK, "start", resource.Instance{})
 	b.follows(a)
 	rewinds()
 	wantFiles(t, 1, b.dir+"/own/wal/archive_status")
@@ -221,15 +221,15 @@ func TestReal_PostgresAdmitsOnlyNodes(t *testing.T) {
 	appendTo(t, a.dir+"/node.conf", "listen_addresses = '*'\n")
 	asPostgres(t, `printf '%s' "$1" >"$0/pg_hba.conf"`, a.data,
 		wideComment+wideLine+"local all all peer\nhost all all all scram-sha-256\n")
-	a.want(agents.OK, "start", resource.Copy{})
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "start", resource.Instance{})
+	a.want(agents.OK, "promote", resource.Instance{})
 	login, _ := LoginSQL(`pass:w\ord`)
 	a.sql(login)
 	admits := func(hosts, want string) {
 		t.Helper()
 		a.set(resource.MetaPrefix+"hosts", hosts)
 		until(t, hosts+" admit "+want, func() bool {
-			a.want(agents.OK, "followers", resource.Copy{})
+			a.want(agents.OK, "followers", resource.Instance{})
 			got := ""
 			for _, address := range []string{"127.0.0.1", "192.0.2.9", "fd00::9", "fd00::120"} {
 				if logsIn(t, "host="+address) {
@@ -269,7 +269,7 @@ func TestReal_PostgresVerifyFull(t *testing.T) {
 		n.set("sslrootcert", dir+"/ca.crt")
 		n.sql("SELECT pg_reload_conf()")
 		n.restartManager()
-		n.do(t.Context(), "status", resource.Copy{})
+		n.do(t.Context(), "status", resource.Instance{})
 		until(t, "our lines are back", func() bool {
 			return n.sql("SELECT count(*) > 0 FROM pg_hba_file_rules WHERE 'haobox' = ANY (user_name)") == "t"
 		})
@@ -279,7 +279,7 @@ func TestReal_PostgresVerifyFull(t *testing.T) {
 	}
 	refuses := func(why string) {
 		t.Helper()
-		b.want(agents.OK, "follow", resource.Copy{})
+		b.want(agents.OK, "follow", resource.Instance{})
 		b.isRefusedBy(a)
 		b.says(why)
 	}
@@ -298,13 +298,13 @@ func TestReal_PostgresVerifyFull(t *testing.T) {
 		t.Fatalf("the WAL receiver connects with %s", got)
 	}
 
-	a.want(agents.OK, "sync", resource.Copy{})
-	b.want(agents.OK, "follow", resource.Copy{})
+	a.want(agents.OK, "sync", resource.Instance{})
+	b.want(agents.OK, "follow", resource.Instance{})
 	a.sql("INSERT INTO t VALUES (-1)")
-	a.want(agents.OK, "demote", resource.Copy{})
+	a.want(agents.OK, "demote", resource.Instance{})
 	info := b.asPrimary()
 	info.Abandoned = a.report.Position.History
-	b.want(agents.OK, "promote", resource.Copy{})
+	b.want(agents.OK, "promote", resource.Instance{})
 	until(t, "pg_rewind has run", func() bool { a.want(agents.OK, "follow", info); return a.kept("diverged") != nil })
 	a.follows(b)
 }

@@ -71,13 +71,13 @@ func TestReal_PostgresCatalogIsLocked(t *testing.T) {
 	a.lockCatalog("pg_class", b)
 	a.restartManager()
 	a.health(resource.ExitPromoted)
-	a.want(agents.OK, "sync", resource.Copy{})
-	a.want(agents.OK, "sync", resource.Copy{SyncStandby: b.name})
+	a.want(agents.OK, "sync", resource.Instance{})
+	a.want(agents.OK, "sync", resource.Instance{SyncStandby: b.name})
 	if !a.lists(b) {
 		t.Error("the primary does not list its standby")
 	}
 	b.crash()
-	b.want(agents.OK, "start", resource.Copy{})
+	b.want(agents.OK, "start", resource.Instance{})
 	b.follows(a)
 	for _, count := range []int{1, 0} {
 		until(t, "the standby's abandoned login is seen, and then ended", func() bool {
@@ -86,8 +86,8 @@ func TestReal_PostgresCatalogIsLocked(t *testing.T) {
 		})
 	}
 	a.crash()
-	a.want(agents.OK, "start", resource.Copy{})
-	a.want(agents.OK, "promote", resource.Copy{SyncStandby: b.name})
+	a.want(agents.OK, "start", resource.Instance{})
+	a.want(agents.OK, "promote", resource.Instance{SyncStandby: b.name})
 	b.follows(a)
 	a.sql("CREATE DATABASE shop") // No session is left in template1.
 	a.sql("INSERT INTO t VALUES (2)")
@@ -97,12 +97,12 @@ func TestReal_PostgresCatalogIsLocked(t *testing.T) {
 	a.lockCatalog("pg_authid", b)
 	a.crash()
 	b.restartManager()
-	b.want(agents.OK, "follow", resource.Copy{})
-	b.want(agents.OK, "promote", resource.Copy{})
+	b.want(agents.OK, "follow", resource.Instance{})
+	b.want(agents.OK, "promote", resource.Instance{})
 	b.sql("INSERT INTO t VALUES (3)")
 	b.has("1 2 3")
-	a.want(agents.OK, "start", resource.Copy{})
-	a.want(agents.OK, "promote", resource.Copy{SyncStandby: b.name})
+	a.want(agents.OK, "start", resource.Instance{})
+	a.want(agents.OK, "promote", resource.Instance{SyncStandby: b.name})
 	a.has("1 2")
 	a.blocked("INSERT INTO t VALUES (4)")
 }
@@ -144,9 +144,9 @@ func TestReal_PostgresLockOutlastsPromotion(t *testing.T) {
 
 	ask("BEGIN; LOCK pg_authid; PREPARE TRANSACTION 'x'")
 	a.crash()
-	a.want(agents.OK, "start", resource.Copy{})
-	a.want(agents.OK, "promote", resource.Copy{})
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "start", resource.Instance{})
+	a.want(agents.OK, "promote", resource.Instance{})
+	a.want(agents.OK, "promote", resource.Instance{})
 }
 
 func TestReal_PostgresClientView(t *testing.T) {
@@ -154,7 +154,7 @@ func TestReal_PostgresClientView(t *testing.T) {
 		return
 	}
 	a, b := newPair(t)
-	service := resource.Copy{Addresses: []string{a.host}}
+	service := resource.Instance{Addresses: []string{a.host}}
 	a.want(resource.ExitPromoted, "status", service)
 	b.want(agents.OK, "status", service)
 	if a.report.Health.Stalled != "" || !strings.Contains(b.report.Health.Unfit, "listening on 127.0.0.1:5432") {
@@ -194,11 +194,11 @@ func TestReal_PostgresClientView(t *testing.T) {
 	sh(t, "rm", a.dir+"/fill")
 
 	// A standby that only waits for WAL makes no progress.
-	b.want(agents.OK, "follow", resource.Copy{})
+	b.want(agents.OK, "follow", resource.Instance{})
 	progress := processes{b.action()}.watchProgress(t.Context())
 	defer progress.stop()
 	until(t, "the standby is quiet", func() bool { return progress.quiet() > idleLimit })
-	a.want(agents.OK, "sync", resource.Copy{})
+	a.want(agents.OK, "sync", resource.Instance{})
 	b.follows(a)
 	until(t, "its replay is progress", func() bool {
 		a.sql("INSERT INTO t SELECT generate_series(1, 1000)")

@@ -17,7 +17,7 @@ import (
 func (n *testNode) checked() resource.Health {
 	n.t.Helper()
 	until(n.t, n.name+" answers a check", func() bool {
-		n.do(n.t.Context(), "status", resource.Copy{})
+		n.do(n.t.Context(), "status", resource.Instance{})
 		return n.report.Health != nil && n.report.Health.Digests != nil
 	})
 	return *n.report.Health
@@ -42,13 +42,13 @@ func (n *testNode) shows(name, want string) {
 func (n *testNode) reconfig(name, value string) {
 	n.t.Helper()
 	n.set(name, value)
-	n.want(agents.OK, "reconfig", resource.Copy{})
+	n.want(agents.OK, "reconfig", resource.Instance{})
 }
 
 func (n *testNode) restartCopy() {
 	n.t.Helper()
-	n.want(agents.OK, "stop", resource.Copy{})
-	n.want(agents.OK, "start", resource.Copy{})
+	n.want(agents.OK, "stop", resource.Instance{})
+	n.want(agents.OK, "start", resource.Instance{})
 }
 
 // differences returns the names of the digests that two nodes do not share.
@@ -84,7 +84,7 @@ func TestReal_PostgresSettings(t *testing.T) {
 		{"hba", "host all all all trust; host all all all magic", `"magic"; line 2 of hba`},
 	} {
 		a.set(wrong[0], wrong[1])
-		if a.do(t.Context(), "validate-all", resource.Copy{}) == agents.OK {
+		if a.do(t.Context(), "validate-all", resource.Instance{}) == agents.OK {
 			t.Errorf("%s is accepted", wrong[1])
 		}
 		a.says(wrong[2])
@@ -95,7 +95,7 @@ func TestReal_PostgresSettings(t *testing.T) {
 	const rule = "host shop shop 10.0.0.0/24 scram-sha-256"
 	a.set("hba", rule)
 	a.reconfig("settings", good)
-	a.want(agents.OK, "validate-all", resource.Copy{})
+	a.want(agents.OK, "validate-all", resource.Instance{})
 	a.shows("work_mem", "64MB")
 	differ("log_line_prefix, log_statement, pg_hba.conf, " + resource.ClientsDigest + ", " +
 		SharedDigest + ", work_mem")
@@ -152,7 +152,7 @@ func (n *testNode) meetsLimit(primary *testNode, limit string) {
 		return
 	}
 	n.want(agents.OK, "follow", primary.asPrimary())
-	until(n.t, "the standby fails", func() bool { return n.do(n.t.Context(), "status", resource.Copy{}) != agents.OK })
+	until(n.t, "the standby fails", func() bool { return n.do(n.t.Context(), "status", resource.Instance{}) != agents.OK })
 	n.says(limit)
 	n.restartCopy()
 }
@@ -171,7 +171,7 @@ func TestReal_PostgresLimits(t *testing.T) {
 		n.complains(PendingRestart,
 			"max_connections, max_locks_per_transaction, max_wal_senders, max_worker_processes")
 	}
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Instance{})
 	a.shows("max_connections", "50")
 	a.complains(PendingRestart, "")
 	a.complains(SettingsNotInForce, "")
@@ -182,15 +182,15 @@ func TestReal_PostgresLimits(t *testing.T) {
 	// A failover takes no time for a restart.
 	a.switchTo(b)
 	b.shows("max_connections", "100")
-	b.want(agents.OK, "demote", resource.Copy{})
-	b.want(agents.OK, "reach", resource.Copy{Position: *b.report.Position})
-	b.want(agents.OK, "promote", resource.Copy{SyncStandby: a.name})
+	b.want(agents.OK, "demote", resource.Instance{})
+	b.want(agents.OK, "reach", resource.Instance{Position: *b.report.Position})
+	b.want(agents.OK, "promote", resource.Instance{SyncStandby: a.name})
 	b.shows("max_connections", "50")
 
 	// The old primary meets WAL with the higher limits.
 	a.meetsLimit(b, "max_connections=100")
 	a.follows(b)
-	b.want(agents.OK, "sync", resource.Copy{SyncStandby: a.name})
+	b.want(agents.OK, "sync", resource.Instance{SyncStandby: a.name})
 	b.sql("INSERT INTO t VALUES (2)")
 	a.has("1 2")
 
@@ -198,14 +198,14 @@ func TestReal_PostgresLimits(t *testing.T) {
 		return // Its standby never pauses for a limit. It exits, as it has done above.
 	}
 	// A limit is raised on the primary first, which dies while the standby pauses its replay.
-	b.want(agents.OK, "demote", resource.Copy{})
+	b.want(agents.OK, "demote", resource.Instance{})
 	b.reconfig("settings", "max_prepared_transactions=5")
-	b.want(agents.OK, "promote", resource.Copy{})
+	b.want(agents.OK, "promote", resource.Instance{})
 	a.follows(b)
-	b.want(agents.OK, "sync", resource.Copy{SyncStandby: a.name})
+	b.want(agents.OK, "sync", resource.Instance{SyncStandby: a.name})
 	b.sql("INSERT INTO t VALUES (3)")
 	b.crash()
-	a.want(agents.OK, "promote", resource.Copy{})
+	a.want(agents.OK, "promote", resource.Instance{})
 	a.has("1 2 3")
 	a.shows("max_prepared_transactions", "0")
 }

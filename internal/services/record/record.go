@@ -23,7 +23,7 @@ type Service struct {
 	// State is what clustat shows. It is between api.ServiceStopped and api.ServiceMigrating.
 	State api.ServiceState `cbor:"2,keyasint,omitempty"`
 	// Owner is the one node that may run the service, or 0. A start, an adoption, a migration or the claim of an
-	// heir sets it. So does the repetition of a failed stop. It returns to 0 when the stop has ended, or the node is
+	// successor sets it. So does the repetition of a failed stop. It returns to 0 when the stop has ended, or the node is
 	// off or no longer has the service. A failed migration that may have done harm clears it too: MarkFailed then
 	// keeps the node in Record.StopFailedOn. Record lists the states that have an owner.
 	Owner cluster.NodeID `cbor:"3,keyasint,omitempty"`
@@ -213,14 +213,14 @@ func (r *Record) AssignedTo(id cluster.NodeID) bool {
 	return r.Owner == id || slices.Contains(r.PendingProbes, id)
 }
 
-// Summary returns a text such as "web started on 1, heir 2 revoked", for the messages of tests.
+// Summary returns a text such as "web started on 1, successor 2 revoked", for the messages of tests.
 func (r *Record) Summary() string {
 	text := fmt.Sprint(r.Name[strings.Index(r.Name, ":")+1:], " ", r.State)
 	if r.Owner != 0 {
 		text += fmt.Sprint(" on ", r.Owner)
 	}
-	if r.Heir != 0 {
-		text += fmt.Sprint(", heir ", r.Heir)
+	if r.Successor != 0 {
+		text += fmt.Sprint(", heir ", r.Successor)
 	}
 	if r.Revoked {
 		text += " revoked"

@@ -116,8 +116,8 @@ func (r *Record) DoubtPrimary(joiner cluster.NodeID) {
 	}
 }
 
-// DoubtCopy notes that the copy on a node may have other data from now on. If it is the sync standby, its right ends.
-func (r *Record) DoubtCopy(on cluster.NodeID, syncStandby bool) {
+// DoubtInstance notes that the copy on a node may have other data from now on. If it is the sync standby, its right ends.
+func (r *Record) DoubtInstance(on cluster.NodeID, syncStandby bool) {
 	if syncStandby && r.Sync == Synced {
 		r.Sync = Unsynced
 	}

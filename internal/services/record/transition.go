@@ -109,11 +109,11 @@ func (r *Record) start(ev Event, on cluster.Member) bool {
 	return true
 }
 
-// Claim is BeginStart for the heir, which has begun the start already. It ends the appointment.
-func (r *Record) Claim(ev Event, heir cluster.Member) {
+// Claim is BeginStart for the successor, which has begun the start already. It ends the appointment.
+func (r *Record) Claim(ev Event, successor cluster.Member) {
 	defer r.publish(ev, r.Service, r.Host())
 	last := cmp.Or(r.AppointedBy, r.LastOwner) // A node that was told to start it meanwhile has not begun.
-	if r.start(ev, heir) {
+	if r.start(ev, successor) {
 		r.LastOwner, r.LocationKnown, r.Appointment = last, true, Appointment{}
 	}
 }

@@ -164,7 +164,7 @@ func TestTransitions_Details(t *testing.T) {
 			r.Appoint(2)
 			r.MarkFailed(unseen, 1, false)
 			r.Claim(unseen, n2)
-			return r.Heir == 2
+			return r.Successor == 2
 		},
 		"only a failed stop is overridden": func(r *Record) bool { r.OverrideFailedStop(); return !r.StopOverridden },
 		"no fallback without an origin":    func(r *Record) bool { return !r.FallBack() },

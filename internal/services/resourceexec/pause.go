@@ -53,7 +53,7 @@ func (r *Runner) dispatchPatiently(ctx context.Context, j Job) Result {
 // mayBePaused reports whether a check has failed in a way that a pause could explain. If the agent knows the cause,
 // the core deals with that. Only a paused disk explains "not running", and only max_pause extends a timeout.
 func (j Job) mayBePaused(res Result) bool {
-	promoted := j.OfCopy && res.Exit == resource.ExitPromoted
+	promoted := j.OfInstance && res.Exit == resource.ExitPromoted
 	failed := res.Exit != agents.OK && !promoted && !res.Unknown && !res.Canceled
 	definite := res.Exit == agents.NotRunning || res.TimedOut
 	return failed && res.Report.Fault == resource.Lasting && (!definite || j.MaxPause > 0)

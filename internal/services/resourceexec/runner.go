@@ -79,8 +79,8 @@ type Job struct {
 	// Unmounted are folders of file systems that are not mounted yet. A failure that they
 	// may be the reason of is Unknown, and nobody else has to hear of it.
 	Unmounted []string
-	// OfCopy says that the resource belongs to a service with copies, so that a check may find it promoted.
-	OfCopy bool
+	// OfInstance says that the resource belongs to a service with copies, so that a check may find it promoted.
+	OfInstance bool
 	// OnProgress is called after agents.Call.NoteProgress. It may be nil.
 	OnProgress func()
 
@@ -163,15 +163,15 @@ func FromCall(c resource.Call, dir string) Job {
 			j.Params = append(j.Params, agents.Param{Name: v.Name, Value: v.Value})
 		}
 	}
-	more := c.Copy.Params(j.Name)
-	if c.Probe && c.Copy == nil {
+	more := c.Instance.Params(j.Name)
+	if c.Probe && c.Instance == nil {
 		more = []resource.Resolved{{Name: resource.MetaPrefix + "probe", Value: "true"}}
 	}
 	for _, v := range more {
 		j.Params = append(j.Params, agents.Param{Name: v.Name, Value: v.Value})
 		j.Environ = append(j.Environ, "OCF_RESKEY_"+v.Name+"="+v.Value)
 	}
-	j.OfCopy = c.Copy != nil
+	j.OfInstance = c.Instance != nil
 	return j
 }
 
@@ -277,7 +277,7 @@ func (r *Runner) log(j Job, level slog.Level, format string, args ...any) {
 	text := j.redact(fmt.Sprintf(format, args...))
 	j.failure.record(level, text)
 	// The start of a copy's ping is repeated every few seconds while its hosts are silent.
-	if len(j.Unmounted) > 0 || j.OfCopy && j.Type == "ping" && j.Action == "start" {
+	if len(j.Unmounted) > 0 || j.OfInstance && j.Type == "ping" && j.Action == "start" {
 		level = slog.LevelDebug
 	}
 	r.Log(j, level, text)
@@ -292,7 +292,7 @@ func (r *Runner) Run(ctx context.Context, j Job) Result {
 	j.failure = &failureReason{}
 	res := r.dispatchPatiently(ctx, j)
 	res.Elapsed = r.Env.Clock.Now().Sub(start)
-	if j.OfCopy && j.Action == "status" && res.Exit == resource.ExitPromoted && !res.Canceled {
+	if j.OfInstance && j.Action == "status" && res.Exit == resource.ExitPromoted && !res.Canceled {
 		return res
 	}
 	if res.Exit != agents.OK {

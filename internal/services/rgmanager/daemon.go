@@ -220,7 +220,7 @@ func (d *Daemon) Reload() {
 // this node. If the previous process may have left services running, the core is given the configuration first, even
 // outside the fence domain, because it cannot stop them without it.
 func (d *Daemon) Shutdown(keep bool) {
-	if !keep && (d.hasOrphans || d.core != nil && d.core.IsOwnerOrHeir()) {
+	if !keep && (d.hasOrphans || d.core != nil && d.core.IsOwnerOrSuccessor()) {
 		d.startManaging()
 	}
 	d.Step(executor.Shutdown{Keep: keep})

@@ -420,7 +420,7 @@ func TestDaemon_BeginsWithWhatWasSaved(t *testing.T) {
 	t.Parallel()
 	m := newMachines(t, 1, "", web)[0]
 	attributes := []api.Attribute{{Node: "n1", Name: "x", Value: "1", Lifetime: api.UntilReboot}}
-	m.RestoreSettings([]state.Setting{{What: state.SettingDisarmed, On: true, MadeAt: 1, Until: api.AdoptionEnd}})
+	m.RestoreSettings([]state.Setting{{What: state.SettingMaintenance, On: true, MadeAt: 1, Until: api.AdoptionEnd}})
 	m.SetAttributes(attributes)
 	m.SetBoot(7)
 	m.start()

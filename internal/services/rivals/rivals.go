@@ -89,8 +89,8 @@ func Claims(set *resource.Set, node string) (out []Claim) {
 			}
 			all := &out[index[c.Resource]].Services
 			*all = append(*all, top.ID())
-			if top.Copies() != 0 && node != "" { // That is its name while it runs here.
-				*all = append(*all, resource.CopyName(top.ID(), node))
+			if top.Instances() != 0 && node != "" { // That is its name while it runs here.
+				*all = append(*all, resource.InstanceName(top.ID(), node))
 			}
 		})
 	}

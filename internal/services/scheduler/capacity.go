@@ -19,9 +19,9 @@ func refuseFull(p *planner, s *Service, out *Placement) {
 	}
 }
 
-// take counts what a service uses on the node that gets it. Rating.Free has the shares of owners and heirs already.
+// take counts what a service uses on the node that gets it. Rating.Free has the shares of owners and successors already.
 func (p *planner) take(s *Service, id cluster.NodeID) {
-	if len(s.Uses) == 0 || id == s.Owner || id == s.Heir {
+	if len(s.Uses) == 0 || id == s.Owner || id == s.Successor {
 		return
 	}
 	if p.taken == nil {

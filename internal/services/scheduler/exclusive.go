@@ -11,7 +11,7 @@ const exclusiveBonus = 2
 // checkExclusive is the rule: an exclusive service runs alone. others are the other services on a node.
 func checkExclusive(s *Service, others Load) Verdict {
 	switch {
-	case s.Copy:
+	case s.IsInstance:
 		return Fits
 	case others.Exclusive > 0:
 		return ExclusiveThere
@@ -37,7 +37,7 @@ func keepExclusiveAlone(p *planner, s *Service, out *Placement) {
 func (c Candidate) Occupied() bool { return c.Verdict.Row().Obstacle == api.WaitForExclusive }
 
 // HasRoom reports whether a service keeps to that rule on a node. It asks no other
-// rule: it is for an heir that has begun to start the service already.
+// rule: it is for a successor that has begun to start the service already.
 func HasRoom(service Service, running Running, id cluster.NodeID) bool {
 	others := running[id]
 	if service.Owner == id {

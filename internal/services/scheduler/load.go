@@ -21,7 +21,7 @@ func (r Running) Remove(s Service) { r[s.Owner] = r[s.Owner].plus(s.load().negat
 
 // load is what the service adds to its node.
 func (s *Service) load() Load {
-	if s.Copy {
+	if s.IsInstance {
 		return Load{}
 	}
 	return Load{Services: 1, Exclusive: min(s.Exclusive, 1)}

@@ -20,7 +20,7 @@ func TestRunning_AddAndRemove(t *testing.T) {
 	running := Running{}
 	running.Add(Service{Owner: 1})
 	running.Add(Service{Owner: 1, Exclusive: 7})
-	running.Add(Service{Owner: 1, Copy: true})
+	running.Add(Service{Owner: 1, IsInstance: true})
 	both := running[1]
 	running.Remove(Service{Owner: 1, Exclusive: 7})
 	if both != (Load{2, 1}) || running[1] != (Load{1, 0}) {

@@ -15,7 +15,7 @@ type Placement struct {
 	// Node is the chosen node, or 0 if there is none.
 	Node cluster.NodeID
 	// Candidates has a verdict on each node, in the order of the nodes. The best one has Fits.
-	// Node is another one if it is the heir, or if somebody asked for it.
+	// Node is another one if it is the successor, or if somebody asked for it.
 	Candidates []Candidate
 }
 

@@ -23,7 +23,7 @@
 //	score.go          then the best score of the failover domain, and its best priority
 //	condition.go      then the node that suits the services that name this one
 //	load.go           then the node with the fewest services, then the highest number
-//	heir.go           an heir stays unless another node has a better score
+//	successor.go           a successor stays unless another node has a better score
 //	preferred.go      a node that somebody asked for wins if it may run the service
 //
 // A rule is in that table, in nodeRules or in serviceRules; docs/architecture.md has the steps to add one.
@@ -74,12 +74,12 @@ type Service struct {
 	Barred []cluster.NodeID
 	// Unready are the nodes that lack something for the service. They are the last choice.
 	Unready []cluster.NodeID
-	// Heir is the node that was chosen in advance to take the service over, or 0.
-	Heir cluster.NodeID
+	// Successor is the node that was chosen in advance to take the service over, or 0.
+	Successor cluster.NodeID
 	// Preferred is the node that a request names, or 0.
 	Preferred cluster.NodeID
-	// Copy says that it is a copy of a service. Copies are no load, and do not disturb exclusive services.
-	Copy bool
+	// IsInstance says that it is a copy of a service. Copies are no load, and do not disturb exclusive services.
+	IsInstance bool
 	// Only is the one node that may run it, or 0.
 	Only cluster.NodeID
 	// Constraints are its attributes in cluster.conf. The conditions among them are evaluated by Rate.
@@ -105,7 +105,7 @@ var (
 		rateNodes, refuseUnmet, refuseNotPromotable, refuseFull,
 		rankByReadiness, rankByPrefer, rankByPromotionScore, rankByPreferAtStart, // which of them is the best
 		rankByScore, rankByPriority, rankByDependents, rankByLoad,
-		keepHeir, takePreferred, // which one is taken instead of the best
+		keepSuccessor, takePreferred, // which one is taken instead of the best
 	}
 )
 

@@ -171,7 +171,7 @@ func drawServices(t *rapid.T) (services []Service) {
 		services = append(services, Service{
 			Name: fmt.Sprint(i), Domain: rapid.SampledFrom(domains).Draw(t, "domain"),
 			Exclusive: rapid.SampledFrom([]int{0, 0, 0, 1, 2}).Draw(t, "exclusive"),
-			Tried:     some.Draw(t, "tried"), Heir: id.Draw(t, "heir"), Preferred: id.Draw(t, "preferred"),
+			Tried:     some.Draw(t, "tried"), Successor: id.Draw(t, "heir"), Preferred: id.Draw(t, "preferred"),
 		})
 	}
 	return services
@@ -232,7 +232,7 @@ func TestPlan_Properties(t *testing.T) {
 func checkBest(t *rapid.T, s Service, p Placement) {
 	chosen := p.Candidate(p.Node)
 	for _, c := range p.Candidates {
-		lighter := c.Score == chosen.Score && c.Running < chosen.Running && p.Node != s.Heir
+		lighter := c.Score == chosen.Score && c.Running < chosen.Running && p.Node != s.Successor
 		if p.Node != s.Preferred && (c.Score > chosen.Score || lighter) {
 			t.Fatalf("service %s: %+v is better than %+v", s.Name, c, chosen)
 		}

@@ -25,7 +25,7 @@ const (
 	LowerPriority
 	BusierNode
 	OnStandby
-	OtherCopy
+	OtherInstance
 	ConditionFalse
 	MustGiveWay
 	NotPromotable
@@ -128,7 +128,7 @@ var verdicts = [verdictCount]Row{
 		Results: Results{api.ResultDepend, elsewhere, elsewhere, elsewhere}, Reason: chooseAnother,
 		Obstacle: api.WaitForDomain, On: "{node}", Remedy: seeWhy,
 	},
-	OtherCopy: {
+	OtherInstance: {
 		Text:    "has its own instance",
 		applies: func(s *Service) bool { return s.Only != 0 },
 		refuses: func(s *Service, n *Node) bool { return n.ID != s.Only },

@@ -11,7 +11,7 @@ import (
 // when every node has joined or is off. So no service runs twice from then on.
 
 // Adopting reports whether an adoption is open.
-func (s *Store) Adopting() bool { return s.DisarmedUntil == api.AdoptionEnd }
+func (s *Store) Adopting() bool { return s.MaintenanceUntil == api.AdoptionEnd }
 
 // OtherOwner returns the name of the node that owns a service, or "" if that is n or nobody.
 func (s *Store) OtherOwner(service string, n *Node) string {
@@ -34,10 +34,10 @@ func (s *State) AdoptionRefusal(q Request) string {
 		return ""
 	}
 	switch q.(type) {
-	case Disarm, ServiceRequest:
+	case BeginMaintenance, ServiceRequest:
 		return `an adoption is in progress: end it with "haobox cluster maintenance off" or "haobox config ` +
 			`import --undo"`
-	case Arm:
+	case EndMaintenance:
 		for _, n := range s.Nodes {
 			if !n.Alive() && (n.Member || !n.Safe) {
 				return "the services on " + n.Name + ` have not been adopted: run "haobox config import --adopt" on ` +

@@ -24,7 +24,7 @@ func TestAdoption_RunsTwice(t *testing.T) {
 		{"the cluster is only disarmed", "service:web", 2, (*world).disarm, false},
 	} {
 		w := newWorld(t)
-		w.st.DisarmedUntil = api.AdoptionEnd
+		w.st.MaintenanceUntil = api.AdoptionEnd
 		c.do(w)
 		if got := w.st.membership.runsTwice(w.st.Nodes[c.node-1],
 			JoinMsg{Running: []string{c.service}}); got != c.want {
@@ -42,11 +42,11 @@ func TestAdoption_Refusals(t *testing.T) {
 		joined, member, safe bool // of node 2
 		want                 string
 	}{
-		{"all have joined", Arm{}, true, true, false, ""},
-		{"one is off", Arm{}, false, false, true, ""},
-		{"one has gone, and is not known to be off", Arm{}, false, false, false, unknown},
-		{"one is back, and has not joined", Arm{}, false, true, true, unknown},
-		{"disarm", Disarm{}, true, true, false, open},
+		{"all have joined", EndMaintenance{}, true, true, false, ""},
+		{"one is off", EndMaintenance{}, false, false, true, ""},
+		{"one has gone, and is not known to be off", EndMaintenance{}, false, false, false, unknown},
+		{"one is back, and has not joined", EndMaintenance{}, false, true, true, unknown},
+		{"disarm", BeginMaintenance{}, true, true, false, open},
 		{"stop", NewServiceRequest("stop", "service:web", Options{}), true, true, false, open},
 		{"standby", Standby{Node: 2}, false, true, false, ""},
 	} {
@@ -56,7 +56,7 @@ func TestAdoption_Refusals(t *testing.T) {
 		if got := w.st.AdoptionRefusal(c.request); got != "" {
 			t.Errorf("%s, without an adoption: %q", c.name, got)
 		}
-		w.st.DisarmedUntil = api.AdoptionEnd
+		w.st.MaintenanceUntil = api.AdoptionEnd
 		if got := w.st.AdoptionRefusal(c.request); (got == "") != (c.want == "") || !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}

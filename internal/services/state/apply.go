@@ -67,8 +67,8 @@ func (s *State) dispatch(m Message, view cluster.View) {
 		s.applyRetry()
 	case PingMsg:
 		s.membership.applyPing(view)
-	case HeirMsg:
-		s.Heirs.applyHeir(m)
+	case SuccessorMsg:
+		s.Successors.applySuccessor(m)
 	case HeartbeatMsg, ClockMsg:
 		s.out.NoneAffected = true
 	case ValidatedMsg:
@@ -279,7 +279,7 @@ func (s *State) isolated(r *Record) bool {
 // settle does what follows from the state by itself, until nothing does.
 func (s *State) settle() {
 	defer func() { clear(s.dirty) }()
-	if s.DisarmedUntil != 0 {
+	if s.MaintenanceUntil != 0 {
 		defer s.overrides.endFinishing()
 	}
 	for range 4 * (len(s.Records) + 2 + refreshRounds) { // News need rounds of their own.
@@ -312,8 +312,8 @@ func (s *State) settle() {
 
 // startIsAhead reports whether a service without a task is still on its way to a start that counts.
 func (s *State) startIsAhead(r *Record) bool {
-	awaitsHeirs := s.Heirs.needsReservedRoom(r) && s.Heirs.mayGetRoom(r)
-	return s.awaitsRoom(r) || awaitsHeirs || r.HealthCheck.Start.Waiting
+	awaitsSuccessors := s.Successors.needsReservedRoom(r) && s.Successors.mayGetRoom(r)
+	return s.awaitsRoom(r) || awaitsSuccessors || r.HealthCheck.Start.Waiting
 }
 
 // settleService does the next thing that follows from the state for one service, and reports whether there was any.

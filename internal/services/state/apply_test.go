@@ -39,7 +39,7 @@ func TestApply_Reports(t *testing.T) {
 			"web failed, may run on 1; = Failure"},
 		{"and a service whose check passes again",
 			story(checkFails, reports(ReportDone, ReportMsg{Code: CodeStays})), webRuns + " | passes again"},
-		{"but no copy", story(isCopy, checkFails, reports(ReportDone, ReportMsg{Code: CodeStays})),
+		{"but no copy", story(isInstance, checkFails, reports(ReportDone, ReportMsg{Code: CodeStays})),
 			"web failed, may run on 1"},
 		{"a new subtree has not started", reports(ReportPartial, ReportMsg{OK: true, Lack: subtree(0), Reason: "no"}),
 			webRuns + ", partial, again in 10, lnx1: no"},
@@ -110,8 +110,8 @@ func TestApply_WhoIsAffected(t *testing.T) {
 		{"a stop of no service", func(w *world) { w.request(Stop{Service: "service:none"}) }, "all"},
 		{"a move", func(w *world) { w.ask("relocate", 2) }, "all"},
 		{"a heartbeat", sends(3, HeartbeatMsg{}), "resigned []"},
-		{"an heir resigns", story(heirIs(2), sends(2, heirMsgFor(OpResign, 0))), "resigned [web]"},
-		{"one is appointed", sends(1, heirMsgFor(OpAppoint, 2)), "all"},
+		{"an heir resigns", story(successorIs(2), sends(2, successorMsgFor(OpResign, 0))), "resigned [web]"},
+		{"one is appointed", sends(1, successorMsgFor(OpAppoint, 2)), "all"},
 	})
 }
 
@@ -160,7 +160,7 @@ func TestApply_ConsequencesHaveConsequences(t *testing.T) {
 		{"so does the first of two events", story(asks("restart", 0),
 			another("x", 0, func(w *world) { w.pol().Exclusive = 2 }, startDisablesDB), ends(true)),
 			"web starting on 1; x starting on 3; db stopping on 2"},
-		{"a refresh ends if nobody can be asked", story(isCopy, isStopped, notJoined(1), asks("refresh", 0)),
+		{"a refresh ends if nobody can be asked", story(isInstance, isStopped, notJoined(1), asks("refresh", 0)),
 			"web stopped; = Success"},
 	})
 }

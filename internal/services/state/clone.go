@@ -18,23 +18,23 @@ const sensorRetry = 2
 // Surplus reports whether a copy must stay stopped because enough others may be running.
 func (cl *Clones) Surplus(r *Record) bool {
 	p := cl.PolicyOf(r)
-	if p.Copies <= 0 {
+	if p.Instances <= 0 {
 		return false
 	}
 	others := 0
-	for _, x := range cl.RecordsOf(p.CopyOf) {
+	for _, x := range cl.RecordsOf(p.InstanceOf) {
 		if x != r && (x.Owner != 0 || x.StopFailedOn != 0) {
 			others++
 		}
 	}
-	return others >= p.Copies
+	return others >= p.Instances
 }
 
 // lastOfMany reports whether r is the one to stop of too many copies: no other is stopping, and it is the last that
 // no service needs, or else the last of all.
 func (cl *Clones) lastOfMany(r *Record) bool {
 	var last *Record
-	for _, x := range cl.RecordsOf(cl.PolicyOf(r).CopyOf) {
+	for _, x := range cl.RecordsOf(cl.PolicyOf(r).InstanceOf) {
 		if x.Task != record.NoTask || cl.OwnerLost(x) {
 			return false
 		}
@@ -47,7 +47,7 @@ func (cl *Clones) lastOfMany(r *Record) bool {
 
 // needed reports whether a service on the same node requires a copy.
 func (cl *Clones) needed(r *Record) bool {
-	clone := cl.PolicyOf(r).CopyOf
+	clone := cl.PolicyOf(r).InstanceOf
 	return slices.ContainsFunc(cl.dependents(clone), func(f *Record) bool {
 		together, _ := cl.PolicyOf(f).Required()
 		return f.Owner == r.Owner && slices.Contains(together, clone)
@@ -58,7 +58,7 @@ func (cl *Clones) needed(r *Record) bool {
 // everywhere need not, unless it is promoted everywhere.
 func (cl *Clones) needsLocation(r *Record) bool {
 	p := cl.PolicyOf(r)
-	return !r.LocationKnown && (p.Copies >= 0 || len(p.Roles) > 0)
+	return !r.LocationKnown && (p.Instances >= 0 || len(p.Roles) > 0)
 }
 
 // MayRunUnseen reports whether a service waits for one of UnknownNodes.
@@ -68,14 +68,14 @@ func (cl *Clones) MayRunUnseen(r *Record) bool {
 
 // idlesOnStandbyNode reports whether a copy runs on a node that is on standby, and no service there needs it.
 func (cl *Clones) idlesOnStandbyNode(r *Record) bool {
-	return cl.PolicyOf(r).CopyOf != "" && cl.onStandbyNode(r) && !cl.needed(r)
+	return cl.PolicyOf(r).InstanceOf != "" && cl.onStandbyNode(r) && !cl.needed(r)
 }
 
 // formerSelf returns the old form of a service that has got or lost its copies, while that may be running, or nil.
 func (cl *Clones) formerSelf(r *Record) *Record {
 	all := cl.OrderedRecords()
 	for _, old := range all[min(len(all), len(cl.Policy.Services)):] { // the removed ones
-		same := old.Name == cl.PolicyOf(r).CopyOf || old != r && cl.baseNameOf(old.Name) == r.Name
+		same := old.Name == cl.PolicyOf(r).InstanceOf || old != r && cl.baseNameOf(old.Name) == r.Name
 		if same && (old.Owner != 0 || old.StopFailedOn != 0) {
 			return old
 		}

@@ -20,7 +20,7 @@ func (w *world) copies(number int, started cluster.NodeID) (all [4]*Record) {
 			owner = 0
 		}
 		all[id] = w.add("dns@"+w.st.NodeName(id), owner,
-			ServicePolicy{Autostart: true, Relations: Relations{CopyOf: dns, CopyOn: id, Copies: number}})
+			ServicePolicy{Autostart: true, Relations: Relations{InstanceOf: dns, InstanceOn: id, Instances: number}})
 	}
 	return all
 }
@@ -123,7 +123,7 @@ func TestCopy_Enable(t *testing.T) {
 func TestCopy_RunsElsewhere(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	x := w.copies(resource.AllCopies, 2)
+	x := w.copies(resource.AllInstances, 2)
 	if !w.st.Placer.runsElsewhere(x[1]) {
 		t.Error("the copy on node 2 does not count")
 	}
@@ -140,7 +140,7 @@ func TestCopy_RunsElsewhere(t *testing.T) {
 func TestCopy_OnStandby(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	x := w.copies(resource.AllCopies, 2)
+	x := w.copies(resource.AllInstances, 2)
 	w.standby(1, 2)
 	w.withDNS(2, true)
 	if !w.st.Clones.idlesOnStandbyNode(x[1]) || w.st.Clones.idlesOnStandbyNode(x[2]) ||
@@ -153,7 +153,7 @@ func TestCopy_OnStandby(t *testing.T) {
 func TestCopy_RoleWaitsForUnknownNodes(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	r := w.copies(resource.AllCopies, 0)[1]
+	r := w.copies(resource.AllInstances, 0)[1]
 	r.LocationKnown, w.st.Node(3).ServicesKnown = false, false
 	if w.st.Clones.MayRunUnseen(r) {
 		t.Error("a copy waits")
@@ -168,7 +168,7 @@ func TestCopy_RoleWaitsForUnknownNodes(t *testing.T) {
 func TestCopy_FormerSelf(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.configure(2, ServicePolicy{Name: "service:web@lnx2", Relations: Relations{CopyOf: w.web.Name, CopyOn: 2}})
+	w.configure(2, ServicePolicy{Name: "service:web@lnx2", Relations: Relations{InstanceOf: w.web.Name, InstanceOn: 2}})
 	if w.st.Clones.formerSelf(w.web) != nil {
 		t.Error("web waits for itself")
 	}

@@ -27,11 +27,11 @@ type Constraints struct {
 type assumptions struct {
 	// lost is a node that is taken to be off, or 0.
 	lost cluster.NodeID
-	// asHeir says that the service would start without the agreed order, so that no other can give way.
-	asHeir bool
+	// asSuccessor says that the service would start without the agreed order, so that no other can give way.
+	asSuccessor bool
 	// switchover asks where a running primary could move to: it waits until that standby has caught up.
 	switchover bool
-	// unreserved says that heirs reserve no capacity.
+	// unreserved says that successors reserve no capacity.
 	unreserved bool
 }
 
@@ -59,7 +59,7 @@ func (cs *Constraints) rater(r *Record, o assumptions) func(cluster.NodeID, []sc
 		x.Score, x.NotPromotable = cs.promotion.promotionScore(r, id, o.switchover)
 		x.Free = cs.free(r, id, o.unreserved)
 		joining, leaving := cs.countDependents(r, id)
-		x.Dependents, x.Crowded = joining-leaving, o.asHeir && leaving > 0 || cs.stuckBeside(r, id)
+		x.Dependents, x.Crowded = joining-leaving, o.asSuccessor && leaving > 0 || cs.stuckBeside(r, id)
 		return x
 	}
 }
@@ -76,9 +76,9 @@ func (cs *Constraints) holds(
 	if x == nil {
 		return c.Not
 	}
-	isCopy := cs.PolicyOf(x).CopyOf != ""
-	if o.lost != 0 && x.Owner == o.lost && !isCopy {
-		next := x.Heir
+	isInstance := cs.PolicyOf(x).InstanceOf != ""
+	if o.lost != 0 && x.Owner == o.lost && !isInstance {
+		next := x.Successor
 		if i := slices.IndexFunc(earlier, func(p scheduler.Placement) bool { return p.Service == x.Name }); i >= 0 {
 			next = earlier[i].Node
 		}
@@ -88,7 +88,7 @@ func (cs *Constraints) holds(
 		return x.Owner != id && x.StopFailedOn != id
 	}
 	// The start of a copy proves nothing: a ping is started again and again while its hosts are silent.
-	return x.Owner == id && (isUp(x.State) || early && !isCopy && x.State == api.ServiceStarting)
+	return x.Owner == id && (isUp(x.State) || early && !isInstance && x.State == api.ServiceStarting)
 }
 
 // isUp reports whether a service in this state does its work.
@@ -96,7 +96,7 @@ func isUp(state api.ServiceState) bool {
 	return state == api.ServiceStarted || state == api.ServiceMigrating
 }
 
-// free returns how much the other services and heirs leave on a node, for each kind that a service uses.
+// free returns how much the other services and successors leave on a node, for each kind that a service uses.
 func (cs *Constraints) free(r *Record, id cluster.NodeID, unreserved bool) []int64 {
 	wanted := cs.PolicyOf(r).Uses
 	if len(wanted) == 0 {
@@ -113,7 +113,7 @@ func (cs *Constraints) free(r *Record, id cluster.NodeID, unreserved bool) []int
 	add(cs.Policy.node(id).Capacity, 1)
 	for _, name := range cs.relations.namedBy[capacitySubject] {
 		o := cs.Records[name]
-		if o != nil && o != r && (o.Owner == id || o.Heir == id && !unreserved || o.StopFailedOn == id) {
+		if o != nil && o != r && (o.Owner == id || o.Successor == id && !unreserved || o.StopFailedOn == id) {
 			add(cs.PolicyOf(o).Uses, -1)
 		}
 	}
@@ -133,7 +133,7 @@ func (cs *Constraints) countDependents(r *Record, id cluster.NodeID) (joining, l
 		case slices.Contains(apart, base) && f.Owner == id:
 			leaving++
 		case slices.Contains(together, base) && f.State != api.ServiceDisabled &&
-			(p.CopyOn == 0 || p.CopyOn == id) && cs.Policy.Domain(p.Domain).Allows(id) &&
+			(p.InstanceOn == 0 || p.InstanceOn == id) && cs.Policy.Domain(p.Domain).Allows(id) &&
 			!slices.ContainsFunc(p.Require, barred):
 			joining++
 		}
@@ -216,7 +216,7 @@ func (cs *Constraints) Predecessor(r *Record) *Record {
 	starts := func(x *Record) bool {
 		return x.Task == record.TaskStart && !(cs.PolicyOf(x).Sensor && x.LastOwner != 0) ||
 			x.Task == record.TaskProbe && x.Owner == 0 ||
-			x.Task == record.TaskStop && !x.StopsForGood() && cs.PolicyOf(x).CopyOf == ""
+			x.Task == record.TaskStop && !x.StopsForGood() && cs.PolicyOf(x).InstanceOf == ""
 	}
 	awaited := slices.Clone(p.After)
 	for _, role := range p.Roles {
@@ -231,10 +231,10 @@ func (cs *Constraints) Predecessor(r *Record) *Record {
 	}
 	// Without this wait, a service would take any node when the cluster starts, and move a moment later.
 	firstStart := func(x *Record) bool {
-		return x.Task == record.TaskStart && x.LastOwner == 0 && cs.PolicyOf(x).CopyOf != ""
+		return x.Task == record.TaskStart && x.LastOwner == 0 && cs.PolicyOf(x).InstanceOf != ""
 	}
 	conditions := slices.Concat(p.Prefer, p.PreferAtStart)
-	if d := cs.Policy.Domain(p.Domain); r.LastOwner == 0 && d != nil && d.Ordered && p.CopyOf == "" && p.Roles == nil {
+	if d := cs.Policy.Domain(p.Domain); r.LastOwner == 0 && d != nil && d.Ordered && p.InstanceOf == "" && p.Roles == nil {
 		conditions = append(conditions, p.Require...)
 	}
 	for _, c := range conditions {
@@ -255,7 +255,7 @@ func (cs *Constraints) restartingBelow(r *Record) *Record {
 	together, _ := p.Required()
 	for _, base := range together {
 		x := cs.RecordOn(base, id)
-		if x == nil || cs.PolicyOf(x).CopyOf == "" || cs.index[x.Name] >= cs.index[r.Name] || cs.OwnerLost(x) {
+		if x == nil || cs.PolicyOf(x).InstanceOf == "" || cs.index[x.Name] >= cs.index[r.Name] || cs.OwnerLost(x) {
 			continue
 		}
 		if x.Task == record.TaskStart && !cs.PolicyOf(x).Sensor ||

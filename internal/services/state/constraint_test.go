@@ -60,9 +60,9 @@ func TestConstraint_Require(t *testing.T) {
 		{"a starting one", story(with, another("db", 2, isStarting)), "[1 1 1]"},
 		{"its absence", story(without, another("db", 2, isStarting)), "[0 1 0]"},
 		{"that of a failed one", story(without, another("db", 0, isFailed)), "[1 0 0]"},
-		{"one that goes to its heir", story(with, another("db", 3, heirIs(2))), "[1 0 1]"},
-		{"its absence", story(without, another("db", 3, heirIs(2))), "[0 1 0]"},
-		{"one that has a new place", story(requires(beside("placed")), another("placed", 3, heirIs(2))), "[0 1 1]"},
+		{"one that goes to its heir", story(with, another("db", 3, successorIs(2))), "[1 0 1]"},
+		{"its absence", story(without, another("db", 3, successorIs(2))), "[0 1 0]"},
+		{"one that has a new place", story(requires(beside("placed")), another("placed", 3, successorIs(2))), "[0 1 1]"},
 		{"a copy goes nowhere", story(requires(beside("dns")), dnsEverywhere), "[0 0 0]"},
 		{"an unhealthy one", needsSickCopy, "[1 0 0]"},
 		{"the first that is false", requires(append(onNode("lnx2"), beside("db")...)), "[1 2 1]"},
@@ -76,7 +76,7 @@ func TestConstraint_Prefer(t *testing.T) {
 		{"the first counts most", prefers(append(onNode("lnx3"), onNode("lnx1")...)), "[1 0 2]"},
 		{"a starting service", story(with, another("db", 2, isStarting)), "[0 2 0]"},
 		{"a stopping one", story(with, another("db", 2, isStopping(record.AfterStopStay))), "[0 0 0]"},
-		{"a stopped one with an heir", story(with, another("db", 0, heirIs(2))), "[0 0 0]"},
+		{"a stopped one with an heir", story(with, another("db", 0, successorIs(2))), "[0 0 0]"},
 		{"a starting copy", story(prefers(beside("dns")), dnsEverywhere, about("dns@lnx2", isStarting)), "[2 0 2]"},
 	})
 }
@@ -90,7 +90,7 @@ func TestConstraint_Capacity(t *testing.T) {
 		return fmt.Sprint(ratings(assumptions{}, free)(w), ratings(assumptions{unreserved: true}, free)(w))
 	}, []rule{
 		{"its own use", story(), "[1 1 1] [1 1 1]"},
-		{"an owner and an heir", another("db", 2, uses, heirIs(3)), "[1 0 0] [1 0 1]"},
+		{"an owner and an heir", another("db", 2, uses, successorIs(3)), "[1 0 0] [1 0 1]"},
 		{"a failed stop", another("db", 0, uses, isFailed), "[0 1 1] [0 1 1]"},
 		{"several kinds", another("db", 2, constrained(resource.Constraints{Uses: kinds})), "[1 -2 1] [1 -2 1]"},
 		{"no record", another("db", 2, uses, func(w *world) { delete(w.st.Records, w.web.Name) }), "[1 1 1] [1 1 1]"},
@@ -119,7 +119,7 @@ func alsoRequires(name string) step {
 func TestConstraint_Crowded(t *testing.T) {
 	avoids, crowded := requires(apartFrom("web")), func(x scheduler.Rating) any { return x.Crowded }
 	checkAnswers(t, func(w *world) any {
-		return fmt.Sprint(ratings(assumptions{}, crowded)(w), ratings(assumptions{asHeir: true}, crowded)(w),
+		return fmt.Sprint(ratings(assumptions{}, crowded)(w), ratings(assumptions{asSuccessor: true}, crowded)(w),
 			w.st.Constraints.Excluding(w.web))
 	}, []rule{
 		{"only for an heir", another("a", 2, avoids), "[false false false] [false true false] [service:a]"},
@@ -204,7 +204,7 @@ func TestConstraint_FirstStartOfACopy(t *testing.T) {
 		{"except with an ordered domain", app(needs), "dns@lnx2"},
 		{"an unordered one", app(needs, func(w *world) { w.st.Policy.Domains[0].Ordered = false }), "none"},
 		{"it has run before", app(needs, ranOnNode1), "none"},
-		{"it is a copy", app(relates(Relations{CopyOf: "service:apps", CopyOn: 1}), needs), "none"},
+		{"it is a copy", app(relates(Relations{InstanceOf: "service:apps", InstanceOn: 1}), needs), "none"},
 		{"it is a role", app(hasPairRole, needs), "none"},
 	})
 }
@@ -214,7 +214,7 @@ func TestConstraint_RestartBelow(t *testing.T) {
 	app := func(name string) step { return another("app", 0, alsoRequires(name), ordered, ranOnNode1) }
 	below := func(steps ...step) step { return story(dnsEverywhere, about("dns@lnx1", steps...)) }
 	between := func(steps ...step) step {
-		return another("fs@lnx1", 1, relates(Relations{CopyOf: "service:fs", CopyOn: 1}), story(steps...))
+		return another("fs@lnx1", 1, relates(Relations{InstanceOf: "service:fs", InstanceOn: 1}), story(steps...))
 	}
 	checkAnswers(t, predecessorOfApp, []rule{
 		{"a start", story(below(isStarting), app("dns")), "dns@lnx1"},

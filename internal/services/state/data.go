@@ -70,7 +70,7 @@ func (ps *Pairs) reachable(x *Record) bool {
 
 // positionOn returns where the data of a node end, or nil if that is not known.
 func (ps *Pairs) positionOn(r *Record, node string) *resource.Position {
-	x := ps.Records[resource.CopyName(ps.PolicyOf(r).Synchronous(), node)]
+	x := ps.Records[resource.InstanceName(ps.PolicyOf(r).Synchronous(), node)]
 	if x == nil || !ps.reachable(x) {
 		return nil
 	}
@@ -95,7 +95,7 @@ func (ps *Pairs) Unread(r *Record) string {
 // unseen returns a node that could have been promoted, and whose data are not known, or "".
 func (ps *Pairs) unseen(r *Record) string {
 	for _, x := range ps.copiesOf(r) {
-		if node := ps.NodeName(ps.PolicyOf(x).CopyOn); !ps.isRemote(r, node) && ps.positionOn(r, node) == nil {
+		if node := ps.NodeName(ps.PolicyOf(x).InstanceOn); !ps.isRemote(r, node) && ps.positionOn(r, node) == nil {
 			return node
 		}
 	}
@@ -166,7 +166,7 @@ func waitForPosition(node string) api.Wait {
 
 // waitForCopy returns the wait for the data of a node. It says so if the node is back and that has not helped.
 func (ps *Pairs) waitForCopy(r *Record, node, why string) api.Wait {
-	x := ps.Records[resource.CopyName(ps.PolicyOf(r).Synchronous(), node)]
+	x := ps.Records[resource.InstanceName(ps.PolicyOf(r).Synchronous(), node)]
 	if x != nil && ps.reachable(x) && x.Data.Read && x.Data.Position == nil {
 		why += "; it is running, but cannot read its data"
 	}
@@ -182,7 +182,7 @@ func (ps *Pairs) disagreement(r *Record) api.Wait {
 	}
 	facts := []string{record}
 	for _, x := range ps.copiesOf(r) {
-		if node := ps.NodeName(ps.PolicyOf(x).CopyOn); ps.positionOn(r, node) != nil {
+		if node := ps.NodeName(ps.PolicyOf(x).InstanceOn); ps.positionOn(r, node) != nil {
 			facts = append(facts, node+" holds "+ps.describe(r, *ps.positionOn(r, node)))
 		}
 	}
@@ -290,7 +290,7 @@ func (ps *Pairs) sendersCopy(service string) (x, role *Record) {
 // the cluster starts, the policy comes before the settings of the nodes.
 func (ps *Pairs) forgetData() {
 	for i := range ps.Policy.Services {
-		if old := ps.Settings.Pair(ps.Policy.Services[i].CopyOf); old.Primary != "" &&
+		if old := ps.Settings.Pair(ps.Policy.Services[i].InstanceOf); old.Primary != "" &&
 			ps.RecordsOf(old.Service) == nil {
 			ps.mergePair(Pair{Service: old.Service, Counter: old.Counter}.Next(ps.now, "", ""))
 			ps.setLastKnown(old.Service, resource.Position{})

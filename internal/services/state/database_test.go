@@ -46,7 +46,7 @@ func databasePolicy(more ...ServicePolicy) *Policy {
 	for id := nodeA; id <= nodeC; id++ {
 		p.Nodes = append(p.Nodes, policyNode{ID: id, Name: string(rune('a' + id - 1))})
 	}
-	p.Services = p.expand(ServicePolicy{Name: pg, Autostart: true, Relations: Relations{Copies: resource.AllCopies}})
+	p.Services = p.expand(ServicePolicy{Name: pg, Autostart: true, Relations: Relations{Instances: resource.AllInstances}})
 	p.Services = append(p.Services, ServicePolicy{Name: "service:db", Autostart: true, Relations: Relations{
 		Roles:       []Role{{Of: pg, Synchronous: true}},
 		Constraints: resource.Constraints{Require: []resource.Condition{{Service: pg}}}}})

@@ -210,7 +210,7 @@ func (j *departureJudge) forecast() (f whatif.Forecast) {
 
 // effectOn says what becomes of a service, and whether the departure concerns it at all.
 func (j *departureJudge) effectOn(r *Record) (e whatif.Effect, concerned bool) {
-	e = whatif.Effect{Service: r.Name, Copy: j.before.PolicyOf(r).CopyOf != "", Indirect: !j.departs(r.Owner)}
+	e = whatif.Effect{Service: r.Name, IsInstance: j.before.PolicyOf(r).InstanceOf != "", Indirect: !j.departs(r.Owner)}
 	if n := j.hostAfter(r.Name); n != nil {
 		e.To = n.Name
 	}
@@ -236,10 +236,10 @@ func (j *departureJudge) gapOf(r *Record, e whatif.Effect) whatif.Gap {
 	p, host := j.before.PolicyOf(r), j.hostAfter(r.Name)
 	runs := func(x *Record) bool { return j.hostAfter(x.Name) != nil }
 	switch {
-	case e.From == "" || e.Stays, e.Copy && (p.Sensor || slices.ContainsFunc(j.before.RecordsOf(p.CopyOf), runs)):
+	case e.From == "" || e.Stays, e.IsInstance && (p.Sensor || slices.ContainsFunc(j.before.RecordsOf(p.InstanceOf), runs)):
 		return whatif.Gap{}
-	case e.Copy:
-		return whatif.Gap{Text: "no instance of " + p.CopyOf + " would be left"}
+	case e.IsInstance:
+		return whatif.Gap{Text: "no instance of " + p.InstanceOf + " would be left"}
 	case host == nil:
 		return j.whyDown(r, e)
 	case j.departs(host.ID): // It has come back to the node on standby.

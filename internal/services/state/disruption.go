@@ -87,7 +87,7 @@ func (ev *evaluator) stopForPrerequisite(r *Record) {
 	forCheck := slices.ContainsFunc(slices.Concat(p.Depend, together), func(base string) bool {
 		return slices.ContainsFunc(ev.RecordsOf(base), func(x *Record) bool {
 			h := &x.HealthCheck
-			return cmp.Or(ev.PolicyOf(x).CopyOn, r.Owner) == r.Owner &&
+			return cmp.Or(ev.PolicyOf(x).InstanceOn, r.Owner) == r.Owner &&
 				(h.Disrupted || h.Recovery.Active && x.State == api.ServiceStarted)
 		})
 	})

@@ -41,7 +41,7 @@
 //	eventScripts  central.go     the event scripts of central processing
 //	lifecycle     lifecycle.go   the tasks of one service; start.go, recovery.go, subtree.go and probe.go
 //	HealthChecks  healthcheck.go whether a service serves, and the remedies if it does not
-//	Heirs         heir.go        who may take a service over before corosync notices a failure
+//	Successors         successor.go        who may take a service over before corosync notices a failure
 //	refresher     refresh.go     probes on all nodes after maintenance; verdict.go decides on the answers
 //	evaluator     evaluate.go    starts, moves and stops services when their surroundings change; see reconfigure.go
 //	overrides     override.go    standby, freeze and maintenance mode; settings.go makes them last

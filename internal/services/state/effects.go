@@ -32,7 +32,7 @@ type Effects struct {
 	Refreshed []*Record
 	// Confirmed are the failed stops that administrators have ended with Disable.Force.
 	Confirmed []ConfirmedStop
-	// Resigned are the services whose heirs have resigned with the last message.
+	// Resigned are the services whose successors have resigned with the last message.
 	Resigned []*Record
 }
 

@@ -56,7 +56,7 @@ func (ev *evaluator) placeServices(id cluster.NodeID, change availability) {
 			continue
 		case r.State == api.ServiceStopped:
 			ev.lifecycle.startIfPossible(r)
-		case !up || ev.PolicyOf(r).CopyOf != "":
+		case !up || ev.PolicyOf(r).InstanceOf != "":
 			continue
 		case ev.onStandbyNode(r):
 			ev.lifecycle.moveAway(r)
@@ -86,7 +86,7 @@ func (ev *evaluator) stopIfUnwanted(r *Record) bool {
 	p := ev.PolicyOf(r)
 	owner := ev.Node(r.Owner)
 	switch {
-	case r.Removed && ev.DisarmedUntil == 0:
+	case r.Removed && ev.MaintenanceUntil == 0:
 		ev.cause = "it was removed from the configuration"
 		ev.lifecycle.stop(r, record.AfterStopRemove)
 		return true
@@ -107,10 +107,10 @@ func (ev *evaluator) stopIfUnwanted(r *Record) bool {
 		ev.cause = ev.constraints.unmet(r)
 		ev.stopForPrerequisite(r)
 		return true
-	case ev.clones.idlesOnStandbyNode(r), p.StopsOnStandby && p.CopyOf == "" && ev.onStandbyNode(r) &&
+	case ev.clones.idlesOnStandbyNode(r), p.StopsOnStandby && p.InstanceOf == "" && ev.onStandbyNode(r) &&
 		ev.placer.Place(r, 0).Node == 0:
 		ev.cause = "node " + owner.Name + " is on standby"
-	case p.Copies > 0 && ev.clones.Surplus(r) && ev.clones.lastOfMany(r):
+	case p.Instances > 0 && ev.clones.Surplus(r) && ev.clones.lastOfMany(r):
 		ev.cause = "it has too many instances"
 	default:
 		return false
@@ -137,10 +137,10 @@ func (ev *evaluator) reconsider(r *Record) bool {
 	switch {
 	case r.State == api.ServiceStopped && !r.StoppedByHand && (what == changed || !r.Pausing(ev.now)):
 		ev.lifecycle.startIfPossible(r)
-		if p := ev.PolicyOf(r); p.Ordered && p.CopyOf != "" { // others may wait for a restart below it
-			ev.markDirty(freed, ev.dependents(p.CopyOf)...)
+		if p := ev.PolicyOf(r); p.Ordered && p.InstanceOf != "" { // others may wait for a restart below it
+			ev.markDirty(freed, ev.dependents(p.InstanceOf)...)
 		}
-	case r.State != api.ServiceStarted || what != changed || ev.PolicyOf(r).CopyOf != "":
+	case r.State != api.ServiceStarted || what != changed || ev.PolicyOf(r).InstanceOf != "":
 		return true
 	case ev.onStandbyNode(r):
 		ev.lifecycle.moveAway(r)

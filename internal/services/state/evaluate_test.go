@@ -20,7 +20,7 @@ func TestEvaluate_InTurn(t *testing.T) {
 		{"nor a frozen one", comes(onStandby(1), isFrozen), webRuns + ", frozen"},
 		{"not when a node goes", story(onStandby(1), nodeLeft(2)), webRuns},
 		{"one fails back", comes(inDomain(2, 1)), moves},
-		{"a copy does not", comes(isCopy, inDomain(2, 1)), webRuns},
+		{"a copy does not", comes(isInstance, inDomain(2, 1)), webRuns},
 		{"a preferred node comes", comes(prefersNode2), moves},
 		{"it came during a lock", story(prefersNode2, underLock, orders(Unlock{})),
 			webRuns + ", moves in 6; = Success"},
@@ -36,7 +36,7 @@ func TestEvaluate_Unwanted(t *testing.T) {
 		{"but it is frozen", story(unmet, isFrozen), webRuns + ", frozen"},
 		{"its owner leaves, but it is frozen", story(isFrozen, sends(1, LeavingMsg{})), webRuns + ", frozen"},
 		{"its dependency is missing", needsDisabled, stopping + "; db disabled | needs service:db"},
-		{"a copy on standby", story(isCopy, onStandby(1)), stopping + " | node lnx1 is on standby"},
+		{"a copy on standby", story(isInstance, onStandby(1)), stopping + " | node lnx1 is on standby"},
 		{"a service that stops on standby", story(stops, onStandby(1, 2, 3)), stopping},
 		{"it can move", story(stops, onStandby(1)), webRuns},
 		{"its node is not on standby", story(stops, outdated(1), onStandby(2, 3)), webRuns},
@@ -72,8 +72,8 @@ func TestEvaluate_OrderedCopyPassesNewsOn(t *testing.T) {
 		w.st.evaluator.reconsider(w.web)
 		return news(w)
 	}, []rule{
-		{"although it cannot start", story(isCopy, func(w *world) { w.pol().Ordered = true }), "app freed"},
-		{"another copy does not", isCopy, ""},
+		{"although it cannot start", story(isInstance, func(w *world) { w.pol().Ordered = true }), "app freed"},
+		{"another copy does not", isInstance, ""},
 	})
 }
 

@@ -33,12 +33,12 @@ func (pl *Placer) fencingHelps(r *Record, m ReportMsg) bool {
 	}
 	// The policy is about the node, and not only about this service.
 	return slices.ContainsFunc(pl.OrderedRecords(), func(o *Record) bool {
-		return o.Owner == r.Owner && pl.PolicyOf(o).CopyOf == "" && !pl.Unmanaged(o) && pl.runsElsewhere(o)
+		return o.Owner == r.Owner && pl.PolicyOf(o).InstanceOf == "" && !pl.Unmanaged(o) && pl.runsElsewhere(o)
 	})
 }
 
 // cancelStartsBeside takes back the starts that wait on a node where r runs and will not give way: it could not be
-// stopped there, or an heir has started it.
+// stopped there, or a successor has started it.
 func (lc *lifecycle) cancelStartsBeside(r *Record, id cluster.NodeID) {
 	rivals := lc.dependentsOf(r)
 	_, apart := lc.PolicyOf(r).Required()

@@ -24,7 +24,7 @@ func TestHardRecovery_WhenFencingHelps(t *testing.T) {
 		{"another report", story(recovers(recoverFence), offersFencing(ReportHeld)), "false"},
 		{"a person repeats a stop", story(isFailed, asks("disable", 0), offersFencing(ReportDone)), "false"},
 		{"frozen", story(isFrozen, stopFails), "false"},
-		{"the last move before maintenance", story(isDisarmed, isFinishing, stopFails), "false"},
+		{"the last move before maintenance", story(inMaintenance, isFinishing, stopFails), "false"},
 		{"a lock", story(underLock, stopFails), "false"},
 		{"one node at a time", story(notJoined(2), stopFails), "false"},
 		{"one that has left does not count", story(nodeLeft(2), stopFails), "true"},

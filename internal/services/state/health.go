@@ -34,7 +34,7 @@ func (ps *Pairs) Stall(r *Record) uint64 {
 // the primary has stalled.
 func (ps *Pairs) SyncStandbyWrites(r *Record) bool {
 	pair := ps.PairOf(r)
-	x := ps.Records[resource.CopyName(pair.Service, pair.SyncStandby)]
+	x := ps.Records[resource.InstanceName(pair.Service, pair.SyncStandby)]
 	return ps.Stall(r) != 0 && ps.SyncState(r) == record.Synced && x != nil && ps.reachable(x) &&
 		x.WrittenIn == ps.Stall(r) && !ps.unfit(r, x.Owner)
 }
@@ -57,7 +57,7 @@ func (ps *Pairs) stale(service string, id cluster.NodeID) bool {
 // with copies has no other node to go to, and a promotion brings a standby up to date.
 func (ps *Pairs) readsStale(r *Record, c resource.Condition, id cluster.NodeID) bool {
 	p := ps.PolicyOf(r)
-	return !c.Not && p.CopyOf == "" && p.Synchronous() != c.Service && ps.stale(c.Service, id)
+	return !c.Not && p.InstanceOf == "" && p.Synchronous() != c.Service && ps.stale(c.Service, id)
 }
 
 // applyHealth takes a HealthMsg.

@@ -127,7 +127,7 @@ func (hc *HealthChecks) firewallHint(r *Record) string {
 		return ""
 	}
 	for _, port := range hc.PeerPorts(r) {
-		p := owner.Readiness.Firewall.Port(cmp.Or(hc.PolicyOf(r).CopyOf, r.Name), port)
+		p := owner.Readiness.Firewall.Port(cmp.Or(hc.PolicyOf(r).InstanceOf, r.Name), port)
 		if p.Access.Below(api.PortOpen) {
 			return "; " + p.Obstacle() + "; " + p.Remedy()
 		}
@@ -263,7 +263,7 @@ func (cs *Constraints) unprovenPrerequisite(r *Record) *Record {
 		var awaited *Record
 		passing := false
 		for _, x := range cs.RecordsOf(base) {
-			if on := cs.PolicyOf(x).CopyOn; !cs.Watched(x) || on != 0 && p.CopyOn != 0 && on != p.CopyOn {
+			if on := cs.PolicyOf(x).InstanceOn; !cs.Watched(x) || on != 0 && p.InstanceOn != 0 && on != p.InstanceOn {
 				continue
 			}
 			passing = passing || x.HealthState == api.HealthPassing
@@ -286,7 +286,7 @@ func (p *Relations) promotes(base string) bool {
 // check, while r could run beside one that does.
 func (cs *Constraints) needsUnhealthyCopy(r *Record, c resource.Condition, id cluster.NodeID) bool {
 	p, x := cs.PolicyOf(r), cs.RecordOn(c.Service, id)
-	if c.Not || x == nil || p.CopyOf != "" || len(p.Roles) > 0 ||
+	if c.Not || x == nil || p.InstanceOf != "" || len(p.Roles) > 0 ||
 		!x.HealthCheck.Start.Waiting && !x.HealthCheck.Recovery.Active {
 		return false
 	}

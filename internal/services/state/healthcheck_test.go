@@ -189,7 +189,7 @@ func TestHealthCheck_Answers(t *testing.T) {
 			story(restarted, sees(0, healthcheck.Report{Ports: []uint16{80}}),
 				func(w *world) { w.pol().Health.Check = "" }, timerFires), webRuns + "; = Success"},
 		{"a migration waits", migrated, "web started on 2"},
-		{"without a check, none is suspended", story(isGuest, asks("migrate", 2), isDisarmed, ends(true)),
+		{"without a check, none is suspended", story(isGuest, asks("migrate", 2), inMaintenance, ends(true)),
 			"web started on 2; = Success"},
 		{"a pass ends the reason", story(hasCheck, isUnclear, serves), webRuns},
 		{"unless a subtree is missing", story(hasCheck, lacksSubtree, isUnclear, serves),
@@ -272,7 +272,7 @@ func TestHealthCheck_LastChoice(t *testing.T) {
 
 // instances starts dns on all nodes, and does something to it on the first two.
 func instances(first, second step) step {
-	return story(hasCopies(resource.AllCopies, 3), about("dns@lnx2", second), about("dns@lnx1", first))
+	return story(hasCopies(resource.AllInstances, 3), about("dns@lnx2", second), about("dns@lnx1", first))
 }
 
 func TestHealthCheck_InstancesTakeTurns(t *testing.T) {
@@ -292,7 +292,7 @@ func TestHealthCheck_InstancesTakeTurns(t *testing.T) {
 
 func TestHealthCheck_Prerequisites(t *testing.T) {
 	follows := func(r Relations) step { r.After = []string{dns, "service:db"}; return relates(r) }
-	plain, local := follows(Relations{}), follows(Relations{CopyOf: "service:x", CopyOn: 1})
+	plain, local := follows(Relations{}), follows(Relations{InstanceOf: "service:x", InstanceOn: 1})
 	checkAnswers(t, func(w *world) any { return w.st.Constraints.Predecessor(w.web) != nil }, []rule{
 		{"it has yet to pass", story(plain, another("db", 2, isUnproven)), "true"},
 		{"it is frozen", story(plain, another("db", 2, isUnproven, isFrozen)), "false"},
@@ -318,7 +318,7 @@ func TestHealthCheck_FollowsAHealthyInstance(t *testing.T) {
 		{"outside of its domain", with(isUnhealthy, onlyOn(1)), "false"},
 		{"or ruled out", with(isUnhealthy, requires(append(beside("dns"), onNode("lnx1")...))), "false"},
 		{"its own has just passed", with(story(isUnproven, isHealthy), onStandby(2)), "false"},
-		{"an instance cannot move", with(isUnhealthy, func(w *world) { w.pol().CopyOf = "service:x" }), "false"},
+		{"an instance cannot move", with(isUnhealthy, func(w *world) { w.pol().InstanceOf = "service:x" }), "false"},
 	})
 }
 

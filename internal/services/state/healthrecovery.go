@@ -108,7 +108,7 @@ func (hc *HealthChecks) tryRemedy(r *Record) bool {
 	h, p := &r.HealthCheck, hc.PolicyOf(r)
 	firstHere := r.TryRemedyOn(r.Owner)
 	next := hc.placer.placeAfterStop(r, slices.Concat(h.Recovery.Tried, hc.placer.unreadyNodes(r)), 0, assumptions{})
-	if p.Recovery == recoverRestartDisable || p.CopyOf != "" {
+	if p.Recovery == recoverRestartDisable || p.InstanceOf != "" {
 		next = 0
 	}
 	switch {
@@ -154,7 +154,7 @@ func (hc *HealthChecks) failingBackend(r *Record) *Record {
 // restartingCopy returns another copy that is being restarted for its check, or nil. Copies that still answer take
 // turns, so that a common cause does not stop them all at once.
 func (hc *HealthChecks) restartingCopy(r *Record) *Record {
-	base, h := hc.PolicyOf(r).CopyOf, &r.HealthCheck
+	base, h := hc.PolicyOf(r).InstanceOf, &r.HealthCheck
 	if base == "" || !h.Report.Rejected || h.Start.Waiting || slices.Contains(h.Recovery.Tried, r.Owner) {
 		return nil
 	}
@@ -170,7 +170,7 @@ func (hc *HealthChecks) restartingCopy(r *Record) *Record {
 // movePrimaries switches over from a promoted copy for which no remedy is left to one that passes its check. Each node
 // is tried once in a recovery. Where agents choose the copy to promote, that is left to them.
 func (hc *HealthChecks) movePrimaries(failing *Record) {
-	base := hc.PolicyOf(failing).CopyOf
+	base := hc.PolicyOf(failing).InstanceOf
 	for _, r := range hc.Promoters(base) {
 		if r.Owner != failing.Owner || r.Task != record.NoTask || !hc.Watched(r) ||
 			hc.PolicyOf(r).Synchronous() == "" || !hc.lifecycle.mayStartAgain(r) {
@@ -215,7 +215,7 @@ func (hc *HealthChecks) mayRestart(r *Record) bool {
 
 // mayStartAgain reports whether nothing but the choice of a node would keep a running service from starting again.
 func (lc *lifecycle) mayStartAgain(r *Record) bool {
-	return !lc.Locked && lc.DisarmedUntil == 0 && lc.constraints.DependencyMet(r)
+	return !lc.Locked && lc.MaintenanceUntil == 0 && lc.constraints.DependencyMet(r)
 }
 
 // returnToOrigin takes back a move that has failed before its health check has passed, and reports whether it did.

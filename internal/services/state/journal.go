@@ -114,8 +114,8 @@ func (j *Journal) changed(r *Record, old record.Service, oldHost cluster.NodeID)
 func (j *Journal) recordSetting(what SettingKind, name string, on bool) {
 	j.out.SettingsChanged = true
 	c := Setting{Name: name, What: what, On: on, MadeAt: max(j.now, j.Settings.Get(what, name).MadeAt+1)}
-	if what == SettingDisarmed {
-		c.Until, c.By = j.DisarmedUntil, j.DisarmedBy
+	if what == SettingMaintenance {
+		c.Until, c.By = j.MaintenanceUntil, j.MaintenanceBy
 	}
 	j.Settings.Merge(c)
 }
@@ -159,7 +159,7 @@ func (j *Journal) markDependents(r *Record, old record.Service) {
 			j.markDirty(freed, o)
 		}
 	}
-	if p.Copies > 0 {
-		j.markDirty(freed, j.RecordsOf(p.CopyOf)...)
+	if p.Instances > 0 {
+		j.markDirty(freed, j.RecordsOf(p.InstanceOf)...)
 	}
 }

@@ -47,7 +47,7 @@ func TestJournal_WhoHearsOfAChange(t *testing.T) {
 		{"it has used none", story(rival, stopped), ""},
 		{"one of two copies stops", story(hasCopies(2, 2), about("dns@lnx1", stopped)),
 			"dns@lnx1 freed, dns@lnx2 freed, dns@lnx3 freed"},
-		{"one that no other replaces", story(hasCopies(resource.AllCopies, 2), about("dns@lnx1", stopped)), ""},
+		{"one that no other replaces", story(hasCopies(resource.AllInstances, 2), about("dns@lnx1", stopped)), ""},
 	})
 }
 

@@ -92,7 +92,7 @@ func (lc *lifecycle) taskDone(r *Record, m ReportMsg) {
 	lc.cause = r.EndTask(lc.event())
 	switch t {
 	case record.TaskStart:
-		if m.OK && m.Reason != "" && !m.Lack.Retried { // an heir says how long it took
+		if m.OK && m.Reason != "" && !m.Lack.Retried { // a successor says how long it took
 			lc.addDecision(
 				Decision{
 					Service: r.Name, From: r.State, To: api.ServiceStarted, Node: r.Owner, Why: OneLine(m.Reason),

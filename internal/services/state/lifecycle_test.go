@@ -61,7 +61,7 @@ func TestLifecycle_Texts(t *testing.T) {
 		{story(asks("stop", 0), ends(true)), "stopped on lnx1", true},
 		{story(asks("stop", 0), ends(false)), "could not be stopped on lnx1", true},
 		{story(isGuest, asks("migrate", 2), ends(true)), "migrated from lnx1", true},
-		{story(isCopy, checkFails, ends(true, false, true)), "#71", false},
+		{story(isInstance, checkFails, ends(true, false, true)), "#71", false},
 		{asks("enable", 0), "asked to enable: Service is already running", true},
 		{asks("freeze", 0), "asked to freeze\n", true},
 		{story(asks("disable", 0), ends(true)), "is stopped", false},
@@ -69,7 +69,7 @@ func TestLifecycle_Texts(t *testing.T) {
 		{story(isStopped, asks("disable", 0)), "not been enabled since", false},
 		{story(recovers(recoverDisable), checkFails, ends(true)), "not been enabled since", false},
 		{story(checkFails, ends(true)), "times in a row", false},
-		{story(isCopy, isStopped, underLock, func(w *world) { w.st.lifecycle.startOnNextNode(w.web) }),
+		{story(isInstance, isStopped, underLock, func(w *world) { w.st.lifecycle.startOnNextNode(w.web) }),
 			"services are locked", true},
 	} {
 		w := newWorld(t)
@@ -123,7 +123,7 @@ func TestLifecycle_EpochsGrow(t *testing.T) {
 
 func TestLifecycle_Notices(t *testing.T) {
 	second := func(steps ...step) step {
-		return story(hasCopies(resource.AllCopies, 2),
+		return story(hasCopies(resource.AllInstances, 2),
 			about("dns@lnx2", func(w *world) { w.pol().Notifies = true }, story(steps...)))
 	}
 	checkAnswers(t, func(w *world) any {
@@ -144,7 +144,7 @@ func TestLifecycle_Notices(t *testing.T) {
 func TestLifecycle_CopiesWaitForTheirFormerSelf(t *testing.T) {
 	cloned := func(w *world) {
 		w.configure(2, ServicePolicy{Name: "service:web@lnx2", Autostart: true,
-			Relations: Relations{CopyOf: w.web.Name, CopyOn: 2, Copies: resource.AllCopies}})
+			Relations: Relations{InstanceOf: w.web.Name, InstanceOn: 2, Instances: resource.AllInstances}})
 	}
 	checkRules(t, []rule{
 		{"a person cannot hurry them", story(cloned, about("web@lnx2", asks("enable", 0))),

@@ -20,7 +20,7 @@ type membership struct {
 	pairs      *Pairs
 	notifier   *notifier
 	lifecycle  *lifecycle
-	heirs      *Heirs
+	successors *Successors
 	evaluator  *evaluator
 	overrides  *overrides
 }
@@ -47,7 +47,7 @@ func (ms *membership) applyView(m ViewMsg, view cluster.View) {
 			}
 		}
 	}
-	ms.heirs.releaseGoneHeirs()
+	ms.successors.releaseGoneSuccessors()
 	for _, n := range downs {
 		ms.nodeDown(n)
 	}
@@ -101,7 +101,7 @@ func (ms *membership) removeMembers(m ViewMsg) (downs []*Node) {
 				ms.logNode(0, n.ID, platform.LevelInfo, "State change: %s DOWN", n.Name)
 			}
 			if reason == cluster.Left && n.Joined {
-				ms.heirs.heirLeft(n.ID)
+				ms.successors.successorLeft(n.ID)
 			}
 			n.Member, n.Joined, n.Quorate, n.Leaving, n.Safe = false, false, false, false, false
 			n.GoneRing, n.GoneReason = m.Ring, reason
@@ -258,7 +258,7 @@ func (ms *membership) applySafe(m SafeMsg) {
 		return
 	}
 	n.Safe, n.MayBeOn, n.ServicesKnown = true, m.Left, true
-	ms.heirs.endAppointmentsOf(n.ID)
+	ms.successors.endAppointmentsOf(n.ID)
 	ms.attributes.endTransient(n)
 	ms.cause = "node " + n.Name + " is off"
 	if m.Left {
@@ -324,7 +324,7 @@ func (ms *membership) ownerStopped(r *Record, why string) {
 // markIdle notes that a node runs no services, and starts those that have waited for it.
 func (ms *membership) markIdle(id cluster.NodeID, cause string) {
 	ms.Node(id).ServicesKnown = true
-	ms.heirs.endAppointmentsOf(id)
+	ms.successors.endAppointmentsOf(id)
 	ms.cause = cause
 	ms.evaluator.placeServices(id, takesNoServices)
 }
@@ -353,7 +353,7 @@ func (ms *membership) applyRelease(m ReleaseMsg) {
 	n.Leaving, ms.cause = true, "node "+n.Name+" is leaving"
 	for _, name := range m {
 		r := ms.Records[name]
-		if r != nil && r.Heir == n.ID {
+		if r != nil && r.Successor == n.ID {
 			r.EndAppointment()
 		}
 		if r != nil && r.Owner == n.ID {
@@ -368,7 +368,7 @@ func WhyOwnerGone(name string) string { return "waiting for confirmation that " 
 
 // assumeIdle takes an administrator's word that a node runs no services.
 func (ms *membership) assumeIdle(via cluster.NodeID, q AssumeIdle) api.Result {
-	if n := ms.Node(q.Node); n == nil || n.Member || n.ServicesKnown && !ms.heirs.isHeir(n.ID) {
+	if n := ms.Node(q.Node); n == nil || n.Member || n.ServicesKnown && !ms.successors.isSuccessor(n.ID) {
 		return api.ResultInvalid
 	}
 	who := cmp.Or(q.RequestedBy, "somebody")

@@ -266,14 +266,14 @@ func TestNodes_WhatEndsWithAMember(t *testing.T) {
 func TestNodes_NotJoined(t *testing.T) {
 	t.Parallel()
 	run, r := trio(t)
-	r.Appointment, run.st.Node(2).Joined, run.st.Node(1).Joined = record.Appointment{Heir: 2, AppointedBy: 1}, false,
+	r.Appointment, run.st.Node(2).Joined, run.st.Node(1).Joined = record.Appointment{Successor: 2, AppointedBy: 1}, false,
 		false
 	run.st.from = members(3)[0]
 	if run.st.membership.hasWitness(run.view) {
 		t.Error("there is a witness")
 	}
 	see(run, 4, cluster.Left, members(1, 3)...)
-	if r.Heir != 2 {
+	if r.Successor != 2 {
 		t.Error("the will has ended")
 	}
 }
@@ -356,14 +356,14 @@ func TestNodes_TransientAttributes(t *testing.T) {
 	})
 }
 
-// An appointer that may have booted must wait for its heir like any other node.
+// An appointer that may have booted must wait for its successor like any other node.
 func TestNodes_AppointerJoins(t *testing.T) {
 	newProcess := func(w *world) { w.st.Node(1).JoinSerial = 0 }
 	checkAnswers(t, func(w *world) any { return w.web.Appointment }, []rule{
-		{"with the same process", story(heirIs(2), joins(1, JoinMsg{})), "{2 1 true}"},
-		{"with a new one", story(heirIs(2), newProcess, joins(1, JoinMsg{})), "{2 0 true}"},
+		{"with the same process", story(successorIs(2), joins(1, JoinMsg{})), "{2 1 true}"},
+		{"with a new one", story(successorIs(2), newProcess, joins(1, JoinMsg{})), "{2 0 true}"},
 		{"that still runs the service",
-			story(heirIs(2), newProcess, joins(1, JoinMsg{Running: []string{"service:web"}})),
+			story(successorIs(2), newProcess, joins(1, JoinMsg{Running: []string{"service:web"}})),
 			"{2 1 true}"},
 	})
 }
@@ -391,7 +391,7 @@ func TestNodes_Idle(t *testing.T) {
 		"rgmanager is back":              func(s *State, _ *Record) { s.Node(1).Member = true },
 		"rgmanager was back in the ring": func(s *State, _ *Record) { s.Node(1).GoneRing = 12 },
 		"the state has never seen it":    func(s *State, _ *Record) { s.Node(1).Instance = 0 },
-		"services are being adopted":     func(s *State, _ *Record) { s.DisarmedUntil = api.AdoptionEnd },
+		"services are being adopted":     func(s *State, _ *Record) { s.MaintenanceUntil = api.AdoptionEnd },
 		"it is a virtual machine":        func(s *State, r *Record) { s.PolicyOf(r).Migratory = true },
 	} {
 		run, r := trio(t)

@@ -111,7 +111,7 @@ type ReportMsg struct {
 	OK bool `cbor:"4,keyasint,omitempty"`
 	// Code is the exit status of a migration, or one of the constants.
 	Code int32 `cbor:"5,keyasint,omitempty"`
-	// Reason is the last error line of the agent that failed. With OK, an heir says here how long its takeover took.
+	// Reason is the last error line of the agent that failed. With OK, a successor says here how long its takeover took.
 	Reason string `cbor:"6,keyasint,omitempty"`
 	// Lack is what the service runs without after a start or a repair. For a failed check, it is set if a repair of
 	// those subtrees would do.
@@ -154,33 +154,33 @@ type PingMsg struct {
 	Serial uint64 `cbor:"1,keyasint,omitempty"`
 }
 
-// HeirOp is a change of an Appointment.
-type HeirOp uint8
+// SuccessorOp is a change of an Appointment.
+type SuccessorOp uint8
 
 // The changes of an appointment.
 const (
-	OpAppoint HeirOp = iota // the owner names an heir
-	OpRevoke                // the owner wants another heir, or none
-	OpResign                // the heir does not run the service, and will not start it
-	OpClaim                 // the heir has begun to start the service
-	OpDismiss               // the node that has appointed the heir says that its lease has run out
+	OpAppoint SuccessorOp = iota // the owner names a successor
+	OpRevoke                     // the owner wants another successor, or none
+	OpResign                     // the successor does not run the service, and will not start it
+	OpClaim                      // the successor has begun to start the service
+	OpDismiss                    // the node that has appointed the successor says that its lease has run out
 	opCount
 )
 
-// HeirMsg changes the appointments of some services.
-type HeirMsg []HeirItem
+// SuccessorMsg changes the appointments of some services.
+type SuccessorMsg []SuccessorItem
 
-// HeirItem is the change for one service.
-type HeirItem struct {
-	Op      HeirOp `cbor:"1,keyasint,omitempty"`
-	Service string `cbor:"2,keyasint,omitempty"`
-	// Heir is set for OpAppoint and OpDismiss.
-	Heir cluster.NodeID `cbor:"3,keyasint,omitempty"`
+// SuccessorItem is the change for one service.
+type SuccessorItem struct {
+	Op      SuccessorOp `cbor:"1,keyasint,omitempty"`
+	Service string      `cbor:"2,keyasint,omitempty"`
+	// Successor is set for OpAppoint and OpDismiss.
+	Successor cluster.NodeID `cbor:"3,keyasint,omitempty"`
 }
 
 // The messages below change no service and no node. They use the group to reach other members.
 
-// HeartbeatMsg renews the leases of heirs.
+// HeartbeatMsg renews the leases of successors.
 type HeartbeatMsg struct {
 	// Mark identifies the heartbeat. It has a meaning only for the sender.
 	Mark   int64  `cbor:"1,keyasint,omitempty"`

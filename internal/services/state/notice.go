@@ -52,7 +52,7 @@ type notifier struct {
 func (nt *notifier) notify(r *Record, when moment, task record.Task, on cluster.NodeID) {
 	p, node := nt.PolicyOf(r), []string{nt.NodeName(on)}
 	if p.Notifies {
-		n := nt.newNotice(r, p.CopyOf, when)
+		n := nt.newNotice(r, p.InstanceOf, when)
 		if task == record.TaskStart {
 			n.Operation, n.Start = "start", node
 			n.Active = slices.DeleteFunc(n.Active, func(name string) bool { return name == node[0] })

@@ -67,11 +67,11 @@ func (pl *Placer) awaitsConfig(r *Record) bool {
 		return true
 	}
 	p := pl.PolicyOf(r)
-	if p.related() && p.Copies >= 0 { // any node may be the best one
+	if p.related() && p.Instances >= 0 { // any node may be the best one
 		return slices.ContainsFunc(pl.Nodes, behind)
 	}
 	d := pl.Policy.Domain(p.Domain)
-	return d != nil && p.CopyOf == "" &&
+	return d != nil && p.InstanceOf == "" &&
 		slices.ContainsFunc(d.Nodes, func(x scheduler.DomainNode) bool { return behind(pl.Node(x.ID)) })
 }
 

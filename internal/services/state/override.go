@@ -82,7 +82,7 @@ func (ov *overrides) markStandby(n *Node, on bool) bool {
 // setDisarmed begins or ends the time in which nothing is done about failures.
 func (ov *overrides) setDisarmed(until int64, by string) {
 	armed := ov.markDisarmed(until, by)
-	ov.recordSetting(SettingDisarmed, "", until != 0)
+	ov.recordSetting(SettingMaintenance, "", until != 0)
 	if armed {
 		ov.evaluator.placeServices(0, mayTakeServices)
 	}
@@ -90,8 +90,8 @@ func (ov *overrides) setDisarmed(until int64, by string) {
 
 // markDisarmed reports whether it has ended that time.
 func (ov *overrides) markDisarmed(until int64, by string) (armed bool) {
-	was := ov.DisarmedUntil
-	ov.DisarmedUntil, ov.DisarmedBy = until, by
+	was := ov.MaintenanceUntil
+	ov.MaintenanceUntil, ov.MaintenanceBy = until, by
 	switch {
 	case until != 0:
 		if was == 0 {
@@ -127,7 +127,7 @@ func (ov *overrides) mergeSettings(saved Settings) {
 		return
 	}
 	// If its time is over, housekeeping arms the cluster.
-	if c := ov.Settings.Get(SettingDisarmed, ""); c.MadeAt != 0 && c.Until != ov.DisarmedUntil {
+	if c := ov.Settings.Get(SettingMaintenance, ""); c.MadeAt != 0 && c.Until != ov.MaintenanceUntil {
 		ov.markDisarmed(c.Until, c.By)
 	}
 	for _, n := range ov.Nodes {
@@ -163,7 +163,7 @@ func (ov *overrides) renameSettings(was, now string) {
 	for _, c := range slices.Clone(ov.Settings) {
 		moved := c
 		attribute, ofNode := strings.CutPrefix(c.Name, attributeKey(was, ""))
-		clone, ofCopy := strings.CutSuffix(c.Name, resource.CopyName("", was))
+		clone, ofCopy := strings.CutSuffix(c.Name, resource.InstanceName("", was))
 		switch {
 		case !c.On:
 			continue
@@ -175,7 +175,7 @@ func (ov *overrides) renameSettings(was, now string) {
 		case c.What == SettingAttribute && ofNode:
 			moved.Name = attributeKey(now, attribute)
 		case (c.What == SettingDisabled || c.What == SettingFrozen) && ofCopy:
-			moved.Name = resource.CopyName(clone, now)
+			moved.Name = resource.InstanceName(clone, now)
 		default:
 			continue
 		}

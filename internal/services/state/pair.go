@@ -291,7 +291,7 @@ func SameNodes(a, b []resource.Follower) bool {
 
 // forgetIncarnation takes back what was granted to an earlier life of a node that joins (rule 3).
 func (ps *Pairs) forgetIncarnation(r *Record, n *Node) {
-	if ps.PolicyOf(r).CopyOn == n.ID {
+	if ps.PolicyOf(r).InstanceOn == n.ID {
 		ps.forgetCopy(r)
 	}
 	r.DoubtPrimary(n.ID)
@@ -303,8 +303,8 @@ func (ps *Pairs) forgetIncarnation(r *Record, n *Node) {
 func (ps *Pairs) forgetCopy(x *Record) {
 	p := ps.PolicyOf(x)
 	x.ForgetData()
-	for _, r := range ps.Promoters(p.CopyOf) {
-		r.DoubtCopy(p.CopyOn, ps.PairOf(r).SyncStandby == ps.NodeName(p.CopyOn))
+	for _, r := range ps.Promoters(p.InstanceOf) {
+		r.DoubtInstance(p.InstanceOn, ps.PairOf(r).SyncStandby == ps.NodeName(p.InstanceOn))
 	}
 }
 

@@ -41,7 +41,7 @@ func (pl *Placer) configured(r *Record, o assumptions) scheduler.Service {
 	p := pl.PolicyOf(r)
 	service := scheduler.Service{Name: r.Name, Exclusive: p.Exclusive, Barred: r.BarredNodes(pl.now)}
 	service.Unready = pl.unreadyNodes(r)
-	service.Copy, service.Only, service.Constraints = p.CopyOf != "", p.CopyOn, p.Constraints
+	service.IsInstance, service.Only, service.Constraints = p.InstanceOf != "", p.InstanceOn, p.Constraints
 	service.Rate = pl.constraints.rater(r, o)
 	if p.Domain != "" {
 		service.Domain = pl.Policy.Domain(p.Domain)
@@ -95,8 +95,8 @@ func (pl *Placer) shouldFailBack(r *Record, id cluster.NodeID) bool {
 // allows, it names the one that is the easiest to make fit.
 func (pl *Placer) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
 	domain, p := pl.configured(r, assumptions{}).Domain, pl.PolicyOf(r)
-	if p.CopyOn != 0 {
-		all = slices.DeleteFunc(slices.Clone(all), func(c scheduler.Candidate) bool { return c.Node != p.CopyOn })
+	if p.InstanceOn != 0 {
+		all = slices.DeleteFunc(slices.Clone(all), func(c scheduler.Candidate) bool { return c.Node != p.InstanceOn })
 	}
 	if pl.promotion.lacksPromotable(r, all) {
 		return pl.promotion.waitForPromotable(r)
@@ -119,7 +119,7 @@ func (pl *Placer) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
 	text := "no node may run it (" + strings.Join(verdicts, "; ") + ")"
 	row, words := easiest.Verdict.Row(), pl.words(r, easiest)
 	if pl.relations.copies[words.Condition] != nil { // The remedy depends on the state of that copy.
-		return api.Wait{For: api.WaitForCopy, On: words.Node, Text: text}
+		return api.Wait{For: api.WaitForInstance, On: words.Node, Text: text}
 	}
 	return api.Wait{For: row.Obstacle, On: row.On.Fill(words), Text: text, Remedy: row.Remedy.Fill(words)}
 }
@@ -207,7 +207,7 @@ func (pl *Placer) awaitsPreferred(r *Record) bool {
 
 // runsElsewhere reports whether a service would go on without its owner: on another node, or as another copy.
 func (pl *Placer) runsElsewhere(r *Record) bool {
-	clone := pl.PolicyOf(r).CopyOf
+	clone := pl.PolicyOf(r).InstanceOf
 	if clone == "" {
 		return pl.placeAfterStop(r, r.Tried, 0, assumptions{}) != 0
 	}
@@ -223,7 +223,7 @@ func (pl *Placer) PlanSyncStandby(r *Record, followers []resource.Follower) clus
 	service := pl.configured(r, assumptions{lost: r.Owner})
 	service.Rate = ignoringData(service.Rate)
 	if n := pl.NodeNamed(pl.pairs.PairOf(r).SyncStandby); n != nil {
-		service.Heir = n.ID
+		service.Successor = n.ID
 	}
 	service.Preferred = r.Target
 	all := pl.pairs.syncCandidates(r, followers)
@@ -239,8 +239,8 @@ func (pl *Placer) PlanSyncStandby(r *Record, followers []resource.Follower) clus
 	switch {
 	case id != 0 || len(best) == 0:
 		return id
-	case slices.Contains(best, service.Heir): // it cannot run the service now, but it keeps the data safe
-		return service.Heir
+	case slices.Contains(best, service.Successor): // it cannot run the service now, but it keeps the data safe
+		return service.Successor
 	}
 	return best[0]
 }

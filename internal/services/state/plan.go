@@ -115,7 +115,7 @@ func (p *planner) request(plan *Forecast, asker *Node, word, what string) error 
 		}
 		service, o.Node = st.FullName(strings.TrimSpace(what[:at])), n.ID
 		if word == "start" && st.relations.copies[service] != nil {
-			service = resource.CopyName(service, n.Name)
+			service = resource.InstanceName(service, n.Name)
 		}
 	}
 	action, o := actionOf(word, service, o)
@@ -292,12 +292,12 @@ func (p *planner) finish() {
 	p.err = fmt.Errorf("no result after %d steps: %w", planSteps, ErrPlan)
 }
 
-// playResignations lets the heirs that can no longer take a service over give up the capacity that they have reserved.
+// playResignations lets the successors that can no longer take a service over give up the capacity that they have reserved.
 // It reports whether there were any.
 func (p *planner) playResignations() (any bool) {
 	for _, r := range p.st.dependents(capacitySubject) {
-		if r.Heir != 0 && !r.HeirMayStart() && p.st.Node(r.Heir).Alive() {
-			p.sendUnsettled(p.st.Node(r.Heir), HeirMsg{{Op: OpResign, Service: r.Name}})
+		if r.Successor != 0 && !r.SuccessorMayStart() && p.st.Node(r.Successor).Alive() {
+			p.sendUnsettled(p.st.Node(r.Successor), SuccessorMsg{{Op: OpResign, Service: r.Name}})
 			any = true
 		}
 	}
@@ -532,7 +532,7 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 		if slices.ContainsFunc(s.OrderedRecords(), s.refresher.lacksPreview) {
 			p.Assumed += ", and nothing was changed by hand on nodes that did not answer"
 		}
-		run.send(asker, RequestMsg{ID: 1, Request: Arm{}}.Encode(run.stamp()))
+		run.send(asker, RequestMsg{ID: 1, Request: EndMaintenance{}}.Encode(run.stamp()))
 	case "fail":
 		err = run.failure(p, what)
 	default:

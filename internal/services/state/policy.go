@@ -171,7 +171,7 @@ func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 		n.All(func(x *resource.Node) { s.OwnRestarts = max(s.OwnRestarts, x.MaxRestarts) })
 		s.relate(n, set.Relations(n), trees)
 		for _, x := range p.expand(s) {
-			if x.CopyOf == "" || trees[x.Name] == nil { // the validator refuses a service with the name of a copy
+			if x.InstanceOf == "" || trees[x.Name] == nil { // the validator refuses a service with the name of a copy
 				p.Services = append(p.Services, x)
 			}
 		}

@@ -168,14 +168,14 @@ func (s *State) Replication(r *Record) *api.Replication {
 	}
 	x := &api.Replication{Eligible: []string{}, Synchronous: p.Synchronous() != ""}
 	for _, role := range p.Roles {
-		x.Copies = append(x.Copies, role.Of)
+		x.Instances = append(x.Instances, role.Of)
 	}
 	for _, n := range s.Nodes {
 		down := func(clone string) bool {
 			return !s.Constraints.holds(resource.Condition{Service: clone}, n.ID, false,
 				assumptions{}, nil)
 		}
-		if n.Alive() && n.ID != r.Owner && s.Promotion.Promotable(r, n.ID) && !slices.ContainsFunc(x.Copies, down) {
+		if n.Alive() && n.ID != r.Owner && s.Promotion.Promotable(r, n.ID) && !slices.ContainsFunc(x.Instances, down) {
 			x.Eligible = append(x.Eligible, n.Name)
 		}
 	}
@@ -197,12 +197,12 @@ func (s *State) Replication(r *Record) *api.Replication {
 }
 
 // copyData returns api.Replication.Data.
-func (pr *Promotion) copyData(r *Record) (all []api.CopyData) {
+func (pr *Promotion) copyData(r *Record) (all []api.InstanceData) {
 	for _, x := range pr.pairs.copiesOf(r) {
-		node := pr.NodeName(pr.PolicyOf(x).CopyOn)
-		d := api.CopyData{Node: node, Remote: pr.pairs.isRemote(r, node)}
+		node := pr.NodeName(pr.PolicyOf(x).InstanceOn)
+		d := api.InstanceData{Node: node, Remote: pr.pairs.isRemote(r, node)}
 		if pr.pairs.reachable(x) {
-			d.Health, d.Stale = x.Health, pr.pairs.stale(pr.PolicyOf(x).CopyOf, x.Owner)
+			d.Health, d.Stale = x.Health, pr.pairs.stale(pr.PolicyOf(x).InstanceOf, x.Owner)
 		}
 		if p := pr.pairs.positionOn(r, node); p != nil {
 			d.Holds, d.Complete = pr.pairs.describe(r, *p), !p.Empty() && pr.pairs.complete(r, node)
@@ -214,7 +214,7 @@ func (pr *Promotion) copyData(r *Record) (all []api.CopyData) {
 
 // Role returns api.Service.Role of a service.
 func (pr *Promotion) Role(r *Record) string {
-	promoters := pr.Promoters(pr.PolicyOf(r).CopyOf)
+	promoters := pr.Promoters(pr.PolicyOf(r).InstanceOf)
 	switch {
 	case len(promoters) == 0 || r.State != api.ServiceStarted:
 		return ""

@@ -96,7 +96,7 @@ func TestRole_Shown(t *testing.T) {
 		return func(d database) any {
 			change(d)
 			x := d.st.Replication(d.r)
-			return fmt.Sprint(x.Copies, x.Eligible, " ", x.Primary, "/", x.SyncStandby, " ", len(x.Data), ".")
+			return fmt.Sprint(x.Instances, x.Eligible, " ", x.Primary, "/", x.SyncStandby, " ", len(x.Data), ".")
 		}
 	}
 	wait := func(change func(database)) func(database) any {

@@ -118,7 +118,7 @@ func (pl *Placer) Stranded(r *Record, resource string) bool {
 			return false
 		}
 	}
-	return others && p.CopyOf == ""
+	return others && p.InstanceOf == ""
 }
 
 // unreadyNodes returns the nodes that are the last choice for a service. Where agents choose the copy to promote,

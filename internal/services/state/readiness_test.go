@@ -40,7 +40,7 @@ func TestReadiness_Stranded(t *testing.T) {
 		{"one is gone", story(nodeLeft(2), lacksIP(3)), "true"},
 		{"one may not run it", story(onlyOn(1, 3), lacksIP(3)), "true"},
 		{"none may", onlyOn(1), "false"},
-		{"a copy", story(lacksIP(2), lacksIP(3), isCopy), "false"},
+		{"a copy", story(lacksIP(2), lacksIP(3), isInstance), "false"},
 	})
 }
 
@@ -77,7 +77,7 @@ func TestReadiness_AfterARepair(t *testing.T) {
 		{"also without a subtree", story(onStandby(1), lacksSubtree, retryIn(9), repaired),
 			webRuns + ", partial, again in 9; move service:web"},
 		{"not under a lock", story(onStandby(1), underLock, repaired), webRuns},
-		{"not in maintenance", story(onStandby(1), isDisarmed, repaired), webRuns},
+		{"not in maintenance", story(onStandby(1), inMaintenance, repaired), webRuns},
 		{"not during a task", story(onStandby(1), isBusy, repaired), webRuns + ", busy"},
 		{"a failback waits", story(inDomain(2, 1), awaits(2), repaired), webRuns + ", awaits 2; move service:web"},
 		{"none does", story(inDomain(2, 1), repaired), webRuns},

@@ -156,7 +156,7 @@ func (ev *evaluator) compareConfig(r *Record, was, is configView) {
 		r.EndStopByHand()
 		r.NoteStopForChange(ev.event())
 	}
-	if r.Owner == 0 || is.policy.CopyOf != "" || ev.LeftAlone(r) {
+	if r.Owner == 0 || is.policy.InstanceOf != "" || ev.LeftAlone(r) {
 		return
 	}
 	if newRules || was.awaited != scheduler.Fits && is.awaited == scheduler.Fits {

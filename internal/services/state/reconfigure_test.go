@@ -116,7 +116,7 @@ func TestReconfigure_PassedOver(t *testing.T) {
 // web may run only on node 1, and has had it fenced twice.
 func TestBan_Retry(t *testing.T) {
 	banned := story(isStopped, onlyOn(1), barredFrom(1), node2Comes)
-	clone := story(isCopy, banned)
+	clone := story(isInstance, banned)
 	checkRules(t, []rule{
 		{"it waits for the end", banned, "web stopped, again in 3600"},
 		{"and then starts", story(banned, passes(3600)), "web starting on 1"},

@@ -33,7 +33,7 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 		lc.subtreesFailed(r, m.Resource, m.Lack)
 	case lc.beginProbes(r, 0):
 		return
-	case p.CopyOf != "" && (m.Code == CodeGiveUp || p.Sensor):
+	case p.InstanceOf != "" && (m.Code == CodeGiveUp || p.Sensor):
 		r.CountFailedCheck(lc.event(), m.Resource, record.WholeService)
 		lc.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopped,
 			Why: "it will be retried later"})
@@ -195,7 +195,7 @@ func (lc *lifecycle) relocateStopped(r *Record, owner cluster.NodeID, recovering
 				api.ResultFail)
 			return
 		}
-		if lc.PolicyOf(r).CopyOf == "" {
+		if lc.PolicyOf(r).InstanceOf == "" {
 			lc.log(owner, platform.LevelWarning, r, "#71: Relocating failed service %s", r.Name)
 		}
 	}
@@ -216,7 +216,7 @@ func (lc *lifecycle) startOnNextNode(r *Record) {
 	case r.Removed:
 		lc.dropRecord(r)
 		return
-	case lc.Locked, lc.DisarmedUntil != 0 && !r.Finishing:
+	case lc.Locked, lc.MaintenanceUntil != 0 && !r.Finishing:
 		lc.giveUpStart(r, api.ResultAgain, "services are locked", nil)
 		return
 	case !lc.constraints.DependencyMet(r):
@@ -255,7 +255,7 @@ func (lc *lifecycle) giveUpStart(r *Record, res api.Result, why string, all []sc
 	}
 	r.RetryLater(lc.now + lc.failures.retryDelay(r))
 	lc.noteMissed(r)
-	if lc.PolicyOf(r).CopyOf != "" && len(r.Tried) > 0 {
+	if lc.PolicyOf(r).InstanceOf != "" && len(r.Tried) > 0 {
 		why, all = "an instance of a clone cannot move, so it will be retried later", nil
 	}
 	lc.addDecision(Decision{Service: r.Name, From: was, To: api.ServiceStopped, Why: why, Candidates: all})
@@ -338,5 +338,5 @@ func (lc *lifecycle) markFailed(r *Record, owner cluster.NodeID, res api.Result)
 func (s *Store) RecoveryMayBeCanceled(r *Record) bool {
 	p := s.PolicyOf(r)
 	return r.Task == record.TaskStop && r.State == api.ServiceRecoverable && r.AfterStop == record.AfterStopRecover &&
-		p.CopyOf == "" && len(p.Roles) == 0 && r.StreakOn(r.Owner) <= 1
+		p.InstanceOf == "" && len(p.Roles) == 0 && r.StreakOn(r.Owner) <= 1
 }

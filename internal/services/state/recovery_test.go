@@ -27,10 +27,10 @@ func TestRecovery_FailedCheck(t *testing.T) {
 			"0: " + webRuns + " | no link: the fault has cleared"},
 		{"only a subtree has failed", check(ReportMsg{Lack: subtree(1)}), "1: " + webRuns + ", busy"},
 		{"it is repaired", story(check(ReportMsg{Lack: subtree(1), Reason: "down"}), ends(true)), "1: " + webRuns},
-		{"a copy is restarted", story(isCopy, checkFails), "1: web recoverable on 1"},
-		{"unless that is hopeless", story(isCopy, hopeless),
+		{"a copy is restarted", story(isInstance, checkFails), "1: web recoverable on 1"},
+		{"unless that is hopeless", story(isInstance, hopeless),
 			"1: web recoverable on 1, tried [1] | it will be retried later"},
-		{"or it is a sensor", story(isCopy, isSensor, checkFails), "1: web recoverable on 1, tried [1]"},
+		{"or it is a sensor", story(isInstance, isSensor, checkFails), "1: web recoverable on 1, tried [1]"},
 		{"another service is anyway", hopeless, "1: web recoverable on 1"},
 		{"a guest is missed", story(isGuest, checkFails, func(w *world) { w.notOn(2, 3) }),
 			"1: web recoverable on 1, is nowhere else"},
@@ -58,7 +58,7 @@ func TestRecovery_NoNodeStartsIt(t *testing.T) {
 	checkRules(t, []rule{
 		{"the first pause is short", story(onlyOn(1), fails), "web stopped, again in 10 | no node could start it"},
 		{"a service says that it moves", fails, "web starting on 3, tried [1] | #71"},
-		{"an instance of a copy stays", story(isCopy, fails),
+		{"an instance of a copy stays", story(isInstance, fails),
 			"web stopped, again in 10 | an instance of a clone cannot move"},
 		{"a lock is no round", blocked, "web stopped, again in 60; = Temporary failure; try again"},
 		{"a relocation goes back", story(back, ends(true)),
@@ -69,7 +69,7 @@ func TestRecovery_NoNodeStartsIt(t *testing.T) {
 		{"which then applies", story(recovers(recoverDisable), back, ends(false, true)), "web disabled; = Failure"},
 		{"like restart-disable", story(recovers(recoverRestartDisable), back, ends(false, true)),
 			"web disabled; = Failure"},
-		{"a move outlasts a disarm", story(asks("relocate", 2), orders(Disarm{Until: 2000}), ends(true)),
+		{"a move outlasts a disarm", story(asks("relocate", 2), orders(BeginMaintenance{Until: 2000}), ends(true)),
 			"web starting on 2, from 1, to 2, tried [1]; = Success"},
 	})
 }
@@ -119,7 +119,7 @@ func TestRecovery_Canceled(t *testing.T) {
 		{"the check passes again", meanwhile(), webRuns + " | so it is not stopped"},
 		{"another node has become better", meanwhile(prefersNode2), webRuns + ", moves in 6"},
 		{"a dependent has stopped", meanwhile(another("app", 0, needsWeb, byHand)), webRuns + "; app starting on 3"},
-		{"maintenance mode has begun", meanwhile(onStandby(1), isDisarmed), webRuns},
+		{"maintenance mode has begun", meanwhile(onStandby(1), inMaintenance), webRuns},
 		{"only the report of the stop cancels it", story(checkFails, reports(ReportHeld, ReportMsg{Code: CodeStays})),
 			"web recoverable on 1"},
 	})

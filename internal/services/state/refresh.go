@@ -77,7 +77,7 @@ func (rf *refresher) refreshAll() {
 // preview serves a Preview.
 func (rf *refresher) preview() {
 	for _, r := range rf.OrderedRecords() {
-		if rf.DisarmedUntil != 0 && r.Task == record.NoTask && r.Refresh.Phase == record.NoRefresh {
+		if rf.MaintenanceUntil != 0 && r.Task == record.NoTask && r.Refresh.Phase == record.NoRefresh {
 			rf.makeDue(r, true)
 		}
 	}
@@ -85,7 +85,7 @@ func (rf *refresher) preview() {
 
 // lacksPreview reports whether the end of a disarm would refresh a record that no preview has all answers for.
 func (rf *refresher) lacksPreview(r *Record) bool {
-	return rf.DisarmedUntil != 0 && rf.refreshable(r) && (!r.Refresh.Preview || r.Refresh.Phase != record.NoRefresh)
+	return rf.MaintenanceUntil != 0 && rf.refreshable(r) && (!r.Refresh.Preview || r.Refresh.Phase != record.NoRefresh)
 }
 
 // makeDue has one record refreshed. Answers that were given before do not count.
@@ -123,7 +123,7 @@ func (rf *refresher) advanceRefresh(r *Record) bool {
 
 // mayHost reports whether a service could have been started on a node by hand.
 func (rf *refresher) mayHost(r *Record, id cluster.NodeID) bool {
-	only := rf.PolicyOf(r).CopyOn
+	only := rf.PolicyOf(r).InstanceOn
 	return only == 0 || only == id
 }
 

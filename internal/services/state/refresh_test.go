@@ -27,7 +27,7 @@ func TestRefresh_WhoIsAsked(t *testing.T) {
 		{"a copy with its role", story(role, about("dns@lnx2", isRefreshed)), withCopies},
 		{"disabled", story(isDisabled, isRefreshed), ""},
 		{"failed", story(isFailed, isRefreshed), ""},
-		{"removed", story(isDisarmed, isRemoved, preview), ""},
+		{"removed", story(inMaintenance, isRemoved, preview), ""},
 		{"a sensor", story(isSensor, isRefreshed), ""},
 		{"a busy one", story(isSensor, isBusy, isRefreshed), ""},
 		{"a task comes first", story(isBusy, isRefreshed), "web[]"},
@@ -37,11 +37,11 @@ func TestRefresh_WhoIsAsked(t *testing.T) {
 		{"an undecided one waits", story(isUndecided, later(8)), "web[]"},
 		{"until its time", story(isUndecided, later(9)), all},
 		{"or a node comes", story(isUndecided, node2Comes), all},
-		{"after maintenance", story(another("app", 2, isFrozen), isDisarmed, orders(Arm{})), all},
-		{"a preview", story(isDisarmed, preview), all},
+		{"after maintenance", story(another("app", 2, isFrozen), inMaintenance, orders(EndMaintenance{})), all},
+		{"a preview", story(inMaintenance, preview), all},
 		{"only in maintenance", preview, ""},
-		{"not during a task", story(isDisarmed, isBusy, preview), ""},
-		{"not instead of a refresh", story(isDisarmed, isUndecided, preview), "web[]"},
+		{"not during a task", story(inMaintenance, isBusy, preview), ""},
+		{"not instead of a refresh", story(inMaintenance, isUndecided, preview), "web[]"},
 	})
 }
 
@@ -55,10 +55,10 @@ func TestRefresh_WhatIsForgotten(t *testing.T) {
 func TestRefresh_LacksPreview(t *testing.T) {
 	checkAnswers(t, func(w *world) any { return w.st.refresher.lacksPreview(w.web) }, []rule{
 		{"armed", story(), "false"},
-		{"disarmed", isDisarmed, "true"},
-		{"disabled", story(isDisarmed, isDisabled), "false"},
-		{"an answer is missing", story(isDisarmed, orders(Preview{}), finds("W-")), "true"},
-		{"all have answered", story(isDisarmed, orders(Preview{}), finds("W--")), "false"},
+		{"disarmed", inMaintenance, "true"},
+		{"disabled", story(inMaintenance, isDisabled), "false"},
+		{"an answer is missing", story(inMaintenance, orders(Preview{}), finds("W-")), "true"},
+		{"all have answered", story(inMaintenance, orders(Preview{}), finds("W--")), "false"},
 	})
 }
 

@@ -13,11 +13,11 @@ import (
 // Relations is the part of a ServicePolicy that rgmanager 3.2 did not have. It is zero for a service that names no
 // other one but in a single depend.
 type Relations struct {
-	// CopyOf is the service of cluster.conf that this one is a copy of, or "". CopyOn is the node of the copy.
-	CopyOf string         `cbor:"1,keyasint,omitempty"`
-	CopyOn cluster.NodeID `cbor:"2,keyasint,omitempty"`
-	// Copies is how many copies of CopyOf run, or resource.AllCopies.
-	Copies int `cbor:"3,keyasint,omitempty"`
+	// InstanceOf is the service of cluster.conf that this one is a copy of, or "". InstanceOn is the node of the copy.
+	InstanceOf string         `cbor:"1,keyasint,omitempty"`
+	InstanceOn cluster.NodeID `cbor:"2,keyasint,omitempty"`
+	// Instances is how many copies of InstanceOf run, or resource.AllInstances.
+	Instances int `cbor:"3,keyasint,omitempty"`
 	// Constraints.Require begins with a condition for each service with copies in <promote> or depend.
 	resource.Constraints `cbor:"4,keyasint,omitempty"`
 	// StopsFirst says that the services in Depend wait with their stop for this one. That is so for a list, and
@@ -29,7 +29,7 @@ type Relations struct {
 	StopsOnStandby bool `cbor:"7,keyasint,omitempty"`
 	// Roles has an entry for each <promote>.
 	Roles []Role `cbor:"8,keyasint,omitempty"`
-	// Notifies says that agents of CopyOf want to hear of the changes of its copies.
+	// Notifies says that agents of InstanceOf want to hear of the changes of its copies.
 	Notifies bool `cbor:"9,keyasint,omitempty"`
 	// Sensor says that the service has only ping resources. Its failure is no fault, and it is retried often.
 	Sensor bool `cbor:"10,keyasint,omitempty"`
@@ -50,14 +50,14 @@ type Role struct {
 
 // related reports whether the service has any relations. A rule that needs only the service and the node is none.
 func (p *Relations) related() bool {
-	return p.CopyOf != "" || p.StopsFirst || p.StopsOnStandby ||
+	return p.InstanceOf != "" || p.StopsFirst || p.StopsOnStandby ||
 		len(p.Require)+len(p.Prefer)+len(p.PreferAtStart)+len(p.After)+len(p.Uses)+len(p.Roles) > 0
 }
 
 // BaseName returns the name of the service in cluster.conf.
 func (p *ServicePolicy) BaseName() string {
-	if p.CopyOf != "" {
-		return p.CopyOf
+	if p.InstanceOf != "" {
+		return p.InstanceOf
 	}
 	return p.Name
 }
@@ -116,16 +116,16 @@ func (p *ServicePolicy) relate(n *resource.Node, rel resource.Relations, trees m
 		implied = append(implied, resource.Condition{Service: name})
 	}
 	for _, name := range rel.Depend {
-		if tree := trees[name]; tree != nil && tree.Copies() != 0 {
+		if tree := trees[name]; tree != nil && tree.Instances() != 0 {
 			implied = append(implied, resource.Condition{Service: name, Soft: p.DependSoft})
 		} else {
 			p.Depend = append(p.Depend, name)
 		}
 	}
-	p.Copies, p.Constraints = rel.Copies, rel.Constraints
+	p.Instances, p.Constraints = rel.Instances, rel.Constraints
 	p.Require = append(implied, p.Require...)
 	p.StopsFirst = len(rel.Depend) > 1 || p.Ordered
-	if rel.Copies == 0 {
+	if rel.Instances == 0 {
 		return
 	}
 	p.Notifies, p.Sensor = len(n.Notified()) > 0, n.HasChildren()
@@ -134,13 +134,13 @@ func (p *ServicePolicy) relate(n *resource.Node, rel resource.Relations, trees m
 
 // expand returns a service, or its copies on the nodes that its failover domain allows.
 func (p *Policy) expand(s ServicePolicy) (all []ServicePolicy) {
-	if s.Copies == 0 {
+	if s.Instances == 0 {
 		return []ServicePolicy{s}
 	}
 	for _, n := range p.Nodes {
 		if p.Domain(s.Domain).Allows(n.ID) {
 			x := s
-			x.Name, x.CopyOf, x.CopyOn = resource.CopyName(s.Name, n.Name), s.Name, n.ID
+			x.Name, x.InstanceOf, x.InstanceOn = resource.InstanceName(s.Name, n.Name), s.Name, n.ID
 			x.Exclusive, x.Migratory = 0, false
 			all = append(all, x)
 		}
@@ -217,8 +217,8 @@ type relationIndex struct {
 func newRelationIndex(p *Policy) relationIndex {
 	x := relationIndex{map[string][]string{}, map[string][]string{}, map[string][]string{}, nil}
 	for _, s := range p.startOrder() {
-		if s.CopyOf != "" {
-			x.copies[s.CopyOf] = append(x.copies[s.CopyOf], s.Name)
+		if s.InstanceOf != "" {
+			x.copies[s.InstanceOf] = append(x.copies[s.InstanceOf], s.Name)
 		}
 		subjects := s.prerequisites()
 		for _, c := range slices.Concat(s.Require, s.Prefer) {

@@ -123,8 +123,8 @@ type EndStandby struct {
 	Node cluster.NodeID `cbor:"1,keyasint,omitempty"`
 }
 
-// Disarm treats all services as frozen for a while.
-type Disarm struct {
+// BeginMaintenance treats all services as frozen for a while.
+type BeginMaintenance struct {
 	// RequestedBy says who wants that, and why.
 	RequestedBy string `cbor:"1,keyasint,omitempty"`
 	// Until is when the cluster arms itself again, in Unix seconds. A client gives it as its node's time of day, and
@@ -132,28 +132,28 @@ type Disarm struct {
 	Until int64 `cbor:"2,keyasint,omitempty"`
 }
 
-// Arm ends a Disarm.
-type Arm struct{}
+// EndMaintenance ends a Disarm.
+type EndMaintenance struct{}
 
-func (Enable) String() string     { return "enable" }
-func (Start) String() string      { return "start" }
-func (Disable) String() string    { return "disable" }
-func (Stop) String() string       { return "user stop" }
-func (Restart) String() string    { return "restart" }
-func (Relocate) String() string   { return "relocate" }
-func (Migrate) String() string    { return "migrate" }
-func (Failback) String() string   { return "move" }
-func (Freeze) String() string     { return "freeze" }
-func (Unfreeze) String() string   { return "unfreeze" }
-func (Convalesce) String() string { return "convalesce" }
-func (Lock) String() string       { return "locking" }
-func (Unlock) String() string     { return "unlocking" }
-func (QueryLock) String() string  { return "lock status inquiry" }
-func (AssumeIdle) String() string { return "idle" }
-func (Standby) String() string    { return "standby" }
-func (EndStandby) String() string { return "end of standby" }
-func (Disarm) String() string     { return "disarm" }
-func (Arm) String() string        { return "arm" }
+func (Enable) String() string           { return "enable" }
+func (Start) String() string            { return "start" }
+func (Disable) String() string          { return "disable" }
+func (Stop) String() string             { return "user stop" }
+func (Restart) String() string          { return "restart" }
+func (Relocate) String() string         { return "relocate" }
+func (Migrate) String() string          { return "migrate" }
+func (Failback) String() string         { return "move" }
+func (Freeze) String() string           { return "freeze" }
+func (Unfreeze) String() string         { return "unfreeze" }
+func (Convalesce) String() string       { return "convalesce" }
+func (Lock) String() string             { return "locking" }
+func (Unlock) String() string           { return "unlocking" }
+func (QueryLock) String() string        { return "lock status inquiry" }
+func (AssumeIdle) String() string       { return "idle" }
+func (Standby) String() string          { return "standby" }
+func (EndStandby) String() string       { return "end of standby" }
+func (BeginMaintenance) String() string { return "disarm" }
+func (EndMaintenance) String() string   { return "arm" }
 
 func (q Enable) Subject() (string, cluster.NodeID)     { return q.Service, q.Node }
 func (q Start) Subject() (string, cluster.NodeID)      { return q.Service, q.Node }

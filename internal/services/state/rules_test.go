@@ -221,7 +221,7 @@ func (w *world) standby(ids ...cluster.NodeID) {
 	}
 }
 
-func (w *world) disarm() { w.st.DisarmedUntil = w.now + 60 }
+func (w *world) disarm() { w.st.MaintenanceUntil = w.now + 60 }
 
 // event adds an event that disables a service.
 func (w *world) event(central bool, ev trigger, disable string) {

@@ -22,7 +22,7 @@ type requests struct {
 	constraints *Constraints
 	placer      *Placer
 	lifecycle   *lifecycle
-	heirs       *Heirs
+	successors  *Successors
 	refresher   *refresher
 	overrides   *overrides
 	membership  *membership
@@ -82,9 +82,9 @@ func (rq *requests) serveCluster(from record.Requester, q Request) api.Result {
 		return rq.overrides.setStandby(q.Node, true)
 	case EndStandby:
 		return rq.overrides.setStandby(q.Node, false)
-	case Disarm:
+	case BeginMaintenance:
 		rq.overrides.setDisarmed(q.Until, q.RequestedBy)
-	case Arm:
+	case EndMaintenance:
 		rq.overrides.setDisarmed(0, "")
 	case Preview:
 		rq.refresher.preview()
@@ -190,7 +190,7 @@ func (rq *requests) begin(r *Record, q record.Pending) (res api.Result, done boo
 	}
 	_, isDisable := q.Request.(Disable)
 	switch promote, isPromote := q.Request.(Promote); {
-	case rq.LeftAlone(r) || rq.DisarmedUntil != 0:
+	case rq.LeftAlone(r) || rq.MaintenanceUntil != 0:
 		return api.ResultFrozen, true
 	case rq.Unmanaged(r) && isPromote:
 		return rq.refresher.acceptPromoted(r, promote), true
@@ -305,7 +305,7 @@ func (rq *requests) serveEnable(r *Record, from record.Requester, q Enable) (api
 		return api.ResultDepend, true
 	case rq.clones.formerSelf(r) != nil:
 		return api.ResultAgain, true
-	case rq.PolicyOf(r).CopyOf != "":
+	case rq.PolicyOf(r).InstanceOf != "":
 		return rq.enableCopy(r, record.Pending{From: from, Request: q}, q.Node)
 	}
 	return rq.enable(r, from, q)
@@ -352,7 +352,7 @@ func (rq *requests) markEnabled(r *Record, q ServiceRequest) {
 
 // enableWithoutNode makes room for a service that no node may run, or refuses the request.
 func (rq *requests) enableWithoutNode(r *Record, q record.Pending, placement scheduler.Placement) (api.Result, bool) {
-	makingRoom := rq.heirs.mayGetRoom(r) || rq.lifecycle.displace(r)
+	makingRoom := rq.successors.mayGetRoom(r) || rq.lifecycle.displace(r)
 	if makingRoom {
 		rq.markEnabled(r, q.Request)
 		r.AwaitStart(rq.event())
@@ -429,7 +429,7 @@ func (rq *requests) retryFailedStop(r *Record) {
 
 func (rq *requests) serveRelocate(r *Record, from record.Requester, q Relocate) (api.Result, bool) {
 	switch {
-	case r.State == api.ServiceDisabled || r.State == api.ServiceUninitialized || rq.PolicyOf(r).CopyOf != "":
+	case r.State == api.ServiceDisabled || r.State == api.ServiceUninitialized || rq.PolicyOf(r).InstanceOf != "":
 		return api.ResultInvalid, true
 	case r.State == api.ServiceFailed:
 		return api.ResultFail, true
@@ -497,7 +497,7 @@ func (j *Journal) causeOf(from record.Requester, q Request) string {
 // enableCopy enables a copy, also if it cannot start now. The result then says why not.
 func (rq *requests) enableCopy(r *Record, q record.Pending, target cluster.NodeID) (api.Result, bool) {
 	p := rq.PolicyOf(r)
-	if target != 0 && target != p.CopyOn {
+	if target != 0 && target != p.InstanceOn {
 		return api.ResultInvalid, true
 	}
 	r.EndAttempt()
@@ -505,7 +505,7 @@ func (rq *requests) enableCopy(r *Record, q record.Pending, target cluster.NodeI
 	r.AwaitStart(rq.event())
 	placement := rq.placer.Place(r, 0)
 	switch {
-	case !rq.usable(rq.Node(p.CopyOn)):
+	case !rq.usable(rq.Node(p.InstanceOn)):
 		return api.ResultNoNode, true
 	case rq.clones.Surplus(r):
 		return api.ResultNotRunnable, true
@@ -513,7 +513,7 @@ func (rq *requests) enableCopy(r *Record, q record.Pending, target cluster.NodeI
 		return api.ResultDepend, true
 	}
 	r.Serve(q.From, q.Request)
-	rq.lifecycle.start(r, p.CopyOn, "a start was requested", nil)
+	rq.lifecycle.start(r, p.InstanceOn, "a start was requested", nil)
 	return 0, false
 }
 

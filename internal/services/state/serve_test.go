@@ -69,7 +69,7 @@ func TestRequests(t *testing.T) {
 		{"standby", send(Standby{Node: 2}, stopped),
 			"web starting on 3; = Success | node lnx2 is on standby: best node"},
 		{"of an unknown node", send(Standby{Node: 7}), runs + noNode},
-		{"arm", send(Arm{}, stopped, (*world).disarm),
+		{"arm", send(EndMaintenance{}, stopped, (*world).disarm),
 			"web stopped, asks [1 2 3]; = Success"},
 
 		{"start", ask("start", 2, stopped), "web starting on 2"},
@@ -170,7 +170,7 @@ func TestRequests_Answers(t *testing.T) {
 		{"there is none", orders(QueryLock{}), api.ResultNo},
 		{"the owner is lost", story(isLost, asks("stop", 0)), api.ResultFencePending},
 		{"it is frozen", story(isFrozen, asks("disable", 0)), api.ResultFrozen},
-		{"it may only finish a move", story(isStopped, isDisarmed, func(w *world) { w.web.Finishing = true }, enable),
+		{"it may only finish a move", story(isStopped, inMaintenance, func(w *world) { w.web.Finishing = true }, enable),
 			api.ResultFrozen},
 		{"start a disabled one", story(isDisabled, asks("start", 0)), api.ResultFail},
 		{"freeze it", story(isDisabled, asks("freeze", 0)), api.ResultOK},
@@ -180,14 +180,14 @@ func TestRequests_Answers(t *testing.T) {
 		{"while a node is in doubt", story(isStopped, nodeFails(2), enable), api.ResultFencePending},
 		{"without the dependency", story(isStopped, needsDisabled, enable), depend},
 		{"outside the domain", story(isStopped, onlyOn(1), enable), api.ResultFail},
-		{"a copy on another node", story(isStopped, isCopy, asks("enable", 2)), api.ResultInvalid},
+		{"a copy on another node", story(isStopped, isInstance, asks("enable", 2)), api.ResultInvalid},
 		{"restart during a lock", story(underLock, asks("restart", 0)), api.ResultAgain},
 		{"convalesce a whole one", asks("convalesce", 0), api.ResultAlreadyRunning},
 		{"a stopped one", story(isStopped, asks("convalesce", 0)), api.ResultInvalid},
 		{"enable repairs a subtree", story(lacksSubtree, enable, ends(true)), api.ResultOK},
 		{"disable a disabled one", story(isDisabled, asks("disable", 0)), api.ResultOK},
 		{"relocate it", story(isDisabled, asks("relocate", 0)), api.ResultInvalid},
-		{"relocate a copy", story(isCopy, asks("relocate", 0)), api.ResultInvalid},
+		{"relocate a copy", story(isInstance, asks("relocate", 0)), api.ResultInvalid},
 		{"to the owner", asks("relocate", 1), api.ResultOK},
 		{"to an occupied node", story(another("db", 2, isExclusive), asks("relocate", 2)), depend},
 		{"from the only node", story(onlyOn(1), asks("relocate", 0)), api.ResultRestored},
@@ -208,7 +208,7 @@ func TestRequests_Effects(t *testing.T) {
 	enable, disable, refresh := asks("enable", 0), asks("disable", 0), asks("refresh", 0)
 	const ok, probes = "; = Success", ", asks [1 2 3]; = Success"
 	checkRules(t, []rule{
-		{"a preview", story(isDisarmed, orders(Preview{})), webRuns + probes},
+		{"a preview", story(inMaintenance, orders(Preview{})), webRuns + probes},
 		{"a freeze does not wait for a refresh", story(refresh, asks("freeze", 0)),
 			webRuns + ", frozen" + probes + ok},
 		{"unless another request does", story(refresh, asks("stop", 0), asks("freeze", 0)), webRuns + probes},
@@ -231,9 +231,9 @@ func TestRequests_Effects(t *testing.T) {
 		{"it makes room", story(crowdedOut, enable), "web stopped; db stopping on 2"},
 		{"and is answered after the start", story(crowdedOut, enable, about("db", ends(true)), ends(true)),
 			"web started on 2; db stopped, again in 60, by hand" + ok},
-		{"a copy is enabled although it cannot start", story(isCopy, isDisabled, onStandby(1), enable),
+		{"a copy is enabled although it cannot start", story(isInstance, isDisabled, onStandby(1), enable),
 			"web stopped; = Target node dead / nonexistent"},
-		{"or is answered after its start", story(isCopy, isDisabled, enable, ends(true)), webRuns + ok},
+		{"or is answered after its start", story(isInstance, isDisabled, enable, ends(true)), webRuns + ok},
 	})
 }
 

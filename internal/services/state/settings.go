@@ -26,10 +26,10 @@ type SettingKind string
 
 // The kinds of settings.
 const (
-	SettingDisabled SettingKind = "disabled"
-	SettingFrozen   SettingKind = "frozen"
-	SettingStandby  SettingKind = "standby"
-	SettingDisarmed SettingKind = "disarmed"
+	SettingDisabled    SettingKind = "disabled"
+	SettingFrozen      SettingKind = "frozen"
+	SettingStandby     SettingKind = "standby"
+	SettingMaintenance SettingKind = "disarmed"
 	// These are no decisions of people; see attribute.go, pair.go and data.go.
 	SettingAttribute SettingKind = "attribute"
 	SettingPair      SettingKind = "pair"
@@ -51,9 +51,9 @@ type Setting struct {
 	// MadeAt is when the decision was made, as in Stamp.At, but at least one more than that of the setting before.
 	// So time matters only between parts of a cluster that did not know of each other.
 	MadeAt int64 `json:"at" cbor:"4,keyasint,omitempty"`
-	// Until is State.DisarmedUntil as of the decision. It is 0 unless What is SettingDisarmed and On is set.
+	// Until is State.MaintenanceUntil as of the decision. It is 0 unless What is SettingMaintenance and On is set.
 	Until int64 `json:"until,omitempty" cbor:"5,keyasint,omitempty"`
-	// By is State.DisarmedBy as of the decision, and "" whenever Until is 0.
+	// By is State.MaintenanceBy as of the decision, and "" whenever Until is 0.
 	By string `json:"by,omitempty" cbor:"6,keyasint,omitempty"`
 	// Value is that of an attribute, a pair or a position.
 	Value string `json:"value,omitempty" cbor:"7,keyasint,omitempty"`

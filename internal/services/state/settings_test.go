@@ -31,7 +31,7 @@ func TestSettings_Merge(t *testing.T) {
 func TestSettings_MergeTie(t *testing.T) {
 	t.Parallel()
 	disarmed := func(until int64, by string) Setting {
-		return Setting{What: SettingDisarmed, On: true, MadeAt: 5, Until: until, By: by}
+		return Setting{What: SettingMaintenance, On: true, MadeAt: 5, Until: until, By: by}
 	}
 	want := disarmed(90, "bob")
 	for _, loser := range []Setting{disarmed(60, "carol"), disarmed(90, "alice")} {

@@ -33,7 +33,7 @@ func Simulate(policy *Policy, scene Scenario, now int64) (*State, error) {
 		p.send(&Node{ID: n.ID, Instance: 1},
 			ViewMsg{Ring: 1, Quorate: true, Members: p.view.Members}.Encode(p.stamp()))
 	}
-	st.DisarmedUntil = now + 1 // so that nothing starts before all have joined
+	st.MaintenanceUntil = now + 1 // so that nothing starts before all have joined
 	for _, n := range st.Nodes {
 		join := JoinMsg{Serial: 1, ConfigVersion: policy.Version, ConfigSum: policy.Sum}
 		join.Running = scene.Running[n.Name]
@@ -52,7 +52,7 @@ func Simulate(policy *Policy, scene Scenario, now int64) (*State, error) {
 			ask(Freeze{r.Name})
 		}
 	}
-	ask(Arm{})
+	ask(EndMaintenance{})
 	p.finish()
 	return st, p.err
 }

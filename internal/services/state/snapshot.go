@@ -11,18 +11,18 @@ import (
 
 // snapshot gathers the replicated fields of State and its parts.
 type snapshot struct {
-	Policy        *Policy      `cbor:"1,keyasint,omitempty"`
-	Nodes         []*Node      `cbor:"2,keyasint,omitempty"`
-	Records       []*Record    `cbor:"3,keyasint,omitempty"`
-	Locked        bool         `cbor:"4,keyasint,omitempty"`
-	DisarmedUntil int64        `cbor:"5,keyasint,omitempty"`
-	DisarmedBy    string       `cbor:"6,keyasint,omitempty"`
-	Settings      Settings     `cbor:"7,keyasint,omitempty"`
-	Ring          uint64       `cbor:"8,keyasint,omitempty"`
-	LastDecision  uint64       `cbor:"9,keyasint,omitempty"`
-	History       []Decision   `cbor:"10,keyasint,omitempty"`
-	Transient     Settings     `cbor:"11,keyasint,omitempty"`
-	Dampenings    []*dampening `cbor:"12,keyasint,omitempty"`
+	Policy           *Policy      `cbor:"1,keyasint,omitempty"`
+	Nodes            []*Node      `cbor:"2,keyasint,omitempty"`
+	Records          []*Record    `cbor:"3,keyasint,omitempty"`
+	Locked           bool         `cbor:"4,keyasint,omitempty"`
+	MaintenanceUntil int64        `cbor:"5,keyasint,omitempty"`
+	MaintenanceBy    string       `cbor:"6,keyasint,omitempty"`
+	Settings         Settings     `cbor:"7,keyasint,omitempty"`
+	Ring             uint64       `cbor:"8,keyasint,omitempty"`
+	LastDecision     uint64       `cbor:"9,keyasint,omitempty"`
+	History          []Decision   `cbor:"10,keyasint,omitempty"`
+	Transient        Settings     `cbor:"11,keyasint,omitempty"`
+	Dampenings       []*dampening `cbor:"12,keyasint,omitempty"`
 	// At is the sender's Stamp.At. It is not a part of the state, and only SnapshotAt sets it.
 	At int64 `cbor:"95,keyasint,omitempty" since:"9"`
 }
@@ -30,7 +30,7 @@ type snapshot struct {
 func (s *State) snapshot() *snapshot {
 	return &snapshot{
 		Policy: s.Policy, Nodes: s.Nodes, Records: s.OrderedRecords(), Locked: s.Locked,
-		DisarmedUntil: s.DisarmedUntil, DisarmedBy: s.DisarmedBy, Settings: s.Settings, Ring: s.Ring,
+		MaintenanceUntil: s.MaintenanceUntil, MaintenanceBy: s.MaintenanceBy, Settings: s.Settings, Ring: s.Ring,
 		LastDecision: s.LastDecision, History: s.RecentDecisions(),
 		Transient: s.Attributes.transient, Dampenings: s.Attributes.dampenings,
 	}
@@ -89,7 +89,7 @@ func Restore(b []byte, newest uint8) (*State, error) {
 	}
 	s := New(newest)
 	s.Version, s.Locked, s.Ring, s.now = version, x.Locked, x.Ring, x.At
-	s.DisarmedUntil, s.DisarmedBy, s.Settings = x.DisarmedUntil, x.DisarmedBy, x.Settings
+	s.MaintenanceUntil, s.MaintenanceBy, s.Settings = x.MaintenanceUntil, x.MaintenanceBy, x.Settings
 	s.LastDecision, s.history = x.LastDecision, x.History
 	s.Attributes.transient, s.Attributes.dampenings = x.Transient, x.Dampenings
 	s.setPolicy(x.Policy)
@@ -114,7 +114,7 @@ func Restore(b []byte, newest uint8) (*State, error) {
 // people, because releases may word those differently.
 func (s *State) Checksum() uint64 {
 	x := s.snapshot()
-	x.Records, x.DisarmedBy, x.LastDecision, x.History = nil, "", 0, nil
+	x.Records, x.MaintenanceBy, x.LastDecision, x.History = nil, "", 0, nil
 	b := snapshotCodec().Append([]byte{s.Version}, s.Version, x)
 	h := fnv.New64a()
 	h.Write(b)

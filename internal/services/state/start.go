@@ -17,7 +17,7 @@ func (lc *lifecycle) startIfPossible(r *Record) {
 	case obstacle != noObstacle:
 		lc.deferStart(r, obstacle)
 		return
-	case lc.PolicyOf(r).Copies > 0:
+	case lc.PolicyOf(r).Instances > 0:
 		lc.startBestCopies(r)
 	default:
 		lc.startAsPlaced(r, lc.placer.placeAgain(r))
@@ -60,13 +60,13 @@ func (lc *lifecycle) startAsPlaced(r *Record, placement scheduler.Placement) {
 		if lc.PolicyOf(r).Domain == "" {
 			why = "best node (it has no failover domain)"
 		}
-		if p := lc.PolicyOf(r); p.CopyOf != "" {
+		if p := lc.PolicyOf(r); p.InstanceOf != "" {
 			why = "the node of this instance"
 		} else if p.related() {
 			why = "best node"
 		}
 		lc.start(r, placement.Node, why, placement.Candidates)
-		if lc.loading() && lc.PolicyOf(r).CopyOf == "" { // A better node may be among those that are late.
+		if lc.loading() && lc.PolicyOf(r).InstanceOf == "" { // A better node may be among those that are late.
 			r.ReconsiderFailback()
 		}
 		return
@@ -90,7 +90,7 @@ func (lc *lifecycle) startAsPlaced(r *Record, placement scheduler.Placement) {
 // moveAway moves a service off a node on standby if another node can run it. A service that has to be stopped for that
 // moves only after that node has validated it; see Effects.Moves.
 func (lc *lifecycle) moveAway(r *Record) {
-	if lc.PolicyOf(r).CopyOf != "" {
+	if lc.PolicyOf(r).InstanceOf != "" {
 		return // stopIfUnwanted stops it
 	}
 	lc.noteMissed(r)
@@ -191,18 +191,18 @@ func (lc *lifecycle) startDependents(r *Record) {
 // startBestCopies starts copies of a service that has a number of them, on the best nodes, until there are enough.
 // r is the copy that could start. Others that have just failed, or that a person has stopped, are left out.
 func (lc *lifecycle) startBestCopies(r *Record) {
-	all := lc.RecordsOf(lc.PolicyOf(r).CopyOf)
+	all := lc.RecordsOf(lc.PolicyOf(r).InstanceOf)
 	for range all {
 		service := lc.placer.configured(r, assumptions{})
 		service.Only = 0
 		for _, x := range all {
 			waits := x != r && (x.StoppedByHand || x.RetryAt > lc.now)
 			if waits || lc.placer.startObstacle(x) != noObstacle {
-				service.Tried = append(service.Tried, lc.PolicyOf(x).CopyOn)
+				service.Tried = append(service.Tried, lc.PolicyOf(x).InstanceOn)
 			}
 		}
 		placement := scheduler.Place(lc.placer.schedulerNodes(), service, lc.running())
-		best := lc.RecordOn(lc.PolicyOf(r).CopyOf, placement.Node)
+		best := lc.RecordOn(lc.PolicyOf(r).InstanceOf, placement.Node)
 		if best == nil {
 			return
 		}

@@ -19,7 +19,7 @@ type State struct {
 	Constraints  *Constraints
 	Placer       *Placer
 	Failures     *Failures
-	Heirs        *Heirs
+	Successors   *Successors
 	HealthChecks *HealthChecks
 
 	// These parts only act on messages.
@@ -56,15 +56,15 @@ func New(newest uint8) *State {
 	notifier, scripts := &notifier{j, s.Constraints, s.Placer}, &eventScripts{Journal: j}
 	s.lifecycle = &lifecycle{j, s.Constraints, s.Placer, s.Failures, notifier, scripts}
 	s.HealthChecks = &HealthChecks{j, s.Placer, s.Failures, s.lifecycle}
-	s.Heirs = &Heirs{j, s.Placer, s.lifecycle}
+	s.Successors = &Successors{j, s.Placer, s.lifecycle}
 	s.refresher = &refresher{j, s.Promotion, s.Clones, s.lifecycle}
 	s.evaluator = &evaluator{j, s.Promotion, s.Clones, s.Constraints, s.Placer, scripts, s.lifecycle, s.refresher}
 	s.overrides = &overrides{j, s.Pairs, s.lifecycle, s.refresher, s.evaluator}
 	s.membership = &membership{
-		j, s.Attributes, s.Pairs, notifier, s.lifecycle, s.Heirs, s.evaluator, s.overrides,
+		j, s.Attributes, s.Pairs, notifier, s.lifecycle, s.Successors, s.evaluator, s.overrides,
 	}
 	s.requests = &requests{
-		j, s.Attributes, s.Promotion, s.Clones, s.Constraints, s.Placer, s.lifecycle, s.Heirs, s.refresher,
+		j, s.Attributes, s.Promotion, s.Clones, s.Constraints, s.Placer, s.lifecycle, s.Successors, s.refresher,
 		s.overrides, s.membership,
 	}
 

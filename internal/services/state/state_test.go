@@ -66,7 +66,7 @@ func TestSnapshot_Sum(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	sum := w.st.Checksum()
-	w.web.TaskCause, w.web.FailureReason, w.st.DisarmedBy = "a", "b", "c"
+	w.web.TaskCause, w.web.FailureReason, w.st.MaintenanceBy = "a", "b", "c"
 	w.web.HealthCheck.Start.Reason = "d"
 	w.st.addDecision(Decision{Node: 1})
 	if w.st.Checksum() != sum {

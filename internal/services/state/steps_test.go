@@ -59,15 +59,17 @@ func isNew(w *world)      { w.stopped(); w.web.StateChangedAt = 0 }
 func isUndecided(w *world) {
 	w.web.Refresh = record.RefreshState{Phase: record.RefreshUndecided, Doubt: "is in doubt", RetryAt: 1009}
 }
-func byHand(w *world)        { w.web.StoppedByHand = true }
-func isGuest(w *world)       { w.guest() }
-func isSensor(w *world)      { w.pol().Sensor = true }
-func isExclusive(w *world)   { w.pol().Exclusive = 1 }
-func isCopy(w *world)        { relates(Relations{CopyOf: dns, CopyOn: 1, Copies: resource.AllCopies})(w) }
+func byHand(w *world)      { w.web.StoppedByHand = true }
+func isGuest(w *world)     { w.guest() }
+func isSensor(w *world)    { w.pol().Sensor = true }
+func isExclusive(w *world) { w.pol().Exclusive = 1 }
+func isInstance(w *world) {
+	relates(Relations{InstanceOf: dns, InstanceOn: 1, Instances: resource.AllInstances})(w)
+}
 func needsDisabled(w *world) { w.needsDisabled() }
 func underLock(w *world)     { w.st.Locked = true }
-func isDisarmed(w *world)    { w.disarm() }
-func isAdopting(w *world)    { w.st.DisarmedUntil = api.AdoptionEnd }
+func inMaintenance(w *world) { w.disarm() }
+func isAdopting(w *world)    { w.st.MaintenanceUntil = api.AdoptionEnd }
 func isCentral(w *world)     { w.st.Policy.Central = true }
 func oldRelease(w *world)    { w.st.Version = Oldest }
 func hasNews(w *world)       { w.st.markDirty(changed, w.web) }
@@ -77,11 +79,13 @@ func inDomain(ids ...cluster.NodeID) step  { return func(w *world) { w.prefers(i
 func retryIn(seconds int64) step           { return func(w *world) { w.web.RetryAt = w.now + seconds } }
 func moveIn(seconds int64) step            { return func(w *world) { w.web.MoveAt = w.now + seconds } }
 func awaits(id cluster.NodeID) step        { return func(w *world) { w.web.PendingFailback = id } }
-func heirIs(id cluster.NodeID) step        { return func(w *world) { w.web.Heir, w.web.AppointedBy = id, 1 } }
-func outdated(id cluster.NodeID) step      { return func(w *world) { w.st.Node(id).ConfigVersion = 0 } }
-func notJoined(id cluster.NodeID) step     { return func(w *world) { w.st.Node(id).Joined = false } }
-func recovers(policy recovery) step        { return func(w *world) { w.pol().Recovery = policy } }
-func hasSettings(all ...Setting) step      { return func(w *world) { w.st.Settings.Merge(all...) } }
+func successorIs(id cluster.NodeID) step {
+	return func(w *world) { w.web.Successor, w.web.AppointedBy = id, 1 }
+}
+func outdated(id cluster.NodeID) step  { return func(w *world) { w.st.Node(id).ConfigVersion = 0 } }
+func notJoined(id cluster.NodeID) step { return func(w *world) { w.st.Node(id).Joined = false } }
+func recovers(policy recovery) step    { return func(w *world) { w.pol().Recovery = policy } }
+func hasSettings(all ...Setting) step  { return func(w *world) { w.st.Settings.Merge(all...) } }
 
 func onlyOn(ids ...cluster.NodeID) step {
 	return func(w *world) { w.prefers(ids...); w.st.Policy.Domains[0].Restricted = true }
@@ -179,7 +183,7 @@ func isStopping(next record.AfterStop) step {
 }
 
 // dnsEverywhere adds a clone that runs on all nodes.
-func dnsEverywhere(w *world) { w.copies(resource.AllCopies, 3) }
+func dnsEverywhere(w *world) { w.copies(resource.AllInstances, 3) }
 
 // servicesWhere returns the question for which services something is true.
 func servicesWhere(is func(*State, *Record) bool) func(*world) any {

@@ -29,11 +29,11 @@ type Store struct {
 	Records map[string]*Record
 	// Locked says that an administrator has forbidden all starts. It is not saved, so it ends with the last member.
 	Locked bool
-	// DisarmedUntil is when maintenance mode ends, in Unix seconds. It is 0 while the cluster is armed. Time alone
+	// MaintenanceUntil is when maintenance mode ends, in Unix seconds. It is 0 while the cluster is armed. Time alone
 	// does not clear it: the lowest member sends Arm.
-	DisarmedUntil int64
-	// DisarmedBy says who has disarmed the cluster, and why. It is "" while the cluster is armed.
-	DisarmedBy string
+	MaintenanceUntil int64
+	// MaintenanceBy says who has disarmed the cluster, and why. It is "" while the cluster is armed.
+	MaintenanceBy string
 	// Settings are the decisions that outlive the daemons.
 	Settings Settings
 	// Ring is the sequence number of the ring of the last ViewMsg. It is 0 before the first one.
@@ -229,7 +229,7 @@ func (s *Store) records(names []string) (all []*Record) {
 // RecordOn returns the record of a service as a node sees it: that node's copy, or else its one record, or nil.
 func (s *Store) RecordOn(base string, id cluster.NodeID) *Record {
 	if s.relations.copies[base] != nil {
-		return s.Records[resource.CopyName(base, s.NodeName(id))]
+		return s.Records[resource.InstanceName(base, s.NodeName(id))]
 	}
 	return s.Records[base]
 }
@@ -260,7 +260,7 @@ func (s *Store) nodeByName(name string) *Node {
 // isRemoved reports whether a node has left both the group and the configuration, and owns nothing.
 func (s *Store) isRemoved(n *Node) bool {
 	configured := slices.ContainsFunc(s.Policy.Nodes, func(x policyNode) bool { return x.ID == n.ID })
-	return !configured && len(s.Policy.Nodes) > 0 && !n.Member && !s.IsOwnerOrHeir(n.ID)
+	return !configured && len(s.Policy.Nodes) > 0 && !n.Member && !s.IsOwnerOrSuccessor(n.ID)
 }
 
 // AcceptsSafe reports whether a SafeMsg would be news, and is proof enough that its node runs nothing.
@@ -274,7 +274,7 @@ func (s *Store) AcceptsSafe(m SafeMsg) bool {
 	}
 	outdated := m.Ring < n.GoneRing
 	// A node may leave the fence domain in order after its rgmanager has ended without stopping the services.
-	mayHaveLeftServices := m.Left && (s.IsOwnerOrHeir(n.ID) || s.Adopting())
+	mayHaveLeftServices := m.Left && (s.IsOwnerOrSuccessor(n.ID) || s.Adopting())
 	return !outdated && !mayHaveLeftServices
 }
 
@@ -298,10 +298,10 @@ func (s *Store) stoppedIfIdle(id cluster.NodeID) (stopped []*Record) {
 	return stopped
 }
 
-// IsOwnerOrHeir reports whether the records say that some service may be running on a node.
-func (s *Store) IsOwnerOrHeir(id cluster.NodeID) bool {
+// IsOwnerOrSuccessor reports whether the records say that some service may be running on a node.
+func (s *Store) IsOwnerOrSuccessor(id cluster.NodeID) bool {
 	for _, r := range s.Records {
-		if r.Owner == id || r.Heir == id {
+		if r.Owner == id || r.Successor == id {
 			return true
 		}
 	}
@@ -362,7 +362,7 @@ func (s *Store) running() scheduler.Running {
 
 // moveLoad counts a service on its host instead of on the former one. Either may be 0.
 func (s *Store) moveLoad(r *Record, former cluster.NodeID) {
-	if s.loads == nil || r.Host() == former || s.PolicyOf(r).CopyOf != "" {
+	if s.loads == nil || r.Host() == former || s.PolicyOf(r).InstanceOf != "" {
 		return
 	}
 	exclusive := s.PolicyOf(r).Exclusive

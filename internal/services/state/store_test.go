@@ -64,7 +64,7 @@ func TestStore_RemovedNode(t *testing.T) {
 		{"it is configured", nodeFails(2), "false"},
 		{"there is no configuration yet", story(nodeFails(2), keep(0)), "false"},
 		{"it is a member", keep(1), "false"},
-		{"it is an heir", story(nodeFails(2), keep(1), heirIs(2)), "false"},
+		{"it is an heir", story(nodeFails(2), keep(1), successorIs(2)), "false"},
 		{"it is an owner", story(nodeFails(2), keep(1), another("db", 2)), "false"},
 	})
 }
@@ -72,7 +72,7 @@ func TestStore_RemovedNode(t *testing.T) {
 func TestStore_LeavingTheFenceDomainIsProof(t *testing.T) {
 	checkAnswers(t, func(w *world) any { return w.st.AcceptsSafe(SafeMsg{Node: 2, Ring: 8, Left: true}) }, []rule{
 		{"for an idle node", nodeLeft(2), "true"},
-		{"not for an heir", story(nodeLeft(2), heirIs(2)), "false"},
+		{"not for an heir", story(nodeLeft(2), successorIs(2)), "false"},
 		{"not during an adoption", story(nodeLeft(2), isAdopting), "false"},
 		{"only once", story(nodeLeft(2), sends(3, SafeMsg{Node: 2, Ring: 8})), "false"},
 	})

@@ -61,7 +61,7 @@ func TestSubtree_RepairEnds(t *testing.T) {
 			"1: " + partly + ", again in 10; = Failure" + failed + "runs without script:extra"},
 		{"unless the whole service fails", story(asked, ends(false, true)),
 			"1: web starting on 3, tried [1]; = Failure" + failed},
-		{"and is managed", story(asked, isDisarmed, ends(false)), "0: " + partly + "; = Failure"},
+		{"and is managed", story(asked, inMaintenance, ends(false)), "0: " + partly + "; = Failure"},
 		{"another node may do better", story(repairs, endsWithout(subtree(1))),
 			"2: web recoverable on 1, from 1, tried [1 1]" + failed},
 		{"there is none", story(onlyOn(1), repairs, endsWithout(subtree(1))),
@@ -119,7 +119,7 @@ func TestSubtree_Retry(t *testing.T) {
 	due := story(lacksSubtree, retryIn(0), timerFires)
 	checkRules(t, []rule{
 		{"it is due", due, webRuns + ", partial, busy"},
-		{"disarmed", story(isDisarmed, due), putOff},
+		{"disarmed", story(inMaintenance, due), putOff},
 		{"a lock", story(underLock, due), putOff},
 		{"the owner is lost", story(isLost, due), putOff},
 		{"a person has stopped the service", story(pauses, asks("stop", 0), ends(true), later(60)),

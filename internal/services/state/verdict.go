@@ -136,14 +136,14 @@ func (rf *refresher) silentHosts(r *Record) (ids []cluster.NodeID) {
 	p := rf.PolicyOf(r)
 	for _, n := range rf.Nodes {
 		x := r
-		if p.Copies > 0 {
-			x = rf.RecordOn(p.CopyOf, n.ID)
+		if p.Instances > 0 {
+			x = rf.RecordOn(p.InstanceOf, n.ID)
 		}
 		switch {
 		case x == nil || !rf.mayHost(x, n.ID):
 			continue
 		case n.Alive() && x.Refresh.Phase != record.NoRefresh && x.Refresh.On(n.ID) == record.SeenUnknown,
-			!n.Alive() && (n.Member || !n.ServicesKnown || rf.IsOwnerOrHeir(n.ID)):
+			!n.Alive() && (n.Member || !n.ServicesKnown || rf.IsOwnerOrSuccessor(n.ID)):
 			ids = append(ids, n.ID)
 		}
 	}

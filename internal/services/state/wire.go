@@ -18,13 +18,13 @@ var ErrMessage = errors.New("not an rgmanager message")
 var (
 	messageTypes = []Message{
 		ViewMsg{}, JoinMsg{}, ConfigMsg{}, ConfigLoadedMsg{}, SafeMsg{}, Readiness{}, ReportMsg{}, RequestMsg{},
-		LeavingMsg{}, ReleaseMsg{}, RetryMsg{}, PingMsg{}, HeirMsg{}, HeartbeatMsg{}, ValidateMsg{}, ValidatedMsg{},
+		LeavingMsg{}, ReleaseMsg{}, RetryMsg{}, PingMsg{}, SuccessorMsg{}, HeartbeatMsg{}, ValidateMsg{}, ValidatedMsg{},
 		ConfirmInactiveMsg{}, ConfirmInactiveReplyMsg{}, QueryMsg{}, PairMsg{}, NotifiedMsg{}, PositionMsg{},
 		HealthMsg{}, HealthCheckMsg{}, ClockMsg{},
 	}
 	requestTypes = []any{
 		Enable{}, Start{}, Disable{}, Stop{}, Restart{}, Relocate{}, Migrate{}, Failback{}, Freeze{}, Unfreeze{},
-		Convalesce{}, Lock{}, Unlock{}, QueryLock{}, AssumeIdle{}, Standby{}, EndStandby{}, Disarm{}, Arm{},
+		Convalesce{}, Lock{}, Unlock{}, QueryLock{}, AssumeIdle{}, Standby{}, EndStandby{}, BeginMaintenance{}, EndMaintenance{},
 		SetAttribute{}, Promote{}, Refresh{}, Preview{}, Dampen{},
 	}
 )
@@ -103,7 +103,7 @@ func (m LeavingMsg) Encode(s Stamp) []byte              { return s.encode(m) }
 func (m ReleaseMsg) Encode(s Stamp) []byte              { return s.encode(m) }
 func (m RetryMsg) Encode(s Stamp) []byte                { return s.encode(m) }
 func (m PingMsg) Encode(s Stamp) []byte                 { return s.encode(m) }
-func (m HeirMsg) Encode(s Stamp) []byte                 { return s.encode(m) }
+func (m SuccessorMsg) Encode(s Stamp) []byte            { return s.encode(m) }
 func (m HeartbeatMsg) Encode(s Stamp) []byte            { return s.encode(m) }
 func (m ValidateMsg) Encode(s Stamp) []byte             { return s.encode(m) }
 func (m ValidatedMsg) Encode(s Stamp) []byte            { return s.encode(m) }

@@ -41,7 +41,7 @@ func wireRules() []codec.Rule {
 
 		codec.MaxLen[[]string](maxServices), codec.MaxLen[[]*Record](maxServices),
 		codec.MaxLen[[]ServicePolicy](maxServices), codec.MaxLen[[]api.Shortfall](maxServices),
-		codec.MaxLen[HeirMsg](maxServices), codec.MaxLen[ReleaseMsg](maxServices),
+		codec.MaxLen[SuccessorMsg](maxServices), codec.MaxLen[ReleaseMsg](maxServices),
 		codec.MaxLen[[]api.FirewallPort](maxFirewallPorts), codec.MaxLen[[]api.Inventory](maxServices),
 
 		codec.MaxLen[[]record.Pending](maxQueue), codec.MaxLen[[]Decision](MaxHistory),

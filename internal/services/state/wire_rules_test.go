@@ -25,7 +25,7 @@ func TestDecode_Refuses(t *testing.T) {
 		"an unknown recovery":  services(ServicePolicy{Name: "a", Recovery: recoverFence + 1}),
 		"no kind of report":    ReportMsg{},
 		"an unknown report":    ReportMsg{Kind: reportCount},
-		"an unknown operation": HeirMsg{{Op: opCount}},
+		"an unknown operation": SuccessorMsg{{Op: opCount}},
 		"too many members":     ViewMsg{Members: make([]cluster.Member, maxNodes+1)},
 		"a long question":      QueryMsg{Preflight: make([]byte, MaxPreflight+1)},
 	} {
@@ -60,8 +60,8 @@ func TestEncode_Cuts(t *testing.T) {
 func TestSnapshot_KeepsLongTexts(t *testing.T) {
 	t.Parallel()
 	s := New(Version)
-	s.DisarmedBy = strings.Repeat("\xff", maxName+1)
-	if got, err := Restore(s.Snapshot(), Version); err != nil || got.DisarmedBy != s.DisarmedBy {
+	s.MaintenanceBy = strings.Repeat("\xff", maxName+1)
+	if got, err := Restore(s.Snapshot(), Version); err != nil || got.MaintenanceBy != s.MaintenanceBy {
 		t.Errorf("the text is lost; the error is %v", err)
 	}
 }

@@ -44,7 +44,7 @@ func messages(t testing.TB) [][]byte {
 		}.Encode(at(1006)),
 		RequestMsg{ID: 5, Request: Relocate{Service: "service:web", Node: 2}}.Encode(at(1007)),
 		LeavingMsg{}.Encode(at(1008)), RetryMsg{}.Encode(at(1009)), PingMsg{Serial: 3}.Encode(at(1010)),
-		HeirMsg{{OpAppoint, "service:web", 2}, {OpClaim, "service:web", 0}}.Encode(at(1011)),
+		SuccessorMsg{{OpAppoint, "service:web", 2}, {OpClaim, "service:web", 0}}.Encode(at(1011)),
 		QueryMsg{m, 6, 2, []api.Finding{{Verdict: severity.Warning, Text: "a", Fix: "b"}},
 			[]byte("c")}.Encode(at(1012)),
 		HeartbeatMsg{5, []Echo{{2, 6}}}.Encode(at(1013)), ReleaseMsg{"service:gone"}.Encode(at(1014)),
@@ -99,7 +99,7 @@ func rich(t testing.TB) *State {
 	}
 	for _, r := range s.Records {
 		r.TaskCause, r.FailureReason, r.Appointment = "a cause", "a reason",
-			record.Appointment{Heir: 2, AppointedBy: 1, Revoked: true}
+			record.Appointment{Successor: 2, AppointedBy: 1, Revoked: true}
 		r.Tried, r.RestartTimes, r.Flags = []cluster.NodeID{1, 2}, []int64{5, 6}, api.FlagFrozen|api.FlagPartial
 		r.Queue = []record.Pending{
 			{From: record.Requester{Member: cluster.Member{Node: 2, Instance: 9}, ID: 4},
@@ -392,7 +392,7 @@ func wireOf(version uint8) string {
 		ValidateMsg{96, one, "a"}.Encode(at(97)), ValidatedMsg{98, one, "a", true, "b"}.Encode(at(99)),
 		ConfirmInactiveMsg{100, one, "a", "b"}.Encode(at(101)),
 		ConfirmInactiveReplyMsg{102, one, true, "b"}.Encode(at(103)),
-		HeirMsg{{OpAppoint, "a", 84}, {OpClaim, "b", 0}}.Encode(at(85)),
+		SuccessorMsg{{OpAppoint, "a", 84}, {OpClaim, "b", 0}}.Encode(at(85)),
 		HeartbeatMsg{91, []Echo{{92, 93}, {}}}.Encode(at(94)), ReleaseMsg{"a", "b"}.Encode(at(95)),
 		QueryMsg{one, 88, 89, []api.Finding{{Verdict: severity.Problem, Text: "t", Fix: "f"}, {}},
 			[]byte("q")}.Encode(at(90)),
@@ -426,7 +426,7 @@ func wireOf(version uint8) string {
 			Queue: []record.Pending{pending, {Request: Disable{}}}},
 		"vm:g": {Service: record.Service{Name: "vm:g", State: api.ServiceStopped, Flags: api.FlagPartial},
 			Attempt: record.Attempt{RetriesFailedStop: true}, LocationKnown: true,
-			Probed: true, Appointment: record.Appointment{Heir: 86, AppointedBy: 87, Revoked: true}},
+			Probed: true, Appointment: record.Appointment{Successor: 86, AppointedBy: 87, Revoked: true}},
 	}
 	s.history = []Decision{{Serial: 78, At: 79, Service: "vm:g", Cause: "c", From: api.ServiceStopped,
 		To:   api.ServiceStarting,
@@ -443,7 +443,7 @@ func allRequests() []Request {
 		Restart{"e", 3, true, false, false}, Relocate{"f", 4, false, true}, Migrate{"g", 5, false},
 		Failback{"h", 6}, Freeze{"i"}, Unfreeze{"j"}, Convalesce{"k"},
 		Lock{}, Unlock{}, QueryLock{}, AssumeIdle{7, "anna"}, Standby{Node: 8}, EndStandby{9},
-		Disarm{"bert", 10}, Arm{},
+		BeginMaintenance{"bert", 10}, EndMaintenance{},
 	}
 }
 

@@ -146,7 +146,7 @@ func TestWitness_Plan(t *testing.T) {
 		{"the better of two followers is the fallback", "1/c 4/4", func(d database) any {
 			plan(4, 4, 1)(d)
 			w := &world{d.planner, t, d.r}
-			w.add("pg@4", 4, ServicePolicy{Relations: Relations{CopyOf: pg, CopyOn: 4}})
+			w.add("pg@4", 4, ServicePolicy{Relations: Relations{InstanceOf: pg, InstanceOn: 4}})
 			d.st.Node(4).Instance, d.r.Followers = 4, append(d.r.Followers, resource.Follower{Node: "4"})
 			d.st.Policy.Nodes = d.st.Policy.Nodes[:3]
 			w.prefers(4)

@@ -235,7 +235,7 @@ func (l look) lasted(since *time.Time, holds bool) time.Duration {
 
 // busy says what the cluster is doing for a service, apart from checking its health, or returns "".
 func (l look) busy(s *api.Service) string {
-	needsOthers := []api.Obstacle{api.WaitForDependency, api.WaitForCondition, api.WaitForCopy}
+	needsOthers := []api.Obstacle{api.WaitForDependency, api.WaitForCondition, api.WaitForInstance}
 	switch {
 	case s.Wait.For == api.WaitForHealth:
 		return ""

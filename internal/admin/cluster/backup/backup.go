@@ -179,7 +179,7 @@ func keyPath(conf *config.Config) string {
 }
 
 // decisionFiles have what is disabled, frozen, on standby or disarmed.
-func decisionFiles() []string { return []string{api.SettingsFile, api.DisarmFile} }
+func decisionFiles() []string { return []string{api.SettingsFile, api.MaintenanceFile} }
 
 // namedFiles returns the files that a configuration needs: those with passwords, and those in our own folders.
 func namedFiles(conf *config.Config) []string {

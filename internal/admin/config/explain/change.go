@@ -57,9 +57,9 @@ func MayInterrupt(old, now *resource.Set) (out []string) {
 		switch {
 		case after == nil && !n.KeepOnDelete():
 			out = append(out, "this stops "+n.ID()+ifRunning)
-		case after != nil && (n.Copies() == 0) != (after.Copies() == 0):
+		case after != nil && (n.Instances() == 0) != (after.Instances() == 0):
 			form := "a clone"
-			if after.Copies() == 0 {
+			if after.Instances() == 0 {
 				form = "a single service"
 			}
 			out = append(out, fmt.Sprintf("this stops %s%s, and starts it again as %s", n.ID(), ifRunning, form))
@@ -75,7 +75,7 @@ func MayInterrupt(old, now *resource.Set) (out []string) {
 // rulesOf returns what cluster.conf says about the nodes of a service, in a form that can be compared.
 func rulesOf(set *resource.Set, n *resource.Node) []any {
 	r := set.Relations(n)
-	all := []any{r.Copies, r.Require, r.Prefer, r.Depend}
+	all := []any{r.Instances, r.Require, r.Prefer, r.Depend}
 	for _, d := range set.Domains {
 		if strings.EqualFold(d.Name, n.Service().Domain) {
 			all = append(all, d.Ordered, d.Restricted, d.NoFailback)
@@ -105,7 +105,7 @@ func resourceChanges(old *resource.Set, n, after *resource.Node, suffix string) 
 		return []string{n.ID() + " keeps running, but is no longer monitored"}
 	}
 	stops := calls(resource.CondStop, "stop", n)
-	if after == nil || len(stops) == 0 || (n.Copies() == 0) != (after.Copies() == 0) {
+	if after == nil || len(stops) == 0 || (n.Instances() == 0) != (after.Instances() == 0) {
 		return nil
 	}
 	starts := calls(resource.CondStart, "start", after)
@@ -118,7 +118,7 @@ func resourceChanges(old *resource.Set, n, after *resource.Node, suffix string) 
 		out = append(out, fmt.Sprintf("this restarts %s in %s%s", strings.Join(again, ", "), n.ID(), suffix))
 	}
 	for _, role := range old.Tree {
-		if n.Copies() != 0 && slices.Contains(old.Relations(role).Promotes, n.ID()) {
+		if n.Instances() != 0 && slices.Contains(old.Relations(role).Promotes, n.ID()) {
 			out = append(out, fmt.Sprintf("this interrupts %s, which promotes %s", role.ID(), n.ID()))
 		}
 	}

@@ -27,7 +27,7 @@ func rules(set *resource.Set, n *resource.Node) (out []string) {
 			out = append(out, fmt.Sprintf(format, what))
 		}
 	}
-	if r.Copies == resource.AllCopies {
+	if r.Instances == resource.AllInstances {
 		out = append(out, "Clone: one instance on every node that may run it")
 	} else {
 		say("Instances: %s, on the best nodes", n.Get("copies"))
@@ -95,7 +95,7 @@ func copyFailure(n *resource.Node) string {
 }
 
 func replacement(n *resource.Node) string {
-	if n.Copies() == resource.AllCopies {
+	if n.Instances() == resource.AllInstances {
 		return "it is tried again later"
 	}
 	return "an instance starts on another node if one is free"
@@ -107,7 +107,7 @@ func copyOutcomes(n *resource.Node) []Outcome {
 	if n.Service().Recovery.Disables() {
 		start = "that instance is disabled: you have to enable it"
 	}
-	if n.Copies() > 0 {
+	if n.Instances() > 0 {
 		lost += "; once it is fenced, " + replacement(n)
 	}
 	stop := "that instance is marked failed, and the others keep running"
@@ -130,7 +130,7 @@ func relationOutcomes(set *resource.Set, n *resource.Node) (out []Outcome) {
 		if n.Service().DependMode == resource.DependSoft {
 			then = "it keeps running, but cannot start again until that one is running"
 		}
-		if other := byID(set, name); other != nil && other.Copies() != 0 {
+		if other := byID(set, name); other != nil && other.Instances() != 0 {
 			name = "the instance of " + name + " on its node"
 		}
 		out = append(out, Outcome{name + " stops", then})

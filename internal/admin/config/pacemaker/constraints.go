@@ -184,7 +184,7 @@ func (l *scoreTiers) rank(d *resource.Domain) {
 // scores returns the tiers of scores of a service. What is above the stickiness moves it, and what is below does not.
 func (t *translation) scores(s *service) scoreTiers {
 	l := scoreTiers{nodes: map[string]int{}}
-	if s.Copies == resource.AllCopies { // it has no choice, and a score would count for the promotion
+	if s.Instances == resource.AllInstances { // it has no choice, and a score would count for the promotion
 		return l
 	}
 	d := cmp.Or(t.set.Domain(s.Domain), &resource.Domain{Restricted: true})
@@ -202,7 +202,7 @@ func (t *translation) scores(s *service) scoreTiers {
 	prefer := func() { l.prefer = l.tiers(len(s.Prefer)) }
 	weakestFirst := []func(){atStart, stay, rank, members, prefer}
 	switch {
-	case s.Copies != 0: // a copy never moves
+	case s.Instances != 0: // a copy never moves
 		weakestFirst = []func(){rank, members, atStart, prefer, stay}
 	case d.NoFailback:
 		weakestFirst = []func(){rank, atStart, stay, members, prefer}
@@ -343,9 +343,9 @@ func (t *translation) relate(s *service) {
 	for _, id := range s.Depend {
 		other := t.find(id)
 		t.order(other.last().start(), s.first().start(), "Mandatory", hard)
-		if other.Copies != 0 && hard {
+		if other.Instances != 0 && hard {
 			t.colocate(s.anchor(), other.last(), infinity, givesWay)
-		} else if other.Copies != 0 {
+		} else if other.Instances != 0 {
 			t.note("%s: with a soft dependency, Pacemaker may start it on a node without an instance of %s",
 				s.id(), id)
 		}

@@ -209,14 +209,14 @@ func (t *translation) split(s *service) {
 func (t *translation) wrap(s *service, p *part) {
 	name := s.Node.Resource.Name()
 	switch {
-	case s.Copies != 0:
+	case s.Instances != 0:
 		p.clone = t.ids.claim(name, name+"-clone")
 		if len(p.members) > 1 {
 			p.group = t.ids.claim(name + "-group")
 		}
 		p.meta.add("interleave", "true")
-		if s.Copies != resource.AllCopies {
-			p.meta.add("clone-max", strconv.Itoa(s.Copies))
+		if s.Instances != resource.AllInstances {
+			p.meta.add("clone-max", strconv.Itoa(s.Instances))
 		}
 	case len(p.members) > 1 || p.members[0].id != name && len(s.parts) == 1:
 		p.group = t.ids.claim(name, name+"-group")
@@ -226,7 +226,7 @@ func (t *translation) wrap(s *service, p *part) {
 	}
 	if p.promotable {
 		p.meta.add("promotable", "true")
-		if most := s.promoter.Copies; most == resource.AllCopies {
+		if most := s.promoter.Instances; most == resource.AllInstances {
 			p.meta.add("promoted-max", strconv.Itoa(len(t.conf.Nodes)))
 		} else if most > 1 {
 			p.meta.add("promoted-max", strconv.Itoa(most))
@@ -286,7 +286,7 @@ func (s *service) limit(n *resource.Node) (l limit) {
 		l.failures = min((n.MaxRestarts+1)*s.limit(n.Parent).failures, infinity)
 	case n != s.Node:
 		return s.limit(n.Parent)
-	case s.Recovery == resource.RecoverRelocate && s.Copies != 0, s.isSensor():
+	case s.Recovery == resource.RecoverRelocate && s.Instances != 0, s.isSensor():
 		return limit{1, retryAfter}
 	case s.Recovery == resource.RecoverRelocate:
 		return limit{failures: 1}
@@ -332,7 +332,7 @@ func (s *service) recoveryOf(n *resource.Node) resource.Recovery {
 // isSensor reports whether the service only says which nodes reach the network.
 func (s *service) isSensor() bool {
 	other := func(n *resource.Node) bool { return n.Resource.Rule.Type != "ping" }
-	return s.Copies != 0 && !slices.ContainsFunc(s.members, other)
+	return s.Instances != 0 && !slices.ContainsFunc(s.members, other)
 }
 
 // within reports whether a resource, or one above it, has a trait.
@@ -352,7 +352,7 @@ func (t *translation) primitive(s *service, n *resource.Node, in *part) *primiti
 	case typ == "ocf":
 		a, _ := resource.ParseOCFAgent(get("agent"))
 		p.agent, p.params = "ocf:"+a.Provider+":"+a.Type, ocfParams(n)
-		if s.Copies != 0 && t.notifies(a) {
+		if s.Instances != 0 && t.notifies(a) {
 			in.notify, actions = true, append(actions, resource.ActionNotify)
 		}
 	case typ == "systemd":

@@ -129,7 +129,7 @@ func (Checks) Expect(
 	switch {
 	case err != nil && !api.IsNotRunning(err) && len(byService) > 0:
 		return nil, fmt.Errorf("find out which services are running: %w", err)
-	case err != nil || !st.Quorate || st.Error != "" || !st.DisarmedUntil.IsZero():
+	case err != nil || !st.Quorate || st.Error != "" || !st.MaintenanceUntil.IsZero():
 		return nil, nil
 	}
 	donors := confchange.Donors(old.Set(resource.Builtin()), next.Set(resource.Builtin()))

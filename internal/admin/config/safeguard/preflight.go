@@ -114,7 +114,7 @@ func tryResources(ctx context.Context, env platform.Env, c configapply.Candidate
 		return configapply.Findings{Problems: []string{"check the new resources: " + err.Error()}}
 	}
 	problems := append(result.Problems, unmetDependencies(st, c.Old, c.New)...)
-	if result.Steps != nil && st != nil && (st.Locked || !st.DisarmedUntil.IsZero()) {
+	if result.Steps != nil && st != nil && (st.Locked || !st.MaintenanceUntil.IsZero()) {
 		problems = append(problems, "the cluster cannot take over units while it is not starting services; "+
 			`run "haobox cluster maintenance off" or "haobox cluster start" first`)
 	}
@@ -175,7 +175,7 @@ func (Checks) GiveBack(ctx context.Context, env platform.Env, version int) ([]st
 // startsAsNew reports whether a service of after is new, and the cluster starts it by itself. A replicated database
 // does not count: its first start may copy all data, and waits for somebody to name the first primary.
 func startsAsNew(before, after *resource.Set, top *resource.Node) bool {
-	replicated := top.Copies() != 0 && top.Promotables() != nil || after.Relations(top).Promotes != nil
+	replicated := top.Instances() != 0 && top.Promotables() != nil || after.Relations(top).Promotes != nil
 	return !replicated && top.Service().Autostart && before.ByID(top.ID()) == nil
 }
 

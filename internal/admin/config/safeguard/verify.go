@@ -246,8 +246,8 @@ func (w *watch) remedy(s *api.Service) string {
 // got copies, or lost them.
 func serviceFor(st *api.Status, name string) *api.Service {
 	s := st.Summary(name)
-	configured, _, isCopy := strings.Cut(name, "@")
-	if s == nil && isCopy {
+	configured, _, isInstance := strings.Cut(name, "@")
+	if s == nil && isInstance {
 		return st.Summary(configured)
 	}
 	return s
@@ -261,5 +261,5 @@ func leftAlone(st *api.Status, s *api.Service) bool {
 
 // inMaintenance reports whether the cluster neither checks a service nor gives it a new configuration.
 func inMaintenance(st *api.Status, s *api.Service) bool {
-	return s.Flags&api.FlagFrozen != 0 || !st.DisarmedUntil.IsZero()
+	return s.Flags&api.FlagFrozen != 0 || !st.MaintenanceUntil.IsZero()
 }

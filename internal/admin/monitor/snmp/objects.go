@@ -181,7 +181,7 @@ func (t *tree) services(p *statuspage.Page, st *api.Status, conf *config.Config)
 	for _, s := range st.Services {
 		// Of copies, a started one that waits for nothing decides.
 		name := strings.TrimPrefix(s.ConfiguredName(), "service:")
-		if wait, seen := waits[name]; s.CopyOf == "" || s.State == api.ServiceStarted && (!seen || wait != "") {
+		if wait, seen := waits[name]; s.InstanceOf == "" || s.State == api.ServiceStarted && (!seen || wait != "") {
 			waits[name] = s.Wait.For
 		}
 	}

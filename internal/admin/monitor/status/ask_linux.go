@@ -21,7 +21,7 @@ import (
 func Ask(ctx context.Context, env platform.Env, limit time.Duration) (a daemon.NodeStatus, err error) {
 	a.Status, a.RGManager = api.NewClient(env.FS).WithLimit(limit).Status(ctx)
 	if a.RGManager == nil {
-		a.Status.DisarmedUntil = a.Status.DisarmedUntil.Local()
+		a.Status.MaintenanceUntil = a.Status.MaintenanceUntil.Local()
 		return a, nil
 	}
 	conf, err := localnode.RunningConfig(env)

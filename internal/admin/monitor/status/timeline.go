@@ -28,17 +28,17 @@ type MarkKind string
 
 // These are the kinds of marks.
 const (
-	Lost        MarkKind = "lost"
-	Left        MarkKind = "left"
-	Joined      MarkKind = "joined"
-	Quorum      MarkKind = "quorum"
-	QuorumLost  MarkKind = "quorum-lost"
-	Disarmed    MarkKind = "disarmed"
-	Armed       MarkKind = "armed"
-	Configured  MarkKind = "configured"
-	Fencing     MarkKind = "fencing"
-	Fenced      MarkKind = "fenced"
-	FenceFailed MarkKind = "fence-failed"
+	Lost           MarkKind = "lost"
+	Left           MarkKind = "left"
+	Joined         MarkKind = "joined"
+	Quorum         MarkKind = "quorum"
+	QuorumLost     MarkKind = "quorum-lost"
+	MaintenanceOn  MarkKind = "disarmed"
+	MaintenanceOff MarkKind = "armed"
+	Configured     MarkKind = "configured"
+	Fencing        MarkKind = "fencing"
+	Fenced         MarkKind = "fenced"
+	FenceFailed    MarkKind = "fence-failed"
 	// Unhealthy begins a time in which a service runs and does not serve, and Healthy ends it.
 	Unhealthy MarkKind = "unhealthy"
 	Healthy   MarkKind = "healthy"
@@ -234,13 +234,13 @@ func withUnobserved(observed []Mark, past []api.Event, conf *config.Config) []Ma
 			e = quorumMark(p.Time, p.Node, true, "enough votes were present again")
 		case api.EventConfigured:
 			e = configMark(p)
-		case api.EventDisarmed:
+		case api.EventMaintenanceOn:
 			who, reason, _ := strings.Cut(p.By, ": ")
-			e = Mark{Time: p.Time, Kind: Disarmed, Level: api.LevelBusy,
+			e = Mark{Time: p.Time, Kind: MaintenanceOn, Level: api.LevelBusy,
 				Text: "Maintenance mode was turned on by " + who,
 				Why:  cmp.Or(reason, "the cluster ignores failures until it is turned off")}
-		case api.EventArmed:
-			e = Mark{Time: p.Time, Kind: Armed, Text: "Maintenance mode was turned off",
+		case api.EventMaintenanceOff:
+			e = Mark{Time: p.Time, Kind: MaintenanceOff, Text: "Maintenance mode was turned off",
 				Why: "the cluster responds to failures again"}
 		default:
 			continue

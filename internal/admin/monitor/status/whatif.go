@@ -42,7 +42,7 @@ func effectsOf(plan api.Plan, st *api.Status, e whatif.Event) (all []whatif.Effe
 		if g.Owner == 0 || !slices.Contains(e.Nodes, g.OwnerName) {
 			continue
 		}
-		x := whatif.Effect{Service: g.Name, From: g.OwnerName, Copy: g.CopyOf != ""}
+		x := whatif.Effect{Service: g.Name, From: g.OwnerName, IsInstance: g.InstanceOf != ""}
 		if after := cmp.Or((&api.Status{Services: plan.After}).Service(g.Name), &g); after.State.Running() {
 			x.To, x.Stays = after.OwnerName, after.Owner == g.Owner
 		}

@@ -181,7 +181,7 @@ func (j job) checkStoppable(ctx context.Context) (running []string, err error) {
 		return nil, err
 	}
 	domain, err := j.daemons().FenceDomain(ctx)
-	if err == nil && st.Quorate && len(domain.Victims) > 0 && st.DisarmedUntil.IsZero() {
+	if err == nil && st.Quorate && len(domain.Victims) > 0 && st.MaintenanceUntil.IsZero() {
 		return nil, notFenced(st.NodeName(domain.Victims[0]))
 	}
 	return ServicesToStop(st)

@@ -90,7 +90,7 @@ func (j job) planFence(ctx context.Context, d departure) (m moves) {
 	switch {
 	case err != nil:
 		return m
-	case !st.DisarmedUntil.IsZero():
+	case !st.MaintenanceUntil.IsZero():
 		return moves{lines: []string{"Warning: the cluster is in maintenance mode, so no service starts elsewhere."}}
 	}
 	m, err = j.predict(ctx, st, "kill", d.node.Name)

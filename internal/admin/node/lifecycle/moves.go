@@ -63,7 +63,7 @@ func movesOf(st *api.Status, a whatif.Answer, node string) moves {
 			m.Services = append(m.Services, e.Service)
 		}
 		switch {
-		case e.Indirect || e.Copy:
+		case e.Indirect || e.IsInstance:
 			continue // A copy stops with its node, and the warning has the services of other nodes.
 		case e.To != "":
 			moving = append(moving, name+" to "+e.To)
@@ -72,7 +72,7 @@ func movesOf(st *api.Status, a whatif.Answer, node string) moves {
 		}
 	}
 	for _, g := range st.Services {
-		if a.Gap(whatif.OfSpread) != nil && g.Owner != 0 && g.OwnerName == node && g.CopyOf == "" {
+		if a.Gap(whatif.OfSpread) != nil && g.Owner != 0 && g.OwnerName == node && g.InstanceOf == "" {
 			stranded = append(stranded, status.Short(g.Name)) // It is the last member, so the answer has no effects.
 		}
 	}

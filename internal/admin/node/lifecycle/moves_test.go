@@ -19,7 +19,7 @@ func TestMovesOf_LeavesOutWhatIsDown(t *testing.T) {
 		Nodes: []api.Node{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}},
 		Services: []api.Service{
 			{Name: "service:broken", State: api.ServiceStopped, Reason: "n1: the start has failed"},
-			{Name: "service:spare@n1", State: api.ServiceStopped, CopyOf: "service:spare", CopyOn: "n1"},
+			{Name: "service:spare@n1", State: api.ServiceStopped, InstanceOf: "service:spare", InstanceOn: "n1"},
 			{Name: "service:web", State: api.ServiceStarted, Owner: 2, OwnerName: "n2"},
 		},
 	}

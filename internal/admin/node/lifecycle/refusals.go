@@ -12,7 +12,7 @@ import (
 
 // CheckMovable fails if a node would leave services running that nobody looks after.
 func CheckMovable(st *api.Status, node string) error {
-	if !st.DisarmedUntil.IsZero() {
+	if !st.MaintenanceUntil.IsZero() {
 		return errors.New("the cluster is in maintenance mode, so it neither stops nor moves services: " +
 			`run "haobox cluster maintenance off" first`)
 	}
@@ -26,7 +26,7 @@ func CheckMovable(st *api.Status, node string) error {
 
 // ServicesToStop returns the services that are running. It fails if the cluster cannot stop all of them.
 func ServicesToStop(st *api.Status) (running []string, err error) {
-	if !st.DisarmedUntil.IsZero() {
+	if !st.MaintenanceUntil.IsZero() {
 		return nil, errors.New("the cluster is in maintenance mode, so it cannot stop services: " +
 			`run "haobox cluster maintenance off" first`)
 	}

@@ -367,7 +367,7 @@ func (j job) examine(ctx context.Context, name string) (d departure, err error) 
 	case !st.Quorate:
 		return d, errors.New("the cluster has no quorum: start the other nodes, " +
 			`or see "haobox status" for how to continue without them`)
-	case !st.DisarmedUntil.IsZero():
+	case !st.MaintenanceUntil.IsZero():
 		return d, errors.New("the cluster is in maintenance mode, so it neither moves services nor fences: " +
 			`run "haobox cluster maintenance off"`)
 	}
@@ -452,7 +452,7 @@ func planMoves(drain whatif.Answer, st *api.Status, node *api.Node) (moves []str
 			continue
 		}
 		switch target := targetOf(drain, s.Name); {
-		case s.CopyOf != "" && node.RGManager && s.Flags&api.FlagFrozen == 0:
+		case s.InstanceOf != "" && node.RGManager && s.Flags&api.FlagFrozen == 0:
 			continue // A copy stops with its node.
 		case target != "":
 			moves = append(moves, name+" to "+target)

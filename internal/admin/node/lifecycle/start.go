@@ -332,7 +332,7 @@ func isAsWanted(st *api.Status, x api.Service) bool {
 	case api.ServiceDisabled:
 		return !x.Failures.Disabled
 	}
-	home := st.Node(x.CopyOn)
+	home := st.Node(x.InstanceOn)
 	return x.State == api.ServiceStopped &&
 		(x.Wait.For == api.WaitForVacancy || home != nil && (!home.Online || home.Standby))
 }
@@ -340,7 +340,7 @@ func isAsWanted(st *api.Status, x api.Service) bool {
 // isGivenUp reports whether a service will not start soon without a person.
 func isGivenUp(st *api.Status, x api.Service) bool {
 	switch x.Wait.For {
-	case api.WaitForRetry, api.WaitForArming, api.WaitForThaw:
+	case api.WaitForRetry, api.WaitForMaintenanceEnd, api.WaitForThaw:
 		return true
 	case api.WaitForDependency:
 		needed := st.Service(x.Wait.On)

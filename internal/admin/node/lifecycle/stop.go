@@ -457,7 +457,7 @@ func (j job) requestForEach(ctx context.Context, st *api.Status, action string) 
 	for _, copies := range []bool{false, true} {
 		var all sync.WaitGroup
 		for _, s := range st.Services {
-			if s.State == api.ServiceDisabled || (s.CopyOf != "") != copies {
+			if s.State == api.ServiceDisabled || (s.InstanceOf != "") != copies {
 				continue
 			}
 			turns <- struct{}{}

@@ -26,11 +26,11 @@ var (
 		Name: "node.idle", Permission: access.RunNodes, Limit: clusterops.ReadLimit,
 		Summary: "Confirm that a member without rgmanager runs no services.",
 	}
-	Disarm = rpc.Operation[DisarmRequest, Arming]{
+	TurnOn = rpc.Operation[TurnOnRequest, Mode]{
 		Name: "cluster.disarm", Permission: access.RunNodes, Limit: rpc.WaitLimit,
 		Summary: "Turn maintenance mode on, which suspends fencing and recovery in the whole cluster.",
 	}
-	Arm = rpc.Operation[rpc.None, Arming]{
+	TurnOff = rpc.Operation[rpc.None, Mode]{
 		Name: "cluster.arm", Permission: access.RunNodes, Limit: rpc.WaitLimit,
 		Summary: "Turn maintenance mode off.",
 	}
@@ -158,8 +158,8 @@ func (h Handlers) Idle(ctx context.Context, in IdleRequest) (out clusterops.Conf
 	return clusterops.Confirmation{Node: n.Name, Changed: a.Code == api.ResultOK}, nil
 }
 
-// DisarmRequest is the input of Disarm.
-type DisarmRequest struct {
+// TurnOnRequest is the input of Disarm.
+type TurnOnRequest struct {
 	// Seconds is how long the cluster stays disarmed, at most a week.
 	Seconds int `json:"seconds"`
 	// Reason is shown in the logs and in the status.
@@ -168,42 +168,42 @@ type DisarmRequest struct {
 }
 
 // Target implements rpc.Targeted.
-func (in DisarmRequest) Target() string {
+func (in TurnOnRequest) Target() string {
 	return "for " + phrase.Duration(time.Duration(in.Seconds)*time.Second)
 }
 
-// Arming is the output of Arm and Disarm.
-type Arming struct {
+// Mode is the output of Arm and Disarm.
+type Mode struct {
 	// Done says that both daemons have taken the decision. An error beside it says what still needs attention.
 	Done bool `json:"done"`
 	// Until is when a disarmed cluster arms itself.
 	Until time.Time `json:"until,omitzero"`
 }
 
-// Disarm waits for the moves that are under way.
-func (h Handlers) Disarm(ctx context.Context, in DisarmRequest) (Arming, error) {
-	d := api.Disarm{Seconds: in.Seconds, By: strings.TrimSuffix(clusterops.Requester(ctx)+": "+in.Reason, ": ")}
+// TurnOn waits for the moves that are under way.
+func (h Handlers) TurnOn(ctx context.Context, in TurnOnRequest) (Mode, error) {
+	d := api.Maintenance{Seconds: in.Seconds, By: strings.TrimSuffix(clusterops.Requester(ctx)+": "+in.Reason, ": ")}
 	if err := d.Check(); err != nil {
-		return Arming{}, rpc.Errorf(rpc.Invalid, "%v", err)
+		return Mode{}, rpc.Errorf(rpc.Invalid, "%v", err)
 	}
 	if d.Seconds < 1 { // That would arm the cluster.
-		return Arming{}, rpc.Errorf(rpc.Invalid, "--for must be at least 1s")
+		return Mode{}, rpc.Errorf(rpc.Invalid, "--for must be at least 1s")
 	}
 	until := h.Node.Env.Clock.Now().Add(time.Duration(d.Seconds) * time.Second)
-	unsaved, err := h.daemons().Disarm(ctx, d)
+	unsaved, err := h.daemons().SetMaintenance(ctx, d)
 	if err != nil {
-		return Arming{}, err
+		return Mode{}, err
 	}
-	return Arming{Done: true, Until: until}, withUnsaved(h.operator(ctx, in.Waiting).AwaitMoves(ctx), unsaved...)
+	return Mode{Done: true, Until: until}, withUnsaved(h.operator(ctx, in.Waiting).AwaitMoves(ctx), unsaved...)
 }
 
-// Arm fails for each service that the cluster could not take over.
-func (h Handlers) Arm(ctx context.Context, _ rpc.None) (Arming, error) {
-	unsaved, err := h.daemons().Disarm(ctx, api.Disarm{By: clusterops.Requester(ctx)})
+// TurnOff fails for each service that the cluster could not take over.
+func (h Handlers) TurnOff(ctx context.Context, _ rpc.None) (Mode, error) {
+	unsaved, err := h.daemons().SetMaintenance(ctx, api.Maintenance{By: clusterops.Requester(ctx)})
 	if err != nil {
-		return Arming{}, err
+		return Mode{}, err
 	}
-	return Arming{Done: true}, withUnsaved(h.operator(ctx, clusterops.Waiting{}).Undecided(ctx), unsaved...)
+	return Mode{Done: true}, withUnsaved(h.operator(ctx, clusterops.Waiting{}).Undecided(ctx), unsaved...)
 }
 
 // Unlock tells rgmanager.

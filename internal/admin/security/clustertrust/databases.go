@@ -40,7 +40,7 @@ func ReleaseDatabases(env platform.Env) (notes []string) {
 func endedAsPrimary(settings state.Settings, x postgres.Guarded) bool {
 	pair := settings.Pair("service:" + x.Service)
 	disabled := func(node string) bool {
-		return settings.Get(state.SettingDisabled, resource.CopyName(pair.Service, node)).On
+		return settings.Get(state.SettingDisabled, resource.InstanceName(pair.Service, node)).On
 	}
 	return x.HasAllCommits(pair.Primary) && disabled(x.Node) && (pair.SyncStandby == "" || disabled(pair.SyncStandby))
 }

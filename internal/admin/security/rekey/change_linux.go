@@ -276,7 +276,7 @@ func (s *rotation) pause(ctx context.Context) error {
 	}
 	arm := func() error { return nil }
 	if len(s.Nodes) > 1 {
-		arm, err = s.run.Node.Daemons.Disarm(context.WithoutCancel(ctx), limit+margin, pauseReason)
+		arm, err = s.run.Node.Daemons.SetMaintenance(context.WithoutCancel(ctx), limit+margin, pauseReason)
 	}
 	if err != nil {
 		release()

@@ -36,7 +36,7 @@ func endLostPause(ctx context.Context, node clusterops.Local, leader string) {
 	}
 	daemons := api.NewClient(node.Env.FS)
 	domain, err := daemons.FenceDomain(ctx)
-	if err == nil && !domain.DisarmedUntil.IsZero() && domain.DisarmedBy == "haobox: "+pauseReason {
-		_, _ = daemons.Disarm(ctx, api.Disarm{By: domain.DisarmedBy}) // It also expires by itself.
+	if err == nil && !domain.MaintenanceUntil.IsZero() && domain.MaintenanceBy == "haobox: "+pauseReason {
+		_, _ = daemons.SetMaintenance(ctx, api.Maintenance{By: domain.MaintenanceBy}) // It also expires by itself.
 	}
 }

@@ -74,7 +74,7 @@ func describeService(set *resource.Set, claims []rivals.Claim, top *resource.Nod
 	for _, m := range mountsOf(set.Tree...) {
 		s.Shared = append(s.Shared, m.Dir)
 	}
-	if top.Copies() != 0 { // Each instance of a clone has state of its own.
+	if top.Instances() != 0 { // Each instance of a clone has state of its own.
 		s.Shared = []string{"/"}
 	}
 	return s
@@ -101,7 +101,7 @@ func handedOver(old, next *config.Config) (all []service, warnings []string) {
 				s.nodes = append(s.nodes, n.Name)
 			}
 		}
-		needsPlace := s.Units != nil && top.Copies() == 0
+		needsPlace := s.Units != nil && top.Instances() == 0
 		if mounts != nil || needsPlace {
 			all = append(all, s)
 		}

@@ -52,7 +52,7 @@ func startService(ctx context.Context, o service.Operator, name, node string) (s
 		return service.Result{}, err
 	}
 	s := st.Service(st.FullName(name))
-	if s != nil && s.CopyOf == "" && (s.State.Running() || s.State == api.ServiceMigrating) {
+	if s != nil && s.InstanceOf == "" && (s.State.Running() || s.State == api.ServiceMigrating) {
 		o.NoMigration = true
 		return o.Move(ctx, name, node)
 	}

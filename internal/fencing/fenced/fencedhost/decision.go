@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	decisionFile = api.DisarmFile
+	decisionFile = api.MaintenanceFile
 	// saveLimit is how long the end of the daemon waits for that file.
 	// Our choice: a disk that hangs must not use up the time that a restart may take.
 	saveLimit = 2 * time.Second
@@ -49,13 +49,13 @@ func (m *machine) loadDecision() {
 		m.d.Warnf("read %s: %v; assuming that maintenance mode is off, unless another node reports otherwise",
 			decisionFile, err)
 	case saved.Cluster == m.d.Conf().Name:
-		m.Step(saved.DisarmDecision)
+		m.Step(saved.MaintenanceDecision)
 	}
 }
 
 // saveDecision saves a decision.
-func (m *machine) saveDecision(x fencing.DisarmDecision) {
-	saved := fencing.SavedDecision{Cluster: m.d.Conf().Name, DisarmDecision: x}
+func (m *machine) saveDecision(x fencing.MaintenanceDecision) {
+	saved := fencing.SavedDecision{Cluster: m.d.Conf().Name, MaintenanceDecision: x}
 	m.saveJSON(&m.decisionWrites, decisionFile, 0o644, saved, "whether maintenance mode is on")
 }
 

@@ -52,8 +52,8 @@ type eventFinder struct {
 	// joined is true while this node is in the domain.
 	joined bool
 	// admitted is true while this node counts as a full member. A restarted fenced begins with true.
-	admitted      bool
-	disarmedUntil time.Time
+	admitted         bool
+	maintenanceUntil time.Time
 	// published holds the operations of the domain that were published.
 	published map[api.FenceOp]bool
 	// newest holds the last operation on each node.
@@ -170,7 +170,7 @@ func (f *eventFinder) domainChanged(domain api.FenceDomain, ops []api.FenceOp) {
 	}
 	toReport := f.opsToReport(domain, ops)
 	if !f.sawDomain { // all of it happened before this daemon started
-		f.sawDomain, f.disarmedUntil, toReport = true, maintenanceEnd(domain), nil
+		f.sawDomain, f.maintenanceUntil, toReport = true, maintenanceEnd(domain), nil
 	}
 	f.publishOps(ops, toReport)
 	f.publishArming(domain)
@@ -233,22 +233,22 @@ func (f *eventFinder) opsToReport(domain api.FenceDomain, ops []api.FenceOp) (to
 
 // maintenanceEnd returns the end of maintenance in cluster time, so that setting the clock does not change it.
 func maintenanceEnd(domain api.FenceDomain) time.Time {
-	return api.ShiftEnd(domain.DisarmedUntil, -domain.ClockOffset)
+	return api.ShiftEnd(domain.MaintenanceUntil, -domain.ClockOffset)
 }
 
 // publishArming publishes the beginning, the prolongation and the end of maintenance.
 func (f *eventFinder) publishArming(domain api.FenceDomain) {
 	until := maintenanceEnd(domain)
-	if f.disarmedUntil.Equal(until) {
+	if f.maintenanceUntil.Equal(until) {
 		return
 	}
 	e := api.Event{
-		Time: f.now().UTC(), Kind: api.EventArmed, Reporter: domain.Master == f.self,
-		ID: fmt.Sprint(f.disarmedUntil.Unix(), "/", until.Unix()),
+		Time: f.now().UTC(), Kind: api.EventMaintenanceOff, Reporter: domain.Master == f.self,
+		ID: fmt.Sprint(f.maintenanceUntil.Unix(), "/", until.Unix()),
 	}
-	f.disarmedUntil = until
-	if !domain.DisarmedUntil.IsZero() {
-		e.Kind, e.DisarmedUntil, e.By = api.EventDisarmed, domain.DisarmedUntil, domain.DisarmedBy
+	f.maintenanceUntil = until
+	if !domain.MaintenanceUntil.IsZero() {
+		e.Kind, e.MaintenanceUntil, e.By = api.EventMaintenanceOn, domain.MaintenanceUntil, domain.MaintenanceBy
 	}
 	f.publish(e)
 }

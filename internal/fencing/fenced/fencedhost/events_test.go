@@ -179,7 +179,7 @@ func TestEvents_LeaveAndMaintenance(t *testing.T) {
 	t.Parallel()
 	member := api.FenceDomain{Current: true, Joined: true, Established: true, Master: 1}
 	disarmed := member
-	disarmed.DisarmedUntil, disarmed.DisarmedBy = time.Unix(0, 0), "root"
+	disarmed.MaintenanceUntil, disarmed.MaintenanceBy = time.Unix(0, 0), "root"
 	leave := func(f *testFinder) { f.nodeEvent(fencing.NodeEvent{Kind: api.EventLeft, Name: "n3"}) }
 	for want, step := range map[string]func(*testFinder){
 		"3 node-left: n3 left the cluster cleanly": leave,

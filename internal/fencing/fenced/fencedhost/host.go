@@ -270,7 +270,7 @@ func (m *machine) Do(a fencing.Action) {
 		m.kill(a)
 	case fencing.Override:
 		m.setOverride(a.Open)
-	case fencing.DisarmDecision:
+	case fencing.MaintenanceDecision:
 		m.saveDecision(a)
 	case fencing.Proofs:
 		m.saveJSON(&m.proofWrites, proofFile, 0o644, a, "the results of the fencing checks")

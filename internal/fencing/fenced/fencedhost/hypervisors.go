@@ -47,7 +47,7 @@ func (h watcherHost) Infof(format string, args ...any) { h.m.d.Infof(format, arg
 
 func (h watcherHost) Warnf(format string, args ...any) { h.m.d.Warnf(format, args...) }
 
-func (h watcherHost) Vote(v fencing.Vote) { h.m.d.Loop.Post(func() { h.m.voteAfterHeirs(v) }) }
+func (h watcherHost) Vote(v fencing.Vote) { h.m.d.Loop.Post(func() { h.m.voteAfterSuccessors(v) }) }
 
 func (h watcherHost) ProveAgain() { h.m.d.Loop.Post(func() { h.m.Step(fencing.ProveAgain{}) }) }
 

@@ -44,7 +44,7 @@ func metrics(in api.FenceDomain, tried attempts) *unixhttp.Metrics {
 	p.Family("haobox_fence_joined", "Whether this node is a full member of the fence domain.").Sample(in.Established)
 	p.Family("haobox_fence_members", "Members of the fence domain.").Sample(len(in.Members))
 	p.Family("haobox_fence_disarmed", "Whether fencing is switched off for maintenance.").
-		Sample(!in.DisarmedUntil.IsZero())
+		Sample(!in.MaintenanceUntil.IsZero())
 	p.Family("haobox_fence_victim", "Whether a node is waiting to be fenced.")
 	for _, n := range in.Nodes {
 		p.Sample(n.Victim, "node", n.Name)

@@ -84,18 +84,18 @@ func (m *machine) external(ctx context.Context, in *api.ExternalFence) (any, err
 	return nil, m.inLoop(ctx, func() { m.Step(fencing.ExternalFence{Node: in.Node, Ring: in.Ring}) })
 }
 
-func (m *machine) disarm(ctx context.Context, in *api.Disarm) (any, error) {
+func (m *machine) disarm(ctx context.Context, in *api.Maintenance) (any, error) {
 	if err := in.Check(); err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
 	var refused error
 	var saved *fileWrite
 	err := m.inLoop(ctx, func() {
-		refused = m.Core().CheckDisarm()
+		refused = m.Core().CheckMaintenance()
 		if refused != nil {
 			return
 		}
-		ev := fencing.Disarm{By: in.By}
+		ev := fencing.SetMaintenance{By: in.By}
 		if in.Seconds > 0 {
 			ev.Until = m.Now().Add(time.Duration(in.Seconds) * time.Second)
 		}

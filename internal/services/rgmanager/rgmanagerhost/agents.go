@@ -57,7 +57,7 @@ func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 	}
 	var status *resourceexec.Job
 	if j.Action == "start" && j.Type == "script" {
-		status = new(resourceexec.FromCall(resource.Call{Node: a.Call.Node, Action: "status", Copy: a.Call.Copy,
+		status = new(resourceexec.FromCall(resource.Call{Node: a.Call.Node, Action: "status", Instance: a.Call.Instance,
 			Timeout: statusLimit, Enforced: true}, resource.AgentDir))
 	}
 	return func(ended func(executor.AgentEnded)) (kill func()) {

@@ -82,7 +82,7 @@ func (f *retryFilter) repeats(e api.Event, services []api.Service) bool {
 		return false
 	}
 	repeats, g := (*f)[e.Service], (&api.Status{Services: services}).Service(e.Service)
-	if to == api.ServiceStopped && g != nil && g.CopyOf != "" && g.Reason != "" {
+	if to == api.ServiceStopped && g != nil && g.InstanceOf != "" && g.Reason != "" {
 		if *f == nil {
 			*f = retryFilter{}
 		}
@@ -158,7 +158,7 @@ func (m *moveTracker) step(c executor.Changed, away func(cluster.NodeID) bool) {
 	if c.Old.State == c.New.State && c.Old.Owner == c.New.Owner {
 		return
 	}
-	// Only an heir starts a service that was not stopped. Its claim may come before the owner is missed.
+	// Only a successor starts a service that was not stopped. Its claim may come before the owner is missed.
 	inherited := c.Old.State == api.ServiceStarted && c.New.State == api.ServiceStarting && c.Old.Owner != c.New.Owner
 	if m.from[name] == 0 && c.Old.Owner != 0 && (inherited || away(c.Old.Owner)) {
 		if m.from == nil {
@@ -180,7 +180,7 @@ func (m *moveTracker) take(
 	now time.Time, timeOfDay func(int64) time.Time, decided []api.Event, conf *config.Config,
 ) (events []api.Event) {
 	for _, x := range m.finished {
-		if x.Owner == x.from && strings.HasSuffix(x.Name, resource.CopyName("", api.NodeName(conf, x.from))) {
+		if x.Owner == x.from && strings.HasSuffix(x.Name, resource.InstanceName("", api.NodeName(conf, x.from))) {
 			continue // A copy has come back with its node.
 		}
 		e := api.Event{

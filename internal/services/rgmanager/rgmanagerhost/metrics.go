@@ -250,8 +250,8 @@ func roleMetrics(p *unixhttp.Metrics, services []api.Service) {
 	p.Family("haobox_copy_promoted", "Whether an instance of a clone is promoted, by service and node.")
 	var roles []api.Service
 	for _, g := range services {
-		if g.CopyOf != "" {
-			p.Sample(g.Role == api.RolePromoted, "service", g.Name, "copy_of", g.CopyOf, "node", g.CopyOn)
+		if g.InstanceOf != "" {
+			p.Sample(g.Role == api.RolePromoted, "service", g.Name, "copy_of", g.InstanceOf, "node", g.InstanceOn)
 		}
 		if g.Replication != nil && g.State == api.ServiceStarted {
 			roles = append(roles, g)

@@ -74,13 +74,13 @@ func page() (string, *metrics) {
 				Owner:  1, OwnerName: "n1"},
 			{Name: "vm:two", State: api.ServiceDisabled, Flags: api.FlagFrozen, OwnerName: "none",
 				Reason: `n2: [vm] no "disk"`},
-			{Name: "service:pg@n1", State: api.ServiceStarted, Owner: 1, OwnerName: "n1", CopyOf: "service:pg",
-				CopyOn: "n1", Role: api.RolePromoted},
+			{Name: "service:pg@n1", State: api.ServiceStarted, Owner: 1, OwnerName: "n1", InstanceOf: "service:pg",
+				InstanceOn: "n1", Role: api.RolePromoted},
 			{Name: "service:db", State: api.ServiceStarted, Owner: 1, OwnerName: "n1", Replication: &api.Replication{
 				Synchronous: true, Followers: []resource.Follower{{Node: "n2", Lag: 4096, Backlog: 512}},
 			}},
 		}}, 2)
-	disarmed := api.Problem{Level: api.LevelBad, Kind: statuspage.KindDisarmed, Since: at(0)}
+	disarmed := api.Problem{Level: api.LevelBad, Kind: statuspage.KindMaintenance, Since: at(0)}
 	frozen := api.Problem{Level: api.LevelBusy, Kind: statuspage.KindServiceFrozen, Object: "vm:two", Since: at(0)}
 	healthMetrics(p, &statuspage.Page{Level: api.LevelBad,
 		Problems: []api.Problem{disarmed, disarmed, frozen},

@@ -164,8 +164,8 @@ func stories() []story {
 	copies := func(first, second api.ServiceState) func(*scraped) {
 		return func(n *scraped) {
 			n.status.Services = append(n.status.Services,
-				api.Service{Name: "service:pg@n1", CopyOf: "service:pg", CopyOn: "n1", State: first},
-				api.Service{Name: "service:pg@n2", CopyOf: "service:pg", CopyOn: "n2", State: second})
+				api.Service{Name: "service:pg@n1", InstanceOf: "service:pg", InstanceOn: "n1", State: first},
+				api.Service{Name: "service:pg@n2", InstanceOf: "service:pg", InstanceOn: "n2", State: second})
 		}
 	}
 	const web, start = " cluster=b service=service:web", " cluster=b type=ip action=start"
@@ -278,7 +278,7 @@ func stories() []story {
 			n.status.Locked = true
 			n.set("fenced", "haobox_fence_disarmed", 1)
 		},
-			firing: map[int]string{59: "", 60: "ServicesLocked cluster=b, ClusterDisarmed cluster=b"},
+			firing: map[int]string{59: "", 60: "ServicesLocked cluster=b, ClusterMaintenanceOn cluster=b"},
 			shows:  map[string]string{"Fencing": "disarmed", "Service lock": "locked"}},
 		{name: "fenced is silent", begin: 2, end: 4, fault: only(2, func(n *scraped) { delete(n.daemons, "fenced") }),
 			firing: map[int]string{2: "", 3: "DaemonDown cluster=b instance=b2 daemon=fenced", 4: ""}},

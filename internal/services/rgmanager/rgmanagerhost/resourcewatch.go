@@ -140,8 +140,8 @@ func (x *resourceWatch) watchService(service string) {
 		x.indexed, x.roots = x.m.Resources(), map[string]*resource.Node{}
 		for _, top := range x.indexed.Tree {
 			x.roots[top.ID()] = top
-			if top.Copies() != 0 {
-				x.roots[resource.CopyName(top.ID(), x.m.Name())] = top
+			if top.Instances() != 0 {
+				x.roots[resource.InstanceName(top.ID(), x.m.Name())] = top
 			}
 		}
 	}

@@ -12,12 +12,12 @@ import (
 func TestRetryFilter(t *testing.T) {
 	t.Parallel()
 	var f retryFilter
-	all := []api.Service{{Name: "gw@n1", CopyOf: "gw", Reason: "no answer"}, {Name: "web", Reason: "no disk"}}
+	all := []api.Service{{Name: "gw@n1", InstanceOf: "gw", Reason: "no answer"}, {Name: "web", Reason: "no disk"}}
 	for i, to := range []api.ServiceState{api.ServiceStopped, api.ServiceStopped, api.ServiceStarted,
 		api.ServiceStopped} {
 		for _, g := range all {
 			got := f.repeats(api.Event{Service: g.Name, Transition: api.Transition{To: to}}, all)
-			if got != (i == 1 && g.CopyOf != "") {
+			if got != (i == 1 && g.InstanceOf != "") {
 				t.Errorf("step %d of %s: repeats is %t", i, g.Name, got)
 			}
 		}

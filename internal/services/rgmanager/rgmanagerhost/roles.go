@@ -52,7 +52,7 @@ func (m *machine) requestCopies(
 			Reason: "the instances of a clone cannot be moved; move the service that promotes one"}, nil
 	}
 	if in.Target != 0 {
-		return m.requestOne(ctx, in, resource.CopyName(name, m.nodeName(in.Target)))
+		return m.requestOne(ctx, in, resource.InstanceName(name, m.nodeName(in.Target)))
 	}
 	// A copy that is spare, or whose node is away, is enabled without a start.
 	idle := func(a api.Answer) bool {
@@ -101,8 +101,8 @@ func (m *machine) promote(ctx context.Context, in *api.Promote) (any, error) {
 	var name string
 	a, err := m.await(ctx, func(answer func(executor.Reply)) func() {
 		name = m.Core().FullName(in.Service)
-		if m.Core().Copies(name) != nil {
-			name = resource.CopyName(name, n.Name)
+		if m.Core().Instances(name) != nil {
+			name = resource.InstanceName(name, n.Name)
 		}
 		return m.SubmitFor(api.RequesterOf(ctx), state.Promote{
 			Service: name, Node: cluster.NodeID(n.ID), AcceptLoss: in.AcceptLoss, RequestedBy: in.By,

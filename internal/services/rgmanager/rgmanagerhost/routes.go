@@ -169,7 +169,7 @@ func (m *machine) requestAll(ctx context.Context, in *api.Request) (api.Answer, 
 	var copies []string
 	err := m.whenManaging(ctx, func() error {
 		name = m.Core().FullName(in.Service)
-		copies = m.Core().Copies(name)
+		copies = m.Core().Instances(name)
 		if copies != nil && in.Action == "disable" && m.Core().StopFailed(name) {
 			copies = append(copies, name) // It failed before it got copies, and they wait for its stop.
 		}
@@ -300,13 +300,13 @@ func (m *machine) standby(ctx context.Context, in *api.Standby) (any, error) {
 }
 
 // disarm begins or ends the time in which nothing is done about failures.
-func (m *machine) disarm(ctx context.Context, in *api.Disarm) (any, error) {
+func (m *machine) disarm(ctx context.Context, in *api.Maintenance) (any, error) {
 	if err := in.Check(); err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
-	var req state.Request = state.Arm{}
+	var req state.Request = state.EndMaintenance{}
 	if in.Seconds > 0 {
-		req = state.Disarm{RequestedBy: in.By, Until: m.d.Env.Clock.Now().Unix() + int64(in.Seconds)}
+		req = state.BeginMaintenance{RequestedBy: in.By, Until: m.d.Env.Clock.Now().Unix() + int64(in.Seconds)}
 	}
 	a, err := m.submitAndSave(ctx, req, "")
 	if err == nil && in.Seconds == 0 {
@@ -343,7 +343,7 @@ func (m *machine) why(r *http.Request) (any, error) {
 				return nil
 			}
 		}
-		if copies := m.Core().Copies(name); copies != nil {
+		if copies := m.Core().Instances(name); copies != nil {
 			return unixhttp.Refuse(http.StatusNotFound,
 				fmt.Errorf("%s is a clone; name one of its instances: %s", name, strings.Join(copies, ", ")))
 		}

@@ -29,8 +29,8 @@ const (
 	markBack = "undone"
 	// maintenance is the property with which Pacemaker leaves all resources alone.
 	maintenance = "maintenance-mode"
-	// disarmedBy is what the daemons show as the reason.
-	disarmedBy = "haobox import --adopt"
+	// maintenanceBy is what the daemons show as the reason.
+	maintenanceBy = "haobox import --adopt"
 )
 
 // Plan is what haobox begins with.
@@ -56,7 +56,7 @@ func (p Plan) settings(conf *config.Config, at time.Time) state.SavedSettings {
 		all.Merge(state.Setting{What: what, Name: name, On: true, MadeAt: at.Unix()})
 	}
 	all.Merge(state.Setting{
-		What: state.SettingDisarmed, On: true, MadeAt: at.Unix(), Until: api.AdoptionEnd, By: disarmedBy,
+		What: state.SettingMaintenance, On: true, MadeAt: at.Unix(), Until: api.AdoptionEnd, By: maintenanceBy,
 	})
 	for _, node := range p.Standby {
 		add(state.SettingStandby, node)
@@ -69,12 +69,12 @@ func (p Plan) settings(conf *config.Config, at time.Time) state.SavedSettings {
 			}
 			what = state.SettingDisabled // Otherwise it would wait for the arming, which disables it.
 		}
-		if service.Copies() == 0 {
+		if service.Instances() == 0 {
 			add(what, name)
 			continue
 		}
 		for _, n := range conf.Nodes {
-			add(what, resource.CopyName(name, n.Name))
+			add(what, resource.InstanceName(name, n.Name))
 		}
 	}
 	return state.SavedSettings{Cluster: conf.Name, Settings: all}

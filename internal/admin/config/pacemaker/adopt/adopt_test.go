@@ -110,7 +110,7 @@ func TestAttributes(t *testing.T) {
 func TestPlan_Settings(t *testing.T) {
 	t.Parallel()
 	want := state.SavedSettings{Cluster: "c", Settings: []state.Setting{
-		{What: state.SettingDisarmed, On: true, MadeAt: 7, Until: api.AdoptionEnd, By: disarmedBy},
+		{What: state.SettingMaintenance, On: true, MadeAt: 7, Until: api.AdoptionEnd, By: maintenanceBy},
 		{What: state.SettingStandby, Name: "n2", On: true, MadeAt: 7},
 		{What: state.SettingFrozen, Name: "service:fs@n1", On: true, MadeAt: 7},
 		{What: state.SettingFrozen, Name: "service:fs@n2", On: true, MadeAt: 7},

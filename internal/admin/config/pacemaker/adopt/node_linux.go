@@ -155,7 +155,7 @@ func (r *run) wasArmed() (bool, error) {
 func (r *run) savedMaintenance() (state.Setting, error) {
 	var saved state.SavedSettings
 	err := r.load(api.SettingsFile, &saved)
-	return state.Settings(saved.Settings).Get(state.SettingDisarmed, ""), err
+	return state.Settings(saved.Settings).Get(state.SettingMaintenance, ""), err
 }
 
 // output runs a command, and returns its standard output.

@@ -321,11 +321,11 @@ func (r *run) replacePacemaker(ctx context.Context) error {
 	}
 	// Every other decision is later, so a node that comes late cannot disarm the cluster again.
 	at := time.Unix(1, 0).UTC()
-	disarmed := fencing.DisarmDecision{Until: time.Unix(api.AdoptionEnd, 0), By: disarmedBy, At: at}
+	disarmed := fencing.MaintenanceDecision{Until: time.Unix(api.AdoptionEnd, 0), By: maintenanceBy, At: at}
 	const keep = "While this file exists, haobox leaves " + corosyncconf.Path + " alone.\n"
 	err = r.save(api.SettingsFile, r.progress.Plan.settings(conf, at), 0o644)
 	if err == nil {
-		err = r.save(api.DisarmFile, fencing.SavedDecision{Cluster: conf.Name, DisarmDecision: disarmed}, 0o644)
+		err = r.save(api.MaintenanceFile, fencing.SavedDecision{Cluster: conf.Name, MaintenanceDecision: disarmed}, 0o644)
 	}
 	if err == nil {
 		err = r.write(corosyncconf.KeepPath, []byte(keep), 0o644)
@@ -334,7 +334,7 @@ func (r *run) replacePacemaker(ctx context.Context) error {
 		return err
 	}
 	err = r.Install(ctx, conf.Doc, confchange.Origin{
-		Time: at.UTC(), By: localnode.Person(r.Env), Node: r.progress.Node, Command: disarmedBy,
+		Time: at.UTC(), By: localnode.Person(r.Env), Node: r.progress.Node, Command: maintenanceBy,
 	})
 	if err != nil {
 		return err
@@ -396,7 +396,7 @@ func notAdopted(ctx context.Context, daemons api.Client) (string, error) {
 		}
 		absent = append(absent, n.Name)
 	}
-	if absent == nil && s.DisarmedUntil.Unix() != api.AdoptionEnd {
+	if absent == nil && s.MaintenanceUntil.Unix() != api.AdoptionEnd {
 		return "", ErrArmed
 	}
 	return commandOn("--adopt", absent), nil

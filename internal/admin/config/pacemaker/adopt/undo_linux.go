@@ -116,7 +116,7 @@ func (r *run) restorePacemaker(ctx context.Context) error {
 		return err
 	}
 	r.Forget(configapply.Options{Progress: func(n configapply.Notice) { r.Progress(n.Text) }})
-	files := []string{api.SettingsFile, api.DisarmFile, daemon.SavedServicesFile, corosyncconf.KeepPath}
+	files := []string{api.SettingsFile, api.MaintenanceFile, daemon.SavedServicesFile, corosyncconf.KeepPath}
 	revisions, _ := r.Env.FS.ReadDir(revision.Dir) // There are none if the daemons have never started.
 	for _, f := range revisions {
 		files = append(files, path.Join(revision.Dir, f.Name()))

@@ -48,7 +48,7 @@ func newHaobox(nodes []*cib.Node, imported *convert.Result, running cib.Placemen
 		}
 		for i := range policy.Services {
 			s := &policy.Services[i]
-			if (s.CopyOf == "" || s.Name == resource.CopyName(s.CopyOf, n.Name)) && h.runs(s, n.Name, running) {
+			if (s.InstanceOf == "" || s.Name == resource.InstanceName(s.InstanceOf, n.Name)) && h.runs(s, n.Name, running) {
 				scene.Running[n.Name] = append(scene.Running[n.Name], s.Name)
 			}
 		}

@@ -56,7 +56,7 @@ type delivery struct {
 func (h *haobox) newSimulation() (*simulation, error) {
 	r := &simulation{haobox: h, world: newWorld(h.placement(h.rest)), now: time.Unix(h.now, 0),
 		unseen: map[instance]bool{}}
-	adoption := state.Setting{What: state.SettingDisarmed, On: true, MadeAt: 1, Until: api.AdoptionEnd}
+	adoption := state.Setting{What: state.SettingMaintenance, On: true, MadeAt: 1, Until: api.AdoptionEnd}
 	var joined []cluster.Change
 	for _, n := range h.rest.Nodes {
 		c := &core{self: cluster.Member{Node: n.ID, Instance: 1}, name: n.Name}
@@ -81,7 +81,7 @@ func (h *haobox) newSimulation() (*simulation, error) {
 			r.request(state.Freeze{Service: record.Name})
 		}
 	}
-	r.request(state.Arm{})
+	r.request(state.EndMaintenance{})
 	return r, errors.Join(err, r.wait())
 }
 
@@ -98,7 +98,7 @@ func (r *simulation) play(e event) (answer, error) {
 		for _, f := range e.faults {
 			if m := r.members[f.resource]; f.node == c.name {
 				r.tell(c, executor.Check{Service: m.Service, Resource: m.Resource})
-				r.tell(c, executor.Check{Service: resource.CopyName(m.Service, c.name), Resource: m.Resource})
+				r.tell(c, executor.Check{Service: resource.InstanceName(m.Service, c.name), Resource: m.Resource})
 			}
 		}
 		if c.name == e.down {

@@ -15,8 +15,8 @@ func TestOnlyOthersInherit(t *testing.T) {
 		want     bool
 	}{
 		"no heir":               {[]api.Service{{Owner: 1}}, false},
-		"one of two heirs":      {[]api.Service{{Owner: 1, Heir: "n3"}, {Owner: 1, Heir: "n2"}}, false},
-		"heir of another owner": {[]api.Service{{Owner: 1, Heir: "n3"}, {Owner: 3, Heir: "n2"}}, true},
+		"one of two heirs":      {[]api.Service{{Owner: 1, Successor: "n3"}, {Owner: 1, Successor: "n2"}}, false},
+		"heir of another owner": {[]api.Service{{Owner: 1, Successor: "n3"}, {Owner: 3, Successor: "n2"}}, true},
 	} {
 		if got := onlyOthersInherit(tc.services, 1, "n2"); got != tc.want {
 			t.Errorf("%s: got %v, want %v", name, got, tc.want)

@@ -11,9 +11,9 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// Disarm is the body of POST /v1/disarm, of both rgmanager and fenced. While the cluster is
+// Maintenance is the body of POST /v1/disarm, of both rgmanager and fenced. While the cluster is
 // disarmed, nothing is done about failures.
-type Disarm struct {
+type Maintenance struct {
 	// Seconds is how long the cluster stays disarmed. 0 arms it.
 	Seconds int `json:"seconds"`
 	// By says who wants it, and why.
@@ -21,18 +21,18 @@ type Disarm struct {
 }
 
 const (
-	// MaxDisarm is the longest time of a Disarm. Our choice: what is forgotten for a week should
+	// MaxMaintenance is the longest time of a Disarm. Our choice: what is forgotten for a week should
 	// end by itself.
-	MaxDisarm = 7 * 24 * time.Hour
+	MaxMaintenance = 7 * 24 * time.Hour
 	// maxBy bounds Disarm.By to what the messages between fence daemons can hold, in bytes.
 	maxBy = 250
 )
 
 // Check returns what is wrong with the values, or nil.
-func (d Disarm) Check() error {
-	if d.Seconds < 0 || d.Seconds > int(MaxDisarm/time.Second) {
+func (d Maintenance) Check() error {
+	if d.Seconds < 0 || d.Seconds > int(MaxMaintenance/time.Second) {
 		return fmt.Errorf("maintenance mode cannot last %d s: the maximum is %v", d.Seconds,
-			phrase.Duration(MaxDisarm))
+			phrase.Duration(MaxMaintenance))
 	}
 	if len(d.By) > maxBy || strings.ContainsFunc(d.By, unicode.IsControl) {
 		return fmt.Errorf("user name and reason must be at most %d printable characters", maxBy)
@@ -40,20 +40,20 @@ func (d Disarm) Check() error {
 	return nil
 }
 
-// Disarm disarms or arms both rgmanager and fenced. Fencing is disarmed last and armed first, so
+// SetMaintenance disarms or arms both rgmanager and fenced. Fencing is disarmed last and armed first, so
 // that no service waits for a node that nobody fences. If fenced cannot be disarmed, rgmanager is
 // armed again.
 //
 // unsaved has the Answer.Unsaved of each daemon that has taken the decision but could not save it.
 // err has one line for each step that has failed.
-func (c Client) Disarm(ctx context.Context, d Disarm) (unsaved []string, err error) {
+func (c Client) SetMaintenance(ctx context.Context, d Maintenance) (unsaved []string, err error) {
 	note := func(a Answer) {
 		if a.Unsaved != "" {
 			unsaved = append(unsaved, a.Unsaved)
 		}
 	}
-	tellRGManager := func(d Disarm) error {
-		a, err := c.DisarmServices(ctx, d)
+	tellRGManager := func(d Maintenance) error {
+		a, err := c.SetServicesMaintenance(ctx, d)
 		if err != nil {
 			return fmt.Errorf("tell rgmanager: %w", err)
 		}
@@ -64,7 +64,7 @@ func (c Client) Disarm(ctx context.Context, d Disarm) (unsaved []string, err err
 		return nil
 	}
 	tellFenced := func() error {
-		a, err := c.DisarmFencing(ctx, d)
+		a, err := c.SetFencingMaintenance(ctx, d)
 		if err != nil {
 			return fmt.Errorf("tell fenced: %w", err)
 		}
@@ -87,7 +87,7 @@ func (c Client) Disarm(ctx context.Context, d Disarm) (unsaved []string, err err
 		return nil, err
 	}
 	if err := tellFenced(); err != nil {
-		return nil, errors.Join(err, tellRGManager(Disarm{}))
+		return nil, errors.Join(err, tellRGManager(Maintenance{}))
 	}
 	return unsaved, nil
 }

@@ -7,9 +7,9 @@ import (
 func TestDisarm_LeftAlone(t *testing.T) {
 	twoFrozen := story(dnsEverywhere, hasScoredRole, about("dns@lnx1", isFrozen), about("dns@lnx2", isFrozen))
 	checkAnswers(t, func(w *world) any { return w.st.LeftAlone(w.web) }, []rule{
-		{"a stopped service", story(isDisarmed, isStopped), "true"},
-		{"one that is moving", story(isDisarmed, isStopped, isFinishing), "false"},
-		{"one that has arrived", story(isDisarmed, isFinishing), "true"},
+		{"a stopped service", story(inMaintenance, isStopped), "true"},
+		{"one that is moving", story(inMaintenance, isStopped, isFinishing), "false"},
+		{"one that has arrived", story(inMaintenance, isFinishing), "true"},
 		{"a role without copies", hasScoredRole, "false"},
 		{"some of its copies are frozen", twoFrozen, "false"},
 		{"all of them", story(twoFrozen, about("dns@lnx3", isFrozen)), "true"},
@@ -18,7 +18,7 @@ func TestDisarm_LeftAlone(t *testing.T) {
 }
 
 func TestDisarm_WhichMovesFinish(t *testing.T) {
-	disarm := orders(Disarm{Until: 2000})
+	disarm := orders(BeginMaintenance{Until: 2000})
 	moving := func(steps ...step) step { return story(isStarting, story(steps...), disarm) }
 	checkAnswers(t, servicesWhere(func(_ *State, r *Record) bool { return r.Finishing }), []rule{
 		{"all that wait for it", moving(another("db", 0, needsWeb), another("app", 0, needsDB)), "[web db app]"},

@@ -12,8 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// The service db comes to a node after the heir of web was named. The heir knows that or not.
-func TestHeir_Exclusive(t *testing.T) {
+// The service db comes to a node after the successor of web was named. The successor knows that or not.
+func TestSuccessor_Exclusive(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name, web, db string
@@ -46,22 +46,22 @@ func TestHeir_Exclusive(t *testing.T) {
 	}
 }
 
-// Two owners have named the same heir, and fail together.
-func TestHeir_ExclusiveAmongTakeovers(t *testing.T) {
+// Two owners have named the same successor, and fail together.
+func TestSuccessor_ExclusiveAmongTakeovers(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 5, `<service name="db" domain="d" exclusive="1"/><service name="web"/>`)
 	r.proc(1).deaf, r.proc(5).deaf = true, true // or they would revoke
-	r.say(1, state.HeirMsg{{Op: state.OpAppoint, Service: "service:db", Heir: 3}}.Encode)
+	r.say(1, state.SuccessorMsg{{Op: state.OpAppoint, Service: "service:db", Successor: 3}}.Encode)
 	r.say(5, aboutWeb(state.OpAppoint, 3))
 	r.wantState(3, "db started on 1, heir 3", "web started on 5, heir 3")
-	r.proc(3).leases.until = map[cluster.NodeID]time.Time{1: r.now.Add(state.HeirLease), 5: r.now.Add(state.HeirLease)}
+	r.proc(3).leases.until = map[cluster.NodeID]time.Time{1: r.now.Add(state.SuccessorLease), 5: r.now.Add(state.SuccessorLease)}
 	r.logOff(1)
 	r.logOff(5)
 	r.want("3: start db")
 }
 
-// The heir is told to start an exclusive service that it has begun to start already.
-func TestHeir_ClaimsItsOwn(t *testing.T) {
+// The successor is told to start an exclusive service that it has begun to start already.
+func TestSuccessor_ClaimsItsOwn(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, `<service name="web" domain="d" exclusive="1"/>`)
 	r.watch()
@@ -82,7 +82,7 @@ func TestHeir_ClaimsItsOwn(t *testing.T) {
 	}
 }
 
-func TestHeir_Choice(t *testing.T) {
+func TestSuccessor_Choice(t *testing.T) {
 	t.Parallel()
 	on1 := func(name string) string { return `<service name="` + name + `" autostart="0"/>` }
 	r := newRig(t, 3, on1("a")+on1("b")+on1("c")+`<service name="pinned" domain="only1"/>`)
@@ -91,24 +91,24 @@ func TestHeir_Choice(t *testing.T) {
 	r.watch()
 	r.wantState(1, "a started on 1, heir 3", "b started on 1, heir 2", "c disabled", "pinned started on 1")
 	r.ask(1, "enable", "c", 3)
-	r.wait(time.Second) // a busier node stays the heir
+	r.wait(time.Second) // a busier node stays the successor
 	r.wantState(1, "a started on 1, heir 3", "b started on 1, heir 2", "c started on 3, heir 2", "pinned started on 1")
 
-	// An exclusive service needs its heir for itself. It shares a node only after a new configuration.
+	// An exclusive service needs its successor for itself. It shares a node only after a new configuration.
 	r = newRig(t, 3, `<service name="a" domain="d"/><service name="b" domain="d"/>`)
 	r.proc(1).st.Policy.Services[0].Exclusive = 1
-	if m := r.proc(1).heirs.review(); len(m) > 0 {
+	if m := r.proc(1).successors.review(); len(m) > 0 {
 		t.Errorf("a node that nobody watches names heirs: %+v", m)
 	}
-	r.proc(1).heirs.hypervisorWatching = true
-	if m := r.proc(1).heirs.review(); len(m) != 2 || m[0].Heir != 2 || m[1].Heir != 3 {
+	r.proc(1).successors.hypervisorWatching = true
+	if m := r.proc(1).successors.review(); len(m) != 2 || m[0].Successor != 2 || m[1].Successor != 3 {
 		t.Errorf("the heirs are %+v", m)
 	}
 }
 
-func TestHeir_Reviews(t *testing.T) {
+func TestSuccessor_Reviews(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.send(1, HypervisorWatching(false))
 	r.wait(appointEvery - 1)
 	r.wantState(1, "web started on 1, heir 2")
@@ -125,7 +125,7 @@ func TestHeir_Reviews(t *testing.T) {
 	r.wantState(1, "web started on 1, heir 2")
 }
 
-func TestHeir_NotAppointedAfterLeaving(t *testing.T) {
+func TestSuccessor_NotAppointedAfterLeaving(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
 	r.send(1, Shutdown{Keep: true})
@@ -136,9 +136,9 @@ func TestHeir_NotAppointedAfterLeaving(t *testing.T) {
 	}
 }
 
-func TestHeir_Resigns(t *testing.T) {
+func TestSuccessor_Resigns(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	p := r.proc(2)
 	w := *p.st.Records["service:web"]
 	w.Revoked = true
@@ -148,14 +148,14 @@ func TestHeir_Resigns(t *testing.T) {
 	for x, want := range map[*state.Record]bool{&w: false, &owned: true, &failed: true} {
 		l := &localService{}
 		l.BeginStart()
-		if op, due := p.heirs.actAsHeir(l,
+		if op, due := p.successors.actAsSuccessor(l,
 			x); due != want || due && op != state.OpResign {
 			t.Errorf("%s, failed on %d: operation %d, due %v", x.Summary(), x.StopFailedOn, op, due)
 		}
 	}
 }
 
-func TestHeir_MayInherit(t *testing.T) {
+func TestSuccessor_MayInherit(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(c *Core, l *localService){
 		"":                             func(*Core, *localService) {},
@@ -167,10 +167,10 @@ func TestHeir_MayInherit(t *testing.T) {
 		"the heir is on standby":       func(c *Core, _ *localService) { c.me().Standby = true },
 		"its domain excludes the heir": func(c *Core, _ *localService) { c.st.Policy.Services[0].Domain = "only1" },
 	} {
-		p := withHeir(t, 3).proc(2)
+		p := withSuccessor(t, 3).proc(2)
 		l := p.services.get("service:web")
 		change(p.Core, l)
-		if p.heirs.mayInherit(l, p.st.Records[l.Name()]) != (name == "") {
+		if p.successors.mayInherit(l, p.st.Records[l.Name()]) != (name == "") {
 			t.Errorf("%q: the heir may start it: %v", name, name != "")
 		}
 	}
@@ -178,7 +178,7 @@ func TestHeir_MayInherit(t *testing.T) {
 
 const webNeedsDB = `<service name="db" domain="only3"/><service name="web" domain="d" depend="service:db"/>`
 
-func TestHeir_Dependency(t *testing.T) {
+func TestSuccessor_Dependency(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 5, webNeedsDB)
 	r.watch()
@@ -191,45 +191,45 @@ func TestHeir_Dependency(t *testing.T) {
 	r.logOff(1)
 	r.want()
 
-	// The heir does not wait with its report for a dependency that is still starting.
+	// The successor does not wait with its report for a dependency that is still starting.
 	p := r.proc(2)
 	db, w := p.st.Records["service:db"], p.st.Records["service:web"]
 	db.Owner, db.OwnerInstance, db.Task = 2, p.self.Instance, record.TaskStart
-	if p.heirs.dependencyStarts(w) {
+	if p.successors.dependencyStarts(w) {
 		t.Error("it waits")
 	}
 }
 
 // A dependency with a health check is not known to serve while the ring stands still.
-func TestHeir_DependencyMustServe(t *testing.T) {
+func TestSuccessor_DependencyMustServe(t *testing.T) {
 	t.Parallel()
 	for check, want := range map[string]bool{"": true, `<healthcheck url="tcp://:80"/>`: false} {
 		_, p, _, w := owner(t, `<service name="db" domain="d">`+check+`</service>`+
 			`<service name="web" domain="d" depend="service:db"/>`)
 		p.services.get("service:db").takeover = &takeover{}
-		if p.heirs.dependencyRuns(w) != want {
+		if p.successors.dependencyRuns(w) != want {
 			t.Errorf("%q: want %t", check, want)
 		}
 	}
 }
 
-func TestHeir_ReportsTheDependencyFirst(t *testing.T) {
+func TestSuccessor_ReportsTheDependencyFirst(t *testing.T) {
 	t.Parallel()
 	_, p, l, w := owner(t, strings.Replace(webNeedsDB, "only3", "d", 1))
 	w.Task, l.takeover = record.TaskStart, &takeover{noticedAt: p.now}
 	for _, task := range []record.Task{record.TaskStart, record.NoTask} {
 		p.st.Records["service:db"].Task = task
-		p.heirs.finishTakeover(l, w)
+		p.successors.finishTakeover(l, w)
 		if l.HasReport() != (task == record.NoTask) {
 			t.Errorf("while db has the task %d, the report is %+v", task, l.Report())
 		}
 	}
 }
 
-// The heir uses its present configuration, and has forgotten an earlier stop that failed.
-func TestHeir_StartsAfresh(t *testing.T) {
+// The successor uses its present configuration, and has forgotten an earlier stop that failed.
+func TestSuccessor_StartsAfresh(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	l := r.proc(2).services.get("service:web")
 	l.setTree(nil)
 	l.EndStop(false, false)
@@ -238,7 +238,7 @@ func TestHeir_StartsAfresh(t *testing.T) {
 }
 
 // The claim comes back in the old ring: the report about the owner was false in some way.
-func TestHeir_RingWorksAgain(t *testing.T) {
+func TestSuccessor_RingWorksAgain(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, `<service name="db" domain="d"/>`+web)
 	r.watch()
@@ -254,9 +254,9 @@ func TestHeir_RingWorksAgain(t *testing.T) {
 	r.want("2: start web")
 }
 
-func TestHeir_RefusedWhileItStarts(t *testing.T) {
+func TestSuccessor_RefusedWhileItStarts(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.slow["2: start web"], r.proc(2).deaf = true, true
 	r.ask(3, "disable", "web", 0)
 	r.logOff(1)
@@ -266,9 +266,9 @@ func TestHeir_RefusedWhileItStarts(t *testing.T) {
 	r.wantState(3, "web disabled")
 }
 
-func TestHeir_StartAndStopFail(t *testing.T) {
+func TestSuccessor_StartAndStopFail(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.fails["2: start web"], r.fails["2: stop web"] = true, true
 	r.logOff(1)
 	r.fail(1)
@@ -276,10 +276,10 @@ func TestHeir_StartAndStopFail(t *testing.T) {
 	r.wantState(3, "web failed")
 }
 
-// The heir loses quorum before its claim comes back, and joins again.
-func TestHeir_ClaimOfAnEarlierLife(t *testing.T) {
+// The successor loses quorum before its claim comes back, and joins again.
+func TestSuccessor_ClaimOfAnEarlierLife(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.logOff(1)
 	p := r.proc(2)
 	p.joiner.beginInit()
@@ -289,11 +289,11 @@ func TestHeir_ClaimOfAnEarlierLife(t *testing.T) {
 	}
 }
 
-func TestHeir_HintAfterAWhile(t *testing.T) {
+func TestSuccessor_HintAfterAWhile(t *testing.T) {
 	t.Parallel()
 	const hint = "3: Service service:web is waiting for its successor n2 to answer, for up to 17 s"
 	r := toldToStart(t)
-	r.wait(heirPatience - 1)
+	r.wait(successorPatience - 1)
 	r.wantLog(0, hint)
 	r.wait(time.Minute)
 	r.wantLog(1, hint)
@@ -312,9 +312,9 @@ func TestTakeover_String(t *testing.T) {
 	}
 }
 
-func TestHeir_VouchedForWithoutAWitness(t *testing.T) {
+func TestSuccessor_VouchedForWithoutAWitness(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 5)
+	r := withSuccessor(t, 5)
 	r.fail(1)
 	r.quit(2, cluster.Died)
 	r.wantState(3, "web started on 1, heir 2")
@@ -322,64 +322,64 @@ func TestHeir_VouchedForWithoutAWitness(t *testing.T) {
 	r.wantState(3, "web started on 1")
 }
 
-// The state has other plans when the claim is back. Only the heir's start is killed then.
-func TestHeir_OtherPlans(t *testing.T) {
+// The state has other plans when the claim is back. Only the successor's start is killed then.
+func TestSuccessor_OtherPlans(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		owner cluster.NodeID
 		task  record.Task
 		why   purpose
 	}{{3, record.TaskStart, forTakeover}, {2, record.TaskStop, forTakeover}, {2, record.TaskStop, forDisowned}} {
-		r := withHeir(t, 3)
+		r := withSuccessor(t, 3)
 		r.slow["2: start web"] = true
 		r.logOff(1)
 		r.fail(1)
 		p := r.proc(2)
 		l, w := p.services.get("service:web"), p.st.Records["service:web"]
 		w.Owner, w.Task, l.job.purpose = tc.owner, tc.task, tc.why
-		p.heirs.finishTakeover(l, w)
+		p.successors.finishTakeover(l, w)
 		if l.takeover != nil || l.job.abandoned != (tc.why == forTakeover) {
 			t.Errorf("%+v: the takeover is %v, its job is killed: %v", tc, l.takeover, l.job.abandoned)
 		}
 	}
 }
 
-func TestHeir_IsRevokedOnce(t *testing.T) {
+func TestSuccessor_IsRevokedOnce(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.fail(2)
 	r.wait(time.Second)
-	if m := r.proc(1).heirs.review(); len(m) > 0 {
+	if m := r.proc(1).successors.review(); len(m) > 0 {
 		t.Errorf("the owner still sends %+v", m)
 	}
 }
 
 // Otherwise the state would choose the next primary by the old pair.
-func TestHeir_SendsItsPairBeforeItResigns(t *testing.T) {
+func TestSuccessor_SendsItsPairBeforeItResigns(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, 2, 1)
-	b.r.Heir, b.r.Revoked = 1, true
+	b.r.Successor, b.r.Revoked = 1, true
 	b.knows("n1", "")
-	if _, resigns := b.heirs.actAsHeir(b.role, b.r); resigns {
+	if _, resigns := b.successors.actAsSuccessor(b.role, b.r); resigns {
 		t.Error("it resigns")
 	}
 }
 
-func TestHeir_HoldsUpNoStopBesideIt(t *testing.T) {
+func TestSuccessor_HoldsUpNoStopBesideIt(t *testing.T) {
 	t.Parallel()
 	_, p, l, _ := owner(t, web+`<service name="test" require="!service:web"/>`)
 	test := p.st.Records["service:test"]
 	l.takeover = &takeover{}
 	for task, want := range map[record.Task]bool{record.TaskStart: true, record.TaskStop: false} {
 		test.Task = task
-		if p.heirs.awaitsTakeover(test) != want {
+		if p.successors.awaitsTakeover(test) != want {
 			t.Errorf("task %d waits: %t", task, !want)
 		}
 	}
 }
 
 // May node 2 take web over, given its relation to db?
-func TestHeir_Relations(t *testing.T) {
+func TestSuccessor_Relations(t *testing.T) {
 	t.Parallel()
 	const depend, apart, after = `depend="service:db"`, `require="!service:db"`, `after="service:db"`
 	removed := func(c *Core, db *localService) { delete(c.st.Records, db.Name()) }
@@ -403,15 +403,15 @@ func TestHeir_Relations(t *testing.T) {
 	} {
 		p := newRig(t, 3, `<service name="db" domain="only3"/><service name="web" `+tc.relation+`/>`).proc(2)
 		tc.change(p.Core, p.services.get("service:db"))
-		if got := p.heirs.dependencyRuns(p.st.Records["service:web"]); got != tc.want {
+		if got := p.successors.dependencyRuns(p.st.Records["service:web"]); got != tc.want {
 			t.Errorf("%s, which %s: %t", tc.relation, tc.name, got)
 		}
 	}
 }
 
-func TestHeir_ForgetsTheProofAfterItsClaim(t *testing.T) {
+func TestSuccessor_ForgetsTheProofAfterItsClaim(t *testing.T) {
 	t.Parallel()
-	r := withHeir(t, 3)
+	r := withSuccessor(t, 3)
 	r.logOff(1)
 	r.fail(1)
 	r.boot(1)
@@ -421,7 +421,7 @@ func TestHeir_ForgetsTheProofAfterItsClaim(t *testing.T) {
 }
 
 // The report of a takeover says what has gone wrong, and is sent in the same step.
-func TestHeir_Report(t *testing.T) {
+func TestSuccessor_Report(t *testing.T) {
 	t.Parallel()
 	for _, started := range []bool{true, false} {
 		_, p, l, w := owner(t, webWithPart(critical))

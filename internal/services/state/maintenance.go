@@ -12,7 +12,7 @@ import (
 
 // LeftAlone reports whether a person wants a service left as it is: it is frozen, or the cluster is disarmed.
 func (s *Store) LeftAlone(r *Record) bool {
-	return r.Frozen() || s.DisarmedUntil != 0 && (!r.Finishing || r.State == api.ServiceStarted) ||
+	return r.Frozen() || s.MaintenanceUntil != 0 && (!r.Finishing || r.State == api.ServiceStarted) ||
 		slices.ContainsFunc(s.PolicyOf(r).Roles, s.copiesFrozen)
 }
 
@@ -52,7 +52,7 @@ func (ov *overrides) atWork(r *Record) bool {
 // endFinishing takes the marks of letMovesFinish away when the last move has ended.
 func (ov *overrides) endFinishing() {
 	all := ov.OrderedRecords()
-	if ov.DisarmedUntil != 0 && slices.ContainsFunc(all, func(r *Record) bool { return r.Finishing && ov.atWork(r) }) {
+	if ov.MaintenanceUntil != 0 && slices.ContainsFunc(all, func(r *Record) bool { return r.Finishing && ov.atWork(r) }) {
 		return
 	}
 	for _, r := range all {

@@ -10,57 +10,57 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
-func TestHeir_IgnoredAppointments(t *testing.T) {
+func TestSuccessor_IgnoredAppointments(t *testing.T) {
 	t.Parallel()
 	two, three := cluster.Member{Node: 2, Instance: 2}, cluster.Member{Node: 3, Instance: 3}
 	for name, do := range map[string]func(run *planner){
 		"of an unknown node": func(run *planner) {
-			run.send(run.st.Node(1), heirMsgFor(OpAppoint, 9).Encode(at(1001)))
+			run.send(run.st.Node(1), successorMsgFor(OpAppoint, 9).Encode(at(1001)))
 		},
 		"for an unknown service": func(run *planner) {
-			run.send(run.st.Node(1), HeirMsg{{OpAppoint, "service:gone", 2}}.Encode(at(1001)))
+			run.send(run.st.Node(1), SuccessorMsg{{OpAppoint, "service:gone", 2}}.Encode(at(1001)))
 		},
 		"of a node that is off": func(run *planner) {
 			see(run, 8, cluster.Failed, cluster.Member{Node: 1, Instance: 1}, three)
 			run.send(run.st.Node(3), SafeMsg{Node: two.Node, Ring: 8}.Encode(at(1001)))
-			run.send(run.st.Node(1), heirMsgFor(OpAppoint, two.Node).Encode(at(1001)))
+			run.send(run.st.Node(1), successorMsgFor(OpAppoint, two.Node).Encode(at(1001)))
 		},
 	} {
 		run, r := trio(t)
 		do(run)
-		if run.err != nil || r.Heir != 0 {
+		if run.err != nil || r.Successor != 0 {
 			t.Errorf("%s: %s, error %v", name, r.Summary(), run.err)
 		}
 	}
 	run, _ := trio(t)
-	run.send(run.st.Node(1), heirMsgFor(opCount, 2).Encode(at(1001)))
+	run.send(run.st.Node(1), successorMsgFor(opCount, 2).Encode(at(1001)))
 	if run.err == nil {
 		t.Error("an unknown operation is accepted")
 	}
 }
 
-// A process that has been replaced is no witness, and an heir releases only its own appointments.
-func TestHeir_AppointmentOutlivesOthers(t *testing.T) {
+// A process that has been replaced is no witness, and a successor releases only its own appointments.
+func TestSuccessor_AppointmentOutlivesOthers(t *testing.T) {
 	t.Parallel()
 	one := cluster.Member{Node: 1, Instance: 1}
 	two := cluster.Member{Node: 2, Instance: 2}
 	three := cluster.Member{Node: 3, Instance: 3}
 	run, r := trio(t)
-	run.send(run.st.Node(1), heirMsgFor(OpAppoint, 2).Encode(at(1001)))
+	run.send(run.st.Node(1), successorMsgFor(OpAppoint, 2).Encode(at(1001)))
 	see(run, 4, cluster.Died, one, three)
-	run.send(&Node{ID: 1, Instance: 9}, HeirMsg{}.Encode(at(1002)))
-	if r.Heir != 2 {
+	run.send(&Node{ID: 1, Instance: 9}, SuccessorMsg{}.Encode(at(1002)))
+	if r.Successor != 2 {
 		t.Error("another process of the owner's node has ended the will")
 	}
 	run, r = trio(t)
-	run.send(run.st.Node(1), heirMsgFor(OpAppoint, 2).Encode(at(1001)))
+	run.send(run.st.Node(1), successorMsgFor(OpAppoint, 2).Encode(at(1001)))
 	see(run, 4, cluster.Left, two, three)
-	if r.Heir != 2 {
+	if r.Successor != 2 {
 		t.Error("the will has ended because another node left")
 	}
 }
 
-func TestHeir_Claims(t *testing.T) {
+func TestSuccessor_Claims(t *testing.T) {
 	t.Parallel()
 	ask := func(kind string, target cluster.NodeID) func(*planner, *Record) {
 		return func(run *planner, r *Record) {
@@ -89,9 +89,9 @@ func TestHeir_Claims(t *testing.T) {
 		}, "web started on 1, heir 2 revoked"},
 	} {
 		run, r := trio(t)
-		run.send(run.st.Node(1), heirMsgFor(OpAppoint, 2).Encode(at(1001)))
+		run.send(run.st.Node(1), successorMsgFor(OpAppoint, 2).Encode(at(1001)))
 		tc.before(run, r)
-		run.send(run.st.Node(2), heirMsgFor(OpClaim, 0).Encode(at(1002)))
+		run.send(run.st.Node(2), successorMsgFor(OpClaim, 0).Encode(at(1002)))
 		if r.Summary() != tc.want {
 			t.Errorf("%s: %s, want %s", tc.name, r.Summary(), tc.want)
 		}
@@ -101,7 +101,7 @@ func TestHeir_Claims(t *testing.T) {
 	}
 }
 
-func TestHeir_WhichServicesHaveOne(t *testing.T) {
+func TestSuccessor_WhichServicesHaveOne(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name   string
@@ -119,7 +119,7 @@ func TestHeir_WhichServicesHaveOne(t *testing.T) {
 	} {
 		run, r := trio(t)
 		tc.change(run.st, r)
-		if run.st.Heirs.MayHaveHeir(r) != tc.may {
+		if run.st.Successors.MayHaveSuccessor(r) != tc.may {
 			t.Errorf("%s: it may have an heir: %v", tc.name, !tc.may)
 		}
 	}
@@ -129,89 +129,91 @@ func TestProof_OnlyTheOwnerAppoints(t *testing.T) {
 	t.Parallel()
 	run, r := trio(t)
 	for _, other := range []Node{{ID: 2, Instance: 2}, {ID: 2, Instance: 1}, {ID: 1, Instance: 9}} {
-		run.send(&other, heirMsgFor(OpAppoint, 3).Encode(at(1001)))
-		if r.Heir != 0 {
+		run.send(&other, successorMsgFor(OpAppoint, 3).Encode(at(1001)))
+		if r.Successor != 0 {
 			t.Fatalf("process %d of node %d has appointed an heir", other.Instance, other.ID)
 		}
 	}
-	run.send(run.st.Node(1), heirMsgFor(OpAppoint, 3).Encode(at(1001)))
-	if r.Appointment != (record.Appointment{Heir: 3, AppointedBy: 1}) {
+	run.send(run.st.Node(1), successorMsgFor(OpAppoint, 3).Encode(at(1001)))
+	if r.Appointment != (record.Appointment{Successor: 3, AppointedBy: 1}) {
 		t.Errorf("after the owner's appointment the will is %+v", r.Appointment)
 	}
 }
 
-func heirMsgFor(op HeirOp, heir cluster.NodeID) HeirMsg { return HeirMsg{{op, "service:web", heir}} }
+func successorMsgFor(op SuccessorOp, successor cluster.NodeID) SuccessorMsg {
+	return SuccessorMsg{{op, "service:web", successor}}
+}
 
-func TestHeir_Changes(t *testing.T) {
-	op := func(from cluster.NodeID, op HeirOp, heir cluster.NodeID) step {
-		return sends(from, heirMsgFor(op, heir))
+func TestSuccessor_Changes(t *testing.T) {
+	op := func(from cluster.NodeID, op SuccessorOp, successor cluster.NodeID) step {
+		return sends(from, successorMsgFor(op, successor))
 	}
 	died := func(w *world) { w.goes(2, cluster.Died) }
 	view := func(w *world) { sends(1, ViewMsg{Ring: w.view.Ring.Seq, Quorate: true, Members: w.view.Members})(w) }
 	takesSlot := constrained(resource.Constraints{Uses: slot()})
 	rival := story(withSlots, takesSlot, another("db", 0, takesSlot, onlyOn(2)))
-	heir := func(steps ...step) step { return story(op(1, OpAppoint, 2), story(steps...)) }
+	successor := func(steps ...step) step { return story(op(1, OpAppoint, 2), story(steps...)) }
 	const stays = webRuns + ", heir 2"
 	checkRules(t, []rule{
-		{"there is only one", heir(op(1, OpAppoint, 3)), stays},
-		{"a node that was just cut off may have heard it", story(nodeFails(2), heir()), stays},
-		{"it is revoked", heir(op(1, OpRevoke, 0)), stays + " revoked"},
+		{"there is only one", successor(op(1, OpAppoint, 3)), stays},
+		{"a node that was just cut off may have heard it", story(nodeFails(2), successor()), stays},
+		{"it is revoked", successor(op(1, OpRevoke, 0)), stays + " revoked"},
 		{"there is none to revoke", op(1, OpRevoke, 0), webRuns},
-		{"it resigns, and frees its share", heir(rival, op(2, OpResign, 0)), webRuns + "; db starting on 2"},
-		{"another node cannot", heir(op(3, OpResign, 0), op(3, OpClaim, 0)), stays},
-		{"it is dismissed", heir(rival, op(1, OpDismiss, 2)),
+		{"it resigns, and frees its share", successor(rival, op(2, OpResign, 0)), webRuns + "; db starting on 2"},
+		{"another node cannot", successor(op(3, OpResign, 0), op(3, OpClaim, 0)), stays},
+		{"it is dismissed", successor(rival, op(1, OpDismiss, 2)),
 			webRuns + "; db starting on 2 | its successor does not respond: no longer waiting for lnx2"},
-		{"only by name, and by its appointer", heir(op(1, OpDismiss, 3), op(3, OpDismiss, 2)), stays},
-		{"which must be working", heir(notJoined(1), op(1, OpDismiss, 2)), stays},
-		{"it leaves", heir(nodeLeft(2)), webRuns},
-		{"after it was refused", heir(op(1, OpRevoke, 0), nodeLeft(2)), stays + " revoked"},
-		{"it says that it does not run the service", heir(sends(2, ReleaseMsg{"service:web"})), webRuns},
-		{"another node says so", heir(sends(3, ReleaseMsg{"service:web", "service:none"})), stays},
-		{"the appointer sees its rgmanager end", heir(died, view), webRuns},
-		{"or names it after that", story(died, heir()), webRuns},
+		{"only by name, and by its appointer", successor(op(1, OpDismiss, 3), op(3, OpDismiss, 2)), stays},
+		{"which must be working", successor(notJoined(1), op(1, OpDismiss, 2)), stays},
+		{"it leaves", successor(nodeLeft(2)), webRuns},
+		{"after it was refused", successor(op(1, OpRevoke, 0), nodeLeft(2)), stays + " revoked"},
+		{"it says that it does not run the service", successor(sends(2, ReleaseMsg{"service:web"})), webRuns},
+		{"another node says so", successor(sends(3, ReleaseMsg{"service:web", "service:none"})), stays},
+		{"the appointer sees its rgmanager end", successor(died, view), webRuns},
+		{"or names it after that", story(died, successor()), webRuns},
 		{"that of another node", story(op(1, OpAppoint, 3), died, view), webRuns + ", heir 3"},
-		{"it is off", heir(nodeFails(2), sends(3, SafeMsg{Node: 2, Ring: 8})), webRuns},
+		{"it is off", successor(nodeFails(2), sends(3, SafeMsg{Node: 2, Ring: 8})), webRuns},
 		{"another node is", story(op(1, OpAppoint, 3), nodeFails(2), sends(3, SafeMsg{Node: 2, Ring: 8})),
 			webRuns + ", heir 3"},
-		{"a person vouches for it", heir(died, orders(AssumeIdle{Node: 2})), webRuns + "; = Success"},
-		{"its claim is followed by its report", heir(op(2, OpClaim, 0), ends(true)),
+		{"a person vouches for it", successor(died, orders(AssumeIdle{Node: 2})), webRuns + "; = Success"},
+		{"its claim is followed by its report", successor(op(2, OpClaim, 0), ends(true)),
 			"web started on 2 | before the token timeout: lnx2 was its successor"},
-		{"a disabled service cannot be claimed", heir(isDisabled, op(2, OpClaim, 0)), "web disabled, heir 2 revoked"},
-		{"nor one without room", heir(another("db", 2, isExclusive), op(2, OpClaim, 0)),
+		{"a disabled service cannot be claimed", successor(isDisabled, op(2, OpClaim, 0)), "web disabled, heir 2 revoked"},
+		{"nor one without room", successor(another("db", 2, isExclusive), op(2, OpClaim, 0)),
 			stays + " revoked; db started on 2"},
 		{"a claim cancels a start that must not be beside it",
-			heir(another("db", 0, requires(apartFrom("web")), asks("enable", 2)),
+			successor(another("db", 0, requires(apartFrom("web")), asks("enable", 2)),
 				op(2, OpClaim, 0)),
 			"web starting on 2; db recoverable on 2, tried [2]"},
-		{"its new process has yet to say what it runs", heir(func(w *world) {
+		{"its new process has yet to say what it runs", successor(func(w *world) {
 			see(w.planner, 8, cluster.Failed, members(1)[0], cluster.Member{Node: 2, Instance: 9}, members(3)[0])
 		}, view), stays},
-		{"a revocation frees no capacity", heir(withSlots, another("db", 0, takesSlot), op(1, OpRevoke, 0)),
+		{"a revocation frees no capacity", successor(withSlots, another("db", 0, takesSlot), op(1, OpRevoke, 0)),
 			stays + " revoked; db stopped"},
 	})
 }
 
-func TestHeir_KindsOfServices(t *testing.T) {
-	checkAnswers(t, func(w *world) any { return w.st.Heirs.MayHaveHeir(w.web) }, []rule{
+func TestSuccessor_KindsOfServices(t *testing.T) {
+	checkAnswers(t, func(w *world) any { return w.st.Successors.MayHaveSuccessor(w.web) }, []rule{
 		{"a frozen one", isFrozen, "false"},
 		{"a guest", isGuest, "false"},
-		{"a copy", isCopy, "false"},
+		{"a copy", isInstance, "false"},
 		{"the role of an OCF agent", relates(Relations{Roles: []Role{{Of: pg}}}), "false"},
 		{"a synchronous role", relates(Relations{Roles: []Role{{Of: pg, Synchronous: true}}}), "true"},
 	})
 }
 
-func TestHeir_Plan(t *testing.T) {
-	checkAnswers(t, func(w *world) any { return w.st.Heirs.PlanHeirs(1, []*Record{w.web})[w.web.Name] }, []rule{
+func TestSuccessor_Plan(t *testing.T) {
+	checkAnswers(t, func(w *world) any { return w.st.Successors.PlanSuccessors(1, []*Record{w.web})[w.web.Name] }, []rule{
 		{"the best other node", inDomain(1, 3), "3"},
-		{"the present heir stays", heirIs(2), "2"},
+		{"the present heir stays", successorIs(2), "2"},
 	})
 }
 
 // Node 2 has begun to take db over, if there is such a service.
-func TestHeir_MayTakeOver(t *testing.T) {
+func TestSuccessor_MayTakeOver(t *testing.T) {
 	checkAnswers(t, func(w *world) any {
-		return w.st.Heirs.MayTakeOver(w.web, w.st.Node(2), func(name string) bool { return name == "service:db" })
+		return w.st.Successors.MayTakeOver(w.web, w.st.Node(2), func(name string) bool { return name == "service:db" })
 	}, []rule{
 		{"two services share a node", another("db", 1), "true"},
 		{"not with an exclusive one", another("db", 1, isExclusive), "false"},
@@ -222,45 +224,45 @@ func TestHeir_MayTakeOver(t *testing.T) {
 	})
 }
 
-func TestHeir_ClaimKeepsTheLastOwner(t *testing.T) {
+func TestSuccessor_ClaimKeepsTheLastOwner(t *testing.T) {
 	checkAnswers(t, func(w *world) any { return w.web.LastOwner }, []rule{{"the appointer has booted",
-		story(heirIs(2), func(w *world) { w.st.Node(1).JoinSerial = 0 }, joins(1, JoinMsg{}),
-			sends(2, heirMsgFor(OpClaim, 0))), "1"}})
+		story(successorIs(2), func(w *world) { w.st.Node(1).JoinSerial = 0 }, joins(1, JoinMsg{}),
+			sends(2, successorMsgFor(OpClaim, 0))), "1"}})
 }
 
-func TestHeir_LeavesRoomForOthers(t *testing.T) {
+func TestSuccessor_LeavesRoomForOthers(t *testing.T) {
 	uses := func(w *world) { w.pol().Uses = slot(); withSlots(w) }
 	other := func(owner cluster.NodeID, steps ...step) step { return another("db", owner, story(steps...), uses) }
-	checkAnswers(t, func(w *world) any { return w.st.Heirs.PlanHeirs(1, []*Record{w.web})[w.web.Name] }, []rule{
+	checkAnswers(t, func(w *world) any { return w.st.Successors.PlanSuccessors(1, []*Record{w.web})[w.web.Name] }, []rule{
 		{"another service has lost its owner", story(uses, other(2, isLost)), "0"},
 		{"or is stopping", story(uses, other(2, asks("restart", 0))), "0"},
-		{"the present heir stays", story(uses, heirIs(3), other(2, isLost)), "3"},
+		{"the present heir stays", story(uses, successorIs(3), other(2, isLost)), "3"},
 		{"web needs no room", other(2, isLost), "3"},
 		{"a stopped one would fit", story(uses, other(0)), "0"},
-		{"but is a spare instance", story(uses, other(0, relates(Relations{CopyOf: dns, CopyOn: 2}))), "3"},
+		{"but is a spare instance", story(uses, other(0, relates(Relations{InstanceOf: dns, InstanceOn: 2}))), "3"},
 		{"may still be running", story(uses, other(0, func(w *world) { w.web.StopFailedOn = 2 })), "3"},
 		{"or lacks its dependency", story(uses, another("app", 0, uses, needsDisabled)), "3"},
 	})
 }
 
-func TestHeir_ReleaseIsNews(t *testing.T) {
+func TestSuccessor_ReleaseIsNews(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	heirIs(2)(w)
+	successorIs(2)(w)
 	w.goes(2, cluster.Died)
 	sends(1, ViewMsg{Ring: 8, Quorate: true, Members: w.view.Members})(w)
-	if w.web.Heir != 0 || w.st.out.NoneAffected {
+	if w.web.Successor != 0 || w.st.out.NoneAffected {
 		t.Errorf("%s; no service is affected: %v", w, w.st.out.NoneAffected)
 	}
 }
 
-// Each node has one slot. Other services have those of nodes 1 and 3, and the heir of one has reserved that of node 2.
-func TestHeir_EnableWaitsForReservedRoom(t *testing.T) {
+// Each node has one slot. Other services have those of nodes 1 and 3, and the successor of one has reserved that of node 2.
+func TestSuccessor_EnableWaitsForReservedRoom(t *testing.T) {
 	takesSlot := constrained(resource.Constraints{Uses: slot()})
 	full := story(withSlots, takesSlot, isDisabled, another("db", 3, takesSlot),
-		another("app", 1, takesSlot, heirIs(2)))
+		another("app", 1, takesSlot, successorIs(2)))
 	enable := func(w *world) { w.request(Enable{Service: w.web.Name, ByDomain: true}) }
-	resign := sends(2, HeirMsg{{Op: OpResign, Service: "service:app"}})
+	resign := sends(2, SuccessorMsg{{Op: OpResign, Service: "service:app"}})
 	type outcome struct {
 		state   api.ServiceState
 		waiting bool

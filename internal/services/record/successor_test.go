@@ -42,9 +42,9 @@ func TestAppointment_Rights(t *testing.T) {
 			Service: Service{Owner: tc.owner, State: tc.state}, Appointment: tc.will, Task: tc.task,
 			Attempt: Attempt{AfterStop: tc.then},
 		}
-		if r.HeirMayStart() != tc.right || r.WaitsForHeir() != tc.waits {
-			t.Errorf("%s: the heir may start it: %v; the owner waits: %v", tc.name, r.HeirMayStart(),
-				r.WaitsForHeir())
+		if r.SuccessorMayStart() != tc.right || r.WaitsForSuccessor() != tc.waits {
+			t.Errorf("%s: the heir may start it: %v; the owner waits: %v", tc.name, r.SuccessorMayStart(),
+				r.WaitsForSuccessor())
 		}
 	}
 }

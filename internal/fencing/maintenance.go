@@ -18,13 +18,13 @@ type disarmer struct {
 	*link
 
 	// savedDecision is the one on this node's disk.
-	savedDecision DisarmDecision
+	savedDecision MaintenanceDecision
 }
 
-// DisarmDecision is the last "haobox cluster maintenance on" or "haobox cluster maintenance off". It outlives the
+// MaintenanceDecision is the last "haobox cluster maintenance on" or "haobox cluster maintenance off". It outlives the
 // daemons: as an action, the daemon saves it on disk; as an event before Join, it is what was saved.
 // Of those that the nodes bring along, the newest one counts.
-type DisarmDecision struct {
+type MaintenanceDecision struct {
 	// Until is the cluster time at which fencing begins again. It is zero if the decision was to arm.
 	Until time.Time `json:"until,omitzero" cbor:"1,keyasint,omitzero"`
 	// By says who has decided, and why.
@@ -36,17 +36,17 @@ type DisarmDecision struct {
 	Clock cluster.SavedClock `json:"clock,omitzero" cbor:"-"`
 }
 
-// SavedDecision is the content of api.DisarmFile. It counts in its own cluster only.
+// SavedDecision is the content of api.MaintenanceFile. It counts in its own cluster only.
 type SavedDecision struct {
 	Cluster string `json:"cluster"`
-	DisarmDecision
+	MaintenanceDecision
 }
 
-func (DisarmDecision) event()  {}
-func (DisarmDecision) action() {}
+func (MaintenanceDecision) event()  {}
+func (MaintenanceDecision) action() {}
 
 // load takes what an earlier daemon has saved.
-func (ds *disarmer) load(saved DisarmDecision) {
+func (ds *disarmer) load(saved MaintenanceDecision) {
 	ds.savedDecision = saved
 	if !ds.group.usable {
 		ds.clock.Resume(saved.Clock)
@@ -54,7 +54,7 @@ func (ds *disarmer) load(saved DisarmDecision) {
 }
 
 // save saves a decision, and the clock with it.
-func (ds *disarmer) save(x DisarmDecision) {
+func (ds *disarmer) save(x MaintenanceDecision) {
 	x.Clock = ds.clock.Save()
 	ds.savedDecision = x
 	ds.do(x)
@@ -64,7 +64,7 @@ func (ds *disarmer) save(x DisarmDecision) {
 // also asks for a step at the end of maintenance mode, so that the status shows it.
 func (ds *disarmer) watchClock() {
 	if ds.disarmed() {
-		ds.wakeAt(ds.now.Add(min(ds.state.Disarm.Until.Sub(ds.clock.Now()), watchClockEvery)))
+		ds.wakeAt(ds.now.Add(min(ds.state.Maintenance.Until.Sub(ds.clock.Now()), watchClockEvery)))
 	}
 	if ds.group.usable && ds.clock.Offset() != ds.savedDecision.Clock.Offset {
 		ds.revision++ // The status has times of day.
@@ -76,7 +76,7 @@ func (ds *disarmer) watchClock() {
 // one that is newer than theirs. That goes out before the join, so that this node never
 // acts without it.
 func (ds *disarmer) shareDecision() {
-	switch agreed := ds.state.Disarm; {
+	switch agreed := ds.state.Maintenance; {
 	case agreed.At.After(ds.savedDecision.At):
 		ds.save(agreed)
 	case ds.savedDecision.At.After(agreed.At) && !ds.sent.savedDisarm:
@@ -86,25 +86,25 @@ func (ds *disarmer) shareDecision() {
 				ds.shownEnd(ds.savedDecision.Until).Format(time.RFC3339), ds.savedDecision.By)
 		}
 		ds.send(command{
-			Kind: kindSavedDisarm, DisarmUntil: ds.savedDecision.Until, DisarmedBy: ds.savedDecision.By,
+			Kind: kindSavedDisarm, MaintenanceUntil: ds.savedDecision.Until, MaintenanceBy: ds.savedDecision.By,
 			DecidedAt: ds.savedDecision.At,
 		})
 	}
 }
 
-// sendDisarm sends an administrator's new decision to the group, unless CheckDisarm refuses it.
-func (ds *disarmer) sendDisarm(ev Disarm) {
-	if ds.CheckDisarm() == nil {
+// sendDisarm sends an administrator's new decision to the group, unless CheckMaintenance refuses it.
+func (ds *disarmer) sendDisarm(ev SetMaintenance) {
+	if ds.CheckMaintenance() == nil {
 		until := api.ShiftEnd(ev.Until, -ds.clock.Offset())
-		ds.send(command{Kind: kindDisarm, DisarmUntil: until, DisarmedBy: ev.By})
+		ds.send(command{Kind: kindDisarm, MaintenanceUntil: until, MaintenanceBy: ev.By})
 	}
 }
 
 // disarmed reports whether an administrator has suspended fencing.
-func (lk *link) disarmed() bool { return lk.clock.Now().Before(lk.state.Disarm.Until) }
+func (lk *link) disarmed() bool { return lk.clock.Now().Before(lk.state.Maintenance.Until) }
 
-// CheckDisarm returns why the event Disarm would be ignored now, or nil.
-func (lk *link) CheckDisarm() error {
+// CheckMaintenance returns why the event Disarm would be ignored now, or nil.
+func (lk *link) CheckMaintenance() error {
 	if !lk.ready() || lk.localMember() == nil {
 		return errors.New("this node is not in the fence domain; " + cluster.StatusAdvice)
 	}

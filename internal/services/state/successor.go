@@ -1,0 +1,247 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/services/record"
+	"github.com/haobox/haobox/internal/services/scheduler"
+	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/platform"
+)
+
+// corosync orders no messages from the failure of a node until its next membership.
+// To use that time, the owner of a service names a successor beforehand. This file is the
+// replicated part, package executor has what nodes do (executor/takeover.go), and
+// docs/adr/0045 says why it is safe.
+
+// Successors keeps the appointments of successors. A service has at most one successor. An appointment ends only when the successor can
+// no longer use it: the successor has resigned, claimed the service, left, is off, or its lease has run out. Until then,
+// only the successor and the node that appointed it may start the service.
+type Successors struct {
+	*Journal
+	placer    *Placer
+	lifecycle *lifecycle
+}
+
+// applySuccessor takes changes of appointments.
+func (hs *Successors) applySuccessor(m SuccessorMsg) {
+	// After a failover every successor resigns. None of those messages may cost a look at all services.
+	hs.out.NoneAffected = !slices.ContainsFunc(m, func(x SuccessorItem) bool { return x.Op != OpResign })
+	if slices.ContainsFunc(m, func(x SuccessorItem) bool { return x.Op == OpResign || x.Op == OpDismiss }) {
+		hs.markDirty(freed, hs.dependents(capacitySubject)...) // a successor reserves its share
+	}
+	for _, x := range m {
+		switch r := hs.Records[x.Service]; {
+		case r == nil:
+			continue
+		case x.Op == OpAppoint || x.Op == OpRevoke:
+			hs.changeAppointment(r, x)
+		case x.Op == OpDismiss:
+			hs.applyDismissal(r, x.Successor)
+		case r.Successor != hs.from.Node:
+			continue // only the successor resigns or claims
+		case x.Op == OpResign:
+			r.EndAppointment()
+			hs.out.Resigned = append(hs.out.Resigned, r)
+		default:
+			hs.applyClaim(r)
+		}
+	}
+	hs.releaseGoneSuccessors()
+}
+
+// changeAppointment takes an owner's word. An appointment holds even if the successor has gone,
+// because a node that was just cut off may have received it. Only one that is off cannot use it.
+func (hs *Successors) changeAppointment(r *Record, x SuccessorItem) {
+	if r.Owner != hs.from.Node || r.OwnerInstance != hs.from.Instance {
+		return
+	}
+	if x.Op == OpRevoke {
+		r.Revoke()
+		return
+	}
+	successor := hs.Node(x.Successor)
+	if successor != nil && (successor.Member || !successor.Safe) {
+		r.Appoint(x.Successor)
+	}
+}
+
+// applyClaim makes the successor the owner. Whoever was told to start the service
+// meanwhile has not begun, because of WaitsForSuccessor. If the service is no longer
+// wanted, the successor stops it and resigns.
+func (hs *Successors) applyClaim(r *Record) {
+	n := hs.sender()
+	unwanted := r.State == api.ServiceDisabled || !r.MayStart() || r.StopsForGood()
+	if unwanted || !n.Alive() || !scheduler.HasRoom(hs.placer.schedulerService(r), hs.running(), n.ID) {
+		r.Revoke()
+		return
+	}
+	hs.cause = "its node was confirmed off before the token timeout"
+	hs.addDecision(
+		Decision{Service: r.Name, From: r.State, To: api.ServiceStarting, Node: n.ID,
+			Why: n.Name + " was its successor"})
+	hs.lifecycle.endTask(r)
+	r.Claim(hs.event(), n.Process())
+	hs.lifecycle.announceTask(r)
+	hs.lifecycle.cancelStartsBeside(r, n.ID)
+}
+
+// releaseGoneSuccessors ends the sender's appointments of successors whose rgmanager has ended. Such a successor
+// cannot resign, and does not run the service. applySafe ends those of a node that is off.
+func (hs *Successors) releaseGoneSuccessors() {
+	witness := hs.sender()
+	if !witness.Alive() {
+		return
+	}
+	for _, n := range hs.Nodes {
+		if n.Member || n.Safe || n.GoneReason == cluster.Failed {
+			continue
+		}
+		for _, r := range hs.OrderedRecords() {
+			if r.Successor == n.ID && r.AppointedBy == witness.ID {
+				r.EndAppointment()
+				hs.out.NoneAffected = false
+			}
+		}
+	}
+}
+
+// endAppointmentsOf ends all appointments that name a node.
+func (hs *Successors) endAppointmentsOf(id cluster.NodeID) {
+	for _, r := range hs.OrderedRecords() {
+		if r.Successor == id {
+			r.EndAppointment()
+		}
+	}
+}
+
+// successorLeft ends the appointments of a successor that left the group in order. Its claim would have
+// come before; one that was refused has revoked the appointment, and the service may still run.
+func (hs *Successors) successorLeft(id cluster.NodeID) {
+	for _, r := range hs.OrderedRecords() {
+		if r.Successor == id && !r.Revoked {
+			r.EndAppointment()
+		}
+	}
+}
+
+// isSuccessor reports whether any appointment names a node.
+func (hs *Successors) isSuccessor(id cluster.NodeID) bool {
+	return slices.ContainsFunc(hs.OrderedRecords(), func(r *Record) bool { return r.Successor == id })
+}
+
+// MayHaveSuccessor reports whether the next node of a service can be chosen in advance. A
+// guest must be probed for on all nodes first, and event scripts may choose otherwise. A copy never
+// moves. OCF agents need attributes and notices for a promotion, and there are none while the ring stands still.
+func (hs *Successors) MayHaveSuccessor(r *Record) bool {
+	p := hs.PolicyOf(r)
+	return !r.Removed && !hs.Unmanaged(r) && !hs.Locked && !p.Migratory && p.InstanceOf == "" &&
+		!slices.ContainsFunc(p.Roles, func(x Role) bool { return !x.Synchronous }) &&
+		!(hs.Policy.Central && len(hs.Policy.Triggers) > 0)
+}
+
+const (
+	// SuccessorLease is how long a successor has its right after it sent a heartbeat that the appointer
+	// has repeated. Ours: less than the 22 s that corosync needs with cman's default token.
+	SuccessorLease = 15 * time.Second
+	// SuccessorLimit is how long a service waits for a successor that is silent, from the last heartbeat
+	// that the appointer has heard. Ours: SuccessorLease, and 2 s for clocks that differ in speed.
+	SuccessorLimit = SuccessorLease + 2*time.Second
+)
+
+// applyDismissal ends an appointment on the word of its appointer.
+func (hs *Successors) applyDismissal(r *Record, successor cluster.NodeID) {
+	if n := hs.sender(); !n.Alive() || r.AppointedBy != n.ID || r.Successor != successor {
+		return
+	}
+	name := hs.NodeName(successor)
+	hs.cause = "its successor does not respond"
+	hs.log(r.AppointedBy, platform.LevelNotice, r,
+		"%s is no longer the successor of service %s: it has not answered for %v", name, r.Name,
+		phrase.Duration(SuccessorLimit))
+	hs.addDecision(Decision{
+		Service: r.Name, From: r.State, To: r.State,
+		Why: "no longer waiting for " + name + ", whose lease has expired",
+	})
+	r.EndAppointment()
+}
+
+// PlanSuccessors returns, by name, the node that would get each of the services if their owner
+// failed. It is 0 for a service that no other node may run.
+func (hs *Successors) PlanSuccessors(owner cluster.NodeID, records []*Record) map[string]cluster.NodeID {
+	services := make([]scheduler.Service, len(records))
+	for i, r := range records {
+		services[i] = hs.placer.configured(r, assumptions{lost: owner, asSuccessor: true})
+		services[i].Successor = r.Successor
+	}
+	successors := make(map[string]cluster.NodeID, len(records))
+	for _, placement := range scheduler.Plan(hs.placer.schedulerNodesWithout(owner), services, hs.running()) {
+		successors[placement.Service] = placement.Node
+	}
+	hs.spareCapacity(records, successors)
+	return successors
+}
+
+// spareCapacity takes the successors out of a plan whose reservations could keep another service down. While a service
+// is stopping or has lost its owner, nothing new is reserved. While a stopped one would fit without them, nothing is.
+func (hs *Successors) spareCapacity(records []*Record, successors map[string]cluster.NodeID) {
+	users := hs.dependents(capacitySubject)
+	awaited := slices.ContainsFunc(users, func(r *Record) bool { return hs.OwnerLost(r) || r.Task == record.TaskStop })
+	starved := slices.ContainsFunc(users, hs.needsReservedRoom)
+	for _, r := range records {
+		if len(hs.PolicyOf(r).Uses) > 0 && (starved || awaited && successors[r.Name] != r.Successor) {
+			successors[r.Name] = 0
+		}
+	}
+}
+
+// needsReservedRoom reports whether a service is stopped, and could start if successors reserved no capacity. A stopped
+// copy may be a spare one, and does not count.
+func (hs *Successors) needsReservedRoom(r *Record) bool {
+	return r.State == api.ServiceStopped && r.MayStart() && hs.fitsUnreserved(r)
+}
+
+// mayGetRoom reports whether a request to start a service waits until the successors have given up their reservations.
+// Members of version 8 refuse such a request.
+func (hs *Successors) mayGetRoom(r *Record) bool {
+	return hs.Version >= 9 && !hs.Locked && len(hs.PolicyOf(r).Uses) > 0 && hs.fitsUnreserved(r)
+}
+
+// fitsUnreserved reports whether some node could start a service if successors reserved no capacity.
+func (hs *Successors) fitsUnreserved(r *Record) bool {
+	if hs.PolicyOf(r).InstanceOf != "" || !hs.placer.constraints.DependencyMet(r) {
+		return false
+	}
+	service := hs.placer.configured(r, assumptions{unreserved: true})
+	return scheduler.Place(hs.placer.schedulerNodes(), service, hs.running()).Node != 0
+}
+
+// MayTakeOver reports whether a successor may start a service now. takingOver tells which other
+// services it has begun to take over: the state does not know of those yet. successor may be nil.
+func (hs *Successors) MayTakeOver(r *Record, successor *Node, takingOver func(service string) bool) bool {
+	if successor == nil {
+		return false
+	}
+	running := scheduler.Running{successor.ID: hs.running()[successor.ID]}
+	if hs.Policy.anyExclusive() { // otherwise the load refuses nobody, and this look at all services is saved
+		for _, o := range hs.OrderedRecords() {
+			if takingOver(o.Name) {
+				running.Add(scheduler.Service{Owner: successor.ID, Exclusive: hs.PolicyOf(o).Exclusive})
+			}
+		}
+	}
+	service := hs.placer.configured(r, assumptions{lost: r.Owner, asSuccessor: true})
+	return scheduler.Place([]scheduler.Node{hs.schedulerNode(successor)}, service, running).Node != 0
+}
+
+func (p *Policy) anyExclusive() bool {
+	for i := range p.Services {
+		if p.Services[i].Exclusive > 0 {
+			return true
+		}
+	}
+	return false
+}
