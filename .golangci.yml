@@ -1,4 +1,4 @@
-# "make check CHECKS=lint" runs this for Linux, for AIX and for tools. The import rules are in deps_test.go.
+# "make check CHECKS=lint" runs this for Linux, for AIX and for tools. The import rules are in internal/sourcelint.
 version: "2"
 run:
   build-tags: [system, browser, lab]

@@ -282,7 +282,7 @@ KERNEL_MODULES := af_iucv,vsock_loopback,loop,softdog,veth,bridge,macvlan,bondin
 KERNEL_PACKAGES := busybox-static,lvm2,nfs-kernel-server,mount,iproute2,util-linux,coreutils
 # The packages that need the guest's kernel, or whose formats depend on the byte order.
 # With all tests the guest needs 20 minutes, so test-long runs those.
-KERNEL_TESTS ?= ./ ./platform/... ./applets/mkqdisk ./internal/quorumdisk/qdiskd/qdiskdhost \
+KERNEL_TESTS ?= ./ ./applets/internal/scripttest ./platform/... ./applets/mkqdisk ./internal/quorumdisk/qdiskd/qdiskdhost \
 	$(addprefix ./internal/,services/agents/... services/catalog services/executor quorumdisk sim/disksim hypervisor/zvm/smapi cluster/codec)
 KERNEL_SKIP  ?= ^Test(Integration)?Scripts$$|^TestFS_
 test-kernel: tools ## a stage of nightly: tests as s390x on Debian's s390x kernel, under emulation

@@ -116,7 +116,7 @@ func TestDemo(t *testing.T) {
 	}
 }
 
-// TestReadme: the README fits on two screens. The root package's TestReadme_FenceAgent runs its example.
+// TestReadme: the README fits on two screens. TestReadme_FenceAgent runs its example.
 func TestReadme(t *testing.T) {
 	atTop(t)
 	const maxLines = 60

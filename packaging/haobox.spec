@@ -58,7 +58,7 @@ AutoReqProv: no
 # Older versions of that package have the binary.
 Conflicts: haobox < %{version}
 Provides: bundled(golang) = %{go_version}
-# BEGIN: written by go test -run TestDeps_Licences -update .
+# BEGIN: written by go test -run TestDeps_Licences ./internal/sourcelint -update
 License: Apache-2.0 AND BSD-2-Clause AND BSD-3-Clause AND ISC AND MIT
 Provides: bundled(golang(github.com/antchfx/xpath)) = 1.3.9
 Provides: bundled(golang(github.com/aymanbagabas/go-udiff)) = 0.4.2

@@ -2,7 +2,7 @@
 // answers to every applet's name, so that scripts in testdata/*.txtar call
 // fence_zvm, clustat, ... as if they were installed (testscript of
 // github.com/rogpeppe/go-internal). It knows no applet itself; the table is
-// handed in by the root package.
+// handed in by the test.
 //
 // For tests that need no process of their own, call the applet's Run with a
 // platformtest.Env.
@@ -36,8 +36,8 @@ func Main(m *testing.M, names []string, run func() int) {
 }
 
 // Scripts runs every testscript of the folder dir (*.txtar) as a subtest, with
-// the commands of Main in PATH and the folder packaging as $PACKAGING. update
-// rewrites what "cmp" compares with.
+// the commands of Main in PATH and the folder packaging as $PACKAGING. dir is the
+// folder testdata at the top, or one in it. update rewrites what "cmp" compares with.
 //
 // Beside the standard conditions there are [guest], true in a virtual machine of
 // tools/vm; [file:PATH], true if that exists; and [kernel:NAME], true if the kernel
@@ -74,7 +74,8 @@ func SymlinkScripts(t *testing.T, dir string, names []string) {
 func scriptParams(t *testing.T, dir string, update bool) testscript.Params {
 	t.Helper()
 	platformtest.Contain()
-	packaging, err := filepath.Abs("packaging")
+	top, _, _ := strings.Cut(dir, "testdata")
+	packaging, err := filepath.Abs(top + "packaging")
 	if err != nil {
 		t.Fatal(err)
 	}

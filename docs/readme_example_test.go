@@ -1,4 +1,4 @@
-package main
+package docs_test
 
 import (
 	"bufio"
@@ -9,15 +9,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/internal/util/cmdtest"
 )
 
 // TestReadme_FenceAgent types the README's first example into a shell, and expects the output that it shows.
 // The simulator listens on a free port instead of the one in the README.
 func TestReadme_FenceAgent(t *testing.T) {
 	t.Parallel()
-	platformtest.Contain()
-	readme, err := os.ReadFile("README.md")
+	readme, err := os.ReadFile("../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,14 +24,7 @@ func TestReadme_FenceAgent(t *testing.T) {
 	if len(steps) != 3 {
 		t.Fatalf("README.md has %d commands after a $, want the simulator, the symlink and the agent", len(steps))
 	}
-	binary, err := exec.LookPath("haobox")
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	if err := os.Symlink(binary, filepath.Join(dir, "haobox")); err != nil {
-		t.Fatal(err)
-	}
+	dir := filepath.Dir(cmdtest.Build(t))
 	shell := func(command string) *exec.Cmd {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", command)
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "SMAPID_INSTANT=1")

@@ -1,6 +1,6 @@
 //go:build linux && system
 
-package main
+package scripttest
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-package main
+package sourcelint
 
 import (
 	"bytes"
@@ -171,6 +171,8 @@ type listed struct {
 	Standard   bool
 	Imports    []string
 	CgoFiles   []string
+	Dir        string
+	GoFiles    []string
 	Module     *struct{ Path, Version, Dir string }
 	Error      *struct{ Err string }
 }
@@ -179,7 +181,9 @@ type listed struct {
 func list(t *testing.T, goos, goarch, pattern string) map[string]*listed {
 	t.Helper()
 	testskip.IfForeign(t, "needs the go command, and says the same of this code on any machine")
-	cmd := exec.Command("go", "list", "-deps", "-json=ImportPath,Standard,Imports,CgoFiles,Module,Error", pattern)
+	const fields = "ImportPath,Standard,Imports,CgoFiles,Dir,GoFiles,Module,Error"
+	cmd := exec.Command("go", "list", "-deps", "-json="+fields, pattern)
+	cmd.Dir = top
 	cmd.Env = append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch, "CGO_ENABLED=0")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -187,6 +191,7 @@ func list(t *testing.T, goos, goarch, pattern string) map[string]*listed {
 	if err != nil {
 		t.Fatalf("go list for %s/%s: %v\n%s", goos, goarch, err, stderr.String())
 	}
+	dependOn(t, top, "go.mod")
 	all := map[string]*listed{}
 	for dec := json.NewDecoder(bytes.NewReader(out)); ; {
 		var p listed
@@ -196,6 +201,20 @@ func list(t *testing.T, goos, goarch, pattern string) map[string]*listed {
 			t.Fatalf("read go list's answer: %v", err)
 		}
 		all[p.ImportPath] = &p
+		if ours(p.ImportPath) {
+			dependOn(t, p.Dir, append(p.GoFiles, ".")...)
+		}
+	}
+}
+
+// dependOn looks at files that only a child process reads. The go command notes that, and would otherwise report a
+// cached pass after they have changed.
+func dependOn(t *testing.T, dir string, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 
@@ -371,21 +390,23 @@ func TestDeps_List(t *testing.T) {
 	}
 	slices.SortFunc(lines, func(a, b string) int { return strings.Compare(a[11:], b[11:]) })
 	got := "# Packages of other modules in the binary, and the systems that have them.\n" +
-		"# go test -run TestDeps_List -update . rewrites this file.\n" + strings.Join(lines, "")
-	const name = "docs/deps.txt"
-	goldentest.Compare(t, name, got)
+		"# go test -run TestDeps_List ./internal/sourcelint -update rewrites this file.\n" + strings.Join(lines, "")
+	goldentest.Compare(t, top+"docs/deps.txt", got)
 }
 
 // TestDeps_Subjects checks that each folder of internal has a floor, and a row in docs/architecture.md.
 func TestDeps_Subjects(t *testing.T) {
 	t.Parallel()
-	folders, err := os.ReadDir("internal")
-	page, pageErr := os.ReadFile("docs/architecture.md")
+	folders, err := fs.ReadDir(tree, "internal")
+	page, pageErr := fs.ReadFile(tree, "docs/architecture.md")
 	if err := errors.Join(err, pageErr); err != nil {
 		t.Fatal(err)
 	}
 	var names []string
 	for _, f := range folders {
+		if f.Name() == "sourcelint" { // It has only tests, and is no subject.
+			continue
+		}
 		names = append(names, f.Name())
 		if !bytes.Contains(page, []byte("| [`"+f.Name()+"`](../internal/"+f.Name()+") |")) {
 			t.Errorf("docs/architecture.md has no row for %s", f.Name())
@@ -488,6 +509,7 @@ func sourceFaults(fset *token.FileSet, name string, source any) (faults []string
 			fault = "this names a fence agent: ask config.FenceAgentNamed, or the agent's driver"
 		}
 		fault = cmp.Or(fault, proseFault(name, n), reservedCall(name, n), environmentFault(name, n))
+		// fault = cmp.Or(fault, effectAfterError(n))
 		if fault != "" {
 			faults = append(faults, fmt.Sprintf("%s: %s", fset.Position(n.Pos()), fault))
 		}
@@ -499,14 +521,18 @@ func sourceFaults(fset *token.FileSet, name string, source any) (faults []string
 func TestDeps_Sources(t *testing.T) {
 	t.Parallel()
 	fset, seen := token.NewFileSet(), 0
-	for _, top := range []string{"applets", "internal", "platform"} {
-		err := filepath.WalkDir(top, func(name string, _ fs.DirEntry, err error) error {
+	for _, folder := range []string{"applets", "internal", "platform"} {
+		err := fs.WalkDir(tree, folder, func(name string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") ||
 				matches(full(filepath.Dir(name)), support) {
 				return err
 			}
 			seen++
-			faults, err := sourceFaults(fset, name, nil)
+			text, err := fs.ReadFile(tree, name)
+			if err != nil {
+				return err
+			}
+			faults, err := sourceFaults(fset, name, text)
 			for _, fault := range faults {
 				t.Error(fault)
 			}
@@ -619,7 +645,7 @@ func TestDeps_Licences(t *testing.T) {
 			t.Errorf("%s has no licence in %s", module, modules[module])
 		}
 	}
-	own, err := os.ReadFile("LICENSE")
+	own, err := fs.ReadFile(tree, "LICENSE")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -633,7 +659,7 @@ func TestDeps_Licences(t *testing.T) {
 		out += "\n" + strings.Repeat("=", 80) + "\n" + strings.Join(users[text], "\n") + "\n" +
 			strings.Repeat("-", 80) + "\n\n" + strings.TrimSpace(text) + "\n"
 	}
-	goldentest.Compare(t, "packaging/copyright", out)
+	goldentest.Compare(t, top+"packaging/copyright", out)
 	compareSpec(t, slices.Sorted(maps.Keys(kinds)), versions)
 }
 
@@ -659,7 +685,7 @@ func licenceKind(t *testing.T, module, text string) string {
 // compareSpec checks the part of the spec file that names the binary's licences and its modules with their versions.
 func compareSpec(t *testing.T, licences []string, versions map[string]string) {
 	t.Helper()
-	const file, begin, end = "packaging/haobox.spec", "-run TestDeps_Licences -update .\n", "# END\n"
+	const file, begin, end = top + "packaging/haobox.spec", "./internal/sourcelint -update\n", "# END\n"
 	spec, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -688,7 +714,7 @@ func TestKsysBuildsForAIX(t *testing.T) {
 		goos, arch, _ := strings.Cut(target, "/")
 		env := append(os.Environ(), "GOOS="+goos, "GOARCH="+arch, "CGO_ENABLED=0")
 		list := exec.Command("go", append([]string{"list", "-deps"}, packages...)...)
-		list.Env = env
+		list.Dir, list.Env = top, env
 		out, err := list.Output()
 		if err != nil {
 			t.Fatalf("%s: %v", target, err)

@@ -1,6 +1,6 @@
 //go:build linux && system
 
-package main
+package scripttest
 
 import (
 	"testing"
@@ -12,5 +12,5 @@ import (
 // TestSystemScripts runs the scripts that need a kernel feature or somebody else's program.
 func TestSystemScripts(t *testing.T) {
 	t.Parallel()
-	cmdtest.Scripts(t, "testdata/system", goldentest.Updating())
+	cmdtest.Scripts(t, testdata+"system", goldentest.Updating())
 }

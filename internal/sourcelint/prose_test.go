@@ -1,4 +1,4 @@
-package main
+package sourcelint
 
 import (
 	"go/ast"

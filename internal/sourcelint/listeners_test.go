@@ -1,8 +1,7 @@
-package main
+package sourcelint
 
 import (
 	"io/fs"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -77,7 +76,7 @@ func TestListeners(t *testing.T) {
 		if err != nil || e.IsDir() || !strings.HasSuffix(file, ".go") && !strings.HasSuffix(file, ".socket") {
 			return err
 		}
-		text, err := os.ReadFile(file)
+		text, err := fs.ReadFile(tree, file)
 		if strings.HasSuffix(file, "_test.go") {
 			for _, m := range testFunc.FindAllSubmatch(text, -1) {
 				tests[string(m[1])] = true
@@ -89,8 +88,8 @@ func TestListeners(t *testing.T) {
 		}
 		return err
 	}
-	for _, top := range []string{"applets", "internal", "platform", "packaging", "listeners_test.go"} {
-		if err := filepath.WalkDir(top, read); err != nil {
+	for _, folder := range []string{"applets", "internal", "platform", "packaging"} {
+		if err := fs.WalkDir(tree, folder, read); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -108,12 +107,12 @@ func TestListeners(t *testing.T) {
 // TestListeners_SocketUnits: only its owner can open a unix socket that systemd makes for us.
 func TestListeners_SocketUnits(t *testing.T) {
 	t.Parallel()
-	units, err := filepath.Glob("packaging/*.socket")
+	units, err := fs.Glob(tree, "packaging/*.socket")
 	if err != nil || len(units) == 0 {
 		t.Fatalf("no socket units: %v", err)
 	}
 	for _, unit := range units {
-		text, err := os.ReadFile(unit)
+		text, err := fs.ReadFile(tree, unit)
 		if err != nil || strings.Contains(string(text), "\nListenStream=/") &&
 			!strings.Contains(string(text), "\nSocketMode=0600\n") {
 			t.Errorf("%s lacks SocketMode=0600: %v", unit, err)

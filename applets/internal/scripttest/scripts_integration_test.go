@@ -1,6 +1,6 @@
 //go:build linux && (integration || system)
 
-package main
+package scripttest
 
 import (
 	"testing"
@@ -12,5 +12,5 @@ import (
 // TestIntegrationScripts runs the scripts that start daemons, or the many processes of a simulated AIX.
 func TestIntegrationScripts(t *testing.T) {
 	t.Parallel()
-	cmdtest.Scripts(t, "testdata/integration", goldentest.Updating())
+	cmdtest.Scripts(t, testdata+"integration", goldentest.Updating())
 }
