@@ -79,7 +79,7 @@ func registeredRoutes(t *testing.T, folder string) (patterns []string) {
 func calledRoutes(t *testing.T) map[route]string {
 	called := map[route]string{}
 	for method := range reflect.TypeFor[api.Client]().Methods() {
-		if slices.Contains([]string{"WithLimit", "Raw", "Disarm"}, method.Name) {
+		if slices.Contains([]string{"WithLimit", "Raw", "SetMaintenance"}, method.Name) {
 			continue
 		}
 		var routes []route

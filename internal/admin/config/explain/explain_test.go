@@ -43,13 +43,13 @@ func asSVG(p *explain.Page, b *bytes.Buffer) error  { return p.SVG(b) }
 // The manual's cluster is explained in docs, as text and as a picture.
 func TestExample(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../../conf/cluster.conf.example")
+	text, err := os.ReadFile("../../../../conf/cluster.conf.example")
 	if err != nil {
 		t.Fatal(err)
 	}
 	p := page(t, "cluster.conf", text)
-	goldentest.Compare(t, "../../../docs/explain.txt", render(t, p, asText))
-	goldentest.Compare(t, "../../../docs/explain.svg", render(t, p, asSVG))
+	goldentest.Compare(t, "../../../../docs/explain.txt", render(t, p, asText))
+	goldentest.Compare(t, "../../../../docs/explain.svg", render(t, p, asSVG))
 	goldentest.Compare(t, "testdata/example.json", render(t, p, asJSON))
 }
 
