@@ -192,12 +192,16 @@ func (c Commands) Leader(ctx context.Context, limit time.Duration, self Identity
 	}
 	// A missing or failing lsrpdomain, or one that lists nothing, says nothing.
 	o, err = c.Run(ctx, limit, "lsrpdomain")
-	domains := ParseDomains(o.Stdout)
-	online := func(d Domain) bool { return d.OpState == "Online" }
-	if err == nil && o.Code == 0 && len(domains) > 0 && !slices.ContainsFunc(domains, online) {
+	answered := err == nil && o.Code == 0
+	if answered && allOffline(ParseDomains(o.Stdout)) {
 		return Leader{Name: name, Why: domainNotOnline}
 	}
 	return Leader{Where: LeaderLocal, Name: name}
+}
+
+// allOffline reports whether there are peer domains, and none of them is online.
+func allOffline(domains []Domain) bool {
+	return len(domains) > 0 && !slices.ContainsFunc(domains, func(d Domain) bool { return d.OpState == "Online" })
 }
 
 // oneWord is the last part of an error without blanks.

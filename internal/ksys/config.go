@@ -188,7 +188,8 @@ func (c *Config) setLocation(key, value string) error {
 
 func setCount(to *int, value string, low, high int) error {
 	n, err := strconv.Atoi(value)
-	if err != nil || n < low || n > high {
+	inRange := n >= low && n <= high
+	if err != nil || !inRange {
 		return fmt.Errorf("must be a number from %d to %d", low, high)
 	}
 	*to = n
@@ -197,7 +198,8 @@ func setCount(to *int, value string, low, high int) error {
 
 func setSeconds(to *time.Duration, value string, low, high int) error {
 	n, err := strconv.Atoi(value)
-	if err != nil || n < low || n > high {
+	inRange := n >= low && n <= high
+	if err != nil || !inRange {
 		return fmt.Errorf("must be a number of seconds from %d to %d", low, high)
 	}
 	*to = time.Duration(n) * time.Second

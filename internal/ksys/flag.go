@@ -68,7 +68,11 @@ func ParseFlag(data []byte, changed time.Time) (f Flag, ok bool) {
 	pid, badPID := strconv.Atoi(values["pid"])
 	f = Flag{Node: values["node"], State: FlagState(values["state"]), Created: created, Boot: values["boot"], PID: pid}
 	knownState := slices.Contains([]FlagState{FlagRequested, FlagStarted, FlagRejected, FlagFailed}, f.State)
-	return f, knownState && f.Node != "" && f.Boot != "" && badTime == nil && badPID == nil
+	if badTime != nil || badPID != nil {
+		return f, false
+	}
+	hasOrigin := f.Node != "" && f.Boot != ""
+	return f, knownState && hasOrigin
 }
 
 // FlagVerdict is the startup monitor's judgement of a flag file.
@@ -99,12 +103,13 @@ func JudgeFlag(
 ) (v FlagVerdict, s FlagState, why string) {
 	f, ok := ParseFlag(data, changed)
 	age := now.Sub(f.Created)
+	bootsAreKnown := f.Boot != "" && f.Boot != "-" && boot != "-"
 	switch {
 	case !ok:
 		return FlagStale, "", "incomplete"
 	case f.Node != "" && !SameHost(f.Node, node):
 		return FlagStale, f.State, "of node " + f.Node
-	case f.Boot != "" && f.Boot != "-" && boot != "-" && f.Boot != boot:
+	case bootsAreKnown && f.Boot != boot:
 		return FlagStale, f.State, "from another boot"
 	case age > maxAge:
 		return FlagStale, f.State, fmt.Sprintf("%.0f s old", age.Seconds())

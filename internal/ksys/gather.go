@@ -50,7 +50,7 @@ func (g *Gatherer) Report(ctx context.Context, preconfig bool) (r Report, instal
 	flag := g.Flag(ctx)
 	o.Flag, o.FlagKnown = flag.Verdict, flag.Err == nil
 	installed = g.askCluster(ctx, &o)
-	// Without an answer the judge matches nodes and hosts by their names.
+	// Without an answer, Judge matches nodes and hosts by their names.
 	o.Members, _ = AskMembers(func(argv ...string) (Output, error) { return g.ask(ctx, argv...) })
 	if !g.Local {
 		for _, m := range o.Members {

@@ -60,12 +60,14 @@ func (q *Silence) add(now time.Time, activity uint32, slow bool) {
 		return
 	}
 	q.Counted = now.Unix()
-	if activity == 0 || q.Checks > 0 && activity != q.Activity {
+	worked := q.Checks > 0 && activity != q.Activity
+	if activity == 0 || worked {
 		q.Idle, q.Busy = 0, true
 	}
 	q.Checks++
 	q.Idle++
-	q.Activity, q.Busy = activity, q.Busy || slow
+	q.Activity = activity
+	q.Busy = q.Busy || slow
 }
 
 // hung reports whether the silence has lasted too long.
@@ -139,13 +141,16 @@ func (c Commands) Activity(ctx context.Context, limit time.Duration, pid int) ui
 	times, children := map[string]string{}, map[string][]string{}
 	for line := range strings.Lines(o.Stdout) {
 		if f := strings.Fields(line); len(f) == 3 {
-			times[f[0]], children[f[1]] = f[2], append(children[f[1]], f[0])
+			process, parent, used := f[0], f[1], f[2]
+			times[process] = used
+			children[parent] = append(children[parent], process)
 		}
 	}
 	var rows []string
 	for queue := []string{strconv.Itoa(pid)}; len(queue) > 0; queue = queue[1:] {
 		if p := queue[0]; times[p] != "" {
-			rows, queue = append(rows, p+" "+times[p]), append(queue, children[p]...)
+			rows = append(rows, p+" "+times[p])
+			queue = append(queue, children[p]...)
 			delete(times, p) // A reused PID could make a cycle.
 		}
 	}

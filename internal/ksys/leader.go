@@ -21,11 +21,11 @@ type Identity struct {
 func NodeNames(configured, host string) []string {
 	var out []string
 	for _, n := range []string{configured, host, FirstLabel(host)} {
-		if n != "" && (len(out) == 0 || out[len(out)-1] != n) {
+		if n != "" {
 			out = append(out, n)
 		}
 	}
-	return out
+	return slices.Compact(out)
 }
 
 // Is reports whether the name and RSCT id are this node's. When both ids are
@@ -47,9 +47,12 @@ func SameHost(a, b string) bool {
 	if strings.EqualFold(a, b) {
 		return true
 	}
-	la, da, _ := strings.Cut(a, ".")
-	lb, db, _ := strings.Cut(b, ".")
-	return (da == "" || db == "") && strings.EqualFold(la, lb)
+	labelA, domainA, _ := strings.Cut(a, ".")
+	labelB, domainB, _ := strings.Cut(b, ".")
+	if domainA != "" && domainB != "" {
+		return false
+	}
+	return strings.EqualFold(labelA, labelB)
 }
 
 // FirstLabel is a host name without its domain.

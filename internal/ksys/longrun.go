@@ -70,8 +70,9 @@ func (m *monitor) check(ctx context.Context) error {
 		case m.leader.Where == LeaderLocal && d.State == DaemonActive:
 			return m.probe(ctx, d)
 		}
-		// A command that is not installed does not appear within seconds.
-		if d.Missing && m.leader.Missing || tries == longrunRetries || m.timeLeft() <= longrunReserve {
+		notInstalled := d.Missing && m.leader.Missing // That does not change within seconds.
+		mayRetry := tries != longrunRetries && m.timeLeft() > longrunReserve
+		if notInstalled || !mayRetry {
 			return m.finishUnknown(ctx, d)
 		}
 		if err := m.sleep(ctx, longrunRetry); err != nil {
@@ -91,8 +92,11 @@ func (m *monitor) finishUnknown(ctx context.Context, d Daemon) error {
 	if d.Missing {
 		return m.finish(ExitMissing, "FAIL", "")
 	}
+	if m.reportOnly || !m.noOtherLeader(ctx) {
+		return m.finish(LongrunUnknown, "FAIL", "")
+	}
 	// The stop script fails if the daemon's state is unknown, so PowerHA could not restart it then.
-	if !m.reportOnly && m.noOtherLeader(ctx) && (d.State == DaemonUnknown || !m.powerHARestarts(ctx)) {
+	if d.State == DaemonUnknown || !m.powerHARestarts(ctx) {
 		return m.finish(ExitOK, "WARN", "other-leader=none")
 	}
 	return m.finish(LongrunUnknown, "FAIL", "")
@@ -102,7 +106,9 @@ func (m *monitor) finishUnknown(ctx context.Context, d Daemon) error {
 func (m *monitor) finish(code int, verdict, detail string) error {
 	now := m.now()
 	since := now.Sub(time.Unix(m.state.Logged, 0))
-	quiet := verdict == "OK" && m.state.Verdict == verdict && since >= 0 && since < logEvery
+	repeatedSuccess := verdict == "OK" && m.state.Verdict == verdict
+	loggedLately := since >= 0 && since < logEvery
+	quiet := repeatedSuccess && loggedLately
 	if !quiet {
 		m.state.Verdict, m.state.Logged = verdict, now.Unix()
 	}
@@ -110,7 +116,8 @@ func (m *monitor) finish(code int, verdict, detail string) error {
 	case "OK":
 		m.state.Starts = 0
 		if m.state.Good < stableChecks && !tooSoon(now, m.state.GoodAt) {
-			m.state.Good, m.state.GoodAt = m.state.Good+1, now.Unix()
+			m.state.Good++
+			m.state.GoodAt = now.Unix()
 		}
 	case "FAIL":
 		m.state.Good = 0

@@ -24,7 +24,7 @@ func ParseDaemon(text string) Daemon {
 			continue
 		}
 		d := Daemon{State: DaemonState(f[len(f)-1])}
-		if d.State != DaemonActive && d.State != DaemonDown && d.State != DaemonStopping {
+		if !slices.Contains([]DaemonState{DaemonActive, DaemonDown, DaemonStopping}, d.State) {
 			continue
 		}
 		if pid, err := strconv.Atoi(f[len(f)-2]); err == nil && pid > 0 {
@@ -52,7 +52,7 @@ func ParseLeader(text string) (name string, id uint64, err error) {
 		if parts := strings.Split(fields[0], ":"); len(parts) > 1 {
 			name = strings.TrimSpace(parts[1])
 		}
-		if name == "" || name[0] == '<' || strings.EqualFold(name, "none") || strings.Trim(name, "-") == "" {
+		if isPlaceholder(name) {
 			return "", 0, errNoLeader
 		}
 		if len(fields) > 1 {
@@ -67,6 +67,11 @@ func ParseLeader(text string) (name string, id uint64, err error) {
 		return "", 0, errNoLeader
 	}
 	return "", 0, errGarbled
+}
+
+// isPlaceholder reports whether a leader's name stands for none: it is empty, dashes, "none", or begins with "<".
+func isPlaceholder(name string) bool {
+	return strings.Trim(name, "-") == "" || strings.HasPrefix(name, "<") || strings.EqualFold(name, "none")
 }
 
 // hasWord is grep -w: no letter, digit or underscore stands beside the word.
@@ -90,7 +95,7 @@ func ParseDomains(text string) []Domain {
 	header := false
 	for line := range strings.Lines(text) {
 		f := strings.Fields(line)
-		if len(f) >= 2 && f[0] == "Name" && f[1] == "OpState" {
+		if len(f) >= 2 && slices.Equal(f[:2], []string{"Name", "OpState"}) {
 			header = true
 			continue
 		}

@@ -57,8 +57,9 @@ func ParseGroups(text string) []GroupState {
 			continue
 		}
 		node, _, _ := strings.Cut(f[2], "@") // a site may follow
-		// A message has a blank after its colon.
-		if slices.Contains([]string{f[0], f[1], node}, "") || f[1][0] == ' ' || strings.Contains(f[0]+node, " ") {
+		// A message has a blank after its colon, or in its first words.
+		isMessage := strings.HasPrefix(f[1], " ") || strings.Contains(f[0]+node, " ")
+		if isMessage || slices.Contains([]string{f[0], f[1], node}, "") {
 			continue
 		}
 		out = append(out, GroupState{f[0], f[1], node})
@@ -86,7 +87,12 @@ func ParseAttributes(text string) []Attribute {
 	var out []Attribute
 	for line := range strings.Lines(text) {
 		k, v, ok := strings.Cut(strings.TrimSpace(line), "=")
-		if !ok || k == "" || strings.ContainsAny(k, " \t\"") || len(v) < 2 || v[0] != '"' || v[len(v)-1] != '"' {
+		isKey := k != "" && !strings.ContainsAny(k, " \t\"")
+		if !ok || !isKey {
+			continue
+		}
+		quoted := strings.HasPrefix(v, `"`) && strings.HasSuffix(v, `"`)
+		if !quoted || len(v) < 2 {
 			continue
 		}
 		out = append(out, Attribute{k, v[1 : len(v)-1]})

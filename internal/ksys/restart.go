@@ -25,9 +25,15 @@ func (m *monitor) daemonFailed(ctx context.Context, d Daemon, code int) error {
 	if m.state.Silence.Cancelled {
 		code = LongrunProbe
 	}
-	gone := d.State == DaemonDown || d.State == DaemonAbsent
+	if m.reportOnly {
+		return m.finish(code, "FAIL", "")
+	}
 	unknown := m.state.Unknown > m.Config.UnknownTolerance
-	if m.reportOnly || unknown && !m.noOtherLeader(ctx) || gone && m.powerHARestarts(ctx) {
+	if unknown && !m.noOtherLeader(ctx) { // Another node may be the leader, and take the group.
+		return m.finish(code, "FAIL", "")
+	}
+	gone := d.State == DaemonDown || d.State == DaemonAbsent
+	if gone && m.powerHARestarts(ctx) {
 		return m.finish(code, "FAIL", "")
 	}
 

@@ -187,7 +187,9 @@ func (s *Script) startDaemon(ctx context.Context, d Daemon) (pid int, err error)
 		pid, active = d.PID, began
 	}
 	for starts := 0; ; {
-		down := d.State == DaemonDown && (starts == 0 || !active.IsZero() || s.now().Sub(asked) >= activeGrace)
+		// Right after a start, SRC may still call the daemon inoperative.
+		comingUp := starts > 0 && active.IsZero() && s.now().Sub(asked) < activeGrace
+		down := d.State == DaemonDown && !comingUp
 		switch {
 		case d.State == DaemonAbsent:
 			return 0, s.exitFailed(StartAbsent, "vmr=absent")
@@ -214,7 +216,8 @@ func (s *Script) startDaemon(ctx context.Context, d Daemon) (pid int, err error)
 			return 0, err
 		}
 		d = s.Commands.Daemon(ctx, s.limit(QueryLimit))
-		if d.State == DaemonActive && (active.IsZero() || d.PID != pid) {
+		isNewProcess := active.IsZero() || d.PID != pid
+		if d.State == DaemonActive && isNewProcess {
 			pid, active = d.PID, s.now()
 		}
 	}

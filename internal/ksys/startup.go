@@ -21,10 +21,11 @@ func (s *Script) startup(ctx context.Context) error {
 	created := &exitError{code: StartupCreated, verdict: "REQUEST", text: "flag=created"}
 	for range flagRounds {
 		flag := s.Flag(ctx)
+		satisfiesPolicy := s.Config.Policy != PolicyStrict || flag.State == FlagStarted
 		switch {
 		case flag.Err != nil:
 			return s.stateDirUnusable(flag.Err)
-		case flag.Verdict == FlagFresh && (s.Config.Policy != PolicyStrict || flag.State == FlagStarted):
+		case flag.Verdict == FlagFresh && satisfiesPolicy:
 			return &exitError{code: ExitOK, verdict: "OK", text: "flag=" + string(flag.State)}
 		case flag.Verdict == FlagFresh:
 			return &exitError{code: StartupNotStarted, verdict: "FAIL", text: "flag=" + string(flag.State)}

@@ -77,15 +77,15 @@ type Check struct {
 // checks run in this order, because later ones use the leader and the owner that earlier ones have found.
 var checks = []struct {
 	id, name string
-	run      func(*judge) Check
+	run      func(*checker) Check
 }{
-	{"C1", "cluster managers", (*judge).checkManagers},
-	{"C2", "group leader", (*judge).checkLeaders},
-	{"C3", "resource group", (*judge).checkGroup},
-	{"C4", "group on the leader", (*judge).checkGroupOnLeader},
-	{"C5", "KSYS daemons", (*judge).checkDaemons},
-	{"C6", "KSYS configuration", (*judge).checkKsys},
-	{"C7", "flag file", (*judge).checkFlag},
+	{"C1", "cluster managers", (*checker).checkManagers},
+	{"C2", "group leader", (*checker).checkLeaders},
+	{"C3", "resource group", (*checker).checkGroup},
+	{"C4", "group on the leader", (*checker).checkGroupOnLeader},
+	{"C5", "KSYS daemons", (*checker).checkDaemons},
+	{"C6", "KSYS configuration", (*checker).checkKsys},
+	{"C7", "flag file", (*checker).checkFlag},
 }
 
 // finding returns the result of a check with a single finding.
@@ -143,8 +143,8 @@ func (r Report) ExitCode() int {
 	return [...]int{HealthOK: 0, HealthWarn: 1, HealthFail: 2, HealthUnknown: 3}[r.Result]
 }
 
-// judge holds what several checks need.
-type judge struct {
+// checker holds what several checks need.
+type checker struct {
 	o         Observation
 	names     []string // of the nodes, as first labels, sorted
 	views     map[string]NodeView
@@ -158,8 +158,8 @@ type judge struct {
 }
 
 // nodeOf returns the name of the node that runs on a host.
-func (j *judge) nodeOf(host string) string {
-	for _, m := range j.o.Members {
+func (ck *checker) nodeOf(host string) string {
+	for _, m := range ck.o.Members {
 		if m.IsHost(host) {
 			return ShortName(m.Name)
 		}
@@ -168,19 +168,19 @@ func (j *judge) nodeOf(host string) string {
 }
 
 // missing reports whether a node would have answered if it were there.
-func (j *judge) missing(node string) bool {
-	_, answered := j.views[node]
-	return !answered && j.o.Reached && !j.unmatched
+func (ck *checker) missing(node string) bool {
+	_, answered := ck.views[node]
+	return !answered && ck.o.Reached && !ck.unmatched
 }
 
 // Judge makes a report of an observation. With preconfig a standby node
 // without an active daemon is a failure: KSYS must not be configured then.
 func Judge(o Observation, preconfig bool) Report {
-	j := judge{o: o, views: map[string]NodeView{}, states: map[string]string{}, preconfig: preconfig}
+	ck := checker{o: o, views: map[string]NodeView{}, states: map[string]string{}, preconfig: preconfig}
 	add := func(name string) string {
 		name = ShortName(name)
-		if name != "" && !slices.Contains(j.names, name) {
-			j.names = append(j.names, name)
+		if name != "" && !slices.Contains(ck.names, name) {
+			ck.names = append(ck.names, name)
 		}
 		return name
 	}
@@ -189,25 +189,25 @@ func Judge(o Observation, preconfig bool) Report {
 	}
 	for _, g := range o.Groups {
 		if g.Group == ResourceGroup {
-			j.states[add(g.Node)] = g.State
+			ck.states[add(g.Node)] = g.State
 		}
 	}
-	known := len(j.names)
+	known := len(ck.names)
 	for _, v := range o.Nodes {
-		j.views[add(j.nodeOf(v.Name))] = v
+		ck.views[add(ck.nodeOf(v.Name))] = v
 	}
-	j.unmatched = len(j.names) > known && len(j.names) > len(j.views)
-	slices.Sort(j.names)
+	ck.unmatched = len(ck.names) > known && len(ck.names) > len(ck.views)
+	slices.Sort(ck.names)
 	r := Report{Version: 1, Time: o.Time.UTC()}
 	for _, kind := range checks {
-		c := kind.run(&j)
+		c := kind.run(&ck)
 		c.ID, c.Name = kind.id, kind.name
 		r.Checks = append(r.Checks, c)
 		r.Result = max(r.Result, c.Result)
 	}
-	r.Cluster = j.cluster()
-	for _, n := range j.names {
-		r.Nodes = append(r.Nodes, j.node(n))
+	r.Cluster = ck.cluster()
+	for _, n := range ck.names {
+		r.Nodes = append(r.Nodes, ck.node(n))
 	}
 	return r
 }
@@ -219,20 +219,20 @@ func nilIfEmpty(s string) *string {
 	return &s
 }
 
-func (j *judge) cluster() ReportCluster {
+func (ck *checker) cluster() ReportCluster {
 	c := ReportCluster{
-		Name: nilIfEmpty(j.o.ClusterName), Type: nilIfEmpty(kind(j.o.ClusterType)), Leader: nilIfEmpty(j.leader),
+		Name: nilIfEmpty(ck.o.ClusterName), Type: nilIfEmpty(kind(ck.o.ClusterType)), Leader: nilIfEmpty(ck.leader),
 		RG: ReportGroup{Name: ResourceGroup},
 	}
-	for _, n := range j.names {
-		if s := j.states[n]; s != "" && s != "OFFLINE" {
+	for _, n := range ck.names {
+		if s := ck.states[n]; s != "" && s != "OFFLINE" {
 			c.RG.Node, c.RG.State = nilIfEmpty(n), nilIfEmpty(s)
 			if s == "ONLINE" {
 				break
 			}
 		}
 	}
-	if c.RG.State == nil && len(j.states) > 0 {
+	if c.RG.State == nil && len(ck.states) > 0 {
 		c.RG.State = nilIfEmpty("OFFLINE")
 	}
 	return c
@@ -249,10 +249,10 @@ func kind(t string) string {
 	return t
 }
 
-func (j *judge) node(name string) ReportNode {
-	v := j.views[name]
+func (ck *checker) node(name string) ReportNode {
+	v := ck.views[name]
 	n := ReportNode{
-		Name: name, FQDN: nilIfEmpty(v.Name), Manager: nilIfEmpty(v.Manager), RG: nilIfEmpty(j.states[name]),
+		Name: name, FQDN: nilIfEmpty(v.Name), Manager: nilIfEmpty(v.Manager), RG: nilIfEmpty(ck.states[name]),
 	}
 	if v.Daemon.State != DaemonUnknown {
 		n.VMR = nilIfEmpty(v.Daemon.State.String())
@@ -266,15 +266,15 @@ func (j *judge) node(name string) ReportNode {
 }
 
 // checkManagers checks that every cluster manager is stable.
-func (j *judge) checkManagers() Check {
+func (ck *checker) checkManagers() Check {
 	var c Check
-	if len(j.names) == 0 {
+	if len(ck.names) == 0 {
 		c.add(HealthUnknown, "no node is known")
 	}
-	for _, n := range j.names {
-		v, ok := j.views[n]
+	for _, n := range ck.names {
+		v, ok := ck.views[n]
 		switch {
-		case j.missing(n):
+		case ck.missing(n):
 			c.add(HealthFail, "%s does not answer", n)
 		case !ok || v.Manager == "":
 			c.add(HealthUnknown, "the state of %s is unknown", n)
@@ -288,26 +288,26 @@ func (j *judge) checkManagers() Check {
 }
 
 // checkLeaders checks that all nodes name one group leader.
-func (j *judge) checkLeaders() Check {
+func (ck *checker) checkLeaders() Check {
 	unknown := ""
-	for _, n := range j.names {
-		v := j.views[n]
-		if j.missing(n) {
+	for _, n := range ck.names {
+		v := ck.views[n]
+		if ck.missing(n) {
 			continue // checkManagers reports the missing node.
 		}
 		switch {
 		case v.Leader == "":
 			unknown = n
-		case j.leader == "":
-			j.leader = v.Leader
-		case !SameHost(j.leader, v.Leader):
-			other := j.leader
-			j.leader = ""
+		case ck.leader == "":
+			ck.leader = v.Leader
+		case !SameHost(ck.leader, v.Leader):
+			other := ck.leader
+			ck.leader = ""
 			return finding(HealthFail, "the peer domain is split: both %s and %s are leaders", other, v.Leader)
 		}
 	}
 	switch {
-	case j.leader == "":
+	case ck.leader == "":
 		return finding(HealthUnknown, "no node reports a group leader")
 	case unknown != "":
 		return finding(HealthUnknown, "%s reports no group leader", unknown)
@@ -316,16 +316,16 @@ func (j *judge) checkLeaders() Check {
 }
 
 // checkGroup checks that the resource group is online on exactly one node.
-func (j *judge) checkGroup() Check {
-	if !j.o.GroupsKnown {
+func (ck *checker) checkGroup() Check {
+	if !ck.o.GroupsKnown {
 		return finding(HealthUnknown, "clRGinfo does not answer")
 	}
-	if len(j.states) == 0 {
+	if len(ck.states) == 0 {
 		return finding(HealthFail, "%s is not defined", ResourceGroup)
 	}
 	var online, moving []string
-	for _, n := range j.names {
-		switch s := j.states[n]; {
+	for _, n := range ck.names {
+		switch s := ck.states[n]; {
 		case s == "ONLINE":
 			online = append(online, n)
 		case strings.Contains(s, "ERROR"):
@@ -342,37 +342,38 @@ func (j *judge) checkGroup() Check {
 	case len(online) == 0:
 		return finding(HealthFail, "not ONLINE on any node")
 	}
-	j.owner = online[0]
+	ck.owner = online[0]
 	return Check{}
 }
 
 // checkGroupOnLeader checks that the group is where the leader is.
-func (j *judge) checkGroupOnLeader() Check {
+func (ck *checker) checkGroupOnLeader() Check {
 	switch {
-	case j.leader == "" || j.owner == "":
+	case ck.leader == "" || ck.owner == "":
 		return finding(HealthUnknown, "the group leader or the owner of %s is unknown", ResourceGroup)
-	case j.nodeOf(j.leader) == j.owner:
+	case ck.nodeOf(ck.leader) == ck.owner:
 		return Check{}
-	case j.unmatched:
-		return finding(HealthUnknown, "clmgr does not report the host name of %s", j.owner)
+	case ck.unmatched:
+		return finding(HealthUnknown, "clmgr does not report the host name of %s", ck.owner)
 	}
-	return finding(HealthFail, "%s is on %s, but the group leader is %s", ResourceGroup, j.owner, j.nodeOf(j.leader))
+	return finding(HealthFail, "%s is on %s, but the group leader is %s",
+		ResourceGroup, ck.owner, ck.nodeOf(ck.leader))
 }
 
 // checkDaemons checks that the daemon is active everywhere, and answers.
-func (j *judge) checkDaemons() Check {
+func (ck *checker) checkDaemons() Check {
 	var c Check
-	if len(j.names) == 0 {
+	if len(ck.names) == 0 {
 		return finding(HealthUnknown, "no node is known")
 	}
-	for _, n := range j.names {
-		v := j.views[n]
+	for _, n := range ck.names {
+		v := ck.views[n]
 		ifDown := HealthWarn
-		if n == j.owner || j.preconfig {
+		if n == ck.owner || ck.preconfig {
 			ifDown = HealthFail
 		}
 		switch {
-		case j.missing(n):
+		case ck.missing(n):
 			c.add(ifDown, "%s does not answer", n)
 		case v.Daemon.State == DaemonUnknown:
 			c.add(HealthUnknown, "the state of %s is unknown", n)
@@ -388,33 +389,33 @@ func (j *judge) checkDaemons() Check {
 }
 
 // checkKsys checks that ksysmgr knows the cluster by its name and type.
-func (j *judge) checkKsys() Check {
+func (ck *checker) checkKsys() Check {
 	hint := "; see " + ConfigXML
-	switch k := j.o.Ksys; {
-	case j.o.KsysWhy == noCluster:
+	switch k := ck.o.Ksys; {
+	case ck.o.KsysWhy == noCluster:
 		return finding(HealthFail, "ksysmgr has no cluster%s", hint)
-	case j.o.KsysWhy != "":
-		return finding(HealthUnknown, "ksysmgr: %s", j.o.KsysWhy)
-	case j.o.ClusterName == "":
+	case ck.o.KsysWhy != "":
+		return finding(HealthUnknown, "ksysmgr: %s", ck.o.KsysWhy)
+	case ck.o.ClusterName == "":
 		return finding(HealthUnknown, "the name of the PowerHA cluster is unknown")
-	case k.Name != j.o.ClusterName:
-		return finding(HealthFail, "ksysmgr says %s, but PowerHA says %s%s", k.Name, j.o.ClusterName, hint)
-	case !strings.EqualFold(k.Type, kind(j.o.ClusterType)):
-		return finding(HealthFail, "ksysmgr says type %s, but PowerHA says %s%s", k.Type, kind(j.o.ClusterType), hint)
+	case k.Name != ck.o.ClusterName:
+		return finding(HealthFail, "ksysmgr says %s, but PowerHA says %s%s", k.Name, ck.o.ClusterName, hint)
+	case !strings.EqualFold(k.Type, kind(ck.o.ClusterType)):
+		return finding(HealthFail, "ksysmgr says type %s, but PowerHA says %s%s", k.Type, kind(ck.o.ClusterType), hint)
 	}
 	return Check{}
 }
 
 // checkFlag checks that there is no flag file on this node, unless it is acquiring.
-func (j *judge) checkFlag() Check {
-	state := j.states[j.nodeOf(j.o.Local)]
+func (ck *checker) checkFlag() Check {
+	state := ck.states[ck.nodeOf(ck.o.Local)]
 	switch {
-	case !j.o.FlagKnown:
+	case !ck.o.FlagKnown:
 		return finding(HealthUnknown, "cannot read the state directory")
-	case j.o.Flag == FlagAbsent, j.o.Flag == FlagFresh && state == "ACQUIRING":
+	case ck.o.Flag == FlagAbsent, ck.o.Flag == FlagFresh && state == "ACQUIRING":
 		return Check{}
 	}
-	return finding(HealthWarn, "%s flag file on %s", j.o.Flag, FirstLabel(j.o.Local))
+	return finding(HealthWarn, "%s flag file on %s", ck.o.Flag, FirstLabel(ck.o.Local))
 }
 
 // JSON is the report as one document with a line end.

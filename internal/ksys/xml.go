@@ -127,7 +127,8 @@ func locate(data []byte) (xmlValues, error) {
 	if err := wellFormed(data); err != nil {
 		return l.found, err
 	}
-	if l.clusters != 1 || !l.found.name.set || !l.found.state.set || !l.found.typ.set {
+	complete := l.found.name.set && l.found.state.set && l.found.typ.set
+	if l.clusters != 1 || !complete {
 		return l.found, ErrXMLUnknown
 	}
 	return l.found, nil

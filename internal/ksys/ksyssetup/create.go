@@ -70,7 +70,8 @@ func (r *creator) create() int {
 		return code
 	}
 	code := r.build()
-	if code == ExitStep && r.o.Rollback && r.ctx.Err() == nil {
+	wantsRollback := code == ExitStep && r.o.Rollback
+	if wantsRollback && r.ctx.Err() == nil {
 		r.rollback()
 	}
 	return code
@@ -129,10 +130,7 @@ func (r *creator) questions() bool {
 		r.print("User provided KSYS nodes to be part of PHA: " + strings.Join(o.Nodes, ",") + "\n\n")
 		return true
 	}
-	ok := r.list("Enter the ksys nodes separated by ',' for site1: ", &o.Site1.Nodes, 1) &&
-		r.disk("Enter repository disk for Site1: ", &o.Site1.Disk) &&
-		r.list("Enter the ksys nodes separated by ',' for site2: ", &o.Site2.Nodes, 1) &&
-		r.disk("Enter repository disk for Site2: ", &o.Site2.Disk)
+	ok := r.askSite(1, &o.Site1) && r.askSite(2, &o.Site2)
 	if !ok {
 		return false
 	}
@@ -145,6 +143,12 @@ func (r *creator) questions() bool {
 	return true
 }
 
+// askSite asks for the nodes and the disk of a site, and reports whether it got both.
+func (r *creator) askSite(number int, s *Site) bool {
+	return r.list(fmt.Sprintf("Enter the ksys nodes separated by ',' for site%d: ", number), &s.Nodes, 1) &&
+		r.disk(fmt.Sprintf("Enter repository disk for Site%d: ", number), &s.Disk)
+}
+
 // ask asks up to maxTries times until check finds no fault.
 func (r *creator) ask(prompt string, check func(text string) []string) bool {
 	if r.o.Yes {
@@ -153,7 +157,8 @@ func (r *creator) ask(prompt string, check func(text string) []string) bool {
 	}
 	for range maxTries {
 		text, end := r.question(prompt)
-		if end && text == "" || strings.EqualFold(text, "q") {
+		inputEnded := end && text == ""
+		if inputEnded || strings.EqualFold(text, "q") {
 			r.quit = true
 			return false
 		}
@@ -254,10 +259,11 @@ func (r *creator) checkFilesets(where string, prefix ...string) bool {
 	for _, name := range append(ksys.Filesets(r.o.Type), optional) {
 		ran := r.exec(queryLimit, append(slices.Clone(prefix), "lslpp", "-lc", name)...)
 		f, ok := ksys.FindFileset(ran.Stdout, name)
+		installed := ok && !f.Broken && ran.Code == 0
 		switch {
-		case (!ok || f.Broken || ran.Code != 0) && name == optional:
+		case !installed && name == optional:
 			r.printStderr("warning: fileset " + name + " is not installed" + where)
-		case !ok || f.Broken || ran.Code != 0:
+		case !installed:
 			good = false
 			r.print("Fileset " + name + " is not installed" + where + ".\n")
 		default:
@@ -337,9 +343,12 @@ func (r *creator) compare(class, name string, have []ksys.Attribute, want []stri
 	var differ []string
 	for _, w := range want {
 		k, v, _ := strings.Cut(w, "=")
-		// We never move a repository. And clmgr may list the nodes of both sites as a group's NODES.
-		if k == "REPOSITORIES" || k == "NODES" && class == "resource_group" && r.o.Type == "dr" {
-			continue
+		if k == "REPOSITORIES" {
+			continue // We never move a repository.
+		}
+		spansSites := class == "resource_group" && r.o.Type == "dr"
+		if k == "NODES" && spansSites {
+			continue // clmgr may list the nodes of both sites as a group's NODES.
 		}
 		if h, ok := ksys.Attr(have, k); ok && !sameValue(h, v) {
 			differ = append(differ, w)
@@ -372,8 +381,7 @@ func (r *creator) build() int {
 	if !r.do(3, "restart clcomd", r.restartClcomd) {
 		return ExitStep
 	}
-	// A run that failed may have left a linked cluster without its second site.
-	if !r.exists || r.o.Type == "dr" && !r.query(clmgr, "query", "site", r.o.Site2.Name).OK() {
+	if !r.exists || r.lacksSecondSite() {
 		code = r.checkRemoteNodes()
 		if code == ExitOK {
 			code = r.checkRepositories()
@@ -399,6 +407,11 @@ func (r *creator) build() int {
 	return r.deploy()
 }
 
+// lacksSecondSite reports whether a linked cluster has only its first site, as after a run that failed.
+func (r *creator) lacksSecondSite() bool {
+	return r.o.Type == "dr" && !r.query(clmgr, "query", "site", r.o.Site2.Name).OK()
+}
+
 // checkExisting finds out what exists, and whether this run may change it. It returns
 // clmgr's answer about the cluster.
 func (r *creator) checkExisting() (CommandResult, int) {
@@ -418,14 +431,18 @@ func (r *creator) checkExisting() (CommandResult, int) {
 
 // deploy adds KSYS to the cluster and brings it online.
 func (r *creator) deploy() int {
-	ok := r.addObjects() &&
-		r.do(10, "write "+ksys.ConfigXML, r.writeConfigXML) &&
-		r.addFileCollection() &&
-		r.do(12, "synchronize and verify", r.sync) &&
-		r.do(13, "bring the cluster online", r.bringOnline) &&
-		r.do(14, "wait for the resource group", r.awaitStable)
-	if !ok {
-		return ExitStep
+	inOrder := []func() bool{
+		r.addObjects,
+		func() bool { return r.do(10, "write "+ksys.ConfigXML, r.writeConfigXML) },
+		r.addFileCollection,
+		func() bool { return r.do(12, "synchronize and verify", r.sync) },
+		func() bool { return r.do(13, "bring the cluster online", r.bringOnline) },
+		func() bool { return r.do(14, "wait for the resource group", r.awaitStable) },
+	}
+	for _, step := range inOrder {
+		if ok := step(); !ok {
+			return ExitStep
+		}
 	}
 	if r.owner != "" {
 		r.printStderr(ksys.ResourceGroup + " is online on " + r.owner)
@@ -606,8 +623,9 @@ func (r *creator) checkRemoteNodes() int {
 		if ksys.SameHost(n, o.LocalNode) {
 			continue
 		}
-		if ran := r.exec(queryLimit, "cl_rsh", n, "lslpp", "-lc",
-			"cluster.es.server.rte"); ran.Missing || ran.Err != nil || ran.Text() == "" {
+		ran := r.exec(queryLimit, "cl_rsh", n, "lslpp", "-lc", "cluster.es.server.rte")
+		hasRun := !ran.Missing && ran.Err == nil
+		if !hasRun || ran.Text() == "" {
 			r.printStderr("warning: " + n + " cannot be reached through clcomd; its filesets and disks are " +
 				"not checked")
 			continue
@@ -615,7 +633,8 @@ func (r *creator) checkRemoteNodes() int {
 		if code := r.checkDomains(n, cluster, "cl_rsh", n); code != ExitOK {
 			return code
 		}
-		good = r.checkFilesets(" on "+n, "cl_rsh", n) && good
+		complete := r.checkFilesets(" on "+n, "cl_rsh", n)
+		good = good && complete
 		if f := r.checkDisk(n, "cl_rsh", n, "lspv"); f != "" {
 			faults = append(faults, f)
 		}
@@ -751,8 +770,10 @@ func (r *creator) sync() (string, error) {
 	need := r.changed || !r.o.mayQuery()
 	if !need {
 		q := r.query(clmgr, "query", "cluster")
-		v, ok := ksys.Attr(ksys.ParseAttributes(q.Stdout), "UNSYNCED_CHANGES")
-		need = ok && !strings.EqualFold(v, "false") || !ok && r.o.Resume
+		need = r.o.Resume
+		if v, ok := ksys.Attr(ksys.ParseAttributes(q.Stdout), "UNSYNCED_CHANGES"); ok {
+			need = !strings.EqualFold(v, "false")
+		}
 	}
 	if !need {
 		return "not needed", nil

@@ -287,7 +287,7 @@ func (s *sequence) remove(name string) {
 // is kept.
 func (h *Host) installScript(name, layout string) error {
 	p := scriptPath(name)
-	if st, err := h.Env.FS.Stat(p); err == nil && st.Mode().IsRegular() && st.Mode()&0o111 != 0 {
+	if st, err := h.Env.FS.Stat(p); err == nil && isProgram(st.Mode()) {
 		return nil
 	}
 	if err := h.Env.FS.MkdirAll(path.Dir(p), 0o755); err != nil {
@@ -305,6 +305,8 @@ func (h *Host) installScript(name, layout string) error {
 	}
 	return h.Env.FS.WriteFile(p, WrapperText(name), 0o755)
 }
+
+func isProgram(mode fs.FileMode) bool { return mode.IsRegular() && mode&0o111 != 0 }
 
 // do runs a step, shows its progress, and reports whether it succeeded. work returns
 // the result to show, which is ignored after an error.

@@ -100,7 +100,7 @@ func (o *Options) clusterName() string {
 		return ""
 	}
 	name := strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '_' {
+		if strings.ContainsRune(letters+digits+"_", r) {
 			return r
 		}
 		return '_'
@@ -108,12 +108,23 @@ func (o *Options) clusterName() string {
 	return name + "_cluster"
 }
 
-const maxNodes = 16
+const (
+	maxNodes = 16
+	letters  = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	digits   = "0123456789"
+)
+
+// isName reports whether a name has 1 to 64 characters, all of which are in allowed, and the first one in initial.
+func isName(name, initial, allowed string) bool {
+	if name == "" || len(name) > 64 {
+		return false
+	}
+	return strings.ContainsRune(initial, rune(name[0])) && strings.Trim(name, allowed) == ""
+}
 
 // badNode says what is wrong with a node name, "" if nothing.
 func badNode(n string) string {
-	const rest = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
-	if n == "" || len(n) > 64 || strings.Trim(n, rest+"._-") != "" || !strings.ContainsRune(rest, rune(n[0])) {
+	if !isName(n, letters+digits, letters+digits+"._-") {
 		return fmt.Sprintf("node name %q: use up to 64 letters, digits, dots, dashes and underscores, "+
 			"beginning with a letter or digit", n)
 	}
@@ -143,17 +154,21 @@ func checkNodes(nodes []string, low int) []string {
 
 // checkDiskName returns the faults of a disk's name.
 func checkDiskName(d string) []string {
-	digits, ok := strings.CutPrefix(d, "hdisk")
-	if !isPVID(d) && (!ok || digits == "" || len(digits) > 6 || strings.Trim(digits, "0123456789") != "") {
+	if !isPVID(d) && !isHdisk(d) {
 		return []string{fmt.Sprintf("disk %q: give hdisk and a number, or the 16 digits of a PVID", d)}
 	}
 	return nil
 }
 
+// isHdisk reports whether a disk is named by "hdisk" and up to six digits.
+func isHdisk(disk string) bool {
+	number, ok := strings.CutPrefix(disk, "hdisk")
+	return ok && len(number) <= 6 && isName(number, digits, digits)
+}
+
+// badCluster says what is wrong with the name of a cluster or a site, "" if nothing.
 func badCluster(n string) string {
-	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-	if n == "" || len(n) > 64 || !strings.ContainsRune(letters, rune(n[0])) ||
-		strings.Trim(n, letters+"0123456789_") != "" {
+	if !isName(n, letters, letters+digits+"_") {
 		return fmt.Sprintf("cluster name %q: use up to 64 letters, digits and underscores, beginning with a letter", n)
 	}
 	return ""
@@ -199,7 +214,11 @@ func (o *Options) staticFaults() []string {
 		out = append(out,
 			fmt.Sprintf("--monitor-interval %d: use 46 to 3600, because the monitor takes up to 45 s", o.Interval))
 	}
-	if o.Stabilize < 120 && !o.Yes || o.Stabilize < 10 || o.Stabilize > 3600 {
+	leastStabilize := 120
+	if o.Yes {
+		leastStabilize = 10
+	}
+	if o.Stabilize < leastStabilize || o.Stabilize > 3600 {
 		out = append(out,
 			fmt.Sprintf("--stabilization %d: use 120 to 3600, because the start script takes up to 110 s; "+
 				"--yes allows less", o.Stabilize))

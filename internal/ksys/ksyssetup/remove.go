@@ -58,14 +58,21 @@ func (r *remover) removal() int {
 	if code, sure := r.confirm(); !sure {
 		return code
 	}
-	ok := r.do(1, "take the cluster offline", r.takeOffline) &&
-		r.do(2, "start the peer domain", r.startDomain) &&
-		r.do(3, "delete the host groups", r.deleteHostGroups) &&
-		r.do(4, "stop the peer domain", r.stopDomain) &&
-		r.do(5, "delete the cluster", r.deleteCluster) &&
-		r.do(6, "remove the state files and unchanged scripts", r.deleteFiles)
-	if !ok {
-		return ExitStep
+	inOrder := []struct {
+		title string
+		work  func() (string, error)
+	}{
+		{"take the cluster offline", r.takeOffline},
+		{"start the peer domain", r.startDomain},
+		{"delete the host groups", r.deleteHostGroups},
+		{"stop the peer domain", r.stopDomain},
+		{"delete the cluster", r.deleteCluster},
+		{"remove the state files and unchanged scripts", r.deleteFiles},
+	}
+	for i, step := range inOrder {
+		if ok := r.do(i+1, step.title, step.work); !ok {
+			return ExitStep
+		}
 	}
 	return ExitOK
 }
@@ -97,7 +104,7 @@ func (r *remover) confirm() (code int, sure bool) {
 func (r *remover) takeOffline() (string, error) {
 	idle := func() bool {
 		for _, g := range r.groupStates() {
-			if g.State == "ONLINE" || g.State == "ACQUIRING" || g.State == "RELEASING" {
+			if slices.Contains([]string{"ONLINE", "ACQUIRING", "RELEASING"}, g.State) {
 				return false
 			}
 		}
@@ -105,7 +112,10 @@ func (r *remover) takeOffline() (string, error) {
 	}
 	q := r.query(clmgr, "query", "cluster")
 	state, _ := ksys.Attr(ksys.ParseAttributes(q.Stdout), "STATE")
-	if !r.exists || strings.EqualFold(state, "OFFLINE") && idle() {
+	if !r.exists {
+		return "is offline", nil
+	}
+	if strings.EqualFold(state, "OFFLINE") && idle() {
 		return "is offline", nil
 	}
 	argv := []string{clmgr, "offline", "cluster", "WHEN=now", "MANAGE=offline"}
@@ -131,7 +141,8 @@ func (r *remover) domainState() string {
 // startDomain is step 2: host groups can be deleted only in an online domain.
 func (r *remover) startDomain() (string, error) {
 	state := r.domainState()
-	if !r.exists || state == "" || state == "Online" {
+	isDown := state != "" && state != "Online"
+	if !r.exists || !isDown {
 		return "not needed", nil
 	}
 	argv := []string{"startrpdomain", r.name}
