@@ -1,6 +1,7 @@
 package quorumdisk
 
-// This file keeps the guarantees of absent nodes when a node joins, or when a daemon restarts (docs/adr/0177).
+// This file keeps the guarantees of absent nodes when a node joins, or when a daemon restarts. A guarantee is a node's
+// word that its watchdog is armed (guarantee.go). Without it, a node that has failed could not be fenced.
 //
 // An absent node may have booted without qdiskd since it gave its guarantee. That matters only if it can then have had
 // quorum, so all of this requires Config.needsAllNodes.
@@ -48,7 +49,9 @@ func (c *Core) listAbsent(b *FenceBlock) {
 	}
 	b.Ring, b.Absent = c.ring, [MaxNodes]uint64{}
 	for id := range c.victims {
-		if v := &c.victims[id]; v.guarantee.Time != 0 && v.origin != borrowed && !c.members.Has(id) {
+		v := &c.victims[id]
+		firstHand := v.guarantee.Time != 0 && v.origin != borrowed
+		if firstHand && !c.members.Has(id) {
 			b.Absent[id-1] = v.guarantee.Run
 		}
 	}
@@ -74,7 +77,8 @@ func (c *Core) adoptFrom(list *FenceBlock, from origin) {
 	}
 	for i, run := range list.Absent {
 		b := &c.fenceDisk.blocks[i]
-		if c.victims[i+1].guarantee.Time == 0 && b.Run == run && b.Watchdog != 0 {
+		confirmedOnDisk := b.Run == run && b.Watchdog != 0
+		if c.victims[i+1].guarantee.Time == 0 && confirmedOnDisk {
 			c.relyOn(i+1, Signal{Run: run, Boot: b.Boot, Time: b.Watchdog}, from)
 		}
 	}

@@ -3,7 +3,8 @@ package quorumdisk
 import "time"
 
 // ackState makes it visible to the others when the ring, and not the disk, feeds this node's watchdog. The node
-// sends SignalAlive, and feeds when its observers have answered with SignalAck (docs/adr/0177).
+// sends SignalAlive, and feeds when its observers have answered with SignalAck. So a fencer knows of each feeding, and
+// can count the watchdog's time from the last one.
 //
 // It has observers only if the quorum of nodes needs all of them. One whose daemon does not answer is reset, and that
 // would end the feeding anyway.
@@ -18,7 +19,8 @@ type ackState struct {
 
 // resetObservers follows a new membership. A member may have booted without qdiskd, so all must offer again.
 func (c *Core) resetObservers() {
-	c.acks.earlier, c.acks.observers = c.acks.earlier|c.acks.observers, 0
+	c.acks.earlier |= c.acks.observers
+	c.acks.observers = 0
 	for id := range c.victims {
 		if c.members.Has(id) {
 			c.victims[id].evidence.needsAck = false
@@ -29,7 +31,8 @@ func (c *Core) resetObservers() {
 // announceObservers names this node's observers, and offers its own answers. It needs a guarantee, because only then
 // does the daemon end with a release or with a reset.
 func (c *Core) announceObservers() {
-	if c.guarantee.given && !c.guarantee.releasing && c.cfg.needsAllNodes(c.cfg.Quorum) {
+	guaranteeStands := c.guarantee.given && !c.guarantee.releasing
+	if guaranteeStands && c.cfg.needsAllNodes(c.cfg.Quorum) {
 		c.emit(Signal{Kind: SignalObservers, Run: c.cfg.Run, Witnesses: c.acks.observers, Ring: c.ring})
 	}
 }

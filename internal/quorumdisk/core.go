@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -284,7 +283,7 @@ func (c *Core) handleRead(all *Blocks) {
 	switch {
 	case c.phase == phaseInit:
 		c.initialize()
-	case c.withdrawal.pending && c.withdrawal.holding && c.now.Mono >= c.withdrawal.heldAt+c.cfg.VoteTimeout:
+	case c.withdrawal.isOverdue(c.now.Mono, c.cfg.VoteTimeout):
 		// The others may be waiting for this node's word. Its silence lets them go on.
 		c.end(exitFailed, "the cluster manager has not confirmed within "+seconds(c.cfg.VoteTimeout)+
 			" that the votes of the disk are withdrawn")
@@ -301,7 +300,8 @@ func (c *Core) decide() {
 		return
 	}
 	c.elect()
-	if c.stopping && (c.own.State != StateExiting || c.handoverCyclesLeft <= 0) {
+	handoverIsOver := c.own.State != StateExiting || c.handoverCyclesLeft <= 0
+	if c.stopping && handoverIsOver {
 		c.leaveDisk()
 		return
 	}
@@ -320,7 +320,8 @@ func (c *Core) checkOwnBlock(s Status) bool {
 		c.noticeCyclesLeft = max(c.noticeCyclesLeft-1, 0)
 		return false
 	}
-	if s.State == StateEvicted && c.cfg.Remote && c.noticeCyclesLeft == 0 {
+	mayBeOld := c.cfg.Remote && c.noticeCyclesLeft == 0
+	if s.State == StateEvicted && mayBeOld {
 		// It may be a write that has arrived late, or come from a snapshot. Whoever means it writes it again.
 		c.logf(Warning, "Found an eviction notice of node %d, which may be old; rebooting if it returns", s.Updater)
 		c.noticeCyclesLeft, c.cycle.failed = 2*c.cfg.TKO, true
@@ -433,7 +434,8 @@ func (c *Core) handleWrote(ev Wrote) {
 func (c *Core) finishCycle() {
 	c.publish()
 	took := c.now.Mono - c.cycle.startedAt
-	if c.cfg.Paranoid && c.phase == phaseRun && took > c.cfg.silenceLimit() {
+	tooSlow := c.phase == phaseRun && took > c.cfg.silenceLimit()
+	if c.cfg.Paranoid && tooSlow {
 		c.logf(Emergency, "Failed to complete a cycle within %s (%s) - REBOOTING",
 			plural(c.cfg.silenceLimit()), micros(took))
 		c.reboot("a cycle took too long")
@@ -443,9 +445,7 @@ func (c *Core) finishCycle() {
 	if !c.cycle.failed {
 		c.cycle.failuresInARow = 0
 	}
-	// With a watchdog, giving up would reset the node.
-	if c.cfg.MaxErrorCycles > 0 && !c.cfg.IOTimeout && c.cfg.Watchdog == 0 &&
-		c.cycle.failuresInARow >= c.cfg.MaxErrorCycles+int(c.cfg.MaxPause/c.cfg.Interval) {
+	if c.hasTooManyErrors() {
 		c.logf(Alert, "Too many I/O errors; giving up.")
 		c.end(0, "too many I/O errors")
 		return
@@ -460,6 +460,18 @@ func (c *Core) finishCycle() {
 	}
 }
 
+// hasTooManyErrors reports whether the daemon gives up because of max_error_cycles.
+func (c *Core) hasTooManyErrors() bool {
+	if c.cfg.MaxErrorCycles <= 0 || c.cfg.IOTimeout {
+		return false
+	}
+	if c.cfg.Watchdog != 0 {
+		return false // With a watchdog, giving up would reset the node.
+	}
+	return c.cycle.failuresInARow >= c.cfg.MaxErrorCycles+int(c.cfg.MaxPause/c.cfg.Interval)
+}
+
+// publish reports this node's state at the end of a cycle.
 func (c *Core) publish() {
 	r := Report{
 		Node: c.cfg.Node, Wall: c.now.Wall, Score: c.score, Max: c.maxScore, Needed: c.neededScore(),
@@ -499,7 +511,7 @@ func (c *Core) neededScore() int {
 
 // peerHung notes that the disk of another node hangs. Its silence is explained, so its misses start again from 0.
 func (c *Core) peerHung(ev PeerHung) {
-	if ev.Node < 1 || ev.Node > MaxNodes || ev.Node == c.cfg.Node {
+	if !hasSlot(ev.Node) || ev.Node == c.cfg.Node {
 		return
 	}
 	if again, due := c.faults.due(c.now.Mono, faultOfPeer+ev.Node, "a call hangs"); due {
@@ -526,17 +538,20 @@ func (c *Core) reload(n Config) {
 
 // stop begins an orderly end. A master first waits for its successor.
 func (c *Core) stop() {
-	if c.stopping || c.phase == phaseLeaving || c.postponeStop() {
+	if c.stopping || c.phase == phaseLeaving {
 		return
 	}
+	if c.postponeStop() {
+		return
+	}
+	mayHaveSuccessor := c.cfg.MasterWins || c.anyPeerIsRunning()
 	switch {
 	case c.phase == phaseNew:
 		c.end(0, "stopped before the start")
 	case c.phase != phaseRun:
 		c.logf(Info, "Shutdown request received during initialization")
 		c.leaveDisk()
-	case c.own.State == StateMaster &&
-		(c.cfg.MasterWins || slices.ContainsFunc(c.peers[:], func(p peer) bool { return p.isRunning() })):
+	case c.own.State == StateMaster && mayHaveSuccessor:
 		// In a ring without a master the disk has no votes, and the others may lose quorum.
 		c.stopping, c.own.State = true, StateExiting
 		c.handoverCyclesLeft = c.cfg.handoverCycles()
@@ -586,5 +601,8 @@ func (c *Core) Unreachable() bool { return c.io.silentFor(c.now.Mono) >= c.cfg.e
 // Evicted reports whether this node has declared another node dead, and that node
 // has neither left cleanly nor returned.
 func (c *Core) Evicted(id int) bool {
-	return id >= 1 && id <= MaxNodes && (c.peers[id].state == StateEvicted || c.peers[id].evictedIncarnation != 0)
+	if !hasSlot(id) {
+		return false
+	}
+	return c.peers[id].state == StateEvicted || c.peers[id].evictedIncarnation != 0
 }

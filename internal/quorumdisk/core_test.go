@@ -326,13 +326,21 @@ func TestElection_Alone(t *testing.T) {
 	t.Parallel()
 	b := newBed(t, testConfig(1))
 	b.run()
-	var got []string
+	type outcome struct {
+		State    State
+		Message  Message
+		Sequence uint16
+		Cast     bool
+	}
+	var got []outcome
 	for range 8 {
 		b.cycles(1)
-		got = append(got, fmt.Sprint(b.own().State, b.own().Message, b.own().Sequence, b.voted.Cast))
+		got = append(got, outcome{b.own().State, b.own().Message, b.own().Sequence, b.voted.Cast})
 	}
-	want := []string{"Running none 1 false", "Running bid 2 false", "Running bid 2 false", "Running bid 2 false",
-		"Master none 2 true", "Master none 2 true", "Master none 2 true", "Master none 2 true"}
+	waiting := outcome{State: StateRunning, Sequence: 1}
+	bidding := outcome{State: StateRunning, Message: MessageBid, Sequence: 2}
+	master := outcome{State: StateMaster, Sequence: 2, Cast: true}
+	want := []outcome{waiting, bidding, bidding, bidding, master, master, master, master}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s\n%s", diff, strings.Join(b.log, "\n"))
 	}

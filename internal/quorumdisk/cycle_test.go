@@ -153,13 +153,17 @@ func TestVote_TakenBackBeforeTheWrite(t *testing.T) {
 }
 
 // A ring that waits for the end of a hold gets its answer then. An earlier "no", because
-// the disk is late for a moment, would cost quorum (docs/adr/0011).
+// the disk is late for a moment, would cost quorum.
 func TestVote_AtTheEndOfTheHold(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		left, silent time.Duration
-		want         string
-	}{{1, 0, "-"}, {1, 3 * time.Second, "-"}, {0, 0, "y"}, {-1, 0, "y"}, {0, 3 * time.Second, "n"}} {
+		want         pollResult
+	}{
+		{1, 0, noPoll}, {1, 3 * time.Second, noPoll},
+		{0, 0, voteCast}, {-1, 0, voteCast},
+		{0, 3 * time.Second, voteDenied},
+	} {
 		c := voter()
 		c.ring.Seq, c.cfg.SyncTimeout = 8, 5*time.Second
 		c.ballot.holdUntil, c.io.lastGoodReadAt = c.now.Mono+tc.left, c.now.Mono-tc.silent

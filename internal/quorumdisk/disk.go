@@ -65,7 +65,7 @@ func ReadStatus(d Disk, node int) (Status, error) {
 
 // WriteStatus writes the block of one node.
 func WriteStatus(d Disk, node int, s Status) error {
-	if node < 1 || node > MaxNodes {
+	if !hasSlot(node) {
 		return fmt.Errorf("node id %d: a quorum disk has slots for 1 to %d", node, MaxNodes)
 	}
 	b, err := EncodeStatus(s, d.SectorSize())

@@ -81,20 +81,24 @@ func (c *Core) checkDiskTimeout() {
 	}
 	c.outlastPause()
 	limit, silent := c.cfg.evictionTimeout(), c.io.silentFor(c.now.Mono)
-	if c.phase == phaseRun && silent >= limit && c.ballot.cast && !c.leaseHolds() {
+	hasVote := c.phase == phaseRun && c.ballot.cast
+	votesWithoutDisk := hasVote && silent >= limit
+	if votesWithoutDisk && !c.leaseHolds() {
 		// Others may evict this node from now on, and count without it.
 		c.logf(Critical, "The quorum disk has been silent for %s; withdrawing its votes", seconds(silent))
 		c.poll(false)
 	}
+	beyondAnyPause := c.phase == phaseRun && silent >= c.cfg.silenceLimit()
+	awaitsSuccessor := c.phase == phaseRun && c.stopping
 	switch {
-	case c.phase == phaseRun && silent >= c.cfg.silenceLimit() && c.cfg.IOTimeout:
+	case beyondAnyPause && c.cfg.IOTimeout:
 		what, d := "send a heartbeat within", c.now.Mono-c.io.lastGoodWriteAt
 		if d < c.cfg.silenceLimit() {
 			what, d = "read from qdisk within", silent
 		}
 		c.logf(Emergency, "Failed to %s %s (%s) - REBOOTING", what, plural(c.cfg.silenceLimit()), micros(d))
 		c.reboot("the quorum disk is silent")
-	case c.phase == phaseRun && silent >= limit && c.stopping:
+	case awaitsSuccessor && silent >= limit:
 		c.end(0, "stopped; the disk is not responding, so the next master is unknown")
 	case c.phase == phaseLeaving && c.now.Mono-c.cycle.startedAt >= limit:
 		c.end(0, "the last block could not be written")
@@ -112,8 +116,8 @@ func (c *Core) nextWakeUp() time.Duration {
 		next = c.cycle.nextAt
 	} else if began, call := c.io.pending(); call != 0 && !c.cycle.hangReported {
 		// Half of the time until eviction (the original's I/O watchdog).
-		if tell := began + limit/2; now < tell {
-			next = min(next, tell)
+		if reportAt := began + limit/2; now < reportAt {
+			next = min(next, reportAt)
 		} else {
 			c.cycle.hangReported = true
 			c.reportHungCall(call, now-began)

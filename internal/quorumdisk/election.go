@@ -1,9 +1,6 @@
 package quorumdisk
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // election is what a node remembers of the choice of a master.
 type election struct {
@@ -62,11 +59,13 @@ func (c *Core) checkScore() bool {
 // node is fit to take over. If the heuristics fail everywhere, the fault is not that of a node.
 func (c *Core) rebootIfUnfit() bool {
 	c.election.unfitCycles++
-	if !slices.ContainsFunc(c.peers[:], func(p peer) bool { return p.isRunning() }) {
+	if !c.anyPeerIsRunning() {
 		c.election.unfitCycles = 0
 	}
-	if !c.cfg.Reboot || !c.election.downgraded ||
-		time.Duration(c.election.unfitCycles)*c.cfg.Interval <= c.cfg.RebootDelay {
+	if !c.cfg.Reboot || !c.election.downgraded {
+		return false
+	}
+	if time.Duration(c.election.unfitCycles)*c.cfg.Interval <= c.cfg.RebootDelay {
 		return false
 	}
 	c.reboot("the score is too low")
@@ -79,10 +78,11 @@ func (c *Core) findMasters() {
 	for id := range c.peers {
 		p := &c.peers[id]
 		master := p.isMaster(c.cfg.TKO)
+		deadMaster := p.block.State == StateMaster && !master
 		switch {
 		case id == c.cfg.Node:
 			master = c.own.State == StateMaster
-		case p.block.State == StateMaster && !master && p.misses <= c.cfg.TKO+1:
+		case deadMaster && p.misses <= c.cfg.TKO+1:
 			c.logf(Debug, "Node %d is marked master, but is dead.", id)
 		}
 		if master {
@@ -98,11 +98,12 @@ func (c *Core) findMasters() {
 func (c *Core) elect() {
 	c.findMasters()
 	me, late := c.cfg.Node, c.Unreachable()
+	lostDiskAsMaster := c.own.State == StateMaster && late
 	switch {
 	case c.own.State == StateMaster && c.election.master != me:
 		c.logf(Warning, "Master conflict: abdicating")
 		c.abdicate()
-	case c.own.State == StateMaster && late && !c.leaseHolds():
+	case lostDiskAsMaster && !c.leaseHolds():
 		// The others may have gone on without this node; what it knows of
 		// being master is old.
 		c.logf(Critical, "The quorum disk was unreachable for too long: abdicating")
@@ -138,7 +139,9 @@ func (c *Core) logAbsentMembers() {
 		if id == c.cfg.Node || id > MaxNodes {
 			continue
 		}
-		if p := &c.peers[id]; p.isUp() || p.block.State >= StateInitializing && p.misses <= c.cfg.TKO {
+		p := &c.peers[id]
+		mayBeStarting := p.block.State >= StateInitializing && p.misses <= c.cfg.TKO
+		if p.isUp() || mayBeStarting {
 			continue
 		}
 		if again, due := c.faults.due(c.now.Mono, faultOfAbsent+id, "absent"); due {
@@ -156,6 +159,7 @@ func (c *Core) abdicate() {
 // runForMaster runs a cycle without a master: the node with the best rank bids, and the others accept.
 func (c *Core) runForMaster() {
 	bidder, owner := c.betterBidder(), c.reservedFor()
+	mayBid := c.own.Message != MessageBid && c.election.cyclesUntilBid == 0
 	switch {
 	case owner != 0 && bidder == 0:
 		if _, due := c.faults.due(c.now.Mono, faultOfBid, "reserved"); due {
@@ -165,7 +169,7 @@ func (c *Core) runForMaster() {
 		c.own.Message, c.own.Argument = MessageNone, 0
 	case c.own.Message == MessageBid && bidder == 0:
 		c.countAcks()
-	case c.own.Message != MessageBid && c.best(c.candidates()) == c.cfg.Node && c.election.cyclesUntilBid == 0:
+	case mayBid && c.best(c.candidates()) == c.cfg.Node:
 		c.logf(Debug, "Making bid for master")
 		c.own.Argument, c.election.bidAge = 0, 0
 		c.setMessage(MessageBid)
@@ -185,7 +189,9 @@ func (c *Core) runForMaster() {
 func (c *Core) betterBidder() int {
 	nodes := MaskOf(c.cfg.Node)
 	for id := range c.peers {
-		if p := &c.peers[id]; p.state >= StateRunning && p.block.Message == MessageBid && p.misses <= c.cfg.TKO {
+		p := &c.peers[id]
+		alive := p.state >= StateRunning && p.misses <= c.cfg.TKO
+		if alive && p.block.Message == MessageBid {
 			nodes = nodes.With(id)
 		}
 	}
@@ -205,8 +211,9 @@ func (c *Core) countAcks() {
 			continue
 		}
 		answer := p.block.Message
-		if p.block.Argument != uint32(c.cfg.Node) || p.block.Sequence != c.own.Sequence || p.state < StateRunning {
-			answer = MessageNone // to another bid
+		aboutThisBid := p.block.Argument == uint32(c.cfg.Node) && p.block.Sequence == c.own.Sequence
+		if !aboutThisBid || p.state < StateRunning {
+			answer = MessageNone
 		}
 		if answer == MessageNack {
 			c.own.Message, c.own.Argument = MessageNone, 0

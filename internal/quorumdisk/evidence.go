@@ -7,7 +7,7 @@ import (
 )
 
 // evidence is what this node has seen of one run of another node's daemon. It is collected all the time, so that the
-// wait for a watchdog can begin at the last sign of life, long before anybody asks for it (docs/adr/0177).
+// wait for a watchdog can begin at the last sign of life, long before anybody asks for it.
 type evidence struct {
 	// run and boot are those of the guarantee. run is 0 if there has been none.
 	run, boot uint64
@@ -32,7 +32,8 @@ func (e *evidence) renews() bool { return e.block.Watchdog != 0 }
 // observe takes the node's fence block. Any difference is a sign of life: a torn or older block may hide a renewal.
 func (e *evidence) observe(now time.Duration, b *FenceBlock) {
 	found := b.Run == e.run
-	if found != e.onDisk || found && *b != e.block {
+	changed := found && *b != e.block
+	if found != e.onDisk || changed {
 		e.aliveAt = now
 	}
 	e.onDisk = found
@@ -70,11 +71,16 @@ func (c *Core) observeHeartbeats() {
 	}
 	for id := range c.victims {
 		e, p := &c.victims[id].evidence, &c.peers[id]
-		if e.onDisk && p.lastHeartbeat != e.heartbeat || p.leasedUntil > c.now.Mono {
+		newHeartbeat := e.onDisk && p.lastHeartbeat != e.heartbeat
+		if newHeartbeat || p.leasedUntil > c.now.Mono {
 			e.aliveAt = c.now.Mono
 		}
 		e.heartbeat = p.lastHeartbeat
-		e.contested = e.contested || masters&^c.members != 0 || e.rebooted && masters.Has(id)
+		masterElsewhere := masters&^c.members != 0
+		newBootIsMaster := e.rebooted && masters.Has(id)
+		if masterElsewhere || newBootIsMaster {
+			e.contested = true
+		}
 	}
 }
 

@@ -9,7 +9,8 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
-// This file is the fencer's side of fence_qdisk, and guarantee.go is the victim's (docs/adr/0094 and 0177).
+// This file is the fencer's side of fence_qdisk, and guarantee.go is the victim's. See "The watchdog" in
+// docs/rules/quorum.md.
 //
 // A node is off if it has given its guarantee, and all this was true for the whole of config.QdiskFenceWait:
 //
@@ -63,13 +64,16 @@ type fenceJob struct {
 
 // handleGuarantee takes what another node says of its watchdog.
 func (c *Core) handleGuarantee(id int, s Signal) {
-	if j := c.victims[id].job; j != nil && j.guarantee.Boot != 0 && s.Boot != 0 && s.Boot != j.guarantee.Boot {
+	if j := c.victims[id].job; j != nil && bootsDiffer(j.guarantee.Boot, s.Boot) {
 		c.endFencing(id, nil) // It has booted since.
 	}
 	if s.Ring == c.ring && s.Witnesses.Has(c.cfg.Node) {
 		c.relyOn(id, s, heard)
 	}
 }
+
+// bootsDiffer reports whether two boots are both known, and are not the same one.
+func bootsDiffer(a, b uint64) bool { return a != 0 && b != 0 && a != b }
 
 // relyOn accepts a guarantee.
 func (c *Core) relyOn(id int, s Signal, from origin) {
@@ -84,7 +88,7 @@ func (c *Core) relyOn(id int, s Signal, from origin) {
 // checkFencer returns why this daemon cannot fence a node at all, or nil.
 func (c *Core) checkFencer(id int) error {
 	switch {
-	case id < 1 || id > MaxNodes:
+	case !hasSlot(id):
 		return fmt.Errorf("a quorum disk has no slot for the node id %d", id)
 	case !c.cfg.Fencing:
 		return errNotFencing
@@ -182,7 +186,10 @@ func (c *Core) provenAt(id int, j *fenceJob) time.Duration {
 // request.
 func (c *Core) hasRebooted(id int, j *fenceJob) bool {
 	e := &c.victims[id].evidence
-	return e.rebooted && !e.contested && (j.needsAllNodes || j.boundAt != 0)
+	if !e.rebooted || e.contested {
+		return false
+	}
+	return j.needsAllNodes || j.boundAt != 0
 }
 
 // lacks returns what the proof for a victim still lacks, apart from a last look at the ring, or nil.
@@ -220,7 +227,10 @@ func (c *Core) advanceFencing() {
 // have disarmed its watchdog.
 func (c *Core) checkVictimBlock(id int, j *fenceJob) error {
 	d := &c.fenceDisk
-	if !j.noticed || !d.verified || d.readAt < j.startedAt {
+	if !j.noticed || !d.verified {
+		return nil
+	}
+	if d.readAt < j.startedAt {
 		return nil
 	}
 	switch b := &d.blocks[id-1]; {
@@ -244,10 +254,11 @@ func (c *Core) advanceJob(id int, j *fenceJob) {
 		return
 	}
 	lacks := c.lacks(id, j)
+	needsQuorumReply := !j.noticed || lacks == nil
 	switch {
 	case c.now.Mono-j.startedAt >= config.QdiskFenceLimit(j.guarantee.Time):
 		c.endFencing(id, cmp.Or(lacks, errUnsteady))
-	case (!j.noticed || lacks == nil) && c.now.Mono >= c.nextProbeAt:
+	case needsQuorumReply && c.now.Mono >= c.nextProbeAt:
 		c.nextProbeAt = c.now.Mono + c.cfg.Interval
 		c.emit(Signal{Kind: SignalProbe, Run: c.cfg.Run, Time: c.now.Mono})
 	}
@@ -258,14 +269,19 @@ func (c *Core) advanceJob(id int, j *fenceJob) {
 func (c *Core) handleQuorumReply(ev QuorumReply) {
 	for id := range c.victims {
 		j := c.victims[id].job
-		if j == nil || ev.Sent < j.startedAt || ev.Ring != c.ring {
+		if j == nil {
 			continue
 		}
+		if ev.Sent < j.startedAt || ev.Ring != c.ring {
+			continue // The reply is older than the job, or about another ring.
+		}
 		j.needsAllNodes = c.cfg.needsAllNodes(ev.Needed)
+		// A guarantee that has outlasted a join counts only if the victim cannot have had quorum since: see absent.go.
+		mayBeOutdated := c.victims[id].origin != heard && !j.needsAllNodes
 		switch {
 		case !ev.Quorate:
 			c.endFencing(id, errNoQuorum)
-		case !j.noticed && c.victims[id].origin != heard && !j.needsAllNodes:
+		case !j.noticed && mayBeOutdated:
 			c.endFencing(id, errNoGuarantee)
 		case !j.noticed:
 			c.writeNotice(id, j)

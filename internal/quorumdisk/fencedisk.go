@@ -52,7 +52,9 @@ func (c *Core) readFenceBlocks() {
 
 // renewFenceBlock follows a heartbeat. A node that cannot read its notice does not renew its block.
 func (c *Core) renewFenceBlock() {
-	if d := &c.fenceDisk; d.verified && d.renewed == d.want.Sequence && c.phase != phaseLeaving {
+	d := &c.fenceDisk
+	readBack := d.verified && d.renewed == d.want.Sequence
+	if readBack && c.phase != phaseLeaving {
 		d.writeDue, d.urgent = true, !c.heartbeatFeeds()
 		d.readDue = d.readDue || d.urgent
 	}
@@ -110,7 +112,8 @@ func (c *Core) handleFenceRead(ev FenceRead) {
 	if intact {
 		d.renewed, d.renewedAt = own.Sequence, d.writingAt
 	}
-	if d.urgent && c.heartbeatFeeds() && c.proofIsTimely(c.io.lastGoodWriteAt) {
+	mayFeed := c.heartbeatFeeds() && c.proofIsTimely(c.io.lastGoodWriteAt)
+	if d.urgent && mayFeed {
 		d.urgent = false
 		c.feed(d.renewedAt)
 	}

@@ -31,11 +31,14 @@ const (
 
 	// slotSize is the distance of two blocks with sectors up to that size.
 	slotSize = 4096
-	// endSlot is the slot at whose start the device must not end before.
+	// endSlot is the first slot that a device need not have.
 	endSlot = 18
 	// maxSector is the largest sector that is accepted, ours: no disk has more.
 	maxSector = 65536
 )
+
+// hasSlot reports whether a disk has a slot for a node id.
+func hasSlot(id int) bool { return id >= 1 && id <= MaxNodes }
 
 // The envelope, at the start of every block. All integers are little-endian.
 //

@@ -6,10 +6,10 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"hash/crc32"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -249,8 +249,14 @@ func TestReadAll_OneBadSector(t *testing.T) {
 // TestFormat_StopsAtAFault and says where it was.
 func TestFormat_StopsAtAFault(t *testing.T) {
 	t.Parallel()
-	for bad, want := range []string{"[] input/output error", "[1] block of node 1: input/output error",
-		"[1 2] block of node 2: input/output error"} {
+	for bad, want := range []struct {
+		started []int
+		err     string
+	}{
+		{nil, "input/output error"},
+		{[]int{1}, "block of node 1: input/output error"},
+		{[]int{1, 2}, "block of node 2: input/output error"},
+	} {
 		d := newMemory(512)
 		d.fail = func(_ string, offset int64, _ int) error {
 			if offset == Offset(bad, 512) {
@@ -260,8 +266,11 @@ func TestFormat_StopsAtAFault(t *testing.T) {
 		}
 		var started []int
 		err := Format(d, Header{}, 1, func(id int) { started = append(started, id) })
-		if got := fmt.Sprint(started, " ", err); got != want || !errors.Is(err, errIO) {
-			t.Errorf("%s, want %s", got, want)
+		if !slices.Equal(started, want.started) {
+			t.Errorf("block %d: started %v, want %v", bad, started, want.started)
+		}
+		if !errors.Is(err, errIO) || err.Error() != want.err {
+			t.Errorf("block %d: %v, want %s", bad, err, want.err)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// This file is the victim's side of fence_qdisk, and fence.go is the fencer's (docs/adr/0094).
+// This file is the victim's side of fence_qdisk, and fence.go is the fencer's.
 //
 // A node gives a guarantee through the ring: "my watchdog is armed, with this timeout". From then on it keeps three
 // rules:
@@ -96,12 +96,15 @@ type guaranteeState struct {
 
 // heartbeatFeeds reports whether a heartbeat that has reached the disk may feed the watchdog.
 func (c *Core) heartbeatFeeds() bool {
+	if !c.cfg.Fencing {
+		return true
+	}
 	d := &c.fenceDisk
 	began := d.renewedAt
 	if d.renewed == 0 {
 		began = d.readAt // There is no guarantee yet, and the first renewal may take longer than a short timeout.
 	}
-	return !c.cfg.Fencing || d.blocks != nil && c.proofIsTimely(began)
+	return d.blocks != nil && c.proofIsTimely(began)
 }
 
 // announceWatchdog tells the others how this node's watchdog is armed.
@@ -124,7 +127,10 @@ func (c *Core) announceWatchdog(kind SignalKind) {
 func (c *Core) advanceGuarantee() {
 	p, d := &c.guarantee, &c.fenceDisk
 	// Not before the node takes part: a daemon that cannot start must not reset its node again and again.
-	if !p.given && !p.releasing && c.cfg.HardWatchdog && c.phase == phaseRun && d.verified {
+	takesPart := c.phase == phaseRun && d.verified
+	undecided := !p.given && !p.releasing
+	mayGive := undecided && c.cfg.HardWatchdog
+	if mayGive && takesPart {
 		p.given = true
 		c.announceWatchdog(SignalGuarantee)
 	}
@@ -132,7 +138,8 @@ func (c *Core) advanceGuarantee() {
 		// There was no notice after the release was on the disk. So whoever writes one will read the release.
 		p.witnesses = 0
 	}
-	if p.releaseBy != 0 && (!c.MustStayArmed() || c.now.Mono >= p.releaseBy) {
+	waitIsOver := !c.MustStayArmed() || c.now.Mono >= p.releaseBy
+	if p.releaseBy != 0 && waitIsOver {
 		if c.MustStayArmed() {
 			c.logf(Critical, "Nodes %v rely on the watchdog, and neither they nor the quorum disk answer: "+
 				"it stays armed", p.witnesses.IDs())
@@ -165,7 +172,7 @@ func (c *Core) MustStayArmed() bool { return c.guarantee.given && c.guarantee.wi
 func (c *Core) handleSignal(ev Heard) {
 	p := &c.guarantee
 	switch {
-	case !c.cfg.Fencing || ev.From < 1 || ev.From > MaxNodes:
+	case !c.cfg.Fencing || !hasSlot(ev.From):
 		return
 	case ev.From == c.cfg.Node:
 		if ev.Kind == SignalProbe && ev.Run == c.cfg.Run {
@@ -173,7 +180,8 @@ func (c *Core) handleSignal(ev Heard) {
 		}
 	case ev.Kind == SignalGuarantee || ev.Kind == SignalAsk:
 		c.handleGuarantee(ev.From, ev.Signal)
-		if !p.releasing && (ev.Kind == SignalAsk || !p.witnesses.Has(ev.From)) {
+		needsAnswer := ev.Kind == SignalAsk || !p.witnesses.Has(ev.From)
+		if needsAnswer && !p.releasing {
 			p.witnesses = p.witnesses.With(ev.From)
 			c.announceWatchdog(SignalGuarantee)
 		}

@@ -2,8 +2,9 @@ package quorumdisk
 
 import "time"
 
-// This file moves the master's role to the services, before a split makes it matter (docs/adr/0176). The master steps
-// down, and an ordinary election follows. A ring that forms meanwhile would lack the disk's votes. Therefore:
+// This file moves the master's role to the services, before a split makes it matter: the master's side wins. The
+// master steps down, and an ordinary election follows. A ring that forms meanwhile would lack the disk's votes.
+// Therefore:
 //
 //   - The members must have quorum without the disk, and all must be running on it.
 //   - All must just have answered a roll call. So corosync reports no failure for a token timeout, which is longer
@@ -35,30 +36,42 @@ func (c *Core) Successor() int {
 		return 0
 	}
 	best := c.best(fit)
-	if master == 0 && c.now.Mono < c.handover.busyUntil ||
-		fit.Has(master) && c.rankOf(best).compare(c.rankOf(master)) > 0 && !c.ElectsByID() {
+	if c.handoverIsUnderWay() {
+		return best
+	}
+	if fit.Has(master) && c.outranks(best, master) {
 		return best
 	}
 	return 0
 }
 
+// handoverIsUnderWay reports whether the master has just stepped down, and the next one is not known yet.
+func (c *Core) handoverIsUnderWay() bool {
+	return c.election.master == 0 && c.now.Mono < c.handover.busyUntil
+}
+
+// mayStepDown reports whether this node is the master, and has current news from the disk.
+func (c *Core) mayStepDown() bool { return c.own.State == StateMaster && !c.cycle.failed }
+
 // advanceHandover runs once in each cycle.
 func (c *Core) advanceHandover() {
 	h := &c.handover
-	if c.election.master == 0 && c.now.Mono < h.busyUntil {
+	if c.handoverIsUnderWay() {
 		c.expectHandover()
 	}
-	if c.own.State == StateMaster && !c.cycle.failed && c.mustYield() {
+	if c.mayStepDown() && c.mustYield() {
 		c.stepDown("Giving the master role up to node %d, because clients cannot reach this node",
 			c.best(c.candidates()))
 	}
-	if c.own.State != StateMaster || c.cycle.failed || h.stopBy != 0 || c.Successor() == 0 {
+	mayHandOver := c.mayStepDown() && h.stopBy == 0
+	if !mayHandOver || c.Successor() == 0 {
 		h.dueCycles = 0
 		return
 	}
 	h.dueCycles++
+	allAreAlive := h.answers&c.members == c.members && c.membersArePunctual()
 	switch {
-	case h.dueCycles > handoverAfter && h.answers&c.members == c.members && c.membersArePunctual():
+	case h.dueCycles > handoverAfter && allAreAlive:
 		c.stepDown("Handing the master role over to node %d, whose side should win a split", c.Successor())
 	case h.dueCycles >= handoverAfter:
 		h.answers = 0

@@ -110,8 +110,9 @@ func (h *Heuristics) Tick(now time.Duration) []HeuristicAction {
 	var out []HeuristicAction
 	for i := range h.all {
 		x := &h.all[i]
+		onTimeSoFar := x.running && !x.overdue
 		switch {
-		case x.running && !x.overdue && now-x.startedAt > h.LimitOf(i):
+		case onTimeSoFar && now-x.startedAt > h.LimitOf(i):
 			level := Notice
 			if x.lastRunHung {
 				level = Debug // nothing new

@@ -6,7 +6,8 @@ import (
 )
 
 // The slot after the last status block, which the original leaves unused, says with which configuration the cluster
-// last had quorum (docs/adr/0162). It has the same envelope. All integers of the payload are big-endian.
+// last had quorum. That keeps a node which boots with an old configuration from forming a cluster of its own. The
+// block has the same envelope. All integers of the payload are big-endian.
 //
 //	offset size field
 //	0      4    magic
@@ -43,13 +44,19 @@ func WriteMark(d Disk, mark []byte) error {
 // ReadMark returns the mark, followed by zeros. It returns nil if the disk has none, or cannot be read.
 func ReadMark(d Disk) []byte {
 	h, err := Probe(d)
+	if err != nil {
+		return nil
+	}
 	b := make([]byte, d.SectorSize())
-	if err != nil || d.ReadAt(b, Offset(markSlot, len(b))) != nil {
+	if err := d.ReadAt(b, Offset(markSlot, len(b))); err != nil {
 		return nil
 	}
 	p, err := open(b, markSize)
-	if err != nil || binary.BigEndian.Uint32(p) != markMagic || binary.BigEndian.Uint64(p[4:]) != h.Created {
+	if err != nil || binary.BigEndian.Uint32(p) != markMagic {
 		return nil
+	}
+	if binary.BigEndian.Uint64(p[4:]) != h.Created {
+		return nil // The disk has been formatted since.
 	}
 	return p[markStart:]
 }

@@ -2,7 +2,6 @@ package quorumdisk
 
 import (
 	"bytes"
-	"cmp"
 	"testing"
 )
 
@@ -10,7 +9,13 @@ import (
 func TestMark(t *testing.T) {
 	t.Parallel()
 	d, mark := &memory{sector: 512, b: make([]byte, MinSize(512))}, bytes.Repeat([]byte{7}, 462)
-	err := cmp.Or(Format(d, Header{}, 1, nil), WriteMark(d, mark), ReadAll(d, nil).Node(MaxNodes).Err)
+	if err := Format(d, Header{}, 1, nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := WriteMark(d, mark); err != nil {
+		t.Fatal(err)
+	}
+	err := ReadAll(d, nil).Node(MaxNodes).Err
 	if err != nil || !bytes.HasPrefix(ReadMark(d), mark) {
 		t.Errorf("read %x, %v", ReadMark(d), err)
 	}

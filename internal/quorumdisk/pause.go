@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// This file lets the nodes outlast a pause of the storage, of Config.MaxPause at most (docs/adr/0130).
+// This file lets the nodes outlast a pause of the storage, of Config.MaxPause at most.
 //
 //   - A node whose disk is silent says so through the ring, once a cycle. The others then count no misses for it. A
 //     node that has failed says nothing, and is evicted as fast as ever.
@@ -72,7 +72,8 @@ func (c *Core) needsDisk() bool {
 // change ends the present one.
 func (c *Core) offerLease() {
 	var lease Lease
-	if c.cfg.MaxPause > 0 && c.ballot.cast && c.needsDisk() {
+	mayLease := c.cfg.MaxPause > 0 && c.ballot.cast
+	if mayLease && c.needsDisk() {
 		lease = Lease{Seconds: uint16((c.cfg.leaseTime() + time.Second - 1) / time.Second), Members: c.members}
 	}
 	if lease != c.own.Lease {
@@ -82,7 +83,10 @@ func (c *Core) offerLease() {
 
 // takeLease follows a vote that a timely cycle has renewed, and so a heartbeat that the others can read.
 func (c *Core) takeLease() {
-	if c.own.Lease.Members == c.members && c.now.Mono >= c.pause.steadyAt && c.heartbeatFeeds() {
+	if c.own.Lease.Members != c.members {
+		return
+	}
+	if c.now.Mono >= c.pause.steadyAt && c.heartbeatFeeds() {
 		c.pause.leaseEnd = min(c.io.lastGoodReadAt, c.io.lastGoodWriteAt) + c.own.Lease.duration()
 	}
 }
@@ -91,8 +95,11 @@ func (c *Core) takeLease() {
 // not: its membership may be an old one.
 func (c *Core) leaseHolds() bool {
 	cast, _ := c.entitled()
-	return cast && c.now.Mono < c.pause.leaseEnd && c.now.Mono-c.ballot.castAt < c.cfg.evictionTimeout() &&
-		!c.leasedElsewhere()
+	if !cast || c.now.Mono >= c.pause.leaseEnd {
+		return false
+	}
+	hasRunLately := c.now.Mono-c.ballot.castAt < c.cfg.evictionTimeout()
+	return hasRunLately && !c.leasedElsewhere()
 }
 
 // leaseMargin is how long a vote may count after its lease has run out: a few cycles that end late, and VoteTimeout.
@@ -102,8 +109,11 @@ func (c Config) leaseMargin() time.Duration {
 
 // assumeLeases is for the start. Until its block has been read, each node may have a lease.
 func (c *Core) assumeLeases() {
+	if c.cfg.MaxPause <= 0 {
+		return
+	}
 	for id, votes := range c.cfg.NodeVotes {
-		if votes > 0 && id != c.cfg.Node && c.cfg.MaxPause > 0 {
+		if votes > 0 && id != c.cfg.Node {
 			c.peers[id].leasedUntil = c.now.Mono + c.cfg.leaseTime() + c.cfg.leaseMargin()
 		}
 	}

@@ -1,6 +1,9 @@
 package quorumdisk
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // peer is what is known of another node.
 type peer struct {
@@ -68,8 +71,15 @@ func (p *peer) isEvictedIncarnation() bool {
 // countsInElection reports whether the node must accept a bid: it is up, or it was heard lately without being up yet.
 // The original ignored the latter, and two nodes could elect themselves at once.
 func (p *peer) countsInElection(tko int) bool {
-	return p.isUp() || p.claimsPresence() && p.heartbeatChanges > 0 && p.misses <= tko && !p.isEvictedIncarnation()
+	if p.isUp() {
+		return true
+	}
+	heardLately := p.heartbeatChanges > 0 && p.misses <= tko
+	return heardLately && p.isCredible()
 }
+
+// isCredible reports whether the node's block says that it is there, and is not from a daemon that was evicted.
+func (p *peer) isCredible() bool { return p.claimsPresence() && !p.isEvictedIncarnation() }
 
 // miss counts a cycle without a heartbeat, and reports whether that is worth a
 // line.
@@ -134,6 +144,7 @@ const (
 
 // step applies the first of qdiskd's rules that fits the node in this cycle.
 func (p *peer) step(id int, cfg *Config) (what peerChange) {
+	dueToComeUp := p.state < StateInitializing && p.heartbeats > cfg.TKOUp
 	switch {
 	case p.state == StateExiting:
 		p.state = StateNone
@@ -149,7 +160,7 @@ func (p *peer) step(id int, cfg *Config) (what peerChange) {
 		return what
 	case p.isEvictedIncarnation() && p.stillWrites(id):
 		return peerUndead
-	case p.heartbeats > cfg.TKOUp && p.state < StateInitializing && p.claimsPresence() && !p.isEvictedIncarnation():
+	case dueToComeUp && p.isCredible():
 		p.incarnation, p.evictedIncarnation, p.state = p.block.Incarnation, 0, min(p.block.State, StateRunning)
 		return peerUp
 	case !p.isUp():
@@ -167,8 +178,9 @@ func (p *peer) step(id int, cfg *Config) (what peerChange) {
 // incarnationEnded reports whether the block shows that the daemon that counted has stopped, was evicted, or was
 // replaced.
 func (p *peer) incarnationEnded() bool {
-	return p.state >= StateEvicted && p.block.State <= StateEvicted ||
-		p.incarnation != 0 && p.incarnation != p.block.Incarnation
+	stopped := p.state >= StateEvicted && p.block.State <= StateEvicted
+	replaced := p.incarnation != 0 && p.incarnation != p.block.Incarnation
+	return stopped || replaced
 }
 
 // timedOut reports whether the node has been silent for so long that others may act on it.
@@ -189,6 +201,11 @@ func (p *peer) forgetIncarnation() peerChange {
 	}
 	p.incarnation, p.heartbeats, p.misses, p.heartbeatChanges, p.state = 0, 0, 0, 0, StateNone
 	return what
+}
+
+// anyPeerIsRunning reports whether some other node could be master.
+func (c *Core) anyPeerIsRunning() bool {
+	return slices.ContainsFunc(c.peers[:], func(p peer) bool { return p.isRunning() })
 }
 
 // observeBlocks takes what is on the disk, and reports whether the daemon has ended because of it.

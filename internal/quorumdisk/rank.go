@@ -6,8 +6,9 @@ import (
 	"slices"
 )
 
-// This file decides which node should be the master (docs/adr/0176). Each node writes its rank into its heartbeat, so
-// all nodes compare the same values. A rank only chooses the bidder, who still needs the others to accept its bid.
+// This file decides which node should be the master, whose side wins a split. Each node writes its rank into its
+// heartbeat, so all nodes compare the same values. A rank only chooses the bidder, who still needs the others to
+// accept its bid.
 
 // Standing says whether a node belongs to the part of the cluster that is at work.
 type Standing uint8
@@ -102,14 +103,23 @@ func (c *Core) rankOf(id int) Rank {
 // counts.
 func (c *Core) ElectsByID() bool {
 	return slices.ContainsFunc(c.peers[:], func(p peer) bool {
-		return p.block.Rank.Standing == StandingUnknown && (p.state >= StateRunning || p.countsInElection(c.cfg.TKO))
+		takesPart := p.state >= StateRunning || p.countsInElection(c.cfg.TKO)
+		return takesPart && p.block.Rank.Standing == StandingUnknown
 	})
+}
+
+// outranks reports whether a node has a higher rank than another one, and ranks count.
+func (c *Core) outranks(id, other int) bool {
+	return c.rankOf(id).compare(c.rankOf(other)) > 0 && !c.ElectsByID()
 }
 
 // best returns the node of a set that should be the master, or 0 if the set is empty.
 func (c *Core) best(nodes Mask) (best int) {
 	for id := 1; id <= MaxNodes; id++ {
-		if nodes.Has(id) && (best == 0 || c.rankOf(id).compare(c.rankOf(best)) > 0 && !c.ElectsByID()) {
+		if !nodes.Has(id) {
+			continue
+		}
+		if best == 0 || c.outranks(id, best) {
 			best = id
 		}
 	}
@@ -123,11 +133,14 @@ func (c *Core) candidates() (nodes Mask) {
 			nodes = nodes.With(id)
 		}
 	}
-	if c.own.State == StateRunning || c.own.State == StateMaster {
+	if c.isRunning() {
 		nodes = nodes.With(c.cfg.Node)
 	}
 	return nodes
 }
+
+// isRunning reports whether this node could be master.
+func (c *Core) isRunning() bool { return c.own.State == StateRunning || c.own.State == StateMaster }
 
 // reservedCycles is for how long the disk stays reserved for a node that has fallen silent. Our choice: 30 s with the
 // default times, for a restart of its daemon, and twice that for the path to a remote disk.
@@ -143,8 +156,11 @@ func (c Config) reservedCycles() int {
 func (c *Core) reservedFor() int {
 	for id := range c.peers {
 		p := &c.peers[id]
-		if p.standing > c.own.Rank.Standing && p.standingAge <= c.cfg.reservedCycles() && !c.members.Has(id) &&
-			!c.ElectsByID() {
+		if c.members.Has(id) {
+			continue
+		}
+		wasHigher := p.standing > c.own.Rank.Standing && p.standingAge <= c.cfg.reservedCycles()
+		if wasHigher && !c.ElectsByID() {
 			return id
 		}
 	}

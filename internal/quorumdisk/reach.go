@@ -2,7 +2,8 @@ package quorumdisk
 
 import "slices"
 
-// This file takes the master's role from a node that clients cannot reach (docs/adr/0201).
+// This file takes the master's role from a node that clients cannot reach. Otherwise that node would win the split
+// that its own broken network causes.
 //
 // Each node writes its Reach into its heartbeat. A node is behind while the disk shows another one that has what it
 // has lost. It then lowers its own rank, so that elections need no new rule, and release 0.3.0 agrees with them. As
@@ -124,7 +125,8 @@ func (c *Core) nodesAhead() (ahead Mask) {
 	for id := range c.peers {
 		p := &c.peers[id]
 		better := p.block.Reach.beats(c.own.Reach)
-		if p.isRunning() && (better || !p.block.Reach.lost()) {
+		mayServe := better || !p.block.Reach.lost()
+		if p.isRunning() && mayServe {
 			votes += c.cfg.NodeVotes[id]
 		}
 		if p.isPresent() && better {
@@ -167,19 +169,30 @@ func (c *Core) rankByReach() {
 // mustYield reports whether this node, as the master, has to step down for the sake of the clients.
 func (c *Core) mustYield() bool {
 	r := &c.reach
-	if r.behindCycles < yieldAfter || c.ElectsByID() || c.best(c.candidates()) == c.cfg.Node {
+	if r.behindCycles < yieldAfter {
 		return false
+	}
+	if c.ElectsByID() || c.best(c.candidates()) == c.cfg.Node {
+		return false // It would be elected again.
+	}
+	if c.isLeftBehind() {
+		return true
 	}
 	// A later election would not be over when corosync forms its rings, and both sides would lose quorum. It takes a
 	// cycle to begin, MasterWait, and a cycle until all know the result.
 	inTime := r.unheardCalls <= max(c.cfg.tokenCycles()-c.cfg.MasterWait-2, yieldAfter)
-	return c.isLeftBehind() || r.ahead&c.members != 0 && r.unheardCalls >= yieldAfter && inTime
+	ringStandsStill := r.unheardCalls >= yieldAfter
+	memberIsAhead := r.ahead&c.members != 0
+	return memberIsAhead && ringStandsStill && inTime
 }
 
 // mustSpare reports whether a fencing through the disk would only reset a node that is running behind a cut. It needs
 // no network, so it would work even for a node that can serve nobody.
 func (c *Core) mustSpare(id int) bool {
-	return !c.members.Has(id) && c.peers[id].isPresent() && (c.own.Reach == ReachNoLink || c.reach.ahead.Has(id))
+	if c.members.Has(id) || !c.peers[id].isPresent() {
+		return false
+	}
+	return c.own.Reach == ReachNoLink || c.reach.ahead.Has(id)
 }
 
 // MembersWith returns the members that take part on the disk, and have one of these values of Reach.

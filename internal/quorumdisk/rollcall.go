@@ -1,14 +1,13 @@
 package quorumdisk
 
-// This file tells a node that has lost its disk from one that is paused, or whose daemon hangs (docs/adr/0153).
+// This file tells a node that has lost its disk from one that is paused, or whose daemon hangs.
 //
 // When a member misses heartbeats, the others send a roll call through the ring, and each daemon answers it. A member
 // that answers has lost its disk. If it does not, its silence says nothing about the disk, and it is for corosync to
 // decide whether the node has failed. Until then its daemon counts as stopped, and the node is not evicted. Its votes
 // run out by themselves, as they do when an eviction notice does not reach it.
 //
-// The path to a remote disk says nothing about a node's health, so there a member is spared even if it answers
-// (docs/adr/0176).
+// The path to a remote disk says nothing about a node's health, so there a member is spared even if it answers.
 
 // callAfter is the number of missed heartbeats with which the calls begin. Our choice: a single miss is normal.
 const callAfter = 2
@@ -37,7 +36,9 @@ func (c *Core) callRoll() {
 	}
 	c.reach.unheardCalls = 0
 	for _, id := range c.members.IDs() {
-		if p := &c.peers[id]; p.isUp() && p.misses >= min(callAfter, c.cfg.TKO) && !p.answered {
+		p := &c.peers[id]
+		late := p.isUp() && p.misses >= min(callAfter, c.cfg.TKO)
+		if late && !p.answered {
 			c.emit(RollCall{})
 			return
 		}
@@ -55,14 +56,15 @@ func (c *Core) handleRollCall() {
 
 // handleAnswered takes an answer. A daemon that was spared is running again, and gets the usual time for a heartbeat.
 func (c *Core) handleAnswered(id int) {
-	if id < 1 || id > MaxNodes {
+	if !hasSlot(id) {
 		return
 	}
 	p := &c.peers[id]
 	if p.spared && !p.answered {
 		p.misses = 0
 	}
-	p.answered, c.handover.answers = true, c.handover.answers.With(id)
+	p.answered = true
+	c.handover.answers = c.handover.answers.With(id)
 }
 
 // whySpared returns the log line that says why a silent node must not be evicted, with %d for its id, or "".
@@ -82,11 +84,13 @@ func (c *Core) whySpared(id int) string {
 func (c *Core) spare(id int) {
 	p := &c.peers[id]
 	why := c.whySpared(id)
+	wouldBeEvicted := p.isUp() && p.timedOut(c.cfg.TKO)
+	stillSilent := p.spared && p.misses > c.cfg.TKO
 	switch {
-	case why != "" && p.isUp() && p.timedOut(c.cfg.TKO):
+	case why != "" && wouldBeEvicted:
 		c.logf(Warning, why, id)
 		p.incarnation, p.heartbeats, p.heartbeatChanges, p.state, p.spared = 0, 0, 0, StateNone, true
-	case why == "" && p.spared && p.misses > c.cfg.TKO:
+	case why == "" && stillSilent:
 		p.incarnation, p.state, p.spared = p.block.Incarnation, StateEvicted, false
 	}
 }

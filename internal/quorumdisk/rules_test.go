@@ -23,14 +23,23 @@ func voter() *Core {
 	return c
 }
 
-// polls returns what a core has told the cluster: y for yes, n for no, - for nothing.
-func polls(c *Core) string {
+// pollResult is what a core has told the cluster about the votes of the disk.
+type pollResult string
+
+const (
+	voteCast   pollResult = "cast"
+	voteDenied pollResult = "denied"
+	noPoll     pollResult = "no poll"
+)
+
+// polls returns the first poll of the last step.
+func polls(c *Core) pollResult {
 	for _, a := range c.out {
 		if p, is := a.(Poll); is {
-			return map[bool]string{true: "y", false: "n"}[p.Cast]
+			return map[bool]pollResult{true: voteCast, false: voteDenied}[p.Cast]
 		}
 	}
-	return "-"
+	return noPoll
 }
 
 // Each case wants three answers: before the write, after it, and for a new ring.
@@ -42,58 +51,67 @@ func TestRules_Vote(t *testing.T) {
 	heldInNewRing := func(d time.Duration) func(*Core) {
 		return func(c *Core) { c.ring.Seq, c.ballot.holdUntil, c.cfg.SyncTimeout = 8, c.now.Mono+d, 5*s }
 	}
+	type answers struct{ beforeWrite, afterWrite, newRing pollResult }
+	var (
+		casts     = answers{beforeWrite: noPoll, afterWrite: voteCast, newRing: voteCast}
+		keeps     = answers{beforeWrite: noPoll, afterWrite: noPoll, newRing: voteDenied}
+		waits     = answers{beforeWrite: noPoll, afterWrite: noPoll, newRing: noPoll}
+		withdraws = answers{beforeWrite: voteDenied, afterWrite: voteDenied, newRing: voteDenied}
+		denies    = answers{beforeWrite: noPoll, afterWrite: voteDenied, newRing: voteDenied}
+		usesLease = answers{beforeWrite: voteCast, afterWrite: voteCast, newRing: voteDenied}
+	)
 	for _, tc := range []struct {
 		name   string
 		change func(c *Core)
-		want   string
+		want   answers
 	}{
-		{"a follower", func(*Core) {}, "-yy"},
-		{"that has no vote yet", func(c *Core) { c.ballot.cast = false }, "-yy"},
-		{"the master", func(c *Core) { c.own.State, c.cfg.MasterWins = StateMaster, true }, "-yy"},
-		{"a master that leaves", func(c *Core) { c.own.State = StateExiting }, "--n"},
-		{"not at work", func(c *Core) { c.phase = phaseLeaving }, "---"},
-		{"not registered", func(c *Core) { c.ballot.registered = false }, "---"},
-		{"in no ring", func(c *Core) { c.haveRing = false }, "---"},
-		{"two masters", func(c *Core) { c.election.masterCount = 2 }, "nnn"},
-		{"a low score", func(c *Core) { c.score = 0 }, "nnn"},
-		{"a low score, and no vote", func(c *Core) { c.score, c.ballot.cast = 0, false }, "-nn"},
-		{"not running", func(c *Core) { c.own.State = StateNone }, "nnn"},
-		{"only the master wins", func(c *Core) { c.cfg.MasterWins = true }, "nnn"},
-		{"the master is not up yet", func(c *Core) { c.peers[1].state = StateRunning }, "nnn"},
-		{"it does not name this node", func(c *Core) { c.peers[1].block.MasterMask = MaskOf(1) }, "nnn"},
-		{"it is in another ring", func(c *Core) { c.members = MaskOf(2, 3) }, "nnn"},
-		{"an election", election, "--n"},
-		{"without a vote", func(c *Core) { election(c); c.ballot.cast = false }, "-nn"},
-		{"with that of another ring", func(c *Core) { election(c); c.ring.Seq++ }, "nnn"},
-		{"with one that lasts another cycle", func(c *Core) { election(c); c.ballot.castAt -= 9*s - 1 }, "--n"},
-		{"with one that does not", func(c *Core) { election(c); c.ballot.castAt -= 9 * s }, "nnn"},
-		{"and a bad cycle", func(c *Core) { election(c); c.cycle.failed = true }, "--n"},
-		{"a bad cycle", func(c *Core) { c.cycle.failed = true }, "--n"},
-		{"a bad cycle and a low score", func(c *Core) { c.cycle.failed, c.score = true, 0 }, "nnn"},
-		{"a late cycle", silent(2 * s), "-yy"},
-		{"a later one", silent(2*s + 1), "--n"},
-		{"a silent disk", silent(4 * s), "nnn"},
-		{"with a lease", func(c *Core) { silent(4 * s)(c); c.pause.leaseEnd = 101 * s }, "yyn"},
-		{"a lease that it does not need", func(c *Core) { c.pause.leaseEnd = 101 * s }, "-yy"},
-		{"a lease in another ring", func(c *Core) { c.peers[4].leasedUntil = 101 * s }, "nnn"},
-		{"that has run out", func(c *Core) { c.peers[4].leasedUntil = 100 * s }, "-yy"},
-		{"a lease in this ring", func(c *Core) { c.peers[3].leasedUntil = 101 * s }, "-yy"},
-		{"the master's disk pauses", func(c *Core) { c.peers[1].paused = true }, "--n"},
-		{"the hold is over", heldInNewRing(0), "-yy"},
-		{"the ring can wait for its end", heldInNewRing(5*s - 1), "---"},
-		{"it cannot", heldInNewRing(5 * s), "nnn"},
-		{"it need not", func(c *Core) { heldInNewRing(s)(c); c.score = 0 }, "nnn"},
-		{"it has its answer", func(c *Core) { heldInNewRing(s)(c); c.ring.Seq, c.ballot.cast = 4, false }, "-nn"},
+		{"a follower", func(*Core) {}, casts},
+		{"that has no vote yet", func(c *Core) { c.ballot.cast = false }, casts},
+		{"the master", func(c *Core) { c.own.State, c.cfg.MasterWins = StateMaster, true }, casts},
+		{"a master that leaves", func(c *Core) { c.own.State = StateExiting }, keeps},
+		{"not at work", func(c *Core) { c.phase = phaseLeaving }, waits},
+		{"not registered", func(c *Core) { c.ballot.registered = false }, waits},
+		{"in no ring", func(c *Core) { c.haveRing = false }, waits},
+		{"two masters", func(c *Core) { c.election.masterCount = 2 }, withdraws},
+		{"a low score", func(c *Core) { c.score = 0 }, withdraws},
+		{"a low score, and no vote", func(c *Core) { c.score, c.ballot.cast = 0, false }, denies},
+		{"not running", func(c *Core) { c.own.State = StateNone }, withdraws},
+		{"only the master wins", func(c *Core) { c.cfg.MasterWins = true }, withdraws},
+		{"the master is not up yet", func(c *Core) { c.peers[1].state = StateRunning }, withdraws},
+		{"it does not name this node", func(c *Core) { c.peers[1].block.MasterMask = MaskOf(1) }, withdraws},
+		{"it is in another ring", func(c *Core) { c.members = MaskOf(2, 3) }, withdraws},
+		{"an election", election, keeps},
+		{"without a vote", func(c *Core) { election(c); c.ballot.cast = false }, denies},
+		{"with that of another ring", func(c *Core) { election(c); c.ring.Seq++ }, withdraws},
+		{"with one that lasts another cycle", func(c *Core) { election(c); c.ballot.castAt -= 9*s - 1 }, keeps},
+		{"with one that does not", func(c *Core) { election(c); c.ballot.castAt -= 9 * s }, withdraws},
+		{"and a bad cycle", func(c *Core) { election(c); c.cycle.failed = true }, keeps},
+		{"a bad cycle", func(c *Core) { c.cycle.failed = true }, keeps},
+		{"a bad cycle and a low score", func(c *Core) { c.cycle.failed, c.score = true, 0 }, withdraws},
+		{"a late cycle", silent(2 * s), casts},
+		{"a later one", silent(2*s + 1), keeps},
+		{"a silent disk", silent(4 * s), withdraws},
+		{"with a lease", func(c *Core) { silent(4 * s)(c); c.pause.leaseEnd = 101 * s }, usesLease},
+		{"a lease that it does not need", func(c *Core) { c.pause.leaseEnd = 101 * s }, casts},
+		{"a lease in another ring", func(c *Core) { c.peers[4].leasedUntil = 101 * s }, withdraws},
+		{"that has run out", func(c *Core) { c.peers[4].leasedUntil = 100 * s }, casts},
+		{"a lease in this ring", func(c *Core) { c.peers[3].leasedUntil = 101 * s }, casts},
+		{"the master's disk pauses", func(c *Core) { c.peers[1].paused = true }, keeps},
+		{"the hold is over", heldInNewRing(0), casts},
+		{"the ring can wait for its end", heldInNewRing(5*s - 1), waits},
+		{"it cannot", heldInNewRing(5 * s), withdraws},
+		{"it need not", func(c *Core) { heldInNewRing(s)(c); c.score = 0 }, withdraws},
+		{"it has its answer", func(c *Core) { heldInNewRing(s)(c); c.ring.Seq, c.ballot.cast = 4, false }, denies},
 	} {
-		got := ""
-		for _, m := range []voteMoment{beforeWrite, afterWrite, newRing} {
+		at := func(m voteMoment) pollResult {
 			c := voter()
 			tc.change(c)
 			c.vote(m)
-			got += polls(c)
+			return polls(c)
 		}
+		got := answers{beforeWrite: at(beforeWrite), afterWrite: at(afterWrite), newRing: at(newRing)}
 		if got != tc.want {
-			t.Errorf("%s: %s, want %s", tc.name, got, tc.want)
+			t.Errorf("%s: %+v, want %+v", tc.name, got, tc.want)
 		}
 	}
 }
@@ -105,7 +123,7 @@ func TestRules_Withdraw(t *testing.T) {
 		c := voter()
 		change(c)
 		c.withdraw()
-		if (polls(c) == "n") != (i == 0) {
+		if (polls(c) == voteDenied) != (i == 0) {
 			t.Errorf("case %d: %s", i, polls(c))
 		}
 	}
@@ -145,57 +163,66 @@ func TestRules_Peer(t *testing.T) {
 	t.Parallel()
 	const none, evicted, initializing, running, master, exiting = StateNone, StateEvicted, StateInitializing,
 		StateRunning, StateMaster, StateExiting
+	type after struct {
+		state                           State
+		incarnation, evictedIncarnation uint64
+		heartbeats                      int
+	}
 	for _, tc := range []struct {
 		name         string
 		state, block State
 		p            peer
 		news         peerChange
-		want         string
+		want         after
 		alive        bool
 	}{
-		{"it runs", running, running, peer{incarnation: 7, misses: 4}, peerUnchanged, "5, life 7", true},
-		{"its life was not known", running, running, peer{}, peerUnchanged, "5, life 7", true},
-		{"it becomes master", running, master, peer{incarnation: 7}, peerBecameMaster, "6, life 7", true},
-		{"it is master", master, master, peer{incarnation: 7}, peerUnchanged, "6, life 7", true},
+		{"it runs", running, running, peer{incarnation: 7, misses: 4}, peerUnchanged,
+			after{state: running, incarnation: 7}, true},
+		{"its life was not known", running, running, peer{}, peerUnchanged,
+			after{state: running, incarnation: 7}, true},
+		{"it becomes master", running, master, peer{incarnation: 7}, peerBecameMaster,
+			after{state: master, incarnation: 7}, true},
+		{"it is master", master, master, peer{incarnation: 7}, peerUnchanged,
+			after{state: master, incarnation: 7}, true},
 		{"it is about to leave", exiting, exiting, peer{incarnation: 7, heartbeatChanges: 1}, peerLeaving,
-			"0, life 7", false},
+			after{state: none, incarnation: 7}, false},
 		{"it has left", running, none, peer{incarnation: 7, evictedIncarnation: 6, heartbeats: 3, heartbeatChanges: 1},
-			peerLeft, "0", false},
-		{"it has a new life", running, running, peer{incarnation: 6, heartbeatChanges: 1}, peerLeft, "0", false},
+			peerLeft, after{state: none}, false},
+		{"it has a new life", running, running, peer{incarnation: 6, heartbeatChanges: 1}, peerLeft,
+			after{state: none}, false},
 		{"it has a notice", evicted, evicted, peer{incarnation: 7, evictedIncarnation: 7}, peerEvicted,
-			"0, evicted 7", false},
+			after{state: none, evictedIncarnation: 7}, false},
 		{"it falls silent", running, running, peer{incarnation: 7, misses: 5, heartbeats: 3}, peerDown,
-			"1, life 7, evicted 7", false},
+			after{state: evicted, incarnation: 7, evictedIncarnation: 7}, false},
 		{"while it initializes", initializing, initializing, peer{incarnation: 7, misses: 5}, peerDown,
-			"1, life 7, evicted 7", false},
+			after{state: evicted, incarnation: 7, evictedIncarnation: 7}, false},
 		{"it stays silent", evicted, running, peer{incarnation: 7, evictedIncarnation: 7, misses: 6, heartbeats: 1},
-			peerStillSilent,
-			"1, life 7, evicted 7, seen 1", false},
-		{"it was never up", none, running, peer{misses: 5, heartbeatChanges: 1}, peerUnchanged, "0", false},
+			peerStillSilent, after{state: evicted, incarnation: 7, evictedIncarnation: 7, heartbeats: 1}, false},
+		{"it was never up", none, running, peer{misses: 5, heartbeatChanges: 1}, peerUnchanged,
+			after{state: none}, false},
 		{"it writes on", none, initializing, peer{evictedIncarnation: 7, heartbeatChanges: 1}, peerUndead,
-			"0, evicted 7", false},
+			after{state: none, evictedIncarnation: 7}, false},
 		{"it has written, and is silent", none, running, peer{evictedIncarnation: 7, misses: 1, heartbeats: 3},
-			peerUnchanged,
-			"0, evicted 7, seen 3", false},
+			peerUnchanged, after{state: none, evictedIncarnation: 7, heartbeats: 3}, false},
 		{"it has written its last block", none, none, peer{evictedIncarnation: 7}, peerUnchanged,
-			"0, evicted 7", false},
-		{"its block is old", none, running, peer{heartbeats: 1}, peerUnchanged, "0, seen 1", false},
+			after{state: none, evictedIncarnation: 7}, false},
+		{"its block is old", none, running, peer{heartbeats: 1}, peerUnchanged,
+			after{state: none, heartbeats: 1}, false},
 		{"it is heard", none, initializing, peer{heartbeats: 2, heartbeatChanges: 1, misses: 4}, peerUnchanged,
-			"0, seen 2", true},
-		{"it comes up", none, master, peer{evictedIncarnation: 6, heartbeats: 3}, peerUp, "5, life 7, seen 3", true},
+			after{state: none, heartbeats: 2}, true},
+		{"it comes up", none, master, peer{evictedIncarnation: 6, heartbeats: 3}, peerUp,
+			after{state: running, incarnation: 7, heartbeats: 3}, true},
 		{"not while it leaves", none, exiting, peer{heartbeats: 3, heartbeatChanges: 1}, peerUnchanged,
-			"0, seen 3", false},
+			after{state: none, heartbeats: 3}, false},
 		{"it is up", initializing, initializing, peer{incarnation: 7, heartbeats: 3}, peerUnchanged,
-			"2, life 7, seen 3", true},
+			after{state: initializing, incarnation: 7, heartbeats: 3}, true},
 	} {
 		p, cfg := tc.p, testConfig(2)
 		p.state, p.block = tc.state, Status{State: tc.block, Updater: 3, Incarnation: 7}
 		what := p.step(3, &cfg)
-		got := strings.NewReplacer(", life 0", "", ", evicted 0", "", ", seen 0", "").Replace(
-			fmt.Sprintf("%d, life %d, evicted %d, seen %d",
-				p.state, p.incarnation, p.evictedIncarnation, p.heartbeats))
+		got := after{p.state, p.incarnation, p.evictedIncarnation, p.heartbeats}
 		if what != tc.news || got != tc.want || p.countsInElection(cfg.TKO) != tc.alive {
-			t.Errorf("%s: news %d, state %s, alive %v", tc.name, what, got, p.countsInElection(cfg.TKO))
+			t.Errorf("%s: news %d, entry %+v, alive %v", tc.name, what, got, p.countsInElection(cfg.TKO))
 		}
 	}
 }

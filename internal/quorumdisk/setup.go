@@ -72,8 +72,8 @@ func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 		Device: q.Device, Label: q.Label, Name: q.CmanLabel, StatusFile: q.StatusFile,
 		Scheduler: q.Scheduler, Priority: q.Priority,
 	}
-	s.takePause(conf)
-	s.takeSites(conf)
+	s.setPauseLimits(conf)
+	s.setSites(conf)
 	s.Heuristics, s.WatchdogPath, s.WatchdogTimeout = heuristicsOf(q), q.Watchdog, q.WatchdogTimeout
 	if q.Watchdog != "" {
 		s.Watchdog = q.WatchdogTimeout
@@ -90,7 +90,7 @@ func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 			s.RunFlags |= f.flag
 		}
 	}
-	if q.Device == "" && q.Label == "" {
+	if !namesDisk(q) {
 		return s, logs, fmt.Errorf("quorumd has neither label nor device")
 	}
 	if len(s.Name) > maxName {
@@ -112,20 +112,23 @@ func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 	return s, logs, s.Config.Validate()
 }
 
-// takePause sets what the daemon needs for a pause of the network or of the storage.
-func (c *Config) takePause(conf *config.Config) {
+// namesDisk reports whether the settings say which disk to use.
+func namesDisk(q *config.Quorumd) bool { return q.Device != "" || q.Label != "" }
+
+// setPauseLimits sets what the daemon needs for a pause of the network or of the storage.
+func (c *Config) setPauseLimits(conf *config.Config) {
 	c.RebootDelay = conf.Totem.Token
 	c.MaxPause, c.NodeVotes = conf.Storage.MaxPause, [MaxNodes + 1]int{}
 	c.Quorum = conf.Quorum(conf.NodeVotes() + conf.DeviceVotes())
 	for _, n := range conf.Nodes {
-		if n.ID >= 1 && n.ID <= MaxNodes {
+		if hasSlot(n.ID) {
 			c.NodeVotes[n.ID] = n.Votes
 		}
 	}
 }
 
-// takeSites sets where the disk and this node are.
-func (c *Config) takeSites(conf *config.Config) {
+// setSites sets where the disk and this node are.
+func (c *Config) setSites(conf *config.Config) {
 	c.Remote, c.Site = conf.RemoteDisk(), 0
 	for _, site := range conf.Sites() {
 		var nodes Mask
@@ -181,12 +184,13 @@ func checkTimes(conf *config.Config, logf logFunc) error {
 
 func logMasterWins(conf *config.Config, logf logFunc) {
 	q := conf.Quorumd
+	refused := q.MasterWinsSet && !q.MasterWins
 	switch {
 	case q.MasterWins && !q.MasterWinsSet:
 		logf(Info, "Enabling master-wins mode for simple two-node cluster")
-	case q.MasterWinsSet && !q.MasterWins && len(q.Heuristics) > 0:
+	case refused && len(q.Heuristics) > 0:
 		logf(Warning, "Master-wins mode disabled: there are heuristics")
-	case q.MasterWinsSet && !q.MasterWins && len(conf.Nodes) > 2:
+	case refused && len(conf.Nodes) > 2:
 		logf(Warning, "Master-wins mode disabled: there are more than two nodes")
 	}
 }
@@ -199,7 +203,7 @@ func (s Setup) Reloaded(conf *config.Config) (next Setup, logs []Log, removed bo
 		logs = append(logs, Log{l, fmt.Sprintf(format, args...)})
 	}
 	q := conf.Quorumd
-	if q == nil || q.Device == "" && q.Label == "" {
+	if q == nil || !namesDisk(q) {
 		logf(Critical, "Quorum device removed from the configuration.  Shutting down.")
 		return s, logs, true
 	}
@@ -207,8 +211,8 @@ func (s Setup) Reloaded(conf *config.Config) (next Setup, logs []Log, removed bo
 	next.StatusFile, next.Scheduler, next.Priority = q.StatusFile, q.Scheduler, q.Priority
 	next.StopCman, next.IOTimeout, next.Paranoid, next.AllowKill = q.StopCman, q.IOTimeout, q.Paranoid, q.AllowKill
 	next.MaxErrorCycles = q.MaxErrorCycles
-	next.takePause(conf)
-	next.takeSites(conf)
+	next.setPauseLimits(conf)
+	next.setSites(conf)
 	next.Reboot = s.Reboot && q.Reboot
 	next.VoteTimeout = max(s.VoteTimeout, conf.Cman.QuorumDevPoll)
 	known := true
@@ -249,6 +253,7 @@ func (s Setup) Pending(conf *config.Config) []string {
 
 // needRestart returns the changed attributes that a running qdiskd cannot take over.
 func (s Setup) needRestart(q *config.Quorumd, masterWins bool) (late []string) {
+	foundByDevice := q.Label == "" && s.Label == ""
 	for _, c := range []struct {
 		name    string
 		changed bool
@@ -257,7 +262,7 @@ func (s Setup) needRestart(q *config.Quorumd, masterWins bool) (late []string) {
 		{"upgrade_wait", q.UpgradeWait != s.UpgradeWait},
 		{"master_wait", q.MasterWait != s.MasterWait}, {"min_score", q.MinScore != s.MinScore},
 		{"label", q.Label != s.Label},
-		{"device", q.Label == "" && s.Label == "" && q.Device != s.Device},
+		{"device", foundByDevice && q.Device != s.Device},
 		{"cman_label", q.CmanLabel != "" && q.CmanLabel != s.Name},
 		{"master_wins", q.MasterWinsSet && q.MasterWins != masterWins}, {"reboot", q.Reboot && !s.Reboot},
 		{"heuristic", !slices.Equal(heuristicsOf(q), s.Heuristics)},

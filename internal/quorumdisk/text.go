@@ -53,7 +53,8 @@ func DumpDisk(d Disk, device string, all bool) (DiskDump, error) {
 	blocks := ReadAll(d, nil)
 	for id := 1; id <= MaxNodes; id++ {
 		b := blocks.Node(id)
-		if all || b.Err != nil || b.Status.State != StateNone {
+		unused := b.Err == nil && b.Status.State == StateNone
+		if all || !unused {
 			dump.Nodes = append(dump.Nodes, b.Dump(id))
 		}
 	}

@@ -88,11 +88,11 @@ func (c Config) Validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	fault(c.Node < 1 || c.Node > MaxNodes, "node id %d: a quorum disk has slots for 1 to %d", c.Node, MaxNodes)
+	fault(!hasSlot(c.Node), "node id %d: a quorum disk has slots for 1 to %d", c.Node, MaxNodes)
 	fault(c.Interval <= 0, "interval %v: it must be more than 0", phrase.Duration(c.Interval))
 	fault(c.TKO < 1, "tko %d: it must be 1 or more", c.TKO)
-	fault(c.TKOUp < 1 || c.UpgradeWait < 0 || c.MasterWait < 1,
-		"tko_up %d, upgrade_wait %d, master_wait %d: too small", c.TKOUp, c.UpgradeWait, c.MasterWait)
+	tooSmall := c.TKOUp < 1 || c.UpgradeWait < 0 || c.MasterWait < 1
+	fault(tooSmall, "tko_up %d, upgrade_wait %d, master_wait %d: too small", c.TKOUp, c.UpgradeWait, c.MasterWait)
 	fault(c.VoteTimeout < c.evictionTimeout(), "the votes of the disk last %v, but a node is evicted after %v: "+
 		"set quorum_dev_poll to more than interval x tko", phrase.Duration(c.VoteTimeout),
 		phrase.Duration(c.evictionTimeout()))

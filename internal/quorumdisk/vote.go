@@ -38,18 +38,29 @@ type withdrawal struct {
 
 // nextBlock returns what a heartbeat may write in the place of own.
 func (w *withdrawal) nextBlock(now time.Duration, own Status) Status {
-	old := w.written
 	if !w.holding {
 		w.heldAt = now
 	}
-	w.holding = w.pending && (own.State != old.State || own.MasterMask != old.MasterMask ||
-		own.Message != old.Message || own.Argument != old.Argument || own.Sequence != old.Sequence)
+	w.holding = w.pending && hasNewDecision(own, w.written)
 	if w.holding {
 		w.written.Timestamp = own.Timestamp
 	} else {
 		w.written = own
 	}
 	return w.written
+}
+
+// hasNewDecision reports whether a block differs from the one before in anything that other nodes act on.
+func hasNewDecision(own, old Status) bool {
+	if own.State != old.State || own.MasterMask != old.MasterMask {
+		return true
+	}
+	return own.Message != old.Message || own.Argument != old.Argument || own.Sequence != old.Sequence
+}
+
+// isOverdue reports whether a decision has been kept off the disk for limit, and the engine has still not confirmed.
+func (w *withdrawal) isOverdue(now, limit time.Duration) bool {
+	return w.pending && w.holding && now >= w.heldAt+limit
 }
 
 // computeHold makes this node wait with its vote until the votes of nodes that fell silent outside of its membership
@@ -106,9 +117,10 @@ func (c *Core) voteValue() (cast, keep bool) {
 	switch silent := c.io.silentFor(c.now.Mono); {
 	case c.withdrawal.holding, silent >= c.cfg.evictionTimeout(), keep && c.leasedElsewhere():
 		return false, false
-	case silent > c.cfg.renewWindow() || c.cycle.failed || c.masterIsPaused(),
-		c.peers[c.election.master].heartbeatsOwed > 0:
-		return false, cast || keep
+	case silent > c.cfg.renewWindow(), c.cycle.failed:
+		return false, cast || keep // This node has no current news from the disk.
+	case c.masterIsPaused(), c.peers[c.election.master].heartbeatsOwed > 0:
+		return false, cast || keep // It has none from the master.
 	}
 	return cast, keep
 }
@@ -144,7 +156,7 @@ const (
 
 // vote tells the cluster what the votes of the device are worth here.
 func (c *Core) vote(m voteMoment) {
-	if c.phase != phaseRun || !c.ballot.registered || !c.haveRing {
+	if c.phase != phaseRun || !c.canPoll() {
 		return
 	}
 	cast, keep := c.voteValue()
@@ -169,6 +181,9 @@ func (c *Core) vote(m voteMoment) {
 	}
 }
 
+// canPoll reports whether the cluster knows the device, and there is a ring to vote in.
+func (c *Core) canPoll() bool { return c.ballot.registered && c.haveRing }
+
 // ringAwaitsVote reports whether the cluster holds up its new membership for this daemon's answer.
 func (c *Core) ringAwaitsVote() bool { return c.haveRing && c.ballot.ring != c.ring }
 
@@ -180,13 +195,18 @@ func (c *Core) voteStillValid() bool {
 
 // withdraw takes a vote back at once.
 func (c *Core) withdraw() {
-	if c.ballot.registered && c.haveRing && c.ballot.cast {
+	if c.canPoll() && c.ballot.cast {
 		c.poll(false)
 	}
 }
 
+// poll tells the cluster whether the disk votes for this node.
 func (c *Core) poll(cast bool) {
-	c.withdrawal.pending = !cast && (c.ballot.cast || c.withdrawal.pending)
+	if cast {
+		c.withdrawal.pending = false
+	} else if c.ballot.cast {
+		c.withdrawal.pending = true
+	}
 	c.ballot.cast, c.ballot.ring = cast, c.ring
 	if cast {
 		c.ballot.castAt = c.now.Mono
@@ -199,8 +219,12 @@ func (c *Core) poll(cast bool) {
 // NextInLine reports whether this node would get the votes of the disk if the other of
 // two nodes were off. Only the master has them now, and this node is fit to become it.
 func (c *Core) NextInLine() bool {
-	fit := c.phase == phaseRun && (c.own.State == StateRunning || c.own.State == StateMaster) &&
-		c.score >= c.neededScore()
-	return c.cfg.MasterWins && !c.ballot.cast && fit && c.reservedFor() == 0 && c.cycle.failuresInARow == 0 &&
-		c.io.silentFor(c.now.Mono) <= c.cfg.renewWindow()
+	if !c.cfg.MasterWins || c.ballot.cast {
+		return false
+	}
+	fit := c.phase == phaseRun && c.isRunning() && c.score >= c.neededScore()
+	if !fit || c.reservedFor() != 0 {
+		return false
+	}
+	return c.cycle.failuresInARow == 0 && c.io.silentFor(c.now.Mono) <= c.cfg.renewWindow()
 }

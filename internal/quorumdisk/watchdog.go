@@ -6,7 +6,8 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// watchdogState is what a node remembers of its watchdog. Three things feed it (docs/adr/0056):
+// watchdogState is what a node remembers of its watchdog. A lost disk must not reset the nodes that have quorum
+// without it, so three things feed the watchdog:
 //
 //   - A heartbeat that reached the disk. With fence_qdisk, see heartbeatFeeds too.
 //   - Without heartbeats, a proof that the nodes have quorum with their own votes. A

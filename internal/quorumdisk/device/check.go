@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/platform/blockdev"
 )
 
-// Checker checks the <quorumd> of a new configuration for package rollout.
+// Checker checks the <quorumd> of a new configuration, before that is applied.
 type Checker struct{ FS platform.FS }
 
 // CheckSettings returns why qdiskd would not start with conf, or nil.
@@ -44,8 +44,8 @@ func (c Checker) find(q *config.Quorumd) (path string, err error) {
 	return found[0].Path(), nil
 }
 
-// read calls look with the disk, if that can be opened.
-func (c Checker) read(q *config.Quorumd, look func(quorumdisk.Disk)) {
+// read calls use with the disk, if that can be opened.
+func (c Checker) read(q *config.Quorumd, use func(quorumdisk.Disk)) {
 	path, err := c.find(q)
 	if err != nil {
 		return
@@ -55,7 +55,7 @@ func (c Checker) read(q *config.Quorumd, look func(quorumdisk.Disk)) {
 		return
 	}
 	defer release()
-	look(disk)
+	use(disk)
 }
 
 // ReadMark returns the mark of the cluster's configuration, or nil.

@@ -3,6 +3,7 @@ package device
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/quorumdisk"
@@ -113,7 +114,9 @@ func OpenReadOnly(path string) (disk quorumdisk.Disk, release func(), err error)
 // NotQuorumDisk reports whether an error of Probe says that the device was read
 // and has no quorum disk.
 func NotQuorumDisk(err error) bool {
-	return errors.Is(err, quorumdisk.ErrHeaderCRC) || errors.Is(err, quorumdisk.ErrMagic) ||
-		errors.Is(err, quorumdisk.ErrDataCRC) ||
-		errors.Is(err, quorumdisk.ErrOldDisk) || errors.Is(err, quorumdisk.ErrShort)
+	formatErrors := []error{
+		quorumdisk.ErrHeaderCRC, quorumdisk.ErrMagic, quorumdisk.ErrDataCRC, quorumdisk.ErrOldDisk,
+		quorumdisk.ErrShort,
+	}
+	return slices.ContainsFunc(formatErrors, func(target error) bool { return errors.Is(err, target) })
 }

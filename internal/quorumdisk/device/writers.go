@@ -26,14 +26,18 @@ func ActiveWriters(ctx context.Context, clock platform.Clock, d quorumdisk.Disk)
 	for id := 1; id <= quorumdisk.MaxNodes; id++ {
 		anyRunning = anyRunning || isRunning(before.Node(id))
 	}
-	for left := heartbeatChecks; anyRunning && len(ids) == 0 && left > 0; left-- {
+	if !anyRunning {
+		return nil
+	}
+	for left := heartbeatChecks; len(ids) == 0 && left > 0; left-- {
 		if clock.Sleep(ctx, heartbeatPause) != nil {
 			break
 		}
 		after := quorumdisk.ReadAll(d, nil)
 		for id := 1; id <= quorumdisk.MaxNodes; id++ {
 			old, now := before.Node(id), after.Node(id)
-			if isRunning(old) && isRunning(now) && now.Status.Timestamp != old.Status.Timestamp {
+			stillRunning := isRunning(old) && isRunning(now)
+			if stillRunning && now.Status.Timestamp != old.Status.Timestamp {
 				ids = append(ids, id)
 			}
 		}

@@ -87,7 +87,8 @@ func (d *Daemon) Scores() *quorumdisk.Heuristics { return d.scores }
 // Left reports whether the other nodes consider this node stopped, and so will not
 // evict it, and do not rely on its watchdog.
 func (d *Daemon) Left() bool {
-	return (d.leftCleanly || d.report.State < quorumdisk.StateRunning) && !d.core.MustStayArmed()
+	offTheDisk := d.leftCleanly || d.report.State < quorumdisk.StateRunning
+	return offTheDisk && !d.core.MustStayArmed()
 }
 
 // maskOf returns the nodes that have a slot on the disk.

@@ -1,4 +1,4 @@
-// Package qdiskd is the daemon of the quorum disk, written once for two worlds: a real machine (package machine) and
+// Package qdiskd is the daemon of the quorum disk, written once for two worlds: a real host (package qdiskdhost) and
 // virtual time (internal/sim/disksim). So what simulations find is true of the daemon that ships.
 //
 //	d := qdiskd.New(world, setup)

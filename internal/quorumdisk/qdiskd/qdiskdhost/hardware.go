@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"net/netip"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
@@ -122,7 +123,7 @@ func leaveCorosync(ctx context.Context) error {
 	return c.TryShutdown(ctx, corosync.ShutdownImmediate)
 }
 
-// heuristic looks itself where the program has one of our forms, and runs the
+// heuristic does the check itself if the program has one of our forms, and runs the
 // program in a shell otherwise:
 //
 //	ping:ADDR  link:IFACE  tcp:ADDR:PORT  file:PATH
@@ -162,7 +163,7 @@ func heuristic(ctx context.Context, env platform.Env, program string) error {
 
 // carrier reports whether an interface has a link (sysfs-class-net).
 func carrier(env platform.Env, iface string) error {
-	if iface == "" || strings.ContainsAny(iface, "/\x00") || iface == "." || iface == ".." {
+	if slices.Contains([]string{"", ".", ".."}, iface) || strings.ContainsAny(iface, "/\x00") {
 		return fmt.Errorf("interface '%s': %w", iface, fs.ErrInvalid)
 	}
 	b, err := env.FS.ReadFile("/sys/class/net/" + iface + "/carrier")

@@ -5,7 +5,6 @@ package qdiskdhost
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -35,10 +34,21 @@ type localDaemon struct {
 	watch cluster.Engine
 }
 
-func (l *localDaemon) votes() string {
+// voteCount is what the engine of a node says about the votes.
+type voteCount struct {
+	total, expected int
+	quorate         bool
+	device          string
+	deviceVotes     int
+	err             error
+}
+
+func (l *localDaemon) votes() voteCount {
 	st, err := l.watch.Status(context.Background())
-	return fmt.Sprint(st.Total, " of ", st.Expected, ", ", st.Quorate, ", ", st.DeviceName, " ",
-		st.DeviceVotes, ", ", err)
+	return voteCount{
+		total: st.Total, expected: st.Expected, quorate: st.Quorate,
+		device: st.DeviceName, deviceVotes: st.DeviceVotes, err: err,
+	}
 }
 
 func (l *localDaemon) status() (a api.DiskStatus) {
@@ -128,16 +138,19 @@ func TestLocal_FileAsDisk(t *testing.T) {
 	})
 	first, other := all[master-1], all[2-master]
 	for _, l := range all {
-		wait("its vote counts", func() bool { return l.votes() == "3 of 3, true, file 1, <nil>" })
+		all := voteCount{total: 3, expected: 3, quorate: true, device: "file", deviceVotes: 1}
+		wait("its vote counts", func() bool { return l.votes() == all })
 	}
 	first.sig <- os.Interrupt
 	if err := <-first.ended; err != nil {
 		t.Errorf("the master ends with %v", err)
 	}
-	wait("it took its vote along", func() bool { return first.votes() == "2 of 3, true,  0, <nil>" })
+	withoutDisk := voteCount{total: 2, expected: 3, quorate: true}
+	wait("it took its vote along", func() bool { return first.votes() == withoutDisk })
 	first.watch.Close()
 	wait("the other node is master, and quorate alone", func() bool {
-		return other.status().Master == 3-master && other.votes() == "2 of 3, true, file 1, <nil>"
+		aloneWithDisk := voteCount{total: 2, expected: 3, quorate: true, device: "file", deviceVotes: 1}
+		return other.status().Master == 3-master && other.votes() == aloneWithDisk
 	})
 	for _, l := range all {
 		if n := strings.Count(l.env.Stderr.String(), "set_priority failed: not allowed"); n != 1 {

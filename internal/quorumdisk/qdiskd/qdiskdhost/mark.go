@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file keeps the mark of the cluster's configuration on the disk; see docs/adr/0162.
+// This file keeps the mark of the cluster's configuration on the disk. A node that boots with an old configuration
+// learns from it that the cluster has gone on, even if it reaches no other node.
 
 package qdiskdhost
 
@@ -84,7 +85,10 @@ func (m *marker) update() {
 		recordedAt = info.ModTime()
 	}
 	conf := m.d.Conf()
-	if (conf != m.conf || !recordedAt.Equal(m.recordedAt)) && m.write(conf) {
+	if conf == m.conf && recordedAt.Equal(m.recordedAt) {
+		return
+	}
+	if m.write(conf) {
 		m.conf, m.recordedAt = conf, recordedAt
 	}
 }

@@ -15,8 +15,12 @@ import (
 func (s *shell) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	var a api.DiskStatus
 	var interval, age time.Duration
-	if s.d.Loop.Do(r.Context(),
-		func() { a, interval, age = s.Status(s.d.Conf()), s.Setup().Interval, s.Now().Mono-s.publishedAt }) == nil {
+	err := s.d.Loop.Do(r.Context(), func() {
+		a = s.Status(s.d.Conf())
+		interval = s.Setup().Interval
+		age = s.Now().Mono - s.publishedAt
+	})
+	if err == nil {
 		// While the disk hangs, no new report comes.
 		a.LastRead += age.Seconds()
 		a.LastWrite += age.Seconds()

@@ -43,7 +43,7 @@ func (s *shell) followNetwork(ctx context.Context, askRouters bool) {
 		if now := s.d.Conf(); now != conf {
 			conf, clients = now, clients.forAddresses(serviceAddresses(now))
 		}
-		ev, err := look(ctx, net, clients, askRouters)
+		ev, err := inspectNetwork(ctx, net, clients, askRouters)
 		if err != nil {
 			s.d.Debugf("look at the network: %v", err)
 			continue
@@ -52,8 +52,10 @@ func (s *shell) followNetwork(ctx context.Context, askRouters bool) {
 	}
 }
 
-// look finds the interfaces for clients, and pings their routers.
-func look(ctx context.Context, net *netif.Net, clients clientLinks, askRouters bool) (quorumdisk.Network, error) {
+// inspectNetwork is one look: it finds the interfaces for clients, and pings their routers.
+func inspectNetwork(
+	ctx context.Context, net *netif.Net, clients clientLinks, askRouters bool,
+) (quorumdisk.Network, error) {
 	state, err := net.State()
 	if err != nil {
 		return quorumdisk.Network{}, err
@@ -98,13 +100,16 @@ func pingRouters(ctx context.Context, net *netif.Net, state *platform.Network, l
 func serviceAddresses(conf *config.Config) (all []platform.ServiceAddr) {
 	for _, rm := range conf.Doc.Root.ChildrenNamed("rm") {
 		rm.Walk(func(e *xmldoc.Element) {
+			if e.Name != "ip" {
+				return
+			}
 			text := strings.TrimSpace(e.Get("address"))
 			a := platform.ServiceAddr{Bits: -1, Prefer: e.Get("prefer_interface")}
 			a.Addr, _ = netip.ParseAddr(text)
 			if p, err := netip.ParsePrefix(text); err == nil {
 				a.Addr, a.Bits = p.Addr(), p.Bits()
 			}
-			if e.Name == "ip" && a.Addr.IsValid() && !resource.IsNo(e.Get("monitor_link")) {
+			if a.Addr.IsValid() && !resource.IsNo(e.Get("monitor_link")) {
 				all = append(all, a)
 			}
 		})
@@ -139,7 +144,9 @@ func (c clientLinks) find(n *platform.Network) (working []*platform.Link, lost b
 			c[a] = names
 		}
 		serves := func(l platform.Link) bool { return slices.Contains(c[a], l.Name) && works(l) }
-		lost = lost || len(c[a]) > 0 && !slices.ContainsFunc(n.Links, serves)
+		if len(c[a]) > 0 && !slices.ContainsFunc(n.Links, serves) {
+			lost = true
+		}
 		used = append(used, c[a]...)
 	}
 	for i, l := range n.Links {
@@ -160,7 +167,11 @@ func interfacesOf(a platform.ServiceAddr, n *platform.Network) (names []string) 
 		return names
 	}
 	for _, have := range n.Addrs {
-		if l := n.Link(have.Link); l != nil && !l.Loopback && have.Prefix.Addr().IsGlobalUnicast() {
+		l := n.Link(have.Link)
+		if l == nil || l.Loopback {
+			continue
+		}
+		if have.Prefix.Addr().IsGlobalUnicast() {
 			names = append(names, l.Name)
 		}
 	}

@@ -39,8 +39,8 @@ type hardware struct {
 	run func(ctx context.Context, program string) error
 }
 
-// shell is the World of qdiskd on a real machine, with the daemon that lives in it.
-// All fields belong to the loop, but for those of the goroutine that does the I/O.
+// shell is the World of qdiskd on a real host, with the daemon that lives in it.
+// All fields belong to the loop, except those of the goroutine that does the I/O.
 type shell struct {
 	*qdiskd.Daemon
 	d         *daemon.Daemon
@@ -237,7 +237,7 @@ func (s *shell) Leave() error {
 	return s.hardware.leave(ctx)
 }
 
-// Do carries out what only a machine can.
+// Do carries out the actions that only a real host can.
 func (s *shell) Do(a quorumdisk.Action) {
 	switch a := a.(type) {
 	case quorumdisk.Publish:
@@ -312,7 +312,8 @@ func (s *shell) leavesBeforeNextRing(id cluster.NodeID) bool {
 func leftBeforeJoin(ctx context.Context, events <-chan cluster.Event, id cluster.NodeID) bool {
 	var members *cluster.Membership
 	var view *cluster.View
-	for members == nil || view == nil || members.Ring.Seq < view.Ring.Seq {
+	caughtUp := func() bool { return members != nil && view != nil && members.Ring.Seq >= view.Ring.Seq }
+	for !caughtUp() {
 		select {
 		case <-ctx.Done():
 			return false
@@ -365,7 +366,7 @@ func (s *shell) End(status int, reason string) {
 func (s *shell) publish(r quorumdisk.Report) {
 	s.publishedAt = s.Now().Mono
 	s.harden() // the Go run time may have new threads
-	// Its heartbeat is on the disk. Whoever needs quorum waits for that himself.
+	// Its heartbeat is on the disk. A program that needs quorum has to wait for that itself.
 	s.d.Ready(fmt.Sprintf("%s, master %d, score %d/%d", r.State, r.Master, r.Score, r.Max))
 	if s.Setup().StatusFile == "" {
 		return

@@ -1,8 +1,8 @@
 //go:build linux
 
-// Package qdiskdhost runs qdiskd, the daemon of the quorum disk, on a real machine. qdiskd writes this node's heartbeat
-// on a disk that all nodes share, finds out who is there, and gives the disk's votes to the part of the cluster that
-// has the master.
+// Package qdiskdhost runs qdiskd, the daemon of the quorum disk, on a real machine. qdiskd writes this node's
+// heartbeat on a disk that all nodes share, finds out who is there, and gives the disk's votes to the part of the
+// cluster that has the master.
 //
 // The order of its end: the votes are taken back, the slot on the disk is
 // released, then the watchdog is disarmed, the engine closed, and the log
@@ -75,7 +75,8 @@ func Serve(ctx context.Context, env platform.Env, args []string, o Options) erro
 		return nil
 	})
 	var ended *exit.Error
-	if err != nil && (!errors.As(err, &ended) || ended.Code == 1) {
+	hasOwnStatus := errors.As(err, &ended) && ended.Code != 1
+	if err != nil && !hasOwnStatus {
 		return exit.Errorf(ExitFailed, "%w", err)
 	}
 	return err
@@ -201,8 +202,8 @@ func (b *boot) checkCorosync(ctx context.Context, setup *quorumdisk.Setup) {
 			"run cman_tool join, or change quorum.device.votes", v, setup.Votes)
 	}
 	recovery := setup.Interval * time.Duration(setup.TKO+setup.MasterWait+setup.UpgradeWait)
-	if ms, err := c.Uint(ctx,
-		"runtime.config.totem.token"); err == nil && time.Duration(ms)*time.Millisecond <= recovery {
+	ms, err := c.Uint(ctx, "runtime.config.totem.token")
+	if err == nil && time.Duration(ms)*time.Millisecond <= recovery {
 		b.d.Warnf("corosync's token timeout is %d ms, and a new master takes up to %d ms: "+
 			"one side of a split may lose quorum during that time", ms, recovery.Milliseconds())
 	}
@@ -244,7 +245,9 @@ func (b *boot) openDisk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, e
 		return nil, err
 	}
 	err = checkDisk(d, setup.Device)
-	if need := quorumdisk.MinFenceSize(d.SectorSize()); err == nil && setup.Fencing && d.Size() < need {
+	need := quorumdisk.MinFenceSize(d.SectorSize())
+	lacksFenceBlocks := setup.Fencing && d.Size() < need
+	if err == nil && lacksFenceBlocks {
 		err = fmt.Errorf("%s is too small for fence_qdisk: use a disk of at least %d KiB", setup.Device, need>>10)
 	}
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -84,21 +85,28 @@ func (e *engineStub) Join(string, func(cluster.Event)) (cluster.Group, error) {
 func TestVoter(t *testing.T) {
 	t.Parallel()
 	const slow, silent = time.Second, time.Hour
+	type answer struct {
+		step   string
+		failed bool
+	}
+	yes, no := answer{step: "yes"}, answer{step: "no"}
 	for _, tc := range []struct {
-		name                  string
-		delay                 time.Duration
-		err                   error
-		steps, heard, answers string
+		name         string
+		delay        time.Duration
+		err          error
+		steps, heard string
+		answers      []answer
 	}{
-		{"taken", slow, nil, "yes no", "true, false", "yes:true no:true"},
-		{"taken in an old ring", slow, cluster.ErrWrongRing, "yes no", "true, false", "yes:true no:true"},
-		{"no answer", silent, nil, "yes no yes no", "", ""},
-		{"only the newest counts", slow, nil, "no no no yes", "false, true", "no:true yes:true"},
-		{"the engine dies", slow, cluster.ErrLost, "yes no", "true, false", "yes:false no:false"},
-		{"the device was taken away", slow, cluster.ErrRefused, "yes end no", "true, false", ""},
+		{"taken", slow, nil, "yes no", "true, false", []answer{yes, no}},
+		{"taken in an old ring", slow, cluster.ErrWrongRing, "yes no", "true, false", []answer{yes, no}},
+		{"no answer", silent, nil, "yes no yes no", "", nil},
+		{"only the newest counts", slow, nil, "no no no yes", "false, true", []answer{no, yes}},
+		{"the engine dies", slow, cluster.ErrLost, "yes no", "true, false",
+			[]answer{{step: "yes", failed: true}, {step: "no", failed: true}}},
+		{"the device was taken away", slow, cluster.ErrRefused, "yes end no", "true, false", nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			e, answered := &engineStub{delay: tc.delay, err: tc.err}, make(chan string, 4)
+			e, answered := &engineStub{delay: tc.delay, err: tc.err}, make(chan answer, 4)
 			v := newVoter(e, "disk", 2*time.Second)
 			go v.run(t.Context())
 			for step := range strings.FieldsSeq(tc.steps) {
@@ -107,17 +115,17 @@ func TestVoter(t *testing.T) {
 					continue
 				}
 				v.vote(ballot{quorumdisk.Poll{Cast: step == "yes"}, func(err error) {
-					answered <- fmt.Sprint(step, ":", err == nil)
+					answered <- answer{step: step, failed: err != nil}
 				}})
 				synctest.Wait()
 			}
 			time.Sleep(time.Minute)
-			var answers []string
+			var answers []answer
 			for len(answered) > 0 {
 				answers = append(answers, <-answered)
 			}
-			if e.answered() != tc.heard || strings.Join(answers, " ") != tc.answers {
-				t.Errorf("%s: the engine heard %q, want %q; the answers are %q", tc.name, e.answered(), tc.heard,
+			if e.answered() != tc.heard || !slices.Equal(answers, tc.answers) {
+				t.Errorf("%s: the engine heard %q, want %q; the answers are %+v", tc.name, e.answered(), tc.heard,
 					answers)
 			}
 		})
