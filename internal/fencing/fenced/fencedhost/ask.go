@@ -19,17 +19,17 @@ import (
 )
 
 // Ask asks another daemon, or this machine.
-func (m *machine) Ask(q fenced.Question, answer func(uint32, error)) (cancel func()) {
+func (h *daemonHost) Ask(q fenced.Question, answer func(uint32, error)) (cancel func()) {
 	if _, is := q.(fenced.Restarting); is {
-		m.d.Restarting(daemon.FencedUnit, func(restart bool) { answer(bit(restart), nil) })
+		h.d.Restarting(daemon.FencedUnit, func(restart bool) { answer(bit(restart), nil) })
 		return func() {}
 	}
-	ctx, end := context.WithCancel(m.ctx)
+	ctx, end := context.WithCancel(h.ctx)
 	canceled := false
 	go func() {
 		defer end()
-		n, err := m.ask(ctx, q)
-		m.d.Loop.Post(func() {
+		n, err := h.ask(ctx, q)
+		h.d.Loop.Post(func() {
 			if !canceled {
 				answer(n, err)
 			}
@@ -39,8 +39,8 @@ func (m *machine) Ask(q fenced.Question, answer func(uint32, error)) (cancel fun
 }
 
 // ask answers a question of the daemon. It waits for the answer, so it must not run in the loop.
-func (m *machine) ask(ctx context.Context, q fenced.Question) (uint32, error) {
-	client := api.NewClient(m.d.Env.FS).WithLimit(fenced.AskLimit)
+func (h *daemonHost) ask(ctx context.Context, q fenced.Question) (uint32, error) {
+	client := api.NewClient(h.d.Env.FS).WithLimit(fenced.AskLimit)
 	switch q := q.(type) {
 	case fenced.Weight:
 		weight, err := client.WithLimit(fenced.AskLimit+q.Wait).Weight(ctx, int(q.Known), q.Wait)
@@ -56,18 +56,18 @@ func (m *machine) ask(ctx context.Context, q fenced.Question) (uint32, error) {
 	case fenced.SpareVotes:
 		ctx, cancel := context.WithTimeout(ctx, fenced.AskLimit)
 		defer cancel()
-		st, err := m.engine.Status(ctx)
+		st, err := h.engine.Status(ctx)
 		return uint32(max(st.Total-st.Needed, 0)), err
 	case fenced.Busy:
-		return bit(daemon.AnyServiceSaved(m.d.Env.FS)), nil
+		return bit(daemon.AnyServiceSaved(h.d.Env.FS)), nil
 	case fenced.Idle:
-		return bit(daemon.IsIdle(m.d.Env.FS)), nil
+		return bit(daemon.IsIdle(h.d.Env.FS)), nil
 	case fenced.InUse:
-		return 0, m.opts.findUncontrolled(m.d.Env.FS)
+		return 0, h.opts.findUncontrolled(h.d.Env.FS)
 	case fenced.UsesDLM:
-		return bit(m.opts.findUncontrolled(m.d.Env.FS) != nil || ondemand.DLMProcess(m.d.Env.FS) != 0), nil
+		return bit(h.opts.findUncontrolled(h.d.Env.FS) != nil || ondemand.DLMProcess(h.d.Env.FS) != 0), nil
 	case fenced.Linked:
-		if !localnode.OnCorosync(m.d.Env) {
+		if !localnode.OnCorosync(h.d.Env) {
 			return 0, nil
 		}
 		ids, err := engine.Linked(ctx, corosync.Config{Limit: fenced.AskLimit})

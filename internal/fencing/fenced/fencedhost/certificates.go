@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file watches the certificates of the fence devices, and keeps their addresses known: docs/adr/0151.
+// This file watches the certificates of the fence devices, so that one that expires is reported before a fencing needs
+// it. It also keeps their addresses known, for a time without a name server.
 
 package fencedhost
 
@@ -45,8 +46,8 @@ func (w *certificateWatch) request() {
 	}
 }
 
-// take keeps the result of an inspection. For a server that was not reached, the last result stands.
-func (w *certificateWatch) take(found []selfcheck.Certificate) {
+// store keeps the result of an inspection. For a server that was not reached, the last result stands.
+func (w *certificateWatch) store(found []selfcheck.Certificate) {
 	found, before := slices.Clone(found), w.all()
 	for i, c := range found {
 		same := func(o selfcheck.Certificate) bool { return o.Device == c.Device && o.Address == c.Address }
@@ -58,18 +59,18 @@ func (w *certificateWatch) take(found []selfcheck.Certificate) {
 }
 
 // certificateProblems returns those of this node's report. Any goroutine may call it.
-func (m *machine) certificateProblems() []api.Problem {
-	return selfcheck.Certificates(m.Now(), m.certificates.all())
+func (h *daemonHost) certificateProblems() []api.Problem {
+	return selfcheck.Certificates(h.Now(), h.certificates.all())
 }
 
 // inspectDevices inspects the fence devices until the daemon ends. When a certificate stops or starts to work, the
 // proofs of fencing are no longer true.
-func (m *machine) inspectDevices() {
+func (h *daemonHost) inspectDevices() {
 	wasInvalid := false
-	for m.ctx.Err() == nil {
-		found := m.opts.Drivers.Inspect(m.ctx, m.agentEnv, m.d.Conf(), "")
-		m.certificates.take(found)
-		problems, pause := m.certificateProblems(), inspectEvery
+	for h.ctx.Err() == nil {
+		found := h.opts.Drivers.Inspect(h.ctx, h.agentEnv, h.d.Conf(), "")
+		h.certificates.store(found)
+		problems, pause := h.certificateProblems(), inspectEvery
 		unreached := func(c selfcheck.Certificate) bool { return c.Expires.IsZero() }
 		if problems != nil || slices.ContainsFunc(found, unreached) {
 			pause = inspectAgain
@@ -78,14 +79,14 @@ func (m *machine) inspectDevices() {
 			return x.Kind == statuspage.KindCertificateInvalid
 		})
 		if invalid != wasInvalid {
-			m.d.Loop.Post(func() { m.Step(fencing.ProveAgain{}) })
+			h.d.Loop.Post(func() { h.Step(fencing.ProveAgain{}) })
 		}
 		wasInvalid = invalid
-		again, stop := m.d.Env.Clock.After(pause)
+		again, stop := h.d.Env.Clock.After(pause)
 		select {
-		case <-m.certificates.due:
+		case <-h.certificates.due:
 		case <-again:
-		case <-m.ctx.Done():
+		case <-h.ctx.Done():
 		}
 		stop()
 	}

@@ -35,9 +35,9 @@ type fileWrite struct {
 func newWrite() *fileWrite { return &fileWrite{done: make(chan struct{})} }
 
 // loadDecision tells the core what an earlier daemon has saved.
-func (m *machine) loadDecision() {
+func (h *daemonHost) loadDecision() {
 	var saved fencing.SavedDecision
-	text, err := m.d.Env.FS.ReadFile(decisionFile)
+	text, err := h.d.Env.FS.ReadFile(decisionFile)
 	if err == nil {
 		err = json.Unmarshal(text, &saved)
 	}
@@ -46,21 +46,21 @@ func (m *machine) loadDecision() {
 	}
 	switch {
 	case err != nil:
-		m.d.Warnf("read %s: %v; assuming that maintenance mode is off, unless another node reports otherwise",
+		h.d.Warnf("read %s: %v; assuming that maintenance mode is off, unless another node reports otherwise",
 			decisionFile, err)
-	case saved.Cluster == m.d.Conf().Name:
-		m.Step(saved.MaintenanceDecision)
+	case saved.Cluster == h.d.Conf().Name:
+		h.Step(saved.MaintenanceDecision)
 	}
 }
 
 // saveDecision saves a decision.
-func (m *machine) saveDecision(x fencing.MaintenanceDecision) {
-	saved := fencing.SavedDecision{Cluster: m.d.Conf().Name, MaintenanceDecision: x}
-	m.saveJSON(&m.decisionWrites, decisionFile, 0o644, saved, "whether maintenance mode is on")
+func (h *daemonHost) saveDecision(x fencing.MaintenanceDecision) {
+	saved := fencing.SavedDecision{Cluster: h.d.Conf().Name, MaintenanceDecision: x}
+	h.saveJSON(&h.decisionWrites, decisionFile, 0o644, saved, "whether maintenance mode is on")
 }
 
 // saveJSON saves a value in a file, after the writes that have begun. what names its content in a warning.
-func (m *machine) saveJSON(order *writeQueue, file string, mode fs.FileMode, saved any, what string) {
+func (h *daemonHost) saveJSON(order *writeQueue, file string, mode fs.FileMode, saved any, what string) {
 	w := *order
 	*order = writeQueue{last: w.next, next: newWrite()}
 	go func() {
@@ -70,19 +70,19 @@ func (m *machine) saveJSON(order *writeQueue, file string, mode fs.FileMode, sav
 		}
 		text, err := json.Marshal(saved)
 		if err == nil {
-			_ = m.d.Env.FS.MkdirAll(path.Dir(file), 0o755) // The write says what is wrong.
-			err = m.d.Env.FS.WriteFile(file, text, mode)
+			_ = h.d.Env.FS.MkdirAll(path.Dir(file), 0o755) // The write says what is wrong.
+			err = h.d.Env.FS.WriteFile(file, text, mode)
 		}
 		w.next.err = err
 		if err != nil {
-			m.d.Warnf("after a restart, this node will not know %s: %v", what, err)
+			h.d.Warnf("after a restart, this node will not know %s: %v", what, err)
 		}
 	}()
 }
 
 // loadJSON reads what saveJSON has written. A missing file leaves saved as it is.
-func (m *machine) loadJSON(file string, saved any) error {
-	text, err := m.d.Env.FS.ReadFile(file)
+func (h *daemonHost) loadJSON(file string, saved any) error {
+	text, err := h.d.Env.FS.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -93,11 +93,11 @@ func (m *machine) loadJSON(file string, saved any) error {
 }
 
 // awaitSaved waits for a write, but not in the loop, and returns its result. w may be nil.
-func (m *machine) awaitSaved(w *fileWrite, limit time.Duration) error {
+func (h *daemonHost) awaitSaved(w *fileWrite, limit time.Duration) error {
 	if w == nil {
 		return nil
 	}
-	late, stop := m.d.Env.Clock.After(limit)
+	late, stop := h.d.Env.Clock.After(limit)
 	defer stop()
 	select {
 	case <-w.done:

@@ -11,31 +11,31 @@ import (
 )
 
 // Save has corosync keep who is in the fence domain. It does not wait, and replaces a domain that is not saved yet.
-func (m *machine) Save(domain []cluster.NodeID) {
+func (h *daemonHost) Save(domain []cluster.NodeID) {
 	select {
-	case <-m.domainToSave:
+	case <-h.domainToSave:
 	default:
 	}
-	m.domainToSave <- domain
+	h.domainToSave <- domain
 }
 
 // saveDomains writes the domains of Save to corosync, until the daemon ends.
-func (m *machine) saveDomains() {
-	defer close(m.domainSaved)
+func (h *daemonHost) saveDomains() {
+	defer close(h.domainSaved)
 	for {
 		select {
-		case <-m.ctx.Done():
+		case <-h.ctx.Done():
 			return
-		case ids, more := <-m.domainToSave:
+		case ids, more := <-h.domainToSave:
 			if !more {
 				return
 			}
-			if !localnode.OnCorosync(m.d.Env) {
+			if !localnode.OnCorosync(h.d.Env) {
 				continue
 			}
-			err := engine.SaveDomain(m.ctx, corosync.Config{Limit: fenced.AskLimit}, ids)
-			if err != nil && m.ctx.Err() == nil {
-				m.d.Debugf("after a restart, fenced will not know the domain: %v", err)
+			err := engine.SaveDomain(h.ctx, corosync.Config{Limit: fenced.AskLimit}, ids)
+			if err != nil && h.ctx.Err() == nil {
+				h.d.Debugf("after a restart, fenced will not know the domain: %v", err)
 			}
 		}
 	}

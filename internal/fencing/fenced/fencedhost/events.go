@@ -91,8 +91,9 @@ func (f *eventFinder) isLowest(remains func(cluster.Member) bool) bool {
 func (f *eventFinder) viewChanged(v cluster.View) {
 	// A node that was paused finds all others gone for a moment. They were not lost.
 	paused := v.Transitional && len(v.Members) == 1
+	reportsLosses := !paused && f.isLowest(v.Has)
 	for _, gone := range v.Left {
-		if gone.Reason == cluster.Failed && !paused && f.isLowest(v.Has) {
+		if gone.Reason == cluster.Failed && reportsLosses {
 			f.unreported = append(f.unreported, f.name(gone.Node))
 		}
 	}
@@ -127,6 +128,7 @@ func (f *eventFinder) nodeEvent(w fencing.NodeEvent) {
 	e := api.Event{
 		Time: f.now().UTC(), Kind: w.Kind, ID: w.ID, Node: w.Name, By: w.By, Detail: w.Detail, Instance: w.Instance,
 	}
+	isOwnLeave := e.Kind == api.EventLeft && e.Node == f.name(f.self)
 	switch {
 	case e.Kind == api.EventLost:
 		e.Reporter = slices.Contains(f.unreported, e.Node)
@@ -135,7 +137,7 @@ func (f *eventFinder) nodeEvent(w fencing.NodeEvent) {
 			totem := f.conf().Totem
 			e.LastHeardAt = e.Time.Add(-totem.Token - totem.Consensus)
 		}
-	case e.Kind == api.EventLeft && e.Node == f.name(f.self) && f.joined:
+	case isOwnLeave && f.joined:
 		e.Reporter, f.admitted = f.admitted, false
 	}
 	f.publish(e)
@@ -152,7 +154,8 @@ func (f *eventFinder) requested(by api.Requester, n api.RequestNote) {
 
 // attempted publishes an attempt to switch a node off that ran to its end.
 func (f *eventFinder) attempted(a fenced.Attempted) {
-	if a.StatusOnly || a.SwitchOn || a.Canceled {
+	switchesOff := !a.StatusOnly && !a.SwitchOn
+	if !switchesOff || a.Canceled {
 		return
 	}
 	attempt := &api.FenceAttempt{Node: a.Node, OK: a.Result.OK}
@@ -170,11 +173,15 @@ func (f *eventFinder) domainChanged(domain api.FenceDomain, ops []api.FenceOp) {
 	}
 	toReport := f.opsToReport(domain, ops)
 	if !f.sawDomain { // all of it happened before this daemon started
-		f.sawDomain, f.maintenanceUntil, toReport = true, maintenanceEnd(domain), nil
+		f.sawDomain = true
+		f.maintenanceUntil = maintenanceEnd(domain)
+		toReport = nil
 	}
 	f.publishOps(ops, toReport)
-	f.publishArming(domain)
-	if f.joined && f.admitted && !domain.Joined && !domain.Stale {
+	f.publishMaintenance(domain)
+	wasFullMember := f.joined && f.admitted
+	isOutside := !domain.Joined && !domain.Stale
+	if wasFullMember && isOutside {
 		f.admitted = false
 		f.publish(api.Event{Time: f.now(), Kind: api.EventDropped, Node: f.name(f.self), Reporter: true})
 	}
@@ -215,7 +222,8 @@ func (f *eventFinder) opsToReport(domain api.FenceDomain, ops []api.FenceOp) (to
 		f.newest[op.Node] = op
 		old := before[op.Node]
 		unchanged := old.OK == op.OK && old.End.Equal(op.End)
-		if unchanged || !op.OK && slices.Contains(f.failing, op.Node) {
+		failedAgain := !op.OK && slices.Contains(f.failing, op.Node)
+		if unchanged || failedAgain {
 			continue
 		}
 		if !op.OK {
@@ -236,8 +244,8 @@ func maintenanceEnd(domain api.FenceDomain) time.Time {
 	return api.ShiftEnd(domain.MaintenanceUntil, -domain.ClockOffset)
 }
 
-// publishArming publishes the beginning, the prolongation and the end of maintenance.
-func (f *eventFinder) publishArming(domain api.FenceDomain) {
+// publishMaintenance publishes the beginning, the prolongation and the end of maintenance.
+func (f *eventFinder) publishMaintenance(domain api.FenceDomain) {
 	until := maintenanceEnd(domain)
 	if f.maintenanceUntil.Equal(until) {
 		return
@@ -255,22 +263,22 @@ func (f *eventFinder) publishArming(domain api.FenceDomain) {
 
 // startEvents connects the finder, the alerts and the counters to the daemon's event stream. restarted says that
 // this node is in the fence domain already.
-func (m *machine) startEvents(restarted bool) {
-	m.finder = &eventFinder{
-		self: m.engine.Local().ID, conf: m.d.Conf, now: m.Now, publish: m.d.Events.Publish,
-		onCorosync: localnode.OnCorosync(m.d.Env), admitted: restarted,
+func (h *daemonHost) startEvents(restarted bool) {
+	h.finder = &eventFinder{
+		self: h.engine.Local().ID, conf: h.d.Conf, now: h.Now, publish: h.d.Events.Publish,
+		onCorosync: localnode.OnCorosync(h.d.Env), admitted: restarted,
 	}
-	m.d.StartAlerts(m.engine, m.agentEnv)
-	m.d.Events.Subscribe(m.d.Loop, daemon.OfKind(api.EventFenceAttempted), m.attempts.count)
-	m.d.OnReload(m.configured)
+	h.d.StartAlerts(h.engine, h.agentEnv)
+	h.d.Events.Subscribe(h.d.Loop, daemon.OfKind(api.EventFenceAttempted), h.attempts.count)
+	h.d.OnReload(h.configured)
 }
 
 // configured publishes that a configuration has come into force. The disk is read outside the loop.
-func (m *machine) configured(conf *config.Config) {
-	now := m.Now().UTC()
+func (h *daemonHost) configured(conf *config.Config) {
+	now := h.Now().UTC()
 	go func() {
-		r := revision.Get(m.d.Env.FS, conf.Version)
-		m.d.Events.Publish(api.Event{
+		r := revision.Get(h.d.Env.FS, conf.Version)
+		h.d.Events.Publish(api.Event{
 			Time: cmp.Or(r.Time, now), Kind: api.EventConfigured, ID: fmt.Sprint("version/", r.Version),
 			Version: r.Version, Node: r.Node, By: r.By, Detail: r.Command,
 		})
@@ -279,9 +287,9 @@ func (m *machine) configured(conf *config.Config) {
 
 // refresh looks for new alerts in the running configuration, at each cluster.Beat. Fencing does not depend on it:
 // each attempt looks for itself.
-func (m *machine) refresh() {
-	m.After(cluster.UntilBeat(m.Now()), func() {
-		m.d.Refresh()
-		m.refresh()
+func (h *daemonHost) refresh() {
+	h.After(cluster.UntilBeat(h.Now()), func() {
+		h.d.Refresh()
+		h.refresh()
 	})
 }

@@ -178,13 +178,13 @@ func TestEvents_OneEventForEachLoss(t *testing.T) {
 func TestEvents_LeaveAndMaintenance(t *testing.T) {
 	t.Parallel()
 	member := api.FenceDomain{Current: true, Joined: true, Established: true, Master: 1}
-	disarmed := member
-	disarmed.MaintenanceUntil, disarmed.MaintenanceBy = time.Unix(0, 0), "root"
+	inMaintenance := member
+	inMaintenance.MaintenanceUntil, inMaintenance.MaintenanceBy = time.Unix(0, 0), "root"
 	leave := func(f *testFinder) { f.nodeEvent(fencing.NodeEvent{Kind: api.EventLeft, Name: "n3"}) }
 	for want, step := range map[string]func(*testFinder){
 		"3 node-left: n3 left the cluster cleanly": leave,
 		"1 cluster-disarmed: no fencing and no recovery until 1970-01-01T00:00:00Z (root)": func(f *testFinder) {
-			f.domainChanged(disarmed, nil)
+			f.domainChanged(inMaintenance, nil)
 		},
 	} {
 		checkAlerts(t, "after the admission", want, func(id cluster.NodeID) []api.Event {
@@ -195,7 +195,7 @@ func TestEvents_LeaveAndMaintenance(t *testing.T) {
 	}
 }
 
-// TestEvents_DropAndReturn: a node that was cut off while fencing was disarmed takes over a domain that it is not in,
+// TestEvents_DropAndReturn: a node that was cut off in maintenance mode takes over a domain that it is not in,
 // and joins again. The others have reported its loss, so the administrator must hear of its return.
 func TestEvents_DropAndReturn(t *testing.T) {
 	t.Parallel()
@@ -281,7 +281,7 @@ func TestEvents_ReachAllSubscribers(t *testing.T) {
 }
 
 // startEventsOnly runs fenced's event stream with its subscribers on n1, without a core, until the test ends.
-func startEventsOnly(t *testing.T, logging string) (*machine, *daemon.History) {
+func startEventsOnly(t *testing.T, logging string) (*daemonHost, *daemon.History) {
 	t.Helper()
 	env := platformtest.NewEnv(t).Env
 	env.Clock, env.FS = platform.SystemClock{}, host.NewFS(platformtest.ShortDir(t))
@@ -298,7 +298,7 @@ func startEventsOnly(t *testing.T, logging string) (*machine, *daemon.History) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { e.Close() })
-	m := &machine{engine: e, agentEnv: env, attempts: attempts{}}
+	m := &daemonHost{engine: e, agentEnv: env, attempts: attempts{}}
 	started, ended := make(chan *daemon.History, 1), make(chan error, 1)
 	go func() {
 		cfg := daemon.Config{Name: Name, Foreground: true, Signals: make(chan os.Signal)}

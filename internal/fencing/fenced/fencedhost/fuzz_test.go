@@ -29,7 +29,7 @@ func FuzzOldSockets(f *testing.F) {
 		err = daemon.Run(t.Context(), env, cfg, func(_ context.Context, d *daemon.Daemon) error {
 			d.Stop(nil)
 			d.OnStop(func() {
-				go (&machine{d: d, ctx: t.Context()}).acceptOld(l, queries)
+				go (&daemonHost{d: d, ctx: t.Context()}).acceptOld(l, queries)
 				if answer := platformtest.Feed(t, platformtest.Dial(t, "unix", dir+"/old"), data); len(answer) > 0 {
 					t.Errorf("the answer is %q", answer)
 				}

@@ -30,38 +30,38 @@ type heartbeatPlan struct {
 }
 
 // updateHeartbeats follows a change of the domain, of the voters or of the configuration.
-func (m *machine) updateHeartbeats(domain api.FenceDomain) {
-	if m.heartbeats == nil {
+func (h *daemonHost) updateHeartbeats(domain api.FenceDomain) {
+	if h.heartbeats == nil {
 		return
 	}
-	conf := m.d.Conf()
+	conf := h.d.Conf()
 	plan := heartbeatPlan{links: len(corosyncconf.Ports(conf)), every: fenced.SlowHeartbeatPoll}
 	if conf.FenceDaemon.Events && domain.Joined {
-		isSelf := func(id cluster.NodeID) bool { return id == m.engine.Local().ID }
+		isSelf := func(id cluster.NodeID) bool { return id == h.engine.Local().ID }
 		plan.peers = slices.DeleteFunc(slices.Clone(domain.Members), isSelf)
 	}
-	if len(plan.peers) > 0 && !m.Core().HasVoter() {
+	if len(plan.peers) > 0 && !h.Core().HasVoter() {
 		plan.every = fenced.HeartbeatPoll
 	}
 	plan.every = max(plan.every, time.Duration(len(plan.peers)*plan.links)*readingCost)
-	m.heartbeats.loop.Post(func() { m.heartbeats.follow(plan) })
+	h.heartbeats.loop.Post(func() { h.heartbeats.follow(plan) })
 }
 
 // watchHeartbeats reports members that miss knet's heartbeats, until the daemon ends. The embedded engine has none.
-func (m *machine) watchHeartbeats() {
-	if !localnode.OnCorosync(m.d.Env) {
+func (h *daemonHost) watchHeartbeats() {
+	if !localnode.OnCorosync(h.d.Env) {
 		return
 	}
 	links := engine.NewLinks(corosync.Config{Limit: fenced.AskLimit})
-	context.AfterFunc(m.ctx, links.Close)
-	m.heartbeats = &heartbeatWatcher{m: m, loop: daemon.StartLoop(m.ctx, m.d.Env.Clock), links: links}
-	m.updateHeartbeats(m.Core().Info())
+	context.AfterFunc(h.ctx, links.Close)
+	h.heartbeats = &heartbeatWatcher{h: h, loop: daemon.StartLoop(h.ctx, h.d.Env.Clock), links: links}
+	h.updateHeartbeats(h.Core().Info())
 }
 
 // heartbeatWatcher has a loop of its own, because corosync may be slow to answer. It has to poll: corosync tells its
-// trackers about the counters only every 1.5 s (docs/adr/0204).
+// trackers about the counters only every 1.5 s.
 type heartbeatWatcher struct {
-	m     *machine
+	h     *daemonHost
 	loop  *daemon.Loop
 	links engine.Links
 
@@ -114,27 +114,28 @@ func (w *heartbeatWatcher) poll() {
 	visible := len(w.peers) > 0
 	if visible != w.visible {
 		w.visible = visible
-		w.m.d.Loop.Post(func() { w.m.Step(fencing.Heartbeats{Visible: visible}) })
+		w.h.d.Loop.Post(func() { w.h.Step(fencing.Heartbeats{Visible: visible}) })
 	}
 }
 
 // count returns the heartbeats that a node has answered on all links. known is false if corosync tells of none.
 func (w *heartbeatWatcher) count(id cluster.NodeID, links int) (sum uint64, known bool) {
 	for link := range links {
-		n, err := w.links.Heartbeats(w.m.ctx, id, link)
-		sum, known = sum+n, known || err == nil
+		n, err := w.links.Heartbeats(w.h.ctx, id, link)
+		sum += n
+		known = known || err == nil
 	}
 	return sum, known
 }
 
 // report tells the daemon of a silence at once, and then every fenced.SilenceRepeat. silentFor is 0 without one.
 func (w *heartbeatWatcher) report(id cluster.NodeID, p *watchedPeer, silentFor time.Duration) {
-	now := w.m.Now()
+	now := w.h.Now()
 	switch {
 	case silentFor == 0:
 		p.reportedAt = time.Time{}
 	case now.Sub(p.reportedAt) >= fenced.SilenceRepeat:
 		p.reportedAt = now
-		w.m.d.Loop.Post(func() { w.m.Vote(fencing.Vote{Verb: fencing.VoteSilent, Node: id, SilentFor: silentFor}) })
+		w.h.d.Loop.Post(func() { w.h.Vote(fencing.Vote{Verb: fencing.VoteSilent, Node: id, SilentFor: silentFor}) })
 	}
 }

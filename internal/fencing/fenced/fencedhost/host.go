@@ -48,9 +48,9 @@ const (
 	killLimit = 10 * time.Second
 )
 
-// machine is the World of the fence daemon on a real machine, with the daemon that runs in it. Unless a comment
+// daemonHost is the World of the fence daemon on a real machine, with the daemon that runs in it. Unless a comment
 // says otherwise, only the loop may use a field that changes.
-type machine struct {
+type daemonHost struct {
 	*fenced.Daemon
 	d      *daemon.Daemon
 	ctx    context.Context
@@ -111,7 +111,7 @@ type machine struct {
 
 // Start starts the fence daemon in the loop of d.
 func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
-	m := &machine{
+	h := &daemonHost{
 		d: d, ctx: ctx, opts: o, agentEnv: daemon.Unconfined(d), attempts: attempts{}, secrets: newSecretSync(),
 		subscribers: map[*subscriber]bool{}, turns: map[int]chan<- fencing.MayLogin{},
 		domainToSave: make(chan []cluster.NodeID, 1), domainSaved: make(chan struct{}),
@@ -123,7 +123,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	history := d.OpenHistory()
 	uncontrolled := o.findUncontrolled(d.Env.FS)
 	var err error
-	if m.engine, err = d.OpenEngine(ctx, engineLimit); err != nil {
+	if h.engine, err = d.OpenEngine(ctx, engineLimit); err != nil {
 		if uncontrolled != nil {
 			d.Errorf("%v", uncontrolled)
 			return uncontrolled
@@ -132,8 +132,8 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 		return err
 	}
 	d.OnStop(func() {
-		if !m.endsSilently {
-			m.engine.Close()
+		if !h.endsSilently {
+			h.engine.Close()
 		}
 	})
 	var before []cluster.NodeID
@@ -144,218 +144,220 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	}
 	// If the previous fenced was in the domain, the others know of the lock spaces and
 	// file systems here: corosync has not ended in between.
-	if uncontrolled != nil && !slices.Contains(before, m.engine.Local().ID) {
+	if uncontrolled != nil && !slices.Contains(before, h.engine.Local().ID) {
 		d.Errorf("%v", uncontrolled)
 		return uncontrolled
 	}
-	m.startEvents(slices.Contains(before, m.engine.Local().ID))
-	m.refresh()
-	history.Share(m.engine)
-	d.KeepDrills(m.engine)
-	m.openRestartPoll()
-	m.identity = &identityWatch{
-		host: watcherHost{m}, drivers: o.Drivers, conf: d.Conf, nodeID: int(m.engine.Local().ID),
+	h.startEvents(slices.Contains(before, h.engine.Local().ID))
+	h.refresh()
+	history.Share(h.engine)
+	d.KeepDrills(h.engine)
+	h.openRestartPoll()
+	h.identity = &identityWatch{
+		host: watcherHost{h}, drivers: o.Drivers, conf: d.Conf, nodeID: int(h.engine.Local().ID),
 		due: make(chan struct{}, 1),
 	}
-	m.Daemon = fenced.New(m, o.apply)
-	if err := m.Start(before); err != nil {
+	h.Daemon = fenced.New(h, o.apply)
+	if err := h.Start(before); err != nil {
 		return err
 	}
-	m.loadDecision()
-	m.loadProofs()
-	m.loadRefusals()
-	m.Step(ondemand.LoadIdentities(d.Env.FS, d.Conf().Name))
-	go m.saveDomains()
-	m.shareSecrets()
-	m.watchHypervisors(d.Conf())
-	m.watchHeartbeats()
-	m.watchIdentity()
-	go m.inspectDevices()
-	go m.watchPaths()
-	d.ReportOnNode(m.engine, m.watchedDevices, func() []api.Problem {
-		return slices.Concat(m.joinProblems(), m.checkSecrets())
+	h.loadDecision()
+	h.loadProofs()
+	h.loadRefusals()
+	h.Step(ondemand.LoadIdentities(d.Env.FS, d.Conf().Name))
+	go h.saveDomains()
+	h.shareSecrets()
+	h.watchHypervisors(d.Conf())
+	h.watchHeartbeats()
+	h.watchIdentity()
+	go h.inspectDevices()
+	go h.watchPaths()
+	d.ReportOnNode(h.engine, h.watchedDevices, func() []api.Problem {
+		return slices.Concat(h.joinProblems(), h.checkSecrets())
 	})
 	d.OnReload(func(c *config.Config) {
-		m.Reload()
-		m.watchHypervisors(c)
-		m.identity.request()
-		m.certificates.request()
+		h.Reload()
+		h.watchHypervisors(c)
+		h.identity.request()
+		h.certificates.request()
 	})
-	d.OnSignal(func(os.Signal) { m.Terminate() })
-	m.serve()
-	m.serveOld()
-	go m.vetoShutdowns()
+	d.OnSignal(func(os.Signal) { h.Terminate() })
+	h.serve()
+	h.serveOld()
+	go h.vetoShutdowns()
 	d.Started()
 	if o.AfterStop {
-		m.Terminate()
+		h.Terminate()
 	} else if o.Join {
-		m.Step(fencing.Join{})
+		h.Step(fencing.Join{})
 	}
 	return nil
 }
 
 // Now returns the time of day.
-func (m *machine) Now() time.Time { return m.d.Env.Clock.Now() }
+func (h *daemonHost) Now() time.Time { return h.d.Env.Clock.Now() }
 
 // After calls do in the loop after d.
-func (m *machine) After(d time.Duration, do func()) { m.d.Loop.After(d, do) }
+func (h *daemonHost) After(d time.Duration, do func()) { h.d.Loop.After(d, do) }
 
 // Engine returns the engine, with events that come in the loop.
-func (m *machine) Engine() cluster.Engine {
-	return cluster.Via{Engine: m.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
-		m.d.Loop.Post(func() {
-			m.secrets.observe(ev)
-			m.finder.engineEvent(ev, deliver)
+func (h *daemonHost) Engine() cluster.Engine {
+	return cluster.Via{Engine: h.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
+		h.d.Loop.Post(func() {
+			h.secrets.observe(ev)
+			h.finder.engineEvent(ev, deliver)
 		})
 	}}
 }
 
 // Conf returns the configuration that runs now.
-func (m *machine) Conf() *config.Config {
-	m.d.Refresh()
-	return m.d.Conf()
+func (h *daemonHost) Conf() *config.Config {
+	h.d.Refresh()
+	return h.d.Conf()
 }
 
 // Log writes a line.
-func (m *machine) Log(level slog.Level, text string) { m.d.Line(level, text) }
+func (h *daemonHost) Log(level slog.Level, text string) { h.d.Line(level, text) }
 
 // Checker returns the process that holds the lock of fence_check.
-func (m *machine) Checker() int { return daemon.LockHolder(m.d.Env, ondemand.CheckLock) }
+func (h *daemonHost) Checker() int { return daemon.LockHolder(h.d.Env, ondemand.CheckLock) }
 
 // Run runs an agent as a process.
-func (m *machine) Run(agent method.Start, ended func(method.Ended)) (kill func()) {
-	ctx, cancel := context.WithCancel(m.ctx)
+func (h *daemonHost) Run(agent method.Start, ended func(method.Ended)) (kill func()) {
+	ctx, cancel := context.WithCancel(h.ctx)
 	agents := fenceexec.Runner{
-		Env: m.agentEnv, Debugf: m.d.Debugf, CheckAgent: m.identity.checkAgent,
-		Urgent: &fenceexec.Urgent{Budget: loginBudget{m}, Drivers: m.opts.Drivers, AnyRefused: m.Core().AnyRefused()},
+		Env: h.agentEnv, Debugf: h.d.Debugf, CheckAgent: h.identity.checkAgent,
+		Urgent: &fenceexec.Urgent{Budget: loginBudget{h}, Drivers: h.opts.Drivers, AnyRefused: h.Core().AnyRefused()},
 	}
 	go func() {
 		defer cancel()
-		m.awaitSecrets(ctx)
+		h.awaitSecrets(ctx)
 		run := agents.Run
 		if agent.Probe {
 			run = agents.AskStatus
 		}
 		e := run(ctx, agent)
-		m.d.Loop.Post(func() { ended(e) })
+		h.d.Loop.Post(func() { ended(e) })
 	}()
 	if agent.AsksStatus() && fenceexec.SendsPassword(agent) {
 		// The answer is no longer wanted, but a password that has gone out must be counted.
-		return func() { m.After(fencing.TurnLimit, cancel) }
+		return func() { h.After(fencing.TurnLimit, cancel) }
 	}
 	return cancel
 }
 
 // IsBuiltin reports whether an agent is this program. Any goroutine may call it.
-func (m *machine) IsBuiltin(agent string) bool { return fenceexec.IsBuiltin(m.agentEnv, agent) }
+func (h *daemonHost) IsBuiltin(agent string) bool { return fenceexec.IsBuiltin(h.agentEnv, agent) }
 
 // End ends the process when the domain is saved. The exit status is 0 whatever
 // ended the daemon: fenced(8).
-func (m *machine) End(silently bool) {
-	m.endsSilently = silently
-	m.setOverride(false)
-	close(m.domainToSave)
-	saved := m.decisionWrites.last
+func (h *daemonHost) End(silently bool) {
+	h.endsSilently = silently
+	h.setOverride(false)
+	close(h.domainToSave)
+	saved := h.decisionWrites.last
 	go func() {
-		_ = m.awaitSaved(saved, saveLimit) // The log has the error.
-		<-m.domainSaved
-		m.d.Stop(nil)
+		_ = h.awaitSaved(saved, saveLimit) // The log has the error.
+		<-h.domainSaved
+		h.d.Stop(nil)
 	}()
 }
 
-// Do carries out what only a machine can.
-func (m *machine) Do(a fencing.Action) {
+// Do carries out the actions that only a real host can.
+func (h *daemonHost) Do(a fencing.Action) {
 	switch a := a.(type) {
 	case fencing.Kill:
-		m.kill(a)
+		h.kill(a)
 	case fencing.Override:
-		m.setOverride(a.Open)
+		h.setOverride(a.Open)
 	case fencing.MaintenanceDecision:
-		m.saveDecision(a)
+		h.saveDecision(a)
 	case fencing.Proofs:
-		m.saveJSON(&m.proofWrites, proofFile, 0o644, a, "the results of the fencing checks")
-		if m.certificates.all() != nil { // The proof may have met a new certificate.
-			m.certificates.request()
+		h.saveJSON(&h.proofWrites, proofFile, 0o644, a, "the results of the fencing checks")
+		if h.certificates.all() != nil { // The proof may have met a new certificate.
+			h.certificates.request()
 		}
 	case fencing.Identities:
-		own := machineid.Read(m.d.Env.FS).Name()
-		saved := ondemand.SavedIdentities{Cluster: m.d.Conf().Name, Machine: own, Nodes: a}
-		m.saveJSON(&m.identityWrites, ondemand.IdentityFile, 0o644, saved, "which machines the nodes are")
+		own := machineid.Read(h.d.Env.FS).Name()
+		saved := ondemand.SavedIdentities{Cluster: h.d.Conf().Name, Machine: own, Nodes: a}
+		h.saveJSON(&h.identityWrites, ondemand.IdentityFile, 0o644, saved, "which machines the nodes are")
 	case fencing.Refusals:
-		m.saveJSON(&m.refusalWrites, refusalFile, 0o600, a, "which passwords were refused")
+		h.saveJSON(&h.refusalWrites, refusalFile, 0o600, a, "which passwords were refused")
 	case fencing.NodeEvent:
-		m.finder.nodeEvent(a)
+		h.finder.nodeEvent(a)
 	case fencing.MayLogin:
-		m.giveTurn(a)
+		h.giveTurn(a)
 	case fencing.StopCheck:
-		if m.Checker() == a.PID { // Another process may have the number by now.
+		if h.Checker() == a.PID { // Another process may have the number by now.
 			_ = proc.Kill(a.PID, 15) // SIGTERM
 		}
 	case fenced.Attempted:
-		m.finder.attempted(a)
+		h.finder.attempted(a)
 		if !a.StatusOnly && !a.Early {
-			m.signalBus(a)
+			h.signalBus(a)
 		}
 	}
 }
 
 // Changed tells systemd, the event stream and the readers of streams.
-func (m *machine) Changed() {
-	m.publish()
-	in := m.Core().Info()
-	m.updateHeartbeats(in)
-	m.pollRestarts()
-	m.finder.domainChanged(in, m.Core().History())
-	ready := in.Current && !in.Stale && (in.Joined || !m.opts.Join)
-	unfencing := m.Core().Unfencing()
-	m.obstacles.Store(new(slices.Concat(statuspage.Unfencing(m.engine.Local().Name, unfencing),
-		statuspage.Incompatible(m.Core().Incompatible()))))
+func (h *daemonHost) Changed() {
+	h.publish()
+	in := h.Core().Info()
+	h.updateHeartbeats(in)
+	h.pollRestarts()
+	h.finder.domainChanged(in, h.Core().History())
+	knowsDomain := in.Current && !in.Stale
+	awaitsJoin := h.opts.Join && !in.Joined
+	ready := knowsDomain && !awaitsJoin
+	unfencing := h.Core().Unfencing()
+	h.obstacles.Store(new(slices.Concat(statuspage.Unfencing(h.engine.Local().Name, unfencing),
+		statuspage.Incompatible(h.Core().Incompatible()))))
 	switch {
-	case m.ShutdownStatus() != "":
-		m.d.Status(m.ShutdownStatus())
-	case m.Core().Refused():
-		m.d.Status("waiting for the other nodes, which run an incompatible release: " + cluster.UpdateAdvice)
+	case h.ShutdownStatus() != "":
+		h.d.Status(h.ShutdownStatus())
+	case h.Core().Refused():
+		h.d.Status("waiting for the other nodes, which run an incompatible release: " + cluster.UpdateAdvice)
 	case unfencing != "":
-		m.d.Status("waiting to be unfenced: " + unfencing)
+		h.d.Status("waiting to be unfenced: " + unfencing)
 	case ready && in.Joined:
-		m.d.Ready(fmt.Sprintf("in the fence domain, %d members, %d victims", len(in.Members), len(in.Victims)))
+		h.d.Ready(fmt.Sprintf("in the fence domain, %d members, %d victims", len(in.Members), len(in.Victims)))
 	case ready:
-		m.d.Ready("not in the fence domain")
+		h.d.Ready("not in the fence domain")
 	}
 }
 
 // joinProblems returns what keeps nodes out of the fence domain, and the problems of certificates. Any goroutine may
 // call it.
-func (m *machine) joinProblems() []api.Problem {
-	return slices.Concat(*cmp.Or(m.obstacles.Load(), new([]api.Problem)), m.identity.problems(),
-		m.certificateProblems())
+func (h *daemonHost) joinProblems() []api.Problem {
+	return slices.Concat(*cmp.Or(h.obstacles.Load(), new([]api.Problem)), h.identity.problems(),
+		h.certificateProblems())
 }
 
 // signalBus sends the D-Bus signal of fenced(8), for failures too.
-func (m *machine) signalBus(a fenced.Attempted) {
-	if m.opts.NoDBus {
+func (h *daemonHost) signalBus(a fenced.Attempted) {
+	if h.opts.NoDBus {
 		return
 	}
 	go func() {
-		err := systemd.EmitSignal(m.ctx, "/com/redhat/cluster/fence", "com.redhat.cluster.fence.FenceNode", a.Name,
+		err := systemd.EmitSignal(h.ctx, "/com/redhat/cluster/fence", "com.redhat.cluster.fence.FenceNode", a.Name,
 			int32(a.Node), int32(bit(!a.Result.OK)))
 		if err != nil {
-			m.d.Debugf("no D-Bus signal: %v", err)
+			h.d.Debugf("no D-Bus signal: %v", err)
 		}
 	}()
 }
 
 // kill asks the engine to end a node. It does not wait in the loop.
-func (m *machine) kill(a fencing.Kill) {
-	admin, can := m.engine.(cluster.Admin)
+func (h *daemonHost) kill(a fencing.Kill) {
+	admin, can := h.engine.(cluster.Admin)
 	if !can {
 		return
 	}
 	go func() {
-		ctx, cancel := context.WithTimeout(m.ctx, killLimit)
+		ctx, cancel := context.WithTimeout(h.ctx, killLimit)
 		defer cancel()
 		if err := admin.Kill(ctx, a.Node, a.Reason); err != nil && !errors.Is(err, context.Canceled) {
-			m.d.Errorf("remove nodeid %d from cluster: %v", a.Node, err)
+			h.d.Errorf("remove nodeid %d from cluster: %v", a.Node, err)
 		}
 	}()
 }

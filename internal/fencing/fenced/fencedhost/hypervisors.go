@@ -15,54 +15,54 @@ import (
 )
 
 // watchHypervisors watches the fence devices of a configuration, in place of those of the one before.
-func (m *machine) watchHypervisors(conf *config.Config) {
-	if m.stopWatchers != nil {
-		m.stopWatchers()
+func (h *daemonHost) watchHypervisors(conf *config.Config) {
+	if h.stopWatchers != nil {
+		h.stopWatchers()
 	}
-	ctx, cancel := context.WithCancel(m.ctx)
-	m.stopWatchers = cancel
+	ctx, cancel := context.WithCancel(h.ctx)
+	h.stopWatchers = cancel
 	// The embedded engine has no token, so events gain nothing there.
-	subscribe := conf.FenceDaemon.Events && localnode.OnCorosync(m.d.Env)
+	subscribe := conf.FenceDaemon.Events && localnode.OnCorosync(h.d.Env)
 	var all []guestwatch.Watcher
-	for _, d := range m.opts.Drivers {
-		all = append(all, d.Watch(ctx, watcherHost{m}, conf, subscribe))
+	for _, d := range h.opts.Drivers {
+		all = append(all, d.Watch(ctx, watcherHost{h}, conf, subscribe))
 	}
-	m.hypervisors.Store(&all)
+	h.hypervisors.Store(&all)
 }
 
 // watchedDevices returns what the watchers and watchPaths know of the fence devices, for the node's report.
-func (m *machine) watchedDevices() (all []selfcheck.Device) {
-	for _, w := range *m.hypervisors.Load() {
+func (h *daemonHost) watchedDevices() (all []selfcheck.Device) {
+	for _, w := range *h.hypervisors.Load() {
 		all = append(all, w.Devices()...)
 	}
-	return append(all, m.paths.devices()...)
+	return append(all, h.paths.devices()...)
 }
 
 // watcherHost is the daemon as a [guestwatch.Host].
-type watcherHost struct{ m *machine }
+type watcherHost struct{ h *daemonHost }
 
-func (h watcherHost) Env() platform.Env { return h.m.agentEnv }
+func (w watcherHost) Env() platform.Env { return w.h.agentEnv }
 
-func (h watcherHost) Infof(format string, args ...any) { h.m.d.Infof(format, args...) }
+func (w watcherHost) Infof(format string, args ...any) { w.h.d.Infof(format, args...) }
 
-func (h watcherHost) Warnf(format string, args ...any) { h.m.d.Warnf(format, args...) }
+func (w watcherHost) Warnf(format string, args ...any) { w.h.d.Warnf(format, args...) }
 
-func (h watcherHost) Vote(v fencing.Vote) { h.m.d.Loop.Post(func() { h.m.voteAfterSuccessors(v) }) }
+func (w watcherHost) Vote(v fencing.Vote) { w.h.d.Loop.Post(func() { w.h.voteAfterSuccessors(v) }) }
 
-func (h watcherHost) ProveAgain() { h.m.d.Loop.Post(func() { h.m.Step(fencing.ProveAgain{}) }) }
+func (w watcherHost) ProveAgain() { w.h.d.Loop.Post(func() { w.h.Step(fencing.ProveAgain{}) }) }
 
-func (h watcherHost) AwaitSecrets(ctx context.Context) { h.m.awaitSecrets(ctx) }
+func (w watcherHost) AwaitSecrets(ctx context.Context) { w.h.awaitSecrets(ctx) }
 
-func (h watcherHost) Login(
+func (w watcherHost) Login(
 	ctx context.Context, passwordID string, urge api.LoginUrge, login func() api.LoginVerdict,
 ) (bool, error) {
 	l := fencing.Login{PasswordID: passwordID}
-	turn, err := h.m.awaitTurn(ctx, fencing.WantLogin{Login: l, Urge: urge})
+	turn, err := w.h.awaitTurn(ctx, fencing.WantLogin{Login: l, Urge: urge})
 	if err != nil || !turn.OK {
 		return false, err
 	}
 	l.ID = turn.ID
 	verdict := login()
-	h.m.endTurn(fencing.LoginEnded{Login: l, Verdict: verdict})
+	w.h.endTurn(fencing.LoginEnded{Login: l, Verdict: verdict})
 	return true, nil
 }

@@ -32,8 +32,9 @@ const (
 	movedJoinWait = 5 * time.Second
 )
 
-// identityWatch keeps checking that this machine is the node that fenced runs as, and records its location
-// (docs/adr/0161). Any goroutine may call checkAgent, request and problems.
+// identityWatch keeps checking that this machine is the node that fenced runs as, and records its location. A cloned
+// guest could otherwise join as its original, and fencing that node would switch the wrong machine off. Any goroutine
+// may call checkAgent, request and problems.
 type identityWatch struct {
 	host    guestwatch.Host
 	drivers guestwatch.Set
@@ -47,32 +48,35 @@ type identityWatch struct {
 }
 
 // watchIdentity tells the core what this machine is, now and after each change.
-func (m *machine) watchIdentity() {
-	w := m.identity
+func (h *daemonHost) watchIdentity() {
+	w := h.identity
 	first := w.check()
 	w.verdict.Store(&first)
 	waiting := !first.Recorded && canAsk(first)
-	tell := func() {
+	tellCore := func() {
 		v := w.verdict.Load()
 		waiting = waiting && canAsk(*v)
-		m.Step(fencing.Identified{Machine: v.Machine, HoldJoin: waiting || v.Err() != nil})
+		h.Step(fencing.Identified{Machine: v.Machine, HoldJoin: waiting || v.Err() != nil})
 		if v.Err() != nil {
-			m.d.Errorf("%s, so it will not join the cluster or fence other nodes; %s", v.Fault, v.Remedy)
-			m.d.Status(v.Fault)
+			h.d.Errorf("%s, so it will not join the cluster or fence other nodes; %s", v.Fault, v.Remedy)
+			h.d.Status(v.Fault)
 		}
 	}
-	tell()
+	tellCore()
 	if waiting {
 		limit := firstJoinWait
 		if first.Pending {
 			limit = movedJoinWait
 		}
-		m.d.Infof("waiting up to %v for the hypervisor to confirm that this machine is the node",
+		h.d.Infof("waiting up to %v for the hypervisor to confirm that this machine is the node",
 			phrase.Duration(limit))
-		m.After(limit, func() { waiting = false; tell() })
+		h.After(limit, func() {
+			waiting = false
+			tellCore()
+		})
 	}
-	m.d.OnWrongMachine(func(node string, is config.Machine) { m.Step(fencing.StaysOut{Node: node, Machine: is}) })
-	go w.run(m.ctx, func() { m.d.Loop.Post(tell) })
+	h.d.OnWrongMachine(func(node string, is config.Machine) { h.Step(fencing.StaysOut{Node: node, Machine: is}) })
+	go w.run(h.ctx, func() { h.d.Loop.Post(tellCore) })
 }
 
 // canAsk reports whether there are questions to a hypervisor whose replies could be recorded.
@@ -105,7 +109,7 @@ func sameVerdict(a, b machineid.Verdict) bool {
 	return a.Comparison == b.Comparison && a.Machine == b.Machine && canAsk(a) == canAsk(b)
 }
 
-// request orders a look, and does not wait.
+// request orders a check, and does not wait.
 func (w *identityWatch) request() {
 	select {
 	case w.due <- struct{}{}:
@@ -120,15 +124,17 @@ func (w *identityWatch) problems() []api.Problem {
 	return statuspage.WrongMachine(node, v.Fault, v.Remedy)
 }
 
-// run looks until ctx ends. It calls changed after each new verdict.
+// run checks the machine again and again until ctx ends. It calls changed after each new verdict.
 func (w *identityWatch) run(ctx context.Context, changed func()) {
 	env := w.host.Env()
 	var askAt time.Time
 	for pause := identifyEvery; ctx.Err() == nil; {
 		v := w.update(machineid.Load(env.FS), changed)
-		if canAsk(v) && (v.Pending || !env.Clock.Now().Before(askAt)) {
+		askIsDue := v.Pending || !env.Clock.Now().Before(askAt)
+		if canAsk(v) && askIsDue {
 			w.askAll(ctx, v, changed)
-			askAt, pause = env.Clock.Now().Add(pause), min(2*pause, identifyRetryMax)
+			askAt = env.Clock.Now().Add(pause)
+			pause = min(2*pause, identifyRetryMax)
 		}
 		again, stop := env.Clock.After(identifyEvery)
 		select {

@@ -13,69 +13,70 @@ import (
 const refusalFile = "/var/lib/haobox/fence_refusals.json"
 
 // awaitTurn waits until the core lets a login go or withholds its password, or until ctx ends.
-func (m *machine) awaitTurn(ctx context.Context, want fencing.WantLogin) (fencing.MayLogin, error) {
-	want.ID = int(m.lastLogin.Add(1))
+func (h *daemonHost) awaitTurn(ctx context.Context, want fencing.WantLogin) (fencing.MayLogin, error) {
+	want.ID = int(h.lastLogin.Add(1))
 	answer := make(chan fencing.MayLogin, 1)
-	m.d.Loop.Post(func() {
-		m.turns[want.ID], want.ConfigVersion = answer, uint64(m.d.Conf().Version)
-		m.Step(want)
+	h.d.Loop.Post(func() {
+		h.turns[want.ID] = answer
+		want.ConfigVersion = uint64(h.d.Conf().Version)
+		h.Step(want)
 	})
 	select {
 	case turn := <-answer:
 		return turn, nil
 	case <-ctx.Done():
-		m.endTurn(fencing.LoginEnded{Login: fencing.Login{ID: want.ID}})
+		h.endTurn(fencing.LoginEnded{Login: fencing.Login{ID: want.ID}})
 		return fencing.MayLogin{}, ctx.Err()
 	}
 }
 
 // giveTurn answers awaitTurn, in the loop.
-func (m *machine) giveTurn(turn fencing.MayLogin) {
-	if answer := m.turns[turn.ID]; answer != nil {
+func (h *daemonHost) giveTurn(turn fencing.MayLogin) {
+	if answer := h.turns[turn.ID]; answer != nil {
 		answer <- turn
-		delete(m.turns, turn.ID)
+		delete(h.turns, turn.ID)
 	}
 }
 
-func (m *machine) endTurn(end fencing.LoginEnded) {
-	m.d.Loop.Post(func() {
-		delete(m.turns, end.ID)
-		end.ConfigVersion = uint64(m.d.Conf().Version)
-		m.Step(end)
+func (h *daemonHost) endTurn(end fencing.LoginEnded) {
+	h.d.Loop.Post(func() {
+		delete(h.turns, end.ID)
+		end.ConfigVersion = uint64(h.d.Conf().Version)
+		h.Step(end)
 	})
 }
 
 // loadRefusals tells the core what an earlier daemon has saved.
-func (m *machine) loadRefusals() {
+func (h *daemonHost) loadRefusals() {
 	var saved fencing.Refusals
-	err := m.loadJSON(refusalFile, &saved)
+	err := h.loadJSON(refusalFile, &saved)
 	if err != nil {
-		m.d.Warnf("read %s: %v; a refused password may be sent again", refusalFile, err)
+		h.d.Warnf("read %s: %v; a refused password may be sent again", refusalFile, err)
 	} else if saved != nil {
-		m.Step(saved)
+		h.Step(saved)
 	}
 }
 
-// loginBudget is the daemon as a [runner.Budget]. Any goroutine but that of the loop may use it.
-type loginBudget struct{ m *machine }
+// loginBudget is the daemon as a [fenceexec.Budget]. Any goroutine but that of the loop may use it.
+type loginBudget struct{ h *daemonHost }
 
 func (b loginBudget) BeginLogin(ctx context.Context, in api.LoginRequest) (api.LoginTurn, error) {
 	login := fencing.Login{PasswordID: in.Password, Servers: in.Servers}
-	turn, err := b.m.awaitTurn(ctx, fencing.WantLogin{Login: login, Urge: in.Urge})
+	turn, err := b.h.awaitTurn(ctx, fencing.WantLogin{Login: login, Urge: in.Urge})
 	return api.LoginTurn(turn), err
 }
 
 func (b loginBudget) EndLogin(_ context.Context, in api.LoginResult) error {
 	login := fencing.Login{ID: in.ID, PasswordID: in.Password, Servers: in.Servers}
-	b.m.endTurn(fencing.LoginEnded{Login: login, Verdict: in.Verdict})
+	b.h.endTurn(fencing.LoginEnded{Login: login, Verdict: in.Verdict})
 	return nil
 }
 
 // wantLogin and loginEnded serve the checks of this node.
-func (m *machine) wantLogin(ctx context.Context, in *api.LoginRequest) (any, error) {
-	return loginBudget{m}.BeginLogin(ctx, *in)
+func (h *daemonHost) wantLogin(ctx context.Context, in *api.LoginRequest) (any, error) {
+	return loginBudget{h}.BeginLogin(ctx, *in)
 }
 
-func (m *machine) loginEnded(ctx context.Context, in *api.LoginResult) (any, error) {
-	return nil, loginBudget{m}.EndLogin(ctx, *in)
+func (h *daemonHost) loginEnded(ctx context.Context, in *api.LoginResult) (any, error) {
+	return nil, loginBudget{h}.EndLogin(ctx, *in)
 }

@@ -32,9 +32,9 @@ func (all attempts) count(events []api.Event) {
 }
 
 // serveMetrics answers GET /v1/metrics.
-func (m *machine) serveMetrics(w http.ResponseWriter, r *http.Request) {
+func (h *daemonHost) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	var page *unixhttp.Metrics
-	if m.d.Loop.Do(r.Context(), func() { page = metrics(m.Core().Info(), m.attempts) }) == nil {
+	if h.d.Loop.Do(r.Context(), func() { page = metrics(h.Core().Info(), h.attempts) }) == nil {
 		page.Reply(w)
 	}
 }

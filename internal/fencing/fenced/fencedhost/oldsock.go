@@ -65,7 +65,10 @@ type oldRequest struct {
 // decodeOld reads a header. Its length field counts the header, too.
 func decodeOld(b []byte) (oldRequest, error) {
 	order := binary.NativeEndian
-	if len(b) != oldHeader || order.Uint32(b) != oldMagic || order.Uint32(b[4:])>>16 != oldVersion>>16 {
+	if len(b) != oldHeader {
+		return oldRequest{}, errOldRequest
+	}
+	if order.Uint32(b) != oldMagic || order.Uint32(b[4:])>>16 != oldVersion>>16 {
 		return oldRequest{}, errOldRequest
 	}
 	r := oldRequest{
@@ -93,22 +96,22 @@ func (r oldRequest) reply(data int32, body []byte) []byte {
 
 // serveOld answers at the old sockets, unless /run is relocated: their names are
 // there once on a machine (in a network namespace, to be precise).
-func (m *machine) serveOld() {
-	if m.d.Env.Getenv(host.RunVariable) != "" || m.d.Env.Getenv(host.RootVariable) != "" {
+func (h *daemonHost) serveOld() {
+	if h.d.Env.Getenv(host.RunVariable) != "" || h.d.Env.Getenv(host.RootVariable) != "" {
 		return
 	}
 	for _, name := range []string{oldCommands, oldQueries} {
-		l, err := new(net.ListenConfig).Listen(m.ctx, "unix", "@"+name+"\x00")
+		l, err := new(net.ListenConfig).Listen(h.ctx, "unix", "@"+name+"\x00")
 		if err != nil {
-			m.d.Warnf("cannot open the legacy socket %s: %v", name, err)
+			h.d.Warnf("cannot open the legacy socket %s: %v", name, err)
 			continue
 		}
-		context.AfterFunc(m.ctx, func() { l.Close() })
-		go m.acceptOld(transport.OwnerOnly(l), name == oldQueries)
+		context.AfterFunc(h.ctx, func() { l.Close() })
+		go h.acceptOld(transport.OwnerOnly(l), name == oldQueries)
 	}
 }
 
-func (m *machine) acceptOld(l net.Listener, queries bool) {
+func (h *daemonHost) acceptOld(l net.Listener, queries bool) {
 	for {
 		conn, err := l.Accept()
 		if err != nil {
@@ -117,39 +120,39 @@ func (m *machine) acceptOld(l net.Listener, queries bool) {
 		go func() {
 			defer conn.Close()
 			_ = conn.SetDeadline(time.Now().Add(oldLimit))
-			m.answerOld(conn, queries)
+			h.answerOld(conn, queries)
 		}()
 	}
 }
 
 // answerOld takes one request; commands get no reply.
-func (m *machine) answerOld(conn io.ReadWriter, queries bool) {
+func (h *daemonHost) answerOld(conn io.ReadWriter, queries bool) {
 	head := make([]byte, oldHeader)
 	if _, err := io.ReadFull(conn, head); err != nil {
 		return
 	}
 	r, err := decodeOld(head)
 	if err != nil {
-		m.d.Debugf("legacy socket: %v", err)
+		h.d.Debugf("legacy socket: %v", err)
 		return
 	}
 	if !queries {
-		m.oldCommand(r, conn)
+		h.oldCommand(r, conn)
 		return
 	}
 	var out []byte
-	if m.d.Loop.Do(m.ctx, func() { out = m.oldQuery(r) }) == nil {
+	if h.d.Loop.Do(h.ctx, func() { out = h.oldQuery(r) }) == nil {
 		_, _ = conn.Write(out)
 	}
 }
 
-func (m *machine) oldCommand(r oldRequest, conn io.Reader) {
+func (h *daemonHost) oldCommand(r oldRequest, conn io.Reader) {
 	switch r.command {
 	case oldJoin:
-		_ = m.d.Loop.Do(m.ctx, func() { m.Step(fencing.Join{}) })
+		_ = h.d.Loop.Do(h.ctx, func() { h.Step(fencing.Join{}) })
 	case oldLeave:
-		if !m.runsServices(m.ctx) {
-			_ = m.d.Loop.Do(m.ctx, func() { m.Step(fencing.Leave{}) })
+		if !h.runsServices(h.ctx) {
+			_ = h.d.Loop.Do(h.ctx, func() { h.Step(fencing.Leave{}) })
 		}
 	case oldExternal:
 		b := make([]byte, oldName)
@@ -158,10 +161,10 @@ func (m *machine) oldCommand(r oldRequest, conn io.Reader) {
 			return
 		}
 		name, _, _ := strings.Cut(string(b[:n]), "\x00")
-		_ = m.d.Loop.Do(m.ctx, func() {
-			for _, v := range m.Core().Nodes() {
+		_ = h.d.Loop.Do(h.ctx, func() {
+			for _, v := range h.Core().Nodes() {
 				if v.Name == name {
-					m.Step(fencing.ExternalFence{Node: v.ID, Ring: v.Ring})
+					h.Step(fencing.ExternalFence{Node: v.ID, Ring: v.Ring})
 				}
 			}
 		})
@@ -169,10 +172,10 @@ func (m *machine) oldCommand(r oldRequest, conn io.Reader) {
 }
 
 // oldQuery is the answer to a query, in the loop.
-func (m *machine) oldQuery(r oldRequest) []byte {
-	in := m.Core().Info()
+func (h *daemonHost) oldQuery(r oldRequest) []byte {
+	in := h.Core().Info()
 	if r.command == oldDump {
-		return r.reply(0, m.d.Dump())
+		return r.reply(0, h.d.Dump())
 	}
 	if !in.Joined {
 		return r.reply(-enoent, nil)
@@ -182,7 +185,7 @@ func (m *machine) oldQuery(r oldRequest) []byte {
 	case oldNodeInfo:
 		id := cluster.NodeID(r.data)
 		if id == 0 {
-			id = m.engine.Local().ID
+			id = h.engine.Local().ID
 		}
 		for _, n := range in.Nodes {
 			if n.ID == id {
@@ -207,7 +210,8 @@ func (m *machine) oldQuery(r oldRequest) []byte {
 			if count == r.data {
 				return r.reply(-e2big, b)
 			}
-			count, b = count+1, append(b, oldNode(n)...)
+			count++
+			b = append(b, oldNode(n)...)
 		}
 		return r.reply(count, b)
 	}

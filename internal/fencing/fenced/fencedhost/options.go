@@ -44,13 +44,14 @@ type Options struct {
 func (o *Options) apply(c fencing.Config) fencing.Config {
 	c.CleanStart = c.CleanStart || o.CleanStart
 	c.SkipUndefined = o.SkipUndefined // skip_undefined of the file is not read
-	for _, x := range []struct {
-		to   *time.Duration
-		from *time.Duration
-	}{{&c.PostJoinDelay, o.PostJoinDelay}, {&c.PostFailDelay, o.PostFailDelay}, {&c.OverrideTime, o.OverrideTime}} {
-		if x.from != nil {
-			*x.to = *x.from
-		}
+	if o.PostJoinDelay != nil {
+		c.PostJoinDelay = *o.PostJoinDelay
+	}
+	if o.PostFailDelay != nil {
+		c.PostFailDelay = *o.PostFailDelay
+	}
+	if o.OverrideTime != nil {
+		c.OverrideTime = *o.OverrideTime
 	}
 	return c
 }

@@ -14,41 +14,41 @@ import (
 const overridePause = 100 * time.Millisecond
 
 // setOverride opens and closes the pipe of fence_ack_manual.
-func (m *machine) setOverride(open bool) {
+func (h *daemonHost) setOverride(open bool) {
 	if !open {
-		if m.overridePipe != nil {
-			m.overridePipe.Close()
-			m.overridePipe = nil
+		if h.overridePipe != nil {
+			h.overridePipe.Close()
+			h.overridePipe = nil
 		}
 		return
 	}
-	if m.overridePipe != nil {
+	if h.overridePipe != nil {
 		return
 	}
-	file := m.opts.overridePath(m.d.Conf())
+	file := h.opts.overridePath(h.d.Conf())
 	if file == "" {
 		return
 	}
-	_ = m.d.Env.FS.MkdirAll(path.Dir(file), 0o755)
+	_ = h.d.Env.FS.MkdirAll(path.Dir(file), 0o755)
 	var pipe *proc.FIFO
-	err := reserve.Use(m.d.Env.FS, func() (err error) { pipe, err = proc.MakeFIFO(m.d.Env.FS.Path(file)); return err })
+	err := reserve.Use(h.d.Env.FS, func() (err error) { pipe, err = proc.MakeFIFO(h.d.Env.FS.Path(file)); return err })
 	if err != nil {
-		m.d.Errorf("no manual override: %v", err)
+		h.d.Errorf("no manual override: %v", err)
 		return
 	}
-	m.overridePipe = pipe
+	h.overridePipe = pipe
 	go func() {
 		for {
 			words, err := pipe.Next()
 			if err != nil {
 				return
 			}
-			m.d.Loop.Post(func() {
+			h.d.Loop.Post(func() {
 				for _, w := range words {
-					m.Ack(w)
+					h.Ack(w)
 				}
 			})
-			if m.d.Env.Clock.Sleep(m.ctx, overridePause) != nil {
+			if h.d.Env.Clock.Sleep(h.ctx, overridePause) != nil {
 				return
 			}
 		}

@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file tries this node's path to the fence devices of the other members, without a login: docs/adr/0199.
+// This file tries this node's path to the fence devices of the other members, without a login. Only one node proves
+// each device, but any node may have to fence.
 
 package fencedhost
 
@@ -27,7 +28,7 @@ const (
 
 // pathWatch is what this node knows of its paths to the fence devices.
 type pathWatch struct {
-	// failingSince is when the first of the failed tries began, by the name of the device. Only take uses it.
+	// failingSince is when the first of the failed tries began, by the name of the device. Only update uses it.
 	failingSince map[string]time.Time
 	// lost are the devices that this node reports. Any goroutine may read it. It is nil before the first try.
 	lost atomic.Pointer[[]selfcheck.Device]
@@ -40,8 +41,8 @@ func (w *pathWatch) devices() []selfcheck.Device {
 	return nil
 }
 
-// take keeps the result of a try between two times, and reports whether a path has begun to fail or is back.
-func (w *pathWatch) take(began, ended time.Time, faults map[string]error) (changed bool) {
+// update keeps the result of a try between two times, and reports whether a path has begun to fail or is back.
+func (w *pathWatch) update(began, ended time.Time, faults map[string]error) (changed bool) {
 	since := map[string]time.Time{}
 	var lost []selfcheck.Device
 	for _, name := range slices.Sorted(maps.Keys(faults)) {
@@ -61,21 +62,22 @@ func (w *pathWatch) take(began, ended time.Time, faults map[string]error) (chang
 }
 
 // watchPaths tries the paths until the daemon ends. A path that changes calls for new proofs.
-func (m *machine) watchPaths() {
-	for pause := reachEvery; m.d.Env.Clock.Sleep(m.ctx, pause) == nil; {
+func (h *daemonHost) watchPaths() {
+	for pause := reachEvery; h.d.Env.Clock.Sleep(h.ctx, pause) == nil; {
 		var members []cluster.NodeID
-		err := m.inLoop(m.ctx, func() { members = m.Core().Info().Members })
+		err := h.inLoop(h.ctx, func() { members = h.Core().Info().Members })
 		if err != nil {
 			continue
 		}
-		conf, began := m.d.Conf(), m.Now()
+		conf, began := h.d.Conf(), h.Now()
 		others := slices.DeleteFunc(slices.Clone(conf.Nodes), func(n config.Node) bool {
 			id := cluster.NodeID(n.ID)
-			return !conf.FenceDaemon.Prove || id == m.engine.Local().ID || !slices.Contains(members, id)
+			isOtherMember := id != h.engine.Local().ID && slices.Contains(members, id)
+			return !conf.FenceDaemon.Prove || !isOtherMember
 		})
-		faults := m.opts.Drivers.Reach(m.ctx, m.agentEnv, conf, others)
-		if m.paths.take(began, m.Now(), faults) {
-			m.d.Loop.Post(func() { m.Step(fencing.ProveAgain{}) })
+		faults := h.opts.Drivers.Reach(h.ctx, h.agentEnv, conf, others)
+		if h.paths.update(began, h.Now(), faults) {
+			h.d.Loop.Post(func() { h.Step(fencing.ProveAgain{}) })
 		}
 		pause = reachEvery
 		if len(faults) > 0 {

@@ -24,7 +24,7 @@ func TestPathWatch(t *testing.T) {
 		{closed, true, false}, {closed, false, false}, {closed, false, true}, {nil, true, false},
 	} {
 		now := time.Unix(1, 0).Add(time.Duration(i) * reachAgain)
-		changed := w.take(now, now, step.faults)
+		changed := w.update(now, now, step.faults)
 		problems := selfcheck.Devices("n3", w.devices())
 		problem := len(problems) == 1 && problems[0].Kind == statuspage.KindFencePathLost
 		unreachable := selfcheck.Unreachable(w.devices()) != nil

@@ -12,9 +12,9 @@ import (
 )
 
 // permit answers an agent of this daemon as soon as it is decided whether it may send its order.
-func (m *machine) permit(ctx context.Context, in *api.PermitRequest) (any, error) {
+func (h *daemonHost) permit(ctx context.Context, in *api.PermitRequest) (any, error) {
 	answer := make(chan bool, 1)
-	if err := m.inLoop(ctx, func() { m.AskPermit(in.Ticket, func(granted bool) { answer <- granted }) }); err != nil {
+	if err := h.inLoop(ctx, func() { h.AskPermit(in.Ticket, func(granted bool) { answer <- granted }) }); err != nil {
 		return nil, err
 	}
 	select {

@@ -1,7 +1,7 @@
 //go:build linux
 
 // This file asks the fence devices whether a missing node has power. The answer only goes into the advice of "haobox
-// status" (docs/adr/0165), and decides nothing in the daemon.
+// status", and decides nothing in the daemon.
 
 package fencedhost
 
@@ -94,34 +94,34 @@ func (c *powerCache) get(clock platform.Clock, node string, ask func(node string
 }
 
 // servePower refuses a member of the fence domain, because every user may ask.
-func (m *machine) servePower(r *http.Request) (any, error) {
+func (h *daemonHost) servePower(r *http.Request) (any, error) {
 	name := r.URL.Query().Get("node")
 	var nodes []api.FenceNode
-	if err := m.inLoop(r.Context(), func() { nodes = m.Core().Nodes() }); err != nil {
+	if err := h.inLoop(r.Context(), func() { nodes = h.Core().Nodes() }); err != nil {
 		return nil, err
 	}
 	isMember := func(n api.FenceNode) bool { return n.Name == name && n.State == api.NodeMember }
-	if m.d.Conf().Node(name) == nil || slices.ContainsFunc(nodes, isMember) {
+	if h.d.Conf().Node(name) == nil || slices.ContainsFunc(nodes, isMember) {
 		return nil, unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is not a missing node", name))
 	}
-	return m.power.get(m.d.Env.Clock, name, m.askPower), nil
+	return h.power.get(h.d.Env.Clock, name, h.askPower), nil
 }
 
 // askPower runs the fence agents of a node with the action "status".
-func (m *machine) askPower(node string) api.Power {
-	ctx, cancel := platform.WithLimit(m.ctx, powerLimit)
+func (h *daemonHost) askPower(node string) api.Power {
+	ctx, cancel := platform.WithLimit(h.ctx, powerLimit)
 	defer cancel()
-	m.awaitSecrets(ctx)
-	conf := m.d.Conf()
-	options := method.Options{Identity: ondemand.LoadIdentities(m.d.Env.FS, conf.Name).Of(node)}
-	if local := conf.NodeByID(int(m.engine.Local().ID)); local != nil {
+	h.awaitSecrets(ctx)
+	conf := h.d.Conf()
+	options := method.Options{Identity: ondemand.LoadIdentities(h.d.Env.FS, conf.Name).Of(node)}
+	if local := conf.NodeByID(int(h.engine.Local().ID)); local != nil {
 		options.Local = local.Name
 	}
-	run, actions, err := method.New(m.d.Env.Clock.Now(), method.ModeStatus, conf, node, options)
+	run, actions, err := method.New(h.d.Env.Clock.Now(), method.ModeStatus, conf, node, options)
 	if err != nil {
 		return api.PowerUnknown
 	}
-	switch done := m.routineAgents().AskAll(ctx, run, actions); {
+	switch done := h.routineAgents().AskAll(ctx, run, actions); {
 	case !done.Result.OK:
 		return api.PowerUnknown
 	case done.Off:

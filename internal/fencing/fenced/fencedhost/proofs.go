@@ -23,56 +23,56 @@ const (
 	proofPollEvery = 10 * time.Millisecond
 )
 
-var _ fenced.Prover = (*machine)(nil)
+var _ fenced.Prover = (*daemonHost)(nil)
 
 // routineAgents runs agents for questions that no person has ordered, within the budget of logins.
-func (m *machine) routineAgents() fenceexec.Runner {
+func (h *daemonHost) routineAgents() fenceexec.Runner {
 	return fenceexec.Runner{
-		Env: m.agentEnv, CheckAgent: m.identity.checkAgent,
-		Passwords: &fenceexec.Passwords{Fenced: api.NewClient(m.d.Env.FS), Drivers: m.opts.Drivers, Routine: true},
+		Env: h.agentEnv, CheckAgent: h.identity.checkAgent,
+		Passwords: &fenceexec.Passwords{Fenced: api.NewClient(h.d.Env.FS), Drivers: h.opts.Drivers, Routine: true},
 	}
 }
 
-// AskStatus runs an agent for a proof. It makes the machine a [fenced.Prover].
-func (m *machine) AskStatus(agent method.Start, ended func(method.Ended)) (kill func()) {
-	ctx, cancel := context.WithCancel(m.ctx)
+// AskStatus runs an agent for a proof. It makes the host a [fenced.Prover].
+func (h *daemonHost) AskStatus(agent method.Start, ended func(method.Ended)) (kill func()) {
+	ctx, cancel := context.WithCancel(h.ctx)
 	go func() {
 		defer cancel()
-		m.awaitSecrets(ctx)
-		e := m.routineAgents().AskStatus(ctx, agent)
-		m.d.Loop.Post(func() { ended(e) })
+		h.awaitSecrets(ctx)
+		e := h.routineAgents().AskStatus(ctx, agent)
+		h.d.Loop.Post(func() { ended(e) })
 	}()
 	return cancel
 }
 
 // loadProofs tells the core what an earlier daemon has saved.
-func (m *machine) loadProofs() {
+func (h *daemonHost) loadProofs() {
 	var saved fencing.Proofs
-	err := m.loadJSON(proofFile, &saved)
+	err := h.loadJSON(proofFile, &saved)
 	if err != nil {
-		m.d.Warnf("read %s: %v; fencing has to be proven again", proofFile, err)
+		h.d.Warnf("read %s: %v; fencing has to be proven again", proofFile, err)
 	} else if saved != nil {
-		m.Step(saved)
+		h.Step(saved)
 	}
 }
 
 // takeProof serves fence_check and fence_node. For a check it answers when all nodes have
 // the proof, or after saveLimit. After fence_node the ring stands still, so nobody waits.
-func (m *machine) takeProof(ctx context.Context, in *api.ProofRequest) (any, error) {
-	refused := m.identity.check().Err()
+func (h *daemonHost) takeProof(ctx context.Context, in *api.ProofRequest) (any, error) {
+	refused := h.identity.check().Err()
 	if refused != nil {
 		return nil, unixhttp.Refuse(http.StatusConflict, refused)
 	}
-	err := m.inLoop(ctx, func() {
-		refused = m.Core().CheckProof()
-		m.Step(fencing.Proved{Proof: in.Proof})
+	err := h.inLoop(ctx, func() {
+		refused = h.Core().CheckProof()
+		h.Step(fencing.Proved{Proof: in.Proof})
 	})
 	if err != nil {
 		return nil, err
 	}
 	for inFlight, left := in.Wait, saveLimit; inFlight && left > 0; left -= proofPollEvery {
-		sleepErr := m.d.Env.Clock.Sleep(ctx, proofPollEvery)
-		loopErr := m.inLoop(ctx, func() { inFlight = m.Core().ProofInFlight() })
+		sleepErr := h.d.Env.Clock.Sleep(ctx, proofPollEvery)
+		loopErr := h.inLoop(ctx, func() { inFlight = h.Core().ProofInFlight() })
 		if sleepErr != nil || loopErr != nil {
 			return nil, errors.Join(sleepErr, loopErr)
 		}

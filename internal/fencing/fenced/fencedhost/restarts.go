@@ -15,21 +15,21 @@ type restartPoll struct {
 }
 
 // openRestartPoll passes the answers to the core.
-func (m *machine) openRestartPoll() {
-	m.restarts.ask = m.d.AskAboutRestarts(m.engine, func(id cluster.NodeID) { m.Step(fencing.Starting{Node: id}) })
+func (h *daemonHost) openRestartPoll() {
+	h.restarts.ask = h.d.AskAboutRestarts(h.engine, func(id cluster.NodeID) { h.Step(fencing.Starting{Node: id}) })
 }
 
 // pollRestarts asks again and again while the core waits for a daemon. A fast restart ends before the first question.
-func (m *machine) pollRestarts() {
-	if m.restarts.planned || len(m.Core().Restarting()) == 0 {
+func (h *daemonHost) pollRestarts() {
+	if h.restarts.planned || len(h.Core().Restarting()) == 0 {
 		return
 	}
-	m.restarts.planned = true
-	m.After(fencing.RestartPoll, func() {
-		m.restarts.planned = false
-		for _, id := range m.Core().Restarting() {
-			m.restarts.ask(id)
+	h.restarts.planned = true
+	h.After(fencing.RestartPoll, func() {
+		h.restarts.planned = false
+		for _, id := range h.Core().Restarting() {
+			h.restarts.ask(id)
 		}
-		m.pollRestarts()
+		h.pollRestarts()
 	})
 }

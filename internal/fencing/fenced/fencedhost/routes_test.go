@@ -32,7 +32,7 @@ func TestServe_Ending(t *testing.T) {
 	}
 	cfg := daemon.Config{Name: Name, NoConfig: true, Signals: make(chan os.Signal)}
 	err := daemon.Run(t.Context(), env, cfg, func(_ context.Context, d *daemon.Daemon) error {
-		(&machine{d: d}).serve()
+		(&daemonHost{d: d}).serve()
 		d.OnStop(ask)
 		d.Stop(nil)
 		return nil

@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file keeps the keys and secrets intact, and the same on all members: docs/adr/0163 and 0196.
+// This file keeps the keys and secrets intact, and the same on all members. A node that has missed a new password
+// could otherwise not fence, and would use up the tries at the fence device. See docs/rules/security.md.
 
 package fencedhost
 
@@ -86,53 +87,53 @@ func (s *secretSync) observe(ev cluster.Event) {
 	}
 }
 
-func (m *machine) keystore() keystore.Store { return keystore.Store{Env: m.d.Env} }
+func (h *daemonHost) keystore() keystore.Store { return keystore.Store{Env: h.d.Env} }
 
 // awaitSecrets comes before each use of a fence device. It keeps a node that was down from sending an old password,
 // and repairs the files that agents read themselves.
-func (m *machine) awaitSecrets(ctx context.Context) {
+func (h *daemonHost) awaitSecrets(ctx context.Context) {
 	select {
-	case <-m.secrets.firstDone:
+	case <-h.secrets.firstDone:
 	case <-ctx.Done():
 	}
-	r, _ := secrets.Load(m.d.Env.FS) // Fencing is tried with whatever there is.
-	if slices.ContainsFunc(r.Of(secrets.File), func(e secrets.Entry) bool { return e.Damage(m.d.Env.FS) != "" }) {
+	r, _ := secrets.Load(h.d.Env.FS) // Fencing is tried with whatever there is.
+	if slices.ContainsFunc(r.Of(secrets.File), func(e secrets.Entry) bool { return e.Damage(h.d.Env.FS) != "" }) {
 		ctx, cancel := context.WithTimeout(ctx, firstSyncLimit)
 		defer cancel()
-		_ = m.keystore().Repair(ctx)
+		_ = h.keystore().Repair(ctx)
 	}
 }
 
 // shareSecrets starts the exchanges. Without secrets there are none, and at rest there is no timer.
-func (m *machine) shareSecrets() {
-	fresh := sync.OnceFunc(func() { close(m.secrets.firstDone) })
-	if len(m.d.Conf().NamedSecrets()) == 0 {
+func (h *daemonHost) shareSecrets() {
+	fresh := sync.OnceFunc(func() { close(h.secrets.firstDone) })
+	if len(h.d.Conf().NamedSecrets()) == 0 {
 		fresh()
 	} else {
-		m.After(firstSyncLimit, fresh)
+		h.After(firstSyncLimit, fresh)
 	}
-	m.secrets.logged = m.Now()
-	m.noticeSecrets()
-	m.d.HandleFunc("POST /v2/secrets/refresh", unixhttp.Answer(func(*http.Request) (any, error) {
-		m.noticeSecrets()
-		m.checkSecrets()
+	h.secrets.logged = h.Now()
+	h.noticeSecrets()
+	h.d.HandleFunc("POST /v2/secrets/refresh", unixhttp.Answer(func(*http.Request) (any, error) {
+		h.noticeSecrets()
+		h.checkSecrets()
 		return struct{}{}, nil
 	}))
-	m.d.OnReload(func(*config.Config) { m.secrets.request() })
-	m.secrets.request()
+	h.d.OnReload(func(*config.Config) { h.secrets.request() })
+	h.secrets.request()
 	go func() {
-		for m.awaitDue(nil) {
-			for pause := shareFirst; m.ctx.Err() == nil; pause = min(2*pause, shareMax) {
-				err := m.shareOnce(fresh)
+		for h.awaitDue(nil) {
+			for pause := shareFirst; h.ctx.Err() == nil; pause = min(2*pause, shareMax) {
+				err := h.shareOnce(fresh)
 				if err == nil {
 					break
 				}
 				if pause < shareMax && 2*pause >= shareMax {
-					m.d.Warnf(`the nodes may have different secrets, which "haobox security secret list" shows: %v`,
+					h.d.Warnf(`the nodes may have different secrets, which "haobox security secret list" shows: %v`,
 						err)
 				}
-				again, stop := m.d.Env.Clock.After(pause)
-				m.awaitDue(again)
+				again, stop := h.d.Env.Clock.After(pause)
+				h.awaitDue(again)
 				stop()
 			}
 		}
@@ -140,51 +141,56 @@ func (m *machine) shareSecrets() {
 }
 
 // awaitDue returns false when the daemon ends.
-func (m *machine) awaitDue(again <-chan time.Time) bool {
+func (h *daemonHost) awaitDue(again <-chan time.Time) bool {
 	select {
-	case <-m.secrets.due:
+	case <-h.secrets.due:
 	case <-again:
-	case <-m.ctx.Done():
+	case <-h.ctx.Done():
 	}
-	return m.ctx.Err() == nil
+	return h.ctx.Err() == nil
 }
 
 // shareOnce repairs this node's files, exchanges the record, calls exchanged, and then repairs what is made from the
 // secrets. An error means that it should be tried again.
-func (m *machine) shareOnce(exchanged func()) error {
-	store, conf := m.keystore(), m.Conf()
-	store.KeyConfirmed = m.secrets.quorate.Load()
-	unrepaired := cmp.Or(store.ReleaseKey(m.ctx, conf), store.Repair(m.ctx))
-	seen := m.secretsDigest() // What changes from here on leads to another exchange.
+func (h *daemonHost) shareOnce(exchanged func()) error {
+	store, conf := h.keystore(), h.Conf()
+	store.KeyConfirmed = h.secrets.quorate.Load()
+	unreleased := store.ReleaseKey(h.ctx, conf)
+	unrepaired := store.Repair(h.ctx) // The other files are repaired even if the key was not released.
+	seen := h.secretsDigest()         // What changes from here on leads to another exchange.
 	own, err := store.State(conf)
 	survey := keystore.Survey{{Out: own}}
-	revoked, _ := (&truststore.Clients{FS: m.d.Env.FS}).Revocations(conf.Name) // Most nodes have no such folder.
-	needed := revoked != nil || own.Record.Entries != nil || len(own.Found) > 0 || conf.NamedSecrets() != nil
-	if err == nil && needed && localnode.HasSecret(m.d.Env, conf) {
-		survey, err = store.Exchange(m.ctx, conf)
+	revoked, _ := (&truststore.Clients{FS: h.d.Env.FS}).Revocations(conf.Name) // Most nodes have no such folder.
+	hasSecrets := own.Record.Entries != nil || len(own.Found) > 0
+	needed := hasSecrets || revoked != nil || conf.NamedSecrets() != nil
+	wantsExchange := err == nil && needed
+	if wantsExchange && localnode.HasSecret(h.d.Env, conf) {
+		survey, err = store.Exchange(h.ctx, conf)
 	}
-	m.noticeSecrets()
+	h.noticeSecrets()
 	exchanged()
 	inventory := survey.Inventory(conf)
 	if faults := inventory.Faults(); faults != nil {
 		err = errors.New(strings.Join(faults, "; "))
 	}
-	problems, damage := m.secretProblems(inventory)
-	edits, unsettled := m.pendingEdits(conf, survey)
-	m.secrets.mu.Lock()
-	m.secrets.seen, m.secrets.problems, m.secrets.edits = seen, problems, edits
-	m.secrets.mu.Unlock()
-	noCertificate := (&configapply.Node{Env: m.d.Env}).CatchUpOnCertificate(m.ctx)
-	if noCertificate != nil && m.ctx.Err() == nil {
-		m.d.Warnf("give corosync-qdevice its certificate: %v", noCertificate)
+	problems, damage := h.secretProblems(inventory)
+	edits, unsettled := h.pendingEdits(conf, survey)
+	h.secrets.mu.Lock()
+	h.secrets.seen, h.secrets.problems, h.secrets.edits = seen, problems, edits
+	h.secrets.mu.Unlock()
+	noCertificate := (&configapply.Node{Env: h.d.Env}).CatchUpOnCertificate(h.ctx)
+	if noCertificate != nil && h.ctx.Err() == nil {
+		h.d.Warnf("give corosync-qdevice its certificate: %v", noCertificate)
 	}
-	return cmp.Or(err, unrepaired, damage, unsettled, noCertificate)
+	return cmp.Or(err, unreleased, unrepaired, damage, unsettled, noCertificate)
 }
 
 // pendingEdits returns the edits that are left on this node after an exchange. unsettled is set if there are any: no
 // event tells this node when another one gets the same edit.
-func (m *machine) pendingEdits(conf *config.Config, survey keystore.Survey) (edits []selfcheck.Edit, unsettled error) {
-	own, _ := m.keystore().State(conf) // The exchange reports that error.
+func (h *daemonHost) pendingEdits(
+	conf *config.Config, survey keystore.Survey,
+) (edits []selfcheck.Edit, unsettled error) {
+	own, _ := h.keystore().State(conf) // The exchange reports that error.
 	if len(survey) > 0 {
 		survey = survey[1:]
 	}
@@ -196,9 +202,9 @@ func (m *machine) pendingEdits(conf *config.Config, survey keystore.Survey) (edi
 }
 
 // secretProblems returns what is wrong after an exchange. damage is set if another attempt may help.
-func (m *machine) secretProblems(inventory secrets.Inventory) (problems []api.Problem, damage error) {
-	node := m.engine.Local().Name
-	if faults := m.keystore().LastingFaults(m.ctx); faults != nil {
+func (h *daemonHost) secretProblems(inventory secrets.Inventory) (problems []api.Problem, damage error) {
+	node := h.engine.Local().Name
+	if faults := h.keystore().LastingFaults(h.ctx); faults != nil {
 		problems, damage = selfcheck.SecretDamaged(node, faults[0].Text, faults[0].Remedy), errors.New(faults[0].Text)
 	}
 	for _, x := range inventory.Record {
@@ -211,42 +217,42 @@ func (m *machine) secretProblems(inventory secrets.Inventory) (problems []api.Pr
 }
 
 // secretsDigest changes whenever the record, a file or the certificate store does.
-func (m *machine) secretsDigest() string {
-	return fmt.Sprint(secrets.Digest(m.d.Env.FS), qnetd.Matches(m.d.Env.FS, m.d.Conf()))
+func (h *daemonHost) secretsDigest() string {
+	return fmt.Sprint(secrets.Digest(h.d.Env.FS), qnetd.Matches(h.d.Env.FS, h.d.Conf()))
 }
 
 // checkSecrets is part of each look at this node. It orders an exchange if something has changed since the last one.
 // It returns what that could neither repair nor adopt, and what has been overwritten.
-func (m *machine) checkSecrets() []api.Problem {
-	m.expireStagedKey()
-	node, now := m.engine.Local().Name, m.secretsDigest()
+func (h *daemonHost) checkSecrets() []api.Problem {
+	h.expireStagedKey()
+	node, now := h.engine.Local().Name, h.secretsDigest()
 	var restored []selfcheck.Restored
-	for _, c := range m.keystore().Copies() {
+	for _, c := range h.keystore().Copies() {
 		restored = append(restored, selfcheck.Restored{File: c.Of, Copy: c.Path(), Undone: c.Undone})
 	}
 	var generated []selfcheck.Edit
-	if edited, _ := localnode.CorosyncEdit(m.d.Env); edited != nil {
+	if edited, _ := localnode.CorosyncEdit(h.d.Env); edited != nil {
 		generated = []selfcheck.Edit{{ID: secrets.ID{Kind: secrets.File, Name: corosyncconf.Path}}}
 	}
-	m.secrets.mu.Lock()
-	defer m.secrets.mu.Unlock()
-	problems := slices.Concat(selfcheck.FilesChanged(node, slices.Concat(m.secrets.edits, generated)),
+	h.secrets.mu.Lock()
+	defer h.secrets.mu.Unlock()
+	problems := slices.Concat(selfcheck.FilesChanged(node, slices.Concat(h.secrets.edits, generated)),
 		selfcheck.FilesRestored(node, restored))
-	if now != m.secrets.seen {
-		m.secrets.request()
+	if now != h.secrets.seen {
+		h.secrets.request()
 		return problems
 	}
-	return append(problems, m.secrets.problems...)
+	return append(problems, h.secrets.problems...)
 }
 
 // expireStagedKey stops accepting the key of a change whose end this node has missed.
-func (m *machine) expireStagedKey() {
-	files := m.d.Env.FS
+func (h *daemonHost) expireStagedKey() {
+	files := h.d.Env.FS
 	info, err := files.Stat(localnode.StagedIDPath)
-	if err != nil || m.Now().Sub(info.ModTime()).Abs() < stagedGrace {
+	if err != nil || h.Now().Sub(info.ModTime()).Abs() < stagedGrace {
 		return
 	}
-	operations, err := api.ReadOperations(files, m.d.Conf().Name)
+	operations, err := api.ReadOperations(files, h.d.Conf().Name)
 	if err == nil && !slices.ContainsFunc(operations, api.Operation.Unfinished) {
 		_ = files.Remove(localnode.StagedIDPath) // The next look tries again.
 	}
@@ -254,18 +260,18 @@ func (m *machine) expireStagedKey() {
 
 // noticeSecrets logs changes and repairs. After a change, it has the fence devices tried again, because their proofs
 // were of the old value.
-func (m *machine) noticeSecrets() {
-	s, conf := m.secrets, m.d.Conf()
+func (h *daemonHost) noticeSecrets() {
+	s, conf := h.secrets, h.d.Conf()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	own, err := m.keystore().State(conf)
+	own, err := h.keystore().State(conf)
 	if err != nil {
 		return // The exchange reports that.
 	}
 	since := s.logged
 	for _, n := range own.Record.History {
-		if n.Node == m.engine.Local().Name && n.Time.After(since) {
-			m.d.Infof("keys and secrets: %s", n.Text)
+		if n.Node == h.engine.Local().Name && n.Time.After(since) {
+			h.d.Infof("keys and secrets: %s", n.Text)
 			s.logged = n.Time
 		}
 	}
@@ -275,18 +281,20 @@ func (m *machine) noticeSecrets() {
 		// Setting the same password again also counts: the hypervisor may accept it now.
 		value := fmt.Append(nil, max(e.Generation, 1), e.Value)
 		if e.Kind == secrets.File { // Agents read the file itself.
-			value = append(value, e.Edit(m.d.Env.FS)...)
+			value = append(value, e.Edit(h.d.Env.FS)...)
 		}
 		s.values[e.ID] = sha256.Sum256(value)
-		if before != nil && before[e.ID] != s.values[e.ID] && (e.Kind == secrets.Secret || e.Kind == secrets.File) {
-			m.d.Infof("%v has changed", e.ID)
+		changed := before != nil && before[e.ID] != s.values[e.ID]
+		agentsMayUse := e.Kind == secrets.Secret || e.Kind == secrets.File
+		if changed && agentsMayUse {
+			h.d.Infof("%v has changed", e.ID)
 			used = used || conf.UsersOf(e.ID) != nil
 		}
 	}
 	if used {
-		m.d.Loop.Post(func() {
-			m.watchHypervisors(m.d.Conf())
-			m.Step(fencing.PasswordChanged{})
+		h.d.Loop.Post(func() {
+			h.watchHypervisors(h.d.Conf())
+			h.Step(fencing.PasswordChanged{})
 		})
 	}
 }

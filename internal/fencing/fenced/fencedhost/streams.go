@@ -23,40 +23,40 @@ type subscriber struct {
 }
 
 // enqueue queues an object, in the loop.
-func (m *machine) enqueue(w *subscriber, v any) {
-	if !m.subscribers[w] {
+func (h *daemonHost) enqueue(w *subscriber, v any) {
+	if !h.subscribers[w] {
 		return
 	}
 	select {
 	case w.queue <- v:
 	default:
-		delete(m.subscribers, w)
+		delete(h.subscribers, w)
 		close(w.queue)
 	}
 }
 
 // publish tells the readers of streams what changed.
-func (m *machine) publish() {
-	nodes := m.Core().Nodes()
+func (h *daemonHost) publish() {
+	nodes := h.Core().Nodes()
 	for _, n := range nodes {
-		if slices.Contains(m.publishedNodes, n) {
+		if slices.Contains(h.publishedNodes, n) {
 			continue
 		}
-		for w := range m.subscribers {
+		for w := range h.subscribers {
 			if !w.history {
-				m.enqueue(w, n)
+				h.enqueue(w, n)
 			}
 		}
 	}
-	m.publishedNodes = nodes
-	for w := range m.subscribers {
+	h.publishedNodes = nodes
+	for w := range h.subscribers {
 		if !w.history {
 			continue
 		}
-		all := m.Core().History()
+		all := h.Core().History()
 		for _, op := range all {
 			if !slices.Contains(w.knownOps, op) {
-				m.enqueue(w, op)
+				h.enqueue(w, op)
 			}
 		}
 		w.knownOps = all
@@ -64,25 +64,25 @@ func (m *machine) publish() {
 }
 
 // stream writes the present state and then each change, until the reader goes.
-func (m *machine) stream(w http.ResponseWriter, r *http.Request, wa *subscriber) {
+func (h *daemonHost) stream(w http.ResponseWriter, r *http.Request, wa *subscriber) {
 	wa.queue = make(chan any, maxQueue)
-	err := m.d.Loop.Do(r.Context(), func() {
-		m.subscribers[wa] = true
+	err := h.d.Loop.Do(r.Context(), func() {
+		h.subscribers[wa] = true
 		if wa.history {
-			wa.knownOps = m.Core().History()
+			wa.knownOps = h.Core().History()
 			for _, op := range wa.knownOps {
-				m.enqueue(wa, op)
+				h.enqueue(wa, op)
 			}
 			return
 		}
-		for _, n := range m.Core().Nodes() {
-			m.enqueue(wa, n)
+		for _, n := range h.Core().Nodes() {
+			h.enqueue(wa, n)
 		}
 	})
 	if err != nil {
 		return
 	}
-	defer m.d.Loop.Post(func() { delete(m.subscribers, wa) })
+	defer h.d.Loop.Post(func() { delete(h.subscribers, wa) })
 	write := unixhttp.Stream(w)
 	for {
 		select {

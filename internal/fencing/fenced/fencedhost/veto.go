@@ -16,29 +16,29 @@ const vetoPause = time.Second
 // vetoShutdowns answers when corosync asks whether it may stop: not while this node is in
 // the fence domain, whose others would fence it. An order that does not ask
 // (corosync-cfgtool -H --force, SIGTERM) is obeyed.
-func (m *machine) vetoShutdowns() {
-	if !localnode.OnCorosync(m.d.Env) {
+func (h *daemonHost) vetoShutdowns() {
+	if !localnode.OnCorosync(h.d.Env) {
 		return
 	}
-	for m.ctx.Err() == nil { // A connection that has ended is made again.
-		if err := m.answerShutdowns(); m.ctx.Err() == nil {
-			m.d.Debugf("cannot register for corosync's shutdown requests: %v", err)
+	for h.ctx.Err() == nil { // A connection that has ended is made again.
+		if err := h.answerShutdowns(); h.ctx.Err() == nil {
+			h.d.Debugf("cannot register for corosync's shutdown requests: %v", err)
 		}
-		_ = m.d.Env.Clock.Sleep(m.ctx, vetoPause)
+		_ = h.d.Env.Clock.Sleep(h.ctx, vetoPause)
 	}
 }
 
-func (m *machine) answerShutdowns() error {
-	c, err := corosync.DialCfg(m.ctx, corosync.Config{})
+func (h *daemonHost) answerShutdowns() error {
+	c, err := corosync.DialCfg(h.ctx, corosync.Config{})
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	if err := c.TrackShutdown(m.ctx); err != nil {
+	if err := c.TrackShutdown(h.ctx); err != nil {
 		return err
 	}
 	for {
-		ev, err := c.Next(m.ctx)
+		ev, err := c.Next(h.ctx)
 		if err != nil {
 			return err
 		}
@@ -46,13 +46,13 @@ func (m *machine) answerShutdowns() error {
 			continue
 		}
 		joined := true
-		if err := m.d.Loop.Do(m.ctx, func() { joined = m.Core().Info().Joined }); err != nil {
+		if err := h.d.Loop.Do(h.ctx, func() { joined = h.Core().Info().Joined }); err != nil {
 			return err
 		}
 		if joined {
-			m.d.Debugf("no to cman shutdown")
+			h.d.Debugf("no to cman shutdown")
 		}
-		if err := c.ReplyToShutdown(m.ctx, !joined); err != nil {
+		if err := c.ReplyToShutdown(h.ctx, !joined); err != nil {
 			return err
 		}
 	}

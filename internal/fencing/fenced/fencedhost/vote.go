@@ -20,16 +20,16 @@ import (
 )
 
 // vote serves an external voter, such as "haobox vote".
-func (m *machine) vote(ctx context.Context, in *api.VoteRequest) (any, error) {
+func (h *daemonHost) vote(ctx context.Context, in *api.VoteRequest) (any, error) {
 	if err := in.Check(); err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
-	conf := m.d.Conf()
+	conf := h.d.Conf()
 	if !conf.FenceDaemon.Events {
 		return nil, unixhttp.Refuse(http.StatusConflict,
 			errors.New(`cluster.conf has fence_events="0": remove it to use voters`))
 	}
-	v := fencing.Vote{Verb: in.Verb, Node: m.engine.Local().ID, Voter: in.Voter}
+	v := fencing.Vote{Verb: in.Verb, Node: h.engine.Local().ID, Voter: in.Voter}
 	if in.Name != "" {
 		v.Node = nodeOf(conf, in.Name)
 		if v.Node == 0 {
@@ -37,16 +37,17 @@ func (m *machine) vote(ctx context.Context, in *api.VoteRequest) (any, error) {
 				fmt.Errorf("%.64q is neither a node nor the port of a node's fence device", in.Name))
 		}
 	}
-	agent := method.UntrustedAgent(conf, conf.NodeByID(int(v.Node)), m.IsBuiltin)
-	if agent != "" && v.Verb != api.VoteMoving && v.Verb != api.VoteArrived {
+	agent := method.UntrustedAgent(conf, conf.NodeByID(int(v.Node)), h.IsBuiltin)
+	aboutRelocation := v.Verb == api.VoteMoving || v.Verb == api.VoteArrived
+	if agent != "" && !aboutRelocation {
 		return nil, unixhttp.Refuse(http.StatusConflict, errors.New(method.OptInHint(agent)))
 	}
-	for _, w := range *m.hypervisors.Load() {
+	for _, w := range *h.hypervisors.Load() {
 		if v.Verb == api.VoteFailed && !w.CanProveOff(ctx, v.Node, v.Voter) {
 			return nil, nil
 		}
 	}
-	return nil, m.inLoop(ctx, func() { m.Vote(v) })
+	return nil, h.inLoop(ctx, func() { h.Vote(v) })
 }
 
 // nodeOf finds a node by its name or by what its fence device calls it. It returns 0 if there is none.
