@@ -6,9 +6,9 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// A core has three kinds of time (docs/adr/0195). outbox.now is the node's clock, of which only differences decide
-// something. Maintenance mode, the proofs, the refusals and the identities have the cluster time. The history, the
-// events and the status have the time of day.
+// A core has three kinds of time, so that nothing is decided by a time of day that somebody may set. outbox.now is
+// the node's clock, of which only differences decide something. Maintenance mode, the proofs, the refusals and the
+// identities have the cluster time. The history, the events and the status have the time of day.
 
 // hasClusterTime reports whether the commands have the cluster time. Version 4 goes by each node's time of day.
 func (lk *link) hasClusterTime() bool { return lk.state.version == 0 || lk.state.version >= 5 }
@@ -41,7 +41,10 @@ func (lk *link) adoptTime(st *state) {
 // shareClock keeps the members' clocks together while they have nothing else to say. compareStates causes the steps
 // for that.
 func (lk *link) shareClock() {
-	if lk.hasClusterTime() && lk.clock.ShareDue() && len(lk.replica.View().Members) > 1 {
+	if !lk.hasClusterTime() {
+		return
+	}
+	if lk.clock.ShareDue() && len(lk.replica.View().Members) > 1 {
 		lk.send(command{Kind: kindClock})
 	}
 }

@@ -50,7 +50,7 @@ type Core struct {
 	*link
 	*reporter
 
-	disarmer    *disarmer
+	maintenance *maintenanceKeeper
 	logins      *loginGate
 	prover      *prover
 	identifier  *identifier
@@ -74,7 +74,7 @@ func New(cfg Config, self cluster.Member) *Core {
 	c := &Core{link: lk}
 
 	// Each part uses only parts that come before it.
-	c.disarmer = &disarmer{link: lk}
+	c.maintenance = &maintenanceKeeper{link: lk}
 	c.logins = &loginGate{link: lk}
 	c.prover = &prover{link: lk, attempts: map[cluster.NodeID]proofAttempt{}, doubts: map[cluster.NodeID]api.Proof{}}
 	c.identifier = &identifier{link: lk, prover: c.prover}
@@ -119,13 +119,13 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 		c.decide()
 		c.early.advance()
 		c.logins.advance()
-		c.disarmer.watchClock()
+		c.maintenance.watchClock()
 	}
 	if c.visibleStatus() != before {
 		c.revision++
 	}
 	if len(c.fencer.jobs) > 0 {
-		c.wakeAt(c.now.Add(c.cfg.lookEvery())) // Regular ticks show whether this node was paused.
+		c.wakeAt(c.now.Add(c.cfg.tickEvery())) // Regular ticks show whether this node was paused.
 	}
 	out := c.actions
 	c.actions = nil
@@ -174,9 +174,9 @@ func (c *Core) handleEvent(ev Event) {
 	case QuorumDisk:
 		c.race.diskMaster = ev.Master
 	case SetMaintenance:
-		c.disarmer.sendDisarm(ev)
+		c.maintenance.sendDecision(ev)
 	case MaintenanceDecision:
-		c.disarmer.load(ev)
+		c.maintenance.load(ev)
 	case WantLogin:
 		c.logins.wantLogin(ev)
 	case LoginEnded:
@@ -226,14 +226,11 @@ func (c *Core) decide() {
 		if c.group.stale || c.group.rejoining {
 			c.fencer.dropJobs()
 			c.fencer.setOverride(false)
-			if c.group.stale && c.group.usable && !c.exited && !c.sent.stale {
-				c.sent.stale = true
-				c.send(command{Kind: kindStale, Ordered: c.orderedVictims()})
-			}
+			c.announceStale()
 		}
 		return
 	}
-	c.disarmer.shareDecision()
+	c.maintenance.shareDecision()
 	c.identifier.advance() // What is on the disk reaches the state before this node can become the master.
 	c.joiner.advance()
 	c.manual.sendExternalFences()
@@ -244,4 +241,15 @@ func (c *Core) decide() {
 	c.compareStates()
 	c.shareClock()
 	c.fencer.setOverride(c.fencer.awaitsRetry())
+}
+
+// announceStale tells the group once that this daemon cannot rejoin, so that its node is fenced.
+func (c *Core) announceStale() {
+	if !c.group.stale || c.sent.stale {
+		return
+	}
+	if c.group.usable && !c.exited {
+		c.sent.stale = true
+		c.send(command{Kind: kindStale, Ordered: c.orderedVictims()})
+	}
 }

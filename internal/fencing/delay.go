@@ -46,7 +46,8 @@ func (fc *fencer) awaitDelay() {
 	if held < d.victims {
 		// Some came back: the others may be on their way too.
 		d.victims, d.startedAt = held, fc.now
-		if d.length != Forever && (fc.cfg.PostJoinDelay == Forever || fc.cfg.PostJoinDelay > d.length) {
+		joinDelayIsLonger := fc.cfg.PostJoinDelay == Forever || fc.cfg.PostJoinDelay > d.length
+		if d.length != Forever && joinDelayIsLonger {
 			d.setting, d.length = "post_join_delay (modified)", fc.cfg.PostJoinDelay
 		}
 	}
@@ -117,8 +118,8 @@ func (fc *fencer) release(j *job, end time.Time) {
 	j.releasedAt, j.graceUntil = end, grace
 }
 
-// awaitRelease waits for a victim's delays, for news after a pause, and for fencing to be
-// armed. base is the end of the delays.
+// awaitRelease waits for a victim's delays, for news after a pause, and for the end of maintenance mode. base is the
+// end of the delays.
 func (fc *fencer) awaitRelease(j *job) (base time.Time, over bool) {
 	base = j.releasedAt
 	if j.victimIsOff() {
@@ -131,7 +132,7 @@ func (fc *fencer) awaitRelease(j *job) (base time.Time, over bool) {
 		fc.wakeAt(first)
 		return base, false
 	}
-	if !j.running && fc.disarmed() {
+	if !j.running && fc.inMaintenance() {
 		fc.wakeAt(fc.clock.Deadline(fc.state.Maintenance.Until))
 		return base, false
 	}
@@ -162,8 +163,11 @@ func later(a, b time.Time) time.Time {
 
 // awaitsArrival reports whether the next attempt at a victim must wait, because the victim is moving.
 func (fc *fencer) awaitsArrival(j *job) bool {
+	if j.running || !fc.relocations.moving.has(j.node) {
+		return false
+	}
 	limit := j.seenAt.Add(RelocationLimit)
-	if j.running || !fc.relocations.moving.has(j.node) || !fc.now.Before(limit) {
+	if !fc.now.Before(limit) {
 		return false
 	}
 	if !j.arrivalLogged {

@@ -44,7 +44,8 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 	if from == c.self && cmd.isEcho() {
 		c.early.echoReturned()
 	}
-	if from == c.self && (cmd.Kind == kindLoginTurn || cmd.Kind == kindLoginVerdict) {
+	isAboutLogin := cmd.Kind == kindLoginTurn || cmd.Kind == kindLoginVerdict
+	if from == c.self && isAboutLogin {
 		c.logins.commandReturned(cmd)
 	}
 	if cmd.Kind == kindLoginVerdict && cmd.Accepted {
@@ -71,7 +72,7 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 		c.rejoiner.readmitted(cmd.Node)
 	}
 	c.logged.logApplied(from, cmd, released)
-	if mine := c.localMember(); mine != nil && mine.Established {
+	if c.isEstablished() {
 		c.group.reliedOn = true
 	}
 }
@@ -98,7 +99,8 @@ func (m *stateMachine) Restore(b []byte, replaced bool) {
 	c.adoptTime(st)
 	lost := c.state
 	c.replaceState(st)
-	c.rejoiner.begin(lost, (replaced || c.group.rejoining) && c.group.reliedOn)
+	wasCutOff := replaced || c.group.rejoining
+	c.rejoiner.begin(lost, wasCutOff && c.group.reliedOn)
 }
 
 // replaceState also drops all work that belongs to the old state.
@@ -135,7 +137,7 @@ func (m *stateMachine) Agreed(a cluster.Agreement) {
 		return
 	}
 	// All members forget what the older version cannot encode.
-	c.sent.savedDisarm, c.sent.logins = false, 0
+	c.sent.savedMaintenance, c.sent.logins = false, 0
 	c.sent.savedProofs, c.sent.proofs = false, 0
 	c.sent.savedIdentities, c.sent.identity = false, false
 	c.sent.savedRefusals, c.sent.verdicts = false, 0
@@ -174,7 +176,11 @@ func (m *stateMachine) Dropped(b []byte) {
 	c := (*Core)(m)
 	c.sent = inFlight{}
 	c.fencer.sendAgain()
-	if cmd, err := decodeCommand(b); err == nil && (cmd.Kind == kindOverride || cmd.Kind == kindExternal) {
+	cmd, err := decodeCommand(b)
+	if err != nil {
+		return
+	}
+	if cmd.Kind == kindOverride || cmd.Kind == kindExternal {
 		c.log(slog.LevelWarn, "the report about %s was lost during a membership change: repeat the command",
 			c.nodeName(cmd.Node))
 	}
@@ -190,8 +196,11 @@ func (m *stateMachine) Fresh() bool { return !m.group.reliedOn }
 func (m *stateMachine) Committed(against cluster.View) (ago time.Duration, committed bool) {
 	committed = m.cfg.TwoNode && slices.ContainsFunc(against.Members, func(x cluster.Member) bool {
 		v := m.state.victim(x.Node)
+		if v == nil || x.Node == m.self.Node {
+			return false
+		}
 		// The kindFenceIssued of a permit may still be on its way.
-		return v != nil && (v.FenceIssued || slices.Contains(m.ordered, v.daemon())) && x.Node != m.self.Node
+		return v.FenceIssued || slices.Contains(m.ordered, v.daemon())
 	})
 	return m.now.Sub(m.lastOrderAt), committed
 }

@@ -30,7 +30,7 @@
 //	link               group.go       the replicated state and its commands; membership.go follows the members,
 //	                                  and nodeevent.go reports what happens to nodes, for "haobox why";
 //	                                  restart.go counts the progress of another daemon's restart
-//	disarmer           disarm.go      no fencing in maintenance mode, also after a restart
+//	maintenanceKeeper  maintenance.go no fencing in maintenance mode, also after a restart
 //	loginGate          login.go       the one budget for wrong passwords that all logins share
 //	prover             prove.go       the proof that fencing would work, before it is needed
 //	identifier         identity.go    what each node says that it is, and which devices have wrongly called it off
@@ -52,20 +52,20 @@
 //
 // The folders below hold the rest of fencing:
 //
-//	fenced/          the daemon around the core; fenced/fencedhost runs it on a real machine
+//	fenced/          the daemon around the core; fenced/fencedhost connects it to a real node
 //	method/          which agents run for a node, and what their exit statuses mean
-//	runner/          finds fence agents and runs them as processes
+//	fenceexec/       finds fence agents and runs them as processes
 //	agentproto/      the Fence Agent API, for our own agents
 //	guestwatch/      how a hypervisor reports a guest's end and tries a password
 //	ondemand/        the work of fence_check, fence_node and fence_ack_manual
 //
-// The code that switches a guest off is in internal/hypervisor.
+// The code that switches a guest off is in internal/hypervisor. docs/rules/fencing.md lists the rules that hold.
 //
 // # Staleness
 //
 // A node that was frozen or cut off comes back with its daemon. The domain
 // declared it failed, so it is a victim in the state it then receives; it does
-// nothing until the master readmits it (docs/adr/0154). If that cannot be, it is stale,
+// nothing until the master readmits it (rejoin.go). If that cannot be, it is stale,
 // and is fenced. A daemon that was restarted, and therefore sends kindNewDaemon,
 // ends its node's time as a victim by itself. A daemon must not start on
 // a node where something still runs that relies on fencing; to find that out is

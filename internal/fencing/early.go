@@ -14,7 +14,7 @@ import (
 // A hypervisor knows that a node is down long before corosync does. This file acts
 // on such reports while the ring is broken and nothing can be agreed on. It changes
 // nothing in the fence domain: the node becomes a victim as usual when corosync has
-// noticed, and is switched on again then. See docs/adr/0045.
+// noticed, and is switched on again then. See "Failover before the token timeout" in docs/rules/fencing.md.
 
 const (
 	// WatchLease is how long api.VoteWatch counts. Ours: three heartbeats of a voter.
@@ -141,11 +141,16 @@ func (ef *earlyFencer) suspect(id cluster.NodeID) *suspect {
 	return nil
 }
 
-// mayActEarly reports whether this node may use reports: it is an established member of an armed, quorate domain.
+// mayActEarly reports whether this node may use reports: it is an established member of a quorate domain that is not
+// in maintenance mode.
 func (ef *earlyFencer) mayActEarly() bool {
-	mine := ef.localMember()
-	return ef.cfg.Events && ef.ready() && mine != nil && mine.Established && ef.ringsAgree() &&
-		ef.engine.quorate() && !ef.disarmed()
+	if !ef.cfg.Events || ef.inMaintenance() {
+		return false
+	}
+	if !ef.ready() || !ef.isEstablished() {
+		return false
+	}
+	return ef.ringsAgree() && ef.engine.quorate()
 }
 
 // takeVote takes a report.
@@ -167,7 +172,8 @@ func (ef *earlyFencer) takeVote(v Vote) {
 
 // addSuspect takes a report of a failure or of silence.
 func (ef *earlyFencer) addSuspect(v Vote) {
-	if v.Node == ef.self.Node || ef.state.member(v.Node) == nil || !ef.mayActEarly() {
+	isOtherMember := v.Node != ef.self.Node && ef.state.member(v.Node) != nil
+	if !isOtherMember || !ef.mayActEarly() {
 		return
 	}
 	s := ef.suspect(v.Node)
@@ -254,7 +260,10 @@ func (ef *earlyFencer) echoReturned() { ef.echoesReturned = min(ef.echoesReturne
 
 // dropSuspects forgets the reports that are refuted, and all when their ring has ended.
 func (ef *earlyFencer) dropSuspects() {
-	over := len(ef.suspects) > 0 && (ef.ring != ef.engine.members.Ring.Seq || !ef.mayActEarly())
+	if len(ef.suspects) == 0 {
+		return
+	}
+	over := ef.ring != ef.engine.members.Ring.Seq || !ef.mayActEarly()
 	if over {
 		ef.echoesReturned = ef.echoesSent // The echo may never come.
 	}
@@ -288,7 +297,8 @@ func (ef *earlyFencer) refute(s *suspect) {
 // then, so nobody would switch on the nodes that the cluster needs.
 func (ef *earlyFencer) switchOnAgain() {
 	ring := ef.engine.members.Ring
-	if ef.ring == ring.Seq || ef.engine.quorum.Ring != ring || ef.exited {
+	nextRingIsKnown := ef.ring != ring.Seq && ef.engine.quorum.Ring == ring
+	if !nextRingIsKnown || ef.exited {
 		return
 	}
 	for _, id := range ef.leftOff {
@@ -307,7 +317,8 @@ func (ef *earlyFencer) switchOnAgain() {
 			ef.wakeAt(s.retryAt)
 		default:
 			ef.log(slog.LevelWarn, "switching %s on again: the cluster has lost quorum", ef.nodeName(s.node))
-			s.run, s.tries = ef.newRun(), s.tries+1
+			s.run = ef.newRun()
+			s.tries++
 			ef.do(Fence{
 				Run: s.run, Node: s.node, Name: ef.nodeName(s.node), Attempt: s.tries, Early: true, SwitchOn: true,
 			})
@@ -365,7 +376,11 @@ func (ef *earlyFencer) awaitStall(s *suspect) {
 
 // checkSuspect asks the fence devices about a node that is said to be off.
 func (ef *earlyFencer) checkSuspect(s *suspect) {
-	if s.offAt.IsZero() || s.seenOff || s.statusRun != 0 || s.checks == maxStatusChecks {
+	needsCheck := !s.offAt.IsZero() && !s.seenOff
+	if !needsCheck {
+		return
+	}
+	if s.statusRun != 0 || s.checks == maxStatusChecks {
 		return
 	}
 	if ef.now.Before(s.nextCheckAt) {
@@ -376,8 +391,7 @@ func (ef *earlyFencer) checkSuspect(s *suspect) {
 	s.statusRun = ef.startEarlyRun(s, true)
 }
 
-// actOnReport acts on a report that the stalled ring confirms: it declares the node proven off, or switches it off. It
-// does not switch a node off if post_fail_delay is set, because that delay is meant to leave time for a dump.
+// actOnReport acts on a report that the stalled ring confirms: it declares the node proven off, or switches it off.
 func (ef *earlyFencer) actOnReport(s *suspect) {
 	switch {
 	case s.seenOff && !s.proven:
@@ -385,15 +399,29 @@ func (ef *earlyFencer) actOnReport(s *suspect) {
 		ef.revision++
 		ef.cancelRun(&s.offRun) // Somebody may switch it on from now on.
 		ef.log(slog.LevelInfo, "%s is off; its services need not wait for the token timeout", ef.nodeName(s.node))
-	case s.failed && s.offAt.IsZero() && !s.offTried && ef.cfg.PostFailDelay == 0 && ef.isEarlyMaster():
+	case ef.maySwitchOff(s):
 		ef.log(slog.LevelInfo, "switching %s off without waiting for the token timeout", ef.nodeName(s.node))
 		ef.reportEarly(api.EventSwitchedOff, s.node, ef.nodeName(ef.self.Node), "")
-		s.offTried, s.offRun = true, ef.startEarlyRun(s, false)
-		ef.leftOff, ef.lastOrderAt = append(ef.leftOff, s.node), ef.now
+		s.offTried = true
+		s.offRun = ef.startEarlyRun(s, false)
+		ef.leftOff = append(ef.leftOff, s.node)
+		ef.lastOrderAt = ef.now
 		if m := ef.state.member(s.node); m != nil {
 			ef.noteOrder(cluster.Member{Node: m.Node, Instance: m.Instance})
 		}
 	}
+}
+
+// maySwitchOff reports whether this node is to switch a suspect off before the token timeout.
+func (ef *earlyFencer) maySwitchOff(s *suspect) bool {
+	failedButOn := s.failed && s.offAt.IsZero()
+	if !failedButOn || s.offTried {
+		return false
+	}
+	if ef.cfg.PostFailDelay != 0 {
+		return false // That delay is meant to leave time for a dump.
+	}
+	return ef.isEarlyMaster()
 }
 
 // isEarlyMaster reports whether this node would be the master without the suspects.
@@ -433,7 +461,9 @@ func (ef *earlyFencer) earlyRunEnded(ev FenceEnded) {
 				ef.ordered = slices.DeleteFunc(ef.ordered, func(m cluster.Member) bool { return m.Node == s.node })
 			}
 		case s.statusRun:
-			s.statusRun, s.seenOff, s.nextCheckAt = 0, s.seenOff || ev.Result.OK, ef.now.Add(statusCheckPause)
+			s.statusRun = 0
+			s.seenOff = s.seenOff || ev.Result.OK
+			s.nextCheckAt = ef.now.Add(statusCheckPause)
 			last = s.checks == maxStatusChecks
 		}
 		if last && !ev.Result.OK {

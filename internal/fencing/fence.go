@@ -140,7 +140,9 @@ func (fc *fencer) dropFinishedJobs() {
 // detachOrCancel deals with the running agent of a victim that has ended: see fencer.detached.
 func (fc *fencer) detachOrCancel(j *job) {
 	r := fc.findRecord(j.node)
-	if j.ordered && j.permitAt.IsZero() && r != nil && r.How == api.HowMember {
+	nodeIsBack := r != nil && r.How == api.HowMember
+	orderIsOut := j.ordered && j.permitAt.IsZero()
+	if nodeIsBack && orderIsOut {
 		fc.detached = append(fc.detached, j)
 	} else {
 		fc.do(Cancel{j.run})
@@ -208,7 +210,10 @@ func (fc *fencer) advanceJob(j *job) {
 	}
 	fc.reviewOrder(j, v)
 	rejoins := fc.readmitVictim(j, v)
-	if rejoins || !j.released || fc.sent.leave {
+	if rejoins {
+		return
+	}
+	if !j.released || fc.sent.leave {
 		return
 	}
 	if j.statusOnly {
@@ -222,11 +227,16 @@ func (fc *fencer) advanceJob(j *job) {
 	fc.probeVictim(j, v)
 	base, over := fc.awaitRelease(j)
 	restarted := v.FenceIssued && fc.hasRestarted(v)
-	if !restarted && fc.awaitsReturn(v) || !over {
+	mayRejoin := !restarted && fc.awaitsReturn(v)
+	if mayRejoin || !over {
 		return
 	}
 	killed := fc.killEngine(v)
-	j.raceOver = j.raceOver && j.running || killed || j.victimIsOff()
+	if killed || j.victimIsOff() {
+		j.raceOver = true
+	} else if !j.running {
+		j.raceOver = false // What an earlier attempt has found does not count for the next one.
+	}
 	if j.running {
 		fc.grantPermit(j, v, base)
 		return
@@ -256,7 +266,9 @@ func (fc *fencer) advanceJob(j *job) {
 func (fc *fencer) beginAttempt(j *job) {
 	name := fc.nodeName(j.node)
 	unanswered := j.probes.count > 0 && j.probes.last == 0
-	j.deviceWasSilent = j.deviceWasSilent || unanswered || j.probes.last == api.CodeStatusError
+	if unanswered || j.probes.last == api.CodeStatusError {
+		j.deviceWasSilent = true
+	}
 	fc.dropProbes(j)
 	j.attempt++
 	j.running, j.run, j.startedAt, j.ordered = true, fc.newRun(), fc.now, false
@@ -362,9 +374,12 @@ func (fc *fencer) sendFenceIssued(j *job, issued bool) {
 func (fc *fencer) killEngine(v *victim) bool {
 	stale := fc.replica.View().Has(cluster.Member{Node: v.Node, Instance: v.Instance})
 	k := killedEngine{v.Node, fc.engine.members.Ring.Seq}
-	mustEnd := v.Reason == api.ReasonProcess && !fc.hasReturned(v) || stale
+	lostOnlyDaemon := v.Reason == api.ReasonProcess && !fc.hasReturned(v)
+	if !lostOnlyDaemon && !stale {
+		return false
+	}
 	alreadyKilled := slices.Contains(fc.killed, k)
-	if !mustEnd || !fc.engine.has(v.Node) || alreadyKilled {
+	if !fc.engine.has(v.Node) || alreadyKilled {
 		return false
 	}
 	fc.killed = append(slices.DeleteFunc(fc.killed, func(o killedEngine) bool { return o.node == v.Node }), k)
@@ -402,7 +417,8 @@ func (fc *fencer) job(id cluster.NodeID) *job {
 func (fc *fencer) victimNow() cluster.NodeID {
 	for _, running := range []bool{true, false} {
 		for _, j := range fc.jobs {
-			if j.running == running && j.attempt > 0 && j.success == nil {
+			unfinished := j.attempt > 0 && j.success == nil
+			if unfinished && j.running == running {
 				return j.node
 			}
 		}

@@ -194,7 +194,7 @@ func TestDelay_FenceCheck(t *testing.T) {
 	r.want("1: fence 4")
 }
 
-func TestDelay_Disarmed(t *testing.T) {
+func TestDelay_MaintenanceMode(t *testing.T) {
 	t.Parallel()
 	for d, want := range map[time.Duration]time.Duration{
 		4 * time.Second: 4 * time.Second, 8 * time.Second: 24 * time.Second,

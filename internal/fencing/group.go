@@ -65,14 +65,14 @@ type groupState struct {
 // inFlight records what this daemon has sent to the group, so that it sends nothing twice. It is reset when
 // commands were dropped or the state was replaced.
 type inFlight struct {
-	newDaemon   bool // kindNewDaemon was sent.
-	join        bool // kindJoin was sent.
-	leave       bool // kindLeave or kindLeaveBusy was sent.
-	stale       bool // kindStale was sent.
-	offer       bool // kindOfferRejoin was sent.
-	savedDisarm bool // kindSavedDisarm was sent.
-	present     bool // kindPresent was sent, and has not come back yet.
-	savedProofs bool // The proofs on this node's disk were offered.
+	newDaemon        bool // kindNewDaemon was sent.
+	join             bool // kindJoin was sent.
+	leave            bool // kindLeave or kindLeaveBusy was sent.
+	stale            bool // kindStale was sent.
+	offer            bool // kindOfferRejoin was sent.
+	savedMaintenance bool // kindSavedMaintenance was sent.
+	present          bool // kindPresent was sent, and has not come back yet.
+	savedProofs      bool // The proofs on this node's disk were offered.
 
 	savedIdentities bool // The identities on this node's disk were offered.
 	identity        bool // kindIdentity was sent, and has not come back yet.
@@ -127,6 +127,12 @@ func (lk *link) localMember() *member {
 		return m
 	}
 	return nil
+}
+
+// isEstablished reports whether this daemon is a member that has been through a whole change of the domain.
+func (lk *link) isEstablished() bool {
+	mine := lk.localMember()
+	return mine != nil && mine.Established
 }
 
 // nodeName returns the name of a node, also if this node's configuration lacks it.

@@ -10,7 +10,7 @@ import (
 )
 
 // Identity is what a node has said about itself as a member. It outlives the node, so that a device which does not
-// control that machine is not believed when the node has failed (docs/adr/0161).
+// control that machine is not believed when the node has failed: its "off" would be about another machine.
 type Identity struct {
 	// Node is the name of the node.
 	Node string `json:"node" cbor:"1,keyasint,omitempty"`
@@ -105,19 +105,39 @@ func (id *identifier) staysOut(ev StaysOut) {
 
 // received sees each command before the state takes it.
 func (id *identifier) received(from cluster.Member, cmd command) {
-	switch p := cmd.Proof; {
-	case cmd.Kind == kindIdentity:
-		id.sent.identity = id.sent.identity && from != id.self
-		for _, n := range id.cfg.Nodes {
-			x := cmd.Identities.Of(n.Name)
-			if !x.Time.IsZero() && !cmd.FromDisk && x.Machine != id.IdentityOf(n.Name).Machine {
-				id.prover.proveAgain(n.ID)
-			}
-		}
-	case cmd.Kind == kindProof && !cmd.FromDisk && p.Node == id.self.Node && id.localMember() != nil &&
-		!id.prover.isSelfProof(p): // The same options may reach another system from here, as they do over IUCV.
-		id.heard = append(id.heard, p)
+	if cmd.Kind == kindIdentity && from == id.self {
+		id.sent.identity = false
 	}
+	if cmd.FromDisk {
+		return
+	}
+	switch cmd.Kind {
+	case kindIdentity:
+		id.proveChangedMachines(cmd.Identities)
+	case kindProof:
+		id.noteProof(cmd.Proof)
+	}
+}
+
+// proveChangedMachines makes the proofs due of the nodes that now name another machine as theirs.
+func (id *identifier) proveChangedMachines(news Identities) {
+	for _, n := range id.cfg.Nodes {
+		x := news.Of(n.Name)
+		if !x.Time.IsZero() && x.Machine != id.IdentityOf(n.Name).Machine {
+			id.prover.proveAgain(n.ID)
+		}
+	}
+}
+
+// noteProof keeps a new proof if another node has made it about this one.
+func (id *identifier) noteProof(p api.Proof) {
+	if p.Node != id.self.Node || id.localMember() == nil {
+		return
+	}
+	if id.prover.isSelfProof(p) {
+		return // The same options may reach another system from here, as they do over IUCV.
+	}
+	id.heard = append(id.heard, p)
 }
 
 // advance saves what is new, offers what the others lack, and then corrects this node's own identity.

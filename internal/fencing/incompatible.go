@@ -8,9 +8,9 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// This file is about daemons that have no protocol version in common (docs/adr/0138). Those that have worked together
-// keep the domain. The node of a refused daemon is outside it: it is not fenced, it fences nobody, and it is never
-// assumed to be off. That daemon waits, and joins when the last of the others has gone.
+// This file is about daemons that have no protocol version in common. Those that have worked together keep the
+// domain. The node of a refused daemon is outside it: it is not fenced, it fences nobody, and it is never assumed to
+// be off. That daemon waits, and joins when the last of the others has gone.
 
 // greeting returns the only command whose bytes are the same in every version. A refused daemon sends it in place of
 // kindNewDaemon. Without it, release 0.2.0 fences the node, because its previous daemon has not come back.

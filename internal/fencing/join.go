@@ -84,7 +84,8 @@ func (jn *joiner) advance() {
 		return
 	}
 	jn.sent.join = false
-	if jn.leaveWanted && !jn.sent.leave && jn.leaveAwaits == 0 {
+	leaveIsDue := jn.leaveWanted && jn.leaveAwaits == 0
+	if leaveIsDue && !jn.sent.leave {
 		jn.sent.leave = true
 		if jn.leave.Busy {
 			jn.send(command{Kind: kindLeaveBusy})
@@ -127,7 +128,10 @@ func (jn *joiner) askToJoin() {
 		jn.sent.newDaemon = true
 		jn.send(command{Kind: kindNewDaemon, Ordered: jn.orderedVictims()})
 	}
-	if !jn.joinWanted || jn.sent.join || len(jn.engine.members.Members) == 0 {
+	if !jn.joinWanted || jn.sent.join {
+		return
+	}
+	if len(jn.engine.members.Members) == 0 { // The startup victims are not known before the first membership.
 		return
 	}
 	// After a restart of fenced alone, services may be running here, and the others must go on watching this node.
@@ -199,9 +203,13 @@ func unfenceFault(r Result) string {
 // to fence it, that ends once the last attempt can no longer switch it off.
 func (jn *joiner) isBeingFenced() bool {
 	x := jn.state.victim(jn.self.Node)
-	if x == nil || !x.FenceIssued || len(jn.state.Members) > 0 {
+	if x == nil || !x.FenceIssued {
 		jn.orphanedAt = time.Time{}
-		return x != nil && x.FenceIssued
+		return false
+	}
+	if len(jn.state.Members) > 0 {
+		jn.orphanedAt = time.Time{}
+		return true
 	}
 	if jn.orphanedAt.IsZero() {
 		jn.orphanedAt = jn.runTime()
@@ -215,7 +223,9 @@ func (jn *joiner) startupVictims() (out []namedNode) {
 		return nil
 	}
 	for _, n := range jn.cfg.Nodes {
-		if n.ID != jn.self.Node && !jn.engine.has(n.ID) && (n.HasMethods || !jn.cfg.SkipUndefined) {
+		absent := n.ID != jn.self.Node && !jn.engine.has(n.ID)
+		skipped := jn.cfg.SkipUndefined && !n.HasMethods
+		if absent && !skipped {
 			out = append(out, namedNode{n.ID, n.Name})
 		}
 	}

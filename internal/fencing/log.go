@@ -57,7 +57,8 @@ func (dl *domainLog) logTransitions() {
 			dl.log(slog.LevelInfo,
 				"node %d failed outside the fence domain: it is not fenced, and its state is unknown", n.node)
 		case victimEnded:
-			if j := dl.fencer.job(n.node); j != nil && (n.how == api.HowMember || n.how == api.HowExternal) {
+			averted := n.how == api.HowMember || n.how == api.HowExternal
+			if averted && dl.fencer.job(n.node) != nil {
 				dl.log(slog.LevelDebug, "averting fence of node %s cluster member %d cpg member %d external %d",
 					dl.nodeName(n.node), phrase.Bit(dl.engine.has(n.node)),
 					phrase.Bit(hasNode(dl.replica.View(), n.node)), phrase.Bit(n.how == api.HowExternal))
@@ -126,10 +127,10 @@ func (dl *domainLog) logApplied(from cluster.Member, cmd command, released bool)
 			from.Node, dl.state.ChangeSeq, cmd.Node, cmd.Op.End.Unix(), cmd.How)
 	case cmd.Kind == kindOverride && released:
 		dl.log(slog.LevelWarn, "fence %s overridden by administrator intervention", dl.nodeName(cmd.Node))
-	case cmd.Kind == kindDisarm && dl.disarmed():
+	case cmd.Kind == kindMaintenance && dl.inMaintenance():
 		dl.log(slog.LevelWarn, "maintenance mode is on until %s: fencing is suspended (%s)",
 			dl.shownEnd(cmd.MaintenanceUntil).Format(time.RFC3339), cmd.MaintenanceBy)
-	case cmd.Kind == kindDisarm:
+	case cmd.Kind == kindMaintenance:
 		dl.log(slog.LevelInfo, "maintenance mode is off: failed nodes will be fenced")
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 // RACF commonly revokes a user at the third wrong password in a row, and then nobody can be fenced. So all logins of
 // the cluster share one budget. Those that can wait take turns, and all nodes hear of a refusal before the next turn.
-// Those that cannot wait are counted too. See docs/adr/0059, 0151 and 0199.
+// Those that cannot wait are counted too. See "Proofs and logins" in docs/rules/fencing.md.
 
 const (
 	// maxRefusals is how often one password is sent to a server in vain, unless a person insists. Source:
@@ -320,8 +320,10 @@ func (lg *loginGate) loadRefusals(saved Refusals) {
 // commandReturned notes that a command of this node about logins has come back.
 func (lg *loginGate) commandReturned(c command) {
 	lg.sent.logins = max(lg.sent.logins-1, 0)
-	if c.Kind == kindLoginVerdict && !c.FromDisk && lg.sent.verdicts > 0 {
-		lg.verdicts, lg.sent.verdicts = lg.verdicts[1:], lg.sent.verdicts-1
+	isNewVerdict := c.Kind == kindLoginVerdict && !c.FromDisk
+	if isNewVerdict && lg.sent.verdicts > 0 {
+		lg.verdicts = lg.verdicts[1:]
+		lg.sent.verdicts--
 	}
 }
 
@@ -332,9 +334,9 @@ func (lg *loginGate) advance() {
 	if lg.ready() {
 		lg.shareRefusals()
 		lg.announceLoginsOutOfTurn()
-	}
-	if lg.ready() && len(lg.running) == 0 && lg.sent.logins == 0 {
-		lg.passTurn()
+		if len(lg.running) == 0 && lg.sent.logins == 0 {
+			lg.passTurn()
+		}
 	}
 	for _, l := range lg.running {
 		lg.wakeAt(l.until)
@@ -361,7 +363,10 @@ func (lg *loginGate) answerWithoutTurn(w WantLogin) bool {
 // counts too, because another z/VM may have accepted the same password since.
 func (lg *loginGate) hasTry(w WantLogin) bool {
 	allows := func(id string) bool { return lg.known(id).allows(w, lg.clock.Now()) }
-	return allows(w.PasswordID) && (w.Servers == "" || allows(w.serversID()))
+	if !allows(w.PasswordID) {
+		return false
+	}
+	return w.Servers == "" || allows(w.serversID())
 }
 
 // answerFencing is answerWithoutTurn for a fencing. One without Servers has a third-party agent, which does not say
@@ -388,14 +393,17 @@ func (lg *loginGate) begin(w WantLogin) {
 // passTurn gives the turn to the next login of this node, asks the group for it, or gives it back.
 func (lg *loginGate) passTurn() {
 	wanted, held := len(lg.waiting) > 0, lg.state.LoginTurn == lg.self
+	free := lg.state.LoginTurn == cluster.Member{}
 	switch {
-	case wanted && held && len(lg.state.LoginsOutOfTurn) > 0:
+	case held && !wanted:
+		lg.sendLogin(command{Kind: kindLoginTurn, WantsTurn: false})
+	case held && len(lg.state.LoginsOutOfTurn) > 0:
 		return // Their verdicts come first.
-	case wanted && held:
+	case held:
 		lg.begin(lg.waiting[0])
 		lg.waiting = lg.waiting[1:]
-	case wanted && lg.state.LoginTurn == cluster.Member{}, held:
-		lg.sendLogin(command{Kind: kindLoginTurn, WantsTurn: wanted})
+	case free && wanted:
+		lg.sendLogin(command{Kind: kindLoginTurn, WantsTurn: true})
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 // Of the decisions that the nodes have saved, the newest counts. The next one replaces it, whatever the clocks say.
-func TestDisarm_NewestDecisionCounts(t *testing.T) {
+func TestMaintenance_NewestDecisionCounts(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3)
 	r.still = true
@@ -23,7 +23,7 @@ func TestDisarm_NewestDecisionCounts(t *testing.T) {
 	r.want()
 	r.tell(2, SetMaintenance{By: "root"})
 	r.want("1: fence 3")
-	if saved := r.core(1).disarmer.savedDecision; saved.By != "root" {
+	if saved := r.core(1).maintenance.savedDecision; saved.By != "root" {
 		t.Errorf("node 1 has saved %+v", saved)
 	}
 }

@@ -39,7 +39,10 @@ func (lk *link) reportCommand(transitions []transition, at time.Time) {
 // reportView reports the transitions of a view. A node that was paused finds all others gone
 // for a moment; they were not lost.
 func (lk *link) reportView(transitions []transition, v cluster.View) {
-	if lk.group.stale || lk.group.rejoining || v.Transitional && len(v.Members) == 1 {
+	if lk.group.stale || lk.group.rejoining {
+		return
+	}
+	if v.Transitional && len(v.Members) == 1 {
 		return
 	}
 	for _, n := range transitions {

@@ -35,25 +35,26 @@ func (ob *outbox) wakeAt(at time.Time) {
 	}
 }
 
-// lookEvery is how often a part that must notice a pause of this node asks for a Tick.
-func (c Config) lookEvery() time.Duration { return c.PauseLimit / 4 }
+// tickEvery is how often a part that must notice a pause of this node asks for a Tick.
+func (c Config) tickEvery() time.Duration { return c.PauseLimit / 4 }
 
 // setTime begins a step.
 func (ob *outbox) setTime(now time.Time) {
-	if late := now.Sub(later(ob.nextTickAt, ob.now)); !ob.nextTickAt.IsZero() && late > ob.cfg.lookEvery() {
+	if late := now.Sub(later(ob.nextTickAt, ob.now)); !ob.nextTickAt.IsZero() && late > ob.cfg.tickEvery() {
 		ob.paused += late
 	}
 	ob.now, ob.nextTickAt = now, time.Time{}
 }
 
-// runTime is a clock that stands still while this process is paused during awaitRunTime (docs/adr/0155).
+// runTime is a clock that stands still while this process is paused during awaitRunTime. What this node waits for may
+// have been paused with it, so that time must not count as waited.
 func (ob *outbox) runTime() time.Time { return ob.now.Add(-ob.paused) }
 
 // awaitRunTime reports whether runTime is still before end, and asks for the Ticks that this wait needs.
 func (ob *outbox) awaitRunTime(end time.Time) (waiting bool) {
 	left := end.Sub(ob.runTime())
 	if left > 0 {
-		ob.wakeAt(ob.now.Add(min(left, ob.cfg.lookEvery())))
+		ob.wakeAt(ob.now.Add(min(left, ob.cfg.tickEvery())))
 	}
 	return left > 0
 }

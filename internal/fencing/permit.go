@@ -9,7 +9,6 @@ import (
 
 // An attempt may spend a long time on reaching a fence device. So it needs a permit for each order that switches the
 // node off, and the master looks again before it gives one. It also knows from that whether an order may have arrived.
-// See docs/adr/0154.
 
 const (
 	// promptLimit is how soon an agent has reached its device if nothing was in the way. TCP repeats a connection
@@ -53,11 +52,12 @@ func (fc *fencer) orderDue(ev OrderDue) {
 	case !j.ordered:
 		j.permitAt = fc.now
 		late := j.deviceWasSilent || fc.now.Sub(j.startedAt) > promptLimit
-		if ev.Reached && late && v != nil && !v.FenceIssued && !fc.engine.has(j.node) {
+		networkMayBeBack := ev.Reached && late
+		if networkMayBeBack && fc.mayStillMerge(v) {
 			j.mergedBy = cmp.Or(j.mergedBy, fc.now.Add(mergeTime))
 			j.permitAt = j.mergedBy
 		}
-	case v == nil || v.FailureID != j.failureID || fc.isBack(v) || fc.now.Before(fc.pausedUntil):
+	case v == nil, v.FailureID != j.failureID, fc.isBack(v), fc.now.Before(fc.pausedUntil):
 		fc.denyPermit(j, "it may be back")
 	case fc.cfg.isRace(v):
 		j.permitAt = fc.now
@@ -66,9 +66,18 @@ func (fc *fencer) orderDue(ev OrderDue) {
 	}
 }
 
+// mayStillMerge reports whether a victim is away, and no order has gone out that would keep it from rejoining.
+func (fc *fencer) mayStillMerge(v *victim) bool {
+	return v != nil && !v.FenceIssued && !fc.engine.has(v.Node)
+}
+
 // isBack reports whether an order would hit a node that may rejoin, or a later boot than the one that has failed.
 func (fc *fencer) isBack(v *victim) bool {
-	return fc.awaitsReturn(v) || v.FenceIssued && fc.hasReturned(v) && fc.hasRestarted(v)
+	if fc.awaitsReturn(v) {
+		return true
+	}
+	hasRebooted := fc.hasReturned(v) && fc.hasRestarted(v)
+	return v.FenceIssued && hasRebooted
 }
 
 // reviewOrder denies the permit that an attempt waits for, if the attempt would not begin now.
@@ -78,7 +87,7 @@ func (fc *fencer) reviewOrder(j *job, v *victim) {
 		return
 	case fc.isBack(v), v.FenceIssued && fc.hasRestarted(v):
 		fc.denyPermit(j, "it is back")
-	case fc.disarmed():
+	case fc.inMaintenance():
 		fc.denyPermit(j, "the cluster is in maintenance mode")
 	case fc.relocations.moving.has(j.node) && fc.now.Before(j.seenAt.Add(RelocationLimit)):
 		fc.denyPermit(j, "it is moving to another host")
@@ -89,6 +98,7 @@ func (fc *fencer) reviewOrder(j *job, v *victim) {
 // race, the attempt waits for a turn of this side. base is the end of the victim's delays.
 func (fc *fencer) grantPermit(j *job, v *victim, base time.Time) {
 	inTurn, nextTurn := fc.nextTurn(j, v, base)
+	racing := !j.raceOver && !fc.engine.has(j.node)
 	switch {
 	case j.permitAt.IsZero():
 		if j.ordered && !v.FenceIssued { // The command was dropped.
@@ -96,7 +106,7 @@ func (fc *fencer) grantPermit(j *job, v *victim, base time.Time) {
 		}
 	case fc.now.Before(j.permitAt):
 		fc.wakeAt(j.permitAt)
-	case !inTurn && !j.raceOver && !fc.engine.has(j.node):
+	case racing && !inTurn:
 		fc.wakeAt(nextTurn)
 	default:
 		fc.noteOrder(v.daemon())

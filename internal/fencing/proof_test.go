@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// Each test here stands for a sentence of docs/adr/0045, which names it.
+// Each test here stands for one condition of the proof that a node is off before the token timeout.
 
 // seenOff returns three nodes whose ring stands still. Node 1 has just had a report that
 // node 3 is off, and the fence devices have confirmed it.

@@ -15,7 +15,7 @@ import (
 )
 
 // Fencing is proven before it is needed. The node that would fence a member asks that
-// member's devices for its status, and all nodes keep the result. See docs/adr/0065 and 0199.
+// member's devices for its status, and all nodes keep the result. See "Proofs and logins" in docs/rules/fencing.md.
 
 const (
 	// proveEvery is how often the proof of each node is repeated. Ours.
@@ -111,10 +111,11 @@ func (s *state) applyProof(cmd command) {
 		return
 	}
 	p, old := cmd.Proof, s.Proofs.find(cmd.Proof.Node)
+	sameConfig := old != nil && old.Sum == p.Sum
 	switch {
 	case s.victim(p.Node) != nil && !p.Authoritative:
 		return // The node has failed meanwhile, so "off" was not a wrong answer.
-	case old != nil && old.Sum == p.Sum && !p.Works() && p.Failure() == nil:
+	case sameConfig && !hasAnswer(p):
 		return // No device has given an answer, so the old proof stays.
 	case old != nil:
 		p.Time = later(p.Time, old.Time.Add(1))
@@ -125,14 +126,21 @@ func (s *state) applyProof(cmd command) {
 	s.Proofs.put(p)
 }
 
+// hasAnswer reports whether a proof shows that fencing works, or that it fails.
+func hasAnswer(p api.Proof) bool { return p.Works() || p.Failure() != nil }
+
 // inheritFailures keeps the failures of the proof before that this one does not disprove.
 func inheritFailures(p *api.Proof, old api.Proof) {
 	p.Answers = slices.Clone(p.Answers)
 	for i, a := range p.Answers {
 		for _, o := range old.Answers {
+			if o.Method != a.Method || o.Device != a.Device {
+				continue
+			}
 			unasked := a.Outcome == api.OutcomeUnknown || a.Detail == WithheldDetail
-			if o.Method == a.Method && o.Device == a.Device &&
-				(o.Failed() && unasked || o.Outcome == api.OutcomeDenied && !p.Authoritative) {
+			stillFailed := o.Failed() && unasked
+			stillDenied := o.Outcome == api.OutcomeDenied && !p.Authoritative
+			if stillFailed || stillDenied {
 				p.Answers[i] = o
 			}
 		}
@@ -189,7 +197,8 @@ func (pv *prover) proofInputsOf(n Node) proofInputs {
 // proves itself.
 func (pv *prover) proverOf(id cluster.NodeID) cluster.NodeID {
 	for _, m := range pv.state.Members {
-		if m.Established && (m.Node != id || len(pv.cfg.Nodes) == 1) {
+		mayProve := m.Node != id || len(pv.cfg.Nodes) == 1
+		if m.Established && mayProve {
 			return m.Node
 		}
 	}
@@ -203,10 +212,16 @@ func (pv *prover) isProvable(n Node) bool { return n.HasMethods && pv.state.memb
 // master comes last. So it makes all those logins itself, except at a device that no other member has.
 func (pv *prover) standsForDevice(n Node) bool {
 	master := pv.proverOf(0)
+	comesFirst := func(o Node) bool {
+		if o.ID == master {
+			return false
+		}
+		return o.ID < n.ID || n.ID == master
+	}
 	return slices.ContainsFunc(n.Devices, func(device string) bool {
 		return !slices.ContainsFunc(pv.cfg.Nodes, func(o Node) bool {
-			return o.ID != master && (o.ID < n.ID || n.ID == master) &&
-				slices.Contains(o.Devices, device) && pv.isProvable(o)
+			sharesDevice := slices.Contains(o.Devices, device) && pv.isProvable(o)
+			return sharesDevice && comesFirst(o)
 		})
 	})
 }
@@ -265,7 +280,8 @@ func (pv *prover) beginProof(id cluster.NodeID) {
 	t := proofAttempt{inputs: pv.proofInputsOf(pv.configuredNode(id)), at: pv.now, failures: 1, fullAt: pv.now}
 	if old := pv.attempts[id]; old.inputs == t.inputs {
 		t.failures += old.failures
-		t.repeats, t.brief = true, old.failures == 0 && pv.now.Sub(old.fullAt) < fullProofEvery
+		t.repeats = true
+		t.brief = old.failures == 0 && pv.now.Sub(old.fullAt) < fullProofEvery
 		if t.brief {
 			t.fullAt = old.fullAt
 		}
@@ -291,16 +307,22 @@ func (pv *prover) sendProof(p api.Proof) {
 	p.By, p.Time, p.Since = pv.self.Node, pv.clock.Now(), pv.clock.Now()
 	p.Answers = p.Answers[:min(len(p.Answers), maxAnswers)]
 	old := pv.state.Proofs.find(p.Node)
-	if pv.isSelfProof(p) && p.Failure() == nil && old != nil && old.Sum == p.Sum && old.Failure() == nil {
-		return // It must not replace another node's proof.
+	sameConfig := old != nil && old.Sum == p.Sum
+	if sameConfig && pv.isSelfProof(p) {
+		if p.Failure() == nil && old.Failure() == nil {
+			return // It must not replace another node's proof.
+		}
 	}
 	if t, begun := pv.attempts[p.Node]; begun && p.Routine {
 		t.took = pv.now.Sub(t.at)
 		pv.attempts[p.Node] = t
 	}
-	if p.Routine && old != nil && old.Sum == p.Sum && (pv.holdFailure(&p, *old) || pv.isOldNews(p, *old)) {
-		pv.endAttempt(p)
-		return
+	if sameConfig && p.Routine {
+		held := pv.holdFailure(&p, *old)
+		if held || pv.isOldNews(p, *old) {
+			pv.endAttempt(p)
+			return
+		}
 	}
 	pv.sent.proofs++
 	pv.send(command{Kind: kindProof, Proof: p})
@@ -312,11 +334,11 @@ func (pv *prover) holdFailure(p *api.Proof, old api.Proof) bool {
 	first, doubted := pv.doubts[p.Node]
 	delete(pv.doubts, p.Node)
 	failure := p.Failure()
-	// Another node's proof has taken another path. One from before the node's identity may be about another machine.
-	hasWorked := old.By == p.By && old.Works() && old.Failure() == nil &&
-		!pv.IdentityOf(pv.nodeName(p.Node)).Time.After(old.Time)
-	if failure == nil || !hasWorked || p.CalledOff != nil || api.Lasting(failure.Detail) {
+	if failure == nil || !pv.workedBefore(*p, old) {
 		return false
+	}
+	if p.CalledOff != nil || api.Lasting(failure.Detail) {
+		return false // Such a failure does not pass by itself.
 	}
 	if doubted {
 		inheritFailures(p, first)
@@ -332,14 +354,27 @@ func (pv *prover) holdFailure(p *api.Proof, old api.Proof) bool {
 	return true
 }
 
+// workedBefore reports whether an old proof shows that the devices have worked for the same question as p.
+func (pv *prover) workedBefore(p, old api.Proof) bool {
+	if old.By != p.By {
+		return false // Another node's proof has taken another path.
+	}
+	if pv.IdentityOf(pv.nodeName(p.Node)).Time.After(old.Time) {
+		return false // A proof from before the node's identity may be about another machine.
+	}
+	return old.Works() && old.Failure() == nil
+}
+
 // isOldNews reports whether a proof repeats one that the group has got from this node less than renewEvery ago.
 func (pv *prover) isOldNews(p, old api.Proof) bool {
 	if !pv.attempts[p.Node].repeats {
 		return false
 	}
 	inheritFailures(&p, old)
-	hasNoAnswer := !p.Works() && p.Failure() == nil // The state would ignore it.
-	return hasNoAnswer || sameResult(p, old) && p.Time.Sub(old.Time) < renewEvery
+	if !hasAnswer(p) {
+		return true // The state would ignore it.
+	}
+	return sameResult(p, old) && p.Time.Sub(old.Time) < renewEvery
 }
 
 // sameResult reports whether two proofs of a node say the same, at whatever times.
@@ -367,7 +402,8 @@ func (pv *prover) proveSharers(p api.Proof) {
 		shares := slices.ContainsFunc(p.Answers, func(a api.DeviceAnswer) bool {
 			return slices.Contains(devices, a.Device)
 		})
-		if shares && o.Node != p.Node && (o.Failure() == nil) != (p.Failure() == nil) {
+		contradicts := o.Node != p.Node && (o.Failure() == nil) != (p.Failure() == nil)
+		if shares && contradicts {
 			pv.proveAgain(o.Node)
 		}
 	}
@@ -385,7 +421,9 @@ func (pv *prover) proofReceived(from cluster.Member, p api.Proof) {
 	old, failure := pv.state.Proofs.find(p.Node), p.Failure()
 	sameConfig := old != nil && old.Sum == p.Sum
 	unchanged := sameConfig && (old.Failure() == nil) == (failure == nil)
-	if sameConfig && !unchanged && p.Routine && (p.Works() || failure != nil) {
+	flipped := sameConfig && !unchanged
+	isRoutineAnswer := p.Routine && hasAnswer(p)
+	if flipped && isRoutineAnswer {
 		pv.proveSharers(p)
 	}
 	if from != pv.self || p.Authoritative {
@@ -411,8 +449,7 @@ func (pv *prover) proofReceived(from cluster.Member, p api.Proof) {
 func (pv *prover) shareProofs() {
 	changed := false
 	for _, p := range pv.state.Proofs {
-		old := pv.saved.find(p.Node)
-		if pv.saved.lacks(p) && (old == nil || !sameResult(p, *old) || p.Time.Sub(old.Time) >= saveEvery) {
+		if pv.saved.lacks(p) && pv.isWorthSaving(p) {
 			pv.saved.put(p)
 			changed = true
 		}
@@ -425,8 +462,15 @@ func (pv *prover) shareProofs() {
 	}
 	pv.sent.savedProofs = true
 	for _, p := range pv.saved {
-		if pv.state.Proofs.lacks(p) && pv.configuredNode(p.Node).HasMethods && len(p.Answers) <= maxAnswers {
+		usable := pv.configuredNode(p.Node).HasMethods && len(p.Answers) <= maxAnswers
+		if usable && pv.state.Proofs.lacks(p) {
 			pv.send(command{Kind: kindProof, FromDisk: true, Proof: p})
 		}
 	}
+}
+
+// isWorthSaving reports whether a proof says something else than the one on this node's disk, or is much newer.
+func (pv *prover) isWorthSaving(p api.Proof) bool {
+	old := pv.saved.find(p.Node)
+	return old == nil || !sameResult(p, *old) || p.Time.Sub(old.Time) >= saveEvery
 }

@@ -143,14 +143,15 @@ type raceInput struct {
 
 // share sends this node's input to fence races, and confirms that of the others.
 func (ri *raceInput) share(mine *member) {
+	sameAsSent := ri.sent.weight == ri.weight && ri.sent.diskMaster == ri.diskMaster
 	if mine.Weight == ri.weight && mine.DiskMaster == ri.diskMaster {
 		ri.sent.race = false
-	} else if !ri.sent.race || ri.sent.weight != ri.weight || ri.sent.diskMaster != ri.diskMaster {
+	} else if !ri.sent.race || !sameAsSent {
 		ri.sent.race, ri.sent.weight, ri.sent.diskMaster = true, ri.weight, ri.diskMaster
 		ri.send(command{Kind: kindRaceInput, Weight: ri.weight, DiskMaster: ri.diskMaster})
 	}
-	if mine.AckedRaceVersion != ri.state.RaceVersion &&
-		!(ri.sent.acked && ri.sent.ackedVersion == ri.state.RaceVersion) {
+	ackIsSent := ri.sent.acked && ri.sent.ackedVersion == ri.state.RaceVersion
+	if mine.AckedRaceVersion != ri.state.RaceVersion && !ackIsSent {
 		ri.sent.acked, ri.sent.ackedVersion = true, ri.state.RaceVersion
 		ri.send(command{Kind: kindRaceAck, RaceVersion: ri.state.RaceVersion})
 	}
@@ -172,7 +173,7 @@ func (fc *fencer) nextTurn(j *job, v *victim, base time.Time) (due bool, at time
 // racing reports whether the first attempt at a node that has failed is still to come, in a cluster where that node
 // may have quorum too.
 func (fc *fencer) racing() bool {
-	return fc.cfg.TwoNode && !fc.disarmed() && slices.ContainsFunc(fc.jobs, func(j *job) bool {
+	return fc.cfg.TwoNode && !fc.inMaintenance() && slices.ContainsFunc(fc.jobs, func(j *job) bool {
 		return !j.statusOnly && j.attempt == 0 && !fc.engine.has(j.node)
 	})
 }
@@ -180,13 +181,16 @@ func (fc *fencer) racing() bool {
 // probeVictim asks whether a victim is off, while only a fence race or the victim's delay holds the next attempt or
 // order back. There is no race with a node that is off.
 func (fc *fencer) probeVictim(j *job, v *victim) {
-	if fc.engine.has(j.node) || fc.disarmed() {
+	if fc.engine.has(j.node) || fc.inMaintenance() {
 		fc.dropProbes(j)
 		return
 	}
 	due, _ := fc.cfg.mayStart(v, j.releasedAt, j.lead, fc.now)
+	orderAwaitsTurn := !j.permitAt.IsZero() && !j.raceOver
 	switch {
-	case due || j.running && (j.permitAt.IsZero() || j.raceOver) || !fc.statusIsProven(j.node):
+	case due, j.running && !orderAwaitsTurn:
+		return
+	case !fc.statusIsProven(j.node):
 		return
 	case fc.now.Before(j.retryAt):
 		fc.wakeAt(j.retryAt)
@@ -216,7 +220,8 @@ func (fc *fencer) dropProbes(j *job) {
 
 // logRaceWait says once that the first attempt waits for the other side of a fence race.
 func (fc *fencer) logRaceWait(j *job, v *victim, until time.Time) {
-	if !j.raceLogged && j.attempt == 0 && fc.cfg.rank(v) > 0 {
+	firstAttemptWaits := j.attempt == 0 && fc.cfg.rank(v) > 0
+	if firstAttemptWaits && !j.raceLogged {
 		j.raceLogged = true
 		fc.log(slog.LevelInfo, "fence race with %s by %s: the other side goes first, waiting %s",
 			fc.nodeName(j.node), fc.raceText(v), phrase.Duration(until.Sub(fc.now).Round(time.Millisecond)))

@@ -11,7 +11,8 @@ import (
 )
 
 // After a split, one side's state wins, and the daemons of the other sides find themselves among its victims. This
-// file lets them become members again without being fenced. docs/adr/0154 has the argument.
+// file lets them become members again without being fenced. That is safe only if no order to switch them off can have
+// gone out, and neither side has taken over from the other.
 
 // returnGrace is how long a victim that is back in the cluster may take to rejoin, or to start a new daemon. Our
 // choice: both take a moment, but a machine that boots is busy. A longer Config.Tolerance takes its place.
@@ -66,16 +67,27 @@ func (rj *rejoiner) begin(lost *state, mustRejoin bool) {
 		}
 	}
 	for _, target := range rj.ordered {
-		m, v := rj.state.member(target.Node), rj.state.victim(target.Node)
-		if m != nil && m.Instance == target.Instance || v != nil && v.daemon() == target && !v.FenceIssued {
+		if rj.state.overlooksOrder(target) {
 			rj.giveUp("its side has begun to fence " + rj.nodeName(target.Node))
 		}
 	}
 }
 
+// overlooksOrder reports whether the state has the daemon that an order was sent for, and does not know of the order.
+func (s *state) overlooksOrder(target cluster.Member) bool {
+	if m := s.member(target.Node); m != nil && m.Instance == target.Instance {
+		return true
+	}
+	v := s.victim(target.Node)
+	return v != nil && v.daemon() == target && !v.FenceIssued
+}
+
 // advance offers to rejoin, and notices the outcome.
 func (rj *rejoiner) advance() {
-	if !rj.group.rejoining || !rj.group.usable || rj.exited {
+	if !rj.group.rejoining {
+		return
+	}
+	if !rj.group.usable || rj.exited {
 		return
 	}
 	switch v := rj.state.victim(rj.self.Node); {
@@ -143,9 +155,12 @@ func (lk *link) orderedVictims() (out []cluster.Member) {
 func (x *victim) daemon() cluster.Member { return cluster.Member{Node: x.Node, Instance: x.Instance} }
 
 // mayRejoin reports whether the state knows of nothing against a victim's return. A master that was lost has begun no
-// attempt while the cluster was disarmed. now is the cluster time.
+// attempt while the cluster was in maintenance mode. now is the cluster time.
 func (s *state) mayRejoin(x *victim, now time.Time) bool {
-	return !x.FenceIssued && !x.Barred && (!x.MasterLost || now.Before(s.Maintenance.Until))
+	if x.FenceIssued || x.Barred {
+		return false
+	}
+	return !x.MasterLost || now.Before(s.Maintenance.Until)
 }
 
 // bar keeps the daemon of a victim from rejoining.
@@ -167,7 +182,11 @@ func (s *state) noteLostMaster(failed []cluster.NodeID) {
 
 // applyOffer takes a victim's offer to rejoin.
 func (s *state) applyOffer(from cluster.Member, c command) {
-	if x := s.victim(from.Node); x != nil && x.daemon() == from && x.FailureID == c.FailureID {
+	x := s.victim(from.Node)
+	if x == nil || x.daemon() != from {
+		return
+	}
+	if x.FailureID == c.FailureID {
 		x.Answered = true
 	}
 }
@@ -202,7 +221,8 @@ func (s *state) readmit(x victim, by cluster.NodeID, v cluster.View, c command) 
 // have answered, because any of them may know of something against it. Only the master does that: its own orders are
 // then in the state before its consent.
 func (fc *fencer) readmitVictim(j *job, v *victim) bool {
-	if !v.Answered || !fc.state.mayRejoin(v, fc.clock.Now()) || slices.Contains(fc.ordered, v.daemon()) {
+	offerStands := v.Answered && fc.state.mayRejoin(v, fc.clock.Now())
+	if !offerStands || slices.Contains(fc.ordered, v.daemon()) {
 		j.sentReadmit = false
 		return false
 	}
@@ -218,14 +238,25 @@ func (fc *fencer) readmitVictim(j *job, v *victim) bool {
 
 // hasReturned reports whether a victim's node has left the cluster and is back, in the same boot or in another one.
 func (lk *link) hasReturned(v *victim) bool {
+	if !lk.engine.has(v.Node) {
+		return false
+	}
 	since := lk.engine.joinedRing[v.Node]
-	return lk.engine.has(v.Node) && (since > v.FailRing || since == v.FailRing && v.Reason != api.ReasonProcess)
+	if since == v.FailRing {
+		// It has left and joined in one membership, unless only its daemon has failed.
+		return v.Reason != api.ReasonProcess
+	}
+	return since > v.FailRing
 }
 
 // awaitsReturn reports whether a victim that is back in the cluster still has time to rejoin, or to show with a new
 // daemon that it has booted.
 func (fc *fencer) awaitsReturn(v *victim) bool {
-	if !fc.hasReturned(v) || fc.replica.View().Has(v.daemon()) && !fc.state.mayRejoin(v, fc.clock.Now()) {
+	if !fc.hasReturned(v) {
+		return false
+	}
+	hasOldDaemon := fc.replica.View().Has(v.daemon())
+	if hasOldDaemon && !fc.state.mayRejoin(v, fc.clock.Now()) {
 		return false
 	}
 	return fc.awaitRunTime(fc.engine.joinedAt[v.Node].Add(max(returnGrace, fc.cfg.Tolerance)))

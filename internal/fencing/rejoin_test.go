@@ -96,7 +96,7 @@ func TestPermit(t *testing.T) {
 			r.ask()
 			r.want("1: permit")
 		},
-		"the cluster was disarmed": func(r *rig) {
+		"the cluster was in maintenance mode": func(r *rig) {
 			r.tell(2, SetMaintenance{Until: r.now.Add(time.Hour)})
 			r.ask()
 			r.want("1: cancel fence 3")

@@ -11,7 +11,7 @@ import (
 )
 
 // A guest that is relocated stands still for a moment, and both hosts may call it inactive then. So nothing is asked
-// about it, and it is not fenced, while its hypervisor says that it is moving. See docs/adr/0121.
+// about it, and it is not fenced, while its hypervisor says that it is moving.
 
 // RelocationLimit is how long fencing waits for a victim that is moving. Ours: z/VM gives a relocation up when the
 // guest has stood still for 10 s (MAXQUIESCE of VMRELOCATE), and a site may allow several times that.

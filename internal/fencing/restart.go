@@ -9,7 +9,8 @@ import (
 )
 
 // A node whose fence daemon has ended is a victim until the next daemon speaks. It is not fenced while its other
-// daemons say that systemd is starting that one: processGrace counts from their last word. See docs/adr/0153.
+// daemons say that systemd is starting that one: processGrace counts from their last word. Otherwise a slow restart
+// on a busy node would cost that node its services.
 
 const (
 	// RestartPoll is how often the daemon asks the nodes of [Core.Restarting]. Our choice: several answers may be

@@ -90,13 +90,13 @@ func (r *rig) step(c *Core, ev Event) {
 		return
 	}
 	shows := func() []any { return []any{c.Nodes(), c.Info(), c.History()} }
-	before, revision, disarmed := shows(), c.Revision(), c.disarmed()
+	before, revision, inMaintenance := shows(), c.Revision(), c.inMaintenance()
 	actions := c.Step(r.now, ev)
 	for _, a := range actions {
 		r.act(c, a)
 	}
 	defer r.react(c, actions)
-	if c.Revision() < revision || c.Revision() == revision && c.disarmed() == disarmed &&
+	if c.Revision() < revision || c.Revision() == revision && c.inMaintenance() == inMaintenance &&
 		!reflect.DeepEqual(before, shows()) {
 		r.t.Errorf("node %d has no new revision after %T: %s", c.self.Node, ev, cmp.Diff(before, shows()))
 	}

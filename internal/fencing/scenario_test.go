@@ -24,7 +24,7 @@ import (
 //	stop 2 | restart 2              systemd ends it, for good or to start it again
 //	join 2 | leave 2                fence_tool
 //	ack 1 CNODE2                    fence_ack_manual, on node 1
-//	disarm 1 TIME | arm 1           haobox cluster maintenance on and arm, on node 1
+//	maintenance 1 TIME | off        haobox cluster maintenance on or off, on node 1
 //	halt 2                          its kernel stops, its power stays on
 //	vote 2 failed | vote 2 off      z/VM tells all nodes
 //	post_fail_delay TIME            before the nodes boot
@@ -143,10 +143,12 @@ func (p *play) do(w []string) {
 		n.Step(fencing.Join{})
 	case "leave":
 		n.Step(fencing.Leave{})
-	case "disarm":
-		n.Step(fencing.SetMaintenance{Until: n.Now().Add(p.time(w[2])), By: "root: maintenance"})
-	case "arm":
-		n.Step(fencing.SetMaintenance{})
+	case "maintenance":
+		var ev fencing.SetMaintenance
+		if w[2] != "off" {
+			ev = fencing.SetMaintenance{Until: n.Now().Add(p.time(w[2])), By: "root: maintenance"}
+		}
+		n.Step(ev)
 	case "ack":
 		n.Ack(w[2])
 	case "weight":

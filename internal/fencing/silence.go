@@ -10,7 +10,8 @@ import (
 )
 
 // Without events, the first sign of a failure is that a member misses heartbeats. The fence devices are then asked
-// for its status. "Off" starts the early takeover of early.go, and "on" changes nothing. See docs/adr/0121.
+// for its status. "Off" starts the early takeover of early.go, and "on" changes nothing. Silence alone never has a
+// node switched off, because it may only be paused.
 
 const (
 	// maxProbes is how often the devices are asked during one wait. The pause between two probes doubles from
@@ -48,7 +49,10 @@ type probeSeries struct {
 // open reports whether another probe may follow. Only "on" is asked about again, because a failure may be a wrong
 // password.
 func (p *probeSeries) open() bool {
-	return p.run == 0 && p.count < maxProbes && (p.last == 0 || p.last == api.CodeStatusOn)
+	if p.run != 0 || p.count >= maxProbes {
+		return false
+	}
+	return p.last == 0 || p.last == api.CodeStatusOn
 }
 
 // ended takes the end of a run, and reports whether it was the probe of this series.
@@ -104,19 +108,32 @@ func (b *probeBudget) spend(now time.Time) bool {
 // configuration. Without that, their "off" may be about another machine.
 func (lk *link) statusIsProven(id cluster.NodeID) bool {
 	n, p := lk.configuredNode(id), lk.state.Proofs.find(id)
-	if !n.HasPowerStatus || p == nil || p.Sum != n.Fingerprint || lk.clock.Now().Sub(p.Time) > api.ProofMaxAge {
+	if !n.HasPowerStatus || p == nil {
+		return false
+	}
+	outdated := p.Sum != n.Fingerprint || lk.clock.Now().Sub(p.Time) > api.ProofMaxAge
+	if outdated {
 		return false
 	}
 	// Of a node that was no member, "off" is an answer that works.
-	saidOff := api.DeviceAnswer.SaidOff
-	return !p.Authoritative && p.Works() && p.Failure() == nil && !slices.ContainsFunc(p.Answers, saidOff)
+	if p.Authoritative || slices.ContainsFunc(p.Answers, api.DeviceAnswer.SaidOff) {
+		return false
+	}
+	return p.Works() && p.Failure() == nil
 }
 
 // probeSilent asks the devices about a member that is silent while the ring stands still.
 func (ef *earlyFencer) probeSilent(s *suspect) {
+	if !s.silent || s.seenOff {
+		return
+	}
 	// While a report is acted on, its agents tell as much as a probe would.
-	checking := s.statusRun != 0 || s.offRun != 0 || !s.offAt.IsZero() && s.checks < maxStatusChecks
-	if !s.silent || s.seenOff || checking || !ef.probeIsDue(&s.probes) {
+	agentRuns := s.statusRun != 0 || s.offRun != 0
+	checksFollow := !s.offAt.IsZero() && s.checks < maxStatusChecks
+	if agentRuns || checksFollow {
+		return
+	}
+	if !ef.probeIsDue(&s.probes) {
 		return
 	}
 	name := ef.nodeName(s.node)

@@ -319,7 +319,7 @@ func TestRace_IsShown(t *testing.T) {
 		"while it waits":      {func(*rig) {}, true},
 		"once it has begun":   {func(r *rig) { r.wait(12 * time.Second) }, false},
 		"if the node is back": {func(r *rig) { r.setRing([]cluster.NodeID{1, 2}) }, false},
-		"if it is disarmed":   {func(r *rig) { r.tell(2, SetMaintenance{Until: r.now.Add(time.Hour)}) }, false},
+		"in maintenance mode": {func(r *rig) { r.tell(2, SetMaintenance{Until: r.now.Add(time.Hour)}) }, false},
 		"if it was not seen":  {func(r *rig) { r.core(2).fencer.jobs[0].statusOnly = true }, false},
 		"if it is no pair":    {func(r *rig) { r.core(2).cfg.TwoNode = false }, false},
 	} {
@@ -332,7 +332,7 @@ func TestRace_IsShown(t *testing.T) {
 	}
 }
 
-// TestRace_NoProbe: the winner need not ask, a node that is back has power, and a disarmed cluster fences nobody.
+// TestRace_NoProbe: the winner need not ask, a node that is back has power, and maintenance mode fences nobody.
 func TestRace_NoProbe(t *testing.T) {
 	t.Parallel()
 	r := racers(t, byLowest)

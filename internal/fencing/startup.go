@@ -33,23 +33,29 @@ func (fc *fencer) checkUnseen(j *job) {
 
 // unseenChecked takes the result of a status check.
 func (fc *fencer) unseenChecked(j *job, r Result) {
-	name, text, linked := fc.nodeName(j.node), "", j.wasLinked
+	name := fc.nodeName(j.node)
+	wasLinked := j.wasLinked
 	j.wasLinked = r.Linked
 	var last DeviceResult // This entry decides. Methods that cannot tell may follow it.
 	for _, e := range r.Entries {
-		if last.Code != api.CodeStatusOn && (!r.OK || e.Code == api.CodeStatusOff) {
+		if last.Code == api.CodeStatusOn {
+			break
+		}
+		if !r.OK || e.Code == api.CodeStatusOff {
 			last = e
 		}
 	}
+	var text string
 	switch {
 	case r.OK:
 		fc.log(slog.LevelInfo, "%s is off: no need to fence it", name)
-		j.success = &api.FenceOp{Node: j.node, Name: name, Master: fc.self.Node, How: api.HowAgent, OK: true,
-			Start: j.startedAt,
-			End:   fc.now, Attempts: 1, Reason: api.ReasonStartup,
-			Method: last.Method, Device: last.Device, Agent: last.Agent, Code: last.Code}
+		j.success = &api.FenceOp{
+			Node: j.node, Name: name, Master: fc.self.Node, How: api.HowAgent, OK: true,
+			Start: j.startedAt, End: fc.now, Attempts: 1, Reason: api.ReasonStartup,
+			Method: last.Method, Device: last.Device, Agent: last.Agent, Code: last.Code,
+		}
 		return
-	case r.Linked && linked: // Once is not enough: it may have been about to join.
+	case r.Linked && wasLinked: // Once is not enough: it may have been about to join.
 		text = "corosync there is reachable, but does not join: does it have a different byte order, " +
 			"version or configuration?"
 	case last.Code == api.CodeStatusOn:

@@ -36,8 +36,8 @@ type state struct {
 	Records []nodeRecord `cbor:"6,keyasint,omitempty"`
 	// History holds the last HistorySize operations, oldest first. Nothing is decided by it.
 	History []api.FenceOp `cbor:"7,keyasint,omitempty"`
-	// Maintenance is the newest "haobox cluster maintenance on" or "haobox cluster maintenance off". It is zero if there
-	// was none. Its At only rises.
+	// Maintenance is the newest "haobox cluster maintenance on" or "haobox cluster maintenance off". It is zero if
+	// there was none. Its At only rises.
 	Maintenance MaintenanceDecision `cbor:"8,keyasint,omitempty"`
 	// LoginTurn is the one daemon that may try a password at a fence device. It is zero if the turn is free.
 	// It is cleared when that daemon gives the turn back or leaves the group.
@@ -347,7 +347,7 @@ func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 		s.applyProof(c)
 	case c.Kind == kindIdentity:
 		s.applyIdentities(c)
-	case c.Kind == kindSavedDisarm:
+	case c.Kind == kindSavedMaintenance:
 		if c.DecidedAt.After(s.Maintenance.At) {
 			s.Maintenance = MaintenanceDecision{Until: c.MaintenanceUntil, By: c.MaintenanceBy, At: c.DecidedAt}
 		}
@@ -407,7 +407,7 @@ func (s *state) applyMember(self *member, from cluster.Member, v cluster.View, c
 			self.Weight, self.DiskMaster = c.Weight, c.DiskMaster
 			s.RaceVersion++
 		}
-	case kindDisarm:
+	case kindMaintenance:
 		s.Maintenance.Until, s.Maintenance.By = c.MaintenanceUntil, c.MaintenanceBy
 		s.Maintenance.At = later(c.stamp(), s.Maintenance.At.Add(1))
 	case kindRaceAck:
@@ -495,8 +495,11 @@ func (s *state) addMember(from cluster.Member, v cluster.View, c command) {
 		return
 	}
 	for _, n := range c.StartupVictims {
-		if s.member(n.ID) != nil || s.victim(n.ID) != nil || s.record(n.ID).Departure.runsNothing() ||
-			slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Node == n.ID }) {
+		inDomain := s.member(n.ID) != nil || s.victim(n.ID) != nil
+		if inDomain {
+			continue
+		}
+		if s.record(n.ID).Departure.runsNothing() || hasNode(v, n.ID) {
 			continue
 		}
 		wins := uint8(0)
@@ -556,8 +559,13 @@ func (s *state) lastOp(id cluster.NodeID) *api.FenceOp {
 
 // sameFailure reports whether two operations on a node have both failed, and in the same way.
 func sameFailure(a, b api.FenceOp) bool {
-	return !a.OK && !b.OK && a.Master == b.Master && a.Method == b.Method && a.Device == b.Device &&
-		a.Agent == b.Agent && a.Code == b.Code && a.Detail == b.Detail && a.Reason == b.Reason
+	if a.OK || b.OK {
+		return false
+	}
+	sameDevice := a.Method == b.Method && a.Device == b.Device && a.Agent == b.Agent
+	sameFault := a.Code == b.Code && a.Detail == b.Detail
+	sameOccasion := a.Master == b.Master && a.Reason == b.Reason
+	return sameDevice && sameFault && sameOccasion
 }
 
 // memberIDs returns the node IDs of members.

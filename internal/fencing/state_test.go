@@ -2,14 +2,13 @@ package fencing
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // newState is a domain of the nodes 1 to 3, all complete, instance 10 times the
@@ -137,21 +136,21 @@ func TestState_Shot(t *testing.T) {
 func TestState_Readmits(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
-		name     string
-		disarmed time.Duration
-		change   func(*victim)
-		is       bool
+		name        string
+		maintenance time.Duration
+		change      func(*victim)
+		is          bool
 	}{
 		{"nothing is against it", 0, func(*victim) {}, true},
 		{"no offer", 0, func(x *victim) { x.Answered = false }, false},
 		{"being fenced", time.Hour, func(x *victim) { x.FenceIssued = true }, false},
 		{"barred", time.Hour, func(x *victim) { x.Barred = true }, false},
 		{"a lost master", time.Second, func(x *victim) { x.MasterLost = true }, false},
-		{"a lost master while disarmed", time.Hour, func(x *victim) { x.MasterLost = true }, true},
+		{"a lost master in maintenance mode", time.Hour, func(x *victim) { x.MasterLost = true }, true},
 	} {
 		s, v := newState()
 		three, now := v.Members[2], time.Unix(1000, 0)
-		s.Maintenance.Until = now.Add(tc.disarmed)
+		s.Maintenance.Until = now.Add(tc.maintenance)
 		v = gone(v, 8, three, cluster.Failed)
 		s.applyView(v)
 		v = come(v, 12, three)
@@ -258,25 +257,42 @@ func TestState_Departures(t *testing.T) {
 	}
 }
 
-// summary is the number of the change, the members (+ if complete), the victims with their
-// reasons, and the fates.
-func summary(s *state) string {
-	text := fmt.Sprint(s.ChangeSeq, ":")
+// nodeIDs is a sorted list of nodes.
+type nodeIDs = []cluster.NodeID
+
+// summary is what a state says about the nodes.
+type summary struct {
+	change uint64
+	// established and joining are the members.
+	established, joining nodeIDs
+	// failed, daemonFailed and neverSeen are the victims, by their reasons.
+	failed, daemonFailed, neverSeen nodeIDs
+	// left and off are the nodes with those departures.
+	left, off nodeIDs
+}
+
+func summaryOf(s *state) summary {
+	sum := summary{change: s.ChangeSeq}
 	for _, m := range s.Members {
-		text += fmt.Sprint(" ", m.Node) + strings.Repeat("+", phrase.Bit(m.Established))
-	}
-	for _, v := range s.Victims {
-		text += fmt.Sprintf(" %d=%s", v.Node,
-			map[api.FenceReason]string{api.ReasonNode: "node", api.ReasonProcess: "process",
-				api.ReasonStartup: "startup"}[v.Reason])
-	}
-	for _, r := range s.Records {
-		if r.Departure != departureUnknown {
-			text += fmt.Sprintf(" %d=%s",
-				r.Node, map[departure]string{departureOff: "off", departureLeft: "left"}[r.Departure])
+		if m.Established {
+			sum.established = append(sum.established, m.Node)
+		} else {
+			sum.joining = append(sum.joining, m.Node)
 		}
 	}
-	return text
+	victims := map[api.FenceReason]*nodeIDs{
+		api.ReasonNode: &sum.failed, api.ReasonProcess: &sum.daemonFailed, api.ReasonStartup: &sum.neverSeen,
+	}
+	for _, v := range s.Victims {
+		*victims[v.Reason] = append(*victims[v.Reason], v.Node)
+	}
+	departed := map[departure]*nodeIDs{departureLeft: &sum.left, departureOff: &sum.off}
+	for _, r := range s.Records {
+		if r.Departure != departureUnknown {
+			*departed[r.Departure] = append(*departed[r.Departure], r.Node)
+		}
+	}
+	return sum
 }
 
 func TestState_Views(t *testing.T) {
@@ -287,24 +303,28 @@ func TestState_Views(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		left []cluster.Change
-		want string
+		want summary
 	}{
-		{"a member leaves", []cluster.Change{left(3, 30, cluster.Left)}, "4: 1+ 2+ 3=left 5=off"},
-		{"an earlier daemon of a member fails", []cluster.Change{left(3, 29, cluster.Failed)}, "3: 1+ 2+ 3+ 5=off"},
-		{"or leaves", []cluster.Change{left(3, 29, cluster.Left)}, "3: 1+ 2+ 3+ 5=off"},
+		{"a member leaves", []cluster.Change{left(3, 30, cluster.Left)},
+			summary{change: 4, established: nodeIDs{1, 2}, left: nodeIDs{3}, off: nodeIDs{5}}},
+		{"an earlier daemon of a member fails", []cluster.Change{left(3, 29, cluster.Failed)},
+			summary{change: 3, established: nodeIDs{1, 2, 3}, off: nodeIDs{5}}},
+		{"or leaves", []cluster.Change{left(3, 29, cluster.Left)},
+			summary{change: 3, established: nodeIDs{1, 2, 3}, off: nodeIDs{5}}},
 		{"a daemon outside the domain leaves", []cluster.Change{left(4, 40, cluster.Left)},
-			"3: 1+ 2+ 3+ 4=left 5=off"},
-		{"one of a node that was off", []cluster.Change{left(5, 50, cluster.Left)}, "3: 1+ 2+ 3+ 5=off"},
+			summary{change: 3, established: nodeIDs{1, 2, 3}, left: nodeIDs{4}, off: nodeIDs{5}}},
+		{"one of a node that was off", []cluster.Change{left(5, 50, cluster.Left)},
+			summary{change: 3, established: nodeIDs{1, 2, 3}, off: nodeIDs{5}}},
 		{"the reason of another node", []cluster.Change{left(3, 30, cluster.Failed), left(4, 30, cluster.Died)},
-			"4: 1+ 2+ 3=node 5=off"},
+			summary{change: 4, established: nodeIDs{1, 2}, failed: nodeIDs{3}, off: nodeIDs{5}}},
 		{"the reason of an earlier daemon", []cluster.Change{left(3, 30, cluster.Failed), left(3, 29, cluster.Died)},
-			"4: 1+ 2+ 3=node 5=off"},
+			summary{change: 4, established: nodeIDs{1, 2}, failed: nodeIDs{3}, off: nodeIDs{5}}},
 	} {
 		s, v := newState()
 		s.record(5).Departure, v.Left = departureOff, tc.left
 		s.applyView(v)
-		if summary(s) != tc.want {
-			t.Errorf("%s: %s, want %s", tc.name, summary(s), tc.want)
+		if got := summaryOf(s); !reflect.DeepEqual(got, tc.want) {
+			t.Errorf("%s: %+v, want %+v", tc.name, got, tc.want)
 		}
 	}
 }
@@ -329,43 +349,50 @@ func TestState_Commands(t *testing.T) {
 		s.record(5).Departure = departureOff
 		s.addVictim(victim{Node: 6, Reason: api.ReasonNode})
 	}
+	unchanged := summary{change: 3, established: nodeIDs{1, 2, 3}}
 	others := []namedNode{{1, ""}, {5, ""}, {6, ""}, {7, ""}, {9, ""}}
 	for _, tc := range []struct {
 		name   string
 		before func(*state)
 		from   cluster.Member
 		c      command
-		want   string
+		want   summary
 	}{
-		{"a member leaves", nil, one, command{Kind: kindLeave}, "4: 2+ 3+ 1=left"},
-		{"a second daemon cannot leave for the first", nil, three, command{Kind: kindLeave}, "3: 1+ 2+ 3+"},
-		{"nor join beside it", nil, three, command{Kind: kindJoin}, "3: 1+ 2+ 3+"},
-		{"an outsider is not stale by any word", nil, four, command{Kind: kindStart}, "3: 1+ 2+ 3+"},
-		{"a victim is stale", fails(40, true), four, command{Kind: kindStale}, "3: 1+ 2+ 3+ 4=node"},
-		{"a new daemon is not forgiven, but new", fails(39, true), four, command{Kind: kindJoin}, "4: 1+ 2+ 3+ 4"},
-		{"so is one that nobody relied on", fails(40, false), four, command{Kind: kindJoin}, "4: 1+ 2+ 3+ 4"},
-		{"the old one cannot join by itself", fails(40, true), four, command{Kind: kindJoin}, "3: 1+ 2+ 3+ 4=node"},
+		{"a member leaves", nil, one, command{Kind: kindLeave},
+			summary{change: 4, established: nodeIDs{2, 3}, left: nodeIDs{1}}},
+		{"a second daemon cannot leave for the first", nil, three, command{Kind: kindLeave}, unchanged},
+		{"nor join beside it", nil, three, command{Kind: kindJoin}, unchanged},
+		{"an outsider is not stale by any word", nil, four, command{Kind: kindStart}, unchanged},
+		{"a victim is stale", fails(40, true), four, command{Kind: kindStale},
+			summary{change: 3, established: nodeIDs{1, 2, 3}, failed: nodeIDs{4}}},
+		{"a new daemon is not forgiven, but new", fails(39, true), four, command{Kind: kindJoin},
+			summary{change: 4, established: nodeIDs{1, 2, 3}, joining: nodeIDs{4}}},
+		{"so is one that nobody relied on", fails(40, false), four, command{Kind: kindJoin},
+			summary{change: 4, established: nodeIDs{1, 2, 3}, joining: nodeIDs{4}}},
+		{"the old one cannot join by itself", fails(40, true), four, command{Kind: kindJoin},
+			summary{change: 3, established: nodeIDs{1, 2, 3}, failed: nodeIDs{4}}},
 		{"a node that speaks is not off", func(s *state) { s.record(4).Departure = departureOff }, four,
-			command{Kind: kindNewDaemon}, "3: 1+ 2+ 3+"},
+			command{Kind: kindNewDaemon}, unchanged},
 		{"nor is one that has joined the ring", fails(0, false), one,
 			command{Kind: kindVictimDone, Node: 4, How: api.HowMember},
-			"3: 1+ 2+ 3+"},
-		{"nobody has failed", nil, one, command{Kind: kindVictimDone, Node: 3}, "3: 1+ 2+ 3+"},
-		{"nor was fenced", nil, one, command{Kind: kindExternal, Node: 3, ExternalRing: 4}, "3: 1+ 2+ 3+"},
-		{"an earlier change is complete", young, one, command{Kind: kindComplete, ChangeSeq: 2}, "3: 1 2+ 3"},
-		{"this one is", young, one, command{Kind: kindComplete, ChangeSeq: 3}, "3: 1+ 2+ 3+"},
+			unchanged},
+		{"nobody has failed", nil, one, command{Kind: kindVictimDone, Node: 3}, unchanged},
+		{"nor was fenced", nil, one, command{Kind: kindExternal, Node: 3, ExternalRing: 4}, unchanged},
+		{"an earlier change is complete", young, one, command{Kind: kindComplete, ChangeSeq: 2},
+			summary{change: 3, joining: nodeIDs{1, 3}, established: nodeIDs{2}}},
+		{"this one is", young, one, command{Kind: kindComplete, ChangeSeq: 3}, unchanged},
 		{"a late joiner makes no victims", nil, four, command{Kind: kindJoin, StartupVictims: others},
-			"4: 1+ 2+ 3+ 4"},
+			summary{change: 4, established: nodeIDs{1, 2, 3}, joining: nodeIDs{4}}},
 		{"an early one only of unknown nodes", fresh, four, command{Kind: kindJoin, StartupVictims: others},
-			"4: 4 9 6=node 7=startup 5=off"},
+			summary{change: 4, joining: nodeIDs{4, 9}, failed: nodeIDs{6}, neverSeen: nodeIDs{7}, off: nodeIDs{5}}},
 	} {
 		s, v := newState()
 		if tc.before != nil {
 			tc.before(s)
 		}
 		s.apply(tc.from, come(come(v, 4, three), 4, four), tc.c)
-		if summary(s) != tc.want {
-			t.Errorf("%s: %s, want %s", tc.name, summary(s), tc.want)
+		if got := summaryOf(s); !reflect.DeepEqual(got, tc.want) {
+			t.Errorf("%s: %+v, want %+v", tc.name, got, tc.want)
 		}
 	}
 }

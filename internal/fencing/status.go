@@ -23,9 +23,8 @@ type reporter struct {
 
 // Info returns what fence_tool ls shows.
 func (rr *reporter) Info() api.FenceDomain {
-	mine := rr.localMember()
 	in := api.FenceDomain{
-		Joined: mine != nil, Established: mine != nil && mine.Established && rr.ready(), Wait: rr.change.phase,
+		Joined: rr.localMember() != nil, Established: rr.isEstablished() && rr.ready(), Wait: rr.change.phase,
 		Current: rr.group.usable && !rr.group.rejoining && !rr.exited, Stale: rr.group.stale,
 	}
 	in.Master = rr.change.master
@@ -35,7 +34,7 @@ func (rr *reporter) Info() api.FenceDomain {
 	if rr.change.blocked && rr.change.phase == api.PhaseFencing {
 		in.Wait = api.PhaseQuorum
 	}
-	if rr.disarmed() {
+	if rr.inMaintenance() {
 		in.ClockOffset = rr.clock.Offset()
 		in.MaintenanceUntil, in.MaintenanceBy = rr.shownEnd(rr.state.Maintenance.Until), rr.state.Maintenance.By
 	}
@@ -83,8 +82,15 @@ func (rr *reporter) nodeView(id cluster.NodeID, ring uint64) api.FenceNode {
 		n.IdleRing = rr.state.member(id).IdleRing
 	}
 	rr.addEarlyStatus(&n)
-	since, here := rr.engine.joinedRing[id], rr.engine.has(id)
-	if n.State == api.NodeOff && ring >= since && (since > r.OffRing || here && since == r.OffRing) {
+	if n.State != api.NodeOff {
+		return n
+	}
+	since := rr.engine.joinedRing[id]
+	cameBack := since > r.OffRing
+	if since == r.OffRing {
+		cameBack = rr.engine.has(id)
+	}
+	if cameBack && ring >= since {
 		// It came back, and its daemon did not: what is known is about its earlier
 		// incarnation, even if it is gone again.
 		n.Ring = since - 1
@@ -186,9 +192,9 @@ func (rr *reporter) knownNodes() []cluster.NodeID {
 
 func (rr *reporter) visibleStatus() visibleStatus {
 	return visibleStatus{
-		rr.ready(), rr.change.blocked, rr.isWatched(), rr.HasVoter(), rr.fencer.racing(), rr.change.phase,
-		rr.change.master,
-		rr.engine.processedRing, rr.Unfencing(),
+		ready: rr.ready(), blocked: rr.change.blocked, watched: rr.isWatched(), voter: rr.HasVoter(),
+		racing: rr.fencer.racing(), wait: rr.change.phase, master: rr.change.master,
+		ring: rr.engine.processedRing, unfencing: rr.Unfencing(),
 	}
 }
 
@@ -206,7 +212,8 @@ func (rr *reporter) addEarlyStatus(n *api.FenceNode) {
 
 // Unfencing returns what this node waits for before it joins the fence domain, or "" if that is not its unfencing.
 func (rr *reporter) Unfencing() string {
-	if !rr.joiner.joinWanted || !rr.cfg.Unfence || rr.joiner.unfence == unfenceDone {
+	needsUnfencing := rr.cfg.Unfence && rr.joiner.unfence != unfenceDone
+	if !rr.joiner.joinWanted || !needsUnfencing {
 		return ""
 	}
 	if rr.joiner.unfence == unfenceRunning {
@@ -218,9 +225,16 @@ func (rr *reporter) Unfencing() string {
 // MayProve reports whether this node may ask devices now: nobody is to be fenced, is reported as failed, or is
 // moving.
 func (rr *reporter) MayProve() bool {
-	return rr.cfg.Prove && rr.CheckProof() == nil && rr.localMember() != nil && len(rr.state.Victims) == 0 &&
-		!slices.ContainsFunc(rr.early.suspects, func(s *suspect) bool { return s.voter != "" || s.stalled }) &&
-		len(rr.relocations.moving) == 0
+	if !rr.cfg.Prove {
+		return false
+	}
+	if rr.CheckProof() != nil || rr.localMember() == nil {
+		return false
+	}
+	if len(rr.state.Victims) > 0 || len(rr.relocations.moving) > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(rr.early.suspects, func(s *suspect) bool { return s.voter != "" || s.stalled })
 }
 
 // NextProof returns the node that this one is to prove next, and when. The node is 0 if there is none.
@@ -269,7 +283,11 @@ func (rr *reporter) isWatched() bool {
 	if rr.configuredNode(rr.self.Node).UntrustedAgent != "" {
 		return false
 	}
-	return rr.HasVoter() || rr.cfg.Events && rr.early.heartbeatsVisible && rr.statusIsProven(rr.self.Node)
+	if rr.HasVoter() {
+		return true
+	}
+	noticesSilence := rr.cfg.Events && rr.early.heartbeatsVisible
+	return noticesSilence && rr.statusIsProven(rr.self.Node)
 }
 
 // HasVoter reports whether a voter has promised to report failures.

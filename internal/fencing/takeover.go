@@ -8,7 +8,8 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// rollCall lets the domain go on without a member whose fence daemon hangs, and is not restarted (docs/adr/0153).
+// rollCall lets the domain go on without a member whose fence daemon hangs, and is not restarted. Every change waits
+// for all members, so that daemon would otherwise hold up all fencing.
 //
 // Once a victim has waited for a while, each member sends kindPresent again and again. A member that sends nothing
 // while several of those return to their sender is marked as unresponsive. That is a change of the domain, which does
@@ -39,14 +40,15 @@ const (
 // advance sends kindPresent if it is due. An unresponsive member also sends it to end its mark.
 func (rc *rollCall) advance() {
 	mine := rc.localMember()
-	if mine == nil || len(rc.state.Victims) == 0 && !mine.Unresponsive {
+	if mine == nil || !rc.isNeeded(mine) {
 		rc.nextAt, rc.missed = time.Time{}, nil
 		return
 	}
 	if rc.nextAt.IsZero() {
 		rc.nextAt, rc.missed = rc.now.Add(presenceDelay), map[cluster.Member]int{}
 	}
-	if rc.sent.present || len(rc.state.Members) < 2 && !mine.Unresponsive {
+	nobodyToCall := len(rc.state.Members) < 2 && !mine.Unresponsive
+	if rc.sent.present || nobodyToCall {
 		return
 	}
 	if rc.now.Before(rc.nextAt) {
@@ -57,9 +59,15 @@ func (rc *rollCall) advance() {
 	rc.send(command{Kind: kindPresent, Unresponsive: rc.findUnresponsive(mine)})
 }
 
+// isNeeded reports whether a victim is waiting, or this node has a mark to end.
+func (rc *rollCall) isNeeded(mine *member) bool {
+	return len(rc.state.Victims) > 0 || mine.Unresponsive
+}
+
 // detectStall notes that this node's kindPresent has not come back by the time of the next one.
 func (rc *rollCall) detectStall() {
-	if rc.sent.present && !rc.nextAt.IsZero() && rc.now.After(rc.nextAt) {
+	overdue := !rc.nextAt.IsZero() && rc.now.After(rc.nextAt)
+	if rc.sent.present && overdue {
 		rc.stalledAt = rc.now
 	}
 }
@@ -73,7 +81,8 @@ func (rc *rollCall) findUnresponsive(mine *member) cluster.Member {
 	}
 	for _, m := range rc.state.Members {
 		daemon := cluster.Member{Node: m.Node, Instance: m.Instance}
-		if rc.missed[daemon] >= missedLimit && (!m.Unresponsive || mine.Unresponsive) {
+		worthNaming := !m.Unresponsive || mine.Unresponsive
+		if rc.missed[daemon] >= missedLimit && worthNaming {
 			rc.log(slog.LevelWarn, "fenced on %s does not answer; fencing continues without it", rc.nodeName(m.Node))
 			return daemon
 		}
@@ -105,7 +114,8 @@ func (s *state) applyPresent(self *member, c command) {
 		s.noteLostMaster([]cluster.NodeID{other.Node})
 		other.Unresponsive, changed = true, true
 	}
-	if self.Unresponsive && (named || len(s.Victims) == 0) {
+	interruptsNoMaster := named || len(s.Victims) == 0
+	if self.Unresponsive && interruptsNoMaster {
 		self.Unresponsive, changed = false, true
 	}
 	if changed {

@@ -184,7 +184,7 @@ func TestVersions_RefusalKeepsWhatIsKnown(t *testing.T) {
 func TestVersions_StepBack(t *testing.T) {
 	t.Parallel()
 	sent := inFlight{
-		savedDisarm: true, savedProofs: true, savedIdentities: true, savedRefusals: true,
+		savedMaintenance: true, savedProofs: true, savedIdentities: true, savedRefusals: true,
 		identity: true, logins: 1, proofs: 1, verdicts: 1,
 	}
 	for before, want := range map[uint8]inFlight{version: sent, nextVersion: {}} {

@@ -34,31 +34,31 @@ const (
 type kind uint8
 
 const (
-	kindNewDaemon     kind = iota + 1 // The sender has just started, so its node need not be fenced.
-	kindJoin                          // The sender joins the domain.
-	kindLeave                         // The sender leaves the domain.
-	kindStart                         // The sender has quorum for a change.
-	kindVictimDone                    // The master has finished with a victim.
-	kindAttemptFailed                 // An attempt of the master has failed.
-	kindComplete                      // The master has finished a change.
-	kindExternal                      // fence_node has fenced a victim.
-	kindOverride                      // A person has confirmed that a victim is off.
-	kindRaceInput                     // The sender's input to fence races has changed.
-	kindRaceAck                       // The sender confirms a version of the input to fence races.
-	kindStale                         // The sender cannot rejoin, so its node must be fenced.
-	kindFenceIssued                   // An agent may be switching a victim off, or no longer can.
-	kindDisarm                        // A person disarms or arms the cluster.
-	kindLeaveBusy                     // The sender leaves the domain, but services may still run on its node.
-	kindSavedDisarm                   // The sender offers the kindDisarm that an earlier daemon has saved.
-	kindLoginTurn                     // The sender wants the turn to log in, or gives it back.
-	kindLoginVerdict                  // A fence device has accepted or refused a password.
-	kindProof                         // The devices of a node have answered a check.
-	kindOfferRejoin                   // The sender is a victim, and knows of nothing against its return.
-	kindReadmit                       // The master accepts such an offer.
-	kindPresent                       // The sender's daemon is working, and perhaps another member's is not.
-	kindIdle                          // The sender's rgmanager has ended, and has stopped all services.
-	kindIdentity                      // The sender says what its machine is, or offers the identities on its disk.
-	kindClock                         // Only the stamp, which keeps the clocks together. It is new in version 5.
+	kindNewDaemon        kind = iota + 1 // The sender has just started, so its node need not be fenced.
+	kindJoin                             // The sender joins the domain.
+	kindLeave                            // The sender leaves the domain.
+	kindStart                            // The sender has quorum for a change.
+	kindVictimDone                       // The master has finished with a victim.
+	kindAttemptFailed                    // An attempt of the master has failed.
+	kindComplete                         // The master has finished a change.
+	kindExternal                         // fence_node has fenced a victim.
+	kindOverride                         // A person has confirmed that a victim is off.
+	kindRaceInput                        // The sender's input to fence races has changed.
+	kindRaceAck                          // The sender confirms a version of the input to fence races.
+	kindStale                            // The sender cannot rejoin, so its node must be fenced.
+	kindFenceIssued                      // An agent may be switching a victim off, or no longer can.
+	kindMaintenance                      // A person turns maintenance mode on or off.
+	kindLeaveBusy                        // The sender leaves the domain, but services may still run on its node.
+	kindSavedMaintenance                 // The sender offers the kindMaintenance that an earlier daemon has saved.
+	kindLoginTurn                        // The sender wants the turn to log in, or gives it back.
+	kindLoginVerdict                     // A fence device has accepted or refused a password.
+	kindProof                            // The devices of a node have answered a check.
+	kindOfferRejoin                      // The sender is a victim, and knows of nothing against its return.
+	kindReadmit                          // The master accepts such an offer.
+	kindPresent                          // The sender's daemon is working, and perhaps another member's is not.
+	kindIdle                             // The sender's rgmanager has ended, and has stopped all services.
+	kindIdentity                         // The sender says what its machine is, or offers the identities on its disk.
+	kindClock                            // Only the stamp, which keeps the clocks together. It is new in version 5.
 )
 
 // command is a message: uint8 version @0, then CBOR. The sender sets only the fields of its kind.
@@ -99,11 +99,11 @@ type command struct {
 	// RaceVersion is what kindRaceAck confirms. With 0 the command changes nothing, and serves as an echo.
 	RaceVersion uint64 `cbor:"13,keyasint,omitempty"`
 
-	// MaintenanceUntil is MaintenanceDecision.Until, in kindDisarm and kindSavedDisarm.
+	// MaintenanceUntil is MaintenanceDecision.Until, in kindMaintenance and kindSavedMaintenance.
 	MaintenanceUntil time.Time `cbor:"14,keyasint,omitzero"`
 	// MaintenanceBy is MaintenanceDecision.By, in the same two kinds.
 	MaintenanceBy string `cbor:"15,keyasint,omitempty"`
-	// DecidedAt is MaintenanceDecision.At, in kindSavedDisarm.
+	// DecidedAt is MaintenanceDecision.At, in kindSavedMaintenance.
 	DecidedAt time.Time `cbor:"16,keyasint,omitzero"`
 
 	// WantsTurn says that kindLoginTurn asks for the turn. Otherwise it gives the turn back.

@@ -95,10 +95,11 @@ func TestCommand_RoundTrip(t *testing.T) {
 			c.Node = drawID(t, "victim")
 			c.FailureID = rapid.Uint64().Draw(t, "id")
 			c.Issued = rapid.Bool().Draw(t, "on")
-		case kindDisarm:
+		case kindMaintenance:
 			c.MaintenanceUntil, c.MaintenanceBy = drawTime(t, "until"), drawText(t, "by")
-		case kindSavedDisarm:
-			c.MaintenanceUntil, c.MaintenanceBy, c.DecidedAt = drawTime(t, "until"), drawText(t, "by"), drawTime(t, "at")
+		case kindSavedMaintenance:
+			c.MaintenanceUntil, c.MaintenanceBy = drawTime(t, "until"), drawText(t, "by")
+			c.DecidedAt = drawTime(t, "at")
 		case kindLoginTurn:
 			c.WantsTurn = rapid.Bool().Draw(t, "on")
 		case kindLoginVerdict:
@@ -169,7 +170,7 @@ func drawState(t *rapid.T) *state {
 	for range few.Draw(t, "proofs") {
 		s.Proofs = append(s.Proofs, drawProof(t))
 	}
-	s.Maintenance = MaintenanceDecision{Until: drawTime(t, "disarmed"), By: drawText(t, "by"), At: drawTime(t, "at")}
+	s.Maintenance = MaintenanceDecision{Until: drawTime(t, "until"), By: drawText(t, "by"), At: drawTime(t, "at")}
 	return s
 }
 

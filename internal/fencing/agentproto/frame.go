@@ -164,13 +164,13 @@ func Password(ctx context.Context, env platform.Env, v *Values, action string) (
 			return "", usagef("Failed: %v", err)
 		}
 	}
-	switch {
-	case password == "" && script == "" && file == "":
-		return "", usagef("Failed: You have to enter password or password script")
-	case password == "":
-		return "", usagef("Failed: You have to set login password; the password script or file gave an empty one")
+	if password != "" {
+		return password, nil
 	}
-	return password, nil
+	if script == "" && file == "" {
+		return "", usagef("Failed: You have to enter password or password script")
+	}
+	return "", usagef("Failed: You have to set login password; the password script or file gave an empty one")
 }
 
 // HostPort splits an address that may carry a port of its own: HOST,
@@ -188,7 +188,9 @@ func HostPort(addr, port string) (string, string, error) {
 			}
 		}
 	}
-	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 {
+	n, err := strconv.Atoi(port)
+	inRange := n >= 1 && n <= 65535
+	if err != nil || !inRange {
 		return "", "", usagef("Failed: '%s' of address '%s' is not a TCP port: 1 to 65535", port, addr)
 	}
 	if host == "" || strings.ContainsAny(host, " \t/[]") {

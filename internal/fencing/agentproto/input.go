@@ -85,13 +85,22 @@ func FromCommandLine(options []Option, line *CommandLine) (*Values, error) {
 		if strings.HasPrefix(op, "-") {
 			return nil, usagef("Parse error: '%s' comes after '--'; options go before it", op)
 		}
-		meant, err := ParseAction(op)
-		if given, _ := ParseAction(v.Text("action")); op != "" && err == nil && meant != given && !v.Bool("help") {
+		if namesOtherAction(op, v) && !v.Bool("help") {
 			return nil, usagef("Parse error: '%s' is an action; write '-o %[1]s'", op)
 		}
 		v.Notes = append(v.Notes, fmt.Sprintf("operand '%s' is ignored", op))
 	}
 	return v, nil
+}
+
+// namesOtherAction reports whether an operand is an action, and not the one that the options give.
+func namesOtherAction(operand string, v *Values) bool {
+	meant, err := ParseAction(operand)
+	if err != nil {
+		return false
+	}
+	given, _ := ParseAction(v.Text("action"))
+	return meant != given
 }
 
 // silentlyIgnored reports whether a key is one that callers send and an agent does not need.
@@ -185,7 +194,8 @@ func (v *Values) readLine(n int, line string) error {
 	}
 	key, value, ok := strings.Cut(line, "=")
 	key, value = foldKey(strings.TrimSpace(key)), strings.TrimSpace(value)
-	if len(value) > 1 && value[0] == '"' && value[len(value)-1] == '"' {
+	quoted := strings.HasPrefix(value, `"`) && strings.HasSuffix(value, `"`)
+	if quoted && len(value) > 1 {
 		value = value[1 : len(value)-1]
 	}
 	o := find(v.options, key)
@@ -253,7 +263,11 @@ func editDistance(a, b string) int {
 				change = 0
 			}
 			d[i][j] = min(d[i-1][j]+1, d[i][j-1]+1, d[i-1][j-1]+change)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
+			if i == 1 || j == 1 {
+				continue
+			}
+			swapped := a[i-1] == b[j-2] && a[i-2] == b[j-1]
+			if swapped {
 				d[i][j] = min(d[i][j], d[i-2][j-2]+1)
 			}
 		}
@@ -273,9 +287,8 @@ func abbreviate(s string) string {
 	return s
 }
 
-// put stores a value after checking its type. A boolean that is none is
-// refused on the command line and dropped with a note on standard input, as
-// the Python agents do.
+// put stores a value after checking its type. A boolean that is neither true nor false is refused on the command line
+// (strict), and dropped with a note on standard input, as the Python agents do.
 func (v *Values) put(o *Option, value string, strict bool) error {
 	switch o.Kind {
 	case Boolean:

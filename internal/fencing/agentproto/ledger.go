@@ -20,7 +20,8 @@ import (
 )
 
 // A hypervisor may execute a request long after its client has given up. If the guest was switched on meanwhile, an
-// old "off" hits its next boot. So the agents of a machine record their power requests (docs/adr/0197).
+// old "off" hits its next boot. So the agents of a machine record their power requests, and switch no guest on while
+// an "off" may still be executed.
 
 const (
 	// DeferOn is the option by which fenced takes over the "on" of a reboot, if that has to wait.

@@ -9,7 +9,7 @@ import (
 
 const (
 	// LimitFactor is the option by which fenced gives a device that was too slow more time. It multiplies the limits
-	// that [Values.Limit] returns, and those of the password script and the name service (docs/adr/0151).
+	// that [Values.Limit] returns, and those of the password script and the name service.
 	LimitFactor = "limit_factor"
 	// maxLimitFactor keeps a limit from overflowing. Ours.
 	maxLimitFactor = 100

@@ -75,8 +75,10 @@ func (o *Option) TakesValue() bool { return o.Kind != Boolean || o.Arg != "" }
 // has reports whether key, in any case and with - for _, is one of the
 // option's names on standard input.
 func (o *Option) has(key string) bool {
-	return o.Name == key || slices.Contains(o.Aliases, key) || slices.Contains(o.Deprecated, key) ||
-		o.Long != "" && foldKey(o.Long) == key
+	if o.Long != "" && foldKey(o.Long) == key {
+		return true
+	}
+	return o.Name == key || slices.Contains(o.Aliases, key) || slices.Contains(o.Deprecated, key)
 }
 
 // foldKey folds a key: lower case, and "-" equals "_".
@@ -164,7 +166,8 @@ const maxSeconds = 86400
 // fraction and a final "s".
 func ParseSeconds(s string) (time.Duration, bool) {
 	f, err := strconv.ParseFloat(strings.TrimSuffix(strings.TrimSpace(s), "s"), 64)
-	if err != nil || !(f >= 0 && f <= maxSeconds) {
+	inRange := f >= 0 && f <= maxSeconds // It is false for NaN too.
+	if err != nil || !inRange {
 		return 0, false
 	}
 	return time.Duration(f * float64(time.Second)), true

@@ -11,7 +11,8 @@ import (
 const TicketVariable = "HAOBOX_FENCE_TICKET"
 
 // AwaitPermit must be called before each order that switches a node off, and the order must not be sent after an
-// error. If fenced has started the agent, it checks again that the node must be fenced (docs/adr/0154).
+// error. If fenced has started the agent, it checks again that the node must be fenced: reaching the device may have
+// taken so long that the node is back.
 func AwaitPermit(ctx context.Context, env platform.Env) *FaultError {
 	ticket := env.Getenv(TicketVariable)
 	if ticket == "" {

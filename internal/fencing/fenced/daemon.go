@@ -172,7 +172,8 @@ func (d *Daemon) Ack(name string) bool {
 // Vote takes what a hypervisor or another voter says about a node.
 func (d *Daemon) Vote(v fencing.Vote) {
 	d.noteGuest(v)
-	if v.Verb == api.VoteWatch || v.Verb == api.VoteMoving || v.Verb == api.VoteArrived {
+	switch v.Verb {
+	case api.VoteWatch, api.VoteMoving, api.VoteArrived:
 		d.Step(v)
 		return
 	}
@@ -191,7 +192,9 @@ func (d *Daemon) Vote(v fencing.Vote) {
 // disk has its votes. The other one gets them if the master is off, so it counts them too.
 func (d *Daemon) voteWithDisk(v fencing.Vote) {
 	conf := d.world.Conf()
-	if n := conf.NodeByID(int(v.Node)); conf.Quorumd == nil || n == nil || n.Votes <= v.Spare {
+	n := conf.NodeByID(int(v.Node))
+	neededForQuorum := n != nil && n.Votes > v.Spare
+	if conf.Quorumd == nil || !neededForQuorum {
 		d.Step(v)
 		return
 	}
@@ -226,10 +229,7 @@ func (d *Daemon) Step(ev fencing.Event) {
 	d.queue, d.stepping = d.queue[:0], false
 	if r := d.core.Revision(); r != d.revision {
 		d.revision = r
-		if ids := d.core.Domain(); ids != nil && !d.closed && !slices.Equal(ids, d.savedDomain) {
-			d.savedDomain = ids
-			d.world.Save(ids)
-		}
+		d.saveDomain()
 		d.world.Changed() // This also reports that a stopping daemon no longer knows the state.
 	}
 	if d.closed {
@@ -239,6 +239,18 @@ func (d *Daemon) Step(ev fencing.Event) {
 	d.updatePolling()
 	d.noticeLeft()
 	d.advanceProof()
+}
+
+// saveDomain keeps the domain for the next daemon of this node, if it has changed.
+func (d *Daemon) saveDomain() {
+	ids := d.core.Domain()
+	if ids == nil || d.closed {
+		return
+	}
+	if !slices.Equal(ids, d.savedDomain) {
+		d.savedDomain = ids
+		d.world.Save(ids)
+	}
 }
 
 // scheduleTick has the core called when it wants to be.
@@ -328,7 +340,7 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 				d.log(level, "fence %s dev %d.%d: %s", a.Name, e.Method, e.Device, e.Detail)
 			}
 		}
-		if !a.StatusOnly || a.Early || a.Probe || r.OK {
+		if r.OK || !checksUnseenNode(a) {
 			d.endAttempt(at, r, false)
 			return
 		}
@@ -338,6 +350,9 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 		})
 	})
 }
+
+// checksUnseenNode reports whether an attempt asks for the status of a node that was never seen in the domain.
+func checksUnseenNode(a fencing.Fence) bool { return a.StatusOnly && !a.Early && !a.Probe }
 
 // endAttempt ends an attempt.
 func (d *Daemon) endAttempt(at *attempt, r fencing.Result, canceled bool) {

@@ -35,7 +35,8 @@ func (s *SilenceDetector) Observe(count uint64) (silentReadings int) {
 	if count != s.count {
 		s.gaps = [2]int{s.gaps[1], s.readings}
 		if s.changes < 3 {
-			s.changes, s.gaps[0] = s.changes+1, s.readings
+			s.changes++
+			s.gaps[0] = s.readings
 		}
 		s.count, s.readings = count, 0
 	}

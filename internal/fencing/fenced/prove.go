@@ -18,7 +18,8 @@ const (
 	proofHoldOff = 10 * time.Second
 )
 
-// Prover is a World in which the daemon proves fencing (docs/adr/0065).
+// Prover is a World in which the daemon proves fencing: it asks the fence devices for the status of healthy nodes, so
+// that a broken device is found before it is needed.
 type Prover interface {
 	// AskStatus is Run for an agent that nobody waits for. It does no harm to the
 	// node, nor to the account at the device: it would rather not run the agent.
@@ -112,8 +113,11 @@ func (d *Daemon) stopProof() {
 
 // proveByFencing records the result of a real attempt as a proof of the node's fence devices.
 func (d *Daemon) proveByFencing(conf *config.Config, a fencing.Fence, r fencing.Result) {
+	if a.StatusOnly || a.Early {
+		return
+	}
 	_, can := d.world.(Prover)
-	if n := conf.NodeByID(int(a.Node)); can && n != nil && !a.StatusOnly && !a.Early {
+	if n := conf.NodeByID(int(a.Node)); can && n != nil {
 		d.Step(fencing.Proved{Proof: method.ProofOfFencing(conf, n, r)})
 	}
 }
@@ -136,8 +140,11 @@ func (d *Daemon) seenGuests(conf *config.Config, a fencing.Fence) (seen []method
 		seen = append(seen, named.Guest)
 	}
 	n := conf.NodeByID(int(a.Node))
+	if n == nil {
+		return seen
+	}
 	for _, s := range d.core.ProofStatuses(d.world.Now()) {
-		if n != nil && s.Name == n.Name && s.Proof != nil {
+		if s.Name == n.Name && s.Proof != nil {
 			seen = append(seen, method.SeenBy(conf, n, *s.Proof)...)
 		}
 	}

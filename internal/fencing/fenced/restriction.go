@@ -11,7 +11,7 @@ import (
 )
 
 // restriction leaves some nodes only one fence method, so that the drill of a site needs the proof that its real loss
-// would (docs/adr/0175). It can delay a fencing, and never makes one succeed. It ends by itself.
+// would. It can delay a fencing, and never makes one succeed. It ends by itself.
 type restriction struct {
 	api.FenceRestriction
 	since time.Time
@@ -29,7 +29,10 @@ func (d *Daemon) Restrict(r api.FenceRestriction) {
 
 // method returns the value of method.Options.Method for a node, which may be nil.
 func (r restriction) method(now time.Time, n *config.Node) int {
-	if n == nil || r.Methods[n.Name] == "" || now.Sub(r.since).Abs() >= api.RestrictionLease {
+	if n == nil || r.Methods[n.Name] == "" {
+		return 0
+	}
+	if now.Sub(r.since).Abs() >= api.RestrictionLease {
 		return 0
 	}
 	return 1 + slices.IndexFunc(n.Methods, func(m config.Method) bool { return m.Name == r.Methods[n.Name] })

@@ -65,7 +65,9 @@ func (d *Daemon) Terminate() {
 		return
 	}
 	d.shutdown.begun = true
-	if in := d.core.Info(); in.Joined || !in.Stale && slices.Contains(d.savedDomain, d.self.ID) {
+	in := d.core.Info()
+	hasNotLeft := !in.Stale && slices.Contains(d.savedDomain, d.self.ID)
+	if in.Joined || hasNotLeft {
 		d.endMember()
 		return
 	}
@@ -215,7 +217,10 @@ func (d *Daemon) limitLeave(waited time.Duration) {
 
 // noticeLeft notices that this node has left the domain, and ends a daemon that waits for that.
 func (d *Daemon) noticeLeft() {
-	if !d.leaving || d.closed || d.core.Info().Joined {
+	if d.closed {
+		return
+	}
+	if !d.leaving || d.core.Info().Joined {
 		return
 	}
 	d.leaving = false

@@ -1,4 +1,4 @@
-// Package fenced is the fence daemon, written once for two worlds: the machine
+// Package fenced is the fence daemon, written once for two worlds: a real host
 // (fenced/fencedhost) and virtual time (internal/sim). What simulations
 // find is therefore true of the daemon that ships.
 //
@@ -48,7 +48,7 @@ type World interface {
 	Log(level slog.Level, text string)
 	// Do hears of every action of the core, except Send and Log, before the daemon
 	// carries it out, and then of Attempted. Kill, Override, StopCheck, MaintenanceDecision, Proofs,
-	// Identities, MayLogin and Witnessed are for the world alone to carry out.
+	// Identities, Refusals, MayLogin and NodeEvent are for the world alone to carry out.
 	Do(a fencing.Action)
 	// Changed says that the daemon's Core or Status may say something new.
 	Changed()

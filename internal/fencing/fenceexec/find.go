@@ -47,7 +47,10 @@ func IsBuiltin(env platform.Env, agent string) bool {
 		return false
 	}
 	file, err := Find(env, agent)
-	return err == nil && (sameFile(file, installedProgram()) || sameFile(file, runningProgram))
+	if err != nil {
+		return false
+	}
+	return sameFile(file, installedProgram()) || sameFile(file, runningProgram)
 }
 
 func sameFile(a, b string) bool {
@@ -75,14 +78,15 @@ func search(env platform.Env, agent string, realPath func(string) string) (strin
 			continue
 		}
 		err := checkExecutable(file)
-		if err == nil && config.FenceAgentNamed(agent).Builtin && isPython(file) {
-			continue
-		}
-		if err == nil {
-			return file, nil
-		}
-		if !errors.Is(err, os.ErrNotExist) {
+		switch {
+		case errors.Is(err, os.ErrNotExist):
+			continue // It is a link to nowhere.
+		case err != nil:
 			why = err
+		case config.FenceAgentNamed(agent).Builtin && isPython(file):
+			continue
+		default:
+			return file, nil
 		}
 	}
 	if config.FenceAgentNamed(agent).Builtin && errors.Is(why, os.ErrNotExist) {

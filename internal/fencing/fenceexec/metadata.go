@@ -44,7 +44,10 @@ func cached(file string, now time.Time) (text string, found bool) {
 	entry, _ := metadataCache.Load(file)
 	c, found := entry.(cachedMetadata)
 	info, err := os.Stat(file)
-	if !found || err != nil || !os.SameFile(info, c.file) || !info.ModTime().Equal(c.file.ModTime()) {
+	if !found || err != nil {
+		return "", false
+	}
+	if !os.SameFile(info, c.file) || !info.ModTime().Equal(c.file.ModTime()) {
 		return "", false
 	}
 	return c.text, c.retryAt.IsZero() || now.Before(c.retryAt)

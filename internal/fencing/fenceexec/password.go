@@ -1,7 +1,7 @@
 //go:build linux
 
-// This file keeps checks and subscriptions from having a hypervisor's user revoked:
-// docs/adr/0059.
+// This file keeps checks and subscriptions from having a hypervisor's user revoked. RACF commonly does that at the
+// third wrong password in a row, and then nobody can be fenced.
 
 package fenceexec
 

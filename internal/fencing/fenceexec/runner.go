@@ -132,7 +132,8 @@ func (r Runner) start(ctx context.Context, s method.Start) method.Ended {
 			ev.Detail = fmt.Sprintf("exit status %d: %s", res.ExitCode, out.said.reason)
 		}
 	}
-	if res.Confined && ev.Detail != "" && ev.Exit != 0 {
+	failedWithReason := ev.Exit != 0 && ev.Detail != ""
+	if res.Confined && failedWithReason {
 		ev.Detail += " (maybe for lack of privileges: haobox-agents.service is not running)"
 	}
 	return ev

@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file asks fence agents for the status where no person has ordered it: docs/adr/0065.
+// This file asks fence agents for the status where no person has ordered it, as for a proof. That must harm neither
+// the node nor the account at the device.
 
 package fenceexec
 

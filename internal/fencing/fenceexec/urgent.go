@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file has the logins that cannot wait for a turn: docs/adr/0151.
+// This file has the logins of fencings and probes. They cannot wait for a turn, because the ring may stand still, but
+// their refusals still count against the cluster's budget for wrong passwords.
 
 package fenceexec
 
@@ -68,7 +69,9 @@ func (u *Urgent) run(ctx context.Context, r Runner, s method.Start) method.Ended
 		l = u.identify(ctx, r, s)
 	}
 	turn := api.LoginTurn{OK: true}
-	if !u.insist && (u.AnyRefused || s.Urge != api.UrgeFence) {
+	// A fencing waits for nothing while no password is known as refused.
+	mayBeWithheld := u.AnyRefused || s.Urge != api.UrgeFence
+	if mayBeWithheld && !u.insist {
 		var err error
 		turn, err = u.Budget.BeginLogin(ctx, l.LoginRequest)
 		if err != nil {
@@ -85,7 +88,8 @@ func (u *Urgent) run(ctx context.Context, r Runner, s method.Start) method.Ended
 	ev := r.start(ctx, s)
 	verdict := api.VerdictUnknown
 	// A third-party agent that fails to fence has too many other reasons.
-	if s.Urge != api.UrgeFence || PasswordID(s) == "" || s.Answered(ev) {
+	thirdPartyFences := s.Urge == api.UrgeFence && PasswordID(s) != ""
+	if !thirdPartyFences || s.Answered(ev) {
 		verdict = r.verdictOf(ctx, s, ev)
 	}
 	ctx = context.WithoutCancel(ctx)

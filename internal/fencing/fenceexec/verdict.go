@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file tells a refused password from a device that was not reached: docs/adr/0151.
+// This file tells a refused password from a device that was not reached. Only a refusal holds later logins back, so an
+// outage of the device must not be taken for one.
 
 package fenceexec
 
@@ -60,7 +61,11 @@ func (r Runner) isAway(ctx context.Context, s method.Start) bool {
 	if unknown != nil {
 		return !unknown.IsNotFound // The agent may have a source of names that Go lacks.
 	}
-	return ctx.Err() == nil && (sure || errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EHOSTUNREACH))
+	if ctx.Err() != nil {
+		return false
+	}
+	noRoute := errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EHOSTUNREACH)
+	return sure || noRoute
 }
 
 // portOf returns the port of a third-party agent's device. sure says that the agent connects to it with TCP.
@@ -79,7 +84,7 @@ func (r Runner) portOf(ctx context.Context, s method.Start) (port string, sure b
 		return options.Get("ipport"), true
 	case isSet("ssh"), isSet("secure"):
 		return "22", true
-	case usual == "80" && (isSet("ssl") || isSet("ssl_secure") || isSet("ssl_insecure")):
+	case usual == "80" && slices.ContainsFunc([]string{"ssl", "ssl_secure", "ssl_insecure"}, isSet):
 		return "443", true
 	}
 	return cmp.Or(usual, "443"), usual != ""

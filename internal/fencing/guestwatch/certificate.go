@@ -24,7 +24,8 @@ type Certificate = selfcheck.Certificate
 func InspectServer(
 	ctx context.Context, env platform.Env, address string, d *transport.Dialer, limit time.Duration,
 ) []Certificate {
-	if d.Endpoint.Scheme != transport.TLS && (d.Endpoint.Scheme != transport.TCP || d.Endpoint.IsAddress()) {
+	needsNameService := d.Endpoint.Scheme == transport.TCP && !d.Endpoint.IsAddress()
+	if d.Endpoint.Scheme != transport.TLS && !needsNameService {
 		return nil
 	}
 	d.LookUp(ctx, agentproto.AddressBook(env, limit, nil))

@@ -59,7 +59,7 @@ func (a *Account) Servers() string { return strings.Join(a.Addresses, ",") }
 // [Host.Vote]. Any goroutine may call its methods.
 type Watcher interface {
 	// CanProveOff reports whether the devices could still fence a node after it was switched off for the report
-	// of a voter. If they could not, it logs why, and the node must stay on until it is fenced (docs/adr/0060).
+	// of a voter. If they could not, it logs why, and the node must stay on until it is fenced.
 	// It returns true for a node that the devices do not fence.
 	CanProveOff(ctx context.Context, node cluster.NodeID, voter string) bool
 	// Devices returns the devices of which the watcher knows something, sorted by name, for the node's report.

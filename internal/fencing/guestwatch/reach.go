@@ -39,7 +39,10 @@ func (s Set) Reach(ctx context.Context, env platform.Env, conf *config.Config, n
 	faults := make([]error, len(uses))
 	parallel.Run(len(uses), func(i int) error {
 		for _, d := range s {
-			faults[i] = cmp.Or(faults[i], d.Reach(ctx, env, uses[i].device.Agent, uses[i].input))
+			err := d.Reach(ctx, env, uses[i].device.Agent, uses[i].input)
+			if faults[i] == nil {
+				faults[i] = err
+			}
 		}
 		return nil
 	})

@@ -12,7 +12,7 @@ import (
 )
 
 // A method that is known to control another machine is not run: it would switch a stranger off, and its success
-// would start the services beside a running node (docs/adr/0161).
+// would start the services beside a running node.
 
 // targetOf identifies the machine that a device controls. A secret counts with 16 bits, as in fencing.Fingerprint.
 func targetOf(conf *config.Config, d config.Device) api.TargetID {
@@ -36,7 +36,7 @@ func (r *Run) refusal(number int, devices []config.Device) []step {
 		switch {
 		case whole.Match == config.MatchDiffers && r.conf.CompareDevice(r.victim, d, known.Machine, r.victim) == whole:
 			o.detail = fmt.Sprintf(`%s; run "%s"`, whole.Fault, whole.Remedy)
-		case !r.opt.Running && known.CalledOff != nil && slices.Contains(known.CalledOff, targetOf(r.conf, d)):
+		case !r.opt.Running && r.hasCalledOff(d):
 			o.detail = fmt.Sprintf("fence device %s reported %s as off while it was running, "+
 				`so it cannot be trusted; correct it with "haobox fence set %[1]s --node %[2]s=PORT"`,
 				d.Name, r.victim)
@@ -48,16 +48,25 @@ func (r *Run) refusal(number int, devices []config.Device) []step {
 	return nil
 }
 
-// sortTargets returns the targets that the entries of ModeStatus discredit, and those that they clear, given that the
-// node is running.
-func sortTargets(conf *config.Config, n *config.Node, entries []fencing.DeviceResult) (off, on []api.TargetID) {
+// hasCalledOff reports whether a device has said "off" of the node while that was running.
+func (r *Run) hasCalledOff(d config.Device) bool {
+	targets := r.opt.Identity.CalledOff
+	return targets != nil && slices.Contains(targets, targetOf(r.conf, d))
+}
+
+// calledOffAndOn returns the targets that the entries of ModeStatus discredit, and those that they clear, given that
+// the node is running.
+func calledOffAndOn(conf *config.Config, n *config.Node, entries []fencing.DeviceResult) (off, on []api.TargetID) {
 	for _, e := range entries {
-		if e.Method >= len(n.Methods) || e.Code != api.CodeStatusOn && e.Code != api.CodeStatusOff {
+		hasStatus := e.Code == api.CodeStatusOn || e.Code == api.CodeStatusOff
+		if e.Method >= len(n.Methods) || !hasStatus {
 			continue
 		}
 		devices := methodNamed(n.Methods, n.Methods[e.Method].Name).Devices
 		d := devices[e.Device]
-		if agent := conf.FenceAgent(d); agent.Reserves || agent.CutsOff && agent.Builtin {
+		agent := conf.FenceAgent(d)
+		isOurCutOff := agent.CutsOff && agent.Builtin
+		if agent.Reserves || isOurCutOff {
 			continue // These have no port, and rightly say "off" of a node that is not unfenced yet.
 		}
 		allOff, someOn := true, false
@@ -68,7 +77,8 @@ func sortTargets(conf *config.Config, n *config.Node, entries []fencing.DeviceRe
 				})
 			}
 			if i == e.Device || areAlternatives(conf, d, other) {
-				allOff, someOn = allOff && said(api.CodeStatusOff), someOn || said(api.CodeStatusOn)
+				allOff = allOff && said(api.CodeStatusOff)
+				someOn = someOn || said(api.CodeStatusOn)
 			}
 		}
 		if allOff {
@@ -83,7 +93,10 @@ func sortTargets(conf *config.Config, n *config.Node, entries []fencing.DeviceRe
 // areAlternatives reports whether two devices of a method stand for hosts of which only one runs the guest at a time.
 // A number is an outlet, and a node needs each of those switched off.
 func areAlternatives(conf *config.Config, a, b config.Device) bool {
+	if conf.Agent(a) != conf.Agent(b) {
+		return false
+	}
 	plug := GuestOf(conf, a).Plug
 	sameGuest := plug == GuestOf(conf, b).Plug && strings.Trim(plug, "0123456789") != ""
-	return conf.Agent(a) == conf.Agent(b) && (sameGuest || conf.FenceAgent(a).Hypervisor != "")
+	return sameGuest || conf.FenceAgent(a).Hypervisor != ""
 }

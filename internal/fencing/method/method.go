@@ -17,7 +17,7 @@
 // it: a method for each server means that any one's word is enough, several
 // devices in one method that every server must confirm.
 //
-// Four things go beyond fenced(8), docs/adr/0009 and 0019:
+// Four things go beyond fenced(8):
 //
 // A method with several devices switches all off before it switches any on: a
 // node with a power supply on each device would otherwise never be without
@@ -172,7 +172,11 @@ func (s Start) AsksStatus() bool { return bytes.Contains(s.Stdin, []byte("\nacti
 
 // Answered reports whether the agent has done what it was asked for.
 func (s Start) Answered(ev Ended) bool {
-	return ev.Failure == ExitedItself && (ev.Exit == 0 || ev.Exit == 2 && s.AsksStatus())
+	if ev.Failure != ExitedItself {
+		return false
+	}
+	saidOff := ev.Exit == 2 && s.AsksStatus()
+	return ev.Exit == 0 || saidOff
 }
 
 // Done ends the run.
@@ -294,7 +298,7 @@ func FindNode(conf *config.Config, name string) *config.Node {
 	return nil
 }
 
-// New begins a run at a time. victim is the node's name, or what Find makes of
+// New begins a run at a time. victim is the node's name, or what FindNode makes of
 // it. The error is ErrSelf.
 func New(now time.Time, mode Mode, conf *config.Config, victim string, opt Options) (*Run, []Action, error) {
 	if opt.AgentLimit <= 0 {
@@ -305,7 +309,8 @@ func New(now time.Time, mode Mode, conf *config.Config, victim string, opt Optio
 	if n != nil {
 		r.victim = n.Name
 	}
-	if mode == ModeFence && opt.Local != "" && r.victim == opt.Local {
+	isLocal := opt.Local != "" && r.victim == opt.Local
+	if mode == ModeFence && isLocal {
 		return nil, nil, fmt.Errorf("fence %s: %w", victim, ErrSelf)
 	}
 	r.plan(n)
@@ -330,7 +335,9 @@ func Attempt(now time.Time, conf *config.Config, a fencing.Fence, opt Options) (
 // Answer is the result for the fence daemon: OK means that the node is off.
 func (d Done) Answer(a fencing.Fence) fencing.Result {
 	r := d.Result
-	r.OK = r.OK && (!a.StatusOnly || d.Off)
+	if a.StatusOnly && !d.Off {
+		r.OK = false
+	}
 	return r
 }
 
@@ -382,7 +389,7 @@ func (r *Run) plan(n *config.Node) {
 		devices := methodNamed(methods, methods[m].Name).Devices
 		devices = devices[:min(len(devices), MaxDevices)]
 		switch refusal := r.refusal(m, devices); {
-		case (r.opt.Early || r.opt.Probe) && slices.ContainsFunc(devices, r.cutsOff):
+		case r.mayBeHealthy() && slices.ContainsFunc(devices, r.cutsOff):
 			if r.mode == ModeFence && !r.opt.SwitchOn {
 				return
 			}
@@ -405,6 +412,9 @@ func (r *Run) plan(n *config.Node) {
 		}
 	}
 }
+
+// mayBeHealthy reports whether the run is about a node that the cluster has not given up, or that may have quorum too.
+func (r *Run) mayBeHealthy() bool { return r.opt.Early || r.opt.Probe }
 
 // statusSteps returns the steps that ask the devices of one method for the status.
 func (r *Run) statusSteps(m int, devices []config.Device) (g []step) {
@@ -459,8 +469,9 @@ func (r *Run) powerSteps(m int, devices []config.Device) []step {
 			o.code = api.CodeConfigArgs
 		}
 		verify := r.conf.FenceOptions(d).Verify()
+		splitsReboot := offDevices > 1 || verify || r.opt.Early
 		switch {
-		case r.reboots(d) && (offDevices > 1 || verify || r.opt.Early):
+		case r.reboots(d) && splitsReboot:
 			o.action = "off"
 			on = append(on, step{method: m, device: i, dev: d, action: "on", expect: maySucceed, code: o.code})
 		case verify && r.action(d) == "":
@@ -487,7 +498,11 @@ func (r *Run) powerSteps(m int, devices []config.Device) []step {
 // keeps its place in a run that switches off: it protects the dump.
 func (r *Run) cutsOff(d config.Device) bool {
 	agent := r.conf.FenceAgent(d)
-	return agent.CutsOff && (r.mode != ModeFence || r.opt.SwitchOn || !agent.AwaitsDump)
+	switchesOff := r.mode == ModeFence && !r.opt.SwitchOn
+	if agent.AwaitsDump && switchesOff {
+		return false
+	}
+	return agent.CutsOff
 }
 
 // asksHost reports whether a device only knows the partition of a node's z/VM system. Its "off" is a proof, but its
@@ -573,7 +588,8 @@ func agentInput(d config.Device, fd config.FenceDevice, victim, action string) [
 func passedArgs(args []config.Arg, action string) (out []config.Arg) {
 	for _, a := range args {
 		ours := a.Name == "verify" || a.Name == "agent_limit"
-		replaced := action != "" && (a.Name == "action" || a.Name == "option")
+		isAction := a.Name == "action" || a.Name == "option"
+		replaced := action != "" && isAction
 		if !ours && !replaced {
 			out = append(out, a)
 		}
@@ -588,13 +604,16 @@ func (r *Run) Step(now time.Time, ev Ended) []Action {
 	}
 	o := r.methods[r.current][r.next]
 	good := ev.Failure == ExitedItself && ev.Exit == 0
-	code := api.CodeSuccess
+	code, detail := api.CodeSuccess, ev.Detail
 	switch o.expect {
 	case mustSucceed, maySucceed:
 		if !good {
 			code = api.CodeAgent
 			if ev.Failure == CannotFork {
 				code = api.CodeFork
+			}
+			if detail == "" {
+				detail = describe(ev)
 			}
 		}
 	case mustBeOff, reportStatus:
@@ -608,10 +627,6 @@ func (r *Run) Step(now time.Time, ev Ended) []Action {
 		default:
 			code = api.CodeStatusError
 		}
-	}
-	detail := ev.Detail
-	if detail == "" && !good && o.expect != mustBeOff && o.expect != reportStatus {
-		detail = describe(ev)
 	}
 	return r.recordResult(now, o, code, detail)
 }
@@ -675,20 +690,25 @@ func (r *Run) recordResult(now time.Time, o step, code api.FenceCode, detail str
 		if code != api.CodeStatusOn && code != api.CodeStatusOff {
 			return r.failMethod(now)
 		}
-		r.allOff = r.allOff && (code == api.CodeStatusOff || r.asksHost(o.dev))
+		if code == api.CodeStatusOn && !r.asksHost(o.dev) {
+			r.allOff = false
+		}
 		if r.next == 0 {
 			r.offInMethod = 0
 		}
 		if code == api.CodeStatusOff {
 			r.offInMethod++
 		}
-		r.methodOff = r.methodOff || r.offInMethod == len(g) && r.provesOff(g)
+		if r.offInMethod == len(g) && r.provesOff(g) {
+			r.methodOff = true
+		}
 	}
 	r.next++
 	return r.proceed(now)
 }
 
-// failMethod ends a method. The proof that a member is off needs every device (docs/adr/0045).
+// failMethod ends a method. The proof that a member is off needs every device: one that has not answered might have
+// said "on".
 func (r *Run) failMethod(now time.Time) []Action {
 	if r.mode == ModeStatus && r.opt.Early {
 		return r.finish(false)
@@ -761,7 +781,7 @@ func (r *Run) builtinDefaults(now time.Time, o step) (args Secret) {
 		// "Off" decides here: a guest that may run elsewhere or have another name is not off.
 		return Secret("verify_plug=1\n")
 	}
-	if r.opt.SkipWaitOn && o.action == "" && r.reboots(o.dev) {
+	if r.skipsWaitOn(o) {
 		args = Secret("skip_wait_on=1\n")
 	}
 	if r.defersOn(o) {
@@ -773,9 +793,13 @@ func (r *Run) builtinDefaults(now time.Time, o step) (args Secret) {
 	return args
 }
 
-// defersOn reports whether a step is a reboot whose agent may leave the "on" to the run (docs/adr/0197).
+// skipsWaitOn reports whether a step is a reboot whose agent need not wait until the node is on again.
+func (r *Run) skipsWaitOn(o step) bool { return r.opt.SkipWaitOn && o.action == "" && r.reboots(o.dev) }
+
+// defersOn reports whether a step is a reboot whose agent may leave the "on" to the run. The agent does so while an
+// earlier "off" may still hit the next boot, and the services need not wait for that.
 func (r *Run) defersOn(o step) bool {
-	return r.opt.SkipWaitOn && o.action == "" && r.reboots(o.dev) && r.conf.FenceAgent(o.dev).AsksPermit()
+	return r.skipsWaitOn(o) && r.conf.FenceAgent(o.dev).AsksPermit()
 }
 
 // skipUnusable records a step that cannot be run, and fails its method.
@@ -826,7 +850,9 @@ const minHidden = 4
 func secretValues(lists ...[]config.Arg) (out []string) {
 	for _, l := range lists {
 		for _, a := range l {
-			if a.Value != "" && (config.Password("fencedevice", a.Name) || a.Secret() && len(a.Value) >= minHidden) {
+			isPassword := a.Value != "" && config.Password("fencedevice", a.Name)
+			isLongSecret := a.Secret() && len(a.Value) >= minHidden
+			if isPassword || isLongSecret {
 				out = append(out, a.Value)
 			}
 		}

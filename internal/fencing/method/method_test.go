@@ -603,7 +603,7 @@ func TestRun_Off(t *testing.T) {
 	}
 }
 
-// TestProof_EveryDeviceSaysOff stands for a sentence of docs/adr/0045.
+// TestProof_EveryDeviceSaysOff: before the token timeout, a node counts as off only if all its power devices say so.
 func TestProof_EveryDeviceSaysOff(t *testing.T) {
 	t.Parallel()
 	c := conf(t, `<fence><method name="a"><device name="d"/><device name="d"/></method><method name="b">`+

@@ -6,7 +6,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// Slow is not dead: a device that has missed a limit gets longer ones the next time (docs/adr/0151).
+// Slow is not dead: a device that has missed a limit gets longer ones the next time. With fixed limits, an overloaded
+// hypervisor could never fence.
 
 const (
 	// maxFactor is the highest factor of the limits. Ours: z/VM then gets 40 s for an answer, and a whole run of
@@ -26,12 +27,13 @@ type Patience map[string]int
 // learn takes the end of an agent that has run for the time took.
 func (p Patience) learn(s Start, ev Ended, took time.Duration) {
 	doubled := 2 * max(s.LimitFactor, 1)
+	missedLimit := ev.Failure == TimedOut || api.TooSlow(ev.Detail)
 	switch worked := s.Answered(ev); {
 	case ev.Failure != ExitedItself && ev.Failure != TimedOut:
 		return // The device was not asked, or had no chance to answer.
 	case worked && took >= slowRun:
 		return // It may have needed the longer limits.
-	case !worked && (ev.Failure == TimedOut || api.TooSlow(ev.Detail)):
+	case !worked && missedLimit:
 		p[s.Device] = min(doubled, maxFactor)
 	case took < slowRun, api.CauseConnectionRefused.In(ev.Detail):
 		delete(p, s.Device)

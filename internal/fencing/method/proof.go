@@ -35,7 +35,7 @@ func ProofOfStatus(conf *config.Config, n *config.Node, entries []fencing.Device
 		}
 	})
 	if runs {
-		p.CalledOff, p.CalledOn = sortTargets(conf, n, entries)
+		p.CalledOff, p.CalledOn = calledOffAndOn(conf, n, entries)
 	}
 	return p
 }
@@ -54,9 +54,9 @@ func ProofOfFencing(conf *config.Config, n *config.Node, r fencing.Result) api.P
 	return p
 }
 
-// proofOf makes a failure of each entry, and lets judge change it.
+// proofOf makes a failure of each entry, and lets setOutcome change it.
 func proofOf(conf *config.Config, n *config.Node, entries []fencing.DeviceResult,
-	judge func(fencing.DeviceResult, *api.DeviceAnswer)) api.Proof {
+	setOutcome func(fencing.DeviceResult, *api.DeviceAnswer)) api.Proof {
 	p := api.Proof{Node: cluster.NodeID(n.ID), Sum: fencing.Fingerprint(conf, n)}
 	for _, e := range entries {
 		if e.Method >= len(n.Methods) {
@@ -71,7 +71,7 @@ func proofOf(conf *config.Config, n *config.Node, entries []fencing.DeviceResult
 				a.Outcome, a.Detail = api.OutcomeUnknown, "fence_kdump has no status"
 			}
 		}
-		judge(e, &a)
+		setOutcome(e, &a)
 		p.Answers = append(p.Answers, a)
 	}
 	return p

@@ -10,7 +10,7 @@ import (
 )
 
 // z/VM calls a guest "not active" also if there is no such guest, and only its directory manager can tell the two
-// apart. That may take minutes, so the caller of an agent passes on what it knows already (docs/adr/0122).
+// apart. That may take minutes, so the caller of an agent passes on what it knows already.
 
 // Guest is a machine as a fence device calls it.
 type Guest struct{ Device, Plug string }

@@ -8,22 +8,29 @@ import (
 )
 
 // A third-party agent may say "off" of a guest that is suspended or runs on another host. So its answer shortens no
-// wait, unless the administrator opts in (docs/adr/0139).
+// wait, unless the administrator opts in.
 
 // IsBuiltin reports whether this program is what runs for an agent of cluster.conf. If it is nil, the name decides.
 type IsBuiltin func(agent string) bool
 
 // distrusts reports whether a step must not decide anything about a node that may be healthy.
 func (r *Run) distrusts(o step) bool {
+	optedIn := r.opt.TrustAll || r.conf.FenceDaemon.TrustAllAgents
+	if !r.mayBeHealthy() || optedIn {
+		return false
+	}
 	fd := r.conf.FenceDevice(o.dev.Name)
-	if !r.opt.Early && !r.opt.Probe || r.opt.TrustAll || r.conf.FenceDaemon.TrustAllAgents || fd == nil {
+	if fd == nil {
 		return false
 	}
 	agent := config.FenceAgentNamed(fd.Agent)
 	if agent.AwaitsDump { // It neither switches off nor tells a status.
 		return false
 	}
-	return !agent.Builtin || r.opt.IsBuiltin != nil && !r.opt.IsBuiltin(fd.Agent)
+	if !agent.Builtin {
+		return true
+	}
+	return r.opt.IsBuiltin != nil && !r.opt.IsBuiltin(fd.Agent)
 }
 
 // provesOff reports whether the node counts as off if all steps of a method say so.

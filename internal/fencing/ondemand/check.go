@@ -167,7 +167,10 @@ func (c *Checker) isMember(ctx context.Context, n *config.Node) bool {
 
 // record gives fenced the proof for a node.
 func (c *Checker) record(ctx context.Context, p api.Proof) {
-	if c.opt.NoRecord || c.recordErr != nil || len(p.Answers) == 0 {
+	if c.opt.NoRecord || len(p.Answers) == 0 {
+		return
+	}
+	if c.recordErr != nil {
 		return
 	}
 	p.Authoritative = c.opt.Insist

@@ -25,7 +25,11 @@ func Dependents(fs platform.FS) (found []string) {
 	mounts, _ := fs.ReadFile("/proc/mounts")
 	for line := range strings.Lines(string(mounts)) {
 		f := strings.Fields(line) // device, folder, type, options: fstab(5)
-		if len(f) < 4 || f[2] != "gfs" && f[2] != "gfs2" || strings.Contains(f[3], "lockproto=lock_nolock") {
+		if len(f) < 4 {
+			continue
+		}
+		isGFS := f[2] == "gfs" || f[2] == "gfs2"
+		if !isGFS || strings.Contains(f[3], "lockproto=lock_nolock") {
 			continue
 		}
 		found = append(found, fmt.Sprintf("%s file system mounted from %s on %s", f[2], f[0], f[1]))

@@ -24,8 +24,13 @@ type SavedIdentities struct {
 func LoadIdentities(files platform.FS, cluster string) fencing.Identities {
 	var saved SavedIdentities
 	text, err := files.ReadFile(IdentityFile)
-	if err != nil || json.Unmarshal(text, &saved) != nil || saved.Cluster != cluster ||
-		saved.Machine != machineid.Read(files).Name() {
+	if err != nil {
+		return nil
+	}
+	if err := json.Unmarshal(text, &saved); err != nil {
+		return nil
+	}
+	if saved.Cluster != cluster || saved.Machine != machineid.Read(files).Name() {
 		return nil
 	}
 	return saved.Nodes

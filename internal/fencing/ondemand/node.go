@@ -32,7 +32,7 @@ var ErrNoEngine = errors.New("cannot connect to cman")
 
 // NodeRequest asks to fence a node, to unfence it, or for its status.
 type NodeRequest struct {
-	// Node is a name as [method.Find] takes it. "" stands for this node.
+	// Node is a name as [method.FindNode] takes it. "" stands for this node.
 	Node string
 	// Mode says what to do. The zero value fences.
 	Mode method.Mode
@@ -59,18 +59,21 @@ type NodeResult struct {
 
 // Summary returns the result in the words of fence_node: "fence CNODE1 success".
 func (r NodeResult) Summary() string {
-	text, status := "failed", r.Run.Mode() == method.ModeStatus
+	var text string
+	status := r.Run.Mode() == method.ModeStatus
 	switch {
 	case r.Undefined:
 		text = "undefined"
-	case r.Result.OK && status && r.Off:
-		text = "success off"
-	case r.Result.OK && status:
-		text = "success on"
-	case r.Result.OK:
-		text = "success"
-	case status:
+	case !r.Result.OK && status:
 		text = "failed -1"
+	case !r.Result.OK:
+		text = "failed"
+	case !status:
+		text = "success"
+	case r.Off:
+		text = "success off"
+	default:
+		text = "success on"
 	}
 	return r.Run.Mode().String() + " " + r.Node + " " + text
 }
@@ -141,7 +144,8 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 		proof := api.ProofRequest{Proof: method.ProofOfFencing(conf, victim, r.Result)}
 		_ = fencedClient(env).SubmitProof(ctx, proof) // Without fenced, nobody keeps proofs.
 	}
-	if !req.SwitchOn && (!r.Undefined || req.Mode == method.ModeFence) {
+	worthLogging := !r.Undefined || req.Mode == method.ModeFence
+	if worthLogging && !req.SwitchOn {
 		env.Log.With(platform.AppletKey, "fence_node").Error(r.Summary())
 	}
 	return r, nil
