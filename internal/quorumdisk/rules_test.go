@@ -289,11 +289,21 @@ func TestRules_Bid(t *testing.T) {
 	}
 }
 
-// describeOwn says what a core is, what its next block tells the others, and what it has told the cluster.
-func describeOwn(c *Core) string {
-	says := map[Message]string{MessageNone: "nothing", MessageBid: "bid", MessageAck: "ack"}[c.own.Message]
-	return fmt.Sprintf("%s, %s %d, #%d, master %d, %s",
-		c.own.State, says, c.own.Argument, c.own.Sequence, c.election.master, polls(c))
+// stance is what a core is, what its next block tells the others, and what it has told the cluster.
+type stance struct {
+	state    State
+	message  Message
+	argument uint32
+	sequence uint16
+	master   int
+	poll     pollResult
+}
+
+func stanceOf(c *Core) stance {
+	return stance{
+		state: c.own.State, message: c.own.Message, argument: c.own.Argument, sequence: c.own.Sequence,
+		master: c.election.master, poll: polls(c),
+	}
 }
 
 func TestRules_Election(t *testing.T) {
@@ -307,35 +317,37 @@ func TestRules_Election(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		changes all
-		want    string
+		want    stance
 	}{
-		{"there is a master", nil, "Running, nothing 0, #0, master 1, -"},
-		{"the election is over", all{acks}, "Running, nothing 0, #1, master 1, -"},
-		{"the bid is gone", all{oneRuns, acks}, "Running, nothing 0, #0, master 0, -"},
-		{"a bid", all{oneBids, func(c *Core) { c.peers[1].misses = 4 }}, "Running, ack 1, #7, master 0, -"},
+		{"there is a master", nil, stance{state: StateRunning, master: 1, poll: noPoll}},
+		{"the election is over", all{acks}, stance{state: StateRunning, sequence: 1, master: 1, poll: noPoll}},
+		{"the bid is gone", all{oneRuns, acks}, stance{state: StateRunning, poll: noPoll}},
+		{"a bid", all{oneBids, func(c *Core) { c.peers[1].misses = 4 }},
+			stance{state: StateRunning, message: MessageAck, argument: 1, sequence: 7, poll: noPoll}},
 		{"of a silent node", all{oneBids, func(c *Core) { c.peers[1].misses = 5 }},
-			"Running, nothing 0, #0, master 0, -"},
+			stance{state: StateRunning, poll: noPoll}},
 		{"of one that is not up",
 			all{oneBids, func(c *Core) { c.peers[1].state, c.election.cyclesUntilBid = StateNone, 1 }},
-			"Running, nothing 0, #0, master 0, -"},
+			stance{state: StateRunning, poll: noPoll}},
 		{"a low score accepts none", all{oneBids, func(c *Core) { c.own.State = StateNone }},
-			"None, nothing 0, #0, master 0, -"},
-		{"the lowest node bids", all{alone}, "Running, bid 0, #1, master 0, -"},
+			stance{state: StateNone, poll: noPoll}},
+		{"the lowest node bids", all{alone},
+			stance{state: StateRunning, message: MessageBid, sequence: 1, poll: noPoll}},
 		{"it gives way to a lower one",
 			all{oneBids, func(c *Core) { c.peers[1].state, c.own.Message = StateExiting, MessageBid }},
-			"Running, ack 1, #7, master 0, -"},
-		{"a second master", all{master}, "Running, nothing 0, #1, master 1, n"},
+			stance{state: StateRunning, message: MessageAck, argument: 1, sequence: 7, poll: noPoll}},
+		{"a second master", all{master}, stance{state: StateRunning, sequence: 1, master: 1, poll: voteDenied}},
 		{"a master without its disk",
 			all{alone, master, func(c *Core) { c.io.lastGoodReadAt -= c.cfg.evictionTimeout() }},
-			"Running, nothing 0, #1, master 0, n"},
+			stance{state: StateRunning, sequence: 1, poll: voteDenied}},
 	} {
 		c := voter()
 		for _, change := range tc.changes {
 			change(c)
 		}
 		c.elect()
-		if describeOwn(c) != tc.want {
-			t.Errorf("%s: %s, want %s", tc.name, describeOwn(c), tc.want)
+		if got := stanceOf(c); got != tc.want {
+			t.Errorf("%s: %+v, want %+v", tc.name, got, tc.want)
 		}
 	}
 }
@@ -345,8 +357,9 @@ func TestRules_LowScore(t *testing.T) {
 	c := voter()
 	c.score, c.cfg.Reboot, c.own.Message = 0, false, MessageBid
 	c.checkScore()
-	if describeOwn(c) != "None, nothing 0, #1, master 1, n" {
-		t.Error(describeOwn(c))
+	want := stance{state: StateNone, sequence: 1, master: 1, poll: voteDenied}
+	if got := stanceOf(c); got != want {
+		t.Errorf("%+v, want %+v", got, want)
 	}
 }
 
