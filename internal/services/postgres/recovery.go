@@ -124,20 +124,33 @@ var recoverySettings = sync.OnceValue(func() *regexp.Regexp {
 
 // finish makes the recovered folder that of a standby. present returns one of settingsFiles as it is now, or "".
 func (r *recovery) finish(present func(name string) string) error {
-	var err error
+	settingsErr := r.replaceSettings(present)
+	// Even after a failure, the recovered data must not start as a primary.
+	markErr := r.dir.markStandby()
+	return cmp.Or(settingsErr, markErr)
+}
+
+// replaceSettings writes settingsFiles, and then removes what only the recovery has needed. restoredSettings must
+// stay after a failed write, because it is the only copy of the backup's own settings.
+func (r *recovery) replaceSettings(present func(name string) string) error {
 	for _, name := range settingsFiles {
 		text := present(name)
 		if text == "" && name == autoConf {
 			text = recoverySettings().ReplaceAllString(r.dir.readData(restoredSettings), "")
 		}
-		if text != "" {
-			err = cmp.Or(err, r.dir.writeData(name, text))
+		if text == "" {
+			continue
+		}
+		if err := r.dir.writeData(name, text); err != nil {
+			return err
 		}
 	}
 	for _, name := range []string{restoredSettings, "recovery.signal", "postmaster.opts"} {
-		err = cmp.Or(err, r.dir.writeData(name, ""))
+		if err := r.dir.writeData(name, ""); err != nil {
+			return err
+		}
 	}
-	return cmp.Or(err, r.dir.markStandby())
+	return nil
 }
 
 // settings returns those of the server. It loads no libraries and runs no subscription, which could act on the world,
@@ -177,12 +190,7 @@ func (r *recovery) start(ctx context.Context, signal, settings string) error {
 	if err := r.dir.makeFolder(private); err != nil {
 		return err
 	}
-	err := r.asOwner(func() error {
-		return cmp.Or(os.Chmod(r.call.Env.FS.Path(r.data), 0o700), r.procs.list().RemoveStaleLocks(),
-			r.call.Env.FS.WriteFile(private+"/postgresql.conf", []byte(settings), 0o600),
-			r.call.Env.FS.WriteFile(private+"/pg_hba.conf", []byte("local all all peer\n"), 0o600))
-	})
-	if err = cmp.Or(err, r.dir.writeData("standby.signal", ""), r.dir.writeData(signal, "\n")); err != nil {
+	if err := r.prepareStart(private, signal, settings); err != nil {
 		return fmt.Errorf("prepare the recovery in %s: %w", r.data, err)
 	}
 	r.call.Warn(serverLog{r.action}.forget())
@@ -198,6 +206,29 @@ func (r *recovery) start(ctx context.Context, signal, settings string) error {
 	r.poll(context.WithoutCancel(ctx), agents.QueryLimit, gone) // so that stop finds the server
 	r.poll(ctx, time.Second, func() bool { r.main = r.procs.postmaster(); return r.main != 0 })
 	return nil
+}
+
+// prepareStart writes the server's settings into the folder private, and replaces standby.signal with signal.
+func (r *recovery) prepareStart(private, signal, settings string) error {
+	err := r.asOwner(func() error {
+		if err := os.Chmod(r.call.Env.FS.Path(r.data), 0o700); err != nil {
+			return err
+		}
+		if err := r.procs.list().RemoveStaleLocks(); err != nil {
+			return err
+		}
+		if err := r.call.Env.FS.WriteFile(private+"/postgresql.conf", []byte(settings), 0o600); err != nil {
+			return err
+		}
+		return r.call.Env.FS.WriteFile(private+"/pg_hba.conf", []byte("local all all peer\n"), 0o600)
+	})
+	if err != nil {
+		return err
+	}
+	if err := r.dir.writeData("standby.signal", ""); err != nil {
+		return err
+	}
+	return r.dir.writeData(signal, "\n")
 }
 
 var segmentInTitle = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[0-9A-F]{24}`) })

@@ -258,16 +258,16 @@ func (r *Restore) Recover(ctx context.Context, q RestoreRequest) error {
 	if err := cmp.Or(r.Abandon(ctx), b.dir.makeFolder(r.folder())); err != nil {
 		return fmt.Errorf("create %s: %w", r.folder(), err)
 	}
-	var err error
 	if q.Folder == "" {
 		b.call.Noticef("restoring a backup to %s", b.data)
-		err = cmp.Or(b.asOwner(func() error { return b.call.Env.FS.MkdirAll(b.data, 0o700) }),
-			b.restore(ctx, q.Command, "%t", shell.Quote(q.Target.Value)))
+		if err := b.asOwner(func() error { return b.call.Env.FS.MkdirAll(b.data, 0o700) }); err != nil {
+			return err
+		}
+		if err := b.restore(ctx, q.Command, "%t", shell.Quote(q.Target.Value)); err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		err = r.recover(ctx)
-	}
-	if err != nil {
+	if err := r.recover(ctx); err != nil {
 		return err
 	}
 	r.state.Time = b.call.Env.Clock.Now()

@@ -1,0 +1,81 @@
+package postgres
+
+import (
+	"io/fs"
+	"syscall"
+	"testing"
+
+	"github.com/haobox/haobox/platform"
+)
+
+const fakeBackup = "/db/backup"
+
+func (f *fakeCopy) recovery() *recovery {
+	live := f.parts("status")
+	return newRecovery(live.sql, fakeBackup, live.action)
+}
+
+func TestRecovery_KeepsTheSavedSettingsAfterAFailedWrite(t *testing.T) {
+	t.Parallel()
+	withFakeCopy(t, func(f *fakeCopy) {
+		const saved = "work_mem = '1GB'\n"
+		f.put(fakeBackup+"/"+restoredSettings, saved)
+		f.on("write " + fakeBackup + "/" + autoConf).fail(broken)
+		if err := f.recovery().finish(func(string) string { return "" }); err == nil {
+			f.t.Error("the failed write is not reported")
+		}
+		if got := f.get(fakeBackup + "/" + restoredSettings); got != saved {
+			f.t.Errorf("the saved settings are %q, want %q", got, saved)
+		}
+		if !f.has(fakeBackup + "/standby.signal") {
+			f.t.Error("the recovered data could start as a primary")
+		}
+	})
+}
+
+func TestRecovery_LeavesAStandbyMarkedIfItCannotStart(t *testing.T) {
+	t.Parallel()
+	withFakeCopy(t, func(f *fakeCopy) {
+		f.put(fakeBackup+"/standby.signal", "")
+		f.on("/recovery/private/postgresql.conf").fail(broken)
+		if err := f.recovery().start(f.ctx, "recovery.signal", ""); err == nil {
+			f.t.Error("the failed write is not reported")
+		}
+		if !f.has(fakeBackup + "/standby.signal") {
+			f.t.Error("standby.signal is gone")
+		}
+	})
+}
+
+// noFolderFS cannot create one folder.
+type noFolderFS struct {
+	platform.FS
+	name string
+}
+
+func (s noFolderFS) MkdirAll(name string, mode fs.FileMode) error {
+	if name == s.name {
+		return syscall.ENOSPC
+	}
+	return s.FS.MkdirAll(name, mode)
+}
+
+func TestRestore_RunsNoCommandWithoutItsFolder(t *testing.T) {
+	t.Parallel()
+	withFakeCopy(t, func(f *fakeCopy) {
+		env := f.env.Env
+		env.FS = noFolderFS{env.FS, fakeData + ".restore/data"}
+		r, err := NewRestore(env, f.machine(), "db", f.params,
+			RestoreRecord{State: &RestoreState{}, Save: func() error { return nil }, Say: func(string) {}})
+		if err != nil {
+			f.t.Fatal(err)
+		}
+		f.watch("HAOBOX_COMMAND", "restore")
+		if err := r.Recover(f.ctx, RestoreRequest{Command: "true"}); err == nil {
+			f.t.Error("the missing folder is not reported")
+		}
+		if got := f.happened(); got != "" {
+			f.t.Errorf("got %q, want no event", got)
+		}
+	})
+}
