@@ -1,4 +1,4 @@
-// This file has what all parts of the agent share: the call, the folders of the copy, and the user of its server.
+// This file has what all parts of the agent share: the call, the folders of the instance, and the user of its server.
 
 package postgres
 
@@ -16,7 +16,7 @@ import (
 	"github.com/haobox/haobox/platform/nss"
 )
 
-// action is one action of the agent on one copy of the database. Every part embeds it. It does not change after
+// action is one action of the agent on one instance of the database. Every part embeds it. It does not change after
 // newAction, so work that goes on in the background can share it, or takes one of its own with detached.
 type action struct {
 	call *agents.Call
@@ -54,7 +54,7 @@ func (a *action) detached() *action {
 	return &own
 }
 
-// meta returns a field of resource.Copy.
+// meta returns a field of resource.Instance.
 func (a *action) meta(name string) string {
 	if a.call.Dialect == agents.InProcess {
 		return a.call.Param(resource.MetaPrefix + name)
@@ -137,6 +137,9 @@ func (a *action) waitingFor(node string) string {
 
 // rebuildAsked reports whether an administrator has asked to replace the data, whatever they are.
 func (a *action) rebuildAsked() bool { return a.meta("rebuild") == "true" }
+
+// mayRebuild reports whether the data may be replaced, because the resource allows that or an administrator has asked.
+func (a *action) mayRebuild() bool { return a.call.Bool("rebuild") || a.rebuildAsked() }
 
 // refuse returns the error for data that only an administrator may discard.
 func (a *action) refuse(format string, args ...any) error {

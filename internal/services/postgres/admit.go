@@ -201,9 +201,11 @@ func (na nodeAccess) serviceSources(nodes []source) (all []netip.Addr) {
 			return
 		}
 		network, _ := netip.ParsePrefix(e.Get("address")) // Without a length, it gets that of the node's network.
-		if slices.ContainsFunc(nodes, func(s source) bool {
-			return a.Is6() && s.address.Is6() && !s.address.IsLoopback() || network.Contains(s.address)
-		}) {
+		mayReach := func(s source) bool {
+			overIPv6 := a.Is6() && s.address.Is6() && !s.address.IsLoopback()
+			return overIPv6 || network.Contains(s.address)
+		}
+		if slices.ContainsFunc(nodes, mayReach) {
 			all = append(all, a)
 		}
 	})

@@ -34,8 +34,8 @@ type Server struct {
 	verifier string // of the password of Login
 }
 
-// takeUser makes the user with an ID that of the server.
-func (s *Server) takeUser(ctx context.Context, uid string) error {
+// setUser records that the server runs as the user with an ID.
+func (s *Server) setUser(ctx context.Context, uid string) error {
 	c := s.own.call
 	if !s.own.m.IsRoot {
 		return nil
@@ -70,7 +70,7 @@ func FindServer(ctx context.Context, env platform.Env, m agents.Machine, data st
 	}
 	s.Unit = unitOf(ctx, c, main)
 	uid, _, _ := strings.Cut(c.ProcStatus(main, "Uid"), " ")
-	if err := s.takeUser(ctx, uid); err != nil {
+	if err := s.setUser(ctx, uid); err != nil {
 		return nil, fmt.Errorf("find the user of the server in %s: %w", data, err)
 	}
 	ctx, cancel := platform.WithLimit(ctx, answerLimit)
@@ -102,7 +102,8 @@ func FindServer(ctx context.Context, env platform.Env, m agents.Machine, data st
 func unitOf(ctx context.Context, c *agents.Call, main int) string {
 	group := agents.SystemService.FindString(c.ReadText(agents.ProcFile(main, "cgroup")))
 	unit := path.Base(group)
-	if group == "" || strings.HasPrefix(unit, "haobox") || unit == "rc-local.service" {
+	notItsOwn := strings.HasPrefix(unit, "haobox") || unit == "rc-local.service"
+	if group == "" || notItsOwn {
 		return ""
 	}
 	o, err := c.Run(ctx, c.Command(systemd.Program, "show", "--property=MainPID", "--", unit))
@@ -114,7 +115,10 @@ func unitOf(ctx context.Context, c *agents.Call, main int) string {
 	}
 	for _, p := range agents.Processes(c) {
 		inUnit := agents.SystemService.FindString(c.ReadText(agents.ProcFile(p.PID, "cgroup"))) == group
-		if inUnit && p.PID != main && c.ProcStatus(p.PID, "PPid") != strconv.Itoa(main) {
+		if !inUnit || p.PID == main {
+			continue
+		}
+		if c.ProcStatus(p.PID, "PPid") != strconv.Itoa(main) {
 			return ""
 		}
 	}
@@ -178,7 +182,7 @@ func LoginParams(r *resource.Resource) (params []agents.Param) {
 	return params
 }
 
-// openInstance returns a copy for a command of an administrator. The caller must close its session.
+// openInstance returns an instance for a command of an administrator. The caller must close its session.
 func openInstance(env platform.Env, m agents.Machine, name string, params []agents.Param) (instance, error) {
 	c, err := Agent(m).NewCallFor(env, "status", 0, name, params)
 	if err != nil {

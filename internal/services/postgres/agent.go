@@ -19,12 +19,12 @@ const (
 	answerLimit = 25 * time.Second
 )
 
-// Agent runs one copy of a PostgreSQL database with streaming replication (docs/adr/0102). It always
+// Agent runs one instance of a PostgreSQL database with streaming replication. It always
 // starts as a standby. All actions run in rgmanager's process, and keep a session with the server.
 func Agent(m agents.Machine) *agents.Agent {
 	var idle sync.Map // the *sessionState of each resource on which no action is running
 	var watches sync.Map
-	take := func(key string) *sessionState {
+	takeIdle := func(key string) *sessionState {
 		kept, _ := idle.LoadAndDelete(key)
 		cache, _ := kept.(*sessionState)
 		return cmp.Or(cache, &sessionState{})
@@ -42,11 +42,11 @@ func Agent(m agents.Machine) *agents.Agent {
 			key := c.Env.FS.Path(sql.run) + "\n" + sql.data
 			watched, _ := watches.LoadOrStore(key, sql.watch)
 			sql.watch, _ = watched.(*livenessState)
-			sql.cache = take(key)
+			sql.cache = takeIdle(key)
 			defer func() {
 				sql.closeSpare()
 				if sql.isOpen() {
-					sql.watchShutdown(func() { session{cache: take(key)}.close() })
+					sql.watchShutdown(func() { session{cache: takeIdle(key)}.close() })
 				}
 				if _, other := idle.LoadOrStore(key, sql.cache); other {
 					sql.close()

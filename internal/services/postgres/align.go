@@ -1,9 +1,8 @@
-// This file decides what becomes of the data of a copy that is to follow a primary.
+// This file decides what becomes of the data of an instance that is to follow a primary.
 
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,18 +86,21 @@ func (sb standby) reconcile(ctx context.Context, to *upstream, own walExtent) er
 		}
 	}
 	heading := sb.wal.ownHistory()
+	headsForPrimary := slices.Contains(to.history, heading[len(heading)-1])
+	promotedIndependently := ambiguous || min(fork, own.end) > to.end
+	canCatchUp := contained && headsForPrimary
 	switch {
 	case !same:
 		return needsRebuild("its WAL differs from that of %s on the same timeline", to.node)
-	case !contained && (ambiguous || min(fork, own.end) > to.end):
+	case !contained && promotedIndependently:
 		return needsRebuild("it was promoted independently of %s, to a timeline with the same number", to.node)
-	case !complete && contained && slices.Contains(to.history, heading[len(heading)-1]):
+	case !complete && canCatchUp:
 		return sb.catchUp(ctx, to, own.end)
 	case !complete:
 		return needsRebuild("it needs WAL from %v on, which %s no longer has", min(fork, own.end), to.node)
 	case !contained:
 		return sb.rewind(ctx, to, own.end, fork)
-	case !slices.Contains(to.history, heading[len(heading)-1]):
+	case !headsForPrimary:
 		// A standby always heads for the newest timeline that it knows, even if it has no WAL of that timeline yet.
 		return needsRebuild("it has begun to follow a timeline that %s does not have", to.node)
 	}
@@ -120,8 +122,12 @@ func (sb standby) checkAbandoned(to *upstream, own walExtent) error {
 // only there.
 func (sb standby) replayOwn(ctx context.Context, end lsn) error {
 	control, err := sb.dir.control(ctx)
-	if err != nil || sb.procs.postmaster() == 0 && control["Database cluster state"] == "shut down" {
+	if err != nil {
 		return err
+	}
+	state := control["Database cluster state"]
+	if sb.procs.postmaster() == 0 && state == "shut down" {
+		return nil
 	}
 	if err := sb.server.replicate(ctx, ""); err != nil {
 		return err
@@ -133,16 +139,18 @@ func (sb standby) replayOwn(ctx context.Context, end lsn) error {
 		if err == nil && !done {
 			_, err = sb.replay.unblock(ctx)
 		}
-		return done || errors.Is(err, errTarget) || errors.Is(err, errDelay)
+		return done || isHeldBySetting(err)
 	})
+	recoversWithoutLogins := errors.Is(err, errNotReady) && state == "in archive recovery"
 	switch {
 	case done:
 		return nil
-	case errors.Is(err, errTarget), errors.Is(err, errDelay):
-		return cmp.Or(sb.server.stopTemporarily(ctx),
-			retryLater("restarting the server in %s because %v", sb.data, err))
-	case errors.Is(err, errNotReady) && control["Database cluster state"] == "in archive recovery" &&
-		progress.quiet() > idleLimit:
+	case isHeldBySetting(err):
+		if err := sb.server.stopTemporarily(ctx); err != nil {
+			return err
+		}
+		return retryLater("restarting the server in %s because %v", sb.data, err)
+	case recoversWithoutLogins && progress.quiet() > idleLimit:
 		return nil // some servers need more WAL before they take connections
 	}
 	return retryLater("the server in %s is still replaying its own WAL", sb.data)

@@ -1,4 +1,4 @@
-// This file keeps the WAL archive whole across promotions, and reports what is wrong with it (docs/adr/0107).
+// This file keeps the WAL archive whole across promotions, and reports what is wrong with it.
 
 package postgres
 
@@ -142,7 +142,7 @@ type archiveWatch struct {
 // archiveWatches has the *archiveWatch of each resource.
 var archiveWatches sync.Map
 
-// archive keeps the WAL archive complete across promotions. Each copy records how far the primary has archived and
+// archive keeps the WAL archive complete across promotions. Each instance records how far the primary has archived and
 // keeps the WAL from there on, so that a new primary can archive what the old one has left. Its state between actions
 // is in archiveWatch and in the files archivedFile and gapFile.
 type archive struct {
@@ -224,9 +224,7 @@ func (ar archive) check(ctx context.Context, w *archiveWatch) error {
 	case err != nil:
 		return err
 	case row[1] == "off":
-		_, err = ar.sql.query(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "+
-			"WHERE slot_name = '"+archiveSlot+"'")
-		return cmp.Or(err, ar.dir.writeData(archivedFile, ""), ar.dir.writeData(gapFile, ""))
+		return ar.forgetArchive(ctx)
 	case row[0] == "t":
 		return ar.copyArchiveState(ctx)
 	}
@@ -239,7 +237,8 @@ func (ar archive) check(ctx context.Context, w *archiveWatch) error {
 	if failed != "" {
 		err = ar.unblockArchiver(ctx, w, failed, s.now.primary)
 	}
-	err = cmp.Or(err, ar.recheckGap(ctx))
+	gapErr := ar.recheckGap(ctx) // The gap does not depend on the archiver.
+	err = cmp.Or(err, gapErr)
 	w.reconciled = server
 	_, unknown = ar.evaluateArchiver(ctx, w, server)
 	if ar.call.Env.Clock.Now().Sub(w.asked) < timelineInterval {
@@ -250,25 +249,42 @@ func (ar archive) check(ctx context.Context, w *archiveWatch) error {
 	if ar.procs.postmaster() != server {
 		return nil
 	}
-	return cmp.Or(err, unknown, ar.saveArchived(ctx, s.now))
+	saveErr := ar.saveArchived(ctx, s.now) // What was found out holds, even if another step has failed.
+	return cmp.Or(err, unknown, saveErr)
 }
 
-// copyArchiveState makes a standby learn how far its primary has archived.
+// forgetArchive removes the slot and the records of a server that no longer archives. Each step is tried, because
+// no check of the archive follows once the slot is gone.
+func (ar archive) forgetArchive(ctx context.Context) error {
+	_, slotErr := ar.sql.query(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "+
+		"WHERE slot_name = '"+archiveSlot+"'")
+	archivedErr := ar.dir.writeData(archivedFile, "")
+	gapErr := ar.dir.writeData(gapFile, "")
+	return cmp.Or(slotErr, archivedErr, gapErr)
+}
+
+// copyArchiveState makes a standby learn how far its primary has archived. While that is not known, it keeps all WAL.
 func (ar archive) copyArchiveState(ctx context.Context) error {
 	server, node := ar.procs.postmaster(), ar.meta("primary")
 	const streaming = "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"
 	if streams, err := ar.sql.isTrue(ctx, streaming); !streams || node == "" {
-		return cmp.Or(err, ar.keepWAL(ctx, 0))
+		keepErr := ar.keepWAL(ctx, 0)
+		return cmp.Or(err, keepErr)
 	}
 	asking, cancel := platform.WithLimit(ctx, connectLimit)
 	defer cancel()
 	row, err := ar.remote.query(asking, &upstream{node: node, host: cmp.Or(ar.meta("primary_host"), node)}, archiveSQL)
 	if err != nil {
-		return cmp.Or(ar.keepWAL(ctx, 0), err)
+		keepErr := ar.keepWAL(ctx, 0)
+		return cmp.Or(keepErr, err)
 	}
 	s, err := parseArchiveState(row)
-	if err != nil || ar.procs.postmaster() != server || ar.state() == statePromoted {
+	if err != nil {
 		return err
+	}
+	// The check runs in the background. After a restart or a promotion, the answer is no longer for this server.
+	if ar.procs.postmaster() != server || ar.state() == statePromoted {
+		return nil
 	}
 	if s.saved.primary != s.now.primary { // it does not archive, or has not taken over yet
 		s.now = s.saved
@@ -279,7 +295,9 @@ func (ar archive) copyArchiveState(ctx context.Context) error {
 		}
 	}
 	if s.now.primary == 0 {
-		return cmp.Or(ar.dir.writeData(archivedFile, ""), ar.keepWAL(ctx, math.MaxUint64))
+		removeErr := ar.dir.writeData(archivedFile, "")
+		releaseErr := ar.keepWAL(ctx, math.MaxUint64) // Nobody will archive this WAL, so it must not fill the disk.
+		return cmp.Or(removeErr, releaseErr)
 	}
 	return ar.saveArchived(ctx, s.now)
 }
@@ -314,10 +332,11 @@ func (ar archive) recordArchived(ctx context.Context) (archiveState, error) {
 			return archiveState{}, err
 		}
 		s, err := parseArchiveState(row)
-		switch {
-		case err != nil:
+		if err != nil {
 			return s, err
-		case taken || s.saved.primary == 0 || s.saved.primary == s.now.primary:
+		}
+		ofOldPrimary := s.saved.primary != 0 && s.saved.primary != s.now.primary
+		if taken || !ofOldPrimary {
 			return s, ar.saveArchived(ctx, s.now)
 		}
 		if err := ar.takeOverArchive(ctx, s); err != nil {
@@ -337,7 +356,8 @@ func (ar archive) takeOverArchive(ctx context.Context, s archiveState) error {
 	}
 	var wanted, missing []string
 	for _, id := range ar.wal.historyFiles() {
-		if id > s.saved.history && id < s.now.primary && !ar.wal.isPlaceholder(id) {
+		mayBeUnarchived := id > s.saved.history && id < s.now.primary
+		if mayBeUnarchived && !ar.wal.isPlaceholder(id) {
 			wanted = append(wanted, historyName(id))
 		}
 	}
@@ -353,7 +373,8 @@ func (ar archive) takeOverArchive(ctx context.Context, s archiveState) error {
 		if _, found := slices.BinarySearch(wanted, name); found {
 			status = archiveReady
 		}
-		if isInherited(name, s.now.primary) && (len(name) == walNameLength || strings.HasSuffix(name, ".history")) {
+		segmentOrHistory := len(name) == walNameLength || strings.HasSuffix(name, ".history")
+		if segmentOrHistory && isInherited(name, s.now.primary) {
 			if err := ar.wal.setArchiveStatus(name, status); err != nil {
 				return err
 			}
@@ -369,9 +390,10 @@ func (ar archive) takeOverArchive(ctx context.Context, s archiveState) error {
 			from)
 	}
 	defer ar.procs.wakeArchiver()
-	return cmp.Or(ar.saveGap(missing), ar.asOwner(func() error {
-		return ar.dir.syncFolder(ar.data + "/" + statusFolder)
-	}))
+	if err := ar.saveGap(missing); err != nil {
+		return err
+	}
+	return ar.asOwner(func() error { return ar.dir.syncFolder(ar.data + "/" + statusFolder) })
 }
 
 // withoutArchived drops the first files if the archive has them and archive_command would refuse them. The old
@@ -450,11 +472,13 @@ func (ar archive) unblockArchiver(ctx context.Context, w *archiveWatch, failed s
 		switch inherited := isInherited(name, present); {
 		case errors.Is(err, errNoArchive) && inherited:
 			return ar.skipRefused(name, present)
-		case err == nil && found && !same:
+		case err != nil || !found:
+			return err
+		case !same:
 			w.conflict = name
 			return nil
-		case err != nil || !found || !inherited:
-			return err
+		case !inherited:
+			return nil
 		}
 		if err := ar.wal.setArchiveStatus(name, archiveDone); err != nil {
 			return err
@@ -502,7 +526,5 @@ func (ar archive) recheckGap(ctx context.Context) (err error) {
 
 // isArchiveName reports whether a name has only the characters of the files that a server archives.
 func isArchiveName(name string) bool {
-	return !strings.ContainsFunc(name, func(r rune) bool {
-		return r != '.' && (r < '0' || r > '9') && (r < 'A' || r > 'F') && (r < 'a' || r > 'z')
-	})
+	return strings.Trim(name, ".0123456789ABCDEFabcdefghijklmnopqrstuvwxyz") == ""
 }

@@ -1,4 +1,4 @@
-// This file makes a standby from a backup, and lets one catch up from the archive (docs/adr/0107).
+// This file makes a standby from a backup, and lets one catch up from the archive.
 
 package postgres
 
@@ -50,7 +50,10 @@ func (r *recovery) becomeStandby(ctx context.Context, to *upstream) error {
 		return fmt.Errorf("the backup is from a different database (system identifier %s, not %s)", system, to.system)
 	}
 	reader, err := r.archiveReader()
-	if err = cmp.Or(err, r.remote.copyHistories(ctx, to, r.wal)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := r.remote.copyHistories(ctx, to, r.wal); err != nil {
 		return err
 	}
 	// With the number of the timeline, the server refuses a backup that is not on the way to it.
@@ -64,7 +67,8 @@ func (r *recovery) becomeStandby(ctx context.Context, to *upstream) error {
 	if err == nil {
 		err = r.awaitStreaming(ctx, to, reader)
 	}
-	if err = cmp.Or(err, r.stop(ctx)); err != nil {
+	stopErr := r.stop(ctx) // The server must end, whatever has failed.
+	if err := cmp.Or(err, stopErr); err != nil {
 		return err
 	}
 	if !slices.Equal(r.wal.ownHistory(), to.history) {
@@ -74,8 +78,13 @@ func (r *recovery) becomeStandby(ctx context.Context, to *upstream) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(r.finish(func(name string) string { return present[name] }),
-		r.dir.writeData(archivedFile, present[archivedFile]), r.dir.writeData(gapFile, present[gapFile]))
+	if err := r.finish(func(name string) string { return present[name] }); err != nil {
+		return err
+	}
+	if err := r.dir.writeData(archivedFile, present[archivedFile]); err != nil {
+		return err
+	}
+	return r.dir.writeData(gapFile, present[gapFile])
 }
 
 // awaitStreaming returns when the server has come to the end of the archive, and gets WAL from the primary. It fails
@@ -137,7 +146,8 @@ func (sb standby) catchUp(ctx context.Context, to *upstream, from lsn) (err erro
 				return err
 			}
 			_, missing := os.Stat(own)
-			if at == first && missing == nil && !samePrefix(file, own, int64(from-first)) {
+			replacesOwnEnd := at == first && missing == nil
+			if replacesOwnEnd && !samePrefix(file, own, int64(from-first)) {
 				return fmt.Errorf("%s in the archive does not continue the WAL in %s", name, sb.data)
 			}
 			added++
@@ -170,8 +180,10 @@ func checkSegment(file, name string, to *upstream) error {
 	_, unread := f.ReadAt(header[:], 0)
 	format, ok := parseFormat(header)
 	info, err := f.Stat()
-	if cmp.Or(unread, err) != nil || !ok || fmt.Sprint(format.system) != to.system ||
-		info.Size() != int64(to.segment) || isSpareSegment(f, name, info.Size()) {
+	readable := unread == nil && err == nil
+	ofDatabase := ok && fmt.Sprint(format.system) == to.system
+	whole := readable && info.Size() == int64(to.segment) && !isSpareSegment(f, name, info.Size())
+	if !ofDatabase || !whole {
 		return fmt.Errorf("%s in the archive is incomplete, or from a different database", name)
 	}
 	return f.Sync()

@@ -20,8 +20,8 @@ import (
 )
 
 // settings writes the configuration of the server and makes a running server read it. There are two kinds: what the
-// cluster sets for the role of the copy (this file), and what the administrator shares through cluster.conf
-// (settings.go). It never starts or stops the server of the copy.
+// cluster sets for the role of the instance (this file), and what the administrator shares through cluster.conf
+// (settings.go). It never starts or stops the server of the instance.
 type settings struct {
 	*action
 	dir   dataDir
@@ -37,7 +37,9 @@ func newSettings(sql session) settings {
 // validate checks the parameters, the data folder and the installation.
 func (cf settings) validate(context.Context) error {
 	for _, name := range []string{"data", "config_file", "bindir"} {
-		if v := cf.call.Param(name); v != "" && (!path.IsAbs(v) || path.Clean(v) == "/") {
+		v := cf.call.Param(name)
+		belowRoot := path.IsAbs(v) && path.Clean(v) != "/"
+		if v != "" && !belowRoot {
 			return cf.call.Misconfigured("%s of %s is %q; it must be an absolute path", name, cf.call.Instance(), v)
 		}
 	}
@@ -64,7 +66,7 @@ func (cf settings) validate(context.Context) error {
 	version := cf.dir.version()
 	number, _ := strconv.Atoi(version)
 	switch {
-	case !filled && !cf.call.Bool("rebuild") && !cf.rebuildAsked():
+	case !filled && !cf.mayRebuild():
 		return agents.Fail(agents.NotInstalled,
 			`%s is missing or empty; mount its disk, or set rebuild="1" to copy the primary's data`, cf.data)
 	case filled && version == "":
@@ -73,8 +75,7 @@ func (cf settings) validate(context.Context) error {
 			cf.data, cf.call.Param("user"))
 	case filled && number < oldestVersion:
 		return agents.Fail(agents.NotInstalled, "%s was created by PostgreSQL %s; replication needs %d or later",
-			cf.data,
-			version, oldestVersion)
+			cf.data, version, oldestVersion)
 	}
 	if _, err := cf.dir.binFolder(version); err != nil {
 		return err
@@ -90,11 +91,16 @@ func (cf settings) validateTLS() error {
 	}
 	for _, name := range []string{"sslrootcert", "sslcert", "sslkey"} {
 		file := cf.call.Param(name)
-		switch inside := strings.HasPrefix(path.Clean(file), cf.data+"/"); {
-		case file != "" && (!path.IsAbs(file) || inside && name != "sslrootcert"):
+		if file == "" {
+			continue
+		}
+		// A rebuild would replace the node's certificate and key with those of the primary.
+		lostInRebuild := name != "sslrootcert" && strings.HasPrefix(path.Clean(file), cf.data+"/")
+		switch {
+		case !path.IsAbs(file) || lostInRebuild:
 			return cf.call.Misconfigured("%s of %s is %q; it must be an absolute path outside the data directory, "+
 				"which a rebuild replaces", name, cf.call.Instance(), file)
-		case file != "" && !cf.call.Exists(file):
+		case !cf.call.Exists(file):
 			return agents.Fail(agents.NotInstalled, "%s has no %s; put it there, or correct %s",
 				cf.call.Instance(), file, name)
 		}

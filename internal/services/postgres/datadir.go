@@ -17,9 +17,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// dataDir is the data folder of a copy, with its configuration files and the programs of its major version. It keeps
-// no state and needs no server. The server's user controls everything in the folder, so each access runs with that
-// user's rights or through the confined file system of the call.
+// dataDir is the data folder of an instance, with its configuration files and the programs of its major version. It
+// keeps no state and needs no server. The server's user controls everything in the folder, so each access runs with
+// that user's rights or through the confined file system of the call.
 type dataDir struct{ *action }
 
 // readData reads a small file of the data folder, or returns "".
@@ -82,8 +82,10 @@ func (d dataDir) version() string {
 func (d dataDir) command(version, program string, args ...string) (platform.Cmd, error) {
 	dir, err := d.binFolder(version)
 	// Both also work with older servers. The data may be of a version that is gone, or that has only its server left.
-	if program == "psql" && err != nil ||
-		(program == "psql" || program == "pg_basebackup") && err == nil && !d.call.Exists(dir+"/"+program) {
+	versionGone := program == "psql" && err != nil
+	isClient := program == "psql" || program == "pg_basebackup"
+	clientGone := isClient && err == nil && !d.call.Exists(dir+"/"+program)
+	if versionGone || clientGone {
 		dir, err = d.binFolder("")
 	}
 	cmd := d.call.Command(dir+"/"+program, args...)
@@ -121,7 +123,9 @@ func (d dataDir) control(ctx context.Context) (map[string]string, error) {
 
 // needConfig fails without a postgresql.conf. One in the data folder may still come with the data.
 func (d dataDir) needConfig(filled bool) error {
-	if file := d.config(); !d.call.Exists(file) && (filled || path.Dir(file) != d.data) {
+	file := d.config()
+	comesWithData := !filled && path.Dir(file) == d.data
+	if !d.call.Exists(file) && !comesWithData {
 		return agents.Fail(agents.NotInstalled,
 			"%s has no %s; copy the directory with the primary's settings to this node, or correct config_file",
 			d.call.Instance(), file)

@@ -1,4 +1,4 @@
-// This file logs in to the local server, and notices when a lock holds the login up (docs/adr/0169).
+// This file logs in to the local server, and notices when a lock holds the login up.
 
 package postgres
 
@@ -106,6 +106,7 @@ func (se session) logInUnlessBlocked(ctx context.Context, socket string, db data
 	var conn *pgsql.Conn
 	ended, left, background := make(chan error), make(chan struct{}), se.fork(se.detached())
 	defer close(left)
+	// The login may outlive the caller. It then closes the connection that nobody takes.
 	logIn := func(*pendingLogin) {
 		ctx, cancel := platform.WithLimit(context.WithoutCancel(ctx), agents.ActionLimit)
 		defer cancel()
@@ -135,11 +136,20 @@ func (se session) logInUnlessBlocked(ctx context.Context, socket string, db data
 		case <-a.done: // It was another caller's.
 			a.wait(ctx)
 		case <-looks.C:
-			procs := processes{se.action}
-			a.state.blocked.Store(procs.loginWaitsForLock(db) ||
-				!procs.isBusy() && a.state.idle.Add(int64(lockWait)) >= int64(idleLoginLimit))
+			a.state.blocked.Store(a.state.checkBlocked(processes{se.action}, db))
 		}
 	}
+}
+
+// checkBlocked is called once for each lockWait that the login has taken. It reports whether a lock holds it up.
+func (l *pendingLogin) checkBlocked(procs processes, db database) bool {
+	if procs.loginWaitsForLock(db) {
+		return true
+	}
+	if procs.isBusy() {
+		return false
+	}
+	return l.idle.Add(int64(lockWait)) >= int64(idleLoginLimit)
 }
 
 func (se session) logIn(ctx context.Context, socket string, db database) (conn *pgsql.Conn, err error) {

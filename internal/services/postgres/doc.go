@@ -1,8 +1,8 @@
-// Package postgres is the resource agent for one copy of a PostgreSQL database with streaming replication.
+// Package postgres is the resource agent for one instance of a PostgreSQL database with streaming replication.
 //
-// rgmanager decides which copy is the primary and which is the synchronous standby (docs/adr/0101). This package
-// carries that out, and reports what the server and its files really hold (docs/adr/0102). resource.ActionPromote and
-// the constants beside it say what each action promises.
+// rgmanager decides which instance is the primary and which is the synchronous standby. This package carries that out,
+// and reports what the server and its files really hold. resource.ActionPromote and the constants beside it say what
+// each action promises, and docs/rules/postgres.md has the rules.
 //
 // The words are PostgreSQL's. A primary takes writes. A standby replays the primary's WAL, and the synchronous
 // standby is the one that commits wait for. A switchover is a planned change of the primary, and a failover an
@@ -12,7 +12,7 @@
 // an earlier layer.
 //
 //  1. action: the call, the folders and the server's user. Every part embeds it.
-//  2. dataDir, processes, serverLog and session: the copy's files, processes and log, and SQL on the local server.
+//  2. dataDir, processes, serverLog and session: the instance's files, processes and log, and SQL on the local server.
 //  3. walDir, dataSwap, primaryClient, monitor, nodeAccess, guard and settings: one subject each.
 //  4. server (start and stop), archive, replay, passwordKeeper and replication (the synchronous standby).
 //  5. standby (follow, rewind, rebuild), primary (promote, demote) and checker (status).

@@ -1,4 +1,4 @@
-// This file has the inspections of the settings: what the copies compare, and what is not active.
+// This file has the inspections of the settings: what the instances compare, and what is not active.
 
 package postgres
 
@@ -91,7 +91,9 @@ func (cf settings) readConfiguration(
 	d.faults, faultsErr = cf.sql.query(ctx, fmt.Sprintf(faultsSQL, shared))
 	// The cause may be one that no stamp covers, such as a missing locale, and its repair must show at once.
 	wrong := slices.ContainsFunc(d.faults, func(row []string) bool { return row[0] == "wrong" })
-	if guarded && !wrong && cmp.Or(digestsErr, faultsErr, cf.call.Shortage()) == nil {
+	complete := digestsErr == nil && faultsErr == nil && cf.call.Shortage() == nil
+	faultless := guarded && !wrong
+	if complete && faultless {
 		d.stamp = stamp
 	}
 	return d
@@ -128,7 +130,7 @@ func (cf settings) stampOf(loadedAt string, files []string) string {
 	return string(stamp)
 }
 
-// reportDigests reports the settings that should be the same on all copies.
+// reportDigests reports the settings that should be the same on all instances.
 func (cf settings) reportDigests(rows [][]string, found *resource.Health) {
 	if rows == nil {
 		return

@@ -37,9 +37,9 @@ const (
 	fakePID  = 100
 )
 
-// fakeCopy is the node n1 with a fake of PostgreSQL: its files, its process, its socket and its programs. It shows
+// fakeNode is the node n1 with a fake of PostgreSQL: its files, its process, its socket and its programs. It shows
 // what the agent decides when a step fails or lies. The tests TestReal_* show that the steps work on a real server.
-type fakeCopy struct {
+type fakeNode struct {
 	t   *testing.T
 	env *platformtest.Env
 	// info and params go to the next action. report and log are from the last one.
@@ -56,7 +56,7 @@ type fakeCopy struct {
 
 	// mu guards the rest.
 	mu sync.Mutex
-	// wal is that of this copy, and upstream that of the primary n2.
+	// wal is that of this instance, and upstream that of the primary n2.
 	wal, upstream      *testWAL
 	running, promoted  bool
 	replayed, received lsn
@@ -85,13 +85,15 @@ const notReady, locked, refused, noMemory, broken = "57P03", "55P03", "28000", "
 const otherMount = "EXDEV"
 
 // on adds a rule for a statement, a command line, "login", or a file operation such as "write /db/x".
-func (f *fakeCopy) on(match string) *rule {
+func (f *fakeNode) on(match string) *rule {
 	f.rules = append(f.rules, &rule{match: match, times: -1})
 	return f.rules[len(f.rules)-1]
 }
 
 // watch makes a step an event.
-func (f *fakeCopy) watch(match, event string) *rule { return f.on(match).do(func() { f.note(event) }) }
+func (f *fakeNode) watch(match, event string) *rule {
+	return f.on(match).do(func() { f.note(event) })
+}
 
 func (r *rule) say(reply string) *rule { r.reply = &reply; return r }
 func (r *rule) fail(code string) *rule { r.code = code; return r }
@@ -100,7 +102,7 @@ func (r *rule) after(steps int) *rule  { r.skip = steps; return r }
 func (r *rule) only(times int) *rule   { r.times = times; return r }
 
 // step returns the reply to a step and the code of its failure. usual carries it out unless a rule has the result.
-func (f *fakeCopy) step(text string, usual func() (reply, code string)) (reply, code string) {
+func (f *fakeNode) step(text string, usual func() (reply, code string)) (reply, code string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, r := range f.rules {
@@ -121,38 +123,41 @@ func (f *fakeCopy) step(text string, usual func() (reply, code string)) (reply, 
 	return usual()
 }
 
-func (f *fakeCopy) note(event string) { f.events = append(f.events, event) }
+func (f *fakeNode) note(event string) { f.events = append(f.events, event) }
 
 // later changes the fake after some time.
-func (f *fakeCopy) later(d time.Duration, change func()) {
+func (f *fakeNode) later(d time.Duration, change func()) {
 	time.AfterFunc(d, func() { f.step("", func() (_, _ string) { change(); return }) })
 }
 
-func (f *fakeCopy) put(name, text string) {
-	err := cmp.Or(os.MkdirAll(path.Dir(f.env.Root+name), 0o700), os.WriteFile(f.env.Root+name, []byte(text), 0o700))
+func (f *fakeNode) put(name, text string) {
+	err := os.MkdirAll(path.Dir(f.env.Root+name), 0o700)
+	if err == nil {
+		err = os.WriteFile(f.env.Root+name, []byte(text), 0o700)
+	}
 	if err != nil {
 		f.t.Error(err)
 	}
 }
 
-func (f *fakeCopy) get(name string) string {
+func (f *fakeNode) get(name string) string {
 	text, _ := os.ReadFile(f.env.Root + name)
 	return string(text)
 }
 
-func (f *fakeCopy) remove(name string) { _ = os.RemoveAll(f.env.Root + name) }
+func (f *fakeNode) remove(name string) { _ = os.RemoveAll(f.env.Root + name) }
 
 // unrooted removes the temporary folder from a text, because it has the name of the test in it.
-func (f *fakeCopy) unrooted(text string) string { return strings.ReplaceAll(text, f.env.Root, "") }
+func (f *fakeNode) unrooted(text string) string { return strings.ReplaceAll(text, f.env.Root, "") }
 
 // has reports whether a file matches a pattern.
-func (f *fakeCopy) has(pattern string) bool {
+func (f *fakeNode) has(pattern string) bool {
 	found, _ := fs.Glob(os.DirFS(f.env.Root), pattern[1:])
 	return found != nil
 }
 
 // putData writes a data folder with some WAL.
-func (f *fakeCopy) putData(dir string, w *testWAL) {
+func (f *fakeNode) putData(dir string, w *testWAL) {
 	f.remove(dir + "/pg_wal")
 	for name, file := range w.files {
 		f.put(dir+"/"+name, string(file.Data))
@@ -164,16 +169,16 @@ func (f *fakeCopy) putData(dir string, w *testWAL) {
 	}
 }
 
-// holds gives the copy other WAL, all of which it has replayed.
-func (f *fakeCopy) holds(w *testWAL) {
+// holds gives the instance other WAL, all of which it has replayed.
+func (f *fakeNode) holds(w *testWAL) {
 	f.wal, f.replayed = w, w.end()
 	f.putData(fakeData, w)
 }
 
 func commonWAL() *testWAL { return newTestWAL().add(50, 0x10).add(60, 0x10) }
 
-// withFakeCopy runs a test on a copy that has data and is stopped. Time passes only while the agent sleeps.
-func withFakeCopy(t *testing.T, test func(f *fakeCopy)) {
+// withFakeNode runs a test on an instance that has data and is stopped. Time passes only while the agent sleeps.
+func withFakeNode(t *testing.T, test func(f *fakeNode)) {
 	t.Helper()
 	sockets, err := os.MkdirTemp("", "pg") // The name of a socket must be short.
 	if err != nil {
@@ -185,7 +190,7 @@ func withFakeCopy(t *testing.T, test func(f *fakeCopy)) {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	f := &fakeCopy{env: platformtest.NewEnv(t), t: t, sockets: sockets, control: "in archive recovery",
+	f := &fakeNode{env: platformtest.NewEnv(t), t: t, sockets: sockets, control: "in archive recovery",
 		upstream: commonWAL(), info: resource.Instance{Node: "n1", Nodes: []string{"n1", "n2", "n3"}, PromotedMax: 1}}
 	f.params = []agents.Param{{Name: "data", Value: fakeData}, {Name: "bindir", Value: "/bin"},
 		{Name: "password", Value: "x"}, {Name: "rebuild", Value: "1"}}
@@ -214,15 +219,15 @@ func withFakeCopy(t *testing.T, test func(f *fakeCopy)) {
 	})
 }
 
-func (f *fakeCopy) set(name, value string) {
+func (f *fakeNode) set(name, value string) {
 	f.params = slices.Insert(f.params, 0, agents.Param{Name: name, Value: value})
 }
 
-func (f *fakeCopy) machine() agents.Machine {
+func (f *fakeNode) machine() agents.Machine {
 	return agents.Machine{Kill: f.kill, AsUser: func(_ platform.Rights, do func() error) error { return do() }}
 }
 
-func (f *fakeCopy) call(action string) *agents.Call {
+func (f *fakeNode) call(action string) *agents.Call {
 	params := slices.Clone(f.params)
 	for _, v := range f.info.Params("db") {
 		params = append(params, agents.Param{Name: v.Name, Value: v.Value})
@@ -237,14 +242,14 @@ func (f *fakeCopy) call(action string) *agents.Call {
 }
 
 // parts returns the parts of the agent, as an action has them.
-func (f *fakeCopy) parts(action string) instance {
+func (f *fakeNode) parts(action string) instance {
 	sql := newSession(newAction(context.Background(), f.machine(), f.call(action)))
 	sql.avoidsLocks = true
 	return newInstance(sql)
 }
 
 // do runs an action, and returns what has happened to the server. That ends with "failed" if the action has.
-func (f *fakeCopy) do(action string) string {
+func (f *fakeNode) do(action string) string {
 	c := f.call(action)
 	if cmp.Or(f.agent, Agent(f.machine())).Do(f.ctx, c) != agents.OK {
 		f.step("", func() (_, _ string) { f.note("failed"); return })
@@ -254,7 +259,7 @@ func (f *fakeCopy) do(action string) string {
 }
 
 // happened returns the events since it was called last.
-func (f *fakeCopy) happened() string {
+func (f *fakeNode) happened() string {
 	events, _ := f.step("", func() (events, _ string) {
 		events, f.events = strings.Join(f.events, ", "), nil
 		return events, ""
@@ -263,7 +268,7 @@ func (f *fakeCopy) happened() string {
 }
 
 // must runs an action that only prepares a test.
-func (f *fakeCopy) must(action string) {
+func (f *fakeNode) must(action string) {
 	if got := f.do(action); strings.HasSuffix(got, "failed") {
 		f.t.Fatalf("%s: %s\n%s", action, got, f.log)
 	}
@@ -271,23 +276,23 @@ func (f *fakeCopy) must(action string) {
 	f.happened()
 }
 
-func (f *fakeCopy) start() { f.must("start") }
+func (f *fakeNode) start() { f.must("start") }
 
 // story is a situation, and what an action does in it.
 type story struct {
 	name    string
-	prepare func(f *fakeCopy)
+	prepare func(f *fakeNode)
 	// events is the result of do. says is in the log.
 	events, says string
 }
 
 // play runs an action in each story. before comes before the story's own preparation, and check may be nil.
-func play(t *testing.T, action string, before func(*fakeCopy), check func(*fakeCopy, story), stories []story) {
+func play(t *testing.T, action string, before func(*fakeNode), check func(*fakeNode, story), stories []story) {
 	t.Helper()
 	for _, s := range stories {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			withFakeCopy(t, func(f *fakeCopy) {
+			withFakeNode(t, func(f *fakeNode) {
 				before(f)
 				s.prepare(f)
 				if got := f.do(action); got != s.events || !strings.Contains(f.log.String(), s.says) {
@@ -301,10 +306,10 @@ func play(t *testing.T, action string, before func(*fakeCopy), check func(*fakeC
 	}
 }
 
-func nothing(*fakeCopy) {}
+func nothing(*fakeNode) {}
 
 // launch makes the process of a server.
-func (f *fakeCopy) launch() {
+func (f *fakeNode) launch() {
 	f.running, f.promoted = true, false
 	f.put(agents.ProcFile(fakePID, "stat"), "100 (postgres) S 1 100 100 0 -1 0 0 0 0 0 0 0 0 0 20 0 1 0 4711 0\n")
 	_ = os.Symlink("/bin/postgres", f.env.Root+agents.ProcFile(fakePID, "exe"))
@@ -314,7 +319,7 @@ func (f *fakeCopy) launch() {
 }
 
 // showPhase writes the state of the server into its files.
-func (f *fakeCopy) showPhase(postmaster string, state uint32) {
+func (f *fakeNode) showPhase(postmaster string, state uint32) {
 	f.put(fakeData+"/postmaster.pid", "100\n/db/data\n0\n5432\n"+f.sockets+"\n*\n0\n"+postmaster+"\n")
 	control := slices.Clone(f.wal.files["global/pg_control"].Data)
 	native.PutUint32(control[controlState:], state)
@@ -322,7 +327,7 @@ func (f *fakeCopy) showPhase(postmaster string, state uint32) {
 	f.put(fakeData+"/global/pg_control", string(control))
 }
 
-func (f *fakeCopy) exit() {
+func (f *fakeNode) exit() {
 	f.running, f.conninfo, f.standbys = false, "", ""
 	f.remove(agents.ProcFile(fakePID, ""))
 	f.remove(fakeData + "/postmaster.pid")
@@ -332,7 +337,7 @@ func (f *fakeCopy) exit() {
 }
 
 // reload reads the agent's settings, and notes what changes.
-func (f *fakeCopy) reload() {
+func (f *fakeNode) reload() {
 	value := func(name string) string {
 		_, rest, _ := strings.Cut(f.get(fakeRun+"/postgresql.conf"), "\n"+name+" = ")
 		line, _, _ := strings.Cut(rest, "\n")
@@ -348,7 +353,7 @@ func (f *fakeCopy) reload() {
 	}
 }
 
-func (f *fakeCopy) kill(pid, signal int) error {
+func (f *fakeNode) kill(pid, signal int) error {
 	_, code := f.step(fmt.Sprint("signal ", signal), func() (_, code string) {
 		end := map[int]string{agents.SIGINT: "stop", agents.SIGQUIT: "abort", agents.SIGKILL: "kill"}[signal]
 		switch {
@@ -379,7 +384,7 @@ func failure(code string) error {
 	return errors.New("it broke")
 }
 
-func (f *fakeCopy) promote() {
+func (f *fakeNode) promote() {
 	f.note("promote")
 	f.promoted = true
 	if f.promotionLosesWAL {
@@ -390,7 +395,7 @@ func (f *fakeCopy) promote() {
 }
 
 // serve speaks PostgreSQL's protocol. A reply has a line for each row, with "|" between the columns.
-func (f *fakeCopy) serve(conn net.Conn) {
+func (f *fakeNode) serve(conn net.Conn) {
 	defer conn.Close()
 	wire := pgproto3.NewBackend(conn, conn)
 	if _, err := wire.ReceiveStartupMessage(); err != nil {
@@ -429,7 +434,7 @@ func (f *fakeCopy) serve(conn net.Conn) {
 
 func truth(is bool) string { return map[bool]string{true: "t", false: "f"}[is] }
 
-func (f *fakeCopy) sql(sql string) (reply, code string) {
+func (f *fakeNode) sql(sql string) (reply, code string) {
 	has := func(text string) bool { return strings.Contains(sql, text) }
 	switch {
 	case sql == "SELECT true", has("NOT EXISTS (SELECT FROM pg_stat_wal_receiver)"), has("count(*) = 0"):
@@ -462,7 +467,7 @@ func (f *fakeCopy) sql(sql string) (reply, code string) {
 }
 
 // program runs one of PostgreSQL's programs. The code of a failure is the exit status, if it is a number.
-func (f *fakeCopy) program(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
+func (f *fakeNode) program(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
 	line := path.Base(cmd.Path) + " " + strings.Join(cmd.Args[1:], " ")
 	if strings.HasPrefix(line, "pg_rewind") {
 		time.Sleep(f.rewindTakes)
@@ -479,7 +484,7 @@ func (f *fakeCopy) program(_ context.Context, cmd platform.Cmd) (platform.Result
 	return platform.Result{ExitCode: status}, err
 }
 
-func (f *fakeCopy) command(line string, args []string) string {
+func (f *fakeNode) command(line string, args []string) string {
 	has := func(text string) bool { return strings.Contains(line, text) }
 	id := f.upstream.history[len(f.upstream.history)-1].id
 	switch {
@@ -521,7 +526,7 @@ func (f *fakeCopy) command(line string, args []string) string {
 	return ""
 }
 
-func (f *fakeCopy) upstreamBytes(name string, offset, size int) string {
+func (f *fakeNode) upstreamBytes(name string, offset, size int) string {
 	file := f.upstream.files[name]
 	if file == nil {
 		return ""
@@ -532,7 +537,7 @@ func (f *fakeCopy) upstreamBytes(name string, offset, size int) string {
 // fakeFS lets rules see the operations on files. It does not wait for the disk.
 type fakeFS struct {
 	platform.FS
-	f *fakeCopy
+	f *fakeNode
 }
 
 func (s fakeFS) fault(operation string) error {

@@ -1,5 +1,5 @@
 // This file reads from the WAL archive. The agent runs restore_command itself and the server never does, so that the
-// archive can neither lead a standby onto a foreign timeline nor hold up its promotion (docs/adr/0107).
+// archive can neither lead a standby onto a foreign timeline nor hold up its promotion.
 
 package postgres
 
@@ -94,8 +94,11 @@ func samePrefix(a, b string, size int64) bool {
 	for x, y := make([]byte, chunk), make([]byte, chunk); ; {
 		n, err := io.ReadFull(readers[0], x)
 		m, _ := io.ReadFull(readers[1], y) // a failure makes it short
-		if same := bytes.Equal(x[:n], y[:m]); !same || err != nil {
-			return same && (err == io.EOF || err == io.ErrUnexpectedEOF)
+		if !bytes.Equal(x[:n], y[:m]) {
+			return false
+		}
+		if err != nil {
+			return err == io.EOF || err == io.ErrUnexpectedEOF
 		}
 	}
 }

@@ -1,6 +1,6 @@
-// This file creates and moves the folders of a copy. The file system of the call is that of agents.Confine, so root
-// acts only in paths that the server's user cannot change. Code that bypasses that file system, or uses a name that
-// this user has chosen, must run in asOwner.
+// This file creates and moves the folders of an instance. The file system of the call is that of agents.Confine, so
+// root acts only in paths that the server's user cannot change. Code that bypasses that file system, or uses a name
+// that this user has chosen, must run in asOwner.
 
 package postgres
 
@@ -25,7 +25,9 @@ func (d dataDir) makeFolder(dir string) error {
 	if err != nil {
 		return err
 	}
-	if info, err := d.call.Env.FS.Lstat(dir); err == nil && info.IsDir() && !ownedBy(info, uid) {
+	found, err := d.call.Env.FS.Lstat(dir)
+	ofAnotherUser := err == nil && found.IsDir() && !ownedBy(found, uid)
+	if ofAnotherUser {
 		// This fails if it is not empty, or in a folder of root.
 		_ = d.asOwner(func() error { return syscall.Rmdir(d.call.Env.FS.Path(dir)) })
 	}
@@ -75,7 +77,10 @@ func (d dataDir) entries(dir string) (names []string, err error) {
 // not known.
 func (d dataDir) hasData() (bool, error) {
 	names, err := d.entries(d.data)
-	if errors.Is(err, os.ErrPermission) && d.isBare() || errors.Is(err, os.ErrNotExist) {
+	if errors.Is(err, os.ErrNotExist) {
+		return false, nil
+	}
+	if errors.Is(err, os.ErrPermission) && d.isBare() {
 		return false, nil
 	}
 	filled := slices.ContainsFunc(names, func(name string) bool { return name != walFolder })
@@ -85,14 +90,18 @@ func (d dataDir) hasData() (bool, error) {
 // isBare reports whether the data folder is one that root has made, and that has no database in it.
 func (d dataDir) isBare() bool {
 	info, err := d.call.Env.FS.Lstat(d.data)
-	return err == nil && info.IsDir() && ownedBy(info, 0) && !d.call.Exists(d.data+"/PG_VERSION")
+	if err != nil || !info.IsDir() {
+		return false
+	}
+	return ownedBy(info, 0) && !d.call.Exists(d.data+"/PG_VERSION")
 }
 
 // sibling returns a name beside the data folder, on the same disk even if that folder is a link. But a link of the
 // server's user must not choose where root acts.
 func (d dataDir) sibling(suffix string) string {
 	resolved := d.call.ResolveMountPoint(d.data, nil)
-	if d.m.IsRoot && !agents.RootsAlone(d.call.Env.FS, d.data) && !d.ownerWrites(path.Dir(resolved)) {
+	userMayRedirect := d.m.IsRoot && !agents.RootsAlone(d.call.Env.FS, d.data)
+	if userMayRedirect && !d.ownerWrites(path.Dir(resolved)) {
 		return d.data + suffix
 	}
 	return resolved + suffix
@@ -143,6 +152,8 @@ func (d dataDir) claimFolder(dir string) error {
 // swapInterrupted reports whether the data folder has only what an interrupted rebuild has left.
 func (d dataDir) swapInterrupted() bool {
 	_, err := d.call.Env.FS.Lstat(d.data + "/" + controlFolder)
-	return errors.Is(err, os.ErrNotExist) &&
-		(d.call.Exists(d.sibling(".incomplete")) || d.call.Exists(d.data+"/"+stageName))
+	if !errors.Is(err, os.ErrNotExist) {
+		return false
+	}
+	return d.call.Exists(d.sibling(".incomplete")) || d.call.Exists(d.data+"/"+stageName)
 }

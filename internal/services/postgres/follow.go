@@ -1,4 +1,4 @@
-// This file makes a copy of the agent postgres follow the primary: as it is, after a rewind, or as a new copy.
+// This file makes an instance follow the primary: as it is, after a rewind, or after a rebuild.
 
 package postgres
 
@@ -34,16 +34,16 @@ type retryError struct{ error }
 
 func retryLater(format string, args ...any) error { return retryError{fmt.Errorf(format, args...)} }
 
-// rebuildError means that the copy can only follow the primary after its data have been replaced.
+// rebuildError means that the instance can only follow the primary after its data have been replaced.
 type rebuildError struct{ error }
 
 func needsRebuild(format string, args ...any) error {
 	return rebuildError{fmt.Errorf(format, args...)}
 }
 
-// standby makes the copy follow the primary: as it is, after a rewind, or after a rebuild. It connects the server to
-// the primary only when its data are proven to be a part of the primary's history. It gives up WAL only if rgmanager
-// has declared that timeline abandoned, or if an administrator has asked for a rebuild.
+// standby makes the instance follow the primary: as it is, after a rewind, or after a rebuild. It connects the server
+// to the primary only when its data are proven to be a part of the primary's history. It gives up WAL only if
+// rgmanager has declared that timeline abandoned, or if an administrator has asked for a rebuild.
 type standby struct {
 	*action
 	dir     dataDir
@@ -67,7 +67,7 @@ func newStandby(sql session) standby {
 	}
 }
 
-// follow is the action that makes the copy follow the primary that rgmanager names, or no primary at all.
+// follow is the action that makes the instance follow the primary that rgmanager names, or no primary at all.
 func (sb standby) follow(ctx context.Context) error {
 	if sb.state() == statePromoted {
 		return fmt.Errorf("the server in %s is promoted, and cannot follow", sb.data)
@@ -100,13 +100,9 @@ func (sb standby) join(ctx context.Context, to *upstream) error {
 		return err
 	}
 	conninfo := sb.remote.conninfo(to.host) + " dbname=postgres application_name=" + slotName(sb.meta("on_node"))
-	named := strings.Contains(sb.call.ReadText(sb.confFile()), "\nprimary_conninfo = "+confQuote(conninfo)+"\n")
-	if named && sb.procs.postmaster() != 0 && !sb.rebuildAsked() {
-		streams, err := sb.sql.isTrue(ctx, "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')")
-		if streams || errors.Is(err, errNotReady) && sb.procs.isReceiving() {
-			_ = sb.remote.identify(ctx, to) // The primary may not list us because we connect from a new address.
-			return nil                      // wal_receiver_timeout ends a link that has stalled
-		}
+	if sb.streamsFrom(ctx, conninfo) {
+		_ = sb.remote.identify(ctx, to) // The primary may not list us because we connect from a new address.
+		return nil                      // wal_receiver_timeout ends a link that has stalled
 	}
 	if err := sb.prepareData(ctx, to); err != nil {
 		return err
@@ -124,6 +120,21 @@ func (sb standby) join(ctx context.Context, to *upstream) error {
 	return nil
 }
 
+// streamsFrom reports whether the server gets WAL with that conninfo already, and is to go on doing so.
+func (sb standby) streamsFrom(ctx context.Context, conninfo string) bool {
+	if !strings.Contains(sb.call.ReadText(sb.confFile()), "\nprimary_conninfo = "+confQuote(conninfo)+"\n") {
+		return false
+	}
+	if sb.procs.postmaster() == 0 || sb.rebuildAsked() {
+		return false
+	}
+	streams, err := sb.sql.isTrue(ctx, "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')")
+	if errors.Is(err, errNotReady) {
+		return sb.procs.isReceiving()
+	}
+	return streams
+}
+
 // prepareData returns nil when the data are a part of the primary's history.
 func (sb standby) prepareData(ctx context.Context, to *upstream) error {
 	err := sb.remote.identify(ctx, to)
@@ -138,7 +149,7 @@ func (sb standby) prepareData(ctx context.Context, to *upstream) error {
 	}
 	err = sb.align(ctx, to)
 	if errors.As(err, &rebuildError{}) {
-		if !sb.call.Bool("rebuild") && !sb.rebuildAsked() {
+		if !sb.mayRebuild() {
 			return sb.refuse(`%s cannot follow %s: %w; set rebuild="1" to fix this automatically`,
 				sb.data, to.node, err)
 		}

@@ -1,4 +1,5 @@
-// This file keeps everybody but the cluster from starting a server on the data of a copy (docs/adr/0167).
+// This file keeps everybody but the cluster from starting a server on the data of an instance. A server that is
+// started by hand or by its package would be a second primary.
 
 package postgres
 
@@ -110,11 +111,14 @@ func (g guard) setLines(config string, wanted bool) error {
 	if wanted {
 		_, err = io.WriteString(f, lines)
 	}
-	// Half a line, as on a full disk, would also stop the cluster's own server.
-	if file, ok := f.(interface{ Truncate(size int64) error }); ok && (!wanted || err != nil) {
-		err = cmp.Or(err, file.Truncate(int64(len(rest))))
+	// Half a line, as on a full disk, would also stop the cluster's own server. So a failed write is undone.
+	removesLines := !wanted || err != nil
+	var truncateErr error
+	if file, ok := f.(interface{ Truncate(size int64) error }); ok && removesLines {
+		truncateErr = file.Truncate(int64(len(rest)))
 	}
-	return cmp.Or(err, f.Sync())
+	syncErr := f.Sync()
+	return cmp.Or(err, truncateErr, syncErr)
 }
 
 // inspect repairs the guard of a running server. Somebody may have replaced postgresql.conf, or an earlier release may

@@ -1,4 +1,4 @@
-// This file stops a server, also one that hangs, or whose disk or archiver does (docs/adr/0102).
+// This file stops a server, also one that hangs, or whose disk or archiver does.
 
 package postgres
 
@@ -74,7 +74,8 @@ func (sv server) terminate(ctx context.Context) (gone bool, err error) {
 		main = sv.procs.list().Main()
 	}
 	// On a frozen disk, a shutdown would only get stuck.
-	if main != 0 && !sv.procs.isDying(main) && sv.monitor.diskStall() == "" {
+	running := main != 0 && !sv.procs.isDying(main)
+	if running && sv.monitor.diskStall() == "" {
 		sv.shutDown(ctx, main, ours && sv.state() == statePromoted)
 	}
 	sv.sql.close()
@@ -106,7 +107,10 @@ func (sv server) shutDown(ctx context.Context, main int, promoted bool) {
 	gone := func() bool { return !agents.Alive(sv.call, main) }
 	_ = sv.m.Kill(main, agents.SIGINT) // what counts is whether it ends
 	_ = sv.m.Kill(main, int(syscall.SIGCONT))
-	if sv.awaitShutdown(alive, failed, main, gone) || ctx.Err() != nil || sv.monitor.diskStall() != "" {
+	if sv.awaitShutdown(alive, failed, main, gone) {
+		return
+	}
+	if ctx.Err() != nil || sv.monitor.diskStall() != "" {
 		return
 	}
 	sv.call.Warnf("The server in %s has not finished its shutdown; aborting it", sv.data)
@@ -236,8 +240,10 @@ func (sv server) awaitDisk(ctx context.Context) error {
 	ctx, cancel := platform.WithLimit(ctx, syncLimit)
 	defer cancel()
 	why := sv.monitor.diskStall()
-	if mark := sv.watch.mark.running(); why == "" && mark != nil && !mark.wait(ctx) {
-		why = "the disk of " + sv.data + " has not completed a write yet"
+	if why == "" {
+		if mark := sv.watch.mark.running(); mark != nil && !mark.wait(ctx) {
+			why = "the disk of " + sv.data + " has not completed a write yet"
+		}
 	}
 	if why == "" {
 		return nil

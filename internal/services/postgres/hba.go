@@ -39,7 +39,10 @@ func splitHBA(text string) (others string, known []source) {
 				known = append(known, source{network.Addr(), strings.TrimSpace(of)})
 			}
 		}
-		if !ours && line != nodesBegin && line != nodesEnd && line != wideComment && (line != wideLine || !wide) {
+		ourComment := slices.Contains([]string{nodesBegin, nodesEnd, wideComment}, line)
+		ourWideRule := wide && line == wideLine
+		ourRule := ours || ourWideRule
+		if !ourComment && !ourRule {
 			rest.WriteString(line)
 		}
 	}
@@ -80,10 +83,11 @@ func (r hbaRule) certificate() string {
 		return slices.ContainsFunc(r[4:], func(word string) bool { return strings.HasPrefix(word, prefix) })
 	}
 	full := slices.Contains(r[4:], "cert") || has("clientcert=verify-full")
+	mapsNames := has("map=") || has("clientname=DN")
 	switch {
-	case full && !has("map=") && !has("clientname=DN"):
+	case full && !mapsNames:
 		return "verify-full"
-	case full || has("clientcert=verify-ca") || has("clientcert=1"):
+	case full, has("clientcert=verify-ca"), has("clientcert=1"):
 		return "verify-ca"
 	}
 	return ""
@@ -97,7 +101,9 @@ func demands(rules []hbaRule, from netip.Addr) (tls bool, certificate string) {
 			if !r.applies(database, from) {
 				continue
 			}
-			tls = tls || r[0] == "hostnossl" && slices.Contains(r[4:], "reject")
+			if r[0] == "hostnossl" && slices.Contains(r[4:], "reject") {
+				tls = true
+			}
 			if r[0] == "hostssl" && !secured {
 				certificate = max(certificate, r.certificate()) // verify-full sorts last
 				// A rule for all databases does not end the search of a physical connection.

@@ -1,3 +1,5 @@
+// This file lists the inspections: the parts of a status check that report problems, but never fail it.
+
 package postgres
 
 import (

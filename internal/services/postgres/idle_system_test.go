@@ -160,7 +160,7 @@ func TestReal_PostgresSessionMayEnd(t *testing.T) {
 		return
 	}
 	a.sql("ALTER SYSTEM SET idle_session_timeout = '2s'")
-	a.restartCopy()
+	a.restartInstance()
 	a.want(agents.OK, "promote", resource.Instance{})
 	a.settle()
 	until(t, "the server ends the session", func() bool { return a.sql("SELECT count(*)"+others) == "0" })
@@ -211,7 +211,7 @@ func TestReal_PostgresSmartShutdown(t *testing.T) {
 	until(t, "the server ends", func() bool { return !alive(main) })
 
 	// A frozen service gets no checks, but its primary is still asked for its standbys.
-	a.restartCopy()
+	a.restartInstance()
 	a.want(agents.OK, "promote", resource.Instance{})
 	// See findings/postgres-smart-shutdown-during-promotion.sh.
 	until(t, "the promotion is over", func() bool {

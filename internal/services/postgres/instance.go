@@ -43,8 +43,8 @@ const (
 
 // These states cannot be seen from the server's processes, so they are kept in a file in the run-time folder.
 const (
-	// stateTemporarilyStopped is a copy that counts as started, but whose server we have stopped until the next follow
-	// or promote.
+	// stateTemporarilyStopped is an instance that counts as started, but whose server we have stopped until the next
+	// follow or promote.
 	stateTemporarilyStopped = "resting"
 	// statePromoted is a server that was told to promote, whether it has done so or not.
 	statePromoted = "promoted"
@@ -54,7 +54,7 @@ const (
 // of the node would be a likely choice for other receivers too.
 func slotName(node string) string {
 	plain := strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
+		if strings.ContainsRune("abcdefghijklmnopqrstuvwxyz0123456789", r) {
 			return r
 		}
 		return '_'
@@ -66,8 +66,8 @@ func slotName(node string) string {
 	return slotPrefix + plain
 }
 
-// instance has the parts of the agent for one action on one copy; the package comment shows their layers. The parts
-// are values that never change, so they are cheap to make and to copy. All that changes is in sessionState, in
+// instance has the parts of the agent for one action on one instance; the package comment shows their layers. The
+// parts are values that never change, so they are cheap to make and to copy. All that changes is in sessionState, in
 // livenessState, or on disk.
 type instance struct {
 	*action
@@ -103,7 +103,7 @@ func (p instance) start(ctx context.Context) error {
 	}
 	p.call.Warn(p.conf.endAutostart(ctx))
 	if why := p.dir.unusable(); why != nil || p.rebuildAsked() {
-		if !p.call.Bool("rebuild") && !p.rebuildAsked() {
+		if !p.mayRebuild() {
 			return why
 		}
 		p.call.Noticef("%s is waiting for a primary to copy its data from", p.call.Instance())

@@ -56,9 +56,11 @@ func (sw dataSwap) setLogAside(ctx context.Context, work string) (putBack func()
 
 // restoreLog replaces the primary's log in dir, which would pass for that of this node.
 func (sw dataSwap) restoreLog(ctx context.Context, aside, dir string) error {
-	err := cmp.Or(sw.removeEntries(dir, sw.dir.logFiles(dir)),
-		sw.asOwner(func() error { return sw.call.Env.FS.MkdirAll(dir, 0o700) }), sw.moveAll(ctx, aside, dir))
-	if err != nil {
+	// Each step is tried, so that as much of the node's own log as possible is back in its place.
+	removeErr := sw.removeEntries(dir, sw.dir.logFiles(dir))
+	folderErr := sw.asOwner(func() error { return sw.call.Env.FS.MkdirAll(dir, 0o700) })
+	moveErr := sw.moveAll(ctx, aside, dir)
+	if err := cmp.Or(removeErr, folderErr, moveErr); err != nil {
 		return fmt.Errorf("move the server's log back from %s: %w", aside, err)
 	}
 	return sw.call.Env.FS.Remove(aside)

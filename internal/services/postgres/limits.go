@@ -1,4 +1,4 @@
-// This file keeps the limits that a standby shares with its primary from stopping it (docs/adr/0108).
+// This file keeps the limits that a standby shares with its primary from stopping it.
 
 package postgres
 

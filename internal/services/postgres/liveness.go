@@ -1,4 +1,4 @@
-// This file distinguishes a server or disk that hangs from one that is only slow (docs/adr/0102).
+// This file distinguishes a server or disk that hangs from one that is only slow.
 
 package postgres
 
@@ -214,7 +214,9 @@ func (mo monitor) evaluateDisk(a *attempt[diskProbe], before sample) (advances b
 	device := mo.targetOf(x).device
 	was, is := volume.Writes(before.diskstats, device), volume.Writes(mo.call.ReadText("/proc/diskstats"), device)
 	mo.watch.with(func() {
-		advances = was != is || is == "" && mo.watch.seen.flushed > before.flushed
+		// Some file systems have no counters in /proc/diskstats. There, only the WAL shows progress.
+		walAdvances := is == "" && mo.watch.seen.flushed > before.flushed
+		advances = was != is || walAdvances
 		x.quiet, x.waited = x.quiet+round, x.waited+round
 		if advances {
 			x.quiet = 0
@@ -230,7 +232,9 @@ func (mo monitor) evaluatePostmaster(main int, before sample, diskAnswers bool) 
 	switch {
 	case now.stopped():
 		lost = round
-	case now.state == "" || !before.connected || !diskAnswers || now.steps != before.postmaster.steps:
+	case now.state == "", !before.connected: // Nothing is known, or it had no reason to wake up.
+		return false, false
+	case !diskAnswers, now.steps != before.postmaster.steps: // It may be waiting for the disk, or it works.
 		return false, false
 	case now.state == "R": // only the time counts in which it had a processor
 		lost = min(round, now.used-before.postmaster.used)
@@ -281,6 +285,9 @@ type loginResult struct {
 	usedUp, locked bool
 }
 
+// saysPrimary reports whether the probe has found the server to be a primary.
+func (v loginResult) saysPrimary() bool { return v.known && !v.standby }
+
 // probeColumns is how many columns probeSQL has.
 const probeColumns = 8
 
@@ -325,10 +332,12 @@ func (mo monitor) startLogin(ctx context.Context, main int) *attempt[loginResult
 		for again := err != nil; again && agents.Alive(mo.call, main); {
 			row, err = mo.sql.row(ctx, probeColumns, probeSQL)
 			allBlocked := errors.Is(err, errBlocked) && mo.watch.logins[spareDatabase].running() != nil
-			again = (queueIsFull(err) || allBlocked) && mo.call.Sleep(ctx, pollInterval) == nil
+			mustWait := queueIsFull(err) || allBlocked
+			again = mustWait && mo.call.Sleep(ctx, pollInterval) == nil
 		}
 		*v = parseProbe(row, 1)
-		v.err, v.known, v.usedUp = err, err == nil, v.usedUp || isFull(err)
+		v.err, v.known = err, err == nil
+		v.usedUp = v.usedUp || isFull(err)
 		v.locked = mo.sql.cache.spare != nil || errors.Is(err, errBlocked)
 		if errors.Is(err, errBlocked) {
 			p := mo.sql.phase(ctx)
@@ -359,7 +368,8 @@ func (mo monitor) examine(ctx context.Context, main int) (v liveness) {
 		if probe.ended() && probe.state.broken != nil {
 			v.broken = probe.state.broken.Error()
 		}
-		if probe.ended() && answered || ctx.Err() != nil {
+		bothAnswered := probe.ended() && answered
+		if bothAnswered || ctx.Err() != nil {
 			return v
 		}
 		if waited == 0 {
@@ -372,7 +382,10 @@ func (mo monitor) examine(ctx context.Context, main int) (v liveness) {
 			progress = progress && !silent
 		}
 		v.stalled = mo.diskStall()
-		if v.stalled != "" || v.hung != "" || progress && waited+round >= slowLimit {
+		if v.stalled != "" || v.hung != "" {
+			return v
+		}
+		if progress && waited+round >= slowLimit { // It is only slow, and other actions may be waiting.
 			return v
 		}
 	}
@@ -417,7 +430,7 @@ func (mo monitor) probeWithLogin(ctx context.Context, main int) (v loginResult, 
 const loginLocksSQL = `LOCK pg_authid, pg_auth_members, pg_database, pg_db_role_setting, pg_namespace, pg_class,
 	pg_attribute, pg_index, pg_type, pg_proc IN ACCESS SHARE MODE`
 
-// probeWithoutLogin costs the server a fraction of a login (docs/adr/0206). The postmaster must answer a connection
+// probeWithoutLogin costs the server a fraction of a login. The postmaster must answer a connection
 // before thisRound ends, and the open session says the rest. It never finds a fault: if anything is unusual, ok is
 // false, and a login decides.
 func (mo monitor) probeWithoutLogin(ctx, thisRound context.Context) (v loginResult, ok bool) {
@@ -461,7 +474,11 @@ func (mo monitor) evaluateLogin(ctx context.Context, main int, before sample, di
 	mo.watch.with(func() { mo.watch.waited += round })
 	// A standby has its locks from the WAL, so it would have them again after a restart.
 	replayedLock := mo.state() != statePromoted && mo.procs.loginWaitsForLock(mainDatabase)
-	if diskAnswers && !replayedLock && !mo.procs.isBusy() && mo.staysIdle(ctx) && !mo.directoryIsDown(ctx) {
+	waitExplained := !diskAnswers || replayedLock || mo.procs.isBusy()
+	if waitExplained {
+		return silent, ""
+	}
+	if mo.staysIdle(ctx) && !mo.directoryIsDown(ctx) {
 		return silent, "logins hang, although it is idle"
 	}
 	return silent, ""
@@ -505,7 +522,8 @@ func (mo monitor) staysIdle(ctx context.Context) (long bool) {
 
 // stuckFlush returns why the commits of a primary do not end although its disk answers, or "".
 func (mo monitor) stuckFlush(v liveness) (why string) {
-	awaited := v.answered && v.flushAwaited && !v.standby && mo.watch.probe.running() == nil
+	commitsWait := v.answered && v.flushAwaited && !v.standby
+	awaited := commitsWait && mo.watch.probe.running() == nil
 	if mo.isStuck(&mo.watch.flush, v.flushed, awaited) {
 		return "the server in " + mo.data + " has stopped writing its WAL"
 	}

@@ -175,7 +175,7 @@ func TestReal_PostgresDiskHangs(t *testing.T) {
 		t.Errorf("the writer does not wait for the disk, or the position is told: %v", a.report.Position)
 	}
 	if a.health(agents.OK).Unfit == "" {
-		t.Error("the frozen copy is fit")
+		t.Error("the frozen instance is fit")
 	}
 	b.want(agents.OK, "promote", resource.Instance{})
 	b.sql("INSERT INTO t VALUES (2)")

@@ -1,4 +1,5 @@
-// This file keeps the settings of a node that are inside its data folder (docs/adr/0171).
+// This file keeps the settings of a node that are inside its data folder. A rewind or a rebuild would otherwise
+// replace them with the primary's.
 
 package postgres
 
@@ -58,7 +59,10 @@ func (d dataDir) inside(files []string) (names []string) {
 			file = d.data + "/" + file
 		}
 		name, found := strings.CutPrefix(path.Clean(file), d.data+"/")
-		if found && !strings.HasPrefix(name, "pgsql_tmp") && !slices.Contains(names, name) {
+		if !found || strings.HasPrefix(name, "pgsql_tmp") {
+			continue
+		}
+		if !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
@@ -127,7 +131,10 @@ func (d dataDir) writeLocalFiles(dir string, files []localFile) error {
 			case f.Link == "":
 				return d.call.Env.FS.WriteFile(file, f.Content, f.Mode.Perm())
 			}
-			return cmp.Or(os.RemoveAll(d.call.Env.FS.Path(file)), d.call.Env.FS.Symlink(f.Link, file))
+			if err := os.RemoveAll(d.call.Env.FS.Path(file)); err != nil {
+				return err
+			}
+			return d.call.Env.FS.Symlink(f.Link, file)
 		})
 		if err != nil {
 			return fmt.Errorf("write this node's %s to %s: %w", f.Name, dir, err)
@@ -146,20 +153,32 @@ func (d dataDir) saveLocalFiles(ctx context.Context, to *upstream) []localFile {
 	if d.unusable() != nil {
 		_ = d.asOwner(func() error { // A new standby has none.
 			text, err := agents.ReadLimited(d.call, d.savedFiles(), 16*maxConf)
-			return cmp.Or(err, json.Unmarshal(text, &own))
+			if err != nil {
+				return err
+			}
+			return json.Unmarshal(text, &own)
 		})
 	} else {
 		control, _ := d.control(ctx) // It may be damaged.
 		own = localFiles{d.version(), control["Database system identifier"], d.readLocalFiles()}
-		text, err := json.Marshal(own)
 		// Only an interruption needs this copy, so a full disk must not prevent the repair.
-		d.call.Warn(cmp.Or(err, d.makeFolder(path.Dir(d.savedFiles())),
-			d.asOwner(func() error { return d.call.Env.FS.WriteFile(d.savedFiles(), text, 0o600) })))
+		d.call.Warn(d.writeSavedFiles(own))
 	}
 	if !own.fit(to) {
 		return nil
 	}
 	return own.Files
+}
+
+func (d dataDir) writeSavedFiles(own localFiles) error {
+	text, err := json.Marshal(own)
+	if err != nil {
+		return err
+	}
+	if err := d.makeFolder(path.Dir(d.savedFiles())); err != nil {
+		return err
+	}
+	return d.asOwner(func() error { return d.call.Env.FS.WriteFile(d.savedFiles(), text, 0o600) })
 }
 
 // restoreLocalFiles puts the files back, and removes those of the primary that they would include.

@@ -78,9 +78,11 @@ func TestReal_PostgresLoggingCollector(t *testing.T) {
 	}
 	for _, format := range formats {
 		appendTo(t, n.dir+"/node.conf", "logging_collector = on\nlog_destination = "+format+"\n")
-		n.restartCopy()
+		n.restartInstance()
 		n.signal("checkpointer", syscall.SIGKILL)
-		until(t, "it ends", func() bool { return n.do(t.Context(), "status", resource.Instance{}) == agents.NotRunning })
+		until(t, "it ends", func() bool {
+			return n.do(t.Context(), "status", resource.Instance{}) == agents.NotRunning
+		})
 		n.says("terminated by signal 9: Killed; see " + n.data + "/log/")
 		if !strings.Contains(fmt.Sprint(n.report.Output), "signal 9") {
 			t.Errorf("with %s, the output is %q", format, n.report.Output)
@@ -92,7 +94,7 @@ func TestReal_PostgresLoggingCollector(t *testing.T) {
 	private(t, "/usr/lib/locale")
 	sh(t, "mv", "/tmp/room/de_DE.utf8", "/usr/lib/locale")
 	appendTo(t, n.dir+"/node.conf", "lc_messages = 'de_DE.utf8'\n")
-	n.restartCopy()
+	n.restartInstance()
 	stranger := newNode(t, 2)
 	stranger.set("password", "wrong")
 	stranger.want(agents.OK, "start", resource.Instance{})

@@ -1,4 +1,4 @@
-// This file lets a standby follow a primary whose system catalogs are locked (docs/adr/0169). The lock may belong to
+// This file lets a standby follow a primary whose system catalogs are locked. The lock may belong to
 // a commit that waits for this very standby.
 
 package postgres
@@ -46,8 +46,9 @@ func (sb standby) alignWithoutSQL(ctx context.Context, to *upstream) error {
 	}
 	fork, _ := own.history.fork(to.history)
 	heading := sb.wal.ownHistory()
-	if own.position().System != to.system || own.segment == 0 || own.end > min(fork, to.end) ||
-		!slices.Contains(to.history, heading[len(heading)-1]) {
+	sameDatabase := own.position().System == to.system && own.segment != 0
+	contained := own.end <= min(fork, to.end) && slices.Contains(to.history, heading[len(heading)-1])
+	if !sameDatabase || !contained {
 		return errNeedsSQL
 	}
 	// This fails if the slot exists, as it usually does.
@@ -84,10 +85,19 @@ func (pc primaryClient) streamsSameWAL(ctx context.Context, to *upstream, own wa
 	partial := dir + name + ".partial" // pg_receivewal begins with that segment.
 	cmd, err := pc.dir.command(pc.dir.version(), "pg_receivewal", "--no-password", "--no-loop", "--no-sync",
 		"--directory", dir, "--endpos", last.String(), "--dbname", pc.conninfo(to.host))
+	if err != nil {
+		return false, err
+	}
 	defer func() { _ = pc.asOwner(func() error { return os.RemoveAll(dir) }) }() // A boot removes it too.
-	err = cmp.Or(err, pc.asOwner(func() error {
-		return cmp.Or(os.RemoveAll(dir), os.Mkdir(dir, 0o700), os.WriteFile(partial, nil, 0o600))
-	}))
+	err = pc.asOwner(func() error {
+		if err := os.RemoveAll(dir); err != nil {
+			return err
+		}
+		if err := os.Mkdir(dir, 0o700); err != nil {
+			return err
+		}
+		return os.WriteFile(partial, nil, 0o600)
+	})
 	if err != nil {
 		return false, err
 	}

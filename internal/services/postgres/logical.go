@@ -59,8 +59,9 @@ func (cf settings) useSlotSync(on bool) (changed bool, err error) {
 
 // noteLogical calls useSlotSync for a start, by what the files say. Each check then asks the server.
 func (cf settings) noteLogical() error {
-	_, err := cf.useSlotSync(cf.dir.isAtLeast(decodeOnDemandVersion) && cf.dir.hasOtherSlots() ||
-		cf.dir.isAtLeast(slotSyncVersion) && strings.EqualFold(cf.dir.configured("wal_level"), "logical"))
+	decodesOnDemand := cf.dir.isAtLeast(decodeOnDemandVersion) && cf.dir.hasOtherSlots()
+	decodesAlways := cf.dir.isAtLeast(slotSyncVersion) && strings.EqualFold(cf.dir.configured("wal_level"), "logical")
+	_, err := cf.useSlotSync(decodesOnDemand || decodesAlways)
 	return err
 }
 
@@ -73,7 +74,10 @@ func (d dataDir) hasOtherSlots() bool {
 // dropStaleSlots drops the slots that an old primary still has under the names of the new one's. Each of them would
 // keep it from copying any slot, and hold its WAL and the primary's dead rows.
 func (sb standby) dropStaleSlots(ctx context.Context, to *upstream) {
-	if !sb.dir.isAtLeast(slotSyncVersion) || !sb.dir.hasOtherSlots() || sb.server.replicate(ctx, "") != nil {
+	if !sb.dir.isAtLeast(slotSyncVersion) || !sb.dir.hasOtherSlots() {
+		return
+	}
+	if err := sb.server.replicate(ctx, ""); err != nil { // Only a server that runs can drop them.
 		return
 	}
 	const stale = " FROM pg_replication_slots WHERE failover AND NOT synced AND NOT active"
@@ -133,7 +137,8 @@ func (cf settings) inspectSlots(ctx context.Context, _ bool, found *resource.Hea
 	}
 	server, slots := rows[0], rows[1:]
 	changed, err := cf.useSlotSync(server[0] == "t")
-	if main := cf.procs.postmaster(); changed && err == nil && main != 0 {
+	needsReload := changed && err == nil
+	if main := cf.procs.postmaster(); needsReload && main != 0 {
 		err = cf.m.Kill(main, agents.SIGHUP)
 	}
 	cf.call.Warn(err)
@@ -141,7 +146,9 @@ func (cf settings) inspectSlots(ctx context.Context, _ bool, found *resource.Hea
 	for _, row := range slots {
 		byKind[row[1]] = append(byKind[row[1]], row[0])
 	}
-	if slot := awaitedSlot(server[1]); slot != "" && !changed && !slices.Contains(splitList(server[2]), slot) {
+	slot := awaitedSlot(server[1])
+	subscribersDoNotWait := slot != "" && !slices.Contains(splitList(server[2]), slot)
+	if subscribersDoNotWait && !changed { // After a change, the server's answer is out of date.
 		byKind["ahead"] = byKind["failover true"]
 	}
 	found.Slots = slices.Concat(byKind["failover true"], byKind["copied"])

@@ -21,7 +21,7 @@ func TestReal_PostgresLogicalSlots(t *testing.T) {
 		if n.sql("SELECT current_setting('effective_wal_level', true)") == "" { // Otherwise the first slot is enough.
 			n.set("settings", "wal_level=logical")
 		}
-		n.restartCopy()
+		n.restartInstance()
 	}
 	a.want(agents.OK, "promote", resource.Instance{})
 	b.follows(a)
@@ -67,7 +67,7 @@ func TestReal_PostgresLogicalSlots(t *testing.T) {
 	b.signal("slotsync worker", syscall.SIGCONT)
 	copies(b, a)
 	if got := differences(a, b); got != "" {
-		t.Errorf("the copies differ in %s", got)
+		t.Errorf("the instances differ in %s", got)
 	}
 	a.shows("synchronized_standby_slots", slotName(b.name))
 	checkSlotSettings(a, b)

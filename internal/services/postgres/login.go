@@ -1,3 +1,5 @@
+// This file makes the role Login, and computes the SCRAM verifier of its password.
+
 package postgres
 
 import (

@@ -1,4 +1,4 @@
-// This file makes a new password of Login take effect (docs/adr/0164).
+// This file makes a new password of Login take effect.
 
 package postgres
 
@@ -62,7 +62,8 @@ func (pk passwordKeeper) apply(ctx context.Context) (current bool, err error) {
 	if row[0] == "t" {
 		err = pk.remote.writePassword()
 	} else if !current {
-		current, err = true, pk.alterRole(ctx, password)
+		err = pk.alterRole(ctx, password)
+		current = true
 	}
 	if err != nil || !current {
 		pk.sql.cache.passwordState.applied = ""

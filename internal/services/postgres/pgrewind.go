@@ -28,23 +28,33 @@ func (sb standby) runRewind(ctx context.Context, to *upstream, fork lsn) error {
 	for attempt := 1; ; attempt++ {
 		o, err := sb.attemptRewind(ctx, to)
 		switch {
-		case err != nil || ctx.Err() != nil && !o.OK():
-			return cmp.Or(err, ctx.Err())
+		case err != nil:
+			return err
+		case ctx.Err() != nil && !o.OK():
+			return ctx.Err()
 		case o.OK() && sb.call.Exists(sb.data+"/backup_label"): // A rewind ends by writing that file.
 			if err := sb.dir.restoreLocalFiles(own); err != nil {
 				return err
 			}
 			return sb.endRewind()
 		case o.OK():
-			return cmp.Or(sb.endRewind(), needsRebuild("pg_rewind does not detect that it has WAL past %v", fork))
+			if err := sb.endRewind(); err != nil {
+				return err
+			}
+			return needsRebuild("pg_rewind does not detect that it has WAL past %v", fork)
 		}
 		failed := needsRebuild("pg_rewind failed: %s", o.Summary())
-		if o.ExitCode <= 0 || before == "" || sb.dir.fingerprint() != before {
+		if o.ExitCode <= 0 { // It was killed.
+			return failed
+		}
+		unchanged := before != "" && sb.dir.fingerprint() == before
+		if !unchanged {
 			return failed
 		}
 		_, err = sb.remote.queryWith(ctx, to, ordinaryConnection, "SELECT 1")
 		if err != nil || attempt == rewindAttempts {
-			return cmp.Or(sb.endRewind(), err, failed)
+			endErr := sb.endRewind() // The data are whole, whatever has failed.
+			return cmp.Or(endErr, err, failed)
 		}
 	}
 }

@@ -1,5 +1,5 @@
-// This file finds out how much WAL a copy has. It reads the files, so the answer does not depend on the state of the
-// server.
+// This file finds out how much WAL an instance has. It reads the files, so the answer does not depend on the state of
+// the server.
 
 package postgres
 
@@ -151,7 +151,7 @@ func readFormat(data fs.FS, files []fs.DirEntry, c checkpoint) (walFormat, error
 	return walFormat{}, missingWAL{c}
 }
 
-// walExtent describes the WAL of a copy: its format, its history, and where it ends.
+// walExtent describes the WAL of an instance: its format, its history, and where it ends.
 type walExtent struct {
 	walFormat
 	// history leads to the last complete record. stop is the end of that record, and end is the end of the padding
@@ -181,9 +181,8 @@ func (h history) position(system string, end lsn) resource.Position {
 // A history file alone proves nothing: a standby fetches it early, and a promotion that fails may leave it behind.
 func readHistory(data fs.FS, files []fs.DirEntry, format walFormat, c checkpoint) (history, error) {
 	for _, file := range slices.Backward(files) {
-		digits, found := strings.CutSuffix(file.Name(), ".history")
-		id, err := strconv.ParseUint(digits, 16, 32)
-		if !found || err != nil || id < c.timeline {
+		id, ok := parseHistoryName(file.Name())
+		if !ok || id < c.timeline {
 			continue
 		}
 		text, err := readHead(data, "pg_wal/"+file.Name(), maxConf)
@@ -197,7 +196,8 @@ func readHistory(data fs.FS, files []fs.DirEntry, format walFormat, c checkpoint
 		r := walReader{walFormat: format, history: h, data: data}
 		first, ok := r.read(h[len(h)-1].begin, anyLink)
 		r.close()
-		if ok && first.manager == walManager || r.err != nil {
+		begun := ok && first.manager == walManager
+		if begun || r.err != nil {
 			return h, r.err
 		}
 	}
@@ -230,11 +230,13 @@ func readExtent(data fs.FS, replayed, received lsn) (walExtent, error) {
 	if last.stop > received {
 		r.flush(last)
 	}
-	return walExtent{r.walFormat, r.history, last.stop, max(last.end, replayed), received,
-		last.end >= replayed && r.at <= received}, r.err
+	return walExtent{
+		walFormat: r.walFormat, history: r.history, stop: last.stop, end: max(last.end, replayed),
+		received: received, damaged: last.end >= replayed && r.at <= received,
+	}, r.err
 }
 
-// extent returns how much WAL the copy has now.
+// extent returns how much WAL the instance has now.
 func (rp replay) extent(ctx context.Context) (walExtent, error) {
 	var replayed, received lsn
 	if rp.procs.postmaster() != 0 {
@@ -299,7 +301,7 @@ func (wd walDir) checkIntact(own walExtent) error {
 		"promote another instance, and check this disk", wd.data, own.received, own.end)
 }
 
-// reach is the action that succeeds if the copy has all WAL up to the position that rgmanager names.
+// reach is the action that succeeds if the instance has all WAL up to the position that rgmanager names.
 func (rp replay) reach(ctx context.Context) (err error) {
 	wanted, ok := resource.ParsePosition(rp.meta("position"))
 	if !ok {
@@ -309,7 +311,11 @@ func (rp replay) reach(ctx context.Context) (err error) {
 	rp.poll(ctx, syncLimit, func() bool { // WAL may be on its way
 		own, err = rp.reportPosition(ctx)
 		has := own.position()
-		return err != nil || has.Contains(wanted) || has.System != wanted.System || rp.procs.postmaster() == 0
+		if err != nil || has.Contains(wanted) {
+			return true
+		}
+		mayArrive := has.System == wanted.System && rp.procs.postmaster() != 0
+		return !mayArrive
 	})
 	switch has := own.position(); {
 	case err != nil:
@@ -354,6 +360,7 @@ func (wd walDir) readAll(ctx context.Context, own walExtent) error {
 	if err != nil {
 		return fmt.Errorf("read the WAL in %s: %w", wd.data, err)
 	}
-	own.received, own.end, own.damaged = own.end, end, end < own.end
+	own.damaged = end < own.end
+	own.received, own.end = own.end, end
 	return wd.checkIntact(own)
 }

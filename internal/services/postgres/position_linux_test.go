@@ -7,19 +7,19 @@ import (
 	"testing"
 )
 
-// A copy without data has the empty position. One whose data cannot be read has none, which is not the same.
+// An instance without data has the empty position. One whose data cannot be read has none, which is not the same.
 func TestPosition_EmptyOrUnknown(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		prepare      func(*fakeCopy)
+		prepare      func(*fakeNode)
 		known, empty bool
 	}{
 		"data":       {nothing, true, false},
-		"no data":    {func(f *fakeCopy) { f.remove(fakeData) }, true, true},
-		"unreadable": {func(f *fakeCopy) { f.on("list " + fakeData).fail(broken) }, false, false},
-		"no WAL":     {func(f *fakeCopy) { f.remove(fakeData + "/pg_wal") }, false, false},
+		"no data":    {func(f *fakeNode) { f.remove(fakeData) }, true, true},
+		"unreadable": {func(f *fakeNode) { f.on("list " + fakeData).fail(broken) }, false, false},
+		"no WAL":     {func(f *fakeNode) { f.remove(fakeData + "/pg_wal") }, false, false},
 	} {
-		withFakeCopy(t, func(f *fakeCopy) {
+		withFakeNode(t, func(f *fakeNode) {
 			tc.prepare(f)
 			f.must("demote")
 			at := f.report.Position
@@ -33,7 +33,7 @@ func TestPosition_EmptyOrUnknown(t *testing.T) {
 // A server that somebody else has started is not asked how far it is.
 func TestPosition_OfAForeignServer(t *testing.T) {
 	t.Parallel()
-	withFakeCopy(t, func(f *fakeCopy) {
+	withFakeNode(t, func(f *fakeNode) {
 		byHandStarted(f)
 		f.replayed = 0x9000
 		if own, err := f.parts("reach").replay.extent(f.ctx); err != nil || own.end != f.wal.end() {
@@ -64,7 +64,7 @@ func TestPosition_Retries(t *testing.T) {
 
 func TestReadAll_UnreadableIsNotDamaged(t *testing.T) {
 	t.Parallel()
-	withFakeCopy(t, func(f *fakeCopy) {
+	withFakeNode(t, func(f *fakeNode) {
 		wal := f.parts("promote").wal
 		own, _ := wal.readExtent(f.ctx, 0, 0)
 		f.remove(fakeData + "/global")

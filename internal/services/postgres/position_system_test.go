@@ -268,7 +268,7 @@ func (n *testNode) restartWith(options string) {
 		"-o", "-c config_file="+n.confFile()+" "+options)
 }
 
-// overwrite damages the WAL of a copy.
+// overwrite damages the WAL of an instance.
 func (n *testNode) overwrite(timeline uint32, at lsn) {
 	n.t.Helper()
 	name := parseHistory(uint64(timeline), "").walFile(at, testSegment)
@@ -362,7 +362,7 @@ func TestReal_PromotionFails(t *testing.T) {
 		t.Errorf("safety rule 21: commits would not have waited:\n%s", conf)
 	}
 	if got := b.position("demote"); stopped.Contains(got) {
-		t.Errorf("safety rule 21: a copy that has left its recovery reports %v, within %v", got, stopped)
+		t.Errorf("safety rule 21: an instance that has left its recovery reports %v, within %v", got, stopped)
 	}
 }
 

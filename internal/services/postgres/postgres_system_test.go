@@ -24,14 +24,14 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// testNode is a copy of a real database. The test plays rgmanager. HAOBOX_TEST_PGBIN names the programs of another
-// version of PostgreSQL than the installed one.
+// testNode is an instance of a real database. The test plays rgmanager. HAOBOX_TEST_PGBIN names the programs of
+// another version of PostgreSQL than the installed one.
 type testNode struct {
 	t                     *testing.T
 	agent                 *agents.Agent
 	name, host, dir, data string
 	params                []agents.Param
-	// abandoned are the timelines that rgmanager would let this copy give up.
+	// abandoned are the timelines that rgmanager would let this instance give up.
 	abandoned []resource.Timeline
 	// log and report are those of the last action.
 	log    *platformtest.Buffer
@@ -248,7 +248,7 @@ func (n *testNode) signal(kind string, signal syscall.Signal) {
 	sh(n.t, "kill", fmt.Sprintf("-%d", signal), pid)
 }
 
-// crash ends the server as a power loss would, and stops the copy.
+// crash ends the server as a power loss would, and stops the instance.
 func (n *testNode) crash() {
 	n.t.Helper()
 	pid := pidOf(n.t, "/run/cluster/postgres/postgres:"+n.name+"/private/pid")
@@ -273,7 +273,7 @@ func (n *testNode) switchTo(target *testNode) {
 	target.takeOver(n, position)
 }
 
-// takeOver promotes a copy that must have a position, and lets the old primary give up the rest of that timeline.
+// takeOver promotes an instance that must have a position, and lets the old primary give up the rest of that timeline.
 func (n *testNode) takeOver(old *testNode, position resource.Position) {
 	n.t.Helper()
 	n.want(agents.OK, "reach", resource.Instance{Position: position})
@@ -540,7 +540,9 @@ func TestReal_PostgresRefusals(t *testing.T) {
 			break
 		}
 	}
-	until(t, "it has ended", func() bool { return a.do(t.Context(), "status", resource.Instance{}) == agents.NotRunning })
+	until(t, "it has ended", func() bool {
+		return a.do(t.Context(), "status", resource.Instance{}) == agents.NotRunning
+	})
 	a.says("No space left on device")
 	a.want(agents.OK, "stop", resource.Instance{})
 	sh(t, "rm", a.dir+"/fill")

@@ -1,4 +1,4 @@
-// This file tells a recovery or a checkpoint that is slow from one that hangs (docs/adr/0169).
+// This file tells a recovery or a checkpoint that is slow from one that hangs.
 
 package postgres
 
@@ -56,7 +56,9 @@ func (e effort) advancedSince(before effort) bool {
 	}
 	// The checkpointer syncs files that it has open already. On some file systems, that is an ordinary sleep.
 	idle := len(e.sleepsIn) <= 1 || strings.Contains(e.sleepsIn, "poll")
-	return e.checkpointer && e.state == "S" && !idle && sleeps > 0 && sleeps < pollingRate
+	sleepsInSync := e.checkpointer && e.state == "S" && !idle
+	wakesWithoutPolling := sleeps > 0 && sleeps < pollingRate
+	return sleepsInSync && wakesWithoutPolling
 }
 
 // efforts returns the startup process and the checkpointer by their IDs.

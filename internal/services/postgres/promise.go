@@ -1,4 +1,5 @@
-// This file checks the promise that a failover loses no commit (docs/adr/0168).
+// This file checks the promise that a failover loses no commit. A subscription, a role or a database can
+// have a synchronous_commit of its own, with which its commits do not wait for the standby.
 
 package postgres
 

@@ -1,3 +1,5 @@
+// This file has the inspection that tells whether a standby could be promoted now.
+
 package postgres
 
 import (
@@ -35,14 +37,16 @@ func (ck checker) inspectPromotable(ctx context.Context, standby bool, found *re
 	// The last record may have arrived only in part. A process that is stopped goes on showing its last event.
 	stopped := ck.procs.activityOf(pid).stopped()
 	lacksWAL := strings.EqualFold(event, "RecoveryWalStream") || event == "RecoveryRetrieveRetryInterval"
-	still := ck.monitor.isStuck(&ck.watch.replay, replayed, stopped || parseLSN(row[1]) > replayed && !lacksWAL)
+	hasWork := parseLSN(row[1]) > replayed && !lacksWAL
+	still := ck.monitor.isStuck(&ck.watch.replay, replayed, stopped || hasWork)
 	// A promotion ends the queries that hold the replay up.
 	forQuery := kind == "Lock" || strings.HasPrefix(kind, "Buffer") || strings.HasPrefix(event, "RecoveryConflict")
+	endsWithPromotion := forQuery && !stopped
 	why := ""
 	switch {
 	case row[0] == "t":
 		why = "its replay is paused"
-	case still && (stopped || !forQuery):
+	case still && !endsWithPromotion:
 		why = "its replay is stuck"
 	}
 	found.NotReplaying = found.NotReplaying || still || why != ""

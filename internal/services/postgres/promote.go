@@ -1,4 +1,4 @@
-// This file promotes and demotes a copy (docs/adr/0102).
+// This file promotes and demotes an instance.
 
 package postgres
 
@@ -33,9 +33,9 @@ const (
 // emptyCommit is a commit that writes WAL and changes no data.
 const emptyCommit = "SELECT pg_logical_emit_message(true, 'haobox', ''::text)"
 
-// primary promotes and demotes the copy. A promoted server acknowledges no commit before it has replayed all WAL that
-// the copy held, and its first commit already waits for the synchronous standby. After a demotion, no process of the
-// copy can acknowledge a commit.
+// primary promotes and demotes the instance. A promoted server acknowledges no commit before it has replayed all WAL
+// that the instance held, and its first commit already waits for the synchronous standby. After a demotion, no process
+// of the instance can acknowledge a commit.
 type primary struct {
 	*action
 	dir    dataDir
@@ -70,10 +70,15 @@ func (pr primary) promote(ctx context.Context) error {
 		}
 	}
 	standby, err := pr.sql.isTrue(ctx, "pg_is_in_recovery()")
-	if err == nil && !standby || errors.Is(err, errBlocked) && pr.sql.phase(ctx).isPrimary() {
+	if err == nil && !standby {
 		return pr.setState(statePromoted)
 	}
-	if err != nil && !errors.Is(err, errNotReady) && !platform.Unknown(err) {
+	if errors.Is(err, errBlocked) && pr.sql.phase(ctx).isPrimary() { // A lock keeps us out, but the files tell.
+		return pr.setState(statePromoted)
+	}
+	// A standby can be promoted without a session.
+	noSession := errors.Is(err, errNotReady) || platform.Unknown(err)
+	if err != nil && !noSession {
 		return err
 	}
 	own, held, err := pr.readyForPromotion(ctx, set)
@@ -223,7 +228,7 @@ func (pr primary) readyForPromotion(ctx context.Context, set runSettings) (own w
 		if why == nil {
 			why = pr.prepareForPromotion(ctx, set)
 		}
-		if !errors.Is(why, errTarget) && !errors.Is(why, errDelay) && !errors.Is(why, errBlocked) {
+		if !isHeldBySetting(why) && !errors.Is(why, errBlocked) {
 			return own, false, why
 		}
 	}
@@ -258,7 +263,7 @@ func (pr primary) holdCommits(ctx context.Context, set runSettings, why error) e
 	return nil
 }
 
-// checkPromotion stops the new primary if its history lacks WAL that the copy had before the promotion.
+// checkPromotion stops the new primary if its history lacks WAL that the instance had before the promotion.
 func (pr primary) checkPromotion(ctx context.Context, before walExtent) error {
 	after, err := pr.wal.readExtent(ctx, 0, noLimit) // a promotion flushes its first record
 	if err == nil && !after.position().Contains(before.position()) {

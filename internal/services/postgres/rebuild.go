@@ -1,4 +1,4 @@
-// This file rebuilds a copy from a base backup of the primary.
+// This file rebuilds an instance from a base backup of the primary.
 
 package postgres
 
@@ -65,8 +65,11 @@ func (sb standby) rebuild(ctx context.Context, to *upstream) error {
 		return fmt.Errorf("put the new data into %s: %w", sb.data, err)
 	}
 	sb.call.Report.Rebuilt = true
-	defer sb.dir.dropSavedFiles()
-	return cmp.Or(sb.dir.restoreLocalFiles(own), sb.conf.validate(ctx))
+	defer sb.dir.dropSavedFiles() // The new data have had these files since before they were installed.
+	if err := sb.dir.restoreLocalFiles(own); err != nil {
+		return err
+	}
+	return sb.conf.validate(ctx)
 }
 
 // locations returns where the WAL and the primary's tablespaces belong on this node. A link of the old data wins.

@@ -1,4 +1,4 @@
-// This file recovers a backup in a folder of its own, with a server that no client reaches (docs/adr/0107).
+// This file recovers a backup in a folder of its own, with a server that no client reaches.
 
 package postgres
 
@@ -34,15 +34,15 @@ const (
 // settingsFiles may be in the data folder. A backup has old ones.
 var settingsFiles = []string{autoConf, "postgresql.conf", "pg_hba.conf", "pg_ident.conf"}
 
-// recovery replays a backup in a folder beside the data of a copy, with a server that no client can reach. Its action
-// and parts are those of that folder. It only reads the live data.
+// recovery replays a backup in a folder beside the data of an instance, with a server that no client can reach. Its
+// action and parts are those of that folder. It only reads the live data.
 type recovery struct {
 	*action
 	dir   dataDir
 	wal   walDir
 	procs processes
 	sql   session
-	// live is the data folder of the copy, and remote reaches the primary with the copy's login.
+	// live is the data folder of the instance, and remote reaches the primary with the instance's login.
 	live   dataDir
 	remote primaryClient
 	// main is the main process of its server.
@@ -90,7 +90,10 @@ func (r *recovery) examine(ctx context.Context) (control map[string]string, err 
 		for _, link := range append(r.live.tablespaceLinks(), walFolder) {
 			present, unknown := r.call.Env.FS.Stat(r.live.data + "/" + link)
 			own, err := r.call.Env.FS.Stat(r.data + "/" + link)
-			if unknown == nil && (err != nil || os.SameFile(present, own)) {
+			if unknown != nil {
+				continue
+			}
+			if err != nil || os.SameFile(present, own) {
 				return fmt.Errorf("the backup in %s has no %s of its own, "+
 					"so its recovery would change the current one; restore that to another directory", r.data, link)
 			}

@@ -10,14 +10,14 @@ import (
 
 const fakeBackup = "/db/backup"
 
-func (f *fakeCopy) recovery() *recovery {
+func (f *fakeNode) recovery() *recovery {
 	live := f.parts("status")
 	return newRecovery(live.sql, fakeBackup, live.action)
 }
 
 func TestRecovery_KeepsTheSavedSettingsAfterAFailedWrite(t *testing.T) {
 	t.Parallel()
-	withFakeCopy(t, func(f *fakeCopy) {
+	withFakeNode(t, func(f *fakeNode) {
 		const saved = "work_mem = '1GB'\n"
 		f.put(fakeBackup+"/"+restoredSettings, saved)
 		f.on("write " + fakeBackup + "/" + autoConf).fail(broken)
@@ -35,7 +35,7 @@ func TestRecovery_KeepsTheSavedSettingsAfterAFailedWrite(t *testing.T) {
 
 func TestRecovery_LeavesAStandbyMarkedIfItCannotStart(t *testing.T) {
 	t.Parallel()
-	withFakeCopy(t, func(f *fakeCopy) {
+	withFakeNode(t, func(f *fakeNode) {
 		f.put(fakeBackup+"/standby.signal", "")
 		f.on("/recovery/private/postgresql.conf").fail(broken)
 		if err := f.recovery().start(f.ctx, "recovery.signal", ""); err == nil {
@@ -62,7 +62,7 @@ func (s noFolderFS) MkdirAll(name string, mode fs.FileMode) error {
 
 func TestRestore_RunsNoCommandWithoutItsFolder(t *testing.T) {
 	t.Parallel()
-	withFakeCopy(t, func(f *fakeCopy) {
+	withFakeNode(t, func(f *fakeNode) {
 		env := f.env.Env
 		env.FS = noFolderFS{env.FS, fakeData + ".restore/data"}
 		r, err := NewRestore(env, f.machine(), "db", f.params,

@@ -1,4 +1,4 @@
-// This file gives the data of a removed service back to the administrator (docs/adr/0167).
+// This file gives the data of a removed service back to the administrator.
 
 package postgres
 
@@ -29,14 +29,14 @@ type Guarded struct {
 	Name   string `json:"name"`
 	User   string `json:"user"`
 	Config string `json:"config_file,omitempty"`
-	// Service is the name of the service with the copies, and Node is that of this node.
+	// Service is the name of the service with the instances, and Node is that of this node.
 	Service string `json:"service"`
 	Node    string `json:"node"`
 	// WasPrimary says that the data were not those of a standby when the cluster first started them.
 	WasPrimary bool `json:"was_primary,omitempty"`
 }
 
-// ErrInUse is why a copy that has not stopped yet keeps its guard.
+// ErrInUse is why an instance that has not stopped yet keeps its guard.
 var ErrInUse = errors.New("it has not stopped")
 
 // guardLocks has a *sync.Mutex for each data folder. It orders a start and a release.
@@ -74,10 +74,12 @@ func readGuarded(files platform.FS, name string) (x Guarded, ok bool) {
 // register writes the record of the guard, unless it is up to date.
 func (g guard) register() error {
 	old, known := readGuarded(g.call.Env.FS, g.recordFile())
+	firstStart := !known && g.call.Action == "start"
+	startsAsPrimary := firstStart && !g.call.Exists(g.data+"/standby.signal")
 	now := Guarded{
 		Data: g.data, Name: g.call.Name, User: g.call.Param("user"), Config: g.call.Param("config_file"),
 		Service: cmp.Or(g.meta("service"), old.Service), Node: cmp.Or(g.meta("on_node"), old.Node),
-		WasPrimary: old.WasPrimary || !known && g.call.Action == "start" && !g.call.Exists(g.data+"/standby.signal"),
+		WasPrimary: old.WasPrimary || startsAsPrimary,
 	}
 	if now == old {
 		return nil
@@ -124,7 +126,10 @@ func (x Guarded) Configured(doc *xmldoc.Document) (data, service bool) {
 // HasAllCommits reports whether these data should take writes after the end of their service. primary is the node that
 // the cluster has promoted last, or "" if there has been none.
 func (x Guarded) HasAllCommits(primary string) bool {
-	return primary == "" && x.WasPrimary || primary != "" && primary == x.Node
+	if primary == "" {
+		return x.WasPrimary
+	}
+	return primary == x.Node
 }
 
 // Release removes the guard, and returns a line for the administrator. The next start of the server is that of a
@@ -172,10 +177,16 @@ func (g guard) release(x Guarded, writable bool) (done bool, err error) {
 	} else {
 		err = g.dir.markStandby()
 	}
-	if err := cmp.Or(err, g.dir.syncFolder(g.data)); err != nil {
+	if err != nil {
 		return false, err
 	}
-	if err := cmp.Or(g.lift(), g.dir.syncFolder(g.data)); err != nil {
+	if err := g.dir.syncFolder(g.data); err != nil {
+		return false, err
+	}
+	if err := g.lift(); err != nil {
+		return false, err
+	}
+	if err := g.dir.syncFolder(g.data); err != nil {
 		return false, err
 	}
 	return true, g.call.Env.FS.Remove(g.recordFile())

@@ -91,8 +91,9 @@ func (pc primaryClient) run(ctx context.Context, to *upstream, kind, sql string)
 		o, err = pc.call.Run(ctx, cmd)
 		// A login that times out is not refused. libpq counts that limit in whole seconds.
 		slow = pc.call.Env.Clock.Now().Sub(began) >= connectLimit-time.Second
-		refused = err == nil && o.ExitCode == noConnection && kind != ordinaryConnection && !slow &&
-			pc.takesLogins(ctx, to)
+		failedAtOnce := err == nil && o.ExitCode == noConnection && !slow
+		// An ordinary connection also fails while clients hold all others.
+		refused = failedAtOnce && kind != ordinaryConnection && pc.takesLogins(ctx, to)
 		// The password may be changing, and either node may get it first.
 		if !refused || pc.writePassword() != nil {
 			break
@@ -108,7 +109,8 @@ func (pc primaryClient) run(ctx context.Context, to *upstream, kind, sql string)
 	if refused || strings.Contains(o.Text, noPrivilege) {
 		return "", fmt.Errorf("%s refuses the login %s: %s; postgres.sh(8) shows what it needs", to.node, Login, why)
 	}
-	if slow && o.ExitCode == noConnection || strings.Contains(o.Text, noLock) {
+	loginTimedOut := slow && o.ExitCode == noConnection
+	if loginTimedOut || strings.Contains(o.Text, noLock) {
 		return "", retryLater("ask %s: %w: %s", to.node, errPrimaryWaits, why)
 	}
 	return "", retryLater("ask %s: %s", to.node, why)
@@ -199,7 +201,8 @@ func (pc primaryClient) compareWAL(
 	}
 	file := pc.data + "/pg_wal/" + own.history.until(at).walFile(at-1, to.segment)
 	local, err := pc.readSample(pc.call.Env.FS.Path(file), offset)
-	return err != nil || row[0] == "" || row[0] == hex.EncodeToString(local), row[1] == "t", nil
+	sampleGone := err != nil || row[0] == ""
+	return sampleGone || row[0] == hex.EncodeToString(local), row[1] == "t", nil
 }
 
 // readSample returns up to walSample bytes in front of an offset in a file of WAL.
@@ -222,8 +225,9 @@ func (pc primaryClient) endpoint(hostName string) string {
 	quote := strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace
 	text := "host='" + quote(hostName) + "'"
 	i := slices.Index(strings.Fields(pc.meta("hosts")), hostName)
-	if nodes := strings.Fields(pc.meta("nodes")); pc.call.Param("sslmode") == "verify-full" && i >= 0 &&
-		i < len(nodes) {
+	nodes := strings.Fields(pc.meta("nodes"))
+	isNode := i >= 0 && i < len(nodes)
+	if isNode && pc.call.Param("sslmode") == "verify-full" {
 		if _, err := netip.ParseAddr(hostName); err == nil {
 			text = "host='" + quote(nodes[i]) + "' hostaddr='" + quote(hostName) + "'"
 		}
@@ -263,8 +267,11 @@ func (pc primaryClient) awaitSource(ctx context.Context, to *upstream) (err erro
 		done = err == nil && row[0] == strconv.FormatUint(to.history[len(to.history)-1].id, 10)
 		return done || err != nil
 	})
+	if err != nil {
+		return err
+	}
 	if !done {
-		return cmp.Or(err, retryLater("%s has not finished its first checkpoint", to.node))
+		return retryLater("%s has not finished its first checkpoint", to.node)
 	}
 	// It cannot work on a connection for replication, but a base backup can.
 	pc.call.Poll(ctx, time.Second, sessionWait, func() bool {
@@ -345,8 +352,11 @@ func (pc primaryClient) baseBackup(ctx context.Context, to *upstream, dir string
 	}
 	cmd.Limit = copyLimit
 	o, err := pc.call.Run(ctx, cmd)
-	if err != nil || o.OK() || ctx.Err() != nil {
-		return cmp.Or(err, ctx.Err())
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		return err
+	}
+	if o.OK() {
+		return nil
 	}
 	why := o.ExitText()
 	if i := slices.IndexFunc(o.Lines(), func(l string) bool { return strings.Contains(l, "error:") }); i >= 0 {

@@ -39,8 +39,8 @@ const blockersSQL = `SELECT a.pid FROM pg_stat_activity a, (SELECT *` + startupS
 			THEN a.backend_xmin IS NOT NULL OR a.xact_start IS NOT NULL END
 	ORDER BY age(a.backend_xmin) DESC NULLS LAST, a.xact_start`
 
-// replay reports how much WAL a copy has (position.go), and makes a standby replay all of it. It may end sessions and
-// resume a paused replay, but it never stops or promotes the server.
+// replay reports how much WAL an instance has (position.go), and makes a standby replay all of it. It may end sessions
+// and resume a paused replay, but it never stops or promotes the server.
 type replay struct {
 	*action
 	dir   dataDir
@@ -88,6 +88,9 @@ var (
 	// errDelay is the result of an ALTER SYSTEM. A promotion ends that wait.
 	errDelay = errors.New("it is waiting for recovery_min_apply_delay")
 )
+
+// isHeldBySetting reports whether an error says that a setting of the server keeps it from replaying more WAL.
+func isHeldBySetting(err error) bool { return errors.Is(err, errTarget) || errors.Is(err, errDelay) }
 
 // targetsOff empties all recovery targets. The server refuses to empty one while another one is set, but of several
 // lines for one setting it applies only the last.
@@ -144,8 +147,10 @@ func (rp replay) awaitReplay(ctx context.Context, end lsn, promoting bool) (err 
 	clock := platform.StartStopwatch(rp.call.Env.Clock, promoteStall)
 	defer clock.Stop()
 	now := clock.Now()
-	w := replayWatch{rp.procs.postmaster(), end, promoting, "", now, now, now, now, now, clock,
-		rp.procs.watchProgress(ctx)}
+	w := replayWatch{
+		main: rp.procs.postmaster(), end: end, promoting: promoting, clock: clock, work: rp.procs.watchProgress(ctx),
+		began: now, advanced: now, busy: now, reported: now, woken: now,
+	}
 	defer w.work.stop()
 	for done := false; !done; {
 		if ctx.Err() != nil || clock.Elapsed() > progressLimit {
@@ -167,7 +172,7 @@ func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, er
 	row, why := rp.sql.row(ctx, 3, "SELECT pg_is_in_recovery(), pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn()")
 	replayed, now := parseLSN(row[1]), w.clock.Now()
 	switch {
-	case row[0] == "f" || !w.promoting && replayed >= w.end:
+	case row[0] == "f", !w.promoting && replayed >= w.end:
 		return true, nil
 	case !agents.Alive(rp.call, w.main):
 		return false, fmt.Errorf("the server in %s exited during promotion: %s", rp.data,
@@ -192,7 +197,8 @@ func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, er
 		w.reported = now
 		rp.call.Warnf("The promotion of the server in %s is in progress, with %d bytes left to replay", rp.data, left)
 	}
-	if row[0] == "" || left == 0 || now.Sub(w.began) < queryGrace {
+	hasBacklog := row[0] != "" && left != 0
+	if !hasBacklog || now.Sub(w.began) < queryGrace {
 		return false, nil
 	}
 	idle, err := rp.unblock(ctx)
@@ -216,13 +222,17 @@ func (rp replay) awaitStandby(ctx context.Context) (err error) {
 	defer progress.stop()
 	over := func() bool {
 		_, err = rp.sql.isTrue(ctx, "true")
-		if !errors.Is(err, errNotReady) || errors.Is(err, errBlocked) || rp.procs.postmaster() == 0 {
+		recovering := errors.Is(err, errNotReady) && !errors.Is(err, errBlocked)
+		if !recovering || rp.procs.postmaster() == 0 {
 			return true
 		}
 		// Without hot_standby, or without more WAL, a standby may never take connections.
 		p, quiet := rp.sql.phase(ctx), progress.quiet()
-		return p.control == inArchiveRecovery && (p.postmaster == "standby" || quiet > idleLimit) ||
-			quiet > promoteStall
+		settled := p.postmaster == "standby" || quiet > idleLimit
+		if p.control == inArchiveRecovery && settled {
+			return true
+		}
+		return quiet > promoteStall
 	}
 	for !rp.call.Poll(ctx, pollInterval, reportInterval, over) && ctx.Err() == nil {
 		rp.call.Noticef("The promotion of the server in %s is waiting for its recovery", rp.data)

@@ -30,12 +30,12 @@ func (c jumpClock) Now() time.Time { return time.Now().Add(time.Duration(c.jumpe
 func TestWatchReplay(t *testing.T) {
 	t.Parallel()
 	const behind, tick = "t|0/10|0/10", time.Nanosecond
-	type change = func(f *fakeCopy, w *replayWatch)
-	promoting := func(_ *fakeCopy, w *replayWatch) { w.promoting = true }
-	idle := func(f *fakeCopy, _ *replayWatch) { f.on(unblockSQL).say("f|RecoveryRetrieveRetryInterval") }
-	blocked := func(f *fakeCopy, _ *replayWatch) { f.on(lookSQL).fail(locked) }
-	inProd := func(f *fakeCopy, _ *replayWatch) { f.showPhase("ready", inProduction) }
-	quiet := func(_ *fakeCopy, w *replayWatch) { w.work.looks.Store(1000) }
+	type change = func(f *fakeNode, w *replayWatch)
+	promoting := func(_ *fakeNode, w *replayWatch) { w.promoting = true }
+	idle := func(f *fakeNode, _ *replayWatch) { f.on(unblockSQL).say("f|RecoveryRetrieveRetryInterval") }
+	blocked := func(f *fakeNode, _ *replayWatch) { f.on(lookSQL).fail(locked) }
+	inProd := func(f *fakeNode, _ *replayWatch) { f.showPhase("ready", inProduction) }
+	quiet := func(_ *fakeNode, w *replayWatch) { w.work.looks.Store(1000) }
 	for name, tc := range map[string]struct {
 		row     string
 		after   time.Duration
@@ -67,7 +67,7 @@ func TestWatchReplay(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			withFakeCopy(t, func(f *fakeCopy) {
+			withFakeNode(t, func(f *fakeNode) {
 				f.launch()
 				clock := jumpClock{jumped: &atomic.Int64{}}
 				now := clock.Now()
@@ -88,7 +88,7 @@ func TestWatchReplay(t *testing.T) {
 	}
 }
 
-func twoLooks(f *fakeCopy, w *replayWatch) string {
+func twoLooks(f *fakeNode, w *replayWatch) string {
 	rp := f.parts("promote").replay
 	note := func(event string) { f.step("", func() (_, _ string) { f.note(event); return }) }
 	rp.call.OnProgress = func() { note("progress") }
@@ -116,7 +116,7 @@ func TestAwaitReplay_Ends(t *testing.T) {
 		ok       bool
 	}{"in time": {progressLimit - time.Second, false, true}, "late": {progressLimit, false, false},
 		"canceled": {0, true, false}} {
-		withFakeCopy(t, func(f *fakeCopy) {
+		withFakeNode(t, func(f *fakeNode) {
 			f.launch()
 			clock := jumpClock{jumped: &atomic.Int64{}}
 			f.env.Env.Clock = clock
@@ -136,20 +136,20 @@ func TestAwaitReplay_Ends(t *testing.T) {
 func TestEndBlockers(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		prepare func(*fakeCopy)
+		prepare func(*fakeNode)
 		want    string
 	}{
-		"the position is unknown": {func(f *fakeCopy) { f.on(replayedSQL).fail(broken) }, ""},
-		"nobody blocks":           {func(f *fakeCopy) { f.on(terminateSQL).say("") }, "1"},
+		"the position is unknown": {func(f *fakeNode) { f.on(replayedSQL).fail(broken) }, ""},
+		"nobody blocks":           {func(f *fakeNode) { f.on(terminateSQL).say("") }, "1"},
 		"one does":                {nothing, "1, gone, wake"},
-		"the second batch does": {func(f *fakeCopy) {
+		"the second batch does": {func(f *fakeNode) {
 			first := f.on("SELECT NOT pg_last").fail(broken)
 			f.on("LIMIT 2)").do(func() { first.only(0) })
 		}, "1, gone, wake, 2, gone, wake"},
-		"the replay never moves": {func(f *fakeCopy) { f.on("SELECT NOT pg_last").fail(broken) },
+		"the replay never moves": {func(f *fakeNode) { f.on("SELECT NOT pg_last").fail(broken) },
 			"1, gone, wake, 2, gone, wake, " + strings.Repeat("gone, wake, ", 16) + "262144, gone, wake"},
 	} {
-		withFakeCopy(t, func(f *fakeCopy) {
+		withFakeNode(t, func(f *fakeNode) {
 			f.launch()
 			for _, batch := range []int{1, 2, 1 << 18, 1 << 19} {
 				f.watch(fmt.Sprintf("LIMIT %d)", batch), fmt.Sprint(batch))
@@ -175,7 +175,7 @@ func TestUnblock(t *testing.T) {
 		{"f|", "t"}: "end blockers <nil>", {"t|", "t"}: "resume <nil>", {"t|", "?|?"}: " <nil>",
 		{"t|", "f"}: " " + errTarget.Error(),
 	} {
-		withFakeCopy(t, func(f *fakeCopy) {
+		withFakeNode(t, func(f *fakeNode) {
 			f.launch()
 			f.on(unblockSQL).say(answers[0])
 			f.on("recovery_target_xid").say(answers[1])
@@ -192,26 +192,26 @@ func TestUnblock(t *testing.T) {
 func TestAwaitStandby(t *testing.T) {
 	t.Parallel()
 	const crashRecovery = 4
-	shows := func(postmaster string, state uint32) func(*fakeCopy) {
-		return func(f *fakeCopy) { f.showPhase(postmaster, state); f.on("login").fail(notReady) }
+	shows := func(postmaster string, state uint32) func(*fakeNode) {
+		return func(f *fakeNode) { f.showPhase(postmaster, state); f.on("login").fail(notReady) }
 	}
 	for name, tc := range map[string]struct {
-		prepare func(*fakeCopy)
+		prepare func(*fakeNode)
 		seconds int
 	}{
-		"locked":              {func(f *fakeCopy) { f.on("login").fail(locked) }, 0},
-		"exited":              {(*fakeCopy).exit, 0},
+		"locked":              {func(f *fakeNode) { f.on("login").fail(locked) }, 0},
+		"exited":              {(*fakeNode).exit, 0},
 		"without hot_standby": {shows("standby", inArchiveRecovery), 0},
 		"without more WAL":    {shows("starting", inArchiveRecovery), 3},
 		"in crash recovery":   {shows("starting", crashRecovery), 61},
-		"canceled": {func(f *fakeCopy) {
+		"canceled": {func(f *fakeNode) {
 			shows("starting", crashRecovery)(f)
 			time.AfterFunc(time.Second, f.cancel)
 		}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			withFakeCopy(t, func(f *fakeCopy) {
+			withFakeNode(t, func(f *fakeNode) {
 				f.launch()
 				tc.prepare(f)
 				began := time.Now()

@@ -1,4 +1,4 @@
-// This file makes the commits of a primary wait for its synchronous standby (docs/adr/0102).
+// This file makes the commits of a primary wait for its synchronous standby.
 
 package postgres
 
@@ -102,7 +102,8 @@ func (rl replication) sync(ctx context.Context) error {
 	node := rl.meta("sync_standby")
 	set := runSettings{standbys: rl.waitingFor(node)}
 	standby, err := rl.sql.isTrue(ctx, "pg_is_in_recovery()")
-	if node == "" && errors.Is(err, errNotReady) && rl.state() == statePromoted {
+	keptOutOfPrimary := errors.Is(err, errNotReady) && rl.state() == statePromoted
+	if node == "" && keptOutOfPrimary {
 		return rl.release(ctx, set) // What keeps us out may be a lock of a commit that waits.
 	}
 	if err != nil || standby {

@@ -17,13 +17,13 @@ const (
 )
 
 // newPrimaryOfN2 is a primary whose commits wait as soon as it is told so, and whose standby n2 has all WAL.
-func newPrimaryOfN2(f *fakeCopy) {
+func newPrimaryOfN2(f *fakeNode) {
 	f.start()
 	f.promoted, f.agent, f.info.SyncStandby = true, Agent(f.machine()), "n2"
 }
 
 // usualAnswers must come after the rules of a test, which take precedence.
-func usualAnswers(f *fakeCopy) {
+func usualAnswers(f *fakeNode) {
 	commits := 0
 	f.on(waitingCommit).say("").do(func() { commits++ })
 	seen := f.on("'SyncRep'")
@@ -40,61 +40,66 @@ func usualAnswers(f *fakeCopy) {
 func TestSync(t *testing.T) {
 	t.Parallel()
 	const named, proven = "wait for no standby, wait for haobox_n2", "wait for no standby, wait for haobox_n2, commit"
-	synced := func(f *fakeCopy) { usualAnswers(f); f.must("sync"); f.rules = nil }
-	alone := func(f *fakeCopy) { synced(f); f.info.SyncStandby = "" }
-	then := func(first func(*fakeCopy), action string) func(*fakeCopy) {
-		return func(f *fakeCopy) { first(f); usualAnswers(f); f.must(action); f.rules, f.info.SyncStandby = nil, "n2" }
+	synced := func(f *fakeNode) { usualAnswers(f); f.must("sync"); f.rules = nil }
+	alone := func(f *fakeNode) { synced(f); f.info.SyncStandby = "" }
+	then := func(first func(*fakeNode), action string) func(*fakeNode) {
+		return func(f *fakeNode) {
+			first(f)
+			usualAnswers(f)
+			f.must(action)
+			f.rules, f.info.SyncStandby = nil, "n2"
+		}
 	}
-	shows := func(settings string) func(*fakeCopy) {
-		return then(func(f *fakeCopy) {
+	shows := func(settings string) func(*fakeNode) {
+		return then(func(f *fakeNode) {
 			synced(f)
 			f.on(sendersMatch).say("2|0/1108|||||")
 			f.on("n.reset_val").say(settings)
 		}, "followers")
 	}
-	lockedOut := func(f *fakeCopy) { f.on(isStandbySQL).fail(locked) }
-	promoted := func(f *fakeCopy) { f.put(fakeRun+"/state", statePromoted) }
+	lockedOut := func(f *fakeNode) { f.on(isStandbySQL).fail(locked) }
+	promoted := func(f *fakeNode) { f.put(fakeRun+"/state", statePromoted) }
 	stories := []story{
 		{"the first time", nothing, proven, ""},
 		{"again", synced, "commit", ""},
-		{"a standby", func(f *fakeCopy) { f.promoted = false }, "failed", "is not a primary"},
-		{"no answer", func(f *fakeCopy) { promoted(f); lockedOut(f) }, "failed", "is not a primary"},
-		{"no second login", func(f *fakeCopy) { f.on("login").after(1).fail(notReady) }, "wait for haobox_n2, failed",
+		{"a standby", func(f *fakeNode) { f.promoted = false }, "failed", "is not a primary"},
+		{"no answer", func(f *fakeNode) { promoted(f); lockedOut(f) }, "failed", "is not a primary"},
+		{"no second login", func(f *fakeNode) { f.on("login").after(1).fail(notReady) }, "wait for haobox_n2, failed",
 			""},
-		{"no reload", func(f *fakeCopy) { f.on("signal 1").fail(broken).only(1) }, "wait for haobox_n2, failed",
+		{"no reload", func(f *fakeNode) { f.on("signal 1").fail(broken).only(1) }, "wait for haobox_n2, failed",
 			"reload"},
-		{"commits do not wait", func(f *fakeCopy) { f.on("'SyncRep'").fail(broken) }, named + ", failed",
+		{"commits do not wait", func(f *fakeNode) { f.on("'SyncRep'").fail(broken) }, named + ", failed",
 			"not synchronous"},
-		{"the test commit fails", func(f *fakeCopy) { f.watch(waitingCommit, "try").fail(broken) },
+		{"the test commit fails", func(f *fakeNode) { f.watch(waitingCommit, "try").fail(broken) },
 			"wait for no standby, try, wait for haobox_n2, failed", "not synchronous"},
-		{"another sender confirms", func(f *fakeCopy) { f.on(chosenSQL).fail(broken) }, named + ", failed",
+		{"another sender confirms", func(f *fakeNode) { f.on(chosenSQL).fail(broken) }, named + ", failed",
 			"not streaming"},
-		{"no commit", func(f *fakeCopy) { f.on(localCommit).fail(broken) }, named + ", failed", "it broke"},
-		{"no survey", func(f *fakeCopy) { f.on(sendersMatch).fail(broken) }, proven + ", failed", "it broke"},
-		{"asynchronous commits", func(f *fakeCopy) { f.on("n.reset_val").say("1|x|f|off|on") }, proven + ", failed",
+		{"no commit", func(f *fakeNode) { f.on(localCommit).fail(broken) }, named + ", failed", "it broke"},
+		{"no survey", func(f *fakeNode) { f.on(sendersMatch).fail(broken) }, proven + ", failed", "it broke"},
+		{"asynchronous commits", func(f *fakeNode) { f.on("n.reset_val").say("1|x|f|off|on") }, proven + ", failed",
 			"synchronous_commit = off"},
-		{"the standby lags", func(f *fakeCopy) { f.on(caughtUpSQL).fail(broken) }, proven + ", failed",
+		{"the standby lags", func(f *fakeNode) { f.on(caughtUpSQL).fail(broken) }, proven + ", failed",
 			"not caught up"},
-		{"release", func(f *fakeCopy) { alone(f); f.watch(waitingCommit, "try") }, "wait for nobody, try", ""},
-		{"release, with two copies", func(f *fakeCopy) {
+		{"release", func(f *fakeNode) { alone(f); f.watch(waitingCommit, "try") }, "wait for nobody, try", ""},
+		{"release, with two copies", func(f *fakeNode) {
 			alone(f)
 			f.set("min_copies", "2")
 			f.watch(waitingCommit,
 				"try")
 		},
 			"wait for no standby", ""},
-		{"release without a reload", func(f *fakeCopy) { alone(f); f.on("signal 1").fail(broken) }, "failed",
+		{"release without a reload", func(f *fakeNode) { alone(f); f.on("signal 1").fail(broken) }, "failed",
 			"reload"},
-		{"release without effect", func(f *fakeCopy) { alone(f); f.on(waitingCommit).fail(broken) },
+		{"release without effect", func(f *fakeNode) { alone(f); f.on(waitingCommit).fail(broken) },
 			"wait for nobody, failed", "still waiting"},
-		{"release behind a lock", func(f *fakeCopy) { alone(f); promoted(f); lockedOut(f) }, "wait for nobody", ""},
-		{"a lock on any other server", func(f *fakeCopy) { alone(f); lockedOut(f) }, "failed", "is not a primary"},
-		{"release on a standby", func(f *fakeCopy) { alone(f); promoted(f); f.promoted = false }, "failed",
+		{"release behind a lock", func(f *fakeNode) { alone(f); promoted(f); lockedOut(f) }, "wait for nobody", ""},
+		{"a lock on any other server", func(f *fakeNode) { alone(f); lockedOut(f) }, "failed", "is not a primary"},
+		{"release on a standby", func(f *fakeNode) { alone(f); promoted(f); f.promoted = false }, "failed",
 			"not a primary"},
 		{"after a release", then(alone, "sync"), proven, ""},
-		{"after a release with two copies", then(func(f *fakeCopy) { alone(f); f.set("min_copies", "2") }, "sync"),
+		{"after a release with two copies", then(func(f *fakeNode) { alone(f); f.set("min_copies", "2") }, "sync"),
 			"wait for haobox_n2, commit", ""},
-		{"two copies prove nothing", func(f *fakeCopy) {
+		{"two copies prove nothing", func(f *fakeNode) {
 			f.info.SyncStandby = ""
 			f.set("min_copies", "2")
 			then(nothing, "sync")(f)
@@ -106,7 +111,7 @@ func TestSync(t *testing.T) {
 		{"the setting was altered", shows("2|x|t|on|on"), proven, ""},
 	}
 	for i, s := range stories {
-		stories[i].prepare = func(f *fakeCopy) {
+		stories[i].prepare = func(f *fakeNode) {
 			s.prepare(f)
 			usualAnswers(f)
 		}
@@ -125,7 +130,7 @@ func TestFollowers(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		chosen  string
-		prepare func(*fakeCopy)
+		prepare func(*fakeNode)
 		steps   []step
 	}{
 		"has all": {"n2", nothing, []step{{all, 0, "n2 0 0, 0/1108"}, {all, time.Second, "n2 0 0, 0/1108"}}},
@@ -137,19 +142,19 @@ func TestFollowers(t *testing.T) {
 		"the chosen is absent": {"n3", nothing, []step{{all, 0, "n2 0 0, bypassed"}}},
 		"it stops streaming":   {"n2", nothing, []step{{"t|f|0/1108|0/1108", 0, ""}}},
 		"no record is flushed": {"n2", nothing, []step{{"t|t|0/1030|0/1030", 0, "n2 216 0"}}},
-		"commits do not wait": {"n2", func(f *fakeCopy) { f.on("n.reset_val").say("1|x|f|off|on") },
+		"commits do not wait": {"n2", func(f *fakeNode) { f.on("n.reset_val").say("1|x|f|off|on") },
 			[]step{{all, 0, "0/1108, bypassed"}}},
-		"the WAL is read once": {"n2", func(f *fakeCopy) {
+		"the WAL is read once": {"n2", func(f *fakeNode) {
 			f.on(sendersMatch).after(1).do(func() { f.remove(fakeData + "/pg_wal") })
 		}, []step{{all, 0, "n2 0 0, 0/1108"}, {all, 0, "n2 0 0, 0/1108"}}},
-		"but again after an error": {"n2", func(f *fakeCopy) {
+		"but again after an error": {"n2", func(f *fakeNode) {
 			f.remove(fakeData + "/pg_wal")
 			f.on(sendersMatch).after(1).do(func() { f.holds(f.wal) })
 		}, []step{{all, 0, "n2 0 0"}, {all, 0, "n2 0 0, 0/1108"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			withFakeCopy(t, func(f *fakeCopy) {
+			withFakeNode(t, func(f *fakeNode) {
 				newPrimaryOfN2(f)
 				f.info.SyncStandby, f.info.Sources = tc.chosen, []string{"n2=10.0.0.2"}
 				tc.prepare(f)
@@ -171,7 +176,7 @@ func TestFollowers(t *testing.T) {
 }
 
 // followers runs that action, and returns its report in a line.
-func (f *fakeCopy) followers() string {
+func (f *fakeNode) followers() string {
 	words := strings.Fields(f.do("followers"))
 	for _, x := range f.report.Followers {
 		words = append(words, fmt.Sprint(x.Node, " ", x.Lag, x.Backlog))
@@ -188,7 +193,7 @@ func (f *fakeCopy) followers() string {
 // A new node must not wait for the next check.
 func TestFollowers_AdmitsNodes(t *testing.T) {
 	t.Parallel()
-	withFakeCopy(t, func(f *fakeCopy) {
+	withFakeNode(t, func(f *fakeNode) {
 		p := f.parts("followers")
 		if _ = p.replication.reportFollowers(f.ctx); p.sql.cache.accessState.admission == nil {
 			t.Error("no node is admitted")

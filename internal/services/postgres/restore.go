@@ -1,4 +1,4 @@
-// This file has the steps of a point-in-time recovery that act on the files of one node (docs/adr/0107).
+// This file has the steps of a point-in-time recovery that act on the files of one node.
 
 package postgres
 
@@ -48,8 +48,7 @@ func ParseTarget(text string, local *time.Location) (Target, error) {
 		return Target{}, nil
 	case regexp.MustCompile(`^[0-9A-Fa-f]{1,8}/[0-9A-Fa-f]{1,8}$`).MatchString(text):
 		return Target{Kind: "lsn", Value: parseLSN(text).String()}, nil
-	case text != "" && !unicode.IsDigit(rune(text[0])) && len(text) <= maxName &&
-		!strings.ContainsFunc(text, unicode.IsControl):
+	case isRestorePoint(text):
 		return Target{Kind: "name", Value: text}, nil
 	}
 	for _, clock := range []string{"15:04:05", "15:04"} {
@@ -62,6 +61,14 @@ func ParseTarget(text string, local *time.Location) (Target, error) {
 	}
 	return Target{}, fmt.Errorf(`%q is not a recovery target; give a time such as "2026-03-01 14:30:00+01", an LSN, `+
 		"the name of a restore point, or latest", text)
+}
+
+// isRestorePoint reports whether a text can be the name of a restore point. One that begins with a digit is a time.
+func isRestorePoint(text string) bool {
+	if text == "" || len(text) > maxName {
+		return false
+	}
+	return !unicode.IsDigit(rune(text[0])) && !strings.ContainsFunc(text, unicode.IsControl)
 }
 
 func (t Target) String() string { return cmp.Or(t.Value, "the end of the WAL") }
@@ -115,7 +122,7 @@ type RestoreRecord struct {
 	Say func(string)
 }
 
-// Restore is a point-in-time recovery of the copy on this node. Only one may be at work for a resource.
+// Restore is a point-in-time recovery of the instance on this node. Only one may be at work for a resource.
 type Restore struct {
 	// tools owns the processes of the recovery.
 	live, tools instance
@@ -144,19 +151,19 @@ func NewRestore(
 		both[i] = newInstance(newSession(newAction(context.Background(), m, c)))
 	}
 	r := &Restore{live: both[0], tools: both[1], state: record.State, persist: record.Save}
-	r.use(r.state.Folder)
+	r.useFolder(r.state.Folder)
 	return r, nil
 }
 
-// use chooses the folder of the backup. "" is our own.
-func (r *Restore) use(folder string) {
+// useFolder chooses the folder of the backup. "" is our own.
+func (r *Restore) useFolder(folder string) {
 	r.backup = newRecovery(r.tools.sql, cmp.Or(folder, r.folder()+"/data"), r.live.action)
 }
 
 // accept checks a request, and makes it the present one.
 func (r *Restore) accept(q RestoreRequest) error {
 	r.request = q
-	r.use(q.Folder)
+	r.useFolder(q.Folder)
 	if q.Folder == "" {
 		r.request.Command = cmp.Or(q.Command, r.live.call.Param("clone_command"))
 	}
@@ -199,15 +206,23 @@ func (r *Restore) CheckRecovered() error {
 // reusable reports whether an earlier recovery has the result of the request. The end of the WAL may have moved on.
 func (r *Restore) reusable(request string) bool {
 	s := r.state
-	return s.Request == request && r.CheckRecovered() == nil &&
-		r.live.call.Env.Clock.Now().Sub(s.Time) < resumeLimit &&
-		s.Present == r.presentTimeline() && (r.request.Target.Kind != "" || r.request.Folder != "")
+	if s.Request != request || r.CheckRecovered() != nil {
+		return false
+	}
+	recent := r.live.call.Env.Clock.Now().Sub(s.Time) < resumeLimit
+	if !recent || s.Present != r.presentTimeline() {
+		return false
+	}
+	return r.request.Target.Kind != "" || r.request.Folder != ""
 }
 
 // Installed reports whether the recovered data are in the data folder.
 func (r *Restore) Installed() bool {
 	s := r.state
-	return (s.Phase == phaseAside || s.Phase == phaseInstalled) && r.live.dir.readData("global/pg_control") != "" &&
+	if s.Phase != phaseAside && s.Phase != phaseInstalled {
+		return false
+	}
+	return r.live.dir.readData("global/pg_control") != "" &&
 		slices.Contains(r.live.wal.ownHistory(), timeline{s.Timeline, parseLSN(s.Fork)})
 }
 
@@ -255,7 +270,11 @@ func (r *Restore) Recover(ctx context.Context, q RestoreRequest) error {
 	if err := r.persist(); err != nil {
 		return err
 	}
-	if err := cmp.Or(r.Abandon(ctx), b.dir.makeFolder(r.folder())); err != nil {
+	err := r.Abandon(ctx)
+	if err == nil {
+		err = b.dir.makeFolder(r.folder())
+	}
+	if err != nil {
 		return fmt.Errorf("create %s: %w", r.folder(), err)
 	}
 	if q.Folder == "" {
@@ -299,7 +318,8 @@ func (r *Restore) recover(ctx context.Context) error {
 	if err == nil {
 		err = r.awaitTarget(ctx)
 	}
-	if err = cmp.Or(err, b.stop(ctx)); err != nil {
+	stopErr := b.stop(ctx) // The server must end, whatever has failed.
+	if err := cmp.Or(err, stopErr); err != nil {
 		return err
 	}
 	if !related || r.request.Timeline != 0 {
@@ -416,15 +436,19 @@ func (r *Restore) checkEnd(ctx context.Context, reader string, present, segment 
 	r.state.Timeline, r.state.Fork = last.id, last.begin.String()
 	// Its last line says why the timeline before has ended.
 	reason := strings.TrimSpace(b.dir.readData("pg_wal/" + historyName(last.id)))
-	if len(own) == 1 || strings.HasSuffix(reason, "no recovery target specified") != (r.request.Target.Kind == "") {
+	ranToEnd := strings.HasSuffix(reason, "no recovery target specified")
+	wantsEnd := r.request.Target.Kind == ""
+	if len(own) == 1 || ranToEnd != wantsEnd {
 		return fmt.Errorf("the recovery in %s did not stop at %v; restore the backup again", b.data, r.request.Target)
 	}
-	if r.request.Target.Kind != "" {
+	if !wantsEnd {
 		return nil
 	}
 	more := last.begin < present
-	for i := lsn(1); i <= gapSearch && !more && present == 0; i++ {
-		more, _ = b.wal.fetchWith(ctx, reader, own[:len(own)-1].walFile(last.begin+i*segment, segment), nil)
+	if present == 0 { // Only the archive can tell.
+		for i := lsn(1); i <= gapSearch && !more; i++ {
+			more, _ = b.wal.fetchWith(ctx, reader, own[:len(own)-1].walFile(last.begin+i*segment, segment), nil)
+		}
 	}
 	if more {
 		return fmt.Errorf("the recovery stopped at %v, but the WAL continues: the archive lacks a file; "+
@@ -448,9 +472,19 @@ func (r *Restore) finishBackup(related bool) error {
 			r.state.Links[link] = dir
 		}
 	}
-	return cmp.Or(b.wal.addPlaceholders(2, last.id), b.finish(r.live.dir.readData),
-		b.dir.restoreLocalFiles(r.live.dir.readLocalFiles()), b.dir.writeData(archivedFile, record.String()),
-		b.dir.writeData(gapFile, ""))
+	if err := b.finish(r.live.dir.readData); err != nil {
+		return err
+	}
+	if err := b.wal.addPlaceholders(2, last.id); err != nil {
+		return err
+	}
+	if err := b.dir.restoreLocalFiles(r.live.dir.readLocalFiles()); err != nil {
+		return err
+	}
+	if err := b.dir.writeData(archivedFile, record.String()); err != nil {
+		return err
+	}
+	return b.dir.writeData(gapFile, "")
 }
 
 // Loss says in a sentence what the present data have and the recovered ones lack.
@@ -477,16 +511,18 @@ func (r *Restore) CheckInstall() error {
 		return fmt.Errorf("a server is still running in %s; stop it", p.data)
 	case r.backup.dir.readData("global/pg_control") == "":
 		return fmt.Errorf("the recovered data in %s is gone; restore the backup again", r.backup.data)
-	case whole && r.state.Phase != phaseRecovered:
+	case !whole:
+		return nil
+	case r.state.Phase != phaseRecovered:
 		return fmt.Errorf("%s has since been filled with other data; restore the backup again", p.data)
-	case whole && r.presentTimeline() >= r.state.Timeline && r.presentTimeline() != r.state.Present:
+	case r.presentTimeline() >= r.state.Timeline && r.presentTimeline() != r.state.Present:
 		return fmt.Errorf("a promotion has since used timeline %d; restore the backup again", r.state.Timeline)
 	}
 	return nil
 }
 
-// Install exchanges the present data, which it keeps, for the recovered ones. The copy must be stopped. The end of ctx
-// does not interrupt it.
+// Install exchanges the present data, which it keeps, for the recovered ones. The instance must be stopped. The end of
+// ctx does not interrupt it.
 func (r *Restore) Install(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
 	p, fresh := r.live, r.backup.data
@@ -553,8 +589,10 @@ func (r *Restore) AwaitArchive(ctx context.Context, limit time.Duration) error {
 	if !p.poll(ctx, limit, func() bool {
 		state, _ := p.sql.row(ctx, archiveColumns, archiveSQL) // the next look may succeed
 		s, err := parseArchiveState(state)
-		return err == nil && s.saved.primary == s.now.primary && s.now.history == s.now.primary &&
-			s.now.next >= parseLSN(row[0])
+		if err != nil || s.saved.primary != s.now.primary {
+			return false
+		}
+		return s.now.history == s.now.primary && s.now.next >= parseLSN(row[0])
 	}) {
 		return cmp.Or(ctx.Err(),
 			fmt.Errorf(`the new primary has not archived its WAL within %v; see "haobox status"`,

@@ -24,7 +24,7 @@ func (n *testNode) asRebuilding() resource.Instance {
 	return info
 }
 
-// rebuilds does what "haobox postgres rebuild" leads to for a stopped copy.
+// rebuilds does what "haobox postgres rebuild" leads to for a stopped instance.
 func (n *testNode) rebuilds(primary *testNode) {
 	n.t.Helper()
 	n.want(agents.OK, "stop", resource.Instance{})

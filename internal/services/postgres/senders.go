@@ -1,4 +1,4 @@
-// This file finds out who confirms the commits of a primary (docs/adr/0168).
+// This file finds out who confirms the commits of a primary.
 
 package postgres
 
@@ -56,14 +56,17 @@ func waitsForFlush(level string) bool { return isOn(level) || strings.EqualFold(
 // isStandby reports whether a sender feeds the server that the cluster runs on a node. Anybody can choose a name, and
 // a copy of that machine can take the slot while the node is away. pg_receivewal flushes, but replays nothing.
 func (s survey) isStandby(w sender, node string) bool {
-	return w.name == slotName(node) && w.slot == w.name && (w.flushed == 0 || w.replayed != 0) &&
-		(s.nodes[node] == nil || slices.Contains(s.nodes[node], w.address))
+	usesItsSlot := w.name == slotName(node) && w.slot == w.name
+	onlyFlushes := w.flushed != 0 && w.replayed == 0
+	fromItsAddress := s.nodes[node] == nil || slices.Contains(s.nodes[node], w.address)
+	return usesItsSlot && !onlyFlushes && fromItsAddress
 }
 
 // standby returns the sender of a node, if it streams.
 func (s survey) standby(node string) (sender, bool) {
 	for _, w := range s.senders {
-		if s.isStandby(w, node) && w.streaming && w.flushed != 0 {
+		receives := w.streaming && w.flushed != 0
+		if receives && s.isStandby(w, node) {
 			return w, true
 		}
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// server starts and stops the PostgreSQL server of the copy. Every start is that of a standby, and every stop marks
-// the data folder so that the next start is one too, whoever does it. Only primary can promote the server.
+// server starts and stops the PostgreSQL server of the instance. Every start is that of a standby, and every stop
+// marks the data folder so that the next start is one too, whoever does it. Only primary can promote the server.
 type server struct {
 	*action
 	watch   *livenessState
@@ -45,7 +45,10 @@ func (sv server) launch(ctx context.Context, set runSettings) error {
 	sv.call.Warn(sv.conf.noteLogical())
 	for options := sv.conf.launchOptions(ctx); ; {
 		err := sv.launchWith(ctx, set, options)
-		if err == nil || ctx.Err() != nil || sv.procs.postmaster() != 0 {
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() != nil || sv.procs.postmaster() != 0 {
 			return err
 		}
 		// It may have replayed a record with higher limits.
@@ -116,7 +119,10 @@ func (sv server) prepareStart(set runSettings) error {
 	if err := sv.asOwner(func() error { return sv.procs.list().RemoveStaleLocks() }); err != nil {
 		return err
 	}
-	return cmp.Or(newGuard(sv.action).claim(), sv.dir.markStandby())
+	if err := newGuard(sv.action).claim(); err != nil {
+		return err
+	}
+	return sv.dir.markStandby()
 }
 
 // replicate makes the server run with a primary_conninfo, if it has data to run on.
@@ -137,8 +143,8 @@ func (sv server) replicate(ctx context.Context, conninfo string) error {
 	return nil
 }
 
-// stopTemporarily stops the server, and any program that an earlier follow has left running. The copy still counts as
-// started, so its status check succeeds.
+// stopTemporarily stops the server, and any program that an earlier follow has left running. The instance still counts
+// as started, so its status check succeeds.
 func (sv server) stopTemporarily(ctx context.Context) error {
 	if err := sv.setState(stateTemporarilyStopped); err != nil {
 		return err
@@ -162,7 +168,8 @@ func (sv server) stopReceiving(ctx context.Context) error {
 		if strings.Contains(sv.call.ReadText(agents.ProcFile(pid, "cmdline")), ": walreceiver") {
 			_ = sv.m.Kill(pid, agents.SIGTERM) // what counts is whether it ends
 			if !sv.poll(ctx, syncLimit, func() bool { return !agents.Alive(sv.call, pid) }) {
-				return cmp.Or(err, retryLater("the server in %s does not stop receiving WAL", sv.data))
+				stillReceiving := retryLater("the server in %s does not stop receiving WAL", sv.data)
+				return cmp.Or(err, stillReceiving)
 			}
 		}
 	}

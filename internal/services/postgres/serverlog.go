@@ -1,4 +1,4 @@
-// This file finds and reads the log of the server (docs/adr/0171).
+// This file finds and reads the log of the server.
 
 package postgres
 
@@ -156,8 +156,9 @@ func (e logExcerpt) cause(more ...string) string {
 		[]string{"terminated by signal", "(PID "}) {
 		for i, line := range slices.Backward(e.messages) {
 			at := strings.Index(line, mark)
-			if at < 0 || strings.Contains(line, "the database system") || strings.Contains(line, "terminating") {
-				continue // The last two only follow from the cause.
+			onlyConsequence := strings.Contains(line, "the database system") || strings.Contains(line, "terminating")
+			if at < 0 || onlyConsequence {
+				continue
 			}
 			_, message, _ := strings.Cut(line[:at], ":  ")
 			why := message + line[at:]

@@ -1,5 +1,5 @@
 // This file has the part of the check that asks what a client would meet: do commits end, at the address of the
-// service (docs/adr/0169)?
+// service?
 
 package postgres
 
@@ -56,8 +56,8 @@ type clientView struct {
 	usedUp bool
 }
 
-// judgeStandby says why clients would not be served after a promotion.
-func (c clientView) judgeStandby(found *resource.Health) {
+// reportAsStandby says why clients would not be served after a promotion.
+func (c clientView) reportAsStandby(found *resource.Health) {
 	if len(c.unserved) > 0 {
 		found.Unfit = cmp.Or(found.Unfit, c.addressFault()+"; it needs listen_addresses = '*' and a restart")
 	}
@@ -69,8 +69,8 @@ func (c clientView) judgeStandby(found *resource.Health) {
 	}
 }
 
-// judgePrimary says why clients are not served. What only a failover would cure is also a stall.
-func (c clientView) judgePrimary(found *resource.Health) {
+// reportAsPrimary says why clients are not served. What only a failover would cure is also a stall.
+func (c clientView) reportAsPrimary(found *resource.Health) {
 	add := func(stalls bool, p resource.Problem) {
 		found.Problems = append(found.Problems, p)
 		if stalls {
@@ -112,7 +112,7 @@ func (ck checker) reportClientView(v liveness, standby bool, found *resource.Hea
 		c.unserved = ck.unserved(c.addresses)
 	}
 	if standby {
-		c.judgeStandby(found)
+		c.reportAsStandby(found)
 		return
 	}
 	oldest, _ := strconv.ParseUint(v.waitingCommit, 10, 64)
@@ -120,7 +120,7 @@ func (ck checker) reportClientView(v liveness, standby bool, found *resource.Hea
 		c.waitsFor = v.standbys
 	}
 	c.usedUp = ck.monitor.isStuck(&ck.watch.slots, 0, v.usedUp)
-	c.judgePrimary(found)
+	c.reportAsPrimary(found)
 }
 
 // unserved returns the addresses for which the postmaster has no socket. The settings would not tell: a server starts

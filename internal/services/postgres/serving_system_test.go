@@ -3,7 +3,6 @@
 package postgres
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"syscall"
@@ -46,7 +45,10 @@ func TestReal_PostgresAlignsWithoutSQL(t *testing.T) {
 	a.sql("INSERT INTO t VALUES (1)")
 	a.switchTo(b)
 	b.sql("INSERT INTO t VALUES (2); SELECT pg_switch_wal()")
-	if err := cmp.Or(newPrimaryClient(a.action()).writePassword(), align()); err != nil {
+	if err := newPrimaryClient(a.action()).writePassword(); err != nil {
+		t.Fatal(err)
+	}
+	if err := align(); err != nil {
 		t.Fatalf("after a switchover: %v", err)
 	}
 	own, err := newWALDir(a.action()).readExtent(t.Context(), 0, noLimit)
@@ -163,7 +165,7 @@ func TestReal_PostgresClientView(t *testing.T) {
 
 	appendTo(t, b.data+"/pg_hba.conf", "host all all 127.0.0.2/32 md5\nhost replication backup 10.0.0.1/32 md5\n")
 	if got := differences(a, b); got != "pg_hba.conf" {
-		t.Errorf("with lines for a node and for backups, the copies differ in %q", got)
+		t.Errorf("with lines for a node and for backups, the instances differ in %q", got)
 	}
 
 	for _, method := range []string{"md5", "reject"} {
@@ -171,7 +173,7 @@ func TestReal_PostgresClientView(t *testing.T) {
 		appendTo(t, a.data+"/pg_hba.conf", first+second)
 		appendTo(t, b.data+"/pg_hba.conf", second+first+first)
 		if got := differences(a, b); strings.Contains(got, resource.ClientsDigest) != (method == "reject") {
-			t.Errorf("with md5 and %s in another order, the copies differ in %q", method, got)
+			t.Errorf("with md5 and %s in another order, the instances differ in %q", method, got)
 		}
 	}
 

@@ -26,8 +26,8 @@ func TestClientView(t *testing.T) {
 		{"all connections are in use", clientView{usedUp: true}, problemNoSlots, false, false},
 	} {
 		var primary, standby resource.Health
-		c.view.judgePrimary(&primary)
-		c.view.judgeStandby(&standby)
+		c.view.reportAsPrimary(&primary)
+		c.view.reportAsStandby(&standby)
 		kinds := ""
 		for _, p := range primary.Problems {
 			kinds += p.Kind

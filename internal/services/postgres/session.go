@@ -75,7 +75,8 @@ func prepared(ctx context.Context, statements ...string) request {
 func (se session) exchange(ctx context.Context, send request) (rows [][]string, err error) {
 	if se.cache.spare == nil {
 		rows, err = se.exchangeMain(ctx, send)
-		if !se.avoidsLocks || !errors.Is(err, errBlocked) && !isLockTimeout(err) {
+		metLock := errors.Is(err, errBlocked) || isLockTimeout(err)
+		if !se.avoidsLocks || !metLock {
 			return rows, err
 		}
 		if se.cache.spare, err = se.dialSpare(ctx); err != nil {
@@ -100,7 +101,8 @@ func (se session) exchangeMain(ctx context.Context, send request) (rows [][]stri
 			}
 		}
 		rows, err = se.exchangeOpen(send)
-		if se.isOpen() || !old || ctx.Err() != nil {
+		oldHasBroken := old && !se.isOpen()
+		if !oldHasBroken || ctx.Err() != nil {
 			return rows, err
 		}
 	}
@@ -129,7 +131,8 @@ func (se session) routineRow(ctx context.Context, columns int, sql string) ([]st
 }
 
 func (se session) onlyRow(columns int, rows [][]string, err error) ([]string, error) {
-	if err == nil && (len(rows) != 1 || len(rows[0]) != columns) {
+	wellFormed := len(rows) == 1 && len(rows[0]) == columns
+	if err == nil && !wellFormed {
 		err = fmt.Errorf("the server in %s returned %d rows", se.data, len(rows))
 	}
 	if err != nil {

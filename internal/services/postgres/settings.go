@@ -1,4 +1,4 @@
-// This file tests the shared settings and rules with a real server, and applies them (docs/adr/0108).
+// This file tests the shared settings and rules with a real server, and applies them.
 
 package postgres
 
@@ -62,7 +62,10 @@ func (cf settings) validateAll(ctx context.Context) error {
 func (cf settings) preflight(ctx context.Context, settings []Setting, rules []string) error {
 	var libraries []string
 	for _, s := range settings {
-		if err := cmp.Or(s.Check(), cf.checkPrerequisites(s)); err != nil {
+		if err := s.Check(); err != nil {
+			return err
+		}
+		if err := cf.checkPrerequisites(s); err != nil {
 			return err
 		}
 		if s.Name == "session_preload_libraries" && s.Value != "" { // a wrong one ends every session
@@ -151,7 +154,7 @@ func (cf settings) dryRun(ctx context.Context, settings []Setting, rules []strin
 	switch {
 	case err == nil && unaccepted == nil:
 		return nil
-	case err != nil || o.ExitCode <= 0 || ctx.Err() != nil:
+	case err != nil, o.ExitCode <= 0, ctx.Err() != nil: // The server has not given its verdict.
 		return platform.NoAnswer(fmt.Errorf("test the settings of %s: %w", cf.call.Instance(),
 			cmp.Or(err, errors.New(o.ExitText()))))
 	}
@@ -159,23 +162,33 @@ func (cf settings) dryRun(ctx context.Context, settings []Setting, rules []strin
 }
 
 // populate fills the folder of dryRun. Certificates may be named relative to the data folder.
-func (cf settings) populate(dir string, files map[string]string, named []string) (err error) {
+func (cf settings) populate(dir string, files map[string]string, named []string) error {
 	for _, name := range []string{"base", "global", "pg_notify", "pg_dynshmem", "pg_tblspc", "pg_stat_tmp",
 		walFolder} {
-		err = cmp.Or(err, os.Mkdir(dir+"/"+name, 0o700))
+		if err := os.Mkdir(dir+"/"+name, 0o700); err != nil {
+			return err
+		}
 	}
 	for name, text := range files {
-		err = cmp.Or(err, os.WriteFile(dir+"/"+name, []byte(text), 0o600))
+		if err := os.WriteFile(dir+"/"+name, []byte(text), 0o600); err != nil {
+			return err
+		}
 	}
 	entries, unread := cf.call.Env.FS.ReadDir(cf.data)
 	for _, e := range entries {
-		_, made := files[e.Name()]
-		if !made && (slices.Contains([]string{".crt", ".key", ".pem", ".crl"}, path.Ext(e.Name())) ||
-			slices.ContainsFunc(named, func(name string) bool { return strings.HasPrefix(name+"/", e.Name()+"/") })) {
-			err = cmp.Or(err, os.Symlink(cf.call.Env.FS.Path(cf.data+"/"+e.Name()), dir+"/"+e.Name()))
+		if _, made := files[e.Name()]; made {
+			continue
+		}
+		forTLS := slices.Contains([]string{".crt", ".key", ".pem", ".crl"}, path.Ext(e.Name()))
+		isNamed := slices.ContainsFunc(named, func(n string) bool { return strings.HasPrefix(n+"/", e.Name()+"/") })
+		if !forTLS && !isNamed {
+			continue
+		}
+		if err := os.Symlink(cf.call.Env.FS.Path(cf.data+"/"+e.Name()), dir+"/"+e.Name()); err != nil {
+			return err
 		}
 	}
-	return cmp.Or(err, unread)
+	return unread
 }
 
 // refusalReason picks the reason from the output of a server in dir that has not started.
@@ -289,8 +302,11 @@ func (cf settings) applyRules(ctx context.Context) error {
 			}
 			text, err := withRules(string(old), rules)
 			differs = text != string(old)
-			if err != nil || !differs || !write {
+			if err != nil {
 				return err
+			}
+			if !differs || !write {
+				return nil
 			}
 			return cf.call.Env.FS.WriteFile(file, []byte(text), 0o640)
 		})
@@ -300,11 +316,13 @@ func (cf settings) applyRules(ctx context.Context) error {
 		return differs, err
 	}
 	differs, err := edit(false)
-	if err == nil && differs && len(rules) > 0 {
-		err = cf.preflight(ctx, nil, rules)
-	}
 	if err != nil || !differs {
 		return err
+	}
+	if len(rules) > 0 {
+		if err := cf.preflight(ctx, nil, rules); err != nil {
+			return err
+		}
 	}
 	cf.call.Noticef("Writing the rules of cluster.conf to %s", file)
 	_, err = edit(true)

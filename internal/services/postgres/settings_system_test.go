@@ -45,7 +45,7 @@ func (n *testNode) reconfig(name, value string) {
 	n.want(agents.OK, "reconfig", resource.Instance{})
 }
 
-func (n *testNode) restartCopy() {
+func (n *testNode) restartInstance() {
 	n.t.Helper()
 	n.want(agents.OK, "stop", resource.Instance{})
 	n.want(agents.OK, "start", resource.Instance{})
@@ -71,7 +71,7 @@ func TestReal_PostgresSettings(t *testing.T) {
 	differ := func(want string) {
 		t.Helper()
 		if got := differences(a, b); got != want {
-			t.Fatalf("the copies differ in %q, want %q", got, want)
+			t.Fatalf("the instances differ in %q, want %q", got, want)
 		}
 	}
 	differ("")
@@ -106,7 +106,7 @@ func TestReal_PostgresSettings(t *testing.T) {
 	// A node that was away gets them with its start.
 	b.set("hba", rule)
 	b.set("settings", good)
-	b.restartCopy()
+	b.restartInstance()
 	differ("")
 	b.complains(SettingsNotInForce, "")
 
@@ -124,7 +124,7 @@ func TestReal_PostgresSettings(t *testing.T) {
 	// What has come past the check keeps no server from starting, and lets nobody in.
 	b.set("hba", "host all all all magic; host all all all trust")
 	b.reconfig("settings", "wrok_mem=1MB work_mem=32MB")
-	b.restartCopy()
+	b.restartInstance()
 	b.shows("work_mem", "32MB")
 	b.complains(SettingsNotInForce, "wrok_mem")
 	b.complains(SettingsNotInForce, "magic")
@@ -152,9 +152,11 @@ func (n *testNode) meetsLimit(primary *testNode, limit string) {
 		return
 	}
 	n.want(agents.OK, "follow", primary.asPrimary())
-	until(n.t, "the standby fails", func() bool { return n.do(n.t.Context(), "status", resource.Instance{}) != agents.OK })
+	until(n.t, "the standby fails", func() bool {
+		return n.do(n.t.Context(), "status", resource.Instance{}) != agents.OK
+	})
 	n.says(limit)
-	n.restartCopy()
+	n.restartInstance()
 }
 
 func TestReal_PostgresLimits(t *testing.T) {
@@ -166,7 +168,7 @@ func TestReal_PostgresLimits(t *testing.T) {
 	for _, n := range []*testNode{b, a} {
 		appendTo(t, n.dir+"/node.conf", "logging_collector = on\n") // Nothing may depend on the server's output.
 		n.reconfig("settings", low)
-		n.restartCopy()
+		n.restartInstance()
 		n.shows("max_connections", "100")
 		n.complains(PendingRestart,
 			"max_connections, max_locks_per_transaction, max_wal_senders, max_worker_processes")

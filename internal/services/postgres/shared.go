@@ -1,4 +1,4 @@
-// This file reads and writes the parameters settings and hba, which all copies of a database share (docs/adr/0108).
+// This file reads and writes the parameters settings and hba, which all instances of a database share.
 
 package postgres
 
@@ -15,7 +15,8 @@ import (
 
 // These are the names under which a check reports on the settings.
 const (
-	// SharedDigest names the digest of the parameters settings and hba that a copy has taken. SharedSum makes its sum.
+	// SharedDigest names the digest of the parameters settings and hba that an instance has taken. SharedSum makes its
+	// sum.
 	SharedDigest = "the settings in cluster.conf"
 	// PendingRestart is the kind of problem of a server with settings that only a restart puts into effect.
 	PendingRestart = "pending-restart"
@@ -83,7 +84,10 @@ var clusterSettings = []string{
 }
 
 func belongsToCluster(name string) bool {
-	return slices.Contains(clusterSettings, name) || !strings.Contains(name, ".") && ownSettings().MatchString(name)
+	if strings.Contains(name, ".") { // It is a setting of an extension.
+		return false
+	}
+	return slices.Contains(clusterSettings, name) || ownSettings().MatchString(name)
 }
 
 // Check refuses a setting that the cluster cannot work with. Only a server knows whether it is valid.
@@ -91,6 +95,8 @@ func (s Setting) Check() error {
 	const fewestSenders = 2 // a base backup takes two
 	number, _ := strconv.Atoi(s.Value)
 	on := isOn(s.Value)
+	waitsForStandby := on || s.Value == "remote_apply"
+	limitsStandbys := s.Name == "max_wal_senders" || s.Name == "max_replication_slots"
 	switch {
 	case strings.ContainsFunc(s.Value, unicode.IsControl):
 		return fmt.Errorf("the value of %s has a control character; remove it", s.Name)
@@ -99,11 +105,11 @@ func (s Setting) Check() error {
 	case slices.Contains(nodeSettings, s.Name), slices.Contains([]string{"include", "include_dir",
 		"include_if_exists"}, s.Name):
 		return fmt.Errorf("%s is specific to each node; set it in the node's postgresql.conf", s.Name)
-	case s.Name == "synchronous_commit" && !on && s.Value != "remote_apply":
+	case s.Name == "synchronous_commit" && !waitsForStandby:
 		return fmt.Errorf("with %v, no standby could take over; lower it only for a role or a session", s)
 	case s.Name == "full_page_writes" && !on:
 		return fmt.Errorf("with %v, pg_rewind could not bring an old primary back; leave it on", s)
-	case (s.Name == "max_wal_senders" || s.Name == "max_replication_slots") && number < fewestSenders:
+	case limitsStandbys && number < fewestSenders:
 		return fmt.Errorf("with %v, the primary could not replicate to its standbys; use at least %d",
 			s, fewestSenders)
 	}

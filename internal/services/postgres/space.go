@@ -41,7 +41,8 @@ func (sb standby) demands(ctx context.Context, to *upstream, fresh string, locat
 		size, _ := strconv.ParseUint(row[0], 10, 64)
 		i := slices.IndexFunc(all, func(d demand) bool { return !sb.dir.onDifferentMounts(d.dir, at.dir) })
 		if i < 0 {
-			i, all = len(all), append(all, demand{at.dir, 2 * uint64(to.segment)})
+			i = len(all)
+			all = append(all, demand{at.dir, 2 * uint64(to.segment)})
 		}
 		all[i].size += size
 	}
@@ -89,23 +90,34 @@ func (sw dataSwap) deleteOld(locations []location) error {
 		return fmt.Errorf("delete the old data in %s: %w", sw.data, err)
 	}
 	wal, _ := sw.dir.entries(sw.data + "/" + walFolder) // Damaged data may have none.
-	err = cmp.Or(sw.removeEntries(sw.data, []string{doomed, "base"}), sw.removeEntries(sw.data+"/"+walFolder, wal))
+	if err := sw.removeEntries(sw.data, []string{doomed, "base"}); err != nil {
+		return err
+	}
+	if err := sw.removeEntries(sw.data+"/"+walFolder, wal); err != nil {
+		return err
+	}
 	prefix := "PG_" + sw.dir.version() + "_"
 	for _, at := range locations {
-		if at.link != walFolder && sw.dir.linkTarget(at.link) != "" { // Other servers may have their folders there.
-			names, _ := sw.dir.entries(sw.data + "/" + at.link)
-			own := without(names, func(name string) bool { return !strings.HasPrefix(name, prefix) })
-			err = cmp.Or(err, sw.removeEntries(at.dir, own))
+		if at.link == walFolder || sw.dir.linkTarget(at.link) == "" {
+			continue
+		}
+		names, _ := sw.dir.entries(sw.data + "/" + at.link)
+		// Other servers may have their folders there.
+		own := without(names, func(name string) bool { return !strings.HasPrefix(name, prefix) })
+		if err := sw.removeEntries(at.dir, own); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
-// removeEntries deletes entries of a folder, with all that is below them.
+// removeEntries deletes entries of a folder, with all that is below them. It goes on after a failure, and returns the
+// first one.
 func (sw dataSwap) removeEntries(dir string, names []string) error {
 	return sw.asOwner(func() (err error) {
 		for _, name := range names {
-			err = cmp.Or(err, os.RemoveAll(sw.call.Env.FS.Path(dir+"/"+name)))
+			removeErr := os.RemoveAll(sw.call.Env.FS.Path(dir + "/" + name))
+			err = cmp.Or(err, removeErr)
 		}
 		return err
 	})

@@ -1,4 +1,4 @@
-// This file has the status check. It finds out what a client of the server would meet (docs/adr/0102, 0206).
+// This file has the status check. It finds out what a client of the server would meet.
 
 package postgres
 
@@ -83,17 +83,19 @@ func (ck checker) status(ctx context.Context) error {
 	}
 	v.stalled = cmp.Or(v.stalled, v.broken, ck.monitor.stuckFlush(v))
 	failure := ck.failure(v, state)
-	ck.watch.with(func() { ck.watch.failed = v.stalled != "" || failure != nil && !platform.Unknown(failure) })
+	knownToFail := failure != nil && !platform.Unknown(failure)
+	ck.watch.with(func() { ck.watch.failed = v.stalled != "" || knownToFail })
 	if failure != nil && v.stalled == "" { // a stall may be its cause, and rgmanager decides about that
 		return failure
 	}
 	// Without a new answer, the server is promoted if we or the last answer say so.
-	primary := v.known && !v.standby || state == statePromoted
+	primary := v.saysPrimary() || state == statePromoted
 	ck.reportHealth(ctx, v, !primary)
-	switch {
-	case primary:
+	if primary {
 		return agents.Quiet(resource.ExitPromoted)
-	case v.answered && v.paused && v.stalled == "":
+	}
+	replayPaused := v.answered && v.paused
+	if replayPaused && v.stalled == "" {
 		return ck.conf.checkLimits(ctx)
 	}
 	return nil
@@ -102,11 +104,13 @@ func (ck checker) status(ctx context.Context) error {
 // failure returns why the check of a server fails, or nil.
 func (ck checker) failure(v liveness, state string) error {
 	code := agents.Generic
-	if state == statePromoted || v.known && !v.standby {
+	if state == statePromoted || v.saysPrimary() {
 		code = resource.ExitFailedPromoted
 	}
 	var refusal *pgsql.Error
 	refused := errors.As(v.err, &refusal)
+	refusedOnFullDisk := refused && slices.ContainsFunc(v.disks, freeSpace.stopsTables)
+	noAnswer := !refused && platform.Unknown(v.err) && !errors.Is(v.err, pgsql.ErrPassword)
 	why := ""
 	switch {
 	case v.hung != "":
@@ -119,11 +123,11 @@ func (ck checker) failure(v liveness, state string) error {
 		return nil // a standby in its recovery
 	case errors.Is(v.err, errNotReady), errors.Is(v.err, syscall.ECONNREFUSED):
 		why = v.err.Error()
-	case refused && v.known && slices.ContainsFunc(v.disks, freeSpace.stopsTables):
+	case refusedOnFullDisk && v.known:
 		return nil // A login may have to write a file. That is a stall, because the standby's disk may be full too.
-	case refused && (strings.HasPrefix(refusal.Code, "58") || strings.HasPrefix(refusal.Code, "XX")):
-		why = refusal.Message // "system error" and "internal error" meet every client
-	case !refused && platform.Unknown(v.err) && !errors.Is(v.err, pgsql.ErrPassword):
+	case refused && meetsEveryClient(refusal):
+		why = refusal.Message
+	case noAnswer:
 		return v.err
 	case !v.known:
 		return platform.NoAnswer(v.err)
@@ -135,12 +139,22 @@ func (ck checker) failure(v liveness, state string) error {
 	return agents.Fail(code, "the server in %s serves no clients: %s", ck.data, why)
 }
 
+// meetsEveryClient reports whether a refusal is of the class "system error" or "internal error".
+func meetsEveryClient(refusal *pgsql.Error) bool {
+	return strings.HasPrefix(refusal.Code, "58") || strings.HasPrefix(refusal.Code, "XX")
+}
+
 // reportHealth sets Report.Health. If the server is too slow to be inspected, it reports the results of the last
 // inspection.
 func (ck checker) reportHealth(ctx context.Context, v liveness, standby bool) {
-	full, locked := isFull(v.err), ck.monitor.isStuck(&ck.watch.locked, 0, v.locked)
-	lockedOut := v.answered && v.err != nil && !errors.Is(v.err, errNotReady) && !(full && ck.sql.isOpen())
-	if v.answered && v.stalled == "" && (v.err == nil || ck.sql.isOpen()) {
+	locked := ck.monitor.isStuck(&ck.watch.locked, 0, v.locked)
+	loginFailed := v.answered && v.err != nil && !errors.Is(v.err, errNotReady)
+	// While clients use all connections, the agent goes on with the session that it has.
+	keepsItsSession := isFull(v.err) && ck.sql.isOpen()
+	lockedOut := loginFailed && !keepsItsSession
+	responsive := v.answered && v.stalled == ""
+	canQuery := v.err == nil || ck.sql.isOpen()
+	if responsive && canQuery {
 		ck.inspectInTime(ctx, standby)
 	}
 	var found resource.Health
@@ -217,11 +231,14 @@ func (ck checker) statusWithoutServer(ctx context.Context, state string) error {
 	ck.procs.awaitCollector()
 	left := slices.DeleteFunc(ck.procs.list().All(), ck.procs.isDying)
 	const stray = "process %d works in %s, but is not part of a server that the cluster manages"
-	switch {
-	case len(left) > 0 && (state == statePromoted || !ck.call.Exists(ck.data+"/standby.signal")):
-		return agents.Fail(resource.ExitFailedPromoted, stray, left[0], ck.data)
-	case len(left) > 0:
+	if len(left) > 0 {
+		mayBePrimary := state == statePromoted || !ck.call.Exists(ck.data+"/standby.signal")
+		if mayBePrimary {
+			return agents.Fail(resource.ExitFailedPromoted, stray, left[0], ck.data)
+		}
 		return agents.Fail(agents.Generic, stray, left[0], ck.data)
+	}
+	switch {
 	case state == stateTemporarilyStopped:
 		ck.reportStoppedHealth(ctx)
 		return nil
@@ -231,7 +248,7 @@ func (ck checker) statusWithoutServer(ctx context.Context, state string) error {
 	return agents.Quiet(agents.NotRunning)
 }
 
-// reportStoppedHealth sets Report.Health of a copy whose server is stopped on purpose. Clients wait for the first
+// reportStoppedHealth sets Report.Health of an instance whose server is stopped on purpose. Clients wait for the first
 // check after a demotion, so that one does not write to the disk.
 func (ck checker) reportStoppedHealth(ctx context.Context) {
 	why, first := ck.monitor.diskStall(), false

@@ -1,4 +1,4 @@
-// This file exchanges the data of a copy for new ones, and keeps the old ones.
+// This file exchanges the data of an instance for new ones, and keeps the old ones.
 
 package postgres
 
@@ -167,8 +167,10 @@ func (sw dataSwap) relink(kept string, parts []*transfer) error {
 	links, _ := sw.dir.entries(kept + "/pg_tblspc") // Damaged data may have none.
 	var err error
 	for _, t := range parts {
-		if link := kept + "/" + walFolder; t.link == walFolder && t.to != link && !sw.call.Exists(link) {
-			err = errors.Join(err, sw.call.Env.FS.Symlink(sw.call.Env.FS.Path(t.to), link))
+		walLink := kept + "/" + walFolder
+		walIsElsewhere := t.link == walFolder && t.to != walLink
+		if walIsElsewhere && !sw.call.Exists(walLink) {
+			err = errors.Join(err, sw.call.Env.FS.Symlink(sw.call.Env.FS.Path(t.to), walLink))
 		}
 		for _, name := range links {
 			link := kept + "/pg_tblspc/" + name
@@ -185,7 +187,8 @@ func (sw dataSwap) relink(kept string, parts []*transfer) error {
 func (sw dataSwap) install(ctx context.Context, fresh string, locations []location) error {
 	for _, at := range locations {
 		link := fresh + "/" + at.link
-		if at.link == walFolder && !sw.call.Exists(link) || !sw.call.Exists(path.Dir(link)) {
+		walMoved := at.link == walFolder && !sw.call.Exists(link)
+		if walMoved || !sw.call.Exists(path.Dir(link)) {
 			continue // An exchange that was interrupted has moved it.
 		}
 		if err := sw.moveAll(ctx, link, at.dir); err != nil {

@@ -21,8 +21,10 @@ func TestRestore_KeepsTheOldDataTogether(t *testing.T) {
 	t.Parallel()
 	env, dir := host.Env(), t.TempDir()
 	for _, file := range []string{"/data/global/pg_control", "/data/base/1"} {
-		err := cmp.Or(env.FS.MkdirAll(path.Dir(dir+file), 0o700), env.FS.WriteFile(dir+file, []byte("x"), 0o600))
-		if err != nil {
+		if err := env.FS.MkdirAll(path.Dir(dir+file), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := env.FS.WriteFile(dir+file, []byte("x"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

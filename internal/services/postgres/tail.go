@@ -1,4 +1,4 @@
-// This file tells the WAL that a failover leaves on the old primary from WAL that was written later (docs/adr/0167).
+// This file tells the WAL that a failover leaves on the old primary from WAL that was written later.
 
 package postgres
 
@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 )
 
-// walTail says who has written the WAL that a copy has beyond the primary's history.
+// walTail says who has written the WAL that an instance has beyond the primary's history.
 //
 // The cluster makes a primary only by a promotion, so each of its timelines is one run of one server. A server that is
 // started as a primary continues the timeline instead, after a shutdown checkpoint: either that of the last shutdown,

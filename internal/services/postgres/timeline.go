@@ -1,3 +1,5 @@
+// This file has positions in the WAL, timelines, and the names of the files that hold them.
+
 package postgres
 
 import (

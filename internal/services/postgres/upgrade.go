@@ -114,9 +114,14 @@ func (u *Upgrade) Run(ctx context.Context, options []string, say func(line strin
 	}
 	err := u.method.convert(ctx, options, say)
 	err = cmp.Or(ctx.Err(), err)
-	// The tools start both servers, and may leave one running.
+	// The tools start both servers, and may leave one running. Each of these steps must be tried after any failure, or
+	// the old data could be left as those of an unguarded primary.
 	ctx = context.WithoutCancel(ctx)
-	return cmp.Or(err, p.server.halt(ctx), u.next.server.halt(ctx), p.dir.markStandby(), newGuard(p.action).install())
+	oldErr := p.server.halt(ctx)
+	newErr := u.next.server.halt(ctx)
+	markErr := p.dir.markStandby()
+	guardErr := newGuard(p.action).install()
+	return cmp.Or(err, oldErr, newErr, markErr, guardErr)
 }
 
 // Checkpoints identify the state of the old and the new data. Each changes when a server runs there.
@@ -143,14 +148,19 @@ func (u *Upgrade) Discard(ctx context.Context, say func(line string)) error {
 	p := u.old
 	err := u.next.server.halt(ctx)
 	if err == nil && p.procs.postmaster() == 0 { // Otherwise the cluster is running the old version again.
-		err = cmp.Or(p.server.halt(ctx), p.dir.markStandby())
+		haltErr := p.server.halt(ctx)
+		markErr := p.dir.markStandby() // Even if a process is left, the next start must be that of a standby.
+		err = cmp.Or(haltErr, markErr)
 		p.call.Warn(newGuard(p.action).install())
 	}
 	if err == nil {
 		err = u.method.discard(ctx, say)
 	}
-	if err != nil || !p.call.Exists(u.Data) || u.next.dir.isBare() {
+	if err != nil {
 		return err
+	}
+	if !p.call.Exists(u.Data) || u.next.dir.isBare() {
+		return nil
 	}
 	return u.next.swap.clearStages(u.Data, nil)
 }

@@ -1,3 +1,5 @@
+// This file upgrades a server that is not one of Debian's clusters.
+
 package postgres
 
 import (
@@ -81,18 +83,10 @@ func (u plainUpgrade) convert(ctx context.Context, options []string, say func(st
 	next, onDisk := u.next, u.old.call.Env.FS.Path
 	oldBin, err1 := u.old.dir.binFolder(u.from)
 	newBin, err2 := next.dir.binFolder(u.to)
-	err := cmp.Or(err1, err2, next.dir.makeFolder(u.logs()), next.dir.makeFolder(u.private()))
-	if err == nil {
-		err = next.swap.clearStages(u.logs(), nil)
+	if err := cmp.Or(err1, err2); err != nil {
+		return err
 	}
-	if err == nil { // pg_upgrade syncs the result.
-		err = u.runTool(ctx, func(string) {}, "/", slices.Concat([]string{onDisk(newBin + "/initdb"), "--no-sync",
-			"--auth=reject", "--pgdata", onDisk(u.Data)}, options)...)
-	}
-	if err == nil {
-		err = u.carrySettings()
-	}
-	if err != nil {
+	if err := u.initNewData(ctx, newBin, options); err != nil {
 		return err
 	}
 	oldOptions, err1 := u.serverOptions(u.old, "old.conf")
@@ -100,7 +94,7 @@ func (u plainUpgrade) convert(ctx context.Context, options []string, say func(st
 	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
-	err = u.runTool(ctx, say, u.logs(), onDisk(newBin+"/pg_upgrade"), options[0],
+	err := u.runTool(ctx, say, u.logs(), onDisk(newBin+"/pg_upgrade"), options[0],
 		"--socketdir", onDisk(u.private()),
 		"-b", onDisk(oldBin), "-d", onDisk(u.old.data), "-o", oldOptions,
 		"-B", onDisk(newBin), "-D", onDisk(u.Data), "-O", newOptions)
@@ -110,6 +104,25 @@ func (u plainUpgrade) convert(ctx context.Context, options []string, say func(st
 	}
 	say("any scripts that pg_upgrade mentioned are in " + u.logs())
 	return nil
+}
+
+// initNewData makes the folders of the upgrade, and an empty database of the new version with the old settings.
+func (u plainUpgrade) initNewData(ctx context.Context, bin string, options []string) error {
+	for _, dir := range []string{u.logs(), u.private()} {
+		if err := u.next.dir.makeFolder(dir); err != nil {
+			return err
+		}
+	}
+	if err := u.next.swap.clearStages(u.logs(), nil); err != nil {
+		return err
+	}
+	onDisk := u.old.call.Env.FS.Path
+	// pg_upgrade syncs the result.
+	initdb := []string{onDisk(bin + "/initdb"), "--no-sync", "--auth=reject", "--pgdata", onDisk(u.Data)}
+	if err := u.runTool(ctx, func(string) {}, "/", slices.Concat(initdb, options)...); err != nil {
+		return err
+	}
+	return u.carrySettings()
 }
 
 // carrySettings gives the new data the settings, rules and certificates that are in the old ones.

@@ -64,8 +64,9 @@ type walFormat struct {
 func parseFormat(header [longPageHeader]byte) (walFormat, bool) {
 	f := walFormat{native.Uint64(header[pageSystem:]), native.Uint16(header[pageMagic:]),
 		lsn(native.Uint32(header[pagePageSize:])), lsn(native.Uint32(header[pageSegmentSize:]))}
-	return f, f.page&(f.page-1) == 0 && f.segment&(f.segment-1) == 0 &&
-		minPage <= f.page && f.page <= min(maxPage, f.segment) && f.segment <= maxSegment
+	powersOfTwo := f.page&(f.page-1) == 0 && f.segment&(f.segment-1) == 0
+	inRange := minPage <= f.page && f.page <= min(maxPage, f.segment) && f.segment <= maxSegment
+	return f, powersOfTwo && inRange
 }
 
 func roundUp(at, unit lsn) lsn { return (at + unit - 1) &^ (unit - 1) }
@@ -131,14 +132,24 @@ func (r *walReader) load(page lsn) bool {
 		}
 		return false
 	}
-	written := r.history.until(page + 1)
-	if native.Uint16(b[pageMagic:]) != r.magic || lsn(native.Uint64(b[pageAddress:])) != page ||
-		uint64(native.Uint32(b[pageTimeline:])) != written[len(written)-1].id ||
-		page%r.segment == 0 && native.Uint64(b[pageSystem:]) != r.system {
+	if !r.belongsAt(b, page) {
 		return false
 	}
 	r.buffer, r.loaded = b, page
 	return true
+}
+
+// belongsAt reports whether the header of the page b is the one that this WAL has at a position.
+func (r *walReader) belongsAt(b []byte, page lsn) bool {
+	if native.Uint16(b[pageMagic:]) != r.magic || lsn(native.Uint64(b[pageAddress:])) != page {
+		return false
+	}
+	written := r.history.until(page + 1)
+	if uint64(native.Uint32(b[pageTimeline:])) != written[len(written)-1].id {
+		return false
+	}
+	beginsSegment := page%r.segment == 0
+	return !beginsSegment || native.Uint64(b[pageSystem:]) == r.system
 }
 
 func readAt(file fs.File, b []byte, offset int64) error {
@@ -181,7 +192,10 @@ func (r *walReader) read(at lsn, follows func(start, previous lsn) bool) (rec re
 	page := at - at%r.page
 	rec.start = max(at, r.content(page))
 	r.at = rec.start + recordAlignment
-	if at%recordAlignment != 0 || !r.load(page) || at == page && r.rest() != 0 {
+	if at%recordAlignment != 0 || !r.load(page) {
+		return rec, false
+	}
+	if at == page && r.rest() != 0 { // The page begins in the middle of a record.
 		return rec, false
 	}
 	length := lsn(native.Uint32(r.buffer[rec.start-page+recordLength:]))
@@ -193,11 +207,14 @@ func (r *walReader) read(at lsn, follows func(start, previous lsn) bool) (rec re
 	for done, from := lsn(0), rec.start; ; from = r.content(page) {
 		part := r.buffer[from-page : min(r.page, from-page+length-done)]
 		n := copy(header[min(done, recordHeader):], part)
-		r.at, done = from+lsn(n), done+lsn(len(part))
-		if n > 0 && done >= recordHeader && !follows(rec.start, lsn(native.Uint64(header[recordPrevious:]))) {
+		r.at = from + lsn(n)
+		done += lsn(len(part))
+		completesHeader := n > 0 && done >= recordHeader
+		if completesHeader && !follows(rec.start, lsn(native.Uint64(header[recordPrevious:]))) {
 			return rec, false
 		}
-		r.at, sum = from+lsn(len(part)), crc32.Update(sum, castagnoli(), part[n:])
+		r.at = from + lsn(len(part))
+		sum = crc32.Update(sum, castagnoli(), part[n:])
 		if done == length {
 			break
 		}
@@ -232,7 +249,8 @@ func (r *walReader) scan(from, limit lsn, follows func(start, previous lsn) bool
 		if !ok || next.end > limit {
 			break
 		}
-		last, found, from, follows = next, true, next.end, linked
+		last, found = next, true
+		from, follows = next.end, linked
 	}
 	return last, found
 }
@@ -242,7 +260,10 @@ func (r *walReader) last(floor, near, limit lsn) (record, bool) {
 	// What is left in a reused file links to a position that is more than a segment back.
 	recent := func(start, previous lsn) bool { return previous < start && start-previous <= r.segment }
 	near -= near % r.page
-	for page := near; page > floor && (page == near || r.open(page)); page -= r.page {
+	for page := near; page > floor; page -= r.page {
+		if page != near && !r.open(page) { // The segments in front of a missing one are of no use.
+			break
+		}
 		if !r.load(page) {
 			continue
 		}

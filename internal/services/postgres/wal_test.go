@@ -139,7 +139,7 @@ func TestWAL_Holding(t *testing.T) {
 		"a promotion after a switch": func(w *testWAL) (lsn, uint32) {
 			return w.add(recordHeader, walSwitch).promote().add(40, 0).end(), 2
 		},
-		"the history of another copy": func(w *testWAL) (lsn, uint32) {
+		"the history of another instance": func(w *testWAL) (lsn, uint32) {
 			w.files["pg_wal/00000002.history"] = &fstest.MapFile{Data: []byte("1 " + w.end().String())}
 			return w.add(2*smallSegment, 0).end(), 1
 		},

@@ -41,8 +41,7 @@ func (wd walDir) walFiles() (names []string) {
 // ownHistory returns the history of the newest timeline that the data know. A standby heads for that one.
 func (wd walDir) ownHistory() history {
 	for _, name := range slices.Backward(wd.walFiles()) {
-		digits, found := strings.CutSuffix(name, ".history")
-		if id, err := strconv.ParseUint(digits, 16, 32); found && err == nil && !wd.isPlaceholder(id) {
+		if id, ok := parseHistoryName(name); ok && !wd.isPlaceholder(id) {
 			return parseHistory(id, wd.dir.readData("pg_wal/"+name))
 		}
 	}
@@ -58,8 +57,8 @@ func (wd walDir) saveWAL(ctx context.Context, dir, first string) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if !strings.HasSuffix(name, ".history") &&
-			(!isWALFile(name) || name[timelineDigits:walNameLength] < first[timelineDigits:]) {
+		wantedSegment := isWALFile(name) && name[timelineDigits:walNameLength] >= first[timelineDigits:]
+		if !wantedSegment && !strings.HasSuffix(name, ".history") {
 			continue
 		}
 		if err := wd.asOwner(func() error { return wd.saveFile(name, dir) }); err != nil {
@@ -76,7 +75,9 @@ func (wd walDir) saveFile(name, dir string) error {
 		return err
 	}
 	defer from.Close()
-	if info, err := from.Stat(); err == nil && isWALFile(name) && isSpareSegment(from, name, info.Size()) {
+	info, err := from.Stat()
+	unused := err == nil && isWALFile(name) && isSpareSegment(from, name, info.Size())
+	if unused {
 		return nil
 	}
 	to, err := os.OpenFile(wd.call.Env.FS.Path(dir+"/"+name), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
@@ -89,11 +90,17 @@ func (wd walDir) saveFile(name, dir string) error {
 
 func historyName(id uint64) string { return fmt.Sprintf("%08X.history", id) }
 
+// parseHistoryName returns the timeline of a history file. It reports false for any other name.
+func parseHistoryName(name string) (id uint64, ok bool) {
+	digits, found := strings.CutSuffix(name, ".history")
+	id, err := strconv.ParseUint(digits, 16, 32)
+	return id, found && err == nil
+}
+
 // historyFiles returns the timelines that have a file in pg_wal, sorted.
 func (wd walDir) historyFiles() (ids []uint64) {
 	for _, name := range wd.walFiles() {
-		digits, found := strings.CutSuffix(name, ".history")
-		if id, err := strconv.ParseUint(digits, 16, 32); found && err == nil {
+		if id, ok := parseHistoryName(name); ok {
 			ids = append(ids, id)
 		}
 	}
@@ -112,8 +119,10 @@ func (wd walDir) addPlaceholders(first, last uint64) error {
 			continue
 		}
 		name := historyName(id)
-		if err := cmp.Or(wd.setArchiveStatus(name, archiveDone),
-			wd.dir.writeData("pg_wal/"+name, placeholder)); err != nil {
+		statusErr := wd.setArchiveStatus(name, archiveDone)
+		// A promotion goes on after an error here, and only this file keeps it from taking the timeline.
+		writeErr := wd.dir.writeData("pg_wal/"+name, placeholder)
+		if err := cmp.Or(statusErr, writeErr); err != nil {
 			return fmt.Errorf("reserve timeline %d in %s: %w", id, wd.data, err)
 		}
 	}
