@@ -240,10 +240,12 @@ func (a *Agent) Do(ctx context.Context, c *Call) int {
 		c.logFailure(err)
 	}
 	code := Code(err)
-	if code == Unknown && c.Dialect != InProcess && c.Env.Getenv(LogVariable) != "parent" {
-		return Generic // others than our rgmanager know no third answer
+	if code == Unknown && !c.isFromOurManager() {
+		return Generic // Other managers have no status for an unknown result.
 	}
-	if code == NotRunning && a.StoppedCode != 0 && c.Dialect != OCF && c.IsStatusCheck() {
+	foundStopped := code == NotRunning && c.IsStatusCheck()
+	usesOwnCode := a.StoppedCode != 0 && c.Dialect != OCF
+	if foundStopped && usesOwnCode {
 		return a.StoppedCode
 	}
 	return code

@@ -111,6 +111,11 @@ func (c *Call) IsProbe() bool {
 	return i == "" || i == "0"
 }
 
+// isFromOurManager reports whether our rgmanager runs the action, in its own process or as a child.
+func (c *Call) isFromOurManager() bool {
+	return c.Dialect == InProcess || c.Env.Getenv(LogVariable) == "parent"
+}
+
 // OnlyLooks reports whether a status check must change nothing: it is a probe, or its service is frozen.
 func (c *Call) OnlyLooks() bool { return c.IsProbe() || c.Bool(resource.MetaPrefix+"probe") }
 
@@ -357,11 +362,15 @@ func (c *Call) Find(name string) (string, error) {
 	}
 	for _, dir := range strings.Split(Path, ":") {
 		p := dir + "/" + name
-		if info, err := c.Env.FS.Stat(p); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0 {
+		if info, err := c.Env.FS.Stat(p); err == nil && isExecutable(info) {
 			return c.Env.FS.Path(p), nil
 		}
 	}
 	return "", Fail(NotInstalled, "program %s not found in %s; install the package that provides it", name, Path)
+}
+
+func isExecutable(info fs.FileInfo) bool {
+	return info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0
 }
 
 // Query is Exec for a program that must succeed. It returns the standard output. The
@@ -392,7 +401,8 @@ const pollFirst = 20
 func (c *Call) Poll(ctx context.Context, interval, limit time.Duration, done func() bool) bool {
 	next := interval / pollFirst
 	doubling := func(time.Duration) (pause time.Duration) {
-		pause, next = next, min(2*next, interval)
+		pause = next
+		next = min(2*next, interval)
 		return pause
 	}
 	for range platform.PollPaced(ctx, c.Env.Clock, doubling, limit) {

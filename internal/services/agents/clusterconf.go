@@ -1,3 +1,5 @@
+// This file lets agents read cluster.conf, for what their own parameters do not tell.
+
 package agents
 
 import (
@@ -47,7 +49,8 @@ func (c *Call) unmountedPoint() string {
 		point := strings.TrimSuffix(e.Get("mountpoint"), "/")
 		if path.IsAbs(point) && MountAt(mounts, c.ResolveMountPoint(point, mounts)) == nil {
 			for _, p := range c.Params {
-				if p.Name != "mountpoint" && (p.Value == point || strings.HasPrefix(p.Value, point+"/")) {
+				onIt := p.Value == point || strings.HasPrefix(p.Value, point+"/")
+				if onIt && p.Name != "mountpoint" {
 					return point
 				}
 			}

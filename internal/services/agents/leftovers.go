@@ -1,3 +1,5 @@
+// This file finds the processes that belong to a resource, and ends those that its stop has left.
+
 package agents
 
 import (
@@ -37,11 +39,17 @@ func (c *Call) OwnsProcess(pid int) (mine, sure bool) {
 		return name == c.cgroupName(), true
 	}
 	// Processes that this action has started stay in the agent's group until the action ends.
-	if c.inOwnCgroup() && group != "" && group == c.cgroupOf("/proc/self/") {
+	inAgentsGroup := c.inOwnCgroup() && group != "" && group == c.cgroupOf("/proc/self/")
+	if inAgentsGroup {
 		return true, true
 	}
 	name, root, sure := EnvironResource(c.ReadText(ProcFile(pid, "environ")))
-	return sure && (name == c.Instance() || c.Type == "ocf" && name == c.Name) && root == c.root(), sure
+	if !sure {
+		return false, false
+	}
+	namedByOCFAgent := c.Type == "ocf" && name == c.Name
+	named := name == c.Instance() || namedByOCFAgent
+	return named && root == c.root(), true
 }
 
 // EnvironResource returns the resource that the text of /proc/PID/environ names, and its RootVariable. The name is

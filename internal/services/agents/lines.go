@@ -3,6 +3,7 @@ package agents
 import (
 	"strings"
 	"sync"
+	"unicode"
 )
 
 // Limits of what a program's output may put into the log. Our choice.
@@ -84,7 +85,7 @@ func (w *LineWriter) flush() {
 // printable replaces control characters, which could forge lines of a log or
 // talk to a terminal.
 func printable(r rune) rune {
-	if r < ' ' || r == 0x7f || r >= 0x80 && r < 0xa0 {
+	if unicode.IsControl(r) {
 		return ' '
 	}
 	return r

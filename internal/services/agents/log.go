@@ -63,15 +63,19 @@ func (c *Call) LogNotRunning(format string, args ...any) {
 // logFailure logs the error of an action. In a probe, a resource that is not running is
 // not a fault.
 func (c *Call) logFailure(err error) {
-	var e *Error
-	hasCode := errors.As(err, &e)
+	e, hasCode := errors.AsType[*Error](err)
+	if !hasCode {
+		c.Errorf("%v", err)
+		return
+	}
+	managerRetries := e.Fault == resource.Transient && c.Dialect == InProcess && c.Action != "start"
+	absent := e.Code == NotRunning || e.Code == NotInstalled
 	switch {
-	case hasCode && e.Err == nil:
+	case e.Err == nil:
 		return // Quiet says that it was logged already
-	case hasCode && e.Fault.OnPurpose(),
-		hasCode && e.Fault == resource.Transient && c.Dialect == InProcess && c.Action != "start":
+	case e.Fault.OnPurpose(), managerRetries:
 		c.Debugf("%v", err) // rgmanager asks again and again, and logs it once
-	case hasCode && c.IsProbe() && (e.Code == NotRunning || e.Code == NotInstalled):
+	case absent && c.IsProbe():
 		c.Debugf("%v", err)
 	default:
 		c.Errorf("%v", err)

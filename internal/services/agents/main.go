@@ -1,3 +1,5 @@
+// This file runs an agent as a program: it turns the command line and the environment into a Call.
+
 package agents
 
 import (
@@ -45,8 +47,7 @@ func (a *Agent) Main(ctx context.Context, env platform.Env, args []string) int {
 		fmt.Fprintf(env.Stderr, "%s: %v\n", name, err)
 		return BadArguments
 	}
-	// A stop succeeds whatever its parameters are. Most other actions say themselves which one is missing.
-	if c.isBare() && (action == "stop" || c.checkRequired() == nil && a.validate(ctx, c) == nil) {
+	if c.isBare() && a.wouldAcceptBare(ctx, c) {
 		fmt.Fprintf(env.Stderr, "%s: cannot %s without a resource: %s\n", name, action, notACommand)
 		return dialect.Choose(BadArguments, NotConfigured)
 	}
@@ -64,6 +65,15 @@ func (c *Call) isBare() bool {
 	return c.Name == "" && len(c.Params) == 0 && !slices.ContainsFunc(c.Env.Environ(), describes)
 }
 
+// wouldAcceptBare reports whether an action would go ahead without any parameter. A stop succeeds whatever its
+// parameters are. Most other actions say themselves which one is missing.
+func (a *Agent) wouldAcceptBare(ctx context.Context, c *Call) bool {
+	if c.Action == "stop" {
+		return true
+	}
+	return c.checkRequired() == nil && a.validate(ctx, c) == nil
+}
+
 // maxArgs returns how many words may follow an action.
 func (a *Agent) maxArgs(action string) int {
 	for _, m := range a.More {
@@ -79,7 +89,9 @@ func (a *Agent) maxArgs(action string) int {
 func (a *Agent) describeExtraArgs(env platform.Env, action string, words []string) string {
 	allowed := a.maxArgs(action)
 	c, err := a.NewCall(env, OCF, action)
-	if err == nil && allowed == 0 && c.isBare() && a.Knows(action) {
+	byAdministrator := err == nil && c.isBare()
+	takesNoWords := allowed == 0 && a.Knows(action)
+	if byAdministrator && takesNoWords {
 		return fmt.Sprintf("cannot %s %q: %s", action, words[0], notACommand)
 	}
 	return fmt.Sprintf("unexpected argument %q after %s; parameters are passed in OCF_RESKEY_ variables",
@@ -138,7 +150,11 @@ func (a *Agent) NewCall(env platform.Env, d Dialect, action string) (*Call, erro
 	if rule.OpenParams {
 		for _, kv := range env.Environ() {
 			k, v, _ := strings.Cut(kv, "=")
-			if k, ok := strings.CutPrefix(k, "OCF_RESKEY_"); ok && rule.Param(k) == nil && !isMetaParam(k) {
+			k, ok := strings.CutPrefix(k, "OCF_RESKEY_")
+			if !ok || isMetaParam(k) {
+				continue
+			}
+			if rule.Param(k) == nil {
 				c.Params = append(c.Params, Param{k, v})
 			}
 		}

@@ -42,7 +42,10 @@ func ParseOCFLogLine(line string) (level slog.Level, text string, ok bool) {
 	head, text, found := strings.Cut(line, ": ")
 	word := head[strings.LastIndexAny(head, " _")+1:]
 	level, known := platform.ParseLevel(word)
-	return level, text, found && known && len(word) > 1 && (word == head || word == strings.ToUpper(word))
+	isLevel := known && len(word) > 1
+	standsOut := word == head || word == strings.ToUpper(word) // Otherwise it is just the last word of a phrase.
+	ok = found && isLevel && standsOut
+	return level, text, ok
 }
 
 // failureLine is the line that tells best why a program failed: its last exit reason,

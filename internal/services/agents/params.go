@@ -36,7 +36,8 @@ func (c *Call) Misconfigured(format string, args ...any) error {
 // Alphanumeric reports whether s holds only ASCII letters, digits and characters of extra.
 func Alphanumeric(s, extra string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune(extra, r)
+		const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+		return !strings.ContainsRune(letters, r) && !strings.ContainsRune(extra, r)
 	})
 }
 
@@ -50,7 +51,8 @@ func (c *Call) Seconds(name string, def time.Duration) (time.Duration, error) {
 		return def, nil
 	}
 	n, err := strconv.Atoi(strings.TrimSuffix(v, "s"))
-	if err != nil || n < 0 || n > MaxSeconds {
+	inRange := n >= 0 && n <= MaxSeconds
+	if err != nil || !inRange {
 		return 0, Fail(BadArguments, "parameter %s of %s is %q; it must be a number of seconds from 0 to %d",
 			name, c.Instance(), v, MaxSeconds)
 	}
@@ -107,7 +109,7 @@ func SplitWords(text string) ([]string, error) {
 	for _, r := range text {
 		switch {
 		case escaped:
-			if quote == '"' && r != '"' && r != '\\' {
+			if quote == '"' && !strings.ContainsRune(`"\`, r) {
 				b.WriteByte('\\')
 			}
 			b.WriteRune(r)
@@ -120,7 +122,7 @@ func SplitWords(text string) ([]string, error) {
 			b.WriteRune(r)
 		case r == '\'' || r == '"':
 			open, quote = true, r
-		case r == ' ' || r == '\t' || r == '\n':
+		case strings.ContainsRune(" \t\n", r):
 			if open {
 				out = append(out, b.String())
 				b.Reset()

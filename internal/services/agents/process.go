@@ -89,21 +89,30 @@ func hasEnded(c *Call, dir string) bool {
 		return true
 	}
 	f := platform.StatFields(string(stat))
-	return len(f) > 0 && (f[0] == "Z" || f[0] == "X")
+	if len(f) == 0 {
+		return false
+	}
+	return f[0] == "Z" || f[0] == "X"
 }
 
 // IsVital reports whether a process is a daemon that this node needs to stay in the cluster: one of our own, corosync,
 // Pacemaker or systemd. It must run as root and outside any container. A stop never kills such a process.
 func (c *Call) IsVital(pid int) bool {
 	exe, err := c.Env.FS.Readlink(ProcFile(pid, "exe"))
-	if err != nil || c.ProcStatus(pid, "Uid") != "0 0 0 0" || strings.Contains(c.ProcStatus(pid, "NSpid"), " ") {
+	if err != nil || c.ProcStatus(pid, "Uid") != "0 0 0 0" {
 		return false
 	}
-	own, err := c.Env.FS.Readlink(SelfProgram)
+	if strings.Contains(c.ProcStatus(pid, "NSpid"), " ") { // It has a second ID in a container.
+		return false
+	}
+	if own, err := c.Env.FS.Readlink(SelfProgram); err == nil && exe == own {
+		return true
+	}
 	name := path.Base(strings.TrimSuffix(exe, " (deleted)"))
-	return err == nil && exe == own || name == "corosync" || strings.HasPrefix(name, "pacemaker") ||
-		strings.HasPrefix(name, "systemd") ||
-		name == "udevadm" // systemd-udevd is a link to it (seen in systemd 257)
+	ofCluster := name == "corosync" || strings.HasPrefix(name, "pacemaker")
+	// systemd-udevd is a link to udevadm (seen in systemd 257).
+	ofSystemd := strings.HasPrefix(name, "systemd") || name == "udevadm"
+	return ofCluster || ofSystemd
 }
 
 // SystemService matches the control group of a unit. What rgmanager starts is in groups below its own.
@@ -138,7 +147,10 @@ func ProcFile(pid int, name string) string { return "/proc/" + strconv.Itoa(pid)
 // system. The name alone is not enough, because any user can give a process any name.
 func SystemDaemons(c *Call, names ...string) []Process {
 	return slices.DeleteFunc(Processes(c), func(p Process) bool {
-		if !slices.Contains(names, p.Command) || !Alive(c, p.PID) || c.InContainer(p.PID) {
+		if !slices.Contains(names, p.Command) {
+			return true
+		}
+		if !Alive(c, p.PID) || c.InContainer(p.PID) {
 			return true
 		}
 		exe, err := c.Env.FS.Readlink(ProcFile(p.PID, "exe"))

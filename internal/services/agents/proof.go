@@ -15,8 +15,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// The manager knows the name of this node, and whether another node may still use a resource.
-// An agent that is run by hand or by rg_test asks the same questions.
+// This file asks the manager for the name of this node, and whether another node may still use a resource. An agent
+// that is run by hand or by rg_test asks the same questions.
 
 const (
 	// OffVariable is set by rgmanager when it starts a service before corosync has noticed
@@ -82,10 +82,11 @@ func (m Machine) ProveInactive(ctx context.Context, c *Call, node string) (proof
 	var a api.Answer
 	_ = c.Await(ctx, proofWait, func() error {
 		a, err = client.ConfirmInactive(ctx, api.ConfirmInactiveRequest{Node: node, Resource: c.Instance()})
+		inFlux := a.Code == api.ResultAgain || a.Code == api.ResultFencePending
 		switch refusal := new(unixhttp.Error); {
 		case errors.As(err, &refusal), errors.Is(err, context.DeadlineExceeded):
 			return err // rgmanager is starting, or the other node has gone meanwhile
-		case err == nil && (a.Code == api.ResultAgain || a.Code == api.ResultFencePending):
+		case err == nil && inFlux:
 			return fmt.Errorf("%s has %s: %s", node, c.Instance(), cmp.Or(a.Reason, a.Text))
 		}
 		return nil

@@ -74,7 +74,10 @@ func rootsEntry(files platform.FS, dir, name string) bool {
 // its own user counts as root.
 func isRoots(info fs.FileInfo) bool {
 	st, ok := info.Sys().(*syscall.Stat_t)
-	return ok && (st.Uid == 0 || int(st.Uid) == os.Getuid())
+	if !ok {
+		return false
+	}
+	return st.Uid == 0 || int(st.Uid) == os.Getuid()
 }
 
 // Confine returns a file system in which root reads, makes and removes only what is RootsAlone. It does the rest in

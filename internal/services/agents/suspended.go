@@ -105,7 +105,11 @@ func (c *Call) CgroupMembers() (pids []int) {
 	_, text := c.readCgroup(c.cgroupOf("/proc/self/"),
 		platform.GroupPrefix+url.PathEscape(c.cgroupName())+"/cgroup.procs")
 	for word := range strings.FieldsSeq(text) {
-		if pid, err := strconv.Atoi(word); err == nil && pid > 1 && !c.isOutputCopier(pid) {
+		pid, err := strconv.Atoi(word)
+		if err != nil || pid <= 1 {
+			continue
+		}
+		if !c.isOutputCopier(pid) {
 			pids = append(pids, pid)
 		}
 	}

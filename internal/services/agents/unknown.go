@@ -1,3 +1,6 @@
+// This file notices when the result of an action cannot be trusted, because the machine was short of something or a
+// daemon did not answer. Such a result is neither "stopped" nor "failed".
+
 package agents
 
 import (
@@ -123,7 +126,10 @@ type uncertainty struct {
 
 // record keeps an error if it makes the result uncertain, and returns it. u may be nil.
 func (u *uncertainty) record(err error) error {
-	if u != nil && err != nil && platform.Unknown(err) {
+	if u == nil || err == nil {
+		return err
+	}
+	if platform.Unknown(err) {
 		u.mu.Lock()
 		defer u.mu.Unlock()
 		if u.err == nil {
@@ -167,8 +173,11 @@ func (c *Call) runAction(ctx context.Context, do Action) error {
 	err := do(ctx, &x)
 	c.Report = x.Report
 	why := x.uncertainty.cause()
-	if why == nil || platform.Unknown(err) || err == nil && c.Action != "stop" {
+	if why == nil || platform.Unknown(err) {
 		return err
+	}
+	if err == nil && c.Action != "stop" { // Only a stop takes what it has not seen as a proof of success.
+		return nil
 	}
 	return fmt.Errorf("%s: the result of %s is unknown: %w", c.Instance(), c.Action, why)
 }
@@ -181,11 +190,13 @@ func (c *Call) runWithRetries(ctx context.Context, do Action) error {
 		return err
 	}
 	began := c.Env.Clock.Now()
+	recurringCheck := c.IsStatusCheck() && !c.IsProbe()
 	limit := func() time.Duration {
+		mayPass := faultOf(err) == resource.Transient && Code(err) != NotRunning
 		switch {
 		case platform.Unknown(err):
 			return c.Budget(retryLimit)
-		case faultOf(err) == resource.Transient && Code(err) != NotRunning && c.IsStatusCheck() && !c.IsProbe():
+		case mayPass && recurringCheck:
 			return min(retryLimit, c.Budget(retryLimit)/2) // The last try needs time too.
 		}
 		return 0

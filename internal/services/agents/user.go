@@ -13,7 +13,7 @@ func (c *Call) accountKeep() nss.Keep {
 	switch {
 	case c.uncertainty == nil: // It is no action of a manager, but a command of an administrator.
 		return nss.Recent
-	case c.Action == "start" || c.Action == "restart" || c.Action == "recover":
+	case c.Action == "start", c.Action == "restart", c.Action == "recover":
 		return nss.Fresh
 	case c.Action == "validate-all":
 		return nss.Recent

@@ -39,7 +39,10 @@ const mountsVariable = "HAOBOX_PRIVATE_MOUNTS"
 // meanwhile. Where that does not work the tests run as they are.
 func privateMounts() {
 	unshare, err := exec.LookPath("unshare")
-	if err != nil || os.Geteuid() != 0 || os.Getenv(mountsVariable) != "" {
+	if err != nil || os.Geteuid() != 0 {
+		return
+	}
+	if os.Getenv(mountsVariable) != "" { // This is the process that was started again.
 		return
 	}
 	exe, err := os.Executable()

@@ -18,7 +18,8 @@ import (
 	"github.com/haobox/haobox/platform/pkglock"
 )
 
-// This file tells a stop or a restart that somebody has asked systemd for from a crash (docs/adr/0188).
+// This file tells a stop or a restart that somebody has asked systemd for from a crash. A package update or
+// an administrator's restart must not move the service, so only a crash is a failure.
 
 const (
 	// defaultRestartDelay is the default of restart_delay. Our choice: a hook that stops a server to renew its
@@ -59,8 +60,9 @@ type circumstances struct {
 	transaction string
 }
 
-// judge says why a unit is not working, and notes what it has found out. The text is "" for a failure.
-func (r *unitRecord) judge(u *platform.Unit, x circumstances) (resource.FaultClass, string) {
+// explainStop says why a unit is not working, and notes what it has found out. The text is "" for a failure.
+func (r *unitRecord) explainStop(u *platform.Unit, x circumstances) (resource.FaultClass, string) {
+	stopping := u.Marker == "" && u.Active == "deactivating"
 	switch {
 	case r.Marker == "":
 		return resource.Lasting, ""
@@ -70,7 +72,7 @@ func (r *unitRecord) judge(u *platform.Unit, x circumstances) (resource.FaultCla
 			"), and is started again after it"
 	case r.hasFailed(u) && !r.owedStart():
 		return resource.Lasting, ""
-	case u.Job && u.Marker == "" && u.Active == "deactivating":
+	case u.Job && stopping:
 		return resource.Requested, "is being stopped on request"
 	case u.Job:
 		return resource.Requested, "is being restarted on request"
@@ -262,8 +264,9 @@ func requestedStop(c *agents.Call, f *UnitGroup) error {
 	for _, u := range f.faulty() {
 		old := readRecord(c, u.Name)
 		r := old
-		fault, text := r.judge(u, x)
-		if old.Marker == "" && u.Job && u != &f.Unit { // The restart of an umbrella has brought a new part.
+		fault, text := r.explainStop(u, x)
+		newPart := old.Marker == "" && u != &f.Unit
+		if newPart && u.Job { // The restart of an umbrella has brought a new part.
 			fault, text = resource.Requested, "is being started on request"
 		}
 		if fault == resource.Lasting {

@@ -55,12 +55,13 @@ func runScript(ctx context.Context, c *agents.Call, word string) error {
 	if err != nil {
 		return err
 	}
+	reportsStopped := word == "status" && o.ExitCode == lsbStopped && !o.TimedOut
+	// For rgmanager's own checks, every status but 0 is a failure.
+	acceptsStopped := c.Dialect == agents.OCF || c.Bool(resource.MetaPrefix+"probe")
 	switch {
 	case o.OK():
 		return nil
-	case word == "status" && (c.Dialect == agents.OCF || c.Bool(resource.MetaPrefix+"probe")) &&
-		o.ExitCode == lsbStopped &&
-		!o.TimedOut:
+	case reportsStopped && acceptsStopped:
 		return agents.Fail(agents.NotRunning, "%s: %s is not running", c.Instance(), file)
 	case o.Signal != 0 || o.TimedOut:
 		return agents.Fail(agents.Generic, "%s: %s of %s failed (%s)%s", c.Instance(), word, file, o.ExitText(),
@@ -101,8 +102,7 @@ func validateScript(_ context.Context, c *agents.Call) error {
 	}
 	if missing := missingInterpreter(c, file); missing != "" {
 		return agents.Fail(agents.NotInstalled, "%s: the interpreter of %s is missing: %q does not exist",
-			c.Instance(),
-			file, missing)
+			c.Instance(), file, missing)
 	}
 	return nil
 }
@@ -128,7 +128,9 @@ func missingInterpreter(c *agents.Call, file string) string {
 		return ""
 	case !exists(words[0]):
 		return words[0]
-	case path.Base(words[0]) != "env" || len(words) != 2 || strings.ContainsAny(words[1], "/=") || words[1][0] == '-':
+	case path.Base(words[0]) != "env", len(words) != 2:
+		return ""
+	case strings.ContainsAny(words[1], "/="), words[1][0] == '-': // env does not look that word up in PATH.
 		return ""
 	case !slices.ContainsFunc(strings.Split(agents.Path, ":"), func(dir string) bool {
 		return exists(dir + "/" + words[1])
@@ -143,7 +145,10 @@ func missingInterpreter(c *agents.Call, file string) string {
 func ExamineScript(c *agents.Call) error {
 	file := c.Param("file")
 	info, err := c.Env.FS.Lstat(file)
-	if !slices.Contains(agents.ProgramFolders(), path.Dir(file)) || err == nil && !info.Mode().IsRegular() {
+	if !slices.Contains(agents.ProgramFolders(), path.Dir(file)) {
+		return nil
+	}
+	if err == nil && !info.Mode().IsRegular() {
 		return nil // A link may lead to the service's own disk.
 	}
 	return checkScript(c, file)

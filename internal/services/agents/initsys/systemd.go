@@ -58,10 +58,17 @@ func UnitName(name string) string {
 	return name + ".service"
 }
 
+// isUnitName follows systemd.unit(5): letters, digits and ":-_.\@", and at most 255 characters with the suffix.
+func isUnitName(name string) bool {
+	if name == "" || len(name) > 240 {
+		return false
+	}
+	return !strings.HasPrefix(name, "-") && agents.Alphanumeric(name, `:-_.\@`)
+}
+
 func (s systemdAgent) unit(c *agents.Call) (string, error) {
 	name := c.Param("unit")
-	// systemd.unit(5): letters, digits and ":-_.\@", at most 255 characters.
-	if name == "" || len(name) > 240 || strings.HasPrefix(name, "-") || !agents.Alphanumeric(name, `:-_.\@`) {
+	if !isUnitName(name) {
 		return "", c.Misconfigured("parameter unit of %s is %q; it must be the name of a systemd unit",
 			c.Instance(), name)
 	}
@@ -221,12 +228,13 @@ func (s systemdAgent) runJobs(
 	defer cancel()
 	for _, unit := range units {
 		err := job(limited, unit)
-		if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		if err == nil {
+			continue
+		}
+		if limited.Err() != nil && ctx.Err() == nil {
 			return fmt.Errorf("%s: %w", unit, errUnitLate)
 		}
-		if err != nil {
-			return err
-		}
+		return err
 	}
 	return nil
 }
@@ -284,14 +292,18 @@ func (s systemdAgent) stopJobs(ctx context.Context, c *agents.Call, f *UnitGroup
 		question, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)
 		defer cancel()
 		u, err := s.units.Describe(question, name)
-		if err != nil || u[0].Down() && !u[0].Job {
+		if err != nil {
 			return err
+		}
+		if u[0].Down() && !u[0].Job {
+			return nil
 		}
 		if name != f.Unit.Name {
 			c.Infof("Waiting for %s, which belongs to %s, to stop", name, f.Unit.Name)
 		}
 		err = s.units.Stop(ctx, name)
-		if err == nil || platform.Unknown(err) || ctx.Err() != nil || name == f.Unit.Name {
+		refused := err != nil && !platform.Unknown(err) && ctx.Err() == nil
+		if !refused || name == f.Unit.Name {
 			return err
 		}
 		c.Warnf("%v", err)

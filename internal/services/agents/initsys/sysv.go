@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/platform/pkglock"
 )
 
+// This file notices that the server of an init script has died.
 // systemd makes a unit with RemainAfterExit= of an init script. It stays "active (exited)" when its server dies, just
 // like the unit of a script that never had a server.
 

@@ -68,9 +68,11 @@ func UnitGroupOf(ctx context.Context, describe Describe, name string) (*UnitGrou
 // IsUmbrella reports whether a unit only stands for others: it is a target, or a service
 // that runs true(1), as Debian's postgresql.service does.
 func IsUmbrella(u *platform.Unit) bool {
-	return path.Ext(u.Name) == ".target" ||
-		u.OneShot &&
-			!slices.ContainsFunc(u.Programs, func(program string) bool { return path.Base(program) != "true" })
+	if path.Ext(u.Name) == ".target" {
+		return true
+	}
+	doesWork := slices.ContainsFunc(u.Programs, func(program string) bool { return path.Base(program) != "true" })
+	return u.OneShot && !doesWork
 }
 
 // Members returns the unit and its parts.
@@ -97,7 +99,8 @@ func (f *UnitGroup) needed() []*platform.Unit {
 	out := []*platform.Unit{&f.Unit}
 	for i := 0; i < len(out); i++ {
 		for _, p := range f.Parts {
-			if IsUmbrella(out[i]) && slices.Contains(out[i].Wants, p.Name) && !slices.Contains(out, p) {
+			startedByUmbrella := IsUmbrella(out[i]) && slices.Contains(out[i].Wants, p.Name)
+			if startedByUmbrella && !slices.Contains(out, p) {
 				out = append(out, p)
 			}
 		}
@@ -108,7 +111,9 @@ func (f *UnitGroup) needed() []*platform.Unit {
 // faulty returns the units that must work and do not.
 func (f *UnitGroup) faulty() (units []*platform.Unit) {
 	for i, u := range f.needed() {
-		done := i > 0 && u.Active != "failed" && (u.OneShot || u.Skipped) // such a part need not stay active
+		isPart := i > 0
+		needNotStayActive := u.OneShot || u.Skipped
+		done := isPart && needNotStayActive && u.Active != "failed"
 		if !u.Up() && !done {
 			units = append(units, u)
 		}

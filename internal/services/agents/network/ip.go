@@ -118,7 +118,7 @@ func parseAddress(c *agents.Call) (address, error) {
 	} else {
 		a.Addr, err = netip.ParseAddr(text)
 	}
-	if err != nil || a.Zone() != "" || a.Is4In6() || a.IsUnspecified() || a.IsMulticast() {
+	if err != nil || !isHostAddress(a.Addr) {
 		return address{},
 			c.Misconfigured("parameter address of %s is %q; it must be an IPv4 or IPv6 address of one host, "+
 				"with or without /bits", c.Instance(), text)
@@ -128,7 +128,7 @@ func parseAddress(c *agents.Call) (address, error) {
 	case family == "inet" && !a.Is4(), family == "inet6" && !a.Is6():
 		return address{}, c.Misconfigured("parameter family of %s is %s, but %v is %s",
 			c.Instance(), family, a.Addr, a.family())
-	case family != "" && family != "inet" && family != "inet6":
+	case !slices.Contains([]string{"", "inet", "inet6"}, family):
 		return address{}, c.Misconfigured("parameter family of %s is %q; it must be inet or inet6",
 			c.Instance(), family)
 	}
@@ -306,7 +306,8 @@ func (ip *ipAgent) announceAddress(
 	if err := net.Announce(l, a.Addr); err != nil {
 		return err
 	}
-	if len(l.HW) == 0 || l.Loopback || l.NoARP {
+	usesARP := len(l.HW) > 0 && !l.Loopback && !l.NoARP
+	if !usesARP {
 		return nil
 	}
 	if c.Dialect == agents.InProcess {
@@ -481,9 +482,12 @@ func (ip *ipAgent) status(ctx context.Context, c *agents.Call) error {
 	}
 	c.Tracef("Checking %s, Level %d", a.Text(), c.Depth)
 	net, have, state, err := ip.locate(c, a)
-	lost := have == nil || !state.Link(have.Link).Up || monitorLink(c) && !state.HasLink(have.Link)
-	if err == nil && lost && c.Dialect != agents.InProcess && !c.IsProbe() && c.Sleep(ctx, lossPause) == nil {
-		net, have, state, err = ip.locate(c, a)
+	lost := err == nil && isLost(c, state, have)
+	looksAgain := c.Dialect != agents.InProcess && !c.IsProbe()
+	if lost && looksAgain {
+		if c.Sleep(ctx, lossPause) == nil {
+			net, have, state, err = ip.locate(c, a)
+		}
 	}
 	switch {
 	case err != nil:
@@ -502,6 +506,14 @@ func (ip *ipAgent) status(ctx context.Context, c *agents.Call) error {
 	return agents.Repairable(agents.NotRunning, "%s is not configured", a.Text())
 }
 
+// isLost reports whether an address is missing, or on an interface that does not work.
+func isLost(c *agents.Call, state *platform.Network, have *platform.LinkAddr) bool {
+	if have == nil || !state.Link(have.Link).Up {
+		return true
+	}
+	return monitorLink(c) && !state.HasLink(have.Link)
+}
+
 // checkPresent checks an address that is configured.
 func (ip *ipAgent) checkPresent(
 	ctx context.Context, c *agents.Call, net agents.Net, state *platform.Network, have *platform.LinkAddr, a address,
@@ -510,8 +522,8 @@ func (ip *ipAgent) checkPresent(
 	c.Tracef("%s present on %s", a.Text(), l.Name)
 	// rgmanager's agent gives 7 for what follows, and 2 for an interface that
 	// is down. For Pacemaker 7 would mean that the address is not here.
-	broken, down := c.Dialect.Choose(agents.NotRunning, agents.Generic),
-		c.Dialect.Choose(agents.BadArguments, agents.Generic)
+	broken := c.Dialect.Choose(agents.NotRunning, agents.Generic)
+	down := c.Dialect.Choose(agents.BadArguments, agents.Generic)
 	if have.Failed {
 		return agents.Fail(broken, "%v on %s: another node is using it (duplicate address detection)", a.Addr, l.Name)
 	}
@@ -566,7 +578,10 @@ func noLink(c *agents.Call, l *platform.Link, code int) error {
 func (ip *ipAgent) reorderAddresses(
 	c *agents.Call, net agents.Net, state *platform.Network, have *platform.LinkAddr,
 ) error {
-	if have.Secondary || have.Prefix.Addr().Is6() || updatesSource(c) {
+	if have.Secondary || updatesSource(c) {
+		return nil
+	}
+	if have.Prefix.Addr().Is6() {
 		return nil // an IPv6 address is never preferred, see Net.Add
 	}
 	var before []netip.Prefix

@@ -41,7 +41,7 @@ func ExamineAddress(ctx context.Context, n agents.PreflightResource, c *agents.C
 		}
 		return err
 	}
-	// The cluster's own address answers, of course.
+	// An address that the cluster holds now is in use, but the change releases it.
 	mustBeFree := checkDuplicate(c) && !slices.Contains(n.Held, a.Addr.String())
 	if have := a.find(c, state); have != nil && mustBeFree {
 		return fmt.Errorf("%s already has the address %v; choose a free one", state.Link(have.Link).Name, a.Addr)
@@ -74,7 +74,8 @@ func networksOf(state *platform.Network, a address) string {
 	var all []string
 	for _, have := range state.Addrs {
 		ip, text := have.Prefix.Addr(), have.Prefix.Masked().String()
-		if ip.Is4() == a.Is4() && ip.IsGlobalUnicast() && !slices.Contains(all, text) {
+		usable := ip.Is4() == a.Is4() && ip.IsGlobalUnicast()
+		if usable && !slices.Contains(all, text) {
 			all = append(all, text)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file decides which interface an address belongs on (docs/adr/0054).
+// This file decides which interface an address belongs on. The longest prefix wins.
 
 // place returns what decides the interface of the address.
 func (a address) place() platform.ServiceAddr {
@@ -61,7 +61,11 @@ func chooseLink(n *platform.Network, a address, monitor bool) (*platform.Link, n
 func (a address) formerLink(c *agents.Call, n *platform.Network) (*platform.Link, netip.Prefix, error) {
 	name, _ := c.Env.FS.Readlink(a.recordFile()) // another cluster manager has left no record
 	for _, h := range a.place().Candidates(n) {
-		if (name == "" || name == h.Link.Name) && h.Link.Up && (!monitorLink(c) || n.HasLink(h.Link.Index)) {
+		if name != "" && name != h.Link.Name {
+			continue
+		}
+		linkOK := !monitorLink(c) || n.HasLink(h.Link.Index)
+		if h.Link.Up && linkOK {
 			return h.Link, netip.PrefixFrom(a.Addr, h.Bits), nil
 		}
 	}
@@ -76,7 +80,11 @@ func (a address) recordFile() string { return agents.RunRoot + "/addresses/" + a
 // recordLink writes recordFile. It is a symbolic link, because that is complete at once and waits for no disk.
 func (a address) recordLink(c *agents.Call, l *platform.Link) {
 	_ = c.Env.FS.Remove(a.recordFile()) // if this fails, so does the link
-	c.Warn(cmp.Or(c.Env.FS.MkdirAll(path.Dir(a.recordFile()), 0o755), c.Env.FS.Symlink(l.Name, a.recordFile())))
+	if err := c.Env.FS.MkdirAll(path.Dir(a.recordFile()), 0o755); err != nil {
+		c.Warn(err)
+		return
+	}
+	c.Warn(c.Env.FS.Symlink(l.Name, a.recordFile()))
 }
 
 // owns reports whether an entry is the resource's. The same address may be somebody
@@ -92,12 +100,17 @@ func (a address) owns(c *agents.Call, n *platform.Network, have platform.LinkAdd
 	case slices.ContainsFunc(candidates, func(h platform.CandidateLink) bool { return h.Link == l }):
 		return true
 	}
+	if a.prefer != "" && a.prefer != l.Name { // Another resource has it, in another VRF.
+		return false
+	}
 	if name, _ := c.Env.FS.Readlink(a.recordFile()); name == l.Name { // the networks have changed since the start
-		return a.prefer == "" || a.prefer == l.Name // else another resource has it, in another VRF
+		return true
 	}
 	// Its interface may have lost its own address. Then a start could have made this entry.
-	return len(candidates) == 0 && !l.Loopback && (a.prefer == "" || a.prefer == l.Name) &&
-		(!have.Prefix.IsSingleIP() || have.Prefix.Bits() == a.bits)
+	if len(candidates) > 0 || l.Loopback {
+		return false
+	}
+	return !have.Prefix.IsSingleIP() || have.Prefix.Bits() == a.bits
 }
 
 // find returns the resource's entry, or nil.

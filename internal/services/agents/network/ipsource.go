@@ -71,8 +71,8 @@ func chooseSource(c *agents.Call, net agents.Net, ranks map[netip.Addr]int, best
 		return false
 	}
 	for _, x := range state.Addrs {
-		if x.Link == best.Link && x.Prefix.Masked() == best.Prefix.Masked() &&
-			ranks[x.Prefix.Addr()] > ranks[best.Prefix.Addr()] {
+		sameNetwork := x.Link == best.Link && x.Prefix.Masked() == best.Prefix.Masked()
+		if sameNetwork && ranks[x.Prefix.Addr()] > ranks[best.Prefix.Addr()] {
 			best = x
 		}
 	}

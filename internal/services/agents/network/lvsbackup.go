@@ -52,8 +52,11 @@ func (s *LVSBackup) Keep(ctx context.Context, resources []*agents.Call) error {
 		}
 	}
 	// A mistake in a parameter must not stop a sync that runs.
-	if first == nil && (len(faults) > 0 || len(resources) == 0 && !s.syncing) {
+	if first == nil && len(faults) > 0 {
 		return errors.Join(faults...)
+	}
+	if len(resources) == 0 && !s.syncing {
+		return nil
 	}
 	// This is needed even without a sync: the first connection of a process runs modprobe, and a takeover must not
 	// wait for that.

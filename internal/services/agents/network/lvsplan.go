@@ -50,7 +50,8 @@ func (p *paramReader) require(ok bool, name, allowed string) {
 
 func (p *paramReader) number(name string, least, most int) int {
 	n, err := strconv.Atoi(strings.TrimSpace(p.c.Param(name)))
-	p.require(err == nil && n >= least && n <= most, name, fmt.Sprintf("a number from %d to %d", least, most))
+	inRange := n >= least && n <= most
+	p.require(err == nil && inRange, name, fmt.Sprintf("a number from %d to %d", least, most))
 	return n
 }
 
@@ -59,8 +60,11 @@ func (p *paramReader) word(name string, allowed ...string) string {
 	return p.c.Param(name)
 }
 
+// isHostAddress reports whether an address stands for one host, and is written in its plain form.
 func isHostAddress(a netip.Addr) bool {
-	return a.IsValid() && a.Zone() == "" && !a.Is4In6() && !a.IsUnspecified() && !a.IsMulticast()
+	plain := a.IsValid() && a.Zone() == "" && !a.Is4In6()
+	ofOneHost := !a.IsUnspecified() && !a.IsMulticast()
+	return plain && ofOneHost
 }
 
 // parseVirtual reads what identifies the virtual server. A stop needs no more.
@@ -160,18 +164,20 @@ func planServers(want, have []platform.RealServer, results checkResults) (change
 		i := indexOfServer(have, s.At)
 		failure, known := results[s.At]
 		why := fmt.Sprintf("has weight %d", s.Weight)
+		outOfService := i >= 0 && have[i].Weight == 0
 		switch {
 		case s.Weight == 0:
 			why = "is draining: its weight is 0"
 		case failure != nil:
 			s.Weight, why = 0, fmt.Sprintf("gets no new connections: %v", failure)
-		case !known && i >= 0 && have[i].Weight == 0:
+		case !known && outOfService:
 			s.Weight, why = 0, "has not been checked yet" // unknown is not healthy again
 		}
 		if s.Weight > 0 {
 			serving++
 		}
-		if i < 0 || have[i].Weight != s.Weight || have[i].NAT != s.NAT {
+		upToDate := i >= 0 && have[i].Weight == s.Weight && have[i].NAT == s.NAT
+		if !upToDate {
 			changes = append(changes, serverChange{server: s, why: why})
 		}
 	}

@@ -83,16 +83,16 @@ var exportOptions = []string{
 
 // knownOption reports whether one word of the options is one of exports(5).
 func knownOption(word string) bool {
-	name, value, has := strings.Cut(word, "=")
-	for _, o := range exportOptions {
-		switch {
-		case o == word && !strings.HasSuffix(o, "="),
-			strings.HasSuffix(o, "?=") && name == strings.TrimSuffix(o, "?="),
-			strings.HasSuffix(o, "=") && name == strings.TrimSuffix(o, "=") && has && value != "":
+	name, value, _ := strings.Cut(word, "=")
+	return slices.ContainsFunc(exportOptions, func(o string) bool {
+		if known, optional := strings.CutSuffix(o, "?="); optional && name == known {
 			return true
 		}
-	}
-	return false
+		if known, needsValue := strings.CutSuffix(o, "="); needsValue {
+			return name == known && value != ""
+		}
+		return o == word
+	})
 }
 
 // exportArgs are the options for exportfs: the file system id first, unless the
@@ -204,7 +204,8 @@ func (n nfsClient) start(ctx context.Context, c *agents.Call) error {
 // stop removes the export if it is there, under the name that it has there.
 func (n nfsClient) stop(ctx context.Context, c *agents.Call) error {
 	n.dropCache(c)
-	if c.Param("target") == "" || c.Param("path") == "" || strings.HasPrefix(c.Param("target"), "-") {
+	validTarget := c.Param("target") != "" && !strings.HasPrefix(c.Param("target"), "-")
+	if !validTarget || c.Param("path") == "" {
 		return nil // cannot have been exported
 	}
 	name, err := n.lookup(ctx, c, false)
@@ -273,7 +274,8 @@ func (n nfsClient) lookup(ctx context.Context, c *agents.Call, cached bool) (str
 	if cached && file != "" {
 		if info, err := c.Env.FS.Stat(file); err == nil {
 			age := c.Env.Clock.Now().Sub(info.ModTime())
-			if text, err := agents.ReadLimited(c, file, agents.MaxOutput); err == nil && age >= 0 && age < cacheAge {
+			fresh := age >= 0 && age < cacheAge
+			if text, err := agents.ReadLimited(c, file, agents.MaxOutput); err == nil && fresh {
 				return n.exportedAs(ctx, c, parseExports(string(text))), nil
 			}
 		}
@@ -363,8 +365,11 @@ func (n nfsClient) exportedAs(ctx context.Context, c *agents.Call, list []export
 		}
 		return ""
 	}
-	if found := same([]string{target}); found != "" || len(clients) == 0 || n.resolver == nil {
+	if found := same([]string{target}); found != "" {
 		return found
+	}
+	if len(clients) == 0 || n.resolver == nil {
+		return ""
 	}
 	if strings.ContainsAny(target, "*?@/") {
 		return ""
@@ -372,7 +377,8 @@ func (n nfsClient) exportedAs(ctx context.Context, c *agents.Call, list []export
 	ctx, cancel := platform.WithLimit(ctx, lookupLimit)
 	defer cancel()
 	found := n.resolve(ctx, target, same)
-	if found == "" && ctx.Err() != nil && c.IsStatusCheck() {
+	timedOut := found == "" && ctx.Err() != nil
+	if timedOut && c.IsStatusCheck() {
 		_ = c.RecordUnknown(platform.NoAnswer(fmt.Errorf("look up %s: the name service does not answer", target)))
 	}
 	return found

@@ -17,7 +17,7 @@ import (
 )
 
 // nfsd is the one NFS server of a node: the kernel's threads and the daemons of
-// nfs-utils. Where systemd runs, it owns the daemons (docs/adr/0052).
+// nfs-utils. Where systemd runs, it owns the daemons, so the agents start and stop their units.
 type nfsd struct{ agents.Machine }
 
 const (
@@ -192,12 +192,14 @@ func (n nfsd) start(ctx context.Context, c *agents.Call, names ...string) error 
 	} else {
 		err = n.startByHand(ctx, c, nfsMissing(c, names...))
 	}
-	// The unit stays active when somebody has ended the threads.
-	if err == nil && slices.Contains(names, kernelServer) && nfsThreads(c) == 0 {
-		err = n.setThreads(ctx, c, 0)
-	}
 	if err != nil {
 		return err
+	}
+	// The unit stays active when somebody has ended the threads.
+	if slices.Contains(names, kernelServer) && nfsThreads(c) == 0 {
+		if err := n.setThreads(ctx, c, 0); err != nil {
+			return err
+		}
 	}
 	if !c.Poll(ctx, agents.PollInterval, nfsWait, func() bool {
 		names = nfsMissing(c, names...)

@@ -72,7 +72,10 @@ func attachedList(c *agents.Call) string { return attachedLists + "/" + listName
 
 // isClientName reports whether a name from the network can be that of a client and of a file.
 func isClientName(name string) bool {
-	return name != "" && name[0] != '.' && len(name) <= 255 && agents.Alphanumeric(name, ".-_:%")
+	if name == "" || len(name) > 255 {
+		return false
+	}
+	return name[0] != '.' && agents.Alphanumeric(name, ".-_:%")
 }
 
 // clientsIn lists the clients in a folder of a list.
@@ -206,7 +209,10 @@ func saveClients(c *agents.Call, list string) error {
 		return err
 	}
 	// Other nodes use the list of a cluster file system at the same time.
-	if strings.HasPrefix(list, "clusterfs:") || !c.Exists(notifiedFolder+"/"+list) || inGrace(c) {
+	if strings.HasPrefix(list, "clusterfs:") {
+		return nil
+	}
+	if !c.Exists(notifiedFolder+"/"+list) || inGrace(c) {
 		return nil
 	}
 	former, err := stateFolder(c, varNFS, dir+"/"+formerClients)
@@ -263,11 +269,15 @@ func recordGracePeriod(c *agents.Call, own []string) error {
 		return err
 	}
 	_ = c.Env.FS.Remove(stateUsedFile) // if it is there
-	switch awaited := awaitedClients(c); {
-	case len(awaited) == 0 && inGrace(c):
-		// The kernel ends the period of version 4 by itself, when all clients have reclaimed.
-		c.Warn(agents.WriteKernelFile(c, lockdGrace, "Y"))
-	case len(awaited) > 0 && !inGrace(c) && mountsVersion3(c):
+	awaited := awaitedClients(c)
+	if len(awaited) == 0 {
+		if inGrace(c) {
+			// The kernel ends the period of version 4 by itself, when all clients have reclaimed.
+			c.Warn(agents.WriteKernelFile(c, lockdGrace, "Y"))
+		}
+		return nil
+	}
+	if !inGrace(c) && mountsVersion3(c) {
 		c.Errorf("%d clients of NFS version 3 cannot reclaim their locks: this node has NFS mounts of its own, "+
 			"which keep lockd from starting a new grace period; mount them with nolock or version 4", len(awaited))
 	}
@@ -325,7 +335,10 @@ func notifyClients(
 ) error {
 	clients, dir := awaitedClients(c), varNFS+"/"+noticeFolders+"/"+name
 	state, _ := stateNumbers(c)
-	if len(clients) == 0 || len(servers) == 0 || state == 0 || !inGrace(c) {
+	if len(clients) == 0 || len(servers) == 0 {
+		return nil
+	}
+	if state == 0 || !inGrace(c) {
 		return nil
 	}
 	servers = slices.Concat(servers, strings.Fields(c.ReadText(nameFile)))
@@ -350,8 +363,7 @@ func notifyClients(
 	real := c.Env.FS.Path(dir)
 	if err == nil { // sm-notify runs as the owner of its folder
 		err = c.ExecChecked(ctx, agents.QueryLimit, "chown", "-R", "--reference="+c.Env.FS.Path(statdFolder(c)+"/sm"),
-			"--",
-			real)
+			"--", real)
 	}
 	if err == nil {
 		err = c.ExecChecked(ctx, limit, "sm-notify",
@@ -368,21 +380,46 @@ func WithLocks(m agents.Machine, ip *agents.Agent) *agents.Agent {
 	n := nfsd{m}
 	start, stop := ip.Start, ip.Stop
 	ip.Start = func(ctx context.Context, c *agents.Call) error {
-		if !c.Bool("nfslock") && !(c.Exists(graceFile) && (inGrace(c) || len(listedClients(c, pendingFolder)) > 0)) {
+		if !c.Bool("nfslock") && !clientsMayAwaitNotice(c) {
 			return start(ctx, c)
 		}
 		return n.withLock(ctx, c, func() error { return n.addAddress(ctx, c, start) })
 	}
 	ip.Stop = func(ctx context.Context, c *agents.Call) error {
-		err := stop(ctx, c)
+		if err := stop(ctx, c); err != nil {
+			return err
+		}
+		a, bad := network.AddressOf(c)
+		movesLocks := bad == nil && c.Bool("nfslock")
 		// On a cluster file system, the locks that this node holds would block the clients on the next node.
-		if a, bad := network.AddressOf(c); err == nil && bad == nil && c.Bool("nfslock") && nfsThreads(c) > 0 {
+		if movesLocks && nfsThreads(c) > 0 {
 			unlockErr := agents.WriteKernelFile(c, nfsControl+"/unlock_ip", a.String())
 			c.Warn(errors.Join(unlockErr, c.WriteText(stateUsedFile, "", 0o600)))
 		}
-		return err
+		return nil
 	}
 	return ip
+}
+
+// clientsMayAwaitNotice reports whether an agent has begun a grace period that still lasts, or whose clients no
+// address has notified yet.
+func clientsMayAwaitNotice(c *agents.Call) bool {
+	if !c.Exists(graceFile) {
+		return false
+	}
+	return inGrace(c) || len(listedClients(c, pendingFolder)) > 0
+}
+
+// needsNewGrace reports whether the running server has clients, and no grace period that a further address can use.
+func needsNewGrace(c *agents.Call) bool {
+	last, now := stateNumbers(c)
+	unused := inGrace(c) && last > 0 && !c.Exists(stateUsedFile)
+	fresh := max(now-last, last-now)/2 < int64(graceFresh/time.Second)
+	if unused && fresh {
+		return false
+	}
+	hasClients := len(awaitedClients(c)) > 0 || len(statdClients(c)) > 0
+	return hasClients && nfsThreads(c) > 0
 }
 
 // addAddress runs the start of an address inside a grace period, and tells the clients.
@@ -398,10 +435,7 @@ func (n nfsd) addAddress(ctx context.Context, c *agents.Call, start agents.Actio
 	if state, err := net.State(); err != nil || state.Find(a) != nil {
 		return start(ctx, c) // its clients have their locks here
 	}
-	last, now := stateNumbers(c)
-	fresh := inGrace(c) && last > 0 && !c.Exists(stateUsedFile) &&
-		max(now-last, last-now)/2 < int64(graceFresh/time.Second)
-	if c.Bool("nfslock") && !fresh && len(awaitedClients(c))+len(statdClients(c)) > 0 && nfsThreads(c) > 0 {
+	if c.Bool("nfslock") && needsNewGrace(c) {
 		c.Infof("Restarting the NFS server, so that the clients of %v can reclaim their locks", a)
 		if err := n.restart(ctx, c); err != nil {
 			return err
@@ -462,12 +496,16 @@ func WithClients(m agents.Machine, start agents.Action) agents.Action {
 // ReleaseMount makes the NFS server let go of a file system that is about to be unmounted.
 func ReleaseMount(ctx context.Context, c *agents.Call, m agents.Machine, here *agents.Mount) {
 	// The kernel frees a whole file system, and other services may have subvolumes of it.
-	if here.Type == "btrfs" && !c.Bool("nfslock") || nfsThreads(c) == 0 {
+	if here.Type == "btrfs" && !c.Bool("nfslock") {
+		return
+	}
+	if nfsThreads(c) == 0 {
 		return
 	}
 	c.Warn(agents.WriteKernelFile(c, nfsControl+"/unlock_filesystem", here.Point))
 	// Before Linux 6.9 that frees only the locks of version 3.
-	if (c.Bool("nfslock") || c.Bool("force_unmount") || c.Bool("nfsrestart")) && openInVersion4(c, here) {
+	mayRestart := slices.ContainsFunc([]string{"nfslock", "force_unmount", "nfsrestart"}, c.Bool)
+	if mayRestart && openInVersion4(c, here) {
 		RestartToFree(ctx, c, m, here)
 	}
 }

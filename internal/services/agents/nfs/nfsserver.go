@@ -150,7 +150,8 @@ func (nfsServer) scope(c *agents.Call) (string, error) {
 		err = c.Env.FS.WriteFile(file, text, 0o644)
 	}
 	scope := strings.TrimSpace(string(text))
-	if err == nil && (scope == "" || len(scope) > 64 || !agents.Alphanumeric(scope, ".-_")) { // HOST_NAME_MAX
+	isHostName := scope != "" && len(scope) <= 64 && agents.Alphanumeric(scope, ".-_") // HOST_NAME_MAX
+	if err == nil && !isHostName {
 		err = agents.Fail(agents.Generic,
 			"%s: %s does not hold a host name; remove the file to get a new server scope",
 			c.Instance(), file)
@@ -180,8 +181,10 @@ func (n nfsServer) serve(ctx context.Context, c *agents.Call) error {
 		if err := n.server.start(ctx, c, kernelServer, mountDaemon); err != nil {
 			return err
 		}
-		if len(trackers) == 0 || trackerHasOpen(c, "/nfsd/cld") ||
-			!strings.Contains(c.ReadText(nfsControl+"/versions"), "+4") {
+		if len(trackers) == 0 || trackerHasOpen(c, "/nfsd/cld") {
+			break
+		}
+		if !strings.Contains(c.ReadText(nfsControl+"/versions"), "+4") { // Only version 4 needs nfsdcld.
 			break
 		}
 		if try == trackerTries {

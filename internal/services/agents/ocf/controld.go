@@ -11,7 +11,7 @@ import (
 )
 
 // The OCF agent controld runs dlm_controld, and relies on Pacemaker for two things. It is started only when all absent
-// nodes are fenced, and the daemon asks Pacemaker's program dlm_stonith about a failed node (docs/adr/0114).
+// nodes are fenced, and the daemon asks Pacemaker's program dlm_stonith about a failed node.
 
 const (
 	// DLMAgent is the type of that agent.

@@ -152,7 +152,8 @@ func (o *ocf) environ(c *agents.Call, a resource.OCFAgent, word string) []string
 		level = strconv.Itoa(c.Depth)
 	}
 	interval := "0"
-	if word == "monitor" && !c.IsProbe() && !c.Bool(metaProbe) {
+	probes := c.IsProbe() || c.Bool(metaProbe)
+	if word == "monitor" && !probes {
 		interval = "1000" // anything but 0: this is not a probe
 	}
 	env := slices.Concat(o.commands.environ(c), a.Environ(), []string{
@@ -170,7 +171,8 @@ func (o *ocf) environ(c *agents.Call, a resource.OCFAgent, word string) []string
 	}
 	for _, p := range c.Params {
 		ours := c.Declares(p.Name)
-		if !ours && (!resource.IsNo(c.Param("promotable")) || !isAboutRoles(p.Name)) {
+		withheld := resource.IsNo(c.Param("promotable")) && isAboutRoles(p.Name)
+		if !ours && !withheld {
 			env = append(env, "OCF_RESKEY_"+strings.TrimPrefix(p.Name, resource.OCFPrefix)+"="+p.Value)
 		}
 	}
@@ -201,6 +203,7 @@ func logLine(c *agents.Call, word, line string) {
 
 // result translates the exit status of an OCF agent into the result of the action.
 func result(c *agents.Call, word, typ string, o agents.Output) error {
+	degraded := o.ExitCode == ocfDegraded || o.ExitCode == ocfDegradedPromoted
 	switch {
 	case o.TimedOut || o.Signal != 0:
 		return agents.Fail(agents.Generic, "%s: %s of %s: %s%s", c.Instance(), word, typ, o.ExitText(),
@@ -209,7 +212,7 @@ func result(c *agents.Call, word, typ string, o agents.Output) error {
 		return nil
 	case word == "monitor" && o.ExitCode == resource.ExitPromoted:
 		return promotedResult(c)
-	case word == "monitor" && (o.ExitCode == ocfDegraded || o.ExitCode == ocfDegradedPromoted):
+	case word == "monitor" && degraded:
 		c.Warnf("%s: %s is running, but reports that it is degraded (%d)", c.Instance(), typ, o.ExitCode)
 		if o.ExitCode == ocfDegradedPromoted {
 			return promotedResult(c)
@@ -233,8 +236,8 @@ func result(c *agents.Call, word, typ string, o agents.Output) error {
 	return agents.Fail(o.ExitCode, "%s: %s of %s returned %d%s", c.Instance(), word, typ, o.ExitCode, o.ReasonSuffix())
 }
 
-// promotedResult returns the result of a check that has found the resource promoted. Only the copies of a clone have
-// roles.
+// promotedResult returns the result of a check that has found the resource promoted. Only the instances of a clone
+// have roles.
 func promotedResult(c *agents.Call) error {
 	if isCloneInstance(c) {
 		return agents.Quiet(resource.ExitPromoted)

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// CommandFolder has the links by which OCF agents find our versions of Pacemaker's commands (docs/adr/0103).
+	// CommandFolder has the links by which OCF agents find our versions of Pacemaker's commands.
 	CommandFolder = api.SocketDir + "/ocf-sbin"
 	// FeatureSet and PacemakerVersion are those of the Pacemaker whose commands ours were compared with. Agents
 	// choose their options by them.

@@ -54,8 +54,9 @@ func Find(files platform.FS, n *platform.Network, l *platform.Link, a netip.Addr
 	}
 	c.Inverted = read(c.file("invert")) == "1"
 	for _, entry := range strings.Fields(read(c.file("add"))) {
-		p, err := netip.ParsePrefix(entry)
-		c.Listed = c.Listed || err == nil && p.Contains(a)
+		if p, err := netip.ParsePrefix(entry); err == nil && p.Contains(a) {
+			c.Listed = true
+		}
 	}
 	if device, err := files.Readlink(c.device()); err == nil {
 		c.Bus = path.Base(device)
@@ -99,7 +100,8 @@ func (c *Card) Obstacle() (why, fix string) {
 // Allow puts the address on the card's list if that makes it one to take over, and reports
 // whether it did. It has to come before the address is added to the interface.
 func (c *Card) Allow(files platform.FS) (bool, error) {
-	if !c.Enabled || c.Inverted || c.Listed {
+	entryHelps := c.Enabled && !c.Inverted
+	if !entryHelps || c.Listed {
 		return false, nil
 	}
 	f, err := files.OpenFile(c.file("add"), os.O_WRONLY|os.O_APPEND, 0)

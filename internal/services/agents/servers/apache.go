@@ -58,7 +58,8 @@ func (a apache) config(c *agents.Call) string {
 	}
 	root := a.root(c)
 	debian := path.Join(root, "apache2.conf")
-	if c.IsDefault("config_file") && !c.Exists(path.Join(root, f)) && c.Exists(debian) {
+	defaultIsMissing := c.IsDefault("config_file") && !c.Exists(path.Join(root, f))
+	if defaultIsMissing && c.Exists(debian) {
 		return debian
 	}
 	return path.Join(root, f)
@@ -150,7 +151,8 @@ func (a apache) start(ctx context.Context, c *agents.Call) error {
 func (a apache) makeRunFolders(c *agents.Call, vars []agents.Param) error {
 	for _, p := range vars {
 		k, v := p.Name, p.Value
-		if (k == "APACHE_RUN_DIR" || k == "APACHE_LOCK_DIR") && path.IsAbs(v) {
+		isRunFolder := k == "APACHE_RUN_DIR" || k == "APACHE_LOCK_DIR"
+		if isRunFolder && path.IsAbs(v) {
 			if to, err := c.Env.FS.Readlink(v); err == nil { // Debian's /var/lock is one to /run/lock
 				if !path.IsAbs(to) {
 					to = path.Join(path.Dir(v), to)

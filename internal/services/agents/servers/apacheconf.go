@@ -42,15 +42,22 @@ func envvars(c *agents.Call, root string) ([]agents.Param, error) {
 			continue
 		}
 		name, value, ok := strings.Cut(words[0], "=")
-		if ok && isName(name) && !strings.ContainsAny(value, "`(") {
+		assigns := ok && isName(name)
+		runsCommand := strings.ContainsAny(value, "`(")
+		if assigns && !runsCommand {
 			vars = append(vars, agents.Param{Name: name, Value: expand(value, vars)})
 		}
 	}
 	return vars, nil
 }
 
+// isName reports whether a word can be the name of a shell variable.
 func isName(s string) bool {
-	return s != "" && (s[0] < '0' || s[0] > '9') && agents.Alphanumeric(s, "_")
+	if s == "" {
+		return false
+	}
+	beginsWithDigit := s[0] >= '0' && s[0] <= '9'
+	return !beginsWithDigit && agents.Alphanumeric(s, "_")
 }
 
 // expand replaces $NAME and ${NAME}; unknown ones become empty.
@@ -162,6 +169,8 @@ func logicalLines(text string) []string {
 func (r *rewriter) file(name, text string, depth int) error {
 	for _, line := range logicalLines(text) {
 		d, args := parseDirective(line)
+		setsPort := slices.Contains([]string{"listen", "port"}, d) && len(args) > 0
+		includes := d == "include" || d == "includeoptional"
 		switch {
 		case strings.HasPrefix(d, "</"):
 			if len(r.stack) > 0 {
@@ -173,12 +182,12 @@ func (r *rewriter) file(name, text string, depth int) error {
 			continue // ours stands at the top
 		case d == "serverroot" && len(args) == 1:
 			r.root = expand(args[0], r.vars)
-		case (d == "listen" || d == "port") && len(args) > 0 && len(r.ips) > 0:
+		case setsPort && len(r.ips) > 0:
 			if err := r.listen(name, args); err != nil {
 				return err
 			}
 			continue
-		case (d == "include" || d == "includeoptional") && len(args) == 1:
+		case includes && len(args) == 1:
 			done, err := r.include(args[0], depth)
 			if err != nil {
 				return err
@@ -286,7 +295,10 @@ func (r *rewriter) glob(pattern string) ([]string, error) {
 				return nil, err
 			}
 			for _, e := range entries {
-				if ok, err := path.Match(elem, e.Name()); err == nil && ok && !strings.HasPrefix(e.Name(), ".") {
+				if strings.HasPrefix(e.Name(), ".") {
+					continue
+				}
+				if ok, err := path.Match(elem, e.Name()); err == nil && ok {
 					next = append(next, path.Join(dir, e.Name()))
 				}
 			}

@@ -1,3 +1,5 @@
+// This file finds out from /proc where a server listens.
+
 package servers
 
 import (
@@ -43,8 +45,12 @@ func HasListener(c *agents.Call, pid int, at netip.AddrPort) bool {
 	}
 	for _, f := range listeners(c, pid, table) {
 		a, ok := ProcAddress(f[1])
-		if ok && (a.Addr() == at.Addr().WithZone("") || a.Addr().IsUnspecified()) &&
-			(at.Port() == 0 || at.Port() == a.Port()) {
+		if !ok {
+			continue
+		}
+		addressFits := a.Addr() == at.Addr().WithZone("") || a.Addr().IsUnspecified()
+		portFits := at.Port() == 0 || at.Port() == a.Port()
+		if addressFits && portFits {
 			return true
 		}
 	}
@@ -110,7 +116,9 @@ func listeners(c *agents.Call, pid int, table string) [][]string {
 	}
 	var out [][]string
 	for line := range strings.Lines(c.ReadText(agents.ProcFile(pid, table))) {
-		if f := strings.Fields(line); len(f) > inode && f[state] == value && own[f[inode]] {
+		f := strings.Fields(line)
+		listening := len(f) > inode && f[state] == value
+		if listening && own[f[inode]] {
 			out = append(out, f)
 		}
 	}
@@ -122,7 +130,10 @@ func listeners(c *agents.Call, pid int, table string) [][]string {
 func ProcAddress(s string) (netip.AddrPort, bool) {
 	addr, port, ok := strings.Cut(s, ":")
 	n, err := strconv.ParseUint(port, 16, 16)
-	if !ok || err != nil || len(addr) != 8 && len(addr) != 32 {
+	if !ok || err != nil {
+		return netip.AddrPort{}, false
+	}
+	if len(addr) != 8 && len(addr) != 32 {
 		return netip.AddrPort{}, false
 	}
 	raw := make([]byte, 0, 16)

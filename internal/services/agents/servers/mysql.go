@@ -129,9 +129,10 @@ func (m mysql) start(ctx context.Context, c *agents.Call) error {
 func (m mysql) chownPIDFolder(ctx context.Context, c *agents.Call, words []string) error {
 	user := "mysql"
 	for i, w := range words {
+		userFollows := w == "--user" || w == "-u"
 		if u, ok := strings.CutPrefix(w, "--user="); ok {
 			user = u
-		} else if (w == "--user" || w == "-u") && i+1 < len(words) {
+		} else if userFollows && i+1 < len(words) {
 			user = words[i+1]
 		}
 	}

@@ -60,9 +60,11 @@ func namedTokens(text string) ([]namedToken, error) {
 
 // wordEnd returns the end of the unquoted word that begins at i.
 func wordEnd(text string, i int) int {
-	for i < len(text) && strings.IndexByte(" \t\r\n{};\"", text[i]) < 0 &&
-		!strings.HasPrefix(text[i:], "//") && !strings.HasPrefix(text[i:], "/*") {
-		i++
+	for ; i < len(text); i++ {
+		beginsComment := strings.HasPrefix(text[i:], "//") || strings.HasPrefix(text[i:], "/*")
+		if beginsComment || strings.IndexByte(" \t\r\n{};\"", text[i]) >= 0 {
+			break
+		}
 	}
 	return i
 }
@@ -194,8 +196,9 @@ func namedFile(
 		if len(s.words) == 0 {
 			continue
 		}
+		isOptions := s.words[0] == "options" && s.open > 0
 		switch {
-		case s.words[0] == "options" && s.open > 0 && !found:
+		case isOptions && !found:
 			inner, err := statements(tokens, s.open+1, s.close)
 			if err != nil {
 				return "", false, agents.Fail(agents.BadArguments, "read the options in %s: %w", file, err)
@@ -209,8 +212,11 @@ func namedFile(
 				name = path.Join(namedDir(c), name)
 			}
 			inner, has, err := namedFile(c, name, ips, pid, depth+1)
-			if err != nil || !has || found {
+			if err != nil {
 				continue // named says what is wrong with it
+			}
+			if !has || found {
+				continue
 			}
 			b.WriteString(joinTokens(tokens[last:s.from]))
 			fmt.Fprintf(&b, "# from %s\n%s\n", name, inner)
@@ -252,7 +258,9 @@ func rewriteOptions(
 			name = o.words[0]
 		}
 		listen := name == "listen-on" || name == "listen-on-v6"
-		if name != "pid-file" && !strings.Contains(sources, "\t"+name+" ") && (!listen || len(ips) == 0) {
+		replacedByAddresses := listen && len(ips) > 0
+		replaced := name == "pid-file" || strings.Contains(sources, "\t"+name+" ") || replacedByAddresses
+		if !replaced {
 			continue
 		}
 		if p := strings.TrimPrefix(strings.Join(o.words, " "), name); listen && !slices.Contains(ports, p) {

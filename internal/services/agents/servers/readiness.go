@@ -116,12 +116,15 @@ func (s *server) awaitReady(ctx context.Context, c *agents.Call, limit time.Dura
 		if err != nil && gone() {
 			err = errEnded
 		}
-		if err != nil && !logged && waited() >= agents.SignalWait {
+		if err == nil {
+			return true
+		}
+		if !logged && waited() >= agents.SignalWait {
 			c.Noticef("Waiting for %s to answer, for %v or as long as it is busy: %v", c.Instance(),
 				phrase.Duration(limit), err)
 			logged = true
 		}
-		return err == nil || errors.Is(err, errEnded)
+		return errors.Is(err, errEnded)
 	}
 	// If we interrupted a crash recovery, it would start again on the next node and be interrupted there too. So the
 	// limit applies only to a server that was idle during the second half of it.
@@ -135,7 +138,8 @@ func (s *server) awaitReady(ctx context.Context, c *agents.Call, limit time.Dura
 	}
 	for before := s.workDone(c); !round(); {
 		now := s.workDone(c)
-		if !now.BusySince(before, half) || waited() >= most || ctx.Err() != nil {
+		outOfTime := waited() >= most || ctx.Err() != nil
+		if outOfTime || !now.BusySince(before, half) {
 			return fmt.Errorf("the server does not answer after %v: %w", phrase.Duration(waited()), err)
 		}
 		before = now
@@ -151,6 +155,9 @@ func (s *server) workDone(c *agents.Call) platform.Work {
 	left := s.leftovers(c, main)
 	return c.Work(c.PIDs(func(pid int) bool {
 		mine, _ := c.OwnsProcess(pid)
-		return pid == main || slices.Contains(left, pid) || mine && s.runsProgram(c, pid)
+		if pid == main || slices.Contains(left, pid) {
+			return true
+		}
+		return mine && s.runsProgram(c, pid)
 	}))
 }

@@ -226,14 +226,16 @@ func TestPostgres_Unlock(t *testing.T) {
 	t.Parallel()
 	const pid, socket, dead = "/data/postmaster.pid", "/sockets/.s.PGSQL.5432.lock", "77\n/data\n1\n5432\n/sockets\n"
 	for _, tc := range []struct {
-		name, pid, socket string
-		doubt             error
-		want              string
+		name, pid, socket     string
+		doubt                 error
+		keepsPID, keepsSocket bool
 	}{
-		{"both of the dead server", dead, dead, nil, "false false"},
-		{"the socket is another server's by now", dead, "77\n/other\n1\n5432\n/sockets\n", nil, "false true"},
-		{"empty after a power loss", "", dead, nil, "false true"},
-		{"the list of processes may have had gaps", dead, dead, platform.NoAnswer(io.EOF), "true true"},
+		{name: "both of the dead server", pid: dead, socket: dead},
+		{name: "the socket is another server's by now", pid: dead, socket: "77\n/other\n1\n5432\n/sockets\n",
+			keepsSocket: true},
+		{name: "empty after a power loss", socket: dead, keepsSocket: true},
+		{name: "the list of processes may have had gaps", pid: dead, socket: dead, doubt: platform.NoAnswer(io.EOF),
+			keepsPID: true, keepsSocket: true},
 	} {
 		m := agentstest.NewFakeMachine(t)
 		m.File(pid, tc.pid)
@@ -246,8 +248,13 @@ func TestPostgres_Unlock(t *testing.T) {
 		}}
 		c := &agents.Call{Env: m.Env.Env, Action: "status"}
 		unlock.Do(t.Context(), c)
-		if !errors.Is(err, tc.doubt) || fmt.Sprint(c.Exists(pid), c.Exists(socket)) != tc.want {
-			t.Errorf("%s: %v; the files exist: %v %v, want %s", tc.name, err, c.Exists(pid), c.Exists(socket), tc.want)
+		if !errors.Is(err, tc.doubt) {
+			t.Errorf("%s: got %v, want %v", tc.name, err, tc.doubt)
+		}
+		for file, want := range map[string]bool{pid: tc.keepsPID, socket: tc.keepsSocket} {
+			if got := c.Exists(file); got != want {
+				t.Errorf("%s: %s exists: %v, want %v", tc.name, file, got, want)
+			}
 		}
 	}
 }

@@ -141,7 +141,9 @@ func (s samba) stop(ctx context.Context, c *agents.Call) error {
 	c.Infof("Stopping Service %s", c.Instance())
 	var first error
 	for i, d := range daemons {
-		if _, state := d.readPID(c); i > 0 && state == pidNone && len(d.leftovers(c, 0)) == 0 {
+		_, state := d.readPID(c)
+		nmbdWithoutPID := i > 0 && state == pidNone
+		if nmbdWithoutPID && len(d.leftovers(c, 0)) == 0 {
 			continue // there is no nmbd, and the stop of smbd has logged enough
 		}
 		if err := d.stop(ctx, c, stopStep{agents.SIGTERM, wait}); err != nil && first == nil {
@@ -200,7 +202,8 @@ func (s samba) status(ctx context.Context, c *agents.Call) error {
 // lower case and without blanks (smb.conf(5)); "" for other lines.
 func sambaParam(line string) (name, value string) {
 	k, v, ok := strings.Cut(line, "=")
-	if !ok || strings.HasPrefix(strings.TrimSpace(line), "#") || strings.HasPrefix(strings.TrimSpace(line), ";") {
+	isComment := strings.HasPrefix(strings.TrimSpace(line), "#") || strings.HasPrefix(strings.TrimSpace(line), ";")
+	if !ok || isComment {
 		return "", ""
 	}
 	return strings.ToLower(strings.Join(strings.Fields(k), "")), strings.TrimSpace(v)
@@ -252,8 +255,9 @@ func sambaConf(c *agents.Call, text string, ips []netip.Addr, dir string) string
 	var b strings.Builder
 	b.WriteString(generatedHeader(c, c.Param("config_file")))
 	sambaLines(text, func(line, name, _ string) {
-		replaced := name == "piddirectory" || len(ips) > 0 && (name == "interfaces" || name == "bindinterfacesonly")
-		if !replaced {
+		choosesAddresses := name == "interfaces" || name == "bindinterfacesonly"
+		replacedByAddresses := choosesAddresses && len(ips) > 0
+		if name != "piddirectory" && !replacedByAddresses {
 			b.WriteString(line + "\n")
 		}
 	})

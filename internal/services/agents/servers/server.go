@@ -101,7 +101,7 @@ func (s *server) readPID(c *agents.Call) (pid int, state pidState) {
 	switch {
 	case pid == 0 && written.IsZero():
 		return 0, pidNone
-	case pid == 0 || !agents.Alive(c, pid) || !s.isServer(c, pid):
+	case pid == 0, !agents.Alive(c, pid), !s.isServer(c, pid):
 		return pid, pidStale
 	}
 	return pid, pidAlive
@@ -111,7 +111,10 @@ func (s *server) readPID(c *agents.Call) (pid int, state pidState) {
 func (s *server) isServer(c *agents.Call, pid int) bool {
 	program := s.runsProgram(c, pid)
 	mine, sure := c.OwnsProcess(pid)
-	return program && (mine || !sure) || s.wrapped && mine
+	if mine {
+		return program || s.wrapped
+	}
+	return program && !sure
 }
 
 // runsProgram reports whether a process runs one of the server's programs.
@@ -328,7 +331,7 @@ func (s *server) processToStop(c *agents.Call) (pid, main int) {
 	switch {
 	case state == pidAlive:
 		return pid, pid
-	case state == pidStale && pid != 0 && !agents.Alive(c, pid):
+	case pid != 0 && !agents.Alive(c, pid):
 		return pid, 0 // it has ended
 	}
 	return pid, s.findMain(c)

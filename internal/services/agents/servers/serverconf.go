@@ -1,3 +1,5 @@
+// This file has what the servers share to generate their configuration with the addresses of their service.
+
 package servers
 
 import (
@@ -154,7 +156,8 @@ func wasEdited(text string) bool {
 		return false
 	}
 	i := strings.LastIndex(text, sumMark)
-	if i < 0 || i > 0 && text[i-1] != '\n' {
+	inMidLine := i > 0 && text[i-1] != '\n'
+	if i < 0 || inMidLine {
 		return true
 	}
 	return strings.TrimSpace(text[i+len(sumMark):]) != checksum(text[:i])

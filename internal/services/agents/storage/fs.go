@@ -125,8 +125,11 @@ func (m mounter) agent() *agents.Agent {
 
 // validateWithDisks calls validate. Before a service that works is stopped, it checks the disks too.
 func (m mounter) validateWithDisks(ctx context.Context, c *agents.Call) error {
-	if err := m.validate(c); err != nil || c.Action != "validate-all" && c.Action != "restart" {
+	if err := m.validate(c); err != nil {
 		return err
+	}
+	if c.Action != "validate-all" && c.Action != "restart" {
+		return nil
 	}
 	return m.checkUnambiguous(ctx, c)
 }
@@ -209,9 +212,11 @@ func (m mounter) start(ctx context.Context, c *agents.Call) error {
 				break
 			}
 		}
-		var e *agents.Error
 		err = m.mount(ctx, c)
-		if err == nil || errors.As(err, &e) && e.Code != agents.Generic {
+		if err == nil {
+			break
+		}
+		if e, ok := errors.AsType[*agents.Error](err); ok && e.Code != agents.Generic { // Another try would not help.
 			break
 		}
 	}
@@ -380,7 +385,8 @@ func cutPassword(options string) (rest, password string) {
 // fsck checks a file system whose kind has no journal, or if it is asked for.
 func fsck(ctx context.Context, c *agents.Call, device, fstype string) error {
 	journaled := !slices.Contains([]string{"ext2", "minix", "vfat", "msdos", ""}, fstype)
-	if fstype == "tmpfs" || journaled && !c.Bool("force_fsck") {
+	wanted := !journaled || c.Bool("force_fsck")
+	if fstype == "tmpfs" || !wanted {
 		return nil
 	}
 	o, err := c.Exec(ctx, agents.ActionLimit, "fsck", "-p", device)
@@ -394,7 +400,8 @@ func fsck(ctx context.Context, c *agents.Call, device, fstype string) error {
 	}
 	log := "/var/log/cluster/" + path.Base(device) + ".fsck.log"
 	// fsck(8): 0 no errors, 1 errors corrected.
-	if o.TimedOut || o.Signal != 0 || o.ExitCode > 1 {
+	interrupted := o.TimedOut || o.Signal != 0
+	if interrupted || o.ExitCode > 1 {
 		_ = c.WriteText(log, o.Text+"\n", 0o600)
 		_, _ = c.Exec(ctx, agents.QueryLimit, "blockdev", "--flushbufs", device)
 		return agents.Fail(agents.Generic, "'fsck -p %s' failed, error=%d; check %s for errors", device, o.ExitCode,
@@ -406,15 +413,17 @@ func fsck(ctx context.Context, c *agents.Call, device, fstype string) error {
 
 // enableQuotas switches on the quotas that the mount options ask for. It never fails the start.
 func (m mounter) enableQuotas(ctx context.Context, c *agents.Call, point, options string) {
-	user, group := agents.HasOption(options, "quota") ||
-		agents.HasOption(options, "usrquota"), agents.HasOption(options, "grpquota")
-	if m.kind != "fs" || !user && !group {
+	var files []string
+	if agents.HasOption(options, "quota") || agents.HasOption(options, "usrquota") {
+		files = append(files, "quota.user")
+	}
+	if agents.HasOption(options, "grpquota") {
+		files = append(files, "quota.group")
+	}
+	if m.kind != "fs" || len(files) == 0 {
 		return
 	}
-	for file, on := range map[string]bool{"quota.user": user, "quota.group": group} {
-		if !on {
-			continue
-		}
+	for _, file := range files {
 		f, err := c.Env.FS.OpenFile(point+"/"+file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 		if err == nil {
 			err = f.Close()
@@ -436,8 +445,10 @@ func (m mounter) enableQuotas(ctx context.Context, c *agents.Call, point, option
 func (m mounter) newUserFinder(c *agents.Call, device, point string, all bool) userFinder {
 	v := userFinder{Machine: m.Machine}
 	v.matches = func(x *agents.Mount, foreign bool) bool {
-		atPoint := x.Point == point || foreign && strings.HasSuffix(x.Point, point)
-		return m.isOurMount(c, x, device, point) && (all || atPoint)
+		// A container may have the mount below a root folder of its own.
+		belowOtherRoot := foreign && strings.HasSuffix(x.Point, point)
+		placeFits := all || x.Point == point || belowOtherRoot
+		return m.isOurMount(c, x, device, point) && placeFits
 	}
 	return v
 }
@@ -490,10 +501,11 @@ func (m mounter) release(ctx context.Context, c *agents.Call, n mountRecord) err
 
 // skipsStop reports whether a stop leaves the file system alone, and logs why.
 func (m mounter) skipsStop(c *agents.Call) bool {
+	staysMounted := !c.Bool("force_unmount") && c.Dialect != agents.OCF
 	switch {
 	case m.kind == "clusterfs" && c.Others > 0:
 		c.Debugf("Not unmounting %s - still in use by %d other service(s)", c.Instance(), c.Others)
-	case m.kind == "clusterfs" && !c.Bool("force_unmount") && c.Dialect != agents.OCF:
+	case m.kind == "clusterfs" && staysMounted:
 		c.Debugf("Not unmounting %s: force_unmount is not set", c.Instance())
 	case m.kind == "netfs" && c.Bool("no_unmount"):
 		c.Debugf("Not unmounting %s: no_unmount is set", c.Instance())
@@ -589,7 +601,7 @@ func (m mounter) removeBlockers(
 		logged[next.description] = true
 		o, err = next.remove(ctx, c, first)
 		switch {
-		case err != nil || !o.OK() && next.mount != nil:
+		case err != nil, !o.OK() && next.mount != nil:
 			return next, o, err
 		case !o.OK() && first: // the unmount will show whether it matters
 			c.Warnf("%s: %s", next.command[0], o.LastLine())
@@ -610,9 +622,8 @@ func (m mounter) awaitUnmount(
 		if !c.Bool("force_unmount") || len(v.withBlockers(list).users(c)) > 0 {
 			return false
 		}
-		// An exiting process disappears from here a moment
-		// before it lets go of its files, and one that looks at the files
-		// of others holds them for that long.
+		// An exiting process disappears from here a moment before it lets go of its files, and one that looks at the
+		// files of others holds them for that long.
 		b, _, err := m.removeBlockers(ctx, c, v, logged)
 		return err != nil || b == nil || b.description != stuck
 	})
@@ -626,10 +637,11 @@ func (m mounter) ensureUnused(ctx context.Context, c *agents.Call, device, point
 		return nil
 	}
 	here, elsewhere, _, err := m.findMount(c, device)
+	mounted := elsewhere != "" || here != nil
 	switch {
 	case err != nil:
 		return err
-	case elsewhere == "/" || (elsewhere != "" || here != nil) && m.kind != "fs":
+	case elsewhere == "/", mounted && m.kind != "fs":
 		return nil // the node's own disk, or another resource's mount of the same
 	case elsewhere != "":
 		return agents.Fail(agents.Generic, "%s: %s is mounted on %s as well; unmount it there", c.Instance(), device,
@@ -832,7 +844,8 @@ func (m mounter) checkWritable(c *agents.Call, here *agents.Mount) error {
 		}
 	}
 	o := c.Param("options")
-	if !here.ReadOnly || agents.HasOption(o, "ro") || agents.HasOption(o, "spectator") {
+	wantsReadOnly := agents.HasOption(o, "ro") || agents.HasOption(o, "spectator")
+	if !here.ReadOnly || wantsReadOnly {
 		return nil
 	}
 	return agents.Fail(agents.Generic,
@@ -884,7 +897,8 @@ func (m mounter) checkAccess(_ context.Context, c *agents.Call) error {
 		return agents.Fail(writeFailed, "%w", err)
 	}
 	_, err = io.WriteString(f, host+"\n")
-	code, faults := noSpace, []error{err, f.Sync(), f.Close(), c.Env.FS.Remove(file)}
+	code := noSpace
+	faults := []error{err, f.Sync(), f.Close(), c.Env.FS.Remove(file)}
 	for _, err := range faults {
 		if err != nil && !platform.Full(err) {
 			code = writeFailed

@@ -75,7 +75,8 @@ func (v userFinder) blockers(c *agents.Call) ([]blocker, error) {
 	}
 	for i, b := range s.found {
 		s.found[i].own = b.command[0] == "umount" && slices.ContainsFunc(s.table, func(x agents.Mount) bool {
-			return (x.ID == b.mount.ID || x.ID == b.mount.Parent) && x.Point == b.mount.Point && v.matches(&x, false)
+			selfOrParent := x.ID == b.mount.ID || x.ID == b.mount.Parent
+			return selfOrParent && x.Point == b.mount.Point && v.matches(&x, false)
 		})
 	}
 	return s.found, err
@@ -245,7 +246,8 @@ func (b blocker) remove(ctx context.Context, c *agents.Call, log bool) (agents.O
 		c.Warnf("Freeing %s from %s: %s", c.Param("mountpoint"), b.description, strings.Join(b.command, " "))
 	}
 	o, err := c.Exec(ctx, umountLimit, b.command[0], b.command[1:]...)
-	if err != nil && !b.own && !platform.Unknown(err) {
+	cannotRun := err != nil && !platform.Unknown(err)
+	if cannotRun && !b.own {
 		return agents.Output{Result: platform.Result{ExitCode: agents.NotInstalled}, Text: err.Error()}, nil
 	}
 	return o, err

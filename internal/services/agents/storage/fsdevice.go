@@ -17,7 +17,7 @@ import (
 
 // This file finds the device of a file system. A start goes by the name in the
 // configuration. Checks and stops go by what the start has mounted, because a name can
-// lead to another disk later (docs/adr/0054).
+// lead to another disk later.
 
 const (
 	// scanLimit bounds a scan of all disks for a label. Our choice: one disk that has lost its paths holds the look
@@ -122,7 +122,8 @@ func (m mounter) findDisks(ctx context.Context, c *agents.Call, missing int) ([]
 // isReadable reads from the device itself, not from the kernel's cache. A read that does not end is an error.
 func isReadable(ctx context.Context, c *agents.Call, device string) (bool, error) {
 	o, err := c.Exec(ctx, agents.QueryLimit, "dd", "if="+device, "of=/dev/null", "bs=4096", "count=1", "iflag=direct")
-	if err == nil && (o.TimedOut || o.Signal != 0) {
+	interrupted := o.TimedOut || o.Signal != 0
+	if err == nil && interrupted {
 		err = fmt.Errorf("read %s: %s", device, o.Summary())
 	}
 	return err == nil && o.OK(), err
@@ -307,14 +308,18 @@ func (m mounter) mountRecords(c *agents.Call, mounts []agents.Mount) (out []moun
 	for _, file := range c.ListFolder(mountRecordFolder) {
 		device, err := url.PathUnescape(file)
 		lines := strings.Split(c.ReadText(mountRecordFolder+file), "\n")
-		if err != nil || len(lines) < 4 || lines[0] != c.Instance() {
+		readable := err == nil && len(lines) >= 4
+		if !readable || lines[0] != c.Instance() {
 			continue
 		}
 		n := mountRecord{device, lines[1], lines[2]}
 		if n.point != point && n.source != m.source(c) {
 			continue
 		}
-		if now := diskIdentity(c, device); now == lines[3] || now == "" || m.mountedOn(c, mounts, device, n.point) {
+		// The kernel may have given the name to another disk since, which a stop must leave alone.
+		now := diskIdentity(c, device)
+		mayBeSameDisk := now == lines[3] || now == ""
+		if mayBeSameDisk || m.mountedOn(c, mounts, device, n.point) {
 			out = append(out, n)
 		}
 	}
@@ -404,7 +409,8 @@ func (m mounter) mountsToStop(ctx context.Context, c *agents.Call) ([]mountRecor
 	}
 	// The name may be gone with its disk. Records of older releases have only the resource.
 	source := c.RealPath(x.Source)
-	if device == "" && m.onDisk(c) && path.IsAbs(source) {
+	fromDisk := m.onDisk(c) && path.IsAbs(source)
+	if device == "" && fromDisk {
 		diskGone := err != nil && checkBlockDevice(c, source, agents.NotInstalled) != nil
 		if diskGone || c.ReadText(mountRecordFile(source)) == c.Instance()+"\n" {
 			device = source

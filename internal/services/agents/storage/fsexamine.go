@@ -27,14 +27,20 @@ func ExamineMount(
 		})
 	}
 	point := m.mountPoint(c, mounts)
-	if x := agents.MountAt(mounts, point); x != nil && m.kind == "fs" && !held(point) && !n.Active {
-		return "", fmt.Errorf("%s is mounted at %s; run umount %[2]s, or choose another mount point", x.Source, point)
+	mustBeFree := m.kind == "fs" && !n.Active
+	if x := agents.MountAt(mounts, point); x != nil && mustBeFree {
+		if !held(point) {
+			return "", fmt.Errorf("%s is mounted at %s; run umount %[2]s, or choose another mount point", x.Source,
+				point)
+		}
 	}
 	if !m.onDisk(c) {
 		return "", nil
 	}
-	if _, _, link := splitTag(m.source(c)); n.Active && link != "" && c.RealPath(link) != link {
-		return examineContent(ctx, c, m.kind, c.RealPath(link)) // udev's link spares the look at all disks.
+	if _, _, link := splitTag(m.source(c)); n.Active && link != "" {
+		if device := c.RealPath(link); device != link { // udev's link spares a scan of all disks.
+			return examineContent(ctx, c, m.kind, device)
+		}
 	}
 	found, err := m.findDisks(ctx, c, agents.NotInstalled)
 	switch {
@@ -50,7 +56,7 @@ func ExamineMount(
 		return "", err
 	}
 	uuid, err = examineContent(ctx, c, m.kind, device)
-	if err != nil || m.kind != "fs" || n.Active {
+	if err != nil || !mustBeFree {
 		return uuid, err
 	}
 	if i := slices.IndexFunc(mounts, func(x agents.Mount) bool { return sameDevice(c, &x, device) }); i >= 0 {
@@ -77,12 +83,14 @@ func ExamineMount(
 // examineVolume checks that a device such as /dev/vg/lv is a logical volume, which need not be active.
 func examineVolume(ctx context.Context, c *agents.Call) error {
 	parts := strings.Split(c.Param("device"), "/")
-	if len(parts) != 4 || parts[1] != "dev" || parts[2] == "mapper" {
+	namesVolume := len(parts) == 4 && parts[1] == "dev" && parts[2] != "mapper"
+	if !namesVolume {
 		return nil
 	}
 	volume := []string{"--foreign", "--", parts[2] + "/" + parts[3]}
 	o, err := c.Exec(ctx, agents.QueryLimit, "lvs", volume...)
-	if err == nil && !o.OK() && !o.TimedOut {
+	notFound := !o.OK() && !o.TimedOut
+	if err == nil && notFound {
 		o, err = c.Exec(ctx, agents.QueryLimit, "lvs", append([]string{"--config", NoLVMHints}, volume...)...)
 	}
 	if err == nil && !o.OK() {
@@ -98,7 +106,8 @@ func examineContent(ctx context.Context, c *agents.Call, kind, device string) (u
 	if err != nil {
 		return "", err
 	}
-	if !o.OK() && (o.ExitCode != nothingFound || len(o.Lines()) > 0) {
+	blank := o.ExitCode == nothingFound && len(o.Lines()) == 0
+	if !o.OK() && !blank {
 		return "", fmt.Errorf("read %s with blkid: %s", device, o.Summary())
 	}
 	tags := map[string]string{}
@@ -107,6 +116,8 @@ func examineContent(ctx context.Context, c *agents.Call, kind, device string) (u
 		tags[key] = value
 	}
 	have, want := tags["TYPE"], c.Param("fstype")
+	mountsAsExt4 := want == "ext4" && strings.HasPrefix(have, "ext")
+	typeFits := want == "" || want == have || mountsAsExt4
 	switch {
 	case tags["PTTYPE"] != "" && have == "":
 		return "", fmt.Errorf("%s has partitions; name one of them", device)
@@ -116,7 +127,7 @@ func examineContent(ctx context.Context, c *agents.Call, kind, device string) (u
 		return "", fmt.Errorf("%s holds %s, which is not a file system; name another device", device, have)
 	case kind == "clusterfs" && !strings.HasPrefix(have, "gfs"):
 		return "", fmt.Errorf("%s holds %s, which only one node may mount; use the resource type fs", device, have)
-	case want != "" && want != have && (want != "ext4" || !strings.HasPrefix(have, "ext")):
+	case !typeFits:
 		return "", fmt.Errorf("%s holds %s, not %s; correct fstype", device, have, want)
 	}
 	return tags["UUID"], nil

@@ -78,9 +78,10 @@ func (v userFinder) allUsers(c *agents.Call) []User {
 				tables[space] = mounts
 			}
 		}
+		hasCopy := space != here && len(mounts) > 0
 		if what, where, ok := findUse(c, p.PID, mounts, sockets); ok {
 			out = append(out, User{p, what, where})
-		} else if v.includeCopies && space != here && len(mounts) > 0 {
+		} else if v.includeCopies && hasCopy {
 			out = append(out, User{p, copyOnly, mounts[0].Point})
 		} else if what, where, ok := v.findDetachedUse(c, p.PID); ok {
 			out = append(out, User{p, what, where})
@@ -119,7 +120,7 @@ func (v userFinder) findDetachedUse(c *agents.Call, pid int) (what, where string
 		switch {
 		case err != nil || !strings.HasPrefix(p, "/"):
 			continue
-		case v.deviceFile != "" && strings.HasPrefix(p, "/dev/") && c.RealPath(p) == v.deviceFile:
+		case v.deviceFile != "" && namesDevice(c, p, v.deviceFile):
 			return strings.Replace(name, "/", " ", 1), p, true
 		case v.deviceNumber == "" || v.DeviceOfFile == nil:
 			continue
@@ -130,6 +131,11 @@ func (v userFinder) findDetachedUse(c *agents.Call, pid int) (what, where string
 		}
 	}
 	return "", "", false
+}
+
+// namesDevice reports whether a file is the device. Links are followed only in /dev, where that cannot hang.
+func namesDevice(c *agents.Call, file, device string) bool {
+	return strings.HasPrefix(file, "/dev/") && c.RealPath(file) == device
 }
 
 // boundSockets maps what /proc/PID/fd shows of a UNIX socket to its file, proc_net(5).
@@ -177,7 +183,8 @@ func findUse(c *agents.Call, pid int, mounts []agents.Mount, sockets map[string]
 	// address perms offset dev inode path
 	for line := range strings.Lines(c.ReadText(dir + "maps")) {
 		f := strings.Fields(line)
-		if len(f) >= 6 && strings.HasPrefix(f[5], "/") && inside(strings.Join(f[5:], " ")) {
+		mapsFile := len(f) >= 6 && strings.HasPrefix(f[5], "/")
+		if mapsFile && inside(strings.Join(f[5:], " ")) {
 			return "mapped", f[5], true
 		}
 	}
@@ -218,6 +225,14 @@ func deviceNumber(c *agents.Call, device string) string {
 // node that has no more than a copy of the mount. systemd gives one to each unit with a sandbox.
 func isSpared(c *agents.Call, u User) bool {
 	group := c.ReadText(agents.ProcFile(u.PID, "cgroup"))
-	return c.IsVital(u.PID) || u.What == copyOnly && !strings.Contains(c.ProcStatus(u.PID, "NSpid"), " ") &&
-		agents.SystemService.MatchString(group) && group != c.ReadText("/proc/self/cgroup")
+	if c.IsVital(u.PID) {
+		return true
+	}
+	if u.What != copyOnly {
+		return false
+	}
+	if strings.Contains(c.ProcStatus(u.PID, "NSpid"), " ") { // It is in a container.
+		return false
+	}
+	return agents.SystemService.MatchString(group) && group != c.ReadText("/proc/self/cgroup")
 }

@@ -1,4 +1,5 @@
-// This file mounts a file system for a short time, before the cluster manages it (docs/adr/0189).
+// This file mounts a file system for a short time, before the cluster manages it. That is how a service's data get
+// onto its shared disk, and back.
 
 package storage
 
@@ -92,7 +93,10 @@ func (f FileSystem) Visit(
 		if IsGroupActive(env, group) {
 			continue
 		}
-		defer func() { err = cmp.Or(err, setActivation(cleanup, env, group, "n")) }()
+		defer func() { // Even an activation that has failed may have left some volumes active.
+			deactivateErr := setActivation(cleanup, env, group, "n")
+			err = cmp.Or(err, deactivateErr)
+		}()
 		if err := setActivation(cleanup, env, group, "y"); err != nil {
 			return err
 		}

@@ -95,13 +95,23 @@ func (v volume) active() bool { return v.attr[4] != '-' }
 // needed reports whether the volume must be active for a service. Pools and snapshots
 // follow the volumes that use them, and LVM itself skips some volumes.
 func (v volume) needed() bool {
-	return !v.snapshot && !strings.Contains("tdsS", v.attr[:1]) && !slices.Contains(splitList(v.layout), "pool") &&
-		v.attr[9] != 'k'
+	followsOthers := v.snapshot || strings.Contains("tdsS", v.attr[:1]) || slices.Contains(splitList(v.layout), "pool")
+	skipped := v.attr[9] == 'k'
+	return !followsOthers && !skipped
 }
+
+// broken reports whether the volume has no live table, or its pool has failed.
+func (v volume) broken() bool {
+	noTable := v.attr[4] == 'd' || v.attr[4] == 'i'
+	return noTable || v.attr[8] == 'F'
+}
+
+// hasLockManager reports whether lvmlockd or clvmd guards the group, so that it needs no mark.
+func (g *volumeGroup) hasLockManager() bool { return g.shared || g.clustered }
 
 // hasOnlyResource reports whether the group has nothing but the resource, with its pools and snapshots.
 func (g *volumeGroup) hasOnlyResource() bool {
-	return !g.shared && !g.clustered && !slices.ContainsFunc(g.others, volume.needed)
+	return !g.hasLockManager() && !slices.ContainsFunc(g.others, volume.needed)
 }
 
 // volumeNames returns the names of the volumes that fit.
@@ -118,7 +128,8 @@ func (l lvmAgent) validate(_ context.Context, c *agents.Call) error {
 	for _, p := range [...]string{"vg_name", "lv_name"} {
 		v := c.Param(p)
 		// lvm(8), "Valid names".
-		if !agents.Alphanumeric(v, "+_.-") || strings.HasPrefix(v, "-") || v == "." || v == ".." {
+		reserved := strings.HasPrefix(v, "-") || slices.Contains([]string{".", ".."}, v)
+		if reserved || !agents.Alphanumeric(v, "+_.-") {
 			return agents.Fail(agents.BadArguments,
 				"parameter %s of %s is %q; it must be letters, digits and +_.- and not begin with a hyphen",
 				p, c.Instance(), v)
@@ -178,7 +189,9 @@ func (g *volumeGroup) report(
 // the group is missing counts only after a second look without them.
 func (l lvmAgent) readGroup(ctx context.Context, c *agents.Call) (*volumeGroup, error) {
 	g, err := l.readGroupWith(ctx, c)
-	if err == nil && g.partial || agents.Code(err) == agents.NotInstalled && !errors.Is(err, errNoReport) {
+	diskMissing := err == nil && g.partial
+	groupMissing := agents.Code(err) == agents.NotInstalled && !errors.Is(err, errNoReport)
+	if diskMissing || groupMissing {
 		return l.readGroupWith(ctx, c, NoLVMHints)
 	}
 	return g, err
@@ -195,8 +208,10 @@ func (l lvmAgent) readGroupWith(ctx context.Context, c *agents.Call, settings ..
 			c.Param("vg_name"), len(rows))
 	}
 	attr, tags, lock := rows[0][0], rows[0][1], rows[0][2]
-	g.clustered, g.shared = attr[5] == 'c', attr[5] == 's' || lock == "dlm" || lock == "sanlock"
-	g.partial, g.systemID = attr[3] == 'p', rows[0][3]
+	g.clustered = attr[5] == 'c'
+	g.shared = attr[5] == 's' || slices.Contains([]string{"dlm", "sanlock"}, lock)
+	g.partial = attr[3] == 'p'
+	g.systemID = rows[0][3]
 	for _, t := range splitList(tags) {
 		if strings.HasPrefix(t, pairPrefix) {
 			g.pairs = append(g.pairs, t)
@@ -224,7 +239,11 @@ func (l lvmAgent) readVolumes(ctx context.Context, c *agents.Call, g *volumeGrou
 	for _, f := range rows {
 		v := parse(f)
 		v.snapshot = slices.ContainsFunc(rows, func(o []string) bool {
-			return o[0] == f[4] && (o[0] == lv || lv == "" && parse(o).needed())
+			if o[0] != f[4] { // It is not the origin.
+				return false
+			}
+			neededInGroup := lv == "" && parse(o).needed()
+			return o[0] == lv || neededInGroup
 		})
 		switch {
 		case lv == "":
@@ -275,7 +294,7 @@ func (l lvmAgent) checkServes(ctx context.Context, c *agents.Call, g *volumeGrou
 			continue
 		}
 		name := c.Param("vg_name") + "/" + v.name
-		if v.attr[4] == 'd' || v.attr[4] == 'i' || v.attr[8] == 'F' { // it has no live table, or its pool has failed
+		if v.broken() {
 			return agents.Fail(agents.Generic,
 				"HA LVM:  %s is broken (attributes %.10s); see lvs(8) and the kernel log", name, v.attr)
 		}
@@ -293,7 +312,7 @@ func (l lvmAgent) start(ctx context.Context, c *agents.Call) error {
 	var g *volumeGroup
 	err := c.Await(ctx, deviceWait, func() (err error) {
 		g, err = l.readGroup(ctx, c)
-		if err == nil && !g.shared && !g.clustered {
+		if err == nil && !g.hasLockManager() {
 			err = g.checkClaimable(ctx, c)
 		}
 		return err
@@ -382,7 +401,9 @@ func (l lvmAgent) mappedVolumes(c *agents.Call) []string {
 		}
 		n := strings.TrimSpace(c.ReadText(dir + "name"))
 		rest, ok := strings.CutPrefix(n, group+"-")
-		if ok && !strings.HasPrefix(rest, "-") && (volume == "" || rest == volume) {
+		inGroup := ok && !strings.HasPrefix(rest, "-")
+		ofResource := volume == "" || rest == volume
+		if inGroup && ofResource {
 			out = append(out, n)
 		}
 	}
@@ -454,8 +475,11 @@ func (l lvmAgent) deactivate(ctx context.Context, c *agents.Call, g *volumeGroup
 		last, err = c.Exec(ctx, agents.ActionLimit, program, g.arguments(off, what)...)
 		return err != nil || last.OK()
 	})
-	if err != nil || seen && last.OK() {
+	if err != nil {
 		return err
+	}
+	if seen && last.OK() {
+		return nil
 	}
 	g, err = l.readGroup(ctx, c)
 	if err == nil {
@@ -530,8 +554,8 @@ func (l lvmAgent) status(ctx context.Context, c *agents.Call) error {
 	case g.clustered && !g.shared:
 		return nil
 	}
-	active = active || slices.ContainsFunc(g.volumes, volume.active) ||
-		g.hasOnlyResource() && slices.ContainsFunc(g.others, volume.active)
+	poolOrSnapshotActive := g.hasOnlyResource() && slices.ContainsFunc(g.others, volume.active)
+	active = active || slices.ContainsFunc(g.volumes, volume.active) || poolOrSnapshotActive
 	if !active && len(l.neededVolumes(c, g)) > 0 {
 		return agents.Fail(agents.NotRunning, "HA LVM:  %s is not active", l.name(c))
 	}

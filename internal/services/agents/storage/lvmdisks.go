@@ -14,7 +14,7 @@ import (
 
 // This file deals with a group that LVM calls partial. LVM says "missing" of three kinds of disks: one that is gone,
 // one that its own settings hide from it, and one that was gone when the metadata was last written. Only the first
-// kind is ever removed from a mirror (docs/adr/0202).
+// kind is ever removed from a mirror, because that cannot be undone.
 
 // Names of hidden volumes: lvm(8), "Valid names".
 var (

@@ -14,7 +14,8 @@ import (
 
 // A group that no lock manager guards bears a mark, which says which node may activate it.
 // A start sets the mark, and a stop removes it. The mark of another node goes only with a proof
-// that the group is not active there (proof.go). docs/adr/0051 has the reasons.
+// that the group is not active there (agents.Machine.ProveInactive), because two nodes that write to one file system
+// destroy it.
 
 const (
 	// stoppedSystemID is the system ID of a stopped group. Without any ID, every node could activate it.
@@ -207,7 +208,8 @@ func (l lvmAgent) tagGroup(ctx context.Context, c *agents.Call, g *volumeGroup, 
 	}
 	// See findings/lvm-drops-the-tag-if-autoactivation-is-off.sh. For a partial group LVM refuses
 	// the option, but a pair tells that another node has used it.
-	alreadyOff := strings.Contains(o.Text, "already no") || g.partial && len(g.pairs) > 0
+	setByOtherNode := g.partial && len(g.pairs) > 0
+	alreadyOff := strings.Contains(o.Text, "already no") || setByOtherNode
 	if !alreadyOff { // LVM has the option since 2.03.12
 		entries, set, _ := l.lvmList(ctx, c, "auto_activation_volume_list")
 		if !set || l.isListed(c, entries) {
@@ -232,7 +234,7 @@ func (l lvmAgent) nodeAndHolders(
 
 // release removes this node's mark, if the group has it.
 func (l lvmAgent) release(ctx context.Context, c *agents.Call, g *volumeGroup) error {
-	if g.shared || g.clustered {
+	if g.hasLockManager() {
 		return nil
 	}
 	node, holders, err := l.nodeAndHolders(ctx, c, g)
@@ -291,7 +293,7 @@ func ExamineLVM(
 	switch {
 	case err != nil:
 		return "", err
-	case g.shared || g.clustered:
+	case g.hasLockManager():
 		return "a lock manager", nil
 	}
 	node, err := l.LocalNodeName(ctx, c)
@@ -315,10 +317,8 @@ func ExamineLVM(
 	}
 	for _, other := range nodes {
 		if other != node && slices.Contains(entries, "@"+other) {
-			return "",
-				fmt.Errorf(`this node can activate it while %s uses it; `+
-					`remove "@%[1]s" from activation/volume_list in lvm.conf`,
-					other)
+			return "", fmt.Errorf(`this node can activate it while %s uses it; `+
+				`remove "@%[1]s" from activation/volume_list in lvm.conf`, other)
 		}
 	}
 	for _, t := range g.tags {

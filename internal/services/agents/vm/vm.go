@@ -95,7 +95,7 @@ func (v vm) checkParameters(c *agents.Call) error {
 			c.Instance(), u)
 	}
 	m := c.Param("migrate")
-	if m != "live" && m != "pause" && m != "" {
+	if !slices.Contains([]string{"live", "pause", ""}, m) {
 		return agents.Fail(agents.BadArguments, "%s: parameter migrate is %q; it must be live or pause", c.Instance(),
 			m)
 	}
@@ -116,8 +116,7 @@ func (v vm) connect(ctx context.Context, c *agents.Call) (*guest, error) {
 			"Cannot control %s as non-root user", c.Instance())
 	}
 	name := c.Param("name")
-	if name == "" || strings.HasPrefix(name, "-") ||
-		strings.ContainsFunc(name, func(r rune) bool { return r < ' ' || r == '/' || r == 0x7f }) {
+	if !isGuestName(name) {
 		return nil, agents.Fail(agents.BadArguments,
 			"name of the guest is %q; it must not start with - and must have no slash or control character", name)
 	}
@@ -142,6 +141,14 @@ func (v vm) connect(ctx context.Context, c *agents.Call) (*guest, error) {
 	return g, nil
 }
 
+// isGuestName reports whether a name is safe as an argument of virsh and as the name of a file.
+func isGuestName(name string) bool {
+	if name == "" || strings.HasPrefix(name, "-") {
+		return false
+	}
+	return !strings.ContainsAny(name, "/\x7f") && !strings.ContainsFunc(name, func(r rune) bool { return r < ' ' })
+}
+
 // detectHypervisor asks virsh which hypervisor there is. If libvirt does not answer, it
 // is taken for KVM: status then looks for the guest's process.
 func (g *guest) detectHypervisor(ctx context.Context) error {
@@ -162,7 +169,7 @@ func (g *guest) detectHypervisor(ctx context.Context) error {
 	for _, l := range o.Lines() {
 		if h, ok := strings.CutPrefix(strings.ToLower(l), "running hypervisor: "); ok {
 			h, _, _ = strings.Cut(h, " ")
-			if h == "xen" || h == "lxc" || h == "test" {
+			if slices.Contains([]string{"xen", "lxc", "test"}, h) {
 				g.kind = h
 			}
 		}
@@ -255,8 +262,11 @@ func (v vm) status(ctx context.Context, c *agents.Call) error {
 // runStatusProgram runs the status program, if there is one.
 func (g *guest) runStatusProgram(ctx context.Context) error {
 	words, err := agents.OptionWords(g.c, "status_program")
-	if err != nil || len(words) == 0 || len(words) == 1 && words[0] == "0" {
+	if err != nil {
 		return err
+	}
+	if len(words) == 0 || slices.Equal(words, []string{"0"}) {
+		return nil
 	}
 	o, err := g.c.Run(ctx, platform.Cmd{Path: words[0], Args: words, Limit: agents.QueryLimit, Env: g.c.Environ()})
 	if err != nil {
@@ -285,7 +295,9 @@ func (v vm) start(ctx context.Context, c *agents.Call) error {
 	if err := g.boot(ctx); err != nil {
 		return err
 	}
-	if words, err := agents.OptionWords(c, "status_program"); err != nil || len(words) == 0 || words[0] == "0" {
+	words, err := agents.OptionWords(c, "status_program")
+	hasProgram := len(words) > 0 && words[0] != "0"
+	if err != nil || !hasProgram {
 		return nil
 	}
 	var last error
@@ -324,8 +336,9 @@ func (g *guest) boot(ctx context.Context) error {
 
 func (v vm) stop(ctx context.Context, c *agents.Call) error {
 	g, err := v.connect(ctx, c)
-	switch code := agents.Code(err); {
-	case (code == agents.BadArguments || code == agents.NotInstalled) && (&guest{c: c}).qemuPID() == 0:
+	cannotUseVirsh := agents.Code(err) == agents.BadArguments || agents.Code(err) == agents.NotInstalled
+	switch {
+	case cannotUseVirsh && (&guest{c: c}).qemuPID() == 0:
 		c.Warnf("%v; virtual machine %s has no process here", err, c.Name)
 		return nil
 	case err != nil:
@@ -345,7 +358,7 @@ func (v vm) stop(ctx context.Context, c *agents.Call) error {
 	if g.isLocalQEMU() {
 		c.Resume(v.kill, g.qemuProcesses()...)
 	}
-	if snap := g.snapshot(); snap != "" && (s == vmRunning || s == vmPaused) {
+	if snap := g.snapshot(); snap != "" && s.isUp() {
 		err := g.save(ctx, snap)
 		if err == nil {
 			return nil
@@ -412,7 +425,8 @@ func (g *guest) destroy(ctx context.Context, kill agents.Kill, wait time.Duratio
 	if err != nil {
 		return err
 	}
-	if !o.OK() && g.isLocalQEMU() && ctx.Err() == nil {
+	libvirtFailed := !o.OK() && ctx.Err() == nil
+	if libvirtFailed && g.isLocalQEMU() {
 		c.Warnf("libvirt cannot destroy %s: %s", c.Name, o.LastLine())
 		c.Terminate(ctx, kill, g.qemuProcesses)
 	}
@@ -435,7 +449,8 @@ func (v vm) migrate(ctx context.Context, c *agents.Call) error {
 		target = c.Args[0]
 	}
 	bad := func(r rune) bool { return r <= ' ' || strings.ContainsRune("/\\?#%@\"'", r) }
-	if target == "" || target[0] == '-' || strings.ContainsFunc(target, bad) {
+	wellFormed := !strings.HasPrefix(target, "-") && !strings.ContainsFunc(target, bad)
+	if target == "" || !wellFormed {
 		return agents.Fail(agents.BadArguments, "%s: migrate needs the name of a node, not %q", c.Instance(), target)
 	}
 	args, err := g.migrateArgs(target)
@@ -451,7 +466,10 @@ func (v vm) migrate(ctx context.Context, c *agents.Call) error {
 		return g.migrateError(ctx, target, o.Summary())
 	}
 	// The target would boot a second instance of a guest that has stayed, as it does with --offline.
-	left := func() bool { s, _ := g.state(ctx); return s == vmOff || s == vmGone || s == vmUnknown }
+	left := func() bool {
+		s, _ := g.state(ctx)
+		return slices.Contains([]vmState{vmOff, vmGone, vmUnknown}, s)
+	}
 	if !c.Poll(ctx, vmPoll, agents.ExitWait, left) {
 		return g.migrateError(ctx, target, "virsh reported success, but it is still here; check migrate_options")
 	}
@@ -499,7 +517,7 @@ func (g *guest) migrateError(ctx context.Context, target, why string) error {
 	switch s, text := g.state(ctx); {
 	case s == vmOff && text == unknownToLibvirt:
 		code = agents.NotConfigured
-	case c.Dialect != agents.OCF && (s == vmRunning || s == vmPaused):
+	case c.Dialect != agents.OCF && s.isUp():
 		code = migrateUncertain
 	}
 	return agents.Fail(code, "migrate virtual machine %s to %s: %s", c.Name, target, why)
@@ -509,7 +527,7 @@ func (g *guest) migrateError(ctx context.Context, target, why string) error {
 func (g *guest) migrationHost(node string) (string, error) {
 	host := node
 	for _, pair := range strings.Split(g.c.Param("migration_mapping"), ",") {
-		if n, h, ok := strings.Cut(strings.TrimSpace(pair), ":"); ok && n == node && h != "" {
+		if n, h, _ := strings.Cut(strings.TrimSpace(pair), ":"); n == node && h != "" {
 			host = h
 		}
 	}

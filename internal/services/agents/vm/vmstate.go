@@ -27,6 +27,9 @@ const (
 	vmLost   // libvirt calls it off, but it has a process here
 )
 
+// isUp reports whether the guest runs, or is paused on purpose.
+func (s vmState) isUp() bool { return s == vmRunning || s == vmPaused }
+
 const (
 	// qemuRunFolder has libvirt's pid file of each guest.
 	qemuRunFolder = "/run/libvirt/qemu/"
@@ -42,7 +45,8 @@ var deliberatePauses = []string{"", "user", "migrating", "saving", "dumping", "f
 // state compares what libvirt says with the processes of this node.
 func (g *guest) state(ctx context.Context) (vmState, string) {
 	s, text := g.askLibvirt(ctx)
-	if s != vmOff && s != vmUnknown || !g.isLocalQEMU() {
+	needsProof := s == vmOff || s == vmUnknown
+	if !needsProof || !g.isLocalQEMU() {
 		return s, text
 	}
 	switch pid := g.qemuPID(); {
@@ -70,8 +74,10 @@ func (g *guest) askLibvirt(ctx context.Context) (vmState, string) {
 	}
 	for _, column := range []string{"--name", "--uuid"} { // virsh takes both for a guest
 		active, err := g.virsh(ctx, agents.QueryLimit, "list", column)
-		if err != nil || !active.OK() ||
-			slices.ContainsFunc(active.Lines(), func(l string) bool { return strings.EqualFold(l, name) }) {
+		if err != nil || !active.OK() {
+			return vmUnknown, o.LastLine()
+		}
+		if slices.ContainsFunc(active.Lines(), func(l string) bool { return strings.EqualFold(l, name) }) {
 			return vmUnknown, o.LastLine()
 		}
 	}
@@ -115,14 +121,22 @@ func (g *guest) qemuProcesses() (pids []int) {
 	c := g.c
 	recorded, _ := c.ReadPIDFile(qemuRunFolder + c.Param("name") + ".pid")
 	for _, p := range agents.Processes(c) {
-		likeQEMU := strings.HasPrefix(p.Command, "qemu") || strings.HasPrefix(p.Command, "kvm") ||
-			strings.HasPrefix(p.Command, "CPU ")
-		candidate := p.PID == recorded || likeQEMU && !c.RunsAsRegularUser(p.PID) && !c.InContainer(p.PID)
+		candidate := p.PID == recorded || isSystemQEMU(c, p)
 		if candidate && namesGuest(commandLine(c, p.PID), c.Param("name")) {
 			pids = append(pids, p.PID)
 		}
 	}
 	return pids
+}
+
+// isSystemQEMU reports whether a process has a name of QEMU or its threads, and belongs to a system account of this
+// node.
+func isSystemQEMU(c *agents.Call, p agents.Process) bool {
+	namedLike := func(prefix string) bool { return strings.HasPrefix(p.Command, prefix) }
+	if !slices.ContainsFunc([]string{"qemu", "kvm", "CPU "}, namedLike) {
+		return false
+	}
+	return !c.RunsAsRegularUser(p.PID) && !c.InContainer(p.PID)
 }
 
 // commandLine returns the arguments of a process. When its first thread has ended, only the others still have them,
@@ -139,11 +153,15 @@ func commandLine(c *agents.Call, pid int) []string {
 
 // namesGuest reports whether arguments of QEMU have the name or UUID of a guest. A comma in a name is doubled there.
 func namesGuest(args []string, name string) bool {
+	if name == "" {
+		return false
+	}
 	for i, value := range args[1:] {
 		first, _, _ := strings.Cut(strings.ReplaceAll(value, ",,", "\x00"), ",")
 		first = strings.TrimPrefix(strings.ReplaceAll(first, "\x00", ","), "guest=")
-		if name != "" &&
-			(args[i] == "-name" && first == name || args[i] == "-uuid" && strings.EqualFold(value, name)) {
+		byName := args[i] == "-name" && first == name
+		byUUID := args[i] == "-uuid" && strings.EqualFold(value, name)
+		if byName || byUUID {
 			return true
 		}
 	}
@@ -155,7 +173,7 @@ func (g *guest) checkServes(ctx context.Context, s vmState, text string) error {
 	switch {
 	case s == vmFaulty:
 		return agents.Fail(agents.Generic, "Virtual machine %s is %s; see its log in /var/log/libvirt", g.c.Name, text)
-	case s != vmRunning && s != vmPaused:
+	case !s.isUp():
 		return platform.NoAnswer(agents.Fail(agents.Generic, "Virtual machine %s: indeterminate status: %s", g.c.Name,
 			text))
 	case g.isLocalQEMU():
