@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"regexp"
@@ -171,18 +172,25 @@ func TestEndBlockers(t *testing.T) {
 // A replay is resumed only if it is known to have no target, because it would be promoted there.
 func TestUnblock(t *testing.T) {
 	t.Parallel()
-	for answers, want := range map[[2]string]string{
-		{"f|", "t"}: "end blockers <nil>", {"t|", "t"}: "resume <nil>", {"t|", "?|?"}: " <nil>",
-		{"t|", "f"}: " " + errTarget.Error(),
+	for name, tc := range map[string]struct {
+		// state is the answer about the replay, and noTarget that about the recovery targets.
+		state, noTarget string
+		events          string
+		err             error
+	}{
+		"not paused":            {state: "f|", noTarget: "t", events: "end blockers"},
+		"paused":                {state: "t|", noTarget: "t", events: "resume"},
+		"the target is unknown": {state: "t|", noTarget: "?|?"},
+		"paused at a target":    {state: "t|", noTarget: "f", err: errTarget},
 	} {
 		withFakeNode(t, func(f *fakeNode) {
 			f.launch()
-			f.on(unblockSQL).say(answers[0])
-			f.on("recovery_target_xid").say(answers[1])
+			f.on(unblockSQL).say(tc.state)
+			f.on("recovery_target_xid").say(tc.noTarget)
 			f.watch(replayedSQL, "end blockers")
 			_, err := f.parts("promote").replay.unblock(f.ctx)
-			if got := fmt.Sprint(f.happened(), " ", err); got != want {
-				t.Errorf("%q: got %q, want %q", answers, got, want)
+			if got := f.happened(); got != tc.events || !errors.Is(err, tc.err) {
+				t.Errorf("%s: got %q and %v, want %q and %v", name, got, err, tc.events, tc.err)
 			}
 		})
 	}

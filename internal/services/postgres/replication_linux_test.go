@@ -1,10 +1,11 @@
 package postgres
 
 import (
-	"fmt"
-	"strings"
+	"reflect"
 	"testing"
 	"time"
+
+	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // These match steps of the agent.
@@ -123,34 +124,45 @@ func TestSync(t *testing.T) {
 func TestFollowers(t *testing.T) {
 	t.Parallel()
 	const all, behind, further = "t|t|0/1108|0/1108", "t|t|0/10C8|0/1090", "t|t|0/10D0|0/1090"
+	n2 := func(lag, backlog uint64) []resource.Follower {
+		return []resource.Follower{{Node: "n2", Lag: lag, Backlog: backlog}}
+	}
+	caughtUp := followersReport{followers: n2(0, 0), position: "0/1108"}
+	lagging := followersReport{followers: n2(64, 56), position: "0/10C8"}
 	type step struct {
 		sender string
 		pause  time.Duration
-		want   string
+		want   followersReport
 	}
 	for name, tc := range map[string]struct {
 		chosen  string
 		prepare func(*fakeNode)
 		steps   []step
 	}{
-		"has all": {"n2", nothing, []step{{all, 0, "n2 0 0, 0/1108"}, {all, time.Second, "n2 0 0, 0/1108"}}},
-		"stalls": {"n2", nothing, []step{{behind, 0, "n2 64 56, 0/10C8"},
-			{behind, stallLimit - 1, "n2 64 56, 0/10C8"}, {behind, 1, "0/10C8"}, {further, 0, "n2 56 64, 0/10C8"}}},
-		"a failed look begins the count again": {"n2", nothing, []step{{behind, 0, "n2 64 56, 0/10C8"},
-			{"", time.Second, "failed"}, {behind, 0, "n2 64 56, 0/10C8"}}},
-		"none is chosen":       {"", nothing, []step{{behind, 0, "n2 64 56, 0/1108"}}},
-		"the chosen is absent": {"n3", nothing, []step{{all, 0, "n2 0 0, bypassed"}}},
-		"it stops streaming":   {"n2", nothing, []step{{"t|f|0/1108|0/1108", 0, ""}}},
-		"no record is flushed": {"n2", nothing, []step{{"t|t|0/1030|0/1030", 0, "n2 216 0"}}},
+		"has all": {"n2", nothing, []step{{all, 0, caughtUp}, {all, time.Second, caughtUp}}},
+		"stalls": {"n2", nothing, []step{
+			{behind, 0, lagging}, {behind, stallLimit - 1, lagging}, {behind, 1, followersReport{position: "0/10C8"}},
+			{further, 0, followersReport{followers: n2(56, 64), position: "0/10C8"}},
+		}},
+		"a failed look begins the count again": {"n2", nothing, []step{
+			{behind, 0, lagging}, {"", time.Second, followersReport{events: "failed"}}, {behind, 0, lagging},
+		}},
+		"none is chosen": {"", nothing,
+			[]step{{behind, 0, followersReport{followers: n2(64, 56), position: "0/1108"}}}},
+		"the chosen is absent": {"n3", nothing,
+			[]step{{all, 0, followersReport{followers: n2(0, 0), bypassed: true}}}},
+		"it stops streaming": {"n2", nothing, []step{{"t|f|0/1108|0/1108", 0, followersReport{}}}},
+		"no record is flushed": {"n2", nothing,
+			[]step{{"t|t|0/1030|0/1030", 0, followersReport{followers: n2(216, 0)}}}},
 		"commits do not wait": {"n2", func(f *fakeNode) { f.on("n.reset_val").say("1|x|f|off|on") },
-			[]step{{all, 0, "0/1108, bypassed"}}},
+			[]step{{all, 0, followersReport{position: "0/1108", bypassed: true}}}},
 		"the WAL is read once": {"n2", func(f *fakeNode) {
 			f.on(sendersMatch).after(1).do(func() { f.remove(fakeData + "/pg_wal") })
-		}, []step{{all, 0, "n2 0 0, 0/1108"}, {all, 0, "n2 0 0, 0/1108"}}},
+		}, []step{{all, 0, caughtUp}, {all, 0, caughtUp}}},
 		"but again after an error": {"n2", func(f *fakeNode) {
 			f.remove(fakeData + "/pg_wal")
 			f.on(sendersMatch).after(1).do(func() { f.holds(f.wal) })
-		}, []step{{all, 0, "n2 0 0"}, {all, 0, "n2 0 0, 0/1108"}}},
+		}, []step{{all, 0, followersReport{followers: n2(0, 0)}}, {all, 0, caughtUp}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -166,8 +178,8 @@ func TestFollowers(t *testing.T) {
 						survey.say("1|0/1108|5|" + s.sender).fail(map[string]string{"": broken}[s.sender])
 						return
 					})
-					if got := f.followers(); got != s.want {
-						t.Errorf("step %d: got %q, want %q", i, got, s.want)
+					if got := f.followers(); !reflect.DeepEqual(got, s.want) {
+						t.Errorf("step %d: got %+v, want %+v", i, got, s.want)
 					}
 				}
 			})
@@ -175,19 +187,23 @@ func TestFollowers(t *testing.T) {
 	}
 }
 
-// followers runs that action, and returns its report in a line.
-func (f *fakeNode) followers() string {
-	words := strings.Fields(f.do("followers"))
-	for _, x := range f.report.Followers {
-		words = append(words, fmt.Sprint(x.Node, " ", x.Lag, x.Backlog))
-	}
+// followersReport is the result of the action followers.
+type followersReport struct {
+	events    string
+	followers []resource.Follower
+	// position is where the reported position ends, or "" if there is none.
+	position string
+	bypassed bool
+}
+
+// followers runs that action.
+func (f *fakeNode) followers() followersReport {
+	events := f.do("followers")
+	report := followersReport{events: events, followers: f.report.Followers, bypassed: f.report.Bypassed}
 	if at := f.report.Position; at != nil {
-		words = append(words, lsn(at.End).String())
+		report.position = lsn(at.End).String()
 	}
-	if f.report.Bypassed {
-		words = append(words, "bypassed")
-	}
-	return strings.Join(words, ", ")
+	return report
 }
 
 // A new node must not wait for the next check.
