@@ -123,7 +123,9 @@ var SystemService = regexp.MustCompile(`(?m):/system\.slice/([^/]+\.slice/)*[^/]
 func (c *Call) RunsAsRegularUser(pid int) bool {
 	user, _, _ := strings.Cut(c.ProcStatus(pid, "Uid"), " ")
 	n, err := strconv.Atoi(user)
-	return err == nil && n >= 1000 && n <= 60000
+	const uidMin, uidMax = 1000, 60000
+	regular := n >= uidMin && n <= uidMax
+	return err == nil && regular
 }
 
 // ProcStatus is a line of /proc/PID/status with single blanks, or "".

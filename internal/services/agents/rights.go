@@ -66,8 +66,12 @@ func rootsEntry(files platform.FS, dir, name string) bool {
 	if folder.Mode()&othersWrite == 0 {
 		return true
 	}
+	if folder.Mode()&fs.ModeSticky == 0 {
+		return false
+	}
+	// In a sticky folder such as /tmp, only its owner can replace an entry.
 	entry, err := files.Lstat(name)
-	return folder.Mode()&fs.ModeSticky != 0 && err == nil && isRoots(entry)
+	return err == nil && isRoots(entry)
 }
 
 // isRoots reports whether a file belongs to root. If this process is not root, it has no privileges to protect, and

@@ -49,7 +49,9 @@ func (ck checker) inspectPromotable(ctx context.Context, standby bool, found *re
 	case still && !endsWithPromotion:
 		why = "its replay is stuck"
 	}
-	found.NotReplaying = found.NotReplaying || still || why != ""
+	if still || why != "" {
+		found.NotReplaying = true
+	}
 	found.Unfit = cmp.Or(found.Unfit, why, ck.wal.lacksRoom(promotionSegments*segment), ck.runFolderFault())
 }
 

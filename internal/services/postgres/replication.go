@@ -73,7 +73,9 @@ func (rl replication) reportFollowers(ctx context.Context) error {
 		rl.reportFlushed(ctx, min(w.flushed, s.end))
 	}
 	rl.call.Report.Bypassed = chosen != "" && s.bypasses(chosen)
-	rl.waits = rl.waits && s.standbys != "" && !s.altered
+	if s.standbys == "" || s.altered { // Commits may have stopped waiting, so the next sync must prove that again.
+		rl.waits = false
+	}
 	now, behind := rl.call.Env.Clock.Now(), map[string]progress{}
 	for _, node := range slices.Sorted(strings.FieldsSeq(rl.meta("nodes"))) {
 		w, streams := s.standby(node)

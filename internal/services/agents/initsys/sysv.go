@@ -10,9 +10,8 @@ import (
 	"github.com/haobox/haobox/platform/pkglock"
 )
 
-// This file notices that the server of an init script has died.
-// systemd makes a unit with RemainAfterExit= of an init script. It stays "active (exited)" when its server dies, just
-// like the unit of a script that never had a server.
+// This file notices that the server of an init script has died. systemd makes a unit with RemainAfterExit= of such a
+// script. It stays "active (exited)" when its server dies, just like the unit of a script that never had a server.
 
 // hasServer reports whether a unit comes from an init script, and has processes.
 func hasServer(u *platform.Unit) bool { return ScriptUnit(u.Source) != "" && u.Sub == "running" }

@@ -212,7 +212,8 @@ func (r *rewriter) listen(file string, args []string) error {
 		l := listen{slices.Clone(r.stack),
 			strings.Join(append([]string{netip.AddrPortFrom(ip, port).String()}, args[1:]...), " ")}
 		if slices.ContainsFunc(r.seen, func(o listen) bool {
-			return o.text == l.text && len(o.stack) <= len(l.stack) && slices.Equal(o.stack, l.stack[:len(o.stack)])
+			inEnclosingSection := len(o.stack) <= len(l.stack) && slices.Equal(o.stack, l.stack[:len(o.stack)])
+			return inEnclosingSection && o.text == l.text
 		}) {
 			continue
 		}

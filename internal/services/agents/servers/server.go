@@ -173,7 +173,8 @@ func processGroupMembers(c *agents.Call, group int) []int {
 	}
 	return c.PIDs(func(pid int) bool {
 		f := platform.StatFields(c.ReadText(agents.ProcFile(pid, "stat")))
-		return len(f) > 2 && f[2] == strconv.Itoa(group) && agents.Alive(c, pid)
+		inGroup := len(f) > 2 && f[2] == strconv.Itoa(group)
+		return inGroup && agents.Alive(c, pid)
 	})
 }
 

@@ -625,7 +625,8 @@ func (m mounter) awaitUnmount(
 		// An exiting process disappears from here a moment before it lets go of its files, and one that looks at the
 		// files of others holds them for that long.
 		b, _, err := m.removeBlockers(ctx, c, v, logged)
-		return err != nil || b == nil || b.description != stuck
+		stillStuck := b != nil && b.description == stuck
+		return err != nil || !stillStuck
 	})
 }
 
