@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file takes all members through the steps of a new configuration; see docs/adr/0062.
+// This file takes all members through the steps of a new configuration.
 
 package configapply
 
@@ -74,7 +74,10 @@ func (t *transaction) activateStored(ctx context.Context) error {
 	}
 	if len(a.plan.Differences) == 0 && len(a.behind(ctx, a.before)) == 0 {
 		a.plan.Steps = []confchange.Step{confchange.Settle} // An earlier activation may have given up waiting.
-		return cmp.Or(a.lead(ctx), ErrAlreadyInForce)
+		if err := a.lead(ctx); err != nil {
+			return err
+		}
+		return ErrAlreadyInForce
 	}
 	err = a.checkJoined(ctx, a.origin.Node)
 	if err != nil {
@@ -253,9 +256,11 @@ func (a *activation) lead(ctx context.Context) error {
 			silent = append(silent, n.Name)
 		}
 	}
-	// The commands of RHEL 6 let a person activate a stored file on one node after the other.
 	needsSteps := func(d confchange.Difference) bool { return d.Class == confchange.Steps }
-	if silent != nil && (a.proposed && a.terms != nil || slices.ContainsFunc(a.plan.Differences, needsSteps)) {
+	isNewProposal := a.proposed && a.terms != nil
+	// Otherwise, the commands of RHEL 6 let a person activate a stored file on one node after the other.
+	needsAllMembers := isNewProposal || slices.ContainsFunc(a.plan.Differences, needsSteps)
+	if silent != nil && needsAllMembers {
 		return a.refuse(fmt.Errorf("the change needs steps on all members, and no daemon answers on %s: "+
 			"start haobox-fenced there", strings.Join(silent, ", ")))
 	}
@@ -276,23 +281,36 @@ func (a *activation) lead(ctx context.Context) error {
 }
 
 // makeReady has the other members check the file, and does the steps that can be undone.
-func (a *activation) makeReady(ctx context.Context, steps []confchange.Step) (err error) {
+func (a *activation) makeReady(ctx context.Context, steps []confchange.Step) error {
 	if !a.proposed {
-		check := a.order(confchange.Check)
-		check.Sum, check.Plan = a.sum(a.conf), &confchange.Plan{Steps: a.plan.Steps, Absent: a.plan.Absent}
-		saveErr := a.keepStored(ctx, a.conf, a.plan, check)
-		a.agreed = a.ask(ctx, check, a.withoutLocal(a.nodes)...)
-		err = cmp.Or(saveErr, a.failures(confchange.Check, a.agreed))
-	}
-	if err == nil && a.prepare != nil {
-		err = a.prepare()
-	}
-	for _, step := range steps {
-		if err == nil {
-			err = a.do(ctx, step, a.nodes...)
+		if err := a.checkStored(ctx); err != nil {
+			return err
 		}
 	}
-	return err
+	if a.prepare != nil {
+		if err := a.prepare(); err != nil {
+			return err
+		}
+	}
+	for _, step := range steps {
+		if err := a.do(ctx, step, a.nodes...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkStored keeps this node's cluster.conf for the later steps, and has the other members check and keep theirs.
+func (a *activation) checkStored(ctx context.Context) error {
+	check := a.order(confchange.Check)
+	check.Sum = a.sum(a.conf)
+	check.Plan = &confchange.Plan{Steps: a.plan.Steps, Absent: a.plan.Absent}
+	saveErr := a.keepStored(ctx, a.conf, a.plan, check)
+	a.agreed = a.ask(ctx, check, a.withoutLocal(a.nodes)...)
+	if saveErr != nil {
+		return saveErr
+	}
+	return a.failures(confchange.Check, a.agreed)
 }
 
 func (a *activation) undoAll(ctx context.Context) {
@@ -306,7 +324,9 @@ func (a *activation) undoAll(ctx context.Context) {
 func (a *activation) commit(ctx context.Context, steps []confchange.Step) (err error) {
 	for _, step := range steps {
 		// A member that has missed a step may go back to its old quorum device, so the others get no other votes.
-		if err != nil && a.plan.ChangesQdevice() && step != confchange.Take && step != confchange.Settle {
+		votesMustStay := err != nil && a.plan.ChangesQdevice()
+		leavesVotesAlone := step == confchange.Take || step == confchange.Settle
+		if votesMustStay && !leavesVotesAlone {
 			continue
 		}
 		var stepErr error
@@ -339,9 +359,10 @@ func (a *activation) do(ctx context.Context, step confchange.Step, nodes ...clus
 	return a.failures(step, a.ask(ctx, a.order(step), nodes...))
 }
 
-// tell gives all members an order that they can do without: one that misses it finds out by itself, in Supervise.
-func (a *activation) tell(ctx context.Context, order Order) {
-	ctx, order.Limit = context.WithoutCancel(ctx), callLimit
+// broadcast gives all members an order that they can do without. One that misses it finds out in Supervise.
+func (a *activation) broadcast(ctx context.Context, order Order) {
+	ctx = context.WithoutCancel(ctx)
+	order.Limit = callLimit
 	if a.members == nil && a.callMembers(ctx) != nil {
 		a.step(ctx, StepRequest{Order: order}, a.Overrides)
 		return

@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file gives a running corosync other addresses for nodes that are off; see docs/adr/0119.
+// This file gives a running corosync other addresses for nodes that are off.
+// A reload cannot change an address, so corosync first forgets such a node (Detach), and then learns it anew.
 
 package configapply
 
@@ -58,7 +59,9 @@ func (op *operation) findMoves(
 			if ring < len(used) {
 				move.From = used[ring].String()
 			}
-			if rings > 0 && len(used) == 0 || ring < len(used) && !r.has(used[ring], ring) {
+			detached := rings > 0 && len(used) == 0
+			hasOtherAddress := ring < len(used) && !r.has(used[ring], ring)
+			if detached || hasOtherAddress {
 				moves = append(moves, move)
 			}
 			wanted = append(wanted, move.To)
@@ -75,7 +78,11 @@ func (op *operation) findMoves(
 func (r resolution) has(used netip.Addr, ring int) bool {
 	return slices.ContainsFunc(r.addresses, func(a netip.Addr) bool {
 		a = a.Unmap().WithZone("")
-		return a == used || ring > 0 && a.Is4() != used.Is4() && bytes.Equal(a.AsSlice()[:4], used.AsSlice()[:4])
+		if a == used {
+			return true
+		}
+		reportedInOtherFamily := ring > 0 && a.Is4() != used.Is4()
+		return reportedInOtherFamily && bytes.Equal(a.AsSlice()[:4], used.AsSlice()[:4])
 	})
 }
 

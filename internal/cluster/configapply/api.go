@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file has the operations of the node API through which a change runs; see docs/adr/0159.
+// This file has the operations of the node API through which a change runs.
 
 package configapply
 
@@ -81,7 +81,9 @@ func (FileRequest) Target() string { return "cluster.conf" }
 // without a worker does this process do it. Either way, the members finish a change whose leader is lost.
 func (n *Node) submit(ctx context.Context, r confchange.Request, o Options) (confchange.Outcome, error) {
 	op := n.begin(o)
-	if n.Worker == nil || r.Check || o.Overrides != (Overrides{}) {
+	// A check changes nothing, and the worker would not get the overrides.
+	staysInProcess := r.Check || o.Overrides != (Overrides{})
+	if n.Worker == nil || staysInProcess {
 		return op.transact(ctx, r)
 	}
 	dialog := rpc.Dialog{User: r.Origin.By, Progress: func(line string) {

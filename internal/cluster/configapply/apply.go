@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file brings a configuration into force that is no node's cluster.conf yet; see docs/adr/0089.
+// This file brings a configuration into force that is no node's cluster.conf yet.
 
 package configapply
 
@@ -48,23 +48,24 @@ func (t *transaction) apply(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w; start haobox-cluster.target on this node", err)
 	}
-	t.outcome.Old, a.from = old.Doc.Bytes(), config.Decode(doc).Version
+	t.outcome.Old = old.Doc.Bytes()
+	a.from = config.Decode(doc).Version
 	if t.request.Base != 0 && t.request.Base != old.Version {
 		return ErrOutdated
 	}
 	if a.from <= old.Version && !confchange.Differs(old.Doc, doc) {
 		return inPlainWords(t.confirm(ctx, a, old))
 	}
-	a.conf, a.terms = withVersion(doc, max(old.Version+1, a.from)), t.terms()
+	a.conf = withVersion(doc, max(old.Version+1, a.from))
+	a.terms = t.terms()
 	t.outcome.New = a.conf.Doc.Bytes()
-	err = a.firstFault(ctx, a.conf.Doc)
-	if err == nil {
-		err = a.checkJoined(ctx, a.origin.Node)
-	}
-	switch {
-	case err != nil:
+	if err := a.firstFault(ctx, a.conf.Doc); err != nil {
 		return err
-	case t.request.Check:
+	}
+	if err := a.checkJoined(ctx, a.origin.Node); err != nil {
+		return err
+	}
+	if t.request.Check {
 		t.outcome.Plan, err = a.propose(ctx, confchange.Try)
 		if err != nil {
 			return err
@@ -73,7 +74,8 @@ func (t *transaction) apply(ctx context.Context) error {
 	}
 	err = a.keepAndThen(ctx, func() error {
 		_, _, err := t.Daemons.Changeover(ctx)
-		if errors.Is(err, ErrDaemonNotRunning) && a.verified() && !a.origin.Forced {
+		needsVerification := a.expectsServices() && !a.origin.Forced
+		if needsVerification && errors.Is(err, ErrDaemonNotRunning) {
 			return fmt.Errorf("rgmanager is not running on %s, so it cannot verify that the services work after the "+
 				`change: use another node, or run "haobox node start" there`, a.origin.Node)
 		}
@@ -148,13 +150,13 @@ func (a *activation) keepAndThen(ctx context.Context, next func() error) (err er
 		err = next()
 	}
 	if err != nil {
-		a.tell(ctx, a.order(confchange.Drop))
+		a.broadcast(ctx, a.order(confchange.Drop))
 	}
 	return err
 }
 
-// verified reports whether a member that has kept the file has services that must run with it, or may have.
-func (a *activation) verified() bool {
+// expectsServices reports whether a member that has kept the file has services that must run with it, or may have.
+func (a *activation) expectsServices() bool {
 	for _, answer := range a.agreed {
 		if answer.Expects > 0 || answer.Incomplete {
 			return true
@@ -212,9 +214,14 @@ func (a *activation) propose(ctx context.Context, step confchange.Step) (plan co
 	for _, id := range ids {
 		node, _ := a.before.Node(id)
 		answer := a.agreed[id]
-		checked.Hosts, checked.Plans = append(checked.Hosts, node.Name), append(checked.Plans, answer.Plan)
-		err = cmp.Or(err, answer.refusal(node.Name))
-		if len(answer.Plan.Steps) > len(plan.Steps) || len(plan.Differences) == 0 && len(answer.Plan.Differences) > 0 {
+		checked.Hosts = append(checked.Hosts, node.Name)
+		checked.Plans = append(checked.Plans, answer.Plan)
+		if err == nil {
+			err = answer.refusal(node.Name)
+		}
+		hasMoreSteps := len(answer.Plan.Steps) > len(plan.Steps)
+		firstToDiffer := len(plan.Differences) == 0 && len(answer.Plan.Differences) > 0
+		if hasMoreSteps || firstToDiffer {
 			plan = answer.Plan
 		}
 	}
@@ -292,19 +299,20 @@ func (n *Node) checkProposal(ctx context.Context, p StepRequest) (plan confchang
 		return plan, nil
 	}
 	if !p.Rollback { // The cluster has run with the faults of that file.
-		err = n.firstFault(ctx, doc)
-	}
-	if err != nil {
-		return plan, err
+		if err := n.firstFault(ctx, doc); err != nil {
+			return plan, err
+		}
 	}
 	plan, err = n.Plan(ctx, doc)
-	if err == nil && plan.Steps == nil {
-		err = errors.New(`its corosync is not running this cluster: see "haobox doctor" there`)
-	}
-	// A check that has run out of time may have missed something.
-	err = cmp.Or(err, ctx.Err())
-	if err != nil || plan.Err() != nil {
+	switch {
+	case err != nil:
 		return plan, err
+	case plan.Steps == nil:
+		return plan, errors.New(`its corosync is not running this cluster: see "haobox doctor" there`)
+	case ctx.Err() != nil: // A check that has run out of time may have missed something.
+		return plan, ctx.Err()
+	case plan.Err() != nil:
+		return plan, nil // The plan itself carries the refusal.
 	}
 	release, err := Lock(ctx, n.Env, config.Path)
 	if err != nil {
@@ -332,9 +340,11 @@ func (n *Node) hasPendingEdit(running *config.Config, next *xmldoc.Document) boo
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
+	if stored.Version < running.Version {
+		return false
+	}
 	// Some tools keep no comments, so those are no edit.
-	return stored.Version >= running.Version && confchange.SaysMore(running.Doc, stored.Doc) &&
-		confchange.SaysMore(next, stored.Doc)
+	return confchange.SaysMore(running.Doc, stored.Doc) && confchange.SaysMore(next, stored.Doc)
 }
 
 // storeProposed makes next this node's cluster.conf, if Apply has brought it.

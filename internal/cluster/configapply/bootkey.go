@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file makes sure that a node starts with its cluster's key, or not at all; see docs/adr/0163.
+// This file makes sure that a node starts with its cluster's key, or not at all.
+// With another key, corosync would not hear the other nodes, and could form a second cluster.
 
 package configapply
 
@@ -53,9 +54,11 @@ type keyFacts struct {
 	single bool
 }
 
+// choose prefers the key that the other nodes back better. A retired key needs a quorum to come back.
 func (f keyFacts) choose() keyChoice {
+	fileIsEligible := !f.retired || f.file == answeredWithQuorum
 	switch {
-	case f.file > f.record && (!f.retired || f.file == answeredWithQuorum):
+	case f.file > f.record && fileIsEligible:
 		return useFile
 	case f.record > unanswered, f.retired, f.single:
 		return useRecord
@@ -66,10 +69,13 @@ func (f keyFacts) choose() keyChoice {
 // checkKey repairs the keys and secrets of this node from its record. It keeps the node out if the key is lost.
 func (p *preparation) checkKey(ctx context.Context, conf *config.Config) error {
 	store := keystore.Store{Env: p.Env, KeyConfirmed: true}
-	if p.reloading || p.Overrides.KeyFile != "" || p.Env.Getenv("CMAN_KEYFILE") != "" {
+	keyIsOverridden := p.Overrides.KeyFile != "" || p.Env.Getenv("CMAN_KEYFILE") != ""
+	if p.reloading || keyIsOverridden {
 		return nil
 	}
-	if err := cmp.Or(store.ReleaseKey(ctx, conf), p.recallKey(ctx, conf)); err != nil {
+	releaseErr := store.ReleaseKey(ctx, conf)
+	recallErr := p.recallKey(ctx, conf) // A lost key must be noticed whatever has become of the release.
+	if err := cmp.Or(releaseErr, recallErr); err != nil {
 		p.infof("%v", err)
 	}
 	record, _ := secrets.Load(p.Env.FS) // That error has just been reported.
@@ -96,9 +102,11 @@ func (p *preparation) checkKey(ctx context.Context, conf *config.Config) error {
 // recallKey records that the key is lost if only the corosync.conf of the last start still shows that there was one.
 func (p *preparation) recallKey(ctx context.Context, conf *config.Config) error {
 	_, err := secrets.ReadFile(p.Env.FS, secrets.KeyPath)
+	if !errors.Is(err, fs.ErrNotExist) || !localnode.ManagesKey(p.Env, conf) {
+		return nil
+	}
 	last, _ := p.Env.FS.ReadFile(corosyncconf.Path) // A new node has none.
-	if !errors.Is(err, fs.ErrNotExist) || !localnode.ManagesKey(p.Env, conf) ||
-		!corosyncconf.NeedsKey(last, conf.Name) {
+	if !corosyncconf.NeedsKey(last, conf.Name) {
 		return nil
 	}
 	return keystore.Store{Env: p.Env}.Update(ctx, func(r *secrets.Record) error {

@@ -49,7 +49,7 @@ func choice(env platform.Env) (c Choice) {
 	return c
 }
 
-// catchUp is one look for the cluster.
+// catchUp is one attempt to find the cluster and its configuration.
 type catchUp struct {
 	*preparation
 	// fromFile is true if the node began with cluster.conf, and false if with the configuration that it used last.
@@ -70,9 +70,11 @@ func (p *preparation) agree(
 	if c.others == 0 && c.isNew() {
 		return conf, crypto, nil
 	}
-	port, listen, patience := PeerPort(conf), listenTogether, p.patience
-	if p.reloading { // The port is for the daemons.
-		port, listen, patience = 0, 0, joinPatience
+	port := PeerPort(conf)
+	listen, patience := listenTogether, p.patience
+	if p.reloading {
+		port = 0 // The usual one is for the daemons.
+		listen, patience = 0, joinPatience
 	} else if c.others == 0 {
 		listen = listenAlone
 	}
@@ -103,11 +105,17 @@ func (c *catchUp) current() PeerState { return *c.state.Load() }
 
 // isNew reports whether a person is starting this node for the first time, so that it cannot come from a snapshot.
 func (c *catchUp) isNew() bool {
-	_, notPrepared := c.Env.FS.Stat(config.RunningPath)
-	_, neverPrepared := c.Env.FS.Stat(LastPath)
 	record := c.current().record
-	return len(record.History) == 0 && record.Evidence == nil && stayout.Current(c.Env.FS) == nil &&
-		(notPrepared == nil || neverPrepared != nil && !c.unattended)
+	knowsCluster := len(record.History) > 0 || record.Evidence != nil
+	if knowsCluster || stayout.Current(c.Env.FS) != nil {
+		return false
+	}
+	if _, err := c.Env.FS.Stat(config.RunningPath); err == nil {
+		return true // It has been prepared since the boot, and has not had quorum yet.
+	}
+	_, err := c.Env.FS.Stat(LastPath)
+	neverPrepared := err != nil
+	return neverPrepared && !c.unattended
 }
 
 func (c *catchUp) situation() situation {
@@ -118,12 +126,12 @@ func (c *catchUp) situation() situation {
 }
 
 func (c *catchUp) agreesWith(r reply) bool {
-	return r.trusted && !r.foreign && c.current().Own.Mark.Compare(r.Mark) == lineage.Same
+	return r.credible() && c.current().Own.Mark.Compare(r.Mark) == lineage.Same
 }
 
 // decide asks the network, and then the quorum disk if no cluster answers. It returns nil if the node may join.
 func (c *catchUp) decide(ctx context.Context, listen, patience time.Duration) error {
-	v, err := c.survey.agree(ctx, listen, patience, func() verdict { return c.situation().judge() }, c.adopt)
+	v, err := c.survey.agree(ctx, listen, patience, func() verdict { return c.situation().decide() }, c.adopt)
 	s := c.situation()
 	switch {
 	case v.take != nil && ctx.Err() == nil:
@@ -151,7 +159,7 @@ func (c *catchUp) askDisk(ctx context.Context, s situation) *lineage.Evidence {
 		return nil
 	case s.overruled():
 		c.infof("warning: overruling the quorum disk, which knows version %d of cluster.conf", mark.File.Version)
-	case s.rolledBack(mark) && s.accountsFor(c.QuorumDisk.Writers(ctx, c.Env.Clock, conf.Quorumd)) && ctx.Err() == nil:
+	case s.rolledBack(mark) && c.onlyAgreeingNodesWrite(ctx, s, conf):
 		c.infof("warning: the quorum disk knows version %d of cluster.conf, but all nodes have gone back to "+
 			"version %d; continuing with that", mark.File.Version, conf.Version)
 	default:
@@ -159,6 +167,12 @@ func (c *catchUp) askDisk(ctx context.Context, s situation) *lineage.Evidence {
 	}
 	c.diskOverruled = true
 	return nil
+}
+
+// onlyAgreeingNodesWrite reports whether each node that writes to the quorum disk is known to use this node's file.
+func (c *catchUp) onlyAgreeingNodesWrite(ctx context.Context, s situation, conf *config.Config) bool {
+	writers := c.QuorumDisk.Writers(ctx, c.Env.Clock, conf.Quorumd)
+	return s.accountsFor(writers) && ctx.Err() == nil // A watch that was cut short may have missed a writer.
 }
 
 // DiskSupersedes reports whether the mark on the quorum disk shows that a node of conf is out of date.
@@ -243,8 +257,10 @@ func (c *catchUp) adopt(file []byte, from reply) error {
 func (c *catchUp) store(file []byte, from reply) error {
 	state := c.current()
 	own, version := state.Own.Mark, state.Own.Version
-	chosen, ancestor := choice(c.Env).From == from.name, from.Mark.Had(own.File)
-	if !ancestor && (chosen || own.Had(own.File)) {
+	chosen := choice(c.Env).From == from.name
+	ancestor := from.Mark.Had(own.File) // The other node's file descends from this one's.
+	worthKeeping := chosen || own.Had(own.File)
+	if !ancestor && worthKeeping {
 		kept := fmt.Sprintf("%s.%d-%08x", c.file(), version, own.File.Sum)
 		err := c.write(kept, state.File, 0o600)
 		if err != nil {
@@ -252,8 +268,9 @@ func (c *catchUp) store(file []byte, from reply) error {
 		}
 		c.infof("node %s does not know this node's version %d, which is kept as %s", from.Node, version, kept)
 	}
+	editedInPlace := from.Version == version && !chosen && !ancestor
 	switch {
-	case !c.fromFile, from.Version == version && !chosen && !ancestor:
+	case !c.fromFile, editedInPlace:
 		c.infof("using cluster.conf of node %s, version %d; %s stays as it is", from.Node, from.Version, c.file())
 	case from.Version < version && !chosen:
 		c.infof("the cluster uses version %d of cluster.conf, and so does this node; "+

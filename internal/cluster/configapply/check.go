@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file collects the facts with which package confchange judges a file; see docs/adr/0062.
+// This file collects the facts with which package confchange judges a file.
 
 package configapply
 
@@ -65,7 +65,8 @@ func (n *Node) Plan(ctx context.Context, doc *xmldoc.Document) (plan confchange.
 	}
 	plan = confchange.Compare(old, next, live)
 	n.checkMachine(ctx, &plan, old, next)
-	if plan.Err() == nil && len(plan.Differences) > 0 && localnode.OnCorosync(n.Env) {
+	acceptableChange := plan.Err() == nil && len(plan.Differences) > 0
+	if acceptableChange && localnode.OnCorosync(n.Env) {
 		n.checkAddresses(ctx, &plan, old, next)
 		n.checkDisk(&plan, old, next)
 		n.checkWatchdog(&plan, old.Quorumd, next.Quorumd)
@@ -119,12 +120,15 @@ func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live 
 	if err != nil {
 		return live, err
 	}
-	_, noDLM := n.Env.FS.Stat(dlmPath)
+	_, dlmErr := n.Env.FS.Stat(dlmPath)
+	live.DLM = dlmErr == nil
+	live.Corosync = match.Differences
+	live.KeyChanges = n.keyChanges(old, next)
 	named := next.NamedSecrets()
-	live.Corosync, live.KeyChanges, live.DLM = match.Differences, n.keyChanges(old, next), noDLM == nil
 	live.MissingSecrets = secrets.Missing(n.Env.FS, named)
 	live.NoKey = named != nil && localnode.SecretKey(n.Env, next) == nil
-	live.Alone, live.Systemd = !localnode.OnCorosync(n.Env), systemd.Running()
+	live.Alone = !localnode.OnCorosync(n.Env)
+	live.Systemd = systemd.Running()
 	if slices.ContainsFunc(old.Nodes, func(node config.Node) bool { return next.Node(node.Name) == nil }) {
 		live.Unfenced, err = n.unfenced(ctx, live.Members)
 	}
@@ -220,8 +224,14 @@ func (n *Node) checkDisk(plan *confchange.Plan, old, next *config.Config) {
 
 // checkWatchdog refuses a new use of a watchdog that this machine cannot provide. was and now may be nil.
 func (n *Node) checkWatchdog(plan *confchange.Plan, was, now *config.Quorumd) {
-	if now == nil || was != nil && was.Watchdog == now.Watchdog && (was.Fencing || !now.Fencing) {
+	if now == nil {
 		return
+	}
+	if was != nil && was.Watchdog == now.Watchdog {
+		beginsToFence := now.Fencing && !was.Fencing
+		if !beginsToFence {
+			return
+		}
 	}
 	err := n.QuorumDisk.CheckWatchdog(now)
 	if err != nil {

@@ -121,14 +121,16 @@ func (op *operation) applyOverrides(conf *config.Config, o *corosyncconf.Options
 			return fmt.Errorf("argument to %s (%d) must be between 1 and %d", n.option, *n.to, n.most)
 		}
 	}
-	name, node := cmp.Or(given.ClusterName, getenv("CMAN_CLUSTER_NAME")), conf.Node(o.Local)
+	name := cmp.Or(given.ClusterName, getenv("CMAN_CLUSTER_NAME"))
+	node := conf.Node(o.Local)
+	idDiffers := id != 0 && node != nil && id != node.ID
 	switch {
 	case len(name) > config.ShortClusterName && name != conf.Name:
 		return fmt.Errorf("%w. It must be %d characters or fewer", errLongClusterName, config.ShortClusterName)
 	case name != "" && name != conf.Name:
 		return fmt.Errorf("the cluster is called %s in %s, and no daemon would work in %s: change the name there",
 			conf.Name, op.file(), name)
-	case id != 0 && node != nil && id != node.ID:
+	case idDiffers:
 		return fmt.Errorf("node %s has the id %d in %s, and no daemon would work with %d: change the id there",
 			o.Local, node.ID, op.file(), id)
 	case o.TwoNode && o.Expected != 1:
@@ -155,7 +157,8 @@ func (op *operation) keepCorosyncEdit(ctx context.Context, text []byte) error {
 	}
 	known := slices.Concat(lines(generated), lines(text))
 	kept := keystore.Copy{Of: corosyncconf.Path, Undone: slices.ContainsFunc(lines(edited), func(line string) bool {
-		return line != "" && line[0] != '#' && !slices.Contains(known, line)
+		isSetting := line != "" && line[0] != '#'
+		return isSetting && !slices.Contains(known, line)
 	})}
 	op.infof("warning: %s was changed by hand, and is generated again; a copy is kept in %s", kept.Of, kept.Path())
 	return keystore.Store{Env: op.Env}.Keep(ctx, kept, edited, "generated "+kept.Of+" again, which was altered")
@@ -171,8 +174,9 @@ func (op *operation) installCorosync(ctx context.Context, text []byte) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("read %s: %w", corosyncconf.Path, err)
 	}
-	_, noBackup := op.Env.FS.Stat(backup)
-	if err == nil && !corosyncconf.Ours(old) && errors.Is(noBackup, fs.ErrNotExist) {
+	_, backupErr := op.Env.FS.Stat(backup)
+	foreign := err == nil && !corosyncconf.Ours(old)
+	if foreign && errors.Is(backupErr, fs.ErrNotExist) {
 		mode := fs.FileMode(0o600)
 		if info, err := op.Env.FS.Stat(corosyncconf.Path); err == nil {
 			mode = info.Mode().Perm() // It may have the key in it.

@@ -1,5 +1,5 @@
 // Package configapply is how the configuration of a cluster changes. Every command and daemon that does a part of that
-// calls this package; see docs/adr/0062, docs/adr/0081, docs/adr/0115 and docs/adr/0159.
+// calls this package; docs/rules/changes.md has the rules.
 //
 // A change is one transaction, which ricci's worker leads (Node.Lead):
 //

@@ -163,16 +163,30 @@ func (c *groupCaller) Close() {
 	limit := time.NewTimer(leaveLimit)
 	defer limit.Stop()
 	err := c.Leave()
-	for left := err != nil; !left; {
+	if err != nil {
+		return
+	}
+	for {
 		select {
 		case <-c.done:
 			return
 		case <-limit.C:
 			return
 		case ev := <-c.events:
-			view, isView := ev.(cluster.View)
-			_, lost := ev.(cluster.Lost)
-			left = lost || isView && !view.Has(c.Self()) && !view.Transitional
+			if c.endsMembership(ev) {
+				return
+			}
 		}
 	}
+}
+
+// endsMembership reports whether ev is the last event of this process in the group.
+func (c *groupCaller) endsMembership(ev cluster.Event) bool {
+	switch ev := ev.(type) {
+	case cluster.Lost:
+		return true
+	case cluster.View:
+		return !ev.Has(c.Self()) && !ev.Transitional
+	}
+	return false
 }

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// editLimit bounds the wait for one other command, ours: an edit takes milliseconds,
+	// editLimit bounds the wait for one other command. Our choice: an edit takes milliseconds,
 	// on a busy machine a second.
 	editLimit = 10 * time.Second
-	// queueLimit bounds the wait for many commands that edit one after the other, ours.
+	// queueLimit bounds the wait for many commands that edit one after the other. Our choice.
 	queueLimit = 5 * time.Minute
 	lockEvery  = 50 * time.Millisecond
 )

@@ -1,11 +1,10 @@
 //go:build linux
 
-// This file finds the addresses of the nodes, also while the name service is down; see docs/adr/0027.
+// This file finds the addresses of the nodes, also while the name service is down.
 
 package configapply
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -27,7 +26,10 @@ func (op *operation) localName(ctx context.Context, conf *config.Config) (string
 	if err != nil {
 		return "", fmt.Errorf("get the host name: %w", err)
 	}
-	wanted := cmp.Or(op.Overrides.NodeName, op.Env.Getenv("CMAN_NODENAME"))
+	wanted := op.Overrides.NodeName
+	if wanted == "" {
+		wanted = op.Env.Getenv("CMAN_NODENAME")
+	}
 	if len(wanted) > maxNodeName {
 		return "", fmt.Errorf("node name %s is longer than %d characters", wanted, maxNodeName)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Node is this machine's part in a rollout. Its fields are what that needs from higher subjects, and package
+// Node is this machine's part in a change. Its fields are what that needs from higher subjects, and package
 // applets/internal/assemble fills them in. Its methods keep no state, and are safe for concurrent use.
 //
 // The methods have the rights of the calling process. Plan, Store and Step look at disks, run agents and start
@@ -54,9 +54,9 @@ type Daemons interface {
 	ActiveServices(ctx context.Context) (version int, active []confchange.Service, err error)
 	// Victims returns the nodes that fenced has to fence, and whether this node has ever worked in the domain.
 	Victims(ctx context.Context) (victims []cluster.NodeID, joined bool, err error)
-	// SetMaintenance suspends fencing and recovery for at most length, and arm ends that. Both leave a person's decision
-	// alone, and succeed without the daemons.
-	SetMaintenance(ctx context.Context, length time.Duration, reason string) (arm func() error, err error)
+	// SetMaintenance suspends fencing and recovery for at most length, or until end is called. Both leave a person's
+	// decision alone, and succeed without the daemons.
+	SetMaintenance(ctx context.Context, length time.Duration, reason string) (end func() error, err error)
 	// Disk returns what qdiskd sees.
 	Disk(ctx context.Context) (DiskStatus, error)
 	// CheckFenceByDisk returns nil if qdiskd could fence a member now.

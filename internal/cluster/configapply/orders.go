@@ -1,7 +1,7 @@
 //go:build linux
 
 // This file carries the orders of an activation, and their answers, between the members. They have no secrets, and go
-// through the engine, so they need no key and reach all members or none; see docs/adr/0159.
+// through the engine, so they need no key and reach all members or none.
 
 package configapply
 
@@ -94,7 +94,10 @@ func (m message) bytes() []byte {
 
 // decode returns false for what is not of this format.
 func decode(b []byte) (m message, ok bool) {
-	if len(b) > maxMessage || json.Unmarshal(b, &m) != nil || m.Format != format || m.Round <= 0 {
+	if len(b) > maxMessage || json.Unmarshal(b, &m) != nil {
+		return message{}, false
+	}
+	if m.Format != format || m.Round <= 0 {
 		return message{}, false
 	}
 	return m, true
@@ -194,7 +197,8 @@ func (m *members) exchange(
 	}
 	err := m.caller.Exchange(ctx, limit, text, func(ev cluster.Message) (isOrder bool) {
 		got, ok := decode(ev.Payload)
-		if !ok || got.Asker != order.Asker || got.Round != order.Round {
+		sameRound := ok && got.Asker == order.Asker && got.Round == order.Round
+		if !sameRound {
 			return false
 		}
 		if got.Answer != nil {

@@ -49,7 +49,7 @@ const (
 // Packet is a question or an answer. Both say who sends it and what it has.
 type Packet struct {
 	Format int `json:"f"`
-	// ID is chosen at random by who asks; the answer repeats it.
+	// ID is chosen at random by the asker; the answer repeats it.
 	ID     uint64 `json:"id"`
 	Answer bool   `json:"a,omitempty"`
 
@@ -108,8 +108,8 @@ func (k Key) aead() cipher.AEAD {
 type Keys struct {
 	Packet Key
 	// Files has one key that lets others read cluster.conf. Where corosync's own
-	// key is not secret, there is one for each password in the file instead: who
-	// asks must know one of them, and learns no other password otherwise.
+	// key is not secret, there is one for each password in the file instead: the
+	// asker must know one of them, and learns no other password otherwise.
 	Files []Key
 	// noTransfer says that the file's passwords have become named secrets, and that no key has taken
 	// their place. Anybody could make Files then, so the file is neither given nor taken.
@@ -140,10 +140,10 @@ func NewKeys(corosync []byte, secret bool, conf *config.Config) Keys {
 	return k
 }
 
-// prove shows that who asks has the key k, without showing k.
+// prove shows that the asker has the key k, without showing k.
 func (k Key) prove(id uint64) []byte { return k.sign("may read", id) }
 
-// vouch shows the same of who answers.
+// vouch shows the same of the node that answers.
 func (k Key) vouch(id uint64) []byte { return k.sign("has answered", id) }
 
 func (k Key) sign(claim string, id uint64) []byte {
@@ -154,14 +154,16 @@ func (k Key) sign(claim string, id uint64) []byte {
 
 // vouchFor reports whether an answer comes from a machine that shares a secret with this one.
 func (k Keys) vouchFor(m Packet) bool {
-	return k.private && !m.otherKey &&
-		slices.ContainsFunc(k.Files, func(f Key) bool { return hmac.Equal(f.vouch(m.ID), m.Voucher) })
+	if !k.private || m.otherKey {
+		return false
+	}
+	return slices.ContainsFunc(k.Files, func(f Key) bool { return hmac.Equal(f.vouch(m.ID), m.Voucher) })
 }
 
 // recorded returns what a lineage.Record keeps of the keys.
 func (k Keys) recorded() lineage.Key { return lineage.Key{Packet: k.Packet, Proof: k.Files[0]} }
 
-// Sum is a checksum of a file. Who does not know the keys learns nothing from it,
+// Sum is a checksum of a file. A machine without the keys learns nothing from it,
 // and cannot try passwords with it faster than with a packet.
 func (k Keys) Sum(file []byte) []byte {
 	mac := hmac.New(sha256.New, k.Files[0][:])
@@ -192,9 +194,19 @@ func (k Keys) Open(packet []byte) (m Packet, ok bool) {
 	return decodePacket(b)
 }
 
+// wellFormed reports whether a packet has this format, and values that are safe to use.
+func (m Packet) wellFormed() bool {
+	switch {
+	case m.Format != packetFormat:
+		return false
+	case m.Version < 0, m.Offset < 0, m.Size < 0:
+		return false
+	}
+	return m.Size <= MaxFile && len(m.Node) <= 255
+}
+
 func decodePacket(b []byte) (m Packet, ok bool) {
-	if json.Unmarshal(b, &m) != nil || m.Format != packetFormat || m.Version < 0 || m.Offset < 0 || m.Size < 0 ||
-		m.Size > MaxFile || len(m.Node) > 255 {
+	if json.Unmarshal(b, &m) != nil || !m.wellFormed() {
 		return Packet{}, false
 	}
 	m.Mark.File.Version = uint32(m.Version) // Release 0.2.0 sends no mark.
@@ -212,8 +224,10 @@ func (k Keys) Reply(q, own Packet, file []byte) Packet {
 	own.Answer, own.ID = true, q.ID
 	if q.Proof == nil {
 		own.Sum, own.Voucher = k.Sum(file), k.Files[0].vouch(q.ID)
+		return own
 	}
-	if q.Proof == nil || k.noTransfer || q.Offset > len(file) || len(file) > MaxFile {
+	transferable := !k.noTransfer && len(file) <= MaxFile
+	if !transferable || q.Offset > len(file) {
 		return own
 	}
 	for _, f := range k.Files {
@@ -230,5 +244,8 @@ func (k Keys) Reply(q, own Packet, file []byte) Packet {
 // Part decrypts what an answer has of the file.
 func (k Keys) Part(m Packet, i int) (part []byte, ok bool) {
 	part, err := k.Files[i].aead().Open(nil, nil, m.Data, nil)
-	return part, err == nil && !k.noTransfer && m.Offset+len(part) <= m.Size
+	if err != nil || k.noTransfer {
+		return part, false
+	}
+	return part, m.Offset+len(part) <= m.Size
 }

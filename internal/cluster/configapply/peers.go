@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file asks and answers nodes whose corosync is not running yet, over UDP; see docs/adr/0020.
+// This file asks and answers nodes whose corosync is not running yet, over UDP.
 
 package configapply
 
@@ -102,7 +102,9 @@ func (p *Peers) receive() {
 			continue // an ICMP error of an earlier packet
 		}
 		m, key, ok := k.open(b[:n])
-		if ok && !m.otherKey || time.Since(refreshedAt) >= strangerPause {
+		// The state is read again for each packet with this node's key. Strangers must not make it do so at will.
+		hasOwnKey := ok && !m.otherKey
+		if hasOwnKey || time.Since(refreshedAt) >= strangerPause {
 			k, refreshedAt = p.state(), time.Now()
 			m, key, ok = k.open(b[:n])
 		}
@@ -129,7 +131,7 @@ func (p *Peers) receive() {
 }
 
 // round passes answers to done until it returns true or it is time to ask again.
-// The error is that of ctx, or errTimeUp when over delivers.
+// The error is that of ctx, or errTimeUp at the deadline.
 func (p *Peers) round(
 	ctx context.Context, clock platform.Clock, deadline <-chan time.Time, done func(Packet) bool,
 ) error {

@@ -76,7 +76,7 @@ func TestAgree(t *testing.T) {
 					}
 					s := n.p.survey(platform.SystemClock{}, others)
 					judge := func() verdict {
-						return situation{own: n.known().Own, peers: len(others), replies: s.all()}.judge()
+						return situation{own: n.known().Own, peers: len(others), replies: s.all()}.decide()
 					}
 					_, err := s.agree(t.Context(), 0, time.Minute, judge,
 						func(file []byte, from reply) error {

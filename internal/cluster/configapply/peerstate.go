@@ -113,8 +113,11 @@ func (s PeerState) answer(q Packet, key lineage.Key) []byte {
 		return s.Keys.Seal(s.Keys.Reply(q, own, file))
 	}
 	mark := lineage.Mark{Key: s.Keys.recorded().ID()}
-	if q.Mark.Key == mark.Key || s.Keys.Packet.isLost() && !q.retiredKey {
-		return nil // It has asked with this node's key too, or may have the one that this node has lost.
+	if q.Mark.Key == mark.Key {
+		return nil // It has asked with this node's key too.
+	}
+	if s.Keys.Packet.isLost() && !q.retiredKey {
+		return nil // It may have the key that this node has lost.
 	}
 	if q.retiredKey {
 		mark.Retired = []lineage.KeyID{key.ID()}
@@ -131,8 +134,14 @@ func (s PeerState) answer(q Packet, key lineage.Key) []byte {
 // lacks reports whether the sender of a question is no node of this configuration. One that was renamed while it was
 // off still has its id.
 func (s PeerState) lacks(q Packet) bool {
-	return s.conf != nil && q.NodeID != 0 && s.conf.Node(q.Node) == nil &&
-		(s.conf.NodeByID(q.NodeID) == nil || slices.Contains(s.members, cluster.NodeID(q.NodeID)))
+	if s.conf == nil || q.NodeID == 0 {
+		return false
+	}
+	if s.conf.Node(q.Node) != nil {
+		return false
+	}
+	idIsTaken := slices.Contains(s.members, cluster.NodeID(q.NodeID))
+	return s.conf.NodeByID(q.NodeID) == nil || idIsTaken
 }
 
 // noteQuorum adds to a record what this node has quorum with. verified says that the key comes from the record of keys
@@ -140,8 +149,9 @@ func (s PeerState) lacks(q Packet) bool {
 func noteQuorum(record *lineage.Record, conf *config.Config, key lineage.Key, verified bool) {
 	known := record.Keys
 	retires := len(known) > 0 && known[len(known)-1].Packet != key.Packet
+	mayBeDamaged := retires && !verified
 	record.Add(conf, key, PeerPort(conf))
-	if Key(key.Packet).isLost() || retires && !verified {
+	if Key(key.Packet).isLost() || mayBeDamaged {
 		record.Keys = known
 	}
 }

@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file has the record with which each member can finish a change whose leader is gone; see docs/adr/0115.
+// This file has the record with which each member can finish a change whose leader is gone.
 
 package configapply
 
@@ -54,8 +54,10 @@ func ReadPending(env platform.Env) (p Pending, found bool) {
 		return p, false
 	}
 	text, err := env.FS.ReadFile(pendingPath)
-	if err != nil || json.Unmarshal(text, &p) != nil ||
-		p.Written.Age(env.FS, info.ModTime(), env.Clock.Now()) > pendingLimit+DefaultWait {
+	if err != nil || json.Unmarshal(text, &p) != nil {
+		return Pending{}, false
+	}
+	if p.Written.Age(env.FS, info.ModTime(), env.Clock.Now()) > pendingLimit+DefaultWait {
 		return Pending{}, false
 	}
 	return p, true
@@ -65,12 +67,16 @@ func ReadPending(env platform.Env) (p Pending, found bool) {
 func (n *Node) agree(
 	ctx context.Context, next *config.Config, steps []confchange.Step, by confchange.Origin, terms *confchange.Terms,
 ) error {
+	if terms == nil {
+		return nil
+	}
 	old, _ := n.loadRunning() // It is nil if no daemon has run yet.
-	if terms == nil || old == nil || old.Version >= next.Version {
+	if old == nil || old.Version >= next.Version {
 		return nil
 	}
 	last, found := ReadPending(n.Env)
-	if found && last.Version == old.Version && last.Services != nil && !by.Forced {
+	stillVerifying := found && last.Version == old.Version && last.Services != nil
+	if stillVerifying && !by.Forced {
 		return fmt.Errorf("it is still verifying the services with version %d: try again in a moment", old.Version)
 	}
 	p := Pending{Version: next.Version, Origin: by, Terms: *terms, Old: old.Doc.Bytes(), Steps: steps}
@@ -79,11 +85,10 @@ func (n *Node) agree(
 		p.Services, p.Incomplete = services, err != nil // The leader names the others: see expectServices.
 	}
 	// This comes second, so a service that is frozen in between is either refused here or expected above.
-	err := n.checkServices(ctx, old, next, by.Forced)
-	if err == nil {
-		err = n.savePending(p)
+	if err := n.checkServices(ctx, old, next, by.Forced); err != nil {
+		return err
 	}
-	if err != nil {
+	if err := n.savePending(p); err != nil {
 		return err
 	}
 	// The daemons supervise the change from now on. One that misses this begins with the first order.
@@ -141,8 +146,8 @@ func (n *Node) endPending(version int) {
 	}
 }
 
-// record ends a change, and puts its result into the history unless that is a plain success.
-func (n *Node) record(end Order) {
+// recordResult ends a change, and puts its result into the history unless that is a plain success.
+func (n *Node) recordResult(end Order) {
 	n.endPending(end.Version)
 	if end.Result != "" {
 		_ = revision.Amend(n.Env.FS, end.Version, func(r *confchange.Revision) { // It is only for people.
@@ -174,7 +179,8 @@ func (n *Node) Supervise(ctx context.Context, report func(line string)) {
 			return
 		}
 		_, err := n.submit(ctx, confchange.Request{Resume: true}, Options{Progress: func(n Notice) { report(n.Text) }})
-		if err != nil && err.Error() != last && ctx.Err() == nil {
+		failed := err != nil && ctx.Err() == nil
+		if failed && err.Error() != last {
 			last = err.Error()
 			report("finish the last change: " + last)
 		}

@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file gives a node the cluster's configuration before its corosync joins; see docs/adr/0020.
+// This file gives a node the cluster's configuration before its corosync joins.
+// A node that was down during a change would otherwise come back with old nodes, fence devices and services.
 
 package configapply
 
@@ -55,7 +56,8 @@ func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 		return nil
 	}
 	old, err := n.Env.FS.ReadFile(corosyncconf.Path)
-	if err == nil && corosyncconf.Foreign(old) && !localnode.KeepsCorosyncConf(n.Env) {
+	foreign := err == nil && corosyncconf.Foreign(old)
+	if foreign && !localnode.KeepsCorosyncConf(n.Env) {
 		p.infof(`%s was not generated from cluster.conf and is left alone; "cman_tool join" replaces it`,
 			corosyncconf.Path)
 		p.keepsCorosync = true
@@ -75,8 +77,11 @@ func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 		return p.replaceSample(ctx)
 	}
 	status, err := localnode.Status(ctx, n.Env)
-	if err != nil || status.Quorate && stayout.Current(n.Env.FS) == nil {
+	if err != nil {
 		return err
+	}
+	if status.Quorate && stayout.Current(n.Env.FS) == nil {
+		return nil
 	}
 	p.reloading = true
 	before, _ := n.loadRunning() // It is nil if no daemon has run yet.
@@ -134,12 +139,13 @@ func (p *preparation) replaceSample(ctx context.Context) error {
 // run configures the node, and keeps it out of the cluster if a check returns a *stayout.Reason.
 func (p *preparation) run(ctx context.Context) error {
 	err := p.configure(ctx)
+	booting := p.unattended && !p.reloading
 	switch {
 	case err == nil:
 		return stayout.End(p.Env.FS)
 	case errors.As(err, new(*stayout.Reason)):
 		return p.stayOut(ctx, err)
-	case p.unattended && !p.reloading && ctx.Err() == nil:
+	case booting && ctx.Err() == nil:
 		p.recordFailure(err)
 	}
 	return err
@@ -193,7 +199,8 @@ func (p *preparation) configure(ctx context.Context) error {
 	// A machine that has got another name or address is only in the file of the others.
 	local, misfit := p.localName(ctx, own)
 	conf, crypto, err := p.agree(ctx, own, local, fromFile)
-	if err != nil || conf == own && misfit != nil {
+	listedNowhere := conf == own && misfit != nil
+	if err != nil || listedNowhere {
 		return cmp.Or(p.explainMisfit(ctx, own, misfit), err)
 	}
 	if conf != own {
@@ -230,7 +237,8 @@ func (p *preparation) configure(ctx context.Context) error {
 	if p.diskOverruled { // qdiskd reads the disk again, and the other nodes may be silent at that moment.
 		err = p.Choose(Choice{From: local, Overrule: true})
 	}
-	return cmp.Or(err, p.saveRunning(nil, conf))
+	saveErr := p.saveRunning(nil, conf) // corosync.conf is written, so the daemons need the same configuration.
+	return cmp.Or(err, saveErr)
 }
 
 // findAgain returns the name of this machine in the file of the others. was is its node in its own file, or nil.
@@ -274,14 +282,15 @@ func (p *preparation) initialConfig(ctx context.Context) (conf *config.Config, f
 	if err == nil && !p.validate(ctx, conf, config.Options{}, (*config.Report).Joinable) {
 		err = fmt.Errorf("%w, %w", errNotJoining, ErrInvalid)
 	}
-	last, noLast := p.loadLast()
+	last, lastErr := p.loadLast()
+	canFallBack := p.unattended && lastErr == nil
 	switch {
-	case err != nil && (!p.unattended || noLast != nil):
+	case err != nil && !canFallBack:
 		return nil, false, err
 	case err != nil:
 		p.infof("%v; continuing with version %d, which this node used last", err, last.Version)
 		return last, false, nil
-	case noLast == nil && p.neverActivated(ctx, conf, last):
+	case lastErr == nil && p.neverActivated(ctx, conf, last):
 		p.infof("%s, version %d, was never activated; joining the cluster with its active configuration",
 			p.file(), conf.Version)
 		return last, false, nil

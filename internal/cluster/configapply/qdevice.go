@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file adds, changes and removes the quorum device on the network; see docs/adr/0129.
+// This file adds, changes and removes the quorum device on the network.
 
 package configapply
 
@@ -124,8 +124,12 @@ func (n *Node) managesQdevice() bool {
 // configuration that it had, or nil.
 func (n *Node) followQdevice(ctx context.Context, before *config.Config) error {
 	now, err := n.loadRunning()
-	if err != nil || before == nil || config.SameQdevice(before.Qdevice, now.Qdevice) || !n.managesQdevice() {
+	if err != nil {
 		return err
+	}
+	changed := before != nil && !config.SameQdevice(before.Qdevice, now.Qdevice)
+	if !changed || !n.managesQdevice() {
+		return nil
 	}
 	if now.Qdevice == nil {
 		return systemd.Manager{}.Stop(ctx, qnetd.Unit)
@@ -137,8 +141,9 @@ func (n *Node) followQdevice(ctx context.Context, before *config.Config) error {
 // then restarts corosync-qdevice. It is for a node that is new, was down during a change, or has a damaged store.
 // Call it when the secrets have come.
 func (n *Node) CatchUpOnCertificate(ctx context.Context) error {
-	_, noChange := n.Env.FS.Stat(NextPath)
-	if noChange == nil || !localnode.OnCorosync(n.Env) {
+	_, err := n.Env.FS.Stat(NextPath)
+	changing := err == nil
+	if changing || !localnode.OnCorosync(n.Env) {
 		return nil // The steps of the change see to it.
 	}
 	conf, err := n.loadRunning()
@@ -148,13 +153,18 @@ func (n *Node) CatchUpOnCertificate(ctx context.Context) error {
 	had := qnetd.Installed(n.Env.FS)
 	archive, complete := qnetd.Archive(n.Env.FS)
 	err = qnetd.Install(ctx, n.Env, conf)
-	if ours := had == qnetd.CertificateOf(conf); err == nil && (ours || had == "" && complete) {
-		// The quorum device needs the store, whether or not there is room for a copy.
-		_ = keystore.Store{Env: n.Env}.Keep(ctx, keystore.Copy{Of: qnetd.Database, Undone: ours && complete}, archive,
-			"repaired the certificate store "+qnetd.Database)
-	}
-	if err != nil || conf.Qdevice == nil || !systemd.Running() {
+	if err != nil {
 		return err
+	}
+	hadWanted := had == qnetd.CertificateOf(conf)
+	madeByHand := had == "" && complete
+	if hadWanted || madeByHand {
+		kept := keystore.Copy{Of: qnetd.Database, Undone: hadWanted && complete}
+		// The quorum device needs the store, whether or not there is room for a copy.
+		_ = keystore.Store{Env: n.Env}.Keep(ctx, kept, archive, "repaired the certificate store "+qnetd.Database)
+	}
+	if conf.Qdevice == nil || !systemd.Running() {
+		return nil
 	}
 	if n.dependsOnQdevice(ctx) {
 		return nil // The restart would cost quorum. It has its vote, and reads the new files at its next start.

@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file has the only reload of corosync, and its check of quorum; see docs/adr/0159.
+// This file has the only reload of corosync. A reload counts the votes anew, so it first checks that the members
+// would still have quorum.
 
 package configapply
 

@@ -155,7 +155,8 @@ func (r *Responder) onQuestion(q Packet) {
 	outsider, is := state.outsider(q)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.wrongMachine != nil && !q.otherKey && q.Machine != (config.Machine{}) && state.conf.Node(q.Node) != nil {
+	onWrongMachine := !q.otherKey && q.Machine != (config.Machine{}) && state.conf.Node(q.Node) != nil
+	if onWrongMachine && r.wrongMachine != nil {
 		r.wrongMachine(q.Node, q.Machine)
 	}
 	maps.DeleteFunc(r.outsiders, func(o Outsider, _ time.Time) bool { return is && o.Node == q.Node })
@@ -164,14 +165,19 @@ func (r *Responder) onQuestion(q Packet) {
 	}
 }
 
-// outsider reports whether a question comes from an Outsider. Only who has had the cluster's key can be one.
+// outsider reports whether a question comes from an Outsider. It must have had the cluster's key.
 func (s PeerState) outsider(q Packet) (o Outsider, is bool) {
 	o = Outsider{Node: q.Node, Removed: s.lacks(q), Quorate: q.State == Quorate}
 	member := !o.Removed && slices.Contains(s.members, cluster.NodeID(q.NodeID))
-	if q.NodeID == 0 || member || q.otherKey && !q.retiredKey || strconv.Quote(q.Node) != `"`+q.Node+`"` {
+	neverHadKey := q.otherKey && !q.retiredKey
+	printable := strconv.Quote(q.Node) == `"`+q.Node+`"`
+	switch {
+	case q.NodeID == 0, member, neverHadKey, !printable:
 		return o, false
+	case o.Removed, q.retiredKey:
+		return o, true
 	}
-	return o, o.Removed || q.retiredKey || s.Own.Mark.Compare(q.Mark) == lineage.Diverged
+	return o, s.Own.Mark.Compare(q.Mark) == lineage.Diverged
 }
 
 // Outsiders returns those that were heard lately, sorted by name.
@@ -297,8 +303,9 @@ func (r *Responder) react(ctx context.Context, replies []reply) {
 		return !state.heeds(from, r.met, lineage.Key{Packet: localnode.DeriveKey(staged)}.ID())
 	})
 	r.mu.Unlock()
-	v := s.judge()
-	if v.take == nil && v.refusal == nil || stayout.Current(env.FS) != nil {
+	v := s.decide()
+	keepsOwnFile := v.take == nil && v.refusal == nil
+	if keepsOwnFile || stayout.Current(env.FS) != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, reactLimit)
@@ -327,13 +334,22 @@ func (r *Responder) react(ctx context.Context, replies []reply) {
 // A partition with quorum heeds nobody if all its peers are there, and never a former member: that is left to fencing.
 func (s PeerState) heeds(r reply, met map[cluster.NodeID]bool, staged lineage.KeyID) bool {
 	hadKey := slices.ContainsFunc(s.record.Keys, func(k lineage.Key) bool { return k.ID() == r.Mark.Key })
-	if !r.trusted && !r.listed || s.hasMember(r.name) || r.foreign && (r.Mark.Key == staged || hadKey) {
+	stranger := !r.trusted && !r.listed
+	if stranger || s.hasMember(r.name) {
 		return false
+	}
+	hasKnownKey := r.Mark.Key == staged || hadKey
+	if r.foreign && hasKnownKey {
+		return false // Its key is an earlier one of this node, or the next one.
 	}
 	if s.Own.State != Quorate {
 		return true
 	}
 	node := s.conf.Node(r.name)
 	whole := len(s.members) > 1 && len(s.members) >= len(s.conf.Nodes)
-	return !whole && (node == nil || !met[cluster.NodeID(node.ID)]) && situation{own: s.Own}.yields(r)
+	wasMember := node != nil && met[cluster.NodeID(node.ID)]
+	if whole || wasMember {
+		return false
+	}
+	return situation{own: s.Own}.yields(r)
 }

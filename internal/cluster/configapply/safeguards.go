@@ -10,7 +10,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Safeguards look at the services and the fence devices before and after a change. Package admin/config/safeguard has them.
+// Safeguards look at the services and the fence devices before and after a change.
+// Package admin/config/safeguard has them.
 type Safeguards interface {
 	// Preflight tries on the nodes what a change adds or alters. It changes nothing.
 	Preflight(ctx context.Context, env platform.Env, c Candidate) Findings
@@ -73,7 +74,7 @@ type Handover interface {
 	End(ctx context.Context, outcome confchange.Outcome) []string
 }
 
-// Expectation is a service, or a copy of one, that ran before a change and has to run after it.
+// Expectation is a service, or an instance of a clone, that ran before a change and has to run after it.
 type Expectation struct {
 	// Service is the full name.
 	Service string `json:"service"`

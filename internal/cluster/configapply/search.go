@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file looks for a cluster from a node that has stopped or lost its files; see docs/adr/0089.
+// This file looks for a cluster from a node that has stopped or lost its files.
+// A restore asks first, because a backup must not start a second cluster beside one that is running.
 
 package configapply
 
@@ -62,7 +63,8 @@ func (n *Node) Search(ctx context.Context, configs []KnownConfig) (Found, error)
 	}
 	patience, ports := listenLimit, []int{}
 	for _, tried := range configs {
-		patience, ports = max(patience, tried.Conf.Totem.Token/2), append(ports, corosyncconf.Ports(tried.Conf)...)
+		patience = max(patience, tried.Conf.Totem.Token/2)
+		ports = append(ports, corosyncconf.Ports(tried.Conf)...)
 	}
 	slices.Sort(ports)
 	here := slices.DeleteFunc(host.Local(), func(a netip.Addr) bool { return !a.IsGlobalUnicast() })
@@ -127,9 +129,7 @@ func (op *operation) search(
 			mu.Lock()
 			defer mu.Unlock()
 			for _, r := range s.all() {
-				// A node that stays out answers too, and that may be this machine.
-				staysOut := r.State == Starting && (r.Outdated || slices.Contains(host.Local(), r.from.Addr()))
-				if !r.foreign && !staysOut {
+				if !r.foreign && !r.staysOut() {
 					answers = append(answers, searchAnswer{r, tried, peers})
 				}
 			}
@@ -140,6 +140,14 @@ func (op *operation) search(
 		return Found{}, ctx.Err()
 	}
 	return op.conclude(ctx, answers, callers.all())
+}
+
+// staysOut reports whether an answer comes from a node that is kept out of the cluster, which may be this machine.
+func (r reply) staysOut() bool {
+	if r.State != Starting {
+		return false
+	}
+	return r.Outdated || slices.Contains(host.Local(), r.from.Addr())
 }
 
 // conclude fetches the configuration of the best answer: one with quorum, or else the newest.
@@ -163,7 +171,9 @@ func (op *operation) conclude(
 	}
 	file, err := best.peers.fetch(ctx, op.Env.Clock, best.from, false)
 	hasStarted := func(s searchAnswer) bool { return s.State != Starting }
-	if err != nil && ctx.Err() == nil && len(callers) == 0 && !slices.ContainsFunc(answers, hasStarted) {
+	fetchFailed := err != nil && ctx.Err() == nil
+	corosyncRuns := len(callers) > 0 || slices.ContainsFunc(answers, hasStarted)
+	if fetchFailed && !corosyncRuns {
 		return found, nil // A node that stays out is silent between its attempts.
 	}
 	var doc *xmldoc.Document

@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file has the transaction for the record of keys and secrets; see docs/adr/0163.
+// This file has the transaction for the record of keys and secrets.
 
 package configapply
 

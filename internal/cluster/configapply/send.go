@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file is how a node gives its cluster.conf to the others; see docs/adr/0069.
+// This file is how a node gives its cluster.conf to the others.
 
 package configapply
 
@@ -26,7 +26,7 @@ import (
 type SendOptions struct {
 	// File is the file to send. Without it, that is this node's cluster.conf.
 	File string
-	// Hosts get the file. Without any, all its nodes do that do not have it from the start.
+	// Hosts get the file. If it is empty, all nodes of the file get it, except for one whose own file it is.
 	Hosts []string
 	// Strict refuses a file with warnings, and not only one with faults.
 	Strict bool

@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file keeps a change from escaping its verification; see docs/adr/0159.
+// This file keeps a change from escaping its verification. If its effect on a service had to wait, the
+// service would fail later, when nothing rolls the change back any more.
 
 package configapply
 
@@ -30,10 +31,22 @@ func (n *Node) checkServices(ctx context.Context, old, next *config.Config, forc
 	return n.compareServices(ctx, old, next).Check(active, forced)
 }
 
+// safeguarded returns the running configuration, if the safeguards can compare next with it. Otherwise it returns nil.
+func (n *Node) safeguarded(next *config.Config) *config.Config {
+	if n.Safeguards == nil {
+		return nil
+	}
+	old, err := n.loadRunning()
+	if err != nil || old.Name != next.Name {
+		return nil
+	}
+	return old
+}
+
 // Forecast says what next would do to the services. It is empty if no cluster has run on this node.
 func (n *Node) Forecast(ctx context.Context, next *config.Config) confchange.Forecast {
-	old, err := n.loadRunning()
-	if err != nil || n.Safeguards == nil || old.Name != next.Name {
+	old := n.safeguarded(next)
+	if old == nil {
 		return confchange.Forecast{}
 	}
 	return n.Safeguards.Forecast(ctx, n.Env, old, next)
@@ -78,7 +91,10 @@ func (n *Node) compareServices(ctx context.Context, old, next *config.Config) co
 
 // stopDonors stops the services whose disk the activation may give to another service. Force does not skip that.
 func (t *transaction) stopDonors(ctx context.Context, a *activation) error {
-	if a.old == nil || t.Safeguards == nil || confchange.SameElement(a.old, a.conf, "rm") {
+	if a.old == nil || t.Safeguards == nil {
+		return nil
+	}
+	if confchange.SameElement(a.old, a.conf, "rm") {
 		return nil
 	}
 	v := t.verification(false)

@@ -24,7 +24,10 @@ func (n *Node) SignsOfLife(ctx context.Context, conf *config.Config) (signs []Si
 	status, _ := n.status(ctx) // Without an engine, there are no members.
 	local := localnode.DisplayName(ctx, n.Env, conf)
 	missing := func(node *config.Node) bool {
-		return node == nil || node.Name != local && !slices.Contains(status.Members(), cluster.NodeID(node.ID))
+		if node == nil {
+			return true
+		}
+		return node.Name != local && !slices.Contains(status.Members(), cluster.NodeID(node.ID))
 	}
 	if localnode.OnCorosync(n.Env) {
 		signs = n.begin(Options{}).signsOnNetwork(ctx, conf, missing)

@@ -54,7 +54,7 @@ func (n *Node) step(ctx context.Context, r StepRequest, overrides Overrides) (an
 	case confchange.TakeOver:
 		err = n.amendPending(r.Version, func(own *Pending) { own.addTakeover(r.Services) })
 	case confchange.End:
-		n.record(r.Order)
+		n.recordResult(r.Order)
 	default:
 		err = op.advance(ctx, r.Order, r.Local)
 	}
@@ -134,7 +134,8 @@ func (op *operation) advance(ctx context.Context, order Order, local string) err
 	}
 	running, _ := op.loadRunning() // It is nil if no daemon has run yet.
 	conf, err := op.load(NextPath, "checked configuration")
-	if err != nil || conf.Version != order.Version || order.Step == confchange.Settle {
+	isChecked := err == nil && conf.Version == order.Version
+	if !isChecked || order.Step == confchange.Settle {
 		conf = running
 	}
 	if order.Step == confchange.Undo {
@@ -168,7 +169,8 @@ func (op *operation) undo(ctx context.Context, local string, running, next *conf
 		return nil
 	}
 	var stopErr error
-	if running.Quorumd == nil && next.Quorumd != nil && systemd.Running() {
+	addsDisk := running.Quorumd == nil && next.Quorumd != nil
+	if addsDisk && systemd.Running() {
 		stopErr = systemd.Manager{}.Stop(ctx, diskUnit)
 	}
 	text, _ := op.Env.FS.ReadFile(corosyncconf.Path)
@@ -258,7 +260,9 @@ func (n *Node) DiskMissing(ctx context.Context, conf *config.Config, s cluster.S
 				" is not seen on the quorum disk; all nodes need the same disk, and heuristics that pass"
 		}
 	}
-	if disk.Master == 0 || !disk.Voting && (disk.Master == int(s.Local) || !conf.Quorumd.MasterWins) {
+	shouldVote := disk.Master == int(s.Local) || !conf.Quorumd.MasterWins
+	awaitsVotes := shouldVote && !disk.Voting
+	if disk.Master == 0 || awaitsVotes {
 		return "the quorum disk has no master"
 	}
 	return ""

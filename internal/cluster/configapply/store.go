@@ -54,7 +54,8 @@ func (n *Node) Store(ctx context.Context, doc *xmldoc.Document, o StoreOptions) 
 	}
 	if !o.ChangeCluster {
 		own := n.OwnCluster(ctx)
-		if own != nil && own.Name != "" && own.Name != next.Name {
+		inOtherCluster := own != nil && own.Name != "" && own.Name != next.Name
+		if inOtherCluster {
 			return fmt.Errorf("this node belongs to cluster %q, and keeps its cluster.conf: "+
 				`"ccs -i --setconf" replaces it with that of %.40q`, own.Name, next.Name)
 		}
@@ -107,7 +108,8 @@ func (o StoreOptions) allows(stored, next *config.Config) error {
 		return fmt.Errorf("somebody else has changed cluster.conf: it now has version %d instead of %d; try again",
 			stored.Version, *o.Replaces)
 	}
-	if o.KeepNewer && stored.Name == next.Name && stored.Version > next.Version {
+	storedIsNewer := stored.Name == next.Name && stored.Version > next.Version
+	if o.KeepNewer && storedIsNewer {
 		return fmt.Errorf("this node has a newer cluster.conf, with version %d, and keeps it: "+
 			`"ccs --setconf" replaces it with version %d`, stored.Version, next.Version)
 	}
@@ -207,7 +209,10 @@ const Unactivatable = "warning: this cannot be activated as it is: "
 func sameFile(files platform.FS, a, b string) bool {
 	x, errA := files.Stat(a)
 	y, errB := files.Stat(b)
-	return errA == nil && errB == nil && os.SameFile(x, y)
+	if errA != nil || errB != nil {
+		return false
+	}
+	return os.SameFile(x, y)
 }
 
 // RaiseVersion adds one to the config_version of a file.

@@ -31,6 +31,12 @@ type reply struct {
 	foreign bool
 }
 
+// credible reports whether the sender is trusted and has this node's key, so that what it says of its file counts.
+func (r reply) credible() bool { return r.trusted && !r.foreign }
+
+// isPeer reports whether the sender is a node of this node's file, and has the same key.
+func (r reply) isPeer() bool { return r.listed && !r.foreign }
+
 // survey asks the nodes of a file, and everybody who calls this node. It belongs to one goroutine.
 type survey struct {
 	peers *Peers
@@ -82,8 +88,9 @@ func (s *survey) collect(ctx context.Context, deadline <-chan time.Time, enough 
 func (s *survey) add(from netip.AddrPort, m Packet) {
 	keys := s.peers.state().Keys
 	r := reply{Packet: m, from: from, name: from.Addr().String(), trusted: keys.vouchFor(m)}
-	r.foreign = m.otherKey || m.Mark.Key != 0 && m.Mark.Key != keys.recorded().ID()
-	if r.trusted && !r.foreign {
+	namesOtherKey := m.Mark.Key != 0 && m.Mark.Key != keys.recorded().ID()
+	r.foreign = m.otherKey || namesOtherKey
+	if r.credible() {
 		r.name = m.Node
 		_, r.listed = s.nodes[m.Node]
 	}
@@ -92,8 +99,11 @@ func (s *survey) add(from netip.AddrPort, m Packet) {
 			r.name, r.listed, r.trusted = name, true, !m.otherKey
 		}
 	}
-	// A node may answer with two keys, and from a second process.
-	if old := s.replies[r.name]; !old.trusted || r.trusted && (from == old.from || old.from != s.nodes[r.name]) {
+	// A node may answer with two keys, and from a second process. A trusted answer from its listed address wins.
+	old := s.replies[r.name]
+	asDirect := from == old.from || old.from != s.nodes[r.name]
+	supersedes := r.trusted && asDirect
+	if !old.trusted || supersedes {
 		s.replies[r.name] = r
 	}
 }
@@ -116,30 +126,38 @@ func (s *survey) run(ctx context.Context, patience time.Duration, more func() []
 // with each better configuration, which must change this node's state. If a file cannot be had, the verdict says whose
 // it is. A node of another byte order is an error: corosync would not join it.
 func (s *survey) agree(
-	ctx context.Context, listen, patience time.Duration, judge func() verdict, onFile func([]byte, reply) error,
+	ctx context.Context, listen, patience time.Duration, decide func() verdict, onFile func([]byte, reply) error,
 ) (verdict, error) {
 	deadline, stop := s.clock.After(patience)
 	defer stop()
 	began := s.clock.Now()
-	settled := func(v verdict) bool { return v.final || v.unanimous && s.clock.Now().Sub(began) >= listen }
+	settled := func(v verdict) bool {
+		if v.final {
+			return true
+		}
+		return v.unanimous && s.clock.Now().Sub(began) >= listen
+	}
 	for {
 		s.ask()
 		err := s.collect(ctx, deadline, func() bool {
-			v := judge()
+			v := decide()
 			return v.take != nil || settled(v)
 		})
 		late := errors.Is(err, errTimeUp)
-		err = cmp.Or(ctx.Err(), s.checkByteOrder())
+		if ctx.Err() != nil {
+			return verdict{}, ctx.Err()
+		}
+		err = s.checkByteOrder()
 		if err != nil {
 			return verdict{}, err
 		}
-		v := judge()
+		v := decide()
 		if v.take != nil {
-			err = s.take(ctx, *v.take, onFile)
+			err = s.fetchFile(ctx, *v.take, onFile)
 			if err != nil {
 				return v, err
 			}
-			v = judge()
+			v = decide()
 		}
 		if late || settled(v) {
 			return v, nil
@@ -147,14 +165,15 @@ func (s *survey) agree(
 	}
 }
 
-// take hands the file of a node to onFile. A node that starts as well may go away meanwhile, and is back soon.
-func (s *survey) take(ctx context.Context, r reply, onFile func([]byte, reply) error) error {
+// fetchFile hands the file of a node to onFile. A node that starts as well may go away meanwhile, and is back soon.
+func (s *survey) fetchFile(ctx context.Context, r reply, onFile func([]byte, reply) error) error {
 	version := s.peers.state().Own.Version
 	file, err := s.peers.fetch(ctx, s.clock, r.from, false)
 	if err == nil {
 		err = onFile(file, r)
 	}
-	if errors.Is(err, errTimeUp) && r.State != Quorate && !r.Mark.Had(r.Mark.File) {
+	fileHadQuorum := r.State == Quorate || r.Mark.Had(r.Mark.File)
+	if errors.Is(err, errTimeUp) && !fileHadQuorum {
 		delete(s.replies, r.name)
 		return nil
 	}
@@ -169,7 +188,9 @@ func (s *survey) take(ctx context.Context, r reply, onFile func([]byte, reply) e
 func (s *survey) checkByteOrder() error {
 	own := s.peers.state().Own
 	for _, r := range s.all() {
-		if r.listed && !r.foreign && r.BigEndian != own.BigEndian && (r.State != Starting || r.Node < own.Node) {
+		mismatch := r.isPeer() && r.BigEndian != own.BigEndian
+		cameFirst := r.State != Starting || r.Node < own.Node // Of two starting nodes, the lower name goes on.
+		if mismatch && cameFirst {
 			return fmt.Errorf("node %s has a different byte order from this one, "+
 				"and corosync cannot mix them in one cluster; see docs/mixed.md for what works", r.Node)
 		}
@@ -186,7 +207,7 @@ func (p *Peers) QueryVersions(
 	s.run(ctx, patience, nil, s.complete)
 	answers := map[string]Packet{}
 	for name, r := range s.replies {
-		if r.listed && !r.foreign && r.Node == name {
+		if r.isPeer() && r.Node == name {
 			answers[name] = r.Packet
 		}
 	}

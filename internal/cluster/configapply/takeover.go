@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file takes the units of new resources over, and gives them back if the change does not stay; see docs/adr/0128.
+// This file takes the units of new resources over, and gives them back if the change does not stay.
 
 package configapply
 
@@ -31,7 +31,7 @@ func (t *transaction) takeOver(ctx context.Context, a *activation, c Candidate) 
 func (t *transaction) announceTakeover(ctx context.Context, a *activation) {
 	order := a.order(confchange.TakeOver)
 	order.Services = t.added
-	a.tell(ctx, order) // A member that misses this only cannot finish that part in place of this node.
+	a.broadcast(ctx, order) // A member that misses this only cannot finish that part in place of this node.
 	t.pending.Version = a.conf.Version
 	t.pending.addTakeover(t.added)
 }
@@ -53,7 +53,7 @@ func (t *transaction) checkConsent() error {
 }
 
 // copyData stops the applications, and copies their files to the new disks, until caller ends. The units stay enabled
-// meanwhile, so a node that reboots runs its application as before (docs/adr/0189).
+// meanwhile, so a node that reboots runs its application as before.
 func (t *transaction) copyData(caller context.Context, a *activation, old *config.Config) error {
 	if !t.handover.Copies() {
 		return nil
@@ -106,7 +106,8 @@ func (t *transaction) giveBack(ctx context.Context) error {
 func (t *transaction) verifyRollback(ctx context.Context, incomplete error) (Verdict, error) {
 	v := t.verify(ctx, true)
 	err := cmp.Or(v.err(), incomplete)
-	if t.pending.TakesOver && (v.Unknown != nil || incomplete != nil) {
+	newServicesMayRun := v.Unknown != nil || incomplete != nil
+	if t.pending.TakesOver && newServicesMayRun {
 		return v, fmt.Errorf("%w; the units of the new resources stay stopped and disabled", err)
 	}
 	return v, errors.Join(err, t.giveBack(ctx))

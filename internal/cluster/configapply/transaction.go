@@ -1,7 +1,7 @@
 //go:build linux
 
 // This file has the one way in which the configuration of a running cluster changes: plan, preflight, activate,
-// verify, and roll back if that fails. See docs/adr/0115.
+// verify, and roll back if that fails.
 
 package configapply
 
@@ -34,7 +34,10 @@ type transaction struct {
 }
 
 func (op *operation) transact(ctx context.Context, r confchange.Request) (confchange.Outcome, error) {
-	if p, _ := ReadPending(op.Env); r.Resume && op.Safeguards == nil && (p.Services != nil || p.TakesOver) {
+	p, _ := ReadPending(op.Env)
+	needsSafeguards := p.Services != nil || p.TakesOver
+	cannotFinish := needsSafeguards && op.Safeguards == nil
+	if r.Resume && cannotFinish {
 		return confchange.Outcome{}, nil // Where no worker runs, rgmanager verifies the services.
 	}
 	endTurn, err := op.takeTurn(ctx, !r.Resume)
@@ -84,12 +87,16 @@ func (t *transaction) preflight(ctx context.Context, old, next *config.Config) e
 		Progress: func(line string) { t.notify(Stage, line) },
 	})
 	t.outcome.Forecast = t.Safeguards.Forecast(ctx, t.Env, old, next) // The preflight has waited for rgmanager.
-	t.outcome.Problems, t.steps, t.added, t.handover = f.Problems, f.Steps, f.Added, f.Handover
+	t.outcome.Problems = f.Problems
+	t.steps, t.added, t.handover = f.Steps, f.Added, f.Handover
 	t.note("warning: ", f.Warnings...)
 	if t.request.Check {
 		t.note("this will ", f.Steps...)
 	}
-	if err := cmp.Or(ctx.Err(), f.err()); err != nil {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if err := f.err(); err != nil {
 		return err
 	}
 	return t.checkConsent()
@@ -185,7 +192,7 @@ func (t *transaction) expectServices(ctx context.Context, a *activation, old *co
 	if t.pending.Incomplete || slices.ContainsFunc(slices.Collect(maps.Values(a.agreed)), knowsFewer) {
 		order := a.order(confchange.Expect)
 		order.Services = t.pending.Services
-		a.tell(ctx, order) // A member that misses this has only what it knew itself.
+		a.broadcast(ctx, order) // A member that misses this has only what it knew itself.
 	}
 	return nil
 }
@@ -223,7 +230,10 @@ func (v Verdict) err() error {
 // conclude verifies a change that is in force, rolls it back if need be, and tells all members the result. incomplete
 // is the error of the activation, or nil.
 func (t *transaction) conclude(ctx context.Context, a *activation, incomplete error) (err error) {
-	if incomplete != nil && !a.slow && a.plan.ChangesQdevice() && t.pending.Old != nil && !t.pending.Origin.Forced {
+	stepFailed := incomplete != nil && !a.slow
+	mayRollBack := t.pending.Old != nil && !t.pending.Origin.Forced
+	qdeviceFailed := stepFailed && a.plan.ChangesQdevice()
+	if qdeviceFailed && mayRollBack {
 		return t.rollBackQdevice(ctx, incomplete)
 	}
 	if t.pending.Services == nil { // A member that knows of services still verifies them.
@@ -313,7 +323,7 @@ func (t *transaction) activateOld(ctx context.Context, down string) error {
 // end tells all members that the change is over. One that misses this verifies the change once more.
 func (t *transaction) end(ctx context.Context, result string) {
 	a, _ := t.newActivation(ctx) // Without the engine, only this node is told.
-	a.tell(ctx, Order{
+	a.broadcast(ctx, Order{
 		Step: confchange.End, Version: t.pending.Version, Result: result, Rollback: t.outcome.RolledBack,
 	})
 }
@@ -327,10 +337,14 @@ func (op *operation) resume(ctx context.Context) {
 	}
 	t := &transaction{operation: op, pending: p}
 	a, err := t.newActivation(ctx)
-	if err != nil || !a.before.Quorate && running.Version >= p.Version {
+	if err != nil {
+		return
+	}
+	if !a.before.Quorate && running.Version >= p.Version {
 		return // The part of the cluster that has quorum does it.
 	}
 	old, err := config.Parse("the last configuration", p.Old)
+	isRollback := running.Version == p.Version+1 && err == nil && !confchange.SaysMore(old, running.Doc)
 	switch {
 	case running.Version < p.Version:
 		// A member that has taken the file after all proposes it again.
@@ -341,20 +355,8 @@ func (op *operation) resume(ctx context.Context) {
 		err = errors.Join(err, t.restore(ctx), t.giveBack(ctx))
 	case running.Version == p.Version:
 		op.infof("finishing the change to version %d, which %s began", p.Version, p.Origin.Node)
-		err = nil
-		if p.Steps != nil {
-			err = a.complete(ctx, running, p.Steps)
-		}
-		if p.Steps == nil || err != nil && !a.slow {
-			// Only its owner sees that a service is still changing over. Until then it looks healthy from here.
-			waiting := &activation{operation: op, conf: running, before: a.before, origin: a.origin}
-			waiting.plan.Steps = []confchange.Step{confchange.Settle}
-			if slow := waiting.lead(ctx); slow != nil {
-				op.notify(Info, reasonOf(slow).Error())
-			}
-		}
-		err = t.conclude(ctx, a, err)
-	case running.Version == p.Version+1 && err == nil && !confchange.SaysMore(old, running.Doc):
+		err = t.finish(ctx, a, running)
+	case isRollback:
 		op.infof("finishing the rollback of version %d", p.Version)
 		_, err = t.verifyRollback(ctx, a.complete(ctx, running, nil))
 		t.outcome.RolledBack = true
@@ -367,14 +369,32 @@ func (op *operation) resume(ctx context.Context) {
 	}
 }
 
+// finish does the steps that a lost leader has left undone, and verifies the change, which is in force on this node.
+func (t *transaction) finish(ctx context.Context, a *activation, running *config.Config) (err error) {
+	hasWaited := false // The last step waits for the daemons and the services of all members.
+	if t.pending.Steps != nil {
+		err = a.complete(ctx, running, t.pending.Steps)
+		hasWaited = err == nil || a.slow
+	}
+	if !hasWaited {
+		// Only its owner sees that a service is still changing over. Until then it looks healthy from here.
+		waiting := &activation{operation: t.operation, conf: running, before: a.before, origin: a.origin}
+		waiting.plan.Steps = []confchange.Step{confchange.Settle}
+		if slow := waiting.lead(ctx); slow != nil {
+			t.notify(Info, reasonOf(slow).Error())
+		}
+	}
+	return t.conclude(ctx, a, err)
+}
+
 // Preflight returns what speaks against a file, for a command that stores it without activating it. The result is
 // empty if no cluster runs on this node.
 func (n *Node) Preflight(ctx context.Context, next *config.Config) Findings {
-	old, err := n.loadRunning()
-	if err != nil || n.Safeguards == nil || old.Name != next.Name {
+	old := n.safeguarded(next)
+	if old == nil {
 		return Findings{}
 	}
-	_, _, err = n.Daemons.Victims(ctx)
+	_, _, err := n.Daemons.Victims(ctx)
 	if errors.Is(err, ErrDaemonNotRunning) {
 		_, _, err = n.Daemons.Changeover(ctx)
 	}

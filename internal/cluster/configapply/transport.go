@@ -1,4 +1,5 @@
-// This file takes other nodes through the three stages. It works on any machine, also outside the cluster.
+// This file takes other nodes through three stages: check a file, store it, and activate it.
+// It works on any machine, also outside the cluster.
 
 package configapply
 

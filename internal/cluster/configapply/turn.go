@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file lets one activation at a time run in the whole cluster; see docs/adr/0089.
+// This file lets one activation at a time run in the whole cluster. Two at once would give the same version
+// to different files.
 
 package configapply
 

@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file decides whether a node's cluster is still the one that its disk describes; see docs/adr/0162.
+// This file decides whether a node's cluster is still the one that its disk describes.
+// A machine that was restored from a snapshot, or removed while it was off, must not start a second cluster.
 
 package configapply
 
@@ -48,9 +49,9 @@ type verdict struct {
 	final, unanimous bool
 }
 
-// judge returns the verdict. The running cluster has the last word, also against a newer file. Without one, the newest
-// file counts.
-func (s situation) judge() verdict {
+// decide returns the verdict. The running cluster has the last word, also against a newer file. Without one, the
+// newest file counts.
+func (s situation) decide() verdict {
 	s.replies = slices.SortedFunc(slices.Values(s.replies), compareReplies)
 	for _, r := range s.replies {
 		if r.trusted && r.Mark.ReplacedKeyOf(s.own.Mark) {
@@ -83,13 +84,16 @@ func (s situation) relation(r reply) lineage.Relation { return s.own.Mark.Compar
 
 // overruled reports whether a person has said that this node's configuration is the cluster's.
 func (s situation) overruled() bool {
+	if !s.choice.Overrule {
+		return false
+	}
 	chosen := func(r reply) bool { return r.name == s.choice.From && s.agrees(r) }
-	return s.choice.Overrule && (s.choice.From == s.own.Node || slices.ContainsFunc(s.replies, chosen))
+	return s.choice.From == s.own.Node || slices.ContainsFunc(s.replies, chosen)
 }
 
 // agrees reports whether an answer comes from a node of this node's file that has the same file and key.
 func (s situation) agrees(r reply) bool {
-	return r.listed && !r.foreign && s.relation(r) == lineage.Same
+	return r.isPeer() && s.relation(r) == lineage.Same
 }
 
 // rolledBack reports whether all nodes have gone back from a newer configuration together, so that no machine is left
@@ -97,7 +101,9 @@ func (s situation) agrees(r reply) bool {
 // one of them got a new key.
 func (s situation) rolledBack(newer lineage.Mark) bool {
 	agree := len(slices.DeleteFunc(slices.Clone(s.replies), func(r reply) bool { return !s.agrees(r) }))
-	return agree > 0 && agree >= s.peers && newer.Nodes == s.nodes && newer.Key == s.own.Mark.Key
+	allAgree := agree > 0 && agree >= s.peers
+	sameMachines := newer.Nodes == s.nodes && newer.Key == s.own.Mark.Key
+	return allAgree && sameMachines
 }
 
 // accountsFor reports whether the nodes that write to the quorum disk are all known to use this node's file. Otherwise
@@ -112,14 +118,17 @@ func (s situation) accountsFor(writers []int) bool {
 // follows reports whether the file of another node decides for this one.
 func (s situation) follows(r reply) bool {
 	switch relation := s.relation(r); {
-	case !r.trusted || r.foreign:
+	case !r.credible():
 		return false
 	case r.State == Quorate: // An older cluster that has other nodes is a restored or a removed one.
-		return relation != lineage.Ahead || r.listed && !r.Unlisted
+		listEachOther := r.listed && !r.Unlisted
+		return relation != lineage.Ahead || listEachOther
 	case s.choice.From == r.name:
 		return relation != lineage.Same
 	default:
-		return relation == lineage.Behind && !r.Outdated && (r.listed || r.Mark.Had(s.own.Mark.File))
+		hasNewerFile := relation == lineage.Behind && !r.Outdated
+		related := r.listed || r.Mark.Had(s.own.Mark.File)
+		return hasNewerFile && related
 	}
 }
 
@@ -134,17 +143,22 @@ func (s situation) withoutLeader() verdict {
 		}
 	}
 	majority := agree > 0 && 2*(agree+1) > s.peers+1
-	if s.outdated() && (!s.evidence.Tie || !majority) {
-		return verdict{refusal: s.evidence}
+	if s.outdated() {
+		outvoted := s.evidence.Tie && majority
+		if !outvoted {
+			return verdict{refusal: s.evidence}
+		}
 	}
 	if majority {
 		return verdict{unanimous: agree >= s.peers && !doubted}
 	}
 	for _, r := range s.replies {
+		dismissed := !r.listed && s.overruled()
+		upToDatePeer := r.isPeer() && !r.Outdated
 		switch {
-		case r.State == Quorate && (r.listed || !s.overruled()):
+		case r.State == Quorate && !dismissed:
 			return verdict{refusal: s.rival(r)}
-		case r.listed && !r.foreign && !r.Outdated && s.relation(r) == lineage.Diverged:
+		case upToDatePeer && s.relation(r) == lineage.Diverged:
 			return verdict{refusal: s.diverged(r)}
 		}
 	}
@@ -153,15 +167,24 @@ func (s situation) withoutLeader() verdict {
 
 // outdated reports whether the evidence applies.
 func (s situation) outdated() bool {
-	return s.evidence != nil && s.evidence.Mark.Supersedes(s.own.Mark) && !s.overruled() &&
-		!s.rolledBack(s.evidence.Mark)
+	if s.evidence == nil || !s.evidence.Mark.Supersedes(s.own.Mark) {
+		return false
+	}
+	return !s.overruled() && !s.rolledBack(s.evidence.Mark)
 }
 
 // yields reports whether a node with quorum has to give it up. That is so only if the other node descends from it,
 // and corosync can never bring the two together.
 func (s situation) yields(r reply) bool {
+	if !r.trusted || r.Outdated {
+		return false
+	}
+	if r.Mark.ReplacedKeyOf(s.own.Mark) {
+		return true
+	}
 	descends := s.relation(r) == lineage.Behind && r.Mark.Had(s.own.Mark.File) && r.Mark.Had(r.Mark.File)
-	return r.trusted && !r.Outdated && (r.Mark.ReplacedKeyOf(s.own.Mark) || descends && (r.Unlisted || !r.listed))
+	cannotMeet := r.Unlisted || !r.listed
+	return descends && cannotMeet
 }
 
 func refusal(mark lineage.Mark, text, remedy string) *lineage.Evidence {

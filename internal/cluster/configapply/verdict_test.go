@@ -100,18 +100,18 @@ func TestJudge(t *testing.T) {
 	} {
 		s := hear(machine(t, "a", Starting, tc.own), tc.others...)
 		s.choice = Choice{From: tc.choice, Overrule: tc.choice == "a"}
-		v, got := s.judge(), "joins"
+		v, got := s.decide(), "joins"
 		if v.take != nil {
 			got = "takes " + v.take.name
 		} else if v.refusal != nil {
 			got = v.refusal.Reason.Text
 		}
 		s.replies, s.evidence, s.choice = nil, v.refusal, Choice{}
-		if lasting := s.judge().refusal != nil; !strings.Contains(got, tc.want) || lasting != tc.lasting {
+		if lasting := s.decide().refusal != nil; !strings.Contains(got, tc.want) || lasting != tc.lasting {
 			t.Errorf("%s: %s; lasting: %v", tc.name, got, lasting)
 		}
 		s.choice = Choice{From: "a", Overrule: true}
-		if s.judge().refusal != nil {
+		if s.decide().refusal != nil {
 			t.Errorf("%s: a person cannot let the node in", tc.name)
 		}
 	}
@@ -149,7 +149,7 @@ func TestJudge_RolledBack(t *testing.T) {
 		mark.Nodes = lineage.NodesOf(newer.conf)
 		mark, _ = lineage.Decode(mark.Encode())
 		s.evidence, s.choice = s.superseded("the quorum disk", mark), tc.choice
-		if v := s.judge(); (v.refusal == nil) != tc.joins || s.rolledBack(mark) != (tc.joins && !tc.choice.Overrule) {
+		if v := s.decide(); (v.refusal == nil) != tc.joins || s.rolledBack(mark) != (tc.joins && !tc.choice.Overrule) {
 			t.Errorf("%s: %+v; rolled back: %v", tc.name, v, s.rolledBack(mark))
 		}
 	}
@@ -175,8 +175,8 @@ func TestJudge_RemovedMajority(t *testing.T) {
 	t.Parallel()
 	a := machine(t, "a", Starting, "abc/k")
 	s := hear(a, machine(t, "b", Waiting, "abc/k"))
-	s.evidence = hear(a, machine(t, "c", Quorate, "abc/k c/l")).judge().refusal
-	if s.judge().refusal == nil {
+	s.evidence = hear(a, machine(t, "c", Quorate, "abc/k c/l")).decide().refusal
+	if s.decide().refusal == nil {
 		t.Error("two removed nodes form a cluster")
 	}
 }
@@ -187,7 +187,7 @@ func TestJudge_OutdatedPeer(t *testing.T) {
 	a, b := machine(t, "a", Starting, "ab/k"), machine(t, "b", Starting, "ab/k")
 	for _, outdated := range []bool{false, true} {
 		b.Own.Outdated = outdated
-		if v := hear(a, b).judge(); v.unanimous == outdated {
+		if v := hear(a, b).decide(); v.unanimous == outdated {
 			t.Errorf("outdated: %v; verdict: %+v", outdated, v)
 		}
 	}
@@ -197,8 +197,8 @@ func TestJudge_OutdatedPeer(t *testing.T) {
 func TestJudge_OnlyTheKeyIsCopied(t *testing.T) {
 	t.Parallel()
 	s := hear(machine(t, "a", Starting, "a/l"))
-	s.evidence = hear(machine(t, "a", Starting, "a/k"), machine(t, "b", Quorate, "a/k ab/l")).judge().refusal
-	if s.judge().refusal == nil {
+	s.evidence = hear(machine(t, "a", Starting, "a/k"), machine(t, "b", Quorate, "a/k ab/l")).decide().refusal
+	if s.decide().refusal == nil {
 		t.Error("it forms a cluster of one")
 	}
 }
@@ -291,10 +291,10 @@ func TestJudge_Versions(t *testing.T) {
 			s.replies = append(s.replies, reply{Packet: a, name: a.Node, listed: true, trusted: true})
 		}
 		var best reply
-		v := s.judge()
+		v := s.decide()
 		if v.take != nil {
 			best, s.own.Mark = *v.take, v.take.Mark
-			v = s.judge()
+			v = s.decide()
 		}
 		final := v.final || v.unanimous
 		if best.Node != tc.from || final != tc.final {
