@@ -5,6 +5,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -12,6 +13,14 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 )
+
+// votes is the part of a cluster.Status that a quorum device changes.
+type votes struct {
+	Total       int
+	Quorate     bool
+	Device      string
+	DeviceVotes int
+}
 
 // TestLocal_Device: the votes of a quorum device on the embedded engine. They
 // count on the node that casts them, for all its processes, in the ring in which
@@ -46,14 +55,14 @@ func TestLocal_Device(t *testing.T) {
 		}
 		return st
 	}
-	show := func(e cluster.Engine) string {
+	has := func(e cluster.Engine, want votes) bool {
 		st := status(e)
-		return fmt.Sprint(st.Total, " of ", st.Expected, ", ", st.Needed, " needed, ", st.Quorate, ", ", st.DeviceName,
-			" ", st.DeviceVotes)
+		got := votes{Total: st.Total, Quorate: st.Quorate, Device: st.DeviceName, DeviceVotes: st.DeviceVotes}
+		return got == want && st.Expected == 3 && st.Needed == 2
 	}
-	is := func(e cluster.Engine, want string) {
+	is := func(e cluster.Engine, want votes) {
 		t.Helper()
-		wait(want, func() bool { return show(e) == want })
+		wait(fmt.Sprintf("2 of 3 votes are needed, and it has %+v", want), func() bool { return has(e, want) })
 	}
 	var mu sync.Mutex
 	var told []string
@@ -103,13 +112,13 @@ func TestLocal_Device(t *testing.T) {
 		cluster.RingID{Node: 9, Seq: 9}); !errors.Is(err, cluster.ErrWrongRing) {
 		t.Errorf("poll in another ring: %v", err)
 	}
-	is(other, "2 of 3, 2 needed, true, disk 0")
+	is(other, votes{Total: 2, Quorate: true, Device: "disk"})
 	if err := poll(true); err != nil {
 		t.Fatal(err)
 	}
-	is(disk, "3 of 3, 2 needed, true, disk 1")
-	is(other, "3 of 3, 2 needed, true, disk 1")
-	is(hub, "2 of 3, 2 needed, true,  0")
+	is(disk, votes{Total: 3, Quorate: true, Device: "disk", DeviceVotes: 1})
+	is(other, votes{Total: 3, Quorate: true, Device: "disk", DeviceVotes: 1})
+	is(hub, votes{Total: 2, Quorate: true})
 
 	// The other node goes, with the process that orders everything: nothing is
 	// known of quorum before the device has spoken in the new ring.
@@ -122,13 +131,13 @@ func TestLocal_Device(t *testing.T) {
 		t.Fatal(err)
 	}
 	wait("it votes in the last ring", func() bool {
-		return poll(true) == nil && show(other) == "2 of 3, 2 needed, true, disk 1"
+		return poll(true) == nil && has(other, votes{Total: 2, Quorate: true, Device: "disk", DeviceVotes: 1})
 	})
 	hears("1 members, quorate true")
 	if err := poll(false); err != nil {
 		t.Fatal(err)
 	}
-	is(other, "1 of 3, 2 needed, false, disk 1")
+	is(other, votes{Total: 1, Device: "disk", DeviceVotes: 1})
 	hears("1 members, quorate true, quorate false")
 
 	// A node comes back; its own device is one more, and master wins.
@@ -138,16 +147,16 @@ func TestLocal_Device(t *testing.T) {
 	}
 	wait("both vote", func() bool {
 		return poll(true) == nil && back.(cluster.Device).PollDevice(ctx, "disk", true, status(back).Ring) == nil &&
-			show(disk) == "3 of 3, 2 needed, true, disk 1"
+			has(disk, votes{Total: 3, Quorate: true, Device: "disk", DeviceVotes: 1})
 	})
-	is(back, "3 of 3, 2 needed, true, disk 1")
+	is(back, votes{Total: 3, Quorate: true, Device: "disk", DeviceVotes: 1})
 	if err := device.UnregisterDevice(ctx, "disk"); err != nil {
 		t.Fatal(err)
 	}
-	is(disk, "2 of 3, 2 needed, true,  0")
-	is(back, "3 of 3, 2 needed, true, disk 1")
+	is(disk, votes{Total: 2, Quorate: true})
+	is(back, votes{Total: 3, Quorate: true, Device: "disk", DeviceVotes: 1})
 	back.Close()
-	is(disk, "1 of 3, 2 needed, false,  0")
+	is(disk, votes{Total: 1})
 
 	// A device that is not polled dies.
 	mortal := open(1, func(c *LocalConfig) { c.DeviceTimeout = time.Millisecond }).(cluster.Device)
@@ -159,7 +168,7 @@ func TestLocal_Device(t *testing.T) {
 		t.Fatal(err)
 	}
 	hears("quorate true, quorate false")
-	is(disk, "1 of 3, 2 needed, false, disk 0")
+	is(disk, votes{Total: 1, Device: "disk"})
 
 	none := open(1, func(c *LocalConfig) { c.DeviceVotes = 0 }).(cluster.Device)
 	if err := none.RegisterDevice(ctx, "disk"); !errors.Is(err, cluster.ErrRefused) {
@@ -167,8 +176,8 @@ func TestLocal_Device(t *testing.T) {
 	}
 }
 
-// TestLocal_Observe: who only looks on makes no member and no cluster, and a node
-// that fails has failed although it is looked at as.
+// TestLocal_Observe: an observer neither starts a cluster nor makes its node a member. A node
+// whose process dies has failed, even while an observer is still connected in its name.
 func TestLocal_Observe(t *testing.T) {
 	t.Parallel()
 	cfg := LocalConfig{
@@ -195,12 +204,12 @@ func TestLocal_Observe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	members := func(e cluster.Engine) string {
+	sees := func(e cluster.Engine, local cluster.NodeID, members []cluster.NodeID) bool {
 		st, err := e.Status(t.Context())
-		return fmt.Sprint(st.Members(), st.Local, err)
+		return err == nil && st.Local == local && slices.Equal(st.Members(), members)
 	}
-	if got := members(look); got != "[1] 2 <nil>" {
-		t.Errorf("it sees %s", got)
+	if !sees(look, 2, []cluster.NodeID{1}) {
+		t.Error("the observer on node 2 does not see node 1 as the only member")
 	}
 	if err := look.(cluster.Device).RegisterDevice(t.Context(), "disk"); err == nil {
 		t.Error("an observer has a device")
@@ -229,9 +238,9 @@ func TestLocal_Observe(t *testing.T) {
 	}
 	wait := until(t)
 	wait("both are members", func() bool {
-		return members(one) == "[1 2] 1 <nil>" && members(again) == "[1 2] 2 <nil>"
+		return sees(one, 1, []cluster.NodeID{1, 2}) && sees(again, 2, []cluster.NodeID{1, 2})
 	})
-	// Since when they are there, the hub says: not who asks, nor a second process.
+	// The hub says when the nodes have joined, so the answer is the same for all processes.
 	joined := func(e cluster.Engine) string {
 		st, err := e.Status(t.Context())
 		return fmt.Sprintf("%v %d %v %d %v",
@@ -259,8 +268,11 @@ func TestLocal_Observe(t *testing.T) {
 	wait("it has failed", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
-		return reason == cluster.Failed && members(again) == "[1] 2 <nil>"
+		return reason == cluster.Failed && sees(again, 2, []cluster.NodeID{1})
 	})
 	one.Close()
-	wait("there is nothing left to look at", func() bool { return strings.Contains(members(again), "gone") })
+	wait("there is nothing left to look at", func() bool {
+		_, err := again.Status(t.Context())
+		return errors.Is(err, cluster.ErrLost)
+	})
 }

@@ -141,15 +141,22 @@ func TestLocal_NextHub(t *testing.T) {
 			break
 		}
 	}
-	var seen []string
+	var seen []cluster.View
 	for v := range views {
-		seen = append(seen, fmt.Sprint(len(v.Members), v.Transitional))
+		seen = append(seen, v)
 		if len(v.Members) == 2 {
 			break
 		}
 	}
-	if s := fmt.Sprint(seen); s != "[1 true 2 false]" && s != "[1 false 2 false]" {
-		t.Errorf("views %s", s)
+	if len(seen) != 2 {
+		t.Fatalf("got the views %+v, want two", seen)
+	}
+	alone, together := seen[0], seen[1]
+	if len(alone.Members) != 1 {
+		t.Errorf("the first view has the members %v, want one", alone.Members)
+	}
+	if len(together.Members) != 2 || together.Transitional {
+		t.Errorf("the second view is %+v, want a lasting one of two members", together)
 	}
 }
 

@@ -47,8 +47,11 @@ func steadyIdentity(ctx context.Context, c *corosync.CMap) (id corosyncconf.Iden
 	for i := range statusTries + 1 {
 		before := id
 		id, err = readIdentity(ctx, c)
-		if err != nil || i > 0 && reflect.DeepEqual(id, before) {
+		if err != nil {
 			return id, err
+		}
+		if i > 0 && reflect.DeepEqual(id, before) {
+			return id, nil
 		}
 	}
 	return id, errors.New("corosync's list of nodes keeps changing")

@@ -225,15 +225,17 @@ func localChanges(all []localbus.Change) (out []cluster.Change) {
 func (e *localEngine) ring(r localbus.Ring) {
 	before, _, _ := e.watches.state()
 	m := cluster.Membership{Ring: localRing(r.ID)}
+	// With a new hub, the other nodes have left and joined again.
+	rejoins := func(id cluster.NodeID) bool { return r.NewHub && id != e.local.ID }
 	for _, n := range r.Nodes {
 		id := cluster.NodeID(n.ID)
 		m.Members = append(m.Members, id)
-		if !slices.Contains(before.Members, id) || r.NewHub && id != e.local.ID {
+		if !slices.Contains(before.Members, id) || rejoins(id) {
 			m.Joined = append(m.Joined, id)
 		}
 	}
 	for _, id := range before.Members {
-		if !slices.Contains(m.Members, id) || r.NewHub && id != e.local.ID {
+		if !slices.Contains(m.Members, id) || rejoins(id) {
 			m.Left = append(m.Left, id)
 		}
 	}
@@ -273,8 +275,10 @@ func (e *localEngine) count(m cluster.Membership) (c voteCount) {
 		if cluster.NodeID(d.Node) != e.local.ID {
 			continue
 		}
-		c.device, c.undecided = d, d.Alive && localRing(d.Ring) != m.Ring
-		if d.Alive && d.Cast && localRing(d.Ring) == m.Ring {
+		c.device = d
+		c.undecided = d.Alive && localRing(d.Ring) != m.Ring
+		votesInRing := d.Alive && d.Cast && localRing(d.Ring) == m.Ring
+		if votesInRing {
 			c.total += e.cfg.DeviceVotes
 		}
 	}
@@ -286,7 +290,9 @@ func (e *localEngine) count(m cluster.Membership) (c voteCount) {
 // recount tells of quorum, if it changed or the ring is a new one.
 func (e *localEngine) recount() {
 	m, q, _ := e.watches.state()
-	if c := e.count(m); !c.undecided && (q.Ring != m.Ring || q.Quorate != c.quorate) {
+	c := e.count(m)
+	changed := q.Ring != m.Ring || q.Quorate != c.quorate
+	if changed && !c.undecided {
 		e.watches.publish(cluster.Quorum{Ring: m.Ring, Quorate: c.quorate})
 	}
 }
@@ -416,14 +422,15 @@ func (e *localEngine) UnregisterDevice(ctx context.Context, name string) error {
 	return e.deviceError(e.bus.UnregisterDevice(ctx, name))
 }
 
-// deviceError leaves alone what only says that the hub did not answer: another
-// one may.
+// deviceError translates the error of a call about the device. If the hub has only failed to answer, the error stays
+// as it is: the engine is not lost, because another process may become the hub.
 func (e *localEngine) deviceError(err error) error {
-	if err == nil || e.bus.Err() == nil && !errors.Is(err, localbus.ErrNoDevice) &&
-		!errors.Is(err, localbus.ErrOtherDevice) && !errors.Is(err, localbus.ErrWrongRing) {
-		return err
+	refused := errors.Is(err, localbus.ErrNoDevice) || errors.Is(err, localbus.ErrOtherDevice) ||
+		errors.Is(err, localbus.ErrWrongRing)
+	if refused || e.bus.Err() != nil {
+		return translateLocal(err)
 	}
-	return translateLocal(err)
+	return err
 }
 
 func (e *localEngine) Close() error {

@@ -240,7 +240,7 @@ type segment struct {
 func key(v cluster.View) string {
 	k := fmt.Sprintf("%v %v", v.Ring, v.Members)
 	for _, c := range slices.Concat(v.Joined, v.Left) {
-		if c.Reason == cluster.Joined || c.Reason == cluster.Left || c.Reason == cluster.Died {
+		if slices.Contains([]cluster.Reason{cluster.Joined, cluster.Left, cluster.Died}, c.Reason) {
 			k += fmt.Sprintf(" %v", c)
 		}
 	}
@@ -514,12 +514,40 @@ func (w *watcher) state() (m cluster.Membership, q cluster.Quorum, lost bool) {
 func (c *Cluster) quorum(n int, quorate bool, all ...*watcher) {
 	c.Until(fmt.Sprintf("%d members, quorate %v", n, quorate), func() bool {
 		for _, w := range all {
-			if m, q, _ := w.state(); len(m.Members) != n || q.Ring != m.Ring || q.Quorate != quorate {
+			m, q, _ := w.state()
+			if len(m.Members) != n || q != (cluster.Quorum{Ring: m.Ring, Quorate: quorate}) {
 				return false
 			}
 		}
 		return true
 	})
+}
+
+// votes is the part of a cluster.Status that is about quorum.
+type votes struct {
+	Total, Expected, Needed int
+	Quorate, TwoNode        bool
+}
+
+func wantVotes(t *testing.T, st cluster.Status, want votes) {
+	t.Helper()
+	got := votes{Total: st.Total, Expected: st.Expected, Needed: st.Needed, Quorate: st.Quorate, TwoNode: st.TwoNode}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("votes (-want +got):\n%s", diff)
+	}
+}
+
+// checkNode checks the node with an id in a status of a ring.
+func checkNode(t *testing.T, n cluster.NodeStatus, id cluster.NodeID, ring cluster.RingID, member bool) {
+	t.Helper()
+	asConfigured := n.ID == id && n.Name != "" && n.Votes == 1
+	if !asConfigured || member != (n.State == cluster.NodeMember) {
+		t.Errorf("node %+v", n)
+	}
+	onlyMembersJoined := member != n.JoinedAt.IsZero() && member == (n.Incarnation != 0)
+	if !onlyMembersJoined || n.Incarnation > ring.Seq {
+		t.Errorf("ring %v: node %d joined with %d at %v", ring, n.ID, n.Incarnation, n.JoinedAt)
+	}
 }
 
 func watchOnly(t *testing.T, c *Cluster) {
@@ -531,7 +559,8 @@ func watchOnly(t *testing.T, c *Cluster) {
 		t.Fatal(err)
 	}
 	m, _, _ := w.state()
-	if !st.Quorate || st.Total != 2 || st.Expected != 2 || st.Needed != 2 || st.Local != 1 || st.Ring != m.Ring {
+	wantVotes(t, st, votes{Total: 2, Expected: 2, Needed: 2, Quorate: true})
+	if st.Local != 1 || st.Ring != m.Ring {
 		t.Errorf("status %+v, ring %v", st, m.Ring)
 	}
 	if diff := cmp.Diff([]cluster.NodeID{1, 2}, st.Members()); diff != "" {
@@ -546,7 +575,7 @@ func watchOnly(t *testing.T, c *Cluster) {
 	}
 }
 
-// status is what commands show: complete for members, and for a failed node.
+// status checks that what commands show is complete for members, and for a failed node.
 func status(t *testing.T, c *Cluster) {
 	e := c.engine(t, 2)
 	w := c.watch(t, e)
@@ -561,8 +590,10 @@ func status(t *testing.T, c *Cluster) {
 			return len(st.Members()) == members && st.Total == members
 		})
 		m, q, _ := w.state()
-		if st.Engine == "" || st.Cluster == "" || st.Local != 2 || st.Quorate != q.Quorate || st.TwoNode ||
-			st.Expected != 3 || st.Needed != 2 || st.DeviceName != "" || st.DeviceVotes != 0 {
+		wantVotes(t, st, votes{Total: members, Expected: 3, Needed: 2, Quorate: q.Quorate})
+		identified := st.Engine != "" && st.Cluster != "" && st.Local == 2
+		hasDevice := st.DeviceName != "" || st.DeviceVotes != 0
+		if !identified || hasDevice {
 			t.Errorf("status %+v", st)
 		}
 		if st.Ring != m.Ring {
@@ -572,14 +603,7 @@ func status(t *testing.T, c *Cluster) {
 			t.Fatalf("nodes %+v", st.Nodes)
 		}
 		for i, n := range st.Nodes {
-			member := slices.Contains(m.Members, n.ID)
-			if n.ID != cluster.NodeID(i+1) || n.Name == "" || n.Votes != 1 ||
-				member != (n.State == cluster.NodeMember) {
-				t.Errorf("node %+v", n)
-			}
-			if member == n.JoinedAt.IsZero() || member == (n.Incarnation == 0) || n.Incarnation > st.Ring.Seq {
-				t.Errorf("ring %v: node %d joined with %d at %v", st.Ring, n.ID, n.Incarnation, n.JoinedAt)
-			}
+			checkNode(t, n, cluster.NodeID(i+1), st.Ring, slices.Contains(m.Members, n.ID))
 		}
 		return st
 	}
@@ -722,12 +746,16 @@ func twoNode(t *testing.T, c *Cluster) {
 	c.Kill(2)
 	c.quorum(1, true, w)
 	st, err := e.Status(t.Context())
-	if err != nil || !st.TwoNode || st.Needed != 1 || st.Total != 1 {
-		t.Errorf("status %+v, %v", st, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	oneIsEnough := st.TwoNode && st.Needed == 1 && st.Total == 1
+	if !oneIsEnough {
+		t.Errorf("status %+v", st)
 	}
 }
 
-// frozen: a node that was declared failed comes back, and is told so.
+// frozen checks that a node that was declared failed comes back, and is told so.
 func frozen(t *testing.T, c *Cluster) {
 	all := c.three(t, "haobox:frozen")
 	c.Freeze(1)
@@ -845,7 +873,9 @@ func (c *Cluster) same(n int, all ...*replicated) {
 	c.Until(fmt.Sprintf("the same state of %d commands", n), func() bool {
 		first, _ := all[0].state()
 		for _, p := range all {
-			if m, current := p.state(); !current || m.sum != first.sum || m.count != n {
+			m, current := p.state()
+			same := m.sum == first.sum && m.count == n
+			if !current || !same {
 				return false
 			}
 		}
@@ -887,7 +917,7 @@ func stateTransfer(t *testing.T, c *Cluster) {
 	}
 }
 
-// partition: the side with quorum is right, and the other takes its state.
+// partition checks that the side with quorum is right, and the other takes its state.
 func partition(t *testing.T, c *Cluster) {
 	a, b, d := c.replica(t, 1), c.replica(t, 2), c.replica(t, 3)
 	c.same(0, a, b, d)

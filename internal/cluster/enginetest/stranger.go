@@ -25,8 +25,8 @@ type Stranger struct {
 	compared bool
 }
 
-// NewStranger joins a group. snapshot is what it gives to those who take its state
-// over; that of others it takes without a look.
+// NewStranger joins a group. snapshot is what it gives to members that take over its state.
+// It accepts the state of others without reading it.
 func NewStranger(t testing.TB, e cluster.Engine, group string, snapshot []byte) *Stranger {
 	t.Helper()
 	s := &Stranger{t: t, snapshot: snapshot}
