@@ -33,8 +33,9 @@ func (a *Assembler) Change(c GroupChange) []Event {
 		slices.SortFunc(list, func(a, b Change) int { return a.Compare(b.Member) })
 	}
 	ringChange := func(x Change) bool { return x.Reason == Failed || x.Reason == Merged }
-	if len(a.held) > 0 || a.ring == (RingID{}) || slices.ContainsFunc(v.Joined, ringChange) ||
-		slices.ContainsFunc(v.Left, ringChange) {
+	ringChanges := slices.ContainsFunc(v.Joined, ringChange) || slices.ContainsFunc(v.Left, ringChange)
+	awaitsRing := len(a.held) > 0 || a.ring == (RingID{})
+	if awaitsRing || ringChanges {
 		a.held = append(a.held, v)
 		return nil
 	}

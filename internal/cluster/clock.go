@@ -11,8 +11,9 @@ const (
 	ShareClockEvery = 5 * time.Minute
 )
 
-// Clock is one member's reading of the cluster time, in which a group keeps all times that decide something
-// (docs/adr/0195). It is a core: its owner passes in the readings of the node's clock.
+// Clock is one member's reading of the cluster time, in which a group keeps all times that decide something.
+// A step of a node's time of day must not end a timeout early or late.
+// It is a core: its owner passes in the readings of the node's clock.
 //
 //   - It advances by the node's monotonic clock, so setting the time of day does not move it.
 //   - It moves forward to the stamp of each message, so all members keep up with the fastest one.

@@ -182,7 +182,8 @@ func (r *Replica) Step(ev Event) (send [][]byte, err error) {
 	case Message:
 		err = r.message(ev)
 	case Quorum:
-		if ev.Quorate && (len(r.quorate) == 0 || ev.Ring.Seq > r.quorate[len(r.quorate)-1]) {
+		isNewRing := len(r.quorate) == 0 || ev.Ring.Seq > r.quorate[len(r.quorate)-1]
+		if ev.Quorate && isNewRing {
 			r.quorate = append(r.quorate, ev.Ring.Seq)
 			r.quorate = r.quorate[max(0, len(r.quorate)-maxQuorate):]
 		}
@@ -247,7 +248,7 @@ func (r *Replica) viewChange(v View) {
 		r.beginEra(true)
 	}
 	merged := slices.ContainsFunc(v.Joined, func(c Change) bool { return c.Reason == Merged })
-	if f, is := r.m.(Fresh); is && merged && f.Fresh() {
+	if merged && r.isFresh() {
 		r.rank = rankNone
 	}
 	// While others are brought up to it the state stays current, but not when
@@ -255,18 +256,25 @@ func (r *Replica) viewChange(v View) {
 	if r.rank != rankCurrent || merged {
 		r.current = false
 	}
-	// A change in the middle of an agreement or transfer starts it again, and one
-	// that lets somebody in who knew no common version begins one.
+	// A change in the middle of an agreement or transfer starts it again. A change also begins one if it lets in a
+	// member that had no version in common with the others.
 	newRound := len(v.Joined) > 0 || r.round != nil || r.transfer
 	if !newRound && !v.Transitional {
 		newRound = r.chooseVersion()
 	}
 	if newRound {
-		r.round, r.transfer, r.waiting, r.held = map[Member]hello{}, false, false, nil
+		r.round = map[Member]hello{}
+		r.transfer, r.waiting, r.held = false, false, nil
 		r.announce()
 		r.out = append(r.out, r.hello().encode())
 	}
 	r.m.Changed(v, r.current && !v.Transitional)
+}
+
+// isFresh reports whether nothing would be lost with the machine's state.
+func (r *Replica) isFresh() bool {
+	f, is := r.m.(Fresh)
+	return is && f.Fresh()
 }
 
 // hello says what this member's state is, as of the view.
@@ -307,8 +315,9 @@ func (r *Replica) message(ev Message) error {
 		if err != nil {
 			return fmt.Errorf("hello of node %d: %w", ev.From.Node, err)
 		}
-		if r.round == nil || h.tag != tag(r.view) || !r.view.Has(ev.From) {
-			return nil // of a view that is gone
+		ofThisRound := r.round != nil && h.tag == tag(r.view) && r.view.Has(ev.From)
+		if !ofThisRound {
+			return nil // It belongs to a view that is gone.
 		}
 		r.round[ev.From] = h
 		if len(r.round) == len(r.view.Members) {
@@ -360,17 +369,27 @@ func (r *Replica) command(ev Message) {
 		version, rest = rest[noteSize], rest[noteSize+1:]
 	}
 	e, command := decodeEra(rest), rest[16:]
-	since, known := r.since[ev.From]
-	known = known && version <= r.agreed.Version
-	for i := len(r.chain) - 1; i >= 0 && known && r.rank == rankCurrent; i-- {
-		if r.chain[i] == e && r.first+uint64(i) >= since {
-			r.m.Apply(ev.From, command)
-			return
-		}
+	if version <= r.agreed.Version && r.inHistory(ev.From, e) {
+		r.m.Apply(ev.From, command)
+		return
 	}
 	if ev.From == r.self {
 		r.m.Dropped(command)
 	}
+}
+
+// inHistory reports whether e is an era of the history that counts, and the sender was a part of it by then.
+func (r *Replica) inHistory(sender Member, e era) bool {
+	since, known := r.since[sender]
+	if !known || r.rank != rankCurrent {
+		return false
+	}
+	for i, past := range slices.Backward(r.chain) {
+		if past == e && r.first+uint64(i) >= since {
+			return true
+		}
+	}
+	return false
 }
 
 // agree chooses the history that counts. All members do it at the same point
@@ -378,11 +397,15 @@ func (r *Replica) command(ev Message) {
 func (r *Replica) agree() {
 	r.chooseVersion()
 	best := r.bestHistory()
-	mine := r.self == best.lowest || best.rank == rankCurrent && r.rank == rankCurrent && r.last() == best.last &&
-		r.knowsVersion(r.self)
-	r.round, r.donor = nil, best.lowest
-	r.transfer = best.rank != rankCurrent && len(r.view.Members) > 1 ||
-		best.rank == rankCurrent && best.count < len(r.view.Members)
+	sharesBest := best.rank == rankCurrent && r.rank == rankCurrent && r.last() == best.last && r.knowsVersion(r.self)
+	mine := r.self == best.lowest || sharesBest
+	r.round = nil
+	r.donor = best.lowest
+	if best.rank == rankCurrent {
+		r.transfer = best.count < len(r.view.Members)
+	} else { // No history counts, so all others take the state of one member.
+		r.transfer = len(r.view.Members) > 1
+	}
 	if !mine {
 		r.current, r.waiting = false, r.knowsVersion(r.self)
 		if r.rank == rankCurrent {
@@ -410,8 +433,12 @@ type candidate struct {
 	count  int
 }
 
-// bestHistory compares the hellos of this round: by rank, then by the last quorate
-// ring, then by the number of members.
+// outranks compares by rank, then by the last quorate ring, then by the number of members.
+func (c candidate) outranks(o candidate) bool {
+	return cmp.Or(cmp.Compare(c.rank, o.rank), cmp.Compare(c.quorate, o.quorate), c.count-o.count) > 0
+}
+
+// bestHistory returns the history that outranks the others of this round. Of equal ones, the lowest member's wins.
 func (r *Replica) bestHistory() (best candidate) {
 	for _, m := range r.view.Members { // sorted: the first of a history is its lowest
 		if !r.knowsVersion(m) {
@@ -421,14 +448,15 @@ func (r *Replica) bestHistory() (best candidate) {
 		if c.rank == rankCurrent {
 			c.count = 0
 			for _, o := range r.view.Members {
-				if h := r.round[o]; h.rank == rankCurrent && h.last == c.last && r.knowsVersion(o) {
+				h := r.round[o]
+				sameHistory := h.rank == rankCurrent && h.last == c.last
+				if sameHistory && r.knowsVersion(o) {
 					c.count++
 					c.quorate = max(c.quorate, h.quorate)
 				}
 			}
 		}
-		if best.count == 0 ||
-			cmp.Or(cmp.Compare(c.rank, best.rank), cmp.Compare(c.quorate, best.quorate), c.count-best.count) > 0 {
+		if best.count == 0 || c.outranks(best) {
 			best = c
 		}
 	}
@@ -460,7 +488,8 @@ func decodeHistory(b []byte) (first uint64, chain []era, rest []byte, err error)
 	}
 	first, n := binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:])
 	b = b[12:]
-	if n == 0 || n > maxEras || len(b) < int(n)*16+4 {
+	countIsValid := n > 0 && n <= maxEras
+	if !countIsValid || len(b) < int(n)*16+4 {
 		return 0, nil, nil, fmt.Errorf("snapshot with %d eras: %w", n, ErrBadFrame)
 	}
 	chain = make([]era, n)

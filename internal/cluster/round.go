@@ -19,7 +19,7 @@ func UntilRound(now time.Time, every time.Duration) time.Duration {
 }
 
 // Round says when a member repeats a routine message. corosync passes its token round the ring 30 times after the last
-// message, so all members should send theirs together (docs/adr/0203). It is a core, and its zero value is due.
+// message, so all members should send theirs together. It is a core, and its zero value is due.
 //
 //   - The member whose time comes first leads. The others follow as soon as they get its message, so their clocks need
 //     not agree. If that message does not come, they send RoundGrace later.

@@ -9,8 +9,8 @@ import (
 // Versioned is implemented by machines of which several versions work together.
 // A version is a form of commands and snapshots, and how things are decided. All
 // members use the newest one that each of them knows: they say so before each
-// agreement, and change over at the same point of the order. See
-// docs/adr/0024 and CONTRIBUTING.md.
+// agreement, and change over at the same point of the order. So nodes of two releases
+// take the same decisions during a rolling update. CONTRIBUTING.md says how to add a version.
 type Versioned interface {
 	// Versions returns the oldest and the newest version that the machine knows.
 	Versions() (oldest, newest uint8)
@@ -57,6 +57,18 @@ type versions struct {
 // that it used last, 0 for none.
 type versionRange struct{ oldest, newest, used uint8 }
 
+func (s versionRange) has(version uint8) bool { return s.oldest <= version && version <= s.newest }
+
+// support counts the members that know a version, and those of them that have been at work until now.
+type support struct{ working, all int }
+
+func (s support) exceeds(o support) bool {
+	if s.working != o.working {
+		return s.working > o.working
+	}
+	return s.all > o.all
+}
+
 // Notes are messages for replicas that know them. They look like commands of a
 // history that nobody has, which replicas without versions therefore drop:
 // frameCommand @0, the era noteSeq and noteSum @1, uint8 kind @17, the body @18.
@@ -84,8 +96,9 @@ func (r *Replica) announce() {
 	if r.vm != nil {
 		oldest, newest := r.vm.Versions()
 		used := r.agreed.Version
-		// A node that has just booted alone must not put out the members that it finds at work.
-		if r.rank != rankCurrent || !r.current && len(r.quorate) == 0 {
+		// A node that has just booted alone must not shut out the members that it finds at work.
+		neverAtWork := !r.current && len(r.quorate) == 0
+		if r.rank != rankCurrent || neverAtWork {
 			used = 0
 		}
 		r.out = append(r.out, note(noteVersions, oldest, newest, used))
@@ -99,9 +112,11 @@ func (r *Replica) handleNote(ev Message) (done bool, err error) {
 	}
 	kind, body := ev.Payload[noteSize], ev.Payload[noteSize+1:]
 	sizes := [256]uint8{noteVersions: 3, noteCommand: 17, noteQuestion: 8, noteAnswer: 16}
-	if size := int(sizes[kind]); size == 0 || r.vm == nil {
-		return true, nil // of a version that is to come
-	} else if len(body) < size {
+	size := int(sizes[kind])
+	if size == 0 || r.vm == nil {
+		return true, nil // It is for a later version.
+	}
+	if len(body) < size {
 		return true, fmt.Errorf("note %q of %d bytes from node %d: %w", kind, len(body), ev.From.Node, ErrBadFrame)
 	}
 	switch kind {
@@ -110,15 +125,26 @@ func (r *Replica) handleNote(ev Message) (done bool, err error) {
 	case noteVersions:
 		r.known[ev.From] = versionRange{body[0], body[1], body[2]}
 	case noteQuestion:
-		if r.round == nil && !r.transfer && r.comparable() && (r.compared == nil || r.asker == ev.From) {
-			r.compared, r.asker, r.question = map[Member]uint64{}, ev.From, binary.BigEndian.Uint64(body)
-			answer := binary.BigEndian.AppendUint64(slices.Clone(body[:8]), r.vm.Sum())
-			r.out = append(r.out, note(noteAnswer, answer...))
-		}
+		r.answerQuestion(ev.From, body)
 	case noteAnswer:
 		r.takeAnswer(ev.From, body)
 	}
 	return true, nil
+}
+
+// answerQuestion begins a comparison, and sends this member's checksum.
+func (r *Replica) answerQuestion(from Member, body []byte) {
+	agreeing := r.round != nil || r.transfer
+	if agreeing || !r.comparable() {
+		return
+	}
+	if r.compared != nil && r.asker != from {
+		return // The comparison of another member is under way.
+	}
+	r.compared = map[Member]uint64{}
+	r.asker, r.question = from, binary.BigEndian.Uint64(body)
+	answer := binary.BigEndian.AppendUint64(slices.Clone(body[:8]), r.vm.Sum())
+	r.out = append(r.out, note(noteAnswer, answer...))
 }
 
 // takeAnswer records a member's checksum, and compares them all once they are in.
@@ -131,10 +157,9 @@ func (r *Replica) takeAnswer(from Member, body []byte) {
 	}
 }
 
-// chooseVersion finds the version that counts: the newest that all members know. If
-// there is none it is the one that most of those know who worked together until
-// now, then the one that most know. It
-// reports whether a member of the view has a part in it that had none before.
+// chooseVersion finds the version that counts: the newest that all members know. If there is none, it is the one that
+// is known to most of the members that have been at work, and then to most of all. It reports whether that lets in a
+// member that was outside before.
 //
 // Members of all releases must arrive at the same choice, so this rule can never change.
 func (r *Replica) chooseVersion() bool {
@@ -148,26 +173,26 @@ func (r *Replica) chooseVersion() bool {
 		}
 	}
 	a := Agreement{}
-	var best [2]int
+	var best support
 	var newest uint8
 	for _, m := range r.view.Members {
 		newest = max(newest, r.rangeOf(m).newest)
 	}
 	for v := newest; v > 0; v-- {
-		var n [2]int
+		var n support
 		for _, m := range r.view.Members {
-			if s := r.rangeOf(m); s.oldest <= v && v <= s.newest {
-				n[1]++
+			if s := r.rangeOf(m); s.has(v) {
+				n.all++
 				if s.used != 0 {
-					n[0]++
+					n.working++
 				}
 			}
 		}
-		if n[1] == len(r.view.Members) {
+		if n.all == len(r.view.Members) {
 			a.Version = v
 			break
 		}
-		if slices.Compare(n[:], best[:]) > 0 {
+		if n.exceeds(best) {
 			a.Version, best = v, n
 		}
 	}
@@ -200,14 +225,15 @@ func (r *Replica) rangeOf(m Member) versionRange {
 
 // knowsVersion reports whether a member knows the version that counts.
 func (r *Replica) knowsVersion(m Member) bool {
-	s := r.rangeOf(m)
-	return r.vm == nil || s.oldest <= r.agreed.Version && r.agreed.Version <= s.newest
+	return r.vm == nil || r.rangeOf(m).has(r.agreed.Version)
 }
 
 // comparable reports whether all members should have the same state, and can send its checksum.
 func (r *Replica) comparable() bool {
-	return r.current && r.vm != nil &&
-		!slices.ContainsFunc(r.view.Members, func(m Member) bool { return !r.knowsVersion(m) })
+	if !r.current || r.vm == nil {
+		return false
+	}
+	return !slices.ContainsFunc(r.view.Members, func(m Member) bool { return !r.knowsVersion(m) })
 }
 
 // Compare returns the message that makes all members compare their states, or

@@ -1,5 +1,6 @@
 // Package codec encodes what our daemons send each other, as deterministic CBOR (RFC 8949). Equal values give equal
-// bytes, and the decoder refuses every field that it does not know. docs/adr/0141 has the reasons.
+// bytes, and the decoder refuses every field that it does not know. So members can compare checksums of
+// their states, and none acts on a message that it has understood only in part.
 //
 // A field travels if it is exported, and has a tag with a key that is unique in its struct:
 //

@@ -1,4 +1,4 @@
-// Package firewall opens the ports of a cluster in this node's firewalld, and closes them again (docs/adr/0149).
+// Package firewall opens the ports of a cluster in this node's firewalld, and closes them again.
 package firewall
 
 import (
@@ -151,7 +151,9 @@ func (n Nodes) Missing(c *firewalld.Conn, ports []string) (rules []firewalld.Rul
 			zone, now := c.Admits(firewalld.Runtime, t)
 			_, later := c.Admits(firewalld.Permanent, t)
 			r := firewalld.Rule{Zone: zone, Priority: ClusterPriority, Port: port}
-			if min(now, later) == firewalld.Closed && !c.Bans(t) && !slices.Contains(rules, r) {
+			closed := min(now, later) == firewalld.Closed
+			needsRule := closed && !c.Bans(t) // A ban is the administrator's decision.
+			if needsRule && !slices.Contains(rules, r) {
 				rules = append(rules, r)
 			}
 		}
@@ -167,7 +169,8 @@ func (n Nodes) traffic(port string) (all []firewalld.Traffic) {
 		}
 		routed := !slices.ContainsFunc(n.Peers, l.Prefix.Contains)
 		for _, peer := range n.Peers {
-			if l.Prefix.Contains(peer) || routed && peer.Is4() == l.To.Is4() {
+			mayComeByRouter := routed && peer.Is4() == l.To.Is4()
+			if l.Prefix.Contains(peer) || mayComeByRouter {
 				t.From = netip.PrefixFrom(peer, peer.BitLen())
 				all = append(all, t)
 			}

@@ -1,4 +1,4 @@
-// This file keeps what haobox has overwritten, so that status can report it; see docs/adr/0196.
+// This file keeps what haobox has overwritten, so that status can report it.
 
 package keystore
 
@@ -46,7 +46,8 @@ func (c Copy) Path() string {
 func (s Store) Copies() (copies []Copy) {
 	list, _ := s.Env.FS.ReadDir(secrets.Dir) // Many clusters have none.
 	for _, file := range list {
-		name, secret := secrets.Dir+"/"+file.Name(), secrets.Dir+"/"+strings.TrimPrefix(path.Ext(file.Name()), ".")
+		name := secrets.Dir + "/" + file.Name()
+		secret := secrets.Dir + "/" + strings.TrimPrefix(path.Ext(file.Name()), ".")
 		if !strings.HasPrefix(file.Name(), ".") {
 			continue
 		}
@@ -69,8 +70,11 @@ func (s Store) isRecent(file string) bool {
 // Keep saves the content of a file that is not in the record before the caller overwrites it, and adds a line to the
 // history. what says what happens to the file.
 func (s Store) Keep(ctx context.Context, c Copy, content []byte, what string) error {
-	err := s.Env.FS.MkdirAll(path.Dir(secrets.Dir), 0o750)
-	if err = cmp.Or(err, s.Env.FS.MkdirAll(secrets.Dir, 0o700), s.keep(c, content)); err != nil {
+	err := s.makeDir()
+	if err == nil {
+		err = s.keep(c, content)
+	}
+	if err != nil {
 		return fmt.Errorf("keep a copy of %s: %w", c.Of, err)
 	}
 	s.Log(ctx, "haobox", what+"; what it had is kept in "+c.Path())
@@ -87,5 +91,7 @@ func (s Store) keep(c Copy, content []byte) error {
 
 // dropCopies removes the copies of a file that gets a new value. That settles the matter, and they may hold a secret.
 func (s Store) dropCopies(of string) error {
-	return cmp.Or(s.write(Copy{Of: of}.Path(), nil, 0), s.write(Copy{Of: of, Undone: true}.Path(), nil, 0))
+	rejectedErr := s.write(Copy{Of: of}.Path(), nil, 0)
+	undoneErr := s.write(Copy{Of: of, Undone: true}.Path(), nil, 0)
+	return cmp.Or(rejectedErr, undoneErr)
 }

@@ -81,8 +81,8 @@ func (s Store) merge(ctx context.Context, conf *config.Config, others []State, a
 	err := s.Update(ctx, func(r *secrets.Record) error {
 		r.Cluster = conf.Name
 		own, err := s.State(conf)
-		found, used, key := [][]secrets.Entry{own.Found}, conf.NamedSecrets(), s.key(conf)
-		edits := [][]secrets.Entry{own.Edited}
+		used, key := conf.NamedSecrets(), s.key(conf)
+		found, edits := [][]secrets.Entry{own.Found}, [][]secrets.Entry{own.Edited}
 		for _, o := range others {
 			r.Merge(o.Record, used, key)
 			found, edits = append(found, o.Found), append(edits, o.Edited)
@@ -188,7 +188,9 @@ func (s Survey) Inventory(conf *config.Config) secrets.Inventory {
 			}
 			if e.Kind == secrets.Secret {
 				h.Has[e.Name] = same
-				item.Conflict = item.Conflict || !same && item.Generation == 0
+				if !same && item.Generation == 0 { // Nothing is recorded that would decide between the values.
+					item.Conflict = true
+				}
 			}
 		}
 		inventory.Holders = append(inventory.Holders, h)

@@ -1,5 +1,5 @@
 // Package keystore writes the record of a node's keys and secrets, repairs their files, and exchanges the record with
-// the other members. Package secrets has the rules, and docs/adr/0163 and 0196 the reasons.
+// the other members. Package secrets has the rules of the record; see also docs/rules/security.md.
 package keystore
 
 import (
@@ -60,7 +60,8 @@ func (s Store) Update(ctx context.Context, change func(*secrets.Record) error) e
 		return err
 	}
 	ofKey, err := s.writeFiles(before, r, secrets.Key)
-	repairs, err = append(repairs, ofKey...), cmp.Or(unwritten, err)
+	repairs = append(repairs, ofKey...)
+	err = cmp.Or(unwritten, err)
 	for _, file := range stale {
 		if !slices.Contains(s.staleCopies(r), file) {
 			repairs = append(repairs, "repaired the record "+file+", which was missing, damaged or old")
@@ -73,7 +74,8 @@ func (s Store) Update(ctx context.Context, change func(*secrets.Record) error) e
 	for _, text := range repairs {
 		s.Note(&r, by, text)
 	}
-	return cmp.Or(err, s.save(r))
+	saveErr := s.save(r) // The history needs the repairs, even if another file could not be written.
+	return cmp.Or(err, saveErr)
 }
 
 // Repair restores what is damaged from the intact copies on this node. It writes nothing if all is well.
@@ -178,9 +180,17 @@ func (s Store) LastingFaults(ctx context.Context) []Fault {
 	return s.Faults(r)
 }
 
+// makeDir makes the folder of the secrets, which only root may enter.
+func (s Store) makeDir() error {
+	if err := s.Env.FS.MkdirAll(path.Dir(secrets.Dir), 0o750); err != nil {
+		return err
+	}
+	return s.Env.FS.MkdirAll(secrets.Dir, 0o700)
+}
+
 func (s Store) lock(ctx context.Context) (unlock func(), err error) {
 	files := s.Env.FS
-	err = cmp.Or(files.MkdirAll(path.Dir(secrets.Dir), 0o750), files.MkdirAll(secrets.Dir, 0o700))
+	err = s.makeDir()
 	if err != nil {
 		return nil, err
 	}
@@ -227,7 +237,10 @@ func (s Store) save(r secrets.Record) error {
 func (s Store) write(file string, text []byte, mode fs.FileMode) error {
 	files := s.Env.FS
 	if len(text) > 0 {
-		return cmp.Or(files.MkdirAll(path.Dir(file), 0o755), files.WriteFile(file, text, mode))
+		if err := files.MkdirAll(path.Dir(file), 0o755); err != nil {
+			return err
+		}
+		return files.WriteFile(file, text, mode)
 	}
 	if err := files.Remove(file); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -238,19 +251,22 @@ func (s Store) write(file string, text []byte, mode fs.FileMode) error {
 // writeFiles makes the files of some kinds match r, and returns lines for the history.
 func (s Store) writeFiles(before, r secrets.Record, kinds ...secrets.Kind) (lines []string, failure error) {
 	for _, e := range r.Entries {
-		if !slices.Contains(kinds, e.Kind) || e.Path() == "" || e.Lost() {
+		writable := e.Path() != "" && !e.Lost()
+		if !slices.Contains(kinds, e.Kind) || !writable {
 			continue
 		}
 		var line string
 		var err error
 		old := before.Get(e.ID)
 		found, _ := e.OnDisk(s.Env.FS) // There may be nothing to keep.
+		// The file is older than this node's record, as after a restore.
+		predatesRecord := old.Generation == 0 && found != nil && e.Exists()
 		switch {
-		case old.Generation == 0 && found != nil && e.Exists() && e.Kind != secrets.Key:
-			line = s.repair(e, found, false) // It is older than this node's record, as after a restore.
+		case predatesRecord && e.Kind != secrets.Key:
+			line = s.repair(e, found, false)
 		case old.Sum != e.Sum:
 			line, err = s.replace(old, e, found)
-		case e.Edit(s.Env.FS) == nil && (s.KeyConfirmed || s.OtherKey(e) == nil):
+		case s.mayRepair(e):
 			line = s.repair(e, found, !bytes.HasPrefix(e.Value, found))
 		}
 		if line != "" {
@@ -261,12 +277,25 @@ func (s Store) writeFiles(before, r secrets.Record, kinds ...secrets.Kind) (line
 	return lines, failure
 }
 
+// mayRepair reports whether the file of e has nothing that a person may have meant: neither an edit, nor another key
+// that could be the cluster's.
+func (s Store) mayRepair(e secrets.Entry) bool {
+	if e.Edit(s.Env.FS) != nil {
+		return false
+	}
+	return s.KeyConfirmed || s.OtherKey(e) == nil
+}
+
 // replace writes the file of a new generation. found is what it has now. An edit gives way only to a command, and is
 // then kept as a copy.
 func (s Store) replace(old, e secrets.Entry, found []byte) (line string, err error) {
 	err = s.dropCopies(e.Path())
 	edited := old.Generation > 0 && len(found) > 0 && !bytes.Equal(found, old.Value) && !bytes.Equal(found, e.Value)
-	if e.Damage(s.Env.FS) == "" || edited && e.Adopted && old.Edit(s.Env.FS) != nil {
+	if e.Damage(s.Env.FS) == "" {
+		return "", err
+	}
+	editStays := edited && e.Adopted && old.Edit(s.Env.FS) != nil
+	if editStays {
 		return "", err
 	}
 	if edited {
@@ -276,7 +305,8 @@ func (s Store) replace(old, e secrets.Entry, found []byte) (line string, err err
 		}
 		line = fmt.Sprintf("replaced %v, which was altered; that content is kept in %s", e.ID, kept.Path())
 	}
-	return line, cmp.Or(s.write(e.Path(), e.Value, e.Mode()), err)
+	writeErr := s.write(e.Path(), e.Value, e.Mode()) // A copy that stays must not hold up the new value.
+	return line, cmp.Or(writeErr, err)
 }
 
 // repair puts the recorded value back if the file needs that, and keeps what it has found there. written says that
@@ -310,7 +340,8 @@ func (s Store) Place(ctx context.Context, values map[string]string) error {
 			if e := r.Get(id); e.Removed {
 				r.Set(id, []byte(value), secrets.Origin{Time: s.Env.Clock.Now(), Adopted: true})
 			} else if id.Valid() && len(e.Value) == 0 {
-				err = cmp.Or(err, s.write(id.Path(), []byte(value), id.Mode()))
+				writeErr := s.write(id.Path(), []byte(value), id.Mode()) // One failure does not hold up the others.
+				err = cmp.Or(err, writeErr)
 			}
 		}
 		return err

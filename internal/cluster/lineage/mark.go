@@ -1,4 +1,5 @@
-// Package lineage identifies a configuration by its history; see docs/adr/0162.
+// Package lineage identifies a configuration by its history. A version number alone cannot show that a node has come
+// back from a snapshot, or that two nodes were changed independently.
 //
 // Each node keeps a Record of the files, keys and nodes with which its cluster has had quorum. A Mark is the summary
 // that nodes send to each other and write to the quorum disk. Whatever is missing from either means unknown.
@@ -58,11 +59,14 @@ func (m Mark) Had(f File) bool { return slices.Contains(m.History, f) }
 // while the cluster was stopped, the version decides.
 func (m Mark) Compare(other Mark) Relation {
 	a, b := m.File, other.File
+	sumUnknown := a.Sum == 0 || b.Sum == 0
 	switch {
-	case a == b, a.Version == b.Version && (a.Sum == 0 || b.Sum == 0):
+	case a == b, a.Version == b.Version && sumUnknown:
 		return Same
-	case m.lacksLastOf(other) && (other.lacksLastOf(m) || a.Version > b.Version),
-		other.lacksLastOf(m) && b.Version > a.Version:
+	case m.lacksLastOf(other) && other.lacksLastOf(m):
+		return Diverged
+	case a.Version > b.Version && m.lacksLastOf(other), b.Version > a.Version && other.lacksLastOf(m):
+		// The file with the higher version does not descend from the other one.
 		return Diverged
 	case a.Version < b.Version:
 		return Behind
@@ -82,13 +86,19 @@ func (m Mark) lacksLastOf(other Mark) bool {
 		return false
 	}
 	last := other.History[len(other.History)-1]
-	return last != m.File && !m.Had(last) && m.History[0].Version <= last.Version
+	hasIt := last == m.File || m.Had(last)
+	reachesBack := m.History[0].Version <= last.Version // Otherwise m may only have forgotten it.
+	return reachesBack && !hasIt
 }
 
 // outranks decides between two files of one version. That of m wins if it has been active, and the other one either
 // never was or has been replaced by it.
 func (m Mark) outranks(other Mark) bool {
-	return m.Had(m.File) && (!other.Had(other.File) || m.Had(other.File) && !other.Had(m.File))
+	if !m.Had(m.File) {
+		return false
+	}
+	replacedIt := m.Had(other.File) && !other.Had(m.File)
+	return !other.Had(other.File) || replacedIt
 }
 
 // ReplacedKeyOf reports whether the cluster of m has replaced the key that other uses.
@@ -98,16 +108,28 @@ func (m Mark) ReplacedKeyOf(other Mark) bool {
 
 // Supersedes reports whether m shows that the cluster has gone on without a node that is at old.
 func (m Mark) Supersedes(old Mark) bool {
+	if m.ReplacedKeyOf(old) {
+		return true
+	}
 	relation := old.Compare(m)
-	return m.ReplacedKeyOf(old) || relation == Diverged || relation == Behind && m.Had(m.File) && !old.Had(m.File)
+	if relation == Behind { // The newer file must have been active, and the node must not have known it.
+		return m.Had(m.File) && !old.Had(m.File)
+	}
+	return relation == Diverged
 }
 
 // Concerns reports whether a mark on the quorum disk applies to a node. One without a history may have lost it, or may
 // belong to a new cluster on the disk of an old one, so the mark must know its key. All clusters of one name have the
 // key public, so with that, the mark must know its file too.
 func (m Mark) Concerns(node Mark, public KeyID) bool {
+	if len(node.History) > 0 {
+		return true
+	}
 	knowsKey := m.Key == node.Key || slices.Contains(m.Retired, node.Key)
-	return len(node.History) > 0 || knowsKey && (node.Key != public || m.Had(node.File))
+	if node.Key == public {
+		return knowsKey && m.Had(node.File)
+	}
+	return knowsKey
 }
 
 // ErrMalformed means that some bytes are not a Mark.
@@ -136,7 +158,8 @@ func (m Mark) Encode() (b []byte) {
 func Decode(b []byte) (Mark, error) {
 	var head markHead
 	n, err := binary.Decode(b, binary.BigEndian, &head)
-	if err != nil || head.Retired > maxRetired || head.History > maxHistory {
+	tooLong := head.Retired > maxRetired || head.History > maxHistory
+	if err != nil || tooLong {
 		return Mark{}, ErrMalformed
 	}
 	m := Mark{File: head.File, Key: head.Key}

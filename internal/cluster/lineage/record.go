@@ -153,8 +153,8 @@ func (r *Record) Encode() []byte {
 // Parse reads what Encode has written. The record is empty if the text is damaged, or of another cluster.
 func Parse(text []byte, cluster string) (r Record) {
 	sum, text, _ := bytes.Cut(bytes.TrimSpace(text), []byte("\n"))
-	if string(sum) != fmt.Sprintf("%08x", crc32.ChecksumIEEE(text)) || json.Unmarshal(text, &r) != nil ||
-		r.Cluster != cluster {
+	intact := string(sum) == fmt.Sprintf("%08x", crc32.ChecksumIEEE(text)) && json.Unmarshal(text, &r) == nil
+	if !intact || r.Cluster != cluster {
 		return Record{Cluster: cluster}
 	}
 	return r
@@ -175,7 +175,10 @@ func Update(files platform.FS, cluster string, change func(*Record)) (Record, er
 	if bytes.Equal(before, after) {
 		return r, nil
 	}
-	err := cmp.Or(files.MkdirAll(path.Dir(Path), 0o755), files.WriteFile(Path, after, 0o600))
+	err := files.MkdirAll(path.Dir(Path), 0o755)
+	if err == nil {
+		err = files.WriteFile(Path, after, 0o600)
+	}
 	if err != nil {
 		return r, fmt.Errorf("save the configuration history: %w", err)
 	}

@@ -51,10 +51,11 @@ func ReadConfig(env platform.Env, file string, tolerance Tolerance) (*config.Con
 	}
 	report := config.Validate(doc, config.Options{Rules: Rules(context.Background(), env, doc, nil)})
 	fault := report.FirstFatal()
-	if i := slices.IndexFunc(report.Issues,
-		func(i config.Issue) bool { return i.Severity == severity.Problem }); fault == nil && tolerance == Valid &&
-		i >= 0 {
-		fault = &report.Issues[i]
+	if fault == nil && tolerance == Valid {
+		isProblem := func(i config.Issue) bool { return i.Severity == severity.Problem }
+		if i := slices.IndexFunc(report.Issues, isProblem); i >= 0 {
+			fault = &report.Issues[i]
+		}
 	}
 	if fault != nil {
 		return nil, fmt.Errorf("%w: %v (ccs_config_validate lists all errors)", ErrConfig, fault)

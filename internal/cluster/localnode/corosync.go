@@ -36,11 +36,9 @@ func ForCorosync(ctx context.Context, env platform.Env, cfg *config.Config, o *c
 		return fmt.Errorf("check the key: %w", err)
 	}
 	var out bytes.Buffer
-	// Where corosync is missing, its start says so.
-	if _, err := env.Runner.Run(ctx,
-		platform.Cmd{Path: "corosync", Args: []string{"corosync", "-v"}, Stdout: &out,
-			Limit: versionLimit}); err != nil {
-		return nil
+	version := platform.Cmd{Path: "corosync", Args: []string{"corosync", "-v"}, Stdout: &out, Limit: versionLimit}
+	if _, err := env.Runner.Run(ctx, version); err != nil {
+		return nil // Where corosync is missing, its start says so.
 	}
 	features := out.String()
 	if strings.Contains(features, "version '1.") || strings.Contains(features, "version '2.") {
@@ -70,8 +68,11 @@ func CorosyncEdit(env platform.Env) (edited, generated []byte) {
 	if err != nil {
 		edited, _ = env.FS.ReadFile(stayout.CorosyncPath)
 	}
-	if len(generated) == 0 || len(edited) == 0 || bytes.Equal(edited, generated) || KeepsCorosyncConf(env) ||
-		corosyncconf.IdentityOf(edited).Sample() {
+	changed := len(generated) > 0 && len(edited) > 0 && !bytes.Equal(edited, generated)
+	if !changed {
+		return nil, nil
+	}
+	if KeepsCorosyncConf(env) || corosyncconf.IdentityOf(edited).Sample() {
 		return nil, nil
 	}
 	return edited, generated

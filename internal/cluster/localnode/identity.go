@@ -70,7 +70,8 @@ func Match(
 	if conf != nil {
 		m.Differences = Compare(ctx, env, id, conf)
 	}
-	if id.Sample() && (conf == nil || len(m.Differences) > 0) {
+	fits := conf != nil && len(m.Differences) == 0
+	if id.Sample() && !fits {
 		cib, _ := env.FS.ReadFile(cibPath) // missing without Pacemaker
 		m.Sample = !bytes.Contains(cib, []byte("<primitive"))
 	}
@@ -83,14 +84,19 @@ func Match(
 func Fit(ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
 ) (*config.Config, corosyncconf.Match, error) {
 	m, err := Match(ctx, env, conf, config)
-	if err != nil || m.Accepted || m.Sample || len(m.Differences) == 0 {
+	if err != nil {
 		return conf, m, err
 	}
-	if file, err := ReadConfig(env, File(env),
-		Startable); err == nil && !bytes.Equal(file.Doc.Bytes(), conf.Doc.Bytes()) {
-		if other, err := Match(ctx, env, file, config); err == nil && len(other.Differences) == 0 {
-			return file, other, nil
-		}
+	refused := !m.Accepted && !m.Sample && len(m.Differences) > 0
+	if !refused {
+		return conf, m, nil
+	}
+	file, err := ReadConfig(env, File(env), Startable)
+	if err != nil || bytes.Equal(file.Doc.Bytes(), conf.Doc.Bytes()) {
+		return conf, m, nil
+	}
+	if other, err := Match(ctx, env, file, config); err == nil && len(other.Differences) == 0 {
+		return file, other, nil
 	}
 	return conf, m, nil
 }

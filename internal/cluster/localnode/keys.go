@@ -35,7 +35,8 @@ func PasswordKeys(salt [sha256.Size]byte, conf *config.Config) (keys [][sha256.S
 	collect = func(e *xmldoc.Element) {
 		for _, a := range e.Attrs {
 			_, named := secrets.Named(a.Value)
-			if !named && config.Password(e.Name, a.Name) && a.Value != "" {
+			writtenOut := !named && a.Value != ""
+			if writtenOut && config.Password(e.Name, a.Name) {
 				passwords[a.Value] = true
 			}
 		}

@@ -110,7 +110,8 @@ func FindLocal(configured []string, n Names) (string, bool) {
 		return s, true
 	}
 	for _, c := range configured {
-		if name != "" && short(c) == short(name) && !isAddress(c) {
+		sameHost := name != "" && short(c) == short(name)
+		if sameHost && !isAddress(c) {
 			return c, true
 		}
 	}

@@ -146,7 +146,8 @@ func AwaitExit(ctx context.Context, env platform.Env, pid int) error {
 		if err == nil {
 			c.Close()
 		}
-		if errors.Is(err, corosync.ErrNotRunning) && hasEnded(env, pid) && !unitIs(ctx, corosyncUnit, "deactivating") {
+		gone := errors.Is(err, corosync.ErrNotRunning) && hasEnded(env, pid)
+		if gone && !unitIs(ctx, corosyncUnit, "deactivating") {
 			return nil
 		}
 	}

@@ -43,7 +43,7 @@ func OCF(ctx context.Context, env platform.Env) func(resource.OCFAgent) *resourc
 	return func(a resource.OCFAgent) *resource.Rule { return a.Rule(ctx, env.FS, env.Runner) }
 }
 
-// resolverLimit bounds the look-ups of all names together, ours.
+// resolverLimit bounds the look-ups of all names together. Our choice.
 const resolverLimit = 3 * time.Second
 
 // Resolver returns the config.Options.Resolve of this machine. It is nil unless the machine is one of the nodes:
@@ -58,7 +58,9 @@ func Resolver(ctx context.Context, env platform.Env, doc *xmldoc.Document) func(
 		ctx, cancel := context.WithTimeout(ctx, end.Sub(env.Clock.Now()))
 		defer cancel()
 		list, err := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
-		if unknown := (*net.DNSError)(nil); err != nil && !(errors.As(err, &unknown) && unknown.IsNotFound) {
+		dnsErr, isDNS := errors.AsType[*net.DNSError](err)
+		notFound := isDNS && dnsErr.IsNotFound
+		if err != nil && !notFound {
 			return nil, nil
 		}
 		return list, err

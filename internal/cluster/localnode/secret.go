@@ -67,7 +67,10 @@ func secretKeyIn(env platform.Env, conf *config.Config, name string) []byte {
 		return nil
 	}
 	key, err := env.FS.ReadFile(name)
-	if err != nil || conf != nil && string(key) == corosyncconf.PublicKey(conf.Name) {
+	if err != nil {
+		return nil
+	}
+	if conf != nil && string(key) == corosyncconf.PublicKey(conf.Name) {
 		return nil
 	}
 	return key
@@ -113,11 +116,21 @@ func Secrets(env platform.Env, conf *config.Config) (all [][]byte) {
 	all = slices.DeleteFunc(all, func(secret []byte) bool { return secret == nil })
 	if staged := secretKeyIn(env, conf, StagedKeyPath); staged != nil {
 		id, _ := env.FS.ReadFile(StagedIDPath)
-		// Members that have never had a secret get their first key from a person, who copies it.
-		first := !recordedKey(env, conf).Exists() && (len(all) == 0 || conf != nil && !HasSecret(env, conf))
-		if first || string(id) == KeyID(staged) {
+		if string(id) == KeyID(staged) || awaitsFirstKey(env, conf, all) {
 			addKey(staged)
 		}
 	}
 	return all
+}
+
+// awaitsFirstKey reports whether this member has never had a secret. It then gets its first key from a person, who
+// copies it. known are the secrets that it accepts otherwise. conf may be nil.
+func awaitsFirstKey(env platform.Env, conf *config.Config, known [][]byte) bool {
+	if recordedKey(env, conf).Exists() {
+		return false
+	}
+	if len(known) == 0 {
+		return true
+	}
+	return conf != nil && !HasSecret(env, conf)
 }

@@ -1,5 +1,6 @@
 // Package machineid answers the question "is this machine that node?". It compares what the machine says about
-// itself with what the node's fence devices would switch off (docs/adr/0161).
+// itself with what the node's fence devices would switch off. A cloned guest that took itself for the node
+// would have its original switched off, and keep running on the shared disks.
 //
 // Package config compares the names. A copy of a disk may keep its guest's name, though, and cluster.conf does not
 // say which system is behind an address. So fenced records the location at which it has run with each device, and

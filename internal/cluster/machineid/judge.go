@@ -119,7 +119,8 @@ func (f Facts) Judge(conf *config.Config, node string) Verdict {
 	for _, d := range n.Devices() {
 		text := "whether fence device " + d.Name + " controls this machine"
 		unknown := conf.CompareDevice(node, d, v.Machine, "").Match == config.MatchUnknown
-		if unknown && !conf.FenceAgent(d).CutsOff && !slices.Contains(v.Unchecked, text) {
+		matters := unknown && !conf.FenceAgent(d).CutsOff
+		if matters && !slices.Contains(v.Unchecked, text) {
 			v.Unchecked = append(v.Unchecked, text)
 		}
 	}
@@ -135,7 +136,9 @@ func (v *Verdict) differ(fault, remedy string) {
 
 // judgeLocation compares the machine's location with those at which the node has run with these targets.
 func (f Facts) judgeLocation(v *Verdict, conf *config.Config, n *config.Node, targets []Target) {
-	here, known, systems := LocationOf(f.Machine), f.locations(targets...), f.systems(targets)
+	here := LocationOf(f.Machine)
+	known := f.locations(targets...)
+	systems := f.systems(targets)
 	v.Recorded = slices.Contains(known, here)
 	located := slices.ContainsFunc(systems, func(t Target) bool { return slices.Contains(f.locations(t), here) })
 	var active, silent []Target
@@ -188,7 +191,8 @@ func (f Facts) systems(targets []Target) []Target {
 func (f Facts) locations(targets ...Target) (all []Location) {
 	isOther := func(id string) bool { return !slices.ContainsFunc(targets, func(t Target) bool { return t.id == id }) }
 	for _, s := range f.seen {
-		if s.Targets != nil && !slices.ContainsFunc(s.Targets, isOther) && !slices.Contains(all, s.Location) {
+		asTarget := s.Targets != nil && !slices.ContainsFunc(s.Targets, isOther)
+		if asTarget && !slices.Contains(all, s.Location) {
 			all = append(all, s.Location)
 		}
 	}
@@ -205,7 +209,8 @@ func (f Facts) hmcDeclares(conf *config.Config, n *config.Node, known []Location
 		listed := slices.DeleteFunc(slices.Clone(plugs), func(plug string) bool {
 			return f.Machine.MatchPartition(plug) != config.MatchSame
 		})
-		return conf.FenceAgent(d).Hypervisor == config.HMC && len(plugs) > len(known) && len(listed) > len(namesakes)
+		hasRoomForIt := len(plugs) > len(known) && len(listed) > len(namesakes)
+		return conf.FenceAgent(d).Hypervisor == config.HMC && hasRoomForIt
 	})
 }
 

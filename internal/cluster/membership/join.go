@@ -71,7 +71,8 @@ func await(parent context.Context, env platform.Env, o WaitOptions, grace time.D
 		if err == nil {
 			status, err := e.Status(ctx)
 			e.Close()
-			if err == nil && (status.Quorate || !o.Quorum) {
+			arrived := status.Quorate || !o.Quorum
+			if err == nil && arrived {
 				return nil
 			}
 			if err == nil && waited >= hintAfter {

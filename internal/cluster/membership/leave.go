@@ -62,11 +62,13 @@ func Leave(ctx context.Context, env platform.Env, o LeaveOptions) error {
 	for range platform.Poll(ctx, env.Clock, pollEvery, platform.NoLimit) {
 		asked, err := localnode.RequestShutdown(ctx, how)
 		pid = cmp.Or(asked, pid)
-		if err == nil || errors.Is(err, corosync.ErrLost) || errors.Is(err, corosync.ErrNotRunning) {
+		exited := errors.Is(err, corosync.ErrLost) || errors.Is(err, corosync.ErrNotRunning)
+		if err == nil || exited {
 			return localnode.AwaitExit(ctx, env, pid)
 		}
 		refused := errors.Is(err, corosync.ErrBusy) || errors.Is(err, corosync.ErrExist)
-		if ctx.Err() == nil && (!o.Retry || !refused) {
+		triesAgain := refused && o.Retry
+		if ctx.Err() == nil && !triesAgain {
 			restoreVotes()
 			return &LeaveError{err}
 		}

@@ -145,12 +145,14 @@ func CallMembers[In, Out any](
 	status, err := engineStatus(ctx, c.Env)
 	c.Status = &status
 	members := status.Members()
+	joined := slices.Contains(members, status.Local)
 	return each(nodes, func(name string) (out Out, _ error) {
 		if err != nil && !errors.Is(err, cluster.ErrNotRunning) {
 			return out, rpc.Unreachable(fmt.Errorf("list the members: %w", err))
 		}
 		n := c.Conf.Node(name)
-		if n == nil || !slices.Contains(members, status.Local) || !slices.Contains(members, cluster.NodeID(n.ID)) {
+		together := joined && n != nil && slices.Contains(members, cluster.NodeID(n.ID))
+		if !together {
 			return out, rpc.Unreachable(cluster.ErrNotMember)
 		}
 		return op.Call(ctx, c.Node(name), in)

@@ -168,7 +168,10 @@ func (n node) handshake(ctx context.Context, from, to net.Addr, key Key, own str
 
 // answersTo reports whether this may be the node that calls itself name. One that was removed may have no name.
 func (n node) answersTo(name string) bool {
-	return name == n.name || name == "" && n.Conf.Node(n.name) == nil
+	if name == n.name {
+		return true
+	}
+	return name == "" && n.Conf.Node(n.name) == nil
 }
 
 // explainDial says what to do about a connection that could not be opened.

@@ -1,4 +1,4 @@
-// Package peer is the one transport between nodes: the node API over mutual TLS 1.3 (docs/adr/0157).
+// Package peer is the one transport between nodes: the node API over mutual TLS 1.3.
 //
 //	c := peer.Client{Env: env, Conf: conf}
 //	out, err := Operation.Call(ctx, c.Node("n2"), in)

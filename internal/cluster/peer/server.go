@@ -73,10 +73,11 @@ func (h Host) Credentials(ctx context.Context, _ rpc.None) (Credentials, error) 
 	conf, _ := localnode.RunningConfig(h.Env) // The key may come before cluster.conf.
 	c := Credentials{Keys: Keys(h.Env, conf)}
 	c.Weak = weakKeys(h.Env, conf, c.Keys)
-	if conf != nil {
-		c.Node, _ = localnode.LocalName(ctx, h.Env, conf)
+	if conf == nil {
+		return c, nil
 	}
-	if conf != nil && len(c.Weak) > 0 && localnode.OnCorosync(h.Env) {
+	c.Node, _ = localnode.LocalName(ctx, h.Env, conf)
+	if len(c.Weak) > 0 && localnode.OnCorosync(h.Env) {
 		c.Sources = Client{Env: h.Env, Conf: conf}.allAddresses(ctx)
 	}
 	return c, nil
@@ -84,16 +85,25 @@ func (h Host) Credentials(ctx context.Context, _ rpc.None) (Credentials, error) 
 
 // find returns the key that has a server name, or nil if there is none for a client at this address.
 func (c Credentials) find(serverName string, from net.Addr) Key {
-	source, _ := from.(*net.TCPAddr)
-	rootOnNode := from.Network() == "unix" ||
-		source != nil && source.Port < FirstUserPort && slices.Contains(c.Sources, gate.Address(from.String()))
+	rootOnNode := c.isRootOnNode(from)
 	for _, k := range c.Keys {
 		named := subtle.ConstantTimeCompare([]byte(k.ServerName()), []byte(serverName)) == 1
-		if named && (rootOnNode || !k.in(c.Weak)) {
+		allowed := rootOnNode || !k.in(c.Weak)
+		if named && allowed {
 			return k
 		}
 	}
 	return nil
+}
+
+// isRootOnNode reports whether only root on one of the nodes can have an address.
+func (c Credentials) isRootOnNode(from net.Addr) bool {
+	if from.Network() == "unix" {
+		return true
+	}
+	source, _ := from.(*net.TCPAddr)
+	privileged := source != nil && source.Port < FirstUserPort
+	return privileged && slices.Contains(c.Sources, gate.Address(from.String()))
 }
 
 // Keyring finds the key that a client asks for. It never decides by credentials that are older than the question, so

@@ -1,6 +1,5 @@
 // Package qnetd prepares a node for corosync-qnetd, the server behind the quorum device on the network. It gets the
-// cluster's certificate, puts that into the NSS database of corosync-qdevice, and tries the connection. See
-// docs/adr/0129.
+// cluster's certificate, puts that into the NSS database of corosync-qdevice, and tries the connection.
 package qnetd
 
 import (

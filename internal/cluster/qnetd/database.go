@@ -94,7 +94,8 @@ func Install(ctx context.Context, env platform.Env, conf *config.Config) error {
 		}
 	}
 	var err error
-	if !exists(files, Database+marker) && name != "" && !exists(files, backup) {
+	replacesForeign := name != "" && !exists(files, Database+marker)
+	if replacesForeign && !exists(files, backup) {
 		err = ignoreMissing(files.Rename(Database, backup))
 	} else {
 		err = removeFolder(files, Database)

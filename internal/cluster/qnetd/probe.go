@@ -98,7 +98,10 @@ func Check(ctx context.Context, env platform.Env, conf *config.Config) error {
 
 // hasOwnDatabase reports whether the administrator has made a database on this node.
 func hasOwnDatabase(files platform.FS) bool {
-	return exists(files, backup) || exists(files, Database) && Installed(files) == ""
+	if exists(files, backup) {
+		return true
+	}
+	return exists(files, Database) && Installed(files) == ""
 }
 
 // dial connects to the first address that answers. Each gets its share of half of the limit.
@@ -122,14 +125,16 @@ func probe(conn net.Conn, cluster, useTLS string, c *Certificate) error {
 	kind, options, err := exchange(conn, msgPreinit, append(name, cluster...))
 	offer := option(options, optTLS)
 	switch {
-	case err != nil || kind != msgPreinitReply || len(offer) != 1:
+	case err != nil, kind != msgPreinitReply, len(offer) != 1:
 		return fmt.Errorf("%w; check the host and the port", errProtocol)
 	case offer[0] == tlsRequired && useTLS == config.QdeviceTLSOff:
 		return errors.New(`corosync-qnetd requires TLS; use "haobox quorum device add" without --no-tls`)
 	case offer[0] == tlsUnsupported && useTLS == config.QdeviceTLSRequired:
 		return errors.New(`corosync-qnetd has TLS disabled; remove "-s off" from its options, or use --no-tls`)
-	case offer[0] == tlsUnsupported || useTLS == config.QdeviceTLSOff || c == nil:
-		return nil
+	case offer[0] == tlsUnsupported, useTLS == config.QdeviceTLSOff:
+		return nil // The connection will have no TLS.
+	case c == nil:
+		return nil // The certificate is in the administrator's own database.
 	}
 	err = send(conn, msgStartTLS, nil)
 	if err == nil {

@@ -1,5 +1,5 @@
-// Package revision keeps the last configurations that were active on this node, and who activated them
-// (docs/adr/0089). Administrators use them to review and undo changes. No decision of the cluster depends on them.
+// Package revision keeps the last configurations that were active on this node, and who activated them.
+// Administrators use them to review and undo changes. No decision of the cluster depends on them.
 //
 // A revision is a file that is named after its version. Its first line is JSON, and the rest is the cluster.conf.
 package revision
@@ -89,19 +89,21 @@ func Record(files platform.FS, now time.Time, old, conf *config.Config) error {
 	if announced.Version == conf.Version {
 		r = announced.Revision
 	}
-	if old != nil && old.Name == conf.Name && old.Version < conf.Version {
+	follows := old != nil && old.Name == conf.Name && old.Version < conf.Version
+	if follows {
 		r.Replaces = old.Version
 	}
 	var err error
-	if r.Replaces != 0 && old != nil && readHead(files, old.Version).Cluster != old.Name {
+	hasPredecessor := r.Replaces != 0 && old != nil
+	if hasPredecessor && readHead(files, old.Version).Cluster != old.Name {
 		// It came into force before this node kept revisions.
 		err = keep(files, old, confchange.Revision{Version: old.Version})
 	}
 	return errors.Join(err, keep(files, conf, r), prune(files, conf), followSecrets(files, conf))
 }
 
-// followSecrets makes the earlier revisions name a secret where conf does. Who moves a password out of cluster.conf
-// wants no copy of it left (docs/adr/0071).
+// followSecrets makes the earlier revisions name a secret where conf does. A person who moves a password out of
+// cluster.conf wants no copy of it left.
 func followSecrets(files platform.FS, conf *config.Config) error {
 	place := func(e *xmldoc.Element, attr string) [3]string { return [3]string{e.Name, e.Get("name"), attr} }
 	named := map[[3]string]string{}
@@ -187,7 +189,9 @@ func prune(files platform.FS, conf *config.Config) error {
 		if ours {
 			kept, size = kept+1, size+info.Size()
 		}
-		if !ours || kept > Most || kept > 2 && size > maxBytes {
+		tooLarge := kept > 2 && size > maxBytes
+		overLimit := kept > Most || tooLarge
+		if !ours || overLimit {
 			_ = files.Remove(file(version)) // Another daemon may be faster, and the next revision tries again.
 		}
 	}
@@ -221,7 +225,10 @@ func readHead(files platform.FS, version int) (h head) {
 	}
 	defer f.Close()
 	line, err := bufio.NewReader(f).ReadBytes('\n')
-	if err != nil || json.Unmarshal(line, &h) != nil || h.Version != version {
+	if err != nil || json.Unmarshal(line, &h) != nil {
+		return head{}
+	}
+	if h.Version != version {
 		return head{}
 	}
 	return h

@@ -1,4 +1,5 @@
-// Package stayout keeps a node out of its cluster, for a reason that has a remedy; see docs/adr/0162.
+// Package stayout keeps a node out of its cluster, for a reason that has a remedy. An outdated or cloned node
+// that started anyway could form a second cluster on the same disks.
 //
 // A check in the preparation of corosync returns a *Reason, and the preparation calls Begin. From then on corosync has
 // no configuration and the daemons refuse to work, also after a reboot. haobox-retry.service sends an alert and

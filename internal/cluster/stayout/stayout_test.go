@@ -1,7 +1,6 @@
 package stayout_test
 
 import (
-	"cmp"
 	"testing"
 
 	"github.com/haobox/haobox/internal/cluster/stayout"
@@ -15,10 +14,19 @@ func TestBegin(t *testing.T) {
 	for text, place := range map[string]string{corosyncconf.Marker: stayout.CorosyncPath,
 		"totem {}": corosyncconf.Path} {
 		files, reason := platformtest.NewEnv(t).FS, &stayout.Reason{Text: "it is old", Remedy: "replace it"}
-		err := cmp.Or(files.MkdirAll("/etc/corosync", 0o755), files.WriteFile(corosyncconf.Path, []byte(text), 0o644),
-			stayout.Begin(files, reason), stayout.Begin(files, reason))
-		if got := stayout.Current(files); err != nil || got == nil || *got != *reason {
-			t.Fatalf("the reason is %v: %v", got, err)
+		if err := files.MkdirAll("/etc/corosync", 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := files.WriteFile(corosyncconf.Path, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 { // The second call changes nothing.
+			if err := stayout.Begin(files, reason); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := stayout.Current(files); got == nil || *got != *reason {
+			t.Fatalf("the reason is %v", got)
 		}
 		for _, name := range []string{stayout.CorosyncPath, corosyncconf.Path} {
 			if got, _ := files.ReadFile(name); (string(got) == text) != (name == place) {

@@ -17,7 +17,7 @@ type Revocation struct {
 	ID string `json:"id"`
 	// Cluster is "" for a revocation that stays on its node.
 	Cluster string `json:"cluster,omitempty"`
-	// At is when it was decided. Who gives the password after that is trusted again.
+	// At is when it was decided. A client that gives the password after that is trusted again.
 	At time.Time `json:"at"`
 	// Until is when it takes effect; zero means at once.
 	Until time.Time `json:"until,omitzero"`
@@ -34,8 +34,10 @@ func OfNode(node string, addresses []string, keep string) Revocation {
 
 // Concerns reports whether the revocation is about t.
 func (e Revocation) Concerns(t Trust) bool {
+	byAuthority := t.Kind == Authority || t.Kind == Signed
+	trustedAgain := !byAuthority && t.Since.After(e.At)
 	switch {
-	case t.Kind == Key, t.Kind != Authority && t.Kind != Signed && t.Since.After(e.At):
+	case t.Kind == Key, trustedAgain:
 		return false
 	case e.Node == "":
 		return e.ID == t.ID
@@ -70,7 +72,8 @@ func (e Revocation) Limit(t Trust, now time.Time) (_ Trust, counts bool) {
 // revocations. So a decision counts although the clocks of nodes differ.
 func After(now time.Time, trusts []Trust, revocations []Revocation) time.Time {
 	for _, t := range trusts {
-		if t.Kind != Key && t.Kind != Authority && t.Since.After(now) {
+		datedByNode := t.Kind != Key && t.Kind != Authority
+		if datedByNode && t.Since.After(now) {
 			now = t.Since
 		}
 	}
@@ -87,9 +90,17 @@ func SameMachine(a, b string) bool {
 	if len(a) > len(b) {
 		a, b = b, a
 	}
+	if a == "" {
+		return false
+	}
+	if strings.EqualFold(a, b) {
+		return true
+	}
+	if _, err := netip.ParseAddr(b); err == nil {
+		return false // An address has no domain.
+	}
 	first, _, _ := strings.Cut(b, ".")
-	_, notAddress := netip.ParseAddr(b)
-	return a != "" && (strings.EqualFold(a, b) || notAddress != nil && strings.EqualFold(a, first))
+	return strings.EqualFold(a, first)
 }
 
 // Records are what a node knows, and what members send each other.
@@ -124,11 +135,13 @@ func Passwords(doc *xmldoc.Document) (places []string) {
 	doc.Root.Walk(func(e *xmldoc.Element) {
 		place := strings.TrimSpace(e.Name+" "+e.Get("name")) + ": "
 		for _, a := range e.Attrs {
-			if a.Value != "" && !slices.Contains(config.FenceFiles(), a.Value) && leadsToSecret(e.Name, a) {
+			unrecorded := a.Value != "" && !slices.Contains(config.FenceFiles(), a.Value)
+			if unrecorded && leadsToSecret(e.Name, a) {
 				places = append(places, place+a.Name)
 			}
 		}
-		if e.Name == "fencedevice" && e.Has("uri") && !e.Has("identity_file") { // It has a default place.
+		usesDefaultKey := e.Name == "fencedevice" && e.Has("uri") && !e.Has("identity_file")
+		if usesDefaultKey {
 			places = append(places, place+"the key for uri")
 		}
 	})
@@ -144,8 +157,9 @@ func leadsToSecret(element string, a xmldoc.Attr) bool {
 		element == "postgres" && config.RedactValue(element, a.Name, a.Value) != a.Value:
 		return true
 	}
-	return config.Sensitive(element, a.Name) || config.Password(element, base) ||
-		config.WithoutPasswords(a.Value) != a.Value
+	hasPasswordInside := config.WithoutPasswords(a.Value) != a.Value
+	namedAsSecret := config.Sensitive(element, a.Name) || config.Password(element, base)
+	return namedAsSecret || hasPasswordInside
 }
 
 // RemovalHint says what to do after a change that takes nodes out of a configuration; "" if it takes none.

@@ -1,5 +1,5 @@
 // Package trust has the types for the clients and nodes that a cluster trusts, and for revoking that trust. It does no
-// I/O, because package truststore keeps the records of a node. See docs/adr/0070.
+// I/O, because package truststore keeps the records of a node. docs/rules/security.md has the rules.
 package trust
 
 import (
@@ -103,7 +103,8 @@ func (t Trust) Who() string {
 	if t.Program != "" {
 		who = t.Program + ", " + who
 	}
-	if t.Machine != "" && t.Kind != Invitation && !strings.HasSuffix(who, "@"+t.Machine) {
+	namesMachine := t.Kind == Invitation || strings.HasSuffix(who, "@"+t.Machine)
+	if t.Machine != "" && !namesMachine {
 		who += " on " + t.Machine
 	}
 	return who
@@ -138,7 +139,8 @@ func Merge(all []Trust, node string, list []Trust) []Trust {
 		if t.Since.Before(o.Since) {
 			o.Since = t.Since
 		}
-		if !o.Until.IsZero() && (t.Until.IsZero() || t.Until.After(o.Until)) {
+		endsLater := t.Until.IsZero() || t.Until.After(o.Until)
+		if !o.Until.IsZero() && endsLater {
 			o.Until, o.Renews = t.Until, t.Renews
 		}
 	}

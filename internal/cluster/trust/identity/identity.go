@@ -88,7 +88,9 @@ func Remove(fsys platform.FS, home, dir string) error {
 	}
 	if err == nil {
 		defer root.Close()
-		err = cmp.Or(root.RemoveAll(path.Join(dir, CertFile)), root.RemoveAll(path.Join(dir, keyFile)))
+		certErr := root.RemoveAll(path.Join(dir, CertFile))
+		keyErr := root.RemoveAll(path.Join(dir, keyFile)) // The key must go, even if the certificate stays.
+		err = cmp.Or(certErr, keyErr)
 	}
 	if err != nil {
 		return fmt.Errorf("remove the private key in %s: %w", path.Join(home, dir), err)

@@ -51,7 +51,7 @@ const (
 )
 
 // Clients are the certificates of the clients that have authenticated, a file each
-// in CertDir/clients. Who has a certificate that an authority in auth_CAs.pem
+// in CertDir/clients. A client with a certificate that an authority in auth_CAs.pem
 // signed is known as well.
 type Clients struct {
 	FS platform.FS
@@ -94,7 +94,7 @@ func (c *Clients) filesIn(dir, prefix string) ([]clientFile, error) {
 			continue
 		}
 		info, ierr := f.Info()
-		if ierr != nil || !info.Mode().IsRegular() || info.Size() >= maxCertFile {
+		if ierr != nil || !mayBeCertificate(info) {
 			continue
 		}
 		text, rerr := c.FS.ReadFile(name)
@@ -105,6 +105,11 @@ func (c *Clients) filesIn(dir, prefix string) ([]clientFile, error) {
 		out = append(out, clientFile{name, block.Bytes, info.ModTime()})
 	}
 	return out, err
+}
+
+// mayBeCertificate reports whether a file is safe to read. Another user may have put a pipe or a huge file there.
+func mayBeCertificate(info fs.FileInfo) bool {
+	return info.Mode().IsRegular() && info.Size() < maxCertFile
 }
 
 // load reads a file of JSON. A missing one leaves v as it is.
@@ -151,7 +156,8 @@ func (c *Clients) client(f clientFile, now time.Time) (_ trust.Trust, valid bool
 		t = trust.Of(cert)
 	}
 	n := c.note(t.ID)
-	t.Kind, t.By, t.From, t.Since = trust.Client, "ricci's password", n.From, cmp.Or(n.Since, f.written)
+	t.Kind, t.By = trust.Client, "ricci's password"
+	t.From, t.Since = n.From, cmp.Or(n.Since, f.written)
 	if strings.HasPrefix(f.file, grantPrefix) {
 		t.By = "haobox cluster luci enable"
 	}
@@ -298,7 +304,8 @@ func (c *Clients) Add(der []byte, from netip.Addr, now time.Time) error {
 	}
 	all = slices.DeleteFunc(all, func(f clientFile) bool { // Those that have ended make room.
 		t, valid := c.client(f, now)
-		if valid || t.Until.IsZero() || now.Before(t.Until) {
+		expired := !t.Until.IsZero() && !now.Before(t.Until)
+		if valid || !expired {
 			return false
 		}
 		return c.forget(f) == nil
@@ -331,7 +338,9 @@ func (c *Clients) removeIf(gone func(clientFile) bool) error {
 	all, err := c.files()
 	for _, f := range all {
 		if gone(f) {
-			err = cmp.Or(c.forget(f), err)
+			if failure := c.forget(f); failure != nil {
+				err = failure
+			}
 		}
 	}
 	return err

@@ -22,8 +22,8 @@ import (
 	"github.com/haobox/haobox/platform/host"
 )
 
-// inviteDir has a file for each invitation, named by the hash of its secret: who
-// reads it cannot join.
+// inviteDir has a file for each invitation, named by the hash of its secret, so that
+// reading it does not let anybody join.
 const inviteDir = QueueDir + "/invitations"
 
 // Guest is a node that is invited.
@@ -74,8 +74,16 @@ type invitation struct {
 // fits reports whether the node has been in cluster.conf ever since. It may have been
 // out in a version that was skipped, or before an old file was put back.
 func (i invitation) fits(conf *config.Config, written time.Time) bool {
-	same := conf.Version == i.Version && written.Equal(i.Written)
-	return conf.Name == i.Cluster && (i.New || conf.Node(i.Node) != nil && (same || conf.Version == i.Version+1))
+	switch {
+	case conf.Name != i.Cluster:
+		return false
+	case i.New:
+		return true
+	case conf.Node(i.Node) == nil:
+		return false
+	}
+	sameFile := conf.Version == i.Version && written.Equal(i.Written)
+	return sameFile || conf.Version == i.Version+1
 }
 
 // confWritten returns the time of cluster.conf, or zero.
@@ -207,12 +215,13 @@ func ShowInvitation(env platform.Env, conf *config.Config, v Visitor) (Guest, er
 		err = load(env.FS, inviteFile(v.Token), &i)
 	}
 	claim := trust.ID([]byte(v.Claim))
+	provesRoot := v.From.Port() < peer.FirstUserPort && v.Claim != ""
 	switch {
 	case err != nil:
 		return Guest{}, fmt.Errorf("read the invitations: %w", err)
 	case !found:
 		return Guest{}, ErrNotInvited
-	case !i.Secret && (v.From.Port() >= peer.FirstUserPort || v.Claim == ""):
+	case !i.Secret && !provesRoot:
 		return Guest{}, ErrNotRoot
 	case i.Claim != "" && i.Claim != claim:
 		return i.Guest, ErrClaimed

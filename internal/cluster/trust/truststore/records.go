@@ -1,5 +1,5 @@
 // Package truststore keeps the files that say whom this node trusts: the certificates of ricci's clients, the
-// invitations, and the revocations of both. It also wipes a node that has left its cluster. See docs/adr/0070.
+// invitations, and the revocations of both. It also wipes a node that has left its cluster.
 package truststore
 
 import (
@@ -119,7 +119,9 @@ func (c *Clients) revoke(conf *config.Config, now time.Time, e trust.Revocation)
 		return errors.New("this is not an ID")
 	}
 	var old trust.Revocation
-	if load(c.FS, revocationPrefix+e.ID, &old) == nil && !e.At.IsZero() && !e.At.After(old.At) {
+	readable := load(c.FS, revocationPrefix+e.ID, &old) == nil
+	superseded := !e.At.IsZero() && !e.At.After(old.At)
+	if readable && superseded {
 		return nil
 	}
 	all, err := c.List(conf, now)
@@ -143,8 +145,9 @@ func (c *Clients) revoke(conf *config.Config, now time.Time, e trust.Revocation)
 	}
 	files, err := c.files()
 	for _, f := range files { // an authority must not let the same client in again
-		if cert, bad := x509.ParseCertificate(f.der); bad == nil && trust.ID(f.der) == e.ID &&
-			len(c.authorities()) > 0 {
+		cert, parseErr := x509.ParseCertificate(f.der)
+		revoked := parseErr == nil && trust.ID(f.der) == e.ID
+		if revoked && len(c.authorities()) > 0 {
 			follow = append(follow, signedID(cert))
 		}
 	}

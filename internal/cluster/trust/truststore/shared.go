@@ -1,4 +1,4 @@
-// This file keeps clients and revocations in the cluster's record of keys and secrets (docs/adr/0164). The listener
+// This file keeps clients and revocations in the cluster's record of keys and secrets. The listener
 // cannot read that record, so each node also has the revocations as files.
 
 package truststore
@@ -163,7 +163,7 @@ func heldCertificates(files platform.FS, homes ...string) (ids []string) {
 // certificateID returns the ID of the certificate in a folder, or "". The folder may belong to another user.
 func certificateID(files platform.FS, dir string) string {
 	file := dir + "/" + identity.CertFile
-	if info, err := files.Stat(file); err != nil || !info.Mode().IsRegular() || info.Size() >= maxCertFile {
+	if info, err := files.Stat(file); err != nil || !mayBeCertificate(info) {
 		return ""
 	}
 	text, _ := files.ReadFile(file) // Nothing is no certificate.

@@ -16,7 +16,7 @@ type Token struct {
 	Secret string
 }
 
-// errToken: the text was not copied whole.
+// errToken means that the text was not copied whole.
 var errToken = errors.New(`this is not a token from "haobox node invite": copy the whole line`)
 
 // NewToken is the invitation of a server with this certificate (DER). secret
@@ -37,7 +37,8 @@ func (i Token) String() string { return code().EncodeToString(i.server[:]) + "-"
 func ParseToken(text string) (i Token, err error) {
 	server, secret, _ := strings.Cut(strings.TrimSpace(text), "-")
 	b, err := code().DecodeString(server)
-	if err != nil || len(b) != len(i.server) || secret == "" {
+	whole := len(b) == len(i.server) && secret != ""
+	if err != nil || !whole {
 		return i, errToken
 	}
 	copy(i.server[:], b)

@@ -65,9 +65,31 @@ type copies struct {
 	named []string
 }
 
+const haoboxState, haoboxRun = "/var/lib/haobox", "/run/haobox"
+
+// isClusterFile reports whether the name of a file shows that it has state or secrets of a cluster.
+func isClusterFile(files platform.FS, name string) bool {
+	dir, base := path.Split(name)
+	outlivesCluster := path.Ext(name) == ".lock" || dir == reserve.Folder+"/"
+	switch {
+	case strings.HasPrefix(name, haoboxState+"/"), strings.HasPrefix(name, secrets.Dir+"/"):
+		return true
+	case strings.HasPrefix(name, haoboxRun+"/") && !outlivesCluster:
+		return true
+	case slices.Contains(config.FenceFiles(), name), strings.HasPrefix(name, config.FenceKeyFile+"."):
+		return true
+	case name == corosyncconf.KeepPath:
+		return true
+	case dir == qnetd.Database+"/" && qnetd.Installed(files) != "":
+		return true
+	case strings.Contains(base, "cluster.conf"): // It is a damaged copy, or an editor's.
+		return true
+	}
+	return dir == "/etc/corosync/" && strings.Contains(base, "authkey")
+}
+
 func findCopies(env platform.Env, cluster string, homes []string) (c copies, err error) {
-	const state, run = "/var/lib/haobox", "/run/haobox"
-	dirs := []string{state, run, "/etc/corosync", "/etc/cluster"}
+	dirs := []string{haoboxState, haoboxRun, "/etc/corosync", "/etc/cluster"}
 	for _, home := range homes {
 		dirs = append(dirs, home+"/.ccs/backup")
 	}
@@ -81,24 +103,19 @@ func findCopies(env platform.Env, cluster string, homes []string) (c copies, err
 		all = append(all, more...)
 	}
 	for _, name := range all {
-		dir, base := path.Split(name)
 		switch conf := confOfFile(env.FS, name); {
 		case conf != nil && conf.Name == cluster:
 			var elsewhere config.SecretSources
 			config.NewRedactor().LearnConfig(conf.Doc, &elsewhere)
 			key, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
-			c.confs, c.named = append(c.confs, name), append(append(c.named, key), elsewhere.Files...)
+			c.confs = append(c.confs, name)
+			c.named = append(c.named, key)
+			c.named = append(c.named, elsewhere.Files...)
 		case conf != nil:
 			continue // It belongs to another cluster.
-		case strings.HasPrefix(name, state+"/"), strings.HasPrefix(name, secrets.Dir+"/"),
-			strings.HasPrefix(name, run+"/") && path.Ext(name) != ".lock" && dir != reserve.Folder+"/",
-			slices.Contains(config.FenceFiles(), name), strings.HasPrefix(name, config.FenceKeyFile+"."),
-			name == corosyncconf.KeepPath,
-			dir == qnetd.Database+"/" && qnetd.Installed(env.FS) != "",
-			strings.Contains(base, "cluster.conf"), // a damaged copy, or an editor's
-			dir == "/etc/corosync/" && strings.Contains(base, "authkey"):
+		case isClusterFile(env.FS, name):
 			c.others = append(c.others, name)
-		case dir == "/etc/corosync/":
+		case path.Dir(name) == "/etc/corosync":
 			if text, _ := env.FS.ReadFile(name); corosyncconf.Ours(text) {
 				c.others = append(c.others, name)
 			}
@@ -151,7 +168,7 @@ func wipe(env platform.Env, cluster, keep, home string, stop func() error, sure 
 		r.Left = append(r.Left, err.Error())
 	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(c.named))) {
-		if dir := path.Dir(name); dir == "/etc/cluster" || dir == "/etc/corosync" || dir == secrets.Dir {
+		if slices.Contains([]string{"/etc/cluster", "/etc/corosync", secrets.Dir}, path.Dir(name)) {
 			c.others = append(c.others, name)
 		} else if _, err := env.FS.Stat(name); err == nil {
 			r.Left = append(r.Left, fmt.Sprintf("remove the secret %s unless other nodes share that file", name))
@@ -165,7 +182,9 @@ func wipe(env platform.Env, cluster, keep, home string, stop func() error, sure 
 			break
 		}
 		for _, name := range list {
-			err = cmp.Or(remove(env.FS, name), err)
+			if failure := remove(env.FS, name); failure != nil {
+				err = failure
+			}
 		}
 	}
 	if err != nil {
@@ -175,7 +194,7 @@ func wipe(env platform.Env, cluster, keep, home string, stop func() error, sure 
 }
 
 // removeKeys deletes the private keys that have served only this cluster, and returns what a person still has to do.
-// Consoles know the machine by ricci's key, so that goes only on a clone, where it is the original's.
+// Consoles know the machine by ricci's key, so that goes only on a cloned guest, where it is the original's.
 func removeKeys(env platform.Env, cluster, keep string, homes []string) (left []string) {
 	report := func(err error) {
 		if err != nil {
@@ -183,14 +202,17 @@ func removeKeys(env platform.Env, cluster, keep string, homes []string) (left []
 		}
 	}
 	reason := stayout.Current(env.FS)
-	clone := reason != nil && reason.WrongMachine
+	clonedGuest := reason != nil && reason.WrongMachine
 	for _, home := range homes {
 		id := certificateID(env.FS, home+"/.ccs")
-		if id != "" && id != keep && (clone || !managesOthers(env.FS, home, cluster)) {
+		if id == "" || id == keep {
+			continue
+		}
+		if clonedGuest || !managesOthers(env.FS, home, cluster) {
 			report(identity.Remove(env.FS, home, ".ccs"))
 		}
 	}
-	if clone {
+	if clonedGuest {
 		report(identity.Remove(env.FS, StateDir, path.Base(CertDir)))
 		report(systemd.Ctl{Runner: env.Runner}.Run(context.Background(),
 			"--no-block", "try-restart", "haobox-ricci.service"))
