@@ -59,5 +59,8 @@ func ResetDue(files platform.FS) (bool, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	return err == nil && feeder != 0 && feeder != running, err
+	if err != nil {
+		return false, err
+	}
+	return feeder != 0 && feeder != running, nil
 }

@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file is a daemon's part in the activation of a new configuration; see docs/adr/0062 and docs/adr/0081.
+// This file is a daemon's part in the activation of a new configuration.
 
 package daemon
 
@@ -27,17 +27,17 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 )
 
-// RolloutClient asks the daemons of this node what package configapply needs to know.
-type RolloutClient struct{ client api.Client }
+// localDaemons asks the daemons of this node what package configapply needs to know.
+type localDaemons struct{ client api.Client }
 
 // NewRollout returns this machine's part in a change, without what that needs from higher subjects.
 func NewRollout(env platform.Env) *configapply.Node {
 	client := api.NewClient(env.FS).WithLimit(configapply.AskLimit)
 	return &configapply.Node{
-		Env: env, Daemons: RolloutClient{client},
+		Env: env, Daemons: localDaemons{client},
 		Worker: rpc.Dialer(func(ctx context.Context) (net.Conn, error) {
 			conn, err := client.Dial(ctx, api.NodeAPI)
-			return conn, rolloutError(err)
+			return conn, translateNotRunning(err)
 		}),
 		OnStored: func(conf *config.Config, previous time.Time) {
 			truststore.FollowInvitations(env.FS, conf, previous)
@@ -66,27 +66,27 @@ func (d *Daemon) superviseChanges(ctx context.Context) {
 }
 
 // Refresh makes a daemon look for a new running configuration, and returns the version that it uses then.
-func (c RolloutClient) Refresh(ctx context.Context, daemon string) (version int, err error) {
+func (c localDaemons) Refresh(ctx context.Context, daemon string) (version int, err error) {
 	version, err = c.client.Refresh(ctx, api.Daemon(daemon))
-	return version, rolloutError(err)
+	return version, translateNotRunning(err)
 }
 
 // Changeover returns the version that rgmanager uses, and the services that have not changed over to it.
-func (c RolloutClient) Changeover(ctx context.Context) (version int, pending []string, err error) {
+func (c localDaemons) Changeover(ctx context.Context) (version int, pending []string, err error) {
 	changeover, err := c.client.Changeover(ctx)
-	return changeover.Version, changeover.Services, rolloutError(err)
+	return changeover.Version, changeover.Services, translateNotRunning(err)
 }
 
 // ServiceOwners returns the nodes that own a service.
-func (c RolloutClient) ServiceOwners(ctx context.Context) ([]cluster.NodeID, error) {
+func (c localDaemons) ServiceOwners(ctx context.Context) ([]cluster.NodeID, error) {
 	status, err := c.client.Status(ctx)
 	if err != nil {
-		return nil, rolloutError(err)
+		return nil, translateNotRunning(err)
 	}
 	return owners(status.Services), nil
 }
 
-// owners does not look at the state: a service whose owner is gone is shown as recovering (docs/adr/0063).
+// owners does not look at the state: a service whose owner is gone is shown as recovering.
 func owners(services []api.Service) (ids []cluster.NodeID) {
 	for _, s := range services {
 		if s.Owner != 0 {
@@ -97,17 +97,22 @@ func owners(services []api.Service) (ids []cluster.NodeID) {
 }
 
 // ActiveServices returns the services that may be active on some node, and the version that rgmanager goes by.
-func (c RolloutClient) ActiveServices(ctx context.Context) (version int, active []confchange.Service, err error) {
+func (c localDaemons) ActiveServices(ctx context.Context) (version int, active []confchange.Service, err error) {
 	st, err := c.client.Status(ctx)
-	if unixhttp.IsStarting(err) || err == nil && (!st.Quorate || st.Error != "") {
+	switch {
+	case unixhttp.IsStarting(err):
+		return 0, nil, nil
+	case err != nil:
+		return 0, nil, translateNotRunning(err)
+	case !isWorking(st):
 		return 0, nil, nil
 	}
-	if err != nil {
-		return 0, nil, rolloutError(err)
-	}
 	changeover, err := c.client.Changeover(ctx)
-	return st.ConfigVersion, activeServices(st, changeover.StaleDisks), rolloutError(err)
+	return st.ConfigVersion, activeServices(st, changeover.StaleDisks), translateNotRunning(err)
 }
+
+// isWorking reports whether rgmanager manages the services, so that its status says where they run.
+func isWorking(st *api.Status) bool { return st.Quorate && st.Error == "" }
 
 func activeServices(st *api.Status, staleDisks []string) (active []confchange.Service) {
 	unseen := []api.Obstacle{
@@ -115,8 +120,8 @@ func activeServices(st *api.Status, staleDisks []string) (active []confchange.Se
 	}
 	byHand := []api.Obstacle{api.WaitForThaw, api.WaitForMaintenanceEnd} // A person may have started it.
 	for _, s := range st.Services {
-		if s.Owner == 0 && !s.StopFailed() && !slices.Contains(unseen, s.Wait.For) &&
-			!slices.Contains(byHand, s.Wait.For) {
+		mayRunUnowned := s.StopFailed() || slices.Contains(unseen, s.Wait.For) || slices.Contains(byHand, s.Wait.For)
+		if s.Owner == 0 && !mayRunUnowned {
 			continue
 		}
 		a := confchange.Service{
@@ -144,24 +149,31 @@ func activeServices(st *api.Status, staleDisks []string) (active []confchange.Se
 }
 
 // Victims returns the nodes that fenced has to fence, and whether this node has ever worked in the domain.
-func (c RolloutClient) Victims(ctx context.Context) (victims []cluster.NodeID, joined bool, err error) {
+func (c localDaemons) Victims(ctx context.Context) (victims []cluster.NodeID, joined bool, err error) {
 	domain, err := c.client.FenceDomain(ctx)
-	return domain.Victims, domain.Established, rolloutError(err)
+	return domain.Victims, domain.Established, translateNotRunning(err)
 }
 
-// SetMaintenance suspends fencing and recovery, unless a person has done that. arm ends it, unless a person has taken over.
-func (c RolloutClient) SetMaintenance(ctx context.Context, length time.Duration, reason string) (arm func() error, err error) {
-	client, by := c.client.WithLimit(rpc.DefaultLimit), "haobox: "+reason
+// SetMaintenance suspends fencing and recovery, unless a person has done that. end ends the maintenance mode, unless a
+// person has taken it over.
+func (c localDaemons) SetMaintenance(
+	ctx context.Context, length time.Duration, reason string,
+) (end func() error, err error) {
+	client := c.client.WithLimit(rpc.DefaultLimit)
+	by := "haobox: " + reason
+	nothingToEnd := func() error { return nil }
 	domain, err := client.FenceDomain(ctx)
 	foreign := !domain.MaintenanceUntil.IsZero() && domain.MaintenanceBy != by
-	if api.IsNotRunning(err) || err == nil && (foreign || !domain.Established) {
-		return func() error { return nil }, nil
-	}
-	if err != nil {
+	switch {
+	case api.IsNotRunning(err):
+		return nothingToEnd, nil
+	case err != nil:
 		return nil, err
+	case foreign, !domain.Established:
+		return nothingToEnd, nil
 	}
 	st, err := client.Status(ctx)
-	withServices := err == nil && st.Quorate && st.Error == ""
+	withServices := err == nil && isWorking(st)
 	set := func(d api.Maintenance) (err error) {
 		if withServices {
 			_, err = client.SetMaintenance(ctx, d)
@@ -170,7 +182,7 @@ func (c RolloutClient) SetMaintenance(ctx context.Context, length time.Duration,
 		}
 		return err
 	}
-	arm = func() error {
+	end = func() error {
 		domain, err := client.FenceDomain(ctx)
 		if err == nil && domain.MaintenanceBy == by {
 			err = set(api.Maintenance{By: by})
@@ -181,24 +193,25 @@ func (c RolloutClient) SetMaintenance(ctx context.Context, length time.Duration,
 		}
 		return nil
 	}
-	return arm, set(api.Maintenance{Seconds: int(length / time.Second), By: by})
+	return end, set(api.Maintenance{Seconds: int(length / time.Second), By: by})
 }
 
 // Disk returns what qdiskd sees.
-func (c RolloutClient) Disk(ctx context.Context) (configapply.DiskStatus, error) {
+func (c localDaemons) Disk(ctx context.Context) (configapply.DiskStatus, error) {
 	disk, err := c.client.DiskStatus(ctx)
 	if disk.Unreachable { // What it saw last says nothing about the present.
 		disk.Master, disk.Visible = 0, nil
 	}
-	return configapply.DiskStatus{Master: disk.Master, Voting: disk.Vote, Visible: disk.Visible}, rolloutError(err)
+	status := configapply.DiskStatus{Master: disk.Master, Voting: disk.Vote, Visible: disk.Visible}
+	return status, translateNotRunning(err)
 }
 
 // CheckFenceByDisk implements configapply.Daemons.
-func (c RolloutClient) CheckFenceByDisk(ctx context.Context, node string) error {
-	return rolloutError(c.client.CheckFenceByDisk(ctx, node))
+func (c localDaemons) CheckFenceByDisk(ctx context.Context, node string) error {
+	return translateNotRunning(c.client.CheckFenceByDisk(ctx, node))
 }
 
-func rolloutError(err error) error {
+func translateNotRunning(err error) error {
 	if api.IsNotRunning(err) {
 		return configapply.ErrDaemonNotRunning
 	}
@@ -256,6 +269,6 @@ func (d *Daemon) serveRefresh(r *http.Request) (any, error) {
 func (d *Daemon) TakeNext() {
 	next, err := localnode.ReadConfig(d.Env, configapply.NextPath, localnode.Running)
 	if err == nil && next.Version > d.Conf().Version {
-		_ = d.take(next, false) // It writes nothing, so it cannot fail.
+		_ = d.useConfig(next, false) // It writes nothing, so it cannot fail.
 	}
 }

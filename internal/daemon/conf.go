@@ -81,26 +81,27 @@ func (d *Daemon) OnReload(f func(*config.Config)) {
 func (d *Daemon) firstConfig() error {
 	running, runErr := localnode.ReadConfig(d.Env, config.RunningPath, localnode.Running)
 	file, err := localnode.ReadConfig(d.Env, localnode.File(d.Env), localnode.Valid)
+	fileIsNewer := err == nil && runErr == nil && file.Version > running.Version
 	switch {
-	case err == nil && (runErr != nil || file.Version > running.Version && !localnode.OnCorosync(d.Env)):
-		return d.take(file, true)
+	case err == nil && runErr != nil, fileIsNewer && !localnode.OnCorosync(d.Env):
+		return d.useConfig(file, true)
 	case runErr == nil:
 		if err != nil {
 			d.Log.Warnf("continuing with the running configuration, version %d: %v", running.Version, err)
-		} else if file.Version > running.Version {
+		} else if fileIsNewer {
 			d.Log.Warnf(`continuing with the running configuration, version %d: run "cman_tool version -r" to `+
 				"activate %s, version %d", running.Version, localnode.File(d.Env), file.Version)
 		} else if file.Version < running.Version || !bytes.Equal(file.Doc.Bytes(), running.Doc.Bytes()) {
 			d.Log.Warnf("continuing with the running configuration: %s %s",
 				localnode.File(d.Env), confchange.Raise(file.Version, running.Version))
 		}
-		return d.take(running, false)
+		return d.useConfig(running, false)
 	case d.cfg.NoConfig && errors.Is(err, fs.ErrNotExist):
 		return nil
 	}
 	if file, fatal := localnode.ReadConfig(d.Env, localnode.File(d.Env), localnode.Startable); fatal == nil {
 		d.Log.Errorf("starting without the services that are misconfigured: %v", err)
-		return d.take(file, true)
+		return d.useConfig(file, true)
 	}
 	if d.cfg.NoConfig { // ricci is how a broken file gets replaced
 		d.Log.Warnf("starting without a configuration: %v", err)
@@ -109,15 +110,16 @@ func (d *Daemon) firstConfig() error {
 	return err
 }
 
-// take makes c the running configuration.
-func (d *Daemon) take(c *config.Config, write bool) error {
+// useConfig makes c the running configuration. With write, it also stores c for the other daemons.
+func (d *Daemon) useConfig(c *config.Config, write bool) error {
 	unkept := false
 	if write {
 		if err := revision.Record(d.Env.FS, d.Env.Clock.Now(), d.Conf(), c); err != nil {
 			d.Log.Warnf(`save version %d for "haobox config history": %v`, c.Version, err)
 		}
 		err := d.keepRunning(c)
-		if err != nil && (d.Conf() != nil || !platform.Full(err)) {
+		startsOnFullDisk := d.Conf() == nil && platform.Full(err)
+		if err != nil && !startsOnFullDisk {
 			return err
 		}
 		if err != nil { // A node whose daemons stay away is fenced.
@@ -165,7 +167,7 @@ func (d *Daemon) reload() error {
 	if err := d.checkReload(old, c); err != nil {
 		return err
 	}
-	if err := d.take(c, true); err != nil {
+	if err := d.useConfig(c, true); err != nil {
 		return err
 	}
 	d.Log.Infof("new configuration, version %d", c.Version)
@@ -198,7 +200,7 @@ func (d *Daemon) Refresh() {
 	case err != nil:
 		d.Log.Errorf("keeping the running configuration: %v", err)
 	case old == nil || c.Version > old.Version:
-		if d.take(c, false) == nil {
+		if d.useConfig(c, false) == nil {
 			d.Log.Infof("new configuration, version %d", c.Version)
 		}
 	}

@@ -150,7 +150,8 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 		}
 		release(copies...)
 	}
-	if !cfg.Foreground && !underSystemd && !detached && cfg.Signals == nil {
+	staysInPlace := cfg.Foreground || underSystemd || cfg.Signals != nil
+	if !staysInPlace && !detached {
 		code, err := proc.Detach(cfg.Args)
 		if err != nil {
 			return exit.Errorf(1, "%s: %w", cfg.Name, err)
@@ -167,7 +168,8 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 	cfg.EndLimit = cmp.Or(cfg.EndLimit, EndLimit)
 	cfg.Rollout = cmp.Or(cfg.Rollout, NewRollout(env))
 	d := &Daemon{Env: env, cfg: cfg, Loop: newLoop(env.Clock), mux: http.NewServeMux(), releaseStarter: ready}
-	d.changeDue, d.Watchdog = make(chan struct{}, 1), systemd.OpenWatchdog(env.Getenv)
+	d.changeDue = make(chan struct{}, 1)
+	d.Watchdog = systemd.OpenWatchdog(env.Getenv)
 	d.systemdQueue.Write = func(state string) { _, _ = sd.SdNotify(false, state) }
 	d.systemdQueue.Lost = func(int) string { return "" }
 	if err := d.run(ctx, start); err != nil {
@@ -361,7 +363,7 @@ func (d *Daemon) Restarting(unit string, f func(bool)) {
 	}()
 }
 
-// Ready tells systemd, or who started the daemon in the background, that it is
+// Ready tells systemd, or the process that started it, that the daemon is
 // a working member. status is shown by systemctl status. Later calls change
 // the status.
 func (d *Daemon) Ready(status string) {

@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file keeps the results of drills the same on all nodes; see docs/adr/0090.
+// This file keeps the results of drills the same on all nodes.
 
 package daemon
 
@@ -102,7 +102,7 @@ func (d *Daemon) KeepDrills(e cluster.Engine) {
 	k := &drillKeeper{d: d, latest: drillResults{Cluster: d.Conf().Name}}
 	text, err := d.Env.FS.ReadFile(DrillFile)
 	if err == nil {
-		_, err = k.take(text)
+		_, err = k.mergeJSON(text)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		d.Warnf("read %s: %v; only the other nodes know the results of drills", DrillFile, err)
@@ -120,8 +120,8 @@ func (d *Daemon) KeepDrills(e cluster.Engine) {
 	d.HandleFunc("POST /v1/drills", unixhttp.Take(k.record))
 }
 
-// take merges results in their JSON form.
-func (k *drillKeeper) take(text []byte) (changed bool, err error) {
+// mergeJSON merges results in their JSON form.
+func (k *drillKeeper) mergeJSON(text []byte) (changed bool, err error) {
 	var theirs drillResults
 	if err := json.Unmarshal(text, &theirs); err != nil {
 		return false, err
@@ -138,7 +138,7 @@ func (k *drillKeeper) step(ev cluster.Event) {
 			_ = k.send() // It fails only with the engine.
 		}
 	case cluster.Message:
-		if changed, _ := k.take(ev.Payload); changed { // Results that cannot be read change nothing.
+		if changed, _ := k.mergeJSON(ev.Payload); changed { // Results that cannot be read change nothing.
 			go k.saveOrWarn()
 		}
 	}

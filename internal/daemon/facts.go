@@ -37,8 +37,8 @@ func askDisk(ctx context.Context, env platform.Env, limit time.Duration, st *api
 	return &disk
 }
 
-// GatherFacts asks the daemons of this node for what statuspage.Judge needs. ask returns the members and services, which
-// rgmanager has without a question. limit bounds each other question. The error is that of ask.
+// GatherFacts asks the daemons of this node for what statuspage.Judge needs. ask returns the members and services,
+// which rgmanager has without a question. limit bounds each other question. The error is that of ask.
 func GatherFacts(
 	ctx context.Context, env platform.Env, limit time.Duration, ask func() (NodeStatus, error),
 ) (f statuspage.Facts, err error) {
@@ -46,7 +46,8 @@ func GatherFacts(
 	// a member of its domain that is offline looks like a failed node.
 	a, err := ask()
 	f.Status, f.RGManager, f.Engine = a.Status, a.RGManager, a.Engine
-	f.Now, f.Disk = env.Clock.Now(), askDisk(ctx, env, limit, a.Status)
+	f.Now = env.Clock.Now()
+	f.Disk = askDisk(ctx, env, limit, a.Status)
 	f.StaysOut = stayout.Current(env.FS)
 	client := api.NewClient(env.FS).WithLimit(limit)
 	f.Domain, f.Fenced = client.FenceDomain(ctx)

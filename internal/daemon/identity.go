@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file keeps a node from acting in another cluster than that of its cluster.conf; see docs/adr/0061.
+// This file keeps a node from acting in another cluster than that of its cluster.conf. If corosync gave
+// an id to another machine than cluster.conf does, the wrong one would be fenced.
 
 package daemon
 
@@ -53,7 +54,7 @@ func (d *Daemon) Admit(
 	}
 }
 
-// accept compares once.
+// accept compares corosync with cluster.conf once, and returns why the daemon must not work with it, or nil.
 func (d *Daemon) accept(ctx context.Context) error {
 	if !localnode.OnCorosync(d.Env) {
 		return nil
@@ -69,7 +70,7 @@ func (d *Daemon) accept(ctx context.Context) error {
 	if err == nil && conf != running {
 		d.Log.Infof("using %s, version %d: it matches corosync, and the running configuration does not",
 			localnode.File(d.Env), conf.Version)
-		err = d.take(conf, true)
+		err = d.useConfig(conf, true)
 	}
 	switch {
 	case err != nil:

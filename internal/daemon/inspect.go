@@ -34,7 +34,7 @@ import (
 )
 
 const (
-	// inspectLimit bounds each question of a look to another daemon. Our choice.
+	// inspectLimit bounds each question of an inspection to another daemon. Our choice.
 	inspectLimit = 3 * time.Second
 	// answerLimit is how long the main loop of a daemon may take to answer before the report says so. Our choice.
 	answerLimit = 4 * time.Second
@@ -235,8 +235,7 @@ func noteAttempt(files platform.FS, to config.Alert, err error) {
 		_ = files.Remove(file)
 		return
 	}
-	_, noRunDir := files.Stat(RunDir)
-	if noRunDir != nil {
+	if _, err := files.Stat(RunDir); err != nil {
 		return
 	}
 	_ = files.MkdirAll(path.Dir(file), 0o700)
@@ -248,7 +247,8 @@ func (in *inspector) checkCorosync(ctx context.Context) ([]api.Problem, error) {
 	if err != nil {
 		return nil, err
 	}
-	in.links.rings, in.waitForAll = running.Links(), running["quorum.wait_for_all"] == "1"
+	in.links.rings = running.Links()
+	in.waitForAll = running["quorum.wait_for_all"] == "1"
 	var differences []string
 	for _, d := range localnode.Compare(ctx, in.env, id, in.conf) {
 		differences = append(differences, d.Text)

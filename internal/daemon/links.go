@@ -66,7 +66,8 @@ func (w *linkWatch) faults(ctx context.Context, now time.Time, conf *config.Conf
 			if l == nil {
 				l = &watchedLink{}
 			}
-			next[id], reached = l, reached || state.Connected
+			next[id] = l
+			reached = reached || state.Connected
 			fault.LossPercent = l.loss.Observe(state.Pings, state.Pongs)
 			if !state.Connected {
 				faults = append(faults, api.LinkFault{Link: link, Peer: peer.Name})
@@ -99,7 +100,8 @@ func (w *linkWatch) forgetLosses(nodes []cluster.Change) {
 // of the link among all.
 func (w *linkWatch) droppedMTU(ctx context.Context, now time.Time, l *watchedLink, peer, index int) int {
 	mtu := int(l.dropped.Load())
-	if (mtu > 0 || now.Sub(l.sizedAt) >= sizeEvery) && l.testing.CompareAndSwap(false, true) {
+	due := mtu > 0 || now.Sub(l.sizedAt) >= sizeEvery
+	if due && l.testing.CompareAndSwap(false, true) {
 		l.sizedAt = now
 		go func() {
 			defer l.testing.Store(false)

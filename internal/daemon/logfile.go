@@ -53,8 +53,8 @@ func (f *logFile) write(l fileLine) {
 	if l.path == "" { // a line about lines goes where they went
 		l.path = f.path
 	}
-	stale := f.stale.Swap(false)
-	if f.out != nil && (stale || l.path != f.path) {
+	mustReopen := f.stale.Swap(false) || l.path != f.path
+	if f.out != nil && mustReopen {
 		f.out.Close()
 		f.out = nil
 	}

@@ -120,7 +120,9 @@ func TestNodeAlerts_LateReceiver(t *testing.T) {
 		{resendMax, true, 0}} {
 		env.Clock.Advance(step.after)
 		up.Store(step.up)
-		a.Raise(conf, "n1", "cause", func() api.Problem { return api.Problem{Kind: statuspage.KindStaysOut, Text: "why"} })
+		a.Raise(conf, "n1", "cause", func() api.Problem {
+			return api.Problem{Kind: statuspage.KindStaysOut, Text: "why"}
+		})
 		a.sending.Wait()
 		if got := attempts.Swap(0); got != step.want {
 			t.Errorf("step %d: %d attempts, want %d", i, got, step.want)

@@ -12,8 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 )
 
-// serveStartingNodes starts this node's configapply.Responder. One daemon of a node does that: the port is free for the
-// first, which is fenced.
+// serveStartingNodes starts this node's configapply.Responder. One daemon of a node does that: the port is free for
+// the first, which is fenced.
 func (d *Daemon) serveStartingNodes(e cluster.Engine) {
 	if d.Conf() == nil {
 		return
@@ -29,8 +29,8 @@ func (d *Daemon) serveStartingNodes(e cluster.Engine) {
 	d.OnStop(responder.Close)
 }
 
-// OnWrongMachine is that method of configapply.Responder, and calls f in the loop. It does nothing unless this daemon has
-// connected to corosync, and has the port.
+// OnWrongMachine is that method of configapply.Responder, and calls f in the loop. It does nothing unless this daemon
+// has connected to corosync, and has the port.
 func (d *Daemon) OnWrongMachine(f func(node string, m config.Machine)) {
 	if responder := d.responder.Load(); responder != nil {
 		responder.OnWrongMachine(func(node string, m config.Machine) { d.Loop.Post(func() { f(node, m) }) })

@@ -16,7 +16,8 @@ import (
 // findings/qdevice-lms-shows-a-vote-without-qnetd.sh.
 func (in *inspector) checkQdevice(ctx context.Context) []api.Problem {
 	q := in.conf.Qdevice
-	if q == nil || q.Algorithm != config.QdeviceLMS || !in.waitForAll || QdeviceConnected(ctx, in.env) {
+	mayShowFalseVote := q != nil && q.Algorithm == config.QdeviceLMS && in.waitForAll
+	if !mayShowFalseVote || QdeviceConnected(ctx, in.env) {
 		return nil
 	}
 	return []api.Problem{statuspage.QdeviceNotVoting(q.Host, in.node.Name)}

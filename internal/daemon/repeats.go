@@ -35,6 +35,11 @@ type line struct {
 	attrs []slog.Attr
 }
 
+// sameAs reports whether two lines differ in nothing but their times.
+func (l line) sameAs(o line) bool {
+	return l.text == o.text && l.level == o.level && slices.EqualFunc(l.attrs, o.attrs, slog.Attr.Equal)
+}
+
 // repeats counts lines that say the same again and again, instead of writing
 // them: those that equal the one before, and those above maxOfKind that differ
 // in details only. Nothing is held back before it was written once.
@@ -64,8 +69,7 @@ type lineCount struct {
 
 // add takes a line and returns those to write now.
 func (r *repeats) add(l line) (out []line) {
-	if l.text == r.last.text && l.level == r.last.level && slices.EqualFunc(l.attrs, r.last.attrs, slog.Attr.Equal) &&
-		l.at.Sub(r.last.at) < repeatWindow {
+	if l.sameAs(r.last) && l.at.Sub(r.last.at) < repeatWindow {
 		if r.identical.suppressed == 0 {
 			r.identical.since = l.at
 		}
@@ -76,7 +80,7 @@ func (r *repeats) add(l line) (out []line) {
 	out = append(r.due(l.at), r.identical.summary("")...)
 	r.last = l
 	if l.level < platform.LevelInfo {
-		return append(out, l) // who looks for a fault wants to see all
+		return append(out, l) // A person who is debugging wants to see every line.
 	}
 	key := kindOf(l)
 	k := r.kinds[key]

@@ -4,6 +4,7 @@ package daemon
 
 import (
 	"context"
+	"io/fs"
 	"os"
 	"path"
 	"slices"
@@ -49,7 +50,7 @@ func replaced(files platform.FS, program, root string) (daemons []string) {
 		if err != nil || space != ours {
 			continue
 		}
-		if st, is := info.Sys().(*syscall.Stat_t); !is || st.Uid >= firstUser && int(st.Uid) != os.Geteuid() {
+		if !isSystemOrOwn(info) {
 			continue
 		}
 		environ, _ := files.ReadFile(dir + "/environ")
@@ -65,6 +66,15 @@ func replaced(files platform.FS, program, root string) (daemons []string) {
 	}
 	slices.Sort(daemons)
 	return slices.Compact(daemons)
+}
+
+// isSystemOrOwn reports whether the folder of a process belongs to a system user, or to the user of this process.
+func isSystemOrOwn(info fs.FileInfo) bool {
+	st, is := info.Sys().(*syscall.Stat_t)
+	if !is {
+		return false
+	}
+	return st.Uid < firstUser || int(st.Uid) == os.Geteuid()
 }
 
 // daemonName returns the daemon that a command line starts, or "".

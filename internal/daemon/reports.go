@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file has a node report on itself to the others; see docs/adr/0064.
+// This file has a node report on itself to the others.
 
 package daemon
 
@@ -138,8 +138,11 @@ func (r *reporter) step(ev cluster.Event) {
 
 // send sends a message, unless it is nil, and plans the next repetition. It needs the lock.
 func (r *reporter) send(message []byte) {
-	if message != nil && (r.group == nil || r.group.Send(message) != nil) {
-		r.board.NotSent() // the next look tries again
+	if message != nil {
+		sent := r.group != nil && r.group.Send(message) == nil
+		if !sent {
+			r.board.NotSent() // The next report tries again.
+		}
 	}
 	at, planned := r.board.NextRepeat(r.d.Env.Clock.Now())
 	if !planned || at.Equal(r.repeatAt) {

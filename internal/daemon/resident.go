@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// lockMemory keeps each page that a daemon of a real node has used in memory (docs/adr/0209). The kernel drops code
+// lockMemory keeps each page that a daemon of a real node has used in memory. The kernel drops code
 // and swaps for a long time before it kills an application, and a daemon that waits for its pages gets its node
 // fenced.
 func lockMemory(env platform.Env) error {
@@ -32,7 +32,7 @@ func (d *Daemon) LockMemory() {
 }
 
 // StayResident locks the program in memory as soon as cluster.conf lets the storage pause, so that no code has to come
-// from a paused root disk (docs/adr/0130). The other daemons and the commands share those pages. Call it in the loop.
+// from a paused root disk. The other daemons and the commands share those pages. Call it in the loop.
 func (d *Daemon) StayResident() {
 	var once sync.Once
 	lock := func() {

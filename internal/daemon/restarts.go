@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file lets a node tell the others that its fenced is being started, while fenced cannot; see docs/adr/0153.
+// This file lets a node tell the others that its fenced is being started, while fenced cannot.
 
 package daemon
 
@@ -87,7 +87,8 @@ func answerAboutRestarts(
 			return
 		}
 		// A systemd that is too slow to answer has not given up.
-		starting := platform.Unknown(err) || err == nil && slices.ContainsFunc(units, isChanging)
+		changing := err == nil && slices.ContainsFunc(units, isChanging)
+		starting := changing || platform.Unknown(err)
 		if g := group.Load(); g != nil && starting {
 			_ = (*g).Send([]byte(restartAnswer)) // The question is repeated.
 		}
@@ -129,7 +130,8 @@ func followCluster(ctx context.Context, env platform.Env, watchdog *systemd.Watc
 	var lost atomic.Bool
 	host.Repeat(ctx, followEvery, func() {
 		size, changed, known := host.Peek(env.FS.Path(config.RunningPath))
-		if !known || size != seen.size || !changed.Equal(seen.at) {
+		unchanged := known && size == seen.size && changed.Equal(seen.at)
+		if !unchanged {
 			conf, _ := localnode.RunningConfig(env) // Without one, the unit's limit applies.
 			watchdog.Allow(hangLimit(conf))
 			seen = fileID{size, changed}

@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file has what a daemon keeps in /run. It must start although another program has filled that (docs/adr/0111).
+// This file has what a daemon keeps in /run. It must start although another program has filled that.
 
 package daemon
 
@@ -61,7 +61,8 @@ func (d *Daemon) keepRunningLate() {
 		return
 	}
 	kept, err := localnode.ReadConfig(d.Env, config.RunningPath, localnode.Running)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && kept.Version < c.Version {
+	older := err == nil && kept.Version < c.Version
+	if older || errors.Is(err, fs.ErrNotExist) {
 		err = d.keepRunning(c)
 	}
 	d.mu.Lock()

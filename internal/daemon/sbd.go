@@ -1,6 +1,6 @@
 //go:build linux
 
-// A poison pill proves nothing unless its victim runs sbd with a watchdog (docs/adr/0113). rgmanager checks that, for
+// A poison pill proves nothing unless its victim runs sbd with a watchdog. rgmanager checks that, for
 // fenced lacks the rights. fenced tells the other nodes, and they keep the last word of each node for fence_sbd.
 
 package daemon

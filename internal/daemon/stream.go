@@ -8,8 +8,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// Stream passes the events of a daemon to its subscribers: the history, the alerts and the counters of the metrics
-// (docs/adr/0083). Each subscriber gets its events in its own loop, in the order of publishing. A loop queues without
+// Stream passes the events of a daemon to its subscribers: the history, the alerts and the counters of the metrics.
+// Each subscriber gets its events in its own loop, in the order of publishing. A loop queues without
 // a limit, so a slow subscriber neither delays the publisher nor misses an event.
 //
 // The zero value is ready for use. A Stream is safe for concurrent use.

@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file has systemd restart a daemon that hangs; see docs/adr/0153.
+// This file has systemd restart a daemon that hangs.
 
 package daemon
 
@@ -40,7 +40,7 @@ func (d *Daemon) feedWatchdog() {
 }
 
 // ShowProgress tells fenced that the loop is running, by the modification time of the control socket. That wakes
-// neither daemon, as a question would (docs/adr/0204). Call it in the loop.
+// neither daemon, as a question would. Call it in the loop.
 func (d *Daemon) ShowProgress() { host.Touch(d.Env.FS.Path(api.Daemon(d.cfg.Name).Socket())) }
 
 // showsProgress reports whether the daemon behind a socket has just called ShowProgress. If not, it may be of an older

@@ -1,5 +1,5 @@
 // Package alert turns the events of a cluster into notifications for scripts and webhooks, and decides which node
-// delivers them (docs/adr/0041).
+// delivers them.
 //
 // Only the node that is the Reporter of an event makes a Notification of it. It sends that to a group, and every
 // member keeps it in its Outbox. One member delivers it. If that member fails, or cannot reach the receiver, the next
@@ -166,7 +166,10 @@ func (o *Outbox) Due(now time.Time) (due []Delivery, next time.Time) {
 	for _, x := range o.entries {
 		behindAnother := busy[x.To]
 		busy[x.To] = true
-		if behindAnother || x.attempting || !x.turnOf(o.Self) || o.Leaving && len(x.holders) > 1 {
+		leftToOthers := o.Leaving && len(x.holders) > 1
+		ours := x.turnOf(o.Self) && !leftToOthers
+		ready := !behindAnother && !x.attempting
+		if !ours || !ready {
 			continue
 		}
 		if !now.Before(x.notBefore) {

@@ -1,6 +1,6 @@
 // Package history keeps the events of a cluster on the disk of every node, so that administrators can find out what
 // has happened. It subscribes to the event stream of a daemon. No decision depends on the history, and it raises no
-// alerts (docs/adr/0066).
+// alerts.
 //
 //	event.go     which events are kept, and their order
 //	log.go       keeps them within bounds, and says what to write
@@ -20,7 +20,8 @@ import (
 // Keeps reports whether the history keeps events of a kind.
 func Keeps(kind api.EventKind) bool {
 	switch kind {
-	case api.EventFenced, api.EventFenceFailed, api.EventDecided, api.EventMoved, api.EventMaintenanceOn, api.EventMaintenanceOff:
+	case api.EventFenced, api.EventFenceFailed, api.EventDecided, api.EventMoved,
+		api.EventMaintenanceOn, api.EventMaintenanceOff:
 		return true
 	}
 	return NeedsSharing(kind)

@@ -41,7 +41,12 @@ func sumOf(text []byte) []byte { return fmt.Appendf(nil, "%08x ", crc32.Checksum
 // encode returns the lines of events. It leaves out what decode would refuse.
 func encode(events ...api.Event) (lines []byte) {
 	for _, e := range events {
-		if text, err := json.Marshal(e); err == nil && sumSize+len(text) < maxLine && isComplete(&e) {
+		text, err := json.Marshal(e)
+		fits := sumSize+len(text) < maxLine
+		if err != nil || !fits {
+			continue
+		}
+		if isComplete(&e) {
 			lines = append(append(append(lines, sumOf(text)...), text...), '\n')
 		}
 	}
@@ -51,16 +56,24 @@ func encode(events ...api.Event) (lines []byte) {
 // decode calls take with each good line's event and size, and counts the other lines.
 func decode(lines []byte, take func(e api.Event, size int)) (damaged int) {
 	for line := range bytes.Lines(lines) {
-		var e api.Event
-		text, ended := bytes.CutSuffix(line[min(sumSize, len(line)):], []byte("\n"))
-		if !ended || len(line) > maxLine || !bytes.HasPrefix(line, sumOf(text)) || json.Unmarshal(text, &e) != nil ||
-			!isComplete(&e) {
+		e, ok := decodeLine(line)
+		if !ok {
 			damaged++
 			continue
 		}
 		take(e, len(line))
 	}
 	return damaged
+}
+
+// decodeLine returns false for a line that is cut off, too long or damaged.
+func decodeLine(line []byte) (e api.Event, ok bool) {
+	text, ended := bytes.CutSuffix(line[min(sumSize, len(line)):], []byte("\n"))
+	intact := ended && len(line) <= maxLine && bytes.HasPrefix(line, sumOf(text))
+	if !intact || json.Unmarshal(text, &e) != nil {
+		return api.Event{}, false
+	}
+	return e, isComplete(&e)
 }
 
 // isComplete reports whether an event has what readers of its kind rely on.

@@ -76,7 +76,8 @@ func (l *Log) Add(events ...api.Event) {
 // Load takes the content of the log's file, and returns how many of its lines are damaged.
 func (l *Log) Load(text []byte) (damaged int) {
 	damaged = decode(text, func(e api.Event, size int) { l.insert(e, size) })
-	if damaged == 0 && !l.dirty && len(text) < MaxFile {
+	appendable := damaged == 0 && len(text) < MaxFile
+	if appendable && !l.dirty {
 		l.stored = len(text)
 	}
 	l.trim()
@@ -104,8 +105,8 @@ func (l *Log) WriteFailed() { l.unsaved, l.stored, l.dirty = nil, 0, true }
 func (l *Log) insert(e api.Event, size int) bool {
 	s := subject{e.Kind, cmp.Or(e.Service, e.Node)}
 	list := l.subjects[s]
-	if i := slices.IndexFunc(list,
-		func(o entry) bool { return o.ID == e.ID && o.Time.Sub(e.Time).Abs() < skew }); i >= 0 {
+	sameEvent := func(o entry) bool { return o.ID == e.ID && o.Time.Sub(e.Time).Abs() < skew }
+	if i := slices.IndexFunc(list, sameEvent); i >= 0 {
 		if precedence(&e) <= precedence(&list[i].Event) {
 			return false
 		}
@@ -113,7 +114,8 @@ func (l *Log) insert(e api.Event, size int) bool {
 		list = slices.Delete(list, i, i+1)
 	}
 	at, _ := slices.BinarySearchFunc(list, e, func(o entry, e api.Event) int { return compare(o.Event, e) })
-	if len(list) == perSubject || e.Kind == api.EventOutput && len(list) == outputsPerService {
+	enoughOutputs := e.Kind == api.EventOutput && len(list) == outputsPerService
+	if len(list) == perSubject || enoughOutputs {
 		if at == 0 {
 			return false
 		}
@@ -125,7 +127,8 @@ func (l *Log) insert(e api.Event, size int) bool {
 	if l.subjects == nil {
 		l.subjects = map[subject][]entry{}
 	}
-	l.subjects[s], l.size = slices.Insert(list, at, entry{e, size, h.Sum64()}), l.size+size
+	l.subjects[s] = slices.Insert(list, at, entry{e, size, h.Sum64()})
+	l.size += size
 	return true
 }
 
@@ -165,9 +168,9 @@ func (l *Log) trim() {
 
 // Events returns the events that q selects, oldest first.
 func (l *Log) Events(q api.EventQuery) []api.Event {
+	matches := func(wanted, value string) bool { return wanted == "" || wanted == value }
 	return l.where(func(e *entry) bool {
-		return cmp.Or(q.Kind, e.Kind) == e.Kind && cmp.Or(q.Node, e.Node) == e.Node &&
-			cmp.Or(q.Service, e.Service) == e.Service
+		return matches(string(q.Kind), string(e.Kind)) && matches(q.Node, e.Node) && matches(q.Service, e.Service)
 	})
 }
 
@@ -189,7 +192,8 @@ func (l *Log) FailuresBegan(service string, f api.Failures, hold time.Duration) 
 	for i := len(list) - 1; i > 0 && list[i].Time.After(f.Since); i-- {
 		e := list[i]
 		ranWell := e.Decision.From == api.ServiceStarted.String() && e.Time.Sub(list[i-1].Time) >= hold
-		if !e.Time.After(f.Last) && (ranWell || e.Decision.From == api.ServiceDisabled.String()) {
+		freshStart := ranWell || e.Decision.From == api.ServiceDisabled.String()
+		if freshStart && !e.Time.After(f.Last) {
 			return e.Time
 		}
 	}

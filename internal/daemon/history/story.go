@@ -154,9 +154,11 @@ func witnessFenced(events []api.Event, loss int) (fenced bool) {
 		switch {
 		case e.Node == node && i > loss:
 			return false
-		case e.Node == witness && e.Kind == api.EventJoined && i > loss:
+		case e.Node != witness:
+			continue
+		case e.Kind == api.EventJoined && i > loss:
 			return fenced
-		case e.Node == witness:
+		default:
 			fenced = e.Kind == api.EventFenced
 		}
 	}
@@ -171,8 +173,10 @@ func JoinsAgain(join api.Event, later []api.Event) bool {
 			slices.Contains([]api.EventKind{api.EventJoined, api.EventLeft, api.EventLost, api.EventDaemonEnded},
 				e.Kind)
 	})
-	return i >= 0 && later[i].Kind == api.EventJoined && later[i].Instance == join.Instance &&
-		later[i].Time.Sub(join.Time) < skew
+	if i < 0 || later[i].Kind != api.EventJoined {
+		return false
+	}
+	return later[i].Instance == join.Instance && later[i].Time.Sub(join.Time) < skew
 }
 
 func (n *narrator) rejoined(l Line) {

@@ -68,7 +68,7 @@ func (s *Story) lastStays() (present, previous stay) {
 func (s stay) end() (last Line, because string) {
 	for i, l := range s {
 		last = l
-		if l.Kind == api.EventLeft || l.Kind == api.EventFenced || l.Kind == api.EventFenceFailed {
+		if slices.Contains([]api.EventKind{api.EventLeft, api.EventFenced, api.EventFenceFailed}, l.Kind) {
 			s = s[:i]
 			break
 		}

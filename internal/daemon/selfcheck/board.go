@@ -92,7 +92,8 @@ func (b *Board) NextRepeat(now time.Time) (at time.Time, planned bool) {
 			at = overdueAt
 		}
 	}
-	return at, b.sent != nil && !b.inFlight && !lookHangs
+	repeatable := b.sent != nil && !b.inFlight
+	return at, repeatable && !lookHangs
 }
 
 func (b *Board) send(now time.Time) []byte {
@@ -162,7 +163,8 @@ func (b *Board) Reports(now time.Time) []api.NodeReport {
 		p, own := b.reports[m], m.Node == b.Node
 		r, age := p.NodeReport, now.Sub(p.at)
 		ignoresCall := !p.calledAt.IsZero() && now.Sub(p.calledAt) >= answerLimit
-		if age >= oldAfter && (own || ignoresCall) {
+		senderIsToBlame := own || ignoresCall
+		if age >= oldAfter && senderIsToBlame {
 			x := statuspage.OldReport(r.Node, api.Age{Lasting: age >= lastingAfter})
 			if own && b.inFlight { // The newest report may say what is wrong with the ring.
 				r, x = b.own, statuspage.RingStalled(r.Node, api.Age{Lasting: age >= lastingAfter})

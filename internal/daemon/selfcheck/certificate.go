@@ -35,7 +35,8 @@ func Certificates(now time.Time, all []Certificate) (out []api.Problem) {
 	slices.SortStableFunc(all, func(a, b Certificate) int { return a.worksUntil().Compare(b.worksUntil()) })
 	for _, c := range all {
 		told := slices.ContainsFunc(out, func(x api.Problem) bool { return x.Object == c.Device })
-		if !told && !c.Expires.IsZero() && c.worksUntil().Before(now.Add(CertificateNotice)) {
+		endsSoon := !c.Expires.IsZero() && c.worksUntil().Before(now.Add(CertificateNotice))
+		if endsSoon && !told {
 			inUse := func(o Certificate) bool { return o.Device == c.Device && o.Fingerprint == c.LastPinned }
 			out = append(out, c.problem(now, c.LastPinned != "" && !slices.ContainsFunc(all, inUse))...)
 		}

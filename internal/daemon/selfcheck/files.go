@@ -1,4 +1,4 @@
-// This file reports the files that a person has changed, and those that haobox has overwritten: docs/adr/0196.
+// This file reports the files that a person has changed, and those that haobox has overwritten.
 
 package selfcheck
 

@@ -1,5 +1,5 @@
 // Package selfcheck judges what a node can find out about itself, and makes the node's report
-// of it (docs/adr/0064). fenced calls it again and again, and "haobox doctor" once. It has no
+// of it. fenced calls it again and again, and "haobox doctor" once. It has no
 // clock and does no I/O.
 //
 // Each check takes the name of the node for its text, and returns no problem or one.
@@ -116,7 +116,9 @@ func (s Qdiskd) Check(node string, q *config.Quorumd, embedded bool) []api.Probl
 	const noVote = "the quorum disk is not voting on %s: qdiskd %s"
 	text, remedy := "", `run "systemctl restart haobox-qdiskd" there while all nodes are online`
 	// Where the master wins, it alone casts the votes.
-	follows := q.MasterWins && s.State == "Running" && (s.Master != 0 || s.Successor != 0) && s.Master != s.Node
+	hasLeader := s.Master != 0 || s.Successor != 0
+	follows := q.MasterWins && s.State == "Running" && hasLeader && s.Master != s.Node
+	lacksWatchdog := q.Watchdog != "" && s.Watchdog == 0
 	switch {
 	case s.NoStatusReason != "":
 		text = fmt.Sprintf(noVote, node, s.NoStatusReason)
@@ -134,7 +136,7 @@ func (s Qdiskd) Check(node string, q *config.Quorumd, embedded bool) []api.Probl
 		text = fmt.Sprintf(noVote, node,
 			fmt.Sprintf("is in state %s, with a score of %d (%d needed)", s.State, s.Score, s.Needed))
 		remedy = `see "journalctl -u haobox-qdiskd" there`
-	case q.Watchdog != "" && s.Watchdog == 0 && !embedded:
+	case lacksWatchdog && !embedded:
 		text = fmt.Sprintf("qdiskd on %s has not armed the watchdog %s", node, q.Watchdog)
 	case len(s.Pending) > 0:
 		text = fmt.Sprintf("qdiskd on %s is still using the old %s of the quorum disk",
@@ -155,7 +157,8 @@ func AlertsMissing(node string, alerts []config.Alert) []api.Problem {
 		texts = append(texts,
 			fmt.Sprintf("alert %s cannot be sent from %s: %s does not exist", a.Name, node, AlertFile(a)))
 	}
-	return oneProblem(statuspage.KindAlertMissing, node, texts, `install it on every node, then run "haobox alert test"`)
+	return oneProblem(statuspage.KindAlertMissing, node, texts,
+		`install it on every node, then run "haobox alert test"`)
 }
 
 // SecretsMissing takes the secrets that cluster.conf names and the node lacks. The remedy is that of the first.
@@ -295,7 +298,7 @@ func Unreachable(all []Device) (names []string) {
 	return names
 }
 
-// memberAway returns the problem of a fence device whose SSI cluster lacks a member (docs/adr/0060).
+// memberAway returns the problem of a fence device whose SSI cluster lacks a member.
 func (d Device) memberAway() []api.Problem {
 	switch {
 	case d.Away == 0:
