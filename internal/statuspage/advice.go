@@ -9,8 +9,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// This file decides whether a person is advised to go on without a node (docs/adr/0165). No other message names the
-// commands that do so.
+// This file decides whether a person is advised to go on without a node. If that node is alive, following such
+// advice runs its services twice. So it needs a search for signs of life, and no other message names those commands.
 
 // Liveness is how much a Sign shows.
 type Liveness int
@@ -47,7 +47,8 @@ type Signs struct {
 // Strongest returns the first of the strongest signs of any of the nodes, or the zero value.
 func (s Signs) Strongest(nodes ...string) (best Sign) {
 	for _, sign := range s.Found {
-		if sign.Liveness > best.Liveness && (sign.Node == "" || slices.Contains(nodes, sign.Node)) {
+		concerns := sign.Node == "" || slices.Contains(nodes, sign.Node)
+		if concerns && sign.Liveness > best.Liveness {
 			best = sign
 		}
 	}
@@ -65,7 +66,8 @@ func (s Signs) silent(nodes ...string) bool {
 func (s Signs) onlyAddress(nodes []string) Sign {
 	sign, rest := s.Strongest(nodes...), s
 	rest.Found = slices.DeleteFunc(slices.Clone(s.Found), func(o Sign) bool { return o.Node == sign.Node })
-	if sign.Liveness != Answering || !slices.Contains(s.Off, sign.Node) || !rest.silent(nodes...) {
+	answersThoughOff := sign.Liveness == Answering && slices.Contains(s.Off, sign.Node)
+	if !answersThoughOff || !rest.silent(nodes...) {
 		return Sign{}
 	}
 	return sign
@@ -104,11 +106,19 @@ func (f Facts) Awaited() (nodes []string) {
 		return nil
 	}
 	for _, n := range f.Status.Nodes {
-		if !f.Status.Quorate && !n.Online && !n.QDisk || f.Status.Quorate && f.fencingIsStuck(n.Name) {
+		if f.awaits(n) {
 			nodes = append(nodes, n.Name)
 		}
 	}
 	return nodes
+}
+
+// awaits reports whether the cluster cannot go on until a node returns, or until a person decides to do without it.
+func (f Facts) awaits(n api.Node) bool {
+	if f.Status.Quorate {
+		return f.fencingIsStuck(n.Name)
+	}
+	return !n.Online && !n.QDisk
 }
 
 // starting reports whether the cluster is starting. It then fences no node that it has never seen.
@@ -123,7 +133,9 @@ func (f Facts) fencingIsStuck(node string) bool {
 			return false
 		}
 		last, tried := f.lastAttempt(n)
-		return tried && !last.OK || f.lacksFenceMethod(node) || f.starting() || !f.Domain.MaintenanceUntil.IsZero()
+		failed := tried && !last.OK
+		suspended := f.starting() || !f.Domain.MaintenanceUntil.IsZero()
+		return failed || suspended || f.lacksFenceMethod(node)
 	})
 }
 

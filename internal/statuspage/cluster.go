@@ -12,7 +12,22 @@ import (
 const noForecast = "rgmanager cannot predict what would happen"
 
 // diskWorks reports whether this node can count on the quorum disk. d may be nil.
-func diskWorks(d *api.DiskStatus) bool { return d != nil && (d.Vote || d.NextInLine) }
+func diskWorks(d *api.DiskStatus) bool {
+	if d == nil {
+		return false
+	}
+	return d.Vote || d.NextInLine
+}
+
+// keepsDiskInSplit reports whether a node is the master of the quorum disk, and would stay so after a split. A master
+// that a cut separates from its router gives the disk up to a node that still hears one. d may be nil.
+func keepsDiskInSplit(d *api.DiskStatus, id int) bool {
+	if d == nil || d.Unreachable {
+		return false
+	}
+	isMaster := d.Master == id && d.Successor == 0
+	return isMaster && len(d.Routed) < 2
+}
 
 // Cluster returns the facts as whatif.Ask needs them. Votes are those of the engine, not those of cluster.conf.
 func (f Facts) Cluster() whatif.Cluster {
@@ -32,9 +47,9 @@ func (f Facts) Cluster() whatif.Cluster {
 			continue
 		}
 		node := f.layoutOf(n)
-		c.Nodes, c.States[n.Name] = append(c.Nodes, node), f.stateOf(n, node, c.Arbiter)
-		// A master that a cut separates from its router gives the disk up to a node that still hears one.
-		if d := f.Disk; d != nil && d.Master == node.ID && d.Successor == 0 && !d.Unreachable && len(d.Routed) < 2 {
+		c.Nodes = append(c.Nodes, node)
+		c.States[n.Name] = f.stateOf(n, node, c.Arbiter)
+		if keepsDiskInSplit(f.Disk, node.ID) {
 			c.Master = n.Name
 		}
 	}
@@ -46,10 +61,11 @@ func (f Facts) Cluster() whatif.Cluster {
 func Recorded(st *api.Status, known map[string]whatif.Forecast) func(whatif.Departure) whatif.Forecast {
 	return func(d whatif.Departure) whatif.Forecast {
 		forecast, found := known[d.String()]
+		statusTells := st.Layout == nil && st.GroupMember && len(d.Nodes) == 1
 		switch n := st.Node(d.Nodes[0]); {
 		case found:
 			return forecast
-		case st.Layout != nil || !st.GroupMember || len(d.Nodes) > 1:
+		case !statusTells:
 			forecast.Gaps = []whatif.Gap{{Topic: whatif.OfState, Text: noForecast}}
 		case strandedBy(st, n) != "":
 			forecast.Gaps = []whatif.Gap{{Topic: whatif.OfService, Text: strandedBy(st, n)}}
@@ -61,7 +77,9 @@ func Recorded(st *api.Status, known map[string]whatif.Forecast) func(whatif.Depa
 // strandedBy returns what the status of an older release has against the loss of a node, or "".
 func strandedBy(st *api.Status, n *api.Node) string {
 	for _, g := range st.Services {
-		if f := FailoverOf(st, &g); f != nil && g.Owner == n.ID && len(f.To) == 0 {
+		f := FailoverOf(st, &g)
+		cannotFailOver := f != nil && len(f.To) == 0
+		if cannotFailOver && g.Owner == n.ID {
 			return "for " + shortName(g.Name) + ", " + f.Text
 		}
 	}
@@ -90,7 +108,8 @@ func (f Facts) stateOf(n api.Node, node whatif.Node, arbiter whatif.Arbiter) wha
 	proof, _ := f.reachableProof(n.Name)
 	noWatchdog := f.Disk != nil && slices.Contains(f.Disk.Unfenceable, int(n.ID)) // The proof may be minutes old.
 	for _, m := range node.Methods {
-		if !proof.MethodWorks(m.Name) || noWatchdog && slices.Contains(m.Needs, whatif.NeedsQuorumDisk) {
+		lacksWatchdog := noWatchdog && slices.Contains(m.Needs, whatif.NeedsQuorumDisk)
+		if !proof.MethodWorks(m.Name) || lacksWatchdog {
 			s.Unproven = append(s.Unproven, m.Name)
 		}
 	}
@@ -119,7 +138,10 @@ func (f Facts) hasArbiter(n api.Node, arbiter whatif.Arbiter) bool {
 	if !arbiter.Disk {
 		return n.DeviceVote && !f.reported(KindQdeviceNotVoting, n.Name)
 	}
-	if !diskWorks(f.Disk) || f.Disk.Unreachable || f.reported(KindDiskUnreachable, n.Name) {
+	if !diskWorks(f.Disk) {
+		return false
+	}
+	if f.Disk.Unreachable || f.reported(KindDiskUnreachable, n.Name) {
 		return false
 	}
 	// With an older release, a node outside of the cluster becomes the next master if it has the lower id.
@@ -127,7 +149,8 @@ func (f Facts) hasArbiter(n api.Node, arbiter whatif.Arbiter) bool {
 		slices.ContainsFunc(f.Status.Nodes, func(o api.Node) bool {
 			return !o.Online && o.ID < n.ID && slices.Contains(f.Disk.Visible, int(o.ID))
 		})
-	return !outranked && (n.Local || slices.Contains(f.Disk.Visible, int(n.ID)))
+	seenOnDisk := n.Local || slices.Contains(f.Disk.Visible, int(n.ID))
+	return seenOnDisk && !outranked
 }
 
 // unfenceable says why no fence method of a node counts, or returns "".
@@ -146,12 +169,13 @@ func (f Facts) unfenceable(node string) string {
 // obstacle says why the cluster would recover from no failure now, or returns "".
 func (f Facts) obstacle() string {
 	st := f.Status
+	fencedWorks := f.Fenced == nil && f.Domain.Joined && !f.Domain.Stale
 	switch {
 	case !st.Quorate:
 		return "there is no quorum"
-	case f.RGManager != nil || st.ConfigVersion == 0 || st.Quorum == 0:
+	case f.starting() || st.Quorum == 0:
 		return noForecast
-	case f.Fenced != nil || f.Domain.Stale || !f.Domain.Joined:
+	case !fencedWorks:
 		return "fenced is not working on this node"
 	case !st.MaintenanceUntil.IsZero() || !f.Domain.MaintenanceUntil.IsZero():
 		return "the cluster is in maintenance mode"

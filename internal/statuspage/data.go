@@ -1,3 +1,5 @@
+// This file judges the data of a clone's instances, by what their agents report at each check.
+
 package statuspage
 
 import (
@@ -9,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// The kinds of problems that the data of a copy show. Its agent names further ones.
+// The kinds of problems that the data of an instance show. Its agent names further ones.
 const (
 	KindWaitDecision   api.ProblemKind = "wait-decision"
 	KindDiskStalled    api.ProblemKind = "disk-stalled"
@@ -19,10 +21,10 @@ const (
 	KindClientsDiffer  api.ProblemKind = "client-rules-differ"
 )
 
-// unfit returns why the promotion of a copy would fail now, or "".
+// unfit returns why the promotion of an instance would fail now, or "".
 func unfit(d api.InstanceData) string { return cmp.Or(d.Health.Stalled, d.Health.Unfit) }
 
-// reports says whether the last check of a copy has found a problem of a kind.
+// reports says whether the last check of an instance has found a problem of a kind.
 func reports(d api.InstanceData, kind string) bool {
 	return slices.ContainsFunc(d.Health.Problems, func(p resource.Problem) bool { return p.Kind == kind })
 }
@@ -54,11 +56,9 @@ func missingSlots(standby, primary resource.Health) []string {
 	})
 }
 
-// judgeData adds the problems that the checks of a synchronous copy have seen, and returns the worst level.
+// judgeData adds the problems that the checks of a synchronous instance have seen, and returns the worst level.
 func (j *serviceJudge) judgeData(g api.Service, c *Instance) (worst api.Level) {
-	i := slices.IndexFunc(j.f.Status.Services, func(role api.Service) bool {
-		return role.Replication != nil && slices.Contains(role.Replication.Instances, g.InstanceOf)
-	})
+	i := slices.IndexFunc(j.f.Status.Services, func(role api.Service) bool { return promotes(&role, g.InstanceOf) })
 	if i < 0 || g.State != api.ServiceStarted {
 		return api.LevelGood
 	}
@@ -109,19 +109,24 @@ func (j *serviceJudge) judgeData(g api.Service, c *Instance) (worst api.Level) {
 
 func isForClients(d resource.Digest) bool { return d.Name == resource.ClientsDigest }
 
-// clientsDiffer reports whether two copies are known to admit different clients.
+// clientsDiffer reports whether two instances are known to admit different clients.
 func clientsDiffer(a, b []resource.Digest) bool {
 	i, k := slices.IndexFunc(a, isForClients), slices.IndexFunc(b, isForClients)
-	return i >= 0 && k >= 0 && a[i] != b[k]
+	if i < 0 || k < 0 {
+		return false
+	}
+	return a[i] != b[k]
 }
 
-// drift returns the sorted names of the settings in which two copies differ. It is nil if either has reported none.
+// drift returns the sorted names of the settings in which two instances differ. It is nil if either has
+// reported none.
 func drift(a, b []resource.Digest) (names []string) {
 	if len(a) == 0 || len(b) == 0 {
 		return nil
 	}
 	for _, d := range slices.Concat(a, b) {
-		if !isForClients(d) && (!slices.Contains(a, d) || !slices.Contains(b, d)) {
+		inBoth := slices.Contains(a, d) && slices.Contains(b, d)
+		if !inBoth && !isForClients(d) {
 			names = append(names, d.Name)
 		}
 	}

@@ -1,4 +1,4 @@
-// This file groups the problems of a page by their causes (docs/adr/0131). It looks at kinds and names, and never at
+// This file groups the problems of a page by their causes. It looks at kinds and names, and never at
 // the text of a problem.
 
 package statuspage
@@ -70,7 +70,8 @@ func (p *Page) Incidents() []Incident {
 	}
 	for i := range all {
 		x := &all[i]
-		x.Headline, x.LastError = g.headline(*x), g.lastError(*x)
+		x.Headline = g.headline(*x)
+		x.LastError = g.lastError(*x)
 		if x.Down != nil {
 			x.outage = g.downText(x.Down)
 		}
@@ -93,23 +94,23 @@ type grouping struct {
 	ofDevice map[string]int
 	faults   map[string]*FenceFault
 	services map[string]*ServiceRow
-	// copyNodes has the node of each copy.
-	copyNodes map[string]string
-	// lostCopy has for each service with copies the first problem that keeps one of them from being a standby.
-	lostCopy map[string]int
+	// instanceNodes has the node of each instance.
+	instanceNodes map[string]string
+	// lostInstance has for each clone the first problem that keeps one of its instances from being a standby.
+	lostInstance map[string]int
 }
 
 func newGrouping(p *Page) *grouping {
 	g := &grouping{Page: p, index: map[identity]int{}, ofKind: map[api.ProblemKind]int{}, ofDevice: map[string]int{},
-		faults: map[string]*FenceFault{}, services: map[string]*ServiceRow{}, copyNodes: map[string]string{},
-		lostCopy: map[string]int{}}
+		faults: map[string]*FenceFault{}, services: map[string]*ServiceRow{}, instanceNodes: map[string]string{},
+		lostInstance: map[string]int{}}
 	for _, n := range p.Nodes {
 		g.faults[n.Name] = n.FenceFault
 	}
 	for i, row := range p.Services {
 		g.services[row.Name] = &p.Services[i]
 		for _, c := range row.Instances {
-			g.copyNodes[c.Name] = c.Node
+			g.instanceNodes[c.Name] = c.Node
 		}
 	}
 	g.parent = make([]int, len(p.Problems))
@@ -124,16 +125,16 @@ func newGrouping(p *Page) *grouping {
 			g.ofDevice[fault.Device] = i
 		}
 	}
-	g.findLostCopies()
+	g.findLostInstances()
 	return g
 }
 
-func (g *grouping) findLostCopies() {
+func (g *grouping) findLostInstances() {
 	for _, row := range g.Services {
 		for _, c := range slices.Backward(row.Instances) {
 			found := slices.Concat(g.absence(c.Node), g.outage(c.Name), g.find(c.Name, KindNotStreaming))
 			if len(found) > 0 {
-				g.lostCopy[row.Name] = found[0]
+				g.lostInstance[row.Name] = found[0]
 			}
 		}
 	}
@@ -142,8 +143,10 @@ func (g *grouping) findLostCopies() {
 // faultOf returns the failure of a fence device that a problem shows, or nil. A node that only waits for its fencing
 // shows none.
 func (g *grouping) faultOf(x api.Problem) *FenceFault {
-	_, disarmed := g.ofKind[KindMaintenance]
-	if x.Kind == KindFencingBroken && !x.Stale || x.Kind == KindNodeUnfenced && x.Level == api.LevelBad && !disarmed {
+	_, inMaintenance := g.ofKind[KindMaintenance]
+	proofFailed := x.Kind == KindFencingBroken && !x.Stale
+	fencingFailed := x.Kind == KindNodeUnfenced && x.Level == api.LevelBad && !inMaintenance
+	if proofFailed || fencingFailed {
 		return g.faults[x.Object]
 	}
 	return nil
@@ -160,7 +163,9 @@ func (g *grouping) root(i int) int {
 // link gives a problem the first of its possible causes that does not follow from the problem itself.
 func (g *grouping) link(i int) {
 	x := g.Problems[i]
-	if same := g.index[identity{x.Kind, x.Object}]; same != i && x.Kind != "" && !x.Stale {
+	same := g.index[identity{x.Kind, x.Object}]
+	indexed := x.Kind != "" && !x.Stale
+	if indexed && same != i {
 		g.parent[i] = same
 		return
 	}
@@ -265,18 +270,21 @@ func (g *grouping) deviceCauses(fault *FenceFault) []int {
 // devicesUsedBy returns the problems of the fence devices that have failed for a node, or when it asked them.
 func (g *grouping) devicesUsedBy(node string) (found []int) {
 	for _, n := range g.Nodes {
-		if n.FenceFault != nil && (n.Name == node || n.FenceFault.AskedBy == node) {
+		if n.FenceFault == nil {
+			continue
+		}
+		if n.Name == node || n.FenceFault.AskedBy == node {
 			found = append(found, g.deviceCauses(n.FenceFault)...)
 		}
 	}
 	return found
 }
 
-// serviceCauses is causes for the problems of services and their copies.
+// serviceCauses is causes for the problems of services and instances.
 func (g *grouping) serviceCauses(x api.Problem) []int {
 	row := cmp.Or(g.services[x.Object], &ServiceRow{})
 	var away []int
-	if node, isInstance := g.copyNodes[x.Object]; isInstance {
+	if node, isInstance := g.instanceNodes[x.Object]; isInstance {
 		away = g.absence(node)
 	}
 	switch x.Kind {
@@ -297,7 +305,7 @@ func (g *grouping) serviceCauses(x api.Problem) []int {
 	return nil
 }
 
-// outage returns the problems for which a service or a copy is not running.
+// outage returns the problems for which a service or an instance is not running.
 func (g *grouping) outage(name string) []int {
 	found := g.find(name, KindServiceFailed, KindServiceDown, KindServiceSlow, KindWaitRetry, KindWaitPlace,
 		KindWaitEligible, KindWaitDecision, KindWaitDependency, KindUnhealthy, KindHealthPending)
@@ -307,10 +315,10 @@ func (g *grouping) outage(name string) []int {
 	return found
 }
 
-// lostStandbys returns the problems for which the copies of a role cannot be its synchronous standby.
+// lostStandbys returns the problems for which the instances of a role cannot be its synchronous standby.
 func (g *grouping) lostStandbys(role *ServiceRow) (found []int) {
 	for _, name := range role.Promotes {
-		if i, exists := g.lostCopy[name]; exists {
+		if i, exists := g.lostInstance[name]; exists {
 			found = append(found, i)
 		}
 	}

@@ -54,7 +54,7 @@ func TestIncidents(t *testing.T) {
 			[]string{"node-unfenced:n2 3", "fencing-broken:n1 1"}},
 		{"fencing is under way", "node-offline:n2 wait-fencing:n2 -node-unfenced:n2", faults("zvm", "zvm"),
 			[]string{"node-offline:n2 3"}},
-		{"disarmed", "node-offline:n2 disarmed: disarmed: node-unfenced:n2 wait-maintenance:", faults("zvm", "zvm"),
+		{"maintenance", "node-offline:n2 disarmed: disarmed: node-unfenced:n2 wait-maintenance:", faults("zvm", "zvm"),
 			[]string{"disarmed: 5"}},
 		{"no quorum", "no-quorum: node-offline:n2 node-offline:n3 service-down:web -node-unfenced:n2", nil,
 			[]string{"no-quorum: 5"}},

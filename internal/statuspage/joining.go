@@ -34,7 +34,7 @@ func Unfencing(node, fault string) []api.Problem {
 		Remedy: "make the disks of its <unfence> devices available on " + node + "; it then joins by itself"}}
 }
 
-// KindWrongMachine is the problem of a node whose fence devices control another machine (docs/adr/0161).
+// KindWrongMachine is the problem of a node whose fence devices control another machine.
 const KindWrongMachine api.ProblemKind = "wrong-machine"
 
 // WrongMachine returns the problem of a node whose fenced has found such a fault, or nil if that is "".
@@ -57,7 +57,8 @@ func (p *Page) explainJoining() {
 		waits[x.Object] = waits[x.Object] || keepsOut(x)
 	}
 	p.Problems = slices.DeleteFunc(p.Problems, func(x api.Problem) bool {
-		return waits[x.Object] && (x.Kind == KindFencedDown || x.Kind == KindRGManagerDown)
+		daemonIsDown := x.Kind == KindFencedDown || x.Kind == KindRGManagerDown
+		return daemonIsDown && waits[x.Object]
 	})
 	// The node is out, however young its report is.
 	for i, x := range p.Problems {

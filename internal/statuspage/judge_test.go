@@ -2,7 +2,6 @@ package statuspage
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -14,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/daemon/alert"
 )
@@ -117,8 +117,9 @@ func TestLosses(t *testing.T) {
 			"Cannot lose CNODE1: it is the only member."},
 		{"no quorum", func(f *Facts) { f.Status.Quorate = false }, 0, "no quorum"},
 		{"an older rgmanager", func(f *Facts) { f.Status.Quorum = 0 }, 0, "cannot predict"},
-		{"rgmanager is disarmed", func(f *Facts) { f.Status.MaintenanceUntil = now }, 0, "maintenance mode"},
-		{"fenced is disarmed", func(f *Facts) { f.Domain.MaintenanceUntil = now }, 0, "maintenance mode"},
+		{"rgmanager is in maintenance mode", func(f *Facts) { f.Status.MaintenanceUntil = now }, 0,
+			"maintenance mode"},
+		{"fenced is in maintenance mode", func(f *Facts) { f.Domain.MaintenanceUntil = now }, 0, "maintenance mode"},
 		{"locked", func(f *Facts) { f.Status.Locked = true }, 0, "locked"},
 		{"no fenced here", func(f *Facts) { f.Fenced = errors.New("no") }, 0, "fenced is not working"},
 		{"no fenced there", func(f *Facts) { f.Nodes[1].State = api.NodeLeft }, 0,
@@ -251,57 +252,70 @@ func TestWaits_Shared(t *testing.T) {
 	}
 }
 
-// TestMemory gives each letter one page, AlertDelay after the last.
+// TestMemory makes the pages of a story, each AlertDelay after the last.
 func TestMemory(t *testing.T) {
 	t.Parallel()
+	type story []func(*Facts)
+	fine := func(*Facts) {}
 	partial := func(f *Facts) { f.Status.Services[0].Flags = api.FlagPartial }
-	pages := map[rune]func(*Facts){
-		'.': func(*Facts) {},
-		'p': partial,
-		'y': func(f *Facts) { partial(f); f.Status.SendsAlerts = false },
-		'q': func(f *Facts) { partial(f); f.Status.Quorate = false },
-		'r': func(f *Facts) { f.Status.Services, f.Status.ConfigVersion = nil, 0 },
-		'o': func(f *Facts) { f.Status.Services[0].State = api.ServiceFailed },
-		's': func(f *Facts) { f.Status.Nodes[1].Standby = true },
-		'd': func(f *Facts) {
-			f.Status.SendsAlerts, f.Status.Nodes = false, append(f.Status.Nodes, api.Node{Name: "disk", QDisk: true})
-		},
+	notEldest := func(f *Facts) { partial(f); f.Status.SendsAlerts = false }
+	noQuorum := func(f *Facts) { partial(f); f.Status.Quorate = false }
+	restarting := func(f *Facts) { f.Status.Services, f.Status.ConfigVersion = nil, 0 }
+	failed := func(f *Facts) { f.Status.Services[0].State = api.ServiceFailed }
+	standby := func(f *Facts) { f.Status.Nodes[1].Standby = true }
+	noDisk := func(f *Facts) {
+		f.Status.SendsAlerts = false
+		f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "disk", QDisk: true})
 	}
-	const began, ended = "problem-began service-partial web", "problem-ended service-partial web"
+	type sent struct {
+		page    int
+		kind    config.EventKind
+		problem api.ProblemKind
+		object  string
+	}
+	began := func(page int) sent { return sent{page, config.ProblemBegan, KindServicePartial, "web"} }
+	ended := func(page int) sent { return sent{page, config.ProblemEnded, KindServicePartial, "web"} }
 	for _, tc := range []struct {
-		name, story, want string
-		since             int // the page from which the last one dates its problem
+		name  string
+		story story
+		want  []sent
+		since int // the page from which the last one dates its problem
 	}{
-		{"it begins and ends", "pppp...", "1 " + began + ", 5 " + ended, 0},
-		{"it passes at once", "p.p.p", "", 4},
-		{"it comes and goes", "pp.p.p", "1 " + began, 5},
-		{"another node speaks", "yyyy", "", 0},
-		{"and then leaves", "yyypp..", "6 " + ended, 0},
-		{"there is no quorum", "qqqp", "", 0},
-		{"rgmanager restarts", ".pprrrp", "2 " + began, 1},
-		{"an event has told it", "ooo..", "", 0},
-		{"somebody wants it", "sss", "", 0},
-		{"only this node sees it", "ddd", "1 problem-began disk-not-voting CNODE1", 0},
+		{name: "it begins and ends", story: story{partial, partial, partial, partial, fine, fine, fine},
+			want: []sent{began(1), ended(5)}},
+		{name: "it passes at once", story: story{partial, fine, partial, fine, partial}, since: 4},
+		{name: "it comes and goes", story: story{partial, partial, fine, partial, fine, partial},
+			want: []sent{began(1)}, since: 5},
+		{name: "another node speaks", story: story{notEldest, notEldest, notEldest, notEldest}},
+		{name: "and then leaves", story: story{notEldest, notEldest, notEldest, partial, partial, fine, fine},
+			want: []sent{ended(6)}},
+		{name: "there is no quorum", story: story{noQuorum, noQuorum, noQuorum, partial}},
+		{name: "rgmanager restarts", story: story{fine, partial, partial, restarting, restarting, restarting, partial},
+			want: []sent{began(2)}, since: 1},
+		{name: "an event has told it", story: story{failed, failed, failed, fine, fine}},
+		{name: "somebody wants it", story: story{standby, standby, standby}},
+		{name: "only this node sees it", story: story{noDisk, noDisk, noDisk},
+			want: []sent{{1, config.ProblemBegan, KindDiskNotVoting, "CNODE1"}}},
 	} {
 		var m Memory
 		var p *Page
-		var got []string
-		for i, letter := range tc.story {
+		var got []sent
+		for i, change := range tc.story {
 			f := well()
 			f.Now, f.Status.SendsAlerts = now.Add(time.Duration(i)*AlertDelay), true
-			pages[letter](&f)
+			change(&f)
 			p = Judge(f)
 			next, events := m.Step(f, p)
 			for _, e := range events {
 				if alert.Due(e) {
 					n := alert.Describe(e)
-					got = append(got, fmt.Sprint(i, " ", n.Kind, " ", n.Problem, " ", n.Object))
+					got = append(got, sent{i, n.Kind, api.ProblemKind(n.Problem), n.Object})
 				}
 			}
 			m = next
 		}
-		if strings.Join(got, ", ") != tc.want {
-			t.Errorf("%s: the alerts are %q, want %q", tc.name, got, tc.want)
+		if !slices.Equal(got, tc.want) {
+			t.Errorf("%s: the alerts are %+v, want %+v", tc.name, got, tc.want)
 		}
 		if len(m) != len(p.Problems) ||
 			len(m) > 0 && !p.Problems[0].Since.Equal(now.Add(time.Duration(tc.since)*AlertDelay)) {

@@ -41,7 +41,8 @@ func PromisedEvents(c whatif.Cluster) (all []whatif.Event) {
 
 // judgeLosses adds the promises, and the fields that sum them up.
 func (p *Page) judgeLosses(f Facts) {
-	c, cannotLose, losses := f.Cluster(), map[string]string{}, map[string]whatif.Answer{}
+	c := f.Cluster()
+	cannotLose, losses := map[string]string{}, map[string]whatif.Answer{}
 	if caution := c.StandbyCaution(); caution != "" && p.Quorate {
 		p.addProblem(api.LevelBusy, KindStandbyQuorum, "", caution, "")
 	}
@@ -64,7 +65,8 @@ func (p *Page) judgeLosses(f Facts) {
 	}
 	for i := range p.Nodes {
 		row := &p.Nodes[i]
-		row.Proven, row.CannotLose = !f.sketch && f.unfenceable(row.Name) == "", cannotLose[row.Name]
+		row.Proven = !f.sketch && f.unfenceable(row.Name) == ""
+		row.CannotLose = cannotLose[row.Name]
 	}
 	p.DiskCaution = diskCaution(c, f.Disk)
 	p.judgeSuspects(f, losses)
@@ -90,7 +92,7 @@ func diskCaution(c whatif.Cluster, d *api.DiskStatus) string {
 		fault, why = "loses its network", "qdiskd reports no link on "+names(d.Unwatched)
 	}
 	switch {
-	case len(d.Unwatched)+len(d.LinkOnly) == 0:
+	case len(d.Unwatched) == 0 && len(d.LinkOnly) == 0:
 		return ""
 	case c.Arbiter.Heuristics:
 		return "If a node " + fault + ", the failover depends on the heuristics of the quorum disk."

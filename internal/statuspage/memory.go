@@ -67,7 +67,8 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 		id := identity{x.Kind, x.Object}
 		present[id] = x
 		if !known[id] {
-			known[id], next = true, append(next, Remembered{Kind: x.Kind, Object: x.Object})
+			known[id] = true
+			next = append(next, Remembered{Kind: x.Kind, Object: x.Object})
 		}
 	}
 	// Without quorum another part may speak. Without an answer of a daemon, a problem may only be out of sight.
@@ -79,9 +80,11 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 		if there && r.Since.IsZero() {
 			r.Since = f.Now
 		}
+		alerted := r.AlertedText != ""
+		onlyOutOfSight := !there && hidden(*r)
 		// The failures in the steps of a recovery get no second alert.
-		if !there && hidden(*r) ||
-			there && r.Kind == KindServiceFailing && r.AlertedText == "" && known[identity{KindUnhealthy, r.Object}] {
+		partOfRecovery := there && r.Kind == KindServiceFailing && !alerted && known[identity{KindUnhealthy, r.Object}]
+		if onlyOutOfSight || partOfRecovery {
 			r.OutdatedSince = time.Time{}
 			continue
 		}
@@ -89,15 +92,19 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 			r.Since = time.Time{}
 		}
 		// A problem that becomes less urgent, as on a node that is put on standby, has not ended.
-		urgent := x.Level == api.LevelBad || x.Level == api.LevelBusy && r.AlertedText != ""
-		switch due := there && urgent && !HasOwnAlert(x.Kind); {
-		case due == (r.AlertedText != "") || !speaks || !due && !sees:
+		stillBusy := x.Level == api.LevelBusy && alerted
+		urgent := x.Level == api.LevelBad || stillBusy
+		due := there && urgent && !HasOwnAlert(x.Kind)
+		endIsUncertain := !due && !sees
+		switch {
+		case due == alerted, !speaks, endIsUncertain:
 			r.OutdatedSince = time.Time{}
 		case r.OutdatedSince.IsZero():
 			r.OutdatedSince = f.Now
 		case f.Now.Sub(r.OutdatedSince).Abs() >= AlertDelay:
 			e := r.flip(due, x)
-			e.Time, e.Reporter = f.Now, f.Status.SendsAlerts || visibleOnlyLocally(r.Kind)
+			e.Time = f.Now
+			e.Reporter = f.Status.SendsAlerts || visibleOnlyLocally(r.Kind)
 			events = append(events, e)
 		}
 	}
@@ -128,7 +135,9 @@ func (p *Page) keepStale(f Facts) {
 		listed[identity{x.Kind, x.Object}] = true
 	}
 	for _, r := range f.Memory {
-		if r.AlertedText != "" && !r.Since.IsZero() && !listed[identity{r.Kind, r.Object}] && hidden(r) {
+		open := r.AlertedText != "" && !r.Since.IsZero()
+		missing := open && !listed[identity{r.Kind, r.Object}]
+		if missing && hidden(r) {
 			p.add(api.Problem{
 				Level: api.LevelBad, Kind: r.Kind, Object: r.Object, Stale: true,
 				Text: "not known to have ended: " + r.AlertedText,
@@ -147,7 +156,8 @@ func (p *Page) outOfSight(f Facts) func(Remembered) bool {
 			continue
 		}
 		unfenced[x.Object] = unfenced[x.Object] || x.Kind == KindNodeUnfenced
-		anyOffline, anyBad = anyOffline || x.Kind == KindNodeOffline, anyBad || x.Level == api.LevelBad
+		anyOffline = anyOffline || x.Kind == KindNodeOffline
+		anyBad = anyBad || x.Level == api.LevelBad
 		silent[x.Object] = silent[x.Object] || slices.Contains(silencing, x.Kind)
 	}
 	return func(r Remembered) bool {
@@ -156,10 +166,13 @@ func (p *Page) outOfSight(f Facts) func(Remembered) bool {
 			return false
 		case r.Kind == KindFencingBroken || r.Kind == KindFencingMissing: // Other nodes see these.
 			return unfenced[r.Object]
-		case r.Kind == KindLinkDown || r.Kind == KindLinkLossy || r.Kind == KindLinkMTU:
+		case slices.Contains([]api.ProblemKind{KindLinkDown, KindLinkLossy, KindLinkMTU}, r.Kind):
 			return anyOffline
 		case r.Kind == KindNoRedundancy && i >= 0: // judgeUnexplained gives way to these.
-			return !slices.Contains(p.CanLose, r.Object) && (anyBad || f.obstacle() != "")
+			if slices.Contains(p.CanLose, r.Object) {
+				return false
+			}
+			return anyBad || f.obstacle() != ""
 		case i >= 0 && slices.Contains(silencing, r.Kind):
 			return p.Nodes[i].State != "online"
 		}
@@ -170,11 +183,12 @@ func (p *Page) outOfSight(f Facts) func(Remembered) bool {
 // silencing are the kinds of problems that keep a node from reporting its other ones.
 var silencing = []api.ProblemKind{KindNodeOffline, KindRGManagerDown, KindFencedDown, KindDaemonHangs, KindNoReport}
 
-// unproven returns the names of the services and copies that should serve, and are not known to.
+// unproven returns the names of the services and instances that should serve, and are not known to.
 func (p *Page) unproven(f Facts) map[string]bool {
-	names, disarmed := map[string]bool{}, f.Status != nil && !f.Status.MaintenanceUntil.IsZero()
+	names := map[string]bool{}
+	inMaintenance := f.Status != nil && !f.Status.MaintenanceUntil.IsZero()
 	note := func(name, state string, flags []string, s Serving) {
-		unchecked := disarmed || slices.Contains(flags, "frozen")
+		unchecked := inMaintenance || slices.Contains(flags, "frozen")
 		serves := state == api.ServiceStarted.String() && !s.InDoubt() && !unchecked
 		if !serves && state != api.ServiceDisabled.String() {
 			names[name] = true

@@ -1,4 +1,4 @@
-// This file says which services the clients lack because of an incident (docs/adr/0183).
+// This file says which services the clients lack because of an incident.
 
 package statuspage
 
@@ -54,7 +54,8 @@ func (p *Page) downText(services []string) string {
 func (g *grouping) headline(x Incident) string {
 	var unfenced []string
 	for _, p := range x.Problems {
-		if x.Fault != nil && p.Kind == KindNodeUnfenced && g.faultOf(p) != nil {
+		fencingFailed := p.Kind == KindNodeUnfenced && g.faultOf(p) != nil
+		if x.Fault != nil && fencingFailed {
 			unfenced = append(unfenced, p.Object)
 		}
 	}

@@ -1,4 +1,4 @@
-// Package statuspage decides whether a cluster is healthy. No other package does, so that all tools agree (docs/adr/0063).
+// Package statuspage decides whether a cluster is healthy. No other package does, so that all tools agree.
 // From the answers of one node's daemons it builds the page that "haobox status", clustat, luci, the metrics and the
 // alerts show. A missing answer is unknown and never counts as healthy.
 package statuspage
@@ -111,10 +111,9 @@ type ServiceRow struct {
 	Remedy string `json:"remedy,omitempty"`
 	// WaitsOn names the node or service that it waits for, if there is one.
 	WaitsOn string `json:"waits_on,omitempty"`
-	// Instances is set for a service with copies. Node is "" then, and State is "started" if any copy is and none has
-	// failed.
+	// Instances is set for a clone. Node is "" then, and State is "started" if any instance is and none has failed.
 	Instances []Instance `json:"copies,omitempty"`
-	// Promotes names the services whose copies it promotes. Failover is set while it is known to run.
+	// Promotes names the clones whose instances it promotes. Failover is set while it is known to run.
 	Promotes []string  `json:"promotes,omitempty"`
 	Failover *Failover `json:"failover,omitempty"`
 }
@@ -209,7 +208,8 @@ func (f Facts) begin() *Page {
 		p.addProblem(api.LevelBad, KindEngineDown, "", fmt.Sprint(f.Engine), `run "haobox doctor" for details`)
 		return p
 	}
-	p.Cluster, p.Quorate, p.Complete = st.Cluster, st.Quorate, f.RGManager == nil && st.ConfigVersion != 0
+	p.Cluster, p.Quorate = st.Cluster, st.Quorate
+	p.Complete = !f.starting()
 	if !st.Quorate {
 		p.addProblem(api.LevelBad, KindNoQuorum, "",
 			"this part of the cluster has no quorum: it cannot start services or fence nodes",
@@ -269,8 +269,8 @@ func (f Facts) localName() string {
 
 // fenceState is the fence domain's word on a node.
 func (f Facts) fenceState(node string) api.FenceState {
-	if i := slices.IndexFunc(f.Nodes,
-		func(v api.FenceNode) bool { return v.Name == node }); i >= 0 && f.Fenced == nil {
+	i := slices.IndexFunc(f.Nodes, func(v api.FenceNode) bool { return v.Name == node })
+	if i >= 0 && f.Fenced == nil {
 		return f.Nodes[i].State
 	}
 	return api.NodeUnknown
@@ -289,12 +289,12 @@ func (p *Page) judgeFencing(f Facts) {
 		p.addProblem(api.LevelBad, KindFencedDown, self, "this node is not in the fence domain",
 			`join it with "haobox node start"`)
 	}
-	disarmed := f.Fenced == nil && !f.Domain.MaintenanceUntil.IsZero()
-	if disarmed {
-		p.disarmed(f.Domain.MaintenanceUntil, "no node is fenced", f.Domain.MaintenanceBy)
+	inMaintenance := f.Fenced == nil && !f.Domain.MaintenanceUntil.IsZero()
+	if inMaintenance {
+		p.addMaintenance(f.Domain.MaintenanceUntil, "no node is fenced", f.Domain.MaintenanceBy)
 	}
 	if st := f.Status; st != nil && !st.MaintenanceUntil.IsZero() {
-		p.disarmed(st.MaintenanceUntil, "no service is monitored", st.MaintenanceBy)
+		p.addMaintenance(st.MaintenanceUntil, "no service is monitored", st.MaintenanceBy)
 	}
 	for _, n := range f.Nodes {
 		if n.State != api.NodeVictim || f.Fenced != nil {
@@ -304,7 +304,7 @@ func (p *Page) judgeFencing(f Facts) {
 		case !p.Quorate:
 			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name,
 				n.Name+" is not known to be off, and fencing is waiting for quorum", "")
-		case disarmed:
+		case inMaintenance:
 			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name,
 				n.Name+" will not be fenced while the cluster is in maintenance mode",
 				`end it with "haobox cluster maintenance off"`)
@@ -328,7 +328,7 @@ func (p *Page) judgeFencing(f Facts) {
 	}
 }
 
-func (p *Page) disarmed(until time.Time, effect, by string) {
+func (p *Page) addMaintenance(until time.Time, effect, by string) {
 	if until.Unix() == api.AdoptionEnd {
 		p.addProblem(api.LevelBad, KindMaintenance, "", "an adoption is in progress: "+effect,
 			`finish it with "haobox cluster maintenance off", or cancel it with "haobox config import --undo"`)
@@ -342,7 +342,8 @@ func (p *Page) disarmed(until time.Time, effect, by string) {
 // lastAttempt returns the newest attempt to fence a node.
 func (f Facts) lastAttempt(n api.FenceNode) (last api.FenceOp, tried bool) {
 	for _, o := range f.History {
-		if o.Node == n.ID && (!tried || o.End.After(last.End)) {
+		newest := !tried || o.End.After(last.End)
+		if o.Node == n.ID && newest {
 			last, tried = o, true
 		}
 	}
@@ -373,16 +374,11 @@ func (p *Page) judgeNodes(f Facts) {
 	}
 	p.Problems = append(p.Problems, Qdevice(st)...)
 	for _, n := range st.Nodes {
-		if n.Qnetd != "" || n.QDisk && f.reported(KindDiskUnreachable, f.localName()) {
+		if n.Qnetd != "" {
 			continue
 		}
 		if n.QDisk {
-			// A disk that is being added gets its votes in the last step.
-			if (!n.Online || f.Disk != nil && !diskWorks(f.Disk)) && (n.Votes > 0 || !f.activating()) {
-				p.addProblem(api.LevelBad, KindDiskNotVoting, f.localName(),
-					"the quorum device "+n.Name+" is not voting on "+f.localName(),
-					`run "haobox quorum disk show `+n.Name+`" for details`)
-			}
+			p.judgeQuorumDisk(f, n)
 			continue
 		}
 		row := Node{
@@ -400,11 +396,29 @@ func (p *Page) judgeNodes(f Facts) {
 	slices.SortStableFunc(p.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 }
 
+// judgeQuorumDisk adds the problem of a quorum disk that does not vote on this node.
+func (p *Page) judgeQuorumDisk(f Facts, disk api.Node) {
+	if f.reported(KindDiskUnreachable, f.localName()) {
+		return // That problem says more.
+	}
+	qdiskdAgrees := f.Disk == nil || diskWorks(f.Disk)
+	if disk.Online && qdiskdAgrees {
+		return
+	}
+	if disk.Votes <= 0 && f.activating() {
+		return // A disk that is being added gets its votes in the last step.
+	}
+	p.addProblem(api.LevelBad, KindDiskNotVoting, f.localName(),
+		"the quorum device "+disk.Name+" is not voting on "+f.localName(),
+		`run "haobox quorum disk show `+disk.Name+`" for details`)
+}
+
 // stillOn returns a clause about the services that are waiting to leave a node on standby, or "".
 func (f Facts) stillOn(n api.Node) string {
 	var names []string
 	for _, g := range f.Status.Services {
-		if g.Owner == n.ID && g.State == api.ServiceStarted && g.Wait.For == "" && g.Flags&api.FlagFrozen == 0 {
+		freeToMove := g.State == api.ServiceStarted && g.Wait.For == "" && g.Flags&api.FlagFrozen == 0
+		if g.Owner == n.ID && freeToMove {
 			names = append(names, shortName(g.Name))
 		}
 	}
@@ -444,8 +458,8 @@ func (p *Page) judgeNode(f Facts, n api.Node) (worst api.Level) {
 	}
 	// Only a member of the domain knows who else is one. A victim has a problem of its own.
 	state := f.fenceState(n.Name)
-	if f.fenceState(f.localName()) == api.NodeMember && state != api.NodeMember &&
-		state != api.NodeVictim {
+	outsideDomain := state != api.NodeMember && state != api.NodeVictim
+	if outsideDomain && f.fenceState(f.localName()) == api.NodeMember {
 		report(api.LevelBad, KindFencedDown, n.Name+" is not in the fence domain",
 			startDaemons(n.Name))
 	}

@@ -86,7 +86,7 @@ func TestJudge(t *testing.T) {
 		{"without a resource", func(f *Facts) { f.Status.Services[0].Flags = api.FlagPartial }, api.LevelBad},
 		{"locked", func(f *Facts) { f.Status.Locked = true }, api.LevelBusy},
 		{"on standby", func(f *Facts) { f.Status.Nodes[1].Standby = true }, api.LevelBusy},
-		{"disarmed", func(f *Facts) {
+		{"maintenance mode", func(f *Facts) {
 			f.Status.MaintenanceUntil, f.Status.MaintenanceBy = now, "fred as root: new switch"
 			f.Domain.MaintenanceUntil, f.Domain.MaintenanceBy = now, "fred as root: new switch"
 		}, api.LevelBad},

@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// The kinds of problems with the proof of fencing (docs/adr/0065). Their object is a node.
+// The kinds of problems with the proof of fencing. Their object is a node.
 const (
 	KindFencingMissing  api.ProblemKind = "fencing-missing"
 	KindFencingUnproven api.ProblemKind = "fencing-unproven"
@@ -17,10 +17,10 @@ const (
 	KindFencingOld      api.ProblemKind = "fencing-proof-old"
 )
 
-// KindFencePathLost is the problem of a node that gets no connection to a fence device of another (docs/adr/0199).
+// KindFencePathLost is the problem of a node that gets no connection to a fence device of another.
 const KindFencePathLost api.ProblemKind = "fence-device-unreachable"
 
-// The kinds of problems with the certificate of a fence device (docs/adr/0151). Their object is the device.
+// The kinds of problems with the certificate of a fence device. Their object is the device.
 const (
 	KindCertificateExpires api.ProblemKind = "fence-certificate-expires"
 	KindCertificateInvalid api.ProblemKind = "fence-certificate-invalid"
@@ -32,7 +32,10 @@ func (f Facts) proven(node string) bool {
 		return r.Node == node &&
 			slices.ContainsFunc(r.Problems, func(x api.Problem) bool { return x.Kind == KindWrongMachine })
 	})
-	return f.proofOf(node).Proven() && f.outOfReach(node) == "" && !wrong
+	if wrong {
+		return false // Its fence devices control another machine.
+	}
+	return f.proofOf(node).Proven() && f.outOfReach(node) == ""
 }
 
 // outOfReach says why a proof that has worked no longer counts, or returns "": the node that has made it now gets no
@@ -78,14 +81,16 @@ func (f Facts) lacksFenceMethod(node string) bool {
 func (p *Page) judgeProofs(f Facts) {
 	for _, s := range f.Proofs {
 		x := api.Problem{Level: api.LevelBad, Object: s.Name}
+		needsFencing := len(f.Proofs) > 1 || s.Postponed // Nobody would fence the only node.
+		proofApplies := s.Proof != nil && !s.ConfigChanged
 		switch {
-		case !s.HasMethods && (len(f.Proofs) > 1 || s.Postponed): // nobody would fence the only node
+		case !s.HasMethods && needsFencing:
 			x.Kind = KindFencingMissing
 			x.Text = "there is no fencing for " + s.Name + ": if it fails, its services wait for an administrator"
 			x.Remedy = `add a fence device with "haobox fence add"`
 		case !s.HasMethods:
 			continue
-		case s.Proof != nil && !s.ConfigChanged && s.Proof.Failure() != nil:
+		case proofApplies && s.Proof.Failure() != nil:
 			if slices.Contains(f.Domain.Victims, s.Proof.Node) {
 				continue // that it cannot be fenced is a problem already
 			}

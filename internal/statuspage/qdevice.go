@@ -14,9 +14,10 @@ func Qdevice(st *api.Status) []api.Problem {
 	var host string
 	var without []string
 	for _, n := range st.Nodes {
+		isMember := n.Online && !n.QDisk
 		if n.Qnetd != "" {
 			host = n.Qnetd
-		} else if n.Online && !n.QDisk && !n.DeviceVote {
+		} else if isMember && !n.DeviceVote {
 			without = append(without, n.Name)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// KindNotReady is the problem of a node that could not start a service that it may have to take (docs/adr/0118).
+// KindNotReady is the problem of a node that could not start a service that it may have to take.
 const KindNotReady api.ProblemKind = "node-not-ready"
 
 // notReady returns the level, the text and the remedy for the shortfalls of a node, which must have some.

@@ -1,4 +1,4 @@
-// This file makes a problem of a node that cannot be lost, unless somebody has chosen that (docs/adr/0187).
+// This file makes a problem of a node that cannot be lost, unless somebody has chosen that.
 
 package statuspage
 
@@ -22,7 +22,10 @@ const provingTime = time.Minute
 // further node would take the service. losses has the complete answer about the loss of each member.
 func (p *Page) judgeSuspects(f Facts, losses map[string]whatif.Answer) {
 	for _, g := range f.Status.Services {
-		if len(g.Suspects) == 0 || g.State != api.ServiceStarted || ServingOf(&g).InDoubt() {
+		if len(g.Suspects) == 0 {
+			continue
+		}
+		if g.State != api.ServiceStarted || ServingOf(&g).InDoubt() {
 			continue
 		}
 		x := api.Problem{Kind: KindNoRedundancy, Object: shortName(g.Name)}
@@ -52,9 +55,13 @@ func (p *Page) judgeUnexplained(f Facts, c whatif.Cluster, losses map[string]wha
 	c.States, c.Schedule = nil, nil // All is as cluster.conf describes it.
 	for _, n := range p.Nodes {
 		gap := losses[n.Name].Gap(whatif.OfFencing, whatif.OfQuorum)
-		if gap == nil || gap.Topic == whatif.OfFencing && f.excusesProof(n.Name) ||
-			whatif.Ask(c, losses[n.Name].Event).Gap(gap.Topic) != nil {
+		switch {
+		case gap == nil:
 			continue
+		case gap.Topic == whatif.OfFencing && f.excusesProof(n.Name):
+			continue
+		case whatif.Ask(c, losses[n.Name].Event).Gap(gap.Topic) != nil:
+			continue // cluster.conf does not provide for that loss.
 		}
 		x := api.Problem{
 			Level: api.LevelBusy, Kind: KindNoRedundancy, Object: n.Name,
@@ -77,7 +84,8 @@ func (f Facts) excusesProof(node string) bool {
 	unprovable := s.Proof != nil && slices.ContainsFunc(s.Proof.Answers, func(a api.DeviceAnswer) bool {
 		return a.Outcome == api.OutcomeUnknown
 	})
-	if s.WaitReason != "" || unprovable || !s.HasMethods {
+	chosen := unprovable || !s.HasMethods
+	if chosen || s.WaitReason != "" {
 		return true
 	}
 	if s.Proven() {

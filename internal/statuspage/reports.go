@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// The kinds of problems that come from the nodes' reports (docs/adr/0064).
+// The kinds of problems that come from the nodes' reports.
 const (
 	KindConfigNotInForce api.ProblemKind = "config-not-in-force"
 	KindConfigActivating api.ProblemKind = "config-activating"
@@ -41,9 +41,7 @@ func (p *Page) judgeReports(f Facts) {
 		return
 	}
 	for _, x := range slices.Concat(CompareConfigs(f.Reports), Reported(f.Reports)) {
-		known := x.Kind == KindRival && (f.RivalsFresh || p.namesAlready(x.Text)) ||
-			x.Kind == KindDaemonHangs && x.Object == f.localName() && f.RGManager != nil
-		if !known {
+		if !p.knowsAlready(f, x) {
 			p.add(x)
 		}
 	}
@@ -52,7 +50,8 @@ func (p *Page) judgeReports(f Facts) {
 		explained := slices.ContainsFunc(p.Problems, func(x api.Problem) bool {
 			return x.Kind == KindFencedDown && x.Object == n.Name
 		})
-		if n.Online && !n.QDisk && !reported && !explained {
+		owesReport := n.Online && !n.QDisk && !reported
+		if owesReport && !explained {
 			p.add(api.Problem{Level: api.LevelBusy, Kind: KindNoReport, Object: n.Name,
 				Text: n.Name + " has not reported its state: its fenced is starting, is not running, " +
 					"or is from an older release",
@@ -60,6 +59,17 @@ func (p *Page) judgeReports(f Facts) {
 					n.Name)})
 		}
 	}
+}
+
+// knowsAlready reports whether the page has a better source for a problem than the report of a node.
+func (p *Page) knowsAlready(f Facts, x api.Problem) bool {
+	switch x.Kind {
+	case KindRival:
+		return f.RivalsFresh || p.namesAlready(x.Text)
+	case KindDaemonHangs:
+		return x.Object == f.localName() && f.RGManager != nil
+	}
+	return false
 }
 
 // activating reports whether this node is in the middle of a change of the configuration.
@@ -72,16 +82,24 @@ func (f Facts) activating() bool {
 func Reported(all []api.NodeReport) (out []api.Problem) {
 	for _, r := range all {
 		for _, x := range r.Problems {
-			switch i := slices.IndexFunc(out,
-				func(o api.Problem) bool { return o.Kind == x.Kind && o.Object == x.Object }); {
+			i := slices.IndexFunc(out, func(o api.Problem) bool { return o.Kind == x.Kind && o.Object == x.Object })
+			switch {
 			case i < 0:
 				out = append(out, x)
-			case x.Level > out[i].Level || x.Level == out[i].Level && x.Since.Before(out[i].Since):
+			case isWorseOrOlder(x, out[i]):
 				out[i] = x
 			}
 		}
 	}
 	return append(out, linkProblems(all)...)
+}
+
+// isWorseOrOlder compares two problems by their levels, and then by their beginnings.
+func isWorseOrOlder(a, b api.Problem) bool {
+	if a.Level != b.Level {
+		return a.Level > b.Level
+	}
+	return a.Since.Before(b.Since)
 }
 
 // CompareConfigs returns a problem if some nodes have another configuration than the first one.
@@ -92,12 +110,14 @@ func CompareConfigs(all []api.NodeReport) []api.Problem {
 	first, newest, age := all[0], 0, api.Age{Lasting: true}
 	var versions, contents []string
 	for _, r := range all {
-		newest, age.Lasting = max(newest, r.Version), age.Lasting && r.Config.Lasting
+		newest = max(newest, r.Version)
+		age.Lasting = age.Lasting && r.Config.Lasting
 		if r.Config.Since.After(age.Since) {
 			age.Since = r.Config.Since
 		}
 		versions = append(versions, fmt.Sprintf("%s has version %d", r.Node, r.Version))
-		if r.Sum != "" && first.Sum != "" && r.Sum != first.Sum {
+		bothKnown := r.Sum != "" && first.Sum != ""
+		if bothKnown && r.Sum != first.Sum {
 			contents = append(contents, r.Node)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// KindUnguarded is the problem of a node that a poison pill might not end (docs/adr/0113).
+// KindUnguarded is the problem of a node that a poison pill might not end.
 const KindUnguarded api.ProblemKind = "sbd-not-in-force"
 
 // Unguarded returns that problem.

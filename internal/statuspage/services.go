@@ -61,7 +61,7 @@ func (p *Page) judgeServices(f Facts) {
 			p.Services = append(p.Services, j.row(g))
 		case !judged[g.InstanceOf]:
 			judged[g.InstanceOf] = true
-			p.Services = append(p.Services, j.copiesRow(g.InstanceOf))
+			p.Services = append(p.Services, j.cloneRow(g.InstanceOf))
 		}
 	}
 	for _, w := range j.shared {
@@ -75,6 +75,9 @@ func (p *Page) judgeServices(f Facts) {
 	})
 }
 
+// recoveryStates are those of a service that is down until the cluster has recovered or checked it.
+var recoveryStates = []api.ServiceState{api.ServiceRecovering, api.ServiceRecoverable, api.ServiceChecking}
+
 func (j *serviceJudge) row(g api.Service) ServiceRow {
 	st, name := j.f.Status, shortName(g.Name)
 	row := ServiceRow{Name: name, Flags: g.Flags.Names(), Since: g.Transition, Waits: g.Wait.Text, Reason: g.Reason}
@@ -85,7 +88,9 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 	}
 	if g.Owner != 0 {
 		row.Node = st.NodeName(g.Owner)
-		if n := st.Node(row.Node); g.Wait.For == "" && (!st.Quorate || n == nil || !n.Online) {
+		n := st.Node(row.Node)
+		ownerIsMember := st.Quorate && n != nil && n.Online
+		if g.Wait.For == "" && !ownerIsMember {
 			g.State = api.ServiceRecovering // the ricci of RHEL 6 still calls it started
 		}
 	}
@@ -97,9 +102,10 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 	case api.ServiceStarted, api.ServiceStarting, api.ServiceStopping, api.ServiceMigrating, api.ServiceDisabled:
 		row.Reason = "" // it is over
 	}
-	if g.State == api.ServiceRecovering && g.Owner != 0 ||
-		g.Wait.For == api.WaitForQuorum && g.State != api.ServiceStarted {
-		row.Since = time.Time{} // the last transition was that into the state before
+	ownerIsLost := g.State == api.ServiceRecovering && g.Owner != 0
+	downWithoutQuorum := g.Wait.For == api.WaitForQuorum && g.State != api.ServiceStarted
+	if ownerIsLost || downWithoutQuorum {
+		row.Since = time.Time{} // The last transition was that into the state before.
 	}
 	switch {
 	case g.Wait.For == api.WaitForHealth:
@@ -116,7 +122,7 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 	case g.State == api.ServiceStopped:
 		report(api.LevelBad, KindServiceDown, g.Transition, "is stopped",
 			fmt.Sprintf(`see "haobox why %s", or start it with "haobox service start %[1]s"`, name))
-	case g.State == api.ServiceRecovering || g.State == api.ServiceRecoverable || g.State == api.ServiceChecking:
+	case slices.Contains(recoveryStates, g.State):
 		report(api.LevelBad, KindServiceDown, row.Since, "is "+row.State, `see "haobox why `+name+`"`)
 	case g.Failures.Disabled:
 		row.Reason = g.Reason
@@ -244,10 +250,11 @@ func retryRemedy(g api.Service) string {
 // ofPlacement judges a service that no node may run. The remedy comes from the scheduler's table of verdicts.
 func ofPlacement(w api.Wait) api.Problem {
 	x := api.Problem{Level: api.LevelBad, Kind: KindWaitPlace, Remedy: w.Remedy}
+	needsOtherStopped := strings.HasPrefix(w.On, "!") && strings.Contains(w.On, ":") // Such as "!service:db".
 	switch {
 	case w.For == api.WaitForRetry:
 		x.Kind = KindWaitRetry
-	case w.For == api.WaitForCondition && strings.HasPrefix(w.On, "!") && strings.Contains(w.On, ":"):
+	case w.For == api.WaitForCondition && needsOtherStopped:
 		x.Level = api.LevelBusy // It gives way to another service, as somebody wanted it.
 	}
 	return x
@@ -282,8 +289,8 @@ func (j *serviceJudge) ofWork(g api.Service) api.Problem {
 		x.Remedy = `"haobox why ` + shortName(g.Name) + `" shows what failed`
 	}
 	// In these states, the last transition was not the beginning of the work.
-	untimed := g.State == api.ServiceStarted || g.State == api.ServiceStopped || g.State == api.ServiceDisabled ||
-		g.Transition.IsZero()
+	atRest := g.State == api.ServiceStarted || g.State == api.ServiceStopped || g.State == api.ServiceDisabled
+	untimed := atRest || g.Transition.IsZero()
 	if took := j.f.Now.Sub(g.Transition); took >= slowAfter && !untimed {
 		x.Kind, x.Since = KindServiceSlow, g.Transition
 		x.Remedy = "rgmanager.log on " + g.Wait.On + " shows which agent; if it is hung, kill its process"

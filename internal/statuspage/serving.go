@@ -1,4 +1,4 @@
-// This file judges whether a service serves its clients, from api.ServiceHealth (docs/adr/0147).
+// This file judges whether a service serves its clients, from api.ServiceHealth.
 
 package statuspage
 
@@ -17,10 +17,10 @@ const (
 	KindHealthPending api.ProblemKind = "service-pending"
 )
 
-// Serving says whether a service or a copy serves its clients.
+// Serving says whether a service or an instance serves its clients.
 type Serving struct {
-	// State is the verdict of the owner and its peers. It is "failing" throughout a recovery. For a service with
-	// copies, it is that of the worst copy.
+	// State is the verdict of the owner and its peers. It is "failing" throughout a recovery. For a clone,
+	// it is that of the worst instance.
 	State api.HealthState `json:"state,omitempty"`
 	// Check describes the health check. It is empty if there is none.
 	Check string `json:"check,omitempty"`
@@ -42,14 +42,16 @@ func (s Serving) worse(other Serving) Serving {
 	return s
 }
 
-// ServingOf judges a service or a copy.
+// ServingOf judges a service or an instance.
 func ServingOf(g *api.Service) Serving {
 	h := g.Health
 	s := Serving{Check: h.Check, NoCheck: g.Application && h.Check == "" && g.State == api.ServiceStarted}
+	unwatched := g.Owner == 0 || g.Wait.For == api.WaitForQuorum || g.Wait.For == api.WaitForOwner
+	failsWithoutCheck := h.Check == "" || h.Outage
 	switch {
-	case g.Owner == 0 || g.Wait.For == api.WaitForQuorum || g.Wait.For == api.WaitForOwner:
+	case unwatched:
 		return s // Nobody is checking it, and another problem says so.
-	case h.State == api.HealthFailing && (h.Check == "" || h.Outage):
+	case h.State == api.HealthFailing && failsWithoutCheck:
 		s.State, s.Text = api.HealthFailing, withDetail("is not serving", h.Text)
 	case h.State == api.HealthFailing:
 		s.State, s.Text = api.HealthFailing, withDetail("is failing its health check", h.Text)
@@ -115,10 +117,13 @@ func (j *serviceJudge) judgeServing(g *api.Service, row *ServiceRow) {
 	j.add(x)
 }
 
-// Serves reports whether the service, or one of its copies, is started and not in doubt.
+// Serves reports whether the service, or one of its instances, is started and not in doubt.
 func (g ServiceRow) Serves() bool {
-	return g.State == api.ServiceStarted.String() && (!g.Health.InDoubt() ||
-		slices.ContainsFunc(g.Instances, func(c Instance) bool { return c.Started() && !c.Health.InDoubt() }))
+	if g.State != api.ServiceStarted.String() {
+		return false
+	}
+	serves := func(c Instance) bool { return c.Started() && !c.Health.InDoubt() }
+	return !g.Health.InDoubt() || slices.ContainsFunc(g.Instances, serves)
 }
 
 // Fails reports whether a problem gives "haobox status" and "haobox doctor" the exit status 1: it needs a person, or a
@@ -132,7 +137,7 @@ func (p *Page) OK() bool { return !slices.ContainsFunc(p.Problems, Fails) }
 // that is just moving, does not count.
 func (p *Page) notServing() string {
 	for _, x := range p.Problems {
-		if x.Kind == KindUnhealthy || x.Kind == KindUnreachable || x.Kind == KindHealthPending {
+		if slices.Contains([]api.ProblemKind{KindUnhealthy, KindUnreachable, KindHealthPending}, x.Kind) {
 			return x.Object
 		}
 		if x.Kind == resource.ProblemCommitsWait && x.Level == api.LevelBad {

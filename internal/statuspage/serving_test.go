@@ -68,7 +68,12 @@ func TestServing_PromiseWhileDown(t *testing.T) {
 func TestServing_OneAlert(t *testing.T) {
 	t.Parallel()
 	var memory Memory
-	var got []string
+	type sent struct {
+		step    int
+		kind    api.EventKind
+		problem api.ProblemKind
+	}
+	var got []sent
 	f, failing := well(), api.ServiceHealth{State: api.HealthFailing}
 	for i, g := range []api.Service{
 		{State: api.ServiceStarted, Owner: 1, Health: failing},
@@ -85,12 +90,13 @@ func TestServing_OneAlert(t *testing.T) {
 			f.Now = f.Now.Add(time.Minute)
 			memory, events = memory.Step(f, Judge(f))
 			for _, e := range events {
-				got = append(got, fmt.Sprint(i, " ", e.Kind, " ", e.Problem.Kind))
+				got = append(got, sent{i, e.Kind, e.Problem.Kind})
 			}
 		}
 	}
-	if !slices.Equal(got, []string{"0 problem-began service-unhealthy", "5 problem-ended service-unhealthy"}) {
-		t.Errorf("alerts: %q", got)
+	want := []sent{{0, api.EventProblemBegan, KindUnhealthy}, {5, api.EventProblemEnded, KindUnhealthy}}
+	if !slices.Equal(got, want) {
+		t.Errorf("the alerts are %+v, want %+v", got, want)
 	}
 }
 

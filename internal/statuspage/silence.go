@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// The kinds of problems that make the word of a node unknown (docs/adr/0153). Their object is that node.
+// The kinds of problems that make the word of a node unknown. Their object is that node.
 const (
 	KindDaemonHangs api.ProblemKind = "daemon-hangs"
 	KindRingStalled api.ProblemKind = "ring-stalled"

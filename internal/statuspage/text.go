@@ -256,7 +256,8 @@ func (p *Page) Reached(want string) (reached, known bool) {
 		}
 		if g.Name == strings.TrimPrefix(name, "service:") {
 			// While its rgmanager is away, nobody sees whether a started service still runs.
-			doubtful := g.State == api.ServiceStarted.String() && (g.Waits != "" || g.Health.InDoubt())
+			unconfirmed := g.Waits != "" || g.Health.InDoubt()
+			doubtful := g.State == api.ServiceStarted.String() && unconfirmed
 			known = slices.ContainsFunc(states, func(s api.ServiceState) bool { return s.String() == state })
 			return g.State == state && !doubtful, known
 		}

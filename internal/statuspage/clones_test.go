@@ -10,8 +10,8 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// TestCopies: a role is green only with a synchronous standby, and a copy that nobody needs is no problem.
-func TestCopies(t *testing.T) {
+// TestClones: a role is green only with a synchronous standby, and an instance that nobody needs is no problem.
+func TestClones(t *testing.T) {
 	t.Parallel()
 	type parts struct {
 		*Facts
@@ -46,12 +46,13 @@ func TestCopies(t *testing.T) {
 			stop(p.standby, api.WaitForStandby, "CNODE2")
 			p.Status.Nodes[1].Standby = true
 		}, "2 no-failover db, 1 node-standby CNODE2", "CNODE2 stopped"},
-		{"a spare copy", func(p parts) { ocf(p); stop(p.standby, api.WaitForVacancy, "") }, "", "no other instance"},
+		{"a spare instance", func(p parts) { ocf(p); stop(p.standby, api.WaitForVacancy, "") },
+			"", "no other instance"},
 		{"an attempt does not end the problem", func(p parts) {
 			ocf(p)
 			p.standby.State, p.standby.Role, p.standby.Reason = api.ServiceStarting, "", "no host answers"
 		}, "2 wait-retry pg@CNODE2", "no host answers"},
-		{"no copy may run", func(p parts) {
+		{"no instance may run", func(p parts) {
 			stop(p.db, api.WaitForInstance, "CNODE1")
 			stop(p.primary, api.WaitForCondition, "site=east")
 			stop(p.standby, api.WaitForCondition, "site=east")
@@ -61,7 +62,7 @@ func TestCopies(t *testing.T) {
 			"2 wait-eligible db", "haobox service promote db NODE --accept-loss"},
 		{"data and record disagree", func(p parts) { stop(p.db, api.WaitForDecision, "CNODE1") },
 			"2 wait-decision db", "haobox service promote db NODE --accept-loss"},
-		{"one copy holds everything", func(p parts) {
+		{"one instance holds everything", func(p parts) {
 			stop(p.db, api.WaitForDecision, "CNODE1")
 			seen(none, api.InstanceData{Complete: true})(p)
 		}, "2 wait-decision db", `"haobox service promote db CNODE2"`},
@@ -77,7 +78,8 @@ func TestCopies(t *testing.T) {
 		}, "2 node-not-ready CNODE2", "lose no commit"},
 		{"the standby is stalled", seen(none, sick(resource.Health{Stalled: "frozen"})), "2 disk-stalled pg@CNODE2",
 			"Cannot lose CNODE1: for db, a failover to CNODE2 would fail now"},
-		{"the standby is stale", seen(none, api.InstanceData{Stale: true}), "1 standby-stale pg@CNODE2", "lose no commit"},
+		{"the standby is stale", seen(none, api.InstanceData{Stale: true}),
+			"1 standby-stale pg@CNODE2", "lose no commit"},
 		{"the agent has problems", seen(sick(resource.Health{Problems: []resource.Problem{
 			{Kind: "archive", Text: "it fails", Remedy: "repair"}, {Kind: "slot", Text: "one", Minor: true},
 		}}), none), "2 archive pg@CNODE1, 1 slot pg@CNODE1", "pg@CNODE1: it fails"},
@@ -106,7 +108,8 @@ func TestCopies(t *testing.T) {
 		f, old := well(), now.Add(-time.Hour)
 		f.Status.Services = []api.Service{
 			{Name: "service:db", State: api.ServiceStarted, Owner: 1, OwnerName: "CNODE1", Transition: old,
-				Replication: &api.Replication{Instances: []string{"service:pg"}, Synchronous: true, SyncStandby: "CNODE2",
+				Replication: &api.Replication{Instances: []string{"service:pg"},
+					Synchronous: true, SyncStandby: "CNODE2",
 					Followers: []resource.Follower{{Node: "CNODE2", Lag: 20 << 10}}}},
 			{Name: "service:pg@CNODE1", State: api.ServiceStarted, Owner: 1, Transition: old,
 				InstanceOf: "service:pg", InstanceOn: "CNODE1", Role: api.RolePromoted},

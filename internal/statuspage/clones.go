@@ -1,3 +1,5 @@
+// This file shows and judges clones: their instances, the replication between those, and what a failover would lose.
+
 package statuspage
 
 import (
@@ -18,7 +20,7 @@ const (
 	KindWaitEligible api.ProblemKind = "wait-eligible"
 )
 
-// Instance is one copy in the row of its service.
+// Instance is one instance of a clone, in the row of that clone.
 type Instance struct {
 	// Name is the name that commands take for it, such as "pg@n1".
 	Name  string    `json:"name"`
@@ -34,7 +36,7 @@ type Instance struct {
 	Synchronous bool `json:"synchronous,omitempty"`
 	// Follower is set for a standby that receives the data, if rgmanager knows that.
 	Follower *resource.Follower `json:"follower,omitempty"`
-	// Remote is as in api.CopyData.
+	// Remote is as in api.InstanceData.
 	Remote bool `json:"remote,omitempty"`
 	// Unneeded says that it is stopped for no fault of its own.
 	Unneeded bool `json:"unneeded,omitempty"`
@@ -52,10 +54,10 @@ type Failover struct {
 	Text string `json:"text"`
 }
 
-// Started reports whether the copy is started.
+// Started reports whether the instance is started.
 func (c Instance) Started() bool { return c.State == api.ServiceStarted.String() }
 
-// Word returns the role of a started copy, and otherwise its state.
+// Word returns the role of a started instance, and otherwise its state.
 func (c Instance) Word() string {
 	switch {
 	case c.Synchronous:
@@ -97,7 +99,7 @@ func (c Instance) String() string {
 	return text
 }
 
-// Nodes returns the node of a service, or the nodes of its started copies.
+// Nodes returns the node of a service, or the nodes of its started instances.
 func (g ServiceRow) Nodes() (names []string) {
 	for _, c := range g.Instances {
 		if c.Started() {
@@ -110,12 +112,13 @@ func (g ServiceRow) Nodes() (names []string) {
 	return names
 }
 
-// Notes says what is known of the copies, or of a failover. It is "" for other services, and for copies that are all
-// started and have no roles.
+// Notes says what is known of the instances, or of a failover. It is "" for other services, and for instances that
+// are all started and have no roles.
 func (g ServiceRow) Notes() string {
 	var notes []string
 	for _, c := range g.Instances {
-		if !c.Started() || c.Role != "" || c.Flags != nil {
+		plain := c.Started() && c.Role == "" && c.Flags == nil
+		if !plain {
 			notes = append(notes, c.String())
 		}
 	}
@@ -125,7 +128,7 @@ func (g ServiceRow) Notes() string {
 	return strings.Join(notes, "; ")
 }
 
-// InstancesOf describes the copies of a service without judging them.
+// InstancesOf describes the instances of a clone without judging them.
 func InstancesOf(st *api.Status, name string) (out []Instance) {
 	all := st.Instances(name)
 	if all == nil {
@@ -148,54 +151,66 @@ func InstancesOf(st *api.Status, name string) (out []Instance) {
 	return out
 }
 
-// promoter returns the started service that promotes the copies of a service, or nil.
+// promoter returns the started service that promotes the instances of a clone, or nil.
 func promoter(st *api.Status, name string) *api.Service {
 	for i := range st.Services {
 		g := &st.Services[i]
-		if g.Replication != nil && g.State == api.ServiceStarted && slices.Contains(g.Replication.Instances, name) {
+		if g.State == api.ServiceStarted && promotes(g, name) {
 			return g
 		}
 	}
 	return nil
 }
 
-// FailoverOf returns nil unless g has <promote>, has no copies itself, and is known to run.
+// promotes reports whether g has a <promote> for a clone.
+func promotes(g *api.Service, clone string) bool {
+	return g.Replication != nil && slices.Contains(g.Replication.Instances, clone)
+}
+
+// FailoverOf returns nil unless g has <promote>, is not a clone itself, and is known to run.
 func FailoverOf(st *api.Status, g *api.Service) *Failover {
 	data := g.Replication
-	if data == nil || g.InstanceOf != "" || g.State != api.ServiceStarted || g.Wait.For != "" {
+	if data == nil || g.InstanceOf != "" {
+		return nil
+	}
+	if g.State != api.ServiceStarted || g.Wait.For != "" {
 		return nil
 	}
 	standby := st.Node(data.SyncStandby)
 	unready := standby != nil && slices.ContainsFunc(standby.Lacks, func(x api.Shortfall) bool {
 		return x.Service == "" || x.Service == g.Name
 	})
+	hasStandby := data.Synchronous && data.SyncStandby != ""
+	wouldFail := unready || unfit(data.On(data.SyncStandby)) != ""
 	switch {
-	case data.Synchronous && data.SyncStandby != "" && (unready || unfit(data.On(data.SyncStandby)) != ""):
+	case hasStandby && wouldFail:
 		return &Failover{[]string{}, false, "a failover to " + data.SyncStandby + " would fail now"}
-	case data.Synchronous && data.SyncStandby != "":
+	case hasStandby:
 		return promise(data, g.OwnerName)
 	case data.Synchronous:
 		return &Failover{[]string{}, false, "a failover is not possible now"}
-	case len(data.Eligible) == 0: // Some agents give scores only once the promoted copy is gone.
+	case len(data.Eligible) == 0: // Some agents give scores only once the promoted instance is gone.
 		return &Failover{[]string{}, false, "the agent reports no other instance that can be promoted"}
 	}
 	return &Failover{data.Eligible, false,
 		"the agent allows a failover to " + strings.Join(data.Eligible, " or ") + ", which may lose data"}
 }
 
-// copiesRow judges the copies of a service, and returns their one row.
-func (j *serviceJudge) copiesRow(name string) ServiceRow {
+// cloneRow judges the instances of a clone, and returns their one row.
+func (j *serviceJudge) cloneRow(name string) ServiceRow {
 	st := j.f.Status
 	all := st.Instances(name)
 	row := ServiceRow{Name: shortName(name), Instances: InstancesOf(st, name)}
-	// If none is needed, nothing runs the service. That is its problem, which the first copy tells.
+	// If none is needed, nothing runs the service. That is its problem, which the first instance tells.
 	none := !slices.ContainsFunc(row.Instances, func(c Instance) bool { return !c.Unneeded })
 	for i, g := range all {
 		c := &row.Instances[i]
-		if c.Unneeded && (!none || i > 0) {
+		speaksForClone := none && i == 0
+		if c.Unneeded && !speaksForClone {
 			continue
 		}
-		if g.Reason != "" && (g.State == api.ServiceStarting || g.State == api.ServiceStopping) {
+		inTransition := g.State == api.ServiceStarting || g.State == api.ServiceStopping
+		if inTransition && g.Reason != "" {
 			g.State = api.ServiceStopped // so that the problem does not end with each attempt
 			g.Wait = api.Wait{For: api.WaitForRetry, Text: "it failed, and will be retried"}
 		}
@@ -210,7 +225,8 @@ func (j *serviceJudge) copiesRow(name string) ServiceRow {
 		if own.Since.After(row.Since) {
 			row.Since = own.Since
 		}
-		row.Promotes, row.Failures = own.Promotes, row.Failures+own.Failures
+		row.Promotes = own.Promotes
+		row.Failures += own.Failures
 		if own.Waits != "" && row.Waits == "" {
 			row.Waits, row.Reason, row.Remedy = c.Node+": "+own.Waits, own.Reason, own.Remedy
 		}
@@ -233,11 +249,13 @@ func (j *serviceJudge) settling(times ...time.Time) api.Level {
 
 // judgeStream adds the problem of a standby that the primary does not list, and returns its level.
 func (j *serviceJudge) judgeStream(g api.Service, c *Instance) api.Level {
-	if g.Role != api.RoleUnpromoted || c.Follower != nil || g.Wait.For != "" {
+	unlistedStandby := g.Role == api.RoleUnpromoted && c.Follower == nil
+	if !unlistedStandby || g.Wait.For != "" {
 		return api.LevelGood
 	}
 	role := promoter(j.f.Status, g.InstanceOf)
-	if role == nil || !role.Replication.Synchronous || role.Wait.For != "" {
+	primaryWouldListIt := role != nil && role.Replication.Synchronous && role.Wait.For == ""
+	if !primaryWouldListIt {
 		return api.LevelGood
 	}
 	if reports(role.Replication.On(role.OwnerName), resource.ProblemBypassed) {
@@ -269,7 +287,8 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 			`"haobox why `+node+`" shows the progress`)
 		row.Level = api.LevelBad
 	}
-	if row.Failover == nil || !g.Replication.Synchronous || g.Replication.SyncStandby != "" {
+	lacksStandby := g.Replication.Synchronous && g.Replication.SyncStandby == ""
+	if row.Failover == nil || !lacksStandby {
 		return // judgeData tells of a standby that is unfit
 	}
 	x := api.Problem{Level: api.LevelBad, Kind: KindNoFailover, Object: row.Name,
@@ -278,7 +297,8 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 		x.Remedy = "bring another instance of " + shortName(name) + " back; " +
 			`"haobox service show ` + shortName(name) + `" shows what each one is waiting for`
 		for _, other := range j.f.Status.Instances(name) {
-			if other.State.Running() && other.Owner != g.Owner && other.Reason == "" {
+			mayBecomeStandby := other.State.Running() && other.Owner != g.Owner && other.Reason == ""
+			if mayBecomeStandby {
 				x.Level = min(x.Level, j.settling(g.Transition, other.Transition))
 			}
 		}
@@ -290,7 +310,7 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 	j.add(x)
 }
 
-// ofRelation is ofWait for the obstacles that come from copies, roles and the order of services.
+// ofRelation is ofWait for the obstacles that come from clones, roles and the order of services.
 func (j *serviceJudge) ofRelation(g api.Service) api.Problem {
 	name, on := shortName(g.ConfiguredName()), g.Wait.On
 	x := api.Problem{Level: api.LevelBad}
@@ -300,8 +320,8 @@ func (j *serviceJudge) ofRelation(g api.Service) api.Problem {
 		x.Remedy = `"haobox why ` + name + `" shows which instance`
 		for _, c := range j.f.Status.Services {
 			needed := g.Replication == nil || slices.Contains(g.Replication.Instances, c.InstanceOf)
-			if c.InstanceOn == on && needed && c.State == api.ServiceDisabled &&
-				strings.Contains(g.Wait.Text, shortName(c.InstanceOf)) {
+			awaited := needed && c.InstanceOn == on && strings.Contains(g.Wait.Text, shortName(c.InstanceOf))
+			if awaited && c.State == api.ServiceDisabled {
 				x.Level, x.Remedy = api.LevelBad, `start both with "haobox service start `+shortName(c.InstanceOf)+`"`
 			}
 		}
