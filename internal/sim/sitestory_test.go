@@ -142,20 +142,39 @@ func overlooking(text string) func(statuspage.Facts, whatif.Event) whatif.Answer
 // TestLoseSites checks what "haobox config simulate" says about sites.
 func TestLoseSites(t *testing.T) {
 	t.Parallel()
-	// Each site has two letters, for its loss and its cut: y if the database comes back.
-	for arbiter, want := range map[string]string{diskOutside: "yyyy", diskInA: "nyyy", deviceOutside: "nnnn"} {
+	type fault struct {
+		site string
+		link bool
+	}
+	lossOfA, cutOfA := fault{site: "A"}, fault{site: "A", link: true}
+	lossOfB, cutOfB := fault{site: "B"}, fault{site: "B", link: true}
+	// Each arbiter has the faults after which the database comes back.
+	for arbiter, want := range map[string][]fault{
+		diskOutside:   {lossOfA, cutOfA, lossOfB, cutOfB},
+		diskInA:       {cutOfA, lossOfB, cutOfB},
+		deviceOutside: nil,
+	} {
 		l := siteLayout{sites: "AB", memory: []int{1, 1}, arbiter: arbiter, second: "disk", services: oneDatabase}
 		if arbiter == deviceOutside {
 			l.second = "hmc"
 		}
 		var r Report
 		r.addLosses(Config{Conf: decode(t, l.clusterConf()), Rules: resource.Builtin()})
-		got := ""
+		var played, survived []fault
 		for _, x := range r.Sites {
-			got += map[bool]string{true: "y", false: "n"}[len(x.Down) == 0 && x.Seconds > 0]
+			played = append(played, fault{x.Site, x.Link})
+			if len(x.Down) == 0 && x.Seconds > 0 {
+				survived = append(survived, fault{x.Site, x.Link})
+			}
 		}
-		if got != want || len(r.Violations)+len(r.Failures) > 0 {
-			t.Errorf("%s: got %s, want %s: %+v", arbiter, got, want, r)
+		if !slices.Equal(played, []fault{lossOfA, cutOfA, lossOfB, cutOfB}) {
+			t.Errorf("%s: the faults are %+v", arbiter, played)
+		}
+		if !slices.Equal(survived, want) {
+			t.Errorf("%s: the database comes back after %+v, want %+v", arbiter, survived, want)
+		}
+		if len(r.Violations) > 0 || len(r.Failures) > 0 {
+			t.Errorf("%s: got %+v", arbiter, r)
 		}
 	}
 }
