@@ -74,34 +74,50 @@ type Handover interface {
 	End(ctx context.Context, outcome confchange.Outcome) []string
 }
 
-// Expectation is a service, or an instance of a clone, that ran before a change and has to run after it.
+// Expectation is a service, or an instance of a clone, that has to run after a change. Members of all releases send
+// it to each other, so its three parts are embedded: their fields make one JSON object.
 type Expectation struct {
 	// Service is the full name.
 	Service string `json:"service"`
-	// Failures is how many of its failures were counted before.
+	Baseline
+	Impact
+	Demands
+}
+
+// Baseline is how a service was doing before a change. What was wrong then does not count against the change.
+type Baseline struct {
+	// Failures is how many of its failures were counted.
 	Failures uint32 `json:"failures,omitempty"`
 	// Partial says that it ran without some of its subtrees.
 	Partial bool `json:"partial,omitempty"`
-	// Changed says that its own resources change. Its first failure then counts against the change.
-	Changed bool `json:"changed,omitempty"`
-	// Disabled stands for a service that did not run. A person had disabled it, and the change removes it.
-	Disabled bool `json:"disabled,omitempty"`
-	// New stands for a service that the change adds, with a health check or in place of existing units.
-	New bool `json:"new,omitempty"`
-	// MayWait says that a New service replaces nothing, so that it may stay stopped as long as it has not failed.
-	MayWait bool `json:"may_wait,omitempty"`
-	// Unhealthy says that it was not serving before, so that its health says nothing about the change.
+	// Unhealthy says that it was not serving, so that its health says nothing about the change.
 	Unhealthy bool `json:"unhealthy,omitempty"`
 	// Reached says that other nodes reached its address, and have to afterwards.
 	Reached bool `json:"reached,omitempty"`
+	// Disabled says that it did not run. A person had disabled it, and the change removes it.
+	Disabled bool `json:"disabled,omitempty"`
+}
+
+// Impact is what a change does to a service.
+type Impact struct {
+	// New says that the change adds it, with a health check or in place of existing units.
+	New bool `json:"new,omitempty"`
+	// Changed says that its own resources change. Its first failure then counts against the change.
+	Changed bool `json:"changed,omitempty"`
 	// CheckChanged says that its health check is new or differs.
 	CheckChanged bool `json:"check_changed,omitempty"`
+	// NeedsStop says that all of it has to stop before the change.
+	NeedsStop bool `json:"needs_stop,omitempty"`
+}
+
+// Demands say how strictly a service is verified after a change.
+type Demands struct {
+	// MayWait says that a New service replaces nothing, so that it may stay stopped as long as it has not failed.
+	MayWait bool `json:"may_wait,omitempty"`
 	// MustHold says that its server restarts, and then has to stay healthy for a while.
 	MustHold bool `json:"must_hold,omitempty"`
 	// Grace is how long its health may stay undecided, in nanoseconds.
 	Grace time.Duration `json:"grace,omitempty"`
-	// NeedsStop says that all of it has to stop before the change.
-	NeedsStop bool `json:"needs_stop,omitempty"`
 }
 
 // Verification is the argument of Safeguards.Verify.

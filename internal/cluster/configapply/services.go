@@ -100,7 +100,7 @@ func (t *transaction) stopDonors(ctx context.Context, a *activation) error {
 	v := t.verification(false)
 	v.Services, v.Limit = nil, cmp.Or(v.Limit, DefaultWait)
 	for _, id := range confchange.Donors(a.old.Set(resource.Builtin()), a.conf.Set(resource.Builtin())) {
-		v.Services = append(v.Services, Expectation{Service: id, NeedsStop: true})
+		v.Services = append(v.Services, Expectation{Service: id, Impact: Impact{NeedsStop: true}})
 	}
 	return t.Safeguards.Stop(ctx, t.Env, v)
 }

@@ -55,12 +55,18 @@ func (e effect) expectation(s *api.Service) configapply.Expectation {
 	// Other nodes try only the port of the check. A new one may be internal, unless the service has no other.
 	samePort := e.checkPort == 0 || slices.Equal(h.Ports, []uint16{e.checkPort})
 	return configapply.Expectation{
-		Service: s.Name, Failures: s.Failures.Count, Partial: s.Flags&api.FlagPartial != 0,
-		Changed: e.changed, NeedsStop: e.needsStop, CheckChanged: e.checkChanged,
-		Grace:     max(e.grace, 2*time.Duration(h.StartSeconds)*time.Second), // as rgmanager learns it
-		Unhealthy: h.State == api.HealthFailing || h.Recovering || undecided || s.State != api.ServiceStarted,
-		Reached:   h.Peer == api.HealthPassing && samePort,
-		MustHold:  e.changed && e.startsProcesses && watched,
+		Service: s.Name,
+		Baseline: configapply.Baseline{
+			Failures:  s.Failures.Count,
+			Partial:   s.Flags&api.FlagPartial != 0,
+			Unhealthy: h.State == api.HealthFailing || h.Recovering || undecided || s.State != api.ServiceStarted,
+			Reached:   h.Peer == api.HealthPassing && samePort,
+		},
+		Impact: configapply.Impact{Changed: e.changed, NeedsStop: e.needsStop, CheckChanged: e.checkChanged},
+		Demands: configapply.Demands{
+			Grace:    max(e.grace, 2*time.Duration(h.StartSeconds)*time.Second), // as rgmanager learns it
+			MustHold: e.changed && e.startsProcesses && watched,
+		},
 	}
 }
 
@@ -69,8 +75,11 @@ func addedWithChecks(old, next *config.Config) (added []configapply.Expectation)
 	before, after := old.Set(resource.Builtin()), next.Set(resource.Builtin())
 	for _, top := range after.Tree {
 		if h := top.HealthCheck(); h.Configured() && startsAsNew(before, after, top) {
-			added = append(added,
-				configapply.Expectation{Service: top.ID(), New: true, MayWait: true, CheckChanged: true, Grace: h.Grace})
+			added = append(added, configapply.Expectation{
+				Service: top.ID(),
+				Impact:  configapply.Impact{New: true, CheckChanged: true},
+				Demands: configapply.Demands{MayWait: true, Grace: h.Grace},
+			})
 		}
 	}
 	return added
@@ -137,7 +146,7 @@ func (Checks) Expect(
 		e, stays := byService[s.ConfiguredName()]
 		e.needsStop = e.needsStop || slices.Contains(donors, s.ConfiguredName())
 		if s.State == api.ServiceDisabled && !stays { // rgmanager forgets that with the service.
-			all = append(all, configapply.Expectation{Service: s.Name, Disabled: true})
+			all = append(all, configapply.Expectation{Service: s.Name, Baseline: configapply.Baseline{Disabled: true}})
 		}
 		// Nobody can see a service whose owner has no rgmanager. It must not hold up a change that is not about it.
 		owner := st.Node(s.OwnerName)

@@ -188,7 +188,7 @@ func addedWithUnits(old, next *config.Config) (added []configapply.Expectation) 
 			return c.Units != nil && slices.Contains(c.Services, top.ID())
 		})
 		if hasUnits && startsAsNew(before, after, top) {
-			added = append(added, configapply.Expectation{Service: top.ID(), New: true})
+			added = append(added, configapply.Expectation{Service: top.ID(), Impact: configapply.Impact{New: true}})
 		}
 	}
 	return added

@@ -77,7 +77,7 @@ func TestAddedWithUnits(t *testing.T) {
 		"</rm>", `<service name="web"><systemd name="w" unit="w"/></service><service name="plain"/>
 		<service name="later" autostart="0"><systemd name="l" unit="l"/></service>
 		<service name="pg" copies="all"><postgres name="p" data="/var/lib/pgsql/data"/></service></rm>`))
-	if !slices.Equal(got, []configapply.Expectation{{Service: "service:web", New: true}}) {
+	if !slices.Equal(got, []configapply.Expectation{{Service: "service:web", Impact: configapply.Impact{New: true}}}) {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -99,7 +99,8 @@ func TestWatch_NewService(t *testing.T) {
 		{state: api.ServiceFailed, restore: true, unknown: true},
 	} {
 		w := newWatch(configapply.Verification{
-			Services: []configapply.Expectation{{Service: "service:a", New: true}}, Restore: c.restore,
+			Services: []configapply.Expectation{{Service: "service:a", Impact: configapply.Impact{New: true}}},
+			Restore:  c.restore,
 		})
 		st := &api.Status{Services: []api.Service{{Name: "service:a", State: c.state, Reason: "x"}}}
 		l := w.look(time.Time{}, st)
@@ -143,7 +144,10 @@ func TestWatch(t *testing.T) {
 	t.Parallel()
 	const started, stopped, disabled = api.ServiceStarted, api.ServiceStopped, api.ServiceDisabled
 	once, blocked := api.Failures{Count: 1}, api.Wait{For: api.WaitForDependency, Text: "it needs db"}
-	changed, partial := configapply.Expectation{Changed: true}, configapply.Expectation{Changed: true, Partial: true}
+	changed := configapply.Expectation{Impact: configapply.Impact{Changed: true}}
+	partial, failedOnce := changed, changed
+	partial.Partial = true
+	failedOnce.Failures = 1
 	for name, c := range map[string]struct {
 		before  configapply.Expectation
 		restore bool
@@ -158,7 +162,7 @@ func TestWatch(t *testing.T) {
 			changed, false, api.Service{State: api.ServiceRecoverable, Failures: once}, "down down down",
 		},
 		"an earlier failure": {
-			configapply.Expectation{Changed: true, Failures: 1}, false, api.Service{State: started, Failures: once},
+			failedOnce, false, api.Service{State: started, Failures: once},
 			"runs runs runs",
 		},
 		"failure of another": {
