@@ -72,5 +72,6 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
+    <traits label="Sybase ASE" replacement="use script with the start script of the database"/>
   </special>
 </resource-agent>

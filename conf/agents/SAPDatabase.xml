@@ -91,5 +91,6 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
+    <traits label="SAP Database" replacement="use ocf with ocf:heartbeat:SAPDatabase"/>
   </special>
 </resource-agent>

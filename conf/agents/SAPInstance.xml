@@ -66,5 +66,6 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
+    <traits label="SAP Instance" replacement="use ocf with ocf:heartbeat:SAPInstance"/>
   </special>
 </resource-agent>

@@ -52,5 +52,18 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
+    <traits label="Apache" alternative_to="apache" no_files="1" binds_addresses="1" requires_address="1"
+            units="apache2.service httpd.service">
+      <summary parameter="config_file" format="configuration %s"/>
+      <layout family="rhel" file="/etc/httpd/conf/httpd.conf"/>
+      <layout family="debian" file="/etc/apache2/apache2.conf">
+        <value parameter="server_root">/etc/apache2</value>
+        <value parameter="config_file">apache2.conf</value>
+      </layout>
+      <layout family="suse" file="/etc/apache2/httpd.conf">
+        <value parameter="server_root">/etc/apache2</value>
+        <value parameter="config_file">httpd.conf</value>
+      </layout>
+    </traits>
   </special>
 </resource-agent>

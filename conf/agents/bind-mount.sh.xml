@@ -38,5 +38,7 @@
   <special tag="rgmanager">
     <child type="nfsexport" forbid="1"/>
     <child type="nfsclient"/>
+    <traits label="Bind Mount" replacement="use systemd with a mount unit that has Options=bind" storage="1"
+            no_processes="1"/>
   </special>
 </resource-agent>

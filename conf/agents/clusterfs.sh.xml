@@ -77,5 +77,10 @@
     <child type="fs" start="1" stop="3"/>
     <child type="clusterfs" start="1" stop="3"/>
     <child type="nfsexport" start="3" stop="1"/>
+    <traits label="GFS/GFS2" storage="1" file_system="1" shared_disk="1" no_processes="1" parallel="1">
+      <summary parameter="device" format="%s"/>
+      <summary parameter="mountpoint" format="on %s"/>
+      <summary parameter="fstype" format="(%s)"/>
+    </traits>
   </special>
 </resource-agent>

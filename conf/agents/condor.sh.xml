@@ -24,4 +24,7 @@
     <action name="meta-data" timeout="5"/>
     <action name="validate-all" timeout="20"/>
   </actions>
+  <special tag="rgmanager">
+    <traits label="Condor Instance" replacement="use systemd with condor.service"/>
+  </special>
 </resource-agent>

@@ -34,4 +34,7 @@
     <action name="meta-data" timeout="5"/>
     <action name="validate-all" timeout="20"/>
   </actions>
+  <special tag="rgmanager">
+    <traits label="Db2 Instance" replacement="use ocf with ocf:heartbeat:db2"/>
+  </special>
 </resource-agent>

@@ -27,5 +27,7 @@
   </actions>
   <special tag="rgmanager">
     <attributes maxinstances="1"/>
+    <traits label="DRBD" replacement="use ocf with ocf:linbit:drbd" storage="1" single_writer="1"
+            no_processes="1"/>
   </special>
 </resource-agent>

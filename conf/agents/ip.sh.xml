@@ -75,5 +75,6 @@
     <attributes maxinstances="1"/>
     <child type="nfsclient" forbid="1"/>
     <child type="nfsexport" forbid="1"/>
+    <traits label="IP Address" no_files="1" no_processes="1" parallel="1"/>
   </special>
 </resource-agent>

@@ -41,5 +41,10 @@
   </actions>
   <special tag="rgmanager">
     <attributes maxinstances="1"/>
+    <traits label="HA LVM" alternative_to="LVM LVM-activate" storage="1" shared_disk="1" single_writer="1"
+            no_processes="1" module="dm_mod">
+      <summary parameter="vg_name" format="volume group %s"/>
+      <summary parameter="lv_name" format="volume %s"/>
+    </traits>
   </special>
 </resource-agent>

@@ -82,5 +82,10 @@
   </actions>
   <special tag="rgmanager">
     <attributes maxinstances="1"/>
+    <traits label="Load Balancer" no_files="1" no_processes="1">
+      <summary parameter="address" format="%s"/>
+      <summary parameter="port" format="port %s"/>
+      <summary parameter="servers" format="to %s"/>
+    </traits>
   </special>
 </resource-agent>

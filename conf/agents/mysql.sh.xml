@@ -52,5 +52,13 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
+    <traits label="MySQL" alternative_to="mysql" no_files="1" binds_addresses="1" address_param="listen_address"
+            units="mariadb.service mysql.service mysqld.service">
+      <summary parameter="config_file" format="configuration %s"/>
+      <layout family="rhel" file="/etc/my.cnf"/>
+      <layout family="debian" file="/etc/mysql/my.cnf">
+        <value parameter="config_file">/etc/mysql/my.cnf</value>
+      </layout>
+    </traits>
   </special>
 </resource-agent>

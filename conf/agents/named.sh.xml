@@ -57,5 +57,16 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
+    <traits label="DNS Server" no_files="1" binds_addresses="1" units="named.service named-chroot.service">
+      <summary parameter="config_file" format="configuration %s"/>
+      <layout family="rhel" file="/var/named"/>
+      <layout family="debian" file="/etc/bind/named.conf">
+        <value parameter="config_file">/etc/bind/named.conf</value>
+        <value parameter="named_working_dir">/var/cache/bind</value>
+      </layout>
+      <layout family="suse" file="/var/lib/named">
+        <value parameter="named_working_dir">/var/lib/named</value>
+      </layout>
+    </traits>
   </special>
 </resource-agent>

@@ -71,5 +71,10 @@
   <special tag="rgmanager">
     <child type="nfsexport" forbid="1"/>
     <child type="nfsclient" forbid="1"/>
+    <traits label="NFS/CIFS Mount" storage="1" file_system="1" no_processes="1" parallel="1">
+      <summary parameter="host" format="%s"/>
+      <summary parameter="export" format="export %s"/>
+      <summary parameter="mountpoint" format="on %s"/>
+    </traits>
   </special>
 </resource-agent>

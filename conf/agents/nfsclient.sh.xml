@@ -61,5 +61,9 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
+    <traits label="NFS Client" no_processes="1" path_from_parent="1">
+      <summary parameter="path" format="%s"/>
+      <summary parameter="target" format="for %s"/>
+    </traits>
   </special>
 </resource-agent>

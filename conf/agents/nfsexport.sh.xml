@@ -38,5 +38,8 @@
   <special tag="rgmanager">
     <child type="nfsexport" forbid="1"/>
     <child type="nfsclient"/>
+    <traits label="NFS Export" alternative_to="exportfs" no_processes="1" path_from_parent="1" module="nfsd">
+      <summary parameter="path" format="%s"/>
+    </traits>
   </special>
 </resource-agent>

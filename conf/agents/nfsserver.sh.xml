@@ -46,5 +46,8 @@
     <child type="nfsserver" forbid="1"/>
     <child type="nfsclient" start="1" stop="2"/>
     <child type="ip" start="2" stop="1"/>
+    <traits label="NFS Server" alternative_to="nfsserver" hidden_ports="1" module="nfsd">
+      <summary parameter="path" format="%s"/>
+    </traits>
   </special>
 </resource-agent>

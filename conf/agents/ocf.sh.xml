@@ -49,5 +49,8 @@
   </actions>
   <special tag="rgmanager">
     <attributes any="1"/>
+    <traits label="OCF Agent" may_provide="1">
+      <summary parameter="agent" format="agent %s"/>
+    </traits>
   </special>
 </resource-agent>

@@ -47,5 +47,8 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
+    <traits label="OpenLDAP" replacement="use systemd with slapd.service" binds_addresses="1">
+      <summary parameter="config_file" format="configuration %s"/>
+    </traits>
   </special>
 </resource-agent>

@@ -59,5 +59,8 @@
   </actions>
   <special tag="rgmanager">
     <attributes maxinstances="1"/>
+    <traits label="Oracle Database"
+            replacement="use script with the start script of the database, or ocf with ocf:heartbeat:oracle"
+            may_listen="1"/>
   </special>
 </resource-agent>

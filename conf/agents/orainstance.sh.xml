@@ -52,4 +52,8 @@
     <action name="meta-data" timeout="5"/>
     <action name="validate-all" timeout="20"/>
   </actions>
+  <special tag="rgmanager">
+    <traits label="Oracle Instance"
+            replacement="use script with the start script of the database, or ocf with ocf:heartbeat:oracle"/>
+  </special>
 </resource-agent>

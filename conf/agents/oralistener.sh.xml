@@ -42,4 +42,9 @@
     <action name="meta-data" timeout="5"/>
     <action name="validate-all" timeout="20"/>
   </actions>
+  <special tag="rgmanager">
+    <traits label="Oracle Listener"
+            replacement="use script with the start script of the listener, or ocf with ocf:heartbeat:oralsnr"
+            may_listen="1"/>
+  </special>
 </resource-agent>

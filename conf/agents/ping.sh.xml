@@ -25,5 +25,8 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
+    <traits label="Ping" alternative_to="ping" no_processes="1">
+      <summary parameter="hosts" format="hosts %s"/>
+    </traits>
   </special>
 </resource-agent>

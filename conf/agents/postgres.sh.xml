@@ -112,5 +112,8 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
+    <traits label="PostgreSQL, Replicated" alternative_to="pgsql pgsqlms" no_files="1" checks_serving="1">
+      <summary parameter="data" format="replicated PostgreSQL in %s"/>
+    </traits>
   </special>
 </resource-agent>

@@ -21,5 +21,6 @@
   </actions>
   <special tag="rgmanager">
     <attributes maxinstances="1"/>
+    <traits label="Promoted Role" may_provide="1" no_processes="1"/>
   </special>
 </resource-agent>

@@ -45,5 +45,9 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
+    <traits label="Samba Server" no_files="1" binds_addresses="1" requires_address="1"
+            units="smbd.service nmbd.service smb.service nmb.service">
+      <summary parameter="config_file" format="configuration %s"/>
+    </traits>
   </special>
 </resource-agent>

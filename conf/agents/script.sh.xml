@@ -30,5 +30,8 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
+    <traits label="Script" may_provide="1" may_listen="1">
+      <summary parameter="file" format="%s"/>
+    </traits>
   </special>
 </resource-agent>

@@ -143,5 +143,6 @@
     <child type="ip" start="7" stop="2"/>
     <child type="smb" start="8" stop="3"/>
     <child type="script" start="9" stop="1"/>
+    <traits no_files="1" no_processes="1"/>
   </special>
 </resource-agent>

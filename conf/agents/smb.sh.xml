@@ -30,5 +30,6 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
+    <traits replacement="use samba" binds_addresses="1"/>
   </special>
 </resource-agent>

@@ -45,5 +45,8 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
+    <traits label="Systemd Unit" may_provide="1" may_listen="1">
+      <summary parameter="unit" format="unit %s"/>
+    </traits>
   </special>
 </resource-agent>

@@ -52,5 +52,6 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
+    <traits label="Tomcat 5" replacement="use systemd with the unit of Tomcat" binds_addresses="1"/>
   </special>
 </resource-agent>

@@ -160,5 +160,6 @@
   </actions>
   <special tag="rgmanager">
     <attributes maxinstances="1" init_on_add="0" destroy_on_delete="0"/>
+    <traits label="Virtual Machine" alternative_to="VirtualDomain" hidden_ports="1"/>
   </special>
 </resource-agent>

@@ -485,7 +485,7 @@ func (v *validator) groups(c *Config, set *resource.Set) {
 			v.warn(n.Elem, "", "service %s has no resources, so it never fails", n.Resource.Name())
 		}
 		n.All(func(x *resource.Node) {
-			if x.Resource.Rule.Type != "apache" && x.Resource.Rule.Type != "samba" || x.Parent == nil {
+			if !x.Traits().RequiresAddress || x.Parent == nil {
 				return
 			}
 			if !slices.ContainsFunc(n.Children, func(y *resource.Node) bool { return y.Resource.Rule.Type == "ip" }) {

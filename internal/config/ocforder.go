@@ -1,10 +1,6 @@
 package config
 
-import (
-	"slices"
-
-	"github.com/haobox/haobox/internal/config/resource"
-)
+import "github.com/haobox/haobox/internal/config/resource"
 
 // ocfLike has, for the OCF agents that others build on, the resource type whose place in a start they need.
 var ocfLike = map[string]string{
@@ -48,7 +44,7 @@ func overtaker(parent, n *resource.Node) *resource.Node {
 	for _, sibling := range parent.Children {
 		typ := sibling.Resource.Rule.Type
 		level, later := startLevel(parent, typ), sibling.Elem.Offset() > n.Elem.Offset()
-		mounts := slices.Contains([]string{"lvm", "fs", "clusterfs", "netfs"}, typ)
+		mounts := sibling.Traits().SharedDisk || sibling.Traits().FileSystem
 		switch {
 		case level == 0 || typ == "promote" || typ == "ip": // these need nothing of a sibling
 			continue

@@ -90,42 +90,6 @@ var pitfalls = []pitfall{
 // warnFunc reports a pitfall at an element, or at its attribute attr.
 type warnFunc = func(e *xmldoc.Element, attr, format string, args ...any)
 
-// servers are the types that listen on the addresses of their service.
-var servers = []string{"apache", "mysql", "postgres-8", "named", "samba", "smb", "openldap", "tomcat-5", "tomcat-6",
-	"oracledb", "oralistener", "script", "systemd"}
-
-// Replacement says what to use for a resource type whose agent is not part of haobox,
-// "" for the others.
-func Replacement(typ string) string {
-	switch typ {
-	case "oracledb", "orainstance", "oradg":
-		return "use script with the start script of the database, or ocf with ocf:heartbeat:oracle"
-	case "oralistener":
-		return "use script with the start script of the listener, or ocf with ocf:heartbeat:oralsnr"
-	case "db2":
-		return "use ocf with ocf:heartbeat:db2"
-	case "condor":
-		return "use systemd with condor.service"
-	case "SAPInstance":
-		return "use ocf with ocf:heartbeat:SAPInstance"
-	case "SAPDatabase":
-		return "use ocf with ocf:heartbeat:SAPDatabase"
-	case "ASEHAagent":
-		return "use script with the start script of the database"
-	case "drbd":
-		return "use ocf with ocf:linbit:drbd"
-	case "openldap":
-		return "use systemd with slapd.service"
-	case "tomcat-5", "tomcat-6":
-		return "use systemd with the unit of Tomcat"
-	case "smb":
-		return "use samba"
-	case "bind-mount":
-		return "use systemd with a mount unit that has Options=bind"
-	}
-	return ""
-}
-
 // pitfalls warns of each pitfall that the configuration has.
 func (v *validator) pitfalls(c *Config, set *resource.Set) {
 	p := &pitfallFinder{Config: c, set: set, opt: v.opt}
@@ -401,8 +365,9 @@ func (p *pitfallFinder) unstableDevice(warn warnFunc) {
 	if q := p.Quorumd; q != nil && q.Label == "" && unstableName.MatchString(q.Device) {
 		warn(q.Elem, "device", text, q.Device)
 	}
-	for _, r := range resourcesOf(p.set, "fs", "clusterfs") {
-		if d := r.Value("device"); unstableName.MatchString(d) {
+	for _, r := range p.set.Resources {
+		mountsDevice := r.Traits().FileSystem && r.Traits().SharedDisk
+		if d := r.Value("device"); mountsDevice && unstableName.MatchString(d) {
 			warn(r.Elem, "device", text, d)
 		}
 	}
@@ -425,12 +390,13 @@ func (p *pitfallFinder) serverBeforeAddress(warn warnFunc) {
 	for _, top := range p.set.Tree {
 		var server *resource.Node
 		for _, n := range startOrder(top) {
-			switch t := n.Resource.Rule.Type; {
-			case t == "ip" && server != nil:
+			listens := n.Traits().BindsAddresses || n.Traits().MayListen
+			switch {
+			case n.Resource.Rule.Type == "ip" && server != nil:
 				warn(server.Elem, "", "%s starts before the address %s of its service: it cannot listen there; "+
 					"nest it inside the address", server.Resource.Rule.Type, clip(n.Resource.Value("address")))
 				server = nil
-			case server == nil && slices.Contains(servers, t):
+			case server == nil && listens:
 				server = n
 			}
 		}
@@ -685,7 +651,7 @@ func (p *pitfallFinder) noAgent(warn warnFunc) {
 		return
 	}
 	for _, r := range p.set.Resources {
-		if use := Replacement(r.Rule.Type); use != "" && !p.opt.HasResource(r.Rule.Agent) {
+		if use := r.Traits().Replacement; use != "" && !p.opt.HasResource(r.Rule.Agent) {
 			warn(r.Elem, "", "there is no agent for %s on this machine (%s): its service cannot start; %s",
 				r.Rule.Type, r.Rule.Agent, use)
 		}

@@ -233,12 +233,12 @@ func (k *relationChecker) copies(n *resource.Node) {
 		return
 	}
 	n.All(func(x *resource.Node) {
-		switch x.Resource.Rule.Type {
-		case "ip", "vm":
+		switch typ := x.Resource.Rule.Type; {
+		case typ == "ip" || typ == "vm":
 			k.err(x.Elem, "",
 				"%s would be on several nodes at once, because %s is a clone: move it to a service that is not",
 				x.ID(), n.ID())
-		case "fs", "lvm":
+		case x.Traits().SharedDisk && x.Traits().SingleWriter:
 			k.warn(x.Elem, "", "all instances of %s use %s at the same time: "+
 				"that destroys the data unless every node has its own disk", n.ID(), x.ID())
 		}

@@ -58,7 +58,7 @@ func exclusiveDisks(top *resource.Node) (disks []string) {
 			agent, _ := resource.ParseOCFAgent(x.Resource.Value("agent")) // A bad one never starts.
 			kind = ocfLike[agent.Type]
 		}
-		if kind != "fs" && kind != "lvm" && kind != "drbd" {
+		if !resource.TraitsOf(kind).SingleWriter {
 			return
 		}
 		for _, name := range diskParameters {

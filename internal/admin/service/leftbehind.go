@@ -14,7 +14,7 @@ import (
 // leftBehind says what the removal of a service does not put back as it was before the cluster ran it.
 func (d definition) leftBehind() (lines []string) {
 	first := ""
-	for _, use := range d.uses("lvm", "fs", "clusterfs", "netfs") {
+	for _, use := range d.uses(dataTypes()...) {
 		if e := d.resolve(use); d.otherUser(use) == "" && e.Get("fstype") != "tmpfs" {
 			lines, first = append(lines, storageLeftBehind(e)), "first mount the data or copy it back, then "
 		}
@@ -32,6 +32,16 @@ func (d definition) leftBehind() (lines []string) {
 		}
 	}
 	return lines
+}
+
+// dataTypes returns the resource types that have data of their own: volume groups and file systems.
+func dataTypes() (types []string) {
+	for _, traits := range resource.AllTraits() {
+		if traits.SharedDisk || traits.FileSystem {
+			types = append(types, traits.Type)
+		}
+	}
+	return types
 }
 
 // storageLeftBehind says where the data of a volume group or a file system is after its service has stopped.

@@ -17,39 +17,18 @@ type Defaults struct {
 	Values map[string]map[string]string `json:"values"`
 }
 
-// layout is where the packages of one family of distributions put the files of a server.
-type layout struct {
-	// family is a word of ID or ID_LIKE in os-release(5), and file shows that the server is installed this way.
-	family, file string
-	values       map[string]string
-}
-
-// layouts are by resource type, with that of the metadata first. Samba has the same files everywhere, and SUSE has
-// Red Hat's for MariaDB and PostgreSQL.
-func layouts(files platform.FS) map[string][]layout {
-	type values = map[string]string
-	all := map[string][]layout{
-		"apache": {
-			{"rhel", "/etc/httpd/conf/httpd.conf", nil},
-			{"debian", "/etc/apache2/apache2.conf",
-				values{"server_root": "/etc/apache2", "config_file": "apache2.conf"}},
-			{"suse", "/etc/apache2/httpd.conf", values{"server_root": "/etc/apache2", "config_file": "httpd.conf"}},
-		},
-		"mysql": {
-			{"rhel", "/etc/my.cnf", nil},
-			{"debian", "/etc/mysql/my.cnf", values{"config_file": "/etc/mysql/my.cnf"}},
-		},
-		"named": {
-			{"rhel", "/var/named", nil},
-			{"debian", "/etc/bind/named.conf",
-				values{"config_file": "/etc/bind/named.conf", "named_working_dir": "/var/cache/bind"}},
-			{"suse", "/var/lib/named", values{"named_working_dir": "/var/lib/named"}},
-		},
+// layouts are by resource type. Most are in the metadata, but Debian's files of PostgreSQL depend on what is
+// installed.
+func layouts(files platform.FS) map[string][]Layout {
+	all := map[string][]Layout{}
+	for _, traits := range AllTraits() {
+		all[traits.Type] = traits.Layouts
 	}
 	if cluster := debianPostgres(files); cluster != "" {
 		file := path.Join("/etc/postgresql", cluster, "postgresql.conf")
-		all["postgres-8"] = []layout{{"debian", file,
-			values{"config_file": file, "postmaster_options": "-D " + path.Join("/var/lib/postgresql", cluster)}}}
+		all["postgres-8"] = []Layout{{"debian", file, []LayoutValue{
+			{"config_file", file}, {"postmaster_options", "-D " + path.Join("/var/lib/postgresql", cluster)},
+		}}}
 	}
 	return all
 }
@@ -78,12 +57,16 @@ func FindDefaults(files platform.FS) Defaults {
 	d.System = release["PRETTY_NAME"]
 	families := strings.Fields(release["ID"] + " " + release["ID_LIKE"])
 	for kind, all := range layouts(files) {
-		i := slices.IndexFunc(all, func(l layout) bool { _, err := files.Stat(l.file); return err == nil })
+		i := slices.IndexFunc(all, func(l Layout) bool { _, err := files.Stat(l.File); return err == nil })
 		if i < 0 {
-			i = slices.IndexFunc(all, func(l layout) bool { return slices.Contains(families, l.family) })
+			i = slices.IndexFunc(all, func(l Layout) bool { return slices.Contains(families, l.Family) })
 		}
-		if i >= 0 && all[i].values != nil {
-			d.Values[kind] = all[i].values
+		if i < 0 || all[i].Values == nil {
+			continue
+		}
+		d.Values[kind] = map[string]string{}
+		for _, v := range all[i].Values {
+			d.Values[kind][v.Param] = v.Value
 		}
 	}
 	return d

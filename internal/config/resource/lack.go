@@ -1,7 +1,6 @@
 package resource
 
 import (
-	"slices"
 	"strings"
 	"time"
 )
@@ -56,9 +55,7 @@ func (n *Node) lack(marked bool) (l Lack) {
 func (n *Node) isStorageOrAddress() bool { return n.IsStorage() || n.Resource.Rule.Type == "ip" }
 
 // IsStorage reports whether a resource is a disk or a file system.
-func (n *Node) IsStorage() bool {
-	return slices.Contains([]string{"lvm", "drbd", "fs", "clusterfs", "netfs", "bind-mount"}, n.Resource.Rule.Type)
-}
+func (n *Node) IsStorage() bool { return n.Traits().Storage }
 
 // mayBeLeftOut reports whether the start of a service may go on when that of the subtree n has failed. A role is
 // nothing without its promotion, and a server must not start without the storage and addresses that come before it.

@@ -12,13 +12,11 @@ import (
 
 // listens reports whether n is such a server. What a script or a unit listens on is not known.
 func (n *Node) listens() bool {
-	switch n.Resource.Rule.Type {
-	case "apache", "named", "openldap", "postgres-8", "samba", "smb", "tomcat-5", "tomcat-6":
-		return true
-	case "mysql":
-		return n.Resource.Value("listen_address") == ""
+	traits := n.Traits()
+	if traits.AddressParam != "" && n.Resource.Value(traits.AddressParam) != "" {
+		return false
 	}
-	return false
+	return traits.BindsAddresses
 }
 
 // addresses lists the addresses below n, sorted and without prefix lengths.

@@ -138,10 +138,10 @@ func (w *walk) stopStrays(top *Node) Result {
 	var units []*Node
 	mounts := false
 	top.All(func(n *Node) {
-		switch n.Resource.Rule.Type {
-		case "fs", "netfs", "clusterfs":
+		switch {
+		case n.Traits().FileSystem:
 			mounts = true
-		case "systemd":
+		case n.Resource.Rule.Type == "systemd":
 			if n.Others() == 0 && w.now().Sub(n.stoppedAt) > recentStop {
 				units = append(units, n)
 			}

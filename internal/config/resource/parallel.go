@@ -80,11 +80,10 @@ func nextBatch(nodes []*Node, action string) []*Node {
 // mayJoinBatch reports whether the configuration shows all that n depends on. That is
 // not so for a script or a server, nor for a resource with children.
 func (n *Node) mayJoinBatch(action string) bool {
-	switch n.Resource.Rule.Type {
-	case "fs", "clusterfs", "netfs", "ip":
-		return !n.HasChildren() && n.State != Disabled && n.hasAction(action)
+	if !n.Traits().Parallel || n.HasChildren() {
+		return false
 	}
-	return false
+	return n.State != Disabled && n.hasAction(action)
 }
 
 // needs reports whether n uses a path at or below the mount point of o.

@@ -737,3 +737,115 @@ var builtinRules = [...]Rule{
 		{Name: "validate-all", Timeout: 20},
 	}, MaxInstances: 1, Short: "A virtual machine", Long: "Starts, stops, checks and migrates a guest of the hypervisor on this node.", Version: "1.0"},
 }
+
+var builtinTraits = [...]Traits{
+	{Type: "ASEHAagent", Label: "Sybase ASE", Replacement: "use script with the start script of the database"},
+	{Type: "SAPDatabase", Label: "SAP Database", Replacement: "use ocf with ocf:heartbeat:SAPDatabase"},
+	{Type: "SAPInstance", Label: "SAP Instance", Replacement: "use ocf with ocf:heartbeat:SAPInstance"},
+	{Type: "apache", Label: "Apache", Summary: []SummaryPart{
+		{Param: "config_file", Format: "configuration %s"},
+	}, AlternativeTo: "apache", NoFiles: true, BindsAddresses: true, RequiresAddress: true, Units: "apache2.service httpd.service", Layouts: []Layout{
+		{Family: "rhel", File: "/etc/httpd/conf/httpd.conf"},
+		{Family: "debian", File: "/etc/apache2/apache2.conf", Values: []LayoutValue{
+			{Param: "server_root", Value: "/etc/apache2"},
+			{Param: "config_file", Value: "apache2.conf"},
+		}},
+		{Family: "suse", File: "/etc/apache2/httpd.conf", Values: []LayoutValue{
+			{Param: "server_root", Value: "/etc/apache2"},
+			{Param: "config_file", Value: "httpd.conf"},
+		}},
+	}},
+	{Type: "bind-mount", Label: "Bind Mount", Replacement: "use systemd with a mount unit that has Options=bind", Storage: true, NoProcesses: true},
+	{Type: "clusterfs", Label: "GFS/GFS2", Summary: []SummaryPart{
+		{Param: "device", Format: "%s"},
+		{Param: "mountpoint", Format: "on %s"},
+		{Param: "fstype", Format: "(%s)"},
+	}, Storage: true, FileSystem: true, SharedDisk: true, NoProcesses: true, Parallel: true},
+	{Type: "condor", Label: "Condor Instance", Replacement: "use systemd with condor.service"},
+	{Type: "db2", Label: "Db2 Instance", Replacement: "use ocf with ocf:heartbeat:db2"},
+	{Type: "drbd", Label: "DRBD", Replacement: "use ocf with ocf:linbit:drbd", Storage: true, SingleWriter: true, NoProcesses: true},
+	{Type: "fs", Label: "Filesystem", Summary: []SummaryPart{
+		{Param: "device", Format: "%s"},
+		{Param: "mountpoint", Format: "on %s"},
+		{Param: "fstype", Format: "(%s)"},
+	}, Storage: true, FileSystem: true, SharedDisk: true, SingleWriter: true, NoProcesses: true, Parallel: true},
+	{Type: "ip", Label: "IP Address", NoFiles: true, NoProcesses: true, Parallel: true},
+	{Type: "lvm", Label: "HA LVM", Summary: []SummaryPart{
+		{Param: "vg_name", Format: "volume group %s"},
+		{Param: "lv_name", Format: "volume %s"},
+	}, AlternativeTo: "LVM LVM-activate", Storage: true, SharedDisk: true, SingleWriter: true, NoProcesses: true, Module: "dm_mod"},
+	{Type: "lvs", Label: "Load Balancer", Summary: []SummaryPart{
+		{Param: "address", Format: "%s"},
+		{Param: "port", Format: "port %s"},
+		{Param: "servers", Format: "to %s"},
+	}, NoFiles: true, NoProcesses: true},
+	{Type: "mysql", Label: "MySQL", Summary: []SummaryPart{
+		{Param: "config_file", Format: "configuration %s"},
+	}, AlternativeTo: "mysql", NoFiles: true, BindsAddresses: true, AddressParam: "listen_address", Units: "mariadb.service mysql.service mysqld.service", Layouts: []Layout{
+		{Family: "rhel", File: "/etc/my.cnf"},
+		{Family: "debian", File: "/etc/mysql/my.cnf", Values: []LayoutValue{
+			{Param: "config_file", Value: "/etc/mysql/my.cnf"},
+		}},
+	}},
+	{Type: "named", Label: "DNS Server", Summary: []SummaryPart{
+		{Param: "config_file", Format: "configuration %s"},
+	}, NoFiles: true, BindsAddresses: true, Units: "named.service named-chroot.service", Layouts: []Layout{
+		{Family: "rhel", File: "/var/named"},
+		{Family: "debian", File: "/etc/bind/named.conf", Values: []LayoutValue{
+			{Param: "config_file", Value: "/etc/bind/named.conf"},
+			{Param: "named_working_dir", Value: "/var/cache/bind"},
+		}},
+		{Family: "suse", File: "/var/lib/named", Values: []LayoutValue{
+			{Param: "named_working_dir", Value: "/var/lib/named"},
+		}},
+	}},
+	{Type: "netfs", Label: "NFS/CIFS Mount", Summary: []SummaryPart{
+		{Param: "host", Format: "%s"},
+		{Param: "export", Format: "export %s"},
+		{Param: "mountpoint", Format: "on %s"},
+	}, Storage: true, FileSystem: true, NoProcesses: true, Parallel: true},
+	{Type: "nfsclient", Label: "NFS Client", Summary: []SummaryPart{
+		{Param: "path", Format: "%s"},
+		{Param: "target", Format: "for %s"},
+	}, NoProcesses: true, PathFromParent: true},
+	{Type: "nfsexport", Label: "NFS Export", Summary: []SummaryPart{
+		{Param: "path", Format: "%s"},
+	}, AlternativeTo: "exportfs", NoProcesses: true, PathFromParent: true, Module: "nfsd"},
+	{Type: "nfsserver", Label: "NFS Server", Summary: []SummaryPart{
+		{Param: "path", Format: "%s"},
+	}, AlternativeTo: "nfsserver", HiddenPorts: true, Module: "nfsd"},
+	{Type: "ocf", Label: "OCF Agent", Summary: []SummaryPart{
+		{Param: "agent", Format: "agent %s"},
+	}, MayProvide: true},
+	{Type: "openldap", Label: "OpenLDAP", Summary: []SummaryPart{
+		{Param: "config_file", Format: "configuration %s"},
+	}, Replacement: "use systemd with slapd.service", BindsAddresses: true},
+	{Type: "oracledb", Label: "Oracle Database", Replacement: "use script with the start script of the database, or ocf with ocf:heartbeat:oracle", MayListen: true},
+	{Type: "oradg", Label: "Oracle Data Guard", Replacement: "use script with the start script of the database, or ocf with ocf:heartbeat:oracle"},
+	{Type: "orainstance", Label: "Oracle Instance", Replacement: "use script with the start script of the database, or ocf with ocf:heartbeat:oracle"},
+	{Type: "oralistener", Label: "Oracle Listener", Replacement: "use script with the start script of the listener, or ocf with ocf:heartbeat:oralsnr", MayListen: true},
+	{Type: "ping", Label: "Ping", Summary: []SummaryPart{
+		{Param: "hosts", Format: "hosts %s"},
+	}, AlternativeTo: "ping", NoProcesses: true},
+	{Type: "postgres-8", Label: "PostgreSQL", Summary: []SummaryPart{
+		{Param: "config_file", Format: "configuration %s"},
+	}, NoFiles: true, BindsAddresses: true, Units: "postgresql.service"},
+	{Type: "postgres", Label: "PostgreSQL, Replicated", Summary: []SummaryPart{
+		{Param: "data", Format: "replicated PostgreSQL in %s"},
+	}, AlternativeTo: "pgsql pgsqlms", NoFiles: true, ChecksServing: true},
+	{Type: "promote", Label: "Promoted Role", MayProvide: true, NoProcesses: true},
+	{Type: "samba", Label: "Samba Server", Summary: []SummaryPart{
+		{Param: "config_file", Format: "configuration %s"},
+	}, NoFiles: true, BindsAddresses: true, RequiresAddress: true, Units: "smbd.service nmbd.service smb.service nmb.service"},
+	{Type: "script", Label: "Script", Summary: []SummaryPart{
+		{Param: "file", Format: "%s"},
+	}, MayProvide: true, MayListen: true},
+	{Type: "service", NoFiles: true, NoProcesses: true},
+	{Type: "smb", Replacement: "use samba", BindsAddresses: true},
+	{Type: "systemd", Label: "Systemd Unit", Summary: []SummaryPart{
+		{Param: "unit", Format: "unit %s"},
+	}, MayProvide: true, MayListen: true},
+	{Type: "tomcat-5", Label: "Tomcat 5", Replacement: "use systemd with the unit of Tomcat", BindsAddresses: true},
+	{Type: "tomcat-6", Label: "Tomcat 6", Replacement: "use systemd with the unit of Tomcat", BindsAddresses: true},
+	{Type: "vm", Label: "Virtual Machine", AlternativeTo: "VirtualDomain", HiddenPorts: true},
+}

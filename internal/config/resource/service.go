@@ -155,10 +155,6 @@ func (n *Node) HasApplication() bool {
 
 // IsApplication reports whether this resource may run processes, and its agent cannot tell whether they serve.
 func (n *Node) IsApplication() bool {
-	switch n.Elem.Name {
-	case "service", "ip", "ping", "lvs", "fs", "clusterfs", "netfs", "bind-mount", "lvm", "drbd", "nfsexport",
-		"nfsclient", "postgres", "promote":
-		return false
-	}
-	return true
+	traits := TraitsOf(n.Elem.Name)
+	return !traits.NoProcesses && !traits.ChecksServing
 }

@@ -17,24 +17,8 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// resourceTypes are the names that menus have for agents. Others show as they are called.
-var resourceTypes = []option{
-	{"apache", "Apache"}, {"ASEHAagent", "Sybase ASE"}, {"bind-mount", "Bind Mount"}, {"clusterfs", "GFS/GFS2"},
-	{"drbd", "DRBD"}, {"fs", "Filesystem"},
-	{"condor", "Condor Instance"}, {"db2", "Db2 Instance"}, {"oradg", "Oracle Data Guard"},
-	{"ip", "IP Address"}, {"lvm", "HA LVM"}, {"lvs", "Load Balancer"},
-	{"mysql", "MySQL"}, {"named", "DNS Server"}, {"netfs", "NFS/CIFS Mount"},
-	{"nfsclient", "NFS Client"},
-	{"nfsexport", "NFS Export"}, {"nfsserver", "NFS Server"}, {"ocf", "OCF Agent"}, {"openldap", "OpenLDAP"},
-	{"oracledb", "Oracle Database"},
-	{"orainstance", "Oracle Instance"}, {"oralistener", "Oracle Listener"}, {"postgres-8", "PostgreSQL"},
-	{"postgres", "PostgreSQL, Replicated"}, {"promote", "Promoted Role"}, {"ping", "Ping"},
-	{"samba", "Samba Server"}, {"SAPDatabase", "SAP Database"},
-	{"SAPInstance", "SAP Instance"}, {"script", "Script"}, {"systemd", "Systemd Unit"}, {"tomcat-5", "Tomcat 5"},
-	{"tomcat-6", "Tomcat 6"}, {"vm", "Virtual Machine"},
-}
-
-func resourceType(name string) string { return cmp.Or(labelOf(resourceTypes, name), name) }
+// resourceType returns the name that menus have for a type. One without a label shows as it is called.
+func resourceType(name string) string { return cmp.Or(resource.TraitsOf(name).Label, name) }
 
 var recoveryPolicies = []option{{"", "Default (Restart)"}, {"relocate", "Relocate"}, {"restart", "Restart"},
 	{"restart-disable", "Restart-Disable"}, {"disable", "Disable"}, {"fence", "Fence Its Node"}}
@@ -276,7 +260,8 @@ func (r servicePages) addResourceDialog(root, parent *xmldoc.Element) (*dialog, 
 	d := newDialog(title, func(e *editor) string {
 		s := asAttributes(typed)
 		name := primary(rule, s).Value
-		if id := s.get("fsid"); !id.on() && (kind == "fs" || kind == "clusterfs") {
+		mountsDevice := resource.TraitsOf(kind).FileSystem && resource.TraitsOf(kind).SharedDisk
+		if id := s.get("fsid"); mountsDevice && !id.on() {
 			id.Value = freeFSID(root, name)
 		}
 		e.addResource(parent, kind, append(s.attributes(""), subtree.attributes("")...))

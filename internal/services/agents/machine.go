@@ -57,4 +57,15 @@ type Kind struct {
 	// Summary is what it looks after: "a virtual IP address".
 	Summary string
 	New     func(Machine) *Agent
+	// Examine is the preflight check beyond validate-all, or nil. It returns why the resource could not start on this
+	// node, and for a file system its UUID.
+	Examine func(context.Context, Examination) (uuid string, err error)
+}
+
+// Examination is the input of Kind.Examine. Call has the parameters of the resource, and logs nothing.
+type Examination struct {
+	Resource PreflightResource
+	Call     *Call
+	Env      platform.Env
+	Machine  Machine
 }

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/initsys"
 	"github.com/haobox/haobox/internal/services/agents/network"
@@ -19,7 +20,7 @@ import (
 // MayProvide reports whether starting a resource of this type may make disks or interfaces appear that the
 // configuration does not name.
 func MayProvide(kind string) bool {
-	return !IsBuiltIn(kind) || slices.Contains([]string{"script", "ocf", "systemd", "promote"}, kind)
+	return !IsBuiltIn(kind) || resource.TraitsOf(kind).MayProvide
 }
 
 // IsBuiltIn reports whether this program has the agent for a type of resource.
@@ -33,7 +34,7 @@ func Examine(
 	ctx context.Context, n agents.PreflightResource, env platform.Env, m agents.Machine,
 ) (uuid string, err error) {
 	i := slices.IndexFunc(kinds, func(k agents.Kind) bool { return k.Type == n.Type })
-	hasDisk := slices.Contains([]string{"lvm", "fs", "clusterfs"}, n.Type)
+	hasDisk := resource.TraitsOf(n.Type).SharedDisk
 	if i < 0 || n.Type == "service" || n.LateDisks && hasDisk || n.LateNetworks && n.Type == "ip" {
 		return "", nil
 	}
@@ -42,17 +43,29 @@ func Examine(
 		return "", err
 	}
 	c.Log = func(slog.Level, string) {}
-	switch n.Type {
-	case "ip":
-		err = network.ExamineAddress(ctx, n, c, m)
-	case "script":
-		err = initsys.ExamineScript(c)
-	case "ocf":
-		err = ocf.CheckInstalled(c)
-	case "lvm":
-		_, err = storage.ExamineLVM(ctx, env, m, n.Params, n.Nodes)
-	case "fs", "clusterfs", "netfs":
-		return storage.ExamineMount(ctx, n, c, m)
+	if kinds[i].Examine == nil {
+		return "", nil
 	}
+	return kinds[i].Examine(ctx, agents.Examination{Resource: n, Call: c, Env: env, Machine: m})
+}
+
+func examineAddress(ctx context.Context, x agents.Examination) (string, error) {
+	return "", network.ExamineAddress(ctx, x.Resource, x.Call, x.Machine)
+}
+
+func examineScript(_ context.Context, x agents.Examination) (string, error) {
+	return "", initsys.ExamineScript(x.Call)
+}
+
+func examineOCF(_ context.Context, x agents.Examination) (string, error) {
+	return "", ocf.CheckInstalled(x.Call)
+}
+
+func examineLVM(ctx context.Context, x agents.Examination) (string, error) {
+	_, err := storage.ExamineLVM(ctx, x.Env, x.Machine, x.Resource.Params, x.Resource.Nodes)
 	return "", err
+}
+
+func examineMount(ctx context.Context, x agents.Examination) (string, error) {
+	return storage.ExamineMount(ctx, x.Resource, x.Call, x.Machine)
 }

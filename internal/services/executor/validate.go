@@ -315,12 +315,12 @@ func Validations(n *resource.Node, runs bool) (out []RunAgent) {
 		if runs {
 			return 0
 		}
-		switch call.Node.Resource.Rule.Type {
-		case "service", "ip", "lvs", "apache", "mysql", "named", "postgres", "postgres-8", "samba":
-			return 0 // these bring no files
-		case "lvm":
+		switch traits := call.Node.Traits(); {
+		case traits.NoFiles:
+			return 0
+		case traits.SharedDisk && !traits.FileSystem: // A volume brings its devices.
 			absent = append(absent, "/dev")
-		case "fs", "clusterfs", "netfs":
+		case traits.FileSystem:
 			for _, v := range call.Node.Values() {
 				if v.Name == "mountpoint" && v.Value != "" {
 					absent = append(absent, v.Value)

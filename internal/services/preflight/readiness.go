@@ -158,10 +158,10 @@ func (w *Watch) recall(s *watched, k check, programs string, run func() string) 
 
 // keep returns how long a check that has passed need not be repeated. It is 0 for those that start no program.
 func (k check) keep() time.Duration {
-	switch kind := k.resource.Resource.Rule.Type; {
-	case k.validation && kind != "script":
+	switch {
+	case k.validation && k.resource.Resource.Rule.Type != "script":
 		return keepValidation
-	case kind == "fs" || kind == "clusterfs" || kind == "lvm":
+	case k.resource.Traits().SharedDisk:
 		return keepDisk
 	}
 	return 0

@@ -45,15 +45,6 @@ type Claim struct {
 	Device string
 }
 
-// serverUnits are the units with which Debian, RHEL and SLES start the servers of our agents.
-var serverUnits = map[string][]string{
-	"apache":     {"apache2.service", "httpd.service"},
-	"mysql":      {"mariadb.service", "mysql.service", "mysqld.service"},
-	"named":      {"named.service", "named-chroot.service"},
-	"postgres-8": {"postgresql.service"},
-	"samba":      {"smbd.service", "nmbd.service", "smb.service", "nmb.service"},
-}
-
 // debianInstance matches the files of a PostgreSQL instance in Debian's layout, and finds its version and name.
 var debianInstance = regexp.MustCompile(`^/etc/postgresql/([\d.]+)/(\w+)/`)
 
@@ -99,7 +90,10 @@ func Claims(set *resource.Set, node string) (out []Claim) {
 
 func claim(n *resource.Node) Claim {
 	value := n.Get
-	c := Claim{Resource: n.ID(), Units: serverUnits[n.Resource.Rule.Type]}
+	c := Claim{Resource: n.ID()}
+	if units := n.Traits().Units; units != "" {
+		c.Units = strings.Fields(units)
+	}
 	switch n.Resource.Rule.Type {
 	case "systemd":
 		c.Units, c.Own, c.Required = []string{initsys.UnitName(value("unit"))}, true, true

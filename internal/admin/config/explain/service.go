@@ -97,47 +97,14 @@ func tree(top *resource.Node) Resource {
 
 // summary says in a few words what a resource is about.
 func summary(n *resource.Node) string {
-	var parts []string
-	add := func(format, name string) {
-		if v, ok := n.Value(name); ok && v != "" {
-			parts = append(parts, fmt.Sprintf(format, config.RedactValue("", name, v)))
-		}
-	}
-	switch n.Resource.Rule.Type {
-	case "service":
+	if n.Resource.Rule.Type == "service" {
 		return ""
-	case "fs", "clusterfs":
-		add("%s", "device")
-		add("on %s", "mountpoint")
-		add("(%s)", "fstype")
-	case "netfs":
-		add("%s", "host")
-		add("export %s", "export")
-		add("on %s", "mountpoint")
-	case "lvm":
-		add("volume group %s", "vg_name")
-		add("volume %s", "lv_name")
-	case "lvs":
-		add("%s", "address")
-		add("port %s", "port")
-		add("to %s", "servers")
-	case "script":
-		add("%s", "file")
-	case "systemd":
-		add("unit %s", "unit")
-	case "ocf":
-		add("agent %s", "agent")
-	case "postgres":
-		add("replicated PostgreSQL in %s", "data")
-	case "ping":
-		add("hosts %s", "hosts")
-	case "nfsclient":
-		add("%s", "path")
-		add("for %s", "target")
-	case "nfsexport", "nfsserver":
-		add("%s", "path")
-	case "apache", "mysql", "postgres-8", "named", "samba", "openldap":
-		add("configuration %s", "config_file")
+	}
+	var parts []string
+	for _, part := range n.Traits().Summary {
+		if v, ok := n.Value(part.Param); ok && v != "" {
+			parts = append(parts, fmt.Sprintf(part.Format, config.RedactValue("", part.Param, v)))
+		}
 	}
 	if len(parts) == 0 {
 		return n.Resource.Rule.Short

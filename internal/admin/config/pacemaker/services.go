@@ -128,7 +128,7 @@ func (t *translation) obstacle(s *service) string {
 			return n.ID() + " works only with rgmanager; Pacemaker has the agents pgsqlms and pgsql"
 		case !slices.ContainsFunc(catalog.Kinds(), func(k agents.Kind) bool { return k.Type == typ }):
 			return "haobox has no OCF agent for " + n.ID() + "; write it as <ocf> with an agent of Pacemaker"
-		case n.Resource.Refs > 1 && typ != "nfsexport" && typ != "nfsclient": // these take their path from above
+		case n.Resource.Refs > 1 && !n.Traits().PathFromParent:
 			return n.ID() + " is used more than once, which Pacemaker cannot do; put it into a clone"
 		}
 	}
@@ -515,7 +515,7 @@ func (t *translation) noteRest(s *service) {
 	say(len(s.parts) == 0, "it has become the promoted role, which follows the recovery policy of its instances")
 	for i, n := range s.members {
 		say(n.MaxFailures > 0, "__max_failures of %s has no equivalent: the first failure counts", n.ID())
-		say(slices.Contains([]string{"apache", "mysql", "named", "postgres-8", "samba"}, n.Resource.Rule.Type),
+		say(n.Traits().BindsAddresses,
 			"%s listens where its own configuration says, and no longer on the addresses of the service", n.ID())
 		outside := func(m *resource.Node) bool { return !within(m, func(a *resource.Node) bool { return a == n }) }
 		say(n.Independent && slices.ContainsFunc(s.members[i:], outside),

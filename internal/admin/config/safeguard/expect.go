@@ -17,9 +17,6 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// storageTypes are the resources that hold the files of a server.
-var storageTypes = []string{"lvm", "fs", "clusterfs", "netfs"}
-
 // effect is what a change does to the resources of a service that both files have.
 type effect struct {
 	// changed says that a resource stops, starts or gets other parameters.
@@ -96,7 +93,7 @@ func effects(old, next *config.Config) map[string]effect {
 			continue
 		}
 		var changed, storage, server bool
-		isStorage := func(x *resource.Node) bool { return slices.Contains(storageTypes, x.Resource.Rule.Type) }
+		isStorage := func(x *resource.Node) bool { return x.Traits().FileSystem || x.Traits().SharedDisk }
 		was.All(func(x *resource.Node) {
 			stops := false
 			for above := x; above != nil; above = above.Parent {

@@ -73,18 +73,18 @@ func checkKernel(f *Facts, r *report) string {
 		need("dlm", "clvmd")
 	}
 	for _, res := range f.resourceSet().Resources {
-		switch t := res.Rule.Type; t {
-		case "fs", "clusterfs":
-			switch fs := res.Value("fstype"); fs {
-			case "ext2", "ext3", "ext4":
-				need("ext4", t+":"+res.Name())
-			case "xfs", "btrfs", "gfs2", "ocfs2":
-				need(fs, t+":"+res.Name())
-			}
-		case "nfsserver", "nfsexport":
-			need("nfsd", t+":"+res.Name())
-		case "lvm":
-			need("dm_mod", t+":"+res.Name())
+		traits, user := res.Traits(), res.Rule.Type+":"+res.Name()
+		if traits.Module != "" {
+			need(traits.Module, user)
+		}
+		if !traits.FileSystem || !traits.SharedDisk {
+			continue
+		}
+		switch fs := res.Value("fstype"); fs {
+		case "ext2", "ext3", "ext4":
+			need("ext4", user)
+		case "xfs", "btrfs", "gfs2", "ocfs2":
+			need(fs, user)
 		}
 	}
 	if len(needed) == 0 {
@@ -243,7 +243,7 @@ func Needs(set *resource.Set) (out []Need) {
 				continue
 			}
 		default:
-			if use := config.Replacement(res.Rule.Type); use != "" {
+			if use := res.Traits().Replacement; use != "" {
 				file, fix = path.Join(resource.AgentDir, res.Rule.Agent), use
 			}
 		}

@@ -48,10 +48,10 @@ func mountsOf(services ...*resource.Node) (all []Mount) {
 		})
 		top.All(func(x *resource.Node) {
 			f := storage.FileSystem{Type: x.Resource.Rule.Type, Params: map[string]string{}}
-			if !slices.Contains([]string{"fs", "clusterfs", "netfs"}, f.Type) {
+			if !x.Traits().FileSystem {
 				return
 			}
-			if f.Type != "netfs" {
+			if x.Traits().SharedDisk {
 				f.Groups = groups
 			}
 			for _, v := range x.Values() {
@@ -118,7 +118,7 @@ func newMounts(top *resource.Node, known []Mount) (added []Mount) {
 		if i := slices.IndexFunc(known, func(k Mount) bool { return k.Dir == m.Dir }); i >= 0 {
 			m.Replaces = known[i].Source()
 		}
-		m.Managed = m.Type != "netfs" && slices.ContainsFunc(known, sameSource)
+		m.Managed = resource.TraitsOf(m.Type).SharedDisk && slices.ContainsFunc(known, sameSource)
 		added = append(added, m)
 	}
 	return added

@@ -108,7 +108,7 @@ func Files(c *config.Config, directoryManager string) ([]File, error) {
 		}
 	}
 	if slices.ContainsFunc(c.Set(resource.Builtin()).Resources, func(r *resource.Resource) bool {
-		return slices.Contains([]string{"fs", "clusterfs", "lvm"}, r.Rule.Type)
+		return r.Traits().SharedDisk
 	}) {
 		s.shared = append(s.shared, dataDisk)
 	}

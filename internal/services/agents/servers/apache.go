@@ -127,7 +127,7 @@ func (a apache) start(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
-	from, to := a.config(c), generatedFile(c, "httpd.conf")
+	from, to := a.config(c), generatedFile(c, agents.ConfRoot, "httpd.conf")
 	text, err := a.rewrite(c, from, ips, s.pidFile)
 	if err == nil {
 		err = generate(c, to, from, text, inheritedMode(c, from))
@@ -207,7 +207,7 @@ func (a apache) status(ctx context.Context, c *agents.Call) error {
 // checkPages asks the server at its addresses for its status page, and where that
 // is closed for "/". An answer below 500 shows that it works.
 func (a apache) checkPages(ctx context.Context, c *agents.Call) error {
-	text, err := readServerConf(c, generatedFile(c, "httpd.conf"))
+	text, err := readServerConf(c, generatedFile(c, agents.ConfRoot, "httpd.conf"))
 	if err != nil {
 		return err
 	}
@@ -252,5 +252,5 @@ func (a apache) checkPages(ctx context.Context, c *agents.Call) error {
 		}
 	}
 	return agents.Fail(agents.Generic, "Checking %s > Failed: none of the addresses in %s answers (%v)",
-		c.Instance(), generatedFile(c, "httpd.conf"), err)
+		c.Instance(), generatedFile(c, agents.ConfRoot, "httpd.conf"), err)
 }

@@ -100,7 +100,7 @@ func (n named) start(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
-	to := generatedFile(c, "named.conf")
+	to := generatedFile(c, agents.CacheRoot, "named.conf")
 	if err := n.generate(ctx, c, to, ips, user.GID); err != nil {
 		return err
 	}

@@ -201,7 +201,7 @@ func (p postgres) start(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
-	to, user := generatedFile(c, "postgresql.conf"), c.Param("postmaster_user")
+	to, user := generatedFile(c, agents.CacheRoot, "postgresql.conf"), c.Param("postmaster_user")
 	if err := generate(c, to, at.config, postgresConf(c, at.config, ips, s.pidFile), 0o644); err != nil {
 		return err
 	}

@@ -96,7 +96,7 @@ func (s samba) start(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
-	from, to := c.Param("config_file"), generatedFile(c, "smb.conf")
+	from, to := c.Param("config_file"), generatedFile(c, agents.ConfRoot, "smb.conf")
 	conf := sambaConf(c, text, ips, c.Env.FS.Path(path.Dir(daemons[0].pidFile)))
 	if err := generate(c, to, from, conf, inheritedMode(c, from)); err != nil {
 		return err
@@ -188,7 +188,7 @@ func (s samba) status(ctx context.Context, c *agents.Call) error {
 		}
 		return err
 	}
-	if text, err := readServerConf(c, generatedFile(c, "smb.conf")); err == nil && noNetBIOS(text) {
+	if text, err := readServerConf(c, generatedFile(c, agents.ConfRoot, "smb.conf")); err == nil && noNetBIOS(text) {
 		return nil
 	}
 	if err := daemons[1].monitor(ctx, c); err != nil {

@@ -133,13 +133,9 @@ func firstFile(c *agents.Call, names []string) string {
 	return ""
 }
 
-// generatedFile is where the configuration for a resource is written.
-func generatedFile(c *agents.Call, name string) string {
-	root := agents.ConfRoot
-	if c.Type == "named" || c.Type == "postgres-8" {
-		// These read it as their own user, who cannot enter the folder of cluster.conf.
-		root = agents.CacheRoot
-	}
+// generatedFile is where the configuration for a resource is written. root is agents.CacheRoot for a server that
+// reads it as its own user, who cannot enter the folder of cluster.conf. Only apache and samba use agents.ConfRoot.
+func generatedFile(c *agents.Call, root, name string) string {
 	return root + "/" + c.Type + "/" + c.Instance() + "/" + name
 }
 

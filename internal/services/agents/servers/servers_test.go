@@ -355,7 +355,7 @@ func TestGenerate_EditedFileStays(t *testing.T) {
 	t.Parallel()
 	m := agentstest.NewFakeMachine(t)
 	c := &agents.Call{Env: m.Env.Env, Type: "apache", Name: "a"}
-	f := generatedFile(c, "x.conf")
+	f := generatedFile(c, agents.ConfRoot, "x.conf")
 	for i, step := range []struct{ name, before, want string }{
 		{"first", "", "one\n" + sumMark + checksum("one\n") + "\n"},
 		{"our own file", "one\n" + sumMark + checksum("one\n") + "\n", "one\n" + sumMark + checksum("one\n") + "\n"},
@@ -626,7 +626,7 @@ func TestApache_Request(t *testing.T) {
 			m := agentstest.NewFakeMachine(t)
 			c := &agents.Call{Env: m.Env.Env, Type: "apache", Name: "a",
 				Params: []agents.Param{{Name: "server_root", Value: "/x"}}}
-			m.File(generatedFile(c, "httpd.conf"),
+			m.File(generatedFile(c, agents.ConfRoot, "httpd.conf"),
 				"Listen "+a+"\nListen "+b+"\n<IfModule x>\nListen 10.0.0.1:443\n</IfModule>\n")
 			if err := (apache{web: tc.web}).checkPages(t.Context(), c); (err == nil) != tc.ok {
 				t.Errorf("%v", err)

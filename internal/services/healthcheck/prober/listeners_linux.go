@@ -27,20 +27,14 @@ func ResourceOf(n *resource.Node) Resource {
 	return r
 }
 
-// notServers are the types that start no server. The helpers that NFS starts have random ports.
-var notServers = []string{
-	"service", "vm", "ip", "fs", "clusterfs", "netfs", "bind-mount", "lvm", "drbd", "lvs", "ping", "promote",
-	"nfsserver", "nfsexport", "nfsclient",
-}
-
 // Resources copies what Listeners needs from some trees. It leaves out the subtrees that a service can do without.
 func Resources(trees ...*resource.Node) (all []Resource) {
 	for _, n := range trees {
 		if n == nil || n.NonCritical {
 			continue
 		}
-		if r := ResourceOf(n); !slices.Contains(notServers, r.Type) {
-			all = append(all, r)
+		if traits := n.Traits(); !traits.NoProcesses && !traits.HiddenPorts {
+			all = append(all, ResourceOf(n))
 		}
 		all = append(all, Resources(n.Children...)...)
 	}

@@ -195,20 +195,20 @@ func (x *resourceWatch) setTargets(key string, t []watch.Target) {
 // targetOf returns what there is to watch for a resource besides its processes.
 func targetOf(n *resource.Node) (watch.Target, bool) {
 	value := n.Get
-	switch n.Resource.Rule.Type {
-	case "ip":
+	switch typ := n.Resource.Rule.Type; {
+	case typ == "ip":
 		a, _, _ := strings.Cut(value("address"), "/")
 		if _, err := netip.ParseAddr(a); err == nil {
 			return watch.Target{Kind: watch.Address, Name: a}, true
 		}
-	case "fs", "clusterfs", "netfs":
+	case n.Traits().FileSystem:
 		if p := value("mountpoint"); p != "" {
 			if len(p) > 1 {
 				p = strings.TrimRight(p, "/")
 			}
 			return watch.Target{Kind: watch.Mount, Name: p}, true
 		}
-	case "systemd":
+	case typ == "systemd":
 		return watch.Target{Kind: watch.Unit, Name: initsys.UnitName(value("unit"))}, true
 	}
 	return watch.Target{}, false

@@ -233,10 +233,15 @@ func (m *importer) operation(t *xmldoc.Element, x *item, o cib.Op, interval time
 	}
 }
 
-// alternativeAgents do the job of an OCF agent, but need other parameters or another layout of the data.
-var alternativeAgents = map[string]string{
-	"LVM-activate": "lvm", "LVM": "lvm", "pgsql": "postgres", "pgsqlms": "postgres", "ping": "ping",
-	"apache": "apache", "nfsserver": "nfsserver", "exportfs": "nfsexport", "mysql": "mysql", "VirtualDomain": "vm",
+// alternativeTo returns the resource type that does the job of an OCF agent, or "". It needs other parameters or
+// another layout of the data.
+func alternativeTo(ocfType string) string {
+	for _, traits := range resource.AllTraits() {
+		if slices.Contains(strings.Fields(traits.AlternativeTo), ocfType) {
+			return traits.Type
+		}
+	}
+	return ""
 }
 
 // native writes one of haobox's own agents if that can take all parameters of a primitive, and reports whether it did.
@@ -270,7 +275,7 @@ func (m *importer) native(t *xmldoc.Element, x *item) bool {
 		t.Set("mountpoint", get("directory"), "fstype", get("fstype"), "options", get("options"),
 			"force_unmount", xmldoc.Flag(r.Params.Bool("force_unmount", true)))
 	default:
-		if own := alternativeAgents[r.Type]; own != "" {
+		if own := alternativeTo(r.Type); own != "" {
 			t.Note = "<" + own + "> does this job, too, but is set up differently: see " + own + ".sh(8)."
 		}
 		return false
