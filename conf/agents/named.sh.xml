@@ -57,7 +57,7 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
-    <traits label="DNS Server" no_files="1" binds_addresses="1" units="named.service named-chroot.service">
+    <traits label="DNS Server" no_files="1" binds_addresses="1" requires_address="1" units="named.service named-chroot.service">
       <summary parameter="config_file" format="configuration %s"/>
       <layout family="rhel" file="/var/named"/>
       <layout family="debian" file="/etc/bind/named.conf">

@@ -52,7 +52,7 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
-    <traits label="PostgreSQL" no_files="1" binds_addresses="1" units="postgresql.service">
+    <traits label="PostgreSQL" no_files="1" binds_addresses="1" requires_address="1" units="postgresql.service">
       <summary parameter="config_file" format="configuration %s"/>
     </traits>
   </special>

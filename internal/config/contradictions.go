@@ -488,7 +488,9 @@ func (v *validator) groups(c *Config, set *resource.Set) {
 			if !x.Traits().RequiresAddress || x.Parent == nil {
 				return
 			}
-			if !slices.ContainsFunc(n.Children, func(y *resource.Node) bool { return y.Resource.Rule.Type == "ip" }) {
+			hasAddress := false // The agents take the addresses at any level of the service.
+			n.All(func(y *resource.Node) { hasAddress = hasAddress || y.Resource.Rule.Type == "ip" })
+			if !hasAddress {
 				v.warn(x.Elem, "", "%s listens on the addresses of its service, which has no ip resource",
 					x.Resource.Rule.Type)
 			}

@@ -789,7 +789,7 @@ var builtinTraits = [...]Traits{
 	}},
 	{Type: "named", Label: "DNS Server", Summary: []SummaryPart{
 		{Param: "config_file", Format: "configuration %s"},
-	}, NoFiles: true, BindsAddresses: true, Units: "named.service named-chroot.service", Layouts: []Layout{
+	}, NoFiles: true, BindsAddresses: true, RequiresAddress: true, Units: "named.service named-chroot.service", Layouts: []Layout{
 		{Family: "rhel", File: "/var/named"},
 		{Family: "debian", File: "/etc/bind/named.conf", Values: []LayoutValue{
 			{Param: "config_file", Value: "/etc/bind/named.conf"},
@@ -829,7 +829,7 @@ var builtinTraits = [...]Traits{
 	}, AlternativeTo: "ping", NoProcesses: true},
 	{Type: "postgres-8", Label: "PostgreSQL", Summary: []SummaryPart{
 		{Param: "config_file", Format: "configuration %s"},
-	}, NoFiles: true, BindsAddresses: true, Units: "postgresql.service"},
+	}, NoFiles: true, BindsAddresses: true, RequiresAddress: true, Units: "postgresql.service"},
 	{Type: "postgres", Label: "PostgreSQL, Replicated", Summary: []SummaryPart{
 		{Param: "data", Format: "replicated PostgreSQL in %s"},
 	}, AlternativeTo: "pgsql pgsqlms", NoFiles: true, ChecksServing: true},
