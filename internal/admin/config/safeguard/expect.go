@@ -93,18 +93,17 @@ func effects(old, next *config.Config) map[string]effect {
 			continue
 		}
 		var changed, storage, server bool
-		isStorage := func(x *resource.Node) bool { return x.Traits().FileSystem || x.Traits().SharedDisk }
 		was.All(func(x *resource.Node) {
 			stops := false
 			for above := x; above != nil; above = above.Parent {
 				stops = stops || above.NeedStop
 			}
-			changed, storage = changed || stops, storage || stops && isStorage(x)
-			server = server || !stops && x != was && !isStorage(x) && x.Resource.Rule.Type != "ip"
+			changed, storage = changed || stops, storage || stops && x.IsStorage()
+			server = server || !stops && x != was && !x.IsStorage() && x.Resource.Rule.Type != "ip"
 		})
 		now.All(func(x *resource.Node) {
 			changed = changed || x.NeedStart && x != now
-			storage = storage || x.NeedStart && !x.Reconfig && isStorage(x)
+			storage = storage || x.NeedStart && !x.Reconfig && x.IsStorage()
 		})
 		oldCheck, check := was.HealthCheck(), now.HealthCheck()
 		oldCheck.Address = check.Address

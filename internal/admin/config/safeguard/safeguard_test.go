@@ -47,6 +47,8 @@ func TestEffects(t *testing.T) {
 		{"/dev/b", "/dev/c", effect{}, effect{changed: true}}, // Its server stops with the file system.
 		{`<fs name="f"`, `<fs name="h" device="/dev/h" mountpoint="/h"/><fs name="f"`,
 			effect{changed: true, needsStop: true}, effect{}},
+		{`<script name="s"`, `<bind-mount name="m" source="/a/m" mountpoint="/m"/><script name="s"`,
+			effect{changed: true, needsStop: true}, effect{}},
 		{`<script name="s"`, `<ip address="192.0.2.1"/><script name="s"`, effect{changed: true}, effect{}},
 		{`restricted="1"`, `restricted="0"`, effect{}, effect{}},
 	} {
