@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -22,13 +23,12 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// all are the agents with whatever they need from outside faked.
+// all are the agents with whatever they need from outside faked. An agent that needs no more than Kill comes from the
+// catalog, so that a new one is tested too. postgres has tests of its own, and promote does nothing.
 func all() []*agents.Agent {
 	kill := func(int, int) error { return nil }
-	return []*agents.Agent{
-		initsys.Script(kill), agents.Service(), servers.Apache(kill, nil), servers.MySQL(kill, nil),
-		servers.Postgres(kill, nil), servers.BIND(kill, nil),
-		servers.Samba(kill, nil),
+	faked := []*agents.Agent{
+		initsys.Script(kill), servers.Postgres(kill, nil),
 		nfs.Server(agents.Machine{TryLock: proc.Hold}), nfs.Export(agents.Machine{TryLock: proc.Hold}),
 		nfs.Client(nil),
 		vm.Agent(agents.Machine{IsRoot: true}),
@@ -37,6 +37,13 @@ func all() []*agents.Agent {
 		network.LVS(agents.Machine{}), network.Ping(agents.Machine{}),
 		network.IP(func() (agents.Net, error) { return &agentstest.Network{}, nil }, kill),
 	}
+	for _, k := range Kinds() {
+		listed := slices.ContainsFunc(faked, func(a *agents.Agent) bool { return a.Type == k.Type })
+		if !listed && k.Type != "postgres" && k.Type != "promote" {
+			faked = append(faked, k.New(agents.Machine{Kill: kill}))
+		}
+	}
+	return faked
 }
 
 func TestAgents_Metadata(t *testing.T) {
