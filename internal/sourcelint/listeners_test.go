@@ -41,8 +41,6 @@ var listeners = []struct{ file, what, fuzz, strangers string }{
 	{"internal/daemon/daemon.go", "control sockets", "FuzzControlSocket", "FuzzControlSocket"},
 	{"internal/daemon/unconfined.go", "haobox agents", "FuzzUnconfinedSocket", "FuzzUnconfinedSocket"},
 	{"internal/cluster/configapply/peers.go", "the UDP port for cluster.conf", "FuzzPeersPort", "TestPeers_Strangers"},
-	{"internal/fencing/fenced/fencedhost/oldsock.go", "fenced's abstract sockets", "FuzzOldSockets",
-		"TestOwnerOnly_Strangers"},
 	{"internal/sim/smapid/network.go", "smapid's endpoints", "FuzzEndpoints", "TestEndpoint_Strangers"},
 	{"applets/smapid/applet.go", "smapid's control socket", "FuzzEndpoints", "TestTransport_Unix"},
 	{"platform/localbus/hub.go", "the embedded engine's hub", "FuzzHub", "FuzzHub"},

@@ -15,7 +15,7 @@ import (
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
-// TestOwnerOnly_Strangers floods an abstract socket, as fenced has them, from another account.
+// TestOwnerOnly_Strangers floods an abstract socket, which has no permissions, from another account.
 func TestOwnerOnly_Strangers(t *testing.T) {
 	address := fmt.Sprint("@haobox-test-", os.Getpid())
 	l, err := net.Listen("unix", address)

@@ -183,7 +183,6 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	})
 	d.OnSignal(func(os.Signal) { h.Terminate() })
 	h.serve()
-	h.serveOld()
 	go h.vetoShutdowns()
 	d.Started()
 	if o.AfterStop {
