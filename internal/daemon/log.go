@@ -16,6 +16,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/syslog"
 )
@@ -46,9 +47,11 @@ type Log struct {
 	mu             sync.Mutex // guards the fields below; held for no write that can wait
 	settings       config.Logging
 	sys            slog.Handler
-	repeats        repeats
-	summaryPlanned bool   // a goroutine will write the summaries
-	dump           []byte // of dumpSize, once it is full
+	previous       line               // the newest line that was not a repetition
+	identical      fold.Held[line]    // its repetitions
+	kinds          *fold.Folder[line] // limits the lines of each kind
+	summaryPlanned bool               // a goroutine will write the summaries
+	dump           []byte             // of dumpSize, once it is full
 	dumpAt         int
 	syslogLevel    slog.Level
 	fileLevel      slog.Level
@@ -66,6 +69,7 @@ func NewLog(env platform.Env, cfg Config) *Log {
 		l.stderr = env.Stderr
 	}
 	l.ended = make(chan struct{})
+	l.kinds = &fold.Folder[line]{Burst: maxOfKind, Every: repeatWindow / maxOfKind, Keys: maxKinds}
 	l.stderrQueue.Write = func(s string) { io.WriteString(l.stderr, s) }
 	l.stderrQueue.Lost = func(n int) string { return fmt.Sprintf("%d %s\n", l.env.Clock.Now().Unix(), dropped(n)) }
 	l.file.begin(env, cfg.Name, l.fault)
@@ -136,8 +140,8 @@ func (l *Log) Line(level slog.Level, text string, attrs ...slog.Attr) {
 	}, text)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.write(l.repeats.add(line{l.env.Clock.Now(), level, text, attrs}))
-	if !l.summaryPlanned && l.repeats.hasSuppressed() {
+	counted := l.writeOrCount(line{l.env.Clock.Now(), level, text, attrs})
+	if counted && !l.summaryPlanned {
 		l.summaryPlanned = true
 		go l.summarise()
 	}
@@ -154,28 +158,27 @@ func (l *Log) summarise() {
 			return
 		}
 		l.mu.Lock()
-		l.write(l.repeats.due(l.env.Clock.Now()))
-		more = l.repeats.hasSuppressed()
+		var due []fold.Held[line]
+		due, more = l.kinds.Due(l.env.Clock.Now())
+		l.writeCounts(due)
 		l.summaryPlanned = more
 		l.mu.Unlock()
 	}
 }
 
-// write hands lines to all places, with the lock held. None of them waits.
-func (l *Log) write(lines []line) {
-	for _, x := range lines {
-		long := fmt.Sprintf("%d %s\n", x.at.Unix(), cut(x.text, l.dumpMax))
-		l.appendToDump(long)
-		if l.stderr != nil {
-			l.stderrQueue.Put(long)
-		}
-		short := cut(x.text, l.lineMax)
-		if l.settings.ToSyslog && x.level >= l.syslogLevel {
-			l.toSyslog(x.at, x.level, short, x.attrs)
-		}
-		if l.settings.ToLogfile && x.level >= l.fileLevel {
-			l.file.put(l.settings.Logfile, x.at, short)
-		}
+// write hands a line to all places, with the lock held. None of them waits.
+func (l *Log) write(x line) {
+	long := fmt.Sprintf("%d %s\n", x.at.Unix(), cut(x.text, l.dumpMax))
+	l.appendToDump(long)
+	if l.stderr != nil {
+		l.stderrQueue.Put(long)
+	}
+	short := cut(x.text, l.lineMax)
+	if l.settings.ToSyslog && x.level >= l.syslogLevel {
+		l.toSyslog(x.at, x.level, short, x.attrs)
+	}
+	if l.settings.ToLogfile && x.level >= l.fileLevel {
+		l.file.put(l.settings.Logfile, x.at, short)
 	}
 }
 
@@ -238,7 +241,7 @@ func (l *Log) Reopen() { l.file.reopen() }
 // endLimit.
 func (l *Log) Close() {
 	l.mu.Lock()
-	l.write(l.repeats.flush())
+	l.writeCounts(l.kinds.Flush())
 	l.mu.Unlock()
 	close(l.ended)
 	start := time.Now()

@@ -152,69 +152,44 @@ func TestLog_FullDisk(t *testing.T) {
 // above a number that differ in details only. Other lines are not held back.
 func TestLog_Repeats(t *testing.T) {
 	t.Parallel()
-	at := time.Unix(1000, 0)
-	add := func(r *repeats, after time.Duration, level slog.Level, text string, attrs ...slog.Attr) (out []string) {
-		at = at.Add(after)
-		for _, l := range r.add(line{at, level, text, attrs}) {
-			out = append(out, l.text)
+	// written returns the lines that a new log has in the end.
+	written := func(use func(*Log, *platformtest.Clock)) (texts []string) {
+		env, clock := newEnv(t, 1, ""), platformtest.NewClock()
+		env.Env.Clock = clock
+		l := NewLog(env.Env, Config{Name: "fenced"})
+		use(l, clock)
+		l.Close()
+		for entry := range strings.Lines(string(l.Dump())) {
+			_, text, _ := strings.Cut(strings.TrimSpace(entry), " ")
+			texts = append(texts, text)
 		}
-		return out
+		return texts
 	}
-	var r repeats
-	var got []string
-	for _, text := range []string{"a", "a", "a", "b", "a"} {
-		got = append(got, add(&r, time.Second, platform.LevelInfo, text)...)
-	}
-	if diff := cmp.Diff([]string{"a", "message repeated 2 times: [a]", "b", "a"}, got); diff != "" {
+	got := written(func(l *Log, clock *platformtest.Clock) {
+		for _, text := range []string{"a", "a", "a", "b", "a"} {
+			l.Line(platform.LevelInfo, text)
+		}
+		clock.Advance(repeatWindow)
+		l.Line(platform.LevelInfo, "a")
+	})
+	if diff := cmp.Diff([]string{"a", "message repeated 2 times: [a]", "b", "a", "a"}, got); diff != "" {
 		t.Errorf("the same line (-want +got):\n%s", diff)
 	}
-	if got := add(&r, repeatWindow, platform.LevelInfo, "a"); len(got) != 1 || got[0] != "a" {
-		t.Errorf("the same line much later gives %q", got)
-	}
-	r, got = repeats{}, nil
-	for i := range 28000 {
-		got = append(got,
-			add(&r, time.Millisecond, platform.LevelErr,
-				fmt.Sprintf(`message %d of n3: "%c": no such kind`, i, 'a'+i%26))...)
-	}
-	if n := len(got); n > 4*maxOfKind || n < maxOfKind {
-		t.Errorf("%d lines of 28000 in 28 s", n)
-	}
-	if want := "message repeated 9950 times with variations: ["; !strings.HasPrefix(got[maxOfKind], want) {
-		t.Errorf("after the first lines: %q, want %q", got[maxOfKind], want)
-	}
-	for i := range 1000 { // a node that takes over many services
-		if got := add(&r, 0, platform.LevelNotice, fmt.Sprintf("Service service:s%d started", i),
-			slog.String("service", fmt.Sprint("s", i))); len(got) != 1 {
-			t.Fatalf("service %d: %q", i, got)
+	got = written(func(l *Log, _ *platformtest.Clock) {
+		for i := range maxOfKind + 900 {
+			l.Line(platform.LevelErr, fmt.Sprintf(`message %d of n3: "%c": no such kind`, i, 'a'+i%26))
 		}
+	})
+	if len(got) != maxOfKind+1 || !strings.HasPrefix(got[maxOfKind], "message repeated 900 times with variations: [") {
+		t.Errorf("lines that differ in details give %q", got)
 	}
-}
-
-// Each kind has a window of its own, which also ends when the clock is set back.
-func TestLog_RepeatWindows(t *testing.T) {
-	t.Parallel()
-	var r repeats
-	at := func(seconds int64) time.Time { return time.Unix(1000+seconds, 0) }
-	for second, kind := range []string{"first", "second", "third"} {
-		for i := range maxOfKind + 1 {
-			r.add(line{at: at(int64(second)), level: platform.LevelErr, text: fmt.Sprint(kind, " ", i)})
+	got = written(func(l *Log, _ *platformtest.Clock) {
+		for i := range 1000 {
+			l.Line(platform.LevelNotice, fmt.Sprintf("s%d started", i), slog.String("service", fmt.Sprint("s", i)))
 		}
-	}
-	for _, tc := range []struct {
-		second int64
-		want   string
-	}{{9, ""}, {10, "first"}, {11, "second"}, {1, "third"}} {
-		held, got := r.hasSuppressed(), ""
-		for _, l := range r.due(at(tc.second)) {
-			got += strings.TrimSuffix(l.text[strings.Index(l.text, "[")+1:], " 50]")
-		}
-		if got != tc.want || !held {
-			t.Errorf("second %d: %q is summed up, want %q; something was held: %v", tc.second, got, tc.want, held)
-		}
-	}
-	if r.hasSuppressed() {
-		t.Error("something is held in the end")
+	})
+	if len(got) != 1000 {
+		t.Errorf("a node that takes over 1000 services logs %d lines", len(got))
 	}
 }
 
