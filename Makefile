@@ -207,7 +207,7 @@ clean: ## remove bin and dist
 	rm -rf bin dist
 
 # The targets below need root and Debian packages. They run in tools/cleanroom, which has them.
-IN_CLEANROOM := nightly test-system test-long test-tools test-host test-race test-kernel test-guest test-browser test-gfs2 test-ocf \
+IN_CLEANROOM := nightly test-system test-long test-tools test-host test-race test-kernel test-guest test-browser test-api-client test-gfs2 test-ocf \
 	test-postgres check lab lab-recipes lab-cases lab-suite lab-postgres lab-all nemesis nemesis-planted endurance oracle vmlab mainframe mainframe-packages bench
 .PHONY: $(IN_CLEANROOM)
 
@@ -231,7 +231,7 @@ nightly: export LAB_SLACK ?= 4
 nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual machines, the browser, the packages, release 0.2.0, govulncheck
 	@rm -rf bin/test
 	@tools/stages 'make test-race' 'make test-kernel' '$(GATE) report bin/test/*.json' 'make test-guest' \
-		'make test-browser' 'make vmlab VMLAB="lvm-owner-freezes nfs-server-starts bond-loses-its-ports vlan-loses-its-parent"' \
+		'make test-browser' 'make test-api-client' 'make vmlab VMLAB="lvm-owner-freezes nfs-server-starts bond-loses-its-ports vlan-loses-its-parent"' \
 		'make lab LAB="update-from-0.2.0 update-refused"' 'make lab-recipes' 'make check CHECKS=nightly' \
 		'make lab LAB=pacemaker-with-our-packages' 'tools/check vulnerabilities'
 
@@ -297,6 +297,11 @@ test-guest: tools ## a stage of nightly: a cluster of one s390x guest with real 
 
 test-browser: build ## a stage of nightly: the manual's cluster, built by clicks; screenshots in bin/screenshots
 	tools/browser/run -v
+
+# The client is removed afterwards, so that no linter or other test finds an old one.
+test-api-client: ## a stage of nightly: generate a client from conf/openapi.json, and drive luci with it
+	go -C tools generate ./apiclient && go -C tools test -count=1 -tags apiclient ./apiclient; \
+		status=$$?; rm -f tools/apiclient/generated_test.go; exit $$status
 
 test-ocf: build ## as root: runs Debian's OCF agents, and writes docs/ocf-agents.md; takes minutes
 	tools/try-ocf -w docs/ocf-agents.md bin/haobox

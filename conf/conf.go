@@ -12,7 +12,6 @@ package conf
 //go:generate go test ../internal/console/luci -run TestOpenAPI -update
 //go:generate go test ../man -update
 //go:generate go test ../docs -run TestCommands -update
-//go:generate go -C ../tools generate ./apiclient
 
 import (
 	"embed"

@@ -6,6 +6,7 @@ on:
     paths:
       - Makefile
       - go.mod
+      - conf/openapi.json
       - packaging/**
       - platform/**
       - tools/**
