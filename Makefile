@@ -228,11 +228,11 @@ test-system: tools ## as root: the tests with real daemons, on this machine's ke
 # The second tier of CI (docs/adr/0137). Here the race detector sees all tests, and the report checks that each test that
 # one kernel skips has passed on the other.
 nightly: export LAB_SLACK ?= 4
-nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual machines, the browser, the packages, release 0.2.0, govulncheck
+nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual machines, the browser, the API client, the packages, govulncheck
 	@rm -rf bin/test
 	@tools/stages 'make test-race' 'make test-kernel' '$(GATE) report bin/test/*.json' 'make test-guest' \
 		'make test-browser' 'make test-api-client' 'make vmlab VMLAB="lvm-owner-freezes nfs-server-starts bond-loses-its-ports vlan-loses-its-parent"' \
-		'make lab LAB="update-from-0.2.0 update-refused"' 'make lab-recipes' 'make check CHECKS=nightly' \
+		'make lab LAB=update-refused' 'make lab-recipes' 'make check CHECKS=nightly' \
 		'make lab LAB=pacemaker-with-our-packages' 'tools/check vulnerabilities'
 
 test-long: tools ## as root: what takes too long for CI; run it before you finish a change of a daemon

@@ -98,8 +98,6 @@ func TestGuides_CommandsExist(t *testing.T) {
 		}
 	}
 	pages := readPages(t, "README.md", "docs/*.md", "docs/rhel6/*.md", "docs/rules/*.md")
-	// Release 0.2.0 knows only the old spellings.
-	pages["docs/update.md"], _, _ = strings.Cut(pages["docs/update.md"], "\n## Update from 0.2.0")
 	for name, text := range pages {
 		for _, match := range typedCommand.FindAllStringSubmatch(text, -1) {
 			arguments := match[1] + match[2]

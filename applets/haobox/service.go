@@ -424,7 +424,7 @@ func (sc serviceCommands) showService(c *cli.Context) error {
 // shownPeriods is how many outages and other periods "service show" lists. Our choice: they fit on a screen.
 const shownPeriods = 20
 
-// availabilityText returns "" for the nil of an older node.
+// availabilityText returns "" if the node has sent no report.
 func availabilityText(r *availability.Report, zone *time.Location) string {
 	if r == nil {
 		return ""

@@ -73,7 +73,7 @@ func flags(o *rgmanagerhost.Options) []cli.Flag {
 		},
 		&cli.StringFlag{
 			Name: "metrics", Destination: &o.MetricsAddress,
-			Usage: "`ADDR` answer GET /v1/metrics on this TCP address, too; \":9611\" is\nfor this machine alone",
+			Usage: "`ADDR` answer GET /metrics on this TCP address, too; \":9611\" is\nfor this machine alone",
 		},
 		cmdline.HelpFlag("-h, --help", "show help"),
 	}

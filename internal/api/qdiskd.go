@@ -8,8 +8,6 @@ type DiskStatus struct {
 	Master int `json:"master"`
 	// Successor is the id of the member to which the master's role is moving, or 0.
 	Successor int `json:"successor,omitempty"`
-	// ByID says that a node has an older release, so that the lowest of Visible becomes the next master.
-	ByID bool `json:"by_id,omitempty"`
 	// Unreachable says that this node has lost its path to the disk. Master, Visible and Quorate are then old.
 	Unreachable bool `json:"unreachable,omitempty"`
 	// Erased says that the disk has lost its content.

@@ -78,7 +78,7 @@ func RequesterOf(ctx context.Context) Requester {
 	return r
 }
 
-// requested adds the Requester to a path. An older daemon ignores it there, but would refuse it in the body.
+// requested adds the Requester to a path, so that no body needs a field for it.
 func requested(ctx context.Context, path string) string {
 	if r := RequesterOf(ctx); r != "" {
 		return path + "?by=" + url.QueryEscape(string(r))
@@ -116,7 +116,7 @@ type RequestNote struct {
 	Service string `json:"service,omitempty"`
 }
 
-// NoteRequest adds to the history that the Requester of ctx asks for an action. If fenced is down or older, the
+// NoteRequest adds to the history that the Requester of ctx asks for an action. If fenced is down, the
 // history lacks that line, which is no reason to refuse the action.
 func (c Client) NoteRequest(ctx context.Context, n RequestNote) {
 	_ = send(ctx, c.WithLimit(noteLimit), Fenced, requested(ctx, "/v1/requested"), n)

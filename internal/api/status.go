@@ -37,7 +37,7 @@ type Status struct {
 	ConfigVersion int `json:"config_version,omitempty"`
 	// Nodes include the quorum disk, if there is one.
 	Nodes []Node `json:"nodes"`
-	// Layout has the sites and fence methods of cluster.conf. It is nil without rgmanager, or with an older one.
+	// Layout has the sites and fence methods of cluster.conf. It is nil without rgmanager.
 	Layout *whatif.Layout `json:"layout,omitempty"`
 	// Services are sorted by name.
 	Services []Service `json:"services,omitempty"`
@@ -74,8 +74,6 @@ type Node struct {
 	Votes int `json:"votes,omitempty"`
 	// Joining says that the node's rgmanager runs, but is not a working member.
 	Joining bool `json:"joining,omitempty"`
-	// StrandedOnLoss says which service would stay down after the loss of the node. Only older releases set it.
-	StrandedOnLoss string `json:"strands,omitempty"`
 	// Lacks is what the node lacks for the services that it may have to take.
 	Lacks []Shortfall `json:"lacks,omitempty"`
 	// Checking says that the node's rgmanager has just started, and has not checked that yet.

@@ -126,7 +126,6 @@ func TestWhy_Summary(t *testing.T) {
 	for _, tc := range []struct{ name, from, to, cause, want string }{
 		{"a move", "n1", "n2", move, " because it was moved there by ann in luci."},
 		{"a move that came to nothing", "n2", "n2", move, " because of the move requested by ann in luci."},
-		{"release 0.2.0", "n1", "n2", "request enable from node 1", " because it was started by node 1."},
 		{"words of an agent", "n1", "n2", "start failed: " + move, " because start failed: " + move + "."},
 		{"the last start is missing", "n1", "n3", move, "."},
 	} {

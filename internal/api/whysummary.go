@@ -31,10 +31,6 @@ func ValidatedCause(node string) string { return "node " + node + " can run it" 
 
 // Request returns the arguments of RequestCause. Both are empty if nobody has asked for the decision.
 func (d Decision) Request() (action, by string) {
-	if old, is := strings.CutPrefix(d.Cause, "request "); is { // Release 0.2.0 wrote "request enable from node 1".
-		action, by, _ = strings.Cut(old, " from ")
-		return action, cmp.Or(by, "an event script")
-	}
 	action, by, is := strings.Cut(d.Cause, requestedBy)
 	if !is || strings.Contains(action, ":") { // The words of an agent come after a colon.
 		return "", ""

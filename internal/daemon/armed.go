@@ -31,7 +31,7 @@ func RecordArmed(files platform.FS, timeout time.Duration) error {
 	return err
 }
 
-// ReadArmed returns what RecordArmed has written. pid is 0 in the file of an older release.
+// ReadArmed returns what RecordArmed has written.
 func ReadArmed(files platform.FS) (timeout time.Duration, pid int, err error) {
 	text, err := files.Readlink(ArmedPath)
 	if err != nil {

@@ -95,7 +95,7 @@ func askSchedule(
 			forecast.Gaps[i].Text = fullName.ReplaceAllString(gap.Text, "$1$2")
 		}
 	}
-	return statuspage.Recorded(st, known)
+	return statuspage.Recorded(known)
 }
 
 // fullName matches the prefix with which rgmanager names a service in a sentence. Commands leave it out.

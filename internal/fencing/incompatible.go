@@ -13,7 +13,7 @@ import (
 // be off. That daemon waits, and joins when the last of the others has gone.
 
 // greeting returns the only command whose bytes are the same in every version. A refused daemon sends it in place of
-// kindNewDaemon. Without it, release 0.2.0 fences the node, because its previous daemon has not come back.
+// kindNewDaemon. Without it, the others would fence the node, because its previous daemon has not come back.
 func greeting(version uint8) []byte { return []byte{version, 1, 0, 0, 0, 0, 0, 0, 0, 0} }
 
 // Refused makes this daemon forget the domain, because the others go on changing it without this node.

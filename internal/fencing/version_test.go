@@ -96,7 +96,6 @@ func TestVersions_NoneInCommon(t *testing.T) {
 }
 
 // TestVersions_RefusedDaemonLeaves: its leave shows that no service is running only if it has sent its greeting.
-// The daemon of release 0.2.0 leaves at once.
 func TestVersions_RefusedDaemonLeaves(t *testing.T) {
 	t.Parallel()
 	for greets, want := range map[bool]string{true: "member left", false: "member unknown"} {
@@ -148,7 +147,7 @@ func TestVersions_RefusedDaemonForgets(t *testing.T) {
 	r.want("1: look 3")
 }
 
-// TestVersions_Greeting holds the bytes that release 0.2.0 reads. A daemon that was cut off from a working domain must
+// TestVersions_Greeting holds the bytes that every release reads. A daemon that was cut off from a working domain must
 // not send them, because it has not just started.
 func TestVersions_Greeting(t *testing.T) {
 	t.Parallel()

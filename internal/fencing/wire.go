@@ -26,7 +26,7 @@ var (
 const (
 	// version is the newest, and that of this release. Version 5 has the cluster time; 4 is that of 0.3.0.
 	version = 5
-	// oldest is the oldest that this release works with. Version 3 was that of 0.1.0 and 0.2.0.
+	// oldest is the oldest that this release works with.
 	oldest = 4
 )
 

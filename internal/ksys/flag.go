@@ -147,9 +147,7 @@ func (c Counter) Encode() []byte {
 func ParseCounter(data []byte) Counter {
 	var c Counter
 	if json.Unmarshal(data, &c) != nil {
-		// Up to 0.2.0, the file had these three lines.
-		c = Counter{}
-		_, _ = fmt.Sscanf(string(data), "unknown=%d\nverdict=%s\nlogged=%d", &c.Unknown, &c.Verdict, &c.Logged)
+		return Counter{}
 	}
 	if min(c.Unknown, c.Good, c.Silence.Checks, c.Silence.Idle) < 0 {
 		return Counter{}

@@ -138,14 +138,6 @@ func TestLongrun_SparesANewProcess(t *testing.T) {
 	}
 }
 
-func TestParseCounter_OfRelease020(t *testing.T) {
-	t.Parallel()
-	got := ParseCounter([]byte("unknown=1\nverdict=WARN\nlogged=7\n"))
-	if got != (Counter{Unknown: 1, Verdict: "WARN", Logged: 7}) {
-		t.Errorf("got %+v", got)
-	}
-}
-
 // A call by hand must not take away the flag file that the start script is about to mark.
 func TestLongrun_DuringTheStart(t *testing.T) {
 	t.Parallel()

@@ -73,7 +73,7 @@ func TestAbsent_Adopted(t *testing.T) {
 		{"of another ring", func(c *Core) { own(c); c.ring.Seq++ }, "none"},
 		{"no ring yet", func(c *Core) { own(c); c.haveRing = false }, "none"},
 		{"the victim has restarted", func(c *Core) { own(c); c.fenceDisk.blocks[2].Run++ }, "none"},
-		{"it has an older release", func(c *Core) { own(c); c.fenceDisk.blocks[2].Watchdog = 0 }, "none"},
+		{"its block names no watchdog", func(c *Core) { own(c); c.fenceDisk.blocks[2].Watchdog = 0 }, "none"},
 		{"the list of a member", other, "borrowed"},
 		{"of its last daemon", func(c *Core) { other(c); c.victims[1].guarantee.Run++ }, "none"},
 		{"of an absent node", func(c *Core) { other(c); c.members = MaskOf(2) }, "none"},

@@ -26,9 +26,6 @@ type evidence struct {
 	contested bool
 }
 
-// renews reports whether the disk feeds the node's watchdog only after a renewal. Older releases make none.
-func (e *evidence) renews() bool { return e.block.Watchdog != 0 }
-
 // observe takes the node's fence block. Any difference is a sign of life: a torn or older block may hide a renewal.
 func (e *evidence) observe(now time.Duration, b *FenceBlock) {
 	found := b.Run == e.run
@@ -61,7 +58,7 @@ func (c *Core) observeFenceBlocks(unbroken bool) {
 }
 
 // observeHeartbeats follows a read of the status blocks. A heartbeat may come from a boot that cannot write its fence
-// block, or from an older release. A lease for paused storage feeds the watchdog without any write.
+// block. A lease for paused storage feeds the watchdog without any write.
 func (c *Core) observeHeartbeats() {
 	var masters Mask
 	for id := range c.peers {

@@ -20,7 +20,8 @@ const (
 	faultOfFence   = faultOfAbsent + MaxNodes + 1
 	faultOfLease   = faultOfFence + 1 // a lease of another node
 	faultOfBid     = faultOfLease + 1 // a disk that is reserved for another node
-	faultsOf       = faultOfBid + 1
+	faultOfRank    = faultOfBid + 1   // a daemon without ranks
+	faultsOf       = faultOfRank + 1
 )
 
 // faultFirst is when a fault that lasts is in the log again, and how long it has

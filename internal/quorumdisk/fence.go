@@ -15,7 +15,7 @@ import (
 // A node is off if it has given its guarantee, and all this was true for the whole of config.QdiskFenceWait:
 //
 //   - It has not renewed its fence block, so no heartbeat has fed its watchdog. The notice ends the renewals of a node
-//     that is alive. For an older release, which makes none, the notice was on the disk.
+//     that is alive.
 //   - No quorum has fed it either. That needed this node's answer, or this node was in one ring without the victim,
 //     and that ring has quorum.
 //
@@ -33,6 +33,7 @@ var (
 	errNoGuarantee = errors.New("it has not told this node that a hardware watchdog is armed")
 	errNoNotice    = errors.New("this node cannot write and read its block on the quorum disk")
 	errNoBlock     = errors.New("its block is not on the quorum disk")
+	errNoRenewals  = errors.New("its block on the quorum disk names no watchdog; its release is incompatible")
 	errMember      = errors.New("it is still a member of the cluster")
 	errUnsteady    = errors.New("this node did not keep its quorum, its ring and the quorum disk for long enough")
 	errCutOff      = errors.New("it is running, and clients cannot reach this node: repair this node's network")
@@ -117,6 +118,8 @@ func (c *Core) CheckFence(id int) error {
 		err = errNoGuarantee
 	case d.blocks[id-1].Run != guarantee.Run:
 		err = errNoBlock
+	case d.blocks[id-1].Watchdog == 0:
+		return errNoRenewals
 	default:
 		return nil
 	}
@@ -173,9 +176,6 @@ func (c *Core) endFencing(id int, err error) {
 func (c *Core) provenAt(id int, j *fenceJob) time.Duration {
 	e := &c.victims[id].evidence
 	since := max(e.aliveAt, c.peers[id].leasedUntil)
-	if !e.renews() {
-		since = max(since, c.fenceDisk.writtenAt)
-	}
 	if !e.needsAck || !j.needsAllNodes {
 		since = max(since, c.ringAt)
 	}
@@ -234,6 +234,8 @@ func (c *Core) checkVictimBlock(id int, j *fenceJob) error {
 		return nil
 	}
 	switch b := &d.blocks[id-1]; {
+	case b.Run == j.guarantee.Run && b.Watchdog == 0:
+		return errNoRenewals // The wait begins at the last renewal, and this daemon makes none.
 	case b.Run == j.guarantee.Run && !b.Released:
 		j.boundAt = d.readAt
 	case b.Run == 0:

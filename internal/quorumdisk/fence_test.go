@@ -80,6 +80,24 @@ func withDefaultVotes(c *Config) {
 	c.NodeVotes, c.Quorum = [MaxNodes + 1]int{1: 1, 2: 1, 3: 1}, 3
 }
 
+// Without renewals, a block that stays the same is no sign that the victim's watchdog starves.
+func TestFence_VictimWithoutRenewals(t *testing.T) {
+	t.Parallel()
+	b := follow(t, withDefaultVotes)
+	b.fence[2] = FenceBlock{Run: 33, Sequence: 5}
+	b.tell(Heard{3, Signal{Kind: SignalAsk, Run: 33, Time: b.cfg.Watchdog, Witnesses: MaskOf(2), Ring: b.c.ring}})
+	b.cycles(40)
+	if err := b.c.CheckFence(3); !errors.Is(err, errNoRenewals) {
+		t.Errorf("the check gives %v", err)
+	}
+	b.tell(Members{Ring: cluster.RingID{Seq: 99}, Nodes: MaskOf(1, 2)})
+	b.tell(Fence{3})
+	b.cycles(100)
+	if !slices.Contains(b.all, Action(Fenced{3, errNoRenewals})) {
+		t.Error("the fencing was not refused")
+	}
+}
+
 // TestFence_StartOfTheWait has a victim that has been silent for long. Each row gives one reason to wait all the same.
 func TestFence_StartOfTheWait(t *testing.T) {
 	t.Parallel()
@@ -95,7 +113,6 @@ func TestFence_StartOfTheWait(t *testing.T) {
 		"the disk has lost our write": {func(b *bed) { b.fence[1].Sequence-- }, false},
 		"we have not read for long":   {func(b *bed) { b.fenceErr = errIO; b.cycles(5); b.fenceErr = nil }, false},
 		"the quorum was lowered":      {func(b *bed) { b.cfg.Quorum = 2 }, false},
-		"an older release":            {func(b *bed) { b.fence[2].Watchdog = 0; b.cycles(40) }, false},
 		"a ring without its promise": {func(b *bed) {
 			b.tell(Members{Ring: cluster.RingID{Seq: 98}, Nodes: MaskOf(1, 2, 3)})
 		}, false},

@@ -16,7 +16,7 @@ import (
 //	8      8    run
 //	16     8    sequence
 //	24     16*8 notices
-//	152    8    boot; the blocks of older releases end before this field
+//	152    8    boot
 //	160    8    former boot
 //	168    8    timeout of the watchdog, in nanoseconds
 //	176    4    1 if the watchdog is kept open

@@ -98,7 +98,7 @@ const (
 //	64     8    nodes that this one sees: bit id-1
 //	72     8    nodes of the master's part of the cluster
 //
-// The payload has no room for the Rank, so that is in the view of the envelope, which older releases ignore:
+// The payload has no room for the Rank, so that is in the view of the envelope:
 // standing (1), nodes of the site (1), weight of the site (2), weight (2). The Reach (1) and 0 (1) follow.
 const (
 	statusMagic    = 0x47BACEF8
@@ -284,7 +284,7 @@ type Status struct {
 	MasterMask Mask
 	// Lease is zero unless the node needs the disk's votes during a pause of the storage. An eviction notice keeps it.
 	Lease Lease
-	// Rank is zero unless the node has written the block itself, with a release that knows ranks.
+	// Rank is zero unless the node has written the block itself.
 	Rank Rank
 	// Reach is ReachUnknown unless the node has written the block itself, with a release after 0.3.0.
 	Reach Reach

@@ -33,7 +33,7 @@ const (
 	SignalProbe
 )
 
-// These kinds belong to ackState. Older releases ignore them.
+// These kinds belong to ackState.
 const (
 	// SignalObservers has in Witnesses the nodes whose SignalAck the sender waits for in Ring.
 	SignalObservers SignalKind = iota + 16

@@ -26,7 +26,6 @@ func TestHandover_Successor(t *testing.T) {
 		{"a member without the disk", func(c *Core) { c.peers[1].state = StateNone }, 0},
 		{"quorum needs the disk", func(c *Core) { c.cfg.Quorum = 4 }, 0},
 		{"a master in another ring", func(c *Core) { c.election.master = 4 }, 0},
-		{"an older release", func(c *Core) { c.peers[1].block.Rank.Weight, c.peers[3].block.Rank = 9, Rank{} }, 0},
 		{"an unplanned election", together(steppedDown, called), 0},
 		{"a planned one", together(called, steppedDown), 3},
 		{"that takes long", together(called, steppedDown, after(4*time.Second-1), after(4*time.Second-1)), 3},

@@ -53,7 +53,7 @@ func (p *peer) isRunning() bool { return p.state == StateRunning || p.state == S
 // isMaster reports whether the node says that it is the master, and is not known to be dead.
 func (p *peer) isMaster(tko int) bool { return p.block.State == StateMaster && p.countsInElection(tko) }
 
-// isStarting reports whether the node is initializing, with a release that knows ranks.
+// isStarting reports whether the node is initializing, and has a rank.
 func (p *peer) isStarting() bool {
 	return p.block.State == StateInitializing && p.block.Rank.Standing != StandingUnknown
 }
@@ -226,6 +226,8 @@ func (c *Core) observeBlocks(all *Blocks) bool {
 			c.noteLease(id, b.Status)
 			if !c.peers[id].observe(c.now.Mono, id, b.Status) {
 				c.countMiss(id)
+			} else if c.peers[id].claimsPresence() {
+				c.reportUnranked(id)
 			}
 		case c.checkOwnBlock(b.Status):
 			return true

@@ -3,7 +3,6 @@ package quorumdisk
 import (
 	"cmp"
 	"math"
-	"slices"
 )
 
 // This file decides which node should be the master, whose side wins a split. Each node writes its rank into its
@@ -15,7 +14,7 @@ type Standing uint8
 
 // These are the standings, from the lowest to the highest.
 const (
-	// StandingUnknown is that of an older release, and of a block that its node has not written.
+	// StandingUnknown is that of a block that its node has not written.
 	StandingUnknown Standing = iota
 	// StandingOutside means that the node is new, or that the cluster has gone on without it.
 	StandingOutside
@@ -99,13 +98,17 @@ func (c *Core) rankOf(id int) Rank {
 	return c.peers[id].block.Rank
 }
 
-// ElectsByID reports whether a daemon of an older release takes part. It accepts only bids of lower ids, so no rank
-// counts.
-func (c *Core) ElectsByID() bool {
-	return slices.ContainsFunc(c.peers[:], func(p peer) bool {
-		takesPart := p.state >= StateRunning || p.countsInElection(c.cfg.TKO)
-		return takesPart && p.block.Rank.Standing == StandingUnknown
-	})
+// reportUnranked logs a daemon that writes heartbeats without a rank, as the original does. Both sides may then wait
+// for the other to accept a bid, so the disk may stay without a master, but it never gets two.
+func (c *Core) reportUnranked(id int) {
+	p := &c.peers[id]
+	writesItself := p.heartbeatChanges > 0 && p.block.Updater == uint32(id)
+	if !writesItself || p.block.Rank.Standing != StandingUnknown {
+		return
+	}
+	if _, due := c.faults.due(c.now.Mono, faultOfRank, "unranked"); due {
+		c.logf(Critical, "Node %d runs an incompatible qdiskd, so an election may never end; stop it there", id)
+	}
 }
 
 // outranks reports whether a node has a higher rank than another one, and ranks count.
@@ -160,7 +163,7 @@ func (c *Core) reservedFor() int {
 			continue
 		}
 		wasHigher := p.standing > c.own.Rank.Standing && p.standingAge <= c.cfg.reservedCycles()
-		if wasHigher && !c.ElectsByID() {
+		if wasHigher {
 			return id
 		}
 	}

@@ -174,19 +174,16 @@ func TestRank_NeedsAGoodRead(t *testing.T) {
 	}
 }
 
-// The last node has the best rank, which counts unless an older release takes part.
+// The last node has the best rank.
 func TestRank_Best(t *testing.T) {
 	t.Parallel()
-	older := func(p peer) func(*Core) { return func(c *Core) { c.peers[5] = p } }
 	checkRules(t, voter, func(c *Core) int {
 		c.peers[1], c.peers[MaxNodes] = peer{}, insider(StateRunning, 1)
 		return c.best(c.candidates())
 	}, []rule[int]{
-		{"all have ranks", nil, MaxNodes},
-		{"an older release runs", older(peer{state: StateRunning}), 2},
-		{"it starts", older(peer{state: StateInitializing}), 2},
-		{"it leaves", older(peer{state: StateExiting}), 2},
-		{"this node is unfit", func(c *Core) { c.peers[5].state, c.own.State = StateRunning, StateNone }, 5},
+		{"the best rank", nil, MaxNodes},
+		{"a node without a rank comes last", func(c *Core) { c.peers[1].state = StateRunning }, MaxNodes},
+		{"the best is unfit", func(c *Core) { c.peers[MaxNodes].state = StateNone }, 2},
 	})
 }
 
@@ -220,7 +217,6 @@ func TestRank_Bid(t *testing.T) {
 		{"not for ever", together(silent(61), remote), "Master none"},
 		{"not for an equal", together(silent(0), inside), "Master none"},
 		{"not for a member", func(c *Core) { silent(0)(c); c.members = MaskOf(2, 4) }, "Master none"},
-		{"not with an older release", func(c *Core) { silent(0)(c); c.peers[3].state = StateRunning }, "Running bid"},
 		{"a better bid is accepted all the same", together(silent(0), bids(StateRunning)), "Running ack"},
 		{"unless its node is down", bids(StateNone), "Master none"},
 		{"an equal is starting", starts, "Running bid"},

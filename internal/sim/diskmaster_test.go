@@ -175,14 +175,6 @@ func TestDiskMaster_Always(t *testing.T) {
 		s.b[0].Crash()
 		s.until(80*time.Second, "a master", s.a[0].isMaster)
 	})
-	playStretched(t, "a node has an older release", 2, 2, true, func(s stretched) {
-		s.a[1].Unranked = true
-		s.b[1].weigh(5)
-		s.wait(time.Minute)
-		s.guardQuorum(s.b...)
-		s.a[0].Crash()
-		s.until(12*time.Second, "the lowest node as the master", s.a[1].isMaster)
-	})
 }
 
 // TestDiskMaster_Follows: the side with the services wins a cut, and no event during the handover costs quorum.
@@ -284,7 +276,7 @@ func TestDiskRemote_OldVote(t *testing.T) {
 	for _, ms := range []int{0, 6500, 7000, 7250, 7500, 7750, 8000, 12000} {
 		back := time.Duration(ms) * time.Millisecond
 		playStretched(t, fmt.Sprint("back after ", back), 2, 2, true, func(s stretched) {
-			s.b[1].Unranked = true // The disk is then not reserved, so site b bids as early as it can.
+			s.b[0].Impatient, s.b[1].Impatient = true, true // Site b then bids as early as it can.
 			s.cutLink()
 			s.wait(30 * time.Second)
 			member := s.a[1]

@@ -206,7 +206,7 @@ func (c *DiskCluster) cableOrFault() {
 	}
 }
 
-// disturbRanks moves services, changes the release of a node, or gives the disk another content.
+// disturbRanks moves services, or gives the disk another content.
 func (c *DiskCluster) disturbRanks() {
 	switch n, k := c.anyNode(), c.w.rng.IntN(10); {
 	case k == 0:
@@ -218,9 +218,7 @@ func (c *DiskCluster) disturbRanks() {
 			c.w.note("the disk returns to a snapshot")
 			restore()
 		})
-	case n.Daemon() == nil:
-		n.Unranked = k == 2
-	case n.Host.Executes():
+	case n.Daemon() != nil && n.Host.Executes():
 		n.Daemon().Deliver(quorumdisk.Weight{Weight: k})
 	}
 }

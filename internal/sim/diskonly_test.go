@@ -89,7 +89,7 @@ func TestDiskOnly_Fence(t *testing.T) {
 }
 
 // TestDiskOnly_Cables is TestDiskOnly for nodes that lose the clients' network. None of them keeps the disk from a
-// side that clients can reach. The seeds mix that with ranks, remote disks, leases, fencing and older releases.
+// side that clients can reach. The seeds mix that with ranks, remote disks, leases and fencing.
 func TestDiskOnly_Cables(t *testing.T) {
 	t.Parallel()
 	play(t, 10_000, 100, func(seed uint64, trace bool) *Result {

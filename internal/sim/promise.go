@@ -102,7 +102,7 @@ func promiseOf(f statuspage.Facts, e whatif.Event) whatif.Answer {
 		return forecasts[d.String()]
 	}
 	planned := whatif.Ask(f.Cluster(), e)
-	f.Schedule = statuspage.Recorded(f.Status, forecasts) // The other promises of the page need not be played.
+	f.Schedule = statuspage.Recorded(forecasts) // The other promises of the page need not be played.
 	for _, a := range statuspage.Judge(f).Promises {
 		if a.Event.Kind == e.Kind && a.Event.Name == e.Name && (e.Name != "" || slices.Equal(a.Event.Nodes, e.Nodes)) {
 			return a

@@ -84,14 +84,6 @@ func TestPromises_Oracle(t *testing.T) {
 				s.wait(noticeTime)
 				s.suffer("site deactivated", s.hosts[0])
 			}},
-		{"a fenced node of an older release takes the disk", "AABB", diskOutside, "disk", oneService, "quorum disk",
-			func(s *siteStory) {
-				s.disk.Member(1).Unranked = true
-				s.suffer("site lost", s.hosts[0])
-				s.bootBehindCut()
-				s.wait(time.Minute)
-				s.suffer("node logged off", s.hosts[s.hosts[2].qdiskd.core.Master()-1])
-			}},
 		{"the link is cut with a quorum device", "AB", deviceOutside, "hmc", oneService, "across the split",
 			func(s *siteStory) { s.suffer("link cut", s.place("s1", 1)) }},
 		{"the service has crashed on the other node", "AB", noArbiter, "", oneService, "has failed on n1",

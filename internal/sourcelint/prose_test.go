@@ -21,7 +21,6 @@ var textReaders = map[string]string{
 	"applets/phasim":                               "the faults that a user injects",
 	"internal/admin/quorum/qdisk/machine_linux.go": "iscsiadm's",
 	"internal/admin/service/relevance.go":          "the refusals of the nodes, only to place them in a form",
-	"internal/api/whysummary.go":                   "the causes in the history files of release 0.2.0",
 	"internal/cluster/localnode/corosync.go":       "corosync's",
 	"internal/cluster/configapply/check.go":        "corosync's",
 	"internal/config/redact.go":                    "any that may hold a secret",

@@ -118,7 +118,7 @@ func TestClones(t *testing.T) {
 		}
 		all := f.Status.Services
 		tc.change(parts{&f, &all[0], &all[1], &all[2]})
-		f.Schedule = Recorded(f.Status, nil)
+		f.Schedule = Recorded(nil)
 		p := Judge(f)
 		var got []string
 		for _, x := range p.Problems {

@@ -57,33 +57,15 @@ func (f Facts) Cluster() whatif.Cluster {
 }
 
 // Recorded returns a Facts.Schedule that looks forecasts up by the String of their departure. One that is missing has
-// a gap. The rgmanager of an older release makes none, but its status tells about the loss of single nodes.
-func Recorded(st *api.Status, known map[string]whatif.Forecast) func(whatif.Departure) whatif.Forecast {
+// a gap.
+func Recorded(known map[string]whatif.Forecast) func(whatif.Departure) whatif.Forecast {
 	return func(d whatif.Departure) whatif.Forecast {
 		forecast, found := known[d.String()]
-		statusTells := st.Layout == nil && st.GroupMember && len(d.Nodes) == 1
-		switch n := st.Node(d.Nodes[0]); {
-		case found:
-			return forecast
-		case !statusTells:
+		if !found {
 			forecast.Gaps = []whatif.Gap{{Topic: whatif.OfState, Text: noForecast}}
-		case strandedBy(st, n) != "":
-			forecast.Gaps = []whatif.Gap{{Topic: whatif.OfService, Text: strandedBy(st, n)}}
 		}
 		return forecast
 	}
-}
-
-// strandedBy returns what the status of an older release has against the loss of a node, or "".
-func strandedBy(st *api.Status, n *api.Node) string {
-	for _, g := range st.Services {
-		f := FailoverOf(st, &g)
-		cannotFailOver := f != nil && len(f.To) == 0
-		if cannotFailOver && g.Owner == n.ID {
-			return "for " + shortName(g.Name) + ", " + f.Text
-		}
-	}
-	return n.StrandedOnLoss
 }
 
 // layoutOf returns a node of the layout. Without one, it is in no site, and has the methods that its proof names.
@@ -144,13 +126,7 @@ func (f Facts) hasArbiter(n api.Node, arbiter whatif.Arbiter) bool {
 	if f.Disk.Unreachable || f.reported(KindDiskUnreachable, n.Name) {
 		return false
 	}
-	// With an older release, a node outside of the cluster becomes the next master if it has the lower id.
-	outranked := f.Disk.ByID && f.Disk.Master != int(n.ID) &&
-		slices.ContainsFunc(f.Status.Nodes, func(o api.Node) bool {
-			return !o.Online && o.ID < n.ID && slices.Contains(f.Disk.Visible, int(o.ID))
-		})
-	seenOnDisk := n.Local || slices.Contains(f.Disk.Visible, int(n.ID))
-	return seenOnDisk && !outranked
+	return n.Local || slices.Contains(f.Disk.Visible, int(n.ID))
 }
 
 // unfenceable says why no fence method of a node counts, or returns "".

@@ -93,11 +93,6 @@ func TestLosses(t *testing.T) {
 			"Cannot lose CNODE1: " + noDisk},
 		{"a disk that does not vote", disk(&api.DiskStatus{Visible: []int{1, 2}}), 0, noDisk},
 		{"a lost path", disk(&api.DiskStatus{Vote: true, Visible: []int{2}, Unreachable: true}), 0, noDisk},
-		{"an outsider that would get the disk", func(f *Facts) {
-			disk(&api.DiskStatus{Vote: true, Master: 1, Visible: []int{1, 2, 3}, ByID: true})(f)
-			f.Status.Nodes[1].ID = 3
-			f.Status.Nodes = append(f.Status.Nodes, api.Node{ID: 2, Name: "C"})
-		}, 1, "Cannot lose CNODE1: " + noDisk},
 		{"a disk that the engine does not know", func(f *Facts) {
 			f.Status.Layout = &whatif.Layout{Nodes: f.Cluster().Nodes, Arbiter: whatif.Arbiter{Disk: true, Votes: 1}}
 			f.Status.Quorum, f.Disk = 2, &api.DiskStatus{Vote: true, Visible: []int{1, 2}}
@@ -116,7 +111,7 @@ func TestLosses(t *testing.T) {
 		{"alone", func(f *Facts) { f.Status.Nodes[1].Online = false }, 0,
 			"Cannot lose CNODE1: it is the only member."},
 		{"no quorum", func(f *Facts) { f.Status.Quorate = false }, 0, "no quorum"},
-		{"an older rgmanager", func(f *Facts) { f.Status.Quorum = 0 }, 0, "cannot predict"},
+		{"the quorum is unknown", func(f *Facts) { f.Status.Quorum = 0 }, 0, "cannot predict"},
 		{"rgmanager is in maintenance mode", func(f *Facts) { f.Status.MaintenanceUntil = now }, 0,
 			"maintenance mode"},
 		{"fenced is in maintenance mode", func(f *Facts) { f.Domain.MaintenanceUntil = now }, 0, "maintenance mode"},
@@ -141,11 +136,8 @@ func TestLosses(t *testing.T) {
 		{"an SSI member is shut down", away(api.LevelBusy), 2, both},
 		{"an SSI member has crashed", away(api.LevelBad), 0, "fence device z may fail"},
 		{"a service is tied", func(f *Facts) { strands(f, "X") }, 1, "Cannot lose CNODE1: X."},
-		{"an older release says so", func(f *Facts) {
-			f.Status.Nodes[0].StrandedOnLoss, f.Schedule = "X", Recorded(f.Status, nil)
-		}, 1, "Cannot lose CNODE1: X."},
 		{"no forecast has come", func(f *Facts) {
-			f.Status.Layout, f.Schedule = &whatif.Layout{Nodes: f.Cluster().Nodes}, Recorded(f.Status, nil)
+			f.Status.Layout, f.Schedule = &whatif.Layout{Nodes: f.Cluster().Nodes}, Recorded(nil)
 		}, 0, noForecast},
 	} {
 		f := well()

@@ -99,7 +99,7 @@ func TestSystemLosses(t *testing.T) {
 
 // strands gives the forecast for the loss of CNODE1 a gap.
 func strands(f *Facts, why string) {
-	f.Schedule = Recorded(f.Status, map[string]whatif.Forecast{
+	f.Schedule = Recorded(map[string]whatif.Forecast{
 		"node CNODE1": {Gaps: []whatif.Gap{{Topic: whatif.OfService, Text: why}}}, "node CNODE2": {},
 	})
 }

@@ -35,7 +35,7 @@ func TestNoRedundancy_OfAService(t *testing.T) {
 		if c.gap.Topic, c.gap.Service = whatif.OfService, "service:web"; c.gap.Text != "" {
 			forecast.Gaps = []whatif.Gap{c.gap}
 		}
-		f.Schedule = Recorded(f.Status, map[string]whatif.Forecast{"node CNODE1": forecast, "node CNODE2": {}})
+		f.Schedule = Recorded(map[string]whatif.Forecast{"node CNODE1": forecast, "node CNODE2": {}})
 		if p := Judge(f); levelOf(p, KindNoRedundancy) != c.want || p.OK() == (c.want == "bad") {
 			t.Errorf("%s: the problems are %v, want the level %s", name, p.Problems, c.want)
 		}

@@ -209,7 +209,7 @@ func decodePacket(b []byte) (m Packet, ok bool) {
 	if json.Unmarshal(b, &m) != nil || !m.wellFormed() {
 		return Packet{}, false
 	}
-	m.Mark.File.Version = uint32(m.Version) // Release 0.2.0 sends no mark.
+	m.Mark.File.Version = uint32(m.Version) // Not every packet has a whole mark.
 	return m, true
 }
 

@@ -70,8 +70,7 @@ func IsID(text string) bool {
 // Short returns as much of an ID as people type.
 func Short(id string) string { return id[:min(len(id), 16)] }
 
-// Of returns what a certificate says about its owner. Those of earlier releases are all
-// called localhost, but have the host name as their last DNS name.
+// Of returns what a certificate says about its owner. The machine is its last DNS name.
 func Of(cert *x509.Certificate) Trust {
 	t := Trust{
 		ID: ID(cert.Raw), Name: Clean(cert.Subject.CommonName),

@@ -213,8 +213,7 @@ func subservice(x *editor) error {
 		return refuse("service %s does not exist in %s", x.words[0], x.doc.Name)
 	}
 	e := x.doc.Root.Child("rm").Elements()[i]
-	// The first releases joined the types by slashes.
-	steps := strings.Split(strings.ReplaceAll(x.words[1], "/", ":"), ":")
+	steps := strings.Split(x.words[1], ":")
 	for i, text := range steps {
 		typ, number, numbered := strings.Cut(text, "[")
 		if x.c.Name == "addsubservice" && i == len(steps)-1 {

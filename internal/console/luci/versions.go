@@ -24,7 +24,7 @@ type lastSeen struct {
 	Text string `json:"text"`
 }
 
-// lastSeenFolder has the file under the number of its version. Release 0.1.0 kept older ones there, too.
+// lastSeenFolder has the file under the number of its version.
 func lastSeenFolder(cluster string) string { return "versions/" + url.PathEscape(cluster) + ".d" }
 
 // readLastSeen returns the file that luci has seen last of a cluster.

@@ -14,7 +14,7 @@ func (d *Daemon) Status(conf *config.Config) api.DiskStatus {
 		Score: p.Score, MaxScore: p.Max, Needed: p.Needed, Heuristics: d.Scores().Dump(),
 		Visible: p.Visible.IDs(), Quorate: p.Quorate.IDs(), Device: setup.Device, Label: setup.Label,
 		BadCycles: p.Errors, LastRead: p.LastRead.Seconds(), LastWrite: p.LastWrite.Seconds(),
-		Watchdog: setup.Watchdog.Seconds(), Successor: core.Successor(), ByID: core.ElectsByID(),
+		Watchdog: setup.Watchdog.Seconds(), Successor: core.Successor(),
 		Unreachable: core.Unreachable(), Erased: p.Erased, Unfenceable: core.Unfenceable(),
 		NextInLine: core.NextInLine(), Pending: setup.Pending(conf),
 		Unwatched: core.MembersWith(quorumdisk.ReachUnknown).IDs(),

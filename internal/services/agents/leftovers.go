@@ -31,8 +31,8 @@ const (
 
 // OwnsProcess reports whether a process belongs to the resource, and whether that is certain. All agents use it to
 // decide what a stop may kill, because any user can forge a pid file or the name of a process. Only the control group
-// is certain, since a process cannot leave it (platform.Cmd.Group). Without one (cgroup v1, or a server started by an
-// older release) the environment decides, although some servers overwrite theirs.
+// is certain, since a process cannot leave it (platform.Cmd.Group). Without one (cgroup v1, or a server that was
+// started by hand) the environment decides, although some servers overwrite theirs.
 func (c *Call) OwnsProcess(pid int) (mine, sure bool) {
 	group := c.cgroupOf(ProcFile(pid, ""))
 	if name := CgroupResource(group); name != "" {

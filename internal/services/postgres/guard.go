@@ -121,8 +121,7 @@ func (g guard) setLines(config string, wanted bool) error {
 	return cmp.Or(err, truncateErr, syncErr)
 }
 
-// inspect repairs the guard of a running server. Somebody may have replaced postgresql.conf, or an earlier release may
-// have started the server.
+// inspect repairs the guard of a running server. Somebody may have replaced postgresql.conf.
 func (g guard) inspect(_ context.Context, _ bool, found *resource.Health) {
 	_ = g.register() // rgmanager reports a state folder that cannot be written.
 	if err := g.install(); err != nil && g.call.Shortage() == nil {

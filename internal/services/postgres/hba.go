@@ -14,9 +14,6 @@ const (
 	nodesEnd   = "# END haobox nodes\n"
 	// nodeMark is in each of our lines, so that no line of the administrator is lost, wherever it is put.
 	nodeMark = " # haobox: "
-	// Earlier builds wrote these two lines.
-	wideComment = "# For the standbys; added by haobox. You may narrow the addresses to those of the nodes.\n"
-	wideLine    = "host replication,postgres " + Login + " all scram-sha-256\n"
 )
 
 // ofService is source.of for the address of a service, from which any node may connect.
@@ -31,7 +28,6 @@ type source struct {
 // splitHBA returns a pg_hba.conf without our lines, and the addresses that those admit.
 func splitHBA(text string) (others string, known []source) {
 	var rest strings.Builder
-	wide := strings.Contains(text, wideComment)
 	for line := range strings.Lines(text) {
 		rule, of, ours := strings.Cut(line, nodeMark)
 		if f := strings.Fields(rule); ours && len(f) > 3 {
@@ -39,10 +35,8 @@ func splitHBA(text string) (others string, known []source) {
 				known = append(known, source{network.Addr(), strings.TrimSpace(of)})
 			}
 		}
-		ourComment := slices.Contains([]string{nodesBegin, nodesEnd, wideComment}, line)
-		ourWideRule := wide && line == wideLine
-		ourRule := ours || ourWideRule
-		if !ourComment && !ourRule {
+		ourComment := line == nodesBegin || line == nodesEnd
+		if !ours && !ourComment {
 			rest.WriteString(line)
 		}
 	}

@@ -46,7 +46,7 @@ func TestNodeBlock(t *testing.T) {
 			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Error(diff)
 			}
-			others, known := splitHBA(wideComment + wideLine + block + tc.rules)
+			others, known := splitHBA(block + tc.rules)
 			if others != tc.rules || len(known) != 1 || known[0] != sources[0] {
 				t.Errorf("the file splits into %q and %v", others, known)
 			}

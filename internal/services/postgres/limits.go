@@ -68,7 +68,7 @@ func (cf settings) limitsFile() string { return cf.run + "/limits" }
 // into its control file before it pauses or ends.
 func (cf settings) lackedLimits(ctx context.Context) bool {
 	low, _ := cf.limitsTooLow(ctx, func(name string) string {
-		value := cf.dir.configured(name) // An older release may have started it.
+		value := cf.dir.configured(name) // It counts if the start has left no record.
 		for line := range strings.FieldsSeq(cf.call.ReadText(cf.limitsFile())) {
 			if started, found := strings.CutPrefix(line, name+"="); found {
 				value = started

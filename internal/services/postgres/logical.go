@@ -40,8 +40,7 @@ func awaitedSlot(standbys string) string {
 	return ""
 }
 
-// slotSyncSwitch is the file that useSlotSync writes. It must not be called "logical": after a rollback, release 0.2.0
-// would take it for a sign that the server has the settings of PostgreSQL 17.
+// slotSyncSwitch is the file that useSlotSync writes.
 const slotSyncSwitch = "slot-sync-switch.conf"
 
 // useSlotSync says whether the server is to read slotSyncFile. That has a file of its own, because an inspection may

@@ -226,7 +226,7 @@ func TestReal_PromotionReplaysEverything(t *testing.T) {
 		a, b = b, a
 	}
 
-	// The administrator has left two targets. Then the server runs with one, as after a start by an older release.
+	// The administrator has left two targets. Then the server runs with one, as after a start by hand.
 	b.want(agents.OK, "stop", resource.Instance{})
 	appendTo(t, b.dir+"/node.conf", "recovery_target_time = '2020-01-01'\nrecovery_target_name = 'stop'\n")
 	b.want(agents.OK, "start", resource.Instance{})

@@ -220,7 +220,7 @@ func TestReal_PostgresAdmitsOnlyNodes(t *testing.T) {
 	a.initdb()
 	appendTo(t, a.dir+"/node.conf", "listen_addresses = '*'\n")
 	asPostgres(t, `printf '%s' "$1" >"$0/pg_hba.conf"`, a.data,
-		wideComment+wideLine+"local all all peer\nhost all all all scram-sha-256\n")
+		"local all all peer\nhost all all all scram-sha-256\n")
 	a.want(agents.OK, "start", resource.Instance{})
 	a.want(agents.OK, "promote", resource.Instance{})
 	login, _ := LoginSQL(`pass:w\ord`)

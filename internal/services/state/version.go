@@ -10,7 +10,7 @@ const (
 	// Readiness, the kind of a page's last answer, record.Blame, record.Reevaluation, bans that double, and the
 	// decisions of docs/adr/0192. Its stamps have the cluster time.
 	Version = 9
-	// Oldest is the oldest one. The numbers below it belonged to 0.1.0, 0.2.0 and builds that were never released.
+	// Oldest is the oldest one, that of 0.3.0.
 	Oldest = 8
 	// TestVersion stands in for the next release in tests of rolling updates. No daemon offers or accepts it. It has
 	// one more field, Record.FailedAttempts, and decides differently in retryDelay.

@@ -43,8 +43,8 @@ type Member struct {
 	Clock *Clock
 	// Softdog is true if the node's watchdog is not a proof.
 	Softdog bool
-	// Unranked is true if its daemon neither reads nor writes ranks, like that of an older release.
-	Unranked bool
+	// Impatient is true if its daemon reads the lowest standing for all nodes, so the disk is never reserved for one.
+	Impatient bool
 	// Network is what its daemon finds in each second. If it is nil at the daemon's start, the daemon does not look,
 	// like that of release 0.3.0.
 	Network *quorumdisk.Network

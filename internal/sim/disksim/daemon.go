@@ -60,7 +60,7 @@ func (m *Member) Start(process Process, engine cluster.Engine) (*Daemon, error) 
 	if len(s.Heuristics) > 0 {
 		process.After(time.Second, d.tick)
 	}
-	if m.Network != nil && !m.Unranked {
+	if m.Network != nil {
 		d.looks = true
 		process.After(time.Duration(m.c.Rand.Int64N(int64(time.Second))), d.look)
 	}
@@ -139,10 +139,8 @@ func (d *Daemon) Engine() cluster.Engine {
 // Read reads all blocks.
 func (d *Daemon) Read(done func(*quorumdisk.Blocks)) {
 	d.m.Port.Read(func(b *quorumdisk.Blocks) {
-		if d.m.Unranked {
-			for i := range b {
-				b[i].Status.Rank = quorumdisk.Rank{}
-			}
+		for i := 0; i < len(b) && d.m.Impatient; i++ {
+			b[i].Status.Rank = quorumdisk.Rank{Standing: quorumdisk.StandingOutside}
 		}
 		for i := 0; i < len(b) && !d.looks; i++ {
 			b[i].Status.Reach = quorumdisk.ReachUnknown
@@ -155,9 +153,6 @@ func (d *Daemon) Read(done func(*quorumdisk.Blocks)) {
 func (d *Daemon) Write(w quorumdisk.WriteBlock, done func(error)) {
 	if cluster.NodeID(w.Node) != d.m.ID {
 		d.m.c.Stats.Evictions++
-	}
-	if d.m.Unranked {
-		w.Status.Rank = quorumdisk.Rank{}
 	}
 	d.m.Port.Write(w, func(err error) {
 		d.run(func() {

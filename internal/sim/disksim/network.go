@@ -72,7 +72,7 @@ func (m *Member) withholdsDisk() bool {
 	votes, better := m.Setup.Votes, false
 	for _, o := range m.c.Members {
 		other := o.Host.Daemon()
-		if !o.Host.Executes() || other.Core().ElectsByID() {
+		if !o.Host.Executes() {
 			return false
 		}
 		if !other.looks || o.knowsOfCut() {

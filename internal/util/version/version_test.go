@@ -136,7 +136,7 @@ func TestPreviousReleases(t *testing.T) {
 	t.Parallel()
 	c := newCheckout(t)
 	const script = "bash tools/previous-releases"
-	c.release("1.0.0-rc.1", "## 1.0.0-rc.1\n## 0.2.0\n## 0.1.0\n")
+	c.release("1.0.0-rc.1", "## 1.0.0-rc.1\n## Never published: 0.2.0\n")
 	c.want(script, "")
 	first := c.release("1.0.0", "## 1.0.0\n")
 	c.want(script, first)

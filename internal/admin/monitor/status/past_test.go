@@ -45,8 +45,10 @@ func TestTimeline_AfterRestart(t *testing.T) {
 	}
 	decisions := []api.Decision{
 		{Time: at(20), Service: "service:web", Node: "a", From: "stopped", To: "starting", Cause: "it is new"},
-		{Time: at(70), Service: "service:web", From: "started", To: "stopping", Cause: "request disable"},
-		{Time: at(80), Service: "service:web", Node: "b", From: "disabled", To: "starting", Cause: "request enable"},
+		{Time: at(70), Service: "service:web", From: "started", To: "stopping",
+			Cause: api.RequestCause("disable", "root")},
+		{Time: at(80), Service: "service:web", Node: "b", From: "disabled", To: "starting",
+			Cause: api.RequestCause("enable", "root")},
 	}
 	var got []string
 	for _, e := range Timeline(nil, past, decisions, twoNodes(t)) {

@@ -149,7 +149,7 @@ func (c *Clients) applyRevocation(t trust.Trust, now time.Time) (_ trust.Trust, 
 	return e.Limit(t, now)
 }
 
-// client returns the trust of a file. One of an earlier release has no end before Start has seen it.
+// client returns the trust of a file. One that the original ricci has written has no end before Start has seen it.
 func (c *Clients) client(f clientFile, now time.Time) (_ trust.Trust, valid bool) {
 	t := trust.Trust{ID: trust.ID(f.der)}
 	if cert, err := x509.ParseCertificate(f.der); err == nil {
@@ -276,7 +276,7 @@ func (c *Clients) noteUse(id string, n note, from netip.Addr, now time.Time) err
 	return save(c.FS, notePrefix+id, n, 0o600)
 }
 
-// Start begins to count the time without use for the files of earlier releases.
+// Start begins to count the time without use for files without a note, such as those of the original ricci.
 func (c *Clients) Start(now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

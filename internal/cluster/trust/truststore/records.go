@@ -155,7 +155,7 @@ func (c *Clients) revoke(conf *config.Config, now time.Time, e trust.Revocation)
 		err = errors.Join(err, c.revoke(conf, now,
 			trust.Revocation{ID: id, Cluster: e.Cluster, At: e.At, Until: e.Until}))
 	}
-	if e.Until.IsZero() { // the original and earlier releases know no ends
+	if e.Until.IsZero() { // The original ricci knows no revocations, so the file must go.
 		err = errors.Join(err,
 			c.removeIf(func(f clientFile) bool { t, _ := c.client(f, now); return t.ID == e.ID && e.Concerns(t) }))
 	}

@@ -159,8 +159,8 @@ func memberFingerprint(ctx context.Context, env platform.Env, host string) (prin
 	return r.Out, r.Err == nil || errors.Is(r.Err, peer.ErrOtherSecret)
 }
 
-// checked ends a line of known_hosts. Earlier releases wrote lines without asking anybody: those can only refuse a
-// certificate.
+// checked ends a line of known_hosts. It says that somebody has accepted the certificate. A line without it can only
+// refuse one.
 const checked = "checked"
 
 // checkKnownHost compares a node's fingerprint with that of the first contact.

@@ -444,7 +444,7 @@ func (ip *ipAgent) release(c *agents.Call, net agents.Net, state *platform.Netwo
 		if have.Prefix.Addr() != a.Addr || l == nil {
 			continue
 		}
-		if !a.owns(c, state, have) && !a.isMisplaced(state, have) {
+		if !a.owns(c, state, have) {
 			c.Noticef("%v stays on %s: %s does not use that interface", have.Prefix, l.Name, c.Instance())
 			continue
 		}

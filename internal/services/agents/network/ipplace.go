@@ -123,14 +123,6 @@ func (a address) find(c *agents.Call, n *platform.Network) *platform.LinkAddr {
 	return nil
 }
 
-// isMisplaced reports whether an entry is one that an older release has made in a wider network.
-func (a address) isMisplaced(n *platform.Network, have platform.LinkAddr) bool {
-	return a.prefer == "" && a.bits < 0 && !n.Link(have.Link).Loopback &&
-		slices.ContainsFunc(n.Addrs, func(x platform.LinkAddr) bool {
-			return x.Link == have.Link && a.place().InNetworkOf(x) && x.Prefix.Bits() == have.Prefix.Bits()
-		})
-}
-
 // allowTakeover prepares a qeth card in layer 3 mode for the address. The start goes on
 // without that, because the card takes an address that nobody else has registered.
 func allowTakeover(c *agents.Call, n *platform.Network, l *platform.Link, a address) {

@@ -102,8 +102,6 @@ func TestIP_StopAfterChanges(t *testing.T) {
 			"down=10.1.2.5/24 e0=10.1.2.6/24"},
 		{"its interface has lost its own address", "", "e0=10.1.2.9/24", ""},
 		{"it is there more than once", "", "e0=10.1.2.5/24 e0=10.1.2.9/24 e0=10.1.2.9/32", "e0=10.1.2.5/24"},
-		{"an older release took the wider network", "", "e0=10.0.0.5/8 e0=10.1.2.9/8 e1=10.1.2.5/24",
-			"e0=10.0.0.5/8 e1=10.1.2.5/24"},
 		{"the network has gone to another interface", "e0=10.1.2.5/24", "e0=10.1.2.9/24 e1=10.1.2.5/24",
 			"e1=10.1.2.5/24"},
 	} {

@@ -343,8 +343,7 @@ func (m mounter) recordedDevice(c *agents.Call, mounts []agents.Mount, x *agents
 	return ""
 }
 
-// identifyDevice returns the device with the configured name that a person, or an older
-// release, has mounted on a place, or "".
+// identifyDevice returns the device with the configured name that a person has mounted on a place, or "".
 func (m mounter) identifyDevice(
 	ctx context.Context, c *agents.Call, mounts []agents.Mount, point string, missing int,
 ) (string, error) {
@@ -407,12 +406,12 @@ func (m mounter) mountsToStop(ctx context.Context, c *agents.Call) ([]mountRecor
 	if platform.Unknown(err) {
 		return nil, err
 	}
-	// The name may be gone with its disk. Records of older releases have only the resource.
+	// The name may be gone with its disk.
 	source := c.RealPath(x.Source)
 	fromDisk := m.onDisk(c) && path.IsAbs(source)
 	if device == "" && fromDisk {
 		diskGone := err != nil && checkBlockDevice(c, source, agents.NotInstalled) != nil
-		if diskGone || c.ReadText(mountRecordFile(source)) == c.Instance()+"\n" {
+		if diskGone {
 			device = source
 		} else if err != nil && len(records) == 0 {
 			device, err = m.confirmByTag(ctx, c, source)

@@ -28,9 +28,6 @@ const (
 	metricsHeader = 8 << 10
 )
 
-// oldMetricsPath is the same page as config.MetricsPath, for a Prometheus that was set up for release 0.2.0.
-const oldMetricsPath = "/v1/metrics"
-
 // metricsPlaces leave the descriptors to the services, even with a limit of 1,024.
 var metricsPlaces = gate.Places{Silent: 256, Talking: 128, Heavy: 16}
 
@@ -86,7 +83,6 @@ func serveMetricsPort(
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+config.MetricsPath, serve)
-	mux.HandleFunc("GET "+oldMetricsPath, serve)
 	s := &http.Server{
 		Handler: mux, ReadTimeout: metricsLimit, WriteTimeout: 2 * metricsLimit, IdleTimeout: metricsIdle,
 		MaxHeaderBytes: metricsHeader,

@@ -35,14 +35,14 @@ func metricsPort(t *testing.T) (address string, scrape func()) {
 		c := unixhttp.Client{Dial: func(context.Context) (net.Conn, error) {
 			return net.Dial("tcp", l.Addr().String())
 		}}
-		if err := c.Do(t.Context(), http.MethodGet, "/v1/metrics", nil,
+		if err := c.Do(t.Context(), http.MethodGet, "/metrics", nil,
 			&page); err != nil || !strings.Contains(string(page), "up 1") {
 			t.Errorf("Prometheus gets %q, %v", page, err)
 		}
 	}
 }
 
-const metricsRequest = "GET /v1/metrics HTTP/1.1\r\nHost: h\r\n"
+const metricsRequest = "GET /metrics HTTP/1.1\r\nHost: h\r\n"
 
 func TestMetricsPort_Strangers(t *testing.T) {
 	t.Parallel()
@@ -75,7 +75,7 @@ func TestSharedPage(t *testing.T) {
 
 // FuzzMetricsPort sends anything.
 func FuzzMetricsPort(f *testing.F) {
-	f.Add([]byte(metricsRequest + "\r\nPOST /v1/metrics HTTP/1.0\r\n\r\n"))
+	f.Add([]byte(metricsRequest + "\r\nPOST /metrics HTTP/1.0\r\n\r\n"))
 	f.Add([]byte(metricsRequest + "Transfer-Encoding: chunked\r\n\r\nffffffffffffffff\r\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		address, scrape := metricsPort(t)

@@ -78,7 +78,7 @@ func RunListener(ctx context.Context, env platform.Env, args []string, o Options
 		}).Dial,
 	}
 	if err := srv.Clients.Start(env.Clock.Now()); err != nil {
-		srv.Log.Warnf("clients of earlier releases stay trusted indefinitely: %v", err)
+		srv.Log.Warnf("clients of the original ricci stay trusted indefinitely: %v", err)
 	}
 	if o.Foreground {
 		fmt.Fprintf(env.Stderr, "listening on port %d\n", l.Endpoint.Port)
