@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/config/confchange"
-	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/webapi"
 	"github.com/haobox/haobox/internal/util/access"
@@ -139,38 +138,4 @@ func diffLines(base, doc *xmldoc.Document) (lines []string) {
 		}
 	}
 	return lines
-}
-
-func (r clusterAnswers) listResourceTypes(none) ([]edit.Agent, error) {
-	return edit.Resources(r.scope.rules()), nil
-}
-
-func (r clusterAnswers) reviewPending(none) (out webapi.Review, err error) {
-	changes := r.changes.pending()
-	if len(changes) == 0 {
-		return out, nil
-	}
-	for _, c := range changes {
-		out.Changes = append(out.Changes, webapi.PendingChange{ID: c.ID, Title: c.Title})
-	}
-	v := r.changes.review(changes)
-	out.Notices, out.Diff = apiNotices(slices.Concat(v.findings, v.verdict, v.effects)), diffLines(v.base, v.doc)
-	if !v.refused() {
-		out.Reviewed = r.s.seal("review", v.digest)
-	} else if v.forcible {
-		out.Refused = r.s.seal("review", v.digest)
-	}
-	return out, nil
-}
-
-func (r clusterAnswers) proposeFile(in webapi.Proposal) (webapi.Review, error) {
-	if err := r.changes.queueFile("a file through the API", in.XML); err != nil {
-		return webapi.Review{}, err
-	}
-	return r.reviewPending(none{})
-}
-
-func (r clusterAnswers) listTrusts(none) (webapi.Trusts, error) {
-	all, silent := r.enrollment.trusts()
-	return webapi.Trusts{Trusts: all, Notices: apiNotices(silent)}, nil
 }

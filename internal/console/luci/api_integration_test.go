@@ -76,7 +76,7 @@ func TestAPI_Access(t *testing.T) {
 	c.tokenOf("admin", "viewer").gets(200, "GET c/config.get", "").gets(200, "POST c/config.get", "").
 		gets(403, "GET /users", "").gets(403, stop, web).gets(403, "POST c/tasks/dismiss", `{"id":"x"}`).
 		gets(403, "POST /tokens", `{"name":"more"}`).gets(200, "GET /tokens", "", `!"user":"owner"`)
-	c.tokenOf("admin", "operator").gets(409, stop, web, "rgmanager").gets(403, "GET c/pending", "").
+	c.tokenOf("admin", "operator").gets(409, stop, web, "rgmanager").gets(403, "GET c/resource.types", "").
 		gets(400, "GET c/service.stop?service=web", "", "as a POST")
 	c.tokenOf("view", "owner").gets(403, stop, web)
 	single := c.tokenOf("single", "operator", access.RunService("web")).gets(409, stop, web, "rgmanager")
@@ -154,11 +154,11 @@ func TestAPI_Operates(t *testing.T) {
 		return len(s.Services) == 1 && s.Services[0].State == "started" && s.Services[0].Node == "n2"
 	})
 	p.gets(200, "POST c/service.move", `{"service":"web","node":"n2"}`, `"changed":false`)
-	p.gets(200, "GET c/incidents", "")
+	p.gets(200, "GET c/cluster.health", "")
 	p.gets(428, "POST c/node.stop", `{"node":"n2"}`, "stays out after a boot")
 	p.gets(400, "POST c/service.stop?confirm=true", `{"service":"web"}`, "no parameter")
 	p.gets(404, "POST c/service.melt", `{"service":"web"}`, "no operation")
-	p.gets(400, "POST c/pending", `{}`, "xml is missing")
+	p.gets(400, "POST /users", `{}`, "name is missing")
 	p.gets(404, "POST /nowhere", `{"a":1}`)
 
 	// A file with masks keeps its secrets, also where they have moved. A mask without a tag is refused.
@@ -186,9 +186,8 @@ func TestAPI_Operates(t *testing.T) {
 	}
 	p.gets(200, "GET c/config.history", "", `"by":"admin"`, `"command":"rename"`)
 
-	// The pending changes are those of the pages.
-	p.gets(200, "POST c/pending", withXML(file, ""), `+<fencedevice name=\"zvm\"`)
-	p.gets(200, "POST c/pending/apply", `{"reviewed":"`+p.field("reviewed")+`"}`, "Version 3 is applied")
+	// An earlier file comes back with its secrets.
+	p.gets(200, "POST c/config.apply", withXML(file, `,"base":2`), `"version":3`)
 	nodes[1].has(t, `name="zvm"`, "fence-hush", "!***")
 
 	// An operation that fails is an error.
@@ -207,5 +206,5 @@ func TestAPI_ViewersGetNoChecksum(t *testing.T) {
 	viewer.gets(200, "GET c/fence.proofs", "", `"sum":0`)
 }
 
-// notAsked are left to the tests of their pages: one takes seconds, and the other has the passwords.
-var notAsked = []string{"getReport", "getConfigWithPasswords"}
+// notAsked is left to the test of its page, because it has the passwords.
+var notAsked = []string{"getConfigWithPasswords"}

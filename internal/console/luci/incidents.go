@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
 )
@@ -222,12 +221,4 @@ func distinguish(all []button) []button {
 		}
 	}
 	return all
-}
-
-func (r clusterAnswers) listIncidents(none) ([]statuspage.Incident, error) {
-	page, err := query(r.scope, clusterops.GetHealth, clusterops.HealthQuery{})
-	if err != nil {
-		return nil, err
-	}
-	return page.Incidents(), nil
 }

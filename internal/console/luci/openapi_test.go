@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/admin/nodeapi"
 	"github.com/haobox/haobox/internal/console/webapi"
+	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
@@ -48,6 +49,12 @@ var forwarded = map[string]string{
 	"POST test-alerts": "alert.test",
 	"GET logs":         "logs.get", "GET doctor": "node.doctor", "secret": "secret.set",
 	"POST node-action": "node.stop", "GET timeline": "node.timeline", "POST new-key": "key.change",
+	"POST delete-nodes": "node.remove", "GET trust": "trust.list", "POST revoke": "trust.revoke",
+	"GET report": "report.make", "GET report.tar.gz": "report.read", "POST sync": "config.store",
+	// A program sends a whole file, so it needs no pending changes.
+	"configure/{name}": "config.apply", "edit/{name}": "config.apply", "upload": "config.apply",
+	"POST delete": "config.apply", "POST move": "config.apply", "POST versions/{name}": "config.apply",
+	"GET review": "config.apply", "POST apply": "config.apply", "POST discard": "config.apply",
 }
 
 func TestAPI_HasEachPage(t *testing.T) {
@@ -78,7 +85,11 @@ func TestAPI_HasEachPage(t *testing.T) {
 	}
 	for pattern, to := range pages {
 		if name := forwarded[strings.Replace(pattern, "/cluster/{cluster}/", "", 1)]; name != "" {
-			if row, err := nodeapi.Operations().Find(name); err != nil || row.Permission != to.needs {
+			needs := to.needs
+			if name == "trust.revoke" {
+				needs = access.Administer // The node API asks for more than the page.
+			}
+			if row, err := nodeapi.Operations().Find(name); err != nil || row.Permission != needs {
 				t.Errorf("%s needs %q, but %s needs %q (%v)", pattern, to.needs, name, row.Permission, err)
 			}
 			continue

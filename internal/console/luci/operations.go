@@ -2,9 +2,9 @@ package luci
 
 import "github.com/haobox/haobox/internal/console/webapi"
 
-// operations returns every address of the API. Each names the routes of routes.go that it stands for, and needs
-// the permission of the first. TestAPI_HasEachPage fails for a route that none names. After a change, run
-// "go generate ./conf".
+// operations returns the addresses of the API that belong to luci itself; api_nodes.go adds those of the node API. Each
+// names the routes of routes.go that it stands for, and needs the permission of the first. TestAPI_HasEachPage fails
+// for a route that has no address. After a change, run "go generate ./conf".
 func operations() []operation {
 	const (
 		get, post = "GET /clusters/{cluster}", "POST /clusters/{cluster}"
@@ -46,8 +46,6 @@ func operations() []operation {
 		action[webapi.Hosts]("importCluster", "POST /import", "Add an existing cluster.", "/import"),
 		action[webapi.Confirmation]("removeCluster", post+"/remove", "Remove the cluster from luci.", sent+"remove"),
 
-		typed("listIncidents", get+"/incidents", "List the problems grouped by their causes, the worst first.",
-			clusterAnswers.listIncidents, shown+"{$}"),
 		typed("listTasks", get+"/tasks", "List the running and failed tasks.",
 			clusterAnswers.listTasks, shown+"{$}"),
 		action[webapi.TaskID]("dismissTask", post+"/tasks/dismiss", "Dismiss a task that has failed.", sent+"dismiss"),
@@ -62,30 +60,8 @@ func operations() []operation {
 		action[webapi.NewNodes]("addNodes", post+"/nodes", "Add nodes to the cluster.", c+"add-nodes"),
 		action[webapi.Hosts]("connectNodes", post+"/nodes/connect", "Let luci talk to nodes of the cluster.",
 			c+"connect"),
-		action[webapi.Removal]("removeNodes", post+"/nodes/remove",
-			`Do what "haobox node remove" does. With all nodes, a stopped cluster is destroyed.`, sent+"delete-nodes"),
-
-		download[webapi.NodeName]("getReport", get+"/report.tar.gz", "Get the support report of a node.",
-			shown+"report.tar.gz", shown+"report"),
 
 		download[none]("getConfigWithPasswords", get+"/cluster-with-passwords.conf",
 			"Get cluster.conf as it is. The audit log notes that.", shown+"cluster-with-passwords.conf"),
-		action[webapi.Sync]("syncConfig", post+"/config/sync", "Send the newest cluster.conf to all nodes.",
-			sent+"sync"),
-		action[none]("restoreRevision", post+"/revisions/{name}/restore", "Make an old version the pending change.",
-			sent+"versions/{name}"),
-		typed("listResourceTypes", get+"/resource-types", "List the types of resources, with their parameters.",
-			clusterAnswers.listResourceTypes, c+"edit/{name}"),
-		typed("reviewPending", get+"/pending", "Say what the user's pending changes would do.",
-			clusterAnswers.reviewPending, shown+"review"),
-		typed("propose", post+"/pending", "Make a cluster.conf the pending change. The cluster need not run.",
-			clusterAnswers.proposeFile, c+"edit/{name}", c+"configure/{name}", sent+"delete", sent+"move", c+"upload"),
-		action[webapi.Reviewed]("applyPending", post+"/pending/apply", "Apply the pending changes.", sent+"apply"),
-		action[webapi.Discard]("discardPending", post+"/pending/discard", "Drop pending changes.", sent+"discard"),
-
-		typed("listTrusts", get+"/trusts", "List the clients that the nodes trust.",
-			clusterAnswers.listTrusts, shown+"trust"),
-		action[webapi.ByID]("revokeTrust", post+"/trusts/revoke", "Revoke a trusted client on all nodes.",
-			sent+"revoke"),
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -125,7 +124,7 @@ type NewToken struct {
 	Secret string `json:"secret"`
 }
 
-// ByID names a token, a task or a trust.
+// ByID names a token.
 type ByID struct {
 	ID string `json:"id" form:"id"`
 	Confirmation
@@ -291,49 +290,6 @@ type TaskID struct {
 	Confirmation
 }
 
-// Trusts are all who have power over the nodes.
-type Trusts struct {
-	Trusts []trust.Trust `json:"trusts"`
-	// Notices name the nodes that have not answered.
-	Notices []Notice `json:"notices,omitempty"`
-}
-
-// Sync names the version that all nodes are to have. It must be the newest.
-type Sync struct {
-	Version int `json:"version" form:"version"`
-}
-
-// Proposal is a whole cluster.conf as a pending change.
-type Proposal struct {
-	XML string `json:"xml"`
-}
-
-// Review is what the user's pending changes would do. Pages and the API share these changes.
-type Review struct {
-	Changes []PendingChange `json:"changes"`
-	// Notices are the checks and the effects. One with the level bad keeps the changes from being applied.
-	Notices []Notice `json:"notices,omitempty"`
-	// Diff has the changed lines, without secrets.
-	Diff []string `json:"diff,omitempty"`
-	// Reviewed is what applyPending needs. It is missing if the changes cannot be applied.
-	Reviewed string `json:"reviewed,omitempty"`
-	// Refused takes its place if the cluster's preflight refuses the changes. applyPending takes it with force.
-	Refused string `json:"refused,omitempty"`
-}
-
-// PendingChange waits until its user applies it.
-type PendingChange struct {
-	ID    string `json:"id"`
-	Title string `json:"title"`
-}
-
-// Reviewed applies the pending changes, if they are still those of a Review.
-type Reviewed struct {
-	Reviewed string `json:"reviewed" form:"reviewed"`
-	Forcing
-	Confirmation
-}
-
 // Forcing overrides the cluster's preflight. It needs the permission to configure.
 type Forcing struct {
 	// Force goes on despite the preflight, and does not roll back a change that fails.
@@ -355,25 +311,6 @@ type NodeOptions struct {
 	// FenceOptions are those that differ from the other nodes, as KEY=VALUE with spaces between them.
 	FenceOptions string `json:"fence_options,omitempty" form:"fence_options"`
 	Forcing
-}
-
-// Removal deletes nodes.
-type Removal struct {
-	Nodes []string `json:"nodes" form:"name"`
-	Forcing
-	Confirmation
-}
-
-// Discard drops pending changes.
-type Discard struct {
-	// ID is one change. Without it, all are dropped.
-	ID string `json:"id,omitempty" form:"change"`
-	Confirmation
-}
-
-// NodeName names a node.
-type NodeName struct {
-	Node string `json:"node" form:"name"`
 }
 
 // SetupRetry goes on with setups that have failed. With other choices, they begin again.
