@@ -71,13 +71,12 @@ func Main(ctx context.Context, env platform.Env, argv []string) error {
 }
 
 // isHaoboxCommand reports whether words that begin with a name of an applet are a command of haobox. "haobox service"
-// and "haobox qdisk" are; only links of those names are the applets. "haobox luci" is the applet, but "haobox luci
-// enable" is not.
+// is; only a link of that name is the applet.
 func isHaoboxCommand(a *applet.Applet, words []string) bool {
 	if a.Name == words[0] && (len(words) == 1 || strings.HasPrefix(words[1], "-")) {
 		return false // Agents are called like this, and have no time to build the tree of commands.
 	}
-	return haobox.IsCommand(words...)
+	return haobox.IsCommand(words[0])
 }
 
 // base is the last element of a path as a command is called; a login shell's

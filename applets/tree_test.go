@@ -3,9 +3,6 @@
 package applets_test
 
 import (
-	"io/fs"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -83,34 +80,20 @@ func TestTree_AllCommandsAcceptYes(t *testing.T) {
 	walk("", haobox.App(nil).Commands)
 }
 
-func TestTree_OldSpellingsWork(t *testing.T) {
-	t.Parallel()
-	for _, row := range haobox.OldSpellings() {
-		if !haobox.IsCommand(strings.Fields(row[0])...) || !strings.Contains(typed(t, row[1]+" -h"), "USAGE:") {
-			t.Errorf("%q leads to no command", row)
-		}
-		for _, form := range []string{"* --help", "help *", "complete * -", "--cluster stop * --json"} {
-			old, now := strings.Replace(form, "*", row[0], 1), strings.Replace(form, "*", row[1], 1)
-			if got, want := typed(t, old), typed(t, now); got != want || got == "" {
-				t.Errorf("%s prints\n%s\nbut %s prints\n%s", old, got, now, want)
-			}
-		}
-	}
-}
-
 func TestTree_Answers(t *testing.T) {
 	t.Parallel()
 	const remote = "--server https://luci.invalid "
 	for words, want := range map[string]string{
 		"aply":                                  "'config apply'?",
-		"disram":                                "'cluster maintenance on'?",
 		"maintenance":                           "'cluster maintenance'?",
-		"cluster arm":                           "'maintenance off'?",
 		"cluster status":                        "'haobox status'?",
-		"quorum qdisk":                          "'disk'?",
 		"node add":                              "'invite'?",
-		"service add x --copies 2 --check -h":   "USAGE:",
-		remote + "apply x":                      "needs a token",
+		"service add x --copies 2":              "copies",
+		"service add x --check":                 "check",
+		"apply x":                               "'config apply'?",
+		"apply --json - --check -h":             "haobox config apply -", // Release 0.3.0 calls these two.
+		"operation list --json -h":              "haobox cluster operation list -",
+		remote + "config apply x":               "needs a token",
 		remote + "node attribute list":          "needs a token",
 		remote + "node uninstall --dry-run":     "run it on a node",
 		remote + "node unfence":                 "run it on a node",
@@ -120,40 +103,6 @@ func TestTree_Answers(t *testing.T) {
 	} {
 		if got := typed(t, words); !strings.Contains(got, want) {
 			t.Errorf("haobox %s does not say %q: %s", words, want, got)
-		}
-	}
-}
-
-// TestTree_TextsUseListedSpellings reads the messages, the guides and the manual.
-func TestTree_TextsUseListedSpellings(t *testing.T) {
-	t.Parallel()
-	var old []string
-	for _, row := range haobox.OldSpellings() {
-		old = append(old, row[0])
-	}
-	unlisted := regexp.MustCompile(`haobox (?:Cm )?((` + strings.Join(old, "|") + `)[^\w-]|` +
-		"(service|node|fence|drill|roll|quorum|postgres|cluster|config (apply|undo))[^`\"\n]* --(check|copies)\\b)")
-	exempt := []string{
-		"docs/adr", "docs/faults.md", "docs/update.md", // history, and commands for an older release
-		"applets/applets.go",
-		// These have texts that are hashed, or that mark a record.
-		"internal/cluster/localnode/secret.go", "internal/cluster/trust/truststore/records.go",
-		"internal/admin/node/sharedstorage/relay.go", "internal/admin/config/pacemaker/adopt/adopt.go",
-	}
-	check := func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "/testdata/") ||
-			slices.Contains(exempt, path) || slices.Contains(exempt, filepath.Dir(path)) {
-			return err
-		}
-		text, err := os.ReadFile(path)
-		for _, found := range unlisted.FindAll(text, -1) {
-			t.Errorf("%s has the old spelling %q", path, found)
-		}
-		return err
-	}
-	for _, top := range []string{"README.md", "docs", "man", "conf", "applets", "internal", "platform"} {
-		if err := filepath.WalkDir(top, check); err != nil {
-			t.Fatal(err)
 		}
 	}
 }

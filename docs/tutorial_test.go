@@ -92,7 +92,7 @@ func TestTutorial_Configuration(t *testing.T) {
 		!strings.Contains(out, "[volume-unmanaged: ") {
 		t.Errorf("ccs_config_validate: status %d: %s", status, out)
 	}
-	out, status = onNobody(t, root, "haobox", "explain")
+	out, status = onNobody(t, root, "haobox", "config", "explain")
 	if status != 0 || !strings.Contains(out, "Service service:ZHA_WEBSERVICE") {
 		t.Errorf("haobox config explain: status %d: %s", status, out)
 	}

@@ -8,7 +8,7 @@
 #   fs with the role: promoted on n1, fs Stopped
 #   fs with the address: promoted on n2, fs Started n2
 #
-# So "haobox export" colocates only the first part of a service with the role.
+# So "haobox config export" colocates only the first part of a service with the role.
 # It needs crm_simulate, from pacemaker-cli-utils. It works on files, and needs neither root nor a cluster.
 set -euo pipefail
 dir=$(mktemp -d)

@@ -8,7 +8,7 @@
 #   mask, then stop: the server has ended
 #   mask --now: the server has ended
 #
-# So "haobox import --adopt" stops Pacemaker before it masks it, and checks KillMode first.
+# So "haobox config import --adopt" stops Pacemaker before it masks it, and checks KillMode first.
 # Run it as root on a machine that systemd has booted. It adds one unit below /run, and removes it again.
 set -euo pipefail
 

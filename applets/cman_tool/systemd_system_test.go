@@ -84,7 +84,7 @@ func TestTarget(t *testing.T) {
 		}
 		return string(out)
 	}
-	run("haobox", "install", "--no-copy")
+	run("haobox", "node", "install", "--no-copy")
 	run("systemctl", "daemon-reload")
 	run("systemctl", "enable", "--now", "haobox-cluster.target")
 	run("cman_tool", "wait", "-q", "-t", "60")

@@ -72,7 +72,7 @@ func TestCommands(t *testing.T) {
 	}
 	n.Write("fence_power.broken", "")
 	step(1, "fence n2 failed", "attrd_updater -N n2 -n terminate -U true")
-	n.Must("haobox", "disarm", "--for", "1h")
+	n.Must("haobox", "cluster", "maintenance", "on", "--for", "1h")
 	step(1, "maintenance mode", "attrd_updater -N n2 -n terminate -U true")
 	step(0, "^true\n$", "crm_attribute -n maintenance-mode -q")
 }

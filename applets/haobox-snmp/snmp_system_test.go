@@ -156,7 +156,7 @@ func TestSNMP(t *testing.T) {
 	}
 
 	stop()
-	out, err = n.Command("haobox", "test-alert").CombinedOutput()
+	out, err = n.Command("haobox", "alert", "test").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "snmpd must be running") {
 		t.Errorf("an alert without snmpd: %v: %s", err, out)
 	}

@@ -30,7 +30,7 @@ func (t tool) complete(app *cli.App, words []string) error {
 	}
 	var b strings.Builder
 	current := words[len(words)-1]
-	for _, choice := range t.choices(app, respell(app.Flags, words[:len(words)-1]), current) {
+	for _, choice := range t.choices(app, words[:len(words)-1], current) {
 		if strings.HasPrefix(choice, current) {
 			b.WriteString(choice + "\n")
 		}
@@ -83,7 +83,7 @@ func (t tool) choices(app *cli.App, before []string, current string) (out []stri
 func placeholderOf(flags []cli.Flag, option string) (placeholder string) {
 	name := strings.TrimLeft(option, "-")
 	for _, f := range flags {
-		if slices.Contains(f.Names(), name) || name != "" && oldOptions[f.Names()[0]] == name {
+		if slices.Contains(f.Names(), name) {
 			placeholder, _ = cmdline.DescribeFlag(f)
 		}
 	}

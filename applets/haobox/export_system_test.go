@@ -126,7 +126,7 @@ func TestExport_RealTools(t *testing.T) {
 			t.Run(tool.format, func(t *testing.T) {
 				t.Parallel()
 				out, file := filepath.Join(dir, tool.format), filepath.Join(dir, tool.format+".xml")
-				text, err := exec.Command(binary, "export", "--to", tool.format, "--secrets", conf).Output()
+				text, err := exec.Command(binary, "config", "export", "--to", tool.format, "--secrets", conf).Output()
 				if err != nil {
 					t.Fatal(err)
 				}

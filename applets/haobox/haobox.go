@@ -57,16 +57,16 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 	if len(args) > 1 && args[1] == completeCommand {
 		return t.complete(app, args[2:])
 	}
-	args = slices.Concat(args[:1], respell(app.Flags, args[1:]))
-	err := cmdline.Dialect{Syntax: getopt.Go, OldOptions: oldOptions}.Run(ctx, env, app, args)
+	args = slices.Concat(args[:1], respell(args[1:]))
+	err := cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
 	if wantsJSON(args) {
 		return out.end(err)
 	}
 	return err
 }
 
-// IsCommand reports whether words begin with a command of haobox, in its present or in an old spelling.
-func IsCommand(words ...string) bool { return App(nil).Command(respell(nil, words)[0]) != nil }
+// IsCommand reports whether a word is a command of haobox.
+func IsCommand(word string) bool { return App(nil).Command(word) != nil }
 
 // App returns the tree of commands, for tests and generators to read. all is the table of applets.
 func App(all []applet.Entry) *cli.App { return tool{all: all}.app() }

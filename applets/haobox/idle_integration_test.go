@@ -55,7 +55,7 @@ func TestIdle(t *testing.T) {
 			env := envOf(t, nodes[0])
 			env.Vars["USER"], env.Vars["SUDO_USER"] = "root", "fred"
 			err := Run(t.Context(), env.WithStdin(tc.typed), nil,
-				append([]string{"haobox", "idle"}, strings.Fields(tc.args)...))
+				append([]string{"haobox", "node", "idle"}, strings.Fields(tc.args)...))
 			if tc.fault == "" && err != nil ||
 				tc.fault != "" && (err == nil || !strings.Contains(err.Error(), tc.fault)) {
 				t.Errorf("error %v, want one with %q", err, tc.fault)

@@ -75,9 +75,6 @@ func (t tool) unknownCommand(c *cli.Context, word string) error {
 	for _, e := range t.all {
 		others[e.Name] = []string{e.Name}
 	}
-	for _, row := range OldSpellings() {
-		others[row[0]] = row[1:]
-	}
 	return usage(c, "unknown command or applet '%s'%s", word,
 		cmp.Or(didYouMean(similar(word, c.App.Commands, others)), "; 'haobox help' lists them"))
 }
@@ -87,11 +84,6 @@ func unknownSubcommand(c *cli.Context, group *cli.Command, word string) error {
 	others := map[string][]string{}
 	for _, name := range visibleNames(c.App.Commands) {
 		others[name] = []string{Name + " " + name}
-	}
-	for _, row := range OldSpellings() {
-		if verb, below := strings.CutPrefix(row[1], group.Name+" "); below {
-			others[row[0]] = []string{verb}
-		}
 	}
 	return usage(c, "there is no '%s' command%s", word, cmp.Or(didYouMean(similar(word, group.Subcommands, others)),
 		"; use one of: "+strings.Join(visibleNames(group.Subcommands), ", ")))

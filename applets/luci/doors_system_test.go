@@ -128,11 +128,14 @@ func TestDoors_Configuration(t *testing.T) {
 	d := openDoors(t)
 	first := d.inForce()
 	ways := map[string]func() (string, bool){
-		"haobox config apply": func() (string, bool) { return d.run("haobox", "apply", "/new.conf") },
+		"haobox config apply": func() (string, bool) { return d.run("haobox", "config", "apply", "/new.conf") },
 		"haobox config edit":  func() (string, bool) { return d.run("haobox", "config", "edit", "--yes") },
-		"haobox --server":     func() (string, bool) { return d.run(append(d.server, "apply", "/new.conf")...) },
-		"ccs --activate":      func() (string, bool) { return d.ccs("--sync", "--activate") },
-		"luci":                d.pages,
+		"haobox --server": func() (string, bool) {
+			return d.run(append(d.server, "config", "apply",
+				"/new.conf")...)
+		},
+		"ccs --activate": func() (string, bool) { return d.ccs("--sync", "--activate") },
+		"luci":           d.pages,
 	}
 	write := func(from, to string) {
 		now := d.inForce()

@@ -92,7 +92,7 @@ func TestRicci(t *testing.T) {
 		}
 		return strings.TrimSpace(string(out))
 	}
-	run("haobox", "install", "--no-copy")
+	run("haobox", "node", "install", "--no-copy")
 	run("systemd-sysusers", "haobox.conf")
 	run("sh", "-c", "echo 'ricci:secret-7F' | chpasswd; systemctl daemon-reload")
 	run("systemctl", "start", "haobox-ricci")
@@ -230,7 +230,7 @@ func TestRicci(t *testing.T) {
 		t.Errorf("packages: %v, %v", sets, err)
 	}
 
-	run("haobox", "key")
+	run("haobox", "security", "key")
 
 	vars, err = do("log", "get", ricci.Int("age", 18000), ricci.Strings("tags", "cluster"))
 	if entries := vars.Elements("log_entries"); err != nil || len(entries) == 0 {

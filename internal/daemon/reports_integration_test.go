@@ -37,7 +37,7 @@ func TestReports(t *testing.T) {
 	if err := os.Symlink(b.Root+"/alert", alert); err != nil {
 		t.Fatal(err)
 	}
-	if b.Command("haobox", "test-alert").Run() == nil {
+	if b.Command("haobox", "alert", "test").Run() == nil {
 		t.Fatal("the alert works")
 	}
 	b.Write("etc/cluster/cluster.conf", strings.Replace(conf, `version="1"`, `version="2"`, 1))
@@ -45,7 +45,7 @@ func TestReports(t *testing.T) {
 	shows("cluster.conf on b has version 2, which is not active")
 
 	b.Write("alert", "#!/bin/sh\n")
-	b.Must("haobox", "test-alert")
+	b.Must("haobox", "alert", "test")
 	b.Write("run/haobox/cluster.conf", strings.Replace(conf, `version="1"`, `version="2"`, 1))
 	shows("a has version 1, b has version 2")
 	cmdtest.Eventually(t, func() error {

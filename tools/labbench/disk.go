@@ -45,7 +45,7 @@ func (l *lab) diskLoss(ctx context.Context, name string) error {
 	var master string
 	if err := eventually(ctx, "both nodes are on the quorum disk, and one is its master", func() error {
 		pause(ctx, settle)
-		out, err := l.nodes[0].command(ctx, l.Haobox, "qdisk", "show", disk.Name())
+		out, err := l.nodes[0].command(ctx, l.Haobox, "quorum", "disk", "show", disk.Name())
 		m := diskMaster.FindStringSubmatch(out)
 		if err != nil || m == nil || !strings.Contains(out, " Running ") {
 			return fmt.Errorf("the disk has %q (%v)", out, err)

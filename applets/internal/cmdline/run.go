@@ -38,8 +38,6 @@ type Dialect struct {
 	Shared []cli.Flag
 	// Wrapper names the subcommand whose operands hold another program's command line.
 	Wrapper string
-	// OldOptions maps options to their former names, which are accepted but never shown.
-	OldOptions map[string]string
 }
 
 // Run is the function Run for a command with this dialect.
@@ -109,9 +107,6 @@ func (d Dialect) describe(c *cli.Command) getopt.Command {
 	}
 	for i, f := range c.Flags {
 		out.Options[i] = getopt.Option{Names: f.Names(), Arity: arityOf(f), ForSubcommand: isHelpFlag(f)}
-		if old := d.OldOptions[f.Names()[0]]; old != "" {
-			out.Options[i].Names = append(f.Names(), old)
-		}
 	}
 	for _, sub := range declaredSubcommands(c) {
 		out.Subcommands = append(out.Subcommands, d.describe(sub))

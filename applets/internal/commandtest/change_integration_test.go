@@ -85,7 +85,7 @@ func (n changeable) parse(text string) *xmldoc.Document {
 // apply reports whether the cluster has taken a file. said has the file and the output.
 func (n changeable) apply(doc *xmldoc.Document) (applied bool, said string) {
 	var stderr bytes.Buffer
-	cmd := n.Command("haobox", "apply", "--json", "-")
+	cmd := n.Command("haobox", "config", "apply", "--json", "-")
 	cmd.Stdin, cmd.Stderr = bytes.NewReader(doc.Bytes()), &stderr
 	out, err := cmd.Output()
 	said = string(doc.Bytes()) + string(out) + stderr.String()

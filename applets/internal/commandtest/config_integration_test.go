@@ -103,32 +103,33 @@ func TestApply(t *testing.T) {
 	n1, n2 := startToChange(t)
 	next := strings.NewReplacer(`<service name="a"/>`, "", "S3CRET", "S3CRET2").Replace(twoToChange)
 	n1.Write("/new.xml", next)
-	n1.run(0, "", "apply /new.xml --check", `-    <service name="a"/>`, `+    <fencedevice name="d"`,
+	n1.run(0, "", "config apply /new.xml --dry-run", `-    <service name="a"/>`, `+    <fencedevice name="d"`,
 		"this stops service:a", "would change")
-	n1.run(1, strings.Replace(twoToChange, `name="b"`, `name="b" colour="x"`, 1), "apply -", "standard input:7")
-	n1.run(1, strings.Replace(twoToChange, `<clusternode name="n2" nodeid="2"/>`, "", 1), "apply -", "is a member")
+	n1.run(1, strings.Replace(twoToChange, `name="b"`, `name="b" colour="x"`, 1), "config apply -", "standard input:7")
+	n1.run(1, strings.Replace(twoToChange, `<clusternode name="n2" nodeid="2"/>`, "", 1), "config apply -",
+		"is a member")
 	n1.run(1, n1.run(0, "", "config show")[len("passwords and comments are hidden; --secrets prints a file that "+
-		"can be applied\n"):], "apply -", "--secrets")
+		"can be applied\n"):], "config apply -", "--secrets")
 	n2.Write(config.Path, strings.Replace(twoToChange, `name="d"/>`, `name="mine"/>`, 1))
-	n1.run(1, "", "apply /new.xml", "node n2 has changes")
+	n1.run(1, "", "config apply /new.xml", "node n2 has changes")
 	n2.Write(config.Path, twoToChange)
 	if inForce(n1, n2) != twoToChange || n1.read(config.Path+".old") != "" {
 		t.Error("a check or a refusal has changed a file")
 	}
 	for _, want := range []bool{true, false} {
 		var change api.Change
-		out, err := n1.Command("haobox", "apply", "--json", "/new.xml").Output()
+		out, err := n1.Command("haobox", "config", "apply", "--json", "/new.xml").Output()
 		if err != nil || json.Unmarshal(out, &change) != nil || change.Changed != want || change.Version != 2 {
 			t.Fatalf("%v, want changed=%v in %s", err, want, out)
 		}
 	}
 	// Its author goes on with the file, but another one of version 1 would undo that change.
 	n1.Write("/new.xml", strings.Replace(next, "<rm>", "<rm><!-- why -->", 1))
-	n1.run(0, "", "apply /new.xml", "Only comments", "changed: version 3")
-	n2.run(1, twoToChange, "apply -", "based on version 1, but version 3 (fred on n1, haobox config apply ",
+	n1.run(0, "", "config apply /new.xml", "Only comments", "changed: version 3")
+	n2.run(1, twoToChange, "config apply -", "based on version 1, but version 3 (fred on n1, haobox config apply ",
 		":/new.xml")
-	n2.run(0, twoToChange, "apply - --overwrite", "changed: version 4")
-	n2.run(1, next, "apply -", "based on version 1")
+	n2.run(0, twoToChange, "config apply - --overwrite", "changed: version 4")
+	n2.run(1, next, "config apply -", "based on version 1")
 	n1.run(0, "", "config history", "fred  n2  haobox config apply -", "\n1 ")
 	n1.run(0, "", "config diff", "--- version 3", `+    <service name="a"/>`)
 	n1.run(0, "", "config diff 1", "are identical")
@@ -192,13 +193,13 @@ func TestConfigEdit(t *testing.T) {
 func TestRestore(t *testing.T) {
 	t.Parallel()
 	n1, n2 := startToChange(t)
-	n1.run(0, "S3CRET\n", "secret set zvm")
+	n1.run(0, "S3CRET\n", "security secret set zvm")
 	named := strings.Replace(twoToChange, "</fencedevices>",
 		`<fencedevice name="e" agent="fence_zvm" passwd="secret:zvm"/></fencedevices>`, 1)
-	n1.run(0, named, "apply -")
+	n1.run(0, named, "config apply -")
 	n1.Must("clusvcadm", "-d", "a")
-	n1.run(1, "", "backup "+config.Path, "is not a backup")
-	n1.run(0, "", "backup /saved", "/etc/corosync/authkey", "/etc/cluster/secrets/zvm", api.SettingsFile)
+	n1.run(1, "", "cluster backup "+config.Path, "is not a backup")
+	n1.run(0, "", "cluster backup /saved", "/etc/corosync/authkey", "/etc/cluster/secrets/zvm", api.SettingsFile)
 	info, err := os.Stat(filepath.Join(n1.Root, "saved"))
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Fatalf("the backup: %v, %v", info, err)
@@ -206,14 +207,15 @@ func TestRestore(t *testing.T) {
 	saved := n1.read("/saved")
 	n2.Write("/saved", saved)
 	n2.Write("/cut", saved[:len(saved)-4])
-	n2.run(1, "", "restore /cut --yes", "is damaged")
+	n2.run(1, "", "cluster restore /cut --yes", "is damaged")
 
-	n1.run(0, strings.Replace(twoToChange, `<service name="a"/>`, "", 1), "apply - --overwrite")
-	n1.run(0, "", "secret remove zvm")
-	n2.run(0, "", "restore /saved --check", "the secret zvm is restored", `+    <service name="a"/>`, "would change")
-	n2.run(1, "", "restore /saved", "nothing was done")
-	n2.run(0, "y\n", "restore /saved", "changed: version 4")
-	n2.run(0, "", "restore /saved", "unchanged")
+	n1.run(0, strings.Replace(twoToChange, `<service name="a"/>`, "", 1), "config apply - --overwrite")
+	n1.run(0, "", "security secret remove zvm")
+	n2.run(0, "", "cluster restore /saved --dry-run", "the secret zvm is restored", `+    <service name="a"/>`,
+		"would change")
+	n2.run(1, "", "cluster restore /saved", "nothing was done")
+	n2.run(0, "y\n", "cluster restore /saved", "changed: version 4")
+	n2.run(0, "", "cluster restore /saved", "unchanged")
 	n1.Await("disabled", "clustat", "-s", "a")
 	if got := inForce(n1, n2); got != strings.Replace(named, `version="1"`, `version="4"`, 1) {
 		t.Errorf("after the restore:\n%s", got)
@@ -228,12 +230,12 @@ func TestRestore(t *testing.T) {
 	bare.Write("/saved", saved)
 	bare.Write("/bin/systemctl", "#!/bin/sh\necho there is no systemd; exit 1\n")
 	bare.Vars["PATH"] = filepath.Join(bare.Root, "bin")
-	bare.run(1, "off\n", "restore /saved --yes", "n2 and all nodes that were added", "--others-are-off")
-	bare.run(1, "y\n", "restore /saved", "nothing was done")
+	bare.run(1, "off\n", "cluster restore /saved --yes", "n2 and all nodes that were added", "--others-are-off")
+	bare.run(1, "y\n", "cluster restore /saved", "nothing was done")
 	if bare.read(config.Path) != "" {
 		t.Error("a refusal has left a file")
 	}
-	bare.run(1, "off\n", "restore /saved", "the files are in place, but", "there is no systemd")
+	bare.run(1, "off\n", "cluster restore /saved", "the files are in place, but", "there is no systemd")
 	if bare.read("/etc/corosync/authkey") != key || bare.read("/etc/cluster/secrets/zvm") != "S3CRET" ||
 		!strings.Contains(bare.read(api.SettingsFile), "disabled") ||
 		!strings.Contains(bare.read(config.Path), "zvm") {

@@ -21,9 +21,9 @@ func TestFenceDevices(t *testing.T) {
 	n1.run(1, "", "fence add vm fence_zvmip pasword=", "fence_zvmip has no option pasword")
 	n1.run(1, "", "fence set d port=n1", "both for all nodes and for n1")
 	n1.run(1, "", "fence remove d n3 --yes", "nothing could fence n3")
-	n1.run(0, "right\n", add+" --check", `<device name="pdu" port="2"/>`, "nothing was done")
+	n1.run(0, "right\n", add+" --dry-run", `<device name="pdu" port="2"/>`, "nothing was done")
 	if inForce(c.n1, c.n2, c.n3) != c.conf || secret("pdu") != "" {
-		t.Fatal("a refusal or --check has changed something")
+		t.Fatal("a refusal or --dry-run has changed something")
 	}
 
 	n1.run(0, "right\n", add, "n1: proven", "n2: proven", "pdu is active")

@@ -35,16 +35,16 @@ func TestTransaction_MovesADisk(t *testing.T) {
 			`<service name="b" require="#uname=n3">`+b+`</service></rm>`, 1)
 	}
 	moved := with("", fmt.Sprintf(disk, ""))
-	c.n1.run(0, with(fmt.Sprintf(disk, ""), ""), "apply -")
+	c.n1.run(0, with(fmt.Sprintf(disk, ""), ""), "config apply -")
 	awaitFile(t, c.n1, "/mounted")
 
 	c.n1.run(0, "", "service freeze a")
-	c.n1.run(1, moved, "apply - --overwrite --force", "a may still be using a disk", "haobox service thaw a")
+	c.n1.run(1, moved, "config apply - --overwrite --force", "a may still be using a disk", "haobox service thaw a")
 	c.n1.run(0, "", "service thaw a")
-	c.n1.run(1, with("", fmt.Sprintf(disk, `<script name="f" file="/fails"/>`)), "apply - --overwrite",
+	c.n1.run(1, with("", fmt.Sprintf(disk, `<script name="f" file="/fails"/>`)), "config apply - --overwrite",
 		"b failed to start", "with its old settings")
 	awaitFile(t, c.n1, "/mounted")
-	c.n1.run(0, moved, "apply - --overwrite --force")
+	c.n1.run(0, moved, "config apply - --overwrite --force")
 	awaitFile(t, c.n3, "/mounted")
 	if twice := c.n1.read("/../twice"); twice != "" {
 		t.Errorf("the disk was mounted twice: %s", twice)
@@ -56,11 +56,12 @@ func TestTransaction_RefusesWhatHasToWait(t *testing.T) {
 	c := startThree(t)
 	broken := strings.Replace(c.conf, "/good", "/fails", 1)
 	c.n1.Must("clusvcadm", "-l")
-	c.n1.run(1, broken, "apply -", "services are locked")
+	c.n1.run(1, broken, "config apply -", "services are locked")
 	c.n1.Must("clusvcadm", "-u")
 	c.n1.run(0, "", "service freeze web")
-	c.n1.run(1, broken, "apply - --check", "it is frozen")
-	c.n1.run(1, strings.Replace(c.conf, `service name="web"`, `service name="www"`, 1), "apply -", "it is frozen")
+	c.n1.run(1, broken, "config apply - --dry-run", "it is frozen")
+	c.n1.run(1, strings.Replace(c.conf, `service name="web"`, `service name="www"`, 1), "config apply -",
+		"it is frozen")
 
 	c.n1.Write("/etc/cluster/cluster.conf", strings.Replace(broken, `version="1"`, `version="2"`, 1))
 	c.fenced["n1"].Signal(syscall.SIGHUP)
@@ -70,8 +71,8 @@ func TestTransaction_RefusesWhatHasToWait(t *testing.T) {
 	c.n1.run(0, "", "service thaw web")
 	c.killManagers(c.n2)
 	c.n1.Await("n2 2 Online n3", "clustat")
-	c.n1.run(1, broken, "apply -", "for rgmanager on n2 to join")
-	c.n1.run(0, strings.Replace(c.conf, `port="n1"`, `port="n1" delay="5"`, 1), "apply -", "changed: version 2")
+	c.n1.run(1, broken, "config apply -", "for rgmanager on n2 to join")
+	c.n1.run(0, strings.Replace(c.conf, `port="n1"`, `port="n1" delay="5"`, 1), "config apply -", "changed: version 2")
 }
 
 // The freeze comes after the members have agreed, while the preflight is waiting for n3.
@@ -102,7 +103,7 @@ func TestTransaction_RollsBackWithoutASecret(t *testing.T) {
 		keystoretest.RemoveKey(t, n.Root)
 	}
 	c.n1.run(1, strings.NewReplacer(` passwd="right"`, "", "/good", "/fails").Replace(c.conf),
-		"apply -", "is running on n2 again")
+		"config apply -", "is running on n2 again")
 }
 
 // With no worker left, the daemons finish the change themselves.

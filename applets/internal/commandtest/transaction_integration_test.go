@@ -101,7 +101,7 @@ func awaitFile(t *testing.T, n changeable, name string) {
 func (c threeNodes) beginApply(t *testing.T, script string) (signal func(syscall.Signal), wait func() string) {
 	t.Helper()
 	var out strings.Builder
-	cmd := c.n1.Command("haobox", "apply", "-")
+	cmd := c.n1.Command("haobox", "config", "apply", "-")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(strings.Replace(c.conf, "/good", script, 1)), &out, &out
 	err := cmd.Start()
 	if err != nil {
@@ -142,15 +142,16 @@ func TestTransaction_RollsBack(t *testing.T) {
 		t.Errorf("the clients have waited for %d failed starts, want one", len(tried))
 	}
 	// The file of version 1 is not outdated by that. A start that does not last is no start.
-	c.n1.run(1, strings.Replace(c.conf, "/good", "/dies", 1), "apply -", "its status check fails",
+	c.n1.run(1, strings.Replace(c.conf, "/good", "/dies", 1), "config apply -", "its status check fails",
 		"is running on n2 again")
 	// A service that would wait for one that is stopped has not failed, but would be down all the same.
 	c.n1.run(1, "", "service set web depend=service:off --yes", "it depends on off, which is disabled")
 	c.n1.run(1, "", "config undo --yes", "no configuration from before version 1")
 	added := strings.Replace(c.conf, "</rm>",
 		`<service name="new"><script name="new" file="/late"/></service></rm>`, 1)
-	c.n1.run(1, added, "apply -", "the new service new does not start", "version 6 is active")
-	c.n1.run(0, strings.Replace(c.conf, "/good", "/late", 1), "apply - --overwrite --force", "because it was forced")
+	c.n1.run(1, added, "config apply -", "the new service new does not start", "version 6 is active")
+	c.n1.run(0, strings.Replace(c.conf, "/good", "/late", 1), "config apply - --overwrite --force",
+		"because it was forced")
 	c.n3.run(0, "", "config history", "(forced); web is not running")
 }
 
@@ -159,7 +160,7 @@ func TestTransaction_RollsBackNoGoodChange(t *testing.T) {
 	c := startThree(t)
 	c.n1.run(0, strings.NewReplacer(`name="web" domain`, `name="web" depend="service:db" domain`,
 		"</rm>", `<service name="db"><script name="db" file="/slow"/></service></rm>`).Replace(c.conf),
-		"apply -", "changed: version 2")
+		"config apply -", "changed: version 2")
 }
 
 // An inherited file may have faults with which the cluster runs. They must not keep it from coming back.
@@ -167,22 +168,22 @@ func TestTransaction_RollsBackToAFileWithFaults(t *testing.T) {
 	t.Parallel()
 	c := startThree(t, `name="off"`, `name="off" colour="red"`)
 	c.n1.run(1, strings.NewReplacer(` colour="red"`, "", "/good", "/dies").Replace(c.conf),
-		"apply -", "is running on n2 again")
+		"config apply -", "is running on n2 again")
 }
 
 func TestTransaction_RestoresWhatWas(t *testing.T) {
 	t.Parallel()
 	c := startThree(t)
 	more := strings.Replace(c.conf, "</rm>", `<service name="x"/></rm>`, 1)
-	c.n1.run(0, more, "apply -")
+	c.n1.run(0, more, "config apply -")
 	c.n1.run(0, "", "service stop x")
 	broken := strings.Replace(c.conf, "/good", "/dies", 1)
-	c.n1.run(1, broken, "apply - --overwrite", "is running on n2 again")
+	c.n1.run(1, broken, "config apply - --overwrite", "is running on n2 again")
 	c.n1.Await("disabled", "clustat", "-s", "x")
 	// A node that cannot see the services does not lead their change.
 	c.rgmanager["n1"].Signal(syscall.SIGTERM)
 	c.n1.Await("is not running", "haobox", "service", "list")
-	c.n1.run(1, broken, "apply - --overwrite", "rgmanager is not running on n1")
+	c.n1.run(1, broken, "config apply - --overwrite", "rgmanager is not running on n1")
 }
 
 // No rgmanager can say which services are running when the members agree to this change. It is verified all the same.
@@ -235,10 +236,10 @@ func TestTransaction_WhileServicesAreUnknown(t *testing.T) {
 	t.Parallel()
 	c := startWithUnknownService(t)
 	broken := strings.Replace(c.conf, "/good", "/dies", 1)
-	c.n1.run(1, broken, "apply -", "rgmanager is still starting on n2")
+	c.n1.run(1, broken, "config apply -", "rgmanager is still starting on n2")
 	// The members cannot name a service either, but a node without rgmanager must not conclude that none is running.
 	c.killManagers(c.n1, c.n3)
-	c.n1.run(1, broken, "apply -", "rgmanager is not running on n1")
+	c.n1.run(1, broken, "config apply -", "rgmanager is not running on n1")
 	c.n2.release()
 	if got := inForce(c.n1, c.n2, c.n3); !strings.Contains(got, "/good") {
 		t.Errorf("after the refusals:\n%s", got)
@@ -248,7 +249,7 @@ func TestTransaction_WhileServicesAreUnknown(t *testing.T) {
 func TestTransaction_ForcedWhileServicesAreUnknown(t *testing.T) {
 	t.Parallel()
 	c := startWithUnknownService(t)
-	c.n1.run(0, strings.Replace(c.conf, "/good", "/slow", 1), "apply - --force",
+	c.n1.run(0, strings.Replace(c.conf, "/good", "/slow", 1), "config apply - --force",
 		"warning: find out which services are running: rgmanager is still starting on n2")
 	c.n2.release()
 	if got := inForce(c.n1, c.n2, c.n3); !strings.Contains(got, "/slow") {
@@ -334,22 +335,23 @@ func TestTransaction_TriesSecrets(t *testing.T) {
 	t.Parallel()
 	const ca = "/etc/cluster/fence-ca.pem"
 	c := startThree(t, `"secret:fence"`, `"secret:fence" ssl_ca="`+ca+`"`)
-	c.n1.run(1, "S3CRET\n", "secret set fence", "was not changed", "cannot be fenced", "wrong password", "--force")
+	c.n1.run(1, "S3CRET\n", "security secret set fence", "was not changed", "cannot be fenced", "wrong password",
+		"--force")
 	if got := c.n1.read("/etc/cluster/secrets/fence") + c.n2.read("/etc/cluster/secrets/fence"); got != "rightright" {
 		t.Errorf("the nodes have %q", got)
 	}
-	c.n1.run(0, "S3CRET\n", "secret set other")
-	c.n1.run(1, strings.Replace(c.conf, "secret:fence", "secret:other", 1), "apply -", "cannot be fenced")
-	c.n1.run(0, "S3CRET\n", "secret set fence --force", "fence is set on")
+	c.n1.run(0, "S3CRET\n", "security secret set other")
+	c.n1.run(1, strings.Replace(c.conf, "secret:fence", "secret:other", 1), "config apply -", "cannot be fenced")
+	c.n1.run(0, "S3CRET\n", "security secret set fence --force", "fence is set on")
 	// A device that fails already stands in the way of nothing else.
-	c.n1.run(0, strings.Replace(c.conf, `port="n1"`, `port="n1" delay="5"`, 1), "apply -", "changed: version 2")
-	c.n2.run(0, "right\n", "secret set fence")
+	c.n1.run(0, strings.Replace(c.conf, `port="n1"`, `port="n1" delay="5"`, 1), "config apply -", "changed: version 2")
+	c.n2.run(0, "right\n", "security secret set fence")
 	c.n3.run(0, "", "config history", "fred  n2  haobox security secret set fence\n2 ",
 		"haobox security secret set fence (forced)")
 
 	c.n1.Write("/usr/sbin/fence_test", "#!/bin/sh\ngrep -q right "+c.n1.Root+"$(sed -n s/^ssl_ca=//p)\n")
-	c.n1.run(1, "a\nwrong one\n", "secret set "+ca, "was not changed")
-	c.n1.run(0, "the\nright one\n", "secret set "+ca)
+	c.n1.run(1, "a\nwrong one\n", "security secret set "+ca, "was not changed")
+	c.n1.run(0, "the\nright one\n", "security secret set "+ca)
 	if got := c.n3.read(ca); got != "the\nright one\n" {
 		t.Errorf("n3 has the file %q", got)
 	}

@@ -249,12 +249,12 @@ func TestRun(t *testing.T) {
 
 	t.Log("a drill survives its caller")
 	n1.breakDrill(t, "Moving web from", func(cmd *exec.Cmd) { _ = cmd.Process.Kill() })
-	n2.Must("haobox", "operation", "follow")
+	n2.Must("haobox", "cluster", "operation", "follow")
 	n2.proofs(t, "move=true kill=true")
 
 	t.Log("after the loss of its leader, another member puts the service back")
 	n1.breakDrill(t, "Killing web", func(*exec.Cmd) { n1.Worker().Signal(syscall.SIGKILL) })
-	out, err := n2.Command("haobox", "operation", "follow").CombinedOutput()
+	out, err := n2.Command("haobox", "cluster", "operation", "follow").CombinedOutput()
 	if err == nil || n1.serverPID() == 0 {
 		t.Errorf("the drill has ended with %v, and the process on n1 is %d:\n%s", err, n1.serverPID(), out)
 	}

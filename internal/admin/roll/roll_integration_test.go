@@ -266,22 +266,23 @@ func TestRoll_Operation(t *testing.T) {
 	<-refusals
 	n2.Write("fail", "")
 	n1.remove("hang")
-	n3.Await("roll interrupted", "haobox", "operation", "list")
+	n3.Await("roll interrupted", "haobox", "cluster", "operation", "list")
 	n1.story("n1 runs hush, n2 runs hush")
-	if shown := n3.Must("haobox", "operation", "list", "--json") + n3.Log("ricci"); strings.Contains(shown, "hush") {
+	if shown := n3.Must("haobox", "cluster", "operation", "list", "--json") + n3.Log("ricci"); strings.Contains(shown,
+		"hush") {
 		t.Errorf("a viewer sees the arguments:\n%s", shown)
 	}
 
 	t.Log("any node resumes and follows it")
 	n2.remove("fail")
-	n3.Must("haobox", "operation", "resume", "--yes")
-	n1.Must("haobox", "operation", "follow", "roll")
+	n3.Must("haobox", "cluster", "operation", "resume", "--yes")
+	n1.Must("haobox", "cluster", "operation", "follow", "roll")
 	n1.story("n2 runs hush")
 
 	t.Log("another node cancels it while it runs")
 	r := n1.roll(func(line string, _ *exec.Cmd) {
 		if strings.Contains(line, "Watching the services for") {
-			n3.Must("haobox", "operation", "cancel", "--yes")
+			n3.Must("haobox", "cluster", "operation", "cancel", "--yes")
 		}
 	}, 1, "the rolling update was cancelled", "--yes", "--settle", "1h", "--nodes", "n2,n1", "--", "patch-me")
 	n1.story("n2 runs")

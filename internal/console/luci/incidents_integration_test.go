@@ -117,7 +117,7 @@ func TestEnable(t *testing.T) {
 		Nodes               []string
 	}
 	enable := func() (r result, err error) {
-		text, err := one.Command(t.Context(), "haobox", "luci", "enable", "--json").Output()
+		text, err := one.Command(t.Context(), "haobox", "cluster", "luci", "enable", "--json").Output()
 		check(t, json.Unmarshal(text, &r))
 		return r, err
 	}
@@ -141,12 +141,13 @@ func TestEnable(t *testing.T) {
 		t.Error("the second run has made another password")
 	}
 	b.awaits("!is not connected", "!cannot reach", "Nodes joined 2 of 2")
-	if list := nodes[1].Run("haobox", "trust", "list"); !strings.Contains(list, "haobox cluster luci enable") {
+	if list := nodes[1].Run("haobox", "security", "trust", "list"); !strings.Contains(list,
+		"haobox cluster luci enable") {
 		t.Errorf("the trust is not listed:\n%s", list)
 	}
 
-	one.Run("haobox", "luci", "disable")
+	one.Run("haobox", "cluster", "luci", "disable")
 	b.awaits("No node answers")
-	one.Run("haobox", "luci", "enable")
+	one.Run("haobox", "cluster", "luci", "enable")
 	b.awaits("!No node answers", "!cannot reach")
 }

@@ -47,7 +47,7 @@ func TestLaptop(t *testing.T) {
 	l.env = append(l.env, "HAOBOX_SERVER="+c.url,
 		"HAOBOX_FINGERPRINT="+regexp.MustCompile(`[0-9a-f]{64}`).FindString(l.out))
 	for _, command := range []string{
-		"doctor", "backup", "trust wipe c", "qdevice add host", "destroy --local --yes",
+		"doctor", "cluster backup", "security trust wipe c", "quorum device add host", "cluster destroy --local --yes",
 		"service add db --postgres /db",
 	} {
 		l.runs(2, command, "run it on a node")
@@ -63,21 +63,21 @@ func TestLaptop(t *testing.T) {
 	l.runs(0, "node standby --off n2")
 	l.runs(0, "fence check n2", "n2")
 	l.runs(1, "fence confirm n2 --yes", "n2")
-	l.runs(0, "disarm --for 90s --reason switches")
+	l.runs(0, "cluster maintenance on --for 90s --reason switches")
 	l.runs(1, "status --json", "ann in luci: switches")
-	l.runs(0, "arm")
-	l.runs(2, "attribute set site east", "--node or --cluster-wide")
-	l.runs(0, "attribute set site east --node n2")
-	l.runs(0, "attribute get site --node n2", "east")
-	l.runs(1, "idle n2 --yes", "rgmanager is running on n2")
+	l.runs(0, "cluster maintenance off")
+	l.runs(2, "node attribute set site east", "--node or --cluster-wide")
+	l.runs(0, "node attribute set site east --node n2")
+	l.runs(0, "node attribute get site --node n2", "east")
+	l.runs(1, "node idle n2 --yes", "rgmanager is running on n2")
 	l.runs(0, "fence show zvm", "fence_zvmip")
-	l.runs(0, "drill web --steps move --check", "The drill of web")
+	l.runs(0, "drill web --steps move --dry-run", "The drill of web")
 
 	// A file with the real password is the same as the one with masks, and the second time nothing changes.
 	file := strings.Replace(nodes[0].file(), "odd-hush", "new-hush", 1)
 	check(t, os.WriteFile(l.root+"/new.conf", []byte(file), 0o600))
-	l.runs(0, "apply /new.conf --json", `"changed": true`)
-	l.runs(0, "apply /new.conf --json", `"changed": false`)
+	l.runs(0, "config apply /new.conf --json", `"changed": true`)
+	l.runs(0, "config apply /new.conf --json", `"changed": false`)
 	l.runs(0, "service add db --script /etc/init.d/db")
 	l.runs(0, "config history", "ann")
 	l.runs(0, "config undo 1 --yes")

@@ -199,7 +199,7 @@ func TestSetup_Unfinished(t *testing.T) {
 	two := strings.NewReplacer(`config_version="1"`, `config_version="2"`,
 		"</clusternodes>", `<clusternode name="n2" nodeid="2"/></clusternodes><cman two_node="1" expected_votes="1"/>`)
 	nodes[0].Write("/two.conf", two.Replace(nodes[0].file()))
-	nodes[0].Run("haobox", "apply", "--force", "/two.conf")
+	nodes[0].Run("haobox", "config", "apply", "--force", "/two.conf")
 	nodes[1].Write(corosyncconf.KeyPath, nodes[0].Read(corosyncconf.KeyPath))
 	nodes[1].Write(config.Path, nodes[0].file())
 	nodes[1].Join()

@@ -46,7 +46,7 @@ func TestRoles_Promote(t *testing.T) {
 	// A switchover is one click, once the agent allows it. That may lose data, which is not green.
 	b.sees("!Move Primary")
 	for _, n := range nodes {
-		n.Run("haobox", "attribute", "set", "--until-reboot", "master-box", "5")
+		n.Run("haobox", "node", "attribute", "set", "--until-reboot", "master-box", "5")
 	}
 	b.awaits("may lose data", "Move Primary to n1")
 	for _, n := range withClass(b.doc, "good") {

@@ -42,7 +42,7 @@ func TestTrust_Everywhere(t *testing.T) {
 	c.add(nodes)
 	ann, bob, cem := c.visitor(n1, n2), c.visitor(n1, n2), c.visitor(n1, n2)
 
-	out, err := n1.Command(t.Context(), "haobox", "trust", "revoke", ann[:8]).CombinedOutput()
+	out, err := n1.Command(t.Context(), "haobox", "security", "trust", "revoke", ann[:8]).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "n2 could not be reached") || n1.trusts(ann) || !n2.trusts(ann) {
 		t.Fatalf("with a node that is down: %v\n%s", err, out)
 	}
@@ -66,16 +66,17 @@ func TestTrust_Everywhere(t *testing.T) {
 		return n2.Read(truststore.CertDir+"/end_"+ann) != ""
 	})
 	var r trust.Report
-	check(t, json.Unmarshal([]byte(n1.Run("haobox", "trust", "list", "--json")), &r))
+	check(t, json.Unmarshal([]byte(n1.Run("haobox", "security", "trust", "list", "--json")), &r))
 	i := slices.IndexFunc(r.Trusts, func(x trust.Trust) bool { return x.ID == cem })
 	if len(r.Trusts) != 3 || i < 0 || !slices.Equal(r.Trusts[i].Nodes, []string{"n1", "n2"}) {
 		t.Errorf("want luci, a visitor on both nodes and the key, got %+v", r)
 	}
-	n1.Run("haobox", "trust", "revoke", cem)
+	n1.Run("haobox", "security", "trust", "revoke", cem)
 	if n2.trusts(cem) {
 		t.Error("n2 has not taken a revocation")
 	}
-	out, err = n1.Command(t.Context(), "haobox", "trust", "revoke", "--node", "n2.example").CombinedOutput()
+	out, err = n1.Command(t.Context(), "haobox", "security", "trust", "revoke", "--node",
+		"n2.example").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "is still a node") {
 		t.Errorf("a member was dismissed: %v\n%s", err, out)
 	}
@@ -88,7 +89,7 @@ func TestTrust_Everywhere(t *testing.T) {
 		func() bool { return c.cluster("c").snapshot().peer("n2").err != nil })
 	b.post("/cluster/c/remove", nil).click("Remove").sees("no longer manages c", "Node n2 may still trust", "!Node n1")
 	own := (&client.Client{Certificate: c.Certificate}).ID()
-	n1.Run("haobox", "trust", "sync")
+	n1.Run("haobox", "security", "trust", "sync")
 	if n1.trusts(own) || n2.trusts(own) {
 		t.Error("a node still trusts luci")
 	}

@@ -551,7 +551,7 @@ set_up() {
 		etc=$LAB_DIR/n$k/upper/etc
 		mkdir -p "$etc/cluster" "$etc/corosync" "$LAB_DIR/n$k/upper/var/log/cluster"
 		install -m 640 "$2" "$etc/cluster/cluster.conf"
-		"$LAB_BUILD/usr/sbin/haobox" corosync-conf --config "$2" >"$etc/corosync/corosync.conf" 2>/dev/null || die "$2: no corosync.conf can be made of it"
+		"$LAB_BUILD/usr/sbin/haobox" config corosync --config "$2" >"$etc/corosync/corosync.conf" 2>/dev/null || die "$2: no corosync.conf can be made of it"
 		echo "$units" >"$LAB_DIR/n$k/enable"
 	done
 }

@@ -105,7 +105,7 @@ start_paf() {
 		at n1 "ip address add $address/24 dev eth0" && copy "$address" n2 && copy "$address" n3 &&
 		as_postgres n1 'pg_ctl -D /srv/pg stop' && at n1 "ip address del $address/24 dev eth0" &&
 		follow "$address" n1 || return 1
-	"$LAB_BUILD/usr/sbin/haobox" corosync-conf --config "$TMP/cluster.conf" >"$LAB_DIR/shared/corosync.conf" &&
+	"$LAB_BUILD/usr/sbin/haobox" config corosync --config "$TMP/cluster.conf" >"$LAB_DIR/shared/corosync.conf" &&
 		paf_resources >"$LAB_DIR/shared/cib.xml" &&
 		each first_cib && each join_paf
 }

@@ -46,7 +46,7 @@ start_pacemaker() {
 		for unit in pcsd pcsd-ruby postgresql postgresql@; do ln -s /dev/null "$LAB_DIR/$n/upper/etc/systemd/system/$unit.service"; done
 	done
 	LAB_PACKAGES=pacemaker,pacemaker-cli-utils,pcs,resource-agents,resource-agents-paf,postgresql machines "$1"
-	"$LAB_BUILD/usr/sbin/haobox" corosync-conf --config "$TMP/cluster.conf" >"$LAB_DIR/shared/corosync.conf"
+	"$LAB_BUILD/usr/sbin/haobox" config corosync --config "$TMP/cluster.conf" >"$LAB_DIR/shared/corosync.conf"
 	cib "$1" >"$LAB_DIR/shared/cib"
 	# In a container /dev/data is a mount, which the agent Filesystem would remove in its stop.
 	everywhere 'cp -a /dev/data /disk; cp /lab/corosync.conf /etc/corosync; mkdir -p /var/log/cluster; ln -s /lab/svc/* /etc/init.d

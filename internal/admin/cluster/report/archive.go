@@ -72,7 +72,7 @@ func Sources(subjects []string) []Source {
 		ours("status/fence-domain.txt", "fence_tool", "ls", "-n"), ours("status/quorum-disks.txt", "mkqdisk", "-L"),
 		ours("history/fencing.json", "fence_history", "--json"),
 		// The record itself has command lines, whose passwords cannot be identified.
-		ours("history/operations.json", "haobox", "operation", "list", "--json"),
+		ours("history/operations.json", "haobox", "cluster", "operation", "list", "--json"),
 		jsonSource("status/rgmanager.json", api.Client.Status),
 		page("status/metrics.txt", api.RGManager, api.Client.Metrics),
 		jsonSource("status/qdiskd.json", api.Client.DiskStatus),

@@ -37,7 +37,8 @@ func TestRemove_SurvivesItsCaller(t *testing.T) {
 	nodes, command, release := beginSlowRemoval(t)
 	_ = command.Process.Kill()
 	_ = command.Wait() // It was killed.
-	for _, args := range []string{"node stop n2", "stop", "node fence n1", "node remove n1", "destroy"} {
+	for _, args := range []string{"node stop n2", "cluster stop", "node fence n1", "node remove n1",
+		"cluster destroy"} {
 		expect(t, nodes[1], args+" --yes", `^1: .*the removal of n3 is in progress on n1`)
 	}
 	release()
@@ -53,7 +54,7 @@ func TestRemove_LosesItsLeaderEarly(t *testing.T) {
 		t.Error("the command reports success")
 	}
 	release()
-	await(t, nodes[1], "operation list --json", `"state": "failed"`)
+	await(t, nodes[1], "cluster operation list --json", `"state": "failed"`)
 	await(t, nodes[1], "node list --json", `"name": "n3", [^}]*"state": "online", "standby": false`)
 }
 

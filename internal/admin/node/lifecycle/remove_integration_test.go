@@ -171,14 +171,14 @@ func TestDestroy(t *testing.T) {
 	n1, n2 := nodes[0], nodes[1]
 	await(t, n1, "fence confirm n3 --yes", `^0: `)
 	await(t, n1, "status", `started.*started`)
-	expect(t, n1, "destroy", `^1: These services stop: db, web.*n3 cannot be reached.*nothing was done`)
+	expect(t, n1, "cluster destroy", `^1: These services stop: db, web.*n3 cannot be reached.*nothing was done`)
 	expect(t, n1, "cluster destroy --dry-run --yes", `^0: These services stop: db, web.*This was a dry run`)
 	if !n1.Runs("web") && !n2.Runs("web") {
 		t.Error("a dry run has stopped web")
 	}
 	starts := func() int { return n1.Starts("web") + n2.Starts("web") + n1.Starts("db") + n2.Starts("db") }
 	before := starts()
-	expect(t, n1, "destroy --yes",
+	expect(t, n1, "cluster destroy --yes",
 		"^1: .*removed from n1, n2.*haobox cluster restore.*n3 was not wiped.*destroy --local")
 	for _, n := range nodes {
 		expectWiped(t, n)
@@ -187,12 +187,12 @@ func TestDestroy(t *testing.T) {
 	if len(backups) != 1 || starts() != before {
 		t.Errorf("the backups are %v, and services started %d times", backups, starts()-before)
 	}
-	expect(t, n1, "destroy --yes", `^0: This machine is not part of a cluster`)
+	expect(t, n1, "cluster destroy --yes", `^0: This machine is not part of a cluster`)
 
 	n2.Write(config.Path, "<cluster")
 	n2.Write("/etc/corosync/authkey", "key")
-	expect(t, n2, "destroy --yes", `^1: .*destroy --local`)
-	expect(t, n2, "destroy --local --yes", `^0: .*removed from this machine.*A copy of cluster.conf is in`)
+	expect(t, n2, "cluster destroy --yes", `^1: .*destroy --local`)
+	expect(t, n2, "cluster destroy --local --yes", `^0: .*removed from this machine.*A copy of cluster.conf is in`)
 	expectWiped(t, n2)
 	if n2.Read("/etc/corosync/authkey") != "" {
 		t.Error("the key is still there")

@@ -14,14 +14,14 @@ func TestStop(t *testing.T) {
 	await(t, n1, "node list", `^0: .* n1 1 1 online \D*- n2 2 1 online \D*db n3 3 1 online \D*web$`)
 	await(t, n1, "status", `started.*started`)
 
-	expect(t, n1, "stop n2", `^2: .*did you mean 'haobox node stop n2'`)
-	expect(t, n1, "uninstall --dry-run", `^1: .*rgmanager is running`)
+	expect(t, n1, "cluster stop n2", `^2: .*did you mean 'haobox node stop n2'`)
+	expect(t, n1, "node uninstall --dry-run", `^1: .*rgmanager is running`)
 	expect(t, n1, "node fence n1 --yes", `^1: .*is this machine`)
 	expect(t, n1, "node fence n2 --yes", `^1: .*no other node can run them: db\..*n2 could not be fenced`)
 	expect(t, n1, "node stop n2", `^1: .*no other node can run them: db\..*nothing was done`)
 	expect(t, n1, "service freeze db", `^0: `)
 	expect(t, n1, "node stop n2 --yes", `^1: .*db is frozen on n2`)
-	expect(t, n1, "stop --yes", `^1: .*db is frozen`)
+	expect(t, n1, "cluster stop --yes", `^1: .*db is frozen`)
 	expect(t, n1, "node stop n2 --dry-run", `^1: .*db is frozen on n2`)
 	expect(t, n1, "cluster stop --dry-run", `^1: .*db is frozen`)
 	expect(t, n1, "service thaw db", `^0: `)
@@ -36,11 +36,12 @@ func TestStop(t *testing.T) {
 
 	starts := func() int { return strings.Count(n1.Read("/run/web.calls")+n2.Read("/run/web.calls"), "start") }
 	before := starts()
-	expect(t, n2, "stop --yes", `^0: These services stop: db, web\..*left unchanged: n3\..*The cluster is stopped`)
+	expect(t, n2, "cluster stop --yes",
+		`^0: These services stop: db, web\..*left unchanged: n3\..*The cluster is stopped`)
 	if n1.Runs("web") || n2.Runs("web") || n2.Runs("db") || starts() != before {
 		t.Error("a service is running, or has moved")
 	}
-	expect(t, n3, "start", `^0: .*its services are running`)
+	expect(t, n3, "cluster start", `^0: .*its services are running`)
 }
 
 // An interrupted stop leaves the services locked and stopped.
@@ -51,7 +52,7 @@ func TestStart_AfterInterruptedStop(t *testing.T) {
 	expect(t, n1, "service stop db", `^0: `)
 	n1.Run("clusvcadm", "-l")
 	n1.Run("clusvcadm", "-s", "web")
-	expect(t, n1, "start", `^0: .*Unlocking.*its services are running\. db is disabled`)
+	expect(t, n1, "cluster start", `^0: .*Unlocking.*its services are running\. db is disabled`)
 	if !n1.Runs("web") || n1.Runs("db") {
 		t.Error("web must be running, and db must not")
 	}
@@ -64,10 +65,10 @@ func TestStartAlone_NeedsEvidence(t *testing.T) {
 	await(t, n1, "status", `no quorum.*haobox cluster start --alone`)
 	// Status may say that while the daemons are still starting, before the node is a member.
 	await(t, n1, "node fence n2 --yes", `^1: .*this node has no quorum`)
-	expect(t, n1, "start --alone", `^1: .*continues without n2, n3.*nothing was done`)
-	expect(t, n1, "start --alone --yes", `^1: .*n2 could not be fenced.*--confirm-off n2$`)
-	expect(t, n1, "start --alone --yes --confirm-off n2", `^1: .*--confirm-off n3$`)
-	cmd := n1.Command(t.Context(), "haobox", "start", "--alone")
+	expect(t, n1, "cluster start --alone", `^1: .*continues without n2, n3.*nothing was done`)
+	expect(t, n1, "cluster start --alone --yes", `^1: .*n2 could not be fenced.*--confirm-off n2$`)
+	expect(t, n1, "cluster start --alone --yes --confirm-off n2", `^1: .*--confirm-off n3$`)
+	cmd := n1.Command(t.Context(), "haobox", "cluster", "start", "--alone")
 	cmd.Stdin = strings.NewReader("y\nn2\nyes\n")
 	out, err := cmd.CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "If n3 is still running") ||

@@ -5,13 +5,13 @@
 - name: Give the configuration to haobox
   ansible.builtin.command:
     argv: >-
-      {{ [haobox_program, 'apply', '--json', '-']
-         + (['--check'] if ansible_check_mode else [])
+      {{ [haobox_program, 'config', 'apply', '--json', '-']
+         + (['--dry-run'] if ansible_check_mode else [])
          + (['--force'] if haobox_force | bool else [])
          + (['--overwrite'] if haobox_overwrite | bool else []) }}
     stdin: "{{ haobox_config | default('') }}"
   register: haobox_apply
-  check_mode: false # --check changes nothing.
+  check_mode: false # --dry-run changes nothing.
   # The file may have passwords, and Ansible logs its arguments on the node. The next tasks report instead.
   no_log: true
   changed_when: false
