@@ -70,6 +70,7 @@ func newBed(t *testing.T, cfg Config) *bed {
 func (b *bed) other(id int, s State, f func(*Status)) {
 	st := &b.disk.Node(id).Status
 	st.Updater, st.Node, st.State = uint32(id), uint32(id), s
+	st.Rank.Standing = max(st.Rank.Standing, StandingOutside)
 	if st.Incarnation == 0 {
 		st.Incarnation = uint64(1000 + id)
 	}

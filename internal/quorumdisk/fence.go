@@ -234,9 +234,10 @@ func (c *Core) checkVictimBlock(id int, j *fenceJob) error {
 		return nil
 	}
 	switch b := &d.blocks[id-1]; {
-	case b.Run == j.guarantee.Run && b.Watchdog == 0:
-		return errNoRenewals // The wait begins at the last renewal, and this daemon makes none.
 	case b.Run == j.guarantee.Run && !b.Released:
+		if b.Watchdog == 0 {
+			return errNoRenewals // The wait begins at the last renewal, and this daemon makes none.
+		}
 		j.boundAt = d.readAt
 	case b.Run == 0:
 		return nil

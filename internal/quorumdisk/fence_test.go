@@ -20,7 +20,7 @@ func withFencing(c *Config) {
 func guaranteed(t *testing.T) *bed {
 	t.Helper()
 	b := follow(t, withFencing)
-	b.fence[2].Run = 33
+	b.fence[2] = FenceBlock{Run: 33, Watchdog: b.cfg.Watchdog}
 	b.tell(Heard{3, Signal{Kind: SignalAsk, Run: 33, Time: b.cfg.Watchdog, Witnesses: MaskOf(2), Ring: b.c.ring}})
 	b.cycles(1)
 	if err := errors.Join(b.c.CheckFence(2), b.c.CheckFence(3)); err != nil {

@@ -111,9 +111,9 @@ func (c *Core) reportUnranked(id int) {
 	}
 }
 
-// outranks reports whether a node has a higher rank than another one, and ranks count.
+// outranks reports whether a node has a higher rank than another one.
 func (c *Core) outranks(id, other int) bool {
-	return c.rankOf(id).compare(c.rankOf(other)) > 0 && !c.ElectsByID()
+	return c.rankOf(id).compare(c.rankOf(other)) > 0
 }
 
 // best returns the node of a set that should be the master, or 0 if the set is empty.

@@ -183,8 +183,23 @@ func TestRank_Best(t *testing.T) {
 	}, []rule[int]{
 		{"the best rank", nil, MaxNodes},
 		{"a node without a rank comes last", func(c *Core) { c.peers[1].state = StateRunning }, MaxNodes},
-		{"the best is unfit", func(c *Core) { c.peers[MaxNodes].state = StateNone }, 2},
+		{"the others are unfit", func(c *Core) {
+			c.peers[MaxNodes].state, c.peers[5].state, c.own.State = StateNone, StateRunning, StateNone
+		}, 5},
 	})
+}
+
+func TestRank_UnrankedDaemonIsReported(t *testing.T) {
+	t.Parallel()
+	for standing, want := range map[Standing]bool{StandingUnknown: true, StandingOutside: false} {
+		b := newBed(t, testConfig(2))
+		b.other(1, StateRunning, func(s *Status) { s.Rank.Standing = standing })
+		b.run()
+		b.cycles(4)
+		if got := strings.Contains(strings.Join(b.log, "\n"), "incompatible qdiskd"); got != want {
+			t.Errorf("standing %d: reported is %v", standing, got)
+		}
+	}
 }
 
 // bidder is a voter without a standing whose bid has lasted long enough.

@@ -172,7 +172,7 @@ func (c *Core) mustYield() bool {
 	if r.behindCycles < yieldAfter {
 		return false
 	}
-	if c.ElectsByID() || c.best(c.candidates()) == c.cfg.Node {
+	if c.best(c.candidates()) == c.cfg.Node {
 		return false // It would be elected again.
 	}
 	if c.isLeftBehind() {

@@ -309,7 +309,9 @@ func stanceOf(c *Core) stance {
 func TestRules_Election(t *testing.T) {
 	t.Parallel()
 	acks := func(c *Core) { c.own.Message, c.own.Argument = MessageAck, 1 }
-	oneRuns := func(c *Core) { c.peers[1].state, c.peers[1].block.State = StateRunning, StateRunning }
+	oneRuns := func(c *Core) {
+		c.peers[1].state, c.peers[1].block.State, c.peers[1].block.Rank = StateRunning, StateRunning, c.own.Rank
+	}
 	oneBids := func(c *Core) { oneRuns(c); c.peers[1].block.Message, c.peers[1].block.Sequence = MessageBid, 7 }
 	alone := func(c *Core) { c.peers[1] = peer{} }
 	master := func(c *Core) { c.own.State = StateMaster }

@@ -38,7 +38,7 @@ func TestClones(t *testing.T) {
 		problems, text string
 	}{
 		{"all is well", func(parts) {}, "", "CNODE1 promoted; CNODE2 synchronous standby (lag 20 KiB)"},
-		{"it does not stream", alone, "2 no-failover db, 2 not-streaming pg@CNODE2", "Cannot lose CNODE1: for db, a"},
+		{"it does not stream", alone, "2 no-failover db, 2 not-streaming pg@CNODE2", "a failover is not possible now"},
 		{"it has just started", func(p parts) { alone(p); p.standby.Transition = now },
 			"1 no-failover db, 1 not-streaming pg@CNODE2", "a failover is not possible now"},
 		{"its node is on standby", func(p parts) {
@@ -77,7 +77,7 @@ func TestClones(t *testing.T) {
 			p.Status.Nodes[1].Lacks = []api.Shortfall{{Service: "service:other"}}
 		}, "2 node-not-ready CNODE2", "lose no commit"},
 		{"the standby is stalled", seen(none, sick(resource.Health{Stalled: "frozen"})), "2 disk-stalled pg@CNODE2",
-			"Cannot lose CNODE1: for db, a failover to CNODE2 would fail now"},
+			"a failover to CNODE2 would fail now"},
 		{"the standby is stale", seen(none, api.InstanceData{Stale: true}),
 			"1 standby-stale pg@CNODE2", "lose no commit"},
 		{"the agent has problems", seen(sick(resource.Health{Problems: []resource.Problem{
@@ -98,7 +98,7 @@ func TestClones(t *testing.T) {
 		{"they admit other clients", seen(settings(resource.Digest{Name: resource.ClientsDigest}),
 			settings(resource.Digest{Name: resource.ClientsDigest, Sum: 1})),
 			"2 client-rules-differ pg@CNODE2", "may refuse clients"},
-		{"an older release does not say whom it admits",
+		{"one does not say whom it admits",
 			seen(settings(same), settings(same, resource.Digest{Name: resource.ClientsDigest})), "", "lose no commit"},
 		{"the agent names the kind of a stall", seen(sick(resource.Health{Stalled: "full",
 			Problems: []resource.Problem{{Kind: "disk-full", Text: "full", Remedy: "free"}}}), none),
@@ -118,7 +118,6 @@ func TestClones(t *testing.T) {
 		}
 		all := f.Status.Services
 		tc.change(parts{&f, &all[0], &all[1], &all[2]})
-		f.Schedule = Recorded(nil)
 		p := Judge(f)
 		var got []string
 		for _, x := range p.Problems {

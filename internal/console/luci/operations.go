@@ -2,9 +2,9 @@ package luci
 
 import "github.com/haobox/haobox/internal/console/webapi"
 
-// operations returns the addresses of the API that belong to luci itself; api_nodes.go adds those of the node API. Each
-// names the routes of routes.go that it stands for, and needs the permission of the first. TestAPI_HasEachPage fails
-// for a route that has no address. After a change, run "go generate ./conf".
+// operations returns the addresses of the API that belong to luci itself; api_nodes.go adds those of the node API.
+// Each names the routes of routes.go that it stands for, and needs the permission of the first. TestAPI_HasEachPage
+// fails for a route that has no address. After a change, run "go generate ./conf".
 func operations() []operation {
 	const (
 		get, post = "GET /clusters/{cluster}", "POST /clusters/{cluster}"
