@@ -498,7 +498,7 @@ func TestAck_OfAStrangerTakesTheVoteBack(t *testing.T) {
 		if !b.voted.Cast {
 			t.Error("the vote does not outlast the election")
 		}
-		b.other(1, StateRunning, func(s *Status) { s.Message, s.Sequence = MessageBid, 5 })
+		b.other(1, StateRunning, func(s *Status) { s.Message, s.Sequence, s.Rank = MessageBid, 5, b.own().Rank })
 		b.all = nil
 		b.cycles(1)
 		if stranger {

@@ -177,15 +177,15 @@ func TestRank_NeedsAGoodRead(t *testing.T) {
 // The last node has the best rank.
 func TestRank_Best(t *testing.T) {
 	t.Parallel()
+	better := func(c *Core) { c.own.Rank = Rank{Standing: StandingInside, Weight: 2} }
 	checkRules(t, voter, func(c *Core) int {
 		c.peers[1], c.peers[MaxNodes] = peer{}, insider(StateRunning, 1)
 		return c.best(c.candidates())
 	}, []rule[int]{
 		{"the best rank", nil, MaxNodes},
-		{"a node without a rank comes last", func(c *Core) { c.peers[1].state = StateRunning }, MaxNodes},
-		{"the others are unfit", func(c *Core) {
-			c.peers[MaxNodes].state, c.peers[5].state, c.own.State = StateNone, StateRunning, StateNone
-		}, 5},
+		{"a node without a rank comes last", func(c *Core) { c.peers[5].state = StateRunning }, MaxNodes},
+		{"this node is better", better, 2},
+		{"but unfit", together(better, func(c *Core) { c.own.State = StateNone }), MaxNodes},
 	})
 }
 
