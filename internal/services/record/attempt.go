@@ -59,7 +59,8 @@ func (r *Record) PlanRelocation(origin, target cluster.NodeID) {
 // PlanMoveForSubtrees leaves the nodes in tried out of the attempt. If no other node can start more of the service, it
 // comes back: to where its relocation began, or else to its owner.
 func (r *Record) PlanMoveForSubtrees(tried []cluster.NodeID) {
-	r.Tried, r.BackAtOrigin = tried, r.Origin != 0 && !slices.Contains(tried, r.Origin)
+	r.Tried = tried
+	r.BackAtOrigin = r.Origin != 0 && !slices.Contains(tried, r.Origin)
 	if !r.BackAtOrigin {
 		r.Origin = r.Owner
 	}
@@ -108,7 +109,7 @@ func (r *Record) BeginDisplacing() { r.Displacing = true }
 // EndDisplacing notes that the service has got its node.
 func (r *Record) EndDisplacing() { r.Displacing = false }
 
-// BeginFinishing lets the service end its move although the cluster is disarmed.
+// BeginFinishing lets the service end its move although maintenance mode is on.
 func (r *Record) BeginFinishing() { r.Finishing = true }
 
 // EndFinishing undoes BeginFinishing.

@@ -14,7 +14,7 @@ import (
 // and take down everything else that runs there.
 //
 // The service is tried there again when the ban ends. If that gets the node fenced once more, the next ban is twice as
-// long, so a node that stays broken is fenced less and less often (docs/adr/0193).
+// long, so a node that stays broken is fenced less and less often.
 
 const (
 	// firstBan is the length of the first ban, in seconds.
@@ -41,9 +41,15 @@ func (f Fencing) length() int64 { return firstBan << min(f.Doublings, maxDoublin
 
 func (f Fencing) counts(now int64) bool { return now-f.At < f.length() }
 
+// bans reports whether the fencing keeps the service from the node at a time in Unix seconds.
+func (f Fencing) bans(now int64) bool { return f.Again && f.counts(now) }
+
 // onProbation reports whether another fencing would double the ban. That is so until the service has held on the
 // node, and the ban has been over for as long as it lasted.
-func (f Fencing) onProbation(now int64) bool { return f.Again && (!f.Held || now-f.At < 2*f.length()) }
+func (f Fencing) onProbation(now int64) bool {
+	cleared := f.Held && now-f.At >= 2*f.length()
+	return f.Again && !cleared
+}
 
 // NoteFencing notes that the owner is fenced for the service. It returns for how long that bans the service from the
 // node, or 0.
@@ -89,7 +95,7 @@ func (r *Record) forgetFencing(id cluster.NodeID) {
 // BarredNodes returns the nodes that get a service only when a person asks for it. now is in Unix seconds.
 func (r *Record) BarredNodes(now int64) (all []cluster.NodeID) {
 	for _, f := range r.Fencings {
-		if f.Again && f.counts(now) {
+		if f.bans(now) {
 			all = append(all, f.Node)
 		}
 	}
@@ -100,7 +106,11 @@ func (r *Record) BarredNodes(now int64) (all []cluster.NodeID) {
 // Both times are in Unix seconds.
 func (r *Record) BanEnd(id cluster.NodeID, now int64) (end int64) {
 	for _, f := range r.Fencings {
-		if f.Again && f.counts(now) && (id == 0 || f.Node == id) && (end == 0 || f.At+f.length() < end) {
+		concerned := id == 0 || f.Node == id
+		if !concerned || !f.bans(now) {
+			continue
+		}
+		if end == 0 || f.At+f.length() < end {
 			end = f.At + f.length()
 		}
 	}

@@ -42,7 +42,7 @@ type FailureHistory struct {
 	Blame Blame `cbor:"7,keyasint,omitempty" since:"9"`
 }
 
-// Blame tells the failures that are a node's own from those that any node would have had (docs/adr/0187). If an outage
+// Blame tells the failures that are a node's own from those that any node would have had. If an outage
 // ends on a node where the service has failed too, its cause was not in a node, and it leaves no suspects.
 type Blame struct {
 	// FailedOn has the nodes on which a failure was counted in this outage.
@@ -102,7 +102,8 @@ func (r *Record) EndOutage(ev Event, stalled bool) {
 			r.Trust(id)
 		}
 	}
-	if len(r.Blame.Suspects)+len(r.Blame.FailedOn) > 0 && r.Blame.EndedAt == 0 {
+	blamed := len(r.Blame.Suspects) > 0 || len(r.Blame.FailedOn) > 0
+	if blamed && r.Blame.EndedAt == 0 {
 		r.Blame.EndedAt = ev.Now
 	}
 }
@@ -285,19 +286,25 @@ func (r *Record) AwaitsProof() bool {
 	if r.Lack.Retried {
 		return r.StreakOn(r.Owner) > 0
 	}
-	return len(r.FailedOn) > 0 || r.Rounds > 0 || r.wasFenced(r.Owner) ||
-		r.HealthCheck.Disrupted && !r.HealthCheck.unproven()
+	switch {
+	case len(r.FailedOn) > 0, r.Rounds > 0, r.wasFenced(r.Owner):
+		return true
+	}
+	return r.HealthCheck.Disrupted && !r.HealthCheck.unproven()
 }
 
 // unlikelyToHold reports whether a recovery on a node has not held, or whether the service is back on a node where a
 // check has failed, after a recovery elsewhere has not held.
 func (f *FailureHistory) unlikelyToHold(id cluster.NodeID) bool {
 	return slices.ContainsFunc(f.FailedOn, func(x NodeFailures) bool {
-		return x.Lapsed && (x.Node == id || f.StreakOn(id) > 0)
+		if !x.Lapsed {
+			return false
+		}
+		return x.Node == id || f.StreakOn(id) > 0
 	})
 }
 
-// Repeats returns api.Failures.Repeating. The first pause is none: the wait of the service tells of that.
+// Repeats returns api.Failures.Repeating. The first pause does not count, because status shows it as a wait.
 func (r *Record) Repeats() bool {
 	switch {
 	case r.Owner == 0 && r.Task == NoTask:

@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/services/healthcheck"
 )
 
-// HealthCheck is what the cluster knows about whether a service serves (docs/adr/0146).
+// HealthCheck is what the cluster knows about whether a service serves.
 type HealthCheck struct {
 	// Series grows whenever all earlier results become void: with each new state or owner, a restart of subtrees and a
 	// change of the service. A result counts only if it has this number.
@@ -37,7 +37,7 @@ type HealthCheck struct {
 	// it is 0.
 	SlowStart uint32 `cbor:"12,keyasint,omitempty" since:"9"`
 	// Disrupted says that the service was stopped for a health check, its own or that of a service that it needs, and
-	// has not worked since. What fails meanwhile may be a consequence of that stop (docs/adr/0192).
+	// has not worked since. What fails meanwhile may be a consequence of that stop.
 	Disrupted bool `cbor:"13,keyasint,omitempty" since:"9"`
 	// StopRetryAt is set if such a stop has failed, so that the owner has kept the service. Until that time, in Unix
 	// seconds, neither a failed resource nor a missing dependency stops it again. Any stop clears it.
@@ -106,7 +106,8 @@ func (r *Record) nextSeries() {
 	h := &r.HealthCheck
 	h.Series++
 	h.Report = healthcheck.Report{Ports: h.Report.Ports, Page: h.Report.Page, PageOK: h.Report.PageOK}
-	h.Since, h.Peers, h.StartedAt, h.Recovery.ReviewAt, h.Recovery.ExhaustedAt = 0, nil, 0, 0, 0
+	h.Since, h.Peers, h.StartedAt = 0, nil, 0
+	h.Recovery.ReviewAt, h.Recovery.ExhaustedAt = 0, 0
 	r.HealthState = api.HealthUnknown
 }
 
@@ -125,7 +126,9 @@ func (r *Record) NoteChanged(ev Event, oldSum, newSum uint32) {
 	if !h.Changed {
 		h.SumBefore = oldSum
 	}
-	h.Changed, h.Relearn, h.Recovery = r.Owner != 0 && newSum != h.SumBefore, true, HealthRecovery{}
+	h.Changed = r.Owner != 0 && newSum != h.SumBefore
+	h.Relearn = true
+	h.Recovery = HealthRecovery{}
 }
 
 // RelearnPorts notes that a person restarts the service, perhaps to give it other ports or another front page. A
@@ -161,8 +164,10 @@ func (r *Record) NoteHealthReport(ev Event, report healthcheck.Report) {
 		h.Recovery.ReviewAt, h.Recovery.ExhaustedAt = 0, 0
 	}
 	if report.State != api.HealthPassing {
-		// A person or a roll may take it away before a failure is counted.
-		if h.yetToServe() && (report.Rejected || report.State == api.HealthFailing && !report.Inconclusive) {
+		// A person or a roll may take the service away before a failure is counted.
+		failed := report.State == api.HealthFailing && !report.Inconclusive
+		atFault := report.Rejected || failed
+		if h.yetToServe() && atFault {
 			r.suspect(ev)
 		}
 		return
@@ -174,13 +179,16 @@ func (r *Record) NoteHealthReport(ev Event, report healthcheck.Report) {
 	if h.Recovery.Active { // A failure that ends by itself begins it again, so a stall that returns restarts nothing.
 		h.Recovery.backOff(ev.Now)
 	}
+	stalledInRecovery := h.Recovery.Active && h.startHasStalled(ev.Now)
 	switch took := uint32(max(ev.Now-h.StartedAt, 0)); {
-	case ev.Version >= 9 && h.Recovery.Active && h.startHasStalled(ev.Now): // The next stall must stand out too.
+	case ev.Version >= 9 && stalledInRecovery: // The next stall must stand out too.
 		h.SlowStart = took
 	case h.StartedAt != 0:
 		h.StartSeconds, h.SlowStart = took, 0
 	}
-	h.StartedAt, h.Changed, h.Relearn, h.Recovery.Active, h.Disrupted = 0, false, false, false, false
+	h.StartedAt = 0
+	h.Changed, h.Relearn = false, false
+	h.Recovery.Active, h.Disrupted = false, false
 }
 
 // startHasStalled reports whether the first pass, at a time in Unix seconds, has taken much longer than the last time.
@@ -191,7 +199,10 @@ func (h *HealthCheck) startHasStalled(now int64) bool {
 
 // yetToServe reports whether a service with a check or with known ports has not served since its start.
 func (h *HealthCheck) yetToServe() bool {
-	return h.Start.Waiting || h.StartedAt != 0 && len(h.Report.Ports) > 0
+	if h.Start.Waiting {
+		return true
+	}
+	return h.StartedAt != 0 && len(h.Report.Ports) > 0
 }
 
 // unproven reports whether only a pass can show that the service works.
@@ -218,7 +229,8 @@ func (r *Record) CountFailedHealthCheck(ev Event) {
 	r.CountFailure(ev)
 	r.blame(ev)
 	h := &r.HealthCheck
-	if ev.Version >= 9 && h.StartedAt != 0 && !h.Report.Inconclusive {
+	startGivenUp := h.StartedAt != 0 && !h.Report.Inconclusive
+	if ev.Version >= 9 && startGivenUp {
 		h.SlowStart = uint32(max(ev.Now-h.StartedAt, 0))
 	}
 	h.Recovery.Active, h.StartedAt = true, 0

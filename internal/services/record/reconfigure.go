@@ -8,7 +8,7 @@ import (
 )
 
 // Reevaluation says why a service has to be looked at again when the members have loaded a configuration. It is zero
-// for a service that the change does not concern, and such a service is left alone (docs/adr/0193).
+// for a service that the change does not concern, and such a service is left alone.
 type Reevaluation struct {
 	// Changed says that the configuration has changed the service, or has given it a node. Its next start waits for
 	// the members, so that its node does not depend on which of them is the first.
@@ -32,7 +32,10 @@ func (r *Record) NoteListed(listed bool) { r.Removed = !listed }
 // Reconfigure notes that a new configuration concerns the service. That may have repaired a stopped one, so its pause
 // ends at the latest at a time in Unix seconds.
 func (r *Record) Reconfigure(retryAt int64, newRules bool) {
-	r.Reevaluate.Changed, r.NewRules, r.KeepsNode = true, newRules, r.KeepsNode && !newRules
+	r.Reevaluate.Changed, r.NewRules = true, newRules
+	if newRules {
+		r.KeepsNode = false
+	}
 	if r.State == api.ServiceStopped {
 		r.ClearFailures()
 		r.RetryAt = min(r.RetryAt, retryAt)

@@ -2,7 +2,7 @@
 // decides which transition is due, and only this package says what that does to the fields.
 //
 // The fields are exported for readers and for the codec. TestWriters fails if any other package writes one, and
-// Record.Check lists the invariants. docs/adr/0143 has the reasons.
+// Record.Check lists the invariants. So no decision can leave a record in a state that no transition leads to.
 package record
 
 import (
@@ -22,9 +22,9 @@ type Service struct {
 	Name string `cbor:"1,keyasint,omitempty"`
 	// State is what clustat shows. It is between api.ServiceStopped and api.ServiceMigrating.
 	State api.ServiceState `cbor:"2,keyasint,omitempty"`
-	// Owner is the one node that may run the service, or 0. A start, an adoption, a migration or the claim of an
-	// successor sets it. So does the repetition of a failed stop. It returns to 0 when the stop has ended, or the node is
-	// off or no longer has the service. A failed migration that may have done harm clears it too: MarkFailed then
+	// Owner is the one node that may run the service, or 0. A start, an adoption, a migration or the claim of a
+	// successor sets it. So does the repetition of a failed stop. It returns to 0 when the stop has ended, or the node
+	// is off or no longer has the service. A failed migration that may have done harm clears it too: MarkFailed then
 	// keeps the node in Record.StopFailedOn. Record lists the states that have an owner.
 	Owner cluster.NodeID `cbor:"3,keyasint,omitempty"`
 	// LastOwner is the owner before the present one. It is 0 if the service has had none.
@@ -134,7 +134,7 @@ type Record struct {
 	// KeepsNode says that a change has stopped the service without changing those rules, so that it starts again on
 	// LastOwner. It ends when the service has started.
 	KeepsNode bool `cbor:"48,keyasint,omitempty" since:"9"`
-	// StoppedByHand says that a person has stopped the service. News of other services do not start it.
+	// StoppedByHand says that a person has stopped the service. Changes of other services do not start it.
 	StoppedByHand bool `cbor:"22,keyasint,omitempty"`
 	// Displacing says that a weaker exclusive service was told to stop for this one, which has not started since.
 	// Only central processing sets it.
@@ -155,7 +155,7 @@ type Record struct {
 
 	// Refresh is the state of the probes that follow a time in which nobody has looked at the service.
 	Refresh RefreshState `cbor:"28,keyasint,omitempty"`
-	// Finishing says that the service may still be started although the cluster is disarmed, to end a move.
+	// Finishing says that the service may still be started although maintenance mode is on, to end a move.
 	Finishing bool `cbor:"29,keyasint,omitempty"`
 
 	// Serving is the request that gets its reply when the work under way has ended. It is zero if there is none.
@@ -176,9 +176,26 @@ type Record struct {
 // IsNew reports whether the service is still in the state in which it came into the configuration.
 func (r *Record) IsNew() bool { return r.StateChangedAt == 0 }
 
+// StartedAtRest reports whether the service is started, and has no task.
+func (r *Record) StartedAtRest() bool { return r.State == api.ServiceStarted && r.Task == NoTask }
+
+// StoppedAtRest reports whether the service is stopped, and has no task.
+func (r *Record) StoppedAtRest() bool { return r.State == api.ServiceStopped && r.Task == NoTask }
+
+// OwnedBy reports whether a process of rgmanager is the one that has got the service.
+func (r *Record) OwnedBy(m cluster.Member) bool {
+	return r.Owner == m.Node && r.OwnerInstance == m.Instance
+}
+
+// MayBeRunning reports whether the service has an owner, or could not be stopped on its last one.
+func (r *Record) MayBeRunning() bool { return r.Owner != 0 || r.StopFailedOn != 0 }
+
 // StopsForGood reports whether a stop is under way after which the service stays stopped or is disabled.
 func (r *Record) StopsForGood() bool {
-	return r.Task == TaskStop && (r.AfterStop == AfterStopStay || r.AfterStop == AfterStopDisable)
+	if r.Task != TaskStop {
+		return false
+	}
+	return r.AfterStop == AfterStopStay || r.AfterStop == AfterStopDisable
 }
 
 // DueAt returns when a RetryMsg is due for the service, in Unix seconds, or 0.
@@ -192,14 +209,16 @@ func (r *Record) DueAt() int64 {
 }
 
 func (r *Record) retryDueAt() int64 {
+	retriesSubtrees := r.Lack.Retried && r.RetryAt != 0
+	retryIsFirst := r.MoveAt == 0 || r.RetryAt < r.MoveAt
 	switch {
 	case r.Refresh.Phase == RefreshUndecided:
 		return r.Refresh.RetryAt
-	case r.Task == NoTask && r.State == api.ServiceStopped:
+	case r.Task != NoTask:
+		return 0
+	case r.State == api.ServiceStopped, retriesSubtrees && retryIsFirst:
 		return r.RetryAt
-	case r.Task == NoTask && r.Lack.Retried && r.RetryAt != 0 && (r.MoveAt == 0 || r.RetryAt < r.MoveAt):
-		return r.RetryAt
-	case r.Task == NoTask && r.State == api.ServiceStarted:
+	case r.State == api.ServiceStarted:
 		return r.MoveAt
 	}
 	return 0
@@ -220,7 +239,7 @@ func (r *Record) Summary() string {
 		text += fmt.Sprint(" on ", r.Owner)
 	}
 	if r.Successor != 0 {
-		text += fmt.Sprint(", heir ", r.Successor)
+		text += fmt.Sprint(", successor ", r.Successor)
 	}
 	if r.Revoked {
 		text += " revoked"
@@ -270,16 +289,20 @@ func (r *Record) Check() error {
 	case api.ServiceStopping, api.ServiceRecoverable:
 		tasks = []Task{TaskStop}
 	}
+	probing := len(r.PendingProbes) > 0 || r.StartAfterProbes != 0 || r.Refresh.Asking()
+	hasHealth := r.HealthCheck.Start.Waiting || r.HealthState != api.HealthUnknown
+	partial := r.Flags&api.FlagPartial != 0 || r.Lack != resource.Lack{}
+	ownersTraces := r.OwnerInstance != 0 || partial
 	switch {
 	case !slices.Contains(tasks, r.Task) || owned != (r.Owner != 0):
 		return fmt.Errorf("%s: task %d and owner %d are inconsistent with that state", r.Summary(), r.Task, r.Owner)
 	case r.State == api.ServiceFailed && r.MayStart(), r.State == api.ServiceStarting && r.StopFailedOn != 0:
 		return fmt.Errorf("%s: a failed stop on node %d is inconsistent with that state", r.Summary(), r.StopFailedOn)
-	case r.Task != TaskProbe && (len(r.PendingProbes) > 0 || r.StartAfterProbes != 0 || r.Refresh.Asking()):
+	case r.Task != TaskProbe && probing:
 		return fmt.Errorf("%s: it waits for probes that are not its task", r.Summary())
-	case r.State != api.ServiceStarted && (r.HealthCheck.Start.Waiting || r.HealthState != api.HealthUnknown):
+	case r.State != api.ServiceStarted && hasHealth:
 		return fmt.Errorf("%s: it has the health of a running service", r.Summary())
-	case !owned && (r.OwnerInstance != 0 || r.Flags&api.FlagPartial != 0 || r.Lack != resource.Lack{}):
+	case !owned && ownersTraces:
 		return fmt.Errorf("%s: something is left of its last owner", r.Summary())
 	}
 	return nil

@@ -28,7 +28,7 @@ type ReplicationState struct {
 	Sync        SyncState `cbor:"1,keyasint,omitempty"`
 	SyncCounter int64     `cbor:"2,keyasint,omitempty"`
 	// Confirmed is the primary of the pair if this state has seen it get the service, and otherwise 0 or an earlier
-	// one. continuous is the same node until its copy stops, so that its data are still those that it has served.
+	// one. Continuous is the same node until its copy stops, so that its data are still those that it has served.
 	Confirmed  cluster.NodeID `cbor:"3,keyasint,omitempty"`
 	Continuous cluster.NodeID `cbor:"4,keyasint,omitempty"`
 	// LentTo is another node that was given the service since, and may have made a pair that only it knows. It returns
@@ -81,6 +81,9 @@ type PositionReport struct {
 	Read     bool               `cbor:"1,keyasint,omitempty"`
 	Position *resource.Position `cbor:"2,keyasint,omitempty"`
 }
+
+// Unreadable reports whether the node has answered that it cannot read its data.
+func (h PositionReport) Unreadable() bool { return h.Read && h.Position == nil }
 
 // Equal reports whether two answers are the same.
 func (h PositionReport) Equal(other PositionReport) bool {

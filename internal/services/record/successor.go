@@ -18,7 +18,10 @@ type Appointment struct {
 
 // SuccessorMayStart reports whether the successor may still use its right. If not, it resigns.
 func (r *Record) SuccessorMayStart() bool {
-	return r.Successor != 0 && !r.Revoked && r.AppointedBy == r.Owner && r.State == api.ServiceStarted
+	if r.Successor == 0 || r.Revoked {
+		return false
+	}
+	return r.AppointedBy == r.Owner && r.State == api.ServiceStarted
 }
 
 // WaitsForSuccessor reports whether the owner must put off its task until the successor has
@@ -50,7 +53,9 @@ func (w *Appointment) EndAppointment() { *w = Appointment{} }
 // RevokeOnJoin revokes an appointment that was made by or for a node that joins again. The node stays
 // the appointer only if it has had power all along.
 func (w *Appointment) RevokeOnJoin(id cluster.NodeID, stayedOn bool) {
-	w.Revoked = w.Revoked || w.Successor == id || w.AppointedBy == id
+	if w.Successor == id || w.AppointedBy == id {
+		w.Revoked = true
+	}
 	if w.AppointedBy == id && !stayedOn {
 		w.AppointedBy = 0
 	}

@@ -77,7 +77,8 @@ func (r *Record) publish(ev Event, old Service, oldHost cluster.NodeID) {
 func (r *Record) EndTask(ev Event) (cause string) {
 	defer r.publish(ev, r.Service, r.Host())
 	cause = r.TaskCause
-	r.Task, r.TaskCause, r.PendingProbes, r.StartAfterProbes = NoTask, "", nil, 0
+	r.Task, r.TaskCause = NoTask, ""
+	r.PendingProbes, r.StartAfterProbes = nil, 0
 	if r.Refresh.Asking() {
 		r.Refresh.Phase = RefreshDue
 	}
@@ -103,7 +104,9 @@ func (r *Record) start(ev Event, on cluster.Member) bool {
 		r.Restarts = 0
 	}
 	r.become(api.ServiceStarting, on)
-	r.StopFailedOn, r.StoppedByHand, r.RetryAt, r.MoveAt, r.PendingFailback, r.Followers = 0, false, 0, 0, 0, nil
+	r.StopFailedOn, r.StoppedByHand = 0, false
+	r.RetryAt, r.MoveAt, r.PendingFailback = 0, 0, 0
+	r.Followers = nil
 	r.Reevaluate, r.PassedOver = Reevaluation{}, nil
 	r.assign(ev, TaskStart)
 	return true
@@ -114,7 +117,9 @@ func (r *Record) Claim(ev Event, successor cluster.Member) {
 	defer r.publish(ev, r.Service, r.Host())
 	last := cmp.Or(r.AppointedBy, r.LastOwner) // A node that was told to start it meanwhile has not begun.
 	if r.start(ev, successor) {
-		r.LastOwner, r.LocationKnown, r.Appointment = last, true, Appointment{}
+		r.LastOwner = last
+		r.LocationKnown = true
+		r.EndAppointment()
 	}
 }
 
@@ -129,7 +134,8 @@ func (r *Record) MarkStarted(ev Event) {
 func (r *Record) Adopt(ev Event, on cluster.Member) {
 	defer r.publish(ev, r.Service, r.Host())
 	r.become(api.ServiceStarted, on)
-	r.LocationKnown, r.Restarts, r.RetryAt, r.StopFailedOn = true, 0, 0, 0
+	r.LocationKnown, r.StopFailedOn = true, 0
+	r.Restarts, r.RetryAt = 0, 0
 }
 
 // Rejoin gives the service to a process that joins with it running. partial says that it lacks some subtrees.
@@ -186,7 +192,8 @@ func (r *Record) MarkStopped(ev Event) {
 	end := api.ServiceStopped
 	switch {
 	case r.AfterStop == AfterStopDisable:
-		end, r.RestartTimes = api.ServiceDisabled, nil
+		end = api.ServiceDisabled
+		r.RestartTimes = nil
 	case r.State == api.ServiceRecoverable:
 		end = api.ServiceRecovering
 	}
@@ -196,7 +203,8 @@ func (r *Record) MarkStopped(ev Event) {
 	if r.LentTo == r.Owner { // It has sent its pair before its report.
 		r.LentTo = 0
 	}
-	r.LocationKnown, r.StoppedByHand = true, r.AfterStop == AfterStopStay
+	r.LocationKnown = true
+	r.StoppedByHand = r.AfterStop == AfterStopStay
 	if r.StoppedByHand {
 		r.RetryAt = 0 // That time was for a subtree, and would now start the whole service.
 	}
@@ -227,7 +235,10 @@ func (r *Record) MarkFailed(ev Event, on cluster.NodeID, repeated bool) {
 		end = api.ServiceDisabled
 	}
 	r.become(end, nobody)
-	r.LastOwner, r.StopFailedOn, r.LocationKnown = on, on, r.LocationKnown || !repeated
+	r.LastOwner, r.StopFailedOn = on, on
+	if !repeated {
+		r.LocationKnown = true
+	}
 }
 
 // RetryFailedStop makes the node of the failed stop the owner again. BeginStop or MarkFailed must follow. instance is

@@ -19,9 +19,10 @@ func refuseFull(p *planner, s *Service, out *Placement) {
 	}
 }
 
-// take counts what a service uses on the node that gets it. Rating.Free has the shares of owners and successors already.
-func (p *planner) take(s *Service, id cluster.NodeID) {
-	if len(s.Uses) == 0 || id == s.Owner || id == s.Successor {
+// reserve counts what a service uses on the node that gets it.
+func (p *planner) reserve(s *Service, id cluster.NodeID) {
+	counted := id == s.Owner || id == s.Successor // Rating.Free has the shares of owners and successors already.
+	if len(s.Uses) == 0 || counted {
 		return
 	}
 	if p.taken == nil {

@@ -14,8 +14,10 @@ func ShouldFailBack(nodes []Node, service Service, running Running, id cluster.N
 	if service.Rate != nil {
 		there, here = service.Rate(id, nil), service.Rate(service.Owner, nil)
 	}
-	better := there.Prefer > here.Prefer ||
-		there.Prefer == here.Prefer && there.Score >= here.Score && DomainPrefers(nodes, service, id)
+	better := there.Prefer > here.Prefer
+	if there.Prefer == here.Prefer {
+		better = there.Score >= here.Score && DomainPrefers(nodes, service, id)
+	}
 	if !better || slices.Contains(service.Unready, id) {
 		return false
 	}
@@ -27,7 +29,12 @@ func ShouldFailBack(nodes []Node, service Service, running Running, id cluster.N
 func DomainPrefers(nodes []Node, service Service, id cluster.NodeID) bool {
 	// A node that still lacks a new configuration counts. Otherwise services would follow
 	// the order in which the nodes load it.
-	online := func(i int) bool { return i >= 0 && checkMembership(nodes[i]) == Fits && checkStandby(nodes[i]) == Fits }
+	online := func(i int) bool {
+		if i < 0 {
+			return false
+		}
+		return checkMembership(nodes[i]) == Fits && checkStandby(nodes[i]) == Fits
+	}
 	ranking := rankDomain(&service, nodes, online)
 	score := func(id cluster.NodeID) int32 {
 		if !online(indexOf(nodes, id)) {

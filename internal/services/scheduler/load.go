@@ -43,7 +43,7 @@ func (p *planner) addLoad(id cluster.NodeID, l Load) {
 }
 
 // rankByLoad leaves one node: the one with the fewest services, and of several such nodes
-// the one with the highest number (docs/adr/0013). It is the last rule that ranks.
+// the one with the highest number, as in rgmanager. It is the last rule that ranks.
 func rankByLoad(p *planner, _ *Service, out *Placement) {
 	for i := range out.Candidates {
 		out.Candidates[i].Running = int32(p.loads[i].Services)

@@ -3,7 +3,7 @@ package scheduler
 import "slices"
 
 // rankByReadiness leaves the nodes that lack nothing for the service, if there are any. It refuses no node: a check
-// that is wrong or out of date must not leave a service down (docs/adr/0118).
+// that is wrong or out of date must not leave a service down.
 func rankByReadiness(_ *planner, s *Service, out *Placement) {
 	if len(s.Unready) == 0 {
 		return

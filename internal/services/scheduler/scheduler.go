@@ -23,7 +23,7 @@
 //	score.go          then the best score of the failover domain, and its best priority
 //	condition.go      then the node that suits the services that name this one
 //	load.go           then the node with the fewest services, then the highest number
-//	successor.go           a successor stays unless another node has a better score
+//	successor.go      a successor stays unless another node has a better score
 //	preferred.go      a node that somebody asked for wins if it may run the service
 //
 // A rule is in that table, in nodeRules or in serviceRules; docs/architecture.md has the steps to add one.
@@ -179,7 +179,7 @@ func (p *planner) place(s *Service, out *Placement) {
 		return
 	}
 	p.addLoad(out.Node, s.load())
-	p.take(s, out.Node)
+	p.reserve(s, out.Node)
 }
 
 // indexOf returns the position of a node, or -1.

@@ -6,9 +6,9 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// During an adoption the cluster is disarmed, and the services are found instead of started (docs/adr/0105). A node
-// joins only if each service runs there completely or not at all, and on no other node. The cluster is armed only
-// when every node has joined or is off. So no service runs twice from then on.
+// During an adoption the cluster is in maintenance mode, and the services are found instead of started. A node joins
+// only if each service runs there completely or not at all, and on no other node. Maintenance mode ends only when
+// every node has joined or is off. So no service runs twice from then on.
 
 // Adopting reports whether an adoption is open.
 func (s *Store) Adopting() bool { return s.MaintenanceUntil == api.AdoptionEnd }
@@ -16,10 +16,10 @@ func (s *Store) Adopting() bool { return s.MaintenanceUntil == api.AdoptionEnd }
 // OtherOwner returns the name of the node that owns a service, or "" if that is n or nobody.
 func (s *Store) OtherOwner(service string, n *Node) string {
 	r := s.Records[service]
-	if r == nil || r.Owner == 0 || r.Owner == n.ID {
+	if r == nil || r.Owner == n.ID {
 		return ""
 	}
-	return s.NodeName(r.Owner)
+	return s.ownerName(r)
 }
 
 // runsTwice reports whether a node wants to join an adoption with a service that another one has brought.
@@ -39,7 +39,8 @@ func (s *State) AdoptionRefusal(q Request) string {
 			`import --undo"`
 	case EndMaintenance:
 		for _, n := range s.Nodes {
-			if !n.Alive() && (n.Member || !n.Safe) {
+			off := !n.Member && n.Safe
+			if !n.Alive() && !off {
 				return "the services on " + n.Name + ` have not been adopted: run "haobox config import --adopt" on ` +
 					`all nodes, or "fence_node ` + n.Name + `" if that node has failed`
 			}

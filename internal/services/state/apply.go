@@ -21,10 +21,13 @@ func (s *State) Apply(from cluster.Member, view cluster.View, b []byte) (Message
 	if err != nil {
 		return nil, err
 	}
-	s.now, s.from, s.agentReason = stamp.At, from, ""
+	s.now, s.from = stamp.At, from
+	s.agentReason = ""
 	s.viewPending = slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Member && !view.Has(n.Process()) })
 	s.dispatch(m, view)
-	s.out.NoneAffected = s.out.NoneAffected && s.settled && len(s.dirty) == 0
+	if !s.settled || len(s.dirty) > 0 { // Work is left over, whatever this message has done.
+		s.out.NoneAffected = false
+	}
 	if !s.out.NoneAffected {
 		s.settle()
 	}
@@ -88,10 +91,14 @@ func (s *State) dispatch(m Message, view cluster.View) {
 
 // applyConfig takes over a newer configuration.
 func (s *State) applyConfig(p *Policy) {
-	if p.Version < s.Policy.Version || p.Version == s.Policy.Version && len(s.Policy.Nodes) > 0 {
+	if p.Version < s.Policy.Version {
 		return
 	}
-	before, markConcerned := s.Policy, s.evaluator.observeConfig()
+	if p.Version == s.Policy.Version && len(s.Policy.Nodes) > 0 {
+		return // Only the empty policy of a new state gives way to one with the same version.
+	}
+	before := s.Policy
+	markConcerned := s.evaluator.observeConfig()
 	s.setPolicy(p)
 	s.cause = fmt.Sprintf(api.ConfigCause, p.Version)
 	s.Pairs.forgetData()
@@ -171,22 +178,23 @@ func (s *State) applyRetry() {
 	s.cause = "a retry was due"
 	s.refresher.retryRefreshes(false)
 	for _, r := range s.OrderedRecords() {
-		if r.RetryAt != 0 && r.RetryAt <= s.now && r.State == api.ServiceStopped && r.Task == record.NoTask {
+		if s.isDue(r.RetryAt) && r.StoppedAtRest() {
 			s.lifecycle.startIfPossible(r)
 			if r.RetryAt <= s.now {
 				r.CancelRetry()
 			}
 		}
-		if r.RetryAt != 0 && r.RetryAt <= s.now && r.Lack.Retried && r.Task == record.NoTask {
+		subtreesDue := r.Lack.Retried && s.isDue(r.RetryAt)
+		if subtreesDue && r.Task == record.NoTask {
 			s.lifecycle.retrySubtrees(r)
 		}
-		if r.MoveAt != 0 && r.MoveAt <= s.now && r.State == api.ServiceStarted && r.Task == record.NoTask {
+		if s.isDue(r.MoveAt) && r.StartedAtRest() {
 			s.evaluator.moveIfSteady(r)
 		}
 		if r.HealthCheck.StopRetryAt <= s.now && r.Task == record.NoTask {
 			r.AllowStop()
 		}
-		if at := r.HealthCheck.Recovery.ReviewAt; at != 0 && at <= s.now {
+		if s.isDue(r.HealthCheck.Recovery.ReviewAt) {
 			s.HealthChecks.review(r)
 			s.cause = "a retry was due"
 		}
@@ -196,7 +204,10 @@ func (s *State) applyRetry() {
 // applyHealthCheck takes the result of a health check. It ignores those of earlier series.
 func (s *State) applyHealthCheck(m HealthCheckMsg) {
 	r := s.Records[m.Service]
-	if r == nil || r.HealthCheck.Series != m.Series || !s.Watched(r) || s.sender() == nil {
+	if r == nil || r.HealthCheck.Series != m.Series {
+		return
+	}
+	if !s.Watched(r) || s.sender() == nil {
 		return
 	}
 	if s.isolated(r) {
@@ -208,25 +219,31 @@ func (s *State) applyHealthCheck(m HealthCheckMsg) {
 // applyReport takes the report of an owner. It ignores those of other processes and of earlier epochs.
 func (s *State) applyReport(m ReportMsg) {
 	r := s.Records[m.Service]
-	if r == nil || r.Owner != s.from.Node || r.OwnerInstance != s.from.Instance || r.Epoch != m.Epoch {
-		return // of what is over
+	if r == nil || !r.OwnedBy(s.from) {
+		return
+	}
+	if r.Epoch != m.Epoch {
+		return // It is about a task or a check that is over.
 	}
 	if s.isolated(r) {
 		s.out.SoleAffected = r
 	}
-	if text := OneLine(m.Reason); (!m.OK || m.Lack.Retried) && text != "" {
+	somethingFailed := !m.OK || m.Lack.Retried
+	if text := OneLine(m.Reason); somethingFailed && text != "" {
 		s.agentReason = ": " + text
 		r.NoteReason(s.NodeName(r.Owner) + s.agentReason)
 	}
 	if m.Storage {
 		r.EndDisruption()
 	}
+	stopDeclined := m.Kind == ReportDone && m.Code == CodeStays
+	stoppingPrimary := r.Task == record.TaskStop && s.PolicyOf(r).Synchronous() != ""
 	switch {
 	case m.Code == CodeFence && s.Placer.fencingHelps(r, m):
 		s.lifecycle.fenceOwner(r)
-	case m.Kind == ReportDone && m.Code == CodeStays && r.Task == record.TaskStop && s.PolicyOf(r).Synchronous() != "":
+	case stopDeclined && stoppingPrimary:
 		s.lifecycle.stay(r)
-	case m.Kind == ReportDone && m.Code == CodeStays && s.RecoveryMayBeCanceled(r):
+	case stopDeclined && s.RecoveryMayBeCanceled(r):
 		s.lifecycle.cancelRecovery(r)
 	case m.Kind == ReportDone:
 		s.lifecycle.taskDone(r, m)
@@ -239,7 +256,7 @@ func (s *State) applyReport(m ReportMsg) {
 func (s *State) applyObservation(r *Record, m ReportMsg) {
 	switch m.Kind {
 	case ReportCheckFailed:
-		if r.Task == record.NoTask && !s.Unmanaged(r) {
+		if s.mayActOn(r) {
 			s.lifecycle.checkFailed(r, m)
 		}
 	case ReportPartial:
@@ -249,7 +266,7 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 	case ReportHeld:
 		r.MarkHeld(s.event())
 	case ReportChanged:
-		if r.Task == record.NoTask && !s.Unmanaged(r) {
+		if s.mayActOn(r) {
 			s.cause = "its configuration changed"
 			r.NoteStopForChange(s.event())
 			s.lifecycle.stop(r, record.AfterStopEvaluate)
@@ -257,8 +274,8 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 	}
 }
 
-// isolateStop spares the other services a look if a request stops one that is isolated. A stop of the cluster sends
-// one for each service. Members of version 8 look at all, and each member must do the same.
+// isolateStop keeps settle from looking at all services if a request stops one that is isolated. A stop of the cluster
+// sends one such request for each service. Members of version 8 look at all, and each member must do the same.
 func (s *State) isolateStop(q Request) {
 	stop, isStop := q.(Stop)
 	if !isStop || s.Version < 9 {
@@ -269,24 +286,30 @@ func (s *State) isolateStop(q Request) {
 	}
 }
 
-// isolated reports whether a message about a service cannot affect any other one. Most
-// messages are such, and with thousands of services they must not cost a look at each.
+// isolated reports whether a message about a service cannot affect any other one. That is true of most messages, and
+// with thousands of services they must not cost a look at each.
 func (s *State) isolated(r *Record) bool {
-	return s.settled && !s.Policy.Central && !r.Removed && len(r.Queue) == 0 && r.Refresh.Phase == record.NoRefresh &&
-		!s.PolicyOf(r).related() && len(s.relations.namedBy[r.Name]) == 0
+	switch {
+	case !s.settled, s.Policy.Central: // Work is left over, or an event script may act on any service.
+		return false
+	case r.Removed, len(r.Queue) > 0, r.Refresh.Phase != record.NoRefresh: // What follows may concern others.
+		return false
+	}
+	return !s.PolicyOf(r).related() && len(s.relations.namedBy[r.Name]) == 0
 }
 
-// settle does what follows from the state by itself, until nothing does.
+// settle carries out the consequences of the present state, until none are left.
 func (s *State) settle() {
 	defer func() { clear(s.dirty) }()
 	if s.MaintenanceUntil != 0 {
 		defer s.overrides.endFinishing()
 	}
-	for range 4 * (len(s.Records) + 2 + refreshRounds) { // News need rounds of their own.
+	for range 4 * (len(s.Records) + 2 + refreshRounds) { // Dirty services need rounds of their own.
 		again := false
 		var triggered []ServiceChange
 		if s.Policy.Central {
-			triggered, s.changesSeen = s.out.Changes[min(s.changesSeen, len(s.out.Changes)):], len(s.out.Changes)
+			triggered = s.out.Changes[min(s.changesSeen, len(s.out.Changes)):]
+			s.changesSeen = len(s.out.Changes)
 		}
 		for _, c := range triggered {
 			if c.Old.State == c.New.State {
@@ -300,7 +323,10 @@ func (s *State) settle() {
 			affected = []*Record{s.out.SoleAffected}
 		}
 		for _, r := range affected {
-			changed := s.settleService(r) || s.evaluator.reconsider(r)
+			changed := s.settleService(r)
+			if !changed {
+				changed = s.evaluator.reconsider(r)
+			}
 			again = again || changed
 		}
 		s.settled = !again
@@ -312,8 +338,10 @@ func (s *State) settle() {
 
 // startIsAhead reports whether a service without a task is still on its way to a start that counts.
 func (s *State) startIsAhead(r *Record) bool {
-	awaitsSuccessors := s.Successors.needsReservedRoom(r) && s.Successors.mayGetRoom(r)
-	return s.awaitsRoom(r) || awaitsSuccessors || r.HealthCheck.Start.Waiting
+	if s.awaitsRoom(r) || r.HealthCheck.Start.Waiting {
+		return true
+	}
+	return s.Successors.needsReservedRoom(r) && s.Successors.mayGetRoom(r)
 }
 
 // settleService does the next thing that follows from the state for one service, and reports whether there was any.
@@ -335,11 +363,13 @@ func (s *State) settleService(r *Record) bool {
 	if r.Serving.Request != nil && !s.startIsAhead(r) {
 		s.replyToRequester(r, api.ResultAgain) // No work is left that would end with the reply.
 	}
-	acted := s.lifecycle.keepDisabled(r) || s.evaluator.stopIfUnwanted(r) || s.evaluator.reevaluate(r)
-	if acted {
+	// Each of these acts if it has a reason to, and reports whether it did.
+	switch {
+	case s.lifecycle.keepDisabled(r), s.evaluator.stopIfUnwanted(r), s.evaluator.reevaluate(r):
 		return true
 	}
-	if r.Removed && r.State != api.ServiceStarted && r.State != api.ServiceFailed && !s.outlivesRemoval(r) {
+	mayBeRunning := r.State == api.ServiceStarted || r.State == api.ServiceFailed || s.outlivesRemoval(r)
+	if r.Removed && !mayBeRunning {
 		s.lifecycle.dropRecord(r)
 		return true
 	}

@@ -104,7 +104,9 @@ func (at *Attributes) set(q SetAttribute) api.Result {
 		return api.ResultInvalid
 	case isNew && table.count(SettingAttribute) >= maxAttributes:
 		return api.ResultFail
-	case !at.hold(q, c) && differs(*table, q.Name, c):
+	}
+	delayed := at.hold(q, c)
+	if !delayed && differs(*table, q.Name, c) {
 		at.change(table, q.Name, c)
 	}
 	return api.ResultOK

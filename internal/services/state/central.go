@@ -13,8 +13,7 @@ import (
 )
 
 // trigger is an <event> of central processing: what to do when something
-// happens. Differs from rgmanager, whose events are S/Lang scripts: see
-// docs/adr/0013. The text of the element has one order per line or between
+// happens. Unlike in rgmanager, it is not an S/Lang script. The text of the element has one order per line or between
 // semicolons: enable, start, disable, stop, restart, relocate, freeze,
 // unfreeze or convalesce with a service, and optionally "on NODE" or "best";
 // "final" ends the processing of the event, the default policy included.
@@ -98,14 +97,17 @@ func parseTrigger(e *resource.Event, p *Policy) (trigger, error) {
 func parseOrder(line string, p *Policy) (ServiceRequest, error) {
 	w := strings.Fields(line)
 	notAnOrder := fmt.Errorf("%q is not a command", strings.TrimSpace(line))
-	if len(w) < 2 || w[0] == "migrate" || NewServiceRequest(w[0], "", Options{}) == nil {
+	if len(w) < 2 {
+		return nil, notAnOrder
+	}
+	if w[0] == "migrate" || NewServiceRequest(w[0], "", Options{}) == nil {
 		return nil, notAnOrder
 	}
 	service, rest := w[1], w[2:]
 	if !strings.Contains(service, ":") {
 		service = "service:" + service
 	}
-	if len(rest) == 0 || len(rest) == 1 && rest[0] == "best" {
+	if len(rest) == 0 || slices.Equal(rest, []string{"best"}) {
 		return NewServiceRequest(w[0], service, Options{ByDomain: true}), nil
 	}
 	if len(rest) != 2 || rest[0] != "on" {
@@ -166,8 +168,10 @@ func (t *trigger) fits(ev trigger) bool {
 	case classNode:
 		return is(t.NodeID, ev.NodeID) && is(t.NodeState, ev.NodeState)
 	case classService:
-		return (t.Service == "" || t.Service == ev.Service) && is(t.ServiceState, ev.ServiceState) &&
-			is(t.ServiceOwner, ev.ServiceOwner)
+		if t.Service != "" && t.Service != ev.Service {
+			return false
+		}
+		return is(t.ServiceState, ev.ServiceState) && is(t.ServiceOwner, ev.ServiceOwner)
 	}
 	return true
 }
@@ -184,12 +188,14 @@ func (ev *evaluator) serviceEvent(c record.Service) bool {
 	if final {
 		return len(ev.out.Changes) > before
 	}
-	// A stop of a service with a number of exclusiveness of 2 or more does not
-	// last: only disabling it does. The stronger come first.
+	// A stopped service with exclusive="2" or more is started again: only disabling it keeps it stopped. Those with
+	// the stronger claim come first.
 	var waiting []*Record
 	for _, r := range ev.OrderedRecords() {
-		wantsStart := r.Displacing || ev.PolicyOf(r).Exclusive >= 2 && r.LocationKnown && r.RetryAt == 0
-		if r.State == api.ServiceStopped && r.Task == record.NoTask && wantsStart {
+		startable := r.LocationKnown && r.RetryAt == 0
+		restarts := ev.PolicyOf(r).Exclusive >= 2 && startable
+		wantsStart := r.Displacing || restarts
+		if r.StoppedAtRest() && wantsStart {
 			waiting = append(waiting, r)
 		}
 	}
@@ -249,8 +255,10 @@ func (pl *Placer) displaceable(r *Record) *Record {
 	}
 	nodes, service, needed := pl.schedulerNodes(), pl.schedulerService(r), pl.constraints.neededBy(r)
 	for _, o := range pl.OrderedRecords() {
-		if o.State == api.ServiceStarted && o.Task == record.NoTask && !pl.Unmanaged(o) && !needed[o] &&
-			scheduler.MayDisplace(nodes, service, pl.schedulerService(o)) {
+		if !o.StartedAtRest() || pl.Unmanaged(o) {
+			continue
+		}
+		if !needed[o] && scheduler.MayDisplace(nodes, service, pl.schedulerService(o)) {
 			return o
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
-// Clones keeps the number of running copies within its limit. A clone is a service of cluster.conf with the attribute
-// copies. Each of its copies is an ordinary service that is tied to one node, so most of this package does not
-// distinguish them. A copy whose stop has failed counts as running. Clones changes nothing.
+// Clones keeps the number of running instances within its limit. A clone is a service of cluster.conf with the
+// attribute "copies". Each of its instances is an ordinary service that is tied to one node, so most of this package
+// does not distinguish them. An instance whose stop has failed counts as running. Clones changes nothing.
 type Clones struct{ *Store }
 
 // sensorRetry is how many seconds a copy with only ping resources waits after a failed start. Ours: when a router
@@ -23,7 +23,7 @@ func (cl *Clones) Surplus(r *Record) bool {
 	}
 	others := 0
 	for _, x := range cl.RecordsOf(p.InstanceOf) {
-		if x != r && (x.Owner != 0 || x.StopFailedOn != 0) {
+		if x != r && x.MayBeRunning() {
 			others++
 		}
 	}
@@ -38,7 +38,11 @@ func (cl *Clones) lastOfMany(r *Record) bool {
 		if x.Task != record.NoTask || cl.OwnerLost(x) {
 			return false
 		}
-		if x.Owner != 0 && (last == nil || !cl.needed(x) || cl.needed(last)) {
+		if x.Owner == 0 {
+			continue
+		}
+		keepsUnneeded := last != nil && !cl.needed(last)
+		if !keepsUnneeded || !cl.needed(x) {
 			last = x
 		}
 	}
@@ -54,11 +58,12 @@ func (cl *Clones) needed(r *Record) bool {
 	})
 }
 
-// needsLocation reports whether a service must wait for nodes that may be running it. The copy of a service that runs
+// needsLocation reports whether a service must wait for nodes that may be running it. An instance of a clone that runs
 // everywhere need not, unless it is promoted everywhere.
 func (cl *Clones) needsLocation(r *Record) bool {
 	p := cl.PolicyOf(r)
-	return !r.LocationKnown && (p.Instances >= 0 || len(p.Roles) > 0)
+	mayRunEverywhere := p.Instances < 0 && len(p.Roles) == 0
+	return !r.LocationKnown && !mayRunEverywhere
 }
 
 // MayRunUnseen reports whether a service waits for one of UnknownNodes.
@@ -71,12 +76,15 @@ func (cl *Clones) idlesOnStandbyNode(r *Record) bool {
 	return cl.PolicyOf(r).InstanceOf != "" && cl.onStandbyNode(r) && !cl.needed(r)
 }
 
-// formerSelf returns the old form of a service that has got or lost its copies, while that may be running, or nil.
+// formerSelf returns the old form of a service that has become a clone or has ceased to be one, while that may be
+// running, or nil.
 func (cl *Clones) formerSelf(r *Record) *Record {
 	all := cl.OrderedRecords()
 	for _, old := range all[min(len(all), len(cl.Policy.Services)):] { // the removed ones
-		same := old.Name == cl.PolicyOf(r).InstanceOf || old != r && cl.baseNameOf(old.Name) == r.Name
-		if same && (old.Owner != 0 || old.StopFailedOn != 0) {
+		becameClone := old.Name == cl.PolicyOf(r).InstanceOf
+		wasClone := old != r && cl.baseNameOf(old.Name) == r.Name
+		sameService := becameClone || wasClone
+		if sameService && old.MayBeRunning() {
 			return old
 		}
 	}

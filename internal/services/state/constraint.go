@@ -14,7 +14,7 @@ import (
 // Constraints evaluates the location, colocation and ordering constraints between services: depend, require, prefer,
 // after and uses. If two services conflict, the one that names the other gives way. A service waits only for one that
 // is on one side of it in the order of the policy, so no two services wait for each other. Constraints changes
-// nothing. docs/adr/0101 has the reasons.
+// nothing.
 type Constraints struct {
 	*Store
 	attributes *Attributes
@@ -51,15 +51,19 @@ func (cs *Constraints) rater(r *Record, o assumptions) func(cluster.NodeID, []sc
 			return bits
 		}
 		unmet := slices.IndexFunc(p.Require, func(c resource.Condition) bool {
-			return !cs.holds(c, id, c.Not, o, earlier) || cs.pairs.readsStale(r, c, id) ||
-				cs.needsUnhealthyCopy(r, c, id)
+			if !cs.holds(c, id, c.Not, o, earlier) {
+				return true
+			}
+			return cs.pairs.readsStale(r, c, id) || cs.needsUnhealthyCopy(r, c, id)
 		})
 		x.Unmet = uint8(min(unmet+1, 255))
 		x.Prefer, x.PreferAtStart = ranks(p.Prefer), ranks(p.PreferAtStart)
 		x.Score, x.NotPromotable = cs.promotion.promotionScore(r, id, o.switchover)
 		x.Free = cs.free(r, id, o.unreserved)
 		joining, leaving := cs.countDependents(r, id)
-		x.Dependents, x.Crowded = joining-leaving, o.asSuccessor && leaving > 0 || cs.stuckBeside(r, id)
+		x.Dependents = joining - leaving
+		cannotDisplace := o.asSuccessor && leaving > 0
+		x.Crowded = cannotDisplace || cs.stuckBeside(r, id)
 		return x
 	}
 }
@@ -77,7 +81,8 @@ func (cs *Constraints) holds(
 		return c.Not
 	}
 	isInstance := cs.PolicyOf(x).InstanceOf != ""
-	if o.lost != 0 && x.Owner == o.lost && !isInstance {
+	ownerLost := o.lost != 0 && x.Owner == o.lost
+	if ownerLost && !isInstance {
 		next := x.Successor
 		if i := slices.IndexFunc(earlier, func(p scheduler.Placement) bool { return p.Service == x.Name }); i >= 0 {
 			next = earlier[i].Node
@@ -87,8 +92,14 @@ func (cs *Constraints) holds(
 	if c.Not {
 		return x.Owner != id && x.StopFailedOn != id
 	}
-	// The start of a copy proves nothing: a ping is started again and again while its hosts are silent.
-	return x.Owner == id && (isUp(x.State) || early && !isInstance && x.State == api.ServiceStarting)
+	if x.Owner != id {
+		return false
+	}
+	if x.State == api.ServiceStarting {
+		// The start of a copy proves nothing: a ping is started again and again while its hosts are silent.
+		return early && !isInstance
+	}
+	return isUp(x.State)
 }
 
 // isUp reports whether a service in this state does its work.
@@ -113,7 +124,12 @@ func (cs *Constraints) free(r *Record, id cluster.NodeID, unreserved bool) []int
 	add(cs.Policy.node(id).Capacity, 1)
 	for _, name := range cs.relations.namedBy[capacitySubject] {
 		o := cs.Records[name]
-		if o != nil && o != r && (o.Owner == id || o.Successor == id && !unreserved || o.StopFailedOn == id) {
+		if o == nil || o == r {
+			continue
+		}
+		runsThere := o.Owner == id || o.StopFailedOn == id
+		reserves := o.Successor == id && !unreserved
+		if runsThere || reserves {
 			add(cs.PolicyOf(o).Uses, -1)
 		}
 	}
@@ -129,16 +145,25 @@ func (cs *Constraints) countDependents(r *Record, id cluster.NodeID) (joining, l
 		barred := func(c resource.Condition) bool {
 			return c.Service != base && !cs.holds(c, id, true, assumptions{}, nil)
 		}
+		follows := slices.Contains(together, base) && f.State != api.ServiceDisabled
 		switch {
 		case slices.Contains(apart, base) && f.Owner == id:
 			leaving++
-		case slices.Contains(together, base) && f.State != api.ServiceDisabled &&
-			(p.InstanceOn == 0 || p.InstanceOn == id) && cs.Policy.Domain(p.Domain).Allows(id) &&
-			!slices.ContainsFunc(p.Require, barred):
+		case !follows || !cs.allowedOn(p, id):
+			continue
+		case !slices.ContainsFunc(p.Require, barred):
 			joining++
 		}
 	}
 	return joining, leaving
+}
+
+// allowedOn reports whether the configuration lets a service run on a node, whatever its conditions say.
+func (s *Store) allowedOn(p *ServicePolicy, id cluster.NodeID) bool {
+	if p.InstanceOn != 0 && p.InstanceOn != id {
+		return false
+	}
+	return s.Policy.Domain(p.Domain).Allows(id)
 }
 
 // Excluding returns the services of cluster.conf that must not run beside r.
@@ -178,16 +203,22 @@ func (cs *Constraints) Blocker(r *Record) *Record {
 	}
 	base := cs.PolicyOf(r).BaseName()
 	for _, f := range cs.dependents(base) {
-		if f.Owner == 0 || cs.OwnerLost(f) || cs.Unmanaged(f) && f.Task == record.NoTask ||
-			cs.index[f.Name] <= cs.index[r.Name] || r.Task == record.TaskStop && f.HealthCheck.StopRetryAt != 0 {
+		switch {
+		case f.Owner == 0, cs.OwnerLost(f):
+			continue
+		case cs.Unmanaged(f) && f.Task == record.NoTask: // It is left to a person.
+			continue
+		case cs.index[f.Name] <= cs.index[r.Name]:
+			continue
+		case r.Task == record.TaskStop && f.HealthCheck.StopRetryAt != 0: // Its own stop was reverted.
 			continue
 		}
 		p := cs.PolicyOf(f)
 		together, apart := p.Required()
 		inTheWay := f.Owner == r.Owner && slices.Contains(apart, base)
 		if r.Task == record.TaskStop {
-			inTheWay = f.Owner == r.Owner && slices.Contains(together, base) ||
-				p.StopsFirst && !p.DependSoft && slices.Contains(p.Depend, base)
+			colocated := f.Owner == r.Owner && slices.Contains(together, base)
+			inTheWay = colocated || p.stopsBefore(base)
 		}
 		if inTheWay {
 			return f
@@ -196,27 +227,51 @@ func (cs *Constraints) Blocker(r *Record) *Record {
 	return nil
 }
 
+// stopsBefore reports whether a service that p depends on waits with its stop until p has stopped.
+func (p *ServicePolicy) stopsBefore(base string) bool {
+	if !p.StopsFirst || p.DependSoft {
+		return false
+	}
+	return slices.Contains(p.Depend, base)
+}
+
+// startsSoon reports whether a service is on its way to a start that those ordered after it wait for.
+func (cs *Constraints) startsSoon(r *Record) bool {
+	p := cs.PolicyOf(r)
+	switch r.Task {
+	case record.TaskStart:
+		retriedSensor := p.Sensor && r.LastOwner != 0
+		return !retriedSensor
+	case record.TaskProbe:
+		return r.Owner == 0
+	case record.TaskStop:
+		return !r.StopsForGood() && p.InstanceOf == ""
+	}
+	return false
+}
+
 // Predecessor returns a service that a stopped one must wait for, although it does not need it, or nil.
 func (cs *Constraints) Predecessor(r *Record) *Record {
 	p := cs.PolicyOf(r)
-	if x := cmp.Or(cs.clones.formerSelf(r), cs.unprovenPrerequisite(r)); x != nil || !p.related() {
+	if x := cmp.Or(cs.clones.formerSelf(r), cs.unprovenPrerequisite(r)); x != nil {
 		return x
+	}
+	if !p.related() {
+		return nil
 	}
 	if x := cs.restartingBelow(r); x != nil {
 		return x
 	}
 	earlier := func(base string, busy func(*Record) bool) *Record {
 		for _, x := range cs.RecordsOf(base) {
-			if cs.index[x.Name] < cs.index[r.Name] && !cs.OwnerLost(x) && busy(x) {
+			if cs.index[x.Name] >= cs.index[r.Name] {
+				continue
+			}
+			if !cs.OwnerLost(x) && busy(x) {
 				return x
 			}
 		}
 		return nil
-	}
-	starts := func(x *Record) bool {
-		return x.Task == record.TaskStart && !(cs.PolicyOf(x).Sensor && x.LastOwner != 0) ||
-			x.Task == record.TaskProbe && x.Owner == 0 ||
-			x.Task == record.TaskStop && !x.StopsForGood() && cs.PolicyOf(x).InstanceOf == ""
 	}
 	awaited := slices.Clone(p.After)
 	for _, role := range p.Roles {
@@ -225,7 +280,7 @@ func (cs *Constraints) Predecessor(r *Record) *Record {
 		}
 	}
 	for _, base := range awaited {
-		if x := earlier(base, starts); x != nil {
+		if x := earlier(base, cs.startsSoon); x != nil {
 			return x
 		}
 	}
@@ -234,7 +289,10 @@ func (cs *Constraints) Predecessor(r *Record) *Record {
 		return x.Task == record.TaskStart && x.LastOwner == 0 && cs.PolicyOf(x).InstanceOf != ""
 	}
 	conditions := slices.Concat(p.Prefer, p.PreferAtStart)
-	if d := cs.Policy.Domain(p.Domain); r.LastOwner == 0 && d != nil && d.Ordered && p.InstanceOf == "" && p.Roles == nil {
+	domain := cs.Policy.Domain(p.Domain)
+	ranksNodes := domain != nil && domain.Ordered
+	choosesFirstNode := r.LastOwner == 0 && p.InstanceOf == "" && p.Roles == nil
+	if ranksNodes && choosesFirstNode {
 		conditions = append(conditions, p.Require...)
 	}
 	for _, c := range conditions {
@@ -255,11 +313,15 @@ func (cs *Constraints) restartingBelow(r *Record) *Record {
 	together, _ := p.Required()
 	for _, base := range together {
 		x := cs.RecordOn(base, id)
-		if x == nil || cs.PolicyOf(x).InstanceOf == "" || cs.index[x.Name] >= cs.index[r.Name] || cs.OwnerLost(x) {
+		switch {
+		case x == nil || cs.PolicyOf(x).InstanceOf == "":
+			continue
+		case cs.index[x.Name] >= cs.index[r.Name], cs.OwnerLost(x):
 			continue
 		}
-		if x.Task == record.TaskStart && !cs.PolicyOf(x).Sensor ||
-			x.Task == record.TaskStop && x.AfterStop == record.AfterStopRecover {
+		starting := x.Task == record.TaskStart && !cs.PolicyOf(x).Sensor
+		recovering := x.Task == record.TaskStop && x.AfterStop == record.AfterStopRecover
+		if starting || recovering {
 			return x
 		}
 		if below := cs.restartingBelow(x); below != nil {
@@ -272,11 +334,13 @@ func (cs *Constraints) restartingBelow(r *Record) *Record {
 // Dependency returns the worst state of the services that r depends on, and the first that has it.
 func (cs *Constraints) Dependency(r *Record) (worst scheduler.Dependency, name string) {
 	for _, x := range cs.PolicyOf(r).Depend {
-		switch d := cs.Records[x]; {
-		case d == nil:
+		d := cs.Records[x]
+		if d == nil {
 			continue
-		case d.State == api.ServiceStarted && cs.OwnerLost(d),
-			d.Owner == 0 && d.LastOwner == 0 && cs.clones.MayRunUnseen(d): // All daemons may just have restarted.
+		}
+		neverOwned := d.Owner == 0 && d.LastOwner == 0 // All daemons may just have restarted.
+		switch {
+		case d.State == api.ServiceStarted && cs.OwnerLost(d), neverOwned && cs.clones.MayRunUnseen(d):
 			worst, name = scheduler.DependencyUnknown, cmp.Or(name, x)
 		case d.State != api.ServiceStarted:
 			return scheduler.DependencyDown, x
@@ -300,7 +364,8 @@ func (cs *Constraints) neededBy(r *Record) map[*Record]bool {
 		}
 		for _, x := range cs.records(p.Depend) {
 			if !needed[x] {
-				needed[x], queue = true, append(queue, x)
+				needed[x] = true
+				queue = append(queue, x)
 			}
 		}
 	}
@@ -319,8 +384,13 @@ func (cs *Constraints) MissingDependency(r *Record) string {
 // stopIsAwaited reports whether another service waits for the stop of r, or could not use its node without that stop.
 func (cs *Constraints) stopIsAwaited(r *Record) bool {
 	return slices.ContainsFunc(cs.OrderedRecords(), func(o *Record) bool {
-		wanted := o != r && o.State != api.ServiceDisabled && !o.Removed
-		return wanted && (cs.Blocker(o) == r || cs.excludes(r, o) || cs.excludes(o, r))
+		switch {
+		case o == r, o.State == api.ServiceDisabled, o.Removed:
+			return false
+		case cs.Blocker(o) == r:
+			return true
+		}
+		return cs.excludes(r, o) || cs.excludes(o, r)
 	})
 }
 

@@ -11,7 +11,7 @@ import (
 
 // An attribute that lasts until a boot can have a delay, which Pacemaker calls dampening. The delay belongs to the
 // name. Changes wait until no node has changed that attribute for so long, and then they all count at once. So a
-// router that falls silent for all nodes moves nothing, and a short silence stops nothing (docs/adr/0114).
+// router that falls silent for all nodes moves nothing, and a short silence stops nothing.
 
 // Dampen sets the delay of an attribute. If that is another one than before, the waiting changes count at once.
 // Without a name it only lets the waiting changes of all attributes count. The results are those of SetAttribute.
@@ -45,7 +45,9 @@ func (at *Attributes) dampen(q Dampen) api.Result {
 		for _, d := range at.dampenings {
 			at.release(d)
 		}
-	case !resource.IsAttributeName(q.Name) || q.Seconds < 0 || q.Seconds > api.MaxDampening:
+	case !resource.IsAttributeName(q.Name):
+		return api.ResultInvalid
+	case q.Seconds < 0 || q.Seconds > api.MaxDampening:
 		return api.ResultInvalid
 	case d == nil && len(at.dampenings) >= maxAttributes:
 		return api.ResultFail
@@ -70,7 +72,8 @@ func (at *Attributes) hold(q SetAttribute, c api.AttributeChange) bool {
 	}
 	replaced := d.forget(c.Node)
 	if waits && differs(at.transient, q.Name, c) {
-		d.Waiting, replaced = append(d.Waiting, c), true
+		d.Waiting = append(d.Waiting, c)
+		replaced = true
 	}
 	if waits && replaced {
 		d.DueAt = at.now + d.Seconds + 1 // now is cut to a second

@@ -14,7 +14,7 @@ import (
 
 // The saved pair is not enough to allow a promotion, because a node may come back with a restored or empty disk while
 // the pair still names it. So each copy reports where its data end, and this file compares those positions with the
-// pair and with each other (docs/adr/0106).
+// pair and with each other.
 
 // maxAbandoned is how many timelines a Pair remembers. Ours: a copy that has missed more failovers needs a rebuild.
 const maxAbandoned = 16
@@ -65,7 +65,8 @@ func (ps *Pairs) copiesOf(r *Record) []*Record { return ps.RecordsOf(ps.PolicyOf
 
 // reachable reports whether a copy can be asked for its data, now or in a moment.
 func (ps *Pairs) reachable(x *Record) bool {
-	return (x.State == api.ServiceStarted || x.State == api.ServiceStarting) && !ps.OwnerLost(x)
+	running := x.State == api.ServiceStarted || x.State == api.ServiceStarting
+	return running && !ps.OwnerLost(x)
 }
 
 // positionOn returns where the data of a node end, or nil if that is not known.
@@ -79,7 +80,10 @@ func (ps *Pairs) positionOn(r *Record, node string) *resource.Position {
 
 // agrees reports whether a copy is known to have data, and these contain the last known position. p may be nil.
 func (ps *Pairs) agrees(r *Record, p *resource.Position) bool {
-	return p != nil && !p.Empty() && p.Contains(ps.Settings.LastKnown(ps.PairOf(r).Service))
+	if p == nil || p.Empty() {
+		return false
+	}
+	return p.Contains(ps.Settings.LastKnown(ps.PairOf(r).Service))
 }
 
 // Unread returns a node whose reachable copy has not said yet what it holds, or "".
@@ -108,8 +112,13 @@ func (ps *Pairs) ahead(r *Record, own resource.Position) (all []resource.Positio
 	abandoned := ps.PairOf(r).Abandoned()
 	for _, x := range ps.copiesOf(r) {
 		p := ps.positionOn(r, ps.NodeName(x.Owner))
-		if p != nil && (own.Empty() || p.System == own.System) && !own.Contains(*p) &&
-			!slices.Contains(abandoned, p.Timeline()) {
+		if p == nil {
+			continue
+		}
+		if !own.Empty() && p.System != own.System {
+			continue // It is another database.
+		}
+		if !own.Contains(*p) && !slices.Contains(abandoned, p.Timeline()) {
 			all = append(all, *p)
 		}
 	}
@@ -125,7 +134,9 @@ func (ps *Pairs) checkPrimary(r *Record, id cluster.NodeID) api.Wait {
 	switch unread := ps.Unread(r); {
 	case r.Forced == id:
 		return api.Wait{}
-	case own != nil && (!ps.agrees(r, own) || ps.ahead(r, *own) != nil):
+	case own != nil && !ps.agrees(r, own):
+		return ps.disagreement(r)
+	case own != nil && ps.ahead(r, *own) != nil:
 		return ps.disagreement(r)
 	case unchanged:
 		return api.Wait{}
@@ -145,12 +156,14 @@ func (ps *Pairs) checkPrimary(r *Record, id cluster.NodeID) api.Wait {
 func (ps *Pairs) checkSavedPair(r *Record, own resource.Position) api.Wait {
 	pair := ps.PairOf(r)
 	standby, last := ps.positionOn(r, pair.Claimant()), ps.Settings.LastKnown(pair.Service)
-	switch fallback := pair.Witnesses.Fallback; {
+	fallback := pair.Witnesses.Fallback
+	fallbackUnseen := fallback != "" && ps.positionOn(r, fallback) == nil
+	switch {
 	case pair.Claimant() != "" && standby == nil:
 		return ps.waitForCopy(r, pair.Claimant(), "which was the synchronous standby and may have been promoted since")
 	case pair.SyncStandby != "" && !ps.agrees(r, standby):
 		return ps.disagreement(r)
-	case fallback != "" && ps.positionOn(r, fallback) == nil && ps.receiptOf(r, pair.Claimant()).Node == 0:
+	case fallbackUnseen && ps.receiptOf(r, pair.Claimant()).Node == 0:
 		return ps.waitForCopy(r, fallback, "which may have been promoted: "+pair.Claimant()+" has lost its record")
 	case own.Timeline() != last.Timeline() && ps.unseen(r) != "":
 		return ps.waitForCopy(r, ps.unseen(r),
@@ -167,7 +180,8 @@ func waitForPosition(node string) api.Wait {
 // waitForCopy returns the wait for the data of a node. It says so if the node is back and that has not helped.
 func (ps *Pairs) waitForCopy(r *Record, node, why string) api.Wait {
 	x := ps.Records[resource.InstanceName(ps.PolicyOf(r).Synchronous(), node)]
-	if x != nil && ps.reachable(x) && x.Data.Read && x.Data.Position == nil {
+	isBack := x != nil && ps.reachable(x)
+	if isBack && x.Data.Unreadable() {
 		why += "; it is running, but cannot read its data"
 	}
 	return api.Wait{For: api.WaitForPromotable, On: node, Text: "waiting for the instance on " + node + ", " + why}
@@ -206,14 +220,18 @@ func (ps *Pairs) describe(r *Record, p resource.Position) string {
 func (ps *Pairs) complete(r *Record, node string) bool {
 	pair, own := ps.PairOf(r), ps.positionOn(r, node)
 	switch {
-	case own == nil || ps.Unread(r) != "" || ps.ahead(r, *own) != nil:
+	case own == nil || ps.Unread(r) != "":
+		return false
+	case ps.ahead(r, *own) != nil:
 		return false
 	case pair.Primary == "":
 		return true
 	}
 	// The real data of the pair may be on a disk that is not mounted, with commits that no other copy has.
-	return ps.agrees(r, own) && ps.unseen(r) == "" &&
-		ps.agrees(r, ps.positionOn(r, cmp.Or(pair.SyncStandby, pair.Primary)))
+	if !ps.agrees(r, own) || ps.unseen(r) != "" {
+		return false
+	}
+	return ps.agrees(r, ps.positionOn(r, cmp.Or(pair.SyncStandby, pair.Primary)))
 }
 
 // acceptLoss returns the pair with all timelines abandoned that may have commits which a node lacks.
@@ -241,13 +259,16 @@ func (s *State) PositionToReach(r *Record) (p resource.Position, switchover bool
 // that no other copy has.
 func (ps *Pairs) RollbackTo(r *Record, old Pair, own resource.Position) string {
 	p := ps.positionOn(r, old.Primary)
-	if p == nil || !ps.agrees(r, &own) || !p.Contains(own) {
+	if p == nil {
+		return ""
+	}
+	if !ps.agrees(r, &own) || !p.Contains(own) {
 		return ""
 	}
 	return old.Primary
 }
 
-// applyPosition takes a PositionMsg. The data of a copy that may be following a primary have no end to tell.
+// applyPosition takes a PositionMsg. It is ignored while there is a primary, because the data are still growing.
 func (ps *Pairs) applyPosition(m PositionMsg) {
 	x, r := ps.sendersCopy(m.Service)
 	if x == nil || r.State == api.ServiceStarted {
@@ -263,7 +284,10 @@ func (ps *Pairs) withEvidence(r *Record, note func()) {
 	was := ps.PrimaryPromotable(r)
 	before, _ := ps.Successor(r)
 	note()
-	if next, _ := ps.Successor(r); !was && ps.PrimaryPromotable(r) || next != "" && next != before {
+	next, _ := ps.Successor(r)
+	primaryCleared := !was && ps.PrimaryPromotable(r)
+	newSuccessor := next != "" && next != before
+	if primaryCleared || newSuccessor {
 		ps.markDirty(changed, r)
 	}
 }
@@ -278,8 +302,10 @@ func (ps *Pairs) PrimaryPromotable(r *Record) bool {
 // it. Both are nil if there is no such copy.
 func (ps *Pairs) sendersCopy(service string) (x, role *Record) {
 	x = ps.RecordOn(service, ps.from.Node)
-	if x == nil || x.State != api.ServiceStarted || x.OwnerInstance != ps.from.Instance ||
-		ps.Promoters(service) == nil {
+	if x == nil || x.State != api.ServiceStarted {
+		return nil, nil
+	}
+	if x.OwnerInstance != ps.from.Instance || ps.Promoters(service) == nil {
 		return nil, nil
 	}
 	return x, ps.Promoters(service)[0]
@@ -290,8 +316,8 @@ func (ps *Pairs) sendersCopy(service string) (x, role *Record) {
 // the cluster starts, the policy comes before the settings of the nodes.
 func (ps *Pairs) forgetData() {
 	for i := range ps.Policy.Services {
-		if old := ps.Settings.Pair(ps.Policy.Services[i].InstanceOf); old.Primary != "" &&
-			ps.RecordsOf(old.Service) == nil {
+		old := ps.Settings.Pair(ps.Policy.Services[i].InstanceOf)
+		if old.Primary != "" && ps.RecordsOf(old.Service) == nil {
 			ps.mergePair(Pair{Service: old.Service, Counter: old.Counter}.Next(ps.now, "", ""))
 			ps.setLastKnown(old.Service, resource.Position{})
 		}

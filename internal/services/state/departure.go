@@ -71,7 +71,10 @@ const (
 func lossOrders(nodes int, busy bool) (all []playOrder) {
 	for _, early := range []earlyEnd{notEarly, inOldRing, beforeView} {
 		for _, slow := range []bool{false, true} {
-			if busy || early == notEarly && (!slow || nodes > 1) {
+			// Without tasks nothing can end early, and slow fencing matters only between two fencings.
+			slowForOne := slow && nodes <= 1
+			redundant := early != notEarly || slowForOne
+			if busy || !redundant {
 				all = append(all, playOrder{early: early, slowFencing: slow},
 					playOrder{early: early, slowFencing: slow, reversed: true})
 			}
@@ -87,9 +90,16 @@ const maxSlowest = 4
 // come gets it. These are all orders for two nodes that fail, or three services that move, and a sample for more.
 func (s *State) otherOrders(d whatif.Departure) (all []playOrder) {
 	moving := slices.DeleteFunc(slices.Clone(s.OrderedRecords()), func(r *Record) bool {
-		return r.Owner == 0 || !slices.Contains(d.Nodes, s.NodeName(r.Owner)) && r.Task == record.NoTask
+		if r.Owner == 0 {
+			return true
+		}
+		return !slices.Contains(d.Nodes, s.NodeName(r.Owner)) && r.Task == record.NoTask
 	})
-	if len(moving) < 2 || !s.Policy.anyExclusive() && len(s.dependents(capacitySubject)) < 2 {
+	if len(moving) < 2 {
+		return nil
+	}
+	competing := s.Policy.anyExclusive() || len(s.dependents(capacitySubject)) >= 2
+	if !competing {
 		return nil
 	}
 	all = []playOrder{{reversed: true}}
@@ -182,7 +192,10 @@ func (j *departureJudge) departs(id cluster.NodeID) bool {
 // hostAfter returns the node that would run a service, or nil.
 func (j *departureJudge) hostAfter(service string) *Node {
 	r := j.after.Records[service]
-	if r == nil || !isUp(r.State) || j.departs(r.Owner) && j.Kind != whatif.Standby {
+	if r == nil || !isUp(r.State) {
+		return nil
+	}
+	if j.departs(r.Owner) && j.Kind != whatif.Standby { // Only a node on standby can keep a service.
 		return nil
 	}
 	return j.after.Node(r.Owner)
@@ -190,18 +203,21 @@ func (j *departureJudge) hostAfter(service string) *Node {
 
 func (j *departureJudge) forecast() (f whatif.Forecast) {
 	for _, n := range j.before.Nodes {
-		if n.Alive() && n.Leaving && !j.departs(n.ID) { // Its votes may go with it.
+		shuttingDown := n.Alive() && n.Leaving
+		if shuttingDown && !j.departs(n.ID) { // Its votes may go with it.
 			f.Gaps = append(f.Gaps, whatif.Gap{Topic: whatif.OfState, Text: n.Name + " is shutting down"})
 		}
 	}
 	for _, r := range j.before.OrderedRecords() {
 		var gap whatif.Gap
 		if effect, changes := j.effectOn(r); changes {
-			f.Effects, gap = append(f.Effects, effect), j.gapOf(r, effect)
+			f.Effects = append(f.Effects, effect)
+			gap = j.gapOf(r, effect)
 		}
 		gap = cmp.Or(gap, j.blockedCommits(r))
 		gap.Topic, gap.Service = whatif.OfService, j.before.PolicyOf(r).BaseName()
-		if gap.Text != "" && (len(f.Gaps) == 0 || f.Gaps[len(f.Gaps)-1] != gap) {
+		repeated := len(f.Gaps) > 0 && f.Gaps[len(f.Gaps)-1] == gap
+		if gap.Text != "" && !repeated {
 			f.Gaps = append(f.Gaps, gap)
 		}
 	}
@@ -210,7 +226,9 @@ func (j *departureJudge) forecast() (f whatif.Forecast) {
 
 // effectOn says what becomes of a service, and whether the departure concerns it at all.
 func (j *departureJudge) effectOn(r *Record) (e whatif.Effect, concerned bool) {
-	e = whatif.Effect{Service: r.Name, IsInstance: j.before.PolicyOf(r).InstanceOf != "", Indirect: !j.departs(r.Owner)}
+	e = whatif.Effect{
+		Service: r.Name, IsInstance: j.before.PolicyOf(r).InstanceOf != "", Indirect: !j.departs(r.Owner),
+	}
 	if n := j.hostAfter(r.Name); n != nil {
 		e.To = n.Name
 	}
@@ -218,10 +236,11 @@ func (j *departureJudge) effectOn(r *Record) (e whatif.Effect, concerned bool) {
 		return e, e.To != ""
 	}
 	e.From = j.before.NodeName(r.Owner)
+	neverArrives := !isUp(r.State) && e.To == "" // It is on its way now, and would be down afterwards.
 	switch {
-	case r.Removed, r.Task == record.TaskStop && r.StopsForGood():
+	case r.Removed, r.StopsForGood():
 		return e, false
-	case e.Indirect && e.To == "" && !isUp(r.State): // It is on its way, and would not arrive.
+	case e.Indirect && neverArrives:
 		otherwise := j.undisturbed().Records[r.Name]
 		return e, otherwise != nil && isUp(otherwise.State)
 	case e.Indirect:
@@ -236,7 +255,11 @@ func (j *departureJudge) gapOf(r *Record, e whatif.Effect) whatif.Gap {
 	p, host := j.before.PolicyOf(r), j.hostAfter(r.Name)
 	runs := func(x *Record) bool { return j.hostAfter(x.Name) != nil }
 	switch {
-	case e.From == "" || e.Stays, e.IsInstance && (p.Sensor || slices.ContainsFunc(j.before.RecordsOf(p.InstanceOf), runs)):
+	case e.From == "" || e.Stays:
+		return whatif.Gap{}
+	case e.IsInstance && p.Sensor:
+		return whatif.Gap{}
+	case e.IsInstance && slices.ContainsFunc(j.before.RecordsOf(p.InstanceOf), runs):
 		return whatif.Gap{}
 	case e.IsInstance:
 		return whatif.Gap{Text: "no instance of " + p.InstanceOf + " would be left"}
@@ -273,7 +296,9 @@ func (j *departureJudge) whyDown(r *Record, e whatif.Effect) whatif.Gap {
 // lostData says why no node that is left is known to have every commit of a role, or returns the zero value.
 func (j *departureJudge) lostData(r *Record) whatif.Gap {
 	switch data := j.before.Replication(r); {
-	case data == nil || !data.Synchronous || !j.departs(r.Owner):
+	case data == nil || !data.Synchronous:
+		return whatif.Gap{}
+	case !j.departs(r.Owner):
 		return whatif.Gap{}
 	case data.SyncStandby == "":
 		return whatif.Gap{Text: r.ShortName() + " has no synchronous standby"}
@@ -289,23 +314,33 @@ func (j *departureJudge) lostData(r *Record) whatif.Gap {
 // blockedCommits says why a role that would run could not commit, or returns the zero value.
 func (j *departureJudge) blockedCommits(r *Record) whatif.Gap {
 	p, pairs := j.before.PolicyOf(r), j.before.Pairs
-	if p.Synchronous() == "" || r.Owner == 0 || j.hostAfter(r.Name) == nil {
+	isPrimary := p.Synchronous() != "" && r.Owner != 0
+	if !isPrimary {
 		return whatif.Gap{}
 	}
-	primary, promise := j.hostAfter(r.Name), pairs.PairOf(r).Witnesses
+	primary := j.hostAfter(r.Name)
+	if primary == nil {
+		return whatif.Gap{}
+	}
+	promise := pairs.PairOf(r).Witnesses
 	hasStandby := slices.ContainsFunc(pairs.copiesOf(r), func(x *Record) bool {
 		n := j.hostAfter(x.Name)
-		return n != nil && n != primary && !pairs.isRemote(r, n.Name) && (n.ID == r.Owner || pairs.Follows(r, n.ID))
+		switch {
+		case n == nil, n == primary, pairs.isRemote(r, n.Name):
+			return false
+		}
+		return n.ID == r.Owner || pairs.Follows(r, n.ID)
 	})
 	witnesses := slices.DeleteFunc(strings.Fields(promise.Nodes), func(name string) bool {
 		return !j.after.NodeNamed(name).Alive()
 	})
 	wait := "the commits of " + r.ShortName() + " would wait"
+	standbyFails := j.Kind == whatif.NodeLoss && slices.Contains(j.Nodes, promise.Standby)
+	goesOnAlone := primary.ID == r.Owner && standbyFails
 	switch {
 	case !hasStandby && slices.ContainsFunc(p.Roles, func(x Role) bool { return x.NeedsStandby }):
 		return whatif.Gap{Text: wait + " for a standby, because min_copies is 2", Remedy: "add an instance"}
-	case primary.ID == r.Owner && j.Kind == whatif.NodeLoss && slices.Contains(j.Nodes, promise.Standby) &&
-		len(witnesses) < promise.Need:
+	case goesOnAlone && len(witnesses) < promise.Need:
 		return whatif.Gap{Text: wait + ", because too few nodes would be left to record that its standby is gone"}
 	}
 	return whatif.Gap{}

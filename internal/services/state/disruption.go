@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
@@ -11,7 +10,7 @@ import (
 
 // A health check is a guess about an application, so the stop that it causes must not do lasting harm. Each such stop
 // marks its service as disrupted, and so do the stops of the services that need it. Until it works again, the three
-// ways to a state that needs a person are closed (docs/adr/0192):
+// ways to a state that needs a person are closed:
 //
 //   - recoveryFor, the only source of a recovery policy, neither disables nor fences.
 //   - A stop that fails is reverted. The service stays with its owner, so no other node can start it.
@@ -33,17 +32,23 @@ func (s *Store) recoveryFor(r *Record, own string) recovery {
 
 // mayRevertStop reports whether a service stays with its owner if its present stop fails.
 func (pl *Placer) mayRevertStop(r *Record) bool {
-	if !r.Revertible || r.Removed || pl.Node(r.Owner).Leaving {
+	switch {
+	case !r.Revertible, r.Removed, pl.Node(r.Owner).Leaving:
 		return false
+	case len(pl.PolicyOf(r).Roles) == 0:
+		return true
 	}
-	return len(pl.PolicyOf(r).Roles) == 0 || pl.mayRestartOn(r, r.Owner) || len(pl.copiesAwaitingDemotion(r)) > 0
+	return pl.mayRestartOn(r, r.Owner) || len(pl.copiesAwaitingDemotion(r)) > 0
 }
 
 // copiesAwaitingDemotion returns the copies below a role whose stop for a health check waits for the role's stop.
 func (pl *Placer) copiesAwaitingDemotion(r *Record) (copies []*Record) {
 	for _, role := range pl.PolicyOf(r).Roles {
 		x := pl.RecordOn(role.Of, r.Owner)
-		if x != nil && x.Task == record.TaskStop && x.Revertible {
+		if x == nil {
+			continue
+		}
+		if x.Task == record.TaskStop && x.Revertible {
 			copies = append(copies, x)
 		}
 	}
@@ -86,9 +91,11 @@ func (ev *evaluator) stopForPrerequisite(r *Record) {
 	together, _ := p.Required()
 	forCheck := slices.ContainsFunc(slices.Concat(p.Depend, together), func(base string) bool {
 		return slices.ContainsFunc(ev.RecordsOf(base), func(x *Record) bool {
-			h := &x.HealthCheck
-			return cmp.Or(ev.PolicyOf(x).InstanceOn, r.Owner) == r.Owner &&
-				(h.Disrupted || h.Recovery.Active && x.State == api.ServiceStarted)
+			if on := ev.PolicyOf(x).InstanceOn; on != 0 && on != r.Owner {
+				return false // It is the instance of another node.
+			}
+			failsCheck := x.HealthCheck.Recovery.Active && x.State == api.ServiceStarted
+			return x.HealthCheck.Disrupted || failsCheck
 		})
 	})
 	ev.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopping, Why: ev.cause})

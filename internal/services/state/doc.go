@@ -1,6 +1,6 @@
 // Package state is what all nodes decide alike about services: which node runs each, and what follows a failure or
-// a request. Behavior and words are those of rgmanager 3.2 (rgmanager(8), clusvcadm(8)) unless docs/adr says
-// otherwise.
+// a request. Behavior and words are those of rgmanager 3.2 (rgmanager(8), clusvcadm(8)) unless docs/rules/services.md
+// says otherwise.
 //
 // State is a replicated state machine. Every member applies the same messages in the same order, and comes to the
 // same decisions. So nothing is locked or raced for. The package has no clock, no I/O and no notion of "this node";
@@ -41,7 +41,7 @@
 //	eventScripts  central.go     the event scripts of central processing
 //	lifecycle     lifecycle.go   the tasks of one service; start.go, recovery.go, subtree.go and probe.go
 //	HealthChecks  healthcheck.go whether a service serves, and the remedies if it does not
-//	Successors         successor.go        who may take a service over before corosync notices a failure
+//	Successors    successor.go   who may take a service over before corosync notices a failure
 //	refresher     refresh.go     probes on all nodes after maintenance; verdict.go decides on the answers
 //	evaluator     evaluate.go    starts, moves and stops services when their surroundings change; see reconfigure.go
 //	overrides     override.go    standby, freeze and maintenance mode; settings.go makes them last

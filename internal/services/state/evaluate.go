@@ -37,8 +37,11 @@ const (
 func (ev *evaluator) placeServices(id cluster.NodeID, change availability) {
 	up := change == mayTakeServices
 	ev.refresher.retryRefreshes(true)
-	if ev.Locked || !slices.ContainsFunc(ev.Nodes, ev.usable) && !ev.loading() {
+	if ev.Locked {
 		return
+	}
+	if !slices.ContainsFunc(ev.Nodes, ev.usable) && !ev.loading() {
+		return // No node can take a service, and none is about to.
 	}
 	if ev.Policy.Central {
 		final := ev.scripts.runTriggers(trigger{Class: classNode, NodeID: int(id), NodeState: nodeStateNumber(up)})
@@ -52,7 +55,7 @@ func (ev *evaluator) placeServices(id cluster.NodeID, change availability) {
 	}
 	for _, r := range records {
 		switch {
-		case r.Task != record.NoTask || ev.Unmanaged(r):
+		case !ev.mayActOn(r):
 			continue
 		case r.State == api.ServiceStopped:
 			ev.lifecycle.startIfPossible(r)
@@ -107,10 +110,9 @@ func (ev *evaluator) stopIfUnwanted(r *Record) bool {
 		ev.cause = ev.constraints.unmet(r)
 		ev.stopForPrerequisite(r)
 		return true
-	case ev.clones.idlesOnStandbyNode(r), p.StopsOnStandby && p.InstanceOf == "" && ev.onStandbyNode(r) &&
-		ev.placer.Place(r, 0).Node == 0:
+	case ev.clones.idlesOnStandbyNode(r), ev.stopsForStandby(r):
 		ev.cause = "node " + owner.Name + " is on standby"
-	case p.Instances > 0 && ev.clones.Surplus(r) && ev.clones.lastOfMany(r):
+	case ev.clones.Surplus(r) && ev.clones.lastOfMany(r):
 		ev.cause = "it has too many instances"
 	default:
 		return false
@@ -120,27 +122,39 @@ func (ev *evaluator) stopIfUnwanted(r *Record) bool {
 	return true
 }
 
+// stopsForStandby reports whether a service with on_standby="stop" is on a node on standby, and has nowhere to go.
+func (ev *evaluator) stopsForStandby(r *Record) bool {
+	if p := ev.PolicyOf(r); !p.StopsOnStandby || p.InstanceOf != "" {
+		return false
+	}
+	return ev.onStandbyNode(r) && ev.placer.Place(r, 0).Node == 0
+}
+
 // steadyFor is how many seconds a preference must be steady before a service moves. Ours: a router that fails for
 // all nodes is noticed by all of them in that time.
 const steadyFor = 5
 
-// reconsider starts or moves a service that has news, and reports whether it had any.
+// reconsider starts or moves a service that is marked as dirty, and reports whether it was.
 func (ev *evaluator) reconsider(r *Record) bool {
 	what := ev.dirty[r]
 	if what == 0 {
 		return false
 	}
 	delete(ev.dirty, r)
-	if r.Task != record.NoTask || ev.Unmanaged(r) || ev.OwnerLost(r) {
+	if !ev.mayActOn(r) || ev.OwnerLost(r) {
 		return true
 	}
+	wantsStart := r.State == api.ServiceStopped && !r.StoppedByHand
+	worthTrying := what == changed || !r.Pausing(ev.now) // More room alone does not end a pause.
 	switch {
-	case r.State == api.ServiceStopped && !r.StoppedByHand && (what == changed || !r.Pausing(ev.now)):
+	case wantsStart && worthTrying:
 		ev.lifecycle.startIfPossible(r)
 		if p := ev.PolicyOf(r); p.Ordered && p.InstanceOf != "" { // others may wait for a restart below it
 			ev.markDirty(freed, ev.dependents(p.InstanceOf)...)
 		}
-	case r.State != api.ServiceStarted || what != changed || ev.PolicyOf(r).InstanceOf != "":
+	case r.State != api.ServiceStarted || what != changed:
+		return true
+	case ev.PolicyOf(r).InstanceOf != "": // An instance never moves.
 		return true
 	case ev.onStandbyNode(r):
 		ev.lifecycle.moveAway(r)
@@ -170,7 +184,10 @@ func (ev *evaluator) moveIfSteady(r *Record) {
 		return
 	}
 	ev.noteMissed(r)
-	if id := ev.placer.betterNode(r); id != 0 && !ev.Unmanaged(r) && !ev.Locked {
+	if ev.Unmanaged(r) || ev.Locked {
+		return
+	}
+	if id := ev.placer.betterNode(r); id != 0 {
 		ev.lifecycle.failBack(r, id, false)
 	}
 }

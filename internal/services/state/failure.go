@@ -12,7 +12,7 @@ import (
 // Every failed check, start and stop is counted for its service and its node. That includes repairs, promotions and
 // demotions. A start that succeeds does not reset the count until the checks have passed for HoldTime, because a
 // service that dies right after each start would otherwise be restarted forever. The counts choose the next step of
-// the recovery policy, and the pause before the next attempt. docs/adr/0109 has the reasons.
+// the recovery policy, and the pause before the next attempt.
 
 // HoldTime is how long after a start or a repair the checks must still pass for it to have held. Ours: twice the
 // time after which Nomad takes a task to be healthy.
@@ -23,7 +23,7 @@ const (
 	// migration-threshold. A limit in cluster.conf raises it, up to longestStreak.
 	usualStreak   = 3
 	longestStreak = 10
-	// backoffRounds is the round from which on news of other services no longer end a pause. Ours.
+	// backoffRounds is the round from which on changes of other services no longer end a pause. Ours.
 	backoffRounds = 3
 )
 
@@ -78,7 +78,9 @@ func ordinal(r *Record) string {
 func (fs *Failures) FailuresOf(r *Record, now int64) api.Failures {
 	repeats := r.Repeats() && !fs.PolicyOf(r).Sensor
 	disabled := r.State == api.ServiceDisabled && len(r.FailedOn) > 0
-	if r.Failures == 0 || !repeats && !disabled && now-r.FailedAt >= int64(api.FailureMemory.Seconds()) {
+	recent := now-r.FailedAt < int64(api.FailureMemory.Seconds())
+	worthShowing := repeats || disabled || recent
+	if r.Failures == 0 || !worthShowing {
 		return api.Failures{}
 	}
 	return api.Failures{

@@ -21,7 +21,8 @@ type Forecaster struct {
 
 // Depart returns the result of State.Depart for the state in a snapshot. The caller must not change it.
 func (f *Forecaster) Depart(snapshot []byte, d whatif.Departure, now int64) whatif.Forecast {
-	if !bytes.Equal(snapshot, f.snapshot) || now < f.since || now >= f.since+forecastLife {
+	expired := now < f.since || now >= f.since+forecastLife
+	if expired || !bytes.Equal(snapshot, f.snapshot) {
 		s, err := Restore(snapshot, Version)
 		if err != nil {
 			return unknownForecast(err)

@@ -11,19 +11,24 @@ import (
 )
 
 // With hardrecovery, a node that cannot stop a service has itself fenced. With the recovery policy "fence", so has
-// one where a check fails. It asks with its report, and the state agrees if another node can take over, or if
-// another service waits for that stop. From then on
-// it is a node that has failed: its services wait until it is off, or has joined again.
+// one where a check fails. It makes that offer with its report, and the state accepts if another node can take over,
+// or if another service waits for that stop. From then on it is a node that has failed: its services wait until it is
+// off, or has joined again.
 
 // fencingHelps reports whether the offer of an owner should be accepted. Only one is at a time, because the next node
 // has counted on the vote of this one.
 func (pl *Placer) fencingHelps(r *Record, m ReportMsg) bool {
-	failedStop := m.Kind == ReportDone && r.Task == record.TaskStop && !pl.mayRevertStop(r)
-	failedCheck := m.Kind == ReportCheckFailed && r.Task == record.NoTask &&
-		pl.recoveryFor(r, m.Recovery) == recoverFence
-	if !failedStop && !failedCheck || r.RetriesFailedStop || pl.Unmanaged(r) || r.Finishing || pl.Locked ||
-		slices.ContainsFunc(pl.Nodes, func(n *Node) bool { return n.Member && !n.Joined }) {
+	stopEnded := m.Kind == ReportDone && r.Task == record.TaskStop
+	failedStop := stopEnded && !pl.mayRevertStop(r)
+	checkEnded := m.Kind == ReportCheckFailed && r.Task == record.NoTask
+	failedCheck := checkEnded && pl.recoveryFor(r, m.Recovery) == recoverFence
+	switch {
+	case !failedStop && !failedCheck:
 		return false
+	case r.RetriesFailedStop, pl.Unmanaged(r), r.Finishing, pl.Locked: // A person is at work.
+		return false
+	case slices.ContainsFunc(pl.Nodes, func(n *Node) bool { return n.Member && !n.Joined }):
+		return false // That node may be about to be fenced.
 	}
 	if pl.runsElsewhere(r) {
 		return true
@@ -33,7 +38,10 @@ func (pl *Placer) fencingHelps(r *Record, m ReportMsg) bool {
 	}
 	// The policy is about the node, and not only about this service.
 	return slices.ContainsFunc(pl.OrderedRecords(), func(o *Record) bool {
-		return o.Owner == r.Owner && pl.PolicyOf(o).InstanceOf == "" && !pl.Unmanaged(o) && pl.runsElsewhere(o)
+		if o.Owner != r.Owner || pl.PolicyOf(o).InstanceOf != "" {
+			return false
+		}
+		return !pl.Unmanaged(o) && pl.runsElsewhere(o)
 	})
 }
 
@@ -46,8 +54,13 @@ func (lc *lifecycle) cancelStartsBeside(r *Record, id cluster.NodeID) {
 		rivals = append(rivals, lc.RecordsOf(base)...)
 	}
 	for _, o := range rivals {
-		if o.Task == record.TaskStart && o.Owner == id && !lc.OwnerLost(o) &&
-			(lc.constraints.excludes(o, r) || r.Owner == 0 && lc.constraints.excludes(r, o)) {
+		startsThere := o.Task == record.TaskStart && o.Owner == id
+		if !startsThere || lc.OwnerLost(o) {
+			continue
+		}
+		// Without an owner, r is stuck there, and cannot give way either.
+		cannotGiveWay := r.Owner == 0 && lc.constraints.excludes(r, o)
+		if cannotGiveWay || lc.constraints.excludes(o, r) {
 			lc.cause = r.Name + " is on " + lc.NodeName(id)
 			lc.addDecision(Decision{
 				Service: o.Name, From: o.State, To: api.ServiceRecoverable, Why: "the two must not run on one node",
@@ -65,7 +78,8 @@ func (lc *lifecycle) fenceOwner(r *Record) {
 		lc.log(0, platform.LevelErr, r, "Service %s has caused %s to be fenced again, and will not start there for %v",
 			r.Name, n.Name, phrase.Duration(ban))
 	}
-	n.Joined, lc.out.SoleAffected, lc.out.ToFence = false, nil, r
+	n.Joined = false
+	lc.out.SoleAffected, lc.out.ToFence = nil, r
 	if r.Task == record.NoTask {
 		lc.cause = "status check of " + r.Name + " failed" + lc.agentReason
 		lc.log(0, platform.LevelCrit, r,
@@ -86,7 +100,10 @@ func (lc *lifecycle) fenceOwner(r *Record) {
 // retryAfterBan has a service that has found no node tried again when its first ban ends, unless it is tried earlier.
 func (lc *lifecycle) retryAfterBan(r *Record) {
 	end := r.BanEnd(0, lc.now)
-	if lc.Version >= 9 && end != 0 && (r.RetryAt <= lc.now || r.RetryAt > end) {
+	if lc.Version < 9 || end == 0 {
+		return
+	}
+	if r.RetryAt <= lc.now || r.RetryAt > end {
 		r.RetryLater(end)
 	}
 }

@@ -24,7 +24,10 @@ type HealthMsg struct {
 // another copy stalls too.
 func (ps *Pairs) Stall(r *Record) uint64 {
 	x := ps.RecordOn(ps.PolicyOf(r).Synchronous(), r.Owner)
-	if r.State != api.ServiceStarted || x == nil || x.Health.Stalled == "" {
+	if r.State != api.ServiceStarted {
+		return 0
+	}
+	if x == nil || x.Health.Stalled == "" {
 		return 0
 	}
 	return r.Stalls
@@ -35,29 +38,44 @@ func (ps *Pairs) Stall(r *Record) uint64 {
 func (ps *Pairs) SyncStandbyWrites(r *Record) bool {
 	pair := ps.PairOf(r)
 	x := ps.Records[resource.InstanceName(pair.Service, pair.SyncStandby)]
-	return ps.Stall(r) != 0 && ps.SyncState(r) == record.Synced && x != nil && ps.reachable(x) &&
-		x.WrittenIn == ps.Stall(r) && !ps.unfit(r, x.Owner)
+	if ps.Stall(r) == 0 || ps.SyncState(r) != record.Synced {
+		return false
+	}
+	if x == nil || !ps.reachable(x) {
+		return false
+	}
+	return x.WrittenIn == ps.Stall(r) && !ps.unfit(r, x.Owner)
 }
 
 // unfit reports whether the last check of a node's copy says that its promotion would fail.
 func (ps *Pairs) unfit(r *Record, id cluster.NodeID) bool {
 	x := ps.RecordOn(ps.PolicyOf(r).Synchronous(), id)
-	return x != nil && (x.Health.Unfit != "" || x.Health.Stalled != "")
+	if x == nil {
+		return false
+	}
+	return x.Health.Unfit != "" || x.Health.Stalled != ""
 }
 
 // stale reports whether the copy of a service on a node is a standby whose answers are old.
 func (ps *Pairs) stale(service string, id cluster.NodeID) bool {
 	return slices.ContainsFunc(ps.Promoters(service), func(r *Record) bool {
 		x := ps.RecordOn(service, id)
-		return r.Owner != id && x != nil && (x.Health.NotReplaying || slices.Contains(r.Lagging, ps.NodeName(id)))
+		if r.Owner == id || x == nil {
+			return false
+		}
+		return x.Health.NotReplaying || slices.Contains(r.Lagging, ps.NodeName(id))
 	})
 }
 
-// readsStale reports whether a required condition makes a service a reader of a stale standby on a node. A service
-// with copies has no other node to go to, and a promotion brings a standby up to date.
+// readsStale reports whether a required condition makes a service a reader of a stale standby on a node. An instance
+// of a clone has no other node to go to, and a promotion brings a standby up to date.
 func (ps *Pairs) readsStale(r *Record, c resource.Condition, id cluster.NodeID) bool {
 	p := ps.PolicyOf(r)
-	return !c.Not && p.InstanceOf == "" && p.Synchronous() != c.Service && ps.stale(c.Service, id)
+	switch {
+	case c.Not, p.InstanceOf != "", p.Synchronous() == c.Service:
+		return false
+	}
+	return ps.stale(c.Service, id)
 }
 
 // applyHealth takes a HealthMsg.

@@ -71,7 +71,7 @@ type HealthCheckMsg struct {
 	Report healthcheck.Report `cbor:"3,keyasint,omitempty"`
 }
 
-// HealthChecks takes the results of health checks, and decides what follows from them (docs/adr/0146).
+// HealthChecks takes the results of health checks, and decides what follows from them.
 //
 //   - Only a configured check that the owner has seen fail leads to a recovery. Unless it is a liveness check, a
 //     server that answers is only reported.
@@ -86,7 +86,7 @@ type HealthChecks struct {
 
 // Watched reports whether the health of a service is being checked.
 func (s *Store) Watched(r *Record) bool {
-	return r.State == api.ServiceStarted && !s.OwnerLost(r) && !s.Unmanaged(r) && !r.Removed
+	return s.runningOnOwner(r) && !s.Unmanaged(r) && !r.Removed
 }
 
 // Of returns what people and commands are told.
@@ -95,7 +95,9 @@ func (hc *HealthChecks) Of(r *Record) api.ServiceHealth {
 	out := api.ServiceHealth{Check: p.Check, Ports: h.Report.Ports, Page: h.Report.Page, PageOK: h.Report.PageOK}
 	out.StartSeconds = h.LongestStart()
 	out.Recovering = h.Recovery.Active && r.Owner != 0 && !hc.Unmanaged(r)
-	if !hc.Watched(r) || p.Check == "" && (p.IgnoreSockets || len(out.Ports) == 0) {
+	watchesSockets := !p.IgnoreSockets && len(out.Ports) > 0
+	hasEvidence := p.Check != "" || watchesSockets
+	if !hc.Watched(r) || !hasEvidence {
 		return out
 	}
 	out.State = cmp.Or(h.Report.State, api.HealthPending)
@@ -147,11 +149,17 @@ func (hc *HealthChecks) PeerPorts(r *Record) []uint16 {
 // need not be on its network.
 func (hc *HealthChecks) Peers(r *Record) (ids []cluster.NodeID) {
 	p := hc.PolicyOf(r)
-	if r.HealthState != api.HealthPassing || !p.Health.Peer || len(hc.PeerPorts(r)) == 0 {
+	if r.HealthState != api.HealthPassing {
 		return nil
 	}
+	if !p.Health.Peer || len(hc.PeerPorts(r)) == 0 {
+		return nil // There is no address or no port to try.
+	}
 	for _, n := range hc.Nodes {
-		if len(ids) < maxPeers && n.ID != r.Owner && n.Alive() && hc.Policy.Domain(p.Domain).Allows(n.ID) {
+		if n.ID == r.Owner || !n.Alive() {
+			continue
+		}
+		if len(ids) < maxPeers && hc.Policy.Domain(p.Domain).Allows(n.ID) {
 			ids = append(ids, n.ID)
 		}
 	}
@@ -165,8 +173,8 @@ func (hc *HealthChecks) apply(r *Record, report healthcheck.Report) {
 		return
 	}
 	was, check := r.HealthCheck, hc.PolicyOf(r).Health.Check
-	if was.Report.State == api.HealthPassing && hc.now-was.Since >= int64(HoldTime.Seconds()) &&
-		report.State == api.HealthFailing {
+	hadHeld := was.Report.State == api.HealthPassing && hc.now-was.Since >= int64(HoldTime.Seconds())
+	if hadHeld && report.State == api.HealthFailing {
 		r.ForgetRemedies()
 	}
 	r.NoteHealthReport(hc.event(), report)
@@ -176,10 +184,11 @@ func (hc *HealthChecks) apply(r *Record, report healthcheck.Report) {
 	if report.State != was.Report.State && check != "" {
 		hc.markDirty(changed, hc.dependentsOf(r)...)
 	}
+	wasFailing := was.Recovery.Active || was.Report.State == api.HealthFailing
 	switch owner := hc.NodeName(r.Owner); {
 	case report.State == was.Report.State:
 		return
-	case report.State == api.HealthPassing && (was.Recovery.Active || was.Report.State == api.HealthFailing):
+	case report.State == api.HealthPassing && wasFailing:
 		hc.cause = r.Name + " is serving again on " + owner
 		hc.explain(r, platform.LevelNotice, "it is serving again")
 		if !r.Lack.Retried {
@@ -224,7 +233,10 @@ func (hc *HealthChecks) failure(r *Record) string {
 // reports whether it did.
 func (hc *HealthChecks) endStart(r *Record) bool {
 	start := r.HealthCheck.Start
-	if !start.Waiting || hc.PolicyOf(r).Health.Check != "" && hc.Of(r).State == api.HealthPending {
+	if !start.Waiting {
+		return false
+	}
+	if hc.PolicyOf(r).Health.Check != "" && hc.Of(r).State == api.HealthPending {
 		return false
 	}
 	r.EndUnprovenStart()
@@ -244,7 +256,8 @@ func (hc *HealthChecks) endStart(r *Record) bool {
 // unlikelyToServe reports whether a service has left a node for its health check, or would promote a copy there that
 // fails its own.
 func (pl *Placer) unlikelyToServe(r *Record, id cluster.NodeID) bool {
-	if r.UnhealthyOn(id, pl.now) && id != cmp.Or(r.Owner, r.LastOwner) && id != r.Target {
+	intended := id == cmp.Or(r.Owner, r.LastOwner) || id == r.Target
+	if r.UnhealthyOn(id, pl.now) && !intended {
 		return true
 	}
 	return slices.ContainsFunc(pl.PolicyOf(r).Roles, func(role Role) bool {
@@ -263,7 +276,10 @@ func (cs *Constraints) unprovenPrerequisite(r *Record) *Record {
 		var awaited *Record
 		passing := false
 		for _, x := range cs.RecordsOf(base) {
-			if on := cs.PolicyOf(x).InstanceOn; !cs.Watched(x) || on != 0 && p.InstanceOn != 0 && on != p.InstanceOn {
+			on := cs.PolicyOf(x).InstanceOn
+			bothInstances := on != 0 && p.InstanceOn != 0
+			onOtherNode := bothInstances && on != p.InstanceOn
+			if !cs.Watched(x) || onOtherNode {
 				continue
 			}
 			passing = passing || x.HealthState == api.HealthPassing
@@ -271,7 +287,10 @@ func (cs *Constraints) unprovenPrerequisite(r *Record) *Record {
 				awaited = x
 			}
 		}
-		if awaited != nil && !passing && !p.promotes(base) {
+		if passing || p.promotes(base) {
+			continue
+		}
+		if awaited != nil {
 			return awaited
 		}
 	}
@@ -286,13 +305,22 @@ func (p *Relations) promotes(base string) bool {
 // check, while r could run beside one that does.
 func (cs *Constraints) needsUnhealthyCopy(r *Record, c resource.Condition, id cluster.NodeID) bool {
 	p, x := cs.PolicyOf(r), cs.RecordOn(c.Service, id)
-	if c.Not || x == nil || p.InstanceOf != "" || len(p.Roles) > 0 ||
-		!x.HealthCheck.Start.Waiting && !x.HealthCheck.Recovery.Active {
+	switch {
+	case c.Not, x == nil:
+		return false
+	case p.InstanceOf != "", len(p.Roles) > 0: // It is not free to move.
+		return false
+	case !x.HealthCheck.Start.Waiting && !x.HealthCheck.Recovery.Active:
 		return false
 	}
 	return slices.ContainsFunc(cs.RecordsOf(c.Service), func(o *Record) bool {
+		if o == x || o.HealthState != api.HealthPassing {
+			return false
+		}
+		if !cs.usable(cs.Node(o.Owner)) || !cs.Policy.Domain(p.Domain).Allows(o.Owner) {
+			return false
+		}
 		barred := func(c resource.Condition) bool { return !cs.holds(c, o.Owner, false, assumptions{}, nil) }
-		return o.HealthState == api.HealthPassing && o != x && cs.usable(cs.Node(o.Owner)) &&
-			cs.Policy.Domain(p.Domain).Allows(o.Owner) && !slices.ContainsFunc(p.Require, barred)
+		return !slices.ContainsFunc(p.Require, barred)
 	})
 }

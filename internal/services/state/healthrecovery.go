@@ -1,4 +1,4 @@
-// This file decides what is done for a service whose health check fails (docs/adr/0146, docs/adr/0192).
+// This file decides what is done for a service whose health check fails: "Health checks" in docs/rules/services.md.
 
 package state
 
@@ -34,12 +34,23 @@ func (hc *HealthChecks) review(r *Record) {
 		reason += "; its recovery is waiting for " + awaited.Name
 	}
 	r.NoteReason(reason)
-	if r.Task != record.NoTask || !hc.Watched(r) || h.Changed || !hc.lifecycle.mayStartAgain(r) {
+	switch {
+	case r.Task != record.NoTask, !hc.Watched(r):
+		return
+	case h.Changed: // A failure after a change calls for a rollback, not for a recovery.
+		return
+	case !hc.lifecycle.mayStartAgain(r):
 		return
 	}
 	hc.cause = hc.failure(r)
-	returning := hc.migrateBack(r) || hc.returnToOrigin(r)
-	if !returning && awaited == nil && hc.mayRecover(r) {
+	returning := hc.migrateBack(r)
+	if !returning {
+		returning = hc.returnToOrigin(r)
+	}
+	if returning {
+		return
+	}
+	if awaited == nil && hc.mayRecover(r) {
 		hc.recover(r)
 	}
 }
@@ -58,7 +69,7 @@ func (hc *HealthChecks) mayRecover(r *Record) bool {
 func (hc *HealthChecks) whyNoRecovery(r *Record) string {
 	h := &r.HealthCheck
 	switch wait := h.Recovery.BackOffUntil - hc.now; {
-	case cmp.Or(h.Start.Origin, h.Start.MigratedFrom) != 0:
+	case h.Start.Origin != 0 || h.Start.MigratedFrom != 0: // The move is taken back at once.
 		return ""
 	case hc.onlyReports(r):
 		return ", but " + hc.Of(r).ReportOnlyReason() + ", so it is not restarted"
@@ -70,7 +81,8 @@ func (hc *HealthChecks) whyNoRecovery(r *Record) string {
 
 // recover tries the next remedy, unless the back-off lasts. If none is left, the service keeps running.
 func (hc *HealthChecks) recover(r *Record) {
-	x, again := &r.HealthCheck.Recovery, false
+	x := &r.HealthCheck.Recovery
+	again := false
 	switch {
 	case hc.Version < 9:
 		r.BeginRoundIfDue(hc.now)
@@ -111,8 +123,11 @@ func (hc *HealthChecks) tryRemedy(r *Record) bool {
 	if p.Recovery == recoverRestartDisable || p.InstanceOf != "" {
 		next = 0
 	}
+	workedHere := firstHere && !h.Start.Waiting
+	prefersMove := p.Recovery == recoverRelocate && next != 0
+	triesRestart := workedHere && !prefersMove
 	switch {
-	case firstHere && !h.Start.Waiting && (p.Recovery != recoverRelocate || next == 0) && hc.mayRestart(r):
+	case triesRestart && hc.mayRestart(r):
 		hc.lifecycle.stopToRecover(r, record.AfterStopRecover, recoverRestart.String())
 	case next != 0:
 		r.ForgetRestarts()
@@ -141,10 +156,14 @@ func (hc *HealthChecks) failingBackend(r *Record) *Record {
 	p := hc.PolicyOf(r)
 	together, _ := p.Required()
 	for _, x := range hc.records(slices.Concat(p.Depend, together)) {
+		if !hc.Watched(x) {
+			continue
+		}
 		h := &x.HealthCheck
-		justBack := x.HealthState == api.HealthPassing && h.Since >= r.HealthCheck.Since &&
-			hc.now-h.Since < reviewEvery
-		if hc.Watched(x) && (justBack || h.Recovery.Active && !h.Changed && !h.Report.Inconclusive) {
+		changedLately := h.Since >= r.HealthCheck.Since && hc.now-h.Since < reviewEvery
+		justBack := x.HealthState == api.HealthPassing && changedLately
+		recovering := h.Recovery.Active && !h.Changed && !h.Report.Inconclusive
+		if justBack || recovering {
 			return x
 		}
 	}
@@ -155,12 +174,18 @@ func (hc *HealthChecks) failingBackend(r *Record) *Record {
 // turns, so that a common cause does not stop them all at once.
 func (hc *HealthChecks) restartingCopy(r *Record) *Record {
 	base, h := hc.PolicyOf(r).InstanceOf, &r.HealthCheck
-	if base == "" || !h.Report.Rejected || h.Start.Waiting || slices.Contains(h.Recovery.Tried, r.Owner) {
+	if base == "" || !h.Report.Rejected {
 		return nil
 	}
+	if h.Start.Waiting || slices.Contains(h.Recovery.Tried, r.Owner) {
+		return nil // It has had its turn.
+	}
 	for _, x := range hc.RecordsOf(base) {
+		if x == r || hc.OwnerLost(x) {
+			continue
+		}
 		busy := x.Task != record.NoTask || x.HealthCheck.Start.Waiting
-		if x != r && busy && x.HealthCheck.Recovery.Active && !hc.OwnerLost(x) {
+		if busy && x.HealthCheck.Recovery.Active {
 			return x
 		}
 	}
@@ -172,8 +197,10 @@ func (hc *HealthChecks) restartingCopy(r *Record) *Record {
 func (hc *HealthChecks) movePrimaries(failing *Record) {
 	base := hc.PolicyOf(failing).InstanceOf
 	for _, r := range hc.Promoters(base) {
-		if r.Owner != failing.Owner || r.Task != record.NoTask || !hc.Watched(r) ||
-			hc.PolicyOf(r).Synchronous() == "" || !hc.lifecycle.mayStartAgain(r) {
+		switch {
+		case r.Owner != failing.Owner, hc.PolicyOf(r).Synchronous() == "":
+			continue
+		case r.Task != record.NoTask, !hc.Watched(r), !hc.lifecycle.mayStartAgain(r):
 			continue
 		}
 		unfit := slices.Concat(failing.HealthCheck.Recovery.Tried, hc.placer.unreadyNodes(r))

@@ -49,7 +49,8 @@ func (d *Decision) Verdict(c scheduler.Candidate) string {
 		return api.VerdictNextChoice
 	}
 	i := slices.IndexFunc(d.Candidates, func(x scheduler.Candidate) bool { return x.Node == c.Node })
-	if i >= 0 && i < len(d.Conditions) && d.Conditions[i] != "" {
+	hasCondition := i >= 0 && i < len(d.Conditions)
+	if hasCondition && d.Conditions[i] != "" {
 		return c.Verdict.String() + " " + d.Conditions[i]
 	}
 	return c.Verdict.String()
@@ -60,15 +61,18 @@ func (j *Journal) addDecision(d Decision) {
 	if d.From == d.To && d.Node == 0 {
 		for i := len(j.history) - 1; i >= 0 && i >= len(j.history)-64; i-- {
 			if h := &j.history[i]; h.Service == d.Service {
-				if h.From == d.From && h.To == d.To && h.Why == d.Why {
+				sameStates := h.From == d.From && h.To == d.To
+				if sameStates && h.Why == d.Why {
 					return
 				}
 				break
 			}
 		}
 	}
-	if r := j.Records[d.Service]; r != nil && j.PolicyOf(r).Sensor && r.Owner == 0 && r.RetryAt != 0 {
-		return // it fails every few seconds, and would push all else out of the history
+	if r := j.Records[d.Service]; r != nil && j.PolicyOf(r).Sensor {
+		if r.Owner == 0 && r.RetryAt != 0 {
+			return // It fails every few seconds, and would push all else out of the history.
+		}
 	}
 	j.nameConditions(&d)
 	j.LastDecision++

@@ -40,7 +40,7 @@ type Journal struct {
 
 // sender returns the member that sent the present command, or nil if it has gone.
 func (j *Journal) sender() *Node {
-	if n := j.Node(j.from.Node); n != nil && n.Member && n.Instance == j.from.Instance {
+	if n := j.Node(j.from.Node); n.isMemberAs(j.from.Instance) {
 		return n
 	}
 	return nil
@@ -81,8 +81,9 @@ func (j *Journal) log(at cluster.NodeID, level slog.Level, r *Record, format str
 	n := LogLine{Node: at, Level: level, Text: fmt.Sprintf(format, args...)}
 	if r != nil {
 		n.Service = r.Name
-		if j.PolicyOf(r).Sensor && r.FailureReason != "" && r.State != api.ServiceStarted &&
-			level < platform.LevelErr {
+		failing := r.FailureReason != "" && r.State != api.ServiceStarted
+		failingSensor := j.PolicyOf(r).Sensor && failing
+		if failingSensor && level < platform.LevelErr {
 			n.Level = platform.LevelDebug // it fails every few seconds
 		}
 	}
@@ -147,7 +148,8 @@ func (j *Journal) markDependents(r *Record, old record.Service) {
 	}
 	p := j.PolicyOf(r)
 	what := freed
-	if isUp(old.State) != isUp(r.State) || isUp(r.State) && old.Owner != r.Owner {
+	moved := isUp(r.State) && old.Owner != r.Owner
+	if isUp(old.State) != isUp(r.State) || moved {
 		what = changed
 	}
 	j.markDirty(what, j.dependents(p.BaseName())...)

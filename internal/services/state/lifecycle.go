@@ -92,7 +92,8 @@ func (lc *lifecycle) taskDone(r *Record, m ReportMsg) {
 	lc.cause = r.EndTask(lc.event())
 	switch t {
 	case record.TaskStart:
-		if m.OK && m.Reason != "" && !m.Lack.Retried { // a successor says how long it took
+		complete := m.OK && !m.Lack.Retried
+		if complete && m.Reason != "" { // A successor says how long it took.
 			lc.addDecision(
 				Decision{
 					Service: r.Name, From: r.State, To: api.ServiceStarted, Node: r.Owner, Why: OneLine(m.Reason),
@@ -144,10 +145,12 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 		lc.log(r.Origin, platform.LevelNotice, r, "Service %s is now running on member %d", r.Name, r.Owner)
 	}
 	lc.notifier.notify(r, after, record.TaskStart, r.Owner)
-	if len(lc.PolicyOf(r).Prefer) > 0 && r.Serving.Request == nil && !home {
+	sentHere := r.Serving.Request != nil || home
+	if len(lc.PolicyOf(r).Prefer) > 0 && !sentHere {
 		lc.markDirty(changed, r) // its conditions may have changed during the start
 	}
-	res, notByChoice := api.ResultOK, r.Serving.Request != nil || home || kept || len(r.BrokenNodes()) > 0
+	notByChoice := sentHere || kept || len(r.BrokenNodes()) > 0
+	res := api.ResultOK
 	switch {
 	case lack.Critical > 0:
 		res = api.ResultFail
@@ -161,7 +164,14 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 		r.PassOver(lc.placer.preferredNodes(r))
 	}
 	lc.startDependents(r)
-	if !home && lc.onStandbyNode(r) && !lc.Unmanaged(r) { // since it began to start
+	if !home {
+		lc.leaveStandbyNode(r) // The standby may have begun during the start.
+	}
+}
+
+// leaveStandbyNode moves a service away if its owner is on standby, and the cluster manages the service.
+func (lc *lifecycle) leaveStandbyNode(r *Record) {
+	if lc.onStandbyNode(r) && !lc.Unmanaged(r) {
 		lc.moveAway(r)
 	}
 }
@@ -311,7 +321,7 @@ func (lc *lifecycle) dropRecord(r *Record) {
 	lc.order, lc.loads = nil, nil
 	lc.out.Changes = append(lc.out.Changes, ServiceChange{Old: r.Service})
 	delete(lc.dirty, r)
-	lc.markDirty(changed, lc.RecordsOf(lc.baseNameOf(r.Name))...) // its successors have waited for this
+	lc.markDirty(changed, lc.RecordsOf(lc.baseNameOf(r.Name))...) // What replaces it has waited for this.
 }
 
 // announceTask tells the agents of other copies of the start or the stop that has just begun.
@@ -331,7 +341,7 @@ func (lc *lifecycle) keepDisabled(r *Record) bool {
 		r.Disable(lc.event())
 		lc.replyToRequester(r, api.ResultFail)
 		r.EndAttempt()
-	case r.State == api.ServiceStarted && !lc.Unmanaged(r) && !lc.OwnerLost(r):
+	case lc.runningOnOwner(r) && !lc.Unmanaged(r):
 		lc.addDecision(Decision{Service: r.Name, From: api.ServiceStarted, To: api.ServiceStopping, Why: why})
 		lc.stop(r, record.AfterStopDisable)
 	default:

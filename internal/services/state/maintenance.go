@@ -7,13 +7,19 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
-// A disarm lets the moves that are under way finish. Otherwise a service that has just been stopped for a move would
-// stay down for the whole maintenance.
+// Maintenance mode lets the moves that are under way finish. Otherwise a service that has just been stopped for a move
+// would stay down for the whole maintenance.
 
-// LeftAlone reports whether a person wants a service left as it is: it is frozen, or the cluster is disarmed.
+// LeftAlone reports whether a person wants a service left as it is: it is frozen, or maintenance mode is on.
 func (s *Store) LeftAlone(r *Record) bool {
-	return r.Frozen() || s.MaintenanceUntil != 0 && (!r.Finishing || r.State == api.ServiceStarted) ||
-		slices.ContainsFunc(s.PolicyOf(r).Roles, s.copiesFrozen)
+	if r.Frozen() {
+		return true
+	}
+	endingMove := r.Finishing && r.State != api.ServiceStarted
+	if s.MaintenanceUntil != 0 && !endingMove {
+		return true
+	}
+	return slices.ContainsFunc(s.PolicyOf(r).Roles, s.copiesFrozen)
 }
 
 // copiesFrozen reports whether all copies below a role are frozen. A promotion would then act on what a person is
@@ -36,7 +42,8 @@ func (ov *overrides) letMovesFinish() {
 	}
 	for ; len(moving) > 0; moving = moving[1:] {
 		for _, f := range ov.dependentsOf(moving[0]) {
-			if f.State == api.ServiceStopped && !f.StoppedByHand && !f.Finishing {
+			waitsForStart := f.State == api.ServiceStopped && !f.StoppedByHand
+			if waitsForStart && !f.Finishing {
 				f.BeginFinishing()
 				moving = append(moving, f)
 			}
@@ -52,7 +59,8 @@ func (ov *overrides) atWork(r *Record) bool {
 // endFinishing takes the marks of letMovesFinish away when the last move has ended.
 func (ov *overrides) endFinishing() {
 	all := ov.OrderedRecords()
-	if ov.MaintenanceUntil != 0 && slices.ContainsFunc(all, func(r *Record) bool { return r.Finishing && ov.atWork(r) }) {
+	stillMoving := func(r *Record) bool { return r.Finishing && ov.atWork(r) }
+	if ov.MaintenanceUntil != 0 && slices.ContainsFunc(all, stillMoving) {
 		return
 	}
 	for _, r := range all {

@@ -59,12 +59,14 @@ func (ms *membership) applyView(m ViewMsg, view cluster.View) {
 // knowsView reports whether the state already has the members of a view, and the quorum
 // of its sender.
 func (ms *membership) knowsView(m ViewMsg) bool {
-	if n := ms.sender(); ms.viewPending || ms.Ring != m.Ring || n == nil || n.Quorate != m.Quorate {
+	if ms.viewPending || ms.Ring != m.Ring {
+		return false
+	}
+	if n := ms.sender(); n == nil || n.Quorate != m.Quorate {
 		return false
 	}
 	return !slices.ContainsFunc(m.Members, func(x cluster.Member) bool {
-		n := ms.Node(x.Node)
-		return n == nil || !n.Member || n.Instance != x.Instance
+		return !ms.Node(x.Node).isMemberAs(x.Instance)
 	})
 }
 
@@ -72,9 +74,10 @@ func (ms *membership) knowsView(m ViewMsg) bool {
 func (ms *membership) addMembers(m ViewMsg) {
 	for _, x := range m.Members {
 		n := ms.ensureNode(x.Node)
-		if !n.Member || n.Instance != x.Instance {
+		if !n.isMemberAs(x.Instance) {
 			endedWithoutFailure := slices.ContainsFunc(m.Gone, func(g cluster.Change) bool {
-				return g.Node == n.ID && g.Instance == n.Instance && g.Reason != cluster.Failed
+				sameProcess := g.Node == n.ID && g.Instance == n.Instance
+				return sameProcess && g.Reason != cluster.Failed
 			})
 			if n.Member && !endedWithoutFailure {
 				ms.markServicesUnknown(n) // it went and came in one go
@@ -181,7 +184,12 @@ func goneText(r cluster.Reason) string {
 // applyJoin makes a member ready. The message says what it runs, so it does not run anything else that it owned.
 func (ms *membership) applyJoin(m JoinMsg) {
 	n := ms.sender()
-	if n == nil || !n.Quorate || n.Joined && m.Serial <= n.JoinSerial || ms.runsTwice(n, m) {
+	switch {
+	case n == nil || !n.Quorate:
+		return
+	case n.Joined && m.Serial <= n.JoinSerial: // It repeats a join that has been applied.
+		return
+	case ms.runsTwice(n, m):
 		return
 	}
 	again := n.JoinSerial > 0 // this very process has joined before
@@ -209,7 +217,8 @@ func (ms *membership) applyJoin(m JoinMsg) {
 		// An appointer that still runs the service cannot have booted since.
 		stillRuns := r.AppointedBy == n.ID && slices.Contains(m.Running, r.Name)
 		r.RevokeOnJoin(n.ID, again || stillRuns)
-		mayRunAnywhere := r.Owner == 0 && (!r.LocationKnown || ms.Adopting()) && r.State != api.ServiceFailed
+		unlocated := !r.LocationKnown || ms.Adopting()
+		mayRunAnywhere := r.Owner == 0 && unlocated && r.State != api.ServiceFailed
 		if r.Owner == n.ID || mayRunAnywhere {
 			ms.reconcile(r, n, m)
 			ms.pairs.noteOwner(r)
@@ -222,10 +231,12 @@ func (ms *membership) applyJoin(m JoinMsg) {
 // be running anywhere.
 func (ms *membership) reconcile(r *Record, n *Node, m JoinMsg) {
 	runs, failed := slices.Contains(m.Running, r.Name), slices.Contains(m.Failed, r.Name)
+	owns := r.Owner == n.ID
+	wasStopping := owns && r.Task == record.TaskStop
 	switch {
-	case r.Owner == n.ID && failed:
+	case owns && failed:
 		ms.lifecycle.markFailed(r, n.ID, api.ResultFail)
-	case r.Owner == n.ID && runs && r.Task == record.TaskStop:
+	case wasStopping && runs:
 		r.ResumeStop(ms.event(), n.Process())
 		ms.lifecycle.announceTask(r)
 	case runs:
@@ -235,7 +246,7 @@ func (ms *membership) reconcile(r *Record, n *Node, m JoinMsg) {
 		ms.addDecision(Decision{
 			Service: r.Name, From: was, To: api.ServiceStarted, Node: n.ID, Why: "was left running and is adopted",
 		})
-	case r.Owner == n.ID:
+	case owns:
 		ms.ownerStopped(r, "is no longer running on "+n.Name)
 	case failed:
 		ms.lifecycle.markFailed(r, n.ID, api.ResultFail)
@@ -250,7 +261,8 @@ func (ms *membership) applySafe(m SafeMsg) {
 	}
 	n := ms.Node(m.Node)
 	if m.Idle {
-		n.ServicesKnown, ms.cause = true, "rgmanager has ended on "+n.Name+", and has stopped its services"
+		n.ServicesKnown = true
+		ms.cause = "rgmanager has ended on " + n.Name + ", and has stopped its services"
 		for _, r := range ms.stoppedIfIdle(n.ID) {
 			ms.ownerStopped(r, ms.cause)
 		}
@@ -290,7 +302,8 @@ func (ms *membership) ownerStopped(r *Record, why string) {
 	n := ms.Node(r.Owner)
 	ms.log(ms.LowestMember(), platform.LevelDebug, r, "Marking %s on down member %d as stopped", r.Name, r.Owner)
 	was, follow, target := r.State, r.AfterStop, r.Target
-	removed, migrating := r.Removed, r.Task == record.TaskMigrate && target != n.ID
+	removed := r.Removed
+	migrating := r.Task == record.TaskMigrate && target != n.ID
 	stopping := r.Task == record.TaskStop
 	if r.StopFailedOn == n.ID { // it was repeating the stop
 		ms.lifecycle.endFailedStop(r)
@@ -331,8 +344,8 @@ func (ms *membership) markIdle(id cluster.NodeID, cause string) {
 
 // applyLeaving notes that the sender shuts down. settle then moves its services.
 func (ms *membership) applyLeaving() {
-	n := ms.Node(ms.from.Node)
-	if !n.Alive() || n.Instance != ms.from.Instance || n.Leaving {
+	n := ms.sender()
+	if !n.Alive() || n.Leaving {
 		return
 	}
 	n.Leaving = true
@@ -350,7 +363,8 @@ func (ms *membership) applyRelease(m ReleaseMsg) {
 	if n == nil {
 		return
 	}
-	n.Leaving, ms.cause = true, "node "+n.Name+" is leaving"
+	n.Leaving = true
+	ms.cause = "node " + n.Name + " is leaving"
 	for _, name := range m {
 		r := ms.Records[name]
 		if r != nil && r.Successor == n.ID {
@@ -368,8 +382,12 @@ func WhyOwnerGone(name string) string { return "waiting for confirmation that " 
 
 // assumeIdle takes an administrator's word that a node runs no services.
 func (ms *membership) assumeIdle(via cluster.NodeID, q AssumeIdle) api.Result {
-	if n := ms.Node(q.Node); n == nil || n.Member || n.ServicesKnown && !ms.successors.isSuccessor(n.ID) {
+	n := ms.Node(q.Node)
+	if n == nil || n.Member {
 		return api.ResultInvalid
+	}
+	if n.ServicesKnown && !ms.successors.isSuccessor(n.ID) {
+		return api.ResultInvalid // Nothing waits for that word.
 	}
 	who := cmp.Or(q.RequestedBy, "somebody")
 	ms.log(0, platform.LevelWarning, nil, "%s on %s confirmed that %s is running no services",

@@ -41,7 +41,7 @@ type JoinMsg struct {
 	Partial []string `cbor:"7,keyasint,omitempty"`
 	// Settings are those that it has saved.
 	Settings Settings `cbor:"8,keyasint,omitempty"`
-	// Boot is a number that the node has another one of after each boot, or 0.
+	// Boot is a number that changes with each boot of the node, or 0.
 	Boot uint64 `cbor:"9,keyasint,omitempty"`
 }
 
@@ -230,7 +230,7 @@ type ConfirmInactiveReplyMsg struct {
 	Reason string `cbor:"4,keyasint,omitempty"`
 }
 
-// QueryMsg asks all members what they find on their machines, or is the answer of one. It changes no state.
+// QueryMsg asks all members what they find on their hosts, or is the answer of one. It changes no state.
 type QueryMsg struct {
 	// Asker and ID identify the question.
 	Asker cluster.Member `cbor:"1,keyasint,omitempty"`

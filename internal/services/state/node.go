@@ -55,5 +55,17 @@ type Node struct {
 // Alive reports whether a node is a working member. n may be nil.
 func (n *Node) Alive() bool { return n != nil && n.Member && n.Joined }
 
+// isMemberAs reports whether a given process of the node is in the group. n may be nil.
+func (n *Node) isMemberAs(instance uint32) bool {
+	return n != nil && n.Member && n.Instance == instance
+}
+
+// hasEnded reports whether the node's rgmanager is known to be gone: it has left or died, or the node is off. That of
+// a node which has failed may still be running in another part of the cluster.
+func (n *Node) hasEnded() bool { return !n.Member && !n.awaitsFencing() }
+
+// awaitsFencing reports whether the node has failed, and is not known to be off.
+func (n *Node) awaitsFencing() bool { return !n.Member && !n.Safe && n.GoneReason == cluster.Failed }
+
 // Process returns the last process of the node as a member of the group.
 func (n *Node) Process() cluster.Member { return cluster.Member{Node: n.ID, Instance: n.Instance} }

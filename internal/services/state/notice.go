@@ -57,7 +57,8 @@ func (nt *notifier) notify(r *Record, when moment, task record.Task, on cluster.
 			n.Operation, n.Start = "start", node
 			n.Active = slices.DeleteFunc(n.Active, func(name string) bool { return name == node[0] })
 		} else {
-			n.Operation, n.Stop, n.Active = "stop", node, with(n.Active, node[0])
+			n.Operation, n.Stop = "stop", node
+			n.Active = with(n.Active, node[0])
 		}
 		nt.addNotice(n)
 	}
@@ -69,7 +70,7 @@ func (nt *notifier) notify(r *Record, when moment, task record.Task, on cluster.
 		n.Operation, n.Demote, n.Promote = nt.changeOfRole(r, task, on)
 		for _, name := range n.Demote {
 			n.Active, n.Promoted = with(n.Active, name), with(n.Promoted, name)
-			if x := nt.RecordOn(role.Of, nt.NodeNamed(name).ID); x == nil || !isUp(x.State) || nt.OwnerLost(x) {
+			if x := nt.RecordOn(role.Of, nt.NodeNamed(name).ID); x == nil || !nt.upOnOwner(x) {
 				n.Stop = append(n.Stop, name)
 			}
 		}
@@ -111,12 +112,13 @@ func (nt *notifier) newNotice(r *Record, clone string, when moment) Notice {
 	n := Notice{Clone: clone, Service: r.Name, Epoch: r.Epoch, Owner: r.Owner}
 	n.Post = when == after
 	for _, x := range nt.RecordsOf(clone) {
-		if x.Owner != 0 && !nt.OwnerLost(x) && x.State != api.ServiceStarting {
+		present := x.Owner != 0 && !nt.OwnerLost(x)
+		if present && x.State != api.ServiceStarting {
 			n.To, n.Active = append(n.To, x.Owner), append(n.Active, nt.NodeName(x.Owner))
 		}
 	}
 	for _, x := range nt.Promoters(clone) {
-		if x != r && isUp(x.State) && !nt.OwnerLost(x) {
+		if x != r && nt.upOnOwner(x) {
 			n.Promoted = append(n.Promoted, nt.NodeName(x.Owner))
 		}
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
@@ -26,10 +25,11 @@ const (
 
 // startObstacle returns the first obstacle of a service. It changes nothing.
 func (pl *Placer) startObstacle(r *Record) startObstacle {
+	neverEnabled := r.IsNew() && !pl.PolicyOf(r).Autostart
 	switch {
-	case r.State != api.ServiceStopped || r.Task != record.NoTask || pl.Unmanaged(r) || r.Removed || pl.Locked:
+	case !r.StoppedAtRest(), pl.Unmanaged(r), r.Removed, pl.Locked:
 		return notStartable
-	case r.IsNew() && !pl.PolicyOf(r).Autostart && !r.LocationKnown:
+	case neverEnabled && !r.LocationKnown:
 		return autostartOff
 	case pl.clones.MayRunUnseen(r):
 		return locationUnknown
@@ -55,7 +55,7 @@ const configWait = 5
 // the first node that has the configuration, and with nofailback stay there.
 func (pl *Placer) awaitsConfig(r *Record) bool {
 	switch {
-	case r.RetryAt != 0 && r.RetryAt <= pl.now:
+	case pl.isDue(r.RetryAt):
 		return false
 	case r.Reevaluate.Changed:
 		return pl.loading()
@@ -71,13 +71,16 @@ func (pl *Placer) awaitsConfig(r *Record) bool {
 		return slices.ContainsFunc(pl.Nodes, behind)
 	}
 	d := pl.Policy.Domain(p.Domain)
-	return d != nil && p.InstanceOf == "" &&
-		slices.ContainsFunc(d.Nodes, func(x scheduler.DomainNode) bool { return behind(pl.Node(x.ID)) })
+	if d == nil || p.InstanceOf != "" {
+		return false
+	}
+	return slices.ContainsFunc(d.Nodes, func(x scheduler.DomainNode) bool { return behind(pl.Node(x.ID)) })
 }
 
 // backsOff reports whether a stopped service must sit out its pause, whatever other services do.
 func (pl *Placer) backsOff(r *Record) bool {
-	if r.Rounds < backoffRounds || r.RetryAt <= pl.now || pl.PolicyOf(r).Sensor {
+	pausing := r.Rounds >= backoffRounds && r.RetryAt > pl.now
+	if !pausing || pl.PolicyOf(r).Sensor {
 		return false
 	}
 	service := pl.schedulerService(r)
@@ -133,7 +136,11 @@ func (pl *Placer) NextOwner(q ServiceRequest, not []cluster.NodeID) (next cluste
 
 // movable reports whether a service is running and a request may stop it now.
 func (pl *Placer) movable(r *Record) bool {
-	return r.State == api.ServiceStarted && r.Task == record.NoTask && !r.Removed && !pl.Unmanaged(r) &&
-		!pl.viewPending && !pl.Locked &&
-		!pl.OwnerLost(r)
+	switch {
+	case !r.StartedAtRest(), r.Removed:
+		return false
+	case pl.Unmanaged(r), pl.Locked:
+		return false
+	}
+	return !pl.viewPending && !pl.OwnerLost(r)
 }

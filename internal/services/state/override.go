@@ -79,17 +79,17 @@ func (ov *overrides) markStandby(n *Node, on bool) bool {
 	return true
 }
 
-// setDisarmed begins or ends the time in which nothing is done about failures.
+// setMaintenance turns maintenance mode on until a time in Unix seconds, or off for 0.
 func (ov *overrides) setDisarmed(until int64, by string) {
-	armed := ov.markDisarmed(until, by)
+	ended := ov.markDisarmed(until, by)
 	ov.recordSetting(SettingMaintenance, "", until != 0)
-	if armed {
+	if ended {
 		ov.evaluator.placeServices(0, mayTakeServices)
 	}
 }
 
-// markDisarmed reports whether it has ended that time.
-func (ov *overrides) markDisarmed(until int64, by string) (armed bool) {
+// markMaintenance is setMaintenance without the setting. It reports whether it has ended maintenance mode.
+func (ov *overrides) markDisarmed(until int64, by string) (ended bool) {
 	was := ov.MaintenanceUntil
 	ov.MaintenanceUntil, ov.MaintenanceBy = until, by
 	switch {
@@ -102,11 +102,12 @@ func (ov *overrides) markDisarmed(until int64, by string) (armed bool) {
 			api.ShiftEnd(time.Unix(until, 0), ov.ClockOffset).UTC().Format(time.RFC3339), by)
 	case was != 0:
 		ov.log(0, platform.LevelNotice, nil, "Maintenance mode is off: rgmanager is managing the services again")
-		ov.cause, armed = "maintenance mode ended", true
+		ov.cause = "maintenance mode ended"
+		ended = true
 		ov.endFinishing()
 		ov.refresher.refreshAll()
 	}
-	return armed
+	return ended
 }
 
 // setFrozen sets or clears api.FlagFrozen. A thaw is followed by a refresh.
@@ -126,7 +127,7 @@ func (ov *overrides) mergeSettings(saved Settings) {
 	if len(ov.Settings) == 0 {
 		return
 	}
-	// If its time is over, housekeeping arms the cluster.
+	// If its time is over, housekeeping ends maintenance mode.
 	if c := ov.Settings.Get(SettingMaintenance, ""); c.MadeAt != 0 && c.Until != ov.MaintenanceUntil {
 		ov.markDisarmed(c.Until, c.By)
 	}
@@ -141,7 +142,8 @@ func (ov *overrides) mergeSettings(saved Settings) {
 			ov.setFrozen(r, c.On)
 			ov.addDecision(Decision{Service: r.Name, From: r.State, Why: "its saved freeze setting was restored"})
 		}
-		if before.Get(SettingDisabled, r.Name).On && !ov.lifecycle.disabled(r) && ov.PolicyOf(r).Autostart {
+		enabledSince := before.Get(SettingDisabled, r.Name).On && !ov.lifecycle.disabled(r)
+		if enabledSince && ov.PolicyOf(r).Autostart {
 			ov.undoDisable(r)
 		}
 		ov.lifecycle.keepDisabled(r)
@@ -163,7 +165,8 @@ func (ov *overrides) renameSettings(was, now string) {
 	for _, c := range slices.Clone(ov.Settings) {
 		moved := c
 		attribute, ofNode := strings.CutPrefix(c.Name, attributeKey(was, ""))
-		clone, ofCopy := strings.CutSuffix(c.Name, resource.InstanceName("", was))
+		clone, ofInstance := strings.CutSuffix(c.Name, resource.InstanceName("", was))
+		ofService := c.What == SettingDisabled || c.What == SettingFrozen
 		switch {
 		case !c.On:
 			continue
@@ -174,7 +177,7 @@ func (ov *overrides) renameSettings(was, now string) {
 			moved.Name = now
 		case c.What == SettingAttribute && ofNode:
 			moved.Name = attributeKey(now, attribute)
-		case (c.What == SettingDisabled || c.What == SettingFrozen) && ofCopy:
+		case ofService && ofInstance:
 			moved.Name = resource.InstanceName(clone, now)
 		default:
 			continue
@@ -189,11 +192,17 @@ func (ov *overrides) renameSettings(was, now string) {
 func (ov *overrides) forgetRemoved() {
 	for _, c := range slices.Clone(ov.Settings) {
 		ofData := c.What == SettingPair || c.What == SettingPosition // see forgetData
-		if r := ov.Records[c.Name]; c.On && r != nil && r.Removed && !ofData {
+		if !c.On || ofData {
+			continue
+		}
+		if r := ov.Records[c.Name]; r != nil && r.Removed {
 			ov.recordSetting(c.What, c.Name, false)
 		}
 	}
 	ov.Settings = slices.DeleteFunc(ov.Settings, func(c Setting) bool {
-		return !c.On && c.What != SettingStandby && ov.Records[c.Name] == nil && c.MadeAt < ov.now-forgetAfter
+		if c.On || c.What == SettingStandby {
+			return false
+		}
+		return ov.Records[c.Name] == nil && c.MadeAt < ov.now-forgetAfter
 	})
 }

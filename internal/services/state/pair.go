@@ -11,7 +11,7 @@ import (
 )
 
 // No acknowledged commit of a synchronous resource is lost, because of five rules. This file is their replicated part,
-// executor/pair.go is what the nodes do, and docs/adr/0101 and 0170 say why they are enough.
+// and executor/pair.go is what the nodes do. docs/rules/postgres.md has the wider rules.
 //
 //  1. Catch up first. A standby gets its right only when commits wait for it, and it has all earlier ones.
 //  2. Resign first. Commits stop waiting for it only when it has resigned, or can no longer use its right.
@@ -134,7 +134,8 @@ func (ps *Pairs) SyncState(r *Record) record.SyncState {
 func (ps *Pairs) hasAllData(r *Record, id cluster.NodeID) bool {
 	switch pair := ps.PairOf(r); ps.NodeName(id) {
 	case pair.SyncStandby:
-		return ps.SyncState(r) == record.Synced && !ps.isRemote(r, pair.SyncStandby) || ps.IsSuccessor(r, id)
+		hasRight := ps.SyncState(r) == record.Synced && !ps.isRemote(r, pair.SyncStandby)
+		return hasRight || ps.IsSuccessor(r, id)
 	case pair.Witnesses.Fallback:
 		return ps.IsSuccessor(r, id)
 	case pair.Primary:
@@ -170,8 +171,13 @@ func (ps *Pairs) Follows(r *Record, id cluster.NodeID) bool {
 // or its rgmanager has ended, and a new one has no right (rule 3).
 func (ps *Pairs) SyncStandbyReleased(r *Record) bool {
 	n := ps.NodeNamed(ps.PairOf(r).SyncStandby)
-	return ps.SyncState(r) == record.Resigned || n == nil || ps.isRemoved(n) ||
-		!n.Member && (n.Safe || n.GoneReason != cluster.Failed)
+	if ps.SyncState(r) == record.Resigned {
+		return true
+	}
+	if n == nil || ps.isRemoved(n) {
+		return true
+	}
+	return n.hasEnded()
 }
 
 // unfencedStandby names the standby of the pair if it has failed and commits still have to wait for it, or returns "".
@@ -196,10 +202,15 @@ func (ps *Pairs) syncCandidates(r *Record, followers []resource.Follower) (all [
 	clone := ps.PolicyOf(r).Synchronous()
 	for _, f := range followers {
 		n := ps.NodeNamed(f.Node)
-		if ps.IncarnationOf(clone, n) != (Incarnation{}) && n.ID != r.Owner && !n.Leaving && !ps.isRemote(r, n.Name) &&
-			!ps.RebuildWanted(clone, n.Name) {
-			all = append(all, n.ID)
+		switch {
+		case ps.IncarnationOf(clone, n) == (Incarnation{}): // Its instance is not started. n may be nil.
+			continue
+		case n.ID == r.Owner, n.Leaving:
+			continue
+		case ps.isRemote(r, n.Name), ps.RebuildWanted(clone, n.Name):
+			continue
 		}
+		all = append(all, n.ID)
 	}
 	// A stall is no reason: it may be that of all storage, and otherwise that standby soon stops following.
 	unfit := func(id cluster.NodeID) bool { return ps.RecordOn(clone, id).Health.Unfit != "" }
@@ -212,17 +223,23 @@ func (ps *Pairs) syncCandidates(r *Record, followers []resource.Follower) (all [
 // AwaitsSyncStandby reports whether the owner must put off the stop of a relocation or of its own shutdown,
 // because the next node has not caught up yet.
 func (ps *Pairs) AwaitsSyncStandby(r *Record) bool {
-	if r.Task != record.TaskStop || r.State != api.ServiceStopping || ps.PolicyOf(r).Synchronous() == "" {
+	stopping := r.Task == record.TaskStop && r.State == api.ServiceStopping
+	if !stopping || ps.PolicyOf(r).Synchronous() == "" {
 		return false
 	}
-	if r.AfterStop != record.AfterStopRelocate {
-		stays := func(x *Record) bool {
-			return ps.reachable(x) && !ps.Node(x.Owner).Leaving && !ps.isRemote(r, ps.NodeName(x.Owner))
-		}
-		return r.AfterStop == record.AfterStopEvaluate && ps.Node(r.Owner).Leaving &&
-			ps.SyncState(r) != record.Synced && slices.ContainsFunc(ps.copiesOf(r), stays)
+	caughtUp := ps.SyncState(r) == record.Synced
+	if r.AfterStop == record.AfterStopRelocate {
+		otherTarget := r.Target != 0 && ps.PairOf(r).SyncStandby != ps.NodeName(r.Target)
+		return !caughtUp || otherTarget
 	}
-	return ps.SyncState(r) != record.Synced || r.Target != 0 && ps.PairOf(r).SyncStandby != ps.NodeName(r.Target)
+	shuttingDown := r.AfterStop == record.AfterStopEvaluate && ps.Node(r.Owner).Leaving
+	if !shuttingDown || caughtUp {
+		return false
+	}
+	stays := func(x *Record) bool {
+		return ps.reachable(x) && !ps.Node(x.Owner).Leaving && !ps.isRemote(r, ps.NodeName(x.Owner))
+	}
+	return slices.ContainsFunc(ps.copiesOf(r), stays)
 }
 
 // mergePair takes a pair if it is newer, and reports whether it was.
@@ -240,29 +257,41 @@ func (ps *Pairs) mergePair(p Pair) bool {
 // applyPair takes a PairMsg.
 func (ps *Pairs) applyPair(m PairMsg) {
 	ps.cause = "the standbys of " + m.Pair.Service + " changed"
-	newer := m.Op <= PairAppoint && ps.mergePair(m.Pair)
+	newer := false
+	if m.Op == PairSaved || m.Op == PairAppoint {
+		newer = ps.mergePair(m.Pair)
+	}
 	for _, r := range ps.Promoters(m.Pair.Service) {
 		current := ps.PairOf(r) == m.Pair
-		fromOwner := r.Owner == ps.from.Node && r.OwnerInstance == ps.from.Instance
 		standby := ps.NodeNamed(m.Pair.SyncStandby)
 		set := func(to record.SyncState) {
 			r.NoteSync(to, m.Pair.Counter)
 			ps.markDirty(changed, r)
 		}
 		switch {
-		case m.Op == PairResign && current && standby != nil && standby == ps.sender():
-			set(record.Resigned)
+		case m.Op == PairResign:
+			fromStandby := standby != nil && standby == ps.sender()
+			if current && fromStandby {
+				set(record.Resigned)
+			}
 		case m.Op == PairReceipt:
 			ps.takeReceipt(r, m.Receipt)
-		case !fromOwner:
+		case !r.OwnedBy(ps.from):
 			continue
-		case m.Op == PairSaved && current && m.Pair.Primary == ps.NodeName(r.Owner):
-			r.ConfirmPrimary()
-		case m.Op == PairAppoint && newer && m.Incarnation != (Incarnation{}) &&
-			m.Incarnation == ps.IncarnationOf(m.Pair.Service, standby):
-			set(record.Synced)
-		case m.Op == PairRevoke && current && ps.SyncState(r) != record.Resigned:
-			set(record.Revoked)
+		case m.Op == PairSaved:
+			if current && m.Pair.Primary == ps.NodeName(r.Owner) {
+				r.ConfirmPrimary()
+			}
+		case m.Op == PairAppoint:
+			// A standby that has restarted since it caught up may have other data (rule 3).
+			sameLife := m.Incarnation != (Incarnation{}) && m.Incarnation == ps.IncarnationOf(m.Pair.Service, standby)
+			if newer && sameLife {
+				set(record.Synced)
+			}
+		case m.Op == PairRevoke:
+			if current && ps.SyncState(r) != record.Resigned {
+				set(record.Revoked)
+			}
 		case m.Op == PairObserve:
 			ps.takeObservation(r, m.Observation)
 		}
@@ -315,7 +344,8 @@ func (ps *Pairs) followOwner(r *Record, old record.Service) {
 	}
 	ps.forgetCopy(r)
 	for _, x := range ps.copiesOf(r) {
-		if r.State == api.ServiceStarted || old.State == api.ServiceStarting && x.Owner == old.Owner {
+		triedPromotion := old.State == api.ServiceStarting && x.Owner == old.Owner
+		if r.State == api.ServiceStarted || triedPromotion {
 			x.NotePosition(record.PositionReport{})
 		}
 	}

@@ -87,8 +87,13 @@ func (pl *Placer) mayRestartOn(r *Record, id cluster.NodeID) bool {
 // shouldFailBack reports whether a service that works should move to a node that its
 // failover domain prefers.
 func (pl *Placer) shouldFailBack(r *Record, id cluster.NodeID) bool {
-	return r.State == api.ServiceStarted && !pl.OwnerLost(r) && pl.usable(pl.Node(id)) && !r.UnhealthyOn(id, pl.now) &&
-		scheduler.ShouldFailBack(pl.schedulerNodes(), pl.schedulerService(r), pl.running(), id)
+	if !pl.runningOnOwner(r) {
+		return false
+	}
+	if !pl.usable(pl.Node(id)) || r.UnhealthyOn(id, pl.now) {
+		return false
+	}
+	return scheduler.ShouldFailBack(pl.schedulerNodes(), pl.schedulerService(r), pl.running(), id)
 }
 
 // WaitForPlace says why no node may run a service. Of the nodes that the failover domain
@@ -108,8 +113,8 @@ func (pl *Placer) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
 		}
 		verdicts = append(verdicts, pl.NodeName(c.Node)+": "+pl.verdictText(r, c))
 		// Nothing is easier to end than standby, and nothing is harder than to bring a node back.
-		if easiest.Node == 0 ||
-			easiest.Verdict.Row().Obstacle != api.WaitForStandby && c.Verdict.Row().Obstacle != api.WaitForDomain {
+		easier := easiest.Verdict.Row().Obstacle != api.WaitForStandby && c.Verdict.Row().Obstacle != api.WaitForDomain
+		if easiest.Node == 0 || easier {
 			easiest = c
 		}
 	}
@@ -154,8 +159,9 @@ func (pl *Placer) words(r *Record, c scheduler.Candidate) scheduler.Words {
 // was running, if that node is as good.
 func (pl *Placer) placeAgain(r *Record) scheduler.Placement {
 	placement := pl.Place(r, 0)
-	if r.KeepsNode && placement.Refusal(r.LastOwner) == scheduler.Fits ||
-		pl.PolicyOf(r).Ordered && placement.Candidate(r.LastOwner).Verdict.Row().Minor {
+	returnsAfterChange := r.KeepsNode && placement.Refusal(r.LastOwner) == scheduler.Fits
+	returnsAsOrdered := pl.PolicyOf(r).Ordered && placement.Candidate(r.LastOwner).Verdict.Row().Minor
+	if returnsAfterChange || returnsAsOrdered {
 		return pl.Place(r, r.LastOwner)
 	}
 	if first := pl.firstNode(r); first != 0 && placement.Candidate(first).Verdict == scheduler.BusierNode {
@@ -164,7 +170,8 @@ func (pl *Placer) placeAgain(r *Record) scheduler.Placement {
 	return placement
 }
 
-// firstNode returns the node on which the application of a new service was running, or 0 (docs/adr/0189).
+// firstNode returns the node on which the application of a new service was running before the cluster took it over,
+// or 0.
 func (pl *Placer) firstNode(r *Record) cluster.NodeID {
 	if pl.Version < 9 || !r.IsNew() {
 		return 0
@@ -186,8 +193,9 @@ func (pl *Placer) betterNode(r *Record) cluster.NodeID {
 	if len(pl.PolicyOf(r).Prefer) > 0 {
 		service := pl.schedulerService(r)
 		best := scheduler.Place(pl.schedulerNodes(), service, pl.running()).Node
-		if best != 0 && !slices.Contains(r.BrokenNodes(), best) && !r.IsPassedOver(best) &&
-			service.Rate(best, nil).Prefer > service.Rate(r.Owner, nil).Prefer {
+		avoided := slices.Contains(r.BrokenNodes(), best) || r.IsPassedOver(best)
+		available := best != 0 && !avoided
+		if available && service.Rate(best, nil).Prefer > service.Rate(r.Owner, nil).Prefer {
 			return best
 		}
 	}
@@ -201,7 +209,10 @@ func (pl *Placer) betterNode(r *Record) cluster.NodeID {
 func (pl *Placer) awaitsPreferred(r *Record) bool {
 	return slices.ContainsFunc(pl.PolicyOf(r).Prefer, func(c resource.Condition) bool {
 		x := pl.Records[c.Service]
-		return x != nil && (x.Task != record.NoTask || pl.OwnerLost(x))
+		if x == nil {
+			return false
+		}
+		return x.Task != record.NoTask || pl.OwnerLost(x)
 	})
 }
 
@@ -212,13 +223,13 @@ func (pl *Placer) runsElsewhere(r *Record) bool {
 		return pl.placeAfterStop(r, r.Tried, 0, assumptions{}) != 0
 	}
 	return slices.ContainsFunc(pl.RecordsOf(clone), func(x *Record) bool {
-		return x != r && isUp(x.State) && !pl.OwnerLost(x)
+		return x != r && pl.upOnOwner(x)
 	})
 }
 
 // PlanSyncStandby returns the one of some followers that commits should wait for, or 0. That is the target of a
 // switchover, or else the node that would get the service if the primary's site were lost, or else the one that would
-// get it if only the primary were (docs/adr/0173). It keeps the present standby unless another node is better.
+// get it if only the primary were. It keeps the present standby unless another node is better.
 func (pl *Placer) PlanSyncStandby(r *Record, followers []resource.Follower) cluster.NodeID {
 	service := pl.configured(r, assumptions{lost: r.Owner})
 	service.Rate = ignoringData(service.Rate)

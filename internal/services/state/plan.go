@@ -1,3 +1,6 @@
+// This file makes forecasts. A planner feeds a copy of the state the messages that the nodes would send, so the
+// forecast is made by the very code that would decide.
+
 package state
 
 import (
@@ -83,10 +86,11 @@ func (p *planner) depart(kind whatif.Kind, nodes []*Node) {
 func (p *planner) failure(plan *Forecast, what string) error {
 	st := p.st
 	r := st.Records[st.FullName(what)]
-	if r == nil || r.State != api.ServiceStarted || st.OwnerLost(r) {
+	if r == nil || !st.runningOnOwner(r) {
 		return fmt.Errorf("service %q is not started: %w", what, ErrPlan)
 	}
-	plan.Event, p.subjects = "a status check of "+r.Name+" fails", []*Record{r}
+	plan.Event = "a status check of " + r.Name + " fails"
+	p.subjects = []*Record{r}
 	owner, report := st.Node(r.Owner), ReportMsg{Kind: ReportCheckFailed, Service: r.Name, Epoch: r.Epoch}
 	if st.PolicyOf(r).FencesOnFailure("") {
 		report.Code = CodeFence
@@ -139,11 +143,13 @@ func (p *planner) request(plan *Forecast, asker *Node, word, what string) error 
 // actionOf returns the request that "haobox service start" or "haobox service move" sends. Any other word is the name
 // of a request already.
 func actionOf(word, service string, o Options) (string, Options) {
+	isGuest := strings.HasPrefix(service, "vm:")
+	canMigrate := isGuest && o.Node != 0
 	switch {
 	case word == "start":
 		o.ByDomain = o.Node == 0
 		return "enable", o
-	case word == "move" && o.Node != 0 && strings.HasPrefix(service, "vm:"):
+	case word == "move" && canMigrate:
 		return "migrate", o
 	case word == "move":
 		return "relocate", o
@@ -195,7 +201,8 @@ func (s *State) newPlanner(now int64) (*planner, error) {
 func (s *State) others(run *planner, now int64) (all []api.Interrupted) {
 	for _, r := range s.OrderedRecords() {
 		after := run.st.Records[r.Name]
-		if isUp(r.State) && run.stopped[after] && !slices.Contains(run.subjects, after) {
+		interrupted := isUp(r.State) && run.stopped[after]
+		if interrupted && !slices.Contains(run.subjects, after) {
 			x := api.Interrupted{Service: r.Name, From: s.NodeName(r.Owner)}
 			if after.State == api.ServiceStarted {
 				x.To = s.NodeName(after.Owner)
@@ -266,24 +273,17 @@ func (p *planner) finish() {
 		p.stopped, p.failedStarts = map[*Record]bool{}, map[string]whatif.Gap{}
 	}
 	for range planSteps {
-		if moves := p.st.out.Moves; len(moves) > 0 && p.err == nil {
-			p.st.out.Moves = nil
-			for _, q := range moves { // the nodes that are asked say yes
-				name, _ := q.Subject()
-				if r := p.st.Records[name]; r != nil && !p.st.OwnerLost(r) && r.Owner != 0 {
-					p.send(p.st.Node(r.Owner), RequestMsg{Request: q}.Encode(p.stamp()))
-				}
-			}
-			continue
+		if p.err != nil {
+			return
 		}
-		if p.err == nil && (p.playResignations() || p.playCrowd()) {
+		if p.playMoves() || p.playResignations() || p.playCrowd() {
 			continue
 		}
 		next, worker := p.nextTask()
-		if next == nil && p.err == nil && (p.passHealthChecks() || p.playPosition() || p.awaitMoves()) {
-			continue
-		}
-		if next == nil || p.err != nil {
+		if next == nil {
+			if p.playWaits() {
+				continue
+			}
 			return
 		}
 		p.playPair(next)
@@ -292,11 +292,35 @@ func (p *planner) finish() {
 	p.err = fmt.Errorf("no result after %d steps: %w", planSteps, ErrPlan)
 }
 
+// playMoves sends the requests in Effects.Moves as if the next nodes had validated the services. It reports whether
+// there were any.
+func (p *planner) playMoves() bool {
+	moves := p.st.out.Moves
+	p.st.out.Moves = nil
+	for _, q := range moves {
+		name, _ := q.Subject()
+		r := p.st.Records[name]
+		if r == nil || r.Owner == 0 {
+			continue
+		}
+		if !p.st.OwnerLost(r) {
+			p.send(p.st.Node(r.Owner), RequestMsg{Request: q}.Encode(p.stamp()))
+		}
+	}
+	return len(moves) > 0
+}
+
+// playWaits ends the first kind of wait that some service is in without a task, and reports whether there was one.
+func (p *planner) playWaits() bool {
+	return p.passHealthChecks() || p.playPosition() || p.awaitMoves()
+}
+
 // playResignations lets the successors that can no longer take a service over give up the capacity that they have reserved.
 // It reports whether there were any.
 func (p *planner) playResignations() (any bool) {
 	for _, r := range p.st.dependents(capacitySubject) {
-		if r.Successor != 0 && !r.SuccessorMayStart() && p.st.Node(r.Successor).Alive() {
+		mustResign := r.Successor != 0 && !r.SuccessorMayStart()
+		if mustResign && p.st.Node(r.Successor).Alive() {
 			p.sendUnsettled(p.st.Node(r.Successor), SuccessorMsg{{Op: OpResign, Service: r.Name}})
 			any = true
 		}
@@ -349,7 +373,10 @@ func (p *planner) settle() {
 // passHealthChecks lets the services pass that have just started, and reports whether there were any.
 func (p *planner) passHealthChecks() (any bool) {
 	for _, r := range p.st.OrderedRecords() {
-		if h := r.HealthCheck; h.Start.Waiting && p.st.Watched(r) && r.Task == record.NoTask {
+		if !p.st.Watched(r) {
+			continue
+		}
+		if h := r.HealthCheck; h.Start.Waiting && r.Task == record.NoTask {
 			passed := healthcheck.Report{State: api.HealthPassing}
 			p.sendUnsettled(p.st.Node(r.Owner), HealthCheckMsg{r.Name, h.Series, passed})
 			any = true
@@ -379,19 +406,22 @@ func (p *planner) outcome(r *Record) ReportMsg {
 		return report
 	}
 	report.OK = false
-	p.failedStart, p.failedStarts[r.Name] = cmp.Or(p.failedStart, gap.Text), cmp.Or(p.failedStarts[r.Name], gap)
+	p.failedStart = cmp.Or(p.failedStart, gap.Text)
+	p.failedStarts[r.Name] = cmp.Or(p.failedStarts[r.Name], gap)
 	return report
 }
 
 // probeResult returns what a node would answer to a refresh: what it has said in a preview, or else what the record
 // says.
 func (p *planner) probeResult(r *Record, id cluster.NodeID) record.ProbeResult {
-	switch before := p.before[r.Name]; {
+	before := p.before[r.Name]
+	previewed := before != nil && before.Refresh.Preview
+	switch {
 	case !r.Refresh.Asking():
 		return record.SeenUnknown // the probe for a guest has no sighting
 	case r.Refresh.Phase == record.RefreshClearing:
 		return record.SeenStopped
-	case before != nil && before.Refresh.Preview && !before.Refresh.Unasked(id):
+	case previewed && !before.Refresh.Unasked(id):
 		return before.Refresh.On(id)
 	case id == r.Owner:
 		return record.SeenWhole
@@ -462,8 +492,9 @@ func (p *planner) nextTask() (next *Record, worker *Node) {
 // worker returns a node that can work on the task of a service now, or nil.
 func (p *planner) worker(r *Record) *Node {
 	switch {
-	case r.Task == record.NoTask || p.st.OwnerLost(r) || p.st.Constraints.Blocker(r) != nil,
-		slices.Contains(p.failed, p.st.Node(r.Owner)):
+	case r.Task == record.NoTask, p.st.Constraints.Blocker(r) != nil:
+		return nil
+	case p.st.OwnerLost(r), slices.Contains(p.failed, p.st.Node(r.Owner)):
 		return nil
 	case r.Task != record.TaskProbe:
 		return p.st.Node(r.Owner)
@@ -512,7 +543,8 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 	st := run.st
 	word, what, _ := strings.Cut(strings.TrimSpace(event), " ")
 	what = strings.TrimSpace(what)
-	if (what == "") != (word == "arm") {
+	takesArgument := word != "arm"
+	if (what != "") != takesArgument {
 		return nil, fmt.Errorf("%q: %w; choose from: %s", event, ErrPlan, PlanUsage)
 	}
 	p := &Forecast{After: st, Assumed: "every start and stop succeeds"}
@@ -528,7 +560,8 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 	case "kill", "leave", "standby":
 		err = run.nodeEvent(p, word, what)
 	case "arm":
-		p.Event, run.before = "maintenance mode is turned off", s.Records
+		p.Event = "maintenance mode is turned off"
+		run.before = s.Records
 		if slices.ContainsFunc(s.OrderedRecords(), s.refresher.lacksPreview) {
 			p.Assumed += ", and nothing was changed by hand on nodes that did not answer"
 		}

@@ -45,7 +45,7 @@ type ServicePolicy struct {
 	Migratory bool `cbor:"4,keyasint,omitempty"`
 	// Recovery says what follows a failure.
 	Recovery recovery `cbor:"5,keyasint,omitempty"`
-	// Depend are the services without copies that must be started first, as "type:name".
+	// Depend are the services that must be started first, as "type:name". Clones are in Constraints.Require instead.
 	Depend []string `cbor:"6,keyasint,omitempty"`
 	// DependSoft says that the service runs on when one of those stops.
 	DependSoft bool `cbor:"7,keyasint,omitempty"`

@@ -22,7 +22,10 @@ func (lc *lifecycle) nodesToProbe(r *Record, but cluster.NodeID) (out []cluster.
 		return nil
 	}
 	for _, n := range lc.Nodes {
-		if n.Alive() && n.Quorate && n.ID != but {
+		if n.ID == but {
+			continue
+		}
+		if n.Alive() && n.Quorate {
 			out = append(out, n.ID)
 		}
 	}
@@ -39,11 +42,12 @@ func (lc *lifecycle) beginProbes(r *Record, target cluster.NodeID) bool {
 	who := lc.nodesToProbe(r, but)
 	var unfenced []cluster.NodeID
 	if target == 0 && lc.PolicyOf(r).Migratory {
-		// What is missed here may be where nobody can look now: dropLostProbes waits
-		// for these.
+		// The guest may have moved to a node that has failed, where nobody can look now. dropLostProbes waits until
+		// these nodes are off.
 		unfenced = lc.unfencedNodes()
 	}
-	if r.Probed || len(who)+len(unfenced) == 0 {
+	nobodyToAsk := len(who) == 0 && len(unfenced) == 0
+	if r.Probed || nobodyToAsk {
 		r.ExpireProbes()
 		return false
 	}
@@ -61,11 +65,13 @@ func (lc *lifecycle) beginProbes(r *Record, target cluster.NodeID) bool {
 
 // applyProbed takes the result of a probe.
 func (s *State) applyProbed(m ReportMsg) {
-	r, n := s.Records[m.Service], s.Node(s.from.Node)
-	if r == nil || r.Task != record.TaskProbe || r.Epoch != m.Epoch ||
-		!slices.Contains(r.PendingProbes, s.from.Node) ||
-		!n.Alive() ||
-		n.Instance != s.from.Instance {
+	r, n := s.Records[m.Service], s.sender()
+	switch {
+	case r == nil || !n.Alive():
+		return
+	case r.Task != record.TaskProbe || r.Epoch != m.Epoch: // It answers probes that are over.
+		return
+	case !slices.Contains(r.PendingProbes, n.ID):
 		return
 	}
 	r.DropProbes(func(id cluster.NodeID) bool { return id == n.ID })
@@ -144,7 +150,7 @@ func (lc *lifecycle) dropLostProbes() {
 		before := len(r.PendingProbes)
 		r.DropProbes(func(id cluster.NodeID) bool {
 			n := lc.Node(id)
-			return n == nil || !n.Member && (n.Safe || n.GoneReason != cluster.Failed)
+			return n == nil || n.hasEnded()
 		})
 		if len(r.PendingProbes) < before && !lc.OwnerLost(r) {
 			lc.continueAfterProbes(r)

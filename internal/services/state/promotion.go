@@ -51,9 +51,10 @@ func (q Promote) Subject() (string, cluster.NodeID) { return q.Service, q.Node }
 // promotionScore returns the promotion score of a node, and whether the node must not be promoted. switchover is as
 // in assumptions. A service without <promote> has the score 0 everywhere.
 func (pr *Promotion) promotionScore(r *Record, id cluster.NodeID, switchover bool) (score int64, notPromotable bool) {
+	moving := switchover && r.State == api.ServiceStarted && id != r.Owner
 	for _, role := range pr.PolicyOf(r).Roles {
 		switch {
-		case role.Synchronous && switchover && r.State == api.ServiceStarted && id != r.Owner:
+		case role.Synchronous && moving:
 			notPromotable = notPromotable || !pr.mayBecomePrimary(r, id)
 		case role.Synchronous:
 			notPromotable = notPromotable || !pr.pairs.hasAllData(r, id)
@@ -65,7 +66,10 @@ func (pr *Promotion) promotionScore(r *Record, id cluster.NodeID, switchover boo
 				n, err = infinity, nil
 			}
 			score += n
-			notPromotable = notPromotable || (err != nil || n < 0) && r.Forced != id
+			unscored := err != nil || n < 0
+			if unscored && r.Forced != id {
+				notPromotable = true
+			}
 		}
 	}
 	return score, notPromotable
@@ -74,8 +78,10 @@ func (pr *Promotion) promotionScore(r *Record, id cluster.NodeID, switchover boo
 // mayBecomePrimary reports whether a running primary may begin a switchover to a node. In a failover the synchronous
 // standby is tried whatever its checks say, because there is nothing to lose.
 func (pr *Promotion) mayBecomePrimary(r *Record, id cluster.NodeID) bool {
-	return !pr.pairs.unfit(r, id) &&
-		(pr.pairs.hasAllData(r, id) || slices.Contains(pr.pairs.syncCandidates(r, r.Followers), id))
+	if pr.pairs.unfit(r, id) {
+		return false
+	}
+	return pr.pairs.hasAllData(r, id) || slices.Contains(pr.pairs.syncCandidates(r, r.Followers), id)
 }
 
 // Promotable reports whether the copies on a node may be promoted for a service now.
@@ -97,7 +103,8 @@ func (pr *Promotion) scoreOf(r *Record, id cluster.NodeID) int64 {
 // on purpose, and raises the score of the copy that should have it. The owner's score is no news, because its own
 // promotion and demotion change it.
 func (pr *Promotion) noteRise(r *Record, id cluster.NodeID, before int64) {
-	if id != r.Owner && slices.Contains(r.Tried, id) && pr.scoreOf(r, id) > before {
+	leftBehind := id != r.Owner && slices.Contains(r.Tried, id)
+	if leftBehind && pr.scoreOf(r, id) > before {
 		r.NoteRescored()
 	}
 }
@@ -132,13 +139,15 @@ func (pr *Promotion) force(r *Record, q Promote) bool {
 // lacksPromotable reports whether a service would have a node if its copy there were promotable, and no promotable
 // node is kept from it by something else.
 func (pr *Promotion) lacksPromotable(r *Record, all []scheduler.Candidate) bool {
-	return slices.ContainsFunc(all, func(c scheduler.Candidate) bool {
-		return c.Verdict == scheduler.NotPromotable
-	}) &&
-		!slices.ContainsFunc(all, func(c scheduler.Candidate) bool {
-			return pr.Node(c.Node).Alive() && pr.Promotable(r, c.Node) && !slices.ContainsFunc(pr.PolicyOf(r).Roles,
-				func(x Role) bool { return pr.conditionOf(r.Name, c) == x.Of })
-		})
+	refusedForData := func(c scheduler.Candidate) bool { return c.Verdict == scheduler.NotPromotable }
+	refusedOtherwise := func(c scheduler.Candidate) bool {
+		if !pr.Node(c.Node).Alive() || !pr.Promotable(r, c.Node) {
+			return false
+		}
+		instanceDown := pr.PolicyOf(r).promotes(pr.conditionOf(r.Name, c))
+		return !instanceDown
+	}
+	return slices.ContainsFunc(all, refusedForData) && !slices.ContainsFunc(all, refusedOtherwise)
 }
 
 // waitForPromotable says which node a service waits for, because no started copy is promotable.
@@ -155,7 +164,10 @@ func (pr *Promotion) waitForPromotable(r *Record) api.Wait {
 		return pr.pairs.checkPrimary(r, primary.ID)
 	default:
 		node, missing := pr.pairs.Successor(r)
-		return cmp.Or(missing, pr.pairs.waitForCopy(r, node, "which has the newest data"))
+		if missing != (api.Wait{}) {
+			return missing
+		}
+		return pr.pairs.waitForCopy(r, node, "which has the newest data")
 	}
 	return w
 }
@@ -172,10 +184,12 @@ func (s *State) Replication(r *Record) *api.Replication {
 	}
 	for _, n := range s.Nodes {
 		down := func(clone string) bool {
-			return !s.Constraints.holds(resource.Condition{Service: clone}, n.ID, false,
-				assumptions{}, nil)
+			return !s.Constraints.holds(resource.Condition{Service: clone}, n.ID, false, assumptions{}, nil)
 		}
-		if n.Alive() && n.ID != r.Owner && s.Promotion.Promotable(r, n.ID) && !slices.ContainsFunc(x.Instances, down) {
+		if !n.Alive() || n.ID == r.Owner {
+			continue
+		}
+		if s.Promotion.Promotable(r, n.ID) && !slices.ContainsFunc(x.Instances, down) {
 			x.Eligible = append(x.Eligible, n.Name)
 		}
 	}

@@ -6,11 +6,11 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/services/record"
 )
 
 // Every node keeps checking whether it could start the services that it may have to take, and tells the others what
-// it lacks. Such a node is the last choice for a service, but is never ruled out (docs/adr/0118).
+// it lacks. Such a node is the last choice for a service, but is never ruled out: the check may be wrong, and a start
+// that fails is no worse than none.
 
 // Readiness is the result of a node's last check. As a message, it sets Node.Readiness of its sender. The zero value
 // says that nothing is known to be missing.
@@ -71,11 +71,15 @@ func (x *Readiness) SetNeverRan(services []string, version uint8) {
 
 // Equal reports whether two results say the same.
 func (x Readiness) Equal(y Readiness) bool {
-	if x.Inventories.Digest != y.Inventories.Digest {
+	switch {
+	case x.Checking != y.Checking, x.ResetDue != y.ResetDue:
+		return false
+	case x.Inventories.Digest != y.Inventories.Digest, !x.Firewall.Equal(y.Firewall):
+		return false
+	case !slices.Equal(x.Shortfalls, y.Shortfalls), !slices.Equal(x.Outages, y.Outages):
 		return false
 	}
-	return x.Checking == y.Checking && x.ResetDue == y.ResetDue && slices.Equal(x.Shortfalls, y.Shortfalls) &&
-		x.Firewall.Equal(y.Firewall) && slices.Equal(x.Outages, y.Outages) && slices.Equal(x.NeverRan, y.NeverRan)
+	return slices.Equal(x.NeverRan, y.NeverRan)
 }
 
 // Of returns the shortfalls that name a service. With "" it returns those that affect all services.
@@ -171,7 +175,10 @@ func (s *State) applyReadiness(m Readiness) {
 		s.cause = n.Name + " no longer waits for its watchdog"
 		s.evaluator.placeServices(n.ID, mayTakeServices)
 	}
-	if len(before.Shortfalls) == 0 || s.Locked || !s.usable(n) {
+	if len(before.Shortfalls) == 0 {
+		return
+	}
+	if s.Locked || !s.usable(n) {
 		return
 	}
 	s.cause = n.Name + " has become ready"
@@ -181,7 +188,7 @@ func (s *State) applyReadiness(m Readiness) {
 			r.Trust(n.ID)
 		}
 		switch {
-		case !repaired || r.Task != record.NoTask || s.Unmanaged(r):
+		case !repaired || !s.mayActOn(r):
 			continue
 		case r.State == api.ServiceStopped && r.RetryAt != 0:
 			r.ClearFailures()

@@ -13,7 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
-// A new configuration touches only the services that it concerns (docs/adr/0193). Each of them gets a
+// A new configuration touches only the services that it concerns. Each of them gets a
 // record.Reevaluation, and is looked at once all members have loaded the file. So the result does not depend on the
 // order in which they do, and ForecastChange can tell it beforehand.
 
@@ -149,17 +149,22 @@ func (ev *evaluator) compareConfig(r *Record, was, is configView) {
 	newResources := was.policy.Health.Sum != is.policy.Health.Sum
 	// A policy that version 8 has passed on has no AttributeSum.
 	newAttributes := was.policy.AttributeSum != is.policy.AttributeSum && was.policy.AttributeSum != 0
-	if newRules || newResources || newAttributes || is.hasNode && !was.hasNode {
+	redefined := newResources || newAttributes
+	gainedNode := is.hasNode && !was.hasNode
+	concerned := newRules || redefined || gainedNode
+	if concerned {
 		r.Reconfigure(ev.now+configWait, newRules)
 	}
 	if newResources && r.StoppedByHand { // The transaction stops a service before it changes its storage.
 		r.EndStopByHand()
 		r.NoteStopForChange(ev.event())
 	}
-	if r.Owner == 0 || is.policy.InstanceOf != "" || ev.LeftAlone(r) {
+	movable := r.Owner != 0 && is.policy.InstanceOf == ""
+	if !movable || ev.LeftAlone(r) {
 		return
 	}
-	if newRules || was.awaited != scheduler.Fits && is.awaited == scheduler.Fits {
+	awaitedNodeFits := was.awaited != scheduler.Fits && is.awaited == scheduler.Fits
+	if newRules || awaitedNodeFits {
 		r.ReconsiderFailback()
 		r.MoveLater(ev.now + configWait + 1) // in case that a member does not load the file
 	}
@@ -175,7 +180,11 @@ func (ev *evaluator) configLoaded() {
 
 // resume has a start or a move considered that has waited for the configuration.
 func (ev *evaluator) resume(r *Record, due record.Reevaluation) {
-	if !ev.Locked && (due.Missed || due.Changed && r.State == api.ServiceStopped) {
+	if ev.Locked {
+		return
+	}
+	startWaits := due.Changed && r.State == api.ServiceStopped
+	if due.Missed || startWaits {
 		ev.markDirty(changed, r)
 	}
 }
@@ -197,7 +206,10 @@ func (ev *evaluator) reevaluate(r *Record) bool {
 
 // failBackToBest moves a running service to the best node that its rules prefer to the owner, if there is one.
 func (ev *evaluator) failBackToBest(r *Record) {
-	if r.State != api.ServiceStarted || ev.Unmanaged(r) || ev.Locked {
+	if r.State != api.ServiceStarted {
+		return
+	}
+	if ev.Unmanaged(r) || ev.Locked {
 		return
 	}
 	ev.cause = fmt.Sprintf(api.ConfigCause, ev.Policy.Version)
@@ -240,7 +252,10 @@ func (pl *Placer) stillPassedOver(r *Record) []record.Preference {
 	}
 	rate := pl.schedulerService(r).Rate
 	return slices.DeleteFunc(slices.Clone(r.PassedOver), func(x record.Preference) bool {
-		return rate == nil || rate(x.Node, nil).Prefer != x.Rating || x.Rating <= rate(r.Owner, nil).Prefer
+		if rate == nil {
+			return true
+		}
+		return rate(x.Node, nil).Prefer != x.Rating || x.Rating <= rate(r.Owner, nil).Prefer
 	})
 }
 
@@ -378,7 +393,8 @@ func (p *planner) finishWithRetries() {
 func (p *planner) effectOn(s *State, r *Record) api.ChangeEffect {
 	after := p.st.Records[r.Name]
 	x := api.ChangeEffect{Service: r.Name, From: s.ownerName(r), To: p.st.ownerName(after)}
-	if x.From == x.To && (x.From == "" || !p.stopped[after]) {
+	restarted := x.From != "" && p.stopped[after]
+	if x.From == x.To && !restarted {
 		return api.ChangeEffect{}
 	}
 	return x

@@ -14,7 +14,9 @@ import (
 // checkFailed takes the next step after a failed status check.
 func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 	lc.cause = "status check of " + r.Name + " failed" + lc.agentReason
-	switch p := lc.PolicyOf(r); {
+	p := lc.PolicyOf(r)
+	restartIsUseless := m.Code == CodeGiveUp || p.Sensor
+	switch {
 	case m.Code == CodeOutlasted && m.Requested:
 		lc.cause = m.Resource + " was stopped or restarted on request"
 		lc.keepRunning(r, "it is running again after a requested stop")
@@ -32,8 +34,8 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 	case m.Lack.Subtrees != "":
 		lc.subtreesFailed(r, m.Resource, m.Lack)
 	case lc.beginProbes(r, 0):
-		return
-	case p.InstanceOf != "" && (m.Code == CodeGiveUp || p.Sensor):
+		return // It is a virtual machine, and may have moved to another node.
+	case p.InstanceOf != "" && restartIsUseless:
 		r.CountFailedCheck(lc.event(), m.Resource, record.WholeService)
 		lc.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopped,
 			Why: "it will be retried later"})
@@ -68,14 +70,13 @@ func (lc *lifecycle) cancelRecovery(r *Record) {
 	r.EndAttempt()
 	lc.markDirty(changed, r) // its conditions may have changed meanwhile
 	lc.startDependents(r)
-	if lc.onStandbyNode(r) && !lc.Unmanaged(r) {
-		lc.moveAway(r)
-	}
+	lc.leaveStandbyNode(r)
 }
 
 // recoverStopped runs the events for a failed service, and then its recovery policy.
 func (lc *lifecycle) recoverStopped(r *Record, owner cluster.NodeID) {
-	if lc.Policy.Central && !r.Removed && !r.HealthCheck.Disrupted {
+	scriptsMayAct := !r.Removed && !r.HealthCheck.Disrupted
+	if lc.Policy.Central && scriptsMayAct {
 		// The table of events comes first.
 		r.EndAttempt()
 		final := lc.scripts.runTriggers(trigger{Class: classService, Service: r.Name,
@@ -153,7 +154,9 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		}
 		lc.startOnNextNode(r)
 	default:
-		if p.MaxRestarts > 0 && !(r.HealthCheck.Disrupted && p.Recovery == recoverRestartDisable) {
+		// A restart for a health check must not bring the service closer to being disabled.
+		exempt := r.HealthCheck.Disrupted && p.Recovery == recoverRestartDisable
+		if p.MaxRestarts > 0 && !exempt {
 			r.CountRestart(lc.now)
 		}
 		if !lc.placer.mayRestartOn(r, owner) {
@@ -188,9 +191,11 @@ func (lc *lifecycle) disable(r *Record, owner cluster.NodeID, why string, res ap
 // relocateStopped moves on to the next node after a service has stopped on owner.
 func (lc *lifecycle) relocateStopped(r *Record, owner cluster.NodeID, recovering bool) {
 	if recovering && len(r.Tried) > 0 {
-		if lc.disablesAfterStart(r) && !r.Removed && (r.Origin == 0 || r.BackAtOrigin) {
-			// Not tried elsewhere, but a relocation that was asked for may go
-			// back to where the service ran.
+		// A service that is to be disabled is not tried elsewhere. But a relocation that was asked for may first go
+		// back to where the service ran.
+		mayGoBack := r.Origin != 0 && !r.BackAtOrigin
+		disables := !r.Removed && lc.disablesAfterStart(r)
+		if disables && !mayGoBack {
 			lc.disable(r, owner, "its start failed, and the recovery policy is "+lc.PolicyOf(r).Recovery.String(),
 				api.ResultFail)
 			return
@@ -205,8 +210,13 @@ func (lc *lifecycle) relocateStopped(r *Record, owner cluster.NodeID, recovering
 // disablesAfterStart reports whether the recovery policy disables a service whose start has
 // failed. With restart-disable, a restart after a failed check moves on to another node.
 func (lc *lifecycle) disablesAfterStart(r *Record) bool {
-	policy := lc.recoveryFor(r, "")
-	return policy == recoverDisable || policy == recoverRestartDisable && (r.Restarts == 0 || r.BackAtOrigin)
+	switch lc.recoveryFor(r, "") {
+	case recoverDisable:
+		return true
+	case recoverRestartDisable:
+		return r.Restarts == 0 || r.BackAtOrigin
+	}
+	return false
 }
 
 // startOnNextNode continues an attempt: it starts a service on the preferred node, or else on the best one that has
@@ -223,8 +233,9 @@ func (lc *lifecycle) startOnNextNode(r *Record) {
 		lc.giveUpStart(r, api.ResultDepend, lc.constraints.MissingDependency(r), nil)
 		return
 	}
-	if r.Origin != 0 && !slices.Contains(r.Tried, r.Origin) && !r.BackAtOrigin {
-		// Not back to where it comes from, while there are others.
+	mayGoBack := r.Origin != 0 && !r.BackAtOrigin
+	if mayGoBack && !slices.Contains(r.Tried, r.Origin) {
+		// The node that it comes from is the last resort.
 		r.Exclude(r.Origin)
 	}
 	placement := lc.placer.Place(r, r.Target)
@@ -232,9 +243,10 @@ func (lc *lifecycle) startOnNextNode(r *Record) {
 		lc.start(r, placement.Node, "next node", placement.Candidates)
 		return
 	}
-	if o := r.Origin; r.FallBack() && lc.placer.mayRestartOn(r, o) {
-		lc.log(o, platform.LevelWarning, r, "#70: Failed to relocate %s; restarting locally", r.Name)
-		lc.startOn(r, o, "no other node could start it")
+	fellBack := r.FallBack()
+	if fellBack && lc.placer.mayRestartOn(r, r.Origin) {
+		lc.log(r.Origin, platform.LevelWarning, r, "#70: Failed to relocate %s; restarting locally", r.Name)
+		lc.startOn(r, r.Origin, "no other node could start it")
 		return
 	}
 	res := api.ResultFail
@@ -337,6 +349,11 @@ func (lc *lifecycle) markFailed(r *Record, owner cluster.NodeID, res api.Result)
 // in a row is forgiven: the check may pass only because the service's dependents have stopped.
 func (s *Store) RecoveryMayBeCanceled(r *Record) bool {
 	p := s.PolicyOf(r)
-	return r.Task == record.TaskStop && r.State == api.ServiceRecoverable && r.AfterStop == record.AfterStopRecover &&
-		p.InstanceOf == "" && len(p.Roles) == 0 && r.StreakOn(r.Owner) <= 1
+	switch {
+	case r.Task != record.TaskStop, r.State != api.ServiceRecoverable, r.AfterStop != record.AfterStopRecover:
+		return false
+	case p.InstanceOf != "", len(p.Roles) > 0:
+		return false
+	}
+	return r.StreakOn(r.Owner) <= 1
 }

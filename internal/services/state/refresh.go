@@ -8,9 +8,9 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
-// While a service is frozen or the cluster is disarmed, people may start, stop and promote it by hand. So its record
+// While a service is frozen or maintenance mode is on, people may start, stop and promote it by hand. So its record
 // is refreshed afterwards: all members probe for it, and it stays unmanaged until they have answered. This file asks
-// and collects, verdict.go decides, and docs/adr/0110 has the reasons.
+// and collects, and verdict.go decides.
 
 // refreshRounds is how many more rounds settle may need for a refresh: it begins, ends, and has consequences.
 const refreshRounds = 4
@@ -30,7 +30,7 @@ type Refresh struct {
 	Service string `cbor:"1,keyasint,omitempty"`
 }
 
-// Preview has all services of a disarmed cluster probed for. It corrects nothing: only Forecast uses the answers.
+// Preview has all services probed for during maintenance mode. It corrects nothing: only Forecast uses the answers.
 type Preview struct{}
 
 func (Refresh) String() string { return "refresh" }
@@ -65,7 +65,7 @@ func (rf *refresher) refresh(r *Record) {
 	}
 }
 
-// refreshAll follows the end of a disarm. A frozen service has its turn when it is thawed.
+// refreshAll follows the end of maintenance mode. A frozen service has its turn when it is thawed.
 func (rf *refresher) refreshAll() {
 	for _, r := range rf.OrderedRecords() {
 		if !r.Frozen() {
@@ -76,16 +76,22 @@ func (rf *refresher) refreshAll() {
 
 // preview serves a Preview.
 func (rf *refresher) preview() {
+	if rf.MaintenanceUntil == 0 {
+		return
+	}
 	for _, r := range rf.OrderedRecords() {
-		if rf.MaintenanceUntil != 0 && r.Task == record.NoTask && r.Refresh.Phase == record.NoRefresh {
+		if r.Task == record.NoTask && r.Refresh.Phase == record.NoRefresh {
 			rf.makeDue(r, true)
 		}
 	}
 }
 
-// lacksPreview reports whether the end of a disarm would refresh a record that no preview has all answers for.
+// lacksPreview reports whether the end of maintenance mode would refresh a record that no preview has all answers for.
 func (rf *refresher) lacksPreview(r *Record) bool {
-	return rf.MaintenanceUntil != 0 && rf.refreshable(r) && (!r.Refresh.Preview || r.Refresh.Phase != record.NoRefresh)
+	if rf.MaintenanceUntil == 0 || !rf.refreshable(r) {
+		return false
+	}
+	return !r.Refresh.Preview || r.Refresh.Phase != record.NoRefresh
 }
 
 // makeDue has one record refreshed. Answers that were given before do not count.
@@ -98,13 +104,18 @@ func (rf *refresher) makeDue(r *Record, preview bool) {
 // refreshable reports whether the cluster looks after a service. A disabled or failed one belongs to a person, and a
 // sensor has nothing that could be left running.
 func (rf *refresher) refreshable(r *Record) bool {
-	return r.State != api.ServiceDisabled && r.State != api.ServiceFailed && !r.Removed && !rf.PolicyOf(r).Sensor
+	if r.State == api.ServiceDisabled || r.State == api.ServiceFailed {
+		return false
+	}
+	return !r.Removed && !rf.PolicyOf(r).Sensor
 }
 
 // advanceRefresh takes the next step of a refresh that needs no answer, and reports whether there was one.
 func (rf *refresher) advanceRefresh(r *Record) bool {
 	switch x := &r.Refresh; {
-	case x.Phase == record.NoRefresh || rf.OwnerLost(r) || rf.viewPending:
+	case x.Phase == record.NoRefresh:
+		return false
+	case rf.OwnerLost(r) || rf.viewPending: // It is not clear yet which nodes can answer.
 		return false
 	case x.Asking():
 		r.DropProbes(rf.gone)
@@ -140,7 +151,8 @@ func (rf *refresher) workingHosts(r *Record) (ids []cluster.NodeID) {
 // retryRefreshes asks again where a refresh is undecided: for all services, or for those whose time has come.
 func (rf *refresher) retryRefreshes(all bool) {
 	for _, r := range rf.OrderedRecords() {
-		if r.Refresh.Phase == record.RefreshUndecided && (all || r.Refresh.RetryAt <= rf.now) {
+		due := all || r.Refresh.RetryAt <= rf.now
+		if r.Refresh.Phase == record.RefreshUndecided && due {
 			rf.makeDue(r, false)
 		}
 	}
@@ -162,8 +174,9 @@ func (rf *refresher) refreshGroup(r *Record) (group []*Record) {
 	visited := map[*Record]bool{r: true}
 	for queue := []*Record{r}; len(queue) > 0; queue = queue[1:] {
 		if x := queue[0]; !rf.OwnerLost(x) { // otherwise it is refreshed later, and nothing starts it until then
-			if x.Refresh.Phase == record.RefreshDue && x.Task == record.NoTask ||
-				x.Refresh.Asking() && len(x.PendingProbes) > 0 {
+			aboutToAsk := x.Refresh.Phase == record.RefreshDue && x.Task == record.NoTask
+			awaitsAnswers := x.Refresh.Asking() && len(x.PendingProbes) > 0
+			if aboutToAsk || awaitsAnswers {
 				return nil
 			}
 			if x.Refresh.Asking() {
@@ -172,7 +185,8 @@ func (rf *refresher) refreshGroup(r *Record) (group []*Record) {
 		}
 		for _, o := range rf.neighbours(queue[0]) {
 			if !visited[o] {
-				visited[o], queue = true, append(queue, o)
+				visited[o] = true
+				queue = append(queue, o)
 			}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 // Two safeguards apply to every request that starts or moves a service, whichever client sends it. No service starts
 // while a stop has failed, and no other node is taken in place of one that the request names. Only a lenient request,
-// which is what clusvcadm sends, goes without them (docs/adr/0140).
+// which is what clusvcadm sends, goes without them, because scripts rely on the behavior of rgmanager 3.2.
 
 // guarded reports whether the safeguards apply to a request. servePromote has stricter ones of its own.
 func guarded(q ServiceRequest) bool {
@@ -50,7 +50,9 @@ func (pl *Placer) refusalWith(q ServiceRequest, target cluster.NodeID) (res api.
 	}
 	_, relocates := q.(Relocate)
 	_, migrates := q.(Migrate)
-	stays := r.State.Running() && (target == r.Owner || !relocates && !migrates)
+	leavesOwner := relocates || migrates
+	moves := leavesOwner && target != r.Owner
+	stays := r.State.Running() && !moves
 	if target == 0 || stays {
 		return api.ResultOK, ""
 	}
@@ -64,7 +66,8 @@ func (pl *Placer) targetRefusal(r *Record, id cluster.NodeID) (res api.Result, r
 	service.Barred, service.Tried = nil, nil
 	placement := scheduler.Place(pl.schedulerNodes(), service, pl.running())
 	c := placement.Candidate(id)
-	if c.Verdict == scheduler.ExclusiveThere && r.Owner == 0 && placement.Node == 0 {
+	homeless := r.Owner == 0 && placement.Node == 0
+	if c.Verdict == scheduler.ExclusiveThere && homeless {
 		if o := pl.displaceable(r); o != nil && o.Owner == id {
 			return api.ResultOK, "" // The start makes room on that very node.
 		}

@@ -50,8 +50,13 @@ type Role struct {
 
 // related reports whether the service has any relations. A rule that needs only the service and the node is none.
 func (p *Relations) related() bool {
-	return p.InstanceOf != "" || p.StopsFirst || p.StopsOnStandby ||
-		len(p.Require)+len(p.Prefer)+len(p.PreferAtStart)+len(p.After)+len(p.Uses)+len(p.Roles) > 0
+	switch {
+	case p.InstanceOf != "", p.StopsFirst, p.StopsOnStandby:
+		return true
+	case len(p.Require) > 0, len(p.Prefer) > 0, len(p.PreferAtStart) > 0:
+		return true
+	}
+	return len(p.After) > 0 || len(p.Uses) > 0 || len(p.Roles) > 0
 }
 
 // BaseName returns the name of the service in cluster.conf.
@@ -105,7 +110,8 @@ func (p *ServicePolicy) relate(n *resource.Node, rel resource.Relations, trees m
 		role := Role{Of: name}
 		if tree := trees[name]; tree != nil {
 			for _, x := range tree.Promotables() {
-				role.Synchronous, role.Remote = role.Synchronous || x.Synchronous(), append(role.Remote, x.Remote()...)
+				role.Synchronous = role.Synchronous || x.Synchronous()
+				role.Remote = append(role.Remote, x.Remote()...)
 				role.NeedsStandby = role.NeedsStandby || x.NeedsStandby()
 				if !x.Synchronous() {
 					role.Scores = append(role.Scores, x.ScoreAttribute())
@@ -128,8 +134,13 @@ func (p *ServicePolicy) relate(n *resource.Node, rel resource.Relations, trees m
 	if rel.Instances == 0 {
 		return
 	}
-	p.Notifies, p.Sensor = len(n.Notified()) > 0, n.HasChildren()
-	n.All(func(x *resource.Node) { p.Sensor = p.Sensor && (x == n || x.Resource.Rule.Type == "ping") })
+	p.Notifies = len(n.Notified()) > 0
+	p.Sensor = n.HasChildren()
+	n.All(func(x *resource.Node) {
+		if x != n && x.Resource.Rule.Type != "ping" {
+			p.Sensor = false
+		}
+	})
 }
 
 // expand returns a service, or its copies on the nodes that its failover domain allows.

@@ -19,7 +19,7 @@ type Enable struct {
 	Service string `cbor:"1,keyasint,omitempty"`
 	// Node is where it should run. With 0 that is the node that got the request, unless ByDomain is set.
 	Node cluster.NodeID `cbor:"2,keyasint,omitempty"`
-	// ByDomain leaves the setting to the failover domain (clusvcadm -F).
+	// ByDomain leaves the choice of the node to the failover domain (clusvcadm -F).
 	ByDomain bool `cbor:"3,keyasint,omitempty"`
 	// Lenient gives the request the meaning that it has in clusvcadm. Node is only a preference, and a disabled
 	// service starts even if its stop has failed.
@@ -127,12 +127,12 @@ type EndStandby struct {
 type BeginMaintenance struct {
 	// RequestedBy says who wants that, and why.
 	RequestedBy string `cbor:"1,keyasint,omitempty"`
-	// Until is when the cluster arms itself again, in Unix seconds. A client gives it as its node's time of day, and
+	// Until is when maintenance mode ends by itself, in Unix seconds. A client gives it as its node's time of day, and
 	// the message has it as in Stamp.At.
 	Until int64 `cbor:"2,keyasint,omitempty"`
 }
 
-// EndMaintenance ends a Disarm.
+// EndMaintenance ends maintenance mode.
 type EndMaintenance struct{}
 
 func (Enable) String() string           { return "enable" }

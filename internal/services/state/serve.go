@@ -101,20 +101,27 @@ func (rq *requests) serveCluster(from record.Requester, q Request) api.Result {
 func (rq *requests) route(r *Record, q record.Pending) (res api.Result, done bool) {
 	failback, isFailback := q.Request.(Failback)
 	_, isDisable := q.Request.(Disable)
+	if r == nil {
+		return api.ResultNoService, true
+	}
+	// A removed service can only be disabled, which repeats its failed stop.
+	repeatsStop := isDisable && rq.outlivesRemoval(r)
+	firstDuringRefresh := r.Refresh.Asking() && len(r.Queue) == 0
+	skipsQueue := firstDuringRefresh && needsNoAgent(q.Request)
 	switch {
-	case r == nil || r.Removed && !(isDisable && rq.outlivesRemoval(r)):
+	case r.Removed && !repeatsStop:
 		return api.ResultNoService, true
 	case rq.viewPending:
 		return api.ResultAgain, true
 	case rq.OwnerLost(r):
 		return api.ResultFencePending, true
 	case isFailback:
-		if r.Task == record.NoTask && !rq.Unmanaged(r) && !rq.Locked {
+		if rq.mayActOn(r) && !rq.Locked {
 			rq.cause = api.ValidatedCause(rq.NodeName(failback.Node))
 			rq.lifecycle.failBack(r, failback.Node, true)
 		}
 		return 0, false
-	case r.Task != record.NoTask && !(r.Refresh.Asking() && len(r.Queue) == 0 && needsNoAgent(q.Request)):
+	case r.Task != record.NoTask && !skipsQueue:
 		return enqueue(r, q)
 	}
 	return rq.serve(r, q)
@@ -163,7 +170,8 @@ func (rq *requests) serve(r *Record, q record.Pending) (res api.Result, done boo
 	}
 	earlier, unproven := r.Serving.From, r.HealthCheck.Start.Waiting
 	res, done = rq.begin(r, q)
-	if unproven && earlier.Node != 0 && r.Serving.From != earlier {
+	superseded := earlier.Node != 0 && r.Serving.From != earlier
+	if unproven && superseded {
 		rq.reply(earlier, Reply{Result: api.ResultFail, Owner: r.Owner,
 			Reason: "another request arrived before its health check had passed"})
 	}
@@ -203,7 +211,9 @@ func (rq *requests) begin(r *Record, q record.Pending) (res api.Result, done boo
 	if rq.onStandbyNode(r) { // The move that the standby has asked for may find no node now.
 		rq.noteMissed(r)
 	}
-	if _, moves := q.Request.(Relocate); q.From.Node != 0 && (r.Owner == 0 || moves) {
+	_, moves := q.Request.(Relocate)
+	needsNode := r.Owner == 0 || moves
+	if q.From.Node != 0 && needsNode { // A person who asks for that takes all nodes to be repaired.
 		r.AssumeRepaired()
 		r.ForgetRemedies()
 		r.EndBackOff()
@@ -236,7 +246,8 @@ func (rq *requests) begin(r *Record, q record.Pending) (res api.Result, done boo
 
 // serveFreeze freezes or unfreezes a service.
 func (rq *requests) serveFreeze(r *Record, freeze bool) api.Result {
-	if r.State != api.ServiceStopped && r.State != api.ServiceStarted && r.State != api.ServiceDisabled {
+	steady := []api.ServiceState{api.ServiceStopped, api.ServiceStarted, api.ServiceDisabled}
+	if !slices.Contains(steady, r.State) {
 		return api.ResultAgain
 	}
 	rq.recordSetting(SettingFrozen, r.Name, freeze)
@@ -251,9 +262,8 @@ func (rq *requests) serveFreeze(r *Record, freeze bool) api.Result {
 func (rq *requests) serveRestart(r *Record, from record.Requester, q Restart) (api.Result, bool) {
 	switch r.State {
 	case api.ServiceStarted:
-		// Differs from rgmanager, whose lock holds back the start alone: it
-		// stops the service, answers the same, and leaves it stopped
-		// (clusvcadm(8), docs/adr/0013).
+		// Unlike here, the lock of rgmanager 3.2 holds back only the start: it stops the service, gives the same
+		// answer, and leaves the service stopped (clusvcadm(8)).
 		if rq.Locked {
 			return api.ResultAgain, true
 		}
@@ -293,7 +303,7 @@ func (rq *requests) serveEnable(r *Record, from record.Requester, q Enable) (api
 		return api.ResultFail, true
 	case r.Lack.Retried:
 		return rq.serveConvalesce(r, record.Pending{From: from, Request: q})
-	case r.State == api.ServiceMigrating || r.State.Running() || r.State == api.ServiceStopping ||
+	case r.State.Running(), r.State == api.ServiceMigrating, r.State == api.ServiceStopping,
 		r.State == api.ServiceChecking:
 		rq.recordSetting(SettingDisabled, r.Name, false) // a node that is away may have saved otherwise
 		return api.ResultAlreadyRunning, true
@@ -315,7 +325,8 @@ func (rq *requests) serveEnable(r *Record, from record.Requester, q Enable) (api
 func (rq *requests) enable(r *Record, from record.Requester, q Enable) (api.Result, bool) {
 	r.EndAttempt()
 	target := q.Node
-	if p := rq.PolicyOf(r); target == 0 && !q.ByDomain && len(p.Roles)+len(p.Prefer)+len(p.PreferAtStart) == 0 {
+	nodeOpen := q.Node == 0 && !q.ByDomain
+	if nodeOpen && !rq.PolicyOf(r).ranksNodes() {
 		target = from.Node
 	}
 	if q.Node == 0 && rq.placer.unready(r, target) { // Nobody has asked for that node.
@@ -339,6 +350,11 @@ func (rq *requests) enable(r *Record, from record.Requester, q Enable) (api.Resu
 	r.Serve(from, q)
 	rq.lifecycle.start(r, placement.Node, "a start was requested", placement.Candidates)
 	return 0, false
+}
+
+// ranksNodes reports whether promotion scores or preferences make some nodes better for a service than others.
+func (p *Relations) ranksNodes() bool {
+	return len(p.Roles) > 0 || len(p.Prefer) > 0 || len(p.PreferAtStart) > 0
 }
 
 // markEnabled notes that a request to enable a service has been accepted. Only a lenient one overrides a failed stop.
@@ -429,7 +445,9 @@ func (rq *requests) retryFailedStop(r *Record) {
 
 func (rq *requests) serveRelocate(r *Record, from record.Requester, q Relocate) (api.Result, bool) {
 	switch {
-	case r.State == api.ServiceDisabled || r.State == api.ServiceUninitialized || rq.PolicyOf(r).InstanceOf != "":
+	case r.State == api.ServiceDisabled || r.State == api.ServiceUninitialized:
+		return api.ResultInvalid, true
+	case rq.PolicyOf(r).InstanceOf != "": // An instance never moves.
 		return api.ResultInvalid, true
 	case r.State == api.ServiceFailed:
 		return api.ResultFail, true
@@ -438,7 +456,7 @@ func (rq *requests) serveRelocate(r *Record, from record.Requester, q Relocate) 
 	case r.State != api.ServiceStarted:
 		return rq.serveEnable(r, from, Enable{Service: q.Service, Node: q.Node, ByDomain: q.Node == 0})
 	case q.Node == r.Owner:
-		// Where it is to be, it is: a stop would only cost an outage.
+		// It is already there, and a stop would only cause an outage.
 		return api.ResultOK, true
 	}
 	target := q.Node

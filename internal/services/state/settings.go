@@ -11,7 +11,7 @@ import (
 
 // The decisions of administrators must survive a restart of the whole cluster. So the state has a table of settings,
 // each node saves that table, and a node that joins brings its own along. For each subject the later
-// choice wins, so nodes may come back in any order. docs/adr/0058 has the reasons.
+// choice wins, so nodes may come back in any order.
 
 const (
 	// maxSettings bounds what is decoded: each service has two, and some have been removed.
@@ -39,8 +39,8 @@ const (
 	SettingReceipt SettingKind = "receipt"
 )
 
-// Setting is the last decision about whether a service is disabled or frozen, a node is on standby,
-// or the cluster is disarmed. One that was taken back stays, so that it wins against older copies.
+// Setting is the last decision about whether a service is disabled or frozen, a node is on standby, or maintenance
+// mode is on. One that was taken back stays, so that it wins against the older ones that other nodes have saved.
 type Setting struct {
 	// Name is that of the service, "type:name", or of the node. It is "" for the cluster.
 	Name string `json:"name" cbor:"1,keyasint,omitempty"`

@@ -88,7 +88,8 @@ func Restore(b []byte, newest uint8) (*State, error) {
 		return nil, fmt.Errorf("%w: %w", err, ErrMessage)
 	}
 	s := New(newest)
-	s.Version, s.Locked, s.Ring, s.now = version, x.Locked, x.Ring, x.At
+	s.Version, s.Locked, s.Ring = version, x.Locked, x.Ring
+	s.now = x.At
 	s.MaintenanceUntil, s.MaintenanceBy, s.Settings = x.MaintenanceUntil, x.MaintenanceBy, x.Settings
 	s.LastDecision, s.history = x.LastDecision, x.History
 	s.Attributes.transient, s.Attributes.dampenings = x.Transient, x.Dampenings

@@ -146,8 +146,8 @@ func (lc *lifecycle) failBack(r *Record, id cluster.NodeID, validated bool) {
 	}
 	lc.log(r.Owner, platform.LevelNotice, r, "%s %s to better node %s", word, r.Name, lc.NodeName(id))
 	why := "its failover domain prefers " + lc.NodeName(id)
-	if service := lc.placer.schedulerService(r); len(lc.PolicyOf(r).Prefer) > 0 &&
-		service.Rate(id, nil).Prefer != service.Rate(r.Owner, nil).Prefer {
+	service := lc.placer.schedulerService(r)
+	if len(lc.PolicyOf(r).Prefer) > 0 && service.Rate(id, nil).Prefer != service.Rate(r.Owner, nil).Prefer {
 		why = "its conditions prefer " + lc.NodeName(id)
 	}
 	r.BeginFailback()
@@ -173,7 +173,8 @@ func (lc *lifecycle) deferFailback(r *Record, id cluster.NodeID) {
 	if preferred && mayBecomeFit {
 		r.DeferFailback(id)
 	}
-	if late && (preferred || len(lc.PolicyOf(r).Prefer) > 0) {
+	mayBeBetter := preferred || len(lc.PolicyOf(r).Prefer) > 0
+	if late && mayBeBetter {
 		r.ReconsiderFailback()
 	}
 }
@@ -196,7 +197,8 @@ func (lc *lifecycle) startBestCopies(r *Record) {
 		service := lc.placer.configured(r, assumptions{})
 		service.Only = 0
 		for _, x := range all {
-			waits := x != r && (x.StoppedByHand || x.RetryAt > lc.now)
+			resting := x.StoppedByHand || x.RetryAt > lc.now
+			waits := x != r && resting
 			if waits || lc.placer.startObstacle(x) != noObstacle {
 				service.Tried = append(service.Tried, lc.PolicyOf(x).InstanceOn)
 			}

@@ -29,10 +29,10 @@ type Store struct {
 	Records map[string]*Record
 	// Locked says that an administrator has forbidden all starts. It is not saved, so it ends with the last member.
 	Locked bool
-	// MaintenanceUntil is when maintenance mode ends, in Unix seconds. It is 0 while the cluster is armed. Time alone
-	// does not clear it: the lowest member sends Arm.
+	// MaintenanceUntil is when maintenance mode ends, in Unix seconds. It is 0 while that mode is off. Time alone does
+	// not clear it: the lowest member sends EndMaintenance.
 	MaintenanceUntil int64
-	// MaintenanceBy says who has disarmed the cluster, and why. It is "" while the cluster is armed.
+	// MaintenanceBy says who has turned maintenance mode on, and why. It is "" while that mode is off.
 	MaintenanceBy string
 	// Settings are the decisions that outlive the daemons.
 	Settings Settings
@@ -63,9 +63,14 @@ type Store struct {
 // LastStamp returns Stamp.At of the last message, or else the time of SnapshotAt. It is 0 if there was neither.
 func (s *Store) LastStamp() int64 { return s.now }
 
+// isDue reports whether a time in Unix seconds has come. The time 0 stands for never.
+func (s *Store) isDue(at int64) bool { return at != 0 && at <= s.now }
+
 // Node returns a node by its ID, or nil.
 func (s *Store) Node(id cluster.NodeID) *Node {
-	if i := int(id) - 1; i >= 0 && i < len(s.Nodes) && s.Nodes[i].ID == id {
+	i := int(id) - 1
+	inRange := i >= 0 && i < len(s.Nodes)
+	if inRange && s.Nodes[i].ID == id {
 		return s.Nodes[i] // most clusters number their nodes from 1
 	}
 	for _, n := range s.Nodes {
@@ -107,6 +112,17 @@ func (s *Store) NodeName(id cluster.NodeID) string {
 func (s *Store) Unmanaged(r *Record) bool {
 	return s.LeftAlone(r) || r.Refresh.Phase != record.NoRefresh
 }
+
+// mayActOn reports whether the cluster manages a service, and the service has no task.
+func (s *Store) mayActOn(r *Record) bool { return r.Task == record.NoTask && !s.Unmanaged(r) }
+
+// runningOnOwner reports whether a service is started, and its owner is still there.
+func (s *Store) runningOnOwner(r *Record) bool {
+	return r.State == api.ServiceStarted && !s.OwnerLost(r)
+}
+
+// upOnOwner is runningOnOwner that also counts a virtual machine during its migration.
+func (s *Store) upOnOwner(r *Record) bool { return isUp(r.State) && !s.OwnerLost(r) }
 
 // OwnerLost reports whether the owner has gone or has to join again. The service may
 // still be running there.
@@ -211,7 +227,8 @@ func (s *Store) RecordsOf(base string) []*Record {
 	return nil
 }
 
-// Promoters returns the service that promotes the copies of a service, or its copies.
+// Promoters returns the service that promotes the instances of a clone. If that is a clone too, it returns its
+// instances.
 func (s *Store) Promoters(base string) []*Record { return s.records(s.relations.promotedBy[base]) }
 
 // dependents returns the services that name a subject.
@@ -260,7 +277,10 @@ func (s *Store) nodeByName(name string) *Node {
 // isRemoved reports whether a node has left both the group and the configuration, and owns nothing.
 func (s *Store) isRemoved(n *Node) bool {
 	configured := slices.ContainsFunc(s.Policy.Nodes, func(x policyNode) bool { return x.ID == n.ID })
-	return !configured && len(s.Policy.Nodes) > 0 && !n.Member && !s.IsOwnerOrSuccessor(n.ID)
+	if configured || len(s.Policy.Nodes) == 0 { // Before the first policy, no node counts as removed.
+		return false
+	}
+	return !n.Member && !s.IsOwnerOrSuccessor(n.ID)
 }
 
 // AcceptsSafe reports whether a SafeMsg would be news, and is proof enough that its node runs nothing.
@@ -269,19 +289,34 @@ func (s *Store) AcceptsSafe(m SafeMsg) bool {
 	if m.Idle {
 		return s.acceptsIdle(n, m.Ring)
 	}
-	if n == nil || n.Member || n.Safe && (m.Left || !n.MayBeOn) {
+	if n == nil || n.Member {
 		return false
 	}
-	outdated := m.Ring < n.GoneRing
-	// A node may leave the fence domain in order after its rgmanager has ended without stopping the services.
-	mayHaveLeftServices := m.Left && (s.IsOwnerOrSuccessor(n.ID) || s.Adopting())
-	return !outdated && !mayHaveLeftServices
+	// A node that has only left in order may still be proven off.
+	provesOff := n.MayBeOn && !m.Left
+	switch {
+	case n.Safe && !provesOff:
+		return false
+	case m.Ring < n.GoneRing: // The node has been back since.
+		return false
+	case m.Left:
+		// A node may leave the fence domain in order after its rgmanager has ended without stopping the services.
+		return !s.IsOwnerOrSuccessor(n.ID) && !s.Adopting()
+	}
+	return true
 }
 
 // acceptsIdle is AcceptsSafe for an idle node. A process of that node could have started something since the report.
 // So this state must have seen the last one go before the ring of the report began.
 func (s *Store) acceptsIdle(n *Node, ring uint64) bool {
-	if n == nil || n.Member || n.Instance == 0 || ring < s.Ring || n.GoneRing >= ring || s.Adopting() {
+	switch {
+	case n == nil || n.Member:
+		return false
+	case n.Instance == 0: // This state has seen no process there.
+		return false
+	case ring < s.Ring, n.GoneRing >= ring:
+		return false
+	case s.Adopting(): // The services there were never rgmanager's to stop.
 		return false
 	}
 	return !n.ServicesKnown || len(s.stoppedIfIdle(n.ID)) > 0
@@ -321,7 +356,7 @@ func (s *Store) OtherMembers(but cluster.NodeID) (out []Node) {
 // unfencedNodes returns the nodes that have failed and are not known to be off.
 func (s *Store) unfencedNodes() (out []cluster.NodeID) {
 	for _, n := range s.Nodes {
-		if !n.Member && !n.Safe && n.GoneReason == cluster.Failed {
+		if n.awaitsFencing() {
 			out = append(out, n.ID)
 		}
 	}
@@ -336,7 +371,7 @@ func (s *Store) dependentsOf(r *Record) []*Record { return s.dependents(s.Policy
 
 // onStandbyNode reports whether a service is running on a node that is on standby.
 func (s *Store) onStandbyNode(r *Record) bool {
-	return r.State == api.ServiceStarted && !s.OwnerLost(r) && s.Node(r.Owner).Standby
+	return s.runningOnOwner(r) && s.Node(r.Owner).Standby
 }
 
 // schedulerNode describes a node to the scheduler.
@@ -344,8 +379,13 @@ func (s *Store) schedulerNode(n *Node) scheduler.Node {
 	return scheduler.Node{
 		ID: n.ID, Member: n.Member, Joined: n.Joined, Quorate: n.Quorate, Leaving: n.Leaving, Standby: n.Standby,
 		ResetDue: n.Readiness.ResetDue,
-		UpToDate: !s.viewPending && n.ConfigVersion == s.Policy.Version && n.ConfigSum == s.Policy.Sum,
+		UpToDate: !s.viewPending && s.hasPolicy(n),
 	}
+}
+
+// hasPolicy reports whether a node has loaded the very file that the policy comes from.
+func (s *Store) hasPolicy(n *Node) bool {
+	return n.ConfigVersion == s.Policy.Version && n.ConfigSum == s.Policy.Sum
 }
 
 // running returns the load of each node. The caller must not change it. The services are
@@ -362,8 +402,11 @@ func (s *Store) running() scheduler.Running {
 
 // moveLoad counts a service on its host instead of on the former one. Either may be 0.
 func (s *Store) moveLoad(r *Record, former cluster.NodeID) {
-	if s.loads == nil || r.Host() == former || s.PolicyOf(r).InstanceOf != "" {
+	if s.loads == nil || r.Host() == former {
 		return
+	}
+	if s.PolicyOf(r).InstanceOf != "" {
+		return // Instances are no load.
 	}
 	exclusive := s.PolicyOf(r).Exclusive
 	if former != 0 {
@@ -386,10 +429,15 @@ func (s *Store) conditionOf(service string, c scheduler.Candidate) string {
 		return ""
 	}
 	p := &s.Policy.Services[i]
-	list := map[scheduler.Verdict][]resource.Condition{
-		scheduler.ConditionFalse: p.Require, scheduler.LessPreferred: p.Prefer,
-		scheduler.LessPreferredAtStart: p.PreferAtStart,
-	}[c.Verdict]
+	var list []resource.Condition
+	switch c.Verdict {
+	case scheduler.ConditionFalse:
+		list = p.Require
+	case scheduler.LessPreferred:
+		list = p.Prefer
+	case scheduler.LessPreferredAtStart:
+		list = p.PreferAtStart
+	}
 	if int(c.Condition) > len(list) {
 		return ""
 	}

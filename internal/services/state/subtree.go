@@ -52,7 +52,8 @@ func (lc *lifecycle) repairDone(r *Record, m ReportMsg) {
 	if res != api.ResultOK || !r.HealthCheck.Start.Waiting {
 		lc.replyToRequester(r, res)
 	}
-	if !m.OK || m.Lack.Retried && r.Repair != record.RepairLeaveOut {
+	stillLacking := m.Lack.Retried && r.Repair != record.RepairLeaveOut
+	if !m.OK || stillLacking {
 		lc.cause = "repair of " + r.Name + " on " + lc.NodeName(r.Owner) + " failed" + lc.agentReason
 	}
 	switch {
@@ -62,7 +63,7 @@ func (lc *lifecycle) repairDone(r *Record, m ReportMsg) {
 		return
 	case !m.OK:
 		return // the next check finds it
-	case m.Lack.Retried && r.Repair != record.RepairLeaveOut:
+	case stillLacking:
 		r.CountFailedStart(lc.event(), m.Lack.Critical)
 		if !asked && lc.moveForSubtrees(r, m.Lack) {
 			return
@@ -74,15 +75,21 @@ func (lc *lifecycle) repairDone(r *Record, m ReportMsg) {
 // moveForSubtrees stops a service that lacks critical subtrees if another node may run more of it, and reports
 // whether it did. Those nodes come first where it has not failed yet, and then those where less has failed.
 func (lc *lifecycle) moveForSubtrees(r *Record, lack resource.Lack) bool {
-	if lack.Critical == 0 || lc.Locked || lc.Unmanaged(r) || lc.disablesAfterStart(r) ||
-		!lc.constraints.DependencyMet(r) {
+	switch {
+	case lack.Critical == 0:
+		return false
+	case lc.Locked, lc.Unmanaged(r):
+		return false
+	case lc.disablesAfterStart(r), !lc.constraints.DependencyMet(r):
 		return false
 	}
 	tried := slices.Concat(r.BrokenNodes(), lc.failures.worseNodes(r, lack.Critical), r.Tried)
 	if lc.placer.placeAfterStop(r, tried, 0, assumptions{}) == 0 {
 		tried = slices.DeleteFunc(tried, func(id cluster.NodeID) bool {
-			x := r.On(id)
-			return x != nil && x.Size < lack.Critical || x == nil && id == r.Origin
+			if x := r.On(id); x != nil {
+				return x.Size < lack.Critical
+			}
+			return id == r.Origin
 		})
 	}
 	if lc.placer.placeAfterStop(r, tried, 0, assumptions{}) == 0 {
@@ -121,7 +128,8 @@ func (lc *lifecycle) noteLack(r *Record, lack resource.Lack) {
 
 // retrySubtrees tries the subtrees again that were left out, when their pause is over.
 func (lc *lifecycle) retrySubtrees(r *Record) {
-	if lc.Unmanaged(r) || lc.Locked || lc.OwnerLost(r) {
+	onHold := lc.Unmanaged(r) || lc.Locked
+	if onHold || lc.OwnerLost(r) {
 		r.RetryLater(lc.now + r.Pause())
 		return
 	}

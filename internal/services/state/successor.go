@@ -12,14 +12,13 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// corosync orders no messages from the failure of a node until its next membership.
-// To use that time, the owner of a service names a successor beforehand. This file is the
-// replicated part, package executor has what nodes do (executor/takeover.go), and
-// docs/adr/0045 says why it is safe.
+// corosync orders no messages from the failure of a node until its next membership. To use that time, the owner of a
+// service names a successor beforehand, which may start the service as soon as the owner is proven off. This file is
+// the replicated part, and executor/takeover.go has what nodes do. See also docs/rules/fencing.md.
 
-// Successors keeps the appointments of successors. A service has at most one successor. An appointment ends only when the successor can
-// no longer use it: the successor has resigned, claimed the service, left, is off, or its lease has run out. Until then,
-// only the successor and the node that appointed it may start the service.
+// Successors keeps the appointments of successors. A service has at most one successor. An appointment ends only when
+// the successor can no longer use it: it has resigned, claimed the service, left, is off, or its lease has run out.
+// Until then, only the successor and the node that appointed it may start the service.
 type Successors struct {
 	*Journal
 	placer    *Placer
@@ -56,7 +55,7 @@ func (hs *Successors) applySuccessor(m SuccessorMsg) {
 // changeAppointment takes an owner's word. An appointment holds even if the successor has gone,
 // because a node that was just cut off may have received it. Only one that is off cannot use it.
 func (hs *Successors) changeAppointment(r *Record, x SuccessorItem) {
-	if r.Owner != hs.from.Node || r.OwnerInstance != hs.from.Instance {
+	if !r.OwnedBy(hs.from) {
 		return
 	}
 	if x.Op == OpRevoke {
@@ -64,7 +63,10 @@ func (hs *Successors) changeAppointment(r *Record, x SuccessorItem) {
 		return
 	}
 	successor := hs.Node(x.Successor)
-	if successor != nil && (successor.Member || !successor.Safe) {
+	if successor == nil {
+		return
+	}
+	if successor.Member || !successor.Safe {
 		r.Appoint(x.Successor)
 	}
 }
@@ -75,7 +77,8 @@ func (hs *Successors) changeAppointment(r *Record, x SuccessorItem) {
 func (hs *Successors) applyClaim(r *Record) {
 	n := hs.sender()
 	unwanted := r.State == api.ServiceDisabled || !r.MayStart() || r.StopsForGood()
-	if unwanted || !n.Alive() || !scheduler.HasRoom(hs.placer.schedulerService(r), hs.running(), n.ID) {
+	hasPlace := n.Alive() && scheduler.HasRoom(hs.placer.schedulerService(r), hs.running(), n.ID)
+	if unwanted || !hasPlace {
 		r.Revoke()
 		return
 	}
@@ -97,7 +100,7 @@ func (hs *Successors) releaseGoneSuccessors() {
 		return
 	}
 	for _, n := range hs.Nodes {
-		if n.Member || n.Safe || n.GoneReason == cluster.Failed {
+		if n.Safe || !n.hasEnded() {
 			continue
 		}
 		for _, r := range hs.OrderedRecords() {
@@ -138,9 +141,15 @@ func (hs *Successors) isSuccessor(id cluster.NodeID) bool {
 // moves. OCF agents need attributes and notices for a promotion, and there are none while the ring stands still.
 func (hs *Successors) MayHaveSuccessor(r *Record) bool {
 	p := hs.PolicyOf(r)
-	return !r.Removed && !hs.Unmanaged(r) && !hs.Locked && !p.Migratory && p.InstanceOf == "" &&
-		!slices.ContainsFunc(p.Roles, func(x Role) bool { return !x.Synchronous }) &&
-		!(hs.Policy.Central && len(hs.Policy.Triggers) > 0)
+	switch {
+	case r.Removed, hs.Unmanaged(r), hs.Locked:
+		return false
+	case p.Migratory, p.InstanceOf != "":
+		return false
+	case hs.Policy.Central && len(hs.Policy.Triggers) > 0:
+		return false
+	}
+	return !slices.ContainsFunc(p.Roles, func(x Role) bool { return !x.Synchronous })
 }
 
 const (
@@ -154,8 +163,11 @@ const (
 
 // applyDismissal ends an appointment on the word of its appointer.
 func (hs *Successors) applyDismissal(r *Record, successor cluster.NodeID) {
-	if n := hs.sender(); !n.Alive() || r.AppointedBy != n.ID || r.Successor != successor {
+	if n := hs.sender(); !n.Alive() || r.AppointedBy != n.ID {
 		return
+	}
+	if r.Successor != successor {
+		return // It is about an appointment that has ended.
 	}
 	name := hs.NodeName(successor)
 	hs.cause = "its successor does not respond"
@@ -192,7 +204,11 @@ func (hs *Successors) spareCapacity(records []*Record, successors map[string]clu
 	awaited := slices.ContainsFunc(users, func(r *Record) bool { return hs.OwnerLost(r) || r.Task == record.TaskStop })
 	starved := slices.ContainsFunc(users, hs.needsReservedRoom)
 	for _, r := range records {
-		if len(hs.PolicyOf(r).Uses) > 0 && (starved || awaited && successors[r.Name] != r.Successor) {
+		if len(hs.PolicyOf(r).Uses) == 0 {
+			continue
+		}
+		postponed := awaited && successors[r.Name] != r.Successor
+		if starved || postponed {
 			successors[r.Name] = 0
 		}
 	}
@@ -207,7 +223,10 @@ func (hs *Successors) needsReservedRoom(r *Record) bool {
 // mayGetRoom reports whether a request to start a service waits until the successors have given up their reservations.
 // Members of version 8 refuse such a request.
 func (hs *Successors) mayGetRoom(r *Record) bool {
-	return hs.Version >= 9 && !hs.Locked && len(hs.PolicyOf(r).Uses) > 0 && hs.fitsUnreserved(r)
+	if hs.Version < 9 || hs.Locked {
+		return false
+	}
+	return len(hs.PolicyOf(r).Uses) > 0 && hs.fitsUnreserved(r)
 }
 
 // fitsUnreserved reports whether some node could start a service if successors reserved no capacity.

@@ -65,11 +65,15 @@ func (rf *refresher) foundOn(r *Record) []cluster.NodeID {
 	p := rf.PolicyOf(r)
 	found := r.Refresh.Where(record.SeenPromoted, record.SeenWhole)
 	parts := r.Refresh.Where(record.SeenPart, record.SeenWhole)
-	if len(parts) == 1 && parts[0] != r.Owner && len(p.Roles) == 0 {
+	onOneOtherNode := len(parts) == 1 && parts[0] != r.Owner
+	if onOneOtherNode && len(p.Roles) == 0 {
 		found = parts
 	}
 	return slices.DeleteFunc(found, func(id cluster.NodeID) bool {
-		return id != r.Owner && (rf.gone(id) || !rf.Policy.Domain(p.Domain).Allows(id))
+		if id == r.Owner {
+			return false
+		}
+		return rf.gone(id) || !rf.Policy.Domain(p.Domain).Allows(id)
 	})
 }
 
@@ -85,9 +89,11 @@ func (rf *refresher) decide(r *Record) (v verdict) {
 		return verdict{doubt: "is running on " + rf.NodeNames(found) + "; stop it by hand on all but one of them"}
 	}
 	v.strays = slices.DeleteFunc(x.Where(record.SeenFault, record.SeenWhole), func(id cluster.NodeID) bool {
-		return id == v.keeper || id == r.Owner && v.keeper == 0
+		recoversInPlace := id == r.Owner && v.keeper == 0
+		return id == v.keeper || recoversInPlace
 	})
-	if v.keeper != 0 && x.On(r.Owner) == record.SeenNothing && !rf.LeftAlone(r) {
+	leftOwner := v.keeper != 0 && x.On(r.Owner) == record.SeenNothing
+	if leftOwner && !rf.LeftAlone(r) {
 		v.strays = append(v.strays, r.Owner) // only a stop removes all that a start has left
 		slices.Sort(v.strays)
 	}
@@ -98,7 +104,11 @@ func (rf *refresher) decide(r *Record) (v verdict) {
 // doubtOf returns why a verdict must not be carried out now, or "".
 func (rf *refresher) doubtOf(r *Record, v verdict) string {
 	x, keeper := &r.Refresh, rf.NodeName(v.keeper)
-	whole, moves := x.On(v.keeper) == record.SeenWhole, v.keeper != 0 && v.keeper != r.Owner
+	whole := x.On(v.keeper) == record.SeenWhole
+	moves := v.keeper != 0 && v.keeper != r.Owner
+	newPrimary := moves && rf.PolicyOf(r).Synchronous() != ""
+	ownerAnswered := r.Owner != 0 && x.On(r.Owner) != record.SeenUnknown
+	moveNeedsAgents := len(v.strays) > 0 || rf.needsStart(r, v.keeper)
 	silent := slices.DeleteFunc(rf.silentHosts(r), func(id cluster.NodeID) bool {
 		if id == r.Owner {
 			return !moves // its checks go on
@@ -112,18 +122,18 @@ func (rf *refresher) doubtOf(r *Record, v verdict) string {
 		return "may be running on " + rf.NodeNames(silent) + ", where it could not be checked; fix or fence that node"
 	case slices.ContainsFunc(v.strays, rf.gone):
 		return "was found on " + rf.NodeNames(v.strays) + ", where rgmanager has since exited"
-	case moves && rf.PolicyOf(r).Synchronous() != "" && !rf.promotion.Promotable(r, v.keeper):
+	case newPrimary && !rf.promotion.Promotable(r, v.keeper):
 		return fmt.Sprintf("is promoted on %s, which may lack acknowledged commits; stop that server, "+
 			`or keep it with "haobox service promote %s %[1]s --accept-loss"`,
 			keeper, strings.TrimPrefix(r.Name, "service:"))
 	case !rf.LeftAlone(r):
 		return ""
-	case moves && (len(v.strays) > 0 || rf.needsStart(r, v.keeper)):
+	case moves && moveNeedsAgents:
 		return "was found on " + keeper + ", and will move there when the cluster manages it again"
 	case len(v.strays) > 0:
 		return "was found on " + rf.NodeNames(v.strays) + ", and will be stopped there when the cluster manages " +
 			"it again"
-	case r.Owner != 0 && !whole && x.On(r.Owner) != record.SeenUnknown:
+	case ownerAnswered && !whole:
 		return "is not running properly on " + rf.NodeName(r.Owner) + ", and will be recovered when the cluster " +
 			"manages it again"
 	}
@@ -139,15 +149,25 @@ func (rf *refresher) silentHosts(r *Record) (ids []cluster.NodeID) {
 		if p.Instances > 0 {
 			x = rf.RecordOn(p.InstanceOf, n.ID)
 		}
-		switch {
-		case x == nil || !rf.mayHost(x, n.ID):
+		if x == nil || !rf.mayHost(x, n.ID) {
 			continue
-		case n.Alive() && x.Refresh.Phase != record.NoRefresh && x.Refresh.On(n.ID) == record.SeenUnknown,
-			!n.Alive() && (n.Member || !n.ServicesKnown || rf.IsOwnerOrSuccessor(n.ID)):
+		}
+		if rf.isSilent(x, n) {
 			ids = append(ids, n.ID)
 		}
 	}
 	return ids
+}
+
+// isSilent reports whether a node may run a service without the refresh knowing it.
+func (rf *refresher) isSilent(r *Record, n *Node) bool {
+	switch {
+	case n.Alive():
+		return r.Refresh.Phase != record.NoRefresh && r.Refresh.On(n.ID) == record.SeenUnknown
+	case n.Member: // It has yet to join.
+		return true
+	}
+	return !n.ServicesKnown || rf.IsOwnerOrSuccessor(n.ID)
 }
 
 // needsStart reports whether a node where a service was found has to start it too. That start adds the resources that
@@ -193,13 +213,14 @@ func (rf *refresher) correct(r *Record, v verdict) (next func()) {
 	}
 	return func() {
 		rf.cause = cause
+		runsNowhere := v.keeper == 0 && atOwner != record.SeenUnknown
 		switch {
 		case moves && start:
 			rf.lifecycle.startOn(r, v.keeper, "it was found there, though rgmanager did not start it")
 		case moves:
 			rf.lifecycle.startDependents(r)
 			rf.resume(r)
-		case r.Owner != 0 && v.keeper == 0 && atOwner != record.SeenUnknown:
+		case r.Owner != 0 && runsNowhere:
 			rf.recoverMissing(r, atOwner)
 		default:
 			rf.resume(r)
@@ -241,7 +262,7 @@ func (rf *refresher) recoverMissing(r *Record, atOwner record.ProbeResult) {
 // resume does what was put off while a service was unmanaged.
 func (rf *refresher) resume(r *Record) {
 	switch {
-	case r.Task != record.NoTask || rf.Unmanaged(r) || rf.Locked || r.StoppedByHand:
+	case !rf.mayActOn(r), rf.Locked, r.StoppedByHand:
 		return
 	case r.State == api.ServiceStopped:
 		rf.lifecycle.startIfPossible(r)
@@ -254,7 +275,9 @@ func (rf *refresher) resume(r *Record) {
 // that was promoted by hand.
 func (rf *refresher) acceptPromoted(r *Record, q Promote) api.Result {
 	switch {
-	case rf.PolicyOf(r).Synchronous() == "" || q.Node == r.Owner || rf.decide(r).keeper != q.Node || q.Node == 0:
+	case rf.PolicyOf(r).Synchronous() == "":
+		return api.ResultFrozen
+	case q.Node == 0, q.Node == r.Owner, rf.decide(r).keeper != q.Node:
 		return api.ResultFrozen
 	case !rf.promotion.Promotable(r, q.Node) && !rf.promotion.force(r, q):
 		return api.ResultNo

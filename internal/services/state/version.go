@@ -8,7 +8,7 @@ import "errors"
 const (
 	// Version is the newest version that this release knows. Version 9 has the temporary standby, the outages in
 	// Readiness, the kind of a page's last answer, record.Blame, record.Reevaluation, bans that double, and the
-	// decisions of docs/adr/0192. Its stamps have the cluster time.
+	// recovery from failed health checks that disruption.go describes. Its stamps have the cluster time.
 	Version = 9
 	// Oldest is the oldest one, that of 0.3.0.
 	Oldest = 8

@@ -18,14 +18,14 @@ var ErrMessage = errors.New("not an rgmanager message")
 var (
 	messageTypes = []Message{
 		ViewMsg{}, JoinMsg{}, ConfigMsg{}, ConfigLoadedMsg{}, SafeMsg{}, Readiness{}, ReportMsg{}, RequestMsg{},
-		LeavingMsg{}, ReleaseMsg{}, RetryMsg{}, PingMsg{}, SuccessorMsg{}, HeartbeatMsg{}, ValidateMsg{}, ValidatedMsg{},
-		ConfirmInactiveMsg{}, ConfirmInactiveReplyMsg{}, QueryMsg{}, PairMsg{}, NotifiedMsg{}, PositionMsg{},
-		HealthMsg{}, HealthCheckMsg{}, ClockMsg{},
+		LeavingMsg{}, ReleaseMsg{}, RetryMsg{}, PingMsg{}, SuccessorMsg{}, HeartbeatMsg{}, ValidateMsg{},
+		ValidatedMsg{}, ConfirmInactiveMsg{}, ConfirmInactiveReplyMsg{}, QueryMsg{}, PairMsg{}, NotifiedMsg{},
+		PositionMsg{}, HealthMsg{}, HealthCheckMsg{}, ClockMsg{},
 	}
 	requestTypes = []any{
 		Enable{}, Start{}, Disable{}, Stop{}, Restart{}, Relocate{}, Migrate{}, Failback{}, Freeze{}, Unfreeze{},
-		Convalesce{}, Lock{}, Unlock{}, QueryLock{}, AssumeIdle{}, Standby{}, EndStandby{}, BeginMaintenance{}, EndMaintenance{},
-		SetAttribute{}, Promote{}, Refresh{}, Preview{}, Dampen{},
+		Convalesce{}, Lock{}, Unlock{}, QueryLock{}, AssumeIdle{}, Standby{}, EndStandby{}, BeginMaintenance{},
+		EndMaintenance{}, SetAttribute{}, Promote{}, Refresh{}, Preview{}, Dampen{},
 	}
 )
 

@@ -69,7 +69,9 @@ func checkPolicy(p *Policy) error {
 	seen := make(map[string]bool, len(p.Services))
 	for i := range p.Services {
 		s := &p.Services[i]
-		if s.Name == "" || seen[s.Name] || s.Exclusive < 0 || s.MaxRestarts < 0 || s.OwnRestarts < 0 {
+		badName := s.Name == "" || seen[s.Name]
+		badNumber := min(s.Exclusive, s.MaxRestarts, s.OwnRestarts) < 0
+		if badName || badNumber {
 			return fmt.Errorf("service %q", s.Name)
 		}
 		seen[s.Name] = true
@@ -78,7 +80,8 @@ func checkPolicy(p *Policy) error {
 }
 
 func checkRecord(r *Record) error {
-	if r.Name == "" || r.State < api.ServiceStopped || r.State > api.ServiceMigrating {
+	knownState := r.State >= api.ServiceStopped && r.State <= api.ServiceMigrating
+	if r.Name == "" || !knownState {
 		return fmt.Errorf("service %q, state %d", r.Name, r.State)
 	}
 	for _, q := range r.Queue {

@@ -12,7 +12,7 @@ import (
 )
 
 // A synchronous standby that has restarted has lost its right, because the primary may have gone on without it. This
-// file proves, while that primary is absent, that it has not (rule 5 of pair.go, and docs/adr/0170).
+// file proves, while that primary is absent, that it has not (rule 5 of pair.go).
 
 // Witnesses is a promise of a primary: each commit is on the disk of Standby or of Fallback, until the withdrawal of
 // this promise is on the disk of Standby, or on those of Need of the Nodes. The zero value promises nothing.
@@ -76,8 +76,12 @@ func (ps *Pairs) FirstHand(r *Record) bool {
 // StandbyRetained reports whether the primary is known not to have given up its standby. Either that standby has its
 // right, or it has lost it only by a restart, and the primary is stopped.
 func (ps *Pairs) StandbyRetained(r *Record) bool {
-	return ps.SyncState(r) == record.Synced ||
-		r.Sync == record.Unsynced && r.SyncCounter == ps.PairOf(r).Counter && r.Owner == 0 && ps.FirstHand(r)
+	if ps.SyncState(r) == record.Synced {
+		return true
+	}
+	restarted := r.Sync == record.Unsynced && r.SyncCounter == ps.PairOf(r).Counter
+	primaryStopped := r.Owner == 0 && ps.FirstHand(r)
+	return restarted && primaryStopped
 }
 
 // receiptOf returns the receipt of a working member for any revision of the pair, or the zero value.
@@ -105,8 +109,15 @@ func (ps *Pairs) silentWitnesses(r *Record) []string {
 func (ps *Pairs) WithdrawalSaved(r *Record) bool {
 	w := ps.PairOf(r).Witnesses
 	standby := ps.NodeNamed(w.Standby)
-	return w.Withdrawn && (standby == nil || ps.isRemoved(standby) || ps.hasSaved(r, w.Standby) ||
-		len(strings.Fields(w.Nodes))-len(ps.silentWitnesses(r)) >= w.Need)
+	switch {
+	case !w.Withdrawn:
+		return false
+	case standby == nil || ps.isRemoved(standby): // Nobody is left who could use the promise.
+		return true
+	case ps.hasSaved(r, w.Standby):
+		return true
+	}
+	return len(strings.Fields(w.Nodes))-len(ps.silentWitnesses(r)) >= w.Need
 }
 
 // Votes describes the quorum of the cluster.
@@ -128,7 +139,11 @@ func (pl *Placer) PlanWitnesses(r *Record, votes Votes) Witnesses {
 	var names []string
 	var weights []int
 	for _, n := range pl.Nodes {
-		if n.ID != r.Owner && n.ID != standby && !n.Leaving && pl.pairs.receiptOf(r, n.Name).Node != 0 {
+		inPair := n.ID == r.Owner || n.ID == standby
+		if inPair || n.Leaving {
+			continue
+		}
+		if pl.pairs.receiptOf(r, n.Name).Node != 0 {
 			names, weights = append(names, n.Name), append(weights, votes.Of(n.ID))
 		}
 	}
