@@ -13,7 +13,7 @@ import (
 
 // While an adoption is open, another cluster manager has started the services, and may get them back. So no agent
 // does anything but check, whatever happens. This node checks every resource before each join. It joins only when
-// each service runs here completely or not at all, and on no other node. docs/adr/0105 has the reasons.
+// each service runs here completely or not at all, and on no other node. See "Adoption" in docs/rules/pacemaker.md.
 
 // lookAgainAfter is the pause before a node that cannot join checks its resources again. Our choice: a person is
 // cleaning up meanwhile, and waits for the result.
@@ -39,7 +39,11 @@ type adopter struct {
 
 // adoptAll takes the search a step further, and reports whether this node may join with its result.
 func (ad *adopter) adoptAll() bool {
-	if ad.serial != ad.join.serial || ad.found == nil && ad.reached(ad.againAt) {
+	betweenRounds := ad.found == nil
+	switch {
+	case ad.serial != ad.join.serial: // The results belong to an earlier attempt to join.
+		ad.beginRound()
+	case betweenRounds && ad.reached(ad.againAt):
 		ad.beginRound()
 	}
 	if ad.found == nil || ad.pending > 0 {
@@ -59,7 +63,11 @@ func (ad *adopter) adoptAll() bool {
 	}
 	ad.services.save()
 	ad.found, ad.againAt = nil, ad.now.Add(lookAgainAfter)
-	return len(ad.leftAlone) == 0 || ad.reached(ad.againAt)
+	if len(ad.leftAlone) == 0 {
+		return true
+	}
+	ad.requestStep(ad.againAt)
+	return false
 }
 
 // beginRound has every resource checked once.
@@ -87,7 +95,10 @@ func (ad *adopter) beginRound() {
 func (ad *adopter) offerAttributes() {
 	have := ad.st.Attributes.All()
 	for _, x := range ad.opt.Attributes {
-		same := func(y api.Attribute) bool { return x.Node == y.Node && x.Name == y.Name && x.Lifetime == y.Lifetime }
+		same := func(y api.Attribute) bool {
+			sameKey := x.Node == y.Node && x.Name == y.Name
+			return sameKey && x.Lifetime == y.Lifetime
+		}
 		if !slices.ContainsFunc(have, same) {
 			ad.broadcast(state.RequestMsg{Request: state.SetAttribute{Attribute: x}})
 		}
@@ -98,10 +109,11 @@ func (ad *adopter) offerAttributes() {
 func (ad *adopter) adoptService(l *localService) string {
 	found := ad.found
 	x := ad.prober.takeInventory(found, resourcesOf(l))
-	l.FoundRole(len(ad.st.Promoters(l.clone)) > 0 &&
-		slices.ContainsFunc(x.running, func(n *resource.Node) bool { return ad.prober.foundOf(found, n).Exit != 0 }))
+	promoted := func(n *resource.Node) bool { return ad.prober.foundOf(found, n).Exit != 0 }
+	l.FoundRole(len(ad.st.Promoters(l.clone)) > 0 && slices.ContainsFunc(x.running, promoted))
 	l.BeginAdoption(x.running != nil || x.unclear != nil)
-	if x.running != nil && x.stopped == nil && x.unclear == nil {
+	nothingMissing := x.stopped == nil && x.unclear == nil
+	if x.running != nil && nothingMissing {
 		l.FoundRunning()
 	}
 	here := "is left alone on " + ad.st.NodeName(ad.self.Node) + ": "

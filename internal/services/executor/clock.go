@@ -7,8 +7,9 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// A core has three kinds of time (docs/adr/0195). outbox.now is the node's clock, of which only differences decide
-// something. The state and the settings have the cluster time. Clients and people get the node's time of day.
+// A core has three kinds of time, so that setting the clock of a node changes no decision. outbox.now is the node's
+// clock, of which only differences decide something. The state and the settings have the cluster time. Clients and
+// people get the node's time of day.
 
 // hasClusterTime reports whether the stamps of the members have the cluster time. In version 8, each has its time of
 // day.
@@ -45,7 +46,10 @@ func (lk *link) adoptTime(st *state.State) {
 
 // shareClock keeps the members' clocks together while they have nothing else to say.
 func (lk *link) shareClock() {
-	if lk.hasClusterTime() && lk.clock.ShareDue() && len(lk.engine.view.Members) > 1 {
+	if !lk.hasClusterTime() || len(lk.engine.view.Members) <= 1 {
+		return
+	}
+	if lk.clock.ShareDue() {
 		lk.broadcast(state.ClockMsg{})
 	}
 }
@@ -67,9 +71,9 @@ func (lk *link) ClusterTime(now time.Time) int64 { return lk.clock.At(now).Unix(
 
 // inClusterTime converts the times in the request of a client.
 func (lk *link) inClusterTime(q state.Request) state.Request {
-	if disarm, is := q.(state.BeginMaintenance); is {
-		disarm.Until = api.ShiftEnd(time.Unix(disarm.Until, 0), -lk.clockOffset()).Unix()
-		return disarm
+	if begin, is := q.(state.BeginMaintenance); is {
+		begin.Until = api.ShiftEnd(time.Unix(begin.Until, 0), -lk.clockOffset()).Unix()
+		return begin
 	}
 	return q
 }

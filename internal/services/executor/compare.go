@@ -7,7 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/services/inventorydiff"
 )
 
-// inventories returns what the working members have reported about their applications (docs/adr/0190).
+// inventories returns what the working members have reported about their applications.
 func (rr *reporter) inventories() inventorydiff.Reports {
 	all := inventorydiff.Reports{}
 	for _, n := range rr.st.Nodes {
@@ -40,7 +40,8 @@ func (rr *reporter) addDifferences(services []api.Service) {
 		g := &services[i]
 		name := g.ConfiguredName()
 		if top := cmp.Or(rr.conf.tree[g.Name], rr.conf.tree[name]); top != nil && !done[name] {
-			g.Differences, done[name] = reports.Of(name).Remarks(top.AcceptedDifferences()), true
+			g.Differences = reports.Of(name).Remarks(top.AcceptedDifferences())
+			done[name] = true
 		}
 	}
 }

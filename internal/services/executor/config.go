@@ -1,7 +1,6 @@
 package executor
 
 import (
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
@@ -98,8 +97,14 @@ func (rc *reconfigurer) sendConfig() {
 	if p.Version > rc.st.Policy.Version || len(rc.st.Policy.Nodes) == 0 {
 		rc.broadcast(state.ConfigMsg{Policy: p})
 	}
-	if me := rc.me(); rc.join.phase == phaseReady && me != nil && rc.conf.next == nil &&
-		(me.ConfigVersion != p.Version || me.ConfigSum != p.Sum) {
+	if rc.join.phase != phaseReady || rc.conf.next != nil {
+		return // Either the join reports the configuration, or it is not in use yet.
+	}
+	me := rc.me()
+	if me == nil {
+		return
+	}
+	if me.ConfigVersion != p.Version || me.ConfigSum != p.Sum {
 		rc.broadcast(state.ConfigLoadedMsg{Version: p.Version, Sum: p.Sum})
 	}
 }
@@ -130,7 +135,8 @@ func (rc *reconfigurer) activateNextConfig() {
 	now := rc.conf.next
 	rc.log(platform.LevelInfo, "", "Stopping changed resources.")
 	resource.Inherit(rc.conf.current.Set, now.Set)
-	rc.conf.current, rc.conf.policy, rc.conf.next, rc.conf.nextPolicy = now, rc.conf.nextPolicy, nil, nil
+	rc.conf.current, rc.conf.policy = now, rc.conf.nextPolicy
+	rc.conf.next, rc.conf.nextPolicy = nil, nil
 	known := make(map[string]bool, len(rc.services.locals))
 	for name := range rc.services.locals {
 		known[name] = true
@@ -141,7 +147,9 @@ func (rc *reconfigurer) activateNextConfig() {
 	rc.log(platform.LevelInfo, "", "Restarting changed resources.")
 	for _, l := range rc.services.all() {
 		rc.refreshTree(l)
-		if r := rc.st.Records[l.Name()]; l.PossiblyRunning() && rc.owns(r) && r.Flags&api.FlagFrozen != 0 {
+		r := rc.st.Records[l.Name()]
+		runsHere := l.PossiblyRunning() && rc.owns(r)
+		if runsHere && r.Frozen() {
 			rc.log(platform.LevelNotice, l.Name(),
 				"Service %s is frozen: it gets the new configuration when it is unfrozen",
 				l.Name())

@@ -11,10 +11,10 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// localCopy is what this node knows about its copy of a service, besides what it knows of any service.
+// localInstance is what this node knows about its instance of a clone, besides what it knows of any service.
 // serviceTable sets clone, healthMonitor keeps health, and replicator the rest. Other parts call the methods below.
 type localCopy struct {
-	// clone is the service of cluster.conf. It is "" if the localService is no copy.
+	// clone is the service of cluster.conf. It is "" if the localService is not an instance.
 	clone       string
 	replication // pair.go
 	// rollback is set from when this node has made itself the primary of the pair until its promotion has succeeded.
@@ -23,7 +23,8 @@ type localCopy struct {
 	rebuilt bool
 	// rebuilding says that a follow is under way with Copy.Rebuild.
 	rebuilding bool
-	// owesFollow says that a switchover has gone on during a disarm, and the copy has yet to follow its primary.
+	// owesFollow says that a switchover has gone on during maintenance mode, and the instance has yet to follow its
+	// primary.
 	owesFollow bool
 	// answerAt is the earliest time for the next check that a stall asks for.
 	answerAt time.Time
@@ -35,10 +36,16 @@ type localCopy struct {
 func (c *localCopy) resetReplication() { c.replication = replication{} }
 
 // resetCopy also forgets what checks have seen, because the copy has stopped or is being promoted.
-func (c *localCopy) resetCopy() { c.replication, c.health.seen = replication{}, resource.Health{} }
+func (c *localCopy) resetCopy() {
+	c.resetReplication()
+	c.health.seen = resource.Health{}
+}
 
 // roleChangedByHand forgets the replication, and the way back from a promotion.
-func (c *localCopy) roleChangedByHand() { c.replication, c.rollback = replication{}, nil }
+func (c *localCopy) roleChangedByHand() {
+	c.resetReplication()
+	c.rollback = nil
+}
 
 // followAgain makes a follow due, because resources of the copy are restarted.
 func (c *localCopy) followAgain() { c.followedAt = time.Time{} }
@@ -48,7 +55,8 @@ func (c *localCopy) claimPair(old state.Pair) { c.rollback = &rollback{to: old} 
 
 // endPromotion notes that the copy is the primary, and that its commits wait for a node, or for none with "".
 func (c *localCopy) endPromotion(syncStandby string) {
-	c.primary, c.rollback = primary{waitsFor: syncStandby, waitKnown: true}, nil
+	c.primary = primary{waitsFor: syncStandby, waitKnown: true}
+	c.rollback = nil
 }
 
 // copyOf returns this node's copy of a service, or nil. It may be one that has left the configuration.
@@ -63,7 +71,9 @@ func (tb *serviceTable) copyOf(clone string) *localService {
 // indexRelations notes the copies of this node, and which services need others here.
 func (tb *serviceTable) indexRelations(set *resource.Set) {
 	for _, n := range set.Tree {
-		if name := tb.nameHere(n); name != n.ID() && tb.conf.tree[name] != nil && tb.get(name).clone == "" {
+		name := tb.nameHere(n)
+		isLocalInstance := name != n.ID() && tb.conf.tree[name] != nil
+		if isLocalInstance && tb.get(name).clone == "" {
 			tb.get(name).clone = n.ID()
 			tb.copies = append(tb.copies, tb.get(name))
 		}
@@ -87,8 +97,8 @@ func (tb *serviceTable) indexRelations(set *resource.Set) {
 	}
 }
 
-// describeCopy returns the facts about a clone that the agents of its local copy get, or nil for a service that is no
-// copy.
+// describeCopy returns the facts about a clone that the agents of its local instance get, or nil for a service that is
+// not an instance.
 func (tb *serviceTable) describeCopy(l *localService) *resource.Instance {
 	if l.clone == "" {
 		return nil
@@ -97,7 +107,7 @@ func (tb *serviceTable) describeCopy(l *localService) *resource.Instance {
 	x.Service = strings.TrimPrefix(l.clone, "service:")
 	x.Rebuild = tb.st.Pairs.RebuildWanted(l.clone, x.Node)
 	x.DeleteOld = tb.st.Pairs.RebuildDeletesOld(l.clone, x.Node)
-	copies := resource.AllInstances
+	limit := resource.AllInstances
 	for i := range tb.conf.policy.Services {
 		p := &tb.conf.policy.Services[i]
 		if p.InstanceOf == l.clone {
@@ -106,19 +116,21 @@ func (tb *serviceTable) describeCopy(l *localService) *resource.Instance {
 			if n := tb.conf.current.Config.Node(node); n != nil {
 				host = n.Host()
 			}
-			x.Nodes, x.Hosts, copies = append(x.Nodes, node), append(x.Hosts, host), p.Instances
+			x.Nodes, x.Hosts = append(x.Nodes, node), append(x.Hosts, host)
+			limit = p.Instances
 		}
 		promotes := slices.ContainsFunc(p.Roles, func(r state.Role) bool { return r.Of == l.clone })
 		if promotes && p.Synchronous() == l.clone {
 			x.Addresses = append(x.Addresses, clientAddresses(tb.conf.tree[p.Name])...)
 		}
-		if promotes && (p.Instances <= 0 || x.PromotedMax < p.Instances) {
+		belowLimit := p.Instances <= 0 || x.PromotedMax < p.Instances
+		if promotes && belowLimit {
 			x.PromotedMax++
 		}
 	}
 	x.Max = len(x.Nodes)
-	if copies > 0 {
-		x.Max = min(x.Max, copies)
+	if limit > 0 {
+		x.Max = min(x.Max, limit)
 	}
 	if l.Promoted() {
 		x.PromotedMax = max(x.PromotedMax, 1) // its <promote> may have left the configuration
@@ -132,7 +144,10 @@ func (tb *serviceTable) describeCopy(l *localService) *resource.Instance {
 func (tb *serviceTable) otherPrimary(clone string) (name, host string) {
 	for _, r := range tb.st.Promoters(clone) {
 		n := tb.conf.current.Config.NodeByID(int(r.Owner))
-		if n != nil && r.Owner != tb.self.Node && r.State == api.ServiceStarted && !tb.st.OwnerLost(r) {
+		if n == nil || r.Owner == tb.self.Node {
+			continue
+		}
+		if r.State == api.ServiceStarted && !tb.st.OwnerLost(r) {
 			name, host = n.Name, n.Host()
 		}
 	}
@@ -142,7 +157,10 @@ func (tb *serviceTable) otherPrimary(clone string) (name, host string) {
 // clientAddresses returns the addresses of a service with <promote>, unless something else than the promoted copy may
 // be meant to answer there, such as a connection pool. role may be nil.
 func clientAddresses(role *resource.Node) (all []string) {
-	if role == nil || role.HasApplication() || !role.HealthCheck().Sockets {
+	if role == nil {
+		return nil
+	}
+	if role.HasApplication() || !role.HealthCheck().Sockets {
 		return nil
 	}
 	for _, a := range role.Addresses() {
@@ -176,15 +194,22 @@ func (tb *serviceTable) aboutToStop(l *localService) bool {
 		return false
 	case tb.emergency.active():
 		return l.PossiblyRunning()
+	case tb.join.phase == phaseInit && l.PossiblyRunning():
+		return !l.Started() // Only a service that is completely started is adopted.
 	case tb.join.phase == phaseInit:
-		return l.PossiblyRunning() && !l.Started() || !tb.join.initialized && !l.Initialized() && !l.PossiblyRunning()
+		return !tb.join.initialized && !l.Initialized() // It is due for its first stop.
+	case tb.join.phase != phaseReady:
+		return false
+	case !l.PossiblyRunning() || l.takeover != nil:
+		return false
 	}
-	return l.PossiblyRunning() && tb.join.phase == phaseReady && l.takeover == nil &&
-		(!tb.owns(r) || r.Task == record.TaskStop)
+	return !tb.owns(r) || r.Task == record.TaskStop
 }
 
 // hasInterlocks reports whether the job of one service may have to wait for that of another.
-func (tb *serviceTable) hasInterlocks() bool { return len(tb.formerHolders)+len(tb.dependents) > 0 }
+func (tb *serviceTable) hasInterlocks() bool {
+	return len(tb.formerHolders) > 0 || len(tb.dependents) > 0
+}
 
 // sources returns resource.Copy.Sources.
 func (tb *serviceTable) sources(clone string, nodes []string) (all []string) {

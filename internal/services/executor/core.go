@@ -241,7 +241,8 @@ func (c *Core) react() {
 		c.housekeeper.advance()
 		c.shareClock()
 	}
-	if c.group.agreed.Outside && !c.engine.lost && !c.emergency.active() {
+	mayCheck := !c.engine.lost && !c.emergency.active()
+	if c.group.agreed.Outside && mayCheck {
 		c.worker.monitorWithoutCluster()
 	}
 	c.passQuorumToReplica()

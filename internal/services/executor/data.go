@@ -62,8 +62,12 @@ func (rp *replicator) sendPosition(l *localService, r, own *state.Record) {
 		l.readBy = rp.now.Add(ReadLimit)
 	}
 	report := record.PositionReport{Read: true, Position: l.position}
-	if (l.position != nil && r.State != api.ServiceStarted || awaited && rp.reached(l.readBy)) &&
-		!report.Equal(own.Data) {
+	hasPosition := l.position != nil && r.State != api.ServiceStarted
+	unreadable := awaited && rp.reached(l.readBy)
+	if !hasPosition && !unreadable {
+		return
+	}
+	if !report.Equal(own.Data) {
 		rp.broadcast(state.PositionMsg{Service: l.clone, PositionReport: report})
 	}
 }
@@ -75,7 +79,10 @@ func (rp *replicator) rollBack(l *localService, r *state.Record) {
 	if pair.Primary != rp.st.NodeName(rp.self.Node) {
 		l.rollback = nil
 	}
-	if l.rollback == nil || l.rollback.end == nil || !rp.disk.pairOnDisk(l.clone) {
+	if l.rollback == nil || l.rollback.end == nil {
+		return
+	}
+	if !rp.disk.pairOnDisk(l.clone) {
 		return
 	}
 	old := l.rollback.to
@@ -83,18 +90,27 @@ func (rp *replicator) rollBack(l *localService, r *state.Record) {
 		rp.log(platform.LevelWarning, r.Name,
 			"The promotion of %s has failed, and has changed no data; %s goes back to %s",
 			l.Name(), r.Name, node)
-		old.Counter, l.rollback = pair.Counter, nil
+		old.Counter = pair.Counter
+		l.rollback = nil
 		rp.disk.savePair(old.Next(rp.clusterNow(), node, ""))
 	}
 }
 
-// mayFollow reports whether the cluster looks after the replication to a standby. A switchover that a disarm lets
-// finish includes the first follow of the new primary.
+// mayFollow reports whether the cluster looks after the replication to a standby. A switchover that maintenance mode
+// lets finish includes the first follow of the new primary. mayFollow clears owesFollow when that is over.
 func (rp *replicator) mayFollow(l *localService, r, own *state.Record) bool {
 	followed := l.following == rp.st.NodeName(r.Owner) && !l.followedAt.IsZero()
-	l.owesFollow = l.owesFollow && (r.Finishing || !followed && r.State == api.ServiceStarted)
-	return r.Refresh.Phase == record.NoRefresh &&
-		(!rp.st.Unmanaged(own) || l.owesFollow && own.Flags&api.FlagFrozen == 0)
+	firstFollowDue := !followed && r.State == api.ServiceStarted
+	if !r.Finishing && !firstFollowDue {
+		l.owesFollow = false
+	}
+	switch {
+	case r.Refresh.Phase != record.NoRefresh:
+		return false
+	case !rp.st.Unmanaged(own):
+		return true
+	}
+	return l.owesFollow && !own.Frozen()
 }
 
 // driveStandby takes the next step of a copy that is not promoted. It makes the copy follow the present primary. If
@@ -107,26 +123,32 @@ func (rp *replicator) driveStandby(l *localService, r *state.Record) {
 	}
 	if rp.sequences.has(l) {
 		// It may be waiting for a node that is gone, or for a rebuild that the person has taken back.
-		if primary != l.following || l.rebuilding && !rp.st.Pairs.RebuildWanted(l.clone, node) {
-			rp.sequences.cancel(func(seq *sequence) bool { return seq.copy == l && seq.routine && !l.followsNobody })
+		rebuildCanceled := l.rebuilding && !rp.st.Pairs.RebuildWanted(l.clone, node)
+		if primary != l.following || rebuildCanceled {
+			rp.sequences.cancelRoutine(l)
 		}
 		return
 	}
 	pair := rp.disk.pair(l.clone)
-	rebuild := rp.rebuildWanted(l) && primary != "" && pair.SyncStandby != node
+	rebuild := rp.rebuildWanted(l)
+	if primary == "" || pair.SyncStandby == node { // A rebuild needs a source, and commits must not wait for it.
+		rebuild = false
+	}
 	if !rp.followDue(l, r, primary, rebuild) {
 		return
 	}
 	facts := rp.services.describeCopy(l)
 	facts.Abandoned, facts.Rebuild = pair.Abandoned(), rebuild
-	l.following, l.followedAt, l.followsNobody = primary, time.Time{}, primary == ""
+	l.following, l.followedAt = primary, time.Time{}
+	l.followsNobody = primary == ""
 	l.rebuilding = facts.Rebuild
 	if primary != "" {
 		l.position = nil
 	}
 	rp.sequences.add(rp.sequences.routine(l), func(seq *sequence) {
 		end := seq.call(l.synchronous(), resource.ActionFollow, func(x *resource.Instance) { *x = *facts })
-		l.followsNobody, l.rebuilding, l.rebuilt = false, false, l.rebuilt || end.Report.Rebuilt
+		l.followsNobody, l.rebuilding = false, false
+		l.rebuilt = l.rebuilt || end.Report.Rebuilt
 		if seq.canceled {
 			return
 		}
@@ -134,7 +156,7 @@ func (rp *replicator) driveStandby(l *localService, r *state.Record) {
 		if primary == "" {
 			l.notePosition(end.Report.Position)
 		}
-		if end.Exit != 0 && !end.Unknown && l.Started() {
+		if end.failed() && l.Started() {
 			rp.reports.failCopy(l, end.Reason, state.CodeGiveUp)
 		}
 	})
@@ -142,12 +164,13 @@ func (rp *replicator) driveStandby(l *localService, r *state.Record) {
 
 // followDue reports whether it is time for a follow with these facts.
 func (rp *replicator) followDue(l *localService, r *state.Record, primary string, rebuild bool) bool {
+	listedByPrimary := primary != "" && rp.st.Pairs.Follows(r, rp.self.Node)
 	switch {
 	case primary != l.following || l.followedAt.IsZero():
 		return true
 	case primary == "" && l.position == nil:
 		return rp.reached(l.followedAt.Add(rereadEvery))
-	case primary != "" && rp.st.Pairs.Follows(r, rp.self.Node) && !rebuild:
+	case listedByPrimary && !rebuild:
 		return false
 	}
 	return rp.reached(l.followedAt.Add(followEvery))

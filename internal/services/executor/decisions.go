@@ -65,7 +65,8 @@ func (rr *reporter) Why(service string) []state.Decision {
 	var out []state.Decision
 	for _, d := range rr.st.RecentDecisions() {
 		if d.Service == service {
-			d.Candidates, d.ReceivedAt = slices.Clone(d.Candidates), rr.receipts.of(d, rr.clockOffset())
+			d.Candidates = slices.Clone(d.Candidates)
+			d.ReceivedAt = rr.receipts.of(d, rr.clockOffset())
 			out = append(out, d)
 		}
 	}

@@ -121,7 +121,8 @@ func (c *Core) replaceState(st *state.State, replaced bool) {
 }
 
 func (m replicaAdapter) Changed(v cluster.View, current bool) {
-	m.c.engine.view, m.c.agenda.all = v, true
+	m.c.engine.view = v
+	m.c.agenda.all = true
 	delete(m.c.inFlight, "view")
 	m.c.compareSoon()
 	if !v.Has(m.c.self) && m.c.shutdown.left {
@@ -149,7 +150,8 @@ func (m replicaAdapter) Versions() (oldest, newest uint8) { return state.Oldest,
 func (m replicaAdapter) Agreed(a cluster.Agreement) {
 	c := m.c
 	was := c.group.agreed
-	c.group.agreed, c.agenda.all = a, true
+	c.group.agreed = a
+	c.agenda.all = true
 	if a.Outside {
 		if oldest, newest := m.Versions(); !was.Outside {
 			c.log(platform.LevelErr, "",
@@ -189,7 +191,7 @@ func (c *Core) returned(m state.Message) {
 	delete(c.inFlight, subject(m))
 	switch m := m.(type) {
 	case state.JoinMsg:
-		if me := c.me(); c.join.phase == phaseJoining && (me == nil || !me.Joined) {
+		if c.join.phase == phaseJoining && !c.hasJoined() {
 			// A report that quorum was lost for a moment came first. Join again.
 			c.join.phase = phaseWait
 		}
@@ -270,9 +272,11 @@ func (c *Core) engineEvent(ev cluster.Event) {
 
 // takeResult acts on the result of a job that ran to its end.
 func (c *Core) takeResult(j *job, res resource.Result) {
-	l, ok := j.service, res&resource.Failure == 0
-	if ok && l.Tree() != nil && j.op != resource.Stop && j.op != resource.Status && l.Tree().Lack().Essential {
-		ok = false
+	l := j.service
+	ok := res&resource.Failure == 0
+	changesResources := j.op != resource.Stop && j.op != resource.Status
+	if ok && changesResources {
+		ok = l.Tree() == nil || !l.Tree().Lack().Essential // The rest cannot run without what is missing.
 	}
 	c.reports.noteLeftOut(j)
 	switch j.purpose {

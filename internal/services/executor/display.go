@@ -12,7 +12,7 @@ import (
 )
 
 // The replicated state says who is responsible for a service, which is not always what
-// the service does. This file says what people are shown (docs/adr/0063). It decides nothing.
+// the service does. This file says what people are shown; see docs/rules/status.md. It decides nothing.
 
 // Report returns Status as it is shown to people and their programs. A service is started only if it is thought to be
 // running, and one whose node is out of reach is "recovering". Each service says what it waits for.
@@ -23,21 +23,26 @@ func (rr *reporter) Report() Status {
 	for i := range st.Services {
 		g := &st.Services[i]
 		r := s.Records[g.Name]
-		g.Wait, g.State = rr.wait(r), rr.shownState(r)
+		g.Wait = rr.wait(r)
+		g.State = rr.shownState(r)
 		switch outage := outageOf(s, r); {
 		case g.State != api.ServiceStarted:
-			g.Health.State, g.Health.Peer, g.Role = api.HealthUnknown, api.HealthUnknown, ""
+			g.Health.State, g.Health.Peer = api.HealthUnknown, api.HealthUnknown
+			g.Role = ""
 		case outage != nil:
-			g.Health.State, g.Health.Peer, g.Health.Outage = api.HealthFailing, api.HealthUnknown, true
-			g.Health.Text, g.Health.Requested = cmp.Or(outage.Text, "one of its resources is down"), outage.Requested
+			g.Health.State, g.Health.Peer = api.HealthFailing, api.HealthUnknown
+			g.Health.Outage, g.Health.Requested = true, outage.Requested
+			g.Health.Text = cmp.Or(outage.Text, "one of its resources is down")
 		case r.HealthCheck.Start.Waiting:
 			g.State = api.ServiceStarting
 		}
-		g.StateName, g.Replication = g.State.String(), s.Replication(r)
+		g.StateName = g.State.String()
+		g.Replication = s.Replication(r)
 		g.Suspects, g.NeverRanOn = rr.suspectsOf(r), rr.neverRanOn(r)
 		g.Application = rr.conf.tree[g.Name].HasApplication()
 		if g.State == api.ServiceStopped && g.Owner != 0 {
-			g.LastOwner, g.LastOwnerName, g.Owner, g.OwnerName = g.Owner, g.OwnerName, 0, ""
+			g.LastOwner, g.LastOwnerName = g.Owner, g.OwnerName
+			g.Owner, g.OwnerName = 0, ""
 		}
 	}
 	for i, n := range s.Nodes {
@@ -65,7 +70,11 @@ func outageOf(st *state.State, r *state.Record) *api.Shortfall {
 // suspectsOf returns api.Service.Suspects.
 func (rr *reporter) suspectsOf(r *state.Record) (names []string) {
 	for _, id := range r.Suspects {
-		if n := rr.st.Node(id); n != nil && id != r.Owner && rr.st.Policy.Domain(rr.st.PolicyOf(r).Domain).Allows(id) {
+		n := rr.st.Node(id)
+		if n == nil || id == r.Owner {
+			continue
+		}
+		if rr.st.Policy.Domain(rr.st.PolicyOf(r).Domain).Allows(id) {
 			names = append(names, n.Name)
 		}
 	}
@@ -91,18 +100,27 @@ func (rr *reporter) neverRanOn(r *state.Record) (names []string) {
 
 // shownState returns the state that is true of a service, as far as this node can tell.
 func (rr *reporter) shownState(r *state.Record) api.ServiceState {
-	n, l := rr.st.Node(r.Owner), rr.services.locals[r.Name]
-	switch {
-	case n == nil || rr.hasQuorum() && !rr.away(n.ID) && !rr.st.OwnerLost(r):
+	n := rr.st.Node(r.Owner)
+	if n == nil {
 		return r.State
-	case n.ID == rr.self.Node && (l == nil || !l.PossiblyRunning()):
-		return api.ServiceStopped
-	case n.ID == rr.self.Node && !l.Started():
-		return api.ServiceStopping
-	case n.ID == rr.self.Node:
+	}
+	inReach := rr.hasQuorum() && !rr.away(n.ID)
+	if inReach && !rr.st.OwnerLost(r) {
 		return r.State
-	case rr.hasQuorum() && !rr.away(n.ID) && n.ServicesKnown && !(n.Member && n.Instance == r.OwnerInstance):
-		return r.State // only its rgmanager has ended, and services outlive that
+	}
+	if n.ID == rr.self.Node {
+		switch l := rr.services.locals[r.Name]; {
+		case l == nil || !l.PossiblyRunning():
+			return api.ServiceStopped
+		case !l.Started():
+			return api.ServiceStopping
+		}
+		return r.State
+	}
+	sameProcess := n.Member && n.Instance == r.OwnerInstance
+	onlyDaemonEnded := n.ServicesKnown && !sameProcess
+	if inReach && onlyDaemonEnded {
+		return r.State // Services outlive their rgmanager.
 	}
 	return api.ServiceRecovering
 }
@@ -110,16 +128,19 @@ func (rr *reporter) shownState(r *state.Record) api.ServiceState {
 // wait returns what a service waits for.
 func (rr *reporter) wait(r *state.Record) api.Wait {
 	s := rr.st
+	leftToPerson := r.State == api.ServiceDisabled || r.State == api.ServiceFailed
+	ownerGone := rr.away(r.Owner) || s.OwnerLost(r)
+	onlyRefreshes := r.Task == record.NoTask || r.Refresh.Asking()
 	switch {
 	case rr.adopter.leftAlone[r.Name] != "":
 		return api.Wait{For: api.WaitForCleanup, On: s.NodeName(rr.self.Node), Text: rr.adopter.leftAlone[r.Name]}
-	case r.Owner == 0 && (r.State == api.ServiceDisabled || r.State == api.ServiceFailed):
+	case r.Owner == 0 && leftToPerson:
 		return api.Wait{}
 	case !rr.hasQuorum():
 		return api.Wait{For: api.WaitForQuorum, On: "", Text: "waiting for quorum"}
-	case r.Owner != 0 && (rr.away(r.Owner) || s.OwnerLost(r)):
+	case r.Owner != 0 && ownerGone:
 		return rr.waitForOwner(r)
-	case r.Refresh.Doubt != "" && (r.Task == record.NoTask || r.Refresh.Asking()):
+	case r.Refresh.Doubt != "" && onlyRefreshes:
 		return api.Wait{For: api.WaitForRefresh, Text: r.Refresh.Doubt}
 	case r.WaitsForSuccessor():
 		return rr.waitForSuccessor(r)
@@ -143,10 +164,12 @@ func (rr *reporter) wait(r *state.Record) api.Wait {
 // waitForOwner also names the successor. Only that node knows of its takeover until the cluster has noticed.
 func (rr *reporter) waitForOwner(r *state.Record) api.Wait {
 	w := rr.waitForNode(api.WaitForOwner, r.Owner)
-	switch _, off := rr.offProofs[r.Owner]; {
+	_, off := rr.offProofs[r.Owner]
+	otherSuccessor := r.Successor != 0 && r.Successor != rr.self.Node
+	switch {
 	case rr.services.takingOver(r.Name) && rr.services.locals[r.Name].Started():
 		w.Text += "; its successor " + rr.st.NodeName(rr.self.Node) + " is already running it"
-	case off && r.Successor != 0 && r.Successor != rr.self.Node:
+	case off && otherSuccessor:
 		w.Text += "; its successor " + rr.st.NodeName(r.Successor) + " may already be running it"
 	}
 	return w
@@ -214,9 +237,7 @@ func (rr *reporter) waitToStart(r *state.Record) api.Wait {
 // waitForAgent names the agent if it runs on this node.
 func (rr *reporter) waitForAgent(r *state.Record) api.Wait {
 	l, self := rr.services.locals[r.Name], rr.st.NodeName(rr.self.Node)
-	if l != nil && l.job != nil && len(l.job.runs) > 0 && r.Task != record.TaskConvalesce &&
-		(l.job.purpose == forTask || l.job.purpose == forUpdate) {
-		step := l.job.runs[0].step
+	if step := l.stepFor(forTask, forUpdate); step != nil && r.Task != record.TaskConvalesce {
 		if giver := rr.services.formerHolder(step.Node); giver != nil && l.job.runs[0].waitLogged {
 			return api.Wait{For: api.WaitForResource, On: giver.Name(),
 				Text: "waiting for " + giver.Name() + " to stop " + step.Node.ID()}
@@ -228,6 +249,8 @@ func (rr *reporter) waitForAgent(r *state.Record) api.Wait {
 		return api.Wait{For: api.WaitForAgent, On: self,
 			Text: "waiting for the " + step.Action + " of " + step.Node.ID() + " on " + self}
 	}
+	reportsFailure := l != nil && l.Report().Kind == state.ReportCheckFailed
+	startedHere := l != nil && l.Started()
 	switch {
 	case len(r.PendingProbes) > 0:
 		return api.Wait{For: api.WaitForAgent, On: rr.st.NodeName(r.PendingProbes[0]),
@@ -242,13 +265,13 @@ func (rr *reporter) waitForAgent(r *state.Record) api.Wait {
 			For: api.WaitForAgent, On: rr.st.NodeName(r.Owner),
 			Text: "waiting for its agents on " + rr.st.NodeName(r.Owner),
 		}
-	case l != nil && l.Report().Kind == state.ReportCheckFailed && l.Report().Epoch == r.Epoch:
+	case reportsFailure && l.Report().Epoch == r.Epoch:
 		return api.Wait{For: api.WaitForAgent, On: self, Text: "reporting its failure to the cluster"}
 	case r.HealthCheck.Start.Waiting:
 		on := rr.st.NodeName(r.Owner)
 		return api.Wait{For: api.WaitForHealth, On: on,
 			Text: strings.TrimSuffix("waiting for its health check on "+on+": "+r.HealthCheck.Report.Text, ": ")}
-	case l != nil && l.Started() && l.unchecked.resource != "":
+	case startedHere && l.unchecked.resource != "":
 		return api.Wait{For: api.WaitForCheck, On: self,
 			Text: "cannot check " + l.unchecked.resource + ": " + unknownReason}
 	}
@@ -260,6 +283,7 @@ func (rr *reporter) waitForAgent(r *state.Record) api.Wait {
 func (rr *reporter) isOldestMember() bool {
 	return rr.join.phase == phaseReady && !slices.ContainsFunc(rr.join.earlierMembers, func(e state.Node) bool {
 		n := rr.st.Node(e.ID)
-		return n.Alive() && n.Instance == e.Instance && n.JoinSerial == e.JoinSerial
+		sameJoin := n.Alive() && n.JoinSerial == e.JoinSerial
+		return sameJoin && n.Instance == e.Instance
 	})
 }

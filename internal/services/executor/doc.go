@@ -27,7 +27,7 @@
 //	link              group.go         the replicated state and its messages; membership.go follows the members
 //	node              node.go          whether this node may act; pause.go finds out that it was paused
 //	settingsStore     settings.go      the settings and pairs that outlive a reboot
-//	serviceTable      local.go         holds and saves the local services; copy.go has the local copies of clones
+//	serviceTable      local.go         holds and saves the local services; instance.go has the instances of clones
 //	reportQueue       reports.go       sends the results of tasks, checks and probes
 //	healthMonitor     health.go        what the checks of a synchronous copy see
 //	sequencer         sequence.go      runs the agent calls of a copy that are not part of a job
@@ -38,7 +38,7 @@
 //	prober            probe.go         finds out what is running here; refresh.go does so after maintenance
 //	reconfigurer      config.go        changes over to a new cluster.conf
 //	leases            lease.go         renews the right of a successor
-//	successors             takeover.go      appoints successors, and starts services as a successor
+//	successors        takeover.go      appoints successors, and starts services as a successor
 //	healthChecker     healthcheck.go   has the health of services watched, and sends the results
 //	worker            work.go          picks each service's next job; repair.go and outage.go handle failed checks
 //	adopter           adoption.go      finds the services that another cluster manager has started

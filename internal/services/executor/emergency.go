@@ -63,11 +63,12 @@ func (es *emergencyStop) engineLost() {
 func (es *emergencyStop) quorumChanged(ev cluster.Quorum) {
 	had := es.engine.quorum.Quorate
 	es.engine.quorum = ev
+	regained := ev.Quorate && !had
 	switch {
 	case !ev.Quorate && had:
 		es.log(platform.LevelEmerg, "", "#1: Quorum Dissolved")
 		es.begin("quorum was lost")
-	case ev.Quorate && !had && es.join.initialized:
+	case regained && es.join.initialized:
 		es.log(platform.LevelNotice, "", "Quorum Regained")
 	}
 }
@@ -89,8 +90,7 @@ func (nd *node) noteProgress() { nd.emergency.since = nd.runTime() }
 
 // advance takes the next step of an emergency, if there is one.
 func (es *emergencyStop) advance() {
-	if !es.emergency.active() && !es.join.initialized && es.conf.current != nil && es.engine.quorum.Ring.Seq != 0 &&
-		!es.engine.quorum.Quorate && len(es.services.saved) > 0 {
+	if !es.emergency.active() && es.inheritsWithoutQuorum() {
 		es.begin("the previous rgmanager left services running, and there is no quorum")
 	}
 	if es.engine.lost && es.disk.adopting() {
@@ -113,9 +113,28 @@ func (es *emergencyStop) advance() {
 	}
 }
 
-// disarmedInEmergency reports whether an emergency stops nothing, because the cluster is disarmed.
+// inheritsWithoutQuorum reports whether an earlier process has left services running, and this one has begun without
+// quorum. No loss of quorum will be reported then, but the others may take those services over all the same.
+func (es *emergencyStop) inheritsWithoutQuorum() bool {
+	if es.join.initialized || len(es.services.saved) == 0 {
+		return false
+	}
+	if es.conf.current == nil {
+		return false // Nothing can be stopped without a configuration.
+	}
+	quorumKnown := es.engine.quorum.Ring.Seq != 0
+	return quorumKnown && !es.engine.quorum.Quorate
+}
+
+// sparedByMaintenance reports whether an emergency stops nothing, because maintenance mode is on.
 func (es *emergencyStop) disarmedInEmergency() bool {
-	return es.disk.adopting() || es.st.MaintenanceUntil > es.clusterNow() && !es.engine.lost && !es.shutdown.requested
+	switch {
+	case es.disk.adopting():
+		return true
+	case es.engine.lost || es.shutdown.requested: // This process would not see the end of maintenance mode.
+		return false
+	}
+	return es.st.MaintenanceUntil > es.clusterNow()
 }
 
 // stopAll stops everything that runs here, whatever the state says.
@@ -147,8 +166,13 @@ func (es *emergencyStop) stopAll() {
 func (es *emergencyStop) claimMigrated() {
 	for _, r := range es.st.Records {
 		l := es.services.locals[r.Name]
-		if l != nil && !l.PossiblyRunning() && l.Tree() != nil && l.Tree().KeepOnAdd() && l.job == nil &&
-			es.owns(r) && r.State == api.ServiceStarted {
+		if !es.owns(r) || r.State != api.ServiceStarted {
+			continue
+		}
+		if l == nil || !l.isGuest() {
+			continue
+		}
+		if !l.PossiblyRunning() && l.job == nil {
 			l.ClaimForEmergency()
 		}
 	}

@@ -99,6 +99,9 @@ type AgentEnded struct {
 	Report resource.Report
 }
 
+// failed reports whether the agent has given an answer, and that is not success.
+func (e AgentEnded) failed() bool { return e.Exit != 0 && !e.Unknown }
+
 // AgentsEnded are several ends in their order. They have the effect of one step each,
 // but share one Save.
 type AgentsEnded []AgentEnded

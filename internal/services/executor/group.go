@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// link is this process's connection to the group of all rgmanagers. It holds the local copy of the replicated state,
+// link is this process's connection to the group of all rgmanagers. It holds the local replica of the state,
 // and what corosync and fenced have reported about the other nodes.
 //
 //   - st changes only by a message in the agreed order, or is replaced as a whole by a snapshot. Code that waits for
@@ -50,7 +50,7 @@ func newLink(opt Options) link {
 	}
 }
 
-// groupState tracks how this node's copy of the state relates to the others.
+// groupState tracks how this node's replica of the state relates to the others.
 type groupState struct {
 	knowsServices bool                    // the state knows where a service runs
 	quorum        cluster.Quorum          // as the replica was last told
@@ -74,12 +74,16 @@ func (lk *link) Outside() bool { return lk.group.agreed.Outside }
 // With two_node, a node that boots alone is quorate at once. Its empty state must
 // not win against the state of a node that has been working.
 func (lk *link) passQuorumToReplica() {
-	if lk.group.quorum == lk.engine.quorum || lk.engine.quorum.Ring.Seq == 0 || !lk.rep.Current() {
+	if lk.group.quorum == lk.engine.quorum || lk.engine.quorum.Ring.Seq == 0 {
+		return // There is nothing new to report.
+	}
+	if !lk.rep.Current() {
 		return
 	}
 	if !lk.group.knowsServices {
-		lk.group.knowsServices = len(lk.st.Records) > 0 && len(lk.st.UnknownNodes()) == 0 ||
-			slices.ContainsFunc(lk.st.OrderedRecords(), func(r *state.Record) bool { return r.LocationKnown })
+		allNodesKnown := len(lk.st.Records) > 0 && len(lk.st.UnknownNodes()) == 0
+		located := func(r *state.Record) bool { return r.LocationKnown }
+		lk.group.knowsServices = allNodesKnown || slices.ContainsFunc(lk.st.OrderedRecords(), located)
 		if !lk.group.knowsServices {
 			return
 		}
@@ -147,14 +151,20 @@ func subject(m state.Message) string {
 	case state.HealthMsg:
 		return fmt.Sprint("health ", m.Stall, " ", m.Service)
 	case state.RequestMsg:
-		if m.ID == 0 && m.Request == (state.EndMaintenance{}) {
-			return "arm"
+		if m.ID != 0 {
+			return "" // Each request of a client is sent.
 		}
-		if q, ok := m.Request.(state.SetAttribute); ok && m.ID == 0 && q.Delete {
+		if m.Request == (state.EndMaintenance{}) {
+			return "end of maintenance"
+		}
+		if q, ok := m.Request.(state.SetAttribute); ok && q.Delete {
 			return "delete " + q.SettingName()
 		}
 	case state.SuccessorMsg:
-		if len(m) > 0 && (m[0].Op == state.OpAppoint || m[0].Op == state.OpRevoke) {
+		if len(m) == 0 {
+			return ""
+		}
+		if m[0].Op == state.OpAppoint || m[0].Op == state.OpRevoke {
 			return "appointments"
 		}
 	}
@@ -170,12 +180,18 @@ func (lk *link) me() *state.Node {
 	return n
 }
 
+// hasJoined reports whether the state counts this process as joined.
+func (lk *link) hasJoined() bool {
+	me := lk.me()
+	return me != nil && me.Joined
+}
+
 // stamp returns the protocol version and the time that each message carries.
 func (lk *link) stamp() state.Stamp {
 	return state.Stamp{Version: lk.st.Version, At: lk.clock.Stamp().Unix()}
 }
 
-// compareSoon is called when the state may have changed, because only then can a fault make the copies differ.
+// compareSoon is called when the state may have changed, because only then can a fault make the replicas differ.
 func (lk *link) compareSoon() {
 	if at := lk.now.Add(compareAfter); at.Before(lk.group.compareAt) {
 		lk.group.compareAt = at
@@ -195,7 +211,7 @@ func (lk *link) compareStates() {
 
 // owns reports whether this process owns a service. r may be nil.
 func (lk *link) owns(r *state.Record) bool {
-	return r != nil && r.Owner == lk.self.Node && r.OwnerInstance == lk.self.Instance
+	return r != nil && r.OwnedBy(lk.self)
 }
 
 // IsOwnerOrSuccessor reports whether other nodes must assume that a service runs on this one.

@@ -14,7 +14,10 @@ import (
 // stop.
 func (wk *worker) wantsFencing(l *localService) bool {
 	n := wk.conf.tree[l.Name()]
-	return n != nil && n.Service().HardRecovery && wk.mayBeFenced()
+	if n == nil || !n.Service().HardRecovery {
+		return false
+	}
+	return wk.mayBeFenced()
 }
 
 // mayBeFenced reports whether the others have a fence method for this node, and quorum without it.

@@ -54,7 +54,8 @@ func (hm *healthMonitor) note(l *localService, end AgentEnded) {
 		p.Kind, p.Text, p.Remedy = state.OneLine(p.Kind), state.Paragraph(p.Text), state.Paragraph(p.Remedy)
 		p.AtRisk = state.OneLine(p.AtRisk)
 	}
-	h.Slots, h.Source = slices.Clone(h.Slots[:min(len(h.Slots), resource.MaxSlots)]), state.OneLine(h.Source)
+	h.Slots = slices.Clone(h.Slots[:min(len(h.Slots), resource.MaxSlots)])
+	h.Source = state.OneLine(h.Source)
 	h.Digests = slices.Clone(h.Digests[:min(len(h.Digests), resource.MaxDigests)])
 	for i := range h.Digests {
 		h.Digests[i].Name = state.OneLine(h.Digests[i].Name)
@@ -73,8 +74,7 @@ func (hm *healthMonitor) note(l *localService, end AgentEnded) {
 func (hm *healthMonitor) of(l *localService) resource.Health {
 	h := l.health.seen
 	switch saves := hm.savesWork(&l.health); {
-	case saves && !l.withdrawnAt.IsZero() && hm.now.Sub(l.withdrawnAt) >= hm.saveLimit() &&
-		hm.st.Settings.Pair(l.clone).Witnesses.Withdrawn:
+	case saves && hm.withdrawalOverdue(l):
 		h.Problems = append(slices.Clone(h.Problems), unsavedWithdrawal(hm.st.Settings.Pair(l.clone).Witnesses))
 	case saves:
 		return h
@@ -86,6 +86,14 @@ func (hm *healthMonitor) of(l *localService) resource.Health {
 		h.Unfit = cmp.Or(h.Unfit, "its node cannot write "+api.SettingsFile)
 	}
 	return h
+}
+
+// withdrawalOverdue reports whether the witnesses of a primary take too long to save that it has given up its standby.
+func (hm *healthMonitor) withdrawalOverdue(l *localService) bool {
+	if l.withdrawnAt.IsZero() || hm.now.Sub(l.withdrawnAt) < hm.saveLimit() {
+		return false
+	}
+	return hm.st.Settings.Pair(l.clone).Witnesses.Withdrawn
 }
 
 // savesWork reports whether the settings could be saved when that was last tried, and tries again in time.

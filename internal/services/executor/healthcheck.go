@@ -90,9 +90,11 @@ func (hc *healthChecker) noteIdle(service string) {
 	}
 }
 
+// takeReport keeps the newest result of a watch. It ignores those of watches that have ended.
 func (hc *healthChecker) take(ev HealthChecked) {
 	if w := hc.watches[ev.Service]; w != nil && w.id == ev.ID {
-		w.report, hc.due = ev.Report, append(hc.due, ev.Service)
+		w.report = ev.Report
+		hc.due = append(hc.due, ev.Service)
 		w.served = w.served || ev.Report.State == api.HealthPassing
 		w.report.Text, w.report.Output = state.OneLine(w.report.Text), state.OneLine(w.report.Output)
 	}
@@ -113,7 +115,8 @@ func (hc *healthChecker) advance() {
 	if hc.emergency.active() {
 		hc.forgetAll()
 	}
-	if !hc.MayAct() || !hc.Ready() || !hc.maySend() {
+	working := hc.MayAct() && hc.Ready()
+	if !working || !hc.maySend() {
 		hc.all = true
 		return
 	}
@@ -146,9 +149,11 @@ func (hc *healthChecker) review(name string, r *state.Record) {
 		peerPorts = hc.st.HealthChecks.PeerPorts(r)
 	}
 	w, l := hc.watches[name], hc.services.locals[name]
-	// An outage begins a new series, but the server is the same.
-	served := wanted && w != nil && w.served && l != nil && w.epoch != r.Epoch && l.outlastedIn == r.Epoch
-	if w != nil && (!wanted || w.series != r.HealthCheck.Series || !slices.Equal(w.peerPorts, peerPorts)) {
+	served := false
+	if w != nil && wanted {
+		served = w.served && l.hasOutlasted(w.epoch, r.Epoch)
+	}
+	if w != nil && w.outdated(wanted, r, peerPorts) {
 		delete(hc.watches, name)
 		hc.do(ForgetHealth{name})
 		w = nil
@@ -170,6 +175,23 @@ func (hc *healthChecker) review(name string, r *state.Record) {
 	} else if !w.report.Same(known) && !hc.excused(name, w) {
 		hc.broadcast(state.HealthCheckMsg{Service: name, Series: w.series, Report: w.report})
 	}
+}
+
+// outdated reports whether a watch must end. r may be nil unless the service is still wanted.
+func (w *healthWatch) outdated(wanted bool, r *state.Record, peerPorts []uint16) bool {
+	if !wanted {
+		return true
+	}
+	return w.series != r.HealthCheck.Series || !slices.Equal(w.peerPorts, peerPorts)
+}
+
+// hasOutlasted reports whether the end of an outage is what has changed the epoch of a service. An outage begins a new
+// series, but the server is the same. l may be nil.
+func (l *localService) hasOutlasted(oldEpoch, epoch uint64) bool {
+	if l == nil {
+		return false
+	}
+	return oldEpoch != epoch && l.outlastedIn == epoch
 }
 
 // excused reports whether a failing health check is held back, because a resource of the service is in an outage. The
@@ -196,11 +218,14 @@ func (hc *healthChecker) watch(r *state.Record, w *healthWatch) {
 	switch l := hc.services.get(r.Name); {
 	case w.peerPorts != nil:
 		t.Peer, t.Ports = true, w.peerPorts
-	case r.Task != record.NoTask || l.Tree() != top || l.job != nil && l.job.purpose == forUpdate:
+	case r.Task != record.NoTask:
+		return
+	case l.Tree() != top || l.job.isFor(forUpdate):
 		return
 	default:
 		t.Ports, t.Page, t.Relearn = h.Report.Ports, h.Report.Page, h.Relearn
-		t.PageOK = h.Report.PageOK && (h.StartedAt != 0 || h.Changed)
+		unproven := h.StartedAt != 0 || h.Changed
+		t.PageOK = h.Report.PageOK && unproven
 	}
 	t.Check.Grace = learnedGrace(t.Check, time.Duration(h.LongestStart())*time.Second)
 	if w.served { // Otherwise a link that keeps blinking would hide a server that hangs.
@@ -212,7 +237,8 @@ func (hc *healthChecker) watch(r *state.Record, w *healthWatch) {
 		}
 	}
 	hc.lastID++
-	w.id, hc.watches[r.Name] = hc.lastID, w
+	w.id = hc.lastID
+	hc.watches[r.Name] = w
 	hc.do(WatchHealth{w.id, t})
 }
 
@@ -223,7 +249,8 @@ func learnedGrace(c resource.HealthCheck, needed time.Duration) time.Duration {
 	if c.Configured() {
 		limit = max(longestCheckedGrace, 2*c.Grace)
 	}
-	if c.GraceSet && (!c.Configured() || needed < c.Grace) {
+	cutShort := c.Configured() && needed >= c.Grace
+	if c.GraceSet && !cutShort {
 		return c.Grace
 	}
 	return max(c.Grace, min(2*needed, limit))

@@ -26,8 +26,10 @@ type housekeeper struct {
 
 // advance does what the lowest member does for all, at most once a second.
 func (hk *housekeeper) advance() {
-	if hk.join.phase != phaseReady || hk.now.Before(hk.nextAt) || hk.st.LowestMember() != hk.self.Node ||
-		!hk.MayAct() {
+	if hk.join.phase != phaseReady || hk.st.LowestMember() != hk.self.Node {
+		return
+	}
+	if hk.now.Before(hk.nextAt) || !hk.MayAct() {
 		return
 	}
 	hk.nextAt = hk.now.Add(time.Second)
@@ -58,7 +60,8 @@ func (hk *housekeeper) logUnknownNodes() {
 		}
 		hk.hintAt = hk.now.Add(hintAfter)
 	}
-	if idle := hk.idleNames(); idle != "" && !hk.hintAt.IsZero() && !hk.now.Before(hk.hintAt) {
+	hintDue := !hk.hintAt.IsZero() && !hk.now.Before(hk.hintAt)
+	if idle := hk.idleNames(); idle != "" && hintDue {
 		hk.hintAt = time.Time{}
 		hk.log(platform.LevelNotice, "",
 			"If you know that no service is running there, confirm it: haobox node idle %s", idle)

@@ -12,7 +12,7 @@ import (
 // An agent may find another node's mark on shared storage, such as a tag of LVM. Before it
 // removes the mark, it asks rgmanager to confirm that the resource is not active on that node.
 // The state cannot tell: it knows nothing of what administrators start by hand. So a member
-// is asked, and its own agent answers. docs/adr/0051 has the reasons.
+// is asked, and its own agent answers.
 
 // inspector answers an agent that asks whether a resource is inactive on another node, and answers the same question
 // from other members. It says yes only with a proof: the node is off, it has just stopped the service, or its own
@@ -34,13 +34,18 @@ type handover struct {
 // noteHandover remembers who has stopped a service, if the report of that stop has given it to this node.
 func (ip *inspector) noteHandover(from cluster.Member, m state.Message, changes []state.ServiceChange) {
 	report, ok := m.(state.ReportMsg)
-	if !ok || report.Kind != state.ReportDone || !report.OK {
+	if !ok {
+		return
+	}
+	if report.Kind != state.ReportDone || !report.OK {
 		return
 	}
 	for _, x := range changes {
 		s := x.New
-		if s.Name == report.Service && s.Owner == ip.self.Node && s.State == api.ServiceStarting &&
-			s.LastOwner == from.Node {
+		if s.Name != report.Service || s.LastOwner != from.Node {
+			continue
+		}
+		if s.Owner == ip.self.Node && s.State == api.ServiceStarting {
 			ip.services.get(s.Name).handover = handover{from.Node, ip.st.Records[s.Name].Epoch}
 		}
 	}
@@ -55,21 +60,28 @@ type inspection struct {
 // confirmInactive answers a ConfirmInactive, or passes it on to the node that it is about.
 func (ip *inspector) confirmInactive(ev ConfirmInactive) {
 	say := func(res api.Result, reason string) { ip.do(Reply{ID: ev.ID, Result: res, Reason: reason}) }
-	if !ip.MayAct() || ip.join.phase != phaseReady || ip.me() == nil {
+	working := ip.MayAct() && ip.join.phase == phaseReady
+	if !working || ip.me() == nil {
 		say(api.ResultAgain, "this node is not an active member of a cluster with quorum")
 		return
 	}
 	n, l := ip.st.Node(ev.Node), ip.starting(ev.Resource)
-	there := slices.Contains(ip.engine.members, ev.Node)
-	canAnswer := n.Alive() && n.ConfigSum == ip.me().ConfigSum
-	switch {
-	case n == nil:
+	if n == nil {
 		say(api.ResultNoNode, "no cluster node has that name")
-	case !there && !n.Member && ip.provenGone(n):
+		return
+	}
+	there := slices.Contains(ip.engine.members, ev.Node)
+	gone := !there && !n.Member
+	leftCleanly := !n.Member && n.GoneReason != cluster.Failed
+	canAnswer := n.Alive() && n.ConfigSum == ip.me().ConfigSum
+	handedOver := l != nil && l.handover == (handover{n.ID, l.Epoch()})
+	mayNotAnswer := !canAnswer || n.Leaving
+	switch {
+	case gone && ip.provenGone(n):
 		say(api.ResultOK, "it is not in the cluster")
-	case l != nil && l.handover == (handover{n.ID, l.Epoch()}) && (!canAnswer || n.Leaving):
+	case handedOver && mayNotAnswer:
 		say(api.ResultOK, "it has just stopped "+l.Name())
-	case !there && (n.Member || n.GoneReason == cluster.Failed):
+	case !there && !leftCleanly:
 		say(api.ResultFencePending, "it has failed and is not known to be off")
 	case !there:
 		say(api.ResultFail, "it has left the cluster and may still be running; let it join again, or fence it")
@@ -91,23 +103,33 @@ func (ip *inspector) confirmInactive(ev ConfirmInactive) {
 // provenGone reports whether a node outside the cluster has stopped using all shared storage.
 // To have left in order is not enough: an administrator may be working there.
 func (ip *inspector) provenGone(n *state.Node) bool {
-	if s, ok := ip.safeNodes[n.ID]; ok && !s.Left && s.Ring >= n.GoneRing || n.Safe && n.GoneReason == cluster.Failed {
+	report, reported := ip.safeNodes[n.ID]
+	provesOff := !report.Left && report.Ring >= n.GoneRing
+	switch {
+	case reported && provesOff:
+		return true
+	case n.GoneReason != cluster.Failed:
+		return false
+	case n.Safe:
 		return true
 	}
 	// Nothing can prove a node off that has no fence method.
-	x := ip.conf.current.Config.NodeByID(int(n.ID))
-	return x != nil && len(x.Methods) == 0 && n.GoneReason == cluster.Failed &&
-		!slices.ContainsFunc(ip.st.OrderedRecords(), func(r *state.Record) bool {
-			return r.Owner == n.ID || r.StopFailedOn == n.ID
-		})
+	if x := ip.conf.current.Config.NodeByID(int(n.ID)); x == nil || len(x.Methods) > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(ip.st.OrderedRecords(), func(r *state.Record) bool {
+		return r.Owner == n.ID || r.StopFailedOn == n.ID
+	})
 }
 
 // starting returns the service for which this node is starting a resource now, or nil.
 func (ip *inspector) starting(resource string) *localService {
+	starts := func(r *run) bool {
+		running := r.id != 0
+		return running && r.step.Action == "start" && r.step.Node.ID() == resource
+	}
 	for _, l := range ip.services.all() {
-		if l.job != nil && slices.ContainsFunc(l.job.runs, func(r *run) bool {
-			return r.id != 0 && r.step.Action == "start" && r.step.Node.ID() == resource
-		}) {
+		if l.job != nil && slices.ContainsFunc(l.job.runs, starts) {
 			return l
 		}
 	}

@@ -55,6 +55,11 @@ type job struct {
 	beganAt     time.Time
 }
 
+// isFor reports whether a job has one of some purposes. j may be nil.
+func (j *job) isFor(purposes ...purpose) bool {
+	return j != nil && slices.Contains(purposes, j.purpose)
+}
+
 // running reports whether an agent of the job is running. j may be nil.
 func (j *job) running() bool {
 	return j != nil && slices.ContainsFunc(j.runs, func(r *run) bool { return r.id != 0 })
@@ -123,7 +128,8 @@ func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t recor
 		jr.jobDone(j, 0)
 		return
 	}
-	if op == resource.Start || op == resource.Convalesce || op == resource.CondStart || why == forUpdate {
+	starts := slices.Contains([]resource.Op{resource.Start, resource.Convalesce, resource.CondStart}, op)
+	if starts || why == forUpdate {
 		l.BeginStart()
 		jr.services.save()
 	}
@@ -164,7 +170,10 @@ func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t recor
 // first, because another node may need them before a demotion has ended.
 func (jr *jobRunner) database(j *job) string {
 	r := jr.st.Records[j.service.Name()]
-	if r == nil || j.op != resource.Start && j.purpose != forTask {
+	if r == nil {
+		return ""
+	}
+	if j.op != resource.Start && j.purpose != forTask {
 		return ""
 	}
 	return jr.st.PolicyOf(r).Synchronous()
@@ -208,23 +217,35 @@ func (jr *jobRunner) issue(j *job) {
 		default:
 			r.id = jr.newRunID()
 			jr.running[r.id] = r
-			call := r.step.Call
-			if call.Node.Promotes() != "" {
+			if r.step.Call.Node.Promotes() != "" {
 				jr.runPromote(r)
 				continue
 			}
-			call.Instance = jr.services.describeCopy(j.service)
-			call.Probe = call.Probe || j.purpose == forAdopt && call.Instance == nil && jr.leftAlone(j.service)
-			silent := j.purpose == forInit || resource.IsOptional(call.Action) ||
-				call.Action == "status" && (call.Node.State != resource.Started || call.Node.InOutage())
-			a := RunAgent{ID: r.id, Service: j.service.Name(), Call: call, FailureExpected: silent}
-			a.Adopting = j.purpose == forAdopt && j.service.Started()
-			if t := j.service.takeover; t != nil {
-				a.ProvenOffOwner = jr.st.NodeName(t.owner)
-			}
-			jr.do(a)
+			jr.do(jr.agentCall(r))
 		}
 	}
+}
+
+// agentCall returns the action for a run that has got its ID.
+func (jr *jobRunner) agentCall(r *run) RunAgent {
+	j, call := r.job, r.step.Call
+	call.Instance = jr.services.describeCopy(j.service)
+	adoptsPlainService := j.purpose == forAdopt && call.Instance == nil
+	if adoptsPlainService && jr.leftAlone(j.service) { // A person may have stopped it.
+		call.Probe = true
+	}
+	a := RunAgent{ID: r.id, Service: j.service.Name(), Call: call}
+	switch {
+	case j.purpose == forInit, resource.IsOptional(call.Action):
+		a.FailureExpected = true
+	case call.Action == "status":
+		a.FailureExpected = call.Node.State != resource.Started || call.Node.InOutage()
+	}
+	a.Adopting = j.purpose == forAdopt && j.service.Started()
+	if t := j.service.takeover; t != nil {
+		a.ProvenOffOwner = jr.st.NodeName(t.owner)
+	}
+	return a
 }
 
 // permitted reports whether a job may run its next agent. After a pause, without a
@@ -256,7 +277,9 @@ func (jr *jobRunner) runEnded(ev AgentEnded) {
 	}
 	delete(jr.running, ev.ID)
 	j, optional := r.job, resource.IsOptional(r.step.Action)
-	if j.service.clone != "" && r.step.Action == "status" && !ev.Unknown && !j.abandoned {
+	checksInstance := j.service.clone != "" && r.step.Action == "status"
+	usable := !ev.Unknown && !j.abandoned
+	if checksInstance && usable {
 		jr.health.note(j.service, ev)
 		ev.Exit = jr.roles.checkedCopy(j, r.step.Node, ev.Exit)
 	}
@@ -264,7 +287,7 @@ func (jr *jobRunner) runEnded(ev AgentEnded) {
 	if r.step.Action == "stop" && ev.Exit == 0 {
 		jr.noteProgress()
 	}
-	failed := ev.Exit != 0 && !ev.Unknown
+	failed := ev.failed()
 	counts := !optional && !ev.Report.Fault.OnPurpose()
 	if failed && counts {
 		j.culprit, j.reason = r.step.Node.ID(), state.OneLine(ev.Reason)
@@ -339,8 +362,8 @@ func (jr *jobRunner) jobDone(j *job, res resource.Result) {
 	before := api.SavedService{Started: l.Started(), Epoch: l.Epoch()}
 	had := l.PossiblyRunning()
 	defer func() {
-		if j.purpose == forUpdate || had != l.PossiblyRunning() ||
-			before != (api.SavedService{Started: l.Started(), Epoch: l.Epoch()}) {
+		changed := had != l.PossiblyRunning() || before != (api.SavedService{Started: l.Started(), Epoch: l.Epoch()})
+		if changed || j.purpose == forUpdate {
 			jr.services.save()
 		}
 	}()
@@ -386,8 +409,8 @@ func (jr *jobRunner) runPromote(r *run) {
 	}
 	action := r.step.Action
 	if action != "status" {
-		jr.sequences.cancel(func(seq *sequence) bool { return seq.copy == l && seq.routine && !l.followsNobody })
-		if l.job != nil && l.job.purpose == forStatus {
+		jr.sequences.cancelRoutine(l)
+		if l.job.isFor(forStatus) {
 			jr.abandon(l.job) // it may hang
 		}
 	}
@@ -403,10 +426,14 @@ func (jr *jobRunner) runPromote(r *run) {
 // copy. If the job is about to stop a promoted resource, awaitsOthers first adds a sequence that demotes it.
 func (jr *jobRunner) awaitsOthers(j *job) bool {
 	l := j.service
-	if j.op == resource.Stop && slices.ContainsFunc(jr.services.dependents, func(o *localService) bool {
-		return o != l && (slices.Contains(o.needs, l.Name()) || slices.Contains(o.needs, l.clone)) &&
-			jr.services.aboutToStop(o)
-	}) {
+	stopsFirst := func(o *localService) bool {
+		dependent := slices.Contains(o.needs, l.Name()) || slices.Contains(o.needs, l.clone)
+		if o == l || !dependent {
+			return false
+		}
+		return jr.services.aboutToStop(o)
+	}
+	if j.op == resource.Stop && slices.ContainsFunc(jr.services.dependents, stopsFirst) {
 		return true
 	}
 	if l.clone == "" {
@@ -414,7 +441,7 @@ func (jr *jobRunner) awaitsOthers(j *job) bool {
 	}
 	if j.op == resource.Stop || j.op == resource.CondStop {
 		jr.sequences.cancel(func(seq *sequence) bool { return seq.copy == l && seq.dispensable() })
-		if l.Promoted() && !j.demoted && (j.op == resource.Stop || stopsPromotable(l.Tree())) {
+		if j.needsDemotion() {
 			j.demoted = true
 			seq := &sequence{copy: l, stopOf: j, may: func() bool { return jr.permitted(j) }}
 			jr.sequences.add(seq, func(seq *sequence) { jr.roles.demote(seq) })
@@ -423,12 +450,21 @@ func (jr *jobRunner) awaitsOthers(j *job) bool {
 	return jr.sequences.has(l)
 }
 
+// needsDemotion reports whether a stop or a conditional stop of an instance would hit a resource that is promoted.
+func (j *job) needsDemotion() bool {
+	if !j.service.Promoted() || j.demoted {
+		return false
+	}
+	return j.op == resource.Stop || stopsPromotable(j.service.Tree())
+}
+
 // awaitsFormerHolder reports whether the start of a resource must wait until the service that had it in the old
 // configuration has stopped it. It logs that once. The wait has no limit of its own: the former holder's agents have
 // timeouts, and if it is frozen or failed, an administrator must act.
 func (jr *jobRunner) awaitsFormerHolder(r *run) bool {
 	l, giver := r.job.service, jr.services.formerHolder(r.step.Node)
-	if giver == nil || giver == l || r.step.Action != "start" {
+	heldByOther := giver != nil && giver != l
+	if !heldByOther || r.step.Action != "start" {
 		return false
 	}
 	if !r.waitLogged {

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
@@ -43,15 +44,16 @@ type joining struct {
 // joinProbe is the check for a virtual machine that comes before each join.
 type joinProbe struct {
 	serial uint32 // the join during which it last ran
-	failed bool   // it has failed, so the machine is stopped before the join
+	failed bool   // it has failed, so the virtual machine is stopped before the join
 }
 
 // advance takes this node through the phases of joining as far as it can go now.
 func (jn *joiner) advance() {
-	if me := jn.me(); me != nil && me.Joined && me.JoinSerial == jn.join.serial && jn.join.phase == phaseJoining {
+	switch {
+	case jn.join.phase == phaseJoining && jn.joinAccepted():
 		jn.join.phase = phaseReady
 		jn.join.earlierMembers = jn.st.OtherMembers(jn.self.Node)
-	} else if jn.join.phase == phaseReady && (me == nil || !me.Joined) {
+	case jn.join.phase == phaseReady && !jn.hasJoined():
 		jn.join.phase = phaseWait
 	}
 	if jn.join.phase == phaseWait && jn.mayJoin() {
@@ -62,15 +64,29 @@ func (jn *joiner) advance() {
 	}
 }
 
+// joinAccepted reports whether the state has applied the JoinMsg of the present attempt.
+func (jn *joiner) joinAccepted() bool { return jn.hasJoined() && jn.me().JoinSerial == jn.join.serial }
+
 // mayJoin reports whether this node has everything that it needs to join.
 func (jn *joiner) mayJoin() bool {
-	if jn.emergency.active() || jn.pause.active || jn.shutdown.keepServices ||
-		jn.shutdown.requested && !jn.join.initialized {
+	switch {
+	case jn.emergency.active(), jn.pause.active:
+		return false
+	case jn.shutdown.keepServices: // The next process joins with them.
+		return false
+	case jn.shutdown.requested && !jn.join.initialized: // It has nothing to hand over.
+		return false
+	case jn.conf.current == nil, len(jn.st.Policy.Nodes) == 0:
+		return false
+	case !jn.quorate():
 		return false
 	}
+	// The state ignores the join of a process that it does not know as a member with quorum.
 	me := jn.me()
-	return jn.conf.current != nil && len(jn.st.Policy.Nodes) > 0 && jn.quorate() && me != nil && me.Member &&
-		me.Quorate
+	if me == nil {
+		return false
+	}
+	return me.Member && me.Quorate
 }
 
 // beginInit begins a new attempt to join.
@@ -124,7 +140,8 @@ func (jn *joiner) initAndJoin() {
 			busy = true
 			continue
 		}
-		if l.job == nil && !jn.pause.active && !adopting {
+		mayBeginJob := !jn.pause.active && !adopting
+		if l.job == nil && mayBeginJob {
 			jn.settleBeforeJoin(l)
 		}
 		if l.job != nil && !adopting {
@@ -170,13 +187,15 @@ func (jn *joiner) declare(l *localService, m *state.JoinMsg) {
 // settleBeforeJoin stops, adopts or leaves alone a service before this node joins.
 func (jn *joiner) settleBeforeJoin(l *localService) {
 	r := jn.st.Records[l.Name()]
-	mine := r == nil || r.Owner == jn.self.Node || r.Owner == 0 && !r.LocationKnown
+	mine := r == nil || mayRunOn(r, jn.self.Node)
+	unchecked := !jn.join.initialized && !l.Initialized()
+	adoptable := mine && l.Started() && l.Tree() != nil
 	switch {
 	case l.StopFailed():
 		jn.worker.stopAgain(l, r)
 	case !l.PossiblyRunning():
 		jn.initialize(l, r)
-	case !jn.join.initialized && l.Started() && !l.Initialized() && mine && l.Tree() != nil:
+	case unchecked && adoptable:
 		jn.jobs.begin(l, resource.Status, forAdopt, record.NoTask, "")
 	case !l.Started() || !mine:
 		// It was being started or stopped when this process or its part of the
@@ -185,10 +204,18 @@ func (jn *joiner) settleBeforeJoin(l *localService) {
 	}
 }
 
+// mayRunOn reports whether the record allows a node to keep a service: it is the owner, or nobody knows who is.
+func mayRunOn(r *state.Record, id cluster.NodeID) bool {
+	if r.Owner == 0 {
+		return !r.LocationKnown
+	}
+	return r.Owner == id
+}
+
 // initialize stops a service once that is not known to be running here, because somebody may have started parts of it
 // by hand. A healthy virtual machine is adopted instead.
 func (jn *joiner) initialize(l *localService, r *state.Record) {
-	guest := l.Tree() != nil && l.Tree().KeepOnAdd()
+	guest := l.isGuest()
 	switch {
 	case guest && l.joinProbe.serial != jn.join.serial:
 		// A guest that runs is left alone; it may have come by a migration.
@@ -206,7 +233,8 @@ func (jn *joiner) initialize(l *localService, r *state.Record) {
 		jn.jobs.begin(l, resource.Stop, forInit, record.NoTask, "")
 	case !jn.join.initialized && !l.Initialized():
 		l.Initialize()
-		if l.Tree() != nil && !jn.opt.SkipInit && !guest {
+		spared := jn.opt.SkipInit || guest
+		if l.Tree() != nil && !spared {
 			jn.jobs.begin(l, resource.Stop, forInit, record.NoTask, "")
 		}
 	}
@@ -215,7 +243,8 @@ func (jn *joiner) initialize(l *localService, r *state.Record) {
 // adoptDone takes the result of checking a service that was left running.
 func (jn *joiner) adoptDone(l *localService, ok bool) {
 	l.Initialize()
-	if !ok && l.Started() && jn.jobs.leftAlone(l) {
+	broken := !ok && l.Started()
+	if broken && jn.jobs.leftAlone(l) {
 		// A person may be working on it. It is checked again when it is unfrozen.
 		ok = true
 		l.Tree().All((*resource.Node).Recheck)

@@ -11,19 +11,19 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// A successor that does not answer cannot resign, and would block every move of its service. So its right to take over is
-// a lease from the appointer, which the two renew by heartbeats. Once the lease has run out, the appointer may dismiss
-// the successor without its consent. docs/adr/0045 says why that is safe.
+// A successor that does not answer cannot resign, and would block every move of its service. So its right to take over
+// is a lease from the appointer, which the two renew by heartbeats. Once the lease has run out, the appointer may
+// dismiss the successor without its consent.
 
-// heartbeatEvery is how often a successor asks for a renewal. Ours: it is answered at once, which leaves 9 s of the lease
-// to prove that a node is off. docs/adr/0203 says what a longer pause would cost.
+// heartbeatEvery is how often a successor asks for a renewal. Ours: it is answered at once, which leaves 9 s of the
+// lease to prove that a node is off. With a longer pause, more proofs would come too late for an early takeover.
 const heartbeatEvery = cluster.RoundEvery
 
 // leases are those that this process holds as a successor, and those that it has granted as an appointer.
 //
-// A successor counts its lease from when it sent the heartbeat that the appointer has echoed. The appointer counts from
-// when it received that node's last heartbeat, which is later, and waits longer. So the lease has ended for the successor
-// before the appointer dismisses it, although no node compares its clock with that of another.
+// A successor counts its lease from when it sent the heartbeat that the appointer has echoed. The appointer counts
+// from when it received that node's last heartbeat, which is later, and waits longer. So the lease has ended for the
+// successor before the appointer dismisses it, although no node compares its clock with that of another.
 //
 // A heartbeat with a new mark asks for a renewal. One that repeats its sender's last mark only answers.
 type leases struct {
@@ -78,7 +78,8 @@ func (ls *leases) sendHeartbeat() {
 	}
 	next := ls.nextHeartbeatAt()
 	// The regular Ticks are too coarse for a round that other daemons share.
-	if next.at.After(ls.now) && !next.at.Equal(ls.wakeAt) && !ls.inFlight["heartbeat"] {
+	needsTimer := next.at.After(ls.now) && !next.at.Equal(ls.wakeAt)
+	if needsTimer && !ls.inFlight["heartbeat"] {
 		ls.wakeAt = next.at
 		ls.do(Timer{After: next.at.Sub(ls.now)})
 	}
@@ -102,12 +103,17 @@ func (ls *leases) findPartners() {
 		}
 	}
 	ls.successors, ls.appointers = successors, appointers
-	ls.greet = ls.greet && len(successors)+len(appointers) > 0
+	if len(successors) == 0 && len(appointers) == 0 {
+		ls.greet = false
+	}
 }
 
 func (ls *leases) heartbeatDue() bool {
 	next := ls.nextHeartbeatAt()
-	return next.found && !ls.now.Before(next.at) && !ls.inFlight["heartbeat"]
+	if !next.found || ls.inFlight["heartbeat"] {
+		return false
+	}
+	return !ls.now.Before(next.at)
 }
 
 // nextHeartbeatAt returns when this node has to ask or to answer. It answers all its successors with one heartbeat, so it
@@ -177,7 +183,8 @@ func (ls *leases) takeHeartbeat(from cluster.Member, m state.HeartbeatMsg) {
 func (ls *leases) noteProof(p MemberProvenOff) {
 	ls.provenAt[p.Node] = ls.now
 	named := func(r *state.Record) bool { return r.Successor == ls.self.Node && r.Owner == p.Node }
-	if p.Ring != 0 && !ls.leased(p.Node) && slices.ContainsFunc(ls.st.OrderedRecords(), named) {
+	tooLate := p.Ring != 0 && !ls.leased(p.Node)
+	if tooLate && slices.ContainsFunc(ls.st.OrderedRecords(), named) {
 		ls.log(platform.LevelWarning, "",
 			"%s is off, but has not renewed this node's takeover lease for %v; "+
 				"its services must wait for the token timeout", ls.st.NodeName(p.Node),

@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// serviceTable holds what this node knows about the services on its own machine, as opposed to what the cluster has
+// serviceTable holds what this node knows about the services on its own host, as opposed to what the cluster has
 // agreed on.
 //
 //   - An entry is never removed, so other parts may keep pointers to it.
@@ -39,7 +39,7 @@ type serviceTable struct {
 	inOutage []*localService
 }
 
-// localService is what this node knows about a service on its own machine. What several parts change is in
+// localService is what this node knows about a service on its own host. What several parts change is in
 // local.Service and localCopy, and changes only by their transitions. Each other field belongs to the part that its
 // comment names: all parts may read it, and only that one writes it.
 type localService struct {
@@ -60,7 +60,7 @@ type localService struct {
 	probeStartedAt time.Time   // prober: when the last probe for a virtual machine began
 	probeRound     *probeRound // prober: the last probes for a refresh, or nil
 	takeover       *takeover   // successors: the start that this node has made as a successor, or nil
-	successorHint  deadline    // successors: when to log that a task still waits for a successor; no time once that is done
+	successorHint  deadline    // successors: when to log that a task still waits for one; zero once that is done
 	joinProbe      joinProbe   // joiner
 	handover       handover    // inspector
 }
@@ -100,6 +100,21 @@ func (tb *serviceTable) all() []*localService {
 	return tb.sorted
 }
 
+// isGuest reports whether the service is a virtual machine, which may come to this node without a start.
+func (l *localService) isGuest() bool { return l.Tree() != nil && l.Tree().KeepOnAdd() }
+
+// stepFor returns the agent call that the job of a service is at, if that job has one of some purposes, or nil. l may
+// be nil.
+func (l *localService) stepFor(purposes ...purpose) *resource.Step {
+	if l == nil || !l.job.isFor(purposes...) {
+		return nil
+	}
+	if len(l.job.runs) == 0 {
+		return nil
+	}
+	return l.job.runs[0].step
+}
+
 // recordRemoved forgets what refers to the epochs of a record. If the service is added again, they begin at 0.
 func (l *localService) recordRemoved() {
 	l.ForgetTasks()
@@ -124,7 +139,7 @@ func (tb *serviceTable) insertSave() {
 	var kept []api.SavedService
 	for _, l := range tb.all() {
 		if l.PossiblyRunning() {
-			changing := l.job != nil && l.job.purpose == forUpdate // parts of it are stopped
+			changing := l.job.isFor(forUpdate) // parts of it are stopped
 			kept = append(kept, api.SavedService{Name: l.Name(), Started: l.Started() && !changing, Epoch: l.Epoch()})
 		}
 	}
@@ -136,7 +151,9 @@ func (tb *serviceTable) insertSave() {
 
 // nextDue adds the times at which the service needs attention.
 func (l *localService) nextDue(next *earliest, now time.Time, checks bool) {
-	if checks && l.Started() && l.job == nil && !l.CheckDueAt().IsZero() {
+	idle := l.Started() && l.job == nil
+	wantsCheck := checks && !l.CheckDueAt().IsZero()
+	if idle && wantsCheck {
 		next.add(l.CheckDueAt())
 	}
 	if l.job == nil {
@@ -179,7 +196,10 @@ func (tb *serviceTable) scheduleCheck(l *localService) {
 // check makes a status check due at once, because a watcher saw a change.
 func (tb *serviceTable) check(ev Check) {
 	l := tb.locals[ev.Service]
-	if l == nil || !l.Started() || l.Tree() == nil {
+	if l == nil {
+		return
+	}
+	if !l.Started() || l.Tree() == nil {
 		return
 	}
 	l.Tree().All(func(n *resource.Node) {
@@ -218,7 +238,10 @@ func (tb *serviceTable) takingOver(service string) bool {
 
 // active reports whether the service may be running here or has a report pending. l may be nil.
 func (l *localService) active() bool {
-	return l != nil && (l.PossiblyRunning() || l.HasReport())
+	if l == nil {
+		return false
+	}
+	return l.PossiblyRunning() || l.HasReport()
 }
 
 // noteFormerHolders finds the resources that have left a service which may be running here.
@@ -239,8 +262,11 @@ func (tb *serviceTable) noteFormerHolders() {
 				continue
 			}
 			top.All(func(x *resource.Node) {
-				if id := x.ID(); x.Resource.Refs <= 1 && !slices.Contains(tb.formerHolders[id], l) &&
-					!has(tb.conf.tree[l.Name()], id) {
+				id := x.ID()
+				if x.Resource.Refs > 1 || has(tb.conf.tree[l.Name()], id) {
+					return // It is shared, or the service keeps it.
+				}
+				if !slices.Contains(tb.formerHolders[id], l) {
 					tb.formerHolders[id] = append(tb.formerHolders[id], l)
 				}
 			})
@@ -260,7 +286,10 @@ func (tb *serviceTable) formerHolder(n *resource.Node) *localService {
 
 // holds reports whether the service may be running a resource here.
 func (l *localService) holds(id string) bool {
-	return l.PossiblyRunning() && (has(l.Tree(), id) || has(l.NextTree(), id))
+	if !l.PossiblyRunning() {
+		return false
+	}
+	return has(l.Tree(), id) || has(l.NextTree(), id)
 }
 
 // has reports whether a resource is in a tree, which may be nil.

@@ -27,7 +27,7 @@ func (e *engineView) noteLeft(left []cluster.Change) {
 
 // quorate reports whether this node has quorum in the ring of the last view.
 func (lk *link) quorate() bool {
-	return lk.engine.quorum.Quorate && lk.engine.quorum.Ring.Seq >= lk.engine.view.Ring.Seq && !lk.engine.lost
+	return lk.hasQuorum() && lk.engine.quorum.Ring.Seq >= lk.engine.view.Ring.Seq
 }
 
 // sendView sends this node's view of the group and its quorum, unless the state agrees with them. The state cannot ask
@@ -78,7 +78,10 @@ func (lk *link) sendSafeNodes() {
 		backAgain := !s.Left && slices.Contains(lk.engine.members, n.ID)
 		m := state.SafeMsg{Node: n.ID, Ring: s.Ring, Left: s.Left, Idle: s.Idle}
 		otherRing := s.Idle && s.Ring != lk.engine.ring // The state hears only of rings that change the group.
-		if !backAgain && !otherRing && lk.st.AcceptsSafe(m) {
+		if backAgain || otherRing {
+			continue
+		}
+		if lk.st.AcceptsSafe(m) {
 			lk.broadcast(m)
 		}
 	}

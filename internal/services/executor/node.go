@@ -32,7 +32,8 @@ type node struct {
 // MayAct reports, after a Step, whether agents may start something now. That needs a current state, quorum, and proof
 // of membership since the last pause. The actions of that Step have killed whatever must no longer run.
 func (nd *node) MayAct() bool {
-	return nd.current() && nd.quorate() && !nd.pause.active && !nd.emergency.active()
+	interrupted := nd.pause.active || nd.emergency.active()
+	return nd.current() && nd.quorate() && !interrupted
 }
 
 // Ready reports whether this node is a working member of the group.
@@ -61,8 +62,9 @@ func (nd *node) rebootIfUnstoppable(l *localService) {
 	if r == nil || r.Owner == nd.self.Node {
 		return
 	}
-	unreported := r.Successor == nd.self.Node && r.StopFailedOn != nd.self.Node // nobody knows that it is stuck here
-	if !unreported && (r.State == api.ServiceFailed || r.State == api.ServiceDisabled) {
+	unreported := r.Successor == nd.self.Node && r.StopFailedOn != nd.self.Node    // nobody knows that it is stuck here
+	leftToPerson := r.State == api.ServiceFailed || r.State == api.ServiceDisabled // No other node starts it.
+	if leftToPerson && !unreported {
 		return
 	}
 	nd.hardDown("service " + l.Name() + " belongs to another node, but is running here and could not be stopped")

@@ -15,8 +15,13 @@ import (
 
 // CanObserve reports whether this node has a current view of the services, or else knows that it has no quorum.
 func (rr *reporter) CanObserve() bool {
-	return rr.st.Policy.Version != 0 && !rr.engine.lost && !rr.shutdown.left &&
-		(rr.Ready() && !rr.pause.active || !rr.hasQuorum())
+	switch {
+	case rr.st.Policy.Version == 0, rr.engine.lost, rr.shutdown.left:
+		return false
+	case !rr.hasQuorum():
+		return true
+	}
+	return rr.Ready() && !rr.pause.active
 }
 
 // RecordCount returns how many services and instances ObserveAll has to look at.
@@ -27,7 +32,8 @@ func (rr *reporter) ObserveAll() []availability.Observation {
 	all, clones := make([]availability.Observation, 0, len(rr.st.Records)), map[string]bool{}
 	for _, r := range rr.st.OrderedRecords() {
 		if clone := rr.st.PolicyOf(r).InstanceOf; !r.Removed && !clones[clone] {
-			all, clones[clone] = append(all, rr.observeService(r)), clone != ""
+			all = append(all, rr.observeService(r))
+			clones[clone] = clone != ""
 		}
 	}
 	return all
@@ -63,8 +69,8 @@ func (rr *reporter) observeService(r *state.Record) availability.Observation {
 
 // bestFirst orders the conditions of the instances of a clone.
 var bestFirst = []api.Condition{
-	api.UpOnSuccessor, api.SeenUp, api.UncheckedOnSuccessor, api.SeenUnchecked, availability.Rechecking, api.PresumedDown,
-	availability.Starting, api.SeenDown, api.SeenStopped,
+	api.UpOnSuccessor, api.SeenUp, api.UncheckedOnSuccessor, api.SeenUnchecked, availability.Rechecking,
+	api.PresumedDown, availability.Starting, api.SeenDown, api.SeenStopped,
 }
 
 func (rr *reporter) observeBest(instances []*state.Record) (best availability.Observation) {
@@ -73,7 +79,9 @@ func (rr *reporter) observeBest(instances []*state.Record) (best availability.Ob
 		o := rr.observeRecord(r)
 		nodes = append(nodes, o.Nodes...)
 		order := slices.Index(bestFirst, o.Condition) - slices.Index(bestFirst, best.Condition)
-		if i == 0 || order < 0 || order == 0 && best.Cause == notPlaced {
+		explainsMore := order == 0 && best.Cause == notPlaced
+		better := order < 0 || explainsMore
+		if i == 0 || better {
 			best = o
 		}
 	}
@@ -109,7 +117,7 @@ func (rr *reporter) observeRecord(r *state.Record) availability.Observation {
 		o.Condition, o.Cause = api.SeenUnchecked, "rgmanager was not running on "+s.NodeName(r.Owner)
 	case s.Unmanaged(r):
 		o.Condition, o.Cause = availability.Rechecking, "the cluster was checking where it is running"
-	case r.State == api.ServiceStarted || r.State == api.ServiceMigrating || rr.stopWaits(r):
+	case r.State == api.ServiceStarted, r.State == api.ServiceMigrating, rr.stopWaits(r):
 		return rr.observeRunning(r)
 	case r.State == api.ServiceDisabled:
 		o.Condition, o.Cause = api.SeenDown, "its recovery policy disabled it after a failure"
@@ -123,8 +131,10 @@ func (rr *reporter) observeRecord(r *state.Record) availability.Observation {
 
 // stopWaits reports whether a healthy service is to stop, but goes on serving until something else has happened.
 func (rr *reporter) stopWaits(r *state.Record) bool {
-	return r.State == api.ServiceStopping && r.FailureReason == "" &&
-		(rr.st.Constraints.Blocker(r) != nil || rr.st.Pairs.AwaitsSyncStandby(r))
+	if r.State != api.ServiceStopping || r.FailureReason != "" {
+		return false
+	}
+	return rr.st.Constraints.Blocker(r) != nil || rr.st.Pairs.AwaitsSyncStandby(r)
 }
 
 // stoppedOnPurpose is false for a service that its recovery policy has disabled.
@@ -133,7 +143,8 @@ func (rr *reporter) stoppedOnPurpose(r *state.Record) bool {
 	case api.ServiceDisabled:
 		return len(r.FailedOn) == 0
 	case api.ServiceStopped:
-		return r.StoppedByHand || r.IsNew() && !rr.st.PolicyOf(r).Autostart
+		neverEnabled := r.IsNew() && !rr.st.PolicyOf(r).Autostart
+		return r.StoppedByHand || neverEnabled
 	}
 	return r.State == api.ServiceStopping && r.StopsForGood()
 }
@@ -144,6 +155,7 @@ func (rr *reporter) observeRunning(r *state.Record) availability.Observation {
 	g := api.Service{State: api.ServiceStarted, OwnerName: s.NodeName(r.Owner), Health: s.HealthChecks.Of(r)}
 	passes := g.Health.State == api.HealthPassing || g.Health.State == api.HealthUnknown
 	o.WorksHere = r.Owner == rr.self.Node && passes
+	repairing := r.Task == record.TaskConvalesce && r.Repair == record.RepairFailed
 	switch standby, step := s.Pairs.BlockingStandby(r), rr.updateStep(r); {
 	case g.Health.State == api.HealthFailing && r.HealthCheck.Report.Inconclusive:
 		o.Condition, o.Cause = api.SeenUnchecked, "its health check could not be run"
@@ -151,7 +163,7 @@ func (rr *reporter) observeRunning(r *state.Record) availability.Observation {
 		o.Cause = r.ShortName() + " " + g.Unhealthy()
 	case g.Health.Recovering:
 		o.Cause = "its health check had failed"
-	case r.Task == record.TaskConvalesce && r.Repair == record.RepairFailed && r.Flags&api.FlagPartial == 0:
+	case repairing && r.Flags&api.FlagPartial == 0:
 		o.Cause = r.TaskCause
 	case step == "stop":
 		o.Cause = "a configuration change stopped one of its resources"
@@ -170,9 +182,8 @@ func (rr *reporter) observeRunning(r *state.Record) availability.Observation {
 
 // updateStep returns the action with which this node is changing a service over to a new configuration, or "".
 func (rr *reporter) updateStep(r *state.Record) string {
-	l := rr.services.locals[r.Name]
-	if l == nil || l.job == nil || l.job.purpose != forUpdate || len(l.job.runs) == 0 {
-		return ""
+	if step := rr.services.locals[r.Name].stepFor(forUpdate); step != nil {
+		return step.Action
 	}
-	return l.job.runs[0].step.Action
+	return ""
 }

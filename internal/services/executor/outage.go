@@ -14,8 +14,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file keeps a service running through a fault that needs no restart (docs/adr/0152). Package resource chooses
-// the remedy for each check. This file says which remedies are allowed, and tells the cluster about them.
+// This file keeps a service running through a fault that needs no restart, such as a link that is down for a moment.
+// Package resource chooses the remedy for each check. This file says which remedies are allowed, and tells the cluster
+// about them.
 
 // These are our choice.
 const (
@@ -52,8 +53,11 @@ type verdict struct {
 
 // tolerance returns how long a job waits out a transient fault: as long as the cluster waits for a silent node.
 func (jr *jobRunner) tolerance(j *job) time.Duration {
-	if j.op != resource.Status || !j.service.Started() || j.purpose == forProbe || j.purpose == forReview {
+	if j.op != resource.Status || !j.service.Started() {
 		return 0
+	}
+	if j.isFor(forProbe, forReview) {
+		return 0 // They ask how things are right now.
 	}
 	return jr.conf.current.Config.Totem.Token
 }
@@ -61,7 +65,10 @@ func (jr *jobRunner) tolerance(j *job) time.Duration {
 // stranded reports whether the owner waits for a resource without a limit, because a stop would help nobody.
 func (jr *jobRunner) stranded(j *job, n *resource.Node) bool {
 	r := jr.st.Records[j.service.Name()]
-	return j.purpose == forStatus && jr.owns(r) && jr.st.Placer.Stranded(r, state.OneLine(n.ID()))
+	if j.purpose != forStatus || !jr.owns(r) {
+		return false
+	}
+	return jr.st.Placer.Stranded(r, state.OneLine(n.ID()))
 }
 
 // leftAlone reports whether a service is frozen or in maintenance mode. It needs no current state.
@@ -75,11 +82,13 @@ func (jr *jobRunner) leftAlone(l *localService) bool {
 func (jr *jobRunner) mayRepair(j *job, n *resource.Node, afterOutage bool) resource.RepairPermit {
 	l := j.service
 	r := jr.st.Records[l.Name()]
+	managedHere := jr.owns(r) && !jr.st.Unmanaged(r)
 	switch {
-	case j.purpose == forProbe || j.purpose == forReview || !l.PossiblyRunning(),
-		j.purpose == forWatch && jr.leftAlone(l):
+	case j.isFor(forProbe, forReview), !l.PossiblyRunning():
 		return resource.RepairNever
-	case j.purpose == forAdopt, j.purpose == forStatus && (!jr.owns(r) || jr.st.Unmanaged(r)):
+	case j.purpose == forWatch && jr.leftAlone(l):
+		return resource.RepairNever
+	case j.purpose == forAdopt, j.purpose == forStatus && !managedHere:
 		return resource.RepairLater
 	case !afterOutage && jr.st.Failures.LastChance(l.Name(), state.OneLine(n.ID())):
 		return resource.RepairNever
@@ -90,8 +99,11 @@ func (jr *jobRunner) mayRepair(j *job, n *resource.Node, afterOutage bool) resou
 // noteOutage takes a check or a repair that has failed, and logs the beginning of an outage.
 func (jr *jobRunner) noteOutage(j *job, failed *resource.Step) {
 	l := j.service
-	if failed.Fault != resource.Transient || jr.tolerance(j) == 0 || l.outage.resource != "" {
+	if failed.Fault != resource.Transient || jr.tolerance(j) == 0 {
 		return
+	}
+	if l.outage.resource != "" {
+		return // It has begun already.
 	}
 	l.outage = outage{resource: failed.Node.ID(), reason: j.reason, since: jr.now}
 	jr.services.inOutage = append(jr.services.inOutage, l)
@@ -100,7 +112,8 @@ func (jr *jobRunner) noteOutage(j *job, failed *resource.Step) {
 		l.Name(), phrase.Duration(jr.tolerance(j)), j.reason)
 }
 
-// noteIntervention takes what a check says about stops and starts that were not the cluster's (docs/adr/0188).
+// noteIntervention takes what a check says about stops and starts that were not the cluster's. A server that an
+// administrator restarts, or a package upgrade, must not cause a failover.
 func (jr *jobRunner) noteIntervention(j *job, step *resource.Step, ev AgentEnded) {
 	l := j.service
 	if jr.tolerance(j) == 0 || step.Action != "status" {
@@ -125,7 +138,8 @@ func (jr *jobRunner) noteIntervention(j *job, step *resource.Step, ev AgentEnded
 	if down && reason != l.outage.reason {
 		jr.log(platform.LevelNotice, l.Name(), "Service %s stays on this node: %s", l.Name(), reason)
 	}
-	j.interrupted, l.outage.resource, l.outage.reason = down, step.Node.ID(), reason
+	j.interrupted = down
+	l.outage.resource, l.outage.reason = step.Node.ID(), reason
 }
 
 // endOutage forgets an outage that the cluster has been told of, or that a stop makes meaningless.
@@ -142,7 +156,8 @@ func (rt *readinessTracker) lastingOutages() (all []api.Shortfall) {
 		if l.outage.requested {
 			lasts = l.outage.reason != ""
 		}
-		if lasts && rt.st.Version >= 9 && rt.runsHere(rt.st.Records[l.Name()]) {
+		reportable := lasts && rt.st.Version >= 9
+		if reportable && rt.runsHere(rt.st.Records[l.Name()]) {
 			all = append(all, api.Shortfall{
 				Service: l.Name(), Resource: l.outage.resource, Text: l.outage.reason, Requested: l.outage.requested,
 			})
@@ -154,7 +169,9 @@ func (rt *readinessTracker) lastingOutages() (all []api.Shortfall) {
 // proveRepair has all resources checked when a repair in place should have held. The service has kept running, so it
 // need not wait for its rarest check to get a new chance.
 func (wk *worker) proveRepair(l *localService, r *state.Record) {
-	if l.repairedIn != 0 && l.repairedIn <= r.Epoch && l.hold.epoch == r.Epoch && !wk.now.Before(l.hold.at) {
+	repaired := l.repairedIn != 0 && l.repairedIn <= r.Epoch
+	holdTimeOver := l.hold.epoch == r.Epoch && !wk.now.Before(l.hold.at)
+	if repaired && holdTimeOver {
 		l.repairedIn = 0
 		wk.services.check(Check{Service: l.Name()})
 	}
@@ -164,8 +181,12 @@ func (wk *worker) proveRepair(l *localService, r *state.Record) {
 func (wk *worker) beginReview(l *localService, r *state.Record) bool {
 	v := l.verdict
 	l.verdict = verdict{}
-	if v.staleAt.IsZero() || wk.now.Before(v.staleAt) || r.Epoch != v.epoch+1 || !l.Started() ||
-		!wk.st.RecoveryMayBeCanceled(r) {
+	switch {
+	case v.staleAt.IsZero() || wk.now.Before(v.staleAt): // No check has failed, or its result is fresh.
+		return false
+	case r.Epoch != v.epoch+1: // This stop does not follow from that check.
+		return false
+	case !l.Started() || !wk.st.RecoveryMayBeCanceled(r):
 		return false
 	}
 	l.Tree().RepeatFailed()
@@ -177,7 +198,10 @@ func (wk *worker) beginReview(l *localService, r *state.Record) bool {
 func (wk *worker) reviewDone(j *job, res resource.Result) {
 	l := j.service
 	r := wk.st.Records[l.Name()]
-	if res == 0 && wk.owns(r) && r.Epoch == j.epoch+1 && wk.st.RecoveryMayBeCanceled(r) {
+	if res != 0 || !wk.owns(r) {
+		return
+	}
+	if r.Epoch == j.epoch+1 && wk.st.RecoveryMayBeCanceled(r) {
 		l.BeginTask(r.Epoch)
 		l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch, Code: state.CodeStays})
 	}

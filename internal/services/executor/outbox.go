@@ -67,11 +67,16 @@ func (ob *outbox) reached(t time.Time) bool {
 	if !ob.now.Before(t) {
 		return true
 	}
+	ob.requestStep(t)
+	return false
+}
+
+// requestStep makes sure that there is a step no later than at a time in the future.
+func (ob *outbox) requestStep(t time.Time) {
 	if at := ob.timerAt; !at.After(ob.now) || t.Before(at) {
 		ob.timerAt = t
 		ob.do(Timer{After: t.Sub(ob.now)})
 	}
-	return false
 }
 
 // finish ends the process with an exit status.

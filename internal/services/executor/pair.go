@@ -95,30 +95,46 @@ func (rp *replicator) advance() {
 	}
 	for _, l := range rp.services.copies {
 		roles := rp.st.Promoters(l.clone)
-		if len(roles) == 0 || rp.st.PolicyOf(roles[0]).Synchronous() != l.clone || rp.shutdown.left {
-			continue
+		synchronous := len(roles) > 0 && rp.st.PolicyOf(roles[0]).Synchronous() == l.clone
+		if synchronous && !rp.shutdown.left {
+			rp.advanceInstance(l, roles[0])
 		}
-		r := roles[0]
-		own, role := rp.st.Records[l.Name()], rp.services.locals[r.Name]
-		if !l.Promoted() && !rp.sequences.has(l) {
-			rp.rollBack(l, r)
-		}
-		l.owesFollow = r.Finishing || l.owesFollow && !l.Promoted()
-		rp.yieldToFallback(l, r)
-		rp.sendPair(l, r)
-		rp.resign(l, r)
-		if l.Started() && rp.owns(own) && own.State == api.ServiceStarted {
-			rp.sendPosition(l, r, own)
-			rp.health.send(l, own)
-		}
-		busy := l.job != nil && l.job.purpose != forStatus
-		if busy || !l.Started() || l.CheckFailed() || !rp.owns(own) || rp.shutdown.keepServices {
-			continue
-		}
-		switch {
-		case role != nil && role.Started() && l.Promoted():
+	}
+}
+
+// advanceInstance takes the next step for a synchronous instance. r is the service that promotes it.
+func (rp *replicator) advanceInstance(l *localService, r *state.Record) {
+	own, role := rp.st.Records[l.Name()], rp.services.locals[r.Name]
+	if !l.Promoted() && !rp.sequences.has(l) {
+		rp.rollBack(l, r)
+	}
+	switch {
+	case r.Finishing:
+		l.owesFollow = true
+	case l.Promoted():
+		l.owesFollow = false
+	}
+	rp.yieldToFallback(l, r)
+	rp.sendPair(l, r)
+	rp.resign(l, r)
+	if !l.Started() || !rp.owns(own) {
+		return
+	}
+	if own.State == api.ServiceStarted {
+		rp.sendPosition(l, r, own)
+		rp.health.send(l, own)
+	}
+	busy := l.job != nil && l.job.purpose != forStatus
+	switch {
+	case busy, l.CheckFailed(), rp.shutdown.keepServices:
+		return
+	case l.Promoted():
+		if role != nil && role.Started() {
 			rp.drivePrimary(l, r)
-		case !l.Promoted() && own.Task == record.NoTask && rp.mayFollow(l, r, own) && !role.active():
+		}
+	case own.Task == record.NoTask:
+		mayFollow := rp.mayFollow(l, r, own)
+		if mayFollow && !role.active() {
 			rp.driveStandby(l, r)
 			rp.answerStall(l, r)
 		}
@@ -147,8 +163,9 @@ func (rp *replicator) sendPair(l *localService, r *state.Record) {
 // itself as a successor.
 func (rp *replicator) resign(l *localService, r *state.Record) {
 	pair := rp.st.Pairs.PairOf(r)
-	if pair.SyncStandby == rp.st.NodeName(rp.self.Node) && rp.st.Pairs.SyncState(r) == record.Revoked &&
-		!rp.disk.pairUnsent(r) {
+	isStandby := pair.SyncStandby == rp.st.NodeName(rp.self.Node)
+	revoked := isStandby && rp.st.Pairs.SyncState(r) == record.Revoked
+	if revoked && !rp.disk.pairUnsent(r) {
 		l.tenure.resigned = pair.Counter
 		rp.broadcast(state.PairMsg{Op: state.PairResign, Pair: pair})
 	}
@@ -160,15 +177,19 @@ func (rp *replicator) updatePair(l *localService, r *state.Record, want *state.N
 	standby := rp.st.NodeNamed(pair.SyncStandby)
 	off := standby != nil && rp.provenOff(standby.ID) // rule 3, while the ring stands still
 	agreed := !rp.disk.pairUnsent(r) && rp.owns(r)
+	released := agreed && rp.st.Pairs.SyncStandbyReleased(r)
+	dispensable := off || released
+	lostRight := standby != nil && sync == record.Unsynced
+	otherWanted := want != standby && l.observed
 	switch {
 	case pair.Primary != rp.st.NodeName(rp.self.Node):
 		// It was found running, or a person has promoted it against what an absent node knew.
 		rp.disk.savePair(rp.disk.nextPair(l, ""))
-	case pair.SyncStandby != "" && (off || agreed && rp.st.Pairs.SyncStandbyReleased(r)):
+	case pair.SyncStandby != "" && dispensable:
 		rp.disk.savePair(pair.WithoutStandby(rp.clusterNow()))
 	case !agreed:
 		return
-	case standby != nil && sync == record.Unsynced, want != standby && l.observed && sync == record.Synced:
+	case lostRight, otherWanted && sync == record.Synced:
 		rp.broadcast(state.PairMsg{Op: state.PairRevoke, Pair: pair})
 	default:
 		rp.updateWitnesses(l, r)
@@ -188,18 +209,35 @@ func (rp *replicator) drivePrimary(l *localService, r *state.Record) {
 	if rp.sequences.has(l) {
 		return
 	}
+	stalledAlone := rp.st.Pairs.SyncStandbyWrites(r) && rp.health.stallOutlastsPause(l)
 	switch {
-	case rp.st.Pairs.SyncStandbyWrites(r) && rp.health.stallOutlastsPause(l) && rp.reached(l.answerAt):
+	case stalledAlone && rp.reached(l.answerAt):
 		rp.confirmStall(l, r)
 	case saved && rp.fallbackDue(l):
 		rp.useFallback(l, r.Name)
-	case alone && want != nil && rp.owns(r) && !rp.disk.pairUnsent(r) && !rp.now.Before(l.syncAt):
+	case alone && rp.syncDue(l, r, want):
 		rp.chooseSyncStandby(l, r, want)
-	case alone && (!l.waitKnown || l.waitsFor != "") && !rp.now.Before(l.releaseAt):
+	case alone && rp.releaseDue(l):
 		rp.chooseSyncStandby(l, r, nil)
 	case rp.reached(l.observeAt):
 		rp.observeFollowers(l, r)
 	}
+}
+
+// syncDue reports whether a primary without a standby may make commits wait for the one that it wants, which may be
+// nil. The others must know its present pair first.
+func (rp *replicator) syncDue(l *localService, r *state.Record, want *state.Node) bool {
+	if want == nil || rp.now.Before(l.syncAt) {
+		return false
+	}
+	return rp.owns(r) && !rp.disk.pairUnsent(r)
+}
+
+// releaseDue reports whether the commits of a primary without a standby may still be waiting for one, and it is time
+// to end that.
+func (rp *replicator) releaseDue(l *localService) bool {
+	mayBeWaiting := !l.waitKnown || l.waitsFor != ""
+	return mayBeWaiting && !rp.now.Before(l.releaseAt)
 }
 
 // saveLimit is how long a save of the settings may take.
@@ -232,13 +270,17 @@ func (rp *replicator) wantedSyncStandby(l *localService, r *state.Record) *state
 	}
 	fit := slices.DeleteFunc(slices.Clone(l.followers), func(f resource.Follower) bool {
 		n := rp.st.NodeNamed(f.Node)
-		return n == nil || rp.provenOff(n.ID) || f.Lag > syncLag
+		if n == nil {
+			return true
+		}
+		return rp.provenOff(n.ID) || f.Lag > syncLag
 	})
 	if l.misses < missesToRevoke { // however far it lags
 		fit = append(fit, resource.Follower{Node: present})
 	}
 	promising := slices.DeleteFunc(slices.Clone(fit), func(f resource.Follower) bool {
-		return rp.now.Before(l.backoffUntil[f.Node]) && f.Node != present && f.Node != rp.st.NodeName(r.Target)
+		exempt := f.Node == present || f.Node == rp.st.NodeName(r.Target)
+		return rp.now.Before(l.backoffUntil[f.Node]) && !exempt
 	})
 	id := rp.st.Placer.PlanSyncStandby(r, promising)
 	if id == 0 && len(promising) < len(fit) {
@@ -283,9 +325,10 @@ func (rp *replicator) chooseSyncStandby(l *localService, r *state.Record, standb
 					service)
 			}
 		default:
-			l.waitsFor, l.waitKnown, l.misses, l.bypassed = n.Name, true, 0, false
-			l.appointing = &state.PairMsg{Op: state.PairAppoint, Pair: rp.disk.savePair(rp.disk.nextPair(l, n.Name)),
-				Incarnation: incarnation}
+			l.waitsFor, l.waitKnown = n.Name, true
+			l.misses, l.bypassed = 0, false
+			pair := rp.disk.savePair(rp.disk.nextPair(l, n.Name))
+			l.appointing = &state.PairMsg{Op: state.PairAppoint, Pair: pair, Incarnation: incarnation}
 			rp.log(platform.LevelNotice, service, "%s is the synchronous standby of %s", n.Name, service)
 		}
 	})
@@ -297,7 +340,8 @@ func (rp *replicator) observeFollowers(l *localService, r *state.Record) {
 	rp.sequences.add(rp.sequences.routine(l), func(seq *sequence) {
 		pair := rp.disk.pair(l.clone)
 		standby := pair.SyncStandby
-		end := seq.call(l.synchronous(), resource.ActionFollowers, func(x *resource.Instance) { x.SyncStandby = standby })
+		end := seq.call(l.synchronous(), resource.ActionFollowers,
+			func(x *resource.Instance) { x.SyncStandby = standby })
 		l.observeAt = rp.now.Add(observeEvery)
 		if end.Exit != 0 {
 			// A primary that has just failed must keep its standby: that node is about to be promoted.
@@ -333,10 +377,11 @@ func (rp *replicator) sendObservation(l *localService, r *state.Record, position
 	if position.Empty() {
 		position = last
 	}
-	urgent := !state.SameNodes(r.Followers, seen.Followers) || !slices.Equal(r.Lagging, seen.Lagging) ||
-		position.Timeline() != last.Timeline()
+	otherNodes := !state.SameNodes(r.Followers, seen.Followers) || !slices.Equal(r.Lagging, seen.Lagging)
+	urgent := otherNodes || position.Timeline() != last.Timeline()
 	changed := !slices.Equal(r.Followers, seen.Followers) || !position.Equal(last)
-	if urgent || changed && !rp.now.Before(l.sendAt) {
+	numbersDue := changed && !rp.now.Before(l.sendAt)
+	if urgent || numbersDue {
 		l.sendAt = rp.now.Add(lagEvery)
 		rp.broadcast(state.PairMsg{Op: state.PairObserve, Pair: rp.disk.pair(l.clone), Observation: seen})
 	}
@@ -384,9 +429,12 @@ func (rp *replicator) awaitsSyncStandby(l *localService, r *state.Record) bool {
 // answerStall has the synchronous standby check its disk after that of the primary has stalled.
 func (rp *replicator) answerStall(l *localService, r *state.Record) {
 	stall := rp.st.Pairs.Stall(r)
-	if stall == 0 || rp.st.Pairs.SyncStandbyWrites(r) ||
-		rp.disk.pair(l.clone).SyncStandby != rp.st.NodeName(rp.self.Node) ||
-		rp.sequences.has(l) || !rp.reached(l.answerAt) {
+	switch {
+	case stall == 0 || rp.st.Pairs.SyncStandbyWrites(r): // There is no open question.
+		return
+	case rp.disk.pair(l.clone).SyncStandby != rp.st.NodeName(rp.self.Node):
+		return
+	case rp.sequences.has(l) || !rp.reached(l.answerAt):
 		return
 	}
 	rp.sequences.add(rp.sequences.routine(l), func(seq *sequence) {
@@ -407,7 +455,10 @@ func (rp *replicator) confirmStall(l *localService, r *state.Record) {
 		l.answerAt = rp.now.Add(answerEvery)
 		r := rp.st.Records[service] // the state may have been replaced
 		stalled := end.Report.Health != nil && end.Report.Health.Stalled != ""
-		if stalled && rp.owns(r) && rp.st.Pairs.Stall(r) == stall && rp.st.Pairs.SyncStandbyWrites(r) {
+		if !stalled || !rp.owns(r) {
+			return
+		}
+		if rp.st.Pairs.Stall(r) == stall && rp.st.Pairs.SyncStandbyWrites(r) {
 			rp.reports.failCopy(l,
 				end.Report.Health.Stalled+", while the instance on "+rp.disk.pair(l.clone).SyncStandby+" is healthy",
 				0)

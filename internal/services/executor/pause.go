@@ -14,7 +14,7 @@ const (
 	// TickEvery is how often a Tick must come at least, with the default pause.
 	// Our choice: well below DefaultPause.
 	TickEvery = 500 * time.Millisecond
-	// shortestPause keeps a busy machine from taking each of its hiccups for a
+	// shortestPause keeps a busy host from taking each of its hiccups for a
 	// pause. Our choice: half of cman's shortest consensus, 200 ms.
 	shortestPause = 100 * time.Millisecond
 )
@@ -57,20 +57,23 @@ func (d *pauseGuard) needsPing() bool { return d.active && d.lastAnswered < d.pa
 
 // resolve lets the node act again if there is nothing left to wait for.
 func (d *pauseGuard) resolve(now time.Time) {
-	d.active = d.active && (d.needsPing() || now.Before(d.until))
+	if !d.needsPing() && !now.Before(d.until) {
+		d.active = false
+	}
 }
 
 // runTime reads a clock that stands still while this process is paused. Every limit after which the core gives up is
-// measured with it (docs/adr/0155). Leases are not.
+// measured with it, because nothing could make progress during a pause. Leases are not: others go on counting them.
 func (nd *node) runTime() time.Time { return nd.now.Add(-nd.pause.total) }
 
-// expired is reached for a time of runTime.
+// expired is like reached, for a time of runTime.
 func (nd *node) expired(limit time.Time) bool { return nd.reached(limit.Add(nd.pause.total)) }
 
 // detectPause keeps the node from acting if too much time has passed since the last step.
 func (nd *node) detectPause(now time.Time) {
 	awake := nd.opt.Awake != nil && nd.opt.Awake()
-	if !awake && !nd.pause.lastStepAt.IsZero() && now.Sub(nd.pause.lastStepAt) > nd.opt.Pause {
+	longGap := !nd.pause.lastStepAt.IsZero() && now.Sub(nd.pause.lastStepAt) > nd.opt.Pause
+	if longGap && !awake {
 		nd.pause.active = true
 		nd.pause.pauses++
 		nd.pause.total += now.Sub(nd.pause.lastStepAt)

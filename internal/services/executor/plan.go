@@ -46,7 +46,10 @@ func (rr *reporter) Plan(event string, now time.Time) (*Plan, error) {
 func (p *Plan) compare(before, after []api.Service) {
 	for _, a := range after {
 		i, found := slices.BinarySearchFunc(before, a, byName)
-		if found && (before[i].State != a.State || before[i].Owner != a.Owner) {
+		if !found {
+			continue
+		}
+		if before[i].State != a.State || before[i].Owner != a.Owner {
 			p.Before, p.After = append(p.Before, before[i]), append(p.After, a)
 		}
 	}

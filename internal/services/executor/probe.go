@@ -86,7 +86,7 @@ func (pb *prober) expireProbes() {
 		return over
 	})
 	for _, l := range late {
-		if j := l.job; j != nil && j.purpose == forProbe && !j.abandoned {
+		if j := l.job; j.isFor(forProbe) && !j.abandoned {
 			pb.log(platform.LevelWarning, l.Name(), "Checking whether %s is running took longer than %v",
 				l.Name(), phrase.Duration(ProbeLimit))
 			pb.jobs.abandon(j)

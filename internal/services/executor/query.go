@@ -7,7 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// A query asks all members what they see on their machines, for "haobox status" and
+// A query asks all members what they see on their hosts, for "haobox status" and
 // "haobox doctor". The core only carries the question and the answers: they are no part of
 // the state, and nothing is decided on them.
 
@@ -21,8 +21,11 @@ func (Query) isAction() {}
 // QueryTargets returns the nodes that a question would reach now. This one is always among them.
 func (nd *node) QueryTargets() []cluster.NodeID {
 	nodes := []cluster.NodeID{nd.self.Node}
+	if !nd.maySend() {
+		return nodes
+	}
 	for _, n := range nd.st.Nodes {
-		if nd.maySend() && n.Alive() && n.ID != nd.self.Node {
+		if n.Alive() && n.ID != nd.self.Node {
 			nodes = append(nodes, n.ID)
 		}
 	}
@@ -35,14 +38,21 @@ func (nd *node) sendQuery(m Query) {
 	if m.Asker == nd.self {
 		nd.do(m)
 	}
-	if nd.maySend() && (m.From == 0 || m.Asker != nd.self) {
+	forOthers := m.From == 0 || m.Asker != nd.self
+	if forOthers && nd.maySend() {
 		nd.broadcast(state.QueryMsg(m))
 	}
 }
 
 // takeQuery hands on what has arrived for this node.
 func (nd *node) takeQuery(m Query) {
-	if question, own := m.From == 0, m.Asker == nd.self; question != own {
+	if m.From == 0 { // A question is for all but the asker, which has had it from sendQuery.
+		if m.Asker != nd.self {
+			nd.do(m)
+		}
+		return
+	}
+	if m.Asker == nd.self {
 		nd.do(m)
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // readinessTracker keeps what this node lacks for the services that it may have to take, and sends it to the group.
-// The checks themselves run in the daemon (docs/adr/0118). A check of a service proves nothing while agents or a
+// The checks themselves run in the daemon. A check of a service proves nothing while agents or a
 // person work on it, so the earlier result stays then.
 type readinessTracker struct {
 	*node
@@ -49,11 +49,14 @@ func (rt *readinessTracker) setResetDue(due bool) {
 
 // mayHaveToTake reports whether a failure elsewhere can bring a service to this node. A copy never moves.
 func (rt *readinessTracker) mayHaveToTake(r *state.Record) bool {
-	if r == nil || rt.conf.tree[r.Name] == nil || r.State == api.ServiceDisabled {
+	if r == nil || rt.conf.tree[r.Name] == nil {
+		return false
+	}
+	if r.State == api.ServiceDisabled || rt.runsHere(r) {
 		return false
 	}
 	p := rt.st.PolicyOf(r)
-	return !rt.runsHere(r) && p.InstanceOf == "" && rt.st.Policy.Domain(p.Domain).Allows(rt.self.Node)
+	return p.InstanceOf == "" && rt.st.Policy.Domain(p.Domain).Allows(rt.self.Node)
 }
 
 func (rt *readinessTracker) runsHere(r *state.Record) bool {
@@ -69,7 +72,9 @@ func (rt *readinessTracker) busyWith(r *state.Record) bool {
 func (rt *readinessTracker) take(ev ReadinessChecked) {
 	var all []api.Shortfall
 	for _, x := range ev.Shortfalls {
-		if r := rt.st.Records[x.Service]; x.Service == "" || rt.mayHaveToTake(r) && !rt.busyWith(r) {
+		r := rt.st.Records[x.Service]
+		checkable := rt.mayHaveToTake(r) && !rt.busyWith(r)
+		if x.Service == "" || checkable {
 			all = append(all, x)
 		}
 	}
@@ -113,7 +118,10 @@ func (rt *readinessTracker) send() {
 	rt.own.Outages = rt.lastingOutages()
 	rt.own.SetNeverRan(rt.neverRan, rt.st.Version)
 	me := rt.me()
-	if me != nil && me.Member && !me.Readiness.Equal(rt.own) {
+	if me == nil || !me.Member {
+		return
+	}
+	if !me.Readiness.Equal(rt.own) {
 		rt.broadcast(rt.own)
 	}
 }
@@ -144,14 +152,17 @@ func (rr *reporter) PortsToCheck() (all []ServicePort) {
 		for _, port := range rr.Ports(r.Name) {
 			x := ServicePort{Service: cmp.Or(p.InstanceOf, r.Name), Port: port}
 			x.Listens = slices.Contains(r.HealthCheck.Report.Ports, port)
-			if n := rr.st.Node(r.Owner); p.InstanceOf == "" && n != nil && n.Alive() && !n.Readiness.Checking {
+			n := rr.st.Node(r.Owner)
+			ownerChecked := n.Alive() && !n.Readiness.Checking
+			if p.InstanceOf == "" && ownerChecked {
 				x.OnOwner = n.Readiness.Firewall.Port(r.Name, port).Access
 			}
 			key := ServicePort{Service: x.Service, Port: port}
 			if i, isInstance := seen[key]; isInstance {
 				all[i].Listens = all[i].Listens || x.Listens
 			} else {
-				seen[key], all = len(all), append(all, x)
+				seen[key] = len(all)
+				all = append(all, x)
 			}
 		}
 	}

@@ -101,9 +101,11 @@ func (pb *prober) foundOf(found probeResults, n *resource.Node) AgentEnded {
 func (pb *prober) takeInventory(found probeResults, all []*resource.Node) (x inventory) {
 	for _, n := range all {
 		switch end := pb.foundOf(found, n); {
-		case !end.Unknown && (end.Exit == 0 || end.Exit == resource.ExitPromoted):
+		case end.Unknown:
+			x.unclear = append(x.unclear, n)
+		case end.Exit == 0 || end.Exit == resource.ExitPromoted:
 			x.running = append(x.running, n)
-		case !end.Unknown && (end.Exit == resource.ExitNotRunning || end.Exit == resource.ExitNotInstalled):
+		case end.Exit == resource.ExitNotRunning || end.Exit == resource.ExitNotInstalled:
 			x.stopped = append(x.stopped, n)
 		default:
 			x.unclear = append(x.unclear, n)
@@ -148,7 +150,8 @@ func (pb *prober) beginProbing(l *localService, r *state.Record) {
 	}
 	s := &probeRound{epoch: r.Epoch, found: probeResults{}}
 	l.BeginProbe(r.Epoch)
-	l.probeRound, pb.refreshing = s, append(pb.refreshing, l)
+	l.probeRound = s
+	pb.refreshing = append(pb.refreshing, l)
 	var timeouts time.Duration
 	probe := func(holder *localService, all []*resource.Node) {
 		for _, n := range all {
@@ -178,7 +181,9 @@ func (pb *prober) beginProbing(l *localService, r *state.Record) {
 func checkedResources(l *localService) []*resource.Node {
 	return slices.DeleteFunc(resourcesOf(l), func(n *resource.Node) bool {
 		_, has := n.CallFor("status")
-		return !has && n.Promotes() == "" || n.State == resource.Disabled && l.Started()
+		uncheckable := !has && n.Promotes() == ""
+		leftStopped := n.State == resource.Disabled && l.Started()
+		return uncheckable || leftStopped
 	})
 }
 
@@ -207,7 +212,9 @@ func (pb *prober) probeAll(seq *sequence, all []*resource.Node, found probeResul
 	promoted := slices.ContainsFunc(promotables, func(n *resource.Node) bool {
 		return found[n].Exit == resource.ExitPromoted || found[n].Exit == resource.ExitFailedPromoted
 	})
-	promoted = promoted || l.Promoted() && len(x.unclear) > 0
+	if l.Promoted() && len(x.unclear) > 0 { // Only clear answers show that it was demoted.
+		promoted = true
+	}
 	if promoted != l.Promoted() {
 		l.FoundRole(promoted)
 		l.roleChangedByHand()
@@ -227,7 +234,8 @@ func (pb *prober) endProbing(l *localService) {
 func (pb *prober) dropOldRounds() {
 	for _, l := range slices.Clone(pb.refreshing) {
 		r := pb.st.Records[l.Name()]
-		if r == nil || r.Epoch != l.ProbeEpoch() || !slices.Contains(r.PendingProbes, pb.self.Node) {
+		sameRound := r != nil && r.Epoch == l.ProbeEpoch()
+		if !sameRound || !slices.Contains(r.PendingProbes, pb.self.Node) {
 			pb.endProbing(l)
 		}
 	}
@@ -257,8 +265,9 @@ func (pb *prober) probeResult(l *localService, found probeResults) record.ProbeR
 	}
 	promotes := func(n *resource.Node) bool { return n.Promotes() != "" }
 	missing := slices.Concat(x.stopped, x.unclear)
+	anySign := len(x.running) > 0 || l.Started() // A service may have no resource with a check.
 	switch {
-	case len(missing) == 0 && (len(x.running) > 0 || l.Started()):
+	case len(missing) == 0 && anySign:
 		return record.SeenWhole
 	case slices.ContainsFunc(x.running, promotes) && !slices.ContainsFunc(missing, promotes):
 		return record.SeenPromoted
@@ -275,7 +284,9 @@ func (pb *prober) probeResult(l *localService, found probeResults) record.ProbeR
 func (pb *prober) strayStopped(j *job, ok bool) {
 	l := j.service
 	l.EndStrayStop()
-	if ok || !l.PossiblyRunning() && l.probeRound != nil && l.probeRound.seen == record.SeenFault {
+	onlyFaults := l.probeRound != nil && l.probeRound.seen == record.SeenFault
+	nothingRuns := onlyFaults && !l.PossiblyRunning()
+	if ok || nothingRuns {
 		pb.reports.reportProbeResult(l, record.SeenStopped)
 		return
 	}
@@ -287,12 +298,18 @@ func (pb *prober) strayStopped(j *job, ok bool) {
 // takeRefreshed brings what this node knows of a service in line with its corrected record.
 func (pb *prober) takeRefreshed(r *state.Record) {
 	l := pb.services.locals[r.Name]
-	if l == nil || l.probeRound == nil || l.Tree() == nil {
+	if l == nil {
+		return
+	}
+	if l.probeRound == nil || l.Tree() == nil {
 		return
 	}
 	pb.endProbing(l)
-	switch seen := l.probeRound.seen; {
-	case pb.owns(r) && !l.Started() && seen == record.SeenWhole && r.Task != record.TaskStart:
+	seen := l.probeRound.seen
+	startedByHand := seen == record.SeenWhole && !l.Started()
+	adopted := pb.owns(r) && r.Task != record.TaskStart
+	switch {
+	case adopted && startedByHand:
 		l.FoundRunning()
 	case pb.owns(r):
 		l.Tree().All(func(n *resource.Node) {

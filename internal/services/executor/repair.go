@@ -16,8 +16,13 @@ func (wk *worker) statusDone(j *job, res resource.Result) {
 	m := state.ReportMsg{Reason: j.reason, Resource: state.OneLine(j.culprit)}
 	switch {
 	case res&resource.Failure != 0:
-		m.Recovery, m.Outage = j.operation.Recovery(), found.Out && j.culprit == l.outage.resource
-		l.Tree().All(func(n *resource.Node) { m.Storage = m.Storage || n.ID() == j.culprit && n.IsStorage() })
+		m.Recovery = j.operation.Recovery()
+		m.Outage = found.Out && j.culprit == l.outage.resource
+		l.Tree().All(func(n *resource.Node) {
+			if n.ID() == j.culprit && n.IsStorage() {
+				m.Storage = true
+			}
+		})
 		wk.reports.reportFailure(l, m)
 		l.verdict = verdict{epoch: l.Epoch(), staleAt: wk.now.Add(max(freshFor, wk.now.Sub(j.beganAt)))}
 		if m.Outage { // The cluster may decide that it goes on waiting.
@@ -76,8 +81,9 @@ func (wk *worker) continueRepair(j *job, ok bool) bool {
 	if l.Tree() != nil {
 		lack = l.Tree().Lack()
 	}
+	complete := ok && lack.Subtrees == ""
 	switch {
-	case j.op == resource.Convalesce && ok && lack.Subtrees == "":
+	case j.op == resource.Convalesce && complete:
 		wk.log(platform.LevelInfo, l.Name(), "Repair of %s was successful", l.Name())
 	case j.op == resource.Convalesce:
 		wk.log(platform.LevelWarning, l.Name(), "Failed to repair %s", l.Name())

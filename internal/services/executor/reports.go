@@ -30,7 +30,9 @@ func (rq *reportQueue) failCopy(l *localService, reason string, code int32) {
 // Unless m has a code, this node offers to be fenced if that policy asks for it.
 func (rq *reportQueue) reportFailure(l *localService, m state.ReportMsg) {
 	r := rq.st.Records[l.Name()]
-	if m.Code == 0 && r != nil && rq.st.PolicyOf(r).FencesOnFailure(m.Recovery) && rq.mayBeFenced() {
+	policyFences := r != nil && rq.st.PolicyOf(r).FencesOnFailure(m.Recovery)
+	offersFencing := m.Code == 0 && policyFences
+	if offersFencing && rq.mayBeFenced() {
 		m.Code = state.CodeFence
 	}
 	l.FailCheck(rq.now, m)
@@ -38,7 +40,10 @@ func (rq *reportQueue) reportFailure(l *localService, m state.ReportMsg) {
 
 // noteLeftOut keeps for later reports why a job has left a subtree out.
 func (rq *reportQueue) noteLeftOut(j *job) {
-	if l := j.service; l.Tree() != nil && l.Tree().Lack().Retried && j.reason != "" && j.op != resource.Status {
+	if j.reason == "" || j.op == resource.Status {
+		return
+	}
+	if l := j.service; l.Tree() != nil && l.Tree().Lack().Retried {
 		l.leftOutFor = j.reason
 	}
 }
@@ -46,8 +51,10 @@ func (rq *reportQueue) noteLeftOut(j *job) {
 // waitsForJoiners reports whether the failed check of a virtual machine is held back. The machine may have been moved
 // to a node that can be probed as soon as it has joined. After a pause of several nodes, each of them joins again.
 func (rq *reportQueue) waitsForJoiners(l *localService, r *state.Record) bool {
-	return rq.now.Before(l.CheckFailedAt().Add(JoinLimit)) && rq.st.PolicyOf(r).Migratory &&
-		slices.ContainsFunc(rq.st.Nodes, func(n *state.Node) bool { return n.Member && !n.Joined })
+	if !rq.st.PolicyOf(r).Migratory || !rq.now.Before(l.CheckFailedAt().Add(JoinLimit)) {
+		return false
+	}
+	return slices.ContainsFunc(rq.st.Nodes, func(n *state.Node) bool { return n.Member && !n.Joined })
 }
 
 func (rq *reportQueue) reportProbe(l *localService, epoch uint64, found bool) {

@@ -75,8 +75,10 @@ func (rm *roleManager) promote(seq *sequence, role *localService) AgentEnded {
 	l.resetCopy()
 	l.notePosition(nil)
 	for _, n := range l.Tree().Promotables() {
-		if byHand && !n.Synchronous() && seq.call(n, "status", nil).Exit == resource.ExitPromoted {
-			continue
+		if byHand && !n.Synchronous() {
+			if end := seq.call(n, "status", nil); end.Exit == resource.ExitPromoted {
+				continue
+			}
 		}
 		rm.log(platform.LevelNotice, role.Name(), "Promoting %s of %s", n.ID(), l.Name())
 		end := seq.call(n, resource.ActionPromote, func(x *resource.Instance) { x.SyncStandby = standby })
@@ -110,8 +112,13 @@ func (rm *roleManager) checkPromoted(seq *sequence) AgentEnded {
 func (rm *roleManager) demote(seq *sequence) AgentEnded {
 	l := seq.copy
 	demoted := func(end AgentEnded) bool {
-		return !end.Unknown && (end.Exit == 0 || end.Exit == resource.ExitNotRunning ||
-			end.Exit == resource.ExitNotInstalled && !l.PossiblyRunning())
+		switch {
+		case end.Unknown:
+			return false
+		case end.Exit == resource.ExitNotInstalled: // That proves something only if it was never started here.
+			return !l.PossiblyRunning()
+		}
+		return end.Exit == 0 || end.Exit == resource.ExitNotRunning
 	}
 	for _, n := range slices.Backward(l.Tree().Promotables()) {
 		if !l.Promoted() && demoted(seq.call(n, "status", nil)) {
@@ -141,7 +148,7 @@ func (rm *roleManager) demote(seq *sequence) AgentEnded {
 func (rm *roleManager) demoteOrStop(seq *sequence) AgentEnded {
 	l := seq.copy
 	end := rm.demote(seq)
-	if end.Exit == 0 || end.Unknown || seq.canceled {
+	if !end.failed() || seq.canceled {
 		return end
 	}
 	rm.log(platform.LevelErr, l.Name(), "Stopping %s because it could not be demoted: %s", l.Name(), end.Reason)
@@ -234,8 +241,9 @@ func (rm *roleManager) awaitDisk(seq *sequence, saved func() bool) AgentEnded {
 func (rm *roleManager) checkedCopy(j *job, n *resource.Node, exit int) int {
 	l := j.service
 	role := rm.services.roleOf(l)
+	rolesManaged := len(rm.st.Promoters(l.clone)) > 0 || role != nil
 	switch {
-	case len(rm.st.Promoters(l.clone)) == 0 && role == nil || !slices.Contains(l.Tree().Promotables(), n):
+	case !rolesManaged || !slices.Contains(l.Tree().Promotables(), n):
 		if exit == resource.ExitPromoted {
 			return 0 // its roles are not the cluster's business
 		}
@@ -250,8 +258,14 @@ func (rm *roleManager) checkedCopy(j *job, n *resource.Node, exit int) int {
 		return exit
 	}
 	l.FoundRole(true)
-	tolerated := func(r *state.Record) bool { return rm.st.Unmanaged(r) || rm.owns(r) && r.Task == record.TaskStart }
-	if role == nil && j.purpose == forStatus && !slices.ContainsFunc(rm.st.Promoters(l.clone), tolerated) {
+	if role != nil || j.purpose != forStatus {
+		return 0
+	}
+	tolerated := func(r *state.Record) bool {
+		promoting := rm.owns(r) && r.Task == record.TaskStart
+		return promoting || rm.st.Unmanaged(r)
+	}
+	if !slices.ContainsFunc(rm.st.Promoters(l.clone), tolerated) {
 		rm.log(platform.LevelAlert, l.Name(), "%s of %s was promoted outside the cluster; demoting it",
 			n.ID(), l.Name())
 		rm.sequences.add(&sequence{copy: l, may: rm.MayAct}, func(seq *sequence) { rm.demoteOrStop(seq) })

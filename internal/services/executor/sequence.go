@@ -15,7 +15,7 @@ import (
 type sequence struct {
 	// owner is set when the sequence is added.
 	owner *sequencer
-	// copy is the service whose agents run. Only the sequences of probes also run for services that are no copies.
+	// instance is the service whose agents run. Only the sequences of probes also run for services that are not clones.
 	copy *localService
 	// may reports whether the next agent may run now.
 	may func() bool
@@ -80,7 +80,8 @@ func (sq *sequencer) advance() (ended bool) {
 			busy = append(busy, seq.copy)
 			continue
 		}
-		sq.all, ended = remove(sq.all, seq), true
+		sq.all = remove(sq.all, seq)
+		ended = true
 		if seq.served != nil {
 			seq.ended.ID = seq.served.id
 			sq.onServed(seq.ended)
@@ -112,6 +113,14 @@ func (sq *sequencer) cancel(match func(*sequence) bool) (any bool) {
 	return any
 }
 
+// cancelRoutine cancels the sequences that only keep the replication of an instance going. A follow without a primary
+// goes on: it reads the position, which a promotion needs.
+func (sq *sequencer) cancelRoutine(l *localService) {
+	if !l.followsNobody {
+		sq.cancel(func(seq *sequence) bool { return seq.copy == l && seq.routine })
+	}
+}
+
 // dispensable reports whether no job waits for the sequence.
 func (seq *sequence) dispensable() bool { return seq.served == nil && seq.stopOf == nil }
 
@@ -126,7 +135,12 @@ func (seq *sequence) await(done func() bool) bool {
 // run runs an agent of the copy, and waits for its end.
 func (seq *sequence) run(call resource.Call) AgentEnded {
 	sq := seq.owner
-	mayRun := func() bool { return !seq.copy.job.running() && seq.may() && (call.Probe || !sq.disk.adopting()) }
+	mayRun := func() bool {
+		if seq.copy.job.running() || !seq.may() {
+			return false
+		}
+		return call.Probe || !sq.disk.adopting() // During an adoption, agents only check.
+	}
 	permitted := seq.await(mayRun)
 	if !permitted {
 		return AgentEnded{Exit: 1, Reason: call.Action + " of " + call.Node.ID() + " was interrupted"}

@@ -64,7 +64,10 @@ func (ss *settingsStore) receipt(r *state.Record) (x state.Setting, due bool) {
 	pair, self := ss.st.Pairs.PairOf(r), ss.st.NodeName(ss.self.Node)
 	x = state.Setting{What: state.SettingReceipt, Name: resource.InstanceName(pair.Service, self), On: true,
 		MadeAt: pair.Counter, Revision: pair.Revision}
-	return x, pair.Claimant() != "" && pair.Primary != self && ss.Ready() && ss.st.Pairs.FirstHand(r)
+	if pair.Claimant() == "" || pair.Primary == self {
+		return x, false
+	}
+	return x, ss.Ready() && ss.st.Pairs.FirstHand(r)
 }
 
 func isReceipt(x state.Setting) bool { return x.What == state.SettingReceipt }
@@ -128,6 +131,11 @@ func (ss *settingsStore) pairUnsent(r *state.Record) bool {
 	return clone != "" && ss.pair(clone) != ss.st.Pairs.PairOf(r)
 }
 
+// sameButForPosition reports whether two settings are equal, or are both known positions.
 func sameButForPosition(a, b state.Setting) bool {
-	return a == b || a.What == state.SettingPosition && b.What == state.SettingPosition && a.On && b.On
+	knownPosition := func(x state.Setting) bool { return x.What == state.SettingPosition && x.On }
+	if knownPosition(a) && knownPosition(b) {
+		return true
+	}
+	return a == b
 }

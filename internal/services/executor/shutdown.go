@@ -42,11 +42,13 @@ type shutdown struct {
 
 // advance takes the next step of a shutdown, if one was asked for.
 func (lv *leaver) advance() {
-	if !lv.shutdown.requested || lv.exited || lv.shutdown.left {
+	over := lv.exited || lv.shutdown.left
+	if !lv.shutdown.requested || over {
 		return
 	}
 	busy := slices.ContainsFunc(lv.services.all(), func(l *localService) bool { return l.job.running() })
-	if !busy && !lv.alone && !lv.now.Before(lv.lastEventAt.Add(LeaveLimit)) {
+	unanswered := !busy && !lv.now.Before(lv.lastEventAt.Add(LeaveLimit))
+	if unanswered && !lv.alone {
 		lv.alone = true
 		lv.stopper.begin("the cluster did not answer the shutdown request")
 		if lv.conf.current != nil {
@@ -64,7 +66,8 @@ func (lv *leaver) advance() {
 	}
 	lv.log(platform.LevelNotice, "", "Disconnecting from CMAN")
 	lv.shutdown.left = true
-	lv.do(Leave{Idle: lv.join.initialized && !lv.shutdown.keepServices && !lv.services.anyPossiblyRunning()})
+	stoppedAll := lv.join.initialized && !lv.shutdown.keepServices
+	lv.do(Leave{Idle: stoppedAll && !lv.services.anyPossiblyRunning()})
 	if lv.engine.lost {
 		lv.finish(0)
 	}
@@ -72,14 +75,14 @@ func (lv *leaver) advance() {
 
 // releaseServices gives up this node's services, and reports whether that is done.
 func (lv *leaver) releaseServices() bool {
-	switch me := lv.me(); {
+	switch {
 	case lv.shutdown.keepServices:
 		return true
 	case lv.alone:
 		return !lv.emergency.active() || lv.conf.current == nil
-	case me != nil && me.Joined && lv.current():
-		return lv.handOver(me)
-	case lv.join.initialized && !lv.engine.lost && lv.engine.quorum.Quorate:
+	case lv.hasJoined() && lv.current():
+		return lv.handOver(lv.me())
+	case lv.join.initialized && lv.hasQuorum():
 		return false // it joins first, or the state is about to be current
 	case !lv.emergency.active() && lv.services.anyPossiblyRunning():
 		lv.stopper.begin("shutdown without quorum")
@@ -97,7 +100,8 @@ func (lv *leaver) handOver(me *state.Node) bool {
 		return false
 	}
 	for _, r := range lv.st.OrderedRecords() {
-		if r.Owner == lv.self.Node && !(lv.st.Unmanaged(r) && r.Task == record.NoTask) {
+		leftAlone := lv.st.Unmanaged(r) && r.Task == record.NoTask
+		if r.Owner == lv.self.Node && !leftAlone {
 			return false
 		}
 		if r.AppointedBy == lv.self.Node && r.Owner != lv.self.Node {
@@ -119,21 +123,32 @@ func (lv *leaver) leaveRefusedGroup() {
 // sendRelease sends the last message of this process, a ReleaseMsg, and reports whether the process may leave. It
 // first stops what may have come here unnoticed: a virtual machine, or anything before the first join.
 func (lv *leaver) sendRelease() bool {
-	if lv.shutdown.keepServices || lv.engine.lost || lv.conf.current == nil || !lv.IsOwnerOrSuccessor() {
+	switch {
+	case lv.shutdown.keepServices, lv.engine.lost, lv.conf.current == nil:
+		return true
+	case !lv.IsOwnerOrSuccessor(): // The others wait for nothing.
 		return true
 	}
 	var m state.ReleaseMsg
 	busy := false
 	for _, r := range lv.st.OrderedRecords() {
 		l := lv.services.locals[r.Name]
-		if r.Owner != lv.self.Node && r.Successor != lv.self.Node || l == nil || l.Tree() == nil || l.PossiblyRunning() {
+		switch {
+		case r.Owner != lv.self.Node && r.Successor != lv.self.Node:
+			continue
+		case l == nil || l.Tree() == nil: // Nothing here could prove it stopped.
+			continue
+		case l.PossiblyRunning():
 			continue
 		}
-		sure := lv.join.initialized && !l.Tree().KeepOnAdd()
-		if !sure && !l.StoppedForShutdown() && l.job == nil && !lv.alone {
+		sure := lv.join.initialized && !l.isGuest()
+		needsStop := !sure && !l.StoppedForShutdown()
+		mayBeginJob := l.job == nil && !lv.alone
+		if needsStop && mayBeginJob {
 			lv.jobs.begin(l, resource.Stop, forRelease, record.NoTask, "")
 		}
-		if sure || l.StoppedForShutdown() && !l.StopFailed() {
+		stopped := l.StoppedForShutdown() && !l.StopFailed()
+		if sure || stopped {
 			m = append(m, r.Name)
 		} else if l.job != nil && !lv.alone {
 			busy = true
@@ -148,7 +163,8 @@ func (lv *leaver) sendRelease() bool {
 // request begins a shutdown. Only the first request counts.
 func (lv *leaver) request(ev Shutdown) {
 	if !lv.shutdown.requested {
-		lv.shutdown.requested, lv.shutdown.keepServices = true, ev.Keep || lv.disk.adopting()
+		lv.shutdown.requested = true
+		lv.shutdown.keepServices = ev.Keep || lv.disk.adopting()
 		lv.log(platform.LevelNotice, "", "Shutting down")
 	}
 }

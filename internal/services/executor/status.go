@@ -74,11 +74,13 @@ func (rr *reporter) serviceStatuses(s *state.State, now time.Time) (all []api.Se
 			Name: r.Name, State: r.State, StateName: r.State.String(), Flags: r.Flags,
 			Owner: r.Owner, OwnerName: name(r.Owner), LastOwner: r.LastOwner, LastOwnerName: name(r.LastOwner),
 			Restarts: r.Restarts, Reason: r.FailureReason, Successor: name(r.Successor),
-			InstanceOf: s.PolicyOf(r).InstanceOf, InstanceOn: name(s.PolicyOf(r).InstanceOn), Role: s.Promotion.Role(r),
+			InstanceOf: s.PolicyOf(r).InstanceOf, InstanceOn: name(s.PolicyOf(r).InstanceOn),
 			Failures: s.Failures.FailuresOf(r, now.Unix()), Missing: r.Lack.Subtrees, StopFailedOn: r.StopFailedOn,
-			Health: s.HealthChecks.Of(r),
+			Role: s.Promotion.Role(r), Health: s.HealthChecks.Of(r),
 		}
-		if r.RetryAt != 0 && r.RetryAt == r.DueAt() && (g.Failures.Count > 0 || len(r.Fencings) > 0) {
+		retryIsNext := r.RetryAt != 0 && r.RetryAt == r.DueAt()
+		hasFailed := g.Failures.Count > 0 || len(r.Fencings) > 0
+		if retryIsNext && hasFailed {
 			g.RetryAt = time.Unix(r.RetryAt, 0).UTC()
 		}
 		if g.Health.BackingOff {
@@ -166,8 +168,7 @@ type Status struct {
 	Locked  bool
 	// OldestMember says that this node has been a working member for longer than all others. Only Report sets it.
 	OldestMember bool
-	// MaintenanceUntil is in Unix seconds, 0 for armed; Disarmed says who wanted
-	// it, and why.
+	// MaintenanceUntil is in Unix seconds, and 0 while maintenance mode is off. MaintenanceBy says who wanted it, and why.
 	MaintenanceUntil int64
 	MaintenanceBy    string
 	// Ring is the sequence of the ring of the last view.
@@ -180,8 +181,9 @@ type Status struct {
 // Merge returns a result of Report together with the membership of the engine.
 func (st Status) Merge(es cluster.Status, conf *config.Config) *api.Status {
 	out := api.FromCluster(es, conf)
-	out.GroupMember, out.Locked, out.ConfigVersion, out.SendsAlerts = true, st.Locked, st.ConfigVersion,
-		st.OldestMember
+	out.GroupMember = true
+	out.Locked, out.ConfigVersion = st.Locked, st.ConfigVersion
+	out.SendsAlerts = st.OldestMember
 	if st.MaintenanceUntil != 0 {
 		out.MaintenanceUntil, out.MaintenanceBy = time.Unix(st.MaintenanceUntil, 0).UTC(), st.MaintenanceBy
 	}
@@ -259,7 +261,10 @@ func (rr *reporter) StopFailed(service string) bool {
 // AwaitsPosition reports whether a stopped service may be able to start once a copy has said where its data end.
 func (rr *reporter) AwaitsPosition(service string) bool {
 	r := rr.st.Records[service]
-	return r != nil && r.Owner == 0 && rr.st.Pairs.Unread(r) != "" && !rr.st.Pairs.PrimaryPromotable(r)
+	if r == nil || r.Owner != 0 {
+		return false
+	}
+	return rr.st.Pairs.Unread(r) != "" && !rr.st.Pairs.PrimaryPromotable(r)
 }
 
 // Attributes returns the node attributes.
@@ -289,7 +294,10 @@ func (rr *reporter) Unready(service string) []string {
 // Refreshing reports whether the nodes are asked about a service, or for "" about any.
 func (rr *reporter) Refreshing(service string) bool {
 	return slices.ContainsFunc(rr.st.OrderedRecords(), func(r *state.Record) bool {
-		return r.Refresh.Asking() && !rr.st.OwnerLost(r) && (service == "" || r.Name == service)
+		if service != "" && r.Name != service {
+			return false
+		}
+		return r.Refresh.Asking() && !rr.st.OwnerLost(r)
 	})
 }
 
@@ -315,17 +323,27 @@ func (rr *reporter) ConfigProgress() (version int, services []string) {
 		return 0, nil
 	}
 	for _, l := range rr.services.all() {
-		r := rr.st.Records[l.Name()]
-		updating := l.job != nil && (l.job.purpose == forUpdate || l.job.purpose == forInit)
-		outdated := l.PossiblyRunning() && rr.owns(r) && r.State != api.ServiceFailed && !rr.st.Unmanaged(r) &&
-			!sameTree(l.Tree(), rr.conf.tree[l.Name()])
-		// The verification of the change has to see the result of a failback.
-		moving := rr.owns(r) && (r.Reevaluate.Failback || rr.validator.holdsFailback(r.Name))
-		if updating || outdated || moving {
+		if rr.changesOver(l) {
 			services = append(services, l.Name())
 		}
 	}
 	return int(me.ConfigVersion), services
+}
+
+// changesOver reports whether a service has yet to get the present configuration here, without waiting for a person.
+func (rr *reporter) changesOver(l *localService) bool {
+	r := rr.st.Records[l.Name()]
+	switch {
+	case l.job.isFor(forUpdate, forInit):
+		return true
+	case !rr.owns(r):
+		return false
+	case r.Reevaluate.Failback || rr.validator.holdsFailback(r.Name):
+		return true // The verification of the change has to see the result of a failback.
+	case r.State == api.ServiceFailed || rr.st.Unmanaged(r):
+		return false
+	}
+	return l.PossiblyRunning() && !sameTree(l.Tree(), rr.conf.tree[l.Name()])
 }
 
 // LastPrimary returns the node whose copy of a service was promoted last, or "". The service may have been removed.
@@ -334,7 +352,9 @@ func (rr *reporter) LastPrimary(service string) string { return rr.st.Settings.P
 // StaleDisks returns the services that may be using a disk on this node which the configuration no longer gives them.
 func (rr *reporter) StaleDisks() (services []string) {
 	for _, l := range rr.services.all() {
-		if now := rr.conf.tree[l.Name()]; l.PossiblyRunning() && l.Tree() != now && config.LosesDisk(l.Tree(), now) {
+		now := rr.conf.tree[l.Name()]
+		outdated := l.PossiblyRunning() && l.Tree() != now
+		if outdated && config.LosesDisk(l.Tree(), now) {
 			services = append(services, l.Name())
 		}
 	}
@@ -343,9 +363,13 @@ func (rr *reporter) StaleDisks() (services []string) {
 
 // sameTree reports whether two trees, which may be nil, have the same resources with the same parameters.
 func sameTree(a, b *resource.Node) bool {
-	if a == nil || b == nil || a == b {
-		return a == b
+	switch {
+	case a == b:
+		return true
+	case a == nil || b == nil:
+		return false
+	case a.ID() != b.ID() || !slices.Equal(a.Resource.Attrs, b.Resource.Attrs):
+		return false
 	}
-	return a.ID() == b.ID() && slices.Equal(a.Resource.Attrs, b.Resource.Attrs) &&
-		slices.EqualFunc(a.Children, b.Children, sameTree)
+	return slices.EqualFunc(a.Children, b.Children, sameTree)
 }

@@ -22,13 +22,13 @@ const (
 	successorPatience = 2 * time.Second
 )
 
-// successors is this node's part in the appointments (record.Appointment). As an owner it appoints and dismisses successors. As
-// a successor it starts a service before corosync has noticed that the owner is gone.
+// successors is this node's part in the appointments (record.Appointment). As an owner it appoints and dismisses
+// successors. As a successor it starts a service before corosync has noticed that the owner is gone.
 //
-//   - A successor starts a service only if the owner is proven off in the present ring, and the proof arrived during its
-//     lease.
-//   - A successor does not resign while the service may be running here unknown to the state, because the appointment is
-//     all that keeps the others from starting it.
+//   - A successor starts a service only if the owner is proven off in the present ring, and the proof arrived during
+//     its lease.
+//   - A successor does not resign while the service may be running here unknown to the state, because the appointment
+//     is all that keeps the others from starting it.
 //   - Once it has sent its resignation, it does not use the appointment.
 type successors struct {
 	*node
@@ -72,7 +72,8 @@ func (hs *successors) advance() {
 	if hs.shutdown.left {
 		return
 	}
-	if hs.needsReview && !hs.now.Before(hs.reviewAt) && !hs.inFlight["appointments"] {
+	reviewDue := hs.needsReview && !hs.now.Before(hs.reviewAt)
+	if reviewDue && !hs.inFlight["appointments"] {
 		hs.needsReview, hs.reviewAt = false, hs.now.Add(appointEvery)
 		if m := hs.review(); len(m) > 0 {
 			hs.broadcast(m)
@@ -82,7 +83,8 @@ func (hs *successors) advance() {
 	mayResign := hs.agenda.all || hs.agenda.successors
 	mayClaim := len(hs.offProofs) > 0
 	mayDismiss := !hs.dismissAt.IsZero() && !hs.now.Before(hs.dismissAt)
-	if !mayResign && !mayClaim && !mayDismiss {
+	hasWork := mayResign || mayClaim || mayDismiss
+	if !hasWork {
 		return
 	}
 	hs.agenda.successors = false
@@ -146,16 +148,19 @@ func (hs *successors) actAsSuccessor(l *localService, r *state.Record) (op state
 	if l.takeover != nil {
 		return 0, false
 	}
+	mayUseRight := hs.provenOff(r.Owner) && hs.leases.leased(r.Owner)
 	switch {
 	case !r.SuccessorMayStart():
 		// The appointment is what tells the others that the service may be running here. It must last until that
 		// is over, or the record says so in another way.
 		failedStopKnown := l.LeftToAdmin() || r.StopFailedOn == hs.self.Node
-		if (!l.PossiblyRunning() || hs.owns(r) || failedStopKnown) && !hs.disk.pairUnsent(r) {
+		recorded := hs.owns(r) || failedStopKnown
+		hidden := l.PossiblyRunning() && !recorded
+		if !hidden && !hs.disk.pairUnsent(r) {
 			hs.resigning[r.Name] = true
 			return state.OpResign, true
 		}
-	case hs.provenOff(r.Owner) && hs.leases.leased(r.Owner) && hs.mayInherit(l, r):
+	case mayUseRight && hs.mayInherit(l, r):
 		hs.log(platform.LevelNotice, r.Name, "Taking over service %s from down member %s",
 			r.Name, hs.st.NodeName(r.Owner))
 		proof := hs.offProofs[r.Owner]
@@ -169,11 +174,15 @@ func (hs *successors) actAsSuccessor(l *localService, r *state.Record) (op state
 
 // mayInherit reports whether the rules of placement let this node start a service now.
 func (hs *successors) mayInherit(l *localService, r *state.Record) bool {
-	if l.PossiblyRunning() || l.job != nil || hs.shutdown.requested || hs.conf.next != nil {
+	switch {
+	case l.PossiblyRunning() || l.job != nil:
+		return false
+	case hs.shutdown.requested || hs.conf.next != nil:
+		return false
+	case !hs.st.Successors.MayHaveSuccessor(r):
 		return false
 	}
-	return hs.st.Successors.MayHaveSuccessor(r) && hs.st.Successors.MayTakeOver(r, hs.me(), hs.services.takingOver) &&
-		hs.dependencyRuns(r)
+	return hs.st.Successors.MayTakeOver(r, hs.me(), hs.services.takingOver) && hs.dependencyRuns(r)
 }
 
 // awaitsTakeover reports whether a start must wait, because this node has taken over a service that must not run
@@ -198,7 +207,9 @@ func (hs *successors) dependencyRuns(r *state.Record) bool {
 			if !hs.services.locals[name].Started() || hs.st.PolicyOf(d).Health.Check != "" {
 				return false
 			}
-		case d.State != api.ServiceStarted || hs.st.OwnerLost(d) || hs.provenOff(d.Owner):
+		case d.State != api.ServiceStarted:
+			return false
+		case hs.st.OwnerLost(d) || hs.provenOff(d.Owner):
 			return false
 		}
 	}
@@ -209,13 +220,16 @@ func (hs *successors) dependencyRuns(r *state.Record) bool {
 		return &localService{}
 	}
 	together, apart := p.Required()
-	return !slices.ContainsFunc(together, func(name string) bool { return !here(name).Started() }) &&
-		!slices.ContainsFunc(slices.Concat(apart, hs.st.Constraints.Excluding(r)), func(name string) bool {
-			return here(name).PossiblyRunning()
-		}) &&
-		!slices.ContainsFunc(p.After, func(name string) bool {
-			return hs.services.takingOver(name) && here(name).job != nil
-		})
+	missing := func(name string) bool { return !here(name).Started() }
+	inTheWay := func(name string) bool { return here(name).PossiblyRunning() }
+	stillStarting := func(name string) bool { return hs.services.takingOver(name) && here(name).job != nil }
+	if slices.ContainsFunc(together, missing) {
+		return false
+	}
+	if slices.ContainsFunc(slices.Concat(apart, hs.st.Constraints.Excluding(r)), inTheWay) {
+		return false
+	}
+	return !slices.ContainsFunc(p.After, stillStarting)
 }
 
 // returned notes that a SuccessorMsg of this node has come back, or never will.
@@ -259,7 +273,7 @@ func (hs *successors) finishTakeover(l *localService, r *state.Record) {
 	}
 	claimRefused := !hs.owns(r) || r.Task != record.TaskStart
 	if claimRefused {
-		if l.job != nil && l.job.purpose == forTakeover {
+		if l.job.isFor(forTakeover) {
 			hs.jobs.abandon(l.job)
 		}
 		hs.endTakeover(l)
@@ -297,7 +311,8 @@ func (hs *successors) dependencyStarts(r *state.Record) bool {
 	together, _ := hs.st.PolicyOf(r).Required()
 	return slices.ContainsFunc(slices.Concat(hs.st.PolicyOf(r).Depend, together), func(name string) bool {
 		d := hs.st.Records[name]
-		return hs.owns(d) && d.Task == record.TaskStart && hs.services.get(d.Name).Started()
+		startsHere := hs.owns(d) && d.Task == record.TaskStart
+		return startsHere && hs.services.get(d.Name).Started()
 	})
 }
 
@@ -351,5 +366,8 @@ func (hs *successors) nextDue(next *earliest) {
 // heldUpBySuccessor reports whether this node is the appointer of a service that its successor holds up. Only such a successor is
 // dismissed. Other appointments stay: they cost nothing.
 func (hs *successors) heldUpBySuccessor(r *state.Record) bool {
-	return r.AppointedBy == hs.self.Node && (r.Owner != hs.self.Node || r.WaitsForSuccessor())
+	if r.AppointedBy != hs.self.Node {
+		return false
+	}
+	return r.Owner != hs.self.Node || r.WaitsForSuccessor()
 }

@@ -50,7 +50,7 @@ func (jr *jobRunner) repeat(r *run) bool {
 	j := r.job
 	l, call := j.service, &r.step.Call
 	check := call.Action == "status"
-	if check && (j.purpose == forStatus || j.purpose == forReview) {
+	if check && j.isFor(forStatus, forReview) {
 		jr.unchecked(l, call)
 		r.step.Exit = resource.ExitUnknown
 		return false
@@ -59,7 +59,8 @@ func (jr *jobRunner) repeat(r *run) bool {
 		r.unknownSince, r.alarmed = jr.runTime(), false
 	}
 	limit := RepeatStart
-	if call.Action == "stop" || check && !l.PossiblyRunning() {
+	provesStopped := check && !l.PossiblyRunning()
+	if call.Action == "stop" || provesStopped {
 		limit = RepeatStop
 	}
 	past := jr.runTime().Sub(r.unknownSince)
@@ -100,12 +101,13 @@ type unchecked struct {
 // unchecked notes that a check of a started service found nothing out.
 func (jr *jobRunner) unchecked(l *localService, call *resource.Call) {
 	past := jr.now.Sub(l.unchecked.since)
+	alarmDue := past >= AlarmAfter && !l.unchecked.alarmed
 	switch {
 	case l.unchecked.resource == "":
 		l.unchecked = unchecked{resource: call.Node.ID(), since: jr.now}
 		jr.log(platform.LevelWarning, l.Name(), "Cannot %s now: %s; assuming that it is running",
 			describeCall(l, call), unknownReason)
-	case l.unchecked.resource == call.Node.ID() && !l.unchecked.alarmed && past >= AlarmAfter:
+	case l.unchecked.resource == call.Node.ID() && alarmDue:
 		l.unchecked.alarmed = true
 		jr.log(platform.LevelAlert, l.Name(),
 			"Still cannot %s after %v; check whether this node is out of processes, file descriptors or memory",

@@ -97,12 +97,13 @@ type validationRun struct {
 // sent at once.
 func (vd *validator) validateAndSend(q *heldRequest) {
 	next, stops := vd.st.Placer.NextOwner(q.request, q.refused)
+	hasNext := stops && next != 0
 	switch n := vd.st.Node(next); {
-	case stops && next != 0 && q.forced():
+	case hasNext && q.forced():
 		vd.log(platform.LevelNotice, q.service,
 			"Stopping service %s without checking the target node, as requested", q.service)
 		vd.sendRequest(q)
-	case stops && next != 0:
+	case hasNext:
 		q.node, q.until = n.Process(), vd.now.Add(ValidateLimit)
 		vd.held = append(vd.held, q)
 		vd.broadcast(state.ValidateMsg{ID: q.id, To: q.node, Service: q.service})
@@ -199,7 +200,8 @@ func (vd *validator) runNextValidation(t *validationRun) {
 	}
 	t.run = vd.newRunID()
 	run := t.calls[0]
-	run.ID, run.Service, t.calls = t.run, t.Service, t.calls[1:]
+	t.calls = t.calls[1:]
+	run.ID, run.Service = t.run, t.Service
 	vd.do(run)
 }
 
@@ -267,15 +269,16 @@ func (vd *validator) takeReceived(from cluster.Member, m state.Message) {
 // expire ends the held requests and the runs that are late or no longer needed.
 func (vd *validator) expire() {
 	for _, q := range slices.Clone(vd.held) {
-		over, gone, late := q.id != 0 && !vd.waitingClients[q.id], !vd.engine.view.Has(q.node), !vd.now.Before(q.until)
-		if !over && !gone && !late {
+		if q.id != 0 && !vd.waitingClients[q.id] {
+			vd.held = remove(vd.held, q) // The client has had its reply.
+			continue
+		}
+		gone := !vd.engine.view.Has(q.node)
+		if !gone && vd.now.Before(q.until) {
 			continue
 		}
 		vd.held = remove(vd.held, q)
 		name := vd.st.NodeName(q.node.Node)
-		if over {
-			continue // The client has had its reply.
-		}
 		switch {
 		case gone && q.target == q.node.Node:
 			vd.reply(q, Reply{Result: api.ResultAgain})
@@ -345,11 +348,13 @@ func (vd *validator) takeRequest(ev Client) {
 	res := vd.requestRefusal()
 	_, isAttribute := ev.Request.(state.SetAttribute)
 	_, isDampen := ev.Request.(state.Dampen)
-	if (isAttribute || isDampen) && vd.maySend() {
+	aboutAttribute := isAttribute || isDampen
+	if aboutAttribute && vd.maySend() {
 		res = api.ResultOK // agents write in their stops, also before a join and after the loss of quorum
 	}
 	idle, isIdle := ev.Request.(state.AssumeIdle)
-	if res == api.ResultOK && isIdle && !slices.Contains(vd.engine.members, idle.Node) {
+	aboutAbsentNode := isIdle && !slices.Contains(vd.engine.members, idle.Node)
+	if res == api.ResultOK && aboutAbsentNode {
 		res = api.ResultNoNode // fence_ack_manual is for those
 	}
 	if res != api.ResultOK {
@@ -371,7 +376,9 @@ func (vd *validator) requestRefusal() api.Result {
 	switch {
 	case vd.engine.lost || !vd.engine.quorum.Quorate:
 		return api.ResultNoQuorum
-	case !vd.current() || vd.join.phase != phaseReady || vd.shutdown.requested:
+	case !vd.current() || vd.join.phase != phaseReady:
+		return api.ResultAgain
+	case vd.shutdown.requested:
 		return api.ResultAgain
 	}
 	return api.ResultOK

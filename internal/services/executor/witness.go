@@ -31,8 +31,11 @@ type tenure struct {
 // sendReceipt tells the others which pair this node has saved at first hand.
 func (rp *replicator) sendReceipt(r *state.Record) {
 	pair := rp.st.Pairs.PairOf(r)
-	if !rp.Ready() || rp.shutdown.left || pair.Claimant() == "" {
+	if !rp.Ready() || rp.shutdown.left {
 		return
+	}
+	if pair.Claimant() == "" {
+		return // Without a standby, the primary has promised nothing.
 	}
 	mark, due := rp.disk.receipt(r)
 	if due && rp.disk.settings.Get(mark.What, mark.Name) != mark {
@@ -94,12 +97,18 @@ func (rp *replicator) noteWithdrawal(l *localService) {
 // stands still because the standby is off.
 func (rp *replicator) fallbackDue(l *localService) bool {
 	w := rp.disk.pair(l.clone).Witnesses
-	if l.withdrawnAt.IsZero() || w.Fallback == "" || l.waitKnown && l.waitsFor == w.Fallback ||
-		rp.now.Before(l.releaseAt) {
+	switch {
+	case l.withdrawnAt.IsZero() || w.Fallback == "":
+		return false
+	case l.waitKnown && l.waitsFor == w.Fallback: // They wait for it already.
+		return false
+	case rp.now.Before(l.releaseAt): // The last attempt has just failed.
 		return false
 	}
-	standby := rp.st.NodeNamed(w.Standby)
-	return standby != nil && rp.provenOff(standby.ID) || rp.reached(l.withdrawnAt.Add(fallbackAfter))
+	if standby := rp.st.NodeNamed(w.Standby); standby != nil && rp.provenOff(standby.ID) {
+		return true
+	}
+	return rp.reached(l.withdrawnAt.Add(fallbackAfter))
 }
 
 // useFallback makes commits wait for the fallback. That appoints nobody.
@@ -107,7 +116,8 @@ func (rp *replicator) useFallback(l *localService, service string) {
 	w := rp.disk.pair(l.clone).Witnesses
 	rp.sequences.add(rp.sequences.routine(l), func(seq *sequence) {
 		l.waitKnown = false
-		end := seq.call(l.synchronous(), resource.ActionSync, func(x *resource.Instance) { x.SyncStandby = w.Fallback })
+		end := seq.call(l.synchronous(), resource.ActionSync,
+			func(x *resource.Instance) { x.SyncStandby = w.Fallback })
 		if seq.canceled || end.Exit != 0 {
 			l.releaseAt = rp.now.Add(observeEvery)
 			return
@@ -130,7 +140,10 @@ func unsavedWithdrawal(w state.Witnesses) resource.Problem {
 // yieldToFallback makes the fallback the primary of the pair once it has been given the service. The standby does
 // that, because a primary that returns asks only the standby whether there is a newer pair (rule 4).
 func (rp *replicator) yieldToFallback(l *localService, r *state.Record) {
-	if r.State != api.ServiceStarting || r.Owner == rp.self.Node || !rp.MayAct() || rp.disk.pairUnsent(r) {
+	if r.State != api.ServiceStarting || r.Owner == rp.self.Node {
+		return
+	}
+	if !rp.MayAct() || rp.disk.pairUnsent(r) {
 		return
 	}
 	pair, owner := rp.disk.pair(l.clone), rp.st.NodeName(r.Owner)

@@ -47,7 +47,8 @@ func (wk *worker) advance() {
 	wk.pairs.advance()
 	wk.successors.advance()
 	if wk.agenda.all || !wk.now.Before(wk.agenda.dueAt) {
-		wk.agenda.all, wk.agenda.dueAt, wk.agenda.touched = false, wk.now.Add(24*time.Hour), nil
+		wk.agenda.all, wk.agenda.touched = false, nil
+		wk.agenda.dueAt = wk.now.Add(24 * time.Hour)
 		for _, name := range wk.workList() {
 			wk.workOn(wk.services.get(name))
 		}
@@ -111,9 +112,7 @@ func (wk *worker) workOn(l *localService) {
 	case r.WaitsForSuccessor():
 		wk.successors.awaitSuccessor(l, r)
 	case r.Task != record.NoTask:
-		if l.Epoch() != r.Epoch && wk.st.Constraints.Blocker(r) == nil && !wk.successors.awaitsTakeover(r) &&
-			!wk.pairs.awaitsSyncStandby(l, r) &&
-			!wk.notifier.awaitsNotified(l, r) {
+		if l.Epoch() != r.Epoch && !wk.taskWaits(l, r) {
 			wk.beginTask(l, r)
 		}
 	case r.State == api.ServiceStarted:
@@ -121,21 +120,32 @@ func (wk *worker) workOn(l *localService) {
 	}
 }
 
+// taskWaits reports whether a new task must wait for other services or nodes. The order matters: the waits for the
+// standby and for the notifications have limits, which must not begin to run before their turn.
+func (wk *worker) taskWaits(l *localService, r *state.Record) bool {
+	if wk.st.Constraints.Blocker(r) != nil || wk.successors.awaitsTakeover(r) {
+		return true
+	}
+	return wk.pairs.awaitsSyncStandby(l, r) || wk.notifier.awaitsNotified(l, r)
+}
+
 // outdated reports whether the state has moved on, so that a job is no longer useful.
 func (wk *worker) outdated(j *job, r *state.Record) bool {
 	if wk.owns(r) {
 		// A check that is broken off counts as failed, and a repair would not make up for that as a stop does.
-		return j.purpose == forStatus && r.Task != record.NoTask && r.Task != record.TaskConvalesce
+		superseded := r.Task != record.NoTask && r.Task != record.TaskConvalesce
+		return j.purpose == forStatus && superseded
 	}
 	return j.purpose == forTask && j.op != resource.Stop
 }
 
 // disown stops a service that this node no longer owns.
 func (wk *worker) disown(l *localService, r *state.Record) {
-	failedHere := r != nil && r.StopFailedOn == wk.self.Node
-	if failedHere && (r.State == api.ServiceFailed || l.StopFailed()) {
-		l.LeaveToAdmin()
-		return
+	if r != nil && r.StopFailedOn == wk.self.Node {
+		if r.State == api.ServiceFailed || l.StopFailed() {
+			l.LeaveToAdmin()
+			return
+		}
 	}
 	switch {
 	case l.StopFailed():
@@ -149,8 +159,8 @@ func (wk *worker) disown(l *localService, r *state.Record) {
 // stopAgain repeats a failed stop once an administrator has given the service to another node, and again before each
 // join. This node cannot know otherwise whether the administrator has cleaned up.
 func (wk *worker) stopAgain(l *localService, r *state.Record) {
-	stillRecordedHere := r != nil && (r.StopFailedOn == wk.self.Node || r.Owner == wk.self.Node)
-	if stillRecordedHere {
+	recordedHere := func() bool { return r.StopFailedOn == wk.self.Node || r.Owner == wk.self.Node }
+	if r != nil && recordedHere() {
 		return
 	}
 	due := l.RetryStop(wk.join.serial)
@@ -164,7 +174,8 @@ func (wk *worker) stopAgain(l *localService, r *state.Record) {
 // takeConfirmedStop counts a stop that has failed here as done, because an administrator has confirmed it.
 func (wk *worker) takeConfirmedStop(x state.ConfirmedStop) {
 	l := wk.services.locals[x.Service]
-	if x.Node != wk.self.Node || l == nil || !l.StopFailed() {
+	stuckHere := l != nil && l.StopFailed()
+	if x.Node != wk.self.Node || !stuckHere {
 		return
 	}
 	wk.log(platform.LevelNotice, l.Name(), "Treating service %s as stopped here, as confirmed by an administrator",
@@ -197,7 +208,8 @@ func (wk *worker) beginTask(l *localService, r *state.Record) {
 			wk.agenda.touch(l)
 			return
 		}
-		if r.AfterStop == record.AfterStopRemove && l.Tree() != nil && l.Tree().KeepOnDelete() {
+		outlivesRemoval := l.Tree() != nil && l.Tree().KeepOnDelete()
+		if r.AfterStop == record.AfterStopRemove && outlivesRemoval {
 			wk.reconfig.abandonRemovedGuest(l)
 		}
 		wk.jobs.begin(l, resource.Stop, forTask, r.Task, "")
@@ -216,8 +228,11 @@ func (wk *worker) monitor(l *localService, r *state.Record) {
 		wk.services.save()
 	}
 	l.Acknowledge(r.Epoch)
-	if wk.st.Unmanaged(r) || l.CheckFailed() || l.Tree() == nil {
+	if wk.st.Unmanaged(r) || l.Tree() == nil {
 		return
+	}
+	if l.CheckFailed() {
+		return // The state has yet to answer that.
 	}
 	if n := wk.conf.tree[l.Name()]; n != nil && n != l.Tree() {
 		wk.reconfig.beginUpdate(l, n)
@@ -251,7 +266,8 @@ func (wk *worker) taskDone(j *job, ok bool) {
 		}
 	case record.TaskStart:
 		l.EndStart(ok)
-		if ok && l.clone != "" && len(l.Tree().Promotables()) > 0 {
+		startedInstance := ok && l.clone != ""
+		if startedInstance && len(l.Tree().Promotables()) > 0 {
 			wk.services.check(Check{Service: l.Name()}) // OCF agents rate their copies in a check
 		}
 	case record.TaskMigrate:
@@ -278,7 +294,10 @@ func (wk *worker) taskDone(j *job, ok bool) {
 func (wk *worker) monitorWithoutCluster() {
 	wk.agenda.touched, wk.agenda.all = nil, true // advance does not run meanwhile, so the list would only grow.
 	for _, l := range wk.services.all() {
-		if l.Started() && l.job == nil && l.Tree() != nil && !wk.now.Before(l.CheckDueAt()) {
+		if !l.Started() || l.Tree() == nil {
+			continue
+		}
+		if l.job == nil && !wk.now.Before(l.CheckDueAt()) {
 			wk.jobs.begin(l, resource.Status, forWatch, record.NoTask, "")
 		}
 	}

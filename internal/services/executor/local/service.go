@@ -1,4 +1,4 @@
-// Package local holds what one node knows about a service on its own machine, as opposed to what the cluster has
+// Package local holds what one node knows about a service on its own host, as opposed to what the cluster has
 // agreed on. Package executor says what has happened, by calling a transition of Service. Only this package says what
 // follows from that.
 //
@@ -110,7 +110,10 @@ func (s *Service) Configure(tree *resource.Node) {
 // Initialize notes that this process has stopped or checked the service once, or need not. From here on, a failure of
 // that first stop counts only if something may be running.
 func (s *Service) Initialize() {
-	s.initialized, s.stopFailed = true, s.stopFailed && s.PossiblyRunning()
+	s.initialized = true
+	if !s.PossiblyRunning() {
+		s.stopFailed = false
+	}
 }
 
 // PrepareStart gives a service that is about to start the newest tree, if that is not nil. What an earlier stop has
@@ -262,7 +265,10 @@ func (s *Service) BeginAdoption(found bool) {
 
 // FoundRunning adopts a service whose resources probes have all found running. It needs a tree.
 func (s *Service) FoundRunning() {
-	s.tree.All(func(n *resource.Node) { n.State = resource.Started; n.Recheck() })
+	s.tree.All(func(n *resource.Node) {
+		n.State = resource.Started
+		n.Recheck()
+	})
 	s.Adopt()
 }
 

@@ -36,7 +36,10 @@ func (s *Service) CheckRequested() bool { return s.checkRequested }
 func (s *Service) CheckDueAt() time.Time { return s.checkDueAt }
 
 // BeginTask takes on the task of an epoch, which is the state's answer to all earlier failures.
-func (s *Service) BeginTask(epoch uint64) { s.epoch, s.checkFailed, s.stopFailed = epoch, false, false }
+func (s *Service) BeginTask(epoch uint64) {
+	s.epoch = epoch
+	s.checkFailed, s.stopFailed = false, false
+}
 
 // Acknowledge takes on an epoch for which no agent has to run.
 func (s *Service) Acknowledge(epoch uint64) { s.epoch = epoch }
@@ -77,7 +80,8 @@ func (s *Service) ReportReturned(kind state.ReportKind, epoch uint64) {
 
 // DropReport notes that the state no longer waits for the pending report.
 func (s *Service) DropReport() {
-	s.report.Kind, s.reportInFlight, s.checkFailed = state.NoReport, false, false
+	s.report.Kind, s.reportInFlight = state.NoReport, false
+	s.checkFailed = false
 }
 
 // RequestCheck asks for a check at once.
