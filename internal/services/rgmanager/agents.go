@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
@@ -9,7 +10,7 @@ import (
 )
 
 // These limit how many agents run at a time. Our choice: enough for a node that takes over 200
-// services, and few enough that their programs do not make the machine slow.
+// services, and few enough that their programs do not make the host slow.
 // Checks have a limit of their own, so that hanging ones hold up no start.
 const (
 	maxActions = 64
@@ -41,14 +42,18 @@ type agent struct {
 
 // isCheck reports whether the agent changes nothing.
 func (a *agent) isCheck() bool {
-	return a.Call.Action == "status" || a.Call.Action == "monitor" || a.Call.Action == "validate-all"
+	return slices.Contains([]string{"status", "monitor", "validate-all"}, a.Call.Action)
 }
 
 // startsNothing reports whether an agent may run although this node is not sure that it belongs to the cluster.
 func startsNothing(a executor.RunAgent) bool {
-	// CheckParallel is part of a stop, and must not queue behind checks that hang.
-	return (&agent{RunAgent: a}).isCheck() || a.Call.Action == "stop" || a.Call.Action == resource.ActionDemote ||
-		a.Call.Action == resource.CheckParallel
+	switch a.Call.Action {
+	case "stop", resource.ActionDemote:
+		return true
+	case resource.CheckParallel: // It is part of a stop, and must not queue behind checks that hang.
+		return true
+	}
+	return (&agent{RunAgent: a}).isCheck()
 }
 
 // add queues an agent. It waits at least until the end of the step, because a later action of the same step may kill
@@ -79,7 +84,8 @@ func (d *Daemon) startAgents() {
 			continue
 		}
 		n, limit := p.counter(a)
-		if !mayAct && !startsNothing(a.RunAgent) || *n >= limit {
+		permitted := mayAct || startsNothing(a.RunAgent)
+		if !permitted || *n >= limit {
 			stillWaiting = append(stillWaiting, a)
 			continue
 		}
@@ -98,7 +104,8 @@ func (d *Daemon) agentEnded(a *agent, result executor.AgentEnded) {
 	*n--
 	delete(p.all, a.ID)
 	result.ID = a.ID
-	if !a.isCheck() && !d.closed && !d.wasPaused() {
+	makesRoom := !a.isCheck() && !d.closed
+	if makesRoom && !d.wasPaused() { // After a pause, the core must be asked first whether this node may still act.
 		d.startAgents()
 	}
 	if *n < limit {
@@ -149,7 +156,7 @@ func (d *Daemon) wasPaused() bool {
 
 // Requeue puts an agent back that MustDefer has held up. The agent starts once the core has proved that this node
 // still belongs to the cluster, and is killed otherwise. Reporting a failure instead would leave the service stopped
-// for a while, only because the machine was busy.
+// for a while, only because the host was busy.
 func (d *Daemon) Requeue(id uint64) {
 	a := d.agents.all[id]
 	n, _ := d.agents.counter(a)

@@ -99,7 +99,9 @@ func (d *Daemon) Start(saved []api.SavedService) error {
 		return fmt.Errorf("join the group of resource group managers: %w", err)
 	}
 	d.hasOrphans = len(saved) > 0
-	d.opt.Self, d.opt.Name, d.opt.Saved, d.opt.Pause = d.group.Self(), d.self.Name, saved, executor.PauseFor(conf)
+	d.opt.Self, d.opt.Name = d.group.Self(), d.self.Name
+	d.opt.Saved = saved
+	d.opt.Pause = executor.PauseFor(conf)
 	d.core = executor.New(d.opt)
 	if _, err = e.Watch(d.onEngineEvent); err != nil {
 		return fmt.Errorf("watch the cluster: %w", err)
@@ -135,7 +137,7 @@ func (d *Daemon) onEngineEvent(ev cluster.Event) {
 	d.Step(executor.Engine{Event: ev})
 }
 
-// tick steps the core at regular intervals. The core takes a longer gap between two steps for a pause of this node.
+// tick steps the core at regular intervals. The core treats a longer gap between two steps as a pause of this node.
 func (d *Daemon) tick() {
 	if !d.closed {
 		d.Step(executor.Tick{})
@@ -208,7 +210,8 @@ func (d *Daemon) Reload() {
 		d.log(platform.LevelErr, l.ID, "Ignoring %s until the configuration is fixed: %v", l.ID, l.Why)
 	}
 	for _, m := range set.Messages {
-		if m.Kind == resource.KindError || m.Kind == resource.KindWarning || m.Kind == resource.KindStderr {
+		switch m.Kind {
+		case resource.KindError, resource.KindWarning, resource.KindStderr:
 			d.log(platform.LevelErr, "", "%s", m.Text)
 		}
 	}
@@ -220,10 +223,18 @@ func (d *Daemon) Reload() {
 // this node. If the previous process may have left services running, the core is given the configuration first, even
 // outside the fence domain, because it cannot stop them without it.
 func (d *Daemon) Shutdown(keep bool) {
-	if !keep && (d.hasOrphans || d.core != nil && d.core.IsOwnerOrSuccessor()) {
+	if !keep && d.mayHaveServices() {
 		d.startManaging()
 	}
 	d.Step(executor.Shutdown{Keep: keep})
+}
+
+// mayHaveServices reports whether an earlier process has left services running here, or other nodes must assume so.
+func (d *Daemon) mayHaveServices() bool {
+	if d.hasOrphans {
+		return true
+	}
+	return d.core != nil && d.core.IsOwnerOrSuccessor()
 }
 
 // Step hands an event to the core and carries out its actions. An action may cause another event. That is queued until
@@ -360,7 +371,7 @@ func (d *Daemon) SubmitFor(by api.Requester, r state.Request, answer func(execut
 	return cancel
 }
 
-// ConfirmInactive is Ask for the question whether a resource is proven not to be active on a node.
+// ConfirmInactive is Submit for the question whether a resource is proven not to be active on a node.
 func (d *Daemon) ConfirmInactive(resource string, node cluster.NodeID, answer func(executor.Reply)) (cancel func()) {
 	id, cancel := d.expectReply(answer)
 	d.Step(executor.ConfirmInactive{ID: id, Resource: resource, Node: node})

@@ -1,5 +1,5 @@
-// Package rgmanager is the daemon rgmanager, written once for two worlds: a real machine (package
-// machine) and virtual time (package sim, and the scenarios of package executor).
+// Package rgmanager is the daemon rgmanager, written once for two worlds: a real host (package
+// rgmanagerhost) and virtual time (package sim, and the scenarios of package executor).
 //
 //	d := rgmanager.New(world, executor.Options{})
 //	if err := d.Start(saved); err != nil { … }

@@ -1,7 +1,7 @@
 //go:build linux
 
-// This file stops and disables the cluster's units when a package or a trigger has started or enabled them
-// (docs/adr/0188). What it misses is still reported as a rival.
+// This file stops and disables the cluster's units when a package or a trigger has started or enabled them. Such a
+// server would run beside the one that the cluster manages. What this file misses is still reported as a rival.
 
 package rgmanagerhost
 
@@ -25,7 +25,7 @@ const (
 	resubscribePause = 5 * time.Second
 )
 
-// unitActivity collects what happens to the units of this machine. It is safe for concurrent use.
+// unitActivity collects what happens to the units of this host. It is safe for concurrent use.
 type unitActivity struct {
 	files platform.FS
 	// changed has a value when there is something to take.

@@ -47,7 +47,8 @@ type agentRuns struct {
 // while the core steps.
 func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 	j := resourceexec.FromCall(a.Call, resource.AgentDir)
-	j.ExpectFailure, j.Unmounted = j.ExpectFailure || a.FailureExpected, a.UnmountedDirs
+	j.ExpectFailure = j.ExpectFailure || a.FailureExpected
+	j.Unmounted = a.UnmountedDirs
 	j.Adopting = a.Adopting
 	j.ToleratePauses(m.Conf())
 	m.announceRecovery(a, j)
@@ -57,8 +58,10 @@ func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 	}
 	var status *resourceexec.Job
 	if j.Action == "start" && j.Type == "script" {
-		status = new(resourceexec.FromCall(resource.Call{Node: a.Call.Node, Action: "status", Instance: a.Call.Instance,
-			Timeout: statusLimit, Enforced: true}, resource.AgentDir))
+		check := resource.Call{
+			Node: a.Call.Node, Action: "status", Instance: a.Call.Instance, Timeout: statusLimit, Enforced: true,
+		}
+		status = new(resourceexec.FromCall(check, resource.AgentDir))
 	}
 	return func(ended func(executor.AgentEnded)) (kill func()) {
 		ctx, cancel := context.WithCancel(m.runs.ctx)

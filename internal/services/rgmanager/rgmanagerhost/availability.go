@@ -97,7 +97,8 @@ func (o *observer) stepped(core *executor.Core) (news bool) {
 		if !now.Before(o.nextSweep) {
 			r.ObserveAll(core.ObserveAll(), core.Ready())
 			names := r.NeverRan()
-			news, o.neverRan = !slices.Equal(names, o.neverRan), names
+			news = !slices.Equal(names, o.neverRan)
+			o.neverRan = names
 			o.nextSweep = now.Add(min(time.Duration(core.RecordCount()/10)*sweepPause, availability.MaxGap/2))
 			return
 		}
@@ -170,7 +171,9 @@ func (o *observer) load() error {
 
 // keepSaving returns after the write that follows the closing of ending.
 func (o *observer) keepSaving(ending <-chan struct{}) {
-	for times, failing, last := time.Duration(1), false, false; !last; {
+	times := time.Duration(1) // A larger file is written less often.
+	failing := false
+	for last := false; !last; {
 		o.wait(times*saveAtRest, ending, o.unsaved)
 		last = o.wait(times*saveDelay, ending, nil)
 		var saved availability.Saved
@@ -181,7 +184,8 @@ func (o *observer) keepSaving(ending <-chan struct{}) {
 		if err != nil && !failing {
 			o.d.Warnf("save the availability records: %v; retrying in the background", err)
 		}
-		times, failing = time.Duration(1+len(text)/bytesPerDelay), err != nil
+		times = time.Duration(1 + len(text)/bytesPerDelay)
+		failing = err != nil
 	}
 }
 

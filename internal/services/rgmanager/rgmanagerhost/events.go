@@ -31,18 +31,27 @@ func (m *machine) publishTransition(c executor.Changed) {
 	}
 	e := transitionEvent(m.Now(), c)
 	delete(m.unproven, e.Service)
-	// The status costs time with many services. Until the daemon is ready, it only learns what the others know.
-	if m.ready && alert.KindOf(e) != "" && m.alerts.Configured() {
+	if m.sendsAlerts() && alert.KindOf(e) != "" { // Otherwise it saves the status, which is slow with many services.
 		st := m.Core().Status()
 		addOwner(&e, c, st)
-		e.Reporter = !m.retries.repeats(e, st.Services) && e.Reporter
+		// Every node keeps the filter up to date, because any of them may become the reporter.
+		repeated := m.retries.note(e, st.Services)
 		g := (&api.Status{Services: st.Services}).Service(e.Service)
-		if c.New.State == api.ServiceStarted && g != nil && g.Health.Check != "" {
-			m.unproven[e.Service], e.Reporter = true, false
+		hasCheck := g != nil && g.Health.Check != ""
+		awaitsPass := hasCheck && c.New.State == api.ServiceStarted
+		if awaitsPass {
+			m.unproven[e.Service] = true
+		}
+		if repeated || awaitsPass {
+			e.Reporter = false
 		}
 	}
 	m.d.Events.Publish(e)
 }
+
+// sendsAlerts reports whether events may become alerts. Until the daemon is ready, it only learns what the others
+// know.
+func (m *machine) sendsAlerts() bool { return m.ready && m.alerts.Configured() }
 
 // publishFirstPass publishes that a service has passed its health check after a start.
 func (m *machine) publishFirstPass(c executor.Changed) {
@@ -57,13 +66,18 @@ func (m *machine) publishFirstPass(c executor.Changed) {
 // publishRepair publishes a failure after which a service is still started. One that repeats is a problem, which has
 // its own alert, and so is a failing health check.
 func (m *machine) publishRepair(c executor.Changed) {
-	if c.Old.Failures == c.New.Failures || c.New.HealthState == api.HealthFailing ||
-		!m.ready || !m.alerts.Configured() {
+	if c.Old.Failures == c.New.Failures || c.New.HealthState == api.HealthFailing {
+		return
+	}
+	if !m.sendsAlerts() {
 		return
 	}
 	st := m.Core().Status()
 	g := (&api.Status{Services: st.Services}).Service(c.New.Name)
-	if g != nil && c.New.State == api.ServiceStarted && g.State == api.ServiceStarted && !g.Failures.Repeating {
+	if g == nil || g.Failures.Repeating {
+		return
+	}
+	if c.New.State == api.ServiceStarted && g.State == api.ServiceStarted {
 		e := api.Event{Time: m.Now(), Kind: api.EventServiceRepaired, Service: g.Name}
 		addOwner(&e, c, st)
 		m.d.Events.Publish(e)
@@ -74,21 +88,26 @@ func (m *machine) publishRepair(c executor.Changed) {
 // for use.
 type retryFilter map[string]bool
 
-// repeats reports whether an event is only another failed attempt of such a copy. A ping makes one every few seconds.
-func (f *retryFilter) repeats(e api.Event, services []api.Service) bool {
+// note updates the filter with an event, and reports whether that is only another failed attempt of such an instance.
+// A ping makes one every few seconds.
+func (f *retryFilter) note(e api.Event, services []api.Service) (repeated bool) {
 	to := e.Transition.To
 	if to != api.ServiceStopped && to != api.ServiceRecoverable {
 		delete(*f, e.Service)
 		return false
 	}
-	repeats, g := (*f)[e.Service], (&api.Status{Services: services}).Service(e.Service)
-	if to == api.ServiceStopped && g != nil && g.InstanceOf != "" && g.Reason != "" {
+	repeated = (*f)[e.Service]
+	g := (&api.Status{Services: services}).Service(e.Service)
+	if g == nil || to != api.ServiceStopped {
+		return repeated
+	}
+	if g.InstanceOf != "" && g.Reason != "" {
 		if *f == nil {
 			*f = retryFilter{}
 		}
 		(*f)[e.Service] = true
 	}
-	return repeats
+	return repeated
 }
 
 func transitionEvent(now time.Time, c executor.Changed) api.Event {
@@ -107,7 +126,10 @@ func addOwner(e *api.Event, c executor.Changed, st executor.Status) {
 		if n.ID == owner {
 			e.Node = n.Name
 		}
-		if n.RGManager && (n.ID == owner || reporter == 0) {
+		if !n.RGManager {
+			continue
+		}
+		if n.ID == owner || reporter == 0 {
 			reporter = n.ID
 		}
 	}
@@ -159,8 +181,11 @@ func (m *moveTracker) step(c executor.Changed, away func(cluster.NodeID) bool) {
 		return
 	}
 	// Only a successor starts a service that was not stopped. Its claim may come before the owner is missed.
-	inherited := c.Old.State == api.ServiceStarted && c.New.State == api.ServiceStarting && c.Old.Owner != c.New.Owner
-	if m.from[name] == 0 && c.Old.Owner != 0 && (inherited || away(c.Old.Owner)) {
+	skipsStop := c.Old.State == api.ServiceStarted && c.New.State == api.ServiceStarting
+	claimed := skipsStop && c.Old.Owner != c.New.Owner
+	untracked := c.Old.Owner != 0 && m.from[name] == 0
+	lostNode := claimed || away(c.Old.Owner)
+	if untracked && lostNode {
 		if m.from == nil {
 			m.from = map[string]cluster.NodeID{}
 		}

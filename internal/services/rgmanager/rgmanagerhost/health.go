@@ -25,7 +25,7 @@ const (
 	servicesPerPause = 2500
 )
 
-// healthWatch runs the judge of package statuspage beside the loop (docs/adr/0063).
+// healthWatch has package statuspage assess the cluster, beside the loop.
 type healthWatch struct {
 	changed  chan struct{}      // has an element if something has happened since the last page
 	requests chan chan struct{} // takes a channel to close after the next page, while the judge rests
@@ -93,7 +93,8 @@ func (m *machine) judgeHealth(memory statuspage.Memory) (next statuspage.Memory,
 	}
 	p := statuspage.Judge(f)
 	next, events := memory.Step(f, p)
-	services, p.Services = len(p.Services), nil // the metrics do not need them
+	services = len(p.Services)
+	p.Services = nil // the metrics do not need them
 	m.health.page.Store(p)
 	m.d.Events.Publish(events...)
 	if !slices.Equal(next, memory) {
@@ -179,7 +180,9 @@ func servingMetrics(p *unixhttp.Metrics, services []api.Service) {
 	p.Family("haobox_service_healthy", "Whether a service is known to serve, by its health check or its sockets. "+
 		"A service that has neither is left out.")
 	for _, g := range services {
-		if s := statuspage.ServingOf(&g); s.State != api.HealthUnknown || s.Check != "" || len(g.Health.Ports) > 0 {
+		s := statuspage.ServingOf(&g)
+		observable := s.Check != "" || len(g.Health.Ports) > 0
+		if observable || s.State != api.HealthUnknown {
 			p.Sample(s.State == api.HealthPassing && g.State == api.ServiceStarted, "service", g.Name)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // scanLimit bounds a scan of the listening sockets. Our choice: systemd may be slow to name the processes of a unit.
 const scanLimit = 10 * time.Second
 
-// checkWorld is the healthcheck.World of a real machine. Each attempt runs in a goroutine, and ends in the loop.
+// checkWorld is the healthcheck.World of a real host. Each attempt runs in a goroutine, and ends in the loop.
 type checkWorld struct {
 	*machine
 	prober *prober.Prober

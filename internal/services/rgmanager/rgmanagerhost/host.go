@@ -36,8 +36,8 @@ const (
 	// engineLimit is how long the start waits for corosync. Our choice: a boot may
 	// take that long; systemd starts the daemon again.
 	engineLimit = 10 * time.Minute
-	// refreshEvery is how often it is looked for a configuration that another
-	// daemon took over. Our choice: ticks come more often with a short token.
+	// refreshEvery is how often the daemon looks for a configuration that another daemon has activated. Our choice:
+	// ticks come more often with a short token.
 	refreshEvery = time.Second
 	// maxSavedBytes bounds the file of the services that run here. Our choice: 16,000 services of 63 bytes.
 	maxSavedBytes = 4 << 20
@@ -45,8 +45,8 @@ const (
 	Unit = "haobox-rgmanager.service"
 )
 
-// machine is the World of rgmanager on a real machine, with the daemon that lives in
-// it. All fields belong to the loop.
+// machine is the World of rgmanager on a real host, together with the daemon that runs in it. All fields belong to
+// the loop.
 type machine struct {
 	*rgmanager.Daemon
 	d   *daemon.Daemon
@@ -157,7 +157,8 @@ func (m *machine) start(ctx context.Context) error {
 
 // join has the daemon join the cluster.
 func (m *machine) join(e cluster.Engine) error {
-	m.engine, m.alerts = e, m.d.StartAlerts(e, m.d.Env)
+	m.engine = e
+	m.alerts = m.d.StartAlerts(e, m.d.Env)
 	if err := daemon.UnmarkIdle(m.d.Env.FS); err != nil {
 		return fmt.Errorf("remove the record that no service is running on this node: %w", err)
 	}
@@ -202,7 +203,8 @@ func (m *machine) endStartIfWaiting() {
 		return
 	}
 	err := m.CheckManaging()
-	if errors.Is(err, rgmanager.ErrNotInFenceDomain) || err == nil && !m.Core().Status().Quorate {
+	lacksQuorum := err == nil && !m.Core().Status().Quorate
+	if lacksQuorum || errors.Is(err, rgmanager.ErrNotInFenceDomain) {
 		m.d.Ready("waiting for quorum or fencing, so no service starts; " + cluster.StatusAdvice)
 	}
 	m.After(startPatience, m.endStartIfWaiting)
@@ -223,7 +225,7 @@ func (m *machine) refresh() {
 	m.writeSettings()
 }
 
-// loadRules asks the agents of the machine for their metadata; ours are known
+// loadRules asks the agents of this host for their metadata; ours are known
 // without.
 func (m *machine) loadRules() resource.Rules {
 	rules, err := resource.LoadRules(m.ctx, m.d.Env.FS, m.d.Env.Runner, resource.AgentDir, func(x resource.Message) {
@@ -262,7 +264,9 @@ func (m *machine) Conf() *config.Config { return m.d.Conf() }
 
 // Services loads the services with the rules of the agents that are installed.
 func (m *machine) Services(c *config.Config) (*resource.Set, []config.LeftOut) {
-	if rm := c.Doc.Root.Child("rm"); rm != nil && len(rm.Elements()) >= manyServices && m.d.Env.Getenv("GOGC") == "" {
+	rm := c.Doc.Root.Child("rm")
+	large := rm != nil && len(rm.Elements()) >= manyServices
+	if large && m.d.Env.Getenv("GOGC") == "" {
 		debug.SetGCPercent(manyServicesGC)
 	}
 	return c.Services(m.rules)
@@ -275,7 +279,7 @@ const (
 	manyServicesGC = 30
 )
 
-// Do carries out what only a machine can.
+// Do carries out what only a real host can.
 func (m *machine) Do(a executor.Action) {
 	switch a := a.(type) {
 	case executor.Log:

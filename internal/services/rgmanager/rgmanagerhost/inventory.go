@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/services/rivals"
 )
 
-// inventoryWatch is the part of readinessWatch that lets the nodes be compared (docs/adr/0190).
+// inventoryWatch is the part of readinessWatch that lets the nodes be compared.
 type inventoryWatch struct {
 	// packages are shared with the preflights.
 	packages inventory.Packages

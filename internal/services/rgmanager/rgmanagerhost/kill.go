@@ -20,7 +20,9 @@ func (m *machine) serveKill(ctx context.Context, in *api.KillRequest) (any, erro
 	var resources []*agents.Call
 	err := m.whenManaging(ctx, func() error {
 		for _, g := range m.Core().Status().Services {
-			if g.Name == in.Service && g.State == api.ServiceStarted && g.Owner == m.Self().Node && g.Flags == 0 {
+			startedHere := g.State == api.ServiceStarted && g.Owner == m.Self().Node
+			undisturbed := startedHere && g.Flags == 0 // It is neither frozen nor partial.
+			if g.Name == in.Service && undisturbed {
 				resources = m.ownResources(g.Name)
 				return nil
 			}

@@ -151,9 +151,11 @@ func (m *metrics) countTransition(now time.Time, service string, t api.Transitio
 			m.observePhase("detect", now.Sub(seen))
 		}
 		delete(m.eventAt, service)
-	case known && t.From == api.ServiceStarting && t.To == api.ServiceStarted:
+	case !known:
+		return
+	case t.From == api.ServiceStarting && t.To == api.ServiceStarted:
 		m.observePhase("start", now.Sub(since))
-	case known && (t.From == api.ServiceStopping || t.From == api.ServiceRecoverable):
+	case t.From == api.ServiceStopping || t.From == api.ServiceRecoverable:
 		m.observePhase("stop", now.Sub(since))
 	}
 }
@@ -229,7 +231,7 @@ func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 	return p
 }
 
-// roleMetrics adds what only copies and roles have.
+// failureMetrics adds what is known of the failures of the services.
 func failureMetrics(p *unixhttp.Metrics, services []api.Service) {
 	p.Family("haobox_service_failures",
 		"Failed checks, starts and stops of a service. It returns to 0 after an hour without one.")
@@ -246,6 +248,7 @@ func failureMetrics(p *unixhttp.Metrics, services []api.Service) {
 	}
 }
 
+// roleMetrics adds what only instances and roles have.
 func roleMetrics(p *unixhttp.Metrics, services []api.Service) {
 	p.Family("haobox_copy_promoted", "Whether an instance of a clone is promoted, by service and node.")
 	var roles []api.Service
@@ -348,7 +351,7 @@ func addOtherDaemons(page *unixhttp.Metrics, conf *config.Config, fetch func(nam
 const daemonLimit = 2 * time.Second
 
 // metricsAddress returns the address to listen on, or "". cluster.conf wins over the option --metrics, where an
-// address without a host is for this machine alone.
+// address without a host is for the loopback interface alone.
 func metricsAddress(m *config.Metrics, option string) string {
 	if m != nil {
 		return fmt.Sprint(":", m.Port)

@@ -30,7 +30,7 @@ import (
 )
 
 // This file publishes what an application has written before it failed on this node. Nothing waits for that, and
-// nothing goes back to the core (docs/adr/0147).
+// nothing goes back to the core, because a journal that hangs must not delay a recovery.
 
 // maxUnreadOutputs is how many failures may wait for their output to be read. Further ones get none. Our choice.
 const maxUnreadOutputs = 64
@@ -110,10 +110,10 @@ func (r *outputReader) queue(f failure) {
 
 // explainAgent takes the result of an agent. If an application has failed, it has its output read.
 func (m *machine) explainAgent(a executor.RunAgent, j resourceexec.Job, res resourceexec.Result) {
-	if res.Reason == "" || res.Unknown || res.Canceled || j.ExpectFailure {
+	switch {
+	case res.Reason == "", res.Unknown, res.Canceled: // Nothing is known to have failed.
 		return
-	}
-	if res.Report.Fault.OnPurpose() {
+	case j.ExpectFailure, res.Report.Fault.OnPurpose():
 		return
 	}
 	f := m.newFailure(a.Service, res.Reason)
@@ -122,7 +122,8 @@ func (m *machine) explainAgent(a executor.RunAgent, j resourceexec.Job, res reso
 		m.output.queue(f)
 		return
 	}
-	if !a.Call.Node.IsApplication() || j.Action != "start" && j.Action != "status" {
+	testsServer := j.Action == "start" || j.Action == "status"
+	if !a.Call.Node.IsApplication() || !testsServer {
 		return
 	}
 	f.add(a.Call.Node)
@@ -137,7 +138,8 @@ func (m *machine) explainAgent(a executor.RunAgent, j resourceexec.Job, res reso
 func (m *machine) explainChecks(t healthcheck.Target, next func(healthcheck.Report)) func(healthcheck.Report) {
 	var was api.HealthState
 	return func(r healthcheck.Report) {
-		if r.State == api.HealthFailing && was != r.State && !t.Peer {
+		beginsToFail := r.State == api.HealthFailing && was != r.State
+		if beginsToFail && !t.Peer {
 			m.observer.noteCheck(t.Service, r.FailingFor)
 			f := m.newFailure(t.Service, "it is not serving: "+r.Text)
 			for _, top := range t.Trees {
@@ -176,7 +178,8 @@ func (m *machine) noteStart(c executor.Changed) {
 		delete(r.starts, c.Old.Name)
 		return
 	}
-	if c.New.State != api.ServiceStarting || c.Old.State == c.New.State && c.Old.Owner == c.New.Owner {
+	sameStart := c.Old.State == c.New.State && c.Old.Owner == c.New.Owner
+	if c.New.State != api.ServiceStarting || sameStart {
 		return
 	}
 	var sources outputSources
@@ -196,14 +199,22 @@ func (m *machine) noteStart(c executor.Changed) {
 // announceRecovery says in the journal of a unit that the cluster stops or starts it because of a failure. Otherwise
 // "systemctl status" would only show that somebody has.
 func (m *machine) announceRecovery(a executor.RunAgent, j resourceexec.Job) {
-	if j.Type != "systemd" || j.Action != "start" && j.Action != "stop" {
+	if j.Type != "systemd" {
+		return
+	}
+	var verb string
+	switch j.Action {
+	case "start":
+		verb = "starting"
+	case "stop":
+		verb = "stopping"
+	default:
 		return
 	}
 	reason := m.Core().RecoveringFrom(a.Service)
 	if reason == "" {
 		return
 	}
-	verb := map[string]string{"stop": "stopping", "start": "starting"}[j.Action]
 	unit, name := initsys.UnitName(a.Call.Node.Get("unit")), strings.TrimPrefix(a.Service, "service:")
 	m.d.Line(platform.LevelNotice,
 		fmt.Sprintf(`haobox is %s %s because the service %s has failed on %s`,
@@ -271,7 +282,8 @@ func (f *outputSources) read(
 func (m *machine) addHistory(ctx context.Context, st *api.Status) {
 	failed := map[string]*api.Service{}
 	for _, g := range st.Services {
-		if g.Failures.Count > 0 || g.Reason != "" || g.Health.State == api.HealthFailing {
+		hasFailed := g.Failures.Count > 0 || g.Reason != ""
+		if hasFailed || g.Health.State == api.HealthFailing {
 			failed[g.Name] = new(g) // The history's loop may outlast this call.
 		}
 	}
@@ -294,7 +306,10 @@ func (m *machine) addHistory(ctx context.Context, st *api.Status) {
 	}
 	now := m.d.Env.Clock.Now()
 	st.LastErrors = slices.DeleteFunc(all, func(e api.LastError) bool {
-		return now.Sub(e.Time) > recentErrors && (failed[e.Service] == nil || !e.Explains(failed[e.Service]))
+		if g := failed[e.Service]; g != nil && e.Explains(g) {
+			return false
+		}
+		return now.Sub(e.Time) > recentErrors
 	})
 }
 

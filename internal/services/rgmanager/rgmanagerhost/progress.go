@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file tells the core that a slow stop is still making progress (docs/adr/0155).
+// This file tells the core that a slow stop is still making progress. Otherwise a node that has lost quorum would
+// reboot after executor.StopLimit, in the middle of a database's orderly shutdown.
 
 package rgmanagerhost
 

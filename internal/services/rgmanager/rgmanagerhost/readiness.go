@@ -25,8 +25,8 @@ const (
 	readinessAfterFinding = 3 * time.Second
 )
 
-// readinessWatch keeps checking whether this node could start the services that it may have to take (docs/adr/0118).
-// It belongs to the loop.
+// readinessWatch keeps checking whether this node could start the services that it may have to take, so that a fault
+// shows before a failover needs the node. It belongs to the loop.
 type readinessWatch struct {
 	// conf is the configuration of the last check, and watch was made for it. Both are nil before the first one.
 	conf  *config.Config
@@ -55,7 +55,11 @@ func (m *machine) checkNewReadiness() {
 
 // checkNewPorts checks at once when firewalld has to be asked about other ports, or compared with another owner's.
 func (m *machine) checkNewPorts() {
-	if r := &m.readiness; r.firewall.Running && !r.checking && !slices.Equal(r.ports, m.Core().PortsToCheck()) {
+	r := &m.readiness
+	if !r.firewall.Running || r.checking {
+		return
+	}
+	if !slices.Equal(r.ports, m.Core().PortsToCheck()) {
 		m.checkReadiness()
 	}
 }
@@ -110,10 +114,13 @@ func (m *machine) checkReadiness() {
 			}
 			r.firewall = firewall
 			pause := readinessEvery
-			if len(found) > 0 || m.Core().Lacks() || writing || firewall.Fault != "" {
+			lacksSomething := len(found) > 0 || m.Core().Lacks()
+			unfinished := writing || firewall.Fault != ""
+			if lacksSomething || unfinished {
 				pause = readinessAfterFinding
 			}
-			r.watch, r.checking, r.stopTimer = watch, false, m.d.Loop.After(pause, m.checkReadiness)
+			r.watch, r.checking = watch, false
+			r.stopTimer = m.d.Loop.After(pause, m.checkReadiness)
 			m.Step(executor.ReadinessChecked{Shortfalls: found, Firewall: firewall, Inventories: inventories.Report})
 		})
 	}()

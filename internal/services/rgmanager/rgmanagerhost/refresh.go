@@ -14,7 +14,8 @@ import (
 
 const (
 	// refreshWait is how long the answer to a thaw or to "haobox cluster maintenance off" waits for the probes, so
-	// that the next command of a script sees their result. Our choice: short, because fenced is armed only afterwards.
+	// that the next command of a script sees their result. Our choice: short, because fenced leaves maintenance mode
+	// only afterwards.
 	refreshWait = 5 * time.Second
 	// previewWait is the same for "haobox plan maintenance off". It ends before the client gives up.
 	previewWait = unixhttp.DefaultLimit - refreshWait

@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file ends the guards of PostgreSQL data that have left cluster.conf (docs/adr/0167).
+// This file ends the guards of PostgreSQL data that have left cluster.conf. A guard keeps anybody but the cluster from
+// starting the server, so without this the data would stay unusable.
 
 package rgmanagerhost
 
@@ -50,7 +51,8 @@ func (m *machine) watchGuards(changed <-chan struct{}) {
 			if !logged[f.Text] {
 				m.d.Warnf("Cannot yet %s", f.Text)
 			}
-			logged[f.Text], pause = true, time.Second
+			logged[f.Text] = true
+			pause = time.Second
 		}
 		due, stop := m.d.Env.Clock.After(pause)
 		select {

@@ -40,7 +40,7 @@ const (
 	maxScanRest = time.Second
 )
 
-// resourceWatch turns what happens on the machine into checks of resources. It belongs to the loop.
+// resourceWatch turns what happens on the host into checks of resources. It belongs to the loop.
 // The key of a resource is the name of its service, a line end, and its ID.
 type resourceWatch struct {
 	m       *machine

@@ -16,7 +16,7 @@ func TestRetryFilter(t *testing.T) {
 	for i, to := range []api.ServiceState{api.ServiceStopped, api.ServiceStopped, api.ServiceStarted,
 		api.ServiceStopped} {
 		for _, g := range all {
-			got := f.repeats(api.Event{Service: g.Name, Transition: api.Transition{To: to}}, all)
+			got := f.note(api.Event{Service: g.Name, Transition: api.Transition{To: to}}, all)
 			if got != (i == 1 && g.InstanceOf != "") {
 				t.Errorf("step %d of %s: repeats is %t", i, g.Name, got)
 			}

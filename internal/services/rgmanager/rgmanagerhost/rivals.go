@@ -26,7 +26,7 @@ const (
 	// freshLimit is how long a question waits for a new inspection. Then the previous one answers it, because an
 	// inspection may take longer than answersLimit. Our choice: it leaves time to send the answer.
 	freshLimit = answersLimit / 2
-	// inspectLimit bounds an inspection of this machine. Our choice: that of an agent's question to systemd.
+	// inspectLimit bounds an inspection of this host. Our choice: that of an agent's question to systemd.
 	inspectLimit = 10 * time.Second
 	// inspectEvery is the pause after an inspection. Our choice: each has systemd list its units.
 	inspectEvery = time.Minute
@@ -54,7 +54,7 @@ type queries struct {
 	watchUnits sync.Once
 }
 
-// An inspection is what this machine was found to have at some time, for the resources of one configuration.
+// An inspection is what this host was found to have at some time, for the resources of one configuration.
 type inspection struct {
 	resources *resource.Set
 	ended     time.Time
@@ -72,7 +72,8 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 	var self cluster.NodeID
 	claimed := false
 	err := m.whenManaging(r.Context(), func() error {
-		self, claimed = m.Self().Node, m.Resources() != nil && len(rivals.Claims(m.Resources(), "")) > 0
+		self = m.Self().Node
+		claimed = m.Resources() != nil && len(rivals.Claims(m.Resources(), "")) > 0
 		return nil
 	})
 	if err != nil || !claimed {
@@ -165,16 +166,17 @@ func (m *machine) answerRivals(q executor.Query) {
 	m.inspect()
 }
 
-// scheduleInspection examines this machine without a question, so that luci, the metrics and the alerts know of
+// scheduleInspection examines this host without a question, so that luci, the metrics and the alerts know of
 // rivals.
 func (m *machine) scheduleInspection() {
 	m.queries.due = true
 	m.inspect()
 }
 
-// inspect examines this machine for the questions that wait, and for the node's report.
+// inspect examines this host for the questions that wait, and for the node's report.
 func (m *machine) inspect() {
-	if m.queries.inspecting || len(m.queries.waiting) == 0 && !m.queries.due {
+	wanted := len(m.queries.waiting) > 0 || m.queries.due
+	if m.queries.inspecting || !wanted {
 		return
 	}
 	replies, resources := m.queries.waiting, m.Resources()
@@ -208,7 +210,8 @@ func (m *machine) inspect() {
 			if len(found) > 0 {
 				pause = inspectAfterFinding
 			}
-			m.queries.inspecting, m.queries.stopTimer = false, m.d.Loop.After(pause, m.scheduleInspection)
+			m.queries.inspecting = false
+			m.queries.stopTimer = m.d.Loop.After(pause, m.scheduleInspection)
 			m.inspect()
 		})
 	}()

@@ -25,7 +25,7 @@ import (
 )
 
 // bootFile has a random number that rgmanager makes once after each boot. The kernel's own is the same for all
-// containers of a machine.
+// containers of a host.
 const bootFile = "/run/haobox/rgmanager.boot"
 
 // loadBoot returns the number of this boot. If it cannot be kept, the next process counts as one after a boot.
@@ -54,10 +54,9 @@ func (m *machine) requestCopies(
 	if in.Target != 0 {
 		return m.requestOne(ctx, in, resource.InstanceName(name, m.nodeName(in.Target)))
 	}
-	// A copy that is spare, or whose node is away, is enabled without a start.
-	idle := func(a api.Answer) bool {
-		return slices.Contains([]api.Result{api.ResultNoNode, api.ResultNotRunnable, api.ResultAlreadyRunning}, a.Code)
-	}
+	// An instance that is spare, or whose node is away, is enabled without a start. That is no failure.
+	harmless := []api.Result{api.ResultOK, api.ResultNoNode, api.ResultNotRunnable, api.ResultAlreadyRunning}
+	failed := func(a api.Answer) bool { return !slices.Contains(harmless, a.Code) }
 	answers, errs := make([]api.Answer, len(copies)), make([]error, len(copies))
 	var all sync.WaitGroup
 	for i, name := range copies {
@@ -66,14 +65,14 @@ func (m *machine) requestCopies(
 			continue
 		}
 		all.Wait()
-		if errs[i] != nil || answers[i].Code != api.ResultOK && !idle(answers[i]) {
+		if errs[i] != nil || failed(answers[i]) {
 			return answers[i], errs[i]
 		}
 	}
 	all.Wait()
 	rank := func(a api.Answer) int {
 		switch {
-		case a.Code != api.ResultOK && !idle(a):
+		case failed(a):
 			return 0
 		case a.Unsaved != "":
 			return 1
@@ -89,7 +88,8 @@ func (m *machine) requestCopies(
 
 // promote takes a person's word that a node may be promoted.
 func (m *machine) promote(ctx context.Context, in *api.Promote) (any, error) {
-	if len(in.By) > maxName || len(in.Service) > maxName || strings.ContainsFunc(in.By, unicode.IsControl) {
+	tooLong := len(in.By) > maxName || len(in.Service) > maxName
+	if tooLong || strings.ContainsFunc(in.By, unicode.IsControl) {
 		return api.Answer{}, unixhttp.Refuse(http.StatusBadRequest,
 			fmt.Errorf("the names must be at most %d printable characters", maxName))
 	}
@@ -155,7 +155,9 @@ func (m *machine) dampenings(r *http.Request) (any, error) {
 
 // dampen sets the delay of a node attribute.
 func (m *machine) dampen(ctx context.Context, in *api.Dampen) (any, error) {
-	if in.Name != "" && !resource.IsAttributeName(in.Name) || in.Seconds < 0 || in.Seconds > api.MaxDampening {
+	badName := in.Name != "" && !resource.IsAttributeName(in.Name)
+	badDelay := in.Seconds < 0 || in.Seconds > api.MaxDampening
+	if badName || badDelay {
 		return nil, unixhttp.Refuse(http.StatusBadRequest,
 			fmt.Errorf("a delay needs the name of an attribute, and must be 0 to %d seconds", api.MaxDampening))
 	}
@@ -164,6 +166,7 @@ func (m *machine) dampen(ctx context.Context, in *api.Dampen) (any, error) {
 
 // setAttribute changes a node attribute.
 func (m *machine) setAttribute(ctx context.Context, in *api.SetAttribute) (any, error) {
+	transient := in.Lifetime == api.UntilReboot && in.Node != ""
 	var err error
 	switch {
 	case !resource.IsAttributeName(in.Name):
@@ -171,7 +174,7 @@ func (m *machine) setAttribute(ctx context.Context, in *api.SetAttribute) (any, 
 			resource.MaxAttributeName)
 	case len(in.Value) > resource.MaxAttributeValue || strings.ContainsFunc(in.Value, unicode.IsControl):
 		err = fmt.Errorf("an attribute value must have at most %d printable characters", resource.MaxAttributeValue)
-	case in.Lifetime != api.Forever && (in.Lifetime != api.UntilReboot || in.Node == ""):
+	case in.Lifetime != api.Forever && !transient:
 		err = fmt.Errorf("the lifetime of an attribute must be %s, or %s for a node attribute",
 			api.Forever, api.UntilReboot)
 	case len(in.Node) > maxName:
@@ -182,7 +185,8 @@ func (m *machine) setAttribute(ctx context.Context, in *api.SetAttribute) (any, 
 	}
 	q := state.SetAttribute(*in)
 	a, err := m.submitForAnswer(ctx, q)
-	if err == nil && in.AwaitSaved && in.Lifetime == api.Forever {
+	awaitsDisk := in.AwaitSaved && in.Lifetime == api.Forever
+	if err == nil && awaitsDisk {
 		a.Unsaved = m.awaitSaved(ctx, q.SettingName())
 	}
 	if a.Code == api.ResultFail {

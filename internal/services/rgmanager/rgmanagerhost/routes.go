@@ -170,8 +170,9 @@ func (m *machine) requestAll(ctx context.Context, in *api.Request) (api.Answer, 
 	err := m.whenManaging(ctx, func() error {
 		name = m.Core().FullName(in.Service)
 		copies = m.Core().Instances(name)
-		if copies != nil && in.Action == "disable" && m.Core().StopFailed(name) {
-			copies = append(copies, name) // It failed before it got copies, and they wait for its stop.
+		disablesClone := copies != nil && in.Action == "disable"
+		if disablesClone && m.Core().StopFailed(name) {
+			copies = append(copies, name) // It failed before it became a clone, and the instances wait for its stop.
 		}
 		return nil
 	})
@@ -247,7 +248,8 @@ func (m *machine) lock(ctx context.Context, in *api.Lock) (any, error) {
 	if err == nil && a.Result < 0 {
 		err = errors.New(a.Result.String())
 	}
-	return api.Lock{Locked: in.Lock != nil && *in.Lock || a.Result == api.ResultYes}, err
+	asksToLock := in.Lock != nil && *in.Lock
+	return api.Lock{Locked: asksToLock || a.Result == api.ResultYes}, err
 }
 
 // idle takes a person's word about a node.
@@ -299,7 +301,7 @@ func (m *machine) standby(ctx context.Context, in *api.Standby) (any, error) {
 	return m.submitAndSave(ctx, req, m.nodeName(in.Node))
 }
 
-// disarm begins or ends the time in which nothing is done about failures.
+// setMaintenance turns maintenance mode on or off.
 func (m *machine) disarm(ctx context.Context, in *api.Maintenance) (any, error) {
 	if err := in.Check(); err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
@@ -339,7 +341,8 @@ func (m *machine) why(r *http.Request) (any, error) {
 		name := m.Core().FullName(asked)
 		for _, g := range m.Core().Report().Services {
 			if g.Name == name {
-				out.Service, out.Unready, live = g, m.Core().Unready(name), m.decisionEvents(m.Core().Why(name))
+				out.Service, out.Unready = g, m.Core().Unready(name)
+				live = m.decisionEvents(m.Core().Why(name))
 				return nil
 			}
 		}

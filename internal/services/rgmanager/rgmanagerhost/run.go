@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package rgmanagerhost runs rgmanager on a real machine. Package rgmanager is the daemon itself; this
+// Package rgmanagerhost runs rgmanager on a real host. Package rgmanager is the daemon itself; this
 // package is its World: the agents, the cluster engine, the results of fenced, the control socket,
 // the log and the metrics.
 //
@@ -49,7 +49,8 @@ func Run(ctx context.Context, env platform.Env, args []string, o Options) error 
 	if err == nil && conf.RM.Disabled {
 		return exit.Errorf(exitDisabled, "rgmanager disabled in configuration; not starting")
 	}
-	if o.StrictExit && !o.NoWatchdog && !o.Debug && env.Getenv(guardedVariable) == "" {
+	wantsWatchdog := o.StrictExit && !o.NoWatchdog && !o.Debug
+	if wantsWatchdog && env.Getenv(guardedVariable) == "" {
 		return runWatchdog(ctx, env, args, o)
 	}
 	cfg := daemon.Config{

@@ -27,7 +27,7 @@ func (m *machine) awaitSBD(ctx context.Context, node string) error {
 	})
 	var watch daemon.SBDWatch
 	told := ""
-	look := func() (good bool) {
+	checkSBD := func() (good bool) {
 		fault := watch.Look(ctx, m.d.Env, m.d.Conf(), node)
 		if fault == nil {
 			told = ""
@@ -37,7 +37,7 @@ func (m *machine) awaitSBD(ctx context.Context, node string) error {
 		}
 		return fault == nil
 	}
-	for !look() && !daemon.AnyServiceSaved(m.d.Env.FS) {
+	for !checkSBD() && !daemon.AnyServiceSaved(m.d.Env.FS) {
 		m.d.Loop.Post(m.d.Refresh) // The fix may be a new configuration.
 		err := m.d.Env.Clock.Sleep(ctx, sbdPause)
 		if err != nil {
@@ -50,7 +50,7 @@ func (m *machine) awaitSBD(ctx context.Context, node string) error {
 	}
 	go func() {
 		for awaitSBDLook(ctx, m.d.Env.Clock, configured(), reloaded) == nil {
-			look()
+			checkSBD()
 		}
 	}()
 	return nil

@@ -73,7 +73,7 @@ func (m *machine) saveSettings(a executor.SaveSettings) {
 	m.writeSettings()
 }
 
-// writeSettings writes what the file unsaved, unless an earlier write still hangs.
+// writeSettings writes the pending settings, unless an earlier write still hangs.
 func (m *machine) writeSettings() {
 	x, files := &m.settings, m.d.Env.FS
 	m.collectWrite()
@@ -155,7 +155,8 @@ func (m *machine) awaitSaved(ctx context.Context, name string) string {
 			if waited == 0 && x.lastErr != nil {
 				m.writeSettings() // the disk may have been repaired
 			}
-			unsaved, failed = x.isUnsaved(name), x.lastErr != nil && x.writing == nil
+			unsaved = x.isUnsaved(name)
+			failed = x.lastErr != nil && x.writing == nil
 			return x.lastErr
 		})
 		switch {

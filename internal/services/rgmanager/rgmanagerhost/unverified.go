@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file is rgmanager's part in a change of the configuration that is not verified yet; see docs/adr/0115.
+// This file is rgmanager's part in a change of the configuration that is not verified yet; see docs/rules/changes.md.
 
 package rgmanagerhost
 
@@ -36,19 +36,27 @@ type unverifiedChange struct {
 // runAgent runs a job. If it is the start of a service that a pending change alters, it is looked at more closely.
 // After a failure, the next job of that service waits for the rollback: the clients would otherwise wait for the same
 // start on each node.
-func (m *machine) runAgent(ctx context.Context, service string, j resourceexec.Job, status *resourceexec.Job) resourceexec.Result {
+func (m *machine) runAgent(
+	ctx context.Context, service string, j resourceexec.Job, status *resourceexec.Job,
+) resourceexec.Result {
 	version, failed := m.change.failed.Load(service)
 	if failed && j.Action == "stop" {
 		m.change.failed.Delete(service)
 		m.awaitRollback(ctx, service, version.(int))
 	}
 	res := m.runs.runner.Run(ctx, j)
-	if j.Action != "start" || res.Unknown || res.Canceled || res.Exit == 0 && status == nil {
+	switch {
+	case j.Action != "start", res.Unknown, res.Canceled:
+		return res
+	case res.Exit == 0 && status == nil: // The agent has proved its start.
 		return res
 	}
 	p, found := configapply.ReadPending(m.d.Env)
+	if !found || p.Origin.Forced {
+		return res
+	}
 	alters := func(e configapply.Expectation) bool { return e.Service == service && e.Changed && !e.Partial }
-	if !found || p.Origin.Forced || p.Version != m.d.Conf().Version || !slices.ContainsFunc(p.Services, alters) {
+	if p.Version != m.d.Conf().Version || !slices.ContainsFunc(p.Services, alters) {
 		return res
 	}
 	if res.Exit == 0 {
@@ -62,12 +70,17 @@ func (m *machine) runAgent(ctx context.Context, service string, j resourceexec.J
 
 // confirmStart makes a failure of the start of a script that then says that it is not running. Our own agents and
 // those of OCF prove their starts.
-func (m *machine) confirmStart(ctx context.Context, start resourceexec.Result, status resourceexec.Job) resourceexec.Result {
+func (m *machine) confirmStart(
+	ctx context.Context, start resourceexec.Result, status resourceexec.Job,
+) resourceexec.Result {
 	status.ExpectFailure = true
 	for began := m.d.Env.Clock.Now(); ; {
 		res := m.runs.runner.Run(ctx, status)
-		if res.Exit == 0 || res.Unknown || res.Canceled || res.TimedOut ||
-			m.d.Env.Clock.Sleep(ctx, 5*verifyPause) != nil {
+		inconclusive := res.Unknown || res.Canceled || res.TimedOut
+		if res.Exit == 0 || inconclusive {
+			return start
+		}
+		if err := m.d.Env.Clock.Sleep(ctx, 5*verifyPause); err != nil {
 			return start
 		}
 		if m.d.Env.Clock.Now().Sub(began) > statusLimit {
@@ -87,7 +100,10 @@ func (m *machine) awaitRollback(ctx context.Context, service string, version int
 		var inUse int
 		err := m.d.Loop.Do(ctx, func() { inUse, _ = m.Core().ConfigProgress() })
 		_, pending := configapply.ReadPending(m.d.Env)
-		if err != nil || inUse != version || !pending {
+		if err != nil {
+			return
+		}
+		if inUse != version || !pending {
 			return
 		}
 	}

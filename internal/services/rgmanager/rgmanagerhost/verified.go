@@ -44,8 +44,11 @@ func (m *machine) requestAndVerify(ctx context.Context, in api.Request) (api.Ans
 		return api.Answer{}, err
 	}
 	a, err := m.requestAll(ctx, &in)
-	if err != nil || a.Code != api.ResultOK && a.Code != api.ResultAlreadyRunning {
+	if err != nil {
 		return a, err
+	}
+	if a.Code != api.ResultOK && a.Code != api.ResultAlreadyRunning {
+		return a, nil
 	}
 	limit := configapply.DefaultWait + m.d.Conf().Outline().GraceAllowance()
 	s, v, err := m.awaitVerdict(ctx, in.Service, limit)
@@ -53,17 +56,19 @@ func (m *machine) requestAndVerify(ctx context.Context, in api.Request) (api.Ans
 		return a, err
 	}
 	moves := in.Action == "relocate" || in.Action == "migrate"
+	cameBack := s.Owner == before.Owner && s.Owner != a.Owner
 	switch {
 	case v.State != verify.Passed:
 		a.Code, a.Reason = api.ResultFail, v.String()
-	case moves && s.Owner == before.Owner && s.Owner != a.Owner:
+	case moves && cameBack:
 		a.Code, a.Reason = api.ResultRestored, "it "+cmp.Or(v.Elsewhere, "did not stay on the new node")
 	default:
 		return a, nil
 	}
 	// If the service is no longer where this request has put it, a person or a recovery has decided that.
-	if moves && !in.Force && verify.Check(before).State == verify.Passed && v.State == verify.Unhealthy &&
-		s.Owner == a.Owner {
+	undoable := moves && !in.Force && s.Owner == a.Owner
+	brokenByMove := v.State == verify.Unhealthy && verify.Check(before).State == verify.Passed
+	if undoable && brokenByMove {
 		m.d.Infof("Moving %s back to %s: it %s", s.Name, before.OwnerName, v.Text)
 		d := drain.Drainer{Daemons: api.NewClient(m.d.Env.FS), Clock: m.d.Env.Clock, Limit: limit}
 		err := d.MoveBack(ctx, drain.Return{

@@ -25,7 +25,7 @@ const guardedVariable = "HAOBOX_RGMANAGER_GUARDED"
 const killallWait = 3 * time.Second
 
 // runWatchdog is the watchdog of --strict-exit. It runs the daemon as its child, and reboots this
-// machine if a signal ends the child.
+// host if a signal ends the child.
 func runWatchdog(ctx context.Context, env platform.Env, args []string, o Options) error {
 	ctx = context.WithoutCancel(ctx)
 	systemd.OpenWatchdog(env.Getenv).Disable() // Such a daemon cannot be restarted without harm to its services.

@@ -74,7 +74,9 @@ func weightWait(q url.Values) (not int, wait time.Duration, err error) {
 		return 0, 0, fmt.Errorf("not=%.20q: it must be a weight", q.Get("not"))
 	}
 	seconds, err := strconv.Atoi(q.Get("wait"))
-	if most := int(maxWeightWait / time.Second); err != nil || seconds < 0 || seconds > most {
+	most := int(maxWeightWait / time.Second)
+	inRange := seconds >= 0 && seconds <= most
+	if err != nil || !inRange {
 		return 0, 0, fmt.Errorf("wait=%.20q: it must be a number of seconds, at most %d", q.Get("wait"), most)
 	}
 	return not, time.Duration(seconds) * time.Second, nil
