@@ -78,7 +78,7 @@ func (ad *adopter) beginRound() {
 	round, found := ad.round, ad.found
 	for _, l := range ad.services.all() {
 		ad.pending++
-		ad.sequences.add(&sequence{copy: l, may: ad.current}, func(seq *sequence) {
+		ad.sequences.add(&sequence{instance: l, may: ad.current}, func(seq *sequence) {
 			for _, n := range resourcesOf(l) {
 				if n.Promotes() == "" {
 					found[n] = seq.probe(n)

@@ -94,8 +94,8 @@ func TestAdoption_Checks(t *testing.T) {
 	}
 }
 
-// What ran at the search may have failed by the time that the cluster is armed.
-func TestAdoption_ChecksAgainWhenArmed(t *testing.T) {
+// What ran at the search may have failed by the time that maintenance mode ends.
+func TestAdoption_ChecksAgainAfterMaintenance(t *testing.T) {
 	t.Parallel()
 	r := inAdoption(t, 1, twoScripts)
 	r.boot(1)
@@ -134,7 +134,7 @@ func TestAdoption_ServiceOfAnotherNodeIsNoObstacle(t *testing.T) {
 	}
 }
 
-// A copy that may be promoted is demoted before it is stopped.
+// An instance that may be promoted is demoted before it is stopped.
 func TestAdoption_Roles(t *testing.T) {
 	t.Parallel()
 	r := inAdoption(t, 1, twoAgents+promoter)
@@ -151,7 +151,7 @@ func TestAdoption_Roles(t *testing.T) {
 			t.Errorf("%s: the agent is not told that this is a probe", c.name)
 		}
 		r.find(1, c.a, c.b)
-		if got := r.proc(1).services.copyOf("service:data").Promoted(); got != c.promoted {
+		if got := r.proc(1).services.instanceOf("service:data").Promoted(); got != c.promoted {
 			t.Errorf("%s: promoted is %t", c.name, got)
 		}
 		r.wait(lookAgainAfter)
@@ -163,7 +163,7 @@ func TestAdoption_Roles(t *testing.T) {
 	r = inAdoption(t, 1, twoAgents)
 	r.boot(1)
 	r.find(1, foundPromoted, foundPromoted)
-	if r.proc(1).services.copyOf("service:data").Promoted() {
+	if r.proc(1).services.instanceOf("service:data").Promoted() {
 		t.Error("a role without a <promote> is taken for the cluster's")
 	}
 }
@@ -186,7 +186,7 @@ func TestAdoption_WhatCannotBeChecked(t *testing.T) {
 	r.sendAll(r.nextRing([]cluster.NodeID{1}, r.add(r.newProc(1, api.SavedService{Name: "service:gone"}),
 		cluster.Joined))...)
 	p := r.proc(1)
-	n := *resourcesOf(p.services.copyOf("service:data"))[0]
+	n := *resourcesOf(p.services.instanceOf("service:data"))[0]
 	if !p.prober.foundOf(nil, &n).Unknown {
 		t.Error("a resource that came after the search began counts as checked")
 	}
@@ -194,10 +194,10 @@ func TestAdoption_WhatCannotBeChecked(t *testing.T) {
 	if end := (&sequence{owner: p.sequences}).probe(&n); end.Reason != "its agent has no status check" {
 		t.Errorf("a resource without a check: %+v", end)
 	}
-	p.services.copies = nil
+	p.services.instances = nil
 	if end := p.prober.foundOf(nil,
 		resourcesOf(p.services.get("service:db"))[0]); end.Exit != resource.ExitNotRunning {
-		t.Errorf("a <promote> on a node without the copy: %+v", end)
+		t.Errorf("a <promote> on a node without the instance: %+v", end)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// found is what Pacemaker has left in a scenario. All resources are then in copies.status.
+// found is what Pacemaker has left in a scenario. All resources are then in clones.status.
 type found struct{ attributes []api.Attribute }
 
 // doAdoption plays the lines that are about an adoption, and reports whether it was one:
@@ -24,15 +24,15 @@ func (p *play) doAdoption(w []string) bool {
 	case "adoption":
 		p.found = &found{}
 		for _, name := range p.names {
-			p.copies.settings[name] = []state.Setting{
+			p.clones.settings[name] = []state.Setting{
 				{What: state.SettingMaintenance, On: true, MadeAt: 1, Until: api.AdoptionEnd, By: "adoption"},
 			}
 		}
 	case "runs", "gone":
 		for _, id := range w[2:] {
-			p.copies.status[id+" "+w[1]] = 0
+			p.clones.status[id+" "+w[1]] = 0
 			if w[0] == "gone" {
-				delete(p.copies.status, id+" "+w[1])
+				delete(p.clones.status, id+" "+w[1])
 			}
 		}
 	case "saved":
@@ -53,7 +53,7 @@ func (p *play) doAdoption(w []string) bool {
 // runFound plays an agent that remembers where its resource runs. After an adoption, no resource may start while it
 // runs elsewhere. Without one, only probes use that memory.
 func (a *actor) runFound(call resource.Call) (exit int) {
-	id, status := call.Node.ID(), a.p.copies.status
+	id, status := call.Node.ID(), a.p.clones.status
 	runsOn := func(node string) bool {
 		_, runs := status[id+" "+node]
 		return runs

@@ -73,7 +73,8 @@ func TestBatch_MessageAboutOneService(t *testing.T) {
 		want   looksAt
 	}{
 		{"it runs here", func(*localService, *state.Record) {}, looksAt{service: true}},
-		{"it has an heir", func(_ *localService, r *state.Record) { r.Successor = 2 }, looksAt{service: true, successors: true}},
+		{"it has a successor", func(_ *localService, r *state.Record) { r.Successor = 2 },
+			looksAt{service: true, successors: true}},
 		{"it must stop", func(_ *localService, r *state.Record) { r.Task = record.TaskStop }, looksAt{service: true}},
 		{"it has left", func(_ *localService, r *state.Record) { r.Owner = 2 }, looksAt{service: true}},
 		{"it is not here", func(l *localService, r *state.Record) {
@@ -84,7 +85,8 @@ func TestBatch_MessageAboutOneService(t *testing.T) {
 		_, p, l, w := owner(t, web)
 		tc.change(l, w)
 		p.services.noteAffected(state.Effects{SoleAffected: w})
-		got := looksAt{all: p.agenda.all, service: slices.Contains(p.agenda.touched, l), successors: p.agenda.successors}
+		got := looksAt{all: p.agenda.all, service: slices.Contains(p.agenda.touched, l),
+			successors: p.agenda.successors}
 		if got != tc.want {
 			t.Errorf("%s: the node looks at %+v, want %+v", tc.name, got, tc.want)
 		}

@@ -75,7 +75,8 @@ func usedCluster(outer *testing.T, t *rapid.T) (*play, *layout) {
 		move := "ask a relocate " + name + " on " + node
 		crash := "break script:" + name + " on " + node + "\ncheck service:" + name + " on " + node
 		p.run(oneOf(t, move, move, move, crash, crash, "ask a stop "+name, "ask a standby on "+node,
-			oneOf(t, "ask a freeze "+name, "ask a disable "+name, "ask a lock", "ask a disarm root:work for 1h"),
+			oneOf(t, "ask a freeze "+name, "ask a disable "+name, "ask a lock",
+				"ask a maintenance-on root:work for 1h"),
 			"fail start script:"+name+" on "+node+"\n"+move+"\n"+crash+"\nwait 5s\nmend"))
 	}
 	p.run("wait 150s")

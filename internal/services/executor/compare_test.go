@@ -50,7 +50,7 @@ func TestInventories_AreNotSentToAnOlderRelease(t *testing.T) {
 	t.Parallel()
 	c := newRig(t, 1, web).proc(1).Core
 	c.st.Version, c.out = 8, nil
-	c.readiness.take(reportOf(inventoryOf("a")))
+	c.readiness.takeCheck(reportOf(inventoryOf("a")))
 	c.readiness.send()
 	if c.sent() != nil {
 		t.Errorf("it sends %v", c.sent())

@@ -250,7 +250,7 @@ func TestConfig_Guests(t *testing.T) {
 	r.wait(2 * time.Second)
 	r.want("1: start guest") // without a stop before it
 
-	// While rgmanager is disarmed, the state does not ask for the stop of a removed guest.
+	// While maintenance mode is on, the state does not ask for the stop of a removed guest.
 	r.send(1, Client{ID: 1, Request: state.BeginMaintenance{Until: r.now.Unix() + 60}})
 	r.configure(3, "", 1)
 	r.wantKept(1)
@@ -276,7 +276,7 @@ func TestConfig_InUse(t *testing.T) {
 	r := newRig(t, 2, webWithScripts)
 	next := parse(t, r.confText(2, webWithC))
 	r.send(2, next)
-	if p := r.proc(2); p.Config() != next.Config || !has(p.services.get("service:web").Tree(), "script:c") {
+	if p := r.proc(2); p.Config() != next.Config || !treeHas(p.services.get("service:web").Tree(), "script:c") {
 		t.Error("a node that runs nothing keeps the old configuration")
 	}
 }
@@ -293,7 +293,7 @@ func TestConfig_NothingIsSentAfterLeaving(t *testing.T) {
 	}
 }
 
-func TestConfig_CopiesOfOtherNodesAreNotTouched(t *testing.T) {
+func TestConfig_InstancesOfOtherNodesAreNotTouched(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 2, "")
 	r.configure(2, `<service name="far" copies="all" domain="only1"/>`, 1, 2)
@@ -340,8 +340,8 @@ func TestConfig_StartsWhatWasLeftOut(t *testing.T) {
 	r.want("1: start a")
 }
 
-// A synchronous copy follows its primary again, and a check tells whether its new settings are in force.
-func TestConfig_SynchronousCopy(t *testing.T) {
+// A synchronous instance follows its primary again, and a check tells whether its new settings are in force.
+func TestConfig_SynchronousInstance(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, 2, 1)
 	b.l.followedAt = b.now
@@ -520,7 +520,7 @@ func TestConfig_TakenAfterAStop(t *testing.T) {
 	r.ask(1, "disable", "web", 0)
 	r.configure(2, webWithC, 1)
 	r.end("1: stop b")
-	if !has(l.Tree(), "script:c") {
+	if !treeHas(l.Tree(), "script:c") {
 		t.Error("it keeps its old tree")
 	}
 }

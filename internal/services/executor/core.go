@@ -135,15 +135,15 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 func (c *Core) step(ev Event) {
 	c.agenda.note(ev)
 	c.leaver.noteActivity(ev)
-	c.take(ev)
+	c.dispatchEvent(ev)
 	c.react()
 	for c.sequences.advance() && !c.exited {
 		c.react()
 	}
 }
 
-// take hands an event to the part that it concerns.
-func (c *Core) take(ev Event) {
+// dispatchEvent hands an event to the part that it concerns.
+func (c *Core) dispatchEvent(ev Event) {
 	switch ev := ev.(type) {
 	case Engine:
 		c.engineEvent(ev.Event)
@@ -165,7 +165,7 @@ func (c *Core) take(ev Event) {
 	case Check:
 		c.services.check(ev)
 	case HealthChecked:
-		c.checks.take(ev)
+		c.checks.takeReport(ev)
 	case Client:
 		c.validator.takeRequest(ev)
 	case ConfirmInactive:
@@ -175,8 +175,8 @@ func (c *Core) take(ev Event) {
 	case ResetDue:
 		c.readiness.setResetDue(bool(ev))
 	case ReadinessChecked:
-		c.readiness.take(ev)
-		c.validator.conclude()
+		c.readiness.takeCheck(ev)
+		c.validator.answerRechecked()
 	case Query:
 		c.sendQuery(ev)
 	case Shutdown:

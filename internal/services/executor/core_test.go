@@ -19,8 +19,10 @@ func TestCore_Wake(t *testing.T) {
 		shutdown change = func(c *Core, _ *localService, _ time.Time) { c.shutdown.requested = true }
 		doubt    change = func(c *Core, _ *localService, _ time.Time) { c.pause.active = true }
 		stale    change = func(c *Core, _ *localService, _ time.Time) { c.successors.needsReview = true }
-		until    change = func(c *Core, _ *localService, at time.Time) { c.pause.until, c.successors.reviewAt = at, at }
-		repeat   change = func(_ *Core, l *localService, at time.Time) {
+		until    change = func(c *Core, _ *localService, at time.Time) {
+			c.pause.until, c.successors.reviewAt = at, at
+		}
+		repeat change = func(_ *Core, l *localService, at time.Time) {
 			l.job = &job{runs: []*run{{}, {retries: retries{retryAt: at}}}}
 		}
 	)
@@ -50,9 +52,9 @@ func TestCore_Wake(t *testing.T) {
 		{"that no longer waits", false,
 			[]change{shutdown, func(c *Core, _ *localService, _ time.Time) { c.leaver.alone = true }}, never},
 		{"the votes of the disk after a pause", false, []change{doubt, until}, soon},
-		{"a review of the heirs", false, []change{stale, until}, soon},
+		{"a review of the successors", false, []change{stale, until}, soon},
 		{"both wait for something else", false, []change{doubt, stale}, never},
-		{"the end of disarming", false,
+		{"the end of maintenance mode", false,
 			[]change{func(c *Core, _ *localService, at time.Time) { c.st.MaintenanceUntil = at.Unix() }},
 			soon},
 		{"a held request",

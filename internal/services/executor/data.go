@@ -10,22 +10,22 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file is replicator's work for a synchronous copy that is not promoted. The copy follows the primary. While
-// there is none, it reports its position, and state/data.go compares the positions of all copies. All limits are our
-// choice.
+// This file is replicator's work for a synchronous instance that is not promoted. The instance follows the primary.
+// While there is none, it reports its position, and state/data.go compares the positions of all instances. All limits
+// are our choice.
 
 const (
 	// followEvery is how often a standby that the primary does not list tries again. Without a primary, it is how
-	// often a copy looks at its data again.
+	// often an instance looks at its data again.
 	followEvery = 5 * time.Second
-	// rereadEvery is how often a copy tries while it does not know where its data end.
+	// rereadEvery is how often an instance tries while it does not know where its data end.
 	rereadEvery = 500 * time.Millisecond
-	// ReadLimit is how long a promotion waits for a copy to say where its data end. Then that copy counts as
+	// ReadLimit is how long a promotion waits for an instance to say where its data end. Then that instance counts as
 	// unreachable.
 	ReadLimit = 30 * time.Second
 )
 
-// standby is the state of a synchronous copy that is not promoted. Each start, promotion and demotion resets it.
+// standby is the state of a synchronous instance that is not promoted. Each start, promotion and demotion resets it.
 type standby struct {
 	following     string    // the primary of the last follow, or ""
 	followedAt    time.Time // when that ended; zero before the first one
@@ -51,8 +51,8 @@ func (l *localService) notePosition(p *resource.Position) {
 	}
 }
 
-// sendPosition sends the position of a started copy while there is no primary, so that the state can find the copy
-// with the newest data. If the position is still unknown after ReadLimit, it sends that it cannot be read.
+// sendPosition sends the position of a started instance while there is no primary, so that the state can find the
+// instance with the newest data. If the position is still unknown after ReadLimit, it sends that it cannot be read.
 func (rp *replicator) sendPosition(l *localService, r, own *state.Record) {
 	awaited := l.position == nil && r.Owner == 0
 	switch {
@@ -73,7 +73,7 @@ func (rp *replicator) sendPosition(l *localService, r, own *state.Record) {
 }
 
 // rollBack makes the old primary the primary of the pair again after a failed promotion. It does so only when the
-// positions prove that the old primary has all data that this copy has.
+// positions prove that the old primary has all data that this instance has.
 func (rp *replicator) rollBack(l *localService, r *state.Record) {
 	pair := rp.disk.pair(l.clone)
 	if pair.Primary != rp.st.NodeName(rp.self.Node) {
@@ -113,8 +113,8 @@ func (rp *replicator) mayFollow(l *localService, r, own *state.Record) bool {
 	return l.owesFollow && !own.Frozen()
 }
 
-// driveStandby takes the next step of a copy that is not promoted. It makes the copy follow the present primary. If
-// there is none, the same action of the agent stops the replication and reads the copy's position.
+// driveStandby takes the next step of an instance that is not promoted. It makes the instance follow the present
+// primary. If there is none, the same action of the agent stops the replication and reads the instance's position.
 func (rp *replicator) driveStandby(l *localService, r *state.Record) {
 	node := l.Name()[len(l.clone)+1:]
 	primary, _ := rp.services.otherPrimary(l.clone)
@@ -137,7 +137,7 @@ func (rp *replicator) driveStandby(l *localService, r *state.Record) {
 	if !rp.followDue(l, r, primary, rebuild) {
 		return
 	}
-	facts := rp.services.describeCopy(l)
+	facts := rp.services.describeInstance(l)
 	facts.Abandoned, facts.Rebuild = pair.Abandoned(), rebuild
 	l.following, l.followedAt = primary, time.Time{}
 	l.followsNobody = primary == ""
@@ -157,7 +157,7 @@ func (rp *replicator) driveStandby(l *localService, r *state.Record) {
 			l.notePosition(end.Report.Position)
 		}
 		if end.failed() && l.Started() {
-			rp.reports.failCopy(l, end.Reason, state.CodeGiveUp)
+			rp.reports.failInstance(l, end.Reason, state.CodeGiveUp)
 		}
 	})
 }
@@ -176,7 +176,8 @@ func (rp *replicator) followDue(l *localService, r *state.Record, primary string
 	return rp.reached(l.followedAt.Add(followEvery))
 }
 
-// rebuildWanted reports whether a person waits for new data in a copy. It ends a request that has been carried out.
+// rebuildWanted reports whether a person waits for new data in an instance. It ends a request that has been carried
+// out.
 func (rp *replicator) rebuildWanted(l *localService) bool {
 	node := rp.st.NodeName(rp.self.Node)
 	wanted := rp.st.Pairs.RebuildWanted(l.clone, node)

@@ -33,7 +33,7 @@ const unknownExit = 75
 // repeated is the detail of an action that the golden file leaves out.
 const repeated = "again"
 
-func (c copies) disk(node string) *disk {
+func (c clones) disk(node string) *disk {
 	c.disks[node] = cmp.Or(c.disks[node], &disk{at: resource.Position{System: "1", End: 0x100,
 		History: []resource.Timeline{{ID: 1}}}})
 	return c.disks[node]
@@ -51,14 +51,14 @@ func (c copies) disk(node string) *disk {
 //	cost &                                what the nodes have done since the last such line
 func (p *play) doData(w []string) bool {
 	if w[0] == "cost" {
-		fmt.Fprintln(&p.out, "   ", strings.TrimPrefix(fmt.Sprint(p.copies.cost), "map"))
-		clear(p.copies.cost)
+		fmt.Fprintln(&p.out, "   ", strings.TrimPrefix(fmt.Sprint(p.clones.cost), "map"))
+		clear(p.clones.cost)
 		return true
 	}
 	if len(w) < 2 || !slices.Contains(p.names, w[1]) {
 		return false
 	}
-	d, has := p.copies.disk(w[1]), func(word string) bool { return slices.Contains(w[2:], word) }
+	d, has := p.clones.disk(w[1]), func(word string) bool { return slices.Contains(w[2:], word) }
 	switch w[0] {
 	case "commit":
 		d.at.End += 0x100
@@ -66,19 +66,19 @@ func (p *play) doData(w []string) bool {
 	case "branch":
 		history := append(slices.Clone(d.at.History), resource.Timeline{ID: d.at.Timeline().ID + 1, Begin: d.at.End})
 		d.at, d.early = resource.Position{System: d.at.System, History: history, End: d.at.End + 0x10}, true
-		delete(p.copies.follows, "postgres:main "+w[1])
+		delete(p.clones.follows, "postgres:main "+w[1])
 	case "backup":
-		d.backup, d.record = d.at, p.copies.settings[w[1]]
+		d.backup, d.record = d.at, p.clones.settings[w[1]]
 	case "data":
 		was := d.at
 		d.at = map[string]resource.Position{"old": d.backup, "swap": d.backup,
 			"foreign": {System: "2", History: []resource.Timeline{{ID: 1}}, End: 0x9000}}[w[2]]
 		d.backup = was
 	case "record":
-		p.copies.settings[w[1]] = map[string][]state.Setting{"old": d.record}[w[2]]
+		p.clones.settings[w[1]] = map[string][]state.Setting{"old": d.record}[w[2]]
 	case "room":
-		p.copies.full[w[1]] = false
-		p.procs[w[1]].Do(executor.SaveSettings{Settings: p.copies.settings[w[1]]})
+		p.clones.full[w[1]] = false
+		p.procs[w[1]].Do(executor.SaveSettings{Settings: p.clones.settings[w[1]]})
 	case "health":
 		text := func(word string) string { return map[bool]string{true: "it is " + word}[has(word)] }
 		d.health = resource.Health{Stalled: text("stalled"), Unfit: text("unfit"), NotReplaying: has("paused")}
@@ -102,16 +102,16 @@ func (p *play) doData(w []string) bool {
 
 // replicate gives the data of a primary to the standbys that stream.
 func (p *play) replicate(primary string) {
-	for key, source := range p.copies.follows {
-		if _, node, _ := strings.Cut(key, " "); source == primary && !p.copies.stalled[node] {
-			p.copies.disk(node).at = p.copies.disk(primary).at
+	for key, source := range p.clones.follows {
+		if _, node, _ := strings.Cut(key, " "); source == primary && !p.clones.stalled[node] {
+			p.clones.disk(node).at = p.clones.disk(primary).at
 		}
 	}
 }
 
-// runData adds to runCopy what depends on the data, and returns the detail to tell.
+// runData adds to runInstance what depends on the data, and returns the detail to tell.
 func (a *actor) runData(call resource.Call, end *executor.AgentEnded, detail string) string {
-	c, facts, key := a.p.copies, call.Instance, call.Node.ID()+" "+a.name
+	c, facts, key := a.p.clones, call.Instance, call.Node.ID()+" "+a.name
 	d := c.disk(a.name)
 	told := d.told
 	c.cost[a.name+" "+call.Action]++

@@ -23,9 +23,9 @@ const released = 8
 // recorded are the scenarios that are recorded: together they have every kind of
 // message and most decisions.
 var recorded = []string{"central-exclusive", "depend-node-fails", "domains", "exclusive", "freeze-and-lock",
-	"guest-joiner", "guest-missed", "heir-takes-over", "migrate", "node-leaves",
+	"guest-joiner", "guest-missed", "successor-takes-over", "migrate", "node-leaves",
 	"reconfigure", "recovery-restart", "relocate", "requests-wait", "start-fails", "stop-fails-disable",
-	"conditions", "copies-numbered", "capacity", "role-scores", "pair-switchover"}
+	"conditions", "clone-numbered", "capacity", "role-scores", "pair-switchover"}
 
 // recording is what a process of rgmanager heard, a line for each event, and now and
 // then the services as it knew them:

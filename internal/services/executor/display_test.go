@@ -34,7 +34,8 @@ func TestReport_Waits(t *testing.T) {
 		{"and is fenced", web, func(r *rig) { r.fail(1); r.fence(1) }, 3, "started n2 [ ]"},
 		{"its node is off before the token", web, func(r *rig) { r.logOff(1) }, 3,
 			"recovering n1 [owner n1] waiting for the cluster to"},
-		{"its heir has taken over", web, func(r *rig) { r.watch(); r.logOff(1) }, 2, early + "is already running it"},
+		{"its successor has taken over", web, func(r *rig) { r.watch(); r.logOff(1) }, 2,
+			early + "is already running it"},
 		{"which the others cannot know", web, func(r *rig) { r.watch(); r.logOff(1) }, 3,
 			early + "may already be running it"},
 		{"its rgmanager dies", web, func(r *rig) { r.quit(1, cluster.Died) }, 2,
@@ -42,7 +43,7 @@ func TestReport_Waits(t *testing.T) {
 		{"its node loses quorum", web, func(r *rig) { r.fail(2, 3) }, 1, "stopped  [quorum ]"},
 		{"and is slow to stop it", web, func(r *rig) { r.slow["1: stop web"] = true; r.fail(2, 3) }, 1,
 			"stopping n1 [quorum ]"},
-		{"or is disarmed", web, func(r *rig) {
+		{"or is in maintenance mode", web, func(r *rig) {
 			r.send(1, Client{ID: 99, Request: state.BeginMaintenance{Until: r.now.Unix() + 60}})
 			r.fail(2, 3)
 		}, 1, "started n1 [quorum ]"},
@@ -73,7 +74,7 @@ func TestReport_Waits(t *testing.T) {
 			r.slow["1: stop c"] = true
 			r.configure(2, strings.Replace(webWithC, "/c", "/d", 1), 1, 2, 3)
 		}, 1, "started n1 [agent n1] applying the new configuration: waiting for the stop of script:c"},
-		{"its heir is silent", web, func(r *rig) { r.watch(); r.fail(2); r.ask(1, "relocate", "web", 3) }, 3,
+		{"its successor is silent", web, func(r *rig) { r.watch(); r.fail(2); r.ask(1, "relocate", "web", 3) }, 3,
 			"stopping n1 [lease n2]"},
 	} {
 		r := newRig(t, 3, tc.services)

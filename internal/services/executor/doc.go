@@ -29,11 +29,11 @@
 //	settingsStore     settings.go      the settings and pairs that outlive a reboot
 //	serviceTable      local.go         holds and saves the local services; instance.go has the instances of clones
 //	reportQueue       reports.go       sends the results of tasks, checks and probes
-//	healthMonitor     health.go        what the checks of a synchronous copy see
-//	sequencer         sequence.go      runs the agent calls of a copy that are not part of a job
+//	healthMonitor     health.go        what the checks of a synchronous instance see
+//	sequencer         sequence.go      runs the agent calls of an instance that are not part of a job
 //	roleManager       role.go          promotes and demotes
 //	replicator        pair.go          chooses the synchronous standby; data.go makes standbys follow
-//	notifier          notify.go        tells OCF agents about the other copies
+//	notifier          notify.go        tells OCF agents about the other instances
 //	jobRunner         jobs.go          runs the agents of a job; unknown.go repeats those that found nothing out
 //	prober            probe.go         finds out what is running here; refresh.go does so after maintenance
 //	reconfigurer      config.go        changes over to a new cluster.conf

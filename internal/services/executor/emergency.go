@@ -90,14 +90,14 @@ func (nd *node) noteProgress() { nd.emergency.since = nd.runTime() }
 
 // advance takes the next step of an emergency, if there is one.
 func (es *emergencyStop) advance() {
-	if !es.emergency.active() && es.inheritsWithoutQuorum() {
+	if !es.emergency.active() && es.hasOrphansWithoutQuorum() {
 		es.begin("the previous rgmanager left services running, and there is no quorum")
 	}
 	if es.engine.lost && es.disk.adopting() {
 		es.finish(1) // the next process finds the services again
 		return
 	}
-	if es.emergency.active() && es.disarmedInEmergency() {
+	if es.emergency.active() && es.sparedByMaintenance() {
 		// No other node starts a service before this one is off, so nothing needs to be stopped.
 		es.noteProgress()
 		if es.engine.quorum.Quorate {
@@ -113,9 +113,9 @@ func (es *emergencyStop) advance() {
 	}
 }
 
-// inheritsWithoutQuorum reports whether an earlier process has left services running, and this one has begun without
+// hasOrphansWithoutQuorum reports whether an earlier process has left services running, and this one has begun without
 // quorum. No loss of quorum will be reported then, but the others may take those services over all the same.
-func (es *emergencyStop) inheritsWithoutQuorum() bool {
+func (es *emergencyStop) hasOrphansWithoutQuorum() bool {
 	if es.join.initialized || len(es.services.saved) == 0 {
 		return false
 	}
@@ -127,7 +127,7 @@ func (es *emergencyStop) inheritsWithoutQuorum() bool {
 }
 
 // sparedByMaintenance reports whether an emergency stops nothing, because maintenance mode is on.
-func (es *emergencyStop) disarmedInEmergency() bool {
+func (es *emergencyStop) sparedByMaintenance() bool {
 	switch {
 	case es.disk.adopting():
 		return true

@@ -194,7 +194,7 @@ func TestEmergency_AtTheStart(t *testing.T) {
 	r.want("1: stop web", "1: exit 1")
 }
 
-func TestEmergency_Disarmed(t *testing.T) {
+func TestEmergency_Maintenance(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name string

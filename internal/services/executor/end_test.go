@@ -33,7 +33,7 @@ func TestShutdown_EveryMoment(t *testing.T) {
 						after := func(most time.Duration) time.Duration { return time.Duration(r.Int64N(int64(most))) }
 						p := &play{
 							t: t, broken: map[string]bool{}, fails: map[string]int{}, guest: map[string]string{},
-							slow: map[string]time.Duration{}, version: 1, copies: newCopies(),
+							slow: map[string]time.Duration{}, version: 1, clones: newClones(),
 						}
 						p.do([]string{"nodes", "a", "b", "c"})
 						p.parse("", services)

@@ -95,7 +95,7 @@ type AgentEnded struct {
 	Unknown bool
 	// Reason is the last error line of an agent that failed.
 	Reason string
-	// Report is what the agent of a copy has said besides.
+	// Report is what the agent of an instance has said besides.
 	Report resource.Report
 }
 

@@ -209,7 +209,7 @@ func TestReplica_DroppedJoin(t *testing.T) {
 	}
 }
 
-func TestReplica_DisarmedTwice(t *testing.T) {
+func TestReplica_MaintenanceTwice(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 2, web)
 	for id := range uint64(2) {
@@ -275,15 +275,15 @@ func TestReplica_OneMessagePerSubject(t *testing.T) {
 		message state.Message
 		want    int
 	}{
-		"the end of disarming": {state.RequestMsg{Request: state.EndMaintenance{}}, 1},
-		"a client arms":        {state.RequestMsg{ID: 1, Request: state.EndMaintenance{}}, 2},
-		"the end of a rebuild": {state.RequestMsg{Request: state.SetAttribute{Delete: true}}, 1},
-		"a client deletes":     {state.RequestMsg{ID: 1, Request: state.SetAttribute{Delete: true}}, 2},
-		"an attribute is set":  {state.RequestMsg{Request: state.SetAttribute{}}, 2},
-		"an appointment":       {state.SuccessorMsg{{Op: state.OpAppoint}}, 1},
-		"a revocation":         {state.SuccessorMsg{{Op: state.OpRevoke}}, 1},
-		"a claim":              {state.SuccessorMsg{{Op: state.OpClaim}}, 2},
-		"nothing about heirs":  {state.SuccessorMsg{}, 2},
+		"the end of maintenance mode": {state.RequestMsg{Request: state.EndMaintenance{}}, 1},
+		"a client ends it":            {state.RequestMsg{ID: 1, Request: state.EndMaintenance{}}, 2},
+		"the end of a rebuild":        {state.RequestMsg{Request: state.SetAttribute{Delete: true}}, 1},
+		"a client deletes":            {state.RequestMsg{ID: 1, Request: state.SetAttribute{Delete: true}}, 2},
+		"an attribute is set":         {state.RequestMsg{Request: state.SetAttribute{}}, 2},
+		"an appointment":              {state.SuccessorMsg{{Op: state.OpAppoint}}, 1},
+		"a revocation":                {state.SuccessorMsg{{Op: state.OpRevoke}}, 1},
+		"a claim":                     {state.SuccessorMsg{{Op: state.OpClaim}}, 2},
+		"nothing about successors":    {state.SuccessorMsg{}, 2},
 	} {
 		p := newRig(t, 1, web).proc(1)
 		p.broadcast(tc.message)

@@ -52,7 +52,7 @@ func TestHardRecovery_Not(t *testing.T) {
 			r.request(3, state.Standby{Node: 3})
 		}},
 		{"if the others would lose quorum", hardWeb, func(r *rig) { r.fail(3); r.fence(3) }},
-		{"while disarmed", hardWeb, func(r *rig) {
+		{"in maintenance mode", hardWeb, func(r *rig) {
 			r.send(3, Client{ID: 99, Request: state.BeginMaintenance{Until: 9999}})
 		}},
 		{"while locked", hardWeb, func(r *rig) { r.request(3, state.Lock{}) }},
@@ -134,12 +134,12 @@ func TestHardRecovery_OfferAfterAFailedCheck(t *testing.T) {
 }
 
 // A standby that cannot follow its primary is given up. Fencing its node would not help.
-func TestRecoveryFence_NotForACopyThatGivesUp(t *testing.T) {
+func TestRecoveryFence_NotForAnInstanceThatGivesUp(t *testing.T) {
 	t.Parallel()
 	p := fenceable(t, `<service name="web" domain="d" recovery="fence"/>`).proc(1)
 	l := p.services.get("service:web")
 	for code, want := range map[int32]int32{0: state.CodeFence, state.CodeGiveUp: state.CodeGiveUp} {
-		p.reports.failCopy(l, "it is broken", code)
+		p.reports.failInstance(l, "it is broken", code)
 		if got := l.Report().Code; got != want {
 			t.Errorf("the code %d is reported as %d, want %d", code, got, want)
 		}

@@ -18,20 +18,20 @@ const (
 	// resumeGrace is how long a standby whose own disk has stalled keeps quiet about its return. The paths of all
 	// nodes to one storage system do not come back in the same moment.
 	resumeGrace = 10 * time.Second
-	// probeEvery is how often a node with a synchronous copy proves that it can save its settings.
+	// probeEvery is how often a node with a synchronous instance proves that it can save its settings.
 	probeEvery = 20 * time.Second
 )
 
-// healthMonitor keeps what the checks of a synchronous copy have seen, and sends it to the group when it changes.
+// healthMonitor keeps what the checks of a synchronous instance have seen, and sends it to the group when it changes.
 //
 // It also tests regularly that the settings can be saved. A node that cannot save them could not record a new pair, so
-// its copy must not become the synchronous standby. Its state is localCopy.health.
+// its instance must not become the synchronous standby. Its state is localInstance.health.
 type healthMonitor struct {
 	*node
 	disk *settingsStore
 }
 
-// healthState is what this node has seen of its synchronous copy.
+// healthState is what this node has seen of its synchronous instance.
 type healthState struct {
 	// seen is the result of the last check. A stop clears it.
 	seen      resource.Health
@@ -41,8 +41,8 @@ type healthState struct {
 	saves     int       // Core.saves at that time
 }
 
-// note takes the end of any check of a copy.
-func (hm *healthMonitor) note(l *localService, end AgentEnded) {
+// noteCheck takes the end of any check of an instance.
+func (hm *healthMonitor) noteCheck(l *localService, end AgentEnded) {
 	if end.Report.Health == nil {
 		return
 	}
@@ -70,8 +70,8 @@ func (hm *healthMonitor) note(l *localService, end AgentEnded) {
 	l.health.seen = h
 }
 
-// of returns what the others are told of a copy.
-func (hm *healthMonitor) of(l *localService) resource.Health {
+// healthOf returns what the others are told of an instance.
+func (hm *healthMonitor) healthOf(l *localService) resource.Health {
 	h := l.health.seen
 	switch saves := hm.savesWork(&l.health); {
 	case saves && hm.withdrawalOverdue(l):
@@ -108,9 +108,9 @@ func (hm *healthMonitor) savesWork(u *healthState) bool {
 	return true
 }
 
-// send says what the last check of a started copy has seen, if that is news.
+// send says what the last check of a started instance has seen, if that is news.
 func (hm *healthMonitor) send(l *localService, own *state.Record) {
-	if h := hm.of(l); !h.Equal(own.Health) {
+	if h := hm.healthOf(l); !h.Equal(own.Health) {
 		hm.broadcast(state.HealthMsg{Service: l.clone, Health: h})
 	}
 }

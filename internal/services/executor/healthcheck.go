@@ -91,7 +91,7 @@ func (hc *healthChecker) noteIdle(service string) {
 }
 
 // takeReport keeps the newest result of a watch. It ignores those of watches that have ended.
-func (hc *healthChecker) take(ev HealthChecked) {
+func (hc *healthChecker) takeReport(ev HealthChecked) {
 	if w := hc.watches[ev.Service]; w != nil && w.id == ev.ID {
 		w.report = ev.Report
 		hc.due = append(hc.due, ev.Service)
@@ -103,7 +103,7 @@ func (hc *healthChecker) take(ev HealthChecked) {
 // forgetAll ends all watches, because all services stop, or because the series of a new state mean other things.
 func (hc *healthChecker) forgetAll() {
 	for _, name := range slices.Sorted(maps.Keys(hc.watches)) {
-		hc.review(name, nil)
+		hc.updateWatch(name, nil)
 	}
 	hc.all = true
 }
@@ -122,7 +122,7 @@ func (hc *healthChecker) advance() {
 	}
 	if !hc.all {
 		for _, name := range due {
-			hc.review(name, hc.st.Records[name])
+			hc.updateWatch(name, hc.st.Records[name])
 		}
 		return
 	}
@@ -133,15 +133,15 @@ func (hc *healthChecker) advance() {
 		}
 	}
 	for _, name := range slices.Sorted(slices.Values(due)) {
-		hc.review(name, nil)
+		hc.updateWatch(name, nil)
 	}
 	for _, r := range hc.st.OrderedRecords() {
-		hc.review(r.Name, r)
+		hc.updateWatch(r.Name, r)
 	}
 }
 
-// review looks at one service. r is nil if it has been removed.
-func (hc *healthChecker) review(name string, r *state.Record) {
+// updateWatch looks at one service. r is nil if it has been removed.
+func (hc *healthChecker) updateWatch(name string, r *state.Record) {
 	wanted := r != nil && hc.st.Watched(r)
 	var peerPorts []uint16
 	if wanted && !hc.owns(r) {

@@ -33,7 +33,8 @@ func newWatcher(t *testing.T, id cluster.NodeID, check string) watcher {
 
 // sees delivers a result of the newest watch.
 func (w watcher) sees(health api.HealthState) {
-	w.checks.take(HealthChecked{w.checks.lastID, w.l.Name(), healthcheck.Report{State: health, Ports: []uint16{80}}})
+	w.checks.takeReport(HealthChecked{w.checks.lastID, w.l.Name(),
+		healthcheck.Report{State: health, Ports: []uint16{80}}})
 }
 
 // nextSeries makes the results void, as a message about web does.
@@ -77,9 +78,9 @@ func TestHealthWatch_Steps(t *testing.T) {
 			old := w.checks.lastID
 			w.nextSeries()
 			w.did()
-			w.checks.take(HealthChecked{old, w.l.Name(), healthcheck.Report{State: api.HealthFailing}})
+			w.checks.takeReport(HealthChecked{old, w.l.Name(), healthcheck.Report{State: api.HealthFailing}})
 		}},
-		{"or of one that has ended", 1, "forget", func(w watcher) { w.checks.review(w.l.Name(), nil); fails(w) }},
+		{"or of one that has ended", 1, "forget", func(w watcher) { w.checks.updateWatch(w.l.Name(), nil); fails(w) }},
 		{"not before the join", 1, "", func(w watcher) { fails(w); w.join.phase = phaseJoining }},
 		{"not after it has left", 1, "", func(w watcher) { fails(w); w.shutdown.left = true }},
 		{"not after a pause", 1, "", func(w watcher) { fails(w); w.pause.active = true }},
@@ -158,7 +159,7 @@ func TestHealthWatch_LearnedGrace(t *testing.T) {
 func TestHealthWatch_TextsAreOneLine(t *testing.T) {
 	t.Parallel()
 	w := newWatcher(t, 1, "")
-	w.checks.take(HealthChecked{w.checks.lastID, w.l.Name(), healthcheck.Report{Text: "a\nb", Output: "c\nd"}})
+	w.checks.takeReport(HealthChecked{w.checks.lastID, w.l.Name(), healthcheck.Report{Text: "a\nb", Output: "c\nd"}})
 	w.checks.advance()
 	if got := w.sent()[0].(state.HealthCheckMsg).Report; strings.Contains(got.Text+got.Output, "\n") {
 		t.Errorf("it has sent %+v", got)
@@ -175,8 +176,8 @@ func TestHealthWatch_Ports(t *testing.T) {
 	}
 }
 
-// The server of a promoted copy answers at the address of its role.
-func TestHealthWatch_IncludesThePromotedCopy(t *testing.T) {
+// The server of a promoted instance answers at the address of its role.
+func TestHealthWatch_IncludesThePromotedInstance(t *testing.T) {
 	t.Parallel()
 	trees := func(change func(*bench)) func(*bench) any {
 		return func(b *bench) any {
@@ -186,7 +187,7 @@ func TestHealthWatch_IncludesThePromotedCopy(t *testing.T) {
 		}
 	}
 	playBench(t, 1, 2, []benchCase{
-		{"with a copy", "2", trees(func(*bench) {})},
+		{"with an instance", "2", trees(func(*bench) {})},
 		{"without one", "1", trees(func(b *bench) { b.self.Node = 9 })},
 		{"with one that was removed", "1", trees(func(b *bench) { delete(b.conf.tree, b.l.Name()) })},
 	})

@@ -26,7 +26,7 @@ func TestHousekeeping(t *testing.T) {
 		changes []change
 		want    string
 	}{
-		{"the end of disarming", []change{over}, "arm"},
+		{"the end of maintenance mode", []change{over}, "end"},
 		{"not after a pause", []change{over, func(c *Core, _ *state.Record) { c.pause.active = true }}, ""},
 		{"not before it has joined", []change{over, func(c *Core, _ *state.Record) { c.join.phase = phaseJoining }},
 			""},
@@ -48,7 +48,8 @@ func TestHousekeeping(t *testing.T) {
 			f(p.Core, w)
 		}
 		p.housekeeper.advance()
-		got := words(p.inFlight["arm"], "arm", p.inFlight["retry"], "retry", p.housekeeper.idleNames() != "", "hint")
+		got := words(p.inFlight["end of maintenance"], "end", p.inFlight["retry"], "retry",
+			p.housekeeper.idleNames() != "", "hint")
 		if got != tc.want {
 			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)
 		}
@@ -74,7 +75,8 @@ func TestHousekeeping_Due(t *testing.T) {
 		{"it has not joined", []change{retry, func(c *Core, _ *state.Record) { c.join.phase = phaseJoining }}, 0},
 		{"it is not the lowest node", []change{retry, func(c *Core, _ *state.Record) { c.self.Node = 2 }}, 0},
 		{"an unknown node", []change{unknown}, 0},
-		{"the end of disarming is late", []change{func(c *Core, _ *state.Record) { c.st.MaintenanceUntil = 1 }}, 1},
+		{"the end of maintenance mode is late",
+			[]change{func(c *Core, _ *state.Record) { c.st.MaintenanceUntil = 1 }}, 1},
 	} {
 		_, p, _, w := owner(t, web)
 		for _, f := range tc.changes {

@@ -48,8 +48,8 @@ type job struct {
 	reason      string
 	abandoned   bool   // the job was abandoned, and its agents were told to end
 	held        bool   // it is in jobRunner.held
-	recovered   bool   // it is a check that has had a copy demoted, or has heard of a crash that is over
-	demoted     bool   // it is a stop of a copy, and has had it demoted
+	recovered   bool   // it is a check that has had an instance demoted, or has heard of a crash that is over
+	demoted     bool   // it is a stop of an instance, and has had it demoted
 	interrupted bool   // it is a check that has found a resource down on purpose
 	epoch       uint64 // the epoch of the service when the job began
 	beganAt     time.Time
@@ -229,7 +229,7 @@ func (jr *jobRunner) issue(j *job) {
 // agentCall returns the action for a run that has got its ID.
 func (jr *jobRunner) agentCall(r *run) RunAgent {
 	j, call := r.job, r.step.Call
-	call.Instance = jr.services.describeCopy(j.service)
+	call.Instance = jr.services.describeInstance(j.service)
 	adoptsPlainService := j.purpose == forAdopt && call.Instance == nil
 	if adoptsPlainService && jr.leftAlone(j.service) { // A person may have stopped it.
 		call.Probe = true
@@ -280,8 +280,8 @@ func (jr *jobRunner) runEnded(ev AgentEnded) {
 	checksInstance := j.service.clone != "" && r.step.Action == "status"
 	usable := !ev.Unknown && !j.abandoned
 	if checksInstance && usable {
-		jr.health.note(j.service, ev)
-		ev.Exit = jr.roles.checkedCopy(j, r.step.Node, ev.Exit)
+		jr.health.noteCheck(j.service, ev)
+		ev.Exit = jr.roles.interpretInstanceCheck(j, r.step.Node, ev.Exit)
 	}
 	r.id, j.exit = 0, ev.Exit
 	if r.step.Action == "stop" && ev.Exit == 0 {
@@ -375,7 +375,7 @@ func (jr *jobRunner) jobDone(j *job, res resource.Result) {
 	if j.op == resource.Stop {
 		l.EndStop(ok, jr.shutdown.requested)
 		if ok {
-			l.resetCopy()
+			l.resetInstance()
 		}
 	}
 	if j.abandoned && j.op != resource.Stop {
@@ -402,7 +402,7 @@ func (jr *jobRunner) issueHeld() {
 // runPromote stands in for the agent of a <promote>.
 func (jr *jobRunner) runPromote(r *run) {
 	j, clone := r.job, r.step.Node.Promotes()
-	l := jr.services.copyOf(clone)
+	l := jr.services.instanceOf(clone)
 	if l == nil {
 		l = &localService{}
 		l.Initialize() // nothing of it runs
@@ -414,16 +414,17 @@ func (jr *jobRunner) runPromote(r *run) {
 			jr.abandon(l.job) // it may hang
 		}
 	}
-	jr.sequences.add(&sequence{copy: l, served: r, may: func() bool { return jr.permitted(j) }}, func(seq *sequence) {
-		seq.ended = jr.roles.perform(seq, action, clone, j.service)
+	may := func() bool { return jr.permitted(j) }
+	jr.sequences.add(&sequence{instance: l, served: r, may: may}, func(seq *sequence) {
+		seq.ended = jr.roles.runRoleAction(seq, action, clone, j.service)
 	})
 }
 
 // awaitsOthers reports whether a job must wait before its next agent.
 //
 // A stop waits until the dependents of its service have stopped. The state orders stops as well, but not those that
-// this node makes on its own, before a join or in an emergency. The job of a copy waits for the sequences of that
-// copy. If the job is about to stop a promoted resource, awaitsOthers first adds a sequence that demotes it.
+// this node makes on its own, before a join or in an emergency. The job of an instance waits for the sequences of that
+// instance. If the job is about to stop a promoted resource, awaitsOthers first adds a sequence that demotes it.
 func (jr *jobRunner) awaitsOthers(j *job) bool {
 	l := j.service
 	stopsFirst := func(o *localService) bool {
@@ -440,10 +441,10 @@ func (jr *jobRunner) awaitsOthers(j *job) bool {
 		return false
 	}
 	if j.op == resource.Stop || j.op == resource.CondStop {
-		jr.sequences.cancel(func(seq *sequence) bool { return seq.copy == l && seq.dispensable() })
+		jr.sequences.cancel(func(seq *sequence) bool { return seq.instance == l && seq.dispensable() })
 		if j.needsDemotion() {
 			j.demoted = true
-			seq := &sequence{copy: l, stopOf: j, may: func() bool { return jr.permitted(j) }}
+			seq := &sequence{instance: l, stopOf: j, may: func() bool { return jr.permitted(j) }}
 			jr.sequences.add(seq, func(seq *sequence) { jr.roles.demote(seq) })
 		}
 	}
@@ -476,7 +477,7 @@ func (jr *jobRunner) awaitsFormerHolder(r *run) bool {
 	return true
 }
 
-// stopsPromotable reports whether a repair or an update of a copy is about to stop a promotable resource.
+// stopsPromotable reports whether a repair or an update of an instance is about to stop a promotable resource.
 func stopsPromotable(tree *resource.Node) bool {
 	return slices.ContainsFunc(tree.Promotables(), func(n *resource.Node) bool {
 		for ; n != nil; n = n.Parent {

@@ -44,7 +44,7 @@ func (r *rig) breaks(names ...string) {
 	r.send(1, Check{Service: "service:web"})
 }
 
-// The list for the next process is written before an agent starts anything (docs/adr/0015).
+// The list for the next process is written before an agent starts anything.
 func TestJobs_SavedBeforeAStart(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
@@ -230,7 +230,7 @@ func TestJobs_HeldOnce(t *testing.T) {
 	}
 }
 
-// How long an agent that finds nothing out is repeated, and what counts then (docs/adr/0023).
+// How long an agent that finds nothing out is repeated, and what counts then.
 func TestUnknown_Limits(t *testing.T) {
 	t.Parallel()
 	const failure, forever = 1, 24 * time.Hour
@@ -347,7 +347,7 @@ func TestProbe_Begins(t *testing.T) {
 	}
 }
 
-// "Not known" is not "not here" (docs/adr/0023).
+// "Not known" is not "not here".
 func TestProbe_NoLimitWhileNothingIsKnown(t *testing.T) {
 	t.Parallel()
 	r := withGuest(t)
@@ -409,7 +409,7 @@ func TestProbe_EndsWhenTheRefreshNoLongerAsks(t *testing.T) {
 	r.want("1: status a", "1: kill status a")
 }
 
-// A probe that hangs holds up no stop, unless the service is a copy.
+// A probe that hangs holds up no stop, unless the service is an instance.
 func TestJobs_WaitForNoProbe(t *testing.T) {
 	t.Parallel()
 	r, p, l, _ := owner(t, webWithScripts)
@@ -431,7 +431,7 @@ func TestJobs_Handover(t *testing.T) {
 		"a stop in order":   {job{service: b.role, op: resource.Stop, purpose: forTask}, pgClone},
 		"a takeover":        {job{service: b.role, op: resource.Start, purpose: forTakeover}, pgClone},
 		"an emergency stop": {job{service: b.role, op: resource.Stop, purpose: forDisowned}, ""},
-		"the copy":          {job{service: b.l, op: resource.Stop, purpose: forTask}, ""},
+		"the instance":      {job{service: b.l, op: resource.Stop, purpose: forTask}, ""},
 	} {
 		if got := b.jobs.database(&tc.job); got != tc.want {
 			t.Errorf("%s: %q, want %q", name, got, tc.want)

@@ -116,8 +116,8 @@ func (ls *leases) heartbeatDue() bool {
 	return !ls.now.Before(next.at)
 }
 
-// nextHeartbeatAt returns when this node has to ask or to answer. It answers all its successors with one heartbeat, so it
-// waits a moment for those that have not asked yet.
+// nextHeartbeatAt returns when this node has to ask or to answer. It answers all its successors with one heartbeat, so
+// it waits a moment for those that have not asked yet.
 func (ls *leases) nextHeartbeatAt() (next earliest) {
 	if ls.greet {
 		next.add(ls.now)

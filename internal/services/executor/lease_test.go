@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// These tests stand for the sentences of docs/adr/0045. Node 1 is the owner, and node 2 its successor.
+// These tests stand for the rules that make a lease safe. Node 1 is the owner, and node 2 its successor.
 
 func TestLease_IsRenewed(t *testing.T) {
 	t.Parallel()
@@ -18,7 +18,7 @@ func TestLease_IsRenewed(t *testing.T) {
 	r.want("2: start web")
 }
 
-// proofTime is how long the proof may take, whenever the owner goes off (docs/adr/0045).
+// proofTime is how long the proof may take, whenever the owner goes off.
 const proofTime = 9 * time.Second
 
 // leaseLeft returns the shortest time that is left of the lease of a node from node 1, during the next minute.
@@ -43,7 +43,8 @@ func TestLease_LeavesTimeForTheProof(t *testing.T) {
 	}
 }
 
-// The owner answers all its successors at once, but does not wait for one that hangs. That one may have led the rounds.
+// The owner answers all its successors at once, but does not wait for one that hangs. That one may have led the
+// rounds.
 func TestLease_BesideASuccessorThatHangs(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ hangs, works cluster.NodeID }{{2, 3}, {3, 2}} {
@@ -127,7 +128,7 @@ func TestProof_OnlyTheAppointerDismisses(t *testing.T) {
 	r := withSuccessor(t, 3)
 	r.say(3, aboutWeb(state.OpDismiss, 2))
 	r.say(1, aboutWeb(state.OpDismiss, 3))
-	r.wantState(3, "web started on 1, heir 2")
+	r.wantState(3, "web started on 1, successor 2")
 }
 
 // The successor may have proven the owner off, and run the service.
@@ -140,7 +141,7 @@ func TestProof_OwnerThatBootedDismissesNobody(t *testing.T) {
 	r.fail(1, 2)
 	r.boot(1)
 	r.wait(2 * state.SuccessorLimit)
-	r.wantState(3, "web stopped, heir 2 revoked")
+	r.wantState(3, "web stopped, successor 2 revoked")
 }
 
 func TestLease_SuccessorThatIsNotFenced(t *testing.T) {
@@ -164,7 +165,7 @@ func TestLease_SuccessorThatIsNotFenced(t *testing.T) {
 			move(r)
 			r.wait(state.SuccessorLease)
 			if r.runs["3: web"] {
-				t.Error("it has moved while the heir had its lease")
+				t.Error("it has moved while the successor had its lease")
 			}
 			r.wait(state.SuccessorLimit - state.SuccessorLease)
 			r.wantState(3, "web started on 3")
@@ -179,7 +180,7 @@ func TestLease_NoNeedlessDismissal(t *testing.T) {
 	r.fail(2)
 	r.wait(2 * state.SuccessorLimit)
 	r.ask(3, "restart", "web", 0)
-	r.wantState(3, "web started on 1, heir 2 revoked")
+	r.wantState(3, "web started on 1, successor 2 revoked")
 }
 
 // A service that nobody runs could not start anywhere while its successor has a right.
@@ -188,7 +189,7 @@ func TestLease_SuccessorOfAStoppedServiceIsDismissed(t *testing.T) {
 	r := withSuccessor(t, 5)
 	r.fail(2)
 	r.ask(3, "stop", "web", 0)
-	r.wantState(3, "web stopped, heir 2")
+	r.wantState(3, "web stopped, successor 2")
 	r.wait(state.SuccessorLimit)
 	r.wantState(3, "web stopped")
 }

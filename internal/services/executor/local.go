@@ -29,9 +29,9 @@ type serviceTable struct {
 	unsaved bool               // The present step may need a Save.
 	saveAt  int                // It is the place of that Save among the actions.
 
-	// copies are this node's copies, and dependents are the services that need others on this node. Both keep those
-	// that have left the configuration.
-	copies, dependents []*localService
+	// instances are this node's instances, and dependents are the services that need others on this node. Both keep
+	// those that have left the configuration.
+	instances, dependents []*localService
 	// formerHolders are the services that may still run a resource which the configuration has taken from them, by
 	// the ID of the resource. Each list is in the order in which they lost it, which is the order of their turns.
 	formerHolders map[string][]*localService
@@ -40,11 +40,11 @@ type serviceTable struct {
 }
 
 // localService is what this node knows about a service on its own host. What several parts change is in
-// local.Service and localCopy, and changes only by their transitions. Each other field belongs to the part that its
-// comment names: all parts may read it, and only that one writes it.
+// local.Service and localInstance, and changes only by their transitions. Each other field belongs to the part that
+// its comment names: all parts may read it, and only that one writes it.
 type localService struct {
 	local.Service
-	localCopy // copy.go
+	localInstance // instance.go
 
 	needs          []string    // serviceTable: the services that must run here as long as this one does
 	leftOutFor     string      // reportQueue: what the agent said whose start has left a subtree out
@@ -252,7 +252,7 @@ func (tb *serviceTable) noteFormerHolders() {
 	}
 	for id, all := range tb.formerHolders {
 		tb.formerHolders[id] = slices.DeleteFunc(all, func(l *localService) bool {
-			return !l.holds(id) || has(tb.conf.tree[l.Name()], id)
+			return !l.holds(id) || treeHas(tb.conf.tree[l.Name()], id)
 		})
 	}
 	maps.DeleteFunc(tb.formerHolders, func(_ string, all []*localService) bool { return len(all) == 0 })
@@ -263,7 +263,7 @@ func (tb *serviceTable) noteFormerHolders() {
 			}
 			top.All(func(x *resource.Node) {
 				id := x.ID()
-				if x.Resource.Refs > 1 || has(tb.conf.tree[l.Name()], id) {
+				if x.Resource.Refs > 1 || treeHas(tb.conf.tree[l.Name()], id) {
 					return // It is shared, or the service keeps it.
 				}
 				if !slices.Contains(tb.formerHolders[id], l) {
@@ -289,11 +289,11 @@ func (l *localService) holds(id string) bool {
 	if !l.PossiblyRunning() {
 		return false
 	}
-	return has(l.Tree(), id) || has(l.NextTree(), id)
+	return treeHas(l.Tree(), id) || treeHas(l.NextTree(), id)
 }
 
-// has reports whether a resource is in a tree, which may be nil.
-func has(top *resource.Node, id string) (found bool) {
+// treeHas reports whether a resource is in a tree, which may be nil.
+func treeHas(top *resource.Node, id string) (found bool) {
 	if top != nil {
 		top.All(func(x *resource.Node) { found = found || x.ID() == id })
 	}

@@ -62,10 +62,10 @@ func (nd *node) rebootIfUnstoppable(l *localService) {
 	if r == nil || r.Owner == nd.self.Node {
 		return
 	}
-	unreported := r.Successor == nd.self.Node && r.StopFailedOn != nd.self.Node    // nobody knows that it is stuck here
-	leftToPerson := r.State == api.ServiceFailed || r.State == api.ServiceDisabled // No other node starts it.
+	unreported := r.Successor == nd.self.Node && r.StopFailedOn != nd.self.Node // nobody knows that it is stuck here
+	leftToPerson := r.State == api.ServiceFailed || r.State == api.ServiceDisabled
 	if leftToPerson && !unreported {
-		return
+		return // No other node starts it.
 	}
 	nd.hardDown("service " + l.Name() + " belongs to another node, but is running here and could not be stopped")
 }

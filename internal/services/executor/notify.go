@@ -11,15 +11,15 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// NotifyLimit is how long a task waits until the other copies have heard of it. Ours: the timeout of notify in the
+// NotifyLimit is how long a task waits until the other instances have heard of it. Ours: the timeout of notify in the
 // metadata of the agent ocf, and as much again for an agent that was running.
 const NotifyLimit = 2 * time.Minute
 
-// notifier runs the action notify of OCF agents, by which the copies of a clone hear that another one starts, stops or
-// changes its role.
+// notifier runs the action notify of OCF agents, by which the instances of a clone hear that another one starts, stops
+// or changes its role.
 //
 // The task that a notification announces waits until every living node has answered it, but no longer than
-// NotifyLimit. A node answers even if its copy is not running.
+// NotifyLimit. A node answers even if its instance is not running.
 type notifier struct {
 	*node
 	services  *serviceTable
@@ -38,7 +38,7 @@ type awaitedAnswer struct {
 	node  cluster.NodeID
 }
 
-// takeNotice passes a notice on to the local copy, and makes a task of this node wait for the answers.
+// takeNotice passes a notice on to the local instance, and makes a task of this node wait for the answers.
 func (nt *notifier) takeNotice(n state.Notice) {
 	if !n.Post && n.Owner == nt.self.Node {
 		w := &nt.services.get(n.Service).notified
@@ -52,11 +52,11 @@ func (nt *notifier) takeNotice(n state.Notice) {
 	if !slices.Contains(n.To, nt.self.Node) {
 		return
 	}
-	l := nt.services.copyOf(n.Clone)
+	l := nt.services.instanceOf(n.Clone)
 	if l == nil {
 		l = &localService{}
 	}
-	nt.sequences.add(&sequence{copy: l, may: nt.MayAct}, func(seq *sequence) {
+	nt.sequences.add(&sequence{instance: l, may: nt.MayAct}, func(seq *sequence) {
 		if l.Started() {
 			for _, x := range l.Tree().Notified() {
 				seq.call(x, resource.ActionNotify, func(facts *resource.Instance) { facts.Notice = &n.Notice })
@@ -75,7 +75,7 @@ func (nt *notifier) takeNotified(from cluster.Member, m state.NotifiedMsg) {
 	}
 }
 
-// awaitsNotified reports whether a task waits until the other copies have heard of it.
+// awaitsNotified reports whether a task waits until the other instances have heard of it.
 func (nt *notifier) awaitsNotified(l *localService, r *state.Record) bool {
 	w := &l.notified
 	w.missing = slices.DeleteFunc(w.missing, func(a awaitedAnswer) bool { return !nt.st.Node(a.node).Alive() })

@@ -149,7 +149,7 @@ func (rr *reporter) stoppedOnPurpose(r *state.Record) bool {
 	return r.State == api.ServiceStopping && r.StopsForGood()
 }
 
-// observeRunning judges a service whose resources have been started.
+// observeRunning returns the condition of a service whose resources have been started.
 func (rr *reporter) observeRunning(r *state.Record) availability.Observation {
 	s, o := rr.st, availability.Observation{Service: r.Name, Condition: api.SeenDown}
 	g := api.Service{State: api.ServiceStarted, OwnerName: s.NodeName(r.Owner), Health: s.HealthChecks.Of(r)}

@@ -45,14 +45,14 @@ func suppose(c *Core, w *state.Record, facts string) {
 		"inconclusive": func() { h.Report.Inconclusive = true },
 		"recovering":   func() { h.Recovery.Active = true },
 		"unproven":     func() { h.Start.Waiting = true },
-		"heir":         func() { l.takeover = &takeover{} },
+		"successor":    func() { l.takeover = &takeover{} },
 		"degraded":     l.Degrade,
 		"forgotten":    func() { delete(c.services.locals, w.Name) },
 		"update":       func() { l.job = &job{purpose: forUpdate} },
 		"update-stop":  func() { runs(forUpdate, "stop") },
 		"update-start": func() { runs(forUpdate, "start") },
 		"task-stop":    func() { runs(forTask, "stop") },
-		"disarmed":     func() { c.st.MaintenanceUntil = 9999 },
+		"maintenance":  func() { c.st.MaintenanceUntil = 9999 },
 		"inquorate":    func() { c.engine.quorum.Quorate = false },
 		"n1-away":      func() { c.engine.members = []cluster.NodeID{2, 3} },
 		"n2-away":      func() { c.engine.members = []cluster.NodeID{1, 3} },
@@ -107,10 +107,11 @@ func TestObserve_Service(t *testing.T) {
 		{"disabled broken", "down (its recovery policy disabled it after a failure)"},
 		{"disabled inquorate", "unchecked (the cluster had no quorum)"},
 		{"inquorate", "presumed-down (the cluster had no quorum)"},
-		{"disarmed", "unchecked (the cluster was in maintenance mode)"}, {"disarmed starting finishing", starting},
+		{"maintenance", "unchecked (the cluster was in maintenance mode)"},
+		{"maintenance starting finishing", starting},
 		{"frozen", "unchecked (it was frozen)"},
-		{"heir", "up-on-heir"}, {"heir degraded starting", starting},
-		{"heir checked", "unchecked-on-heir (it had failed over and was waiting for its health check)"},
+		{"successor", "up-on-heir"}, {"successor degraded starting", starting},
+		{"successor checked", "unchecked-on-heir (it had failed over and was waiting for its health check)"},
 		{"n1-away", "presumed-down by 1 (node n1 stopped responding)"},
 		{"orphaned", "unchecked (rgmanager was not running on n1)"},
 		{"refreshing", "rechecking (the cluster was checking where it is running)"},
@@ -159,7 +160,7 @@ func TestObserve_Clone(t *testing.T) {
 		{"stopped", "stopped broken", "stopped", "down (broken)"},
 		{"stopped", "disabled", "disabled", "down (no node could run it)"},
 	} {
-		r, _ := withCopies(t, twoAgents)
+		r, _ := withInstances(t, twoAgents)
 		c := r.proc(1).Core
 		for i, w := range c.st.RecordsOf("service:data") {
 			suppose(c, w, tc[i])
@@ -176,7 +177,7 @@ func TestObserve_Clone(t *testing.T) {
 
 func TestObserve_PromotableClone(t *testing.T) {
 	t.Parallel()
-	for _, tc := range []struct{ copies, role, want string }{
+	for _, tc := range []struct{ instances, role, want string }{
 		{"", "", "up [1]"},
 		{"", "stopping to-n3", "up [1]"},
 		{"", "n2-unfenced", "up [1]"},
@@ -188,7 +189,7 @@ func TestObserve_PromotableClone(t *testing.T) {
 	} {
 		b := newBench(t, 1, 2)
 		for _, w := range b.st.RecordsOf(pgClone) {
-			suppose(b.Core, w, tc.copies)
+			suppose(b.Core, w, tc.instances)
 		}
 		suppose(b.Core, b.r, tc.role)
 		if got := observed(b.Core, b.own.Name); got != tc.want {

@@ -36,11 +36,11 @@ const (
 	CatchUpLimit = 15 * time.Second
 )
 
-// replicator keeps the replication of each synchronous copy going. On the primary it chooses the synchronous standby
-// and reports the followers. On a standby it makes the copy follow the primary; data.go has that half.
+// replicator keeps the replication of each synchronous instance going. On the primary it chooses the synchronous
+// standby and reports the followers. On a standby it makes the instance follow the primary; data.go has that half.
 //
 // It keeps the rules at the top of state/pair.go, which its methods cite by number. All its agent calls are
-// routine sequences, which give way to a promotion and to a stop. Its state is localCopy.replication.
+// routine sequences, which give way to a promotion and to a stop. Its state is localInstance.replication.
 type replicator struct {
 	*node
 	disk      *settingsStore
@@ -50,13 +50,13 @@ type replicator struct {
 	sequences *sequencer
 }
 
-// replication is the state of a synchronous copy, in either role. Each start, promotion and demotion resets it.
+// replication is the state of a synchronous instance, in either role. Each start, promotion and demotion resets it.
 type replication struct {
 	primary
 	standby // data.go
 }
 
-// primary is the state of a synchronous copy that is promoted.
+// primary is the state of a synchronous instance that is promoted.
 type primary struct {
 	waitsFor  string // the node that commits wait for, or ""
 	waitKnown bool   // waitsFor is true; otherwise they may wait for any node
@@ -88,12 +88,12 @@ func (p *primary) backOff(standby string, now time.Time) {
 	p.syncAt, p.backoffUntil[standby] = now.Add(syncPause), now.Add(syncBackoff)
 }
 
-// advance takes the next step for each synchronous copy.
+// advance takes the next step for each synchronous instance.
 func (rp *replicator) advance() {
 	for _, r := range rp.st.Pairs.Roles() {
 		rp.sendReceipt(r)
 	}
-	for _, l := range rp.services.copies {
+	for _, l := range rp.services.instances {
 		roles := rp.st.Promoters(l.clone)
 		synchronous := len(roles) > 0 && rp.st.PolicyOf(roles[0]).Synchronous() == l.clone
 		if synchronous && !rp.shutdown.left {
@@ -289,7 +289,7 @@ func (rp *replicator) wantedSyncStandby(l *localService, r *state.Record) *state
 	return rp.st.Node(id)
 }
 
-// synchronous returns the synchronous resource of a copy. The validator allows only one.
+// synchronous returns the synchronous resource of an instance. The validator allows only one.
 func (l *localService) synchronous() *resource.Node {
 	all := l.Tree().Promotables()
 	if i := slices.IndexFunc(all, (*resource.Node).Synchronous); i >= 0 {
@@ -360,7 +360,7 @@ func (rp *replicator) observeFollowers(l *localService, r *state.Record) {
 		if slices.ContainsFunc(l.followers, func(f resource.Follower) bool { return f.Node == standby }) {
 			l.misses = 0
 		}
-		if standby != pair.Claimant() { // That standby may still take over, without what only this copy has.
+		if standby != pair.Claimant() { // That standby may still take over, without what only this instance has.
 			end.Report.Position = nil
 		}
 		if r := rp.st.Records[service]; rp.owns(r) {
@@ -442,7 +442,7 @@ func (rp *replicator) answerStall(l *localService, r *state.Record) {
 		l.answerAt = rp.now.Add(answerEvery)
 		works := end.Report.Health != nil && !rp.now.Before(l.health.stalledAt.Add(resumeGrace))
 		if works && rp.MayAct() {
-			rp.broadcast(state.HealthMsg{Service: l.clone, Health: rp.health.of(l), Stall: stall})
+			rp.broadcast(state.HealthMsg{Service: l.clone, Health: rp.health.healthOf(l), Stall: stall})
 		}
 	})
 }
@@ -459,7 +459,7 @@ func (rp *replicator) confirmStall(l *localService, r *state.Record) {
 			return
 		}
 		if rp.st.Pairs.Stall(r) == stall && rp.st.Pairs.SyncStandbyWrites(r) {
-			rp.reports.failCopy(l,
+			rp.reports.failInstance(l,
 				end.Report.Health.Stalled+", while the instance on "+rp.disk.pair(l.clone).SyncStandby+" is healthy",
 				0)
 		}

@@ -40,7 +40,7 @@ func newBench(t *testing.T, primary, standby cluster.NodeID) *bench {
 	c := newRig(t, 3, `<service name="pg" copies="all"><postgres name="main" data="/srv/pg"/></service>`+
 		`<service name="db"><promote service="pg"/></service>`).proc(1).Core
 	t.Cleanup(c.Close)
-	b := &bench{c, t, c.services.copyOf(pgClone), c.services.get("service:db"), c.st.Records["service:db"],
+	b := &bench{c, t, c.services.instanceOf(pgClone), c.services.get("service:db"), c.st.Records["service:db"],
 		c.st.RecordOn(pgClone, 1),
 		map[string][]AgentEnded{}, map[string]func(){}}
 	b.give(primary, api.ServiceStarted)
@@ -203,10 +203,10 @@ func TestPair_Primary(t *testing.T) {
 		}},
 		{"the agent learns from where a standby connects", "[n2=192.0.2.2]", func(b *bench) any {
 			b.hear(2, state.HealthMsg{Service: pgClone, Health: resource.Health{Source: "192.0.2.2"}})
-			return b.services.describeCopy(b.l).Sources
+			return b.services.describeInstance(b.l).Sources
 		}},
 		{"not during a job", "", due(func(b *bench) { b.l.job = &job{purpose: forUpdate} })},
-		{"not with a copy that is not started", "", due(func(b *bench) { b.l.Degrade() })},
+		{"not with an instance that is not started", "", due(func(b *bench) { b.l.Degrade() })},
 		{"or is another process's", "", due(func(b *bench) { b.own.OwnerInstance++ })},
 		{"or is not promoted", "", due(func(b *bench) { b.l.FoundRole(false) })},
 		{"or without a role", "", due(func(b *bench) { delete(b.services.locals, b.role.Name()) })},
@@ -293,9 +293,9 @@ func TestPair_Primary(t *testing.T) {
 			return b.jobs.database(&job{service: b.role, op: resource.Stop, purpose: forTask})
 		}},
 		{"what a check has seen must fit into a message", "false 0", func(b *bench) any {
-			b.health.note(b.l, AgentEnded{Report: resource.Report{Health: &resource.Health{Source: "a\nb",
+			b.health.noteCheck(b.l, AgentEnded{Report: resource.Report{Health: &resource.Health{Source: "a\nb",
 				Problems: []resource.Problem{{AtRisk: "a\nb"}}, Slots: make([]string, resource.MaxSlots+1)}}})
-			h := b.health.of(b.l)
+			h := b.health.healthOf(b.l)
 			return fmt.Sprint(strings.Contains(h.Source+h.Problems[0].AtRisk, "\n"), len(h.Slots)-resource.MaxSlots)
 		}},
 		{"lag and backlog add up, and count after lagLimit", "[] [n2 n3]", func(b *bench) any {
@@ -348,10 +348,10 @@ func TestPair_Stall(t *testing.T) {
 			answered(b)
 			end := AgentEnded{Exit: resource.ExitPromoted, Report: resource.Report{Health: &stalled}}
 			b.results["status"] = []AgentEnded{end}
-			b.health.note(b.l, end)
+			b.health.noteCheck(b.l, end)
 			failsAfter := func(d time.Duration) bool {
 				b.now = b.now.Add(d)
-				b.health.note(b.l, end)
+				b.health.noteCheck(b.l, end)
 				b.pairs.drivePrimary(b.l, b.r)
 				b.run()
 				return b.l.CheckFailed()
@@ -423,7 +423,7 @@ func TestPair_Standby(t *testing.T) {
 			b.keep()
 			return fmt.Sprint(looking, b.l.position != nil)
 		}},
-		{"a new primary ends only the follow of this copy", "[true false false]", func(b *bench) any {
+		{"a new primary ends only the follow of this instance", "[true false false]", func(b *bench) any {
 			return b.canceledBy(func() { b.pairs.driveStandby(b.l, b.r) })
 		}},
 		{"a follow that fails during a stop reports nothing", "false", func(b *bench) any {
@@ -450,19 +450,19 @@ func TestPair_Standby(t *testing.T) {
 			b.hear(2, state.RequestMsg{Request: state.SetAttribute{Attribute: api.Attribute{
 				Node: "n1", Name: resource.RebuildAttribute(pgClone), Value: resource.RebuildDeletingOld,
 				Lifetime: api.UntilReboot}}})
-			x := b.services.describeCopy(b.l)
+			x := b.services.describeInstance(b.l)
 			return fmt.Sprint(x.Rebuild, x.DeleteOld)
 		}},
 		{"a rollback", "n2 false", failed(func(*bench) {})},
-		{"none while the copy may be promoted", "n1 true", failed(func(b *bench) { b.l.FoundRole(true) })},
+		{"none while the instance may be promoted", "n1 true", failed(func(b *bench) { b.l.FoundRole(true) })},
 		{"or is being promoted again", "n1 true",
 			failed(func(b *bench) { b.sequences.add(b.sequences.routine(b.l), func(*sequence) {}) })},
 		{"none after another node has got the pair", "n3 false", failed(func(b *bench) { b.knows("n3", "") })},
 	})
 }
 
-// In a disarmed cluster, a standby follows only to complete a switchover that was under way.
-func TestPair_StandbyWhileDisarmed(t *testing.T) {
+// In maintenance mode, a standby follows only to complete a switchover that was under way.
+func TestPair_StandbyInMaintenance(t *testing.T) {
 	t.Parallel()
 	follows := func(switchover bool, then func(*bench)) func(*bench) any {
 		return func(b *bench) any {
@@ -484,9 +484,9 @@ func TestPair_StandbyWhileDisarmed(t *testing.T) {
 		})},
 		{"it has followed the new one", "false", follows(true, func(b *bench) { b.keep() })},
 		{"the switchover has failed", "false", follows(true, func(b *bench) { b.give(0, api.ServiceStopped) })},
-		{"the copy is frozen", "false", follows(true, func(b *bench) { b.own.Flags = api.FlagFrozen })},
+		{"the instance is frozen", "false", follows(true, func(b *bench) { b.own.Flags = api.FlagFrozen })},
 		{"during a refresh", "false", follows(true, func(b *bench) { b.r.Refresh.Phase = record.RefreshProbing })},
-		{"the copy was promoted meanwhile", "false", follows(true, func(b *bench) {
+		{"the instance was promoted meanwhile", "false", follows(true, func(b *bench) {
 			b.l.FoundRole(true)
 			b.pairs.advance()
 			b.l.FoundRole(false)
@@ -494,9 +494,10 @@ func TestPair_StandbyWhileDisarmed(t *testing.T) {
 	})
 }
 
-// canceledBy says which sequences a function cancels: a routine one of the copy, another one, and one of another copy.
+// canceledBy says which sequences a function cancels: a routine one of the instance, another one, and one of another
+// instance.
 func (b *bench) canceledBy(do func()) (canceled []bool) {
-	all := []*sequence{b.sequences.routine(b.l), {copy: b.l}, b.sequences.routine(&localService{})}
+	all := []*sequence{b.sequences.routine(b.l), {instance: b.l}, b.sequences.routine(&localService{})}
 	for _, seq := range all {
 		b.sequences.add(seq, func(*sequence) {})
 	}
@@ -526,13 +527,13 @@ func TestRole_Promotion(t *testing.T) {
 		}},
 		{"the health of the standby is forgotten", "", func(b *bench) any {
 			promotes(func(b *bench) { b.l.health.seen.Stalled = "it hangs" })(b)
-			return b.health.of(b.l).Stalled
+			return b.health.healthOf(b.l).Stalled
 		}},
 		{"the right has ended meanwhile", "reach " + refused, promotes(func(b *bench) {
 			b.hear(1, state.PairMsg{Op: state.PairRevoke, Pair: b.disk.pair(pgClone)})
 		})},
 		{"it has given the pair away", "reach " + refused, promotes(func(b *bench) { b.knows("n2", "") })},
-		{"it has made the pair as an heir", "reach, promote => 0", promotes(func(b *bench) {
+		{"it has made the pair as a successor", "reach, promote => 0", promotes(func(b *bench) {
 			b.hear(1, state.PairMsg{Op: state.PairRevoke, Pair: b.disk.pair(pgClone)})
 			b.knows("n1", "")
 		})},
@@ -611,7 +612,7 @@ func TestRole_Demotion(t *testing.T) {
 		{"the agent is missing, and never ran", "status => 0...", demotes(unstarted, 0, resource.ExitNotInstalled)},
 		{"it is missing now", "status, " + done, demotes(probe, 0, resource.ExitNotInstalled, 0)},
 		{"it never ran, but is promoted", "status, " + done, demotes(unstarted, 0, promoted, 0)},
-		{"a copy that is stopped instead has failed", "failed, checked", stops(same)},
+		{"an instance that is stopped instead has failed", "failed, checked", stops(same)},
 		{"not if it was not started", "", stops(func(b *bench) { b.l.Degrade() })},
 		{"another report is not replaced", "checked",
 			stops(func(b *bench) { b.l.QueueReport(state.ReportMsg{Kind: state.ReportDone}) })},
@@ -629,7 +630,7 @@ func TestRole_Demotion(t *testing.T) {
 	})
 }
 
-// TestRole_StandsInForAnAgent: the actions of a <promote> whose copy is stopped or missing, or has other work.
+// TestRole_StandsInForAnAgent: the actions of a <promote> whose instance is stopped or missing, or has other work.
 func TestRole_StandsInForAnAgent(t *testing.T) {
 	t.Parallel()
 	begin := func(b *bench, action string) *sequence {
@@ -646,20 +647,20 @@ func TestRole_StandsInForAnAgent(t *testing.T) {
 			return strings.TrimSpace(fmt.Sprint(b.run(), " => ", seq.ended.Exit, " ", seq.ended.Reason))
 		}
 	}
-	missing := func(b *bench) { b.services.copies = nil }
+	missing := func(b *bench) { b.services.instances = nil }
 	stopped := func(b *bench) { b.l.setPossiblyRunning(false) }
 	const notRunning = "=> 1 the instance of service:pg is not running here"
 	playBench(t, 1, 2, []benchCase{
-		{"a stop without a copy", "=> 0", does("stop", missing)},
+		{"a stop without an instance", "=> 0", does("stop", missing)},
 		{"with a stopped one", "=> 0", does("stop", stopped)},
 		{"with one that nobody has looked at", "demote, status => 0", does("stop", func(b *bench) {
 			stopped(b)
 			b.l.uninitialize()
 		})},
-		{"a start without a copy", notRunning, does("start", missing)},
+		{"a start without an instance", notRunning, does("start", missing)},
 		{"with a stopped one", notRunning, does("start", stopped)},
 		{"another action", fmt.Sprint("=> ", unimplemented), does("migrate", func(*bench) {})},
-		{"a start ends the routine of its copy", "[true false false]", func(b *bench) any {
+		{"a start ends the routine of its instance", "[true false false]", func(b *bench) any {
 			return b.canceledBy(func() { begin(b, "start") })
 		}},
 		{"but not a look at its data", "[false false false]", func(b *bench) any {

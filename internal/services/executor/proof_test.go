@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// Each test here stands for a sentence of docs/adr/0045, which names it. As a rule node 1
+// Each test here stands for a rule that makes an early takeover safe. As a rule node 1
 // is the owner O, node 2 the successor H, and node 3 the other node T.
 
 func aboutWeb(op state.SuccessorOp, successor cluster.NodeID) func(state.Stamp) []byte {
@@ -20,10 +20,10 @@ func TestProof_NoSecondSuccessor(t *testing.T) {
 	r := withSuccessor(t, 3)
 	r.proc(2).deaf = true
 	r.say(1, aboutWeb(state.OpAppoint, 3))
-	r.wantState(3, "web started on 1, heir 2")
+	r.wantState(3, "web started on 1, successor 2")
 	r.say(1, aboutWeb(state.OpRevoke, 0))
 	r.say(1, aboutWeb(state.OpAppoint, 3))
-	r.wantState(3, "web started on 1, heir 2 revoked")
+	r.wantState(3, "web started on 1, successor 2 revoked")
 	r.logOff(1)
 	r.want("2: start web")
 }
@@ -36,12 +36,12 @@ func TestProof_Revoke(t *testing.T) {
 		asked, after string
 	}{
 		{"by the owner", func(r *rig) { r.send(1, HypervisorWatching(false)); r.wait(time.Second) },
-			"web started on 1, heir 2 revoked", "web started on 1"},
-		{"by a stop", func(r *rig) { r.ask(3, "stop", "web", 0) }, "web stopped, heir 2", "web stopped"},
-		{"by a move", func(r *rig) { r.ask(3, "relocate", "web", 3) }, "web stopping on 1, heir 2",
+			"web started on 1, successor 2 revoked", "web started on 1"},
+		{"by a stop", func(r *rig) { r.ask(3, "stop", "web", 0) }, "web stopped, successor 2", "web stopped"},
+		{"by a move", func(r *rig) { r.ask(3, "relocate", "web", 3) }, "web stopping on 1, successor 2",
 			"web started on 3"},
-		{"not by others", func(r *rig) { r.say(3, aboutWeb(state.OpRevoke, 0)) }, "web started on 1, heir 2",
-			"web started on 1, heir 2"},
+		{"not by others", func(r *rig) { r.say(3, aboutWeb(state.OpRevoke, 0)) }, "web started on 1, successor 2",
+			"web started on 1, successor 2"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -62,7 +62,7 @@ func TestProof_OnlyTheSuccessorResignsOrClaims(t *testing.T) {
 	for _, op := range []state.SuccessorOp{state.OpResign, state.OpClaim} {
 		r.say(1, aboutWeb(op, 0))
 		r.say(3, aboutWeb(op, 0))
-		r.wantState(3, "web started on 1, heir 2")
+		r.wantState(3, "web started on 1, successor 2")
 	}
 }
 
@@ -90,7 +90,7 @@ func TestProof_Claim(t *testing.T) {
 	r.slow["2: start web"] = true
 	r.logOff(1)
 	r.want("2: start web")
-	r.wantState(3, "web started on 1, heir 2")
+	r.wantState(3, "web started on 1, successor 2")
 	r.fail(1)
 	r.wantState(3, "web starting on 2")
 	r.fence(1)
@@ -121,7 +121,7 @@ func TestProof_NotFromAnotherRing(t *testing.T) {
 		{"an old ring", []int{0, 1, 2}, 4, nil},
 		{"a ring that has ended, as the members say", []int{0}, 4, nil},
 		{"a ring that has ended, as the view says", []int{1, 2}, 4, nil},
-		{"a ring that the heir has not reached", nil, 8, nil},
+		{"a ring that the successor has not reached", nil, 8, nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -155,8 +155,9 @@ func TestProof_OwnerThatBootsIsAnotherNode(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if w := st.Records["service:web"]; w.Summary() != "web starting on 1, heir 2 revoked" || !w.WaitsForSuccessor() {
-		t.Errorf("%s; waits for the heir: %v", w.Summary(), w.WaitsForSuccessor())
+	w := st.Records["service:web"]
+	if w.Summary() != "web starting on 1, successor 2 revoked" || !w.WaitsForSuccessor() {
+		t.Errorf("%s; waits for the successor: %v", w.Summary(), w.WaitsForSuccessor())
 	}
 }
 
@@ -177,7 +178,7 @@ func TestProof_OthersWaitForTheSuccessor(t *testing.T) {
 	t.Parallel()
 	r := toldToStart(t)
 	r.wait(state.SuccessorLease)
-	r.wantState(3, "web starting on 3, heir 2")
+	r.wantState(3, "web starting on 3, successor 2")
 	r.want()
 	r.hear(2)
 	r.want("3: start web")
@@ -205,7 +206,7 @@ func TestProof_SuccessorResignsAfterItsStop(t *testing.T) {
 	r.ask(3, "enable", "web", 3)
 	r.wait(time.Second)
 	r.want("2: stop web")
-	r.wantState(3, "web starting on 3, heir 2 revoked")
+	r.wantState(3, "web starting on 3, successor 2 revoked")
 	r.end("2: stop web")
 	r.want("3: start web")
 }
@@ -216,7 +217,7 @@ func TestProof_SuccessorThatCannotStopReboots(t *testing.T) {
 	r.fails["2: stop web"] = true
 	r.fail(1)
 	r.want("2: stop web", "2: reboot")
-	r.wantState(3, "web disabled, heir 2 revoked")
+	r.wantState(3, "web disabled, successor 2 revoked")
 }
 
 func TestProof_SuccessorIsFenced(t *testing.T) {
@@ -252,7 +253,7 @@ func TestProof_SuccessorLeavesInOrder(t *testing.T) {
 	r.slow["2: stop web"] = true
 	r.fail(1)
 	r.quit(2, cluster.Left)
-	r.wantState(3, "web disabled, heir 2 revoked")
+	r.wantState(3, "web disabled, successor 2 revoked")
 }
 
 func TestProof_OwnerOutlivesTheSuccessorsProcess(t *testing.T) {
@@ -262,7 +263,7 @@ func TestProof_OwnerOutlivesTheSuccessorsProcess(t *testing.T) {
 	view := r.view(r.remove(cluster.Died, 2)...)
 	r.send(3, view)
 	r.resume()
-	r.wantState(3, "web started on 1, heir 2") // node 3 has spoken, and that proves nothing
+	r.wantState(3, "web started on 1, successor 2") // node 3 has spoken, and that proves nothing
 	r.step(r.proc(1), view)
 	r.hear(1)
 	r.wantState(3, "web started on 1")
@@ -270,7 +271,7 @@ func TestProof_OwnerOutlivesTheSuccessorsProcess(t *testing.T) {
 	r = withSuccessor(t, 3)
 	r.fail(2)
 	r.wait(time.Second)
-	r.wantState(3, "web started on 1, heir 2 revoked") // a failed successor may be cut off, and alive
+	r.wantState(3, "web started on 1, successor 2 revoked") // a failed successor may be cut off, and alive
 }
 
 // The appointment reaches the owner and the successor, and then these two are cut off.

@@ -47,7 +47,7 @@ func (rt *readinessTracker) setResetDue(due bool) {
 	rt.own.ResetDue = due
 }
 
-// mayHaveToTake reports whether a failure elsewhere can bring a service to this node. A copy never moves.
+// mayHaveToTake reports whether a failure elsewhere can bring a service to this node. An instance never moves.
 func (rt *readinessTracker) mayHaveToTake(r *state.Record) bool {
 	if r == nil || rt.conf.tree[r.Name] == nil {
 		return false
@@ -68,8 +68,8 @@ func (rt *readinessTracker) busyWith(r *state.Record) bool {
 	return r.Owner == rt.self.Node || rt.services.locals[r.Name].active() || rt.st.LeftAlone(r)
 }
 
-// take takes the result of a check. For a service that could not be checked, the earlier result stays.
-func (rt *readinessTracker) take(ev ReadinessChecked) {
+// takeCheck takes the result of a check. For a service that could not be checked, the earlier result stays.
+func (rt *readinessTracker) takeCheck(ev ReadinessChecked) {
 	var all []api.Shortfall
 	for _, x := range ev.Shortfalls {
 		r := rt.st.Records[x.Service]
@@ -131,7 +131,7 @@ func (rr *reporter) Lacks() bool { return len(rr.readiness.own.Shortfalls) > 0 }
 
 // ServicePort is a TCP port of a service that this node may run.
 type ServicePort struct {
-	// Service is the full name of the service. For a clone it is that of all copies.
+	// Service is the full name of the service. For a clone it is that of all instances.
 	Service string
 	Port    uint16
 	// Listens says that the service's own processes were seen to listen on it. A check may ask another server.

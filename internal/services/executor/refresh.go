@@ -61,14 +61,14 @@ func (seq *sequence) probe(n *resource.Node) AgentEnded {
 	if !has {
 		return failure("its agent has no status check")
 	}
-	call.Probe, call.Instance = true, seq.owner.services.describeCopy(seq.copy)
+	call.Probe, call.Instance = true, seq.owner.services.describeInstance(seq.instance)
 	if call.Instance != nil {
 		call.Instance.Probe = true
 	}
 	return seq.run(call)
 }
 
-// foundOf returns the result of the check of a resource. A <promote> runs if the local copy is promoted.
+// foundOf returns the result of the check of a resource. A <promote> runs if the local instance is promoted.
 func (pb *prober) foundOf(found probeResults, n *resource.Node) AgentEnded {
 	if n.Promotes() == "" {
 		end, checked := found[n]
@@ -76,7 +76,7 @@ func (pb *prober) foundOf(found probeResults, n *resource.Node) AgentEnded {
 		return end
 	}
 	var all []*resource.Node
-	if l := pb.services.copyOf(n.Promotes()); l != nil {
+	if l := pb.services.instanceOf(n.Promotes()); l != nil {
 		all = l.Tree().Promotables()
 	}
 	promoted := 0
@@ -143,7 +143,8 @@ func (pb *prober) runRefresh(l *localService, r *state.Record) {
 	}
 }
 
-// beginProbing has all resources of a service checked. Those below a <promote> are checked as sequences of their copy.
+// beginProbing has all resources of a service checked. Those below a <promote> are checked as sequences of their
+// instance.
 func (pb *prober) beginProbing(l *localService, r *state.Record) {
 	if len(pb.refreshing) >= refreshWindow {
 		return
@@ -158,7 +159,7 @@ func (pb *prober) beginProbing(l *localService, r *state.Record) {
 			call, _ := n.CallFor("status")
 			timeouts += call.Timeout
 		}
-		seq := &sequence{copy: holder, may: pb.MayAct}
+		seq := &sequence{instance: holder, may: pb.MayAct}
 		s.sequences = append(s.sequences, seq)
 		pb.sequences.add(seq, func(seq *sequence) {
 			pb.probeAll(seq, all, s.found)
@@ -167,7 +168,7 @@ func (pb *prober) beginProbing(l *localService, r *state.Record) {
 		})
 	}
 	for _, n := range checkedResources(l) {
-		if holder := pb.services.copyOf(n.Promotes()); n.Promotes() != "" && holder != nil {
+		if holder := pb.services.instanceOf(n.Promotes()); n.Promotes() != "" && holder != nil {
 			probe(holder, holder.Tree().Promotables())
 		}
 	}
@@ -189,7 +190,7 @@ func checkedResources(l *localService) []*resource.Node {
 
 // probeAll checks some resources, each until it has found something out or the sequence is canceled.
 func (pb *prober) probeAll(seq *sequence, all []*resource.Node, found probeResults) {
-	l := seq.copy
+	l := seq.instance
 	for _, n := range all {
 		end := seq.probe(n)
 		for end.Unknown && !seq.canceled {

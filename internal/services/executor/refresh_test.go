@@ -93,7 +93,7 @@ func askToProbe(c *Core, l *localService) *state.Record {
 	return w
 }
 
-// A copy counts as promoted until probes prove the opposite.
+// An instance counts as promoted until probes prove the opposite.
 func TestRefresh_FindsTheRole(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -124,7 +124,7 @@ func TestRefresh_OnlyPromotablesHaveARole(t *testing.T) {
 		twoAgents: false, mixed + promoter: false,
 		strings.Replace(mixed, `name="a"`, `name="a" promotable="0"`, 1) + promoter: true,
 	} {
-		r, l := withCopies(t, services)
+		r, l := withInstances(t, services)
 		b := &bench{Core: r.proc(1).Core, results: map[string][]AgentEnded{"status": {foundRunning, foundPromoted}}}
 		l.FoundRole(before)
 		b.out = nil
@@ -310,7 +310,7 @@ func TestRefresh_OfAServiceThatIsNotKnownHere(t *testing.T) {
 
 func TestRefresh_OwnerChecksAfterwards(t *testing.T) {
 	t.Parallel()
-	r, _ := withCopies(t, twoAgents)
+	r, _ := withInstances(t, twoAgents)
 	r.send(1, Check{Service: "service:data@n1"})
 	r.slow["1: status a"] = true
 	r.request(1, state.Refresh{Service: "service:data@n1"})
@@ -321,10 +321,10 @@ func TestRefresh_OwnerChecksAfterwards(t *testing.T) {
 	}
 }
 
-func TestRefresh_RoleWithoutACopyHere(t *testing.T) {
+func TestRefresh_RoleWithoutAnInstanceHere(t *testing.T) {
 	t.Parallel()
 	b := newBench(t, 2, 3)
-	b.services.copies = nil
+	b.services.instances = nil
 	w := askToProbe(b.Core, b.role)
 	b.run()
 	b.prober.runRefresh(b.role, w)

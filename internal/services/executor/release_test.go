@@ -80,7 +80,7 @@ func TestFailedStop_SuccessorResignsAnyway(t *testing.T) {
 	r.ask(3, "enable", "web", 3)
 	r.watch()
 	r.wait(time.Second)
-	r.wantState(3, "web started on 3, heir 1")
+	r.wantState(3, "web started on 3, successor 1")
 	r.ask(3, "relocate", "web", 2)
 	r.want("1: stop web", "3: start web", "3: stop web", "2: start web")
 	r.wantLog(1, "1: Service service:web still cannot be stopped here: it is broken")

@@ -242,7 +242,7 @@ func TestTakeover_CancelsAStartBesideIt(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web+`<service name="test" domain="only2" require="!service:web" autostart="0"/>`)
 	r.watch()
-	r.wantState(1, "web started on 1, heir 2", "test disabled")
+	r.wantState(1, "web started on 1, successor 2", "test disabled")
 	r.proc(2).deaf = true
 	r.ask(3, "enable", "test", 2)
 	r.logOff(1)

@@ -20,8 +20,8 @@ type reportQueue struct {
 	disk *settingsStore
 }
 
-// failCopy reports a failure of a copy that no check of its own has found. code is for ReportMsg.Code.
-func (rq *reportQueue) failCopy(l *localService, reason string, code int32) {
+// failInstance reports a failure of an instance that no check of its own has found. code is for ReportMsg.Code.
+func (rq *reportQueue) failInstance(l *localService, reason string, code int32) {
 	rq.reportFailure(l, state.ReportMsg{Reason: state.OneLine(reason), Code: code})
 	rq.agenda.touch(l)
 }

@@ -102,7 +102,7 @@ func withSuccessor(t *testing.T, n int) *rig {
 	t.Helper()
 	r := newRig(t, n, web)
 	r.watch()
-	r.wantState(1, "web started on 1, heir 2")
+	r.wantState(1, "web started on 1, successor 2")
 	return r
 }
 

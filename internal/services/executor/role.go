@@ -12,12 +12,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// roleManager promotes and demotes this node's copies. A <promote> has no agent of its own: its start, stop and check
-// are sequences of calls to the agents of the local copy. They keep these rules:
+// roleManager promotes and demotes this node's instances. A <promote> has no agent of its own: its start, stop and
+// check are sequences of calls to the agents of the local instance. They keep these rules:
 //
-//   - Only the start of a <promote> promotes, and only on a node whose copy is promotable at that moment.
+//   - Only the start of a <promote> promotes, and only on a node whose instance is promotable at that moment.
 //   - A promotion that has failed may have worked, so it is followed by a demotion.
-//   - A demotion counts when a check has confirmed it. Otherwise the copy is stopped.
+//   - A demotion counts when a check has confirmed it. Otherwise the instance is stopped.
 //   - A check that has found nothing out promotes nothing, and confirms no demotion.
 type roleManager struct {
 	*node
@@ -27,14 +27,14 @@ type roleManager struct {
 	sequences *sequencer
 }
 
-// perform carries out an action of the <promote> of a role, on this node's copy of a clone.
-func (rm *roleManager) perform(seq *sequence, action, clone string, role *localService) AgentEnded {
+// runRoleAction carries out an action of the <promote> of a role, on this node's instance of a clone.
+func (rm *roleManager) runRoleAction(seq *sequence, action, clone string, role *localService) AgentEnded {
 	switch {
-	case action == "stop" && seq.copy.stoppedForSure():
+	case action == "stop" && seq.instance.stoppedForSure():
 		return AgentEnded{}
 	case action == "stop":
 		return rm.demoteOrStop(seq)
-	case !seq.copy.Started():
+	case !seq.instance.Started():
 		return failure("the instance of %s is not running here", clone)
 	case action == "start":
 		return rm.promote(seq, role)
@@ -53,9 +53,9 @@ func (l *localService) stoppedForSure() bool {
 	return l.Initialized() && !l.PossiblyRunning() && l.job == nil
 }
 
-// promote promotes the copy for a service.
+// promote promotes the instance for a service.
 func (rm *roleManager) promote(seq *sequence, role *localService) AgentEnded {
-	l := seq.copy
+	l := seq.instance
 	if !seq.await(seq.may) {
 		return failure("the promotion was interrupted")
 	}
@@ -72,7 +72,7 @@ func (rm *roleManager) promote(seq *sequence, role *localService) AgentEnded {
 	}
 	byHand := l.Promoted()
 	l.BeginPromotion()
-	l.resetCopy()
+	l.resetInstance()
 	l.notePosition(nil)
 	for _, n := range l.Tree().Promotables() {
 		if byHand && !n.Synchronous() {
@@ -87,30 +87,30 @@ func (rm *roleManager) promote(seq *sequence, role *localService) AgentEnded {
 		}
 	}
 	l.endPromotion(standby)
-	rm.services.check(Check{Service: l.Name()}) // OCF agents rate the other copies in a check
+	rm.services.check(Check{Service: l.Name()}) // OCF agents rate the other instances in a check
 	return AgentEnded{}
 }
 
 // checkPromoted is the check of a <promote>.
 func (rm *roleManager) checkPromoted(seq *sequence) AgentEnded {
-	for _, n := range seq.copy.Tree().Promotables() {
+	for _, n := range seq.instance.Tree().Promotables() {
 		switch end := seq.call(n, "status", nil); {
 		case end.Unknown:
 			return end
 		case end.Exit == 0:
-			return failure("%s of %s is no longer promoted", n.ID(), seq.copy.Name())
+			return failure("%s of %s is no longer promoted", n.ID(), seq.instance.Name())
 		case end.Exit != resource.ExitPromoted:
-			rm.services.check(Check{Service: seq.copy.Name()})
+			rm.services.check(Check{Service: seq.instance.Name()})
 			return end
 		}
-		seq.copy.FoundRole(true) // as after an adoption
+		seq.instance.FoundRole(true) // as after an adoption
 	}
 	return AgentEnded{}
 }
 
-// demote demotes the copy, and has checks confirm that.
+// demote demotes the instance, and has checks confirm that.
 func (rm *roleManager) demote(seq *sequence) AgentEnded {
-	l := seq.copy
+	l := seq.instance
 	demoted := func(end AgentEnded) bool {
 		switch {
 		case end.Unknown:
@@ -144,9 +144,9 @@ func (rm *roleManager) demote(seq *sequence) AgentEnded {
 	return AgentEnded{}
 }
 
-// demoteOrStop stops the copy if it cannot be demoted. That counts as a failure of the copy.
+// demoteOrStop stops the instance if it cannot be demoted. That counts as a failure of the instance.
 func (rm *roleManager) demoteOrStop(seq *sequence) AgentEnded {
-	l := seq.copy
+	l := seq.instance
 	end := rm.demote(seq)
 	if !end.failed() || seq.canceled {
 		return end
@@ -154,7 +154,7 @@ func (rm *roleManager) demoteOrStop(seq *sequence) AgentEnded {
 	rm.log(platform.LevelErr, l.Name(), "Stopping %s because it could not be demoted: %s", l.Name(), end.Reason)
 	why := "it could not be demoted: " + end.Reason
 	stopped := resource.OperateNode(resource.Stop, l.Tree(), resource.Shell{Run: func(call resource.Call) int {
-		call.Instance = rm.services.describeCopy(l)
+		call.Instance = rm.services.describeInstance(l)
 		x := seq.run(call)
 		if x.Exit != 0 {
 			end = x
@@ -163,7 +163,7 @@ func (rm *roleManager) demoteOrStop(seq *sequence) AgentEnded {
 	}})
 	rm.services.check(Check{Service: l.Name()})
 	if l.Started() && !l.HasReport() {
-		rm.reports.failCopy(l, why, 0)
+		rm.reports.failInstance(l, why, 0)
 	}
 	if stopped&resource.Failure != 0 {
 		return end
@@ -172,12 +172,12 @@ func (rm *roleManager) demoteOrStop(seq *sequence) AgentEnded {
 	return AgentEnded{}
 }
 
-// becomePrimary is the first half of the promotion of a synchronous copy. It waits until the copy has replayed all
-// that it must have, checks once more that it is promotable, and saves a pair that names this node as the primary. The
-// pair must be on the disk before the copy accepts a commit, because after a crash of all nodes it decides who has the
-// newest data. The copy itself is not changed, so a failure here can be rolled back.
+// becomePrimary is the first half of the promotion of a synchronous instance. It waits until the instance has replayed
+// all that it must have, checks once more that it is promotable, and saves a pair that names this node as the primary.
+// The pair must be on the disk before the instance accepts a commit, because after a crash of all nodes it decides who
+// has the newest data. The instance itself is not changed, so a failure here can be rolled back.
 func (rm *roleManager) becomePrimary(seq *sequence, r *state.Record) AgentEnded {
-	l := seq.copy
+	l := seq.instance
 	position, switchover := rm.st.PositionToReach(r)
 	if end := rm.awaitYield(seq); end.Exit != 0 {
 		return end
@@ -203,8 +203,10 @@ func (rm *roleManager) becomePrimary(seq *sequence, r *state.Record) AgentEnded 
 		return failure("the instance of %s is no longer known to have all data", l.clone)
 	}
 	if pair.Primary != self {
-		// Commits waited for this copy, so what others have beyond it on the old primary's timeline is unacknowledged.
-		if reached.Report.Position != nil && !l.Promoted() { // a copy that was promoted by hand has left that timeline
+		// Commits waited for this instance, so what others have beyond it on the old primary's timeline is
+		// unacknowledged.
+		// An instance that was promoted by hand has left that timeline.
+		if reached.Report.Position != nil && !l.Promoted() {
 			position = *reached.Report.Position
 		}
 		l.claimPair(pair)
@@ -213,9 +215,9 @@ func (rm *roleManager) becomePrimary(seq *sequence, r *state.Record) AgentEnded 
 	return rm.awaitDisk(seq, func() bool { return rm.disk.pairOnDisk(l.clone) })
 }
 
-// mayBePrimary reports whether the local copy is promotable according to the newest pair that this node knows. If the
-// others do not know that pair yet, this node has made it: either as a successor whose first promotion has failed, or to
-// give the role back. The pair's primary tells the two cases apart.
+// mayBePrimary reports whether the local instance is promotable according to the newest pair that this node knows. If
+// the others do not know that pair yet, this node has made it: either as a successor whose first promotion has failed,
+// or to give the role back. The pair's primary tells the two cases apart.
 func (rm *roleManager) mayBePrimary(r *state.Record) bool {
 	if rm.disk.pairUnsent(r) {
 		return rm.disk.pair(rm.st.PolicyOf(r).Synchronous()).Primary == rm.st.NodeName(rm.self.Node)
@@ -235,10 +237,11 @@ func (rm *roleManager) awaitDisk(seq *sequence, saved func() bool) AgentEnded {
 	return AgentEnded{}
 }
 
-// checkedCopy translates the exit status of a check in a copy into one that its tree understands, which knows nothing
-// of roles. It also compares the role that the check has found with the expected one: it has the <promote> checked if
-// the copy is no longer promoted, and demotes a copy that somebody has promoted outside the cluster.
-func (rm *roleManager) checkedCopy(j *job, n *resource.Node, exit int) int {
+// interpretInstanceCheck translates the exit status of a check in an instance into one that its tree understands,
+// which knows nothing of roles. It also compares the role that the check has found with the expected one: it has the
+// <promote> checked if the instance is no longer promoted, and demotes an instance that somebody has promoted outside
+// the cluster.
+func (rm *roleManager) interpretInstanceCheck(j *job, n *resource.Node, exit int) int {
 	l := j.service
 	role := rm.services.roleOf(l)
 	rolesManaged := len(rm.st.Promoters(l.clone)) > 0 || role != nil
@@ -268,7 +271,7 @@ func (rm *roleManager) checkedCopy(j *job, n *resource.Node, exit int) int {
 	if !slices.ContainsFunc(rm.st.Promoters(l.clone), tolerated) {
 		rm.log(platform.LevelAlert, l.Name(), "%s of %s was promoted outside the cluster; demoting it",
 			n.ID(), l.Name())
-		rm.sequences.add(&sequence{copy: l, may: rm.MayAct}, func(seq *sequence) { rm.demoteOrStop(seq) })
+		rm.sequences.add(&sequence{instance: l, may: rm.MayAct}, func(seq *sequence) { rm.demoteOrStop(seq) })
 		j.recovered, j.reason = true, n.ID()+" was promoted outside the cluster"
 	}
 	return 0

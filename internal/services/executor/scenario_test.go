@@ -28,8 +28,8 @@ import (
 //	nodes a b c:CAPACITY [two_node] the cluster; the first line
 //	rm ATTRIBUTES                   begins <rm>, up to a line "end"
 //	protocol 8                      processes that start from now on know no newer version
-//	boot a                          a machine with its engine alone
-//	start a b | crash a | die a     machines and processes of rgmanager
+//	boot a                          a host with its engine alone
+//	start a b | crash a | die a     hosts and processes of rgmanager
 //	freeze a | thaw a | split a | heal | lose a (its engine) | resume a
 //	fence a | left a                what fenced says of a node
 //	watched a b | unwatched a       whether z/VM would report their failure
@@ -49,7 +49,7 @@ import (
 //	update ATTRIBUTES               a new <rm>, up to "end"; then: config NODE...
 //	wait DURATION | show | why SERVICE | plan EVENT
 //
-// doCopies, doData, doAdoption, doReadiness and doHealth have further lines.
+// doClones, doData, doAdoption, doReadiness and doHealth have further lines.
 // Most lines take 3 s, and none if they end with &.
 func TestScenarios(t *testing.T) {
 	t.Parallel()
@@ -64,7 +64,7 @@ func newPlay(t *testing.T) *play {
 	return &play{
 		t: t, broken: map[string]bool{}, fails: map[string]int{}, says: map[string]string{},
 		guest: map[string]string{}, slow: map[string]time.Duration{}, short: map[string]bool{}, version: 1,
-		copies: newCopies(), apps: map[string]*application{}, unplugged: map[string]bool{}, dropped: map[string]bool{},
+		clones: newClones(), apps: map[string]*application{}, unplugged: map[string]bool{}, dropped: map[string]bool{},
 	}
 }
 
@@ -86,7 +86,7 @@ type play struct {
 	guest   map[string]string // where guests run
 	slow    map[string]time.Duration
 	short   map[string]bool
-	copies  copies
+	clones  clones
 	// unplugged and dropped are like broken.
 	unplugged, dropped map[string]bool
 	apps               map[string]*application // by service and node
@@ -196,7 +196,7 @@ func (p *play) do(w []string) {
 		p.procs[w[1]].dead = true
 		delete(p.procs, w[1])
 		delete(p.kept, w[1])
-		p.copies.powerOff(w[1])
+		p.clones.powerOff(w[1])
 		sim.Crash(p.id(w[1]))
 		sim.Run(3 * time.Second)
 	case "watched", "unwatched":
@@ -316,7 +316,7 @@ func (p *play) do(w []string) {
 		}
 		return
 	default:
-		if !p.doCopies(w) && !p.doData(w) && !p.doAdoption(w) && !p.doReadiness(w) && !p.doHealth(w) {
+		if !p.doClones(w) && !p.doData(w) && !p.doAdoption(w) && !p.doReadiness(w) && !p.doHealth(w) {
 			p.t.Fatalf("unknown line %q", w)
 		}
 	}
@@ -329,7 +329,7 @@ func (p *play) logOff(name string) {
 	p.procs[name].dead = true
 	delete(p.procs, name)
 	delete(p.kept, name)
-	p.copies.powerOff(name)
+	p.clones.powerOff(name)
 	p.sim.Crash(p.id(name))
 	for _, n := range p.names {
 		if a := p.procs[n]; a != nil {
@@ -374,7 +374,7 @@ func (p *play) show() {
 			flags += ", promoted"
 		}
 		if s.Successor != "" {
-			flags += ", heir " + s.Successor
+			flags += ", successor " + s.Successor
 		}
 		fmt.Fprintf(&p.out, "    %-16s %-6s %s%s\n", s.Name, owner, s.StateName, flags)
 	}
@@ -414,8 +414,9 @@ func (p *play) ask(w []string) {
 		"lock": state.Lock{}, "unlock": state.Unlock{}, "query": state.QueryLock{},
 		"idle":    state.AssumeIdle{Node: o.Node, RequestedBy: subject},
 		"standby": state.Standby{Node: o.Node}, "active": state.EndStandby{Node: o.Node},
-		"disarm": state.BeginMaintenance{RequestedBy: subject, Until: until}, "arm": state.EndMaintenance{},
-		"preview": state.Preview{}, "drain": state.Standby{Node: o.Node, Temporary: true},
+		"maintenance-on":  state.BeginMaintenance{RequestedBy: subject, Until: until},
+		"maintenance-off": state.EndMaintenance{},
+		"preview":         state.Preview{}, "drain": state.Standby{Node: o.Node, Temporary: true},
 	}[w[1]]
 	if r == nil {
 		r = state.NewServiceRequest(w[1], a.Core().FullName(subject), o)
@@ -436,7 +437,7 @@ func (p *play) start(name string) {
 	}
 	a.checks = healthcheck.NewMonitor(a)
 	a.Daemon = rgmanager.New(a, executor.Options{Newest: p.newest})
-	a.RestoreSettings(slices.DeleteFunc(slices.Clone(p.copies.settings[name]), func(s state.Setting) bool {
+	a.RestoreSettings(slices.DeleteFunc(slices.Clone(p.clones.settings[name]), func(s state.Setting) bool {
 		// the scenarios about other settings have the rig
 		return s.Value == "" && s.What != state.SettingPair && s.What != state.SettingReceipt && p.found == nil
 	}))
@@ -479,7 +480,7 @@ func (a *actor) Engine() cluster.Engine {
 		}
 		a.held = nil
 		if m, is := ev.(cluster.Message); is && m.From.Node == a.p.id(a.name) {
-			a.p.copies.cost[a.name+" message"]++
+			a.p.clones.cost[a.name+" message"]++
 		}
 		a.p.record.event(a, ev)
 		deliver(ev)
@@ -549,7 +550,7 @@ func (a *actor) Agent(x executor.RunAgent) rgmanager.Agent {
 		}
 		end, detail := executor.AgentEnded{Exit: exit}, ""
 		if x.Call.Instance != nil {
-			end, detail = a.runCopy(x.Call, exit)
+			end, detail = a.runInstance(x.Call, exit)
 			exit = end.Exit
 		}
 		if x.Call.Instance == nil && exit == 0 {
@@ -628,13 +629,13 @@ func (a *actor) Do(x executor.Action) {
 	case executor.Save:
 		p.kept[a.name] = x.Services
 	case executor.SaveSettings:
-		p.copies.cost[a.name+map[bool]string{false: " urgent save", true: " save"}[x.Background]]++
-		if !p.copies.full[a.name] {
-			p.copies.settings[a.name] = x.Settings
+		p.clones.cost[a.name+map[bool]string{false: " urgent save", true: " save"}[x.Background]]++
+		if !p.clones.full[a.name] {
+			p.clones.settings[a.name] = x.Settings
 			a.Step(executor.SettingsSaved{Settings: x.Settings})
 		}
 	case executor.HardDown:
-		p.copies.powerOff(a.name)
+		p.clones.powerOff(a.name)
 		a.say("! reboots at once")
 		a.dead = true
 		delete(p.procs, a.name)

@@ -7,16 +7,17 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// sequence is a series of agent calls on the resources of a copy that is not an operation on its tree: a promotion, a
-// demotion, a notification, a probe, or a step of the replication.
+// sequence is a series of agent calls on the resources of an instance that is not an operation on its tree: a
+// promotion, a demotion, a notification, a probe, or a step of the replication.
 //
 // Each call may depend on the result of the one before, so a sequence is written as straight code and runs as a
 // coroutine. It yields while it waits for an agent. The state may be replaced meanwhile.
 type sequence struct {
 	// owner is set when the sequence is added.
 	owner *sequencer
-	// instance is the service whose agents run. Only the sequences of probes also run for services that are not clones.
-	copy *localService
+	// instance is the service whose agents run. Only the sequences of probes also run for services that are not
+	// clones.
+	instance *localService
 	// may reports whether the next agent may run now.
 	may func() bool
 	// routine says that the sequence only keeps the replication going. It gives way to a promotion and to a stop.
@@ -37,7 +38,7 @@ type sequence struct {
 // sequencer runs the sequences of this node.
 //
 //   - Only the oldest sequence of a service runs, and it starts no agent while one of the service's job is running.
-//     The job in turn waits for the sequences of a copy. So no two agent calls of a copy overlap.
+//     The job in turn waits for the sequences of an instance. So no two agent calls of an instance overlap.
 //   - The function of a sequence always runs to its end, even if the sequence was canceled before it began. Its calls
 //     then fail at once. So it can rely on its own clean-up.
 //   - Sequences go on only within advance, so they never run at the same time as the rest of the core.
@@ -63,21 +64,21 @@ func (sq *sequencer) add(seq *sequence, do func(*sequence)) {
 	sq.all = append(sq.all, seq)
 }
 
-// has reports whether a sequence of a copy is running or waiting.
+// has reports whether a sequence of an instance is running or waiting.
 func (sq *sequencer) has(l *localService) bool {
-	return slices.ContainsFunc(sq.all, func(seq *sequence) bool { return seq.copy == l })
+	return slices.ContainsFunc(sq.all, func(seq *sequence) bool { return seq.instance == l })
 }
 
-// advance lets the first sequence of each copy go on, and reports whether any has ended.
+// advance lets the first sequence of each instance go on, and reports whether any has ended.
 func (sq *sequencer) advance() (ended bool) {
 	var busy []*localService
 	for _, seq := range slices.Clone(sq.all) {
-		if slices.Contains(busy, seq.copy) || sq.exited {
+		if slices.Contains(busy, seq.instance) || sq.exited {
 			continue
 		}
 		_, waits := seq.resume()
 		if waits {
-			busy = append(busy, seq.copy)
+			busy = append(busy, seq.instance)
 			continue
 		}
 		sq.all = remove(sq.all, seq)
@@ -117,7 +118,7 @@ func (sq *sequencer) cancel(match func(*sequence) bool) (any bool) {
 // goes on: it reads the position, which a promotion needs.
 func (sq *sequencer) cancelRoutine(l *localService) {
 	if !l.followsNobody {
-		sq.cancel(func(seq *sequence) bool { return seq.copy == l && seq.routine })
+		sq.cancel(func(seq *sequence) bool { return seq.instance == l && seq.routine })
 	}
 }
 
@@ -132,11 +133,11 @@ func (seq *sequence) await(done func() bool) bool {
 	return !seq.canceled
 }
 
-// run runs an agent of the copy, and waits for its end.
+// run runs an agent of the instance, and waits for its end.
 func (seq *sequence) run(call resource.Call) AgentEnded {
 	sq := seq.owner
 	mayRun := func() bool {
-		if seq.copy.job.running() || !seq.may() {
+		if seq.instance.job.running() || !seq.may() {
 			return false
 		}
 		return call.Probe || !sq.disk.adopting() // During an adoption, agents only check.
@@ -146,7 +147,7 @@ func (seq *sequence) run(call resource.Call) AgentEnded {
 		return AgentEnded{Exit: 1, Reason: call.Action + " of " + call.Node.ID() + " was interrupted"}
 	}
 	seq.runID = sq.newRunID()
-	sq.do(RunAgent{ID: seq.runID, Service: seq.copy.Name(), Call: call,
+	sq.do(RunAgent{ID: seq.runID, Service: seq.instance.Name(), Call: call,
 		FailureExpected: call.Probe || call.Instance.Probe})
 	for seq.runID != 0 {
 		if !seq.yield(struct{}{}) {
@@ -156,14 +157,14 @@ func (seq *sequence) run(call resource.Call) AgentEnded {
 	return seq.ended
 }
 
-// call runs an action of a resource, with what change adds to the facts about the copies. change may be nil. An action
-// that the agent lacks succeeds.
+// call runs an action of a resource, with what change adds to the facts about the instances. change may be nil. An
+// action that the agent lacks succeeds.
 func (seq *sequence) call(n *resource.Node, action string, change func(*resource.Instance)) AgentEnded {
 	call, has := n.CallFor(action)
 	if !has {
 		return AgentEnded{}
 	}
-	call.Instance = seq.owner.services.describeCopy(seq.copy)
+	call.Instance = seq.owner.services.describeInstance(seq.instance)
 	if action == "status" {
 		call.Enforced = n.EnforceTimeouts
 	}
@@ -172,7 +173,7 @@ func (seq *sequence) call(n *resource.Node, action string, change func(*resource
 	}
 	end := seq.run(call)
 	if action == "status" {
-		seq.owner.health.note(seq.copy, end)
+		seq.owner.health.noteCheck(seq.instance, end)
 	}
 	return end
 }
@@ -194,5 +195,5 @@ func (sq *sequencer) close() {
 
 // routine returns a sequence that keeps the replication going.
 func (sq *sequencer) routine(l *localService) *sequence {
-	return &sequence{copy: l, routine: true, may: sq.MayAct}
+	return &sequence{instance: l, routine: true, may: sq.MayAct}
 }

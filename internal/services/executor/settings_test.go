@@ -39,23 +39,23 @@ func TestSettings_OutliveTheCluster(t *testing.T) {
 }
 
 // Node 3 misses the end of the first time, and starts first after each power failure.
-func TestSettings_Disarmed(t *testing.T) {
+func TestSettings_Maintenance(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, web)
-	disarm := func() {
+	beginMaintenance := func() {
 		r.send(1, Client{ID: 1, Request: state.BeginMaintenance{RequestedBy: "anna", Until: r.now.Unix() + 30}})
 		r.rebootAll(3, 2, 1)
 		r.wantState(3, "web stopped")
 		if st := r.proc(3).Status(); st.MaintenanceUntil != r.now.Unix()+30 || st.MaintenanceBy != "anna" {
-			t.Errorf("disarmed until %d by %q", st.MaintenanceUntil, st.MaintenanceBy)
+			t.Errorf("maintenance mode until %d by %q", st.MaintenanceUntil, st.MaintenanceBy)
 		}
 	}
-	disarm()
+	beginMaintenance()
 	r.fail(3)
 	r.request(1, state.EndMaintenance{})
 	r.rebootAll(3, 2, 1)
 	r.wantState(3, "web started on 1")
-	disarm()
+	beginMaintenance()
 	r.wait(32 * time.Second)
 	r.wantState(3, "web started on 1")
 }
@@ -115,8 +115,8 @@ func TestSettings_OfASnapshotAreSaved(t *testing.T) {
 	}
 }
 
-// A service whose check fails in a disarmed cluster is adopted too, and that check does not count later.
-func TestSettings_DisarmedIsAdopted(t *testing.T) {
+// A service whose check fails in maintenance mode is adopted too, and that check does not count later.
+func TestSettings_AdoptedInMaintenance(t *testing.T) {
 	t.Parallel()
 	for seconds, want := range []string{"", "adopted, due for a check"} {
 		_, p, l, _ := owner(t, webWithScripts)
@@ -125,7 +125,7 @@ func TestSettings_DisarmedIsAdopted(t *testing.T) {
 		p.joiner.adoptDone(l, false)
 		due, _ := l.Tree().Due(p.now)
 		if got := words(l.Started(), "adopted", due == 0, "due for a check"); got != want {
-			t.Errorf("disarmed for %d s: it is %q, want %q", seconds, got, want)
+			t.Errorf("in maintenance mode for %d s: it is %q, want %q", seconds, got, want)
 		}
 	}
 }

@@ -32,9 +32,9 @@ func TestReadiness_WhichResultCounts(t *testing.T) {
 		{func(c *Core) { delete(c.conf.tree, name) }, ""},
 	} {
 		c, got := newRig(t, 2, web).proc(2).Core, ""
-		c.readiness.take(lacking("old"))
+		c.readiness.takeCheck(lacking("old"))
 		tc.change(c)
-		c.readiness.take(lacking("new"))
+		c.readiness.takeCheck(lacking("new"))
 		for _, x := range c.readiness.own.Shortfalls {
 			got += x.Text
 		}

@@ -76,7 +76,7 @@ func TestShutdown_Services(t *testing.T) {
 		{"a member", nil, "asks"},
 		{"it has asked", []change{leaving}, "waits"},
 		{"a frozen service stays", []change{leaving, frozen}, "leaves"},
-		{"also one with an heir",
+		{"also one with a successor",
 			[]change{leaving, frozen, func(_ *Core, r *state.Record) { r.Successor, r.AppointedBy = 2, 1 }}, "leaves"},
 		{"alone, it waits for its stops", []change{alone}, "waits"},
 		{"unless it has no configuration",
@@ -173,7 +173,7 @@ func TestShutdown_WhatIsProgress(t *testing.T) {
 	t.Parallel()
 	for _, routine := range []bool{false, true} {
 		b := newBench(t, 1, 2)
-		seq := &sequence{copy: b.l, routine: routine, runID: b.newRunID()}
+		seq := &sequence{instance: b.l, routine: routine, runID: b.newRunID()}
 		b.sequences.add(seq, func(*sequence) {})
 		b.now = b.now.Add(time.Second)
 		b.leaver.noteActivity(AgentEnded{ID: seq.runID})

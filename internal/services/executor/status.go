@@ -168,7 +168,8 @@ type Status struct {
 	Locked  bool
 	// OldestMember says that this node has been a working member for longer than all others. Only Report sets it.
 	OldestMember bool
-	// MaintenanceUntil is in Unix seconds, and 0 while maintenance mode is off. MaintenanceBy says who wanted it, and why.
+	// MaintenanceUntil is in Unix seconds, and 0 while maintenance mode is off. MaintenanceBy says who wanted it, and
+	// why.
 	MaintenanceUntil int64
 	MaintenanceBy    string
 	// Ring is the sequence of the ring of the last view.
@@ -242,7 +243,7 @@ func (rr *reporter) Version() uint8 { return rr.st.Version }
 // FullName returns the name of a service or virtual machine with its type.
 func (rr *reporter) FullName(name string) string { return rr.st.FullName(name) }
 
-// Instances returns the names of the copies of a service, or nil if it has none.
+// Instances returns the names of the instances of a clone, or nil if it has none.
 func (rr *reporter) Instances(service string) (names []string) {
 	for _, r := range rr.st.RecordsOf(service) {
 		if r.Name != service {
@@ -258,7 +259,7 @@ func (rr *reporter) StopFailed(service string) bool {
 	return r != nil && r.StopFailedOn != 0
 }
 
-// AwaitsPosition reports whether a stopped service may be able to start once a copy has said where its data end.
+// AwaitsPosition reports whether a stopped service may be able to start once an instance has said where its data end.
 func (rr *reporter) AwaitsPosition(service string) bool {
 	r := rr.st.Records[service]
 	if r == nil || r.Owner != 0 {
@@ -346,7 +347,7 @@ func (rr *reporter) changesOver(l *localService) bool {
 	return l.PossiblyRunning() && !sameTree(l.Tree(), rr.conf.tree[l.Name()])
 }
 
-// LastPrimary returns the node whose copy of a service was promoted last, or "". The service may have been removed.
+// LastPrimary returns the node whose instance of a clone was promoted last, or "". The service may have been removed.
 func (rr *reporter) LastPrimary(service string) string { return rr.st.Settings.Pair(service).Primary }
 
 // StaleDisks returns the services that may be using a disk on this node which the configuration no longer gives them.

@@ -148,12 +148,12 @@ func TestStatus_IsGoneOrLeaving(t *testing.T) {
 	}
 }
 
-func TestStatus_Copies(t *testing.T) {
+func TestStatus_Instances(t *testing.T) {
 	t.Parallel()
 	p := newRig(t, 2, twoAgents+web).proc(1)
 	for name, want := range map[string]string{"service:data": "service:data@n1 service:data@n2", "service:web": ""} {
 		if got := strings.Join(p.Instances(name), " "); got != want {
-			t.Errorf("the copies of %s are %q, want %q", name, got, want)
+			t.Errorf("the instances of %s are %q, want %q", name, got, want)
 		}
 	}
 }
@@ -229,12 +229,12 @@ func TestStatus_Merge(t *testing.T) {
 		want    []string
 	}{
 		{false, 0, []string{"locked, services", "joining", "standby", "lacks, firewall"}},
-		{true, 9, []string{"locked, services, disarmed", "joining", "standby, master", "lacks, firewall, worker"}},
+		{true, 9, []string{"locked, services, maintenance", "joining", "standby, master", "lacks, firewall, worker"}},
 	} {
 		conf.RM.CentralProcessing, st.MaintenanceUntil = tc.central, tc.until
 		s := st.Merge(cluster.Status{}, conf)
 		got := []string{
-			words(s.Locked, "locked", len(s.Services) == 1, "services", !s.MaintenanceUntil.IsZero(), "disarmed"),
+			words(s.Locked, "locked", len(s.Services) == 1, "services", !s.MaintenanceUntil.IsZero(), "maintenance"),
 		}
 		for _, n := range s.Nodes {
 			got = append(got, words(n.Joining, "joining", n.Standby, "standby", len(n.Lacks) > 0, "lacks",

@@ -53,8 +53,9 @@ func TestSuccessor_ExclusiveAmongTakeovers(t *testing.T) {
 	r.proc(1).deaf, r.proc(5).deaf = true, true // or they would revoke
 	r.say(1, state.SuccessorMsg{{Op: state.OpAppoint, Service: "service:db", Successor: 3}}.Encode)
 	r.say(5, aboutWeb(state.OpAppoint, 3))
-	r.wantState(3, "db started on 1, heir 3", "web started on 5, heir 3")
-	r.proc(3).leases.until = map[cluster.NodeID]time.Time{1: r.now.Add(state.SuccessorLease), 5: r.now.Add(state.SuccessorLease)}
+	r.wantState(3, "db started on 1, successor 3", "web started on 5, successor 3")
+	until := r.now.Add(state.SuccessorLease)
+	r.proc(3).leases.until = map[cluster.NodeID]time.Time{1: until, 5: until}
 	r.logOff(1)
 	r.logOff(5)
 	r.want("3: start db")
@@ -71,7 +72,7 @@ func TestSuccessor_ClaimsItsOwn(t *testing.T) {
 	r.logOff(1)
 	r.hear(2)
 	if len(r.queue) != 1 {
-		t.Errorf("the heir has sent %d messages, want only its claim", len(r.queue))
+		t.Errorf("the successor has sent %d messages, want only its claim", len(r.queue))
 	}
 	r.send(2, HypervisorWatching(false))
 	r.fail(1)
@@ -89,20 +90,21 @@ func TestSuccessor_Choice(t *testing.T) {
 	r.ask(1, "enable", "a", 1)
 	r.ask(1, "enable", "b", 1)
 	r.watch()
-	r.wantState(1, "a started on 1, heir 3", "b started on 1, heir 2", "c disabled", "pinned started on 1")
+	r.wantState(1, "a started on 1, successor 3", "b started on 1, successor 2", "c disabled", "pinned started on 1")
 	r.ask(1, "enable", "c", 3)
 	r.wait(time.Second) // a busier node stays the successor
-	r.wantState(1, "a started on 1, heir 3", "b started on 1, heir 2", "c started on 3, heir 2", "pinned started on 1")
+	r.wantState(1, "a started on 1, successor 3", "b started on 1, successor 2", "c started on 3, successor 2",
+		"pinned started on 1")
 
 	// An exclusive service needs its successor for itself. It shares a node only after a new configuration.
 	r = newRig(t, 3, `<service name="a" domain="d"/><service name="b" domain="d"/>`)
 	r.proc(1).st.Policy.Services[0].Exclusive = 1
-	if m := r.proc(1).successors.review(); len(m) > 0 {
-		t.Errorf("a node that nobody watches names heirs: %+v", m)
+	if m := r.proc(1).successors.appointmentChanges(); len(m) > 0 {
+		t.Errorf("a node that nobody watches names successors: %+v", m)
 	}
 	r.proc(1).successors.hypervisorWatching = true
-	if m := r.proc(1).successors.review(); len(m) != 2 || m[0].Successor != 2 || m[1].Successor != 3 {
-		t.Errorf("the heirs are %+v", m)
+	if m := r.proc(1).successors.appointmentChanges(); len(m) != 2 || m[0].Successor != 2 || m[1].Successor != 3 {
+		t.Errorf("the successors are %+v", m)
 	}
 }
 
@@ -111,7 +113,7 @@ func TestSuccessor_Reviews(t *testing.T) {
 	r := withSuccessor(t, 3)
 	r.send(1, HypervisorWatching(false))
 	r.wait(appointEvery - 1)
-	r.wantState(1, "web started on 1, heir 2")
+	r.wantState(1, "web started on 1, successor 2")
 	r.wait(1)
 	r.wantState(1, "web started on 1")
 
@@ -122,7 +124,7 @@ func TestSuccessor_Reviews(t *testing.T) {
 	r.queue, r.still = nil, false
 	replicaAdapter{r.proc(1).Core}.Dropped(aboutWeb(state.OpAppoint, 2)(state.Stamp{Version: state.Version}))
 	r.wait(time.Second)
-	r.wantState(1, "web started on 1, heir 2")
+	r.wantState(1, "web started on 1, successor 2")
 }
 
 func TestSuccessor_NotAppointedAfterLeaving(t *testing.T) {
@@ -132,7 +134,7 @@ func TestSuccessor_NotAppointedAfterLeaving(t *testing.T) {
 	r.still = true
 	r.send(1, HypervisorWatching(true))
 	if len(r.queue) > 0 {
-		t.Error("the owner names an heir after it has left")
+		t.Error("the owner names a successor after it has left")
 	}
 }
 
@@ -155,23 +157,23 @@ func TestSuccessor_Resigns(t *testing.T) {
 	}
 }
 
-func TestSuccessor_MayInherit(t *testing.T) {
+func TestSuccessor_MayTakeOver(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(c *Core, l *localService){
-		"":                             func(*Core, *localService) {},
-		"parts of it may run here":     func(_ *Core, l *localService) { l.BeginStart() },
-		"an agent of it runs here":     func(_ *Core, l *localService) { l.job = &job{} },
-		"the heir is shutting down":    func(c *Core, _ *localService) { c.shutdown.requested = true },
-		"a new configuration waits":    func(c *Core, _ *localService) { c.conf.next = c.conf.current },
-		"the services are locked":      func(c *Core, _ *localService) { c.st.Locked = true },
-		"the heir is on standby":       func(c *Core, _ *localService) { c.me().Standby = true },
-		"its domain excludes the heir": func(c *Core, _ *localService) { c.st.Policy.Services[0].Domain = "only1" },
+		"":                               func(*Core, *localService) {},
+		"parts of it may run here":       func(_ *Core, l *localService) { l.BeginStart() },
+		"an agent of it runs here":       func(_ *Core, l *localService) { l.job = &job{} },
+		"the successor is shutting down": func(c *Core, _ *localService) { c.shutdown.requested = true },
+		"a new configuration waits":      func(c *Core, _ *localService) { c.conf.next = c.conf.current },
+		"the services are locked":        func(c *Core, _ *localService) { c.st.Locked = true },
+		"the successor is on standby":    func(c *Core, _ *localService) { c.me().Standby = true },
+		"its domain excludes the node":   func(c *Core, _ *localService) { c.st.Policy.Services[0].Domain = "only1" },
 	} {
 		p := withSuccessor(t, 3).proc(2)
 		l := p.services.get("service:web")
 		change(p.Core, l)
-		if p.successors.mayInherit(l, p.st.Records[l.Name()]) != (name == "") {
-			t.Errorf("%q: the heir may start it: %v", name, name != "")
+		if p.successors.mayTakeOver(l, p.st.Records[l.Name()]) != (name == "") {
+			t.Errorf("%q: the successor may start it: %v", name, name != "")
 		}
 	}
 }
@@ -317,7 +319,7 @@ func TestSuccessor_VouchedForWithoutAWitness(t *testing.T) {
 	r := withSuccessor(t, 5)
 	r.fail(1)
 	r.quit(2, cluster.Died)
-	r.wantState(3, "web started on 1, heir 2")
+	r.wantState(3, "web started on 1, successor 2")
 	r.request(3, state.AssumeIdle{Node: 2})
 	r.wantState(3, "web started on 1")
 }
@@ -349,7 +351,7 @@ func TestSuccessor_IsRevokedOnce(t *testing.T) {
 	r := withSuccessor(t, 3)
 	r.fail(2)
 	r.wait(time.Second)
-	if m := r.proc(1).successors.review(); len(m) > 0 {
+	if m := r.proc(1).successors.appointmentChanges(); len(m) > 0 {
 		t.Errorf("the owner still sends %+v", m)
 	}
 }

@@ -39,7 +39,8 @@ type successors struct {
 
 	// hypervisorWatching is the last HypervisorWatching event.
 	hypervisorWatching bool
-	// needsReview says that the successors of this node's services need a review, and reviewAt is the earliest time for it.
+	// needsReview says that the successors of this node's services need a review, and reviewAt is the earliest time
+	// for it.
 	needsReview bool
 	reviewAt    time.Time
 	// resigning are the services whose resignation or dismissal has not come back yet.
@@ -68,66 +69,66 @@ func (t *takeover) String() string {
 }
 
 // advance appoints successors for this node's services, and claims or resigns those that it is successor to.
-func (hs *successors) advance() {
-	if hs.shutdown.left {
+func (su *successors) advance() {
+	if su.shutdown.left {
 		return
 	}
-	reviewDue := hs.needsReview && !hs.now.Before(hs.reviewAt)
-	if reviewDue && !hs.inFlight["appointments"] {
-		hs.needsReview, hs.reviewAt = false, hs.now.Add(appointEvery)
-		if m := hs.review(); len(m) > 0 {
-			hs.broadcast(m)
+	reviewDue := su.needsReview && !su.now.Before(su.reviewAt)
+	if reviewDue && !su.inFlight["appointments"] {
+		su.needsReview, su.reviewAt = false, su.now.Add(appointEvery)
+		if m := su.appointmentChanges(); len(m) > 0 {
+			su.broadcast(m)
 		}
 	}
-	hs.leases.sendHeartbeat()
-	mayResign := hs.agenda.all || hs.agenda.successors
-	mayClaim := len(hs.offProofs) > 0
-	mayDismiss := !hs.dismissAt.IsZero() && !hs.now.Before(hs.dismissAt)
+	su.leases.sendHeartbeat()
+	mayResign := su.agenda.all || su.agenda.successors
+	mayClaim := len(su.offProofs) > 0
+	mayDismiss := !su.dismissAt.IsZero() && !su.now.Before(su.dismissAt)
 	hasWork := mayResign || mayClaim || mayDismiss
 	if !hasWork {
 		return
 	}
-	hs.agenda.successors = false
-	hs.dismissAt = time.Time{} // the loop finds the next one
+	su.agenda.successors = false
+	su.dismissAt = time.Time{} // the loop finds the next one
 	var m state.SuccessorMsg
-	for _, r := range hs.st.OrderedRecords() {
-		if hs.resigning[r.Name] {
+	for _, r := range su.st.OrderedRecords() {
+		if su.resigning[r.Name] {
 			continue
 		}
 		switch {
-		case r.Successor == hs.self.Node:
-			op, due := hs.actAsSuccessor(hs.services.get(r.Name), r)
+		case r.Successor == su.self.Node:
+			op, due := su.actAsSuccessor(su.services.get(r.Name), r)
 			if due {
 				m = append(m, state.SuccessorItem{Op: op, Service: r.Name})
 			}
-		case hs.heldUpBySuccessor(r):
-			at := hs.leases.dismissibleAt(r)
-			if !hs.now.Before(at) {
-				hs.resigning[r.Name] = true
+		case su.heldUpBySuccessor(r):
+			at := su.leases.dismissibleAt(r)
+			if !su.now.Before(at) {
+				su.resigning[r.Name] = true
 				m = append(m, state.SuccessorItem{Op: state.OpDismiss, Service: r.Name, Successor: r.Successor})
-			} else if hs.dismissAt.IsZero() || at.Before(hs.dismissAt) {
-				hs.dismissAt = at
+			} else if su.dismissAt.IsZero() || at.Before(su.dismissAt) {
+				su.dismissAt = at
 			}
 		}
 	}
 	if len(m) > 0 {
-		hs.broadcast(m)
+		su.broadcast(m)
 	}
 }
 
-// review returns what has to change in the appointments of this node's services.
-func (hs *successors) review() (m state.SuccessorMsg) {
-	var owned, inheritable []*state.Record
-	for _, r := range hs.st.OrderedRecords() {
-		if !hs.owns(r) || r.State != api.ServiceStarted {
+// appointmentChanges returns what has to change in the appointments of this node's services.
+func (su *successors) appointmentChanges() (m state.SuccessorMsg) {
+	var owned, eligible []*state.Record
+	for _, r := range su.st.OrderedRecords() {
+		if !su.owns(r) || r.State != api.ServiceStarted {
 			continue
 		}
 		owned = append(owned, r)
-		if hs.hypervisorWatching && hs.st.Successors.MayHaveSuccessor(r) {
-			inheritable = append(inheritable, r)
+		if su.hypervisorWatching && su.st.Successors.MayHaveSuccessor(r) {
+			eligible = append(eligible, r)
 		}
 	}
-	successors := hs.st.Successors.PlanSuccessors(hs.self.Node, inheritable)
+	successors := su.st.Successors.PlanSuccessors(su.self.Node, eligible)
 	for _, r := range owned {
 		want := successors[r.Name]
 		if want == r.Successor {
@@ -144,121 +145,121 @@ func (hs *successors) review() (m state.SuccessorMsg) {
 }
 
 // actAsSuccessor resigns or takes a service over, and returns what to tell the others.
-func (hs *successors) actAsSuccessor(l *localService, r *state.Record) (op state.SuccessorOp, due bool) {
+func (su *successors) actAsSuccessor(l *localService, r *state.Record) (op state.SuccessorOp, due bool) {
 	if l.takeover != nil {
 		return 0, false
 	}
-	mayUseRight := hs.provenOff(r.Owner) && hs.leases.leased(r.Owner)
+	mayUseRight := su.provenOff(r.Owner) && su.leases.leased(r.Owner)
 	switch {
 	case !r.SuccessorMayStart():
 		// The appointment is what tells the others that the service may be running here. It must last until that
 		// is over, or the record says so in another way.
-		failedStopKnown := l.LeftToAdmin() || r.StopFailedOn == hs.self.Node
-		recorded := hs.owns(r) || failedStopKnown
+		failedStopKnown := l.LeftToAdmin() || r.StopFailedOn == su.self.Node
+		recorded := su.owns(r) || failedStopKnown
 		hidden := l.PossiblyRunning() && !recorded
-		if !hidden && !hs.disk.pairUnsent(r) {
-			hs.resigning[r.Name] = true
+		if !hidden && !su.disk.pairUnsent(r) {
+			su.resigning[r.Name] = true
 			return state.OpResign, true
 		}
-	case mayUseRight && hs.mayInherit(l, r):
-		hs.log(platform.LevelNotice, r.Name, "Taking over service %s from down member %s",
-			r.Name, hs.st.NodeName(r.Owner))
-		proof := hs.offProofs[r.Owner]
+	case mayUseRight && su.mayTakeOver(l, r):
+		su.log(platform.LevelNotice, r.Name, "Taking over service %s from down member %s",
+			r.Name, su.st.NodeName(r.Owner))
+		proof := su.offProofs[r.Owner]
 		l.takeover = &takeover{offAt: proof.At, owner: r.Owner, ring: proof.Ring}
-		l.PrepareStart(hs.conf.tree[r.Name])
-		hs.jobs.begin(l, resource.Start, forTakeover, record.NoTask, "")
+		l.PrepareStart(su.conf.tree[r.Name])
+		su.jobs.begin(l, resource.Start, forTakeover, record.NoTask, "")
 		return state.OpClaim, true
 	}
 	return 0, false
 }
 
-// mayInherit reports whether the rules of placement let this node start a service now.
-func (hs *successors) mayInherit(l *localService, r *state.Record) bool {
+// mayTakeOver reports whether the rules of placement let this node start a service now.
+func (su *successors) mayTakeOver(l *localService, r *state.Record) bool {
 	switch {
 	case l.PossiblyRunning() || l.job != nil:
 		return false
-	case hs.shutdown.requested || hs.conf.next != nil:
+	case su.shutdown.requested || su.conf.next != nil:
 		return false
-	case !hs.st.Successors.MayHaveSuccessor(r):
+	case !su.st.Successors.MayHaveSuccessor(r):
 		return false
 	}
-	return hs.st.Successors.MayTakeOver(r, hs.me(), hs.services.takingOver) && hs.dependencyRuns(r)
+	return su.st.Successors.MayTakeOver(r, su.me(), su.services.takingOver) && su.dependencyRuns(r)
 }
 
 // awaitsTakeover reports whether a start must wait, because this node has taken over a service that must not run
 // beside it. The state can put the two in order only when it has heard of that.
-func (hs *successors) awaitsTakeover(r *state.Record) bool {
-	_, apart := hs.st.PolicyOf(r).Required()
+func (su *successors) awaitsTakeover(r *state.Record) bool {
+	_, apart := su.st.PolicyOf(r).Required()
 	return r.Task == record.TaskStart &&
-		slices.ContainsFunc(slices.Concat(apart, hs.st.Constraints.Excluding(r)), hs.services.takingOver)
+		slices.ContainsFunc(slices.Concat(apart, su.st.Constraints.Excluding(r)), su.services.takingOver)
 }
 
 // dependencyRuns reports whether the services that r needs are known to be running, and those that it excludes are not
 // running here.
-func (hs *successors) dependencyRuns(r *state.Record) bool {
-	p := hs.st.PolicyOf(r)
+func (su *successors) dependencyRuns(r *state.Record) bool {
+	p := su.st.PolicyOf(r)
 	for _, name := range p.Depend {
-		d := hs.st.Records[name]
+		d := su.st.Records[name]
 		if d == nil {
 			continue
 		}
 		switch {
-		case hs.services.takingOver(name):
-			if !hs.services.locals[name].Started() || hs.st.PolicyOf(d).Health.Check != "" {
+		case su.services.takingOver(name):
+			if !su.services.locals[name].Started() || su.st.PolicyOf(d).Health.Check != "" {
 				return false
 			}
 		case d.State != api.ServiceStarted:
 			return false
-		case hs.st.OwnerLost(d) || hs.provenOff(d.Owner):
+		case su.st.OwnerLost(d) || su.provenOff(d.Owner):
 			return false
 		}
 	}
 	here := func(clone string) *localService {
-		if x := hs.st.RecordOn(clone, hs.self.Node); x != nil && hs.services.locals[x.Name] != nil {
-			return hs.services.locals[x.Name]
+		if x := su.st.RecordOn(clone, su.self.Node); x != nil && su.services.locals[x.Name] != nil {
+			return su.services.locals[x.Name]
 		}
 		return &localService{}
 	}
 	together, apart := p.Required()
 	missing := func(name string) bool { return !here(name).Started() }
 	inTheWay := func(name string) bool { return here(name).PossiblyRunning() }
-	stillStarting := func(name string) bool { return hs.services.takingOver(name) && here(name).job != nil }
+	stillStarting := func(name string) bool { return su.services.takingOver(name) && here(name).job != nil }
 	if slices.ContainsFunc(together, missing) {
 		return false
 	}
-	if slices.ContainsFunc(slices.Concat(apart, hs.st.Constraints.Excluding(r)), inTheWay) {
+	if slices.ContainsFunc(slices.Concat(apart, su.st.Constraints.Excluding(r)), inTheWay) {
 		return false
 	}
 	return !slices.ContainsFunc(p.After, stillStarting)
 }
 
 // returned notes that a SuccessorMsg of this node has come back, or never will.
-func (hs *successors) returned(m state.SuccessorMsg) {
+func (su *successors) returned(m state.SuccessorMsg) {
 	for _, x := range m {
 		switch x.Op {
 		case state.OpAppoint, state.OpRevoke:
-			hs.needsReview = true
+			su.needsReview = true
 		case state.OpResign, state.OpDismiss:
-			delete(hs.resigning, x.Service)
+			delete(su.resigning, x.Service)
 		case state.OpClaim:
-			clear(hs.offProofs) // the ring works again
-			if hs.services.takingOver(x.Service) {
-				hs.services.locals[x.Service].takeover.noticedAt = hs.now
+			clear(su.offProofs) // the ring works again
+			if su.services.takingOver(x.Service) {
+				su.services.locals[x.Service].takeover.noticedAt = su.now
 			}
 		}
 	}
 }
 
 // takeoverDone keeps the result of a start until the cluster can hear it.
-func (hs *successors) takeoverDone(j *job, ok bool) {
+func (su *successors) takeoverDone(j *job, ok bool) {
 	l := j.service
 	l.EndStart(ok)
-	l.takeover.endedAt = hs.now
+	l.takeover.endedAt = su.now
 	if ok {
-		hs.log(platform.LevelNotice, l.Name(), "Service %s is running here, %.2f s after its owner went off",
-			l.Name(), hs.now.Sub(l.takeover.offAt).Seconds())
+		su.log(platform.LevelNotice, l.Name(), "Service %s is running here, %.2f s after its owner went off",
+			l.Name(), su.now.Sub(l.takeover.offAt).Seconds())
 	} else {
-		hs.log(platform.LevelWarning, l.Name(),
+		su.log(platform.LevelWarning, l.Name(),
 			"Could not take over service %s early; trying again when the cluster has noticed the failure", l.Name())
 	}
 }
@@ -266,20 +267,20 @@ func (hs *successors) takeoverDone(j *job, ok bool) {
 // finishTakeover reports a takeover as the result of the start that the state now asks for. A failed takeover is not
 // reported as a failure, because its agent may only have lacked the new membership. The service is stopped instead,
 // and then started in the usual way.
-func (hs *successors) finishTakeover(l *localService, r *state.Record) {
+func (su *successors) finishTakeover(l *localService, r *state.Record) {
 	t := l.takeover
 	if t.noticedAt.IsZero() {
 		return // the claim has not come back yet
 	}
-	claimRefused := !hs.owns(r) || r.Task != record.TaskStart
+	claimRefused := !su.owns(r) || r.Task != record.TaskStart
 	if claimRefused {
 		if l.job.isFor(forTakeover) {
-			hs.jobs.abandon(l.job)
+			su.jobs.abandon(l.job)
 		}
-		hs.endTakeover(l)
+		su.endTakeover(l)
 		return
 	}
-	if l.job != nil || hs.dependencyStarts(r) {
+	if l.job != nil || su.dependencyStarts(r) {
 		return
 	}
 	switch {
@@ -287,87 +288,88 @@ func (hs *successors) finishTakeover(l *localService, r *state.Record) {
 		l.Acknowledge(r.Epoch)
 		m := state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch, OK: true, Reason: t.String()}
 		l.QueueReport(l.withLack(m))
-		hs.endTakeover(l)
+		su.endTakeover(l)
 	case l.StopFailed():
 		l.Acknowledge(r.Epoch)
 		l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch})
-		hs.endTakeover(l)
+		su.endTakeover(l)
 	case l.PossiblyRunning(): // the start has failed
-		hs.jobs.begin(l, resource.Stop, forDisowned, record.NoTask, "")
-	case hs.engine.view.Ring.Seq > t.ring: // it is stopped, and the new membership is there for the usual start
-		hs.endTakeover(l)
+		su.jobs.begin(l, resource.Stop, forDisowned, record.NoTask, "")
+	case su.engine.view.Ring.Seq > t.ring: // it is stopped, and the new membership is there for the usual start
+		su.endTakeover(l)
 	}
 }
 
 // endTakeover returns a service to the usual work.
-func (hs *successors) endTakeover(l *localService) {
+func (su *successors) endTakeover(l *localService) {
 	l.takeover = nil
-	hs.agenda.touch(l)
+	su.agenda.touch(l)
 }
 
 // dependencyStarts reports whether the cluster has yet to hear that what r depends on
 // is running here. It would stop r if it heard of r first.
-func (hs *successors) dependencyStarts(r *state.Record) bool {
-	together, _ := hs.st.PolicyOf(r).Required()
-	return slices.ContainsFunc(slices.Concat(hs.st.PolicyOf(r).Depend, together), func(name string) bool {
-		d := hs.st.Records[name]
-		startsHere := hs.owns(d) && d.Task == record.TaskStart
-		return startsHere && hs.services.get(d.Name).Started()
+func (su *successors) dependencyStarts(r *state.Record) bool {
+	together, _ := su.st.PolicyOf(r).Required()
+	return slices.ContainsFunc(slices.Concat(su.st.PolicyOf(r).Depend, together), func(name string) bool {
+		d := su.st.Records[name]
+		startsHere := su.owns(d) && d.Task == record.TaskStart
+		return startsHere && su.services.get(d.Name).Started()
 	})
 }
 
 // awaitSuccessor explains a long wait for a successor, once.
-func (hs *successors) awaitSuccessor(l *localService, r *state.Record) {
-	switch at := l.successorHint.setOnce(r.Epoch, hs.now.Add(successorPatience)); {
-	case hs.now.Before(at):
-		hs.agenda.dueBy(at)
+func (su *successors) awaitSuccessor(l *localService, r *state.Record) {
+	switch at := l.successorHint.setOnce(r.Epoch, su.now.Add(successorPatience)); {
+	case su.now.Before(at):
+		su.agenda.dueBy(at)
 	case !at.IsZero():
 		l.successorHint.at = time.Time{}
-		if successor := hs.st.NodeName(r.Successor); hs.st.Node(r.AppointedBy).Alive() {
-			hs.log(platform.LevelWarning, l.Name(),
+		if successor := su.st.NodeName(r.Successor); su.st.Node(r.AppointedBy).Alive() {
+			su.log(platform.LevelWarning, l.Name(),
 				"Service %s is waiting for its successor %s to answer, for up to %v", l.Name(), successor,
 				phrase.Duration(state.SuccessorLimit))
 		} else {
-			hs.log(platform.LevelWarning, l.Name(),
+			su.log(platform.LevelWarning, l.Name(),
 				"Service %s cannot move until its successor %s answers or is fenced; check rgmanager on that node",
 				l.Name(), successor)
 		}
 	}
 }
 
-// setWatching records whether a hypervisor would report the failure of this node. Only then do its services get successors.
-func (hs *successors) setWatching(watching bool) {
-	hs.hypervisorWatching, hs.needsReview = watching, true
+// setWatching records whether a hypervisor would report the failure of this node. Only then do its services get
+// successors.
+func (su *successors) setWatching(watching bool) {
+	su.hypervisorWatching, su.needsReview = watching, true
 }
 
 // stateChanged asks for a review of the appointments, because a message may have changed which successor is best.
-func (hs *successors) stateChanged() {
-	hs.needsReview = hs.needsReview || hs.hypervisorWatching
+func (su *successors) stateChanged() {
+	su.needsReview = su.needsReview || su.hypervisorWatching
 }
 
 // forgetAppointments is called before a join, which revokes every appointment that names this node.
-func (hs *successors) forgetAppointments() {
-	clear(hs.resigning)
-	for _, l := range hs.services.all() {
+func (su *successors) forgetAppointments() {
+	clear(su.resigning)
+	for _, l := range su.services.all() {
 		l.takeover = nil
 	}
 }
 
 // nextDue adds the times of the next review and of the next dismissal.
-func (hs *successors) nextDue(next *earliest) {
-	if hs.needsReview && hs.reviewAt.After(hs.now) {
-		next.add(hs.reviewAt)
+func (su *successors) nextDue(next *earliest) {
+	if su.needsReview && su.reviewAt.After(su.now) {
+		next.add(su.reviewAt)
 	}
-	if hs.dismissAt.After(hs.now) {
-		next.add(hs.dismissAt)
+	if su.dismissAt.After(su.now) {
+		next.add(su.dismissAt)
 	}
 }
 
-// heldUpBySuccessor reports whether this node is the appointer of a service that its successor holds up. Only such a successor is
-// dismissed. Other appointments stay: they cost nothing.
-func (hs *successors) heldUpBySuccessor(r *state.Record) bool {
-	if r.AppointedBy != hs.self.Node {
+// heldUpBySuccessor reports whether this node is the appointer of a service that its successor holds up. Only such a
+// successor is dismissed. Other appointments stay: they cost nothing.
+func (su *successors) heldUpBySuccessor(r *state.Record) bool {
+	if r.AppointedBy != su.self.Node {
 		return false
 	}
-	return r.Owner != hs.self.Node || r.WaitsForSuccessor()
+	return r.Owner != su.self.Node || r.WaitsForSuccessor()
 }

@@ -155,7 +155,7 @@ func (vd *validator) beginValidation(from cluster.Member, m state.ValidateMsg) {
 		l := vd.services.locals[m.Service]
 		t.calls = Validations(n, l != nil && l.Started())
 		for i := range t.calls {
-			t.calls[i].Call.Instance = vd.services.describeCopy(vd.services.get(m.Service))
+			t.calls[i].Call.Instance = vd.services.describeInstance(vd.services.get(m.Service))
 		}
 	}
 	vd.runs = append(vd.runs, t)
@@ -412,9 +412,9 @@ func (vd *validator) wantMoves(moves []state.ServiceRequest) {
 	vd.moves = append(vd.moves, moves...)
 }
 
-// conclude answers the validations that wait for a fresh check. validate-all does not see all that a
+// answerRechecked answers the validations that wait for a fresh check. validate-all does not see all that a
 // node may lack, and an old result must not refuse a move.
-func (vd *validator) conclude() {
+func (vd *validator) answerRechecked() {
 	for _, t := range slices.Clone(vd.runs) {
 		switch lacks := vd.readiness.own.Of(t.Service); {
 		case t.rechecks == 0:

@@ -15,7 +15,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file is replicator's work for rule 5 of state/pair.go. Every node takes part, also one without a copy.
+// This file is replicator's work for rule 5 of state/pair.go. Every node takes part, also one without an instance.
 
 // fallbackAfter is how long a primary waits for the receipts of a withdrawal before it turns to the fallback. Ours:
 // many times what a message and a save take.
@@ -43,7 +43,7 @@ func (rp *replicator) sendReceipt(r *state.Record) {
 	}
 	saved := rp.disk.onDisk.Get(mark.What, mark.Name)
 	retained := false
-	if l := rp.services.copyOf(pair.Service); l != nil && pair.SyncStandby == rp.st.NodeName(rp.self.Node) {
+	if l := rp.services.instanceOf(pair.Service); l != nil && pair.SyncStandby == rp.st.NodeName(rp.self.Node) {
 		if rp.st.Pairs.StandbyRetained(r) {
 			l.tenure.retained = pair.Counter
 		}
@@ -156,7 +156,7 @@ func (rp *replicator) yieldToFallback(l *localService, r *state.Record) {
 
 // awaitYield lets a fallback wait for yieldToFallback, but at most for saveLimit. Other nodes do not wait.
 func (rm *roleManager) awaitYield(seq *sequence) AgentEnded {
-	l, self := seq.copy, rm.st.NodeName(rm.self.Node)
+	l, self := seq.instance, rm.st.NodeName(rm.self.Node)
 	old := rm.disk.pair(l.clone)
 	if old.Witnesses.Fallback != self {
 		return AgentEnded{}

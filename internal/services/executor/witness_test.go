@@ -72,7 +72,7 @@ func TestWitness_Receipts(t *testing.T) {
 			b.out = nil
 			clear(b.inFlight)
 		})},
-		{"a node without a copy is only a witness", plain, sends(func(b *bench) { b.services.copies = nil })},
+		{"a node without an instance is only a witness", plain, sends(func(b *bench) { b.services.instances = nil })},
 		{"nothing is sent before the join", "", sends(func(b *bench) { b.join.phase = phaseJoining })},
 		{"or after it has left", "", sends(func(b *bench) { b.shutdown.left = true })},
 		{"the receipt is saved first", "save", sends(unsaved)},
@@ -190,7 +190,7 @@ func TestWitness_MissingOneIsAProblem(t *testing.T) {
 			change(b)
 			b.pairs.noteWithdrawal(b.l)
 			b.now = b.now.Add(b.saveLimit() + after)
-			return b.health.of(b.l).Problems
+			return b.health.healthOf(b.l).Problems
 		}
 	}
 	givenUp := func(b *bench) { b.agree(b.disk.pair(pgClone).WithoutStandby(1)) }

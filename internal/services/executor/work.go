@@ -181,7 +181,7 @@ func (wk *worker) takeConfirmedStop(x state.ConfirmedStop) {
 	wk.log(platform.LevelNotice, l.Name(), "Treating service %s as stopped here, as confirmed by an administrator",
 		l.Name())
 	l.ConfirmStop()
-	l.resetCopy()
+	l.resetInstance()
 	wk.services.save()
 }
 
@@ -268,7 +268,7 @@ func (wk *worker) taskDone(j *job, ok bool) {
 		l.EndStart(ok)
 		startedInstance := ok && l.clone != ""
 		if startedInstance && len(l.Tree().Promotables()) > 0 {
-			wk.services.check(Check{Service: l.Name()}) // OCF agents rate their copies in a check
+			wk.services.check(Check{Service: l.Name()}) // OCF agents rate their instances in a check
 		}
 	case record.TaskMigrate:
 		if ok {

@@ -111,7 +111,8 @@ func TestWork_Disowned(t *testing.T) {
 		},
 			[]string{stop}},
 		{"after a failure here", func(_ *proc, _ *localService, r *state.Record) {
-			r.Owner, r.State, r.StopFailedOn, r.Appointment = 0, api.ServiceDisabled, 1, record.Appointment{Successor: 1}
+			r.Owner, r.State, r.StopFailedOn = 0, api.ServiceDisabled, 1
+			r.Appointment = record.Appointment{Successor: 1}
 		}, []string{stop}},
 		{"it has failed elsewhere", func(_ *proc, _ *localService, r *state.Record) {
 			r.Owner, r.State, r.StopFailedOn = 0, api.ServiceFailed, 2
@@ -218,9 +219,9 @@ func TestWork_Agenda(t *testing.T) {
 		}
 	}
 	for name, change := range map[string]func(l *localService, r *state.Record){
-		"":                func(*localService, *state.Record) {},
-		"it is the heir":  func(_ *localService, r *state.Record) { r.Successor = 2 },
-		"it may run here": func(l *localService, _ *state.Record) { l.BeginStart() },
+		"":                    func(*localService, *state.Record) {},
+		"it is the successor": func(_ *localService, r *state.Record) { r.Successor = 2 },
+		"it may run here":     func(l *localService, _ *state.Record) { l.BeginStart() },
 		"a report waits": func(l *localService, _ *state.Record) {
 			l.QueueReport(state.ReportMsg{Kind: state.ReportProbed})
 		},

@@ -10,8 +10,8 @@ import (
 
 // A node that is fenced because of a service comes back with its fail count cleared, since a reboot fixes many faults.
 // If the service gets the node fenced again before it has run stably there, the reboot did not help, and the service
-// is banned from that node. Without the ban, a copy or a failback would get the node fenced each time that it joins,
-// and take down everything else that runs there.
+// is banned from that node. Without the ban, an instance or a failback would get the node fenced each time that it
+// joins, and take down everything else that runs there.
 //
 // The service is tried there again when the ban ends. If that gets the node fenced once more, the next ban is twice as
 // long, so a node that stays broken is fenced less and less often.

@@ -79,7 +79,7 @@ type Record struct {
 	Attempt          `cbor:"2,keyasint,omitempty"`
 	Appointment      `cbor:"3,keyasint,omitempty"`
 	ReplicationState `cbor:"4,keyasint,omitempty"`
-	// Data and LastCheck are those of a started copy with a synchronous resource.
+	// Data and LastCheck are those of a started instance with a synchronous resource.
 	Data           PositionReport `cbor:"5,keyasint,omitempty"`
 	LastCheck      `cbor:"6,keyasint,omitempty"`
 	FailureHistory `cbor:"7,keyasint,omitempty"`

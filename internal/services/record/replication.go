@@ -28,7 +28,7 @@ type ReplicationState struct {
 	Sync        SyncState `cbor:"1,keyasint,omitempty"`
 	SyncCounter int64     `cbor:"2,keyasint,omitempty"`
 	// Confirmed is the primary of the pair if this state has seen it get the service, and otherwise 0 or an earlier
-	// one. Continuous is the same node until its copy stops, so that its data are still those that it has served.
+	// one. Continuous is the same node until its instance stops, so that its data are still those that it has served.
 	Confirmed  cluster.NodeID `cbor:"3,keyasint,omitempty"`
 	Continuous cluster.NodeID `cbor:"4,keyasint,omitempty"`
 	// LentTo is another node that was given the service since, and may have made a pair that only it knows. It returns
@@ -36,9 +36,10 @@ type ReplicationState struct {
 	LentTo cluster.NodeID `cbor:"5,keyasint,omitempty"`
 	// Followers are the standbys that the owner has last reported. A start clears them.
 	Followers []resource.Follower `cbor:"6,keyasint,omitempty"`
-	// Lagging are the nodes whose copies have been cut off or far behind for a while, as the last owner has seen it.
+	// Lagging are the nodes whose instances have been cut off or far behind for a while, as the last owner has seen
+	// it.
 	Lagging []string `cbor:"7,keyasint,omitempty"`
-	// Stalls counts how often the disk of any copy has begun to stall.
+	// Stalls counts how often the disk of any instance has begun to stall.
 	Stalls uint64 `cbor:"8,keyasint,omitempty"`
 	// Receipts has the last receipt of each node that has sent one since it joined.
 	Receipts []Receipt `cbor:"9,keyasint,omitempty"`
@@ -75,7 +76,7 @@ func (r *Record) NoteReceipt(x Receipt) {
 	r.Receipts = all
 }
 
-// PositionReport is what the node of a copy has read from its data while there is no primary.
+// PositionReport is what the node of an instance has read from its data while there is no primary.
 type PositionReport struct {
 	// Read says that the node has answered. Position is nil if it has not, or could not read the data in time.
 	Read     bool               `cbor:"1,keyasint,omitempty"`
@@ -93,10 +94,10 @@ func (h PositionReport) Equal(other PositionReport) bool {
 	return h.Position.Equal(*other.Position)
 }
 
-// LastCheck is the result of the last check of a started copy.
+// LastCheck is the result of the last check of a started instance.
 type LastCheck struct {
 	Health resource.Health `cbor:"1,keyasint,omitempty"`
-	// WrittenIn is the stall of the primary in which this copy's disk was seen to work, or 0.
+	// WrittenIn is the stall of the primary in which this instance's disk was seen to work, or 0.
 	WrittenIn uint64 `cbor:"2,keyasint,omitempty"`
 }
 
@@ -119,7 +120,8 @@ func (r *Record) DoubtPrimary(joiner cluster.NodeID) {
 	}
 }
 
-// DoubtInstance notes that the copy on a node may have other data from now on. If it is the sync standby, its right ends.
+// DoubtInstance notes that the instance on a node may have other data from now on. If it is the sync standby, its
+// right ends.
 func (r *Record) DoubtInstance(on cluster.NodeID, syncStandby bool) {
 	if syncStandby && r.Sync == Synced {
 		r.Sync = Unsynced
@@ -137,11 +139,11 @@ func (r *Record) NoteFollowers(all []resource.Follower, lagging []string) {
 	r.Followers, r.Lagging = all, lagging
 }
 
-// NotePosition keeps what the node of a copy has read from its data. The zero value has it read again.
+// NotePosition keeps what the node of an instance has read from its data. The zero value has it read again.
 func (r *Record) NotePosition(p PositionReport) { r.Data = p }
 
-// NoteHealth keeps the result of a copy's check, which answers the given stall, or none for 0. role is the service
-// that promotes the copy, and counts the stalls.
+// NoteHealth keeps the result of an instance's check, which answers the given stall, or none for 0. role is the
+// service that promotes the instance, and counts the stalls.
 func (r *Record) NoteHealth(role *Record, h resource.Health, stall uint64) {
 	if r.Health.Stalled == "" && h.Stalled != "" {
 		role.Stalls++
@@ -149,5 +151,5 @@ func (r *Record) NoteHealth(role *Record, h resource.Health, stall uint64) {
 	r.LastCheck = LastCheck{Health: h, WrittenIn: max(r.WrittenIn, stall)}
 }
 
-// ForgetData drops the position and the health of a copy.
+// ForgetData drops the position and the health of an instance.
 func (r *Record) ForgetData() { r.Data, r.LastCheck = PositionReport{}, LastCheck{} }

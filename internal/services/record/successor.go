@@ -10,7 +10,8 @@ type Appointment struct {
 	// Successor is that node. Only the owner sets it, and only while it is 0. Until it is 0 again, the service may be
 	// running there, and no other node but AppointedBy starts it.
 	Successor cluster.NodeID `cbor:"1,keyasint,omitempty"`
-	// AppointedBy is the owner that has named the successor. It is 0 if that node may have booted since, or Successor is 0.
+	// AppointedBy is the owner that has named the successor. It is 0 if that node may have booted since, or Successor
+	// is 0.
 	AppointedBy cluster.NodeID `cbor:"2,keyasint,omitempty"`
 	// Revoked asks the successor to resign. Only the end of the appointment clears it.
 	Revoked bool `cbor:"3,keyasint,omitempty"`

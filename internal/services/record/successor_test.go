@@ -20,7 +20,7 @@ func TestAppointment_Rights(t *testing.T) {
 	}{
 		{"started by the appointer", 1, api.ServiceStarted, NoTask, AfterStopStay,
 			Appointment{2, 1, false}, true, false},
-		{"without an heir", 1, api.ServiceStarted, NoTask, AfterStopStay, Appointment{0, 1, false}, false, false},
+		{"without a successor", 1, api.ServiceStarted, NoTask, AfterStopStay, Appointment{0, 1, false}, false, false},
 		{"revoked", 1, api.ServiceStarted, NoTask, AfterStopStay, Appointment{2, 1, true}, false, false},
 		{"adopted by another node", 3, api.ServiceStarted, NoTask, AfterStopStay, Appointment{2, 1, false},
 			false, false},
@@ -28,7 +28,7 @@ func TestAppointment_Rights(t *testing.T) {
 			false, false},
 		{"starting elsewhere", 3, api.ServiceStarting, TaskStart, AfterStopStay,
 			Appointment{2, 1, false}, false, true},
-		{"starting on the heir", 2, api.ServiceStarting, TaskStart, AfterStopStay, Appointment{2, 1, false},
+		{"starting on the successor", 2, api.ServiceStarting, TaskStart, AfterStopStay, Appointment{2, 1, false},
 			false, false},
 		{"stopping for a move", 1, api.ServiceStopping, TaskStop, AfterStopRelocate,
 			Appointment{2, 1, false}, false, true},
@@ -36,14 +36,15 @@ func TestAppointment_Rights(t *testing.T) {
 			false},
 		{"stopping after a failure", 1, api.ServiceRecoverable, TaskStop, AfterStopRelocate, Appointment{2, 1, false},
 			false, false},
-		{"starting without an heir", 1, api.ServiceStarting, TaskStart, AfterStopStay, Appointment{}, false, false},
+		{"starting without a successor", 1, api.ServiceStarting, TaskStart, AfterStopStay, Appointment{}, false,
+			false},
 	} {
 		r := &Record{
 			Service: Service{Owner: tc.owner, State: tc.state}, Appointment: tc.will, Task: tc.task,
 			Attempt: Attempt{AfterStop: tc.then},
 		}
 		if r.SuccessorMayStart() != tc.right || r.WaitsForSuccessor() != tc.waits {
-			t.Errorf("%s: the heir may start it: %v; the owner waits: %v", tc.name, r.SuccessorMayStart(),
+			t.Errorf("%s: the successor may start it: %v; the owner waits: %v", tc.name, r.SuccessorMayStart(),
 				r.WaitsForSuccessor())
 		}
 	}

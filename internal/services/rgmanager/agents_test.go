@@ -36,7 +36,7 @@ func TestAgents_WaitForLeave(t *testing.T) {
 }
 
 // run asks for an agent as the core does.
-func (m *machine) run(id uint64, action string) executor.RunAgent {
+func (m *host) run(id uint64, action string) executor.RunAgent {
 	a := executor.RunAgent{ID: id, Call: resource.Call{Node: m.Resources().Tree[0], Action: action}}
 	m.slow = true
 	m.perform(a)

@@ -16,8 +16,8 @@ import (
 	"github.com/haobox/haobox/internal/sim/clustersim"
 )
 
-// machine is the World of a node in a simulated cluster. Its agents succeed, unless they are slow.
-type machine struct {
+// host is the World of a node in a simulated cluster. Its agents succeed, unless they are slow.
+type host struct {
 	*Daemon
 	t      *testing.T
 	sim    *clustersim.Sim
@@ -39,8 +39,8 @@ const (
 	method = `<fence><method name="m"><device name="d"/></method></fence>`
 )
 
-// newMachines returns a cluster of n nodes whose daemons have not started. fence is the content of each node.
-func newMachines(t *testing.T, n int, fence, rm string) (all []*machine) {
+// newHosts returns a cluster of n nodes whose daemons have not started. fence is the content of each node.
+func newHosts(t *testing.T, n int, fence, rm string) (all []*host) {
 	cfg, nodes := clustersim.Config{Token: 2 * time.Second}, ""
 	for id := 1; id <= n; id++ {
 		cfg.Nodes = append(cfg.Nodes, clustersim.NodeConfig{ID: cluster.NodeID(id), Name: fmt.Sprint("engine", id)})
@@ -54,7 +54,7 @@ func newMachines(t *testing.T, n int, fence, rm string) (all []*machine) {
 	sim := clustersim.New(cfg)
 	for _, x := range cfg.Nodes {
 		sim.Start(x.ID)
-		m := &machine{t: t, sim: sim, conf: config.Decode(doc), ends: map[string]func(executor.AgentEnded){}}
+		m := &host{t: t, sim: sim, conf: config.Decode(doc), ends: map[string]func(executor.AgentEnded){}}
 		if m.engine, err = sim.Engine(x.ID); err != nil {
 			t.Fatal(err)
 		}
@@ -66,21 +66,21 @@ func newMachines(t *testing.T, n int, fence, rm string) (all []*machine) {
 }
 
 // working returns a node alone that runs web.
-func working(t *testing.T) *machine {
-	m := newMachines(t, 1, "", web)[0]
+func working(t *testing.T) *host {
+	m := newHosts(t, 1, "", web)[0]
 	m.start()
 	m.did = nil
 	return m
 }
 
-func (m *machine) start(kept ...api.SavedService) {
+func (m *host) start(kept ...api.SavedService) {
 	if err := m.Start(kept); err != nil {
 		m.t.Fatal(err)
 	}
 	m.sim.Run(time.Second)
 }
 
-func (m *machine) want(lines ...string) {
+func (m *host) want(lines ...string) {
 	m.t.Helper()
 	if !slices.Equal(m.did, lines) {
 		m.t.Errorf("the daemon did %q, want %q; the log:\n%s", m.did, lines, m.log)
@@ -88,25 +88,25 @@ func (m *machine) want(lines ...string) {
 	m.did = nil
 }
 
-func (m *machine) wantLog(n int, text string) {
+func (m *host) wantLog(n int, text string) {
 	m.t.Helper()
 	if strings.Count(m.log, text) != n {
 		m.t.Errorf("want %q %d times in the log:\n%s", text, n, m.log)
 	}
 }
 
-func (m *machine) Now() time.Time                   { return time.Unix(1000, 0).Add(m.sim.Now() + m.late) }
-func (m *machine) After(d time.Duration, do func()) { m.timers++; m.sim.After(d, do) }
-func (m *machine) Engine() cluster.Engine           { return m.engine }
-func (m *machine) Conf() *config.Config             { return m.conf }
-func (m *machine) Stepped()                         { m.steps++ }
-func (m *machine) End(code int)                     { m.did = append(m.did, fmt.Sprint("exit ", code)) }
+func (m *host) Now() time.Time                   { return time.Unix(1000, 0).Add(m.sim.Now() + m.late) }
+func (m *host) After(d time.Duration, do func()) { m.timers++; m.sim.After(d, do) }
+func (m *host) Engine() cluster.Engine           { return m.engine }
+func (m *host) Conf() *config.Config             { return m.conf }
+func (m *host) Stepped()                         { m.steps++ }
+func (m *host) End(code int)                     { m.did = append(m.did, fmt.Sprint("exit ", code)) }
 
-func (m *machine) Services(c *config.Config) (*resource.Set, []config.LeftOut) {
+func (m *host) Services(c *config.Config) (*resource.Set, []config.LeftOut) {
 	return c.Set(resource.Builtin()), m.left
 }
 
-func (m *machine) Agent(a executor.RunAgent) Agent {
+func (m *host) Agent(a executor.RunAgent) Agent {
 	return func(ended func(executor.AgentEnded)) func() {
 		if a.Call.Action != "status" || m.slow {
 			m.did = append(m.did, a.Call.Action)
@@ -119,7 +119,7 @@ func (m *machine) Agent(a executor.RunAgent) Agent {
 	}
 }
 
-func (m *machine) Do(a executor.Action) {
+func (m *host) Do(a executor.Action) {
 	switch a := a.(type) {
 	case executor.Log:
 		m.log += a.Text + "\n"
@@ -137,7 +137,7 @@ func (m *machine) Do(a executor.Action) {
 // A node that can be fenced touches no service before it is in the fence domain.
 func TestDaemon_WaitsForTheFenceDomain(t *testing.T) {
 	t.Parallel()
-	m := newMachines(t, 1, method, web)[0]
+	m := newHosts(t, 1, method, web)[0]
 	member := api.FenceNode{ID: 1, State: api.NodeMember}
 	m.UpdateFenceNode(member)
 	if m.CheckManaging() != ErrStarting {
@@ -165,20 +165,20 @@ func TestDaemon_WaitsForTheFenceDomain(t *testing.T) {
 func TestDaemon_Orphans(t *testing.T) {
 	t.Parallel()
 	orphan := []api.SavedService{{Name: "service:web", Started: true}}
-	lose := func(m *machine) { m.sim.Lose(1) }
+	lose := func(m *host) { m.sim.Lose(1) }
 	for _, tc := range []struct {
 		name  string
 		kept  []api.SavedService
-		end   func(m *machine)
+		end   func(m *host)
 		loads bool
 	}{
-		{"a shutdown", orphan, func(m *machine) { m.Shutdown(false) }, true},
-		{"a restart", orphan, func(m *machine) { m.Shutdown(true) }, false},
+		{"a shutdown", orphan, func(m *host) { m.Shutdown(false) }, true},
+		{"a restart", orphan, func(m *host) { m.Shutdown(true) }, false},
 		{"the engine goes", orphan, lose, true},
-		{"a shutdown without any", nil, func(m *machine) { m.Shutdown(false) }, false},
+		{"a shutdown without any", nil, func(m *host) { m.Shutdown(false) }, false},
 		{"the engine goes without any", nil, lose, false},
 	} {
-		m := newMachines(t, 1, method, web)[0]
+		m := newHosts(t, 1, method, web)[0]
 		m.start(tc.kept...)
 		tc.end(m)
 		m.sim.Run(time.Second)
@@ -193,7 +193,7 @@ func TestDaemon_Orphans(t *testing.T) {
 func TestDaemon_WordsOfFenced(t *testing.T) {
 	t.Parallel()
 	for _, state := range []api.FenceState{api.NodeOff, api.NodeLeft, api.NodeVictim} {
-		all := newMachines(t, 3, "", web)
+		all := newHosts(t, 3, "", web)
 		for _, m := range all {
 			m.start()
 		}
@@ -254,7 +254,7 @@ func TestDaemon_LeavesIdleUnlessServicesStay(t *testing.T) {
 
 func TestDaemon_Reload(t *testing.T) {
 	t.Parallel()
-	m := newMachines(t, 1, "",
+	m := newHosts(t, 1, "",
 		`<rm status_poll_interval="7" status_child_max="3"><service name="web"><ip/></service></rm>`)[0]
 	m.left = []config.LeftOut{{ID: "service:db"}}
 	m.start()
@@ -301,7 +301,7 @@ func TestDaemon_OneEventAtATime(t *testing.T) {
 	m.sim.Run(time.Second)
 	m.wantLog(1, "Shutting down")
 
-	m = newMachines(t, 1, "", web)[0]
+	m = newHosts(t, 1, "", web)[0]
 	m.Shutdown(true)
 	m.start()
 	m.want("exit 0")
@@ -310,7 +310,7 @@ func TestDaemon_OneEventAtATime(t *testing.T) {
 func TestDaemon_Ticks(t *testing.T) {
 	t.Parallel()
 	for _, awake := range []func() bool{nil, func() bool { return true }} {
-		m := newMachines(t, 1, method, web)[0]
+		m := newHosts(t, 1, method, web)[0]
 		m.opt.Awake = awake
 		m.start()
 		steps := m.steps
@@ -333,18 +333,18 @@ func (noWatch) Watch(func(cluster.Event)) (func(), error) { return nil, ErrEnded
 
 func TestDaemon_Start(t *testing.T) {
 	t.Parallel()
-	m := newMachines(t, 1, method, web)[0]
-	m.engine = newMachines(t, 2, method, web)[1].engine
+	m := newHosts(t, 1, method, web)[0]
+	m.engine = newHosts(t, 2, method, web)[1].engine
 	m.start()
 	if m.Name() != "engine2" || m.CheckManaging() != nil {
 		t.Errorf("a node that is not configured is called %q: %v", m.Name(), m.CheckManaging())
 	}
-	m = newMachines(t, 1, "", web)[0]
+	m = newHosts(t, 1, "", web)[0]
 	m.engine = noWatch{m.engine}
 	if err := m.Start(nil); err == nil {
 		t.Error("it starts without a watch")
 	}
-	m = newMachines(t, 1, "", web)[0]
+	m = newHosts(t, 1, "", web)[0]
 	m.sim.Lose(1)
 	if err := m.Start(nil); err == nil {
 		t.Error("it starts without an engine")
@@ -397,7 +397,7 @@ func TestDaemon_Ask(t *testing.T) {
 // fenced asks what the services are worth, to decide a fence race.
 func TestDaemon_Weigh(t *testing.T) {
 	t.Parallel()
-	m := newMachines(t, 1, "", web)[0]
+	m := newHosts(t, 1, "", web)[0]
 	var got []string
 	answer := func(weight int, err error) { got = append(got, fmt.Sprint(weight, err)) }
 	m.AwaitWeight(0, answer)
@@ -418,7 +418,7 @@ func TestDaemon_Weigh(t *testing.T) {
 
 func TestDaemon_BeginsWithWhatWasSaved(t *testing.T) {
 	t.Parallel()
-	m := newMachines(t, 1, "", web)[0]
+	m := newHosts(t, 1, "", web)[0]
 	attributes := []api.Attribute{{Node: "n1", Name: "x", Value: "1", Lifetime: api.UntilReboot}}
 	m.RestoreSettings([]state.Setting{{What: state.SettingMaintenance, On: true, MadeAt: 1, Until: api.AdoptionEnd}})
 	m.SetAttributes(attributes)
@@ -432,7 +432,7 @@ func TestDaemon_BeginsWithWhatWasSaved(t *testing.T) {
 
 func TestDaemon_ShutdownBeforeTheStart(t *testing.T) {
 	t.Parallel()
-	m := newMachines(t, 1, method, web)[0]
+	m := newHosts(t, 1, method, web)[0]
 	m.Shutdown(false)
 	m.start()
 	m.want("exit 0")
@@ -441,7 +441,7 @@ func TestDaemon_ShutdownBeforeTheStart(t *testing.T) {
 // The cluster takes node 3 for the owner of web. Its new process stops that, although it is outside the fence domain.
 func TestDaemon_OwnerShutsDownBeforeItManages(t *testing.T) {
 	t.Parallel()
-	all := newMachines(t, 3, method, web)
+	all := newHosts(t, 3, method, web)
 	for _, m := range all {
 		m.start()
 		m.UpdateFenceNode(api.FenceNode{ID: m.Self().Node, State: api.NodeMember})
@@ -463,7 +463,7 @@ func TestDaemon_OwnerShutsDownBeforeItManages(t *testing.T) {
 
 func TestDaemon_Timer(t *testing.T) {
 	t.Parallel()
-	m := newMachines(t, 1, method, web)[0]
+	m := newHosts(t, 1, method, web)[0]
 	m.perform(executor.Timer{After: time.Second})
 	m.sim.Run(2 * time.Second)
 	if !slices.Equal(m.queue, []executor.Event{executor.Tick{}}) {
@@ -482,7 +482,7 @@ func TestDaemon_ConfirmInactive(t *testing.T) {
 
 func TestDaemon_IncompatibleRelease(t *testing.T) {
 	t.Parallel()
-	all := newMachines(t, 2, "", web)
+	all := newHosts(t, 2, "", web)
 	all[1].opt.Newest = state.Oldest - 1
 	for _, m := range all {
 		m.start()

@@ -15,7 +15,7 @@ func TestExclusive(t *testing.T) {
 		{"but not with an exclusive one", Service{}, Load{1, 1}, Candidate{1, 0, 1, ExclusiveThere, 0}},
 		{"an exclusive one needs an empty node", Service{Exclusive: 1}, Load{1, 0}, Candidate{1, 0, 1, NotEmpty, 0}},
 		{"and likes it better", Service{Exclusive: 1}, Load{}, Candidate{1, 5, 0, Fits, 0}},
-		{"a copy disturbs nobody", Service{IsInstance: true}, Load{1, 1}, Candidate{1, 3, 1, Fits, 0}},
+		{"an instance disturbs nobody", Service{IsInstance: true}, Load{1, 1}, Candidate{1, 3, 1, Fits, 0}},
 		{"it is not in its own way", Service{Exclusive: 2, Owner: 1}, Load{1, 1}, Candidate{1, 5, 0, Fits, 0}},
 	} {
 		running := Running{1: tc.load}

@@ -1,6 +1,6 @@
 package scheduler
 
-// refuseNotPromotable refuses the nodes whose copy may lack data.
+// refuseNotPromotable refuses the nodes whose instance may lack data.
 func refuseNotPromotable(p *planner, _ *Service, out *Placement) {
 	for rating, c := range p.rated(out) {
 		if rating.NotPromotable {
@@ -9,7 +9,7 @@ func refuseNotPromotable(p *planner, _ *Service, out *Placement) {
 	}
 }
 
-// rankByPromotionScore leaves the nodes whose copies the agents rate best.
+// rankByPromotionScore leaves the nodes whose instances the agents rate best.
 func rankByPromotionScore(p *planner, _ *Service, out *Placement) {
 	p.keepBest(out, LowerScore, func(s *Rating) int64 { return s.Score })
 }

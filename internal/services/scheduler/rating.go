@@ -9,7 +9,7 @@ import (
 type Rating struct {
 	// Unmet is the number of the first required condition that is false there, from 1. It is 0 if all hold.
 	Unmet uint8
-	// NotPromotable says that the copy there must not be promoted.
+	// NotPromotable says that the instance there must not be promoted.
 	NotPromotable bool
 	// Crowded says that another service would have to give way there, and that this rules the node out.
 	Crowded bool

@@ -14,7 +14,7 @@
 //	domain.go         the failover domain refuses nodes, and scores the others
 //	exclusive.go      an exclusive service runs alone
 //	condition.go      the conditions of require must hold
-//	promotion.go      a copy must be promotable
+//	promotion.go      an instance must be promotable
 //	capacity.go       the service must fit
 //	readiness.go      a node that lacks nothing for the service wins
 //	condition.go      then the node where the conditions of prefer hold
@@ -78,7 +78,7 @@ type Service struct {
 	Successor cluster.NodeID
 	// Preferred is the node that a request names, or 0.
 	Preferred cluster.NodeID
-	// IsInstance says that it is a copy of a service. Copies are no load, and do not disturb exclusive services.
+	// IsInstance says that it is an instance of a clone. Instances are no load, and do not disturb exclusive services.
 	IsInstance bool
 	// Only is the one node that may run it, or 0.
 	Only cluster.NodeID

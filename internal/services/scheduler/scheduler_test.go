@@ -171,7 +171,7 @@ func drawServices(t *rapid.T) (services []Service) {
 		services = append(services, Service{
 			Name: fmt.Sprint(i), Domain: rapid.SampledFrom(domains).Draw(t, "domain"),
 			Exclusive: rapid.SampledFrom([]int{0, 0, 0, 1, 2}).Draw(t, "exclusive"),
-			Tried:     some.Draw(t, "tried"), Successor: id.Draw(t, "heir"), Preferred: id.Draw(t, "preferred"),
+			Tried:     some.Draw(t, "tried"), Successor: id.Draw(t, "successor"), Preferred: id.Draw(t, "preferred"),
 		})
 	}
 	return services

@@ -214,7 +214,7 @@ type Template string
 
 // Words are what a Template may say about a verdict. Names are as a person types them.
 type Words struct {
-	// Service is the name of the service or copy, and Base its name in cluster.conf.
+	// Service is the name of the service or instance, and Base its name in cluster.conf.
 	Service, Base string
 	// Node is the name of the node. Members lists the nodes of the service's failover domain.
 	Node, Members string

@@ -21,7 +21,7 @@ func TestAdoption_RunsTwice(t *testing.T) {
 		{"its owner joins again", "service:web", 1, func(*world) {}, false},
 		{"nobody has it", "service:web", 2, (*world).stopped, false},
 		{"it is unknown", "service:other", 2, func(*world) {}, false},
-		{"the cluster is only disarmed", "service:web", 2, (*world).disarm, false},
+		{"it is only maintenance mode", "service:web", 2, (*world).beginMaintenance, false},
 	} {
 		w := newWorld(t)
 		w.st.MaintenanceUntil = api.AdoptionEnd
@@ -46,7 +46,7 @@ func TestAdoption_Refusals(t *testing.T) {
 		{"one is off", EndMaintenance{}, false, false, true, ""},
 		{"one has gone, and is not known to be off", EndMaintenance{}, false, false, false, unknown},
 		{"one is back, and has not joined", EndMaintenance{}, false, true, true, unknown},
-		{"disarm", BeginMaintenance{}, true, true, false, open},
+		{"maintenance on", BeginMaintenance{}, true, true, false, open},
 		{"stop", NewServiceRequest("stop", "service:web", Options{}), true, true, false, open},
 		{"standby", Standby{Node: 2}, false, true, false, ""},
 	} {

@@ -195,7 +195,7 @@ func (s *State) applyRetry() {
 			r.AllowStop()
 		}
 		if s.isDue(r.HealthCheck.Recovery.ReviewAt) {
-			s.HealthChecks.review(r)
+			s.HealthChecks.reviewFailingCheck(r)
 			s.cause = "a retry was due"
 		}
 	}
@@ -377,7 +377,7 @@ func (s *State) settleService(r *Record) bool {
 		s.cause = s.causeOf(q.From, q.Request)
 		res, done := s.requests.serve(r, q)
 		if done {
-			s.reply(q.From, answer(r, res))
+			s.reply(q.From, replyFor(r, res))
 		}
 		return true
 	}

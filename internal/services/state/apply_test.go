@@ -39,7 +39,7 @@ func TestApply_Reports(t *testing.T) {
 			"web failed, may run on 1; = Failure"},
 		{"and a service whose check passes again",
 			story(checkFails, reports(ReportDone, ReportMsg{Code: CodeStays})), webRuns + " | passes again"},
-		{"but no copy", story(isInstance, checkFails, reports(ReportDone, ReportMsg{Code: CodeStays})),
+		{"but no instance", story(isInstance, checkFails, reports(ReportDone, ReportMsg{Code: CodeStays})),
 			"web failed, may run on 1"},
 		{"a new subtree has not started", reports(ReportPartial, ReportMsg{OK: true, Lack: subtree(0), Reason: "no"}),
 			webRuns + ", partial, again in 10, lnx1: no"},
@@ -110,7 +110,7 @@ func TestApply_WhoIsAffected(t *testing.T) {
 		{"a stop of no service", func(w *world) { w.request(Stop{Service: "service:none"}) }, "all"},
 		{"a move", func(w *world) { w.ask("relocate", 2) }, "all"},
 		{"a heartbeat", sends(3, HeartbeatMsg{}), "resigned []"},
-		{"an heir resigns", story(successorIs(2), sends(2, successorMsgFor(OpResign, 0))), "resigned [web]"},
+		{"a successor resigns", story(successorIs(2), sends(2, successorMsgFor(OpResign, 0))), "resigned [web]"},
 		{"one is appointed", sends(1, successorMsgFor(OpAppoint, 2)), "all"},
 	})
 }

@@ -105,7 +105,7 @@ func (at *Attributes) set(q SetAttribute) api.Result {
 	case isNew && table.count(SettingAttribute) >= maxAttributes:
 		return api.ResultFail
 	}
-	delayed := at.hold(q, c)
+	delayed := at.delayChange(q, c)
 	if !delayed && differs(*table, q.Name, c) {
 		at.change(table, q.Name, c)
 	}

@@ -11,11 +11,11 @@ import (
 // does not distinguish them. An instance whose stop has failed counts as running. Clones changes nothing.
 type Clones struct{ *Store }
 
-// sensorRetry is how many seconds a copy with only ping resources waits after a failed start. Ours: when a router
+// sensorRetry is how many seconds an instance with only ping resources waits after a failed start. Ours: when a router
 // comes back, all nodes must notice it within steadyFor.
 const sensorRetry = 2
 
-// Surplus reports whether a copy must stay stopped because enough others may be running.
+// Surplus reports whether an instance must stay stopped because enough others may be running.
 func (cl *Clones) Surplus(r *Record) bool {
 	p := cl.PolicyOf(r)
 	if p.Instances <= 0 {
@@ -30,7 +30,7 @@ func (cl *Clones) Surplus(r *Record) bool {
 	return others >= p.Instances
 }
 
-// lastOfMany reports whether r is the one to stop of too many copies: no other is stopping, and it is the last that
+// lastOfMany reports whether r is the one to stop of too many instances: no other is stopping, and it is the last that
 // no service needs, or else the last of all.
 func (cl *Clones) lastOfMany(r *Record) bool {
 	var last *Record
@@ -49,7 +49,7 @@ func (cl *Clones) lastOfMany(r *Record) bool {
 	return last == r
 }
 
-// needed reports whether a service on the same node requires a copy.
+// needed reports whether a service on the same node requires an instance.
 func (cl *Clones) needed(r *Record) bool {
 	clone := cl.PolicyOf(r).InstanceOf
 	return slices.ContainsFunc(cl.dependents(clone), func(f *Record) bool {
@@ -71,7 +71,7 @@ func (cl *Clones) MayRunUnseen(r *Record) bool {
 	return cl.needsLocation(r) && slices.ContainsFunc(cl.Nodes, func(n *Node) bool { return !n.ServicesKnown })
 }
 
-// idlesOnStandbyNode reports whether a copy runs on a node that is on standby, and no service there needs it.
+// idlesOnStandbyNode reports whether an instance runs on a node that is on standby, and no service there needs it.
 func (cl *Clones) idlesOnStandbyNode(r *Record) bool {
 	return cl.PolicyOf(r).InstanceOf != "" && cl.onStandbyNode(r) && !cl.needed(r)
 }

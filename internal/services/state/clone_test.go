@@ -11,9 +11,9 @@ import (
 
 const dns = "service:dns"
 
-// copies adds the service dns, of which so many copies are to run. It returns its copies by node. Those on the nodes
-// up to started run.
-func (w *world) copies(number int, started cluster.NodeID) (all [4]*Record) {
+// instances adds the service dns, of which so many instances are to run. It returns its instances by node. Those on
+// the nodes up to started run.
+func (w *world) instances(number int, started cluster.NodeID) (all [4]*Record) {
 	for id := cluster.NodeID(1); id <= 3; id++ {
 		owner := id
 		if id > started {
@@ -35,7 +35,7 @@ func (w *world) withDNS(id cluster.NodeID, must bool) {
 	w.add("user-"+w.st.NodeName(id), id, ServicePolicy{Relations: p})
 }
 
-func TestCopy_WhichIsStopped(t *testing.T) {
+func TestInstance_WhichIsStopped(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name string
@@ -54,7 +54,7 @@ func TestCopy_WhichIsStopped(t *testing.T) {
 		{"one is lost", func(_ *world, x [4]*Record) { x[1].OwnerInstance++ }, 0},
 	} {
 		w := newWorld(t)
-		x := w.copies(2, 3)
+		x := w.instances(2, 3)
 		c.do(w, x)
 		for _, r := range x[1:] {
 			if got := w.st.Clones.lastOfMany(r); got != (r.Owner == c.want) {
@@ -64,7 +64,7 @@ func TestCopy_WhichIsStopped(t *testing.T) {
 	}
 }
 
-func TestCopy_WhichIsStarted(t *testing.T) {
+func TestInstance_WhichIsStarted(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name string
@@ -80,17 +80,17 @@ func TestCopy_WhichIsStarted(t *testing.T) {
 		{"a failed stop", func(_ *world, x [4]*Record) { x[1].State, x[1].StopFailedOn = api.ServiceFailed, 1 }, 0},
 	} {
 		w := newWorld(t)
-		x := w.copies(1, 0)
+		x := w.instances(1, 0)
 		c.do(w, x)
 		w.recount()
-		w.st.lifecycle.startBestCopies(x[2])
+		w.st.lifecycle.startBestInstances(x[2])
 		if got := x[1].Owner + x[2].Owner + x[3].Owner; got != c.want {
 			t.Errorf("%s: %s", c.name, w)
 		}
 	}
 }
 
-func TestCopy_Enable(t *testing.T) {
+func TestInstance_Enable(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name   string
@@ -109,54 +109,55 @@ func TestCopy_Enable(t *testing.T) {
 		}, api.ResultDepend, 0},
 	} {
 		w := newWorld(t)
-		r := w.copies(c.number, 1)[2]
+		r := w.instances(c.number, 1)[2]
 		r.StoppedByHand = c.want != api.ResultInvalid
 		c.do(w, r)
 		w.recount()
-		if got, _ := w.st.requests.enableCopy(r, record.Pending{}, c.target); got != c.want || r.Owner != c.owner ||
+		got, _ := w.st.requests.enableInstance(r, record.Pending{}, c.target)
+		if got != c.want || r.Owner != c.owner ||
 			r.StoppedByHand {
 			t.Errorf("%s: %v, on %d, resting: %t", c.name, got, r.Owner, r.StoppedByHand)
 		}
 	}
 }
 
-func TestCopy_RunsElsewhere(t *testing.T) {
+func TestInstance_RunsElsewhere(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	x := w.copies(resource.AllInstances, 2)
+	x := w.instances(resource.AllInstances, 2)
 	if !w.st.Placer.runsElsewhere(x[1]) {
-		t.Error("the copy on node 2 does not count")
+		t.Error("the instance on node 2 does not count")
 	}
 	x[2].OwnerInstance++
 	if w.st.Placer.runsElsewhere(x[1]) {
-		t.Error("a lost copy counts")
+		t.Error("a lost instance counts")
 	}
 	x[2].OwnerInstance, x[2].State = 2, api.ServiceStopping
 	if w.st.Placer.runsElsewhere(x[1]) {
-		t.Error("a copy that stops counts")
+		t.Error("an instance that stops counts")
 	}
 }
 
-func TestCopy_OnStandby(t *testing.T) {
+func TestInstance_OnStandby(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	x := w.copies(resource.AllInstances, 2)
+	x := w.instances(resource.AllInstances, 2)
 	w.standby(1, 2)
 	w.withDNS(2, true)
 	if !w.st.Clones.idlesOnStandbyNode(x[1]) || w.st.Clones.idlesOnStandbyNode(x[2]) ||
 		w.st.Clones.idlesOnStandbyNode(w.web) {
-		t.Error("only a copy that no service needs is stopped")
+		t.Error("only an instance that no service needs is stopped")
 	}
 }
 
 // A role that is on every node could be promoted unseen on one that is not known.
-func TestCopy_RoleWaitsForUnknownNodes(t *testing.T) {
+func TestInstance_RoleWaitsForUnknownNodes(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	r := w.copies(resource.AllInstances, 0)[1]
+	r := w.instances(resource.AllInstances, 0)[1]
 	r.LocationKnown, w.st.Node(3).ServicesKnown = false, false
 	if w.st.Clones.MayRunUnseen(r) {
-		t.Error("a copy waits")
+		t.Error("an instance waits")
 	}
 	w.st.PolicyOf(r).Roles = []Role{{Of: "service:data"}}
 	if !w.st.Clones.MayRunUnseen(r) {
@@ -164,16 +165,17 @@ func TestCopy_RoleWaitsForUnknownNodes(t *testing.T) {
 	}
 }
 
-// Web has been replaced by a copy.
-func TestCopy_FormerSelf(t *testing.T) {
+// Web has been replaced by an instance.
+func TestInstance_FormerSelf(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.configure(2, ServicePolicy{Name: "service:web@lnx2", Relations: Relations{InstanceOf: w.web.Name, InstanceOn: 2}})
+	w.configure(2,
+		ServicePolicy{Name: "service:web@lnx2", Relations: Relations{InstanceOf: w.web.Name, InstanceOn: 2}})
 	if w.st.Clones.formerSelf(w.web) != nil {
 		t.Error("web waits for itself")
 	}
 	w.stopped()
 	if w.st.Clones.formerSelf(w.st.OrderedRecords()[0]) != nil {
-		t.Error("the copy waits for what has stopped")
+		t.Error("the instance waits for what has stopped")
 	}
 }

@@ -54,12 +54,12 @@ func (cs *Constraints) rater(r *Record, o assumptions) func(cluster.NodeID, []sc
 			if !cs.holds(c, id, c.Not, o, earlier) {
 				return true
 			}
-			return cs.pairs.readsStale(r, c, id) || cs.needsUnhealthyCopy(r, c, id)
+			return cs.pairs.readsStale(r, c, id) || cs.needsUnhealthyInstance(r, c, id)
 		})
 		x.Unmet = uint8(min(unmet+1, 255))
 		x.Prefer, x.PreferAtStart = ranks(p.Prefer), ranks(p.PreferAtStart)
 		x.Score, x.NotPromotable = cs.promotion.promotionScore(r, id, o.switchover)
-		x.Free = cs.free(r, id, o.unreserved)
+		x.Free = cs.freeCapacity(r, id, o.unreserved)
 		joining, leaving := cs.countDependents(r, id)
 		x.Dependents = joining - leaving
 		cannotDisplace := o.asSuccessor && leaving > 0
@@ -96,7 +96,7 @@ func (cs *Constraints) holds(
 		return false
 	}
 	if x.State == api.ServiceStarting {
-		// The start of a copy proves nothing: a ping is started again and again while its hosts are silent.
+		// The start of an instance proves nothing: a ping is started again and again while its hosts are silent.
 		return early && !isInstance
 	}
 	return isUp(x.State)
@@ -107,8 +107,8 @@ func isUp(state api.ServiceState) bool {
 	return state == api.ServiceStarted || state == api.ServiceMigrating
 }
 
-// free returns how much the other services and successors leave on a node, for each kind that a service uses.
-func (cs *Constraints) free(r *Record, id cluster.NodeID, unreserved bool) []int64 {
+// freeCapacity returns how much the other services and successors leave on a node, for each kind that a service uses.
+func (cs *Constraints) freeCapacity(r *Record, id cluster.NodeID, unreserved bool) []int64 {
 	wanted := cs.PolicyOf(r).Uses
 	if len(wanted) == 0 {
 		return nil
@@ -177,8 +177,8 @@ func (cs *Constraints) Excluding(r *Record) (all []string) {
 	return all
 }
 
-// unmet says which required condition no longer holds where a service runs, or returns "".
-func (cs *Constraints) unmet(r *Record) string {
+// unmetCondition says which required condition no longer holds where a service runs, or returns "".
+func (cs *Constraints) unmetCondition(r *Record) string {
 	for _, c := range cs.PolicyOf(r).Require {
 		switch {
 		case c.Soft:
@@ -187,7 +187,7 @@ func (cs *Constraints) unmet(r *Record) string {
 			return "the condition " + c.String() + " no longer holds on " + cs.NodeName(r.Owner)
 		case cs.pairs.readsStale(r, c, r.Owner):
 			return "the standby of " + c.Service + " on " + cs.NodeName(r.Owner) + " is disconnected or lagging"
-		case cs.needsUnhealthyCopy(r, c, r.Owner):
+		case cs.needsUnhealthyInstance(r, c, r.Owner):
 			return c.Service + " is not passing its health check on " + cs.NodeName(r.Owner)
 		}
 	}
@@ -275,7 +275,7 @@ func (cs *Constraints) Predecessor(r *Record) *Record {
 	}
 	awaited := slices.Clone(p.After)
 	for _, role := range p.Roles {
-		if !role.Synchronous { // a copy that starts may get the best score
+		if !role.Synchronous { // an instance that starts may get the best score
 			awaited = append(awaited, role.Of)
 		}
 	}
@@ -303,8 +303,8 @@ func (cs *Constraints) Predecessor(r *Record) *Record {
 	return nil
 }
 
-// restartingBelow returns a copy that is being restarted on the last node of an ordered service, and that the service
-// needs there, directly or through other ordered ones. It returns nil if there is none.
+// restartingBelow returns an instance that is being restarted on the last node of an ordered service, and that the
+// service needs there, directly or through other ordered ones. It returns nil if there is none.
 func (cs *Constraints) restartingBelow(r *Record) *Record {
 	p, id := cs.PolicyOf(r), cmp.Or(r.Owner, r.LastOwner)
 	if !p.Ordered || !cs.usable(cs.Node(id)) {

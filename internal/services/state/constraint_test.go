@@ -42,8 +42,8 @@ func nameOrNone(r *Record) string {
 	return r.ShortName()
 }
 
-// needsSickCopy makes web require dns, whose health check fails on node 1 and passes on node 2.
-func needsSickCopy(w *world) {
+// needsSickInstance makes web require dns, whose health check fails on node 1 and passes on node 2.
+func needsSickInstance(w *world) {
 	story(requires(beside("dns")), dnsEverywhere, about("dns@lnx1", isUnhealthy), about("dns@lnx2", isHealthy))(w)
 }
 
@@ -60,11 +60,12 @@ func TestConstraint_Require(t *testing.T) {
 		{"a starting one", story(with, another("db", 2, isStarting)), "[1 1 1]"},
 		{"its absence", story(without, another("db", 2, isStarting)), "[0 1 0]"},
 		{"that of a failed one", story(without, another("db", 0, isFailed)), "[1 0 0]"},
-		{"one that goes to its heir", story(with, another("db", 3, successorIs(2))), "[1 0 1]"},
+		{"one that goes to its successor", story(with, another("db", 3, successorIs(2))), "[1 0 1]"},
 		{"its absence", story(without, another("db", 3, successorIs(2))), "[0 1 0]"},
-		{"one that has a new place", story(requires(beside("placed")), another("placed", 3, successorIs(2))), "[0 1 1]"},
-		{"a copy goes nowhere", story(requires(beside("dns")), dnsEverywhere), "[0 0 0]"},
-		{"an unhealthy one", needsSickCopy, "[1 0 0]"},
+		{"one that has a new place", story(requires(beside("placed")), another("placed", 3, successorIs(2))),
+			"[0 1 1]"},
+		{"an instance goes nowhere", story(requires(beside("dns")), dnsEverywhere), "[0 0 0]"},
+		{"an unhealthy one", needsSickInstance, "[1 0 0]"},
 		{"the first that is false", requires(append(onNode("lnx2"), beside("db")...)), "[1 2 1]"},
 	})
 }
@@ -76,8 +77,9 @@ func TestConstraint_Prefer(t *testing.T) {
 		{"the first counts most", prefers(append(onNode("lnx3"), onNode("lnx1")...)), "[1 0 2]"},
 		{"a starting service", story(with, another("db", 2, isStarting)), "[0 2 0]"},
 		{"a stopping one", story(with, another("db", 2, isStopping(record.AfterStopStay))), "[0 0 0]"},
-		{"a stopped one with an heir", story(with, another("db", 0, successorIs(2))), "[0 0 0]"},
-		{"a starting copy", story(prefers(beside("dns")), dnsEverywhere, about("dns@lnx2", isStarting)), "[2 0 2]"},
+		{"a stopped one with a successor", story(with, another("db", 0, successorIs(2))), "[0 0 0]"},
+		{"a starting instance", story(prefers(beside("dns")), dnsEverywhere, about("dns@lnx2", isStarting)),
+			"[2 0 2]"},
 	})
 }
 
@@ -90,7 +92,7 @@ func TestConstraint_Capacity(t *testing.T) {
 		return fmt.Sprint(ratings(assumptions{}, free)(w), ratings(assumptions{unreserved: true}, free)(w))
 	}, []rule{
 		{"its own use", story(), "[1 1 1] [1 1 1]"},
-		{"an owner and an heir", another("db", 2, uses, successorIs(3)), "[1 0 0] [1 0 1]"},
+		{"an owner and a successor", another("db", 2, uses, successorIs(3)), "[1 0 0] [1 0 1]"},
 		{"a failed stop", another("db", 0, uses, isFailed), "[0 1 1] [0 1 1]"},
 		{"several kinds", another("db", 2, constrained(resource.Constraints{Uses: kinds})), "[1 -2 1] [1 -2 1]"},
 		{"no record", another("db", 2, uses, func(w *world) { delete(w.st.Records, w.web.Name) }), "[1 1 1] [1 1 1]"},
@@ -105,7 +107,7 @@ func TestConstraint_Dependents(t *testing.T) {
 		{"unless it is disabled", another("app", 0, follows, isDisabled), "[0 0 0]"},
 		{"within its domain", another("app", 1, follows, onlyOn(1, 3)), "[1 0 1]"},
 		{"and its conditions", another("app", 0, requires(append(beside("web"), onNode("lnx2")...))), "[0 1 0]"},
-		{"a copy has one node", story(dnsEverywhere, about("dns@lnx2", alsoRequires("web"))), "[0 1 0]"},
+		{"an instance has one node", story(dnsEverywhere, about("dns@lnx2", alsoRequires("web"))), "[0 1 0]"},
 	})
 }
 
@@ -122,16 +124,16 @@ func TestConstraint_Crowded(t *testing.T) {
 		return fmt.Sprint(ratings(assumptions{}, crowded)(w), ratings(assumptions{asSuccessor: true}, crowded)(w),
 			w.st.Constraints.Excluding(w.web))
 	}, []rule{
-		{"only for an heir", another("a", 2, avoids), "[false false false] [false true false] [service:a]"},
+		{"only for a successor", another("a", 2, avoids), "[false false false] [false true false] [service:a]"},
 		{"a failed stop", another("a", 0, avoids, isFailed), "[true false false] [true false false] [service:a]"},
 		{"of one that may stay", another("a", 0, needsWeb, isFailed), "[false false false] [false false false] []"},
 	})
 }
 
 func TestConstraint_NoLongerMet(t *testing.T) {
-	checkAnswers(t, func(w *world) any { return w.st.Constraints.unmet(w.web) }, []rule{
+	checkAnswers(t, func(w *world) any { return w.st.Constraints.unmetCondition(w.web) }, []rule{
 		{"a hard one", requires(beside("db")), "the condition service:db no longer holds on lnx1"},
-		{"an unhealthy copy", needsSickCopy, "service:dns is not passing its health check on lnx1"},
+		{"an unhealthy instance", needsSickInstance, "service:dns is not passing its health check on lnx1"},
 		{"a soft one", requires([]resource.Condition{{Service: "service:db", Soft: true}}), ""},
 	})
 }
@@ -168,7 +170,7 @@ func TestConstraint_After(t *testing.T) {
 	}
 	app, restarts := behind("web"), isStopping(record.AfterStopRestart)
 	probed := func(w *world) { w.web.Task = record.TaskProbe }
-	copyStarts := story(dnsEverywhere, about("dns@lnx2", isStarting))
+	instanceStarts := story(dnsEverywhere, about("dns@lnx2", isStarting))
 	checkAnswers(t, predecessorOfApp, []rule{
 		{"a started service", app, "none"},
 		{"a stopped one", story(isStopped, app), "none"},
@@ -180,14 +182,14 @@ func TestConstraint_After(t *testing.T) {
 		{"other probes", story(probed, app), "none"},
 		{"a restart", story(restarts, app), "web"},
 		{"a stop", story(isStopping(record.AfterStopStay), app), "none"},
-		{"the restart of a copy", story(dnsEverywhere, about("dns@lnx2", restarts), behind("dns")), "none"},
+		{"the restart of an instance", story(dnsEverywhere, about("dns@lnx2", restarts), behind("dns")), "none"},
 		{"never itself", story(behind("app"), about("app", probed)), "none"},
-		{"a copy may get the best score", story(copyStarts, another("app", 0, hasScoredRole)), "dns@lnx2"},
-		{"a pair needs none", story(copyStarts, another("app", 0, hasPairRole)), "none"},
+		{"an instance may get the best score", story(instanceStarts, another("app", 0, hasScoredRole)), "dns@lnx2"},
+		{"a pair needs none", story(instanceStarts, another("app", 0, hasPairRole)), "none"},
 	})
 }
 
-func TestConstraint_FirstStartOfACopy(t *testing.T) {
+func TestConstraint_FirstStartOfAnInstance(t *testing.T) {
 	app := func(steps ...step) step {
 		return story(dnsEverywhere, about("dns@lnx2", isStarting), another("app", 0, steps...))
 	}
@@ -199,12 +201,12 @@ func TestConstraint_FirstStartOfACopy(t *testing.T) {
 			After: []string{"service:web"}, Prefer: beside("web"), PreferAtStart: beside("dns"),
 		})), "dns@lnx2"},
 		{"not for a later start", story(app(prefers("dns")), about("dns@lnx2", ranOnNode1)), "none"},
-		{"only for a copy", story(another("db", 2, isStarting), app(prefers("db"))), "none"},
+		{"only for an instance", story(another("db", 2, isStarting), app(prefers("db"))), "none"},
 		{"a requirement does not", app(alsoRequires("dns")), "none"},
 		{"except with an ordered domain", app(needs), "dns@lnx2"},
 		{"an unordered one", app(needs, func(w *world) { w.st.Policy.Domains[0].Ordered = false }), "none"},
 		{"it has run before", app(needs, ranOnNode1), "none"},
-		{"it is a copy", app(relates(Relations{InstanceOf: "service:apps", InstanceOn: 1}), needs), "none"},
+		{"it is an instance", app(relates(Relations{InstanceOf: "service:apps", InstanceOn: 1}), needs), "none"},
 		{"it is a role", app(hasPairRole, needs), "none"},
 	})
 }
@@ -222,9 +224,9 @@ func TestConstraint_RestartBelow(t *testing.T) {
 		{"that is over", story(below(isStopping(record.AfterStopRecover), isBusy), app("dns")), "none"},
 		{"another stop", story(below(isStopping(record.AfterStopStay)), app("dns")), "none"},
 		{"a sensor", story(below(isStarting, isSensor), app("dns")), "none"},
-		{"a lost copy", story(below(isStarting, isLost), app("dns")), "none"},
+		{"a lost instance", story(below(isStarting, isLost), app("dns")), "none"},
 		{"a node on standby", story(below(isStarting), app("dns"), onStandby(1)), "none"},
-		{"no copy", story(isStarting, app("web")), "none"},
+		{"no instance", story(isStarting, app("web")), "none"},
 		{"an unknown service", app("dns"), "none"},
 		{"one that comes later", story(app("dns"), below(isStarting)), "none"},
 		{"two levels below", story(below(isStarting), between(alsoRequires("dns"), ordered), app("fs")), "dns@lnx1"},

@@ -43,7 +43,7 @@ func (at *Attributes) dampen(q Dampen) api.Result {
 	switch d := at.dampeningOf(q.Name); {
 	case q.Name == "":
 		for _, d := range at.dampenings {
-			at.release(d)
+			at.applyWaiting(d)
 		}
 	case !resource.IsAttributeName(q.Name):
 		return api.ResultInvalid
@@ -55,13 +55,14 @@ func (at *Attributes) dampen(q Dampen) api.Result {
 		at.dampenings = append(at.dampenings, &dampening{Name: q.Name, Seconds: q.Seconds})
 	case d.Seconds != q.Seconds:
 		d.Seconds = q.Seconds
-		at.release(d)
+		at.applyWaiting(d)
 	}
 	return api.ResultOK
 }
 
-// hold lets a change wait if it is meant to, and reports whether it has. Any change replaces the one that waits.
-func (at *Attributes) hold(q SetAttribute, c api.AttributeChange) bool {
+// delayChange lets a change wait if it is meant to, and reports whether it has. Any change replaces the one that
+// waits.
+func (at *Attributes) delayChange(q SetAttribute, c api.AttributeChange) bool {
 	d := at.dampeningOf(q.Name)
 	if d == nil || q.Lifetime != api.UntilReboot {
 		return false
@@ -88,8 +89,8 @@ func (d *dampening) forget(node string) bool {
 	return len(d.Waiting) < before
 }
 
-// release lets the waiting changes count.
-func (at *Attributes) release(d *dampening) {
+// applyWaiting lets the waiting changes count.
+func (at *Attributes) applyWaiting(d *dampening) {
 	if changes := d.Waiting; len(changes) > 0 {
 		d.Waiting = nil
 		at.change(&at.transient, d.Name, changes...)
@@ -100,7 +101,7 @@ func (at *Attributes) release(d *dampening) {
 func (at *Attributes) releaseDue() {
 	for _, d := range at.dampenings {
 		if d.DueAt <= at.now {
-			at.release(d)
+			at.applyWaiting(d)
 		}
 	}
 }

@@ -13,19 +13,20 @@ import (
 )
 
 // The saved pair is not enough to allow a promotion, because a node may come back with a restored or empty disk while
-// the pair still names it. So each copy reports where its data end, and this file compares those positions with the
-// pair and with each other.
+// the pair still names it. So each instance reports where its data end, and this file compares those positions with
+// the pair and with each other.
 
-// maxAbandoned is how many timelines a Pair remembers. Ours: a copy that has missed more failovers needs a rebuild.
+// maxAbandoned is how many timelines a Pair remembers. Ours: an instance that has missed more failovers needs a
+// rebuild.
 const maxAbandoned = 16
 
-// PositionMsg sets Record.Data of the sender's copy of a service.
+// PositionMsg sets Record.Data of the sender's instance of a clone.
 type PositionMsg struct {
 	Service               string `cbor:"1,keyasint,omitempty"`
 	record.PositionReport `cbor:"2,keyasint,omitempty"`
 }
 
-// LastKnown returns a position that the primary of a service with copies has reached, together with its synchronous
+// LastKnown returns a position that the primary of a clone has reached, together with its synchronous
 // standby. It is a few seconds old, and empty if there is none.
 func (t Settings) LastKnown(service string) resource.Position {
 	p, _ := resource.ParsePosition(t.Get(SettingPosition, service).Value) // a damaged one proves nothing
@@ -42,7 +43,7 @@ func (ps *Pairs) setLastKnown(service string, p resource.Position) {
 	}
 }
 
-// Abandoned returns resource.Copy.Abandoned.
+// Abandoned returns resource.Instance.Abandoned.
 func (p Pair) Abandoned() []resource.Timeline {
 	all, _ := resource.ParseTimelines(p.AbandonedText) // a damaged list allows no rewind
 	return all
@@ -60,10 +61,10 @@ func (p Pair) Abandon(ends ...resource.Position) Pair {
 	return p
 }
 
-// copiesOf returns the copies whose synchronous resource a service promotes.
-func (ps *Pairs) copiesOf(r *Record) []*Record { return ps.RecordsOf(ps.PolicyOf(r).Synchronous()) }
+// instancesOf returns the instances whose synchronous resource a service promotes.
+func (ps *Pairs) instancesOf(r *Record) []*Record { return ps.RecordsOf(ps.PolicyOf(r).Synchronous()) }
 
-// reachable reports whether a copy can be asked for its data, now or in a moment.
+// reachable reports whether an instance can be asked for its data, now or in a moment.
 func (ps *Pairs) reachable(x *Record) bool {
 	running := x.State == api.ServiceStarted || x.State == api.ServiceStarting
 	return running && !ps.OwnerLost(x)
@@ -78,17 +79,18 @@ func (ps *Pairs) positionOn(r *Record, node string) *resource.Position {
 	return x.Data.Position
 }
 
-// agrees reports whether a copy is known to have data, and these contain the last known position. p may be nil.
-func (ps *Pairs) agrees(r *Record, p *resource.Position) bool {
+// containsLastKnown reports whether an instance is known to have data, and these contain the last known position. p
+// may be nil.
+func (ps *Pairs) containsLastKnown(r *Record, p *resource.Position) bool {
 	if p == nil || p.Empty() {
 		return false
 	}
 	return p.Contains(ps.Settings.LastKnown(ps.PairOf(r).Service))
 }
 
-// Unread returns a node whose reachable copy has not said yet what it holds, or "".
+// Unread returns a node whose reachable instance has not said yet what it holds, or "".
 func (ps *Pairs) Unread(r *Record) string {
-	for _, x := range ps.copiesOf(r) {
+	for _, x := range ps.instancesOf(r) {
 		if ps.reachable(x) && !x.Data.Read {
 			return ps.NodeName(x.Owner)
 		}
@@ -96,9 +98,9 @@ func (ps *Pairs) Unread(r *Record) string {
 	return ""
 }
 
-// unseen returns a node that could have been promoted, and whose data are not known, or "".
-func (ps *Pairs) unseen(r *Record) string {
-	for _, x := range ps.copiesOf(r) {
+// unseenNode returns a node that could have been promoted, and whose data are not known, or "".
+func (ps *Pairs) unseenNode(r *Record) string {
+	for _, x := range ps.instancesOf(r) {
 		if node := ps.NodeName(ps.PolicyOf(x).InstanceOn); !ps.isRemote(r, node) && ps.positionOn(r, node) == nil {
 			return node
 		}
@@ -106,11 +108,11 @@ func (ps *Pairs) unseen(r *Record) string {
 	return ""
 }
 
-// ahead returns the positions of the copies that may have acknowledged commits which a copy at own lacks. A copy of
-// another database has none, and nothing ever overwrites it.
-func (ps *Pairs) ahead(r *Record, own resource.Position) (all []resource.Position) {
+// positionsAhead returns the positions of the instances that may have acknowledged commits which an instance at own
+// lacks. An instance of another database has none, and nothing ever overwrites it.
+func (ps *Pairs) positionsAhead(r *Record, own resource.Position) (all []resource.Position) {
 	abandoned := ps.PairOf(r).Abandoned()
-	for _, x := range ps.copiesOf(r) {
+	for _, x := range ps.instancesOf(r) {
 		p := ps.positionOn(r, ps.NodeName(x.Owner))
 		if p == nil {
 			continue
@@ -134,16 +136,17 @@ func (ps *Pairs) checkPrimary(r *Record, id cluster.NodeID) api.Wait {
 	switch unread := ps.Unread(r); {
 	case r.Forced == id:
 		return api.Wait{}
-	case own != nil && !ps.agrees(r, own):
+	case own != nil && !ps.containsLastKnown(r, own):
 		return ps.disagreement(r)
-	case own != nil && ps.ahead(r, *own) != nil:
+	case own != nil && ps.positionsAhead(r, *own) != nil:
 		return ps.disagreement(r)
 	case unchanged:
 		return api.Wait{}
 	case unread != "":
 		return waitForPosition(unread)
 	case own == nil:
-		return ps.waitForCopy(r, pair.Primary, "which was promoted last and may be the only one with the newest data")
+		return ps.waitForInstance(r, pair.Primary,
+			"which was promoted last and may be the only one with the newest data")
 	case confirmed:
 		return api.Wait{}
 	}
@@ -160,13 +163,14 @@ func (ps *Pairs) checkSavedPair(r *Record, own resource.Position) api.Wait {
 	fallbackUnseen := fallback != "" && ps.positionOn(r, fallback) == nil
 	switch {
 	case pair.Claimant() != "" && standby == nil:
-		return ps.waitForCopy(r, pair.Claimant(), "which was the synchronous standby and may have been promoted since")
-	case pair.SyncStandby != "" && !ps.agrees(r, standby):
+		return ps.waitForInstance(r, pair.Claimant(),
+			"which was the synchronous standby and may have been promoted since")
+	case pair.SyncStandby != "" && !ps.containsLastKnown(r, standby):
 		return ps.disagreement(r)
 	case fallbackUnseen && ps.receiptOf(r, pair.Claimant()).Node == 0:
-		return ps.waitForCopy(r, fallback, "which may have been promoted: "+pair.Claimant()+" has lost its record")
-	case own.Timeline() != last.Timeline() && ps.unseen(r) != "":
-		return ps.waitForCopy(r, ps.unseen(r),
+		return ps.waitForInstance(r, fallback, "which may have been promoted: "+pair.Claimant()+" has lost its record")
+	case own.Timeline() != last.Timeline() && ps.unseenNode(r) != "":
+		return ps.waitForInstance(r, ps.unseenNode(r),
 			"which may have been promoted: the record is older than the data on "+pair.Primary)
 	}
 	return api.Wait{}
@@ -177,8 +181,8 @@ func waitForPosition(node string) api.Wait {
 		Text: "waiting for " + node + " to report its replication position"}
 }
 
-// waitForCopy returns the wait for the data of a node. It says so if the node is back and that has not helped.
-func (ps *Pairs) waitForCopy(r *Record, node, why string) api.Wait {
+// waitForInstance returns the wait for the data of a node. It says so if the node is back and that has not helped.
+func (ps *Pairs) waitForInstance(r *Record, node, why string) api.Wait {
 	x := ps.Records[resource.InstanceName(ps.PolicyOf(r).Synchronous(), node)]
 	isBack := x != nil && ps.reachable(x)
 	if isBack && x.Data.Unreadable() {
@@ -187,7 +191,7 @@ func (ps *Pairs) waitForCopy(r *Record, node, why string) api.Wait {
 	return api.Wait{For: api.WaitForPromotable, On: node, Text: "waiting for the instance on " + node + ", " + why}
 }
 
-// disagreement says what the record knows, and what each copy holds.
+// disagreement says what the record knows, and what each instance holds.
 func (ps *Pairs) disagreement(r *Record) api.Wait {
 	pair := ps.PairOf(r)
 	record := "the cluster recorded " + pair.Primary + " as the last primary"
@@ -195,7 +199,7 @@ func (ps *Pairs) disagreement(r *Record) api.Wait {
 		record += ", at " + last.String()
 	}
 	facts := []string{record}
-	for _, x := range ps.copiesOf(r) {
+	for _, x := range ps.instancesOf(r) {
 		if node := ps.NodeName(ps.PolicyOf(x).InstanceOn); ps.positionOn(r, node) != nil {
 			facts = append(facts, node+" holds "+ps.describe(r, *ps.positionOn(r, node)))
 		}
@@ -216,29 +220,29 @@ func (ps *Pairs) describe(r *Record, p resource.Position) string {
 	return "data up to " + p.String()
 }
 
-// complete reports whether a person may have a node promoted without accepting a loss.
-func (ps *Pairs) complete(r *Record, node string) bool {
+// hasCompleteData reports whether a person may have a node promoted without accepting a loss.
+func (ps *Pairs) hasCompleteData(r *Record, node string) bool {
 	pair, own := ps.PairOf(r), ps.positionOn(r, node)
 	switch {
 	case own == nil || ps.Unread(r) != "":
 		return false
-	case ps.ahead(r, *own) != nil:
+	case ps.positionsAhead(r, *own) != nil:
 		return false
 	case pair.Primary == "":
 		return true
 	}
-	// The real data of the pair may be on a disk that is not mounted, with commits that no other copy has.
-	if !ps.agrees(r, own) || ps.unseen(r) != "" {
+	// The real data of the pair may be on a disk that is not mounted, with commits that no other instance has.
+	if !ps.containsLastKnown(r, own) || ps.unseenNode(r) != "" {
 		return false
 	}
-	return ps.agrees(r, ps.positionOn(r, cmp.Or(pair.SyncStandby, pair.Primary)))
+	return ps.containsLastKnown(r, ps.positionOn(r, cmp.Or(pair.SyncStandby, pair.Primary)))
 }
 
 // acceptLoss returns the pair with all timelines abandoned that may have commits which a node lacks.
 func (ps *Pairs) acceptLoss(r *Record, node string) Pair {
 	pair := ps.PairOf(r)
 	own := *cmp.Or(ps.positionOn(r, node), &resource.Position{})
-	return pair.Abandon(append(ps.ahead(r, own), own, ps.Settings.LastKnown(pair.Service))...)
+	return pair.Abandon(append(ps.positionsAhead(r, own), own, ps.Settings.LastKnown(pair.Service))...)
 }
 
 // PositionToReach returns what the data of the owner must contain before it is promoted. switchover says that this is
@@ -248,21 +252,21 @@ func (s *State) PositionToReach(r *Record) (p resource.Position, switchover bool
 	if r.Origin == r.Owner || !s.usable(s.Node(r.Origin)) {
 		return last, false
 	}
-	if end := s.Pairs.positionOn(r, s.NodeName(r.Origin)); s.Pairs.agrees(r, end) {
+	if end := s.Pairs.positionOn(r, s.NodeName(r.Origin)); s.Pairs.containsLastKnown(r, end) {
 		return end.Tip(), true
 	}
 	return last, false
 }
 
 // RollbackTo returns the node that may take the pair back from one whose promotion has failed, and whose data end at
-// own, or "". That is the old primary, if it holds all of these data. A copy that has left recovery is on a timeline
-// that no other copy has.
+// own, or "". That is the old primary, if it holds all of these data. An instance that has left recovery is on a
+// timeline that no other instance has.
 func (ps *Pairs) RollbackTo(r *Record, old Pair, own resource.Position) string {
 	p := ps.positionOn(r, old.Primary)
 	if p == nil {
 		return ""
 	}
-	if !ps.agrees(r, &own) || !p.Contains(own) {
+	if !ps.containsLastKnown(r, &own) || !p.Contains(own) {
 		return ""
 	}
 	return old.Primary
@@ -270,7 +274,7 @@ func (ps *Pairs) RollbackTo(r *Record, old Pair, own resource.Position) string {
 
 // applyPosition takes a PositionMsg. It is ignored while there is a primary, because the data are still growing.
 func (ps *Pairs) applyPosition(m PositionMsg) {
-	x, r := ps.sendersCopy(m.Service)
+	x, r := ps.sendersInstance(m.Service)
 	if x == nil || r.State == api.ServiceStarted {
 		return
 	}
@@ -298,9 +302,9 @@ func (ps *Pairs) PrimaryPromotable(r *Record) bool {
 	return n != nil && ps.hasAllData(r, n.ID)
 }
 
-// sendersCopy returns the started copy of a service that the sender of the message runs, and the service that promotes
-// it. Both are nil if there is no such copy.
-func (ps *Pairs) sendersCopy(service string) (x, role *Record) {
+// sendersInstance returns the started instance of a clone that the sender of the message runs, and the service that
+// promotes it. Both are nil if there is no such instance.
+func (ps *Pairs) sendersInstance(service string) (x, role *Record) {
 	x = ps.RecordOn(service, ps.from.Node)
 	if x == nil || x.State != api.ServiceStarted {
 		return nil, nil
@@ -311,7 +315,7 @@ func (ps *Pairs) sendersCopy(service string) (x, role *Record) {
 	return x, ps.Promoters(service)[0]
 }
 
-// forgetData forgets the pairs of the services with copies that a new policy adds, before these get their records.
+// forgetData forgets the pairs of the clones that a new policy adds, before these get their records.
 // Such a pair is that of an earlier service with the same name, and anything may have happened to the data since. When
 // the cluster starts, the policy comes before the settings of the nodes.
 func (ps *Pairs) forgetData() {

@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
-// TestData_AfterABoot: the record comes from a disk, and the copies say what they hold.
+// TestData_AfterABoot: the record comes from a disk, and the instances say what they hold.
 func TestData_AfterABoot(t *testing.T) {
 	t.Parallel()
 	alone := func(d database) { d.alone() }
@@ -27,7 +27,7 @@ func TestData_AfterABoot(t *testing.T) {
 	}{
 		{"all agree", nil, atRecord, atRecord, atOld, "", "", "ab"},
 		{"one has not answered", nil, atRecord, atRecord, "-", api.WaitForAgent, "c", ""},
-		{"a third copy is unreadable", nil, atRecord, atRecord, "?", "", "", ""},
+		{"a third instance is unreadable", nil, atRecord, atRecord, "?", "", "", ""},
 		{"the primary is unreadable", nil, "?", atRecord, atRecord, api.WaitForPromotable, "a", ""},
 		{"the standby is unreadable", nil, atRecord, "?", atRecord, api.WaitForPromotable, "b", ""},
 		{"the primary has old data", nil, atOld, atRecord, atOld, api.WaitForDecision, "a", "b"},
@@ -37,11 +37,11 @@ func TestData_AfterABoot(t *testing.T) {
 		{"the primary has another database", nil, atForeign, atRecord, atOld, api.WaitForDecision, "a", "b"},
 		{"the standby has old data", nil, atRecord, atOld, atOld, api.WaitForDecision, "a", ""},
 		{"the standby was promoted", nil, atNew, atChild, atNew, api.WaitForDecision, "a", "b"},
-		{"a third copy is ahead", nil, atRecord, atRecord, atNew, api.WaitForDecision, "a", "c"},
-		{"a third copy has another database", nil, atRecord, atRecord, atForeign, "", "", "ab"},
-		{"a copy is ahead on an abandoned timeline", abandoned, atRecord, atNew, atOld, "", "", "ab"},
+		{"a third instance is ahead", nil, atRecord, atRecord, atNew, api.WaitForDecision, "a", "c"},
+		{"a third instance has another database", nil, atRecord, atRecord, atForeign, "", "", "ab"},
+		{"an instance is ahead on an abandoned timeline", abandoned, atRecord, atNew, atOld, "", "", "ab"},
 		{"the data are newer than the record", alone, atChild, atNew, "?", api.WaitForPromotable, "c", ""},
-		{"a remote copy need not be seen", remote, atChild, atNew, "?", "", "", "a"},
+		{"a remote instance need not be seen", remote, atChild, atNew, "?", "", "", "a"},
 		{"no position and no data", func(d database) { alone(d); noPosition(d) }, atNothing, atNothing, atNothing,
 			api.WaitForDecision, "a", ""},
 		{"no position and an empty standby", noPosition, atNew, atNothing, atNew, api.WaitForDecision, "a", ""},
@@ -61,7 +61,7 @@ func TestData_AfterABoot(t *testing.T) {
 		if d.eligible() != "a" {
 			w = d.st.Promotion.waitForPromotable(d.r)
 		}
-		allowed := d.where(func(n *Node) bool { return d.st.Pairs.complete(d.r, n.Name) })
+		allowed := d.where(func(n *Node) bool { return d.st.Pairs.hasCompleteData(d.r, n.Name) })
 		if w.For != tc.wait || w.On != tc.waitOn || allowed != tc.allowed || w.For != "" && d.eligible() != "" {
 			t.Errorf("%s: %q are eligible, %q complete, and it waits for %+v", tc.name, d.eligible(), allowed, w)
 		}
@@ -86,29 +86,30 @@ func TestData_Primary(t *testing.T) {
 		d.done(d.r, true)
 	}
 	playCases(t, []databaseCase{
-		{"a copy that has kept running waits for nobody", "ab", func(d database) any { return d.stop().eligible() }},
+		{"an instance that has kept running waits for nobody", "ab",
+			func(d database) any { return d.stop().eligible() }},
 		{"but not against one that is ahead", "b", func(d database) any {
 			d.stop().hold(atRecord, "-", atNew)
 			return d.eligible()
 		}},
 		{"after its restart it must be read", "b", func(d database) any {
-			d.stop().restartCopy(nodeA)
+			d.stop().restartInstance(nodeA)
 			return d.eligible()
 		}},
 		{"a standby need not confirm a pair that this state has seen", "ab", func(d database) any {
-			d.stop().restartCopy(nodeA)
+			d.stop().restartInstance(nodeA)
 			d.hold(atRecord, "?", "?")
 			return d.eligible()
 		}},
-		{"the restart of another copy does not matter", "ab", func(d database) any {
-			d.stop().restartCopy(nodeC)
+		{"the restart of another instance does not matter", "ab", func(d database) any {
+			d.stop().restartInstance(nodeC)
 			d.rejoin(nodeC)
 			return d.eligible()
 		}},
-		{"a copy that starts is waited for", "c", func(d database) any {
-			d.stop().ask("disable", d.copy(nodeC))
+		{"an instance that starts is waited for", "c", func(d database) any {
+			d.stop().ask("disable", d.instance(nodeC))
 			d.hold(atRecord, atRecord)
-			d.from(nodeC, RequestMsg{ID: 1, Request: Enable{Service: d.copy(nodeC).Name}})
+			d.from(nodeC, RequestMsg{ID: 1, Request: Enable{Service: d.instance(nodeC).Name}})
 			return d.st.Pairs.Unread(d.r)
 		}},
 		{"what a lost node has said does not count", "<nil>", func(d database) any {
@@ -161,24 +162,24 @@ func TestData_Primary(t *testing.T) {
 			return d.r.Summary()
 		}},
 		{"nor does one that leaves the primary in doubt", "0", func(d database) any {
-			d.stop().restartCopy(nodeA)
+			d.stop().restartInstance(nodeA)
 			d.st.from = d.st.Node(nodeA).Process()
 			d.st.Pairs.applyPosition(PositionMsg{pg, record.PositionReport{Read: true}})
 			return len(d.st.dirty)
 		}},
 		{"unless it was missing", "db starting on 1 after c reported its replication position", func(d database) any {
 			retry(d)
-			d.restartCopy(nodeA)
+			d.restartInstance(nodeA)
 			d.hold(atRecord, atRecord, atRecord)
 			all := d.st.RecentDecisions()
 			return d.r.Summary() + " after " + all[len(all)-1].Cause
 		}},
-		{"a copy that stops is no longer waited for", "db starting on 1", func(d database) any {
+		{"an instance that stops is no longer waited for", "db starting on 1", func(d database) any {
 			d.alone()
-			d.stop().restartCopy(nodeA)
+			d.stop().restartInstance(nodeA)
 			d.ask("enable", d.r)
 			d.hold(atRecord, atRecord)
-			d.from(nodeC, RequestMsg{ID: 1, Request: Disable{Service: d.copy(nodeC).Name}})
+			d.from(nodeC, RequestMsg{ID: 1, Request: Disable{Service: d.instance(nodeC).Name}})
 			return d.r.Summary()
 		}},
 		{"a start ends what its node has said, and its success what all have", "<nil> true <nil>",
@@ -203,16 +204,16 @@ func TestData_Primary(t *testing.T) {
 
 func TestData_Holding(t *testing.T) {
 	t.Parallel()
-	read := func(d database) any { return d.copy(nodeB).Data.Read }
+	read := func(d database) any { return d.instance(nodeB).Data.Read }
 	playCases(t, []databaseCase{
 		{"not beside a primary", "false", func(d database) any { d.hold("-", atNew); return read(d) }},
-		{"not from a copy that is stopping", "false", func(d database) any {
-			d.stop().from(nodeC, RequestMsg{ID: 1, Request: Disable{Service: d.copy(nodeB).Name}})
+		{"not from an instance that is stopping", "false", func(d database) any {
+			d.stop().from(nodeC, RequestMsg{ID: 1, Request: Disable{Service: d.instance(nodeB).Name}})
 			d.hold("-", atNew)
 			return read(d)
 		}},
 		{"not from another process", "false", func(d database) any {
-			d.stop().copy(nodeB).OwnerInstance++
+			d.stop().instance(nodeB).OwnerInstance++
 			d.hold("-", atNew)
 			return read(d)
 		}},
@@ -281,7 +282,7 @@ func TestData_Record(t *testing.T) {
 		{"a loss abandons all that is known", "[{3 250} {1 0} {2 100}] no data b", func(d database) any {
 			d.stop().hold("-", "7 50 1:0", atChild)
 			d.from(nodeC, RequestMsg{ID: 1, Request: Promote{Service: d.r.Name, Node: nodeC + 1}})
-			d.restartCopy(nodeB)
+			d.restartInstance(nodeB)
 			d.hold("-", "7 50 1:0")
 			d.from(nodeC, RequestMsg{ID: 1, Request: Promote{Service: d.r.Name, Node: nodeB, AcceptLoss: true}})
 			return fmt.Sprint(d.pair().Abandoned(), d.st.Settings.LastKnown(pg), " ", d.eligible())
@@ -306,8 +307,8 @@ func TestData_Record(t *testing.T) {
 			return reach(d)
 		}},
 		{"a rollback", "a", rollback(atNew, atRecord)},
-		{"none for a copy that has left recovery", "", rollback(atNew, atChild)},
-		{"none to a copy that is unreadable", "", rollback("?", atRecord)},
+		{"none for an instance that has left recovery", "", rollback(atNew, atChild)},
+		{"none to an instance that is unreadable", "", rollback("?", atRecord)},
 		{"none from old data", "", rollback(atNew, atOld)},
 		{"none from no data", "", rollback(atNew, atNothing)},
 		{"a new policy keeps the record", "a b", func(d database) any {

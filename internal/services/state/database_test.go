@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
-// The nodes of a database, and its service with copies.
+// The nodes of a database, and its clone.
 const (
 	nodeA, nodeB, nodeC cluster.NodeID = 1, 2, 3
 
@@ -40,13 +40,14 @@ func positionOf(text string) resource.Position {
 	return p
 }
 
-// databasePolicy has the copies, their role, and further services.
+// databasePolicy has the instances, their role, and further services.
 func databasePolicy(more ...ServicePolicy) *Policy {
 	p := &Policy{Version: 1}
 	for id := nodeA; id <= nodeC; id++ {
 		p.Nodes = append(p.Nodes, policyNode{ID: id, Name: string(rune('a' + id - 1))})
 	}
-	p.Services = p.expand(ServicePolicy{Name: pg, Autostart: true, Relations: Relations{Instances: resource.AllInstances}})
+	p.Services = p.expand(ServicePolicy{Name: pg, Autostart: true,
+		Relations: Relations{Instances: resource.AllInstances}})
 	p.Services = append(p.Services, ServicePolicy{Name: "service:db", Autostart: true, Relations: Relations{
 		Roles:       []Role{{Of: pg, Synchronous: true}},
 		Constraints: resource.Constraints{Require: []resource.Condition{{Service: pg}}}}})
@@ -87,9 +88,9 @@ func (d database) done(r *Record, ok bool) {
 	d.from(r.Owner, ReportMsg{Kind: ReportDone, Service: r.Name, Epoch: r.Epoch, OK: ok})
 }
 
-func (d database) pair() Pair                     { return d.st.Pairs.PairOf(d.r) }
-func (d database) copy(id cluster.NodeID) *Record { return d.st.RecordOn(pg, id) }
-func (d database) role() *Role                    { return &d.st.PolicyOf(d.r).Roles[0] }
+func (d database) pair() Pair                         { return d.st.Pairs.PairOf(d.r) }
+func (d database) instance(id cluster.NodeID) *Record { return d.st.RecordOn(pg, id) }
+func (d database) role() *Role                        { return &d.st.PolicyOf(d.r).Roles[0] }
 
 func (d database) appointment(id cluster.NodeID) PairMsg {
 	return PairMsg{Op: PairAppoint, Pair: d.pair().Next(d.now, "a", d.st.NodeName(id)),
@@ -120,10 +121,10 @@ func (d database) stop() database {
 	return d
 }
 
-// restartCopy restarts the copy of a node.
-func (d database) restartCopy(id cluster.NodeID) {
-	d.ask("disable", d.copy(id))
-	d.ask("enable", d.copy(id))
+// restartInstance restarts the instance of a node.
+func (d database) restartInstance(id cluster.NodeID) {
+	d.ask("disable", d.instance(id))
+	d.ask("enable", d.instance(id))
 }
 
 // rejoin lets the rgmanager of a node join again, with all that it runs.
@@ -137,7 +138,7 @@ func (d database) rejoin(id cluster.NodeID) {
 	d.from(id, m)
 }
 
-// hold lets the copies say what they hold, from a on. "-" is no answer, and "?" data that cannot be read.
+// hold lets the instances say what they hold, from a on. "-" is no answer, and "?" data that cannot be read.
 func (d database) hold(positions ...string) {
 	for i, text := range positions {
 		h := record.PositionReport{Read: true, Position: new(positionOf(text))}

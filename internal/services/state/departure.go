@@ -133,12 +133,12 @@ func (s *State) departInOrder(d whatif.Departure, now int64, order playOrder) wh
 	if order.reversed {
 		slices.Reverse(nodes)
 	}
-	run.depart(d.Kind, nodes)
+	run.playDeparture(d.Kind, nodes)
 	run.finish()
 	if run.err != nil {
 		return unknownForecast(run.err)
 	}
-	j := departureJudge{Departure: d, before: s, after: run.st, run: run, others: s.others(run, now)}
+	j := departureComparison{Departure: d, before: s, after: run.st, run: run, others: s.interruptedBy(run, now)}
 	j.undisturbed = sync.OnceValue(func() *State { return s.undisturbed(now) })
 	return j.forecast()
 }
@@ -173,8 +173,8 @@ func Imagine(conf *config.Config, set *resource.Set) func(whatif.Departure) what
 	}
 }
 
-// departureJudge compares the states before and after a departure.
-type departureJudge struct {
+// departureComparison compares the states before and after a departure.
+type departureComparison struct {
 	whatif.Departure
 	before, after *State
 	run           *planner
@@ -185,12 +185,12 @@ type departureJudge struct {
 }
 
 // departs reports whether a node is one of those that go.
-func (j *departureJudge) departs(id cluster.NodeID) bool {
+func (j *departureComparison) departs(id cluster.NodeID) bool {
 	return id != 0 && slices.Contains(j.Nodes, j.before.NodeName(id))
 }
 
 // hostAfter returns the node that would run a service, or nil.
-func (j *departureJudge) hostAfter(service string) *Node {
+func (j *departureComparison) hostAfter(service string) *Node {
 	r := j.after.Records[service]
 	if r == nil || !isUp(r.State) {
 		return nil
@@ -201,7 +201,7 @@ func (j *departureJudge) hostAfter(service string) *Node {
 	return j.after.Node(r.Owner)
 }
 
-func (j *departureJudge) forecast() (f whatif.Forecast) {
+func (j *departureComparison) forecast() (f whatif.Forecast) {
 	for _, n := range j.before.Nodes {
 		shuttingDown := n.Alive() && n.Leaving
 		if shuttingDown && !j.departs(n.ID) { // Its votes may go with it.
@@ -225,7 +225,7 @@ func (j *departureJudge) forecast() (f whatif.Forecast) {
 }
 
 // effectOn says what becomes of a service, and whether the departure concerns it at all.
-func (j *departureJudge) effectOn(r *Record) (e whatif.Effect, concerned bool) {
+func (j *departureComparison) effectOn(r *Record) (e whatif.Effect, concerned bool) {
 	e = whatif.Effect{
 		Service: r.Name, IsInstance: j.before.PolicyOf(r).InstanceOf != "", Indirect: !j.departs(r.Owner),
 	}
@@ -251,7 +251,7 @@ func (j *departureJudge) effectOn(r *Record) (e whatif.Effect, concerned bool) {
 }
 
 // gapOf says why a service that runs now could not be relied on after an effect, or returns the zero value.
-func (j *departureJudge) gapOf(r *Record, e whatif.Effect) whatif.Gap {
+func (j *departureComparison) gapOf(r *Record, e whatif.Effect) whatif.Gap {
 	p, host := j.before.PolicyOf(r), j.hostAfter(r.Name)
 	runs := func(x *Record) bool { return j.hostAfter(x.Name) != nil }
 	switch {
@@ -274,7 +274,7 @@ func (j *departureJudge) gapOf(r *Record, e whatif.Effect) whatif.Gap {
 }
 
 // whyDown says why a service would run nowhere.
-func (j *departureJudge) whyDown(r *Record, e whatif.Effect) whatif.Gap {
+func (j *departureComparison) whyDown(r *Record, e whatif.Effect) whatif.Gap {
 	unknown, noData := j.after.UnknownNodes(), j.lostData(r)
 	switch next := j.after.Records[r.Name]; {
 	case j.before.Unmanaged(r):
@@ -294,7 +294,7 @@ func (j *departureJudge) whyDown(r *Record, e whatif.Effect) whatif.Gap {
 }
 
 // lostData says why no node that is left is known to have every commit of a role, or returns the zero value.
-func (j *departureJudge) lostData(r *Record) whatif.Gap {
+func (j *departureComparison) lostData(r *Record) whatif.Gap {
 	switch data := j.before.Replication(r); {
 	case data == nil || !data.Synchronous:
 		return whatif.Gap{}
@@ -312,7 +312,7 @@ func (j *departureJudge) lostData(r *Record) whatif.Gap {
 }
 
 // blockedCommits says why a role that would run could not commit, or returns the zero value.
-func (j *departureJudge) blockedCommits(r *Record) whatif.Gap {
+func (j *departureComparison) blockedCommits(r *Record) whatif.Gap {
 	p, pairs := j.before.PolicyOf(r), j.before.Pairs
 	isPrimary := p.Synchronous() != "" && r.Owner != 0
 	if !isPrimary {
@@ -323,7 +323,7 @@ func (j *departureJudge) blockedCommits(r *Record) whatif.Gap {
 		return whatif.Gap{}
 	}
 	promise := pairs.PairOf(r).Witnesses
-	hasStandby := slices.ContainsFunc(pairs.copiesOf(r), func(x *Record) bool {
+	hasStandby := slices.ContainsFunc(pairs.instancesOf(r), func(x *Record) bool {
 		n := j.hostAfter(x.Name)
 		switch {
 		case n == nil, n == primary, pairs.isRemote(r, n.Name):

@@ -38,27 +38,28 @@ func (pl *Placer) mayRevertStop(r *Record) bool {
 	case len(pl.PolicyOf(r).Roles) == 0:
 		return true
 	}
-	return pl.mayRestartOn(r, r.Owner) || len(pl.copiesAwaitingDemotion(r)) > 0
+	return pl.mayRestartOn(r, r.Owner) || len(pl.instancesAwaitingDemotion(r)) > 0
 }
 
-// copiesAwaitingDemotion returns the copies below a role whose stop for a health check waits for the role's stop.
-func (pl *Placer) copiesAwaitingDemotion(r *Record) (copies []*Record) {
+// instancesAwaitingDemotion returns the instances below a role whose stop for a health check waits for the role's
+// stop.
+func (pl *Placer) instancesAwaitingDemotion(r *Record) (instances []*Record) {
 	for _, role := range pl.PolicyOf(r).Roles {
 		x := pl.RecordOn(role.Of, r.Owner)
 		if x == nil {
 			continue
 		}
 		if x.Task == record.TaskStop && x.Revertible {
-			copies = append(copies, x)
+			instances = append(instances, x)
 		}
 	}
-	return copies
+	return instances
 }
 
-// revertStop takes the failure of a stop for which mayRevertStop is true. A copy cannot stop while it stays promoted,
-// so the stop of a role is reverted together with those of its copies.
+// revertStop takes the failure of a stop for which mayRevertStop is true. An instance cannot stop while it stays
+// promoted, so the stop of a role is reverted together with those of its instances.
 func (lc *lifecycle) revertStop(r *Record) {
-	for _, x := range lc.placer.copiesAwaitingDemotion(r) {
+	for _, x := range lc.placer.instancesAwaitingDemotion(r) {
 		lc.revertStop(x)
 	}
 	owner := lc.NodeName(r.Owner)

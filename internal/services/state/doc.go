@@ -18,7 +18,7 @@
 //   - Apply and TakeEffects, and Snapshot, Restore, Checksum and WithVersion for the replication.
 //   - The fields of Store, Record (package record), Node (node.go) and Policy, and the exported parts of State, which
 //     answer questions about them. Only Apply changes those fields.
-//   - Forecast, which plays an event on a copy for "haobox plan".
+//   - Forecast, which plays an event on an instance for "haobox plan".
 //
 // A service has one owner. It gets another one only when the owner has reported the stop, has joined again without
 // the service, or is known to be off. A stop that has failed leaves the service failed, until a person or the fencing
@@ -32,12 +32,12 @@
 //	Journal       journal.go     log lines, replies, changes and decisions
 //	Attributes    attribute.go   node attributes; dampen.go delays their changes
 //	Pairs         pair.go        the synchronous standby; data.go compares positions, health.go takes checks
-//	Promotion     promotion.go   which copy is promotable
-//	Clones        clone.go       how many copies run
+//	Promotion     promotion.go   which instance is promotable
+//	Clones        clone.go       how many instances run
 //	Constraints   constraint.go  location, colocation and ordering; relations.go reads them from cluster.conf
 //	Placer        place.go       where a service runs; obstacle.go says why it does not start
 //	Failures      failure.go     the limits of fail counts, and back-off
-//	notifier      notice.go      what OCF agents hear of other copies
+//	notifier      notice.go      what OCF agents hear of other instances
 //	eventScripts  central.go     the event scripts of central processing
 //	lifecycle     lifecycle.go   the tasks of one service; start.go, recovery.go, subtree.go and probe.go
 //	HealthChecks  healthcheck.go whether a service serves, and the remedies if it does not

@@ -17,7 +17,7 @@ type Effects struct {
 	Changes []ServiceChange
 	// Moves are the requests that owners should send once the next node has validated the service.
 	Moves []ServiceRequest
-	// Notices are for the agents of copies.
+	// Notices are for the agents of instances.
 	Notices []Notice
 	// ToFence is the service whose owner must have itself fenced for hardrecovery, or nil.
 	ToFence *Record

@@ -8,7 +8,7 @@ import (
 
 func TestOneLine_KeepsTheAdvice(t *testing.T) {
 	t.Parallel()
-	const what, advice = "the copy cannot follow: ", `; run "haobox postgres rebuild db n2"`
+	const what, advice = "the instance cannot follow: ", `; run "haobox postgres rebuild db n2"`
 	got := OneLine(what + strings.Repeat("ä", maxReason) + advice)
 	if !strings.HasPrefix(got, what) || !strings.HasSuffix(got, advice) || len(got) > maxReason ||
 		!utf8.ValidString(got) || OneLine(got) != got {

@@ -106,8 +106,8 @@ func (ev *evaluator) stopIfUnwanted(r *Record) bool {
 		return true
 	case !p.related():
 		return false
-	case ev.constraints.unmet(r) != "":
-		ev.cause = ev.constraints.unmet(r)
+	case ev.constraints.unmetCondition(r) != "":
+		ev.cause = ev.constraints.unmetCondition(r)
 		ev.stopForPrerequisite(r)
 		return true
 	case ev.clones.idlesOnStandbyNode(r), ev.stopsForStandby(r):
@@ -192,7 +192,7 @@ func (ev *evaluator) moveIfSteady(r *Record) {
 	}
 }
 
-// followScore ends a running role whose own score is gone, or has fallen below that of another copy. A score that
+// followScore ends a running role whose own score is gone, or has fallen below that of another instance. A score that
 // rises elsewhere moves nothing.
 func (ev *evaluator) followScore(r *Record, before int64) {
 	now := ev.promotion.scoreOf(r, r.Owner)

@@ -20,7 +20,7 @@ func TestEvaluate_InTurn(t *testing.T) {
 		{"nor a frozen one", comes(onStandby(1), isFrozen), webRuns + ", frozen"},
 		{"not when a node goes", story(onStandby(1), nodeLeft(2)), webRuns},
 		{"one fails back", comes(inDomain(2, 1)), moves},
-		{"a copy does not", comes(isInstance, inDomain(2, 1)), webRuns},
+		{"an instance does not", comes(isInstance, inDomain(2, 1)), webRuns},
 		{"a preferred node comes", comes(prefersNode2), moves},
 		{"it came during a lock", story(prefersNode2, underLock, orders(Unlock{})),
 			webRuns + ", moves in 6; = Success"},
@@ -36,15 +36,15 @@ func TestEvaluate_Unwanted(t *testing.T) {
 		{"but it is frozen", story(unmet, isFrozen), webRuns + ", frozen"},
 		{"its owner leaves, but it is frozen", story(isFrozen, sends(1, LeavingMsg{})), webRuns + ", frozen"},
 		{"its dependency is missing", needsDisabled, stopping + "; db disabled | needs service:db"},
-		{"a copy on standby", story(isInstance, onStandby(1)), stopping + " | node lnx1 is on standby"},
+		{"an instance on standby", story(isInstance, onStandby(1)), stopping + " | node lnx1 is on standby"},
 		{"a service that stops on standby", story(stops, onStandby(1, 2, 3)), stopping},
 		{"it can move", story(stops, onStandby(1)), webRuns},
 		{"its node is not on standby", story(stops, outdated(1), onStandby(2, 3)), webRuns},
 		{"another service stays", story(prefersNode2, onStandby(1, 2, 3)), webRuns},
-		{"and so does a copy that it needs", story(hasCopies(1, 1), requires(beside("dns")),
+		{"and so does an instance that it needs", story(hasInstances(1, 1), requires(beside("dns")),
 			onStandby(1), about("dns@lnx1", func(w *world) { w.pol().StopsOnStandby = true })),
 			webRuns + "; dns@lnx1 started on 1; dns@lnx2 stopped; dns@lnx3 stopped"},
-		{"too many copies", hasCopies(1, 2),
+		{"too many instances", hasInstances(1, 2),
 			webRuns + "; dns@lnx1 started on 1; dns@lnx2 stopping on 2; dns@lnx3 stopped | it has too many instances"},
 	})
 }
@@ -66,14 +66,14 @@ func TestEvaluate_News(t *testing.T) {
 	})
 }
 
-func TestEvaluate_OrderedCopyPassesNewsOn(t *testing.T) {
+func TestEvaluate_OrderedInstancePassesNewsOn(t *testing.T) {
 	checkAnswers(t, func(w *world) any {
 		story(another("app", 0, requires(beside("dns"))), isStopped, onStandby(1), hasNews)(w)
 		w.st.evaluator.reconsider(w.web)
 		return news(w)
 	}, []rule{
 		{"although it cannot start", story(isInstance, func(w *world) { w.pol().Ordered = true }), "app freed"},
-		{"another copy does not", isInstance, ""},
+		{"another instance does not", isInstance, ""},
 	})
 }
 

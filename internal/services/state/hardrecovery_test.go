@@ -39,7 +39,7 @@ func TestHardRecovery_WhenFencingHelps(t *testing.T) {
 		{"nobody gains after the check", alone(another("app", 2), fails), "false"},
 		{"a service on that node does", alone(another("app", 1), fails), "true"},
 		{"not a frozen one", alone(another("app", 1, isFrozen), fails), "false"},
-		{"not a copy", alone(dnsEverywhere, fails), "false"},
+		{"not an instance", alone(dnsEverywhere, fails), "false"},
 	})
 }
 

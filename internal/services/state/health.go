@@ -12,7 +12,7 @@ import (
 // This file has what the checks of a synchronous resource have seen, and the two decisions that follow from it: a
 // failover from a stalled disk, and which standbys may serve readers.
 
-// HealthMsg sets Checkup.Health of the sender's copy of a service.
+// HealthMsg sets Checkup.Health of the sender's instance of a clone.
 type HealthMsg struct {
 	Service string          `cbor:"1,keyasint,omitempty"`
 	Health  resource.Health `cbor:"2,keyasint,omitempty"`
@@ -21,7 +21,7 @@ type HealthMsg struct {
 }
 
 // Stall returns a number for the present stall of a primary's disk, or 0 if there is none. It changes when the disk of
-// another copy stalls too.
+// another instance stalls too.
 func (ps *Pairs) Stall(r *Record) uint64 {
 	x := ps.RecordOn(ps.PolicyOf(r).Synchronous(), r.Owner)
 	if r.State != api.ServiceStarted {
@@ -47,7 +47,7 @@ func (ps *Pairs) SyncStandbyWrites(r *Record) bool {
 	return x.WrittenIn == ps.Stall(r) && !ps.unfit(r, x.Owner)
 }
 
-// unfit reports whether the last check of a node's copy says that its promotion would fail.
+// unfit reports whether the last check of a node's instance says that its promotion would fail.
 func (ps *Pairs) unfit(r *Record, id cluster.NodeID) bool {
 	x := ps.RecordOn(ps.PolicyOf(r).Synchronous(), id)
 	if x == nil {
@@ -56,7 +56,7 @@ func (ps *Pairs) unfit(r *Record, id cluster.NodeID) bool {
 	return x.Health.Unfit != "" || x.Health.Stalled != ""
 }
 
-// stale reports whether the copy of a service on a node is a standby whose answers are old.
+// stale reports whether the instance of a clone on a node is a standby whose answers are old.
 func (ps *Pairs) stale(service string, id cluster.NodeID) bool {
 	return slices.ContainsFunc(ps.Promoters(service), func(r *Record) bool {
 		x := ps.RecordOn(service, id)
@@ -80,7 +80,7 @@ func (ps *Pairs) readsStale(r *Record, c resource.Condition, id cluster.NodeID) 
 
 // applyHealth takes a HealthMsg.
 func (ps *Pairs) applyHealth(m HealthMsg) {
-	x, r := ps.sendersCopy(m.Service)
+	x, r := ps.sendersInstance(m.Service)
 	if x == nil {
 		return
 	}

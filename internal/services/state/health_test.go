@@ -44,18 +44,18 @@ func TestHealth_Stall(t *testing.T) {
 			d.from(nodeA, PairMsg{Op: PairRevoke, Pair: d.pair()})
 		})},
 		{"the standby is lost", "1 false", after(func(d database) { d.st.Node(nodeB).Member = false })},
-		{"the standby has no copy", "1 false", after(func(d database) {
-			delete(d.st.Records, d.copy(nodeB).Name)
+		{"the standby has no instance", "1 false", after(func(d database) {
+			delete(d.st.Records, d.instance(nodeB).Name)
 			d.st.order = nil
 		})},
-		{"the primary has no copy", "0 false", after(func(d database) {
-			delete(d.st.Records, d.copy(nodeA).Name)
+		{"the primary has no instance", "0 false", after(func(d database) {
+			delete(d.st.Records, d.instance(nodeA).Name)
 			d.st.order = nil
 		})},
 		{"the primary is stopping", "0 false", after(func(d database) {
 			d.from(nodeC, RequestMsg{ID: 1, Request: Disable{Service: d.r.Name}})
 		})},
-		{"a stalled standby is unfit, and one without a copy is not", "true false", func(d database) any {
+		{"a stalled standby is unfit, and one without an instance is not", "true false", func(d database) any {
 			d.check(nodeB, stalled)
 			return fmt.Sprint(d.st.Pairs.unfit(d.r, nodeB), d.st.Pairs.unfit(d.r, nodeC+1))
 		}},
@@ -88,7 +88,7 @@ func TestHealth_Readers(t *testing.T) {
 		{"no replay", "read stopped, read starting on 3 after the health of service:pg@c changed", left(
 			func(d database) { d.check(nodeB, paused); d.check(nodeC, paused) },
 			func(d database) { d.check(nodeC, resource.Health{}) })},
-		{"other news of a copy are none for its readers", "0", func(d database) any {
+		{"other news of an instance are none for its readers", "0", func(d database) any {
 			d.st.from = d.st.Node(nodeB).Process()
 			d.st.Pairs.applyHealth(HealthMsg{pg, resource.Health{Unfit: "full"}, 0})
 			return len(d.st.dirty)
@@ -97,7 +97,7 @@ func TestHealth_Readers(t *testing.T) {
 			d.observe([]string{"b", "node 4"})
 			read, not := d.st.Records[reader.Name], resource.Condition{Service: pg, Not: true}
 			return fmt.Sprint(d.st.Pairs.readsStale(read, needs, nodeB), d.st.Pairs.readsStale(read, not, nodeB),
-				d.st.Pairs.readsStale(d.copy(nodeB), needs, nodeB), d.st.Pairs.readsStale(d.r, needs, nodeB),
+				d.st.Pairs.readsStale(d.instance(nodeB), needs, nodeB), d.st.Pairs.readsStale(d.r, needs, nodeB),
 				d.st.Pairs.readsStale(read, needs, nodeC+1))
 		}},
 	}, reader)

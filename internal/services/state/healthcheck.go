@@ -201,7 +201,7 @@ func (hc *HealthChecks) apply(r *Record, report healthcheck.Report) {
 		hc.cause = hc.failure(r)
 		hc.explain(r, platform.LevelWarning, "its health check fails on "+owner+hc.whyNoRecovery(r))
 		r.CountFailedHealthCheck(hc.event())
-		hc.review(r)
+		hc.reviewFailingCheck(r)
 	}
 }
 
@@ -253,8 +253,8 @@ func (hc *HealthChecks) endStart(r *Record) bool {
 	return true
 }
 
-// unlikelyToServe reports whether a service has left a node for its health check, or would promote a copy there that
-// fails its own.
+// unlikelyToServe reports whether a service has left a node for its health check, or would promote an instance there
+// that fails its own.
 func (pl *Placer) unlikelyToServe(r *Record, id cluster.NodeID) bool {
 	intended := id == cmp.Or(r.Owner, r.LastOwner) || id == r.Target
 	if r.UnhealthyOn(id, pl.now) && !intended {
@@ -267,8 +267,8 @@ func (pl *Placer) unlikelyToServe(r *Record, id cluster.NodeID) bool {
 }
 
 // unprovenPrerequisite returns a service that must pass its health check before r starts, or nil. Nobody waits for one
-// that is being recovered, because that may take a grace period on each node. A role does not wait for its copy, whose
-// check may need the promotion.
+// that is being recovered, because that may take a grace period on each node. A role does not wait for its instance,
+// whose check may need the promotion.
 func (cs *Constraints) unprovenPrerequisite(r *Record) *Record {
 	p := cs.PolicyOf(r)
 	together, _ := p.Required()
@@ -301,9 +301,9 @@ func (p *Relations) promotes(base string) bool {
 	return slices.ContainsFunc(p.Roles, func(x Role) bool { return x.Of == base })
 }
 
-// needsUnhealthyCopy reports whether a required condition ties r to a copy on a node that does not pass its health
-// check, while r could run beside one that does.
-func (cs *Constraints) needsUnhealthyCopy(r *Record, c resource.Condition, id cluster.NodeID) bool {
+// needsUnhealthyInstance reports whether a required condition ties r to an instance on a node that does not pass its
+// health check, while r could run beside one that does.
+func (cs *Constraints) needsUnhealthyInstance(r *Record, c resource.Condition, id cluster.NodeID) bool {
 	p, x := cs.PolicyOf(r), cs.RecordOn(c.Service, id)
 	switch {
 	case c.Not, x == nil:

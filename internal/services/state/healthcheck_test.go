@@ -272,7 +272,7 @@ func TestHealthCheck_LastChoice(t *testing.T) {
 
 // instances starts dns on all nodes, and does something to it on the first two.
 func instances(first, second step) step {
-	return story(hasCopies(resource.AllInstances, 3), about("dns@lnx2", second), about("dns@lnx1", first))
+	return story(hasInstances(resource.AllInstances, 3), about("dns@lnx2", second), about("dns@lnx1", first))
 }
 
 func TestHealthCheck_InstancesTakeTurns(t *testing.T) {
@@ -310,7 +310,7 @@ func TestHealthCheck_FollowsAHealthyInstance(t *testing.T) {
 		return story(requires(beside("dns")), instances(first, isHealthy), story(more...))
 	}
 	checkAnswers(t, func(w *world) any {
-		return w.st.Constraints.needsUnhealthyCopy(w.web, w.pol().Require[0], 1)
+		return w.st.Constraints.needsUnhealthyInstance(w.web, w.pol().Require[0], 1)
 	}, []rule{
 		{"its own fails", with(isUnhealthy), "true"},
 		{"or has yet to pass", with(isUnproven), "true"},
@@ -326,8 +326,8 @@ func TestHealthCheck_Switchover(t *testing.T) {
 	t.Parallel()
 	fails := func(id cluster.NodeID, change step) func(database) any {
 		return func(d database) any {
-			x := d.copy(id)
-			d.copy(nodeB).HealthState = api.HealthPassing
+			x := d.instance(id)
+			d.instance(nodeB).HealthState = api.HealthPassing
 			story(hasCheck, unhealthyOn(id))(&world{d.planner, t, x})
 			d.observe(nil, "b")
 			d.from(id, HealthCheckMsg{x.Name, x.HealthCheck.Series, failReport})

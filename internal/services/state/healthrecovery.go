@@ -18,9 +18,9 @@ import (
 // become usable. Our choice.
 const reviewEvery = 10
 
-// review tries the next remedy for a check that is failing: the node that a move has left, a restart in place, and
-// then each other node. If the check has been passing instead, its node is no longer a suspect.
-func (hc *HealthChecks) review(r *Record) {
+// reviewFailingCheck tries the next remedy for a check that is failing: the node that a move has left, a restart in
+// place, and then each other node. If the check has been passing instead, its node is no longer a suspect.
+func (hc *HealthChecks) reviewFailingCheck(r *Record) {
 	h, p := &r.HealthCheck, hc.PolicyOf(r)
 	if r.HealthState == api.HealthPassing {
 		r.ForgetRemedyOn(r.Owner)
@@ -29,7 +29,7 @@ func (hc *HealthChecks) review(r *Record) {
 	}
 	r.ReviewHealthLater(hc.now + reviewEvery)
 	reason := fmt.Sprintf("%s: the health check (%s) failed: %s", hc.NodeName(r.Owner), p.Health.Check, h.Report.Text)
-	awaited := cmp.Or(hc.failingBackend(r), hc.restartingCopy(r))
+	awaited := cmp.Or(hc.failingBackend(r), hc.restartingInstance(r))
 	if awaited != nil {
 		reason += "; its recovery is waiting for " + awaited.Name
 	}
@@ -51,7 +51,7 @@ func (hc *HealthChecks) review(r *Record) {
 		return
 	}
 	if awaited == nil && hc.mayRecover(r) {
-		hc.recover(r)
+		hc.recoverFromFailingCheck(r)
 	}
 }
 
@@ -79,8 +79,9 @@ func (hc *HealthChecks) whyNoRecovery(r *Record) string {
 	return ""
 }
 
-// recover tries the next remedy, unless the back-off lasts. If none is left, the service keeps running.
-func (hc *HealthChecks) recover(r *Record) {
+// recoverFromFailingCheck tries the next remedy, unless the back-off lasts. If none is left, the service keeps
+// running.
+func (hc *HealthChecks) recoverFromFailingCheck(r *Record) {
 	x := &r.HealthCheck.Recovery
 	again := false
 	switch {
@@ -170,9 +171,9 @@ func (hc *HealthChecks) failingBackend(r *Record) *Record {
 	return nil
 }
 
-// restartingCopy returns another copy that is being restarted for its check, or nil. Copies that still answer take
-// turns, so that a common cause does not stop them all at once.
-func (hc *HealthChecks) restartingCopy(r *Record) *Record {
+// restartingInstance returns another instance that is being restarted for its check, or nil. Instances that still
+// answer take turns, so that a common cause does not stop them all at once.
+func (hc *HealthChecks) restartingInstance(r *Record) *Record {
 	base, h := hc.PolicyOf(r).InstanceOf, &r.HealthCheck
 	if base == "" || !h.Report.Rejected {
 		return nil
@@ -192,8 +193,8 @@ func (hc *HealthChecks) restartingCopy(r *Record) *Record {
 	return nil
 }
 
-// movePrimaries switches over from a promoted copy for which no remedy is left to one that passes its check. Each node
-// is tried once in a recovery. Where agents choose the copy to promote, that is left to them.
+// movePrimaries switches over from a promoted instance for which no remedy is left to one that passes its check. Each
+// node is tried once in a recovery. Where agents choose the instance to promote, that is left to them.
 func (hc *HealthChecks) movePrimaries(failing *Record) {
 	base := hc.PolicyOf(failing).InstanceOf
 	for _, r := range hc.Promoters(base) {

@@ -83,7 +83,7 @@ func (j *Journal) addDecision(d Decision) {
 	}
 }
 
-// nameConditions sets Decision.Conditions, and leaves out the nodes that a copy does not belong to.
+// nameConditions sets Decision.Conditions, and leaves out the nodes that an instance does not belong to.
 func (j *Journal) nameConditions(d *Decision) {
 	d.Candidates = slices.DeleteFunc(slices.Clone(d.Candidates), func(c scheduler.Candidate) bool {
 		return c.Verdict == scheduler.OtherInstance

@@ -45,9 +45,9 @@ func TestJournal_WhoHearsOfAChange(t *testing.T) {
 		{"not yet", story(takesSlot, rival, stopping), ""},
 		{"not twice", story(takesSlot, rival, stopped, becomes(api.ServiceDisabled, 0)), ""},
 		{"it has used none", story(rival, stopped), ""},
-		{"one of two copies stops", story(hasCopies(2, 2), about("dns@lnx1", stopped)),
+		{"one of two instances stops", story(hasInstances(2, 2), about("dns@lnx1", stopped)),
 			"dns@lnx1 freed, dns@lnx2 freed, dns@lnx3 freed"},
-		{"one that no other replaces", story(hasCopies(resource.AllInstances, 2), about("dns@lnx1", stopped)), ""},
+		{"one that no other replaces", story(hasInstances(resource.AllInstances, 2), about("dns@lnx1", stopped)), ""},
 	})
 }
 

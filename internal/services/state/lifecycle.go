@@ -324,7 +324,7 @@ func (lc *lifecycle) dropRecord(r *Record) {
 	lc.markDirty(changed, lc.RecordsOf(lc.baseNameOf(r.Name))...) // What replaces it has waited for this.
 }
 
-// announceTask tells the agents of other copies of the start or the stop that has just begun.
+// announceTask tells the agents of other instances of the start or the stop that has just begun.
 func (lc *lifecycle) announceTask(r *Record) { lc.notifier.notify(r, before, r.Task, r.Owner) }
 
 func (lc *lifecycle) disabled(r *Record) bool { return lc.Settings.Get(SettingDisabled, r.Name).On }

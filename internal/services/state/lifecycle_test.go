@@ -123,7 +123,7 @@ func TestLifecycle_EpochsGrow(t *testing.T) {
 
 func TestLifecycle_Notices(t *testing.T) {
 	second := func(steps ...step) step {
-		return story(hasCopies(resource.AllInstances, 2),
+		return story(hasInstances(resource.AllInstances, 2),
 			about("dns@lnx2", func(w *world) { w.pol().Notifies = true }, story(steps...)))
 	}
 	checkAnswers(t, func(w *world) any {
@@ -141,7 +141,7 @@ func TestLifecycle_Notices(t *testing.T) {
 	})
 }
 
-func TestLifecycle_CopiesWaitForTheirFormerSelf(t *testing.T) {
+func TestLifecycle_InstancesWaitForTheirFormerSelf(t *testing.T) {
 	cloned := func(w *world) {
 		w.configure(2, ServicePolicy{Name: "service:web@lnx2", Autostart: true,
 			Relations: Relations{InstanceOf: w.web.Name, InstanceOn: 2, Instances: resource.AllInstances}})

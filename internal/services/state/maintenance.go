@@ -19,13 +19,13 @@ func (s *Store) LeftAlone(r *Record) bool {
 	if s.MaintenanceUntil != 0 && !endingMove {
 		return true
 	}
-	return slices.ContainsFunc(s.PolicyOf(r).Roles, s.copiesFrozen)
+	return slices.ContainsFunc(s.PolicyOf(r).Roles, s.instancesFrozen)
 }
 
-// copiesFrozen reports whether all copies below a role are frozen. A promotion would then act on what a person is
-// working on, so the role counts as frozen too.
-func (s *Store) copiesFrozen(role Role) bool {
-	names := s.relations.copies[role.Of]
+// instancesFrozen reports whether all instances below a role are frozen. A promotion would then act on what a person
+// is working on, so the role counts as frozen too.
+func (s *Store) instancesFrozen(role Role) bool {
+	names := s.relations.instances[role.Of]
 	return names != nil && !slices.ContainsFunc(names, func(name string) bool {
 		return s.Records[name] == nil || !s.Records[name].Frozen()
 	})

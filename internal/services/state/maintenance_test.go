@@ -4,22 +4,22 @@ import (
 	"testing"
 )
 
-func TestDisarm_LeftAlone(t *testing.T) {
+func TestMaintenance_LeftAlone(t *testing.T) {
 	twoFrozen := story(dnsEverywhere, hasScoredRole, about("dns@lnx1", isFrozen), about("dns@lnx2", isFrozen))
 	checkAnswers(t, func(w *world) any { return w.st.LeftAlone(w.web) }, []rule{
 		{"a stopped service", story(inMaintenance, isStopped), "true"},
 		{"one that is moving", story(inMaintenance, isStopped, isFinishing), "false"},
 		{"one that has arrived", story(inMaintenance, isFinishing), "true"},
-		{"a role without copies", hasScoredRole, "false"},
-		{"some of its copies are frozen", twoFrozen, "false"},
+		{"a role without instances", hasScoredRole, "false"},
+		{"some of its instances are frozen", twoFrozen, "false"},
 		{"all of them", story(twoFrozen, about("dns@lnx3", isFrozen)), "true"},
 		{"one has no record", story(twoFrozen, func(w *world) { delete(w.st.Records, dns+"@lnx3") }), "false"},
 	})
 }
 
-func TestDisarm_WhichMovesFinish(t *testing.T) {
-	disarm := orders(BeginMaintenance{Until: 2000})
-	moving := func(steps ...step) step { return story(isStarting, story(steps...), disarm) }
+func TestMaintenance_WhichMovesFinish(t *testing.T) {
+	beginMaintenance := orders(BeginMaintenance{Until: 2000})
+	moving := func(steps ...step) step { return story(isStarting, story(steps...), beginMaintenance) }
 	checkAnswers(t, servicesWhere(func(_ *State, r *Record) bool { return r.Finishing }), []rule{
 		{"all that wait for it", moving(another("db", 0, needsWeb), another("app", 0, needsDB)), "[web db app]"},
 		{"also in a cycle", moving(another("db", 0, dependsOn("web", "app")), another("app", 0, needsDB)),

@@ -266,8 +266,8 @@ func TestNodes_WhatEndsWithAMember(t *testing.T) {
 func TestNodes_NotJoined(t *testing.T) {
 	t.Parallel()
 	run, r := trio(t)
-	r.Appointment, run.st.Node(2).Joined, run.st.Node(1).Joined = record.Appointment{Successor: 2, AppointedBy: 1}, false,
-		false
+	r.Appointment = record.Appointment{Successor: 2, AppointedBy: 1}
+	run.st.Node(2).Joined, run.st.Node(1).Joined = false, false
 	run.st.from = members(3)[0]
 	if run.st.membership.hasWitness(run.view) {
 		t.Error("there is a witness")

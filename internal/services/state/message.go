@@ -111,7 +111,8 @@ type ReportMsg struct {
 	OK bool `cbor:"4,keyasint,omitempty"`
 	// Code is the exit status of a migration, or one of the constants.
 	Code int32 `cbor:"5,keyasint,omitempty"`
-	// Reason is the last error line of the agent that failed. With OK, a successor says here how long its takeover took.
+	// Reason is the last error line of the agent that failed. With OK, a successor says here how long its takeover
+	// took.
 	Reason string `cbor:"6,keyasint,omitempty"`
 	// Lack is what the service runs without after a start or a repair. For a failed check, it is set if a repair of
 	// those subtrees would do.

@@ -9,13 +9,13 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
-// OCF agents with roles want to hear of each start, stop, promotion and demotion of any copy, before and after it.
+// OCF agents with roles want to hear of each start, stop, promotion and demotion of any instance, before and after it.
 // Every member derives these notices from the same decisions, so only the answers need a message.
 
-// Notice asks the running copies of a service to call their agents' action notify.
+// Notice asks the running instances of a clone to call their agents' action notify.
 type Notice struct {
 	resource.Notice
-	// Clone is the service with copies.
+	// Clone is the clone.
 	Clone string
 	// To are the nodes that are asked. Each answers a notice that is not Post with a NotifiedMsg.
 	To []cluster.NodeID
@@ -40,7 +40,7 @@ const (
 	after  moment = true
 )
 
-// notifier derives the notices from the starts and stops of copies and roles. It adds them to the effects, and
+// notifier derives the notices from the starts and stops of instances and roles. It adds them to the effects, and
 // changes no record.
 type notifier struct {
 	*Journal
@@ -58,7 +58,7 @@ func (nt *notifier) notify(r *Record, when moment, task record.Task, on cluster.
 			n.Active = slices.DeleteFunc(n.Active, func(name string) bool { return name == node[0] })
 		} else {
 			n.Operation, n.Stop = "stop", node
-			n.Active = with(n.Active, node[0])
+			n.Active = withName(n.Active, node[0])
 		}
 		nt.addNotice(n)
 	}
@@ -69,7 +69,7 @@ func (nt *notifier) notify(r *Record, when moment, task record.Task, on cluster.
 		n := nt.newNotice(r, role.Of, when)
 		n.Operation, n.Demote, n.Promote = nt.changeOfRole(r, task, on)
 		for _, name := range n.Demote {
-			n.Active, n.Promoted = with(n.Active, name), with(n.Promoted, name)
+			n.Active, n.Promoted = withName(n.Active, name), withName(n.Promoted, name)
 			if x := nt.RecordOn(role.Of, nt.NodeNamed(name).ID); x == nil || !nt.upOnOwner(x) {
 				n.Stop = append(n.Stop, name)
 			}
@@ -97,7 +97,7 @@ func (nt *notifier) changeOfRole(
 	}
 	switch {
 	// pgsqlms 2.3.0 can stop a crashed primary only if it hears that this node will be promoted again. Either
-	// the check of the copy or that of the role may be the first to find the crash.
+	// the check of the instance or that of the role may be the first to find the crash.
 	case r.AfterStop == record.AfterStopRestart, nt.constraints.restartingBelow(r) != nil,
 		r.AfterStop == record.AfterStopRecover && nt.PolicyOf(r).Ordered:
 		promote = name(on)
@@ -107,7 +107,7 @@ func (nt *notifier) changeOfRole(
 	return "demote", name(on), promote
 }
 
-// newNotice returns a notice with the copies that run, and those of them that others than r have promoted.
+// newNotice returns a notice with the instances that run, and those of them that others than r have promoted.
 func (nt *notifier) newNotice(r *Record, clone string, when moment) Notice {
 	n := Notice{Clone: clone, Service: r.Name, Epoch: r.Epoch, Owner: r.Owner}
 	n.Post = when == after
@@ -133,8 +133,8 @@ func (nt *notifier) addNotice(n Notice) {
 	}
 }
 
-// with returns a list that has a name.
-func with(list []string, name string) []string {
+// withName returns a list that has a name.
+func withName(list []string, name string) []string {
 	if slices.Contains(list, name) {
 		return list
 	}

@@ -19,7 +19,7 @@ const (
 	dependencyMissing               // the service that it needs is not started
 	configPending                   // it is new or changed, and some members lack the configuration
 	predecessorBusy                 // another service must start or stop first
-	enoughCopies                    // it is a copy, and enough others run
+	enoughInstances                 // it is an instance, and enough others run
 	backingOff                      // it has failed again and again on all nodes that may run it
 )
 
@@ -40,7 +40,7 @@ func (pl *Placer) startObstacle(r *Record) startObstacle {
 	case pl.constraints.Predecessor(r) != nil:
 		return predecessorBusy
 	case pl.clones.Surplus(r):
-		return enoughCopies
+		return enoughInstances
 	case pl.backsOff(r):
 		return backingOff
 	}

@@ -20,7 +20,7 @@ func TestObstacle_Start(t *testing.T) {
 		{"a new one with conditions waits for all nodes", story(isNew, prefersNode2, outdated(3)), "configuration"},
 		{"unless they do not work", story(isNew, prefersNode2, outdated(3), notJoined(3)), "none"},
 		{"one without does not", story(isNew, outdated(3)), "none"},
-		{"nor a copy that runs everywhere", story(isNew, isInstance, inDomain(1, 3), outdated(3)), "none"},
+		{"nor an instance that runs everywhere", story(isNew, isInstance, inDomain(1, 3), outdated(3)), "none"},
 		{"it has failed everywhere again and again", hopeless, "pause"},
 		{"its pause is over", story(hopeless, retryIn(0)), "none"},
 		{"it is a sensor", story(hopeless, isSensor), "none"},

@@ -80,8 +80,8 @@ func (ov *overrides) markStandby(n *Node, on bool) bool {
 }
 
 // setMaintenance turns maintenance mode on until a time in Unix seconds, or off for 0.
-func (ov *overrides) setDisarmed(until int64, by string) {
-	ended := ov.markDisarmed(until, by)
+func (ov *overrides) setMaintenance(until int64, by string) {
+	ended := ov.markMaintenance(until, by)
 	ov.recordSetting(SettingMaintenance, "", until != 0)
 	if ended {
 		ov.evaluator.placeServices(0, mayTakeServices)
@@ -89,7 +89,7 @@ func (ov *overrides) setDisarmed(until int64, by string) {
 }
 
 // markMaintenance is setMaintenance without the setting. It reports whether it has ended maintenance mode.
-func (ov *overrides) markDisarmed(until int64, by string) (ended bool) {
+func (ov *overrides) markMaintenance(until int64, by string) (ended bool) {
 	was := ov.MaintenanceUntil
 	ov.MaintenanceUntil, ov.MaintenanceBy = until, by
 	switch {
@@ -129,7 +129,7 @@ func (ov *overrides) mergeSettings(saved Settings) {
 	}
 	// If its time is over, housekeeping ends maintenance mode.
 	if c := ov.Settings.Get(SettingMaintenance, ""); c.MadeAt != 0 && c.Until != ov.MaintenanceUntil {
-		ov.markDisarmed(c.Until, c.By)
+		ov.markMaintenance(c.Until, c.By)
 	}
 	for _, n := range ov.Nodes {
 		if c := ov.Settings.Get(SettingStandby, n.Name); c.MadeAt != 0 {

@@ -10,14 +10,15 @@ import (
 func brings(all ...Setting) step { return joins(2, JoinMsg{Settings: all}) }
 
 func TestOverride_Requests(t *testing.T) {
-	disarm := orders(BeginMaintenance{Until: 2000, RequestedBy: "alice"})
+	beginMaintenance := orders(BeginMaintenance{Until: 2000, RequestedBy: "alice"})
 	checkAnswers(t, func(w *world) any { w.st.out.Replies = nil; return w }, []rule{
 		{"a lock", story(isStopped, orders(Lock{}), node2Comes), "web stopped | Groups Locked"},
 		{"its end", story(isStopped, orders(Lock{}), orders(Unlock{})), "web starting on 3"},
 		{"the end of a standby", story(isStopped, onStandby(3), orders(EndStandby{3})),
 			"web starting on 3 | node lnx3 is no longer on standby: best"},
-		{"an armed cluster is armed", story(isStopped, orders(EndMaintenance{})), "web stopped"},
-		{"a sensor needs no probe after a disarm", story(isStopped, isSensor, disarm, orders(EndMaintenance{})),
+		{"maintenance mode is off already", story(isStopped, orders(EndMaintenance{})), "web stopped"},
+		{"a sensor needs no probe after maintenance mode",
+			story(isStopped, isSensor, beginMaintenance, orders(EndMaintenance{})),
 			"web starting on 3 | maintenance mode ended"},
 		{"a thaw is followed by probes", story(isFrozen, asks("unfreeze", 0)), webRuns + ", asks [1 2 3]"},
 		{"only if it was frozen", asks("unfreeze", 0), webRuns},
@@ -25,18 +26,19 @@ func TestOverride_Requests(t *testing.T) {
 		{"a saved standby", brings(chosen("lnx1", SettingStandby, true, 1)), webRuns + "; move service:web"},
 		{"a saved freeze", brings(chosen("service:web", SettingFrozen, true, 1)),
 			webRuns + ", frozen | its saved freeze setting"},
-		{"a saved disarm", story(isStopped, brings(Setting{What: SettingMaintenance, On: true, MadeAt: 1, Until: 2000})),
+		{"saved maintenance mode",
+			story(isStopped, brings(Setting{What: SettingMaintenance, On: true, MadeAt: 1, Until: 2000})),
 			"web stopped"},
 	})
 }
 
 func TestOverride_Finishing(t *testing.T) {
-	move, disarm := asks("relocate", 2), orders(BeginMaintenance{Until: 2000})
+	move, beginMaintenance := asks("relocate", 2), orders(BeginMaintenance{Until: 2000})
 	checkAnswers(t, func(w *world) any { return w.web.Finishing }, []rule{
-		{"a move may finish", story(move, disarm), "true"},
-		{"until it has", story(move, disarm, ends(true, true)), "false"},
-		{"or the cluster is armed", story(move, disarm, orders(EndMaintenance{})), "false"},
-		{"a longer disarm releases nothing", story(move, inMaintenance, disarm), "false"},
+		{"a move may finish", story(move, beginMaintenance), "true"},
+		{"until it has", story(move, beginMaintenance, ends(true, true)), "false"},
+		{"or maintenance mode ends", story(move, beginMaintenance, orders(EndMaintenance{})), "false"},
+		{"a longer maintenance releases nothing", story(move, inMaintenance, beginMaintenance), "false"},
 	})
 }
 
@@ -47,7 +49,8 @@ func TestOverride_JoinWithoutNews(t *testing.T) {
 		w.st.overrides.mergeSettings(Settings{chosen("service:other", SettingFrozen, true, 1)})
 		return fmt.Sprint(w.said(), "saved: ", w.st.out.SettingsChanged)
 	}, []rule{
-		{"what is known is not said again", story(asks("freeze", 0), orders(BeginMaintenance{Until: 2000})), "saved: true"},
+		{"what is known is not said again", story(asks("freeze", 0), orders(BeginMaintenance{Until: 2000})),
+			"saved: true"},
 		{"no setting takes nothing back", story(isFrozen, inMaintenance, onStandby(1), isDisabled), "saved: true"},
 		{"a service stays disabled", story(asks("disable", 0), ends(true)), "saved: true"},
 	})
@@ -97,7 +100,7 @@ func TestOverride_WhatIsSaved(t *testing.T) {
 		}
 		return all
 	}, []rule{
-		{"a disarm and a standby", story(orders(BeginMaintenance{"alice", 2000}), orders(Standby{Node: 2})),
+		{"maintenance mode and a standby", story(orders(BeginMaintenance{"alice", 2000}), orders(Standby{Node: 2})),
 			"[disarmed true 1000 alice lnx2 standby true 1000]"},
 		{"two decisions in a second", story(asks("freeze", 0), asks("unfreeze", 0)),
 			"[service:web frozen false 1001]"},
@@ -115,9 +118,9 @@ func TestOverride_WhatIsSaved(t *testing.T) {
 			"[lnx2 standby false 1000 new standby true 5001]"},
 		{"its attributes", story(on("lnx2/a", SettingAttribute), on("/b", SettingAttribute), renamed),
 			"[/b attribute true 1 lnx2/a attribute false 1000 new/a attribute true 1000]"},
-		{"its disabled copies", story(on("a@lnx2", SettingDisabled), on("b", SettingDisabled), renamed),
+		{"its disabled instances", story(on("a@lnx2", SettingDisabled), on("b", SettingDisabled), renamed),
 			"[a@lnx2 disabled false 1000 a@new disabled true 1000 b disabled true 1]"},
-		{"its frozen copies", story(on("a@lnx2", SettingFrozen), renamed),
+		{"its frozen instances", story(on("a@lnx2", SettingFrozen), renamed),
 			"[a@lnx2 frozen false 1000 a@new frozen true 1000]"},
 		{"not what was taken back", story(hasSettings(chosen("lnx2", SettingStandby, false, 1)), renamed),
 			"[lnx2 standby false 1]"},

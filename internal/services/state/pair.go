@@ -15,14 +15,15 @@ import (
 //
 //  1. Catch up first. A standby gets its right only when commits wait for it, and it has all earlier ones.
 //  2. Resign first. Commits stop waiting for it only when it has resigned, or can no longer use its right.
-//  3. The right ends with the life of the copy. A node that joins has none, and neither has a copy that starts.
+//  3. The right ends with the life of the instance. A node that joins has none, and neither has an instance that
+//     starts.
 //  4. Both must answer. A pair is on the primary's disk before it acts on it. A primary that has lost its state is
 //     promoted again only when the data of its standby show that there is no newer pair; see data.go.
 //  5. Tell the witnesses. A primary that has named witnesses goes on alone only when they have saved that. So they can
 //     give a standby its right back, and so can its own process if that has never resigned; see witness.go.
 
-// Pairs tracks the primary and the synchronous standby of each replicated database, and knows which copies have every
-// acknowledged commit. It alone writes the settings of the kinds SettingPair and SettingPosition, and the
+// Pairs tracks the primary and the synchronous standby of each replicated database, and knows which instances have
+// every acknowledged commit. It alone writes the settings of the kinds SettingPair and SettingPosition, and the
 // ReplicationState, Data and LastCheck of a record. It starts and stops nothing: it marks the services whose
 // placement may have changed.
 type Pairs struct {
@@ -30,10 +31,10 @@ type Pairs struct {
 	attributes *Attributes
 }
 
-// Pair names the last primary of a service with copies, and the standby that its commits wait for. It is a Setting,
+// Pair names the last primary of a clone, and the standby that its commits wait for. It is a Setting,
 // so every node saves it, and the highest counter wins.
 type Pair struct {
-	// Service is the service with copies.
+	// Service is the clone.
 	Service string `cbor:"1,keyasint,omitempty"`
 	// Counter is Setting.MadeAt. It is 0 before the first promotion.
 	Counter int64 `cbor:"2,keyasint,omitempty"`
@@ -48,7 +49,7 @@ type Pair struct {
 	Witnesses Witnesses `cbor:"7,keyasint,omitempty"`
 }
 
-// Pair returns the pair of a service with copies.
+// Pair returns the pair of a clone.
 func (t Settings) Pair(service string) Pair {
 	c := t.Get(SettingPair, service)
 	primary, standby, _ := strings.Cut(c.Value, " ")
@@ -82,7 +83,7 @@ const (
 	pairOpCount
 )
 
-// PairMsg is about the pair of a service with copies.
+// PairMsg is about the pair of a clone.
 type PairMsg struct {
 	Op   PairOp `cbor:"1,keyasint,omitempty"`
 	Pair Pair   `cbor:"2,keyasint,omitempty"`
@@ -92,7 +93,8 @@ type PairMsg struct {
 	Receipt     record.Receipt `cbor:"5,keyasint,omitempty"`
 }
 
-// Incarnation identifies one run of a copy, under one membership of its node. Epoch is that of the copy's record.
+// Incarnation identifies one run of an instance, under one membership of its node. Epoch is that of the instance's
+// record.
 type Incarnation struct {
 	JoinSerial uint32 `cbor:"1,keyasint,omitempty"`
 	Instance   uint32 `cbor:"2,keyasint,omitempty"`
@@ -107,7 +109,7 @@ type Observation struct {
 	Position resource.Position `cbor:"3,keyasint,omitempty"`
 }
 
-// IncarnationOf returns the present life of a node's copy of a service. It is zero if that copy is not started.
+// IncarnationOf returns the present life of a node's instance of a clone. It is zero if that instance is not started.
 func (ps *Pairs) IncarnationOf(service string, n *Node) Incarnation {
 	if !n.Alive() {
 		return Incarnation{}
@@ -144,14 +146,14 @@ func (ps *Pairs) hasAllData(r *Record, id cluster.NodeID) bool {
 	return false
 }
 
-// isRemote reports whether the copy on a node is never synchronous, and is promoted only by a person.
+// isRemote reports whether the instance on a node is never synchronous, and is promoted only by a person.
 func (ps *Pairs) isRemote(r *Record, node string) bool {
 	return slices.ContainsFunc(ps.PolicyOf(r).Roles, func(role Role) bool {
 		return slices.Contains(role.Remote, node)
 	})
 }
 
-// RebuildWanted reports whether a person has asked to replace the data of a node's copy of a service.
+// RebuildWanted reports whether a person has asked to replace the data of a node's instance of a clone.
 func (ps *Pairs) RebuildWanted(service, node string) bool {
 	return ps.attributes.isSetUntilReboot(node, resource.RebuildAttribute(service))
 }
@@ -239,7 +241,7 @@ func (ps *Pairs) AwaitsSyncStandby(r *Record) bool {
 	stays := func(x *Record) bool {
 		return ps.reachable(x) && !ps.Node(x.Owner).Leaving && !ps.isRemote(r, ps.NodeName(x.Owner))
 	}
-	return slices.ContainsFunc(ps.copiesOf(r), stays)
+	return slices.ContainsFunc(ps.instancesOf(r), stays)
 }
 
 // mergePair takes a pair if it is newer, and reports whether it was.
@@ -321,15 +323,15 @@ func SameNodes(a, b []resource.Follower) bool {
 // forgetIncarnation takes back what was granted to an earlier life of a node that joins (rule 3).
 func (ps *Pairs) forgetIncarnation(r *Record, n *Node) {
 	if ps.PolicyOf(r).InstanceOn == n.ID {
-		ps.forgetCopy(r)
+		ps.forgetInstance(r)
 	}
 	r.DoubtPrimary(n.ID)
 	r.NoteReceipt(record.Receipt{Node: n.ID})
 }
 
-// forgetCopy forgets what was known of a copy, because it may have other data from now on (rule 3). Of any other
-// service, nothing is known.
-func (ps *Pairs) forgetCopy(x *Record) {
+// forgetInstance forgets what was known of an instance, because it may have other data from now on (rule 3). Of any
+// other service, nothing is known.
+func (ps *Pairs) forgetInstance(x *Record) {
 	p := ps.PolicyOf(x)
 	x.ForgetData()
 	for _, r := range ps.Promoters(p.InstanceOf) {
@@ -342,8 +344,8 @@ func (ps *Pairs) followOwner(r *Record, old record.Service) {
 	if old.State == r.State && old.Owner == r.Owner {
 		return
 	}
-	ps.forgetCopy(r)
-	for _, x := range ps.copiesOf(r) {
+	ps.forgetInstance(r)
+	for _, x := range ps.instancesOf(r) {
 		triedPromotion := old.State == api.ServiceStarting && x.Owner == old.Owner
 		if r.State == api.ServiceStarted || triedPromotion {
 			x.NotePosition(record.PositionReport{})

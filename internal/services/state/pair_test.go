@@ -60,24 +60,25 @@ func TestPair_Right(t *testing.T) {
 		{"of a node that has joined since", unsynced, after(appointsAfter(func(d database) { d.rejoin(nodeC) }))},
 		{"of a node that is lost", unsynced,
 			after(appointsAfter(func(d database) { d.st.Node(nodeC).Member = false }))},
-		{"of a copy that has restarted", unsynced, after(appointsAfter(func(d database) { d.restartCopy(nodeC) }))},
-		{"of a copy that was stopped all the time", unsynced, after(func(d database) {
-			d.ask("disable", d.copy(nodeC))
+		{"of an instance that has restarted", unsynced,
+			after(appointsAfter(func(d database) { d.restartInstance(nodeC) }))},
+		{"of an instance that was stopped all the time", unsynced, after(func(d database) {
+			d.ask("disable", d.instance(nodeC))
 			d.from(nodeA, d.appointment(nodeC))
 		})},
 		{"the standby joins", unsynced, after(func(d database) { d.rejoin(nodeB) })},
-		{"its copy restarts", unsynced, after(func(d database) { d.restartCopy(nodeB) })},
+		{"its instance restarts", unsynced, after(func(d database) { d.restartInstance(nodeB) })},
 		{"a resignation outlasts that", resigned, after(func(d database) {
 			says(nodeB, PairResign, 0)(d)
-			d.restartCopy(nodeB)
+			d.restartInstance(nodeB)
 		})},
-		{"a flag of its copy changes", synced, after(func(d database) { d.ask("freeze", d.copy(nodeB)) })},
-		{"another copy restarts", synced, after(func(d database) { d.restartCopy(nodeC) })},
+		{"a flag of its instance changes", synced, after(func(d database) { d.ask("freeze", d.instance(nodeB)) })},
+		{"another instance restarts", synced, after(func(d database) { d.restartInstance(nodeC) })},
 		{"a standby that has become remote has no right", "a", func(d database) any {
 			d.role().Remote = []string{"b"}
 			return d.eligible()
 		}},
-		{"a node without a copy has no life", "{0 0 0}", func(d database) any {
+		{"a node without an instance has no life", "{0 0 0}", func(d database) any {
 			return d.st.Pairs.IncarnationOf("service:none", d.st.Node(nodeB))
 		}},
 		{"a saved pair appoints nobody", unsynced, after(func(d database) {
@@ -118,7 +119,7 @@ func TestPair_Released(t *testing.T) {
 		{"its rgmanager has ended", "true", gone(cluster.Died, false)},
 		{"it is not known", "true", with(func(_ database, b *Node) { b.Name = "other" })},
 		{"it is removed", "true", with(func(d database, b *Node) {
-			d.ask("disable", d.copy(nodeB))
+			d.ask("disable", d.instance(nodeB))
 			b.Member, b.GoneReason, b.Safe = false, cluster.Failed, false
 			d.st.Policy.Nodes = append(d.st.Policy.Nodes[:1], d.st.Policy.Nodes[2])
 		})},
@@ -158,7 +159,7 @@ func TestPair_PlanStandby(t *testing.T) {
 		{"even if the present one is there", "3",
 			plan("b c", sites("A", "B", "A", func(d database) { d.r.Target = nodeC }))},
 		{"nobody follows there", "2", plan("b", far(same))},
-		{"the copy there is unfit", "2", plan("b c", far(func(d database) { d.check(nodeC, unfit) }))},
+		{"the instance there is unfit", "2", plan("b c", far(func(d database) { d.check(nodeC, unfit) }))},
 		{"or remote", "2", plan("b c", far(func(d database) { d.role().Remote = []string{"c"} }))},
 		{"or could not take over", "2", plan("b c", far(func(d database) { d.st.Node(nodeC).Standby = true }))},
 		{"if none could, the data are safer there", "3", plan("b c", far(standby))},
@@ -273,12 +274,12 @@ func TestRole_Promote(t *testing.T) {
 		{"the node is leaving", is(api.ResultNoNode), promote(nodeC, stopped(func(d database) {
 			d.st.Node(nodeC).Leaving = true
 		}))},
-		{"its copy is stopped", is(api.ResultDepend), promote(nodeC, stopped(func(d database) {
-			d.ask("disable", d.copy(nodeC))
+		{"its instance is stopped", is(api.ResultDepend), promote(nodeC, stopped(func(d database) {
+			d.ask("disable", d.instance(nodeC))
 		}))},
 		{"a dependency is stopped", is(api.ResultDepend), promote(nodeC, stopped(func(d database) {
-			d.ask("disable", d.copy(nodeB))
-			d.st.PolicyOf(d.r).Depend = []string{d.copy(nodeB).Name}
+			d.ask("disable", d.instance(nodeB))
+			d.st.PolicyOf(d.r).Depend = []string{d.instance(nodeB).Name}
 		}))},
 		{"all is well", "db starting on 3, disabled false, tried []", promote(nodeC, stopped(func(d database) {
 			d.r.Tried = []cluster.NodeID{nodeB}
@@ -332,7 +333,7 @@ func TestPair_Shutdown(t *testing.T) {
 	playCases(t, []databaseCase{
 		{"a standby can catch up", "true", awaits(func(database) {})},
 		{"it is leaving too", "false",
-			awaits(func(d database) { d.ask("freeze", d.copy(nodeB)); d.from(nodeB, LeavingMsg{}) })},
+			awaits(func(d database) { d.ask("freeze", d.instance(nodeB)); d.from(nodeB, LeavingMsg{}) })},
 		{"the role is being disabled", "false",
 			awaits(func(d database) { d.from(nodeC, RequestMsg{ID: 1, Request: Disable{Service: d.r.Name}}) })},
 	})
@@ -357,13 +358,13 @@ func TestPair_Questions(t *testing.T) {
 		{"only data that were read can be unreadable", "c", func(d database) any {
 			d.stop().hold(atRecord, "-", "?")
 			return d.where(func(n *Node) bool {
-				return strings.Contains(d.st.Pairs.waitForCopy(d.r, n.Name, "").Text, "cannot read")
+				return strings.Contains(d.st.Pairs.waitForInstance(d.r, n.Name, "").Text, "cannot read")
 			})
 		}},
 		{"a lost node is not said to be running", "false", func(d database) any {
 			d.stop().hold("?")
 			d.st.Node(nodeA).Joined = false
-			return strings.Contains(d.st.Pairs.waitForCopy(d.r, "a", "").Text, "is running")
+			return strings.Contains(d.st.Pairs.waitForInstance(d.r, "a", "").Text, "is running")
 		}},
 	})
 }

@@ -123,7 +123,7 @@ func (pl *Placer) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
 	}
 	text := "no node may run it (" + strings.Join(verdicts, "; ") + ")"
 	row, words := easiest.Verdict.Row(), pl.words(r, easiest)
-	if pl.relations.copies[words.Condition] != nil { // The remedy depends on the state of that copy.
+	if pl.relations.instances[words.Condition] != nil { // The remedy depends on the state of that instance.
 		return api.Wait{For: api.WaitForInstance, On: words.Node, Text: text}
 	}
 	return api.Wait{For: row.Obstacle, On: row.On.Fill(words), Text: text, Remedy: row.Remedy.Fill(words)}
@@ -216,7 +216,7 @@ func (pl *Placer) awaitsPreferred(r *Record) bool {
 	})
 }
 
-// runsElsewhere reports whether a service would go on without its owner: on another node, or as another copy.
+// runsElsewhere reports whether a service would go on without its owner: on another node, or as another instance.
 func (pl *Placer) runsElsewhere(r *Record) bool {
 	clone := pl.PolicyOf(r).InstanceOf
 	if clone == "" {

@@ -19,10 +19,11 @@ func TestPlace_Wait(t *testing.T) {
 		{"a configuration", story(notJoined(1), outdated(2), notJoined(3)), "configuration/lnx2"},
 		{"the end of a ban", story(notJoined(1), barredFrom(2), notJoined(3)), "retry/"},
 		{"an exclusive service", story(onlyOn(2), another("db", 2, isExclusive)), "exclusive/lnx2"},
-		{"a copy", story(onlyOn(2), hasCopies(1, 0), requires(beside("dns"))), "copy/lnx2"},
+		{"an instance", story(onlyOn(2), hasInstances(1, 0), requires(beside("dns"))), "copy/lnx2"},
 		{"a condition", requires(beside("db")), "condition/service:db"},
 		{"capacity", constrained(resource.Constraints{Uses: slot()}), "capacity/"},
-		{"a copy waits only for its own node", story(isInstance, outdated(1), onStandby(2)), "configuration/lnx1"},
+		{"an instance waits only for its own node", story(isInstance, outdated(1), onStandby(2)),
+			"configuration/lnx1"},
 	})
 }
 
@@ -49,7 +50,7 @@ func TestPlace_WaitNamesEachNode(t *testing.T) {
 		w.standby(1, 2, 3)
 		return w.st.Placer.WaitForPlace(w.web, w.st.Placer.Place(w.web, 0).Candidates).Text
 	}, []rule{
-		{"of a copy", isInstance, "no node may run it (lnx1: is on standby)"},
+		{"of an instance", isInstance, "no node may run it (lnx1: is on standby)"},
 		{"of a domain", onlyOn(2),
 			"no node may run it (lnx2: is on standby; the others: not in the restricted failover domain)"},
 	})
@@ -76,7 +77,7 @@ func TestPlace_Stranded(t *testing.T) {
 		{"it is frozen", isFrozen, "service:web is frozen"},
 		{"and removed", story(isFrozen, isRemoved), ""},
 		{"its dependency is missing", needsDisabled, "service:web needs service:db, which is not started"},
-		{"copies end with their node", hasCopies(resource.AllInstances, 3), ""},
+		{"instances end with their node", hasInstances(resource.AllInstances, 3), ""},
 		{"what is down already does not count", another("db", 0, onlyOn(1)), ""},
 		{"a stopped service takes the last node", story(isStopped, last), noNode},
 		{"not one that waits for another", story(isStopped, last, func(w *world) {
@@ -105,7 +106,7 @@ func TestPlace_Again(t *testing.T) {
 			"2"},
 		{"not on one that lacks something", story(isStopped, unreadyOn(3)), "2"},
 		{"the second of its domain follows the first", second, "2"},
-		{"a copy beside an exclusive service", story(isStopped, isInstance, another("db", 1, isExclusive)), "1"},
+		{"an instance beside an exclusive service", story(isStopped, isInstance, another("db", 1, isExclusive)), "1"},
 		{"a domain without a name binds nobody", story(isStopped, onlyOn(1), func(w *world) {
 			w.pol().Domain, w.st.Policy.Domains[0].Name = "", ""
 		}), "3"},

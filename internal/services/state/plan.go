@@ -29,8 +29,8 @@ const PlanUsage = "kill NODE, leave NODE, standby NODE, fail SERVICE, enable SER
 // planSteps bounds a plan; each service takes a few.
 const planSteps = 100000
 
-// nodeEvent plays "kill", "leave" or "standby" for the nodes in what, which are separated by blanks.
-func (p *planner) nodeEvent(plan *Forecast, word, what string) error {
+// playNodeEvent plays "kill", "leave" or "standby" for the nodes in what, which are separated by blanks.
+func (p *planner) playNodeEvent(plan *Forecast, word, what string) error {
 	var nodes []*Node
 	var names []string
 	for name := range strings.FieldsSeq(what) {
@@ -54,19 +54,19 @@ func (p *planner) nodeEvent(plan *Forecast, word, what string) error {
 		plan.Assumed = "the other nodes stay quorate, " + who + " is fenced, and every start and stop succeeds"
 	}
 	p.distrustful = kind != whatif.Standby // The command waits for the moves of this plan, which will be tried.
-	p.depart(kind, nodes)
+	p.playDeparture(kind, nodes)
 	return nil
 }
 
-// depart plays the beginning of a whatif.Departure.
-func (p *planner) depart(kind whatif.Kind, nodes []*Node) {
+// playDeparture plays the beginning of a whatif.Departure.
+func (p *planner) playDeparture(kind whatif.Kind, nodes []*Node) {
 	for _, r := range p.st.OrderedRecords() {
 		if slices.Contains(nodes, p.st.Node(r.Owner)) {
 			p.subjects = append(p.subjects, r)
 		}
 	}
 	if kind != whatif.Standby && kind != whatif.Leave {
-		p.lose(nodes...)
+		p.playNodeLoss(nodes...)
 		return
 	}
 	for _, n := range nodes { // Otherwise services would move from the first to the others.
@@ -82,8 +82,8 @@ func (p *planner) depart(kind whatif.Kind, nodes []*Node) {
 	}
 }
 
-// failure plays a failed status check of the service named what.
-func (p *planner) failure(plan *Forecast, what string) error {
+// playFailedCheck plays a failed status check of the service named what.
+func (p *planner) playFailedCheck(plan *Forecast, what string) error {
 	st := p.st
 	r := st.Records[st.FullName(what)]
 	if r == nil || !st.runningOnOwner(r) {
@@ -98,13 +98,13 @@ func (p *planner) failure(plan *Forecast, what string) error {
 	p.send(owner, report.Encode(p.stamp()))
 	if !owner.Joined {
 		plan.Assumed = "the other nodes stay quorate, " + owner.Name + " is fenced, and every start and stop succeeds"
-		p.lose(owner)
+		p.playNodeLoss(owner)
 	}
 	return nil
 }
 
-// request plays a request; what is "SERVICE" or "SERVICE NODE".
-func (p *planner) request(plan *Forecast, asker *Node, word, what string) error {
+// playRequest plays a request; what is "SERVICE" or "SERVICE NODE".
+func (p *planner) playRequest(plan *Forecast, asker *Node, word, what string) error {
 	st := p.st
 	word, lenient := strings.CutPrefix(word, api.PlanLenient)
 	service, o := st.FullName(what), Options{Lenient: lenient}
@@ -118,7 +118,7 @@ func (p *planner) request(plan *Forecast, asker *Node, word, what string) error 
 			return fmt.Errorf("there is no node %q: %w", what[at+1:], ErrPlan)
 		}
 		service, o.Node = st.FullName(strings.TrimSpace(what[:at])), n.ID
-		if word == "start" && st.relations.copies[service] != nil {
+		if word == "start" && st.relations.instances[service] != nil {
 			service = resource.InstanceName(service, n.Name)
 		}
 	}
@@ -126,11 +126,11 @@ func (p *planner) request(plan *Forecast, asker *Node, word, what string) error 
 	q := NewServiceRequest(action, service, o)
 	plan.Event = "an administrator asks to " + word + " " + service + st.destination(q)
 	p.subjects = st.RecordsOf(service)
-	if word == "restart" { // Whoever restarts all copies means the promoted one too.
+	if word == "restart" { // Whoever restarts all instances means the promoted one too.
 		p.subjects = append(p.subjects, st.Promoters(service)...)
 	}
-	if copies := st.relations.copies[service]; copies != nil {
-		for _, name := range copies {
+	if instances := st.relations.instances[service]; instances != nil {
+		for _, name := range instances {
 			each := NewServiceRequest(action, name, Options{Lenient: lenient})
 			p.send(asker, RequestMsg{ID: 1, Request: each}.Encode(p.stamp()))
 		}
@@ -183,7 +183,7 @@ type planner struct {
 
 // newPlanner returns a planner for a copy of the state.
 func (s *State) newPlanner(now int64) (*planner, error) {
-	st, err := s.clone()
+	st, err := s.duplicate()
 	if err != nil {
 		return nil, err
 	}
@@ -196,9 +196,9 @@ func (s *State) newPlanner(now int64) (*planner, error) {
 	return p, nil
 }
 
-// others returns the services that are up in s, and that a finished plan has stopped besides its subjects. Those that
-// would also stop without the event are left out.
-func (s *State) others(run *planner, now int64) (all []api.Interrupted) {
+// interruptedBy returns the services that are up in s, and that a finished plan has stopped besides its subjects.
+// Those that would also stop without the event are left out.
+func (s *State) interruptedBy(run *planner, now int64) (all []api.Interrupted) {
 	for _, r := range s.OrderedRecords() {
 		after := run.st.Records[r.Name]
 		interrupted := isUp(r.State) && run.stopped[after]
@@ -238,8 +238,8 @@ func (p *planner) takeEffects() {
 
 func (p *planner) stamp() Stamp { return Stamp{p.st.Version, p.now} }
 
-// lose makes some nodes fail at once, and be fenced.
-func (p *planner) lose(nodes ...*Node) {
+// playNodeLoss makes some nodes fail at once, and be fenced.
+func (p *planner) playNodeLoss(nodes ...*Node) {
 	i := slices.IndexFunc(p.st.Nodes, func(n *Node) bool { return n.Alive() && !slices.Contains(nodes, n) })
 	if i < 0 {
 		p.err = fmt.Errorf("rgmanager is not running on any other node: %w", ErrPlan)
@@ -276,7 +276,7 @@ func (p *planner) finish() {
 		if p.err != nil {
 			return
 		}
-		if p.playMoves() || p.playResignations() || p.playCrowd() {
+		if p.playPending() {
 			continue
 		}
 		next, worker := p.nextTask()
@@ -287,10 +287,13 @@ func (p *planner) finish() {
 			return
 		}
 		p.playPair(next)
-		p.send(worker, p.work(next, worker).Encode(p.stamp()))
+		p.send(worker, p.playTask(next, worker).Encode(p.stamp()))
 	}
 	p.err = fmt.Errorf("no result after %d steps: %w", planSteps, ErrPlan)
 }
+
+// playPending plays the first kind of message that comes before any single task, and reports whether there was one.
+func (p *planner) playPending() bool { return p.playMoves() || p.playResignations() || p.playCrowd() }
 
 // playMoves sends the requests in Effects.Moves as if the next nodes had validated the services. It reports whether
 // there were any.
@@ -315,8 +318,8 @@ func (p *planner) playWaits() bool {
 	return p.passHealthChecks() || p.playPosition() || p.awaitMoves()
 }
 
-// playResignations lets the successors that can no longer take a service over give up the capacity that they have reserved.
-// It reports whether there were any.
+// playResignations lets the successors that can no longer take a service over give up the capacity that they have
+// reserved. It reports whether there were any.
 func (p *planner) playResignations() (any bool) {
 	for _, r := range p.st.dependents(capacitySubject) {
 		mustResign := r.Successor != 0 && !r.SuccessorMayStart()
@@ -345,7 +348,7 @@ func (p *planner) playCrowd() bool {
 	var senders []*Node
 	for _, r := range p.st.OrderedRecords() {
 		if n := p.worker(r); n != nil && p.st.PolicyOf(r).Synchronous() == "" {
-			reports, senders = append(reports, p.work(r, n)), append(senders, n)
+			reports, senders = append(reports, p.playTask(r, n)), append(senders, n)
 		}
 	}
 	for i, m := range reports {
@@ -458,7 +461,7 @@ func (p *planner) playPair(r *Record) {
 	}
 }
 
-// playPosition lets a copy for which a stopped service waits say that it holds what the record knows, and reports
+// playPosition lets an instance for which a stopped service waits say that it holds what the record knows, and reports
 // whether there was one.
 func (p *planner) playPosition() bool {
 	for _, r := range p.st.OrderedRecords() {
@@ -505,8 +508,8 @@ func (p *planner) worker(r *Record) *Node {
 	return nil // It waits for nodes that have failed.
 }
 
-// work plays the task of a service on its worker, and returns the report.
-func (p *planner) work(r *Record, worker *Node) ReportMsg {
+// playTask plays the task of a service on its worker, and returns the report.
+func (p *planner) playTask(r *Record, worker *Node) ReportMsg {
 	if r.Task == record.TaskProbe {
 		return ReportMsg{Kind: ReportProbed, Service: r.Name, Epoch: r.Epoch, Code: int32(p.probeResult(r, worker.ID))}
 	}
@@ -558,7 +561,7 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 	}
 	switch word {
 	case "kill", "leave", "standby":
-		err = run.nodeEvent(p, word, what)
+		err = run.playNodeEvent(p, word, what)
 	case "arm":
 		p.Event = "maintenance mode is turned off"
 		run.before = s.Records
@@ -567,9 +570,9 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 		}
 		run.send(asker, RequestMsg{ID: 1, Request: EndMaintenance{}}.Encode(run.stamp()))
 	case "fail":
-		err = run.failure(p, what)
+		err = run.playFailedCheck(p, what)
 	default:
-		err = run.request(p, asker, word, what)
+		err = run.playRequest(p, asker, word, what)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%q: %w", event, err)
@@ -581,7 +584,7 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 	if run.failedStart != "" {
 		p.Assumed += ", except that " + run.failedStart
 	}
-	p.Others = s.others(run, now)
+	p.Others = s.interruptedBy(run, now)
 	for _, r := range run.replies {
 		p.Result, p.Reason = r.Result.String(), r.Reason
 	}

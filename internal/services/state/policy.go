@@ -114,7 +114,7 @@ type Policy struct {
 	Nodes []policyNode `cbor:"4,keyasint,omitempty"`
 	// Domains are the failover domains.
 	Domains []scheduler.Domain `cbor:"5,keyasint,omitempty"`
-	// Services are the services, virtual machines and copies, in the order in which they choose their nodes.
+	// Services are the services, virtual machines and instances, in the order in which they choose their nodes.
 	Services []ServicePolicy `cbor:"6,keyasint,omitempty"`
 	// Triggers are the event scripts, in the order of their priorities. They run only if Central is set.
 	Triggers []trigger `cbor:"7,keyasint,omitempty"`
@@ -171,7 +171,8 @@ func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 		n.All(func(x *resource.Node) { s.OwnRestarts = max(s.OwnRestarts, x.MaxRestarts) })
 		s.relate(n, set.Relations(n), trees)
 		for _, x := range p.expand(s) {
-			if x.InstanceOf == "" || trees[x.Name] == nil { // the validator refuses a service with the name of a copy
+			// The validator refuses a service with the name of an instance.
+			if x.InstanceOf == "" || trees[x.Name] == nil {
 				p.Services = append(p.Services, x)
 			}
 		}

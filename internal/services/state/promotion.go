@@ -23,8 +23,8 @@ const infinity = 1000000
 // shortest pause there is, so that agents which pass the role back and forth do not spin.
 const rescoredRetry = 1
 
-// Promotion decides which copies are promotable. For a synchronous resource, that is a copy which has every
-// acknowledged commit. For an OCF agent, it is a copy with a promotion score that is not negative. Only an
+// Promotion decides which instances are promotable. For a synchronous resource, that is an instance which has every
+// acknowledged commit. For an OCF agent, it is an instance with a promotion score that is not negative. Only an
 // administrator's Promote overrides this.
 type Promotion struct {
 	*Journal
@@ -84,7 +84,7 @@ func (pr *Promotion) mayBecomePrimary(r *Record, id cluster.NodeID) bool {
 	return pr.pairs.hasAllData(r, id) || slices.Contains(pr.pairs.syncCandidates(r, r.Followers), id)
 }
 
-// Promotable reports whether the copies on a node may be promoted for a service now.
+// Promotable reports whether the instances on a node may be promoted for a service now.
 func (pr *Promotion) Promotable(r *Record, id cluster.NodeID) bool {
 	_, notPromotable := pr.promotionScore(r, id, false)
 	return !notPromotable
@@ -100,7 +100,7 @@ func (pr *Promotion) scoreOf(r *Record, id cluster.NodeID) int64 {
 }
 
 // noteRise remembers that a node which the attempt has left behind has got a higher score: pgsqlms fails a promotion
-// on purpose, and raises the score of the copy that should have it. The owner's score is no news, because its own
+// on purpose, and raises the score of the instance that should have it. The owner's score is no news, because its own
 // promotion and demotion change it.
 func (pr *Promotion) noteRise(r *Record, id cluster.NodeID, before int64) {
 	leftBehind := id != r.Owner && slices.Contains(r.Tried, id)
@@ -109,11 +109,11 @@ func (pr *Promotion) noteRise(r *Record, id cluster.NodeID, before int64) {
 	}
 }
 
-// force makes a node promotable if the request is enough for that, and reports whether it was.
-func (pr *Promotion) force(r *Record, q Promote) bool {
+// forcePromotion makes a node promotable if the request is enough for that, and reports whether it was.
+func (pr *Promotion) forcePromotion(r *Record, q Promote) bool {
 	clone, name := pr.PolicyOf(r).Synchronous(), pr.NodeName(q.Node)
 	pair, who := pr.Settings.Pair(clone), cmp.Or(q.RequestedBy, "somebody")
-	switch complete := pr.pairs.complete(r, name); {
+	switch complete := pr.pairs.hasCompleteData(r, name); {
 	case complete && pair.Primary == "":
 		pr.log(0, platform.LevelNotice, r, "%s names %s as the first primary of %s", who, name, r.Name)
 	case complete:
@@ -136,7 +136,7 @@ func (pr *Promotion) force(r *Record, q Promote) bool {
 	return true
 }
 
-// lacksPromotable reports whether a service would have a node if its copy there were promotable, and no promotable
+// lacksPromotable reports whether a service would have a node if its instance there were promotable, and no promotable
 // node is kept from it by something else.
 func (pr *Promotion) lacksPromotable(r *Record, all []scheduler.Candidate) bool {
 	refusedForData := func(c scheduler.Candidate) bool { return c.Verdict == scheduler.NotPromotable }
@@ -150,7 +150,7 @@ func (pr *Promotion) lacksPromotable(r *Record, all []scheduler.Candidate) bool 
 	return slices.ContainsFunc(all, refusedForData) && !slices.ContainsFunc(all, refusedOtherwise)
 }
 
-// waitForPromotable says which node a service waits for, because no started copy is promotable.
+// waitForPromotable says which node a service waits for, because no started instance is promotable.
 func (pr *Promotion) waitForPromotable(r *Record) api.Wait {
 	w := api.Wait{For: api.WaitForPromotable}
 	clone := pr.PolicyOf(r).Synchronous()
@@ -167,7 +167,7 @@ func (pr *Promotion) waitForPromotable(r *Record) api.Wait {
 		if missing != (api.Wait{}) {
 			return missing
 		}
-		return pr.pairs.waitForCopy(r, node, "which has the newest data")
+		return pr.pairs.waitForInstance(r, node, "which has the newest data")
 	}
 	return w
 }
@@ -202,7 +202,7 @@ func (s *State) Replication(r *Record) *api.Replication {
 		if r.State == api.ServiceStarted {
 			x.Followers, x.AwaitsFencing = slices.Clone(r.Followers), s.Pairs.unfencedStandby(r)
 		}
-		x.Data = s.Promotion.copyData(r)
+		x.Data = s.Promotion.instanceData(r)
 		if last := s.Settings.LastKnown(pair.Service); !last.Empty() {
 			x.LastKnown = last.String()
 		}
@@ -210,16 +210,16 @@ func (s *State) Replication(r *Record) *api.Replication {
 	return x
 }
 
-// copyData returns api.Replication.Data.
-func (pr *Promotion) copyData(r *Record) (all []api.InstanceData) {
-	for _, x := range pr.pairs.copiesOf(r) {
+// instanceData returns api.Replication.Data.
+func (pr *Promotion) instanceData(r *Record) (all []api.InstanceData) {
+	for _, x := range pr.pairs.instancesOf(r) {
 		node := pr.NodeName(pr.PolicyOf(x).InstanceOn)
 		d := api.InstanceData{Node: node, Remote: pr.pairs.isRemote(r, node)}
 		if pr.pairs.reachable(x) {
 			d.Health, d.Stale = x.Health, pr.pairs.stale(pr.PolicyOf(x).InstanceOf, x.Owner)
 		}
 		if p := pr.pairs.positionOn(r, node); p != nil {
-			d.Holds, d.Complete = pr.pairs.describe(r, *p), !p.Empty() && pr.pairs.complete(r, node)
+			d.Holds, d.Complete = pr.pairs.describe(r, *p), !p.Empty() && pr.pairs.hasCompleteData(r, node)
 		}
 		all = append(all, d)
 	}

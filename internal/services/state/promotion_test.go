@@ -70,7 +70,7 @@ func TestRole_Scores(t *testing.T) {
 				d.st.Settings.count(SettingPosition))
 		}},
 		{"without a score, a person must accept the loss", "false", func(d database) any {
-			return d.st.Promotion.force(d.scored().stop().r, Promote{Service: d.r.Name, Node: nodeC})
+			return d.st.Promotion.forcePromotion(d.scored().stop().r, Promote{Service: d.r.Name, Node: nodeC})
 		}},
 		{"it falls below another", "stopping to 2 []: the promotion score of a has fallen below that of b",
 			falls("0", "5", "1")},
@@ -89,7 +89,7 @@ func TestRole_Scores(t *testing.T) {
 	})
 }
 
-// TestRole_Shown: what people are told of a role and its copies.
+// TestRole_Shown: what people are told of a role and its instances.
 func TestRole_Shown(t *testing.T) {
 	t.Parallel()
 	shown := func(change func(database)) func(database) any {
@@ -111,9 +111,9 @@ func TestRole_Shown(t *testing.T) {
 		{"all is well", "[service:pg] [b] a/b 3.", shown(func(database) {})},
 		{"the standby is lost", "[service:pg] [] a/ 3.", shown(func(d database) { lose(d, nodeB) })},
 		{"an OCF role", "[service:pg] [b] / 0.", shown(func(d database) {
-			d.scored("1", "1", "1").ask("disable", d.copy(nodeC))
+			d.scored("1", "1", "1").ask("disable", d.instance(nodeC))
 		})},
-		{"what a lost copy has said is not shown, and one without data is not complete", "true false",
+		{"what a lost instance has said is not shown, and one without data is not complete", "true false",
 			func(d database) any {
 				d.check(nodeC, healthOf("full"))
 				d.st.Pairs.mergePair(d.pair().Next(d.now, "", ""))
@@ -122,15 +122,15 @@ func TestRole_Shown(t *testing.T) {
 				x := d.st.Replication(d.r)
 				return fmt.Sprint(x.On("c").Health.Unfit == "", x.On("a").Complete)
 			}},
-		{"the roles of copies", "promoted/unpromoted//.", func(d database) any {
-			d.ask("disable", d.copy(nodeC))
-			return d.st.Promotion.Role(d.copy(nodeA)) + "/" + d.st.Promotion.Role(d.copy(nodeB)) + "/" +
-				d.st.Promotion.Role(d.copy(nodeC)) + "/" +
+		{"the roles of instances", "promoted/unpromoted//.", func(d database) any {
+			d.ask("disable", d.instance(nodeC))
+			return d.st.Promotion.Role(d.instance(nodeA)) + "/" + d.st.Promotion.Role(d.instance(nodeB)) + "/" +
+				d.st.Promotion.Role(d.instance(nodeC)) + "/" +
 				d.st.Promotion.Role(d.r) + "."
 		}},
-		{"a copy whose role is stopping", "unpromoted", func(d database) any {
+		{"an instance whose role is stopping", "unpromoted", func(d database) any {
 			d.from(nodeC, RequestMsg{ID: 1, Request: Disable{Service: d.r.Name}})
-			return d.st.Promotion.Role(d.copy(nodeA))
+			return d.st.Promotion.Role(d.instance(nodeA))
 		}},
 		{"the owner needs no switchover", "false", func(d database) any {
 			d.check(nodeA, healthOf("full"))
@@ -149,8 +149,8 @@ func TestRole_Shown(t *testing.T) {
 		})},
 		{"the primary is no node", "eligible x",
 			wait(func(d database) { d.stop().st.Pairs.mergePair(d.pair().Next(d.now, "x", "")) })},
-		{"the copy with a score is stopped", "eligible ", wait(func(d database) {
-			d.scored("1").stop().ask("disable", d.copy(nodeA))
+		{"the instance with a score is stopped", "eligible ", wait(func(d database) {
+			d.scored("1").stop().ask("disable", d.instance(nodeA))
 		})},
 	})
 }

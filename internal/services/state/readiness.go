@@ -125,8 +125,8 @@ func (pl *Placer) Stranded(r *Record, resource string) bool {
 	return others && p.InstanceOf == ""
 }
 
-// unreadyNodes returns the nodes that are the last choice for a service. Where agents choose the copy to promote,
-// there are none: the copy on a ready node may have less data.
+// unreadyNodes returns the nodes that are the last choice for a service. Where agents choose the instance to promote,
+// there are none: the instance on a ready node may have less data.
 func (pl *Placer) unreadyNodes(r *Record) (ids []cluster.NodeID) {
 	for _, n := range pl.Nodes {
 		if len(n.Readiness.affecting(r)) > 0 || pl.unlikelyToServe(r, n.ID) {

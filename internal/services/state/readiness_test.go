@@ -40,7 +40,7 @@ func TestReadiness_Stranded(t *testing.T) {
 		{"one is gone", story(nodeLeft(2), lacksIP(3)), "true"},
 		{"one may not run it", story(onlyOn(1, 3), lacksIP(3)), "true"},
 		{"none may", onlyOn(1), "false"},
-		{"a copy", story(lacksIP(2), lacksIP(3), isInstance), "false"},
+		{"an instance", story(lacksIP(2), lacksIP(3), isInstance), "false"},
 	})
 }
 

@@ -174,12 +174,12 @@ func (ev *evaluator) compareConfig(r *Record, was, is configView) {
 func (ev *evaluator) configLoaded() {
 	ev.refresher.retryRefreshes(true)
 	for _, r := range ev.OrderedRecords() {
-		ev.resume(r, r.Reevaluate)
+		ev.resumeAfterConfig(r, r.Reevaluate)
 	}
 }
 
-// resume has a start or a move considered that has waited for the configuration.
-func (ev *evaluator) resume(r *Record, due record.Reevaluation) {
+// resumeAfterConfig has a start or a move considered that has waited for the configuration.
+func (ev *evaluator) resumeAfterConfig(r *Record, due record.Reevaluation) {
 	if ev.Locked {
 		return
 	}
@@ -196,7 +196,7 @@ func (ev *evaluator) reevaluate(r *Record) bool {
 		return false
 	}
 	due := r.EndReevaluation()
-	ev.resume(r, due)
+	ev.resumeAfterConfig(r, due)
 	if due.Failback {
 		r.CancelMove()
 		ev.failBackToBest(r)
@@ -305,7 +305,7 @@ func (s *State) playChange(c Change, now int64) (runs []*planner, err error) {
 			return nil, err
 		}
 		run.order = orders[len(runs)]
-		run.change(c)
+		run.playActivation(c)
 		if run.err != nil {
 			return nil, run.err
 		}
@@ -339,8 +339,8 @@ func (p *planner) otherOrders(s *State) (orders []playOrder) {
 	return append(orders, playOrder{reversed: true})
 }
 
-// change plays the activation of a configuration.
-func (p *planner) change(c Change) {
+// playActivation plays the activation of a configuration.
+func (p *planner) playActivation(c Change) {
 	st := p.st
 	leader := st.Node(st.LowestMember())
 	if leader == nil {

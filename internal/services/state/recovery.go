@@ -345,7 +345,7 @@ func (lc *lifecycle) markFailed(r *Record, owner cluster.NodeID, res api.Result)
 }
 
 // RecoveryMayBeCanceled reports whether the owner may refuse the stop of a recovery that a failed check has begun.
-// Copies and their roles may not, because the other copies have been told of the stop. Only the first failure
+// Instances and their roles may not, because the other instances have been told of the stop. Only the first failure
 // in a row is forgiven: the check may pass only because the service's dependents have stopped.
 func (s *Store) RecoveryMayBeCanceled(r *Record) bool {
 	p := s.PolicyOf(r)

@@ -27,7 +27,7 @@ func TestRecovery_FailedCheck(t *testing.T) {
 			"0: " + webRuns + " | no link: the fault has cleared"},
 		{"only a subtree has failed", check(ReportMsg{Lack: subtree(1)}), "1: " + webRuns + ", busy"},
 		{"it is repaired", story(check(ReportMsg{Lack: subtree(1), Reason: "down"}), ends(true)), "1: " + webRuns},
-		{"a copy is restarted", story(isInstance, checkFails), "1: web recoverable on 1"},
+		{"an instance is restarted", story(isInstance, checkFails), "1: web recoverable on 1"},
 		{"unless that is hopeless", story(isInstance, hopeless),
 			"1: web recoverable on 1, tried [1] | it will be retried later"},
 		{"or it is a sensor", story(isInstance, isSensor, checkFails), "1: web recoverable on 1, tried [1]"},
@@ -58,7 +58,7 @@ func TestRecovery_NoNodeStartsIt(t *testing.T) {
 	checkRules(t, []rule{
 		{"the first pause is short", story(onlyOn(1), fails), "web stopped, again in 10 | no node could start it"},
 		{"a service says that it moves", fails, "web starting on 3, tried [1] | #71"},
-		{"an instance of a copy stays", story(isInstance, fails),
+		{"an instance of a clone stays", story(isInstance, fails),
 			"web stopped, again in 10 | an instance of a clone cannot move"},
 		{"a lock is no round", blocked, "web stopped, again in 60; = Temporary failure; try again"},
 		{"a relocation goes back", story(back, ends(true)),
@@ -69,7 +69,8 @@ func TestRecovery_NoNodeStartsIt(t *testing.T) {
 		{"which then applies", story(recovers(recoverDisable), back, ends(false, true)), "web disabled; = Failure"},
 		{"like restart-disable", story(recovers(recoverRestartDisable), back, ends(false, true)),
 			"web disabled; = Failure"},
-		{"a move outlasts a disarm", story(asks("relocate", 2), orders(BeginMaintenance{Until: 2000}), ends(true)),
+		{"a move outlasts maintenance mode",
+			story(asks("relocate", 2), orders(BeginMaintenance{Until: 2000}), ends(true)),
 			"web starting on 2, from 1, to 2, tried [1]; = Success"},
 	})
 }

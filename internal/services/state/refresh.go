@@ -39,7 +39,7 @@ func (Preview) String() string { return "preview" }
 // Subject implements ServiceRequest.
 func (q Refresh) Subject() (string, cluster.NodeID) { return q.Service, 0 }
 
-// refresh makes the refresh of a service due, together with that of its copies and roles.
+// refresh makes the refresh of a service due, together with that of its instances and roles.
 func (rf *refresher) refresh(r *Record) {
 	bases := []string{rf.PolicyOf(r).BaseName()}
 	for i := 0; i < len(bases); i++ {
@@ -158,7 +158,7 @@ func (rf *refresher) retryRefreshes(all bool) {
 	}
 }
 
-// neighbours returns the services that r names, and those that name it, and its other copies.
+// neighbours returns the services that r names, and those that name it, and its other instances.
 func (rf *refresher) neighbours(r *Record) []*Record {
 	p := rf.PolicyOf(r)
 	all := slices.Concat(rf.RecordsOf(p.BaseName()), rf.dependentsOf(r))

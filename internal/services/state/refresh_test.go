@@ -9,7 +9,7 @@ import (
 )
 
 func TestRefresh_WhoIsAsked(t *testing.T) {
-	const all, withCopies = "web[1 2 3]", "web[1 2 3]dns@lnx1[1]dns@lnx2[2]dns@lnx3[3]"
+	const all, withInstances = "web[1 2 3]", "web[1 2 3]dns@lnx1[1]dns@lnx2[2]dns@lnx3[3]"
 	role, preview := story(dnsEverywhere, hasScoredRole), orders(Preview{})
 	checkAnswers(t, func(w *world) any {
 		text := ""
@@ -23,8 +23,8 @@ func TestRefresh_WhoIsAsked(t *testing.T) {
 		{"all nodes", story(another("app", 2, needsWeb), isRefreshed), all},
 		{"that work", story(notJoined(2), isRefreshed), "web[1 3]"},
 		{"and stay", story(isRefreshed, nodeLeft(2)), "web[1 3]"},
-		{"a role with its copies", story(role, isRefreshed), withCopies},
-		{"a copy with its role", story(role, about("dns@lnx2", isRefreshed)), withCopies},
+		{"a role with its instances", story(role, isRefreshed), withInstances},
+		{"an instance with its role", story(role, about("dns@lnx2", isRefreshed)), withInstances},
 		{"disabled", story(isDisabled, isRefreshed), ""},
 		{"failed", story(isFailed, isRefreshed), ""},
 		{"removed", story(inMaintenance, isRemoved, preview), ""},
@@ -54,8 +54,8 @@ func TestRefresh_WhatIsForgotten(t *testing.T) {
 
 func TestRefresh_LacksPreview(t *testing.T) {
 	checkAnswers(t, func(w *world) any { return w.st.refresher.lacksPreview(w.web) }, []rule{
-		{"armed", story(), "false"},
-		{"disarmed", inMaintenance, "true"},
+		{"no maintenance", story(), "false"},
+		{"maintenance mode", inMaintenance, "true"},
 		{"disabled", story(inMaintenance, isDisabled), "false"},
 		{"an answer is missing", story(inMaintenance, orders(Preview{}), finds("W-")), "true"},
 		{"all have answered", story(inMaintenance, orders(Preview{}), finds("W--")), "false"},

@@ -79,7 +79,7 @@ func (pl *Placer) targetRefusal(r *Record, id cluster.NodeID) (res api.Result, r
 	return row.Results.Strict, cmp.Or(reason, row.Reason.Fill(pl.words(r, c)))
 }
 
-// dataRefusal says why the copy of a database on a node cannot be promoted, or returns "" if no details are known.
+// dataRefusal says why the instance of a database on a node cannot be promoted, or returns "" if no details are known.
 func (pl *Placer) dataRefusal(r *Record, id cluster.NodeID) string {
 	node := pl.NodeName(id)
 	switch {

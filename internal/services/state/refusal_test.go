@@ -26,7 +26,7 @@ func TestRefusal_FailedStop(t *testing.T) {
 	checkRules(t, []rule{
 		{"enable", story(stuck, insists("enable", 2)), stays + refused},
 		{"with force", story(stuck, orders(NewServiceRequest("enable", web, Options{Force: true}))), stays + refused},
-		{"a copy", story(isInstance, stuck, insists("enable", 0)), stays + refused},
+		{"an instance", story(isInstance, stuck, insists("enable", 0)), stays + refused},
 		{"restart", story(stuck, insists("restart", 0)), stays + refused},
 		{"an event script", story(stuck, byScript(Enable{Service: web})), stays},
 		{"behind a stop that fails", story(isFailed, asks("disable", 0), insists("enable", 2), ends(false)),
@@ -69,7 +69,7 @@ func TestRefusal_Target(t *testing.T) {
 		{"a restart ignores the node", story(onStandby(2), insists("restart", 2)), "web stopping on 1"},
 		{"unless it is a start", story(isStopped, onStandby(2), insists("restart", 2)), "web stopped" + noNode},
 		{"enable", story(isDisabled, onStandby(2), insists("enable", 2)), "web disabled" + noNode},
-		{"a copy", story(isInstance, isDisabled, onStandby(1), insists("enable", 1)), "web disabled" + noNode},
+		{"an instance", story(isInstance, isDisabled, onStandby(1), insists("enable", 1)), "web disabled" + noNode},
 		{"migrate", story(isGuest, onStandby(2), insists("migrate", 2)), webRuns + noNode + "lnx2 is on standby"},
 		{"clusvcadm", story(onStandby(2), asks("relocate", 2)), "web stopping on 1, from 1"},
 		{"an event script", story(isStopped, onStandby(2), byScript(Start{Service: "service:web", Node: 2})),

@@ -13,12 +13,13 @@ import (
 // Relations is the part of a ServicePolicy that rgmanager 3.2 did not have. It is zero for a service that names no
 // other one but in a single depend.
 type Relations struct {
-	// InstanceOf is the service of cluster.conf that this one is a copy of, or "". InstanceOn is the node of the copy.
+	// InstanceOf is the service of cluster.conf that this one is an instance of, or "". InstanceOn is the node of the
+	// instance.
 	InstanceOf string         `cbor:"1,keyasint,omitempty"`
 	InstanceOn cluster.NodeID `cbor:"2,keyasint,omitempty"`
-	// Instances is how many copies of InstanceOf run, or resource.AllInstances.
+	// Instances is how many instances of InstanceOf run, or resource.AllInstances.
 	Instances int `cbor:"3,keyasint,omitempty"`
-	// Constraints.Require begins with a condition for each service with copies in <promote> or depend.
+	// Constraints.Require begins with a condition for each clone in <promote> or depend.
 	resource.Constraints `cbor:"4,keyasint,omitempty"`
 	// StopsFirst says that the services in Depend wait with their stop for this one. That is so for a list, and
 	// with depend_mode="ordered".
@@ -29,7 +30,7 @@ type Relations struct {
 	StopsOnStandby bool `cbor:"7,keyasint,omitempty"`
 	// Roles has an entry for each <promote>.
 	Roles []Role `cbor:"8,keyasint,omitempty"`
-	// Notifies says that agents of InstanceOf want to hear of the changes of its copies.
+	// Notifies says that agents of InstanceOf want to hear of the changes of its instances.
 	Notifies bool `cbor:"9,keyasint,omitempty"`
 	// Sensor says that the service has only ping resources. Its failure is no fault, and it is retried often.
 	Sensor bool `cbor:"10,keyasint,omitempty"`
@@ -37,12 +38,12 @@ type Relations struct {
 
 // Role is what decisions need to know of a <promote>.
 type Role struct {
-	// Of is the service with copies.
+	// Of is the clone.
 	Of string `cbor:"1,keyasint,omitempty"`
 	// Synchronous says that a Pair decides who is promotable. Otherwise the attributes in Scores do.
 	Synchronous bool     `cbor:"2,keyasint,omitempty"`
 	Scores      []string `cbor:"3,keyasint,omitempty"`
-	// Remote are the nodes whose copies are never synchronous.
+	// Remote are the nodes whose instances are never synchronous.
 	Remote []string `cbor:"4,keyasint,omitempty"`
 	// NeedsStandby says that commits wait while there is no standby. Only forecasts use it.
 	NeedsStandby bool `cbor:"5,keyasint,omitempty"`
@@ -143,7 +144,7 @@ func (p *ServicePolicy) relate(n *resource.Node, rel resource.Relations, trees m
 	})
 }
 
-// expand returns a service, or its copies on the nodes that its failover domain allows.
+// expand returns a service, or its instances on the nodes that its failover domain allows.
 func (p *Policy) expand(s ServicePolicy) (all []ServicePolicy) {
 	if s.Instances == 0 {
 		return []ServicePolicy{s}
@@ -215,11 +216,11 @@ const (
 
 // relationIndex is derived from a policy.
 type relationIndex struct {
-	// copies has the names of the copies of each service with copies.
-	copies map[string][]string
+	// instances has the names of the instances of each clone.
+	instances map[string][]string
 	// namedBy has, for a service of cluster.conf or another subject, the services that name it, in their order.
 	namedBy map[string][]string
-	// promotedBy has, for a service with copies, the services that promote it.
+	// promotedBy has, for a clone, the services that promote it.
 	promotedBy map[string][]string
 	// promoted has the keys of promotedBy, sorted.
 	promoted []string
@@ -229,7 +230,7 @@ func newRelationIndex(p *Policy) relationIndex {
 	x := relationIndex{map[string][]string{}, map[string][]string{}, map[string][]string{}, nil}
 	for _, s := range p.startOrder() {
 		if s.InstanceOf != "" {
-			x.copies[s.InstanceOf] = append(x.copies[s.InstanceOf], s.Name)
+			x.instances[s.InstanceOf] = append(x.instances[s.InstanceOf], s.Name)
 		}
 		subjects := s.prerequisites()
 		for _, c := range slices.Concat(s.Require, s.Prefer) {

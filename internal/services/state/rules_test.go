@@ -221,7 +221,7 @@ func (w *world) standby(ids ...cluster.NodeID) {
 	}
 }
 
-func (w *world) disarm() { w.st.MaintenanceUntil = w.now + 60 }
+func (w *world) beginMaintenance() { w.st.MaintenanceUntil = w.now + 60 }
 
 // event adds an event that disables a service.
 func (w *world) event(central bool, ev trigger, disable string) {
@@ -246,11 +246,11 @@ func TestRules_Start(t *testing.T) {
 			w.done(false)
 		},
 			"web recoverable on 1, tried [1]"},
-		{"nothing moves while rgmanager is disarmed", func(w *world) {
+		{"nothing moves while maintenance mode is on", func(w *world) {
 			w.ask("restart", 0)
 			w.done(true)
 			w.standby(1)
-			w.disarm()
+			w.beginMaintenance()
 			w.done(true)
 		}, "web started on 1; = Success"},
 		{"a restart goes on elsewhere if the owner leaves",
@@ -329,7 +329,7 @@ func TestRules_Removed(t *testing.T) {
 	checkRules(t, []rule{
 		{"it is stopped, also if it is frozen", func(w *world) { w.web.Flags = api.FlagFrozen; w.removed() },
 			"web stopping on 1"},
-		{"not while rgmanager is disarmed", func(w *world) { w.disarm(); w.removed() }, "web started on 1"},
+		{"not while maintenance mode is on", func(w *world) { w.beginMaintenance(); w.removed() }, "web started on 1"},
 		{"not before its owner is off", func(w *world) { w.goes(1, cluster.Failed); w.removed() },
 			"web started on 1"},
 		{"it stays known if its stop fails", func(w *world) { w.removed(); w.done(false) },
@@ -445,7 +445,7 @@ func TestRules_Relocation(t *testing.T) {
 		{"the target goes on standby", while(func(w *world) { w.standby(2) }),
 			"web starting on 3, from 1, to 2, tried [1]"},
 		{"a lock", while(func(w *world) { w.st.Locked = true }), later + "= Temporary failure; try again"},
-		{"rgmanager is disarmed", while((*world).disarm), later + "= Temporary failure; try again"},
+		{"maintenance mode is on", while((*world).beginMaintenance), later + "= Temporary failure; try again"},
 		{"no node is left", while(func(w *world) { w.standby(2, 3); w.st.Node(1).Leaving = true }),
 			later + "= Failure"},
 		{"exclusive services take all nodes", func(w *world) {
@@ -478,7 +478,7 @@ func TestRules_Look(t *testing.T) {
 	two := members(2)[0]
 	checkRules(t, []rule{
 		{"a lock", enable(func(w *world) { w.st.Locked = true }), again},
-		{"rgmanager is disarmed", enable((*world).disarm), again},
+		{"maintenance mode is on", enable((*world).beginMaintenance), again},
 		{"a node is in doubt", enable(func(w *world) { w.st.membership.markServicesUnknown(w.st.ensureNode(4)) }),
 			"web stopped, not known, again in 60; = Fencing operation pending; try again later"},
 		{"the dependency stops", enable((*world).needsDisabled),

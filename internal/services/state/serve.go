@@ -42,13 +42,13 @@ func (rq *requests) request(from record.Requester, q Request) {
 	}
 	a := Reply{Result: res}
 	if r := rq.Records[name]; r != nil {
-		a = answer(r, res)
+		a = replyFor(r, res)
 	}
 	rq.reply(from, a)
 }
 
-// answer returns the reply to a request that has ended at once.
-func answer(r *Record, res api.Result) Reply {
+// replyFor returns the reply to a request that has ended at once.
+func replyFor(r *Record, res api.Result) Reply {
 	a := Reply{Result: res, Owner: r.Owner}
 	if res == api.ResultFrozen && r.Refresh.Phase == record.RefreshUndecided {
 		a.Reason = "it " + r.Refresh.Doubt
@@ -83,9 +83,9 @@ func (rq *requests) serveCluster(from record.Requester, q Request) api.Result {
 	case EndStandby:
 		return rq.overrides.setStandby(q.Node, false)
 	case BeginMaintenance:
-		rq.overrides.setDisarmed(q.Until, q.RequestedBy)
+		rq.overrides.setMaintenance(q.Until, q.RequestedBy)
 	case EndMaintenance:
-		rq.overrides.setDisarmed(0, "")
+		rq.overrides.setMaintenance(0, "")
 	case Preview:
 		rq.refresher.preview()
 	case SetAttribute:
@@ -316,7 +316,7 @@ func (rq *requests) serveEnable(r *Record, from record.Requester, q Enable) (api
 	case rq.clones.formerSelf(r) != nil:
 		return api.ResultAgain, true
 	case rq.PolicyOf(r).InstanceOf != "":
-		return rq.enableCopy(r, record.Pending{From: from, Request: q}, q.Node)
+		return rq.enableInstance(r, record.Pending{From: from, Request: q}, q.Node)
 	}
 	return rq.enable(r, from, q)
 }
@@ -512,8 +512,8 @@ func (j *Journal) causeOf(from record.Requester, q Request) string {
 	return api.RequestCause(q.String(), cmp.Or(from.By, j.NodeName(from.Node)))
 }
 
-// enableCopy enables a copy, also if it cannot start now. The result then says why not.
-func (rq *requests) enableCopy(r *Record, q record.Pending, target cluster.NodeID) (api.Result, bool) {
+// enableInstance enables an instance, also if it cannot start now. The result then says why not.
+func (rq *requests) enableInstance(r *Record, q record.Pending, target cluster.NodeID) (api.Result, bool) {
 	p := rq.PolicyOf(r)
 	if target != 0 && target != p.InstanceOn {
 		return api.ResultInvalid, true
@@ -561,7 +561,7 @@ func (rq *requests) servePromote(r *Record, from record.Requester, q Promote) (a
 	if !rq.constraints.DependencyMet(r) || placement.Refusal(q.Node) != scheduler.Fits {
 		return api.ResultDepend, true
 	}
-	if !rq.promotion.Promotable(r, q.Node) && !rq.promotion.force(r, q) {
+	if !rq.promotion.Promotable(r, q.Node) && !rq.promotion.forcePromotion(r, q) {
 		return api.ResultNo, true
 	}
 	rq.recordSetting(SettingDisabled, r.Name, false)

@@ -27,14 +27,14 @@ func TestSettings_Merge(t *testing.T) {
 	}
 }
 
-// TestSettings_MergeTie has two parts of a cluster that were disarmed in the same second.
+// TestSettings_MergeTie has two parts of a cluster that began maintenance mode in the same second.
 func TestSettings_MergeTie(t *testing.T) {
 	t.Parallel()
-	disarmed := func(until int64, by string) Setting {
+	maintenance := func(until int64, by string) Setting {
 		return Setting{What: SettingMaintenance, On: true, MadeAt: 5, Until: until, By: by}
 	}
-	want := disarmed(90, "bob")
-	for _, loser := range []Setting{disarmed(60, "carol"), disarmed(90, "alice")} {
+	want := maintenance(90, "bob")
+	for _, loser := range []Setting{maintenance(60, "carol"), maintenance(90, "alice")} {
 		for _, order := range [][]Setting{{want, loser}, {loser, want}} {
 			var got Settings
 			got.Merge(order...)
@@ -68,7 +68,7 @@ func TestSettings_Rules(t *testing.T) {
 		{"its stop fails, and the node is fenced", func(w *world) {
 			w.ask("disable", 0)
 			w.done(false)
-			w.lose(w.st.Node(1))
+			w.playNodeLoss(w.st.Node(1))
 		},
 			"web disabled, not known"},
 		{"it was removed, and is back", func(w *world) {

@@ -31,8 +31,8 @@ func imagine(t *testing.T, services string) *State {
 	return s
 }
 
-// TestNotice_Recovery: before an ordered role is demoted for the restart of its copy, the agent hears that the same
-// node will be promoted. It makes no difference whose check has found the failure.
+// TestNotice_Recovery: before an ordered role is demoted for the restart of its instance, the agent hears that the
+// same node will be promoted. It makes no difference whose check has found the failure.
 func TestNotice_Recovery(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ mode, failed, want string }{
@@ -64,12 +64,12 @@ func TestNotice_Recovery(t *testing.T) {
 // TestImagine_Failure plays events, and looks where the services end up.
 func TestImagine_Failure(t *testing.T) {
 	t.Parallel()
-	const copies = `<service name="fs" copies="all" RECOVERY/><service name="web" copies="all" depend="fs" MODE/>
+	const clone = `<service name="fs" copies="all" RECOVERY/><service name="web" copies="all" depend="fs" MODE/>
 <service name="app" require="service:web" MODE/>`
 	for _, tc := range []struct{ name, services, recovery, mode, event, want string }{
-		{"a service moves at once", copies, "", "", "fail fs@n2", "app started on n1"},
-		{"an ordered one follows the restart", copies, "", "ordered", "fail fs@n2", "app started on n2"},
-		{"it moves if the copy gives up", copies, "relocate", "ordered", "fail fs@n2", "app started on n1"},
+		{"a service moves at once", clone, "", "", "fail fs@n2", "app started on n1"},
+		{"an ordered one follows the restart", clone, "", "ordered", "fail fs@n2", "app started on n2"},
+		{"it moves if the instance gives up", clone, "relocate", "ordered", "fail fs@n2", "app started on n1"},
 		{
 			"it stops before its dependency", `<service name="db"/><service name="app" depend="db" MODE/>`,
 			"", "ordered", "disable db", "app stopped, db disabled",
@@ -117,7 +117,7 @@ func TestImagine_Failure(t *testing.T) {
 // TestForecast_Others: a plan names the running services that stop, restart or move with its subject, and no others.
 func TestForecast_Others(t *testing.T) {
 	t.Parallel()
-	const copies = `<service name="fs" copies="all"><ocf name="x" agent="heartbeat:x"/></service>`
+	const clone = `<service name="fs" copies="all"><ocf name="x" agent="heartbeat:x"/></service>`
 	for _, tc := range []struct{ services, event, want string }{
 		{`<service name="db"/><service name="app"/>`, "disable db", "[]"},
 		{`<service name="db"/><service name="app" depend="service:db"/>`, "disable app", "[]"},
@@ -127,8 +127,8 @@ func TestForecast_Others(t *testing.T) {
 		{`<service name="db"/><service name="app" require="service:db"/>`, "relocate db n1",
 			"[app moves from n2 to n1]"},
 		{`<service name="db"/><service name="app" require="service:db"/>`, "standby n2", "[]"},
-		{copies + `<service name="app" require="service:fs"/>`, "disable fs", "[app stops on n2]"},
-		{copies + `<service name="app" require="service:fs"/>`, "disable fs@n1", "[]"},
+		{clone + `<service name="app" require="service:fs"/>`, "disable fs", "[app stops on n2]"},
+		{clone + `<service name="app" require="service:fs"/>`, "disable fs@n1", "[]"},
 		{`<service name="db"/><service name="app" prefer="#uname=n1"/>`, "restart db", "[]"},
 	} {
 		f, err := imagine(t, tc.services).Forecast(tc.event, 1, 1000)
@@ -141,7 +141,8 @@ func TestForecast_Others(t *testing.T) {
 	}
 }
 
-// TestRename: what is recorded under the name of a node follows it, also against the old copy that the node brings.
+// TestRename: what is recorded under the name of a node follows it, also against the old instance that the node
+// brings.
 func TestRename(t *testing.T) {
 	t.Parallel()
 	s := imagine(t, `<service name="fs" copies="all"><ocf name="x" agent="heartbeat:x"/></service>`)

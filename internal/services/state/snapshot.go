@@ -66,8 +66,8 @@ func (x *snapshot) withoutInventories() *snapshot {
 	return x
 }
 
-// clone returns a copy of the replicated state. It shares the policy, which is only ever replaced.
-func (s *State) clone() (*State, error) {
+// duplicate returns a copy of the replicated state. It shares the policy, which is only ever replaced.
+func (s *State) duplicate() (*State, error) {
 	x := s.snapshot().withoutInventories()
 	x.Policy = &Policy{}
 	c, err := Restore(s.encode(x), s.newest)

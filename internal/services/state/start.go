@@ -18,7 +18,7 @@ func (lc *lifecycle) startIfPossible(r *Record) {
 		lc.deferStart(r, obstacle)
 		return
 	case lc.PolicyOf(r).Instances > 0:
-		lc.startBestCopies(r)
+		lc.startBestInstances(r)
 	default:
 		lc.startAsPlaced(r, lc.placer.placeAgain(r))
 	}
@@ -189,9 +189,9 @@ func (lc *lifecycle) startDependents(r *Record) {
 	}
 }
 
-// startBestCopies starts copies of a service that has a number of them, on the best nodes, until there are enough.
-// r is the copy that could start. Others that have just failed, or that a person has stopped, are left out.
-func (lc *lifecycle) startBestCopies(r *Record) {
+// startBestInstances starts instances of a clone that has a number of them, on the best nodes, until there are enough.
+// r is the instance that could start. Others that have just failed, or that a person has stopped, are left out.
+func (lc *lifecycle) startBestInstances(r *Record) {
 	all := lc.RecordsOf(lc.PolicyOf(r).InstanceOf)
 	for range all {
 		service := lc.placer.configured(r, assumptions{})

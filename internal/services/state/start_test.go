@@ -18,8 +18,8 @@ func TestStart_Why(t *testing.T) {
 		{"without a domain", story(), "starting: best node (it has no failover domain)"},
 		{"with one", inDomain(2), "starting: best node of its failover domain"},
 		{"with conditions", prefersNode2, "starting: best node"},
-		{"a copy", isInstance, "starting: the node of this instance"},
-		{"one of some copies", func(w *world) { w.web = w.copies(1, 0)[3] },
+		{"an instance", isInstance, "starting: the node of this instance"},
+		{"one of some instances", func(w *world) { w.web = w.instances(1, 0)[3] },
 			"starting: best node without an instance"},
 		{"no node", onStandby(1, 2, 3), "stopped: no node may run it"},
 		{"no dependency", needsDisabled, "stopped: needs service:db, which is not started"},
@@ -60,7 +60,7 @@ func TestStart_MoveAway(t *testing.T) {
 		w.st.lifecycle.moveAway(w.web)
 		return fmt.Sprint(w, ", decisions: ", len(w.st.history))
 	}, []rule{
-		{"a copy never moves", isInstance, webRuns + ", decisions: 0"},
+		{"an instance never moves", isInstance, webRuns + ", decisions: 0"},
 		{"no node is left", onStandby(2, 3), webRuns + ", decisions: 1 | no other node may run it: it stays on lnx1"},
 		{"for one that is to stop", story(stops, onStandby(2, 3)), webRuns + ", decisions: 0"},
 		{"the last node is not ready", story(onStandby(2), unreadyOn(3)), webRuns + ", decisions: 1 | no disk"},

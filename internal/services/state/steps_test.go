@@ -68,7 +68,7 @@ func isInstance(w *world) {
 }
 func needsDisabled(w *world) { w.needsDisabled() }
 func underLock(w *world)     { w.st.Locked = true }
-func inMaintenance(w *world) { w.disarm() }
+func inMaintenance(w *world) { w.beginMaintenance() }
 func isAdopting(w *world)    { w.st.MaintenanceUntil = api.AdoptionEnd }
 func isCentral(w *world)     { w.st.Policy.Central = true }
 func oldRelease(w *world)    { w.st.Version = Oldest }
@@ -157,9 +157,9 @@ func another(name string, owner cluster.NodeID, steps ...step) step {
 
 func needsWeb(w *world) { w.pol().Depend = []string{"service:web"}; w.st.setPolicy(w.st.Policy) }
 
-// hasCopies is world.copies.
-func hasCopies(number int, started cluster.NodeID) step {
-	return func(w *world) { w.copies(number, started) }
+// hasInstances is world.instances.
+func hasInstances(number int, started cluster.NodeID) step {
+	return func(w *world) { w.instances(number, started) }
 }
 
 // about makes some steps about another service.
@@ -183,7 +183,7 @@ func isStopping(next record.AfterStop) step {
 }
 
 // dnsEverywhere adds a clone that runs on all nodes.
-func dnsEverywhere(w *world) { w.copies(resource.AllInstances, 3) }
+func dnsEverywhere(w *world) { w.instances(resource.AllInstances, 3) }
 
 // servicesWhere returns the question for which services something is true.
 func servicesWhere(is func(*State, *Record) bool) func(*world) any {

@@ -216,9 +216,9 @@ func (s *Store) NodeNamed(name string) *Node {
 	return nil
 }
 
-// RecordsOf returns the copies of a service of cluster.conf, or its one record, or nothing.
+// RecordsOf returns the instances of a clone, or the one record of another service, or nothing.
 func (s *Store) RecordsOf(base string) []*Record {
-	if names := s.relations.copies[base]; names != nil {
+	if names := s.relations.instances[base]; names != nil {
 		return s.records(names)
 	}
 	if r := s.Records[base]; r != nil && !r.Removed {
@@ -243,9 +243,9 @@ func (s *Store) records(names []string) (all []*Record) {
 	return all
 }
 
-// RecordOn returns the record of a service as a node sees it: that node's copy, or else its one record, or nil.
+// RecordOn returns the record of a service as a node sees it: that node's instance, or else its one record, or nil.
 func (s *Store) RecordOn(base string, id cluster.NodeID) *Record {
-	if s.relations.copies[base] != nil {
+	if s.relations.instances[base] != nil {
 		return s.Records[resource.InstanceName(base, s.NodeName(id))]
 	}
 	return s.Records[base]
@@ -261,7 +261,7 @@ func (s *Store) baseNameOf(name string) string {
 
 // FullName returns the name of a service or virtual machine with its type.
 func (s *Store) FullName(name string) string {
-	return config.FullName(name, func(n string) bool { return s.Records[n] != nil || s.relations.copies[n] != nil })
+	return config.FullName(name, func(n string) bool { return s.Records[n] != nil || s.relations.instances[n] != nil })
 }
 
 // nodeByName finds a node by its name or number.

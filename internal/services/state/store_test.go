@@ -18,9 +18,9 @@ func namesOf(records []*Record) (names []string) {
 func TestStore_Names(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	story(hasCopies(2, 0), another("old", 0, isRemoved))(w)
+	story(hasInstances(2, 0), another("old", 0, isRemoved))(w)
 	s := w.st
-	s.Records["vm:guest"], s.relations.copies["vm:many"] = &Record{}, []string{"vm:many@lnx1"}
+	s.Records["vm:guest"], s.relations.instances["vm:many"] = &Record{}, []string{"vm:many@lnx1"}
 	s.Policy.Nodes = append([]policyNode{{ID: 9, Name: "ninth"}}, s.Policy.Nodes...)
 	for i, tc := range []struct {
 		got  any
@@ -64,7 +64,7 @@ func TestStore_RemovedNode(t *testing.T) {
 		{"it is configured", nodeFails(2), "false"},
 		{"there is no configuration yet", story(nodeFails(2), keep(0)), "false"},
 		{"it is a member", keep(1), "false"},
-		{"it is an heir", story(nodeFails(2), keep(1), successorIs(2)), "false"},
+		{"it is a successor", story(nodeFails(2), keep(1), successorIs(2)), "false"},
 		{"it is an owner", story(nodeFails(2), keep(1), another("db", 2)), "false"},
 	})
 }
@@ -72,7 +72,7 @@ func TestStore_RemovedNode(t *testing.T) {
 func TestStore_LeavingTheFenceDomainIsProof(t *testing.T) {
 	checkAnswers(t, func(w *world) any { return w.st.AcceptsSafe(SafeMsg{Node: 2, Ring: 8, Left: true}) }, []rule{
 		{"for an idle node", nodeLeft(2), "true"},
-		{"not for an heir", story(nodeLeft(2), successorIs(2)), "false"},
+		{"not for a successor", story(nodeLeft(2), successorIs(2)), "false"},
 		{"not during an adoption", story(nodeLeft(2), isAdopting), "false"},
 		{"only once", story(nodeLeft(2), sends(3, SafeMsg{Node: 2, Ring: 8})), "false"},
 	})
@@ -94,7 +94,7 @@ func TestStore_CentralOrder(t *testing.T) {
 
 func TestStore_Loads(t *testing.T) {
 	checkAnswers(t, func(w *world) any { return w.st.running() }, []rule{
-		{"copies do not count", story(hasCopies(2, 2), another("db", 0)), "map[1:{1 0}]"},
+		{"instances do not count", story(hasInstances(2, 2), another("db", 0)), "map[1:{1 0}]"},
 		{"nor does a service that has stopped", func(w *world) { w.recount(); w.web.MarkStopped(w.st.event()) },
 			"map[1:{0 0}]"},
 	})

@@ -119,7 +119,7 @@ func TestSubtree_Retry(t *testing.T) {
 	due := story(lacksSubtree, retryIn(0), timerFires)
 	checkRules(t, []rule{
 		{"it is due", due, webRuns + ", partial, busy"},
-		{"disarmed", story(inMaintenance, due), putOff},
+		{"maintenance mode", story(inMaintenance, due), putOff},
 		{"a lock", story(underLock, due), putOff},
 		{"the owner is lost", story(isLost, due), putOff},
 		{"a person has stopped the service", story(pauses, asks("stop", 0), ends(true), later(60)),

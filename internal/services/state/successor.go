@@ -26,43 +26,43 @@ type Successors struct {
 }
 
 // applySuccessor takes changes of appointments.
-func (hs *Successors) applySuccessor(m SuccessorMsg) {
+func (su *Successors) applySuccessor(m SuccessorMsg) {
 	// After a failover every successor resigns. None of those messages may cost a look at all services.
-	hs.out.NoneAffected = !slices.ContainsFunc(m, func(x SuccessorItem) bool { return x.Op != OpResign })
+	su.out.NoneAffected = !slices.ContainsFunc(m, func(x SuccessorItem) bool { return x.Op != OpResign })
 	if slices.ContainsFunc(m, func(x SuccessorItem) bool { return x.Op == OpResign || x.Op == OpDismiss }) {
-		hs.markDirty(freed, hs.dependents(capacitySubject)...) // a successor reserves its share
+		su.markDirty(freed, su.dependents(capacitySubject)...) // a successor reserves its share
 	}
 	for _, x := range m {
-		switch r := hs.Records[x.Service]; {
+		switch r := su.Records[x.Service]; {
 		case r == nil:
 			continue
 		case x.Op == OpAppoint || x.Op == OpRevoke:
-			hs.changeAppointment(r, x)
+			su.changeAppointment(r, x)
 		case x.Op == OpDismiss:
-			hs.applyDismissal(r, x.Successor)
-		case r.Successor != hs.from.Node:
+			su.applyDismissal(r, x.Successor)
+		case r.Successor != su.from.Node:
 			continue // only the successor resigns or claims
 		case x.Op == OpResign:
 			r.EndAppointment()
-			hs.out.Resigned = append(hs.out.Resigned, r)
+			su.out.Resigned = append(su.out.Resigned, r)
 		default:
-			hs.applyClaim(r)
+			su.applyClaim(r)
 		}
 	}
-	hs.releaseGoneSuccessors()
+	su.releaseGoneSuccessors()
 }
 
 // changeAppointment takes an owner's word. An appointment holds even if the successor has gone,
 // because a node that was just cut off may have received it. Only one that is off cannot use it.
-func (hs *Successors) changeAppointment(r *Record, x SuccessorItem) {
-	if !r.OwnedBy(hs.from) {
+func (su *Successors) changeAppointment(r *Record, x SuccessorItem) {
+	if !r.OwnedBy(su.from) {
 		return
 	}
 	if x.Op == OpRevoke {
 		r.Revoke()
 		return
 	}
-	successor := hs.Node(x.Successor)
+	successor := su.Node(x.Successor)
 	if successor == nil {
 		return
 	}
@@ -74,47 +74,47 @@ func (hs *Successors) changeAppointment(r *Record, x SuccessorItem) {
 // applyClaim makes the successor the owner. Whoever was told to start the service
 // meanwhile has not begun, because of WaitsForSuccessor. If the service is no longer
 // wanted, the successor stops it and resigns.
-func (hs *Successors) applyClaim(r *Record) {
-	n := hs.sender()
+func (su *Successors) applyClaim(r *Record) {
+	n := su.sender()
 	unwanted := r.State == api.ServiceDisabled || !r.MayStart() || r.StopsForGood()
-	hasPlace := n.Alive() && scheduler.HasRoom(hs.placer.schedulerService(r), hs.running(), n.ID)
+	hasPlace := n.Alive() && scheduler.HasRoom(su.placer.schedulerService(r), su.running(), n.ID)
 	if unwanted || !hasPlace {
 		r.Revoke()
 		return
 	}
-	hs.cause = "its node was confirmed off before the token timeout"
-	hs.addDecision(
+	su.cause = "its node was confirmed off before the token timeout"
+	su.addDecision(
 		Decision{Service: r.Name, From: r.State, To: api.ServiceStarting, Node: n.ID,
 			Why: n.Name + " was its successor"})
-	hs.lifecycle.endTask(r)
-	r.Claim(hs.event(), n.Process())
-	hs.lifecycle.announceTask(r)
-	hs.lifecycle.cancelStartsBeside(r, n.ID)
+	su.lifecycle.endTask(r)
+	r.Claim(su.event(), n.Process())
+	su.lifecycle.announceTask(r)
+	su.lifecycle.cancelStartsBeside(r, n.ID)
 }
 
 // releaseGoneSuccessors ends the sender's appointments of successors whose rgmanager has ended. Such a successor
 // cannot resign, and does not run the service. applySafe ends those of a node that is off.
-func (hs *Successors) releaseGoneSuccessors() {
-	witness := hs.sender()
+func (su *Successors) releaseGoneSuccessors() {
+	witness := su.sender()
 	if !witness.Alive() {
 		return
 	}
-	for _, n := range hs.Nodes {
+	for _, n := range su.Nodes {
 		if n.Safe || !n.hasEnded() {
 			continue
 		}
-		for _, r := range hs.OrderedRecords() {
+		for _, r := range su.OrderedRecords() {
 			if r.Successor == n.ID && r.AppointedBy == witness.ID {
 				r.EndAppointment()
-				hs.out.NoneAffected = false
+				su.out.NoneAffected = false
 			}
 		}
 	}
 }
 
 // endAppointmentsOf ends all appointments that name a node.
-func (hs *Successors) endAppointmentsOf(id cluster.NodeID) {
-	for _, r := range hs.OrderedRecords() {
+func (su *Successors) endAppointmentsOf(id cluster.NodeID) {
+	for _, r := range su.OrderedRecords() {
 		if r.Successor == id {
 			r.EndAppointment()
 		}
@@ -123,8 +123,8 @@ func (hs *Successors) endAppointmentsOf(id cluster.NodeID) {
 
 // successorLeft ends the appointments of a successor that left the group in order. Its claim would have
 // come before; one that was refused has revoked the appointment, and the service may still run.
-func (hs *Successors) successorLeft(id cluster.NodeID) {
-	for _, r := range hs.OrderedRecords() {
+func (su *Successors) successorLeft(id cluster.NodeID) {
+	for _, r := range su.OrderedRecords() {
 		if r.Successor == id && !r.Revoked {
 			r.EndAppointment()
 		}
@@ -132,21 +132,21 @@ func (hs *Successors) successorLeft(id cluster.NodeID) {
 }
 
 // isSuccessor reports whether any appointment names a node.
-func (hs *Successors) isSuccessor(id cluster.NodeID) bool {
-	return slices.ContainsFunc(hs.OrderedRecords(), func(r *Record) bool { return r.Successor == id })
+func (su *Successors) isSuccessor(id cluster.NodeID) bool {
+	return slices.ContainsFunc(su.OrderedRecords(), func(r *Record) bool { return r.Successor == id })
 }
 
 // MayHaveSuccessor reports whether the next node of a service can be chosen in advance. A
-// guest must be probed for on all nodes first, and event scripts may choose otherwise. A copy never
+// guest must be probed for on all nodes first, and event scripts may choose otherwise. An instance never
 // moves. OCF agents need attributes and notices for a promotion, and there are none while the ring stands still.
-func (hs *Successors) MayHaveSuccessor(r *Record) bool {
-	p := hs.PolicyOf(r)
+func (su *Successors) MayHaveSuccessor(r *Record) bool {
+	p := su.PolicyOf(r)
 	switch {
-	case r.Removed, hs.Unmanaged(r), hs.Locked:
+	case r.Removed, su.Unmanaged(r), su.Locked:
 		return false
 	case p.Migratory, p.InstanceOf != "":
 		return false
-	case hs.Policy.Central && len(hs.Policy.Triggers) > 0:
+	case su.Policy.Central && len(su.Policy.Triggers) > 0:
 		return false
 	}
 	return !slices.ContainsFunc(p.Roles, func(x Role) bool { return !x.Synchronous })
@@ -162,19 +162,19 @@ const (
 )
 
 // applyDismissal ends an appointment on the word of its appointer.
-func (hs *Successors) applyDismissal(r *Record, successor cluster.NodeID) {
-	if n := hs.sender(); !n.Alive() || r.AppointedBy != n.ID {
+func (su *Successors) applyDismissal(r *Record, successor cluster.NodeID) {
+	if n := su.sender(); !n.Alive() || r.AppointedBy != n.ID {
 		return
 	}
 	if r.Successor != successor {
 		return // It is about an appointment that has ended.
 	}
-	name := hs.NodeName(successor)
-	hs.cause = "its successor does not respond"
-	hs.log(r.AppointedBy, platform.LevelNotice, r,
+	name := su.NodeName(successor)
+	su.cause = "its successor does not respond"
+	su.log(r.AppointedBy, platform.LevelNotice, r,
 		"%s is no longer the successor of service %s: it has not answered for %v", name, r.Name,
 		phrase.Duration(SuccessorLimit))
-	hs.addDecision(Decision{
+	su.addDecision(Decision{
 		Service: r.Name, From: r.State, To: r.State,
 		Why: "no longer waiting for " + name + ", whose lease has expired",
 	})
@@ -183,28 +183,28 @@ func (hs *Successors) applyDismissal(r *Record, successor cluster.NodeID) {
 
 // PlanSuccessors returns, by name, the node that would get each of the services if their owner
 // failed. It is 0 for a service that no other node may run.
-func (hs *Successors) PlanSuccessors(owner cluster.NodeID, records []*Record) map[string]cluster.NodeID {
+func (su *Successors) PlanSuccessors(owner cluster.NodeID, records []*Record) map[string]cluster.NodeID {
 	services := make([]scheduler.Service, len(records))
 	for i, r := range records {
-		services[i] = hs.placer.configured(r, assumptions{lost: owner, asSuccessor: true})
+		services[i] = su.placer.configured(r, assumptions{lost: owner, asSuccessor: true})
 		services[i].Successor = r.Successor
 	}
 	successors := make(map[string]cluster.NodeID, len(records))
-	for _, placement := range scheduler.Plan(hs.placer.schedulerNodesWithout(owner), services, hs.running()) {
+	for _, placement := range scheduler.Plan(su.placer.schedulerNodesWithout(owner), services, su.running()) {
 		successors[placement.Service] = placement.Node
 	}
-	hs.spareCapacity(records, successors)
+	su.spareCapacity(records, successors)
 	return successors
 }
 
 // spareCapacity takes the successors out of a plan whose reservations could keep another service down. While a service
 // is stopping or has lost its owner, nothing new is reserved. While a stopped one would fit without them, nothing is.
-func (hs *Successors) spareCapacity(records []*Record, successors map[string]cluster.NodeID) {
-	users := hs.dependents(capacitySubject)
-	awaited := slices.ContainsFunc(users, func(r *Record) bool { return hs.OwnerLost(r) || r.Task == record.TaskStop })
-	starved := slices.ContainsFunc(users, hs.needsReservedRoom)
+func (su *Successors) spareCapacity(records []*Record, successors map[string]cluster.NodeID) {
+	users := su.dependents(capacitySubject)
+	awaited := slices.ContainsFunc(users, func(r *Record) bool { return su.OwnerLost(r) || r.Task == record.TaskStop })
+	starved := slices.ContainsFunc(users, su.needsReservedRoom)
 	for _, r := range records {
-		if len(hs.PolicyOf(r).Uses) == 0 {
+		if len(su.PolicyOf(r).Uses) == 0 {
 			continue
 		}
 		postponed := awaited && successors[r.Name] != r.Successor
@@ -214,46 +214,46 @@ func (hs *Successors) spareCapacity(records []*Record, successors map[string]clu
 	}
 }
 
-// needsReservedRoom reports whether a service is stopped, and could start if successors reserved no capacity. A stopped
-// copy may be a spare one, and does not count.
-func (hs *Successors) needsReservedRoom(r *Record) bool {
-	return r.State == api.ServiceStopped && r.MayStart() && hs.fitsUnreserved(r)
+// needsReservedRoom reports whether a service is stopped, and could start if successors reserved no capacity. A
+// stopped instance may be a spare one, and does not count.
+func (su *Successors) needsReservedRoom(r *Record) bool {
+	return r.State == api.ServiceStopped && r.MayStart() && su.fitsUnreserved(r)
 }
 
 // mayGetRoom reports whether a request to start a service waits until the successors have given up their reservations.
 // Members of version 8 refuse such a request.
-func (hs *Successors) mayGetRoom(r *Record) bool {
-	if hs.Version < 9 || hs.Locked {
+func (su *Successors) mayGetRoom(r *Record) bool {
+	if su.Version < 9 || su.Locked {
 		return false
 	}
-	return len(hs.PolicyOf(r).Uses) > 0 && hs.fitsUnreserved(r)
+	return len(su.PolicyOf(r).Uses) > 0 && su.fitsUnreserved(r)
 }
 
 // fitsUnreserved reports whether some node could start a service if successors reserved no capacity.
-func (hs *Successors) fitsUnreserved(r *Record) bool {
-	if hs.PolicyOf(r).InstanceOf != "" || !hs.placer.constraints.DependencyMet(r) {
+func (su *Successors) fitsUnreserved(r *Record) bool {
+	if su.PolicyOf(r).InstanceOf != "" || !su.placer.constraints.DependencyMet(r) {
 		return false
 	}
-	service := hs.placer.configured(r, assumptions{unreserved: true})
-	return scheduler.Place(hs.placer.schedulerNodes(), service, hs.running()).Node != 0
+	service := su.placer.configured(r, assumptions{unreserved: true})
+	return scheduler.Place(su.placer.schedulerNodes(), service, su.running()).Node != 0
 }
 
 // MayTakeOver reports whether a successor may start a service now. takingOver tells which other
 // services it has begun to take over: the state does not know of those yet. successor may be nil.
-func (hs *Successors) MayTakeOver(r *Record, successor *Node, takingOver func(service string) bool) bool {
+func (su *Successors) MayTakeOver(r *Record, successor *Node, takingOver func(service string) bool) bool {
 	if successor == nil {
 		return false
 	}
-	running := scheduler.Running{successor.ID: hs.running()[successor.ID]}
-	if hs.Policy.anyExclusive() { // otherwise the load refuses nobody, and this look at all services is saved
-		for _, o := range hs.OrderedRecords() {
+	running := scheduler.Running{successor.ID: su.running()[successor.ID]}
+	if su.Policy.anyExclusive() { // otherwise the load refuses nobody, and this look at all services is saved
+		for _, o := range su.OrderedRecords() {
 			if takingOver(o.Name) {
-				running.Add(scheduler.Service{Owner: successor.ID, Exclusive: hs.PolicyOf(o).Exclusive})
+				running.Add(scheduler.Service{Owner: successor.ID, Exclusive: su.PolicyOf(o).Exclusive})
 			}
 		}
 	}
-	service := hs.placer.configured(r, assumptions{lost: r.Owner, asSuccessor: true})
-	return scheduler.Place([]scheduler.Node{hs.schedulerNode(successor)}, service, running).Node != 0
+	service := su.placer.configured(r, assumptions{lost: r.Owner, asSuccessor: true})
+	return scheduler.Place([]scheduler.Node{su.schedulerNode(successor)}, service, running).Node != 0
 }
 
 func (p *Policy) anyExclusive() bool {

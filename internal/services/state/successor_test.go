@@ -78,15 +78,15 @@ func TestSuccessor_Claims(t *testing.T) {
 		{"after the owner has joined again", func(run *planner, r *Record) {
 			run.send(run.st.Node(1), JoinMsg{Serial: 2, ConfigVersion: 1}.Encode(at(1001)))
 		}, "web starting on 2"},
-		{"being stopped", ask("stop", 0), "web stopping on 1, heir 2 revoked"},
-		{"being disabled", ask("disable", 0), "web stopping on 1, heir 2 revoked"},
+		{"being stopped", ask("stop", 0), "web stopping on 1, successor 2 revoked"},
+		{"being disabled", ask("disable", 0), "web stopping on 1, successor 2 revoked"},
 		{"failed", func(run *planner, r *Record) {
 			ask("stop", 0)(run, r)
 			run.send(run.st.Node(1), ReportMsg{Kind: ReportDone, Service: r.Name, Epoch: r.Epoch}.Encode(at(1001)))
-		}, "web failed, heir 2 revoked"},
-		{"the heir has lost quorum", func(run *planner, _ *Record) {
+		}, "web failed, successor 2 revoked"},
+		{"the successor has lost quorum", func(run *planner, _ *Record) {
 			run.send(run.st.Node(2), ViewMsg{Ring: 4, Members: run.view.Members}.Encode(at(1001)))
-		}, "web started on 1, heir 2 revoked"},
+		}, "web started on 1, successor 2 revoked"},
 	} {
 		run, r := trio(t)
 		run.send(run.st.Node(1), successorMsgFor(OpAppoint, 2).Encode(at(1001)))
@@ -120,7 +120,7 @@ func TestSuccessor_WhichServicesHaveOne(t *testing.T) {
 		run, r := trio(t)
 		tc.change(run.st, r)
 		if run.st.Successors.MayHaveSuccessor(r) != tc.may {
-			t.Errorf("%s: it may have an heir: %v", tc.name, !tc.may)
+			t.Errorf("%s: it may have a successor: %v", tc.name, !tc.may)
 		}
 	}
 }
@@ -131,7 +131,7 @@ func TestProof_OnlyTheOwnerAppoints(t *testing.T) {
 	for _, other := range []Node{{ID: 2, Instance: 2}, {ID: 2, Instance: 1}, {ID: 1, Instance: 9}} {
 		run.send(&other, successorMsgFor(OpAppoint, 3).Encode(at(1001)))
 		if r.Successor != 0 {
-			t.Fatalf("process %d of node %d has appointed an heir", other.Instance, other.ID)
+			t.Fatalf("process %d of node %d has appointed a successor", other.Instance, other.ID)
 		}
 	}
 	run.send(run.st.Node(1), successorMsgFor(OpAppoint, 3).Encode(at(1001)))
@@ -153,7 +153,7 @@ func TestSuccessor_Changes(t *testing.T) {
 	takesSlot := constrained(resource.Constraints{Uses: slot()})
 	rival := story(withSlots, takesSlot, another("db", 0, takesSlot, onlyOn(2)))
 	successor := func(steps ...step) step { return story(op(1, OpAppoint, 2), story(steps...)) }
-	const stays = webRuns + ", heir 2"
+	const stays = webRuns + ", successor 2"
 	checkRules(t, []rule{
 		{"there is only one", successor(op(1, OpAppoint, 3)), stays},
 		{"a node that was just cut off may have heard it", story(nodeFails(2), successor()), stays},
@@ -171,14 +171,15 @@ func TestSuccessor_Changes(t *testing.T) {
 		{"another node says so", successor(sends(3, ReleaseMsg{"service:web", "service:none"})), stays},
 		{"the appointer sees its rgmanager end", successor(died, view), webRuns},
 		{"or names it after that", story(died, successor()), webRuns},
-		{"that of another node", story(op(1, OpAppoint, 3), died, view), webRuns + ", heir 3"},
+		{"that of another node", story(op(1, OpAppoint, 3), died, view), webRuns + ", successor 3"},
 		{"it is off", successor(nodeFails(2), sends(3, SafeMsg{Node: 2, Ring: 8})), webRuns},
 		{"another node is", story(op(1, OpAppoint, 3), nodeFails(2), sends(3, SafeMsg{Node: 2, Ring: 8})),
-			webRuns + ", heir 3"},
+			webRuns + ", successor 3"},
 		{"a person vouches for it", successor(died, orders(AssumeIdle{Node: 2})), webRuns + "; = Success"},
 		{"its claim is followed by its report", successor(op(2, OpClaim, 0), ends(true)),
 			"web started on 2 | before the token timeout: lnx2 was its successor"},
-		{"a disabled service cannot be claimed", successor(isDisabled, op(2, OpClaim, 0)), "web disabled, heir 2 revoked"},
+		{"a disabled service cannot be claimed", successor(isDisabled, op(2, OpClaim, 0)),
+			"web disabled, successor 2 revoked"},
 		{"nor one without room", successor(another("db", 2, isExclusive), op(2, OpClaim, 0)),
 			stays + " revoked; db started on 2"},
 		{"a claim cancels a start that must not be beside it",
@@ -197,16 +198,17 @@ func TestSuccessor_KindsOfServices(t *testing.T) {
 	checkAnswers(t, func(w *world) any { return w.st.Successors.MayHaveSuccessor(w.web) }, []rule{
 		{"a frozen one", isFrozen, "false"},
 		{"a guest", isGuest, "false"},
-		{"a copy", isInstance, "false"},
+		{"an instance", isInstance, "false"},
 		{"the role of an OCF agent", relates(Relations{Roles: []Role{{Of: pg}}}), "false"},
 		{"a synchronous role", relates(Relations{Roles: []Role{{Of: pg, Synchronous: true}}}), "true"},
 	})
 }
 
 func TestSuccessor_Plan(t *testing.T) {
-	checkAnswers(t, func(w *world) any { return w.st.Successors.PlanSuccessors(1, []*Record{w.web})[w.web.Name] }, []rule{
+	planned := func(w *world) any { return w.st.Successors.PlanSuccessors(1, []*Record{w.web})[w.web.Name] }
+	checkAnswers(t, planned, []rule{
 		{"the best other node", inDomain(1, 3), "3"},
-		{"the present heir stays", successorIs(2), "2"},
+		{"the present successor stays", successorIs(2), "2"},
 	})
 }
 
@@ -233,10 +235,11 @@ func TestSuccessor_ClaimKeepsTheLastOwner(t *testing.T) {
 func TestSuccessor_LeavesRoomForOthers(t *testing.T) {
 	uses := func(w *world) { w.pol().Uses = slot(); withSlots(w) }
 	other := func(owner cluster.NodeID, steps ...step) step { return another("db", owner, story(steps...), uses) }
-	checkAnswers(t, func(w *world) any { return w.st.Successors.PlanSuccessors(1, []*Record{w.web})[w.web.Name] }, []rule{
+	planned := func(w *world) any { return w.st.Successors.PlanSuccessors(1, []*Record{w.web})[w.web.Name] }
+	checkAnswers(t, planned, []rule{
 		{"another service has lost its owner", story(uses, other(2, isLost)), "0"},
 		{"or is stopping", story(uses, other(2, asks("restart", 0))), "0"},
-		{"the present heir stays", story(uses, successorIs(3), other(2, isLost)), "3"},
+		{"the present successor stays", story(uses, successorIs(3), other(2, isLost)), "3"},
 		{"web needs no room", other(2, isLost), "3"},
 		{"a stopped one would fit", story(uses, other(0)), "0"},
 		{"but is a spare instance", story(uses, other(0, relates(Relations{InstanceOf: dns, InstanceOn: 2}))), "3"},
@@ -256,7 +259,8 @@ func TestSuccessor_ReleaseIsNews(t *testing.T) {
 	}
 }
 
-// Each node has one slot. Other services have those of nodes 1 and 3, and the successor of one has reserved that of node 2.
+// Each node has one slot. Other services have those of nodes 1 and 3, and the successor of one has reserved that of
+// node 2.
 func TestSuccessor_EnableWaitsForReservedRoom(t *testing.T) {
 	takesSlot := constrained(resource.Constraints{Uses: slot()})
 	full := story(withSlots, takesSlot, isDisabled, another("db", 3, takesSlot),

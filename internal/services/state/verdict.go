@@ -41,7 +41,7 @@ func (rf *refresher) concludeRefresh(r *Record) bool {
 			rf.makeDue(x, false)
 			return true
 		}
-		verdicts[i] = rf.decide(x)
+		verdicts[i] = rf.verdictFor(x)
 		if verdicts[i].doubt == "" && len(verdicts[i].strays) > 0 {
 			rf.clearStrays(x, verdicts[i])
 			return true
@@ -51,7 +51,7 @@ func (rf *refresher) concludeRefresh(r *Record) bool {
 	next := make([]func(), len(group))
 	for i, x := range group {
 		rf.cause = x.TaskCause
-		next[i] = rf.correct(x, verdicts[i])
+		next[i] = rf.correctRecord(x, verdicts[i])
 	}
 	for _, do := range next {
 		do()
@@ -77,8 +77,8 @@ func (rf *refresher) foundOn(r *Record) []cluster.NodeID {
 	})
 }
 
-// decide returns the verdict about a service. It changes nothing.
-func (rf *refresher) decide(r *Record) (v verdict) {
+// verdictFor returns the verdict about a service. It changes nothing.
+func (rf *refresher) verdictFor(r *Record) (v verdict) {
 	x, found := &r.Refresh, rf.foundOn(r)
 	switch {
 	case slices.Contains(found, r.Owner):
@@ -140,8 +140,8 @@ func (rf *refresher) doubtOf(r *Record, v verdict) string {
 	return ""
 }
 
-// silentHosts returns the nodes that may run a service, and have not said whether they do. Where the number of copies
-// is limited, the nodes of the other copies count too.
+// silentHosts returns the nodes that may run a service, and have not said whether they do. Where the number of
+// instances is limited, the nodes of the other instances count too.
 func (rf *refresher) silentHosts(r *Record) (ids []cluster.NodeID) {
 	p := rf.PolicyOf(r)
 	for _, n := range rf.Nodes {
@@ -193,8 +193,8 @@ func (rf *refresher) clearStrays(r *Record, v verdict) {
 	r.BeginClearing(rf.event(), v.strays)
 }
 
-// correct ends a refresh, and gives the record the owner of the verdict. It returns what is to be done next.
-func (rf *refresher) correct(r *Record, v verdict) (next func()) {
+// correctRecord ends a refresh, and gives the record the owner of the verdict. It returns what is to be done next.
+func (rf *refresher) correctRecord(r *Record, v verdict) (next func()) {
 	r.EndTask(rf.event())
 	rf.markDirty(freed, rf.dependentsOf(r)...)
 	if v.doubt != "" {
@@ -219,11 +219,11 @@ func (rf *refresher) correct(r *Record, v verdict) (next func()) {
 			rf.lifecycle.startOn(r, v.keeper, "it was found there, though rgmanager did not start it")
 		case moves:
 			rf.lifecycle.startDependents(r)
-			rf.resume(r)
+			rf.resumeManaging(r)
 		case r.Owner != 0 && runsNowhere:
 			rf.recoverMissing(r, atOwner)
 		default:
-			rf.resume(r)
+			rf.resumeManaging(r)
 		}
 	}
 }
@@ -259,8 +259,8 @@ func (rf *refresher) recoverMissing(r *Record, atOwner record.ProbeResult) {
 	}
 }
 
-// resume does what was put off while a service was unmanaged.
-func (rf *refresher) resume(r *Record) {
+// resumeManaging does what was put off while a service was unmanaged.
+func (rf *refresher) resumeManaging(r *Record) {
 	switch {
 	case !rf.mayActOn(r), rf.Locked, r.StoppedByHand:
 		return
@@ -271,15 +271,15 @@ func (rf *refresher) resume(r *Record) {
 	}
 }
 
-// acceptPromoted serves a Promote for a service whose refresh is undecided. A person may accept a synchronous copy
+// acceptPromoted serves a Promote for a service whose refresh is undecided. A person may accept a synchronous instance
 // that was promoted by hand.
 func (rf *refresher) acceptPromoted(r *Record, q Promote) api.Result {
 	switch {
 	case rf.PolicyOf(r).Synchronous() == "":
 		return api.ResultFrozen
-	case q.Node == 0, q.Node == r.Owner, rf.decide(r).keeper != q.Node:
+	case q.Node == 0, q.Node == r.Owner, rf.verdictFor(r).keeper != q.Node:
 		return api.ResultFrozen
-	case !rf.promotion.Promotable(r, q.Node) && !rf.promotion.force(r, q):
+	case !rf.promotion.Promotable(r, q.Node) && !rf.promotion.forcePromotion(r, q):
 		return api.ResultNo
 	}
 	rf.refresh(r)

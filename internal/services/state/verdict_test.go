@@ -105,7 +105,7 @@ func TestVerdict_LimitedClone(t *testing.T) {
 	answers := func(second string) step {
 		return story(about("dns@lnx1", foundAs("-")), about("dns@lnx2", finds(second)))
 	}
-	one := story(hasCopies(1, 1), about("dns@lnx3", isDisabled))
+	one := story(hasInstances(1, 1), about("dns@lnx3", isDisabled))
 	checkAnswers(t, func(w *world) any { return w.st.RecordOn(dns, 1).State }, []rule{
 		{"no instance runs", story(one, answers(" -")), "recoverable"},
 		{"a node has none", story(one, func(w *world) { w.st.ensureNode(4) }, answers(" -")), "recoverable"},

@@ -53,7 +53,7 @@ func messages(t testing.TB) [][]byte {
 	}, rolesMessages(at(1019))...)
 }
 
-// rolesMessages are about copies, roles, conditions and attributes.
+// rolesMessages are about instances, roles, conditions and attributes.
 func rolesMessages(at Stamp) [][]byte {
 	need := resource.Condition{Not: true, Service: "service:a", Attribute: "b", Value: "c", Soft: true}
 	uses := []resource.Amount{{Name: "memory", Count: 8}}
@@ -300,7 +300,7 @@ func TestBig_Size(t *testing.T) {
 	s, view := big(t)
 	run := planner{st: s, now: 2000, view: view}
 	for _, id := range []cluster.NodeID{3, 4} {
-		run.lose(s.Node(id))
+		run.playNodeLoss(s.Node(id))
 		run.finish()
 	}
 	if run.err != nil {
@@ -329,7 +329,7 @@ func BenchmarkNodeLoss(b *testing.B) {
 		}
 		run := planner{st: st, now: 2000, view: view}
 		b.StartTimer()
-		run.lose(st.Node(3))
+		run.playNodeLoss(st.Node(3))
 	}
 }
 

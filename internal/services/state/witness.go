@@ -167,7 +167,7 @@ func (pl *Placer) PlanWitnesses(r *Record, votes Votes) Witnesses {
 }
 
 // planFallback returns the witness that would be the next synchronous standby, or "". The present one stays for as
-// long as its copy runs: nodes do not lose their power in the same instant, and a change begins with a withdrawal.
+// long as its instance runs: nodes do not lose their power in the same instant, and a change begins with a withdrawal.
 func (pl *Placer) planFallback(r *Record, witnesses []string) string {
 	for _, some := range [][]resource.Follower{{{Node: pl.pairs.PairOf(r).Witnesses.Fallback}}, r.Followers} {
 		some = slices.DeleteFunc(slices.Clone(some),
@@ -187,7 +187,7 @@ func (pl *Placer) planFallback(r *Record, witnesses []string) string {
 func (ps *Pairs) Successor(r *Record) (string, api.Wait) {
 	pair := ps.PairOf(r)
 	w, primary := pair.Witnesses, ps.NodeNamed(pair.Primary)
-	wait := ps.waitForCopy(r, pair.Primary, "which was promoted last and may be the only one with the newest data")
+	wait := ps.waitForInstance(r, pair.Primary, "which was promoted last and may be the only one with the newest data")
 	switch {
 	case primary != nil && primary.Member, pair.SyncStandby == "", ps.SyncState(r) != record.Unsynced:
 		return "", wait
@@ -218,17 +218,17 @@ func (ps *Pairs) furthest(r *Record, fallback string) (string, api.Wait) {
 	case unread != "":
 		return "", waitForPosition(unread)
 	case own == nil:
-		return "", ps.waitForCopy(r, best, "which was the synchronous standby")
+		return "", ps.waitForInstance(r, best, "which was the synchronous standby")
 	case other == nil:
-		return "", ps.waitForCopy(r, fallback, "which may have confirmed the last commits")
-	case !ps.agrees(r, own) || other.System != own.System,
-		promotedSince(*own) || slices.ContainsFunc(ps.ahead(r, *own), promotedSince):
+		return "", ps.waitForInstance(r, fallback, "which may have confirmed the last commits")
+	case !ps.containsLastKnown(r, own) || other.System != own.System,
+		promotedSince(*own) || slices.ContainsFunc(ps.positionsAhead(r, *own), promotedSince):
 		return "", ps.disagreement(r)
 	case other.Contains(*own) && !own.Contains(*other):
 		best = fallback
 	}
 	if ps.isRemote(r, best) {
-		return "", ps.waitForCopy(r, pair.Primary, "because the instance on "+best+" is remote")
+		return "", ps.waitForInstance(r, pair.Primary, "because the instance on "+best+" is remote")
 	}
 	return best, api.Wait{}
 }
@@ -236,7 +236,7 @@ func (ps *Pairs) furthest(r *Record, fallback string) (string, api.Wait) {
 // IsSuccessor reports whether a node is the result of Successor.
 func (ps *Pairs) IsSuccessor(r *Record, id cluster.NodeID) bool {
 	if r.State == api.ServiceStarted {
-		return false // no copy has a position
+		return false // no instance has a position
 	}
 	node, _ := ps.Successor(r)
 	return node == ps.NodeName(id)

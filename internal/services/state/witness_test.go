@@ -29,7 +29,7 @@ func TestWitness_Successor(t *testing.T) {
 	t.Parallel()
 	with := func(b, c string, change func(database)) func(database) any {
 		return func(d database) any {
-			d.witnessed().stop().restartCopy(nodeB)
+			d.witnessed().stop().restartInstance(nodeB)
 			a := d.st.Node(nodeA)
 			a.Member, a.Joined, a.Quorate, d.r.Confirmed = false, false, false, 0
 			change(d)
@@ -53,7 +53,7 @@ func TestWitness_Successor(t *testing.T) {
 		{"and remote", "", with(atRecord, atNew, func(d database) { d.role().Remote = []string{"c"} })},
 		{"it is unreadable", "", with(atRecord, "?", same)},
 		{"it has no data", "", with(atRecord, atNothing, same)},
-		{"another copy may be ahead", "b", with(atRecord, atNew, noFallback)},
+		{"another instance may be ahead", "b", with(atRecord, atNew, noFallback)},
 		{"or unreadable", "b", with(atRecord, "?", noFallback)},
 		{"but must have answered", "", with(atRecord, "-", noFallback)},
 		{"and not have been promoted", "", with(atRecord, atChild, noFallback)},
@@ -105,7 +105,7 @@ func TestWitness_Primary(t *testing.T) {
 		{"nobody waits for an unknown standby", "true",
 			func(d database) any { d.st.Node(nodeB).Name = "other"; return free()(d) }},
 		{"or a removed one", "true", func(d database) any {
-			d.ask("disable", d.copy(nodeB))
+			d.ask("disable", d.instance(nodeB))
 			d.st.Node(nodeB).Member, d.st.Policy.Nodes = false, slices.Delete(d.st.Policy.Nodes, 1, 2)
 			return free()(d)
 		}},
@@ -163,7 +163,7 @@ func TestWitness_Plan(t *testing.T) {
 func TestWitness_Evidence(t *testing.T) {
 	t.Parallel()
 	orphan := func(d database) {
-		d.stop().restartCopy(nodeB)
+		d.stop().restartInstance(nodeB)
 		a := d.st.Node(nodeA)
 		a.Member, a.Joined, a.Quorate, d.r.Confirmed = false, false, false, 0
 	}

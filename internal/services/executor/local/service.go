@@ -9,7 +9,7 @@
 //   - A service stays possibly running until a stop or a migration succeeds, probes find nothing of it, or an
 //     administrator takes the responsibility. No failure ends that.
 //   - A service that may be running keeps the tree that has started it. Only an update or a new start replaces it.
-//   - A copy stays promoted until a demotion is confirmed or the copy is stopped.
+//   - An instance stays promoted until a demotion is confirmed or the instance is stopped.
 //   - Only a failed stop is left to an administrator. It is repeated only after that, and once for each join.
 //   - A service has at most one pending report. Only that one can be on its way, and it is not when it is new.
 package local
@@ -75,7 +75,7 @@ func (s *Service) PossiblyRunning() bool { return s.condition != stopped }
 // Started reports whether all parts are running here.
 func (s *Service) Started() bool { return s.condition == started }
 
-// Promoted reports whether a resource of a copy may be promoted.
+// Promoted reports whether a resource of an instance may be promoted.
 func (s *Service) Promoted() bool { return s.promoted }
 
 // Initialized reports whether this process has dealt with whatever was running of the service before it.
@@ -281,5 +281,5 @@ func (s *Service) FoundStopped() {
 // BeginPromotion must come before any agent promotes a resource, because a promotion that fails may have worked.
 func (s *Service) BeginPromotion() { s.promoted = true }
 
-// FoundRole takes what agents have proved: that a resource of the copy is promoted, or that none is.
+// FoundRole takes what agents have proved: that a resource of the instance is promoted, or that none is.
 func (s *Service) FoundRole(promoted bool) { s.promoted = promoted }

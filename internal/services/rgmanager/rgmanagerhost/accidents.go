@@ -50,7 +50,7 @@ func (x *unitActivity) note(unit string, started bool) {
 	}
 }
 
-func (x *unitActivity) take() rivals.Activity {
+func (x *unitActivity) takePending() rivals.Activity {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	a := x.pending
@@ -59,46 +59,46 @@ func (x *unitActivity) take() rivals.Activity {
 }
 
 // watchClaimedUnits takes the claims of the present configuration, and begins to watch when the first one has a unit.
-func (m *machine) watchClaimedUnits(claims []rivals.Claim) {
-	m.queries.units = slices.DeleteFunc(slices.Clone(claims), func(c rivals.Claim) bool { return !c.Required })
-	if len(m.queries.units) == 0 || !systemd.Running() {
+func (h *daemonHost) watchClaimedUnits(claims []rivals.Claim) {
+	h.queries.units = slices.DeleteFunc(slices.Clone(claims), func(c rivals.Claim) bool { return !c.Required })
+	if len(h.queries.units) == 0 || !systemd.Running() {
 		return
 	}
-	m.queries.watchUnits.Do(func() {
-		x := &unitActivity{files: m.d.Env.FS, changed: make(chan struct{}, 1)}
-		go m.followActivity(x)
+	h.queries.watchUnits.Do(func() {
+		x := &unitActivity{files: h.d.Env.FS, changed: make(chan struct{}, 1)}
+		go h.followActivity(x)
 		go func() {
-			for m.ctx.Err() == nil {
-				err := systemd.WatchStarts(m.ctx, x.note)
-				m.d.Debugf("%v", err)
-				_ = m.d.Env.Clock.Sleep(m.ctx, resubscribePause) // The loop tests the context.
+			for h.ctx.Err() == nil {
+				err := systemd.WatchStarts(h.ctx, x.note)
+				h.d.Debugf("%v", err)
+				_ = h.d.Env.Clock.Sleep(h.ctx, resubscribePause) // The loop tests the context.
 			}
 		}()
 	})
 }
 
-func (m *machine) followActivity(x *unitActivity) {
+func (h *daemonHost) followActivity(x *unitActivity) {
 	for {
 		select {
 		case <-x.changed:
-		case <-m.ctx.Done():
+		case <-h.ctx.Done():
 			return
 		}
 		// A package's script may need the server that it has started. Status reports that server meanwhile.
-		for busy := true; busy; busy = pkglock.Transaction(m.d.Env.FS) != "" {
-			if err := m.d.Env.Clock.Sleep(m.ctx, activityPause); err != nil {
+		for busy := true; busy; busy = pkglock.Transaction(h.d.Env.FS) != "" {
+			if err := h.d.Env.Clock.Sleep(h.ctx, activityPause); err != nil {
 				return
 			}
 		}
-		m.undoAccidents(x.take())
+		h.undoAccidents(x.takePending())
 	}
 }
 
 // undoAccidents runs outside the loop.
-func (m *machine) undoAccidents(a rivals.Activity) {
+func (h *daemonHost) undoAccidents(a rivals.Activity) {
 	var claims []rivals.Claim
 	var name string
-	err := m.whenManaging(m.ctx, func() error { claims, name = m.queries.units, m.Name(); return nil })
+	err := h.whenManaging(h.ctx, func() error { claims, name = h.queries.units, h.Name(); return nil })
 	if err != nil {
 		return
 	}
@@ -107,28 +107,28 @@ func (m *machine) undoAccidents(a rivals.Activity) {
 		cause = "a package transaction (" + a.Transaction + ")"
 	}
 	for _, c := range claims {
-		elsewhere := func() bool { return m.holdsForAll(c.Services, (*executor.Core).RunsElsewhere) }
-		updated := a.Transaction != "" && m.holdsForAll(c.Services, (*executor.Core).Manages)
+		elsewhere := func() bool { return h.holdsForAll(c.Services, (*executor.Core).RunsElsewhere) }
+		updated := a.Transaction != "" && h.holdsForAll(c.Services, (*executor.Core).Manages)
 		started := slices.Contains(a.Started, c.Units[0]) && elsewhere()
 		if !updated && !started {
 			continue
 		}
-		steps, err := m.preflightNode(m.d.Conf(), name, &m.runs.runner).TakeOverAgain(m.ctx, c, a, elsewhere)
+		steps, err := h.preflightNode(h.d.Conf(), name, &h.runs.runner).TakeOverAgain(h.ctx, c, a, elsewhere)
 		for _, step := range steps {
-			m.d.Warnf("Taking %s over again after %s: %s", c.Units[0], cause, step)
+			h.d.Warnf("Taking %s over again after %s: %s", c.Units[0], cause, step)
 		}
 		if err != nil {
-			m.d.Warnf("Cannot keep %s from running outside the cluster: %v", c.Units[0], err)
+			h.d.Warnf("Cannot keep %s from running outside the cluster: %v", c.Units[0], err)
 		}
-		m.d.Loop.Post(m.scheduleInspection)
+		h.d.Loop.Post(h.scheduleInspection)
 	}
 }
 
 // holdsForAll asks the core about some services, from outside the loop.
-func (m *machine) holdsForAll(services []string, test func(*executor.Core, string) bool) bool {
+func (h *daemonHost) holdsForAll(services []string, test func(*executor.Core, string) bool) bool {
 	var holds bool
-	err := m.whenManaging(m.ctx, func() error {
-		holds = !slices.ContainsFunc(services, func(name string) bool { return !test(m.Core(), name) })
+	err := h.whenManaging(h.ctx, func() error {
+		holds = !slices.ContainsFunc(services, func(name string) bool { return !test(h.Core(), name) })
 		return nil
 	})
 	return err == nil && holds

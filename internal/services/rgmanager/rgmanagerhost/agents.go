@@ -45,13 +45,13 @@ type agentRuns struct {
 
 // Agent makes the job at once, because the resource tree is the core's and must not be read
 // while the core steps.
-func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
+func (h *daemonHost) Agent(a executor.RunAgent) rgmanager.Agent {
 	j := resourceexec.FromCall(a.Call, resource.AgentDir)
 	j.ExpectFailure = j.ExpectFailure || a.FailureExpected
 	j.Unmounted = a.UnmountedDirs
 	j.Adopting = a.Adopting
-	j.ToleratePauses(m.Conf())
-	m.announceRecovery(a, j)
+	j.ToleratePauses(h.Conf())
+	h.announceRecovery(a, j)
 	subject := prober.ResourceOf(a.Call.Node)
 	if a.ProvenOffOwner != "" {
 		j.Environ = append(j.Environ, agents.OffVariable+"="+a.ProvenOffOwner)
@@ -64,32 +64,32 @@ func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 		status = new(resourceexec.FromCall(check, resource.AgentDir))
 	}
 	return func(ended func(executor.AgentEnded)) (kill func()) {
-		ctx, cancel := context.WithCancel(m.runs.ctx)
+		ctx, cancel := context.WithCancel(h.runs.ctx)
 		done := func() {}
 		if j.Action != "status" && j.Action != resource.ActionFollowers { // checks come in bursts, also at rest
-			done = m.d.Busy()
+			done = h.d.Busy()
 		}
-		m.runs.running.Go(func() {
+		h.runs.running.Go(func() {
 			defer cancel()
-			if m.MustDefer(a) {
-				m.d.Loop.Post(func() { done(); m.Requeue(a.ID) })
+			if h.MustDefer(a) {
+				h.d.Loop.Post(func() { done(); h.Requeue(a.ID) })
 				return
 			}
 			if j.Action == "stop" {
-				go m.reportProgress(ctx, subject)
+				go h.reportProgress(ctx, subject)
 			}
 			if j.Action == "stop" || j.Action == resource.ActionDemote {
-				j.OnProgress = func() { m.d.Loop.Post(func() { m.Step(executor.StopProgressed{}) }) }
+				j.OnProgress = func() { h.d.Loop.Post(func() { h.Step(executor.StopProgressed{}) }) }
 			}
-			res := m.runAgent(ctx, a.Service, j, status)
-			m.d.Loop.Post(func() {
+			res := h.runAgent(ctx, a.Service, j, status)
+			h.d.Loop.Post(func() {
 				done()
-				m.metrics.observeAgent(j.Type, j.Action, res)
-				m.explainAgent(a, j, res)
+				h.metrics.observeAgent(j.Type, j.Action, res)
+				h.explainAgent(a, j, res)
 				ended(executor.AgentEnded{Exit: res.Exit, Unknown: res.Unknown, Reason: res.Reason,
 					Report: res.Report})
 				if slices.Contains(startsProcesses, j.Action) && res.Exit == 0 {
-					m.watch.onResourceStart(a.Service)
+					h.watch.onResourceStart(a.Service)
 				}
 			})
 		})
@@ -98,11 +98,11 @@ func (m *machine) Agent(a executor.RunAgent) rgmanager.Agent {
 }
 
 // endAgents kills the agents that still run and waits for them, but at most for closeLimit.
-func (m *machine) endAgents() {
-	m.runs.cancel()
+func (h *daemonHost) endAgents() {
+	h.runs.cancel()
 	done := make(chan struct{})
-	go func() { m.runs.running.Wait(); close(done) }()
-	c, stop := m.d.Env.Clock.After(closeLimit)
+	go func() { h.runs.running.Wait(); close(done) }()
+	c, stop := h.d.Env.Clock.After(closeLimit)
 	defer stop()
 	select {
 	case <-done:

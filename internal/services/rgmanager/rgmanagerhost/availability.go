@@ -75,8 +75,8 @@ func startObserver(d *daemon.Daemon) *observer {
 	return o
 }
 
-// use calls f with the recorder at the present time.
-func (o *observer) use(f func(*availability.Recorder)) {
+// withRecorder calls f with the recorder at the present time.
+func (o *observer) withRecorder(f func(*availability.Recorder)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	now, before := o.d.Env.Clock.Now(), o.recorder.Changes()
@@ -93,7 +93,7 @@ func (o *observer) stepped(core *executor.Core) (news bool) {
 	if !core.CanObserve() {
 		return false
 	}
-	o.use(func(r *availability.Recorder) {
+	o.withRecorder(func(r *availability.Recorder) {
 		if !now.Before(o.nextSweep) {
 			r.ObserveAll(core.ObserveAll(), core.Ready())
 			names := r.NeverRan()
@@ -125,7 +125,7 @@ func (o *observer) noteEngine(ev cluster.Event) {
 	if localnode.OnCorosync(o.d.Env) {
 		silence = conf.Totem.Token + conf.Totem.Consensus
 	}
-	o.use(func(r *availability.Recorder) {
+	o.withRecorder(func(r *availability.Recorder) {
 		for _, id := range m.Left {
 			r.NodeLost(id, api.NodeName(conf, id), silence)
 		}
@@ -139,19 +139,19 @@ func (o *observer) noteEngine(ev cluster.Event) {
 func (o *observer) noteFenced(n api.FenceNode) {
 	if n.ProvenOffAt != 0 {
 		ago := o.d.Env.Clock.Now().Sub(time.UnixMilli(n.ProvenOffAt))
-		o.use(func(r *availability.Recorder) { r.NodeLost(n.ID, n.Name, ago) })
+		o.withRecorder(func(r *availability.Recorder) { r.NodeLost(n.ID, n.Name, ago) })
 	}
 }
 
 // noteCheck takes how long a service has been failing its health check. An instance of a clone does not count, because
 // another one may have served meanwhile.
 func (o *observer) noteCheck(service string, ago time.Duration) {
-	o.use(func(r *availability.Recorder) { r.CheckFailed(service, ago) })
+	o.withRecorder(func(r *availability.Recorder) { r.CheckFailed(service, ago) })
 }
 
 // answer also works before the daemon has joined the cluster.
 func (o *observer) answer(req *http.Request) (out any, _ error) {
-	o.use(func(r *availability.Recorder) { out = r.Of(req.URL.Query().Get("service")) })
+	o.withRecorder(func(r *availability.Recorder) { out = r.Of(req.URL.Query().Get("service")) })
 	return out, nil
 }
 
@@ -165,7 +165,7 @@ func (o *observer) load() error {
 	if err := json.NewDecoder(io.LimitReader(f, maxObservedBytes)).Decode(&saved); err != nil {
 		return err
 	}
-	o.use(func(r *availability.Recorder) { r.Load(saved) })
+	o.withRecorder(func(r *availability.Recorder) { r.Load(saved) })
 	return nil
 }
 
@@ -177,7 +177,7 @@ func (o *observer) keepSaving(ending <-chan struct{}) {
 		o.wait(times*saveAtRest, ending, o.unsaved)
 		last = o.wait(times*saveDelay, ending, nil)
 		var saved availability.Saved
-		o.use(func(r *availability.Recorder) { saved = r.Save() })
+		o.withRecorder(func(r *availability.Recorder) { saved = r.Save() })
 		text, _ := json.Marshal(saved)                   // It has only strings and integers.
 		_ = o.d.Env.FS.MkdirAll(path.Dir(o.file), 0o755) // The write says what is wrong.
 		err := o.d.Env.FS.WriteFile(o.file, text, 0o600)

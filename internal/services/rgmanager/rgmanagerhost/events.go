@@ -23,68 +23,68 @@ import (
 // back to the core.
 
 // publishTransition publishes that a service has another state.
-func (m *machine) publishTransition(c executor.Changed) {
+func (h *daemonHost) publishTransition(c executor.Changed) {
 	if c.Old.State == c.New.State {
-		m.publishRepair(c)
-		m.publishFirstPass(c)
+		h.publishRepair(c)
+		h.publishFirstPass(c)
 		return
 	}
-	e := transitionEvent(m.Now(), c)
-	delete(m.unproven, e.Service)
-	if m.sendsAlerts() && alert.KindOf(e) != "" { // Otherwise it saves the status, which is slow with many services.
-		st := m.Core().Status()
+	e := transitionEvent(h.Now(), c)
+	delete(h.unproven, e.Service)
+	if h.sendsAlerts() && alert.KindOf(e) != "" { // Otherwise it saves the status, which is slow with many services.
+		st := h.Core().Status()
 		addOwner(&e, c, st)
 		// Every node keeps the filter up to date, because any of them may become the reporter.
-		repeated := m.retries.note(e, st.Services)
+		repeated := h.retries.note(e, st.Services)
 		g := (&api.Status{Services: st.Services}).Service(e.Service)
 		hasCheck := g != nil && g.Health.Check != ""
 		awaitsPass := hasCheck && c.New.State == api.ServiceStarted
 		if awaitsPass {
-			m.unproven[e.Service] = true
+			h.unproven[e.Service] = true
 		}
 		if repeated || awaitsPass {
 			e.Reporter = false
 		}
 	}
-	m.d.Events.Publish(e)
+	h.d.Events.Publish(e)
 }
 
 // sendsAlerts reports whether events may become alerts. Until the daemon is ready, it only learns what the others
 // know.
-func (m *machine) sendsAlerts() bool { return m.ready && m.alerts.Configured() }
+func (h *daemonHost) sendsAlerts() bool { return h.ready && h.alerts.Configured() }
 
 // publishFirstPass publishes that a service has passed its health check after a start.
-func (m *machine) publishFirstPass(c executor.Changed) {
-	if c.New.HealthState == api.HealthPassing && m.unproven[c.New.Name] {
-		delete(m.unproven, c.New.Name)
-		e := api.Event{Time: m.Now(), Kind: api.EventServicePassed, Service: c.New.Name}
-		addOwner(&e, c, m.Core().Status())
-		m.d.Events.Publish(e)
+func (h *daemonHost) publishFirstPass(c executor.Changed) {
+	if c.New.HealthState == api.HealthPassing && h.unproven[c.New.Name] {
+		delete(h.unproven, c.New.Name)
+		e := api.Event{Time: h.Now(), Kind: api.EventServicePassed, Service: c.New.Name}
+		addOwner(&e, c, h.Core().Status())
+		h.d.Events.Publish(e)
 	}
 }
 
 // publishRepair publishes a failure after which a service is still started. One that repeats is a problem, which has
 // its own alert, and so is a failing health check.
-func (m *machine) publishRepair(c executor.Changed) {
+func (h *daemonHost) publishRepair(c executor.Changed) {
 	if c.Old.Failures == c.New.Failures || c.New.HealthState == api.HealthFailing {
 		return
 	}
-	if !m.sendsAlerts() {
+	if !h.sendsAlerts() {
 		return
 	}
-	st := m.Core().Status()
+	st := h.Core().Status()
 	g := (&api.Status{Services: st.Services}).Service(c.New.Name)
 	if g == nil || g.Failures.Repeating {
 		return
 	}
 	if c.New.State == api.ServiceStarted && g.State == api.ServiceStarted {
-		e := api.Event{Time: m.Now(), Kind: api.EventServiceRepaired, Service: g.Name}
+		e := api.Event{Time: h.Now(), Kind: api.EventServiceRepaired, Service: g.Name}
 		addOwner(&e, c, st)
-		m.d.Events.Publish(e)
+		h.d.Events.Publish(e)
 	}
 }
 
-// retryFilter has the copies that a failure has stopped, and whose alert for that is out. The zero value is ready
+// retryFilter has the instances that a failure has stopped, and whose alert for that is out. The zero value is ready
 // for use.
 type retryFilter map[string]bool
 
@@ -142,20 +142,20 @@ func addOwner(e *api.Event, c executor.Changed, st executor.Status) {
 }
 
 // publishDecisions publishes the decisions and the finished moves of a step.
-func (m *machine) publishDecisions() {
+func (h *daemonHost) publishDecisions() {
 	var decisions []state.Decision
-	decisions, m.published = m.Core().Since(m.published)
-	if len(decisions) > 0 || len(m.moves.finished) > 0 {
-		events := m.decisionEvents(decisions)
-		m.d.Events.Publish(append(events, m.moves.take(m.Now(), m.Core().TimeOfDay, events, m.Conf())...)...)
+	decisions, h.published = h.Core().Since(h.published)
+	if len(decisions) > 0 || len(h.moves.finished) > 0 {
+		events := h.decisionEvents(decisions)
+		h.d.Events.Publish(append(events, h.moves.takeEvents(h.Now(), h.Core().TimeOfDay, events, h.Conf())...)...)
 	}
 }
 
-func (m *machine) decisionEvents(all []state.Decision) []api.Event {
+func (h *daemonHost) decisionEvents(all []state.Decision) []api.Event {
 	events := make([]api.Event, len(all))
-	for i, d := range m.decisions(all) {
+	for i, d := range h.decisions(all) {
 		events[i] = d.Event(all[i].At)
-		events[i].Time = m.Core().TimeOfDay(all[i].At)
+		events[i].Time = h.Core().TimeOfDay(all[i].At)
 	}
 	return events
 }
@@ -199,14 +199,14 @@ func (m *moveTracker) step(c executor.Changed, away func(cluster.NodeID) bool) {
 	}
 }
 
-// take returns the events of the moves that have finished since the last call. decided holds the decisions since
+// takeEvents returns the events of the moves that have finished since the last call. decided holds the decisions since
 // then, which may say how a service was started.
-func (m *moveTracker) take(
+func (m *moveTracker) takeEvents(
 	now time.Time, timeOfDay func(int64) time.Time, decided []api.Event, conf *config.Config,
 ) (events []api.Event) {
 	for _, x := range m.finished {
 		if x.Owner == x.from && strings.HasSuffix(x.Name, resource.InstanceName("", api.NodeName(conf, x.from))) {
-			continue // A copy has come back with its node.
+			continue // An instance has come back with its node.
 		}
 		e := api.Event{
 			Time: timeOfDay(x.StateChangedAt), Kind: api.EventMoved,

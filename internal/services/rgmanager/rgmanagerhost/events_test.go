@@ -84,14 +84,15 @@ func TestMoves(t *testing.T) {
 	walk("lost", in(api.ServiceStarted, 1), in(api.ServiceStopping, 1), in(api.ServiceStarted, 3))
 	walk("disabled", in(api.ServiceStarted, 2), in(api.ServiceDisabled, 0), in(api.ServiceStarted, 1))
 	walk("claimed", in(api.ServiceStarted, 3), in(api.ServiceStarting, 1), in(api.ServiceStarted, 1))
-	successor := api.Decision{Service: "lost", To: api.ServiceStarted.String(), Why: "as heir"}.Event(9)
+	successor := api.Decision{Service: "lost", To: api.ServiceStarted.String(), Why: "as successor"}.Event(9)
 	want := []api.Event{{Time: at(9), Kind: api.EventMoved, ID: fmt.Sprint(at(9).Unix(), "/1"), Node: "b",
 		Service: "lost", To: "a",
-		Detail: "as heir"},
+		Detail: "as successor"},
 		{Time: at(9), Kind: api.EventMoved, ID: fmt.Sprint(at(9).Unix(), "/1"), Node: "c",
 			Service: "claimed", To: "a"}}
 	same := func(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
-	if diff := cmp.Diff(want, m.take(at(100), same, []api.Event{successor}, conf)); diff != "" || len(m.finished) > 0 {
+	moved := m.takeEvents(at(100), same, []api.Event{successor}, conf)
+	if diff := cmp.Diff(want, moved); diff != "" || len(m.finished) > 0 {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 }

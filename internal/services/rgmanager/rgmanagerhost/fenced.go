@@ -13,26 +13,26 @@ import (
 const fenceRetry = 500 * time.Millisecond
 
 // followFenced hands on what fenced says of nodes, until the daemon ends.
-func (m *machine) followFenced() {
-	client := api.NewClient(m.d.Env.FS)
+func (h *daemonHost) followFenced() {
+	client := api.NewClient(h.d.Env.FS)
 	logged := false
-	for m.ctx.Err() == nil {
-		err := client.WatchFenceNodes(m.ctx, func(n api.FenceNode) error {
+	for h.ctx.Err() == nil {
+		err := client.WatchFenceNodes(h.ctx, func(n api.FenceNode) error {
 			logged = false
-			m.d.Loop.Post(func() {
+			h.d.Loop.Post(func() {
 				if off := n.State == api.NodeOff; off || n.State == api.NodeLeft {
-					m.metrics.observeNodeDown(m.Now(), n.ID, !off)
+					h.metrics.observeNodeDown(h.Now(), n.ID, !off)
 				}
-				m.observer.noteFenced(n)
-				m.UpdateFenceNode(n)
-				m.health.invalidate()
+				h.observer.noteFenced(n)
+				h.UpdateFenceNode(n)
+				h.health.invalidate()
 			})
 			return nil
 		})
 		if err != nil && !logged {
 			logged = true // until fenced answers again
-			m.d.Debugf("fenced: %v", err)
+			h.d.Debugf("fenced: %v", err)
 		}
-		_ = m.d.Env.Clock.Sleep(m.ctx, fenceRetry)
+		_ = h.d.Env.Clock.Sleep(h.ctx, fenceRetry)
 	}
 }

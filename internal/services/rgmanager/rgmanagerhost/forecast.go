@@ -24,13 +24,13 @@ type forecasts struct {
 }
 
 // forecast answers what would become of the services after each of some departures. The loop only takes a snapshot.
-func (m *machine) forecast(ctx context.Context, in *api.ForecastRequest) (any, error) {
-	m.forecasts.mu.Lock()
-	defer m.forecasts.mu.Unlock()
+func (h *daemonHost) forecast(ctx context.Context, in *api.ForecastRequest) (any, error) {
+	h.forecasts.mu.Lock()
+	defer h.forecasts.mu.Unlock()
 	var snapshot []byte
 	var now int64
-	err := m.whenManaging(ctx, func() error {
-		snapshot, now = m.Core().StateSnapshot(), m.Core().ClusterTime(m.Now())
+	err := h.whenManaging(ctx, func() error {
+		snapshot, now = h.Core().StateSnapshot(), h.Core().ClusterTime(h.Now())
 		return nil
 	})
 	if err != nil {
@@ -41,35 +41,35 @@ func (m *machine) forecast(ctx context.Context, in *api.ForecastRequest) (any, e
 		if ctx.Err() != nil {
 			return nil, unanswered(ctx)
 		}
-		all[d.String()] = m.forecasts.forecaster.Depart(snapshot, d, now)
+		all[d.String()] = h.forecasts.forecaster.Depart(snapshot, d, now)
 	}
 	return all, nil
 }
 
 // forecastChange answers what a new configuration would do to the services. The loop only takes a snapshot.
-func (m *machine) forecastChange(ctx context.Context, in *api.ChangeForecastRequest) (any, error) {
+func (h *daemonHost) forecastChange(ctx context.Context, in *api.ChangeForecastRequest) (any, error) {
 	doc, err := config.Parse("the new configuration", []byte(in.Config))
 	if err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
-	m.forecasts.mu.Lock()
-	defer m.forecasts.mu.Unlock()
+	h.forecasts.mu.Lock()
+	defer h.forecasts.mu.Unlock()
 	var snapshot []byte
 	var now int64
-	err = m.whenManaging(ctx, func() error {
-		if !m.Core().Ready() {
+	err = h.whenManaging(ctx, func() error {
+		if !h.Core().Ready() {
 			return unixhttp.Starting(errors.New("rgmanager is not a working member on this node"))
 		}
-		snapshot, now = m.Core().StateSnapshot(), m.Core().ClusterTime(m.Now())
+		snapshot, now = h.Core().StateSnapshot(), h.Core().ClusterTime(h.Now())
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
 	withServices := func(c *config.Config) executor.Config {
-		set, _ := c.Services(m.rules.Clone()) // The activation logs what is left out.
+		set, _ := c.Services(h.rules.Clone()) // The activation logs what is left out.
 		return executor.Config{Config: c, Set: set}
 	}
-	old, next := withServices(m.d.Conf()), withServices(config.Decode(doc))
+	old, next := withServices(h.d.Conf()), withServices(config.Decode(doc))
 	return executor.ForecastChange(snapshot, old, next, in.Stopped, time.Unix(now, 0))
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
-// These say how often the cluster is judged. All are our choice.
+// These say how often the cluster is assessed. All are our choice.
 const (
-	// settlePause comes after a change. It keeps the judge out of a failover, and takes many changes at once.
+	// settlePause comes after a change. It keeps the assessment out of a failover, and takes many changes at once.
 	settlePause = time.Second
 	// At rest, the pause is statuspage.AlertDelay. Both are taken once more for each servicesPerPause
 	// services: 10,000 of them hold up the loop for about 30 ms.
@@ -28,7 +28,7 @@ const (
 // healthWatch has package statuspage assess the cluster, beside the loop.
 type healthWatch struct {
 	changed  chan struct{}      // has an element if something has happened since the last page
-	requests chan chan struct{} // takes a channel to close after the next page, while the judge rests
+	requests chan chan struct{} // takes a channel to close after the next page, between two assessments
 	page     atomic.Pointer[statuspage.Page]
 }
 
@@ -55,74 +55,74 @@ func (h *healthWatch) latest(ctx context.Context) *statuspage.Page {
 		case <-done:
 		case <-ctx.Done():
 		}
-	default: // the judge is at work
+	default: // an assessment is under way
 	}
 	return h.page.Load()
 }
 
-// watchHealth judges the cluster until the daemon ends.
-func (m *machine) watchHealth() {
-	h, clock, memory := m.health, m.d.Env.Clock, daemon.ReadProblems(m.d.Env)
-	for done := make(chan struct{}); m.ctx.Err() == nil; {
+// watchHealth assesses the cluster until the daemon ends.
+func (h *daemonHost) watchHealth() {
+	health, clock, memory := h.health, h.d.Env.Clock, daemon.ReadProblems(h.d.Env)
+	for done := make(chan struct{}); h.ctx.Err() == nil; {
 		var services int
-		memory, services = m.judgeHealth(memory)
+		memory, services = h.updateHealthPage(memory)
 		close(done)
 		done = make(chan struct{})
 		times := time.Duration(1 + services/servicesPerPause)
 		beat, stop := clock.After(times * statuspage.AlertDelay)
 		select {
-		case <-h.changed:
-			_ = clock.Sleep(m.ctx, times*settlePause)
-		case done = <-h.requests:
+		case <-health.changed:
+			_ = clock.Sleep(h.ctx, times*settlePause)
+		case done = <-health.requests:
 		case <-beat:
-		case <-m.ctx.Done():
+		case <-h.ctx.Done():
 		}
 		stop()
 	}
 }
 
-// judgeHealth makes a page, publishes the problems that began or ended, and saves what must be remembered.
-func (m *machine) judgeHealth(memory statuspage.Memory) (next statuspage.Memory, services int) {
+// updateHealthPage makes a page, publishes the problems that began or ended, and saves what must be remembered.
+func (h *daemonHost) updateHealthPage(memory statuspage.Memory) (next statuspage.Memory, services int) {
 	select {
-	case <-m.health.changed: // this page will have it
+	case <-h.health.changed: // this page will have it
 	default:
 	}
-	f, _ := daemon.GatherFacts(m.ctx, m.d.Env, engineStatusLimit, m.ownStatus)
-	if m.ctx.Err() != nil {
+	f, _ := daemon.GatherFacts(h.ctx, h.d.Env, engineStatusLimit, h.ownStatus)
+	if h.ctx.Err() != nil {
 		return memory, 0
 	}
 	p := statuspage.Judge(f)
 	next, events := memory.Step(f, p)
 	services = len(p.Services)
 	p.Services = nil // the metrics do not need them
-	m.health.page.Store(p)
-	m.d.Events.Publish(events...)
+	h.health.page.Store(p)
+	h.d.Events.Publish(events...)
 	if !slices.Equal(next, memory) {
 		text, _ := json.Marshal(next) // strings and times of day
-		if err := m.d.Env.FS.WriteFile(daemon.ProblemsFile, text, 0o600); err != nil {
-			m.d.Debugf("save the start times of problems: %v", err)
+		if err := h.d.Env.FS.WriteFile(daemon.ProblemsFile, text, 0o600); err != nil {
+			h.d.Debugf("save the start times of problems: %v", err)
 		}
 	}
 	return next, services
 }
 
-// ownStatus is status.Ask without the socket. Thousands of services would cost more to encode than to judge.
-func (m *machine) ownStatus() (a daemon.NodeStatus, _ error) {
-	a.Status, a.RGManager = m.clusterStatus(m.ctx)
+// ownStatus is status.Ask without the socket. Thousands of services would cost more to encode than to assess.
+func (h *daemonHost) ownStatus() (a daemon.NodeStatus, _ error) {
+	a.Status, a.RGManager = h.clusterStatus(h.ctx)
 	if a.RGManager == nil {
 		return a, nil
 	}
-	ctx, cancel := context.WithTimeout(m.ctx, engineStatusLimit)
+	ctx, cancel := context.WithTimeout(h.ctx, engineStatusLimit)
 	defer cancel()
-	members, err := m.engine.Status(ctx)
+	members, err := h.engine.Status(ctx)
 	a.Engine = err
 	if err == nil {
-		a.Status = api.FromCluster(members, m.d.Conf())
+		a.Status = api.FromCluster(members, h.d.Conf())
 	}
 	return a, nil
 }
 
-// healthMetrics adds what the judge says. p may be nil.
+// healthMetrics adds what the status page says. p may be nil.
 func healthMetrics(page *unixhttp.Metrics, p *statuspage.Page) {
 	if p == nil {
 		return

@@ -18,7 +18,7 @@ const scanLimit = 10 * time.Second
 
 // checkWorld is the healthcheck.World of a real host. Each attempt runs in a goroutine, and ends in the loop.
 type checkWorld struct {
-	*machine
+	*daemonHost
 	prober *prober.Prober
 }
 

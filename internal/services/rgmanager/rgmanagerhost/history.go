@@ -17,37 +17,39 @@ const shownDecisions = 500
 
 // withSavedDecisions adds the decisions that only the history has to those of the core. service is ""
 // for all.
-func (m *machine) withSavedDecisions(ctx context.Context, service string, live []api.Event) ([]api.Decision, error) {
-	saved, err := m.eventLog.Events(ctx, api.EventQuery{Kind: api.EventDecided, Service: service})
+func (h *daemonHost) withSavedDecisions(
+	ctx context.Context, service string, live []api.Event,
+) ([]api.Decision, error) {
+	saved, err := h.eventLog.Events(ctx, api.EventQuery{Kind: api.EventDecided, Service: service})
 	return history.Decisions(saved, live), err
 }
 
 // history answers with the latest decisions about all services, oldest
 // first.
-func (m *machine) history(r *http.Request) (any, error) {
+func (h *daemonHost) history(r *http.Request) (any, error) {
 	var live []api.Event
-	err := m.whenManaging(r.Context(), func() error {
-		live = m.decisionEvents(m.Core().History())
+	err := h.whenManaging(r.Context(), func() error {
+		live = h.decisionEvents(h.Core().History())
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	all, err := m.withSavedDecisions(r.Context(), "", live)
+	all, err := h.withSavedDecisions(r.Context(), "", live)
 	return all[max(0, len(all)-shownDecisions):], err
 }
 
 // changes streams an empty object at once, and another whenever the
 // status may have changed. A slow reader gets one for many changes.
-func (m *machine) changes(w http.ResponseWriter, r *http.Request) {
+func (h *daemonHost) changes(w http.ResponseWriter, r *http.Request) {
 	write := unixhttp.Stream(w)
 	for {
 		var next chan struct{}
-		err := m.d.Loop.Do(r.Context(), func() {
-			if m.nextChange == nil {
-				m.nextChange = make(chan struct{})
+		err := h.d.Loop.Do(r.Context(), func() {
+			if h.nextChange == nil {
+				h.nextChange = make(chan struct{})
 			}
-			next = m.nextChange
+			next = h.nextChange
 		})
 		if err == nil {
 			err = write(struct{}{})
@@ -65,9 +67,9 @@ func (m *machine) changes(w http.ResponseWriter, r *http.Request) {
 
 // announceChange runs in the loop after each event of the engine: nothing else
 // changes the replicated state.
-func (m *machine) announceChange() {
-	if m.nextChange != nil {
-		close(m.nextChange)
-		m.nextChange = nil
+func (h *daemonHost) announceChange() {
+	if h.nextChange != nil {
+		close(h.nextChange)
+		h.nextChange = nil
 	}
 }

@@ -45,9 +45,9 @@ const (
 	Unit = "haobox-rgmanager.service"
 )
 
-// machine is the World of rgmanager on a real host, together with the daemon that runs in it. All fields belong to
+// daemonHost is the World of rgmanager on a real host, together with the daemon that runs in it. All fields belong to
 // the loop.
-type machine struct {
+type daemonHost struct {
 	*rgmanager.Daemon
 	d   *daemon.Daemon
 	o   Options
@@ -92,104 +92,104 @@ type machine struct {
 	nextChange chan struct{}
 }
 
-func newMachine(d *daemon.Daemon, o Options) *machine {
-	m := &machine{
+func newDaemonHost(d *daemon.Daemon, o Options) *daemonHost {
+	h := &daemonHost{
 		d: d, o: o, metrics: newMetrics(), health: newHealthWatch(), unproven: map[string]bool{},
 		queries: queries{asked: map[uint64]chan executor.Query{}}, readiness: readinessWatch{stopTimer: func() {}},
 	}
-	m.output = newOutputReader()
-	m.units = systemd.NewCache()
-	m.readiness.units = m.units.NewSurvey()
-	m.Daemon = rgmanager.New(m, executor.Options{SkipInit: o.SkipInit, Debug: true})
-	return m
+	h.output = newOutputReader()
+	h.units = systemd.NewCache()
+	h.readiness.units = h.units.NewSurvey()
+	h.Daemon = rgmanager.New(h, executor.Options{SkipInit: o.SkipInit, Debug: true})
+	return h
 }
 
 // start opens the control socket and begins to wait for the cluster engine. It runs in the loop.
-func (m *machine) start(ctx context.Context) error {
-	m.ctx = ctx
-	m.eventLog = m.d.OpenHistory()
-	m.observer = startObserver(m.d)
-	m.d.Events.Subscribe(m.d.Loop, daemon.OfKind(api.EventServiceChanged), m.metrics.countTransitions)
+func (h *daemonHost) start(ctx context.Context) error {
+	h.ctx = ctx
+	h.eventLog = h.d.OpenHistory()
+	h.observer = startObserver(h.d)
+	h.d.Events.Subscribe(h.d.Loop, daemon.OfKind(api.EventServiceChanged), h.metrics.countTransitions)
 	// Newest first: watcher, agents, group and engine end in this order.
-	m.d.OnStop(func() {
-		m.Leave()
-		if m.engine != nil {
-			m.engine.Close()
+	h.d.OnStop(func() {
+		h.Leave()
+		if h.engine != nil {
+			h.engine.Close()
 		}
 	})
 	var closeAgents func()
-	m.runs.machine, closeAgents = resourceexec.AgentMachine(true)
-	m.runs.machine.Units = m.units
-	m.lvs.keeper.Open = resourceexec.OpenIPVS
-	m.runs.ctx, m.runs.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	m.d.OnStop(m.endAgents)
-	m.runs.runner = resourceexec.Runner{Env: m.d.Env, Dir: resource.AgentDir, Native: NativeAgents(m.runs.machine),
-		LookupTTL: agentLookupTTL, Log: m.logAgent, Debugging: m.d.Debugging}
-	m.checks = healthcheck.NewMonitor(checkWorld{m, prober.New(m.d.Env, m.runs.machine)})
+	h.runs.machine, closeAgents = resourceexec.AgentMachine(true)
+	h.runs.machine.Units = h.units
+	h.lvs.keeper.Open = resourceexec.OpenIPVS
+	h.runs.ctx, h.runs.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	h.d.OnStop(h.endAgents)
+	h.runs.runner = resourceexec.Runner{Env: h.d.Env, Dir: resource.AgentDir, Native: NativeAgents(h.runs.machine),
+		LookupTTL: agentLookupTTL, Log: h.logAgent, Debugging: h.d.Debugging}
+	h.checks = healthcheck.NewMonitor(checkWorld{h, prober.New(h.d.Env, h.runs.machine)})
 	var err error
-	if m.watch, err = newResourceWatch(m); err != nil {
+	if h.watch, err = newResourceWatch(h); err != nil {
 		return err
 	}
-	m.d.OnStop(func() { m.watch.close(); closeAgents(); m.units.Close() })
-	m.rules = m.loadRules()
-	m.registerRoutes()
-	m.keepMetricsPort()
-	m.d.OnReload(func(*config.Config) { m.keepMetricsPort() })
-	m.d.OnSignal(func(os.Signal) { m.terminate() })
+	h.d.OnStop(func() { h.watch.close(); closeAgents(); h.units.Close() })
+	h.rules = h.loadRules()
+	h.registerRoutes()
+	h.keepMetricsPort()
+	h.d.OnReload(func(*config.Config) { h.keepMetricsPort() })
+	h.d.OnSignal(func(os.Signal) { h.terminate() })
 	go func() {
-		e, err := m.d.OpenEngine(ctx, engineLimit)
-		if err == nil && m.awaitSBD(ctx, e.Local().Name) != nil {
+		e, err := h.d.OpenEngine(ctx, engineLimit)
+		if err == nil && h.awaitSBD(ctx, e.Local().Name) != nil {
 			e.Close() // The daemon is ending.
 			return
 		}
-		m.d.Loop.Post(func() {
+		h.d.Loop.Post(func() {
 			if err == nil {
-				err = m.join(e)
+				err = h.join(e)
 			}
 			if err != nil {
-				m.d.Stop(fmt.Errorf("join the cluster: %w", err))
+				h.d.Stop(fmt.Errorf("join the cluster: %w", err))
 			}
 		})
 	}()
-	m.d.Started()
+	h.d.Started()
 	return nil
 }
 
 // join has the daemon join the cluster.
-func (m *machine) join(e cluster.Engine) error {
-	m.engine = e
-	m.alerts = m.d.StartAlerts(e, m.d.Env)
-	if err := daemon.UnmarkIdle(m.d.Env.FS); err != nil {
+func (h *daemonHost) join(e cluster.Engine) error {
+	h.engine = e
+	h.alerts = h.d.StartAlerts(e, h.d.Env)
+	if err := daemon.UnmarkIdle(h.d.Env.FS); err != nil {
 		return fmt.Errorf("remove the record that no service is running on this node: %w", err)
 	}
 	var saved []api.SavedService
-	if !m.o.StrictExit {
-		saved = m.loadServices()
-		if daemon.SavedServicesOutdated(m.d.Env.FS) {
-			m.unsaved = append([]api.SavedService{}, saved...) // so that the mark goes when there is room
+	if !h.o.StrictExit {
+		saved = h.loadServices()
+		if daemon.SavedServicesOutdated(h.d.Env.FS) {
+			h.unsaved = append([]api.SavedService{}, saved...) // so that the mark goes when there is room
 		}
 	}
-	m.eventLog.Share(e)
-	m.d.AnswerAboutRestarts(m.ctx, e)
-	settings := m.loadSettings()
-	m.RestoreSettings(settings.Settings)
-	m.RestoreClock(settings.Clock)
-	m.SetAttributes(m.loadAdoptedAttributes())
-	m.SetBoot(m.loadBoot())
-	m.checkReset()
-	m.Step(executor.ReadinessChecked{Checking: true}) // It waits for Start, and so comes before the join.
-	if err := m.Start(saved); err != nil {
+	h.eventLog.Share(e)
+	h.d.AnswerAboutRestarts(h.ctx, e)
+	settings := h.loadSettings()
+	h.RestoreSettings(settings.Settings)
+	h.RestoreClock(settings.Clock)
+	h.SetAttributes(h.loadAdoptedAttributes())
+	h.SetBoot(h.loadBoot())
+	h.checkReset()
+	h.Step(executor.ReadinessChecked{Checking: true}) // It waits for Start, and so comes before the join.
+	if err := h.Start(saved); err != nil {
 		return err
 	}
-	checkGuards := m.startGuardWatch()
-	m.d.OnReload(func(*config.Config) { m.Reload(); m.scheduleInspection(); checkGuards() })
-	m.d.StayResident()
-	m.scheduleInspection()
-	m.After(startPatience, m.endStartIfWaiting)
-	go m.readOutputs()
-	go m.measureLogs()
-	go m.followFenced()
-	go m.watchHealth()
+	checkGuards := h.startGuardWatch()
+	h.d.OnReload(func(*config.Config) { h.Reload(); h.scheduleInspection(); checkGuards() })
+	h.d.StayResident()
+	h.scheduleInspection()
+	h.After(startPatience, h.endStartIfWaiting)
+	go h.readOutputs()
+	go h.measureLogs()
+	go h.followFenced()
+	go h.watchHealth()
 	return nil
 }
 
@@ -198,78 +198,78 @@ const startPatience = 5 * time.Second
 
 // endStartIfWaiting tells systemd that the start is complete if the daemon is only waiting for other nodes. That may
 // last until a person acts, and "service rgmanager start" has no way to tell that person so.
-func (m *machine) endStartIfWaiting() {
-	if m.ready {
+func (h *daemonHost) endStartIfWaiting() {
+	if h.ready {
 		return
 	}
-	err := m.CheckManaging()
-	lacksQuorum := err == nil && !m.Core().Status().Quorate
+	err := h.CheckManaging()
+	lacksQuorum := err == nil && !h.Core().Status().Quorate
 	if lacksQuorum || errors.Is(err, rgmanager.ErrNotInFenceDomain) {
-		m.d.Ready("waiting for quorum or fencing, so no service starts; " + cluster.StatusAdvice)
+		h.d.Ready("waiting for quorum or fencing, so no service starts; " + cluster.StatusAdvice)
 	}
-	m.After(startPatience, m.endStartIfWaiting)
+	h.After(startPatience, h.endStartIfWaiting)
 }
 
 // refresh looks for a configuration that another daemon took over, and tries again
 // to save.
-func (m *machine) refresh() {
-	m.d.ShowProgress()
-	m.d.Refresh()
-	m.keepMetricsPort()
-	m.checkNewPorts()
-	m.checkNewInventories()
-	m.checkReset()
-	if m.unsaved != nil {
-		m.saveServices(m.unsaved)
+func (h *daemonHost) refresh() {
+	h.d.ShowProgress()
+	h.d.Refresh()
+	h.keepMetricsPort()
+	h.checkNewPorts()
+	h.checkNewInventories()
+	h.checkReset()
+	if h.unsaved != nil {
+		h.saveServices(h.unsaved)
 	}
-	m.writeSettings()
+	h.writeSettings()
 }
 
 // loadRules asks the agents of this host for their metadata; ours are known
 // without.
-func (m *machine) loadRules() resource.Rules {
-	rules, err := resource.LoadRules(m.ctx, m.d.Env.FS, m.d.Env.Runner, resource.AgentDir, func(x resource.Message) {
+func (h *daemonHost) loadRules() resource.Rules {
+	rules, err := resource.LoadRules(h.ctx, h.d.Env.FS, h.d.Env.Runner, resource.AgentDir, func(x resource.Message) {
 		if x.Kind == resource.KindError || x.Kind == resource.KindWarning {
-			m.d.Errorf("%s", x.Text)
+			h.d.Errorf("%s", x.Text)
 		}
 	})
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		m.d.Errorf("%v", err)
+		h.d.Errorf("%v", err)
 	}
 	rules.Complete()
-	m.d.Debugf("%d rules loaded", len(rules))
+	h.d.Debugf("%d rules loaded", len(rules))
 	return rules
 }
 
 // Now returns the time of day.
-func (m *machine) Now() time.Time { return m.d.Env.Clock.Now() }
+func (h *daemonHost) Now() time.Time { return h.d.Env.Clock.Now() }
 
 // After calls do in the loop when d has passed.
-func (m *machine) After(d time.Duration, do func()) { m.d.Loop.After(d, do) }
+func (h *daemonHost) After(d time.Duration, do func()) { h.d.Loop.After(d, do) }
 
 // Engine returns the engine, whose events arrive in the loop.
-func (m *machine) Engine() cluster.Engine {
-	return cluster.Via{Engine: m.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
-		m.d.Loop.Post(func() {
-			m.metrics.observeEngine(m.Now(), ev)
-			m.observer.noteEngine(ev)
+func (h *daemonHost) Engine() cluster.Engine {
+	return cluster.Via{Engine: h.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
+		h.d.Loop.Post(func() {
+			h.metrics.observeEngine(h.Now(), ev)
+			h.observer.noteEngine(ev)
 			deliver(ev)
-			m.announceChange()
+			h.announceChange()
 		})
 	}}
 }
 
 // Conf returns the configuration that runs now.
-func (m *machine) Conf() *config.Config { return m.d.Conf() }
+func (h *daemonHost) Conf() *config.Config { return h.d.Conf() }
 
 // Services loads the services with the rules of the agents that are installed.
-func (m *machine) Services(c *config.Config) (*resource.Set, []config.LeftOut) {
+func (h *daemonHost) Services(c *config.Config) (*resource.Set, []config.LeftOut) {
 	rm := c.Doc.Root.Child("rm")
 	large := rm != nil && len(rm.Elements()) >= manyServices
-	if large && m.d.Env.Getenv("GOGC") == "" {
+	if large && h.d.Env.Getenv("GOGC") == "" {
 		debug.SetGCPercent(manyServicesGC)
 	}
-	return c.Services(m.rules)
+	return c.Services(h.rules)
 }
 
 // With manyServices or more, garbage may grow to manyServicesGC percent of the live
@@ -280,167 +280,167 @@ const (
 )
 
 // Do carries out what only a real host can.
-func (m *machine) Do(a executor.Action) {
+func (h *daemonHost) Do(a executor.Action) {
 	switch a := a.(type) {
 	case executor.Log:
-		m.log(a)
+		h.log(a)
 		if a.Level >= platform.LevelInfo { // such as a join, a lock or the loss of quorum
-			m.health.invalidate()
+			h.health.invalidate()
 		}
 	case executor.Changed:
-		m.health.invalidate()
-		m.watch.onServiceChange(a)
-		m.moves.step(a, m.Core().IsGoneOrLeaving)
-		m.publishTransition(a)
-		m.noteStart(a)
-		m.observer.changed[a.New.Name] = true
+		h.health.invalidate()
+		h.watch.onServiceChange(a)
+		h.moves.step(a, h.Core().IsGoneOrLeaving)
+		h.publishTransition(a)
+		h.noteStart(a)
+		h.observer.changed[a.New.Name] = true
 	case executor.WatchHealth:
-		m.checks.Watch(a.Target, m.explainChecks(a.Target, func(r healthcheck.Report) { m.Step(a.Checked(r)) }))
+		h.checks.Watch(a.Target, h.explainChecks(a.Target, func(r healthcheck.Report) { h.Step(a.Checked(r)) }))
 	case executor.ForgetHealth:
-		m.checks.Forget(a.Service)
+		h.checks.Forget(a.Service)
 	case executor.Save:
-		m.saveServices(a.Services)
+		h.saveServices(a.Services)
 	case executor.Leave:
-		if err := daemon.MarkIdle(m.d.Env.FS); err != nil {
-			m.d.Warnf("record that no service is running on this node: %v", err)
+		if err := daemon.MarkIdle(h.d.Env.FS); err != nil {
+			h.d.Warnf("record that no service is running on this node: %v", err)
 		}
 	case executor.SaveSettings:
-		m.saveSettings(a)
+		h.saveSettings(a)
 	case executor.Query:
-		m.onQuery(a)
+		h.onQuery(a)
 	case executor.HardDown:
-		m.d.Watchdog.Disable() // The loop waits here, and only this process knows that the node must go down.
+		h.d.Watchdog.Disable() // The loop waits here, and only this process knows that the node must go down.
 		if a.Fence {
-			m.evict(a.Reason)
+			h.evict(a.Reason)
 		}
-		m.d.Stop(takeDown(m.d.Env, a.Reason, host.Reboot))
+		h.d.Stop(takeDown(h.d.Env, a.Reason, host.Reboot))
 	}
 }
 
 // evict ends this node's engine, so that the others fence it, and waits for that. A node
 // that rebooted at once would be back in the middle of its fencing, and fail a second time.
-func (m *machine) evict(reason string) {
-	admin, can := m.engine.(cluster.Admin)
+func (h *daemonHost) evict(reason string) {
+	admin, can := h.engine.(cluster.Admin)
 	if !can {
 		return
 	}
-	totem := m.Conf().Totem
+	totem := h.Conf().Totem
 	limit := totem.Token + totem.Consensus + fencingLimit
-	m.d.Errorf("waiting to be fenced; this node reboots if that takes more than %v", phrase.Duration(limit))
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(m.ctx), limit)
+	h.d.Errorf("waiting to be fenced; this node reboots if that takes more than %v", phrase.Duration(limit))
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), limit)
 	defer cancel()
-	_ = admin.Kill(ctx, m.Self().Node, reason) // the engine may end before it answers
+	_ = admin.Kill(ctx, h.Self().Node, reason) // the engine may end before it answers
 	<-ctx.Done()
 }
 
 // Stepped publishes the decisions, and tells systemd when the daemon works.
-func (m *machine) Stepped() {
-	m.checks.Tick()
-	m.publishDecisions()
-	if m.observer.stepped(m.Core()) {
-		m.d.Loop.Post(func() { m.Step(executor.NeverRan(m.observer.neverRan)) })
+func (h *daemonHost) Stepped() {
+	h.checks.Tick()
+	h.publishDecisions()
+	if h.observer.stepped(h.Core()) {
+		h.d.Loop.Post(func() { h.Step(executor.NeverRan(h.observer.neverRan)) })
 	}
-	m.checkNewReadiness()
-	if now := m.Now(); now.Sub(m.refreshedAt) >= refreshEvery { // The ticks spare it a timer of its own.
-		m.refreshedAt = now
-		m.d.Loop.Post(m.refresh)
+	h.checkNewReadiness()
+	if now := h.Now(); now.Sub(h.refreshedAt) >= refreshEvery { // The ticks spare it a timer of its own.
+		h.refreshedAt = now
+		h.d.Loop.Post(h.refresh)
 	}
-	if m.lvs.resources != m.Resources() {
-		m.lvs.resources = m.Resources()
-		m.keepLVSBackup()
+	if h.lvs.resources != h.Resources() {
+		h.lvs.resources = h.Resources()
+		h.keepLVSBackup()
 	}
-	if !m.ready && m.Core().Ready() {
-		m.ready = true
-		m.d.Ready("member of the cluster, services are managed")
+	if !h.ready && h.Core().Ready() {
+		h.ready = true
+		h.d.Ready("member of the cluster, services are managed")
 	}
 }
 
 // End ends the process.
-func (m *machine) End(code int) {
-	m.publishDecisions() // no Stepped follows the last step
-	m.d.Stop(exit.With(code))
+func (h *daemonHost) End(code int) {
+	h.publishDecisions() // no Stepped follows the last step
+	h.d.Stop(exit.With(code))
 }
 
 // terminate handles SIGTERM. The services go to other nodes, unless systemd only restarts the daemon.
-func (m *machine) terminate() {
+func (h *daemonHost) terminate() {
 	switch {
-	case m.Core() == nil:
-		m.d.Stop(nil)
-	case m.o.StrictExit:
-		m.Shutdown(false)
+	case h.Core() == nil:
+		h.d.Stop(nil)
+	case h.o.StrictExit:
+		h.Shutdown(false)
 	default:
-		m.d.Restarting(Unit, m.Shutdown)
+		h.d.Restarting(Unit, h.Shutdown)
 	}
 }
 
 // log writes a line of the core. The journal gets what it is about as fields.
-func (m *machine) log(a executor.Log) {
-	name := m.Name()
-	if a.Node != m.Self().Node {
-		name = m.nodeName(a.Node)
+func (h *daemonHost) log(a executor.Log) {
+	name := h.Name()
+	if a.Node != h.Self().Node {
+		name = h.nodeName(a.Node)
 	}
 	attrs := []slog.Attr{slog.String("node", name)}
 	if a.Service != "" {
 		attrs = append(attrs, slog.String("service", a.Service))
 	}
-	m.d.Line(a.Level, a.Text, attrs...)
+	h.d.Line(a.Level, a.Text, attrs...)
 }
 
 // nodeName returns the name of a node, or its number if cluster.conf does not have it.
-func (m *machine) nodeName(id cluster.NodeID) string {
-	if n := m.d.Conf().NodeByID(int(id)); n != nil {
+func (h *daemonHost) nodeName(id cluster.NodeID) string {
+	if n := h.d.Conf().NodeByID(int(id)); n != nil {
 		return n.Name
 	}
 	return strconv.Itoa(int(id))
 }
 
 // logAgent writes a line about the run of an agent. Any goroutine.
-func (m *machine) logAgent(j resourceexec.Job, level slog.Level, text string) {
-	m.logResource(level, j.Service, j.Type+":"+j.Name, text)
+func (h *daemonHost) logAgent(j resourceexec.Job, level slog.Level, text string) {
+	h.logResource(level, j.Service, j.Type+":"+j.Name, text)
 }
 
 // logResource writes a line about a resource on this node.
-func (m *machine) logResource(level slog.Level, service, resource, text string) {
-	m.d.Line(level, text, slog.String("node", m.Name()), slog.String("service", service),
+func (h *daemonHost) logResource(level slog.Level, service, resource, text string) {
+	h.d.Line(level, text, slog.String("node", h.Name()), slog.String("service", service),
 		slog.String("resource", resource))
 }
 
 // loadServices reads which services the process before this one may have left running.
-func (m *machine) loadServices() []api.SavedService {
-	f, err := m.d.Env.FS.Open(daemon.SavedServicesFile)
+func (h *daemonHost) loadServices() []api.SavedService {
+	f, err := h.d.Env.FS.Open(daemon.SavedServicesFile)
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil || info.Size() > maxSavedBytes {
-		m.d.Errorf("read %s: it has more than %d bytes; all services will be restarted",
+		h.d.Errorf("read %s: it has more than %d bytes; all services will be restarted",
 			daemon.SavedServicesFile, maxSavedBytes)
 		return nil
 	}
 	var saved []api.SavedService
 	if err := json.NewDecoder(f).Decode(&saved); err != nil {
-		m.d.Errorf("read %s: %v; all services will be restarted", daemon.SavedServicesFile, err)
+		h.d.Errorf("read %s: %v; all services will be restarted", daemon.SavedServicesFile, err)
 		return nil
 	}
 	return saved
 }
 
 // saveServices writes that list for the next process. After a failure, refresh tries again.
-func (m *machine) saveServices(saved []api.SavedService) {
+func (h *daemonHost) saveServices(saved []api.SavedService) {
 	if saved == nil {
 		saved = []api.SavedService{}
 	}
 	text, err := json.Marshal(saved)
 	if err == nil {
-		err = daemon.SaveServices(m.d.Env.FS, text)
+		err = daemon.SaveServices(h.d.Env.FS, text)
 	}
-	if err != nil && m.unsaved == nil {
-		m.d.Errorf("save the list of services for the next process: %v; trying again", err)
+	if err != nil && h.unsaved == nil {
+		h.d.Errorf("save the list of services for the next process: %v; trying again", err)
 	}
-	m.unsaved = nil
+	h.unsaved = nil
 	if err != nil {
-		m.unsaved = saved
+		h.unsaved = saved
 	}
 }
 

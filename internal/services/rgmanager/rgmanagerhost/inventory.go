@@ -25,37 +25,37 @@ type inventoryWatch struct {
 }
 
 // checkNewInventories checks at once when another node reports something new, or an application has come or gone.
-func (m *machine) checkNewInventories() {
-	w := &m.readiness.inventory
-	if w.services != nil && !w.round.View.Equal(m.Core().InventoryView(w.services)) {
-		m.checkReadiness()
+func (h *daemonHost) checkNewInventories() {
+	w := &h.readiness.inventory
+	if w.services != nil && !w.round.View.Equal(h.Core().InventoryView(w.services)) {
+		h.checkReadiness()
 	}
 }
 
 // prepareInventories returns a function that takes this node's inventories outside the loop.
-func (m *machine) prepareInventories(conf *config.Config) func() inventory.Outcome {
-	w := &m.readiness.inventory
+func (h *daemonHost) prepareInventories(conf *config.Config) func() inventory.Outcome {
+	w := &h.readiness.inventory
 	if w.watch == nil {
-		node := rivals.ThisNode(m.d.Env, m.Name())
-		node.Units = m.readiness.units
+		node := rivals.ThisNode(h.d.Env, h.Name())
+		node.Units = h.readiness.units
 		w.watch = inventory.NewWatch(inventory.NewCollector(node, &w.packages))
 	}
 	if w.conf != conf {
 		w.conf, w.services = conf, nil
-		w.round.Applications, w.round.Points = preflight.Applications(conf, m.Resources())
+		w.round.Applications, w.round.Points = preflight.Applications(conf, h.Resources())
 		for _, a := range w.round.Applications {
 			w.services = append(w.services, a.Service)
 		}
 	}
-	w.round.View = m.Core().InventoryView(w.services)
+	w.round.View = h.Core().InventoryView(w.services)
 	round := w.round
 	return func() inventory.Outcome {
 		if round.Applications != nil {
-			round.Secret = localnode.Secret(m.d.Env, conf)
+			round.Secret = localnode.Secret(h.d.Env, conf)
 		}
-		out := w.watch.Check(m.ctx, round)
+		out := w.watch.Check(h.ctx, round)
 		if out.Fault != "" && out.Fault != w.fault {
-			m.d.Warnf("Cannot compare this node with the others: %s", out.Fault)
+			h.d.Warnf("Cannot compare this node with the others: %s", out.Fault)
 		}
 		w.fault = out.Fault
 		return out

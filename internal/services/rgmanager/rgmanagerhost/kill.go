@@ -16,18 +16,18 @@ import (
 )
 
 // serveKill serves a drill. It tells the core nothing, which has to find the damage as it finds that of a crash.
-func (m *machine) serveKill(ctx context.Context, in *api.KillRequest) (any, error) {
+func (h *daemonHost) serveKill(ctx context.Context, in *api.KillRequest) (any, error) {
 	var resources []*agents.Call
-	err := m.whenManaging(ctx, func() error {
-		for _, g := range m.Core().Status().Services {
-			startedHere := g.State == api.ServiceStarted && g.Owner == m.Self().Node
+	err := h.whenManaging(ctx, func() error {
+		for _, g := range h.Core().Status().Services {
+			startedHere := g.State == api.ServiceStarted && g.Owner == h.Self().Node
 			undisturbed := startedHere && g.Flags == 0 // It is neither frozen nor partial.
 			if g.Name == in.Service && undisturbed {
-				resources = m.ownResources(g.Name)
+				resources = h.ownResources(g.Name)
 				return nil
 			}
 		}
-		return fmt.Errorf("%.80s is not running on %s", in.Service, m.Name())
+		return fmt.Errorf("%.80s is not running on %s", in.Service, h.Name())
 	})
 	if err != nil {
 		return nil, unixhttp.Refuse(http.StatusConflict, err)
@@ -36,14 +36,14 @@ func (m *machine) serveKill(ctx context.Context, in *api.KillRequest) (any, erro
 	defer done()
 	targets, err := catalog.FindTargets(ctx, node, resources)
 	if err == nil && in.Kill {
-		m.d.Warnf("a drill is killing %s", in.Service)
+		h.d.Warnf("a drill is killing %s", in.Service)
 		err = catalog.KillTargets(node, targets)
 	}
 	return targets, err
 }
 
 // ownResources leaves out the resources that other services share, and those that a service goes on without.
-func (m *machine) ownResources(service string) (all []*agents.Call) {
+func (h *daemonHost) ownResources(service string) (all []*agents.Call) {
 	var visit func(n *resource.Node)
 	visit = func(n *resource.Node) {
 		if n.NonCritical {
@@ -52,13 +52,13 @@ func (m *machine) ownResources(service string) (all []*agents.Call) {
 		if n.Resource.Refs <= 1 {
 			j := resourceexec.FromCall(resource.Call{Node: n}, resource.AgentDir)
 			all = append(all,
-				&agents.Call{Env: m.d.Env, Dialect: agents.InProcess, Type: j.Type, Name: j.Name, Params: j.Params})
+				&agents.Call{Env: h.d.Env, Dialect: agents.InProcess, Type: j.Type, Name: j.Name, Params: j.Params})
 		}
 		for _, child := range n.Children {
 			visit(child)
 		}
 	}
-	for _, top := range m.Resources().Tree {
+	for _, top := range h.Resources().Tree {
 		if top.ID() == service {
 			visit(top)
 		}

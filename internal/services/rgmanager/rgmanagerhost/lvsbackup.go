@@ -31,9 +31,9 @@ type lvsBackup struct {
 }
 
 // balancers returns a call for each lvs resource in a service.
-func (m *machine) balancers() (calls []*agents.Call) {
-	agent := m.runs.runner.Native["lvs"]
-	for _, top := range m.lvs.resources.Tree {
+func (h *daemonHost) balancers() (calls []*agents.Call) {
+	agent := h.runs.runner.Native["lvs"]
+	for _, top := range h.lvs.resources.Tree {
 		top.All(func(n *resource.Node) {
 			if n.Resource.Rule.Type != agent.Type {
 				return
@@ -43,8 +43,8 @@ func (m *machine) balancers() (calls []*agents.Call) {
 				params = append(params, agents.Param{Name: v.Name, Value: v.Value})
 			}
 			// It is a check in that modprobe gets no control group of the resource.
-			if c, err := agent.NewCallFor(m.d.Env, "status", 0, n.Resource.Name(), params); err == nil {
-				c.Log = func(level slog.Level, text string) { m.d.Line(level, text) }
+			if c, err := agent.NewCallFor(h.d.Env, "status", 0, n.Resource.Name(), params); err == nil {
+				c.Log = func(level slog.Level, text string) { h.d.Line(level, text) }
 				calls = append(calls, c)
 			}
 		})
@@ -53,8 +53,8 @@ func (m *machine) balancers() (calls []*agents.Call) {
 }
 
 // keepLVSBackup runs a round of network.LVSBackup, and plans the next one if there is anything to keep.
-func (m *machine) keepLVSBackup() {
-	s := &m.lvs
+func (h *daemonHost) keepLVSBackup() {
+	s := &h.lvs
 	s.again = s.busy
 	if s.busy {
 		return
@@ -63,23 +63,23 @@ func (m *machine) keepLVSBackup() {
 		s.stopTimer()
 	}
 	s.busy, s.stopTimer = true, nil
-	calls := m.balancers()
+	calls := h.balancers()
 	go func() {
 		fault := ""
-		if err := s.keeper.Keep(m.ctx, calls); err != nil {
+		if err := s.keeper.Keep(h.ctx, calls); err != nil {
 			fault = strings.ReplaceAll(err.Error(), "\n", "; ")
 		}
-		m.d.Loop.Post(func() {
+		h.d.Loop.Post(func() {
 			if fault != "" && fault != s.fault {
-				m.d.Errorf("prepare this node for the load balancer: %s", fault)
+				h.d.Errorf("prepare this node for the load balancer: %s", fault)
 			} else if fault == "" && s.fault != "" {
-				m.d.Infof("This node is ready for the load balancer again")
+				h.d.Infof("This node is ready for the load balancer again")
 			}
 			s.busy, s.fault = false, fault
 			if s.again {
-				m.keepLVSBackup()
+				h.keepLVSBackup()
 			} else if len(calls) > 0 || fault != "" {
-				s.stopTimer = m.d.Loop.After(lvsBackupEvery, m.keepLVSBackup)
+				s.stopTimer = h.d.Loop.After(lvsBackupEvery, h.keepLVSBackup)
 			}
 		})
 	}()

@@ -304,23 +304,23 @@ func (h *histogram) write(p *unixhttp.Metrics, labels ...string) {
 }
 
 // serveMetrics answers with the metrics of all daemons of this node.
-func (m *machine) serveMetrics(w http.ResponseWriter, r *http.Request) {
-	page, err := m.metricsPage(r.Context())
+func (h *daemonHost) serveMetrics(w http.ResponseWriter, r *http.Request) {
+	page, err := h.metricsPage(r.Context())
 	replyMetrics(w, page, err)
 }
 
-func (m *machine) metricsPage(ctx context.Context) (*unixhttp.Metrics, error) {
+func (h *daemonHost) metricsPage(ctx context.Context) (*unixhttp.Metrics, error) {
 	var page *unixhttp.Metrics
-	err := m.inLoop(ctx, func() error {
-		page = m.metrics.page(m.Core().Report(), m.Core().StateRepairs())
+	err := h.inLoop(ctx, func() error {
+		page = h.metrics.page(h.Core().Report(), h.Core().StateRepairs())
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	healthMetrics(page, m.health.latest(ctx))
-	addOtherDaemons(page, m.d.Conf(), func(name string) error {
-		text, err := api.NewClient(m.d.Env.FS).WithLimit(daemonLimit).Metrics(ctx, api.Daemon(name))
+	healthMetrics(page, h.health.latest(ctx))
+	addOtherDaemons(page, h.d.Conf(), func(name string) error {
+		text, err := api.NewClient(h.d.Env.FS).WithLimit(daemonLimit).Metrics(ctx, api.Daemon(name))
 		page.Write(text)
 		return err
 	})
@@ -374,8 +374,8 @@ type metricsListener struct {
 
 // keepMetricsPort opens, moves or closes the port. No service depends on it, so a failure is only logged, and refresh
 // tries again.
-func (m *machine) keepMetricsPort() {
-	p, address := &m.metricsPort, metricsAddress(m.Conf().Metrics(), m.o.MetricsAddress)
+func (h *daemonHost) keepMetricsPort() {
+	p, address := &h.metricsPort, metricsAddress(h.Conf().Metrics(), h.o.MetricsAddress)
 	if address != p.address && p.address != "" {
 		p.close()
 		*p = metricsListener{}
@@ -383,21 +383,21 @@ func (m *machine) keepMetricsPort() {
 	if address == p.address {
 		return
 	}
-	l, err := new(net.ListenConfig).Listen(m.ctx, "tcp", address)
+	l, err := new(net.ListenConfig).Listen(h.ctx, "tcp", address)
 	if err != nil {
 		if err.Error() != p.fault {
-			m.d.Errorf("Cannot serve metrics: %v; retrying", err)
+			h.d.Errorf("Cannot serve metrics: %v; retrying", err)
 		}
 		p.fault = err.Error()
 		return
 	}
-	ctx, cancel := context.WithCancel(m.ctx)
+	ctx, cancel := context.WithCancel(h.ctx)
 	*p = metricsListener{address: address, close: func() { cancel(); l.Close() }}
-	m.d.Infof("metrics: http://%s%s", l.Addr(), config.MetricsPath)
-	allows := func(client netip.Addr) bool { return m.Conf().Metrics().Allows(client) }
+	h.d.Infof("metrics: http://%s%s", l.Addr(), config.MetricsPath)
+	allows := func(client netip.Addr) bool { return h.Conf().Metrics().Allows(client) }
 	go func() {
-		if err := serveMetricsPort(ctx, l, allows, m.metricsPage); err != nil {
-			m.d.Errorf("metrics: %v", err)
+		if err := serveMetricsPort(ctx, l, allows, h.metricsPage); err != nil {
+			h.d.Errorf("metrics: %v", err)
 		}
 	}()
 }

@@ -80,10 +80,10 @@ func page() (string, *metrics) {
 				Synchronous: true, Followers: []resource.Follower{{Node: "n2", Lag: 4096, Backlog: 512}},
 			}},
 		}}, 2)
-	disarmed := api.Problem{Level: api.LevelBad, Kind: statuspage.KindMaintenance, Since: at(0)}
+	maintenance := api.Problem{Level: api.LevelBad, Kind: statuspage.KindMaintenance, Since: at(0)}
 	frozen := api.Problem{Level: api.LevelBusy, Kind: statuspage.KindServiceFrozen, Object: "vm:two", Since: at(0)}
 	healthMetrics(p, &statuspage.Page{Level: api.LevelBad,
-		Problems: []api.Problem{disarmed, disarmed, frozen},
+		Problems: []api.Problem{maintenance, maintenance, frozen},
 		Promises: []whatif.Answer{{Event: whatif.Event{Kind: whatif.SiteLoss, Name: "A"}, Survives: true}},
 		Systems:  []statuspage.System{{Name: "vm1"}, {Name: "vm2", CannotLose: "X"}},
 		Nodes: []statuspage.Node{{Name: "n1", State: "online", CannotLose: "it is the only member"},

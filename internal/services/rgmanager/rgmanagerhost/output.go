@@ -92,11 +92,11 @@ func (f *outputSources) add(n *resource.Node) {
 	}
 }
 
-func (m *machine) newFailure(service, reason string) failure {
-	now := m.Now()
-	return failure{start: cmp.Or(m.output.starts[service], &serviceStart{}), Event: api.Event{
-		Time: now.UTC(), Kind: api.EventOutput, ID: fmt.Sprint(now.UnixNano(), "/", m.Self().Node),
-		Node: m.Name(), Service: service, Detail: reason, Reporter: true,
+func (h *daemonHost) newFailure(service, reason string) failure {
+	now := h.Now()
+	return failure{start: cmp.Or(h.output.starts[service], &serviceStart{}), Event: api.Event{
+		Time: now.UTC(), Kind: api.EventOutput, ID: fmt.Sprint(now.UnixNano(), "/", h.Self().Node),
+		Node: h.Name(), Service: service, Detail: reason, Reporter: true,
 	}}
 }
 
@@ -109,17 +109,17 @@ func (r *outputReader) queue(f failure) {
 }
 
 // explainAgent takes the result of an agent. If an application has failed, it has its output read.
-func (m *machine) explainAgent(a executor.RunAgent, j resourceexec.Job, res resourceexec.Result) {
+func (h *daemonHost) explainAgent(a executor.RunAgent, j resourceexec.Job, res resourceexec.Result) {
 	switch {
 	case res.Reason == "", res.Unknown, res.Canceled: // Nothing is known to have failed.
 		return
 	case j.ExpectFailure, res.Report.Fault.OnPurpose():
 		return
 	}
-	f := m.newFailure(a.Service, res.Reason)
+	f := h.newFailure(a.Service, res.Reason)
 	if res.Report.Output != nil {
 		f.Output = res.Report.Output
-		m.output.queue(f)
+		h.output.queue(f)
 		return
 	}
 	testsServer := j.Action == "start" || j.Action == "status"
@@ -130,25 +130,25 @@ func (m *machine) explainAgent(a executor.RunAgent, j resourceexec.Job, res reso
 	if f.units == nil { // The agent of a unit only repeats the reason.
 		f.Output = res.Lines
 	}
-	m.output.queue(f)
+	h.output.queue(f)
 }
 
 // explainChecks passes the reports of a watch on to next. When the service begins to fail, it tells the observer
 // and has the output read.
-func (m *machine) explainChecks(t healthcheck.Target, next func(healthcheck.Report)) func(healthcheck.Report) {
+func (h *daemonHost) explainChecks(t healthcheck.Target, next func(healthcheck.Report)) func(healthcheck.Report) {
 	var was api.HealthState
 	return func(r healthcheck.Report) {
 		beginsToFail := r.State == api.HealthFailing && was != r.State
 		if beginsToFail && !t.Peer {
-			m.observer.noteCheck(t.Service, r.FailingFor)
-			f := m.newFailure(t.Service, "it is not serving: "+r.Text)
+			h.observer.noteCheck(t.Service, r.FailingFor)
+			f := h.newFailure(t.Service, "it is not serving: "+r.Text)
 			for _, top := range t.Trees {
 				top.All(f.add)
 			}
 			if r.Output != "" {
 				f.Output = []string{"Response: " + r.Output}
 			}
-			m.output.queue(f)
+			h.output.queue(f)
 		}
 		was = r.State
 		next(r)
@@ -156,11 +156,11 @@ func (m *machine) explainChecks(t healthcheck.Target, next func(healthcheck.Repo
 }
 
 // maskAnswer returns an answer to a health check without the known secrets, or "". It must not be called in the loop.
-func (m *machine) maskAnswer(answer string) string {
+func (h *daemonHost) maskAnswer(answer string) string {
 	if answer == "" {
 		return ""
 	}
-	named, err := secrets.Values(m.d.Env.FS)
+	named, err := secrets.Values(h.d.Env.FS)
 	if err != nil {
 		return ""
 	}
@@ -168,13 +168,13 @@ func (m *machine) maskAnswer(answer string) string {
 	for _, value := range named {
 		known.Learn(value)
 	}
-	return known.Text(m.Conf().Redactor().Text(answer))
+	return known.Text(h.Conf().Redactor().Text(answer))
 }
 
 // noteStart takes a change of a service.
-func (m *machine) noteStart(c executor.Changed) {
-	name, r := c.New.Name, &m.output
-	if c.New.Owner != m.Self().Node {
+func (h *daemonHost) noteStart(c executor.Changed) {
+	name, r := c.New.Name, &h.output
+	if c.New.Owner != h.Self().Node {
 		delete(r.starts, c.Old.Name)
 		return
 	}
@@ -184,10 +184,10 @@ func (m *machine) noteStart(c executor.Changed) {
 	}
 	var sources outputSources
 	configured, _, _ := strings.Cut(name, "@")
-	if top := m.Resources().ByID(configured); top != nil {
+	if top := h.Resources().ByID(configured); top != nil {
 		top.All(sources.add)
 	}
-	r.starts[name] = &serviceStart{at: m.Now(), units: sources.units}
+	r.starts[name] = &serviceStart{at: h.Now(), units: sources.units}
 	if sources.units != nil {
 		select {
 		case r.unmeasured <- r.starts[name]:
@@ -198,7 +198,7 @@ func (m *machine) noteStart(c executor.Changed) {
 
 // announceRecovery says in the journal of a unit that the cluster stops or starts it because of a failure. Otherwise
 // "systemctl status" would only show that somebody has.
-func (m *machine) announceRecovery(a executor.RunAgent, j resourceexec.Job) {
+func (h *daemonHost) announceRecovery(a executor.RunAgent, j resourceexec.Job) {
 	if j.Type != "systemd" {
 		return
 	}
@@ -211,53 +211,53 @@ func (m *machine) announceRecovery(a executor.RunAgent, j resourceexec.Job) {
 	default:
 		return
 	}
-	reason := m.Core().RecoveringFrom(a.Service)
+	reason := h.Core().RecoveringFrom(a.Service)
 	if reason == "" {
 		return
 	}
 	unit, name := initsys.UnitName(a.Call.Node.Get("unit")), strings.TrimPrefix(a.Service, "service:")
-	m.d.Line(platform.LevelNotice,
+	h.d.Line(platform.LevelNotice,
 		fmt.Sprintf(`haobox is %s %s because the service %s has failed on %s`,
 			verb, unit, name, reason),
-		slog.String("node", m.Name()), slog.String("service", a.Service), slog.String(applog.UnitField, unit))
+		slog.String("node", h.Name()), slog.String("service", a.Service), slog.String(applog.UnitField, unit))
 }
 
 // measureLogs runs beside the loop until the daemon ends. No start waits for it, because their disk may hang.
-func (m *machine) measureLogs() {
+func (h *daemonHost) measureLogs() {
 	for {
 		select {
-		case s := <-m.output.unmeasured:
-			s.logs.Store(new(applog.Measure(m.d.Env.FS, s.units)))
-		case <-m.ctx.Done():
+		case s := <-h.output.unmeasured:
+			s.logs.Store(new(applog.Measure(h.d.Env.FS, s.units)))
+		case <-h.ctx.Done():
 			return
 		}
 	}
 }
 
 // readOutputs runs beside the loop until the daemon ends.
-func (m *machine) readOutputs() {
+func (h *daemonHost) readOutputs() {
 	for {
 		select {
-		case f := <-m.output.unread:
-			m.readOutput(f)
-		case <-m.ctx.Done():
+		case f := <-h.output.unread:
+			h.readOutput(f)
+		case <-h.ctx.Done():
 			return
 		}
 	}
 }
 
-func (m *machine) readOutput(f failure) {
-	out := f.read(m.ctx, m.d.Env, f.start, f.Time)
+func (h *daemonHost) readOutput(f failure) {
+	out := f.read(h.ctx, h.d.Env, f.start, f.Time)
 	out.Add(applog.Of(f.Output))
-	known, err := config.LoadRedactor(m.d.Env.FS)
+	known, err := config.LoadRedactor(h.d.Env.FS)
 	if err != nil {
-		m.d.Warnf("the output of %s is not kept, because its secrets could not be masked: %v", f.Service, err)
+		h.d.Warnf("the output of %s is not kept, because its secrets could not be masked: %v", f.Service, err)
 		return
 	}
 	f.Detail, f.Output = applog.Line(f.Detail, known), applog.Clean(out.Lines, known)
 	f.LastError = applog.Line(out.LastError(), known)
 	if f.Output != nil {
-		m.d.Events.Publish(f.Event)
+		h.d.Events.Publish(f.Event)
 	}
 }
 
@@ -279,7 +279,7 @@ func (f *outputSources) read(
 
 // addHistory adds to a status what the history knows about the failures of its services. The status is useful without
 // that, so it waits only for historyLimit.
-func (m *machine) addHistory(ctx context.Context, st *api.Status) {
+func (h *daemonHost) addHistory(ctx context.Context, st *api.Status) {
 	failed := map[string]*api.Service{}
 	for _, g := range st.Services {
 		hasFailed := g.Failures.Count > 0 || g.Reason != ""
@@ -290,7 +290,7 @@ func (m *machine) addHistory(ctx context.Context, st *api.Status) {
 	ctx, cancel := context.WithTimeout(ctx, historyLimit)
 	defer cancel()
 	var all api.LastErrors
-	err := m.eventLog.Read(ctx, func(l *history.Log) {
+	err := h.eventLog.Read(ctx, func(l *history.Log) {
 		all = l.LastErrors()
 		for _, g := range failed {
 			g.Failures.Began = l.FailuresBegan(g.Name, g.Failures, state.HoldTime)
@@ -304,7 +304,7 @@ func (m *machine) addHistory(ctx context.Context, st *api.Status) {
 			st.Services[i].Failures = g.Failures
 		}
 	}
-	now := m.d.Env.Clock.Now()
+	now := h.d.Env.Clock.Now()
 	st.LastErrors = slices.DeleteFunc(all, func(e api.LastError) bool {
 		if g := failed[e.Service]; g != nil && e.Explains(g) {
 			return false
@@ -314,10 +314,10 @@ func (m *machine) addHistory(ctx context.Context, st *api.Status) {
 }
 
 // lastOutput answers with the last lines of a service on this node, whether it has failed or not.
-func (m *machine) lastOutput(r *http.Request) (any, error) {
+func (h *daemonHost) lastOutput(r *http.Request) (any, error) {
 	var sources outputSources
-	err := m.whenManaging(r.Context(), func() error {
-		if top := m.Resources().ByID(r.URL.Query().Get("service")); top != nil {
+	err := h.whenManaging(r.Context(), func() error {
+		if top := h.Resources().ByID(r.URL.Query().Get("service")); top != nil {
 			top.All(sources.add)
 		}
 		return nil
@@ -325,11 +325,11 @@ func (m *machine) lastOutput(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	known, err := config.LoadRedactor(m.d.Env.FS)
+	known, err := config.LoadRedactor(h.d.Env.FS)
 	if err != nil {
 		return nil, fmt.Errorf("mask the secrets in the output: %w", err)
 	}
-	out := sources.read(r.Context(), m.d.Env, &serviceStart{}, m.Now().Add(-applog.JournalDelay))
+	out := sources.read(r.Context(), h.d.Env, &serviceStart{}, h.Now().Add(-applog.JournalDelay))
 	return applog.Clean(out.Lines, known), nil
 }
 

@@ -28,36 +28,36 @@ import (
 )
 
 // servePreflight has all members check the services that a new configuration adds or changes.
-func (m *machine) servePreflight(ctx context.Context, in *api.PreflightRequest) (any, error) {
+func (h *daemonHost) servePreflight(ctx context.Context, in *api.PreflightRequest) (any, error) {
 	if in.GiveBack != 0 {
-		return preflight.GiveBack(ctx, in.GiveBack, m.askPreflight)
+		return preflight.GiveBack(ctx, in.GiveBack, h.askPreflight)
 	}
 	doc, err := config.Parse("the new configuration", []byte(in.Config))
 	if err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
-	change := preflight.Change{Old: m.d.Conf(), New: config.Decode(doc), Rules: m.rules}
-	if err := m.whenManaging(ctx, func() error { change.Local = m.Name(); return nil }); err != nil {
+	change := preflight.Change{Old: h.d.Conf(), New: config.Decode(doc), Rules: h.rules}
+	if err := h.whenManaging(ctx, func() error { change.Local = h.Name(); return nil }); err != nil {
 		return nil, err
 	}
 	if in.Compare != "" {
-		return change.Differences(ctx, in.Compare, m.askPreflight)
+		return change.Differences(ctx, in.Compare, h.askPreflight)
 	}
-	return change.Run(ctx, *in, m.askPreflight)
+	return change.Run(ctx, *in, h.askPreflight)
 }
 
 // askHealthChecks is askPreflight over the node API.
-func (m *machine) askHealthChecks(ctx context.Context, q preflight.Question) (map[string][]api.Finding, error) {
+func (h *daemonHost) askHealthChecks(ctx context.Context, q preflight.Question) (map[string][]api.Finding, error) {
 	var nodes []string
-	err := m.whenManaging(ctx, func() error {
-		for _, id := range m.Core().QueryTargets() {
-			nodes = append(nodes, m.nodeName(id))
+	err := h.whenManaging(ctx, func() error {
+		for _, id := range h.Core().QueryTargets() {
+			nodes = append(nodes, h.nodeName(id))
 		}
 		return nil
 	})
 	op, out := preflight.TryHealthChecks, map[string][]api.Finding{}
 	members := peer.Client{
-		Env: m.d.Env, Conf: m.d.Conf(), Local: rpc.Table{op.Handle(api.NewClient(m.d.Env.FS).TryHealthChecks)},
+		Env: h.d.Env, Conf: h.d.Conf(), Local: rpc.Table{op.Handle(api.NewClient(h.d.Env.FS).TryHealthChecks)},
 	}
 	for _, r := range peer.CallAll(ctx, members, nodes, op, api.HealthTrials{Checks: q.HealthChecks}) {
 		out[r.Node] = r.Out
@@ -71,12 +71,12 @@ func (m *machine) askHealthChecks(ctx context.Context, q preflight.Question) (ma
 }
 
 // serveHealthChecks is the other side of askHealthChecks.
-func (m *machine) serveHealthChecks(ctx context.Context, in *api.HealthTrials) (any, error) {
+func (h *daemonHost) serveHealthChecks(ctx context.Context, in *api.HealthTrials) (any, error) {
 	var name string
-	if err := m.whenManaging(ctx, func() error { name = m.Name(); return nil }); err != nil {
+	if err := h.whenManaging(ctx, func() error { name = h.Name(); return nil }); err != nil {
 		return nil, err
 	}
-	return m.answerQuestion(ctx, m.d.Conf(), name, preflight.Question{HealthChecks: in.Checks}, true), nil
+	return h.answerQuestion(ctx, h.d.Conf(), name, preflight.Question{HealthChecks: in.Checks}, true), nil
 }
 
 // trustInGroup says what health checks are worth that come through the engine. Only a cluster without a secret sends
@@ -86,26 +86,26 @@ func trustInGroup(env platform.Env, conf *config.Config) (accepted, authentic bo
 }
 
 // answerQuestion answers a question on this node, outside the loop.
-func (m *machine) answerQuestion(
+func (h *daemonHost) answerQuestion(
 	ctx context.Context, conf *config.Config, name string, q preflight.Question, authentic bool,
 ) []api.Finding {
-	node := m.preflightNode(conf, name, &m.runs.runner)
+	node := h.preflightNode(conf, name, &h.runs.runner)
 	if q.HealthChecks != nil {
-		node.Authentic, node.Started, node.Mask = authentic, m.startedHere(), m.maskAnswer
+		node.Authentic, node.Started, node.Mask = authentic, h.startedHere(), h.maskAnswer
 	}
 	if q.Comparison != nil {
-		node.Packages, node.Secret = &m.readiness.inventory.packages, localnode.Secret(m.d.Env, conf)
+		node.Packages, node.Secret = &h.readiness.inventory.packages, localnode.Secret(h.d.Env, conf)
 	}
 	if q.GiveBack { // A unit cannot start a server that is still guarded.
-		return append(m.releaseGuards(ctx), node.Answer(ctx, q)...)
+		return append(h.releaseGuards(ctx), node.Answer(ctx, q)...)
 	}
 	return node.Answer(ctx, q)
 }
 
 // askPreflight implements preflight.Ask.
-func (m *machine) askPreflight(ctx context.Context, q preflight.Question) (map[string][]api.Finding, error) {
-	if q.HealthChecks != nil && localnode.HasSecret(m.d.Env, m.d.Conf()) {
-		return m.askHealthChecks(ctx, q)
+func (h *daemonHost) askPreflight(ctx context.Context, q preflight.Question) (map[string][]api.Finding, error) {
+	if q.HealthChecks != nil && localnode.HasSecret(h.d.Env, h.d.Conf()) {
+		return h.askHealthChecks(ctx, q)
 	}
 	text, _ := json.Marshal(q) // It has only strings and booleans.
 	if len(text) > state.MaxPreflight {
@@ -113,53 +113,53 @@ func (m *machine) askPreflight(ctx context.Context, q preflight.Question) (map[s
 			len(text))
 	}
 	limit := q.Limit() + answersLimit
-	nodes, answers, err := m.queryMembers(ctx, string(text), limit)
+	nodes, answers, err := h.queryMembers(ctx, string(text), limit)
 	out := map[string][]api.Finding{}
 	for _, id := range nodes {
 		found, answered := answers[id]
 		if !answered {
 			found = []api.Finding{{
 				Verdict: severity.Unknown, Fix: `see "haobox status", and repeat the command`,
-				Text: fmt.Sprintf("rgmanager on %s did not answer within %v", m.nodeName(id), phrase.Duration(limit)),
+				Text: fmt.Sprintf("rgmanager on %s did not answer within %v", h.nodeName(id), phrase.Duration(limit)),
 			}}
 		}
-		out[m.nodeName(id)] = found
+		out[h.nodeName(id)] = found
 	}
 	return out, err
 }
 
 // answerPreflight answers the question of a preflight, outside the loop.
-func (m *machine) answerPreflight(s executor.Query) {
-	conf, name := m.d.Conf(), m.Name()
+func (h *daemonHost) answerPreflight(s executor.Query) {
+	conf, name := h.d.Conf(), h.Name()
 	go func() {
 		var q preflight.Question
 		if err := json.Unmarshal(s.Preflight, &q); err != nil {
 			s.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " cannot read the request"}}
 		} else if q.HealthChecks == nil {
-			s.Findings = m.answerQuestion(m.ctx, conf, name, q, false)
-		} else if accepted, authentic := trustInGroup(m.d.Env, conf); accepted {
-			s.Findings = m.answerQuestion(m.ctx, conf, name, q, authentic)
+			s.Findings = h.answerQuestion(h.ctx, conf, name, q, false)
+		} else if accepted, authentic := trustInGroup(h.d.Env, conf); accepted {
+			s.Findings = h.answerQuestion(h.ctx, conf, name, q, authentic)
 		} else {
 			s.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " has a key that this node lacks"}}
 		}
-		m.d.Loop.Post(func() {
+		h.d.Loop.Post(func() {
 			if q.TakeOver || q.GiveBack {
 				for _, f := range s.Findings {
-					m.d.Infof("For a configuration change from %s: %s", m.nodeName(s.Asker.Node), f.Text)
+					h.d.Infof("For a configuration change from %s: %s", h.nodeName(s.Asker.Node), f.Text)
 				}
 			}
-			s.From, s.Preflight = m.Self().Node, nil
-			m.Step(s)
+			s.From, s.Preflight = h.Self().Node, nil
+			h.Step(s)
 		})
 	}()
 }
 
 // startedHere returns preflight.Node.Started, from outside the loop. It is nil if this node manages no services.
-func (m *machine) startedHere() map[string]bool {
+func (h *daemonHost) startedHere() map[string]bool {
 	started := map[string]bool{}
-	err := m.whenManaging(m.ctx, func() error {
-		for _, s := range m.Core().Status().Services {
-			if s.State == api.ServiceStarted && s.Owner == m.Self().Node {
+	err := h.whenManaging(h.ctx, func() error {
+		for _, s := range h.Core().Status().Services {
+			if s.State == api.ServiceStarted && s.Owner == h.Self().Node {
 				started[s.ConfiguredName()] = true
 			}
 		}
@@ -172,10 +172,10 @@ func (m *machine) startedHere() map[string]bool {
 }
 
 // preflightNode returns this node for the checks of package preflight. Any goroutine.
-func (m *machine) preflightNode(conf *config.Config, name string, r *resourceexec.Runner) preflight.Node {
+func (h *daemonHost) preflightNode(conf *config.Config, name string, r *resourceexec.Runner) preflight.Node {
 	return preflight.Node{
-		Node: rivals.ThisNode(m.d.Env, name), Machine: m.runs.machine, Rules: m.rules,
-		Current: conf.Set(m.rules.Clone()), Validate: validateWith(r), Room: volume.Room, Metrics: conf.Metrics(),
+		Node: rivals.ThisNode(h.d.Env, name), Machine: h.runs.machine, Rules: h.rules,
+		Current: conf.Set(h.rules.Clone()), Validate: validateWith(r), Room: volume.Room, Metrics: conf.Metrics(),
 	}
 }
 

@@ -17,16 +17,16 @@ import (
 const progressEvery = executor.StopLimit / 8
 
 // reportProgress sends an executor.StopProgressed whenever the processes of a resource have worked, until ctx ends.
-func (m *machine) reportProgress(ctx context.Context, r prober.Resource) {
-	if m.d.Env.Clock.Sleep(ctx, progressEvery) != nil {
+func (h *daemonHost) reportProgress(ctx context.Context, r prober.Resource) {
+	if h.d.Env.Clock.Sleep(ctx, progressEvery) != nil {
 		return
 	}
-	p := prober.New(m.d.Env, m.runs.machine)
+	p := prober.New(h.d.Env, h.runs.machine)
 	before := p.Work(ctx, r)
-	for m.d.Env.Clock.Sleep(ctx, progressEvery) == nil {
+	for h.d.Env.Clock.Sleep(ctx, progressEvery) == nil {
 		now := p.Work(ctx, r)
 		if now.BusySince(before, progressEvery) {
-			m.d.Loop.Post(func() { m.Step(executor.StopProgressed{}) })
+			h.d.Loop.Post(func() { h.Step(executor.StopProgressed{}) })
 		}
 		before = now
 	}

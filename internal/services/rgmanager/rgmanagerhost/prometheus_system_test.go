@@ -161,7 +161,7 @@ func stories() []story {
 			n.health.Problems = []api.Problem{{Level: level, Kind: kind, Object: "web", Since: time.Unix(1, 0)}}
 		}
 	}
-	copies := func(first, second api.ServiceState) func(*scraped) {
+	instances := func(first, second api.ServiceState) func(*scraped) {
 		return func(n *scraped) {
 			n.status.Services = append(n.status.Services,
 				api.Service{Name: "service:pg@n1", InstanceOf: "service:pg", InstanceOn: "n1", State: first},
@@ -176,7 +176,8 @@ func stories() []story {
 				"Members": "2", "Services started": "1", waiting: "none", "Fencing": "armed",
 				"Service lock": "unlocked",
 				states:         "started"}},
-		{name: "a problem needs a person", begin: 2, end: 5, fault: problem(api.LevelBad, statuspage.KindServicePartial),
+		{name: "a problem needs a person", begin: 2, end: 5,
+			fault:  problem(api.LevelBad, statuspage.KindServicePartial),
 			firing: map[int]string{3: "", 4: "NeedsAttention cluster=b kind=service-partial object=web", 5: ""}},
 		{name: "a service does not serve", begin: 2, fault: func(n *scraped) {
 			n.web().Health.State = api.HealthFailing
@@ -213,13 +214,14 @@ func stories() []story {
 			firing: map[int]string{6: "", 7: "NothingScraped"}},
 		{name: "a service stops", begin: 2, end: 5, fault: state(api.ServiceStopped),
 			firing: map[int]string{3: "", 4: "ServiceDown" + web, 5: ""}},
-		{name: "a copy is spare", fault: copies(api.ServiceStarted, api.ServiceStopped),
+		{name: "an instance is spare", fault: instances(api.ServiceStarted, api.ServiceStopped),
 			firing: map[int]string{3: ""}},
-		{name: "no copy runs", fault: copies(api.ServiceStopped, api.ServiceStopped),
+		{name: "no instance runs", fault: instances(api.ServiceStopped, api.ServiceStopped),
 			firing: map[int]string{1: "", 2: "CopiesDown cluster=b copy_of=service:pg"}},
-		{name: "a copy does not start", firing: map[int]string{1: "", 2: "CopyDown cluster=b object=pg@n2"},
+		{name: "an instance does not start", firing: map[int]string{1: "", 2: "CopyDown cluster=b object=pg@n2"},
 			fault: func(n *scraped) {
-				n.health.Problems = []api.Problem{{Level: api.LevelBad, Kind: statuspage.KindWaitRetry, Object: "pg@n2"}}
+				n.health.Problems = []api.Problem{{Level: api.LevelBad, Kind: statuspage.KindWaitRetry,
+					Object: "pg@n2"}}
 			}},
 		{name: "a primary is alone", firing: map[int]string{1: "", 2: "NoSynchronousStandby" + web},
 			fault: func(n *scraped) { n.web().Replication = &api.Replication{Synchronous: true} }},

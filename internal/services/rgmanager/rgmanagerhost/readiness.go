@@ -47,40 +47,40 @@ type readinessWatch struct {
 }
 
 // checkNewReadiness checks at once when this node has joined, or has another configuration.
-func (m *machine) checkNewReadiness() {
-	if m.Core().Config() != m.readiness.conf && m.Core().Ready() {
-		m.checkReadiness()
+func (h *daemonHost) checkNewReadiness() {
+	if h.Core().Config() != h.readiness.conf && h.Core().Ready() {
+		h.checkReadiness()
 	}
 }
 
 // checkNewPorts checks at once when firewalld has to be asked about other ports, or compared with another owner's.
-func (m *machine) checkNewPorts() {
-	r := &m.readiness
+func (h *daemonHost) checkNewPorts() {
+	r := &h.readiness
 	if !r.firewall.Running || r.checking {
 		return
 	}
-	if !slices.Equal(r.ports, m.Core().PortsToCheck()) {
-		m.checkReadiness()
+	if !slices.Equal(r.ports, h.Core().PortsToCheck()) {
+		h.checkReadiness()
 	}
 }
 
 // checkReadiness runs one check outside the loop, and schedules the next.
-func (m *machine) checkReadiness() {
-	r := &m.readiness
+func (h *daemonHost) checkReadiness() {
+	r := &h.readiness
 	if r.checking {
 		return
 	}
 	r.stopTimer()
-	conf, services, name, watch := m.Core().Config(), m.Core().ServicesToCheck(), m.Name(), r.watch
+	conf, services, name, watch := h.Core().Config(), h.Core().ServicesToCheck(), h.Name(), r.watch
 	if conf != r.conf {
 		watch = nil
 	}
-	ports := m.Core().PortsToCheck()
+	ports := h.Core().PortsToCheck()
 	r.conf, r.ports, r.checking = conf, ports, true
-	takeInventories := m.prepareInventories(conf)
+	takeInventories := h.prepareInventories(conf)
 	go func() {
 		if watch == nil {
-			node := m.preflightNode(conf, name, m.quietRunner())
+			node := h.preflightNode(conf, name, h.quietRunner())
 			node.Units = r.units
 			watch = preflight.NewWatch(node)
 		}
@@ -92,13 +92,13 @@ func (m *machine) checkReadiness() {
 				ownNames = n.Names()
 			}
 		}
-		firewall := watch.KeepFirewall(m.ctx, ports, ownNames, m.d.Infof)
-		found := append(watch.Check(m.ctx, services, nodes), watch.Blocked(ports, firewall)...)
-		if len(ports) > 0 && m.d.Env.FS.Path("/") == "/" { // Nodes that live in folders may share their ports.
+		firewall := watch.KeepFirewall(h.ctx, ports, ownNames, h.d.Infof)
+		found := append(watch.Check(h.ctx, services, nodes), watch.Blocked(ports, firewall)...)
+		if len(ports) > 0 && h.d.Env.FS.Path("/") == "/" { // Nodes that live in folders may share their ports.
 			sockets, _ := prober.Listening() // Unknown is not in use.
 			found = append(found, watch.Occupied(ports, sockets)...)
 		}
-		unwritable, writing := r.state.Check(m.ctx, m.d.Env, conf.Storage.MaxPause)
+		unwritable, writing := r.state.Check(h.ctx, h.d.Env, conf.Storage.MaxPause)
 		if !slices.ContainsFunc(found, func(x api.Shortfall) bool { return x.Service == "" }) { // A full disk is both.
 			found = append(found, unwritable...)
 		}
@@ -108,26 +108,26 @@ func (m *machine) checkReadiness() {
 				found = append(found, x)
 			}
 		}
-		m.d.Loop.Post(func() {
+		h.d.Loop.Post(func() {
 			if firewall.Fault != "" && firewall.Fault != r.firewall.Fault {
-				m.d.Warnf("Cannot check or open the ports of the services: %s", firewall.Fault)
+				h.d.Warnf("Cannot check or open the ports of the services: %s", firewall.Fault)
 			}
 			r.firewall = firewall
 			pause := readinessEvery
-			lacksSomething := len(found) > 0 || m.Core().Lacks()
+			lacksSomething := len(found) > 0 || h.Core().Lacks()
 			unfinished := writing || firewall.Fault != ""
 			if lacksSomething || unfinished {
 				pause = readinessAfterFinding
 			}
 			r.watch, r.checking = watch, false
-			r.stopTimer = m.d.Loop.After(pause, m.checkReadiness)
-			m.Step(executor.ReadinessChecked{Shortfalls: found, Firewall: firewall, Inventories: inventories.Report})
+			r.stopTimer = h.d.Loop.After(pause, h.checkReadiness)
+			h.Step(executor.ReadinessChecked{Shortfalls: found, Firewall: firewall, Inventories: inventories.Report})
 		})
 	}()
 }
 
 // quietRunner returns a runner that logs nothing. The core logs each shortfall once.
-func (m *machine) quietRunner() *resourceexec.Runner {
-	return &resourceexec.Runner{Env: m.d.Env, Dir: resource.AgentDir, Native: m.runs.runner.Native,
+func (h *daemonHost) quietRunner() *resourceexec.Runner {
+	return &resourceexec.Runner{Env: h.d.Env, Dir: resource.AgentDir, Native: h.runs.runner.Native,
 		LookupTTL: agentLookupTTL, Log: func(resourceexec.Job, slog.Level, string) {}}
 }

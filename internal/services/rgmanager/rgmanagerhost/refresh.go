@@ -22,23 +22,23 @@ const (
 )
 
 // awaitRefresh waits until no node is asked about a service, or for "" about any, but at most for limit.
-func (m *machine) awaitRefresh(ctx context.Context, service string, limit time.Duration) {
+func (h *daemonHost) awaitRefresh(ctx context.Context, service string, limit time.Duration) {
 	const pollInterval = 20 * time.Millisecond // our choice
-	for range platform.Poll(ctx, m.d.Env.Clock, pollInterval, limit) {
+	for range platform.Poll(ctx, h.d.Env.Clock, pollInterval, limit) {
 		asking := make(chan bool, 1)
-		ask := func() error { asking <- m.Core().Refreshing(service); return nil }
-		if m.whenManaging(ctx, ask) != nil || !<-asking {
+		ask := func() error { asking <- h.Core().Refreshing(service); return nil }
+		if h.whenManaging(ctx, ask) != nil || !<-asking {
 			return
 		}
 	}
 }
 
 // preview has the nodes say what runs, if a plan depends on that.
-func (m *machine) preview(ctx context.Context, event string) error {
+func (h *daemonHost) preview(ctx context.Context, event string) error {
 	if strings.TrimSpace(event) != "arm" {
 		return nil
 	}
-	_, err := m.submit(ctx, state.Preview{}) // after a refusal, the plan says that it goes by the records
-	m.awaitRefresh(ctx, "", previewWait)
+	_, err := h.submit(ctx, state.Preview{}) // after a refusal, the plan says that it goes by the records
+	h.awaitRefresh(ctx, "", previewWait)
 	return err
 }

@@ -20,8 +20,8 @@ import (
 
 // These limits are our choice.
 const (
-	// releaseLimit is how long a release waits for the new configuration, and for the stop of the copy. It is below
-	// the limit of a preflight's question.
+	// releaseLimit is how long a release waits for the new configuration, and for the stop of the instance. It is
+	// below the limit of a preflight's question.
 	releaseLimit = 10 * time.Second
 	// releasePause is the time between two attempts within that limit.
 	releasePause = 100 * time.Millisecond
@@ -30,9 +30,9 @@ const (
 var errUnsettled = errors.New("the cluster has not agreed on the configuration yet")
 
 // startGuardWatch starts watchGuards, and returns the function that tells it of a change.
-func (m *machine) startGuardWatch() (notify func()) {
+func (h *daemonHost) startGuardWatch() (notify func()) {
 	changed := make(chan struct{}, 1)
-	go m.watchGuards(changed)
+	go h.watchGuards(changed)
 	return func() {
 		select {
 		case changed <- struct{}{}:
@@ -43,33 +43,33 @@ func (m *machine) startGuardWatch() (notify func()) {
 
 // watchGuards releases data after each change of the configuration, whoever has made it, and also one that this node
 // has missed.
-func (m *machine) watchGuards(changed <-chan struct{}) {
+func (h *daemonHost) watchGuards(changed <-chan struct{}) {
 	logged := map[string]bool{}
-	for m.ctx.Err() == nil {
+	for h.ctx.Err() == nil {
 		pause := inspectEvery
-		for _, f := range m.releaseGuards(m.ctx) {
+		for _, f := range h.releaseGuards(h.ctx) {
 			if !logged[f.Text] {
-				m.d.Warnf("Cannot yet %s", f.Text)
+				h.d.Warnf("Cannot yet %s", f.Text)
 			}
 			logged[f.Text] = true
 			pause = time.Second
 		}
-		due, stop := m.d.Env.Clock.After(pause)
+		due, stop := h.d.Env.Clock.After(pause)
 		select {
 		case <-changed:
 		case <-due:
-		case <-m.ctx.Done():
+		case <-h.ctx.Done():
 		}
 		stop()
 	}
 }
 
 // releaseGuards releases the data that no service uses, outside the loop. It returns why some are still guarded.
-func (m *machine) releaseGuards(ctx context.Context) (found []api.Finding) {
-	for _, x := range postgres.ListGuarded(m.d.Env.FS) {
+func (h *daemonHost) releaseGuards(ctx context.Context) (found []api.Finding) {
+	for _, x := range postgres.ListGuarded(h.d.Env.FS) {
 		var err error
-		for range platform.Poll(ctx, m.d.Env.Clock, releasePause, releaseLimit) {
-			err = m.releaseGuard(ctx, x)
+		for range platform.Poll(ctx, h.d.Env.Clock, releasePause, releaseLimit) {
+			err = h.releaseGuard(ctx, x)
 			if !errors.Is(err, errUnsettled) && !errors.Is(err, postgres.ErrInUse) {
 				break
 			}
@@ -82,26 +82,26 @@ func (m *machine) releaseGuards(ctx context.Context) (found []api.Finding) {
 }
 
 // releaseGuard leaves a standby if the service continues with other data, as after an upgrade.
-func (m *machine) releaseGuard(ctx context.Context, x postgres.Guarded) error {
-	conf := m.d.Conf()
+func (h *daemonHost) releaseGuard(ctx context.Context, x postgres.Guarded) error {
+	conf := h.d.Conf()
 	used, continues := x.Configured(conf.Doc)
 	if used {
 		return nil
 	}
 	var primary string
-	err := m.whenManaging(ctx, func() error {
-		if version, _ := m.Core().ConfigProgress(); version != conf.Version {
+	err := h.whenManaging(ctx, func() error {
+		if version, _ := h.Core().ConfigProgress(); version != conf.Version {
 			return errUnsettled
 		}
-		primary = m.Core().LastPrimary("service:" + x.Service)
+		primary = h.Core().LastPrimary("service:" + x.Service)
 		return nil
 	})
 	if err != nil {
 		return fmt.Errorf("release the server in %s on %s: %w", x.Data, x.Node, errUnsettled)
 	}
-	line, err := x.Release(m.d.Env, m.runs.machine, !continues && x.HasAllCommits(primary))
+	line, err := x.Release(h.d.Env, h.runs.machine, !continues && x.HasAllCommits(primary))
 	if line != "" {
-		m.d.Line(platform.LevelNotice, "No service uses its data, so "+line)
+		h.d.Line(platform.LevelNotice, "No service uses its data, so "+line)
 	}
 	return err
 }

@@ -8,13 +8,13 @@ import (
 )
 
 // checkReset tells the core whether the watchdog is about to reset this node. Without an answer, the last one stays.
-func (m *machine) checkReset() {
-	if m.d.Conf().Quorumd == nil && !m.resetDue {
+func (h *daemonHost) checkReset() {
+	if h.d.Conf().Quorumd == nil && !h.resetDue {
 		return
 	}
-	due, err := daemon.ResetDue(m.d.Env.FS)
-	if err == nil && due != m.resetDue {
-		m.resetDue = due
-		m.Step(executor.ResetDue(due))
+	due, err := daemon.ResetDue(h.d.Env.FS)
+	if err == nil && due != h.resetDue {
+		h.resetDue = due
+		h.Step(executor.ResetDue(due))
 	}
 }

@@ -43,7 +43,7 @@ const (
 // resourceWatch turns what happens on the host into checks of resources. It belongs to the loop.
 // The key of a resource is the name of its service, a line end, and its ID.
 type resourceWatch struct {
-	m       *machine
+	host    *daemonHost
 	watcher *watch.Watcher
 	// services has the resources of each service that runs here, by their keys.
 	services map[string]map[string]*resource.Node
@@ -66,7 +66,7 @@ type resourceWatch struct {
 	indexed *resource.Set
 }
 
-func newResourceWatch(m *machine) (*resourceWatch, error) {
+func newResourceWatch(h *daemonHost) (*resourceWatch, error) {
 	cfg := watch.Config{}
 	if systemd.Running() {
 		cfg.Units = systemd.Watch
@@ -75,7 +75,7 @@ func newResourceWatch(m *machine) (*resourceWatch, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := &resourceWatch{m: m, watcher: w, services: map[string]map[string]*resource.Node{},
+	x := &resourceWatch{host: h, watcher: w, services: map[string]map[string]*resource.Node{},
 		serviceOf: map[string]string{},
 		checkedAt: map[string]time.Time{}, delayed: map[string]bool{}, plannedScans: map[time.Duration]bool{},
 		processes: map[string][]watch.Target{}}
@@ -83,12 +83,12 @@ func newResourceWatch(m *machine) (*resourceWatch, error) {
 		for {
 			select {
 			case <-w.Changed():
-				m.d.Loop.Post(func() {
+				h.d.Loop.Post(func() {
 					for _, key := range w.Take() {
 						x.onEvent(key)
 					}
 				})
-			case <-m.ctx.Done():
+			case <-h.ctx.Done():
 				return
 			}
 		}
@@ -102,7 +102,7 @@ func (x *resourceWatch) close() { x.watcher.Close() }
 func (x *resourceWatch) onServiceChange(a executor.Changed) {
 	name := cmp.Or(a.New.Name, a.Old.Name)
 	switch {
-	case a.New.State != api.ServiceStarted || a.New.Owner != x.m.Self().Node:
+	case a.New.State != api.ServiceStarted || a.New.Owner != x.host.Self().Node:
 		x.forgetService(name)
 	case len(x.services[name]) == 0:
 		x.watchService(name)
@@ -133,15 +133,15 @@ func (x *resourceWatch) forgetKey(key string) {
 
 // watchService watches the resources of a service, as the configuration has it now.
 func (x *resourceWatch) watchService(service string) {
-	if x.m.Resources() == nil {
+	if x.host.Resources() == nil {
 		return
 	}
-	if x.indexed != x.m.Resources() {
-		x.indexed, x.roots = x.m.Resources(), map[string]*resource.Node{}
+	if x.indexed != x.host.Resources() {
+		x.indexed, x.roots = x.host.Resources(), map[string]*resource.Node{}
 		for _, top := range x.indexed.Tree {
 			x.roots[top.ID()] = top
 			if top.Instances() != 0 {
-				x.roots[resource.InstanceName(top.ID(), x.m.Name())] = top
+				x.roots[resource.InstanceName(top.ID(), x.host.Name())] = top
 			}
 		}
 	}
@@ -170,7 +170,7 @@ func (x *resourceWatch) watchService(service string) {
 		x.setTargets(key, []watch.Target{t})
 		if t.Kind == watch.Address {
 			// ip's late probe of the network may have given up the address before it was watched.
-			x.m.d.Loop.Post(func() { x.check(key) })
+			x.host.d.Loop.Post(func() { x.check(key) })
 		}
 	}
 	for _, after := range scanDelays {
@@ -181,14 +181,14 @@ func (x *resourceWatch) watchService(service string) {
 // check asks for a check of a resource, if it is still watched.
 func (x *resourceWatch) check(key string) {
 	if service, resource, _ := strings.Cut(key, "\n"); x.serviceOf[key] == service {
-		x.m.Step(executor.Check{Service: service, Resource: resource})
+		x.host.Step(executor.Check{Service: service, Resource: resource})
 	}
 }
 
 func (x *resourceWatch) setTargets(key string, t []watch.Target) {
 	if err := x.watcher.Set(key, t); err != nil {
 		_, resource, _ := strings.Cut(key, "\n")
-		x.m.logResource(slog.LevelDebug, x.serviceOf[key], resource, err.Error())
+		x.host.logResource(slog.LevelDebug, x.serviceOf[key], resource, err.Error())
 	}
 }
 
@@ -220,7 +220,7 @@ func (x *resourceWatch) scanAfter(d time.Duration) {
 		return
 	}
 	x.plannedScans[d] = true
-	x.m.d.Loop.After(d, func() {
+	x.host.d.Loop.After(d, func() {
 		delete(x.plannedScans, d)
 		x.scan()
 	})
@@ -232,18 +232,18 @@ func (x *resourceWatch) scan() {
 		return
 	}
 	x.scanning = true
-	root, began := x.m.d.Env.Getenv(host.RootVariable), x.m.Now()
+	root, began := x.host.d.Env.Getenv(host.RootVariable), x.host.Now()
 	go func() {
 		all, err := watch.Processes("/proc", root)
-		x.m.d.Loop.Post(func() {
-			x.m.After(min(scanRest*x.m.Now().Sub(began), maxScanRest), func() {
+		x.host.d.Loop.Post(func() {
+			x.host.After(min(scanRest*x.host.Now().Sub(began), maxScanRest), func() {
 				x.scanning = false
 				if x.rescan {
 					x.scan()
 				}
 			})
 			if err != nil {
-				x.m.d.Debugf("look for the processes of services: %v", err)
+				x.host.d.Debugf("look for the processes of services: %v", err)
 				return
 			}
 			x.watchProcesses(all)
@@ -268,7 +268,7 @@ func (x *resourceWatch) watchProcesses(all map[string][]int) {
 			if len(t) > 0 && !slices.Equal(t, x.processes[key]) {
 				x.processes[key] = t
 				x.setTargets(key, t)
-				x.m.logResource(slog.LevelDebug, x.serviceOf[key], n.ID(),
+				x.host.logResource(slog.LevelDebug, x.serviceOf[key], n.ID(),
 					fmt.Sprintf("watching the processes of %s: %v", n.ID(), all[n.ID()]))
 			}
 		}
@@ -281,11 +281,11 @@ func (x *resourceWatch) onEvent(key string) {
 	if !ok {
 		return
 	}
-	now := x.m.d.Env.Clock.Now()
+	now := x.host.d.Env.Clock.Now()
 	if wait := x.checkedAt[key].Add(minCheckInterval).Sub(now); wait > 0 {
 		if !x.delayed[key] {
 			x.delayed[key] = true
-			x.m.d.Loop.After(wait, func() {
+			x.host.d.Loop.After(wait, func() {
 				delete(x.delayed, key)
 				x.onEvent(key)
 			})
@@ -295,12 +295,12 @@ func (x *resourceWatch) onEvent(key string) {
 	x.checkedAt[key] = now
 	delete(x.processes, key)
 	_, resource, _ := strings.Cut(key, "\n")
-	x.m.metrics.observeEvent(now, service)
-	x.m.logResource(slog.LevelDebug, service, resource,
+	x.host.metrics.observeEvent(now, service)
+	x.host.logResource(slog.LevelDebug, service, resource,
 		fmt.Sprintf("Detected a change in %s of %s; checking it", resource, service))
-	x.m.Step(executor.Check{Service: service, Resource: resource})
+	x.host.Step(executor.Check{Service: service, Resource: resource})
 	for _, after := range recheckDelays {
-		x.m.d.Loop.After(after, func() { x.check(key) })
+		x.host.d.Loop.After(after, func() { x.check(key) })
 	}
 	for _, after := range scanDelays {
 		x.scanAfter(after)

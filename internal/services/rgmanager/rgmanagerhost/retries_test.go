@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// TestRetryFilter: a copy sends one alert when it fails and one when it is back. Other services send all.
+// TestRetryFilter: an instance sends one alert when it fails and one when it is back. Other services send all.
 func TestRetryFilter(t *testing.T) {
 	t.Parallel()
 	var f retryFilter

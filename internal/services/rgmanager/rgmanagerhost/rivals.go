@@ -67,28 +67,28 @@ func (i inspection) validFor(resources *resource.Set, now time.Time) bool {
 }
 
 // rivals asks all nodes, and returns what each one has found.
-func (m *machine) rivals(r *http.Request) (any, error) {
+func (h *daemonHost) rivals(r *http.Request) (any, error) {
 	out := []api.Rivals{}
 	var self cluster.NodeID
 	claimed := false
-	err := m.whenManaging(r.Context(), func() error {
-		self = m.Self().Node
-		claimed = m.Resources() != nil && len(rivals.Claims(m.Resources(), "")) > 0
+	err := h.whenManaging(r.Context(), func() error {
+		self = h.Self().Node
+		claimed = h.Resources() != nil && len(rivals.Claims(h.Resources(), "")) > 0
 		return nil
 	})
 	if err != nil || !claimed {
 		return out, err
 	}
-	nodes, answers, err := m.queryMembers(r.Context(), "", answersLimit)
+	nodes, answers, err := h.queryMembers(r.Context(), "", answersLimit)
 	for _, n := range nodes {
 		found, answered := answers[n]
 		if !answered {
 			text := fmt.Sprintf("%s did not report within %v whether anything starts resources outside the cluster",
-				m.nodeName(n), phrase.Duration(answersLimit))
+				h.nodeName(n), phrase.Duration(answersLimit))
 			found = []api.Finding{{Verdict: severity.Unknown, Text: text}}
 		}
 		for i := range found {
-			found[i].Node = m.nodeName(n)
+			found[i].Node = h.nodeName(n)
 		}
 		out = append(out, api.Rivals{Local: n == self, Findings: found})
 	}
@@ -97,25 +97,25 @@ func (m *machine) rivals(r *http.Request) (any, error) {
 
 // queryMembers asks all members for their rivals, or the question of a preflight. It returns the nodes that were
 // asked, and the answers that have come within limit.
-func (m *machine) queryMembers(
+func (h *daemonHost) queryMembers(
 	ctx context.Context, question string, limit time.Duration,
 ) (nodes []cluster.NodeID, found map[cluster.NodeID][]api.Finding, err error) {
 	var asked []cluster.NodeID
 	var answers chan executor.Query
 	var id uint64
-	err = m.whenManaging(ctx, func() error {
-		asked = m.Core().QueryTargets()
-		m.queries.lastID++
-		id, answers = m.queries.lastID, make(chan executor.Query, len(m.d.Conf().Nodes)+len(asked))
-		m.queries.asked[id] = answers
-		m.Step(executor.Query{Asker: m.Self(), ID: id, Preflight: []byte(question)})
+	err = h.whenManaging(ctx, func() error {
+		asked = h.Core().QueryTargets()
+		h.queries.lastID++
+		id, answers = h.queries.lastID, make(chan executor.Query, len(h.d.Conf().Nodes)+len(asked))
+		h.queries.asked[id] = answers
+		h.Step(executor.Query{Asker: h.Self(), ID: id, Preflight: []byte(question)})
 		return nil
 	})
 	if err != nil {
 		return nil, nil, err
 	}
-	defer m.d.Loop.Post(func() { delete(m.queries.asked, id) })
-	timeout, stop := m.d.Env.Clock.After(limit)
+	defer h.d.Loop.Post(func() { delete(h.queries.asked, id) })
+	timeout, stop := h.d.Env.Clock.After(limit)
 	defer stop()
 	found = map[cluster.NodeID][]api.Finding{}
 	for len(found) < len(asked) {
@@ -134,75 +134,75 @@ func (m *machine) queryMembers(
 }
 
 // onQuery takes a question to this node, or an answer to one of its own.
-func (m *machine) onQuery(s executor.Query) {
+func (h *daemonHost) onQuery(s executor.Query) {
 	if s.From == 0 && len(s.Preflight) > 0 {
-		m.answerPreflight(s)
+		h.answerPreflight(s)
 		return
 	}
 	if s.From == 0 {
-		m.answerRivals(s)
+		h.answerRivals(s)
 		return
 	}
 	select {
-	case m.queries.asked[s.ID] <- s:
+	case h.queries.asked[s.ID] <- s:
 	default: // it comes too late
 	}
 }
 
 // answerRivals answers a question with a new inspection, or after freshLimit with the previous one.
-func (m *machine) answerRivals(q executor.Query) {
+func (h *daemonHost) answerRivals(q executor.Query) {
 	reply := func(found []api.Finding) {
 		if q.From == 0 {
-			q.From, q.Findings = m.Self().Node, found
-			m.Step(q)
+			q.From, q.Findings = h.Self().Node, found
+			h.Step(q)
 		}
 	}
-	m.queries.waiting = append(m.queries.waiting, reply)
-	m.d.Loop.After(freshLimit, func() {
-		if last := m.queries.last; last.validFor(m.Resources(), m.d.Env.Clock.Now()) {
+	h.queries.waiting = append(h.queries.waiting, reply)
+	h.d.Loop.After(freshLimit, func() {
+		if last := h.queries.last; last.validFor(h.Resources(), h.d.Env.Clock.Now()) {
 			reply(last.found)
 		}
 	})
-	m.inspect()
+	h.inspect()
 }
 
 // scheduleInspection examines this host without a question, so that luci, the metrics and the alerts know of
 // rivals.
-func (m *machine) scheduleInspection() {
-	m.queries.due = true
-	m.inspect()
+func (h *daemonHost) scheduleInspection() {
+	h.queries.due = true
+	h.inspect()
 }
 
 // inspect examines this host for the questions that wait, and for the node's report.
-func (m *machine) inspect() {
-	wanted := len(m.queries.waiting) > 0 || m.queries.due
-	if m.queries.inspecting || !wanted {
+func (h *daemonHost) inspect() {
+	wanted := len(h.queries.waiting) > 0 || h.queries.due
+	if h.queries.inspecting || !wanted {
 		return
 	}
-	replies, resources := m.queries.waiting, m.Resources()
-	m.queries.waiting, m.queries.due, m.queries.inspecting = nil, false, true
-	if m.queries.stopTimer != nil {
-		m.queries.stopTimer()
+	replies, resources := h.queries.waiting, h.Resources()
+	h.queries.waiting, h.queries.due, h.queries.inspecting = nil, false, true
+	if h.queries.stopTimer != nil {
+		h.queries.stopTimer()
 	}
 	var claims []rivals.Claim
 	if resources != nil {
-		claims = rivals.Claims(resources, m.Name())
+		claims = rivals.Claims(resources, h.Name())
 	}
-	m.watchClaimedUnits(claims)
-	node := rivals.ThisNode(m.d.Env, m.Name())
-	node.Units = m.units.NewSurvey()
+	h.watchClaimedUnits(claims)
+	node := rivals.ThisNode(h.d.Env, h.Name())
+	node.Units = h.units.NewSurvey()
 	go func() {
-		ctx, cancel := context.WithTimeout(m.ctx, inspectLimit)
+		ctx, cancel := context.WithTimeout(h.ctx, inspectLimit)
 		defer cancel()
 		var found []api.Finding
 		if len(claims) > 0 {
 			found = node.Inspect(ctx, claims)
 		}
-		if err := daemon.NoteRivals(m.d.Env.FS, found); err != nil {
-			m.d.Debugf("record what starts resources outside the cluster: %v", err)
+		if err := daemon.NoteRivals(h.d.Env.FS, found); err != nil {
+			h.d.Debugf("record what starts resources outside the cluster: %v", err)
 		}
-		m.d.Loop.Post(func() {
-			m.queries.last = inspection{resources, m.d.Env.Clock.Now(), found}
+		h.d.Loop.Post(func() {
+			h.queries.last = inspection{resources, h.d.Env.Clock.Now(), found}
 			for _, reply := range replies {
 				reply(found)
 			}
@@ -210,9 +210,9 @@ func (m *machine) inspect() {
 			if len(found) > 0 {
 				pause = inspectAfterFinding
 			}
-			m.queries.inspecting = false
-			m.queries.stopTimer = m.d.Loop.After(pause, m.scheduleInspection)
-			m.inspect()
+			h.queries.inspecting = false
+			h.queries.stopTimer = h.d.Loop.After(pause, h.scheduleInspection)
+			h.inspect()
 		})
 	}()
 }

@@ -29,38 +29,39 @@ import (
 const bootFile = "/run/haobox/rgmanager.boot"
 
 // loadBoot returns the number of this boot. If it cannot be kept, the next process counts as one after a boot.
-func (m *machine) loadBoot() uint64 {
-	text, _ := m.d.Env.FS.ReadFile(bootFile) // a file that is missing has no number
+func (h *daemonHost) loadBoot() uint64 {
+	text, _ := h.d.Env.FS.ReadFile(bootFile) // a file that is missing has no number
 	boot, err := strconv.ParseUint(string(text), 10, 64)
 	if err == nil {
 		return boot
 	}
 	boot = rand.Uint64() | 1
-	if err := m.d.Env.FS.WriteFile(bootFile, strconv.AppendUint(nil, boot, 10), 0o600); err != nil {
-		m.d.Errorf("write %s: %v; node attributes will not survive a restart of rgmanager", bootFile, err)
+	if err := h.d.Env.FS.WriteFile(bootFile, strconv.AppendUint(nil, boot, 10), 0o600); err != nil {
+		h.d.Errorf("write %s: %v; node attributes will not survive a restart of rgmanager", bootFile, err)
 	}
 	return boot
 }
 
-// requestCopies carries out a request for all copies of a service, or for that of the node which it names. A restart
-// takes one copy after the other, and ends at the first failure. The answer is the first one that is no success.
-func (m *machine) requestCopies(
-	ctx context.Context, in *api.Request, name string, copies []string,
+// requestInstances carries out a request for all instances of a clone, or for that of the node which it names. A
+// restart takes one instance after the other, and ends at the first failure. The answer is the first one that is no
+// success.
+func (h *daemonHost) requestInstances(
+	ctx context.Context, in *api.Request, name string, instances []string,
 ) (api.Answer, error) {
 	if in.Action == "relocate" || in.Action == "migrate" {
 		return api.Answer{Code: api.ResultInvalid, Text: api.ResultInvalid.String(),
 			Reason: "the instances of a clone cannot be moved; move the service that promotes one"}, nil
 	}
 	if in.Target != 0 {
-		return m.requestOne(ctx, in, resource.InstanceName(name, m.nodeName(in.Target)))
+		return h.requestOne(ctx, in, resource.InstanceName(name, h.nodeName(in.Target)))
 	}
 	// An instance that is spare, or whose node is away, is enabled without a start. That is no failure.
 	harmless := []api.Result{api.ResultOK, api.ResultNoNode, api.ResultNotRunnable, api.ResultAlreadyRunning}
 	failed := func(a api.Answer) bool { return !slices.Contains(harmless, a.Code) }
-	answers, errs := make([]api.Answer, len(copies)), make([]error, len(copies))
+	answers, errs := make([]api.Answer, len(instances)), make([]error, len(instances))
 	var all sync.WaitGroup
-	for i, name := range copies {
-		all.Go(func() { answers[i], errs[i] = m.requestOne(ctx, in, name) })
+	for i, name := range instances {
+		all.Go(func() { answers[i], errs[i] = h.requestOne(ctx, in, name) })
 		if in.Action != "restart" {
 			continue
 		}
@@ -87,24 +88,24 @@ func (m *machine) requestCopies(
 }
 
 // promote takes a person's word that a node may be promoted.
-func (m *machine) promote(ctx context.Context, in *api.Promote) (any, error) {
+func (h *daemonHost) promote(ctx context.Context, in *api.Promote) (any, error) {
 	tooLong := len(in.By) > maxName || len(in.Service) > maxName
 	if tooLong || strings.ContainsFunc(in.By, unicode.IsControl) {
 		return api.Answer{}, unixhttp.Refuse(http.StatusBadRequest,
 			fmt.Errorf("the names must be at most %d printable characters", maxName))
 	}
-	n := m.d.Conf().Node(in.Node)
+	n := h.d.Conf().Node(in.Node)
 	if n == nil {
 		return api.Answer{Code: api.ResultNoNode, Text: api.ResultNoNode.String()}, nil
 	}
-	m.awaitPositions(ctx, in.Service)
+	h.awaitPositions(ctx, in.Service)
 	var name string
-	a, err := m.await(ctx, func(answer func(executor.Reply)) func() {
-		name = m.Core().FullName(in.Service)
-		if m.Core().Instances(name) != nil {
+	a, err := h.await(ctx, func(answer func(executor.Reply)) func() {
+		name = h.Core().FullName(in.Service)
+		if h.Core().Instances(name) != nil {
 			name = resource.InstanceName(name, n.Name)
 		}
-		return m.SubmitFor(api.RequesterOf(ctx), state.Promote{
+		return h.SubmitFor(api.RequesterOf(ctx), state.Promote{
 			Service: name, Node: cluster.NodeID(n.ID), AcceptLoss: in.AcceptLoss, RequestedBy: in.By,
 		}, answer)
 	})
@@ -112,60 +113,60 @@ func (m *machine) promote(ctx context.Context, in *api.Promote) (any, error) {
 	unused := []api.Result{api.ResultInvalid, api.ResultAlreadyRunning, api.ResultAgain, api.ResultFencePending,
 		api.ResultNoNode, api.ResultDepend, api.ResultNoService, api.ResultNoQuorum, api.ResultFrozen}
 	if in.AcceptLoss && !slices.Contains(unused, a.Result) {
-		m.d.Events.Publish(api.Event{Time: m.Now(), Kind: api.EventPromotionForced, Node: n.Name, By: in.By,
+		h.d.Events.Publish(api.Event{Time: h.Now(), Kind: api.EventPromotionForced, Node: n.Name, By: in.By,
 			Service: new(api.Status).FullName(in.Service), Reporter: true})
 	}
 	out := api.Answer{Code: a.Result, Text: a.Result.String(), Owner: a.Owner, Reason: a.Reason}
 	if err == nil && a.Result == api.ResultOK {
-		out.Unsaved = m.awaitSaved(ctx, name) // it has enabled the service
+		out.Unsaved = h.awaitSaved(ctx, name) // it has enabled the service
 	}
 	return out, err
 }
 
-// awaitPositions waits until the copies below a service have said where their data end. Each does so within
+// awaitPositions waits until the instances below a service have said where their data end. Each does so within
 // executor.ReadLimit of its start, and the decision about a promotion needs these answers.
-func (m *machine) awaitPositions(ctx context.Context, service string) {
+func (h *daemonHost) awaitPositions(ctx context.Context, service string) {
 	const pollInterval = 50 * time.Millisecond // our choice
-	for range platform.Poll(ctx, m.d.Env.Clock, pollInterval, executor.ReadLimit) {
+	for range platform.Poll(ctx, h.d.Env.Clock, pollInterval, executor.ReadLimit) {
 		unread := make(chan bool, 1)
-		ask := func() error { unread <- m.Core().AwaitsPosition(m.Core().FullName(service)); return nil }
-		if m.whenManaging(ctx, ask) != nil || !<-unread {
+		ask := func() error { unread <- h.Core().AwaitsPosition(h.Core().FullName(service)); return nil }
+		if h.whenManaging(ctx, ask) != nil || !<-unread {
 			return
 		}
 	}
 }
 
 // attributes answers with all node attributes.
-func (m *machine) attributes(r *http.Request) (any, error) {
+func (h *daemonHost) attributes(r *http.Request) (any, error) {
 	all := make(chan []api.Attribute, 1)
-	if err := m.whenManaging(r.Context(), func() error { all <- m.Core().Attributes(); return nil }); err != nil {
+	if err := h.whenManaging(r.Context(), func() error { all <- h.Core().Attributes(); return nil }); err != nil {
 		return nil, err
 	}
 	return <-all, nil
 }
 
 // dampenings answers with the delays of the node attributes.
-func (m *machine) dampenings(r *http.Request) (any, error) {
+func (h *daemonHost) dampenings(r *http.Request) (any, error) {
 	all := make(chan []api.Dampening, 1)
-	if err := m.whenManaging(r.Context(), func() error { all <- m.Core().Dampenings(); return nil }); err != nil {
+	if err := h.whenManaging(r.Context(), func() error { all <- h.Core().Dampenings(); return nil }); err != nil {
 		return nil, err
 	}
 	return <-all, nil
 }
 
 // dampen sets the delay of a node attribute.
-func (m *machine) dampen(ctx context.Context, in *api.Dampen) (any, error) {
+func (h *daemonHost) dampen(ctx context.Context, in *api.Dampen) (any, error) {
 	badName := in.Name != "" && !resource.IsAttributeName(in.Name)
 	badDelay := in.Seconds < 0 || in.Seconds > api.MaxDampening
 	if badName || badDelay {
 		return nil, unixhttp.Refuse(http.StatusBadRequest,
 			fmt.Errorf("a delay needs the name of an attribute, and must be 0 to %d seconds", api.MaxDampening))
 	}
-	return m.submitForAnswer(ctx, state.Dampen(*in))
+	return h.submitForAnswer(ctx, state.Dampen(*in))
 }
 
 // setAttribute changes a node attribute.
-func (m *machine) setAttribute(ctx context.Context, in *api.SetAttribute) (any, error) {
+func (h *daemonHost) setAttribute(ctx context.Context, in *api.SetAttribute) (any, error) {
 	transient := in.Lifetime == api.UntilReboot && in.Node != ""
 	var err error
 	switch {
@@ -184,10 +185,10 @@ func (m *machine) setAttribute(ctx context.Context, in *api.SetAttribute) (any, 
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
 	q := state.SetAttribute(*in)
-	a, err := m.submitForAnswer(ctx, q)
+	a, err := h.submitForAnswer(ctx, q)
 	awaitsDisk := in.AwaitSaved && in.Lifetime == api.Forever
 	if err == nil && awaitsDisk {
-		a.Unsaved = m.awaitSaved(ctx, q.SettingName())
+		a.Unsaved = h.awaitSaved(ctx, q.SettingName())
 	}
 	if a.Code == api.ResultFail {
 		a.Reason = "the cluster has no room for more attributes; delete some"

@@ -26,40 +26,40 @@ import (
 const engineStatusLimit = 5 * time.Second
 
 // registerRoutes is the route table of the control socket. Each route has a method of api.Client.
-func (m *machine) registerRoutes() {
-	m.d.HandleFunc("GET /v1/status", atMost(func() int { return m.d.Conf().RM.StatusMax }, unixhttp.Answer(m.status)))
-	m.d.HandleFunc("POST /v2/request", api.TakeRequester(unixhttp.Take(m.request)))
-	m.d.HandleFunc("POST /v1/promote", api.TakeRequester(unixhttp.Take(m.promote)))
-	m.d.HandleFunc("GET /v1/attributes", unixhttp.Answer(m.attributes))
-	m.d.HandleFunc("POST /v1/attributes", unixhttp.Take(m.setAttribute))
-	m.d.HandleFunc("GET /v1/attributes/dampenings", unixhttp.Answer(m.dampenings))
-	m.d.HandleFunc("POST /v1/attributes/dampenings", unixhttp.Take(m.dampen))
-	m.d.HandleFunc("POST /v1/lock", api.TakeRequester(unixhttp.Take(m.lock)))
-	m.d.HandleFunc("POST /v1/idle", api.TakeRequester(unixhttp.Take(m.idle)))
-	m.d.HandleFunc("GET /v1/changeover", unixhttp.Answer(m.changeover))
-	m.d.HandleFunc("GET /v1/self", unixhttp.Answer(m.self))
-	m.d.HandleFunc("POST /v1/vouch", unixhttp.Take(m.confirmInactive))
-	m.d.HandleFunc("POST /v1/standby", api.TakeRequester(unixhttp.Take(m.standby)))
-	m.d.HandleFunc("POST /v1/disarm", unixhttp.Take(m.disarm))
-	m.d.HandleFunc("POST /v1/plan", unixhttp.Take(m.plan))
-	m.d.HandleFunc("POST /v1/forecast", unixhttp.Take(m.forecast))
-	m.d.HandleFunc("POST /v1/forecast/change", unixhttp.Take(m.forecastChange))
-	m.d.HandleFunc("POST /v1/strike", unixhttp.Take(m.serveKill))
-	m.d.HandleFunc("POST /v1/shutdown", unixhttp.Take(m.shutdown))
-	m.d.HandleFunc("GET /v1/why", unixhttp.Answer(m.why))
-	m.d.HandleFunc("GET /v1/history", unixhttp.Answer(m.history))
-	m.d.HandleFunc("GET /v1/observations", unixhttp.Answer(m.observer.answer))
-	m.d.HandleFunc("GET /v1/output", atMost(func() int { return maxOutputReaders }, unixhttp.Answer(m.lastOutput)))
-	m.d.HandleFunc("GET /v1/rivals", unixhttp.Answer(m.rivals))
-	m.d.HandleFunc("POST /v1/trial", unixhttp.Take(m.servePreflight))
-	m.d.HandleFunc("POST /v1/trial/health", unixhttp.Take(m.serveHealthChecks))
-	m.d.HandleFunc("GET /v1/weight", m.weight)
-	m.d.HandleFunc("GET /v1/changes", m.changes)
-	m.d.HandleFunc("GET /v1/metrics", m.serveMetrics)
+func (h *daemonHost) registerRoutes() {
+	h.d.HandleFunc("GET /v1/status", atMost(func() int { return h.d.Conf().RM.StatusMax }, unixhttp.Answer(h.status)))
+	h.d.HandleFunc("POST /v2/request", api.TakeRequester(unixhttp.Take(h.request)))
+	h.d.HandleFunc("POST /v1/promote", api.TakeRequester(unixhttp.Take(h.promote)))
+	h.d.HandleFunc("GET /v1/attributes", unixhttp.Answer(h.attributes))
+	h.d.HandleFunc("POST /v1/attributes", unixhttp.Take(h.setAttribute))
+	h.d.HandleFunc("GET /v1/attributes/dampenings", unixhttp.Answer(h.dampenings))
+	h.d.HandleFunc("POST /v1/attributes/dampenings", unixhttp.Take(h.dampen))
+	h.d.HandleFunc("POST /v1/lock", api.TakeRequester(unixhttp.Take(h.lock)))
+	h.d.HandleFunc("POST /v1/idle", api.TakeRequester(unixhttp.Take(h.idle)))
+	h.d.HandleFunc("GET /v1/changeover", unixhttp.Answer(h.changeover))
+	h.d.HandleFunc("GET /v1/self", unixhttp.Answer(h.self))
+	h.d.HandleFunc("POST /v1/vouch", unixhttp.Take(h.confirmInactive))
+	h.d.HandleFunc("POST /v1/standby", api.TakeRequester(unixhttp.Take(h.standby)))
+	h.d.HandleFunc("POST /v1/disarm", unixhttp.Take(h.setMaintenance))
+	h.d.HandleFunc("POST /v1/plan", unixhttp.Take(h.plan))
+	h.d.HandleFunc("POST /v1/forecast", unixhttp.Take(h.forecast))
+	h.d.HandleFunc("POST /v1/forecast/change", unixhttp.Take(h.forecastChange))
+	h.d.HandleFunc("POST /v1/strike", unixhttp.Take(h.serveKill))
+	h.d.HandleFunc("POST /v1/shutdown", unixhttp.Take(h.shutdown))
+	h.d.HandleFunc("GET /v1/why", unixhttp.Answer(h.why))
+	h.d.HandleFunc("GET /v1/history", unixhttp.Answer(h.history))
+	h.d.HandleFunc("GET /v1/observations", unixhttp.Answer(h.observer.answer))
+	h.d.HandleFunc("GET /v1/output", atMost(func() int { return maxOutputReaders }, unixhttp.Answer(h.lastOutput)))
+	h.d.HandleFunc("GET /v1/rivals", unixhttp.Answer(h.rivals))
+	h.d.HandleFunc("POST /v1/trial", unixhttp.Take(h.servePreflight))
+	h.d.HandleFunc("POST /v1/trial/health", unixhttp.Take(h.serveHealthChecks))
+	h.d.HandleFunc("GET /v1/weight", h.weight)
+	h.d.HandleFunc("GET /v1/changes", h.changes)
+	h.d.HandleFunc("GET /v1/metrics", h.serveMetrics)
 }
 
-func (m *machine) shutdown(ctx context.Context, in *api.Shutdown) (any, error) {
-	err := m.inLoop(ctx, func() error { m.Shutdown(in.Keep); return nil })
+func (h *daemonHost) shutdown(ctx context.Context, in *api.Shutdown) (any, error) {
+	err := h.inLoop(ctx, func() error { h.Shutdown(in.Keep); return nil })
 	return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 }
 
@@ -79,10 +79,10 @@ func atMost(limit func() int, h http.HandlerFunc) http.HandlerFunc {
 }
 
 // inLoop runs f in the loop, once there is a core.
-func (m *machine) inLoop(ctx context.Context, f func() error) error {
+func (h *daemonHost) inLoop(ctx context.Context, f func() error) error {
 	var err error
-	loopErr := m.d.Loop.Do(ctx, func() {
-		if m.Core() == nil {
+	loopErr := h.d.Loop.Do(ctx, func() {
+		if h.Core() == nil {
 			err = unixhttp.Starting(rgmanager.ErrStarting)
 			return
 		}
@@ -96,9 +96,9 @@ func (m *machine) inLoop(ctx context.Context, f func() error) error {
 
 // whenManaging is inLoop for everything about services: none is known before the fence
 // domain is joined.
-func (m *machine) whenManaging(ctx context.Context, f func() error) error {
-	return m.inLoop(ctx, func() error {
-		if err := m.CheckManaging(); err != nil {
+func (h *daemonHost) whenManaging(ctx context.Context, f func() error) error {
+	return h.inLoop(ctx, func() error {
+		if err := h.CheckManaging(); err != nil {
 			return unixhttp.Starting(err)
 		}
 		return f()
@@ -106,12 +106,12 @@ func (m *machine) whenManaging(ctx context.Context, f func() error) error {
 }
 
 // changeover answers how far this node is with a new configuration.
-func (m *machine) changeover(r *http.Request) (any, error) {
+func (h *daemonHost) changeover(r *http.Request) (any, error) {
 	var c api.Changeover
-	err := m.d.Loop.Do(r.Context(), func() {
-		if m.Core() != nil {
-			c.Version, c.Services = m.Core().ConfigProgress()
-			c.StaleDisks = m.Core().StaleDisks()
+	err := h.d.Loop.Do(r.Context(), func() {
+		if h.Core() != nil {
+			c.Version, c.Services = h.Core().ConfigProgress()
+			c.StaleDisks = h.Core().StaleDisks()
 		}
 	})
 	if err != nil {
@@ -121,14 +121,14 @@ func (m *machine) changeover(r *http.Request) (any, error) {
 }
 
 // status answers with everything that clustat shows.
-func (m *machine) status(r *http.Request) (any, error) { return m.clusterStatus(r.Context()) }
+func (h *daemonHost) status(r *http.Request) (any, error) { return h.clusterStatus(r.Context()) }
 
 // clusterStatus merges the core's report with the engine's membership. It must not be called in the loop.
-func (m *machine) clusterStatus(ctx context.Context) (*api.Status, error) {
+func (h *daemonHost) clusterStatus(ctx context.Context) (*api.Status, error) {
 	var st executor.Status
 	var e cluster.Engine
-	err := m.whenManaging(ctx, func() error {
-		st, e = m.Core().Report(), m.engine
+	err := h.whenManaging(ctx, func() error {
+		st, e = h.Core().Report(), h.engine
 		return nil
 	})
 	if err != nil {
@@ -140,8 +140,8 @@ func (m *machine) clusterStatus(ctx context.Context) (*api.Status, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ask the cluster engine: %w", err)
 	}
-	merged := st.Merge(es, m.d.Conf())
-	m.addHistory(ctx, merged)
+	merged := st.Merge(es, h.d.Conf())
+	h.addHistory(ctx, merged)
 	return merged, nil
 }
 
@@ -149,7 +149,7 @@ func (m *machine) clusterStatus(ctx context.Context) (*api.Status, error) {
 const maxName = 256
 
 // request carries out what clusvcadm asks for a service.
-func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
+func (h *daemonHost) request(ctx context.Context, in *api.Request) (any, error) {
 	if in.Action == "start" || state.NewServiceRequest(in.Action, "", state.Options{}) == nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("no such action: %q", in.Action))
 	}
@@ -158,63 +158,66 @@ func (m *machine) request(ctx context.Context, in *api.Request) (any, error) {
 			maxName))
 	}
 	if in.Verify {
-		return m.requestVerified(ctx, *in)
+		return h.requestVerified(ctx, *in)
 	}
-	return m.requestAll(ctx, in)
+	return h.requestAll(ctx, in)
 }
 
-// requestAll carries out a request for a service, or for each of its copies.
-func (m *machine) requestAll(ctx context.Context, in *api.Request) (api.Answer, error) {
+// requestAll carries out a request for a service, or for each of its instances.
+func (h *daemonHost) requestAll(ctx context.Context, in *api.Request) (api.Answer, error) {
 	var name string
-	var copies []string
-	err := m.whenManaging(ctx, func() error {
-		name = m.Core().FullName(in.Service)
-		copies = m.Core().Instances(name)
-		disablesClone := copies != nil && in.Action == "disable"
-		if disablesClone && m.Core().StopFailed(name) {
-			copies = append(copies, name) // It failed before it became a clone, and the instances wait for its stop.
+	var instances []string
+	err := h.whenManaging(ctx, func() error {
+		name = h.Core().FullName(in.Service)
+		instances = h.Core().Instances(name)
+		disablesClone := instances != nil && in.Action == "disable"
+		if disablesClone && h.Core().StopFailed(name) {
+			// It failed before it became a clone, and the instances wait for its stop.
+			instances = append(instances, name)
 		}
 		return nil
 	})
 	switch {
 	case err != nil:
 		return api.Answer{}, err
-	case copies != nil:
-		return m.requestCopies(ctx, in, name, copies)
+	case instances != nil:
+		return h.requestInstances(ctx, in, name, instances)
 	}
-	return m.requestOne(ctx, in, name)
+	return h.requestOne(ctx, in, name)
 }
 
-// requestOne carries out a request for a service or a copy, which has its full name.
-func (m *machine) requestOne(ctx context.Context, in *api.Request, name string) (api.Answer, error) {
+// requestOne carries out a request for a service or an instance, which has its full name.
+func (h *daemonHost) requestOne(ctx context.Context, in *api.Request, name string) (api.Answer, error) {
 	o := state.Options{Node: in.Target, ByDomain: in.ByDomain, Force: in.Force, Lenient: in.Lenient}
 	if in.Action == "enable" {
-		m.awaitPositions(ctx, name)
+		h.awaitPositions(ctx, name)
 	}
-	a, err := m.submit(ctx, state.NewServiceRequest(in.Action, name, o))
+	a, err := h.submit(ctx, state.NewServiceRequest(in.Action, name, o))
 	out := api.Answer{Code: a.Result, Text: a.Result.String(), Owner: a.Owner, Reason: a.Reason}
 	if err == nil && slices.Contains([]string{"enable", "disable", "freeze", "unfreeze"}, in.Action) {
-		out.Unsaved = m.awaitSaved(ctx, name)
+		out.Unsaved = h.awaitSaved(ctx, name)
 	}
 	if err == nil && in.Action == "unfreeze" {
-		m.awaitRefresh(ctx, name, refreshWait)
+		h.awaitRefresh(ctx, name, refreshWait)
 	}
 	return out, err
 }
 
 // submit gives the core a request and waits for its answer, as long as the client
 // does.
-func (m *machine) submit(ctx context.Context, req state.Request) (executor.Reply, error) {
-	return m.await(ctx, func(answer func(executor.Reply)) func() {
-		return m.SubmitFor(api.RequesterOf(ctx), req, answer)
+func (h *daemonHost) submit(ctx context.Context, req state.Request) (executor.Reply, error) {
+	return h.await(ctx, func(answer func(executor.Reply)) func() {
+		return h.SubmitFor(api.RequesterOf(ctx), req, answer)
 	})
 }
 
 // await calls send in the daemon's loop, and waits for the answer. send returns the function that cancels.
-func (m *machine) await(ctx context.Context, send func(answer func(executor.Reply)) func()) (executor.Reply, error) {
+func (h *daemonHost) await(
+	ctx context.Context, send func(answer func(executor.Reply)) func(),
+) (executor.Reply, error) {
 	c := make(chan executor.Reply, 1)
 	var cancel func()
-	err := m.whenManaging(ctx, func() error {
+	err := h.whenManaging(ctx, func() error {
 		cancel = send(func(a executor.Reply) { c <- a })
 		return nil
 	})
@@ -225,7 +228,7 @@ func (m *machine) await(ctx context.Context, send func(answer func(executor.Repl
 	case a := <-c:
 		return a, nil
 	case <-ctx.Done():
-		m.d.Loop.Post(cancel)
+		h.d.Loop.Post(cancel)
 		return executor.Reply{}, unanswered(ctx)
 	}
 }
@@ -236,7 +239,7 @@ func unanswered(ctx context.Context) error {
 	return fmt.Errorf(`rgmanager on this node has stopped waiting for the result (%w); see "haobox status"`, ctx.Err())
 }
 
-func (m *machine) lock(ctx context.Context, in *api.Lock) (any, error) {
+func (h *daemonHost) lock(ctx context.Context, in *api.Lock) (any, error) {
 	var req state.Request = state.QueryLock{}
 	if in.Lock != nil {
 		req = state.Unlock{}
@@ -244,7 +247,7 @@ func (m *machine) lock(ctx context.Context, in *api.Lock) (any, error) {
 			req = state.Lock{}
 		}
 	}
-	a, err := m.submit(ctx, req)
+	a, err := h.submit(ctx, req)
 	if err == nil && a.Result < 0 {
 		err = errors.New(a.Result.String())
 	}
@@ -253,126 +256,126 @@ func (m *machine) lock(ctx context.Context, in *api.Lock) (any, error) {
 }
 
 // idle takes a person's word about a node.
-func (m *machine) idle(ctx context.Context, in *api.Idle) (any, error) {
+func (h *daemonHost) idle(ctx context.Context, in *api.Idle) (any, error) {
 	if len(in.By) > maxName || strings.ContainsFunc(in.By, unicode.IsControl) {
 		return nil, unixhttp.Refuse(http.StatusBadRequest,
 			fmt.Errorf("the user name must be at most %d printable characters", maxName))
 	}
-	return m.submitForAnswer(ctx, state.AssumeIdle{RequestedBy: in.By, Node: in.Node})
+	return h.submitForAnswer(ctx, state.AssumeIdle{RequestedBy: in.By, Node: in.Node})
 }
 
 // self tells an agent the name of its node.
-func (m *machine) self(r *http.Request) (any, error) {
+func (h *daemonHost) self(r *http.Request) (any, error) {
 	name := make(chan string, 1)
-	if err := m.inLoop(r.Context(), func() error { name <- m.Name(); return nil }); err != nil {
+	if err := h.inLoop(r.Context(), func() error { name <- h.Name(); return nil }); err != nil {
 		return nil, err
 	}
 	return api.Self{Name: <-name}, nil
 }
 
 // confirmInactive tells an agent whether it may take a resource from another node.
-func (m *machine) confirmInactive(ctx context.Context, in *api.ConfirmInactiveRequest) (any, error) {
+func (h *daemonHost) confirmInactive(ctx context.Context, in *api.ConfirmInactiveRequest) (any, error) {
 	var node cluster.NodeID
-	if n := m.d.Conf().Node(in.Node); n != nil {
+	if n := h.d.Conf().Node(in.Node); n != nil {
 		node = cluster.NodeID(n.ID)
 	}
-	a, err := m.await(ctx, func(answer func(executor.Reply)) func() {
-		return m.ConfirmInactive(in.Resource, node, answer)
+	a, err := h.await(ctx, func(answer func(executor.Reply)) func() {
+		return h.ConfirmInactive(in.Resource, node, answer)
 	})
 	return api.Answer{Code: a.Result, Text: a.Result.String(), Reason: a.Reason}, err
 }
 
 // standby takes a node out of service, or back.
-func (m *machine) standby(ctx context.Context, in *api.Standby) (any, error) {
+func (h *daemonHost) standby(ctx context.Context, in *api.Standby) (any, error) {
 	var req state.Request = state.EndStandby{Node: in.Node}
 	if in.On {
 		req = state.Standby{Node: in.Node, Temporary: in.Temporary}
 	}
 	if in.Temporary {
 		var version uint8
-		if err := m.whenManaging(ctx, func() error { version = m.Core().Version(); return nil }); err != nil {
+		if err := h.whenManaging(ctx, func() error { version = h.Core().Version(); return nil }); err != nil {
 			return nil, err
 		}
 		if version < 9 { // The answer is that of the older release itself, which does not know the field.
 			return nil, unixhttp.Refuse(http.StatusBadRequest, errors.New("a member has an older release of haobox"))
 		}
-		return m.submitForAnswer(ctx, req)
+		return h.submitForAnswer(ctx, req)
 	}
-	return m.submitAndSave(ctx, req, m.nodeName(in.Node))
+	return h.submitAndSave(ctx, req, h.nodeName(in.Node))
 }
 
 // setMaintenance turns maintenance mode on or off.
-func (m *machine) disarm(ctx context.Context, in *api.Maintenance) (any, error) {
+func (h *daemonHost) setMaintenance(ctx context.Context, in *api.Maintenance) (any, error) {
 	if err := in.Check(); err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
 	var req state.Request = state.EndMaintenance{}
 	if in.Seconds > 0 {
-		req = state.BeginMaintenance{RequestedBy: in.By, Until: m.d.Env.Clock.Now().Unix() + int64(in.Seconds)}
+		req = state.BeginMaintenance{RequestedBy: in.By, Until: h.d.Env.Clock.Now().Unix() + int64(in.Seconds)}
 	}
-	a, err := m.submitAndSave(ctx, req, "")
+	a, err := h.submitAndSave(ctx, req, "")
 	if err == nil && in.Seconds == 0 {
-		m.awaitRefresh(ctx, "", refreshWait)
+		h.awaitRefresh(ctx, "", refreshWait)
 	}
 	return a, err
 }
 
 // submitAndSave is submitForAnswer for a setting. It also waits until the settings of subject are saved.
-func (m *machine) submitAndSave(ctx context.Context, req state.Request, subject string) (any, error) {
-	a, err := m.submitForAnswer(ctx, req)
+func (h *daemonHost) submitAndSave(ctx context.Context, req state.Request, subject string) (any, error) {
+	a, err := h.submitForAnswer(ctx, req)
 	if err == nil {
-		a.Unsaved = m.awaitSaved(ctx, subject)
+		a.Unsaved = h.awaitSaved(ctx, subject)
 	}
 	return a, err
 }
 
 // submitForAnswer is submit with the result as an api.Answer.
-func (m *machine) submitForAnswer(ctx context.Context, req state.Request) (api.Answer, error) {
-	a, err := m.submit(ctx, req)
+func (h *daemonHost) submitForAnswer(ctx context.Context, req state.Request) (api.Answer, error) {
+	a, err := h.submit(ctx, req)
 	return api.Answer{Code: a.Result, Text: a.Result.String(), Reason: a.Reason}, err
 }
 
 // why answers with the state of a service and the decisions about it.
-func (m *machine) why(r *http.Request) (any, error) {
+func (h *daemonHost) why(r *http.Request) (any, error) {
 	var out api.Why
 	var live []api.Event
 	asked := r.URL.Query().Get("service")
-	err := m.whenManaging(r.Context(), func() error {
-		name := m.Core().FullName(asked)
-		for _, g := range m.Core().Report().Services {
+	err := h.whenManaging(r.Context(), func() error {
+		name := h.Core().FullName(asked)
+		for _, g := range h.Core().Report().Services {
 			if g.Name == name {
-				out.Service, out.Unready = g, m.Core().Unready(name)
-				live = m.decisionEvents(m.Core().Why(name))
+				out.Service, out.Unready = g, h.Core().Unready(name)
+				live = h.decisionEvents(h.Core().Why(name))
 				return nil
 			}
 		}
-		if copies := m.Core().Instances(name); copies != nil {
+		if instances := h.Core().Instances(name); instances != nil {
 			return unixhttp.Refuse(http.StatusNotFound,
-				fmt.Errorf("%s is a clone; name one of its instances: %s", name, strings.Join(copies, ", ")))
+				fmt.Errorf("%s is a clone; name one of its instances: %s", name, strings.Join(instances, ", ")))
 		}
 		return unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("there is no service %s", name))
 	})
 	if err != nil {
 		return nil, err
 	}
-	outputs, err := m.eventLog.Events(r.Context(), api.EventQuery{Kind: api.EventOutput, Service: out.Service.Name})
+	outputs, err := h.eventLog.Events(r.Context(), api.EventQuery{Kind: api.EventOutput, Service: out.Service.Name})
 	if err == nil {
 		out.Outputs = api.LastOutputs(outputs)
-		out.Decisions, err = m.withSavedDecisions(r.Context(), out.Service.Name, live)
+		out.Decisions, err = h.withSavedDecisions(r.Context(), out.Service.Name, live)
 	}
 	return &out, err
 }
 
 // decisions returns decisions in the form of the API, with the names of their nodes.
-func (m *machine) decisions(all []state.Decision) (out []api.Decision) {
+func (h *daemonHost) decisions(all []state.Decision) (out []api.Decision) {
 	for _, d := range all {
 		if d.To == 0 { // nothing was decided yet
 			d.To = d.From
 		}
-		x := api.Decision{Serial: d.Serial, Service: d.Service, Time: m.Core().TimeOfDay(d.At),
+		x := api.Decision{Serial: d.Serial, Service: d.Service, Time: h.Core().TimeOfDay(d.At),
 			Cause: d.Cause, Why: d.Why, From: d.From.String(), To: d.To.String()}
 		if d.Node != 0 {
-			x.Node = m.nodeName(d.Node)
+			x.Node = h.nodeName(d.Node)
 		}
 		if d.ReceivedAt != 0 {
 			x.Time = time.UnixMilli(d.ReceivedAt).UTC()
@@ -380,7 +383,7 @@ func (m *machine) decisions(all []state.Decision) (out []api.Decision) {
 		for _, c := range d.Candidates {
 			x.Candidates = append(x.Candidates,
 				api.Candidate{
-					Node: m.nodeName(c.Node), Score: int(c.Score), Running: int(c.Running), Verdict: d.Verdict(c),
+					Node: h.nodeName(c.Node), Score: int(c.Score), Running: int(c.Running), Verdict: d.Verdict(c),
 				})
 		}
 		out = append(out, x)
@@ -389,19 +392,19 @@ func (m *machine) decisions(all []state.Decision) (out []api.Decision) {
 }
 
 // plan answers what would happen after an event.
-func (m *machine) plan(ctx context.Context, in *api.PlanRequest) (any, error) {
-	if err := m.preview(ctx, in.Event); err != nil {
+func (h *daemonHost) plan(ctx context.Context, in *api.PlanRequest) (any, error) {
+	if err := h.preview(ctx, in.Event); err != nil {
 		return nil, err
 	}
 	var out api.Plan
-	err := m.whenManaging(ctx, func() error {
-		p, err := m.Core().Plan(in.Event, m.d.Env.Clock.Now())
+	err := h.whenManaging(ctx, func() error {
+		p, err := h.Core().Plan(in.Event, h.d.Env.Clock.Now())
 		if err != nil {
 			return err
 		}
 		out = api.Plan{
 			Event: p.Event, Assumed: p.Assumed, Result: p.Result, Reason: p.Reason,
-			Before: p.Before, After: p.After, Decisions: m.decisions(p.Decisions), Others: p.Others,
+			Before: p.Before, After: p.After, Decisions: h.decisions(p.Decisions), Others: p.Others,
 		}
 		return nil
 	})

@@ -59,6 +59,6 @@ func Run(ctx context.Context, env platform.Env, args []string, o Options) error 
 	}
 	return daemon.Run(ctx, env, cfg, func(ctx context.Context, d *daemon.Daemon) error {
 		d.LockMemory()
-		return newMachine(d, o).start(ctx)
+		return newDaemonHost(d, o).start(ctx)
 	})
 }

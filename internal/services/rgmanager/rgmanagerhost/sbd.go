@@ -17,9 +17,9 @@ const sbdPause = 2 * time.Second
 // awaitSBD returns when this node may begin to run services, or the daemon ends. The other nodes take it for off after
 // a poison pill, so sbd must be there first. Services that run already are better off with rgmanager than without.
 // From then on, it keeps the node's report up to date.
-func (m *machine) awaitSBD(ctx context.Context, node string) error {
+func (h *daemonHost) awaitSBD(ctx context.Context, node string) error {
 	reloaded := make(chan struct{}, 1)
-	m.d.OnReload(func(*config.Config) {
+	h.d.OnReload(func(*config.Config) {
 		select {
 		case reloaded <- struct{}{}:
 		default:
@@ -28,36 +28,36 @@ func (m *machine) awaitSBD(ctx context.Context, node string) error {
 	var watch daemon.SBDWatch
 	told := ""
 	checkSBD := func() (good bool) {
-		fault := watch.Look(ctx, m.d.Env, m.d.Conf(), node)
+		fault := watch.Look(ctx, h.d.Env, h.d.Conf(), node)
 		if fault == nil {
 			told = ""
 		} else if ctx.Err() == nil && fault.Error() != told {
 			told = fault.Error()
-			m.d.Errorf("fence_sbd cannot fence this node: %s; rgmanager will not join the cluster without sbd", told)
+			h.d.Errorf("fence_sbd cannot fence this node: %s; rgmanager will not join the cluster without sbd", told)
 		}
 		return fault == nil
 	}
-	for !checkSBD() && !daemon.AnyServiceSaved(m.d.Env.FS) {
-		m.d.Loop.Post(m.d.Refresh) // The fix may be a new configuration.
-		err := m.d.Env.Clock.Sleep(ctx, sbdPause)
+	for !checkSBD() && !daemon.AnyServiceSaved(h.d.Env.FS) {
+		h.d.Loop.Post(h.d.Refresh) // The fix may be a new configuration.
+		err := h.d.Env.Clock.Sleep(ctx, sbdPause)
 		if err != nil {
 			return err
 		}
 	}
 	configured := func() bool {
-		conf := m.d.Conf()
+		conf := h.d.Conf()
 		return conf.SBDSlots(conf.Node(node)) != nil
 	}
 	go func() {
-		for awaitSBDLook(ctx, m.d.Env.Clock, configured(), reloaded) == nil {
+		for awaitSBDCheck(ctx, h.d.Env.Clock, configured(), reloaded) == nil {
 			checkSBD()
 		}
 	}()
 	return nil
 }
 
-// awaitSBDLook returns when the next look at sbd is due. Unless sbd is configured, that is after the next reload.
-func awaitSBDLook(ctx context.Context, clock platform.Clock, configured bool, reloaded <-chan struct{}) error {
+// awaitSBDCheck returns when the next look at sbd is due. Unless sbd is configured, that is after the next reload.
+func awaitSBDCheck(ctx context.Context, clock platform.Clock, configured bool, reloaded <-chan struct{}) error {
 	if configured {
 		return clock.Sleep(ctx, sbdPause)
 	}

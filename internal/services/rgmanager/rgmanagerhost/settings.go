@@ -33,33 +33,33 @@ type settingsWriter struct {
 }
 
 // loadSettings reads the settings that were saved on this node.
-func (m *machine) loadSettings() state.SavedSettings {
+func (h *daemonHost) loadSettings() state.SavedSettings {
 	var saved state.SavedSettings
-	text, err := m.d.Env.FS.ReadFile(api.SettingsFile)
+	text, err := h.d.Env.FS.ReadFile(api.SettingsFile)
 	if err == nil {
 		err = json.Unmarshal(text, &saved)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		m.d.Errorf("read %s: %v; only the other nodes know what is disabled, frozen or on standby",
+		h.d.Errorf("read %s: %v; only the other nodes know what is disabled, frozen or on standby",
 			api.SettingsFile, err)
 	}
-	if err != nil || saved.Cluster != m.Conf().Name {
+	if err != nil || saved.Cluster != h.Conf().Name {
 		return state.SavedSettings{}
 	}
-	m.settings.saved = saved.Settings
+	h.settings.saved = saved.Settings
 	return saved
 }
 
 // loadAdoptedAttributes reads the node attributes that "haobox config import --adopt" has saved.
-func (m *machine) loadAdoptedAttributes() (all []api.Attribute) {
+func (h *daemonHost) loadAdoptedAttributes() (all []api.Attribute) {
 	for _, file := range []string{api.AdoptedAttributesFile, api.AdoptedTransientFile} {
 		var some []api.Attribute
-		text, err := m.d.Env.FS.ReadFile(file)
+		text, err := h.d.Env.FS.ReadFile(file)
 		if err == nil {
 			err = json.Unmarshal(text, &some)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			m.d.Errorf("read %s: %v; adopting the services without these node attributes", file, err)
+			h.d.Errorf("read %s: %v; adopting the services without these node attributes", file, err)
 		}
 		all = append(all, some...)
 	}
@@ -67,16 +67,16 @@ func (m *machine) loadAdoptedAttributes() (all []api.Attribute) {
 }
 
 // saveSettings saves the settings.
-func (m *machine) saveSettings(a executor.SaveSettings) {
-	m.settings.pending = &state.SavedSettings{Cluster: m.Conf().Name, Settings: a.Settings, Clock: a.Clock}
-	m.settings.urgent = m.settings.urgent || !a.Background
-	m.writeSettings()
+func (h *daemonHost) saveSettings(a executor.SaveSettings) {
+	h.settings.pending = &state.SavedSettings{Cluster: h.Conf().Name, Settings: a.Settings, Clock: a.Clock}
+	h.settings.urgent = h.settings.urgent || !a.Background
+	h.writeSettings()
 }
 
 // writeSettings writes the pending settings, unless an earlier write still hangs.
-func (m *machine) writeSettings() {
-	x, files := &m.settings, m.d.Env.FS
-	m.collectWrite()
+func (h *daemonHost) writeSettings() {
+	x, files := &h.settings, h.d.Env.FS
+	h.collectWrite()
 	if x.pending == nil || x.writing != nil {
 		return
 	}
@@ -88,42 +88,42 @@ func (m *machine) writeSettings() {
 		err := files.WriteFile(api.SettingsFile, append(text, '\n'), 0o644)
 		written <- err
 		if err == nil { // after a failure, the next refresh tries again
-			m.d.Loop.Post(m.writeSettings)
+			h.d.Loop.Post(h.writeSettings)
 		}
 	}()
 	if x.lastErr != nil || !urgent {
 		return
 	}
-	late, stop := m.d.Env.Clock.After(settingsWriteLimit)
+	late, stop := h.d.Env.Clock.After(settingsWriteLimit)
 	defer stop()
 	select {
 	case err := <-written:
-		m.settingsWritten(err)
+		h.settingsWritten(err)
 	case <-late:
 	}
 }
 
 // collectWrite takes the result of a write that nobody has waited for.
-func (m *machine) collectWrite() {
+func (h *daemonHost) collectWrite() {
 	select {
-	case err := <-m.settings.written:
-		m.settingsWritten(err)
+	case err := <-h.settings.written:
+		h.settingsWritten(err)
 	default:
 	}
 }
 
 // settingsWritten takes the result of a write.
-func (m *machine) settingsWritten(err error) {
-	x := &m.settings
+func (h *daemonHost) settingsWritten(err error) {
+	x := &h.settings
 	if err == nil && x.pending == x.writing {
 		x.pending = nil
 	}
 	if err == nil {
 		x.saved = x.writing.Settings
-		defer m.Step(executor.SettingsSaved{Settings: x.saved})
+		defer h.Step(executor.SettingsSaved{Settings: x.saved})
 	}
 	if err != nil && x.lastErr == nil {
-		m.d.Errorf("save what is disabled, frozen or on standby: %v; trying again", err)
+		h.d.Errorf("save what is disabled, frozen or on standby: %v; trying again", err)
 	}
 	x.writing, x.lastErr = nil, err
 }
@@ -145,15 +145,15 @@ func (x *settingsWriter) isUnsaved(name string) bool {
 
 // awaitSaved waits, outside of the loop, until the settings about a subject are on disk. It returns
 // what api.Answer says if they are not.
-func (m *machine) awaitSaved(ctx context.Context, name string) string {
+func (h *daemonHost) awaitSaved(ctx context.Context, name string) string {
 	const pollInterval = 100 * time.Millisecond // our choice
-	x := &m.settings
-	for waited := range platform.Poll(ctx, m.d.Env.Clock, pollInterval, api.SaveLimit) {
+	x := &h.settings
+	for waited := range platform.Poll(ctx, h.d.Env.Clock, pollInterval, api.SaveLimit) {
 		var unsaved, failed bool
-		err := m.inLoop(ctx, func() error {
-			m.collectWrite()
+		err := h.inLoop(ctx, func() error {
+			h.collectWrite()
 			if waited == 0 && x.lastErr != nil {
-				m.writeSettings() // the disk may have been repaired
+				h.writeSettings() // the disk may have been repaired
 			}
 			unsaved = x.isUnsaved(name)
 			failed = x.lastErr != nil && x.writing == nil

@@ -36,54 +36,54 @@ type unverifiedChange struct {
 // runAgent runs a job. If it is the start of a service that a pending change alters, it is looked at more closely.
 // After a failure, the next job of that service waits for the rollback: the clients would otherwise wait for the same
 // start on each node.
-func (m *machine) runAgent(
+func (h *daemonHost) runAgent(
 	ctx context.Context, service string, j resourceexec.Job, status *resourceexec.Job,
 ) resourceexec.Result {
-	version, failed := m.change.failed.Load(service)
+	version, failed := h.change.failed.Load(service)
 	if failed && j.Action == "stop" {
-		m.change.failed.Delete(service)
-		m.awaitRollback(ctx, service, version.(int))
+		h.change.failed.Delete(service)
+		h.awaitRollback(ctx, service, version.(int))
 	}
-	res := m.runs.runner.Run(ctx, j)
+	res := h.runs.runner.Run(ctx, j)
 	switch {
 	case j.Action != "start", res.Unknown, res.Canceled:
 		return res
 	case res.Exit == 0 && status == nil: // The agent has proved its start.
 		return res
 	}
-	p, found := configapply.ReadPending(m.d.Env)
+	p, found := configapply.ReadPending(h.d.Env)
 	if !found || p.Origin.Forced {
 		return res
 	}
 	alters := func(e configapply.Expectation) bool { return e.Service == service && e.Changed && !e.Partial }
-	if p.Version != m.d.Conf().Version || !slices.ContainsFunc(p.Services, alters) {
+	if p.Version != h.d.Conf().Version || !slices.ContainsFunc(p.Services, alters) {
 		return res
 	}
 	if res.Exit == 0 {
-		res = m.confirmStart(ctx, res, *status)
+		res = h.confirmStart(ctx, res, *status)
 	}
 	if res.Exit != 0 {
-		m.change.failed.Store(service, p.Version)
+		h.change.failed.Store(service, p.Version)
 	}
 	return res
 }
 
 // confirmStart makes a failure of the start of a script that then says that it is not running. Our own agents and
 // those of OCF prove their starts.
-func (m *machine) confirmStart(
+func (h *daemonHost) confirmStart(
 	ctx context.Context, start resourceexec.Result, status resourceexec.Job,
 ) resourceexec.Result {
 	status.ExpectFailure = true
-	for began := m.d.Env.Clock.Now(); ; {
-		res := m.runs.runner.Run(ctx, status)
+	for began := h.d.Env.Clock.Now(); ; {
+		res := h.runs.runner.Run(ctx, status)
 		inconclusive := res.Unknown || res.Canceled || res.TimedOut
 		if res.Exit == 0 || inconclusive {
 			return start
 		}
-		if err := m.d.Env.Clock.Sleep(ctx, 5*verifyPause); err != nil {
+		if err := h.d.Env.Clock.Sleep(ctx, 5*verifyPause); err != nil {
 			return start
 		}
-		if m.d.Env.Clock.Now().Sub(began) > statusLimit {
+		if h.d.Env.Clock.Now().Sub(began) > statusLimit {
 			start.Exit, start.Reason = res.Exit, "it has started, but its status check fails: "+res.Reason
 			return start
 		}
@@ -91,15 +91,15 @@ func (m *machine) confirmStart(
 }
 
 // awaitRollback returns when this node uses a later version, when the change has ended, or after rollbackLimit.
-func (m *machine) awaitRollback(ctx context.Context, service string, version int) {
-	m.d.Infof("Service %s has failed with version %d: waiting up to %v for the rollback",
+func (h *daemonHost) awaitRollback(ctx context.Context, service string, version int) {
+	h.d.Infof("Service %s has failed with version %d: waiting up to %v for the rollback",
 		service, version, phrase.Duration(rollbackLimit))
 	ctx, cancel := context.WithTimeout(ctx, rollbackLimit)
 	defer cancel()
-	for range platform.Poll(ctx, m.d.Env.Clock, verifyPause, platform.NoLimit) {
+	for range platform.Poll(ctx, h.d.Env.Clock, verifyPause, platform.NoLimit) {
 		var inUse int
-		err := m.d.Loop.Do(ctx, func() { inUse, _ = m.Core().ConfigProgress() })
-		_, pending := configapply.ReadPending(m.d.Env)
+		err := h.d.Loop.Do(ctx, func() { inUse, _ = h.Core().ConfigProgress() })
+		_, pending := configapply.ReadPending(h.d.Env)
 		if err != nil {
 			return
 		}

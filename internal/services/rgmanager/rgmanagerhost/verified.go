@@ -22,12 +22,12 @@ const servingPause = 100 * time.Millisecond
 
 // requestVerified carries out a request with Verify. The work goes on if the client leaves, so that an interrupted
 // move is taken back all the same.
-func (m *machine) requestVerified(ctx context.Context, in api.Request) (api.Answer, error) {
+func (h *daemonHost) requestVerified(ctx context.Context, in api.Request) (api.Answer, error) {
 	var a api.Answer
 	done := make(chan error, 1)
 	go func() {
 		var err error
-		a, err = m.requestAndVerify(context.WithoutCancel(ctx), in)
+		a, err = h.requestAndVerify(context.WithoutCancel(ctx), in)
 		done <- err
 	}()
 	select {
@@ -38,20 +38,20 @@ func (m *machine) requestVerified(ctx context.Context, in api.Request) (api.Answ
 	}
 }
 
-func (m *machine) requestAndVerify(ctx context.Context, in api.Request) (api.Answer, error) {
-	before, err := m.summary(ctx, in.Service)
+func (h *daemonHost) requestAndVerify(ctx context.Context, in api.Request) (api.Answer, error) {
+	before, err := h.summary(ctx, in.Service)
 	if err != nil {
 		return api.Answer{}, err
 	}
-	a, err := m.requestAll(ctx, &in)
+	a, err := h.requestAll(ctx, &in)
 	if err != nil {
 		return a, err
 	}
 	if a.Code != api.ResultOK && a.Code != api.ResultAlreadyRunning {
 		return a, nil
 	}
-	limit := configapply.DefaultWait + m.d.Conf().Outline().GraceAllowance()
-	s, v, err := m.awaitVerdict(ctx, in.Service, limit)
+	limit := configapply.DefaultWait + h.d.Conf().Outline().GraceAllowance()
+	s, v, err := h.awaitVerdict(ctx, in.Service, limit)
 	if err != nil {
 		return a, err
 	}
@@ -69,8 +69,8 @@ func (m *machine) requestAndVerify(ctx context.Context, in api.Request) (api.Ans
 	undoable := moves && !in.Force && s.Owner == a.Owner
 	brokenByMove := v.State == verify.Unhealthy && verify.Check(before).State == verify.Passed
 	if undoable && brokenByMove {
-		m.d.Infof("Moving %s back to %s: it %s", s.Name, before.OwnerName, v.Text)
-		d := drain.Drainer{Daemons: api.NewClient(m.d.Env.FS), Clock: m.d.Env.Clock, Limit: limit}
+		h.d.Infof("Moving %s back to %s: it %s", s.Name, before.OwnerName, v.Text)
+		d := drain.Drainer{Daemons: api.NewClient(h.d.Env.FS), Clock: h.d.Env.Clock, Limit: limit}
 		err := d.MoveBack(ctx, drain.Return{
 			Service: s.Name, Nodes: []string{before.OwnerName}, NoMigration: in.Action == "relocate",
 		})
@@ -85,16 +85,16 @@ func (m *machine) requestAndVerify(ctx context.Context, in api.Request) (api.Ans
 }
 
 // awaitVerdict waits up to limit until it is decided whether a service has come through.
-func (m *machine) awaitVerdict(
+func (h *daemonHost) awaitVerdict(
 	ctx context.Context, name string, limit time.Duration,
 ) (s *api.Service, v verify.Verdict, err error) {
 	var watch verify.Watch
-	for range platform.Poll(ctx, m.d.Env.Clock, servingPause, limit) {
-		if s, err = m.summary(ctx, name); err != nil {
+	for range platform.Poll(ctx, h.d.Env.Clock, servingPause, limit) {
+		if s, err = h.summary(ctx, name); err != nil {
 			return nil, v, err
 		}
 		subject := verify.Subject{Service: s, Terms: verify.Terms{Partial: true}} // The answer tells of missing parts.
-		v = watch.Judge(m.d.Env.Clock.Now(), new(api.Status), subject)[0]
+		v = watch.Judge(h.d.Env.Clock.Now(), new(api.Status), subject)[0]
 		if !v.Pending() {
 			break
 		}
@@ -102,9 +102,9 @@ func (m *machine) awaitVerdict(
 	return s, v, nil
 }
 
-// summary returns the status of a service, or of all its copies.
-func (m *machine) summary(ctx context.Context, name string) (*api.Service, error) {
-	st, err := m.clusterStatus(ctx)
+// summary returns the status of a service, or of all its instances.
+func (h *daemonHost) summary(ctx context.Context, name string) (*api.Service, error) {
+	st, err := h.clusterStatus(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,7 @@ const maxWeightWait = time.Minute
 
 // weight answers with the weight of this node's services. With ?not=N&wait=SECONDS it first waits
 // that long for the weight to differ from N.
-func (m *machine) weight(w http.ResponseWriter, r *http.Request) {
+func (h *daemonHost) weight(w http.ResponseWriter, r *http.Request) {
 	not, wait, err := weightWait(r.URL.Query())
 	if err != nil {
 		unixhttp.Fail(w, http.StatusBadRequest, err)
@@ -33,8 +33,8 @@ func (m *machine) weight(w http.ResponseWriter, r *http.Request) {
 		err error
 	}
 	c, cancel := make(chan answer, 1), func() {}
-	err = m.inLoop(r.Context(), func() error {
-		cancel = m.AwaitWeight(not, func(n int, err error) { c <- answer{n, err} })
+	err = h.inLoop(r.Context(), func() error {
+		cancel = h.AwaitWeight(not, func(n int, err error) { c <- answer{n, err} })
 		return nil
 	})
 	if unixhttp.IsStarting(err) {
@@ -45,7 +45,7 @@ func (m *machine) weight(w http.ResponseWriter, r *http.Request) {
 		unixhttp.Fail(w, http.StatusServiceUnavailable, err)
 		return
 	}
-	timeout, stop := m.d.Env.Clock.After(wait)
+	timeout, stop := h.d.Env.Clock.After(wait)
 	defer stop()
 	if wait == 0 {
 		timeout = nil
@@ -58,10 +58,10 @@ func (m *machine) weight(w http.ResponseWriter, r *http.Request) {
 		}
 		unixhttp.Reply(w, api.Weight{Weight: a.n})
 	case <-timeout:
-		m.d.Loop.Post(cancel)
+		h.d.Loop.Post(cancel)
 		unixhttp.Reply(w, api.Weight{Weight: not})
 	case <-r.Context().Done():
-		m.d.Loop.Post(cancel)
+		h.d.Loop.Post(cancel)
 	}
 }
 

@@ -1,0 +1,222 @@
+package executor
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/record"
+	"github.com/haobox/haobox/internal/services/state"
+)
+
+// localInstance is what this node knows about its instance of a clone, besides what it knows of any service.
+// serviceTable sets clone, healthMonitor keeps health, and replicator the rest. Other parts call the methods below.
+type localInstance struct {
+	// clone is the service of cluster.conf. It is "" if the localService is not an instance.
+	clone       string
+	replication // pair.go
+	// rollback is set from when this node has made itself the primary of the pair until its promotion has succeeded.
+	rollback *rollback
+	// rebuilt says that the data were replaced as a person has asked, and that the request is still to be deleted.
+	rebuilt bool
+	// rebuilding says that a follow is under way with Instance.Rebuild.
+	rebuilding bool
+	// owesFollow says that a switchover has gone on during maintenance mode, and the instance has yet to follow its
+	// primary.
+	owesFollow bool
+	// answerAt is the earliest time for the next check that a stall asks for.
+	answerAt time.Time
+	health   healthState // health.go
+	tenure   tenure      // witness.go
+}
+
+// resetReplication forgets the replication, because the instance changes its role.
+func (c *localInstance) resetReplication() { c.replication = replication{} }
+
+// resetInstance also forgets what checks have seen, because the instance has stopped or is being promoted.
+func (c *localInstance) resetInstance() {
+	c.resetReplication()
+	c.health.seen = resource.Health{}
+}
+
+// roleChangedByHand forgets the replication, and the way back from a promotion.
+func (c *localInstance) roleChangedByHand() {
+	c.resetReplication()
+	c.rollback = nil
+}
+
+// followAgain makes a follow due, because resources of the instance are restarted.
+func (c *localInstance) followAgain() { c.followedAt = time.Time{} }
+
+// claimPair keeps the pair to go back to if the promotion fails.
+func (c *localInstance) claimPair(old state.Pair) { c.rollback = &rollback{to: old} }
+
+// endPromotion notes that the instance is the primary, and that its commits wait for a node, or for none with "".
+func (c *localInstance) endPromotion(syncStandby string) {
+	c.primary = primary{waitsFor: syncStandby, waitKnown: true}
+	c.rollback = nil
+}
+
+// instanceOf returns this node's instance of a clone, or nil. It may be one that has left the configuration.
+func (tb *serviceTable) instanceOf(clone string) *localService {
+	i := slices.IndexFunc(tb.instances, func(l *localService) bool { return l.clone == clone && l.Tree() != nil })
+	if i < 0 {
+		return nil
+	}
+	return tb.instances[i]
+}
+
+// indexRelations notes the instances of this node, and which services need others here.
+func (tb *serviceTable) indexRelations(set *resource.Set) {
+	for _, n := range set.Tree {
+		name := tb.nameHere(n)
+		isLocalInstance := name != n.ID() && tb.conf.tree[name] != nil
+		if isLocalInstance && tb.get(name).clone == "" {
+			tb.get(name).clone = n.ID()
+			tb.instances = append(tb.instances, tb.get(name))
+		}
+	}
+	earlier := map[string]bool{} // so that no two wait for each other
+	for i := range tb.conf.policy.Services {
+		p := &tb.conf.policy.Services[i]
+		if l := tb.locals[p.Name]; l != nil {
+			l.needs = nil
+		}
+		if together, _ := p.Required(); len(together) > 0 && tb.conf.tree[p.Name] != nil {
+			l := tb.get(p.Name)
+			l.needs = slices.DeleteFunc(together, func(name string) bool {
+				return !earlier[name] || name == p.BaseName()
+			})
+			if !slices.Contains(tb.dependents, l) {
+				tb.dependents = append(tb.dependents, l)
+			}
+		}
+		earlier[p.BaseName()] = true
+	}
+}
+
+// describeInstance returns the facts about a clone that the agents of its local instance get, or nil for a service
+// that is not an instance.
+func (tb *serviceTable) describeInstance(l *localService) *resource.Instance {
+	if l.clone == "" {
+		return nil
+	}
+	x := &resource.Instance{Node: l.Name()[len(l.clone)+1:], Probe: !l.PossiblyRunning()}
+	x.Service = strings.TrimPrefix(l.clone, "service:")
+	x.Rebuild = tb.st.Pairs.RebuildWanted(l.clone, x.Node)
+	x.DeleteOld = tb.st.Pairs.RebuildDeletesOld(l.clone, x.Node)
+	limit := resource.AllInstances
+	for i := range tb.conf.policy.Services {
+		p := &tb.conf.policy.Services[i]
+		if p.InstanceOf == l.clone {
+			node := p.Name[len(l.clone)+1:]
+			host := node
+			if n := tb.conf.current.Config.Node(node); n != nil {
+				host = n.Host()
+			}
+			x.Nodes, x.Hosts = append(x.Nodes, node), append(x.Hosts, host)
+			limit = p.Instances
+		}
+		promotes := slices.ContainsFunc(p.Roles, func(r state.Role) bool { return r.Of == l.clone })
+		if promotes && p.Synchronous() == l.clone {
+			x.Addresses = append(x.Addresses, clientAddresses(tb.conf.tree[p.Name])...)
+		}
+		belowLimit := p.Instances <= 0 || x.PromotedMax < p.Instances
+		if promotes && belowLimit {
+			x.PromotedMax++
+		}
+	}
+	x.Max = len(x.Nodes)
+	if limit > 0 {
+		x.Max = min(x.Max, limit)
+	}
+	if l.Promoted() {
+		x.PromotedMax = max(x.PromotedMax, 1) // its <promote> may have left the configuration
+	}
+	x.Sources = tb.sources(l.clone, x.Nodes)
+	x.Primary, x.PrimaryHost = tb.otherPrimary(l.clone)
+	return x
+}
+
+// otherPrimary returns the name and the address of another node on which a clone is promoted, or "".
+func (tb *serviceTable) otherPrimary(clone string) (name, host string) {
+	for _, r := range tb.st.Promoters(clone) {
+		n := tb.conf.current.Config.NodeByID(int(r.Owner))
+		if n == nil || r.Owner == tb.self.Node {
+			continue
+		}
+		if r.State == api.ServiceStarted && !tb.st.OwnerLost(r) {
+			name, host = n.Name, n.Host()
+		}
+	}
+	return name, host
+}
+
+// clientAddresses returns the addresses of a service with <promote>, unless something else than the promoted instance
+// may be meant to answer there, such as a connection pool. role may be nil.
+func clientAddresses(role *resource.Node) (all []string) {
+	if role == nil {
+		return nil
+	}
+	if role.HasApplication() || !role.HealthCheck().Sockets {
+		return nil
+	}
+	for _, a := range role.Addresses() {
+		all = append(all, a.String())
+	}
+	return all
+}
+
+// roleOf returns the local service whose <promote> names an instance, and that may be running, or nil.
+func (tb *serviceTable) roleOf(l *localService) *localService {
+	for _, o := range tb.dependents {
+		found := false
+		if o.PossiblyRunning() && o.Tree() != nil {
+			o.Tree().All(func(n *resource.Node) { found = found || n.Promotes() == l.clone })
+		}
+		if found {
+			return o
+		}
+	}
+	return nil
+}
+
+// aboutToStop reports whether a service is being stopped here, or is certain to be stopped without a further decision
+// of the state.
+func (tb *serviceTable) aboutToStop(l *localService) bool {
+	r := tb.st.Records[l.Name()]
+	switch {
+	case l.job != nil:
+		return l.job.op == resource.Stop || l.job.abandoned || l.job.purpose == forAdopt
+	case l.StopFailed() || l.Tree() == nil:
+		return false
+	case tb.emergency.active():
+		return l.PossiblyRunning()
+	case tb.join.phase == phaseInit && l.PossiblyRunning():
+		return !l.Started() // Only a service that is completely started is adopted.
+	case tb.join.phase == phaseInit:
+		return !tb.join.initialized && !l.Initialized() // It is due for its first stop.
+	case tb.join.phase != phaseReady:
+		return false
+	case !l.PossiblyRunning() || l.takeover != nil:
+		return false
+	}
+	return !tb.owns(r) || r.Task == record.TaskStop
+}
+
+// hasInterlocks reports whether the job of one service may have to wait for that of another.
+func (tb *serviceTable) hasInterlocks() bool {
+	return len(tb.formerHolders) > 0 || len(tb.dependents) > 0
+}
+
+// sources returns resource.Instance.Sources.
+func (tb *serviceTable) sources(clone string, nodes []string) (all []string) {
+	for _, node := range nodes {
+		if r := tb.st.Records[resource.InstanceName(clone, node)]; r != nil && r.Health.Source != "" {
+			all = append(all, node+"="+r.Health.Source)
+		}
+	}
+	return all
+}
