@@ -275,8 +275,9 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 	l := j.service
 	ok := res&resource.Failure == 0
 	changesResources := j.op != resource.Stop && j.op != resource.Status
-	if ok && changesResources {
-		ok = l.Tree() == nil || !l.Tree().Lack().Essential // The rest cannot run without what is missing.
+	lacksEssential := l.Tree() != nil && changesResources && l.Tree().Lack().Essential
+	if lacksEssential { // The rest cannot run without what is missing.
+		ok = false
 	}
 	c.reports.noteLeftOut(j)
 	switch j.purpose {

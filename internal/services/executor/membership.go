@@ -112,8 +112,8 @@ func (lk *link) setMembers(ev cluster.Membership) {
 	}
 }
 
-// hasQuorum is like quorate, but stays true between two rings, so that a status does not flicker. Nothing is decided
-// by it.
+// hasQuorum is like quorate, but stays true between two rings, so that a status does not flicker. It is not enough
+// for a start.
 func (lk *link) hasQuorum() bool { return lk.engine.quorum.Quorate && !lk.engine.lost }
 
 // away reports whether corosync has lost a node, or fenced has proven it off.

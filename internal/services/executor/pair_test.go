@@ -142,16 +142,24 @@ func (b *bench) fails(action string, exits ...int) {
 
 // benchCase is a story on a new bench. want is its result, or with "..." at the end the beginning of that.
 type benchCase struct {
-	name, want string
-	play       func(b *bench) any
+	name string
+	// want is the result of play, or a text that it prints as. "..." at the end stands for any text.
+	want any
+	play func(b *bench) any
 }
 
 func playBench(t *testing.T, primary, standby cluster.NodeID, all []benchCase) {
 	t.Helper()
 	for _, tc := range all {
-		got := fmt.Sprint(tc.play(newBench(t, primary, standby)))
-		if head, cut := strings.CutSuffix(tc.want, "..."); got != tc.want && !(cut && strings.HasPrefix(got, head)) {
-			t.Errorf("%s: got %q, want %q", tc.name, got, tc.want)
+		got := tc.play(newBench(t, primary, standby))
+		matches := got == tc.want
+		if text, isText := tc.want.(string); isText {
+			printed := fmt.Sprint(got)
+			head, cut := strings.CutSuffix(text, "...")
+			matches = printed == text || cut && strings.HasPrefix(printed, head)
+		}
+		if !matches {
+			t.Errorf("%s: got %+v, want %+v", tc.name, got, tc.want)
 		}
 	}
 }
@@ -163,6 +171,14 @@ func keeps(change func(*bench)) func(*bench) any {
 
 func TestPair_Primary(t *testing.T) {
 	t.Parallel()
+	type clipped struct {
+		lineBreak bool
+		slots     int
+	}
+	type switchover struct {
+		waits, dueAtLimit, waitsWhenDegraded bool
+		touched                              int
+	}
 	due := func(then func(*bench)) func(*bench) any {
 		return keeps(func(b *bench) { b.l.observeAt = time.Time{}; b.l.sendAt = b.now.Add(time.Hour); then(b) })
 	}
@@ -292,11 +308,11 @@ func TestPair_Primary(t *testing.T) {
 			delete(b.st.Records, b.r.Name)
 			return b.jobs.database(&job{service: b.role, op: resource.Stop, purpose: forTask})
 		}},
-		{"what a check has seen must fit into a message", "false 0", func(b *bench) any {
+		{"what a check has seen must fit into a message", clipped{slots: resource.MaxSlots}, func(b *bench) any {
 			b.health.noteCheck(b.l, AgentEnded{Report: resource.Report{Health: &resource.Health{Source: "a\nb",
 				Problems: []resource.Problem{{AtRisk: "a\nb"}}, Slots: make([]string, resource.MaxSlots+1)}}})
 			h := b.health.healthOf(b.l)
-			return fmt.Sprint(strings.Contains(h.Source+h.Problems[0].AtRisk, "\n"), len(h.Slots)-resource.MaxSlots)
+			return clipped{lineBreak: strings.Contains(h.Source+h.Problems[0].AtRisk, "\n"), slots: len(h.Slots)}
 		}},
 		{"lag and backlog add up, and count after lagLimit", "[] [n2 n3]", func(b *bench) any {
 			b.l.followers = []resource.Follower{{Node: "n2", Lag: syncLag, Backlog: 1}}
@@ -304,22 +320,26 @@ func TestPair_Primary(t *testing.T) {
 			b.now = b.now.Add(lagLimit)
 			return fmt.Sprint(first, b.pairs.lagging(b.l, b.r))
 		}},
-		{"a switchover waits for its target, and then stays", "true true 1 false", func(b *bench) any {
-			b.r.Task, b.r.State, b.r.AfterStop, b.r.Target = record.TaskStop, api.ServiceStopping,
-				record.AfterStopRelocate, 3
-			b.r.Epoch, b.agenda.dueAt, b.agenda.touched = 9, b.now.Add(time.Hour), nil
-			waits := b.pairs.awaitsSyncStandby(b.role, b.r)
-			due := b.agenda.dueAt.Equal(b.now.Add(CatchUpLimit))
-			b.now = b.now.Add(CatchUpLimit)
-			b.pairs.awaitsSyncStandby(b.role, b.r)
-			b.role.Degrade()
-			return fmt.Sprint(waits, due, len(b.agenda.touched), b.pairs.awaitsSyncStandby(b.role, b.r))
-		}},
+		{"a switchover waits for its target, and then stays",
+			switchover{waits: true, dueAtLimit: true, touched: 1}, func(b *bench) any {
+				b.r.Task, b.r.State, b.r.AfterStop, b.r.Target = record.TaskStop, api.ServiceStopping,
+					record.AfterStopRelocate, 3
+				b.r.Epoch, b.agenda.dueAt, b.agenda.touched = 9, b.now.Add(time.Hour), nil
+				waits := b.pairs.awaitsSyncStandby(b.role, b.r)
+				due := b.agenda.dueAt.Equal(b.now.Add(CatchUpLimit))
+				b.now = b.now.Add(CatchUpLimit)
+				b.pairs.awaitsSyncStandby(b.role, b.r)
+				b.role.Degrade()
+				got := switchover{waits: waits, dueAtLimit: due, touched: len(b.agenda.touched)}
+				got.waitsWhenDegraded = b.pairs.awaitsSyncStandby(b.role, b.r)
+				return got
+			}},
 	})
 }
 
 func TestPair_Stall(t *testing.T) {
 	t.Parallel()
+	type failedAt struct{ justBefore, limit bool }
 	stalled := resource.Health{Stalled: "frozen"}
 	stall := func(b *bench) {
 		b.hear(b.r.Owner, state.HealthMsg{Service: pgClone})
@@ -342,7 +362,7 @@ func TestPair_Stall(t *testing.T) {
 	}
 	playBench(t, 1, 2, []benchCase{
 		{"it is confirmed", "true", fails(func(*bench) {})},
-		{"it waits for as long as the storage may pause", "false true", func(b *bench) any {
+		{"it waits for as long as the storage may pause", failedAt{limit: true}, func(b *bench) any {
 			conf := *b.conf.current.Config
 			conf.Storage.MaxPause, b.conf.current.Config = time.Minute, &conf
 			answered(b)
@@ -356,7 +376,7 @@ func TestPair_Stall(t *testing.T) {
 				b.run()
 				return b.l.CheckFailed()
 			}
-			return fmt.Sprint(failsAfter(59*time.Second), failsAfter(time.Second))
+			return failedAt{justBefore: failsAfter(59 * time.Second), limit: failsAfter(time.Second)}
 		}},
 		{"it has ended", "false", fails(func(b *bench) { b.results["status"][0].Report.Health = &resource.Health{} })},
 		{"the answer is to a later stall", "false", fails(answered)},
@@ -381,6 +401,13 @@ func TestPair_Standby(t *testing.T) {
 	revoked := func(b *bench) { b.hear(2, state.PairMsg{Op: state.PairRevoke, Pair: b.st.Pairs.PairOf(b.r)}) }
 	stopped := func(b *bench) { b.give(0, api.ServiceStopped); b.l.position, b.l.followedAt = at(5), b.now }
 	// failed lets the promotion of this node have failed, beside an old primary that holds as much.
+	type known struct{ looking, following bool }
+	type rebuild struct{ again, done bool }
+	type told struct{ rebuild, deleteOld bool }
+	type pair struct {
+		primary     string
+		mayRollBack bool
+	}
 	failed := func(then func(*bench)) func(*bench) any {
 		return func(b *bench) any {
 			stopped(b)
@@ -390,7 +417,7 @@ func TestPair_Standby(t *testing.T) {
 			b.knows("n1", "")
 			then(b)
 			b.pairs.advance()
-			return fmt.Sprint(b.disk.pair(pgClone).Primary, " ", b.l.rollback != nil)
+			return pair{primary: b.disk.pair(pgClone).Primary, mayRollBack: b.l.rollback != nil}
 		}
 	}
 	wantRebuild := func(b *bench) {
@@ -412,7 +439,7 @@ func TestPair_Standby(t *testing.T) {
 		{"it says what it holds", "send position", keeps(stopped)},
 		{"not before its start has ended", "", keeps(func(b *bench) { stopped(b); b.l.Degrade() })},
 		{"or for another process", "", keeps(func(b *bench) { stopped(b); b.own.OwnerInstance++ })},
-		{"it knows that while it looks again, and not while it follows", "true false", func(b *bench) any {
+		{"it knows that while it looks again, and not while it follows", known{looking: true}, func(b *bench) any {
 			b.give(0, api.ServiceStopped)
 			b.l.position = at(5)
 			b.results[resource.ActionFollow] = []AgentEnded{{Report: resource.Report{Position: at(5)}}}
@@ -421,9 +448,9 @@ func TestPair_Standby(t *testing.T) {
 			b.run()
 			b.give(2, api.ServiceStarted)
 			b.keep()
-			return fmt.Sprint(looking, b.l.position != nil)
+			return known{looking: looking, following: b.l.position != nil}
 		}},
-		{"a new primary ends only the follow of this instance", "[true false false]", func(b *bench) any {
+		{"a new primary ends only the follow of this instance", canceled{ownRoutine: true}, func(b *bench) any {
 			return b.canceledBy(func() { b.pairs.driveStandby(b.l, b.r) })
 		}},
 		{"a follow that fails during a stop reports nothing", "false", func(b *bench) any {
@@ -438,26 +465,29 @@ func TestPair_Standby(t *testing.T) {
 			b.pairs.driveStandby(b.l, b.r)
 			return b.l.rebuilding
 		}},
-		{"and happens once", "false true", func(b *bench) any {
+		{"and happens once", rebuild{done: true}, func(b *bench) any {
 			wantRebuild(b)
 			b.l.rebuilt = true
 			b.pairs.driveStandby(b.l, b.r)
 			again := b.l.rebuilding
 			b.run()
-			return fmt.Sprint(again, b.l.rebuilt)
+			return rebuild{again: again, done: b.l.rebuilt}
 		}},
-		{"every agent hears of it, and whether the old data may go", "true true", func(b *bench) any {
-			b.hear(2, state.RequestMsg{Request: state.SetAttribute{Attribute: api.Attribute{
-				Node: "n1", Name: resource.RebuildAttribute(pgClone), Value: resource.RebuildDeletingOld,
-				Lifetime: api.UntilReboot}}})
-			x := b.services.describeInstance(b.l)
-			return fmt.Sprint(x.Rebuild, x.DeleteOld)
-		}},
-		{"a rollback", "n2 false", failed(func(*bench) {})},
-		{"none while the instance may be promoted", "n1 true", failed(func(b *bench) { b.l.FoundRole(true) })},
-		{"or is being promoted again", "n1 true",
+		{"every agent hears of it, and whether the old data may go", told{rebuild: true, deleteOld: true},
+			func(b *bench) any {
+				b.hear(2, state.RequestMsg{Request: state.SetAttribute{Attribute: api.Attribute{
+					Node: "n1", Name: resource.RebuildAttribute(pgClone), Value: resource.RebuildDeletingOld,
+					Lifetime: api.UntilReboot}}})
+				x := b.services.describeInstance(b.l)
+				return told{rebuild: x.Rebuild, deleteOld: x.DeleteOld}
+			}},
+		{"a rollback", pair{primary: "n2"}, failed(func(*bench) {})},
+		{"none while the instance may be promoted", pair{primary: "n1", mayRollBack: true},
+			failed(func(b *bench) { b.l.FoundRole(true) })},
+		{"or is being promoted again", pair{primary: "n1", mayRollBack: true},
 			failed(func(b *bench) { b.sequences.add(b.sequences.routine(b.l), func(*sequence) {}) })},
-		{"none after another node has got the pair", "n3 false", failed(func(b *bench) { b.knows("n3", "") })},
+		{"none after another node has got the pair", pair{primary: "n3"},
+			failed(func(b *bench) { b.knows("n3", "") })},
 	})
 }
 
@@ -496,17 +526,17 @@ func TestPair_StandbyInMaintenance(t *testing.T) {
 
 // canceledBy says which sequences a function cancels: a routine one of the instance, another one, and one of another
 // instance.
-func (b *bench) canceledBy(do func()) (canceled []bool) {
+func (b *bench) canceledBy(do func()) canceled {
 	all := []*sequence{b.sequences.routine(b.l), {instance: b.l}, b.sequences.routine(&localService{})}
 	for _, seq := range all {
 		b.sequences.add(seq, func(*sequence) {})
 	}
 	do()
-	for _, seq := range all {
-		canceled = append(canceled, seq.canceled)
-	}
-	return canceled
+	return canceled{ownRoutine: all[0].canceled, ownOther: all[1].canceled, foreignRoutine: all[2].canceled}
 }
+
+// canceled is the result of canceledBy.
+type canceled struct{ ownRoutine, ownOther, foreignRoutine bool }
 
 func TestRole_Promotion(t *testing.T) {
 	t.Parallel()
@@ -581,12 +611,17 @@ func TestRole_Demotion(t *testing.T) {
 	}
 	same, probe := func(*bench) {}, func(b *bench) { b.l.FoundRole(false) }
 	unstarted := func(b *bench) { b.l.FoundRole(false); b.l.setPossiblyRunning(false) }
+	type checked struct {
+		ran                      string
+		promoted, checksInstance bool
+	}
 	checks := func(exit int) func(*bench) any {
 		return func(b *bench) any {
 			b.l.FoundRole(false)
 			b.l.BeginCheck(time.Time{})
 			b.fails("status", exit)
-			return fmt.Sprint(b.runSequence(b.roles.checkPromoted), "; ", b.l.Promoted(), b.l.CheckRequested())
+			ran := b.runSequence(b.roles.checkPromoted)
+			return checked{ran: ran, promoted: b.l.Promoted(), checksInstance: b.l.CheckRequested()}
 		}
 	}
 	stops := func(change func(*bench)) func(*bench) any {
@@ -625,8 +660,8 @@ func TestRole_Demotion(t *testing.T) {
 			b.during[resource.ActionDemote] = b.cancel
 			return b.runSequence(b.roles.demoteOrStop)
 		}},
-		{"a check finds it promoted", "status => 0; true false", checks(promoted)},
-		{"or failed", "status => 9 status9; false true", checks(resource.ExitFailedPromoted)},
+		{"a check finds it promoted", checked{ran: "status => 0", promoted: true}, checks(promoted)},
+		{"or failed", checked{ran: "status => 9 status9", checksInstance: true}, checks(resource.ExitFailedPromoted)},
 	})
 }
 
@@ -660,10 +695,10 @@ func TestRole_StandsInForAnAgent(t *testing.T) {
 		{"a start without an instance", notRunning, does("start", missing)},
 		{"with a stopped one", notRunning, does("start", stopped)},
 		{"another action", fmt.Sprint("=> ", unimplemented), does("migrate", func(*bench) {})},
-		{"a start ends the routine of its instance", "[true false false]", func(b *bench) any {
+		{"a start ends the routine of its instance", canceled{ownRoutine: true}, func(b *bench) any {
 			return b.canceledBy(func() { begin(b, "start") })
 		}},
-		{"but not a look at its data", "[false false false]", func(b *bench) any {
+		{"but not a look at its data", canceled{}, func(b *bench) any {
 			b.l.followsNobody = true
 			return b.canceledBy(func() { begin(b, "start") })
 		}},

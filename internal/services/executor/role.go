@@ -115,7 +115,7 @@ func (rm *roleManager) demote(seq *sequence) AgentEnded {
 		switch {
 		case end.Unknown:
 			return false
-		case end.Exit == resource.ExitNotInstalled: // That proves something only if it was never started here.
+		case end.Exit == resource.ExitNotInstalled: // That is proof only if nothing of it may be running here.
 			return !l.PossiblyRunning()
 		}
 		return end.Exit == 0 || end.Exit == resource.ExitNotRunning

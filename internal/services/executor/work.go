@@ -159,8 +159,10 @@ func (wk *worker) disown(l *localService, r *state.Record) {
 // stopAgain repeats a failed stop once an administrator has given the service to another node, and again before each
 // join. This node cannot know otherwise whether the administrator has cleaned up.
 func (wk *worker) stopAgain(l *localService, r *state.Record) {
-	recordedHere := func() bool { return r.StopFailedOn == wk.self.Node || r.Owner == wk.self.Node }
-	if r != nil && recordedHere() {
+	if r != nil && r.StopFailedOn == wk.self.Node {
+		return // No administrator has acted yet.
+	}
+	if r != nil && r.Owner == wk.self.Node {
 		return
 	}
 	due := l.RetryStop(wk.join.serial)

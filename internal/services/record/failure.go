@@ -286,8 +286,8 @@ func (r *Record) AwaitsProof() bool {
 	if r.Lack.Retried {
 		return r.StreakOn(r.Owner) > 0
 	}
-	switch {
-	case len(r.FailedOn) > 0, r.Rounds > 0, r.wasFenced(r.Owner):
+	hasFailed := len(r.FailedOn) > 0 || r.Rounds > 0
+	if hasFailed || r.wasFenced(r.Owner) {
 		return true
 	}
 	return r.HealthCheck.Disrupted && !r.HealthCheck.unproven()

@@ -109,9 +109,18 @@ func TestHealth_Remedies(t *testing.T) {
 }
 
 func TestHealth_FailuresAreForgotten(t *testing.T) {
-	expect := asking(t, func(r *Record, _ *HealthCheck) string {
-		end := 30 + int64(api.FailureMemory.Seconds())
-		return fmt.Sprint(r.UnhealthyOn(2, end-1), r.UnhealthyOn(2, end), r.UnhealthyOn(3, 30))
-	})
-	expect("true false false", counted, tried)
+	t.Parallel()
+	r := running()
+	counted(r)
+	tried(r)
+	end := 30 + int64(api.FailureMemory.Seconds())
+	if !r.UnhealthyOn(2, end-1) {
+		t.Error("the failure is forgotten too early")
+	}
+	if r.UnhealthyOn(2, end) {
+		t.Error("the failure is not forgotten in time")
+	}
+	if r.UnhealthyOn(3, 30) {
+		t.Error("a node that was not tried counts as unhealthy")
+	}
 }

@@ -363,9 +363,14 @@ func (s *State) settleService(r *Record) bool {
 	if r.Serving.Request != nil && !s.startIsAhead(r) {
 		s.replyToRequester(r, api.ResultAgain) // No work is left that would end with the reply.
 	}
-	// Each of these acts if it has a reason to, and reports whether it did.
-	switch {
-	case s.lifecycle.keepDisabled(r), s.evaluator.stopIfUnwanted(r), s.evaluator.reevaluate(r):
+	// Each of these three acts if it has a reason to, and reports whether it did.
+	if s.lifecycle.keepDisabled(r) {
+		return true
+	}
+	if s.evaluator.stopIfUnwanted(r) {
+		return true
+	}
+	if s.evaluator.reevaluate(r) {
 		return true
 	}
 	mayBeRunning := r.State == api.ServiceStarted || r.State == api.ServiceFailed || s.outlivesRemoval(r)

@@ -2,9 +2,11 @@ package state
 
 import (
 	"fmt"
+	"reflect"
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/scheduler"
@@ -119,15 +121,40 @@ func alsoRequires(name string) step {
 }
 
 func TestConstraint_Crowded(t *testing.T) {
-	avoids, crowded := requires(apartFrom("web")), func(x scheduler.Rating) any { return x.Crowded }
-	checkAnswers(t, func(w *world) any {
-		return fmt.Sprint(ratings(assumptions{}, crowded)(w), ratings(assumptions{asSuccessor: true}, crowded)(w),
-			w.st.Constraints.Excluding(w.web))
-	}, []rule{
-		{"only for a successor", another("a", 2, avoids), "[false false false] [false true false] [service:a]"},
-		{"a failed stop", another("a", 0, avoids, isFailed), "[true false false] [true false false] [service:a]"},
-		{"of one that may stay", another("a", 0, needsWeb, isFailed), "[false false false] [false false false] []"},
-	})
+	t.Parallel()
+	avoids := requires(apartFrom("web"))
+	crowded := func(w *world, o assumptions) (ids []cluster.NodeID) {
+		rate := w.st.Constraints.rater(w.web, o)
+		for _, n := range w.st.Nodes {
+			if rate(n.ID, nil).Crowded {
+				ids = append(ids, n.ID)
+			}
+		}
+		return ids
+	}
+	type answer struct {
+		crowded, crowdedForSuccessor []cluster.NodeID
+		excluding                    []string
+	}
+	first, second, a := []cluster.NodeID{1}, []cluster.NodeID{2}, []string{"service:a"}
+	for _, tc := range []struct {
+		name string
+		do   step
+		want answer
+	}{
+		{"only for a successor", another("a", 2, avoids), answer{crowdedForSuccessor: second, excluding: a}},
+		{"a failed stop", another("a", 0, avoids, isFailed),
+			answer{crowded: first, crowdedForSuccessor: first, excluding: a}},
+		{"of one that may stay", another("a", 0, needsWeb, isFailed), answer{}},
+	} {
+		w := newWorld(t)
+		tc.do(w)
+		got := answer{crowded(w, assumptions{}), crowded(w, assumptions{asSuccessor: true}),
+			w.st.Constraints.Excluding(w.web)}
+		if !reflect.DeepEqual(got, tc.want) {
+			t.Errorf("%s: got %+v, want %+v", tc.name, got, tc.want)
+		}
+	}
 }
 
 func TestConstraint_NoLongerMet(t *testing.T) {

@@ -205,6 +205,7 @@ func TestData_Primary(t *testing.T) {
 func TestData_Holding(t *testing.T) {
 	t.Parallel()
 	read := func(d database) any { return d.instance(nodeB).Data.Read }
+	type equal struct{ noneToSome, someToNone, noneToNone bool }
 	playCases(t, []databaseCase{
 		{"not beside a primary", "false", func(d database) any { d.hold("-", atNew); return read(d) }},
 		{"not from an instance that is stopping", "false", func(d database) any {
@@ -223,10 +224,10 @@ func TestData_Holding(t *testing.T) {
 			d.from(nodeA, PositionMsg{d.r.Name, record.PositionReport{Read: true}})
 			return d.r.Data.Read
 		}},
-		{"an answer differs from none", "false false true", func(d database) any {
+		{"an answer differs from none", equal{noneToNone: true}, func(d database) any {
 			some, none := record.PositionReport{Read: true, Position: new(positionOf(atNew))},
 				record.PositionReport{Read: true}
-			return fmt.Sprint(none.Equal(some), some.Equal(none), none.Equal(none))
+			return equal{noneToSome: none.Equal(some), someToNone: some.Equal(none), noneToNone: none.Equal(none)}
 		}},
 		{"a position has one form", `position "7 0 1 1:0"`, func(d database) any {
 			odd := resource.Position{System: "7 0", End: 1, History: []resource.Timeline{{ID: 1}}}
@@ -317,14 +318,14 @@ func TestData_Record(t *testing.T) {
 			d.from(nodeA, ConfigMsg{p})
 			return d.pair().Setting().Value
 		}},
-		{"a service that is added again has none", " false no data 0", func(d database) any {
+		{"a service added again has none", `pair "", on false, known: no data, counter 0`, func(d database) any {
 			old := d.st.Settings
 			d.st = New(Version)
 			d.st.Settings = old
 			d.st.setPolicy(databasePolicy(ServicePolicy{Name: "service:web"}))
 			d.st.Pairs.forgetData()
 			c := d.st.Settings.Get(SettingPair, pg)
-			return fmt.Sprint(c.Value, " ", c.On, " ", d.st.Settings.LastKnown(pg), " ",
+			return fmt.Sprintf("pair %q, on %t, known: %v, counter %d", c.Value, c.On, d.st.Settings.LastKnown(pg),
 				d.st.Settings.Pair("").Counter)
 		}},
 	})

@@ -165,10 +165,10 @@ func (d database) eligible() string {
 	return d.where(func(n *Node) bool { return d.st.Promotion.Promotable(d.r, n.ID) })
 }
 
-// databaseCase is a story that begins with newDatabase. want is what its result prints as.
+// databaseCase is a story that begins with newDatabase. want is its result, or a text that the result prints as.
 type databaseCase struct {
 	name string
-	want string
+	want any
 	play func(d database) any
 }
 
@@ -176,8 +176,14 @@ func playCases(t *testing.T, all []databaseCase, more ...ServicePolicy) {
 	t.Helper()
 	for _, tc := range all {
 		d := newDatabase(t, more...)
-		if got := fmt.Sprint(tc.play(d)); got != tc.want && !(len(tc.want) > 12 && strings.Contains(got, tc.want)) {
-			t.Errorf("%s: got %q, want %q", tc.name, got, tc.want)
+		got := tc.play(d)
+		matches := got == tc.want
+		if text, isText := tc.want.(string); isText {
+			printed := fmt.Sprint(got)
+			matches = printed == text || len(text) > 12 && strings.Contains(printed, text)
+		}
+		if !matches {
+			t.Errorf("%s: got %+v, want %+v", tc.name, got, tc.want)
 		}
 		restored, err := Restore(d.st.Snapshot(), Version)
 		if err != nil || restored.Checksum() != d.st.Checksum() {

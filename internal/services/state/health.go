@@ -71,8 +71,10 @@ func (ps *Pairs) stale(service string, id cluster.NodeID) bool {
 // of a clone has no other node to go to, and a promotion brings a standby up to date.
 func (ps *Pairs) readsStale(r *Record, c resource.Condition, id cluster.NodeID) bool {
 	p := ps.PolicyOf(r)
-	switch {
-	case c.Not, p.InstanceOf != "", p.Synchronous() == c.Service:
+	if c.Not {
+		return false
+	}
+	if p.InstanceOf != "" || p.Synchronous() == c.Service {
 		return false
 	}
 	return ps.stale(c.Service, id)

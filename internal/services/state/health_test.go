@@ -1,7 +1,6 @@
 package state
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -12,52 +11,60 @@ func (d database) check(id cluster.NodeID, h resource.Health) { d.from(id, Healt
 
 func TestHealth_Stall(t *testing.T) {
 	t.Parallel()
+	type stall struct {
+		number        uint64
+		standbyWrites bool
+	}
 	stalled, unfit := resource.Health{Stalled: "frozen"}, resource.Health{Unfit: "full"}
 	after := func(then func(database)) func(database) any {
 		return func(d database) any {
 			d.check(nodeA, stalled)
 			d.from(nodeB, HealthMsg{Service: pg, Stall: d.st.Pairs.Stall(d.r)})
 			then(d)
-			return fmt.Sprint(d.st.Pairs.Stall(d.r), d.st.Pairs.SyncStandbyWrites(d.r))
+			return stall{d.st.Pairs.Stall(d.r), d.st.Pairs.SyncStandbyWrites(d.r)}
 		}
 	}
 	playCases(t, []databaseCase{
-		{"none", "0 false", func(d database) any {
-			return fmt.Sprint(d.st.Pairs.Stall(d.r), d.st.Pairs.SyncStandbyWrites(d.r))
+		{"none", stall{}, func(d database) any {
+			return stall{d.st.Pairs.Stall(d.r), d.st.Pairs.SyncStandbyWrites(d.r)}
 		}},
-		{"the standby has answered", "1 true", after(func(database) {})},
-		{"other news keep the answer", "1 true", after(func(d database) {
+		{"the standby has answered", stall{number: 1, standbyWrites: true}, after(func(database) {})},
+		{"other news keep the answer", stall{number: 1, standbyWrites: true}, after(func(d database) {
 			d.check(nodeA, resource.Health{Stalled: "still"})
 			d.check(nodeB, resource.Health{NotReplaying: true})
 		})},
-		{"the stall has ended", "0 false", after(func(d database) { d.check(nodeA, resource.Health{}) })},
-		{"a new stall needs a new answer", "2 false", after(func(d database) {
+		{"the stall has ended", stall{}, after(func(d database) { d.check(nodeA, resource.Health{}) })},
+		{"a new stall needs a new answer", stall{number: 2}, after(func(d database) {
 			d.check(nodeA, resource.Health{})
 			d.check(nodeA, stalled)
 		})},
-		{"so does one of the standby", "2 false", after(func(d database) {
+		{"so does one of the standby", stall{number: 2}, after(func(d database) {
 			d.check(nodeB, stalled)
 			d.check(nodeB, resource.Health{})
 		})},
-		{"the standby is unfit", "1 false", after(func(d database) { d.check(nodeB, unfit) })},
-		{"the standby has no right", "1 false", after(func(d database) {
+		{"the standby is unfit", stall{number: 1}, after(func(d database) { d.check(nodeB, unfit) })},
+		{"the standby has no right", stall{number: 1}, after(func(d database) {
 			d.from(nodeA, PairMsg{Op: PairRevoke, Pair: d.pair()})
 		})},
-		{"the standby is lost", "1 false", after(func(d database) { d.st.Node(nodeB).Member = false })},
-		{"the standby has no instance", "1 false", after(func(d database) {
+		{"the standby is lost", stall{number: 1}, after(func(d database) { d.st.Node(nodeB).Member = false })},
+		{"the standby has no instance", stall{number: 1}, after(func(d database) {
 			delete(d.st.Records, d.instance(nodeB).Name)
 			d.st.order = nil
 		})},
-		{"the primary has no instance", "0 false", after(func(d database) {
+		{"the primary has no instance", stall{}, after(func(d database) {
 			delete(d.st.Records, d.instance(nodeA).Name)
 			d.st.order = nil
 		})},
-		{"the primary is stopping", "0 false", after(func(d database) {
+		{"the primary is stopping", stall{}, after(func(d database) {
 			d.from(nodeC, RequestMsg{ID: 1, Request: Disable{Service: d.r.Name}})
 		})},
-		{"a stalled standby is unfit, and one without an instance is not", "true false", func(d database) any {
+		{"a stalled standby is unfit", true, func(d database) any {
 			d.check(nodeB, stalled)
-			return fmt.Sprint(d.st.Pairs.unfit(d.r, nodeB), d.st.Pairs.unfit(d.r, nodeC+1))
+			return d.st.Pairs.unfit(d.r, nodeB)
+		}},
+		{"a node without an instance is not", false, func(d database) any {
+			d.check(nodeB, stalled)
+			return d.st.Pairs.unfit(d.r, nodeC+1)
 		}},
 	})
 }
@@ -82,6 +89,7 @@ func TestHealth_Readers(t *testing.T) {
 			return before + ", " + read.Summary() + " after " + all[len(all)-1].Cause
 		}
 	}
+	type readers struct{ dependent, apart, instance, role, withoutInstance bool }
 	playCases(t, []databaseCase{
 		{"lag", "read stopped, read starting on 2 after the standbys of service:pg changed", left(
 			func(d database) { d.observe([]string{"b", "c"}) }, func(d database) { d.observe([]string{"c"}) })},
@@ -93,12 +101,16 @@ func TestHealth_Readers(t *testing.T) {
 			d.st.Pairs.applyHealth(HealthMsg{pg, resource.Health{Unfit: "full"}, 0})
 			return len(d.st.dirty)
 		}},
-		{"who is a reader", "true false false false false", func(d database) any {
+		{"who is a reader", readers{dependent: true}, func(d database) any {
 			d.observe([]string{"b", "node 4"})
 			read, not := d.st.Records[reader.Name], resource.Condition{Service: pg, Not: true}
-			return fmt.Sprint(d.st.Pairs.readsStale(read, needs, nodeB), d.st.Pairs.readsStale(read, not, nodeB),
-				d.st.Pairs.readsStale(d.instance(nodeB), needs, nodeB), d.st.Pairs.readsStale(d.r, needs, nodeB),
-				d.st.Pairs.readsStale(read, needs, nodeC+1))
+			return readers{
+				dependent:       d.st.Pairs.readsStale(read, needs, nodeB),
+				apart:           d.st.Pairs.readsStale(read, not, nodeB),
+				instance:        d.st.Pairs.readsStale(d.instance(nodeB), needs, nodeB),
+				role:            d.st.Pairs.readsStale(d.r, needs, nodeB),
+				withoutInstance: d.st.Pairs.readsStale(read, needs, nodeC+1),
+			}
 		}},
 	}, reader)
 }

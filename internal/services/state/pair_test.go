@@ -196,6 +196,7 @@ func TestPair_Switchover(t *testing.T) {
 	refusal := func(target cluster.NodeID, change func(database)) func(database) any {
 		return func(d database) any { change(d); return d.st.Placer.refusal(d.r, target) == scheduler.NotPromotable }
 	}
+	type isNews struct{ follower, repeated, revoke bool }
 	playCases(t, []databaseCase{
 		{"to the synchronous standby", "false", awaits(nodeB, same)},
 		{"to any node", "false", awaits(0, same)},
@@ -208,17 +209,19 @@ func TestPair_Switchover(t *testing.T) {
 		{"not to a node that does not follow", "true", refusal(nodeC, func(d database) { d.observe(nil, "b") })},
 		{"unless it has all data", "false", refusal(nodeB, func(d database) { d.observe(nil) })},
 		{"a follower is not eligible for a start", "true", refusal(nodeC, func(d database) { d.stop() })},
-		{"a new follower or standby is news, and new numbers are none", "true false true", func(d database) any {
-			news := func(m PairMsg) bool {
-				d.st.from = d.st.Node(nodeA).Process()
-				d.st.dirty = nil
-				d.st.Pairs.applyPair(m)
-				return len(d.st.dirty) > 0
-			}
-			seen := PairMsg{Op: PairObserve, Observation: Observation{Followers: []resource.Follower{{Node: "b"}}}}
-			seen.Pair = d.pair()
-			return fmt.Sprint(news(seen), news(seen), news(PairMsg{Op: PairRevoke, Pair: d.pair()}))
-		}},
+		{"a new follower or standby is news, and new numbers are none", isNews{follower: true, revoke: true},
+			func(d database) any {
+				news := func(m PairMsg) bool {
+					d.st.from = d.st.Node(nodeA).Process()
+					d.st.dirty = nil
+					d.st.Pairs.applyPair(m)
+					return len(d.st.dirty) > 0
+				}
+				seen := PairMsg{Op: PairObserve, Observation: Observation{Followers: []resource.Follower{{Node: "b"}}}}
+				seen.Pair = d.pair()
+				revoke := PairMsg{Op: PairRevoke, Pair: d.pair()}
+				return isNews{follower: news(seen), repeated: news(seen), revoke: news(revoke)}
+			}},
 		{"a start forgets the followers", "[]", func(d database) any {
 			d.ask("restart", d.r)
 			return d.r.Followers

@@ -49,25 +49,36 @@ func TestRole_Scores(t *testing.T) {
 		p := d.st.PolicyOf(d.r)
 		p.Roles = []Role{{Of: pg, Scores: []string{"none"}}, p.Roles[0]}
 	}
+	type scores struct{ a, b, c int64 }
+	type choice struct {
+		eligible   string
+		verdictOnB scheduler.Verdict
+	}
+	type forced struct {
+		eligible         string
+		pairs, positions int
+	}
 	playCases(t, []databaseCase{
-		{"what counts as a score", "1000000 0 -1", func(d database) any {
+		{"what counts as a score", scores{a: 1000000, b: 0, c: -1}, func(d database) any {
 			d.scored("+INFINITY", "0", "-5")
-			return fmt.Sprint(d.st.Promotion.scoreOf(d.r, nodeA), d.st.Promotion.scoreOf(d.r, nodeB),
-				d.st.Promotion.scoreOf(d.r, nodeC))
+			of := d.st.Promotion.scoreOf
+			return scores{a: of(d.r, nodeA), b: of(d.r, nodeB), c: of(d.r, nodeC)}
 		}},
-		{"each role must agree", " true", func(d database) any {
+		{"each role must agree", choice{eligible: "", verdictOnB: scheduler.NotPromotable}, func(d database) any {
 			second(d)
-			return fmt.Sprint(d.eligible(), " ", d.st.Placer.refusal(d.r, nodeB) == scheduler.NotPromotable)
+			return choice{eligible: d.eligible(), verdictOnB: d.st.Placer.refusal(d.r, nodeB)}
 		}},
 		{"and each score", "", func(d database) any {
 			d.scored("1").role().Scores = []string{"none", "s"}
 			return d.eligible()
 		}},
-		{"a person's word is for one node, and makes no record", "c 0 0", func(d database) any {
+		{"a person's word is for one node, and makes no record", forced{eligible: "c"}, func(d database) any {
 			d.scored().stop().from(nodeC,
 				RequestMsg{ID: 1, Request: Promote{Service: d.r.Name, Node: nodeC, AcceptLoss: true}})
-			return fmt.Sprint(d.eligible(), " ", d.st.Settings.count(SettingPair),
-				d.st.Settings.count(SettingPosition))
+			return forced{
+				eligible: d.eligible(), pairs: d.st.Settings.count(SettingPair),
+				positions: d.st.Settings.count(SettingPosition),
+			}
 		}},
 		{"without a score, a person must accept the loss", "false", func(d database) any {
 			return d.st.Promotion.forcePromotion(d.scored().stop().r, Promote{Service: d.r.Name, Node: nodeC})
@@ -107,20 +118,21 @@ func TestRole_Shown(t *testing.T) {
 		}
 	}
 	lose := func(d database, id cluster.NodeID) { d.st.Node(id).Member, d.st.Node(id).Joined = false, false }
+	type flaws struct{ lostIsShown, emptyIsComplete bool }
 	playCases(t, []databaseCase{
 		{"all is well", "[service:pg] [b] a/b 3.", shown(func(database) {})},
 		{"the standby is lost", "[service:pg] [] a/ 3.", shown(func(d database) { lose(d, nodeB) })},
 		{"an OCF role", "[service:pg] [b] / 0.", shown(func(d database) {
 			d.scored("1", "1", "1").ask("disable", d.instance(nodeC))
 		})},
-		{"what a lost instance has said is not shown, and one without data is not complete", "true false",
+		{"what a lost instance has said is not shown, and one without data is not complete", flaws{},
 			func(d database) any {
 				d.check(nodeC, healthOf("full"))
 				d.st.Pairs.mergePair(d.pair().Next(d.now, "", ""))
 				lose(d, nodeC)
 				d.stop().hold(atNothing, atNothing)
 				x := d.st.Replication(d.r)
-				return fmt.Sprint(x.On("c").Health.Unfit == "", x.On("a").Complete)
+				return flaws{lostIsShown: x.On("c").Health.Unfit != "", emptyIsComplete: x.On("a").Complete}
 			}},
 		{"the roles of instances", "promoted/unpromoted//.", func(d database) any {
 			d.ask("disable", d.instance(nodeC))

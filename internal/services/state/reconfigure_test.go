@@ -146,14 +146,16 @@ func TestBan_Doubles(t *testing.T) {
 	fencedAfter := func(seconds int64) step { return func(w *world) { w.now += seconds; w.web.NoteFencing(event(w)) } }
 	banned := story(fencedAfter(0), fencedAfter(60))
 	checkAnswers(t, func(w *world) any {
-		return fmt.Sprint(max(w.web.BanEnd(1, w.now)-w.now, 0)/hour, w.web.AwaitsProof())
+		return fmt.Sprintf("ban: %d h, awaits proof: %t",
+			max(w.web.BanEnd(1, w.now)-w.now, 0)/hour, w.web.AwaitsProof())
 	}, []rule{
-		{"the first ban", banned, "1 true"},
-		{"the second", story(banned, fencedAfter(hour)), "2 true"},
-		{"the longest", story(banned, story(slices.Repeat([]step{fencedAfter(200 * hour)}, 10)...)), "128 true"},
-		{"it has held", story(banned, held), "1 false"},
-		{"but only briefly", story(banned, held, fencedAfter(hour+600)), "2 true"},
-		{"for as long as the ban", story(banned, held, fencedAfter(2*hour)), "0 true"},
-		{"in version 8", story(oldRelease, banned, fencedAfter(hour)), "0 true"},
+		{"the first ban", banned, "ban: 1 h, awaits proof: true"},
+		{"the second", story(banned, fencedAfter(hour)), "ban: 2 h, awaits proof: true"},
+		{"the longest", story(banned, story(slices.Repeat([]step{fencedAfter(200 * hour)}, 10)...)),
+			"ban: 128 h, awaits proof: true"},
+		{"it has held", story(banned, held), "ban: 1 h, awaits proof: false"},
+		{"but only briefly", story(banned, held, fencedAfter(hour+600)), "ban: 2 h, awaits proof: true"},
+		{"for as long as the ban", story(banned, held, fencedAfter(2*hour)), "ban: 0 h, awaits proof: true"},
+		{"in version 8", story(oldRelease, banned, fencedAfter(hour)), "ban: 0 h, awaits proof: true"},
 	})
 }

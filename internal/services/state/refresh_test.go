@@ -57,8 +57,8 @@ func TestRefresh_LacksPreview(t *testing.T) {
 		{"no maintenance", story(), "false"},
 		{"maintenance mode", inMaintenance, "true"},
 		{"disabled", story(inMaintenance, isDisabled), "false"},
-		{"an answer is missing", story(inMaintenance, orders(Preview{}), finds("W-")), "true"},
-		{"all have answered", story(inMaintenance, orders(Preview{}), finds("W--")), "false"},
+		{"an answer is missing", story(inMaintenance, orders(Preview{}), finds(seesAll, seesNone)), "true"},
+		{"all have answered", story(inMaintenance, orders(Preview{}), finds(seesAll, seesNone, seesNone)), "false"},
 	})
 }
 

@@ -241,11 +241,11 @@ func TestRequests_Effects(t *testing.T) {
 func TestRequests_EnableARole(t *testing.T) {
 	t.Parallel()
 	playCases(t, []databaseCase{
-		{"it waits for a node", "stopped false", func(d database) any {
+		{"it waits for a node", "stopped, by hand: false", func(d database) any {
 			d.stop().r.StoppedByHand = true
 			d.st.Node(nodeA).ConfigVersion, d.st.Node(nodeB).ConfigVersion = 0, 0
 			d.ask("enable", d.r)
-			return fmt.Sprint(d.r.State, " ", d.r.StoppedByHand)
+			return fmt.Sprint(d.r.State, ", by hand: ", d.r.StoppedByHand)
 		}},
 		{"the scores choose, not the node that is asked", "2", func(d database) any {
 			d.scored("1", "9", "1").stop().st.PolicyOf(d.r).Prefer = beside("none")

@@ -10,75 +10,95 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
-// finds lets the nodes answer a refresh, from the first on. They have found the Whole service, a Part, nothing (-),
-// or could not tell (?). A blank is no answer.
-func finds(answers string) step {
+// These are what a node answers to a refresh.
+const (
+	seesAll     = record.SeenWhole
+	seesPart    = record.SeenPart
+	seesNone    = record.SeenNothing
+	seesUnclear = record.SeenUnknown
+	noAnswer    = record.ProbeResult(255)
+)
+
+// finds lets the nodes answer a refresh, from the first on.
+func finds(answers ...record.ProbeResult) step {
 	return func(w *world) {
-		for i, c := range answers {
-			code, ok := map[rune]record.ProbeResult{
-				'W': record.SeenWhole, 'P': record.SeenPart, '-': record.SeenNothing, '?': record.SeenUnknown}[c]
-			if ok {
+		for i, code := range answers {
+			if code != noAnswer {
 				w.says(cluster.NodeID(i+1), ReportProbed, ReportMsg{Code: int32(code)})
 			}
 		}
 	}
 }
 
-func isRefreshed(w *world)        { w.st.refresher.refresh(w.web); timerFires(w) }
-func foundAs(answers string) step { return story(isRefreshed, finds(answers)) }
-func hasScoredRole(w *world)      { relates(Relations{Roles: []Role{{Of: dns, Scores: []string{"s"}}}})(w) }
+func foundAs(answers ...record.ProbeResult) step { return story(isRefreshed, finds(answers...)) }
+
+func isRefreshed(w *world)   { w.st.refresher.refresh(w.web); timerFires(w) }
+func hasScoredRole(w *world) { relates(Relations{Roles: []Role{{Of: dns, Scores: []string{"s"}}}})(w) }
 
 func TestVerdict_Outcome(t *testing.T) {
 	const missed = "web recoverable on 1"
 	because := func(cause string) step { return story(isRefreshed, func(w *world) { w.web.TaskCause = cause }) }
 	follower := another("app", 0, constrained(resource.Constraints{After: []string{"service:web"}}))
 	both := story(because("first"), another("app", 2, needsWeb, because("second")),
-		finds("---"), about("app", finds("---")))
+		finds(seesNone, seesNone, seesNone), about("app", finds(seesNone, seesNone, seesNone)))
 	checkRules(t, []rule{
-		{"a part is missing", foundAs("P--"), webRuns + " | part of it is not running on lnx1"},
-		{"all of it", foundAs("---"), missed},
-		{"a guest is not looked for again", story(isGuest, foundAs("---")), missed + ", is nowhere else"},
-		{"the owner keeps it outside of its domain", story(onlyOn(2), foundAs("W--")), webRuns},
-		{"what is left is stopped first", story(because("asked"), timerFires, finds("-WP")),
+		{"a part is missing", foundAs(seesPart, seesNone, seesNone), webRuns + " | part of it is not running on lnx1"},
+		{"all of it", foundAs(seesNone, seesNone, seesNone), missed},
+		{"a guest is not looked for again", story(isGuest, foundAs(seesNone, seesNone, seesNone)),
+			missed + ", is nowhere else"},
+		{"the owner keeps it outside of its domain", story(onlyOn(2), foundAs(seesAll, seesNone, seesNone)), webRuns},
+		{"what is left is stopped first", story(because("asked"), timerFires, finds(seesNone, seesAll, seesPart)),
 			webRuns + ", asks [1 3] | asked: it was found on lnx2, so what is left on lnx1, lnx3 is stopped"},
-		{"a part elsewhere is completed", story(foundAs("-P-"), func(w *world) {
+		{"a part elsewhere is completed", story(foundAs(seesNone, seesPart, seesNone), func(w *world) {
 			w.says(1, ReportProbed, ReportMsg{Code: int32(record.SeenStopped)})
 		}), "web starting on 2"},
-		{"the old owner is free while a guest is looked for", story(isGuest, foundAs("-P-"), func(w *world) {
-			w.says(1, ReportProbed, ReportMsg{Code: int32(record.SeenStopped)})
-		}), "web stopped, asks [1 3]"},
-		{"a part of a role is not promoted", story(isStopped, hasScoredRole, foundAs("-P-")), "web stopped, asks [2]"},
-		{"a promotion by hand needs no score", story(isStopped, hasScoredRole, foundAs("-W-")), "web started on 2"},
+		{"the old owner is free while a guest is looked for",
+			story(isGuest, foundAs(seesNone, seesPart, seesNone), func(w *world) {
+				w.says(1, ReportProbed, ReportMsg{Code: int32(record.SeenStopped)})
+			}), "web stopped, asks [1 3]"},
+		{"a part of a role is not promoted", story(isStopped, hasScoredRole, foundAs(seesNone, seesPart, seesNone)),
+			"web stopped, asks [2]"},
+		{"a promotion by hand needs no score", story(isStopped, hasScoredRole, foundAs(seesNone, seesAll, seesNone)),
+			"web started on 2"},
 		{"a node that has joined since is asked",
-			story(notJoined(3), foundAs("-"), joins(3, JoinMsg{}), finds(" -")), webRuns + ", asks [1 2 3]"},
+			story(notJoined(3), foundAs(seesNone), joins(3, JoinMsg{}), finds(noAnswer, seesNone)),
+			webRuns + ", asks [1 2 3]"},
 		{"each service keeps its cause", both, missed + "; app recoverable on 2 | first: it is no longer running"},
 		{"the second one too", both, missed + "; app recoverable on 2 | second: it is no longer running"},
-		{"a move that was put off", story(prefersNode2, foundAs("W--")), webRuns + ", moves in 6"},
-		{"not under a lock", story(prefersNode2, underLock, foundAs("W--")), webRuns},
-		{"also after an adoption", story(isStopped, prefersNode2, foundAs("W--")), webRuns + ", moves in 6"},
-		{"which starts dependents", story(isStopped, another("app", 0, needsWeb, byHand), foundAs("W--")),
+		{"a move that was put off", story(prefersNode2, foundAs(seesAll, seesNone, seesNone)),
+			webRuns + ", moves in 6"},
+		{"not under a lock", story(prefersNode2, underLock, foundAs(seesAll, seesNone, seesNone)), webRuns},
+		{"also after an adoption", story(isStopped, prefersNode2, foundAs(seesAll, seesNone, seesNone)),
+			webRuns + ", moves in 6"},
+		{"which starts dependents",
+			story(isStopped, another("app", 0, needsWeb, byHand), foundAs(seesAll, seesNone, seesNone)),
 			webRuns + "; app starting on 3"},
 		{"stopped services start in their order",
-			story(isStopped, follower, about("app", isRefreshed), foundAs("---"), about("app", finds("---"))),
+			story(isStopped, follower, about("app", isRefreshed), foundAs(seesNone, seesNone, seesNone),
+				about("app", finds(seesNone, seesNone, seesNone))),
 			"web starting on 3; app stopped"},
 		{"others have waited for the answers",
-			story(isStopped, byHand, follower, foundAs("---")), "web stopped, by hand; app starting on 3"},
+			story(isStopped, byHand, follower, foundAs(seesNone, seesNone, seesNone)),
+			"web stopped, by hand; app starting on 3"},
 	})
 }
 
 func TestVerdict_Doubts(t *testing.T) {
-	frozen := func(answers string) step { return story(isFrozen, foundAs(answers)) }
+	frozen := func(answers ...record.ProbeResult) step { return story(isFrozen, foundAs(answers...)) }
 	const silent, moves = "may be running on lnx2", "was found on lnx2 | and will move there"
 	checkAnswers(t, func(w *world) any { doubt, _, _ := strings.Cut(w.web.Refresh.Doubt, ","); return doubt }, []rule{
-		{"a node is joining", story(notJoined(2), foundAs("- -")), silent + " | : it may be running"},
-		{"one has left", story(nodeLeft(2), foundAs("- -")), ""},
-		{"with services", story(another("db", 2), nodeLeft(2), foundAs("- -")), silent},
-		{"or after it has found this one", story(isStopped, foundAs("-W"), nodeLeft(2), finds("  -")),
+		{"a node is joining", story(notJoined(2), foundAs(seesNone, noAnswer, seesNone)),
+			silent + " | : it may be running"},
+		{"one has left", story(nodeLeft(2), foundAs(seesNone, noAnswer, seesNone)), ""},
+		{"with services", story(another("db", 2), nodeLeft(2), foundAs(seesNone, noAnswer, seesNone)), silent},
+		{"or after it has found this one",
+			story(isStopped, foundAs(seesNone, seesAll), nodeLeft(2), finds(noAnswer, noAnswer, seesNone)),
 			"was found on lnx2 | has since exited"},
-		{"frozen, with a rest on the owner", frozen("PW-"), moves},
-		{"in part elsewhere", frozen("-P-"), moves},
-		{"with a rest elsewhere", frozen("WP-"), "was found on lnx2 | and will be stopped there"},
-		{"not checked", frozen("?--"), ""},
+		{"frozen, with a rest on the owner", frozen(seesPart, seesAll, seesNone), moves},
+		{"in part elsewhere", frozen(seesNone, seesPart, seesNone), moves},
+		{"with a rest elsewhere", frozen(seesAll, seesPart, seesNone),
+			"was found on lnx2 | and will be stopped there"},
+		{"not checked", frozen(seesUnclear, seesNone, seesNone), ""},
 	})
 }
 
@@ -86,7 +106,7 @@ func TestVerdict_SaysItOnce(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.st.Node(2).Name = strings.Repeat("n", maxReason)
-	story(foundAs("-?-"), later(60), finds("-?-"))(w)
+	story(foundAs(seesNone, seesUnclear, seesNone), later(60), finds(seesNone, seesUnclear, seesNone))(w)
 	if doubt := w.web.Refresh.Doubt; len(w.st.out.Logs) != 1 || len(doubt) > maxReason {
 		t.Errorf("the doubt is %q, and the log has %v", doubt, w.st.out.Logs)
 	}
@@ -95,22 +115,24 @@ func TestVerdict_SaysItOnce(t *testing.T) {
 func TestVerdict_WaitsForRelatedServices(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	story(another("app", 2, needsWeb, isRefreshed), foundAs("---"))(w)
+	story(another("app", 2, needsWeb, isRefreshed), foundAs(seesNone, seesNone, seesNone))(w)
 	if !w.web.Refresh.Asking() || !w.st.settled {
 		t.Errorf("%s; settled is %v", w, w.st.settled)
 	}
 }
 
 func TestVerdict_LimitedClone(t *testing.T) {
-	answers := func(second string) step {
-		return story(about("dns@lnx1", foundAs("-")), about("dns@lnx2", finds(second)))
+	answers := func(second ...record.ProbeResult) step {
+		return story(about("dns@lnx1", foundAs(seesNone)), about("dns@lnx2", finds(second...)))
 	}
 	one := story(hasInstances(1, 1), about("dns@lnx3", isDisabled))
 	checkAnswers(t, func(w *world) any { return w.st.RecordOn(dns, 1).State }, []rule{
-		{"no instance runs", story(one, answers(" -")), "recoverable"},
-		{"a node has none", story(one, func(w *world) { w.st.ensureNode(4) }, answers(" -")), "recoverable"},
-		{"another may run", story(one, answers(" ?")), "started | may be running on lnx2"},
-		{"another does", story(one, answers(" W")), "stopping | another instance is running in its place"},
+		{"no instance runs", story(one, answers(noAnswer, seesNone)), "recoverable"},
+		{"a node has none", story(one, func(w *world) { w.st.ensureNode(4) }, answers(noAnswer, seesNone)),
+			"recoverable"},
+		{"another may run", story(one, answers(noAnswer, seesUnclear)), "started | may be running on lnx2"},
+		{"another does", story(one, answers(noAnswer, seesAll)),
+			"stopping | another instance is running in its place"},
 	})
 }
 

@@ -183,6 +183,7 @@ func TestWitness_Evidence(t *testing.T) {
 			return len(d.r.Receipts)
 		}
 	}
+	type isNews struct{ first, repeated, unreadable bool }
 	playCases(t, []databaseCase{
 		{"the standby's receipt", "b has not confirmed", missing(atRecord, func(d database) { d.rejoin(nodeB) })},
 		{"one for the present pair", "no confirmation from c", missing(atRecord, func(d database) {
@@ -203,7 +204,7 @@ func TestWitness_Evidence(t *testing.T) {
 			d.hold("-", atRecord, fork)
 			return d.eligible()
 		}},
-		{"only a new successor is news", "true false false", func(d database) any {
+		{"only a new successor is news", isNews{first: true}, func(d database) any {
 			orphan(d.witnessed())
 			d.hold("-", atRecord)
 			news := func(p *resource.Position) bool {
@@ -212,7 +213,7 @@ func TestWitness_Evidence(t *testing.T) {
 				return len(d.st.dirty) > 0
 			}
 			p := positionOf(atRecord)
-			return fmt.Sprint(news(&p), news(&p), news(nil))
+			return isNews{first: news(&p), repeated: news(&p), unreadable: news(nil)}
 		}},
 		{"the role of an agent has no witnesses", "0",
 			func(d database) any { d.role().Synchronous = false; return len(d.st.Pairs.Roles()) }},

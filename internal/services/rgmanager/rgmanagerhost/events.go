@@ -31,7 +31,8 @@ func (h *daemonHost) publishTransition(c executor.Changed) {
 	}
 	e := transitionEvent(h.Now(), c)
 	delete(h.unproven, e.Service)
-	if h.sendsAlerts() && alert.KindOf(e) != "" { // Otherwise it saves the status, which is slow with many services.
+	// A status is slow to build with many services, so only an event that may become an alert asks for one.
+	if h.sendsAlerts() && alert.KindOf(e) != "" {
 		st := h.Core().Status()
 		addOwner(&e, c, st)
 		// Every node keeps the filter up to date, because any of them may become the reporter.

@@ -18,7 +18,7 @@ func TestRetryFilter(t *testing.T) {
 		for _, g := range all {
 			got := f.note(api.Event{Service: g.Name, Transition: api.Transition{To: to}}, all)
 			if got != (i == 1 && g.InstanceOf != "") {
-				t.Errorf("step %d of %s: repeats is %t", i, g.Name, got)
+				t.Errorf("step %d of %s: repeated is %t", i, g.Name, got)
 			}
 		}
 	}
