@@ -325,9 +325,11 @@ func (j *departureComparison) blockedCommits(r *Record) whatif.Gap {
 	promise := pairs.PairOf(r).Witnesses
 	hasStandby := slices.ContainsFunc(pairs.instancesOf(r), func(x *Record) bool {
 		n := j.hostAfter(x.Name)
-		switch {
-		case n == nil, n == primary, pairs.isRemote(r, n.Name):
+		if n == nil || n == primary {
 			return false
+		}
+		if pairs.isRemote(r, n.Name) {
+			return false // A remote instance never becomes the synchronous standby.
 		}
 		return n.ID == r.Owner || pairs.Follows(r, n.ID)
 	})
