@@ -75,16 +75,9 @@ func (r *Rule) emit(ocf bool) []byte {
 	}
 	line("  </parameters>")
 	line("  <actions>")
-	actions := slices.Clone(r.Actions)
-	for i := range slices.Backward(actions) {
-		// Pacemaker tells operations apart by name and interval. The deepest check keeps
-		// its own, because it does the work of the others.
-		a := &actions[i]
-		for ocf && a.Interval != 0 && slices.ContainsFunc(actions[i+1:], func(b Action) bool {
-			return b.Name == a.Name && b.Interval == a.Interval
-		}) {
-			a.Interval++
-		}
+	actions := r.Actions
+	if ocf {
+		actions = withDistinctIntervals(actions)
 	}
 	for _, a := range actions {
 		a.emit(line, ocf)
@@ -95,6 +88,20 @@ func (r *Rule) emit(ocf bool) []byte {
 	}
 	line("</resource-agent>")
 	return b.Bytes()
+}
+
+// withDistinctIntervals returns a table in which no two entries have the same name and interval, by which Pacemaker
+// tells operations apart. The deepest check keeps its interval, because it does the work of the others.
+func withDistinctIntervals(table []Action) []Action {
+	actions := slices.Clone(table)
+	for i := range slices.Backward(actions) {
+		a := &actions[i]
+		collides := func(b Action) bool { return b.Name == a.Name && b.Interval == a.Interval }
+		for a.Interval != 0 && slices.ContainsFunc(actions[i+1:], collides) {
+			a.Interval++
+		}
+	}
+	return actions
 }
 
 func esc(s string) string { return xmldoc.Escape(s) }
@@ -140,7 +147,7 @@ func (a Action) emit(line func(string, ...any), ocf bool) {
 	unit := ""
 	if ocf {
 		unit = "s"
-		if a.Name == "status" || a.Name == "reconfig" || a.Name == "recover" || a.Name == "verify-all" {
+		if slices.Contains([]string{"status", "reconfig", "recover", "verify-all"}, a.Name) {
 			return // rgmanager's words; monitor stands for status
 		}
 		a.Timeout = a.OCFTimeout()

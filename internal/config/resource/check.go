@@ -6,7 +6,7 @@ import (
 )
 
 // This file decides what follows from the status check of one resource. The smallest remedy comes first: waiting, then
-// a second check, then the agent's repair. Only then has the resource failed. docs/adr/0152 has the reasons.
+// a second check, then the agent's repair. Only then has the resource failed.
 
 // ExitUnknown is given to a status check that found nothing out: the last result
 // counts, and the check is repeated soon. No agent can return it.
@@ -18,9 +18,9 @@ const (
 	// each time up to unknownPauseMax, but never exceeds the check's own interval.
 	unknownPause    = time.Second
 	unknownPauseMax = 10 * time.Second
-	// longestLookGap is the most that the time between two checks adds to an outage. They follow each other closely,
+	// longestCheckGap is the most that the time between two checks adds to an outage. They follow each other closely,
 	// unless this process was paused or the service was frozen.
-	longestLookGap = 3 * time.Second
+	longestCheckGap = 3 * time.Second
 	// flappingFactor times the tolerance is how much longer a resource may be out than it works, over several outages.
 	flappingFactor = 3
 )
@@ -71,21 +71,23 @@ func (f Findings) Undecided() bool { return f.Unfinished || f.Interrupted }
 
 // outage measures the transient faults of a resource.
 type outage struct {
-	active   bool // the last check has found one
-	lookedAt time.Time
+	active    bool // the last check has found one
+	checkedAt time.Time
 	// length is how long the present one has lasted. excess grows with it, and shrinks while the resource works.
 	length, excess time.Duration
 }
 
 // note takes the result of a check that has begun at now.
 func (o *outage) note(now time.Time, out bool) {
-	if gap := now.Sub(o.lookedAt); o.active {
-		o.length += min(gap, longestLookGap)
-		o.excess += min(gap, longestLookGap)
+	if gap := now.Sub(o.checkedAt); o.active {
+		o.length += min(gap, longestCheckGap)
+		o.excess += min(gap, longestCheckGap)
 	} else {
-		o.length, o.excess = 0, max(o.excess-gap, 0)
+		o.length = 0
+		o.excess = max(o.excess-gap, 0)
 	}
-	o.active, o.lookedAt = out, now
+	o.active = out
+	o.checkedAt = now
 }
 
 func (o *outage) tolerated(tolerance time.Duration) bool {
@@ -107,7 +109,7 @@ func (n *Node) RepeatFailed() {
 // check runs the deepest status check that is due, or returns the last result.
 func (w *walk) check(n *Node) int {
 	now, best := w.now(), -1
-	if !w.findings.Unfinished && (w.sh.NoStatus == nil || !w.sh.NoStatus()) {
+	if w.mayBeginCheck() {
 		best = n.deepestDue(now)
 	}
 	earlier := w.visited
@@ -118,39 +120,61 @@ func (w *walk) check(n *Node) int {
 		w.findings.Unfinished = w.findings.Unfinished || n.outage.tolerated(w.sh.Tolerance)
 		return n.lastExit
 	}
-	n.checkedAt[best], n.changed = now, false
+	n.checkedAt[best] = now
+	n.changed = false
 	res := w.ask(n, &n.Actions[best], "status")
 	if res.Exit == ExitUnknown {
-		interval := time.Duration(n.Actions[best].Interval) * time.Second
-		pause := min(unknownPause<<min(n.unknownChecks, 4), unknownPauseMax, interval)
-		n.unknownChecks++
-		n.checkedAt[best] = now.Add(pause - interval)
+		n.repeatSoon(best, now)
 		return n.lastExit
 	}
-	n.unknownChecks, n.interrupted = 0, false
+	n.unknownChecks = 0
+	n.interrupted = false
 	if res.Fault.OnPurpose() {
 		return w.awaitOrResume(n, best, res.Fault)
 	}
-	// A resource that comes before it may be the cause, if that has changed during the check.
-	n.doubted = res.Exit != 0 && res.Fault == Lasting && !n.doubted && w.sh.Tolerance > 0 &&
-		slices.ContainsFunc(earlier, func(x *Node) bool { return x.changed })
+	// A resource that comes before it may be the cause, if that has changed during the check. So the check is repeated
+	// once.
+	lastingFault := res.Exit != 0 && res.Fault == Lasting
+	mayRepeat := !n.doubted && w.sh.Tolerance > 0
+	n.doubted = lastingFault && mayRepeat && slices.ContainsFunc(earlier, func(x *Node) bool { return x.changed })
 	undecided := n.doubted
-	if res.Exit != 0 && res.Fault != Transient && !undecided {
+	needsRemedy := res.Exit != 0 && res.Fault != Transient
+	if needsRemedy && !undecided {
 		res, undecided = w.remedy(n, &n.Actions[best], res, now)
 	}
 	n.outage.note(now, res.Exit != 0 && res.Fault == Transient)
-	if n.outage.active && w.sh.Stranded != nil && w.sh.Stranded(n) {
+	if n.outage.active && w.isStranded(n) {
 		n.outage.length, n.outage.excess, n.lastExit = 0, 0, 0
 	}
 	switch {
 	case undecided || n.outage.tolerated(w.sh.Tolerance):
-		n.checkedAt[best], w.findings.Unfinished = time.Time{}, true
+		n.checkedAt[best] = time.Time{}
+		w.findings.Unfinished = true
 		return n.lastExit
 	case n.outage.active && n.toleratesFailure(now):
 		res.Exit = 0
 	}
 	n.lastExit, n.lastCheck = res.Exit, best
 	return res.Exit
+}
+
+// mayBeginCheck reports whether a further agent may be asked for its status.
+func (w *walk) mayBeginCheck() bool {
+	if w.findings.Unfinished {
+		return false // The resource may depend on the one that is undecided.
+	}
+	return w.sh.NoStatus == nil || !w.sh.NoStatus()
+}
+
+// isStranded reports whether no other node could do better with a resource.
+func (w *walk) isStranded(n *Node) bool { return w.sh.Stranded != nil && w.sh.Stranded(n) }
+
+// repeatSoon makes a check that has found nothing out due again after a pause, which grows each time.
+func (n *Node) repeatSoon(check int, now time.Time) {
+	interval := time.Duration(n.Actions[check].Interval) * time.Second
+	pause := min(unknownPause<<min(n.unknownChecks, 4), unknownPauseMax, interval)
+	n.unknownChecks++
+	n.checkedAt[check] = now.Add(pause - interval)
 }
 
 // awaitOrResume takes a check that has found a resource down on purpose, and returns the result that counts. One that
@@ -160,10 +184,12 @@ func (w *walk) awaitOrResume(n *Node, check int, fault FaultClass) int {
 	due := fault == Resumable || stoppedAlong
 	if due && w.mayResume(n) {
 		w.resumed = true
-		n.lastExit, n.lastCheck = w.run(n, "start", 0), check
+		n.lastExit = w.run(n, "start", 0)
+		n.lastCheck = check
 		return n.lastExit
 	}
-	n.checkedAt[check], n.interrupted = time.Time{}, true
+	n.checkedAt[check] = time.Time{}
+	n.interrupted = true
 	w.findings.Unfinished = fault == Updating
 	return n.lastExit
 }

@@ -37,19 +37,24 @@ func (c Combination) NeedsAll() bool { return strings.HasPrefix(string(c), "all(
 // Parts returns the conditions that it joins, or nil if it is malformed.
 func (c Combination) Parts() (parts []Condition) {
 	join, rest, _ := strings.Cut(string(c), "(")
-	if join != "any" && join != "all" || !strings.HasSuffix(rest, ")") || strings.Count(rest, ",") >= MaxCombined {
+	if join != "any" && join != "all" {
+		return nil
+	}
+	if !strings.HasSuffix(rest, ")") || strings.Count(rest, ",") >= MaxCombined {
 		return nil
 	}
 	depth, from := 0, 0
 	for i, r := range rest {
-		last := i == len(rest)-1
+		endsPart := r == ',' || i == len(rest)-1
 		switch {
-		case depth == 0 && (r == ',' || last):
+		case depth == 0 && endsPart:
 			part, ok := parseCondition(rest[from:i])
-			if !ok || part.Service != "" || strings.ContainsAny(part.Value, "(,)") {
+			onAttributes := ok && part.Service == ""
+			if !onAttributes || strings.ContainsAny(part.Value, "(,)") {
 				return nil
 			}
-			parts, from = append(parts, part), i+1
+			parts = append(parts, part)
+			from = i + 1
 		case r == '(':
 			depth++
 		case r == ')':
@@ -75,11 +80,20 @@ func (c Condition) Attributes() (names []string) {
 
 // Holds reports whether a condition on attributes is true for a node. value looks up the attributes of that node.
 func (c Condition) Holds(value func(name string) (text string, set bool)) bool {
+	return c.holdsWithoutNot(value) != c.Not
+}
+
+// holdsWithoutNot is Holds for the condition without the ! in front of it.
+func (c Condition) holdsWithoutNot(value func(name string) (text string, set bool)) bool {
 	if c.Combination == "" {
 		v, set := value(c.Attribute)
-		return c.Not != (set && (v == c.Value || c.Value == "" && v != "0"))
+		if c.Value == "" {
+			return set && v != "0"
+		}
+		return set && v == c.Value
 	}
-	all := c.Combination.NeedsAll()
-	decided := slices.ContainsFunc(c.Combination.Parts(), func(x Condition) bool { return x.Holds(value) != all })
-	return c.Not != (decided != all)
+	if c.Combination.NeedsAll() {
+		return !slices.ContainsFunc(c.Combination.Parts(), func(x Condition) bool { return !x.Holds(value) })
+	}
+	return slices.ContainsFunc(c.Combination.Parts(), func(x Condition) bool { return x.Holds(value) })
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// These attributes of a service say which differences between its nodes are intended (docs/adr/0190).
+// These attributes of a service say which differences between its nodes are intended.
 const (
 	// AttrCompareExclude lists patterns for what is not compared.
 	AttrCompareExclude = "compare_exclude"

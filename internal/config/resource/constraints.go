@@ -2,7 +2,7 @@ package resource
 
 // Constraints holds the attributes of a service that the placement rules read. It travels as a whole: the replicated
 // policy embeds it, and so does the scheduler's input. A new field therefore needs no code there, but it does change
-// rgmanager's protocol (docs/adr/0144).
+// rgmanager's protocol.
 type Constraints struct {
 	// Require, Prefer and PreferAtStart are the lists of those attributes.
 	Require       []Condition `cbor:"1,keyasint,omitempty"`

@@ -25,8 +25,7 @@ func compare(old, now *Resource) difference {
 			res = needsReconfig
 			continue
 		}
-		if r == nil || l.Inherited != r.Inherited || l.Primary != r.Primary || l.Unique != r.Unique ||
-			l.Required != r.Required || l.Reconfig != r.Reconfig {
+		if r == nil || !sameFlags(l, r) {
 			return needsRestart
 		}
 		if l.Value != r.Value {
@@ -49,6 +48,13 @@ func compare(old, now *Resource) difference {
 	return res
 }
 
+// sameFlags reports whether two attributes differ in nothing but their names and values.
+func sameFlags(a, b *Attr) bool {
+	x := *a
+	x.Name, x.Value = b.Name, b.Value
+	return x == *b
+}
+
 // steering are the attributes of a service or virtual machine that no start passes on to what runs. They say where
 // and when it runs, and how it is checked, recovered, migrated and stopped. "copies" is not among them: a service
 // that gets or loses that attribute changes its name.
@@ -59,9 +65,10 @@ var steering = append(ConstraintNames(),
 )
 
 // steers reports whether an attribute only tells the cluster what to do. Unlike all others, it may come, change and
-// go without a restart, whatever the agent's metadata say (docs/adr/0128).
+// go without a restart, whatever the agent's metadata say.
 func steers(r *Resource, a *Attr) bool {
-	return (r.Rule.Type == "service" || r.Rule.Type == "vm") && slices.Contains(steering, a.Name)
+	isService := r.Rule.Type == "service" || r.Rule.Type == "vm"
+	return isService && slices.Contains(steering, a.Name)
 }
 
 // Delta marks on both sets what has to be stopped, started and reconfigured
@@ -162,9 +169,11 @@ func deltaNodes(old, now []*Node) {
 			default:
 				continue
 			}
-			found, matched[r] = true, true
+			found = true
+			matched[r] = true
 			if r.use == nil && !l.replaced { // equal occurrences pair up
-				r.use, l.replaced = l.ownUse(), true
+				r.use = l.ownUse()
+				l.replaced = true
 			}
 			deltaNodes(l.Children, r.Children)
 		}

@@ -9,9 +9,7 @@
 //	rg := set.Find("service", "web")
 //	result := set.Operate(resource.Start, rg, resource.Shell{Now: clock.Now, Run: run})
 //
-// rgmanager and rg_test stand on the same tree. The package decides and runs
-// nothing: agents are run by a function that is handed in, or by whoever steps
-// an Operation. Behaviour is that of rgmanager 3.2 with its accidental parts,
-// because rg_test's output is compared byte for byte; each of those has a
-// comment that says so.
+// rgmanager and rg_test use the same tree. The package only decides: agents are run by a function that is handed in,
+// or by the caller that steps through an Operation. It behaves as rgmanager 3.2 does, including its quirks, because
+// rg_test's output is compared byte for byte. Each quirk has a comment that says so.
 package resource

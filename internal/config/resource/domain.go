@@ -102,7 +102,9 @@ func (s *Set) domainNodes(d *Domain, e *xmldoc.Element) {
 			s.addMessage(KindStderr, "Node %s of failover domain %s has no nodeid in clusternodes; "+
 				"ccs_tool addnodeids adds them", n.Name, d.Name)
 		}
-		if p := Atoi(x.Get("priority")); d.Ordered && p >= 1 && p <= 100 {
+		p := Atoi(x.Get("priority"))
+		inRange := p >= 1 && p <= 100
+		if d.Ordered && inRange {
 			n.Priority = p
 		}
 		d.Nodes = append(d.Nodes, n)

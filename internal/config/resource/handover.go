@@ -15,8 +15,7 @@ const prepareStartLimit = 2 * time.Second
 // IsOptional reports whether an action only saves time. Only our own agents know these, and no result is a failure.
 func IsOptional(action string) bool { return action == CheckParallel || action == PrepareStart }
 
-// handover reorders the agent calls of a service that promotes a database, so that its clients wait less
-// (docs/adr/0172).
+// handover reorders the agent calls of a service that promotes a database, so that its clients wait less.
 //
 //   - A start checks for duplicates of the addresses during the promotion. It adds them afterwards, as ever.
 //   - A stop demotes as soon as only addresses are left. So clients are served during the last checkpoint, and hear
@@ -70,7 +69,8 @@ func (h *handover) start(calls []Call) []Step {
 
 func (h *handover) stop(calls []Call) []Step {
 	next := calls[0].Node
-	if h.demotion == nil && (next == h.role || len(h.users) == 0) {
+	mayDemote := next == h.role || len(h.users) == 0
+	if h.demotion == nil && mayDemote {
 		h.demotion = h.runAll([]Call{h.walk.call(h.role, findAction(h.role.Actions, "stop", 0), "stop", 0)})
 	}
 	if next == h.role {

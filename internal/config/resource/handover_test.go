@@ -12,7 +12,7 @@ func TestOperation_Handover(t *testing.T) {
 		{"two addresses", role + ip + `<ip address="::3"/>`, "", "pg+::2+::3 ::2+::3", "pg ::3+::2"},
 		{"an application stops first", role + ip + script, "", "pg+::2 ::2 s", "s pg ::2"},
 		{"others stop between the two", role + ip + mounts("/a", "/b"), "", "pg+::2 a+b ::2", "::2 b+a pg"},
-		{"another kind of copy", `<promote service="drbd"/>` + ip, "", "drbd ::2", "::2 drbd"},
+		{"another kind of clone", `<promote service="drbd"/>` + ip, "", "drbd ::2", "::2 drbd"},
 		{"a failed preparation", role + ip, PrepareStart + " ::2", "pg+::2 ::2", "pg ::2"},
 		{"a failed promotion", role + ip, "start pg", "pg+::2 failed", "pg ::2"},
 		{"a failed demotion", role + ip, "stop pg", "pg+::2 ::2", "pg ::2 failed"},

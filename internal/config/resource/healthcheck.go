@@ -29,7 +29,7 @@ const (
 	LivenessCheck = "liveness"
 )
 
-// These are the defaults of a health check. docs/adr/0146 compares them with those of Kubernetes and Nomad.
+// These are the defaults of a health check. Our choice.
 const (
 	DefaultHealthInterval  = 3 * time.Second
 	DefaultHealthTimeout   = 3 * time.Second
@@ -98,7 +98,10 @@ func (h HealthCheck) Configured() bool { return h.URL != "" || h.Command != "" }
 // for a URL that names another host.
 func (h HealthCheck) Port() uint16 {
 	u, err := url.Parse(h.URL)
-	if err != nil || u.Hostname() != "" && u.Hostname() != h.Address.String() {
+	if err != nil {
+		return 0
+	}
+	if u.Hostname() != "" && u.Hostname() != h.Address.String() {
 		return 0
 	}
 	port, _ := strconv.ParseUint(cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]), 10, 16)
@@ -111,7 +114,8 @@ func (h HealthCheck) FrontPage() (front HealthCheck, ok bool) {
 	if err != nil || u.RequestURI() == "/" {
 		return HealthCheck{}, false
 	}
-	h.URL, h.Status, h.Text = (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: "/"}).String(), "", ""
+	h.URL = (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: "/"}).String()
+	h.Status, h.Text = "", ""
 	return h, true
 }
 
@@ -131,8 +135,8 @@ func (h HealthCheck) String() string {
 // ParseHealthURL parses the URL of a health check. The error gives advice, and does not repeat the URL.
 func ParseHealthURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
-	if err != nil || !slices.Contains([]string{"http", "https", "tcp"}, u.Scheme) ||
-		!strings.HasPrefix(text[len(u.Scheme):], "://") {
+	knownScheme := err == nil && slices.Contains([]string{"http", "https", "tcp"}, u.Scheme)
+	if !knownScheme || !strings.HasPrefix(text[len(u.Scheme):], "://") {
 		return nil, errors.New("the URL must look like http://:8080/ready, https://HOST/PATH or tcp://:5432")
 	}
 	port, err := strconv.ParseUint(cmp.Or(u.Port(), "80"), 10, 16)
@@ -163,7 +167,8 @@ func ParseStatuses(text string) (all Statuses, err error) {
 		}
 		first, _ := strconv.Atoi(strings.TrimSpace(from)) // After an error, the number is out of range.
 		last, _ := strconv.Atoi(strings.TrimSpace(to))
-		if first < 100 || last < first || last > 599 {
+		valid := 100 <= first && first <= last && last <= 599
+		if !valid {
 			return nil, errors.New("status must list HTTP statuses between 100 and 599, as in 200-299,401")
 		}
 		all = append(all, [2]int{first, last})

@@ -6,7 +6,7 @@ import (
 )
 
 // A service can run without an independent subtree that does not start. This file says when, and what is missing
-// then. docs/adr/0109 has the reasons.
+// then.
 
 // Lack says which independent subtrees of a service do not run. It is zero if all do.
 type Lack struct {
@@ -32,8 +32,11 @@ func (n *Node) lack(marked bool) (l Lack) {
 	var visit func(x *Node, critical bool)
 	visit = func(x *Node, critical bool) {
 		critical = critical && !x.NonCritical
-		if x.State != Disabled && !(marked && x.State == Failed && x.NeedStop) {
-			serves = serves || x != n && !x.isStorageOrAddress()
+		awaitsRepair := marked && x.State == Failed && x.NeedStop
+		if x.State != Disabled && !awaitsRepair {
+			if x != n && !x.isStorageOrAddress() {
+				serves = true
+			}
 			for _, c := range x.Children {
 				visit(c, critical)
 			}
@@ -41,13 +44,16 @@ func (n *Node) lack(marked bool) (l Lack) {
 		}
 		names = append(names, x.ID())
 		l.Retried = l.Retried || x.leftOut || x.NeedStart
-		l.Essential = l.Essential || critical && !x.mayBeLeftOut()
 		if critical {
+			l.Essential = l.Essential || !x.mayBeLeftOut()
 			x.All(func(*Node) { l.Critical++ })
 		}
 	}
 	visit(n, true)
-	l.Subtrees, l.Essential = strings.Join(names, ", "), l.Essential || l.Critical > 0 && !serves
+	l.Subtrees = strings.Join(names, ", ")
+	if l.Critical > 0 && !serves {
+		l.Essential = true // Only storage and addresses are left.
+	}
 	return l
 }
 
@@ -135,13 +141,19 @@ const rareCheck = 10 * time.Minute
 func (n *Node) PassedSince(t time.Time) bool {
 	passed := true
 	n.All(func(x *Node) {
+		if x.State == Disabled {
+			return
+		}
 		checked, recent := false, false
 		for i, a := range x.Actions {
-			if a.Name == "status" && a.Interval > 0 && time.Duration(a.Interval)*time.Second <= rareCheck {
-				checked, recent = true, recent || !x.checkedAt[i].Before(t)
+			if a.isRecurringCheck() && time.Duration(a.Interval)*time.Second <= rareCheck {
+				checked = true
+				recent = recent || !x.checkedAt[i].Before(t)
 			}
 		}
-		if x.State != Disabled && checked && (!recent || x.lastExit != 0 || x.unknownChecks > 0 || x.outage.active) {
+		lastPassed := x.lastExit == 0 && x.unknownChecks == 0 && !x.outage.active
+		passedRecently := recent && lastPassed
+		if checked && !passedRecently {
 			passed = false
 		}
 	})

@@ -8,7 +8,7 @@ import (
 
 // Some agents tell their server, when they start it, to listen on the addresses of its
 // service. Such a server has to start again when those change, although its own
-// attributes are the same. Differs from rgmanager (docs/adr/0054).
+// attributes are the same. Differs from rgmanager.
 
 // listens reports whether n is such a server. What a script or a unit listens on is not known.
 func (n *Node) listens() bool {
@@ -53,7 +53,8 @@ func deltaListeners(old, now []*Node) {
 			server, address := false, changed // an address below a new resource has no mark of its own
 			r.All(func(x *Node) {
 				server = server || x.listens()
-				address = address || x.Resource.Rule.Type == "ip" && x.NeedStart
+				startsAddress := x.Resource.Rule.Type == "ip" && x.NeedStart
+				address = address || startsAddress
 			})
 			if server && address {
 				r.All(func(x *Node) { x.inOrder = true })

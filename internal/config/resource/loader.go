@@ -40,7 +40,8 @@ func LoadRules(
 		name := e.Name()
 		file := path.Join(dir, name)
 		info, err := fsys.Stat(file) // through symlinks
-		if err != nil || !info.Mode().IsRegular() || info.Mode().Perm()&0o111 == 0 || strings.HasSuffix(name, "~") {
+		isProgram := err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0
+		if !isProgram || strings.HasSuffix(name, "~") {
 			continue
 		}
 		// The package fence-agents (seen in Debian 13) puts checks for watchdog(8) here. Each run starts Python.
@@ -84,7 +85,8 @@ func metadata(ctx context.Context, fsys platform.FS, runner platform.Runner, fil
 	res, err := runner.Run(ctx, platform.Cmd{
 		Path: fsys.Path(file), Args: []string{file, "meta-data"}, Env: env, Stdout: &out, Limit: MetadataLimit,
 	})
-	if err != nil || res.TimedOut || out.Dropped() {
+	complete := err == nil && !res.TimedOut && !out.Dropped()
+	if !complete {
 		return nil
 	}
 	return []byte(out.String())

@@ -16,12 +16,12 @@ const (
 	OCFPrefix = "param_"
 )
 
-// copyCheckSeconds is the default interval of the checks of an <ocf> in a service with copies. Our choice: agents
+// cloneCheckSeconds is the default interval of the checks of an <ocf> in a clone. Our choice: agents
 // set their promotion scores in a check, and nothing is promoted before that.
-const copyCheckSeconds = 10
+const cloneCheckSeconds = 10
 
-// checkCopyOften gives such a resource that interval, unless an <action> sets one.
-func (n *Node) checkCopyOften() {
+// checkOftenInClone gives such a resource that interval, unless an <action> sets one.
+func (n *Node) checkOftenInClone() {
 	if n.Resource.Rule.Type != "ocf" {
 		return
 	}
@@ -34,7 +34,7 @@ func (n *Node) checkCopyOften() {
 	}
 	actions := slices.Clone(n.Actions)
 	if a := findAction(actions, "status", 0); a != nil {
-		a.Interval = copyCheckSeconds
+		a.Interval = cloneCheckSeconds
 	}
 	for _, e := range n.Resource.Elem.ChildrenNamed("action") {
 		parseOverride(e).apply(actions)

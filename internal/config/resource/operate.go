@@ -63,7 +63,7 @@ type Call struct {
 	Enforced bool
 	// Target is the node to migrate to.
 	Target string
-	// Instance is set if the resource belongs to a service with copies.
+	// Instance is set if the resource belongs to a clone.
 	Instance *Instance
 	// Probe says that a status check only asks whether the resource runs here.
 	Probe bool
@@ -281,11 +281,12 @@ func (w *walk) children(n *Node, op Op) Result {
 	}
 	var loose []*Node
 	for _, c := range n.Children {
-		if d := rule.Child(c.Resource.Rule.Type); d == nil || d.Start == 0 && d.Stop == 0 {
+		d := rule.Child(c.Resource.Rule.Type)
+		if d == nil || !d.hasLevel() {
 			loose = append(loose, c)
 		}
 	}
-	if op == Start || op == Status || op == StatusInquiry || op == Validate || op == CondStart && n.inOrder {
+	if n.keepsStartOrder(op) {
 		res := w.levels(n, op)
 		if res&Failure != 0 {
 			return res
@@ -296,6 +297,17 @@ func (w *walk) children(n *Node, op Op) Result {
 	// there. So do the conditional operations, even those that start. [quirk]
 	res := w.each(loose, op, true, false)
 	return res | w.levels(n, op)
+}
+
+// keepsStartOrder reports whether op takes the children of n in the order of a start.
+func (n *Node) keepsStartOrder(op Op) bool {
+	switch op {
+	case Start, Status, StatusInquiry, Validate:
+		return true
+	case CondStart:
+		return n.inOrder
+	}
+	return false
 }
 
 // levels applies op to the children that have a level: ascending by the start
@@ -322,7 +334,8 @@ func (w *walk) levels(n *Node, op Op) Result {
 	for i, e := range order {
 		// For everything but Stop, a level that returned anything but success
 		// is the last one.
-		if op != Stop && res != 0 && e.level != order[i-1].level {
+		endsWithLevel := op != Stop && res != 0
+		if endsWithLevel && e.level != order[i-1].level {
 			break
 		}
 		same := make([]*Node, 0, len(n.Children))
@@ -341,7 +354,8 @@ func (w *walk) levels(n *Node, op Op) Result {
 
 // node applies op to n if it is meant, and to what is below.
 func (w *walk) node(n *Node, op Op) Result {
-	if w.inside == 0 && w.target != nil && n.Resource != w.target {
+	meant := w.inside > 0 || w.target == nil || n.Resource == w.target
+	if !meant {
 		return w.children(n, op)
 	}
 	w.inside++
@@ -393,7 +407,8 @@ func (w *walk) start(n *Node, op Op, action string, fresh bool) Result {
 		n.restarts = nil
 	}
 	res := w.startAll(n, op, action)
-	if res&Failure != 0 && w.sh.LeaveOut && n.mayBeLeftOut() {
+	goesOnWithout := w.sh.LeaveOut && res&Failure != 0
+	if goesOnWithout && n.mayBeLeftOut() {
 		return w.leaveOut(n)
 	}
 	return res
@@ -415,7 +430,10 @@ func (w *walk) startAll(n *Node, op Op, action string) Result {
 	for i := range n.checkedAt {
 		n.checkedAt[i] = now
 	}
-	n.failures, n.lastExit, n.outage, n.doubted, n.interrupted = nil, 0, outage{}, false, false
+	n.failures = nil
+	n.lastExit = 0
+	n.outage = outage{}
+	n.doubted, n.interrupted = false, false
 	return w.children(n, op)
 }
 
@@ -458,7 +476,8 @@ func (w *walk) stop(n *Node) Result {
 	}
 	if exit != 0 || res&Failure != 0 {
 		n.State = Failed
-		if n.NonCritical && (n.NeedStart || n.Quiesce) {
+		recovering := n.NeedStart || n.Quiesce
+		if n.NonCritical && recovering {
 			w.note(KindWarning, "Failed to stop subtree "+n.ID()+" during non-critical recovery operation")
 			n.Quiesce = true
 			res = res&^Failure | Partial
@@ -502,11 +521,17 @@ func (w *walk) failed(n *Node, own bool) Result {
 	counts := n.MaxRestarts > 0 && n.RestartWindow > 0
 	n.restarts = recent(n.restarts, now, n.RestartWindow)
 	reached := counts && len(n.restarts) >= n.MaxRestarts
+	escalates := reached // The failure of a critical subtree goes to the service.
+	if !counts {
+		escalates = n.Recovery != ""
+	}
+	mayRestart := counts && !reached // A non-critical subtree is started again.
 	switch {
-	case !n.NonCritical && (reached || !counts && n.Recovery != ""):
-		n.restarts, w.recovery = nil, n.Recovery
+	case !n.NonCritical && escalates:
+		n.restarts = nil
+		w.recovery = n.Recovery
 		return Failure
-	case n.NonCritical && (!counts || reached):
+	case n.NonCritical && !mayRestart:
 		if own { // after a failure below it the counter stays. [quirk]
 			n.restarts = nil
 		}
@@ -530,7 +555,10 @@ func (n *Node) deepestDue(now time.Time) int {
 	best := -1
 	for i, a := range n.Actions {
 		due := n.checkedAt[i].IsZero() || now.Sub(n.checkedAt[i]) >= time.Duration(a.Interval)*time.Second
-		if a.Name == "status" && a.Interval > 0 && due && (best < 0 || a.Depth > n.Actions[best].Depth) {
+		if !a.isRecurringCheck() || !due {
+			continue
+		}
+		if best < 0 || a.Depth > n.Actions[best].Depth {
 			best = i
 		}
 	}
@@ -567,7 +595,7 @@ func (n *Node) Due(now time.Time) (time.Duration, bool) {
 	best, found := time.Duration(0), false
 	n.All(func(x *Node) {
 		for i, a := range x.Actions {
-			if a.Name != "status" || a.Interval <= 0 {
+			if !a.isRecurringCheck() {
 				continue
 			}
 			var d time.Duration
@@ -619,11 +647,15 @@ func (n *Node) Release() {
 func (n *Node) Recheck() {
 	best := -1
 	for i, a := range n.Actions {
-		if a.Name == "status" && a.Interval > 0 && (best < 0 || a.Depth < n.Actions[best].Depth) {
+		if !a.isRecurringCheck() {
+			continue
+		}
+		if best < 0 || a.Depth < n.Actions[best].Depth {
 			best = i
 		}
 	}
 	if best >= 0 {
-		n.checkedAt[best], n.changed = time.Time{}, true
+		n.checkedAt[best] = time.Time{}
+		n.changed = true
 	}
 }

@@ -7,10 +7,9 @@ import (
 	"time"
 )
 
-// Siblings start in the order of cluster.conf and stop in reverse. Configurations
-// rely on that, so resources run side by side only where the order cannot matter
-// (docs/adr/0037). This file decides what the configuration shows; the agents are
-// asked about what only the machine knows, such as symbolic links.
+// Siblings start in the order of cluster.conf and stop in reverse. Configurations rely on that, so resources run side
+// by side only where the order cannot matter. This file decides what the configuration shows; the agents are asked
+// about what only the machine knows, such as symbolic links.
 
 // CheckParallel is the action that asks an agent whether its resource may start and
 // stop at the same time as its siblings. It changes nothing. Status 0 means yes; any
@@ -22,16 +21,22 @@ const checkParallelLimit = 2 * time.Second
 
 // sameType applies op to siblings of one type and level, side by side where it can.
 func (w *walk) sameType(nodes []*Node, op Op) Result {
-	if w.runAll == nil || w.inside == 0 || op != Start && op != Stop || len(nodes) < 2 {
+	canBatch := w.runAll != nil && w.inside > 0 && len(nodes) > 1
+	startsOrStops := op == Start || op == Stop
+	if !canBatch || !startsOrStops {
 		return w.list(nodes, op)
 	}
 	action := "start"
 	if op == Stop {
-		action, nodes = "stop", slices.Clone(nodes)
+		action = "stop"
+		nodes = slices.Clone(nodes)
 		slices.Reverse(nodes)
 	}
 	var res Result
-	for len(nodes) > 0 && (op == Stop || res&Failure == 0) {
+	for len(nodes) > 0 {
+		if op == Start && res&Failure != 0 {
+			break
+		}
 		batch := nextBatch(nodes, action)
 		nodes = nodes[len(batch):]
 		ran := false

@@ -69,5 +69,10 @@ func TestOperation_ParallelFailureCountsTheOthers(t *testing.T) {
 	n := load(t, `<service name="x">`+mounts("/a", "/b")+`</service>`).Tree[0]
 	batches(Start, n, "start a")
 	a, b := n.Children[0], n.Children[1]
-	same(t, "states and users", fmt.Sprint(a.State, b.State, *b.Resource.users), "failed started 1")
+	if a.State != Failed || b.State != Started {
+		t.Errorf("the states are %v and %v, want failed and started", a.State, b.State)
+	}
+	if users := *b.Resource.users; users != 1 {
+		t.Errorf("%d users, want 1", users)
+	}
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// AttrOpenPorts lists the ports of a service that its nodes open in firewalld (docs/adr/0149).
+// AttrOpenPorts lists the ports of a service that its nodes open in firewalld.
 const AttrOpenPorts = "open_ports"
 
 // PortRange is one word of AttrOpenPorts.
@@ -37,7 +37,9 @@ func ParsePorts(value string) (all []PortRange, err error) {
 		first, badFirst := strconv.ParseUint(from, 10, 16)
 		last, badLast := strconv.ParseUint(to, 10, 16)
 		protocol = cmp.Or(protocol, "tcp")
-		if badFirst != nil || badLast != nil || first == 0 || last < first || protocol != "tcp" && protocol != "udp" {
+		validRange := badFirst == nil && badLast == nil && 0 < first && first <= last
+		knownProtocol := protocol == "tcp" || protocol == "udp"
+		if !validRange || !knownProtocol {
 			err = fmt.Errorf("%.20q is not a port; write a list such as 80,443,53/udp,6000-6009", word)
 			continue
 		}

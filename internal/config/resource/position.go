@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// MaxTimelines is how many timelines a Position keeps of its history. Our choice: a copy that has missed more
+// MaxTimelines is how many timelines a Position keeps of its history. Our choice: an instance that has missed more
 // promotions than that needs a rebuild anyway.
 const MaxTimelines = 64
 
@@ -18,9 +18,9 @@ type Timeline struct {
 	Begin uint64 `json:"begin" cbor:"2,keyasint,omitempty"`
 }
 
-// Position says which data a copy of a database holds. The zero value is a copy without usable data.
+// Position says which data an instance of a database holds. The zero value is an instance without usable data.
 type Position struct {
-	// System identifies the database, and is the same on all of its copies. It has no blanks.
+	// System identifies the database, and is the same on all of its instances. It has no blanks.
 	System string `json:"system" cbor:"1,keyasint,omitempty"`
 	// History has the last MaxTimelines timelines that lead to End, oldest first. It is empty only in the zero value.
 	History []Timeline `json:"history" cbor:"2,keyasint,omitempty"`
@@ -36,7 +36,7 @@ func NewPosition(system string, history []Timeline, end uint64) Position {
 	return Position{system, slices.Clone(history[max(0, len(history)-MaxTimelines):]), end}
 }
 
-// Empty reports whether the position is that of a copy without usable data.
+// Empty reports whether the position is that of an instance without usable data.
 func (p Position) Empty() bool { return len(p.History) == 0 }
 
 // Timeline returns the timeline on which the data end, or the zero value if there are none.
@@ -55,7 +55,8 @@ func (p Position) Tip() Position {
 	return Position{p.System, []Timeline{p.Timeline()}, p.End}
 }
 
-// Contains reports whether a copy at p is known to have every commit of a copy at other. See also TooFarFrom.
+// Contains reports whether an instance at p is known to have every commit of an instance at other. See also
+// TooFarFrom.
 func (p Position) Contains(other Position) bool {
 	switch {
 	case other.Empty():
@@ -76,11 +77,16 @@ func (p Position) Contains(other Position) bool {
 // TooFarFrom reports whether other ends before the history that p keeps. Whether p contains it is then unknown: it may
 // be on an ancestor, on a branch, or past the end of its timeline.
 func (p Position) TooFarFrom(other Position) bool {
-	return !p.Empty() && !other.Empty() && p.System == other.System &&
-		other.Timeline().ID < p.History[0].ID && other.End <= p.History[0].Begin
+	if p.Empty() || other.Empty() {
+		return false
+	}
+	if p.System != other.System {
+		return false
+	}
+	return other.Timeline().ID < p.History[0].ID && other.End <= p.History[0].Begin
 }
 
-// Equal reports whether two copies hold the same data.
+// Equal reports whether two instances hold the same data.
 func (p Position) Equal(other Position) bool {
 	return p.System == other.System && p.End == other.End && p.Timeline() == other.Timeline()
 }
@@ -129,7 +135,10 @@ func ParseTimelines(text string) (all []Timeline, ok bool) {
 		first, second, _ := strings.Cut(word, ":")
 		id, err1 := strconv.ParseUint(first, 10, 32)
 		begin, err2 := strconv.ParseUint(second, 10, 64)
-		if err1 != nil || err2 != nil || len(all) == MaxTimelines {
+		if err1 != nil || err2 != nil {
+			return nil, false
+		}
+		if len(all) == MaxTimelines {
 			return nil, false
 		}
 		all = append(all, Timeline{uint32(id), begin})

@@ -68,7 +68,7 @@ func (c Child) print(w io.Writer) {
 	io.WriteString(w, "  "+c.Type)
 	if c.Forbid {
 		io.WriteString(w, " (forbidden)")
-	} else if c.Start > 0 || c.Stop > 0 {
+	} else if c.hasLevel() {
 		io.WriteString(w, " [")
 		if c.Start > 0 {
 			fmt.Fprintf(w, " startlevel = %d", c.Start)

@@ -62,7 +62,9 @@ func parseCondition(word string) (c Condition, ok bool) {
 	name, value, hasValue := strings.Cut(rest, "=")
 	switch typ, service, isService := strings.Cut(name, ":"); {
 	case isService:
-		return Condition{Not: not, Service: name}, !hasValue && service != "" && (typ == "service" || typ == "vm")
+		knownType := typ == "service" || typ == "vm"
+		valid := knownType && service != "" && !hasValue
+		return Condition{Not: not, Service: name}, valid
 	case IsAttributeName(name):
 		return Condition{Not: not, Attribute: name, Value: value}, hasValue == (value != "")
 	}
@@ -99,7 +101,8 @@ func ParseAmounts(list string) (all []Amount, err error) {
 		case seen[name]:
 			err = fmt.Errorf("%s is listed twice", name)
 		default:
-			all, seen[name] = append(all, Amount{name, int64(count)}), true
+			all = append(all, Amount{name, int64(count)})
+			seen[name] = true
 		}
 	}
 	return all, err
@@ -107,7 +110,7 @@ func ParseAmounts(list string) (all []Amount, err error) {
 
 // Relations are what a service says about nodes and other services. Names of services are "type:name".
 type Relations struct {
-	// Instances is how many copies run, or AllInstances. It is 0 for a service without copies.
+	// Instances is how many instances run, or AllInstances. It is 0 for a service that is not a clone.
 	Instances int
 	// Promotes are the services that its <promote> resources name, in the order of the file.
 	Promotes []string
@@ -173,7 +176,7 @@ func serviceID(name string) string {
 	return "service:" + name
 }
 
-// Instances returns Relations.Copies of a service.
+// Instances returns Relations.Instances of a service.
 func (n *Node) Instances() int {
 	v := n.Get("copies")
 	if v == "all" {
@@ -200,7 +203,7 @@ func (n *Node) Promotables() (all []*Node) {
 	return all
 }
 
-// Notified returns the resources of a service that hear of the changes of other copies, in the order of a start.
+// Notified returns the resources of a service that hear of the changes of other instances, in the order of a start.
 func (n *Node) Notified() (all []*Node) {
 	n.inStartOrder(func(x *Node) {
 		if x.hasAction(ActionNotify) {
@@ -215,10 +218,10 @@ func (n *Node) inStartOrder(visit func(*Node)) {
 }
 
 // Synchronous reports whether rgmanager itself chooses the synchronous standby of a resource, and so knows which
-// copies have all data. The agents of other promotable resources say that with promotion scores.
+// instances have all data. The agents of other promotable resources say that with promotion scores.
 func (n *Node) Synchronous() bool { return n.hasAction(ActionSync) }
 
-// Remote returns the nodes on which the copy of a synchronous resource is never the synchronous standby, and is
+// Remote returns the nodes on which the instance of a synchronous resource is never the synchronous standby, and is
 // promoted only by a person.
 func (n *Node) Remote() []string {
 	if !n.Synchronous() {
@@ -237,5 +240,5 @@ func (n *Node) NeedsStandby() bool {
 // ScoreAttribute returns the node attribute that has the promotion score of a resource. The name is Pacemaker's.
 func (n *Node) ScoreAttribute() string { return "master-" + n.Resource.Name() }
 
-// InstanceName returns the name of a service's copy on a node, such as "service:pg@n1".
+// InstanceName returns the name of a clone's instance on a node, such as "service:pg@n1".
 func InstanceName(service, node string) string { return service + "@" + node }

@@ -106,7 +106,10 @@ func newResource(rule *Rule, e *xmldoc.Element) (r *Resource, missing string) {
 }
 
 // special reports whether an attribute belongs to the manager, not the agent.
-func special(name string) bool { return name == "ref" || len(name) > 2 && name[:2] == "__" }
+func special(name string) bool {
+	ofOccurrence := len(name) > 2 && name[:2] == "__"
+	return name == "ref" || ofOccurrence
+}
 
 // overrideActions applies the <action> children of the resource's element.
 func (r *Resource) overrideActions() []Message {
@@ -122,7 +125,8 @@ func (r *Resource) overrideActions() []Message {
 		o := parseOverride(e)
 		m, found := o.apply(r.Actions)
 		msgs = append(msgs, m...)
-		if !found && o.Depth != anyDepth && o.hasTimeout && o.hasInterval {
+		complete := o.Depth != anyDepth && o.hasTimeout && o.hasInterval
+		if !found && complete {
 			r.Actions = append(r.Actions, o.Action)
 		}
 	}
@@ -158,7 +162,8 @@ func (x *index) find(rule *Rule, value string) *Resource {
 func (x *index) store(r *Resource) (*Attr, *Resource) {
 	for i := range r.Attrs {
 		a := &r.Attrs[i]
-		if a.Inherited || !a.Primary && !a.Unique {
+		identifies := a.Primary || a.Unique
+		if a.Inherited || !identifies {
 			continue
 		}
 		if other := x.taken[key{r.Rule.Type, a.Name, a.Value}]; other != nil {
@@ -177,7 +182,8 @@ func (x *index) store(r *Resource) (*Attr, *Resource) {
 		if a.Primary {
 			x.primary[k] = r
 		}
-		if a.Unique && a.Required && x.fallback[k] == nil {
+		mayBeReferenced := a.Unique && a.Required
+		if mayBeReferenced && x.fallback[k] == nil {
 			x.fallback[k] = r
 		}
 	}

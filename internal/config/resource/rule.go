@@ -58,6 +58,9 @@ type Action struct {
 	Interval int
 }
 
+// isRecurringCheck reports whether the entry is a status check that runs by itself.
+func (a Action) isRecurringCheck() bool { return a.Name == "status" && a.Interval > 0 }
+
 // Child is a child type that a rule declares.
 type Child struct {
 	Type string
@@ -66,6 +69,9 @@ type Child struct {
 	// Forbid is true if elements of this type below the resource are ignored.
 	Forbid bool
 }
+
+// hasLevel reports whether the type has a place in the order of a start or of a stop.
+func (c Child) hasLevel() bool { return c.Start > 0 || c.Stop > 0 }
 
 // Rule describes a resource type, from its agent's metadata. Do not change a rule
 // after resources have been loaded with it.
@@ -146,8 +152,8 @@ func ParseRule(agent string, text []byte) (*Rule, []Message, error) {
 		return nil, nil, err
 	}
 	root := doc.Root
-	typ, ok := root.Attr("name")
-	if root.Name != "resource-agent" || !ok || typ == "" {
+	typ := root.Get("name")
+	if root.Name != "resource-agent" || typ == "" {
 		return nil, nil, fmt.Errorf("%s: %w: <%s> without a name", agent, ErrNoRule, root.Name)
 	}
 	if IsSetting(typ) {
@@ -184,16 +190,18 @@ func (r *Rule) parseParams(root *xmldoc.Element) (string, error) {
 		if !ok {
 			continue
 		}
-		if p.Inherit != "" && (p.Primary || p.Unique || p.Required) {
+		needsOwnValue := p.Primary || p.Unique || p.Required
+		if p.Inherit != "" && needsOwnValue {
 			return "Can not inherit and be primary, unique, or required", ErrInherit
 		}
 		old := r.Param(p.Name)
 		wasPrimary := old != nil && old.Primary
-		if p.Primary && primary && !wasPrimary {
+		otherIsPrimary := primary && !wasPrimary
+		if p.Primary && otherIsPrimary {
 			return "Multiple primary definitions for resource type " + r.Type, ErrTwoPrimaries
 		}
 		if old != nil {
-			primary = primary && !old.Primary || p.Primary
+			primary = otherIsPrimary || p.Primary
 			*old = p
 			continue
 		}
@@ -279,7 +287,9 @@ type override struct {
 // parseOverride reads an <action>.
 func parseOverride(e *xmldoc.Element) override {
 	o := override{Action: Action{Name: e.Get("name"), Depth: anyDepth}}
-	if depth, ok := e.Attr("depth"); ok && depth != "*" && hasDepths(o.Name) {
+	depth, ok := e.Attr("depth")
+	namesDepth := ok && depth != "*"
+	if namesDepth && hasDepths(o.Name) {
 		o.Depth = Atoi(depth)
 	}
 	var s string
@@ -298,7 +308,8 @@ func parseOverride(e *xmldoc.Element) override {
 func (o override) apply(table []Action) (msgs []Message, found bool) {
 	for i := range table {
 		a := &table[i]
-		if !strings.EqualFold(a.Name, o.Name) || o.Depth != anyDepth && o.Depth != a.Depth {
+		depthFits := o.Depth == anyDepth || o.Depth == a.Depth
+		if !strings.EqualFold(a.Name, o.Name) || !depthFits {
 			continue
 		}
 		found = true

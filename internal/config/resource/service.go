@@ -150,7 +150,10 @@ func (s *Set) ByID(id string) *Node {
 
 // HasApplication reports whether a tree has a resource that IsApplication. n may be nil.
 func (n *Node) HasApplication() bool {
-	return n != nil && (n.IsApplication() || slices.ContainsFunc(n.Children, (*Node).HasApplication))
+	if n == nil {
+		return false
+	}
+	return n.IsApplication() || slices.ContainsFunc(n.Children, (*Node).HasApplication)
 }
 
 // IsApplication reports whether this resource may run processes, and its agent cannot tell whether they serve.

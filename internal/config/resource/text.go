@@ -43,12 +43,12 @@ func (m Message) String() string {
 // does, and keeps within 32 bits. What is not a number is 0.
 func Atoi(s string) int {
 	s = strings.TrimLeft(s, " \t\n\v\f\r")
-	neg := false
-	if s != "" && (s[0] == '-' || s[0] == '+') {
-		neg, s = s[0] == '-', s[1:]
+	neg := strings.HasPrefix(s, "-")
+	if neg || strings.HasPrefix(s, "+") {
+		s = s[1:]
 	}
 	n := 0
-	for i := 0; i < len(s) && s[i] >= '0' && s[i] <= '9'; i++ {
+	for i := 0; i < len(s) && isDigit(s[i]); i++ {
 		n = min(n*10+int(s[i]-'0'), math.MaxInt32)
 	}
 	if neg {
@@ -56,6 +56,8 @@ func Atoi(s string) int {
 	}
 	return n
 }
+
+func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
 // ParseTime reads a time expression and returns seconds: numbers with the
 // units s, m, h, d, w and y (365 days) in any case, added up; a number without
@@ -66,7 +68,7 @@ func ParseTime(s string) int {
 	total, num := 0, 0
 	for i := 0; i < len(s); i++ {
 		c := s[i]
-		if c >= '0' && c <= '9' {
+		if isDigit(c) {
 			num = num*10 + int(c-'0')
 			if num > math.MaxInt32 {
 				return 0

@@ -116,8 +116,8 @@ func (n *Node) resolve(a *Attr) (string, bool) {
 			name = a.Value
 		}
 		n = n.Parent
-		for typed && n != nil && n.Resource.Rule.Type != typ {
-			n = n.Parent
+		if typed {
+			n = n.closest(typ)
 		}
 		if n == nil {
 			return "", false
@@ -128,6 +128,14 @@ func (n *Node) resolve(a *Attr) (string, bool) {
 		}
 	}
 	return a.Value, true
+}
+
+// closest returns n or its nearest ancestor that has the type, or nil. n may be nil.
+func (n *Node) closest(typ string) *Node {
+	for n != nil && n.Resource.Rule.Type != typ {
+		n = n.Parent
+	}
+	return n
 }
 
 // Resolved is an attribute as it is in the tree.
@@ -273,7 +281,8 @@ func (s *Set) applyDefaults(rules Rules, defaults *xmldoc.Element) {
 		for i := range r.Params {
 			p := &r.Params[i]
 			v, ok := e.Attr(p.Name)
-			if !ok || p.Primary || p.Unique {
+			identifies := p.Primary || p.Unique
+			if !ok || identifies {
 				continue
 			}
 			old, had := p.Default, p.HasDefault
@@ -454,7 +463,7 @@ func (s *Set) node(parent *Node, rule *Rule, e *xmldoc.Element, xpath string) (*
 	}
 	r.Refs++
 	n := &Node{Resource: r, Parent: parent, Elem: e, Actions: r.Actions, xpath: xpath}
-	n.checkCopyOften()
+	n.checkOftenInClone()
 	n.checkedAt = make([]time.Time, len(n.Actions))
 	s.readOccurrence(n)
 	n.Children = s.build(n, e, xpath)
@@ -475,8 +484,9 @@ func (s *Set) readOccurrence(n *Node) {
 	// brings it to one that was referenced before, clears it. The occurrence
 	// that was read first keeps its own. [quirk]
 	r := n.Resource
+	marked := r.nonCritical || n.NonCritical
 	switch {
-	case r.Refs > 1 && (r.nonCritical || n.NonCritical):
+	case r.Refs > 1 && marked:
 		s.addMessage(KindNote, "Non-critical flag for %s is being cleared due to multiple references.", r.ID())
 		r.nonCritical = false
 		if n.NonCritical {

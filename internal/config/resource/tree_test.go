@@ -627,11 +627,11 @@ func TestDelta_KeepsConditions(t *testing.T) {
 func TestKeepOnAddAndDelete(t *testing.T) {
 	t.Parallel()
 	s := load(t, `<vm name="g"/><vm name="h"><script name="s" file="/s"/></vm><service name="a"/>`)
-	var got []string
-	for _, n := range s.Tree {
-		got = append(got, fmt.Sprint(n.KeepOnAdd(), n.KeepOnDelete()))
+	for id, want := range map[string]bool{"vm:g": true, "vm:h": false, "service:a": false} {
+		if n := s.ByID(id); n.KeepOnAdd() != want || n.KeepOnDelete() != want {
+			t.Errorf("%s: KeepOnAdd is %v and KeepOnDelete %v, want %v", id, n.KeepOnAdd(), n.KeepOnDelete(), want)
+		}
 	}
-	same(t, "keep", strings.Join(got, ","), "true true,false false,false false")
 }
 
 // TestNode_AdoptAndRecheck: what a check finds running is counted, and a check

@@ -1,3 +1,5 @@
+// This file has what rgmanager and the agents tell each other about the instances of a clone.
+
 package resource
 
 import (
@@ -7,39 +9,39 @@ import (
 	"time"
 )
 
-// These actions are for the resources of a service with copies. rgmanager runs one action of a copy at a time.
-// docs/adr/0101 has the protocol.
+// These actions are for the resources of a clone. rgmanager runs one action of an instance at a time.
 const (
 	// ActionPromote promotes the resource. It succeeds if that is so already. A synchronous resource goes on
-	// waiting for Copy.SyncStandby at each commit. If that is "", it waits for nobody, unless its settings
+	// waiting for Instance.SyncStandby at each commit. If that is "", it waits for nobody, unless its settings
 	// forbid that. It fails, and acknowledges no commit, if its recovery has ended before the end of the log that it
 	// had received.
 	ActionPromote = "promote"
 	// ActionDemote ends the promotion. It succeeds if that is so already. A synchronous resource sets Report.Position
 	// if it can read where its data end, also after a crash or a failed promotion.
 	ActionDemote = "demote"
-	// ActionNotify tells the resource of Copy.Notice. Its result is ignored.
+	// ActionNotify tells the resource of Instance.Notice. Its result is ignored.
 	ActionNotify = "notify"
 
-	// ActionFollow makes an unpromoted synchronous resource replicate from Copy.Primary, or from nobody for "". It is
-	// repeated while the primary does not list this node, and fails only if a repetition cannot help. With
-	// nobody to follow, it sets Report.Position once it knows where its data end.
+	// ActionFollow makes an unpromoted synchronous resource replicate from Instance.Primary, or from nobody for "". It
+	// is repeated while the primary does not list this node, and fails only if a repetition cannot help. With nobody
+	// to follow, it sets Report.Position once it knows where its data end.
 	//
 	// Data that the primary does not contain may have acknowledged commits. They are rewound or replaced only if they
-	// end on one of Copy.Abandoned, or with Copy.Rebuild.
+	// end on one of Instance.Abandoned, or with Instance.Rebuild.
 	ActionFollow = "follow"
 	// ActionFollowers sets Report.Followers of a promoted synchronous resource. It sets Report.Position to a recent
-	// end of a record that is on its own disk and on that of Copy.SyncStandby, if it knows one. It changes nothing.
+	// end of a record that is on its own disk and on that of Instance.SyncStandby, if it knows one. It changes
+	// nothing.
 	ActionFollowers = "followers"
-	// ActionSync makes all commits wait for Copy.SyncStandby, and succeeds once that node has all earlier ones on its
-	// disk. With "" it makes them wait for nobody, unless the settings of the resource forbid that.
+	// ActionSync makes all commits wait for Instance.SyncStandby, and succeeds once that node has all earlier ones on
+	// its disk. With "" it makes them wait for nobody, unless the settings of the resource forbid that.
 	ActionSync = "sync"
 	// ActionReach precedes every promotion of a synchronous resource. It succeeds once the data contain
-	// Copy.Position, and sets Report.Position to what they are known to contain. It changes nothing.
+	// Instance.Position, and sets Report.Position to what they are known to contain. It changes nothing.
 	ActionReach = "reach"
 )
 
-// These are the statuses of a check that only the resources of copies have (Pacemaker Administration, "OCF return
+// These are the statuses of a check that only the resources of clones have (Pacemaker Administration, "OCF return
 // codes"). ExitNotRunning is that of all agents.
 const (
 	ExitNotRunning     = 7
@@ -47,20 +49,20 @@ const (
 	ExitFailedPromoted = 9
 )
 
-// Instance is what an agent learns about the copies of its service. Nodes have their names of cluster.conf.
+// Instance is what an agent learns about the instances of its clone. Nodes have their names of cluster.conf.
 type Instance struct {
-	// Service is the service with the copies, as commands name it.
+	// Service is the clone, as commands name it.
 	Service string
-	// Node is this node, and Nodes are all that may have a copy.
+	// Node is this node, and Nodes are all that may have an instance.
 	Node  string
 	Nodes []string
 	// Hosts has the address of each of Nodes, or a name that resolves.
 	Hosts []string
 	// Addresses are those at which clients expect a synchronous resource while it is promoted.
 	Addresses []string
-	// Sources has "NODE=ADDRESS" for each copy that has reported a Health.Source.
+	// Sources has "NODE=ADDRESS" for each instance that has reported a Health.Source.
 	Sources []string
-	// Max is how many copies run at most. PromotedMax is how many are promoted at most, 0 without a <promote>.
+	// Max is how many instances run at most. PromotedMax is how many are promoted at most, 0 without a <promote>.
 	Max, PromotedMax int
 	// Probe says that nobody expects the resource to be running.
 	Probe bool
@@ -73,8 +75,8 @@ type Instance struct {
 	// Abandoned are the timelines that a safe failover has left, or whose loss a person has accepted. What they have
 	// beyond the primary's history may be discarded.
 	Abandoned []Timeline
-	// Rebuild says that a person has asked to replace the data of this copy, whatever they are. A start then succeeds
-	// without looking at them.
+	// Rebuild says that a person has asked to replace the data of this instance, whatever they are. A start then
+	// succeeds without looking at them.
 	Rebuild bool
 	// DeleteOld says that this person wants the old data deleted first, to make room. It counts only with Rebuild.
 	DeleteOld bool
@@ -82,23 +84,23 @@ type Instance struct {
 	Notice *Notice
 }
 
-// Notice describes one step of a change of the copies, as Pacemaker's notifications do.
+// Notice describes one step of a change of the instances, as Pacemaker's notifications do.
 type Notice struct {
 	// Post says that the step is done. Otherwise it is about to begin.
 	Post bool
 	// Operation is "start", "stop", "promote" or "demote".
 	Operation string
-	// Active, Promoted and Unpromoted are the nodes whose copies were so before the change.
+	// Active, Promoted and Unpromoted are the nodes whose instances were so before the change.
 	Active, Promoted, Unpromoted []string
 	// Start, Stop, Promote and Demote are the nodes on which the whole change does that.
 	Start, Stop, Promote, Demote []string
 }
 
-// MetaPrefix is in front of the names that Copy.Params returns.
+// MetaPrefix is in front of the names that Instance.Params returns.
 const MetaPrefix = "CRM_meta_"
 
-// Params returns the copy as further parameters for the agent of a resource. The names are Pacemaker's where it has
-// any, in both its old and its new words. c may be nil.
+// Params returns the instance as further parameters for the agent of a resource. The names are Pacemaker's where it
+// has any, in both its old and its new words. c may be nil.
 func (c *Instance) Params(resourceName string) (all []Resolved) {
 	if c == nil {
 		return nil
@@ -163,13 +165,13 @@ func (c *Instance) Params(resourceName string) (all []Resolved) {
 	return all
 }
 
-// RebuildAttribute returns the name of the node attribute that sets Copy.Rebuild for the copies of a service, such as
-// "service:db-data". rgmanager deletes the attribute after Report.Rebuilt.
+// RebuildAttribute returns the name of the node attribute that sets Instance.Rebuild for the instances of a clone,
+// such as "service:db-data". rgmanager deletes the attribute after Report.Rebuilt.
 func RebuildAttribute(service string) string {
 	return "rebuild-" + strings.TrimPrefix(service, "service:")
 }
 
-// RebuildDeletingOld is the value of RebuildAttribute that also sets Copy.DeleteOld.
+// RebuildDeletingOld is the value of RebuildAttribute that also sets Instance.DeleteOld.
 const RebuildDeletingOld = "delete-old"
 
 // Report is what an agent says besides its exit status. All fields but Fault are for synchronous resources, whose
@@ -185,7 +187,7 @@ type Report struct {
 	Position *Position `json:"position,omitempty"`
 	// Followers are the standbys that receive the data and keep up, sorted by name.
 	Followers []Follower `json:"followers,omitempty"`
-	// Bypassed says that ActionFollowers has found that commits can be acknowledged without Copy.SyncStandby.
+	// Bypassed says that ActionFollowers has found that commits can be acknowledged without Instance.SyncStandby.
 	Bypassed bool `json:"bypassed,omitempty"`
 	// Health is set by a check that ends with 0 or ExitPromoted.
 	Health *Health `json:"health,omitempty"`
@@ -219,7 +221,7 @@ type Health struct {
 	NotReplaying bool `json:"not_replaying,omitempty" cbor:"3,keyasint,omitempty"`
 	// Problems need a person, and no restart or failover.
 	Problems []Problem `json:"problems,omitempty" cbor:"4,keyasint,omitempty"`
-	// Digests are of the settings that should be the same on all copies, sorted by name.
+	// Digests are of the settings that should be the same on all instances, sorted by name.
 	Digests []Digest `json:"digests,omitempty" cbor:"5,keyasint,omitempty"`
 	// Slots are the logical replication slots that a primary's standbys should have, or that a standby has.
 	Slots []string `json:"slots,omitempty" cbor:"6,keyasint,omitempty"`
@@ -229,16 +231,17 @@ type Health struct {
 
 // Equal reports whether two checks have seen the same.
 func (h Health) Equal(other Health) bool {
-	return h.Stalled == other.Stalled && h.Unfit == other.Unfit && h.NotReplaying == other.NotReplaying &&
-		slices.Equal(h.Problems, other.Problems) && slices.Equal(h.Digests, other.Digests) &&
-		slices.Equal(h.Slots, other.Slots) && h.Source == other.Source
+	sameState := h.Stalled == other.Stalled && h.Unfit == other.Unfit && h.NotReplaying == other.NotReplaying
+	sameLists := slices.Equal(h.Problems, other.Problems) && slices.Equal(h.Digests, other.Digests) &&
+		slices.Equal(h.Slots, other.Slots)
+	return sameState && sameLists && h.Source == other.Source
 }
 
 // Problem is something about a running resource that status and alerts show.
 type Problem struct {
 	// Kind is a fixed word for programs, such as "archive-failing".
 	Kind string `json:"kind" cbor:"1,keyasint,omitempty"`
-	// Text says what is wrong, and Remedy what to do. Status puts the name of the copy in front of Text.
+	// Text says what is wrong, and Remedy what to do. Status puts the name of the instance in front of Text.
 	Text   string `json:"text" cbor:"2,keyasint,omitempty"`
 	Remedy string `json:"remedy,omitempty" cbor:"3,keyasint,omitempty"`
 	// Minor says that it is only a warning, which leaves the exit status of "haobox status" at 0.
@@ -281,7 +284,7 @@ type Follower struct {
 }
 
 // CallFor returns the call of an action that no Op has. Such a call always ends with the timeout of the action table,
-// because the other copies wait for it. It reports false if the agent lacks the action.
+// because the other instances wait for it. It reports false if the agent lacks the action.
 func (n *Node) CallFor(action string) (Call, bool) {
 	a := findAction(n.Actions, action, 0)
 	if a == nil {
