@@ -1,4 +1,4 @@
-// This file judges other names and addresses for the nodes; see docs/adr/0119.
+// This file classifies changes of the nodes' addresses.
 
 package confchange
 
@@ -51,7 +51,7 @@ func (c *comparison) moves() (all []Move) {
 	return all
 }
 
-// addresses judges the moves. corosync refuses a reload that gives an id another address, so that takes two.
+// addresses classifies the moves. corosync refuses a reload that gives an id another address, so that takes two.
 func (c *comparison) addresses() {
 	detaches := false
 	for _, m := range c.moves() {
@@ -96,8 +96,8 @@ func CheckMoves(hosts []string, plans []Plan) error {
 
 // CheckLeader is CheckMoves for a member that takes the steps of the leader, whatever its own plan has.
 func CheckLeader(host string, leader, own Plan) error {
-	if slices.Contains(own.Steps, Detach) && !slices.Contains(leader.Steps, Detach) &&
-		slices.Equal(own.Absent, leader.Absent) {
+	detachesAlone := slices.Contains(own.Steps, Detach) && !slices.Contains(leader.Steps, Detach)
+	if detachesAlone && slices.Equal(own.Absent, leader.Absent) {
 		return errors.New("its corosync still has the old address of a node: activate the file there")
 	}
 	return CheckMoves([]string{host, "that node"}, []Plan{leader, own})

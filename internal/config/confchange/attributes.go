@@ -16,7 +16,7 @@ const (
 	never            // nothing of a running cluster reads it
 	atStart          // corosync or fenced reads it once
 	atDLM            // dlm_controld reads it once, and all nodes must agree
-	byMeaning        // the comparison of nodes, network, disk or votes judges it, with its default
+	byMeaning        // the comparison of nodes, network, disk or votes classifies it, with its default
 )
 
 // all stands for every attribute of an element, and for everything inside it.
@@ -102,7 +102,7 @@ func (r rule) values(doc *xmldoc.Document, attr string) (out []string) {
 	}
 	for _, e := range found {
 		switch {
-		case attr == all && len(e.Attrs)+len(e.Elements()) > 0:
+		case attr == all && hasContent(e):
 			out = append(out, string(config.Dump(&xmldoc.Document{Root: e})))
 		case e.Has(attr):
 			out = append(out, e.Get(attr))
@@ -110,6 +110,8 @@ func (r rule) values(doc *xmldoc.Document, attr string) (out []string) {
 	}
 	return out
 }
+
+func hasContent(e *xmldoc.Element) bool { return len(e.Attrs) > 0 || len(e.Elements()) > 0 }
 
 // attributes classes the differences that need no knowledge of their meaning.
 func (c *comparison) attributes() {

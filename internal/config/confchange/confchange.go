@@ -1,6 +1,6 @@
-// Package confchange decides what a new cluster.conf means for a running cluster. Compare classes
-// each difference, and lists the steps that activate the file. All tools and daemons ask it; see
-// docs/adr/0062.
+// Package confchange decides what a new cluster.conf means for a running cluster. Compare classifies each difference,
+// and lists the steps that activate the file. All tools and daemons ask it, so that they refuse the same changes. See
+// docs/rules/changes.md.
 package confchange
 
 import (
@@ -224,7 +224,8 @@ func Raise(file, running int) string {
 // Compare returns what it takes to get from the running configuration old to next.
 func Compare(old, next *config.Config, live Cluster) Plan {
 	c := &comparison{old: old, next: next, live: live}
-	c.Steps, c.Absent = []Step{Write, Take, Reload, Settle}, live.Absent
+	c.Steps = []Step{Write, Take, Reload, Settle}
+	c.Absent = live.Absent
 	for _, d := range live.Corosync {
 		// Another name is found below, with a better remedy.
 		if d.Grave && old.Name == next.Name {
@@ -269,7 +270,8 @@ func (c *comparison) add(class Class, what, note string) {
 
 func (c *comparison) member(id int) bool { return slices.Contains(c.live.Members, id) }
 
-// secrets refuses a file whose named secrets could not be used, or not be shared (docs/adr/0071).
+// secrets refuses a file whose named secrets this node lacks, or that the nodes could not share safely. Fencing would
+// otherwise fail when it needs a password.
 func (c *comparison) secrets() {
 	for _, name := range c.live.MissingSecrets {
 		c.Refuse("the secret "+name+" is missing on this node", secrets.Remedy(name)+" first")
@@ -301,7 +303,7 @@ func (c *comparison) nodes() {
 	}
 }
 
-// removed judges a node that leaves the file, or gets another name or id. now may be nil.
+// removed classifies a node that leaves the file, or gets another name or id. now may be nil.
 func (c *comparison) removed(was config.Node, now *config.Node) {
 	what, other := "node "+was.Name+" is removed", c.next.NodeByID(was.ID)
 	renamed := now == nil && other != nil

@@ -1,6 +1,6 @@
 package confchange
 
-// DataChoice is what the user has said about the files that a new mount would hide; see docs/adr/0189.
+// DataChoice is what the user has said about the files that a new mount would hide.
 type DataChoice struct {
 	// From is the node whose files are copied to the disk, or FromDisk. With "", the cluster chooses if it can.
 	From string `json:"from,omitempty"`

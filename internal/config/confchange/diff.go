@@ -44,7 +44,8 @@ func Listing(hide *config.Redactor, e *xmldoc.Element, indent string) []Line {
 func merge(a, b []Line) (all []Line) {
 	next := 0
 	for _, d := range lcs.DiffLines(realTexts(a), realTexts(b)) {
-		all, next = append(all, a[next:d.Start]...), d.End
+		all = append(all, a[next:d.Start]...)
+		next = d.End
 		removed, added := a[d.Start:d.End], b[d.ReplStart:d.ReplEnd]
 		if len(removed) < len(a) {
 			all = append(all, merge(removed, added)...)

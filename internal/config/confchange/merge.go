@@ -37,7 +37,10 @@ func Merge(base, mine, theirs *xmldoc.Document) (*xmldoc.Document, bool) {
 	last := hunk{}
 	for i, h := range slices.Compact(hunks) {
 		adds := h.start == h.end || last.start == last.end
-		if i > 0 && (h.start < last.end || h.start == last.end && adds) {
+		overlaps := h.start < last.end
+		orderUnknown := h.start == last.end && adds
+		conflicts := overlaps || orderUnknown
+		if i > 0 && conflicts {
 			return nil, false
 		}
 		text.WriteString(strings.Join(old[last.end:h.start], "") + h.text)

@@ -1,4 +1,4 @@
-// This file judges a change of the quorum device on the network; see docs/adr/0129.
+// This file classifies a change of the quorum device on the network.
 
 package confchange
 

@@ -1,3 +1,5 @@
+// This file classifies changes of the quorum disk and of the votes.
+
 package confchange
 
 import (
@@ -27,13 +29,13 @@ func (c *comparison) disk() {
 			c.live.Systemd)
 	case now == nil:
 		c.steps("the quorum disk is removed", "the votes change, and qdiskd stops on all members", true)
-	case was.Label != now.Label || now.Label == "" && was.Device != now.Device:
+	case !sameDisk(was, now):
 		c.Refuse("the quorum disk is replaced by another one", inTwoChanges)
 	case timing(was) != timing(now):
 		c.Refuse(fmt.Sprintf("the timing of the quorum disk changes from %s to %s", timing(was), timing(now)),
 			"all nodes must use the same timing, and the defaults depend on the token timeout; "+
 				"write the old values into <quorumd>, or "+inTwoChanges)
-	case needsRestart(was, now) && c.needsDiskVotes() && onlyDefaultTimeout(was, now):
+	case c.defersRestart(was, now):
 		// This is safe, because fence_qdisk waits by the timeout that its victim has announced.
 		c.add(Live, "the default timeout of the watchdog changes", "each qdiskd applies it at its next restart")
 	case needsRestart(was, now):
@@ -43,6 +45,14 @@ func (c *comparison) disk() {
 	}
 }
 
+// sameDisk reports whether two settings lead to the same disk. The device counts only without a label.
+func sameDisk(was, now *config.Quorumd) bool {
+	if was.Label != now.Label {
+		return false
+	}
+	return now.Label != "" || was.Device == now.Device
+}
+
 func timing(q *config.Quorumd) string {
 	return fmt.Sprintf("interval=%.0f tko=%d tko_up=%d upgrade_wait=%d master_wait=%d",
 		q.Interval.Seconds(), q.TKO, q.TKOUp, q.UpgradeWait, q.MasterWait)
@@ -50,16 +60,34 @@ func timing(q *config.Quorumd) string {
 
 // MasterWinsEnds reports whether a running qdiskd leaves the mode master-wins by itself (qdisk(5)). Both may be nil.
 func MasterWinsEnds(was, now *config.Quorumd) bool {
-	return was != nil && now != nil && was.MasterWins && !was.MasterWinsSet && was.Votes != now.Votes
+	if was == nil || now == nil {
+		return false
+	}
+	automatic := was.MasterWins && !was.MasterWinsSet
+	return automatic && was.Votes != now.Votes
 }
 
 // needsRestart reports whether a running qdiskd would keep an old value (qdisk(5)).
 func needsRestart(was, now *config.Quorumd) bool {
 	sameHeuristic := func(a, b config.Heuristic) bool { a.Elem = b.Elem; return a == b }
-	return !slices.EqualFunc(was.Heuristics, now.Heuristics, sameHeuristic) || was.MinScore != now.MinScore ||
-		was.MasterWins != now.MasterWins && !MasterWinsEnds(was, now) || now.Reboot && !was.Reboot ||
-		was.Elem.Get("cman_label") != now.Elem.Get("cman_label") || was.Fencing != now.Fencing ||
-		was.Watchdog != now.Watchdog || now.Watchdog != "" && was.WatchdogTimeout != now.WatchdogTimeout
+	switch {
+	case !slices.EqualFunc(was.Heuristics, now.Heuristics, sameHeuristic), was.MinScore != now.MinScore:
+		return true
+	case was.MasterWins != now.MasterWins && !MasterWinsEnds(was, now):
+		return true
+	case now.Reboot && !was.Reboot: // A running qdiskd can only switch it off.
+		return true
+	case was.Elem.Get("cman_label") != now.Elem.Get("cman_label"):
+		return true
+	case was.Fencing != now.Fencing, was.Watchdog != now.Watchdog:
+		return true
+	}
+	return now.Watchdog != "" && was.WatchdogTimeout != now.WatchdogTimeout
+}
+
+// defersRestart reports whether a restart of qdiskd would cost the members their quorum, and can wait.
+func (c *comparison) defersRestart(was, now *config.Quorumd) bool {
+	return needsRestart(was, now) && c.needsDiskVotes() && onlyDefaultTimeout(was, now)
 }
 
 // onlyDefaultTimeout reports whether nothing needs a restart but a timeout of the watchdog that the file does not
@@ -112,12 +140,20 @@ func votesOf(conf *config.Config, id int) int {
 	return 0
 }
 
-// diskVotes is what the disk of a file gives each of so many members. With master-wins, only one gets it.
+// diskVotes is what the quorum disk or quorum device of a file gives each of so many members.
 func (c *comparison) diskVotes(conf *config.Config, members int) int {
-	if conf.Qdevice != nil && (c.live.DiskAlive || conf == c.next && c.ChangesQdevice()) {
-		return conf.DeviceVotes()
+	if conf.Qdevice != nil {
+		startedByChange := conf == c.next && c.ChangesQdevice()
+		if c.live.DiskAlive || startedByChange {
+			return conf.DeviceVotes()
+		}
 	}
-	if q := conf.Quorumd; q == nil || q.MasterWins && members > 1 || c.old.Quorumd != nil && !c.live.DiskAlive {
+	switch {
+	case conf.Quorumd == nil:
+		return 0
+	case conf.Quorumd.MasterWins && members > 1: // Only the master gets them.
+		return 0
+	case c.old.Quorumd != nil && !c.live.DiskAlive: // qdiskd should be alive, and is not.
 		return 0
 	}
 	return conf.DeviceVotes()
@@ -141,7 +177,7 @@ func surplus(conf *config.Config) int {
 	return max(0, totalVotes(conf)-2*conf.Quorum(0)+1)
 }
 
-// votes judges quorum during and after the change.
+// votes checks quorum during and after the change.
 func (c *comparison) votes() {
 	if c.Err() != nil {
 		return // the numbers would be those of a cluster that never exists
@@ -169,15 +205,17 @@ func (c *comparison) votes() {
 		return
 	}
 	// Without new votes, only a reload of a quorate cluster matters: it ends what "cman_tool expected" has set.
-	if !changed && (c.live.Alone || !c.live.Quorate || after >= needed) {
+	reloadEndsQuorum := !c.live.Alone && c.live.Quorate && after < needed
+	if !changed && !reloadEndsQuorum {
 		return
 	}
+	dipsBelowQuorum := !next.Cman.TwoNode && least < max(needed, c.live.Needed)
 	switch {
 	case !c.live.Quorate && after >= needed:
 		c.Refuse("the new votes would give quorum to nodes that have none, while others may have it", regainQuorum)
 	case c.live.Quorate && after < needed:
 		c.Refuse(what, "start the missing nodes first, add one node at a time, or correct expected_votes and two_node")
-	case c.live.Quorate && !next.Cman.TwoNode && least < max(needed, c.live.Needed):
+	case c.live.Quorate && dipsBelowQuorum:
 		c.Refuse("the members could lose quorum for a moment while the votes change",
 			"start the missing nodes, or take smaller steps")
 	case c.canLoseNode(old) && !c.canLoseNode(next):

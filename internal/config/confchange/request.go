@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Request asks a node to carry out a change of the configuration; see docs/adr/0115.
+// Request asks a node to carry out a change of the configuration.
 type Request struct {
 	// File is the new cluster.conf, and Name what messages call it.
 	File []byte `json:"file,omitempty"`

@@ -1,4 +1,5 @@
-// This file refuses a change whose effect on a service would have to wait; see docs/adr/0159.
+// This file refuses a change whose effect on a service would have to wait. It would take effect later, when nobody
+// verifies it or rolls it back.
 
 package confchange
 
@@ -14,7 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// Service is a service, or a copy of one, that may be active on some node.
+// Service is a service, or an instance of a clone, that may be active on some node.
 type Service struct {
 	// ID is its full name in cluster.conf.
 	ID string
@@ -101,7 +102,9 @@ func (c ServiceChange) Check(active []Service, forced bool) error {
 			continue
 		case config.LosesDisk(was, now):
 			return fmt.Errorf("%s may still be using a disk that the change takes from it: %s", name, s.Hold)
-		case !forced && (mayBeRenamed || s.Running && c.alters(was, now)):
+		case forced:
+			continue
+		case mayBeRenamed, s.Running && c.alters(was, now):
 			unverifiable = fmt.Errorf("the change to %s cannot take effect and be verified now: %s, "+
 				"or force the change", name, s.Hold)
 		}
@@ -126,11 +129,21 @@ func (c ServiceChange) alters(was, now *resource.Node) (altered bool) {
 		return true
 	}
 	was.All(func(x *resource.Node) { altered = altered || x.NeedStop })
-	now.All(func(x *resource.Node) { altered = altered || x.NeedStart && x != now })
+	now.All(func(x *resource.Node) {
+		if x.NeedStart && x != now {
+			altered = true
+		}
+	})
+	switch {
+	case altered:
+		return true
+	case now.HealthCheck().Configured() && now.HealthCheck() != was.HealthCheck():
+		return true
+	case !reflect.DeepEqual(c.ranking(c.old.DomainOf(was)), c.ranking(c.next.DomainOf(now))):
+		return true
+	}
 	placement := append(resource.ConstraintNames(), resource.AttrDepend, resource.AttrDependMode)
-	return altered || now.HealthCheck().Configured() && now.HealthCheck() != was.HealthCheck() ||
-		!reflect.DeepEqual(c.ranking(c.old.DomainOf(was)), c.ranking(c.next.DomainOf(now))) ||
-		slices.ContainsFunc(placement, func(attr string) bool { return was.Get(attr) != now.Get(attr) })
+	return slices.ContainsFunc(placement, func(attr string) bool { return was.Get(attr) != now.Get(attr) })
 }
 
 // ranking returns what a failover domain says about the nodes that both files have, with ranks for priorities. So a

@@ -11,7 +11,7 @@ import (
 )
 
 // Sum identifies the meaning of a configuration: comments, layout and the order of attributes do
-// not count. It has only 16 bits of the secrets, which is too little to guess one (docs/adr/0059).
+// not count. It has only 16 bits of the secrets, which is too little to guess one.
 // Two releases can disagree on a sum if they disagree on what is secret.
 func Sum(conf *config.Config) string {
 	open, secret := sha256.New(), sha256.New()

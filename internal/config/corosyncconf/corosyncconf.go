@@ -167,10 +167,12 @@ var passedThrough = []string{"token_retransmits_before_loss_const", "hold", "mer
 func (t *translator) totem() {
 	cman, totem := t.c.Doc.Root.Child("cman"), t.c.Doc.Root.Child("totem")
 	name := t.c.Name
-	switch tr := t.c.Cman.Transport; {
+	tr := t.c.Cman.Transport
+	isDefault := tr == "" || tr == "udp"
+	switch {
 	case tr == "rdma":
 		t.fatal(cman.AttrPos("transport"), "transport rdma does not exist in corosync 3; remove it")
-	case tr != "" && tr != "udp" || cman.Get("transport") != "":
+	case !isDefault || cman.Get("transport") != "":
 		t.note(cman.AttrPos("transport"), "transport %s becomes knet", tr)
 	}
 	for _, e := range []*xmldoc.Element{cman.Child("multicast"), cman.Child("altmulticast")} {
@@ -212,7 +214,7 @@ func (t *translator) totem() {
 			m := t.c.Totem.RRPMode
 			if m == "active" {
 				mode = m
-			} else if m != "" && m != "none" && m != "passive" {
+			} else if !slices.Contains([]string{"", "none", "passive"}, m) {
 				t.note(totem.AttrPos("rrp_mode"), "rrp_mode %s becomes passive", m)
 			}
 			t.key("link_mode", mode)
@@ -245,15 +247,14 @@ func (t *translator) link(link int) {
 }
 
 // PingInterval is the default time between two of knet's heartbeats: the shortest that its timer allows. fenced
-// notices by them that a node is silent (docs/adr/0121), and a node that starts is heard after two.
+// notices by them that a node is silent, and a node that starts is heard after two.
 const PingInterval = 200 * time.Millisecond
 
-// LinkTimeout returns the time after which knet gives a silent link up and uses another. That is
-// a fifth of the token. Its own value is half the
-// token, in which the token is lost together with the link when it has to be
-// sent again a few times: with corosync 3.1.7 and a token of 5 s a cut link was
-// given up after 2.5 to 3.5 s. Not below what corosync has for a token of a
-// second. A link that has just come up gets more time from knet itself.
+// LinkTimeout returns the time after which knet gives a silent link up and uses another: a fifth of the token, but not
+// less than corosync has for a token of one second. A link that has just come up gets more time from knet itself.
+//
+// corosync's default is half the token. A token that has to be sent again a few times is then lost together with the
+// link: with corosync 3.1.7 and a token of 5 s, a cut link was given up after 2.5 to 3.5 s.
 func LinkTimeout(c *config.Config) time.Duration {
 	const least = 500 * time.Millisecond
 	token := c.Totem.Token
@@ -345,7 +346,8 @@ func (t *translator) nodelist() {
 				for t.c.NodeByID(standIn) != nil {
 					standIn--
 				}
-				id, standIn = standIn, standIn-1
+				id = standIn
+				standIn--
 			}
 			t.section("node", func() {
 				t.key("ring0_addr", t.address(n.Host()))
@@ -388,8 +390,8 @@ func (t *translator) quorum() {
 		case two && slices.ContainsFunc(t.c.Nodes, func(n config.Node) bool { return n.Votes != 1 }):
 			t.fatal(cman.AttrPos("two_node"), "two_node set but votes not set to 1")
 		case two:
-			// With it comes wait_for_all: neither node is quorate before both have
-			// seen each other. cman let one start alone; docs/adr/0019.
+			// With it comes wait_for_all: neither node is quorate before both have seen each other. So a node that
+			// boots alone does not fence the other one, as it did under cman.
 			t.key("two_node", 1)
 		case expected > 0:
 			t.key("expected_votes", expected)

@@ -65,9 +65,10 @@ func NeedsKey(conf []byte, cluster string) bool {
 		values[k] = v
 	}
 	_, whole := values["nodelist {"] // A file that is cut short may have lost the line with the public key.
-	return Ours(conf) && whole && values["cluster_name"] == cluster &&
-		strings.HasPrefix(values["crypto_cipher"], "aes") && values["keyfile"] == "" &&
-		values["key"] == "" && !bytes.Contains(conf, []byte(PublicKey(cluster)))
+	ofThisCluster := Ours(conf) && whole && values["cluster_name"] == cluster
+	encrypts := strings.HasPrefix(values["crypto_cipher"], "aes")
+	hasOtherKey := values["keyfile"] != "" || values["key"] != "" || bytes.Contains(conf, []byte(PublicKey(cluster)))
+	return ofThisCluster && encrypts && !hasOtherKey
 }
 
 // PublicKey returns the key of a cluster without a key file. As in cman, it is
@@ -126,7 +127,9 @@ func (t *translator) crypto(totem *xmldoc.Element, cluster string) {
 			"the nodes of this cluster send plain text, which the next releases of corosync refuse; "+
 				"run \"haobox security key\" on one of them")
 	}
-	if use.Plain() && (t.o.HaveKey && !off || t.o.MustEncrypt) {
+	wantsKey := t.o.HaveKey && !off
+	encrypts := wantsKey || t.o.MustEncrypt
+	if use.Plain() && encrypts {
 		use = defaultCrypto()
 	}
 	t.key("crypto_cipher", use.Cipher)

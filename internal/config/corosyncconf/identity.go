@@ -14,7 +14,7 @@ import (
 )
 
 // Identity says which cluster a corosync belongs to. All daemons name nodes by corosync's ids,
-// so it must agree with cluster.conf; see docs/adr/0061.
+// so with other ids than in cluster.conf they would fence the wrong machine.
 type Identity struct {
 	// Cluster is totem.cluster_name. corosync also runs without one.
 	Cluster string
@@ -71,7 +71,8 @@ func (id Identity) Sample() bool {
 		return false
 	}
 	n := id.Nodes[0]
-	return n.ID == 1 && (n.Name == "node1" || n.Name == "") && slices.Equal(n.Links, []string{"127.0.0.1"})
+	hasSampleName := n.Name == "node1" || n.Name == ""
+	return n.ID == 1 && hasSampleName && slices.Equal(n.Links, []string{"127.0.0.1"})
 }
 
 // Foreign reports whether a corosync.conf describes somebody's cluster and was not made from
@@ -210,16 +211,20 @@ func (c *comparison) find(own *config.Node, fits func(*config.Node) bool) *confi
 func (c *comparison) node(n Node) {
 	own := c.conf.NodeByID(n.ID)
 	meant := c.find(own, func(o *config.Node) bool {
-		return n.Name == "" && c.reaches(n.Links, o) || n.Name != "" && sameName(n.Name, o.Name)
+		if n.Name == "" {
+			return c.reaches(n.Links, o)
+		}
+		return sameName(n.Name, o.Name)
 	})
 	c.named[n.ID] = true
+	hasUnknownName := meant == nil && n.Name != ""
 	switch {
 	case meant != nil && meant.ID != n.ID:
 		c.named[meant.ID] = true
 		c.differ(n.Member, "node %s has the id %d in corosync and %d in cluster.conf", meant.Name, n.ID, meant.ID)
 	case own == nil:
 		c.differ(false, "node %v (id %d) is only in corosync", n, n.ID)
-	case meant == nil && n.Name != "" && !slices.Contains(n.Links, own.Name):
+	case hasUnknownName && !slices.Contains(n.Links, own.Name):
 		c.differ(n.Member && !c.reaches(n.Links, own), "node %d is called %s in corosync and %s in cluster.conf",
 			n.ID, n.Name, own.Name)
 	default:

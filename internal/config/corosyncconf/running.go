@@ -20,14 +20,17 @@ var RunningKeys = []string{"totem.", "quorum.", "nodelist.node.", "runtime.confi
 
 // Secret reports whether the nodes use a key that outsiders cannot know.
 func (r Running) Secret() bool {
-	authenticated := cmp.Or(r["totem.crypto_hash"], none) != none ||
-		r["totem.crypto_hash"] == "" && r["totem.secauth"] == "on"
+	authenticated := r["totem.crypto_hash"] != none
+	if r["totem.crypto_hash"] == "" {
+		authenticated = r["totem.secauth"] == "on"
+	}
 	return authenticated && r["totem.key"] != PublicKey(r["totem.cluster_name"])
 }
 
 // KeyFile returns the file that corosync has its key from, or "".
 func (r Running) KeyFile() string {
-	if !r.Secret() || r["totem.key"] != "" && r["totem.keyfile"] == "" {
+	inline := r["totem.key"] != "" && r["totem.keyfile"] == ""
+	if !r.Secret() || inline {
 		return ""
 	}
 	return cmp.Or(r["totem.keyfile"], KeyPath)
@@ -57,18 +60,19 @@ func (r Running) Differences(c *config.Config) (out []string) {
 		want["quorum."+key] = cmp.Or(want["quorum."+key], "0")
 	}
 	for _, key := range slices.Sorted(maps.Keys(want)) {
-		if strings.HasPrefix(key, "totem.crypto_") || strings.HasPrefix(key, "totem.key") ||
-			key == "totem.cluster_name" {
+		aboutKey := strings.HasPrefix(key, "totem.crypto_") || strings.HasPrefix(key, "totem.key")
+		if aboutKey || key == "totem.cluster_name" {
 			continue
 		}
 		have := r[key]
 		isDefault := key == "quorum.expected_votes" && want[key] == strconv.Itoa(c.NodeVotes()+c.DeviceVotes())
+		mustBeSet := strings.HasPrefix(key, "quorum.") && want[key] != "0" && !isDefault
 		switch {
 		case key == "totem.token" || key == "totem.consensus": // corosync computes these
 			differ(key, cmp.Or(r["runtime.config."+key], have), want[key])
 		case have != "":
 			differ(key, have, want[key])
-		case strings.HasPrefix(key, "quorum.") && want[key] != "0" && !isDefault:
+		case mustBeSet:
 			differ(key, "unset", want[key])
 		}
 	}
@@ -81,9 +85,12 @@ func (r Running) Differences(c *config.Config) (out []string) {
 		differ(key, cmp.Or(r[key], strconv.Itoa(defaultPort+link)), strconv.Itoa(port))
 	}
 	for _, key := range slices.Sorted(maps.Keys(r)) {
-		entry, is := strings.CutSuffix(key, ".nodeid")
+		entry, isID := strings.CutSuffix(key, ".nodeid")
+		if !isID || !strings.HasPrefix(key, "nodelist.") {
+			continue
+		}
 		id, _ := strconv.Atoi(r[key]) // no node has the id 0
-		if n := c.NodeByID(id); is && n != nil && strings.HasPrefix(key, "nodelist.") {
+		if n := c.NodeByID(id); n != nil {
 			differ("quorum_votes of "+n.Name, cmp.Or(r[entry+".quorum_votes"], "1"), strconv.Itoa(n.Votes))
 		}
 	}
