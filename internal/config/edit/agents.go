@@ -29,7 +29,8 @@ func InstalledFenceAgents(env platform.Env) map[string]string {
 		list, _ := env.FS.ReadDir(dir) // PATH may name folders that do not exist
 		for _, f := range list {
 			n := config.UsualAgentName(f.Name())
-			if strings.HasPrefix(n, "fence_") && !slices.Contains(notAgents[:], n) && files[n] == "" {
+			isAgent := strings.HasPrefix(n, "fence_") && !slices.Contains(notAgents[:], n)
+			if isAgent && files[n] == "" {
 				files[n] = path.Join(dir, f.Name())
 			}
 		}

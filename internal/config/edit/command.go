@@ -90,7 +90,9 @@ func (c *Command) Words(all []string) (words []string, attrs []config.Arg, err e
 		return nil, nil, err
 	}
 	least, most := c.arity()
-	if n < least || n > most || len(attrs) > 0 && !strings.Contains(c.Args, "=") {
+	wrongCount := n < least || n > most
+	strayAttrs := len(attrs) > 0 && !strings.Contains(c.Args, "=")
+	if wrongCount || strayAttrs {
 		return nil, nil, refuse("usage: ccs [-f FILE | -h HOST] --%s", strings.TrimSpace(c.Name+" "+c.Args))
 	}
 	return all[:n], attrs, nil
@@ -107,7 +109,8 @@ func (c *Command) arity() (least, most int) {
 	option := false // inside of [--nodeid ID]
 	for f := range strings.FieldsSeq(c.Args) {
 		option = option || strings.HasPrefix(f, "[--")
-		if !option && !strings.Contains(f, "=") && f != "...]" {
+		isAttrs := strings.Contains(f, "=") || f == "...]"
+		if !option && !isAttrs {
 			most++
 			if f[0] != '[' {
 				least++
@@ -264,7 +267,8 @@ func (x *editor) walk() error {
 		x.e = addElement(parent, last.elem)
 	default:
 		x.e = found[0]
-		if len(attrs) == 0 && (x.c.action == replace || len(x.e.Elements()) == 0) {
+		goesWithAttrs := x.c.action == replace || len(x.e.Elements()) == 0
+		if len(attrs) == 0 && goesWithAttrs {
 			parent.Remove(x.e)
 			return nil
 		}
@@ -312,7 +316,7 @@ func (x *editor) remove(parent *xmldoc.Element, s step, found []*xmldoc.Element,
 // addElement adds an element. In the whole configuration the nodes, their fence devices and
 // the services come last.
 func addElement(parent *xmldoc.Element, name string) *xmldoc.Element {
-	if parent.Parent != nil || name == "clusternodes" || name == "fencedevices" || name == "rm" {
+	if parent.Parent != nil || slices.Contains([]string{"clusternodes", "fencedevices", "rm"}, name) {
 		return parent.Append(xmldoc.NewElement(name))
 	}
 	return parent.Prepend(xmldoc.NewElement(name))

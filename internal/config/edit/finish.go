@@ -30,7 +30,8 @@ func Finish(old, doc *xmldoc.Document) (Result, error) {
 	}
 	issues := NewIssues(old, again, config.Options{})
 	fault, open := issues.Fault, issues.Open
-	if fault == nil && open != nil && config.Validate(old, config.Options{}).Valid() {
+	onlyContradicts := fault == nil && open != nil
+	if onlyContradicts && config.Validate(old, config.Options{}).Valid() {
 		fault = open
 	}
 	if fault != nil {

@@ -1,4 +1,4 @@
-// This file gives a node another name or other addresses; see docs/adr/0119.
+// This file gives a node another name or other addresses.
 
 package edit
 
@@ -33,7 +33,8 @@ func SetIdentity(doc *xmldoc.Document, name string, to Identity) error {
 		return fmt.Errorf("node %s has %d additional rings: give a name or address for each", name, len(rings))
 	}
 	for _, other := range conf.Nodes {
-		if other.Name != name && (strings.EqualFold(other.Name, to.Name) || other.Host() == to.Address) {
+		taken := strings.EqualFold(other.Name, to.Name) || other.Host() == to.Address
+		if other.Name != name && taken {
 			return fmt.Errorf("node %s already has that name or address", other.Name)
 		}
 	}

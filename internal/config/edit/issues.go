@@ -30,10 +30,11 @@ func NewIssues(old, changed *xmldoc.Document, opt config.Options) (issues Issues
 	had, has = cancel(had, has, func(i config.Issue) string { return i.Gist() + startTag(i.Element()) })
 	_, issues.All = cancel(had, has, config.Issue.Gist)
 	for _, i := range issues.All {
+		inEditedService := i.Section() == "rm" && !unchanged[startTag(i.Element())]
 		switch {
 		case i.Severity == severity.Warning:
 			issues.Warnings = append(issues.Warnings, i)
-		case i.Schema || i.Section() == "rm" && !unchanged[startTag(i.Element())]:
+		case i.Schema || inEditedService:
 			issues.Fault = first(issues.Fault, i)
 		default:
 			issues.Open = first(issues.Open, i)

@@ -38,15 +38,18 @@ type ToolNode struct {
 // Add adds the node, or refuses in the words of the original.
 func (n ToolNode) Add(doc *xmldoc.Document) error {
 	conf := config.Decode(doc)
-	id, _ := strconv.Atoi(n.ID) // The validator reports what is no number.
+	id, _ := strconv.Atoi(n.ID)       // The validator reports what is no number.
+	isNew := conf.Node(n.Name) == nil // AddNode refuses a name that is taken.
+	idTaken := id > 0 && conf.NodeByID(id) != nil
+	unknownFence := n.Fence != "" && conf.FenceDevice(n.Fence) == nil
 	switch {
 	case n.ID == "":
 		return refuse("nodeid not specified")
 	case strings.ContainsFunc(n.Name, unicode.IsSpace):
 		return refuse("'%s' contains a space: a node name must be a host name", n.Name)
-	case conf.Node(n.Name) == nil && id > 0 && conf.NodeByID(id) != nil:
+	case isNew && idTaken:
 		return refuse("nodeid %s already in use", n.ID)
-	case conf.Node(n.Name) == nil && n.Fence != "" && conf.FenceDevice(n.Fence) == nil:
+	case isNew && unknownFence:
 		return refuse("fence type '%s' not known", n.Fence)
 	}
 	e, err := AddNode(doc, n.Name, config.Arg{Name: "votes", Value: cmp.Or(n.Votes, "1")},

@@ -70,7 +70,9 @@ func RemoveNode(doc *xmldoc.Document, name string) error {
 		}
 	}
 	// Votes that were written out as qdisk(5) advises follow the nodes, as the default does.
-	if q := conf.Quorumd; q != nil && !q.VotesAuto && q.Votes == len(conf.Nodes)-1 && q.Votes > 1 {
+	q := conf.Quorumd
+	asAdvised := q != nil && !q.VotesAuto && q.Votes == len(conf.Nodes)-1
+	if asAdvised && q.Votes > 1 {
 		q.Elem.SetAttr("votes", strconv.Itoa(q.Votes-1))
 	}
 	FitVotes(doc)
@@ -88,7 +90,8 @@ func checkLastNode(conf *config.Config, node *config.Node) error {
 		}
 		members := slices.DeleteFunc(slices.Clone(d.Nodes), func(n resource.DomainNode) bool { return n.ID < 0 })
 		if len(members) == 1 && members[0].Name == node.Name {
-			services, domains = append(services, top.Resource.Name()), append(domains, d.Name)
+			services = append(services, top.Resource.Name())
+			domains = append(domains, d.Name)
 		}
 	}
 	if services == nil {

@@ -1,4 +1,4 @@
-// This file adds and removes what belongs to a quorum disk; see docs/adr/0178.
+// This file adds and removes what belongs to a quorum disk.
 
 package edit
 

@@ -186,10 +186,11 @@ func unfence(x *editor) error {
 	cuts := slices.ContainsFunc(x.doc.Root.Child("fencedevices").Elements(), func(d *xmldoc.Element) bool {
 		return d.Get("name") == name && config.FenceAgentNamed(d.Get("agent")).Reserves
 	})
-	if x.c.NoUnfence || !cuts ||
-		slices.ContainsFunc(node.Child("unfence").Elements(), func(d *xmldoc.Element) bool {
-			return d.Get("name") == name
-		}) {
+	if x.c.NoUnfence || !cuts {
+		return nil
+	}
+	isDevice := func(d *xmldoc.Element) bool { return d.Get("name") == name }
+	if slices.ContainsFunc(node.Child("unfence").Elements(), isDevice) {
 		return nil
 	}
 	u := node.Child("unfence")
@@ -207,7 +208,8 @@ func unfence(x *editor) error {
 // subservice adds a resource to a service, or removes one.
 func subservice(x *editor) error {
 	i := slices.IndexFunc(x.doc.Root.Child("rm").Elements(), func(s *xmldoc.Element) bool {
-		return (s.Name == "service" || s.Name == "vm") && s.Get("name") == x.words[0]
+		isService := s.Name == "service" || s.Name == "vm"
+		return isService && s.Get("name") == x.words[0]
 	})
 	if i < 0 {
 		return refuse("service %s does not exist in %s", x.words[0], x.doc.Name)
@@ -228,7 +230,8 @@ func subservice(x *editor) error {
 			n, err = strconv.Atoi(strings.TrimSuffix(number, "]"))
 		}
 		list := e.ChildrenNamed(typ)
-		if err != nil || n < 0 || n >= len(list) {
+		inRange := n >= 0 && n < len(list)
+		if err != nil || !inRange {
 			return refuse("service %s has no %s there in %s: it has %d of type %s, counted from 0",
 				x.words[0], text, x.doc.Name, len(list), typ)
 		}
@@ -243,24 +246,27 @@ func subservice(x *editor) error {
 func resourceAction(x *editor) error {
 	rules := resource.Builtin()
 	var found []*xmldoc.Element
-	var look func(e *xmldoc.Element)
-	look = func(e *xmldoc.Element) {
+	var search func(e *xmldoc.Element)
+	search = func(e *xmldoc.Element) {
 		for _, c := range e.Elements() {
+			if c.Name == "failoverdomains" {
+				continue
+			}
 			attr := "name"
 			if r := rules.Find(c.Name); r != nil && len(r.Params) > 0 {
 				attr = r.Params[0].Name
 			}
-			if name, ok := c.Attr(attr); ok && c.Name != "action" && c.Name != "failoverdomains" &&
-				(name == x.words[0] || c.Name+":"+name == x.words[0]) {
+			name, hasName := c.Attr(attr)
+			isResource := hasName && c.Name != "action"
+			matches := name == x.words[0] || c.Name+":"+name == x.words[0]
+			if isResource && matches {
 				found = append(found, c)
 			}
-			if c.Name != "failoverdomains" {
-				look(c)
-			}
+			search(c)
 		}
 	}
 	if rm := x.doc.Root.Child("rm"); rm != nil {
-		look(rm)
+		search(rm)
 	}
 	if len(found) == 0 {
 		return refuse("resource %s does not exist in %s", x.words[0], x.doc.Name)
@@ -307,7 +313,8 @@ func (x *editor) nothingAt(place string, err error) error {
 func findOrMake(doc *xmldoc.Document, place string) (*xmldoc.Element, error) {
 	e, err := config.Find(doc, place)
 	above, name := path.Split(place)
-	if !errors.Is(err, config.ErrNoData) || strings.HasSuffix(name, "]") || name == "" {
+	byNameAlone := name != "" && !strings.HasSuffix(name, "]")
+	if !errors.Is(err, config.ErrNoData) || !byNameAlone {
 		return e, err
 	}
 	if e, err = findOrMake(doc, strings.TrimSuffix(above, "/")); err != nil {
@@ -343,7 +350,8 @@ func expertMove(x *editor) error {
 	siblings := e.Parent.Elements()
 	step := map[string]int{"up": -1, "down": 1}[way]
 	to := slices.Index(siblings, e) + step
-	if step == 0 || to < 0 || to >= len(siblings) {
+	inRange := to >= 0 && to < len(siblings)
+	if step == 0 || !inRange {
 		return refuse("cannot move %s %s: there is no element to swap it with", place, way)
 	}
 	for i, n := range e.Parent.Nodes {

@@ -20,10 +20,11 @@ func VotesOf(conf *config.Config) Votes { return Votes{conf.Cman.TwoNode, conf.C
 // VotesFor returns the Votes that fit the nodes of a configuration. Two nodes with a vote each and no quorum device
 // get two_node. All other clusters expect the sum of their votes.
 func VotesFor(conf *config.Config) Votes {
+	equalPair := len(conf.Nodes) == 2 && conf.Nodes[0].Votes == 1 && conf.Nodes[1].Votes == 1
 	switch {
 	case conf.Quorumd != nil:
 		return Votes{Expected: conf.NodeVotes() + conf.DeviceVotes()}
-	case conf.Qdevice == nil && len(conf.Nodes) == 2 && conf.Nodes[0].Votes == 1 && conf.Nodes[1].Votes == 1:
+	case conf.Qdevice == nil && equalPair:
 		return Votes{TwoNode: true, Expected: 1}
 	}
 	return Votes{}
@@ -52,7 +53,7 @@ func SetVotes(doc *xmldoc.Document, v Votes) {
 		cman = doc.Root.Prepend(xmldoc.NewElement("cman"))
 	}
 	v.write(cman)
-	if len(cman.Attrs)+len(cman.Nodes) == 0 {
+	if len(cman.Attrs) == 0 && len(cman.Nodes) == 0 {
 		doc.Root.Remove(cman)
 	}
 }
@@ -72,7 +73,8 @@ func (v Votes) write(cman *xmldoc.Element) {
 func RepairTwoNode(doc *xmldoc.Document) bool {
 	conf := config.Decode(doc)
 	fit := VotesFor(conf)
-	if !conf.Cman.TwoNode || fit.TwoNode && conf.Cman.ExpectedVotes <= 1 {
+	consistent := fit.TwoNode && conf.Cman.ExpectedVotes <= 1
+	if !conf.Cman.TwoNode || consistent {
 		return false
 	}
 	fit.write(doc.Root.Child("cman"))

@@ -14,16 +14,19 @@ func TestFitVotes(t *testing.T) {
 	for _, tt := range []struct {
 		name, head string
 		votes      []int
-		want       string
+		want       edit.Votes
+		quorum     int
 	}{
-		{"one node", two, []int{1}, "false 0 quorum 1"},
-		{"a second node", "", []int{1, 1}, "true 1 quorum 1"},
-		{"a third node", two, []int{1, 1, 1}, "false 0 quorum 2"},
-		{"two of three are left", `<cman expected_votes="3"/>`, []int{1, 1}, "true 1 quorum 1"},
-		{"a fourth node", `<cman expected_votes="3"/>`, []int{1, 1, 1, 1}, "false 0 quorum 3"},
-		{"unequal votes", "", []int{2, 1}, "false 0 quorum 2"},
-		{"two and a disk", `<quorumd label="q"/>`, []int{1, 1}, "false 3 quorum 2"},
-		{"three and a disk", `<cman expected_votes="3"/><quorumd label="q"/>`, []int{1, 1, 1}, "false 5 quorum 3"},
+		{"one node", two, []int{1}, edit.Votes{}, 1},
+		{"a second node", "", []int{1, 1}, edit.Votes{TwoNode: true, Expected: 1}, 1},
+		{"a third node", two, []int{1, 1, 1}, edit.Votes{}, 2},
+		{"two of three are left", `<cman expected_votes="3"/>`, []int{1, 1},
+			edit.Votes{TwoNode: true, Expected: 1}, 1},
+		{"a fourth node", `<cman expected_votes="3"/>`, []int{1, 1, 1, 1}, edit.Votes{}, 3},
+		{"unequal votes", "", []int{2, 1}, edit.Votes{}, 2},
+		{"two and a disk", `<quorumd label="q"/>`, []int{1, 1}, edit.Votes{Expected: 3}, 2},
+		{"three and a disk", `<cman expected_votes="3"/><quorumd label="q"/>`, []int{1, 1, 1},
+			edit.Votes{Expected: 5}, 3},
 	} {
 		text := `<cluster name="c" config_version="1">` + tt.head + "<clusternodes>"
 		for i, votes := range tt.votes {
@@ -35,8 +38,8 @@ func TestFitVotes(t *testing.T) {
 		}
 		edit.FitVotes(doc)
 		c := config.Decode(doc)
-		if got := fmt.Sprint(c.Cman.TwoNode, c.Cman.ExpectedVotes, " quorum ", c.Quorum(0)); got != tt.want {
-			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
+		if got := edit.VotesOf(c); got != tt.want || c.Quorum(0) != tt.quorum {
+			t.Errorf("%s: got %+v and quorum %d, want %+v and %d", tt.name, got, c.Quorum(0), tt.want, tt.quorum)
 		}
 	}
 }

@@ -97,10 +97,11 @@ func (id ID) Remedy() string {
 }
 
 func (id ID) check(value []byte) error {
+	sizeFits := len(value) > 0 && len(value) <= MaxFile
 	switch {
 	case id.Kind == Secret:
 		return checkValue(string(value))
-	case id.Path() != "" && (len(value) == 0 || len(value) > MaxFile):
+	case id.Path() != "" && !sizeFits:
 		return fmt.Errorf("%v must have 1 to %d bytes", id, MaxFile)
 	}
 	return nil
@@ -140,8 +141,11 @@ func (e Entry) Damage(files platform.FS) string {
 	case e.Lost() || !bytes.Equal(text, e.Value):
 		return "altered"
 	}
+	if e.Kind == Secret {
+		return "" // Dir protects the secrets, whatever their modes.
+	}
 	info, err := files.Stat(e.Path())
-	if err == nil && e.Kind != Secret && info.Mode()&0o077&^e.Mode() != 0 { // Dir protects the secrets.
+	if err == nil && info.Mode()&0o077&^e.Mode() != 0 {
 		return "open to other users"
 	}
 	return ""
@@ -150,11 +154,18 @@ func (e Entry) Damage(files platform.FS) string {
 // Edit returns the content of a secret's file or a fence file if a person has given it another usable value, and
 // otherwise nil. No repair replaces such a file. The key has other rules, because corosync reads it at each reload.
 func (e Entry) Edit(files platform.FS) []byte {
-	if e.Kind != Secret && e.Kind != File || e.Generation == 0 || e.Lost() {
+	if e.Kind != Secret && e.Kind != File {
+		return nil
+	}
+	if e.Generation == 0 || e.Lost() {
 		return nil
 	}
 	text, err := e.OnDisk(files)
-	if err != nil || e.check(text) != nil || bytes.Equal(text, e.Value) || isPEM(e.Value) && !isPEM(text) {
+	if err != nil || e.check(text) != nil {
+		return nil
+	}
+	brokenPEM := isPEM(e.Value) && !isPEM(text)
+	if bytes.Equal(text, e.Value) || brokenPEM {
 		return nil
 	}
 	if e.Kind == Secret && bytes.HasPrefix(e.Value, text) {
@@ -195,8 +206,13 @@ func (r *Record) Encode(file string) []byte {
 // Decode reverses Encode. A damaged text gives the empty record.
 func Decode(text []byte) (r Record) {
 	var s sealed
-	if json.Unmarshal(text, &s) != nil || s.Sum != fmt.Sprintf("%x", sha256.Sum256(s.Record)) ||
-		json.Unmarshal(s.Record, &r) != nil {
+	if json.Unmarshal(text, &s) != nil {
+		return Record{}
+	}
+	if s.Sum != fmt.Sprintf("%x", sha256.Sum256(s.Record)) {
+		return Record{}
+	}
+	if json.Unmarshal(s.Record, &r) != nil {
 		return Record{}
 	}
 	return r
@@ -207,8 +223,8 @@ func Decode(text []byte) (r Record) {
 func Load(files platform.FS) (r Record, err error) {
 	for _, file := range []string{IndexPath, RecordPath} { // A writer takes the opposite order, so this needs no lock.
 		text, unreadable := files.ReadFile(file)
-		if !errors.Is(unreadable, fs.ErrNotExist) {
-			err = cmp.Or(unreadable, err)
+		if unreadable != nil && !errors.Is(unreadable, fs.ErrNotExist) {
+			err = unreadable
 		}
 		stored := Decode(text)
 		if stored.Cluster != "" && r.Foreign(stored.Cluster) {
@@ -229,7 +245,9 @@ func Load(files platform.FS) (r Record, err error) {
 		if !e.Lost() {
 			continue
 		}
-		if text, err := e.OnDisk(files); err == nil && len(text) > 0 && e.Sum == e.sumOf(text) {
+		text, err := e.OnDisk(files)
+		readable := err == nil && len(text) > 0
+		if readable && e.Sum == e.sumOf(text) {
 			r.Entries[i].Value = text
 		}
 	}

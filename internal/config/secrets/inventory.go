@@ -85,9 +85,11 @@ func (s Inventory) Table() (text string, agreed bool) {
 			case h.Error != "":
 				row += "\tunknown"
 			case !has:
-				row, agreed = row+"\tMISSING", false
+				row += "\tMISSING"
+				agreed = false
 			case !same:
-				row, agreed = row+"\tDIFFERS", false
+				row += "\tDIFFERS"
+				agreed = false
 			default:
 				row += "\tok"
 			}

@@ -95,7 +95,11 @@ func (e Entry) Replaces(key []byte) bool { return slices.Contains(e.Ancestors, e
 
 // intact reports whether another node may take the entry.
 func (e Entry) intact() bool {
-	return e.Valid() && e.Generation > 0 && e.Sum == e.sumOf(e.Value) && (e.Removed || e.check(e.Value) == nil)
+	if !e.Valid() || e.Generation <= 0 {
+		return false
+	}
+	usable := e.Removed || e.check(e.Value) == nil
+	return usable && e.Sum == e.sumOf(e.Value)
 }
 
 // newer orders all generations, so that all nodes choose the same. Clocks decide only between the sides of a split.
@@ -113,9 +117,18 @@ func (e Entry) newer(o Entry) bool {
 
 // overrules reports whether e discards a value that a person has set, and was made without knowing that.
 func (e Entry) overrules(o Entry) bool {
-	return e.Path() != "" && e.Exists() && o.Exists() && !o.Adopted && !e.Lost() && !o.Lost() &&
-		!bytes.Equal(e.Value, o.Value) &&
-		e.Generation-o.Generation <= maxAncestors && !slices.Contains(e.Ancestors, o.Sum)
+	hasValue := func(x Entry) bool { return x.Exists() && !x.Lost() }
+	switch {
+	case e.Path() == "", !hasValue(e), !hasValue(o):
+		return false
+	case o.Adopted: // No person has set it.
+		return false
+	case bytes.Equal(e.Value, o.Value):
+		return false
+	case e.Generation-o.Generation > maxAncestors: // e would not remember o anyway.
+		return false
+	}
+	return !slices.Contains(e.Ancestors, o.Sum)
 }
 
 // Note is a line of the history. It has no value and no checksum.
@@ -155,7 +168,8 @@ func (r *Record) Get(id ID) Entry {
 // Of returns the entries of some kinds that are not removed. Without kinds, it returns those of all.
 func (r *Record) Of(kinds ...Kind) []Entry {
 	return slices.DeleteFunc(slices.Clone(r.Entries), func(e Entry) bool {
-		return e.Removed || kinds != nil && !slices.Contains(kinds, e.Kind)
+		wanted := kinds == nil || slices.Contains(kinds, e.Kind)
+		return e.Removed || !wanted
 	})
 }
 
@@ -169,7 +183,8 @@ func (r *Record) Remove(id ID, by Origin) { r.advance(Entry{ID: id, Removed: tru
 
 func (r *Record) advance(e Entry) {
 	old := r.Get(e.ID)
-	e.Generation, e.Time = old.Generation+1, e.Time.UTC()
+	e.Generation = old.Generation + 1
+	e.Time = e.Time.UTC()
 	if e.Kind != Key { // Nobody can guess a key, and without a salt an earlier one can be recognized.
 		e.Salt = rand.Text()
 	}
@@ -209,19 +224,28 @@ func (r *Record) Log(notes ...Note) {
 func (r *Record) Merge(theirs Record, used []string, key []byte) {
 	r.Log(theirs.History...)
 	for _, e := range theirs.Entries {
-		if !e.intact() || e.Kind == Key && (key == nil || !bytes.Equal(e.Value, key)) {
+		if !e.intact() {
+			continue
+		}
+		inUse := key != nil && bytes.Equal(e.Value, key)
+		if e.Kind == Key && !inUse {
 			continue
 		}
 		winner, loser := e, r.Get(e.ID)
 		if loser.newer(winner) {
 			winner, loser = loser, winner
 		}
-		winner.Conflict = winner.Conflict || winner.Sum == loser.Sum && loser.Conflict || winner.overrules(loser)
+		knownConflict := winner.Sum == loser.Sum && loser.Conflict
+		if knownConflict || winner.overrules(loser) {
+			winner.Conflict = true
+		}
 		if winner.Lost() && winner.Sum == winner.sumOf(loser.Value) {
 			winner.Value = loser.Value
 		}
 		r.put(winner)
-		if winner.Removed && len(loser.Value) > 0 && e.Kind == Secret && slices.Contains(used, e.Name) {
+		removesValue := winner.Removed && len(loser.Value) > 0
+		needed := e.Kind == Secret && slices.Contains(used, e.Name)
+		if removesValue && needed {
 			r.Set(e.ID, loser.Value, Origin{Time: winner.Time, Adopted: true})
 		}
 	}
@@ -245,7 +269,11 @@ func (r *Record) Adopt(found [][]Entry, nodes int, now time.Time) {
 			}
 		}
 		foreignKey := e.Kind == Key && i >= len(found[0])
-		if lead > 0 && !foreignKey && r.Get(e.ID).Generation == 0 && e.Path() != "" && e.check(e.Value) == nil {
+		if lead <= 0 || foreignKey {
+			continue
+		}
+		usable := e.Path() != "" && e.check(e.Value) == nil
+		if usable && r.Get(e.ID).Generation == 0 {
 			r.Set(e.ID, e.Value, Origin{Time: now, Adopted: true})
 		}
 	}
@@ -263,7 +291,8 @@ func (r *Record) AdoptEdits(edits [][]Entry, nodes int, now time.Time) (adopted 
 	for _, e := range edits[0] {
 		same := func(o Entry) bool { return o.ID == e.ID && bytes.Equal(o.Value, e.Value) }
 		lacks := func(of []Entry) bool { return !slices.ContainsFunc(of, same) }
-		if e.Kind == File && !same(r.Get(e.ID)) && !slices.ContainsFunc(edits, lacks) {
+		isNewFile := e.Kind == File && !same(r.Get(e.ID))
+		if isNewFile && !slices.ContainsFunc(edits, lacks) {
 			r.Set(e.ID, e.Value, Origin{Time: now, Adopted: true})
 			adopted = append(adopted, e.ID)
 		}

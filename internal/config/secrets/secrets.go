@@ -1,8 +1,8 @@
 // Package secrets has the record of what all nodes share and cluster.conf must not hold: corosync's key, the files of
-// the fence devices, and the passwords that cluster.conf only names, as passwd="secret:NAME". See docs/adr/0163.
+// the fence devices, and the passwords that cluster.conf only names, as passwd="secret:NAME".
 //
 // The Record decides, and the files are copies of it. A file counts by itself until it is recorded, and an edit of it
-// is adopted or reported (docs/adr/0196). This package reads and decides, and package keystore writes.
+// is adopted or reported. This package reads and decides, and package keystore writes.
 package secrets
 
 import (
@@ -37,8 +37,10 @@ var ErrName = fmt.Errorf(
 // CheckName returns ErrName unless a secret can have this name.
 func CheckName(name string) error {
 	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-	if name == "" || len(name) > maxName || !strings.Contains(letters, name[:1]) ||
-		strings.Trim(name, letters+"0123456789-_") != "" {
+	if name == "" || len(name) > maxName {
+		return ErrName
+	}
+	if !strings.Contains(letters, name[:1]) || strings.Trim(name, letters+"0123456789-_") != "" {
 		return ErrName
 	}
 	return nil
@@ -52,8 +54,9 @@ func Named(value string) (name string, ok bool) {
 
 // checkValue refuses what could not be one line for a fence agent, or one header.
 func checkValue(value string) error {
-	if value == "" || len(value) > MaxValue || !utf8.ValidString(value) ||
-		strings.ContainsFunc(value, unicode.IsControl) {
+	sizeFits := value != "" && len(value) <= MaxValue
+	isLine := utf8.ValidString(value) && !strings.ContainsFunc(value, unicode.IsControl)
+	if !sizeFits || !isLine {
 		return fmt.Errorf("a secret must be one line of text with 1 to %d bytes", MaxValue)
 	}
 	if _, named := Named(value); named {

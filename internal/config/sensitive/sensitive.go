@@ -1,4 +1,4 @@
-// Package sensitive knows which parameters the metadata of agents declare as secrets (docs/adr/0120).
+// Package sensitive knows which parameters the metadata of agents declare as secrets.
 //
 // There is one list for the whole process, and it only grows: what is a secret for one agent is hidden for all of
 // its kind. So whoever shows a value needs to know neither its agent nor the machine on which that is installed.
@@ -62,7 +62,10 @@ func ReadAgent(kind Kind, file string) {
 		return
 	}
 	info, err := list.agents.Stat(file)
-	if err != nil || !info.Mode().IsRegular() || info.Size() > maxAgent {
+	if err != nil {
+		return
+	}
+	if !info.Mode().IsRegular() || info.Size() > maxAgent {
 		return
 	}
 	if was, read := list.read[file]; read && was.Equal(info.ModTime()) {
@@ -79,7 +82,8 @@ func ReadAgent(kind Kind, file string) {
 }
 
 func add(entry string) (isNew bool) {
-	if list.known[entry] || len(list.known) >= maxKnown || len(entry) > maxEntry {
+	fits := len(list.known) < maxKnown && len(entry) <= maxEntry
+	if list.known[entry] || !fits {
 		return false
 	}
 	if list.known == nil {
@@ -109,7 +113,9 @@ func Learn(entries []string) {
 	defer list.Unlock()
 	grown := false
 	for _, entry := range entries {
-		grown = add(strings.Clone(entry)) || grown
+		if add(strings.Clone(entry)) {
+			grown = true
+		}
 	}
 	if grown && list.save != nil {
 		text, _ := json.Marshal(slices.Sorted(maps.Keys(list.known))) // Strings always marshal.
@@ -157,7 +163,8 @@ func Declared(text string) (names []string) {
 		described := slices.ContainsFunc(x.summary.FindAllStringSubmatch(p, -1), func(m []string) bool {
 			return x.namesSecret(m[1])
 		})
-		if name != nil && (described || x.marked.MatchString(p)) {
+		isSecret := described || x.marked.MatchString(p)
+		if name != nil && isSecret {
 			names = append(names, name[1])
 		}
 	}

@@ -81,7 +81,7 @@ type Forecast struct {
 	Gaps    []Gap    `json:"gaps,omitempty"`
 }
 
-// Effect is what becomes of a service or of one of its copies.
+// Effect is what becomes of a service or of an instance of a clone.
 type Effect struct {
 	// Service is the full name.
 	Service string `json:"service"`
@@ -91,7 +91,7 @@ type Effect struct {
 	To   string `json:"to,omitempty"`
 	// Stays says that it keeps running on a node that is drained.
 	Stays bool `json:"stays,omitempty"`
-	// IsInstance says that it is a copy, which is tied to its node.
+	// IsInstance says that it is an instance of a clone, which is tied to its node.
 	IsInstance bool `json:"copy,omitempty"`
 	// Indirect says that it does not run on one of the nodes that go.
 	Indirect bool `json:"indirect,omitempty"`

@@ -46,7 +46,8 @@ func (l Layout) SiteEvent(kind Kind, site string) (Event, error) {
 		known := cmp.Or(strings.Join(group(l.Nodes).sites(), ", "), "none")
 		return Event{}, fmt.Errorf("there is no site %q; the cluster has %s", site, known)
 	}
-	if kind == SiteLoss && !nodes[0].NamedSite && len(nodes[0].Hosts) == 1 {
+	onlyHost := !nodes[0].NamedSite && len(nodes[0].Hosts) == 1
+	if kind == SiteLoss && onlyHost {
 		kind = HostLoss
 	}
 	return Event{kind, nodes.names(), site}, nil

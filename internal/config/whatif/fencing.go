@@ -12,9 +12,9 @@ const (
 	ifStorage     = "the disks that are used for fencing stay reachable"
 )
 
-// judgeFencing adds to a how the members that are left would fence a victim, or why they could not. Of the proven
+// checkFencing adds to a how the members that are left would fence a victim, or why they could not. Of the proven
 // methods that would be left, it takes the first that depends the least on the way in which the victim has failed.
-func (q question) judgeFencing(a *Answer, victim Node, left group) {
+func (q question) checkFencing(a *Answer, victim Node, left group) {
 	state := q.States[victim.Name]
 	if state.Unfenceable != "" {
 		a.lack(OfFencing, state.Unfenceable, "")
@@ -62,7 +62,8 @@ func (q question) meets(need Need, victim Node, left group) (met bool, condition
 	switch {
 	case need == NeedsQuorumDisk:
 		met, condition = q.reach(left)
-		return met && q.Arbiter.Disk && q.allUseArbiter(left), condition
+		usable := q.Arbiter.Disk && q.allUseArbiter(left)
+		return met && usable, condition
 	case kind == NodeLoss || kind == Split:
 		return need != NeedsHostOff && need != NeedsHelp, ""
 	case need == NeedsStorage && kind != HostLoss:
@@ -75,7 +76,8 @@ func (q question) meets(need Need, victim Node, left group) (met bool, condition
 	case need == NeedsHostOff, need == NeedsHMC && kind == SiteLoss:
 		return true, ifDeactivated
 	}
-	return kind == HostLoss && need != NeedsHost && need != NeedsHelp, ""
+	outlivesHost := need != NeedsHost && need != NeedsHelp
+	return kind == HostLoss && outlivesHost, ""
 }
 
 // noMethod describes the gap of a victim for which no method would be left.

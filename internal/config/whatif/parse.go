@@ -37,7 +37,9 @@ func (c Cluster) Parse(text string) (Event, error) {
 		}
 		return Event{HostLoss, guests.names(), host}, nil
 	}
-	if verb == "cut" && (what == "" || what == "link" && !group(c.Nodes).has(what)) {
+	meansLink := what == "link" && !group(c.Nodes).has(what)
+	namesNoNode := what == "" || meansLink
+	if verb == "cut" && namesNoNode {
 		if !c.oneLink() {
 			return Event{}, errors.New("the members are not in exactly two sites: name some nodes, or site=NAME")
 		}

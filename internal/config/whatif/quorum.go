@@ -15,8 +15,10 @@ func (q question) isSite(name string) bool { return slices.Contains(group(q.Node
 func (q question) reach(left group) (reached bool, condition string) {
 	e, at := q.event, q.Arbiter.Site
 	switch {
-	case e.Kind != SiteLoss && e.Kind != LinkLoss && (e.Kind != HostLoss || !q.wholeSite()):
-		return e.Kind != HostLoss || at != e.Name, ""
+	case e.Kind == HostLoss && !q.wholeSite():
+		return at != e.Name, ""
+	case !slices.Contains([]Kind{SiteLoss, LinkLoss, HostLoss}, e.Kind):
+		return true, ""
 	case at == "" && q.Arbiter.Disk:
 		return true, "the disk is at a third site"
 	case at == "":
@@ -39,9 +41,9 @@ func (q question) allUseArbiter(g group) bool {
 	return !slices.ContainsFunc(g, func(n Node) bool { return q.States[n.Name].NoArbiter })
 }
 
-// judgeQuorum reports whether some members would have quorum, if no others compete for the Arbiter. It adds the gap or
+// checkQuorum reports whether some members would have quorum, if no others compete for the Arbiter. It adds the gap or
 // the condition to a.
-func (q question) judgeQuorum(a *Answer, left group) bool {
+func (q question) checkQuorum(a *Answer, left group) bool {
 	arbiter, votes := q.Arbiter, left.votes()
 	if votes >= q.Quorum {
 		return true
@@ -128,7 +130,10 @@ func (q question) favours(side, other group) bool {
 	if q.Arbiter.Disk {
 		return side.has(q.Master) && !q.Arbiter.Heuristics // A cut may make the master's heuristics fail.
 	}
-	return len(side) > len(other) || len(side) == len(other) && side.has(q.Arbiter.TieBreaker)
+	if len(side) == len(other) {
+		return side.has(q.Arbiter.TieBreaker)
+	}
+	return len(side) > len(other)
 }
 
 // DiskDecides reports whether the others would need the quorum disk's votes if one of the members were cut off.
@@ -144,8 +149,14 @@ func (c Cluster) StandbyCaution(more ...string) string {
 	q := question{Cluster: c, event: Event{Kind: Leave}}
 	idle := c.members().where(func(n Node) bool { return c.States[n.Name].Standby || slices.Contains(more, n.Name) })
 	left := q.others(idle)
+	if len(idle) == 0 || len(left) == 0 {
+		return ""
+	}
+	if !q.checkQuorum(new(Answer), c.members()) {
+		return "" // There is no quorum to lose.
+	}
 	var a Answer
-	if len(idle) == 0 || len(left) == 0 || !q.judgeQuorum(new(Answer), c.members()) || q.judgeQuorum(&a, left) {
+	if q.checkQuorum(&a, left) {
 		return ""
 	}
 	return "shutting down " + list(idle.names()) + " would stop all services, because " + a.Why() +

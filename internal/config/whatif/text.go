@@ -59,12 +59,13 @@ func (a Answer) details() (text string) {
 	if len(a.Conditions) > 0 {
 		text = ", if " + a.Condition()
 	}
+	cutsOneOfMany := a.Event.Kind == LinkLoss && a.Subject != onlyLink
 	switch {
 	case a.Event.Kind != LinkLoss && a.Event.Kind != Split:
 		return text
 	case a.EitherSide:
 		return text + ": one side keeps running"
-	case a.Event.Kind == LinkLoss && a.Subject != onlyLink && !a.hitSideGoesOn():
+	case cutsOneOfMany && !a.hitSideGoesOn():
 		return text + ": the other sites keep running"
 	}
 	return text + ": the cluster continues with " + list(a.Survivors)
@@ -87,7 +88,8 @@ func Merge(answers []Answer) (merged []Answer) {
 		key := strings.TrimSuffix(a.Subject, a.Event.Name) + a.details()
 		switch i := slices.Index(keys, key); {
 		case i < 0:
-			keys, merged = append(keys, key), append(merged, a)
+			keys = append(keys, key)
+			merged = append(merged, a)
 		case a.Event.Kind == SiteLoss:
 			merged[i].Subject += " or " + a.Subject
 		default:

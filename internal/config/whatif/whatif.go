@@ -1,5 +1,5 @@
 // Package whatif answers one question: what if these nodes are lost, cut off or drained? Every tool that promises
-// something about such an event prints the answer of Ask (docs/adr/0174).
+// something about such an event prints the answer of Ask, so that no two of them disagree.
 //
 // The package imports nothing of ours, so that even the validator of cluster.conf can ask. Its facts are handed in:
 // config.Config.Layout has those of cluster.conf, health.Facts.Cluster adds those of a running cluster, and
@@ -30,7 +30,9 @@ func Ask(c Cluster, e Event) Answer {
 	if c.Obstacle != "" {
 		a.Gaps = slices.Insert(a.Gaps, 0, Gap{Topic: OfState, Text: c.Obstacle})
 	}
-	a.Event, a.Subject, a.Survives = e, c.subject(e, hit), len(a.Gaps) == 0
+	a.Event = e
+	a.Subject = c.subject(e, hit)
+	a.Survives = len(a.Gaps) == 0
 	if !a.Survives {
 		a.Conditions = nil
 	}
@@ -65,7 +67,7 @@ func (q question) others(g group) group {
 	return q.members().where(func(n Node) bool { return !g.has(n.Name) })
 }
 
-// lose judges the outcome in which some members go, and the others try to go on.
+// lose describes the outcome in which some members go, and the others try to go on.
 func (q question) lose(gone group) (a Answer) {
 	left := q.others(gone)
 	if q.event.Kind == Standby {
@@ -75,12 +77,12 @@ func (q question) lose(gone group) (a Answer) {
 		a.lack(OfSpread, q.nobodyLeft(), "")
 		return a
 	}
-	quorate := q.judgeQuorum(&a, left)
+	quorate := q.checkQuorum(&a, left)
 	departure := Departure{q.event.Kind, gone.names()}
 	if !q.event.Kind.orderly() {
 		departure.Kind = NodeLoss
 		for _, n := range gone {
-			q.judgeFencing(&a, n, left)
+			q.checkFencing(&a, n, left)
 		}
 	}
 	for _, n := range left {
@@ -93,7 +95,8 @@ func (q question) lose(gone group) (a Answer) {
 	}
 	if quorate && q.Schedule != nil {
 		forecast := q.Schedule(departure)
-		a.Effects, a.Gaps = forecast.Effects, append(a.Gaps, forecast.Gaps...)
+		a.Effects = forecast.Effects
+		a.Gaps = append(a.Gaps, forecast.Gaps...)
 	}
 	return a
 }
@@ -137,15 +140,15 @@ func (q question) loseHost(guests group) (a Answer) {
 	return a
 }
 
-// cut judges a split between some members and the others. The side that keeps quorum has to fence the other one.
+// cut describes a split between some members and the others. The side that keeps quorum has to fence the other one.
 func (q question) cut(side group) Answer {
 	var outcomes []Answer
-	judged := map[string]bool{}
+	seen := map[string]bool{}
 	// A cut may spare the path to an Arbiter in one of the sites, so that the other site can win too.
 	for _, q.sparesArbiter = range []bool{false, true} {
 		for _, winner := range q.winners(side, q.others(side)) {
-			if !judged[winner[0].Name] {
-				judged[winner[0].Name] = true
+			if !seen[winner[0].Name] {
+				seen[winner[0].Name] = true
 				outcomes = append(outcomes, q.lose(q.others(winner)))
 			}
 		}
@@ -160,7 +163,9 @@ func (q question) cut(side group) Answer {
 func worst(outcomes []Answer) Answer {
 	a := outcomes[0]
 	for _, o := range outcomes[1:] {
-		if len(a.Gaps) == 0 && len(o.Gaps) > 0 || a.Survivors != nil && o.Survivors == nil {
+		firstGap := len(a.Gaps) == 0 && len(o.Gaps) > 0
+		firstWithoutQuorum := a.Survivors != nil && o.Survivors == nil
+		if firstGap || firstWithoutQuorum {
 			a = o
 		}
 		a.assume(o.Conditions...)

@@ -2,6 +2,7 @@ package whatif_test
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -107,20 +108,33 @@ func TestAsk_Nodes(t *testing.T) {
 	t.Parallel()
 	c := stretched(t, "x y z", "", byHMC)
 	c.States["n3"] = whatif.State{Unproven: []string{"first"}}
-	for event, want := range map[string]string{
-		"node n1":       "[n2 n3] [{n1 first fence_zvmip}] [node n1] ",
-		"node n3":       "[n1 n2] [] [node n3] the fence method first of n3 is not proven",
-		"node n9":       "[n1 n2 n3] [] [] it is not online",
-		"split n2 n3":   "[n2 n3] [{n1 first fence_zvmip}] [node n1] ",
-		"leave n3":      "[n1 n2] [] [leave n3] ",
-		"leave n1 n2":   "[] [] [] the others have only 1 of the 2 votes for quorum",
-		"standby n1 n2": "[n1 n2 n3] [] [standby n1 n2] ",
+	type outcome struct {
+		survivors  string
+		fencings   []whatif.Fencing
+		departures []string
+		why        string
+	}
+	fencesN1 := []whatif.Fencing{{Node: "n1", Method: "first", Agent: "fence_zvmip"}}
+	for event, want := range map[string]outcome{
+		"node n1": {survivors: "n2 n3", fencings: fencesN1, departures: []string{"node n1"}},
+		"node n3": {
+			survivors: "n1 n2", departures: []string{"node n3"}, why: "the fence method first of n3 is not proven",
+		},
+		"node n9":       {survivors: "n1 n2 n3", why: "it is not online"},
+		"split n2 n3":   {survivors: "n2 n3", fencings: fencesN1, departures: []string{"node n1"}},
+		"leave n3":      {survivors: "n1 n2", departures: []string{"leave n3"}},
+		"leave n1 n2":   {why: "the others have only 1 of the 2 votes for quorum"},
+		"standby n1 n2": {survivors: "n1 n2 n3", departures: []string{"standby n1 n2"}},
 	} {
 		words := strings.Fields(event)
 		e := whatif.Event{Kind: whatif.Kind(words[0]), Nodes: words[1:]}
 		a := whatif.Ask(c, e)
-		if got := fmt.Sprint(a.Survivors, a.Fencings, whatif.Departures(c, e, e), " "+a.Why()); got != want {
-			t.Errorf("%s: got %q, want %q", event, got, want)
+		got := outcome{survivors: strings.Join(a.Survivors, " "), fencings: a.Fencings, why: a.Why()}
+		for _, d := range whatif.Departures(c, e, e) {
+			got.departures = append(got.departures, d.String())
+		}
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v, want %+v", event, got, want)
 		}
 	}
 }
