@@ -109,7 +109,10 @@ func (a Alert) Wants(kind EventKind) bool {
 // Webhook returns the parsed URL, or nil if it is not an HTTP or HTTPS address.
 func (a Alert) Webhook() *url.URL {
 	u, err := url.Parse(a.URL)
-	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || u.Hostname() == "" {
+		return nil
+	}
+	if u.Scheme != "http" && u.Scheme != "https" {
 		return nil
 	}
 	return u
@@ -124,7 +127,8 @@ func ParseProxy(text string) (*url.URL, error) {
 	knownScheme := slices.Contains([]string{"http", "https", "socks5", "socks5h"}, u.Scheme)
 	// After an unescaped / ? or # in a password, a part of it would count as the host.
 	endsAtHost := strings.Trim(u.Path, "/") == "" && !strings.ContainsAny(text, "?#")
-	if !knownScheme || !endsAtHost || u.Hostname() == "" {
+	wellFormed := knownScheme && endsAtHost && u.Hostname() != ""
+	if !wellFormed {
 		return nil, errProxy
 	}
 	return u, nil
@@ -144,21 +148,23 @@ func (v *validator) alerts(c *Config) {
 }
 
 func (v *validator) alert(a Alert) {
+	authenticates := a.Key != "" || a.Headers != nil
+	choosesProxy := a.Proxy != "" || a.Direct
 	switch {
 	case (a.Program == "") == (a.URL == ""):
 		v.err(a.Elem, "", "an alert needs either program or url")
 	case a.Program != "" && !path.IsAbs(a.Program):
 		v.err(a.Elem, "program", "the program of an alert must be an absolute path")
-	case a.Program != "" && (a.Key != "" || a.Headers != nil):
+	case a.Program != "" && authenticates:
 		v.err(a.Elem, "", "only an alert with a url can have a secret and headers")
-	case a.Program != "" && (a.Proxy != "" || a.Direct):
+	case a.Program != "" && choosesProxy:
 		v.err(a.Elem, "", "only an alert with a url can choose a proxy")
 	case a.Proxy != "" && a.Direct:
 		v.err(a.Elem, "", "an alert cannot both have a proxy and be direct")
-	case a.URL != "" && a.Webhook() == nil && !isReference(a.URL):
+	case isLiteral(a.URL) && a.Webhook() == nil:
 		v.err(a.Elem, "url", "the url of an alert must begin with http://HOST or https://HOST")
 	}
-	if _, err := ParseProxy(a.Proxy); err != nil && a.Proxy != "" && !isReference(a.Proxy) {
+	if _, err := ParseProxy(a.Proxy); err != nil && isLiteral(a.Proxy) {
 		v.err(a.Elem, "proxy", "%v", err)
 	}
 	for _, h := range a.Elem.ChildrenNamed("header") {
@@ -170,6 +176,9 @@ func (v *validator) alert(a Alert) {
 		}
 	}
 }
+
+// isLiteral reports whether a value is given in place: it is neither empty nor the name of a secret.
+func isLiteral(value string) bool { return value != "" && !isReference(value) }
 
 func (v *validator) header(h *xmldoc.Element) {
 	ours := []string{"host", "content-length", "transfer-encoding", "connection", "webhook-id", "webhook-timestamp",

@@ -4,6 +4,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -19,7 +20,7 @@ func subject(e *xmldoc.Element) string {
 		text = e.Name + " " + clip(name)
 	}
 	for owner := e.Parent; owner != nil; owner = owner.Parent {
-		if owner.Name == "service" || owner.Name == "vm" || owner.Name == "clusternode" {
+		if slices.Contains([]string{"service", "vm", "clusternode"}, owner.Name) {
 			return text + " in " + subject(owner)
 		}
 	}

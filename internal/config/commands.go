@@ -1,5 +1,5 @@
 // This file hides commands and connection strings. No rule could tell which of their words are secrets, so they are
-// hidden whole (docs/adr/0164).
+// hidden whole.
 
 package config
 
@@ -53,7 +53,8 @@ func isCommand(attr, value string) bool {
 // have no other name.
 func hideCommand(element, command string) string {
 	program, _, _ := strings.Cut(command, " ")
-	if (element == "heuristic" || element == resource.HealthCheckElement) && commands().plain.MatchString(program) {
+	namedByProgram := element == "heuristic" || element == resource.HealthCheckElement
+	if namedByProgram && commands().plain.MatchString(program) {
 		return program + " " + hidden
 	}
 	return hidden
@@ -93,7 +94,7 @@ func (r *Redactor) learnCommands(attr, value string) {
 	})
 }
 
-// learnCommand learns the forms in which a command gets into logs. A single word of it is none, because that may as
+// learnCommand learns the forms in which a command gets into logs. It leaves out single words, because one may as
 // well be the name of a node or a folder.
 func (r *Redactor) learnCommand(command string) {
 	forms := append(commands().placeholder.Split(command, -1), command, WithoutPasswords(command))

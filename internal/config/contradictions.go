@@ -1,3 +1,5 @@
+// This file finds the faults that the grammar cannot express: parts of a file that contradict each other.
+
 package config
 
 import (
@@ -142,24 +144,28 @@ func (v *validator) votes(c *Config) {
 	if c.Cman.TwoNode {
 		v.twoNode(c, cman)
 	}
-	if len(c.Nodes) == 2 && !c.Cman.TwoNode && c.Quorumd == nil && c.Qdevice == nil {
+	survivorHasQuorum := c.Cman.TwoNode || c.Quorumd != nil || c.Qdevice != nil
+	if len(c.Nodes) == 2 && !survivorHasQuorum {
 		v.warn(c.Doc.Root, "", "two nodes without two_node and without a quorum disk: "+
 			"when one fails the other loses quorum and everything stops")
 	}
 	all := c.NodeVotes() + c.DeviceVotes()
 	want := c.Cman.ExpectedVotes
 	counted := want != 0 && !c.Cman.TwoNode
+	tooFew := want < all && c.Qdevice == nil // With a quorum device, that is an error where it matters.
 	switch {
 	case counted && want > all:
 		v.warn(cman, "expected_votes",
 			"expected_votes is %d, but all nodes and the quorum disk have %d votes together: "+
 				"it is never reached, and quorum is %d", want, all, c.Quorum(all))
-	case counted && want < all && c.Qdevice == nil: // With one, that is an error where it matters.
+	case counted && tooFew:
 		v.warn(cman, "expected_votes",
 			"expected_votes is %d, but all nodes and the quorum disk have %d votes together: "+
 				"both sides of a split could have quorum", want, all)
 	}
-	if c.Cman.ExpectedVotes == 0 && c.Quorumd != nil && c.DeviceVotes() > 0 && !c.Cman.TwoNode {
+	usesDefault := want == 0 && !c.Cman.TwoNode
+	diskVotes := c.Quorumd != nil && c.DeviceVotes() > 0
+	if usesDefault && diskVotes {
 		v.warn(c.Quorumd.Elem, "",
 			"expected_votes is not set: the default counts only the nodes (%d), "+
 				"without the %d votes of the quorum disk", c.NodeVotes(), c.DeviceVotes())
@@ -297,7 +303,10 @@ func (v *validator) network(c *Config) {
 	}
 	port := c.Cman.Port
 	alt := reader{cman.Child("altmulticast")}.num("port", defaultPort)
-	if a, ok := addr["altmulticast"]; ok && a == addr["multicast"] && alt >= port-1 && alt <= port+1 {
+	a, ok := addr["altmulticast"]
+	sameAddress := ok && a == addr["multicast"]
+	adjacentPorts := alt >= port-1 && alt <= port+1
+	if sameAddress && adjacentPorts {
 		v.err(cman.Child("altmulticast"), "addr", "both rings use %v with adjacent ports", a)
 	}
 }
@@ -316,7 +325,8 @@ func (v *validator) fencing(c *Config) {
 			v.err(fd.Elem, "agent", "%s is a name for Pacemaker; use %s, which is the same agent here",
 				fd.Agent, usual)
 		}
-		if fd.Agent != "" && v.opt.HasAgent != nil && !v.opt.HasAgent(fd.Agent) {
+		canLookUp := fd.Agent != "" && v.opt.HasAgent != nil
+		if canLookUp && !v.opt.HasAgent(fd.Agent) {
 			v.warn(fd.Elem, "agent", "the fence agent %s is not installed here", fd.Agent)
 		}
 	}
@@ -461,6 +471,7 @@ func (v *validator) domains(c *Config) {
 
 // groups checks the services and virtual machines themselves.
 func (v *validator) groups(c *Config, set *resource.Set) {
+	canFence := len(c.Nodes) >= 2 && slices.ContainsFunc(c.Nodes, func(x Node) bool { return len(x.Methods) > 0 })
 	for _, n := range set.Tree {
 		if len(n.ID()) > resource.RGNameMax {
 			v.err(n.Elem, "name", "the name %s is longer than %d bytes, including its type",
@@ -477,8 +488,7 @@ func (v *validator) groups(c *Config, set *resource.Set) {
 			v.add(severity.Warning, n.Elem, resource.AttrExclusive, "the service is not exclusive with this value",
 				"yes, or a positive integer", word)
 		}
-		if s.HardRecovery &&
-			(len(c.Nodes) < 2 || !slices.ContainsFunc(c.Nodes, func(x Node) bool { return len(x.Methods) > 0 })) {
+		if s.HardRecovery && !canFence {
 			v.warn(n.Elem, "hardrecovery", "hardrecovery has no effect without a fence method and a second node")
 		}
 		if n.Resource.Rule.Type == "service" && len(n.Children) == 0 {

@@ -120,16 +120,19 @@ func Decode(doc *xmldoc.Document) *Config {
 	decodeQdevice(c, root)
 	fd := reader{root.Child("fence_daemon")}
 	c.FenceDaemon = FenceDaemon{
-		PostJoinDelay: fd.sec("post_join_delay", defaultPostJoinDelay),
-		PostFailDelay: fd.sec("post_fail_delay", defaultPostFailDelay),
-		OverrideTime:  fd.sec("override_time", defaultOverrideTime),
-		OverridePath:  fd.str("override_path", DefaultOverridePath),
-		CleanStart:    fd.flag("clean_start", false), SkipUndefined: fd.flag("skip_undefined", false),
-		CheckDelay: fd.sec("fence_check_delay", defaultCheckDelay), Events: fd.flag("fence_events", true),
+		PostJoinDelay:  fd.sec("post_join_delay", defaultPostJoinDelay),
+		PostFailDelay:  fd.sec("post_fail_delay", defaultPostFailDelay),
+		OverrideTime:   fd.sec("override_time", defaultOverrideTime),
+		OverridePath:   fd.str("override_path", DefaultOverridePath),
+		CleanStart:     fd.flag("clean_start", false),
+		SkipUndefined:  fd.flag("skip_undefined", false),
+		CheckDelay:     fd.sec("fence_check_delay", defaultCheckDelay),
+		Events:         fd.flag("fence_events", true),
 		TrustAllAgents: fd.flag("fence_events", false),
 		Prove:          fd.flag("fence_proof", true),
-		Race:           fd.str("fence_race", defaultRace(c)), RaceDelay: fd.sec("fence_race_delay", 0),
-		RetryMax: fd.sec("retry_max", 0),
+		Race:           fd.str("fence_race", defaultRace(c)),
+		RaceDelay:      fd.sec("fence_race_delay", 0),
+		RetryMax:       fd.sec("retry_max", 0),
 	}
 	c.Storage = decodeStorage(root)
 	decodeDLM(c, root)
@@ -239,20 +242,27 @@ func decodeQuorumd(c *Config, root *xmldoc.Element) {
 	q.VotesAuto = !r.Has("votes")
 	q.Votes = max(r.num("votes", len(c.Nodes)-1), 0)
 	q.MinScore = max(r.num("min_score", 0), 0)
-	q.Device, q.Label, q.Site = r.Get("device"), r.Get("label"), r.Get("site")
-	q.CmanLabel, q.StatusFile = r.str("cman_label", q.Device), r.Get("status_file")
-	q.Scheduler, q.Priority = schedulerName(r.Get("scheduler")), r.num("priority", 1)
-	q.Reboot, q.StopCman, q.IOTimeout = r.flag("reboot", true), r.flag("stop_cman", false), r.flag("io_timeout", false)
+	q.Device = r.Get("device")
+	q.Label = r.Get("label")
+	q.Site = r.Get("site")
+	q.CmanLabel = r.str("cman_label", q.Device)
+	q.StatusFile = r.Get("status_file")
+	q.Scheduler = schedulerName(r.Get("scheduler"))
+	q.Priority = r.num("priority", 1)
+	q.Reboot = r.flag("reboot", true)
+	q.StopCman = r.flag("stop_cman", false)
+	q.IOTimeout = r.flag("io_timeout", false)
 	q.Paranoid = r.flag("paranoid", false)
 	q.AllowKill = r.flag("allow_kill", true)
 	q.UseUptime = r.flag("use_uptime", true)
 	q.MaxErrorCycles = max(r.num("max_error_cycles", 0), 0)
 	if !root.Child("cman").Has("quorum_dev_poll") {
-		// A device that is silent must not be given up before its node, which the
-		// original left to the one who raised the token.
+		// A silent device must not be given up before its node is. The original left that to the administrator who
+		// raised the token.
 		c.Cman.QuorumDevPoll = max(c.Cman.QuorumDevPoll, c.Totem.Token)
 	}
-	q.Watchdog, q.WatchdogTimeout = r.Get("watchdog"), time.Duration(r.num("watchdog_timeout", 0))*time.Second
+	q.Watchdog = r.Get("watchdog")
+	q.WatchdogTimeout = time.Duration(r.num("watchdog_timeout", 0)) * time.Second
 	q.Fencing = c.usesQdisk()
 	if q.Fencing && q.Watchdog == "" {
 		q.Watchdog = firstWatchdog
@@ -281,8 +291,8 @@ func schedulerName(s string) string {
 }
 
 func decodeHeuristics(q *Quorumd, e *xmldoc.Element, seconds int) {
-	// The daemon's own patience decides how often and how often in vain a
-	// program is run (qdisk(5)).
+	// The time that qdiskd waits for a node gives the defaults for how often a program runs, and how often it may
+	// fail (qdisk(5)).
 	patience := seconds * (q.TKO - 1)
 	interval := 5
 	for i, limit := range [...]int{4, 22, 39, 50} {
@@ -352,8 +362,8 @@ type Logging struct {
 	Debug               bool
 }
 
-// Logging returns how the daemon of this name logs: its own defaults, what
-// <logging> says, and what its <logging_daemon> says, the later the stronger.
+// Logging returns how the daemon of this name logs. Its <logging_daemon> overrides <logging>, which overrides the
+// daemon's own defaults.
 // The names are corosync (with a subsystem), fenced, dlm_controld, gfs_controld,
 // QDISKD and rgmanager.
 func (c *Config) Logging(daemon string) Logging {

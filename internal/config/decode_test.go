@@ -66,6 +66,15 @@ func TestDecode_Values(t *testing.T) {
 	t.Parallel()
 	three := strings.Replace(twoNodes, "</clusternodes>",
 		`<clusternode name="c" nodeid="3" votes="2"><altname name="c2"/></clusternode></clusternodes>`, 1)
+	const (
+		withHeuristic = twoNodes +
+			`<totem token="61000"/><quorumd label="q" interval="2"><heuristic program="x"/></quorumd>`
+		withRace = twoNodes +
+			`<cman two_node="1"/><fence_daemon fence_race="lowest" fence_race_delay="7" retry_max="60"/>`
+		ownLog = twoNodes + `<logging to_syslog="no" debug="on" syslog_facility="local9">` +
+			`<logging_daemon name="fenced" debug="off" logfile="/f"/></logging>`
+		oldLog = `<rm log_level="7" log_facility="daemon"/><logging logfile_priority="notice"/>`
+	)
 	for _, tc := range []struct {
 		name, inner string
 		got         func(*Config) any
@@ -95,40 +104,45 @@ func TestDecode_Values(t *testing.T) {
 			func(c *Config) any { return c.Cman.QuorumDevPoll }, 10 * time.Second},
 		{"and its recovery time", twoNodes + `<totem token="61000"/><quorumd label="q" interval="2"/>`,
 			func(c *Config) any { return c.Quorumd.MasterRecovery() }, 90 * time.Second},
-		{"heuristic interval follows the patience",
-			twoNodes + `<totem token="61000"/><quorumd label="q" interval="2"><heuristic program="x"/></quorumd>`,
-			func(c *Config) any {
-				return fmt.Sprint(c.Quorumd.Heuristics[0].Interval, c.Quorumd.Heuristics[0].TKO, c.Quorumd.MasterWins)
-			}, "5s 11 false"},
-		{"negative delays are ignored", twoNodes + `<fence_daemon post_join_delay="-1" post_fail_delay="abc"/>`,
-			func(c *Config) any { return fmt.Sprint(c.FenceDaemon.PostJoinDelay, c.FenceDaemon.PostFailDelay) },
-			"6s 0s"},
+		{"heuristic interval follows the patience", withHeuristic,
+			func(c *Config) any { return c.Quorumd.Heuristics[0].Interval }, 5 * time.Second},
+		{"and so does its tko", withHeuristic, func(c *Config) any { return c.Quorumd.Heuristics[0].TKO }, 11},
+		{"a heuristic ends master-wins", withHeuristic, func(c *Config) any { return c.Quorumd.MasterWins }, false},
+		{"a negative delay is ignored", twoNodes + `<fence_daemon post_join_delay="-1"/>`,
+			func(c *Config) any { return c.FenceDaemon.PostJoinDelay }, 6 * time.Second},
+		{"a delay that is no number is 0", twoNodes + `<fence_daemon post_fail_delay="abc"/>`,
+			func(c *Config) any { return c.FenceDaemon.PostFailDelay }, time.Duration(0)},
 		{"two nodes race by their services", twoNodes + `<cman two_node="1"/>`,
 			func(c *Config) any { return c.FenceDaemon.Race }, "services"},
-		{"unless told otherwise",
-			twoNodes + `<cman two_node="1"/><fence_daemon fence_race="lowest" fence_race_delay="7" retry_max="60"/>`,
-			func(c *Config) any {
-				return fmt.Sprint(c.FenceDaemon.Race, c.FenceDaemon.RaceDelay, c.FenceDaemon.RetryMax)
-			}, "lowest7s 1m0s"},
+		{"unless told otherwise", withRace, func(c *Config) any { return c.FenceDaemon.Race }, "lowest"},
+		{"delay of the race", withRace, func(c *Config) any { return c.FenceDaemon.RaceDelay }, 7 * time.Second},
+		{"longest pause", withRace, func(c *Config) any { return c.FenceDaemon.RetryMax }, time.Minute},
 		{"plock values of gfs_controld", twoNodes + `<gfs_controld plock_ownership="0"/>`,
 			func(c *Config) any { return c.DLM.PlockOwnership }, false},
 		{"poll interval below one is ignored", twoNodes + `<rm status_poll_interval="0"/>`,
-			func(c *Config) any { return fmt.Sprint(c.RM.StatusPollInterval) }, "10s"},
+			func(c *Config) any { return c.RM.StatusPollInterval }, 10 * time.Second},
 		{"statusmax has a least value", `<rm statusmax="1"/>`, func(c *Config) any { return c.RM.StatusMax }, 3},
 		{"statusmax", `<rm statusmax="7"/>`, func(c *Config) any { return c.RM.StatusMax }, 7},
-		{"logging: daemon over general over default",
-			twoNodes + `<logging to_syslog="no" debug="on" syslog_facility="local9">` +
-				`<logging_daemon name="fenced" debug="off" logfile="/f"/></logging>`,
-			func(c *Config) any { return fmt.Sprint(c.Logging("fenced"), c.Logging("QDISKD")) },
-			"{false true local4 info /f info false} {false true local4 info /var/log/cluster/qdiskd.log debug true}"},
+		{"logging: daemon over general", ownLog,
+			func(c *Config) any { return c.Logging("fenced") },
+			Logging{ToLogfile: true, Facility: "local4", SyslogPriority: "info",
+				Logfile: "/f", LogfilePriority: "info"}},
+		{"logging: general over default", ownLog,
+			func(c *Config) any { return c.Logging("QDISKD") },
+			Logging{ToLogfile: true, Facility: "local4", SyslogPriority: "info",
+				Logfile: "/var/log/cluster/qdiskd.log", LogfilePriority: "debug", Debug: true}},
 		{"logging: levels by their names of syslog(3)", `<logging syslog_priority="error" logfile_priority="warn"/>`,
-			func(c *Config) any { return fmt.Sprint(c.Logging("corosync")) },
-			"{true true local4 err /var/log/cluster/corosync.log warning false}"},
-		{"logging: old attributes of rgmanager",
-			`<rm log_level="7" log_facility="daemon"/><logging logfile_priority="notice"/>`,
-			func(c *Config) any { return fmt.Sprint(c.Logging("rgmanager"), c.Logging("fenced")) },
-			"{true true daemon debug /var/log/cluster/rgmanager.log notice false} {true true local4 info " +
-				"/var/log/cluster/fenced.log notice false}"},
+			func(c *Config) any { return c.Logging("corosync") },
+			Logging{ToSyslog: true, ToLogfile: true, Facility: "local4", SyslogPriority: "err",
+				Logfile: "/var/log/cluster/corosync.log", LogfilePriority: "warning"}},
+		{"logging: old attributes of rgmanager", oldLog,
+			func(c *Config) any { return c.Logging("rgmanager") },
+			Logging{ToSyslog: true, ToLogfile: true, Facility: "daemon", SyslogPriority: "debug",
+				Logfile: "/var/log/cluster/rgmanager.log", LogfilePriority: "notice"}},
+		{"logging: they are not for other daemons", oldLog,
+			func(c *Config) any { return c.Logging("fenced") },
+			Logging{ToSyslog: true, ToLogfile: true, Facility: "local4", SyslogPriority: "info",
+				Logfile: "/var/log/cluster/fenced.log", LogfilePriority: "notice"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

@@ -1,4 +1,4 @@
-// This file warns of a layout that does not survive what its sites and hosts suggest (docs/adr/0175).
+// This file warns of a layout that does not survive what its sites and hosts suggest.
 
 package config
 

@@ -1,4 +1,4 @@
-// This file is the one place that knows fence agents by their names (docs/adr/0125).
+// This file is the one place that knows fence agents by their names.
 
 package config
 
@@ -25,7 +25,7 @@ const (
 	AgentZVMIP = "fence_zvmip"
 	// AgentZVMIUCV reaches it over IUCV.
 	AgentZVMIUCV = "fence_zvm"
-	// AgentLPAR switches off the partition that a node runs in (docs/adr/0095).
+	// AgentLPAR switches off the partition that a node runs in.
 	AgentLPAR = "fence_ibmz"
 	// AgentHostLPAR only reads whether the partition of a node's z/VM system is off.
 	AgentHostLPAR = "fence_ibmz_host"
@@ -38,7 +38,7 @@ const (
 )
 
 // ownAgentNames has our agents whose names the distributions' fence-agents uses too. Each has a second name, which no
-// other package takes (docs/adr/0207). Pacemaker lists only programs whose names begin with "fence_".
+// other package takes. Pacemaker lists only programs whose names begin with "fence_".
 var ownAgentNames = map[string]string{
 	AgentZVMIP: "fence_zvmip_haobox", AgentZVMIUCV: "fence_zvm_haobox", AgentLPAR: "fence_ibmz_haobox",
 }
@@ -103,8 +103,8 @@ type FenceAgent struct {
 	Dummy bool
 }
 
-// AsksPermit reports whether the agent asks fenced before each order, as all agents of our hypervisor drivers do
-// (docs/adr/0154).
+// AsksPermit reports whether the agent asks fenced before each order, as all agents of our hypervisor drivers do.
+// An agent may take long to reach its device, and the victim may have rejoined meanwhile.
 func (a FenceAgent) AsksPermit() bool { return a.Builtin && a.Hypervisor != "" }
 
 // zvmSynonyms are not for all agents: fence_ipmilan has another "target".

@@ -1,10 +1,10 @@
 package config
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func withFenceDevice(t *testing.T, use, device, rest string) *Config {
@@ -21,19 +21,28 @@ func withFenceDevice(t *testing.T, use, device, rest string) *Config {
 
 func TestFenceOptions(t *testing.T) {
 	t.Parallel()
-	for _, tt := range []struct{ use, device, want string }{
-		{`port="A"`, `agent="fence_apc"`, `"A" "" false 0s`},
-		{`port="A" action="on"`, `agent="fence_apc" plug="B" option=" OFF"`, `"B" "off" false 0s`},
-		{`target="A"`, `agent="/usr/sbin/fence_zvmip"`, `"A" "" false 0s`},
-		{`target="0x82"`, `agent="fence_ipmilan"`, `"" "" false 0s`},
-		{`verify="1" agent_limit="5"`, `agent="fence_apc" verify="0" agent_limit="9"`, `"" "" true 5s`},
-		{``, `agent="fence_apc" agent_limit="99999999999"`, `"" "" false 1h0m0s`},
-		{``, `agent="fence_apc" agent_limit="5m"`, `"" "" false 0s`},
+	type meaning struct {
+		plug, action string
+		verify       bool
+		limit        time.Duration
+	}
+	for _, tt := range []struct {
+		use, device string
+		want        meaning
+	}{
+		{`port="A"`, `agent="fence_apc"`, meaning{plug: "A"}},
+		{`port="A" action="on"`, `agent="fence_apc" plug="B" option=" OFF"`, meaning{plug: "B", action: "off"}},
+		{`target="A"`, `agent="/usr/sbin/fence_zvmip"`, meaning{plug: "A"}},
+		{`target="0x82"`, `agent="fence_ipmilan"`, meaning{}},
+		{`verify="1" agent_limit="5"`, `agent="fence_apc" verify="0" agent_limit="9"`,
+			meaning{verify: true, limit: 5 * time.Second}},
+		{``, `agent="fence_apc" agent_limit="99999999999"`, meaning{limit: time.Hour}},
+		{``, `agent="fence_apc" agent_limit="5m"`, meaning{}},
 	} {
 		c := withFenceDevice(t, tt.use, tt.device, "")
 		o := c.FenceOptions(c.Nodes[0].Devices()[0])
-		if got := fmt.Sprintf("%q %q %v %v", o.Plug(), o.Action(), o.Verify(), o.AgentLimit()); got != tt.want {
-			t.Errorf("%s of %s: got %s, want %s", tt.use, tt.device, got, tt.want)
+		if got := (meaning{o.Plug(), o.Action(), o.Verify(), o.AgentLimit()}); got != tt.want {
+			t.Errorf("%s of %s: got %+v, want %+v", tt.use, tt.device, got, tt.want)
 		}
 	}
 }

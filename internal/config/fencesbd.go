@@ -39,8 +39,9 @@ func (v *validator) fenceSBD(c *Config) {
 					`fence_sbd never reports "off", so the method would always fail: remove verify`)
 			}
 		}
-		if q := c.Quorumd; q != nil && q.Watchdog == firstWatchdog && c.SBDSlots(&n) != nil {
-			v.warn(n.Elem, "", "qdiskd and sbd cannot share %s: give one of them another watchdog", q.Watchdog)
+		sharesWatchdog := c.Quorumd != nil && c.Quorumd.Watchdog == firstWatchdog
+		if sharesWatchdog && c.SBDSlots(&n) != nil {
+			v.warn(n.Elem, "", "qdiskd and sbd cannot share %s: give one of them another watchdog", firstWatchdog)
 		}
 	}
 }

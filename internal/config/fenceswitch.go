@@ -1,5 +1,5 @@
 // Many third-party fence agents take a boolean option as true whenever it is given, even as 0. This file says which
-// options are left out for that reason (docs/adr/0139).
+// options are left out for that reason.
 
 package config
 

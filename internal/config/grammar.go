@@ -336,7 +336,8 @@ func (g *grammar) addResources() {
 		params := make([]attrDef, 0, len(r.Params))
 		var plain []attrDef
 		for _, p := range r.Params {
-			params = append(params, attrDef{name: p.Name, required: p.Primary || p.Required && !p.HasDefault})
+			needsValue := p.Required && !p.HasDefault
+			params = append(params, attrDef{name: p.Name, required: p.Primary || needsValue})
 			if !p.Primary && !p.Unique {
 				plain = append(plain, attrDef{name: p.Name})
 			}
@@ -444,7 +445,8 @@ func isNCName(v string) bool {
 	for i, r := range v {
 		mayBegin := r == '_' || unicode.IsLetter(r)
 		mayFollow := r == '-' || r == '.' || unicode.IsDigit(r)
-		if !mayBegin && (i == 0 || !mayFollow) {
+		follows := i > 0 && mayFollow
+		if !mayBegin && !follows {
 			return false
 		}
 	}

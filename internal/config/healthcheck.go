@@ -20,7 +20,8 @@ func (v *validator) healthChecks(set *resource.Set) {
 		}
 		// The grammar does not tell a <vm> in a service from one at the top.
 		top.All(func(n *resource.Node) {
-			if e := n.Elem.Child(resource.HealthCheckElement); e != nil && n != top && n.Elem.Name == "vm" {
+			nestedVM := n != top && n.Elem.Name == "vm"
+			if e := n.Elem.Child(resource.HealthCheckElement); e != nil && nestedVM {
 				v.err(e, "", healthCheckPlace)
 			}
 		})
@@ -47,8 +48,9 @@ func (v *validator) healthCheckKind(e *xmldoc.Element) {
 		}
 		scheme = u.Scheme
 	}
+	isHTTP := scheme == "http" || scheme == "https"
 	for _, attr := range []string{"status", "text", "host"} {
-		if e.Get(attr) != "" && scheme != "http" && scheme != "https" {
+		if e.Get(attr) != "" && !isHTTP {
 			v.err(e, attr, "%s applies only to a health check with an http or https URL; remove it", attr)
 		}
 	}
@@ -85,7 +87,8 @@ func isPositiveTime(text string) bool {
 	afterDigit := false
 	for _, c := range strings.ToLower(text) {
 		digit := '0' <= c && c <= '9'
-		if !digit && !(afterDigit && strings.ContainsRune("smhdwy", c)) {
+		unit := afterDigit && strings.ContainsRune("smhdwy", c)
+		if !digit && !unit {
 			return false
 		}
 		afterDigit = digit

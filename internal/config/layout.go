@@ -25,7 +25,8 @@ func (c *Config) Layout() whatif.Layout {
 		for _, m := range n.Methods {
 			method := whatif.Method{Name: m.Name, Needs: []whatif.Need{}}
 			for _, d := range m.Devices {
-				method.Agent, method.Needs = c.Agent(d), append(method.Needs, c.needOf(d))
+				method.Agent = c.Agent(d)
+				method.Needs = append(method.Needs, c.needOf(d))
 			}
 			node.Methods = append(node.Methods, method)
 		}
@@ -45,7 +46,10 @@ func (c *Config) arbiter() whatif.Arbiter {
 	a := whatif.Arbiter{Votes: q.Votes, Site: q.Site, NeedsHalf: q.Algorithm == QdeviceFFSplit}
 	byID := slices.SortedFunc(slices.Values(c.Nodes), func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 	for i, n := range byID {
-		if q.TieBreaker == "lowest" && i == 0 || q.TieBreaker == "highest" || q.TieBreaker == strconv.Itoa(n.ID) {
+		isLowest := q.TieBreaker == "lowest" && i == 0
+		isHighest := q.TieBreaker == "highest" && i == len(byID)-1
+		named := isLowest || isHighest || q.TieBreaker == strconv.Itoa(n.ID)
+		if named {
 			a.TieBreaker = n.Name
 		}
 	}
@@ -55,8 +59,7 @@ func (c *Config) arbiter() whatif.Arbiter {
 // needOf returns what a use of a fence device depends on.
 func (c *Config) needOf(d Device) whatif.Need {
 	switch agent, facts := c.Agent(d), c.FenceAgent(d); {
-	case facts.Hypervisor == ZVM && len(c.smapiAddresses(d)) > 1 &&
-		c.FenceOptions(d).word("ssi_unreachable") != "fail":
+	case facts.Hypervisor == ZVM && c.asksOtherMembers(d):
 		return whatif.NeedsSSI
 	case facts.HostOption != "":
 		return whatif.NeedsHost
@@ -72,4 +75,10 @@ func (c *Config) needOf(d Device) whatif.Need {
 		return whatif.NeedsHelp
 	}
 	return whatif.NeedsSite
+}
+
+// asksOtherMembers reports whether a z/VM device can turn to the other members of an SSI cluster when one of them does
+// not answer.
+func (c *Config) asksOtherMembers(d Device) bool {
+	return len(c.smapiAddresses(d)) > 1 && c.FenceOptions(d).word("ssi_unreachable") != "fail"
 }

@@ -1,4 +1,5 @@
-// This file compares a machine with what the fence devices of a node would switch off (docs/adr/0161).
+// This file compares a machine with what the fence devices of a node would switch off. If they name another machine,
+// fencing reports success while the node keeps running.
 
 package config
 
@@ -100,12 +101,16 @@ func (m Machine) MatchPartition(plug string) Match {
 
 // matchPlug compares the machine with one name that an agent is given.
 func (m Machine) matchPlug(agent FenceAgent, plug string) Match {
+	mayKnowPartition := m.Hypervisor == "" || m.Hypervisor == ZVM
+	isUUID := parseUUID(plug) != nil
+	canCompareUUIDs := isUUID && m.UUID != ""
+	canCompareNames := !isUUID && m.Guest != "" && agent.Hypervisor == m.Hypervisor
 	switch {
-	case agent.Hypervisor == HMC && (m.Hypervisor == "" || m.Hypervisor == ZVM):
+	case agent.Hypervisor == HMC && mayKnowPartition:
 		return m.MatchPartition(plug)
-	case agent.Hypervisor == Libvirt && parseUUID(plug) != nil && m.UUID != "":
+	case agent.Hypervisor == Libvirt && canCompareUUIDs:
 		return matchOf(m.HasUUID(plug) || plug == m.Guest)
-	case agent.Hypervisor != m.Hypervisor || m.Guest == "" || parseUUID(plug) != nil:
+	case !canCompareNames:
 		return MatchUnknown
 	case agent.UpperCase:
 		return matchOf(strings.EqualFold(plug, m.Guest))
@@ -173,7 +178,8 @@ func (c *Config) CompareMethod(node string, method Method, m Machine, subject st
 				c.CompareDevice(node, o, m, subject).Match == MatchSame
 		})
 		x := c.CompareDevice(node, d, m, subject)
-		if x.Match > result.Match && (x.Match == MatchSame || !runsElsewhere) {
+		counts := x.Match == MatchSame || !runsElsewhere
+		if counts && x.Match > result.Match {
 			result = x
 		}
 	}

@@ -14,7 +14,7 @@ const (
 	MetricsPath = "/metrics"
 )
 
-// Metrics is the element metrics below logging. It makes every node serve its metrics over HTTP (docs/adr/0181).
+// Metrics is the element metrics below logging. It makes every node serve its metrics over HTTP.
 type Metrics struct {
 	Port int
 	// Allow has the networks whose machines may read the metrics. None means all.

@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// takesNamed reports whether an attribute can name a secret in place of its value (docs/adr/0071).
+// takesNamed reports whether an attribute can name a secret in place of its value.
 func takesNamed(element, attr string) bool {
 	return slices.Contains([]string{"fencedevice", "device", "alert", "header", "postgres"}, element) &&
 		Secret(element, attr)
@@ -44,14 +44,16 @@ func (c *Config) UsersOf(id secrets.ID) (users []string) {
 		return nil
 	case id.Kind == secrets.Key:
 		return []string{"corosync", "node API"}
-	case id.Kind == secrets.Secret && c.Qdevice != nil &&
-		slices.Contains(CertificateSecrets(c.Qdevice.Certificate), id.Name):
+	}
+	hasCertificate := c.Qdevice != nil && slices.Contains(CertificateSecrets(c.Qdevice.Certificate), id.Name)
+	if id.Kind == secrets.Secret && hasCertificate {
 		users = append(users, "qdevice")
 	}
 	c.Doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range e.Attrs {
 			named := id.Kind == secrets.Secret && a.Value == secrets.Prefix+id.Name && takesNamed(e.Name, a.Name)
-			if named || a.Value != "" && a.Value == id.Path() {
+			byPath := a.Value != "" && a.Value == id.Path()
+			if named || byPath {
 				users = append(users, strings.TrimSpace(e.Name+" "+e.Get("name")))
 			}
 		}

@@ -41,7 +41,8 @@ func (v *validator) ocfAgent(a resource.OCFAgent) *resource.Rule {
 func (v *validator) ocfResource(r *resource.Resource, agent *resource.Rule) {
 	// attribute is how a parameter of the agent is written.
 	attribute := func(name string) string {
-		if r.Rule.Param(name) != nil || name == "ref" || strings.HasPrefix(name, resource.OCFPrefix) {
+		reserved := r.Rule.Param(name) != nil || name == "ref" || strings.HasPrefix(name, resource.OCFPrefix)
+		if reserved {
 			return resource.OCFPrefix + name
 		}
 		return name
@@ -49,15 +50,17 @@ func (v *validator) ocfResource(r *resource.Resource, agent *resource.Rule) {
 	var allowed []string
 	for _, p := range agent.Params {
 		allowed = append(allowed, attribute(p.Name))
-		if p.Required && p.Default == "" && r.Attr(attribute(p.Name)) == nil &&
-			r.Attr(resource.OCFPrefix+p.Name) == nil {
+		needed := p.Required && p.Default == ""
+		given := r.Attr(attribute(p.Name)) != nil || r.Attr(resource.OCFPrefix+p.Name) != nil
+		if needed && !given {
 			v.err(r.Elem, "", "%s needs the attribute %s", r.Value("agent"), attribute(p.Name))
 		}
 	}
 	for _, a := range r.Attrs {
 		name, forced := strings.CutPrefix(a.Name, resource.OCFPrefix)
 		general := slices.Contains(ocfGeneral, name) || strings.HasPrefix(name, "CRM_meta_")
-		if general || r.Rule.Param(a.Name) != nil || agent.Param(name) != nil {
+		declared := r.Rule.Param(a.Name) != nil || agent.Param(name) != nil
+		if general || declared {
 			continue
 		}
 		level := severity.Problem

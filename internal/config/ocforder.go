@@ -42,17 +42,30 @@ func overtaker(parent, n *resource.Node) *resource.Node {
 	agent, _ := resource.ParseOCFAgent(r.Value("agent")) // ocfParameters reports a bad one
 	like := ocfLike[agent.Type]
 	for _, sibling := range parent.Children {
-		typ := sibling.Resource.Rule.Type
-		level, later := startLevel(parent, typ), sibling.Elem.Offset() > n.Elem.Offset()
-		mounts := sibling.Traits().SharedDisk || sibling.Traits().FileSystem
-		switch {
-		case level == 0 || typ == "promote" || typ == "ip": // these need nothing of a sibling
-			continue
-		case typ == "script" && (later || like != ""),
-			mounts && later && (like == "lvm" || like == "fs" && typ != "lvm"),
-			!mounts && like != "" && level > startLevel(parent, like):
+		if overtakes(parent, n, sibling, like) {
 			return sibling
 		}
 	}
 	return nil
+}
+
+// overtakes reports whether a sibling starts before the <ocf> n although it probably needs n. like is the type that
+// n's agent resembles, or "".
+func overtakes(parent, n, sibling *resource.Node, like string) bool {
+	typ := sibling.Resource.Rule.Type
+	level := startLevel(parent, typ)
+	laterInFile := sibling.Elem.Offset() > n.Elem.Offset()
+	switch {
+	case level == 0: // It starts in the order of the file, as n does.
+		return false
+	case typ == "promote" || typ == "ip": // These need nothing of a sibling.
+		return false
+	case typ == "script":
+		return laterInFile || like != ""
+	case sibling.Traits().SharedDisk || sibling.Traits().FileSystem:
+		mayMountInside := like == "fs" && typ != "lvm"
+		mayBuildOn := like == "lvm" || mayMountInside
+		return laterInFile && mayBuildOn
+	}
+	return like != "" && level > startLevel(parent, like)
 }

@@ -1,3 +1,5 @@
+// This file warns of set-ups that are valid, but known to do harm.
+
 package config
 
 import (
@@ -137,7 +139,8 @@ func volumeGroup(device string) (string, bool) {
 		return strings.ReplaceAll(parts[0], "\x00", "-"), len(parts) == 2 && !strings.HasPrefix(m, "mpath")
 	}
 	parts := strings.Split(strings.TrimPrefix(device, "/dev/"), "/")
-	return parts[0], strings.HasPrefix(device, "/dev/") && len(parts) == 2 && parts[0] != "disk" && parts[0] != "loop"
+	inGroupFolder := len(parts) == 2 && parts[0] != "disk" && parts[0] != "loop"
+	return parts[0], strings.HasPrefix(device, "/dev/") && inGroupFolder
 }
 
 // startOrder returns n and all below it as rgmanager starts them: the types that the
@@ -251,7 +254,8 @@ func (p *pitfallFinder) wrongAction(warn warnFunc) {
 			off := len(m.Devices) == 0
 			for _, d := range m.Devices {
 				a := p.FenceOptions(d).Action()
-				off = off || a != "on" && a != "enable"
+				switchesOn := a == "on" || a == "enable"
+				off = off || !switchesOn
 				switch a {
 				case "status", "monitor", "list", "list-status", "metadata", "manpage", "validate-all", "diag":
 					warn(d.Elem, "action", "action=%q does not switch the node off: the method fails", a)
@@ -293,7 +297,9 @@ func (p *pitfallFinder) fenceSelf(warn warnFunc) {
 	seen := map[plug]string{}
 	for n, d := range p.fenceUses {
 		target := plug{d.Name, p.ownPlug(d)}
-		if o := seen[target]; target.port != "" && o != "" && o != n.Name {
+		o := seen[target]
+		ofOtherNode := o != "" && o != n.Name
+		if target.port != "" && ofOtherNode {
 			warn(d.Elem, "port", "plug %s of %s belongs to node %s, too: fencing one node would switch off the other",
 				clip(target.port), clip(target.device), o)
 		}
@@ -302,8 +308,10 @@ func (p *pitfallFinder) fenceSelf(warn warnFunc) {
 }
 
 func (p *pitfallFinder) raceOfTwo(warn warnFunc) {
-	if p.Cman.TwoNode && len(p.Nodes) == 2 && p.FenceDaemon.Race == "none" &&
-		p.Nodes[0].FenceDelay == p.Nodes[1].FenceDelay {
+	if !p.Cman.TwoNode || len(p.Nodes) != 2 {
+		return
+	}
+	if p.FenceDaemon.Race == "none" && p.Nodes[0].FenceDelay == p.Nodes[1].FenceDelay {
 		warn(p.Doc.Root.Child("fence_daemon"), "fence_race",
 			"two nodes that lose contact will fence each other at the same time: remove fence_race, "+
 				"or give one of them a delay")
@@ -330,8 +338,14 @@ func (p *pitfallFinder) heuristicPing(warn warnFunc) {
 }
 
 func (p *pitfallFinder) heuristicMissing(warn warnFunc) {
-	// A disk with a site is there to decide between the sites, and no RHEL 6 node reads such a file.
-	if q := p.Quorumd; q != nil && len(p.Nodes) > 2 && len(q.Heuristics) == 0 && q.Votes > 0 && q.Site == "" {
+	q := p.Quorumd
+	if q == nil || q.Votes <= 0 {
+		return
+	}
+	if q.Site != "" {
+		return // The disk is there to decide between the sites, and no RHEL 6 node reads such a file.
+	}
+	if len(p.Nodes) > 2 && len(q.Heuristics) == 0 {
 		warn(q.Elem, "",
 			"a quorum disk without a heuristic in a cluster of %d nodes: only the links and the routers show "+
 				"which side of a split clients can reach; the qdiskd of late RHEL 6 refuses to start",
@@ -353,7 +367,11 @@ func (p *pitfallFinder) heuristicSlow(warn warnFunc) {
 }
 
 func (p *pitfallFinder) qdiskVotes(warn warnFunc) {
-	if q := p.Quorumd; q != nil && len(p.Nodes) > 1 && q.Votes >= len(p.Nodes) {
+	q := p.Quorumd
+	if q == nil {
+		return
+	}
+	if len(p.Nodes) > 1 && q.Votes >= len(p.Nodes) {
 		warn(q.Elem, "votes",
 			"the quorum disk has %d votes, as many as all nodes: if the disk fails, the cluster loses quorum", q.Votes)
 	}
@@ -362,7 +380,9 @@ func (p *pitfallFinder) qdiskVotes(warn warnFunc) {
 func (p *pitfallFinder) unstableDevice(warn warnFunc) {
 	const text = "%s may be a different disk after the next boot: use a name under /dev/disk, a label, " +
 		"or a logical volume"
-	if q := p.Quorumd; q != nil && q.Label == "" && unstableName.MatchString(q.Device) {
+	q := p.Quorumd
+	foundByDevice := q != nil && q.Label == ""
+	if foundByDevice && unstableName.MatchString(q.Device) {
 		warn(q.Elem, "device", text, q.Device)
 	}
 	for _, r := range p.set.Resources {
@@ -458,12 +478,14 @@ func (p *pitfallFinder) volumeUnmanaged(warn warnFunc) {
 
 func (p *pitfallFinder) clusterFileSystemAsFs(warn warnFunc) {
 	for _, r := range resourcesOf(p.set, "fs") {
-		if t := r.Value("fstype"); t == "gfs" || t == "gfs2" || t == "ocfs2" {
+		if t := r.Value("fstype"); slices.Contains([]string{"gfs", "gfs2", "ocfs2"}, t) {
 			warn(r.Elem, "fstype", "%s is mounted on several nodes: use clusterfs", t)
 		}
 	}
 	for _, r := range resourcesOf(p.set, "clusterfs") {
-		if t := r.Value("fstype"); strings.HasPrefix(t, "ext") || t == "xfs" || t == "btrfs" {
+		t := r.Value("fstype")
+		singleNode := strings.HasPrefix(t, "ext") || t == "xfs" || t == "btrfs"
+		if singleNode {
 			warn(r.Elem, "fstype", "%s is corrupted if two nodes mount it: use fs", t)
 		}
 	}
@@ -564,8 +586,11 @@ func (p *pitfallFinder) addressBeforeExport(warn warnFunc) {
 func (p *pitfallFinder) nodeAddressAsService(warn warnFunc) {
 	for _, r := range resourcesOf(p.set, "ip") {
 		a, ok := parseAddr(r.Value("address"))
+		if !ok {
+			continue
+		}
 		for _, n := range p.Nodes {
-			if own, err := netip.ParseAddr(n.Name); ok && err == nil && own.Unmap() == a {
+			if own, err := netip.ParseAddr(n.Name); err == nil && own.Unmap() == a {
 				warn(r.Elem, "address", "%v is the address of node %s itself: stopping the service cuts the node off",
 					a, n.Name)
 			}
@@ -578,7 +603,9 @@ func (p *pitfallFinder) singleNodeDomain(warn warnFunc) {
 		return
 	}
 	for _, top := range p.set.Tree {
-		if d := p.set.DomainOf(top); d != nil && d.Restricted && len(d.Nodes) == 1 {
+		d := p.set.DomainOf(top)
+		restricted := d != nil && d.Restricted
+		if restricted && len(d.Nodes) == 1 {
 			warn(top.Elem, "domain",
 				"the restricted failover domain %s has only one node, so the service cannot fail over", d.Name)
 		}
@@ -592,7 +619,7 @@ func (p *pitfallFinder) tooManyExclusive(warn warnFunc) {
 			alone = append(alone, top)
 		}
 	}
-	if len(alone) > 0 && len(alone) >= len(p.Nodes) && len(p.Nodes) > 1 {
+	if len(p.Nodes) > 1 && len(alone) >= len(p.Nodes) {
 		warn(alone[0].Elem, "exclusive", "%d exclusive services for %d nodes: "+
 			"after a failure one of them has nowhere to run", len(alone), len(p.Nodes))
 	}
@@ -655,8 +682,10 @@ func (p *pitfallFinder) noAgent(warn warnFunc) {
 			warn(r.Elem, "", "there is no agent for %s on this machine (%s): its service cannot start; %s",
 				r.Rule.Type, r.Rule.Agent, use)
 		}
-		if a, ok := resource.ParseOCFAgent(r.Value("agent")); ok && r.Rule.Type == "ocf" &&
-			!p.opt.HasResource(a.File()) {
+		if r.Rule.Type != "ocf" {
+			continue
+		}
+		if a, ok := resource.ParseOCFAgent(r.Value("agent")); ok && !p.opt.HasResource(a.File()) {
 			warn(r.Elem, "agent",
 				"the agent %s is not installed on this machine: its service cannot start; correct the name, "+
 					"or install it", a.File())

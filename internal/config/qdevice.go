@@ -130,7 +130,8 @@ func (v *validator) qdevice(c *Config) {
 		}
 	}
 	named := c.NodeByID(reader{q.Elem}.num("tie_breaker", 0))
-	if q.TieBreaker != "lowest" && q.TieBreaker != "highest" && named == nil {
+	isKeyword := q.TieBreaker == "lowest" || q.TieBreaker == "highest"
+	if !isKeyword && named == nil {
 		v.err(q.Elem, "tie_breaker", `tie_breaker must be "lowest", "highest" or the nodeid of a node`)
 	}
 }
@@ -142,12 +143,12 @@ func (v *validator) qnetdHost(c *Config) {
 	q := c.Qdevice
 	same := func(name string) bool { return strings.EqualFold(name, q.Host) }
 	address, _ := netip.ParseAddr(q.Host) // A name has the zero address.
-	if same("localhost") || address.IsLoopback() || address.IsUnspecified() {
+	isLocal := same("localhost") || address.IsLoopback() || address.IsUnspecified()
+	if isLocal {
 		v.err(q.Elem, "host", "each node would ask itself, so both sides of a split would have quorum: "+remedy)
 	}
 	for _, n := range c.Nodes {
-		if same(n.Name) || same(n.Host()) || slices.ContainsFunc(n.Elem.ChildrenNamed("altname"),
-			func(e *xmldoc.Element) bool { return same(e.Get("name")) }) {
+		if same(n.Name) || slices.ContainsFunc(n.Names(), same) {
 			v.err(q.Elem, "host", "the third vote would fail together with node %s: %s", n.Name, remedy)
 		}
 	}

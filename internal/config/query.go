@@ -98,7 +98,8 @@ func selectLite(doc *xmldoc.Document, path string) (list []*xmldoc.Element, attr
 	for first := true; rest != ""; first = false {
 		var step string
 		step, rest = cutStep(rest)
-		if attr, ok := strings.CutPrefix(step, "@"); ok && rest == "" && !first {
+		endsPath := !first && rest == ""
+		if attr, ok := strings.CutPrefix(step, "@"); ok && endsPath {
 			return list, attr, nil
 		}
 		candidates := []*xmldoc.Element{doc.Root}
@@ -152,7 +153,8 @@ func selectStep(list []*xmldoc.Element, step string) ([]*xmldoc.Element, error) 
 		return list[n-1 : n], nil
 	}
 	attr, value, _ := strings.Cut(pred, "=")
-	if !strings.HasPrefix(attr, "@") || len(value) < 2 || value[0] != '"' || value[len(value)-1] != '"' {
+	quoted := len(value) >= 2 && value[0] == '"' && value[len(value)-1] == '"'
+	if !strings.HasPrefix(attr, "@") || !quoted {
 		return nil, ErrBadQuery
 	}
 	attr, value = attr[1:], value[1:len(value)-1]
@@ -179,7 +181,7 @@ type navigator struct {
 }
 
 func (n *navigator) answer() string {
-	if n.attr == 0 && n.text == 0 && n.e != nil {
+	if n.NodeType() == xpath.ElementNode {
 		return firstText(n.e)
 	}
 	return n.Value()
@@ -253,7 +255,8 @@ func (n *navigator) MoveToParent() bool {
 }
 
 func (n *navigator) MoveToNextAttribute() bool {
-	if n.e == nil || n.text > 0 || n.attr >= len(n.e.Attrs) {
+	inTag := n.e != nil && n.text == 0
+	if !inTag || n.attr >= len(n.e.Attrs) {
 		return false
 	}
 	n.attr++
@@ -292,7 +295,7 @@ func (n *navigator) place() (*xmldoc.Element, int) {
 	if n.text > 0 {
 		return n.e, n.text - 1
 	}
-	if n.e == nil || n.attr > 0 || n.e.Parent == nil {
+	if n.NodeType() != xpath.ElementNode || n.e.Parent == nil {
 		return nil, 0
 	}
 	return n.e.Parent, slices.IndexFunc(n.e.Parent.Nodes, func(x xmldoc.Node) bool { return x.Element == n.e })

@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Redactor is the one rule for hiding secrets (docs/adr/0071). It knows those of
+// Redactor is the one rule for hiding secrets. It knows those of
 // configurations by their values, wherever they stand, and others by the words around
 // them. In doubt it takes out too much. The zero value knows no value. Text and Value may be
 // called at the same time once all is learned.
@@ -106,7 +106,11 @@ func secretName(name string) bool {
 func firstHint(lower string, hints []string) int {
 	first := -1
 	for _, h := range hints {
-		if i := strings.Index(lower, h); i >= 0 && (first < 0 || i < first) {
+		i := strings.Index(lower, h)
+		if i < 0 {
+			continue
+		}
+		if first < 0 || i < first {
 			first = i
 		}
 	}
@@ -146,14 +150,22 @@ func (p pattern) each(line, lower string, found func(from, to int)) {
 
 // knownHarmless reports whether what follows a name like that of a secret is known to be none.
 func knownHarmless(before, name, value string) bool {
-	if name == secrets.Prefix && isReference(name+value) && strings.HasSuffix(strings.TrimRight(before, `\"'`), "=") {
+	namesSecret := name == secrets.Prefix && isReference(name+value)
+	if namesSecret && strings.HasSuffix(strings.TrimRight(before, `\"'`), "=") {
 		return true
 	}
 	name = strings.Trim(name, ":='\"\\ \t")
-	return hasHarmlessSuffix(strings.ReplaceAll(name, "-", "_")) || strings.HasPrefix(name, "--no-") ||
-		strings.Contains(name, "token") && isTime(value) ||
-		name == "token" && strings.HasSuffix(before, " for the ") ||
-		name == "credentials" && strings.HasPrefix(value, "/") // mount.cifs(8)
+	switch {
+	case hasHarmlessSuffix(strings.ReplaceAll(name, "-", "_")), strings.HasPrefix(name, "--no-"):
+		return true
+	case strings.Contains(name, "token") && isTime(value): // the token timeout of corosync
+		return true
+	case name == "token":
+		return strings.HasSuffix(before, " for the ")
+	case name == "credentials":
+		return strings.HasPrefix(value, "/") // the file of mount.cifs(8)
+	}
+	return false
 }
 
 // isReference reports whether a value only names a secret.
@@ -199,7 +211,7 @@ func RedactorOf(docs ...*xmldoc.Document) *Redactor {
 	return r
 }
 
-// Value returns the value of an attribute without secrets. The name of a secret is none.
+// Value returns the value of an attribute without secrets. A value that only names a secret is shown.
 func (r *Redactor) Value(element, attr, value string) string {
 	switch {
 	case value == "", isReference(value):
@@ -254,7 +266,8 @@ func (r *Redactor) LearnValue(element, attr, value string) {
 	switch {
 	case Sensitive(element, attr):
 		r.learn(value, Password(element, attr))
-		if value != "" && len(value) <= shortSecret && !Secret(element, attr) { // No pattern knows this name.
+		isShort := value != "" && len(value) <= shortSecret
+		if isShort && !Secret(element, attr) { // No pattern knows this name.
 			r.learn(attr+"="+value, true)
 		}
 	case element == resource.HealthCheckElement && redactHealthCheck(attr, value) != value:
@@ -320,7 +333,10 @@ func (r *Redactor) LearnFile(text string) {
 
 // learn adds a secret. One that is not sure counts only if it is long.
 func (r *Redactor) learn(secret string, sure bool) {
-	if secret == "" || secret == hidden || isReference(secret) || !sure && len(secret) <= shortSecret {
+	if !isLiteral(secret) || secret == hidden {
+		return
+	}
+	if !sure && len(secret) <= shortSecret {
 		return
 	}
 	r.known = withForms(r.known, secret)
@@ -414,13 +430,21 @@ func (k knownSecret) each(lower string, found func(from, to int)) {
 		}
 		from := to + i
 		to = from + len(k.lower)
-		if !k.word || (from == 0 || !isWord(lower[from-1])) && (to == len(lower) || !isWord(lower[to])) {
+		beginsWord := from == 0 || !isWord(lower[from-1])
+		endsWord := to == len(lower) || !isWord(lower[to])
+		standsAlone := beginsWord && endsWord
+		if !k.word || standsAlone {
 			found(from, to)
 		}
 	}
 }
 
-func isWord(c byte) bool { return c >= 'a' && c <= 'z' || c >= '0' && c <= '9' }
+// isWord reports whether a byte of a text in lower case is a letter or a digit.
+func isWord(c byte) bool {
+	letter := c >= 'a' && c <= 'z'
+	digit := c >= '0' && c <= '9'
+	return letter || digit
+}
 
 // lowerASCII keeps the length of a text, so that places in it are those of the text.
 func lowerASCII(s string) string {
@@ -444,7 +468,8 @@ func Hidden(doc, known *xmldoc.Document) (where string) {
 	})
 	doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range e.Attrs {
-			if where == "" && !meant[a.Value] && strings.Contains(a.Value, hidden) {
+			redacted := !meant[a.Value] && strings.Contains(a.Value, hidden)
+			if where == "" && redacted {
 				where = a.Name + " of " + e.Path()
 			}
 		}

@@ -1,4 +1,4 @@
-// This file checks copies, roles, conditions and capacity.
+// This file checks clones, roles, conditions and capacity.
 
 package config
 
@@ -26,7 +26,9 @@ func (v *validator) nodeAttributes(c *Config) {
 		}
 		list := n.Elem.ChildrenNamed("attribute")
 		for _, e := range list {
-			if name := e.Get("name"); name != "" && (!resource.IsAttributeName(name) || strings.Contains(name, ":")) {
+			name := e.Get("name")
+			valid := resource.IsAttributeName(name) && !strings.Contains(name, ":")
+			if name != "" && !valid {
 				v.err(e, "name", `%q is not the name of an attribute: use up to %d letters, digits and "-_.#"`,
 					clip(name), resource.MaxAttributeName)
 			}
@@ -74,7 +76,7 @@ func (v *validator) relations(c *Config, set *resource.Set) {
 		k.opposites(n, r)
 		k.fits(n, r.Uses)
 		if r.Instances != 0 {
-			k.copies(n)
+			k.clone(n)
 		}
 		n.All(func(x *resource.Node) {
 			if x.Promotes() != "" {
@@ -91,8 +93,10 @@ func (v *validator) relations(c *Config, set *resource.Set) {
 // syntax reports the words that Set.Relations leaves out.
 func (k *relationChecker) syntax(n *resource.Node) {
 	copies := n.Get("copies")
-	if number, err := strconv.ParseUint(copies, 10, 15); copies != "" && copies != "all" &&
-		(err != nil || number == 0) {
+	number, err := strconv.ParseUint(copies, 10, 15)
+	isCount := err == nil && number > 0
+	valid := copies == "" || copies == "all" || isCount
+	if !valid {
 		k.add(severity.Problem, n.Elem, "copies", "not a valid number of instances",
 			"all, or a positive integer", copies)
 	}
@@ -170,10 +174,12 @@ func (k *relationChecker) opposites(n *resource.Node, r resource.Relations) {
 		opposite := c
 		opposite.Not = !c.Not
 		needsValue := attr == "require" && !c.Not && c.Value != ""
-		switch other, has := required[c.Attribute]; {
+		other, has := required[c.Attribute]
+		needsOtherValue := has && other != c
+		switch {
 		case seen[opposite] != "" && attr == "require":
 			k.err(n.Elem, attr, "no node can meet both %s and %s: remove one", opposite, c)
-		case needsValue && has && other != c:
+		case needsValue && needsOtherValue:
 			k.err(n.Elem, attr, "no node can meet both %s and %s: remove one", other, c)
 		case seen[opposite] != "":
 			k.warn(n.Elem, attr, "%s has no effect after %s in %s: remove one", c, opposite, seen[opposite])
@@ -213,8 +219,8 @@ func (k *relationChecker) fits(n *resource.Node, uses []resource.Amount) {
 	}
 }
 
-// copies checks a service with copies.
-func (k *relationChecker) copies(n *resource.Node) {
+// clone checks a service that has the attribute "copies".
+func (k *relationChecker) clone(n *resource.Node) {
 	if n.Service().Exclusive > 0 {
 		k.err(n.Elem, "exclusive", `a clone cannot be exclusive: remove the attribute "copies" or "exclusive"`)
 	}
@@ -274,9 +280,12 @@ func (k *relationChecker) promote(role, p *resource.Node, count int) {
 		k.err(p.Elem, "", "%s needs a service with only this promote: give the others a service of their own",
 			all[synchronous].ID())
 	}
+	if synchronous >= 0 {
+		return
+	}
 	for _, x := range all {
 		a, named := resource.ParseOCFAgent(x.Get("agent"))
-		if synchronous >= 0 || x.Resource.Rule.Type != "ocf" || !named {
+		if x.Resource.Rule.Type != "ocf" || !named {
 			continue
 		}
 		promotes := func(a resource.Action) bool { return a.Name == resource.ActionPromote }
@@ -333,7 +342,9 @@ func (k *relationChecker) cycles() {
 	var visit func(n *resource.Node)
 	visit = func(n *resource.Node) {
 		switch i, onWay := at[n]; {
-		case done[n] || onWay && reported[n]:
+		case done[n]:
+			return
+		case onWay && reported[n]:
 			return
 		case onWay:
 			reported[n] = true

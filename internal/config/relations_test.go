@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	pgCopies = `<service name="pg" copies="all"><postgres name="main" data="/srv/pg"/></service>`
+	pgClone  = `<service name="pg" copies="all"><postgres name="main" data="/srv/pg"/></service>`
 	pgRole   = `<service name="db"><promote service="pg"/></service>`
 	stateful = `<service name="st" copies="2"><ocf name="st" agent="x:Stateful"/></service>`
 )
@@ -47,7 +47,7 @@ func TestRelations(t *testing.T) {
 		return &resource.Rule{}
 	}
 	for _, tc := range []struct{ name, node, rm, want, runs string }{
-		{"all is well", ` capacity="memory=8"><attribute name="site" value="east"/>`, pgCopies + pgRole + stateful +
+		{"all is well", ` capacity="memory=8"><attribute name="site" value="east"/>`, pgClone + pgRole + stateful +
 			`<service name="m" copies="2"><promote service="st"/></service>` +
 			s("a", `depend="pg db" require="!service:db site=east" prefer="up" after="st" uses="memory=8"`),
 			"", "pg db st m a"},
@@ -67,7 +67,7 @@ func TestRelations(t *testing.T) {
 		{"after needs nothing", ">", s("a", `after="x"`), `error: after refers to "service:x"`, "a"},
 		{"cycle", ">", s("a", `prefer="!service:b"`) + s("b", `after="a"`),
 			"error: cycle: service:a -(prefer)-> service:b -(after)-> service:a", "b"},
-		{"cycle through promote", ">", strings.Replace(pgCopies, "copies", `require="service:db" copies`, 1) + pgRole,
+		{"cycle through promote", ">", strings.Replace(pgClone, "copies", `require="service:db" copies`, 1) + pgRole,
 			"error: cycle: service:pg -(require)-> service:db -(promote)-> service:pg", ""},
 		{"prefer_at_start makes no cycle", ">",
 			s("a", `prefer="!service:b"`) + s("b", `prefer_at_start="service:a"`), "", "a b"},
@@ -85,10 +85,10 @@ func TestRelations(t *testing.T) {
 		{"volume", ">", `<service name="a" copies="all"><lvm name="v" vg_name="v"/></service>`,
 			"warning: all instances of service:a use lvm:v", "a"},
 		{"name of a copy", ">", s("a", `copies="all"`) + s("a@n2", ""), "error: service:a@n2 is the name of", "a"},
-		{"two promotes", ">", pgCopies + pgRole +
+		{"two promotes", ">", pgClone + pgRole +
 			`<service name="x"><promote service="pg"/><ip address="::2"/></service>`,
 			"error: line 1 already promotes service:pg", "pg db"},
-		{"two spellings", ">", pgCopies + pgRole + `<service name="x"><promote service="service:pg"/></service>`,
+		{"two spellings", ">", pgClone + pgRole + `<service name="x"><promote service="service:pg"/></service>`,
 			"error: line 1 already promotes service:pg", "pg db"},
 		{"promote nothing", ">", pgRole, `error: promotes "service:pg", which does not exist`, ""},
 		{"promote without copies", ">", s("pg", "") + pgRole,
@@ -97,21 +97,21 @@ func TestRelations(t *testing.T) {
 		{"agent without roles", ">",
 			`<service name="pg" copies="2"><ocf name="d" agent="x:Dummy"/></service>` + pgRole,
 			"error: service:db promotes ocf:d, but x:Dummy has no promote action", "pg db"},
-		{"postgres without copies", ">", strings.Replace(pgCopies, `copies="all"`, "", 1),
+		{"postgres without copies", ">", strings.Replace(pgClone, `copies="all"`, "", 1),
 			"error: postgres:main is replicated", ""},
-		{"postgres without promote", ">", pgCopies, "error: nothing promotes postgres:main", ""},
-		{"postgres with a number", ">", strings.Replace(pgCopies, "all", "2", 1) + pgRole,
+		{"postgres without promote", ">", pgClone, "error: nothing promotes postgres:main", ""},
+		{"postgres with a number", ">", strings.Replace(pgClone, "all", "2", 1) + pgRole,
 			"error: postgres:main keeps its data on each node", ""},
-		{"two primaries", ">", pgCopies + strings.Replace(pgRole, `"db"`, `"db" copies="2"`, 1),
+		{"two primaries", ">", pgClone + strings.Replace(pgRole, `"db"`, `"db" copies="2"`, 1),
 			"error: postgres:main has only one primary", ""},
-		{"postgres and another promote", ">", pgCopies + stateful +
+		{"postgres and another promote", ">", pgClone + stateful +
 			`<service name="db"><promote service="pg"/><promote service="st"/></service>`,
 			"error: postgres:main needs a service with only this promote", "st"},
 		{"postgres and another promotable", ">",
-			strings.Replace(pgCopies, "</s", `<ocf name="d" agent="x:Dummy"/></s`, 1) + pgRole,
+			strings.Replace(pgClone, "</s", `<ocf name="d" agent="x:Dummy"/></s`, 1) + pgRole,
 			"error: ocf:d cannot be promoted together with postgres:main", ""},
 		{"postgres and an ocf without roles", ">",
-			strings.Replace(pgCopies, "</s", `<ocf name="d" agent="x:Dummy" promotable="0"/></s`, 1) + pgRole,
+			strings.Replace(pgClone, "</s", `<ocf name="d" agent="x:Dummy" promotable="0"/></s`, 1) + pgRole,
 			"", "pg db"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -95,7 +95,8 @@ func (w *rngWriter) shared() {
 func (w *rngWriter) attributes(d *elemDef, which func(*attrDef) bool, loose bool) {
 	for i := range d.attrs {
 		a := &d.attrs[i]
-		if !which(a) || d.rule != nil && strings.HasPrefix(a.name, "__") {
+		ofOccurrence := d.rule != nil && strings.HasPrefix(a.name, "__")
+		if !which(a) || ofOccurrence {
 			continue
 		}
 		switch {

@@ -22,8 +22,10 @@ func Password(element, attr string) bool {
 			return true
 		}
 	}
-	// Whoever knows a webhook can post to it, and the URL of a proxy may have a password.
-	return a == "token" || element == "alert" && (a == "url" || a == "proxy")
+	if element == "alert" && slices.Contains([]string{"url", "proxy"}, a) {
+		return true // Whoever knows a webhook can post to it, and the URL of a proxy may have a password.
+	}
+	return a == "token"
 }
 
 // Sensitive reports whether the value of an attribute must not be shown or logged: by its name, or by the metadata
@@ -74,8 +76,9 @@ func readAgents(doc *xmldoc.Document) {
 // has count as secret.
 func Secret(element, attr string) bool {
 	if element != "fencedevice" && element != "device" {
-		return Password(element, attr) || element == "header" && attr == "value" ||
-			element != "totem" && secretName(attr)
+		headerValue := element == "header" && attr == "value"
+		byName := element != "totem" && secretName(attr)
+		return Password(element, attr) || headerValue || byName
 	}
 	a := strings.ReplaceAll(strings.ToLower(attr), "-", "_")
 	if hasHarmlessSuffix(a) || strings.HasPrefix(a, "pcmk_") {

@@ -21,8 +21,10 @@ func (r *Report) FirstFatal() *Issue { return r.firstFatal }
 // firstFatal finds the issue that Report.FirstFatal returns.
 func (v *validator) firstFatal() *Issue {
 	for _, i := range v.issues {
-		placement := i.elem.Name == "attribute" || i.elem.Name == "clusternode" && i.attr == "capacity"
-		if i.Severity == severity.Problem && !placement && !slices.Contains(nonFatalSections, i.Section()) {
+		isCapacity := i.elem.Name == "clusternode" && i.attr == "capacity"
+		onlyPlacement := i.elem.Name == "attribute" || isCapacity
+		harmless := onlyPlacement || slices.Contains(nonFatalSections, i.Section())
+		if i.Severity == severity.Problem && !harmless {
 			i.place(xmldoc.Paths{})
 			return &i
 		}
@@ -89,15 +91,19 @@ type fault struct {
 // Unknown attributes are ignored, as the original does. A faulty health check must not stop its service either.
 func (v *validator) faulty() (out []fault) {
 	for _, i := range v.issues {
-		if i.Severity == severity.Warning || i.ignored || i.elem.Name == resource.HealthCheckElement {
+		runsAnyway := i.Severity == severity.Warning || i.ignored || i.elem.Name == resource.HealthCheckElement
+		if runsAnyway {
 			continue
 		}
 		e := i.elem
-		for e.Parent != nil && e.Parent.Name != "rm" && e.Parent.Name != "resources" {
+		for e.Parent != nil && !slices.Contains([]string{"rm", "resources"}, e.Parent.Name) {
 			e = e.Parent
 		}
-		if e.Parent == nil || e.Parent.Name == "rm" && v.opt.Rules.Find(e.Name) == nil {
-			continue // not of a service: failover domains, events
+		if e.Parent == nil {
+			continue // It is outside of <rm>.
+		}
+		if e.Parent.Name == "rm" && v.opt.Rules.Find(e.Name) == nil {
+			continue // It is in a failover domain or an event.
 		}
 		if !slices.ContainsFunc(out, func(f fault) bool { return f.elem == e }) {
 			out = append(out, fault{e, i})

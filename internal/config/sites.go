@@ -11,7 +11,7 @@ import (
 // SiteAttribute is the node attribute that names a node's site.
 const SiteAttribute = "site"
 
-// Site is a set of nodes that can be lost at once, such as those of one data centre (docs/adr/0173).
+// Site is a set of nodes that can be lost at once, such as those of one data centre.
 type Site struct {
 	// Name is the value of SiteAttribute, or else the result of Config.Hosts, separated by commas.
 	Name string
@@ -37,7 +37,9 @@ func (c *Config) Sites() (all []Site) {
 	for i, n := range c.Nodes {
 		_, names := c.Hosts(n)
 		hosts[i] = strings.Join(names, ",")
-		if site := n.NamedSite(); site != "" && len(names) == 1 && !slices.Contains(named[hosts[i]], site) {
+		site := n.NamedSite()
+		locatesHost := site != "" && len(names) == 1
+		if locatesHost && !slices.Contains(named[hosts[i]], site) {
 			named[hosts[i]] = append(named[hosts[i]], site)
 		}
 	}
@@ -53,7 +55,8 @@ func (c *Config) Sites() (all []Site) {
 		}
 		k := slices.IndexFunc(all, func(s Site) bool { return s.Name == site.Name })
 		if k < 0 {
-			k, all = len(all), append(all, site)
+			k = len(all)
+			all = append(all, site)
 		}
 		all[k].Nodes = append(all[k].Nodes, n)
 	}

@@ -13,7 +13,7 @@ const longestStoragePause = 600
 
 // Storage is the element storage.
 type Storage struct {
-	// MaxPause is how long any disk of any node may stop answering without consequences (docs/adr/0130). Each limit
+	// MaxPause is how long any disk of any node may stop answering without consequences. Each limit
 	// on the silence of a disk is that much longer. It is 0 if the file does not say.
 	MaxPause time.Duration
 }
@@ -21,7 +21,7 @@ type Storage struct {
 // catchUpTime is how long a server gets to answer again after a pause of the storage. Our choice.
 const catchUpTime = 15 * time.Second
 
-// PauseTolerance is how long a server may stop answering without consequences (docs/adr/0155). That is as long as a
+// PauseTolerance is how long a server may stop answering without consequences. That is as long as a
 // whole node may, the token timeout, or else as long as its disk may.
 func (c *Config) PauseTolerance() time.Duration {
 	if c.Storage.MaxPause == 0 {

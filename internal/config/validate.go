@@ -277,18 +277,20 @@ func (v *validator) element(e *xmldoc.Element, d *elemDef) {
 	isRef := d.use && e.Has("ref")
 	for _, a := range e.Attrs {
 		def := d.attr(a.Name)
+		refers := isRef && a.Name == "ref"
 		switch {
 		case def != nil:
 			if !def.accepts(a.Value) {
 				v.addSchema(e, a.Name, invalidValue(e, a.Name), def.allowed(), a.Value)
 			}
-		case !d.open && !(isRef && a.Name == "ref"):
+		case !d.open && !refers:
 			v.addSchema(e, a.Name, unknownOption(e, a.Name), attrNames(d), a.Value)
 			v.markIgnored()
 		}
 	}
 	for _, a := range d.attrs {
-		if a.required && !isRef && !e.Has(a.name) {
+		needed := a.required && !isRef
+		if needed && !e.Has(a.name) {
 			allowed := a.allowed()
 			if d.use {
 				allowed += ", or a ref to a shared resource"
@@ -322,7 +324,8 @@ func attrNames(d *elemDef) string {
 func (v *validator) children(e *xmldoc.Element, d *elemDef) {
 	var seen []string
 	for _, n := range e.Nodes {
-		if n.Kind == xmldoc.KindText && !d.text && strings.TrimSpace(n.Text) != "" {
+		isText := n.Kind == xmldoc.KindText && strings.TrimSpace(n.Text) != ""
+		if isText && !d.text {
 			v.addSchema(e, "", strayText(e), "elements only", strings.Join(strings.Fields(n.Text), " "))
 		}
 		c := n.Element
@@ -414,7 +417,9 @@ func UnknownTypes(doc *xmldoc.Document, rules resource.Rules) []string {
 			continue
 		}
 		top.Walk(func(e *xmldoc.Element) {
-			if e != top && !resource.IsSetting(e.Name) && rules.Find(e.Name) == nil && !slices.Contains(out, e.Name) {
+			isResource := e != top && !resource.IsSetting(e.Name)
+			unknown := isResource && rules.Find(e.Name) == nil
+			if unknown && !slices.Contains(out, e.Name) {
 				out = append(out, e.Name)
 			}
 		})
