@@ -3,7 +3,7 @@
 // Each node runs the same command, and the nodes meet in the CIB. A node that is ready puts the ID of its plan into a
 // transient attribute. When all have the same ID, it becomes a property of the cluster, and from then on each node
 // goes on by itself. On the way back, the attribute says that haobox has left the node. When all say so, maintenance
-// ends and the property goes. docs/adr/0105 has the reasons.
+// ends and the property goes. See docs/rules/pacemaker.md.
 package adopt
 
 import (
@@ -67,7 +67,7 @@ func (p Plan) settings(conf *config.Config, at time.Time) state.SavedSettings {
 			if service.Service().Autostart {
 				continue
 			}
-			what = state.SettingDisabled // Otherwise it would wait for the arming, which disables it.
+			what = state.SettingDisabled // Otherwise it would wait for the end of maintenance mode, which disables it.
 		}
 		if service.Instances() == 0 {
 			add(what, name)
@@ -100,10 +100,12 @@ func refusal(c *cib.CIB) error {
 // unmarked returns the nodes that are away, or whose attribute lacks this value.
 func unmarked(c *cib.CIB, value string) (names []string) {
 	for _, n := range c.Nodes {
-		switch has := n.Transient[mark]; {
+		has := n.Transient[mark]
+		otherPlan := has != "" && has != markBack && value != markBack
+		switch {
 		case n.Remote, n.Online && has == value:
 			continue
-		case n.Online && has != "" && has != markBack && value != markBack:
+		case n.Online && otherPlan:
 			names = append(names, n.Name+" (its last run produced a different cluster.conf)")
 		default:
 			names = append(names, n.Name)

@@ -47,8 +47,8 @@ func checkDRBD(files platform.FS) error {
 	return nil
 }
 
-// checkDLM returns an error unless the dlm_controld with this process ID will find sharedstorage.DLMRelay. 0 means that none
-// runs. The daemon looks for its fence agent each time it needs it.
+// checkDLM returns an error unless the dlm_controld with this process ID will find sharedstorage.DLMRelay. 0 means
+// that none runs. The daemon looks for its fence agent each time it needs it.
 func checkDLM(files platform.FS, pid int) error {
 	const steps = `; then restart DLM node by node, with "crm_standby -v on" and "crm_standby -D"`
 	if hasSetting(files, sharedstorage.DLMConf, "/"+ocf.DLMFenceCommand) {
@@ -59,7 +59,8 @@ func checkDLM(files platform.FS, pid int) error {
 		return nil
 	}
 	if old, err := files.ReadFile(sharedstorage.DLMRelay); err == nil && !sharedstorage.IsDLMRelay(old) {
-		return fmt.Errorf("%s does not belong to haobox, and DLM needs that path: move the file", sharedstorage.DLMRelay)
+		return fmt.Errorf("%s does not belong to haobox, and DLM needs that path: move the file",
+			sharedstorage.DLMRelay)
 	}
 	environ, err := files.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 	if err != nil {

@@ -37,8 +37,8 @@ const (
 	waitLimit = 10 * time.Minute
 	// commandLimit bounds one command, which may wait for Pacemaker's actions. Our choice.
 	commandLimit = 2 * time.Minute
-	// lookPause is between two looks at what is awaited. Our choice.
-	lookPause = 500 * time.Millisecond
+	// pollInterval is the time between two checks of what is awaited. Our choice.
+	pollInterval = 500 * time.Millisecond
 )
 
 // step says how far this node has come.
@@ -79,11 +79,13 @@ func begin(ctx context.Context, m setup.Machine) (r *run, end func(), err error)
 		return nil, nil, errors.New("systemd is not running here: run this on a node of the cluster")
 	}
 	r = &run{Machine: m}
-	err = cmp.Or(setup.CheckCaller(), m.CheckInstalled(ctx))
-	if err == nil {
-		err = m.Env.FS.MkdirAll(path.Dir(lockFile), 0o755)
+	if err := setup.CheckCaller(); err != nil {
+		return nil, nil, err
 	}
-	if err != nil {
+	if err := m.CheckInstalled(ctx); err != nil {
+		return nil, nil, err
+	}
+	if err := m.Env.FS.MkdirAll(path.Dir(lockFile), 0o755); err != nil {
 		return nil, nil, err
 	}
 	end, holder, err := proc.Lock(m.Env.FS.Path(lockFile))
@@ -142,13 +144,14 @@ func (r *run) reach(s step) error {
 	return r.save(progressFile, r.progress, 0o600)
 }
 
-// wasArmed reports whether this node knows that the adoption has ended.
-func (r *run) wasArmed() (bool, error) {
+// isFinal reports whether this node knows that the adoption has ended.
+func (r *run) isFinal() (bool, error) {
 	if r.progress.Step != stepTaking && r.progress.Step != stepTaken {
 		return false, nil
 	}
 	last, err := r.savedMaintenance()
-	return last.MadeAt != 0 && last != r.progress.Earlier && last.Until != api.AdoptionEnd, err
+	decidedSince := last.MadeAt != 0 && last != r.progress.Earlier
+	return decidedSince && last.Until != api.AdoptionEnd, err
 }
 
 // savedMaintenance returns the setting of maintenance mode on this node's disk, or the zero value.
@@ -236,11 +239,11 @@ func (r *run) dropMark(ctx context.Context) error {
 	return err
 }
 
-// await calls look until that fails, or names nothing that is missing.
-func (r *run) await(ctx context.Context, look func() (missing string, err error)) error {
+// await calls check until that fails, or names nothing that is missing.
+func (r *run) await(ctx context.Context, check func() (missing string, err error)) error {
 	told := ""
-	for range platform.Poll(ctx, r.Env.Clock, lookPause, waitLimit) {
-		missing, err := look()
+	for range platform.Poll(ctx, r.Env.Clock, pollInterval, waitLimit) {
+		missing, err := check()
 		if ctx.Err() != nil {
 			break
 		}

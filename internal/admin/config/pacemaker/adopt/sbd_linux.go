@@ -1,4 +1,4 @@
-// This file looks after the programs that stay when Pacemaker goes: sbd and corosync-qdevice (docs/adr/0113).
+// This file looks after the programs that stay when Pacemaker goes: sbd and corosync-qdevice.
 
 package adopt
 
@@ -22,7 +22,8 @@ func (r *run) checkSBD(ctx context.Context, conf *config.Config) error {
 	if err != nil {
 		return fmt.Errorf("ask systemd for %s: %w", sbd.Unit, err)
 	}
-	if units[0].Up() && len(sbd.Configured(r.Env.FS)) == 0 && conf.SBDSlots(conf.Node(r.progress.Node)) == nil {
+	diskless := units[0].Up() && len(sbd.Configured(r.Env.FS)) == 0
+	if diskless && conf.SBDSlots(conf.Node(r.progress.Node)) == nil {
 		return errors.New("sbd is running here without a disk, which needs Pacemaker: " + cib.WatchdogOnlySteps)
 	}
 	err = daemon.CheckSBD(ctx, r.Env, conf, r.progress.Node)

@@ -28,23 +28,23 @@ import (
 // Importer makes the plan for a cluster, or refuses it. With review, it also checks the plan and shows the result.
 type Importer func(c *cib.CIB, review bool) (Plan, error)
 
-// ErrArmed means that the adoption has ended.
-var ErrArmed = errors.New("maintenance mode has been turned off, so the adoption is final")
+// ErrFinal means that the adoption has ended.
+var ErrFinal = errors.New("maintenance mode has been turned off, so the adoption is final")
 
-// Take does this node's part of an adoption, or the rest of it, and waits for the other nodes. It returns what arming
-// would do.
+// Take does this node's part of an adoption, or the rest of it, and waits for the other nodes. It returns what the end
+// of maintenance mode would do.
 func Take(ctx context.Context, m setup.Machine, importer Importer) (api.Plan, error) {
 	r, end, err := begin(ctx, m)
 	if err != nil {
 		return api.Plan{}, err
 	}
 	defer end()
-	armed, err := r.wasArmed()
+	final, err := r.isFinal()
 	switch {
 	case err != nil:
 		return api.Plan{}, err
-	case armed:
-		return api.Plan{}, ErrArmed
+	case final:
+		return api.Plan{}, ErrFinal
 	case r.progress.Step == stepUndoing:
 		return api.Plan{}, errors.New("this node is being returned to Pacemaker: " +
 			`finish "haobox config import --undo" first`)
@@ -54,14 +54,15 @@ func Take(ctx context.Context, m setup.Machine, importer Importer) (api.Plan, er
 			return api.Plan{}, err
 		}
 	}
-	plan, err := r.take(ctx)
-	if err != nil && !errors.Is(err, ErrArmed) {
+	plan, err := r.takeOver(ctx)
+	if err != nil && !errors.Is(err, ErrFinal) {
 		err = fmt.Errorf(`%w; run this command again, or "haobox config import --undo" on all nodes`, err)
 	}
 	return plan, err
 }
 
-func (r *run) take(ctx context.Context) (api.Plan, error) {
+// takeOver does the steps that are left once the nodes have agreed.
+func (r *run) takeOver(ctx context.Context) (api.Plan, error) {
 	if r.progress.Step == stepReady {
 		if err := r.beginMaintenance(ctx); err != nil {
 			return api.Plan{}, err
@@ -72,7 +73,7 @@ func (r *run) take(ctx context.Context) (api.Plan, error) {
 			return api.Plan{}, err
 		}
 	}
-	return r.startDisarmed(ctx)
+	return r.startInMaintenance(ctx)
 }
 
 // agree returns when all nodes have been ready with the same plan, and the property says so.
@@ -180,7 +181,8 @@ func (r *run) checkMachine(ctx context.Context, c *cib.CIB) error {
 		if p.IsSBD() || p.Type == "fence_watchdog" { // haobox has its own agent, or leaves it out.
 			continue
 		}
-		if _, err := r.Env.FS.Stat(file); err != nil && (p.Class == "ocf" || p.IsFenceDevice()) {
+		hasAgentFile := p.Class == "ocf" || p.IsFenceDevice()
+		if _, err := r.Env.FS.Stat(file); err != nil && hasAgentFile {
 			return fmt.Errorf("the agent of %s is not installed on this node: install %s", p.ID, file)
 		}
 	}
@@ -190,9 +192,13 @@ func (r *run) checkMachine(ctx context.Context, c *cib.CIB) error {
 // checkKillMode returns an error if a stop of Pacemaker's unit would end the servers in its control group.
 func (r *run) checkKillMode(ctx context.Context) error {
 	unit, err := r.ctl().Show(ctx, pacemakerUnit, "KillMode", "ActiveState")
-	if err != nil || slices.Contains([]string{"process", "none"}, unit["KillMode"]) ||
-		slices.Contains([]string{"inactive", "failed"}, unit["ActiveState"]) {
+	if err != nil {
 		return err
+	}
+	sparesServers := slices.Contains([]string{"process", "none"}, unit["KillMode"])
+	stopped := slices.Contains([]string{"inactive", "failed"}, unit["ActiveState"])
+	if sparesServers || stopped {
+		return nil
 	}
 	return fmt.Errorf("stopping %s would kill the servers that its agents have started: unmask it, "+
 		"or give it KillMode=process", pacemakerUnit)
@@ -319,13 +325,14 @@ func (r *run) replacePacemaker(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Every other decision is later, so a node that comes late cannot disarm the cluster again.
+	// Every other decision is later, so a node that comes late cannot turn maintenance mode on again.
 	at := time.Unix(1, 0).UTC()
-	disarmed := fencing.MaintenanceDecision{Until: time.Unix(api.AdoptionEnd, 0), By: maintenanceBy, At: at}
+	decision := fencing.MaintenanceDecision{Until: time.Unix(api.AdoptionEnd, 0), By: maintenanceBy, At: at}
 	const keep = "While this file exists, haobox leaves " + corosyncconf.Path + " alone.\n"
 	err = r.save(api.SettingsFile, r.progress.Plan.settings(conf, at), 0o644)
 	if err == nil {
-		err = r.save(api.MaintenanceFile, fencing.SavedDecision{Cluster: conf.Name, MaintenanceDecision: disarmed}, 0o644)
+		saved := fencing.SavedDecision{Cluster: conf.Name, MaintenanceDecision: decision}
+		err = r.save(api.MaintenanceFile, saved, 0o644)
 	}
 	if err == nil {
 		err = r.write(corosyncconf.KeepPath, []byte(keep), 0o644)
@@ -342,8 +349,8 @@ func (r *run) replacePacemaker(ctx context.Context) error {
 	return r.reach(stepTaken)
 }
 
-// startDisarmed starts the daemons, and waits until all nodes have found their services.
-func (r *run) startDisarmed(ctx context.Context) (api.Plan, error) {
+// startInMaintenance starts the daemons, and waits until all nodes have found their services.
+func (r *run) startInMaintenance(ctx context.Context) (api.Plan, error) {
 	r.Sayf("starting haobox in maintenance mode")
 	atBoot := "enable " + clusterUnit
 	if !r.progress.AtBoot {
@@ -371,7 +378,7 @@ func (r *run) startDisarmed(ctx context.Context) (api.Plan, error) {
 	return plan, err
 }
 
-// notAdopted says what is missing before the cluster can be armed. It fails if that needs a person.
+// notAdopted says what is missing before maintenance mode can end. It fails if that needs a person.
 func notAdopted(ctx context.Context, daemons api.Client) (string, error) {
 	units, _ := systemd.Manager{}.Describe(ctx, fencedUnit, rgmanagerUnit) // Without an answer, none has failed.
 	if i := slices.IndexFunc(units, func(u platform.Unit) bool { return u.Active == "failed" }); i >= 0 {
@@ -397,7 +404,7 @@ func notAdopted(ctx context.Context, daemons api.Client) (string, error) {
 		absent = append(absent, n.Name)
 	}
 	if absent == nil && s.MaintenanceUntil.Unix() != api.AdoptionEnd {
-		return "", ErrArmed
+		return "", ErrFinal
 	}
 	return commandOn("--adopt", absent), nil
 }

@@ -3,7 +3,6 @@
 package adopt
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +29,7 @@ func Undo(ctx context.Context, m setup.Machine) error {
 	defer end()
 	err = r.undo(ctx)
 	switch {
-	case errors.Is(err, ErrArmed):
+	case errors.Is(err, ErrFinal):
 		return fmt.Errorf(`%w: "haobox config export" writes the configuration for Pacemaker`, err)
 	case err != nil && r.progress.Step != "":
 		return fmt.Errorf("%w; run this command again", err)
@@ -71,17 +70,17 @@ func (r *run) undo(ctx context.Context) (err error) {
 
 // stopDaemons stops haobox on this node. While an adoption is open, that stops no service.
 func (r *run) stopDaemons(ctx context.Context) error {
-	err := r.refuseIfArmed()
+	err := r.refuseIfFinal()
 	if err != nil {
 		return err
 	}
 	r.Sayf("stopping haobox on this node; the resources keep running")
-	// Without this rgmanager, nobody can arm the cluster.
+	// Without this rgmanager, nobody can end maintenance mode.
 	err = r.systemctl(ctx, "stop "+rgmanagerUnit)
 	if err != nil {
 		return err
 	}
-	err = r.refuseIfArmed()
+	err = r.refuseIfFinal()
 	if err != nil {
 		return errors.Join(err, r.systemctl(ctx, "start --no-block "+rgmanagerUnit))
 	}
@@ -100,10 +99,10 @@ func (r *run) stopDaemons(ctx context.Context) error {
 	return r.reach(stepUndoing)
 }
 
-func (r *run) refuseIfArmed() error {
-	armed, err := r.wasArmed()
-	if err == nil && armed {
-		return ErrArmed
+func (r *run) refuseIfFinal() error {
+	final, err := r.isFinal()
+	if err == nil && final {
+		return ErrFinal
 	}
 	return err
 }
@@ -156,19 +155,25 @@ func (r *run) endMaintenance(ctx context.Context) (missing string, err error) {
 		"crm_attribute --name "+maintenance+" --delete", "crm_attribute --name "+mark+" --delete")
 }
 
-// comeBack restores the transient attributes, which Pacemaker has lost with its stop. Without its promotion score, a
-// copy would be demoted. When the CIB has them all, it tells the other nodes.
+// comeBack restores the transient attributes, which Pacemaker has lost with its stop. Without its promotion score, an
+// instance would be demoted. When the CIB has them all, it tells the other nodes.
 func (r *run) comeBack(ctx context.Context, own *cib.Node) error {
 	var saved []api.Attribute
-	err := r.load(api.AdoptedTransientFile, &saved)
+	if err := r.load(api.AdoptedTransientFile, &saved); err != nil {
+		return err
+	}
 	complete := true
 	for _, a := range saved {
-		if _, has := own.Transient[a.Name]; !has {
-			complete, err = false, cmp.Or(err, r.setTransient(ctx, a.Name, a.Value))
+		if _, has := own.Transient[a.Name]; has {
+			continue
+		}
+		complete = false
+		if err := r.setTransient(ctx, a.Name, a.Value); err != nil {
+			return err
 		}
 	}
-	if err != nil || !complete {
-		return err
+	if !complete {
+		return nil
 	}
 	return r.setTransient(ctx, mark, markBack)
 }
