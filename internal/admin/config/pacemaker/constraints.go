@@ -1,3 +1,5 @@
+// This file turns the placement rules of the services into Pacemaker's constraints and scores.
+
 package pacemaker
 
 import (
@@ -25,7 +27,7 @@ const (
 // step is one thing that a service starts: a part of its own, or the promoted role of another service.
 type step struct {
 	part *part
-	// of is the service with copies if this step promotes part.
+	// of is the clone if this step promotes part.
 	of string
 }
 
@@ -88,8 +90,8 @@ func (t *translation) chain(s *service) {
 	}
 }
 
-// guard keeps the promoted role from the copies that are not eligible. Pacemaker adds preferences and stickiness to
-// a promotion score, and would promote a copy that its agent has never offered.
+// guard keeps the promoted role from the instances that are not eligible. Pacemaker adds preferences and stickiness to
+// a promotion score, and would promote an instance that its agent has never offered.
 func (t *translation) guard(s *service) {
 	for _, p := range s.parts {
 		if !p.promotable {
@@ -202,7 +204,7 @@ func (t *translation) scores(s *service) scoreTiers {
 	prefer := func() { l.prefer = l.tiers(len(s.Prefer)) }
 	weakestFirst := []func(){atStart, stay, rank, members, prefer}
 	switch {
-	case s.Instances != 0: // a copy never moves
+	case s.Instances != 0: // an instance never moves
 		weakestFirst = []func(){rank, members, atStart, prefer, stay}
 	case d.NoFailback:
 		weakestFirst = []func(){rank, atStart, stay, members, prefer}
@@ -256,7 +258,9 @@ func (t *translation) condition(s *service, x step, c resource.Condition, score 
 	case c.Combination != "":
 		name := "prefers-"
 		if score == infinity {
-			name, score, c.Not = "needs-", -infinity, !c.Not
+			name = "needs-"
+			score = -infinity
+			c.Not = !c.Not
 		}
 		for _, tests := range disjointCases(c) {
 			t.locate(x, name+c.Attributes()[0], score, rule{"and", tests})
@@ -277,8 +281,11 @@ func (t *translation) condition(s *service, x step, c resource.Condition, score 
 
 // follows reports whether a service chooses its node after another one.
 func (t *translation) follows(s, leader *service, seen map[*service]bool) bool {
-	if s == nil || s == leader || seen[s] {
-		return s == leader
+	if s == leader {
+		return true
+	}
+	if s == nil || seen[s] {
+		return false
 	}
 	seen[s] = true
 	named := s.needs()
@@ -327,7 +334,8 @@ func disjointCases(c resource.Condition) (cases [][]expression) {
 	undecided, all := [][]expression{nil}, c.Combination.NeedsAll()
 	for _, part := range c.Combination.Parts() {
 		deciding := part
-		deciding.Not, part.Not = part.Not != all, part.Not == all
+		deciding.Not = part.Not != all
+		part.Not = !deciding.Not
 		cases = append(cases, both(undecided, disjointCases(deciding))...)
 		undecided = both(undecided, disjointCases(part))
 	}

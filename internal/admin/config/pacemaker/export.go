@@ -2,7 +2,7 @@
 // crm, as XML of Pacemaker's CIB, and its fencing as dlm.conf(5). What has no
 // counterpart is said in comments.
 //
-// A service becomes a group, one with copies a clone, and the rest constraints.
+// A service becomes a group, a clone stays a clone, and the rest becomes constraints.
 // services.go and constraints.go make that model, and model.go writes it.
 //
 // A fence device becomes one stonith resource, with a map from nodes to plugs,
@@ -76,7 +76,7 @@ func Export(c *config.Config, format string, opt Options) (string, error) {
 		if !opt.OnlyFencing {
 			x.services()
 		}
-		if len(x.all)+len(x.parts) == 0 {
+		if len(x.all) == 0 && len(x.parts) == 0 {
 			return "", fmt.Errorf("%v: %w", c.Doc.Root.Pos(), ErrNothing)
 		}
 		switch format {
@@ -183,9 +183,9 @@ func addOnce(list *[]string, s string) {
 
 // resources makes the stonith resources and levels.
 func (x *exporter) resources() {
-	if r := x.conf.FenceDaemon.Race; r != "" && r != "none" && len(x.conf.Nodes) == 2 {
+	if x.hasFenceRace() {
 		x.note("fence_race=%q has no equivalent: when the two nodes lose contact, "+
-			"pcmk_delay_base of one of them or the property priority-fencing-delay decides", r)
+			"pcmk_delay_base of one of them or the property priority-fencing-delay decides", x.conf.FenceDaemon.Race)
 	}
 	for _, n := range x.conf.Nodes {
 		if len(n.Methods) == 0 {
@@ -215,6 +215,12 @@ func (x *exporter) resources() {
 		}
 	}
 	x.unfencing()
+}
+
+// hasFenceRace reports whether fence_race decides which of two nodes fences first.
+func (x *exporter) hasFenceRace() bool {
+	race := x.conf.FenceDaemon.Race
+	return race != "" && race != "none" && len(x.conf.Nodes) == 2
 }
 
 // unfencing marks the resources of the devices that let nodes in.
@@ -291,7 +297,8 @@ func (x *exporter) resource(n config.Node, d config.Device, fd config.FenceDevic
 			set(a.Name, a.Value)
 		}
 	}
-	if !again && (action(d, fd) == "off" || action(d, fd) == "disable") {
+	onlyOff := action(d, fd) == "off" || action(d, fd) == "disable"
+	if onlyOff && !again {
 		set("pcmk_reboot_action", "off")
 	}
 	key := d.Name
@@ -347,11 +354,14 @@ func base(agent string) string { return agent[strings.LastIndex(agent, "/")+1:] 
 func (x *exporter) hide(device string, params []config.Arg) []config.Arg {
 	out := slices.Clone(params)
 	for i, a := range out {
-		if a.Value == "" || !a.Secret() && config.EditableValue("fencedevice", a.Name, a.Value) == a.Value {
+		hasSecret := a.Secret() || config.EditableValue("fencedevice", a.Name, a.Value) != a.Value
+		if a.Value == "" || !hasSecret {
 			continue
 		}
 		name, named := secrets.Named(a.Value)
-		if fd := x.conf.FenceDevice(device); named && fd != nil && config.FenceAgentNamed(fd.Agent).Builtin {
+		fd := x.conf.FenceDevice(device)
+		ourAgent := fd != nil && config.FenceAgentNamed(fd.Agent).Builtin
+		if named && ourAgent {
 			continue // the agent reads it
 		}
 		if named {
@@ -378,11 +388,16 @@ func (x *exporter) placeholder(owner, arg string) string {
 // variable is the name that stands for a secret.
 func variable(device, arg string) string {
 	return strings.Map(func(r rune) rune {
-		if r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' {
+		if isAlphanumeric(r) {
 			return r
 		}
 		return '_'
 	}, strings.ToUpper(device+"_"+arg))
+}
+
+// isAlphanumeric reports whether r is a letter or a digit of ASCII.
+func isAlphanumeric(r rune) bool {
+	return r <= unicode.MaxASCII && unicode.In(r, unicode.Letter, unicode.Digit)
 }
 
 // quote is NAME=VALUE as a word for the shell.
@@ -636,8 +651,8 @@ func (x *exporter) dlm() {
 	x.b.WriteString("\n# Where fenced runs, it does the fencing, and dlm_controld waits for it:\n" +
 		"# fence_all /usr/sbin/fence_domain\n# Without it, dlm_controld does the same by itself:\n")
 	var devices, connects, unfence []string
-	if r := x.conf.FenceDaemon.Race; r != "" && r != "none" && len(x.conf.Nodes) == 2 {
-		x.note("fence_race=%q has no equivalent: give the devices of one node a delay", r)
+	if x.hasFenceRace() {
+		x.note("fence_race=%q has no equivalent: give the devices of one node a delay", x.conf.FenceDaemon.Race)
 	}
 	for _, n := range x.conf.Nodes {
 		if len(n.Methods) == 0 {
@@ -652,12 +667,11 @@ func (x *exporter) dlm() {
 			lines := x.dlmMethod(n, m)
 			for di, l := range lines {
 				name := l.device
+				prefix := fmt.Sprintf("connect %s node=%d", name, n.ID)
+				otherPlug := func(c string) bool { return c != prefix+l.own && strings.HasPrefix(c+" ", prefix+" ") }
 				if len(lines) > 1 { // all of them: the same name with a number
 					name = fmt.Sprintf("%s_%d:%d", n.Name, mi+1, di+1)
-				} else if prefix := fmt.Sprintf("connect %s node=%d",
-					name, n.ID); slices.ContainsFunc(connects, func(c string) bool {
-					return c != prefix+l.own && strings.HasPrefix(c+" ", prefix+" ")
-				}) { // another plug of the same device
+				} else if slices.ContainsFunc(connects, otherPlug) {
 					name = fmt.Sprintf("%s_%d", n.Name, mi+1)
 				}
 				line := fmt.Sprintf("device %s %s%s", name, l.agent, l.args)
@@ -675,6 +689,11 @@ func (x *exporter) dlm() {
 			addOnce(&unfence, dev.Name)
 		}
 	}
+	x.writeDLMDevices(devices, connects, unfence)
+}
+
+// writeDLMDevices writes the lines of the devices and their connections. unfence has names of devices.
+func (x *exporter) writeDLMDevices(devices, connects, unfence []string) {
 	for _, name := range unfence {
 		if !slices.ContainsFunc(devices, func(d string) bool { return strings.Fields(d)[1] == name }) {
 			x.note("unfence by %s is left out: no method uses this device alone", name)
@@ -718,9 +737,7 @@ func (x *exporter) dlmMethod(n config.Node, m config.Method) (out []dlmLine) {
 	}
 	for _, d := range off {
 		fd := *x.conf.FenceDevice(d.Name)
-		if a := action(d,
-			fd); len(off) > 1 &&
-			(a == "reboot" || a == "cycle" || a == "" && !config.FenceAgentNamed(fd.Agent).CutsOff) {
+		if len(off) > 1 && reboots(d, fd) {
 			// Reboots at the same time need not take the power away.
 			d.Args, fd.Args = without(d.Args, "action", "option"), without(fd.Args, "action", "option")
 			d.Args = append(d.Args, config.Arg{Name: "action", Value: "off"})
@@ -730,9 +747,9 @@ func (x *exporter) dlmMethod(n config.Node, m config.Method) (out []dlmLine) {
 		own := slices.DeleteFunc(x.passed(d, fd), func(a config.Arg) bool {
 			return slices.ContainsFunc(fd.Args, func(b config.Arg) bool { return a.Name == b.Name })
 		})
-		args, ok := x.dlmWords(x.passed(config.Device{}, fd), d.Name)
-		node, ok2 := x.dlmWords(own, d.Name)
-		if !ok || !ok2 {
+		args, deviceFits := x.dlmWords(x.passed(config.Device{}, fd), d.Name)
+		node, nodeFits := x.dlmWords(own, d.Name)
+		if !deviceFits || !nodeFits {
 			x.note("node %s, method %s is left out: a value of the fence device %s has a space, "+
 				"which dlm.conf cannot express", n.Name, m.Name, d.Name)
 			return nil
@@ -740,6 +757,17 @@ func (x *exporter) dlmMethod(n config.Node, m config.Method) (out []dlmLine) {
 		out = append(out, dlmLine{d.Name, fd.Agent, args, node})
 	}
 	return out
+}
+
+// reboots reports whether a device switches its node off and on again.
+func reboots(d config.Device, fd config.FenceDevice) bool {
+	switch action(d, fd) {
+	case "reboot", "cycle":
+		return true
+	case "":
+		return !config.FenceAgentNamed(fd.Agent).CutsOff
+	}
+	return false
 }
 
 func without(args []config.Arg, names ...string) []config.Arg {

@@ -126,7 +126,7 @@ type ids map[string]bool
 func (taken ids) claim(names ...string) string {
 	for i := 0; ; i++ {
 		id := strings.Map(func(r rune) rune {
-			if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '.' {
+			if isAlphanumeric(r) || strings.ContainsRune("-.", r) {
 				return r
 			}
 			return '_'

@@ -1,3 +1,5 @@
+// This file turns the services into Pacemaker's primitives, groups and clones.
+
 package pacemaker
 
 import (
@@ -15,7 +17,8 @@ import (
 	"github.com/haobox/haobox/internal/services/catalog"
 )
 
-// retryAfter is the failure-timeout of a copy that is not restarted at once: rgmanager tries it again after a minute.
+// retryAfter is the failure-timeout of an instance that is not restarted at once: rgmanager tries it again after a
+// minute.
 const retryAfter = "60s"
 
 // service is a service or a virtual machine of cluster.conf on its way into the model.
@@ -109,7 +112,8 @@ func (t *translation) choose() {
 	for i := 0; i < len(t.kept); i++ {
 		if why := t.obstacle(t.kept[i]); why != "" {
 			t.note("%s is left out: %s", t.kept[i].id(), why)
-			t.kept, i = slices.Delete(t.kept, i, i+1), -1
+			t.kept = slices.Delete(t.kept, i, i+1)
+			i = -1 // An earlier service may need this one, so all are checked again.
 		}
 	}
 	for _, s := range t.kept {
@@ -178,13 +182,15 @@ func (t *translation) split(s *service) {
 	var p *part
 	for _, n := range s.members {
 		if n.Promotes() != "" {
-			s.steps, p = append(s.steps, step{of: n.Promotes()}), nil
+			s.steps = append(s.steps, step{of: n.Promotes()})
+			p = nil
 			continue
 		}
 		promotable := slices.Contains(promotables, n)
 		if p == nil || p.promotable != promotable {
 			p = &part{promotable: promotable}
-			s.steps, s.parts = append(s.steps, step{part: p}), append(s.parts, p)
+			s.steps = append(s.steps, step{part: p})
+			s.parts = append(s.parts, p)
 		}
 		p.members = append(p.members, t.primitive(s, n, p))
 	}
@@ -208,6 +214,7 @@ func (t *translation) split(s *service) {
 // wrap gives a part its group, its clone and its meta attributes.
 func (t *translation) wrap(s *service, p *part) {
 	name := s.Node.Resource.Name()
+	groupKeepsName := len(s.parts) == 1 && p.members[0].id != name // The group gets the name of the service.
 	switch {
 	case s.Instances != 0:
 		p.clone = t.ids.claim(name, name+"-clone")
@@ -218,7 +225,7 @@ func (t *translation) wrap(s *service, p *part) {
 		if s.Instances != resource.AllInstances {
 			p.meta.add("clone-max", strconv.Itoa(s.Instances))
 		}
-	case len(p.members) > 1 || p.members[0].id != name && len(s.parts) == 1:
+	case len(p.members) > 1 || groupKeepsName:
 		p.group = t.ids.claim(name, name+"-group")
 	}
 	if p.notify {
@@ -273,12 +280,14 @@ func (l limit) meta() (all args) {
 
 // limit returns the limit of the service, or of one of its resources.
 func (s *service) limit(n *resource.Node) (l limit) {
+	restartsService := n.Recovery == resource.RecoverRestart && !n.Independent
+	restartsInPlace := n.Independent && !n.NonCritical
 	switch {
 	case n.Recovery == resource.RecoverRelocate && !n.NonCritical:
 		l.failures = n.MaxRestarts + 1
-	case n.Recovery == resource.RecoverRestart && !n.Independent && s.Recovery == resource.RecoverRelocate:
+	case restartsService && s.Recovery == resource.RecoverRelocate:
 		return s.restartLimit()
-	case n.Independent && !n.NonCritical && n.MaxRestarts == 0:
+	case restartsInPlace && n.MaxRestarts == 0:
 		return l // it is restarted in place forever
 	case n.NonCritical:
 		l.failures = n.MaxRestarts + 1
@@ -318,10 +327,11 @@ var onFail = map[resource.Recovery]string{resource.RecoverDisable: "stop", resou
 
 // recoveryOf returns the recovery policy that answers the first failure of a resource, or "" for a restart in place.
 func (s *service) recoveryOf(n *resource.Node) resource.Recovery {
+	ownsPolicy := n.Recovery != "" && !n.NonCritical
 	switch {
 	case n == s.Node:
 		return s.Recovery
-	case n.Recovery != "" && n.MaxRestarts == 0 && !n.NonCritical:
+	case ownsPolicy && n.MaxRestarts == 0:
 		return n.Recovery
 	case n.Independent:
 		return ""
@@ -337,7 +347,10 @@ func (s *service) isSensor() bool {
 
 // within reports whether a resource, or one above it, has a trait.
 func within(n *resource.Node, has func(*resource.Node) bool) bool {
-	return n != nil && (has(n) || within(n.Parent, has))
+	if n == nil {
+		return false
+	}
+	return has(n) || within(n.Parent, has)
 }
 
 func isIndependent(n *resource.Node) bool { return n.Independent }
@@ -353,7 +366,8 @@ func (t *translation) primitive(s *service, n *resource.Node, in *part) *primiti
 		a, _ := resource.ParseOCFAgent(get("agent"))
 		p.agent, p.params = "ocf:"+a.Provider+":"+a.Type, ocfParams(n)
 		if s.Instances != 0 && t.notifies(a) {
-			in.notify, actions = true, append(actions, resource.ActionNotify)
+			in.notify = true
+			actions = append(actions, resource.ActionNotify)
 		}
 	case typ == "systemd":
 		p.agent = "systemd:" + get("unit")
@@ -365,7 +379,8 @@ func (t *translation) primitive(s *service, n *resource.Node, in *part) *primiti
 	if in.promotable {
 		actions = append(actions, resource.ActionPromote, resource.ActionDemote)
 	}
-	if n == s.Node && !n.HasChildren() && n.Resource.Rule.HasAction("migrate") {
+	isWholeService := n == s.Node && !n.HasChildren()
+	if isWholeService && n.Resource.Rule.HasAction("migrate") {
 		p.meta.add("allow-migrate", "true")
 		actions = append(actions, "migrate_to", "migrate_from")
 	}
@@ -408,14 +423,15 @@ func nativeParams(n *resource.Node, id string) (all args) {
 	rules := resource.Builtin() // with the defaults of the agents, not those of <resource-defaults>
 	for _, v := range n.Values() {
 		p := rules.Find(n.Resource.Rule.Type).Param(v.Name)
+		ofWholeService := n.Parent == nil && v.Name != "name"
 		switch {
 		case v.Value == "", v.Value == p.Default, p.Inherit == "service%name":
 			continue
-		case v.Value == "0" && (v.Name == "nfslock" || v.Name == "use_cache"): // the defaults of a service
+		case v.Value == "0" && slices.Contains([]string{"nfslock", "use_cache"}, v.Name): // the defaults of a service
 			continue
 		case v.Name == "name" && v.Value == id:
 			continue
-		case v.Name != "name" && n.Parent == nil && rules.Find("service").Param(v.Name) != nil:
+		case ofWholeService && rules.Find("service").Param(v.Name) != nil:
 			continue // the policy of a virtual machine
 		}
 		all.add(v.Name, v.Value)
@@ -540,7 +556,7 @@ func amounts(list []resource.Amount) (all args) {
 func (t *translation) nodes() {
 	for _, n := range t.conf.Nodes {
 		capacity, _ := resource.ParseAmounts(n.Capacity) // the validator reports it
-		if len(capacity)+len(n.Attributes) > 0 {
+		if len(capacity) > 0 || len(n.Attributes) > 0 {
 			t.model.nodes = append(t.model.nodes, node{n.Name, n.ID, n.Attributes, amounts(capacity)})
 		}
 	}
@@ -560,7 +576,7 @@ func (t *translation) rest() {
 		t.note("<quorumd> has no equivalent: use corosync's quorum device, or sbd")
 	}
 	for _, e := range slices.Concat(root.Elements(), root.Child("rm").Elements()) {
-		if e.Name == "events" || e.Name == "alerts" || e.Name == "alert" {
+		if slices.Contains([]string{"events", "alerts", "alert"}, e.Name) {
 			t.note("<%s> is left out: Pacemaker's alerts and rules work differently", e.Name)
 		}
 	}

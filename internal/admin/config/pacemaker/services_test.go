@@ -85,7 +85,7 @@ func TestExport_ServicesUnusual(t *testing.T) {
 		{"a circle", service("ascs", `prefer_at_start="service:ers"`) + service("ers", `prefer="!service:ascs"`),
 			[]string{`prefer_at_start="service:ers" is left out`, "colocation add ers with ascs score=-20",
 				"start ascs then stop ers kind=Optional"}, []string{"add ascs with"}},
-		{"all copies are promoted",
+		{"all instances are promoted",
 			service("a", `copies="all"`) + `<service name="b" copies="all"><promote service="a"/></service>`,
 			[]string{"promotable=true promoted-max=2"}, nil},
 		{"a role that does not start by itself",

@@ -68,7 +68,10 @@ type Schema struct{ Major, Minor int }
 
 // Before reports whether s is older than major.minor.
 func (s Schema) Before(major, minor int) bool {
-	return s.Major < major || s.Major == major && s.Minor < minor
+	if s.Major != major {
+		return s.Major < major
+	}
+	return s.Minor < minor
 }
 
 // lastMinor has the last schema of each major version, up to that of Pacemaker 3.0.
@@ -78,12 +81,13 @@ var lastMinor = map[int]int{1: 3, 2: 10, 3: 10, 4: 0}
 var ErrSchema = errors.New("only the schemas pacemaker-1.0 to pacemaker-4.0 are supported, as in Pacemaker 3.0")
 
 func parseSchema(name string) (s Schema, ok bool) {
-	if name == "" || name == "none" || name == "pacemaker-next" {
+	if slices.Contains([]string{"", "none", "pacemaker-next"}, name) {
 		return Schema{3, 10}, true
 	}
 	_, err := fmt.Sscanf(name, "pacemaker-%d.%d", &s.Major, &s.Minor)
 	last, known := lastMinor[s.Major]
-	return s, err == nil && known && s.Minor >= 0 && s.Minor <= last
+	minorExists := known && s.Minor >= 0 && s.Minor <= last
+	return s, err == nil && minorExists
 }
 
 // Parse reads a CIB. name is used in messages. It fails for text that is no XML, no CIB, or of an unknown schema.
@@ -105,7 +109,9 @@ func Parse(name string, text []byte) (*CIB, error) {
 	}
 	c.Schema = schema
 	c.Configuration.Walk(func(e *xmldoc.Element) {
-		if id := e.Get("id"); id != "" && !isReference(e) && c.elements[id] == nil {
+		id := e.Get("id")
+		definesID := id != "" && !isReference(e)
+		if definesID && c.elements[id] == nil {
 			c.elements[id] = e
 		}
 	})
@@ -136,7 +142,9 @@ func (c *CIB) resolve(e *xmldoc.Element) *xmldoc.Element {
 	if !refers {
 		return e
 	}
-	if target := c.elements[id]; target != nil && target.Name == e.Name && !target.Has("id-ref") {
+	target := c.elements[id]
+	sameKind := target != nil && target.Name == e.Name
+	if sameKind && !target.Has("id-ref") {
 		return target
 	}
 	c.fault(e, "it refers to %s, which does not exist", id)

@@ -184,9 +184,10 @@ const maxRuleDepth = 4
 
 func (c *CIB) readRule(constraint, e *xmldoc.Element, depth int) Rule {
 	rule := Rule{Any: e.Get("boolean-op") == "or"}
+	mayNest := depth < maxRuleDepth && len(e.Elements()) <= 16
 	for _, x := range e.Elements() {
 		switch {
-		case x.Name == "rule" && depth < maxRuleDepth && len(e.Elements()) <= 16:
+		case x.Name == "rule" && mayNest:
 			rule.Rules = append(rule.Rules, c.readRule(constraint, c.resolve(x), depth+1))
 		case x.Name == "date_expression":
 			c.fault(constraint, `it depends on the date: remove it, for example with "pcs resource clear"`)
@@ -266,7 +267,8 @@ func orderKind(text string) string {
 
 func (c *CIB) readOrder(e *xmldoc.Element) {
 	kind := e.Get("kind")
-	if score, has := e.Attr("score"); kind == "" && has && Score(score) == 0 {
+	scoresZero := e.Has("score") && Score(e.Get("score")) == 0
+	if kind == "" && scoresZero {
 		kind = "Optional"
 	}
 	sets := c.sets(e)

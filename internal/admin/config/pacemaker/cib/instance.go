@@ -13,16 +13,23 @@ const maxInstances = 32
 // leaves a clone alone whose instances have roles, or are not all OCF agents.
 func (c *CIB) number(clone *Resource) {
 	count := Score(cmp.Or(clone.Meta.Get("clone-max"), strconv.Itoa(len(c.Nodes))))
-	if !clone.Meta.Bool("globally-unique", false) || clone.Promotable || len(clone.Primitives()) == 0 ||
-		count < 1 || count > maxInstances ||
-		slices.ContainsFunc(clone.Primitives(), func(r *Resource) bool { return r.Class != "ocf" }) {
+	if !clone.Meta.Bool("globally-unique", false) || clone.Promotable {
+		return
+	}
+	if count < 1 || count > maxInstances {
+		return
+	}
+	primitives := clone.Primitives()
+	if len(primitives) == 0 || slices.ContainsFunc(primitives, func(r *Resource) bool { return r.Class != "ocf" }) {
 		return
 	}
 	pattern := clone.Children[0]
 	for _, r := range pattern.Children { // a constraint cannot name a member
 		delete(c.resources, r.ID)
 	}
-	c.resources[pattern.ID], clone.Numbered, clone.Children = clone, true, nil
+	c.resources[pattern.ID] = clone
+	clone.Numbered = true
+	clone.Children = nil
 	for n := range count {
 		clone.Children = append(clone.Children, c.instance(pattern, clone, n))
 	}
@@ -30,7 +37,10 @@ func (c *CIB) number(clone *Resource) {
 
 func (c *CIB) instance(pattern, parent *Resource, n int) *Resource {
 	r := *pattern
-	r.ID, r.Instance, r.Parent, r.Children = r.ID+":"+strconv.Itoa(n), n, parent, nil
+	r.ID += ":" + strconv.Itoa(n)
+	r.Instance = n
+	r.Parent = parent
+	r.Children = nil
 	c.resources[r.ID] = &r
 	for _, child := range pattern.Children {
 		r.Children = append(r.Children, c.instance(child, &r, n))

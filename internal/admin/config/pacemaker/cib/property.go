@@ -20,7 +20,8 @@ func OldName(name string) string { return cmp.Or(oldNames[name], name) }
 // Property returns a cluster property, under either of its names. As in Pacemaker, the new name wins.
 func (c *CIB) Property(name string) (found Value) {
 	for _, v := range c.Properties.Effective() {
-		if OldName(v.Name) == OldName(name) && (found.Name == "" || v.Name != OldName(name)) {
+		wins := found.Name == "" || v.Name != OldName(name)
+		if OldName(v.Name) == OldName(name) && wins {
 			found = v
 		}
 	}

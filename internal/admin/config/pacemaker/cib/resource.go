@@ -91,7 +91,8 @@ func (r *Resource) IsFenceDevice() bool { return r.Class == "stonith" }
 
 // PingAttribute returns the node attribute that a primitive sets if it is Pacemaker's ping, and otherwise "".
 func (r *Resource) PingAttribute() string {
-	if r.Provider == "haobox" || r.Type != "ping" && r.Type != "pingd" {
+	isPing := r.Type == "ping" || r.Type == "pingd"
+	if r.Provider == "haobox" || !isPing {
 		return ""
 	}
 	return cmp.Or(r.Params.Get("name"), "pingd")
@@ -136,16 +137,17 @@ func (c *CIB) readResource(e *xmldoc.Element, parent, from *Resource) *Resource 
 	}[e.Name]
 	r := &Resource{Elem: e, ID: e.Get("id"), Kind: kind, Parent: parent, Template: e.Get("template")}
 	template := c.elements[r.Template]
+	hasTemplate := template != nil && template.Name == "template"
 	switch {
 	case !known:
 		return nil
 	case r.ID == "" || c.resources[r.ID] != nil:
 		c.fault(e, "it needs a unique ID")
 		return nil
-	case parent != nil && (kind >= parent.Kind || parent.Kind == Clone && len(parent.Children) > 0):
+	case parent != nil && !parent.hasRoomFor(kind):
 		c.fault(e, "it cannot be inside %s", parent.ID)
 		return nil
-	case r.Template != "" && (template == nil || template.Name != "template"):
+	case r.Template != "" && !hasTemplate:
 		c.fault(e, "its template %s does not exist", r.Template)
 		return nil
 	}
@@ -153,9 +155,11 @@ func (c *CIB) readResource(e *xmldoc.Element, parent, from *Resource) *Resource 
 	values := func(kind string, inherited Values) Values {
 		return slices.Concat(c.Values(e, kind), c.Values(template, kind), inherited)
 	}
-	r.Params, r.Meta = values("instance_attributes", from.Params), values("meta_attributes", from.Meta)
+	r.Params = values("instance_attributes", from.Params)
+	r.Meta = values("meta_attributes", from.Meta)
 	r.Utilization = values("utilization", from.Utilization)
-	r.Promotable = e.Name == "master" || kind == Clone && r.Meta.Bool("promotable", false)
+	promotableClone := kind == Clone && r.Meta.Bool("promotable", false)
+	r.Promotable = e.Name == "master" || promotableClone
 	switch kind {
 	case Primitive:
 		agent := cmp.Or(template, e)
@@ -170,6 +174,13 @@ func (c *CIB) readResource(e *xmldoc.Element, parent, from *Resource) *Resource 
 		}
 	}
 	return r
+}
+
+// hasRoomFor reports whether r can have one more child of a kind. A group holds primitives, and a clone holds one
+// primitive or group.
+func (r *Resource) hasRoomFor(kind Kind) bool {
+	full := r.Kind == Clone && len(r.Children) > 0
+	return kind < r.Kind && !full
 }
 
 // readOps adds the operations of a primitive or its template. One of the primitive hides those of the template that

@@ -39,8 +39,11 @@ func (n *Node) Attribute(name string) (value string, set bool) {
 // Holds reports whether a rule is true for a node.
 func (r Rule) Holds(n *Node) bool {
 	if r.Attribute == "" {
-		decides := slices.ContainsFunc(r.Rules, func(x Rule) bool { return x.Holds(n) == r.Any })
-		return decides == r.Any
+		holds := func(x Rule) bool { return x.Holds(n) }
+		if r.Any {
+			return slices.ContainsFunc(r.Rules, holds)
+		}
+		return !slices.ContainsFunc(r.Rules, func(x Rule) bool { return !holds(x) })
 	}
 	value, set := n.Attribute(r.Attribute)
 	order := r.compare(value)
@@ -51,10 +54,18 @@ func (r Rule) Holds(n *Node) bool {
 		return !set
 	case "ne":
 		return !set || order != 0
+	case "eq":
+		return set && order == 0
+	case "lt":
+		return set && order < 0
+	case "lte":
+		return set && order <= 0
+	case "gt":
+		return set && order > 0
+	case "gte":
+		return set && order >= 0
 	}
-	return set && map[string]bool{
-		"eq": order == 0, "lt": order < 0, "lte": order <= 0, "gt": order > 0, "gte": order >= 0,
-	}[r.Operation]
+	return false
 }
 
 // compare orders a value and that of the rule. Without a type, eq and ne compare texts, and the others numbers.
@@ -65,8 +76,12 @@ func (r Rule) compare(value string) int {
 	}
 	a, errA := strconv.ParseFloat(value, 64)
 	b, errB := strconv.ParseFloat(r.Value, 64)
-	text := r.Type == "string" || r.Type == "" && (r.Operation == "eq" || r.Operation == "ne")
-	if text || errA != nil || errB != nil {
+	asText := r.Type == "string"
+	if r.Type == "" {
+		asText = r.Operation == "eq" || r.Operation == "ne"
+	}
+	areNumbers := errA == nil && errB == nil
+	if asText || !areNumbers {
 		return strings.Compare(strings.ToLower(value), strings.ToLower(r.Value))
 	}
 	if r.Type == "integer" {

@@ -9,7 +9,7 @@ const WatchdogOnlySteps = `add a fence device with "pcs stonith create", and set
 
 // IsSBD reports whether a primitive is a fence device that writes poison pills to the disks of sbd.
 func (r *Resource) IsSBD() bool {
-	return r.IsFenceDevice() && (r.Type == "fence_sbd" || r.Type == "external/sbd")
+	return r.IsFenceDevice() && slices.Contains([]string{"fence_sbd", "external/sbd"}, r.Type)
 }
 
 // WatchdogOnly reports whether the nodes run sbd, although no fence device uses a disk of it.

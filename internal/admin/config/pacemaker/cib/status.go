@@ -31,6 +31,8 @@ func (p Placement) Add(id string, at Place) {
 
 // The exit statuses of agents that the history is read by (OCF resource agent API 1.1).
 const (
+	ocfNotInstalled     = 5
+	ocfNotConfigured    = 6
 	ocfNotRunning       = 7
 	ocfPromoted         = 8
 	ocfFailedPromoted   = 9
@@ -59,7 +61,10 @@ func IsProperty(name string) bool {
 func (c *CIB) readStatus() {
 	for _, e := range c.Doc.Root.Child("status").ChildrenNamed("node_state") {
 		i := slices.IndexFunc(c.Nodes, func(n *Node) bool {
-			return n.Name == e.Get("uname") || !e.Has("uname") && n.ID == e.Get("id")
+			if e.Has("uname") {
+				return n.Name == e.Get("uname")
+			}
+			return n.ID == e.Get("id")
 		})
 		if i < 0 {
 			continue
@@ -80,7 +85,8 @@ func (c *CIB) readStatus() {
 		for _, history := range e.Child("lrm").Child("lrm_resources").ChildrenNamed("lrm_resource") {
 			id, _, _ := strings.Cut(history.Get("id"), ":") // the number of a clone's instance
 			r := cmp.Or(c.resources[history.Get("id")], c.resources[id])
-			if r != nil && r.Kind == Primitive && n.Online {
+			isPrimitive := r != nil && r.Kind == Primitive
+			if isPrimitive && n.Online {
 				c.readHistory(r, n, history)
 			}
 		}
@@ -98,18 +104,20 @@ func (c *CIB) readHistory(r *Resource, n *Node, history *xmldoc.Element) {
 	for _, op := range ops {
 		name, result := op.Get("operation"), number(op, "rc-code")
 		probe := name == "monitor" && number(op, "interval") == 0
+		foundStopped := probe && slices.Contains([]int{ocfNotRunning, ocfNotInstalled, ocfNotConfigured}, result)
+		foundRunning := name == "monitor" && result == 0
 		switch {
 		case op.Get("op-status") == "-1":
 			if number(op, "interval") == 0 {
 				c.pending = append(c.pending, fmt.Sprintf("%s of %s on %s", name, r.ID, n.Name))
 			}
-		case name == "stop" && result == 0, probe && (result == ocfNotRunning || result == 5 || result == 6):
+		case name == "stop" && result == 0, foundStopped:
 			role = Stopped
 		case name == "promote" && result == 0,
 			name == "monitor" && slices.Contains([]int{ocfPromoted, ocfFailedPromoted, ocfDegradedPromoted}, result):
 			role = Promoted
 		case name == "start", name == "migrate_from", name == "demote" && result == 0, probe,
-			name == "monitor" && result == 0 && role == Stopped:
+			foundRunning && role == Stopped:
 			role = Started
 		}
 	}
@@ -122,7 +130,8 @@ func (c *CIB) readHistory(r *Resource, n *Node, history *xmldoc.Element) {
 // a status gives none.
 func (c *CIB) Unsettled() error {
 	for _, n := range c.Nodes {
-		if c.hasStatus && !n.Online && !n.Remote {
+		away := !n.Online && !n.Remote
+		if c.hasStatus && away {
 			return fmt.Errorf("node %s is not online: start it, or remove it from the cluster", n.Name)
 		}
 	}

@@ -80,7 +80,8 @@ func (v Values) Effective() (all Values) {
 	seen := map[string]bool{}
 	for _, x := range v {
 		if !seen[x.Name] {
-			all, seen[x.Name] = append(all, x), true
+			all = append(all, x)
+			seen[x.Name] = true
 		}
 	}
 	return all
@@ -166,7 +167,11 @@ func Timeout(text string) (d time.Duration, ok bool) {
 // Interval is Timeout, but also reads the durations of ISO 8601, such as "PT1M".
 func Interval(text string) (d time.Duration, ok bool) {
 	m := isoDuration.FindStringSubmatch(text)
-	if m == nil || m[4] != "" && m[3] == "" && !strings.Contains(text, "T") { // that M means months
+	if m == nil {
+		return Timeout(text)
+	}
+	inMonths := m[4] != "" && m[3] == "" && !strings.Contains(text, "T") // Before a T, an M does not mean minutes.
+	if inMonths {
 		return Timeout(text)
 	}
 	for i, unit := range []time.Duration{7 * 24 * time.Hour, 24 * time.Hour, time.Hour, time.Minute, time.Second} {

@@ -92,7 +92,7 @@ func (r *Report) Text() string {
 	var b strings.Builder
 	var notes []string
 	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	if r.Count(Listed)+r.Count(Different) > 0 {
+	if r.Count(Listed) > 0 || r.Count(Different) > 0 {
 		fmt.Fprintln(table, "IF\tRESOURCE\tPACEMAKER\tHAOBOX\tLISTED")
 	}
 	for _, a := range r.Answers {
@@ -167,7 +167,7 @@ func check(ctx context.Context, env platform.Env, c *cib.CIB, imported *convert.
 		go func() {
 			defer workers.Done()
 			for i := next.Add(1) - 1; int(i) < len(questions) && errs[w] == nil; i = next.Add(1) - 1 {
-				report.Answers[i], errs[w] = x.judge(ctx, questions[i])
+				report.Answers[i], errs[w] = x.compareAnswers(ctx, questions[i])
 			}
 		}()
 	}
@@ -179,11 +179,11 @@ func check(ctx context.Context, env platform.Env, c *cib.CIB, imported *convert.
 // newExaminer lets Pacemaker come to rest, and haobox take over from there.
 func newExaminer(ctx context.Context, theirs *pacemaker) (*examiner, error) {
 	x := &examiner{theirs: theirs}
-	start, err := theirs.control(theirs.Running, nil).play(ctx, event{})
+	start, err := theirs.control(theirs.Running, nil).simulate(ctx, event{})
 	if err != nil {
 		return nil, err
 	}
-	x.rest, err = theirs.control(start.runs, nil).play(ctx, event{})
+	x.rest, err = theirs.control(start.runs, nil).simulate(ctx, event{})
 	if err != nil {
 		return nil, err
 	}
@@ -193,7 +193,7 @@ func newExaminer(ctx context.Context, theirs *pacemaker) (*examiner, error) {
 	return x, err
 }
 
-// ask returns the questions about a cluster. Of a clone, the promoted copy fails, or else the first.
+// ask returns the questions about a cluster. Of a clone, the promoted instance fails, or else the first.
 func ask(c *cib.CIB, imported *convert.Result, start cib.Placement) []question {
 	all := []question{{text: "nothing happens"}}
 	for _, n := range c.Nodes {
@@ -224,8 +224,8 @@ func ask(c *cib.CIB, imported *convert.Result, start cib.Placement) []question {
 	return all
 }
 
-// judge compares Pacemaker's answer with ours.
-func (x *examiner) judge(ctx context.Context, q question) (Answer, error) {
+// compareAnswers compares Pacemaker's answer with ours.
+func (x *examiner) compareAnswers(ctx context.Context, q question) (Answer, error) {
 	a, clock := Answer{Question: q.text, Outcome: Same}, x.theirs.env.Clock
 	began := clock.Now()
 	ours, err := x.ours.answer(q.event)
@@ -234,7 +234,7 @@ func (x *examiner) judge(ctx context.Context, q question) (Answer, error) {
 	}
 	took := clock.Now().Sub(began)
 	c := x.theirs.control(x.rest.runs, nil)
-	theirs, err := x.play(ctx, c, q.event)
+	theirs, err := x.theirAnswer(ctx, c, q.event)
 	if len(q.faults) == 0 {
 		x.theirTime.Add(int64(c.spent))
 		x.ourTime.Add(int64(took))
@@ -244,18 +244,21 @@ func (x *examiner) judge(ctx context.Context, q question) (Answer, error) {
 		return a, err
 	}
 	// One point must not make anything run that did not. And equal scores are no reason to move at rest.
-	atRest := q.down+q.standby == "" && len(q.faults) == 0
-	if !atRest && !equal(theirs.runs, ours.runs) && maps.EqualFunc(theirs.runs, ours.runs, sameRoles) {
-		nudged, err := x.play(ctx, x.theirs.control(x.rest.runs, ours.runs), q.event)
+	atRest := q.down == "" && q.standby == "" && len(q.faults) == 0
+	onlyNodesDiffer := !equal(theirs.runs, ours.runs) && maps.EqualFunc(theirs.runs, ours.runs, sameRoles)
+	if !atRest && onlyNodesDiffer {
+		nudged, err := x.theirAnswer(ctx, x.theirs.control(x.rest.runs, ours.runs), q.event)
 		if err != nil {
 			return a, err
 		}
 		if equal(nudged.runs, ours.runs) {
-			a.Outcome, found = EqualScores, differences(x.theirs.CIB, nudged, ours)
+			a.Outcome = EqualScores
+			found = differences(x.theirs.CIB, nudged, ours)
 		}
 	}
 	if len(found) > 0 {
-		a.Outcome, a.Differences = explain(found, x.theirs.imported, q.faults), found
+		a.Outcome = explain(found, x.theirs.imported, q.faults)
+		a.Differences = found
 	}
 	// After a single failure, all that Pacemaker runs must run in the same place, whatever the import has listed.
 	moved := func(d Difference) bool { return d.effect&(convert.Moves|convert.RunsLess|convert.Fences) != 0 }
@@ -265,9 +268,9 @@ func (x *examiner) judge(ctx context.Context, q question) (Answer, error) {
 	return a, nil
 }
 
-// play returns what can be compared of Pacemaker's answer.
-func (x *examiner) play(ctx context.Context, c *controller, e event) (answer, error) {
-	a, err := c.play(ctx, e)
+// theirAnswer returns what can be compared of Pacemaker's answer.
+func (x *examiner) theirAnswer(ctx context.Context, c *controller, e event) (answer, error) {
+	a, err := c.simulate(ctx, e)
 	leftOut := func(id string) bool { return x.ours.members[id].Service == "" }
 	maps.DeleteFunc(a.runs, func(id string, _ []cib.Place) bool { return leftOut(id) })
 	maps.DeleteFunc(a.restarted, func(s instance, _ bool) bool { return x.rest.restarted[s] || len(e.faults) == 0 })
@@ -298,7 +301,7 @@ func explain(all []Difference, imported *convert.Result, faults []fault) Outcome
 
 func equal(a, b cib.Placement) bool { return maps.EqualFunc(a, b, slices.Equal) }
 
-// sameRoles reports whether two lists have as many copies in each role.
+// sameRoles reports whether two lists have as many instances in each role.
 func sameRoles(a, b []cib.Place) bool {
 	unpromoted := func(all []cib.Place) int {
 		return len(slices.DeleteFunc(slices.Clone(all), func(p cib.Place) bool { return p.Promoted }))

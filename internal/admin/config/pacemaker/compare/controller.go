@@ -69,10 +69,12 @@ func (c *controller) history(s instance) *history {
 	return c.histories[s]
 }
 
-// play lets an event happen, and Pacemaker go on until nothing changes.
-func (c *controller) play(ctx context.Context, e event) (answer, error) {
+// simulate lets an event happen, and Pacemaker go on until nothing changes.
+func (c *controller) simulate(ctx context.Context, e event) (answer, error) {
 	c.world.begin(e)
-	c.off[e.down], c.standby[e.standby], c.standby[e.resumes] = true, true, false
+	c.off[e.down] = true
+	c.standby[e.standby] = true
+	c.standby[e.resumes] = false
 	c.monitor()
 	for round := range maxTransitions + 2*len(c.nodes) {
 		graph, took, err := c.schedule(ctx, c.scene())
@@ -83,21 +85,24 @@ func (c *controller) play(ctx context.Context, e event) (answer, error) {
 			c.spent = took
 		}
 		before := maps.Clone(c.world.roles)
-		failed := !c.execute(graph)
-		failed = c.monitor() || failed
-		if !failed && maps.Equal(before, c.world.roles) || c.world.endless() || c.patient() {
+		succeeded := c.execute(graph)
+		checkFailed := c.monitor()
+		atRest := succeeded && !checkFailed && maps.Equal(before, c.world.roles)
+		pointless := c.world.endless() || c.keepsPromotingInVain()
+		if atRest || pointless {
 			break
 		}
 	}
 	return c.world.answer(), nil
 }
 
-// patient reports whether Pacemaker has twice promoted a copy in vain that it would try more than maxLostRoles times.
-// The rounds in between would only take time.
-func (c *controller) patient() bool {
+// keepsPromotingInVain reports whether Pacemaker has twice promoted an instance in vain that it would try more than
+// maxLostRoles times. The rounds in between would only take time.
+func (c *controller) keepsPromotingInVain() bool {
 	for s, n := range c.world.lostRoles {
 		threshold := cib.Score(c.Resource(s.resource).Meta.Get("migration-threshold"))
-		if n > 1 && (threshold <= 0 || threshold > maxLostRoles) {
+		keepsTrying := threshold <= 0 || threshold > maxLostRoles
+		if n > 1 && keepsTrying {
 			return true
 		}
 	}
@@ -119,7 +124,9 @@ func (c *controller) execute(graph []action) bool {
 		})
 		ok := true
 		for _, a := range ready {
-			ok = c.act(a) && ok
+			if !c.act(a) {
+				ok = false
+			}
 			done[a.id] = true
 		}
 		if !ok || len(ready) == 0 {
@@ -147,7 +154,11 @@ func (c *controller) act(a action) bool {
 func (c *controller) monitor() (failed bool) {
 	for s, h := range c.histories {
 		r := c.Resource(s.resource)
-		if r == nil || c.off[s.node] || h.dead || h.last.action == "stop" || h.failure.call > h.last.call {
+		if r == nil || c.off[s.node] {
+			continue
+		}
+		believedRunning := !h.dead && h.last.action != "stop" && h.failure.call <= h.last.call
+		if !believedRunning {
 			continue
 		}
 		promoted := h.last.action == "promote"
@@ -157,7 +168,8 @@ func (c *controller) monitor() (failed bool) {
 		}
 		if op.got != op.expected {
 			c.record(s, op)
-			h.dead, failed = op.got == resource.ExitNotRunning, true
+			h.dead = op.got == resource.ExitNotRunning
+			failed = true
 		}
 	}
 	return failed
@@ -169,12 +181,14 @@ func (c *controller) record(s instance, op operation) {
 	op.call = c.calls
 	h := c.history(s)
 	if op.got == op.expected {
-		h.last, h.dead = op, h.dead && op.action != "start"
+		h.last = op
+		h.dead = h.dead && op.action != "start"
 		return
 	}
 	h.failure = op
 	h.counts[op.key()]++
-	if op.action == "stop" || op.action == "start" && c.Properties.Bool("start-failure-is-fatal", true) {
+	fatalStart := op.action == "start" && c.Properties.Bool("start-failure-is-fatal", true)
+	if op.action == "stop" || fatalStart {
 		h.counts[op.key()] = cib.Infinity
 	}
 }

@@ -96,7 +96,7 @@ func TestCorpus(t *testing.T) {
 		checkEach(t, real, realImporting, importing[:10])
 		return
 	}
-	// These have a role with its group, a clone that others need, a threshold, and an order on a number of copies.
+	// These have a role with its group, a clone that others need, a threshold, and an order on a number of instances.
 	for _, name := range []string{"promoted-dependent-ban", "migrate-start", "bug-5028", "clone_min_start_two"} {
 		s := all[slices.IndexFunc(all, func(s specimen) bool { return s.name == name })]
 		if report := must(check(t.Context(), host.Env(), s.cib, s.imported, question.lasts))(t); moved(report) {

@@ -37,7 +37,8 @@ func newHaobox(nodes []*cib.Node, imported *convert.Result, running cib.Placemen
 		members: imported.Members, primitives: map[string][]string{}, ids: map[string]string{}, conf: conf, now: now,
 	}
 	for id, m := range h.members {
-		h.primitives[m.Service], h.ids[m.Resource] = append(h.primitives[m.Service], id), id
+		h.primitives[m.Service] = append(h.primitives[m.Service], id)
+		h.ids[m.Resource] = id
 	}
 	policy := state.NewPolicy(conf, set)
 	scene := state.Scenario{Running: map[string][]string{}, Standby: imported.Standby, Frozen: imported.Frozen}
@@ -48,7 +49,8 @@ func newHaobox(nodes []*cib.Node, imported *convert.Result, running cib.Placemen
 		}
 		for i := range policy.Services {
 			s := &policy.Services[i]
-			if (s.InstanceOf == "" || s.Name == resource.InstanceName(s.InstanceOf, n.Name)) && h.runs(s, n.Name, running) {
+			mayRunHere := s.InstanceOf == "" || s.Name == resource.InstanceName(s.InstanceOf, n.Name)
+			if mayRunHere && h.runs(s, n.Name, running) {
 				scene.Running[n.Name] = append(scene.Running[n.Name], s.Name)
 			}
 		}
@@ -63,7 +65,8 @@ func (h *haobox) runs(s *state.ServicePolicy, node string, running cib.Placement
 	missing := func(clone string, promoted bool) bool {
 		return slices.ContainsFunc(h.primitives[clone], func(id string) bool {
 			return !slices.ContainsFunc(running[id], func(p cib.Place) bool {
-				return p.Node == node && (p.Promoted || !promoted)
+				inRole := p.Promoted || !promoted
+				return p.Node == node && inRole
 			})
 		})
 	}
@@ -82,7 +85,7 @@ func (h *haobox) answer(e event) (answer, error) {
 		if err != nil {
 			return answer{}, err
 		}
-		return r.play(e)
+		return r.simulate(e)
 	case e.down != "":
 		words = "kill " + e.down
 	case e.standby != "":

@@ -28,7 +28,7 @@ import (
 const (
 	// simulateLimit bounds one run of crm_simulate. Ours: the largest CIB among Pacemaker's tests takes some seconds.
 	simulateLimit = 2 * time.Minute
-	// assumedScore is the promotion score of all copies of an agent that has not given any yet.
+	// assumedScore is the promotion score of all instances of an agent that has not given any yet.
 	assumedScore = "10"
 	// featureSet is that of Pacemaker 2.0. Without one, crm_simulate 2.1.5 ignores the fail counts.
 	featureSet = "3.1.0"
@@ -103,7 +103,8 @@ func (p *pacemaker) assume(name, value string) {
 		value = slices.MinFunc(known, func(a, b string) int { return cib.Score(a) - cib.Score(b) })
 	}
 	for _, n := range p.nodes {
-		if n.Transient[name] == "" && (len(known) == 0 || !n.Online) {
+		neverTold := len(known) == 0 || !n.Online
+		if n.Transient[name] == "" && neverTold {
 			n.Transient[name] = value
 		}
 	}
@@ -124,7 +125,8 @@ func (p *pacemaker) schedule(ctx context.Context, scene []byte) ([]action, time.
 		return graph.([]action), 0, nil
 	}
 	name := path.Join(p.folder, rand.Text())
-	defer func() { _, _ = p.env.FS.Remove(name), p.env.FS.Remove(name+".out") }()
+	defer p.env.FS.Remove(name + ".out")
+	defer p.env.FS.Remove(name)
 	err := p.env.FS.WriteFile(name, scene, 0o600)
 	if err != nil {
 		return nil, 0, fmt.Errorf("cannot write a file for crm_simulate: %w; set TMPDIR", err)
@@ -205,9 +207,13 @@ func (c *controller) scene() []byte {
 		properties["stonith-enabled"] = "false"
 	}
 	configuration.Walk(func(e *xmldoc.Element) {
-		ofNode := e.Name == "nvpair" && e.Parent.Parent.Name == "node" && e.Parent.Name == "instance_attributes"
-		property := e.Name == "nvpair" && e.Parent.Name == "cluster_property_set" && properties[e.Get("name")] != ""
-		if ofNode || property || e.Name == "nvpair" && e.Get("name") == "provides" {
+		if e.Name != "nvpair" {
+			return
+		}
+		ofNode := e.Parent.Parent.Name == "node" && e.Parent.Name == "instance_attributes"
+		property := e.Parent.Name == "cluster_property_set" && properties[e.Get("name")] != ""
+		replaced := ofNode || property || e.Get("name") == "provides"
+		if replaced {
 			e.SetAttr("name", "replaced-"+e.Get("name"))
 		}
 	})
@@ -288,7 +294,8 @@ func (c *controller) nodeState(status *xmldoc.Element, n *cib.Node) {
 		}
 		for key, count := range h.counts {
 			key = r.ID + "#" + key
-			attributes["fail-count-"+key], attributes["last-failure-"+key] = strconv.Itoa(count), c.now
+			attributes["fail-count-"+key] = strconv.Itoa(count)
+			attributes["last-failure-"+key] = c.now
 		}
 	}
 	block := state.Append(xmldoc.NewElement("transient_attributes", "id", n.ID))

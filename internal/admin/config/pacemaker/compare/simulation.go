@@ -33,7 +33,7 @@ type simulation struct {
 	cores []*core
 	// todo has the events that the cores have yet to get, the oldest first.
 	todo []delivery
-	// unseen has the copies that were promoted in vain, until haobox acts on that. Only then do checks need time.
+	// unseen has the instances that were promoted in vain, until haobox acts on that. Only then do checks need time.
 	unseen   map[instance]bool
 	requests uint64
 	// log gets the lines of all nodes. It may be nil.
@@ -52,7 +52,8 @@ type delivery struct {
 	event executor.Event
 }
 
-// newSimulation returns a cluster that has adopted what runs at rest, and is armed. The caller closes it.
+// newSimulation returns a cluster that has adopted what runs at rest, and has left maintenance mode. The caller closes
+// it.
 func (h *haobox) newSimulation() (*simulation, error) {
 	r := &simulation{haobox: h, world: newWorld(h.placement(h.rest)), now: time.Unix(h.now, 0),
 		unseen: map[instance]bool{}}
@@ -65,11 +66,11 @@ func (h *haobox) newSimulation() (*simulation, error) {
 		})
 		r.cores = append(r.cores, c)
 		set, _ := h.conf.Services(resource.Builtin())
-		r.tell(c, executor.Config{Config: h.conf, Set: set})
+		r.enqueue(c, executor.Config{Config: h.conf, Set: set})
 		joined = append(joined, cluster.Change{Member: c.self, Reason: cluster.Joined})
 	}
 	r.newRing(cluster.View{Joined: joined})
-	err := r.flow()
+	err := r.deliverAll()
 	for _, a := range h.scene.Attributes {
 		r.request(state.SetAttribute{Attribute: a})
 	}
@@ -91,14 +92,14 @@ func (r *simulation) close() {
 	}
 }
 
-// play lets an event happen, and returns where it ends.
-func (r *simulation) play(e event) (answer, error) {
+// simulate lets an event happen, and returns where it ends.
+func (r *simulation) simulate(e event) (answer, error) {
 	r.world.begin(e)
 	for _, c := range slices.Clone(r.cores) {
 		for _, f := range e.faults {
 			if m := r.members[f.resource]; f.node == c.name {
-				r.tell(c, executor.Check{Service: m.Service, Resource: m.Resource})
-				r.tell(c, executor.Check{Service: resource.InstanceName(m.Service, c.name), Resource: m.Resource})
+				r.enqueue(c, executor.Check{Service: m.Service, Resource: m.Resource})
+				r.enqueue(c, executor.Check{Service: resource.InstanceName(m.Service, c.name), Resource: m.Resource})
 			}
 		}
 		if c.name == e.down {
@@ -114,7 +115,7 @@ func (r *simulation) play(e event) (answer, error) {
 // wait lets the time pass until nothing more is due.
 func (r *simulation) wait() error {
 	for end := r.now.Add(horizon); ; {
-		err := r.flow()
+		err := r.deliverAll()
 		if err != nil || r.world.endless() {
 			return err
 		}
@@ -128,12 +129,12 @@ func (r *simulation) wait() error {
 			return nil
 		}
 		r.now = r.now.Add(max(next.Sub(r.now), time.Second))
-		r.tellAll(executor.Tick{})
+		r.enqueueForAll(executor.Tick{})
 	}
 }
 
-// flow delivers events until none is left.
-func (r *simulation) flow() error {
+// deliverAll delivers events until none is left.
+func (r *simulation) deliverAll() error {
 	for steps := maxSteps * (len(r.members) + 1) * len(r.rest.Nodes); len(r.todo) > 0; steps-- {
 		if r.world.endless() {
 			return nil
@@ -153,11 +154,12 @@ func (r *simulation) flow() error {
 func (r *simulation) carryOut(c *core, action executor.Action) {
 	switch a := action.(type) {
 	case executor.Send:
-		r.tellAll(executor.Engine{Event: cluster.Message{Group: executor.Group, From: c.self, Payload: a.Payload}})
+		message := cluster.Message{Group: executor.Group, From: c.self, Payload: a.Payload}
+		r.enqueueForAll(executor.Engine{Event: message})
 	case executor.SaveSettings:
-		r.tell(c, executor.SettingsSaved{Settings: a.Settings})
+		r.enqueue(c, executor.SettingsSaved{Settings: a.Settings})
 	case executor.RunAgent:
-		r.tell(c, executor.AgentEnded{ID: a.ID, Exit: r.agent(a.Call, c.name)})
+		r.enqueue(c, executor.AgentEnded{ID: a.ID, Exit: r.agent(a.Call, c.name)})
 	case executor.Log:
 		if r.log != nil {
 			r.log(r.now.UTC().Format(time.TimeOnly), c.name, a.Text)
@@ -199,7 +201,7 @@ func (r *simulation) remove(c *core) {
 	c.Close()
 	r.cores = slices.DeleteFunc(r.cores, func(x *core) bool { return x == c })
 	r.newRing(cluster.View{Left: []cluster.Change{{Member: c.self, Reason: cluster.Failed}}})
-	r.tellAll(executor.NodeSafe{Node: c.self.Node, Ring: r.ring.Seq})
+	r.enqueueForAll(executor.NodeSafe{Node: c.self.Node, Ring: r.ring.Seq})
 }
 
 // newRing announces the present members, with quorum. view has the changes.
@@ -208,10 +210,11 @@ func (r *simulation) newRing(view cluster.View) {
 	view.Group, view.Ring = executor.Group, r.ring
 	members := cluster.Membership{Ring: r.ring}
 	for _, c := range r.cores {
-		view.Members, members.Members = append(view.Members, c.self), append(members.Members, c.self.Node)
+		view.Members = append(view.Members, c.self)
+		members.Members = append(members.Members, c.self.Node)
 	}
 	for _, e := range []cluster.Event{members, cluster.Quorum{Ring: r.ring, Quorate: true}, view} {
-		r.tellAll(executor.Engine{Event: e})
+		r.enqueueForAll(executor.Engine{Event: e})
 	}
 }
 
@@ -227,14 +230,14 @@ func (r *simulation) setStandby(name string, on bool) {
 func (r *simulation) request(q state.Request) {
 	if len(r.cores) > 0 {
 		r.requests++
-		r.tell(r.cores[0], executor.Client{ID: r.requests, Request: q})
+		r.enqueue(r.cores[0], executor.Client{ID: r.requests, Request: q})
 	}
 }
 
-func (r *simulation) tell(c *core, e executor.Event) { r.todo = append(r.todo, delivery{c, e}) }
+func (r *simulation) enqueue(c *core, e executor.Event) { r.todo = append(r.todo, delivery{c, e}) }
 
-func (r *simulation) tellAll(e executor.Event) {
+func (r *simulation) enqueueForAll(e executor.Event) {
 	for _, c := range r.cores {
-		r.tell(c, e)
+		r.enqueue(c, e)
 	}
 }

@@ -19,7 +19,7 @@ func TestStories(t *testing.T) {
 		theirs := must(newPacemaker(host.Env(), b.cib, b.imported))(t)
 		t.Cleanup(theirs.close)
 		c := theirs.control(nil, nil)
-		scenes := b.record(func(e event) answer { return must(c.play(t.Context(), e))(t) })
+		scenes := b.record(func(e event) answer { return must(c.simulate(t.Context(), e))(t) })
 		ours := must(newHaobox(theirs.nodes, b.imported, scenes[0].end.runs, 1_800_000_000))(t)
 		r := must(ours.newSimulation())(t)
 		t.Cleanup(r.close)
@@ -27,6 +27,6 @@ func TestStories(t *testing.T) {
 			t.Logf("%s", b.imported.Conf)
 			r.log = t.Log
 		}
-		b.replay(t, x, scenes, func(s scene, _ []*story) answer { return must(r.play(s.event))(t) })
+		b.replay(t, x, scenes, func(s scene, _ []*story) answer { return must(r.simulate(s.event))(t) })
 	}
 }

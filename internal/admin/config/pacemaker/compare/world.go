@@ -1,3 +1,5 @@
+// This file simulates the agents and their failures, for both cluster managers.
+
 package compare
 
 import (
@@ -98,7 +100,7 @@ func (w *world) fence(node string) {
 	w.fenced = append(w.fenced, node)
 }
 
-// endless reports whether a copy has been promoted in vain so often that there is no point in going on.
+// endless reports whether an instance has been promoted in vain so often that there is no point in going on.
 func (w *world) endless() bool {
 	for _, n := range w.lostRoles {
 		if n > maxLostRoles {
@@ -109,8 +111,11 @@ func (w *world) endless() bool {
 }
 
 func (w *world) has(t convert.Trouble, s instance) bool {
-	return slices.Contains(w.lasting, fault{t, s}) || t == convert.FailedStart &&
-		slices.Contains(w.lasting, fault{convert.StartsNowhere, instance{resource: s.resource}})
+	if slices.Contains(w.lasting, fault{t, s}) {
+		return true
+	}
+	startsNowhere := fault{convert.StartsNowhere, instance{resource: s.resource}}
+	return t == convert.FailedStart && slices.Contains(w.lasting, startsNowhere)
 }
 
 // do runs an action of an agent, and returns its exit status.
@@ -121,7 +126,7 @@ func (w *world) do(action string, s instance) int {
 	}
 	switch {
 	case action == "start" && w.has(convert.FailedStart, s), action == "stop" && w.has(convert.FailedStop, s),
-		action == "promote" && (!runs || w.has(convert.FailedPromotion, s)):
+		action == "promote" && !runs, action == "promote" && w.has(convert.FailedPromotion, s):
 		return 1
 	case action == "promote" && w.has(convert.LostRole, s):
 		w.lostRoles[s]++
@@ -133,7 +138,10 @@ func (w *world) do(action string, s instance) int {
 		delete(w.roles, s)
 		w.interrupted[s] = true
 	case action == "demote" && role == cib.Promoted:
-		w.roles[s], w.interrupted[s] = cib.Started, w.interrupted[s] || w.before[s] == cib.Promoted
+		w.roles[s] = cib.Started
+		if w.before[s] == cib.Promoted {
+			w.interrupted[s] = true
+		}
 	case action == "monitor":
 		return checkResult(role, runs)
 	}
@@ -157,7 +165,9 @@ func (w *world) answer() answer {
 	a.fenced = slices.Sorted(slices.Values(w.fenced))
 	for s, role := range w.roles {
 		a.runs.Add(s.resource, cib.Place{Node: s.node, Promoted: role == cib.Promoted})
-		if was, ran := w.before[s]; ran && was == role && w.interrupted[s] {
+		was, ran := w.before[s]
+		asBefore := ran && was == role
+		if asBefore && w.interrupted[s] {
 			a.restarted[s] = true
 		}
 	}

@@ -97,7 +97,11 @@ func (m *importer) primitive(parent *xmldoc.Element, x *item) *xmldoc.Element {
 		for _, v := range params {
 			t.Set(v.Name, v.Value)
 		}
-	case !m.opt.Native || r.Top().Numbered || !m.native(t, x):
+	default:
+		mayBeNative := m.opt.Native && !r.Top().Numbered
+		if mayBeNative && m.native(t, x) {
+			break
+		}
 		m.ocf(t, r, params)
 		writeInstance(t, r)
 		m.calls(r)
@@ -125,8 +129,8 @@ func (m *importer) ocf(t *xmldoc.Element, r *cib.Resource, params cib.Values) {
 	}
 	for _, v := range params {
 		name := v.Name
-		if builtin().Find("ocf").Param(name) != nil || name == "ref" || strings.HasPrefix(name, "__") ||
-			strings.HasPrefix(name, resource.OCFPrefix) || !isName(name) || agent != nil && agent.Param(name) == nil {
+		undeclared := agent != nil && agent.Param(name) == nil
+		if undeclared || needsPrefix(name) {
 			name = resource.OCFPrefix + name
 		}
 		switch {
@@ -140,6 +144,13 @@ func (m *importer) ocf(t *xmldoc.Element, r *cib.Resource, params cib.Values) {
 			t.Set(name, v.Value)
 		}
 	}
+}
+
+// needsPrefix reports whether <ocf> would take a parameter for its own, or cannot have an attribute of that name.
+func needsPrefix(name string) bool {
+	own := builtin().Find("ocf").Param(name) != nil || name == "ref"
+	reserved := strings.HasPrefix(name, "__") || strings.HasPrefix(name, resource.OCFPrefix)
+	return own || reserved || !isName(name)
 }
 
 // seconds converts a duration of Pacemaker. It returns "" for none.
@@ -161,7 +172,8 @@ func formatSeconds(d time.Duration) string {
 func (m *importer) timeout(r *cib.Resource, name string) string {
 	longest := time.Duration(0)
 	ops := slices.DeleteFunc(slices.Clone(r.Ops), func(o cib.Op) bool {
-		return o.Name != name || o.Interval > 0 && !o.Settings.Bool("enabled", true)
+		disabled := o.Interval > 0 && !o.Settings.Bool("enabled", true)
+		return o.Name != name || disabled
 	})
 	if len(ops) == 0 {
 		ops = []cib.Op{{Settings: m.OpDefaults}}
@@ -182,7 +194,8 @@ func (m *importer) operations(t *xmldoc.Element, x *item) {
 		if r.Top().Promotable && t.Name == "ocf" {
 			names = append(names, "promote", "demote")
 		}
-		if x.copies != "" && r.Meta.Bool("notify", false) && t.Name == "ocf" {
+		notified := x.copies != "" && r.Meta.Bool("notify", false)
+		if notified && t.Name == "ocf" {
 			names = append(names, "notify")
 		}
 		for _, name := range names {
@@ -205,10 +218,12 @@ func (m *importer) operations(t *xmldoc.Element, x *item) {
 // operation accounts for one operation. interval is that of the check of the resource.
 func (m *importer) operation(t *xmldoc.Element, x *item, o cib.Op, interval time.Duration) {
 	m.kept(o.Elem)
-	switch checks := slices.ContainsFunc(x.res.Monitors(), func(y cib.Op) bool { return y.Elem == o.Elem }); {
+	checks := slices.ContainsFunc(x.res.Monitors(), func(y cib.Op) bool { return y.Elem == o.Elem })
+	repeats := o.Interval > 0 && o.Settings.Bool("enabled", true)
+	switch {
 	case checks && o.Interval != interval:
 		m.differs(o.Elem, "there is one check for all roles and levels, every %s s", formatSeconds(interval))
-	case !checks && o.Interval > 0 && o.Settings.Bool("enabled", true):
+	case !checks && repeats:
 		m.differs(o.Elem, "left out: only a monitor is repeated, and only where the resource runs")
 	}
 	for _, v := range m.effective(o.Settings) {
@@ -222,7 +237,8 @@ func (m *importer) operation(t *xmldoc.Element, x *item, o cib.Op, interval time
 		}
 	}
 	for _, v := range m.effective(o.Params) {
-		if v.Name != "OCF_CHECK_LEVEL" || o.Name != "monitor" || t.Name != "ocf" {
+		isCheckLevel := v.Name == "OCF_CHECK_LEVEL" && o.Name == "monitor"
+		if !isCheckLevel || t.Name != "ocf" {
 			m.differs(v.Elem, "left out: all actions have the same parameters")
 			continue
 		}
@@ -253,8 +269,9 @@ func (m *importer) native(t *xmldoc.Element, x *item) bool {
 			!slices.ContainsFunc(r.Params, func(v cib.Value) bool { return !slices.Contains(names, v.Name) })
 	}
 	length := get("cidr_netmask")
+	plainAddress := r.Type == "IPaddr2" && x.copies == "" && !strings.Contains(length, ".")
 	switch {
-	case r.Type == "IPaddr2" && x.copies == "" && only("ip", "cidr_netmask", "nic") && !strings.Contains(length, "."):
+	case plainAddress && only("ip", "cidr_netmask", "nic"):
 		t.Name = "ip"
 		t.Set("address", strings.TrimSuffix(get("ip")+"/"+length, "/"), "prefer_interface", get("nic"))
 		t.Note = describe(r.Elem)
@@ -262,7 +279,9 @@ func (m *importer) native(t *xmldoc.Element, x *item) bool {
 		device := strings.NewReplacer("-U ", "UUID=", "-L ", "LABEL=").Replace(get("device"))
 		host, export, remote := strings.Cut(device, ":/")
 		t.Name = cmp.Or(map[string]string{"gfs2": "clusterfs", "nfs": "netfs", "nfs4": "netfs"}[get("fstype")], "fs")
-		if remote != (t.Name == "netfs") || t.Name == "fs" && (x.copies != "" || strings.HasPrefix(device, "//")) {
+		shared := x.copies != "" || strings.HasPrefix(device, "//")
+		sharedAsLocal := t.Name == "fs" && shared
+		if remote != (t.Name == "netfs") || sharedAsLocal {
 			t.Name = "ocf"
 			return false
 		}

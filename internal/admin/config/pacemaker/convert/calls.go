@@ -44,8 +44,8 @@ var (
 // from variables.
 func unservedCalls(script string) (all []string) {
 	for line := range strings.Lines(script) {
-		if strings.HasPrefix(strings.TrimSpace(line), "#") || !strings.Contains(line, "_") &&
-			!strings.Contains(strings.ToLower(line), "admin") {
+		mayCall := strings.Contains(line, "_") || strings.Contains(strings.ToLower(line), "admin") // This saves time.
+		if strings.HasPrefix(strings.TrimSpace(line), "#") || !mayCall {
 			continue
 		}
 		if name := otherCommand.FindString(line); name != "" {

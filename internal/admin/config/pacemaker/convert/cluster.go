@@ -1,3 +1,5 @@
+// This file converts the properties of the cluster, its nodes and corosync.conf.
+
 package convert
 
 import (
@@ -171,13 +173,14 @@ func (m *importer) nodeValues(t *xmldoc.Element, n *cib.Node) {
 		ofAgent := strings.HasPrefix(v.Name, "master-") ||
 			slices.ContainsFunc(primitives, func(r *cib.Resource) bool { return strings.HasPrefix(v.Name, r.ID+"-") })
 		option, fixed := nodeStates[v.Name]
+		validName := resource.IsAttributeName(v.Name) && !strings.Contains(v.Name, ":")
 		switch {
 		case fixed:
 			m.reportFixed(option, v)
 		case ofAgent:
 			m.differs(v.Elem,
 				`an agent keeps it, so it is not in the file: --adopt or "haobox node attribute set" sets it`)
-		case !resource.IsAttributeName(v.Name) || strings.Contains(v.Name, ":") || v.Value == "":
+		case !validName || v.Value == "":
 			m.differs(v.Elem, `left out: an attribute needs a value, and a name of letters, digits and "-_.#"`)
 		default:
 			t.Add("attribute", "name", v.Name, "value", v.Value)
@@ -244,9 +247,10 @@ func (m *importer) corosync(root *xmldoc.Element) {
 			m.others = addOnce(m.others, row)
 			return
 		}
-		if !slices.Contains(carried, name) && (name != "totem.transport" || value != "knet") {
-			row.Verdict, row.Text = Differs,
-				"not in cluster.conf: it applies as long as this file is kept, as after --adopt"
+		isOurTransport := name == "totem.transport" && value == "knet"
+		if !slices.Contains(carried, name) && !isOurTransport {
+			row.Verdict = Differs
+			row.Text = "not in cluster.conf: it applies as long as this file is kept, as after --adopt"
 		}
 		m.addRow(row)
 	})

@@ -1,6 +1,6 @@
 // Package convert turns a Pacemaker configuration into a cluster.conf, and accounts for each of its elements.
 //
-// It only computes: the caller reads the files. docs/import.md has the mapping, and docs/adr/0104 the reasons.
+// It only computes: the caller reads the files. docs/import.md has the mapping, and docs/rules/pacemaker.md the rules.
 //
 //	convert.go   the steps, and the check of the result
 //	report.go    the three lists

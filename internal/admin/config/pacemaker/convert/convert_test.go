@@ -147,7 +147,7 @@ func TestImport(t *testing.T) {
 			cluster{resources: ab + stateful, constraints: order(`first="c" first-action="promote" then="b"`)},
 			`Differs.*rsc_order then \(line \d\): left out.*orders nothing`,
 		},
-		"an order on a number of copies": {
+		"an order on a number of instances": {
 			cluster{resources: `<clone id="c">{clone-min=2}<dummy a/></clone><dummy b/>`,
 				constraints: order(`first="c" then="b"`)},
 			`name="c-up-2" require="service:c !service:c-up"
@@ -174,7 +174,7 @@ func TestImport(t *testing.T) {
 			},
 			`name="b" prefer_at_start="service:a"`,
 		},
-		"with an unpromoted copy": {
+		"with an unpromoted instance": {
 			cluster{resources: ab + stateful,
 				constraints: colocation(`rsc="a" with-rsc="c" with-rsc-role="Slave" score="INFINITY"`)},
 			`name="a" require="service:c !service:c-promoted"`,
@@ -412,7 +412,7 @@ func TestImport(t *testing.T) {
 		"a group that is too long to nest": {
 			cluster{resources: `<group id="g">` + dummies(300) + `</group>`}, `Refused \(1\) group g.*split the group`,
 		},
-		"interleaved copies after a promotion": {
+		"interleaved clones after a promotion": {
 			cluster{resources: stateful + `<clone id="k">{interleave=true}<dummy a/></clone>`,
 				constraints: order(`first="c" first-action="promote" then="k" then-action="start"`)},
 			`name="k" copies="all" require="service:c-promoted"`,

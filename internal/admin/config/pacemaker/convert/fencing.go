@@ -25,7 +25,7 @@ var fenceOptions = func() map[string]fixedOption {
 		"pcmk_delay_max": {"false",
 			"random delays are not supported: fence_race of fenced(8) says which side fences first"},
 		"pcmk_host_check": {"static-list none", "the device is not asked for its nodes: check the <fence> of each"},
-		// To account, "off" is a word for false.
+		// reportFixed reads "off" as a word for false.
 		"pcmk_off_action":    {"false", `the action is "off"`},
 		"pcmk_reboot_action": {"false poweroff reboot", "the device really fences, with its default action"},
 	}
@@ -100,7 +100,7 @@ func (m *importer) fenceDevice(list *xmldoc.Element, r *cib.Resource) bool {
 		case v.Value == inCibsecret:
 			m.refuse(v.Elem,
 				`cibsecret keeps its value: store it with "haobox security secret set", and write secret:NAME`)
-		case !isName(v.Name) || v.Name == "name" || v.Name == "agent":
+		case !isName(v.Name), v.Name == "name", v.Name == "agent":
 			m.refuse(v.Elem, "a fence device cannot have a parameter of this name")
 		default:
 			t.Set(v.Name, v.Value)
@@ -212,8 +212,9 @@ func reaches(r *cib.Resource, n *cib.Node) bool {
 	_, mapped := perNode(r.Params.Get("pcmk_host_map"), n)
 	list := r.Params.Get("pcmk_host_list", "hostlist", "hostname")
 	names := strings.FieldsFunc(strings.ToLower(list), func(r rune) bool { return strings.ContainsRune(" ,;\t", r) })
-	return mapped || slices.Contains(names, strings.ToLower(n.Name)) ||
-		list+r.Params.Get("pcmk_host_map") == "" || r.Params.Get("pcmk_host_check") == "none"
+	listed := mapped || slices.Contains(names, strings.ToLower(n.Name))
+	hasNoList := list == "" && r.Params.Get("pcmk_host_map") == ""
+	return listed || hasNoList || r.Params.Get("pcmk_host_check") == "none"
 }
 
 // levels returns the devices of each fencing level of a node. Without levels, each device that reaches it is one.
@@ -330,12 +331,14 @@ func (m *importer) use(parent *xmldoc.Element, r *cib.Resource, n *cib.Node) *xm
 	if argument == "port" || argument == "plug" { // two names of one parameter
 		fixed = r.Params.Get("port", "plug")
 	}
-	if argument != "none" && isName(argument) && fixed == "" && (mapped || !byName) {
+	takesArgument := argument != "none" && isName(argument) && fixed == ""
+	needsPort := mapped || !byName
+	if takesArgument && needsPort {
 		t.Set(argument, cmp.Or(port, n.Name))
 	}
 	off := func(action string) bool { return action == "off" || action == "poweroff" }
-	if off(r.Params.Get("pcmk_reboot_action", "action")) || awaitsDump(r) ||
-		off(m.Property("stonith-action").Value) {
+	wantsOff := off(r.Params.Get("pcmk_reboot_action", "action")) || off(m.Property("stonith-action").Value)
+	if wantsOff || awaitsDump(r) {
 		t.Set("action", "off")
 	}
 	// Each node checks for itself that it has a slot on the disks of sbd.

@@ -1,3 +1,5 @@
+// This file describes the announced differences in terms that package compare can check.
+
 package convert
 
 import (
@@ -35,7 +37,7 @@ const (
 	Restarts Effect = 1 << iota
 	// Moves means that it runs on other nodes.
 	Moves
-	// RunsLess and RunsMore mean that haobox has fewer or more copies of it, or of its promoted role.
+	// RunsLess and RunsMore mean that haobox has fewer or more instances of it, or of its promoted role.
 	RunsLess
 	RunsMore
 	// Fences means that a node was fenced in only one of them.
@@ -67,8 +69,12 @@ func (m *importer) announce(e *xmldoc.Element, g gap, format string, args ...any
 // single effect, or "". The lines about the whole cluster come last.
 func (r *Result) Announcement(id string, t Trouble, e Effect) string {
 	i := slices.IndexFunc(r.items, func(x *item) bool { return !x.role && x.res.ID == id })
+	if i < 0 {
+		return ""
+	}
 	for _, a := range r.announced {
-		if i >= 0 && a.after&t != 0 && a.effect&e != 0 && a.of(r.items[i]) {
+		fits := a.after&t != 0 && a.effect&e != 0
+		if fits && a.of(r.items[i]) {
 			return a.text
 		}
 	}

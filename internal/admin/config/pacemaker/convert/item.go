@@ -83,7 +83,7 @@ func refusal(r *cib.Resource) string {
 		return "haobox has no bundles: run the container as a systemd unit, or with ocf:heartbeat:podman"
 	case len(r.Primitives()) > maxNested && isChain(r.Primitives()[0].Parent):
 		return "cluster.conf cannot nest so many resources: split the group"
-	case r.Kind != cib.Clone || fences || r.Numbered:
+	case r.Kind != cib.Clone, fences, r.Numbered:
 		return ""
 	case r.Meta.Bool("globally-unique", false):
 		return "only up to 32 instances of OCF agents without roles can be numbered: make a resource of each"
@@ -124,7 +124,8 @@ func (m *importer) readItem(r *cib.Resource) {
 	x.stopped = cib.ParseRole(r.Meta.Get("target-role")) == cib.Stopped
 	if clone := r.Unit(); clone.Kind == cib.Clone {
 		n := cib.Score(cmp.Or(clone.Meta.Get("clone-max"), "INFINITY"))
-		x.copies, x.stopped = m.copies(n), x.stopped || n <= 0
+		x.copies = m.copies(n)
+		x.stopped = x.stopped || n <= 0
 	}
 	m.primitives[r] = x
 }
@@ -155,7 +156,7 @@ func (m *importer) addRole(clone *cib.Resource, members []*item) {
 	}
 }
 
-// copies returns the word for a greatest number of copies.
+// copies returns the value of the attribute "copies" for a clone with at most n instances.
 func (m *importer) copies(n int) string {
 	if n >= len(m.nodes) || n <= 0 {
 		return "all"

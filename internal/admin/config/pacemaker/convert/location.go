@@ -1,3 +1,5 @@
+// This file converts the location constraints into scores of nodes and conditions on their attributes.
+
 package convert
 
 import (
@@ -27,7 +29,8 @@ const afterScores = "for the promotion it only decides between equal scores of t
 func (m *importer) leftOut(e *xmldoc.Element, resources ...*cib.Resource) bool {
 	for _, r := range resources {
 		all := r.Primitives()
-		if len(all) > 0 && all[0].IsFenceDevice() && len(m.members(r)) == 0 {
+		isFenceDevice := len(all) > 0 && all[0].IsFenceDevice()
+		if isFenceDevice && len(m.members(r)) == 0 {
 			m.same(e, "not needed: every node can use every fence device, and none fences itself")
 			return true
 		}
@@ -56,7 +59,8 @@ func (m *importer) locations() {
 			continue
 		}
 		items := m.named(l.Resource, l.Role == cib.Promoted, head)
-		if role != nil && l.Role == cib.Started && l.Score > 0 { // that counts for the promotion, too
+		countsForPromotion := l.Role == cib.Started && l.Score > 0
+		if role != nil && countsForPromotion {
 			items = append(items, role)
 		}
 		for _, rule := range alternatives(l) {
@@ -91,7 +95,8 @@ func (m *importer) exclusive() {
 	for _, x := range m.items {
 		for i, n := range m.nodes {
 			all, names := only[x.res.Top()], func(l cib.Location) bool { return l.Rule.Holds(n) }
-			if n.Elem.Get("type") == "ping" || all != nil && !slices.ContainsFunc(all, names) {
+			unnamed := all != nil && !slices.ContainsFunc(all, names)
+			if n.Elem.Get("type") == "ping" || unnamed {
 				x.scores[i] = -cib.Infinity
 			}
 		}
@@ -140,9 +145,7 @@ func subjects(r cib.Rule) []string {
 // locate applies one rule of a constraint to an item.
 func (m *importer) locate(x *item, l cib.Location, rule cib.Rule) {
 	names := subjects(rule)
-	isScore := func(p *item) bool { return slices.Equal(names, []string{"master-" + p.res.ID}) }
-	if x.role && l.Score == -cib.Infinity && slices.ContainsFunc(m.members(x.res), isScore) &&
-		!rule.Holds(withValue(names[0], "0")) && !rule.Holds(withValue(names[0], "1")) {
+	if m.bansUnscored(x, l, rule) {
 		m.same(l.Elem, "not needed: an instance without a promotion score is never promoted")
 		return
 	}
@@ -155,7 +158,8 @@ func (m *importer) locate(x *item, l cib.Location, rule cib.Rule) {
 	}
 	// A preference by attributes that only people set is written out, because its score adds up with the others.
 	fixed := l.Score > -cib.Infinity && !slices.ContainsFunc(names, func(n string) bool { return !m.isPermanent(n) })
-	if len(names) > 0 && !fixed && m.convertCombinedRule(x, l, rule) {
+	needsCondition := len(names) > 0 && !fixed
+	if needsCondition && m.convertCombinedRule(x, l, rule) {
 		return
 	}
 	for _, name := range names {
@@ -174,6 +178,19 @@ func (m *importer) locate(x *item, l cib.Location, rule cib.Rule) {
 	if x.role && l.Score > 0 {
 		m.differs(l.Elem, afterScores)
 	}
+}
+
+// bansUnscored reports whether a rule only keeps the promoted role from the instances that have no promotion score.
+func (m *importer) bansUnscored(x *item, l cib.Location, rule cib.Rule) bool {
+	if !x.role || l.Score != -cib.Infinity {
+		return false
+	}
+	names := subjects(rule)
+	isScore := func(p *item) bool { return slices.Equal(names, []string{"master-" + p.res.ID}) }
+	if !slices.ContainsFunc(m.members(x.res), isScore) {
+		return false
+	}
+	return !rule.Holds(withValue(names[0], "0")) && !rule.Holds(withValue(names[0], "1"))
 }
 
 // weighed accounts for a negative score that Pacemaker weighs against a stickiness or a promotion score.
@@ -260,12 +277,13 @@ func (m *importer) conditionFor(rule cib.Rule, name string) (c resource.Conditio
 	for _, skipped := range []string{"none", "", "0"} {
 		for _, value := range candidates {
 			for _, not := range []bool{false, true} {
+				condition := resource.Condition{Not: not, Attribute: name, Value: value}
 				if !slices.ContainsFunc(append([]string{"", "0"}, samples...), func(v string) bool {
-					holds := not != (v != "" && (v == value || value == "" && v != "0"))
+					holds := condition.Holds(func(string) (string, bool) { return v, v != "" })
 					return v != skipped && holds != rule.Holds(withValue(name, v))
 				}) {
 					except = map[string]string{"": "not set", "0": "0"}[skipped]
-					return resource.Condition{Not: not, Attribute: name, Value: value}, except, true
+					return condition, except, true
 				}
 			}
 		}

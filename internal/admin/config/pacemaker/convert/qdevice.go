@@ -38,7 +38,8 @@ func (m *importer) qdevice(root *xmldoc.Element, values map[string]string) {
 		t.Set("votes", strconv.Itoa(votes))
 	}
 	// A corosync that starts does not add written votes to the expected ones.
-	if written != "" && values["quorum.expected_votes"] == "" && config.TwoQuorums(nodes, nodes+votes) {
+	expectsOnlyNodes := written != "" && values["quorum.expected_votes"] == ""
+	if expectsOnlyNodes && config.TwoQuorums(nodes, nodes+votes) {
 		refuse("quorum.device.votes", "after a boot, both sides of a split could have quorum: "+
 			`add "expected_votes: %d" to the section quorum on all nodes`, nodes+votes)
 	}

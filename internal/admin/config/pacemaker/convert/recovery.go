@@ -1,3 +1,5 @@
+// This file converts what follows a failure: on-fail, migration-threshold and failure-timeout.
+
 package convert
 
 import (
@@ -10,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// longestStreak is the most failures in a row that rgmanager allows on one node (docs/adr/0109).
+// longestStreak is the most failures in a row that rgmanager allows on one node.
 const longestStreak = 10
 
 // threshold returns after how many failures an item leaves its node, or cib.Infinity.
@@ -75,12 +77,15 @@ func (x *item) expiry() string { return seconds(x.res.Meta.Get("failure-timeout"
 // recovery writes the recovery policy of a service. It is that of the item that all others are inside.
 func (m *importer) recovery(t *xmldoc.Element, s *service, roots []*item) {
 	s.recovery = "restart"
-	if len(roots) == 1 && roots[0].policy() != s.recovery && !roots[0].disablesAlone() {
+	rootDecides := len(roots) == 1 && !roots[0].disablesAlone()
+	if rootDecides && roots[0].policy() != s.recovery {
 		s.recovery = roots[0].policy()
 		t.Set(resource.AttrRecovery, s.recovery)
 	}
 	counted := slices.DeleteFunc(slices.Clone(s.items), func(x *item) bool {
-		return !x.limited() || x.policy() != "restart" || !x.concernsService() && !slices.Equal(roots, []*item{x})
+		countsRestarts := x.limited() && x.policy() == "restart"
+		restartsService := x.concernsService() || slices.Equal(roots, []*item{x})
+		return !countsRestarts || !restartsService
 	})
 	if len(counted) > 0 {
 		strictest := slices.MinFunc(counted, func(a, b *item) int { return a.threshold() - b.threshold() })
@@ -128,11 +133,12 @@ func (m *importer) displaces(x *item) bool {
 func (m *importer) leavesInPlace(l link, score int) {
 	influence := cib.Bool(l.elem.Get("influence"), l.from.res.Meta.Bool("critical", true))
 	from, to := l.from.service, l.to.service
+	movesPrimary := influence && l.to.copies != "all"
 	switch g := (gap{anyFailure, from.has, anyPlace}); {
 	case score < 0 && score > -cib.Infinity:
 		m.announce(l.elem, g, "if %s fails on all other nodes, it runs beside %s, which does not move",
 			from.name, to.name)
-	case influence && l.to.copies != "all" && score > 0:
+	case movesPrimary && score > 0:
 		m.announce(l.elem, g, "if %s fails permanently on its node, that does not move %s", from.name, to.name)
 	}
 }
@@ -154,7 +160,8 @@ func (m *importer) hardRecovery(t *xmldoc.Element, s *service) {
 			"no other node may run it, so a failed stop fences the node only if another service waits for that stop")
 	}
 	for _, x := range s.items {
-		if !hard && !x.role && !blocks(x) {
+		wouldFence := !x.role && !blocks(x)
+		if !hard && wouldFence {
 			m.announce(x.res.Elem, gap{FailedStop, x.is, anyPlace | Fences},
 				"a failed stop does not fence the node, as for the others in service %s", s.name)
 		}
@@ -166,11 +173,14 @@ func (m *importer) hardRecovery(t *xmldoc.Element, s *service) {
 	}
 }
 
-// hasOneNode reports whether all nodes but one are banned for a service, or its copies may only run with a single one.
+// hasOneNode reports whether all nodes but one are banned for a service, or it is a clone that needs a single
+// service on its node.
 func (s *service) hasOneNode() bool {
 	single := func(x *service) bool { return x.copies() == "" && s.needs(x) }
-	return s.copies() != "" && slices.ContainsFunc(s.leaders, single) ||
-		len(slices.DeleteFunc(s.scores(), func(score int) bool { return score < 0 })) == 1
+	if s.copies() != "" && slices.ContainsFunc(s.leaders, single) {
+		return true
+	}
+	return len(slices.DeleteFunc(s.scores(), func(score int) bool { return score < 0 })) == 1
 }
 
 // neverExpires stands for no failure-timeout, because __max_restarts needs a time.
@@ -196,7 +206,8 @@ func (m *importer) subtree(t *xmldoc.Element, x *item, whole bool) {
 				"after its failure, only its children stop, and not all of its dependents")
 		}
 	case x.concernsService():
-		if !ignored && (x.policy() != "restart" || x.belowOtherPolicy()) {
+		needsOwnPolicy := x.policy() != "restart" || x.belowOtherPolicy()
+		if !ignored && needsOwnPolicy {
 			t.Set("__recovery", x.policy())
 		}
 		if !ignored && x.policy() == "restart" {
@@ -212,7 +223,10 @@ func (m *importer) subtree(t *xmldoc.Element, x *item, whole bool) {
 
 // belowOtherPolicy reports whether the service, or an item around x, would answer a failure of x with no restart.
 func (x *item) belowOtherPolicy() bool {
-	return x.parent != nil && (x.parent.policy() != "restart" || x.parent.belowOtherPolicy())
+	if x.parent == nil {
+		return false
+	}
+	return x.parent.policy() != "restart" || x.parent.belowOtherPolicy()
 }
 
 // independent writes an item that is restarted in place up to its own threshold, and that may be left out.
@@ -246,14 +260,15 @@ var otherAnswers = map[string]string{
 	"demote":  "the instance is restarted, not only demoted",
 }
 
-// accountOnFail judges the setting on-fail of an operation.
+// accountOnFail accounts for the setting on-fail of an operation.
 func (m *importer) accountOnFail(x *item, o cib.Op, v cib.Value) {
 	switch {
-	case o.Name == "stop" && (v.Value == "fence" || v.Value == "block"), o.Name != "stop" && v.Value == "restart" &&
-		(o.Name != "monitor" || x.onFail() == v.Value):
+	case o.Name == "stop" && slices.Contains([]string{"fence", "block"}, v.Value):
 		m.kept(v.Elem)
 	case o.Name == "stop":
 		m.differs(v.Elem, "after a failed stop, the service waits for an administrator")
+	case o.Name != "monitor" && v.Value == "restart":
+		m.kept(v.Elem)
 	case o.Name != "monitor":
 		m.differs(v.Elem, "after a failed start or promotion, the next node is tried")
 	case v.Value != x.onFail():

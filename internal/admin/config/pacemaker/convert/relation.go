@@ -1,3 +1,5 @@
+// This file converts the colocations and orders into the conditions and dependencies of services.
+
 package convert
 
 import (
@@ -25,7 +27,8 @@ func (m *importer) relate() {
 		m.convertMandatoryColocation(t)
 		from, to := t.from.service, t.to.service
 		orders := func(o sequence) bool { return o.mandatory && o.from.service == from && o.to.service == to }
-		if from != to && !from.promotes(t.to) && !slices.ContainsFunc(all, orders) {
+		needsCondition := from != to && !from.promotes(t.to)
+		if needsCondition && !slices.ContainsFunc(all, orders) {
 			m.announce(t.elem, gap{anyFailure, to.reliesOn, Restarts},
 				"%s also starts after %s, and restarts with it", from.name, to.name)
 		}
@@ -55,7 +58,7 @@ func (m *importer) relate() {
 	}
 }
 
-// promotion lets a role follow its copies. A <promote> names one service, so it may miss members of a group.
+// promotion lets a role follow its instances. A <promote> names one service, so it may miss members of a group.
 func (m *importer) promotion(role *item) {
 	members := m.members(role.res)
 	role.service.follow(members[0].service)
@@ -90,7 +93,8 @@ func (m *importer) refuseCircle(l link) {
 // require makes a condition of an item one of its service.
 func (m *importer) require(x *item, c resource.Condition, e *xmldoc.Element) {
 	s := x.service
-	s.require, x.bound = addOnce(s.require, c), true
+	s.require = addOnce(s.require, c)
+	x.bound = true
 	s.comesFrom(e)
 	m.same(e, "require=%q of service %s", c, s.name)
 }
@@ -99,9 +103,11 @@ func (m *importer) require(x *item, c resource.Condition, e *xmldoc.Element) {
 func (m *importer) addLocationRule(x *item, w locationRule) {
 	s := x.service
 	if w.score < 0 {
-		w.condition.Not, w.score = !w.condition.Not, -w.score
+		w.condition.Not = !w.condition.Not
+		w.score = -w.score
 		// A node whose location scores add up to less than 0 is banned.
-		if w.score == cib.Infinity || w.condition.Service == "" && w.score > slices.Max(append(s.scores(), 0)) {
+		outweighsNodes := w.condition.Service == "" && w.score > slices.Max(append(s.scores(), 0))
+		if w.score == cib.Infinity || outweighsNodes {
 			m.require(x, w.condition, w.elem)
 			return
 		}
@@ -161,8 +167,9 @@ func influencesPrimary(t link) bool {
 }
 
 // promotes reports whether a service has the promoted role of the clone that an item is in.
-func (s *service) promotes(copy *item) bool {
-	return !copy.role && slices.ContainsFunc(s.items, func(x *item) bool { return x.role && x.res == copy.res.Top() })
+func (s *service) promotes(member *item) bool {
+	isItsRole := func(x *item) bool { return x.role && x.res == member.res.Top() }
+	return !member.role && slices.ContainsFunc(s.items, isItsRole)
 }
 
 func (s *service) hasRole() bool {
@@ -182,7 +189,7 @@ func (m *importer) colocation(c cib.Colocation) {
 	role := m.roles[c.Primary.Top()]
 	unpromoted := c.PrimaryRole == cib.Unpromoted
 	switch {
-	case c.DependentRole == cib.Unpromoted, unpromoted && (role == nil || c.Score < 0):
+	case c.DependentRole == cib.Unpromoted, unpromoted && role == nil, unpromoted && c.Score < 0:
 		m.refuse(c.Elem, "a condition cannot express this for unpromoted instances: name the promoted role, or none")
 		return
 	case c.Score == cib.Infinity && c.Primary.Numbered:
@@ -258,11 +265,12 @@ func (m *importer) orders() []sequence {
 		if up != isUpward(o.ThenAction) || m.leftOut(o.Elem, o.First, o.Then) {
 			continue
 		}
-		if ofRole(o.FirstAction) && !o.First.Top().Promotable || ofRole(o.ThenAction) && !o.Then.Top().Promotable {
+		if namesMissingRole(o.FirstAction, o.First) || namesMissingRole(o.ThenAction, o.Then) {
 			m.differs(o.Elem, "left out: it names the promotion of a resource without roles, so it orders nothing")
 			continue
 		}
-		if mandatory && up && o.First.Numbered {
+		waitsForStart := mandatory && up
+		if waitsForStart && o.First.Numbered {
 			m.differs(o.Elem, "%s needs all instances of %s, and not only one", o.Then.ID, o.First.ID)
 		}
 		if o.Kind == "Serialize" {
@@ -281,20 +289,29 @@ func (m *importer) orders() []sequence {
 	return append(starts, stops...)
 }
 
+// namesMissingRole reports whether an action is the promotion or demotion of a resource without roles.
+func namesMissingRole(action string, r *cib.Resource) bool {
+	return ofRole(action) && !r.Top().Promotable
+}
+
 // order converts one of all orders.
 func (m *importer) order(o sequence, all []sequence) {
 	from, to := o.from.service, o.to.service
+	needsSeveral := o.mandatory && o.starts && minimum(o.to) > 1
 	switch {
 	case from == to:
 		m.orderWithin(o, all)
 	case from.promotes(o.to):
 		m.same(o.elem, "service %s promotes it", from.name)
-	case from.needs(to) && !(o.mandatory && o.starts && minimum(o.to) > 1):
-		o.to.awaited = o.to.awaited || o.mandatory && o.stops
+	case from.needs(to) && !needsSeveral:
+		if o.mandatory && o.stops {
+			o.to.awaited = true
+		}
 		from.comesFrom(o.elem)
 		m.same(o.elem, "require=%q of service %s", to.id(), from.name)
 	case !o.starts && slices.Contains(from.depend, to):
-		from.hard, o.to.awaited = addOnce(from.hard, to), true
+		from.hard = addOnce(from.hard, to)
+		o.to.awaited = true
 		m.same(o.elem, "depend=%q of service %s", to.name, from.name)
 	case !o.starts:
 		m.differs(o.elem, "left out: services that do not depend on each other stop in any order")
@@ -315,8 +332,10 @@ func (m *importer) orderWithin(o sequence, all []sequence) {
 	outlives := func(x sequence) bool {
 		return !x.starts && x.from == o.to && x.to.res.Top() == o.from.res.Top()
 	}
+	addressFollowsRole := o.to.role && !o.stops && m.onlyAddresses(o.from.res.Top())
+	restartsAlong := o.mandatory && o.stops
 	switch {
-	case o.to.role && !o.stops && m.onlyAddresses(o.from.res.Top()) && slices.ContainsFunc(all, outlives):
+	case addressFollowsRole && slices.ContainsFunc(all, outlives):
 		m.announce(o.elem, gap{FailedCheck, o.from.is, Restarts | RunsLess}, "the address starts just before the "+
 			"promotion, so that it can stop after the demotion; the role restarts with it, "+
 			"and does not run without it")
@@ -324,7 +343,7 @@ func (m *importer) orderWithin(o sequence, all []sequence) {
 	case !o.to.startsAfter(o.from):
 		o.from.after = addOnce(o.from.after, o.to)
 		m.same(o.elem, "service %s", s.name)
-		if o.starts && !(o.mandatory && o.stops) {
+		if o.starts && !restartsAlong {
 			m.announce(o.elem, gap{anyFailure, s.reliesOn, Restarts},
 				"%s also stops before %s, and restarts with it", o.from, o.to)
 		}
@@ -341,7 +360,7 @@ func (m *importer) onlyAddresses(r *cib.Resource) bool {
 	})
 }
 
-// minimum returns how many copies of an item must run before what is ordered after it.
+// minimum returns how many instances of an item must run before what is ordered after it.
 func minimum(x *item) int {
 	if x.role || x.copies == "" {
 		return 1
@@ -361,26 +380,20 @@ func (m *importer) orderBetween(o sequence) {
 		}
 		return
 	}
-	// To depend on copies means the one on the same node. That is wrong where there may be none.
-	everywhere, theirs := to.copies() == "all" && !o.to.role, to.scores()
-	for _, c := range to.require {
-		everywhere = everywhere && (c.Service == "" || slices.Contains(from.require, c))
-	}
-	for i, score := range from.scores() {
-		everywhere = everywhere && (score < 0 || theirs[i] >= 0)
-	}
 	interleaved := from.copies() != "" && o.from.res.Meta.Bool("interleave", false) &&
 		cib.Bool(o.elem.Get("require-all"), true)
 	needed := []*service{to}
-	switch n := minimum(o.to); {
-	case interleaved && o.to.role && to.copies() == "": // only the copy beside the promoted one may start
+	n := minimum(o.to)
+	besidePromoted := interleaved && o.to.role // Only the instance beside the promoted one may start.
+	switch {
+	case besidePromoted && to.copies() == "":
 		m.require(o.from, resource.Condition{Service: to.id()}, o.elem)
 		if !o.stops {
 			m.differs(o.elem, "%s also stops with %s", from.name, to.name)
 		}
-	case to.copies() == "" || interleaved && n == 1:
+	case to.copies() == "", interleaved && n == 1:
 		m.same(o.elem, "depend=%q of service %s", to.name, from.name)
-	case everywhere && n == 1:
+	case n == 1 && runsEverywhere(o.link):
 		m.announce(o.elem, gap{anyFailure, to.reliesOn, Restarts | RunsLess | Moves},
 			"%s needs the instance of %s on its own node, and no other", from.name, to.name)
 	default:
@@ -389,7 +402,8 @@ func (m *importer) orderBetween(o sequence) {
 			"%s depends on empty services that run with instances of %s, and restarts when one moves",
 			from.name, to.name)
 	}
-	o.from.bound, o.to.awaited = true, o.to.awaited || o.stops
+	o.from.bound = true
+	o.to.awaited = o.to.awaited || o.stops
 	for _, x := range needed {
 		from.depend = addOnce(from.depend, x)
 		if o.stops {
@@ -398,7 +412,28 @@ func (m *importer) orderBetween(o sequence) {
 	}
 }
 
-// markers returns n services without resources. They all run as long as n copies of a service do, on any nodes.
+// runsEverywhere reports whether the service that is waited for has an instance on each node that may run the waiting
+// one. To depend on a clone means the instance on the same node, which is wrong where there may be none.
+func runsEverywhere(l link) bool {
+	from, to := l.from.service, l.to.service
+	if to.copies() != "all" || l.to.role {
+		return false
+	}
+	for _, c := range to.require {
+		if c.Service != "" && !slices.Contains(from.require, c) {
+			return false
+		}
+	}
+	theirs := to.scores()
+	for i, score := range from.scores() {
+		if score >= 0 && theirs[i] < 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// markers returns n services without resources. They all run as long as n instances of a clone do, on any nodes.
 func (m *importer) markers(of *service, n int) []*service {
 	for len(of.markers) < n {
 		x := &service{name: m.uniqueName(of.name + "-up"), require: []resource.Condition{{Service: of.id()}}}
@@ -438,7 +473,8 @@ func (m *importer) startThenStop(first, then *service, o cib.Order) {
 func (m *importer) stopThenStart(x *item, then *service, o cib.Order) {
 	first := x.service
 	between := slices.IndexFunc(m.services, func(s *service) bool {
-		return first.excludes(s) && (s.goesWith(then) || then.goesWith(s))
+		together := s.goesWith(then) || then.goesWith(s)
+		return first.excludes(s) && together
 	})
 	switch {
 	case first.excludes(then):
@@ -475,8 +511,10 @@ func (s *service) excludes(other *service) bool { return slices.Contains(s.requi
 // goesWith reports whether a service needs another one on its node, or moves to it.
 func (s *service) goesWith(other *service) bool {
 	there := resource.Condition{Service: other.id()}
-	return s.needs(other) && other.copies() == "" ||
-		slices.ContainsFunc(s.prefer, func(w locationRule) bool { return w.condition == there })
+	if s.needs(other) && other.copies() == "" {
+		return true
+	}
+	return slices.ContainsFunc(s.prefer, func(w locationRule) bool { return w.condition == there })
 }
 
 // writeRelations writes what a service says about nodes and other services.
@@ -495,7 +533,8 @@ func (m *importer) writeRelations(t *xmldoc.Element, s *service) {
 		slices.SortStableFunc(all, func(a, b locationRule) int { return b.score - a.score })
 		for _, w := range all {
 			if !seen[w.condition] {
-				seen[w.condition], words = true, append(words, w.condition.String())
+				seen[w.condition] = true
+				words = append(words, w.condition.String())
 			}
 		}
 		return strings.Join(words, " ")
@@ -506,11 +545,11 @@ func (m *importer) writeRelations(t *xmldoc.Element, s *service) {
 	}
 	t.Set("require", conditions(required), "prefer", conditions(s.prefer),
 		"prefer_at_start", conditions(s.preferAtStart), "depend", names(s.depend), "after", names(s.after))
-	neededCopies := func(x *service) bool { return x.copies() != "" && s.needs(x) }
+	neededClone := func(x *service) bool { return x.copies() != "" && s.needs(x) }
 	switch {
 	case len(s.depend) > 0 && len(s.hard) == 0:
 		t.Set("depend_mode", "soft")
-	case len(s.depend) > 0 || slices.ContainsFunc(s.leaders, neededCopies):
+	case len(s.depend) > 0 || slices.ContainsFunc(s.leaders, neededClone):
 		t.Set("depend_mode", "ordered")
 	}
 	if len(s.hard) > 0 && len(s.hard) < len(s.depend) {

@@ -133,7 +133,9 @@ func (l *ledger) below(parent *xmldoc.Element, all []Row) []Row {
 		notes := l.notes[e]
 		container := slices.Contains(containers, e.Name)
 		value, set := e.Attr("value")
-		if len(notes) == 0 && e.Name == "nvpair" && (!set || value == "#default") { // that sets nothing
+		hasValue := set && value != "#default"
+		setsNothing := e.Name == "nvpair" && !hasValue
+		if len(notes) == 0 && setsNothing {
 			notes = []note{{Same, ""}}
 		} else if len(notes) == 0 && !container {
 			notes = []note{{Refused, "the import does not support it here: remove it"}}
@@ -145,13 +147,15 @@ func (l *ledger) below(parent *xmldoc.Element, all []Row) []Row {
 			}
 		}
 		for _, n := range notes {
-			if n.verdict == worst && (n.text != "" || len(notes) == 1) {
+			worthRow := n.text != "" || len(notes) == 1
+			if n.verdict == worst && worthRow {
 				all = append(all, Row{Verdict: worst, What: describe(e), Line: e.Pos().Line, Text: n.text})
 			}
 		}
 		// The verdict on a constraint, or a refusal, is about all that is in it.
 		parts := []string{"node", "primitive", "group", "clone", "master", "op", "template"}
-		if worst != Refused && (container || slices.Contains(parts, e.Name)) {
+		hasOwnParts := container || slices.Contains(parts, e.Name)
+		if worst != Refused && hasOwnParts {
 			all = l.below(e, all)
 		}
 	}

@@ -1,3 +1,5 @@
+// This file converts location rules that test several node attributes.
+
 package convert
 
 import (
@@ -20,12 +22,18 @@ type combination struct {
 // none.
 func (m *importer) convertCombinedRule(x *item, l cib.Location, rule cib.Rule) bool {
 	c, found := m.combine(rule)
-	if c.constant && !c.holds && found {
+	if !found {
+		return false
+	}
+	if c.constant && !c.holds {
 		m.same(l.Elem, "no effect, because its rule matches no node")
 		return true
 	}
-	_, err := resource.ParseConditions(c.condition.String()) // it may be too long, or have a comma in a value
-	if !found || c.constant || err != nil || l.ScoreAttribute != "" {
+	if c.constant || l.ScoreAttribute != "" {
+		return false
+	}
+	// The condition may be too long, or have a comma in a value.
+	if _, err := resource.ParseConditions(c.condition.String()); err != nil {
 		return false
 	}
 	x.rules = append(x.rules, locationRule{c.condition, l.Score, l.Elem})
@@ -59,7 +67,8 @@ func (m *importer) combine(rule cib.Rule) (c combination, found bool) {
 		case !found, x.constant && x.holds == rule.Any:
 			return x, found
 		case !x.constant:
-			conditions, c.exceptions = append(conditions, x.condition), append(c.exceptions, x.exceptions...)
+			conditions = append(conditions, x.condition)
+			c.exceptions = append(c.exceptions, x.exceptions...)
 		}
 	}
 	if len(conditions) == 0 {
@@ -74,7 +83,8 @@ func byAttribute(rule cib.Rule) (all []cib.Rule) {
 	for _, part := range rule.Rules {
 		i := slices.IndexFunc(all, func(r cib.Rule) bool { return slices.Equal(subjects(r), subjects(part)) })
 		if i < 0 {
-			i, all = len(all), append(all, cib.Rule{Any: rule.Any})
+			i = len(all)
+			all = append(all, cib.Rule{Any: rule.Any})
 		}
 		all[i].Rules = append(all[i].Rules, part)
 	}

@@ -22,7 +22,8 @@ var sbdOptions = func() map[string]fixedOption {
 	return all
 }()
 
-// sbdDevice writes a device that sends poison pills. Both agents of Pacemaker become ours: docs/adr/0113.
+// sbdDevice writes a device that sends poison pills. Both agents of Pacemaker become ours, because external/sbd needs
+// Pacemaker, and the distribution's fence_sbd takes the last message in a slot for the state of the node.
 func (m *importer) sbdDevice(t *xmldoc.Element, r *cib.Resource) {
 	t.Set("agent", config.AgentSBD)
 	m.differs(r.Elem, "sbd keeps running, but without Pacemaker it resets a node that loses most of its sbd disks, "+

@@ -1,3 +1,5 @@
+// This file decides which primitives and roles share a service, and how they are nested.
+
 package convert
 
 import (
@@ -24,7 +26,7 @@ type service struct {
 	require             []resource.Condition
 	// prefer has the conditions of prefer and prefer_at_start, with positive scores.
 	prefer, preferAtStart []locationRule
-	// markers are the services without resources that show that copies of this one run.
+	// markers are the services without resources that show that instances of this one run.
 	markers []*service
 	// sources are the IDs of the constraints that it comes from.
 	sources []string
@@ -71,7 +73,9 @@ type link struct {
 func (m *importer) groupLinks(option string) (all []link) {
 	last := map[*cib.Resource]*item{}
 	for _, x := range m.items {
-		if group := x.res.Parent; group != nil && group.Kind == cib.Group && groupOption(group, option) {
+		group := x.res.Parent
+		inGroup := group != nil && group.Kind == cib.Group
+		if inGroup && groupOption(group, option) {
 			if last[group] != nil {
 				all = append(all, link{x, last[group], group.Elem})
 			}
@@ -85,8 +89,9 @@ func (m *importer) groupLinks(option string) (all []link) {
 func (m *importer) mandatoryColocations() []link {
 	all := m.groupLinks("collocated")
 	for _, c := range m.Colocations {
-		if c.Score == cib.Infinity && c.DependentRole != cib.Unpromoted && c.PrimaryRole != cib.Unpromoted &&
-			!c.Primary.Numbered {
+		namesUnpromoted := c.DependentRole == cib.Unpromoted || c.PrimaryRole == cib.Unpromoted
+		expressible := !namesUnpromoted && !c.Primary.Numbered
+		if c.Score == cib.Infinity && expressible {
 			all = append(all, m.colocated(c)...)
 		}
 	}
@@ -109,7 +114,8 @@ func (m *importer) formServices() {
 	colocations := m.mandatoryColocations()
 	for _, x := range m.items {
 		x.service = &service{items: []*item{x}}
-		if len(x.scores) > 0 && slices.Max(x.scores) < 0 && !x.stopped {
+		bannedEverywhere := len(x.scores) > 0 && slices.Max(x.scores) < 0
+		if bannedEverywhere && !x.stopped {
 			x.stopped = true
 			m.differs(x.res.Elem, `no node may run %s, so its service has autostart="0"`, x)
 		}
@@ -117,8 +123,12 @@ func (m *importer) formServices() {
 	for again := true; again; {
 		again = false
 		for _, t := range colocations {
-			if t.to.stopped && !t.from.stopped && (t.from.copies+t.to.copies == "" || t.elem.Name == "group") {
-				t.from.stopped, again = true, true
+			if !t.to.stopped || t.from.stopped {
+				continue
+			}
+			if !t.touchesClone() || t.elem.Name == "group" {
+				t.from.stopped = true
+				again = true
 			}
 		}
 	}
@@ -132,7 +142,8 @@ func (m *importer) formServices() {
 	}
 	for _, x := range m.items {
 		if !slices.Contains(m.services, x.service) {
-			m.services, x.service.items = append(m.services, x.service), nil
+			m.services = append(m.services, x.service)
+			x.service.items = nil
 		}
 		x.service.items = append(x.service.items, x)
 	}
@@ -141,10 +152,16 @@ func (m *importer) formServices() {
 	}
 }
 
+// touchesClone reports whether one of the two items runs on several nodes.
+func (t link) touchesClone() bool { return t.from.copies != "" || t.to.copies != "" }
+
+// belongTogether reports whether the items of a mandatory colocation can share a service.
 func belongTogether(t link) bool {
 	ofOneClone := t.elem.Name == "group" && t.from.copies != ""
-	if t.from.stopped != t.to.stopped || t.from.frozen != t.to.frozen ||
-		t.from.copies+t.to.copies != "" && !ofOneClone {
+	if t.from.stopped != t.to.stopped || t.from.frozen != t.to.frozen {
+		return false
+	}
+	if t.touchesClone() && !ofOneClone {
 		return false
 	}
 	// Without influence, the failures of the dependent one must not move the other.
@@ -165,7 +182,8 @@ func belongTogether(t link) bool {
 			both++
 		}
 	}
-	return both == own || both > 1 && !ofOneClone
+	keepsSpareNode := both > 1 && !ofOneClone
+	return both == own || keepsSpareNode
 }
 
 // maxName is the longest name of a service. It leaves room for "service:" and a number in resource.RGNameMax.
@@ -203,7 +221,8 @@ func reachable[T comparable](from, to T, next func(T) []T) bool {
 	for todo := []T{from}; len(todo) > 0; todo = todo[1:] {
 		for _, x := range next(todo[0]) {
 			if !seen[x] {
-				seen[x], todo = true, append(todo, x)
+				seen[x] = true
+				todo = append(todo, x)
 			}
 		}
 	}
@@ -216,7 +235,12 @@ func (x *item) startsAfter(y *item) bool {
 }
 
 // isIn reports whether an item is y, or nested in it.
-func (x *item) isIn(y *item) bool { return x != nil && (x == y || x.parent.isIn(y)) }
+func (x *item) isIn(y *item) bool {
+	if x == nil {
+		return false
+	}
+	return x == y || x.parent.isIn(y)
+}
 
 // nest makes a tree of the items of a service, in which each is inside all that start before it. It returns the roots.
 // An item that waits for two branches joins them to one.
@@ -356,13 +380,15 @@ func (m *importer) domain(list *xmldoc.Element, s *service) string {
 	slices.SortFunc(ranks, func(a, b int) int { return b - a })
 	ranks = slices.Compact(ranks)
 	ordered := len(ranks) > 1 && s.copies() != "all"
-	if len(ranks) == 0 || !ordered && !restricted {
+	needed := ordered || restricted
+	if len(ranks) == 0 || !needed {
 		return ""
 	}
 	for _, l := range m.Locations {
 		if slices.ContainsFunc(m.named(l.Resource, l.Role == cib.Promoted, head), s.has) {
 			s.comesFrom(l.Elem)
-			if s.hasRole() && l.Score > 0 && len(subjects(l.Rule)) == 0 {
+			prefersNodes := l.Score > 0 && len(subjects(l.Rule)) == 0
+			if s.hasRole() && prefersNodes {
 				m.differs(l.Elem, afterScores)
 			}
 		}
@@ -380,7 +406,9 @@ func (m *importer) domain(list *xmldoc.Element, s *service) string {
 		if ordered {
 			node.Set("priority", strconv.Itoa(rank+1))
 		}
-		if ordered && !stays && rank > 0 && stickiness >= ranks[rank-1]-score {
+		failsBack := ordered && !stays
+		wouldHaveStayed := rank > 0 && stickiness >= ranks[rank-1]-score
+		if failsBack && wouldHaveStayed {
 			m.differs(s.items[0].res.Elem, "it moves to every better node, even where its stickiness kept it in place")
 		}
 	}
