@@ -20,7 +20,9 @@ func Change(old, now *xmldoc.Document, rules resource.Rules) (out []string) {
 		say("version %d is not higher than %d: a running cluster will not accept it", is.Version, was.Version)
 	}
 	for _, n := range is.Nodes {
-		if before := was.Node(n.Name); before != nil && fenced(was, *before) && !fenced(is, n) {
+		before := was.Node(n.Name)
+		wasFenced := before != nil && fenced(was, *before)
+		if wasFenced && !fenced(is, n) {
 			say("this removes the last fence device of node %s: when it fails, its services stay down", n.Name)
 		}
 	}
@@ -57,7 +59,7 @@ func MayInterrupt(old, now *resource.Set) (out []string) {
 		switch {
 		case after == nil && !n.KeepOnDelete():
 			out = append(out, "this stops "+n.ID()+ifRunning)
-		case after != nil && (n.Instances() == 0) != (after.Instances() == 0):
+		case after != nil && changesForm(n, after):
 			form := "a clone"
 			if after.Instances() == 0 {
 				form = "a single service"
@@ -70,6 +72,11 @@ func MayInterrupt(old, now *resource.Set) (out []string) {
 		out = append(out, resourceChanges(old, n, after, ifRunning)...)
 	}
 	return out
+}
+
+// changesForm reports whether a single service becomes a clone, or a clone a single service.
+func changesForm(was, now *resource.Node) bool {
+	return (was.Instances() == 0) != (now.Instances() == 0)
 }
 
 // rulesOf returns what cluster.conf says about the nodes of a service, in a form that can be compared.
@@ -105,7 +112,10 @@ func resourceChanges(old *resource.Set, n, after *resource.Node, suffix string) 
 		return []string{n.ID() + " keeps running, but is no longer monitored"}
 	}
 	stops := calls(resource.CondStop, "stop", n)
-	if after == nil || len(stops) == 0 || (n.Instances() == 0) != (after.Instances() == 0) {
+	if after == nil || len(stops) == 0 {
+		return nil
+	}
+	if changesForm(n, after) {
 		return nil
 	}
 	starts := calls(resource.CondStart, "start", after)

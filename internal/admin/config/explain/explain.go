@@ -148,9 +148,9 @@ type Service struct {
 	Depends   string   `json:"depends,omitempty"`
 	Tree      Resource `json:"tree"`
 	Addresses []string `json:"addresses"`
-	// Copies is "all", a number, or "" for a service without copies.
+	// Copies is "all", a number, or "" for a service that is not a clone.
 	Copies string `json:"copies,omitempty"`
-	// Promotes are the services whose copy it promotes.
+	// Promotes are the services whose instance it promotes.
 	Promotes []string `json:"promotes,omitempty"`
 	// Rules has a sentence on each of its conditions, on its share of the capacity, and on its role.
 	Rules []string `json:"rules,omitempty"`

@@ -30,7 +30,7 @@ type Row struct {
 	Name, Domain, Recovery string
 	Autostart              bool
 	Addresses              []string
-	// Copies is "all", a number, or "" for a service without copies.
+	// Copies is "all", a number, or "" for a service that is not a clone.
 	Copies string
 	// Cells has one element for each column. Rows of one domain share it.
 	Cells []Cell
@@ -101,8 +101,10 @@ func cells(c *config.Config, d *resource.Domain) []Cell {
 		rank, priority := 0, 0
 		for _, member := range d.Ranked() {
 			if n := c.Node(member.Name); n != nil {
-				if rank == 0 || d.Ordered && member.Priority != priority {
-					rank, priority = rank+1, member.Priority
+				otherPriority := d.Ordered && member.Priority != priority
+				if rank == 0 || otherPriority {
+					rank++
+					priority = member.Priority
 				}
 				choice[n.Name] = rank
 			}

@@ -83,8 +83,8 @@ func combinationText(c resource.Condition) string {
 	return "(" + conditionsText(parts, between) + ")"
 }
 
-// copyFailure says what follows a failed check of a copy.
-func copyFailure(n *resource.Node) string {
+// instanceFailure says what follows a failed check of an instance.
+func instanceFailure(n *resource.Node) string {
 	switch n.Service().Recovery {
 	case resource.RecoverDisable:
 		return "that instance is stopped and disabled: you have to enable it"
@@ -101,8 +101,8 @@ func replacement(n *resource.Node) string {
 	return "an instance starts on another node if one is free"
 }
 
-// copyOutcomes are the outcomes that differ for a service with copies.
-func copyOutcomes(n *resource.Node) []Outcome {
+// cloneOutcomes are the outcomes that differ for a clone.
+func cloneOutcomes(n *resource.Node) []Outcome {
 	start, lost := replacement(n), "the other instances keep running"
 	if n.Service().Recovery.Disables() {
 		start = "that instance is disabled: you have to enable it"

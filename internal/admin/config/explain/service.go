@@ -45,7 +45,8 @@ func service(c *config.Config, set *resource.Set, n *resource.Node, disasters []
 	for _, call := range dryRun(resource.Stop, n) {
 		s.StopOrder = append(s.StopOrder, call.Node.ID())
 	}
-	s.Promotes, s.Rules = set.Relations(n).Promotes, rules(set, n)
+	s.Promotes = set.Relations(n).Promotes
+	s.Rules = rules(set, n)
 	if h := n.HealthCheck(); h.Configured() {
 		s.Rules = append(s.Rules, healthCheck(h))
 	}
@@ -182,7 +183,7 @@ func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service
 		}
 	})
 	if s.Copies != "" {
-		return append(out, copyOutcomes(n)...)
+		return append(out, cloneOutcomes(n)...)
 	}
 	if n.Service().Recovery.Disables() {
 		add("it does not start",
@@ -234,7 +235,7 @@ func resourceFailure(n *resource.Node, s *Service) string {
 	case own.Recovery == resource.RecoverFence && !hasOneNode(s):
 		return "its node is fenced, if another node can take over, and the service starts there"
 	case s.Copies != "":
-		return copyFailure(n)
+		return instanceFailure(n)
 	case own.Recovery == resource.RecoverRelocate && hasOneNode(s):
 		return "the service is stopped; there is no other node for it"
 	case own.Recovery == resource.RecoverRelocate:
@@ -289,7 +290,8 @@ func placeFailures(c *config.Config, service string, nodes []string, disasters [
 // placeFailure puts the answer about a site or a host into words for one service.
 func placeFailure(c *config.Config, service string, nodes []string, a whatif.Answer) string {
 	left := func(n string) bool { return slices.Contains(a.Survivors, n) }
-	if a.Gap(whatif.OfSpread) != nil || a.Survivors != nil && !slices.ContainsFunc(nodes, left) {
+	confined := a.Survivors != nil && !slices.ContainsFunc(nodes, left)
+	if a.Gap(whatif.OfSpread) != nil || confined {
 		return "it may run on no other system, so it waits for this one"
 	}
 	if i := slices.IndexFunc(a.Gaps, func(g whatif.Gap) bool { return g.Service == service }); i >= 0 {

@@ -38,8 +38,9 @@ func volumeGroup(r *resource.Resource) string {
 	if m := mapperName.FindStringSubmatch(device); m != nil && !strings.Contains(device, "-part") {
 		return strings.ReplaceAll(m[1], "--", "-")
 	}
-	if f := strings.Split(device, "/"); len(f) == 4 && f[1] == "dev" &&
-		!slices.Contains([]string{"mapper", "md", "mpath", "block", "cciss"}, f[2]) {
+	f := strings.Split(device, "/")
+	inDevFolder := len(f) == 4 && f[1] == "dev"
+	if inDevFolder && !slices.Contains([]string{"mapper", "md", "mpath", "block", "cciss"}, f[2]) {
 		return f[2]
 	}
 	return r.Value("vg_name")

@@ -96,7 +96,10 @@ func below(e *xmldoc.Element, path string) []*xmldoc.Element {
 // hasComments reports whether somebody wrote something into an element.
 func hasComments(e *xmldoc.Element) bool {
 	return slices.ContainsFunc(e.Nodes, func(n xmldoc.Node) bool {
-		return n.Kind == xmldoc.KindOther || n.Element != nil && hasComments(n.Element)
+		if n.Element != nil && hasComments(n.Element) {
+			return true
+		}
+		return n.Kind == xmldoc.KindOther
 	})
 }
 
@@ -229,10 +232,11 @@ func (g *migration) fencing(c *config.Config) {
 // them for "off". Only a person knows whether an address stands for a single system or for a member of an SSI cluster.
 func (g *migration) zvmSystems(c *config.Config) {
 	const declare = `add all_systems="1", or allow SSI_Query in VSMWORK1 AUTHLIST`
-	told := map[string]bool{}
-	tell := func(v Verdict, d config.Device, text, fix string) {
-		if id := "fencedevice:" + d.Name; !told[id] && !g.missing[id] {
-			told[id], g.missing[id] = true, v == Wrong
+	reported := map[string]bool{}
+	report := func(v Verdict, d config.Device, text, fix string) {
+		if id := "fencedevice:" + d.Name; !reported[id] && !g.missing[id] {
+			reported[id] = true
+			g.missing[id] = v == Wrong
 			g.addRow(v, c.FenceDevice(d.Name).Elem, "fencedevice "+d.Name, text, "", fix)
 		}
 	}
@@ -240,7 +244,7 @@ func (g *migration) zvmSystems(c *config.Config) {
 		for _, agent := range []string{config.AgentZVMIP, config.AgentZVMIUCV} {
 			partial, all := c.SplitZVMDevices(n, agent)
 			for _, d := range partial {
-				tell(Wrong, d, "with one device for each SSI member, none can prove that "+n.Name+" is logged off",
+				report(Wrong, d, "with one device for each SSI member, none can prove that "+n.Name+" is logged off",
 					fmt.Sprintf("use one device with ipaddr=%q, and %s; only if these addresses all lead to the "+
 						"same system, keep the devices and give each that option", strings.Join(all, ","), declare))
 			}
@@ -254,10 +258,11 @@ func (g *migration) zvmSystems(c *config.Config) {
 					continue
 				}
 				verdict, text := Changed, "status cannot prove that a node is off"
-				if options.Action() == "off" || options.Verify() || len(m.Devices) > 1 { // No logon proves it.
+				needsStatus := options.Action() == "off" || options.Verify() || len(m.Devices) > 1
+				if needsStatus { // No logon proves it.
 					verdict, text = Wrong, "a node that is already logged off cannot be fenced"
 				}
-				tell(verdict, d, "without SSI_Query, which the old agent did not need, "+text,
+				report(verdict, d, "without SSI_Query, which the old agent did not need, "+text,
 					"if it names the only z/VM system or all members of its SSI cluster, "+declare)
 			}
 		}
@@ -307,7 +312,8 @@ func (g *migration) resources(c *config.Config) {
 		}
 		r := n.Resource
 		unit := path.Base(n.File) + ".service"
-		if r.Rule.Type == "script" && path.Base(path.Dir(n.File)) == "init.d" && g.machine.HasUnit(unit) {
+		isInitScript := r.Rule.Type == "script" && path.Base(path.Dir(n.File)) == "init.d"
+		if isInitScript && g.machine.HasUnit(unit) {
 			g.addRow(Changed, r.Elem, id(r), "there is no "+n.File+", but systemd has "+unit,
 				fmt.Sprintf("systemd unit=%q", unit), "keep systemd from starting it at boot: systemctl disable "+unit)
 			g.toUnit(r, unit)

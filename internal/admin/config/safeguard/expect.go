@@ -1,5 +1,7 @@
 //go:build linux
 
+// This file works out what each service has to do after a change, so that Verify can check it.
+
 package safeguard
 
 import (
@@ -35,9 +37,13 @@ type effect struct {
 
 // noteStarts sets startsProcesses and startsUnit for a subtree. starts says that all of it starts.
 func (e *effect) noteStarts(x *resource.Node, starts bool) {
-	starts = starts || x.NeedStart && !x.Reconfig
-	e.startsProcesses = e.startsProcesses || starts && x.IsApplication()
-	e.startsUnit = e.startsUnit || starts && x.Resource.Rule.Type == "systemd"
+	if x.NeedStart && !x.Reconfig {
+		starts = true
+	}
+	if starts {
+		e.startsProcesses = e.startsProcesses || x.IsApplication()
+		e.startsUnit = e.startsUnit || x.Resource.Rule.Type == "systemd"
+	}
 	for _, child := range x.Children {
 		e.noteStarts(child, starts)
 	}
@@ -51,12 +57,13 @@ func (e effect) expectation(s *api.Service) configapply.Expectation {
 	watched := e.startsUnit || e.checkChanged || h.State != api.HealthUnknown
 	// Other nodes try only the port of the check. A new one may be internal, unless the service has no other.
 	samePort := e.checkPort == 0 || slices.Equal(h.Ports, []uint16{e.checkPort})
+	unhealthy := h.State == api.HealthFailing || h.Recovering || undecided
 	return configapply.Expectation{
 		Service: s.Name,
 		Baseline: configapply.Baseline{
 			Failures:  s.Failures.Count,
 			Partial:   s.Flags&api.FlagPartial != 0,
-			Unhealthy: h.State == api.HealthFailing || h.Recovering || undecided || s.State != api.ServiceStarted,
+			Unhealthy: unhealthy || s.State != api.ServiceStarted,
 			Reached:   h.Peer == api.HealthPassing && samePort,
 		},
 		Impact: configapply.Impact{Changed: e.changed, NeedsStop: e.needsStop, CheckChanged: e.checkChanged},
@@ -98,17 +105,28 @@ func effects(old, next *config.Config) map[string]effect {
 			for above := x; above != nil; above = above.Parent {
 				stops = stops || above.NeedStop
 			}
-			changed, storage = changed || stops, storage || stops && x.IsStorage()
-			server = server || !stops && x != was && !x.IsStorage() && x.Resource.Rule.Type != "ip"
+			switch {
+			case stops:
+				changed = true
+				storage = storage || x.IsStorage()
+			case x != was && !x.IsStorage():
+				server = server || x.Resource.Rule.Type != "ip"
+			}
 		})
 		now.All(func(x *resource.Node) {
-			changed = changed || x.NeedStart && x != now
-			storage = storage || x.NeedStart && !x.Reconfig && x.IsStorage()
+			if !x.NeedStart {
+				return
+			}
+			changed = changed || x != now
+			if !x.Reconfig && x.IsStorage() {
+				storage = true
+			}
 		})
 		oldCheck, check := was.HealthCheck(), now.HealthCheck()
 		oldCheck.Address = check.Address
+		changesUnderServer := storage && server
 		e := effect{
-			changed: changed, needsStop: storage && server || slices.Contains(donors, was.ID()),
+			changed: changed, needsStop: changesUnderServer || slices.Contains(donors, was.ID()),
 			checkChanged: check.Configured() && check != oldCheck, grace: max(check.Grace, oldCheck.Grace),
 		}
 		if check.Port() != oldCheck.Port() {
@@ -131,10 +149,11 @@ func (Checks) Expect(
 	}
 	byService := effects(old, next)
 	st, err := api.NewClient(env.FS).WithLimit(configapply.AskLimit).Status(ctx)
+	unknown := err != nil && !api.IsNotRunning(err)
 	switch {
-	case err != nil && !api.IsNotRunning(err) && len(byService) > 0:
+	case unknown && len(byService) > 0:
 		return nil, fmt.Errorf("find out which services are running: %w", err)
-	case err != nil || !st.Quorate || st.Error != "" || !st.MaintenanceUntil.IsZero():
+	case err != nil, !isWorking(st), !st.MaintenanceUntil.IsZero():
 		return nil, nil
 	}
 	donors := confchange.Donors(old.Set(resource.Builtin()), next.Set(resource.Builtin()))
@@ -146,8 +165,10 @@ func (Checks) Expect(
 		}
 		// Nobody can see a service whose owner has no rgmanager. It must not hold up a change that is not about it.
 		owner := st.Node(s.OwnerName)
-		unseen := owner != nil && !owner.RGManager && !isJoining(*owner) && !e.changed && !e.checkChanged
-		if s.Up() && s.Flags&api.FlagFrozen == 0 && !unseen {
+		ownerSilent := owner != nil && !owner.RGManager && !isJoining(*owner)
+		unseen := ownerSilent && !e.changed && !e.checkChanged
+		managed := s.Up() && s.Flags&api.FlagFrozen == 0
+		if managed && !unseen {
 			all = append(all, e.expectation(&s))
 		}
 	}
@@ -162,10 +183,12 @@ func (Checks) Expect(
 // report it.
 func checkKnown(st *api.Status) error {
 	unreported := slices.ContainsFunc(st.Services, func(s api.Service) bool {
-		return s.State != api.ServiceStarted && (s.Wait.For == api.WaitForNode || s.Wait.For == api.WaitForOwner)
+		awaitsReport := s.Wait.For == api.WaitForNode || s.Wait.For == api.WaitForOwner
+		return s.State != api.ServiceStarted && awaitsReport
 	})
 	for _, n := range st.Nodes {
-		if isJoining(n) && (n.Local || unreported) {
+		mayHideServices := n.Local || unreported
+		if isJoining(n) && mayHideServices {
 			return fmt.Errorf("find out which services are running: rgmanager is still starting on %s", n.Name)
 		}
 	}

@@ -134,7 +134,8 @@ func changedMethods(c configapply.Candidate) *config.Config {
 			unknown := func(a config.Arg) bool { return a.Value == secrets.Unknown }
 			differs := was.Name != node.Name || slices.ContainsFunc(all, isNew) // Each agent gets the node's name.
 			later := needsUnfencing(node, m) || needsNewQdiskd(c, m)
-			if differs && !later && !slices.ContainsFunc(slices.Concat(all...), unknown) {
+			canTry := !later && !slices.ContainsFunc(slices.Concat(all...), unknown)
+			if differs && canTry {
 				changed = append(changed, m)
 			}
 		}
@@ -146,7 +147,8 @@ func changedMethods(c configapply.Candidate) *config.Config {
 // needsNewQdiskd reports whether a method runs fence_qdisk, for which the change has yet to start qdiskd. Each member
 // checks its watchdog instead.
 func needsNewQdiskd(c configapply.Candidate, m config.Method) bool {
-	return (c.Old.Quorumd == nil || !c.Old.Quorumd.Fencing) && c.New.RunsQdisk(m)
+	alreadyFences := c.Old.Quorumd != nil && c.Old.Quorumd.Fencing
+	return !alreadyFences && c.New.RunsQdisk(m)
 }
 
 // needsUnfencing reports whether a method cuts a node off from its disks. Such a device says "off" until the node has

@@ -16,12 +16,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Forecast implements configapply.Safeguards. rgmanager plays the change with the code that will carry it out, so every
-// dry run has its answer from here (docs/adr/0193).
+// Forecast implements configapply.Safeguards. rgmanager simulates the change with the code that will carry it out, so
+// a dry run cannot disagree with the real change.
 func (Checks) Forecast(ctx context.Context, env platform.Env, old, next *config.Config) (f confchange.Forecast) {
 	before, after := old.Set(resource.Builtin()), next.Set(resource.Builtin())
 	stopped := stoppedFirst(old, next)
-	played, err := api.NewClient(env.FS).WithLimit(configapply.AskLimit).
+	simulated, err := api.NewClient(env.FS).WithLimit(configapply.AskLimit).
 		ForecastChange(ctx, api.ChangeForecastRequest{Config: string(next.Doc.Bytes()), Stopped: stopped})
 	if err != nil {
 		f.Interruptions = explain.MayInterrupt(before, after)
@@ -33,8 +33,8 @@ func (Checks) Forecast(ctx context.Context, env platform.Env, old, next *config.
 		}
 		return f
 	}
-	f.Interruptions = explain.ResourceChanges(before, after, played.Running)
-	for _, x := range played.Effects {
+	f.Interruptions = explain.ResourceChanges(before, after, simulated.Running)
+	for _, x := range simulated.Effects {
 		line := describeEffect(x)
 		if slices.Contains(stopped, x.Service) {
 			line += ", because its storage changes"

@@ -75,7 +75,7 @@ func TestExpectation(t *testing.T) {
 		w, now, got := newWatch(configapply.Verification{Services: expected}), time.Unix(1, 0), ""
 		for word := range strings.FieldsSeq(c.after) {
 			now = now.Add(minHealthyTime)
-			switch l := w.look(now, &api.Status{Services: []api.Service{inHealth(word)}}); {
+			switch l := w.assess(now, &api.Status{Services: []api.Service{inHealth(word)}}); {
 			case l.waits != "":
 				got += "waits "
 			case l.verdict.Down != "":

@@ -32,7 +32,8 @@ func (Checks) Preflight(ctx context.Context, env platform.Env, c configapply.Can
 		f.Added = addedWithUnits(c.Old, c.New)
 		if f.Problems == nil || c.Force {
 			h := appdata.Plan(ctx, env, c)
-			f.Problems, f.Warnings = append(f.Problems, h.Problems...), append(f.Warnings, h.Warnings...)
+			f.Problems = append(f.Problems, h.Problems...)
+			f.Warnings = append(f.Warnings, h.Warnings...)
 			f.Handover = h
 		}
 	}
@@ -41,13 +42,15 @@ func (Checks) Preflight(ctx context.Context, env platform.Env, c configapply.Can
 	}
 	if f.Problems == nil || c.Force {
 		problems, warnings := tryFenceDevices(ctx, env, c)
-		f.Problems, f.Warnings = append(f.Problems, problems...), append(f.Warnings, warnings...)
+		f.Problems = append(f.Problems, problems...)
+		f.Warnings = append(f.Warnings, warnings...)
 	}
 	if f.Problems == nil && !c.Force {
 		f.Problems = awaitRace(ctx, env)
 	}
 	if c.Force {
-		f.Problems, f.Warnings = nil, append(f.Problems, f.Warnings...)
+		f.Warnings = append(f.Problems, f.Warnings...)
+		f.Problems = nil
 	}
 	return f
 }
@@ -105,7 +108,7 @@ func tryResources(ctx context.Context, env platform.Env, c configapply.Candidate
 	case unixhttp.IsStarting(err):
 		problem := fmt.Sprintf("check the new resources: after %v, %v", phrase.Duration(startLimit), err)
 		return configapply.Findings{Problems: []string{problem}}
-	case err == nil && (!st.Quorate || st.Error != ""):
+	case err == nil && !isWorking(st):
 		return unchecked("rgmanager is not a working member on this node")
 	}
 	request := api.PreflightRequest{Config: string(c.New.Doc.Bytes()), Force: c.Force}
@@ -114,11 +117,22 @@ func tryResources(ctx context.Context, env platform.Env, c configapply.Candidate
 		return configapply.Findings{Problems: []string{"check the new resources: " + err.Error()}}
 	}
 	problems := append(result.Problems, unmetDependencies(st, c.Old, c.New)...)
-	if result.Steps != nil && st != nil && (st.Locked || !st.MaintenanceUntil.IsZero()) {
+	if result.Steps != nil && startsNothing(st) {
 		problems = append(problems, "the cluster cannot take over units while it is not starting services; "+
 			`run "haobox cluster maintenance off" or "haobox cluster start" first`)
 	}
 	return configapply.Findings{Problems: problems, Warnings: result.Warnings, Steps: result.Steps}
+}
+
+// isWorking reports whether rgmanager has quorum, and reports no error.
+func isWorking(st *api.Status) bool { return st.Quorate && st.Error == "" }
+
+// startsNothing reports whether the cluster is known to start no services now. st may be nil.
+func startsNothing(st *api.Status) bool {
+	if st == nil {
+		return false
+	}
+	return st.Locked || !st.MaintenanceUntil.IsZero()
 }
 
 const (
@@ -135,8 +149,8 @@ const (
 func statusOnceStarted(ctx context.Context, env platform.Env, progress func(string)) (st *api.Status, err error) {
 	for range platform.Poll(ctx, env.Clock, startPoll, startLimit) {
 		st, err = api.NewClient(env.FS).Status(ctx)
-		starting := unixhttp.IsStarting(err) || err == nil && st.Quorate && slices.ContainsFunc(st.Nodes, isJoining)
-		if !starting {
+		joining := err == nil && st.Quorate && slices.ContainsFunc(st.Nodes, isJoining)
+		if !unixhttp.IsStarting(err) && !joining {
 			break
 		}
 		if progress != nil {
@@ -149,7 +163,10 @@ func statusOnceStarted(ctx context.Context, env platform.Env, progress func(stri
 
 // isJoining reports whether a node's rgmanager is running, but has yet to tell the others which services it has. The
 // local one answers before it is in the group at all.
-func isJoining(n api.Node) bool { return n.Joining || n.Local && !n.RGManager }
+func isJoining(n api.Node) bool {
+	notInGroupYet := n.Local && !n.RGManager
+	return n.Joining || notInGroupYet
+}
 
 // TakeOver implements configapply.Safeguards.
 func (Checks) TakeOver(ctx context.Context, env platform.Env, c configapply.Candidate) ([]string, error) {
@@ -175,7 +192,8 @@ func (Checks) GiveBack(ctx context.Context, env platform.Env, version int) ([]st
 // startsAsNew reports whether a service of after is new, and the cluster starts it by itself. A replicated database
 // does not count: its first start may copy all data, and waits for somebody to name the first primary.
 func startsAsNew(before, after *resource.Set, top *resource.Node) bool {
-	replicated := top.Instances() != 0 && top.Promotables() != nil || after.Relations(top).Promotes != nil
+	promotableClone := top.Instances() != 0 && top.Promotables() != nil
+	replicated := promotableClone || after.Relations(top).Promotes != nil
 	return !replicated && top.Service().Autostart && before.ByID(top.ID()) == nil
 }
 
@@ -203,13 +221,17 @@ func unmetDependencies(st *api.Status, old, next *config.Config) (problems []str
 	before, after := old.Outline(), next.Outline()
 	for _, top := range after.Tree {
 		s, was := st.Summary(top.ID()), before.ByID(top.ID())
-		if s == nil || !s.Up() || top.Service().DependMode == resource.DependSoft {
+		running := s != nil && s.Up()
+		if !running || top.Service().DependMode == resource.DependSoft {
 			continue
 		}
 		for _, id := range after.Relations(top).Depend {
 			other := st.Summary(id)
-			isDown := other != nil && (other.State == api.ServiceDisabled || other.State == api.ServiceFailed)
-			if isDown && !slices.Contains(before.Relations(was).Depend, id) {
+			if other == nil {
+				continue
+			}
+			staysDown := other.State == api.ServiceDisabled || other.State == api.ServiceFailed
+			if staysDown && !slices.Contains(before.Relations(was).Depend, id) {
 				problems = append(problems, fmt.Sprintf(`%s would stop, because it depends on %s, which is %v; `+
 					`run "haobox service start %[2]s" first`, short(top.ID()), short(id), other.State))
 			}
@@ -226,7 +248,8 @@ func stranded(old, next *config.Config) (problems []string) {
 	}
 	for _, top := range after.Tree {
 		was := before.TopLevel(top.Resource.Rule.Type, top.Resource.Name())
-		if was != nil && !hasNode(next, after, top) && hasNode(old, before, was) {
+		hadNode := was != nil && hasNode(old, before, was)
+		if hadNode && !hasNode(next, after, top) {
 			problems = append(problems, "no node would be left that may run "+top.ID()+
 				"; add one to its failover domain, or remove the service")
 		}

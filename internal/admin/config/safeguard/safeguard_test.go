@@ -105,7 +105,7 @@ func TestWatch_NewService(t *testing.T) {
 			Restore:  c.restore,
 		})
 		st := &api.Status{Services: []api.Service{{Name: "service:a", State: c.state, Reason: "x"}}}
-		l := w.look(time.Time{}, st)
+		l := w.assess(time.Time{}, st)
 		if l.verdict.Down != "" != c.down || l.verdict.Unknown != nil != c.unknown || l.waits != "" != c.waits {
 			t.Errorf("%+v: %+v", c, l)
 		}
@@ -216,7 +216,7 @@ func TestWatch(t *testing.T) {
 		w := newWatch(configapply.Verification{Services: []configapply.Expectation{c.before}, Restore: c.restore})
 		var got []string
 		for _, after := range []time.Duration{0, 0, downLimit} {
-			l, word := w.look(time.Unix(1, 0).Add(after), &api.Status{Services: []api.Service{c.now}}), "runs"
+			l, word := w.assess(time.Unix(1, 0).Add(after), &api.Status{Services: []api.Service{c.now}}), "runs"
 			switch {
 			case l.requests != nil:
 				word = l.requests[0].Action

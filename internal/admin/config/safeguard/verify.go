@@ -20,18 +20,18 @@ import (
 
 // These times are our choice.
 const (
-	// lookPause is the time between two looks at the services.
-	lookPause = 50 * time.Millisecond
+	// pollInterval is the time between two requests for the status.
+	pollInterval = 50 * time.Millisecond
 	// downLimit is how long a service may be stopped while nothing else happens. rgmanager acts within milliseconds.
 	downLimit = 2 * time.Second
-	// promotionLimit is downLimit for a service with <promote>: its copies must say where their data end.
+	// promotionLimit is downLimit for a service with <promote>: its instances must say where their data end.
 	promotionLimit = 30 * time.Second
 	// restartLimit is how long rgmanager may be away. After that, another member verifies the change.
 	restartLimit = 5 * time.Second
 	// silenceLimit is how long rgmanager may be without an answer or without quorum, as after the loss of a node.
 	silenceLimit = time.Minute
-	// requestLimit is how long the answer to a request is waited for. rgmanager goes on with it, and the next looks
-	// see the result. The answer to a start would come only after the grace period on each node.
+	// requestLimit is how long the answer to a request is waited for. rgmanager goes on with it, and a later status
+	// shows the result. The answer to a start would come only after the grace period on each node.
 	requestLimit = 10 * time.Second
 	// minHealthyTime is how long a server that a change has restarted must stay healthy. Nomad's min_healthy_time is
 	// 10 s; the rest lets a check with the default settings notice a failure at the end of that time.
@@ -63,8 +63,11 @@ func (Checks) Stop(ctx context.Context, env platform.Env, v configapply.Verifica
 
 // isDown reports whether a service is known not to be running, and waits for nothing. s may be nil.
 func isDown(s *api.Service) bool {
-	return s != nil && (s.State == api.ServiceStopped || s.State == api.ServiceDisabled) && !s.StopFailed() &&
-		s.Wait.For == ""
+	if s == nil {
+		return false
+	}
+	stopped := s.State == api.ServiceStopped || s.State == api.ServiceDisabled
+	return stopped && !s.StopFailed() && s.Wait.For == ""
 }
 
 // Verify implements configapply.Safeguards.
@@ -83,16 +86,17 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v configapply.Verifi
 	answered, told := env.Clock.Now(), ""
 	for {
 		st, err := daemons.Status(ctx)
-		now, l := env.Clock.Now(), look{}
+		now, l := env.Clock.Now(), assessment{}
 		switch {
 		case api.IsNotRunning(err) && now.Sub(answered) > restartLimit:
 			return configapply.Verdict{Unknown: configapply.ErrDaemonNotRunning}
 		case err != nil:
 			l.waits = "rgmanager does not answer"
-		case !st.Quorate || st.Error != "":
+		case !isWorking(st):
 			l.waits = "this node has no quorum"
 		default:
-			answered, l = now, w.look(now, st)
+			answered = now
+			l = w.assess(now, st)
 		}
 		switch {
 		case l.waits == "":
@@ -113,14 +117,14 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v configapply.Verifi
 				delete(w.asked, r.Service)
 			}
 		}
-		_ = env.Clock.Sleep(limited, lookPause) // The next round sees its end.
+		_ = env.Clock.Sleep(limited, pollInterval) // The next round sees its end.
 	}
 }
 
-// watch has package verify judge one status after the other, and says what to do next. It touches nothing.
+// watch passes one status after the other to package verify, and says what to do next. It touches nothing.
 type watch struct {
 	configapply.Verification
-	judge verify.Watch
+	verifier verify.Watch
 	// asked has the services whose start was requested.
 	asked map[string]bool
 	// awaitsHealth says that the health of a service has been waited for. That has its own limit.
@@ -131,73 +135,96 @@ func newWatch(v configapply.Verification) *watch {
 	return &watch{Verification: v, asked: map[string]bool{}}
 }
 
-// look is what a watch makes of a status.
-type look struct {
+// assessment is what a watch makes of a status.
+type assessment struct {
 	// waits says what is not decided yet. If it is "", verdict counts.
 	waits    string
 	verdict  configapply.Verdict
 	requests []api.Request
 }
 
-func (w *watch) look(now time.Time, st *api.Status) (l look) {
+func (w *watch) assess(now time.Time, st *api.Status) (l assessment) {
 	l.verdict.Nodes = map[string]string{}
 	var expected []configapply.Expectation
 	var subjects []verify.Subject
 	for _, e := range w.Services {
 		s := serviceFor(st, e.Service)
+		if s == nil {
+			continue
+		}
+		mustDisable := e.Disabled && w.Restore
+		mustBeVerified := w.altered(e) && !e.MayWait && !w.Forced
 		switch {
-		case e.Disabled && w.Restore && s != nil && !w.asked[s.Name]:
+		case mustDisable && !w.asked[s.Name]:
 			w.asked[s.Name] = true
 			l.requests = append(l.requests, api.Request{Service: s.Name, Action: "disable"})
 			l.waits = "disabling " + short(s.Name) + " again"
-		case s != nil && e.New && s.State == api.ServiceFailed: // A rollback would forget what is left of it.
-			return look{verdict: configapply.Verdict{Unknown: fmt.Errorf(
+		case e.New && s.State == api.ServiceFailed: // A rollback would forget what is left of it.
+			return assessment{verdict: configapply.Verdict{Unknown: fmt.Errorf(
 				"%s has failed, and parts of it may still be running: %s; fix that, "+
 					`then run "haobox service start %[1]s"`,
 				short(s.Name), verify.Check(s).Cause)}}
-		case s != nil && w.altered(e) && !e.MayWait && !w.Forced && inMaintenance(st, s):
-			return look{verdict: configapply.Verdict{
+		case mustBeVerified && inMaintenance(st, s):
+			return assessment{verdict: configapply.Verdict{
 				Down: short(s.Name), Held: true, Reason: "it was frozen, or maintenance mode was turned on",
 			}}
-		case s == nil || e.Disabled || leftAlone(st, s), e.New && w.Restore && s.Busy() == "":
+		case e.Disabled || leftAlone(st, s):
 			continue
 		case e.New && w.Restore:
-			l.waits = cmp.Or(l.waits, short(s.Name)+" "+s.Busy())
+			if s.Busy() != "" {
+				l.waits = cmp.Or(l.waits, short(s.Name)+" "+s.Busy())
+			}
 		default:
 			expected = append(expected, e)
 			subjects = append(subjects, verify.Subject{Service: s, Terms: w.terms(e, s)})
 		}
 	}
-	verdicts := w.judge.Judge(now, st, subjects...)
+	return w.assessExpected(now, st, l, expected, subjects)
+}
+
+// assessExpected completes l with the verdicts on the services that have to run. subjects has one entry for each of
+// expected.
+func (w *watch) assessExpected(
+	now time.Time, st *api.Status, l assessment, expected []configapply.Expectation, subjects []verify.Subject,
+) assessment {
+	verdicts := w.verifier.Judge(now, st, subjects...)
 	working := l.waits != "" ||
 		slices.ContainsFunc(verdicts, func(v verify.Verdict) bool { return v.State == verify.Busy })
 	w.awaitsHealth = w.awaitsHealth || slices.ContainsFunc(st.Services, func(s api.Service) bool {
 		return s.Wait.For == api.WaitForHealth
 	})
 	for i, v := range verdicts {
-		e, s, waits := expected[i], subjects[i].Service, ""
-		down, action := v.State == verify.Idle || v.State == verify.Down, w.remedy(s)
+		e, s := expected[i], subjects[i].Service
+		down := v.State == verify.Idle || v.State == verify.Down
+		failedAsNew := down && e.New && s.Reason != ""
+		mayStayDown := e.MayWait || working
+		action := w.remedy(s)
+		canRequestStart := action != "" && !w.asked[s.Name]
 		if s.Up() && !down {
 			l.verdict.Nodes[short(e.Service)] = s.OwnerName
 		}
+		waits := ""
 		switch {
-		case v.Failed() && !down, down && e.New && s.Reason != "":
-			return look{verdict: configapply.Verdict{Down: v.Name, Reason: v.Cause}}
-		case v.State == verify.Passed, down && (e.MayWait || working):
+		case v.Failed() && !down, failedAsNew:
+			return assessment{verdict: configapply.Verdict{Down: v.Name, Reason: v.Cause}}
+		case v.State == verify.Passed, down && mayStayDown:
 			continue
-		case down && action != "" && !w.asked[s.Name]:
-			w.asked[s.Name], waits = true, "starting "+v.Name
-			w.judge.Forget(s.Name)
+		case down && canRequestStart:
+			w.asked[s.Name] = true
+			waits = "starting " + v.Name
+			w.verifier.Forget(s.Name)
 			l.requests = append(l.requests, api.Request{Service: s.Name, Action: action, ByDomain: action == "enable"})
 		case v.State == verify.Down && l.verdict.Down == "":
 			l.verdict.Down, l.verdict.Reason = v.Name, v.Cause
 		case v.State == verify.Idle:
 			waits = "waiting for " + v.Name
 		case v.State == verify.Holding:
-			w.awaitsHealth, waits = true, fmt.Sprintf("watching %s for %.0f s: the change is rolled back if it fails",
+			w.awaitsHealth = true
+			waits = fmt.Sprintf("watching %s for %.0f s: the change is rolled back if it fails",
 				short(s.ConfiguredName()), minHealthyTime.Seconds())
 		case v.Pending():
-			w.awaitsHealth, waits = w.awaitsHealth || v.State == verify.Unproven, v.String()
+			w.awaitsHealth = w.awaitsHealth || v.State == verify.Unproven
+			waits = v.String()
 		}
 		l.waits = cmp.Or(l.waits, waits)
 	}
@@ -211,14 +238,18 @@ func (w *watch) terms(e configapply.Expectation, s *api.Service) verify.Terms {
 		DownLimit: downLimit,
 	}
 	if w.altered(e) { // No other node is tried then.
-		t.Strict = e.Changed && !e.Partial || e.New && e.CheckChanged
+		changedWhileWhole := e.Changed && !e.Partial
+		newWithCheck := e.New && e.CheckChanged
+		t.Strict = changedWhileWhole || newWithCheck
 	} else { // It may only have missed its backend.
 		t.Patience, t.Grace = minHealthyTime, max(e.Grace, minHealthyTime)
 	}
 	if s.Replication != nil {
 		t.DownLimit = promotionLimit
 	}
-	if e.MustHold && !e.Unhealthy && !w.Restore && !w.Forced {
+	mayRollBack := !w.Restore && !w.Forced
+	mustStayHealthy := e.MustHold && !e.Unhealthy
+	if mustStayHealthy && mayRollBack {
 		t.Hold = minHealthyTime
 	}
 	return t
@@ -226,24 +257,26 @@ func (w *watch) terms(e configapply.Expectation, s *api.Service) verify.Terms {
 
 // altered reports whether the change is about the service itself, so that its first failure counts.
 func (w *watch) altered(e configapply.Expectation) bool {
-	return !w.Restore && (e.New || e.Changed || e.CheckChanged)
+	concerned := e.New || e.Changed || e.CheckChanged
+	return concerned && !w.Restore
 }
 
 // remedy returns the request that may make a service run, or "".
 func (w *watch) remedy(s *api.Service) string {
+	stoppedWithoutCause := s.State == api.ServiceStopped && s.Reason == "" && s.Wait.For == ""
 	switch {
 	case s.StopFailed():
 		return "" // Only a person may say that nothing of it is left.
 	case s.State == api.ServiceStarted && w.Restore:
 		return "convalesce"
-	case w.Restore, s.State == api.ServiceStopped && s.Reason == "" && s.Wait.For == "":
+	case w.Restore, stoppedWithoutCause:
 		return "enable"
 	}
 	return ""
 }
 
 // serviceFor returns the service that stands for one from before the change, or nil if that is removed. It may have
-// got copies, or lost them.
+// become a clone, or ceased to be one.
 func serviceFor(st *api.Status, name string) *api.Service {
 	s := st.Summary(name)
 	configured, _, isInstance := strings.Cut(name, "@")
