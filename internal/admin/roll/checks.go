@@ -1,7 +1,8 @@
+// This file has the checks of the cluster that a roll makes between its steps.
+
 package roll
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -28,9 +29,11 @@ type snapshot struct {
 func harmless(kind api.ProblemKind) bool {
 	return slices.Contains([]api.ProblemKind{
 		statuspage.KindProgramReplaced, statuspage.KindRolling, statuspage.KindRollStopped, statuspage.KindNodeStandby,
-		statuspage.KindDrillFailed, statuspage.KindEventsOff, statuspage.KindAlertMissing, statuspage.KindAlertUndelivered,
-		statuspage.KindSettingsDiffer, statuspage.KindCertificateExpires, postgres.PendingRestart,
-		statuspage.KindNoRedundancy, statuspage.KindStandbyQuorum, // The check of each drain says whether they matter there.
+		statuspage.KindDrillFailed, statuspage.KindEventsOff, statuspage.KindAlertMissing,
+		statuspage.KindAlertUndelivered, statuspage.KindSettingsDiffer, statuspage.KindCertificateExpires,
+		postgres.PendingRestart,
+		// The check of each drain says whether these matter there.
+		statuspage.KindNoRedundancy, statuspage.KindStandbyQuorum,
 	}, kind)
 }
 
@@ -72,25 +75,35 @@ func (s snapshot) allRun(r *Roll) error {
 	}
 	for _, wanted := range r.Services {
 		g := s.st.Service(wanted.Name)
-		if !unwanted(g) && !s.excused(r, g.Name) && g.State != api.ServiceStarted {
+		if s.mustRun(r, g) && g.State != api.ServiceStarted {
 			return verify.Check(g).Err()
 		}
 	}
 	for _, name := range r.Instances {
 		started, wanted := false, false
 		for _, g := range s.st.Instances(name) {
-			started, wanted = started || g.State == api.ServiceStarted, wanted || !unwanted(&g)
+			started = started || g.State == api.ServiceStarted
+			wanted = wanted || !unwanted(&g)
 		}
-		if wanted && !started && !s.excused(r, name) {
+		down := wanted && !started
+		if down && !s.excused(r, name) {
 			return fmt.Errorf("no instance of %s is running", status.Short(name))
 		}
 	}
 	return verify.AllServe(s.st)
 }
 
+// mustRun reports whether a service is wanted, and no outage of it is expected now. g may be nil.
+func (s snapshot) mustRun(r *Roll, g *api.Service) bool {
+	return !unwanted(g) && !s.excused(r, g.Name)
+}
+
 // unwanted reports whether a person has stopped a service, or has removed it, so that g is nil.
 func unwanted(g *api.Service) bool {
-	return g == nil || g.State == api.ServiceDisabled && !g.Failures.Disabled
+	if g == nil {
+		return true
+	}
+	return g.State == api.ServiceDisabled && !g.Failures.Disabled
 }
 
 // drained checks that a node may go: it runs nothing and gets nothing, and the others run all services.
@@ -99,10 +112,16 @@ func (s snapshot) drained(r *Roll, node string) error {
 	if n == nil || !n.Standby {
 		return fmt.Errorf("%s is not on standby", node)
 	}
-	return cmp.Or(s.empty(n), s.allRun(r), s.canLose(r, node))
+	if err := s.empty(n); err != nil {
+		return err
+	}
+	if err := s.allRun(r); err != nil {
+		return err
+	}
+	return s.canLose(r, node)
 }
 
-// empty checks that a node runs no service and no copy.
+// empty checks that a node runs no service and no instance of a clone.
 func (s snapshot) empty(n *api.Node) error {
 	for _, g := range s.st.Services {
 		if g.Owner == n.ID {
@@ -136,7 +155,8 @@ func (s snapshot) needs(r *Roll, node string) bool {
 // othersOnline checks that no node has left, other than the one whose turn it is.
 func (s snapshot) othersOnline(current string) error {
 	for _, n := range s.st.Nodes {
-		if !n.QDisk && !n.Online && n.Name != current {
+		hasLeft := !n.QDisk && !n.Online
+		if hasLeft && n.Name != current {
 			return fmt.Errorf("%s has left the cluster while %s was being updated", n.Name, current)
 		}
 	}

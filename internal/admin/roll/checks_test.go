@@ -2,6 +2,7 @@ package roll
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -27,7 +28,8 @@ func wellCluster() (snapshot, *Roll) {
 		{Name: "service:pg@n1", InstanceOf: "service:pg", InstanceOn: "n1", State: api.ServiceStarted, Owner: 1},
 	}}
 	page := &statuspage.Page{Complete: true, CanLose: []string{"n1", "n2", "n3"}, Problems: []api.Problem{
-		{Level: api.LevelBad, Kind: statuspage.KindProgramReplaced}, {Level: api.LevelGood, Kind: statuspage.KindLinkDown},
+		{Level: api.LevelBad, Kind: statuspage.KindProgramReplaced},
+		{Level: api.LevelGood, Kind: statuspage.KindLinkDown},
 	}}
 	return snapshot{st, page}, &Roll{
 		Services: []Service{{Name: "service:db"}, {Name: "service:web"}, {}}, Instances: []string{"service:pg"},
@@ -62,7 +64,9 @@ func TestChecks(t *testing.T) {
 		{behind(maxLag, 1), "on n2 is 16 MiB behind"},
 		{func(s snapshot) {
 			s.page.CanLose = nil
-			s.page.Nodes = []statuspage.Node{{Name: "n3", CannotLose: "its reason"}, {Name: "n2", CannotLose: "another"}}
+			s.page.Nodes = []statuspage.Node{
+				{Name: "n3", CannotLose: "its reason"}, {Name: "n2", CannotLose: "another"},
+			}
 		}, "cannot lose n3: its reason"},
 		{func(s snapshot) { s.st.Nodes = s.st.Nodes[:2] }, "n3 is not on standby; n3 has not joined"},
 		{func(s snapshot) { slices.Reverse(s.st.Services) }, ""},
@@ -91,7 +95,7 @@ func TestChecks(t *testing.T) {
 		c.change(s)
 		got := ""
 		m := monitor{set: new(resource.Set)}
-		for _, f := range m.look(time.Unix(0, 0), s, r, nil, nil).recovered {
+		for _, f := range m.assess(time.Unix(0, 0), s, r, nil, nil).recovered {
 			got += f.Error()
 		}
 		for _, err := range []error{s.healthy(), s.drained(r, "n3"), s.joined("n3"), s.othersOnline("n3")} {
@@ -110,7 +114,7 @@ func TestNeeds(t *testing.T) {
 	s, r := wellCluster()
 	s.st.Services[2].Wait.For = api.WaitForStandby
 	if s.needs(r, "n3") {
-		t.Error("a copy takes its node off standby")
+		t.Error("an instance takes its node off standby")
 	}
 	s.st.Services[1].Wait.For = api.WaitForStandby
 	if !s.needs(r, "n3") || s.needs(r, "n2") || s.needs(r, "n4") {
@@ -130,7 +134,7 @@ func TestMayDrain(t *testing.T) {
 	gap := func(service string) []whatif.Gap {
 		return []whatif.Gap{{Topic: whatif.OfService, Service: "service:" + service, Text: "its gap"}}
 	}
-	lastCopy := []whatif.Effect{{Service: "service:pg@n1", From: "n1", IsInstance: true}}
+	lastInstance := []whatif.Effect{{Service: "service:pg@n1", From: "n1", IsInstance: true}}
 	stays := []whatif.Effect{{Service: "service:db", From: "n1", To: "n1", Stays: true}}
 	for name, c := range map[string]struct {
 		effects []whatif.Effect
@@ -138,14 +142,14 @@ func TestMayDrain(t *testing.T) {
 		// accept ends the refusal, unless it is "". down is what the roll then does not wait for.
 		refusal, accept, down string
 	}{
-		"stops":        {web(""), gap("web"), "web stops on n2; to accept that, use --interrupt web", "web", "web"},
-		"restarts":     {web("n2"), nil, "web restarts on n2", "web", ""},
-		"pushed out":   {web("n3"), nil, "web moves from n2 to n3", "service:web", ""},
-		"last copy":    {lastCopy, gap("pg"), "--interrupt pg", "pg", "pg"},
-		"commits wait": {lastCopy, gap("db"), "--interrupt db", "db", ""},
-		"stays":        {stays, nil, "db cannot move", "", ""},
-		"has failed":   {stays, []whatif.Gap{{Service: "service:db", Remedy: "try it"}}, "(try it)", "", ""},
-		"unknown":      {nil, []whatif.Gap{{Topic: whatif.OfState, Text: "unknown"}}, "lose n1: unknown", "", ""},
+		"stops":         {web(""), gap("web"), "web stops on n2; to accept that, use --interrupt web", "web", "web"},
+		"restarts":      {web("n2"), nil, "web restarts on n2", "web", ""},
+		"pushed out":    {web("n3"), nil, "web moves from n2 to n3", "service:web", ""},
+		"last instance": {lastInstance, gap("pg"), "--interrupt pg", "pg", "pg"},
+		"commits wait":  {lastInstance, gap("db"), "--interrupt db", "db", ""},
+		"stays":         {stays, nil, "db cannot move", "", ""},
+		"has failed":    {stays, []whatif.Gap{{Service: "service:db", Remedy: "try it"}}, "(try it)", "", ""},
+		"unknown":       {nil, []whatif.Gap{{Topic: whatif.OfState, Text: "unknown"}}, "lose n1: unknown", "", ""},
 	} {
 		s, r := wellCluster()
 		loss := whatif.Event{Kind: whatif.NodeLoss, Nodes: []string{"n1"}}
@@ -177,7 +181,7 @@ func TestStalled(t *testing.T) {
 	}
 	r.Nodes[0].Standby = false
 	m, now := monitor{set: new(resource.Set)}, time.Unix(1, 0)
-	if m.look(now, s, r, nil, nil).failing != nil || m.look(now.Add(2*stallLimit), s, r, nil, nil).failing == nil {
+	if m.assess(now, s, r, nil, nil).failing != nil || m.assess(now.Add(2*stallLimit), s, r, nil, nil).failing == nil {
 		t.Error("a service without a node does not stop the roll after stallLimit")
 	}
 	s.st.Services[0].State = api.ServiceStarting
@@ -190,24 +194,35 @@ func TestOrder(t *testing.T) {
 	t.Parallel()
 	s, r := wellCluster()
 	s.st.Services = append(s.st.Services, api.Service{Name: "service:more", Owner: 2, OwnerName: "n2"})
-	turns := func(only ...string) (all []string) {
-		nodes, err := order(s.st, only)
-		if err != nil {
-			return []string{err.Error()}
-		}
-		for r.Nodes = nodes; r.Current() != nil; r.Current().Step = StepDone {
-			all = append(all, fmt.Sprint(r.Current().Name, "/", chooseLeader(r, s.st), destinations(r, s.st)))
-		}
-		return all
+	type turn struct {
+		node, leader string
+		destinations []string
 	}
-	for got, want := range map[string]string{
-		fmt.Sprint(turns()):     "[n3/n1[] n2/n1[n3] n1/n2[n3 n2]]",
-		fmt.Sprint(turns("n2")): "[n2/n1[n3 n1]]",
-		fmt.Sprint(turns("n9")): `[there is no node "n9"`,
+	for _, c := range []struct {
+		only []string
+		want []turn
+	}{
+		{want: []turn{
+			{node: "n3", leader: "n1", destinations: []string{}},
+			{node: "n2", leader: "n1", destinations: []string{"n3"}},
+			{node: "n1", leader: "n2", destinations: []string{"n3", "n2"}},
+		}},
+		{only: []string{"n2"}, want: []turn{{node: "n2", leader: "n1", destinations: []string{"n3", "n1"}}}},
 	} {
-		if !strings.HasPrefix(got, want) {
-			t.Errorf("got %s, want %s", got, want)
+		nodes, err := order(s.st, c.only)
+		if err != nil {
+			t.Fatal(err)
 		}
+		var got []turn
+		for r.Nodes = nodes; r.Current() != nil; r.Current().Step = StepDone {
+			got = append(got, turn{r.Current().Name, chooseLeader(r, s.st), destinations(r, s.st)})
+		}
+		if !reflect.DeepEqual(got, c.want) {
+			t.Errorf("with only %v: got %+v, want %+v", c.only, got, c.want)
+		}
+	}
+	if _, err := order(s.st, []string{"n9"}); !strings.HasPrefix(fmt.Sprint(err), `there is no node "n9"`) {
+		t.Errorf("with an unknown node: got %v", err)
 	}
 }
 
@@ -227,7 +242,7 @@ func TestAcceptedOutage(t *testing.T) {
 
 func TestStalled_OnlyForWhatTheRollAwaits(t *testing.T) {
 	t.Parallel()
-	const web, standbyCopy, lastCopy = 1, 2, 3
+	const web, standbyCopy, lastInstance = 1, 2, 3
 	for name, c := range map[string]struct {
 		waits  int
 		change func(*api.Status, *Roll)
@@ -237,11 +252,13 @@ func TestStalled_OnlyForWhatTheRollAwaits(t *testing.T) {
 		"no obstacle":  {web, func(st *api.Status, _ *Roll) { st.Services[web].Wait = st.Services[0].Wait }, false},
 		"has an owner": {web, func(st *api.Status, _ *Roll) { st.Services[web].Owner = 2 }, false},
 		"did not run":  {web, func(_ *api.Status, r *Roll) { r.Services = nil }, false},
-		"recovers":     {web, func(st *api.Status, _ *Roll) { st.Services[web].State = api.ServiceRecovering }, true},
-		"not excused":  {web, func(_ *api.Status, r *Roll) { r.Nodes = []Node{{Standby: true}} }, true},
-		"one of two":   {standbyCopy, func(*api.Status, *Roll) {}, false},
-		"last copy":    {lastCopy, func(*api.Status, *Roll) {}, true},
-		"no copy ran":  {lastCopy, func(_ *api.Status, r *Roll) { r.Instances = nil }, false},
+		"recovers": {web, func(st *api.Status, _ *Roll) {
+			st.Services[web].State = api.ServiceRecovering
+		}, true},
+		"not excused":     {web, func(_ *api.Status, r *Roll) { r.Nodes = []Node{{Standby: true}} }, true},
+		"one of two":      {standbyCopy, func(*api.Status, *Roll) {}, false},
+		"last instance":   {lastInstance, func(*api.Status, *Roll) {}, true},
+		"no instance ran": {lastInstance, func(_ *api.Status, r *Roll) { r.Instances = nil }, false},
 	} {
 		s, r := wellCluster()
 		g := &s.st.Services[c.waits]
@@ -302,7 +319,8 @@ func TestStranded(t *testing.T) {
 	t.Parallel()
 	drain := whatif.Answer{Effects: []whatif.Effect{
 		{Service: "hopeless", From: "n1"}, {Service: "stops", From: "n1"}, {Service: "stays", From: "n1", To: "n1"},
-		{Service: "moves", From: "n1", To: "n2"}, {Service: "copy", IsInstance: true}, {Service: "other", Indirect: true},
+		{Service: "moves", From: "n1", To: "n2"}, {Service: "instance", IsInstance: true},
+		{Service: "other", Indirect: true},
 	}, Gaps: []whatif.Gap{{Service: "hopeless"}}}
 	for _, e := range drain.Effects[1:] {
 		drain.Gaps = append(drain.Gaps, whatif.Gap{Service: e.Service, Remedy: "try it"})

@@ -1,3 +1,5 @@
+// This file has the clients that send requests to the services during a roll, as their users would.
+
 package roll
 
 import (
@@ -27,8 +29,13 @@ func (l *leader) unserved(s snapshot) map[int]error {
 	for i, c := range l.clients {
 		err := c.ServedSince(l.env.Clock.Now().Add(-servedFor))
 		name := rows[i].Name
-		if err != nil && (name == "" || !unwanted(s.st.Service(name))) &&
-			!s.excused(l.roll, cmp.Or(name, l.monitor.serviceAt(rows[i].URL))) {
+		if err == nil {
+			continue
+		}
+		if name != "" && unwanted(s.st.Service(name)) {
+			continue
+		}
+		if !s.excused(l.roll, cmp.Or(name, l.monitor.serviceAt(rows[i].URL))) {
 			all[i] = err
 		}
 	}
@@ -55,10 +62,10 @@ func (l *leader) target(row Service) *drill.Target {
 		return nil
 	}
 	all := drill.Targets(l.monitor.set.ByID(row.Name), g.Health)
-	i := max(0, slices.IndexFunc(all, func(t *drill.Target) bool { return t.String() == row.URL }))
 	if len(all) == 0 {
 		return nil
 	}
+	i := max(0, slices.IndexFunc(all, func(t *drill.Target) bool { return t.String() == row.URL }))
 	if g.Health.Check == "" && all[i].String() == row.URL {
 		all[i].Status = cmp.Or(row.Status, all[i].Status)
 	}
@@ -81,7 +88,8 @@ func (l *leader) watch(ctx context.Context, pause time.Duration) {
 	for i, c := range old {
 		seen := c.Stop()
 		sum := l.roll.Services[i].Client
-		seen.Requests, seen.Lost = seen.Requests+sum.Requests, seen.Lost+sum.Lost
+		seen.Requests += sum.Requests
+		seen.Lost += sum.Lost
 		seen.OutageMS += sum.OutageMS
 		l.roll.Services[i].Client = seen
 	}

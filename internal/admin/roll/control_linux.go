@@ -1,3 +1,5 @@
+// This file has the operations of a roll, their handlers, and the checks before a roll begins.
+
 package roll
 
 import (
@@ -108,7 +110,7 @@ func (h Handlers) plan(ctx context.Context, q StartRequest, r *Roll) (Plan, erro
 	if !q.Adaptive {
 		r.SettleSeconds, r.Adaptive = q.SettleSeconds, false
 	}
-	s, err := look(ctx, h.Node.Env)
+	s, err := takeSnapshot(ctx, h.Node.Env)
 	if err != nil {
 		return Plan{}, err
 	}
@@ -169,7 +171,10 @@ func (h Handlers) Start(ctx context.Context, q StartRequest) (Result, error) {
 		_, err = Kind.Start(ctx, h.Node, "the rolling update", confirm)
 	}
 	o, r, _ := Kind.Last(h.Node.Env) // Without a record, it has not begun.
-	if before == nil || o.ID == before.ID && o.Attempt == before.Attempt {
+	if before == nil {
+		return Result{}, err
+	}
+	if o.ID == before.ID && o.Attempt == before.Attempt { // It was refused after the plan was made.
 		return Result{}, err
 	}
 	return resultOf(o, r), longop.Outcome(o.OperationSummary)
@@ -207,8 +212,12 @@ func Last(ctx context.Context, env platform.Env) (api.Operation, error) {
 }
 
 func unfinished(ctx context.Context, env platform.Env) (api.Operation, *Roll, error) {
-	if o, err := Last(ctx, env); err != nil || !o.Unfinished() {
-		return o, nil, cmp.Or(err, ErrNoRoll)
+	o, err := Last(ctx, env)
+	if err != nil {
+		return o, nil, err
+	}
+	if !o.Unfinished() {
+		return o, nil, ErrNoRoll
 	}
 	return Kind.Last(env)
 }
@@ -219,7 +228,10 @@ func Await(ctx context.Context, env platform.Env, from api.Operation, each func(
 		return Result{}, err
 	}
 	o, r, err := Kind.Last(env)
-	return resultOf(o, r), cmp.Or(err, longop.Outcome(o.OperationSummary))
+	if err != nil {
+		return resultOf(o, r), err
+	}
+	return resultOf(o, r), longop.Outcome(o.OperationSummary)
 }
 
 func resultOf(o api.Operation, r *Roll) Result {
@@ -263,12 +275,15 @@ func prepare(ctx context.Context, env platform.Env, q Request, r *Roll) (Plan, e
 func awaitHealthy(ctx context.Context, env platform.Env) (s snapshot, err error) {
 	wanted := []api.ProblemKind{statuspage.KindServiceFrozen, statuspage.KindLocked, statuspage.KindMaintenance}
 	err = retry(ctx, env.Clock, briefLimit, func() (err error) {
-		s, err = look(ctx, env)
+		s, err = takeSnapshot(ctx, env)
 		if err != nil {
 			return fatal{err}
 		}
 		x := s.obstacle()
-		if x != nil && (x.Level == api.LevelBad || slices.Contains(wanted, x.Kind)) {
+		if x == nil {
+			return s.healthy()
+		}
+		if x.Level == api.LevelBad || slices.Contains(wanted, x.Kind) {
 			return fatal{s.healthy()}
 		}
 		return s.healthy()
@@ -301,7 +316,8 @@ func addServices(ctx context.Context, env platform.Env, r *Roll, st *api.Status)
 		r.Services = append(r.Services, row)
 	}
 	for _, g := range st.Services {
-		if g.InstanceOf != "" && g.State == api.ServiceStarted && !slices.Contains(r.Instances, g.InstanceOf) {
+		runningInstance := g.InstanceOf != "" && g.State == api.ServiceStarted
+		if runningInstance && !slices.Contains(r.Instances, g.InstanceOf) {
 			r.Instances = append(r.Instances, g.InstanceOf)
 		}
 		if g.InstanceOf != "" || g.State != api.ServiceStarted {
@@ -329,7 +345,7 @@ func addServices(ctx context.Context, env platform.Env, r *Roll, st *api.Status)
 // prepareResume checks the roll that has stopped. The leader checks the rest, because the node whose turn it is may
 // still be on its way back.
 func prepareResume(ctx context.Context, node clusterops.Local, r *Roll) error {
-	s, err := look(ctx, node.Env)
+	s, err := takeSnapshot(ctx, node.Env)
 	if err != nil {
 		return err
 	}

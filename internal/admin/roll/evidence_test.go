@@ -41,7 +41,7 @@ func TestEvidence(t *testing.T) {
 			if c.noClient {
 				clear(clients)
 			}
-			if m.look(time.Unix(int64(second), 0), s, r, clients, nil).holding != nil {
+			if m.assess(time.Unix(int64(second), 0), s, r, clients, nil).holding != nil {
 				got = second + 1
 			}
 		}

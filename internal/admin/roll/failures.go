@@ -1,3 +1,5 @@
+// This file decides which services have failed during a roll, and to which nodes they can go back.
+
 package roll
 
 import (
@@ -108,9 +110,9 @@ type findings struct {
 	holding error
 }
 
-// look takes one snapshot. clients is as for terms. unserved has the errors of the clients, by their index in
+// assess judges one snapshot. clients is as for terms. unserved has the errors of the clients, by their index in
 // r.Services.
-func (m *monitor) look(
+func (m *monitor) assess(
 	now time.Time, s snapshot, r *Roll, clients map[string]error, unserved map[int]error,
 ) (f findings) {
 	m.before, m.current, m.now = m.current, map[string]time.Time{}, now
@@ -160,14 +162,17 @@ func (m *monitor) judgeClient(s snapshot, r *Roll, row Service, fault error) []f
 }
 
 // behind returns the services that may be answering a client. For a URL at which no service has its address, these
-// are all that have moved, and the copies on a node that has just rejoined.
+// are all that have moved, and the instances on a node that has just rejoined.
 func (m *monitor) behind(s snapshot, r *Roll, row Service) (all []*api.Service) {
 	name := cmp.Or(row.Name, m.serviceAt(row.URL))
 	for i := range s.st.Services {
 		g, n := &s.st.Services[i], r.Current()
-		moved := g.InstanceOf == "" && (mustLeave(r, g) || g.State != api.ServiceStarted)
+		unsettled := mustLeave(r, g) || g.State != api.ServiceStarted
+		moved := g.InstanceOf == "" && unsettled
 		rejoined := g.InstanceOn == n.Name && n.Step == StepRejoin && g.State.Running()
-		if g.Name == name || name == "" && !unwanted(g) && !s.excused(r, g.Name) && (moved || rejoined) {
+		affected := moved || rejoined
+		candidate := name == "" && affected && s.mustRun(r, g)
+		if g.Name == name || candidate {
 			all = append(all, g)
 		}
 	}
@@ -219,8 +224,12 @@ func updated(r *Roll, node string) bool {
 // mustLeave reports whether a service should leave its node if it has failed: that node is updated, or the service has
 // just come from one that is not.
 func mustLeave(r *Roll, g *api.Service) bool {
+	if g.Owner == 0 {
+		return false
+	}
 	home := r.Service(g.Name).Home
-	return g.Owner != 0 && (updated(r, g.OwnerName) || home != "" && home != g.OwnerName && !updated(r, home))
+	cameFromOldNode := home != "" && home != g.OwnerName && !updated(r, home)
+	return updated(r, g.OwnerName) || cameFromOldNode
 }
 
 // fallbacks returns the nodes to which a service that must leave could go: they are not updated, and no person has put
@@ -229,9 +238,12 @@ func (m *monitor) fallbacks(s snapshot, r *Roll, g *api.Service) (all []string) 
 	top, home := m.set.ByID(g.ConfiguredName()), r.Service(g.Name).Home
 	for _, n := range s.st.Nodes {
 		draining := n.Name == r.Current().Name && r.Current().Standby
+		heldByPerson := n.Standby && !draining
+		eligible := n.RGManager && n.ID != g.Owner && !updated(r, n.Name) && !heldByPerson
 		switch {
-		case !n.RGManager || n.ID == g.Owner || updated(r, n.Name) || n.Standby && !draining,
-			top != nil && !m.set.Allows(top, n.Name):
+		case !eligible:
+			continue
+		case top != nil && !m.set.Allows(top, n.Name):
 			continue
 		case n.Name == home:
 			all = slices.Insert(all, 0, n.Name)

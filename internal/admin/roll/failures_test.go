@@ -3,6 +3,7 @@ package roll
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -84,7 +85,7 @@ func TestMonitor(t *testing.T) {
 		}
 		got := ""
 		for second := int64(0); second < 100 && got == ""; second++ {
-			for _, f := range m.look(time.Unix(second, 0), s, r, nil, c.client).failing {
+			for _, f := range m.assess(time.Unix(second, 0), s, r, nil, c.client).failing {
 				got = fmt.Sprint(second, f.services)
 			}
 		}
@@ -99,22 +100,25 @@ var errBroken = errors.New("connection refused")
 func TestFallbacks(t *testing.T) {
 	t.Parallel()
 	for i, c := range []struct {
-		change func(*Roll)
-		want   string
+		change    func(*Roll)
+		mustLeave bool
+		fallbacks []string
 	}{
-		{func(*Roll) {}, "true [n3]"},
-		{func(r *Roll) { r.Nodes = r.Nodes[1:] }, "true [n3 n1]"},
-		{func(r *Roll) { r.Nodes = r.Nodes[2:] }, "true [n3]"},
-		{func(r *Roll) { r.Nodes[2].Standby = false }, "true []"},
-		{func(r *Roll) { r.Nodes[2].Step = StepCommand }, "true []"},
-		{func(r *Roll) { r.Nodes = []Node{{Name: "n3", Step: StepCommand}} }, "false []"},
+		{func(*Roll) {}, true, []string{"n3"}},
+		{func(r *Roll) { r.Nodes = r.Nodes[1:] }, true, []string{"n3", "n1"}},
+		{func(r *Roll) { r.Nodes = r.Nodes[2:] }, true, []string{"n3"}},
+		{func(r *Roll) { r.Nodes[2].Standby = false }, true, nil},
+		{func(r *Roll) { r.Nodes[2].Step = StepCommand }, true, nil},
+		{func(r *Roll) { r.Nodes = []Node{{Name: "n3", Step: StepCommand}} }, false, nil},
 	} {
 		s, r, m := midRoll(t, "")
 		c.change(r)
 		web := &s.st.Services[1]
-		got := fmt.Sprint(mustLeave(r, web), m.fallbacks(s, r, web))
-		if got != c.want {
-			t.Errorf("row %d: got %s, want %s", i, got, c.want)
+		if got := mustLeave(r, web); got != c.mustLeave {
+			t.Errorf("row %d: mustLeave is %v, want %v", i, got, c.mustLeave)
+		}
+		if got := m.fallbacks(s, r, web); !slices.Equal(got, c.fallbacks) {
+			t.Errorf("row %d: the fallbacks are %v, want %v", i, got, c.fallbacks)
 		}
 	}
 }

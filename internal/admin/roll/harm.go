@@ -1,3 +1,5 @@
+// This file decides whether a drain would do harm that the person has not accepted.
+
 package roll
 
 import (
@@ -17,7 +19,7 @@ import (
 // decides at once, but the attributes and checks of a node that has just come back take some seconds.
 const stallLimit = 15 * time.Second
 
-// configuredName returns the short name that a service or a copy has in cluster.conf.
+// configuredName returns the short name that a service or an instance has in cluster.conf.
 func (s snapshot) configuredName(service string) string {
 	if g := s.st.Service(service); g != nil {
 		service = g.ConfiguredName()
@@ -25,7 +27,7 @@ func (s snapshot) configuredName(service string) string {
 	return status.Short(service)
 }
 
-// accepted reports whether the person lets the roll interrupt a service or its copies.
+// accepted reports whether the person lets the roll interrupt a service or its instances.
 func (s snapshot) accepted(r *Roll, service string) bool {
 	return service != "" && slices.ContainsFunc(r.Interrupt, func(name string) bool {
 		return status.Short(name) == s.configuredName(service)
@@ -85,7 +87,8 @@ func (s snapshot) mayDrain(r *Roll, drain whatif.Answer) error {
 	names := slices.Clone(r.Interrupt)
 	for _, harm := range drain.Harms() {
 		if !s.accepted(r, harm.Service) {
-			texts, names = append(texts, harm.Text), append(names, s.configuredName(harm.Service))
+			texts = append(texts, harm.Text)
+			names = append(names, s.configuredName(harm.Service))
 		}
 	}
 	if texts != nil {
@@ -122,7 +125,11 @@ func repairable(drain whatif.Answer, service string) *whatif.Gap {
 // stranded returns the services that a drain would bring to no other node, for a reason that may have been repaired.
 func stranded(drain whatif.Answer) (services []string) {
 	for _, e := range drain.Effects {
-		if !e.Indirect && !e.IsInstance && (e.To == "" || e.To == e.From) && repairable(drain, e.Service) != nil {
+		if e.Indirect || e.IsInstance {
+			continue
+		}
+		goesNowhere := e.To == "" || e.To == e.From
+		if goesNowhere && repairable(drain, e.Service) != nil {
 			services = append(services, e.Service)
 		}
 	}
@@ -155,15 +162,21 @@ func (s snapshot) stalled(r *Roll) error {
 		api.WaitForDependency, api.WaitForDomain, api.WaitForStandby, api.WaitForExclusive, api.WaitForCondition,
 		api.WaitForCapacity, api.WaitForDecision,
 	}
+	if !s.st.Quorate {
+		return nil
+	}
 	var stuck error
 	for _, g := range s.st.Services {
-		if g.Owner != 0 && !slices.Contains(atRest, g.State) || !s.st.Quorate {
+		if g.Owner != 0 && !slices.Contains(atRest, g.State) {
 			return nil
 		}
-		lastCopy := slices.Contains(r.Instances, g.InstanceOf) &&
+		cloneDown := slices.Contains(r.Instances, g.InstanceOf) &&
 			!slices.ContainsFunc(s.st.Instances(g.InstanceOf), func(c api.Service) bool { return c.Owner != 0 })
-		awaited := (r.Service(g.Name).Name != "" || lastCopy) && !s.excused(r, g.Name)
-		if awaited && g.Owner == 0 && slices.Contains(nowhere, g.Wait.For) {
+		awaited := r.Service(g.Name).Name != "" || cloneDown
+		if !awaited || s.excused(r, g.Name) {
+			continue
+		}
+		if g.Owner == 0 && slices.Contains(nowhere, g.Wait.For) {
 			stuck = verify.Check(&g).Err()
 		}
 	}

@@ -1,3 +1,5 @@
+// This file has the leader of a roll: how it plans the turns, and how it watches the cluster while it waits.
+
 package roll
 
 import (
@@ -97,7 +99,7 @@ func (l *leader) turn(ctx context.Context, node string) error {
 	case step == StepPending && l.run.Interrupted():
 		return errHalted
 	}
-	s, err := look(ctx, l.env)
+	s, err := takeSnapshot(ctx, l.env)
 	if err != nil {
 		return err
 	}
@@ -113,7 +115,9 @@ func (l *leader) turn(ctx context.Context, node string) error {
 	l.begun = true
 	for _, n := range l.roll.Nodes {
 		if n.Step == StepDone { // The last attempt may have put it back on standby.
-			err = cmp.Or(err, l.endStandby(ctx, n.Name))
+			// One node that cannot come off standby does not keep the others on it. The first error counts.
+			endErr := l.endStandby(ctx, n.Name)
+			err = cmp.Or(err, endErr)
 		}
 	}
 	if err != nil {
@@ -162,8 +166,8 @@ func (l *leader) order(v verb) Order {
 	}
 }
 
-// look asks this node's daemons for the state of the cluster.
-func look(ctx context.Context, env platform.Env) (snapshot, error) {
+// takeSnapshot asks this node's daemons for the state of the cluster.
+func takeSnapshot(ctx context.Context, env platform.Env) (snapshot, error) {
 	f, err := status.Facts(ctx, env, lookLimit)
 	if err != nil || f.Status == nil {
 		return snapshot{}, cmp.Or(err, f.Engine, f.RGManager)
@@ -197,7 +201,8 @@ func (l *leader) await(ctx context.Context, limit time.Duration, check func(snap
 		if err == nil {
 			err = check(s)
 		}
-		if err != nil && !errors.As(err, new(fatal)) && l.env.Clock.Now().Sub(began) > reminder {
+		waiting := err != nil && !errors.As(err, new(fatal))
+		if waiting && l.env.Clock.Now().Sub(began) > reminder {
 			l.remind(reminder, err)
 			reminder += min(reminder, remindAtLeast)
 		}
@@ -241,7 +246,7 @@ func (l *leader) observe(ctx context.Context) (snapshot, error) {
 	if ctx.Err() != nil {
 		return snapshot{}, fatal{context.Cause(ctx)}
 	}
-	s, err := look(ctx, l.env)
+	s, err := takeSnapshot(ctx, l.env)
 	if err != nil {
 		return s, err
 	}
@@ -251,7 +256,7 @@ func (l *leader) observe(ctx context.Context) (snapshot, error) {
 		if err != nil {
 			return s, err
 		}
-		l.found = l.monitor.look(l.env.Clock.Now(), s, l.roll, l.clientFaults(), l.unserved(s))
+		l.found = l.monitor.assess(l.env.Clock.Now(), s, l.roll, l.clientFaults(), l.unserved(s))
 		for _, f := range slices.Concat(l.found.failing, l.found.recovered) {
 			doubt = cmp.Or(doubt, f.error)
 			l.blame(f.services...)
@@ -276,8 +281,10 @@ func (l *leader) follow(ctx context.Context, s snapshot) error {
 		l.watch(ctx, idlePause)
 	}
 	l.seen = s
-	if slices.ContainsFunc(s.st.Services, func(g api.Service) bool { return g.Health.State == api.HealthPending }) &&
-		l.stopping == nil {
+	starting := slices.ContainsFunc(s.st.Services, func(g api.Service) bool {
+		return g.Health.State == api.HealthPending
+	})
+	if starting && l.stopping == nil {
 		l.lastMove = l.env.Clock.Now() // A slow start must not use up the time for which a service is watched.
 	}
 	r := l.roll
@@ -287,7 +294,8 @@ func (l *leader) follow(ctx context.Context, s snapshot) error {
 		if g == nil || g.OwnerName == was.Owner {
 			continue
 		}
-		if n.Step == StepRejoin && g.OwnerName == n.Name && was.Prefers != n.Name {
+		failedBack := n.Step == StepRejoin && g.OwnerName == n.Name
+		if failedBack && was.Prefers != n.Name {
 			r.Services[i].Prefers = n.Name
 			l.run.Update()
 		}

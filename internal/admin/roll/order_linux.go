@@ -1,3 +1,5 @@
+// This file has the orders that the leader of a roll sends to a node, and how that node carries them out.
+
 package roll
 
 import (
@@ -127,7 +129,8 @@ var oneOrder sync.Mutex
 func (h Handlers) Instruct(ctx context.Context, q Order) (Report, error) {
 	oneOrder.Lock()
 	defer oneOrder.Unlock()
-	if (q.Verb == verbRun || q.Verb == verbReboot) && q.Token.Outdated(h.Node.Env) {
+	changesNode := q.Verb == verbRun || q.Verb == verbReboot
+	if changesNode && q.Token.Outdated(h.Node.Env) {
 		return Report{Refusal: "reports that another node now leads the rolling update"}, nil
 	}
 	if ctx.Err() != nil {
@@ -141,7 +144,7 @@ type machine struct{ env platform.Env }
 
 // serve returns an error only if it cannot find out the state of the machine. It has done nothing then.
 func (m machine) serve(ctx context.Context, q Order) (Report, error) {
-	answer, last, err := m.look(ctx, q.ID)
+	answer, last, err := m.inspect(ctx, q.ID)
 	if err != nil {
 		return answer, err
 	}
@@ -152,7 +155,9 @@ func (m machine) serve(ctx context.Context, q Order) (Report, error) {
 		err = m.check(ctx, q)
 	case verbRun:
 		succeeded := last.Result != nil && last.Result.Failure == ""
-		if !answer.Running && (last.ID != q.ID || last.Attempt != q.Attempt && !succeeded) {
+		alreadyRun := last.Attempt == q.Attempt || succeeded
+		due := last.ID != q.ID || !alreadyRun
+		if due && !answer.Running {
 			err = m.start(ctx, q.job)
 			answer.Running, answer.Result = err == nil, nil
 		}
@@ -169,20 +174,22 @@ func (m machine) serve(ctx context.Context, q Order) (Report, error) {
 	return answer, nil
 }
 
-// look returns the state of the machine, and its last job. It asks for the unit before it reads the result, because
+// inspect returns the state of the machine, and its last job. It asks for the unit before it reads the result, because
 // the unit ends after it has written that.
-func (m machine) look(ctx context.Context, id string) (answer Report, last job, err error) {
+func (m machine) inspect(ctx context.Context, id string) (answer Report, last job, err error) {
 	system, err := m.ctl().Show(ctx, "", "SystemState", "UserspaceTimestampMonotonic")
 	answer.BootID, answer.ShuttingDown = system["UserspaceTimestampMonotonic"], system["SystemState"] == "stopping"
 	if answer.BootID == "" {
 		return answer, last, fmt.Errorf("ask systemd: %w", cmp.Or(err, errors.New("it does not say when it started")))
 	}
 	unit, err := m.ctl().Output(ctx, "is-active", commandUnit)
-	if err != nil && (unit == "" || !isRefusal(err)) { // Its status is not 0 for a unit that is not active.
+	answered := unit != "" && isRefusal(err) // Its status is not 0 for a unit that is not active.
+	if err != nil && !answered {
 		return answer, last, err
 	}
 	answer.Running = slices.Contains([]string{"active", "activating", "deactivating"}, unit)
-	if !answer.Running && unit != "inactive" && unit != "failed" {
+	ended := unit == "inactive" || unit == "failed"
+	if !answer.Running && !ended {
 		return answer, last, fmt.Errorf("systemd does not say whether %s runs: %s", commandUnit, unit)
 	}
 	last, err = m.readJob()
@@ -261,7 +268,8 @@ func (m machine) findProgram(name string) string {
 	}
 	for _, file := range candidates {
 		info, err := m.env.FS.Stat(file)
-		if err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0 {
+		executable := err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0
+		if executable {
 			return m.env.FS.Path(file)
 		}
 	}
@@ -301,7 +309,7 @@ func (m machine) reboot(ctx context.Context, q Order) error {
 	if !refused {
 		return nil
 	}
-	now, _, err := m.look(ctx, q.ID)
+	now, _, err := m.inspect(ctx, q.ID)
 	if err == nil && !now.ShuttingDown {
 		return fmt.Errorf("refused to reboot: %w", refusal)
 	}
@@ -313,8 +321,11 @@ func (m machine) reboot(ctx context.Context, q Order) error {
 func RunCommand(ctx context.Context, env platform.Env) error {
 	m := machine{env}
 	j, err := m.readJob()
-	if err != nil || len(j.Command) == 0 || j.Result != nil {
-		return cmp.Or(err, errors.New("no command is waiting to be run"))
+	if err != nil {
+		return err
+	}
+	if len(j.Command) == 0 || j.Result != nil {
+		return errors.New("no command is waiting to be run")
 	}
 	fmt.Fprintf(env.Stdout, "Running %s for %s.\n", shell.Join(j.Command), j.By)
 	tail := &platform.Tail{Limit: maxOutput}

@@ -1,3 +1,5 @@
+// This file checks a request, and decides the order of the nodes, where the services go, and who leads.
+
 package roll
 
 import (
@@ -32,7 +34,7 @@ func Check(r Request) error {
 		return errors.New("give a command after --, or --reboot, or both")
 	case len(r.Command) > 0 && r.Command[0] == "":
 		return errors.New("the name of the program is empty")
-	case len(r.Command) > 0 && strings.Contains(r.Command[0], "/") && !strings.HasPrefix(r.Command[0], "/"):
+	case len(r.Command) > 0 && isRelativePath(r.Command[0]):
 		return fmt.Errorf("%q is a relative path: use an absolute path that exists on all nodes", r.Command[0])
 	case r.TimeoutSeconds < 1:
 		return errors.New("--timeout must be at least 1s")
@@ -53,6 +55,11 @@ func Check(r Request) error {
 	return nil
 }
 
+// isRelativePath reports whether a program is named neither by an absolute path nor by a bare name.
+func isRelativePath(program string) bool {
+	return strings.Contains(program, "/") && !strings.HasPrefix(program, "/")
+}
+
 // machines returns the names of the nodes, without a quorum device.
 func machines(st *api.Status) (names []string) {
 	for _, n := range st.Nodes {
@@ -63,10 +70,11 @@ func machines(st *api.Status) (names []string) {
 	return names
 }
 
-// movable returns the services of a node that move when it goes on standby. Its copies only stop.
+// movable returns the services of a node that move when it goes on standby. Instances of clones only stop.
 func movable(st *api.Status, node string) (all []api.Service) {
 	for _, g := range st.Services {
-		if g.InstanceOf == "" && g.Owner != 0 && g.OwnerName == node {
+		runsThere := g.Owner != 0 && g.OwnerName == node
+		if runsThere && g.InstanceOf == "" {
 			all = append(all, g)
 		}
 	}
@@ -147,7 +155,8 @@ func chooseLeader(r *Roll, st *api.Status) string {
 	}
 	for _, name := range append(names, machines(st)...) {
 		n := st.Node(name)
-		if n != nil && n.Online && name != r.Current().Name {
+		online := n != nil && n.Online
+		if online && name != r.Current().Name {
 			return name
 		}
 	}
@@ -166,7 +175,8 @@ func Describe(r *Roll, st *api.Status, drains map[string]whatif.Answer) (lines [
 		if len(services) > 0 && n.Step != StepRejoin {
 			steps = append(steps, "move "+names(services)+" away")
 		}
-		if len(r.Command) > 0 && n.Step != StepReboot && n.Step != StepRejoin {
+		commandDone := n.Step == StepReboot || n.Step == StepRejoin
+		if len(r.Command) > 0 && !commandDone {
 			steps = append(steps, "run "+shell.Join(r.Command))
 		}
 		if r.Reboot && n.Step != StepRejoin {

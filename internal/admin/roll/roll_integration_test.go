@@ -234,7 +234,7 @@ func TestRoll_Interruptions(t *testing.T) {
 	}
 }
 
-// TestRoll_Operation covers what the runner does for every kind of operation.
+// TestRoll_Operation covers what package longop does for every kind of operation.
 func TestRoll_Operation(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, threeNodes)
@@ -302,7 +302,7 @@ func TestRoll_FallsBack(t *testing.T) {
 	for name, c := range map[string]struct{ from, to, nodes, said, story string }{
 		"after a move":     {nodes: "n2,n1", said: "Moving web back to n1", story: "n2 runs"},
 		"after a failback": {` nofailback="1"`, "", "n1,n2", "n1 stays on standby", "n1 runs"},
-		"a copy":           {`"web" domain="d"`, `"web" copies="all"`, "n1,n2", "n1 stays on standby", "n1 runs"},
+		"an instance":      {`"web" domain="d"`, `"web" copies="all"`, "n1,n2", "n1 stays on standby", "n1 runs"},
 		"with its partner": {
 			`"web" domain="d"`, `"web" require="service:shop"`, "n2,n1", "Moving shop back to n1", "n2 runs",
 		},

@@ -12,13 +12,13 @@ type Roll struct {
 	Request
 	// Nodes are in the order of their turns.
 	Nodes []Node `json:"nodes"`
-	// Services are those that ran at the beginning, without copies, and then the URLs of the request.
+	// Services are those that ran at the beginning, without clones, and then the URLs of the request.
 	Services []Service `json:"services"`
-	// Instances are the full names of the services with copies that ran at the beginning.
+	// Instances are the full names of the clones that ran at the beginning.
 	Instances []string `json:"copies,omitempty"`
 	// Failures has the time of each service's last failure before this attempt, by its full name.
 	Failures map[string]time.Time `json:"failures,omitempty"`
-	// Failed are the full names of the services and copies that have failed in this attempt.
+	// Failed are the full names of the services and instances that have failed in this attempt.
 	Failed []string `json:"failed,omitempty"`
 }
 

@@ -1,7 +1,8 @@
+// This file has the steps of one node's turn: drain it, run the command, reboot it, and let it rejoin.
+
 package roll
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,7 +23,7 @@ import (
 const (
 	// servedFor is how long all clients must have been served before the roll goes on. Our choice.
 	servedFor = time.Second
-	// quietFor is how long a failback or a copy gets to begin after a standby has ended. Our choice.
+	// quietFor is how long a failback or an instance gets to begin after a standby has ended. Our choice.
 	quietFor = 2 * time.Second
 	// shownLines is how much of the output of a command that has failed is shown. Our choice.
 	shownLines = 10
@@ -34,7 +35,9 @@ func (l *leader) rollNode(ctx context.Context, node string) error {
 	r := l.roll
 	turn := slices.IndexFunc(r.Nodes, func(n Node) bool { return n.Name == node })
 	l.run.Sayf("%s (%d of %d)", node, turn+1, len(r.Nodes))
-	steps := []func(context.Context, string) error{l.findProgress, l.retry, l.drain, l.runCommand, l.reboot, l.rejoin}
+	steps := []func(context.Context, string) error{
+		l.findProgress, l.retryStranded, l.drain, l.runCommand, l.reboot, l.rejoin,
+	}
 	for _, step := range steps {
 		err := step(ctx, node)
 		if err != nil {
@@ -132,9 +135,9 @@ func (l *leader) mayDrain(ctx context.Context, s snapshot, node string) error {
 // move is a service and the node that it is sent to.
 type move struct{ service, to string }
 
-// retry moves those services of a node to one that is done which only an earlier failure keeps from going there. No
+// retryStranded moves services to a node that is done, if only an earlier failure keeps them from going there. No
 // forecast of a drain counts on that node until they have run there again, but whoever resumes a roll has repaired it.
-func (l *leader) retry(ctx context.Context, node string) error {
+func (l *leader) retryStranded(ctx context.Context, node string) error {
 	if l.past(StepDrain) {
 		return nil
 	}
@@ -195,7 +198,7 @@ func (l *leader) drain(ctx context.Context, node string) error {
 			return err
 		}
 		member = *s.st.Node(node)
-		if member.Standby && l.roll.Current().Standby { // Its copies are stopped, which is a problem.
+		if member.Standby && l.roll.Current().Standby { // Its instances are stopped, which is a problem.
 			return nil
 		}
 		return s.healthy()
@@ -296,14 +299,18 @@ func (l *leader) nextMove(
 			for _, other := range move.Others {
 				dependents[other.Service] = true
 			}
-			if after != nil && awaitsTurn(r, after.OwnerName) && movesCleanly(move, g.Name, node, to) {
+			wouldMoveTwice := after != nil && awaitsTurn(r, after.OwnerName)
+			if wouldMoveTwice && movesCleanly(move, g.Name, node, to) {
 				targets[g.Name] = to
 				break
 			}
 		}
 	}
 	for _, g := range movable(st, node) {
-		if targets[g.Name] != "" && !dependents[g.Name] && !tried[g.Name] {
+		if dependents[g.Name] || tried[g.Name] {
+			continue
+		}
+		if targets[g.Name] != "" {
 			return g.Name, targets[g.Name], nil
 		}
 	}
@@ -356,7 +363,12 @@ func (l *leader) settle(ctx context.Context, check func(snapshot) error) (err er
 	case missing != nil:
 		l.run.Sayf("  Watching the services: %v.", missing)
 	}
-	return l.await(ctx, l.limit+hold, func(s snapshot) error { return cmp.Or(held(), well(s)) })
+	return l.await(ctx, l.limit+hold, func(s snapshot) error {
+		if err := held(); err != nil {
+			return err
+		}
+		return well(s)
+	})
 }
 
 // runCommand has the node run the command, and waits for the result. It never ends the command: a package manager
@@ -476,7 +488,7 @@ func (l *leader) rejoin(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	l.lastMove = l.env.Clock.Now() // Its copies start, and a service may fail back without notice.
+	l.lastMove = l.env.Clock.Now() // Its instances start, and a service may fail back without notice.
 	return l.settle(ctx, func(s snapshot) error {
 		if err := s.allRun(l.roll); err != nil {
 			return err
@@ -498,7 +510,7 @@ func (l *leader) proveFencing(ctx context.Context, node string) error {
 		if err != nil {
 			return fmt.Errorf("prove the fencing of %s: %w", node, err)
 		}
-		s, err := look(ctx, l.env)
+		s, err := takeSnapshot(ctx, l.env)
 		if err != nil {
 			return err
 		}

@@ -1,3 +1,5 @@
+// This file brings a roll to a safe stop after a failure.
+
 package roll
 
 import (
@@ -28,13 +30,16 @@ type fallback struct {
 	unfinished error
 }
 
-// windDown leaves the cluster with all services serving, as far as it can. It runs no command
-// and reboots nothing. Each of its looks calls fallBack. The node comes off standby if the roll has not touched it, if
-// it has come back from its reboot, or if a service can run nowhere else. Otherwise nobody knows in what state it is.
+// windDown leaves the cluster with all services serving, as far as it can. It runs no command and reboots nothing.
+// Each of its looks calls fallBack. The node comes off standby if the roll has not touched it, if it has come back
+// from its reboot, or if a service can run nowhere else. Otherwise nobody knows in what state it is.
 func (l *leader) windDown(ctx context.Context, fault error) {
 	defer l.watch(ctx, 0)
 	n := l.roll.Current()
-	if n == nil || ctx.Err() != nil || errors.Is(fault, errHalted) {
+	if n == nil || ctx.Err() != nil {
+		return
+	}
+	if errors.Is(fault, errHalted) { // It has stopped between two turns.
 		return
 	}
 	l.stopping = &fallback{underWay: map[string]chan error{}, excluded: map[string]bool{}}
@@ -44,22 +49,34 @@ func (l *leader) windDown(ctx context.Context, fault error) {
 		l.blameUnserved()
 	}
 	back := n.Step == StepRejoin && !late
-	if n.Step == StepReboot && n.BootID != "" && !late {
+	toldToReboot := n.Step == StepReboot && n.BootID != ""
+	if toldToReboot && !late {
 		back = l.awaitReboot(ctx, n.Name) == nil
 	}
-	release := n.Step == StepDrain ||
-		back && l.await(ctx, briefLimit, func(s snapshot) error { return s.joined(n.Name) }) == nil
+	release := n.Step == StepDrain
+	if !release && back {
+		release = l.await(ctx, briefLimit, func(s snapshot) error { return s.joined(n.Name) }) == nil
+	}
 	err := l.await(ctx, max(briefLimit, min(l.limit, maintenance.DefaultMoveLimit)), func(s snapshot) error {
 		for _, x := range l.roll.Nodes {
+			if !x.Standby || !s.st.Quorate {
+				continue
+			}
 			free := release && x.Name == n.Name && !l.stopping.excluded[x.Name]
-			if x.Standby && s.st.Quorate && (free || s.needs(l.roll, x.Name)) {
-				return cmp.Or(l.endStandby(ctx, x.Name), fmt.Errorf("%s has just come off standby", x.Name))
+			if free || s.needs(l.roll, x.Name) {
+				if err := l.endStandby(ctx, x.Name); err != nil {
+					return err
+				}
+				return fmt.Errorf("%s has just come off standby", x.Name)
 			}
 		}
 		if l.stopping.unfinished != nil {
 			return l.stopping.unfinished
 		}
-		err := cmp.Or(s.allRun(l.roll), l.served(s))
+		err := s.allRun(l.roll)
+		if err == nil {
+			err = l.served(s)
+		}
 		if err != nil && l.beyondHelp(s) {
 			return fatal{err}
 		}
@@ -85,7 +102,8 @@ func (l *leader) sayOutcome(ctx context.Context, err error) {
 	}
 	r := l.roll
 	for _, g := range l.failed(l.seen) {
-		if err != nil && g.InstanceOf == "" && mustLeave(r, g) {
+		misplaced := g.InstanceOf == "" && mustLeave(r, g)
+		if err != nil && misplaced {
 			l.run.Sayf("%s stays on %s: no node without the update can take it.", status.Short(g.Name), g.OwnerName)
 		}
 	}
@@ -188,8 +206,8 @@ func (l *leader) moveBack(ctx context.Context, s snapshot, g *api.Service) error
 	return fmt.Errorf("%s has not moved back from %s to %s", name, g.OwnerName, nodes[0])
 }
 
-// exclude puts an updated node back on standby if a failed service would otherwise return to it, or if that is a copy,
-// which cannot move. That also moves the node's other services, so it is not done for every failure.
+// exclude puts an updated node back on standby if a failed service would otherwise return to it, or if that is an
+// instance, which cannot move. That also moves the node's other services, so it is not done for every failure.
 func (l *leader) exclude(ctx context.Context, s snapshot, g *api.Service) error {
 	r := l.roll
 	n := s.st.Node(attractor(r, g))
@@ -201,8 +219,11 @@ func (l *leader) exclude(ctx context.Context, s snapshot, g *api.Service) error 
 		return nil
 	}
 	drain, err := askDrain(ctx, l.env, n.Name)
-	if err != nil || drain.Gap(whatif.OfService) != nil || leavesEmpty(drain) != nil {
+	if err != nil {
 		return err
+	}
+	if drain.Gap(whatif.OfService) != nil || leavesEmpty(drain) != nil { // The standby would harm another service.
+		return nil
 	}
 	if !drain.Survives {
 		return fmt.Errorf("%s cannot go back on standby: %s", n.Name, drain.Why())
@@ -214,6 +235,10 @@ func (l *leader) exclude(ctx context.Context, s snapshot, g *api.Service) error 
 	if err == nil {
 		_, err = l.drainer().SetStandby(ctx, n, api.Standby{On: true})
 	}
-	l.stopping.excluded[n.Name], l.lastMove = err == nil, l.env.Clock.Now()
-	return cmp.Or(err, fmt.Errorf("%s has just gone on standby", n.Name))
+	l.stopping.excluded[n.Name] = err == nil
+	l.lastMove = l.env.Clock.Now()
+	if err != nil {
+		return err
+	}
+	return fmt.Errorf("%s has just gone on standby", n.Name)
 }
