@@ -1,5 +1,5 @@
 // Package drill tests a running cluster with real faults: it moves a service, kills it, and has its node fenced.
-// Meanwhile a client sends requests to the service, to measure each outage. docs/adr/0090 has the reasons.
+// Meanwhile a client sends requests to the service, to measure each outage.
 package drill
 
 import (
@@ -56,7 +56,8 @@ func ping(ctx context.Context, host string) error {
 		if err != nil {
 			return cmp.Or(ctx.Err(), err)
 		}
-		if n == len(sent) && got[0] == reply && bytes.Equal(got[4:n], sent[4:]) {
+		isReply := n == len(sent) && got[0] == reply && bytes.Equal(got[4:n], sent[4:])
+		if isReply {
 			return nil
 		}
 	}
@@ -85,7 +86,8 @@ func (t *tally) add(sent, ended time.Time, err error) {
 		}
 		return
 	}
-	t.silence, t.lastAnswer = max(t.silence, ended.Sub(t.lastAnswer)), ended
+	t.silence = max(t.silence, ended.Sub(t.lastAnswer))
+	t.lastAnswer = ended
 	if sent.After(t.lastServed) {
 		t.lastServed = sent
 	}

@@ -11,11 +11,11 @@ import (
 )
 
 // Handlers carries out the operations of this package on a node.
-type Handlers struct{ Runner longop.Member }
+type Handlers struct{ Operations longop.Member }
 
 // Plan returns what Run would do now, or why it would refuse.
 func (h Handlers) Plan(ctx context.Context, in Request) (api.Drill, error) {
-	d, err := open(ctx, h.Runner.Node.Env, in)
+	d, err := open(ctx, h.Operations.Node.Env, in)
 	if err == nil {
 		err = Kind.Available(d.env)
 	}
@@ -27,11 +27,12 @@ func (h Handlers) Plan(ctx context.Context, in Request) (api.Drill, error) {
 
 // Run asks, and leads a drill. The error is nil only if all steps have passed. A drill that has begun has a result.
 func (h Handlers) Run(ctx context.Context, in Request) (api.Drill, error) {
-	opened, err := open(ctx, h.Runner.Node.Env, in)
+	opened, err := open(ctx, h.Operations.Node.Env, in)
 	if err != nil {
 		return opened.Drill, err
 	}
-	d, err := Kind.Start(ctx, h.Runner.Node, "a drill of "+opened.Service, func(ctx context.Context, d *drill) error {
+	title := "a drill of " + opened.Service
+	d, err := Kind.Start(ctx, h.Operations.Node, title, func(ctx context.Context, d *drill) error {
 		*d = opened
 		if err := d.plan(ctx); err != nil {
 			return err
@@ -46,42 +47,44 @@ func (h Handlers) Run(ctx context.Context, in Request) (api.Drill, error) {
 	return d.report(d.run.Operation()), err
 }
 
-// report adds what the runner has recorded.
+// report adds what package longop has recorded.
 func (d *drill) report(o api.Operation) api.Drill {
 	r := d.Drill
-	r.Log, r.Done, r.Error = append([]string{}, o.Log...), !o.Unfinished(), o.Fault
+	r.Log = append([]string{}, o.Log...)
+	r.Done, r.Error = !o.Unfinished(), o.Fault
 	return r
 }
 
 // Last returns the cluster's latest drill.
 func (h Handlers) Last(context.Context, rpc.None) (api.Drill, error) {
-	o, d, err := Kind.Last(h.Runner.Node.Env)
+	o, d, err := Kind.Last(h.Operations.Node.Env)
 	return d.report(o), err
 }
 
 // Stop cancels the drill, and returns when its service is back.
 func (h Handlers) Stop(ctx context.Context, _ rpc.None) (out rpc.None, err error) {
-	o, _, err := Kind.Last(h.Runner.Node.Env)
-	if errors.Is(err, longop.ErrNone) || err == nil && !o.Unfinished() {
+	o, _, err := Kind.Last(h.Operations.Node.Env)
+	ended := err == nil && !o.Unfinished()
+	if ended || errors.Is(err, longop.ErrNone) {
 		return out, errors.New("no drill is in progress")
 	}
 	if err == nil {
-		_, err = h.Runner.Abort(ctx, o, false)
+		_, err = h.Operations.Abort(ctx, o, false)
 	}
 	return out, err
 }
 
 // Forget has all nodes drop the results of a service.
 func (h Handlers) Forget(ctx context.Context, in Selection) (rpc.None, error) {
-	return rpc.None{}, api.NewClient(h.Runner.Node.Env.FS).ForgetDrills(ctx, in.Service)
+	return rpc.None{}, api.NewClient(h.Operations.Node.Env.FS).ForgetDrills(ctx, in.Service)
 }
 
 // Kill passes the request of a drill's leader on to this node's rgmanager.
 func (h Handlers) Kill(ctx context.Context, in KillRequest) (api.KillTargets, error) {
-	return api.NewClient(h.Runner.Node.Env.FS).KillService(ctx, api.KillRequest(in))
+	return api.NewClient(h.Operations.Node.Env.FS).KillService(ctx, api.KillRequest(in))
 }
 
 // Restrict passes the request of a drill's leader on to this node's fenced.
 func (h Handlers) Restrict(ctx context.Context, in Restriction) (rpc.None, error) {
-	return rpc.None{}, api.NewClient(h.Runner.Node.Env.FS).RestrictFencing(ctx, api.FenceRestriction(in))
+	return rpc.None{}, api.NewClient(h.Operations.Node.Env.FS).RestrictFencing(ctx, api.FenceRestriction(in))
 }

@@ -113,7 +113,8 @@ func (r Request) ofSite() bool { return strings.HasPrefix(r.Service, whatif.Site
 
 // Check returns what is wrong with the request, whatever the cluster.
 func (r Request) Check() error {
-	if r.ofSite() && (len(r.Steps) > 0 || r.Node != "") {
+	hasChoices := len(r.Steps) > 0 || r.Node != ""
+	if r.ofSite() && hasChoices {
 		return errors.New("a site drill has a single step that covers all its nodes: omit the steps and the node")
 	}
 	for _, step := range r.Steps {
@@ -121,7 +122,8 @@ func (r Request) Check() error {
 			return fmt.Errorf("there is no step %q: the steps are move, kill and fence", step)
 		}
 	}
-	if r.Node != "" && len(r.Steps) > 0 && !slices.Contains(r.Steps, api.DrillFence) {
+	omitsFence := len(r.Steps) > 0 && !slices.Contains(r.Steps, api.DrillFence)
+	if r.Node != "" && omitsFence {
 		return fmt.Errorf("%s is named as the node to fence, but fence is not among the steps", r.Node)
 	}
 	if r.TimeoutSeconds < 0 {

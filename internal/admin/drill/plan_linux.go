@@ -1,3 +1,5 @@
+// This file checks a drill before it begins, and chooses its service, nodes, steps and client.
+
 package drill
 
 import (
@@ -30,8 +32,8 @@ const (
 	settleLimit = 30 * time.Second
 )
 
-// drill is the state of a drill. The runner records the exported fields, with which a later leader can put the service
-// back. The request and the client stay with the first leader, because a URL may contain a secret.
+// drill is the state of a drill. Package longop records the exported fields, with which a later leader can put the
+// service back. The request and the client stay with the first leader, because a URL may contain a secret.
 type drill struct {
 	api.Drill
 	// FullName is that of the service, and Home is the node on which it ran at first.
@@ -115,7 +117,8 @@ func (d *drill) requestKill(ctx context.Context, node string, kill bool) (t api.
 func chooseService(st *api.Status, name string) (string, error) {
 	var names, wanted []string
 	for _, g := range st.Services {
-		if g.InstanceOf != "" && (g.Name == st.FullName(name) || g.InstanceOf == st.FullName(name)) {
+		meant := g.Name == st.FullName(name) || g.InstanceOf == st.FullName(name)
+		if meant && g.InstanceOf != "" {
 			return "", fmt.Errorf("a clone never moves, so it cannot be drilled: "+
 				"name a service that promotes or needs %s", status.Short(g.InstanceOf))
 		}
@@ -143,7 +146,9 @@ func chooseService(st *api.Status, name string) (string, error) {
 // obstacle returns the worst problem that forbids a step, or nil. A drill that has failed is none: only another one
 // ends that. Nor is a certificate that still works, or a node on which a service has failed: each step checks its own.
 func obstacle(p *statuspage.Page) *api.Problem {
-	harmless := []api.ProblemKind{statuspage.KindDrillFailed, statuspage.KindCertificateExpires, statuspage.KindNoRedundancy}
+	harmless := []api.ProblemKind{
+		statuspage.KindDrillFailed, statuspage.KindCertificateExpires, statuspage.KindNoRedundancy,
+	}
 	for _, x := range p.Problems {
 		if x.Level != api.LevelGood && !slices.Contains(harmless, x.Kind) {
 			return &x
@@ -263,8 +268,8 @@ func (d *drill) asked(step api.DrillStep) bool {
 	return len(d.request.Steps) == 0 || slices.Contains(d.request.Steps, step)
 }
 
-// look returns the status of the cluster and of the service.
-func (d *drill) look(ctx context.Context) (*api.Status, *api.Service, error) {
+// serviceStatus returns the status of the cluster and of the service.
+func (d *drill) serviceStatus(ctx context.Context) (*api.Status, *api.Service, error) {
 	st, err := d.daemons.Status(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -293,7 +298,8 @@ func (d *drill) places(ctx context.Context, st *api.Status) (all []string, err e
 		if err != nil {
 			return nil, err
 		}
-		if n.Name == d.Home || after != nil && after.OwnerName == n.Name {
+		wouldMove := after != nil && after.OwnerName == n.Name
+		if n.Name == d.Home || wouldMove {
 			all = append(all, n.Name)
 		}
 	}
@@ -310,7 +316,8 @@ func (d *drill) places(ctx context.Context, st *api.Status) (all []string, err e
 // bystanders returns the other services of a node.
 func (d *drill) bystanders(st *api.Status, node string) (names []string) {
 	for _, g := range st.Services {
-		if g.Name != d.FullName && g.OwnerName == node && g.State.Running() {
+		runsThere := g.OwnerName == node && g.State.Running()
+		if runsThere && g.Name != d.FullName {
 			names = append(names, status.Short(g.Name))
 		}
 	}
@@ -361,12 +368,16 @@ func (d *drill) chooseTarget(ctx context.Context, g *api.Service) (err error) {
 	if d.target != nil {
 		d.URL = d.target.String()
 	}
-	return cmp.Or(d.refusePing(g), err)
+	if refusal := d.refusePing(g); refusal != nil {
+		return refusal
+	}
+	return err
 }
 
 // refusePing returns an error if the client pings a service that has a port.
 func (d *drill) refusePing(g *api.Service) error {
-	if d.target == nil || !d.target.isPing() || len(g.Health.Ports) == 0 {
+	pings := d.target != nil && d.target.isPing()
+	if !pings || len(g.Health.Ports) == 0 {
 		return nil
 	}
 	return fmt.Errorf("%s listens on port %d, so a ping does not show that it serves; repeat the drill without --url",
@@ -376,7 +387,7 @@ func (d *drill) refusePing(g *api.Service) error {
 // awaitVerdict waits while the health of the service is pending. It refuses a service that does not serve.
 func (d *drill) awaitVerdict(ctx context.Context) (st *api.Status, g *api.Service, err error) {
 	err = d.await(ctx, min(settleLimit, d.Limit), func() (bool, error) {
-		st, g, err = d.look(ctx)
+		st, g, err = d.serviceStatus(ctx)
 		if err != nil {
 			return true, err
 		}
@@ -391,11 +402,12 @@ func (d *drill) awaitVerdict(ctx context.Context) (st *api.Status, g *api.Servic
 
 // chooseSteps leaves out the kill where it does not fit, unless a person has asked for it by name.
 func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.KillTargets) error {
-	take := func(step api.DrillStep, format string, args ...any) {
-		d.Faults, d.Plan = append(d.Faults, step), append(d.Plan, fmt.Sprintf(format, args...))
+	addStep := func(step api.DrillStep, format string, args ...any) {
+		d.Faults = append(d.Faults, step)
+		d.Plan = append(d.Plan, fmt.Sprintf(format, args...))
 	}
 	if d.asked(api.DrillMove) {
-		take(api.DrillMove, "Move %s from %s to %s.", d.Service, d.Home, d.away)
+		addStep(api.DrillMove, "Move %s from %s to %s.", d.Service, d.Home, d.away)
 	}
 	if d.asked(api.DrillKill) {
 		after, err := d.forecast(ctx, "fail "+d.FullName)
@@ -403,16 +415,16 @@ func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.KillTarge
 			return err
 		}
 		unfit := ""
-		if len(t.Processes)+len(t.Addresses) == 0 {
+		if len(t.Processes) == 0 && len(t.Addresses) == 0 {
 			unfit = "the cluster knows of no process or address that belongs to it"
 		} else if after != nil && after.State != api.ServiceStarted {
 			unfit = "its recovery policy would leave it " + after.State.String()
 		}
 		switch {
 		case unfit == "" && len(t.Processes) > 0:
-			take(api.DrillKill, "Kill %s, and wait until the cluster has recovered the service.", victims(t))
+			addStep(api.DrillKill, "Kill %s, and wait until the cluster has recovered the service.", victims(t))
 		case unfit == "":
-			take(api.DrillKill, "Remove %s, and wait until the cluster has recovered the service.", victims(t))
+			addStep(api.DrillKill, "Remove %s, and wait until the cluster has recovered the service.", victims(t))
 		case len(d.request.Steps) > 0:
 			return fmt.Errorf("%s cannot be killed: %s; leave that step out", d.Service, unfit)
 		default:
@@ -420,7 +432,8 @@ func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.KillTarge
 		}
 	}
 	if d.Victim != "" {
-		take(api.DrillFence, "Fence %s while it runs %s. It is powered off, and everything on it stops immediately.",
+		addStep(api.DrillFence,
+			"Fence %s while it runs %s. It is powered off, and everything on it stops immediately.",
 			d.Victim, d.Service)
 		if others := d.bystanders(st, d.Victim); len(others) > 0 {
 			d.Plan[len(d.Plan)-1] += " That interrupts " + phrase.Names(others) + " too."

@@ -16,7 +16,7 @@ import (
 type siteLoss struct {
 	// Promise is what status says about the loss.
 	Promise whatif.Answer `json:"promise"`
-	// Before has the services and copies that are running.
+	// Before has the services and instances that are running.
 	Before []placement `json:"before"`
 	// Only has the one fence method that fenced may use for a node. It lacks a node whose proof cannot be tested.
 	Only map[string]string `json:"only,omitempty"`
@@ -97,7 +97,9 @@ func (s *siteLoss) broken(st *api.Status) error {
 			continue
 		case g.State == api.ServiceFailed || g.State == api.ServiceDisabled:
 			return verify.Check(g).Err()
-		case s.effect(was.Service) == nil && g.State == api.ServiceStarted && !was.unchanged(g):
+		case s.effect(was.Service) != nil: // It is expected to move or to stop.
+			continue
+		case g.State == api.ServiceStarted && !was.unchanged(g):
 			return fmt.Errorf("%s was interrupted, although it was running on %s", status.Short(g.Name), was.Node)
 		}
 	}
@@ -139,7 +141,8 @@ func (s *siteLoss) fenced(attempts []api.FenceOp) (done bool, err error) {
 			return false, fmt.Errorf("%s is not proven off", f.Node)
 		}
 		op := attempts[i]
-		if s.Only[f.Node] != "" && (op.How != api.HowAgent || path.Base(op.Agent) != path.Base(f.Agent)) {
+		asPromised := op.How == api.HowAgent && path.Base(op.Agent) == path.Base(f.Agent)
+		if s.Only[f.Node] != "" && !asPromised {
 			return true, fmt.Errorf("%s was not proven off by %s, so the drill shows nothing about a real loss; "+
 				`"haobox why %[1]s" shows what happened`, f.Node, f.Agent)
 		}
@@ -157,7 +160,10 @@ func (s *siteLoss) outcome(st *api.Status) (clauses []string) {
 		}
 	}
 	for _, e := range s.Promise.Effects {
-		if g := st.Service(e.Service); g != nil && !e.IsInstance && e.From != "" {
+		if e.IsInstance || e.From == "" {
+			continue
+		}
+		if g := st.Service(e.Service); g != nil {
 			text := status.Short(g.Name) + " came back on " + g.OwnerName
 			if g.OwnerName != e.To {
 				text += " instead of " + e.To

@@ -1,3 +1,5 @@
+// This file runs the steps of a drill, judges each, and puts the service back.
+
 package drill
 
 import (
@@ -55,7 +57,7 @@ var Kind = longop.Kind[drill]{
 		for _, fault := range d.Faults {
 			steps = append(steps, longop.Step{
 				Name: "the step " + string(fault), Undo: d.undo,
-				Do: func(ctx context.Context) error { return d.take(ctx, fault) },
+				Do: func(ctx context.Context) error { return d.runStep(ctx, fault) },
 			})
 		}
 		return longop.Plan{Steps: append(steps, longop.Step{Name: "the return to " + d.Home, Do: d.finish})}
@@ -96,8 +98,8 @@ func (d *drill) undo(ctx context.Context) error {
 	return d.putBack(ctx)
 }
 
-// take does one step while the client watches, and records its result.
-func (d *drill) take(ctx context.Context, step api.DrillStep) error {
+// runStep does one step while the client watches, and records its result.
+func (d *drill) runStep(ctx context.Context, step api.DrillStep) error {
 	if _, err := d.healthy(ctx); err != nil {
 		return err
 	}
@@ -127,7 +129,8 @@ func (d *drill) take(ctx context.Context, step api.DrillStep) error {
 		sayf(ctx, "%s.%s", r.Detail, clientText(r.Client))
 	}
 	if err == nil && step == api.DrillFence {
-		r.Victim, err = d.Victim, d.awaitReturn(ctx, d.Victim)
+		r.Victim = d.Victim
+		err = d.awaitReturn(ctx, d.Victim)
 	}
 	return d.record(lingering, r, err)
 }
@@ -148,7 +151,8 @@ func (d *drill) record(ctx context.Context, r api.DrillResult, outcome error) er
 	if outcome != nil && !errors.As(outcome, new(failure)) {
 		return outcome
 	}
-	r.Service, r.Time, r.By, r.Passed = d.Service, d.Began, d.By, outcome == nil
+	r.Service, r.Time, r.By = d.Service, d.Began, d.By
+	r.Passed = outcome == nil
 	if outcome != nil {
 		r.Detail = outcome.Error()
 		outcome = fmt.Errorf("the step %s failed: %w", r.Step, outcome)
@@ -200,7 +204,7 @@ func (d *drill) awaitWell(ctx context.Context, c *Client, lacks func(owner strin
 	var watch verify.Watch
 	err = d.await(ctx, d.Limit, func() (bool, error) {
 		now := d.env.Clock.Now()
-		st, g, err := d.look(ctx)
+		st, g, err := d.serviceStatus(ctx)
 		if err != nil {
 			return false, err
 		}
@@ -224,7 +228,9 @@ func (d *drill) awaitWell(ctx context.Context, c *Client, lacks func(owner strin
 		}
 		terms.Doubted = doubt != nil
 		switch v := watch.Judge(now, st, verify.Subject{Service: g, Terms: terms})[0]; {
-		case v.State == verify.Holding || v.State == verify.Passed && doubt != nil:
+		case v.State == verify.Holding:
+			return false, doubt
+		case v.State == verify.Passed && doubt != nil:
 			return false, doubt
 		case v.State != verify.Passed:
 			return v.Failed(), failure{v.Err()}
@@ -241,7 +247,7 @@ func (d *drill) awaitWell(ctx context.Context, c *Client, lacks func(owner strin
 
 // relocate has the cluster move the service to a node.
 func (d *drill) relocate(ctx context.Context, node string) error {
-	st, _, err := d.look(ctx)
+	st, _, err := d.serviceStatus(ctx)
 	if err != nil {
 		return err
 	}
@@ -278,7 +284,7 @@ func (d *drill) move(ctx context.Context, c *Client) (string, error) {
 }
 
 func (d *drill) kill(ctx context.Context, c *Client) (string, error) {
-	_, g, err := d.look(ctx)
+	_, g, err := d.serviceStatus(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -316,7 +322,7 @@ func repaired(killed, now api.KillTargets, sameNode bool) bool {
 
 // aim brings the service to the victim, and makes sure once more that the cluster can lose that.
 func (d *drill) aim(ctx, lingering context.Context) error {
-	_, g, err := d.look(ctx)
+	_, g, err := d.serviceStatus(ctx)
 	if err != nil {
 		return err
 	}
@@ -342,11 +348,14 @@ func (d *drill) aim(ctx, lingering context.Context) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(canLose(page, d.Victim), ctx.Err())
+	if err := canLose(page, d.Victim); err != nil {
+		return err
+	}
+	return ctx.Err()
 }
 
 func (d *drill) fence(ctx context.Context, c *Client) (string, error) {
-	_, before, err := d.look(ctx)
+	_, before, err := d.serviceStatus(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -361,13 +370,16 @@ func (d *drill) fence(ctx context.Context, c *Client) (string, error) {
 	}
 	limit := min(d.Limit, d.conf.Totem.Token+d.conf.Totem.Consensus+goneMargin)
 	err = d.await(ctx, limit, func() (bool, error) {
-		_, g, err := d.look(ctx)
-		if err == nil && g.State == before.State && g.Owner == before.Owner &&
-			g.ChangedAt().Equal(before.ChangedAt()) {
-			err = failed("%s is still running %s, although its fence agent reported success; "+
+		_, g, err := d.serviceStatus(ctx)
+		if err != nil {
+			return false, err
+		}
+		unchanged := g.State == before.State && g.Owner == before.Owner && g.ChangedAt().Equal(before.ChangedAt())
+		if unchanged {
+			return false, failed("%s is still running %s, although its fence agent reported success; "+
 				"check that the fence entry names the right machine", d.Victim, d.Service)
 		}
-		return err == nil, err
+		return true, nil
 	})
 	if err != nil {
 		return "", err
@@ -398,16 +410,18 @@ func (d *drill) awaitReturn(ctx context.Context, victims ...string) error {
 // putBack brings the service to where it was. What fails here has failed as a move.
 func (d *drill) putBack(ctx context.Context) error {
 	d.returned = true
-	st, g, err := d.look(ctx)
+	st, g, err := d.serviceStatus(ctx)
 	if err != nil {
 		return fmt.Errorf("move %s back to %s: %w", d.Service, d.Home, err)
 	}
-	switch home := st.Node(d.Home); {
+	home := st.Node(d.Home)
+	homeWorks := home != nil && home.Online && home.RGManager
+	switch {
 	case g.OwnerName == d.Home && g.State == api.ServiceStarted:
 		return nil
 	case verify.Check(g).State == verify.Down && !g.Up():
 		return fmt.Errorf(`%v: "haobox status" says what it needs`, verify.Check(g))
-	case home == nil || !home.Online || !home.RGManager:
+	case !homeWorks:
 		return fmt.Errorf(`%s stays on %s: once %s is back, run "haobox service move %[1]s %[3]s"`,
 			d.Service, cmp.Or(g.OwnerName, "another node"), d.Home)
 	}

@@ -1,4 +1,5 @@
-// This file is the drill of a whole site (docs/adr/0175).
+// This file is the drill of a whole site. It switches the site's nodes off, and leaves fenced only the methods that
+// would work after a real loss.
 
 package drill
 
@@ -112,7 +113,10 @@ func (d siteDrill) chooseTargets(ctx context.Context, st *api.Status) error {
 	set := d.conf.Set(localnode.Rules(ctx, d.env, d.conf.Doc, nil))
 	for _, affected := range []bool{true, false} {
 		for _, p := range d.Site.Before {
-			if p.IsInstance || affected != (d.Site.effect(p.Service) != nil) || len(d.targets) == maxClients {
+			if p.IsInstance || len(d.targets) == maxClients {
+				continue
+			}
+			if affected != (d.Site.effect(p.Service) != nil) {
 				continue
 			}
 			t, err := ChooseTarget(ctx, Targets(set.ByID(p.Service), st.Service(p.Service).Health))
@@ -134,8 +138,8 @@ func (d siteDrill) lose(ctx context.Context) error {
 	if _, err := d.promise(ctx); err != nil {
 		return err
 	}
-	if !slices.Equal(agreed.nodes(), d.Site.nodes()) || !maps.Equal(agreed.Only, d.Site.Only) ||
-		!slices.Equal(agreed.Promise.Effects, d.Site.Promise.Effects) {
+	sameFault := slices.Equal(agreed.nodes(), d.Site.nodes()) && maps.Equal(agreed.Only, d.Site.Only)
+	if !sameFault || !slices.Equal(agreed.Promise.Effects, d.Site.Promise.Effects) {
 		return errors.New("the cluster has changed since the plan was made, so no node is fenced; repeat the drill")
 	}
 	var clients []*Client
@@ -152,7 +156,8 @@ func (d siteDrill) lose(ctx context.Context) error {
 	if err == nil {
 		sayf(ctx, "The prediction was correct: %s.%s", detail, clientText(r.Client))
 	}
-	err = cmp.Or(err, d.switchOn(context.WithoutCancel(ctx)))
+	switchErr := d.switchOn(context.WithoutCancel(ctx)) // The nodes must not stay off after a failure.
+	err = cmp.Or(err, switchErr)
 	if err == nil {
 		err = d.awaitReturn(ctx, d.Site.nodes()...)
 	}
@@ -180,7 +185,9 @@ func (d siteDrill) survive(ctx context.Context, clients []*Client) (detail strin
 	err = d.watch(ctx, d.Limit, func(st *api.Status) (bool, error) {
 		err := d.Site.pending(st)
 		for _, c := range clients {
-			err = cmp.Or(err, c.ServedSince(d.env.Clock.Now().Add(-steadyTime)))
+			if err == nil {
+				err = c.ServedSince(d.env.Clock.Now().Add(-steadyTime))
+			}
 		}
 		detail = strings.Join(d.Site.outcome(st), ", ")
 		return err == nil, err
@@ -235,24 +242,24 @@ func (d siteDrill) restrict(ctx context.Context) (lift func(), err error) {
 	renewing, stop := context.WithCancel(ctx)
 	var renewers sync.WaitGroup
 	err = cmp.Or(parallel.Run(len(survivors), func(i int) error {
-		if err := d.tell(ctx, survivors[i], only); err != nil {
+		if err := d.sendRestriction(ctx, survivors[i], only); err != nil {
 			return fmt.Errorf("prepare %s for the drill: %w", survivors[i], err)
 		}
 		renewers.Go(func() {
 			for d.env.Clock.Sleep(renewing, renewEvery) == nil {
-				_ = d.tell(renewing, survivors[i], only) // awaitProofs notices if another method was used.
+				_ = d.sendRestriction(renewing, survivors[i], only) // awaitProofs notices if another method was used.
 			}
 			lifting, cancel := context.WithTimeout(context.WithoutCancel(ctx), renewEvery)
 			defer cancel()
-			_ = d.tell(lifting, survivors[i], api.FenceRestriction{}) // Otherwise it runs out.
+			_ = d.sendRestriction(lifting, survivors[i], api.FenceRestriction{}) // Otherwise it runs out.
 		})
 		return nil
 	})...)
 	return func() { stop(); renewers.Wait() }, err
 }
 
-// tell gives the fenced of a node a restriction.
-func (d siteDrill) tell(ctx context.Context, node string, r api.FenceRestriction) error {
+// sendRestriction gives the fenced of a node a restriction.
+func (d siteDrill) sendRestriction(ctx context.Context, node string, r api.FenceRestriction) error {
 	if node == d.local {
 		return d.daemons.RestrictFencing(ctx, r)
 	}
@@ -266,7 +273,11 @@ func (d siteDrill) switchOff(ctx context.Context) error {
 	nodes := d.Site.nodes()
 	d.Site.Off = slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return !d.canHold(node) })
 	d.Site.Begun = true
-	if err := cmp.Or(d.run.Save(ctx), ctx.Err()); err != nil { // Only a leader with quorum and the lock may fence.
+	err := d.run.Save(ctx) // Only a leader with quorum and the lock may fence.
+	if err == nil {
+		err = ctx.Err()
+	}
+	if err != nil {
 		d.Site.Off, d.Site.Begun = nil, false
 		return err
 	}
@@ -342,7 +353,7 @@ func (d siteDrill) putAllBack(ctx context.Context) error {
 		}
 		one := *d.drill
 		one.FullName, one.Service, one.Home = p.Service, status.Short(p.Service), p.Node
-		_, g, err := one.look(ctx)
+		_, g, err := one.serviceStatus(ctx)
 		if err != nil {
 			return err
 		}
@@ -350,7 +361,8 @@ func (d siteDrill) putAllBack(ctx context.Context) error {
 			continue
 		}
 		after, err := one.forecast(ctx, "relocate "+p.Service+" "+p.Node)
-		if err == nil && after != nil && after.OwnerName == p.Node {
+		canGoBack := err == nil && after != nil && after.OwnerName == p.Node
+		if canGoBack {
 			err = one.putBack(ctx)
 		} else if i >= len(d.Site.Before) {
 			sayf(ctx, `%s stays on %s: "haobox plan relocate %[1]s %[3]s" says why.`, one.Service, g.OwnerName, p.Node)

@@ -44,13 +44,23 @@ func plainTarget(address string) *Target {
 func ParseURL(text string) (*Target, error) {
 	u, err := url.Parse(text)
 	switch {
-	case err != nil || u.Hostname() == "" || !slices.Contains([]string{"http", "https", "tcp", "ping"}, u.Scheme),
-		u.Scheme == "tcp" && u.Port() == "":
+	case err != nil || !isAskable(u):
 		return nil, errors.New("the URL must look like http://HOST/PATH, https://HOST, tcp://HOST:PORT or ping://HOST")
 	case u.User != nil:
 		return nil, errors.New("the URL must not contain a user or a password: choose a page that needs no login")
 	}
 	return plainTarget(u.String()), nil
+}
+
+// isAskable reports whether a URL has a scheme that the client knows, and all that this scheme needs.
+func isAskable(u *url.URL) bool {
+	if u.Hostname() == "" {
+		return false
+	}
+	if u.Scheme == "tcp" {
+		return u.Port() != ""
+	}
+	return slices.Contains([]string{"http", "https", "ping"}, u.Scheme)
 }
 
 // TryURL is ParseURL, and also sends one request. If only that fails, it returns the target with the error.
@@ -118,7 +128,8 @@ func remoteURL(text string, service netip.Addr) string {
 		u.Host = strings.TrimSuffix(net.JoinHostPort(service.String(), u.Port()), ":")
 	}
 	a, _ := netip.ParseAddr(u.Hostname()) // A name gives the zero value.
-	if u.Hostname() == "" || u.Hostname() == "localhost" || a.IsLoopback() {
+	onlyLocal := u.Hostname() == "" || u.Hostname() == "localhost" || a.IsLoopback()
+	if onlyLocal {
 		return ""
 	}
 	return u.String()
@@ -145,7 +156,8 @@ func Targets(top *resource.Node, h api.ServiceHealth) (all []*Target) {
 		for _, port := range h.Ports {
 			all = append(all, plainTarget("tcp://"+netip.AddrPortFrom(a.WithZone(""), port).String()))
 		}
-		if len(h.Ports) == 0 && check.Sockets && !check.Configured() {
+		onlyPingable := len(h.Ports) == 0 && check.Sockets && !check.Configured()
+		if onlyPingable {
 			all = append(all, plainTarget(remoteURL("ping://:", a)))
 		}
 	}

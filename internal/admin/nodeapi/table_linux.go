@@ -36,7 +36,7 @@ func Table(node clusterops.Local) rpc.Table {
 	inviter := invitation.NewInviter(node)
 	trusts, records := clustertrust.Cluster{Env: node.Env, Rollout: node.Node}, truststore.Host{Env: node.Env}
 	nodes, key := lifecycle.Handlers{Node: node}, rekey.Handlers{Node: node}
-	drills := drill.Handlers{Runner: Runner(node)}
+	drills := drill.Handlers{Operations: Runner(node)}
 	disk, monitor := qdisk.Handlers{Node: node}, alerting.Handlers{Node: node}
 	observer, data := nodeview.NewHandlers(node.Env), appdata.Node{Env: node.Env}
 	return rpc.Table{

@@ -79,7 +79,8 @@ func (h Handlers) GetConfig(ctx context.Context, in ConfigQuery) (Configuration,
 	if err == nil && in.Previous {
 		in.Version, err = previous(ctx, h.Node, config.VersionOf(doc))
 	}
-	if err == nil && in.Version != 0 && in.Version != config.VersionOf(doc) {
+	wantsEarlier := err == nil && in.Version != 0 && in.Version != config.VersionOf(doc)
+	if wantsEarlier {
 		doc, err = h.Node.Revision(ctx, in.Version)
 	}
 	if err != nil {
@@ -113,13 +114,16 @@ func (h Handlers) PlanConfig(ctx context.Context, in Proposal) (plan confchange.
 		return plan, rpc.Errorf(rpc.Invalid, "%v", err)
 	}
 	plan, err = h.Node.Plan(ctx, doc)
-	if err == nil && in.Preflight && len(plan.Differences) > 0 {
+	if err != nil {
+		return plan, err
+	}
+	if in.Preflight && len(plan.Differences) > 0 {
 		plan.Problems = h.Node.Preflight(ctx, config.Decode(doc)).Problems
 	}
-	if err == nil && in.Forecast {
+	if in.Forecast {
 		plan.Forecast = h.Node.Forecast(ctx, config.Decode(doc))
 	}
-	return plan, err
+	return plan, nil
 }
 
 // Application is the input of ApplyConfig.
@@ -158,8 +162,11 @@ func (h Handlers) ApplyConfig(ctx context.Context, in Application) (change api.C
 	} else {
 		change, err = applyFile(ctx, h.Node, doc, o, in.Overwrite)
 	}
-	if err != nil || change.NotStarted == nil || in.Force {
+	if err != nil {
 		return change, err
+	}
+	if change.NotStarted == nil || in.Force {
+		return change, nil
 	}
 	return change, fmt.Errorf(`version %d is active, but %s does not start: "haobox why %s" says why, `+
 		`and "haobox config undo" rolls the change back`, change.Version, strings.Join(change.NotStarted, ", "),
@@ -180,12 +187,13 @@ func applyFile(
 			return api.Change{}, err
 		}
 		o.Base = config.VersionOf(now)
-		if !force && from > 0 && from < o.Base && confchange.Differs(now, file) {
+		outdated := from > 0 && from < o.Base && confchange.Differs(now, file)
+		if outdated && !force {
 			last, err := lastChange(ctx, c, o.Base)
 			if err != nil {
 				return api.Change{}, err
 			}
-			// Who applies the same file again and again loses nothing, and need not follow the version.
+			// Somebody who applies the same file again and again loses nothing, and need not update its version.
 			sameFile := last.From == from && last.By == o.By && last.Command == o.Reason &&
 				strings.Contains(o.Reason, ":/")
 			if !sameFile && last.Version != from {
@@ -247,9 +255,18 @@ func previous(ctx context.Context, c Local, inForce int) (int, error) {
 // withoutRollbacks drops the newest changes that were rolled back from a history, with their rollbacks. It also
 // returns the version that then stands for the one in force.
 func withoutRollbacks(all []api.Revision, inForce int) ([]api.Revision, int) {
-	for len(all) > 2 && all[0].Version == inForce && all[1].Version == inForce-1 && all[1].RolledBack &&
-		all[1].Replaces == all[2].Version {
+	for beginsWithRollback(all, inForce) {
 		all, inForce = all[2:], all[2].Version
 	}
 	return all, inForce
+}
+
+// beginsWithRollback reports whether the version in force is the rollback of the change before it, and the history
+// also has the version that this change had replaced.
+func beginsWithRollback(all []api.Revision, inForce int) bool {
+	if len(all) < 3 || all[0].Version != inForce {
+		return false
+	}
+	change := all[1]
+	return change.Version == inForce-1 && change.RolledBack && change.Replaces == all[2].Version
 }

@@ -178,7 +178,7 @@ func FenceRows(conf *config.Config, proofs []api.ProofStatus, node string) []Fen
 				if device != nil {
 					row.Agent = device.Agent
 				}
-				row.judge(proof)
+				row.applyProof(proof)
 				rows = append(rows, row)
 			}
 		}
@@ -189,8 +189,8 @@ func FenceRows(conf *config.Config, proofs []api.ProofStatus, node string) []Fen
 	return rows
 }
 
-// judge fills in what the proof of the row's node says of its device.
-func (r *FenceRow) judge(s api.ProofStatus) {
+// applyProof fills in what the proof of the row's node says of its device.
+func (r *FenceRow) applyProof(s api.ProofStatus) {
 	r.State, r.Detail = FenceUnproven, s.WaitReason
 	if s.Proof == nil {
 		return
@@ -198,7 +198,10 @@ func (r *FenceRow) judge(s api.ProofStatus) {
 	// A method may use one device twice, for two outlets. Then the worse answer counts.
 	var answer *api.DeviceAnswer
 	for i, a := range s.Proof.Answers {
-		if a.Method == r.Method && a.Device == r.Device && (answer == nil || answer.Outcome == api.OutcomeWorks) {
+		if a.Method != r.Method || a.Device != r.Device {
+			continue
+		}
+		if answer == nil || answer.Outcome == api.OutcomeWorks {
 			answer = &s.Proof.Answers[i]
 		}
 	}

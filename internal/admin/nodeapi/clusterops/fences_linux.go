@@ -33,7 +33,8 @@ func (h Handlers) CheckFencing(ctx context.Context, in FenceCheck) (FenceList, e
 	rows, remedy := FenceRows(conf, proofs, in.Node), ""
 	for i, row := range rows {
 		why, known := api.Diagnose(row.Device, row.Detail)
-		rows[i].Detail, remedy = why, cmp.Or(remedy, known)
+		rows[i].Detail = why
+		remedy = cmp.Or(remedy, known)
 		works := slices.ContainsFunc(proofs, func(s api.ProofStatus) bool {
 			s.SelfChecked = false // No other member runs that could ask.
 			return s.Name == row.Node && s.Proven()
@@ -95,9 +96,12 @@ const (
 
 // awaitAnswers waits until this node's fenced has the answers about a node that another member has just recorded.
 func awaitAnswers(ctx context.Context, env platform.Env, node string, want []api.DeviceAnswer) {
+	if want == nil {
+		return
+	}
 	for range platform.Poll(ctx, env.Clock, deliveryPause, deliveryLimit) {
 		proofs, err := askProofs(ctx, env)
-		if err != nil || want == nil || slices.Equal(answersAbout(proofs, node), want) {
+		if err != nil || slices.Equal(answersAbout(proofs, node), want) {
 			return // The caller asks again, and reports any error.
 		}
 	}

@@ -81,7 +81,8 @@ func (l Local) Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptio
 	}
 	outcome, err := l.Node.Apply(ctx, doc, r, func(n configapply.Notice) { o.Progress(n.Text) })
 	change, added := l.describe(outcome)
-	if err == nil && outcome.Activated && !o.SkipNew {
+	awaitsNewServices := err == nil && outcome.Activated && !o.SkipNew
+	if awaitsNewServices {
 		err = l.awaitNew(ctx, added, o, &change)
 	}
 	return change, err
@@ -114,7 +115,8 @@ func (l Local) describe(o confchange.Outcome) (change api.Change, added []string
 	if hint := trust.RemovalHint(oldDoc, doc); hint != "" && !o.RolledBack {
 		change.Notes = append(change.Notes, hint)
 	}
-	change.Interruptions, change.Notes = o.Forecast.Interruptions, append(change.Notes, o.Forecast.Starts...)
+	change.Interruptions = o.Forecast.Interruptions
+	change.Notes = append(change.Notes, o.Forecast.Starts...)
 	before := old.Set(resource.Builtin())
 	for _, top := range next.Set(resource.Builtin()).Tree {
 		if before.TopLevel(top.Resource.Rule.Type, top.Resource.Name()) == nil {
@@ -135,7 +137,8 @@ func (l Local) awaitNew(ctx context.Context, added []string, o api.ApplyOptions,
 	defer cancel()
 	for told := ""; len(added) > 0; {
 		st, err := l.Status(ctx)
-		if api.IsNotRunning(err) || err == nil && !st.Quorate {
+		lacksQuorum := err == nil && !st.Quorate
+		if api.IsNotRunning(err) || lacksQuorum {
 			return nil // The preflight has warned of that.
 		}
 		waits := "rgmanager does not answer"
@@ -145,10 +148,12 @@ func (l Local) awaitNew(ctx context.Context, added []string, o api.ApplyOptions,
 			}
 			s := st.Summary(id)
 			switch {
-			case s != nil && verify.Check(s).Pending():
+			case s == nil:
+				return true
+			case verify.Check(s).Pending():
 				waits = status.Short(id) + " " + verify.Check(s).Text
 				return false
-			case s != nil && s.State != api.ServiceStarted && s.Reason != "":
+			case s.State != api.ServiceStarted && s.Reason != "":
 				change.NotStarted = append(change.NotStarted, status.Short(id))
 				change.Notes = append(change.Notes,
 					fmt.Sprintf("warning: the new service %s does not start: %s", status.Short(id), s.Reason))

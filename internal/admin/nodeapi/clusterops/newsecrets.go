@@ -26,7 +26,8 @@ type NewSecrets struct{ names []string }
 func (n *NewSecrets) Add(ctx context.Context, store SecretStore, c secrets.Change, used []string) (string, error) {
 	taken := func(name string) bool {
 		value := store.Value(name)
-		return slices.Contains(used, name) || value != "" && value != c.Value
+		hasOtherValue := value != "" && value != c.Value
+		return slices.Contains(used, name) || hasOtherValue
 	}
 	for base, i := c.Name, 2; taken(c.Name); i++ {
 		c.Name = base + "-" + strconv.Itoa(i)

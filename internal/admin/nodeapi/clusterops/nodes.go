@@ -68,7 +68,8 @@ func (h Handlers) ChangeNode(ctx context.Context, in NodeChange) (api.Change, er
 		if err != nil {
 			return err
 		}
-		if to.Name+to.Address == "" && to.AltNames == nil {
+		keepsIdentity := to.Name == "" && to.Address == "" && to.AltNames == nil
+		if keepsIdentity {
 			config.Bump(doc) // Each new version makes corosync look the names up.
 		}
 		return edit.SetIdentity(doc, in.Node, to)
@@ -100,7 +101,8 @@ func (h Handlers) GetNodes(ctx context.Context, _ rpc.None) (NodeList, error) {
 			judged := page.Nodes[i]
 			row.State, row.Fencing, row.FencingProven = judged.State, judged.Fencing, judged.Proven
 		}
-		if noStatus == nil && st.Error == "" && st.Node(n.Name) != nil {
+		knownToRGManager := noStatus == nil && st.Error == "" && st.Node(n.Name) != nil
+		if knownToRGManager {
 			row.Standby, row.Services = st.Node(n.Name).Standby, []string{}
 			for _, s := range st.Services {
 				if int(s.Owner) == n.ID {

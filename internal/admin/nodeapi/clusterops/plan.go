@@ -66,7 +66,9 @@ func departure(a whatif.Answer, st *api.Status) string {
 	}
 	for _, n := range st.Nodes {
 		drained := a.Event.Kind == whatif.Standby && slices.Contains(a.Event.Nodes, n.Name)
-		if n.Online && !n.QDisk && (drained || !slices.Contains(a.Survivors, n.Name)) {
+		goes := drained || !slices.Contains(a.Survivors, n.Name)
+		member := n.Online && !n.QDisk
+		if member && goes {
 			words = append(words, n.Name)
 		}
 	}
@@ -78,15 +80,19 @@ func departure(a whatif.Answer, st *api.Status) string {
 
 // eventText completes "If".
 func eventText(a whatif.Answer) string {
-	verbs, several := map[whatif.Kind][2]string{
-		whatif.NodeLoss: {" fails", " fail"},
-		whatif.Leave:    {" shuts down cleanly", " shut down cleanly"},
-		whatif.Standby:  {" is put on standby", " are put on standby"},
-	}, min(len(a.Event.Nodes)-1, 1)
-	if verb, known := verbs[a.Event.Kind]; known {
-		return a.Subject + verb[several]
+	verb, pluralVerb := " fails", " fails"
+	switch a.Event.Kind { //nolint:exhaustive // Any other event is about one site, link or device.
+	case whatif.NodeLoss:
+		pluralVerb = " fail"
+	case whatif.Leave:
+		verb, pluralVerb = " shuts down cleanly", " shut down cleanly"
+	case whatif.Standby:
+		verb, pluralVerb = " is put on standby", " are put on standby"
 	}
-	return a.Subject + " fails"
+	if len(a.Event.Nodes) > 1 {
+		return a.Subject + pluralVerb
+	}
+	return a.Subject + verb
 }
 
 // assumption corrects what rgmanager has assumed, which takes fencing for granted.

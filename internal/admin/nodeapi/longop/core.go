@@ -74,7 +74,13 @@ func (p Policy) stuck() api.OperationState {
 
 // cancels reports whether what has been asked of an operation ends its step.
 func (p Policy) cancels(o api.Operation) bool {
-	return !o.Committed && (o.Halt == api.HaltCancel || o.Halt == api.HaltInterrupt && !p.Graceful)
+	if o.Committed {
+		return false
+	}
+	if o.Halt == api.HaltInterrupt {
+		return !p.Graceful
+	}
+	return o.Halt == api.HaltCancel
 }
 
 // compare orders two versions of the same kind by age. If two nodes have taken the same term, all choose the same one.
@@ -137,8 +143,10 @@ func (r record) nextGeneration(now time.Time) int64 {
 // Without quorum it will get none, and it must not keep a person from stopping or starting the cluster.
 func (r record) admit(p Policy, quorate bool) error {
 	for _, o := range r {
+		getsLeader := quorate && !o.Unlocked
+		inTheWay := getsLeader || !p.Repeatable
 		switch {
-		case o.State == api.OperationRunning && (quorate && !o.Unlocked || !p.Repeatable):
+		case o.State == api.OperationRunning && inTheWay:
 			return fmt.Errorf(`%s is in progress on %s (see "haobox cluster operation list"): %w`,
 				o.Title, o.Leader, ErrBusy)
 		case o.State == api.OperationInterrupted && !p.Repeatable:
@@ -150,7 +158,10 @@ func (r record) admit(p Policy, quorate bool) error {
 
 // nextTerm returns an operation as a new leader has it.
 func nextTerm(o api.Operation, leader string) api.Operation {
-	o.Term, o.Serial, o.Leader, o.Offered = o.Term+1, 0, leader, false
+	o.Term++
+	o.Serial = 0
+	o.Leader = leader
+	o.Offered = false
 	return o
 }
 
@@ -170,7 +181,9 @@ func (a absence) mayTakeOver(o api.Operation) bool {
 		return a.quorate || o.Unlocked
 	case !a.quorate || a.unfenced:
 		return false
-	case o.Unlocked || o.Offered && a.member:
+	case o.Unlocked: // Its leader holds no lock that would show that it is at work.
+		return a.lasted >= silenceLimit
+	case o.Offered && a.member: // The next leader may not have taken the lock yet.
 		return a.lasted >= silenceLimit
 	}
 	return !a.member || a.lasted >= restartGrace
@@ -178,18 +191,24 @@ func (a absence) mayTakeOver(o api.Operation) bool {
 
 // takeOver returns the next term of a running operation that has no leader. If it is still running, local leads it.
 func takeOver(o api.Operation, p Policy, local string) api.Operation {
-	next, lost := nextTerm(o, local), fmt.Sprintf("%s, which was running it, has failed or does not answer", o.Leader)
+	next := nextTerm(o, local)
+	lost := fmt.Sprintf("%s, which was running it, has failed or does not answer", o.Leader)
 	known := p.Name == o.Kind && p.Version == o.Version
-	if known && o.Offered && o.Leader == local {
+	handedOver := o.Offered && o.Leader == local
+	if known && handedOver {
 		return next
 	}
 	if !known {
 		lost = "the release of haobox on " + local + " cannot continue it"
 	}
 	next.Takeovers++
+	pinnedElsewhere := p.Pinned && o.Leader != local
+	mayContinue := known && p.OnLoss != Wait && !pinnedElsewhere && !o.Unlocked
 	switch {
-	case !known || p.OnLoss == Wait || p.Pinned && o.Leader != local || o.Unlocked || next.Takeovers > maxTakeovers:
-		next.State, next.Leader, next.Fault = p.stuck(), o.Leader, cmp.Or(o.Fault, lost)
+	case !mayContinue || next.Takeovers > maxTakeovers:
+		next.State = p.stuck()
+		next.Leader = o.Leader
+		next.Fault = cmp.Or(o.Fault, lost)
 	case !o.Committed:
 		next.Fault = cmp.Or(o.Fault, lost)
 	}

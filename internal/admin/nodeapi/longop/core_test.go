@@ -32,26 +32,45 @@ func interrupted(o *api.Operation) { o.State = api.OperationInterrupted }
 
 func TestMerge(t *testing.T) {
 	t.Parallel()
+	type version struct {
+		id, leader   string
+		term, serial int
+		halt         api.Halt
+	}
 	for name, c := range map[string]struct {
 		a, b api.Operation
-		want string
+		want version
 	}{
-		"a later change":             {running(), running(func(o *api.Operation) { o.Serial++ }), "a 1.10 n1 halt 0"},
-		"a halt survives a takeover": {running(halted), nextTerm(running(), "n2"), "a 2.0 n2 halt 2"},
-		"but not a resume": {
-			running(halted), nextTerm(running(func(o *api.Operation) { o.Attempt++ }), "n1"), "a 2.0 n1 halt 0",
+		"a later change": {
+			running(), running(func(o *api.Operation) { o.Serial++ }),
+			version{id: "a", term: 1, serial: 10, leader: "n1"},
 		},
-		"two take the same term": {nextTerm(running(), "n2"), nextTerm(running(), "n3"), "a 2.0 n3 halt 0"},
+		"a halt survives a takeover": {
+			running(halted), nextTerm(running(), "n2"),
+			version{id: "a", term: 2, leader: "n2", halt: api.HaltCancel},
+		},
+		"but not a resume": {
+			running(halted), nextTerm(running(func(o *api.Operation) { o.Attempt++ }), "n1"),
+			version{id: "a", term: 2, leader: "n1"},
+		},
+		"two take the same term": {
+			nextTerm(running(), "n2"), nextTerm(running(), "n3"),
+			version{id: "a", term: 2, leader: "n3"},
+		},
 		"a new operation": {
 			nextTerm(running(halted), "n2"), running(func(o *api.Operation) { o.ID, o.Generation = "0", 6 }),
-			"0 1.9 n1 halt 0",
+			version{id: "0", term: 1, serial: 9, leader: "n1"},
 		},
 	} {
 		for _, pair := range [][]api.Operation{{c.a, c.b}, {c.b, c.a}} {
 			r, _ := record{}.merge(pair...)
-			got := fmt.Sprintf("%s %d.%d %s halt %d", r[0].ID, r[0].Term, r[0].Serial, r[0].Leader, r[0].Halt)
-			if _, again := r.merge(pair...); got != c.want || len(r) != 1 || again {
-				t.Errorf("%s: got %q, want %q; %d entries, changed again: %v", name, got, c.want, len(r), again)
+			o := r[0]
+			got := version{id: o.ID, leader: o.Leader, term: int(o.Term), serial: int(o.Serial), halt: o.Halt}
+			if got != c.want {
+				t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+			}
+			if _, again := r.merge(pair...); len(r) != 1 || again {
+				t.Errorf("%s: %d entries, changed again: %v", name, len(r), again)
 			}
 		}
 	}

@@ -1,3 +1,5 @@
+// This file has the kinds of operations, and how a handler starts or resumes one.
+
 package longop
 
 import (
@@ -75,7 +77,7 @@ type lockKey struct{}
 // Lock takes the lock for work that has no steps, such as fencing a node. title completes "... is in progress on n1".
 // Operations that are started with the returned context, or with that of a step, share the lock.
 func Lock(ctx context.Context, env platform.Env, title string) (locked context.Context, release func(), err error) {
-	t, err := take(ctx, env, title)
+	t, err := lockAndRefresh(ctx, env, title)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -95,7 +97,8 @@ type lockedView struct {
 	nested bool
 }
 
-func take(ctx context.Context, env platform.Env, title string) (t lockedView, err error) {
+// lockAndRefresh takes the lock, unless ctx shares it already, and asks the members for their record.
+func lockAndRefresh(ctx context.Context, env platform.Env, title string) (t lockedView, err error) {
 	t.lock, t.nested = ctx.Value(lockKey{}).(*lock)
 	if t.nested {
 		t.nodeView = locate(ctx, env)
@@ -129,7 +132,9 @@ func (t lockedView) attempt(ctx context.Context, o api.Operation) api.Operation 
 	if origin.Guest.IsValid() { // A machine that joins has no known user.
 		o.By = "the machine at " + origin.Guest.Addr().Unmap().String()
 	}
-	o.State, o.Attempt, o.Call, o.Fault, o.Halt, o.Takeovers = api.OperationRunning, o.Attempt+1, origin.Call, "", 0, 0
+	o.State, o.Call = api.OperationRunning, origin.Call
+	o.Attempt++
+	o.Fault, o.Halt, o.Takeovers = "", 0, 0
 	return o
 }
 
@@ -140,7 +145,7 @@ func (k Kind[S]) Start(
 	ctx context.Context, node clusterops.Local, title string, prepare func(ctx context.Context, state *S) error,
 ) (*S, error) {
 	state := new(S)
-	t, err := take(ctx, node.Env, title)
+	t, err := lockAndRefresh(ctx, node.Env, title)
 	if err != nil {
 		return state, err
 	}
@@ -176,7 +181,7 @@ func (k Kind[S]) Resume(
 	if err != nil {
 		return o, err
 	}
-	t, err := take(ctx, node.Env, o.Title)
+	t, err := lockAndRefresh(ctx, node.Env, o.Title)
 	if err != nil {
 		return o, err
 	}
@@ -204,12 +209,13 @@ func (k Kind[S]) Resume(
 // reclaim returns the latest version of an operation, if a person may resume or cancel it now.
 func (t lockedView) reclaim(ctx context.Context, p Policy, wanted api.Operation) (api.Operation, error) {
 	o := t.known.of(wanted.Kind)
+	leftRunningElsewhere := o.State == api.OperationRunning && o.Leader != t.local
 	switch {
 	case o.ID != wanted.ID || !o.Unfinished():
 		return o, errEnded(wanted)
 	case !t.quorate && !p.Offline:
 		return o, errNoQuorum
-	case o.State == api.OperationRunning && o.Leader != t.local && unfenced(ctx, t.nodeView, o.Leader):
+	case leftRunningElsewhere && unfenced(ctx, t.nodeView, o.Leader):
 		return o, fmt.Errorf(`%s, which was running %s, has not been fenced yet; see "haobox status"`,
 			o.Leader, o.Title)
 	}
@@ -244,13 +250,19 @@ func (k Kind[S]) begin(
 		return o, err
 	}
 	*state = *new(S)
-	return o, cmp.Or(k.decode(o, state), Outcome(o.OperationSummary))
+	if err := k.decode(o, state); err != nil {
+		return o, err
+	}
+	return o, Outcome(o.OperationSummary)
 }
 
 // Available says why an operation of this kind could not start now, according to this node's record. It takes no lock.
 func (k Kind[S]) Available(env platform.Env) error {
 	known, err := open(env).read()
-	return cmp.Or(err, known.admit(k.Policy, true))
+	if err != nil {
+		return err
+	}
+	return known.admit(k.Policy, true)
 }
 
 // Last returns the latest operation of this kind that this node knows of, and its state. The error is ErrNone if there

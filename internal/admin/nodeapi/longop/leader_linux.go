@@ -1,3 +1,5 @@
+// This file has the leader of an operation: it runs the steps, and keeps the members' record up to date.
+
 package longop
 
 import (
@@ -48,8 +50,8 @@ type Run struct {
 	policy Policy
 	state  any
 	plan   Plan
-	// tell passes a line to the client, if there is one.
-	tell func(line string)
+	// progress passes a line to the client, if there is one.
+	progress func(line string)
 	// depose ends all that this leader does, and cancel only what goes forward.
 	depose, cancel context.CancelCauseFunc
 
@@ -84,9 +86,10 @@ func (r *Run) Sayf(format string, args ...any) {
 	line := fmt.Sprintf(format, args...)
 	r.change(func(o *api.Operation) {
 		excess := max(0, len(o.Log)+1-maxLog)
-		o.Log, o.Dropped = append(slices.Clone(o.Log[excess:]), line), o.Dropped+excess
+		o.Log = append(slices.Clone(o.Log[excess:]), line)
+		o.Dropped += excess
 	})
-	r.tell(line)
+	r.progress(line)
 }
 
 // SetDetail says in "haobox status" what the step is doing: "draining n2".
@@ -140,6 +143,7 @@ func (r *Run) publish(ctx context.Context) error {
 	r.mu.Lock()
 	maps.Copy(r.replicas, answers)
 	r.mu.Unlock()
+	needsReplica := !r.policy.Pinned && len(answers) == 0
 	switch {
 	case !r.heed(known):
 		return errDeposed
@@ -147,7 +151,7 @@ func (r *Run) publish(ctx context.Context) error {
 		return nil
 	case !here.quorate:
 		return errNoQuorum
-	case !r.policy.Pinned && len(answers) == 0 && slices.ContainsFunc(r.replicaNames(), here.member):
+	case needsReplica && slices.ContainsFunc(r.replicaNames(), here.member):
 		return errors.New(`no other member has stored it; see "systemctl status haobox-ricci.socket" there`)
 	case o.Fault != "" && len(answers) > 0: // The full disk that made a step fail must not prevent the undo.
 		return nil
@@ -170,7 +174,8 @@ func (r *Run) heed(known record) (leading bool) {
 	if compare(latest, r.op) == 0 {
 		r.op.Halt = latest.Halt
 	}
-	if !r.op.Unlocked && (compare(latest, r.op) > 0 || !r.held.lock.clustered.Load()) {
+	deposed := compare(latest, r.op) > 0 || !r.held.lock.clustered.Load()
+	if deposed && !r.op.Unlocked {
 		r.depose(errDeposed)
 		return false
 	}
@@ -187,7 +192,9 @@ func (r *Run) replicate(ctx context.Context) {
 	for now := range platform.Poll(ctx, r.Node.Env.Clock, readEvery, platform.NoLimit) {
 		known, _ := r.held.read() // Save reports what is wrong.
 		r.heed(known)
-		if o := r.Operation(); now > 0 && o.Serial != serial || now-shared >= shareEvery {
+		o := r.Operation()
+		changed := now > 0 && o.Serial != serial
+		if changed || now-shared >= shareEvery {
 			serial, shared = o.Serial, now
 			_ = r.publish(ctx)
 		}
@@ -196,7 +203,7 @@ func (r *Run) replicate(ctx context.Context) {
 
 // lead carries out the term. If the operation that it returns is still running, another leader has it or will take it.
 func (r *Run) lead(caller context.Context) (api.Operation, error) {
-	r.tell = func(line string) { rpc.Progress(caller, line) }
+	r.progress = func(line string) { rpc.Progress(caller, line) }
 	ctx := context.WithValue(context.WithoutCancel(caller), lockKey{}, r.held.lock)
 	ctx = rpc.WithProgress(ctx, func(line string) { r.Sayf("%s", line) })
 	ctx = api.WithRequester(ctx, r.Operation().Requester())
@@ -231,7 +238,10 @@ func (r *Run) work(leading, forward context.Context) (api.OperationState, error)
 	if fault == nil {
 		return api.OperationDone, nil
 	}
-	if leading.Err() != nil || forward.Err() == nil && errors.As(fault, new(HandOver)) {
+	if leading.Err() != nil {
+		return api.OperationRunning, fault
+	}
+	if forward.Err() == nil && errors.As(fault, new(HandOver)) {
 		return api.OperationRunning, fault
 	}
 	if forward.Err() != nil && errors.Is(fault, context.Canceled) {
@@ -242,7 +252,8 @@ func (r *Run) work(leading, forward context.Context) (api.OperationState, error)
 		r.plan.Suspend(forward, fault)
 	}
 	cancelled := forward.Err() != nil
-	if r.Operation().Committed || r.plan.Suspend != nil && !cancelled {
+	suspended := r.plan.Suspend != nil && !cancelled
+	if r.Operation().Committed || suspended {
 		return r.policy.stuck(), fault
 	}
 	switch err := r.undo(leading); {
@@ -270,7 +281,8 @@ func (r *Run) advance(ctx context.Context) error {
 		r.heed(known)
 		r.change(func(o *api.Operation) {
 			if ctx.Err() == nil { // heed cancels under the same mutex, so it cannot come after the point of no return.
-				o.Step, o.Committed = step.Name, o.Committed || step.NoReturn
+				o.Step = step.Name
+				o.Committed = o.Committed || step.NoReturn
 			}
 		})
 		if err := each(ctx, r.Save, step.Do, step.Check); err != nil {
@@ -278,7 +290,8 @@ func (r *Run) advance(ctx context.Context) error {
 		}
 		r.Update()
 		r.change(func(o *api.Operation) {
-			o.Step, o.Detail, o.Completed = "", "", append(slices.Clip(o.Completed), step.Name)
+			o.Step, o.Detail = "", ""
+			o.Completed = append(slices.Clip(o.Completed), step.Name)
 		})
 	}
 	return nil

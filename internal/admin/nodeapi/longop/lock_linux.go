@@ -156,7 +156,9 @@ func (l *lock) hold(ctx context.Context, g cluster.Group, events <-chan cluster.
 			return
 		case ev := <-events:
 			view, isView := ev.(cluster.View)
-			if _, lost := ev.(cluster.Lost); lost || isView && !view.Transitional && !view.Has(g.Self()) {
+			_, lost := ev.(cluster.Lost)
+			left := isView && !view.Transitional && !view.Has(g.Self())
+			if lost || left {
 				return
 			}
 			if len(view.Joined) > 0 && l.clustered.Load() {

@@ -1,3 +1,5 @@
+// This file has the handlers that work for operations of all kinds: list, follow, resume, cancel and interrupt.
+
 package longop
 
 import (
@@ -81,14 +83,18 @@ func (m Member) Follow(ctx context.Context, in Selection) (api.OperationSummary,
 	if err != nil {
 		return o.OperationSummary, err
 	}
-	hidden := rpc.OriginOf(ctx).Console != "" && (rootOnly(o) || o.Permission == access.Administer)
+	restricted := rootOnly(o) || o.Permission == access.Administer
+	hidden := restricted && rpc.OriginOf(ctx).Console != ""
 	o.Log = nil
 	o, err = Await(ctx, m.Node.Env, o, func(line string) {
 		if !hidden {
 			rpc.Progress(ctx, line)
 		}
 	})
-	return o.OperationSummary, cmp.Or(err, Outcome(o.OperationSummary))
+	if err != nil {
+		return o.OperationSummary, err
+	}
+	return o.OperationSummary, Outcome(o.OperationSummary)
 }
 
 // Await calls each with the lines of progress that come after those of o, until the operation is no longer running.
@@ -97,8 +103,11 @@ func Await(ctx context.Context, env platform.Env, o api.Operation, each func(lin
 	file, said := reader{env: env}, o.Dropped+len(o.Log)
 	for range platform.Poll(ctx, env.Clock, readEvery, platform.NoLimit) {
 		known, err := file.read()
-		if err != nil || known.of(o.Kind).ID != o.ID {
-			return o, cmp.Or(err, errEnded(o))
+		if err != nil {
+			return o, err
+		}
+		if known.of(o.Kind).ID != o.ID {
+			return o, errEnded(o)
 		}
 		o = known.of(o.Kind)
 		for said = max(said, o.Dropped); said < o.Dropped+len(o.Log); said++ {
@@ -124,7 +133,9 @@ func (m Member) choose(ctx context.Context, in Selection) (o api.Operation, owne
 		return o, nil, errEnded(o)
 	case rootOnly(o) && rpc.OriginOf(ctx).Console != "":
 		return o, nil, rpc.Errorf(rpc.Forbidden, "only root on a node may resume or cancel %s", o.Title)
-	case o.Leader != here.local && (m.policy(o).Pinned || o.Unlocked):
+	case o.Leader == here.local:
+		return o, nil, nil
+	case m.policy(o).Pinned || o.Unlocked:
 		return o, here.peers().Node(o.Leader), nil
 	}
 	return o, nil, nil
@@ -192,8 +203,9 @@ func errCommitted(o api.Operation) error {
 
 // Abort cancels an operation without asking, and returns nil once it is undone. With force, nothing is undone.
 func (m Member) Abort(ctx context.Context, o api.Operation, force bool) (api.Operation, error) {
-	t, err := take(ctx, m.Node.Env, o.Title)
-	if errors.Is(err, ErrBusy) && o.State == api.OperationRunning && !force {
+	t, err := lockAndRefresh(ctx, m.Node.Env, o.Title)
+	leaderAtWork := errors.Is(err, ErrBusy) && o.State == api.OperationRunning
+	if leaderAtWork && !force {
 		return m.stopLeader(ctx, o)
 	}
 	if err != nil {
@@ -230,7 +242,10 @@ func (m Member) stopLeader(ctx context.Context, o api.Operation) (api.Operation,
 	if err != nil || o.State == api.OperationCancelled {
 		return o, err
 	}
-	return o, cmp.Or(Outcome(o.OperationSummary), fmt.Errorf("%s finished before it could be cancelled", o.Title))
+	if err := Outcome(o.OperationSummary); err != nil {
+		return o, err
+	}
+	return o, fmt.Errorf("%s finished before it could be cancelled", o.Title)
 }
 
 // Interrupt is the handler of the operation Interrupt.
@@ -238,9 +253,12 @@ func (m Member) Interrupt(ctx context.Context, in InterruptRequest) (out Interru
 	here := locate(ctx, m.Node.Env)
 	known, err := here.read()
 	for _, o := range known {
-		if o.State == api.OperationRunning && in.Call != "" && o.Call == in.Call {
+		startedByCall := in.Call != "" && o.Call == in.Call
+		if startedByCall && o.State == api.OperationRunning {
 			o.Halt = api.HaltInterrupt
-			out.Found, err = true, cmp.Or(err, here.announce(ctx, o))
+			out.Found = true
+			announceErr := here.announce(ctx, o) // Each of them is told, even after an error.
+			err = cmp.Or(err, announceErr)
 		}
 	}
 	return out, err

@@ -1,3 +1,5 @@
+// This file reads and writes this node's record of operations, and exchanges it with the members.
+
 package longop
 
 import (
@@ -55,8 +57,9 @@ func locate(ctx context.Context, env platform.Env) nodeView {
 	if !errors.Is(err, cluster.ErrNotRunning) {
 		s.unknown = err
 	}
-	if err != nil || !slices.Contains(engine.Members(), engine.Local) ||
-		engine.Cluster != "" && engine.Cluster != s.conf.Name {
+	member := err == nil && slices.Contains(engine.Members(), engine.Local)
+	otherCluster := engine.Cluster != "" && engine.Cluster != s.conf.Name
+	if !member || otherCluster {
 		s.local, _ = localnode.LocalName(ctx, env, s.conf) // A machine that is no node has no name.
 		return s
 	}
@@ -157,7 +160,9 @@ func (s nodeView) answer(in Offer) (Holding, error) {
 	out := Holding{Busy: lockedHere(s.env)} // This comes first, because a leader writes before it unlocks.
 	own, err := s.store(in.Operations...)
 	for _, o := range own {
-		if _, news := in.Operations.merge(o); news && (in.Kind == "" || in.Kind == o.Kind) {
+		asked := in.Kind == "" || in.Kind == o.Kind
+		_, news := in.Operations.merge(o)
+		if asked && news {
 			out.Operations = append(out.Operations, o)
 		}
 	}
@@ -177,8 +182,14 @@ func TokenOf(o api.Operation) Token { return Token{o.Kind, o.Generation, o.Term}
 // Outdated reports whether this node knows of a later leader, or cannot tell.
 func (t Token) Outdated(env platform.Env) bool {
 	known, err := open(env).read()
+	if err != nil {
+		return true
+	}
 	o := known.of(t.Kind)
-	return err != nil || o.Generation > t.Generation || o.Generation == t.Generation && o.Term > t.Term
+	if o.Generation != t.Generation {
+		return o.Generation > t.Generation
+	}
+	return o.Term > t.Term
 }
 
 // reader is for those who read the record several times a second. It parses the files only when the record is new.
@@ -193,7 +204,8 @@ func (r *reader) read() (record, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !os.SameFile(file, r.file) || !file.ModTime().Equal(r.file.ModTime()) || len(r.known) == 0 {
+	unchanged := os.SameFile(file, r.file) && file.ModTime().Equal(r.file.ModTime())
+	if !unchanged || len(r.known) == 0 {
 		r.file = file
 		r.known, err = open(r.env).read()
 	}

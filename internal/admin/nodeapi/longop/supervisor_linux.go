@@ -35,8 +35,10 @@ func (m Member) Supervise(ctx context.Context, log func(line string)) {
 		if o.Unfinished() {
 			awake = idle.Hold()
 		}
-		if o.ID != watched.ID || o.Term != watched.Term || o.Serial != watched.Serial {
-			watched, confirmed, due = o, now, min(due, now+shareEvery)
+		progressed := o.ID != watched.ID || o.Term != watched.Term || o.Serial != watched.Serial
+		if progressed {
+			watched, confirmed = o, now
+			due = min(due, now+shareEvery)
 		}
 		switch {
 		case !o.Unfinished() || lockedHere(env):
@@ -56,7 +58,8 @@ func (m Member) Supervise(ctx context.Context, log func(line string)) {
 // watch reports whether the leader of a running operation is at work. If not, it may take over.
 func (m Member) watch(ctx context.Context, o api.Operation, absent time.Duration) (alive bool) {
 	here := locate(ctx, m.Node.Env)
-	if o.Leader != here.local && (here.member(o.Leader) || o.Unlocked) {
+	mayAnswer := here.member(o.Leader) || o.Unlocked
+	if o.Leader != here.local && mayAnswer {
 		known, answers, _ := here.share(ctx, []string{o.Leader}, Offer{record{o}, o.Kind}) // It has read the answer.
 		if answers[o.Leader].Busy || compare(known.of(o.Kind), o) != 0 {
 			return true
@@ -67,19 +70,24 @@ func (m Member) watch(ctx context.Context, o api.Operation, absent time.Duration
 			return true
 		}
 	}
-	a := absence{here.local, here.quorate, here.member(o.Leader), unfenced(ctx, here, o.Leader), absent}
-	if kind, err := m.kind(o); err == nil && a.quorate && a.unfenced {
+	a := absence{
+		local: here.local, quorate: here.quorate, member: here.member(o.Leader),
+		unfenced: unfenced(ctx, here, o.Leader), lasted: absent,
+	}
+	awaitsFencing := a.quorate && a.unfenced
+	if kind, err := m.kind(o); err == nil && awaitsFencing {
 		kind.unblock(ctx, m.Node, o.Leader)
 	}
 	if !a.mayTakeOver(o) {
 		return false
 	}
-	t, err := take(ctx, here.env, o.Title)
+	t, err := lockAndRefresh(ctx, here.env, o.Title)
 	if err != nil {
 		return false // A leader that hangs keeps the lock until systemd's watchdog ends it.
 	}
 	latest := t.known.of(o.Kind)
-	if compare(latest, o) != 0 || !t.quorate && !o.Unlocked {
+	lacksQuorum := !t.quorate && !o.Unlocked
+	if compare(latest, o) != 0 || lacksQuorum { // Either may have changed before the lock was taken.
 		t.release()
 		return false
 	}
@@ -102,7 +110,8 @@ func (m Member) lead(ctx context.Context, t lockedView, o api.Operation) (api.Op
 	}
 	if err != nil {
 		o.State, o.Fault = r.policy.stuck(), err.Error()
-		return o, cmp.Or(err, t.announce(ctx, o))
+		_ = t.announce(ctx, o) // The first error is the one to report.
+		return o, err
 	}
 	return r.lead(ctx)
 }
