@@ -138,7 +138,9 @@ func (t *Target) isAlias(name, unit string) bool {
 func isConfiguration(name string) bool { return strings.HasPrefix(name, "/etc/") }
 
 func (t *Target) write(name string, text []byte) error {
-	if old, err := t.FS.ReadFile(name); err == nil && (isConfiguration(name) || bytes.Equal(old, text)) {
+	old, err := t.FS.ReadFile(name)
+	keep := isConfiguration(name) || bytes.Equal(old, text)
+	if err == nil && keep {
 		return nil
 	}
 	return t.do("write "+name, func() error {

@@ -50,7 +50,7 @@ func (h Handlers) StartAlone(ctx context.Context, in AloneRequest) (r Result, er
 	if err != nil {
 		return r, err
 	}
-	// This comes first, because all other advice is meant for the node, and not for a copy of it.
+	// This comes first, because all other advice is meant for the node, and not for a cloned guest.
 	if err := machineid.Check(j.Env.FS, j.conf, j.ownName(ctx)).Err(); err != nil {
 		return r, err
 	}
@@ -100,7 +100,7 @@ func (j job) aloneSteps(in AloneRequest, missing []string, r *Result) []longop.S
 		}
 		return err
 	}, Check: func(ctx context.Context) error {
-		return j.await(ctx, j.limit, func() (string, error) { return j.passOn(ctx, engine.Ring.Seq, off) })
+		return j.await(ctx, j.limit, func() (string, error) { return j.reportOff(ctx, engine.Ring.Seq, off) })
 	}}, {
 		Name: "the start of the services", Do: func(ctx context.Context) error { return j.awaitServices(ctx, r) },
 	}}
@@ -171,8 +171,11 @@ func (j job) awaited(ctx context.Context, engine cluster.Status) (names []string
 	domain, _ := j.daemons().FenceDomain(ctx) // Without fenced, it is not established.
 	for _, n := range j.conf.Nodes {
 		id := cluster.NodeID(n.ID)
-		known := engine.Quorate && domain.Established && !slices.Contains(domain.Victims, id)
-		if !known && !slices.Contains(engine.Members(), id) && !j.isHere(ctx, n.Name) {
+		accountedFor := engine.Quorate && domain.Established && !slices.Contains(domain.Victims, id)
+		if accountedFor || slices.Contains(engine.Members(), id) {
+			continue
+		}
+		if !j.isHere(ctx, n.Name) {
 			names = append(names, n.Name)
 		}
 	}
@@ -212,7 +215,8 @@ func (j job) ensureOff(ctx context.Context, name string, in AloneRequest) (evide
 	if errors.As(err, new(*stayout.Reason)) {
 		return 0, err // No confirmation makes this machine the node.
 	}
-	if err == nil && answer.Result.OK && answer.Off {
+	reportedOff := err == nil && answer.Result.OK && answer.Off
+	if reportedOff {
 		if answer.PoweredOff() {
 			return j.believeOff(ctx, name, in)
 		}
@@ -257,7 +261,8 @@ func (j job) believeOff(ctx context.Context, name string, in AloneRequest) (evid
 
 // refuteOff fails if a node answers that is said to be off.
 func (j job) refuteOff(ctx context.Context, name string) error {
-	if sign := status.SignsOf(ctx, j.Env, name).Strongest(name); sign.Liveness >= statuspage.Answering && sign.Node != "" {
+	sign := status.SignsOf(ctx, j.Env, name).Strongest(name)
+	if sign.Liveness >= statuspage.Answering && sign.Node != "" {
 		return errors.New(sign.Advice(name))
 	}
 	return nil
@@ -303,9 +308,9 @@ func (j job) claimQuorum(ctx context.Context, before cluster.Status) (lowered bo
 	return true, nil
 }
 
-// passOn tells fenced about its victims what was known of them in a ring. It returns what this node still lacks.
-// fenced sees for itself that a node was found to be off.
-func (j job) passOn(ctx context.Context, ring uint64, off map[string]evidence) (what string, err error) {
+// reportOff tells fenced which of its victims were fenced or confirmed to be off in a ring. It returns what this node
+// still lacks. fenced sees for itself that a node was found to be off.
+func (j job) reportOff(ctx context.Context, ring uint64, off map[string]evidence) (what string, err error) {
 	domain, _ := j.daemons().FenceDomain(ctx) // Without fenced, this node lacks something.
 	engine, _ := membership(ctx, j.Env)
 	for name, how := range off {

@@ -5,7 +5,6 @@
 package lifecycle
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -59,7 +58,10 @@ func (h Handlers) Destroy(ctx context.Context, in Destruction) (Retirement, erro
 // confirmDestroy checks that the cluster can end, and asks.
 func (j job) confirmDestroy(ctx context.Context) (attendance, error) {
 	others, err := j.rollCall(ctx, forGood, j.peers().Others(ctx)...)
-	if err := cmp.Or(err, checkOwnCorosync(j.Env)); err != nil {
+	if err != nil {
+		return others, err
+	}
+	if err := checkOwnCorosync(j.Env); err != nil {
 		return others, err
 	}
 	running, err := j.checkStoppable(ctx)
@@ -181,7 +183,8 @@ func (j job) checkStoppable(ctx context.Context) (running []string, err error) {
 		return nil, err
 	}
 	domain, err := j.daemons().FenceDomain(ctx)
-	if err == nil && st.Quorate && len(domain.Victims) > 0 && st.MaintenanceUntil.IsZero() {
+	fencingDue := err == nil && st.Quorate && len(domain.Victims) > 0
+	if fencingDue && st.MaintenanceUntil.IsZero() {
 		return nil, notFenced(st.NodeName(domain.Victims[0]))
 	}
 	return ServicesToStop(st)

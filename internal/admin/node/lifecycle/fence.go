@@ -76,7 +76,8 @@ func (j job) examineVictim(ctx context.Context, name string) (d departure, err e
 		return d, errors.New("this node has no quorum, so the services may be running on the missing nodes: " +
 			`"haobox status" shows whether it can continue without them`)
 	}
-	d.conf, d.engine, d.node.ID, d.node.Name = j.conf, engine, cluster.NodeID(node.ID), name
+	d.conf, d.engine = j.conf, engine
+	d.node.ID, d.node.Name = cluster.NodeID(node.ID), name
 	return d, nil
 }
 

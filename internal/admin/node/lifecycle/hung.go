@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file stops a node whose corosync hangs. The daemons would wait for it forever. See docs/adr/0196.
+// This file stops a node whose corosync hangs. The daemons would wait for it forever.
 
 package lifecycle
 

@@ -33,8 +33,8 @@ const (
 	joinLimit = 15 * time.Second
 	// goneLimit bounds the wait until the members have noticed that a node has left.
 	goneLimit = 2 * time.Minute
-	// lookPause is the time between two looks at the cluster, and tellPause between two lines about a wait.
-	lookPause, tellPause = 200 * time.Millisecond, 3 * time.Second
+	// lookPause is the time between two looks at the cluster, and reportPause between two lines about a wait.
+	lookPause, reportPause = 200 * time.Millisecond, 3 * time.Second
 )
 
 // here stands for this node. Its name may change while it starts, when it takes the members' cluster.conf.
@@ -136,8 +136,11 @@ func (j job) machine(ctx context.Context, name string) rpc.Endpoint {
 
 // isHere reports whether a name means this node.
 func (j job) isHere(ctx context.Context, name string) bool {
+	if name == here || name == j.ownName(ctx) {
+		return true
+	}
 	host, _ := j.Env.Hostname() // Without it, only cluster.conf counts.
-	return name == here || name == j.ownName(ctx) || j.conf.Node(name) == nil && name == host
+	return j.conf.Node(name) == nil && name == host
 }
 
 func (j job) ownName(ctx context.Context) string { return localnode.DisplayName(ctx, j.Env, j.conf) }
@@ -166,7 +169,11 @@ func membership(ctx context.Context, env platform.Env) (s cluster.Status, member
 // isMember reports whether an answer of this node's engine makes it a member of the cluster that it is running.
 func isMember(env platform.Env, s cluster.Status) bool {
 	conf, err := localnode.RunningConfig(env)
-	return err == nil && slices.Contains(s.Members(), s.Local) && (s.Cluster == "" || s.Cluster == conf.Name)
+	if err != nil {
+		return false
+	}
+	sameCluster := s.Cluster == "" || s.Cluster == conf.Name
+	return sameCluster && slices.Contains(s.Members(), s.Local)
 }
 
 // status returns what rgmanager knows.
@@ -221,7 +228,7 @@ func (j job) await(ctx context.Context, limit time.Duration, look func() (string
 			return err
 		case waited >= limit:
 			return fmt.Errorf("%w after %v: %s", errLate, phrase.Duration(limit), what)
-		case what != told && waited-toldAt >= tellPause:
+		case what != told && waited-toldAt >= reportPause:
 			told, toldAt = what, waited
 			sayf(ctx, "Waiting: %s.", what)
 		}

@@ -136,7 +136,8 @@ func (h Handlers) Leave(ctx context.Context, in Departure) (r Result, err error)
 	if in.Extent == untilStart {
 		r.Notes, err = stayOut(ctx, env)
 	}
-	return r, cmp.Or(stopCorosync(ctx, env), err)
+	stopErr := stopCorosync(ctx, env) // It stops even if the units could not be disabled.
+	return r, cmp.Or(stopErr, err)
 }
 
 // Reboot returns when systemd has begun to reboot this machine.
@@ -262,8 +263,10 @@ func systemctl(ctx context.Context, env platform.Env, limit time.Duration, verb 
 	_, notBooted := env.FS.Stat("/run/systemd/system") // This is the test of sd_booted(3).
 	units = slices.DeleteFunc(slices.Clone(units), func(name string) bool {
 		unit, _ := systemd.Ctl{Runner: env.Runner, Limit: callLimit}.Show(ctx, name, "LoadState")
-		// If systemd is running and does not answer, the unit counts as installed.
-		return unit["LoadState"] == "not-found" || unit["LoadState"] == "" && notBooted != nil
+		if unit["LoadState"] == "" { // If systemd is running and does not answer, the unit counts as installed.
+			return notBooted != nil
+		}
+		return unit["LoadState"] == "not-found"
 	})
 	if len(units) == 0 {
 		return nil

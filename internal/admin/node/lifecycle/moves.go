@@ -37,7 +37,9 @@ type moves struct {
 // predict says what follows from an event of "haobox plan" on a node.
 func (j job) predict(ctx context.Context, st *api.Status, event, node string) (m moves, err error) {
 	m.From = node
-	if n := st.Node(node); n == nil || !n.RGManager || !st.Quorate {
+	n := st.Node(node)
+	takesServices := n != nil && n.RGManager
+	if !takesServices || !st.Quorate {
 		return m, nil
 	}
 	a, _, err := status.WhatIf(ctx, j.Env, event+" "+node)
@@ -59,12 +61,13 @@ func movesOf(st *api.Status, a whatif.Answer, node string) moves {
 				e.To = gap.Suspect // No promise counts on that node, but rgmanager will try it.
 			}
 		}
-		if e.To != "" && (before == nil || !before.DownAfterFailure()) {
+		wasDown := before != nil && before.DownAfterFailure()
+		if e.To != "" && !wasDown {
 			m.Services = append(m.Services, e.Service)
 		}
 		switch {
 		case e.Indirect || e.IsInstance:
-			continue // A copy stops with its node, and the warning has the services of other nodes.
+			continue // An instance stops with its node, and the warning has the services of other nodes.
 		case e.To != "":
 			moving = append(moving, name+" to "+e.To)
 		default:
@@ -72,7 +75,8 @@ func movesOf(st *api.Status, a whatif.Answer, node string) moves {
 		}
 	}
 	for _, g := range st.Services {
-		if a.Gap(whatif.OfSpread) != nil && g.Owner != 0 && g.OwnerName == node && g.InstanceOf == "" {
+		runsThere := g.Owner != 0 && g.OwnerName == node && g.InstanceOf == ""
+		if runsThere && a.Gap(whatif.OfSpread) != nil {
 			stranded = append(stranded, status.Short(g.Name)) // It is the last member, so the answer has no effects.
 		}
 	}

@@ -16,8 +16,11 @@ import (
 // if they would not, or if this node is not a member. It also works after the daemons of this node have stopped.
 func QuorumLoss(ctx context.Context, env platform.Env) string {
 	engine, member := membership(ctx, env)
+	if !member {
+		return ""
+	}
 	conf, err := localnode.RunningConfig(env)
-	if !member || err != nil || conf.NodeByID(int(engine.Local)) == nil {
+	if err != nil || conf.NodeByID(int(engine.Local)) == nil {
 		return ""
 	}
 	// This node's qdiskd may have stopped, while the disk still votes on the others.

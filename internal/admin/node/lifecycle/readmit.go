@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file lets one command, typed on one node, bring back all nodes that stay out; see docs/adr/0194.
+// This file lets one command, typed on one node, bring back all nodes that stay out.
 
 package lifecycle
 
@@ -74,7 +74,10 @@ func (h Handlers) Readmit(ctx context.Context, in Decision) (out Readmission, er
 		j.Env.Log.Warn(fmt.Sprintf("%s confirms that %s has moved to %v", in.By, name, location))
 		out.Note = fmt.Sprintf("%s now belongs in %v.", name, location)
 	}
-	if !moved && stayout.Current(j.Env.FS) == nil || !in.Start && wantedUnit(ctx, j.Env) == "" {
+	if !moved && stayout.Current(j.Env.FS) == nil { // Nothing keeps it out.
+		return out, nil
+	}
+	if !in.Start && wantedUnit(ctx, j.Env) == "" { // Somebody has stopped it.
 		return out, nil
 	}
 	out.Started = true
@@ -96,8 +99,8 @@ func (j job) launchWith(ctx context.Context, c configapply.Choice) error {
 	return nil
 }
 
-// ConfirmMove takes the word of the person by that the fence devices still control all nodes that have booted at a new
-// location, and starts those.
+// ConfirmMove starts all nodes that have booted at a new location. by is the person who confirms that the fence
+// devices still control them.
 func (h Handlers) ConfirmMove(ctx context.Context, by string) (r Result, err error) {
 	j, err := h.newJob(ctx, clusterops.Waiting{})
 	if err != nil {
@@ -179,7 +182,8 @@ func (j job) awaitReadmitted(ctx context.Context, names []string, wasDown bool, 
 	}
 	r.Text = "The cluster is running on this node."
 	if err == nil && wasDown {
-		j.keepLock, r.Text = true, "The cluster and its services are running."
+		j.keepLock = true
+		r.Text = "The cluster and its services are running."
 		err = j.awaitServices(ctx, r)
 	}
 	return errors.Join(append(left, err)...)

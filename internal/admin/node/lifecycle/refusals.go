@@ -17,7 +17,8 @@ func CheckMovable(st *api.Status, node string) error {
 			`run "haobox cluster maintenance off" first`)
 	}
 	for _, s := range st.Services {
-		if s.Owner != 0 && s.OwnerName == node && s.Flags&api.FlagFrozen != 0 {
+		runsThere := s.Owner != 0 && s.OwnerName == node
+		if runsThere && s.Flags&api.FlagFrozen != 0 {
 			return fmt.Errorf(`%s is frozen on %s: run "haobox service thaw %[1]s" first`, status.Short(s.Name), node)
 		}
 	}

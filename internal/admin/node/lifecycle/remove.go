@@ -113,7 +113,9 @@ func (h Handlers) ReplaceNode(ctx context.Context, in RemovalRequest) (Retiremen
 }
 
 func (s *removal) begin(ctx context.Context, h Handlers, in RemovalRequest) (job, error) {
-	s.RemovalRequest, s.By, s.Trusted = in, rpc.OriginOf(ctx).User, []string{in.Node}
+	s.RemovalRequest = in
+	s.By = rpc.OriginOf(ctx).User
+	s.Trusted = []string{in.Node}
 	s.Result = Retirement{Node: in.Node, Wiped: []string{}}
 	j, err := h.newJob(ctx, in.Waiting)
 	if err == nil {
@@ -242,8 +244,11 @@ func (s *removal) depart(ctx context.Context, j job) error {
 func (s *removal) awaitAbsence(ctx context.Context, j job) error {
 	return j.await(ctx, goneLimit, func() (string, error) {
 		st, err := j.Status(ctx)
-		if err == nil && st.Quorate && st.Error == "" && (st.Node(s.Node) == nil || !st.Node(s.Node).Online) {
-			return "", nil
+		working := err == nil && st.Quorate && st.Error == ""
+		if working {
+			if n := st.Node(s.Node); n == nil || !n.Online {
+				return "", nil
+			}
 		}
 		return "rgmanager does not have quorum without " + s.Node, nil
 	})
@@ -357,10 +362,11 @@ func (j job) examine(ctx context.Context, name string) (d departure, err error) 
 		return d, err
 	}
 	node := st.Node(name)
+	uninformed := st.Error != "" && st.Quorate
 	switch {
 	case len(conf.Nodes) == 1:
 		return d, fmt.Errorf(`%s is the only node: "haobox cluster destroy" removes the cluster`, name)
-	case node == nil || st.Error != "" && st.Quorate:
+	case node == nil || uninformed:
 		return d, fmt.Errorf(`rgmanager does not know yet what is running on %s; see "haobox status"`, name)
 	case node.Local:
 		return d, fmt.Errorf("%s is this machine: run the command on a node that stays", name)
@@ -373,7 +379,8 @@ func (j job) examine(ctx context.Context, name string) (d departure, err error) 
 	}
 	d = departure{conf: conf, node: *node}
 	for _, n := range st.Nodes {
-		if !n.Online && !n.QDisk && !n.Estranged && n.Name != name {
+		absent := !n.Online && !n.QDisk && !n.Estranged
+		if absent && n.Name != name {
 			d.absent = append(d.absent, n.Name)
 		}
 	}
@@ -451,15 +458,17 @@ func planMoves(drain whatif.Answer, st *api.Status, node *api.Node) (moves []str
 		if s.Owner != node.ID {
 			continue
 		}
+		frozen := s.Flags&api.FlagFrozen != 0
+		stopsWithNode := s.InstanceOf != "" && node.RGManager && !frozen
 		switch target := targetOf(drain, s.Name); {
-		case s.InstanceOf != "" && node.RGManager && s.Flags&api.FlagFrozen == 0:
-			continue // A copy stops with its node.
+		case stopsWithNode:
+			continue
 		case target != "":
 			moves = append(moves, name+" to "+target)
 		case !node.RGManager:
 			return nil, fmt.Errorf("%s may still be running on %s, whose rgmanager does not answer; "+
 				`"haobox why %[1]s" says what to do`, name, node.Name)
-		case s.Flags&api.FlagFrozen != 0:
+		case frozen:
 			return nil, fmt.Errorf(`%s is frozen on %s: run "haobox service thaw %[1]s" first`, name, node.Name)
 		case st.Locked:
 			return nil, errors.New(`services are locked, so none can move: run "haobox cluster start" first`)
@@ -513,9 +522,10 @@ func (j job) checkWithout(ctx context.Context, d departure) (notes []string, err
 		return nil, err
 	}
 	next := config.Decode(doc) // It has a new version now.
+	qdeviceVotes := next.Qdevice != nil && d.deviceVotes() > 0
 	live := confchange.Cluster{
 		Members: d.remaining(), Quorate: true, Needed: d.engine.Needed, Systemd: systemd.Running(),
-		DiskAlive: next.Quorumd != nil || next.Qdevice != nil && d.deviceVotes() > 0,
+		DiskAlive: next.Quorumd != nil || qdeviceVotes,
 	}
 	if next.Quorumd != nil {
 		live.DiskFault = j.QuorumDisk.CheckSettings(next)

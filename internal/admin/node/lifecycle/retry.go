@@ -1,7 +1,7 @@
 //go:build linux
 
 // This file follows each start of a node until it has quorum. No daemon may be running meanwhile, so this is what
-// repeats the start and sends the alerts; see docs/adr/0194.
+// repeats the start and sends the alerts.
 
 package lifecycle
 
@@ -47,9 +47,9 @@ type startFacts struct {
 	busy, failed bool
 }
 
-// judge returns the problem that keeps the node from working, if it has one. over says that the start has succeeded,
-// or that somebody has stopped the node.
-func (f startFacts) judge() (kind api.ProblemKind, over bool) {
+// problem returns what keeps the node from working, if anything does. over says that the start has succeeded, or that
+// somebody has stopped the node.
+func (f startFacts) problem() (kind api.ProblemKind, over bool) {
 	switch {
 	case f.refusal != nil:
 		return statuspage.KindStaysOut, false
@@ -86,8 +86,10 @@ func FollowStart(ctx context.Context, env platform.Env, warn func(text string)) 
 		}
 		node, turn := localnode.DisplayName(ctx, env, conf), turns.Load()
 		f := lookAtStart(ctx, env, conf, node)
-		f.busy = f.busy || turn%2 == 1 || turn != turns.Load() // Between its two steps, an attempt looks like a stop.
-		kind, over := f.judge()
+		// Between its two steps, an attempt of retryStart looks like a stop.
+		retrying := turn%2 == 1 || turn != turns.Load()
+		f.busy = f.busy || retrying
+		kind, over := f.problem()
 		switch {
 		case over && f.quorate:
 			alerts.Resolve(conf)
@@ -121,7 +123,8 @@ func lookAtStart(ctx context.Context, env platform.Env, conf *config.Config, nod
 	f.failed = slices.ContainsFunc(units, func(u platform.Unit) bool { return u.Active == "failed" })
 	f.lacksConfig = status.SpareConfig(env) != ""
 	engine, member := membership(ctx, env)
-	f.member, f.quorate, f.refusal = member, member && engine.Quorate, stayout.Current(env.FS)
+	f.member, f.quorate = member, member && engine.Quorate
+	f.refusal = stayout.Current(env.FS)
 	if f.refusal == nil && member { // fenced has asked the hypervisor by now.
 		errors.As(machineid.Check(env.FS, conf, node).Err(), &f.refusal)
 	}

@@ -141,10 +141,15 @@ func (j job) awaitMembers(
 	var page *statuspage.Page
 	err = j.await(ctx, joinLimit+j.conf.Totem.Token, func() (what string, err error) {
 		page, err = j.localPage(ctx)
-		for i := 0; err == nil && what == "" && i < len(names); i++ {
-			what = absence(page, names[i])
+		if err != nil {
+			return "", err
 		}
-		return what, err
+		for _, name := range names {
+			if why := absence(page, name); why != "" {
+				return why, nil
+			}
+		}
+		return "", nil
 	})
 	if err != nil && !errors.Is(err, errLate) {
 		return nil, nil, err
@@ -193,7 +198,10 @@ func (j job) pageOf(ctx context.Context, name string) (*statuspage.Page, error) 
 // rowOf returns a node of a page, or the zero value.
 func rowOf(page *statuspage.Page, name string) statuspage.Node {
 	for _, n := range page.Nodes {
-		if n.Name == name || n.Local && name == here {
+		if n.Name == name {
+			return n
+		}
+		if n.Local && name == here {
 			return n
 		}
 	}
@@ -237,7 +245,8 @@ func (j job) lack(page *statuspage.Page, name string) string {
 	noRGManager := !page.Complete || slices.ContainsFunc(page.Problems, func(p api.Problem) bool {
 		return p.Kind == statuspage.KindRGManagerDown && p.Object == row.Name
 	})
-	if row.Fencing != string(api.NodeMember) || noRGManager && !j.conf.RM.Disabled {
+	lacksRGManager := noRGManager && !j.conf.RM.Disabled
+	if row.Fencing != string(api.NodeMember) || lacksRGManager {
 		return problemOf(page, statuspage.KindNodeUnfenced, statuspage.KindFencedDown, statuspage.KindRGManagerDown)
 	}
 	return ""
@@ -265,8 +274,9 @@ func (j job) awaitServices(ctx context.Context, r *Result) error {
 	var st *api.Status
 	err := j.await(ctx, j.limit, func() (what string, err error) {
 		st, err = j.Status(ctx)
+		ready := err == nil && st.Error == "" && st.Quorate
 		switch {
-		case err != nil || st.Error != "" || !st.Quorate:
+		case !ready:
 			return `rgmanager is not ready; see "haobox status"`, nil //nolint:nilerr // It may be starting.
 		case st.Locked && j.keepLock:
 			return "", errors.New(`the nodes are running, but the services are locked: run "haobox cluster start"`)
@@ -332,9 +342,17 @@ func isAsWanted(st *api.Status, x api.Service) bool {
 	case api.ServiceDisabled:
 		return !x.Failures.Disabled
 	}
+	if x.State != api.ServiceStopped {
+		return false
+	}
+	if x.Wait.For == api.WaitForVacancy {
+		return true
+	}
 	home := st.Node(x.InstanceOn)
-	return x.State == api.ServiceStopped &&
-		(x.Wait.For == api.WaitForVacancy || home != nil && (!home.Online || home.Standby))
+	if home == nil {
+		return false
+	}
+	return !home.Online || home.Standby // An instance does not run without its node.
 }
 
 // isGivenUp reports whether a service will not start soon without a person.

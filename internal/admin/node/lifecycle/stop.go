@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file stops the cluster on one node or on all, until somebody starts it again. See docs/adr/0127.
+// This file stops the cluster on one node or on all, until somebody starts it again.
 
 package lifecycle
 
@@ -69,14 +69,18 @@ func (h Handlers) RebootNode(ctx context.Context, in NodeRequest) (r Result, err
 	if !j.hung {
 		engine, member = membership(ctx, j.Env)
 	}
+	targetIsMember := member && j.conf.Node(in.Node) != nil && slices.Contains(engine.Members(), j.idOf(in.Node))
 	switch {
 	case j.hung && j.isHere(ctx, in.Node): // Otherwise the shutdown would wait for the daemons, and they for corosync.
 		r, err = j.stopHung(ctx, in.Node, untilBoot)
-	case member && j.conf.Node(in.Node) != nil && slices.Contains(engine.Members(), j.idOf(in.Node)):
+	case targetIsMember:
 		r, err = j.stopMember(ctx, in, untilBoot, "the reboot of "+in.Node, in.Node+" leaves the cluster and reboots.")
 	case j.isHere(ctx, in.Node) && runningDaemon(j.Env) != "": // A reboot may be the only cure for that.
-		err = cmp.Or(h.CheckStop(ctx), r.confirm(ctx, in.Node+" reboots. Warning: its daemons are running, but "+
-			"corosync does not say that it is a member, so the effect on services and quorum is unknown."))
+		if err := h.CheckStop(ctx); err != nil {
+			return r, err
+		}
+		err = r.confirm(ctx, in.Node+" reboots. Warning: its daemons are running, but "+
+			"corosync does not say that it is a member, so the effect on services and quorum is unknown.")
 	case j.isHere(ctx, in.Node):
 		err = r.confirm(ctx, in.Node+" reboots. The cluster is not running there.")
 	default: // Only that node knows what is running there.
@@ -128,8 +132,10 @@ func (j job) stopMember(ctx context.Context, in NodeRequest, how extent, title, 
 		} else {
 			_, err = j.rollCall(ctx, how, in.Node)
 		}
-		if self && ask == nil && m.Services != nil {
-			m.Services, r.Notes = nil, []string{"This node cannot reach another member, " +
+		cannotWatch := self && ask == nil
+		if cannotWatch && m.Services != nil {
+			m.Services = nil
+			r.Notes = []string{"This node cannot reach another member, " +
 				`so it could not watch the services after it had left: see "haobox status" on a member.`}
 		}
 		if err != nil {
@@ -267,7 +273,8 @@ func (j job) mayRunServices(ctx context.Context, engine cluster.Status) bool {
 func (d departure) quorumLoss(ctx context.Context, env platform.Env) string {
 	c := whatif.Cluster{Layout: d.conf.Layout(), States: map[string]whatif.State{}}
 	c.Quorum, c.Arbiter.Votes = d.engine.Needed, d.deviceVotes()
-	if d.conf.Quorumd != nil && d.conf.Quorumd.MasterWins && len(d.remaining()) == 1 {
+	masterWins := d.conf.Quorumd != nil && d.conf.Quorumd.MasterWins
+	if masterWins && len(d.remaining()) == 1 {
 		c.Arbiter.Votes = d.conf.DeviceVotes() // The last node becomes the disk's master.
 	}
 	for _, n := range c.Nodes {
@@ -324,7 +331,8 @@ func (j job) rollCall(ctx context.Context, how extent, nodes ...string) (a atten
 	for _, r := range peer.CallMembers(ctx, j.peers(), nodes, CheckLeave, Departure{how}) {
 		switch {
 		case r.Err == nil:
-			a.reached, a.daemons = append(a.reached, r.Node), a.daemons || r.Out.Daemons
+			a.reached = append(a.reached, r.Node)
+			a.daemons = a.daemons || r.Out.Daemons
 		case errors.Is(r.Err, cluster.ErrNotMember):
 			a.absent = append(a.absent, r.Node)
 		case how == forGood:
@@ -375,9 +383,10 @@ func (h Handlers) Stop(ctx context.Context, in ClusterRequest) (r Result, err er
 				return j.leave(ctx, daemonsOnly, &r.Notes, here)[0]
 			}},
 			{Name: "the stop of corosync", Do: func(ctx context.Context) error {
+				othersErr := j.leaveAndAwait(ctx, untilStart, &r.Notes, others.reached...)
 				// This node must not stay behind, even if another one does.
-				return cmp.Or(j.leaveAndAwait(ctx, untilStart, &r.Notes, others.reached...),
-					j.leaveSelf(ctx, run, untilStart, &r.Notes))
+				ownErr := j.leaveSelf(ctx, run, untilStart, &r.Notes)
+				return cmp.Or(othersErr, ownErr)
 			}},
 		}
 	})
@@ -416,7 +425,11 @@ func (j job) confirmStop(ctx context.Context, engine cluster.Status, others atte
 	var running, plan []string
 	_, noStatus := j.Status(ctx)
 	onlyCorosync := !others.daemons && runningDaemon(j.Env) == "" // An earlier stop has lost its leader.
-	if noStatus == nil || j.mayRunServices(ctx, engine) && !onlyCorosync {
+	mustCheck := noStatus == nil
+	if !mustCheck && !onlyCorosync {
+		mustCheck = j.mayRunServices(ctx, engine)
+	}
+	if mustCheck {
 		running, err = j.checkStoppable(ctx)
 	}
 	if err != nil {
@@ -438,7 +451,8 @@ func (j job) confirmStop(ctx context.Context, engine cluster.Status, others atte
 // ends with the last rgmanager.
 func (j job) lockAndStopServices(ctx context.Context) error {
 	st, err := j.Status(ctx)
-	if err != nil || !st.Quorate || st.Error != "" {
+	working := err == nil && st.Quorate && st.Error == ""
+	if !working {
 		return nil //nolint:nilerr // confirmStop has seen that the cluster starts no service.
 	}
 	_, err = j.daemons().Lock(ctx, api.Lock{Lock: new(true)})
@@ -448,16 +462,16 @@ func (j job) lockAndStopServices(ctx context.Context) error {
 	return j.stopServices(ctx, "stop")
 }
 
-// requestForEach sends a request for each service that runs, or is on its way. Copies come last, because other
+// requestForEach sends a request for each service that runs, or is on its way. Clones come last, because other
 // services use them.
 func (j job) requestForEach(ctx context.Context, st *api.Status, action string) {
 	client := j.daemons().WithLimit(j.limit)
 	const atOnce = 16 // Our choice: rgmanager limits its clients.
 	turns := make(chan struct{}, atOnce)
-	for _, copies := range []bool{false, true} {
+	for _, clones := range []bool{false, true} {
 		var all sync.WaitGroup
 		for _, s := range st.Services {
-			if s.State == api.ServiceDisabled || (s.InstanceOf != "") != copies {
+			if s.State == api.ServiceDisabled || (s.InstanceOf != "") != clones {
 				continue
 			}
 			turns <- struct{}{}

@@ -64,7 +64,8 @@ func (j job) checkStopped(ctx context.Context) (others []string, err error) {
 			if err != nil {
 				return nil, fmt.Errorf(`ask %s whether it is stopped: %w; run "haobox node stop" there`, n.Name, err)
 			}
-			runs, others = rowOf(page, here).State == "online", append(others, n.Name)
+			runs = rowOf(page, here).State == "online"
+			others = append(others, n.Name)
 		}
 		if runs {
 			return nil, fmt.Errorf(`the cluster is running on %s: run "haobox cluster stop" first`, n.Name)

@@ -1,5 +1,5 @@
-// Package maintenance takes a node or the whole cluster out of service and back: standby, disarming, and the word of
-// an administrator that a node runs no services.
+// Package maintenance takes a node or the whole cluster out of service and back: standby, maintenance mode, and the
+// word of an administrator that a node runs no services.
 package maintenance
 
 import (

@@ -89,7 +89,9 @@ func (h Handlers) Standby(ctx context.Context, in StandbyRequest) (out StandbyRe
 		return out, err
 	}
 	o := h.operator(ctx, in.Waiting)
-	if n := st.Node(in.Node); !in.Off && st.Quorate && n != nil && n.RGManager { // Otherwise nothing moves.
+	n := st.Node(in.Node)
+	mayMoveServices := !in.Off && st.Quorate && n != nil && n.RGManager
+	if mayMoveServices {
 		if err := h.confirmDrain(ctx, o, n.Name); err != nil {
 			return out, err
 		}
@@ -158,9 +160,9 @@ func (h Handlers) Idle(ctx context.Context, in IdleRequest) (out clusterops.Conf
 	return clusterops.Confirmation{Node: n.Name, Changed: a.Code == api.ResultOK}, nil
 }
 
-// TurnOnRequest is the input of Disarm.
+// TurnOnRequest is the input of TurnOn.
 type TurnOnRequest struct {
-	// Seconds is how long the cluster stays disarmed, at most a week.
+	// Seconds is how long the cluster stays in maintenance mode, at most a week.
 	Seconds int `json:"seconds"`
 	// Reason is shown in the logs and in the status.
 	Reason string `json:"reason,omitempty"`
@@ -172,11 +174,11 @@ func (in TurnOnRequest) Target() string {
 	return "for " + phrase.Duration(time.Duration(in.Seconds)*time.Second)
 }
 
-// Mode is the output of Arm and Disarm.
+// Mode is the output of TurnOn and TurnOff.
 type Mode struct {
 	// Done says that both daemons have taken the decision. An error beside it says what still needs attention.
 	Done bool `json:"done"`
-	// Until is when a disarmed cluster arms itself.
+	// Until is when maintenance mode ends by itself.
 	Until time.Time `json:"until,omitzero"`
 }
 
@@ -186,7 +188,7 @@ func (h Handlers) TurnOn(ctx context.Context, in TurnOnRequest) (Mode, error) {
 	if err := d.Check(); err != nil {
 		return Mode{}, rpc.Errorf(rpc.Invalid, "%v", err)
 	}
-	if d.Seconds < 1 { // That would arm the cluster.
+	if d.Seconds < 1 { // That would turn maintenance mode off.
 		return Mode{}, rpc.Errorf(rpc.Invalid, "--for must be at least 1s")
 	}
 	until := h.Node.Env.Clock.Now().Add(time.Duration(d.Seconds) * time.Second)

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package sharedstorage prepares a node for shared storage: DLM, lvmlockd and shared volumes. Its functions are the steps
-// of haobox-dlm.service and haobox-clvmd.service (docs/adr/0042). Each takes the running cluster.conf.
+// Package sharedstorage prepares a node for shared storage: DLM, lvmlockd and shared volumes. Its functions are the
+// steps of haobox-dlm.service and haobox-clvmd.service. Each takes the running cluster.conf.
 package sharedstorage
 
 import (
@@ -28,9 +28,9 @@ const (
 	DLMConf = "/etc/dlm/dlm.conf"
 	// LVMConf overrides lvm.conf(5).
 	LVMConf = "/etc/lvm/lvmlocal.conf"
-	// domainEvery is how often fenced is asked whether it is done. Ours.
+	// domainEvery is how often fenced is asked whether it is done. Our choice.
 	domainEvery = 500 * time.Millisecond
-	// activateLimit bounds the activation of all shared volumes. Ours.
+	// activateLimit bounds the activation of all shared volumes. Our choice.
 	activateLimit = 10 * time.Minute
 )
 
