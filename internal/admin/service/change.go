@@ -23,7 +23,9 @@ func (o Operator) change(
 	ctx context.Context, spec *Spec, check bool, edit func(*xmldoc.Document) error,
 ) (api.Change, error) {
 	options := o.Options
-	options.Check, options.Wait, options.SkipNew = check, o.Wait, true
+	options.Check = check
+	options.Wait = o.Wait
+	options.SkipNew = true
 	change, err := clusterops.Change(ctx, o.Cluster, options, func(doc *xmldoc.Document) error {
 		old := doc.Clone()
 		if err := edit(doc); err != nil {
@@ -93,10 +95,11 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 		return Result{}, err
 	}
 	result := resultOf(s, change.Changed)
+	stoppedByPerson := s.State == api.ServiceDisabled && s.Reason == ""
 	switch {
 	case s.State == api.ServiceStopped && !added.settings().Autostart:
 		o.Progress("with autostart=0 the cluster does not start it automatically")
-	case s.State == api.ServiceDisabled && s.Reason == "" && !change.Changed:
+	case stoppedByPerson && !change.Changed:
 		err = fmt.Errorf(`%s already exists, but an administrator has stopped it; run "haobox service start %[1]s"`,
 			name)
 	case s.Up(), s.State == api.ServiceFailed, change.Changed && s.Reason != "":
@@ -186,7 +189,7 @@ func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
 	}
 	spec.resolveAliases(h.Node.Env.FS)
 	o := h.editor(ctx, in)
-	st, s, err := o.look(ctx, in.Service)
+	st, s, err := o.serviceStatus(ctx, in.Service)
 	if err == nil {
 		s, err = o.settle(ctx, s.Name)
 	}
@@ -212,8 +215,10 @@ func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
 		}
 	}
 	before := slices.AppendSeq(learnedPorts(st, s.Name), maps.Keys(reportsOn(st, s.Name)))
-	result, change, err := r.carryOutWithPorts(ctx, plan.Interruptions != nil || spec.health != nil, before)
-	if err == nil && (plan.Interruptions != nil || spec.health != nil || spec.choosesPorts()) {
+	mayRepair := plan.Interruptions != nil || spec.health != nil
+	result, change, err := r.carryOutWithPorts(ctx, mayRepair, before)
+	mayChangePorts := mayRepair || spec.choosesPorts()
+	if err == nil && mayChangePorts {
 		err = o.offerPorts(ctx, r.edited, spec, before, &result)
 	}
 	change.Interruptions = plan.Interruptions
@@ -229,16 +234,22 @@ func (r *revision) carryOut(ctx context.Context, mayRepair bool) (result Result,
 		return Result{}, change, err
 	}
 	was, wait := r.service, r.settle
-	if was.Up() && (mayRepair || was.Unhealthy()+was.Unproven() == "") {
+	served := was.Unhealthy() == "" && was.Unproven() == ""
+	mustServe := mayRepair || served
+	if was.Up() && mustServe {
 		wait = r.proveStarted
 	}
 	now, err := wait(ctx, was.Name)
-	switch {
-	case err != nil:
+	if err != nil {
 		return Result{}, change, err
-	case now.Health.State == api.HealthFailing && mayRepair && (now.Health.Check != "" || r.spec.health == nil):
+	}
+	checkRemoved := now.Health.Check == "" && r.spec.health != nil
+	notRepaired := mayRepair && now.Health.State == api.HealthFailing
+	stoppedListening := was.Health.State == api.HealthPassing && now.Health.State == api.HealthUnknown
+	switch {
+	case notRepaired && !checkRemoved:
 		return Result{}, change, fmt.Errorf("the change is active, but %w", unhealthy(now, ""))
-	case was.Health.State == api.HealthPassing && now.Health.State == api.HealthUnknown && r.spec.health == nil:
+	case stoppedListening && r.spec.health == nil:
 		r.Progress("warning: " + shortName(now.Name) +
 			` no longer listens on any port; "haobox config undo" rolls the change back`)
 	}
@@ -285,7 +296,8 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 	unclean := false
 	for _, id := range stopped {
 		_, err = o.stop(ctx, id)
-		if err != nil && (!o.Options.Force || errors.Is(err, errStillBusy)) {
+		overruled := o.Options.Force && !errors.Is(err, errStillBusy)
+		if err != nil && !overruled {
 			return Result{}, err
 		}
 		unclean = unclean || err != nil

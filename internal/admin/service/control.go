@@ -53,7 +53,9 @@ type Operator struct {
 
 // NewOperator returns the Operator for the call of ctx. Outside a call it reports no progress, and refuses whatever
 // needs a confirmation.
-func NewOperator(ctx context.Context, node clusterops.Local, change clusterops.ChangeOptions, w clusterops.Waiting) Operator {
+func NewOperator(
+	ctx context.Context, node clusterops.Local, change clusterops.ChangeOptions, w clusterops.Waiting,
+) Operator {
 	options := change.Options(ctx)
 	return Operator{
 		Cluster: node, Clock: node.Env.Clock, Wait: w.Limit(ctx, node, DefaultWait),
@@ -117,8 +119,8 @@ func (o Operator) status(ctx context.Context) (*api.Status, error) {
 	return st, err
 }
 
-// look returns the state of a service.
-func (o Operator) look(ctx context.Context, name string) (*api.Status, *api.Service, error) {
+// serviceStatus returns the state of a service.
+func (o Operator) serviceStatus(ctx context.Context, name string) (*api.Status, *api.Service, error) {
 	st, err := o.status(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -148,9 +150,9 @@ func hindrance(st *api.Status, s *api.Service, starts bool) error {
 	return nil
 }
 
-// lookToAct is look for a service that nothing hinders.
+// lookToAct is serviceStatus for a service that nothing hinders.
 func (o Operator) lookToAct(ctx context.Context, name string, starts bool) (*api.Status, *api.Service, error) {
-	st, s, err := o.look(ctx, name)
+	st, s, err := o.serviceStatus(ctx, name)
 	if err == nil {
 		err = hindrance(st, s, starts)
 	}
@@ -180,10 +182,12 @@ func (o Operator) request(ctx context.Context, r api.Request) error {
 			if a.Code != told {
 				o.Progress(fmt.Sprintf("waiting until the cluster can act on %s (%s)", shortName(r.Service), a.Text))
 			}
-			told, err = a.Code, o.Clock.Sleep(limited, 10*lookPause)
+			told = a.Code
+			err = o.Clock.Sleep(limited, 10*lookPause)
 		}
+		expired := limited.Err() != nil && ctx.Err() == nil
 		switch {
-		case err != nil && limited.Err() != nil && ctx.Err() == nil:
+		case err != nil && expired:
 			return o.timedOut(r.Service, "has not finished")
 		case err != nil && ctx.Err() != nil:
 			return o.gaveUp(ctx, r.Service, "has not finished")
@@ -218,7 +222,11 @@ func (o Operator) send(ctx context.Context, r api.Request) (api.Answer, error) {
 	defer cancel()
 	narrator.Go(func() {
 		for told := ""; o.Clock.Sleep(ctx, quietTime) == nil; {
-			if _, s, err := o.look(ctx, r.Service); err == nil && s.Unproven() != "" && s.Unproven() != told {
+			_, s, err := o.serviceStatus(ctx, r.Service)
+			if err != nil {
+				continue
+			}
+			if s.Unproven() != "" && s.Unproven() != told {
 				told = s.Unproven()
 				o.Progress(shortName(s.Name) + " " + told)
 			}
@@ -230,18 +238,23 @@ func (o Operator) send(ctx context.Context, r api.Request) (api.Answer, error) {
 // refusal says why a request has failed, and how the service is now.
 func (o Operator) refusal(ctx context.Context, r api.Request, a api.Answer) error {
 	why := strings.Replace(cmp.Or(a.Reason, a.Text), "clusvcadm --force", "--force", 1)
-	_, s, err := o.look(ctx, r.Service)
-	switch {
-	case err != nil:
+	_, s, err := o.serviceStatus(ctx, r.Service)
+	if err != nil {
 		return fmt.Errorf("%s %s: %s", r.Action, shortName(r.Service), why)
+	}
+	restored := s.State == api.ServiceStarted && a.Code == api.ResultRestored
+	blockedByFailedStop := r.Action == "enable" && a.Code == api.ResultFail && s.StopFailed()
+	ruledOut := a.Code == api.ResultNoNode || a.Code == api.ResultDepend
+	targetRuledOut := r.Target != 0 && a.Reason != "" && ruledOut
+	switch {
 	case s.Unhealthy() != "" && a.Code == api.ResultFail:
 		return unhealthy(s, a.Reason)
 	case s.Flags&api.FlagPartial != 0 && a.Code == api.ResultFail:
 		return notRunning(s, cmp.Or(a.Reason, s.Reason))
-	case s.State == api.ServiceStarted && a.Reason == "" && a.Code == api.ResultRestored:
+	case restored && a.Reason == "":
 		return fmt.Errorf(`%s is still running on %s: no other node can take it; see "haobox why %[1]s"`,
 			shortName(s.Name), s.OwnerName)
-	case s.State == api.ServiceStarted && a.Code == api.ResultRestored:
+	case restored:
 		return fmt.Errorf(`%s could not move: %s; it was stopped for the attempt, and moved back to %s; `+
 			`see "haobox why %[1]s"`, shortName(s.Name), why, s.OwnerName)
 	case s.State == api.ServiceStarted:
@@ -250,8 +263,7 @@ func (o Operator) refusal(ctx context.Context, r api.Request, a api.Answer) erro
 		return fmt.Errorf("%s could not be stopped, and parts of it may still be running: %s; fix that, "+
 			`and repeat this; if you are sure that no part of it is running, add --force to "haobox service stop"`,
 			shortName(s.Name), cmp.Or(a.Reason, s.Reason, a.Text))
-	case r.Action == "enable" && a.Code == api.ResultFail && s.StopFailed(),
-		r.Target != 0 && a.Reason != "" && (a.Code == api.ResultNoNode || a.Code == api.ResultDepend):
+	case blockedByFailedStop || targetRuledOut:
 		return fmt.Errorf("%s was not started: %s", shortName(s.Name), why)
 	}
 	return notRunning(s, cmp.Or(a.Reason, s.Reason, s.Wait.Text, a.Text))
@@ -309,7 +321,7 @@ func (o Operator) settle(ctx context.Context, id string) (*api.Service, error) {
 func (o Operator) await(ctx context.Context, id string, busy func(*api.Service) string) (*api.Service, error) {
 	what := ""
 	for waited := range o.poll(ctx) {
-		_, s, err := o.look(ctx, id)
+		_, s, err := o.serviceStatus(ctx, id)
 		if err != nil {
 			return nil, err
 		}
@@ -362,7 +374,7 @@ func (o Operator) proveStarted(ctx context.Context, id string) (*api.Service, er
 	if verify.CheckOn(verify.Terms{Unhealthy: true, Failures: s.Failures}, s).Failed() {
 		return nil, notRunning(s, cmp.Or(s.Reason, s.Wait.Text))
 	}
-	return s, o.missingCopy(ctx, id)
+	return s, o.missingInstance(ctx, id)
 }
 
 // undecided says what a service has yet to show, or returns "" once it has a verdict.
@@ -402,15 +414,17 @@ func (o Operator) Start(ctx context.Context, name, node string) (Result, error) 
 		return Result{}, err
 	}
 	if st.Instances(s.Name) != nil {
-		return o.startCopies(ctx, st, s.Name, node)
+		return o.startInstances(ctx, st, s.Name, node)
 	}
 	target, err := nodeID(st, node)
 	if err != nil {
 		return Result{}, err
 	}
-	name, runs, partial := shortName(s.Name), s.Up(), s.Flags&api.FlagPartial != 0
+	name = shortName(s.Name)
+	runs, partial := s.Up(), s.Flags&api.FlagPartial != 0
+	elsewhere := target != 0 && s.Owner != target
 	switch {
-	case runs && target != 0 && s.Owner != target:
+	case runs && elsewhere:
 		err = fmt.Errorf(`%s is running on %s; to move it, run "haobox service move %[1]s %[3]s"`,
 			name, s.OwnerName, node)
 	case s.Wait.For == api.WaitForHealth: // Another request would end that wait.
@@ -452,7 +466,8 @@ func (o Operator) clear(ctx context.Context, s *api.Service) error {
 // disable has a service stopped. With force, the cluster forgets a stop that fails twice.
 func (o Operator) disable(ctx context.Context, id string, force bool) error {
 	err := o.request(ctx, api.Request{Service: id, Action: "disable"})
-	if err == nil || !force || errors.Is(err, errStillBusy) {
+	stopFailed := err != nil && !errors.Is(err, errStillBusy)
+	if !stopFailed || !force {
 		return err
 	}
 	return o.request(ctx, api.Request{Service: id, Action: "disable", Force: true})
@@ -540,12 +555,12 @@ func (o Operator) restartNow(ctx context.Context, name string) (Result, error) {
 		return Result{}, err
 	}
 	if st.Instances(s.Name) != nil {
-		return o.restartCopies(ctx, st, s.Name)
+		return o.restartInstances(ctx, st, s.Name)
 	}
 	return o.restartOne(ctx, s)
 }
 
-// restartOne restarts a service without copies, or one copy.
+// restartOne restarts an ordinary service, or one instance of a clone.
 func (o Operator) restartOne(ctx context.Context, s *api.Service) (Result, error) {
 	o.Progress(fmt.Sprintf("restarting %s on %s", shortName(s.Name), s.OwnerName))
 	if err := o.request(ctx, api.Request{Service: s.Name, Action: "restart", Force: o.Options.Force}); err != nil {
@@ -571,7 +586,8 @@ func (o Operator) Move(ctx context.Context, name, node string) (Result, error) {
 	if r.Target, err = nodeID(st, node); err != nil {
 		return Result{}, err
 	}
-	if strings.HasPrefix(s.Name, "vm:") && r.Target != 0 && !o.NoMigration {
+	migrates := strings.HasPrefix(s.Name, "vm:") && r.Target != 0 && !o.NoMigration
+	if migrates {
 		r.Action = "migrate"
 	}
 	err = o.ConfirmOthers(ctx, r.Action, s.Name, node)

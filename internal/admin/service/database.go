@@ -107,7 +107,7 @@ type UpgradeRequest struct {
 	clusterops.Waiting
 }
 
-// PostgresSet gives all copies of a database some settings, and waits until the running ones have taken them.
+// PostgresSet gives all instances of a database some settings, and waits until the running ones have taken them.
 func (h Handlers) PostgresSet(ctx context.Context, in SettingsChange) (SharedResult, error) {
 	return NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting).changeShared(ctx, in.Service, "settings",
 		func(old string) (string, error) { return editSettings(old, in.Settings) })

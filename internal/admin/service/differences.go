@@ -1,4 +1,4 @@
-// This file records which differences between the nodes of a service are intended (docs/adr/0190).
+// This file records which differences between the nodes of a service are intended.
 
 package service
 

@@ -24,7 +24,7 @@ type downtime struct {
 	procedure
 	// Node leads the operation, and has its files.
 	Node string `json:"node"`
-	// Running are the copies that ran before the stop, and Owner is where the role ran, or "".
+	// Running are the instances that ran before the stop, and Owner is where the role ran, or "".
 	Running []string `json:"running,omitempty"`
 	Owner   string   `json:"owner,omitempty"`
 }
@@ -43,15 +43,15 @@ func paramsOf(value func(name string) string, names ...string) (params []agents.
 	return params
 }
 
-func (d *downtime) ownCopy() string { return resource.InstanceName(d.Copies, d.Node) }
+func (d *downtime) ownInstance() string { return resource.InstanceName(d.Clone, d.Node) }
 
-// stopStep stops the role, and then one copy or all.
-func (d *downtime) stopStep(copies string, check func(context.Context) error) longop.Step {
+// stopStep stops the role, and then one instance or all.
+func (d *downtime) stopStep(instances string, check func(context.Context) error) longop.Step {
 	return longop.Step{
 		Name: "the stop of the database", Check: check, Undo: d.startAgain,
 		Do: func(ctx context.Context) error {
 			err := d.noteRunning(ctx)
-			for _, id := range []string{d.Role, copies} {
+			for _, id := range []string{d.Role, instances} {
 				if err == nil {
 					_, err = d.operator(ctx).stop(ctx, id)
 				}
@@ -68,7 +68,7 @@ func (d *downtime) noteRunning(ctx context.Context) error {
 		return err
 	}
 	d.Owner = role.OwnerName
-	for _, c := range st.Instances(d.Copies) {
+	for _, c := range st.Instances(d.Clone) {
 		if c.Up() {
 			d.Running = append(d.Running, c.Name)
 		}
@@ -76,7 +76,7 @@ func (d *downtime) noteRunning(ctx context.Context) error {
 	return d.run.Save(ctx)
 }
 
-// startAgain starts what ran before. It accepts no loss, so the cluster promotes only a copy that has all data.
+// startAgain starts what ran before. It accepts no loss, so the cluster promotes only an instance that has all data.
 func (d *downtime) startAgain(ctx context.Context) error {
 	o := d.operator(ctx)
 	st, err := o.status(ctx)
@@ -123,14 +123,15 @@ func rivalOf(role *api.Service, own, former string) string {
 	return ""
 }
 
-// promoteOwn starts this node's copy, and makes it the primary whatever the others hold. former is the node that was
-// the primary before the stop. It repeats the request while the cluster waits for the copies to say what they hold.
+// promoteOwn starts this node's instance, and makes it the primary whatever the others hold. former is the node that
+// was the primary before the stop. It repeats the request while the cluster waits for the instances to say what they
+// hold.
 func (d *downtime) promoteOwn(ctx context.Context, former string) error {
 	o := d.operator(ctx)
 	if err := d.checkPrimary(ctx, former); err != nil {
 		return fmt.Errorf("%w; %s", err, giveUp)
 	}
-	if _, err := o.bringUp(ctx, d.ownCopy()); err != nil {
+	if _, err := o.bringUp(ctx, d.ownInstance()); err != nil {
 		return err
 	}
 	for waited := range o.poll(ctx) {

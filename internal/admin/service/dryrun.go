@@ -29,8 +29,10 @@ var errWouldAct = errors.New("this is a dry run")
 // CheckAction runs the real command up to its first request, and returns the error with which that would refuse.
 func (h Handlers) CheckAction(ctx context.Context, in Action) (_ rpc.None, err error) {
 	o := h.operator(ctx, Request{})
-	o.dryRun, o.Wait = true, quietTime
-	o.Progress, o.Confirm = func(string) {}, func(string, ...string) error { return nil }
+	o.dryRun = true
+	o.Wait = quietTime
+	o.Progress = func(string) {}
+	o.Confirm = func(string, ...string) error { return nil }
 	switch in.Verb {
 	case "start":
 		_, err = o.Start(ctx, in.Service, in.Node)

@@ -39,7 +39,8 @@ func find(doc *xmldoc.Document, name string) (definition, error) {
 	var names []string
 	byID := map[string]definition{}
 	for _, d := range definitions(doc) {
-		names, byID[d.id()] = append(names, d.name()), d
+		names = append(names, d.name())
+		byID[d.id()] = d
 	}
 	d, found := byID[config.FullName(name, func(id string) bool { return byID[id].elem != nil })]
 	if !found {
@@ -83,7 +84,10 @@ func keyOf(e *xmldoc.Element) string {
 // uses returns the elements of the resources below the service that have one of some types, or any type.
 func (d definition) uses(kinds ...string) (all []*xmldoc.Element) {
 	d.elem.Walk(func(e *xmldoc.Element) {
-		if e != d.elem && !resource.IsSetting(e.Name) && (kinds == nil || slices.Contains(kinds, e.Name)) {
+		if e == d.elem || resource.IsSetting(e.Name) {
+			return
+		}
+		if kinds == nil || slices.Contains(kinds, e.Name) {
 			all = append(all, e)
 		}
 	})
@@ -217,7 +221,10 @@ func (d definition) replace(have, wanted []*xmldoc.Element) error {
 	for _, sameKey := range []bool{true, false} {
 		for i, w := range wanted {
 			at := slices.IndexFunc(have, func(use *xmldoc.Element) bool {
-				return use.Name == w.Name && (!sameKey || keyOf(d.resolve(use)) == keyOf(w))
+				if use.Name != w.Name {
+					return false
+				}
+				return !sameKey || keyOf(d.resolve(use)) == keyOf(w)
 			})
 			if partners[i] == nil && at >= 0 {
 				partners[i] = have[at]
@@ -322,8 +329,8 @@ func (d definition) append(e *xmldoc.Element) *xmldoc.Element {
 		added.SetAttr("name", d.freeName(e.Name, base))
 	}
 	setAttrs(added, e.Attrs)
-	// A shell in that folder must not keep the service from moving.
-	if (e.Name == "fs" || e.Name == "netfs") && !e.Has("force_unmount") {
+	isMount := e.Name == "fs" || e.Name == "netfs"
+	if isMount && !e.Has("force_unmount") { // A shell in that folder must not keep the service from moving.
 		added.SetAttr("force_unmount", "1")
 	}
 	return d.elem.Append(added)
@@ -381,7 +388,7 @@ func (d definition) removeUse(use *xmldoc.Element) {
 	use.Parent.Remove(use)
 }
 
-// remove takes the service out of its document, with what only it has used, and with the services whose copies it
+// remove takes the service out of its document, with what only it has used, and with the clones that it
 // promotes. It returns the full names of all, in the order in which they stop.
 func (d definition) remove() (ids []string, err error) {
 	all := append([]definition{d}, d.promoted()...)
@@ -419,8 +426,11 @@ const domainPrefix = "prefer-"
 func (d definition) ownDomain() *xmldoc.Element {
 	set := resource.Outline(d.doc.Root)
 	domain := set.DomainOf(set.At(d.elem))
+	if domain == nil || !strings.HasPrefix(domain.Name, domainPrefix) {
+		return nil
+	}
 	shares := func(other *resource.Node) bool { return other.Elem != d.elem && set.DomainOf(other) == domain }
-	if domain == nil || !strings.HasPrefix(domain.Name, domainPrefix) || slices.ContainsFunc(set.Tree, shares) {
+	if slices.ContainsFunc(set.Tree, shares) {
 		return nil
 	}
 	return domain.Elem
@@ -516,12 +526,15 @@ func (s *Spec) checkEdit(old, now *xmldoc.Document) error {
 
 // explainTypes adds a suggestion to the nodes' refusal of a mistyped resource type.
 func (s *Spec) explainTypes(err error) error {
+	if err == nil {
+		return nil
+	}
 	var kinds []string
 	for _, rule := range resource.Builtin() {
 		kinds = append(kinds, rule.Type)
 	}
 	for _, e := range s.resources {
-		if hint := suggest.Hint(e.Name, kinds); err != nil && ruleOf(e.Name) == nil && hint != "" {
+		if hint := suggest.Hint(e.Name, kinds); ruleOf(e.Name) == nil && hint != "" {
 			return fmt.Errorf("%w%s", err, hint)
 		}
 	}

@@ -70,9 +70,9 @@ func TestEdit(t *testing.T) {
 			`<failoverdomainnode name="n2" priority="1"/></failoverdomain></failoverdomains>`
 	)
 	for name, c := range map[string]struct{ rm, command, line, want string }{
-		"a role takes its copies with it": {`<service name="pg" copies="all"/>` + shop(`<promote service="pg"/>`),
+		"a role takes its clone with it": {`<service name="pg" copies="all"/>` + shop(`<promote service="pg"/>`),
 			"remove", "", ""},
-		"copies stay while they are promoted": {shop("") + `<service name="db"><promote service="shop"/></service>`,
+		"a clone stays while it is promoted": {shop("") + `<service name="db"><promote service="shop"/></service>`,
 			"remove", "", `db promotes shop; "haobox service remove db" removes both`},
 		"add, in the order of a start": {"", "add", "unit nginx ip 10.0.0.5/24 fs LABEL=s:/srv/ lvm vg",
 			shop(`<lvm name="shop" vg_name="vg"/><fs name="shop" device="LABEL=s" mountpoint="/srv" ` +

@@ -1,4 +1,4 @@
-// This file offers to open the ports of a service. It only edits open_ports; the nodes do the rest (docs/adr/0149).
+// This file offers to open the ports of a service. It only edits open_ports; the nodes do the rest.
 
 package service
 
@@ -51,7 +51,7 @@ func (s *Spec) choosesPorts() bool {
 	return s.ports != nil || slices.ContainsFunc(s.attrs, isList)
 }
 
-// learnedPorts returns those on which a service, or one of its copies, was seen to listen.
+// learnedPorts returns those on which a service, or one of its instances, was seen to listen.
 func learnedPorts(st *api.Status, id string) (ports []uint16) {
 	for _, s := range st.Services {
 		if s.Name == id || s.InstanceOf == id {
@@ -147,11 +147,17 @@ func (o Operator) awaitFirewalls(ctx context.Context, d definition) (all portRep
 		waiting := false
 		for _, n := range st.Nodes {
 			outdated := func(port uint16) bool {
+				if port == 0 {
+					return false
+				}
 				p, reported := all[port][n.Name]
-				return port != 0 && (!reported || p.Declared != top.OpensPort(port))
+				return !reported || p.Declared != top.OpensPort(port)
 			}
-			if n.RGManager && n.Firewall.Running && set.Allows(top, n.Name) &&
-				(slices.ContainsFunc(learnedPorts(st, d.id()), outdated) || outdated(top.HealthCheck().Port())) {
+			mustReport := n.RGManager && n.Firewall.Running && set.Allows(top, n.Name)
+			if !mustReport {
+				continue
+			}
+			if slices.ContainsFunc(learnedPorts(st, d.id()), outdated) || outdated(top.HealthCheck().Port()) {
 				waiting = waiting || n.Firewall.Fault == ""
 				silent = append(silent, fmt.Sprintf(`the firewall on %s may block %s: %s; see "haobox doctor"`,
 					n.Name, d.name(), cmp.Or(n.Firewall.Fault, "the node has not checked it yet")))
@@ -179,7 +185,8 @@ func (o Operator) accepts(offer *Offer) bool {
 func (r *revision) carryOutWithPorts(
 	ctx context.Context, mayRepair bool, before []uint16,
 ) (Result, api.Change, error) {
-	if r.NoFirewall || r.spec.choosesPorts() || r.Options.Force {
+	nothingToOffer := r.NoFirewall || r.spec.choosesPorts() || r.Options.Force
+	if nothingToOffer {
 		return r.carryOut(ctx, mayRepair)
 	}
 	var ports string
@@ -187,7 +194,7 @@ func (r *revision) carryOutWithPorts(
 	watching, stop := context.WithCancel(ctx)
 	watcher.Go(func() {
 		for r.Clock.Sleep(watching, lookPause) == nil {
-			st, s, err := r.look(watching, r.service.Name)
+			st, s, err := r.serviceStatus(watching, r.service.Name)
 			if err != nil {
 				continue
 			}
@@ -204,14 +211,16 @@ func (r *revision) carryOutWithPorts(
 	result, change, err := r.carryOut(ctx, mayRepair)
 	stop()
 	watcher.Wait()
-	if err == nil || ctx.Err() != nil || ports == "" {
+	failed := err != nil && ctx.Err() == nil
+	if !failed || ports == "" {
 		return result, change, err
 	}
 	name := shortName(r.service.Name)
 	r.Progress(fmt.Sprintf("with this change, %s listens on port %s, which firewalld blocks", name, ports))
 	offer := portOffer("Open it on all its nodes, and make the change again?", r.service.Name, ports)
 	if !r.accepts(offer) {
-		offer.Repeat, result.Offer = true, offer
+		offer.Repeat = true
+		result.Offer = offer
 		return result, change, err
 	}
 	r.Progress(fmt.Sprintf("opening port %s, and changing %s again", ports, name))
@@ -227,7 +236,8 @@ func (o Operator) offerPorts(ctx context.Context, d definition, spec *Spec, befo
 	opened, ports := spec.choosesPorts(), strings.Join(all.offered(before), ",")
 	offer := portOffer(fmt.Sprintf("firewalld blocks port %s of %s. Open it on all its nodes?", ports, d.name()),
 		d.id(), ports)
-	if err == nil && ports != "" && !opened && !o.NoFirewall && o.accepts(offer) {
+	worthOffering := err == nil && ports != "" && !opened && !o.NoFirewall
+	if worthOffering && o.accepts(offer) {
 		o.Progress(fmt.Sprintf("opening port %s in the firewall of each node that may run %s", ports, d.name()))
 		var more Spec
 		_ = more.OpenPort(ports) // They are numbers.
@@ -249,15 +259,18 @@ func (o Operator) offerPorts(ctx context.Context, d definition, spec *Spec, befo
 	for _, line := range warnings {
 		o.Progress("warning: " + line)
 	}
-	if err == nil && ports != "" && !opened && !o.NoFirewall {
+	if worthOffering && !opened {
 		r.Offer = offer
 		return o.checkLetIn(ctx, d, all)
 	}
-	if err != nil || !opened || len(warnings) >= len(all) {
-		return cmp.Or(err, ctx.Err())
+	if err != nil {
+		return err
+	}
+	if !opened || len(warnings) >= len(all) { // No port has become reachable.
+		return ctx.Err()
 	}
 	for range platform.Poll(ctx, o.Clock, lookPause, min(firewallLimit, o.Wait)) { // A peer has to try again.
-		_, s, err := o.look(ctx, d.id())
+		_, s, err := o.serviceStatus(ctx, d.id())
 		if err != nil {
 			return err
 		}
@@ -271,7 +284,7 @@ func (o Operator) offerPorts(ctx context.Context, d definition, spec *Spec, befo
 
 // checkLetIn fails if firewalld keeps all clients from a service.
 func (o Operator) checkLetIn(ctx context.Context, d definition, all portReports) error {
-	_, s, err := o.look(ctx, d.id())
+	_, s, err := o.serviceStatus(ctx, d.id())
 	if err == nil && all.shutsOut(s) {
 		return fmt.Errorf("%s is configured and started, but %s", d.name(), s.Unhealthy())
 	}

@@ -29,7 +29,7 @@ type Info struct {
 	Flags []string `json:"flags,omitempty"`
 	// Note says why the service has failed, or what it waits for.
 	Note string `json:"note,omitempty"`
-	// Instances are set for a service with copies, and Failover for a started one with <promote>.
+	// Instances are set for a clone, and Failover for a started one with <promote>.
 	Instances []statuspage.Instance `json:"copies,omitempty"`
 	Failover  *statuspage.Failover  `json:"failover,omitempty"`
 	// Health says whether it serves, and on which ports.
@@ -100,7 +100,8 @@ func (d definition) infoIn(set *resource.Set) Info {
 		info.Prefers, info.Only, info.Stays = preferred(domain), domain.Restricted, domain.NoFailback
 	}
 	for _, id := range set.Relations(top).Depend {
-		info.DependsOn, info.DependMode = append(info.DependsOn, shortName(id)), string(top.Service().DependMode)
+		info.DependsOn = append(info.DependsOn, shortName(id))
+		info.DependMode = string(top.Service().DependMode)
 	}
 	depths := map[*xmldoc.Element]int{d.elem: -1}
 	for _, use := range d.uses() {

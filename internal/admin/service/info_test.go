@@ -1,7 +1,7 @@
 package service
 
 import (
-	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -25,9 +25,14 @@ func TestDefinition_ReadsAsRgmanager(t *testing.T) {
 		t.Fatal(err)
 	}
 	info := d.info()
-	got := fmt.Sprintln(info.Recovery, info.Prefers, info.Only, d.settings().Autostart)
-	if got != "relocate [b a] true false\n" {
-		t.Errorf("got %s", got)
+	if info.Recovery != "relocate" {
+		t.Errorf("the recovery is %q, want relocate", info.Recovery)
+	}
+	if !slices.Equal(info.Prefers, []string{"b", "a"}) || !info.Only {
+		t.Errorf("it prefers %v, only those: %v; want only b and a", info.Prefers, info.Only)
+	}
+	if d.settings().Autostart {
+		t.Error("it starts automatically")
 	}
 	_, err = d.remove()
 	if err == nil || !strings.Contains(err.Error(), "web depends on db") {

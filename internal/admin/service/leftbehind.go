@@ -16,7 +16,8 @@ func (d definition) leftBehind() (lines []string) {
 	first := ""
 	for _, use := range d.uses(dataTypes()...) {
 		if e := d.resolve(use); d.otherUser(use) == "" && e.Get("fstype") != "tmpfs" {
-			lines, first = append(lines, storageLeftBehind(e)), "first mount the data or copy it back, then "
+			lines = append(lines, storageLeftBehind(e))
+			first = "first mount the data or copy it back, then "
 		}
 	}
 	for _, c := range rivals.Claims(config.Decode(d.doc).Set(resource.Builtin()), "") {

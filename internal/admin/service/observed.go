@@ -115,7 +115,9 @@ func (h Handlers) GetOutput(ctx context.Context, in Name) (Output, error) {
 	var nodes []string
 	name := st.FullName(in.Service)
 	for _, g := range st.Services {
-		if node := cmp.Or(g.OwnerName, g.LastOwnerName); node != "" && (g.Name == name || g.InstanceOf == name) {
+		node := cmp.Or(g.OwnerName, g.LastOwnerName)
+		meant := g.Name == name || g.InstanceOf == name
+		if meant && node != "" {
 			nodes = append(nodes, node)
 		}
 	}

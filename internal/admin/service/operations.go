@@ -81,7 +81,7 @@ var (
 
 // Name names a service.
 type Name struct {
-	// Service is a name such as "web", "vm:guest", or "pg@n1" for one copy.
+	// Service is a name such as "web", "vm:guest", or "pg@n1" for one instance.
 	Service string `json:"service"`
 }
 
@@ -90,7 +90,7 @@ func (in Name) Target() string { return in.Service }
 
 // Request is the input of an operation that acts on a service.
 type Request struct {
-	// Service is a name such as "web", "vm:guest", or "pg@n1" for one copy.
+	// Service is a name such as "web", "vm:guest", or "pg@n1" for one instance.
 	Service string `json:"service"`
 	// Force skips the checks before a move or a restart. For a start or a stop, it confirms that nothing is left of a
 	// service whose stop fails.
@@ -111,9 +111,9 @@ type Placement struct {
 // Promotion is the input of Promote.
 type Promotion struct {
 	Request
-	// Node has the copy that is to be the primary.
+	// Node has the instance that is to be the primary.
 	Node string `json:"node"`
-	// AcceptLoss promotes that copy although it may lack acknowledged data. The operation then asks.
+	// AcceptLoss promotes that instance although it may lack acknowledged data. The operation then asks.
 	AcceptLoss bool `json:"accept_loss,omitempty"`
 }
 

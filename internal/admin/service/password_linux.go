@@ -1,5 +1,5 @@
-// This file brings a new value of a named secret to the databases that use it (docs/adr/0164). Fence agents and alerts
-// read a secret at each use, and fenced restarts its watchers by itself.
+// This file brings a new value of a named secret to the databases that use it. Fence agents and alerts read a secret
+// at each use, and fenced restarts its watchers by itself.
 
 package service
 
@@ -66,8 +66,11 @@ func (h Handlers) SetSecret(ctx context.Context, in clusterops.SecretValue) (clu
 		return clusterops.Secrets{}, rpc.Errorf(rpc.Invalid, "%v", err)
 	}
 	s, err := general.SetSecret(ctx, in)
-	if err != nil || s.Alone || len(databasesUsing(conf, in.Name)) == 0 {
+	if err != nil {
 		return s, err
+	}
+	if s.Alone || len(databasesUsing(conf, in.Name)) == 0 {
+		return s, nil
 	}
 	return s, h.awaitPassword(ctx, conf, in.SecretName)
 }
@@ -78,7 +81,8 @@ func (h Handlers) awaitPassword(ctx context.Context, conf *config.Config, secret
 	members := peer.Client{Env: h.Node.Env, Conf: conf, Local: rpc.Table{ApplyPassword.Handle(h.ApplyPassword)}}
 	for range platform.Poll(ctx, h.Node.Env.Clock, passwordPause, passwordLimit) {
 		var running bool
-		running, err = passwordOutcome(peer.CallMembers(ctx, members, configapply.NodeNames(conf), ApplyPassword, secret))
+		answers := peer.CallMembers(ctx, members, configapply.NodeNames(conf), ApplyPassword, secret)
+		running, err = passwordOutcome(answers)
 		if err != nil {
 			continue
 		}

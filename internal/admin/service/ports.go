@@ -29,9 +29,13 @@ func (o Operator) awaitPorts(ctx context.Context, top *resource.Node) error {
 	}
 	limit = min(limit, o.Wait)
 	for waited := range platform.Poll(ctx, o.Clock, lookPause, limit) {
-		_, s, err := o.look(ctx, top.ID())
-		if err != nil || len(s.Health.Ports) > 0 || !s.Up() || !expectsPorts(top) {
+		_, s, err := o.serviceStatus(ctx, top.ID())
+		if err != nil {
 			return err
+		}
+		mayStillBind := len(s.Health.Ports) == 0 && s.Up() && expectsPorts(top)
+		if !mayStillBind {
+			return nil
 		}
 		if waited > quietTime && !told {
 			told = true
@@ -51,7 +55,11 @@ func expectsPorts(top *resource.Node) (expects bool) {
 	h := top.HealthCheck()
 	top.All(func(n *resource.Node) {
 		kind := n.Resource.Rule.Type
-		expects = expects || n.IsApplication() && (h.Address.IsValid() || kind != "script" && kind != "ocf")
+		generic := kind == "script" || kind == "ocf"
+		isServer := h.Address.IsValid() || !generic
+		if n.IsApplication() && isServer {
+			expects = true
+		}
 	})
 	return expects && h.Sockets && !h.Configured()
 }

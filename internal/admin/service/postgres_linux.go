@@ -1,4 +1,4 @@
-// This file turns a PostgreSQL server of this node into a replicated service (docs/adr/0102).
+// This file turns a PostgreSQL server of this node into a replicated service.
 
 package service
 
@@ -27,8 +27,8 @@ import (
 )
 
 const (
-	// copiesSuffix makes the name of the service with the copies of a database.
-	copiesSuffix = "-data"
+	// cloneSuffix makes the name of the clone of a database.
+	cloneSuffix = "-data"
 	// copyReport is the time between two lines about a base backup. Our choice.
 	copyReport = 10 * time.Second
 )
@@ -44,16 +44,16 @@ type adoption struct {
 	server *postgres.Server
 	// acted says that something besides cluster.conf has been changed.
 	acted bool
-	// copiesID is the service with the copies, if it has not the usual name.
-	copiesID string
+	// cloneID is the clone, if it does not have the usual name.
+	cloneID string
 	// doc is the configuration as the last edit has left it.
 	doc *xmldoc.Document
-	// offer would open the port of the copies.
+	// offer would open the port of the instances.
 	offer *Offer
 }
 
 func (a *adoption) id() string     { return "service:" + a.name }
-func (a *adoption) copies() string { return cmp.Or(a.copiesID, a.id()+copiesSuffix) }
+func (a *adoption) clone() string  { return cmp.Or(a.cloneID, a.id()+cloneSuffix) }
 func (a *adoption) secret() string { return "postgres-" + strings.ReplaceAll(a.name, ".", "-") }
 
 // AddPostgres replicates the server that runs in a data folder of this node. The service is its primary, with
@@ -72,12 +72,12 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 	st, err := o.status(ctx)
 	if err == nil {
 		err = hindrance(st, nil, true)
-		if err == nil {
-			err = CheckName(name + copiesSuffix)
-		}
-		if err == nil {
-			err = secrets.CheckName(a.secret())
-		}
+	}
+	if err == nil {
+		err = CheckName(name + cloneSuffix)
+	}
+	if err == nil {
+		err = secrets.CheckName(a.secret())
 	}
 	if err == nil {
 		a.node, err = o.daemons().NodeName(ctx)
@@ -125,7 +125,7 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 	return result, err
 }
 
-// offerServerPort offers to open the port of the copies, without which no standby can follow the primary.
+// offerServerPort offers to open the port of the instances, without which no standby can follow the primary.
 func (a *adoption) offerServerPort(ctx context.Context) error {
 	for range platform.Poll(ctx, a.Clock, lookPause, bindLimit) {
 		st, err := a.status(ctx)
@@ -135,25 +135,30 @@ func (a *adoption) offerServerPort(ctx context.Context) error {
 		if !hasFirewalld(st) {
 			return nil
 		}
-		if learnedPorts(st, a.copies()) != nil {
+		if learnedPorts(st, a.clone()) != nil {
 			break
 		}
 	}
-	copies, err := find(a.doc, a.copies())
+	clone, err := find(a.doc, a.clone())
 	if err != nil {
 		return err
 	}
 	var r Result
-	err = a.offerPorts(ctx, copies, new(Spec), nil, &r)
-	a.acted, a.offer = a.acted || r.Changed, r.Offer
+	err = a.offerPorts(ctx, clone, new(Spec), nil, &r)
+	a.acted = a.acted || r.Changed
+	a.offer = r.Offer
 	if err != nil || a.NoFirewall {
 		return err
 	}
-	st, s, err := a.look(ctx, a.id())
-	if err != nil || len(st.Instances(a.copies())) < 2 || s.Replication == nil || len(s.Replication.Followers) > 0 {
+	st, s, err := a.serviceStatus(ctx, a.id())
+	if err != nil {
 		return err
 	}
-	if reportsOn(st, a.copies()).allClosedOn(s.OwnerName) {
+	lacksStandbys := len(st.Instances(a.clone())) >= 2 && s.Replication != nil && len(s.Replication.Followers) == 0
+	if !lacksStandbys {
+		return nil
+	}
+	if reportsOn(st, a.clone()).allClosedOn(s.OwnerName) {
 		return fmt.Errorf("%s is running on %s, but firewalld blocks its standbys; open the port, "+
 			"and repeat this command (--no-firewall skips this check)", a.name, s.OwnerName)
 	}
@@ -163,18 +168,21 @@ func (a *adoption) offerServerPort(ctx context.Context) error {
 // findServer finds the server of this node, and refuses one that cannot be the first primary.
 func (a *adoption) findServer(ctx context.Context, exists bool) (err error) {
 	if exists && !a.Options.Check {
-		if err := a.startCopy(ctx, a.node); err != nil {
+		if err := a.startInstance(ctx, a.node); err != nil {
 			return err
 		}
 	}
 	if a.server, err = postgres.FindServer(ctx, a.env, thisMachine(), a.data); err != nil {
 		return err
 	}
-	switch s := a.server; {
-	case s.Standby && (!exists || !s.HasLogin):
+	s := a.server
+	adopted := exists && s.HasLogin
+	unready := !exists && s.Obstacles != nil
+	switch {
+	case s.Standby && !adopted:
 		err = fmt.Errorf("the server in %s is a standby; run this on the node with the primary, or promote it",
 			a.data)
-	case !exists && s.Obstacles != nil && !a.Options.Force:
+	case unready && !a.Options.Force:
 		err = fmt.Errorf("the server in %s is not ready for replication: %s", a.data,
 			strings.Join(s.Obstacles, "; and "))
 	}
@@ -187,10 +195,10 @@ func (a *adoption) findServer(ctx context.Context, exists bool) (err error) {
 // edit adds the two services, unless they are there.
 func (a *adoption) edit(doc *xmldoc.Document) error {
 	a.doc = doc
-	if copies, err := find(doc, a.copies()); err == nil {
-		same := func(e *xmldoc.Element) bool { return copies.resolve(e).Get("data") == a.data }
-		if _, err := find(doc, a.id()); err != nil || !slices.ContainsFunc(copies.uses("postgres"), same) {
-			return fmt.Errorf("%s %w; choose another name", copies.name(), errExists)
+	if clone, err := find(doc, a.clone()); err == nil {
+		same := func(e *xmldoc.Element) bool { return clone.resolve(e).Get("data") == a.data }
+		if _, err := find(doc, a.id()); err != nil || !slices.ContainsFunc(clone.uses("postgres"), same) {
+			return fmt.Errorf("%s %w; choose another name", clone.name(), errExists)
 		}
 		return a.spec.add(doc, a.name)
 	}
@@ -198,8 +206,8 @@ func (a *adoption) edit(doc *xmldoc.Document) error {
 		return fmt.Errorf("%s %w; choose another name", a.name, errExists)
 	}
 	rm := doc.Root.Ensure("rm")
-	copies := definition{doc, rm.Append(xmldoc.NewElement("service", "name", a.name+copiesSuffix, "copies", "all"))}
-	server := xmldoc.NewElement("postgres", "name", copies.freeName("postgres", a.name), "data", a.data)
+	clone := definition{doc, rm.Append(xmldoc.NewElement("service", "name", a.name+cloneSuffix, "copies", "all"))}
+	server := xmldoc.NewElement("postgres", "name", clone.freeName("postgres", a.name), "data", a.data)
 	for _, p := range a.server.Params {
 		server.SetAttr(p.Name, p.Value)
 	}
@@ -211,14 +219,14 @@ func (a *adoption) edit(doc *xmldoc.Document) error {
 		server.SetAttr("password", secrets.Prefix+a.secret())
 	}
 	server.SetAttr("rebuild", "1")
-	copies.elem.Append(server)
+	clone.elem.Append(server)
 
 	role := definition{doc, rm.Append(xmldoc.NewElement("service", "name", a.name))}
 	role.elem.SetAttr(resource.AttrRecovery, string(resource.RecoverRelocate))
 	if err := a.spec.edit(role); err != nil {
 		return err
 	}
-	promote := xmldoc.NewElement("promote", "service", copies.name())
+	promote := xmldoc.NewElement("promote", "service", clone.name())
 	below := role.elem.Elements()
 	role.elem.Append(promote)
 	for _, e := range below {
@@ -230,7 +238,7 @@ func (a *adoption) edit(doc *xmldoc.Document) error {
 		promote.Append(e)
 	}
 	if domain := role.domain(); domain != nil && domain.Restricted {
-		copies.elem.SetAttr(resource.AttrDomain, domain.Name)
+		clone.elem.SetAttr(resource.AttrDomain, domain.Name)
 	}
 	return nil
 }
@@ -250,9 +258,9 @@ func (a *adoption) prepareLogin(ctx context.Context) error {
 	return a.server.SetLogin(ctx, password)
 }
 
-// startCopy starts the copy of a node, unless it runs.
-func (a *adoption) startCopy(ctx context.Context, node string) error {
-	id := resource.InstanceName(a.copies(), node)
+// startInstance starts the instance of a node, unless it runs.
+func (a *adoption) startInstance(ctx context.Context, node string) error {
+	id := resource.InstanceName(a.clone(), node)
 	s, err := a.settle(ctx, id)
 	if err == nil && s.State != api.ServiceStarted {
 		a.acted = true
@@ -263,12 +271,15 @@ func (a *adoption) startCopy(ctx context.Context, node string) error {
 
 // promoteFirst names this node as the first primary, unless there has been one.
 func (a *adoption) promoteFirst(ctx context.Context) error {
-	if err := a.startCopy(ctx, a.node); err != nil {
+	if err := a.startInstance(ctx, a.node); err != nil {
 		return err
 	}
-	_, s, err := a.look(ctx, a.id())
-	if err != nil || s.Replication != nil && s.Replication.Primary != "" {
+	_, s, err := a.serviceStatus(ctx, a.id())
+	if err != nil {
 		return err
+	}
+	if s.Replication != nil && s.Replication.Primary != "" {
+		return nil
 	}
 	a.acted = true
 	a.Progress("promoting the server of " + a.node)
@@ -288,9 +299,9 @@ func (a *adoption) promoteFirst(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// behind is the error for a first primary that lacks what another copy holds.
+// behind is the error for a first primary that lacks what another instance holds.
 func (a *adoption) behind(ctx context.Context) error {
-	if st, s, err := a.look(ctx, a.id()); err == nil && s.Replication != nil {
+	if st, s, err := a.serviceStatus(ctx, a.id()); err == nil && s.Replication != nil {
 		for _, line := range KnownData(st, s) {
 			a.Progress(line)
 		}
@@ -299,27 +310,29 @@ func (a *adoption) behind(ctx context.Context) error {
 		`run "haobox service promote %[1]s NODE" for the node with the right data`, a.name, a.node)
 }
 
-// awaitStandbys waits until the copies of all nodes that take services stream, and one of them is synchronous.
+// awaitStandbys waits until the instances of all nodes that take services stream, and one of them is synchronous.
 func (a *adoption) awaitStandbys(ctx context.Context) error {
 	tried := map[string]bool{}
 	var what, told string
 	var toldAt time.Duration
 	for waited := range a.poll(ctx) {
-		st, s, err := a.look(ctx, a.id())
+		st, s, err := a.serviceStatus(ctx, a.id())
 		if err != nil {
 			return err
 		}
-		if s.Replication == nil || s.State != api.ServiceStarted && s.Busy() == "" {
+		down := s.State != api.ServiceStarted && s.Busy() == ""
+		if s.Replication == nil || down {
 			return notRunning(s, cmp.Or(s.Reason, s.Wait.Text))
 		}
 		missing, err := a.missingStandbys(ctx, st, s, tried)
+		alone := len(s.Replication.Followers) == 0 && s.State == api.ServiceStarted
 		switch {
 		case err != nil:
 			return err
 		case missing == nil && s.Replication.SyncStandby != "":
 			a.Progress(s.Replication.SyncStandby + " has every commit, and can take over")
 			return nil
-		case missing == nil && len(s.Replication.Followers) == 0 && s.State == api.ServiceStarted:
+		case missing == nil && alone:
 			a.Progress("warning: no other node is running an instance, so " + a.name + " cannot fail over")
 			return nil
 		}
@@ -341,16 +354,18 @@ func (a *adoption) awaitStandbys(ctx context.Context) error {
 	return a.gaveUp(ctx, a.id(), what)
 }
 
-// missingStandbys returns the nodes whose copies do not stream yet. A copy that has stopped gets one more start,
-// because its fault may have been repaired since the last command.
+// missingStandbys returns the nodes whose instances do not stream yet. An instance that has stopped gets one more
+// start, because its fault may have been repaired since the last command.
 func (a *adoption) missingStandbys(
 	ctx context.Context, st *api.Status, role *api.Service, tried map[string]bool,
 ) (missing []string, err error) {
 	for i := range st.Services {
 		c := &st.Services[i]
+		isStandby := c.InstanceOf == a.clone() && c.InstanceOn != role.OwnerName
 		n := st.Node(c.InstanceOn)
-		if c.InstanceOf != a.copies() || c.InstanceOn == role.OwnerName || n == nil || !n.RGManager || n.Standby ||
-			streams(role, c.InstanceOn) {
+		takesServices := n != nil && n.RGManager && !n.Standby
+		shouldStream := isStandby && takesServices
+		if !shouldStream || streams(role, c.InstanceOn) {
 			continue
 		}
 		missing = append(missing, c.InstanceOn)
@@ -361,7 +376,8 @@ func (a *adoption) missingStandbys(
 			return nil, fmt.Errorf("%s is running on %s, but its instance on %s is not: %s; then repeat this command",
 				a.name, role.OwnerName, c.InstanceOn, cmp.Or(c.Reason, c.Wait.Text))
 		}
-		tried[c.InstanceOn], a.acted = true, true
+		tried[c.InstanceOn] = true
+		a.acted = true
 		_ = a.enable(ctx, c.Name, 0) // The next look has the reason.
 	}
 	return missing, nil

@@ -9,11 +9,11 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// procedure is what the runner records for every long operation on a database.
+// procedure is what package longop records for every long operation on a database.
 type procedure struct {
-	// Role is the service with <promote>, and Copies the one with the servers.
-	Role   string `json:"role"`
-	Copies string `json:"copies"`
+	// Role is the service with <promote>, and Clone the one with the servers.
+	Role  string `json:"role"`
+	Clone string `json:"copies"`
 	// By, Wait and Force are those of the Operator that has started it.
 	By    string        `json:"by"`
 	Wait  time.Duration `json:"wait"`
@@ -24,8 +24,8 @@ type procedure struct {
 	result Result
 }
 
-func (o Operator) newProcedure(role, copies string) procedure {
-	return procedure{Role: role, Copies: copies, By: o.Options.By, Wait: o.Wait, Force: o.Options.Force}
+func (o Operator) newProcedure(role, clone string) procedure {
+	return procedure{Role: role, Clone: clone, By: o.Options.By, Wait: o.Wait, Force: o.Options.Force}
 }
 
 func (p *procedure) name() string { return shortName(p.Role) }
@@ -40,7 +40,7 @@ func (p *procedure) operator(ctx context.Context) Operator {
 
 // lookAtRole returns a role that has a Replication.
 func (p *procedure) lookAtRole(ctx context.Context) (*api.Status, *api.Service, error) {
-	st, role, err := p.operator(ctx).look(ctx, p.Role)
+	st, role, err := p.operator(ctx).serviceStatus(ctx, p.Role)
 	if err == nil && role.Replication == nil {
 		err = notARole(st, role)
 	}

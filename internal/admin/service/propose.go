@@ -47,7 +47,15 @@ func (p proposal) options() string {
 // rank is lower for a check that proves more.
 func (p proposal) rank() int {
 	isPage := strings.HasPrefix(p.url, "http")
-	return slices.Index([]bool{isPage && p.status == "", isPage, p.url != "", true}, true)
+	switch {
+	case isPage && p.status == "":
+		return 0
+	case isPage:
+		return 1
+	case p.url != "":
+		return 2
+	}
+	return 3
 }
 
 // tryPort returns the best check that a port passes. A web server that answers with an error gets none, because a TCP
@@ -110,7 +118,11 @@ func (h Handlers) ProposeCheck(ctx context.Context, in Name) (out ProposedCheck,
 		return out, err
 	}
 	s := st.Summary(st.FullName(in.Service))
-	if s == nil || !s.Up() || !s.Application || s.Health.Check != "" || len(s.Health.Ports) == 0 {
+	runsApplication := s != nil && s.Up() && s.Application
+	if !runsApplication {
+		return out, nil
+	}
+	if s.Health.Check != "" || len(s.Health.Ports) == 0 {
 		return out, nil
 	}
 	host, _, _ := strings.Cut(s.OwnerName, ",")

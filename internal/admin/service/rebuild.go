@@ -28,14 +28,14 @@ const (
 
 // replicated is a service that promotes a resource of the type postgres.
 type replicated struct {
-	// role and copies are the full names of the two services.
-	role, copies string
-	server       *xmldoc.Element
+	// role and clone are the full names of the two services.
+	role, clone string
+	server      *xmldoc.Element
 }
 
 // findReplicated finds a database by the name of either of its services.
 func (o Operator) findReplicated(ctx context.Context, name string) (replicated, error) {
-	_, s, err := o.look(ctx, name)
+	_, s, err := o.serviceStatus(ctx, name)
 	if err != nil {
 		return replicated{}, err
 	}
@@ -44,10 +44,11 @@ func (o Operator) findReplicated(ctx context.Context, name string) (replicated, 
 		return replicated{}, err
 	}
 	for _, role := range definitions(doc) {
-		for _, copies := range role.promoted() {
-			servers := copies.uses("postgres")
-			if len(servers) == 1 && (role.id() == s.Name || copies.id() == s.Name) {
-				return replicated{role.id(), copies.id(), copies.resolve(servers[0])}, nil
+		for _, clone := range role.promoted() {
+			servers := clone.uses("postgres")
+			named := role.id() == s.Name || clone.id() == s.Name
+			if named && len(servers) == 1 {
+				return replicated{role.id(), clone.id(), clone.resolve(servers[0])}, nil
 			}
 		}
 	}
@@ -64,7 +65,7 @@ type rebuilding struct {
 	deleteOld bool
 }
 
-func (r rebuilding) id() string { return resource.InstanceName(r.copies, r.node) }
+func (r rebuilding) id() string { return resource.InstanceName(r.clone, r.node) }
 
 // PostgresRebuild asks, and has the data of a standby replaced. It returns when that streams from the primary.
 func (h Handlers) PostgresRebuild(ctx context.Context, in RebuildRequest) (Result, error) {
@@ -77,7 +78,7 @@ func (h Handlers) PostgresRebuild(ctx context.Context, in RebuildRequest) (Resul
 	r := rebuilding{o, db, in.Node, in.DeleteOld}
 	st, role, err := r.examine(ctx)
 	if err == nil {
-		err = o.checkHost(ctx, st, db.copies, in.Node)
+		err = o.checkHost(ctx, st, db.clone, in.Node)
 	}
 	if err == nil {
 		err = o.Confirm(r.question(st, role))
@@ -91,7 +92,7 @@ func (h Handlers) PostgresRebuild(ctx context.Context, in RebuildRequest) (Resul
 	return o.proveRunning(ctx, r.id(), 0, true)
 }
 
-// examine returns the state of the role, or why the copy cannot be rebuilt now.
+// examine returns the state of the role, or why the instance cannot be rebuilt now.
 func (r rebuilding) examine(ctx context.Context) (*api.Status, *api.Service, error) {
 	st, role, err := r.lookToAct(ctx, r.role, true)
 	if err != nil {
@@ -101,8 +102,8 @@ func (r rebuilding) examine(ctx context.Context) (*api.Status, *api.Service, err
 	switch {
 	case own == nil:
 		err = fmt.Errorf(`%s has no instance on '%s'; "haobox service show %[1]s" lists them`,
-			shortName(r.copies), r.node)
-	case n == nil || !n.Online || !n.RGManager:
+			shortName(r.clone), r.node)
+	case !runsServices(n):
 		err = fmt.Errorf(`%s cannot run services now; "haobox status" says why`, r.node)
 	case role.OwnerName == r.node:
 		err = fmt.Errorf(`%s is the primary of %s, and only a standby can be rebuilt; `+
@@ -114,6 +115,9 @@ func (r rebuilding) examine(ctx context.Context) (*api.Status, *api.Service, err
 	}
 	return st, role, err
 }
+
+// runsServices reports whether a node is a member with a working rgmanager. n may be nil.
+func runsServices(n *api.Node) bool { return n != nil && n.Online && n.RGManager }
 
 // question says what a rebuild replaces, and what that means for the clients.
 func (r rebuilding) question(st *api.Status, role *api.Service) string {
@@ -182,7 +186,7 @@ func (r rebuilding) setRequest(ctx context.Context, on bool) error {
 		value = resource.RebuildDeletingOld
 	}
 	a, err := r.daemons().SetAttribute(ctx, api.SetAttribute{Delete: !on, Attribute: api.Attribute{
-		Node: r.node, Name: resource.RebuildAttribute(r.copies), Value: value, Lifetime: api.UntilReboot,
+		Node: r.node, Name: resource.RebuildAttribute(r.clone), Value: value, Lifetime: api.UntilReboot,
 	}})
 	if err == nil && a.Code != api.ResultOK {
 		err = fmt.Errorf("rgmanager reports: %s", cmp.Or(a.Reason, a.Text))
@@ -194,13 +198,13 @@ func (r rebuilding) setRequest(ctx context.Context, on bool) error {
 func (r rebuilding) requested(ctx context.Context) (bool, error) {
 	all, err := r.daemons().Attributes(ctx)
 	return slices.ContainsFunc(all, func(a api.Attribute) bool {
-		return a.Node == r.node && a.Name == resource.RebuildAttribute(r.copies)
+		return a.Node == r.node && a.Name == resource.RebuildAttribute(r.clone)
 	}), err
 }
 
-// awaitData starts the copy if need be, and waits until its data are replaced.
+// awaitData starts the instance if need be, and waits until its data are replaced.
 func (r rebuilding) awaitData(ctx context.Context) error {
-	// A copy may still fail for its old data, in an action that began before the request.
+	// An instance may still fail for its old data, in an action that began before the request.
 	const maxStarts = 2
 	starts, told := 0, time.Duration(0)
 	for spent := range r.poll(ctx) {
@@ -213,8 +217,11 @@ func (r rebuilding) awaitData(ctx context.Context) error {
 			return err
 		}
 		own := st.Service(r.id())
-		switch down := own.State != api.ServiceStarted && own.Busy() == ""; {
-		case down && starts < maxStarts && (spent < rebuildReport || told == 0):
+		down := own.State != api.ServiceStarted && own.Busy() == ""
+		early := spent < rebuildReport || told == 0
+		mayStart := starts < maxStarts && early
+		switch {
+		case down && mayStart:
 			starts++
 			if _, err := r.Start(ctx, r.id(), ""); err != nil && !errors.As(err, new(*downError)) {
 				return err
@@ -229,10 +236,13 @@ func (r rebuilding) awaitData(ctx context.Context) error {
 			told = spent + rebuildReport
 		}
 	}
-	return cmp.Or(ctx.Err(), r.timedOut(r.id(), "is being rebuilt"))
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return r.timedOut(r.id(), "is being rebuilt")
 }
 
-// awaitStream waits until the copy has caught up, and a failover is possible if this copy can make it so.
+// awaitStream waits until the instance has caught up, and a failover is possible if this instance can make it so.
 func (r rebuilding) awaitStream(ctx context.Context) error {
 	r.Progress("the data on " + r.node + " has been replaced; waiting until it has caught up")
 	for range r.poll(ctx) {
@@ -240,10 +250,14 @@ func (r rebuilding) awaitStream(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		switch own, data := st.Service(r.id()), role.Replication; {
-		case own.State != api.ServiceStarted && own.Busy() == "":
+		own, data := st.Service(r.id()), role.Replication
+		if own.State != api.ServiceStarted && own.Busy() == "" {
 			return notRunning(own, own.Reason)
-		case streams(role, r.node) && (data.SyncStandby != "" || data.On(r.node).Remote):
+		}
+		if !streams(role, r.node) {
+			continue
+		}
+		if data.SyncStandby != "" || data.On(r.node).Remote {
 			return nil
 		}
 	}
@@ -257,7 +271,7 @@ func (r rebuilding) awaitStream(ctx context.Context) error {
 // which rgmanager's refusal of the start would come too late.
 func (o Operator) checkHost(ctx context.Context, st *api.Status, id, name string) error {
 	switch n := st.Node(name); {
-	case n == nil || !n.Online || !n.RGManager:
+	case !runsServices(n):
 		return fmt.Errorf(`%s cannot run services now; "haobox status" says why`, name)
 	case n.Standby:
 		return fmt.Errorf(`%s is on standby; run "haobox node standby --off %[1]s" first`, name)

@@ -13,8 +13,8 @@ import (
 	"github.com/haobox/haobox/internal/services/verify"
 )
 
-// withCopies returns a service or its copies, and the copies that it promotes, in the order of their starts.
-func withCopies(st *api.Status, s *api.Service) (all []api.Service) {
+// withInstances returns a service or its instances, and the instances that it promotes, in the order of their starts.
+func withInstances(st *api.Status, s *api.Service) (all []api.Service) {
 	all = st.Instances(s.Name)
 	if all == nil {
 		all = []api.Service{*s}
@@ -27,7 +27,7 @@ func withCopies(st *api.Status, s *api.Service) (all []api.Service) {
 	return all
 }
 
-// Freeze makes the cluster leave a service as it is. A role takes its copies along.
+// Freeze makes the cluster leave a service as it is. A role takes its instances along.
 func (h Handlers) Freeze(ctx context.Context, in Request) (Result, error) {
 	return h.operator(ctx, in).setFrozen(ctx, in.Service, true)
 }
@@ -38,12 +38,12 @@ func (h Handlers) Thaw(ctx context.Context, in Request) (Result, error) {
 }
 
 func (o Operator) setFrozen(ctx context.Context, name string, freeze bool) (Result, error) {
-	st, s, err := o.look(ctx, name)
+	st, s, err := o.serviceStatus(ctx, name)
 	if err != nil {
 		return Result{}, err
 	}
-	all, action, changed := withCopies(st, s), "unfreeze", false
-	if freeze { // a role is never looked after without its copies
+	all, action, changed := withInstances(st, s), "unfreeze", false
+	if freeze { // The role is frozen first and thawed last, so it is never managed without its instances.
 		action = "freeze"
 		slices.Reverse(all)
 	}
@@ -75,7 +75,7 @@ func (h Handlers) Refresh(ctx context.Context, in Request) (Result, error) {
 }
 
 func (o Operator) refresh(ctx context.Context, name string) (Result, error) {
-	_, s, err := o.look(ctx, name)
+	_, s, err := o.serviceStatus(ctx, name)
 	switch {
 	case err != nil:
 		return Result{}, err
@@ -101,7 +101,8 @@ func (h Handlers) RefreshAll(ctx context.Context, in clusterops.Waiting) (result
 	}
 	var errs []error
 	for _, s := range st.Services {
-		if s.State == api.ServiceDisabled || s.State == api.ServiceFailed || st.Unneeded(&s) {
+		managed := s.State != api.ServiceDisabled && s.State != api.ServiceFailed
+		if !managed || st.Unneeded(&s) {
 			continue
 		}
 		result, err := o.refresh(ctx, s.Name)
@@ -114,14 +115,14 @@ func (h Handlers) RefreshAll(ctx context.Context, in clusterops.Waiting) (result
 	return results, errors.Join(errs...)
 }
 
-// awaitRefresh waits until a service and its copies are at rest. It fails if the cluster could not take one over, or
-// if the service should run and does not.
+// awaitRefresh waits until a service and its instances are at rest. It fails if the cluster could not take one over,
+// or if the service should run and does not.
 func (o Operator) awaitRefresh(ctx context.Context, id string) (Result, error) {
-	st, s, err := o.look(ctx, id)
+	st, s, err := o.serviceStatus(ctx, id)
 	if err != nil {
 		return Result{}, err
 	}
-	for _, x := range withCopies(st, s) {
+	for _, x := range withInstances(st, s) {
 		if s, err = o.await(ctx, x.Name, undecided); err != nil {
 			return Result{}, err
 		}
@@ -129,11 +130,13 @@ func (o Operator) awaitRefresh(ctx context.Context, id string) (Result, error) {
 			return Result{}, fmt.Errorf("%s %s", shortName(s.Name), s.Wait.Text)
 		}
 	}
-	st, s, err = o.look(ctx, id)
-	switch {
-	case err != nil:
+	st, s, err = o.serviceStatus(ctx, id)
+	if err != nil {
 		return Result{}, err
-	case s.State != api.ServiceStarted && s.State != api.ServiceDisabled && hindrance(st, s, true) == nil:
+	}
+	shouldRun := s.State != api.ServiceDisabled && hindrance(st, s, true) == nil
+	switch {
+	case shouldRun && s.State != api.ServiceStarted:
 		return Result{}, notRunning(s, s.Wait.Text)
 	case verify.Check(s).State == verify.Unhealthy:
 		return Result{}, unhealthy(s, "")
@@ -145,7 +148,7 @@ func (o Operator) awaitRefresh(ctx context.Context, id string) (Result, error) {
 func (o Operator) Undecided(ctx context.Context) error {
 	st, err := o.Cluster.Status(ctx)
 	if err != nil {
-		return nil //nolint:nilerr // a cluster without rgmanager can be armed
+		return nil //nolint:nilerr // Maintenance mode can end without rgmanager.
 	}
 	var errs []error
 	for _, s := range st.Services {
@@ -162,13 +165,13 @@ func moving(s api.Service) bool {
 		!slices.Contains([]api.Obstacle{api.WaitForOwner, api.WaitForNode, api.WaitForQuorum}, s.Wait.For)
 }
 
-// AwaitMoves waits for the moves that a disarm lets finish. It fails if one of them leaves its service down.
+// AwaitMoves waits for the moves that maintenance mode lets finish. It fails if one of them leaves its service down.
 func (o Operator) AwaitMoves(ctx context.Context) error {
 	var moved []string
 	for {
 		st, err := o.Cluster.Status(ctx)
 		if err != nil && moved == nil {
-			return nil //nolint:nilerr // a cluster without rgmanager can be disarmed, and moves nothing
+			return nil //nolint:nilerr // Maintenance mode can begin without rgmanager, and nothing moves then.
 		}
 		if err != nil {
 			return err
@@ -184,11 +187,12 @@ func (o Operator) AwaitMoves(ctx context.Context) error {
 	}
 }
 
-// leftDown returns an error for each of some services that waits for the end of a disarm.
+// leftDown returns an error for each of some services that waits for the end of maintenance mode.
 func leftDown(st *api.Status, names []string) error {
 	var errs []error
 	for _, s := range st.Services {
-		if slices.Contains(names, s.Name) && (s.State == api.ServiceFailed || s.State == api.ServiceStopped) {
+		down := s.State == api.ServiceFailed || s.State == api.ServiceStopped
+		if down && slices.Contains(names, s.Name) {
 			errs = append(errs, fmt.Errorf(`%s is %v, and stays down until "haobox cluster maintenance off"; `+
 				`see "haobox why %[1]s"`,
 				shortName(s.Name), s.State))

@@ -11,7 +11,7 @@ import (
 func CheckSettings(settings []Setting) error {
 	s := new(Spec)
 	for _, x := range settings {
-		if err := s.take(x); err != nil {
+		if err := s.parseSetting(x); err != nil {
 			return err
 		}
 	}
@@ -25,7 +25,7 @@ func IsNameTaken(line string) bool { return strings.Contains(line, errExists.Err
 // nodes answer in sentences, so it looks for what they name: a resource, a quoted value, or an attribute.
 func (x Setting) Relevance(line, service string) int {
 	s := new(Spec)
-	if s.take(x) != nil {
+	if s.parseSetting(x) != nil {
 		return 0
 	}
 	words := strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(` "',;=<>()`, r) })

@@ -1,4 +1,4 @@
-// This file puts a replicated PostgreSQL back to an earlier state (docs/adr/0107).
+// This file puts a replicated PostgreSQL back to an earlier state.
 
 package service
 
@@ -42,12 +42,14 @@ var RestoreKind = longop.Kind[restoration]{
 	Policy: longop.Policy{
 		Name: "postgres-restore", Permission: PostgresRestore.Permission, OnLoss: longop.Fail, Pinned: true,
 	},
-	BeforeResume: func(ctx context.Context, node clusterops.Local, r *restoration) error { return r.askAgain(ctx, node) },
+	BeforeResume: func(ctx context.Context, node clusterops.Local, r *restoration) error {
+		return r.askAgain(ctx, node)
+	},
 	Plan: func(run *longop.Run, r *restoration) longop.Plan {
 		r.run = run
 		steps := []longop.Step{
 			{Name: "the recovery of the backup", Do: r.with(r.recover), Undo: r.with(abandon)},
-			r.stopStep(r.ownCopy(), r.with(r.noteStop)),
+			r.stopStep(r.ownInstance(), r.with(r.noteStop)),
 			{Name: "the exchange of the data", NoReturn: true, Do: r.with(r.install)},
 			{Name: "the start of the recovered data", Do: r.with(r.promote)},
 			{Name: "the return of the standbys", Do: r.awaitStandbys, Check: r.with(r.finish)},
@@ -63,8 +65,11 @@ var RestoreKind = longop.Kind[restoration]{
 // Only the recovery can tell what is lost. So without an answer in advance, it is an operation of its own, and nobody
 // holds the lock while the person thinks.
 func (h Handlers) PostgresRestore(ctx context.Context, in RestoreRequest) (Result, error) {
+	if err := in.Check(); err != nil {
+		return Result{}, err
+	}
 	target, err := postgres.ParseTarget(in.To, time.Local)
-	if err := cmp.Or(in.Check(), err); err != nil {
+	if err != nil {
 		return Result{}, err
 	}
 	q := postgres.RestoreRequest{Target: target, Timeline: in.Timeline, Command: in.Command}
@@ -106,15 +111,15 @@ func (r *restoration) prepare(ctx context.Context, h Handlers, in RestoreRequest
 	if s.Replication == nil {
 		return notARole(st, s)
 	}
-	_, copies, err := findServer(ctx, h.Node, s.Name, s.Replication.Instances...)
+	_, clone, err := findServer(ctx, h.Node, s.Name, s.Replication.Instances...)
 	if err != nil {
 		return err
 	}
-	r.procedure, r.Node = o.newProcedure(s.Name, copies), st.NodeName(st.Local)
-	if st.Service(r.ownCopy()) == nil {
-		return fmt.Errorf("%s has no instance on %s; run this on another node", shortName(copies), r.Node)
+	r.procedure, r.Node = o.newProcedure(s.Name, clone), st.NodeName(st.Local)
+	if st.Service(r.ownInstance()) == nil {
+		return fmt.Errorf("%s has no instance on %s; run this on another node", shortName(clone), r.Node)
 	}
-	if _, last, err := RestoreKind.Last(h.Node.Env); err == nil && last.ownCopy() == r.ownCopy() {
+	if _, last, err := RestoreKind.Last(h.Node.Env); err == nil && last.ownInstance() == r.ownInstance() {
 		r.Files = last.Files
 	}
 	return o.checkHost(ctx, st, s.ConfiguredName(), r.Node)
@@ -123,7 +128,7 @@ func (r *restoration) prepare(ctx context.Context, h Handlers, in RestoreRequest
 // findServer returns the one resource of the type postgres in the services that a role promotes, and its service.
 func findServer(
 	ctx context.Context, node clusterops.Local, role string, promoted ...string,
-) (server *resource.Resource, copies string, err error) {
+) (server *resource.Resource, clone string, err error) {
 	doc, err := node.Config(ctx)
 	if err != nil {
 		return nil, "", err
@@ -132,7 +137,8 @@ func findServer(
 	for _, top := range config.Decode(doc).Set(resource.Builtin().Clone()).Tree {
 		top.All(func(n *resource.Node) {
 			if n.Resource.Rule.Type == "postgres" && slices.Contains(promoted, top.ID()) {
-				server, copies, count = n.Resource, top.ID(), count+1
+				server, clone = n.Resource, top.ID()
+				count++
 			}
 		})
 	}
@@ -140,11 +146,11 @@ func findServer(
 		err = fmt.Errorf("%s promotes %d resources of the type postgres; a restore needs exactly one",
 			shortName(role), count)
 	}
-	return server, copies, err
+	return server, clone, err
 }
 
 func (r *restoration) open(ctx context.Context, node clusterops.Local) (*postgres.Restore, error) {
-	server, _, err := findServer(ctx, node, r.Role, r.Copies)
+	server, _, err := findServer(ctx, node, r.Role, r.Clone)
 	if err != nil {
 		return nil, err
 	}
@@ -205,12 +211,18 @@ func (r *restoration) noteStop(ctx context.Context, files *postgres.Restore) err
 // askAgain asks before a resume would drop commits that were made after the person had agreed.
 func (r *restoration) askAgain(ctx context.Context, node clusterops.Local) error {
 	files, err := r.open(ctx, node)
-	if err != nil || !r.Agreed || files.Promoted() {
+	if err != nil {
 		return err
 	}
-	_, role, err := Operator{Cluster: node}.look(ctx, r.Role)
-	if err != nil || role.State == api.ServiceDisabled && role.ChangedAt().Equal(r.Stopped) {
+	if !r.Agreed || files.Promoted() {
+		return nil
+	}
+	_, role, err := Operator{Cluster: node}.serviceStatus(ctx, r.Role)
+	if err != nil {
 		return err
+	}
+	if role.State == api.ServiceDisabled && role.ChangedAt().Equal(r.Stopped) { // It has not run since.
+		return nil
 	}
 	return rpc.Confirm(ctx, rpc.Question{Word: r.name(), Text: fmt.Sprintf("Warning: %s may have run since the "+
 		"restore was interrupted, and those commits are lost too. Type %[1]s to continue:", r.name())})
@@ -223,7 +235,7 @@ func (r *restoration) install(ctx context.Context, files *postgres.Restore) erro
 	return files.Install(ctx)
 }
 
-// promote accepts the loss only once: afterwards, another copy may be ahead of this one.
+// promote accepts the loss only once: afterwards, another instance may be ahead of this one.
 func (r *restoration) promote(ctx context.Context, files *postgres.Restore) error {
 	if !files.Installed() {
 		return fmt.Errorf("%s no longer has the recovered data; %s", r.Node, giveUp)
@@ -237,7 +249,7 @@ func (r *restoration) promote(ctx context.Context, files *postgres.Restore) erro
 }
 
 func (r *restoration) awaitStandbys(ctx context.Context) error {
-	return (&adoption{Operator: r.operator(ctx), name: r.name(), copiesID: r.Copies}).awaitStandbys(ctx)
+	return (&adoption{Operator: r.operator(ctx), name: r.name(), cloneID: r.Clone}).awaitStandbys(ctx)
 }
 
 // finish returns when the database serves and its archive works.

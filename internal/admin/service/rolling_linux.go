@@ -1,4 +1,4 @@
-// This file restarts the copies of a synchronous resource, while its primary stays available (docs/adr/0108).
+// This file restarts the instances of a synchronous resource, while its primary stays available.
 
 package service
 
@@ -13,10 +13,10 @@ import (
 	"github.com/haobox/haobox/internal/services/postgres"
 )
 
-// rollingRestart is one restart of all copies of a service.
+// rollingRestart is one restart of all instances of a clone.
 type rollingRestart struct {
 	Operator
-	// id is the service with the copies, and role the one that promotes them.
+	// id is the clone, and role the service that promotes it.
 	id, role string
 }
 
@@ -31,7 +31,7 @@ var RestartKind = longop.Kind[procedure]{
 		p.run = run
 		with := func(step func(rollingRestart, context.Context) error) func(context.Context) error {
 			return func(ctx context.Context) error {
-				return step(rollingRestart{p.operator(ctx), p.Copies, p.Role}, ctx)
+				return step(rollingRestart{p.operator(ctx), p.Clone, p.Role}, ctx)
 			}
 		}
 		return longop.Plan{Steps: []longop.Step{
@@ -45,11 +45,11 @@ var RestartKind = longop.Kind[procedure]{
 	},
 }
 
-// restartRolling restarts the copies that a role promotes.
-func (o Operator) restartRolling(ctx context.Context, copies, role string) error {
-	_, err := RestartKind.Start(ctx, o.Cluster, "the rolling restart of "+shortName(copies),
+// restartRolling restarts the instances that a role promotes.
+func (o Operator) restartRolling(ctx context.Context, clone, role string) error {
+	_, err := RestartKind.Start(ctx, o.Cluster, "the rolling restart of "+shortName(clone),
 		func(_ context.Context, p *procedure) error {
-			*p = o.newProcedure(role, copies)
+			*p = o.newProcedure(role, clone)
 			return nil
 		})
 	return err
@@ -77,7 +77,7 @@ func (r rollingRestart) restartPrimary(ctx context.Context) error {
 	lowers := slices.ContainsFunc(st.Instances(r.id), func(c api.Service) bool {
 		return c.Role != api.RolePromoted && pending(st, &c)
 	})
-	// The restart of the role restarts its server. That is all of most copies.
+	// The restart of the role restarts its server, and most instances have no other resource.
 	if !lowers || len(d.uses()) > 1 {
 		if st, err = r.restart(ctx, resource.InstanceName(r.id, st.Service(r.role).OwnerName)); err != nil {
 			return err
@@ -95,14 +95,20 @@ func pending(st *api.Status, c *api.Service) bool {
 
 // restartStandbys restarts one after the other. The synchronous one is last, so that another can take its place.
 func (r rollingRestart) restartStandbys(ctx context.Context, onlyPending bool) error {
-	st, role, err := r.look(ctx, r.role)
+	st, role, err := r.serviceStatus(ctx, r.role)
 	if err != nil {
 		return err
 	}
 	for _, synchronous := range []bool{false, true} {
 		for _, c := range st.Instances(r.id) {
-			if !c.Up() || c.Role == api.RolePromoted || onlyPending && !pending(st, &c) ||
-				(c.InstanceOn == role.Replication.SyncStandby) != synchronous {
+			isStandby := c.Up() && c.Role != api.RolePromoted
+			if !isStandby {
+				continue
+			}
+			if onlyPending && !pending(st, &c) {
+				continue
+			}
+			if (c.InstanceOn == role.Replication.SyncStandby) != synchronous {
 				continue
 			}
 			if err := r.awaitReplay(ctx, c.InstanceOn, onlyPending); err != nil {
@@ -119,8 +125,11 @@ func (r rollingRestart) restartStandbys(ctx context.Context, onlyPending bool) e
 // awaitReplay waits, if needed, until a standby has replayed what the primary wrote at its start.
 func (r rollingRestart) awaitReplay(ctx context.Context, node string, needed bool) error {
 	_, err := r.awaitStatus(ctx, r.role, "is waiting for its standby on "+node, func(st *api.Status) bool {
+		if !needed {
+			return true
+		}
 		role := st.Service(r.role)
-		return !needed || role != nil && slices.ContainsFunc(role.Replication.Followers,
+		return role != nil && slices.ContainsFunc(role.Replication.Followers,
 			func(f resource.Follower) bool { return f.Node == node && f.Lag+f.Backlog < replayedLag })
 	})
 	return err
@@ -129,7 +138,7 @@ func (r rollingRestart) awaitReplay(ctx context.Context, node string, needed boo
 // replayedLag is how many bytes a standby may be behind and count as up to date: one file of WAL. Our choice.
 const replayedLag = 16 << 20
 
-// restart restarts a copy or the role, and returns when a failover is possible again.
+// restart restarts an instance or the role, and returns when a failover is possible again.
 func (r rollingRestart) restart(ctx context.Context, id string) (*api.Status, error) {
 	_, s, err := r.lookRunning(ctx, id)
 	if err == nil {
@@ -141,7 +150,8 @@ func (r rollingRestart) restart(ctx context.Context, id string) (*api.Status, er
 	return r.awaitStandby(ctx)
 }
 
-// awaitStandby waits until the primary runs, has a synchronous standby if any copy can be one, and all were checked.
+// awaitStandby waits until the primary runs, has a synchronous standby if any instance can be one, and all were
+// checked.
 func (r rollingRestart) awaitStandby(ctx context.Context) (*api.Status, error) {
 	told := false
 	_, err := r.awaitStatus(ctx, r.role, "has no synchronous standby, so the restart stops here",
@@ -165,7 +175,8 @@ func (r rollingRestart) awaitStandby(ctx context.Context) (*api.Status, error) {
 
 func (r rollingRestart) ready(st *api.Status) bool {
 	role := st.Service(r.role)
-	if role == nil || role.State != api.ServiceStarted || role.Replication == nil {
+	promoted := role != nil && role.State == api.ServiceStarted && role.Replication != nil
+	if !promoted {
 		return false
 	}
 	node := role.Replication.SyncStandby

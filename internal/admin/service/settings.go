@@ -1,4 +1,4 @@
-// This file changes the settings and rules that all copies of a PostgreSQL database share (docs/adr/0108).
+// This file changes the settings and rules that all instances of a PostgreSQL database share.
 
 package service
 
@@ -18,13 +18,13 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// firstCheckWait is how long a started copy may go without a report of its server, before it counts as one whose
+// firstCheckWait is how long a started instance may go without a report of its server, before it counts as one whose
 // server does not run. Our choice: more than the interval of its checks.
 const firstCheckWait = 15 * time.Second
 
-// Shared is what cluster.conf has for all copies of a database.
+// Shared is what cluster.conf has for all instances of a database.
 type Shared struct {
-	// Name is that of the service with the copies.
+	// Name is that of the clone.
 	Name     string             `json:"name"`
 	Settings []postgres.Setting `json:"settings"`
 	// Rules are lines of pg_hba.conf.
@@ -33,31 +33,31 @@ type Shared struct {
 
 // SharedResult is what a change of Shared has achieved.
 type SharedResult struct {
-	// Name is that of the service with the copies.
+	// Name is that of the clone.
 	Name   string     `json:"name"`
 	Change api.Change `json:"change"`
 	// Instances is empty if the change was only checked.
 	Instances []SharedOnInstance `json:"copies"`
 }
 
-// SharedOnInstance says how far one copy has the shared settings and rules.
+// SharedOnInstance says how far one instance has the shared settings and rules.
 type SharedOnInstance struct {
 	Node string `json:"node"`
-	// Running is false for a copy that takes them when its server starts.
+	// Running is false for an instance that takes them when its server starts.
 	Running bool `json:"running"`
 	// Pending names the settings that need a restart, in a sentence without its subject, or is "".
 	Pending string `json:"pending,omitempty"`
 }
 
-// sharedServer finds the <postgres> of a database, by the name of its copies or of their primary.
+// sharedServer finds the <postgres> of a database, by the name of its clone or of the service that promotes that.
 func sharedServer(doc *xmldoc.Document, name string) (definition, *xmldoc.Element, error) {
 	d, err := find(doc, name)
 	if err != nil {
 		return d, nil, err
 	}
-	for _, copies := range append(d.promoted(), d) {
-		if servers := copies.uses("postgres"); len(servers) == 1 {
-			return copies, servers[0], nil
+	for _, clone := range append(d.promoted(), d) {
+		if servers := clone.uses("postgres"); len(servers) == 1 {
+			return clone, servers[0], nil
 		}
 	}
 	return d, nil, fmt.Errorf(`%s is not a replicated PostgreSQL service; "haobox service add --postgres" creates one`,
@@ -98,7 +98,9 @@ func editSettings(old string, words []string) (string, error) {
 		if quoted, err := postgres.ParseSettings(word); err == nil && len(quoted) == 1 {
 			s = quoted[0]
 		}
-		if back, err := postgres.ParseSettings(s.String()); !found || err != nil || back[0].Name != s.Name {
+		back, err := postgres.ParseSettings(s.String())
+		readable := found && err == nil && back[0].Name == s.Name
+		if !readable {
 			return "", fmt.Errorf("cannot read the setting %q; write NAME=VALUE, or NAME= to remove it", name)
 		}
 		at := slices.IndexFunc(all, func(other postgres.Setting) bool { return other.Name == s.Name })
@@ -124,7 +126,7 @@ func editRules(old string, add, remove []string) (string, error) {
 		return "", err
 	}
 	for _, line := range remove {
-		if !slices.Contains(all, line) { // a mistake must not look as if somebody was locked out
+		if !slices.Contains(all, line) { // After a typo, the person must not believe that the access has ended.
 			return "", fmt.Errorf(`cluster.conf has no line '%s'; "haobox postgres hba" lists those that it has`,
 				config.RedactValue("postgres", "hba", line))
 		}
@@ -138,7 +140,7 @@ func editRules(old string, add, remove []string) (string, error) {
 	return strings.Join(all, postgres.RuleSeparator), nil
 }
 
-// changeShared edits an attribute of a <postgres>, and waits until all running copies have taken it.
+// changeShared edits an attribute of a <postgres>, and waits until all running instances have taken it.
 func (o Operator) changeShared(
 	ctx context.Context, name, attr string, edit func(old string) (string, error),
 ) (result SharedResult, err error) {
@@ -178,8 +180,9 @@ func (o Operator) changeShared(
 	var faults []string
 	for _, c := range st.Instances(id) {
 		h := checkOf(st, &c)
-		result.Instances = append(result.Instances,
-			SharedOnInstance{Node: c.InstanceOn, Running: taken(h), Pending: problemOf(h, postgres.PendingRestart).Text})
+		result.Instances = append(result.Instances, SharedOnInstance{
+			Node: c.InstanceOn, Running: taken(h), Pending: problemOf(h, postgres.PendingRestart).Text,
+		})
 		if p := problemOf(h, postgres.SettingsNotInForce); p.Text != "" {
 			faults = append(faults, shortName(c.Name)+" "+p.Text+"; "+p.Remedy)
 		}
@@ -190,17 +193,18 @@ func (o Operator) changeShared(
 	return result, err
 }
 
-// primaryService returns the service that promotes the synchronous copies of a service, or nil.
+// primaryService returns the service that promotes the synchronous instances of a clone, or nil.
 func primaryService(st *api.Status, id string) *api.Service {
 	for i, s := range st.Services {
-		if s.Replication != nil && s.Replication.Synchronous && slices.Contains(s.Replication.Instances, id) {
+		synchronous := s.Replication != nil && s.Replication.Synchronous
+		if synchronous && slices.Contains(s.Replication.Instances, id) {
 			return &st.Services[i]
 		}
 	}
 	return nil
 }
 
-// checkOf returns what the last check of a started copy has seen.
+// checkOf returns what the last check of a started instance has seen.
 func checkOf(st *api.Status, c *api.Service) resource.Health {
 	if role := primaryService(st, c.InstanceOf); role != nil && c.Up() {
 		return role.Replication.On(c.InstanceOn).Health
@@ -216,7 +220,8 @@ func problemOf(h resource.Health, kind string) resource.Problem {
 	return resource.Problem{}
 }
 
-// awaitChecks waits until the last check of each copy with a running server is good. what says what it is otherwise.
+// awaitChecks waits until the last check of each instance with a running server is good. what is as for
+// awaitStatus.
 func (o Operator) awaitChecks(
 	ctx context.Context, id, what string, good func(resource.Health) bool,
 ) (*api.Status, error) {

@@ -1,6 +1,5 @@
 // Package service does the work of "haobox service": it adds, changes and removes services, starts, stops and moves
-// them, and waits until the status of the cluster shows that each operation has taken effect. See
-// docs/adr/0087.
+// them, and waits until the status of the cluster shows that each operation has taken effect.
 package service
 
 import (
@@ -59,7 +58,7 @@ type Setting struct {
 func parseSpec(settings []Setting) (*Spec, error) {
 	s := new(Spec)
 	for _, x := range settings {
-		err := s.take(x)
+		err := s.parseSetting(x)
 		if err != nil && x.Option != "" {
 			err = fmt.Errorf("--%s: %w", x.Option, err)
 		}
@@ -70,7 +69,8 @@ func parseSpec(settings []Setting) (*Spec, error) {
 	return s, nil
 }
 
-func (s *Spec) take(x Setting) error {
+// parseSetting adds what one setting says.
+func (s *Spec) parseSetting(x Setting) error {
 	if attr, ok := strings.CutPrefix(x.Option, "health-"); ok && isWord(attr) {
 		return s.Health(attr, x.Value)
 	}
@@ -111,11 +111,12 @@ var systemFolders = []string{"/", "/boot", "/dev", "/etc", "/proc", "/run", "/sy
 
 // IsEmpty reports whether nothing has been said.
 func (s *Spec) IsEmpty() bool {
-	if s.intended.accept || s.intended.exclude != nil {
-		return false
-	}
-	return len(s.attrs)+len(s.lists)+len(s.resources)+len(s.dropped)+len(s.domainAttrs) == 0 && s.prefer == nil &&
-		s.depend == nil && s.health == nil && s.ports == nil
+	editsResources := s.HasResources() || len(s.dropped) > 0
+	editsPlacement := s.prefer != nil || len(s.domainAttrs) > 0 || s.depend != nil
+	editsComparison := s.intended.accept || s.intended.exclude != nil
+	editsService := len(s.attrs) > 0 || s.health != nil || s.ports != nil
+	saysSomething := editsResources || editsPlacement || editsComparison || editsService
+	return !saysSomething
 }
 
 // HasResources reports whether a resource has been named.
@@ -147,7 +148,8 @@ func (s *Spec) Address(word string) error {
 		p, err = netip.ParsePrefix(word)
 		a = p.Addr()
 	}
-	if err != nil || !a.IsGlobalUnicast() && !a.IsLinkLocalUnicast() {
+	unicast := a.IsGlobalUnicast() || a.IsLinkLocalUnicast()
+	if err != nil || !unicast {
 		return fmt.Errorf("'%s' is not a valid service address; write it like 10.0.0.5/24", word)
 	}
 	return s.list("ip", "address", word)
@@ -202,7 +204,9 @@ func (s *Spec) Script(word string) error {
 func (s *Spec) Resource(word string) error {
 	pieces := strings.Split(word, ",")
 	e, rule := xmldoc.NewElement(pieces[0]), ruleOf(pieces[0])
-	if !isWord(e.Name) || e.Name == "service" || len(pieces) > 1 && !strings.Contains(pieces[1], "=") {
+	isType := isWord(e.Name) && e.Name != "service"
+	lacksKey := len(pieces) > 1 && !strings.Contains(pieces[1], "=")
+	if !isType || lacksKey {
 		return fmt.Errorf("'%s' is not TYPE,KEY=VALUE...; write it like apache,server_root=/etc/apache2", pieces[0])
 	}
 	if e.Name == resource.HealthCheckElement {
@@ -211,7 +215,8 @@ func (s *Spec) Resource(word string) error {
 	last := ""
 	for _, piece := range pieces[1:] {
 		key, value, isPair := strings.Cut(piece, "=")
-		if !isPair || last == "options" && rule != nil && rule.Param(key) == nil {
+		isMountOption := last == "options" && rule != nil && rule.Param(key) == nil
+		if !isPair || isMountOption {
 			e.SetAttr(last, e.Get(last)+","+piece)
 			continue
 		}
@@ -227,8 +232,8 @@ func (s *Spec) Resource(word string) error {
 
 // Drop takes "TYPE" or "TYPE:NAME" of the resources that the service is to lose.
 func (s *Spec) Drop(word string) error {
-	if rest, ok := strings.CutPrefix(word, "unit"); ok && (rest == "" || rest[0] == ':') {
-		word = "systemd" + rest // as in --unit
+	if word == "unit" || strings.HasPrefix(word, "unit:") {
+		word = "systemd" + strings.TrimPrefix(word, "unit") // as in --unit
 	}
 	s.dropped = append(s.dropped, word)
 	return nil
@@ -244,10 +249,12 @@ func (s *Spec) Attribute(word string) error {
 }
 
 func (s *Spec) setAttribute(key, value string) error {
-	switch legal := resource.Choices(key); {
+	legal := resource.Choices(key)
+	isChoice := legal != nil && value != ""
+	switch {
 	case key == "name":
 		return fmt.Errorf("a service cannot be renamed; remove it, and add %s", value)
-	case legal != nil && value != "" && !slices.Contains(legal, value):
+	case isChoice && !slices.Contains(legal, value):
 		return fmt.Errorf("the %s '%s' is not one of %s%s",
 			key, value, strings.Join(legal, ", "), suggest.Hint(value, legal))
 	}
@@ -296,7 +303,10 @@ func checkKey(kind, key string) error {
 		return fmt.Errorf("'%s' is not an attribute name", key)
 	}
 	rule := ruleOf(kind)
-	if rule == nil || rule.OpenParams || rule.Param(key) != nil || strings.HasPrefix(key, "__") {
+	if rule == nil || rule.OpenParams {
+		return nil
+	}
+	if rule.Param(key) != nil || strings.HasPrefix(key, "__") {
 		return nil
 	}
 	var keys []string

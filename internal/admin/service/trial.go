@@ -1,4 +1,4 @@
-// This file tries a new service on each node that may run it (docs/adr/0191).
+// This file tries a new service on each node that may run it.
 
 package service
 
@@ -60,7 +60,7 @@ type trialRun struct {
 // tryOnEachNode moves a new service to each other node that may run it, and back. It sets result.Trials, and fails if
 // the service does not work on one of them. The service stays in the configuration then, because it works where it is.
 func (o Operator) tryOnEachNode(ctx context.Context, d definition, result *Result) error {
-	st, s, err := o.look(ctx, d.id())
+	st, s, err := o.serviceStatus(ctx, d.id())
 	if err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func evidence(s *api.Service) string {
 }
 
 func (r trialRun) try(ctx context.Context, node string) Trial {
-	_, s, err := r.look(ctx, r.first.Name)
+	_, s, err := r.serviceStatus(ctx, r.first.Name)
 	if err == nil {
 		err = r.checkHarmless(ctx, node)
 	}
@@ -164,7 +164,7 @@ func (r trialRun) try(ctx context.Context, node string) Trial {
 // check or a port, only repeated failures make the cluster stop counting on that node.
 func (r trialRun) awaitRecovery(ctx context.Context, node string, limit time.Duration) {
 	for range platform.Poll(ctx, r.Clock, lookPause, limit) {
-		_, s, err := r.look(ctx, r.first.Name)
+		_, s, err := r.serviceStatus(ctx, r.first.Name)
 		if err != nil || s.OwnerName != node {
 			return
 		}

@@ -40,7 +40,7 @@ var UpgradeKind = longop.Kind[upgrading]{
 	Plan: func(run *longop.Run, u *upgrading) longop.Plan {
 		u.run = run
 		return longop.Plan{Steps: []longop.Step{
-			u.stopStep(u.Copies, nil),
+			u.stopStep(u.Clone, nil),
 			{Name: "the conversion of the data", Do: u.with(u.convert), Undo: u.with(u.discard)},
 			{
 				Name: "the change of cluster.conf",
@@ -57,7 +57,8 @@ func (h Handlers) PostgresUpgrade(ctx context.Context, in UpgradeRequest) (Resul
 	o := h.operator(ctx, Request{Waiting: in.Waiting})
 	u, err := UpgradeKind.Start(ctx, h.Node, "the upgrade of "+shortName(in.Service),
 		func(ctx context.Context, u *upgrading) error { return u.prepare(ctx, o, h.Node.Env, in) })
-	if err != nil && u.run != nil && !u.run.Operation().Unfinished() {
+	undone := err != nil && u.run != nil && !u.run.Operation().Unfinished()
+	if undone {
 		err = fmt.Errorf("upgrade %s: %w; it is running with the old version again", u.name(), err)
 	}
 	return u.result, err
@@ -72,15 +73,19 @@ func (u *upgrading) prepare(ctx context.Context, o Operator, env platform.Env, i
 	if err != nil {
 		return err
 	}
-	u.procedure, u.Node, u.Version = o.newProcedure(db.role, db.copies), st.NodeName(st.Local), in.Version
+	u.procedure = o.newProcedure(db.role, db.clone)
+	u.Node, u.Version = st.NodeName(st.Local), in.Version
 	if role.OwnerName != u.Node {
 		return fmt.Errorf("the primary of %s is on %s; run this there", u.name(), role.OwnerName)
 	}
-	for _, c := range st.Instances(db.copies) {
+	for _, c := range st.Instances(db.clone) {
 		if err := hindrance(st, &c, true); err != nil {
 			return err
 		}
-		if c.InstanceOn != u.Node && (!st.Unneeded(&c) || !st.Node(c.InstanceOn).RGManager) {
+		if c.InstanceOn == u.Node {
+			continue
+		}
+		if !st.Unneeded(&c) || !st.Node(c.InstanceOn).RGManager {
 			u.Standbys = append(u.Standbys, c.InstanceOn)
 		}
 	}
@@ -116,13 +121,16 @@ func (u *upgrading) with(step func(context.Context, *postgres.Upgrade) error) fu
 	}
 }
 
-// lookStopped returns this node's copy, if that is still disabled and has all commits.
+// lookStopped returns this node's instance, if that is still disabled and has all commits.
 func (u *upgrading) lookStopped(ctx context.Context) (*api.Service, error) {
-	_, own, err := u.operator(ctx).look(ctx, u.ownCopy())
+	_, own, err := u.operator(ctx).serviceStatus(ctx, u.ownInstance())
 	if err == nil && own.State != api.ServiceDisabled {
 		err = fmt.Errorf("%s was started in the meantime", shortName(own.Name))
 	}
-	return own, cmp.Or(u.checkPrimary(ctx, u.Node), err)
+	if primaryErr := u.checkPrimary(ctx, u.Node); primaryErr != nil {
+		return own, primaryErr
+	}
+	return own, err
 }
 
 // convert makes the data of the new version. It does not trust what an earlier leader has left.
@@ -152,10 +160,13 @@ func (u *upgrading) convert(ctx context.Context, files *postgres.Upgrade) error 
 // checkCurrent fails if the old version may have commits that the new data lack.
 func (u *upgrading) checkCurrent(ctx context.Context, files *postgres.Upgrade) error {
 	now, err := files.Checkpoints(ctx)
-	if err == nil && now.Old != u.Converted.Old {
-		err = fmt.Errorf("a server has run in %s since the conversion, and its commits would be lost", u.Old["data"])
+	if err != nil {
+		return err
 	}
-	return cmp.Or(err, u.checkPrimary(ctx, u.Node))
+	if now.Old != u.Converted.Old {
+		return fmt.Errorf("a server has run in %s since the conversion, and its commits would be lost", u.Old["data"])
+	}
+	return u.checkPrimary(ctx, u.Node)
 }
 
 // checkUnused fails if the new data may have commits that the old ones lack.
@@ -174,10 +185,13 @@ func (u *upgrading) checkUnused(ctx context.Context, files *postgres.Upgrade) er
 func (u *upgrading) discard(ctx context.Context, files *postgres.Upgrade) error {
 	o := u.operator(ctx)
 	db, err := o.findReplicated(ctx, u.Role)
-	if err == nil && db.server.Get("data") != u.Old["data"] {
-		err = fmt.Errorf("cluster.conf names %s, so nothing is removed; %s", db.server.Get("data"), giveUp)
+	if err != nil {
+		return err
 	}
-	if err := cmp.Or(err, u.checkUnused(ctx, files)); err != nil {
+	if db.server.Get("data") != u.Old["data"] {
+		return fmt.Errorf("cluster.conf names %s, so nothing is removed; %s", db.server.Get("data"), giveUp)
+	}
+	if err := u.checkUnused(ctx, files); err != nil {
 		return err
 	}
 	u.Converted = postgres.Checkpoints{}
@@ -206,15 +220,15 @@ func (u *upgrading) configure(ctx context.Context, values map[string]string) err
 	o := u.operator(ctx)
 	o.Options.Force = true // What a standby lacks must not keep the primary down. Its rebuild reports that.
 	_, err := o.change(ctx, new(Spec), false, func(doc *xmldoc.Document) error {
-		copies, use, err := sharedServer(doc, u.Copies)
+		clone, use, err := sharedServer(doc, u.Clone)
 		if err != nil {
 			return err
 		}
 		for _, name := range []string{"data", "config_file", "bindir"} {
 			if values[name] == "" {
-				copies.resolve(use).RemoveAttr(name)
+				clone.resolve(use).RemoveAttr(name)
 			} else {
-				copies.resolve(use).SetAttr(name, values[name])
+				clone.resolve(use).SetAttr(name, values[name])
 			}
 		}
 		return nil
@@ -247,8 +261,12 @@ func (u *upgrading) rebuildStandbys(ctx context.Context) (first error) {
 		if err != nil {
 			return err
 		}
-		c := st.Service(resource.InstanceName(u.Copies, node))
-		if c == nil || c.Up() && (node == role.OwnerName || streams(role, node)) {
+		c := st.Service(resource.InstanceName(u.Clone, node))
+		if c == nil {
+			continue
+		}
+		upgraded := node == role.OwnerName || streams(role, node)
+		if c.Up() && upgraded {
 			continue
 		}
 		if err := (rebuilding{Operator: o, replicated: db, node: node}).run(ctx); err != nil {

@@ -1,7 +1,6 @@
 package service
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -24,8 +23,10 @@ func TestUpgrade_NoticesAServer(t *testing.T) {
 	env := host.Env()
 	env.FS = host.NewFS(t.TempDir())
 	write := func(file, text string) {
-		err := cmp.Or(env.FS.MkdirAll(path.Dir(file), 0o700), platformtest.WriteFile(env.FS.Path(file), text, 0o700))
-		if err != nil {
+		if err := env.FS.MkdirAll(path.Dir(file), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := platformtest.WriteFile(env.FS.Path(file), text, 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}

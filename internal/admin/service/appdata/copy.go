@@ -215,7 +215,10 @@ func (c *copier) publish(ctx context.Context, root string) error {
 	defer os.RemoveAll(staged.Dir)
 	rpc.Progress(ctx, "verifying the copy")
 	err := c.original.Verify(ctx, staged.Dir)
-	if err := cmp.Or(c.checkStopped(ctx), err); err != nil {
+	if err := c.checkStopped(ctx); err != nil { // A server that has started explains any difference.
+		return fmt.Errorf("verify the copy: %w", err)
+	}
+	if err != nil {
 		return fmt.Errorf("verify the copy: %w", err)
 	}
 	if _, err := c.Record(ctx, RecordRequest{Dir: c.Dir, Digest: c.content.Digest}); err != nil {

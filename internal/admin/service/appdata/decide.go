@@ -89,7 +89,9 @@ func names(reports []Report) string {
 func (f facts) total(r Report) (sum filetree.Summary) {
 	for _, m := range f.Mounts {
 		s := r.Folders[m.Dir]
-		sum.Files, sum.Bytes, sum.Digest = sum.Files+s.Files, sum.Bytes+s.Bytes, sum.Digest+s.Digest
+		sum.Files += s.Files
+		sum.Bytes += s.Bytes
+		sum.Digest += s.Digest
 		if s.Changed.After(sum.Changed) {
 			sum.Changed = s.Changed
 		}
@@ -211,7 +213,8 @@ func (f facts) obstacle(m Mount, node string) error {
 	return f.doubt
 }
 
-func (p *planner) look(m Mount) (Disk, error) {
+// examineDisk has the source look into a disk, unless some node may be using that.
+func (p *planner) examineDisk(m Mount) (Disk, error) {
 	if err := p.obstacle(m, p.source.Node); err != nil {
 		return Disk{}, err
 	}
@@ -263,7 +266,7 @@ func (p *planner) decideMount(m Mount) error {
 		}
 		return nil
 	}
-	disk, err := p.look(m)
+	disk, err := p.examineDisk(m)
 	switch {
 	case err != nil:
 		return p.decideUnknownDisk(m, err)
@@ -320,7 +323,7 @@ func (p *planner) decideUsedDisk(m Mount, disk Disk) error {
 // decideReplacement is decideMount for a disk that takes the place of another one.
 func (p *planner) decideReplacement(m Mount) error {
 	if p.choice.From != confchange.FromDisk {
-		if disk, err := p.look(m); err == nil && disk.Entries == 0 {
+		if disk, err := p.examineDisk(m); err == nil && disk.Entries == 0 {
 			return fmt.Errorf("%s is empty, and the data in %s would stay on %s; stop the service and copy the data, "+
 				"or add --data-from disk to start without it", m.Source(), m.Dir, m.Replaces)
 		}

@@ -5,6 +5,7 @@ package appdata
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -155,18 +156,25 @@ func TestDecide(t *testing.T) {
 
 func TestHandedOver(t *testing.T) {
 	t.Parallel()
-	for next, want := range map[string]string{
-		fsAt("/dev/a", "/srv/"): "0 dropped",
-		fsAt("/dev/b", "/srv"):  `0 dropped, replaces "/dev/a", managed false`,
-		fsAt("/dev/a", "/opt"):  `1 dropped, replaces "", managed true`,
+	type mount struct {
+		replaces string
+		managed  bool
+	}
+	for next, want := range map[string]struct {
+		dropped int
+		added   []mount
+	}{
+		fsAt("/dev/a", "/srv/"): {},
+		fsAt("/dev/b", "/srv"):  {added: []mount{{replaces: "/dev/a"}}},
+		fsAt("/dev/a", "/opt"):  {dropped: 1, added: []mount{{managed: true}}},
 	} {
 		services, warnings := handedOver(confWith(t, fsAt("/dev/a", "/srv")), confWith(t, next))
-		got := fmt.Sprint(len(warnings), " dropped")
+		var added []mount
 		for _, s := range services {
-			got += fmt.Sprintf(", replaces %q, managed %v", s.Mounts[0].Replaces, s.Mounts[0].Managed)
+			added = append(added, mount{s.Mounts[0].Replaces, s.Mounts[0].Managed})
 		}
-		if got != want {
-			t.Errorf("%s: got %q, want %q", next, got, want)
+		if len(warnings) != want.dropped || !slices.Equal(added, want.added) {
+			t.Errorf("%s: got %d dropped and the mounts %+v, want %+v", next, len(warnings), added, want)
 		}
 	}
 }

@@ -3,7 +3,6 @@
 package appdata
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,7 +57,8 @@ func Plan(ctx context.Context, env platform.Env, c configapply.Candidate) *Hando
 			h.Warnings = append(h.Warnings, fmt.Sprintf("cannot tell which files %s hides: %v", s.name, f.doubt))
 		}
 		p := f.decide(func(node string, m Mount) (Disk, error) { return Inspect.Call(ctx, h.peers.Node(node), m) })
-		h.Problems, h.Warnings = append(h.Problems, p.problems...), append(h.Warnings, p.warnings...)
+		h.Problems = append(h.Problems, p.problems...)
+		h.Warnings = append(h.Warnings, p.warnings...)
 		if p.problems == nil {
 			h.services = append(h.services, plannedService{f, p})
 		}
@@ -88,8 +88,8 @@ func (h *Handover) survey(ctx context.Context, s service) (f facts, err error) {
 			err = f.doubt
 		}
 	}
-	if f.absent != nil {
-		f.doubt = cmp.Or(f.doubt, h.checkFenced(ctx))
+	if f.absent != nil && f.doubt == nil {
+		f.doubt = h.checkFenced(ctx)
 	}
 	return f, err
 }
@@ -139,7 +139,10 @@ func (h *Handover) Copy(ctx context.Context, progress func(string)) (notes []str
 func (h *Handover) checkFree(ctx context.Context, s plannedService, m Mount) error {
 	s.SurveyRequest = SurveyRequest{Mounts: []Mount{m}, OnlyDisks: true}
 	f, err := h.survey(ctx, s.service)
-	return cmp.Or(err, f.obstacle(m, s.node))
+	if err != nil {
+		return err
+	}
+	return f.obstacle(m, s.node)
 }
 
 // Place implements configapply.Handover.
@@ -156,7 +159,8 @@ func (h *Handover) markFirstNodes(ctx context.Context, on bool) {
 	}
 }
 
-// End implements configapply.Handover. Its failures are safe: a disk that differs from its record counts as one with data.
+// End implements configapply.Handover. Its failures are safe: a disk that differs from its record counts as one with
+// data.
 func (h *Handover) End(ctx context.Context, o confchange.Outcome) (warnings []string) {
 	h.markFirstNodes(ctx, false)
 	for _, s := range h.services {

@@ -53,7 +53,8 @@ func (n Node) runningUnit(ctx context.Context, units []string) (name string, pid
 		}
 		for _, u := range group.Members() {
 			if u.Alive() && !initsys.IsUmbrella(u) {
-				name, pids = u.Name, append(pids, u.Processes...)
+				name = u.Name
+				pids = append(pids, u.Processes...)
 			}
 		}
 	}

@@ -1,4 +1,4 @@
-// This file has what differs for services with copies, and for their roles.
+// This file has what differs for clones, and for the services that promote their instances.
 
 package service
 
@@ -17,15 +17,15 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// startCopies starts all copies of a service, or the one on a node. A copy that runs is not touched.
-func (o Operator) startCopies(ctx context.Context, st *api.Status, id, node string) (Result, error) {
+// startInstances starts all instances of a clone, or the one on a node. An instance that runs is not touched.
+func (o Operator) startInstances(ctx context.Context, st *api.Status, id, node string) (Result, error) {
 	if node != "" {
 		if _, err := nodeID(st, node); err != nil {
 			return Result{}, err
 		}
 		return o.Start(ctx, resource.InstanceName(id, node), node)
 	}
-	if former := st.Service(id); former != nil && former.StopFailed() { // It failed before it got copies.
+	if former := st.Service(id); former != nil && former.StopFailed() { // It failed before it became a clone.
 		if err := o.clear(ctx, former); err != nil {
 			return Result{}, err
 		}
@@ -55,8 +55,8 @@ func (o Operator) startCopies(ctx context.Context, st *api.Status, id, node stri
 	return o.proveRunning(ctx, id, 0, changed)
 }
 
-// restartCopies restarts one copy after the other, and the promoted ones last.
-func (o Operator) restartCopies(ctx context.Context, st *api.Status, id string) (Result, error) {
+// restartInstances restarts one instance after the other, and the promoted ones last.
+func (o Operator) restartInstances(ctx context.Context, st *api.Status, id string) (Result, error) {
 	if role := primaryService(st, id); role != nil && role.Up() {
 		if err := o.restartRolling(ctx, id, role.Name); err != nil {
 			return Result{}, err
@@ -76,28 +76,31 @@ func (o Operator) restartCopies(ctx context.Context, st *api.Status, id string) 
 	return o.proveRunning(ctx, id, 0, true)
 }
 
-// missingCopy returns an error if a copy of a service should run and does not.
-func (o Operator) missingCopy(ctx context.Context, id string) error {
+// missingInstance returns an error if an instance of a clone should run and does not.
+func (o Operator) missingInstance(ctx context.Context, id string) error {
 	st, err := o.status(ctx)
 	if err != nil {
 		return err
 	}
 	for _, c := range st.Instances(id) {
-		if (c.State == api.ServiceStopped || c.State == api.ServiceDisabled) && c.Reason != "" && !st.Unneeded(&c) {
+		down := c.State == api.ServiceStopped || c.State == api.ServiceDisabled
+		hasFailed := down && c.Reason != ""
+		if hasFailed && !st.Unneeded(&c) {
 			return notRunning(&c, c.Reason)
 		}
 	}
 	return nil
 }
 
-// refuseMove returns an error for a service with copies, and for a copy.
+// refuseMove returns an error for a clone, and for an instance.
 func refuseMove(st *api.Status, s *api.Service) error {
 	id := s.ConfiguredName()
 	if st.Instances(id) == nil {
 		return nil
 	}
 	for _, role := range st.Services {
-		if role.Replication != nil && role.InstanceOf == "" && slices.Contains(role.Replication.Instances, id) {
+		isRole := role.Replication != nil && role.InstanceOf == ""
+		if isRole && slices.Contains(role.Replication.Instances, id) {
 			return fmt.Errorf(`an instance of %s cannot be moved; for a switchover, run "haobox service move %s"`,
 				shortName(id), shortName(role.Name))
 		}
@@ -105,8 +108,8 @@ func refuseMove(st *api.Status, s *api.Service) error {
 	return fmt.Errorf(`an instance of a clone cannot be moved; "haobox service stop %s@NODE" stops one`, shortName(id))
 }
 
-// Promote starts a service with <promote> on a node whose copy is not known to have all data. Without AcceptLoss that
-// copy must hold all that is known to exist. It shows what is known, and asks before data may be lost.
+// Promote starts a service with <promote> on a node whose instance is not known to have all data. Without AcceptLoss
+// that instance must hold all that is known to exist. It shows what is known, and asks before data may be lost.
 func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
 	o, name, node := h.operator(ctx, in.Request), in.Service, in.Node
 	if node == "" {
@@ -138,10 +141,11 @@ func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
 	for _, line := range KnownData(st, s) {
 		o.Progress(line)
 	}
-	// The word is given only where it is needed, so that no alert reports a loss that cannot be.
+	// The first request accepts no loss, so that no alert reports one where no data can be lost.
 	request := api.Promote{Service: s.Name, Node: node, By: clusterops.Requester(ctx)}
 	a, err := o.promote(ctx, request)
-	if err == nil && a.Code == api.ResultNo && in.AcceptLoss {
+	mayLoseData := err == nil && a.Code == api.ResultNo
+	if mayLoseData && in.AcceptLoss {
 		if err := o.Confirm("Warning: " + LossWarning(name, node) + "\nPromote it?"); err != nil {
 			return Result{}, err
 		}
@@ -161,7 +165,8 @@ func (o Operator) promote(ctx context.Context, p api.Promote) (api.Answer, error
 	limited, cancel := context.WithTimeout(ctx, o.Wait)
 	defer cancel()
 	a, err := o.daemons().WithLimit(rpc.WaitLimit).Promote(limited, p)
-	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+	expired := limited.Err() != nil && ctx.Err() == nil
+	if err != nil && expired {
 		err = o.timedOut(p.Service, "is not promoted yet")
 	}
 	return a, err
@@ -240,7 +245,7 @@ func KnownData(st *api.Status, s *api.Service) (lines []string) {
 	return lines
 }
 
-// promoted returns the services whose copies this one promotes.
+// promoted returns the clones that this service promotes.
 func (d definition) promoted() (all []definition) {
 	for _, use := range d.uses("promote") {
 		if other, err := find(d.doc, nameOf(use)); err == nil && other.elem != d.elem {
