@@ -61,8 +61,11 @@ func (c *change) run(ctx context.Context) (api.Change, error) {
 		}
 		return err
 	})
-	if err != nil || !result.Changed || c.Options.Check {
+	if err != nil {
 		return result, err
+	}
+	if !result.Changed || c.Options.Check {
+		return result, nil
 	}
 	if only != nil {
 		only.By, only.Force = c.Options.By, c.Options.Force
@@ -96,7 +99,8 @@ func (c *change) edit(doc *xmldoc.Document) (fresh []password, err error) {
 			fresh = append(fresh, p)
 		}
 	}
-	if c.add && config.Decode(before).FenceDevice(e.Name) != nil && confchange.Differs(before, doc) {
+	addsExisting := c.add && config.Decode(before).FenceDevice(e.Name) != nil
+	if addsExisting && confchange.Differs(before, doc) {
 		return nil, fmt.Errorf(`%s already exists, with different settings; see "haobox fence show %[1]s", `+
 			`and change it with "haobox fence set"`, e.Name)
 	}
@@ -163,17 +167,23 @@ func (p password) secretName(device string) string {
 func (o Operator) Remove(ctx context.Context, name string, nodes []string) (api.Change, error) {
 	edit := func(doc *xmldoc.Document) error {
 		unfenced, err := remove(doc, name, nodes)
-		if err == nil && unfenced != nil && !o.Options.Force {
-			err = fmt.Errorf("nothing could fence %s without %s, so no service would fail over; "+
+		if err != nil {
+			return err
+		}
+		if unfenced != nil && !o.Options.Force {
+			return fmt.Errorf("nothing could fence %s without %s, so no service would fail over; "+
 				`run "haobox fence add" first, or use --force`, strings.Join(unfenced, ", "), name)
 		}
-		return err
+		return nil
 	}
 	check := o.Options
 	check.Check = true
 	result, err := clusterops.Change(ctx, o.Cluster, check, edit)
-	if err != nil || !result.Changed || o.Options.Check {
+	if err != nil {
 		return result, err
+	}
+	if !result.Changed || o.Options.Check {
+		return result, nil
 	}
 	question := "Remove the fence device " + name
 	if nodes != nil {

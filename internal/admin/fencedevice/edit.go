@@ -1,5 +1,5 @@
 // Package fencedevice does the work of "haobox fence add", "set", "remove" and "show": it edits a fence device
-// together with the methods of its nodes, and keeps its passwords as named secrets (docs/adr/0128).
+// together with the methods of its nodes, and keeps its passwords as named secrets.
 package fencedevice
 
 import (
@@ -62,7 +62,10 @@ func ParseUse(word string) (u Use, err error) {
 
 // IsPassword reports whether an option holds a password.
 func IsPassword(option string) bool {
-	return config.Password("device", option) || config.Sensitive("device", option) && !config.Secret("device", option)
+	if config.Password("device", option) {
+		return true
+	}
+	return config.Sensitive("device", option) && !config.Secret("device", option)
 }
 
 // ownOptions are those that fenced reads itself. Unlike with an agent's, that of a node wins over the device's.
@@ -119,9 +122,11 @@ func (e *editor) edit(add bool) error {
 		e.device = e.doc.Root.Ensure("fencedevices").Add("fencedevice", "name", e.Name)
 	}
 	e.setOptions(e.device, "", e.Options)
+	changesMethod := e.Method != "" || e.First
 	for _, n := range conf.Nodes {
-		moves := (e.Method != "" || e.First) && usesOf(n.Elem.Child("fence"), e.Name) != nil
-		if e.Nodes == nil && (add || moves) {
+		moves := changesMethod && usesOf(n.Elem.Child("fence"), e.Name) != nil
+		concerned := add || moves
+		if e.Nodes == nil && concerned {
 			nodes = append(nodes, Use{Node: n.Name})
 		}
 	}
@@ -307,7 +312,8 @@ func remove(doc *xmldoc.Document, name string, nodes []string) (unfenced []strin
 	}
 	for _, n := range conf.Nodes {
 		uses := usesOf(n.Elem, name)
-		if uses == nil || nodes != nil && !slices.Contains(nodes, n.Name) {
+		chosen := nodes == nil || slices.Contains(nodes, n.Name)
+		if uses == nil || !chosen {
 			continue
 		}
 		for _, use := range uses {

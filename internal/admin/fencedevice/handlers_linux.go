@@ -61,12 +61,17 @@ func (in DeviceEdit) check(add bool) error {
 			return rpc.Errorf(rpc.Invalid, "the options of a fence agent have the form KEY=VALUE")
 		}
 	}
-	breaks := func(a config.Arg) bool { return a.Name == "name" || a.Name == "agent" && a.Value == "" }
+	renames := func(a config.Arg) bool { return a.Name == "name" }
+	dropsAgent := func(a config.Arg) bool { return a.Name == "agent" && a.Value == "" }
+	touchesName := slices.ContainsFunc(all, renames) || slices.Contains(in.Unset, "name")
+	namesNoAgent := add && config.FenceOptions(in.Spec.Options).Get("agent") == ""
+	lacksAgent := namesNoAgent || slices.ContainsFunc(all, dropsAgent)
+	changesOptions := len(all) > 0 || len(in.Unset) > 0
+	changesUse := len(in.Nodes) > 0 || in.Method != "" || in.First
 	switch {
-	case slices.ContainsFunc(all, breaks), slices.Contains(in.Unset, "name"),
-		add && config.FenceOptions(in.Spec.Options).Get("agent") == "":
+	case touchesName || lacksAgent:
 		return rpc.Errorf(rpc.Invalid, "a fence device cannot be renamed, and needs an agent")
-	case len(all)+len(in.Nodes)+len(in.Unset) == 0 && in.Method == "" && !in.First:
+	case !changesOptions && !changesUse:
 		return rpc.Errorf(rpc.Invalid, "specify what to change, such as password=; see 'haobox fence set --help'")
 	}
 	return nil
@@ -135,8 +140,11 @@ func (s *Spec) missingPasswords(user string) (all []MissingPassword) {
 // as they would use it.
 func (c *change) runAndProve(ctx context.Context) (out DeviceResult, err error) {
 	out.Change, err = c.run(ctx)
-	if err != nil || c.Options.Check || !out.Change.Changed {
+	if err != nil {
 		return out, err
+	}
+	if c.Options.Check || !out.Change.Changed {
+		return out, nil
 	}
 	out.Active = true
 	for _, note := range out.Change.Notes {

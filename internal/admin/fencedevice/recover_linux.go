@@ -1,4 +1,5 @@
-// This file lets "haobox fence set" work on a machine that is not taken for its node (docs/adr/0161).
+// This file lets "haobox fence set" work on a machine that differs from the one that its fence devices control, such
+// as a guest that was moved or cloned. Such a machine stays out of the cluster, so the usual change is not possible.
 
 package fencedevice
 
@@ -47,7 +48,8 @@ func (c *change) runAnywhere(ctx context.Context) (DeviceResult, error) {
 		return DeviceResult{}, err
 	}
 	r := recovery{c, c.Cluster.Node, old, local}
-	if verdict.Moved && c.Options.Force && !confchange.Differs(old.Doc, doc) {
+	confirmsMove := verdict.Moved && c.Options.Force && !confchange.Differs(old.Doc, doc)
+	if confirmsMove {
 		return r.confirmMove(ctx)
 	}
 	if _, err := localnode.Status(ctx, env); err == nil {
@@ -109,13 +111,16 @@ func (r recovery) check(ctx context.Context, next *config.Config) error {
 			return errors.New(sign.Text + ", and has quorum: make the change there, and this node fetches it")
 		}
 	}
-	// With only its own guest corrected, a copy would start, and fence the other nodes of the original.
+	// With only its own guest corrected, a cloned guest would start, and fence the other nodes of the original.
 	named := func(node string) bool {
 		return slices.ContainsFunc(r.spec.Nodes, func(u Use) bool { return u.Node == node })
 	}
+	if !named(r.local) {
+		return nil
+	}
 	for _, n := range next.Nodes {
 		uses := slices.ContainsFunc(n.Devices(), func(d config.Device) bool { return d.Name == r.spec.Name })
-		if uses && named(r.local) && !named(n.Name) {
+		if uses && !named(n.Name) {
 			return fmt.Errorf("this machine may be a cloned guest, which would still fence the original of %s: "+
 				"also use --node %[1]s=GUEST, even if that guest stays the same", n.Name)
 		}

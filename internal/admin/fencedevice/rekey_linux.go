@@ -1,4 +1,4 @@
-// This file has the work of "haobox fence rekey": docs/adr/0164.
+// This file has the work of "haobox fence rekey", which replaces the ssh key for the libvirt hosts.
 
 package fencedevice
 

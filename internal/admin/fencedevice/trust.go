@@ -1,4 +1,4 @@
-// This file has the work of "haobox fence trust": docs/adr/0151.
+// This file has the work of "haobox fence trust", which pins the new certificate of a fence device.
 
 package fencedevice
 

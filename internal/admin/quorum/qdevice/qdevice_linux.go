@@ -45,7 +45,7 @@ func Add(ctx context.Context, c clusterops.Local, s Settings, sign Signer, o api
 	if err != nil {
 		return api.Change{}, err
 	}
-	if !s.NoTLS && (s.Renew || name == "" || qnetd.Check(ctx, c.Env, config.Decode(next)) != nil) {
+	if s.needsCertificate(ctx, c, name, next) {
 		name, err = newCertificate(ctx, c, old, sign, o.By)
 		if name != "" {
 			defer dropUnused(ctx, c, name, o.By)
@@ -58,6 +58,17 @@ func Add(ctx context.Context, c clusterops.Local, s Settings, sign Signer, o api
 		s.write(doc, name)
 		return nil
 	})
+}
+
+// needsCertificate reports whether a new certificate has to be signed. name is that of the present one, or "".
+func (s Settings) needsCertificate(ctx context.Context, c clusterops.Local, name string, next *xmldoc.Document) bool {
+	if s.NoTLS {
+		return false
+	}
+	if s.Renew || name == "" {
+		return true
+	}
+	return qnetd.Check(ctx, c.Env, config.Decode(next)) != nil
 }
 
 // write puts the settings into doc, with the name of a certificate.
@@ -119,7 +130,10 @@ func changeSecret(ctx context.Context, c clusterops.Local, change secrets.Change
 // the change may go on.
 func dropUnused(ctx context.Context, c clusterops.Local, name, by string) {
 	conf, err := localnode.RunningConfig(c.Env)
-	if err != nil || ctx.Err() != nil || qnetd.CertificateOf(conf) == name {
+	if err != nil || ctx.Err() != nil {
+		return
+	}
+	if qnetd.CertificateOf(conf) == name {
 		return
 	}
 	for _, secret := range config.CertificateSecrets(name) {

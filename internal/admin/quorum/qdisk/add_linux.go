@@ -73,7 +73,8 @@ var uniqueLabel = regexp.MustCompile(`-[A-Z2-7]{12}$`)
 
 // Add adds a quorum disk. If the cluster has that disk already, it adds what is missing, and does not format it.
 func (h Handlers) Add(ctx context.Context, in Settings) (api.Change, error) {
-	if !path.IsAbs(in.Device) || in.Watchdog != "" && !path.IsAbs(in.Watchdog) {
+	relativeWatchdog := in.Watchdog != "" && !path.IsAbs(in.Watchdog)
+	if !path.IsAbs(in.Device) || relativeWatchdog {
 		return api.Change{}, rpc.Errorf(rpc.Invalid, "name each device by its full path, such as /dev/sdb")
 	}
 	asked := addition{Settings: in, By: rpc.OriginOf(ctx).User, h: h}
@@ -110,9 +111,13 @@ func (a *addition) preflight(ctx context.Context) (plan []string, err error) {
 		return nil, err
 	}
 	next := config.Decode(doc)
-	err = cmp.Or(a.h.Node.CheckVoter("a quorum disk", conf.Doc, doc), a.h.Node.QuorumDisk.CheckSettings(next),
-		a.h.checkAllMembers(ctx, conf))
-	if err != nil {
+	if err := a.h.Node.CheckVoter("a quorum disk", conf.Doc, doc); err != nil {
+		return nil, err
+	}
+	if err := a.h.Node.QuorumDisk.CheckSettings(next); err != nil {
+		return nil, err
+	}
+	if err := a.h.checkAllMembers(ctx, conf); err != nil {
 		return nil, err
 	}
 	warnings, err := a.h.inspectAll(ctx, Inspection{Watchdog: next.Quorumd.Watchdog})
@@ -123,7 +128,9 @@ func (a *addition) preflight(ctx context.Context) (plan []string, err error) {
 	a.change.Version = conf.Version
 	if confchange.SaysMore(conf.Doc, doc) {
 		plan = append(a.describe(next), warnings...)
-		a.change = api.Change{Changed: true, Version: conf.Version + 1, Diff: clusterops.Diff(conf.Doc, doc), Notes: plan}
+		a.change = api.Change{
+			Changed: true, Version: conf.Version + 1, Diff: clusterops.Diff(conf.Doc, doc), Notes: plan,
+		}
 	}
 	return plan, nil
 }
@@ -256,8 +263,11 @@ func (a *addition) checkShared(ctx context.Context) error {
 func (a *addition) erase(ctx context.Context) error {
 	env := a.h.Node.Env
 	conf, err := localnode.RunningConfig(env)
-	if err != nil || conf.Quorumd != nil && conf.Quorumd.Label == a.Label {
-		return cmp.Or(err, errors.New(`the quorum disk stays in cluster.conf; see "haobox quorum disk status"`))
+	if err != nil {
+		return err
+	}
+	if conf.Quorumd != nil && conf.Quorumd.Label == a.Label {
+		return errors.New(`the quorum disk stays in cluster.conf; see "haobox quorum disk status"`)
 	}
 	found, err := labelled(env, a.Label)
 	if len(found) == 0 {
@@ -276,8 +286,10 @@ func (a *addition) apply(ctx context.Context, note string, amend func(*xmldoc.Do
 
 func (a *addition) activate(ctx context.Context) (err error) {
 	a.change, err = a.apply(ctx, "", func(doc *xmldoc.Document) error {
-		_, err := a.edit(doc)
-		return cmp.Or(err, a.h.checkAllMembers(ctx, config.Decode(doc)))
+		if _, err := a.edit(doc); err != nil {
+			return err
+		}
+		return a.h.checkAllMembers(ctx, config.Decode(doc))
 	})
 	return err
 }

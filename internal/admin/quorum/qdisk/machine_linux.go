@@ -144,7 +144,11 @@ func (d disk) checkIs(q *config.Quorumd) error {
 		}
 		own, _ := blockdev.NumberOf(d.path) // It has just been opened.
 		configured, _ := blockdev.NumberOf(q.Device)
-		if err == nil && (q.Label != "" && q.Label == header.Label || q.Label == "" && own == configured) {
+		same := own == configured
+		if q.Label != "" {
+			same = q.Label == header.Label
+		}
+		if err == nil && same {
 			return nil
 		}
 		return fmt.Errorf(`the cluster already has a quorum disk other than %s; run "haobox quorum disk remove" first`,

@@ -91,7 +91,8 @@ func (s Status) Err() error {
 		if n.Fault != "" {
 			return fmt.Errorf("on %s, %s", n.Name, n.Fault)
 		}
-		if follows := s.MasterWins && hasMaster && n.NextInLine; !n.Voting && !follows {
+		follows := s.MasterWins && hasMaster && n.NextInLine
+		if !n.Voting && !follows {
 			return fmt.Errorf(`the quorum disk does not vote on %s; see "journalctl -u haobox-qdiskd" there`, n.Name)
 		}
 	}

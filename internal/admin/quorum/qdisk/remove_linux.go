@@ -22,7 +22,8 @@ func (h Handlers) Remove(ctx context.Context, in clusterops.ChangeOptions) (api.
 		}
 		edit.RemoveQuorumDevice(doc)
 		for _, n := range config.Decode(doc).Nodes {
-			if len(n.Devices()) == 0 && len(conf.Node(n.Name).Devices()) > 0 && !in.Force {
+			losesLastDevice := len(n.Devices()) == 0 && len(conf.Node(n.Name).Devices()) > 0
+			if losesLastDevice && !in.Force {
 				return fmt.Errorf("nothing could fence %s without the quorum disk, so no service would fail over; "+
 					`run "haobox fence add" first, or use --force`, n.Name)
 			}
@@ -32,8 +33,11 @@ func (h Handlers) Remove(ctx context.Context, in clusterops.ChangeOptions) (api.
 	check := in.Options(ctx)
 	check.Check = true
 	change, err := clusterops.Change(ctx, h.Node, check, remove)
-	if err != nil || !change.Changed || in.Check {
+	if err != nil {
 		return change, err
+	}
+	if !change.Changed || in.Check {
+		return change, nil
 	}
 	locked, release, err := longop.Lock(ctx, h.Node.Env, "the removal of the quorum disk")
 	if err != nil {

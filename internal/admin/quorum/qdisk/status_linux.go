@@ -42,8 +42,11 @@ func (h Handlers) peers(conf *config.Config) peer.Client {
 // GetStatus asks all members. It needs no quorum.
 func (h Handlers) GetStatus(ctx context.Context, none rpc.None) (Status, error) {
 	conf, err := h.Node.ConfigWith(ctx, "")
-	if err != nil || conf.Quorumd == nil {
-		return Status{}, cmp.Or(err, errNoDisk)
+	if err != nil {
+		return Status{}, err
+	}
+	if conf.Quorumd == nil {
+		return Status{}, errNoDisk
 	}
 	q := conf.Quorumd
 	s := Status{Label: q.Label, Site: q.Site, Votes: q.Votes, MasterWins: q.MasterWins, Fencing: q.Fencing}
@@ -87,7 +90,9 @@ func (h Handlers) awaitWorking(ctx context.Context) (s Status, err error) {
 	}
 	for range platform.Poll(ctx, h.Node.Env.Clock, workPoll, workLimit+2*conf.Totem.Token) {
 		s, err = h.GetStatus(ctx, rpc.None{})
-		err = cmp.Or(err, s.Err())
+		if err == nil {
+			err = s.Err()
+		}
 		if err == nil {
 			break
 		}
@@ -114,8 +119,15 @@ func (h Handlers) checkAllMembers(ctx context.Context, conf *config.Config) erro
 // the nodes have quorum without the disk again.
 func (h Handlers) RestartOutdated(ctx context.Context) error {
 	conf, err := h.Node.ConfigWith(ctx, "")
-	if err != nil || conf.Quorumd == nil || conf.Quorumd.Watchdog == "" || conf.NodeVotes() < conf.Quorum(0) {
+	if err != nil {
 		return err
+	}
+	hasWatchdog := conf.Quorumd != nil && conf.Quorumd.Watchdog != ""
+	if !hasWatchdog {
+		return nil
+	}
+	if conf.NodeVotes() < conf.Quorum(0) { // A restart would cost the quorum.
+		return nil
 	}
 	if err := h.checkAllMembers(ctx, conf); err != nil {
 		return err
